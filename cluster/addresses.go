@@ -117,13 +117,14 @@ func (b *addressBook) all() (addresses []string, best map[string]string) {
 	return slices.Sorted(maps.Keys(set)), best
 }
 
-// ServerAddr is raft's question: its own address stays its id.
+// ServerAddr is raft's question: its own address stays its id, that of another
+// is id@host:port, so that two nodes never share a connection of Raft's pool.
 func (b *addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if string(id) == b.self {
 		return raft.ServerAddress(id), nil
 	}
 	if address, ok := b.pick(string(id)); ok {
-		return raft.ServerAddress(address), nil
+		return raft.ServerAddress(string(id) + "@" + address), nil
 	}
 	return raft.ServerAddress(id), nil // dialling an id fails in words
 }

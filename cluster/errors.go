@@ -252,6 +252,7 @@ const (
 	codeInvalid   = "invalid"
 	codeNoCluster = "no_cluster"
 	codeNoQuorum  = "no_quorum"
+	codeOtherNode = "other_node"
 )
 
 func refused(code, format string, args ...any) *Refused {

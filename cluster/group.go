@@ -1,17 +1,12 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"io"
-	"net"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"floe/fsm"
 )
@@ -54,54 +49,6 @@ func nextGroup(group string, ids []string) string {
 		mark = hex.EncodeToString(sum[:4])
 	}
 	return fmt.Sprintf("%s#%d-%s", clusterOf(group), generation(group)+1, mark)
-}
-
-// groupMark is what Raft's connections of a recovered group begin with. Its
-// first byte is no kind of request that Raft knows, so a node of the group
-// before closes the connection.
-func groupMark(group string) []byte {
-	if generation(group) == 0 {
-		return nil
-	}
-	return append([]byte{0xe7, byte(len(group))}, group...)
-}
-
-// marked is an accepted connection that has to begin with a mark: a node of
-// the group before must not be heard, as Raft would take its term for a newer
-// one and its entries for the leader's.
-type marked struct {
-	net.Conn
-	mark []byte
-	once sync.Once
-	err  error
-}
-
-// Read reads what comes after the mark.
-func (c *marked) Read(b []byte) (int, error) {
-	c.once.Do(func() {
-		got := make([]byte, len(c.mark))
-		if _, c.err = io.ReadFull(c.Conn, got); c.err == nil && !bytes.Equal(got, c.mark) {
-			c.err = fmt.Errorf("%s is of the group before the cluster was recovered, or of another", c.RemoteAddr())
-		}
-	})
-	if c.err != nil {
-		return 0, c.err
-	}
-	return c.Conn.Read(b)
-}
-
-// sendMark begins a connection.
-func sendMark(conn net.Conn, mark []byte, timeout time.Duration) error {
-	if mark == nil {
-		return nil
-	}
-	if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
-		return err
-	}
-	if _, err := conn.Write(mark); err != nil {
-		return err
-	}
-	return conn.SetWriteDeadline(time.Time{})
 }
 
 // outlived answers a node of a group that this one was recovered from. It is

@@ -125,7 +125,7 @@ func (n *Node) load() error {
 	}
 	n.id = n.Identity().NodeID
 	n.book = newAddressBook(n.id)
-	n.streams = newStreams(n.cfg.Network.Raft, n.book, n.clusterID)
+	n.streams = newStreams(n)
 	if err := n.restore(); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,7 +65,10 @@ func (n *Node) Call(ctx context.Context, nodeID, name string, body []byte) ([]by
 	if !ok {
 		return nil, &unsentError{fmt.Errorf("node %s: no address known", nodeID)}
 	}
-	reply, err := n.callAddress(ctx, address, name, body)
+	reply, err := n.callLabelled(ctx, n.labelFor(nodeID), address, name, body)
+	if codeOf(err) == codeOtherNode { // no refusal of the node that was meant
+		err = &unsentError{errors.New(err.Error())}
+	}
 	if notSent(err) {
 		n.book.failed(address)
 	}
@@ -77,8 +81,14 @@ type unsentError struct{ error }
 func (e *unsentError) NotSent() bool { return true }
 func (e *unsentError) Unwrap() error { return e.error }
 
+// callAddress calls whoever is at an address.
 func (n *Node) callAddress(ctx context.Context, address, name string, body []byte) ([]byte, error) {
-	reply, err := n.cfg.Network.Caller.Call(ctx, address, name, seal(n.id, n.clusterID(), body))
+	return n.callLabelled(ctx, nil, address, name, body)
+}
+
+func (n *Node) callLabelled(ctx context.Context, label []byte, address, name string, body []byte) ([]byte, error) {
+	request := slices.Concat(label, seal(n.id, n.clusterID(), nil), body)
+	reply, err := n.cfg.Network.Caller.Call(ctx, address, name, request)
 	if err != nil {
 		return nil, refusedBy(err)
 	}
@@ -125,6 +135,10 @@ func cutText(b []byte) (string, []byte, bool) {
 
 // serve is what Network.Server calls.
 func (n *Node) serve(ctx context.Context, from net.Addr, name string, request []byte) ([]byte, error) {
+	request, err := n.unlabel(request)
+	if err != nil {
+		return nil, err
+	}
 	node, cluster, body, err := unseal(request)
 	if err != nil {
 		return nil, refused(codeInvalid, "%s: %v", name, err)

@@ -14,14 +14,13 @@ import (
 // runs one after the other: Raft closes the layer it is given.
 type streams struct {
 	layer raft.StreamLayer
-	book  *addressBook
-	group func() string
+	n     *Node
 	conns chan net.Conn
 	done  chan struct{}
 }
 
-func newStreams(layer raft.StreamLayer, book *addressBook, group func() string) *streams {
-	return &streams{layer: layer, book: book, group: group, conns: make(chan net.Conn), done: make(chan struct{})}
+func newStreams(n *Node) *streams {
+	return &streams{layer: n.cfg.Network.Raft, n: n, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
 // run accepts until stop, or until the layer is closed. Connections that no
@@ -60,27 +59,25 @@ func (s *streams) forRaft(id string) *streamLayer {
 func (l *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:
-		if mark := groupMark(l.group()); mark != nil {
-			conn = &marked{Conn: conn, mark: mark}
-		}
-		return l.keep(conn), nil
+		return l.keep(&labelled{Conn: conn, n: l.n}), nil
 	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-// Dial connects to an address of the book.
-func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	if !strings.Contains(string(address), ":") {
-		return nil, fmt.Errorf("node %s: no address known", address)
+// Dial connects to a node, as the book's ServerAddr names it.
+func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	id, address, known := strings.Cut(string(target), "@")
+	if !known {
+		return nil, fmt.Errorf("node %s: no address known", id)
 	}
-	conn, err := l.layer.Dial(address, timeout)
+	conn, err := l.layer.Dial(raft.ServerAddress(address), timeout)
 	if err != nil {
-		l.book.failed(string(address))
+		l.n.book.failed(address)
 		return nil, err
 	}
-	l.book.worked(string(address))
-	if err := sendMark(conn, groupMark(l.group()), timeout); err != nil {
+	l.n.book.worked(address)
+	if err := sendLabel(conn, l.n.labelFor(id), timeout); err != nil {
 		conn.Close()
 		return nil, err
 	}

@@ -52,15 +52,15 @@ func TestStreamsAreBoundToCertificates(t *testing.T) {
 	}
 	c := wire.NewClient(wire.Options{WrapDialled: n2.Dialled})
 	defer c.Close()
-	for claimed, refused := range map[string]bool{"n3": true, "n2": false} {
-		s, err := c.OpenStream(t.Context(), peer, eventStream, helloBytes(claimed, "no such cluster"))
+	for ends, want := range map[[2]string]string{{"n3", "n1"}: "says that it is node n3", {"n2", "n4"}: "this is node n1, not n4", {"n2", "n1"}: "not no such cluster"} {
+		s, err := c.OpenStream(t.Context(), peer, eventStream, helloBytes(ends[0], "no such cluster", ends[1]))
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = s.ReadFrame()
 		_ = s.Close()
-		if err == nil || strings.Contains(err.Error(), "says that it is node n3") != refused {
-			t.Errorf("as %s: got %v", claimed, err)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("as %s to %s: got %v, want %q", ends[0], ends[1], err, want)
 		}
 	}
 }

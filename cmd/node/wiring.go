@@ -170,16 +170,17 @@ func (n *node) linkProxy(t *topics.Topic) []byte {
 // eventStream is the name of the streams of native events.
 const eventStream = "native.events"
 
-// hello says who opens a stream.
+// hello says who opens a stream, and to whom; older programs leave that out.
 type hello struct {
 	Node    string `json:"node"`
 	Cluster string `json:"cluster"`
+	To      string `json:"to,omitempty"`
 }
 
-func helloBytes(node, clusterID string) []byte {
-	b, err := json.Marshal(hello{node, clusterID})
+func helloBytes(node, clusterID, to string) []byte {
+	b, err := json.Marshal(hello{node, clusterID, to})
 	if err != nil {
-		return nil // never: two strings
+		return nil // never: strings
 	}
 	return b
 }
@@ -193,6 +194,8 @@ func (n *node) serveStream(ctx context.Context, s *wire.Stream) {
 		err = fmt.Errorf("no streams of name %q here", s.Name())
 	case claims(s, h.Node) != nil:
 		err = claims(s, h.Node)
+	case h.To != "" && h.To != n.cluster.ID(): // this one has its address now
+		err = fmt.Errorf("this is node %s, not %s", n.cluster.ID(), h.To)
 	case h.Cluster != n.cluster.Identity().ClusterID:
 		err = fmt.Errorf("this is cluster %s, not %s", n.cluster.Identity().ClusterID, h.Cluster)
 	default:
