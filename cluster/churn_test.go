@@ -270,3 +270,80 @@ func TestRemovedBehindACut(t *testing.T) {
 		waitTopics(c, 2)
 	})
 }
+
+// TestThrowAwayVoters (C23): nodes that join for a vote and die never take the
+// majority from three that stay, and who waits gets its vote once they are removed.
+func TestThrowAwayVoters(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		disks := onMemory(map[string]*clustertest.Disk{})
+		c := clustertest.New(t, 3, disks)
+		for range 5 {
+			n := c.Add(disks)
+			c.Wait("a joiner", n.Ready)
+			time.Sleep(time.Second) // virtual: time for its vote
+			n.Kill()
+			time.Sleep(time.Second) // and for it to be missed
+			mustPropose(t, c.Nodes[0], create("after "+n.Name))
+		}
+		dead := c.Names()[3:]
+		c.Wait("one that stays", c.Add(disks).Ready)
+		for _, id := range dead {
+			if _, err := c.Nodes[0].Remove(t.Context(), id, false, "test"); err != nil {
+				t.Fatalf("remove %s: %v", id, err)
+			}
+		}
+		c.WaitVoters(4)
+	})
+}
+
+// TestMembersChangeBetweenCutsAndKills (R21): one node is cut off, two are killed,
+// one of those is removed and comes back empty; all that was acknowledged is everywhere.
+func TestMembersChangeBetweenCutsAndKills(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		disks := onMemory(map[string]*clustertest.Disk{})
+		c := clustertest.New(t, 5, disks)
+		var acknowledged []string
+		tries := 0
+		write := func(n *clustertest.Node) error {
+			tries++
+			name := fmt.Sprint("t", tries)
+			_, err := n.Propose(t.Context(), create(name), "test")
+			if err == nil {
+				acknowledged = append(acknowledged, name)
+			}
+			return err
+		}
+		for round := range 3 {
+			cut, back, replaced, stays := c.Nodes[round], c.Nodes[round+1], c.Nodes[round+2], c.Nodes[(round+3)%5]
+			c.Network.Isolate(cut.Name, c.Names()...)
+			c.Wait("a change beside a cut", func() error { return write(stays) })
+			clustertest.Kill(back, replaced)
+			if write(stays) == nil || write(cut) == nil {
+				t.Fatal("a change was acknowledged without a majority")
+			}
+			back.Start()
+			c.Wait("a change by three of five", func() error { return write(back) })
+			if _, err := stays.Remove(t.Context(), replaced.Name, true, "test"); err != nil {
+				t.Fatal(err)
+			}
+			c.Network.HealAll()
+			replaced.Config.DataDir = t.TempDir()
+			disks(&replaced.Config)
+			replaced.Restart(stays.Address)
+			c.Wait("a change at the newcomer", func() error { return write(replaced) })
+			c.WaitReady()
+			c.WaitVoters(5)
+		}
+		for _, n := range c.Nodes {
+			v, err := n.Read(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, name := range acknowledged {
+				if v.Graph.Topic(name) == nil {
+					t.Errorf("%s lacks topic %s", n.Name, name)
+				}
+			}
+		}
+	})
+}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,12 +24,15 @@ const promoteLag = 64
 // lead does what only the leader does, while this node is the leader.
 func (h *half) lead(ctx context.Context) {
 	var l leadership
+	defer h.n.setProblem("promotion", "")
 	for ctx.Err() == nil {
 		changed, leader := h.n.state.Changed(), h.n.leaders.changed.next()
 		wait := h.n.cfg.Timing.Election
 		if h.raft.State() == raft.Leader && h.settle(ctx) {
 			l.duties(ctx, h)
 			wait = min(wait, quiet/4)
+		} else {
+			h.n.setProblem("promotion", "")
 		}
 		select {
 		case <-changed:
@@ -97,9 +102,15 @@ func (l *leadership) addBarrier(ctx context.Context, h *half) {
 
 // promote gives their vote to joiners that have caught up.
 func (h *half) promote(ctx context.Context, view *fsm.View) {
+	problem := ""
+	defer func() { h.n.setProblem("promotion", problem) }()
 	for _, s := range view.Servers {
 		if member, known := view.Member(s.ID); s.Voter || !known || member.NonVoter {
 			continue
+		}
+		if dead := h.deadWeight(); dead != nil {
+			problem = fmt.Sprintf("nodes that join get no vote while the voters %s don't answer: start them, or floe remove those that are gone for good", strings.Join(dead, ", "))
+			return
 		}
 		select {
 		case h.voting <- struct{}{}:
@@ -109,6 +120,27 @@ func (h *half) promote(ctx context.Context, view *fsm.View) {
 		h.promoteOne(ctx, s.ID)
 		<-h.voting
 	}
+}
+
+// deadWeight returns the voters that answer no heartbeats, where they are
+// several and so many that with one more voter the majority would hang on the
+// newcomer: nodes that join and die, one after the other, would take it away.
+// A single one holds nobody back, so that its successor may come before it goes.
+func (h *half) deadWeight() (dead []string) {
+	voters := 0
+	for _, s := range h.servers() {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if _, lost := h.trans.resumes(string(s.ID)); lost {
+			dead = append(dead, string(s.ID))
+		}
+	}
+	if len(dead) < 2 || voters-len(dead) > (voters+1)/2 {
+		return nil
+	}
+	return dead
 }
 
 // promoteOne gives one joiner its vote, if it has none, has caught up and is
