@@ -54,13 +54,13 @@ func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) {
 	defer stream.Close()
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	lines := &lineWriter{enc: json.NewEncoder(w), control: http.NewResponseController(w)}
-	s.copyLines(r.Context(), lines, stream)
+	s.copyLines(r, lines, stream)
 }
 
 // copyLines writes lines until the client, the stream or the server ends. At
 // the server's end what is queued is still written, by a reader that takes it.
-func (s *Server) copyLines(ctx context.Context, lines *lineWriter, stream Stream) {
-	ctx, cancel := context.WithCancel(ctx)
+func (s *Server) copyLines(r *http.Request, lines *lineWriter, stream Stream) {
+	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.streams, func() {
 		lines.hurry()
@@ -73,6 +73,9 @@ func (s *Server) copyLines(ctx context.Context, lines *lineWriter, stream Stream
 		ev, err := nextLine(ctx, stream)
 		if s.streams.Err() != nil && (err != nil || lines.late()) {
 			err = refuse(api.NotReady, "this node stops")
+		}
+		if err == nil {
+			err = s.revoked(r)
 		}
 		if err != nil {
 			_ = lines.write(api.Event{Error: wireError(err)}) // the last line; the client may be gone

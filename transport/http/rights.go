@@ -44,10 +44,7 @@ func (s *Server) guarded(mux *http.ServeMux) http.Handler {
 			mux.ServeHTTP(w, r)
 			return
 		}
-		who, err := s.identify(r)
-		if err == nil && !who.role.Includes(need) {
-			err = lacks(who, need, s.config.TLS != nil)
-		}
+		who, err := s.authorize(r, need)
 		if err != nil {
 			s.refused.complain(s, r, pattern, err)
 			w.Header().Set("WWW-Authenticate", "Bearer")
@@ -73,6 +70,22 @@ func (s *Server) guarded(mux *http.ServeMux) http.Handler {
 	})
 }
 
+// authorize returns who makes a request, or why they may not do what needs a role.
+func (s *Server) authorize(r *http.Request, need fsm.Role) (caller, error) {
+	who, err := s.identify(r)
+	if err == nil && !who.role.Includes(need) {
+		err = lacks(who, need, s.config.TLS != nil)
+	}
+	return who, err
+}
+
+// revoked says why a request that was let through would not be any more. Streams
+// ask before all that they send: they outlive tokens and certificates.
+func (s *Server) revoked(r *http.Request) error {
+	_, err := s.authorize(r, needOf(r.Pattern))
+	return err
+}
+
 // identify finds out who makes a request. As long as there are no tokens that
 // give rights, and no TLS, everybody who gets this far may do everything.
 func (s *Server) identify(r *http.Request) (caller, error) {
@@ -90,8 +103,12 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 		}
 		return caller{"token:" + t.Name, t.Role}, nil
 	}
-	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // verified by the handshake
-		name, err := certs.NameOf(r.TLS.PeerCertificates[0])
+	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // verified by the handshake, which may be long ago
+		shown := r.TLS.PeerCertificates[0]
+		if time.Now().After(shown.NotAfter) {
+			return caller{}, refuse(api.Unauthorized, "the certificate ended "+shown.NotAfter.UTC().Format(time.RFC3339))
+		}
+		name, err := certs.NameOf(shown)
 		if err != nil {
 			return caller{}, refuse(api.Unauthorized, err.Error())
 		}

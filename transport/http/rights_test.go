@@ -175,7 +175,7 @@ func TestRightsOfCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		shown := func(r *http.Request) {
-			r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{URIs: []*url.URL{u}}}}
+			r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{URIs: []*url.URL{u}, NotAfter: time.Now().Add(time.Hour)}}}
 		}
 		if code := answerTo(h, "POST /v1/leave", "", shown); code != want {
 			t.Errorf("%s: %d, want %d", uri, code, want)
@@ -251,5 +251,14 @@ func TestCallsOutsideTheLogSayWhatWasAsked(t *testing.T) {
 		if pattern == "POST /v1/remove" && from != asker {
 			t.Errorf("handed down as asked by %q", from)
 		}
+	}
+}
+
+func TestCertificateEndsOnAnOpenConnection(t *testing.T) {
+	r, w := httptest.NewRequest("GET", "/v1/status", nil), httptest.NewRecorder()
+	r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: time.Now().Add(-time.Second)}}}
+	secure(Config{}).ServeHTTP(w, r)
+	if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "the certificate ended") {
+		t.Errorf("got %d %s", w.Code, w.Body)
 	}
 }

@@ -202,13 +202,13 @@ func (s *Server) trace(w http.ResponseWriter, r *http.Request, begin func(count 
 		cancel()
 	})()
 	if lines.write(api.TraceLine{Tracing: s.config.Nodes.ID()}) == nil {
-		_ = lines.write(s.tell(ctx, lines, look, count, wait)) // the last line; the client may be gone
+		_ = lines.write(s.tell(ctx, r, lines, look, count, wait)) // the last line; the client may be gone
 	}
 }
 
 // tell writes what comes, and an empty line in quiet times. It returns the
 // last line.
-func (s *Server) tell(ctx context.Context, lines *lineWriter, look *onlooker, count int, wait time.Duration) api.TraceLine {
+func (s *Server) tell(ctx context.Context, r *http.Request, lines *lineWriter, look *onlooker, count int, wait time.Duration) api.TraceLine {
 	ctx, cancel := context.WithCancel(ctx)
 	seen := make(chan api.TraceLine)
 	var looking sync.WaitGroup
@@ -232,6 +232,9 @@ func (s *Server) tell(ctx context.Context, lines *lineWriter, look *onlooker, co
 			over = err != nil
 		case <-ctx.Done():
 			return api.TraceLine{Error: wireError(refuse(api.NotReady, "this node stops"))}
+		}
+		if err := s.revoked(r); err != nil {
+			return api.TraceLine{Error: wireError(err)}
 		}
 		if err := lines.write(line); err != nil {
 			return api.TraceLine{}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -320,5 +321,23 @@ func TestTraceNextMessages(t *testing.T) {
 	}
 	if f := given.asked; *f.MType != 1 || *f.SubID != -1 || f.MEID != "g" || f.Sender != "s:1" {
 		t.Errorf("asked for %+v", f)
+	}
+}
+
+// TestStreamsEndWithTheirRights: who began when anybody could hears nothing once there are tokens.
+func TestStreamsEndWithTheirRights(t *testing.T) {
+	for _, path := range []string{"/v1/watch", "/v1/trace/topic/next?topic=A"} {
+		tr := newTracing(t)
+		tr.group.must(fsm.CreateTopic{Name: "A"})
+		resp, err := (&http.Client{Timeout: 30 * time.Second}).Get(tr.server.URL + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tr.group.must(fsm.SetToken{Token: fsm.Token{Name: "secret", Role: fsm.RoleCluster, Hash: fsm.HashToken("x")}})
+		all, err := io.ReadAll(resp.Body)
+		_ = resp.Body.Close()
+		if err != nil || resp.StatusCode != http.StatusOK || !strings.Contains(string(all), `"unauthorized"`) || strings.Contains(string(all), "secret") {
+			t.Errorf("%s: got %d %s, %v", path, resp.StatusCode, all, err)
+		}
 	}
 }

@@ -33,7 +33,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 		out.hurry()
 		cancel()
 	})()
-	s.follow(ctx, out, from)
+	s.follow(ctx, r, out, from)
 }
 
 // watchFrom returns the index after which changes are wanted, that of now
@@ -76,7 +76,7 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 
 // follow sends what comes after an index until the client, the cluster or the
 // server ends.
-func (s *Server) follow(ctx context.Context, out *eventWriter, at uint64) {
+func (s *Server) follow(ctx context.Context, r *http.Request, out *eventWriter, at uint64) {
 	clusterID := s.config.Group.View().ClusterID
 	if out.progress(s.config.Nodes.ID(), at) != nil {
 		return
@@ -88,6 +88,10 @@ func (s *Server) follow(ctx context.Context, out *eventWriter, at uint64) {
 		v := s.config.Group.View()
 		if v.ClusterID != clusterID {
 			_ = out.event("error", at, refuse(api.NotReady, "this node went to another cluster")) // the last event
+			return
+		}
+		if err := s.revoked(r); err != nil {
+			_ = out.event("error", at, wireError(err)) // the last event
 			return
 		}
 		next, err := out.changes(v, at)
