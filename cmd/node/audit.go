@@ -24,7 +24,7 @@ type audited struct {
 	changes *prometheus.HistogramVec // by outcome
 }
 
-func (n *node) audited() audited { return audited{n.cluster, n.log.Named("audit"), n.changes} }
+func (n *node) audited() audited { return audited{n.cluster, n.audit, n.changes} }
 
 // newChanges makes the figures of changes, from 1 ms, which a fast disk takes,
 // to 16 s, longer than anybody waits.

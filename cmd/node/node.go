@@ -33,6 +33,7 @@ import (
 type node struct {
 	options *options
 	log     hclog.InterceptLogger
+	audit   hclog.Logger
 	started time.Time
 
 	tls        *certs.Source // nil: no certificates
@@ -73,7 +74,7 @@ type node struct {
 // error nothing is left open.
 func build(o *options) (*node, error) {
 	n := &node{options: o, started: time.Now(), byPeer: newByPeer(), changes: newChanges(), leave: make(chan struct{}), whole: make(chan struct{}), listening: map[string]string{}}
-	n.log = newLogger(o)
+	n.log, n.audit = newLoggers(o)
 	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.openCluster, n.makeFederation, n.makeDelivery, n.makeIce, n.makeNative, n.makeRMR, n.makeNBI, n.makeHTTP} {
 		if err := step(); err != nil {
 			n.abandon()
@@ -85,13 +86,13 @@ func build(o *options) (*node, error) {
 	return n, nil
 }
 
-func newLogger(o *options) hclog.InterceptLogger {
-	return hclog.NewInterceptLogger(&hclog.LoggerOptions{
-		Name:       "floe",
-		Level:      hclog.LevelFromString(o.text("log-level")),
-		Output:     o.err,
-		JSONFormat: o.text("log-format") == "json",
-	})
+// newLoggers returns the log, and that of audit lines, which no level turns off.
+func newLoggers(o *options) (log hclog.InterceptLogger, audit hclog.Logger) {
+	writing := new(sync.Mutex)
+	named := func(name string, level hclog.Level) *hclog.LoggerOptions {
+		return &hclog.LoggerOptions{Name: name, Level: level, Output: o.err, Mutex: writing, JSONFormat: o.text("log-format") == "json"}
+	}
+	return hclog.NewInterceptLogger(named("floe", hclog.LevelFromString(o.text("log-level")))), hclog.New(named("floe.audit", hclog.Info))
 }
 
 // abandon closes what was opened by a build that failed.
@@ -204,7 +205,7 @@ func (n *node) makeHTTP() error {
 	n.http = http.New(http.Config{
 		TLS:      n.httpTLS(),
 		Group:    n.audited(),
-		Audit:    n.log.Named("audit"),
+		Audit:    n.audit,
 		Nodes:    nodesFace{n},
 		Events:   eventsFace{n},
 		Clusters: n.federation,
