@@ -27,9 +27,12 @@ func routeCommands() []*command {
 RMR applications, in the text form of the RMR library.`,
 			example: "floe routes check routes.txt\nfloe routes load routes.txt\nfloe routes show"},
 		{parent: "routes", shell: true, name: "show", min: 0, max: 0, prints: true, reads: true, slow: true,
-			short:   "print table and map, as text that loads as it stands",
-			long:    "Print table and map as text that loads as it stands. Equal routes give equal bytes, on every node.",
-			example: "floe routes show > routes.txt",
+			short: "print table and map, as text that loads as it stands",
+			long: `Print table and map as text that loads as it stands. Equal routes give equal bytes,
+on every node. To edit it and load it again take --loaded: a derived route that is
+loaded stays when its manager takes it back.`,
+			flags:   func(f *pflag.FlagSet) { f.Bool("loaded", false, "leave out what is derived from calls at --nbi") },
+			example: "floe routes show\nfloe routes show --loaded > routes.txt",
 			run:     runShowRoutes},
 		{parent: "routes", shell: true, name: "check", args: "FILE|-", min: 1, max: 1, prints: true, slow: true,
 			short:   "say all there is to say about a route text, and change nothing",
@@ -84,8 +87,12 @@ func queryFlags(f *pflag.FlagSet) {
 	f.Var(newText(""), "sender", "the application that sends it, `HOST:PORT` as floe routes apps shows it")
 }
 
-func runShowRoutes(ctx context.Context, s *session, _ *call) error {
-	text, err := s.client.Routes(ctx)
+func runShowRoutes(ctx context.Context, s *session, c *call) error {
+	read := s.client.Routes
+	if c.bool("loaded") {
+		read = s.client.LoadedRoutes
+	}
+	text, err := read(ctx)
 	if err != nil {
 		return err
 	}

@@ -115,6 +115,7 @@ var parameters = map[string]parameter{
 	"messages":           {"boolean", "the link leads to messages, and to is MTYPE or MTYPE/SUBID"},
 	"force":              {"boolean", "also where a route leads to the topic"},
 	"identity":           {"string", "a subscriber's Ice identity"},
+	"loaded":             {"boolean", "without what is derived from the calls of managers"},
 	"if_version":         {"integer", "only if the routes are at this version"},
 	"mtype":              {"integer", "message type"},
 	"subid":              {"integer", "subscription id, -1 for none"},

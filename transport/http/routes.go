@@ -31,12 +31,20 @@ func (t text) send(w http.ResponseWriter) {
 
 // showRoutes answers with table and map as text that loads as it stands.
 func (s *Server) showRoutes(ctx context.Context, r *http.Request) (any, error) {
+	loaded, err := flag(r, "loaded")
+	if err != nil {
+		return nil, err
+	}
 	v, err := s.view(ctx, r)
 	if err != nil {
 		return nil, err
 	}
+	shown := v.Routes.State()
+	if loaded {
+		shown = v.Routes.Loaded
+	}
 	version := strconv.FormatUint(v.Routes.Version, 10)
-	return text{v.Routes.State().AppendText(nil), map[string]string{"Floe-Routes-Version": version}}, nil
+	return text{shown.AppendText(nil), map[string]string{"Floe-Routes-Version": version}}, nil
 }
 
 // parse reads a request's body as a route text.

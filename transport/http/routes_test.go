@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 	"floe/transport/routeload"
@@ -99,6 +100,19 @@ func TestUnknownMEIDs(t *testing.T) {
 		if _, body, _ := w.do(t, "GET", "/v1/meids?meid="+meid, nil); !strings.Contains(body, want) {
 			t.Errorf("%s: got %s, want %q", meid, body, want)
 		}
+	}
+}
+
+func TestLoadedRoutesAreShownApart(t *testing.T) {
+	w := newWorld(t)
+	w.do(t, "POST", "/v1/routes", someText)
+	_, loaded, _ := w.do(t, "GET", "/v1/routes", nil)
+	w.group.must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"derived"}}}})
+	if _, all, _ := w.do(t, "GET", "/v1/routes", nil); !strings.Contains(all, "derived") {
+		t.Errorf("all routes: %s", all)
+	}
+	if _, got, _ := w.do(t, "GET", "/v1/routes?loaded=true", nil); got != loaded {
+		t.Errorf("got %s, want %s", got, loaded)
 	}
 }
 

@@ -21,6 +21,11 @@ func (c *Client) Routes(ctx context.Context) ([]byte, error) {
 	return get[[]byte](ctx, c, "/v1/routes", nil)
 }
 
+// LoadedRoutes is Routes without what is derived from the calls of managers.
+func (c *Client) LoadedRoutes(ctx context.Context) ([]byte, error) {
+	return get[[]byte](ctx, c, "/v1/routes", url.Values{"loaded": {"true"}})
+}
+
 // CheckRoutes returns all there is to say about a route text.
 func (c *Client) CheckRoutes(ctx context.Context, text string) (api.Checked, error) {
 	return post[api.Checked](ctx, c, "/v1/routes/check", text)
