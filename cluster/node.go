@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -335,6 +336,9 @@ func (n *Node) errOutOfService() error {
 	case logstore.Removed:
 		return fmt.Errorf("node %s was removed from cluster %s; floe join HOST:PORT enters a cluster again", n.id, id.ClusterID)
 	case logstore.New:
+		if len(n.cfg.Join) > 0 {
+			return fmt.Errorf("node %s is in no cluster yet; it asks at %s, and floe status says what comes of that", n.id, strings.Join(n.cfg.Join, ", "))
+		}
 		return fmt.Errorf("node %s is in no cluster yet", n.id)
 	}
 	if err := n.stopped(); err != nil {
