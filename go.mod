@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	github.com/anishathalye/porcupine v1.3.1 // tests: judges recorded histories for linearizability
+	github.com/golang/snappy v1.0.0 // parts of large route tables in the log; small, fast, without dependencies
 	github.com/google/go-cmp v0.7.0 // tests: differences in words
 	github.com/hashicorp/go-hclog v1.6.3 // the log; raft and memberlist take it, too
 	github.com/hashicorp/go-immutable-radix/v2 v2.1.0 // the state as an immutable tree that readers share

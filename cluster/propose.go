@@ -139,7 +139,7 @@ func (p *proposal) giveUp(ctx context.Context, err error) error {
 
 // at proposes at one node.
 func (p *proposal) at(ctx context.Context, leader string) (fsm.Result, error) {
-	data, err := p.command.Encode()
+	data, err := p.command.EncodeFor(p.n.View().Version)
 	if err != nil {
 		return fsm.Result{}, &encodingError{err}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/golang/snappy"
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
@@ -33,9 +34,14 @@ type Command struct {
 	Op Op
 }
 
-// formatMsgpack is the first byte of a command: an envelope, the kind and
-// the op, each in canonical msgpack.
-const formatMsgpack = 1
+// The first byte of a command says what follows.
+const (
+	formatMsgpack = 1 // an envelope, the kind and the op, each in canonical msgpack
+	formatSnappy  = 2 // the same as one block of Snappy
+)
+
+// snappyVersion is the cluster version from which all nodes read formatSnappy.
+const snappyVersion = 3
 
 // MaxCommand is the largest encoded command, in bytes.
 const MaxCommand = 8 << 20
@@ -83,6 +89,37 @@ func (c Command) Encode() ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
+// EncodeFor is Encode for the log of a cluster of that version. Parts of a load
+// are compressed: they repeat few names many times, and the log's database
+// writes an entry again with each of the next two or three.
+func (c Command) EncodeFor(version uint32) ([]byte, error) {
+	b, err := c.Encode()
+	if _, part := c.Op.(StageRoutes); err != nil || !part || version < snappyVersion {
+		return b, err
+	}
+	if block := snappy.Encode(nil, b[1:]); len(block) < len(b) {
+		return append([]byte{formatSnappy}, block...), nil
+	}
+	return b, nil
+}
+
+// msgpackOf returns the msgpack of a command, whatever its format.
+func msgpackOf(b []byte) ([]byte, error) {
+	if len(b) == 0 || len(b) > MaxCommand {
+		return nil, fmt.Errorf("%d bytes", len(b))
+	}
+	switch b[0] {
+	case formatMsgpack:
+		return b[1:], nil
+	case formatSnappy:
+		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
+			return nil, fmt.Errorf("%d bytes once decompressed", n)
+		}
+		return snappy.Decode(nil, b[1:])
+	}
+	return nil, fmt.Errorf("format %d (this program reads up to %d)", b[0], formatSnappy)
+}
+
 func encodeOp(enc *codec.Encoder, op Op) error {
 	if err := enc.Encode(uint16(op.Kind())); err != nil {
 		return err
@@ -111,13 +148,11 @@ var ErrCommand = errors.New("not a command this program can read")
 
 // DecodeCommand reads a command. The error is an [ErrCommand] in each case.
 func DecodeCommand(b []byte) (Command, error) {
-	if len(b) == 0 || len(b) > MaxCommand {
-		return Command{}, fmt.Errorf("%w: %d bytes", ErrCommand, len(b))
+	b, err := msgpackOf(b)
+	if err != nil {
+		return Command{}, fmt.Errorf("%w: %v", ErrCommand, err)
 	}
-	if b[0] != formatMsgpack {
-		return Command{}, fmt.Errorf("%w: format %d (this program reads %d)", ErrCommand, b[0], formatMsgpack)
-	}
-	dec := codec.NewDecoderBytes(b[1:], handle)
+	dec := codec.NewDecoderBytes(b, handle)
 	var e envelope
 	if err := dec.Decode(&e); err != nil {
 		return Command{}, fmt.Errorf("%w: envelope: %v", ErrCommand, err)
@@ -126,11 +161,10 @@ func DecodeCommand(b []byte) (Command, error) {
 	if len(e.Request) != 0 && copy(c.Request[:], e.Request) != len(c.Request) {
 		return Command{}, fmt.Errorf("%w: request id of %d bytes", ErrCommand, len(e.Request))
 	}
-	var err error
 	if c.Op, err = decodeOp(dec, true); err != nil {
 		return Command{}, fmt.Errorf("%w: %v", ErrCommand, err)
 	}
-	if dec.NumBytesRead() != len(b)-1 {
+	if dec.NumBytesRead() != len(b) {
 		return Command{}, fmt.Errorf("%w: bytes after its end", ErrCommand)
 	}
 	return c, nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/golang/snappy"
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
@@ -141,6 +142,8 @@ func TestUnreadableCommands(t *testing.T) {
 		"other format":   append([]byte{9}, good[1:]...),
 		"cut":            good[:len(good)-1],
 		"trailing bytes": append(bytes.Clone(good), 0),
+		"no Snappy":      {2, 5, 0xff},
+		"huge Snappy":    {2, 0xff, 0xff, 0xff, 0xff, 0x07},
 		"unknown kind":   {1, 0x80, 0xcd, 0x7f, 0xff, 0x80},
 		"short id":       {1, 0x81, 0xa1, 'q', 0xc4, 1, 7, 3, 0x80},
 	} {
@@ -151,6 +154,25 @@ func TestUnreadableCommands(t *testing.T) {
 	nested := fsm.Command{Op: fsm.Batch{Ops: []fsm.Op{fsm.Batch{}}}}
 	if _, err := nested.Encode(); err == nil {
 		t.Error("a batch inside a batch was encoded")
+	}
+}
+
+func TestPartsAreCompressedWhereAllReadThat(t *testing.T) {
+	c := fsm.Command{Op: fsm.StageRoutes{Load: 1, Blocks: warnless(manyRoutes(500, 500))}}
+	plain, err := c.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if older, err := c.EncodeFor(2); err != nil || !bytes.Equal(older, plain) {
+		t.Errorf("for version 2: %d bytes in the place of %d, %v", len(older), len(plain), err)
+	}
+	small, err := c.EncodeFor(3)
+	if err != nil || len(small) > len(plain)/2 {
+		t.Fatalf("%d bytes of %d, %v", len(small), len(plain), err)
+	}
+	back, err := fsm.DecodeCommand(small)
+	if diff := cmp.Diff(back, c); err != nil || diff != "" {
+		t.Errorf("%v (-got +want):\n%s", err, diff)
 	}
 }
 
@@ -176,6 +198,7 @@ func FuzzDecodeCommand(f *testing.F) {
 			f.Fatal(err)
 		}
 		f.Add(b)
+		f.Add(append([]byte{2}, snappy.Encode(nil, b[1:])...))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := fsm.DecodeCommand(b)

@@ -104,7 +104,7 @@ func holdsTable(blocks []RouteBlock) bool {
 // the processors of all nodes: with larger ones it waits longer, with smaller ones
 // the load takes longer (docs/benchmarks.md has both). partMEIDs bounds one record.
 const (
-	partSize  = 48 << 10
+	partSize  = 96 << 10
 	partMEIDs = 1000
 )
 

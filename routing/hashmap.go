@@ -115,7 +115,7 @@ func (k *meidKey) compare(o *meidKey) int { return bytes.Compare(k[:], o[:]) }
 type hashEdit[V uint32 | uint64] struct {
 	now   *hashed[V]
 	owned [mapShards]bool
-	room  int // slots that a shard which grows gets at least
+	room  int // slots that a shard is expected to need
 }
 
 func (m *hashed[V]) edit() *hashEdit[V] {
@@ -123,12 +123,22 @@ func (m *hashed[V]) edit() *hashEdit[V] {
 	return &hashEdit[V]{now: &now}
 }
 
-// expect has shards grow at once to what they need where the map comes to
+// expect has shards grow in two steps to what they need where the map comes to
 // hold n keys: as many as two standard deviations over the mean, at most
 // three quarters full. It is a hint.
 func (e *hashEdit[V]) expect(n int) {
 	mean := float64(n) / mapShards
 	e.room = int((mean+2*math.Sqrt(mean))*4/3) + 1
+}
+
+// roomFor returns how many slots a shard gets at least that is full with so many.
+// The first step differs from shard to shard, so that they take the second at
+// different times: all at once, they would take 50 MB within a few log entries.
+func (e *hashEdit[V]) roomFor(shard uint64, slots int) int {
+	if first := e.room * int(shard%16+1) / 64; slots < first {
+		return first
+	}
+	return e.room
 }
 
 // warm reads the slots that a search for the hashes begins at, so that the
@@ -158,7 +168,7 @@ func (e *hashEdit[V]) put(k *meidKey, h uint64, v V) (old V, had bool) {
 	}
 	s = e.writable(h >> 52)
 	if s.used+1 > len(s.slots)*3/4 {
-		s.grow(e.room)
+		s.grow(e.roomFor(h>>52, len(s.slots)))
 		i = s.find(k, h)
 	}
 	s.slots[i] = slot[V]{*k, v}
@@ -195,12 +205,22 @@ func (e *hashEdit[V]) writable(i uint64) *shard[V] {
 
 func (s *shard[V]) grow(room int) {
 	old := s.slots
-	s.slots = make([]slot[V], max(len(old)*5/4+4, room))
+	s.slots = emptySlots[slot[V]](max(len(old)*5/4+4, room))
 	for i := range old {
 		if !old[i].free() {
 			s.slots[s.find(&old[i].key, old[i].key.hash())] = old[i]
 		}
 	}
+}
+
+// emptySlots makes slots and writes each. A search reads a slot before it is
+// written, which on memory fresh from the system costs two page faults for one.
+func emptySlots[S any](n int) []S {
+	slots := make([]S, n)
+	for some := range slices.Chunk(slots, 1024) { // the collector waits for one clear
+		clear(some)
+	}
+	return slots
 }
 
 // drop frees a slot and moves up those behind it which a search would no

@@ -39,7 +39,7 @@ func (p *Parsed) Err() error {
 // what they would drop, misread or die of. CR, LF and CRLF end lines. The
 // update shares the memory of the text.
 func Parse(text string, o Options) *Parsed {
-	p := &parser{options: o, out: &Parsed{}}
+	p := &parser{options: o, out: &Parsed{}, lines: strings.Count(text, "\n")}
 	p.whole(text)
 	for l := range lines(text, true) {
 		p.line = l.number
@@ -56,6 +56,7 @@ type parser struct {
 	out      *Parsed
 	findings findings
 	line     int
+	lines    int     // about how many there are
 	fields   []field // of the present record, clipped
 	parts    []field
 	items    []field
@@ -66,19 +67,20 @@ type parser struct {
 // openBlock is a block that was begun.
 type openBlock struct {
 	Block
-	line   int
-	at     field
-	routes int // rte, mse and del
-	maps   int // mme_ar and mme_del
-	seen   map[Key][]seenEntry
-	named  named
+	line    int
+	at      field
+	routes  int                 // rte, mse and del
+	maps    int                 // mme_ar and mme_del
+	general map[Key]int         // the line of the entry for every sender
+	limited map[Key][]seenEntry // those for some that came after it
+	named   named
 }
 
-// add adds a record, with twice the room where there is none left: growing by less
-// copies a large table several times.
-func (b *openBlock) add(r Record) {
+// add adds a record to a block. Room grows in large steps while many lines are
+// left: a large table is not copied again and again.
+func (p *parser) add(b *openBlock, r Record) {
 	if n := len(b.Records); n == cap(b.Records) {
-		b.Records = slices.Grow(b.Records, n+8)
+		b.Records = slices.Grow(b.Records, max(n+8, min(11*n, p.lines-p.line)))
 	}
 	b.Records = append(b.Records, r)
 }
@@ -212,7 +214,7 @@ func (p *parser) start(k Kind) {
 	if b := p.open; b != nil {
 		p.fail(p.fields[0], BadStructure, "the %v of line %d has no end: programs drop it", b.Kind, b.line)
 	}
-	p.open = &openBlock{Block: Block{Kind: k}, line: p.line, at: p.fields[0], seen: map[Key][]seenEntry{}}
+	p.open = &openBlock{Block: Block{Kind: k}, line: p.line, at: p.fields[0], general: map[Key]int{}, limited: map[Key][]seenEntry{}}
 	if len(p.fields) > 2 {
 		p.open.ID = p.fields[2].text
 	}

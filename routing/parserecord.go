@@ -55,7 +55,7 @@ func (p *parser) route(b *openBlock, subID, groups field) {
 	}
 	p.types(r.Key)
 	p.duplicates(b, &r)
-	b.add(r)
+	p.add(b, r)
 }
 
 func (p *parser) del() {
@@ -68,8 +68,9 @@ func (p *parser) del() {
 	if !p.key(&r, p.fields[2]) {
 		return
 	}
-	delete(b.seen, r.Key)
-	b.add(r)
+	delete(b.general, r.Key)
+	delete(b.limited, r.Key)
+	p.add(b, r)
 }
 
 // key reads the type field with its senders, and the sub id.
@@ -221,22 +222,26 @@ func (p *parser) types(k Key) {
 
 // duplicates warns of entries that this one replaces.
 func (p *parser) duplicates(b *openBlock, r *Record) {
-	kept := b.seen[r.Key][:0]
-	for _, s := range b.seen[r.Key] {
-		switch {
-		case sameSenders(s.senders, r.Senders):
-			p.warn(p.fields[0], Duplicate, "replaces the entry of line %d, which has the same type and sub id (%v)", s.line, r.Key)
-			continue
-		case len(r.Senders) == 0:
-			p.warn(p.fields[0], Shadowed, "is for every sender: the entry of line %d for some (%v) is never used", s.line, r.Key)
-			continue
+	const replaces = "replaces the entry of line %d, which has the same type and sub id (%v)"
+	limited := b.limited[r.Key]
+	if len(r.Senders) == 0 {
+		if line, twice := b.general[r.Key]; twice {
+			p.warn(p.fields[0], Duplicate, replaces, line, r.Key)
 		}
-		kept = append(kept, s)
+		for _, s := range limited {
+			p.warn(p.fields[0], Shadowed, "is for every sender: the entry of line %d for some (%v) is never used", s.line, r.Key)
+		}
+		b.general[r.Key] = p.line
+		delete(b.limited, r.Key)
+		return
 	}
-	if len(kept) < MaxPerKey {
-		kept = append(kept, seenEntry{slices.Clone(r.Senders), p.line})
+	if i := slices.IndexFunc(limited, func(s seenEntry) bool { return sameSenders(s.senders, r.Senders) }); i >= 0 {
+		p.warn(p.fields[0], Duplicate, replaces, limited[i].line, r.Key)
+		limited = slices.Delete(limited, i, i+1)
 	}
-	b.seen[r.Key] = kept
+	if len(limited) < MaxPerKey {
+		b.limited[r.Key] = append(limited, seenEntry{r.Senders, p.line})
+	}
 }
 
 func (p *parser) assign() {
@@ -286,7 +291,7 @@ func (p *parser) meids(b *openBlock, r *Record, f field) {
 	if n := len(r.MEIDs); n >= readMEIDs {
 		p.warn(f, ManyMEIDs, "%d MEIDs in one record: a program reads %d and loses the rest", n, readMEIDs-1)
 	}
-	b.add(*r)
+	p.add(b, *r)
 }
 
 // words yields the words of a field. It sets stray if they are not set apart
