@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"strconv"
 
 	"github.com/hashicorp/raft"
@@ -178,10 +176,8 @@ func (n *Node) wipe() error {
 	if err := n.disk.store.Close(); err != nil {
 		return err
 	}
-	for _, name := range []string{filepath.Base(n.disk.store.Path()), "snapshots"} {
-		if err := os.RemoveAll(filepath.Join(n.cfg.DataDir, name)); err != nil {
-			return err
-		}
+	if err := logstore.Wipe(n.cfg.DataDir); err != nil {
+		return err
 	}
 	d, err := n.openDisk()
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -41,11 +42,12 @@ func recoveredFrom(ours, theirs string) bool {
 }
 
 // nextGroup returns the group that a recovery makes. Survivors who name the
-// same nodes get the same one; one alone gets one that nobody else has.
+// same nodes, and the same one first, get the same one; one alone gets one that
+// nobody else has.
 func nextGroup(group string, ids []string) string {
 	mark := randomHex(4)
 	if len(ids) > 1 {
-		sum := sha256.Sum256([]byte(group + " " + strings.Join(ids, ",")))
+		sum := sha256.Sum256([]byte(group + " " + ids[0] + " " + strings.Join(slices.Sorted(slices.Values(ids)), ",")))
 		mark = hex.EncodeToString(sum[:4])
 	}
 	return fmt.Sprintf("%s#%d-%s", clusterOf(group), generation(group)+1, mark)

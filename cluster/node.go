@@ -88,9 +88,6 @@ func open(cfg Config) (*Node, error) {
 	if err := logstore.CheckDir(cfg.DataDir); err != nil {
 		return nil, err
 	}
-	if err := checkRecovered(cfg.DataDir); err != nil {
-		return nil, err
-	}
 	lock, err := logstore.Lock(cfg.DataDir)
 	if err != nil {
 		return nil, err
@@ -117,6 +114,9 @@ func newNode(cfg Config, lock *logstore.DirLock) *Node {
 }
 
 func (n *Node) load() error {
+	if err := checkRecovered(n.cfg.DataDir); err != nil {
+		return err
+	}
 	var err error
 	if n.disk, err = n.openDisk(); err != nil {
 		return err

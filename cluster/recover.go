@@ -28,7 +28,7 @@ type RecoveredMember struct {
 }
 
 // ParseMembers reads ID=HOST:PORT[,...]. Each id and each address stands there
-// once.
+// once. The order is kept: see [Recovery.Recover].
 func ParseMembers(list string) ([]RecoveredMember, error) {
 	var all []RecoveredMember
 	for _, part := range strings.Split(list, ",") {
@@ -46,7 +46,6 @@ func ParseMembers(list string) ([]RecoveredMember, error) {
 		}
 		all = append(all, RecoveredMember{id, address})
 	}
-	slices.SortFunc(all, func(a, b RecoveredMember) int { return strings.Compare(a.ID, b.ID) })
 	return all, nil
 }
 
@@ -62,7 +61,8 @@ type Recovery struct {
 	Group     string `json:"group"`
 	// Voters are the ids of those that count for quorum as the log ends.
 	Voters []string `json:"voters"`
-	// Members are those that a recovery keeps, Gone the ids of all others.
+	// Members are those that a recovery keeps, Gone the ids of all others. The
+	// data of the first member counts, and no other.
 	Members []RecoveredMember `json:"members"`
 	Gone    []string          `json:"gone"`
 	// Last is the last index in the log, Term its term, LastTime when it was
@@ -121,6 +121,9 @@ func (r *Recovery) Close() error {
 	r.lock = nil
 	return err
 }
+
+// Counts tells whether this node is the one whose data the cluster goes on with.
+func (r *Recovery) Counts() bool { return r.Node == r.Members[0].ID }
 
 // store opens the log.
 func (r *Recovery) store(backend func(string) (logstore.Backend, error)) (*disk, error) {
@@ -223,26 +226,53 @@ func (r *Recovery) interrupted(h logstore.History) bool {
 }
 
 // checkRecovered refuses to start on data whose recovery did not come to its
-// end.
+// end, unless only the last steps are left. The caller holds the lock.
 func checkRecovered(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, pendingDir)); err != nil {
 		return nil // there is none, or what is wrong shows soon
 	}
 	if recovered(dir) {
-		return os.RemoveAll(filepath.Join(dir, pendingDir))
+		return finishRecovery(dir)
 	}
 	return fmt.Errorf("data directory %s: a recovery was begun and did not come to its end; run floe recover again", dir)
 }
 
-// recovered tells whether a recovery came to its end and only left its last
-// traces.
+// recovered tells whether a recovery came so far that finishRecovery is all
+// that is left to do.
 func recovered(dir string) bool {
 	pending, err := logstore.ReadIdentity(filepath.Join(dir, pendingDir))
 	if err != nil {
 		return false
 	}
 	id, err := logstore.ReadIdentity(dir)
-	return err == nil && id == pending
+	return err == nil && (id == pending || pending.State == logstore.Joining)
+}
+
+// finishRecovery gives the node the identity that is pending; one that is to
+// join loses its Raft data before. It may be cut short and done again.
+func finishRecovery(dir string) error {
+	pending := filepath.Join(dir, pendingDir)
+	next, err := logstore.ReadIdentity(pending)
+	if err != nil {
+		return err
+	}
+	if next.State == logstore.Joining {
+		if err := logstore.Wipe(dir); err != nil {
+			return err
+		}
+	}
+	if err := logstore.WriteIdentity(dir, next); err != nil {
+		return err
+	}
+	// In one step: an empty one would tell of a recovery that was just begun.
+	gone := pending + ".tmp"
+	if err := os.RemoveAll(gone); err != nil {
+		return err
+	}
+	if err := os.Rename(pending, gone); err != nil {
+		return err
+	}
+	return errors.Join(logstore.SyncDir(dir), os.RemoveAll(gone))
 }
 
 // compare holds the members wanted against those that the data knows.
@@ -296,21 +326,23 @@ func (r *Recovery) members(incarnation uint64) []fsm.Member {
 		}
 		all = append(all, record)
 	}
+	slices.SortFunc(all, func(a, b fsm.Member) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
 
-// Recover makes the node's data that of a group of the members alone, with all
-// that the log holds, and returns the directory with the files as they were
-// before. Once begun it has to come to its end: until then the node does not
-// start, and Recover may be tried again.
+// Recover makes the node one of a group of the members alone, and returns the
+// directory with the files as they were before. The first member keeps all that
+// its log holds and is the only voter. Any other is emptied, as the logs of
+// survivors may contradict each other: it gets the state from the first, and
+// then its vote, as a node that joins does.
+//
+// Once begun it has to come to its end: until then the node does not start, and
+// Recover may be tried again.
 func (r *Recovery) Recover(now time.Time) (saved string, err error) {
 	if saved, err = r.save(now); err != nil {
 		return "", fmt.Errorf("keep a copy of %s: %w; nothing was changed", r.Dir, err)
 	}
-	next := logstore.Identity{ClusterID: r.Group, NodeID: r.Node, State: logstore.Member,
-		VoteTerm: r.identity.VoteTerm, CommitIndex: r.Last}
-	incarnation := max(newIncarnation(r.Last), incarnationOf(r.identity)+1)
-	next.Incarnation = strconv.FormatUint(incarnation, 10)
+	next := r.nextIdentity()
 	pending := filepath.Join(r.Dir, pendingDir)
 	if err := os.MkdirAll(pending, 0o700); err != nil {
 		return saved, err
@@ -321,16 +353,23 @@ func (r *Recovery) Recover(now time.Time) (saved string, err error) {
 	if err := logstore.SyncDir(r.Dir); err != nil {
 		return saved, err
 	}
-	if err := r.rewrite(next, r.members(incarnation)); err != nil {
-		return saved, err
+	if r.Counts() {
+		if err := r.rewrite(next, r.members(incarnationOf(next))); err != nil {
+			return saved, err
+		}
 	}
-	if err := logstore.WriteIdentity(r.Dir, next); err != nil {
-		return saved, err
+	return saved, finishRecovery(r.Dir)
+}
+
+// nextIdentity is who the node is afterwards. One that joins keeps its
+// incarnation, by which the first knows it.
+func (r *Recovery) nextIdentity() logstore.Identity {
+	if !r.Counts() {
+		return logstore.Identity{ClusterID: r.Group, NodeID: r.Node, State: logstore.Joining, Incarnation: r.identity.Incarnation}
 	}
-	if err := os.RemoveAll(pending); err != nil {
-		return saved, err
-	}
-	return saved, logstore.SyncDir(r.Dir)
+	incarnation := max(newIncarnation(r.Last), incarnationOf(r.identity)+1)
+	return logstore.Identity{ClusterID: r.Group, NodeID: r.Node, State: logstore.Member,
+		Incarnation: strconv.FormatUint(incarnation, 10), VoteTerm: r.identity.VoteTerm, CommitIndex: r.Last}
 }
 
 // rewrite puts one snapshot in the place of the log: what configurations are
@@ -363,13 +402,17 @@ func (r *Recovery) rewrite(next logstore.Identity, members []fsm.Member) (err er
 }
 
 func (r *Recovery) snapshot(snaps *logstore.Snapshots, members []fsm.Member) error {
-	formed, err := r.state.Reformed(members)
+	formed, err := r.state.Reformed(members, r.Node)
 	if err != nil {
 		return err
 	}
 	var servers raft.Configuration
 	for _, m := range members {
-		servers.Servers = append(servers.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.ID)})
+		suffrage := raft.Nonvoter
+		if m.ID == r.Node {
+			suffrage = raft.Voter
+		}
+		servers.Servers = append(servers.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.ID)})
 	}
 	sink, err := snaps.Create(raft.SnapshotVersionMax, r.Last, r.Term, servers, 1, nil)
 	if err != nil {

@@ -253,43 +253,98 @@ func TestGhostOfTheJoinList(t *testing.T) {
 	})
 }
 
-// TestTwoSurvivors: of five, two are left, and both are recovered.
-func TestTwoSurvivors(t *testing.T) {
+// TestSeveralSurvivors: all get what the first of the list has, whatever they
+// had and though they start before it, and need no join token for that.
+func TestSeveralSurvivors(t *testing.T) {
+	for name, test := range map[string]struct {
+		order  []int
+		topics int
+	}{
+		"the first is ahead":  {[]int{2, 0, 1}, 9},
+		"the first is behind": {[]int{1, 2}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c := clustertest.New(t, 5)
+				mustPropose(t, c.Nodes[0], create("a"))
+				waitTopics(c, 1)
+				clustertest.Kill(c.Nodes[:2]...)
+				for i := range 8 {
+					mustPropose(t, c.Leader(), create(fmt.Sprint(i)))
+				}
+				waitTopics(c, 9)
+				clustertest.Kill(c.Nodes[2:]...)
+				var left []*clustertest.Node
+				var list []string
+				for _, i := range test.order {
+					left, list = append(left, c.Nodes[i]), append(list, c.Nodes[i].Name+"="+c.Nodes[i].Address)
+				}
+				for _, n := range left {
+					n.Config.Join, n.Config.JoinByToken = nil, true
+					before := files(t, n.Config.DataDir)
+					recoverNode(t, n, strings.Join(list, ","))
+					if !maps.Equal(before, files(t, filepath.Join(n.Config.DataDir, "backup-before-recover-20260102T030405Z"))) {
+						t.Errorf("the files of %s were not kept", n.Name)
+					}
+				}
+				for _, n := range left[1:] {
+					n.Start()
+					if v := n.View(); v.Index != 0 {
+						t.Fatalf("%s has a past of its own, up to index %d", n.Name, v.Index)
+					}
+				}
+				left[0].Start()
+				c.WaitReady()
+				c.WaitVoters(len(left))
+				mustPropose(t, left[1], create("after"))
+				waitTopics(c, test.topics+1)
+				clustertest.Kill(left...)
+				for _, n := range left {
+					n.Start()
+				}
+				c.WaitReady()
+				waitTopics(c, test.topics+1)
+			})
+		})
+	}
+}
+
+// TestSurvivorsWhoDisagree: two that each count as the first are of two groups,
+// so that their logs never mix.
+func TestSurvivorsWhoDisagree(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := clustertest.New(t, 5)
-		mustPropose(t, c.Nodes[0], create("a"))
-		waitTopics(c, 1)
-		late := c.Nodes[1] // is behind
-		late.Kill()
-		mustPropose(t, c.Nodes[0], create("b"))
-		waitTopics(c, 2)
-		clustertest.Kill(c.Nodes...)
-		c.Nodes = c.Nodes[:2]
-		list := fmt.Sprintf("n2=%s,n1=%s", c.Nodes[1].Address, c.Nodes[0].Address)
-		var groups []string
-		for _, n := range c.Nodes {
-			n.Config.Join = nil
-			groups = append(groups, recoverNode(t, n, list).Group)
+		c := lostMajority(t)
+		one, other := recoverNode(t, c.Nodes[0], "n1=h:1,n2=h:2"), recoverNode(t, c.Nodes[1], "n2=h:2,n1=h:1")
+		if one.Group == other.Group {
+			t.Errorf("both are of group %s", one.Group)
 		}
-		if groups[0] != groups[1] {
-			t.Fatalf("groups %v", groups)
+	})
+}
+
+// TestInterruptedEmptying: what a crash left of the data of a survivor that is
+// not the first never counts again, and its start does the rest.
+func TestInterruptedEmptying(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := lostMajority(t)
+		n, other := c.Nodes[0], c.Nodes[1]
+		dir, list := other.Config.DataDir, fmt.Sprintf("n1=%s,n2=%s", n.Address, other.Address)
+		recoverNode(t, n, list)
+		recoverNode(t, other, list)
+		pending, saved := filepath.Join(dir, "recovering"), filepath.Join(dir, "backup-before-recover-20260102T030405Z")
+		move := func(name, from, to string) error {
+			return os.Rename(filepath.Join(from, name), filepath.Join(to, name))
 		}
-		for _, n := range c.Nodes {
-			n.Start()
+		if err := errors.Join(os.Mkdir(pending, 0o700), move("identity.json", dir, pending), move("identity.json", saved, dir), move("raft.db", saved, dir)); err != nil {
+			t.Fatal(err)
 		}
+		if _, err := openRecovery(dir, "n2=h:1"); err == nil || !strings.Contains(err.Error(), "recovered already") {
+			t.Fatalf("recovered again: %v", err)
+		}
+		n.Start()
+		other.Start()
 		c.WaitReady()
 		c.WaitVoters(2)
-		waitTopics(c, 2)
-		mustPropose(t, late, create("c"))
-		waitTopics(c, 3)
-		c.Add()
-		c.WaitReady()
-		c.WaitVoters(3)
-		for _, n := range c.Nodes {
-			if len(n.View().Members) != 3 {
-				t.Errorf("%s knows members %v", n.Name, n.View().Members)
-			}
-		}
+		waitTopics(c, 5)
 	})
 }
 
@@ -308,9 +363,7 @@ func TestForgottenSurvivor(t *testing.T) {
 			}
 			return nil
 		})
-		if n.Ready() == nil {
-			t.Error("ready on its own")
-		}
+		c.Wait("the first, on its own", n.Ready)
 		list := fmt.Sprintf("n1=%s,n2=%s", n.Address, other.Address)
 		other.Stop()
 		recoverNode(t, other, list)

@@ -192,15 +192,16 @@ func ReadBackup(from io.Reader) (*View, error) {
 }
 
 // Reformed holds the state still as it is to be after a recovery: with these
-// nodes, and only these, as voters. Members replace the records of all nodes.
-func (s *State) Reformed(members []Member) (*Reformed, error) {
+// nodes, and only these, of which one votes. Members, sorted by id, replace the
+// records of all nodes.
+func (s *State) Reformed(members []Member, voter string) (*Reformed, error) {
 	if h := s.Halted(); h != nil {
 		return nil, h
 	}
 	view := *s.View()
 	view.Members, view.Servers = members, nil
 	for _, m := range members {
-		view.Servers = append(view.Servers, Server{ID: m.ID, Voter: true})
+		view.Servers = append(view.Servers, Server{ID: m.ID, Voter: m.ID == voter})
 	}
 	return &Reformed{snapshot{view: &view, requests: s.requests.list(), floor: s.requests.floor}}, nil
 }

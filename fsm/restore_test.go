@@ -213,7 +213,7 @@ func TestAppsThatAreHereStayAfterRestore(t *testing.T) {
 
 func TestReformedHasTheNodesNamed(t *testing.T) {
 	n := appsNode()
-	formed, err := n.Reformed([]fsm.Member{{ID: "n1", Incarnation: 99, Addresses: map[string][]string{"peer": {"h:1"}}}})
+	formed, err := n.Reformed([]fsm.Member{{ID: "n1", Incarnation: 99, Addresses: map[string][]string{"peer": {"h:1"}}}, {ID: "n2"}}, "n1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -223,7 +223,7 @@ func TestReformedHasTheNodesNamed(t *testing.T) {
 	}
 	back := restored(t, sink.Bytes())
 	v := back.View()
-	if len(v.Members) != 1 || v.Members[0].Incarnation != 99 || !cmp.Equal(v.Servers, []fsm.Server{{ID: "n1", Voter: true}}) {
+	if len(v.Members) != 2 || v.Members[0].Incarnation != 99 || !cmp.Equal(v.Servers, []fsm.Server{{ID: "n1", Voter: true}, {ID: "n2"}}) {
 		t.Errorf("members %+v, servers %+v", v.Members, v.Servers)
 	}
 	if v.Digest() != n.View().Digest() || v.ClusterID != n.View().ClusterID || v.Index != n.View().Index {

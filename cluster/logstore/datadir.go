@@ -147,3 +147,8 @@ func checkWritable(dir string) error {
 	}
 	return f.Close()
 }
+
+// Wipe removes the log and the snapshots of dir, which must not be open. The caller syncs dir.
+func Wipe(dir string) error {
+	return errors.Join(removeIfThere(filepath.Join(dir, logFile)), os.RemoveAll(filepath.Join(dir, snapshotDir)))
+}

@@ -27,8 +27,10 @@ against.
 With --members: a majority is lost for good, and this node has survived. Prints
 what may be lost, and on --yes, or a yes typed on a terminal, makes the node's data
 that of a cluster of the members named alone. The node itself has to be among them;
-where others survived, too, name all of them and run the same command on each
-before any of them is started. What the files were before is kept beside them. The
+where others survived, too, name all of them and run the same command on each.
+Only the data of the first named counts: the others are emptied and get it from
+that one. So name first the node whose last entry has the highest term, and of
+those the highest index. What the files were before is kept beside them. The
 nodes that are not named never come back with the data they have: started again,
 they are told so and idle, or end where --join names a recovered node.
 
@@ -37,7 +39,7 @@ names. Passes over that entry for good. It has to be done on every node before a
 of them is started.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newText(""), "data", "the node's data directory (needed)")
-				f.Var(newText(""), "members", "`ID=HOST:PORT[,...]`: the nodes that are left, with their peer addresses")
+				f.Var(newText(""), "members", "`ID=HOST:PORT[,...]`: the nodes that are left, with their peer addresses; the data of the first counts")
 				f.Bool("yes", false, "do it without asking")
 				only(f, newNumber(0, 1, math.MaxInt64), "skip", "`INDEX` of an entry that can't be applied")
 			},
@@ -78,7 +80,11 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 	done := recoveryDone{r, saved}
 	return s.print(done, func() {
 		s.say("recovered; the files as they were are in %s", saved)
-		s.say("start the node as ever; new nodes join through it with an empty data directory and --join %s", addressOf(members, r.Node))
+		if !r.Counts() {
+			s.say("start the node as ever; it waits for %s", members[0].ID)
+			return
+		}
+		s.say("start the node as ever; new nodes join through it with an empty data directory and --join %s", members[0].Address)
 	})
 }
 
@@ -97,15 +103,6 @@ type recoveryDone struct {
 	Saved string `json:"saved"`
 }
 
-func addressOf(members []cluster.RecoveredMember, id string) string {
-	for _, m := range members {
-		if m.ID == id {
-			return m.Address
-		}
-	}
-	return ""
-}
-
 // sayRecovery says what there is, and what may be lost.
 func (s *session) sayRecovery(r *cluster.Recovery) {
 	s.say("node      %s, data in %s", r.Node, r.Dir)
@@ -117,11 +114,7 @@ func (s *session) sayRecovery(r *cluster.Recovery) {
 	s.say("last      entry %d in term %d%s", r.Last, r.Term, made)
 	s.say("content   %s, %s, %s, digest %s", api.Plural(r.Topics, "topic"), api.Plural(r.Routes, "route"), api.Plural(r.MEIDs, "MEID"), r.Digest)
 	s.say("")
-	s.say("entries up to %d are known to be committed", r.Committed)
-	if more := r.Last - min(r.Committed, r.Last); more > 0 {
-		s.say("the %d after that are kept; they may be changes that nobody was told were made", more)
-	}
-	s.say("lost is what the others acknowledged after entry %d without this node, and nobody can tell from here what that is", r.Last)
+	s.sayLoss(r)
 	s.say("")
 	var list, others []string
 	for _, m := range r.Members {
@@ -132,11 +125,26 @@ func (s *session) sayRecovery(r *cluster.Recovery) {
 	}
 	s.say("voters will be %s", strings.Join(list, ", "))
 	if len(others) > 0 {
-		s.say("run the same command on %s, too, before any of them is started", strings.Join(others, ", "))
+		s.say("only the data of %s counts, as it is named first; it leads alone until the others have that from it", r.Members[0].ID)
+		s.say("name first the node whose last entry has the highest term, and of those the highest index: look at each without --yes")
+		s.say("run the same command on %s, too, with the members in the same order", strings.Join(others, ", "))
 	}
 	if len(r.Gone) > 0 {
 		s.say("%s will be members no more, whatever their disks hold", strings.Join(r.Gone, ", "))
 	}
+}
+
+// sayLoss says what becomes of this node's entries.
+func (s *session) sayLoss(r *cluster.Recovery) {
+	if !r.Counts() {
+		s.say("this node will be emptied, and a copy of its files kept; lost is all that %s does not have", r.Members[0].ID)
+		return
+	}
+	s.say("entries up to %d are known to be committed", r.Committed)
+	if more := r.Last - min(r.Committed, r.Last); more > 0 {
+		s.say("the %d after that are kept; they may be changes that nobody was told were made", more)
+	}
+	s.say("lost is what the others acknowledged after entry %d without this node, and nobody can tell from here what that is", r.Last)
 }
 
 var errNoConsent = errors.New("nothing was changed; add --yes to go on")

@@ -33,6 +33,12 @@ func TestRecoverAfterLostMajority(t *testing.T) {
 			t.Errorf("stdout does not say %q: %v", text, o)
 		}
 	}
+	o = floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n2="+lost[0].Peer()+",n1="+n.Peer())
+	for _, text := range []string{"this node will be emptied", "only the data of n2 counts", "highest term"} {
+		if !strings.Contains(o.Stdout, text) {
+			t.Errorf("named second, stdout does not say %q: %v", text, o)
+		}
+	}
 	if o := floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n1="+n.Peer(), "--yes"); o.Exit != 0 || !strings.Contains(o.Stdout, "backup-before-recover-") {
 		t.Fatalf("recover: %v", o)
 	}
