@@ -372,8 +372,8 @@ func (r *Recovery) nextIdentity() logstore.Identity {
 		Incarnation: strconv.FormatUint(incarnation, 10), VoteTerm: r.identity.VoteTerm, CommitIndex: r.Last}
 }
 
-// rewrite puts one snapshot in the place of the log: what configurations are
-// in it must not come again.
+// rewrite puts one snapshot in the place of the log and of all others: what
+// configurations are in them must not come again.
 func (r *Recovery) rewrite(next logstore.Identity, members []fsm.Member) (err error) {
 	d, err := r.store(nil)
 	if err != nil {
@@ -388,6 +388,9 @@ func (r *Recovery) rewrite(next logstore.Identity, members []fsm.Member) (err er
 		return err
 	}
 	if err := r.snapshot(d.snaps, members); err != nil {
+		return err
+	}
+	if err := d.snaps.DropOlder(); err != nil {
 		return err
 	}
 	first, err := d.store.FirstIndex()

@@ -453,3 +453,30 @@ func TestInterruptedRecovery(t *testing.T) {
 		c.WaitReady()
 	})
 }
+
+// TestNoWayBackBehindARecovery: a snapshot from before it has the old members,
+// and must not stand in for a damaged one.
+func TestNoWayBackBehindARecovery(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := lostMajority(t)
+		n := c.Nodes[0]
+		var left []string
+		for _, others := range []string{",n2=h:2,n3=h:3", ",n2=h:2", ""} { // each makes one at the same index
+			recoverNode(t, n, "n1="+n.Address+others)
+			if left, _ = filepath.Glob(filepath.Join(n.Config.DataDir, "snapshots", "*", "state.bin")); len(left) != 1 {
+				t.Fatalf("snapshots: %v", left)
+			}
+		}
+		n.Start()
+		if servers := n.View().Servers; len(servers) != 1 {
+			t.Errorf("servers %v", servers)
+		}
+		n.Kill()
+		if err := os.Truncate(left[0], 10); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.TryStart(); !refusedForDamage(err, n.Config.DataDir) {
+			t.Errorf("started: %v", err)
+		}
+	})
+}

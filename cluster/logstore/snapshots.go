@@ -257,8 +257,20 @@ func (s *Snapshots) keep(m *snapshotMeta) error {
 	defer s.mu.Unlock()
 	s.good = append(s.good, m)
 	slices.SortFunc(s.good, newestFirst)
+	return s.trim(retain)
+}
+
+// DropOlder removes all snapshots but the newest, for good: none of them may stand in for it.
+func (s *Snapshots) DropOlder() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return errors.Join(s.trim(1), syncDir(s.dir))
+}
+
+// trim removes the damaged snapshots and the ones beyond count. The caller holds mu.
+func (s *Snapshots) trim(count int) error {
 	gone := s.damaged
-	for len(s.good) > retain {
+	for len(s.good) > count {
 		last := len(s.good) - 1
 		gone = append(gone, filepath.Join(s.dir, s.good[last].ID))
 		s.good = s.good[:last]
@@ -284,7 +296,13 @@ func removeSnapshot(path string) error {
 
 // newID returns an id that is not in use. It holds no time: order comes from term, index and a counter.
 func (s *Snapshots) newID(term, index uint64) string {
-	for n := 1; ; n++ {
+	n := uint64(1)
+	for _, m := range s.good {
+		if m.Term == term && m.Index == index {
+			n = max(n, parseID(m.ID)[2]+1) // a lower one may be free again
+		}
+	}
+	for ; ; n++ {
 		id := fmt.Sprintf("%d-%d-%d", term, index, n)
 		_, err := os.Lstat(filepath.Join(s.dir, id))
 		_, tmpErr := os.Lstat(filepath.Join(s.dir, id+tmpSuffix))
