@@ -11,6 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// enough is how many entries of large make a file worth compacting, which grows by 16 MiB.
+const enough = 224
+
 // large appends n entries of 256 KiB from index on and returns the next index.
 func large(t *testing.T, s *Store, index uint64, n int) uint64 {
 	t.Helper()
@@ -63,7 +66,7 @@ func TestLargeLogGetsSmallWhileItRuns(t *testing.T) {
 	mustStore(t, s, entries(1, 256))
 	first := appendTime(t, s, 257, 200)
 	s.SetUint64(keyCurrentTerm, 9)
-	next := large(t, s, 457, 400)
+	next := large(t, s, 457, enough)
 	mustStore(t, s, entries(next, 100))
 	if err := s.DeleteRange(1, next-1); err != nil {
 		t.Fatal(err)
@@ -85,13 +88,13 @@ func TestLargeLogGetsSmallAtTheStart(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	db := s.db.(*boltBackend)
-	next := large(t, s, 1, 400)
+	next := large(t, s, 1, enough)
 	mustStore(t, s, entries(next, 100))
 	if err := db.db.DeleteRange(1, next-1); err != nil { // behind the store's back
 		t.Fatal(err)
 	}
 	want := dump(t, s)
-	if z, _ := s.Sizes(); z.FileBytes < 100<<20 {
+	if z, _ := s.Sizes(); z.FileBytes <= compactFree {
 		t.Fatalf("%d bytes are not large", z.FileBytes)
 	}
 	s.Close()
@@ -111,13 +114,16 @@ func TestLargeLogGetsSmallAtTheStart(t *testing.T) {
 func TestCompactingFails(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
-	next := large(t, s, 1, 300)
+	next := large(t, s, 1, enough)
 	mustStore(t, s, entries(next, 10))
 	if err := os.MkdirAll(filepath.Join(dir, logFile+tmpSuffix, "in the way"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.DeleteRange(1, next-1); err != nil {
 		t.Fatal(err)
+	}
+	if size, free := s.db.(*boltBackend).size(); !worthCompacting(size, free) {
+		t.Fatalf("%d of %d bytes are free: nothing was tried, or it did not fail", free, size)
 	}
 	mustStore(t, s, entries(next+10, 10))
 	if got := dump(t, s); len(got) != 21 {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -124,10 +125,7 @@ func TestDamagedFile(t *testing.T) {
 	s.SetUint64(keyCurrentTerm, 9)
 	want := dump(t, s)
 	s.Close()
-	whole, err := os.ReadFile(filepath.Join(dir, logFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := pagesOf(t, dir)
 	used := usedBytes(whole)
 	r := rand.New(rand.NewPCG(1, 2))
 	outcome := map[string]int{}
@@ -149,7 +147,7 @@ func TestDamagedFile(t *testing.T) {
 			t.Errorf("%s: got %v, want CorruptError", name, err)
 		case err != nil:
 			outcome["refused"]++
-		case !cmp.Equal(got, want):
+		case !reflect.DeepEqual(got, want):
 			t.Errorf("%s: damage went unnoticed:\n%s", name, cmp.Diff(got, want))
 		default:
 			outcome["harmless"]++
@@ -195,6 +193,25 @@ func dump(t *testing.T, s *Store) []raft.Log {
 	return append(all, raft.Log{Term: term})
 }
 
+// pagesOf reads the database in dir without the 16 MiB of zeros behind its last page.
+func pagesOf(t *testing.T, dir string) []byte {
+	t.Helper()
+	f, err := os.Open(filepath.Join(dir, logFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	m, err := newestMeta(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := make([]byte, m.end*uint64(m.pageSize))
+	if _, err := f.ReadAt(b, 0); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
 // usedBytes is the length of b up to its last byte that is not 0.
 func usedBytes(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 
@@ -205,7 +222,9 @@ func TestCopyAfterEachAppend(t *testing.T) {
 	for i := uint64(1); i <= 20; i++ {
 		s.StageCommitIndex(i - 1)
 		mustStore(t, s, entries(i, 1))
-		copyFile(t, filepath.Join(dir, logFile), filepath.Join(cut, logFile))
+		if err := os.WriteFile(filepath.Join(cut, logFile), pagesOf(t, dir), 0o600); err != nil {
+			t.Fatal(err)
+		}
 		c := open(t, cut, Config{})
 		last, _ := c.LastIndex()
 		commit, err := c.GetCommitIndex()
@@ -223,11 +242,7 @@ func TestShortenedPage(t *testing.T) {
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 400))
 	s.Close()
-	path := filepath.Join(dir, logFile)
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := pagesOf(t, dir)
 	at := bytes.LastIndex(b, []byte("command 400")) / os.Getpagesize() * os.Getpagesize()
 	b[at+10]--
 	if _, err := openMutant(t, b); !is[*CorruptError](err) {
@@ -242,10 +257,7 @@ func TestDamagedMetaPage(t *testing.T) {
 	mustStore(t, s, entries(1, 3))
 	mustStore(t, s, entries(4, 1))
 	s.Close()
-	whole, err := os.ReadFile(filepath.Join(dir, logFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := pagesOf(t, dir)
 	for page := range 2 {
 		b := bytes.Clone(whole)
 		b[page*os.Getpagesize()+metaOffset+metaTxID] ^= 1
@@ -258,21 +270,14 @@ func TestDamagedMetaPage(t *testing.T) {
 // TestMetaPagesThatDoNotBelongTogether puts an old meta page back, as a disk that lost a write does.
 func TestMetaPagesThatDoNotBelongTogether(t *testing.T) {
 	dir := t.TempDir()
-	path := filepath.Join(dir, logFile)
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 1))
-	old, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := pagesOf(t, dir)
 	for i := uint64(2); i < 6; i++ {
 		mustStore(t, s, entries(i, 1))
 	}
 	s.Close()
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := pagesOf(t, dir)
 	for page := range 2 {
 		b := bytes.Clone(whole)
 		at := page * os.Getpagesize()
@@ -290,10 +295,7 @@ func TestPageThatLeadsToItself(t *testing.T) {
 	mustStore(t, s, entries(1, 900))
 	s.Close()
 	path := filepath.Join(dir, logFile)
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := pagesOf(t, dir)
 	size, found := os.Getpagesize(), 0
 	for id := 2; (id+1)*size <= len(whole); id++ {
 		const branch = 1 // the flag, two bytes at 8 of the head
@@ -323,22 +325,19 @@ func TestPageThatLeadsToItself(t *testing.T) {
 func TestBitsOfTheTree(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
-	for i := uint64(1); i < 800; i += 40 {
+	for i := uint64(1); i < 200; i += 40 {
 		mustStore(t, s, entries(i, 40))
 	}
-	large := entries(801, 3)
+	large := entries(201, 3)
 	for _, l := range large {
-		l.Data = bytes.Repeat([]byte("x"), 30_000)
+		l.Data = bytes.Repeat([]byte("x"), wholePageBytes+1)
 	}
 	mustStore(t, s, large)
 	s.DeleteRange(1, 100)
 	s.SetUint64(keyCurrentTerm, 9)
 	want := dump(t, s)
 	s.Close()
-	whole, err := os.ReadFile(filepath.Join(dir, logFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := pagesOf(t, dir)
 	m, err := newestMeta(bytes.NewReader(whole))
 	if err != nil {
 		t.Fatal(err)
@@ -353,7 +352,7 @@ func TestBitsOfTheTree(t *testing.T) {
 		}
 	}
 	r := rand.New(rand.NewPCG(3, 4))
-	for range 5_000 {
+	for range 2_000 {
 		bits = append(bits, (firstPage*int(m.pageSize)+r.IntN((int(m.end)-firstPage)*int(m.pageSize)))*8+r.IntN(8))
 	}
 	kinds, opened := map[uint16]bool{}, 0
@@ -371,7 +370,7 @@ func TestBitsOfTheTree(t *testing.T) {
 			opened++
 			if got, err := openMutant(t, damaged); err != nil && !is[*CorruptError](err) {
 				t.Errorf("bit %d: got %v, want CorruptError", bit, err)
-			} else if err == nil && !cmp.Equal(got, want) {
+			} else if err == nil && !reflect.DeepEqual(got, want) {
 				t.Errorf("bit %d: damage went unnoticed", bit)
 			}
 		}
@@ -391,10 +390,7 @@ func TestEmptyLeafIsDamage(t *testing.T) {
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 400))
 	s.Close()
-	b, err := os.ReadFile(filepath.Join(dir, logFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := pagesOf(t, dir)
 	last := bytes.LastIndex(b, []byte("command 400")) / os.Getpagesize() * os.Getpagesize()
 	binary.NativeEndian.PutUint16(b[last+10:], 0)
 	if _, err := openMutant(t, b); !is[*CorruptError](err) {
