@@ -397,3 +397,48 @@ func TestEmptyLeafIsDamage(t *testing.T) {
 		t.Errorf("got %v, want CorruptError", err)
 	}
 }
+
+// TestLoweredKeyOfABranch: the keys are still in order, but bbolt looks a page up in its branch
+// by its first key, and at the next write would leave the branch leading to a free page.
+func TestLoweredKeyOfABranch(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir, Config{})
+	mustStore(t, s, entries(1, 100))
+	s.Close()
+	b := pagesOf(t, dir)
+	for at := 0; at < len(b); at += os.Getpagesize() {
+		if p := pageOf(b[at:]); p.kind == branchPage {
+			b[at+pageHead+p.count*elementSize+7] ^= 1 // index 1 becomes 0
+		}
+	}
+	if _, err := openMutant(t, b); !is[*CorruptError](err) {
+		t.Errorf("got %v, want CorruptError", err)
+	}
+}
+
+// TestSoundTreesPass appends, jumps and deletes at both ends, as raft does.
+func TestSoundTreesPass(t *testing.T) {
+	s := open(t, t.TempDir(), Config{})
+	r := rand.New(rand.NewPCG(5, 6))
+	for step := range 40 {
+		first, last, err := s.bounds()
+		if err != nil {
+			t.Fatal(err)
+		}
+		switch at := first + r.Uint64N(last-first+1); r.IntN(4) {
+		case 0:
+			err = s.DeleteRange(first, at)
+		case 1:
+			err = s.DeleteRange(at, last)
+		default:
+			logs := entries(last+1+r.Uint64N(2)*9, 1+r.IntN(250))
+			for _, l := range logs {
+				l.Data = make([]byte, r.IntN(2000)) // few to a page, for branches of branches
+			}
+			err = s.StoreLogs(logs)
+		}
+		if err := errors.Join(err, inspect(s.path)); err != nil {
+			t.Fatalf("step %d: %v", step, err)
+		}
+	}
+}

@@ -168,12 +168,14 @@ func (t *tree) walk(id uint64, depth int, low, high []byte, rule leafRule) error
 	return nil
 }
 
-// inOrder checks that keys rise, from low on and up to high.
+// inOrder checks that keys rise, up to high, and that the first is low itself: bbolt writes a
+// page's first key into its branch (node.spill), and finds it there by that key alone.
 func inOrder(elements []element, low, high []byte) error {
 	for i, e := range elements {
 		switch {
-		case i == 0 && low != nil && bytes.Compare(e.key, low) < 0,
-			i > 0 && bytes.Compare(e.key, elements[i-1].key) <= 0,
+		case i == 0 && low != nil && !bytes.Equal(e.key, low):
+			return errors.New("its first key is not the one that leads to it")
+		case i > 0 && bytes.Compare(e.key, elements[i-1].key) <= 0,
 			high != nil && bytes.Compare(e.key, high) >= 0:
 			return fmt.Errorf("key %d is out of order", i)
 		}
