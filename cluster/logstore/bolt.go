@@ -3,7 +3,9 @@ package logstore
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
@@ -26,6 +28,9 @@ func OpenBolt(path string) (Backend, error) {
 	if err := removeIfThere(path + tmpSuffix); err != nil {
 		return nil, err
 	}
+	if err := createBolt(path); err != nil {
+		return nil, err
+	}
 	if err := inspect(path); err != nil {
 		return nil, err
 	}
@@ -40,6 +45,23 @@ func OpenBolt(path string) (Backend, error) {
 		}
 	}
 	return b, nil
+}
+
+// createBolt makes the database where there is none, or an empty file. It gets its name
+// once its first pages are synced: some of them alone would look like damage for ever.
+func createBolt(path string) error {
+	if info, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) && (err != nil || info.Size() > 0) {
+		return err
+	}
+	tmp := path + tmpSuffix
+	db, err := bbolt.Open(tmp, 0o600, boltOptions())
+	if err == nil {
+		err = db.Close()
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("make %s: %w", path, err), removeIfThere(tmp))
+	}
+	return os.Rename(tmp, path) // Open syncs the directory
 }
 
 func openBolt(path string) (*raftboltdb.BoltStore, error) {
@@ -84,7 +106,9 @@ func openError(path string, file *os.File, err error) error {
 		return &CorruptError{File: path, Err: err}
 	}
 	var system syscall.Errno
-	if errors.As(err, &system) || errors.Is(err, berrors.ErrTimeout) {
+	// Where the file can't grow, bbolt keeps only the text of what the system said.
+	growing := strings.HasPrefix(err.Error(), "file resize error") || strings.HasPrefix(err.Error(), "file sync error")
+	if growing || errors.As(err, &system) || errors.Is(err, berrors.ErrTimeout) {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	return &CorruptError{File: path, Err: err}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +20,9 @@ import (
 func TestMain(m *testing.M) {
 	if dir := os.Getenv("LOGSTORE_TEST_LOCK"); dir != "" {
 		os.Exit(lockInChild(dir))
+	}
+	if dir := os.Getenv("LOGSTORE_TEST_CRAMPED"); dir != "" {
+		syscall.Exit(openCramped(dir)) // os.Exit would write files of coverage
 	}
 	// go-metrics, used by raft, starts one for its default sink.
 	goleak.VerifyTestMain(m)
