@@ -34,6 +34,11 @@ type conn struct {
 	app      string        // the reader's: who asked here
 	proven   atomic.Bool   // something was acknowledged or refused here
 
+	// The session's:
+	address string    // that was dialled
+	due     time.Time // by when an answer is expected, to whichever table; zero: none is
+	mute    bool      // none came in time, and none since
+
 	mu      sync.Mutex
 	session *session // gets the acknowledgements
 	pushed  bool     // a session had it: tables were sent here
@@ -70,6 +75,15 @@ func (c *conn) strange() bool {
 // stranger tells whether the other end may be somebody else: it was dialled, and
 // never answered.
 func (c *conn) stranger() bool { return !c.accepted && !c.proven.Load() }
+
+// suspect tells whether a stranger has had its time to answer.
+func (c *conn) suspect() bool { return c.mute && c.stranger() }
+
+// answered notes that the other end is an app that is able to.
+func (c *conn) answered() {
+	c.proven.Store(true)
+	c.mute, c.due = false, time.Time{}
+}
 
 // read takes messages until the connection ends. It waits for nobody: a
 // program whose acknowledgement does not fit into the socket never sends

@@ -12,23 +12,50 @@ import (
 // step does what is due, and returns when something is due next if nothing
 // happens before.
 func (s *session) step(now time.Time) time.Duration {
-	repeat := s.repeat(now)
+	repeat, wait := s.repeat(now), s.await(now)
+	next := min(repeat, s.lookElsewhere(now))
 	if s.out != nil {
-		if s.overdrawn() {
-			s.conn.abort()
-			s.broken(errMayNot.Error())
-			return 0
-		}
-		if now.Before(s.out.due) {
-			return min(s.out.due.Sub(now), s.untilOver())
-		}
+		return min(next, wait)
+	}
+	return min(next, s.serve(now))
+}
+
+// await ends the wait for the table under way, or returns how long it goes on.
+func (s *session) await(now time.Time) time.Duration {
+	switch {
+	case s.out == nil:
+	case s.overdrawn():
+		s.conn.abort()
+		s.broken(errMayNot.Error())
+	case !now.Before(s.out.due):
 		if s.busy(now) {
 			return s.out.wait
 		}
 		if s.out != nil {
 			s.unanswered(now)
 		}
+	case !s.inTheWay():
+		return min(s.out.due.Sub(now), s.untilOver())
+	case now.Before(s.out.read) || s.conn.untaken():
+		return min(max(s.out.read.Sub(now), readTime/10), s.untilOver())
+	case now.Before(s.conn.due):
+		s.out = nil
+	default:
+		s.unanswered(now)
 	}
+	return 0
+}
+
+// readTime is how long an app that may never answer is left to read a small table.
+const readTime = time.Second
+
+// inTheWay tells whether another table waits for an answer that may never come.
+func (s *session) inTheWay() bool {
+	return (s.conn.mute || s.conn.stranger()) && (s.out.void || s.out.of != s.m.edition.Load()) && s.allowed()
+}
+
+// serve is step with no table under way.
+func (s *session) serve(now time.Time) time.Duration {
 	s.expire(now)
 	e := s.m.edition.Load()
 	switch {
@@ -44,11 +71,10 @@ func (s *session) step(now time.Time) time.Duration {
 		return s.retryAt.Sub(now)
 	case s.base == nil && e == s.last && now.Before(s.repeatAt):
 		return s.repeatAt.Sub(now)
-	case s.base == nil && e == s.last && !s.repeatAt.IsZero() && s.conn.stranger():
-		s.elsewhere()
-		return 0
+	case s.base == nil && e == s.last && s.conn.suspect() && s.dials != nil:
+		return never // the same may be about to go elsewhere
 	case s.base == e:
-		return repeat
+		return never
 	}
 	if c := s.content(e); len(c.texts) > 0 {
 		if pause := s.mayAsk(c, now); pause > 0 {
@@ -57,7 +83,7 @@ func (s *session) step(now time.Time) time.Duration {
 		return s.push(c)
 	}
 	s.holds(e) // nothing that matters to it changed
-	return repeat
+	return never
 }
 
 // askTime is how long a program that was started anew may take to ask.
@@ -95,9 +121,12 @@ func (s *session) push(c *content) time.Duration {
 		return 0
 	}
 	s.m.counts.pushes.Add(1)
-	limit := forSize(s.m.cfg.AckTimeout, c.size)
-	s.out = &push{content: c, wait: limit, due: time.Now().Add(limit), asked: asked}
-	s.setStatus(func(st *status) { st.sent, st.sentAt = c.of.version, time.Now() })
+	now, limit := time.Now(), forSize(s.m.cfg.AckTimeout, c.size)
+	s.out = &push{content: c, wait: limit, due: now.Add(limit), read: now.Add(min(limit, forSize(readTime, c.size))), asked: asked}
+	if s.conn.due.IsZero() {
+		s.conn.due = s.out.due
+	}
+	s.setStatus(func(st *status) { st.sent, st.sentAt = c.of.version, now })
 	return min(limit, s.untilOver())
 }
 
@@ -202,7 +231,7 @@ func (s *session) answered(a *answer) {
 	}
 	s.heard = time.Now()
 	if a.conn == s.conn {
-		s.conn.proven.Store(true)
+		s.conn.answered()
 	}
 	if s.out == nil || !a.For(s.out.id) {
 		return // of something older
@@ -210,7 +239,7 @@ func (s *session) answered(a *answer) {
 	out := s.out
 	s.out, s.silent, s.repeatAt = nil, 0, time.Time{}
 	s.conn.patience(deadAfter)
-	s.conn.proven.Store(true)
+	s.conn.answered()
 	if !a.OK {
 		s.rejected(out, a)
 		return
@@ -273,33 +302,31 @@ func (s *session) busy(now time.Time) bool {
 	return true
 }
 
-// unanswered: what the app holds is not known. On a connection that it
-// never answered on, it may not be the app: the next address is tried, at once in
-// the first two rounds, and later when the pause or another table here was in vain.
-// On another it may be slow, or unable to answer: then the connection is kept, as
-// who finds it closed never answers again.
+// muteHint is what an operator is told of an app that does not answer.
+const muteHint = "changes are still sent; an app that once failed to acknowledge applies them, but acknowledges again only after its restart"
+
+// unanswered: what the app holds is not known. It may be slow, or unable to answer: the
+// connection is kept, as who finds it closed never answers again. On one that it
+// never answered on, it may not be the app: the other addresses are tried
+// meanwhile, at once in the first two rounds, and who takes no more is given up.
 func (s *session) unanswered(now time.Time) {
 	s.m.counts.unanswered.Add(1)
-	out, first, longest := s.out, s.repeatAt.IsZero(), maxRepeat
-	s.setStatus(func(st *status) { st.err = out.what() + " was not acknowledged" })
+	out, c := s.out, s.conn
+	if c.stranger() && c.untaken() {
+		c.abort()
+		s.broken("given up at " + c.nc.RemoteAddr().String())
+		return
+	}
+	s.setStatus(func(st *status) { st.err = out.what() + " was not acknowledged: " + muteHint })
 	s.out, s.base = nil, nil
-	if s.conn.stranger() {
-		s.torn = s.torn || !out.whole()
-		longest = forSize(s.m.cfg.Redial, out.size)
+	if !out.void {
+		s.repeatAt = now.Add(pauses(s.silent, maxRepeat))
 	}
-	s.repeatAt = now.Add(pauses(s.silent, longest))
+	if !c.mute && s.silent >= 2*len(s.control) {
+		s.dialAt = now.Add(pauses(s.silent, forSize(s.m.cfg.Redial, out.size)))
+	}
 	s.silent++
-	if s.conn.stranger() && (!first || s.silent <= 2*len(s.control)) {
-		s.elsewhere()
-	}
-}
-
-// elsewhere has the next address tried in the place of one where nobody
-// answers. What was sent there may have reached the app all the same, and be read
-// after what it is sent next.
-func (s *session) elsewhere() {
-	s.astray = true
-	s.broken("no answer from " + s.conn.nc.RemoteAddr().String())
+	c.mute, c.due = true, time.Time{}
 }
 
 const (

@@ -3,6 +3,7 @@ package manager
 import (
 	"fmt"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -23,11 +24,35 @@ func (s *session) reach(now time.Time) time.Duration {
 	}
 	address := s.control[s.dialNext%len(s.control)]
 	s.dialNext++
+	if s.conn != nil && (s.conn.address == address || !slices.Contains(s.control, s.conn.address)) { // all others were tried
+		s.dialAt = now.Add(s.m.cfg.Redial)
+		return s.m.cfg.Redial
+	}
 	dials := make(chan dialed, 1)
 	if s.m.spawn(func() { dials <- s.m.dial(address) }) {
 		s.dials = dials
 	}
 	return never
+}
+
+// lookElsewhere tries the app's other addresses while nobody answers at this
+// one, and returns when there is something to do.
+func (s *session) lookElsewhere(now time.Time) time.Duration {
+	if s.conn == nil || !s.conn.suspect() {
+		return never
+	}
+	return s.reach(now)
+}
+
+// move leaves a connection where nobody answers. What was sent there may have reached
+// the app all the same: it is left time to read it, and may do so after what it is sent next.
+func (s *session) move() {
+	if s.out != nil {
+		s.retryAt = s.out.read
+	}
+	s.part()
+	s.conn, s.out, s.repeatAt = nil, nil, time.Time{}
+	s.astray, s.torn = true, s.torn || s.m.cfg.Chunk > 0
 }
 
 func (m *Manager) dial(address string) dialed {
@@ -40,14 +65,20 @@ func (m *Manager) dial(address string) dialed {
 }
 
 // connected takes a connection that was dialled, unless the app has come by
-// itself.
+// itself, or it leads where the one there is does.
 func (s *session) connected(d dialed) {
 	s.dials = nil
 	if d.err != nil {
-		s.failed(d)
+		if s.conn == nil {
+			s.failed(d)
+		}
 		return
 	}
+	if s.conn != nil && s.conn.suspect() && s.conn.nc.RemoteAddr().String() != d.nc.RemoteAddr().String() {
+		s.move()
+	}
 	c := newConn(s.m, d.nc)
+	c.address = d.address
 	if s.conn != nil || s.m.ctx.Err() != nil || !s.m.take(c) {
 		_ = d.nc.Close()
 		return

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -225,7 +224,7 @@ func TestWrongHostForLong(t *testing.T) {
 			g := newGroup(t)
 			m := serve(t, g, func(c *Config) { c.AckTimeout, c.Redial = 50*time.Millisecond, 300*time.Millisecond })
 			g.load(t, "mse|100|-1|a:1")
-			wrong, taken := takesAll(t)
+			wrong := takesAll(t)
 			a := start(t, "")
 			if err := a.RefuseControl(true); err != nil {
 				t.Fatal(err)
@@ -242,29 +241,23 @@ func TestWrongHostForLong(t *testing.T) {
 					return ok()
 				})
 			}
-			rounds := uint64(2 * len(control))
-			waits("the wrong host was tried more than two rounds", func() bool { return m.Stats().Unanswered > rounds+2 })
+			waits("the wrong host was sent several tables", func() bool { return m.Stats().Unanswered > 2 })
 			if err := a.RefuseControl(false); err != nil {
 				t.Fatal(err)
 			}
 			waits("the app has the table", func() bool { return goes(a, 100) == "a:1" })
-			if !changing {
-				// The app may have been sent more than one, had it been slow to answer.
-				eventually(t, "each connection had one table", func() bool { return uint64(taken.Load())+uint64(len(a.History())) >= m.Stats().Pushes })
-			}
 			noFaults(t, a)
 		})
 	}
 }
 
 // takesAll takes connections, and says nothing.
-func takesAll(t *testing.T) (address string, taken *atomic.Int64) {
+func takesAll(t *testing.T) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	taken = new(atomic.Int64)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -273,12 +266,11 @@ func takesAll(t *testing.T) (address string, taken *atomic.Int64) {
 			if err != nil {
 				return
 			}
-			taken.Add(1)
 			t.Cleanup(func() { _ = nc.Close() })
 		}
 	}()
 	t.Cleanup(func() { _ = l.Close(); <-ended })
-	return l.Addr().String(), taken
+	return l.Addr().String()
 }
 
 // What was sent where nobody answered in time may have been read by the app after
@@ -288,10 +280,8 @@ func TestUnansweredElsewhereIsMadeGood(t *testing.T) {
 	m := serve(t, g, func(c *Config) { c.AckTimeout, c.Late = 200*time.Millisecond, 300*time.Millisecond })
 	g.load(t, "mse|100|-1|a:1")
 	a := start(t, "")
-	a.StopReading(true)
-	g.must(t, fsm.RegisterApp{Name: a.ID(), Node: "n1", Control: []string{a.ControlAddress()}})
-	eventually(t, "it is dialled again", func() bool { return m.Stats().Unanswered > 1 })
-	a.StopReading(false)
+	wrong := takesAll(t)
+	g.must(t, fsm.RegisterApp{Name: a.ID(), Node: "n1", Control: []string{wrong, a.ControlAddress()}})
 	settle(t, g, m, rmrapp.Fleet{a})
 	wait(t, a, "has everything once more where it answered", func(a *rmrapp.App) bool {
 		tables, newest := map[int]int{}, 0 // by connection: what it is late to read on older ones comes in between

@@ -242,17 +242,15 @@ func TestLateAnswersAreAnswers(t *testing.T) {
 			defer l.Close()
 			m := serve(t, g, func(c *Config) { c.AckTimeout = 2 * time.Second }) // the last answer is in time
 			g.must(t, fsm.RegisterApp{Name: "app0:43086", Node: "n1", Control: []string{l.Addr().String()}})
-			const kept = 3 // the connection that is kept for a while
-			var nc net.Conn
-			for range kept {
-				if nc, err = l.Accept(); err != nil {
-					t.Fatal(err)
-				}
-				defer nc.Close()
+			nc, err := l.Accept()
+			if err != nil {
+				t.Fatal(err)
 			}
+			defer nc.Close()
 			a := newActor(t, nc)
-			table, id := a.begins("newrt")
-			eventually(t, "nobody waits for the answer", func() bool { return m.Stats().Unanswered == kept })
+			a.begins("newrt")
+			table, id := a.begins("newrt") // after which there is a pause
+			eventually(t, "nobody waits for the answer", func() bool { return m.Stats().Unanswered >= 2 })
 			a.answer(table, recording(t, name)[0], map[string]string{"table-push-ok": "rt-1", "table-push-err": "rt-2"}[name], id)
 			table, id = a.begins("newrt")
 			a.answer(table, recording(t, "table-push-ok")[0], "rt-1", id)

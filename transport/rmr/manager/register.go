@@ -82,9 +82,10 @@ func (s *session) registered(serial uint64) {
 	s.noteAck()
 }
 
-// expire has an app forgotten that gave no sign of life for long.
+// expire has an app forgotten that gave no sign of life for long. A connection
+// that stays open is one.
 func (s *session) expire(now time.Time) {
-	if now.Sub(s.heard) < s.m.cfg.Expire || now.Before(s.forgetAt) || !s.allowed() {
+	if s.conn != nil || now.Sub(s.heard) < s.m.cfg.Expire || now.Before(s.forgetAt) || !s.allowed() {
 		return
 	}
 	s.forgetAt = now.Add(time.Minute)

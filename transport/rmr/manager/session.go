@@ -57,6 +57,7 @@ type push struct {
 	*content
 	wait  time.Duration
 	due   time.Time // when wait is over; then it counts as not answered
+	read  time.Time // when an app that can't answer is taken to have read it
 	void  bool      // an answer says nothing about what the app holds
 	asked bool      // it answers a request
 }
@@ -104,7 +105,7 @@ func (s *session) wait(timer <-chan time.Time) {
 	if s.conn != nil {
 		ended = s.conn.done
 	}
-	lives := s.conn != nil && s.base != nil // the system at the other end answers for it
+	c := s.conn
 	select {
 	case <-s.m.ctx.Done():
 	case a := <-s.asks:
@@ -122,7 +123,8 @@ func (s *session) wait(timer <-chan time.Time) {
 	case <-s.wake:
 	case <-timer:
 	}
-	if lives {
+	// The system at the other end answers for the app, unless it takes connections only to close them.
+	if c != nil && (!c.stranger() || time.Since(c.since) >= min(s.m.cfg.AckTimeout, s.m.cfg.Expire)) {
 		s.heard = time.Now()
 	}
 }
@@ -241,7 +243,7 @@ func (s *session) broken(why string) {
 		s.torn, s.astray = s.torn || len(s.out.texts) > 1, true
 	}
 	s.conn, s.owed, s.out, s.base = nil, false, nil, nil
-	s.dialAt, s.repeatAt = time.Now().Add(s.dialWait), time.Time{}
+	s.dialAt, s.repeatAt, s.silent = time.Now().Add(s.dialWait), time.Time{}, 0
 	s.setStatus(func(st *status) { st.connected, st.err = false, why })
 	if s.reg != nil && s.last == nil {
 		s.reg.cancel() // it will ask again
@@ -265,9 +267,9 @@ func (s *session) allowed() bool {
 func (s *session) part() {
 	switch {
 	case s.conn == nil:
-	case s.out == nil:
+	case s.out == nil && !s.conn.mute:
 		_ = s.conn.nc.Close()
-	case s.out.whole() && s.conn.untaken():
+	case s.out != nil && s.out.whole() && s.conn.untaken():
 		s.conn.abort()
 	default:
 		s.conn.linger()
