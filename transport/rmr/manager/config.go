@@ -75,7 +75,7 @@ type Config struct {
 
 func (c Config) filled() Config {
 	orElse(&c.Lease, time.Second)
-	c.Lease = max(c.Lease, 500*time.Millisecond)
+	c.Lease = max(c.Lease, minLease)
 	orElse(&c.Expire, 24*time.Hour)
 	orElse(&c.Connections, 4096)
 	orElse(&c.Apps, fsm.MaxApps)
@@ -104,9 +104,15 @@ func orElse[T comparable](field *T, value T) {
 	}
 }
 
-// margin is how much longer than the lease the leader waits before it takes
-// a node for out: clocks of two machines do not run at quite the same pace.
-func (c *Config) margin() time.Duration { return max(c.Lease/5, 100*time.Millisecond) }
+const minLease = 500 * time.Millisecond
+
+// ownLease is the lease that a leader gives itself. It need not outlast an
+// election, and is waited for after one.
+func (c *Config) ownLease() time.Duration { return max(c.Lease/2, minLease) }
+
+// withMargin is how long the leader waits before it takes a node with such a lease
+// for out: clocks of two machines do not run at quite the same pace.
+func withMargin(lease time.Duration) time.Duration { return lease + max(lease/5, 100*time.Millisecond) }
 
 // forSize adds to a time limit what so many bytes may take.
 func forSize(limit time.Duration, bytes int) time.Duration {

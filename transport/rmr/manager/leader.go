@@ -20,6 +20,10 @@ type roll struct {
 	heard    map[string]time.Time
 	known    map[string]time.Time // when a node was first seen in the group
 	resigned map[string]bool
+
+	seen        string    // who led at the last look
+	former      string    // who led right before this node, if that is known
+	formerSince time.Time // its leases are its own, or were asked for before
 }
 
 func newRoll() *roll {
@@ -78,12 +82,27 @@ func (r *roll) resign(node string) {
 func (m *Manager) lead(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := m.cfg.Group.LeaderChanged()
+		m.roll.sees(m.cfg.Group.LeaderID(), m.node, time.Now())
 		m.roll.leads(m.cfg.Group.IsLeader(), time.Now())
 		if err := m.assign(ctx); err != nil && ctx.Err() == nil {
 			m.complain.warn("apps of dead nodes could not be given to others", "error", err)
 		}
 		waitFor(ctx, changed, m.cfg.Lease/12)
 	}
+}
+
+// sees notes who leads; "" is nobody.
+func (r *roll) sees(leader, self string, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case leader == r.seen:
+	case leader != "" && leader != self:
+		r.former, r.formerSince = leader, now
+	case r.seen == self:
+		r.former = ""
+	}
+	r.seen = leader
 }
 
 func (r *roll) leads(leads bool, now time.Time) {
@@ -104,7 +123,7 @@ func (m *Manager) assign(ctx context.Context) error {
 		return nil
 	}
 	v := m.cfg.Group.View()
-	op := m.roll.serving(v, time.Now(), m.cfg.Lease+m.cfg.margin())
+	op := m.roll.serving(v, time.Now(), withMargin(m.cfg.Lease), withMargin(m.cfg.ownLease()))
 	if v.Version < servingVersion || len(op.Out)+len(op.In)+len(op.Assign) == 0 {
 		return nil
 	}
@@ -121,8 +140,9 @@ func (m *Manager) assign(ctx context.Context) error {
 // state.
 const servingVersion = 3
 
-// serving returns the change that is due.
-func (r *roll) serving(v *fsm.View, now time.Time, limit time.Duration) fsm.SetServing {
+// serving returns the change that is due. A lease is over after limit, one that a
+// leader gave itself after own.
+func (r *roll) serving(v *fsm.View, now time.Time, limit, own time.Duration) fsm.SetServing {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var op fsm.SetServing
@@ -133,6 +153,9 @@ func (r *roll) serving(v *fsm.View, now time.Time, limit time.Duration) fsm.SetS
 	dead := func(node string) bool {
 		if r.resigned[node] || r.known[node].IsZero() {
 			return true
+		}
+		if node == r.former {
+			return now.Sub(r.since) > own && now.Sub(latest(r.formerSince, r.heard[node])) > limit
 		}
 		last := latest(r.since, r.heard[node], r.known[node])
 		return now.Sub(last) > limit

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -73,7 +74,7 @@ func TestServing(t *testing.T) {
 		}
 		view := *v
 		view.Distribution.Out = test.out
-		op := r.serving(&view, now, limit)
+		op := r.serving(&view, now, limit, limit/2)
 		got := fmt.Sprintf("out %v in %v", op.Out, op.In)
 		for _, a := range op.Assign {
 			got += " " + a.Name + ">" + a.Node
@@ -81,6 +82,44 @@ func TestServing(t *testing.T) {
 		if got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
+	}
+}
+
+// Who led before is waited for as long as its own lease lasts, unless it may have another one.
+func TestFormerLeaderIsOutSooner(t *testing.T) {
+	const limit, own = 10 * time.Second, 5 * time.Second
+	v := &fsm.View{Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
+	for name, test := range map[string]struct {
+		leaders []string // a second each, before n1
+		heard   bool
+		after   time.Duration
+	}{
+		"it led for long":    {[]string{"n2", "n2", "n2", "n2", "n2", "n2", ""}, false, own},
+		"it had just begun":  {[]string{"n3", "n2", ""}, false, limit - 2*time.Second},
+		"it had begun again": {[]string{"n2", "n2", "", "n2"}, false, limit - time.Second},
+		"another led since":  {[]string{"n2", "n3", ""}, false, limit},
+		"this one led since": {[]string{"n2", "n1", ""}, false, limit},
+		"it asked this one":  {[]string{"n2", "n2", ""}, true, limit},
+	} {
+		r, now := newRoll(), time.Now()
+		for _, leader := range append(test.leaders, "n1") {
+			now = now.Add(time.Second)
+			r.sees(leader, "n1", now)
+			r.leads(leader == "n1", now)
+		}
+		if test.heard {
+			r.hear("n2", now)
+		}
+		for _, d := range []time.Duration{0, test.after, test.after + 1} {
+			if out := r.serving(v, now.Add(d), limit, own).Out; slices.Contains(out, "n2") != (d > test.after) {
+				t.Errorf("%s: out after %v: %v", name, d, out)
+			}
+		}
+	}
+	m := serve(t, newGroup(t))
+	eventually(t, "the leader has a lease", m.lease.valid)
+	if left := m.lease.left(); left > m.cfg.ownLease() {
+		t.Errorf("it lasts %v", left)
 	}
 }
 

@@ -99,7 +99,7 @@ func (m *Manager) keepLease(ctx context.Context) {
 	for ctx.Err() == nil {
 		asked := time.Now()
 		changed := m.cfg.Group.LeaderChanged()
-		rest := m.cfg.Lease / 4
+		rest := m.leaseFrom(m.cfg.Group.LeaderID()) / 4
 		if !m.lease.wanted() {
 			rest = m.cfg.Lease / 6
 		} else if err := m.renew(ctx, asked); err != nil {
@@ -110,6 +110,14 @@ func (m *Manager) keepLease(ctx context.Context) {
 		}
 		waitFor(ctx, changed, time.Until(asked.Add(rest)))
 	}
+}
+
+// leaseFrom returns how long a lease lasts that this node has from a leader.
+func (m *Manager) leaseFrom(leader string) time.Duration {
+	if leader == m.node {
+		return m.cfg.ownLease()
+	}
+	return m.cfg.Lease
 }
 
 // renew asks the leader. The lease runs from before the question; it counts
@@ -133,7 +141,7 @@ func (m *Manager) renew(ctx context.Context, asked time.Time) error {
 	if err := m.reach(ctx, index); err != nil {
 		return err
 	}
-	if m.lease.extend(asked.Add(m.cfg.Lease), index) {
+	if m.lease.extend(asked.Add(m.leaseFrom(leader)), index) {
 		m.wakeAll()
 	}
 	return nil
