@@ -47,7 +47,7 @@ func TestNodeThatDiesInTheMiddleOfATable(t *testing.T) {
 	c := startThree(t, "--rtg-chunk", "4096")
 	dies, lives := c.Nodes[0], c.Nodes[1]
 	loadRoutes(t, lives, "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
-	apps := startApps(t, 2, func(int) rmrapp.Config { return asking(dies, rmrapp.Config{}) })
+	apps := startApps(t, 2, func(int) rmrapp.Config { return asking(dies, rmrapp.Config{Forgiving: true}) })
 	torn, healthy := apps[0], apps[1:]
 	waitTables(t, apps, shown(lives))
 	torn.StopReading(true)

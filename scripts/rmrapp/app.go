@@ -46,6 +46,7 @@ type incarnation struct {
 	ctl    sync.Mutex // held while a message to the control port is dealt with
 	opener *conn      // what the open table began on
 	opened routing.Kind
+	mute   bool // an acknowledgement could not be sent
 
 	table  sync.RWMutex // guards reader
 	reader routing.Reader

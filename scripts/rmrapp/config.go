@@ -41,6 +41,9 @@ type Config struct {
 	Within func(f func() error) error
 	// Limit is the longest frame that is taken, in bytes; 64 MiB if zero.
 	Limit int
+	// Forgiving has it go on acknowledging after it once could not, which the library
+	// does not: for who waits for acknowledgements where connections end at any moment.
+	Forgiving bool
 }
 
 func (c Config) filled() Config {

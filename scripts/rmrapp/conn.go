@@ -34,6 +34,18 @@ func (c *conn) over() bool {
 	}
 }
 
+// hungUp tells whether the end of the connection is the next to be read. The library
+// reads in a thread of its own, and knows it before it answers.
+func (c *conn) hungUp() (yes bool) {
+	if raw, err := c.nc.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			n, _, err := unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK)
+			yes = n == 0 && err == nil
+		})
+	}
+	return yes
+}
+
 // read takes messages until the connection ends.
 func (c *conn) read(ctx context.Context) {
 	defer c.drop()

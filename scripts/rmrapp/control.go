@@ -74,12 +74,17 @@ func (a *App) SetAnswer(how Answer) { a.answer.Store(int32(how)) }
 
 var errNoWay = errors.New("no source, and the transaction was consumed by the first acknowledgement")
 
+var errHungUp = errors.New("the other end has closed the connection")
+
 // acknowledge sends the answer to a table that came in m, which is the nth
 // of its message, from 1.
 func (r *incarnation) acknowledge(ctx context.Context, c *conn, m *proto.Message, answer string, nth int) error {
 	ack := m.Reply(proto.TypeAck, []byte(answer), nil, nil)
 	ack.SubID = proto.NoSubID
 	if nth == 1 {
+		if len(m.Src) == 0 && c.hungUp() {
+			return errHungUp
+		}
 		return r.control.reply(ctx, c, string(m.Src), ack)
 	}
 	// The first one took the received message with it.

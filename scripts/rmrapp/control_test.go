@@ -218,3 +218,26 @@ func TestAcknowledgesWhereItAsked(t *testing.T) {
 		t.Errorf("%v", h)
 	}
 }
+
+// After an acknowledgement that found its connection closed, tables are applied and none is acknowledged.
+func TestNeverAcknowledgesAgain(t *testing.T) {
+	for _, forgiving := range []bool{false, true} {
+		m := newManager(t)
+		a := started(t, Config{Forgiving: forgiving})
+		r := a.now()
+		nc := m.dial(a.ControlAddress())
+		r.ctl.Lock() // it is busy until the connection has ended
+		m.push(nc, "", table("t1"))
+		_ = nc.Close()
+		for ctx, tick, ended := soon(t), time.Tick(time.Millisecond), false; !ended && ctx.Err() == nil; <-tick {
+			r.control.each(func(c *conn) { ended = ended || c.hungUp() })
+		}
+		r.ctl.Unlock()
+		wait(t, a, "could not answer", func(a *App) bool { e, _ := a.Last(); return e.Unsent != "" })
+		m.push(m.dial(a.ControlAddress()), "", table("t2"))
+		wait(t, a, "has the next table", func(a *App) bool { return len(a.History()) == 2 })
+		if e, _ := a.Last(); !e.Applied || (e.Unsent == "") != forgiving {
+			t.Errorf("forgiving %v: %v", forgiving, e)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package rmrapp
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
 
 	"floe/routing"
@@ -93,7 +94,7 @@ func (r *incarnation) answer(ctx context.Context, c *conn, m *proto.Message, e E
 	if nth == 2 {
 		c.fault(SecondAnswer, "%q", e.Answer)
 	}
-	if r.app.mode() == Silent {
+	if r.app.mode() == Silent || r.mute {
 		e.Unsent = "silent"
 		r.app.happened(e)
 		return
@@ -101,6 +102,7 @@ func (r *incarnation) answer(ctx context.Context, c *conn, m *proto.Message, e E
 	kept := r.app.happened(e)
 	if err := r.acknowledge(ctx, c, m, e.Answer, nth); err != nil {
 		r.app.unsent(kept, err.Error())
+		r.mute = !r.app.cfg.Forgiving && !errors.Is(err, net.ErrClosed) // not for what a test dropped
 	}
 }
 

@@ -227,7 +227,7 @@ func soon(t testing.TB) context.Context {
 // start starts a simulated app that asks at an address.
 func start(t testing.TB, manager string, change ...func(*rmrapp.Config)) *rmrapp.App {
 	t.Helper()
-	cfg := rmrapp.Config{RouteManager: manager, Every: 200 * time.Millisecond}
+	cfg := rmrapp.Config{RouteManager: manager, Every: 200 * time.Millisecond, Forgiving: true} // a lease may end at any moment of a busy machine
 	for _, f := range change {
 		f(&cfg)
 	}
