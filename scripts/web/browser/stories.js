@@ -153,7 +153,8 @@ async function names(visit, facts) {
   await visit.done(page);
 }
 
-// shapes: whatever the graph is like, no two topics are drawn over each other, and links go from border to border.
+// shapes: whatever the graph is like, no two topics are drawn over each other, links go from border to border,
+// and a label lies on the line of its link and on no other.
 async function shapes(visit) {
   const page = await visit.open();
   const wrong = await page.evaluate(async () => {
@@ -163,8 +164,8 @@ async function shapes(visit) {
     const wrong = [];
     for (let round = 0; round < 60; round++) {
       const nodes = Array.from({ length: 1 + random(60) }, (_, i) => ({ id: i, w: 56 + random(120), h: 40 }));
-      const links = Array.from({ length: random(90) }, () => ({ from: random(nodes.length), to: random(nodes.length), label: 44 }));
-      const { width, height, place, lines } = layout(nodes, links, { down: round % 2 === 1, room: 900 });
+      const links = Array.from({ length: random(90) }, () => ({ from: random(nodes.length), to: random(nodes.length), w: 44, h: 31 }));
+      const { width, height, place, lines, labels } = layout(nodes, links, { down: round % 2 === 1, room: 900 });
       const boxes = nodes.map((n) => ({ ...n, ...place.get(n.id) }));
       boxes.forEach((a, i) => {
         if (!(a.x - a.w / 2 > -1 && a.y - a.h / 2 > -1 && a.x + a.w / 2 < width + 1 && a.y + a.h / 2 < height + 1)) wrong.push(`${round}: node ${i} is outside`);
@@ -173,6 +174,9 @@ async function shapes(visit) {
       for (const l of links) {
         const points = lines.get(l), at = (p, n) => Math.abs(p[0] - boxes[n].x) < boxes[n].w / 2 + 1 && Math.abs(p[1] - boxes[n].y) < boxes[n].h / 2 + 1;
         if (!points || !at(points[0], l.from) || !at(points.at(-1), l.to)) wrong.push(`${round}: the line from ${l.from} to ${l.to} is ${points}`);
+        const { x, y } = labels.get(l), spans = (a, b, mid, size) => Math.min(a, b) < mid + size / 2 - 1 && Math.max(a, b) > mid - size / 2 + 1;
+        const under = links.filter((o) => lines.get(o).some((p, i, all) => i > 0 && spans(all[i - 1][0], p[0], x, l.w) && spans(all[i - 1][1], p[1], y, l.h)));
+        if (!under.includes(l) || under.some((o) => o.from !== l.from || o.to !== l.to)) wrong.push(`${round}: the label from ${l.from} to ${l.to} lies on ${under.length} lines`);
       }
     }
     return wrong;

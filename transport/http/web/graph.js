@@ -70,15 +70,12 @@ export class Graph {
       n.w = Math.max(n.more ? 84 : 56, Math.ceil(measure(n.text)) + 26);
       n.h = 40;
     }
-    const ways = new Set(links.map((l) => l.a + l.b));
-    for (const l of links) l.paired = l.a !== l.b && ways.has(l.b + l.a);
-    const placed = layout(nodes, links.map((l) => ({ from: l.a, to: l.b, of: l, label: (down ? 32 : labelWidth(l)) * (l.paired ? 2 : 1) })), { down, room: this.box.clientWidth * (down ? 1 : 1.15) });
+    const placed = layout(nodes, links.map((l) => ({ from: l.a, to: l.b, of: l, w: labelWidth(l), h: 31 })), { down, room: this.box.clientWidth * (down ? 1 : 1.15) });
     this.size = { w: placed.width + 24, h: placed.height + 24 };
     this.edges = [];
     const lines = svg('g', { class: 'lines' });
     const labels = svg('g', { class: 'labels' });
-    const taken = nodes.map((n) => ({ ...placed.place.get(n.id), w: n.w + 4, h: n.h + 4 }));
-    for (const [line, points] of placed.lines) this.edge(line.of, points, down, lines, labels, taken);
+    for (const [line, points] of placed.lines) this.edge(line.of, points, placed.labels.get(line), down, lines, labels);
     const boxes = svg('g', {}, ...nodes.map((n) => this.node(n, placed.place.get(n.id))));
     const about = `${nodes.length} nodes and ${links.length} links drawn; the table below says the same`;
     this.picture = svg('svg', { viewBox: `-12 -12 ${this.size.w} ${this.size.h}`, role: 'group', 'aria-label': about }, arrowhead(), lines, labels, boxes);
@@ -99,16 +96,15 @@ export class Graph {
     return n.group;
   }
 
-  edge(l, points, down, lines, labels, taken) {
+  edge(l, points, spot, down, lines, labels) {
     const path = svg('path', { d: curve(points, down), 'marker-end': 'url(#arrow)' });
     lines.append(path);
     const cost = costText(l.cost);
-    const spot = free(points, { w: labelWidth(l), h: 31 }, taken, down, l.paired ? [0.3, 0.7, ...spots] : spots);
-    const text = svg('text', { x: spot.x, y: spot.y - 2, 'text-anchor': 'middle' }, cost);
+    const words = svg('text', { x: spot.x, y: spot.y + 4, 'text-anchor': 'middle' }, cost);
     const flow = svg('text', { class: 'rate', x: spot.x, y: spot.y + 11, 'text-anchor': 'middle' });
-    const plate = svg('rect', { x: spot.x - measure(cost) / 2 - 5, y: spot.y - 15, width: measure(cost) + 10, height: 17, rx: 5 });
-    labels.append(svg('g', { class: 'label' }, svg('title', {}, `${plain(l.from)} → ${plain(l.to)}, cost ${l.cost}`), plate, text, flow));
-    this.edges.push({ l, path, flow, plate, spot });
+    const plate = svg('rect', { x: spot.x - measure(cost) / 2 - 5, y: spot.y - 9, width: measure(cost) + 10, height: 17, rx: 5 });
+    labels.append(svg('g', { class: 'label' }, svg('title', {}, `${plain(l.from)} → ${plain(l.to)}, cost ${l.cost}`), plate, words, flow));
+    this.edges.push({ l, path, words, flow, plate, spot });
   }
 
   mark() {
@@ -140,13 +136,15 @@ export class Graph {
   }
 
   // label writes a rate below a link's cost, on a plate that keeps the line off both.
-  label({ l, flow, plate, spot }, text) {
+  label({ l, words, flow, plate, spot }, text) {
     if (flow.textContent === text) return;
     write(flow, text);
     const width = Math.max(measure(costText(l.cost)), measure(text)) + 10;
     plate.setAttribute('width', width);
     plate.setAttribute('x', spot.x - width / 2);
     plate.setAttribute('height', text ? 30 : 17);
+    plate.setAttribute('y', spot.y - (text ? 15 : 9));
+    words.setAttribute('y', spot.y + (text ? -2 : 4));
   }
 
   // write says what is drawn as text.
@@ -262,35 +260,6 @@ function curve(points, down) {
     [x, y] = [u, v];
   }
   return d;
-}
-
-// spots are the parts of a line at which its label may be, the best first.
-const spots = [0.5, 0.4, 0.6, 0.3, 0.7, 0.22, 0.78, 0.15, 0.85];
-
-// free finds a place for a label on a line, or beside it, where nothing is yet.
-function free(points, size, taken, down, parts) {
-  let best;
-  for (const aside of [0, -0.65, 0.65, -1.3, 1.3]) {
-    for (const t of parts) {
-      const spot = { ...along(points, t, down), ...size };
-      spot[down ? 'x' : 'y'] += aside * (down ? size.w : size.h);
-      const hits = taken.filter((b) => Math.abs(b.x - spot.x) < (b.w + spot.w) / 2 && Math.abs(b.y - spot.y) < (b.h + spot.h) / 2).length;
-      if (!best || hits < best.hits) best = { ...spot, hits };
-    }
-    if (!best.hits) break;
-  }
-  taken.push(best);
-  return best;
-}
-
-// along is the point of curve at a part of the way through all points.
-function along(points, t, down) {
-  const at = t * (points.length - 1);
-  const i = Math.min(points.length - 2, Math.floor(at));
-  const [a, b] = [points[i], points[i + 1]];
-  const f = at - i;
-  const fast = 1.5 * f * (1 - f) + f * f * f, slow = f * f * (3 - 2 * f); // Bézier's curve along, and across
-  return { x: a[0] + (b[0] - a[0]) * (down ? slow : fast), y: a[1] + (b[1] - a[1]) * (down ? fast : slow) };
 }
 
 function arrowhead() {

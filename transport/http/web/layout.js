@@ -1,24 +1,26 @@
 // Where the nodes and links of a graph are drawn: in layers, as links lead,
 // each connected part for itself. Pure: numbers in, numbers out.
 
-const between = { layers: 64, label: 46, nodes: 22, parts: 34 };
+const between = { layers: 16, fan: 96, labels: 6, loop: 14, nodes: 22, parts: 34 };
 
-// layout takes nodes {id, w, h} and links {from, to} by id, with the size of
-// the label along the link. It returns width,
-// height, nodes with x and y of their centre, and for each link the points
-// that its line goes through, from border to border. With down, links lead
-// downwards instead of to the right. Room is the width to fill.
+// layout takes nodes {id, w, h} and links {from, to, w, h} by id, with the size
+// of their label. It returns width, height, nodes and labels with x and y of
+// their centre, and for each link the points that its line goes through, from
+// border to border. A label lies on its own line and on no other. With down,
+// links lead downwards instead of to the right. Room is the width to fill.
 export function layout(nodes, links, { down = false, room = 900 } = {}) {
   const parts = split(nodes, links).map((p) => arrange(p, down));
   parts.sort((a, b) => b.links.length - a.links.length || b.nodes.length - a.nodes.length);
   const size = pack(parts, Math.max(room, ...parts.map((p) => p.width)));
   const place = new Map();
   const lines = new Map();
+  const labels = new Map();
   for (const p of parts) {
     for (const n of p.nodes) place.set(n.id, { x: n.x + p.left, y: n.y + p.top });
     for (const l of p.links) lines.set(l.link, l.points.map(([x, y]) => [x + p.left, y + p.top]));
+    for (const { link, label: [x, y] } of p.links) labels.set(link, { x: x + p.left, y: y + p.top });
   }
-  return { ...size, place, lines };
+  return { ...size, place, lines, labels };
 }
 
 // split returns the connected parts.
@@ -59,13 +61,15 @@ function pack(parts, room) {
 
 // arrange lays out one part. "Along" is the way that links lead, "across" the other.
 function arrange(part, down) {
-  const cells = part.nodes.map((n) => ({ id: n.id, along: down ? n.h : n.w, across: down ? n.w : n.h, before: [], after: [] }));
+  const size = ({ w, h }) => down ? { along: h, across: w } : { along: w, across: h };
+  const cells = part.nodes.map((n) => ({ id: n.id, ...size(n), loop: 0, before: [], after: [] }));
   const byID = new Map(cells.map((c) => [c.id, c]));
   const loops = part.links.filter((l) => l.from === l.to);
+  for (const l of loops) byID.get(l.from).loop = between.loop + size(l).across; // room beside the node
   const chains = forward(part.links.filter((l) => l.from !== l.to), cells, byID);
   layer(cells);
   const all = [...cells];
-  for (const c of chains) stretch(c, all);
+  for (const c of chains) stretch(c, size(c.link), all);
   const layers = [];
   for (const c of all) (layers[c.layer] ??= []).push(c);
   order(layers);
@@ -103,7 +107,8 @@ function forward(links, cells, byID) {
   return chains;
 }
 
-// layer gives each cell the number of its layer: one more than any before it.
+// layer gives each cell the number of its layer: two more than any before it,
+// as the odd ones are for labels.
 function layer(cells) {
   const open = new Map(cells.map((c) => [c, c.before.length]));
   const ready = cells.filter((c) => c.before.length === 0);
@@ -113,26 +118,25 @@ function layer(cells) {
     const c = ready.shift();
     done.push(c);
     for (const a of c.after) {
-      a.layer = Math.max(a.layer ?? 0, c.layer + 1);
+      a.layer = Math.max(a.layer ?? 0, c.layer + 2);
       open.set(a, open.get(a) - 1);
       if (open.get(a) === 0) ready.push(a);
     }
   }
   for (const c of done.reverse()) { // those with nothing before them go near what they lead to
-    if (c.before.length === 0 && c.after.length) c.layer = Math.min(...c.after.map((a) => a.layer)) - 1;
+    if (c.before.length === 0 && c.after.length) c.layer = Math.min(...c.after.map((a) => a.layer)) - 2;
   }
 }
 
-// stretch puts a cell without size into each layer that a link passes.
-function stretch(chain, all) {
+// stretch puts a cell into each layer that a link passes; one in the middle is its label.
+function stretch(chain, label, all) {
   const [a, b] = chain.cells;
-  if (b.layer - a.layer < 2) return;
   a.after.splice(a.after.indexOf(b), 1);
   b.before.splice(b.before.indexOf(a), 1);
   let last = a;
   const cells = [a];
   for (let i = a.layer + 1; i < b.layer; i++) {
-    const c = { layer: i, along: 0, across: 6, before: [last], after: [], bend: true };
+    const c = { layer: i, along: 0, across: 6, loop: 0, before: [last], after: [] };
     last.after.push(c);
     cells.push(c);
     all.push(c);
@@ -141,6 +145,7 @@ function stretch(chain, all) {
   last.after.push(b);
   b.before.push(last);
   chain.cells = [...cells, b];
+  chain.label = Object.assign(cells[(cells.length / 2 - 1) | 1], label);
 }
 
 // order sorts each layer so that few links cross.
@@ -171,6 +176,14 @@ function spread(layers) {
       settle(l, l.map((c) => c[side].length ? average(c[side].map((o) => o.pos)) : c.pos));
     }
   }
+  for (const l of layers.filter((_, i) => i % 2)) settle(l, l.map(inLine));
+}
+
+// inLine is where a cell of a link wants to be: in line with the neighbour that
+// has fewer links on that side, for there the lines of a fan are apart.
+function inLine({ before: [a], after: [b] }) {
+  if (a.after.length === b.before.length) return (a.pos + b.pos) / 2;
+  return a.after.length < b.before.length ? a.pos : b.pos;
 }
 
 // settle places the cells of a layer as near as can be to where they want to
@@ -179,7 +192,7 @@ function settle(cells, wants) {
   const blocks = [];
   let offset = 0;
   cells.forEach((c, i) => {
-    if (i > 0) offset += (cells[i - 1].across + c.across) / 2 + between.nodes;
+    if (i > 0) offset += (cells[i - 1].across + c.across) / 2 + cells[i - 1].loop + (c.layer % 2 ? between.labels : between.nodes);
     c.offset = offset;
     blocks.push({ sum: wants[i] - offset, n: 1 });
     while (blocks.length > 1 && mean(blocks.at(-2)) > mean(blocks.at(-1))) {
@@ -194,46 +207,46 @@ function settle(cells, wants) {
 
 const mean = (b) => b.sum / b.n;
 
-// drawn turns places along and across into x and y.
+// drawn turns places along and across into x and y. Lines go straight through
+// layers and bend between them, where nothing stands.
 function drawn(part, layers, byID, chains, loops, down) {
-  const start = [];
-  let along = 0, end = 0;
-  for (const l of layers) {
-    const deep = Math.max(...l.map((c) => c.along));
-    start.push(along + deep / 2);
-    end = along + deep;
-    along = end + gap(chains, start.length - 1);
-  }
-  const low = Math.min(...layers.flat().map((c) => c.pos - c.across / 2));
-  const high = Math.max(...layers.flat().map((c) => c.pos + c.across / 2));
+  const middle = [], deep = layers.map((l) => Math.max(...l.map((c) => c.along)));
+  let end = 0;
+  layers.forEach((l, i) => {
+    end += (i ? gap(l) : 0) + deep[i];
+    middle.push(end - deep[i] / 2);
+  });
+  const low = Math.min(...layers.map(([c]) => c.pos - c.across / 2));
+  const high = Math.max(...layers.map((l) => l.at(-1)).map((c) => c.pos + c.across / 2 + c.loop));
   const point = (a, c) => down ? [c - low, a] : [a, c - low];
+  const straight = (cell, from, to, aside = 0) => [...new Set([from, to])].map((a) => point(middle[cell.layer] + a / 2, cell.pos + aside));
   ports(chains);
   const links = chains.map((c) => {
-    const points = c.cells.map((cell, i) => {
-      const last = c.cells.length - 1;
-      if (i > 0 && i < last) return point(start[cell.layer], cell.pos);
-      return point(start[cell.layer] + (i === 0 ? 1 : -1) * cell.along / 2, cell.pos + (i === 0 ? c.out : c.into));
+    const points = c.cells.flatMap((cell, i) => {
+      const d = deep[cell.layer];
+      if (i === 0) return straight(cell, cell.along, d, c.out);
+      return i < c.cells.length - 1 ? straight(cell, -d, d) : straight(cell, -d, -cell.along, c.into);
     });
-    return { link: c.link, points: c.back ? points.reverse() : points };
+    return { link: c.link, points: c.back ? points.reverse() : points, label: point(middle[c.label.layer], c.label.pos) };
   });
   for (const l of loops) {
     const c = byID.get(l.from);
-    const a = start[c.layer], side = c.along / 2;
-    links.push({ link: l, points: [point(a + side * 0.5, c.pos + c.across / 2), point(a, c.pos + c.across / 2 + 14), point(a - side * 0.5, c.pos + c.across / 2)] });
+    const a = middle[c.layer], border = c.pos + c.across / 2, label = point(a, border + (between.loop + c.loop) / 2);
+    links.push({ link: l, points: [point(a + c.along / 4, border), label, point(a - c.along / 4, border)], label });
   }
   const nodes = part.nodes.map((n) => {
     const c = byID.get(n.id);
-    const [x, y] = point(start[c.layer], c.pos);
+    const [x, y] = point(middle[c.layer], c.pos);
     return { id: n.id, x, y };
   });
-  const [width, height] = point(end, high + (loops.length ? 16 : 0));
+  const [width, height] = point(end, high);
   return { nodes, links, width, height };
 }
 
-// gap is the room after a layer: for the labels of links that only cross it.
-function gap(chains, layer) {
-  const labels = chains.filter((c) => c.cells.length === 2 && c.cells[0].layer === layer).map((c) => c.link.label ?? 0);
-  return Math.max(between.layers, between.label + Math.max(0, ...labels));
+// gap is the room before a layer: more where lines have far to go across.
+function gap(cells) {
+  const far = Math.max(0, ...cells.flatMap((c) => c.before.map((b) => Math.abs(b.pos - c.pos))));
+  return Math.min(between.fan, between.layers + far / 5);
 }
 
 // ports gives each link a place of its own at the border of its two nodes.
