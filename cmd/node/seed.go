@@ -140,7 +140,11 @@ func (n *node) problems() []string {
 	if text := n.prober.Problem(); text != "" {
 		all = append(all, text)
 	}
-	for _, a := range n.relay.Stats().Alarms {
+	messages := n.relay.Stats()
+	if text := messages.Problem(); text != "" {
+		all = append(all, text)
+	}
+	for _, a := range messages.Alarms {
 		if a.Raised {
 			all = append(all, fmt.Sprintf("RMR application %s says: %s (since %s)", a.Source, strconv.QuoteToGraphic(a.Text), a.At.UTC().Format(time.RFC3339)))
 		}

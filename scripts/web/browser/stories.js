@@ -79,6 +79,7 @@ async function everyView(visit, facts, size) {
   await page.locator('#endpoint-list .row').first().click();
   await holds(page, '#endpoint-picked', facts.endpoint + ': 0 delivered', 'dropped');
   await holds(page, '#endpoint-list', facts.endpoint, '⚠');
+  await holds(page, '#problems', facts.endpoint + ' can\'t be reached');
   await page.locator('#route-search').fill('');
   await page.locator('#meid-search').fill('GNB_003');
   await holds(page, '#meid-count', '1 of 3');

@@ -30,6 +30,7 @@ type endpoint struct {
 	connecting bool
 	failures   int
 	lastErr    error
+	lost       time.Time     // when messages were last dropped for want of a connection; zero once there was one again
 	stop       chan struct{} // closed with the outbox
 }
 
@@ -114,6 +115,7 @@ func (e *endpoint) linked(l *link) {
 	if ok {
 		e.link = l
 		e.overflow = QueueFull
+		e.lost = time.Time{}
 		e.dead.Store(false)
 		e.ours.Store(false)
 	}
@@ -142,6 +144,7 @@ func (e *endpoint) failed(err error) bool {
 	e.dead.Store(true)
 	if m := e.oldest(); m != nil {
 		e.relay.log.cutOff(e.name, m)
+		e.lost = time.Now()
 	}
 	e.drop(DeadEndpoint)
 	if e.closed || e.idle() {

@@ -66,6 +66,36 @@ func TestDeadMemberIsPassedOver(t *testing.T) {
 	balanced(t, s)
 }
 
+// What is lost at a dead endpoint is a problem until that is back, or nothing
+// was lost for a while.
+func TestLossIsAProblemThatEnds(t *testing.T) {
+	lose := func(idle time.Duration) (*node, string) {
+		cfg, dead := quick(), freePort(t)
+		cfg.IdleTimeout = idle
+		n := start(t, cfg)
+		n.load(t, "mse | 1 | -1 | "+dead)
+		send(t, appOn(t, rmr.Config{Source: "s:1"}), n.rmr, text(1, ""))
+		eventually(t, "it is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == 1 })
+		return n, dead
+	}
+	n, dead := lose(time.Hour)
+	if got := n.Stats().Problem(); !strings.Contains(got, "as "+dead+" can't be reached") {
+		t.Errorf("got %q", got)
+	}
+	rawAppAt(t, dead)
+	eventually(t, "it is back", func() bool { return n.Stats().Problem() == "" })
+	n, _ = lose(50 * time.Millisecond)
+	eventually(t, "it is long ago", func() bool { return n.Stats().Problem() == "" })
+
+	var many relay.Stats
+	for i := range 100 {
+		many.Endpoints = append(many.Endpoints, relay.EndpointStats{Name: "a:" + strconv.Itoa(i), Losing: i > 0})
+	}
+	if got := many.Problem(); !strings.Contains(got, "as a:1, a:2, a:3 and 96 more can't") {
+		t.Errorf("got %q", got)
+	}
+}
+
 // What the probe withdrew gets nothing while others are left.
 func TestWithdrawnMemberIsPassedOver(t *testing.T) {
 	a, toA := app(t)

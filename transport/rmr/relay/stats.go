@@ -2,7 +2,10 @@ package relay
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
+	"time"
 )
 
 // Stats are the figures of a Relay since it was made.
@@ -41,6 +44,9 @@ type EndpointStats struct {
 	QueuedBytes int64
 	// Connected: there is a connection. Dead: groups pass it over.
 	Connected, Dead bool
+	// Losing: messages were dropped within [Config.IdleTimeout] as it could not
+	// be reached, and it was not reached since.
+	Losing bool
 	// LastError is why it was last disconnected or not reached, in words.
 	LastError string
 }
@@ -91,10 +97,32 @@ func (r *Relay) Stats() Stats {
 	return s
 }
 
+// mostNamed is how many endpoints a problem names.
+const mostNamed = 3
+
+// Problem says in words for which endpoints messages are lost, "" for none.
+func (s Stats) Problem() string {
+	var names []string
+	for _, e := range s.Endpoints {
+		if e.Losing {
+			names = append(names, e.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	who := strings.Join(names[:min(len(names), mostNamed)], ", ")
+	if more := len(names) - mostNamed; more > 0 {
+		who += fmt.Sprintf(" and %d more", more)
+	}
+	return "RMR messages were dropped just now, as " + who + " can't be reached: start what is to listen there, or change the routes"
+}
+
 func (e *endpoint) stats() EndpointStats {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := EndpointStats{Name: e.name, Counts: e.counts, QueuedBytes: e.bytes, Connected: e.link != nil, Dead: e.dead.Load() || e.full.Load()}
+	s.Losing = time.Since(e.lost) < e.relay.cfg.IdleTimeout
 	if e.lastErr != nil {
 		s.LastError = e.lastErr.Error()
 	}
