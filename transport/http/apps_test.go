@@ -100,3 +100,13 @@ func TestSenderWithoutItsPort(t *testing.T) {
 		}
 	}
 }
+
+// Nobody is passed over where all are dead, and a sender is unknown where all are.
+func TestTraceWhereNobodyIsThere(t *testing.T) {
+	w := newWorld(t, func(c *floehttp.Config) { c.Endpoints = endpoints{"a:1": "it is gone", "b:1": "it is gone"} })
+	w.do(t, "POST", "/v1/routes", "newrt|start\nmse|7|-1|a:1,b:1\nnewrt|end|1\n")
+	_, body, _ := w.do(t, "GET", "/v1/trace/message?mtype=7&sender=x:1", nil)
+	if strings.Count(body, "there is no better one") != 2 || !strings.Contains(body, "no program named x:1 asked for a table") {
+		t.Error(body)
+	}
+}

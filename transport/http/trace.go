@@ -99,7 +99,7 @@ func (s *Server) onTheWay(v *fsm.View, ask routing.Query, found *api.RouteFound)
 		}
 	}
 	if found.Owner != "" {
-		return append(why, s.passedOver([]string{found.Owner})...)
+		return append(why, s.passedOver(v, []string{found.Owner})...)
 	}
 	for _, g := range found.Groups {
 		for _, member := range g {
@@ -110,13 +110,13 @@ func (s *Server) onTheWay(v *fsm.View, ask routing.Query, found *api.RouteFound)
 		if dead := deadOf(v, g); len(dead) > 0 && len(dead) < len(g) {
 			why = append(why, fmt.Sprintf("%s found dead and passed over", strings.Join(dead, " and ")))
 		}
-		why = append(why, s.passedOver(g)...)
+		why = append(why, s.passedOver(v, g)...)
 	}
 	return why
 }
 
 func aboutSender(v *fsm.View, sender string) []string {
-	if sender == "" || len(v.Apps) == 0 {
+	if sender == "" {
 		return nil
 	}
 	a, known := v.App(sender)
@@ -157,16 +157,19 @@ func (s *Server) aboutTopic(v *fsm.View, name string) []string {
 
 // passedOver says which of those of whom one gets a message this node has
 // something against, and what.
-func (s *Server) passedOver(group []string) (why []string) {
+func (s *Server) passedOver(v *fsm.View, group []string) (why []string) {
 	if s.config.Endpoints == nil {
 		return nil
 	}
+	better := slices.ContainsFunc(group, func(m string) bool { return !v.Distribution.IsDead(m) && s.config.Endpoints.PassedOver(m) == "" })
 	for _, member := range group {
 		against := s.config.Endpoints.PassedOver(member)
 		switch {
 		case against == "":
 		case len(group) == 1:
 			why = append(why, fmt.Sprintf("%s would be tried by node %s although %s: there is no other one", member, s.config.Nodes.ID(), against))
+		case !better:
+			why = append(why, fmt.Sprintf("%s would be tried in its turn by node %s although %s: there is no better one", member, s.config.Nodes.ID(), against))
 		default:
 			why = append(why, fmt.Sprintf("%s is passed over by node %s while there is a better one: %s", member, s.config.Nodes.ID(), against))
 		}
