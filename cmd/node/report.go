@@ -68,7 +68,7 @@ func messageCounts(s relay.Stats) api.Counts {
 func (n *node) nodeTraffic() http.NodeTraffic {
 	events, messages := n.hub.Stats(), n.relay.Stats()
 	t := http.NodeTraffic{Events: eventCounts(events, n.native.Stats()), Messages: messageCounts(messages),
-		Topics: http.TopicFigures(n.cluster.View(), events, mostTopics)}
+		Topics: http.TopicFigures(n.cluster.View(), events, n.native, mostTopics)}
 	links := 0
 	for i := range t.Topics {
 		of := &t.Topics[i]

@@ -153,13 +153,21 @@ func ratesOf(was, now api.Top, passed time.Duration) topRates {
 	for _, e := range was.Endpoints {
 		endpoints[e.Name] = e.Counts
 	}
+	linked := map[string]float64{} // what comes over links inside the cluster
 	for _, t := range now.Topics {
 		o := topics[t.Name]
 		out.Topics = append(out.Topics, topicRate{Name: t.Name, Published: per(o.Published, t.Published), Arrived: per(o.Arrived, t.Arrived), Failing: t.Failing,
 			rates: counts(api.Counts{Offered: o.Offered, Delivered: o.Delivered, Dropped: o.Dropped}, api.Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued})})
 		for _, l := range t.Links {
-			out.Links = append(out.Links, linkRate{From: t.Name, To: l.To, Forwarded: per(links[[2]string{t.Name, l.To}], l.Forwarded)})
+			forwarded := per(links[[2]string{t.Name, l.To}], l.Forwarded)
+			out.Links = append(out.Links, linkRate{From: t.Name, To: l.To, Forwarded: forwarded})
+			if l.Remote == "" {
+				linked[l.To] += forwarded
+			}
 		}
+	}
+	for i, t := range out.Topics {
+		out.Topics[i].Arrived += linked[t.Name]
 	}
 	for _, e := range now.Endpoints {
 		out.Endpoints = append(out.Endpoints, endpointRate{Name: e.Name, rates: counts(endpoints[e.Name], e.Counts), Dead: e.Dead})

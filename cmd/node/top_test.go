@@ -20,7 +20,7 @@ func TestRates(t *testing.T) {
 		Routes:    []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 14}, {MType: 7, SubID: 3, Messages: 6}}}
 	got := ratesOf(was, now, 2*time.Second)
 	want := topRates{Seconds: 2, Nodes: []string{"n1"}, Events: rates{Offered: 10, Delivered: 5, Queued: 10},
-		Topics:    []topicRate{{Name: "B", Published: 50}, {Name: "A", Published: 2, rates: rates{Offered: 1}}},
+		Topics:    []topicRate{{Name: "B", Published: 50, Arrived: 2}, {Name: "A", Published: 2, rates: rates{Offered: 1}}},
 		Links:     []linkRate{{From: "A", To: "C", Forwarded: 10}, {From: "A", To: "B", Forwarded: 2}},
 		Endpoints: []endpointRate{{Name: "x:1", rates: rates{Offered: 1, Dropped: 1}, Dead: true}, {Name: "w:1"}},
 		Routes:    []routeRate{{MType: 7, SubID: 3, Messages: 3}, {MType: 7, SubID: -1, Messages: 2}}}

@@ -305,6 +305,10 @@ type natives struct{}
 
 func (natives) Interest(topics.ID) (int, []string) { return 2, []string{"n2"} }
 
+func (natives) ByTopic() map[topics.ID]delivery.Counts {
+	return map[topics.ID]delivery.Counts{1: {Offered: 3, Delivered: 2, Queued: 1}, 2: {Offered: 4, Delivered: 4}}
+}
+
 // someFigures are those of one subscriber that had losses.
 type someFigures struct{ topic topics.ID }
 

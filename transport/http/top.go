@@ -100,13 +100,8 @@ func addTopic(all map[string]*api.TopicTraffic, t api.TopicTraffic) {
 }
 
 // TopicFigures are a node's figures of its busiest topics, so many at most.
-func TopicFigures(v *fsm.View, stats delivery.Stats, most int) []api.TopicTraffic {
-	var out []api.TopicTraffic
-	for _, counted := range stats.Topics {
-		if t := v.Graph.ByID(counted.ID); t != nil {
-			out = append(out, topicTraffic(v, t, counted))
-		}
-	}
+func TopicFigures(v *fsm.View, stats delivery.Stats, natives Natives, most int) []api.TopicTraffic {
+	out := allTraffic(v, stats, natives)
 	slices.SortStableFunc(out, func(a, b api.TopicTraffic) int {
 		return cmp.Compare(b.Published+b.Arrived+b.Offered, a.Published+a.Arrived+a.Offered)
 	})

@@ -12,6 +12,7 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/topics"
+	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
@@ -21,6 +22,8 @@ type Natives interface {
 	// Interest returns how many subscribers of this node want a topic, and
 	// the other nodes that have some.
 	Interest(topic topics.ID) (here int, nodes []string)
+	// ByTopic sums up the subscribers of this node; the map is the caller's.
+	ByTopic() map[topics.ID]delivery.Counts
 }
 
 // traceTopic says what would become of an event.

@@ -1,8 +1,10 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"floe/fsm"
 	"floe/topics"
@@ -24,18 +26,40 @@ func (s *Server) traffic(_ context.Context, r *http.Request) (any, error) {
 	if s.config.Figures == nil {
 		return out, nil
 	}
-	for _, counted := range s.config.Figures.Stats().Topics {
-		t := v.Graph.ByID(counted.ID)
-		if t == nil || len(named) > 0 && !named[t.Name] {
-			continue
+	for _, t := range allTraffic(v, s.config.Figures.Stats(), s.config.Natives) {
+		if len(named) == 0 || named[t.Name] {
+			out.Topics = append(out.Topics, t)
 		}
-		out.Topics = append(out.Topics, topicTraffic(v, t, counted))
 	}
 	return out, nil
 }
 
-func topicTraffic(v *fsm.View, t *topics.Topic, counted delivery.TopicStats) api.TopicTraffic {
-	out := api.TopicTraffic{Name: t.Name, Published: counted.Published, Arrived: counted.Arrived}
+// allTraffic are a node's figures of the topics that there are, by name, with
+// those of native subscribers unless natives is nil.
+func allTraffic(v *fsm.View, stats delivery.Stats, natives Natives) (out []api.TopicTraffic) {
+	var streams map[topics.ID]delivery.Counts
+	if natives != nil {
+		streams = natives.ByTopic()
+	}
+	add := func(counted delivery.TopicStats) {
+		if t := v.Graph.ByID(counted.ID); t != nil {
+			out = append(out, topicTraffic(v, t, counted, streams[t.ID]))
+		}
+		delete(streams, counted.ID)
+	}
+	for _, counted := range stats.Topics {
+		add(counted)
+	}
+	for id := range streams { // all their events came from other nodes
+		add(delivery.TopicStats{ID: id})
+	}
+	slices.SortFunc(out, func(a, b api.TopicTraffic) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}
+
+func topicTraffic(v *fsm.View, t *topics.Topic, counted delivery.TopicStats, streams delivery.Counts) api.TopicTraffic {
+	out := api.TopicTraffic{Name: t.Name, Published: counted.Published, Arrived: counted.Arrived,
+		Offered: streams.Offered, Delivered: streams.Delivered, Dropped: streams.Lost(), Queued: streams.Queued}
 	for _, r := range counted.Receivers {
 		out.Offered += r.Offered
 		out.Delivered += r.Delivered

@@ -10,6 +10,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
+	"floe/transport/http/api"
 )
 
 // The counters of topics and links are those of the node that answers; topics that are gone have none.
@@ -45,5 +46,16 @@ func TestTraffic(t *testing.T) {
 	}
 	if _, body, _ := newWorld(t).do(t, "GET", "/v1/traffic", nil); body != `{"node":"n1","topics":[]}` {
 		t.Errorf("without figures: %s", body)
+	}
+}
+
+// Native subscribers count for their topics, also where all events come from other nodes.
+func TestTrafficOfNativeSubscribers(t *testing.T) {
+	stats := delivery.Stats{Topics: []delivery.TopicStats{{ID: 2, Name: "B", Published: 4}}}
+	w := newWorld(t, func(c *floehttp.Config) { c.Figures, c.Natives = counted(stats), natives{} })
+	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
+	want := []api.TopicTraffic{{Name: "A", Offered: 3, Delivered: 2, Queued: 1}, {Name: "B", Published: 4, Offered: 4, Delivered: 4}}
+	if d := cmp.Diff(want, answer[api.Traffic](t, w, "GET", "/v1/traffic", nil).Topics); d != "" {
+		t.Error(d)
 	}
 }

@@ -212,6 +212,17 @@ func (n *Native) Stats() Stats {
 	return s
 }
 
+// ByTopic sums up the present subscribers of this node by topic.
+func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	all := map[topics.ID]delivery.Counts{}
+	for s := range n.local {
+		s.queue.addTo(all)
+	}
+	return all
+}
+
 // compile works out anew who wants what; n.mu is held.
 func (n *Native) compile() {
 	w := &interest{local: map[topics.ID][]*Subscriber{}, remote: map[topics.ID][]*outlet{}}

@@ -231,6 +231,11 @@ func TestFullQueue(t *testing.T) {
 	if line := next(t, s); line.Missed != 2 || string(line.Event.Data) != "2" {
 		t.Errorf("after the bound was lowered: %+v, want 2 missed and event 2", line)
 	}
+	want := delivery.Counts{Offered: 30, Delivered: 11, Queued: 2}
+	want.Dropped[delivery.QueueFull] = 17
+	if got := n.ByTopic()[n.config.Group.View().Graph.Topic("A").ID]; got != want {
+		t.Errorf("of the topic: %+v, want %+v", got, want)
+	}
 }
 
 func TestQueueBoundsBytes(t *testing.T) {

@@ -39,7 +39,12 @@ type queue struct {
 	wake       chan struct{}
 	everMissed *counter
 	closed     bool // nothing goes in any more
+	// byTopic has the topics of a subscriber; nil on the way to another node.
+	byTopic map[topics.ID]*tally
 }
+
+// tally is what a queue counted of one topic.
+type tally struct{ put, taken, dropped uint64 }
 
 // bounds are those of a queue. They may change while it is used.
 type bounds struct{ events, bytes int }
@@ -59,6 +64,9 @@ func (q *queue) put(i item) {
 	}
 	q.items = append(q.items, i)
 	q.bytes += i.size()
+	if t := q.byTopic[i.topic]; t != nil {
+		t.put++
+	}
 	for b := q.bounds.Load(); len(q.items)-q.head > b.events || q.bytes > b.bytes; {
 		q.drop()
 	}
@@ -78,6 +86,9 @@ func (q *queue) close() {
 // drop forgets the oldest event. The slice moves down once half of it is
 // behind the head.
 func (q *queue) drop() {
+	if t := q.byTopic[q.items[q.head].topic]; t != nil {
+		t.dropped++
+	}
 	q.bytes -= q.items[q.head].size()
 	q.items[q.head] = item{}
 	q.head++
@@ -133,6 +144,9 @@ func (q *queue) take(most int) batch {
 	b.items = append(b.items, q.items[q.head:q.head+n]...)
 	for _, i := range b.items {
 		q.bytes -= i.size()
+		if t := q.byTopic[i.topic]; t != nil {
+			t.taken++
+		}
 	}
 	clear(q.items[q.head : q.head+n])
 	q.head += n
@@ -159,4 +173,21 @@ func (q *queue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.items) - q.head
+}
+
+// addTo adds what was counted, of the topics that had events.
+func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for id, t := range q.byTopic {
+		if t.put == 0 {
+			continue
+		}
+		c := all[id]
+		c.Offered += t.put
+		c.Delivered += t.taken
+		c.Dropped[delivery.QueueFull] += t.dropped
+		c.Queued += t.put - t.taken - t.dropped
+		all[id] = c
+	}
 }

@@ -41,6 +41,10 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 		return nil, err
 	}
 	s := &Subscriber{native: n, names: ids, gone: map[topics.ID]bool{}, queue: newQueue(&n.bounds, &n.counts.dropped)}
+	s.queue.byTopic = make(map[topics.ID]*tally, len(ids))
+	for id := range ids {
+		s.queue.byTopic[id] = &tally{}
+	}
 	n.mu.Lock()
 	n.local[s] = struct{}{}
 	n.seq++
