@@ -1,18 +1,20 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"slices"
 	"strings"
+	"sync"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/sys/unix"
 
 	"floe/transport/http/api"
 	"floe/transport/http/script"
@@ -24,8 +26,16 @@ func topCommands() []*command {
 			short: "show events and messages per second, by topic, link, endpoint and route",
 			long: `Show what goes on in the whole cluster, again after each interval: events and
 messages per second by topic, link, endpoint and route, the busiest first, with
-what was dropped and what waits. On a terminal the screen is drawn anew until
-Ctrl-C; elsewhere, and in the shell, there is one picture unless --count says more.`,
+the leader and what is wrong. On a terminal the screen is drawn anew until Ctrl-C,
+with as many rows as fit; elsewhere, and in the shell, there is one picture unless
+--count says more.
+
+PUBLISHED are events published on a topic, ARRIVED those that came to it over
+links or as messages. OFFERED counts each once for every receiver: a subscriber,
+a floe sub, a link that leaves the cluster, an endpoint. Of those, DELIVERED were
+handed over and DROPPED are lost. FORWARDED are events that a link let pass, and
+MESSAGES those that went through floe by a route. Two columns are not per second:
+QUEUED is what waits now, FAILING how many receivers can't be reached.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newDuration(time.Second), "interval", "time between two pictures")
 				f.Var(newNumber(0, 0, math.MaxInt32), "count", "end after so many pictures; 0: never")
@@ -42,6 +52,8 @@ type topRates struct {
 	Seconds   float64        `json:"seconds"`
 	Nodes     []string       `json:"nodes"`
 	Missing   []string       `json:"missing"`
+	Leader    string         `json:"leader"`
+	Problems  []string       `json:"problems"`
 	Events    rates          `json:"events"`
 	Messages  rates          `json:"messages"`
 	Topics    []topicRate    `json:"topics"`
@@ -99,7 +111,7 @@ func runTop(ctx context.Context, s *session, c *call) error {
 	if interval <= 0 {
 		return usagef("--interval: a time above 0, such as 1s")
 	}
-	was, at, err := s.look(ctx)
+	was, err := s.look(ctx)
 	if err != nil {
 		return err
 	}
@@ -109,24 +121,39 @@ func runTop(ctx context.Context, s *session, c *call) error {
 		case <-ctx.Done():
 			return nil // stopped by the user
 		}
-		now, then, err := s.look(ctx)
+		now, err := s.look(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if err := s.showRates(ratesOf(was, now, then.Sub(at)), int(c.number("rows"))); err != nil {
+		r := ratesOf(was.top, now.top, now.at.Sub(was.at))
+		r.Leader, r.Problems = now.status.Leader, now.status.Problems
+		if err := s.showRates(r, int(c.number("rows")), limit != 1); err != nil {
 			return err
 		}
-		was, at = now, then
+		was = now
 	}
 	return nil
 }
 
-func (s *session) look(ctx context.Context) (api.Top, time.Time, error) {
-	top, err := s.client.Top(ctx)
-	return top, time.Now(), err
+// sight is the cluster at one look.
+type sight struct {
+	top    api.Top
+	at     time.Time // of top
+	status api.Status
+}
+
+// look asks for figures and status at once, as each may wait for a silent node.
+func (s *session) look(ctx context.Context) (seen sight, err error) {
+	var asking sync.WaitGroup
+	var failed error
+	asking.Go(func() { seen.status, failed = s.client.Status(ctx) })
+	seen.top, err = s.client.Top(ctx)
+	seen.at = time.Now()
+	asking.Wait()
+	return seen, cmp.Or(err, failed)
 }
 
 // ratesOf compares two looks. A counter that fell is of a node that came anew
@@ -206,26 +233,73 @@ func (r *topRates) cut(rows int) {
 // home goes to the first line of a terminal and wipes what is below.
 const home = "\x1b[H\x1b[J"
 
-func (s *session) showRates(r topRates, rows int) error {
+// showRates prints a picture; a live one has to fit the terminal as it is now.
+func (s *session) showRates(r topRates, rows int, live bool) error {
 	r.cut(rows)
 	if s.json {
 		return s.printLine(r)
 	}
-	var b bytes.Buffer
-	if showsTerminal(s.out) {
-		b.WriteString(home)
+	text := r.text() + "\n"
+	if width, height := screenSize(s.out); live && width > 0 && height > 1 {
+		text = r.fitted(width, height-1) // the last line has the cursor
 	}
-	r.write(&b)
-	_, err := s.out.Write(append(b.Bytes(), '\n')) // at once, so that nothing flickers
+	if showsTerminal(s.out) {
+		text = home + text
+	}
+	_, err := io.WriteString(s.out, text) // at once, so that nothing flickers
 	return err
 }
+
+// screenSize is that of a terminal in characters, 0 where it is not known.
+func screenSize(out io.Writer) (width, height int) {
+	if f, ok := out.(*os.File); ok {
+		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil {
+			return int(size.Col), int(size.Row)
+		}
+	}
+	return 0, 0
+}
+
+// fitted is the picture with as many rows of each kind as a screen takes, or
+// its beginning where one of each is too much.
+func (r *topRates) fitted(width, height int) string {
+	for rows := height; ; rows-- {
+		r.cut(rows)
+		text, end, used := r.text(), 0, 0
+		for line := range strings.Lines(text) {
+			// Long lines wrap; no character is wider than it has bytes.
+			if used += 1 + max(0, len(line)-2)/width; used <= height {
+				end += len(line)
+			}
+		}
+		if used <= height || rows == 1 {
+			return text[:end]
+		}
+	}
+}
+
+func (r *topRates) text() string {
+	var b strings.Builder
+	r.write(&b)
+	return b.String()
+}
+
+// shownProblems is how many problems a picture has room for.
+const shownProblems = 3
 
 func (r *topRates) write(to io.Writer) {
 	missing := ""
 	if len(r.Missing) > 0 {
 		missing = "; no answer from " + strings.Join(r.Missing, ", ")
 	}
-	fmt.Fprintf(to, "%s  nodes %s%s\n\n", time.Now().Format(time.TimeOnly), strings.Join(r.Nodes, ", "), missing)
+	fmt.Fprintf(to, "%s  leader %s  nodes %s%s\n", time.Now().Format(time.TimeOnly), cmp.Or(r.Leader, "none"), strings.Join(r.Nodes, ", "), missing)
+	for _, p := range r.Problems[:min(len(r.Problems), shownProblems)] {
+		fmt.Fprintf(to, "problem: %s\n", p)
+	}
+	if more := len(r.Problems) - shownProblems; more > 0 {
+		fmt.Fprintf(to, "and %d more: floe status lists all\n", more)
+	}
+	fmt.Fprintln(to)
 	w := tabwriter.NewWriter(to, 0, 8, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(w, "PER SECOND\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\t")
 	fmt.Fprintf(w, "events\t%s\n", r.Events.cells())

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +31,19 @@ func TestRates(t *testing.T) {
 	got.cut(1)
 	if len(got.Topics) != 1 || len(got.Links) != 1 || len(got.Endpoints) != 1 || len(got.Routes) != 1 || got.Topics[0].Name != "B" {
 		t.Errorf("cut: %+v", got)
+	}
+}
+
+// A picture fits the screen, with its head, and with each kind while there is room.
+func TestTopFitsTheScreen(t *testing.T) {
+	for height, last := range map[int]string{8: "and 2 more", 23: "ROUTE", 50: "ROUTE"} {
+		r := topRates{Leader: "n2", Problems: []string{strings.Repeat("x", 100), "b", "c", "d", "e"},
+			Topics: make([]topicRate, 30), Links: make([]linkRate, 30), Endpoints: make([]endpointRate, 30), Routes: make([]routeRate, 30)}
+		got := r.fitted(80, height)
+		lines := strings.Count(got, "\n") + 1 // one wraps
+		if lines > height || lines <= height-4 || !strings.Contains(got, "leader n2") || !strings.Contains(got, last) {
+			t.Errorf("in %d lines:\n%s", height, got)
+		}
 	}
 }
 
