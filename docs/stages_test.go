@@ -139,9 +139,9 @@ floe start --id east --bind 10.1.0.1 --data east
 	"docs/secure.md": {
 		first: "floe cert ca --dir east --cluster east\n",
 		before: map[string]string{
-			"floe start --id w1 --bind 10.0.0.1": "cp east/ca.crt east-ca.crt\nfloe cert node --dir certs --id w1 --host 10.0.0.1",
-			"(umask 077; floe token join --ttl 10m": "floe cert node --dir certs --id n3 --host 10.0.0.3\n" +
-				"floe start --id n1 --bind 10.0.0.1 --tls-ca certs/ca.crt --tls-cert certs/n1.crt --tls-key certs/n1.key --gossip-key-file secret --allow-from 10.0.0.0/24\nexport FLOE_TLS_CA=certs/ca.crt FLOE_TOKEN_FILE=root.token",
+			"floe start --id w1 --bind 10.0.0.1":    "cp east/ca.crt east-ca.crt\nfloe cert node --dir certs --id w1 --host 10.0.0.1",
+			"(umask 077; floe token join --ttl 10m": "floe cert node --dir certs --id n3 --host 10.0.0.3\nexport FLOE_TOKEN_FILE=root.token",
+			"export FLOE_ADDR=10.0.0.1:7480":        "floe start --id n1 --bind 10.0.0.1 --tls-ca certs/ca.crt --tls-cert certs/n1.crt --tls-key certs/n1.key --gossip-key-file secret --allow-from 10.0.0.0/24",
 		},
 		instead: []string{"keys use 5a0c19e4", "keys use " + unused, "keys remove 81f3b6aa", "keys remove " + unused},
 	},

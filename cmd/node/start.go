@@ -168,7 +168,9 @@ type started struct {
 	// Status is the command that says how the node is; "" where its HTTP
 	// listener is off.
 	Status string `json:"status,omitempty"`
-	Stop   string `json:"stop"`
+	// Page is the address of the web page, "" likewise.
+	Page string `json:"page,omitempty"`
+	Stop string `json:"stop"`
 }
 
 func startedOf(n *node) started {
@@ -180,8 +182,13 @@ func startedOf(n *node) started {
 	}
 	if told := n.sockets.published["http"]; len(told) > 0 {
 		st.Status = "floe status --addr " + told[0]
+		st.Page = "http://" + told[0] + "/"
 		if n.httpTLS() != nil {
-			st.Status += " --tls-ca " + n.options.text("tls-ca")
+			st.Page = "https://" + told[0] + "/"
+			// It takes a role, and the node's certificate is the one that is sure to be here.
+			for _, name := range []string{"tls-ca", "tls-cert", "tls-key"} {
+				st.Status += " --" + name + " " + n.options.text(name)
+			}
 		}
 	}
 	return st
@@ -216,6 +223,7 @@ func (s *session) sayStarted(st started) error {
 	}
 	if st.Status != "" {
 		s.say("%s says how it is", green(st.Status))
+		s.say("its web page is %s", blue(st.Page))
 	}
 	s.say("stop with %s", bold(st.Stop))
 	return nil
