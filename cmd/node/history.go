@@ -162,6 +162,11 @@ func (s *session) printChange(r *api.Record) error {
 	if _, err := fmt.Fprintln(s.out, recordLine(r)); err != nil {
 		return err
 	}
+	if len(r.Graph) > api.ShownSteps {
+		for _, g := range r.Graph {
+			s.say("\t%s", changeText(g))
+		}
+	}
 	if len(r.Removed)+len(r.Added) > 0 {
 		s.sayRoutes(r.Removed, r.Added, "\t")
 	}

@@ -46,16 +46,13 @@ func opWord(c *fsm.Change) string {
 	return fmt.Sprintf("kind_%d", c.Kind) // of a newer program
 }
 
-// shownSteps is how many steps of a change are said one by one.
-const shownSteps = 3
-
 // changeText says in one line what a change was.
 func changeText(c *fsm.Change, r api.Record) string {
 	var parts []string
-	for _, g := range r.Graph[:min(len(r.Graph), shownSteps)] {
+	for _, g := range r.Graph[:min(len(r.Graph), api.ShownSteps)] {
 		parts = append(parts, stepText(g))
 	}
-	if more := len(r.Graph) - shownSteps; more > 0 {
+	if more := len(r.Graph) - api.ShownSteps; more > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", more))
 	}
 	for _, m := range r.Members {
@@ -170,7 +167,7 @@ func changedText(n int, thing string, known []string) string {
 		return ""
 	}
 	text := api.Plural(n, thing) + " changed"
-	shown := known[:min(len(known), shownSteps)]
+	shown := known[:min(len(known), api.ShownSteps)]
 	if len(shown) == 0 {
 		return text
 	}

@@ -90,3 +90,6 @@ type Reverted struct {
 	// Index is the Raft index the answer holds at.
 	Index uint64 `json:"index"`
 }
+
+// ShownSteps is how many steps of a change the text of a [Record] says one by one.
+const ShownSteps = 3
