@@ -55,13 +55,27 @@ func (s *session) argNames(ctx context.Context, c *command, args []string, begun
 	case c.makes: // it is about none that is there
 		return nil
 	case is(c.topic):
-		return s.topicNames(ctx)
+		return s.topicNames(ctx, begun)
 	case is(c.node):
 		return namesOf(s.client.Members, func(m api.Member) string { return m.ID })(ctx)
 	case is(c.meid):
 		return s.meidNames(ctx, begun)
 	}
 	return nil
+}
+
+// namesByFlag find what may stand behind the flags that take a name.
+var namesByFlag = map[string]func(*session, context.Context, string) []string{
+	"--topic": (*session).topicNames, "--meid": (*session).meidNames, "--sender": (*session).appNames,
+}
+
+// completing is a session that reads the asked node's own copy and says nothing
+// of that: names are offered without a majority, too. It has to be closed.
+func (s *session) completing() *session {
+	quiet := &session{config: s.config}
+	quiet.config.Stale, quiet.config.OnStale = true, nil
+	quiet.connect()
+	return quiet
 }
 
 // namesOf makes a call that lists things one of their names; what can't be
@@ -80,11 +94,11 @@ func namesOf[T any](list func(context.Context) ([]T, error), name func(T) string
 	}
 }
 
-func (s *session) topicNames(ctx context.Context) []string {
+func (s *session) topicNames(ctx context.Context, _ string) []string {
 	return namesOf(s.client.Topics, func(t api.Topic) string { return t.Name })(ctx)
 }
 
-func (s *session) appNames(ctx context.Context) []string {
+func (s *session) appNames(ctx context.Context, _ string) []string {
 	return namesOf(s.client.Apps, func(a api.App) string { return a.Name })(ctx)
 }
 
@@ -120,7 +134,9 @@ func (c *command) offering(std stdio, names func(ctx context.Context, s *session
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer s.close()
-		fits := slices.DeleteFunc(names(cmd.Context(), s, args, begun), func(name string) bool { return unfit(name) || !strings.HasPrefix(name, begun) })
+		quiet := s.completing()
+		defer quiet.close()
+		fits := slices.DeleteFunc(names(cmd.Context(), quiet, args, begun), func(name string) bool { return unfit(name) || !strings.HasPrefix(name, begun) })
 		return fits, cobra.ShellCompDirectiveNoFileComp
 	}
 }
@@ -128,17 +144,14 @@ func (c *command) offering(std stdio, names func(ctx context.Context, s *session
 // unfit tells whether a name can't be offered: completion has one a line.
 func unfit(name string) bool { return name == "" || strings.ContainsFunc(name, unicode.IsControl) }
 
-// completeFlags offers values of flags: MEIDs, applications, files, and those
+// completeFlags offers values of flags: names, files, and those
 // of which there are few.
 func (c *command) completeFlags(cmd *cobra.Command, std stdio) {
-	offer := map[string]cobra.CompletionFunc{
-		"meid": c.offering(std, func(ctx context.Context, s *session, _ []string, begun string) []string {
-			return s.meidNames(ctx, begun)
-		}),
-		"sender": c.offering(std, func(ctx context.Context, s *session, _ []string, _ string) []string { return s.appNames(ctx) }),
-	}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		by := offer[f.Name]
+		var by cobra.CompletionFunc
+		if names := namesByFlag["--"+f.Name]; names != nil {
+			by = c.offering(std, func(ctx context.Context, s *session, _ []string, begun string) []string { return names(s, ctx, begun) })
+		}
 		switch choices, kind := choicesOf(f.Value), kindOf(f); {
 		case len(choices) > 1:
 			by = cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -76,6 +77,15 @@ func runHistory(ctx context.Context, s *session, c *call) error {
 	h, err := s.client.History(ctx, topic, int(c.number("limit")), c.bool("all"))
 	if err != nil {
 		return err
+	}
+	if topic != nil && !slices.ContainsFunc(h.Changes, func(r api.Record) bool { return slices.Contains(r.Topics, *topic) }) {
+		// No change names it, so it may be mistyped; those that were cut may be about any.
+		if _, err := s.client.TopicLinks(ctx, *topic); err != nil {
+			if len(h.Changes) == 0 {
+				return err
+			}
+			s.warn("warning", err)
+		}
 	}
 	return s.print(h, func() {
 		s.none(len(h.Changes), "no changes yet; with --all those that nodes made by themselves are listed, too")

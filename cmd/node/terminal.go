@@ -158,17 +158,27 @@ func (t *terminal) offers(before []string, begun string) (offers []string) {
 		flags.VisitAll(func(f *pflag.Flag) { offers = append(offers, "--"+f.Name+" ") })
 		return offers
 	}
+	s := t.shell.session.completing()
+	defer s.close()
+	if last := before[len(before)-1]; namesByFlag[last] != nil {
+		return asWords(namesByFlag[last](s, t.ctx, begun), last == "--topic")
+	}
 	args = slices.DeleteFunc(slices.Clone(args), func(w string) bool { return strings.HasPrefix(w, "--") })
 	if isFile(c.argKinds(len(args))) {
 		return fileNames(begun)
 	}
-	for _, name := range t.shell.session.argNames(t.ctx, c, args, begun) {
-		if c.topic != nil && c.topic(len(args)) {
+	return asWords(s.argNames(t.ctx, c, args, begun), c.topic != nil && c.topic(len(args)))
+}
+
+// asWords are names as they are typed in the shell.
+func asWords(names []string, topics bool) (words []string) {
+	for _, name := range names {
+		if topics {
 			name = script.QuoteTopic(name)
 		}
-		offers = append(offers, name+" ")
+		words = append(words, name+" ")
 	}
-	return offers
+	return words
 }
 
 // fileNames are the files that go on with a path, and directories with a slash;

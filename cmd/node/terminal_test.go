@@ -65,6 +65,7 @@ func TestOffersNames(t *testing.T) {
 		{"settings log-level w", "[warn ]"},
 		{"routes relay o", "[off  on ]"},
 		{"routes load testdata/tls", "[testdata/tls.txtar ]"},
+		{"history --topic New", "[News ]"},
 		{"routes load testd", "[testdata/]"},
 	} {
 		_, got, _ := term.complete(c.line, len(c.line))

@@ -24,6 +24,11 @@ func (s *Server) hinted(err error) error {
 	v := s.config.Group.View()
 	var known iter.Seq[string]
 	switch refusal.Kind {
+	case topics.ErrNoLink:
+		if v.Graph.Topic(refusal.Name) != nil { // it is spelled right
+			return err
+		}
+		fallthrough
 	case topics.ErrNoTopic:
 		known = names(v.Graph.All(), func(t *topics.Topic) string { return t.Name })
 	case fsm.ErrNoCluster:
