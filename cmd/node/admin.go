@@ -252,7 +252,7 @@ func (sh *shell) parse(ctx context.Context, c *command, words []script.Word) (*c
 		}
 	}
 	if err := flags.Parse(given); err != nil {
-		return nil, nil, fmt.Errorf("`%s': %w", c.path(), flagError(flags, err))
+		return nil, nil, fmt.Errorf("`%s': %w", c.path(), c.flagError(flags, err))
 	}
 	if (c.name == "topics" || c.name == "links") && len(args) == 1 && args[0] == sh.instanceName(ctx) {
 		args = nil // icestormadmin's argument is the instance whose topics are meant

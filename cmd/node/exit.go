@@ -56,6 +56,9 @@ func exitCode(err error) int {
 
 // usedCommand is the command the user meant, as far as that can be told.
 func usedCommand(root *cobra.Command, args []string) string {
+	if len(args) > 0 && args[0] == "help" {
+		args = args[1:]
+	}
 	if cmd, _, err := root.Find(args); err == nil {
 		return cmd.CommandPath()
 	}

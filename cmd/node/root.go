@@ -90,6 +90,7 @@ func add(parents map[string]*cobra.Command, c *command, std stdio) {
 	}
 	cmd.Flags().SortFlags = c.local
 	c.addFlags(cmd.Flags(), true)
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return c.flagError(cmd.Flags(), err) })
 	cmd.ValidArgsFunction = c.completer(std)
 	c.completeFlags(cmd, std)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {

@@ -73,3 +73,17 @@ func flagError(flags *pflag.FlagSet, err error) error {
 	flags.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
 	return usagef("%v%s", err, didYouMean("--"+unknown.GetSpecifiedName(), slices.Values(names)))
 }
+
+// flagError also says where what was given as a flag is one of the arguments.
+func (c *command) flagError(flags *pflag.FlagSet, err error) error {
+	var unknown *pflag.NotExistError
+	if errors.As(err, &unknown) {
+		kind := strings.ToUpper(unknown.GetSpecifiedName())
+		for i, place := range []string{"first", "second", "third"} {
+			if slices.Contains(c.argKinds(i), kind) {
+				return usagef("%v; %s is the %s word, without a flag: %s %s", err, kind, place, c.path(), c.args)
+			}
+		}
+	}
+	return flagError(flags, err)
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -43,15 +44,25 @@ type command struct {
 	run func(ctx context.Context, s *session, c *call) error
 }
 
-// withWayOut adds to what a read can't have without a majority that there is
-// something else to be had.
+// defaultAddr is where commands look for a node unless they are told.
+const defaultAddr = "127.0.0.1:7480"
+
+// withWayOut adds to an error what else there is to try: the node's own copy
+// for a read without a majority, another address than the default one.
 func (c *command) withWayOut(s *session, err error) error {
 	var known *api.Error
-	if !c.reads || s.config.Stale || !errors.As(err, &known) || known.Kind != api.NoQuorum || strings.Contains(known.Message, "--stale") {
+	if !errors.As(err, &known) {
 		return err
 	}
 	told := *known
-	told.Message += "; --stale shows what the node asked has"
+	switch {
+	case known.Kind == api.NoQuorum && c.reads && !s.config.Stale && !strings.Contains(known.Message, "--stale"):
+		told.Message += "; --stale shows what the node asked has"
+	case known.Kind == api.Unreachable && len(s.config.Addresses) == 1 && strings.Contains(known.Message, " at "+defaultAddr+": ") && strings.Contains(known.Message, syscall.ECONNREFUSED.Error()):
+		told.Message += "; floe start starts a node there, --addr or FLOE_ADDR names one elsewhere"
+	default:
+		return err
+	}
 	return &told
 }
 
@@ -129,7 +140,7 @@ func (c *command) addFlags(flags *pflag.FlagSet, shared bool) {
 		if c.one {
 			help = addrOfOne
 		}
-		flags.Var(newNodes("127.0.0.1:7480"), "addr", help)
+		flags.Var(newNodes(defaultAddr), "addr", help)
 		flags.Var(newText(""), "token-file", "`FILE` with your token, where rights come from one; FLOE_TOKEN holds the token itself")
 		flags.Var(newText(""), "tls-ca", "`FILE` with the authority of the cluster; with it nodes are asked over TLS")
 		flags.Var(newText(""), "tls-cert", "`FILE` with your certificate, where rights come from one")
