@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"floe/fsm"
 	"floe/routing"
@@ -33,6 +34,9 @@ func (s *Server) revert(ctx context.Context, r *http.Request) (any, error) {
 		return nil, refuse(api.BadRequest, fmt.Sprintf("index %d is to come: this is index %d", ask.To, v.Index))
 	}
 	batch, err := v.RevertTo(ask.To)
+	if err != nil && beforeHistory(v, ask.To) { // a wrong index, and no limit that was met
+		return nil, refuse(api.BadRequest, err.Error())
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -47,6 +51,13 @@ func (s *Server) revert(ctx context.Context, r *http.Request) (any, error) {
 	}
 	out.Index = result.Index
 	return out, nil
+}
+
+// beforeHistory tells whether an index lies before the history, or before a
+// restore, with which that begins anew.
+func beforeHistory(v *fsm.View, index uint64) bool {
+	changes, whole := v.History.After(index)
+	return !whole || slices.ContainsFunc(changes, func(c *fsm.Change) bool { return c.Kind == fsm.KindCommitRestore })
 }
 
 // reverted says what a batch would change.
