@@ -40,7 +40,7 @@ func TestScripts(t *testing.T) {
 			e.Values[nodesKey] = map[string]*running{}
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"floe": cmdFloe, "code": cmdCode, "node": cmdNode, "halt": cmdHalt, "waitfor": cmdWaitFor, "voters": cmdVoters, "ended": cmdEnded, "routes": cmdRoutes, "logged": cmdLogged, "recv": cmdRecv, "trace": cmdTrace, "sub": cmdSub, "heard": cmdHeard, "index": cmdIndex, "jointoken": cmdJoinToken, "keyid": cmdKeyID},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"floe": cmdFloe, "code": cmdCode, "node": cmdNode, "halt": cmdHalt, "waitfor": cmdWaitFor, "voters": cmdVoters, "leaderless": cmdLeaderless, "ended": cmdEnded, "routes": cmdRoutes, "logged": cmdLogged, "recv": cmdRecv, "trace": cmdTrace, "sub": cmdSub, "heard": cmdHeard, "index": cmdIndex, "jointoken": cmdJoinToken, "keyid": cmdKeyID},
 	})
 }
 
@@ -344,6 +344,15 @@ func cmdVoters(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: voters NAME N")
 	}
 	await(ts, func() bool { return strings.Contains(scrape(ts, args[0]), "\nfloe_voters "+args[1]+"\n") })
+}
+
+// cmdLeaderless: leaderless NAME waits until a node knows of no leader.
+func cmdLeaderless(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: leaderless NAME")
+	}
+	at := "http://" + ts.Getenv(args[0]+"_HTTP") + "/v1/status"
+	await(ts, func() bool { return strings.Contains(body(ts, at), `"leader":""`) })
 }
 
 // cmdRoutes: routes NAME N waits until a node's copy has N routes.
