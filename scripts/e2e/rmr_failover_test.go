@@ -181,7 +181,7 @@ func TestNodesKilledAtRandomWhileRoutesChange(t *testing.T) {
 	t.Logf("%d rounds, %d changes; all 50 had the last change after it was acknowledged: %s; after the kill: %s",
 		len(s.sinceKill), s.op.n, spread(s.sinceChange), spread(s.sinceKill))
 	var quiet []time.Duration
-	for range 20 {
+	for range rounds / 4 { // a second each, once a kill has cost an application its acknowledgements
 		if err := s.op.change(patient(t)); err != nil {
 			t.Fatal(err)
 		}
