@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
 	"floe/routing"
 )
 
@@ -22,8 +24,39 @@ const (
 type load struct {
 	id    uint64
 	last  uint64 // index of its last part
-	parts [][]RouteBlock
+	parts []part
 	edit  *loadEdit
+}
+
+// part is what is kept of a part until its load is committed. Only a snapshot
+// needs its records, so they are bytes: less memory, and no work for the collector.
+type part struct {
+	blocks   []encodedBlock
+	table    bool     // a whole table begins in it
+	released []string // the MEIDs that it deletes
+}
+
+// encodedBlock is written as the RouteBlock that it was made of.
+type encodedBlock struct {
+	Kind    routing.Kind `codec:"k"`
+	Records codec.Raw    `codec:"r,omitempty"`
+}
+
+func partOf(blocks []RouteBlock) part {
+	p := part{table: holdsTable(blocks)}
+	for _, b := range blocks {
+		encoded := encodedBlock{Kind: b.Kind}
+		if len(b.Records) > 0 {
+			encoded.Records = b.Records.append(nil)
+		}
+		p.blocks = append(p.blocks, encoded)
+		for i := range b.Records {
+			if b.Records[i].Verb == routing.Release {
+				p.released = append(p.released, b.Records[i].MEIDs...)
+			}
+		}
+	}
+	return p
 }
 
 // pruned returns the loads that are still waited for at an index.
@@ -91,7 +124,7 @@ func (r Routes) begin(id uint64, meids int) load {
 // with returns the load after one more part.
 func (l load) with(blocks []RouteBlock, derived routing.State, at uint64) load {
 	l.last = at
-	l.parts = append(slices.Clip(l.parts), blocks)
+	l.parts = append(slices.Clip(l.parts), partOf(blocks))
 	l.edit.part(blocks, derived)
 	return l
 }
@@ -108,7 +141,7 @@ func (o CommitRoutes) apply(d *draft) (Result, error) {
 	d.Routes.loads = slices.Delete(slices.Clone(d.Routes.loads), i, i+1)
 	next, union, changes := l.edit.commit(d.Routes)
 	touched := l.buriedOrRaised(d.Routes)
-	d.setLoaded(next, union, touched, changes, slices.ContainsFunc(l.parts, holdsTable))
+	d.setLoaded(next, union, touched, changes, slices.ContainsFunc(l.parts, func(p part) bool { return p.table }))
 	r := d.routesResult()
 	r.Count = len(changes.Routes) + len(changes.MEIDs)
 	return r, nil
@@ -118,14 +151,8 @@ func (o CommitRoutes) apply(d *draft) (Result, error) {
 // an owner again. All that it touched would be too many to look at, at once.
 func (l load) buriedOrRaised(r Routes) []string {
 	var meids []string
-	for _, blocks := range l.parts {
-		for _, b := range blocks {
-			for i := range b.Records {
-				if b.Records[i].Verb == routing.Release {
-					meids = append(meids, b.Records[i].MEIDs...)
-				}
-			}
-		}
+	for _, p := range l.parts {
+		meids = append(meids, p.released...)
 	}
 	meids = slices.DeleteFunc(meids, func(m string) bool { _, lived := r.Loaded.MEIDs.Owner(m); return !lived })
 	for meid := range r.Gone.All() {

@@ -28,10 +28,10 @@ type tablesHeader struct {
 }
 
 // pastLoad is a load under way, as a snapshot holds it.
-type pastLoad struct {
-	ID    uint64         `codec:"id"`
-	Last  uint64         `codec:"x"`
-	Parts [][]RouteBlock `codec:"p"`
+type pastLoad[Block RouteBlock | encodedBlock] struct {
+	ID    uint64    `codec:"id"`
+	Last  uint64    `codec:"x"`
+	Parts [][]Block `codec:"p"`
 }
 
 // numbered is an MEID with the number of its owner, or with the index of its
@@ -60,7 +60,11 @@ func encodeRoutes(enc *codec.Encoder, r Routes) error {
 		return err
 	}
 	for _, l := range r.loads {
-		if err := enc.Encode(&pastLoad{ID: l.id, Last: l.last, Parts: l.parts}); err != nil {
+		past := pastLoad[encodedBlock]{ID: l.id, Last: l.last}
+		for _, p := range l.parts {
+			past.Parts = append(past.Parts, p.blocks)
+		}
+		if err := enc.Encode(&past); err != nil {
 			return err
 		}
 	}
@@ -121,17 +125,17 @@ func decodeRoutes(dec *codec.Decoder, head *routesHeader, facts *derive.Facts) (
 	}
 	r = r.united()
 	for range head.Loads {
-		var p pastLoad
+		var p pastLoad[RouteBlock]
 		if err := dec.Decode(&p); err != nil {
 			return Routes{}, fmt.Errorf("load: %v", err)
 		}
-		r.loads = append(r.loads, p.again(r))
+		r.loads = append(r.loads, r.again(p))
 	}
 	return r, nil
 }
 
 // again makes the load from its parts.
-func (p pastLoad) again(r Routes) load {
+func (r Routes) again(p pastLoad[RouteBlock]) load {
 	l := r.begin(p.ID, 0)
 	for _, part := range p.Parts {
 		l = l.with(part, r.derived(), p.Last)
