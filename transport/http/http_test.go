@@ -56,6 +56,11 @@ func TestCalls(t *testing.T) {
 		{"GET", "/v1/topics?name=", nil, 200, `{"name":"","id":2}`},
 		{"GET", "/v1/topics?name=zz", nil, 404, "no_such_topic"},
 		{"GET", "/v1/topics", nil, 200, `[{"name":"","id":2},{"name":"A","id":1},{"name":"a/b\n","id":3}]`},
+		{"GET", "/v1/topics?limit=1", nil, 200, `[{"name":"","id":2}]`}, // W14
+		{"GET", "/v1/topics?limit=1&after=", nil, 200, `[{"name":"A","id":1}]`},
+		{"GET", "/v1/topics?limit=5&after=B", nil, 200, `[{"name":"a/b\n","id":3}]`},
+		{"GET", "/v1/topics?after=b", nil, 200, `[]`},
+		{"GET", "/v1/topics?limit=-1", nil, 400, "bad_request"},
 		{"DELETE", "/v1/topics", nil, 400, "bad_request"},
 		{"DELETE", "/v1/topics?name=zz", nil, 404, "no_such_topic"},
 

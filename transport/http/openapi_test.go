@@ -116,6 +116,7 @@ var parameters = map[string]parameter{
 	"force":              {"boolean", "also where a route leads to the topic"},
 	"identity":           {"string", "a subscriber's Ice identity"},
 	"loaded":             {"boolean", "without what is derived from the calls of managers"},
+	"after":              {"string", "the last name of the page before"},
 	"if_version":         {"integer", "only if the routes are at this version"},
 	"mtype":              {"integer", "message type"},
 	"subid":              {"integer", "subscription id, -1 for none"},

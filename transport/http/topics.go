@@ -3,27 +3,37 @@ package http
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
 )
 
-// listTopics answers with all topics sorted by name, or with the one that is
-// asked for.
+// listTopics answers with the topics sorted by name, all or a page of them, or
+// with the one that is asked for.
 func (s *Server) listTopics(ctx context.Context, r *http.Request) (any, error) {
 	v, err := s.view(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	if q := r.URL.Query(); q.Has("name") {
+	q := r.URL.Query()
+	if q.Has("name") {
 		t := v.Graph.Topic(q.Get("name"))
 		if t == nil {
 			return nil, noTopic(q.Get("name"))
 		}
 		return topicValue(t), nil
 	}
-	return topicValues(v.Graph), nil
+	limit, err := count(r, "limit", v.Graph.Len())
+	if err != nil {
+		return nil, err
+	}
+	all := topicValues(v.Graph)
+	if after := q.Get("after"); q.Has("after") {
+		all = slices.DeleteFunc(all, func(t api.Topic) bool { return t.Name <= after })
+	}
+	return all[:min(limit, len(all))], nil
 }
 
 func (s *Server) createTopic(ctx context.Context, r *http.Request) (any, error) {
