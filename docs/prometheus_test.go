@@ -216,7 +216,7 @@ func (p prometheus) awaitValue(expr string, want float64) {
 	})
 }
 
-// A real Prometheus watches three nodes, and one with certificates: it has every figure that dashboard and rules go
+// U04: a real Prometheus watches three nodes, and one with certificates: it has every figure that dashboard and rules go
 // by, the figures are right, and it raises an alert for a node that was killed, until that is back.
 func TestPrometheusWatchesACluster(t *testing.T) {
 	c := floetest.StartCluster(t, 3)

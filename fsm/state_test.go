@@ -342,6 +342,24 @@ func TestSnapshotAtAnyPointChangesNothing(t *testing.T) {
 	})
 }
 
+// R14: after 10 000 random changes a node that went by snapshots has the digest, and
+// prints the table, of one that applied the whole log.
+func TestLongLogAndSnapshotsAgree(t *testing.T) {
+	through, late, ops := routeNode(), routeNode(), anyOp()
+	for i := range 10_000 {
+		if i%2000 == 1000 {
+			late = restored(t, snapshotOf(t, late.State))
+			late.index = through.index
+		}
+		op := ops.Example(i)
+		through.op(op)
+		late.op(op)
+		if i%100 == 99 && (late.View().Digest() != through.View().Digest() || late.text() != through.text()) {
+			t.Fatalf("they differ after %d changes:\n%s\n%s", i+1, through.text(), late.text())
+		}
+	}
+}
+
 func TestDamagedSnapshotIsRefusedAndChangesNothing(t *testing.T) {
 	n := newNode()
 	for i := range 50 {

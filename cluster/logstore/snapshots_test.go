@@ -124,6 +124,7 @@ func edit(t *testing.T, dir, name string, f func([]byte) []byte) {
 	}
 }
 
+// R05, with TestUnfinishedSnapshotIsRemoved.
 func TestDamagedNewestSnapshotFallsBack(t *testing.T) {
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {

@@ -25,7 +25,7 @@ func TestInterfaceGoesDown(t *testing.T) {
 		}
 	})
 	if !l.Namespaces {
-		return
+		floetest.Unable(t, "without network namespaces there is no interface to take down")
 	}
 	for _, n := range l.Nodes {
 		if err := n.Start(); err != nil {
@@ -34,7 +34,10 @@ func TestInterfaceGoesDown(t *testing.T) {
 	}
 	victim, other := l.Nodes[0], l.Nodes[1]
 	lists(t, l, other, "members --json", `"voter": true`, 3)
-	process, before := victim.Process, goroutines(t, l, victim)
+	process, before := victim.Process, map[string]int{}
+	for _, name := range []string{"go_goroutines", "process_open_fds"} {
+		before[name] = gaugeInLab(t, l, victim, name)
+	}
 	for round := range 5 {
 		plugged(t, victim, false)
 		lists(t, l, other, "members", "unreachable", 1)
@@ -51,8 +54,10 @@ func TestInterfaceGoesDown(t *testing.T) {
 		t.Error("the node was started anew")
 	}
 	floetest.Eventually(t, floetest.Patience, func() error {
-		if after := goroutines(t, l, victim); after > before+20 {
-			return fmt.Errorf("%d goroutines, %d before", after, before)
+		for name, was := range before {
+			if is := gaugeInLab(t, l, victim, name); is > was+20 {
+				return fmt.Errorf("%s is %d, was %d", name, is, was)
+			}
 		}
 		return nil
 	})
@@ -78,13 +83,13 @@ func lists(t *testing.T, l *lab.Lab, at *lab.Node, command, text string, times i
 	})
 }
 
-func goroutines(t *testing.T, l *lab.Lab, n *lab.Node) int {
+func gaugeInLab(t *testing.T, l *lab.Lab, n *lab.Node, name string) int {
 	t.Helper()
 	out, err := l.Output(t.Context(), "python3", "-c", "import urllib.request,sys; print(urllib.request.urlopen(sys.argv[1], timeout=10).read().decode())", "http://"+n.HTTP()+"/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(out, "\ngo_goroutines ")
+	_, rest, _ := strings.Cut(out, "\n"+name+" ")
 	count, err := strconv.Atoi(strings.Fields(rest + " none")[0])
 	if err != nil {
 		t.Fatal(err)
