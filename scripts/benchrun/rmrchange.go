@@ -33,7 +33,7 @@ func (c change) run(ctx context.Context, b *bench, _ system) (s sample, err erro
 		return nil, err
 	}
 	apps, err := rmrapp.StartFleet(c.apps, func(i int) rmrapp.Config {
-		return rmrapp.Config{RouteManager: f.servers[i%len(f.servers)].rtg, Keep: 4}
+		return rmrapp.Config{RouteManager: f.servers[i%len(f.servers)].rtg, Keep: 4, Forgiving: true}
 	})
 	if err != nil {
 		return nil, err

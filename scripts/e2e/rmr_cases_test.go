@@ -22,7 +22,7 @@ func TestRefusedTableIsShownAndSentAgain(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
 	loadRoutes(t, c.Nodes[0], "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
-	a := startApp(t, c.Nodes[1], rmrapp.Config{})
+	a := startApp(t, c.Nodes[1], rmrapp.Config{Forgiving: true})
 	waitTables(t, rmrapp.Fleet{a}, shown(c.Nodes[0]))
 	a.SetAnswer(rmrapp.Refusing)
 	loadRoutes(t, c.Nodes[0], "updatert|start\nmse|2|-1|b:1\nupdatert|end|1\n")
@@ -50,7 +50,7 @@ func TestTrafficFollowsAChangeByHand(t *testing.T) {
 	n := c.Nodes[0]
 	first, second := startApp(t, n, rmrapp.Config{}), startApp(t, n, rmrapp.Config{})
 	loadRoutes(t, n, "newrt|start\nmse|12050|-1|"+first.ID()+"\nmse|12051|-1|other:1\nnewrt|end|2\n")
-	sender := startApp(t, c.Nodes[1], rmrapp.Config{})
+	sender := startApp(t, c.Nodes[1], rmrapp.Config{Forgiving: true})
 	waitTables(t, rmrapp.Fleet{sender}, shown(n))
 	send(t, sender, message(12050, "to the first"))
 	receive(t, first, "to the first")
@@ -87,7 +87,7 @@ func TestListOfApplicationsSaysWhoAsked(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
 	loadRoutes(t, c.Nodes[0], "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
-	right := startApp(t, c.Nodes[1], rmrapp.Config{})
+	right := startApp(t, c.Nodes[1], rmrapp.Config{Forgiving: true})
 	lost := startApps(t, 1, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: rmrOf(c.Nodes[1])} })[0] // messages, not requests
 	waitTables(t, rmrapp.Fleet{right}, shown(c.Nodes[0]))
 	for _, i := range []int{0, 2} { // those that are asked about it

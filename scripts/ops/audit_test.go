@@ -144,7 +144,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		{"restore", filepath.Join(dir, "backup")}, {"create", "A"}, {"create", "B"}, {"link", "A", "B", "3"}, {"link", "A", "B", "4", "--replace"}, {"unlink", "A", "B"},
 		{"apply", file("graph", "create D E\nlink D E 7\n")},
 		{"routes", "load", file("routes", "newrt|start\nmse|1|-1|10.0.0.1:4560\nnewrt|end|1\n")},
-		{"routes", "load", file("many", manyRoutes(6000))},
+		{"routes", "load", file("many", manyRoutes(12_000))},
 		{"meid", "set", "10.0.0.1:38000", "gnb"}, {"meid", "del", "gnb"}, {"destroy", "E"},
 		{"token", "join"}, {"routes", "relay", "on", "--mtype", "7"},
 		{"clusters", "add", "east", other.Peer()}, {"clusters", "remove", "east"}, {"create", "F"},
@@ -492,7 +492,7 @@ func TestRegistrationLeavesOneLine(t *testing.T) {
 	n.Start()
 	n.WaitReady()
 	n.Must("meid", "set", "10.0.0.1:38000", "gnb")
-	app, err := rmrapp.Start(rmrapp.Config{Name: "kpimon", RouteManager: net.JoinHostPort(n.IP, "4561"), Every: 200 * time.Millisecond})
+	app, err := rmrapp.Start(rmrapp.Config{Name: "kpimon", RouteManager: net.JoinHostPort(n.IP, "4561"), Every: 200 * time.Millisecond, Forgiving: true})
 	if err != nil {
 		t.Fatal(err)
 	}
