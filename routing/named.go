@@ -69,7 +69,7 @@ func (n *named) home(hash uint32) int {
 // grow doubles the room. All that is there differs, so texts are not compared.
 func (n *named) grow() {
 	old := n.slots
-	n.slots = emptySlots[namedAt](2*len(old)+64)
+	n.slots = emptySlots[namedAt](2*len(old) + 64)
 	for _, s := range old {
 		if s.list == 0 {
 			continue
