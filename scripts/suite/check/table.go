@@ -2,6 +2,7 @@ package check
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
@@ -99,11 +100,15 @@ func Sum(routes []string, owners map[string]string) string {
 	return fmt.Sprintf("%x", h.Sum(nil)[:8])
 }
 
-// SumTopics is a short name of topics with their ids.
+// SumTopics is a short name of topics with their ids. It needs no order: an hour
+// has tens of thousands of reads of as many topics.
 func SumTopics(topics map[string]uint64) string {
-	h := sha256.New()
-	for _, name := range sorted(topics) {
-		fmt.Fprintln(h, name, topics[name])
+	var sum uint64
+	var b []byte
+	for name, id := range topics {
+		b = append(binary.BigEndian.AppendUint64(b[:0], id), name...)
+		h := sha256.Sum256(b)
+		sum += binary.BigEndian.Uint64(h[:])
 	}
-	return fmt.Sprintf("%x", h.Sum(nil)[:8])
+	return fmt.Sprintf("%016x", sum)
 }
