@@ -71,6 +71,7 @@ var codes = map[string]api.Kind{
 	"outcome_unknown": api.UnknownOutcome,
 	"invalid":         api.BadRequest,
 	"no_cluster":      api.Membership,
+	"other_node":      api.Membership,
 }
 
 // wireError turns any error into the one that travels.
