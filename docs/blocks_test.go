@@ -241,6 +241,8 @@ func (r *reader) typeAll(lines string) {
 		switch {
 		case stops.MatchString(line):
 			r.stop(func(n *typed) bool { return n.data == stops.FindStringSubmatch(line)[1] })
+		case line == "stop floe sub": // of stages alone
+			r.stop(func(n *typed) bool { return strings.HasPrefix(n.line, "floe sub ") })
 		case kills.MatchString(line):
 			r.kill(line, kills.FindStringSubmatch(line)[1])
 		case goesOn.MatchString(line):
@@ -383,11 +385,11 @@ func (r *reader) start(n *typed) {
 	}
 }
 
-// stop stops nodes as Ctrl-C does.
+// stop stops commands as Ctrl-C does.
 func (r *reader) stop(which func(*typed) bool) {
 	r.t.Helper()
 	for _, n := range r.endless {
-		if n.data == "" || n.stopped || !which(n) {
+		if n.stopped || !which(n) {
 			continue
 		}
 		n.stopped = true

@@ -131,6 +131,7 @@ floe start --id east --bind 10.1.0.1 --data east
 			"floe send --mtype 1000 --to 10.0.1.1:4560 hello": "floe recv --listen 10.0.2.1:38000 --reply ok",
 			"floe transfer n2":                                elsewhere,
 			"floe unsubscribe A category/name":                "icepeer admin --manager 'IceStorm/TopicManager:tcp -h 127.0.0.1 -p 10000' subscribe A 'category/name:tcp -h 127.0.0.1 -p 9' retryCount=-1",
+			"floe token add root":                             "stop floe sub", // it has no token
 			"floe token join --ttl 10m":                       "export FLOE_TOKEN_FILE=root.token",
 		},
 		instead: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | head -n 1 | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
