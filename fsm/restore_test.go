@@ -15,8 +15,8 @@ import (
 // emptyCluster is a node of a cluster in which nobody changed anything.
 func emptyCluster(id string) *node {
 	n := emptyNode()
-	n.op(fsm.Init{ClusterID: id, Instance: "IceStorm", Version: fsm.ProgramVersion})
-	n.op(fsm.SetMember{Member: fsm.Member{ID: "n7", Incarnation: 4, Supports: fsm.ProgramVersion}})
+	n.op(fsm.Init{ClusterID: id, Instance: "IceStorm", Version: 3})
+	n.op(fsm.SetMember{Member: fsm.Member{ID: "n7", Incarnation: 4, Supports: 3}})
 	return n
 }
 
@@ -70,7 +70,7 @@ func TestRestoreGivesTheSameContent(t *testing.T) {
 		if r.Refused != nil || v.Digest() != from.View().Digest() || r.Count != v.Graph.Len() {
 			t.Fatalf("%+v, digest %v, want %v", r, v.Digest(), from.View().Digest())
 		}
-		if v.ClusterID != "c1" || v.Index != x.index || v.UserChanges != 1 || v.Version != fsm.ProgramVersion {
+		if v.ClusterID != "c1" || v.Index != x.index || v.UserChanges != 1 || v.Version != 3 {
 			t.Errorf("cluster %s at %d, %d changes, version %d", v.ClusterID, v.Index, v.UserChanges, v.Version)
 		}
 		if _, ours := v.Member("n7"); !ours || len(v.Members) != 1 {
