@@ -327,6 +327,9 @@ func (r *reader) bash(line string) *exec.Cmd {
 // run types a command that ends, and well.
 func (r *reader) run(line string) {
 	r.t.Helper()
+	if closesPipe.MatchString(r.here(line)) {
+		r.t.Fatalf("%s: %s", line, closesPipeAdvice)
+	}
 	cmd := r.bash("set -o pipefail\n" + r.here(line))
 	patience := patienceOf
 	if isScript.MatchString(line) { // it may have a program to build

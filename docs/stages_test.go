@@ -45,7 +45,7 @@ printf 'create C D\nlink C D 5\n' > graph.txt
 const (
 	rtmgrConfig = `printf 'PlatformComponents:\n- {name: SUBMAN, fqdn: submgr, port: 4560}\nPlatformRoutes:\n- {messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: SUBMAN}\n' > rtmgr-config.yaml
 `
-	elsewhere = `floe status | grep -q '^leader  *n1 in' || floe transfer n1` // for the leader may be n2
+	elsewhere = `floe status | grep '^leader  *n1 in' || floe transfer n1` // for the leader may be n2
 	version   = `--if-version $(floe routes load --json routes.txt | grep -o '"version": *[0-9]*' | tr -dc 0-9)`
 	unused    = `$(floe keys list | awk '/^[0-9a-f]/ && NF == 2 {print $1}')` // the secret that no node sends with
 )
@@ -134,7 +134,7 @@ floe start --id east --bind 10.1.0.1 --data east
 			"floe token add root":                             "stop floe sub", // it has no token
 			"floe token join --ttl 10m":                       "export FLOE_TOKEN_FILE=root.token",
 		},
-		instead: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | head -n 1 | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
+		instead: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | sed -n 1p | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
 			"--if-version 17", version, "keys use 5a0c19e4", "keys use " + unused, "keys remove 81f3b6aa", "keys remove " + unused, "--interval 10s", "--interval 1s", "http://rtmgr:3800", "http://10.0.0.7:3800"},
 	},
 	"docs/secure.md": {
