@@ -5,7 +5,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
+	"syscall"
 	"time"
 
 	"floe/scripts/suite/check"
@@ -22,20 +24,23 @@ const (
 	// backInService is how soon after the last heal each node has to take
 	// changes again; 15 s, since the machine may be busy with other things.
 	backInService = 15 * time.Second
+	// checkMemory is the garbage collector's soft limit while a history is checked.
+	checkMemory = 1500 << 20
 )
 
 // judge reads the histories of a run, writes the report beside them and prints
 // the verdicts. The last line is the sum of it.
 func judge(dir string, out io.Writer) error {
+	begun := time.Now()
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(checkMemory))
 	f, err := loadFacts(dir)
 	if err != nil {
 		return fmt.Errorf("%s holds no run: %w", dir, err)
 	}
-	events, err := history.Lines[history.Event](filepath.Join(dir, historyFile))
+	ops, notes, err := history.Read(filepath.Join(dir, historyFile))
 	if err != nil {
 		return err
 	}
-	ops := history.Pair(events)
 	p := report.Page{Command: f.Command, Commit: f.Commit, Versions: f.Versions, Date: f.Date, Processors: f.Machine, Network: f.Network, Note: f.Note,
 		Seed: f.Seed, Schedule: f.Schedule, LeaderChanges: f.LeaderChanges, Outcomes: report.Count(ops), Faults: f.Faults}
 	log, err := loadLog(dir)
@@ -65,13 +70,14 @@ func judge(dir string, out io.Writer) error {
 			return err
 		}
 	}
-	if err := draw(&p, ops, events, dir); err != nil {
+	if err := draw(&p, ops, notes, dir); err != nil {
 		return err
 	}
 	if err := p.Write(dir); err != nil {
 		return err
 	}
 	fmt.Fprint(out, p.Text())
+	fmt.Fprintf(out, "checked in %.1f s; peak memory of this process %d MiB\n", time.Since(begun).Seconds(), peakMemory()>>20)
 	fmt.Fprintf(out, "%sreport in %s\n%s\n", p.Untested(), shorten(dir), p.LastLine())
 	if p.Broken() {
 		return errBroken
@@ -79,13 +85,20 @@ func judge(dir string, out io.Writer) error {
 	return nil
 }
 
+// peakMemory is the highest resident size of this process, in bytes.
+func peakMemory() int64 {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
+	return int64(usage.Maxrss) << 10
+}
+
 // draw adds the time line, and finds the pages of bad histories.
-func draw(p *report.Page, ops []history.Op, events []history.Event, dir string) error {
-	got, err := history.Lines[check.Got](filepath.Join(dir, gotFile))
-	if err != nil {
-		return err
+func draw(p *report.Page, ops []history.Op, notes []history.Event, dir string) error {
+	var delivered []int
+	if p.Events != nil {
+		delivered = p.Events.PerSecond
 	}
-	p.Timeline = report.MakeTimeline(ops, events, got)
+	p.Timeline = report.MakeTimeline(ops, notes, delivered)
 	pages, err := filepath.Glob(filepath.Join(dir, "history-*.html"))
 	for _, page := range pages {
 		p.Pictures = append(p.Pictures, filepath.Base(page))
@@ -139,11 +152,9 @@ func eventResult(f facts, dir string) (check.EventResult, error) {
 	if err != nil {
 		return check.EventResult{}, err
 	}
-	got, err := history.Lines[check.Got](filepath.Join(dir, gotFile))
-	if err != nil {
-		return check.EventResult{}, err
-	}
-	return check.Events(check.EventRun{Links: workload.EventLinks, Subscribers: f.Subscribers, Sent: sent, Got: got, Faults: f.Faults, QuietFrom: f.QuietFrom}), nil
+	run := check.EventRun{Links: workload.EventLinks, Subscribers: f.Subscribers, Sent: sent, Faults: f.Faults, QuietFrom: f.QuietFrom}
+	result := check.Events(run, func(deliver func(check.Got)) { err = history.Scan(filepath.Join(dir, gotFile), deliver) })
+	return result, err
 }
 
 func nodeNames(n int) []string {

@@ -243,6 +243,9 @@ const (
 
 // complete says whether every delivery due without a fault has come.
 func (r *run) complete() bool {
+	if r.options.Time > 2*time.Minute {
+		return false // reading the logs would take longer than waiting for silence
+	}
 	result, err := eventResult(r.facts, r.options.Report)
 	return err == nil && result.LostInCalm == 0
 }

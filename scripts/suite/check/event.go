@@ -65,13 +65,12 @@ type Fault struct {
 	Damage *Damage `json:"damage,omitempty"`
 }
 
-// EventRun is all that is known about the events of a run, during which the
+// EventRun is what was published and subscribed in a run, during which the
 // links did not change.
 type EventRun struct {
 	Links       map[string]int32 // FROM>TO to cost
 	Subscribers []Subscriber
 	Sent        []Sent
-	Got         []Got
 	Faults      []Fault
 	// QuietFrom is when all faults were over and the nodes back; what was
 	// taken from then on may not be lost. 0: no such time came.
@@ -95,6 +94,8 @@ type EventResult struct {
 	Lost map[string]int `json:"lost"`
 	// LostInCalm counts those lost while there was no fault.
 	LostInCalm int `json:"lost_without_fault"`
+	// PerSecond counts the deliveries in each second of the run.
+	PerSecond []int `json:"-"`
 }
 
 type eventID struct {
@@ -102,15 +103,14 @@ type eventID struct {
 	seq       uint64
 }
 
-type delivery struct {
-	eventID
-	subscriber string
-}
-
-// Events checks E1, E2, E3, E4, E7, E8 and E9.
-func Events(run EventRun) EventResult {
+// Events checks E1, E2, E3, E4, E7, E8 and E9. scan calls its argument for each
+// delivery: an hour has millions, so only a few bytes of each are kept.
+func Events(run EventRun, scan func(func(Got))) EventResult {
 	c := newEventChecker(run)
-	c.deliveries()
+	scan(c.deliver)
+	for _, v := range []*Verdict{c.once, c.hops, c.costs, c.whole} {
+		v.looked(c.result.Got, "%d deliveries of %d events", c.result.Got, len(run.Sent))
+	}
 	c.order()
 	c.losses()
 	c.delays()
@@ -121,14 +121,16 @@ func Events(run EventRun) EventResult {
 }
 
 type eventChecker struct {
-	run         EventRun
-	result      EventResult
-	sent        map[eventID]Sent
-	subscribers map[string]Subscriber
-	count       map[delivery]int
-	near        nearness
-	// arrivals are the deliveries from a publisher to a subscriber; nil until asked for.
-	arrivals map[stream][]Got
+	run    EventRun
+	result EventResult
+	// sent and subscribers give positions in run.
+	sent        map[eventID]int
+	subscribers map[string]int
+	// count is the number of deliveries by subscriber and event, up to two.
+	count [][]uint8
+	near  nearness
+	// arrivals are the deliveries from a publisher to a subscriber.
+	arrivals map[stream][]delivery
 
 	once, lossless, taken, cutOff, ordered, hops, costs, whole *Verdict
 }
@@ -136,8 +138,14 @@ type eventChecker struct {
 // stream is what one publisher's connection sends to one subscriber.
 type stream struct{ subscriber, publisher string }
 
+// delivery is when the event at a position of EventRun.Sent arrived.
+type delivery struct {
+	time  int64
+	event int
+}
+
 func newEventChecker(run EventRun) *eventChecker {
-	c := &eventChecker{run: run, sent: map[eventID]Sent{}, subscribers: map[string]Subscriber{}, count: map[delivery]int{},
+	c := &eventChecker{run: run, sent: map[eventID]int{}, subscribers: map[string]int{}, arrivals: map[stream][]delivery{},
 		once:     newVerdict("E1 no event reaches a subscriber twice"),
 		lossless: newVerdict("E2 no event is lost while there is no fault"),
 		ordered:  newVerdict("E3 ordered subscribers see each publisher's order"),
@@ -147,32 +155,40 @@ func newEventChecker(run EventRun) *eventChecker {
 		taken:    newVerdict("E4 an event that a node has taken is lost by a fault alone"),
 		cutOff:   newVerdict("E9 events go on from publishers to subscribers beside one node while its network fails or its clock jumps"),
 		near:     newNearness(run.Faults),
-		result:   EventResult{Lost: map[string]int{}, Delay: map[string]Spread{}, Sent: len(run.Sent), Got: len(run.Got)},
+		result:   EventResult{Lost: map[string]int{}, Delay: map[string]Spread{}, Sent: len(run.Sent)},
 	}
-	for _, s := range run.Sent {
-		c.sent[eventID{s.Publisher, s.Seq}] = s
+	for i, s := range run.Sent {
+		c.sent[eventID{s.Publisher, s.Seq}] = i
 	}
-	for _, s := range run.Subscribers {
-		c.subscribers[s.Name] = s
-	}
-	for _, v := range []*Verdict{c.once, c.hops, c.costs, c.whole} {
-		v.looked(len(run.Got), "%d deliveries of %d events", len(run.Got), len(run.Sent))
+	for i, s := range run.Subscribers {
+		c.subscribers[s.Name] = i
+		c.count = append(c.count, make([]uint8, len(run.Sent)))
 	}
 	return c
 }
 
-// deliveries looks at each delivery by itself.
-func (c *eventChecker) deliveries() {
-	for _, g := range c.run.Got {
-		id := eventID{g.Publisher, g.Seq}
-		d := delivery{id, g.Subscriber}
-		c.count[d]++
-		if n := c.count[d]; n == 2 {
-			c.once.breach("%s got event %s/%d of %s more than once", g.Subscriber, g.Publisher, g.Seq, g.Origin)
-		}
-		c.route(g)
-		c.same(g, id)
+// deliver checks one delivery by itself, and records it.
+func (c *eventChecker) deliver(g Got) {
+	second := int(g.Time / int64(time.Second))
+	for len(c.result.PerSecond) <= second {
+		c.result.PerSecond = append(c.result.PerSecond, 0)
 	}
+	c.result.PerSecond[second]++
+	c.result.Got++
+	c.route(g)
+	event, sent := c.sent[eventID{g.Publisher, g.Seq}]
+	sub, subscribed := c.subscribers[g.Subscriber]
+	if !sent || !subscribed {
+		c.whole.breach("%s got event %s/%d, which nobody sent to it", g.Subscriber, g.Publisher, g.Seq)
+		return
+	}
+	c.same(g, c.run.Sent[event])
+	if c.count[sub][event] == 1 {
+		c.once.breach("%s got event %s/%d of %s more than once", g.Subscriber, g.Publisher, g.Seq, g.Origin)
+	}
+	c.count[sub][event] = min(c.count[sub][event]+1, 2)
+	k := stream{g.Subscriber, g.Publisher}
+	c.arrivals[k] = append(c.arrivals[k], delivery{g.Time, event})
 }
 
 // route checks the way an event took: none, or one link that lets it pass.
@@ -199,11 +215,8 @@ func passes(link, event int32) bool {
 }
 
 // same compares a delivery with what was sent.
-func (c *eventChecker) same(g Got, id eventID) {
-	s, known := c.sent[id]
+func (c *eventChecker) same(g Got, s Sent) {
 	switch {
-	case !known:
-		c.whole.breach("%s got event %s/%d, which nobody sent", g.Subscriber, g.Publisher, g.Seq)
 	case s.Topic != g.Origin || s.Cost != g.Cost:
 		c.whole.breach("%s got event %s/%d as %s cost %d, sent was %s cost %d", g.Subscriber, g.Publisher, g.Seq, g.Origin, g.Cost, s.Topic, s.Cost)
 	case g.Context != fmt.Sprint(s.Cost) && (g.Context != "" || s.Cost != 0): // cost 0 may go without an entry
@@ -215,43 +228,40 @@ func (c *eventChecker) same(g Got, id eventID) {
 // on each topic; gaps are allowed. What counts is when a delivery came, not when
 // it was written down: after a cut two connections may deliver at once.
 func (c *eventChecker) order() {
-	type topicStream struct {
-		stream
-		origin string
-	}
-	last := map[topicStream]uint64{}
-	looked := 0
-	came := slices.Clone(c.run.Got)
-	slices.SortStableFunc(came, func(a, b Got) int { return cmp.Compare(a.Time, b.Time) })
-	for _, g := range came {
-		if !c.subscribers[g.Subscriber].Ordered {
+	looked, streams := 0, 0
+	for k, came := range c.arrivals {
+		if !c.run.Subscribers[c.subscribers[k.subscriber]].Ordered {
 			continue
 		}
-		looked++
-		k := topicStream{stream{g.Subscriber, g.Publisher}, g.Origin}
-		if g.Seq < last[k] {
-			c.ordered.breach("%s got event %s/%d of %s after %d", g.Subscriber, g.Publisher, g.Seq, g.Origin, last[k])
+		slices.SortStableFunc(came, func(a, b delivery) int { return cmp.Compare(a.time, b.time) })
+		last := map[string]uint64{}
+		for _, d := range came {
+			s := &c.run.Sent[d.event]
+			if s.Seq < last[s.Topic] {
+				c.ordered.breach("%s got event %s/%d of %s after %d", k.subscriber, s.Publisher, s.Seq, s.Topic, last[s.Topic])
+			}
+			last[s.Topic] = max(last[s.Topic], s.Seq)
 		}
-		last[k] = max(last[k], g.Seq)
+		looked, streams = looked+len(came), streams+len(last)
 	}
-	c.ordered.looked(looked, "%d deliveries in %d streams", looked, len(last))
+	c.ordered.looked(looked, "%d deliveries in %d streams", looked, streams)
 }
 
 // losses counts what was taken and never arrived.
 func (c *eventChecker) losses() {
 	quiet, missing, taken, cutOff := 0, 0, 0, 0
-	for _, s := range c.run.Sent {
+	for event, s := range c.run.Sent {
 		if s.Outcome != history.OK {
 			continue
 		}
 		c.result.Taken++
 		calm := c.run.QuietFrom > 0 && s.Start >= c.run.QuietFrom
-		for _, sub := range c.run.Subscribers {
+		for i, sub := range c.run.Subscribers {
 			if !c.expects(sub, s) {
 				continue
 			}
 			c.result.Expected++
-			arrived := c.count[delivery{eventID{s.Publisher, s.Seq}, sub.Name}] > 0
+			arrived := c.count[i][event] > 0
 			verdict := (*Verdict)(nil)
 			switch {
 			case calm:
@@ -288,16 +298,14 @@ func (c *eventChecker) losses() {
 // delays works out how long deliveries took.
 func (c *eventChecker) delays() {
 	all := map[string][]time.Duration{}
-	for _, g := range c.run.Got {
-		s, known := c.sent[eventID{g.Publisher, g.Seq}]
-		if !known {
-			continue
+	for _, came := range c.arrivals {
+		for _, d := range came {
+			start, phase := c.run.Sent[d.event].Start, "during faults"
+			if c.run.QuietFrom > 0 && start >= c.run.QuietFrom {
+				phase = "after them"
+			}
+			all[phase] = append(all[phase], time.Duration(d.time-start))
 		}
-		phase := "during faults"
-		if c.run.QuietFrom > 0 && s.Start >= c.run.QuietFrom {
-			phase = "after them"
-		}
-		all[phase] = append(all[phase], time.Duration(g.Time-s.Start))
 	}
 	for phase, list := range all {
 		c.result.Delay[phase] = spread50(list)

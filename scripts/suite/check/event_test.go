@@ -12,8 +12,8 @@ import (
 
 // calmRun is a run over A>B (cost 5) and B>C (cost 0) in which one event of
 // cost 3 was published on A and reached whom it had to reach.
-func calmRun() check.EventRun {
-	return check.EventRun{
+func calmRun() eventRun {
+	return eventRun{EventRun: check.EventRun{
 		Links: map[string]int32{"A>B": 5, "B>C": 0},
 		Subscribers: []check.Subscriber{
 			{Name: "a", Topic: "A", Node: "n1", Ordered: true},
@@ -23,12 +23,13 @@ func calmRun() check.EventRun {
 		Sent: []check.Sent{
 			sent(1, "A", 3), sent(2, "A", 9), sent(3, "B", 9),
 		},
+		QuietFrom: 1,
+	},
 		Got: []check.Got{
 			got("a", "A", 1, "A", 3), got("b", "B", 1, "A", 3),
 			got("a", "A", 2, "A", 9),
 			got("b", "B", 3, "B", 9), got("c", "C", 3, "B", 9),
 		},
-		QuietFrom: 1,
 	}
 }
 
@@ -44,56 +45,56 @@ func got(subscriber, topic string, seq uint64, origin string, cost int32) check.
 func TestEvents(t *testing.T) {
 	near := []check.Fault{{Kind: "pause", Nodes: []string{"n1"}, End: 1}}
 	for name, c := range map[string]struct {
-		change func(*check.EventRun)
+		change func(*eventRun)
 		broken string // the promises that are, by their numbers
 	}{
-		"as it should be": {func(*check.EventRun) {}, ""},
-		"duplicate": {func(r *check.EventRun) {
+		"as it should be": {func(*eventRun) {}, ""},
+		"duplicate": {func(r *eventRun) {
 			r.Got = append(r.Got, r.Got[4])
 		}, "E1"},
-		"two hops": {func(r *check.EventRun) {
+		"two hops": {func(r *eventRun) {
 			r.Got = append(r.Got, got("c", "C", 1, "A", 3))
 		}, "E7"},
-		"over cost": {func(r *check.EventRun) {
+		"over cost": {func(r *eventRun) {
 			r.Got = append(r.Got, got("b", "B", 2, "A", 9))
 		}, "E8"},
-		"inversion": {func(r *check.EventRun) {
+		"inversion": {func(r *eventRun) {
 			r.Got[0], r.Got[2] = r.Got[2], r.Got[0]
 		}, "E3"},
-		"gap is no inversion": {func(r *check.EventRun) {
+		"gap is no inversion": {func(r *eventRun) {
 			r.Got, r.Faults = r.Got[1:], near
 			r.QuietFrom = 3
 		}, ""},
-		"lost in the calm": {func(r *check.EventRun) {
+		"lost in the calm": {func(r *eventRun) {
 			r.Got = r.Got[:4]
 		}, "E2"},
-		"wrongly held by a link": {func(r *check.EventRun) {
+		"wrongly held by a link": {func(r *eventRun) {
 			r.Got = append(r.Got[:1:1], r.Got[2:]...)
 		}, "E2"},
-		"lost during faults is only counted": {func(r *check.EventRun) {
+		"lost during faults is only counted": {func(r *eventRun) {
 			r.QuietFrom = 2
 			r.Got, r.Faults = r.Got[2:], near
 		}, ""},
-		"not taken for sure, so not lost": {func(r *check.EventRun) {
+		"not taken for sure, so not lost": {func(r *eventRun) {
 			r.Sent[0].Outcome = history.Info
 			r.Got = r.Got[2:]
 		}, ""},
-		"nobody sent it": {func(r *check.EventRun) {
+		"nobody sent it": {func(r *eventRun) {
 			r.Got = append(r.Got, got("a", "A", 77, "A", 3))
 		}, "E4"},
-		"context changed": {func(r *check.EventRun) {
+		"context changed": {func(r *eventRun) {
 			r.Got[0].Context = ""
 		}, "E4"},
-		"payload changed": {func(r *check.EventRun) {
+		"payload changed": {func(r *eventRun) {
 			r.Got[0] = got("a", "A", 1, "A", 9)
 		}, "E4"},
-		"no calm": {func(r *check.EventRun) { r.QuietFrom = 0 }, "E2"},
+		"no calm": {func(r *eventRun) { r.QuietFrom = 0 }, "E2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := calmRun()
 			c.change(&run)
 			var broken []string
-			for _, v := range check.Events(run).Verdicts {
+			for _, v := range run.check().Verdicts {
 				if v.Word == check.Broken {
 					broken = append(broken, strings.Fields(v.Promise)[0])
 				}
@@ -117,12 +118,12 @@ func TestLossIsLaidAtTheDoorOfAFault(t *testing.T) {
 		{Kind: "pause", Nodes: []string{"n3"}, Start: 49 * second, End: 50 * second},
 	}
 	want := map[string]int{"kill": 1, "pause": 1, "none": 1}
-	if d := cmp.Diff(check.Events(run).Lost, want); d != "" {
+	if d := cmp.Diff(run.check().Lost, want); d != "" {
 		t.Errorf("lost (-got +want):\n%s", d)
 	}
 	run.Faults = append(run.Faults, check.Fault{Kind: "kill", Nodes: []string{"n1"}, Start: 80 * second, End: 90 * second})
 	want = map[string]int{"kill": 1, "pause": 1, "kill, later": 1}
-	if d := cmp.Diff(check.Events(run).Lost, want); d != "" {
+	if d := cmp.Diff(run.check().Lost, want); d != "" {
 		t.Errorf("lost (-got +want):\n%s", d)
 	}
 }
@@ -133,7 +134,7 @@ func TestEventsThatMayNotBeLost(t *testing.T) {
 	const second = int64(1_000_000_000)
 	// One event, taken by n1 in second 60, that reaches a, beside n1, and b, beside n2,
 	// as does the next one.
-	whole := func() check.EventRun {
+	whole := func() eventRun {
 		at := func(seq uint64, when int64) check.Sent {
 			s := sent(seq, "A", 3)
 			s.Start, s.End = when*second, when*second
@@ -144,13 +145,14 @@ func TestEventsThatMayNotBeLost(t *testing.T) {
 			g.Time = when * second
 			return g
 		}
-		return check.EventRun{
+		return eventRun{EventRun: check.EventRun{
 			Subscribers: []check.Subscriber{{Name: "a", Topic: "A", Node: "n1"}, {Name: "b", Topic: "A", Node: "n2"}},
 			Sent:        []check.Sent{at(1, 60), at(2, 70), at(3, 500)},
+			QuietFrom:   500 * second,
+		},
 			Got: []check.Got{
 				arrival("a", 1, 60), arrival("b", 1, 60), arrival("a", 2, 70), arrival("b", 2, 70), arrival("a", 3, 500), arrival("b", 3, 500),
 			},
-			QuietFrom: 500 * second,
 		}
 	}
 	fault := func(kind string, from, to int64, nodes ...string) check.Fault {
@@ -191,7 +193,7 @@ func TestEventsThatMayNotBeLost(t *testing.T) {
 				run.Got = append(run.Got[:c.lost:c.lost], run.Got[c.lost+1:]...)
 			}
 			var broken, tested []string
-			for _, v := range check.Events(run).Verdicts {
+			for _, v := range run.check().Verdicts {
 				promise := strings.Fields(v.Promise)[0]
 				if v.Word == check.Broken {
 					broken = append(broken, promise)
@@ -208,4 +210,18 @@ func TestEventsThatMayNotBeLost(t *testing.T) {
 			}
 		})
 	}
+}
+
+// eventRun is a run with its deliveries.
+type eventRun struct {
+	check.EventRun
+	Got []check.Got
+}
+
+func (r eventRun) check() check.EventResult {
+	return check.Events(r.EventRun, func(deliver func(check.Got)) {
+		for _, g := range r.Got {
+			deliver(g)
+		}
+	})
 }

@@ -74,9 +74,11 @@ func serves(v *Verdict, o history.Op, changes []history.Op, run MembersRun) {
 			return
 		}
 	}
+	if next, found := firstAfter(changes, o.End); found && next <= to {
+		return
+	}
 	asked := slices.ContainsFunc(run.Ops, func(c history.Op) bool { return isChange(c) && c.Start > o.End && c.Start < to-int64(time.Second) })
-	next, found := firstAfter(changes, o.End)
-	if asked && (!found || next > to) {
+	if asked {
 		v.breach("no change was acknowledged within %s after %s of %s, op %d", settled, o.Func, o.Key, o.ID)
 	}
 }

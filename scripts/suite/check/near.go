@@ -98,12 +98,5 @@ func (c *eventChecker) mayWait(s Sent, sub Subscriber) bool {
 	if end < 0 {
 		return false
 	}
-	if c.arrivals == nil {
-		c.arrivals = map[stream][]Got{}
-		for _, g := range c.run.Got {
-			k := stream{g.Subscriber, g.Publisher}
-			c.arrivals[k] = append(c.arrivals[k], g)
-		}
-	}
-	return !slices.ContainsFunc(c.arrivals[stream{sub.Name, s.Publisher}], func(g Got) bool { return g.Seq > s.Seq && g.Time < end })
+	return !slices.ContainsFunc(c.arrivals[stream{sub.Name, s.Publisher}], func(d delivery) bool { return c.run.Sent[d.event].Seq > s.Seq && d.time < end })
 }

@@ -157,7 +157,7 @@ func (r *replayer) note() {
 		r.tables[m.Version] = r.routes()
 	}
 	for _, o := range r.wanted[m.Index] {
-		is := r.routes()
+		is := r.tables[m.Version]
 		if o.Key == "topics" {
 			is = SumTopics(m.Topics)
 		} else if o.Out.Version != m.Version {

@@ -16,9 +16,12 @@ func Terms(ops []history.Op, faults []Fault, replaced bool) Verdict {
 	leaders := map[uint64]history.Op{}
 	newest := map[string]history.Op{}
 	looked := 0
-	said := slices.DeleteFunc(slices.Clone(ops), func(o history.Op) bool {
-		return o.Func != "digest" || o.Outcome != history.OK || o.Out.Term == 0
-	})
+	var said []history.Op
+	for _, o := range ops {
+		if o.Func == "digest" && o.Outcome == history.OK && o.Out.Term != 0 {
+			said = append(said, o)
+		}
+	}
 	slices.SortFunc(said, func(a, b history.Op) int { return cmp.Compare(a.End, b.End) })
 	for _, o := range said {
 		looked++

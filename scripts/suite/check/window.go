@@ -14,7 +14,7 @@ import (
 const perWindow, overlap = 200, 50
 
 // finals is how many reads at the end there are at most.
-const finals = 5
+const finals = 7
 
 // keyHistory is what concerns one key: its own operations.
 type keyHistory struct{ own []history.Op }
@@ -37,11 +37,13 @@ type window struct {
 func (k *keyHistory) windows(key string, lists []history.Op, most int) []window {
 	own := slices.Clone(k.own)
 	room := min(perWindow-finals-len(own), most)
-	for i, o := range lists {
-		if o.Func != "final" && (room <= 0 || i%(len(lists)/max(1, room)+1) != 0) || o.End < k.own[0].Start {
+	stride := len(lists)/max(1, room) + 1
+	for i := range lists {
+		o := &lists[i]
+		if o.Func != "final" && (room <= 0 || i%stride != 0) || o.End < k.own[0].Start {
 			continue
 		}
-		if read, told := readOf(key, o); told {
+		if read, told := readOf(key, *o); told {
 			own = append(own, read)
 		}
 	}

@@ -92,28 +92,34 @@ func (p *Pending) end(t Type, v *Value, why string) {
 	p.log.Write(e)
 }
 
-// Lines reads a file of JSON lines. A torn last line, the mark of a killed
-// run, is left out.
+// Lines reads a file of JSON lines into memory; see [Scan].
 func Lines[T any](path string) ([]T, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
 	var all []T
-	r := bufio.NewReaderSize(f, 1<<20)
+	err := Scan(path, func(v T) { all = append(all, v) })
+	return all, err
+}
+
+// Scan calls f for each line of a file of JSON lines. A torn last line, the mark
+// of a killed run, is left out.
+func Scan[T any](path string, f func(T)) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	r := bufio.NewReaderSize(file, 1<<20)
 	for n := 1; ; n++ {
 		line, err := r.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return all, nil
+			return nil
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 		var v T
 		if err := json.Unmarshal(line, &v); err != nil {
-			return nil, fmt.Errorf("%s line %d: %w", path, n, err)
+			return fmt.Errorf("%s line %d: %w", path, n, err)
 		}
-		all = append(all, v)
+		f(v)
 	}
 }

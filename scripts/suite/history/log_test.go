@@ -29,7 +29,7 @@ func TestHistoryOfAKilledRun(t *testing.T) {
 	}
 	tear(t, path, `{"ns":12,"p":"c`)
 
-	events, err := history.Lines[history.Event](path)
+	ops, _, err := history.Read(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestHistoryOfAKilledRun(t *testing.T) {
 		Open    bool
 	}
 	var got []brief
-	for _, o := range history.Pair(events) {
+	for _, o := range ops {
 		got = append(got, brief{o.Key, o.Outcome, o.Out.ID, o.In.Cost, o.End == history.Never})
 	}
 	want := []brief{

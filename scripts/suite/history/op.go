@@ -10,7 +10,7 @@ type Op struct {
 	ID            uint64
 	Process, Node string
 	Func, Key     string
-	// In is what was asked for, Out what was seen; never nil.
+	// In is what was asked for, Out what was seen; never nil, and read-only.
 	In, Out *Value
 	// Outcome is OK, Fail or Info.
 	Outcome Type
@@ -21,29 +21,32 @@ type Op struct {
 	Start, End, Ended int64
 }
 
-// Pair joins the invocations with their completions, in the order of
-// invocation. Notes are left out.
-func Pair(events []Event) []Op {
-	var ops []Op
-	at := map[uint64]int{}
-	for _, e := range events {
+// Read returns the operations of a history, in the order of invocation, and its notes.
+func Read(path string) (ops []Op, notes []Event, err error) {
+	open := map[uint64]int{}
+	err = Scan(path, func(e Event) {
 		switch e.Type {
 		case Note:
+			notes = append(notes, e)
 		case Invoke:
-			at[e.Op] = len(ops)
+			open[e.Op] = len(ops)
 			ops = append(ops, invoked(e))
 		default:
-			if i, known := at[e.Op]; known {
+			if i, known := open[e.Op]; known {
 				ops[i].complete(e)
+				delete(open, e.Op)
 			}
 		}
-	}
-	return ops
+	})
+	return ops, notes, err
 }
+
+// empty is shared by all operations that have no argument or no result.
+var empty = &Value{}
 
 func invoked(e Event) Op {
 	return Op{ID: e.Op, Process: e.Process, Node: e.Node, Func: e.Func, Key: e.Key,
-		In: orEmpty(e.Value), Out: &Value{}, Outcome: Info, Start: e.Time, End: Never, Ended: Never}
+		In: orEmpty(e.Value), Out: empty, Outcome: Info, Start: e.Time, End: Never, Ended: Never}
 }
 
 func (o *Op) complete(e Event) {
@@ -55,7 +58,7 @@ func (o *Op) complete(e Event) {
 
 func orEmpty(v *Value) *Value {
 	if v == nil {
-		return &Value{}
+		return empty
 	}
 	return v
 }

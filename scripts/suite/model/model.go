@@ -29,6 +29,7 @@ type Model struct {
 	Loaded  bool   `json:"loaded"`
 
 	made   map[topic]bool
+	linked map[string][]string // every link that a topic ever had
 	memory memory
 	loads  map[uint64][]fsm.RouteBlock
 	parts  map[uint64]int
@@ -95,6 +96,12 @@ func (m *Model) Apply(index uint64, data []byte) error {
 		return fmt.Errorf("index %d: %w", index, err)
 	}
 	m.Index = index
+	if m.linked == nil {
+		m.linked = map[string][]string{}
+		for key := range m.Links {
+			m.indexLink(key)
+		}
+	}
 	if m.memory.repeated(c, index) {
 		return nil
 	}
@@ -156,10 +163,9 @@ func (m *Model) destroy(name string) bool {
 		return false
 	}
 	delete(m.Topics, name)
-	maps.DeleteFunc(m.Links, func(key string, _ int32) bool {
-		from, to, _ := strings.Cut(key, ">")
-		return from == name || to == name
-	})
+	for _, key := range m.linked[name] {
+		delete(m.Links, key)
+	}
 	maps.DeleteFunc(m.Subscriptions, func(key string, _ uint64) bool { return strings.HasPrefix(key, name+"\x00") })
 	return true
 }
@@ -174,9 +180,16 @@ func (m *Model) link(o fsm.Link) bool {
 	}
 	if !there {
 		m.Serial++
+		m.indexLink(key)
 	}
 	m.Links[key] = o.Cost
 	return true
+}
+
+func (m *Model) indexLink(key string) {
+	from, to, _ := strings.Cut(key, ">")
+	m.linked[from] = append(m.linked[from], key)
+	m.linked[to] = append(m.linked[to], key)
 }
 
 func (m *Model) unlink(from, to string) bool {

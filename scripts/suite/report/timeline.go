@@ -28,8 +28,8 @@ type Second struct {
 	Delivered    int `json:"delivered"`
 }
 
-// MakeTimeline counts changes and deliveries, and finds elections.
-func MakeTimeline(ops []history.Op, events []history.Event, got []check.Got) Timeline {
+// MakeTimeline counts changes, adds the deliveries of each second, and finds elections.
+func MakeTimeline(ops []history.Op, events []history.Event, delivered []int) Timeline {
 	t := Timeline{}
 	asked, _ := check.Outcomes(ops)
 	for _, o := range asked {
@@ -43,8 +43,8 @@ func MakeTimeline(ops []history.Op, events []history.Event, got []check.Got) Tim
 			s.Unknown++
 		}
 	}
-	for _, g := range got {
-		t.second(g.Time).Delivered++
+	for i, count := range delivered {
+		t.second(int64(i) * int64(time.Second)).Delivered = count
 	}
 	for _, e := range events {
 		if e.Type == history.Note && e.Func == "leader" {

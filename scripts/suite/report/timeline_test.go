@@ -20,7 +20,7 @@ func TestTimeline(t *testing.T) {
 	}
 	ops := []history.Op{op(history.OK, 1), op(history.OK, 2*second), op(history.Fail, 2*second+1), op(history.Info, 2*second+2), op(history.Info, history.Never)}
 	events := []history.Event{{Type: history.Note, Func: "leader", Time: second}}
-	line := report.MakeTimeline(ops, events, []check.Got{{Time: 5}})
+	line := report.MakeTimeline(ops, events, []int{1})
 	want := []report.Second{{Acknowledged: 1, Delivered: 1}, {}, {Acknowledged: 1, Failed: 1, Unknown: 1}}
 	if len(line.Seconds) != 3 || line.Seconds[0] != want[0] || line.Seconds[1] != want[1] || line.Seconds[2] != want[2] || len(line.Leaders) != 1 {
 		t.Errorf("%+v", line)

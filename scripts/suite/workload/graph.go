@@ -20,7 +20,8 @@ type Graph struct {
 	// Admin is the stock icestormadmin; empty: it takes no part.
 	Admin string
 
-	pool *pool
+	pool  *pool
+	lists quota
 }
 
 const (

@@ -56,12 +56,16 @@ func (w *worker) cost(c *client.Client, node, from, to string) {
 }
 
 func (w *worker) topics(c *client.Client, node string) {
+	if !w.graph.lists.available() {
+		return
+	}
 	p := w.invoke(node, "topics", "", nil)
 	all, err := c.Topics(always)
 	if err != nil {
 		p.Fail(err.Error())
 		return
 	}
+	w.graph.lists.spend(len(all), listCost)
 	p.OK(&history.Value{Topics: topicIDs(all)})
 }
 

@@ -93,11 +93,11 @@ func TestOwnWriter(t *testing.T) {
 		if err := log.Close(); err != nil {
 			t.Fatal(err)
 		}
-		events, err := history.Lines[history.Event](path)
+		recorded, _, err := history.Read(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		v := check.OwnWrites(history.Pair(events))
+		v := check.OwnWrites(recorded)
 		if (v.Word == check.Kept) != heeds || strings.HasPrefix(v.Checked, "0 ") || strings.Contains(v.Checked, " 0 at others") {
 			t.Errorf("heeds the index %v: %s", heeds, v)
 		}

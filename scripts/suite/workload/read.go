@@ -25,6 +25,7 @@ type reader struct {
 	node    Node
 	http    *http.Client
 	session atomic.Uint64
+	lists   quota
 }
 
 func newReader(n Node) *reader {
@@ -106,6 +107,7 @@ func (r *reader) topics(log *history.Log, process string) {
 		p.Fail(err.Error())
 		return
 	}
+	r.lists.spend(len(all), staleListCost)
 	p.OK(&history.Value{Index: a.index, Text: check.SumTopics(topicIDs(all)), Session: r.sessionOf(a)})
 }
 
@@ -142,7 +144,7 @@ func (s *StaleReader) follow(ctx context.Context, n Node) {
 	defer r.close()
 	process := "stale-" + n.Name
 	pace(ctx, stalePace, func() {
-		if count++; count%2 == 0 {
+		if count++; count%2 == 0 && r.lists.available() {
 			r.topics(s.Log, process)
 			return
 		}

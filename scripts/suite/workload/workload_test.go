@@ -52,11 +52,11 @@ func TestOutcomes(t *testing.T) {
 			if err := log.Close(); err != nil {
 				t.Fatal(err)
 			}
-			events, err := history.Lines[history.Event](path)
+			recorded, _, err := history.Read(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := history.Pair(events)[0]
+			got := recorded[0]
 			if got.Outcome != c.want || got.Out.Refused != c.refused || done != (c.err == nil) {
 				t.Errorf("%s, refused %v, done %v; want %s, %v", got.Outcome, got.Out.Refused, done, c.want, c.refused)
 			}
