@@ -9,9 +9,11 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/scripts/floetest"
+	"floe/scripts/suite/lab"
 )
 
 func TestMain(m *testing.M) {
+	lab.ServeWire()
 	code := floetest.Main(m)
 	if err := goleak.Find(); code == 0 && err != nil {
 		fmt.Fprintln(os.Stderr, err)
