@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"floe/fsm"
 )
 
 // gate is Raft's transport, with a say of ours in what passes. It keeps a
@@ -28,6 +30,10 @@ type gate struct {
 	heard   func(commit uint64)
 	// follows tells whether this node is a follower in a term.
 	follows func(term uint64) bool
+	// watch, if set, sees each AppendEntries before it is sent, and its outcome.
+	watch func(id string, r *raft.AppendEntriesRequest) func(accepted bool, err error)
+	// state, if set, has to apply a hinted entry before the hint is answered.
+	state *fsm.State
 
 	rpcs   chan raft.RPC
 	closed chan struct{}
@@ -74,6 +80,9 @@ func (g *gate) pass() {
 			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 				g.heard(r.LeaderCommitIndex) // no heartbeat: those go by the handler
 				bound(r)
+				if g.state != nil && isHint(r) {
+					rpc = g.answerOnceApplied(rpc, g.state, r.LeaderCommitIndex)
+				}
 			}
 			select {
 			case g.rpcs <- rpc:
@@ -205,7 +214,12 @@ func (g *gate) tryEntries(id raft.ServerID, target raft.ServerAddress, r *raft.A
 	if g.silent.Load() {
 		return errSilent
 	}
+	done := func(bool, error) {}
+	if g.watch != nil {
+		done = g.watch(string(id), r)
+	}
 	err := g.NetworkTransport.AppendEntries(id, target, r, reply)
+	done(err == nil && reply.Success && reply.Term == r.Term, err)
 	g.noteRoom(string(id), len(r.Entries) > 0, err)
 	if err == nil && reply.Success {
 		g.acked(string(id), min(r.PrevLogEntry+uint64(len(r.Entries)), r.LeaderCommitIndex))

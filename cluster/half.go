@@ -23,11 +23,14 @@ type half struct {
 	layer    *streamLayer
 	replica  *replica
 	disk     *disk
-	reads    reads
+	reads    *reads
 	progress *progress // of the leader, as a follower hears of it
 	gossip   atomic.Pointer[gossip]
 
+	visibility atomic.Pointer[visibility] // of the last term that this node led
+
 	ready    atomic.Uint64 // the term whose barrier this leader has applied
+	settled  atomic.Uint64 // the index of that barrier
 	caughtUp atomic.Bool   // was once as far as a leader
 	voting   chan struct{} // has an element while this leader gives a node its vote or removes one
 	done     chan struct{} // closed by finish
@@ -82,9 +85,11 @@ func (n *Node) startHalf() (h *half, err error) {
 	h = &half{n: n, conf: n.raftConfig(), disk: n.disk, done: make(chan struct{}), gone: make(chan struct{}), voting: make(chan struct{}, 1)}
 	h.replica = newReplica(n.state, &n.marks, n.disk.snaps.Newest())
 	h.layer = n.streams.forRaft(n.id)
+	h.reads = newReads()
 	h.progress = newProgress(n.cfg.Timing)
 	h.trans = (&gate{
 		mayVote: n.mayVote, hasRoom: n.space.admit, acked: n.witness.acked, leadsTo: n.leadsTo, follows: n.follows,
+		watch: h.watchRequest, state: n.state,
 		heard: func(commit uint64) { h.progress.hear(time.Now(), commit) },
 	}).open(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider: n.book,

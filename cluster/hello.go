@@ -44,6 +44,9 @@ type nodeInfo struct {
 func (n *Node) info() nodeInfo {
 	id := n.Identity()
 	leader, term := n.Reign()
+	if leader != n.LeaderID() { // Raft knows it, the rest of this node not yet
+		leader = ""
+	}
 	_, addresses := n.book.all()
 	addresses[n.id] = n.cfg.Network.Address
 	return nodeInfo{

@@ -50,10 +50,11 @@ func (h *half) settle(ctx context.Context) bool {
 		return true
 	}
 	term := h.raft.CurrentTerm()
-	_, err := h.await(ctx, func() raft.Future { return h.raft.Barrier(DefaultTimeout) })
+	barrier, err := h.await(ctx, func() raft.Future { return h.raft.Barrier(DefaultTimeout) })
 	if err != nil || h.raft.CurrentTerm() != term || h.raft.State() != raft.Leader {
 		return false
 	}
+	h.settled.Store(barrier.(raft.IndexFuture).Index())
 	h.ready.Store(term)
 	h.n.log.Info("leading", "term", term)
 	h.n.poke.fire()

@@ -276,7 +276,7 @@ func (n *Node) belongs(ctx context.Context, _ string, r belongsRequest) (belongs
 		r.Forwarded = true
 		return askNode[belongsReply](ctx, n, leader, "cluster.belongs", r)
 	}
-	if err := h.verifyLeader(); err != nil {
+	if err := h.verifyLeader(ctx); err != nil {
 		return belongsReply{}, err
 	}
 	view := n.View()

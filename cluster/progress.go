@@ -58,3 +58,10 @@ func (p *progress) lag(now time.Time, applied uint64) error {
 	}
 	return nil
 }
+
+// lastHeard returns when a leader last sent more than a heartbeat.
+func (p *progress) lastHeard() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.heard
+}

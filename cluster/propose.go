@@ -17,7 +17,8 @@ import (
 const retryPause = 20 * time.Millisecond
 
 // Propose has the cluster apply a change, and returns once this node's View
-// has it. Any node may be asked: the leader is found, also over an election,
+// has it; for a client's change, once the View of every healthy node has it.
+// Any node may be asked: the leader is found, also over an election,
 // until ctx ends (DefaultTimeout where it has no deadline), and the change is
 // applied once. from says who asked, for people.
 //
@@ -179,6 +180,10 @@ func (n *Node) applyHere(ctx context.Context, op fsm.Op, data []byte) (fsm.Resul
 	if h == nil || h.raft.State() != raft.Leader {
 		return fsm.Result{}, errNotLeader
 	}
+	followers := h.visibility.Load()
+	if clientChange(op) && (followers == nil || !h.leadsIn(followers.term)) {
+		return fsm.Result{}, errNotLeader // elected a moment ago, or silent
+	}
 	if _, first := op.(fsm.Init); !first && n.View().ClusterID == "" {
 		return fsm.Result{}, errNotLeader // not yet: the cluster is being founded
 	}
@@ -206,7 +211,14 @@ func (n *Node) applyHere(ctx context.Context, op fsm.Op, data []byte) (fsm.Resul
 		}
 		return fsm.Result{}, refused(codeUnknown, "%v", err)
 	}
-	return resultOf(future.(raft.ApplyFuture).Response())
+	applied := future.(raft.ApplyFuture)
+	result, err := resultOf(applied.Response())
+	// Half of the time is kept for the answer: a silent follower must not turn a
+	// committed change into an unknown outcome.
+	if err == nil && clientChange(op) && !followers.await(ctx, applied.Index(), time.Until(deadline)/2) {
+		return fsm.Result{}, refused(codeUnknown, "it was committed at index %d, but not all nodes confirmed it", result.Index)
+	}
+	return result, err
 }
 
 func resultOf(response any) (fsm.Result, error) {
@@ -356,10 +368,5 @@ func (n *Node) voters() []string {
 		}
 		return ids
 	}
-	for _, s := range h.servers() {
-		if s.Suffrage == raft.Voter {
-			ids = append(ids, string(s.ID))
-		}
-	}
-	return ids
+	return h.voters()
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -81,85 +80,6 @@ func (n *Node) readIndexHere(ctx context.Context) (uint64, error) {
 		return 0, errNotLeader
 	}
 	return h.readIndex(ctx)
-}
-
-// reads lets reads that come while leadership is being verified share the
-// next verification.
-type reads struct {
-	mu      sync.Mutex
-	running bool
-	next    *verification
-}
-
-type verification struct {
-	done  chan struct{}
-	index uint64
-	err   error
-}
-
-// readIndex returns an index that covers all changes acknowledged before the
-// call: taken first, it counts if this node is the leader afterwards. A
-// leader whose barrier is not applied yet could miss changes of its
-// predecessor; see leads.
-func (h *half) readIndex(ctx context.Context) (uint64, error) {
-	v := h.joinVerification()
-	if v == nil {
-		return 0, errNotLeader
-	}
-	select {
-	case <-v.done:
-		return v.index, v.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
-}
-
-func (h *half) joinVerification() *verification {
-	h.reads.mu.Lock()
-	defer h.reads.mu.Unlock()
-	if h.reads.next == nil {
-		h.reads.next = &verification{done: make(chan struct{})}
-	}
-	v := h.reads.next
-	if !h.reads.running {
-		if !h.spawn(h.verify) {
-			return nil
-		}
-		h.reads.running = true
-	}
-	return v
-}
-
-// verify works until nobody waits.
-func (h *half) verify() {
-	for {
-		h.reads.mu.Lock()
-		v := h.reads.next
-		h.reads.next = nil
-		if v == nil {
-			h.reads.running = false
-			h.reads.mu.Unlock()
-			return
-		}
-		h.reads.mu.Unlock()
-		v.index = h.n.View().Index
-		v.err = h.verifyLeader()
-		close(v.done)
-	}
-}
-
-// verifyLeader asks a majority whether this node is the leader.
-func (h *half) verifyLeader() error {
-	if !h.leads() {
-		return errNotLeader
-	}
-	if _, err := h.await(context.Background(), h.raft.VerifyLeader); err != nil {
-		return refused(codeNotLeader, "%v", err)
-	}
-	if !h.leads() {
-		return errNotLeader
-	}
-	return nil
 }
 
 // Ready returns nil while this node is a member that has a leader and has

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +34,7 @@ type Node struct {
 	stop context.CancelFunc
 	done chan struct{}
 	err  error
+	held atomic.Pointer[chan struct{}]
 }
 
 // New returns a cluster of that many voters, n1, n2 and so on, ready for use.
@@ -126,6 +128,7 @@ func (n *Node) Start() {
 func (n *Node) TryStart() error {
 	n.host = n.c.Network.Host(n.Name, n.Address)
 	n.Config.Network = n.host.Network()
+	n.Config.Network.Raft = holdingLayer{n.Config.Network.Raft, &n.held}
 	node, err := cluster.Open(n.Config)
 	if err != nil {
 		n.host.Close()
