@@ -39,6 +39,8 @@ type Store struct {
 	db     Backend
 	onVote func(term uint64) error
 	commit atomic.Uint64 // staged, to ride with the next append
+
+	writing chan struct{} // see lockEntries; waiting for a mutex would stop virtual time in tests
 }
 
 var (
@@ -49,7 +51,7 @@ var (
 // Open opens or makes raft.db in dir, which must exist, and reads all of it:
 // structure, entries and values. What is damaged is a *CorruptError.
 func Open(dir string, cfg Config) (*Store, error) {
-	s := &Store{path: filepath.Join(dir, logFile), log: cfg.Logger, health: cfg.Health, onVote: cfg.OnVote}
+	s := &Store{path: filepath.Join(dir, logFile), log: cfg.Logger, health: cfg.Health, onVote: cfg.OnVote, writing: make(chan struct{}, 1)}
 	if s.log == nil {
 		s.log = hclog.NewNullLogger()
 	}
@@ -159,6 +161,7 @@ func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l})
 // StoreLogs appends the entries and the staged commit index in one synced
 // transaction. The entries of the caller are not changed.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
+	defer s.lockEntries()()
 	return s.do("append", func() error {
 		return s.wrap(s.db.StoreLogs(sealLogs(logs, s.commit.Load())))
 	})
@@ -178,6 +181,7 @@ func (s *Store) Replace(index uint64, data []byte) error {
 
 // DeleteRange deletes the entries from lo to hi, both included.
 func (s *Store) DeleteRange(lo, hi uint64) error {
+	defer s.lockEntries()()
 	return s.do("delete log entries", func() error { return s.wrap(s.db.DeleteRange(lo, hi)) })
 }
 
