@@ -200,13 +200,12 @@ func (g *gate) led(id string, term uint64) bool {
 // AppendEntries sends entries or a heartbeat. Entries are sent until they are
 // answered; see persist.
 func (g *gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
-	try := func() error { return g.tryEntries(id, target, r, reply) }
 	if r.PrevLogEntry == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0 {
-		err := try()
+		err := g.tryEntries(id, target, r, reply)
 		g.noteHeartbeat(string(id), err == nil)
 		return err
 	}
-	return g.persist(string(id), r.Term, try)
+	return g.sendEntries(id, target, r, reply)
 }
 
 // tryEntries sends entries or a heartbeat once.

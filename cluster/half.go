@@ -69,7 +69,7 @@ func (n *Node) raftConfig() raft.Config {
 	c.ElectionTimeout = t.Election + time.Millisecond
 	c.LeaderLeaseTimeout = t.Election
 	c.CommitTimeout = max(t.Election/8, 10*time.Millisecond)
-	c.MaxAppendEntries = 256
+	c.MaxAppendEntries = 512 // small entries have to fill a round trip; raftnet limits the bytes
 	c.BatchApplyCh = true
 	c.SnapshotThreshold = n.entries.Load()
 	c.SnapshotInterval = n.cfg.SnapshotInterval

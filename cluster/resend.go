@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/raftnet"
 )
 
 // A leader's Raft waits after a failed request to a follower before it sends
@@ -24,6 +26,7 @@ const (
 type reach struct {
 	lost    bool
 	resumed *broadcast
+	sender  raftnet.Sender
 }
 
 // reachOf returns what is known of a node. The caller holds g.mu.
@@ -54,6 +57,22 @@ func (g *gate) resumes(id string) (resumed <-chan struct{}, lost bool) {
 	defer g.mu.Unlock()
 	r := g.reachOf(id)
 	return r.resumed.next(), r.lost
+}
+
+// sendEntries sends the entries of a request, or the first of them, in batches.
+func (g *gate) sendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
+	g.mu.Lock()
+	sender := &g.reachOf(string(id)).sender
+	g.mu.Unlock()
+	exchange := func(batch *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
+		return g.tryEntries(id, target, batch, reply)
+	}
+	return g.persist(string(id), r.Term, func() error {
+		if g.withoutRoom(string(id)) != "" {
+			sender.Refused()
+		}
+		return sender.Send(r, reply, exchange)
+	})
 }
 
 // persist sends entries until a try succeeds, or they need not be sent any

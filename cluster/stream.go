@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/raftnet"
 )
 
 // streams shares one raft.StreamLayer between the Raft instances that a node
@@ -81,7 +83,7 @@ func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 		conn.Close()
 		return nil, err
 	}
-	return l.keep(conn), nil
+	return l.keep(raftnet.FollowProgress(conn)), nil
 }
 
 // Addr is the node's id: Raft takes it for its own address.

@@ -27,6 +27,10 @@ type Network struct {
 	loses map[Layer]func() bool
 	conns map[*conn]struct{}
 	next  int
+
+	rates  map[string]int      // by host name; see Throttle
+	silent map[string]int      // attempts by address; see Silence
+	names  map[string][]string // see SetName
 }
 
 // Layer is one of the things that nodes say to each other.
@@ -48,7 +52,10 @@ type cut struct {
 
 // NewNetwork returns an empty network without cuts.
 func NewNetwork() *Network {
-	return &Network{hosts: map[string]*Host{}, cuts: map[cut]bool{}, loses: map[Layer]func() bool{}, conns: map[*conn]struct{}{}}
+	return &Network{
+		hosts: map[string]*Host{}, cuts: map[cut]bool{}, loses: map[Layer]func() bool{}, conns: map[*conn]struct{}{},
+		rates: map[string]int{}, silent: map[string]int{}, names: map[string][]string{},
+	}
 }
 
 // NewAddress returns an address that was not used before.
@@ -220,6 +227,10 @@ var errLost = errors.New("connection lost before the answer")
 
 // Call calls a method at an address.
 func (h *Host) Call(ctx context.Context, address, method string, body []byte) ([]byte, error) {
+	if h.network.swallows(address) {
+		<-ctx.Done()
+		return nil, notSent{ctx.Err()}
+	}
 	to, err := h.network.reach(Calls, h.name, address)
 	if err != nil {
 		return nil, notSent{err}
@@ -264,6 +275,10 @@ func travelling(err error) error {
 }
 
 func (h *Host) dial(layer Layer, address string, timeout time.Duration) (net.Conn, error) {
+	if h.network.swallows(address) {
+		time.Sleep(timeout)
+		return nil, fmt.Errorf("dial %s: %w", address, context.DeadlineExceeded)
+	}
 	to, err := h.network.reach(layer, h.name, address)
 	if err != nil {
 		return nil, err

@@ -128,7 +128,9 @@ func (n *node) openPort() error {
 	if advertise != "" {
 		advertise = net.JoinHostPort(advertise, "0")
 	}
-	port, err := wire.Listen(wire.Config{Options: n.peerTLS(), Bind: o.at["peer"][0], Advertise: advertise, Count: n.byPeer["peer"].Count, Log: n.log.Named("peer")})
+	options := n.peerTLS()
+	options.BulkCall = 32 << 10 // 130 ms at 2 Mbit/s
+	port, err := wire.Listen(wire.Config{Options: options, Bind: o.at["peer"][0], Advertise: advertise, Count: n.byPeer["peer"].Count, Log: n.log.Named("peer")})
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ type Client struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	conns  connSet
+	bulk   *Client // for calls above Options.BulkCall; nil: none
 
 	mu     sync.Mutex
 	pool   map[string]*clientConn
@@ -30,12 +31,19 @@ type Client struct {
 func NewClient(opts Options) *Client {
 	c := &Client{opts: opts.withDefaults(), pool: map[string]*clientConn{}, older: map[string]time.Time{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	if opts.BulkCall > 0 {
+		opts.BulkCall = 0
+		c.bulk = NewClient(opts)
+	}
 	return c
 }
 
 // Close closes all connections and streams of the client and waits for its
 // goroutines. Calls under way end as not sent or with an unknown outcome.
 func (c *Client) Close() {
+	if c.bulk != nil {
+		c.bulk.Close()
+	}
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
@@ -91,7 +99,7 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 	}
 	tune(tcp, dead)
 	nc := tcp
-	if plain, ok := tcp.(*net.TCPConn); ok && k == kindEvents {
+	if plain, ok := tcp.(*net.TCPConn); ok && k != kindGossip {
 		nc = newWindowed(plain, plain, true)
 	}
 	if err := c.introduce(ctx, &nc, address, v, k); err != nil {
@@ -202,6 +210,9 @@ var errTooLarge = errors.New("larger than the frame limit")
 // otherwise; the latter two wrap ctx's error when that was the cause. A handler
 // that returned a bare context error has an unknown outcome too.
 func (c *Client) Call(ctx context.Context, address, method string, body []byte) ([]byte, error) {
+	if c.bulk != nil && len(body) > c.opts.BulkCall {
+		return c.bulk.Call(ctx, address, method, body)
+	}
 	if len(method) > codeMax || len(body) > c.opts.MaxFrame {
 		return nil, &NotSentError{address, clip(method, codeMax), errTooLarge}
 	}

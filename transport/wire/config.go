@@ -55,6 +55,9 @@ type Options struct {
 	MaxFrame int
 	// MaxInFlight is how many calls one connection carries at a time (1024).
 	MaxInFlight int
+	// BulkCall is the body size above which calls use a second connection, so
+	// that small ones do not time out behind them on a slow link (0: never).
+	BulkCall int
 
 	// WrapDialled and WrapAccepted are the seam for TLS: they are given each
 	// new TCP connection before any byte is exchanged and return the

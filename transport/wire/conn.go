@@ -123,10 +123,8 @@ func (p *paced) Read(b []byte) (int, error) {
 	return p.Conn.Read(b)
 }
 
-// limitWrite bounds the next write of n bytes: d, and a second for each MiB.
-func (p *paced) limitWrite(d time.Duration, n int) {
-	p.limit(p.SetWriteDeadline, d+time.Duration(n>>20)*time.Second)
-}
+// limitWrite bounds the next write.
+func (p *paced) limitWrite(d time.Duration) { p.limit(p.SetWriteDeadline, d) }
 
 func (p *paced) limit(set func(time.Time) error, d time.Duration) {
 	p.mu.Lock()

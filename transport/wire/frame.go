@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -20,7 +21,7 @@ const (
 	readBuffer = 32 << 10
 	// writeBuffer bounds what gathers before it is written.
 	writeBuffer = 64 << 10
-	// gatherMin is the payload from which copying costs more than a writev.
+	// gatherMin is the payload from which copying costs more than another write.
 	gatherMin = 16 << 10
 	// firstChunk is the most that is allocated on the word of a length field
 	// alone; more follows as bytes arrive.
@@ -120,11 +121,9 @@ func cutFrame(err error) error {
 // After an error the connection is of no more use.
 type frameWriter struct {
 	dst   *paced
-	out   io.Writer // the bare connection, for writev
+	out   io.Writer
 	limit time.Duration
 	buf   []byte
-	vec   net.Buffers // kept for its memory
-	rest  net.Buffers // what WriteTo still has to send
 }
 
 func newFrameWriter(dst *paced, out io.Writer, limit time.Duration) *frameWriter {
@@ -165,21 +164,21 @@ func (f *frameWriter) room(n int) error {
 	return f.flush()
 }
 
-// gather writes the buffer and parts with one writev, uncopied.
+// gather writes the buffer and then the parts, uncopied. Each step has a deadline
+// of its own, so a frame may take any time as long as it moves.
 func (f *frameWriter) gather(parts [][]byte) error {
-	all := append(f.vec[:0], f.buf)
-	n := len(f.buf)
-	for _, p := range parts {
-		all = append(all, p)
-		n += len(p)
+	if err := f.flush(); err != nil {
+		return err
 	}
-	f.vec = all
-	f.dst.limitWrite(f.limit, n)
-	f.rest = all // a field, as WriteTo would move a local to the heap
-	_, err := f.rest.WriteTo(f.out)
-	clear(all) // don't hold the caller's bytes
-	f.buf = f.buf[:0]
-	return err
+	for _, p := range parts {
+		for step := range slices.Chunk(p, writeBuffer) {
+			f.dst.limitWrite(f.limit)
+			if _, err := f.out.Write(step); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // flush writes what waits.
@@ -187,7 +186,7 @@ func (f *frameWriter) flush() error {
 	if len(f.buf) == 0 {
 		return nil
 	}
-	f.dst.limitWrite(f.limit, len(f.buf))
+	f.dst.limitWrite(f.limit)
 	_, err := f.out.Write(f.buf)
 	f.buf = f.buf[:0]
 	return err

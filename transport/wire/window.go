@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// How much of an event stream may be on its way at a time, in bytes.
+// How much of a connection's data may be on its way at a time, in bytes.
 const (
 	windowMin   = 8 << 10
 	windowFirst = 32 << 10
@@ -115,11 +115,18 @@ type window struct {
 	limited bool      // there was no room since then
 	slow    bool      // it has already taken too long
 	full    time.Time // when there was last no room
+
+	rtt time.Duration // of the idle path, as last asked
+	due time.Time     // when all written bytes have left, at one window per round trip
 }
 
 // sent notes n written bytes.
 func (w *window) sent(n int, now time.Time) {
 	w.total += int64(n)
+	if w.due.Before(now) {
+		w.due = now
+	}
+	w.due = w.due.Add(w.rtt * time.Duration(n) / time.Duration(max(w.size, windowMin)))
 	w.watch(now)
 }
 
@@ -135,40 +142,57 @@ func (w *window) watch(now time.Time) {
 // acknowledged. idle returns the round trip time without queues.
 func (w *window) room(waiting int, now time.Time, idle func() time.Duration) int {
 	if w.size == 0 {
-		w.size, w.full = windowFirst, now
+		w.size, w.full, w.rtt = windowFirst, now, idle()
 	}
 	w.judge(w.total-int64(waiting), now, idle)
-	if now.Sub(w.full) > unneeded {
-		w.size, w.full = max(min(w.size, windowFirst), w.size/2), now
+	if unused := now.Sub(w.full); unused > unneeded {
+		w.size, w.full = max(min(w.size, windowFirst), w.size>>(unused/unneeded)), now
 	}
 	if w.size == windowMax { // the kernel's buffers are the limit
 		return windowMax
 	}
-	if waiting > w.size*3/4 { // not a byte at a time: many tiny packets are worse than a few
+	// Not a byte at a time: many tiny packets are worse than a few. On a long path
+	// not all at once either: the burst would wait in the queue for a round trip.
+	step := max(w.size/16, windowMin/4)
+	spread := w.rtt > queueing/2
+	if waiting > w.size-step || spread && w.due.Sub(now) > queueing/2 {
 		w.watch(now)
 		w.limited, w.full = true, now
 		return 0
 	}
+	if spread {
+		return step
+	}
 	return w.size - waiting
 }
 
-// judge grows a window that was too small while acknowledgements come
-// quickly, and halves it each time that one takes too long.
+// judge grows a window that was too small while acknowledgements come in time.
+// It trims the window when one is late, which may be jitter, and halves it each
+// time that one is very late.
 func (w *window) judge(acked int64, now time.Time, idle func() time.Duration) {
 	if w.probe == 0 {
 		return
 	}
 	queued := now.Sub(w.since)
 	if queued > queueing/2 {
-		queued -= idle()
+		w.rtt = idle()
+		queued -= w.rtt
 	}
 	switch {
-	case acked < w.probe && queued > queueing:
-		w.size, w.since, w.slow = max(w.size/2, windowMin), now, true
 	case acked >= w.probe:
-		if w.limited && !w.slow && queued < queueing/2 {
-			w.size = min(w.size+w.size/4, windowMax)
+		if w.limited && !w.slow {
+			w.grow(queued)
 		}
 		w.probe = 0
+	case queued > 2*queueing:
+		w.size, w.since, w.slow = max(w.size/2, windowMin), now.Add(-queueing), true
+	case queued > queueing && !w.slow:
+		w.size, w.slow = max(w.size-w.size/8, windowMin), true
 	}
+}
+
+// grow adds up to a quarter, and less the longer the queue is.
+func (w *window) grow(queued time.Duration) {
+	spare := min(max(queueing-queued, 0), queueing)
+	w.size = min(w.size+int(time.Duration(w.size/4)*spare/queueing), windowMax)
 }

@@ -54,6 +54,7 @@ func TestWindow(t *testing.T) {
 		"10 Mbit/s":                {1_250_000, time.Millisecond},
 		"100 Mbit/s":               {12_500_000, time.Millisecond},
 		"1 Gbit/s":                 {125_000_000, 100 * time.Microsecond},
+		"2 Mbit/s across the sea":  {250_000, 200 * time.Millisecond},
 		"10 Mbit/s across the sea": {1_250_000, 150 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,0 +1,83 @@
+package clustertest
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+)
+
+// Throttle limits each Raft connection to the named host to a rate in bytes per
+// second. Zero lifts the limit.
+func (n *Network) Throttle(name string, rate int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.rates[name] = rate
+}
+
+// Write writes at the rate that Throttle allows.
+func (c *conn) Write(b []byte) (int, error) {
+	c.network.mu.Lock()
+	rate := c.network.rates[c.to]
+	c.network.mu.Unlock()
+	if rate == 0 || c.layer != Raft || !c.dialled {
+		return c.Conn.Write(b)
+	}
+	done := 0
+	for packet := range slices.Chunk(b, 8<<10) {
+		time.Sleep(time.Duration(len(packet)) * time.Second / time.Duration(rate))
+		n, err := c.Conn.Write(packet)
+		if done += n; err != nil {
+			return done, err
+		}
+	}
+	return done, nil
+}
+
+// Silence makes calls and connections to an address wait for their timeout, as
+// those to a deleted pod do.
+func (n *Network) Silence(address string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.silent[address] = 0
+}
+
+// Attempts counts the calls and connections to an address since Silence.
+func (n *Network) Attempts(address string) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.silent[address]
+}
+
+// swallows reports whether an address is silent, and counts the attempt.
+func (n *Network) swallows(address string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_, silent := n.silent[address]
+	if silent {
+		n.silent[address]++
+	}
+	return silent
+}
+
+// SetName makes a name (host:port) stand for the addresses. With none, looking
+// it up fails.
+func (n *Network) SetName(name string, addresses ...string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.names[name] = addresses
+}
+
+// Resolve implements cluster.Resolver.
+func (h *Host) Resolve(_ context.Context, address string) ([]string, error) {
+	h.network.mu.Lock()
+	defer h.network.mu.Unlock()
+	addresses, named := h.network.names[address]
+	switch {
+	case !named:
+		return []string{address}, nil
+	case len(addresses) == 0:
+		return nil, &net.DNSError{Name: address, Err: "no such host", IsNotFound: true}
+	}
+	return slices.Clone(addresses), nil
+}

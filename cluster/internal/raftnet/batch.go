@@ -1,0 +1,101 @@
+// Package raftnet adapts the network transport of hashicorp/raft to slow links:
+// it limits requests in bytes and lets their deadlines follow progress.
+package raftnet
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// BatchBytes limits the entry data of one request. A larger entry travels alone.
+	BatchBytes = 512 << 10
+	// reportAfter is how long Send continues with further batches before it lets
+	// Raft count what has arrived. Raft reads the rest from disk again.
+	reportAfter = 500 * time.Millisecond
+)
+
+// Exchange sends one request to a follower and waits for the reply.
+type Exchange func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error
+
+// Sender sends log entries to one follower. The zero value is ready for use,
+// and it is safe for concurrent use.
+type Sender struct {
+	rejected atomic.Bool // the follower's log did not match the last request
+	failed   atomic.Bool // the last request may or may not have arrived
+}
+
+// Send sends a prefix of the request's entries in batches. On success it cuts
+// r.Entries to that prefix: Raft reads the request after the call to learn how
+// far the follower is. After an error the same request may be sent again.
+func (s *Sender) Send(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse, exchange Exchange) error {
+	began := time.Now()
+	sent := 0
+	for {
+		end := sent + batchLen(r.Entries[sent:])
+		var answer raft.AppendEntriesResponse
+		err := s.sendBatch(slice(r, sent, end), &answer, exchange)
+		s.failed.Store(err != nil)
+		if err == nil {
+			s.rejected.Store(!answer.Success)
+		}
+		if err != nil || !answer.Success {
+			if sent > 0 {
+				break // report the progress; Raft's next request meets the failure again
+			}
+			*reply = answer
+			return err
+		}
+		*reply, sent = answer, end
+		if sent == len(r.Entries) || time.Since(began) >= reportAfter {
+			break
+		}
+	}
+	r.Entries = r.Entries[:sent]
+	return nil
+}
+
+// Refused tells the sender that the follower did not store the request that failed.
+func (s *Sender) Refused() { s.failed.Store(false) }
+
+// sendBatch sends one batch, after an empty request where that may save it.
+func (s *Sender) sendBatch(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse, exchange Exchange) error {
+	n := len(r.Entries)
+	if n > 0 && s.failed.Load() {
+		// Perhaps only the reply was lost. A follower would even reject the repeat
+		// of the first batch after a snapshot, as it has no entry before it.
+		if err := exchange(slice(r, n, n), reply); err != nil || reply.Success {
+			return err
+		}
+	}
+	if n > 0 && s.rejected.Load() && r.PrevLogEntry > 0 {
+		// Raft looks for the matching entry one index at a time.
+		if err := exchange(slice(r, 0, 0), reply); err != nil || !reply.Success {
+			return err
+		}
+	}
+	return exchange(r, reply)
+}
+
+// batchLen returns how many of the entries make the next batch.
+func batchLen(entries []*raft.Log) int {
+	size := 0
+	for i, e := range entries {
+		if size += len(e.Data); size > BatchBytes && i > 0 {
+			return i
+		}
+	}
+	return len(entries)
+}
+
+// slice returns the request that carries r.Entries[from:to].
+func slice(r *raft.AppendEntriesRequest, from, to int) *raft.AppendEntriesRequest {
+	part := *r
+	part.Entries = r.Entries[from:to]
+	if from > 0 {
+		part.PrevLogEntry, part.PrevLogTerm = r.Entries[from-1].Index, r.Entries[from-1].Term
+	}
+	return &part
+}
