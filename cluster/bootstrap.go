@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"floe/cluster/logstore"
+	"floe/fsm"
 )
 
 // promise is a fresh node's word to let another found the cluster. It is
@@ -87,6 +90,11 @@ func (n *Node) tryFound(ctx context.Context, infos []nodeInfo) (done bool, err e
 	if !n.collect(ctx, others, expect-1) {
 		return false, nil
 	}
+	version := uint32(fsm.ProgramVersion)
+	for _, info := range others {
+		version = min(version, info.Supports)
+	}
+	n.foundersVersion.Store(version)
 	return true, n.found()
 }
 
@@ -103,4 +111,23 @@ func (n *Node) collect(ctx context.Context, others map[string]nodeInfo, need int
 		}
 	}
 	return given >= need && ctx.Err() == nil
+}
+
+// initCommand returns the first command of a cluster that this node bootstraps.
+func (n *Node) initCommand() fsm.Init {
+	op := fsm.Init{ClusterID: n.clusterID(), Instance: n.cfg.Instance, Version: cmp.Or(n.foundersVersion.Load(), fsm.ProgramVersion)}
+	if op.Version >= fsm.Version4 {
+		op.ExpectedVoters = n.cfg.BootstrapExpect
+	}
+	return op
+}
+
+// bootstrapping returns an error until the cluster first has the voters that
+// --bootstrap-expect asked for. Before that, one disk may hold the only copy.
+func (n *Node) bootstrapping() error {
+	view := n.View()
+	if view.ExpectedVoters == 0 {
+		return nil
+	}
+	return fmt.Errorf("the cluster is bootstrapping: it has %d of the %d voters that --bootstrap-expect waits for", view.Voters(), view.ExpectedVoters)
 }

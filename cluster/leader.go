@@ -84,8 +84,7 @@ func (l *leadership) duties(ctx context.Context, h *half) {
 
 // nameCluster is the first command of a new cluster.
 func (h *half) nameCluster(ctx context.Context) {
-	op := fsm.Init{ClusterID: h.n.clusterID(), Instance: h.n.cfg.Instance, Version: fsm.ProgramVersion}
-	if _, err := h.n.Propose(ctx, op, "node "+h.n.id); err != nil && !errors.Is(err, fsm.ErrInitialised) && ctx.Err() == nil {
+	if _, err := h.n.Propose(ctx, h.n.initCommand(), "node "+h.n.id); err != nil && !errors.Is(err, fsm.ErrInitialised) && ctx.Err() == nil {
 		h.n.log.Warn("cluster not named yet", "error", err)
 	}
 }
@@ -173,6 +172,10 @@ func (h *half) raiseVersion(ctx context.Context, view *fsm.View) {
 	if view.Version >= fsm.ProgramVersion {
 		return
 	}
+	if h.n.foundersVersion.Load() != 0 && len(view.Servers) < h.n.cfg.BootstrapExpect {
+		return // a node with an older binary has yet to join
+	}
+	h.n.foundersVersion.Store(0)
 	ids := make([]string, 0, len(view.Servers))
 	for _, s := range view.Servers {
 		ids = append(ids, s.ID)

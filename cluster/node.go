@@ -44,6 +44,8 @@ type Node struct {
 	current     chan struct{} // closed once it was as far as a leader
 	currentOnce sync.Once
 
+	foundersVersion atomic.Uint32 // supported by all nodes that this process bootstraps with; else 0
+
 	ring      ring
 	space     *space
 	witness   *witness

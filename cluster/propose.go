@@ -190,6 +190,9 @@ func (n *Node) applyHere(ctx context.Context, op fsm.Op, data []byte) (fsm.Resul
 	if halt := n.state.Halted(); halt != nil {
 		return fsm.Result{}, refused(codeNotLeader, "node %s leads, but %v", n.id, halt)
 	}
+	if err := n.bootstrapping(); err != nil && clientChange(op) {
+		return fsm.Result{}, refused(codeNotLeader, "%v", err)
+	}
 	if err := h.checkRoom(len(data)); err != nil {
 		return fsm.Result{}, err
 	}
@@ -350,6 +353,9 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 	if n.half.Load() == nil {
 		q.Reason = n.errOutOfService().Error()
 		delete(reachable, n.id) // it does not vote
+	}
+	if err := n.bootstrapping(); err != nil && q.Reason == "" {
+		return &NoQuorum{LastLeader: last, Reason: err.Error()}
 	}
 	q.Voters, q.Reachable = len(voters), len(reachable)
 	return q

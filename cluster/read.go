@@ -104,7 +104,7 @@ func (n *Node) Ready() error {
 			return fmt.Errorf("catching up with leader %s: %w", leader, err)
 		}
 	}
-	return nil
+	return n.bootstrapping()
 }
 
 // catchUp notes when the node has been as far as a leader since it started.

@@ -75,6 +75,9 @@ func (o Init) apply(d *draft) (Result, error) {
 		return Result{}, refuse(ErrInitialised, d.ClusterID)
 	}
 	d.ClusterID, d.Version = o.ClusterID, o.Version
+	if o.ExpectedVoters > d.Voters() {
+		d.ExpectedVoters = o.ExpectedVoters
+	}
 	d.Graph = topics.New(o.Instance)
 	return Result{}, nil
 }

@@ -65,6 +65,9 @@ type Init struct {
 	Instance string `codec:"ice"`
 	// Version is the cluster version to begin with.
 	Version uint32 `codec:"v"`
+	// ExpectedVoters is the number of voters that completes the bootstrap. It
+	// needs a Version of at least [Version4].
+	ExpectedVoters int `codec:"ev,omitempty"`
 }
 
 // Barrier changes nothing. A leader proposes it so that the commit of what

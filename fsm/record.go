@@ -57,6 +57,9 @@ func withoutToken(op Op) Op {
 func (v View) regrouped(now []Server, index uint64) View {
 	change := &Change{Index: index, ByNode: true, Servers: serverChanges(v.Servers, now)}
 	v.Servers, v.Index = now, index
+	if v.Voters() >= v.ExpectedVoters {
+		v.ExpectedVoters = 0
+	}
 	if v.Version >= HistoryVersion && change.differs() {
 		v.History = v.History.with(change)
 	}

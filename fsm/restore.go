@@ -159,7 +159,7 @@ func (v *View) into(cluster *View, at uint64) View {
 	next := *v
 	next.Index, next.ClusterID, next.Version = cluster.Index, cluster.ClusterID, cluster.Version
 	next.Members, next.Servers, next.UserChanges = cluster.Members, cluster.Servers, cluster.UserChanges
-	next.Tokens, next.History = cluster.Tokens, cluster.History
+	next.Tokens, next.History, next.ExpectedVoters = cluster.Tokens, cluster.History, cluster.ExpectedVoters
 	for _, a := range cluster.Apps { // they are here, and would not ask again
 		next.Apps = put(next.Apps, a, func(a App) string { return a.Name })
 	}

@@ -46,6 +46,8 @@ type snapshotHeader struct {
 	Topics      int      `codec:"nt"`
 	Requests    int      `codec:"nr"`
 	Floor       uint64   `codec:"fl"`
+	// ExpectedVoters came with cluster version 4.
+	ExpectedVoters int `codec:"ev,omitempty"`
 	// Routes is nil in the first format.
 	Routes *routesHeader `codec:"rt,omitempty"`
 	// These came with the third format.
@@ -104,7 +106,8 @@ func (p *snapshot) encode(enc *codec.Encoder) error {
 	v := p.view
 	head := snapshotHeader{
 		Index: v.Index, ClusterID: v.ClusterID, Version: v.Version, Instance: v.Graph.Instance(), Serial: v.Graph.Serial(),
-		UserChanges: v.UserChanges, Members: v.Members, Clusters: v.Clusters, Servers: v.Servers,
+		ExpectedVoters: v.ExpectedVoters,
+		UserChanges:    v.UserChanges, Members: v.Members, Clusters: v.Clusters, Servers: v.Servers,
 		Topics: v.Graph.Len(), Requests: len(p.requests), Floor: p.floor, Routes: headerOf(v.Routes),
 	}
 	if v.Distribution.Version != 0 {
@@ -259,7 +262,8 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	}
 	view := &View{
 		Index: head.Index, ClusterID: head.ClusterID, Version: head.Version, Graph: graph, UserChanges: head.UserChanges,
-		Members: head.Members, Clusters: head.Clusters, Servers: head.Servers,
+		ExpectedVoters: head.ExpectedVoters,
+		Members:        head.Members, Clusters: head.Clusters, Servers: head.Servers,
 		Routes: routes, Apps: apps, Shift: head.Shift, restore: head.Restore, Tokens: head.Tokens, History: history,
 	}
 	if head.Distribution != nil {

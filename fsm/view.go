@@ -35,6 +35,9 @@ type View struct {
 	History History
 	// Servers are the nodes of the Raft group, sorted by id.
 	Servers []Server
+	// ExpectedVoters is the number of voters that a new cluster is waiting for. It
+	// is 0 from the first time that the cluster has that many.
+	ExpectedVoters int
 	// UserChanges counts the applied changes that somebody asked for, as
 	// opposed to those the nodes make by themselves.
 	UserChanges uint64
