@@ -57,6 +57,8 @@ func useIceConfig(flags *pflag.FlagSet) ([]iceNote, error) {
 	c.useListeners()
 	c.useQueues()
 	c.useGlobals()
+	c.useIdleTimeouts()
+	c.useReadTimeout()
 	return c.notes, c.err
 }
 
@@ -100,6 +102,7 @@ func (c *iceConfig) use(name string) {
 	case "TopicManager.AdapterId":
 		c.useAdapter(value)
 	case "TopicManager.Endpoints", "Publish.Endpoints", "TopicManager.PublishedEndpoints", "Publish.PublishedEndpoints",
+		"TopicManager.Connection.IdleTimeout", "Publish.Connection.IdleTimeout",
 		"Send.QueueSizeMax", "Send.QueueSizeMaxPolicy", "TopicManager.ReplicaGroupId": // together, later
 	default:
 		c.pass(name)

@@ -30,6 +30,15 @@ func TestIceConfig(t *testing.T) {
 		flags string   // NAME=VALUE after it
 		notes []string // properties
 	}{
+		"short timeouts": {
+			text:  "Ice.Connection.Client.IdleTimeout=10\nIce.Connection.Server.IdleTimeout=0\nIceStorm.Publish.Connection.IdleTimeout=20\nIce.Default.Timeout=1000\n",
+			flags: "ice-heartbeat=5s ice-read-timeout=1m",
+		},
+		"long timeouts": {
+			text:  "Ice.Connection.Client.IdleTimeout=600\nIce.ACM.Timeout=soon\nIceStorm.Publish.Endpoints=tcp -p 9 -t 90000\n",
+			flags: "ice-heartbeat=25s ice-read-timeout=1m30s",
+			notes: []string{"Ice.ACM.Timeout"},
+		},
 		"a service alone": {
 			text: "# service properties\nIceStorm.InstanceName=DemoIceStorm\nIceStorm.TopicManager.Endpoints=default -h localhost -p 9999\n" +
 				"IceStorm.Publish.Endpoints=tcp -h localhost -p 10000:udp -h localhost -p 10000\n" +

@@ -85,6 +85,8 @@ func startSettings() []setting {
 		{name: "auto-remove", value: newOffOrLonger(time.Minute), help: "off, or after how long (1m at least) a silent node is removed"},
 		{name: "auto-remove-min", value: newNumber(3, 1, 99), help: "voters that stay whatever --auto-remove says"},
 		{name: "ice-instance", value: newText("IceStorm"), help: "category of the Ice identities (first start of a cluster)"},
+		{name: "ice-heartbeat", value: newDuration(defaultIceHeartbeat), help: "heartbeat period on quiet Ice connections; at most half of the clients' idle timeout"},
+		{name: "ice-read-timeout", value: newDuration(defaultIceReadTimeout), help: "how long an Ice client may stall in a message or handshake"},
 		{name: "ice-locator", value: newText(""), help: "`PROXY` of a locator that resolves indirect proxies"},
 		{name: "ice-adapter-id", value: newText(""), help: "`ID[/REPLICAGROUP]` to register at the locator's registry"},
 		{name: "ice-config", value: newText(""), help: "`FILE` with properties of an IceStorm service; flags, environment and --config count more"},

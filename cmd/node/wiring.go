@@ -27,7 +27,7 @@ func (n *node) makeDelivery() error {
 	}
 	n.sender = client.New(client.Config{
 		Log: n.log.Named("delivery"), TLS: n.iceClientTLS(), Locator: locator, Clusters: farTopics{n.federation},
-		Origin:      n.cluster.ID(),
+		Origin: n.cluster.ID(), Heartbeat: o.duration("ice-heartbeat"),
 		SendTimeout: o.duration("send-timeout"), FlushInterval: o.duration("flush-interval"),
 		MessageSizeMax: o.size("message-size-max"),
 	})
@@ -64,7 +64,7 @@ func (n *node) makeIce() error {
 		Access: o.access,
 		Leader: n.cluster.Reign,
 		Live:   n.cluster.Alive,
-		Server: server.Config{MessageSizeMax: o.size("message-size-max")},
+		Server: server.Config{MessageSizeMax: o.size("message-size-max"), Heartbeat: o.duration("ice-heartbeat"), FrameTimeout: o.duration("ice-read-timeout")},
 		Log:    n.log.Named("ice"),
 	})
 	return err

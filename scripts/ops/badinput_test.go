@@ -30,7 +30,7 @@ type bystander struct {
 
 func newBystander(t *testing.T, flags ...string) *bystander {
 	t.Helper()
-	n := floetest.NewNode(t, "n1", append([]string{"--nbi", ":3800"}, flags...)...)
+	n := floetest.NewNode(t, "n1", append([]string{"--nbi", ":3800", "--ice-read-timeout", "5s"}, flags...)...)
 	n.Start()
 	n.WaitReady()
 	n.Must("create", "T")

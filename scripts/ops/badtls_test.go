@@ -45,7 +45,7 @@ var badWebSockets = map[string]string{
 func TestBadBytesOnEverySecuredPort(t *testing.T) {
 	t.Parallel()
 	dir := floetest.Certs(t, "demo", []string{"node", "--id", "n1"}, []string{"client", "--name", "root", "--role", "cluster"})
-	n := floetest.NewNode(t, "n1", append(floetest.WithCerts(dir, "n1"), "--ice-ssl", ":10001", "--ice-ws", ":10002", "--ice-wss", ":10003", "--metrics", ":7481")...)
+	n := floetest.NewNode(t, "n1", append(floetest.WithCerts(dir, "n1"), "--ice-ssl", ":10001", "--ice-ws", ":10002", "--ice-wss", ":10003", "--metrics", ":7481", "--ice-read-timeout", "5s")...)
 	n.Start()
 	at := func(port string) string { return net.JoinHostPort(n.IP, port) }
 	readyAt(t, at("7481"))

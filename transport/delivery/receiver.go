@@ -25,6 +25,7 @@ type Receiver struct {
 	exit   *exit          // of a link that leads to messages, else nil
 	rules  Rules
 	sender Sender
+	acks   acks
 
 	mu       sync.Mutex
 	queue    *Queue
@@ -278,7 +279,7 @@ func (r *Receiver) close(reason Reason) Counts {
 	r.state = closed
 	r.queue.Clear(reason)
 	r.queue.Lose(int(r.queue.counts.Queued), reason)
-	counts := r.queue.counts
+	counts := r.acks.final(r.queue.counts)
 	r.mu.Unlock()
 	r.sender.Close()
 	return counts

@@ -92,7 +92,7 @@ func (r *Receiver) stats(now int64) ReceiverStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := ReceiverStats{
-		Identity: r.id, Serial: r.serial, Link: r.link, Counts: r.queue.Counts(), QueuedBytes: r.queue.Bytes(),
+		Identity: r.id, Serial: r.serial, Link: r.link, Counts: r.acks.current(r.queue.Counts()), QueuedBytes: r.queue.Bytes(),
 		State: r.stateName(), Address: r.address, LastFailure: r.lastFail,
 	}
 	if at, found := r.queue.Oldest(); found {

@@ -19,14 +19,14 @@ publish    --topic T --count N (1; 0: until the end) --seconds S --size BYTES (1
            --mode twoway|oneway|batch|datagram|batchdatagram --batch N (100: events per flush) --cost C[,C...]|none
            --context k=v --op tick|message|mark|say|count|ask --text TEXT (say: sent as it is) --threads K
            --publisher ID (1; thread k is ID+k) --seq-start N (0) --create --gate (waits for a line of stdin)
-           --publisher-kind any|local --keep-going (after errors) --each (a line per event)
+           --publisher-kind any|local --keep-going (after errors) --each (a line per event) --transport tcp|ssl|ws|wss
            prints: ready PROXY; ok SEQ; err SEQ ERROR; published N acked N errors N seconds S
 subscribe  --topic T[,T...] --mode twoway|oneway|batch|datagram|batchdatagram|ordered --identity [CATEGORY/]NAME
            --qos k=v --endpoints E --adapter ID (registered at Ice.Default.Locator) --create --again (unsubscribes first) --any (takes every operation)
            --behaviour ok|slow:MS|hang|throw-user|throw-unknown|object-not-exist --expect N --linger MS
-           --seconds S (time limit) --print each|summary --threads N --unsubscribe
+           --seconds S (time limit) --print each|summary --threads N --unsubscribe --hold (the adapter waits for activate)
            prints: ready ENDPOINTS; event TOPIC OP MODE COST CONTEXT PUB SEQ LATENCY_NS BYTES TEXT; summary ...
-           reads: behaviour B
+           reads: behaviour B; activate
 admin      topics | create T... | destroy T... | proxies T | subscribe T PROXY [k=v...] | unsubscribe T PROXY
            links T | link FROM TO|PROXY [COST] | unlink FROM TO|PROXY | subscribers T
            forward T|PROXY COUNT [k=v...] | create-many --count N --inflight K --prefix P | call PROXY OP
@@ -49,7 +49,8 @@ Ice::InitializationData iceData(Ice::StringSeq& args)
 {
     Ice::InitializationData data;
     data.properties = Ice::createProperties(args);
-    data.properties->setProperty("Ice.Override.CloseTimeout", "1000"); // at the end, a frozen peer is not waited for
+    const string close = "Ice.Override.CloseTimeout";
+    data.properties->setProperty(close, data.properties->getPropertyWithDefault(close, "1000")); // at the end, a frozen peer is not waited for
     args = data.properties->parseCommandLineOptions("Ice", args);
     args = data.properties->parseCommandLineOptions("IceSSL", args);
     return data;

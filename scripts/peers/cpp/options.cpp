@@ -5,7 +5,7 @@ using namespace std;
 
 namespace
 {
-const set<string> flags = {"create", "unsubscribe", "again", "keep-going", "each", "gate", "until-eof", "any"};
+const set<string> flags = {"create", "unsubscribe", "again", "keep-going", "each", "gate", "until-eof", "any", "hold"};
 
 long long wholeNumber(const string& name, const string& text)
 {

@@ -205,6 +205,18 @@ shared_ptr<Ice::ObjectPrx> publisherOf(const shared_ptr<IceStorm::TopicPrx>& top
     throw Usage("--publisher-kind: any or local");
 }
 
+// Keeps the endpoints of one transport, or all if none is named.
+shared_ptr<Ice::ObjectPrx> over(const shared_ptr<Ice::ObjectPrx>& proxy, const string& transport)
+{
+    if(transport.empty()) return proxy;
+    Ice::EndpointSeq kept;
+    for(const auto& e : proxy->ice_getEndpoints())
+    {
+        if(e->toString().find(transport + " ") == 0) kept.push_back(e);
+    }
+    return proxy->ice_endpoints(kept);
+}
+
 // Threads of one process share a connection unless they ask for their own.
 shared_ptr<Peer::EventsPrx> own(const shared_ptr<Ice::ObjectPrx>& proxy, int thread)
 {
@@ -275,6 +287,7 @@ int publish(const Ice::CommunicatorPtr& ice, Options& options)
     }
     Plan plan = planFrom(options, threads);
     auto name = options.need("topic"), kind = options.text("publisher-kind", "any");
+    auto transport = options.text("transport");
     auto id = static_cast<uint16_t>(options.number("publisher", 1));
     bool create = options.flag("create"), gated = options.flag("gate"), untilEof = options.flag("until-eof");
     auto manager = topicManager(ice, options);
@@ -284,7 +297,7 @@ int publish(const Ice::CommunicatorPtr& ice, Options& options)
     vector<unique_ptr<Stream>> streams;
     for(int k = 0; k < threads; ++k)
     {
-        streams.emplace_back(new Stream(plan, own(proxy, k), static_cast<uint16_t>(id + k)));
+        streams.emplace_back(new Stream(plan, own(over(proxy, transport), k), static_cast<uint16_t>(id + k)));
     }
     sayLine("ready " + proxy->ice_toString());
     if(gated || untilEof)

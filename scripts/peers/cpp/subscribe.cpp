@@ -124,6 +124,7 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
     double seconds = options.real("seconds", 0);
     bool create = options.flag("create"), again = options.flag("again"), any = options.flag("any");
     bool unsubscribe = options.flag("unsubscribe"), untilEof = options.flag("until-eof");
+    bool hold = options.flag("hold");
     options.number("threads", 1); // taken by main
     auto manager = topicManager(ice, options);
     options.check();
@@ -139,14 +140,23 @@ int subscribe(const Ice::CommunicatorPtr& ice, Options& options)
         s.subscriber = mode.apply(proxy);
         subscriptions.push_back(s);
     }
-    adapter->activate();
+    if(!hold)
+    {
+        adapter->activate();
+    }
     for(size_t i = 0; i < names.size(); ++i)
     {
         subscriptions[i].topic = topicNamed(manager, names[i], create);
         subscribeTo(subscriptions[i], qos, again);
     }
     sayLine("ready " + endpointsOf(adapter));
-    life().readStdin(untilEof, [](const string& line) { takeCommand(line, subscriptions); });
+    life().readStdin(untilEof, [adapter](const string& line) {
+        if(line == "activate")
+        {
+            adapter->activate();
+        }
+        takeCommand(line, subscriptions);
+    });
 
     auto reason = life().wait(seconds);
     linger(reason, lingerMs);

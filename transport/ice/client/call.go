@@ -18,14 +18,17 @@ import (
 // it may have been. ctx bounds it all; without a deadline it is the send
 // timeout.
 func (c *Client) Call(ctx context.Context, p *proto.Proxy, operation string, mode byte, requestContext proto.Context, params []byte) (proto.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.config.SendTimeout)
-	defer cancel()
 	if params == nil {
 		params = proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
 	}
-	tail := proto.AppendTail(nil, operation, mode, requestContext, params)
+	return c.invoke(ctx, p, proto.AppendTail(nil, operation, mode, requestContext, params), briefly)
+}
+
+func (c *Client) invoke(ctx context.Context, p *proto.Proxy, tail []byte, wait patience) (proto.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.config.SendTimeout)
+	defer cancel()
 	for attempt := 0; ; attempt++ {
-		r, err := c.try(ctx, p, tail)
+		r, err := c.try(ctx, p, tail, wait)
 		if err == nil || attempt > 0 || !errors.Is(err, errNotExecuted) {
 			return r, err
 		}
@@ -36,18 +39,18 @@ func (c *Client) Call(ctx context.Context, p *proto.Proxy, operation string, mod
 // connection was there.
 var errNotExecuted = errors.New("not executed")
 
-func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte) (proto.Reply, error) {
+func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait patience) (proto.Reply, error) {
 	twoway := *p
 	twoway.Mode = proto.Twoway
-	r, err := c.route(ctx, &twoway, -1)
+	r, err := c.route(ctx, &twoway, -1, wait)
 	if err != nil {
 		return proto.Reply{}, err
 	}
-	conn, err := c.reach(ctx, r.addresses)
+	conn, err := c.reach(ctx, r.addresses, wait)
 	if err != nil {
 		return proto.Reply{}, err
 	}
-	one := &call{target: r.target, tail: tail, answer: make(chan answer, 1)}
+	one := &call{target: r.target, tail: tail, wait: wait, answer: make(chan answer, 1)}
 	if !conn.attach(one) || !conn.enqueue(one, nil) {
 		conn.detach(one)
 		return proto.Reply{}, fmt.Errorf("%s: %w: connection is being closed", conn.address.hostPort(), errNotExecuted)
@@ -66,6 +69,7 @@ func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte) (proto.Re
 type call struct {
 	spot         place
 	target, tail []byte
+	wait         patience
 	answer       chan answer
 
 	mu        sync.Mutex

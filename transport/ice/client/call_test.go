@@ -160,7 +160,7 @@ func TestLocatedAddressesAreBounded(t *testing.T) {
 	p.AdapterID = "adapter"
 	find := func(want int) {
 		t.Helper()
-		got, err := c.locator.addresses(t.Context(), &p, -1)
+		got, err := c.locator.addresses(t.Context(), &p, -1, briefly)
 		if err != nil || len(got) != 1 {
 			t.Errorf("got %v, %v", got, err)
 		}

@@ -25,9 +25,10 @@ type Client struct {
 
 // slot is one place of the connection cache: a connection, or the attempt.
 type slot struct {
-	done chan struct{} // closed once conn or err is set
-	conn *conn
-	err  error
+	done  chan struct{} // closed once conn or err is set
+	conn  *conn
+	err   error
+	began time.Time
 }
 
 // New returns a client. [Client.Close] ends it.
@@ -60,7 +61,7 @@ func (c *Client) Close(ctx context.Context) {
 // cut ends what does not end gracefully: a write that stands still.
 func (c *Client) cut() {
 	for _, conn := range c.open() {
-		conn.nc.Close()
+		conn.closeSocket()
 	}
 }
 
@@ -95,21 +96,6 @@ func (c *Client) open() []*conn {
 	return list
 }
 
-// connect returns the connection to an address, made if there is none yet.
-// All who ask for the same address at a time share the attempt.
-func (c *Client) connect(ctx context.Context, a address) (*conn, error) {
-	s, err := c.slot(a)
-	if err != nil {
-		return nil, err
-	}
-	select {
-	case <-s.done:
-		return s.conn, s.err
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-}
-
 func (c *Client) slot(a address) (*slot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,7 +105,7 @@ func (c *Client) slot(a address) (*slot, error) {
 	if s := c.slots[a]; s != nil {
 		return s, nil
 	}
-	s := &slot{done: make(chan struct{})}
+	s := &slot{done: make(chan struct{}), began: time.Now()}
 	c.slots[a] = s
 	c.wg.Go(func() { c.fill(a, s) })
 	return s, nil
@@ -153,16 +139,6 @@ func (c *Client) start(f func()) bool {
 	return !c.closed
 }
 
-// reach returns a connection to one of the addresses, tried in order.
-func (c *Client) reach(ctx context.Context, list []address) (conn *conn, err error) {
-	for _, a := range list {
-		if conn, err = c.connect(ctx, a); err == nil {
-			return conn, nil
-		}
-	}
-	return nil, err
-}
-
 // forget takes a connection out of the cache: it takes no new senders.
 func (c *Client) forget(conn *conn) {
 	c.mu.Lock()
@@ -182,7 +158,7 @@ func (c *Client) ended(conn *conn) {
 
 // housekeep looks after idle and silent connections.
 func (c *Client) housekeep() {
-	every := min(c.config.IdleTimeout, c.config.SendTimeout) / 8
+	every := min(c.config.IdleTimeout, c.config.SendTimeout, c.config.Heartbeat) / 8
 	ticker := time.NewTicker(min(max(every, time.Millisecond), time.Second))
 	defer ticker.Stop()
 	for {

@@ -33,11 +33,12 @@ type Config struct {
 	Clusters Clusters
 	// Origin names this node in events it forwards to other floe clusters.
 	Origin string
-	// ConnectTimeout bounds connecting to one endpoint, and then again the
-	// wait for its ValidateConnection; 5 s.
+	// ConnectTimeout is how long an endpoint may take to answer a new connection
+	// before the next one is tried. A call or link fails after the last; 5 s.
 	ConnectTimeout time.Duration
-	// SendTimeout is how long a peer may take nothing of what is being
-	// written to it, or be silent while an answer is due; 60 s.
+	// SendTimeout is how long a subscriber may take to answer a new connection,
+	// and how long a peer may take or acknowledge nothing of what is written to
+	// it, or be silent while an answer is due; 60 s.
 	SendTimeout time.Duration
 	// IdleTimeout is after how long an idle connection is closed; 60 s.
 	IdleTimeout time.Duration
@@ -46,6 +47,9 @@ type Config struct {
 	FlushInterval time.Duration
 	// MessageSizeMax bounds each message, in bytes; 1 MiB.
 	MessageSizeMax int
+	// Heartbeat is how long a connection may be silent on our side; half of
+	// IdleTimeout.
+	Heartbeat time.Duration
 }
 
 func (c Config) withDefaults() Config {
@@ -55,6 +59,7 @@ func (c Config) withDefaults() Config {
 	setDefault(&c.ConnectTimeout, 5*time.Second)
 	setDefault(&c.SendTimeout, time.Minute)
 	setDefault(&c.IdleTimeout, time.Minute)
+	setDefault(&c.Heartbeat, c.IdleTimeout/2)
 	setDefault(&c.FlushInterval, time.Second)
 	if c.MessageSizeMax <= 0 {
 		c.MessageSizeMax = proto.DefaultMaxSize

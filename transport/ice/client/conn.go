@@ -30,6 +30,13 @@ type conn struct {
 	carry  *batch       // what a flush could not write wholly, nil: nothing
 	sent   int          // bytes of carry that are written
 
+	writing atomic.Bool // a batch is being written, under the write's own timeout
+	unacked unacked
+
+	// Only check uses these.
+	silence silence
+	eager   bool // the pause between retransmissions is limited
+
 	mu       sync.Mutex
 	state    connState
 	cause    error // why it is lost
@@ -62,7 +69,7 @@ const maxDatagram = 65507
 func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	conn := &conn{
 		client: c, address: a, raw: raw, nc: nc, limit: c.config.MessageSizeMax, wake: make(chan struct{}, 1),
-		attached: make(map[source]struct{}), pending: make(map[int32]source),
+		attached: make(map[source]struct{}), pending: make(map[int32]source), unacked: unacked{socket: raw},
 	}
 	if a.datagram() {
 		conn.limit = min(conn.limit, maxDatagram)
@@ -112,7 +119,7 @@ func (c *conn) enqueue(s source, b *delivery.Burst) bool {
 		return c.state == connLost
 	}
 	p := s.place()
-	if _, ours := c.attached[s]; p.listed || !ours {
+	if _, ours := c.attached[s]; !ours || p.listed {
 		return true
 	}
 	p.listed = true
@@ -212,9 +219,15 @@ func (c *conn) fail(cause error) {
 	if tcp, ok := c.raw.(*net.TCPConn); ok && !errors.Is(cause, errPeerClosed) {
 		tcp.SetLinger(0)
 	}
-	c.nc.Close()
+	c.closeSocket()
 	c.client.forget(c)
 	c.signal()
+}
+
+// closeSocket closes the connection without waiting, which closing TLS would.
+func (c *conn) closeSocket() {
+	c.unacked.refresh()
+	c.raw.Close()
 }
 
 // retire closes the connection gracefully, provided that nothing is
@@ -242,19 +255,26 @@ func (c *conn) check(now time.Time) {
 	outstanding, due := len(c.pending) > 0, c.due
 	c.answers.Unlock()
 	since := func(at *atomic.Int64) time.Duration { return time.Duration(moment(now) - at.Load()) }
-	if outstanding && since(&c.lastRead) > config.SendTimeout && now.Sub(due) > config.SendTimeout {
+	writing := c.writing.Load()
+	inactive := min(since(&c.lastRead), since(&c.lastUse))
+	if outstanding && !writing && min(inactive, now.Sub(due)) > config.SendTimeout {
 		c.fail(errTimeout)
 		return
 	}
-	if c.direct != nil && c.direct.Silent() {
+	if c.unheard(now) {
 		c.fail(errUnheard)
 		return
 	}
-	if since(&c.lastUse) > config.IdleTimeout && c.quiet() {
+	c.unacked.refresh()
+	idle := since(&c.lastUse)
+	if c.unacked.used() { // Ice sends heartbeats while it works through oneway events
+		idle = inactive
+	}
+	if idle > config.IdleTimeout && c.quiet() && c.unacked.empty() {
 		c.retire()
 		return
 	}
-	if since(&c.lastWrite) > config.IdleTimeout/2 && !c.address.datagram() {
+	if since(&c.lastWrite) > config.Heartbeat && !c.address.datagram() {
 		c.heartbeat()
 	}
 }
@@ -281,7 +301,7 @@ func (c *conn) end() {
 	c.mu.Lock()
 	c.state = connLost
 	cause := c.cause
-	if cause == nil {
+	if cause == nil || c.client.ctx.Err() != nil {
 		cause = ErrClosed
 	}
 	left := make([]source, 0, len(c.attached))
@@ -293,6 +313,7 @@ func (c *conn) end() {
 	c.ready, c.head = nil, 0
 	c.mu.Unlock()
 	c.client.ended(c)
+	c.unacked.abandon(cause)
 	for _, s := range left {
 		s.lost(c, cause)
 	}

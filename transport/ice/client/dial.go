@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
 )
 
@@ -22,12 +23,15 @@ func (c *Client) dial(a address) (*conn, error) {
 		return newConn(c, a, raw, raw), nil
 	}
 	nc := raw
-	deadline := time.Now().Add(c.config.ConnectTimeout)
-	nc.SetDeadline(deadline)
-	release := context.AfterFunc(c.ctx, func() { nc.SetDeadline(time.Now()) })
+	if a.kind != proto.EndpointTCP {
+		nc = steadyConn{raw, c.config.SendTimeout}
+	}
+	// An adapter that is not active yet accepts connections and says nothing.
+	raw.SetDeadline(time.Now().Add(c.config.SendTimeout))
+	release := context.AfterFunc(c.ctx, func() { raw.Close() })
 	nc, err = c.handshake(a, nc)
 	if !release() || err != nil {
-		nc.Close()
+		raw.Close()
 		return nil, fmt.Errorf("connect to %s: %w", a.hostPort(), orClosed(err))
 	}
 	nc.SetDeadline(time.Time{})
@@ -60,7 +64,7 @@ func (c *Client) handshake(a address, nc net.Conn) (net.Conn, error) {
 		nc = secured
 	}
 	if a.kind == proto.EndpointWS || a.kind == proto.EndpointWSS {
-		upgraded, err := upgrade(nc, a.hostPort(), a.resource)
+		upgraded, err := websocket.Open(nc, a.hostPort(), a.resource)
 		if err != nil {
 			return nc, err
 		}

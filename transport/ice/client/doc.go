@@ -12,5 +12,8 @@
 // sent twice, but for batches to another floe cluster, whose receiver knows
 // repeats by origin and sequence ([Dedupe]).
 //
+// A oneway event counts as delivered when the peer's host has acknowledged it,
+// and as dropped if its connection ends before that.
+//
 // The connection's life follows the manual of Ice 3.7, "The Ice Protocol".
 package client

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"floe/transport/delivery"
 )
@@ -19,6 +18,9 @@ type line struct {
 	// resolve works out where to send, when a connection is needed. It may
 	// block.
 	resolve func(ctx context.Context) (route, error)
+	wait    patience
+	// awaitsAcks says that events are delivered when TCP has acknowledged them.
+	awaitsAcks bool
 
 	mu         sync.Mutex
 	spot       place
@@ -27,9 +29,6 @@ type line struct {
 	connecting bool
 	closed     bool
 	losses     int // connections lost since anything was sent
-	// patience is until when connections that can't be made are no failure,
-	// as the network and not the peer is at fault; see errUnheard.
-	patience time.Time
 }
 
 // route is where to send.
@@ -76,40 +75,15 @@ func (l *line) connect() {
 		err = fmt.Errorf("connection to %s ended at once", conn.address.hostPort())
 	}
 	if err != nil {
-		l.unconnected(err)
+		l.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
 		return
 	}
-	l.conn, l.target, l.patience = conn, target, time.Time{}
+	l.conn, l.target = conn, target
+	if l.awaitsAcks {
+		l.receiver.AwaitAcks(conn.unacked.refresh)
+	}
 	l.receiver.Address(conn.address.hostPort())
 	conn.enqueue(l.self, nil)
-}
-
-// knockEvery is how often a connection is tried again during patience.
-const knockEvery = time.Second
-
-// unconnected deals with a connection that could not be made. mu is held.
-func (l *line) unconnected(err error) {
-	if class := classOf(err); class != delivery.Unreachable || !time.Now().Before(l.patience) {
-		l.receiver.Fail(delivery.Failure{Class: class, Err: err})
-		return
-	}
-	time.AfterFunc(knockEvery, func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if l.conn == nil {
-			l.wanted(nil)
-		}
-	})
-}
-
-// unheard deals with a connection given up because the peer's host is silent.
-// A receiver gets as long as a send may take before that counts as a failure.
-// mu is held.
-func (l *line) unheard() {
-	if l.patience.IsZero() {
-		l.patience = time.Now().Add(l.client.config.SendTimeout)
-	}
-	l.wanted(nil)
 }
 
 func (l *line) find() (*conn, []byte, error) {
@@ -119,7 +93,7 @@ func (l *line) find() (*conn, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	conn, err := l.client.reach(ctx, r.addresses)
+	conn, err := l.client.reach(ctx, r.addresses, l.wait)
 	return conn, r.target, err
 }
 

@@ -80,7 +80,7 @@ func (s *link) askLinkProxy(ctx context.Context) (route, error) {
 	if err != nil {
 		return route{}, s.notLinked(err)
 	}
-	return s.client.route(ctx, &p, 0)
+	return s.client.route(ctx, &p, 0, briefly)
 }
 
 // notLinked gives the error of getLinkProxy its class.
@@ -115,7 +115,7 @@ func (s *link) askCluster(ctx context.Context) (route, error) {
 	if err != nil {
 		return route{}, err
 	}
-	r, err := s.client.route(ctx, &p, 0)
+	r, err := s.client.route(ctx, &p, 0, briefly)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.repeat && s.wrote && time.Since(s.since) < loyalty {
@@ -289,6 +289,7 @@ func (s *link) doubt(cause error) {
 		s.repeat, s.since = true, time.Now()
 	} else {
 		s.receiver.Lose(len(s.flight), delivery.Doubtful)
+		s.receiver.LogDoubtful(len(s.flight), cause)
 	}
 	s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
 }

@@ -33,7 +33,7 @@ func newLocator(c *Client) *locator {
 // addresses returns where to send to a proxy's object, in random order. ttl
 // is for how long an answer of the locator may be used again; negative is for
 // ever, but it is asked again as soon as nothing can be reached there.
-func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Duration) ([]address, error) {
+func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait patience) ([]address, error) {
 	if len(p.Endpoints) > 0 {
 		return usable(p)
 	}
@@ -44,7 +44,7 @@ func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Durati
 	if endpoints, found := l.recall(key, ttl); found && l.works(ctx, p, endpoints) {
 		return usable(with(p, endpoints))
 	}
-	endpoints, err := l.ask(ctx, p)
+	endpoints, err := l.ask(ctx, p, wait)
 	if err != nil {
 		return nil, fmt.Errorf("locate %s: %w", p.String(), err)
 	}
@@ -84,13 +84,13 @@ func (l *locator) works(ctx context.Context, p *proto.Proxy, endpoints []proto.E
 	if err != nil {
 		return false
 	}
-	_, err = l.client.reach(ctx, list)
+	_, err = l.client.reach(ctx, list, briefly)
 	return err == nil
 }
 
 // ask asks the locator. Its answer for an object may be a proxy with an
 // adapter, which is asked for then.
-func (l *locator) ask(ctx context.Context, p *proto.Proxy) ([]proto.Endpoint, error) {
+func (l *locator) ask(ctx context.Context, p *proto.Proxy, wait patience) ([]proto.Endpoint, error) {
 	if l.client.config.Locator.IsNull() {
 		return nil, fmt.Errorf("%w: it has none, and no locator is configured", ErrNoEndpoint)
 	}
@@ -100,7 +100,7 @@ func (l *locator) ask(ctx context.Context, p *proto.Proxy) ([]proto.Endpoint, er
 		if found.AdapterID != "" {
 			operation, params = "findAdapterById", stringParams(found.AdapterID)
 		}
-		next, err := l.find(ctx, operation, params)
+		next, err := l.find(ctx, operation, params, wait)
 		if err != nil {
 			return nil, err
 		}
@@ -112,8 +112,8 @@ func (l *locator) ask(ctx context.Context, p *proto.Proxy) ([]proto.Endpoint, er
 	return found.Endpoints, nil
 }
 
-func (l *locator) find(ctx context.Context, operation string, params []byte) (proto.Proxy, error) {
-	r, err := l.client.Call(ctx, &l.client.config.Locator, operation, proto.ModeIdempotent, nil, params)
+func (l *locator) find(ctx context.Context, operation string, params []byte, wait patience) (proto.Proxy, error) {
+	r, err := l.client.invoke(ctx, &l.client.config.Locator, proto.AppendTail(nil, operation, proto.ModeIdempotent, nil, params), wait)
 	if err == nil {
 		err = r.Err()
 	}

@@ -78,7 +78,11 @@ func (c *conn) handleReply(h proto.Header, body []byte, b *delivery.Burst) error
 	}
 	var r proto.Reply
 	if err := proto.ParseReply(body, &r); err != nil {
-		return fmt.Errorf("from %s: %w", c.address.hostPort(), err)
+		if r.ID == 0 {
+			return fmt.Errorf("from %s: %w", c.address.hostPort(), err)
+		}
+		// The stream is intact, so only this request fails.
+		r = proto.Reply{ID: r.ID, Status: proto.StatusUnknownLocalException, Text: err.Error()}
 	}
 	c.lastUse.Store(c.lastRead.Load())
 	if s := c.answered(r.ID); s != nil {

@@ -22,7 +22,7 @@ type subscriber struct {
 	line
 	window   int  // most events unanswered; 0: no answers are asked for
 	batch    bool // events are gathered for the flush interval
-	uncached bool // each burst may use another endpoint
+	uncached bool // each message may use another endpoint
 
 	outstanding []unanswered
 	blocked     bool // the window is full
@@ -40,8 +40,21 @@ type unanswered struct {
 
 // Subscriber makes the sending end of a subscription.
 func (c *Client) Subscriber(r *delivery.Receiver, _ *topics.Topic, sub *topics.Subscription) delivery.Sender {
+	s := c.newSubscriber(r, sub)
+	if !s.uncached || s.window <= 1 {
+		return s
+	}
+	all := make(lanes, s.window)
+	for i := range all {
+		all[i] = c.newSubscriber(r, sub)
+		all[i].window = 1
+	}
+	return all
+}
+
+func (c *Client) newSubscriber(r *delivery.Receiver, sub *topics.Subscription) *subscriber {
 	s := &subscriber{}
-	s.line = line{client: c, receiver: r, self: s}
+	s.line = line{client: c, receiver: r, self: s, wait: patiently}
 	d := proto.NewDecoder(sub.Proxy, proto.Encoding11)
 	p := d.Proxy()
 	if err := d.Err(); err != nil {
@@ -50,12 +63,13 @@ func (c *Client) Subscriber(r *delivery.Receiver, _ *topics.Topic, sub *topics.S
 	}
 	s.configure(&p, sub)
 	ttl := cacheTime(sub.Setting("locatorCacheTimeout"))
-	s.resolve = func(ctx context.Context) (route, error) { return c.route(ctx, &p, ttl) }
+	s.resolve = func(ctx context.Context) (route, error) { return c.route(ctx, &p, ttl, patiently) }
 	return s
 }
 
 func (s *subscriber) configure(p *proto.Proxy, sub *topics.Subscription) {
 	s.batch = p.Mode == proto.BatchOneway || p.Mode == proto.BatchDatagram
+	s.awaitsAcks = p.Mode == proto.Oneway || p.Mode == proto.BatchOneway
 	if p.Mode == proto.Twoway {
 		s.window = twowayWindow
 		if sub.Setting("reliability") == "ordered" {
@@ -64,7 +78,7 @@ func (s *subscriber) configure(p *proto.Proxy, sub *topics.Subscription) {
 	}
 	if cached := sub.Setting("connectionCached"); cached != "" {
 		n, err := strconv.Atoi(strings.TrimSpace(cached))
-		s.uncached = err == nil && n <= 0
+		s.uncached = err == nil && n <= 0 && len(p.Endpoints) != 1
 	}
 }
 
@@ -78,8 +92,8 @@ func cacheTime(text string) time.Duration {
 }
 
 // route works out where a proxy's object is.
-func (c *Client) route(ctx context.Context, p *proto.Proxy, ttl time.Duration) (route, error) {
-	addresses, err := c.locator.addresses(ctx, p, ttl)
+func (c *Client) route(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait patience) (route, error) {
+	addresses, err := c.locator.addresses(ctx, p, ttl, wait)
 	return route{target: proto.AppendTarget(nil, p.Identity, p.Facet), addresses: addresses}, err
 }
 
@@ -91,7 +105,7 @@ func (s *subscriber) Ready(b *delivery.Burst) {
 		s.arm()
 		return
 	}
-	if s.uncached && len(s.outstanding) == 0 {
+	if s.uncached && !s.blocked {
 		s.leave()
 	}
 	s.wanted(b)
@@ -141,6 +155,14 @@ func (s *subscriber) fill(b *batch) (more bool) {
 	switch {
 	case s.closed || s.conn != b.conn:
 		return false
+	case s.uncached:
+		return s.fillOne(b)
+	}
+	return s.fillByMode(b)
+}
+
+func (s *subscriber) fillByMode(b *batch) (more bool) {
+	switch {
 	case s.batch:
 		return s.fillBatch(b)
 	case s.window > 0:
@@ -150,7 +172,11 @@ func (s *subscriber) fill(b *batch) (more bool) {
 }
 
 func (s *subscriber) fillOneway(b *batch) (more bool) {
-	b.events = s.receiver.Take(b.events[:0], shareEvents, shareBytes)
+	share := shareEvents
+	if s.uncached {
+		share = 1
+	}
+	b.events = s.receiver.Take(b.events[:0], share, shareBytes)
 	for _, ev := range b.events {
 		if s.fits(b, ev) {
 			b.request(0, s.target, ev)
@@ -238,6 +264,9 @@ func (s *subscriber) written(entries []entry) {
 	s.mu.Lock()
 	s.losses = 0
 	s.markWritten(entries)
+	if s.uncached && s.window == 0 {
+		s.hop()
+	}
 	s.mu.Unlock()
 	if s.window == 0 {
 		s.receiver.Done(len(entries))
@@ -280,7 +309,9 @@ func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
 	s.outstanding = slices.Delete(s.outstanding, i, i+1)
 	s.losses = 0
 	s.judge(r)
-	if s.blocked {
+	if s.uncached {
+		s.hop()
+	} else if s.blocked {
 		s.blocked = false
 		s.wanted(b)
 	}
@@ -314,12 +345,7 @@ func (s *subscriber) lost(c *conn, cause error) {
 	}
 	if doubtful > 0 {
 		s.receiver.Lose(doubtful, delivery.Doubtful)
-	}
-	if errors.Is(cause, errUnheard) {
-		s.unheard()
-		return
-	}
-	if doubtful > 0 {
+		s.receiver.LogDoubtful(doubtful, cause)
 		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
 		return
 	}

@@ -178,7 +178,7 @@ func TestRefusedConnectionRemoves(t *testing.T) {
 func TestNoValidateConnection(t *testing.T) {
 	s := newServer(t)
 	s.set(func(s *server) { s.mute = true })
-	st := newStand(t, Config{ConnectTimeout: 20 * time.Millisecond}, delivery.Config{})
+	st := newStand(t, Config{SendTimeout: 20 * time.Millisecond}, delivery.Config{})
 	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 	st.publish("a")
 	eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })

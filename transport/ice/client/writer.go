@@ -21,7 +21,7 @@ func (c *conn) run() {
 	if c.stateNow() == connClosing {
 		c.farewell(&reader)
 	}
-	c.nc.Close()
+	c.closeSocket()
 	reader.Wait()
 	c.end()
 }
@@ -100,6 +100,7 @@ func (c *conn) forsake() {
 	if b := c.carry; b != nil {
 		c.carry = nil
 		b.settle(c.sent)
+		c.unacked.add(b, c.sent)
 		b.release()
 	}
 }
@@ -125,10 +126,15 @@ func (c *conn) gather(s source) *batch {
 func (c *conn) flush(b *batch, sent int) {
 	var n int
 	var err error
-	if c.address.datagram() {
+	c.writing.Store(true)
+	defer c.writing.Store(false)
+	switch c.address.kind {
+	case proto.EndpointUDP:
 		n, err = c.sendDatagrams(b)
-	} else {
-		n, err = c.writeAll(b.slices(), sent)
+	case proto.EndpointTCP:
+		n, err = writeAll(c.raw, socket.Rest(b.slices(), sent), c.client.config.SendTimeout)
+	default:
+		n, err = c.nc.Write(b.whole())
 	}
 	c.done(b, sent+n, err)
 }
@@ -139,47 +145,46 @@ func (c *conn) done(b *batch, n int, err error) {
 	c.lastWrite.Store(now)
 	c.lastUse.Store(now)
 	b.settle(n)
+	c.unacked.add(b, n)
 	b.release()
 	if err != nil {
 		c.fail(err)
 	}
 }
 
-// writeAll writes everything after the first skip bytes, as long as the peer
-// takes something within the send timeout.
-func (c *conn) writeAll(v net.Buffers, skip int) (n int, err error) {
-	defer c.nc.SetWriteDeadline(time.Time{})
-	for v = socket.Rest(v, skip); len(v) > 0; {
-		c.nc.SetWriteDeadline(time.Now().Add(c.client.config.SendTimeout))
-		var wrote int64
-		wrote, err = c.writeOnce(&v)
+// writeAll writes everything, as long as the peer takes something within the
+// timeout.
+func writeAll(tcp net.Conn, v net.Buffers, timeout time.Duration) (n int, err error) {
+	defer tcp.SetWriteDeadline(time.Time{})
+	for {
+		tcp.SetWriteDeadline(time.Now().Add(timeout))
+		wrote, err := v.WriteTo(tcp)
 		n += int(wrote)
-		if err != nil && !(errors.Is(err, os.ErrDeadlineExceeded) && wrote > 0) {
+		if wrote == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
 	}
-	return n, nil
 }
 
-func (c *conn) writeOnce(v *net.Buffers) (int64, error) {
-	if len(*v) > 1 {
-		return v.WriteTo(c.nc)
-	}
-	n, err := c.nc.Write((*v)[0])
-	if (*v)[0] = (*v)[0][n:]; len((*v)[0]) == 0 {
-		*v = (*v)[1:]
-	}
-	return int64(n), err
+// steadyConn is a TCP connection that writes with writeAll. It goes beneath TLS
+// and WebSocket, which cannot continue a write after its deadline.
+type steadyConn struct {
+	net.Conn
+	timeout time.Duration
 }
+
+func (s steadyConn) Write(p []byte) (int, error) { return writeAll(s.Conn, net.Buffers{p}, s.timeout) }
 
 func (c *conn) writeBeat() {
-	if _, err := c.writeAll(net.Buffers{proto.AppendValidate(nil)}, 0); err != nil {
+	c.nc.SetWriteDeadline(time.Now().Add(c.client.config.SendTimeout))
+	defer c.nc.SetWriteDeadline(time.Time{})
+	if _, err := c.nc.Write(proto.AppendValidate(nil)); err != nil {
 		c.fail(err)
 	}
 	c.lastWrite.Store(moment(time.Now()))
 }
 
-// FarewellTime is how long a connection that we close waits for the peer to close it.
+// FarewellTime is how long [Client.Close] waits for peers to close their connections.
 const FarewellTime = 2 * time.Second
 
 // farewell closes gracefully: CloseConnection, then the peer closes.
@@ -187,7 +192,7 @@ func (c *conn) farewell(reader *sync.WaitGroup) {
 	if c.address.datagram() {
 		return
 	}
-	c.nc.SetDeadline(time.Now().Add(FarewellTime))
+	c.nc.SetDeadline(time.Now().Add(c.client.config.SendTimeout))
 	if _, err := c.nc.Write(proto.AppendClose(nil)); err == nil {
 		reader.Wait()
 	}

@@ -39,7 +39,7 @@ type Reply struct {
 	Facet     string
 	Operation string
 
-	Text string // statuses 5 to 7
+	Text string // statuses from 5 on
 }
 
 // ParseReply decodes the body of a Reply message. Errors wrap ErrProtocol.
@@ -53,10 +53,8 @@ func ParseReply(body []byte, r *Reply) error {
 		r.Identity = d.Identity()
 		r.Facet = string(d.facetPath())
 		r.Operation = d.String()
-	case StatusUnknownLocalException, StatusUnknownUserException, StatusUnknownException:
+	default: // since Ice 3.8 every other status is valid, and has a text
 		r.Text = d.String()
-	default:
-		d.fail(fmt.Sprintf("unknown reply status %d", byte(r.Status)))
 	}
 	if d.err != nil {
 		return protocolError("reply: %w", d.err)
@@ -102,7 +100,7 @@ func (e *NotExistError) Error() string {
 }
 
 // UnknownError is a reply of status UnknownLocalException,
-// UnknownUserException or UnknownException.
+// UnknownUserException or UnknownException, or of a later one.
 type UnknownError struct {
 	Status Status
 	Text   string // words of the other side

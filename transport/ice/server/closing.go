@@ -14,10 +14,15 @@ func (c *conn) closeGracefully(ctx context.Context) {
 	if c.write(proto.AppendClose(nil)) != nil {
 		return
 	}
-	c.stream.SetReadDeadline(time.Now().Add(c.config.CloseTimeout))
-	for c.in.read(c.stream) == nil {
+	// Events may still be on their way, for long on a slow line.
+	for end := time.Now().Add(max(c.config.FrameTimeout, c.config.CloseTimeout)); ; {
+		deadline := time.Now().Add(c.config.CloseTimeout)
+		if c.partway() || deadline.After(end) {
+			deadline = end
+		}
+		c.stream.SetReadDeadline(deadline)
 		c.fresh = false
-		if c.takeLate(ctx) != nil {
+		if c.in.read(c.stream) != nil || c.takeLate(ctx) != nil || c.flush() != nil {
 			return
 		}
 	}

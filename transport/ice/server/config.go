@@ -28,14 +28,16 @@ type Config struct {
 	MessageSizeMax int
 	// Heartbeat is how long a connection may be silent on our side (25s).
 	Heartbeat time.Duration
-	// FrameTimeout is how long a frame may stand still (5s).
+	// FrameTimeout is how long a message may stand still, and how long the TLS
+	// and WebSocket handshakes may take (60s, as in Ice).
 	FrameTimeout time.Duration
 	// WriteTimeout bounds one write to a client that does not read (60s).
 	WriteTimeout time.Duration
 	// BatchTimeout bounds all requests of one batch together, which run one after
 	// the other while nothing else is read from the connection (60s).
 	BatchTimeout time.Duration
-	// CloseTimeout is how long a closed client may take to close its side (2s).
+	// CloseTimeout is how long a closed client may be silent between messages
+	// without closing its side (2s).
 	CloseTimeout time.Duration
 	// Connections is the most connections of one listener (4096).
 	Connections int
@@ -81,7 +83,7 @@ func (c Config) withDefaults() Config {
 	}
 	orDefault(&c.MessageSizeMax, proto.DefaultMaxSize)
 	orDefault(&c.Heartbeat, 25*time.Second)
-	orDefault(&c.FrameTimeout, 5*time.Second)
+	orDefault(&c.FrameTimeout, 60*time.Second)
 	orDefault(&c.WriteTimeout, 60*time.Second)
 	orDefault(&c.BatchTimeout, 60*time.Second)
 	orDefault(&c.CloseTimeout, 2*time.Second)

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
 	"floe/transport/socket"
 )
@@ -23,9 +24,9 @@ import (
 type conn struct {
 	listener *listener
 	config   *Config
-	socket   net.Conn // what was accepted
-	stream   net.Conn // what carries Ice: the socket, TLS or WebSocket on it
-	ws       *wsConn  // the stream as a WebSocket; nil where it is none
+	socket   net.Conn        // what was accepted
+	stream   net.Conn        // what carries Ice: the socket, TLS or WebSocket on it
+	ws       *websocket.Conn // the stream as a WebSocket; nil where it is none
 	peer     string
 	addr     netip.Addr
 	closing  atomic.Bool
@@ -129,7 +130,7 @@ func (c *conn) open() error {
 		}
 	}
 	if t.WebSocket {
-		ws, err := acceptWebSocket(c.stream, c.config.FrameTimeout)
+		ws, err := websocket.Accept(c.stream)
 		if err != nil {
 			return fmt.Errorf("websocket: %w", err)
 		}
@@ -179,11 +180,21 @@ func (c *conn) read(ctx context.Context) error {
 	}
 }
 
-// fill reads once. While a frame is cut short the read has a deadline; else
-// it has none, but for giving back a large buffer after a while of silence.
+// shrinkAfter is after how much silence a large buffer is given back.
+const shrinkAfter = 5 * time.Second
+
+// magic begins every Ice message.
+const magic = "IceP"
+
+// fill reads once. A message that has begun may stand still for FrameTimeout;
+// between messages a client may be silent for ever.
 func (c *conn) fill() error {
-	for {
-		c.stream.SetReadDeadline(c.deadline())
+	if n := min(c.in.len(), len(magic)); string(c.in.buf[c.in.r:][:n]) != magic[:n] {
+		return fmt.Errorf("%w: bad magic number", proto.ErrProtocol)
+	}
+	step := min(shrinkAfter, c.config.FrameTimeout/4)
+	for still := time.Duration(0); ; {
+		c.stream.SetReadDeadline(c.deadline(step))
 		if c.closing.Load() {
 			return errClosing
 		}
@@ -196,12 +207,15 @@ func (c *conn) fill() error {
 		}
 		timeout := errors.Is(err, os.ErrDeadlineExceeded)
 		switch {
-		case timeout && c.ws != nil && c.ws.partway():
-			return fmt.Errorf("a WebSocket frame begun, then nothing for %v", c.config.FrameTimeout)
-		case timeout && c.in.empty():
-			c.in.shrink()
+		case timeout && !c.partway():
+			still = 0
+			if c.in.large() {
+				c.in.shrink()
+			}
 		case timeout:
-			return fmt.Errorf("%d bytes of a frame, then nothing for %v", c.in.len(), c.config.FrameTimeout)
+			if still += step; still >= c.config.FrameTimeout {
+				return fmt.Errorf("%d bytes of a frame, then nothing for %v", c.in.len(), c.config.FrameTimeout)
+			}
 		case errors.Is(err, io.EOF) && !c.in.empty():
 			return fmt.Errorf("ended inside a frame, after %d bytes", c.in.len())
 		default:
@@ -210,9 +224,14 @@ func (c *conn) fill() error {
 	}
 }
 
-func (c *conn) deadline() time.Time {
-	if !c.in.empty() || c.in.large() {
-		return time.Now().Add(c.config.FrameTimeout)
+// partway reports whether a message or a WebSocket frame is incomplete.
+func (c *conn) partway() bool { return !c.in.empty() || c.ws != nil && c.ws.Partway() }
+
+// deadline says when to look at a silent connection again. A WebSocket frame
+// can begin and stall without the read returning.
+func (c *conn) deadline(step time.Duration) time.Time {
+	if !c.in.empty() || c.in.large() || c.ws != nil {
+		return time.Now().Add(step)
 	}
 	return time.Time{}
 }

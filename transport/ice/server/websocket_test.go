@@ -34,6 +34,16 @@ func certificate(t testing.TB) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
 }
 
+// Opcodes and the final bit of RFC 6455, section 5.2.
+const (
+	wsContinuation = 0x0
+	wsBinary       = 0x2
+	wsClose        = 0x8
+	wsPing         = 0x9
+	wsPong         = 0xA
+	wsFinal        = 0x80
+)
+
 // wsClient is the client's end of a WebSocket, as a stream. It cuts what it
 // sends into frames of at most piece bytes.
 type wsClient struct {
@@ -216,24 +226,6 @@ func TestPlainClientOnTLS(t *testing.T) {
 	conn.Write(call(1, "sink", "x", 0, nil))
 	eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == 1 })
 }
-
-func FuzzWebSocket(f *testing.F) {
-	f.Add([]byte("\x82\x83\x01\x02\x03\x04abc"))
-	f.Add([]byte("\x82\xfe\x00\x03\x01\x02\x03\x04abc"))
-	f.Add([]byte("\x89\x80\x01\x02\x03\x04\x88\x80\x01\x02\x03\x04"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		w := &wsConn{Conn: nowhere{}, in: bufio.NewReader(bytes.NewReader(b))}
-		n, _ := io.Copy(io.Discard, w)
-		if n > int64(len(b)) {
-			t.Errorf("%d bytes out of %d", n, len(b))
-		}
-	})
-}
-
-// nowhere takes what is written.
-type nowhere struct{ net.Conn }
-
-func (nowhere) Write(p []byte) (int, error) { return len(p), nil }
 
 // A frame of a WebSocket that stands still closes its connection, as one of Ice does, wherever in it that is.
 func TestWebSocketFrameThatStandsStill(t *testing.T) {

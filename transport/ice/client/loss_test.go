@@ -1,0 +1,135 @@
+package client
+
+import (
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/ice/proto"
+)
+
+var uncached = topics.Setting{Key: "connectionCached", Value: "0"}
+
+// send writes a message to all connections.
+func (s *server) send(message []byte) {
+	s.set(func(s *server) {
+		for nc := range s.conns {
+			nc.Write(message)
+		}
+	})
+}
+
+func TestFailedReplyHurtsOnlyItsSubscriber(t *testing.T) {
+	// A text is malformed after status 2, and valid after the others.
+	for _, status := range []proto.Status{2, 8, 9, 255} {
+		s := newServer(t)
+		s.set(always(answerNothing))
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+		st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
+		st.publish("a")
+		eventually(t, "both have it", func() bool { return len(s.executed()) == 2 })
+		refused, other := s.requests[0], s.requests[1]
+		s.send(proto.AppendEmptyReply(proto.AppendUnknown(nil, refused.ID, status, "no"), other.ID, proto.Encoding11))
+		eventually(t, "one is removed", func() bool { return !st.group.subscribed(refused.Identity.Name) })
+		eventually(t, "both are counted", func() bool { return st.Stats().Total.Queued == 0 })
+		if got := st.Stats().Total; got.Delivered != 1 || !st.group.subscribed(other.Identity.Name) {
+			t.Errorf("status %d: the other subscriber failed too: %+v", status, got)
+		}
+	}
+}
+
+func TestSlowEndpointsAreAllAwaited(t *testing.T) {
+	never, late := newServer(t), newServer(t)
+	for _, s := range []*server{never, late} {
+		s.set(func(s *server) { s.mute = true })
+	}
+	const turn = 20 * time.Millisecond
+	st := newStand(t, Config{ConnectTimeout: turn}, delivery.Config{})
+	st.group.subscribe("s", proxyTo(proto.Oneway, never.endpoint(), late.endpoint()))
+	st.publish("a")
+	time.Sleep(5 * turn)
+	eventually(t, "it arrives", func() bool {
+		late.send(proto.AppendValidate(nil))
+		return len(late.executed()) == 1
+	})
+}
+
+func TestUncachedSubscriberGetsEachEventOnce(t *testing.T) {
+	for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
+		first, second := newServer(t), newServer(t)
+		st := newStand(t, Config{MessageSizeMax: 100}, delivery.Config{}) // many small batches
+		st.group.subscribe("s", proxyTo(mode, first.endpoint(), second.endpoint()), uncached)
+		want := names(400)
+		st.publish(want...)
+		eventually(t, "all arrive", func() bool { return len(first.executed())+len(second.executed()) >= len(want) })
+		eventually(t, "all are counted", func() bool { return st.receiver().Delivered == 400 })
+		got := append(first.executed(), second.executed()...)
+		slices.Sort(got)
+		slices.Sort(want)
+		if n := len(first.executed()); n < 60 || n > 340 || !slices.Equal(got, want) {
+			t.Errorf("mode %d: the first endpoint got %d of %v", mode, n, got)
+		}
+	}
+}
+
+func TestUncachedTwowayKeepsItsWindow(t *testing.T) {
+	first, second := newServer(t), newServer(t)
+	first.set(always(answerNothing))
+	second.set(always(answerNothing))
+	st := newStand(t, Config{}, delivery.Config{})
+	st.group.subscribe("s", proxyTo(proto.Twoway, first.endpoint(), second.endpoint()), uncached)
+	for i, name := range names(twowayWindow) {
+		st.publish(name)
+		eventually(t, name+" is under way", func() bool { return len(first.executed())+len(second.executed()) == i+1 })
+	}
+}
+
+func TestResetDropsUnacknowledgedEvents(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports acknowledgements")
+	}
+	s := newServer(t)
+	s.set(func(s *server) { s.deaf = true })
+	st := newStand(t, Config{}, delivery.Config{})
+	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
+	st.publish("first")
+	eventually(t, "it is connected", func() bool { return st.receiver().Delivered == 1 })
+	var b delivery.Burst
+	for range 8000 {
+		st.Topic("a").Publish(sized("e", 1000), &b)
+		b.Flush()
+	}
+	u := &st.client.open()[0].unacked
+	eventually(t, "more is written than the peer's socket holds", func() bool {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		return u.written > 500_000 && len(u.runs) < 3*exactRuns
+	})
+	s.stop()
+	eventually(t, "drops are counted", func() bool { return st.receiver().Dropped[delivery.Doubtful] > 0 })
+	if r := st.receiver(); r.Offered != r.Delivered+r.Lost()+r.Queued {
+		t.Errorf("counters don't add up: %+v", r.Counts)
+	}
+}
+
+func TestSilenceCountsUnansweredAttempts(t *testing.T) {
+	var s silence
+	for _, step := range []struct{ at, tries, sinceAck, want time.Duration }{
+		{0, 0, 30, 0},
+		{1, 2, 31, 0},
+		{52, 8, 82, 0},
+		{100, 8, 130, 51}, // TCP is backing off
+		{103, 9, 133, 51}, // this attempt may still be answered
+		{104, 9, 134, 102},
+		{105, 1, 0, 0}, // it was, and another segment is lost
+	} {
+		got := s.observe(time.Time{}.Add(step.at*time.Second), tcpState{retransmits: int(step.tries), sinceAck: step.sinceAck * time.Second})
+		if got != step.want*time.Second {
+			t.Errorf("at %d s: got %v, want %d s", step.at, got, step.want)
+		}
+	}
+}

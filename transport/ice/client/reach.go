@@ -1,0 +1,111 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+)
+
+// patience says how long to wait for endpoints that neither answer nor refuse.
+type patience bool
+
+const (
+	// briefly gives each endpoint the connect timeout. It suits those who lose
+	// nothing by a failure.
+	briefly patience = false
+	// patiently waits until the context ends. It suits subscribers, which a
+	// single failure may remove.
+	patiently patience = true
+)
+
+// reach returns a connection to one of the addresses. It tries them in order,
+// and moves on when one fails or has not answered within the connect timeout.
+// All who ask for the same address at a time share the attempt.
+func (c *Client) reach(ctx context.Context, list []address, wait patience) (conn *conn, err error) {
+	var slow []address
+	turn := min(c.config.ConnectTimeout, c.config.SendTimeout/time.Duration(max(1, len(list))))
+	for _, a := range list {
+		s, closed := c.slot(a)
+		if closed != nil {
+			return nil, closed
+		}
+		from := time.Now()
+		if wait == patiently { // it is tried again below, so skip one that is known to be slow
+			from = s.began
+		}
+		limit, cancel := context.WithDeadline(ctx, from.Add(turn))
+		conn, err = s.await(limit, a)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return conn, err
+		}
+		if wait == patiently && isTimeout(err) {
+			slow = append(slow, a)
+		}
+	}
+	if len(slow) == 0 {
+		return nil, err
+	}
+	return c.reachFirst(ctx, slow)
+}
+
+// reachFirst waits for all addresses at once, and returns the first connection.
+func (c *Client) reachFirst(ctx context.Context, list []address) (first *conn, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		conn *conn
+		err  error
+	}
+	results := make(chan result)
+	for _, a := range list {
+		go func() {
+			conn, err := c.connect(ctx, a)
+			results <- result{conn, err}
+		}()
+	}
+	for range list {
+		if r := <-results; first == nil {
+			first, err = r.conn, r.err
+		}
+		if first != nil {
+			cancel()
+		}
+	}
+	return first, err
+}
+
+// connect returns the connection to an address. It repeats attempts that time
+// out until ctx ends.
+func (c *Client) connect(ctx context.Context, a address) (*conn, error) {
+	for {
+		s, err := c.slot(a)
+		if err != nil {
+			return nil, err
+		}
+		if conn, err := s.await(ctx, a); !isTimeout(err) || ctx.Err() != nil {
+			return conn, err
+		}
+	}
+}
+
+// await returns the result of the attempt, even if ctx has ended since.
+func (s *slot) await(ctx context.Context, a address) (*conn, error) {
+	select {
+	case <-s.done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-s.done:
+		return s.conn, s.err
+	default:
+		return nil, fmt.Errorf("connect to %s: no answer: %w", a.hostPort(), context.Cause(ctx))
+	}
+}
+
+func isTimeout(err error) bool {
+	var e net.Error
+	return errors.As(err, &e) && e.Timeout()
+}

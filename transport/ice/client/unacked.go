@@ -1,0 +1,121 @@
+package client
+
+import (
+	"net"
+	"slices"
+	"sync"
+
+	"floe/transport/delivery"
+)
+
+// unacked tracks the oneway events that were written to a connection until the
+// peer's host acknowledges them.
+//
+// Offsets count the bytes of batches only. Heartbeats, TLS and WebSocket add to
+// what the kernel reports as unacknowledged, so an event may be confirmed late,
+// but never early.
+type unacked struct {
+	socket net.Conn
+
+	mu      sync.Mutex
+	written int64
+	runs    []run // oldest first
+	trimAt  int   // the number of runs at which they are trimmed
+}
+
+// run is a number of events for one receiver, and the offset where they end.
+type run struct {
+	receiver *delivery.Receiver
+	events   int
+	end      int64
+}
+
+// exactRuns is how many of the oldest runs are never merged.
+const exactRuns = 128
+
+// add records the oneway events in the first n bytes of a batch.
+func (u *unacked) add(b *batch, n int) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, p := range b.parts {
+		s, ok := p.source.(*subscriber)
+		if !ok || !s.awaitsAcks {
+			continue
+		}
+		for p.to > p.from && b.entries[p.to-1].end > n {
+			p.to--
+		}
+		if p.to > p.from {
+			u.runs = append(u.runs, run{s.receiver, p.to - p.from, u.written + int64(b.entries[p.to-1].end)})
+		}
+	}
+	u.written += int64(n)
+	if len(u.runs) > u.trimAt {
+		u.trim()
+	}
+}
+
+// trim limits the memory that a busy or stalled connection needs.
+func (u *unacked) trim() {
+	u.confirm()
+	if len(u.runs) > exactRuns {
+		newer := byReceiver(u.runs[exactRuns:])
+		u.runs = slices.Delete(u.runs, exactRuns, len(u.runs))
+		for r, events := range newer {
+			u.runs = append(u.runs, run{r, events, u.written})
+		}
+	}
+	u.trimAt = max(exactRuns, 2*len(u.runs))
+}
+
+func byReceiver(runs []run) map[*delivery.Receiver]int {
+	events := make(map[*delivery.Receiver]int)
+	for _, r := range runs {
+		events[r.receiver] += r.events
+	}
+	return events
+}
+
+// refresh tells the receivers what has been acknowledged.
+func (u *unacked) refresh() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.confirm()
+}
+
+func (u *unacked) confirm() {
+	if len(u.runs) == 0 {
+		return
+	}
+	pending, known := unackedBytes(u.socket)
+	n := 0
+	for ; known && n < len(u.runs) && u.runs[n].end <= u.written-int64(pending); n++ {
+		u.runs[n].receiver.Acked(u.runs[n].events)
+	}
+	u.runs = slices.Delete(u.runs, 0, n)
+}
+
+// empty reports whether every event was acknowledged at the last refresh.
+func (u *unacked) empty() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return len(u.runs) == 0
+}
+
+// used reports whether the connection has ever carried oneway events.
+func (u *unacked) used() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.trimAt > 0
+}
+
+// abandon counts what is left as dropped. The connection is closed.
+func (u *unacked) abandon(cause error) {
+	u.mu.Lock()
+	left := u.runs
+	u.runs = nil
+	u.mu.Unlock()
+	for r, events := range byReceiver(left) {
+		r.Abandon(events, cause)
+	}
+}

@@ -1,0 +1,77 @@
+package websocket
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/gobwas/ws"
+)
+
+const (
+	subprotocol = "ice.zeroc.com"
+	// maxHandshake limits the peer's opening request or response, in bytes.
+	maxHandshake = 16 << 10
+)
+
+// Accept performs the server's side of the opening handshake, for any path.
+// The caller sets the deadline.
+func Accept(nc net.Conn) (*Conn, error) {
+	var offered, found bool
+	upgrader := ws.Upgrader{
+		Protocol: func(name []byte) bool {
+			offered, found = true, strings.EqualFold(string(name), subprotocol)
+			return found
+		},
+		OnBeforeUpgrade: func() (ws.HandshakeHeader, error) {
+			if offered && !found {
+				return nil, ws.RejectConnectionError(ws.RejectionStatus(http.StatusBadRequest), ws.RejectionReason("WebSocket protocol is not "+subprotocol))
+			}
+			return nil, nil
+		},
+	}
+	c := newConn(nc, ws.StateServerSide)
+	if first, err := c.in.Peek(1); err == nil && (first[0] < 'A' || first[0] > 'Z') {
+		return nil, errors.New("opening request: not HTTP")
+	}
+	if _, err := upgrader.Upgrade(&handshake{conn: c}); err != nil {
+		return nil, fmt.Errorf("opening request: %w", err)
+	}
+	return c, nil
+}
+
+// Open performs the client's side of the opening handshake. The caller sets
+// the deadline.
+func Open(nc net.Conn, host, resource string) (*Conn, error) {
+	if strings.ContainsAny(resource, " \r\n") {
+		return nil, fmt.Errorf("websocket: resource %q contains white space", resource)
+	}
+	// Ice sends the resource verbatim, as an opaque URL does.
+	target := &url.URL{Host: host, Opaque: "/" + strings.TrimLeft(resource, "/")}
+	c := newConn(nc, ws.StateClientSide)
+	dialer := ws.Dialer{Protocols: []string{subprotocol}}
+	if _, _, err := dialer.Upgrade(&handshake{conn: c}, target); err != nil {
+		return nil, fmt.Errorf("websocket: upgrade: %w", err)
+	}
+	return c, nil
+}
+
+// handshake is the connection as the library's handshakes see it. They have no
+// size limit and read ahead, so it gives them one byte at a time: frames that
+// follow the header stay in the connection's buffer.
+type handshake struct {
+	conn *Conn
+	read int
+}
+
+func (h *handshake) Read(p []byte) (int, error) {
+	if h.read++; h.read > maxHandshake {
+		return 0, fmt.Errorf("header is larger than %d bytes", maxHandshake)
+	}
+	return h.conn.in.Read(p[:min(len(p), 1)])
+}
+
+func (h *handshake) Write(p []byte) (int, error) { return h.conn.Conn.Write(p) }
