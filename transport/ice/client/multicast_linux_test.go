@@ -18,6 +18,9 @@ const multicastEnv = "FLOE_TEST_MULTICAST"
 // TestMulticastSubscribers runs in a network namespace whose loopback carries
 // multicast, which the machine's own need not do.
 func TestMulticastSubscribers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: needs a network namespace")
+	}
 	if os.Getenv(multicastEnv) != "" {
 		multicastSubscribers(t)
 		return
