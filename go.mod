@@ -3,6 +3,7 @@ module floe
 go 1.26.0
 
 require (
+	github.com/KimMachineGun/automemlimit v1.0.2 // reads the cgroup memory limit, for the default of --queue-memory
 	github.com/anishathalye/porcupine v1.3.1 // tests: judges recorded histories for linearizability
 	github.com/gobwas/ws v1.5.0 // WebSocket handshakes and frames; lets many frames share one write
 	github.com/golang/snappy v1.0.0 // parts of large route tables in the log; small, fast, without dependencies
@@ -56,6 +57,7 @@ require (
 	github.com/mattn/go-runewidth v0.0.31 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
+	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect

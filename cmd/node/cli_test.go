@@ -105,7 +105,7 @@ func TestWhereSettingsComeFrom(t *testing.T) {
 		want string // of --queue-bytes
 		bad  string // what stderr says
 	}{
-		{name: "default", want: "16MiB"},
+		{name: "default", want: "off"},
 		{name: "file", file: `queue-bytes = "1MiB"`, want: "1MiB"},
 		{name: "number in the file", file: `queue-bytes = 70000`, want: "70000"},
 		{name: "environment over file", file: `queue-bytes = "1MiB"`, env: map[string]string{"FLOE_QUEUE_BYTES": "2MiB"}, want: "2MiB"},
@@ -221,7 +221,7 @@ func TestNegativeNumbersAreArguments(t *testing.T) {
 func TestFlagsOfTheDesign(t *testing.T) {
 	const all = `data id bind advertise peer ice ice-ssl ice-ws ice-wss rmr rmr-topics rtg nbi http ice-published rmr-published
 		rtg-published nbi-config allow-from insecure non-voter join join-token join-token-file bootstrap-expect flush-interval discard-interval send-timeout queue-events
-		queue-bytes queue-policy message-size-max timing disk-stall snapshot-threshold snapshot-interval auto-remove auto-remove-min
+		queue-memory spool-dir spool-bytes queue-bytes queue-policy message-size-max timing disk-stall snapshot-threshold snapshot-interval auto-remove auto-remove-min
 		ice-instance ice-locator ice-adapter-id ice-config seed-routes probe refuse-reserved rtg-chunk app-expire log-level
 		log-format tls-cert tls-key tls-ca ice-tls-cert ice-tls-key ice-tls-ca gossip-key-file`
 	flags := pflag.NewFlagSet("start", pflag.ContinueOnError)

@@ -46,6 +46,7 @@ func newFamily(kind prometheus.ValueType, name, help string, labels []string) fa
 type figures struct {
 	node      string
 	events    delivery.Stats
+	budget    delivery.BudgetStats
 	native    native.Stats
 	messages  relay.Stats
 	apps      []manager.AppStatus
@@ -64,6 +65,7 @@ type figures struct {
 func (n *node) figures() figures {
 	return figures{
 		node:   n.cluster.ID(),
+		budget: n.budget.Stats(),
 		events: n.hub.Stats(), native: n.native.Stats(), messages: n.relay.Stats(), apps: n.manager.Apps(), view: n.cluster.View(), cluster: n.cluster.Figures(),
 		standing: n.standing(), listeners: n.listenerFigures(), refused: n.face.Refused(), outsiders: n.sockets.gate.counts(), errors: n.http.Stats().Errors, oldCalls: n.nbi.Stats(), secrets: n.certificateFigures(),
 	}
@@ -92,6 +94,7 @@ func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s.receivers(now.events, now.view)
 	s.links(now.events, now.view)
 	s.native(now.native)
+	s.budget(now.budget)
 	s.messages(now.messages)
 	s.apps(now.view, now.apps)
 	s.graph(now.view, g.measure(now.view.Graph), now.node)

@@ -164,7 +164,7 @@ func (c *iceConfig) useQueues() {
 	if bounded {
 		c.set("queue-events", size, "Send.QueueSizeMax")
 	} else if size != "" {
-		c.note(hclog.Warn, "Send.QueueSizeMax", "floe's queues always have a bound: --queue-events and --queue-bytes stay as they are")
+		c.note(hclog.Warn, "Send.QueueSizeMax", "it sets no limit for each subscriber; --queue-memory and --spool-bytes limit all backlogs together")
 	}
 	switch {
 	case policy == "DropEvents":

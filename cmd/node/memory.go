@@ -5,7 +5,10 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"floe/transport/delivery"
 )
 
 const (
@@ -26,28 +29,55 @@ const (
 // doubling of the heap, whichever is more. And it gives memory back when a
 // large load is over: the collector only runs when the heap grows, so that what
 // the load left behind would stay for minutes, twice the size of what lives.
+//
+// While backlogs fill much of their budget it collects more often, so that the
+// process stays within 1.5 times the budget plus its size without them.
 type pacer struct {
+	budget atomic.Pointer[delivery.Budget]
+
 	mu    sync.Mutex
 	timer *time.Timer
 	seen  uint64 // bytes allocated ever, when the timer was set
 	kept  uint64 // bytes of the heap when memory was given back last
+	base  uint64 // live bytes beside the backlogs; it rises only while they are small
 }
 
 // paceCollector starts the pacer. GOGC in the environment rules where it is set.
-func paceCollector(environ func(string) string) {
+func paceCollector(environ func(string) string) *pacer {
+	p := &pacer{}
 	if environ("GOGC") == "" {
-		(&pacer{}).cycle()
+		p.cycle()
 	}
+	return p
 }
 
 // cycle adjusts the pace to the live heap, now and after each cycle of the
 // collector.
 func (p *pacer) cycle() {
-	debug.SetGCPercent(gcPercent(readHeap().live))
-	runtime.AddCleanup(new([16]byte), func(p *pacer) { p.cycle() }, p)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	live := readHeap().live
+	percent := gcPercent(live)
+	if b := p.budget.Load(); b != nil {
+		used, limit := b.Memory()
+		percent = min(percent, p.backlogPercent(live, uint64(used), uint64(limit)))
+	} else {
+		p.base = live
+	}
+	debug.SetGCPercent(percent)
+	runtime.AddCleanup(new([16]byte), func(p *pacer) { p.cycle() }, p)
 	p.watch()
+}
+
+// backlogPercent is the highest GOGC that keeps the heap within 1.2 times the
+// budget, beside twice the rest; the runtime's overhead takes up to 0.3 more.
+// It is 10 at least, which limits the collector's share of the CPU.
+func (p *pacer) backlogPercent(live, used, limit uint64) int {
+	if rest := live - min(live, used); used < limit/16 || rest < p.base {
+		p.base = rest
+	}
+	goal := limit + limit/5 + 2*p.base
+	return max(10, int(100*goal/max(live, 1))-100)
 }
 
 // watch has quiet called after a while; the caller holds mu.

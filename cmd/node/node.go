@@ -44,6 +44,7 @@ type node struct {
 	cluster    *cluster.Node
 	federation *federation.Federation
 	sender     *client.Client
+	budget     *delivery.Budget
 	hub        *delivery.Hub
 	face       *ice.Face
 	native     *native.Native
@@ -75,7 +76,7 @@ type node struct {
 func build(o *options) (*node, error) {
 	n := &node{options: o, started: time.Now(), byPeer: newByPeer(), changes: newChanges(), leave: make(chan struct{}), whole: make(chan struct{}), listening: map[string]string{}}
 	n.log, n.audit = newLoggers(o)
-	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.openCluster, n.makeFederation, n.makeDelivery, n.makeIce, n.makeNative, n.makeRMR, n.makeNBI, n.makeHTTP} {
+	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.openCluster, n.makeFederation, n.openBudget, n.makeDelivery, n.makeIce, n.makeNative, n.makeRMR, n.makeNBI, n.makeHTTP} {
 		if err := step(); err != nil {
 			n.abandon()
 			return nil, err
@@ -110,6 +111,9 @@ func (n *node) abandon() {
 	}
 	if n.sender != nil {
 		n.sender.Close(ctx)
+	}
+	if n.budget != nil {
+		n.budget.Close()
 	}
 	if n.cluster != nil {
 		_ = n.cluster.Close()
@@ -266,7 +270,7 @@ type part struct {
 
 // run runs the node until ctx ends, the node leaves, or a part fails. It
 // returns how many events were left undelivered.
-func (n *node) run(ctx context.Context) (left int, err error) {
+func (n *node) run(ctx context.Context) (left undelivered, err error) {
 	failed := make(chan error, 16)
 	core := n.startPart(failed, "cluster", n.cluster.Run)
 	secrets := n.startPart(failed, "tls", n.runTLS)
@@ -295,19 +299,17 @@ func (n *node) run(ctx context.Context) (left int, err error) {
 	timeout := n.options.duration("stop-timeout")
 	limit, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	owed, cancel := context.WithTimeout(limit, timeout-min(timeout/4, client.FarewellTime))
-	defer cancel()
 	dropped := n.native.Stats().Dropped
 	state.end()
 	n.stopFaces(limit)
 	faces.Wait()
-	left = n.hub.Drain(owed) + int(n.native.Stats().Dropped-dropped)
+	left = n.finishDelivery(limit)
+	left.events += int(n.native.Stats().Dropped - dropped)
 	sources.end()
 	prober.end()
 	manager.end()
 	exchange.end()
 	hub.end()
-	n.sender.Close(owed)
 	seed.end()
 	leaders.end()
 	secrets.end()
@@ -354,6 +356,9 @@ func (n *node) awaitState(ctx context.Context) error {
 	defer close(n.whole)
 	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
 		n.log.Warn("events and messages go by this node's own copy of the state, which may lack the last changes before its start", "why", err)
+	}
+	if ctx.Err() == nil {
+		n.hub.Resume()
 	}
 	return nil
 }

@@ -108,6 +108,7 @@ func (s *session) sayStatus(st api.Status) {
 	}
 	s.say("")
 	s.sayNodes(st)
+	s.sayBacklogs(st)
 	if len(st.Problems) == 0 {
 		return
 	}

@@ -24,11 +24,19 @@ const (
 	trafficMethod = "node.traffic"
 	// askTime is how long the others have to answer.
 	askTime = time.Second
+	// queuesSince is the cluster version from which a report lists backlogs.
+	queuesSince = 4
 )
 
 // serveReports answers other nodes.
 func (n *node) serveReports() {
-	n.cluster.Handle(reportMethod, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.report()) })
+	n.cluster.Handle(reportMethod, func(context.Context, string, []byte) ([]byte, error) {
+		r := n.report()
+		if n.cluster.View().Version < queuesSince {
+			r.Queues = nil
+		}
+		return json.Marshal(r)
+	})
 	n.cluster.Handle(trafficMethod, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.nodeTraffic()) })
 }
 
@@ -46,6 +54,7 @@ func (n *node) report() api.NodeReport {
 	for _, l := range listeners {
 		r.Connections[l.name] = l.connections
 	}
+	r.Queues = n.queues()
 	r.Peers = busiestPeers(listeners)
 	r.Events, r.Messages = eventCounts(n.hub.Stats(), n.native.Stats()), messageCounts(n.relay.Stats())
 	return r

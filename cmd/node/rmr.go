@@ -17,8 +17,10 @@ import (
 // makeRMR makes all that speaks with RMR applications: what routes their
 // messages, what gives them their tables, and what looks after endpoints.
 func (n *node) makeRMR() error {
+	_, budget := n.budget.Memory()
 	n.relay = relay.New(relay.Config{
-		Group: n.cluster, Publish: n.bridge.arrive, Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
+		QueueMemory: budget / 4,
+		Group:       n.cluster, Publish: n.bridge.arrive, Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
 	})
 	n.bridge.send = n.relay.Send
 	timing, err := cluster.ParseTiming(n.options.text("timing"))

@@ -24,8 +24,8 @@ What it listens on, where its data is and how to stop it is printed first: in
 colour on a terminal unless NO_COLOR is set, with --log-format json as one line of
 JSON.
 
-SIGTERM or Ctrl-C stops the node: it delivers what is queued, within
---stop-timeout, and says how much was left.`
+SIGTERM or Ctrl-C stops the node: within --stop-timeout it delivers what is
+queued, saves the rest for the next start, and says how much that was.`
 
 func startCommands() []*command {
 	return []*command{
@@ -73,9 +73,12 @@ func startSettings() []setting {
 		{name: "flush-interval", value: newDuration(time.Second), help: "how long events of batch subscribers are gathered"},
 		{name: "discard-interval", value: newDuration(time.Minute), help: "how long one outage of a subscriber counts once"},
 		{name: "send-timeout", value: newDuration(time.Minute), help: "how long a subscriber may take nothing"},
-		{name: "queue-events", value: newNumber(10_000, 1, 100_000_000), help: "bound of each subscriber's queue, in events"},
-		{name: "queue-bytes", value: newSize("16MiB", 1), help: "bound of each subscriber's queue, in bytes"},
-		{name: "queue-policy", value: newChoice("drop-oldest", "drop-oldest", "remove-subscriber"), help: "what happens when a queue is full"},
+		{name: "queue-memory", value: orWord(newSize("auto", 1<<20), "auto"), help: "memory for the backlogs of all subscribers, links and streams; auto is 256MiB, or a quarter of the cgroup memory limit if that is less"},
+		{name: "spool-dir", value: newText(""), help: "`DIR` for backlogs that do not fit in --queue-memory, if not the data directory"},
+		{name: "spool-bytes", value: orWord(newSize("4GiB", 1<<20), "0", "off"), help: "disk space for backlogs, at most half of what is free; 0 turns the spool off"},
+		{name: "queue-events", value: offByDefault(newNumber(0, 1, 100_000_000)), help: "limit of each subscriber's backlog in events, to prefer fresh events to all events"},
+		{name: "queue-bytes", value: offByDefault(newSize("", 1)), help: "limit of each subscriber's backlog in bytes"},
+		{name: "queue-policy", value: newChoice("drop-oldest", "drop-oldest", "remove-subscriber"), help: "what happens to a backlog at its limit, and to the largest when memory and spool are full"},
 		{name: "message-size-max", value: newSize("1MiB", 1<<10), help: "largest Ice message"},
 		{name: "timing", value: newChoice("lan", "lan", "fast", "wan"), help: "how fast a lost leader is noticed"},
 		{name: "disk-stall", value: newDuration(5 * time.Second), help: "how long a disk operation may take before the node falls silent in Raft, and others elect"},
@@ -134,11 +137,12 @@ func runStart(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	o.stdio = s.stdio
-	paceCollector(os.Getenv)
+	pacer := paceCollector(os.Getenv)
 	n, err := build(o)
 	if err != nil {
 		return err
 	}
+	pacer.budget.Store(n.budget)
 	names, near := strays(s.environ)
 	for i, name := range names {
 		n.log.Warn(noSetting+near[i], "name", name)
@@ -232,19 +236,23 @@ func (s *session) sayStarted(st started) error {
 }
 
 // sayStopped says how much was left undelivered.
-func (s *session) sayStopped(left int) error {
+func (s *session) sayStopped(left undelivered) error {
 	switch {
 	case s.json:
 		return s.printLine(struct {
 			Stopped     bool `json:"stopped"`
 			Undelivered int  `json:"undelivered"`
-		}{true, left})
-	case left == 0:
+			Saved       int  `json:"saved,omitempty"`
+		}{true, left.events, left.saved})
+	case left.events == 0:
 		s.say("stopped; no event was left undelivered")
-	case left == 1:
+	case left.events == 1:
 		s.say("stopped; 1 event was left undelivered")
 	default:
-		s.say("stopped; %d events were left undelivered", left)
+		s.say("stopped; %d events were left undelivered", left.events)
+	}
+	if left.saved > 0 {
+		s.say("saved for delivery after the next start: %d", left.saved)
 	}
 	return nil
 }

@@ -35,7 +35,8 @@ links or as messages. OFFERED counts each once for every receiver: a subscriber,
 a floe sub, a link that leaves the cluster, an endpoint. Of those, DELIVERED were
 handed over and DROPPED are lost. FORWARDED are events that a link let pass, and
 MESSAGES those that went through floe by a route. Two columns are not per second:
-QUEUED is what waits now, FAILING how many receivers can't be reached.`,
+QUEUED is what waits now, FAILING how many receivers can't be reached.
+Backlogs older than a second are listed with their size and age.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newDuration(time.Second), "interval", "time between two pictures")
 				f.Var(newNumber(0, 0, math.MaxInt32), "count", "end after so many pictures; 0: never")
@@ -60,6 +61,7 @@ type topRates struct {
 	Links     []linkRate     `json:"links"`
 	Endpoints []endpointRate `json:"endpoints"`
 	Routes    []routeRate    `json:"routes"`
+	Backlogs  []api.Backlog  `json:"backlogs"`
 }
 
 // rates are per second; what is queued is as it stands.
@@ -129,7 +131,7 @@ func runTop(ctx context.Context, s *session, c *call) error {
 			return err
 		}
 		r := ratesOf(was.top, now.top, now.at.Sub(was.at))
-		r.Leader, r.Problems = now.status.Leader, now.status.Problems
+		r.Leader, r.Problems, r.Backlogs = now.status.Leader, now.status.Problems, backlogsOf(now.status)
 		if err := s.showRates(r, int(c.number("rows")), limit != 1); err != nil {
 			return err
 		}
@@ -227,6 +229,7 @@ func (r *topRates) cut(rows int) {
 	r.Topics = r.Topics[:min(rows, len(r.Topics))]
 	r.Links = r.Links[:min(rows, len(r.Links))]
 	r.Endpoints = r.Endpoints[:min(rows, len(r.Endpoints))]
+	r.Backlogs = r.Backlogs[:min(rows, len(r.Backlogs))]
 	r.Routes = r.Routes[:min(rows, len(r.Routes))]
 }
 
@@ -308,6 +311,7 @@ func (r *topRates) write(to io.Writer) {
 	table(to, "\nPUBLISHED\tARRIVED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\tFAILING\t  TOPIC", r.Topics, func(t topicRate) string {
 		return fmt.Sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
 	})
+	writeBacklogs(to, r.Backlogs)
 	table(to, "\nFORWARDED\t  LINK", r.Links, func(l linkRate) string {
 		return fmt.Sprintf("%.1f\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)
 	})

@@ -93,6 +93,24 @@ func newNumber(n, low, high int64) *value {
 	}}
 }
 
+// orWord has a number or a size also take some words, which read as 0.
+func orWord(v *value, words ...string) *value {
+	check := v.check
+	v.check = func(s string) (string, error) {
+		if slices.Contains(words, s) {
+			return s, nil
+		}
+		return check(s)
+	}
+	return v
+}
+
+// offByDefault makes a limit optional.
+func offByDefault(v *value) *value {
+	v.text = "off"
+	return orWord(v, "off")
+}
+
 func newChoice(text string, choices ...string) *value {
 	return &value{text: text, kind: strings.Join(choices, "|"), check: func(s string) (string, error) {
 		if !slices.Contains(choices, s) {

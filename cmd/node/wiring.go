@@ -33,6 +33,7 @@ func (n *node) makeDelivery() error {
 	})
 	n.hub = delivery.New(delivery.Config{
 		Group: n.cluster, Opener: n.sender, Confirm: n.confirm, Messages: n.bridge.leave, Log: n.log.Named("delivery"),
+		Budget:   n.budget,
 		Queue:    queueLimits(o.number("queue-events"), o.size("queue-bytes"), o.text("queue-policy")),
 		Interval: o.duration("discard-interval"),
 	})

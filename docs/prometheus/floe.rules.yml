@@ -171,7 +171,22 @@ groups:
           severity: warning
         annotations:
           summary: "events for {{ $labels.subscriber }} of topic {{ $labels.topic }} wait {{ $value | humanizeDuration }} at {{ $labels.instance }}"
-          description: "When its queue is full the oldest are dropped."
+          description: "Its backlog overflows to disk, and is dropped from when the spool is full."
+      - alert: FloeBacklogNearLimit
+        expr: (floe_queue_memory_bytes + floe_spool_bytes) / (floe_queue_memory_limit_bytes + floe_spool_limit_bytes) > 0.75
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "backlogs take {{ $value | humanizePercentage }} of queue memory and spool at {{ $labels.instance }}"
+          description: "`floe status` lists the largest. Events are dropped when both are full."
+      - alert: FloeSpoolFailing
+        expr: increase(floe_spool_errors_total[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "the spool of {{ $labels.instance }} fails, hangs or is corrupt"
+          description: "The log has the error. Backlogs are limited to memory while it lasts."
       - alert: FloeLinkFailing
         expr: floe_link_state{state=~"retrying|removing"} > 0
         for: 2m

@@ -46,6 +46,11 @@ tests:
       - {series: 'floe_events_dropped_total{job="floe", instance="a", face="ice", reason="removed"}', values: "0+5x80"}
       - {series: 'floe_subscriber_state{job="floe", instance="a", topic="T", subscriber="s", state="active"}', values: "1x80"}
       - {series: 'floe_subscriber_oldest_seconds{job="floe", instance="a", topic="T", subscriber="s"}', values: "0x80"}
+      - {series: 'floe_queue_memory_bytes{job="floe", instance="a"}', values: "200x80"}
+      - {series: 'floe_queue_memory_limit_bytes{job="floe", instance="a"}', values: "256x80"}
+      - {series: 'floe_spool_bytes{job="floe", instance="a"}', values: "1000x80"}
+      - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "4096x80"}
+      - {series: 'floe_spool_errors_total{job="floe", instance="a"}', values: "3x80"}
       - {series: 'floe_link_state{job="floe", instance="a", topic="T", target="west/T", state="active"}', values: "1x80"}
       - {series: 'floe_messages_dropped_total{job="floe", instance="a", reason="no_entry"}', values: "5x80"}
       - {series: 'floe_endpoint_dead{job="floe", instance="a", endpoint="e:1"}', values: "0x80"}
@@ -130,6 +135,11 @@ tests:
       - {series: 'floe_events_dropped_total{job="floe", instance="a", face="ice", reason="queue_full"}', values: "0+5x620"}
       - {series: 'floe_subscriber_state{job="floe", instance="a", topic="T", subscriber="s", state="retrying"}', values: "1x620"}
       - {series: 'floe_subscriber_oldest_seconds{job="floe", instance="a", topic="T", subscriber="s"}', values: "90x620"}
+      - {series: 'floe_queue_memory_bytes{job="floe", instance="a"}', values: "200x620"}
+      - {series: 'floe_queue_memory_limit_bytes{job="floe", instance="a"}', values: "256x620"}
+      - {series: 'floe_spool_bytes{job="floe", instance="a"}', values: "3500x620"}
+      - {series: 'floe_spool_limit_bytes{job="floe", instance="a"}', values: "4096x620"}
+      - {series: 'floe_spool_errors_total{job="floe", instance="a"}', values: "0+1x620"}
       - {series: 'floe_link_state{job="floe", instance="a", topic="T", target="west/T", state="retrying"}', values: "1x620"}
       - {series: 'floe_messages_dropped_total{job="floe", instance="a", reason="no_entry"}', values: "0+5x620"}
       - {series: 'floe_endpoint_dead{job="floe", instance="a", endpoint="e:1"}', values: "1x620"}
@@ -162,6 +172,8 @@ tests:
           - {labels: '{alertname="FloeEventsDropped"}', value: 1}
           - {labels: '{alertname="FloeSubscriberFailing"}', value: 1}
           - {labels: '{alertname="FloeSubscriberSlow"}', value: 1}
+          - {labels: '{alertname="FloeBacklogNearLimit"}', value: 1}
+          - {labels: '{alertname="FloeSpoolFailing"}', value: 1}
           - {labels: '{alertname="FloeLinkFailing"}', value: 1}
           - {labels: '{alertname="FloeMessagesDropped"}', value: 1}
           - {labels: '{alertname="FloeEndpointDead"}', value: 1}

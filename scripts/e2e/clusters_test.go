@@ -28,14 +28,11 @@ func oneNode(t *testing.T, flags ...string) *floetest.Cluster {
 	return c
 }
 
-// longQueues hold what is published while a busy machine takes its time.
-var longQueues = []string{"--queue-events", "1000000", "--queue-bytes", "256MiB"}
-
 // A link to a topic of another floe cluster carries events by their cost. It names no address: the other cluster's nodes
 // move away one by one, each under load, and every event arrives, once.
 func TestLinkToAnotherClusterFollowsItsNodes(t *testing.T) {
 	t.Parallel()
-	west, east := oneNode(t, longQueues...), startThree(t, longQueues...)
+	west, east := oneNode(t), startThree(t)
 	pair(t, west, east)
 	if got, want := west.Nodes[0].Must("links"), "A to east/B with cost 5\n"; got != want {
 		t.Errorf("links: got %q, want %q", got, want)
@@ -78,7 +75,7 @@ func checkExactlyOnce(t *testing.T, west *floetest.Node, events *collector, p pe
 func TestLinkBetweenClustersWhileConnectionsAreCut(t *testing.T) {
 	t.Parallel()
 	cutter := newCutter(t)
-	west, east := oneNode(t, longQueues...), oneNode(t, append([]string{"--ice-published", cutter.Address()}, longQueues...)...)
+	west, east := oneNode(t), oneNode(t, "--ice-published", cutter.Address())
 	cutter.Forward(east.Nodes[0].Ice())
 	pair(t, west, east)
 	events := collect(t, east, "B")
@@ -105,7 +102,7 @@ func TestLinkBetweenClustersWhileConnectionsAreCut(t *testing.T) {
 // and not answered for comes again; the link goes on through the others.
 func TestLinkGoesOnWhenANodeOfTheOtherClusterIsKilled(t *testing.T) {
 	t.Parallel()
-	west, east := oneNode(t, longQueues...), startThree(t, longQueues...)
+	west, east := oneNode(t), startThree(t)
 	pair(t, west, east)
 	events := collect(t, east, "B")
 	pub := peers.StartPublisher(t, service(west.Nodes...), peers.CPP, "A", "--count", "0", "--rate", "2000")

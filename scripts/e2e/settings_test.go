@@ -22,12 +22,12 @@ func TestSettingsOfOneOfThreeNodes(t *testing.T) {
 	sub.Signal(syscall.SIGSTOP)
 	for _, n := range []*floetest.Node{n1, n2} {
 		peers.Publish(t, service(n), peers.CPP, "A", "--count", "150", "--publisher-kind", "local")
-		waitMetric(t, n, func(v float64) bool { return v == 50 }, "floe_events_dropped_total", `reason="queue_full"`)
+		waitMetric(t, n, func(v float64) bool { return v == 49 }, "floe_events_dropped_total", `reason="queue_full"`)
 	}
 
 	n2.Must("settings", "queue-events", "30")
-	if a, b := mustMetric(t, n1, "floe_events_queued", `face="ice"`), mustMetric(t, n2, "floe_events_queued", `face="ice"`); a != 100 || b != 30 {
-		t.Errorf("%v and %v are queued where 100 and 30 may be", a, b)
+	if a, b := mustMetric(t, n1, "floe_events_queued", `face="ice"`), mustMetric(t, n2, "floe_events_queued", `face="ice"`); a != 101 || b != 31 {
+		t.Errorf("%v and %v are queued where 100 and 30 may be, beside the one being sent", a, b)
 	}
 	n1.Must("settings", "log-level", "info")
 	n1.Must("create", "B")

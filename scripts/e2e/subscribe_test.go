@@ -204,11 +204,11 @@ func TestQueuePolicies(t *testing.T) {
 		return c, s, sub
 	}
 	c, _, sub := start("drop-oldest")
-	waitMetric(t, c.Nodes[0], func(v float64) bool { return v == 200 }, "floe_events_dropped_total", `reason="queue_full"`)
+	waitMetric(t, c.Nodes[0], func(v float64) bool { return v == 199 }, "floe_events_dropped_total", `reason="queue_full"`)
 	sub.Signal(syscall.SIGCONT)
-	got := seqs(sub.WaitEvents(100))
-	if len(got) != 100 || got[0] != 200 || !slices.IsSorted(got) || got[99] != 299 {
-		t.Errorf("got %v, want 200 to 299", got)
+	got := seqs(sub.WaitEvents(101))
+	if len(got) != 101 || got[0] != 0 || got[1] != 200 || !slices.IsSorted(got) || got[100] != 299 {
+		t.Errorf("got %v, want 0, which was being sent, and 200 to 299", got)
 	}
 	waitSubscribers(t, c.Nodes, "A", "s1")
 

@@ -121,7 +121,7 @@ func (h *Hub) reach() (ok, failed int) {
 // Problems says in words what people should look at: that this node takes
 // itself for the sick one, and which links that leave the cluster are down.
 func (h *Hub) Problems() []string {
-	problems := h.downLinks()
+	problems := append(h.downLinks(), h.budget.health.problems()...)
 	h.reaper.mu.Lock()
 	sick := h.reaper.sick
 	h.reaper.mu.Unlock()

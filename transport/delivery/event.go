@@ -2,6 +2,8 @@ package delivery
 
 import (
 	"fmt"
+	"slices"
+	"unsafe"
 
 	"floe/topics"
 	"floe/transport/ice/proto"
@@ -18,6 +20,13 @@ type Event struct {
 	Tail []byte
 	// Cost is the context's entry "cost" as a number, 0 where absent.
 	Cost int32
+
+	// refs counts the places in queues that hold the event: the first charges
+	// it to the budget. congested is 1 once it joined a backlog while the budget
+	// was exceeded. Both are accessed atomically.
+	refs, congested int32
+	// stored is its latest copy in the spool; guarded by Budget.writing.
+	stored *location
 }
 
 // NewEvent returns the event that an Ice tail stands for. The tail is copied
@@ -27,17 +36,25 @@ func NewEvent(tail []byte) (*Event, error) {
 	if err != nil {
 		return nil, fmt.Errorf("event: %w", err)
 	}
-	ev := &Event{Tail: append([]byte(nil), tail...)}
-	if text, found := e.Context.Lookup("cost"); found {
-		ev.Cost = topics.ParseCost(text)
+	return &Event{Tail: append([]byte(nil), tail...), Cost: costOf(e.Context)}, nil
+}
+
+func costOf(c proto.Context) int32 {
+	if text, found := c.Lookup("cost"); found {
+		return topics.ParseCost(text)
 	}
-	return ev, nil
+	return 0
 }
 
 // EventFrom returns the event that an element of a forward stands for. Its
 // bytes are copied.
 func EventFrom(e *proto.Event) (*Event, error) {
-	return NewEvent(e.AppendTail(make([]byte, 0, len(e.Operation)+len(e.Encaps)+len(e.Context)+16)))
+	tail := e.AppendTail(slices.Grow([]byte(nil), len(e.Operation)+len(e.Encaps)+len(e.Context)+8))
+	parts, err := proto.ParseTail(tail)
+	if err != nil {
+		return nil, fmt.Errorf("event: %w", err)
+	}
+	return &Event{Tail: tail, Cost: costOf(parts.Context)}, nil
 }
 
 // Parts returns what the event is made of. Its slices lie in Tail.
@@ -54,3 +71,6 @@ func (e *Event) Parts() proto.Event {
 func (e *Event) size() int { return len(e.Tail) + eventOverhead }
 
 const eventOverhead = 64
+
+// memory is what the event takes on the heap.
+func (e *Event) memory() int { return cap(e.Tail) + int(unsafe.Sizeof(*e)) }

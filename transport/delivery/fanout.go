@@ -114,8 +114,12 @@ func (t *Topic) subscribers(g *topics.Topic) []*Receiver {
 		}
 		r := t.newReceiver(s.Identity, s.Serial, s.Proxy)
 		r.rules.Retry = retries(s)
-		r.queue = NewQueue(*t.hub.limits.Load())
+		r.openQueue(*t.hub.limits.Load())
 		r.sender = t.hub.config.Opener.Subscriber(r, g, s)
+		if w, ok := r.sender.(Windowed); ok {
+			r.window = w.Window()
+			r.queue.window = r.window
+		}
 		t.add(r)
 		list[i] = r
 	}
@@ -142,7 +146,7 @@ func (t *Topic) outward(g *topics.Topic, l *topics.Link) *Receiver {
 	}
 	r := t.newReceiver(l.Remote.Identity, l.Serial, l.Remote.Proxy)
 	r.link, r.remote, r.rules.Retry = true, l.Remote, -1
-	r.queue = NewQueue(t.hub.config.LinkQueue)
+	r.openQueue(t.hub.config.LinkQueue)
 	if m := l.Remote.Messages; m != nil {
 		r.exit, r.sender = &exit{to: *m, send: t.hub.config.Messages}, idle{}
 	} else {

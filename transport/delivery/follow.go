@@ -71,7 +71,7 @@ func (q *Queue) reported(n int, delivered bool, reason Reason) {
 
 // sort says what became of those that were under way, where none is any more.
 func (q *Queue) sort() {
-	if q.counts.Queued > uint64(q.wait.len()) {
+	if q.counts.Queued > uint64(q.Waiting()) {
 		return
 	}
 	for _, f := range q.followed {

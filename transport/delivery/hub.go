@@ -55,10 +55,12 @@ type Config struct {
 	Messages func(to topics.Messages, ev *Event) error
 	// Log gets what a person must know; nil is silence.
 	Log hclog.Logger
-	// Queue bounds each subscriber's queue; 10000 events and 16 MiB.
+	// Budget limits all queues together; nil: DefaultMemory, without a spool.
+	Budget *Budget
+	// Queue bounds each subscriber's queue; by default only Budget does.
 	Queue Limits
-	// LinkQueue bounds each queue of a link that leaves the cluster;
-	// 250000 events and 128 MiB. Its policy is always DropOldest.
+	// LinkQueue bounds each queue of a link that leaves the cluster, in the
+	// same way. Its policy is always DropOldest.
 	LinkQueue Limits
 	// Interval is the discard interval; 60 s.
 	Interval time.Duration
@@ -73,24 +75,15 @@ func (c Config) withDefaults() Config {
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
 	}
-	c.Queue = c.Queue.withDefaults(10_000, 16<<20)
-	c.LinkQueue = c.LinkQueue.withDefaults(250_000, 128<<20)
+	if c.Budget == nil {
+		c.Budget = NewBudget(BudgetConfig{Log: c.Log})
+	}
 	c.LinkQueue.Policy = DropOldest
 	c.Interval = orDuration(c.Interval, time.Minute)
 	c.ReapEvery = orDuration(c.ReapEvery, 100*time.Millisecond)
 	c.FirstDelay = orDuration(c.FirstDelay, 50*time.Millisecond)
 	c.MaxDelay = max(c.FirstDelay, min(orDuration(c.MaxDelay, 5*time.Second), c.Interval/4))
 	return c
-}
-
-func (l Limits) withDefaults(events, bytes int) Limits {
-	if l.Events <= 0 {
-		l.Events = events
-	}
-	if l.Bytes <= 0 {
-		l.Bytes = bytes
-	}
-	return l
 }
 
 func orDuration(d, otherwise time.Duration) time.Duration {
@@ -106,7 +99,7 @@ type Hub struct {
 	config Config
 	log    hclog.Logger
 	group  Group
-	start  time.Time
+	budget *Budget
 	reaper *reaper
 	taps   []Tap
 	topics sync.Map // topics.ID -> *Topic
@@ -127,11 +120,14 @@ var errQueueLimit = errors.New("queue limit reached")
 // what Run alone does is following removals.
 func New(config Config) *Hub {
 	config = config.withDefaults()
-	h := &Hub{config: config, log: config.Log, group: config.Group, start: time.Now(), open: make(map[*Topic]struct{})}
+	h := &Hub{config: config, log: config.Log, group: config.Group, budget: config.Budget, open: make(map[*Topic]struct{})}
 	h.limits.Store(&config.Queue)
 	h.reaper = newReaper(h)
 	return h
 }
+
+// Budget returns the budget of the hub's queues, which those of its taps share.
+func (h *Hub) Budget() *Budget { return h.budget }
 
 // Tap registers a tap. It must be called before the first event is published.
 func (h *Hub) Tap(t Tap) { h.taps = append(h.taps, t) }
@@ -170,7 +166,6 @@ func (h *Hub) addTopic(t *topics.Topic) *Topic {
 // SetQueue changes the bounds of the queues of subscribers that are opened
 // from now on and of all that are open.
 func (h *Hub) SetQueue(l Limits) {
-	l = l.withDefaults(10_000, 16<<20)
 	h.limits.Store(&l)
 	for _, r := range h.receivers() {
 		if !r.link {
@@ -181,7 +176,7 @@ func (h *Hub) SetQueue(l Limits) {
 
 // Run follows the state until ctx ends: it closes the receivers that were
 // removed and has dead ones removed. At its end all receivers are closed and
-// what they had queued is dropped; see [Hub.Drain].
+// what they had queued is dropped; see [Hub.Drain] and [Hub.Save].
 func (h *Hub) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { h.reaper.run(ctx) })
@@ -276,5 +271,5 @@ func (h *Hub) receivers() []*Receiver {
 
 func (h *Hub) now() time.Time { return time.Now() }
 
-// nanos is the clock of the queues, in nanoseconds since the hub was made.
-func (h *Hub) nanos() int64 { return int64(time.Since(h.start)) }
+// nanos is the clock of the queues.
+func (h *Hub) nanos() int64 { return h.budget.Now() }

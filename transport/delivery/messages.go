@@ -74,5 +74,6 @@ func (h *Hub) DeliverMessage(topic string, ev *Event) error {
 		return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
 	}
 	t.arrive(ev, nil, AsMessage)
+	h.budget.enforce(ev) // an RMR sender is never held up
 	return nil
 }

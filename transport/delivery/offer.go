@@ -69,8 +69,7 @@ func (t *Traced) before(ev *Event, r *Receiver) *Event {
 		o.Fate = Gone
 	case r.exit == nil:
 		if r.queue.followed[ev] != nil {
-			again := *ev
-			ev = &again
+			ev = &Event{Tail: ev.Tail, Cost: ev.Cost}
 		}
 		o.follow = r.queue.follow(ev, len(t.watches))
 	}

@@ -1,110 +1,67 @@
 package delivery
 
-// Policy says what happens to a receiver whose queue is full.
-type Policy int
-
-const (
-	// DropOldest drops the oldest events to make room for the newest.
-	DropOldest Policy = iota
-	// RemoveSubscriber removes the receiver: a hard failure.
-	RemoveSubscriber
-)
-
-// Limits bound one receiver's queue.
-type Limits struct {
-	// Events is the most events that wait.
-	Events int
-	// Bytes is the most bytes of events that wait; each event counts 64
-	// more than its tail.
-	Bytes int
-	// Policy says what happens at the bound.
-	Policy Policy
-}
-
-// Counts are a receiver's events since it was opened. At every moment
-// Offered = Delivered + the sum of Dropped + Queued.
-type Counts struct {
-	Offered   uint64
-	Delivered uint64
-	Dropped   [reasons]uint64
-	// Queued counts the events that wait and those under way.
-	Queued uint64
-}
-
-// Lost returns the sum of Dropped.
-func (c Counts) Lost() uint64 {
-	sum := uint64(0)
-	for _, n := range c.Dropped {
-		sum += n
-	}
-	return sum
-}
-
-// add adds the counts of another receiver.
-func (c *Counts) add(o Counts) {
-	c.Offered += o.Offered
-	c.Delivered += o.Delivered
-	c.Queued += o.Queued
-	for i, n := range o.Dropped {
-		c.Dropped[i] += n
-	}
-}
-
-// Queue holds the events of one receiver: those that wait, and the number of
-// those under way (taken and not yet delivered, lost or returned). The bounds
-// are on what waits; what is under way the taker bounds. It keeps no lock.
+// Queue holds the events of one receiver: those that wait, and those under way
+// (taken and not yet delivered, lost or returned). The bounds are on what
+// waits; what is under way the taker bounds. It keeps no lock, and none of its
+// methods touches the disk.
 type Queue struct {
 	limits Limits
-	wait   ring
-	bytes  int
+	window int     // see Windowed
+	budget *Budget // nil: only the limits apply
+	owner  Owner
+	order  int // in which the budget made its queues
+
+	// The events, from the oldest to the newest.
+	sent    deque // under way; kept for the memory they take
+	head    deque // returned, or read back from the spool
+	spooled spooled
+	tail    deque
+
 	counts Counts
+	// overrun: the budget dropped events, and the policy is RemoveSubscriber.
+	overrun bool
 
 	followed map[*Event]*followed // those that traces follow; nil as a rule
 }
 
-// NewQueue returns an empty queue.
+// NewQueue returns an empty queue outside any budget; see [Budget.NewQueue].
 func NewQueue(l Limits) *Queue { return &Queue{limits: l} }
 
-// Offer adds an event that came at the given time (nanoseconds, any clock).
-// It reports false where the policy is RemoveSubscriber and the queue is
-// full; the event is dropped then.
-func (q *Queue) Offer(ev *Event, at int64) bool {
-	q.counts.Offered++
-	q.counts.Queued++
+// Offer adds an event that came at the given time (nanoseconds; by
+// [Budget.Now] if the queue has a budget). It reports false where the policy
+// is RemoveSubscriber and the queue is full; the event is dropped then.
+func (q *Queue) Offer(ev *Event, at int64) bool { return q.OfferTagged(ev, at, 0) }
+
+// OfferTagged is Offer with a number that [Queue.TakeTagged] gives back.
+func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
+	q.pass()
 	if q.limits.Policy == RemoveSubscriber && q.full(ev) {
 		q.left(ev, QueueFull)
 		q.drop(1, QueueFull)
 		return false
 	}
-	q.wait.pushBack(slot{ev, at})
-	q.bytes += ev.size()
+	q.tail.pushBack(slot{ev, at, tag})
+	q.budget.admit(ev, q)
 	q.trim()
 	return true
 }
 
-// full tells whether one more event would pass a bound.
-func (q *Queue) full(ev *Event) bool {
-	return q.wait.len() >= q.limits.Events || q.bytes+ev.size() > q.limits.Bytes
-}
-
-// trim drops the oldest events until the bounds are kept.
-func (q *Queue) trim() {
-	for q.wait.len() > q.limits.Events || q.bytes > q.limits.Bytes {
-		q.left(q.pop(), QueueFull)
-		q.drop(1, QueueFull)
-	}
-}
-
-func (q *Queue) pop() *Event {
-	ev := q.wait.popFront().ev
-	q.bytes -= ev.size()
-	return ev
-}
-
-// pass adds an event that is under way at once.
+// pass counts an event as offered and queued.
 func (q *Queue) pass() {
 	q.counts.Offered++
 	q.counts.Queued++
+}
+
+// next returns the part that holds the oldest waiting event; nil if that is in
+// the spool, or none waits.
+func (q *Queue) next() *deque {
+	switch {
+	case q.head.n > 0:
+		return &q.head
+	case q.tail.n > 0 && q.spooled.events == 0:
+		return &q.tail
+	}
+	return nil
 }
 
 // drop counts n events that left the queue, or what is under way.
@@ -113,27 +70,51 @@ func (q *Queue) drop(n int, reason Reason) {
 	q.counts.Dropped[reason] += uint64(n)
 }
 
+// dropFront drops the oldest event of head or tail.
+func (q *Queue) dropFront(d *deque, reason Reason) {
+	s := d.popFront()
+	q.left(s.ev, reason)
+	q.drop(1, reason)
+	q.budget.release(s.ev)
+	if q.owner.Dropped != nil {
+		q.owner.Dropped(s.tag)
+	}
+}
+
 // Take moves the oldest events to dst until there are none, or maxEvents of
 // them, or one more would pass maxBytes of tails; the first one is taken
-// whatever its size. They are under way then.
+// whatever its size. They are under way then. Take stops short of events that
+// are still in the spool; [Owner.Changed] says when they have been read.
 func (q *Queue) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	had := len(dst)
-	for taken := 0; q.wait.len() > 0 && taken < maxEvents; taken++ {
-		size := len(q.wait.front().ev.Tail)
-		if taken > 0 && size > maxBytes {
+	for d := q.next(); d != nil && len(dst)-had < maxEvents; d = q.next() {
+		if maxBytes -= len(d.front().ev.Tail); maxBytes < 0 && len(dst) > had {
 			break
 		}
-		maxBytes -= size
-		dst = append(dst, q.pop())
+		s := d.popFront()
+		q.sent.pushBack(s)
+		dst = append(dst, s.ev)
 	}
+	q.readAhead()
 	if q.followed != nil {
 		q.moved(dst[had:], Sent)
 	}
 	return dst
 }
 
+// TakeTagged takes one event, with its tag; nil if none can be taken now.
+func (q *Queue) TakeTagged() (ev *Event, tag uint64) {
+	if d := q.next(); d != nil {
+		tag = d.front().tag
+	}
+	var one [1]*Event
+	q.Take(one[:0], 1, 0)
+	return one[0], tag
+}
+
 // Done counts n events under way as delivered.
 func (q *Queue) Done(n int) {
+	q.settle(n)
 	q.counts.Queued -= uint64(n)
 	q.counts.Delivered += uint64(n)
 	if q.followed != nil {
@@ -143,18 +124,33 @@ func (q *Queue) Done(n int) {
 
 // Lose counts n events under way as dropped.
 func (q *Queue) Lose(n int, reason Reason) {
+	q.settle(n)
 	q.drop(n, reason)
 	if q.followed != nil {
 		q.reported(n, false, reason)
 	}
 }
 
+// settle stops charging for n events under way. Senders report by number, so
+// the oldest stand in for whichever they mean.
+func (q *Queue) settle(n int) {
+	for range min(n, q.sent.n) {
+		q.budget.release(q.sent.popFront().ev)
+	}
+}
+
 // Return puts events under way back, in the order they were taken, before
-// all that wait.
+// all that wait. They keep their arrival times; at stands in for unknown ones.
 func (q *Queue) Return(events []*Event, at int64) {
 	for i := len(events) - 1; i >= 0; i-- {
-		q.wait.pushFront(slot{events[i], at})
-		q.bytes += events[i].size()
+		q.budget.retain(events[i])
+		s := slot{at: at}
+		if q.sent.n > 0 {
+			s = q.sent.popBack()
+			q.budget.release(s.ev)
+		}
+		s.ev = events[i]
+		q.head.pushFront(s)
 	}
 	if q.followed != nil {
 		q.moved(events, Waiting)
@@ -164,38 +160,38 @@ func (q *Queue) Return(events []*Event, at int64) {
 
 // Clear drops all that wait.
 func (q *Queue) Clear(reason Reason) {
-	for _, f := range q.followed {
-		if f.fate == Waiting {
-			q.left(f.ev, reason)
-		}
+	for q.spooled.events > 0 {
+		q.dropSpooled(q.spooled.runs[0].Events, reason)
 	}
-	q.drop(q.wait.len(), reason)
-	q.wait, q.bytes = ring{}, 0
+	for d := q.next(); d != nil; d = q.next() {
+		q.dropFront(d, reason)
+	}
+}
+
+// Close drops all that wait or are under way, and leaves the budget. Nothing
+// may be offered afterwards.
+func (q *Queue) Close(reason Reason) {
+	q.Clear(reason)
+	q.Lose(int(q.counts.Queued), reason)
+	q.budget.remove(q)
 }
 
 // Waiting returns the number of events that wait.
-func (q *Queue) Waiting() int { return q.wait.len() }
+func (q *Queue) Waiting() int { return q.head.n + q.spooled.events + q.tail.n }
 
 // Bytes returns what the waiting events count for.
-func (q *Queue) Bytes() int { return q.bytes }
+func (q *Queue) Bytes() int { return q.head.bytes + q.spooled.bytes + q.tail.bytes }
 
 // Oldest returns when the oldest waiting event came, false where none waits.
 func (q *Queue) Oldest() (at int64, found bool) {
-	if q.wait.len() == 0 {
-		return 0, false
+	if d := q.next(); d != nil {
+		return d.front().at, true
 	}
-	return q.wait.front().at, true
+	if q.spooled.events > 0 {
+		return q.spooled.runs[0].At, true
+	}
+	return 0, false
 }
 
 // Counts returns the counters.
 func (q *Queue) Counts() Counts { return q.counts }
-
-// urgeBytes is how much is held back at most to be sent together: more than
-// that saves nothing, and only keeps memory busy.
-const urgeBytes = 256 << 10
-
-// pressed tells whether what is held back should be sent now: the queue is
-// half full, or holds a lot.
-func (q *Queue) pressed() bool {
-	return 2*q.wait.len() >= q.limits.Events || q.bytes >= min(urgeBytes, q.limits.Bytes/2)
-}

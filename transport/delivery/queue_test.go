@@ -44,7 +44,7 @@ func TestQueueBytesBound(t *testing.T) {
 		t.Errorf("got %d events of %d bytes waiting, %v dropped", q.Waiting(), q.Bytes(), q.Counts().Dropped)
 	}
 	q.Offer(sized(2000), 0)
-	if q.Waiting() != 0 || q.Counts().Lost() != 51 {
+	if q.Waiting() != 1 || q.Counts().Lost() != 50 {
 		t.Errorf("an event larger than the bound: got %d waiting, %d lost", q.Waiting(), q.Counts().Lost())
 	}
 }
@@ -81,7 +81,7 @@ func (m *queueModel) size() (n int) {
 }
 
 func (m *queueModel) trim() {
-	for len(m.wait) > m.limits.Events || m.size() > m.limits.Bytes {
+	for len(m.wait) > m.limits.Events || len(m.wait) > 1 && m.size() > m.limits.Bytes {
 		m.wait = m.wait[1:]
 		m.lost++
 	}
@@ -90,7 +90,7 @@ func (m *queueModel) trim() {
 func (m *queueModel) offer(t *rapid.T) {
 	ev := sized(rapid.IntRange(eventOverhead, 400).Draw(t, "size"))
 	m.offered++
-	fits := m.limits.Policy == DropOldest || len(m.wait) < m.limits.Events && m.size()+ev.size() <= m.limits.Bytes
+	fits := m.limits.Policy == DropOldest || len(m.wait) == 0 || len(m.wait) < m.limits.Events && m.size()+ev.size() <= m.limits.Bytes
 	if got := m.q.Offer(ev, 0); got != fits {
 		t.Fatalf("Offer: got %v, want %v", got, fits)
 	}

@@ -26,6 +26,7 @@ type Receiver struct {
 	rules  Rules
 	sender Sender
 	acks   acks
+	window int // see Windowed
 
 	mu       sync.Mutex
 	queue    *Queue
@@ -48,6 +49,7 @@ const (
 	active    state = iota
 	waiting         // in an outage, until the timer fires
 	condemned       // the reaper has it
+	suspended       // the node stops
 	closed
 )
 
@@ -57,6 +59,28 @@ func (r *Receiver) Address(address string) {
 	r.mu.Lock()
 	r.address = address
 	r.mu.Unlock()
+}
+
+// openQueue gives the receiver its queue.
+func (r *Receiver) openQueue(l Limits) {
+	owner := Owner{Kind: "subscriber", Topic: r.name, Name: r.label(), Lock: &r.mu, Changed: r.queueChanged}
+	if r.link {
+		owner.Kind, owner.Name = "link", r.shown()
+	}
+	r.queue = r.hub.budget.NewQueue(l, owner)
+}
+
+// queueChanged is called after the budget read events back or dropped some.
+func (r *Receiver) queueChanged() {
+	r.mu.Lock()
+	ready := r.state == active && !r.told
+	r.told = r.told || ready
+	fits, full := !r.queue.overrun, r.queue.counts.Dropped[QueueFull] > r.episode
+	r.mu.Unlock()
+	if ready {
+		r.sender.Ready(nil)
+	}
+	r.pressed(fits, full)
 }
 
 // offer queues an event, or hands it on as a message.
@@ -76,8 +100,8 @@ func (r *Receiver) offer(ev *Event, now int64, b *Burst, t *Traced) {
 	fits := r.queue.Offer(ev, now)
 	ready := r.state == active && !r.told
 	r.told = r.told || ready
-	urge := r.queue.pressed()
 	full := r.queue.counts.Dropped[QueueFull] > r.episode
+	urge := full || !fits || r.queue.pressed()
 	if t != nil {
 		t.after(r)
 	}
@@ -136,11 +160,14 @@ func (r *Receiver) Rest() bool {
 	if r.state != active {
 		return true
 	}
-	if r.queue.Waiting() > 0 {
+	if r.queue.next() != nil {
 		return false
 	}
 	r.told = false
-	r.endEpisode()
+	r.queue.readAhead()
+	if r.queue.Waiting() == 0 {
+		r.endEpisode()
+	}
 	return true
 }
 
@@ -171,6 +198,7 @@ func (r *Receiver) Done(n int) {
 	r.lastOK = r.hub.now()
 	if !r.outage.Over() && r.state == active {
 		r.outage.Success()
+		r.queue.window = r.window
 		r.hub.reaper.withdraw(r)
 		r.log.Info("receiver works again", "topic", r.name, "receiver", r.label(), "link", r.link)
 	}
@@ -209,6 +237,10 @@ func (r *Receiver) Fail(f Failure) {
 	r.lastErr, r.lastFail = f.Err, now
 	if r.state >= condemned || r.state == waiting && f.Class != Hard {
 		return
+	}
+	if f.Class != Hard && r.queue.limits.Policy == DropOldest {
+		r.queue.window = 0 // nothing is being sent, and fresh events are preferred
+		r.queue.trim()
 	}
 	first := r.outage.Over()
 	next, remove := r.outage.Fail(now, f.Class == Hard, r.rules)
@@ -277,8 +309,7 @@ func (r *Receiver) close(reason Reason) Counts {
 	r.mu.Lock()
 	r.stopTimer()
 	r.state = closed
-	r.queue.Clear(reason)
-	r.queue.Lose(int(r.queue.counts.Queued), reason)
+	r.queue.Close(reason)
 	counts := r.acks.final(r.queue.counts)
 	r.mu.Unlock()
 	r.sender.Close()

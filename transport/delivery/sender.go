@@ -17,6 +17,22 @@ type Sender interface {
 	Close()
 }
 
+// Windowed is a [Sender] that has several events under way at once.
+type Windowed interface {
+	// Window returns how many. So many events count as being sent, and not
+	// against the [Limits], also while the sender is still connecting.
+	Window() int
+}
+
+// Resumable is a [Sender] that has state to carry over a clean stop.
+type Resumable interface {
+	// Suspend is called when the sender's connections are closed. It returns
+	// the events that it has taken and must send again, and a note to itself.
+	Suspend() (held []*Event, note []byte)
+	// Resume hands both to the sender of the next start, before any Ready.
+	Resume(held []*Event, note []byte)
+}
+
 // Opener makes the sending ends. A subscription or link that can't be sent to
 // gets a sender all the same, which calls [Receiver.Fail] once it is Ready.
 // The methods must not block and must not call back into the receiver.

@@ -40,6 +40,8 @@ type ReceiverStats struct {
 	Counts
 	// QueuedBytes is what the waiting events count for in bytes.
 	QueuedBytes int
+	// SpooledBytes is the part of QueuedBytes that is in the spool.
+	SpooledBytes int
 	// Oldest is for how long the oldest waiting event has been waiting.
 	Oldest time.Duration
 	// State is "idle", "active", "retrying" or "removing".
@@ -93,10 +95,10 @@ func (r *Receiver) stats(now int64) ReceiverStats {
 	defer r.mu.Unlock()
 	s := ReceiverStats{
 		Identity: r.id, Serial: r.serial, Link: r.link, Counts: r.acks.current(r.queue.Counts()), QueuedBytes: r.queue.Bytes(),
-		State: r.stateName(), Address: r.address, LastFailure: r.lastFail,
+		SpooledBytes: r.queue.spooled.bytes, State: r.stateName(), Address: r.address, LastFailure: r.lastFail,
 	}
 	if at, found := r.queue.Oldest(); found {
-		s.Oldest = time.Duration(now - at)
+		s.Oldest = time.Duration(max(0, now-at))
 	}
 	if r.lastErr != nil {
 		s.LastError = r.lastErr.Error()
@@ -122,6 +124,5 @@ func (r *Receiver) stateName() string {
 func (r *Receiver) setLimits(l Limits) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.queue.limits = l
-	r.queue.trim()
+	r.queue.SetLimits(l)
 }

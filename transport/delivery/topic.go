@@ -36,7 +36,8 @@ func (t *Topic) Alive() bool { return t.current().plan != nil }
 
 // Publish brings an event that was published on this topic to the topic's
 // subscribers, and over its links that let the event's cost pass to theirs.
-// It never blocks. What it gives to send is gathered in b; see [Burst].
+// It never waits for a receiver, but may for the spool; see [Budget.Pace].
+// What it gives to send is gathered in b; see [Burst].
 func (t *Topic) Publish(ev *Event, b *Burst) {
 	f, now := t.current(), t.hub.nanos()
 	t.published.Add(1)
@@ -49,11 +50,15 @@ func (t *Topic) Publish(ev *Event, b *Burst) {
 		}
 	}
 	seen.end()
+	t.hub.budget.Pace(ev, b)
 }
 
 // Deliver brings an event that arrived over a link to the topic's
 // subscribers. It goes over no further link.
-func (t *Topic) Deliver(ev *Event, b *Burst) { t.arrive(ev, b, OverLink) }
+func (t *Topic) Deliver(ev *Event, b *Burst) {
+	t.arrive(ev, b, OverLink)
+	t.hub.budget.Pace(ev, b)
+}
 
 // arrive brings an event from elsewhere to the topic's own subscribers.
 func (t *Topic) arrive(ev *Event, b *Burst, came Came) {
@@ -75,6 +80,7 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 	seen := t.seenBy(f, ev, ToOne)
 	r.offer(ev, t.hub.nanos(), b, seen)
 	seen.end()
+	t.hub.budget.Pace(ev, b)
 	return true
 }
 

@@ -177,7 +177,7 @@ func TestTraceOfFullQueues(t *testing.T) {
 	}{
 		{Limits{Events: 2}, "waiting, 2 before, room 1"},
 		{Limits{Events: 2, Policy: RemoveSubscriber}, "dropped, 2 before, 1 queue_full, removing: queue limit reached"},
-		{Limits{Events: 2, Bytes: one - 1}, "dropped, 0 before, 1 queue_full"},
+		{Limits{Events: 2, Bytes: one - 1}, "waiting, 1 before, room 1"},
 	} {
 		g, o := newGroup(), &held{}
 		g.create("a")

@@ -46,7 +46,7 @@ func (f receiverFigures) passed(t *topics.Topic, serial uint64) uint64 { return 
 func figuresOf(r delivery.ReceiverStats) *api.Figures {
 	f := &api.Figures{
 		State: r.State, Offered: r.Offered, Delivered: r.Delivered, Dropped: map[string]uint64{}, Queued: r.Queued, QueuedBytes: r.QueuedBytes,
-		OldestSeconds: r.Oldest.Seconds(), Address: r.Address, LastError: r.LastError, LastFailure: r.LastFailure.UTC(),
+		SpooledBytes: r.SpooledBytes, OldestSeconds: r.Oldest.Seconds(), Address: r.Address, LastError: r.LastError, LastFailure: r.LastFailure.UTC(),
 	}
 	for _, reason := range delivery.Reasons() {
 		if n := r.Dropped[reason]; n > 0 {

@@ -1,9 +1,9 @@
 // Package native serves floe's own subscribers and publishers: those that
 // come over the API of a node and hang on that node.
 //
-// A subscriber has a bounded queue; what does not fit is dropped, oldest
-// first, and the subscriber is told how many it missed. Nothing here ever
-// blocks a publisher.
+// A subscriber's queue shares the hub's budget and spool; what does not fit is
+// dropped, oldest first, and the subscriber is told how many it missed. No
+// publisher ever waits for a subscriber.
 //
 // Nodes exchange events over streams of the peer port. A node that has native
 // subscribers opens one stream to each other node and tells it the ids of the

@@ -212,6 +212,7 @@ func (n *Native) takeEvents(in *inlet, s Stream) error {
 			return fmt.Errorf("%w: type %q from a publisher's node", errFrame, f.kind)
 		}
 		n.pushLocal(n.wants.Load(), topics.ID(f.number), last)
+		n.budget.Pace(last, nil)
 	}
 }
 

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -23,7 +22,8 @@ type Group interface {
 	Read(ctx context.Context) (*fsm.View, error)
 }
 
-// Hub takes and makes events; *delivery.Hub does.
+// Hub takes and makes events; *delivery.Hub does, and shares its budget with
+// the queues here.
 type Hub interface {
 	Topic(name string) *delivery.Topic
 	NewEvent(tail []byte) (*delivery.Event, error)
@@ -62,10 +62,11 @@ type Native struct {
 	config Config
 	log    hclog.Logger
 	wants  atomic.Pointer[interest]
-	bounds atomic.Pointer[bounds]
+	budget *delivery.Budget
 	counts counts
 
 	mu      sync.Mutex
+	limits  delivery.Limits
 	local   map[*Subscriber]struct{}
 	outlets map[*outlet]struct{}
 	inlets  map[string]*inlet
@@ -113,15 +114,28 @@ func New(config Config) *Native {
 	if n.config.MessageSizeMax <= 0 {
 		n.config.MessageSizeMax = 1 << 20
 	}
+	if hub, ok := config.Hub.(interface{ Budget() *delivery.Budget }); ok {
+		n.budget = hub.Budget()
+	} else {
+		n.budget = delivery.NewBudget(delivery.BudgetConfig{Log: n.log})
+	}
 	n.wants.Store(&interest{})
 	n.SetQueue(config.QueueEvents, config.QueueBytes)
 	return n
 }
 
-// SetQueue changes the bounds of all queues, those of open streams as well: from
-// the next event on what is over is dropped, the oldest first. 0 is the default.
+// SetQueue changes the bounds of all queues, those of open streams as well:
+// what is over is dropped, the oldest first. 0 sets no bound.
 func (n *Native) SetQueue(events, bytes int) {
-	n.bounds.Store(&bounds{events: cmp.Or(max(events, 0), DefaultQueueEvents), bytes: cmp.Or(max(bytes, 0), DefaultQueueBytes)})
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.limits = delivery.Limits{Events: events, Bytes: bytes}
+	for s := range n.local {
+		s.queue.setLimits(n.limits)
+	}
+	for o := range n.outlets {
+		o.queue.setLimits(n.limits)
+	}
 }
 
 // Wants tells whether anybody here or elsewhere wants the topic's events.
@@ -146,14 +160,14 @@ func (n *Native) Push(id topics.ID, ev *delivery.Event) {
 	w := n.wants.Load()
 	n.pushLocal(w, id, ev)
 	for _, o := range w.remote[id] {
-		o.queue.put(item{id, ev})
+		o.queue.put(item{id, ev}, n.budget.Now())
 	}
 }
 
 func (n *Native) pushLocal(w *interest, id topics.ID, ev *delivery.Event) {
 	for _, s := range w.local[id] {
 		n.counts.offered.add(1)
-		s.queue.put(item{id, ev})
+		s.queue.put(item{id, ev}, n.budget.Now())
 	}
 }
 

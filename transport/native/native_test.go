@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -239,18 +238,16 @@ func TestFullQueue(t *testing.T) {
 }
 
 func TestQueueBoundsBytes(t *testing.T) {
-	var b atomic.Pointer[bounds]
-	b.Store(&bounds{events: 1000, bytes: 10_000})
-	q := newQueue(&b, &counter{})
+	q := New(Config{QueueEvents: 1000, QueueBytes: 10_000}).newQueue(delivery.Owner{}, &counter{})
 	ev, err := delivery.NewEvent(proto.AppendTail(nil, "op", 0, nil, Payload(make([]byte, 900))))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for range 5000 {
-		q.put(item{1, ev})
+		q.put(item{1, ev}, 0)
 	}
-	if n := q.len(); n < 5 || n > 10 || cap(q.items) > 1000 {
-		t.Errorf("holds %d events in room for %d", n, cap(q.items))
+	if n := q.len(); n < 5 || n > 10 {
+		t.Errorf("holds %d events", n)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"floe/topics"
 	"floe/transport/delivery"
@@ -24,7 +25,10 @@ type outlet struct {
 // interests and sends the events. It returns when the stream ends.
 func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	o := &outlet{node: node, acks: make(chan uint64, 1)}
-	o.queue = newQueue(&n.bounds, &n.counts.between)
+	n.mu.Lock()
+	o.queue = n.newQueue(delivery.Owner{Kind: "node", Name: node}, &n.counts.between)
+	n.outlets[o] = struct{}{}
+	n.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	var writer sync.WaitGroup
 	writer.Go(func() {
@@ -55,7 +59,6 @@ func (n *Native) takeInterests(o *outlet, s Stream) error {
 		}
 		n.mu.Lock()
 		o.ids = f.ids
-		n.outlets[o] = struct{}{}
 		n.compile()
 		n.mu.Unlock()
 		o.acknowledge(f.number)
@@ -78,6 +81,25 @@ func (n *Native) dropOutlet(o *outlet) {
 	defer n.mu.Unlock()
 	delete(n.outlets, o)
 	n.compile()
+}
+
+// Drain waits until the events for other nodes are sent, or ctx ends, and
+// returns how many are left.
+func (n *Native) Drain(ctx context.Context) int {
+	ticker := time.NewTicker(5 * time.Millisecond)
+	defer ticker.Stop()
+	for {
+		left := 0
+		n.mu.Lock()
+		for o := range n.outlets {
+			left += o.queue.unsent()
+		}
+		n.mu.Unlock()
+		if left == 0 || ctx.Err() != nil {
+			return left
+		}
+		<-ticker.C
+	}
 }
 
 // burst is how many events are written before a look at the queue.

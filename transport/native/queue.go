@@ -3,13 +3,13 @@ package native
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 
 	"floe/topics"
 	"floe/transport/delivery"
 )
 
-// Limits of one queue; when either is reached, the oldest event goes.
+// Limits for [Native.SetQueue] that suit subscribers who prefer fresh events to
+// all events. By default only the budget limits a queue.
 const (
 	DefaultQueueEvents = 10_000
 	DefaultQueueBytes  = 16 << 20
@@ -24,90 +24,90 @@ type item struct {
 	event *delivery.Event
 }
 
-func (i item) size() int { return len(i.event.Tail) + 64 }
-
-// queue is a bounded queue of events. Putting never blocks: what does not
-// fit pushes the oldest out, which is counted.
+// queue is a [delivery.Queue] for one reader, who is told what it missed.
 type queue struct {
-	mu         sync.Mutex
-	items      []item // from head on
-	head       int
-	bytes      int
-	bounds     *atomic.Pointer[bounds]
-	missed     uint64 // since the last take
-	gap        string
 	wake       chan struct{}
 	everMissed *counter
-	closed     bool // nothing goes in any more
+
+	mu      sync.Mutex
+	events  *delivery.Queue
+	taken   int    // by the last take; they count against the budget until the next
+	dropped uint64 // by events, as far as that is in missed and everMissed
+	missed  uint64 // since the last take
+	gap     string
+	closed  bool // nothing goes in any more
 	// byTopic has the topics of a subscriber; nil on the way to another node.
 	byTopic map[topics.ID]*tally
+	// untallied counts drops from the spool, whose topics are not known.
+	untallied uint64
 }
 
 // tally is what a queue counted of one topic.
 type tally struct{ put, taken, dropped uint64 }
 
-// bounds are those of a queue. They may change while it is used.
-type bounds struct{ events, bytes int }
-
-func newQueue(b *atomic.Pointer[bounds], missed *counter) *queue {
-	return &queue{bounds: b, wake: make(chan struct{}, 1), everMissed: missed}
+// newQueue returns a queue of the owner's kind and names; n.mu is held.
+func (n *Native) newQueue(owner delivery.Owner, missed *counter) *queue {
+	q := &queue{wake: make(chan struct{}, 1), everMissed: missed}
+	owner.Lock, owner.Changed = &q.mu, func() { q.note(0, "") }
+	owner.Dropped = func(topic uint64) {
+		if t := q.byTopic[topics.ID(topic)]; t != nil {
+			t.dropped++
+			q.untallied-- // countDrops adds it
+		}
+	}
+	q.events = n.budget.NewQueue(n.limits, owner)
+	return q
 }
 
 // put adds an event. One that comes after close counts as missed: whoever
 // looked up the subscriber just before does not know yet.
-func (q *queue) put(i item) {
+func (q *queue) put(i item, now int64) {
 	q.mu.Lock()
 	if q.closed {
 		q.mu.Unlock()
 		q.everMissed.add(1)
 		return
 	}
-	q.items = append(q.items, i)
-	q.bytes += i.size()
 	if t := q.byTopic[i.topic]; t != nil {
 		t.put++
 	}
-	for b := q.bounds.Load(); len(q.items)-q.head > b.events || q.bytes > b.bytes; {
-		q.drop()
-	}
+	q.events.OfferTagged(i.event, now, uint64(i.topic))
+	q.countDrops()
 	q.mu.Unlock()
 	q.signal()
+}
+
+// countDrops takes note of what the limits or the budget dropped; mu is held.
+func (q *queue) countDrops() {
+	if n := q.events.Counts().Dropped[delivery.QueueFull] - q.dropped; n > 0 {
+		q.dropped += n
+		q.missed += n
+		q.untallied += n
+		q.everMissed.add(n)
+	}
+}
+
+func (q *queue) setLimits(l delivery.Limits) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.events.SetLimits(l)
+	q.countDrops()
 }
 
 // close ends the queue; what waits in it counts as missed.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.closed = true
-	q.everMissed.add(uint64(len(q.items) - q.head))
-	q.items, q.head, q.bytes = nil, 0, 0
-}
-
-// drop forgets the oldest event. The slice moves down once half of it is
-// behind the head.
-func (q *queue) drop() {
-	if t := q.byTopic[q.items[q.head].topic]; t != nil {
-		t.dropped++
-	}
-	q.bytes -= q.items[q.head].size()
-	q.items[q.head] = item{}
-	q.head++
-	q.missed++
-	q.everMissed.add(1)
-	q.shrink()
-}
-
-func (q *queue) shrink() {
-	if q.head > 64 && q.head > len(q.items)/2 {
-		n := copy(q.items, q.items[q.head:])
-		clear(q.items[n:])
-		q.items, q.head = q.items[:n], 0
-	}
+	q.countDrops()
+	q.everMissed.add(uint64(q.events.Waiting()))
+	q.events.Close(delivery.Removed)
+	q.closed, q.taken = true, 0
 }
 
 // note counts events that were missed elsewhere, or says why some may be.
 func (q *queue) note(missed uint64, gap string) {
 	q.mu.Lock()
+	q.countDrops()
 	q.missed += missed
 	if gap != "" && q.gap != "" && len(q.gap) < maxGap {
 		gap = q.gap + "; " + gap
@@ -135,23 +135,33 @@ type batch struct {
 
 func (b batch) empty() bool { return len(b.items) == 0 && b.missed == 0 && b.gap == "" }
 
+// batchBytes is the size at which a batch ends.
+const batchBytes = 256 << 10
+
 // take returns up to most events and what was missed before them.
 func (q *queue) take(most int) batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	n := min(most, len(q.items)-q.head)
+	q.events.Done(q.taken)
+	q.countDrops()
 	b := batch{missed: q.missed, gap: q.gap}
-	b.items = append(b.items, q.items[q.head:q.head+n]...)
-	for _, i := range b.items {
-		q.bytes -= i.size()
-		if t := q.byTopic[i.topic]; t != nil {
+	for size := 0; len(b.items) < most && size < batchBytes; {
+		ev, topic := q.events.TakeTagged()
+		if ev == nil {
+			break
+		}
+		b.items, size = append(b.items, item{topics.ID(topic), ev}), size+len(ev.Tail)
+		if t := q.byTopic[topics.ID(topic)]; t != nil {
 			t.taken++
 		}
 	}
-	clear(q.items[q.head : q.head+n])
-	q.head += n
-	q.missed, q.gap = 0, ""
-	q.shrink()
+	q.taken, q.missed, q.gap = len(b.items), 0, ""
+	if q.untallied > 0 && q.events.Waiting() == 0 {
+		for _, t := range q.byTopic {
+			t.dropped = t.put - t.taken
+		}
+		q.untallied = 0
+	}
 	return b
 }
 
@@ -172,22 +182,33 @@ func (q *queue) wait(ctx context.Context, most int) (batch, error) {
 func (q *queue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.items) - q.head
+	return q.events.Waiting()
 }
 
-// addTo adds what was counted, of the topics that had events.
+// unsent counts the events that wait or are being written.
+func (q *queue) unsent() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.events.Waiting() + q.taken
+}
+
+// addTo adds what was counted, of the topics that had events. Until the queue
+// is empty, drops from the spool are spread over its topics in proportion.
 func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.countDrops()
+	waiting := uint64(q.events.Waiting())
 	for id, t := range q.byTopic {
 		if t.put == 0 {
 			continue
 		}
+		queued := (t.put - t.taken - t.dropped) * waiting / max(1, waiting+q.untallied)
 		c := all[id]
 		c.Offered += t.put
 		c.Delivered += t.taken
-		c.Dropped[delivery.QueueFull] += t.dropped
-		c.Queued += t.put - t.taken - t.dropped
+		c.Dropped[delivery.QueueFull] += t.put - t.taken - queued
+		c.Queued += queued
 		all[id] = c
 	}
 }

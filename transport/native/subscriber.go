@@ -2,10 +2,12 @@ package native
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"floe/fsm"
 	"floe/topics"
+	"floe/transport/delivery"
 )
 
 // settleTime is how long Subscribe waits for other nodes to take note.
@@ -40,15 +42,20 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 	if err != nil {
 		return nil, err
 	}
-	s := &Subscriber{native: n, names: ids, gone: map[topics.ID]bool{}, queue: newQueue(&n.bounds, &n.counts.dropped)}
+	s := &Subscriber{native: n, names: ids, gone: map[topics.ID]bool{}}
+	n.mu.Lock()
+	n.seq++
+	seq := n.seq
+	owner := delivery.Owner{Kind: "stream", Name: strconv.FormatUint(seq, 10)}
+	if len(names) > 0 {
+		owner.Topic = names[0]
+	}
+	s.queue = n.newQueue(owner, &n.counts.dropped)
 	s.queue.byTopic = make(map[topics.ID]*tally, len(ids))
 	for id := range ids {
 		s.queue.byTopic[id] = &tally{}
 	}
-	n.mu.Lock()
 	n.local[s] = struct{}{}
-	n.seq++
-	seq := n.seq
 	n.compile()
 	n.mu.Unlock()
 	n.settle(ctx, seq)

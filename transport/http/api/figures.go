@@ -16,6 +16,8 @@ type Figures struct {
 	Queued uint64 `json:"queued"`
 	// QueuedBytes is what the waiting events count for.
 	QueuedBytes int `json:"queued_bytes"`
+	// SpooledBytes is the part of that which is on disk.
+	SpooledBytes int `json:"spooled_bytes,omitempty"`
 	// OldestSeconds is for how long the oldest waiting event has been
 	// waiting, 0 where none waits.
 	OldestSeconds float64 `json:"oldest_seconds"`

@@ -85,6 +85,8 @@ type NodeReport struct {
 	Messages      Counts            `json:"messages"`
 	UptimeSeconds float64           `json:"uptime_seconds"`
 	Draining      bool              `json:"draining,omitempty"`
+	// Queues are its event backlogs; nil for other nodes below cluster version 4.
+	Queues *Queues `json:"queues,omitempty"`
 	// Problems say in words what is wrong with it.
 	Problems []string `json:"problems"`
 }

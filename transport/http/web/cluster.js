@@ -2,7 +2,7 @@
 
 import { look } from './api.js';
 import { offer } from './revert.js';
-import { byID, called, el, fill, lasting, plain, table, whole } from './dom.js';
+import { byID, bytes, called, el, fill, lasting, plain, table, whole } from './dom.js';
 
 // apps shows the programs that asked for a route table.
 export async function apps(page) {
@@ -45,8 +45,20 @@ export function nodes(status) {
     ['State digest', status.digest], ['Ice instance', status.ice_instance], ['Cluster version', status.cluster_version], ['Data', status.data], ['Running for', lasting(status.uptime_seconds)]];
   show('nodes', status,
     el('div', { class: 'card' }, el('h2', {}, 'Nodes ', el('span', { class: 'count' }, whole(rows.length))), table('Nodes', ['Node', 'Role', 'Votes', 'Version', 'Addresses'], rows)),
+    backlogs((status.nodes ?? []).filter((n) => n.queues)),
     el('div', { class: 'card' }, el('h2', {}, 'As node ', called(status.node), ' sees it'),
       el('dl', { class: 'facts' }, ...facts.flatMap(([name, value]) => [el('dt', {}, name), el('dd', {}, called(String(value ?? '')))]))));
+}
+
+// backlogs shows each node's queue memory and spool, and the largest backlogs.
+function backlogs(reports) {
+  const rows = reports.flatMap((n) => n.queues.backlogs).filter((b) => b.oldest_seconds >= 1 || b.spooled_bytes).sort((a, b) => b.bytes - a.bytes).slice(0, 100)
+    .map((b) => [el('span', {}, b.kind + ' ', called(b.receiver)), b.kind === 'node' ? '' : called(b.topic), called(b.node),
+      whole(b.events), bytes(b.bytes), bytes(b.spooled_bytes), lasting(b.oldest_seconds)]);
+  return el('div', { class: 'card' }, el('h2', {}, 'Backlogs'),
+    ...reports.map(({ id, queues: q }) => el('p', { class: 'note' }, called(id),
+      ` uses ${bytes(q.memory_bytes)} of ${bytes(q.memory_limit_bytes)} queue memory and ${bytes(q.spool_bytes)} of ${bytes(q.spool_limit_bytes)} spool.`)),
+    rows.length ? table('Backlogs', ['Receiver', 'Topic', 'Node', 'Events', 'Size', 'On disk', 'Age'], rows) : el('p', {}, 'All receivers keep up.'));
 }
 
 // where says where a node listens. Its page is a link: figures are each node's own.

@@ -86,6 +86,7 @@ export const whole = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, '\u202f');
 // bytes is a number of bytes in a fitting unit.
 export function bytes(n) {
   if (n < 1024) return n + ' B';
+  if (n >= 1 << 30) return (n / (1 << 30)).toFixed(1) + ' GiB';
   return n < 1 << 20 ? (n / 1024).toFixed(1) + ' KiB' : (n / (1 << 20)).toFixed(1) + ' MiB';
 }
 

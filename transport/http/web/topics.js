@@ -162,7 +162,7 @@ function subscriber(s) {
 // state says how a receiver is doing on the node that answers.
 function state(s) {
   const lost = Object.entries(s.dropped ?? {}).map(([why, n]) => `${whole(n)} ${why.replaceAll('_', ' ')}`);
-  const waits = s.queued ? ` (${bytes(s.queued_bytes)}, the oldest for ${lasting(s.oldest_seconds)})` : '';
+  const waits = s.queued ? ` (${bytes(s.queued_bytes)}${s.spooled_bytes ? `, ${bytes(s.spooled_bytes)} of it on disk` : ''}, the oldest for ${lasting(s.oldest_seconds)})` : '';
   return el('div', {},
     el('p', {}, el('span', { class: 'state ' + s.state }, s.state === 'retrying' ? 'can’t be reached, retrying' : s.state), ` ${whole(s.delivered)} delivered, ${whole(s.queued)} queued${waits}`),
     lost.length ? el('p', { class: 'warn' }, 'Dropped: ' + lost.join(', ')) : null,

@@ -30,14 +30,16 @@ type link struct {
 	remote topics.Remote
 	origin string // names this sender to another floe cluster; "" for an IceStorm
 
-	flight  []*delivery.Event // what the message under way holds
-	id      int32             // its request id, 0: nothing is under way
-	wrote   bool
-	repeat  bool // flight is to be sent once more, under the same sequence
-	seq     uint64
-	last    address // where flight was sent last
-	since   time.Time
-	missing int // how often in a row the peer said that there is no such object
+	flight []*delivery.Event // what the message under way holds
+	id     int32             // its request id, 0: nothing is under way
+	wrote  bool
+	repeat bool // flight is to be sent once more, under the same sequence
+	seq    uint64
+	last   address // where flight was sent last
+	since  time.Time
+	// preferred is host and port of the node that flight was sent to before a restart.
+	preferred string
+	missing   int // how often in a row the peer said that there is no such object
 }
 
 // Link makes the sending end of a link that leaves the cluster.
@@ -118,6 +120,9 @@ func (s *link) askCluster(ctx context.Context) (route, error) {
 	r, err := s.client.route(ctx, &p, 0, briefly)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if i := slices.IndexFunc(r.addresses, func(a address) bool { return a.hostPort() == s.preferred }); i > 0 {
+		r.addresses[0], r.addresses[i] = r.addresses[i], r.addresses[0]
+	}
 	if s.repeat && s.wrote && time.Since(s.since) < loyalty {
 		r.addresses, err = []address{s.last}, nil
 	}

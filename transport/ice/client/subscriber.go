@@ -131,6 +131,14 @@ func (s *subscriber) flush() {
 	s.wanted(nil)
 }
 
+// Window implements [delivery.Windowed] with IceStorm's numbers.
+func (s *subscriber) Window() int {
+	if s.window > 0 || s.batch {
+		return s.window
+	}
+	return twowayWindow
+}
+
 // Urge implements [delivery.Sender].
 func (s *subscriber) Urge() {
 	if s.batch {

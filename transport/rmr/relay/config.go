@@ -38,6 +38,10 @@ type Config struct {
 	// finds room in an empty queue. What comes when it is full is dropped.
 	Queue      int
 	QueueBytes int64
+	// QueueMemory limits the bytes in all queues together; if zero 64 MiB, or twice QueueBytes.
+	// No queue may hold more than is left of it, so stalled endpoints always leave
+	// some for the others.
+	QueueMemory int64
 	// Limit is the longest frame that is taken, in bytes;
 	// proto.DefaultLimit if zero.
 	Limit int
@@ -68,6 +72,7 @@ type Config struct {
 func (c Config) filled() Config {
 	orElse(&c.Queue, 10_000)
 	orElse(&c.QueueBytes, 16<<20)
+	orElse(&c.QueueMemory, max(64<<20, 2*c.QueueBytes))
 	orElse(&c.Limit, proto.DefaultLimit)
 	orElse(&c.Conns, 4096)
 	orElse(&c.PerAddress, 256)

@@ -222,3 +222,31 @@ func TestOutboxGoesOnWithAnotherLink(t *testing.T) {
 		t.Errorf("%v, or other bytes", err)
 	}
 }
+
+func TestQueuesShareOneLimit(t *testing.T) {
+	const limit = 1 << 20
+	r := &Relay{cfg: Config{QueueMemory: limit}}
+	frame := frames(1000)
+	boxes, total := make([]outbox, 20), int64(0)
+	for i := range boxes {
+		boxes[i] = newOutbox(r, 10_000, 16<<20)
+		boxes[i].overflow = DeadEndpoint
+	}
+	for range 200 {
+		for i := range boxes[1:] {
+			boxes[1+i].put(frame, nil)
+		}
+	}
+	for range 20 {
+		if v := boxes[0].put(frame, nil); v > owing {
+			t.Fatal("stalled endpoints leave no memory for another")
+		}
+	}
+	for i := range boxes {
+		total += boxes[i].bytes
+		boxes[i].close(Stopped)
+	}
+	if total > limit || total < limit*9/10 || r.queued.Load() != 0 {
+		t.Errorf("%d bytes were queued, and %d count after all queues closed", total, r.queued.Load())
+	}
+}

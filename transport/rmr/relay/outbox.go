@@ -84,7 +84,7 @@ func (o *outbox) put(frame []byte, seen *Copy) verdict {
 	}
 	o.counts.Offered++
 	o.used = o.relay.clock.Load()
-	if q := o.counts.Queued; q > 0 && (q >= o.messages || o.bytes+int64(len(frame)) > o.size) {
+	if q := o.counts.Queued; q > 0 && (q >= o.messages || o.bytes+int64(len(frame)) > o.room()) {
 		o.counts.Dropped[o.overflow]++
 		o.refused[o.overflow]++
 		seen.drop(o.overflow)
@@ -98,6 +98,7 @@ func (o *outbox) put(frame []byte, seen *Copy) verdict {
 	}
 	o.counts.Queued++
 	o.bytes += int64(len(frame))
+	o.relay.queued.Add(int64(len(frame)))
 	o.append(frame)
 	seen.put(o)
 	if o.owed {
@@ -105,6 +106,11 @@ func (o *outbox) put(frame []byte, seen *Copy) verdict {
 	}
 	o.owed = true
 	return owing
+}
+
+// room returns how many bytes may be queued now; see Config.QueueMemory.
+func (o *outbox) room() int64 {
+	return max(0, min(o.size, o.relay.cfg.QueueMemory-o.relay.queued.Load()))
 }
 
 func (o *outbox) append(frame []byte) {
@@ -217,7 +223,8 @@ func (o *outbox) advance(n int) (more bool) {
 func (o *outbox) leave(msgs, bytes int) {
 	o.counts.Queued -= uint64(msgs)
 	o.bytes -= int64(bytes)
-	if o.counts.Queued <= o.messages/2 && o.bytes <= o.size/2 {
+	o.relay.queued.Add(-int64(bytes))
+	if o.counts.Queued <= o.messages/2 && o.bytes <= o.room()/2 {
 		o.full.Store(false)
 	}
 }

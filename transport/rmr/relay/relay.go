@@ -21,6 +21,8 @@ var ErrStopped = errors.New("RMR relay stopped")
 // Relay forwards messages. Its methods may be called by several goroutines at
 // once.
 type Relay struct {
+	queued atomic.Int64 // bytes in all outboxes
+
 	cfg    Config
 	source []byte // cfg.Source
 	log    complaints

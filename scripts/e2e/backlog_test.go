@@ -1,0 +1,140 @@
+package e2e
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"floe/scripts/floetest"
+	"floe/scripts/peers"
+)
+
+// counting subscribes a real client that ends by itself after so many events.
+func counting(t *testing.T, s peers.Service, topic, mode string, events int) *peers.Subscriber {
+	t.Helper()
+	return peers.Subscribe(t, s, peers.CPP, topic, "--mode", mode, "--identity", mode, "--print", "summary", "--expect", fmt.Sprint(events))
+}
+
+func checkComplete(t *testing.T, sub *peers.Subscriber, topic string, events int) {
+	t.Helper()
+	sub.WaitLine("summary")
+	if got := sub.Summary(topic); got.Count != events || got.Dup+got.Gaps+got.Inversions > 0 {
+		t.Errorf("want %d events, once and in order; got %+v", events, got)
+	}
+}
+
+// publishKiB publishes events of 1 KiB with the numbers from to to-1, and waits until the node has them.
+func publishKiB(t *testing.T, n *floetest.Node, from, to int) {
+	t.Helper()
+	want := mustMetric(t, n, "floe_topic_published_total") + float64(to-from)
+	peers.Publish(t, service(n), peers.CPP, "A", "--mode", "batch", "--size", "1024", "--seq-start", fmt.Sprint(from), "--count", fmt.Sprint(to-from))
+	waitMetric(t, n, func(v float64) bool { return v == want }, "floe_topic_published_total")
+}
+
+func TestPausedSubscribersGetEverythingAcrossARestart(t *testing.T) {
+	t.Parallel()
+	const events = 10_000
+	n := startNode(t, "--queue-memory", "2MiB", "--spool-dir", t.TempDir())
+	n.Must("create", "A")
+	var subs []*peers.Subscriber
+	for _, mode := range []string{"oneway", "batch", "twoway", "ordered"} {
+		subs = append(subs, counting(t, service(n), "A", mode, events))
+	}
+	publishKiB(t, n, 0, 1)
+	waitMetric(t, n, func(v float64) bool { return v == 4 }, "floe_events_delivered_total")
+	for _, sub := range subs {
+		sub.Signal(syscall.SIGSTOP)
+	}
+	publishKiB(t, n, 1, events-100)
+
+	row := regexp.MustCompile(`9898 +10\.\d MiB +[\d.]+ MiB +\w+s +n1 +subscriber ordered of A`)
+	for _, command := range []string{"status", "top"} {
+		if out := n.Must(command); !row.MatchString(out) {
+			t.Errorf("%s does not show the backlog:\n%s", command, out)
+		}
+	}
+	if out := n.Floe("subscribers"); !strings.Contains(out.Stderr, "backlog of ordered: 9899 queued") || strings.Contains(out.Stdout, "backlog") {
+		t.Errorf("subscribers: %v", out)
+	}
+
+	n.Stop()
+	n.Start()
+	n.WaitReady()
+	publishKiB(t, n, events-100, events)
+	for _, sub := range subs {
+		sub.Signal(syscall.SIGCONT)
+		checkComplete(t, sub, "A", events)
+	}
+	waitMetric(t, n, func(v float64) bool { return v == 0 }, "floe_spool_bytes")
+}
+
+// The other cluster freezes with a batch unanswered, and this one restarts meanwhile.
+func TestLinkStoresAndForwardsAcrossARestart(t *testing.T) {
+	t.Parallel()
+	const events = 6000
+	west, east := oneNode(t, "--queue-memory", "2MiB"), oneNode(t)
+	pair(t, west, east)
+	w, e := west.Nodes[0], east.Nodes[0]
+	sub := counting(t, service(e), "B", "oneway", events)
+	publishKiB(t, w, 0, 100)
+	waitMetric(t, w, func(v float64) bool { return v == 100 }, "floe_events_delivered_total")
+	e.Signal(syscall.SIGSTOP)
+	publishKiB(t, w, 100, 5000)
+	w.Stop()
+	if !strings.Contains(w.Log(), "after the next start: 4900") {
+		t.Errorf("not all was saved:\n%s", w.Tail())
+	}
+	w.Start()
+	w.WaitReady()
+	publishKiB(t, w, 5000, events)
+	e.Signal(syscall.SIGCONT)
+	checkComplete(t, sub, "B", events)
+}
+
+func TestStalledSubscribersStayWithinTheMemoryBudget(t *testing.T) {
+	t.Parallel()
+	const budget, events = 64 << 20, 200_000
+	n := startNode(t, "--queue-memory", fmt.Sprint(budget), "--disk-stall", "1m")
+	n.Must("create", "A")
+	for i := range 8 {
+		call(t, service(n), "subscribe", "A", fmt.Sprintf("s%d -o:tcp -h %s -p 1", i, n.IP), "retryCount=-1")
+	}
+	idle := n.RSS()
+	publishKiB(t, n, 0, events)
+	if peak := n.PeakRSS(); peak > idle+budget*3/2 {
+		t.Errorf("resident memory grew from %d to %d MiB", idle>>20, peak>>20)
+	}
+	if queued, disk := mustMetric(t, n, "floe_events_queued"), mustMetric(t, n, "floe_spool_bytes"); queued != 8*events || disk > 1200*events {
+		t.Errorf("%.0f events are queued, with %.0f bytes on disk", queued, disk)
+	}
+}
+
+// The spool shares a small file system with the Raft log.
+func TestFullSpoolLeavesRaftItsDiskSpace(t *testing.T) {
+	floetest.NeedsRoot(t, "a small file system")
+	t.Parallel()
+	const disk, events = 32 << 20, 40_000
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", disk)); err != nil {
+		floetest.Unable(t, "cannot mount: "+err.Error())
+	}
+	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
+	n := startNode(t, "--data", dir, "--queue-memory", "8MiB")
+	n.Must("create", "A")
+	call(t, service(n), "subscribe", "A", "away -o:tcp -h "+n.IP+" -p 1", "retryCount=-1")
+	healthy := counting(t, service(n), "A", "oneway", events)
+	for from := 0; from < events; from += 4000 {
+		publishKiB(t, n, from, from+4000)
+	}
+	checkComplete(t, healthy, "A", events)
+	if used := mustMetric(t, n, "floe_spool_bytes"); used > disk/2 || used < disk/4 {
+		t.Errorf("the spool takes %.0f of %d bytes", used, disk)
+	}
+	n.Must("create", "B")
+	if out := n.Must("status"); !strings.Contains(out, `for subscriber "away" of topic "A"`) {
+		t.Errorf("status does not show the loss:\n%s", out)
+	}
+	n.WaitLog("dropping events from a backlog")
+}

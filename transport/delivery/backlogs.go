@@ -1,0 +1,50 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// BudgetStats describe a [Budget] at one moment. Sizes are in bytes.
+type BudgetStats struct {
+	Memory, MemoryLimit int64
+	// SpoolLimit is the configured size, or less if free disk space is short.
+	Spool, SpoolLimit int64
+	// SpoolErrors counts failed disk operations and corrupt records.
+	SpoolErrors uint64
+	// Backlogs are the queues in which events wait, largest first.
+	Backlogs []Backlog
+}
+
+// Backlog is what waits in one queue.
+type Backlog struct {
+	// Kind, Topic and Name are those of the queue's [Owner].
+	Kind, Topic, Name string
+	Events            int
+	// Bytes is what the events count for, of which SpooledBytes are on disk.
+	Bytes, SpooledBytes int
+	// Age is how long the oldest event has been waiting.
+	Age time.Duration
+}
+
+// Stats returns the budget's use.
+func (b *Budget) Stats() BudgetStats {
+	s := BudgetStats{Spool: b.spool.Used(), SpoolLimit: b.capacity.Load(), SpoolErrors: b.health.errors.Load()}
+	s.Memory, s.MemoryLimit = b.Memory()
+	now := b.Now()
+	for _, q := range b.all() {
+		q.owner.Lock.Lock()
+		if at, found := q.Oldest(); found {
+			s.Backlogs = append(s.Backlogs, Backlog{
+				Kind: q.owner.Kind, Topic: q.owner.Topic, Name: q.owner.Name,
+				Events: q.Waiting(), Bytes: q.Bytes(), SpooledBytes: q.spooled.bytes, Age: time.Duration(max(0, now-at)),
+			})
+		}
+		q.owner.Lock.Unlock()
+	}
+	slices.SortFunc(s.Backlogs, func(a, b Backlog) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Name, b.Name))
+	})
+	return s
+}

@@ -1,0 +1,232 @@
+package delivery
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/delivery/internal/spool"
+)
+
+// DefaultMemory is the default size of a [Budget], in bytes.
+const DefaultMemory = 256 << 20
+
+// BudgetConfig configures a [Budget]. Each zero value has a default.
+type BudgetConfig struct {
+	// Memory is the most bytes that all queues keep in memory; DefaultMemory.
+	Memory int64
+	// SpoolDir is the spool's directory. It is created when it is first needed;
+	// its parent must exist.
+	SpoolDir string
+	// SpoolBytes is the most that the spool holds; 0: nothing is written to it.
+	SpoolBytes int64
+	// Stall is how long a disk operation may take before the spool counts as hung; 5 s.
+	Stall time.Duration
+	// Log gets failures of the spool and drops; nil is silence.
+	Log hclog.Logger
+}
+
+// Owner is how a [Budget] reaches whoever uses a queue.
+type Owner struct {
+	// Kind is "subscriber", "link", "stream" or "node". With Topic and Name, of
+	// which one may be empty, it identifies the queue to operators.
+	Kind, Topic, Name string
+	// Lock guards the queue.
+	Lock sync.Locker
+	// Changed is called, without the lock, after the budget read events back
+	// from the spool or dropped some. It must not block.
+	Changed func()
+	// Dropped, if set, is called under the lock with the tag of each waiting
+	// event that is dropped from memory.
+	Dropped func(tag uint64)
+}
+
+// Budget limits the memory of all event queues of a node together. An event
+// counts once, however many queues hold it. Near the limit the largest backlogs
+// move to the spool; when that takes no more, the largest are dropped from.
+// It runs goroutines only while it has such work. It is safe for concurrent use.
+//
+// Lock order: writing, dropping, an owner's lock, mu.
+type Budget struct {
+	config BudgetConfig
+	start  time.Time
+	spool  *spool.Spool
+
+	used     atomic.Int64 // bytes in memory
+	excess   atomic.Int64 // of used, what is tolerated beyond the limit; see survey
+	alarm    atomic.Int64 // the keeper is woken when used passes it
+	capacity atomic.Int64 // of the spool, given the free space
+	count    atomic.Int64 // queues
+	spooling atomic.Int64 // queues with events in the spool
+
+	keeper, reader worker
+	writes, reads  *lane
+	health         health
+
+	writing  sync.Mutex // held while events are moved to the spool
+	draining bool       // the keeper is on its way down to the low mark
+	writeErr error      // of the last write that failed; stands until retryAt
+	retryAt  time.Time
+	saved    []spool.Backlog // by the last stop, and not resumed yet
+
+	dropping sync.Mutex
+
+	mu     sync.Mutex
+	queues map[*Queue]struct{}
+	made   int
+	toRead []*Queue
+}
+
+// NewBudget returns a budget without queues. One with a spool directory needs
+// [Budget.Open] before its first use and [Budget.Close] after its last.
+func NewBudget(c BudgetConfig) *Budget {
+	if c.Memory <= 0 {
+		c.Memory = DefaultMemory
+	}
+	if c.SpoolDir == "" {
+		c.SpoolBytes = 0
+	}
+	if c.Log == nil {
+		c.Log = hclog.NewNullLogger()
+	}
+	c.Stall = orDuration(c.Stall, 5*time.Second)
+	b := &Budget{config: c, start: time.Now(), queues: map[*Queue]struct{}{}}
+	b.keeper.step, b.reader.step = b.keep, b.readNext
+	b.writes, b.reads, b.health.log = newLane(c.Stall), newLane(c.Stall), c.Log
+	b.spool = spool.New(c.SpoolDir, b.keeper.wake)
+	b.alarm.Store(b.mark(highMark))
+	return b
+}
+
+// Open reads what the last clean stop saved, for [Hub.Resume] to deliver, and
+// deletes what an unclean one left.
+func (b *Budget) Open() error {
+	var found spool.Found
+	if err := b.writes.do(func() (err error) { found, err = b.spool.Load(); return err }, nil); err != nil {
+		return err
+	}
+	b.saved = found.Backlogs
+	if found.Corrupt != nil {
+		b.health.lost(found.Corrupt)
+	} else if found.Discarded > 0 {
+		b.config.Log.Warn("discarding spooled events because the node did not stop cleanly", "bytes", found.Discarded)
+	}
+	_, _ = b.sweep() // a failure is reported, and the node works without the spool
+	b.keeper.wake()
+	return nil
+}
+
+// Close ends the budget's goroutines and unlocks the spool.
+func (b *Budget) Close() {
+	b.keeper.stop()
+	b.reads.abort()
+	b.reader.stop()
+	_ = b.writes.do(func() error { b.spool.Close(); return nil }, nil) // a hung spool is unlocked at exit
+}
+
+// NewQueue returns an empty queue that is charged to the budget until it is closed.
+func (b *Budget) NewQueue(l Limits, owner Owner) *Queue {
+	q := &Queue{limits: l, budget: b, owner: owner}
+	q.sent.budget, q.head.budget, q.tail.budget = b, b, b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.made++
+	q.order, b.queues[q] = b.made, struct{}{}
+	b.count.Store(int64(len(b.queues)))
+	return q
+}
+
+func (b *Budget) remove(q *Queue) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.queues, q)
+	b.count.Store(int64(len(b.queues)))
+}
+
+// all returns the queues.
+func (b *Budget) all() []*Queue {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Keys(b.queues))
+}
+
+// Now is the clock of the queues: Unix nanoseconds that never jump.
+func (b *Budget) Now() int64 { return b.start.UnixNano() + int64(time.Since(b.start)) }
+
+// Memory returns the bytes that queues hold in memory, and the limit.
+func (b *Budget) Memory() (used, limit int64) { return b.used.Load(), b.config.Memory }
+
+// Marks of memory use, in sixteenths of the limit.
+const (
+	lowMark  = 8  // spooling ends
+	highMark = 14 // spooling begins
+	dropMark = 15 // dropping ends
+	fullMark = 16 // publishers wait for the spool; if it takes nothing, dropping begins
+	hardMark = 18 // dropping begins for publishers that cannot wait
+)
+
+func (b *Budget) mark(sixteenths int64) int64 { return b.config.Memory/16*sixteenths + b.excess.Load() }
+
+func (b *Budget) over(sixteenths int64) bool { return b.used.Load() > b.mark(sixteenths) }
+
+func (b *Budget) charge(bytes int) {
+	if b != nil && b.used.Add(int64(bytes)) > b.alarm.Load() {
+		b.keeper.wake()
+	}
+}
+
+func (b *Budget) refund(bytes int) {
+	if b != nil {
+		b.used.Add(-int64(bytes))
+	}
+}
+
+func (b *Budget) retain(ev *Event) {
+	if b != nil && atomic.AddInt32(&ev.refs, 1) == 1 {
+		b.charge(ev.memory())
+	}
+}
+
+func (b *Budget) release(ev *Event) {
+	if b != nil && atomic.AddInt32(&ev.refs, -1) == 0 {
+		b.refund(ev.memory())
+	}
+}
+
+// admit charges for an event that was offered to q. Each queue has a small
+// allowance beyond the limit, so that topics without a backlog are not paced.
+func (b *Budget) admit(ev *Event, q *Queue) {
+	b.retain(ev)
+	if b != nil && b.over(fullMark) && int64(q.tail.memory())*b.count.Load() > b.config.Memory/16 {
+		atomic.StoreInt32(&ev.congested, 1)
+	}
+}
+
+// Pace is called, without locks, after an event was offered to its queues. If
+// the event added to a backlog while memory was full, Pace flushes burst, which
+// may be nil, and waits until the keeper has made room. So a publisher that is
+// faster than the disk slows to the disk's speed and loses nothing.
+func (b *Budget) Pace(ev *Event, burst *Burst) {
+	if atomic.LoadInt32(&ev.congested) == 0 {
+		return
+	}
+	if burst != nil {
+		burst.Flush()
+	}
+	for b.over(fullMark) && b.keeper.await() {
+	}
+}
+
+// enforce is Pace for a publisher that must not wait.
+func (b *Budget) enforce(ev *Event) {
+	if atomic.LoadInt32(&ev.congested) != 0 && b.over(hardMark) {
+		b.shed(fullMark, errSpoolSlow)
+	}
+}

@@ -1,0 +1,347 @@
+package delivery
+
+import (
+	"encoding/binary"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const testMemory = 1 << 20
+
+func openBudget(t *testing.T, c BudgetConfig) *Budget {
+	t.Helper()
+	if c.SpoolDir == "" {
+		c.SpoolDir = filepath.Join(t.TempDir(), "spool")
+	}
+	c.Memory, c.Stall = testMemory, orDuration(c.Stall, time.Minute)
+	b := NewBudget(c)
+	if err := b.Open(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(b.Close)
+	return b
+}
+
+// reader owns a queue, and keeps the numbers of the events that it took.
+type reader struct {
+	sync.Mutex
+	q    *Queue
+	wake chan struct{}
+	got  []int
+}
+
+func newReader(b *Budget, name string, l Limits) *reader {
+	r := &reader{wake: make(chan struct{}, 1)}
+	r.q = b.NewQueue(l, Owner{Kind: "subscriber", Name: name, Lock: r, Changed: func() { nudge(r.wake) }})
+	return r
+}
+
+func numbered(n, size int) *Event {
+	tail := make([]byte, size)
+	binary.BigEndian.PutUint32(tail, uint32(n))
+	return &Event{Tail: tail, Cost: int32(-n)}
+}
+
+func number(ev *Event) int { return int(binary.BigEndian.Uint32(ev.Tail)) }
+
+func offer(b *Budget, ev *Event, to ...*reader) {
+	for _, r := range to {
+		r.Lock()
+		r.q.OfferTagged(ev, b.Now(), uint64(number(ev)%3))
+		r.Unlock()
+	}
+	b.Pace(ev, nil)
+}
+
+// take takes up to most events, and waits for those in the spool.
+func (r *reader) take(t *testing.T, most int) {
+	t.Helper()
+	for most > 0 {
+		r.Lock()
+		ev, tag := r.q.TakeTagged()
+		if ev != nil {
+			r.q.Done(1)
+		}
+		waiting := r.q.Waiting()
+		r.Unlock()
+		switch {
+		case ev != nil:
+			if n := number(ev); tag != uint64(n%3) || ev.Cost != int32(-n) {
+				t.Fatalf("event %d has tag %d and cost %d", n, tag, ev.Cost)
+			}
+			r.got, most = append(r.got, number(ev)), most-1
+		case waiting == 0:
+			return
+		default:
+			select {
+			case <-r.wake:
+			case <-time.After(time.Minute):
+				t.Fatal("spooled events were not read back")
+			}
+		}
+	}
+}
+
+// drain takes everything, and checks the order and that each loss was counted.
+func (r *reader) drain(t *testing.T) (lost int) {
+	t.Helper()
+	r.take(t, 1<<30)
+	r.Lock()
+	defer r.Unlock()
+	c := r.q.Counts()
+	if !slices.IsSorted(r.got) || len(slices.Compact(slices.Clone(r.got))) != len(r.got) {
+		t.Errorf("%s got events twice or out of order", r.q.owner.Name)
+	}
+	if int(c.Offered-c.Lost()) != len(r.got) || c.Queued != 0 || r.q.Bytes() != 0 {
+		t.Errorf("%s got %d events, counted %+v, and has %d bytes left", r.q.owner.Name, len(r.got), c, r.q.Bytes())
+	}
+	return int(c.Lost())
+}
+
+func spoolFiles(b *Budget) []string {
+	files, _ := filepath.Glob(filepath.Join(b.config.SpoolDir, "*.events"))
+	return files
+}
+
+func checkReleased(t *testing.T, b *Budget) {
+	t.Helper()
+	eventually(t, "memory and spool are free", func() bool {
+		s := b.Stats()
+		return s.Memory == 0 && s.Spool == 0 && len(spoolFiles(b)) == 0
+	})
+}
+
+func checkProblem(t *testing.T, b *Budget, want string) {
+	t.Helper()
+	eventually(t, "a problem says: "+want, func() bool { return strings.Contains(strings.Join(b.health.problems(), "\n"), want) })
+}
+
+// flood offers events of 1 KiB to stalled readers, beside one that keeps up.
+func flood(t *testing.T, b *Budget, events int, stalled ...*reader) {
+	t.Helper()
+	healthy := newReader(b, "healthy", Limits{})
+	all := append([]*reader{healthy}, stalled...)
+	for i := range events {
+		offer(b, numbered(i, 1024), all...)
+		if used, limit := b.Memory(); used > limit*5/4 {
+			t.Fatalf("%d bytes in memory, the limit is %d", used, limit)
+		}
+		healthy.Lock()
+		if healthy.q.spooled.events > 0 {
+			t.Error("a receiver that keeps up has events on disk")
+		}
+		healthy.Unlock()
+		if i%8 == 0 {
+			healthy.take(t, 8)
+		}
+	}
+	if lost := healthy.drain(t); lost > 0 {
+		t.Errorf("a receiver that keeps up lost %d events", lost)
+	}
+}
+
+func readers(b *Budget, n int) (all []*reader) {
+	for range n {
+		all = append(all, newReader(b, "stalled", Limits{}))
+	}
+	return all
+}
+
+func TestSharedEventCountsOnceInMemory(t *testing.T) {
+	b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
+	flood(t, b, 600, readers(b, 8)...)
+	if _, err := os.Stat(b.config.SpoolDir); err == nil || b.Stats().Memory < 600<<10 {
+		t.Errorf("600 KiB for 8 receivers should stay in memory: %+v", b.Stats())
+	}
+}
+
+func TestBacklogsOverflowToOneCopyOnDisk(t *testing.T) {
+	for _, n := range []int{1, 40} {
+		b := openBudget(t, BudgetConfig{SpoolBytes: 6 << 20})
+		stalled := readers(b, n)
+		flood(t, b, 4096, stalled...)
+		if s := b.Stats(); s.Spool < 3<<20 || len(s.Backlogs) != n || s.Backlogs[0].Events != 4096 || s.Backlogs[0].Age <= 0 {
+			t.Errorf("%d receivers: %+v", n, s)
+		}
+		for _, r := range stalled {
+			if lost := r.drain(t); lost > 0 {
+				t.Fatalf("one of %d receivers lost %d events", n, lost)
+			}
+		}
+		checkReleased(t, b)
+	}
+}
+
+func TestRandomUseLosesNothing(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
+	all := readers(b, 5)
+	for i := range 20_000 {
+		size := 4 + random.IntN(1000)
+		if random.IntN(4000) == 0 {
+			size = 2 * testMemory
+		}
+		offer(b, numbered(i, size), all[random.IntN(3):]...)
+		switch r := all[random.IntN(len(all))]; random.IntN(100) {
+		case 0:
+			r.take(t, random.IntN(500))
+		case 1:
+			r.Lock()
+			r.q.Return(r.q.Take(nil, 100, 1<<15), 0)
+			r.Unlock()
+		}
+	}
+	for _, r := range all {
+		if lost := r.drain(t); lost > 0 {
+			t.Errorf("%d events lost", lost)
+		}
+	}
+	checkReleased(t, b)
+}
+
+func TestLargestBacklogLosesWhenTheSpoolTakesNothing(t *testing.T) {
+	for name, test := range map[string]struct {
+		config   BudgetConfig
+		sabotage func(t *testing.T, dir string)
+		kept     int
+		problem  string
+	}{
+		"off":     {kept: 700, problem: "the spool is off"},
+		"full":    {config: BudgetConfig{SpoolBytes: 2 << 20}, kept: 2400, problem: "the spool are full"},
+		"failing": {BudgetConfig{SpoolBytes: 1 << 30}, func(_ *testing.T, dir string) { os.WriteFile(dir, nil, 0o600) }, 700, "not a directory"},
+		"hung":    {BudgetConfig{SpoolBytes: 1 << 30, Stall: 500 * time.Millisecond}, hang, 700, "does not respond"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := openBudget(t, test.config)
+			if test.sabotage != nil {
+				test.sabotage(t, b.config.SpoolDir)
+			}
+			small, large := newReader(b, "small", Limits{}), readers(b, 2)
+			for i := range 30 {
+				offer(b, numbered(i, 1024), small)
+			}
+			flood(t, b, 6000, large...)
+			if used := b.Stats().Spool; used > test.config.SpoolBytes {
+				t.Errorf("the spool holds %d bytes", used)
+			}
+			for _, r := range large {
+				if lost := r.drain(t); lost == 0 || len(r.got) < test.kept || r.got[0] != lost {
+					t.Errorf("got %d events from number %d on, want the newest %d or more", len(r.got), r.got[0], test.kept)
+				}
+			}
+			if lost := small.drain(t); lost > 0 {
+				t.Errorf("the small backlog lost %d events", lost)
+			}
+			checkProblem(t, b, test.problem)
+		})
+	}
+}
+
+// hang makes the spool's first file a pipe that nobody reads until the test ends.
+func hang(t *testing.T, dir string) {
+	path := filepath.Join(dir, "0000000000000001.events")
+	os.Mkdir(dir, 0o700)
+	if err := syscall.Mkfifo(path, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if pipe, err := os.Open(path); err == nil {
+			io.Copy(io.Discard, pipe)
+			pipe.Close()
+		}
+	})
+}
+
+func TestCorruptSpoolLosesOnlyWhatIsCorrupt(t *testing.T) {
+	overwrite := func(at int64) func(string) error {
+		return func(path string) error {
+			f, err := os.OpenFile(path, os.O_WRONLY, 0)
+			if err == nil {
+				defer f.Close()
+				_, err = f.WriteAt([]byte{0xff}, at)
+			}
+			return err
+		}
+	}
+	for name, test := range map[string]struct {
+		damage func(path string) error
+		lost   int // a file holds 60 records of 1052 bytes
+	}{
+		"payload":   {overwrite(10*1052 + 500), 1},
+		"length":    {overwrite(10*1052 + 7), 50},
+		"truncated": {func(path string) error { return os.Truncate(path, 20*1052+9) }, 40},
+		"deleted":   {os.Remove, 60},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
+			r := newReader(b, "stalled", Limits{})
+			flood(t, b, 1500, r)
+			path := spoolFiles(b)[1]
+			if err := test.damage(path); err != nil {
+				t.Fatal(err)
+			}
+			if lost := r.drain(t); lost != test.lost || b.Stats().SpoolErrors != 1 {
+				t.Errorf("%d events lost, want %d; %+v", lost, test.lost, b.Stats())
+			}
+			checkProblem(t, b, path)
+			checkReleased(t, b)
+		})
+	}
+}
+
+func TestLimitsCoverTheSpool(t *testing.T) {
+	for _, l := range []Limits{{Events: 2000}, {Bytes: 2000 * (1024 + eventOverhead)}} {
+		b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
+		r := newReader(b, "stalled", l)
+		flood(t, b, 3010, r)
+		if lost := r.drain(t); lost != 1010 || r.got[0] != 1010 {
+			t.Errorf("%+v: %d lost, first is %d", l, lost, r.got[0])
+		}
+		checkReleased(t, b)
+	}
+}
+
+func TestEventsBeingSentLeaveMemoryForOthers(t *testing.T) {
+	b := openBudget(t, BudgetConfig{})
+	for _, r := range readers(b, 3) {
+		offer(b, numbered(0, testMemory), r)
+		r.Lock()
+		if len(r.q.Take(nil, 1, 0)) != 1 {
+			t.Error("an event of the budget's size does not fit an empty queue")
+		}
+		r.Unlock()
+	}
+	r := newReader(b, "healthy", Limits{})
+	for i := range 100 {
+		offer(b, numbered(i, 1024), r)
+	}
+	b.keeper.await()
+	if lost := r.drain(t); lost > 0 {
+		t.Errorf("%d events lost", lost)
+	}
+}
+
+func TestEventBeingSentIsNotInTheQueue(t *testing.T) {
+	for policy, want := range map[Policy][]int{DropOldest: {0, 7, 8, 9}, RemoveSubscriber: {0, 1, 2, 3}} {
+		q := NewQueue(Limits{Events: 3, Policy: policy})
+		q.window = 1
+		for i := range 10 {
+			q.Offer(numbered(i, 4), 0)
+		}
+		var got []int
+		for _, ev := range q.Take(nil, 10, 100) {
+			got = append(got, number(ev))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("policy %d: got %v, want %v", policy, got, want)
+		}
+	}
+}

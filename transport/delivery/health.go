@@ -1,0 +1,97 @@
+package delivery
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+const (
+	// lossShown and failureShown are how long a loss of events and a failure of
+	// the spool stay among the problems. A lasting failure recurs every second.
+	lossShown    = 10 * time.Minute
+	failureShown = 10 * time.Second
+	// logEvery limits how often each of the two is logged.
+	logEvery = 10 * time.Second
+)
+
+// health records what went wrong with a budget, for the log and the status.
+type health struct {
+	log    hclog.Logger
+	errors atomic.Uint64 // failed operations of the spool
+
+	mu            sync.Mutex
+	failure, loss incident
+	events        int // dropped since the losses began
+}
+
+// incident is the latest problem of one kind.
+type incident struct {
+	text       string
+	at, logged time.Time
+}
+
+// note records a problem, and reports whether it is time to log it.
+func (i *incident) note(text string) bool {
+	i.text, i.at = text, time.Now()
+	due := i.at.Sub(i.logged) >= logEvery
+	if due {
+		i.logged = i.at
+	}
+	return due
+}
+
+// failed records a failed disk operation that lost nothing by itself.
+func (h *health) failed(err error) {
+	h.errors.Add(1)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.failure.note(fmt.Sprintf("the spool is failing, so backlogs are limited to memory: %v", err)) {
+		h.log.Warn("spool operation failed", "error", err)
+	}
+}
+
+// lost records that the saved backlogs cannot be delivered.
+func (h *health) lost(err error) {
+	h.errors.Add(1)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.loss.note(fmt.Sprintf("the backlogs saved at the last stop are lost: %v", err))
+	h.log.Error("the backlogs saved at the last stop are lost", "error", err)
+}
+
+// dropped records that the budget dropped n events of a queue.
+func (h *health) dropped(from *Owner, n int, cause error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Since(h.loss.at) > lossShown {
+		h.events = 0
+	}
+	h.events += n
+	if h.loss.note(fmt.Sprintf("%d queued events were dropped, most recently at %s for %s: %v",
+		h.events, time.Now().UTC().Format(time.RFC3339), from.describe(), cause)) {
+		h.log.Warn("dropping events from a backlog", "kind", from.Kind, "topic", from.Topic, "receiver", from.Name, "dropped", h.events, "cause", cause)
+	}
+}
+
+func (o *Owner) describe() string {
+	if o.Kind == "node" {
+		return fmt.Sprintf("node %q", o.Name)
+	}
+	return fmt.Sprintf("%s %q of topic %q", o.Kind, o.Name, o.Topic)
+}
+
+func (h *health) problems() (problems []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Since(h.failure.at) < failureShown {
+		problems = append(problems, h.failure.text)
+	}
+	if time.Since(h.loss.at) < lossShown {
+		problems = append(problems, h.loss.text)
+	}
+	return problems
+}

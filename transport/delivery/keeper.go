@@ -1,0 +1,174 @@
+package delivery
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"time"
+)
+
+// Why events could not move to the spool.
+var (
+	errSpoolOff  = errors.New("queue memory is full and the spool is off")
+	errSpoolFull = errors.New("queue memory and the spool are full")
+	errSpoolSlow = errors.New("queue memory is full and RMR messages arrive faster than the spool is written")
+	errDiskLow   = errors.New("the spool takes more than half of the free disk space")
+	errNoFit     = errors.New("queue memory is full and the events do not fit in the spool")
+)
+
+const (
+	// recheck is how often free space is measured while the spool holds
+	// anything, and how soon a failed spool is tried again.
+	recheck = time.Second
+	// lagging is the age of its oldest event from which a receiver counts as not keeping up.
+	lagging = 2 * time.Second
+)
+
+// keep is one step of the keeper, which holds the queues within the budget.
+func (b *Budget) keep() time.Duration {
+	b.writing.Lock()
+	defer b.writing.Unlock()
+	b.alarm.Store(math.MaxInt64)
+	if b.excess.Load() > 0 {
+		b.survey()
+	}
+	b.draining = b.over(highMark) || b.draining && b.over(lowMark)
+	allowed, err := b.sweep()
+	if err == nil && b.spool.Used() > allowed && b.spooling.Load() > 0 {
+		b.dropLargest(onDisk, errDiskLow, func() bool { return b.spool.Used() <= allowed })
+		return 0
+	}
+	if !b.draining {
+		return b.sleep(highMark)
+	}
+	if err == nil {
+		err = b.spillLargest()
+	}
+	switch {
+	case err == nil:
+	case !b.over(fullMark):
+		return b.sleep(fullMark)
+	case errors.Is(err, errSpoolFull):
+		b.evict()
+	default:
+		b.shed(dropMark, err)
+	}
+	return 0
+}
+
+// sleep sets the alarm, and returns when the keeper's next step is due without it.
+func (b *Budget) sleep(mark int64) time.Duration {
+	b.alarm.Store(b.mark(mark))
+	switch {
+	case b.over(mark):
+		return 0
+	case !b.spool.Empty() || b.excess.Load() > 0 || b.draining && b.config.SpoolBytes > 0:
+		return recheck
+	}
+	return rested
+}
+
+// sweep deletes drained files, and returns how much the free space allows the spool.
+func (b *Budget) sweep() (int64, error) {
+	if b.config.SpoolBytes == 0 && b.spool.Empty() {
+		return 0, errSpoolOff
+	}
+	var allowed int64
+	if err := b.writes.do(func() (err error) { allowed, err = b.spool.Sweep(); return err }, nil); err != nil {
+		b.health.failed(err)
+		return 0, err
+	}
+	b.capacity.Store(min(allowed, b.config.SpoolBytes))
+	return allowed, nil
+}
+
+// load is the size of one queue at one moment.
+type load struct {
+	queue                   *Queue
+	movable, spooled, total int
+	behind                  bool
+}
+
+func inMemory(l load) int { return l.movable }
+func onDisk(l load) int   { return l.spooled }
+func overall(l load) int  { return l.total }
+
+// survey returns the queues that have events to spool or to drop.
+//
+// Events that are being sent can be neither. If they take more than three quarters
+// of the budget, the marks rise by the excess: otherwise enough stalled
+// connections would leave no memory for receivers that keep up.
+func (b *Budget) survey() []load {
+	var loads []load
+	fixed, now := b.used.Load(), b.Now()
+	held := int64(0)
+	for _, q := range b.all() {
+		q.owner.Lock.Lock()
+		l := load{queue: q, movable: q.movable(), spooled: q.spooled.bytes, total: q.Bytes()}
+		at, _ := q.Oldest()
+		q.owner.Lock.Unlock()
+		if l.movable > 0 || l.spooled > 0 {
+			l.behind = l.spooled > 0 || time.Duration(now-at) > lagging
+			loads = append(loads, l)
+			held += int64(l.movable)
+		}
+	}
+	fixed = min(fixed, b.used.Load()) - held - held/4 // the allocator rounds sizes up
+	b.excess.Store(max(0, fixed-b.config.Memory/4*3))
+	return loads
+}
+
+// movable returns the memory of the events that the budget may spool or drop.
+// An event that an idle sender is about to take is not among them.
+func (q *Queue) movable() int {
+	if q.counts.Queued <= 1 {
+		return 0
+	}
+	return q.tail.memory()
+}
+
+// largest keeps the loads that have at least that share of the largest size,
+// largest first.
+func largest(loads []load, size func(load) int, share float64) []load {
+	most := 1
+	for _, l := range loads {
+		most = max(most, size(l))
+	}
+	loads = slices.DeleteFunc(loads, func(l load) bool { return float64(size(l)) < share*float64(most) })
+	slices.SortFunc(loads, func(a, b load) int {
+		return cmp.Or(cmp.Compare(size(b), size(a)), cmp.Compare(a.queue.order, b.queue.order))
+	})
+	return loads
+}
+
+// spillLargest moves one file's worth of each of the largest backlogs to the
+// spool. Receivers that keep up are spared while others have enough to give.
+func (b *Budget) spillLargest() error {
+	loads := b.survey()
+	behind := 0
+	for _, l := range loads {
+		if l.behind {
+			behind += l.movable
+		}
+	}
+	if int64(behind) > b.config.Memory/16 {
+		loads = slices.DeleteFunc(loads, func(l load) bool { return !l.behind })
+	} else if !b.over(highMark) {
+		b.draining = false
+		return nil
+	}
+	loads = largest(loads, inMemory, 0.5)
+	// Queues of one topic hold the same events, and share files if they go in turn.
+	slices.SortFunc(loads, func(a, b load) int {
+		return cmp.Or(cmp.Compare(a.queue.owner.Topic, b.queue.owner.Topic), cmp.Compare(a.queue.order, b.queue.order))
+	})
+	var batch []slot
+	for _, l := range loads {
+		if err := b.spill(l.queue, &batch); err != nil || !b.over(lowMark) {
+			return err
+		}
+		b.keeper.report()
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package delivery
+
+import (
+	"errors"
+	"syscall"
+	"time"
+
+	"floe/transport/delivery/internal/spool"
+)
+
+const (
+	// minRead and maxRead limit how much of one backlog is read at once.
+	minRead = 4 << 10
+	maxRead = 512 << 10
+	// readPatience is how long the read of a large event waits for memory. It
+	// then goes ahead, since stalled connections may hold that memory for long.
+	readPatience = 100 * time.Millisecond
+)
+
+// readSize shares a small part of the budget among the spooled backlogs.
+func (b *Budget) readSize() int64 {
+	return min(max(b.config.Memory/32/max(1, b.spooling.Load()), minRead), maxRead)
+}
+
+// requestRead has the start of a queue's spooled events read back.
+func (b *Budget) requestRead(q *Queue) {
+	b.mu.Lock()
+	b.toRead = append(b.toRead, q)
+	b.mu.Unlock()
+	b.reader.wake()
+}
+
+// readNext is one step of the reader: it serves the queue that asked first.
+func (b *Budget) readNext() time.Duration {
+	b.mu.Lock()
+	if len(b.toRead) == 0 {
+		b.toRead = nil
+		b.mu.Unlock()
+		return rested
+	}
+	q := b.toRead[0]
+	b.mu.Unlock()
+	if err := b.read(q); err != nil {
+		b.health.failed(err)
+		return recheck
+	}
+	b.mu.Lock()
+	b.toRead = b.toRead[1:]
+	b.mu.Unlock()
+	return 0
+}
+
+// read reads events back into a queue, and drops those that are unreadable. An
+// error means that the read should be tried again later.
+func (b *Budget) read(q *Queue) error {
+	q.owner.Lock.Lock()
+	if q.spooled.events == 0 {
+		q.spooled.reading = false
+		q.owner.Lock.Unlock()
+		q.owner.Changed()
+		return nil
+	}
+	run, size := q.spooled.runs[0], b.readSize()
+	extent, large := run.Extent, int64(run.Bytes/run.Events) > size
+	q.owner.Lock.Unlock()
+
+	for began := time.Now(); large && b.used.Load() > b.config.Memory && time.Since(began) < readPatience; {
+		time.Sleep(time.Millisecond)
+	}
+	var records []spool.Record
+	err := b.reads.do(func() (err error) { records, err = extent.Read(size); return err }, nil)
+	if errors.Is(err, errHung) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+		return err
+	}
+	b.giveUp(q, err, func(q *Queue) {
+		q.spooled.reading = false
+		switch {
+		case run.Events == 0: // dropped meanwhile
+		case err == nil:
+			q.readBack(records)
+		default:
+			corrupt := new(spool.CorruptError)
+			errors.As(err, &corrupt)
+			q.skipUnreadable(corrupt.Next)
+			b.health.errors.Add(1)
+		}
+	})
+	return nil
+}

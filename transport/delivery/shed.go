@@ -1,0 +1,74 @@
+package delivery
+
+// shed drops the oldest events in memory, from the backlogs that have most
+// there, until memory use is down to the mark. What they have in the spool
+// stays: dropping it would free no memory.
+func (b *Budget) shed(mark int64, cause error) {
+	b.dropFrom(inMemory, cause, (*Queue).dropMovable, func() bool { return !b.over(mark) })
+}
+
+// evict drops the oldest events of the largest backlogs until that has freed a
+// file of the spool, or enough memory.
+func (b *Budget) evict() {
+	disk, memory := b.spool.Used(), b.used.Load()-b.config.Memory/16
+	b.dropLargest(overall, errSpoolFull, func() bool { return b.spool.Used() < disk || b.used.Load() < memory })
+}
+
+func (b *Budget) dropLargest(size func(load) int, cause error, enough func() bool) {
+	b.dropFrom(size, cause, (*Queue).dropOldest, enough)
+}
+
+// dropFrom calls drop on the largest queues until that is enough. Queues of
+// nearly equal size take turns, since a shared event is freed by the last.
+func (b *Budget) dropFrom(size func(load) int, cause error, drop func(*Queue), enough func() bool) {
+	b.dropping.Lock()
+	defer b.dropping.Unlock()
+	for {
+		loads := largest(b.survey(), size, 15.0/16)
+		if len(loads) == 0 {
+			return
+		}
+		for _, l := range loads {
+			if enough() {
+				return
+			}
+			b.giveUp(l.queue, cause, drop)
+		}
+	}
+}
+
+// giveUp calls drop under the queue's lock, applies the queue's policy, and
+// reports the loss.
+func (b *Budget) giveUp(q *Queue, cause error, drop func(*Queue)) {
+	q.owner.Lock.Lock()
+	before := q.Waiting()
+	if drop(q); q.Waiting() < before && q.limits.Policy == RemoveSubscriber {
+		q.overrun = true
+		q.Clear(QueueFull)
+	}
+	dropped := before - q.Waiting()
+	q.owner.Lock.Unlock()
+	if dropped > 0 {
+		b.health.dropped(&q.owner, dropped, cause)
+	}
+	q.owner.Changed()
+}
+
+// dropMovable drops the oldest sixteenth of the tail.
+func (q *Queue) dropMovable() {
+	for keep := q.tail.bytes / 16 * 15; q.movable() > 0 && q.tail.bytes > keep; {
+		q.dropFront(&q.tail, QueueFull)
+	}
+}
+
+// dropOldest drops the oldest run, or some of the tail if nothing is spooled.
+func (q *Queue) dropOldest() {
+	if q.spooled.events == 0 {
+		q.dropMovable()
+		return
+	}
+	for q.head.n > 0 {
+		q.dropFront(&q.head, QueueFull)
+	}
+	q.dropSpooled(q.spooled.runs[0].Events, QueueFull)
+}

@@ -1,0 +1,192 @@
+package delivery
+
+import (
+	"sync/atomic"
+	"time"
+
+	"floe/transport/delivery/internal/spool"
+)
+
+const (
+	// maxFile is the size at which a file of the spool ends.
+	maxFile = 4 << 20
+	// minShared is the shortest stretch of another queue's file that is referred
+	// to. Shorter ones are written again, to keep the list of runs small.
+	minShared = 8 << 10
+)
+
+// location is where an event is in the spool.
+type location struct {
+	file   *spool.File
+	offset int64
+	tag    uint64
+}
+
+// spill moves the oldest events of a queue's tail to the spool. They stay in
+// the queue during the write, so a hung disk does not hold up their delivery.
+// scratch is memory to be used again.
+func (b *Budget) spill(q *Queue, scratch *[]slot) error {
+	q.owner.Lock.Lock()
+	*scratch = b.fileOf(&q.tail, (*scratch)[:0])
+	batch, popped := *scratch, q.tail.popped
+	q.owner.Lock.Unlock()
+
+	runs, err := b.store(batch)
+	if err != nil {
+		*scratch = nil // a hung write still reads it
+		return err
+	}
+
+	q.owner.Lock.Lock()
+	defer q.owner.Lock.Unlock()
+	gone := q.tail.popped - popped // taken or dropped meanwhile
+	for _, r := range runs {
+		for ; gone > 0 && r.Events > 0; gone-- {
+			ev := batch[0].ev
+			r.From, r.Events, r.Bytes = r.From+spool.Size(len(ev.Tail)), r.Events-1, r.Bytes-ev.size()
+			batch = batch[1:]
+		}
+		if r.Events == 0 {
+			r.File.Release()
+			continue
+		}
+		r.At = q.tail.front().at
+		for range r.Events {
+			b.release(q.tail.popFront().ev)
+		}
+		q.appendRun(r)
+	}
+	return nil
+}
+
+// fileOf appends the first events of d that fill a file, at least one.
+func (b *Budget) fileOf(d *deque, batch []slot) []slot {
+	room := min(maxFile, b.config.Memory/16, b.capacity.Load()/16)
+	for s := range d.all() {
+		if room -= int64(s.ev.size()); room < 0 && len(batch) > 0 {
+			break
+		}
+		batch = append(batch, s)
+	}
+	return batch
+}
+
+// store returns runs that hold the batch, in order. Events that are in the
+// spool for another queue are referred to; the others go to one new file.
+func (b *Budget) store(batch []slot) ([]*spool.Run, error) {
+	var runs []*spool.Run
+	var fresh [][]slot
+	size := int64(0)
+	for rest := batch; len(rest) > 0; {
+		var r *spool.Run
+		if len(runs) == 0 || shareable(rest) {
+			r = sharedRun(rest)
+		}
+		if r == nil {
+			r = &spool.Run{Extent: spool.Extent{From: size, To: size}, At: rest[0].at}
+			for extend(r, rest[0].ev); r.Events < len(rest) && !shareable(rest[r.Events:]); {
+				extend(r, rest[r.Events].ev)
+			}
+			fresh, size = append(fresh, rest[:r.Events]), r.To
+		}
+		runs, rest = append(runs, r), rest[r.Events:]
+	}
+	if size == 0 {
+		return runs, nil
+	}
+	file, err := b.write(fresh, size)
+	for _, r := range runs {
+		if err != nil && r.File != nil {
+			r.File.Release()
+		} else if err == nil && r.File == nil && file.Retain() {
+			r.File = file
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	locate(fresh, file)
+	file.Release()
+	return runs, nil
+}
+
+func extend(r *spool.Run, ev *Event) {
+	r.To += spool.Size(len(ev.Tail))
+	r.Events++
+	r.Bytes += ev.size()
+}
+
+// storedRun returns the longest start of batch that is in one piece in the
+// spool, or as much of it as passes limit bytes. It takes no reference.
+func storedRun(batch []slot, limit int) (r spool.Run) {
+	first := batch[0].ev.stored
+	if first == nil || !first.file.Live() {
+		return r
+	}
+	r = spool.Run{Extent: spool.Extent{File: first.file, From: first.offset, To: first.offset}, At: batch[0].at}
+	for _, s := range batch {
+		if at := s.ev.stored; at == nil || *at != (location{r.File, r.To, s.tag}) || r.Bytes >= limit {
+			break
+		}
+		extend(&r, s.ev)
+	}
+	return r
+}
+
+// shareable tells whether enough at the start of batch is in the spool.
+func shareable(batch []slot) bool {
+	r := storedRun(batch, minShared)
+	return r.Bytes >= minShared || r.Events == len(batch)
+}
+
+// sharedRun refers to the start of batch in the spool; nil if it must be written.
+func sharedRun(batch []slot) *spool.Run {
+	if r := storedRun(batch, maxFile); r.Events > 0 && r.File.Retain() {
+		return &r
+	}
+	return nil
+}
+
+// locate notes where events were written, for the other queues that hold them.
+func locate(written [][]slot, file *spool.File) {
+	offset := int64(0)
+	for _, part := range written {
+		for _, s := range part {
+			if atomic.LoadInt32(&s.ev.refs) > 1 {
+				s.ev.stored = &location{file, offset, s.tag}
+			}
+			offset += spool.Size(len(s.ev.Tail))
+		}
+	}
+}
+
+// write makes a file of the events, which take size bytes there.
+func (b *Budget) write(parts [][]slot, size int64) (*spool.File, error) {
+	switch need, capacity := spool.Footprint(size), b.capacity.Load(); {
+	case b.config.SpoolBytes == 0:
+		return nil, errSpoolOff
+	case need > capacity:
+		return nil, errNoFit
+	case need > capacity-b.spool.Used():
+		return nil, errSpoolFull
+	case time.Now().Before(b.retryAt):
+		return nil, b.writeErr
+	}
+	records := func(yield func(spool.Record) bool) {
+		for _, part := range parts {
+			for _, s := range part {
+				if !yield(spool.Record{At: s.at, Tag: s.tag, Cost: s.ev.Cost, Data: s.ev.Tail}) {
+					return
+				}
+			}
+		}
+	}
+	var file *spool.File
+	err := b.writes.do(func() (err error) { file, err = b.spool.Write(records); return err }, func() { file.Release() })
+	if err != nil {
+		b.writeErr, b.retryAt = err, time.Now().Add(recheck)
+		b.health.failed(err)
+		return nil, err
+	}
+	return file, nil
+}

@@ -1,0 +1,97 @@
+package delivery
+
+import "floe/transport/delivery/internal/spool"
+
+// runBytes is the memory that a queue takes for each of its runs.
+const runBytes = 80
+
+// spooled is the part of a queue that is on disk.
+type spooled struct {
+	runs          []*spool.Run // oldest first; none is empty
+	events, bytes int
+	reading       bool // the reader has been asked for the first run
+}
+
+// appendRun adds events after those in the spool. It takes over the run's
+// reference to its file.
+func (q *Queue) appendRun(r *spool.Run) {
+	s := &q.spooled
+	s.events += r.Events
+	s.bytes += r.Bytes
+	if len(s.runs) == 0 {
+		q.budget.spooling.Add(1)
+	}
+	s.runs = append(s.runs, r)
+	q.budget.charge(runBytes)
+}
+
+// shrinkRun takes events off the first run, and removes it once it is empty.
+func (q *Queue) shrinkRun(events, bytes int) {
+	s := &q.spooled
+	r := s.runs[0]
+	if r.Events -= events; r.Events == 0 || bytes > r.Bytes {
+		bytes = r.Bytes
+	}
+	r.Bytes -= bytes
+	s.events -= events
+	s.bytes -= bytes
+	if r.Events > 0 {
+		return
+	}
+	r.File.Release()
+	q.budget.refund(runBytes)
+	s.runs[0] = nil
+	if s.runs = s.runs[1:]; len(s.runs) == 0 {
+		s.runs = nil
+		q.budget.spooling.Add(-1)
+	}
+}
+
+// dropSpooled drops n events of the first run without reading them. Each is
+// taken to be of the run's average size.
+func (q *Queue) dropSpooled(n int, reason Reason) {
+	r := q.spooled.runs[0]
+	r.Skip += n
+	q.shrinkRun(n, r.Bytes/r.Events*n)
+	q.drop(n, reason)
+}
+
+// readAhead has more events read back when few are left in memory.
+func (q *Queue) readAhead() {
+	if s := &q.spooled; s.events > 0 && !s.reading && int64(q.head.bytes) < q.budget.readSize()/2 {
+		s.reading = true
+		q.budget.requestRead(q)
+	}
+}
+
+// readBack moves the records at the start of the first run into memory.
+func (q *Queue) readBack(records []spool.Record) {
+	r := q.spooled.runs[0]
+	events := make([]Event, len(records))
+	for i := 0; i < len(records) && r.Events > 0; i++ {
+		record, ev := &records[i], &events[i]
+		r.From, r.At = r.From+spool.Size(len(record.Data)), record.At
+		if r.Skip > 0 {
+			r.Skip--
+			continue
+		}
+		ev.Tail, ev.Cost = record.Data, record.Cost
+		q.budget.retain(ev)
+		q.head.pushBack(slot{ev, record.At, record.Tag})
+		q.shrinkRun(1, ev.size())
+	}
+}
+
+// skipUnreadable gives up the first record of the first run and continues at
+// the offset next. With next 0 it gives up the whole run.
+func (q *Queue) skipUnreadable(next int64) {
+	r := q.spooled.runs[0]
+	if next == 0 {
+		q.dropSpooled(r.Events, QueueFull)
+		return
+	}
+	if r.Skip == 0 {
+		q.dropSpooled(1, QueueFull)
+	}
+	r.From, r.Skip = next, r.Skip-1
+}
