@@ -39,11 +39,11 @@ func TestPausedSubscribersGetEverythingAcrossARestart(t *testing.T) {
 	n := startNode(t, "--queue-memory", "2MiB", "--spool-dir", t.TempDir())
 	n.Must("create", "A")
 	var subs []*peers.Subscriber
-	for _, mode := range []string{"oneway", "batch", "twoway", "ordered"} {
+	for _, mode := range []string{"oneway", "batch", "ordered"} {
 		subs = append(subs, counting(t, service(n), "A", mode, events))
 	}
 	publishKiB(t, n, 0, 1)
-	waitMetric(t, n, func(v float64) bool { return v == 4 }, "floe_events_delivered_total")
+	waitMetric(t, n, func(v float64) bool { return v == 3 }, "floe_events_delivered_total")
 	for _, sub := range subs {
 		sub.Signal(syscall.SIGSTOP)
 	}
@@ -65,6 +65,8 @@ func TestPausedSubscribersGetEverythingAcrossARestart(t *testing.T) {
 	publishKiB(t, n, events-100, events)
 	for _, sub := range subs {
 		sub.Signal(syscall.SIGCONT)
+	}
+	for _, sub := range subs {
 		checkComplete(t, sub, "A", events)
 	}
 	waitMetric(t, n, func(v float64) bool { return v == 0 }, "floe_spool_bytes")

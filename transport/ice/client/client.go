@@ -42,8 +42,9 @@ func New(config Config) *Client {
 }
 
 // Close waits until outstanding requests are answered or ctx ends, closes
-// all connections gracefully and returns when everything has ended, which is
-// two seconds after ctx at the latest. Senders should be closed before.
+// all connections gracefully and returns when everything has ended: within
+// [FarewellTime], and soon after ctx's deadline. Senders should be closed, or
+// their hub suspended, before.
 func (c *Client) Close(ctx context.Context) {
 	c.mu.Lock()
 	c.closed = true
@@ -53,7 +54,11 @@ func (c *Client) Close(ctx context.Context) {
 		conn.retire()
 	}
 	c.stop()
-	force := time.AfterFunc(FarewellTime, c.cut)
+	grace := FarewellTime
+	if deadline, ok := ctx.Deadline(); ok {
+		grace = min(grace, max(time.Until(deadline), 100*time.Millisecond))
+	}
+	force := time.AfterFunc(grace, c.cut)
 	defer force.Stop()
 	c.wg.Wait()
 }

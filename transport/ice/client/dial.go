@@ -22,6 +22,7 @@ func (c *Client) dial(a address) (*conn, error) {
 	if a.datagram() {
 		return newConn(c, a, raw, raw), nil
 	}
+	limitUnsent(raw)
 	nc := raw
 	if a.kind != proto.EndpointTCP {
 		nc = steadyConn{raw, c.config.SendTimeout}

@@ -26,6 +26,7 @@ type line struct {
 	spot       place
 	conn       *conn
 	target     []byte // identity and facet, encoded
+	orphan     orphan
 	connecting bool
 	closed     bool
 	losses     int // connections lost since anything was sent
@@ -64,6 +65,7 @@ func (l *line) leave() {
 
 // connect finds a connection and joins it; it runs in its own goroutine.
 func (l *line) connect() {
+	l.awaitOrphan()
 	conn, target, err := l.find()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,7 +80,7 @@ func (l *line) connect() {
 		l.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
 		return
 	}
-	l.conn, l.target = conn, target
+	l.conn, l.target, l.orphan = conn, target, orphan{}
 	if l.awaitsAcks {
 		l.receiver.AwaitAcks(conn.unacked.refresh)
 	}

@@ -347,6 +347,9 @@ func (s *subscriber) lost(c *conn, cause error) {
 		return
 	}
 	s.conn = nil
+	if errors.Is(cause, ErrClosed) {
+		s.orphan = orphanOf(c)
+	}
 	doubtful := s.sortOut(errors.Is(cause, errPeerClosed))
 	if s.closed {
 		return

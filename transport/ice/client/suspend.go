@@ -39,3 +39,18 @@ func (s *link) Resume(held []*delivery.Event, note []byte) {
 	}
 	s.flight, s.repeat = held, len(held) > 0
 }
+
+// Suspend implements [delivery.Resumable].
+func (s *subscriber) Suspend() (held []*delivery.Event, note []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	note, _ = json.Marshal(s.orphan) // addresses cannot fail
+	return nil, note
+}
+
+// Resume implements [delivery.Resumable].
+func (s *subscriber) Resume(_ []*delivery.Event, note []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_ = json.Unmarshal(note, &s.orphan) // without one, nothing is waited for
+}

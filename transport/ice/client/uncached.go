@@ -37,6 +37,9 @@ func (l lanes) Ready(b *delivery.Burst) {
 	}
 }
 
+// Window implements [delivery.Windowed].
+func (l lanes) Window() int { return len(l) }
+
 // Urge implements [delivery.Sender].
 func (l lanes) Urge() {}
 
