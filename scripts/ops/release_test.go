@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -47,6 +48,8 @@ func releases(t *testing.T) []release {
 
 func (r release) archive() string { return filepath.Join(releaseDir, r.name+".tar.gz") }
 
+func (r release) backup() string { return filepath.Join(releaseDir, r.name+".backup") }
+
 // The data directories of each release, log and snapshots, are those of a cluster of today's program, with all they held.
 func TestReleaseDataLoads(t *testing.T) {
 	t.Parallel()
@@ -74,6 +77,27 @@ func TestReleaseDataLoads(t *testing.T) {
 		}
 		c.Nodes[1].Must("create", "made-today")
 		c.WaitSame()
+	}
+}
+
+// A backup written by a release restores into a new cluster with everything that it held.
+func TestReleaseBackupRestores(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases(t)[1:] { // no backup was kept of the first
+		dir := t.TempDir()
+		unpack(t, r.archive(), dir)
+		held, err := os.ReadFile(filepath.Join(dir, "content.txt"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := floetest.StartCluster(t, 3)
+		c.Nodes[1].Must("restore", r.backup())
+		_, want, _ := strings.Cut(string(held), "\n") // the first line is the cluster's id
+		for _, n := range c.Nodes {
+			if _, got, _ := strings.Cut(content(t, n), "\n"); got != want {
+				t.Errorf("%s, node %s: restored\n%s\nwant\n%s", r.name, n.ID, got, want)
+			}
+		}
 	}
 }
 
@@ -152,6 +176,9 @@ func (r release) write(t *testing.T) {
 	n.Must("create", "after the snapshot")
 	c.WaitSame()
 	text := content(t, n)
+	if out, err := exec.Command(program, "backup", "--addr", n.HTTP(), r.backup()).CombinedOutput(); err != nil {
+		t.Fatalf("backup: %v\n%s", err, out)
+	}
 	c.Kill()
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
@@ -239,12 +266,19 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// M4: the newest release and today's program in one cluster, node by node up, down again while the cluster version
+// M4: each release and today's program in one cluster, node by node up, down again while the cluster version
 // stands, and up for good, while somebody makes changes all the time.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	all := releases(t)
-	old := floetest.BuildRelease(t, all[len(all)-1].commit)
+	for _, r := range releases(t) {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			rollingUpgrade(t, floetest.BuildRelease(t, r.commit))
+		})
+	}
+}
+
+func rollingUpgrade(t *testing.T, old string) {
 	c := floetest.NewCluster(t, 3)
 	for _, n := range c.Nodes {
 		n.Program = old
@@ -252,9 +286,6 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	c.WaitVoters(3)
 	was := statusOf(t, c.Nodes[0]).ClusterVersion
-	if was >= fsm.ProgramVersion {
-		t.Fatalf("the release is at cluster version %d, as today's program: nothing rises", was)
-	}
 	c.Nodes[0].Must("create", "first")
 	load := startCreating(t, c.Nodes, "load")
 	swap := func(n *floetest.Node, program string) {
