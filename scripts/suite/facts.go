@@ -45,6 +45,7 @@ type facts struct {
 
 	Subscribers []check.Subscriber `json:"subscribers"`
 	Faults      []check.Fault      `json:"faults"`
+	Bursts      []*check.Burst     `json:"bursts,omitempty"`
 	// MEIDSinks maps endpoints that own MEIDs to the nodes they are beside.
 	MEIDSinks map[string]string `json:"meid_sinks,omitempty"`
 	Calm      check.Span        `json:"calm"`

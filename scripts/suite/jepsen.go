@@ -53,11 +53,11 @@ func begin(o options) error {
 		return err
 	}
 	disks := slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsDisk)
-	nodes := o.Nodes
+	nodes := o.size()
 	if o.Workload.has("members") {
 		nodes++ // the one that comes and goes
 	}
-	l, err := lab.Create(lab.Config{Nodes: nodes, Binary: o.Binary, Disks: disks, Clocks: slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsClock)})
+	l, err := lab.Create(lab.Config{Nodes: nodes, NonVoters: o.nonVoters(), Binary: o.Binary, Disks: disks, Clocks: slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsClock)})
 	if err != nil {
 		return err
 	}
@@ -74,6 +74,9 @@ func begin(o options) error {
 // announce prints seed and schedule.
 func announce(o options) {
 	fmt.Printf("seed %d\nrepeat with: %s\n", o.Seed, o.command())
+	if o.strikes(schedule.Bootstrap) {
+		fmt.Println("first: a voter is killed while the cluster forms, and the leader after the first change")
+	}
 	steps := o.schedule()
 	fmt.Printf("schedule, from when the cluster is up: %d faults in %s\n", len(steps), o.faultTime())
 	for _, s := range steps {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"slices"
 	"syscall"
 	"time"
 
@@ -53,8 +52,12 @@ func judge(dir string, out io.Writer) error {
 		p.Lost = max(p.Lost, replayed.Lost) // both count those of topics
 	}
 	p.Verdicts = append(p.Verdicts, replayed.Log, replayed.Stale, check.Terms(ops, f.Faults, f.replaces()), check.Digest(ops))
-	if slices.Contains(f.Nemesis, schedule.Damage) {
-		p.Verdicts = append(p.Verdicts, check.Damaged(f.Faults))
+	p.Verdicts = append(p.Verdicts, judgeFaults(f, ops)...)
+	if f.Workload.has("bursts") {
+		p.Verdicts = append(p.Verdicts, check.Bursts(f.Bursts, f.Faults))
+	}
+	if f.Workload.has("bulk") {
+		p.Verdicts = append(p.Verdicts, check.Bulk(ops))
 	}
 	if f.Workload.has("members") {
 		p.Verdicts = append(p.Verdicts, check.Members(check.MembersRun{Ops: ops, Faults: f.Faults, Stay: nodeNames(f.Nodes),
@@ -106,20 +109,37 @@ func draw(p *report.Page, ops []history.Op, notes []history.Event, dir string) e
 	return err
 }
 
+// judgeFaults runs the checks that belong to one kind of fault.
+func judgeFaults(f facts, ops []history.Op) (verdicts []check.Verdict) {
+	for _, k := range f.Nemesis {
+		switch k {
+		case schedule.Damage:
+			verdicts = append(verdicts, check.Damaged(f.Faults))
+		case schedule.Bandwidth:
+			verdicts = append(verdicts, check.SlowLinks(ops, f.Faults))
+		case schedule.Silent:
+			verdicts = append(verdicts, check.Stops(ops))
+		case schedule.Bootstrap:
+			verdicts = append(verdicts, check.Bootstrap(ops))
+		}
+	}
+	return verdicts
+}
+
 func judgeChanges(p *report.Page, f facts, ops []history.Op, dir string) {
 	set := check.Set(ops)
 	p.Operations, p.Acknowledged = check.Changes(ops)
 	p.Lost = set.Lost
 	p.Recovered = set.Recovered
-	progress := check.MakeProgress(ops, f.Faults, f.Calm, nodeNames(f.Nodes), backInService)
+	progress := check.MakeProgress(ops, f.Faults, f.Calm, nodeNames(f.size()), backInService)
 	p.Progress = &progress
 	p.Services = check.Services(ops, f.Faults, f.Calm)
 	p.Verdicts = append(p.Verdicts, set.Verdict, check.Register(ops, linearizableTime+f.Time/20, dir), progress.Verdict)
 	p.Verdicts = append(p.Verdicts, check.Steady(ops, f.Steady, f.Majority), check.NoQuorum(ops, f.Faults, nodeNames(f.Nodes), workload.Patience).Verdict)
-	converged := check.Converge(ops, f.Faults, f.Calm, nodeNames(f.Nodes), check.ConvergeWithin)
+	converged := check.Converge(ops, f.Faults, f.Calm, nodeNames(f.size()), check.ConvergeWithin)
 	p.Converged = &converged
 	p.Verdicts = append(p.Verdicts, check.OwnWrites(ops), converged.Verdict)
-	p.Verdicts = append(p.Verdicts, check.Identity(ops, f.Workload.has("members") || f.replaces()))
+	p.Verdicts = append(p.Verdicts, check.Identity(ops, f.Workload.has("members") || f.replaces() || f.NonVoters > 0)) // a non-voter adds its own endpoint
 }
 
 func judgeMessages(p *report.Page, f facts, ops []history.Op, dir string) error {

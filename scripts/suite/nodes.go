@@ -40,7 +40,7 @@ func (r *run) lasting() (schedule.Step, bool) {
 	return s, ok && r.possible(s)
 }
 
-// startNodes starts every node and waits until all are voters of one cluster
+// startNodes starts every node and waits until all are members of one cluster
 // and serve.
 func startNodes(ctx context.Context, all []*lab.Node) error {
 	var nodes []workload.Node
@@ -48,7 +48,7 @@ func startNodes(ctx context.Context, all []*lab.Node) error {
 		if err := n.Start(); err != nil {
 			return err
 		}
-		nodes = append(nodes, workload.Node{Name: n.Name, HTTP: n.HTTP()})
+		nodes = append(nodes, workload.Node{Name: n.Name, HTTP: n.HTTP(), NonVoter: n.NonVoter})
 	}
 	if err := awaitReady(ctx, nodes); err != nil {
 		return err
@@ -105,9 +105,9 @@ func ready(ctx context.Context, n workload.Node) error {
 	return nil
 }
 
-// allVote tells whether each node says that all of them vote: one that is catching up
-// goes by a configuration of long ago. A voter besides them has to be there, for
-// where it is not, a minority of the nodes is not one of the voters.
+// allVote tells whether each node says that all of them but the non-voters vote:
+// one that is catching up goes by a configuration of long ago. A voter besides them has
+// to be there, for where it is not, a minority of the nodes is not one of the voters.
 func allVote(ctx context.Context, nodes []workload.Node) error {
 	for _, asked := range nodes {
 		members, err := membersSaidBy(ctx, asked)
@@ -115,8 +115,8 @@ func allVote(ctx context.Context, nodes []workload.Node) error {
 			return err
 		}
 		for _, n := range nodes {
-			if !slices.ContainsFunc(members, func(m api.Member) bool { return m.ID == n.Name && m.Voter }) {
-				return fmt.Errorf("%s says that %s does not vote", asked.Name, n.Name)
+			if !slices.ContainsFunc(members, func(m api.Member) bool { return m.ID == n.Name && m.Voter != n.NonVoter }) {
+				return fmt.Errorf("%s says that %s is no member in its role", asked.Name, n.Name)
 			}
 		}
 		for _, m := range members {

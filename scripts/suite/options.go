@@ -7,33 +7,35 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"floe/scripts/suite/schedule"
 )
 
-const jepsenUsage = `usage: scripts/jepsen run [--workload graph|routes|meids|events|members,...|all] [--nemesis KIND,...|all]
-                          [--nodes 3|5] [--time 120s] [--seed N] [--report DIR] [--plan]
+const jepsenUsage = `usage: scripts/jepsen run [--workload graph|routes|meids|events|members|bursts|bulk,...|all] [--nemesis KIND,...|all]
+                          [--nodes 3|5] [--non-voters 0|1|2] [--time 120s] [--seed N] [--report DIR] [--plan]
                           --plan: print the faults that would come, and end
        scripts/jepsen check DIR      judge the history of an earlier run again
        scripts/jepsen planted NAME   build floe with a bug and catch it; --list says which there are, all takes each
                                      in turn, today the one of the day
-kinds: kill, pause, churn, damage, move; as root also partition, oneway, bridge, delay, loss, corrupt, power,
-       diskfull, diskhang, diskerror, diskslow, clock, drift`
+kinds: kill, pause, churn, damage, move, bootstrap; as root also partition, oneway, bridge, delay, loss, corrupt, power,
+       diskfull, diskhang, diskerror, diskslow, clock, drift, depose, bandwidth, silent`
 
 // options are the settings of a run.
 type options struct {
-	Workload workloads       `json:"workload"`
-	Nemesis  []schedule.Kind `json:"nemesis"`
-	Nodes    int             `json:"nodes"`
-	Time     time.Duration   `json:"time_ns"`
-	Seed     uint64          `json:"seed"`
-	Report   string          `json:"-"`
-	Binary   string          `json:"-"`
-	Plan     bool            `json:"-"`
-	Lab      int             `json:"-"` // set where the run continues inside a lab
-	Started  int64           `json:"-"` // when it began, in Unix nanoseconds
+	Workload  workloads       `json:"workload"`
+	Nemesis   []schedule.Kind `json:"nemesis"`
+	Nodes     int             `json:"nodes"`
+	NonVoters int             `json:"non_voters,omitempty"`
+	Time      time.Duration   `json:"time_ns"`
+	Seed      uint64          `json:"seed"`
+	Report    string          `json:"-"`
+	Binary    string          `json:"-"`
+	Plan      bool            `json:"-"`
+	Lab       int             `json:"-"` // set where the run continues inside a lab
+	Started   int64           `json:"-"` // when it began, in Unix nanoseconds
 }
 
 // shortest is the least time in which there is room for a fault.
@@ -47,6 +49,7 @@ func parseOptions(args []string) (options, error) {
 	workload := f.String("workload", "all", "")
 	nemesis := f.String("nemesis", "all", "")
 	f.IntVar(&o.Nodes, "nodes", 3, "")
+	f.IntVar(&o.NonVoters, "non-voters", 0, "")
 	f.DurationVar(&o.Time, "time", 120*time.Second, "")
 	f.Uint64Var(&o.Seed, "seed", 0, "")
 	f.StringVar(&o.Report, "report", filepath.Join("out", "jepsen"), "")
@@ -68,6 +71,8 @@ func parseOptions(args []string) (options, error) {
 		return o, usage(jepsenUsage, "%v", unknown)
 	case o.Nodes != 3 && o.Nodes != 5:
 		return o, usage(jepsenUsage, "--nodes %d: 3 or 5", o.Nodes)
+	case o.NonVoters < 0 || o.NonVoters > 2:
+		return o, usage(jepsenUsage, "--non-voters %d: 0, 1 or 2", o.NonVoters)
 	case o.Time < shortest:
 		return o, usage(jepsenUsage, "--time %s: at least %s", o.Time, shortest)
 	case o.Report == "":
@@ -93,9 +98,20 @@ func usage(text, format string, args ...any) error {
 
 // command is how to repeat the run.
 func (o options) command() string {
-	return fmt.Sprintf("scripts/jepsen run --workload %s --nemesis %s --nodes %d --time %s --seed %d",
+	text := fmt.Sprintf("scripts/jepsen run --workload %s --nemesis %s --nodes %d --time %s --seed %d",
 		o.Workload, schedule.List(o.Nemesis), o.Nodes, o.Time, o.Seed)
+	if o.NonVoters > 0 {
+		text += fmt.Sprintf(" --non-voters %d", o.NonVoters)
+	}
+	return text
 }
+
+// size is the number of permanent members. The voters come first.
+func (o options) size() int { return o.Nodes + o.NonVoters }
+
+func (o options) nonVoters() []string { return nodeNames(o.size())[o.Nodes:] }
+
+func (o options) strikes(k schedule.Kind) bool { return slices.Contains(o.Nemesis, k) }
 
 // arguments are those with which the run continues inside a lab.
 func (o options) arguments(lab int) []string {
@@ -113,7 +129,7 @@ const setUp = 6 * time.Second
 func (o options) faultTime() time.Duration { return o.Time*7/10 - setUp }
 
 func (o options) schedule() []schedule.Step {
-	return schedule.Make(o.Seed, o.Nodes, o.Nemesis, o.faultTime())
+	return schedule.Make(o.Seed, o.size(), o.Nemesis, o.faultTime())
 }
 
 // least is how long a run has to be for a fault that stays.

@@ -10,11 +10,11 @@ import (
 )
 
 func TestOptions(t *testing.T) {
-	o, err := parseOptions(strings.Fields("--workload graph --nemesis kill,pause --nodes 5 --time 60s --seed 7 --report out"))
+	o, err := parseOptions(strings.Fields("--workload graph --nemesis kill,pause --nodes 5 --time 60s --seed 7 --non-voters 2 --report out"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := o.command(), "scripts/jepsen run --workload graph --nemesis kill,pause --nodes 5 --time 1m0s --seed 7"; got != want {
+	if got, want := o.command(), "scripts/jepsen run --workload graph --nemesis kill,pause --nodes 5 --time 1m0s --seed 7 --non-voters 2"; got != want {
 		t.Errorf("command %q, want %q", got, want)
 	}
 	again, err := parseOptions(o.arguments(3)[3:])
@@ -31,7 +31,7 @@ func TestOptions(t *testing.T) {
 
 func TestBadOptionsAreErrorsOfUsage(t *testing.T) {
 	for _, args := range []string{
-		"--workload fish", "--nemesis murder", "--nemesis", "--nodes 4", "--nodes x", "--time 5s", "--time soon",
+		"--workload fish", "--nemesis murder", "--nemesis", "--nodes 4", "--nodes x", "--non-voters 3", "--non-voters -1", "--time 5s", "--time soon",
 		"--seed -1", "--seed x", "--fast", "extra", "--report=",
 	} {
 		if _, err := parseOptions(strings.Fields(args)); !errors.Is(err, errUsage) {

@@ -38,6 +38,9 @@ type run struct {
 	apps    *workload.Apps
 	events  *workload.Events
 	members *workload.Members
+	bursts  *workload.Bursts
+	bulk    *workload.Bulk
+	probe   *workload.Probe
 }
 
 func newRun(o options, l *lab.Lab) (*run, error) {
@@ -53,10 +56,11 @@ func newRun(o options, l *lab.Lab) (*run, error) {
 		}
 		*f.log = log
 	}
-	for _, n := range l.Nodes[:o.Nodes] {
-		r.nodes = append(r.nodes, workload.Node{Name: n.Name, HTTP: n.HTTP(), IceHost: n.Host, IcePort: lab.IcePort, RMR: n.RMR(), RTG: n.RTG(), Within: n.Within})
+	for _, n := range l.Nodes[:o.size()] {
+		r.nodes = append(r.nodes, workload.Node{Name: n.Name, NonVoter: n.NonVoter, HTTP: n.HTTP(), IceHost: n.Host, IcePort: lab.IcePort, RMR: n.RMR(), RTG: n.RTG(), Within: n.Within})
 	}
 	r.watch = &watcher{log: r.log, nodes: r.nodes}
+	r.probe = &workload.Probe{Log: r.log}
 	r.choose()
 	return r, r.facts.save(o.Report)
 }
@@ -65,6 +69,9 @@ func newRun(o options, l *lab.Lab) (*run, error) {
 func (r *run) close() error {
 	if r.events != nil {
 		r.events.Close()
+	}
+	if r.bursts != nil {
+		r.bursts.Close()
 	}
 	if r.apps != nil {
 		r.apps.Close()
@@ -95,6 +102,7 @@ func (r *run) carryOut(ctx context.Context) error {
 	stopWorking()
 	stopWatching()
 	background.Wait()
+	r.probe.Wait()
 	if err == nil && ctx.Err() == nil {
 		err = r.finish(ctx)
 	}
@@ -105,12 +113,19 @@ func (r *run) carryOut(ctx context.Context) error {
 func (r *run) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := startNodes(ctx, r.lab.Nodes[:r.options.Nodes]); err != nil {
+	if r.options.strikes(schedule.Bootstrap) {
+		if err := r.bootstrap(ctx); err != nil {
+			return err
+		}
+	}
+	if err := startNodes(ctx, r.lab.Nodes[:r.options.size()]); err != nil {
 		return err
 	}
 	if err := r.setUp(ctx); err != nil {
 		return err
 	}
+	// A slow start must not cut the last faults off the schedule.
+	r.options.Started = max(r.options.Started, time.Now().Add(-setUp).UnixNano())
 	r.say("the cluster is up: %d nodes, faults begin", len(r.nodes))
 	return r.facts.save(r.options.Report)
 }
@@ -130,7 +145,8 @@ func (r *run) safety(ctx context.Context) error {
 }
 
 func (r *run) nemesis() *nemesis.Nemesis {
-	return &nemesis.Nemesis{Lab: nemesis.Of(r.lab, r.options.Nodes), Log: r.log, Leader: r.watch.leader}
+	return &nemesis.Nemesis{Lab: nemesis.Of(r.lab, r.options.size()), Log: r.log, Leader: r.watch.leader,
+		NonVoters: r.options.nonVoters(), Clients: r}
 }
 
 // steadyAtAll is how much time has to be left for a fault that stays to begin.
@@ -212,6 +228,9 @@ func (r *run) finish(ctx context.Context) error {
 	r.phase("final reads")
 	r.facts.Calm.End = r.log.Now()
 	r.facts.LeaderChanges = r.watch.changes()
+	if r.bursts != nil {
+		r.facts.Bursts = r.bursts.Finish()
+	}
 	if r.events != nil {
 		settling, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()

@@ -15,7 +15,7 @@ import (
 type workloads []string
 
 // all workloads, in the order they are listed for users.
-var allWorkloads = workloads{"graph", "routes", "meids", "events", "members"}
+var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk"}
 
 // parseWorkloads reads a comma-separated list of workloads, or "all".
 func parseWorkloads(text string) (workloads, error) {
@@ -49,7 +49,9 @@ func (w workloads) messages() bool { return w.has("routes") || w.has("meids") }
 
 // changes says whether there are control operations whose linearizability is
 // checked.
-func (w workloads) changes() bool { return w.has("graph") || w.has("members") || w.messages() }
+func (w workloads) changes() bool {
+	return w.has("graph") || w.has("members") || w.has("bulk") || w.messages()
+}
 
 // choose makes the workloads that were asked for.
 func (r *run) choose() {
@@ -73,14 +75,30 @@ func (r *run) choose() {
 	if chosen.has("meids") {
 		r.meids = &workload.MEIDs{Log: r.log, Nodes: r.nodes, Seed: seed, Apps: r.apps}
 	}
+	if chosen.has("bursts") {
+		r.bursts = &workload.Bursts{Log: r.log, Nodes: r.nodes, Seed: seed, Host: r.lab.ClientHost()}
+	}
+	if chosen.has("bulk") {
+		r.bulk = &workload.Bulk{Log: r.log, Nodes: r.nodes, Seed: seed}
+	}
 	if chosen.has("members") {
-		n := r.lab.Nodes[r.options.Nodes]
+		n := r.lab.Nodes[r.options.size()]
 		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Spare: workload.Spare{Name: n.Name, Join: n.Return, Leave: n.Leave, Remove: n.Expel, Renew: n.Renew}}
 	}
 }
 
 // setUp sets the workloads up, one after the other. The cluster is whole.
 func (r *run) setUp(ctx context.Context) error {
+	if r.bulk != nil {
+		if err := r.bulk.Setup(); err != nil {
+			return err
+		}
+	}
+	if r.bursts != nil {
+		if err := r.bursts.Setup(); err != nil {
+			return err
+		}
+	}
 	if r.graph != nil {
 		if err := r.graph.Setup(ctx); err != nil {
 			return err
@@ -130,6 +148,12 @@ func (r *run) work(ctx context.Context, all *sync.WaitGroup) {
 	}
 	if r.members != nil {
 		all.Go(func() { r.members.Run(ctx) })
+	}
+	if r.bursts != nil {
+		all.Go(func() { r.bursts.Run(ctx) })
+	}
+	if r.bulk != nil {
+		all.Go(func() { r.bulk.Run(ctx) })
 	}
 	stale := workload.StaleReader{Log: r.log, Nodes: r.nodes}
 	if r.apps != nil {

@@ -24,6 +24,9 @@
 //	renew
 //	app, given             key is an RMR application: what it holds at the end, and each
 //	                       version it was given
+//	bulk                   carries the cost of all links among the bulk topics; OK the Index
+//	stop                   Node was sent SIGTERM; it fails if the node did not exit in time
+//	failover               the first leader was killed; it fails if the others took no change
 //	digest                 OK carries index, digest, term and leader as Node says them
 //	final                  OK carries graph, routes, MEIDs and voters, read on Node at the end
 //

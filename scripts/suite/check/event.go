@@ -58,6 +58,8 @@ type Fault struct {
 	Apart bool  `json:"apart,omitempty"`
 	Start int64 `json:"start_ns"`
 	End   int64 `json:"end_ns"`
+	// Mbit is the limit of a bandwidth fault, in Mbit/s.
+	Mbit int `json:"mbit,omitempty"`
 	// Held is when it was there for certain: from when all of it was done to
 	// when it began to be undone.
 	Held Span `json:"held"`
@@ -326,7 +328,7 @@ const shadow = 2_000_000_000
 
 // ending are the kinds of fault that end a node with what it has queued, when they
 // begin or when they end.
-var ending = []string{"kill", "power", "move", "diskfull", "diskerror", "damage", "churn"}
+var ending = []string{"kill", "power", "move", "diskfull", "diskerror", "damage", "churn", "silent"}
 
 // takesDown tells whether the nodes are down from when the fault is there until it
 // begins to be undone.

@@ -110,7 +110,7 @@ func oneAtATime(v *Verdict, run MembersRun) {
 		if apart(a, b)+apart(b, a) > 1 {
 			v.breach("index %d: the voters went from %s to %s in one step", run.Configurations[i].Index, strings.Join(a, ", "), strings.Join(b, ", "))
 		}
-		if len(b) < len(run.Stay) && !run.Churned && i > len(run.Stay) {
+		if len(b) < len(run.Stay) && len(b) < len(a) && !run.Churned {
 			v.breach("index %d: only %s vote", run.Configurations[i].Index, strings.Join(b, ", "))
 		}
 	}

@@ -15,7 +15,7 @@ const (
 
 // network are the kinds of fault that have nothing within a node get lost: those between
 // it and others, and of its wall clock, which only log lines go by.
-var network = []string{"partition", "oneway", "bridge", "delay", "loss", "corrupt", "clock"}
+var network = []string{"partition", "oneway", "bridge", "delay", "loss", "corrupt", "bandwidth", "clock"}
 
 // nearness tells what faults are near an event.
 type nearness struct {

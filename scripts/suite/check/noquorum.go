@@ -33,7 +33,7 @@ const (
 // NoQuorum checks C4 on calls to nodes that work while a majority can't be reached.
 // A change or a read that a leader has to confirm is not acknowledged before it can,
 // and each ends by floe's answer before the client's patience does. A stale read of
-// a node that no fault has touched is answered.
+// a node that no fault has touched is answered. nodes are the voters.
 func NoQuorum(ops []history.Op, faults []Fault, nodes []string, patience time.Duration) NoQuorumResult {
 	limit := patience - answerTime
 	c := noQuorum{v: newVerdict(fmt.Sprintf("C4 without a majority each call ends within %s, none is acknowledged, and stale reads go on", limit)), limit: limit, patience: patience, faults: faults}
@@ -99,7 +99,7 @@ func (c *noQuorum) judge(o history.Op, lost outage) bool {
 func (c *noQuorum) stood(o history.Op) bool {
 	until := min(o.Ended, o.Start+int64(c.patience))
 	return slices.ContainsFunc(c.faults, func(f Fault) bool {
-		return (f.takesDown() || f.Kind == "pause") && slices.Contains(f.Nodes, o.Node) && f.Start < until && f.End > o.Start
+		return (f.takesDown() || f.Kind == "pause" || f.Kind == "depose" || f.Kind == "silent") && slices.Contains(f.Nodes, o.Node) && f.Start < until && f.End > o.Start
 	})
 }
 
@@ -110,7 +110,7 @@ func waited(took int64) time.Duration { return time.Duration(min(took, int64(tim
 // call, from some time before it until its end.
 func (c *noQuorum) untouched(o history.Op) bool {
 	return !slices.ContainsFunc(c.faults, func(f Fault) bool {
-		if slices.Contains([]string{"partition", "oneway", "bridge", "delay", "loss", "corrupt", "clock", "drift"}, f.Kind) {
+		if slices.Contains([]string{"partition", "oneway", "bridge", "delay", "loss", "corrupt", "bandwidth", "clock", "drift"}, f.Kind) {
 			return false
 		}
 		return slices.Contains(f.Nodes, o.Node) && f.Start < o.Ended && f.End > o.Start-int64(comesBack)
@@ -140,7 +140,7 @@ func lostAt(t int64, faults []Fault, nodes []string) outage {
 		switch {
 		case f.takesDown(), f.Kind == "pause":
 			down = append(down, f.Nodes...)
-		case f.Kind == "partition" && f.Apart && len(f.Nodes) == len(nodes):
+		case f.Kind == "partition" && f.Apart && apart(nodes, f.Nodes) == 0:
 			found = true
 		default:
 			continue
@@ -149,7 +149,7 @@ func lostAt(t int64, faults []Fault, nodes []string) outage {
 	}
 	slices.Sort(down)
 	o.down = slices.Compact(down)
-	if !found && 2*len(o.down) <= len(nodes) {
+	if !found && 2*apart(nodes, o.down) >= len(nodes) {
 		return outage{}
 	}
 	return o

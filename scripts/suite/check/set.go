@@ -118,7 +118,7 @@ func (c *setChecker) strangers(o history.Op) {
 		}
 	}
 	for _, key := range sorted(o.Out.Links) {
-		if c.links[key] == nil {
+		if c.links[key] == nil && !isBulk(key) {
 			c.breach("%s: link %s is there, and nobody made it", o.Node, key)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -58,6 +59,8 @@ func root() string {
 // Config says what a lab is to be.
 type Config struct {
 	Nodes int
+	// NonVoters names the nodes that join without a vote.
+	NonVoters []string
 	// Binary is the floe program, which is copied.
 	Binary string
 	// Stay has it outlive this process.
@@ -82,7 +85,9 @@ func Create(c Config) (*Lab, error) {
 		return nil, err
 	}
 	for i := range c.Nodes {
-		l.Nodes = append(l.Nodes, l.newNode(i+1))
+		n := l.newNode(i + 1)
+		n.NonVoter = slices.Contains(c.NonVoters, n.Name)
+		l.Nodes = append(l.Nodes, n)
 	}
 	if err := errors.Join(l.takeBinary(c.Binary), l.save(), l.build(), l.makeDisks()); err != nil {
 		return nil, errors.Join(err, l.Remove())
@@ -225,6 +230,9 @@ func (l *Lab) Names() []string {
 
 // Network is the addresses of nodes and clients.
 func (l *Lab) Network() string { return fmt.Sprintf("%s.%d.0/24", l.prefix(), l.Number) }
+
+// ClientHost is the address of the clients, which no network fault cuts off.
+func (l *Lab) ClientHost() string { return l.host(254) }
 
 func (l *Lab) prefix() string {
 	if l.Namespaces {

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -35,6 +36,8 @@ type Quality struct {
 	// of what TCP or UDP carry changed, and a checksum that fits it. What goes
 	// to other ports belongs to protocols that could not tell.
 	Corrupt int `json:"corrupt,omitempty"`
+	// Mbit limits the line to so many Mbit/s, with a queue of 400 ms; 0 is no limit.
+	Mbit int `json:"mbit,omitempty"`
 }
 
 // Spoil makes the lines from each of the first to each of the second as bad as
@@ -101,7 +104,8 @@ func (l *Lab) into(name string) map[string]Quality {
 // and is a line that is bad in two ways.
 func (q Quality) and(o Quality) Quality {
 	return Quality{Delay: max(q.Delay, o.Delay), Jitter: max(q.Jitter, o.Jitter), Loss: max(q.Loss, o.Loss),
-		Duplicate: max(q.Duplicate, o.Duplicate), Reorder: max(q.Reorder, o.Reorder), Corrupt: max(q.Corrupt, o.Corrupt)}
+		Duplicate: max(q.Duplicate, o.Duplicate), Reorder: max(q.Reorder, o.Reorder), Corrupt: max(q.Corrupt, o.Corrupt),
+		Mbit: cmp.Or(min(q.Mbit, o.Mbit), q.Mbit, o.Mbit)}
 }
 
 // wireArgument is the first argument of the wire's process.

@@ -53,7 +53,7 @@ func (n *Node) empty() error {
 	return errors.Join(os.RemoveAll(n.Data()), n.lab.save())
 }
 
-// Return makes the node a member again that votes, whatever way it went, or
+// Return makes the node a member again, in its role, whatever way it went, or
 // says what it is where ctx ends before.
 func (n *Node) Return(ctx context.Context) error {
 	for {
@@ -118,6 +118,10 @@ func (n *Node) enter(ctx context.Context) error {
 	switch status.Role {
 	case "leader", "follower", "candidate":
 		return nil
+	case "non-voter":
+		if n.NonVoter {
+			return nil
+		}
 	case "left", "removed":
 		var errs []error
 		for _, peer := range n.others((*Node).Peer) {

@@ -32,6 +32,8 @@ type Node struct {
 	Offset time.Duration `json:"clock_ns,omitempty"`
 	// Drift is how fast it runs.
 	Drift Drift `json:"drift,omitzero"`
+	// NonVoter has it join without a vote.
+	NonVoter bool `json:"non_voter,omitempty"`
 	// Replaced tells that the node lost its data and has to join the others.
 	Replaced bool `json:"replaced,omitempty"`
 	// Damaged tells that a file of it was damaged and not replaced since.
@@ -44,8 +46,9 @@ type Node struct {
 	Failed bool    `json:"failed,omitempty"`
 	Tracer process `json:"tracer"`
 
-	lab *Lab
-	mu  sync.Mutex
+	lab  *Lab
+	mu   sync.Mutex
+	next startup
 }
 
 func (l *Lab) newNode(number int) *Node {
@@ -88,10 +91,17 @@ func (n *Node) arguments() []string {
 	if n.lab.Namespaces { // beyond loopback floe wants to be told that this is meant
 		args = append(args, "--insecure=peer,http", "--allow-from", n.lab.Network())
 	}
-	if n.Number > 1 || n.Replaced || n.Moves > 0 {
-		args = append(args, "--join", strings.Join(n.others((*Node).Peer), ","))
+	if n.NonVoter {
+		args = append(args, "--non-voter")
 	}
-	return args
+	join := n.next.join
+	if join == nil && (n.Number > 1 || n.Replaced || n.Moves > 0) {
+		join = n.others((*Node).Peer)
+	}
+	if join != nil {
+		args = append(args, "--join", strings.Join(join, ","))
+	}
+	return append(args, n.next.flags...)
 }
 
 // Start starts the node, or does nothing where it runs. It does not wait until
@@ -111,6 +121,7 @@ func (n *Node) Start() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(n.lab.Binary, n.arguments()...)
+	n.next = startup{}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.lab.dir, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C is for the harness
 	if n.lab.Owner.PID != 0 {
@@ -178,6 +189,14 @@ func (n *Node) Kill() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return errors.Join(n.Process.signal(syscall.SIGKILL), n.Thaw(), n.Process.await(endLimit), n.stopTracer())
+}
+
+// Stop sends SIGTERM and reports whether the node exited within the limit.
+func (n *Node) Stop(limit time.Duration) (exited bool, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	err = n.Process.signal(syscall.SIGTERM)
+	return n.Process.await(limit) == nil, err
 }
 
 // Pause stops the node with SIGSTOP; Resume lets it go on.

@@ -133,6 +133,7 @@ type lane struct {
 	Quality
 	to    *os.File
 	queue chan held
+	idle  time.Time // when a line of limited bandwidth has sent all that it took
 }
 
 // held is a frame that waits.
@@ -167,7 +168,11 @@ func (l *lane) take(frame []byte) {
 	if chance(l.Loss) {
 		return
 	}
-	h := held{due: time.Now().Add(l.delay()), frame: append([]byte(nil), frame...)}
+	sent, fits := l.transmit(time.Now(), len(frame))
+	if !fits {
+		return
+	}
+	h := held{due: sent.Add(l.delay()), frame: append([]byte(nil), frame...)}
 	if chance(l.Corrupt) {
 		damage(h.frame, PeerPort)
 	}
@@ -179,6 +184,22 @@ func (l *lane) take(frame []byte) {
 		return
 	}
 	l.put(h)
+}
+
+// longestQueue is how long a frame may wait for a line of limited bandwidth.
+const longestQueue = 400 * time.Millisecond
+
+// transmit returns when the last bit of a frame enters the line, or that the queue is full.
+func (l *lane) transmit(now time.Time, size int) (sent time.Time, fits bool) {
+	if l.Mbit == 0 {
+		return now, true
+	}
+	wait := max(0, l.idle.Sub(now))
+	if wait > longestQueue {
+		return now, false
+	}
+	l.idle = now.Add(wait + time.Duration(size)*8*time.Microsecond/time.Duration(l.Mbit))
+	return l.idle, true
 }
 
 // put has a frame wait behind those before it.

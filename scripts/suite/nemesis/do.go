@@ -56,6 +56,12 @@ func (n *Nemesis) do(s schedule.Step, victims []string) error {
 			n.down[v]++
 		}
 		return n.Lab.Move(victims...)
+	case schedule.Depose:
+		return n.depose(name, victims)
+	case schedule.Bandwidth:
+		return n.throttle(s, victims)
+	case schedule.Silent:
+		return n.startSilent(name, victims[0])
 	}
 	return fmt.Errorf("no fault %q", s.Kind)
 }
@@ -82,6 +88,8 @@ func (n *Nemesis) undo(s schedule.Step, victims []string) error {
 		return each(victims, n.relieve)
 	case schedule.Damage:
 		return n.repair(victims[0], leaving, n.patience())
+	case schedule.Silent:
+		return n.stopSilent(stepName(s), victims[0])
 	}
 	return n.Lab.Heal(stepName(s))
 }

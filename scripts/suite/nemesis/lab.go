@@ -15,6 +15,9 @@ type Lab interface {
 	Names() []string
 	Kill(node string) error
 	Start(node string) error
+	// JoinSilent gives a node's next start silent join addresses; Stop sends SIGTERM.
+	JoinSilent(node string, stopTimeout time.Duration) error
+	Stop(node string, limit time.Duration) (exited bool, err error)
 	Pause(node string) error
 	Resume(node string) error
 	PowerCut(node string) error
@@ -123,4 +126,16 @@ func (l nodes) Go(ctx context.Context, node string, exit schedule.Exit) error {
 
 func (l nodes) Return(ctx context.Context, node string) error {
 	return l.on(node, func(n *lab.Node) error { return n.Return(ctx) })
+}
+
+func (l nodes) JoinSilent(node string, stopTimeout time.Duration) error {
+	return l.on(node, func(n *lab.Node) error { return n.JoinSilent(stopTimeout) })
+}
+
+func (l nodes) Stop(node string, limit time.Duration) (exited bool, err error) {
+	err = l.on(node, func(n *lab.Node) error {
+		exited, err = n.Stop(limit)
+		return err
+	})
+	return exited, err
 }

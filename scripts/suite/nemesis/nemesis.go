@@ -19,6 +19,9 @@ type Nemesis struct {
 	Log *history.Log
 	// Leader returns the leader's name, empty where nobody knows one.
 	Leader func() string
+	// NonVoters are cut off together with a leader that is deposed.
+	NonVoters []string
+	Clients   Clients
 
 	victims map[int][]string // of each step under way
 	down    map[string]int   // how many steps keep a node down
@@ -118,9 +121,12 @@ func (n *Nemesis) act(a action) error {
 
 func (n *Nemesis) begin(s schedule.Step) error {
 	victims := n.resolve(s.Victims)
+	if s.Kind == schedule.Depose {
+		victims = append(victims, n.NonVoters...)
+	}
 	n.victims[s.Number] = victims
 	n.Log.Note("fault", strings.Join(victims, ","), "begin "+s.What(), nil)
-	f := check.Fault{Kind: string(s.Kind), Nodes: victims, Apart: s.Apart, Start: n.Log.Now(), End: history.Never}
+	f := check.Fault{Kind: string(s.Kind), Nodes: victims, Apart: s.Apart, Mbit: s.Mbit, Start: n.Log.Now(), End: history.Never}
 	err := n.do(s, victims)
 	f.Held = check.Span{Start: n.Log.Now(), End: history.Never}
 	if d, there := n.outcome[s.Number]; there {
@@ -161,6 +167,9 @@ func (n *Nemesis) resolve(numbers []int) []string {
 			if name = n.Leader(); name == "" {
 				name = n.Lab.Names()[0]
 			}
+		}
+		if v == schedule.Follower {
+			name = n.others([]string{n.Leader()})[0]
 		}
 		if !slices.Contains(out, name) {
 			out = append(out, name)

@@ -111,7 +111,7 @@ func story(t *testing.T, limit time.Duration, steps ...schedule.Step) (done []st
 		}
 		defer log.Close()
 		r := &recorder{start: time.Now()}
-		n := nemesis.Nemesis{Lab: r, Log: log, Leader: func() string { return "n2" }}
+		n := nemesis.Nemesis{Lab: r, Clients: r, NonVoters: []string{"n3"}, Log: log, Leader: func() string { return "n2" }}
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
 		all, err := n.Run(ctx, steps)

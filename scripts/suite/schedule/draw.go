@@ -60,6 +60,13 @@ func (d dice) step(nodes int, kinds []Kind) Step {
 		if d.chance(50) {
 			s.Percent = -s.Percent
 		}
+	case Depose:
+		s.Victims, s.Length = []int{Leader}, d.between(3*time.Second, 4*time.Second)
+	case Bandwidth:
+		s.Victims, s.Delay, s.Mbit = []int{Follower}, 100*time.Millisecond, 2+d.IntN(3)
+		s.Length = time.Duration(8+36/s.Mbit) * time.Second // a large change is 18 Mbit, and may take twice its time
+	case Silent:
+		s.Victims, s.Length = d.one(nodes), d.between(2*time.Second, 4*time.Second)
 	}
 	return s
 }

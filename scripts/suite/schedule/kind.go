@@ -29,13 +29,23 @@ const (
 	Clock     Kind = "clock"     // the wall clock jumps
 	Churn     Kind = "churn"     // a member leaves, is removed or is replaced, and comes back
 	Drift     Kind = "drift"     // the wall clock runs fast or slow
+	Depose    Kind = "depose"    // the leader is paused and cut off with the non-voters, and resumes with reads waiting
+	Bandwidth Kind = "bandwidth" // the links to a follower are slow while a large change is made
+	Silent    Kind = "silent"    // restarted while all addresses that it knows drop packets, then stopped with SIGTERM
+	Bootstrap Kind = "bootstrap" // nodes are killed while the cluster forms; never part of a schedule
 )
 
 // Kinds are all kinds, in the order they are listed for users.
-var Kinds = []Kind{Kill, Pause, Partition, Oneway, Bridge, Delay, Loss, Corrupt, Power, DiskFull, DiskHang, Clock, Churn, DiskError, DiskSlow, Damage, Move, Drift}
+var Kinds = []Kind{Kill, Pause, Partition, Oneway, Bridge, Delay, Loss, Corrupt, Power, DiskFull, DiskHang, Clock, Churn, DiskError, DiskSlow, Damage, Move, Drift, Depose, Bandwidth, Silent, Bootstrap}
 
 // anywhere are the kinds that need no root.
-var anywhere = []Kind{Kill, Pause, Churn, Damage, Move}
+var anywhere = []Kind{Kill, Pause, Churn, Damage, Move, Bootstrap}
+
+// Scripted says whether a fault of this kind is a sequence of actions with a check of its
+// own. No other fault overlaps it, and it is never the one that lasts.
+func (k Kind) Scripted() bool {
+	return slices.Contains([]Kind{Depose, Bandwidth, Silent, Bootstrap}, k)
+}
 
 // NeedsRoot says whether a fault of this kind needs a node with a network, a
 // disk and a clock of its own.

@@ -10,20 +10,24 @@ import (
 // all ended by length. The first second is free of faults. No kinds, or too
 // little time: no steps.
 func Make(seed uint64, nodes int, kinds []Kind, length time.Duration) []Step {
+	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k == Bootstrap })
 	if len(kinds) == 0 {
 		return nil
 	}
 	d := dice{rand.New(rand.NewPCG(seed, 0x666c6f65))} // "floe": another stream than the clients'
 	var steps []Step
-	at := time.Second
+	at, healed := time.Second, time.Duration(0)
 	for {
 		s := d.step(nodes, kinds)
+		if s.Kind.Scripted() {
+			at = max(at, healed+time.Second)
+		}
 		s.Number, s.At = len(steps)+1, at
 		if s.End() > length {
 			return steps
 		}
 		steps = append(steps, s)
-		at = d.next(s)
+		at, healed = d.next(s), max(healed, s.End())
 	}
 }
 
@@ -31,6 +35,7 @@ func Make(seed uint64, nodes int, kinds []Kind, length time.Duration) []Step {
 // strikes a minority and stays. The others are a majority that has to serve.
 // Number and times are the caller's. No kinds: no fault.
 func Lasting(seed uint64, nodes int, kinds []Kind) (Step, bool) {
+	kinds = slices.DeleteFunc(slices.Clone(kinds), Kind.Scripted)
 	if len(kinds) == 0 {
 		return Step{}, false
 	}
@@ -54,7 +59,7 @@ type dice struct{ *rand.Rand }
 // next is when the step after s begins: mostly after a pause in which the
 // cluster can recover, one time in five while s lasts.
 func (d dice) next(s Step) time.Duration {
-	if d.chance(20) {
+	if d.chance(20) && !s.Kind.Scripted() {
 		return s.At + s.Length/2
 	}
 	return s.End() + d.between(1500*time.Millisecond, 4*time.Second)

@@ -51,17 +51,22 @@ func TestEveryScheduleKeepsItsBounds(t *testing.T) {
 	for seed := range uint64(500) {
 		for _, nodes := range []int{3, 5} {
 			steps := schedule.Make(seed, nodes, schedule.Kinds, time.Minute)
-			if len(steps) < 4 {
+			if len(steps) < 4 && !slices.ContainsFunc(steps, func(s schedule.Step) bool { return s.Kind == schedule.Bandwidth }) {
 				t.Errorf("seed %d: only %d steps in a minute", seed, len(steps))
 			}
-			for _, s := range steps {
+			for i, s := range steps {
+				for _, before := range steps[:i] {
+					if (s.Kind.Scripted() || before.Kind.Scripted()) && before.End() > s.At {
+						t.Errorf("seed %d: %s overlaps %s", seed, s, before)
+					}
+				}
 				seen[s.Kind]++
 				checkStep(t, seed, nodes, s)
 			}
 		}
 	}
 	for _, k := range schedule.Kinds {
-		if seen[k] < 250 {
+		if seen[k] < 200 && k != schedule.Bootstrap {
 			t.Errorf("%s came %d times in 1000 schedules", k, seen[k])
 		}
 	}
@@ -83,7 +88,7 @@ func checkStep(t *testing.T, seed uint64, nodes int, s schedule.Step) {
 		t.Errorf("%s: more than one victim", where)
 	}
 	for _, v := range s.Victims {
-		if v < schedule.Leader || v > nodes {
+		if v < schedule.Follower || v > nodes {
 			t.Errorf("%s: no node n%d", where, v)
 		}
 	}
@@ -108,8 +113,8 @@ func TestLastingFaultLeavesAMajority(t *testing.T) {
 		}
 	}
 	for _, k := range schedule.Kinds {
-		if seen[k] == 0 {
-			t.Errorf("%s never lasts", k)
+		if (seen[k] == 0) != k.Scripted() {
+			t.Errorf("%s lasts %d times", k, seen[k])
 		}
 	}
 	if _, ok := schedule.Lasting(1, 3, nil); ok {

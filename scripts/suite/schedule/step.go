@@ -9,6 +9,9 @@ import (
 // Leader stands for whoever leads when a step begins.
 const Leader = 0
 
+// Follower stands for the first voter that does not lead when a step begins.
+const Follower = -1
+
 // Step is one fault with its begin and length.
 type Step struct {
 	Number   int           `json:"number"`
@@ -26,6 +29,7 @@ type Step struct {
 	Lasting  bool          `json:"lasting,omitempty"`   // diskerror: every write and sync fails, not one sync
 	File     string        `json:"file,omitempty"`      // damage: log, snapshot, meta or identity
 	Place    int           `json:"place,omitempty"`     // damage: where in it, in thousandths
+	Mbit     int           `json:"mbit,omitempty"`      // bandwidth: Mbit/s of each link, which also has Delay
 }
 
 // Exit is a way in which a member goes before it comes back.
@@ -51,8 +55,11 @@ func (s Step) What() string {
 	names := make([]string, len(s.Victims))
 	for i, v := range s.Victims {
 		names[i] = fmt.Sprintf("n%d", v)
-		if v == Leader {
+		switch v {
+		case Leader:
 			names[i] = "the leader"
+		case Follower:
+			names[i] = "a follower"
 		}
 	}
 	return fmt.Sprintf("%s %s%s", s.Kind, strings.Join(names, ", "), s.detail())
@@ -91,6 +98,8 @@ func (s Step) detail() string {
 		return ": one sync"
 	case DiskSlow:
 		return fmt.Sprintf(": a sync takes %s longer", s.Delay)
+	case Bandwidth:
+		return fmt.Sprintf(": %d Mbit/s, %s of delay", s.Mbit, s.Delay)
 	case Damage:
 		return fmt.Sprintf(": a bit of its %s, at %.1f %%", s.File, float64(s.Place)/10)
 	}

@@ -93,7 +93,9 @@ func (a *Apps) Run(ctx context.Context) {
 		} {
 			if kind.by {
 				r := stream(a.Seed, 6000+3*i+j)
-				all.Go(func() { pace(ctx, sendPace, func() { a.send(ctx, n, a.senders[i], kind.via, kind.message(r)) }) })
+				all.Go(func() {
+					pace(ctx, slowed(sendPace, a.Nodes), func() { a.send(ctx, n, a.senders[i], kind.via, kind.message(r)) })
+				})
 			}
 		}
 	}

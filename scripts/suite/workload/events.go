@@ -74,7 +74,7 @@ func (e *Events) Run(ctx context.Context) {
 		for j, mode := range []string{"twoway", "oneway"} {
 			p := &publisher{events: e, node: n, mode: mode, random: stream(e.Seed, 3000+2*i+j)}
 			all.Go(func() {
-				pace(ctx, eventPace, p.step)
+				pace(ctx, slowed(eventPace, e.Nodes), p.step)
 				p.disconnect()
 			})
 		}

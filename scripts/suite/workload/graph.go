@@ -54,7 +54,7 @@ func (g *Graph) Run(ctx context.Context) {
 	for i := range perNode * len(g.Nodes) {
 		w := newWorker(g, i)
 		all.Go(func() {
-			pace(ctx, clientPace, w.step)
+			pace(ctx, slowed(clientPace, g.Nodes), w.step)
 			w.close()
 		})
 	}
@@ -62,7 +62,7 @@ func (g *Graph) Run(ctx context.Context) {
 		all.Go(func() { g.watchProxies(ctx, n, stream(g.Seed, 1000+i)) })
 		if g.Admin != "" {
 			a := &adminWorker{graph: g, node: n, process: "admin-" + n.Name, random: stream(g.Seed, 2000+i)}
-			all.Go(func() { pace(ctx, adminPace, a.step) })
+			all.Go(func() { pace(ctx, slowed(adminPace, g.Nodes), a.step) })
 		}
 	}
 }

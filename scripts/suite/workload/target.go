@@ -18,6 +18,8 @@ const Patience = 5 * time.Second
 type Node struct {
 	Name string
 	HTTP string // host:port
+	// NonVoter tells that the node never has a vote.
+	NonVoter bool
 	// IceHost and IcePort are the Ice listener.
 	IceHost string
 	IcePort int
@@ -52,6 +54,21 @@ func pace(ctx context.Context, every time.Duration, f func()) {
 		case <-tick.C:
 		}
 	}
+}
+
+// slowed stretches an interval in clusters of more than five nodes. Traffic from every
+// node to every node then stays at what five nodes cause, which two cores can carry.
+func slowed(every time.Duration, nodes []Node) time.Duration {
+	return every * time.Duration(max(25, len(nodes)*len(nodes))) / 25
+}
+
+// create makes a topic and records the operation.
+func create(log *history.Log, process string, n Node, name string) bool {
+	c := newClient(n)
+	defer c.Close()
+	p := log.Invoke(process, n.Name, "create", name, nil)
+	t, err := c.Create(always, name)
+	return end(p, "create", &history.Value{ID: t.ID}, err)
 }
 
 // refused are the refusals that tell what a change found, by operation.

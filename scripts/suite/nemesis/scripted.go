@@ -1,0 +1,60 @@
+package nemesis
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"floe/scripts/suite/lab"
+	"floe/scripts/suite/schedule"
+)
+
+// Clients makes the requests that a scripted fault needs at an exact moment.
+type Clients interface {
+	// ReadAcross connects to a node and calls isolate. It then makes a change through one
+	// of the others, sends reads of it on the open connections, and calls resume.
+	ReadAcross(node string, others []string, isolate, resume func() error) error
+	// LargeChange begins a change of several megabytes and does not wait for it.
+	LargeChange()
+}
+
+// depose has the first victim, the leader, wake up to reads while it still believes that
+// it leads. The partition stays until the step ends.
+func (n *Nemesis) depose(step string, victims []string) error {
+	leader := victims[0]
+	return n.Clients.ReadAcross(leader, n.others(victims),
+		func() error { return errors.Join(n.pause(leader), n.Lab.Partition(step, victims, false)) },
+		func() error { return n.resume(leader) })
+}
+
+func (n *Nemesis) throttle(s schedule.Step, victims []string) error {
+	if err := n.Lab.Spoil(stepName(s), n.Lab.Names(), victims, lab.Quality{Delay: s.Delay, Mbit: s.Mbit}); err != nil {
+		return err
+	}
+	n.Clients.LargeChange()
+	return nil
+}
+
+const (
+	// stopTimeout is the --stop-timeout of a node with silent addresses. stopLimit is when
+	// it must have exited, on a busy machine too.
+	stopTimeout = 2 * time.Second
+	stopLimit   = 8 * time.Second
+)
+
+// startSilent restarts a node for which every address is silent, those of the members too.
+func (n *Nemesis) startSilent(step, name string) error {
+	return errors.Join(n.takeDown(name, n.Lab.Kill), n.Lab.Partition(step, []string{name}, false), n.Lab.JoinSilent(name, stopTimeout), n.start(name))
+}
+
+// stopSilent records whether the node stops in time, and starts it as usual.
+func (n *Nemesis) stopSilent(step, name string) error {
+	p := n.Log.Invoke("nemesis", name, "stop", name, nil)
+	exited, err := n.Lab.Stop(name, stopLimit)
+	if exited {
+		p.OK(nil)
+	} else {
+		p.Fail(fmt.Sprintf("still running %s after SIGTERM, with --stop-timeout %s", stopLimit, stopTimeout))
+	}
+	return errors.Join(err, n.takeDown(name, n.Lab.Kill), n.Lab.Heal(step), n.start(name))
+}

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"floe/scripts/suite/workload"
+	"floe/transport/http/client"
+)
+
+// bootstrap forms the cluster with --bootstrap-expect. It restarts one voter meanwhile,
+// kills the leader as soon as a change is acknowledged, and records whether the others go
+// on. The leader is left down.
+func (r *run) bootstrap(ctx context.Context) error {
+	r.phase("bootstrap")
+	count := r.options.Nodes
+	for _, n := range r.lab.Nodes[:count] {
+		if err := n.Bootstrap(count); err != nil {
+			return err
+		}
+	}
+	time.Sleep(time.Duration(r.options.Seed%300) * time.Millisecond)
+	early := r.lab.Nodes[r.options.Seed%uint64(count)]
+	if err := errors.Join(early.Kill(), early.Bootstrap(count)); err != nil {
+		return err
+	}
+	leader, err := r.firstLeader(ctx)
+	if err != nil {
+		return err
+	}
+	if _, ok := r.probe.Change(ctx, r.nodes[leader:leader+1]); !ok {
+		return errors.New("the new cluster acknowledged no change")
+	}
+	if err := r.lab.Nodes[leader].Kill(); err != nil {
+		return err
+	}
+	p := r.log.Invoke("nemesis", r.nodes[leader].Name, "failover", "", nil)
+	within, cancel := context.WithTimeout(ctx, backInService)
+	defer cancel()
+	if _, ok := r.probe.Change(within, slices.Concat(r.nodes[:leader], r.nodes[leader+1:count])); ok {
+		p.OK(nil)
+	} else {
+		p.Fail(fmt.Sprintf("the other %d voters acknowledged no change within %s", count-1, backInService))
+	}
+	return nil
+}
+
+// firstLeader waits for a voter that says that it leads, and returns its position.
+func (r *run) firstLeader(ctx context.Context) (leader int, err error) {
+	err = poll(ctx, "the first leader", func() error {
+		leader = slices.IndexFunc(r.nodes[:r.options.Nodes], func(n workload.Node) bool {
+			c := client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: time.Second, Stale: true})
+			defer c.Close()
+			s, err := c.Status(ctx)
+			return err == nil && s.Leader == n.Name
+		})
+		if leader < 0 {
+			return errors.New("no node leads")
+		}
+		return nil
+	})
+	return leader, err
+}
+
+// ReadAcross implements nemesis.Clients.
+func (r *run) ReadAcross(node string, others []string, isolate, resume func() error) error {
+	n, err := r.lab.Node(node) // the spare node of the members workload may lead, too
+	if err != nil {
+		return err
+	}
+	return r.probe.ReadAcross(workload.Node{Name: node, HTTP: n.HTTP()}, r.named(others...), isolate, resume)
+}
+
+// LargeChange implements nemesis.Clients. The change goes to the leader.
+func (r *run) LargeChange() {
+	if leader := r.named(r.watch.leader()); r.bulk != nil && len(leader) > 0 {
+		r.bulk.Now(leader[0])
+	}
+}
+
+func (r *run) named(names ...string) []workload.Node {
+	return slices.DeleteFunc(slices.Clone(r.nodes), func(n workload.Node) bool { return !slices.Contains(names, n.Name) })
+}

@@ -1,0 +1,75 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"floe/scripts/suite/check"
+	"floe/scripts/suite/history"
+	"floe/transport/http/api"
+)
+
+// Bulk is the workload of large changes. Each sets the cost of every link among topics
+// with long names: megabytes in one log entry, while the state stays small.
+type Bulk struct {
+	Log   *history.Log
+	Nodes []Node
+	Seed  uint64
+
+	now  chan Node
+	cost int32 // of the last change
+}
+
+const bulkPace = 40 * time.Second
+
+// Setup creates the topics and makes the first change. The cluster is whole.
+func (b *Bulk) Setup() error {
+	b.now = make(chan Node, 1)
+	for i := range check.BulkTopics {
+		if !create(b.Log, "setup", b.Nodes[0], check.BulkTopic(i)) {
+			return fmt.Errorf("create topic %d for large changes: not acknowledged", i)
+		}
+	}
+	b.change(b.Nodes[0])
+	return nil
+}
+
+// Run makes changes until ctx ends.
+func (b *Bulk) Run(ctx context.Context) {
+	random := stream(b.Seed, 9000)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case n := <-b.now:
+			b.change(n)
+		case <-time.After(bulkPace):
+			b.change(b.Nodes[random.IntN(len(b.Nodes))])
+		}
+	}
+}
+
+// Now brings the next change forward, through the given node.
+func (b *Bulk) Now(n Node) {
+	select {
+	case b.now <- n:
+	default: // one is due already
+	}
+}
+
+func (b *Bulk) change(n Node) {
+	b.cost++
+	var script strings.Builder
+	for from := range check.BulkTopics {
+		for to := range check.BulkTopics {
+			fmt.Fprintf(&script, "link %s %s %d\n", check.BulkTopic(from), check.BulkTopic(to), b.cost)
+		}
+	}
+	c := newClient(n)
+	defer c.Close()
+	p := b.Log.Invoke("bulk", n.Name, "bulk", "", &history.Value{Cost: b.cost})
+	applied, err := c.Apply(always, api.Apply{Script: script.String()})
+	end(p, "bulk", &history.Value{Index: applied.Index}, err)
+}

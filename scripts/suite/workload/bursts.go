@@ -1,0 +1,177 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"sync"
+	"time"
+
+	"floe/scripts/suite/check"
+	"floe/scripts/suite/history"
+	"floe/scripts/suite/ice"
+	"floe/transport/ice/proto"
+)
+
+// Bursts is the workload that publishes events as fast as a node reads them, to
+// subscribers of which some are paused meanwhile.
+type Bursts struct {
+	Log   *history.Log
+	Nodes []Node
+	Seed  uint64
+	// Host is where the subscribers listen: beside the clients, so that no network fault excuses a loss.
+	Host string
+
+	servers []*ice.Server
+	pause   sync.RWMutex // locked while subscribers are paused
+
+	mu     sync.Mutex
+	bursts []*check.Burst
+}
+
+const (
+	burstTopic     = "bursts"
+	burstEvents    = 30_000
+	burstEventSize = 256
+	burstPace      = 30 * time.Second
+	// burstPause is how long subscribers stay paused after the last event was published.
+	burstPause = time.Second
+)
+
+var burstSubscribers = []struct {
+	name        string
+	mode        proto.ProxyMode
+	reliability string
+	pauses      bool
+}{
+	{"oneway", proto.Oneway, "", false},
+	{"batch", proto.BatchOneway, "", false},
+	{"paused-oneway", proto.Oneway, "", true},
+	{"paused-ordered", proto.Twoway, "ordered", true},
+}
+
+// Setup creates the topic and subscribes. The cluster is whole.
+func (b *Bursts) Setup() error {
+	if !create(b.Log, "setup", b.Nodes[0], burstTopic) {
+		return errors.New("create the topic for bursts: not acknowledged")
+	}
+	conn, err := ice.Dial(b.Nodes[0].iceAddress(), Patience)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	topic, err := conn.TopicProxy(burstTopic, Patience)
+	if err != nil {
+		return err
+	}
+	for i, s := range burstSubscribers {
+		l, err := net.Listen("tcp", b.Host+":0")
+		if err != nil {
+			return err
+		}
+		server := ice.Serve(l, func(r *proto.Request) { b.arrived(i, r) })
+		b.servers = append(b.servers, server)
+		proxy := proto.NewProxy(proto.Identity{Name: s.name, Category: burstTopic}, server.Endpoint())
+		proxy.Mode = s.mode
+		qos := map[string]string{"retryCount": "-1", "reliability": s.reliability}
+		if err := conn.Subscribe(topic.Identity, qos, proxy, Patience); err != nil {
+			return fmt.Errorf("subscribe %s: %w", s.name, err)
+		}
+	}
+	return nil
+}
+
+// Run publishes bursts until ctx ends.
+func (b *Bursts) Run(ctx context.Context) {
+	random := stream(b.Seed, 9100)
+	for rest(ctx, burstPace/3); ctx.Err() == nil; rest(ctx, burstPace) {
+		b.burst(b.Nodes[random.IntN(len(b.Nodes))])
+	}
+}
+
+// Finish publishes one more burst, which no fault disturbs, closes the subscribers and
+// returns what became of all bursts. Run has returned.
+func (b *Bursts) Finish() []*check.Burst {
+	b.burst(b.Nodes[0])
+	b.Close()
+	return b.bursts
+}
+
+// Close ends the subscribers.
+func (b *Bursts) Close() {
+	for _, s := range b.servers {
+		s.Close()
+	}
+}
+
+// burst publishes through a node, and waits until all events have arrived or no more do.
+func (b *Bursts) burst(n Node) {
+	burst := &check.Burst{Node: n.Name, Events: burstEvents, Span: check.Span{Start: b.Log.Now()}}
+	for _, s := range burstSubscribers {
+		burst.Tallies = append(burst.Tallies, check.Tally{Subscriber: s.name, Ordered: s.reliability != ""})
+	}
+	b.mu.Lock()
+	first := len(b.bursts) * burstEvents
+	b.bursts = append(b.bursts, burst)
+	b.mu.Unlock()
+
+	b.pause.Lock()
+	err := publishBurst(n, first)
+	time.Sleep(burstPause)
+	b.pause.Unlock()
+
+	b.mu.Lock()
+	burst.Taken, burst.End = err == nil, b.Log.Now()
+	b.mu.Unlock()
+	for err == nil && b.arriving(burst) {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func (b *Bursts) arriving(burst *check.Burst) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return burst.Missing() > 0 && b.Log.Now()-burst.End < int64(2*Patience)
+}
+
+// publishBurst publishes numbered events, and returns nil once the node has read them all.
+func publishBurst(n Node, first int) error {
+	conn, err := ice.Dial(n.iceAddress(), Patience)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	topic, err := conn.TopicProxy(burstTopic, Patience)
+	if err != nil {
+		return err
+	}
+	object, err := conn.Publisher(topic.Identity, Patience)
+	if err != nil {
+		return err
+	}
+	for i := range burstEvents {
+		text := fmt.Sprintf("%0*d", burstEventSize, first+i)
+		if err := conn.Send(ice.Request{Identity: object.Identity, Operation: "event", Encaps: ice.Text(text)}, Patience); err != nil {
+			return err
+		}
+	}
+	return conn.Ping(Patience)
+}
+
+// arrived counts a delivery. An event that was altered is not counted, so it shows as lost.
+func (b *Bursts) arrived(subscriber int, r *proto.Request) {
+	if burstSubscribers[subscriber].pauses {
+		b.pause.RLock()
+		defer b.pause.RUnlock()
+	}
+	text, _ := ice.ReadText(r.Encaps)
+	number, err := strconv.Atoi(text)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err != nil || len(text) != burstEventSize || number < 0 || number/burstEvents >= len(b.bursts) {
+		return
+	}
+	b.bursts[number/burstEvents].Count(subscriber, number%burstEvents, b.Log.Now())
+}
