@@ -52,7 +52,7 @@ func TestSlowLink(t *testing.T) {
 	within(t, "events", func() bool { return heard.received.Load() > 100 })
 	shape(t, leader, "1mbit")
 	<-time.After(15 * time.Second) // how long the link is slow
-	count := heard.received.Load()
+	count, offered := heard.received.Load(), flood.published.Load()
 	dropped, err := leader.Dropped()
 	if err != nil {
 		t.Fatal(err)
@@ -67,8 +67,8 @@ func TestSlowLink(t *testing.T) {
 	if got, want := heard.received.Load()+heard.missed.Load(), flood.published.Load(); got != want {
 		t.Errorf("%d events received or missed, %d published", got, want)
 	}
-	if heard.missed.Load() == 0 {
-		t.Error("nothing was missed: the link was not slow")
+	if offered < count+100 {
+		t.Errorf("%d of %d events arrived at once: the link was not slow", count, offered)
 	}
 	if gap := heard.gap.Load(); gap != nil {
 		t.Errorf("the stream broke: %s", *gap)
