@@ -26,6 +26,7 @@ const mostMarked = 21
 //
 // and with "all: " before the reason, or "all" behind the name, for all blocks of a page that follow.
 func TestBlocksRun(t *testing.T) {
+	floetest.SkipShort(t, "needs Ice and starts clusters")
 	files := []string{"README.md"}
 	for name := range pages(t) {
 		if filepath.Dir(name) == filepath.Join(root, "docs") {

@@ -16,6 +16,7 @@ import (
 
 // TestProvisionedSettingsStartANode: the settings that scripts/provision writes are those of a node that starts.
 func TestProvisionedSettingsStartANode(t *testing.T) {
+	floetest.SkipShort(t, "provisions nodes")
 	n := floetest.NewNode(t, "n1")
 	dir := t.TempDir()
 	network := netip.PrefixFrom(netip.MustParseAddr(n.IP), 24).Masked().String()
@@ -32,6 +33,7 @@ func TestProvisionedSettingsStartANode(t *testing.T) {
 
 // TestProvisionedSettingsFormACluster: three nodes with the settings of three machines are one cluster, with nothing done by hand.
 func TestProvisionedSettingsFormACluster(t *testing.T) {
+	floetest.SkipShort(t, "provisions nodes")
 	var nodes []*floetest.Node
 	var join []string
 	for range 3 {
@@ -64,6 +66,7 @@ func TestProvisionedSettingsFormACluster(t *testing.T) {
 
 // TestVagrantfileIsValid: Vagrant takes the Vagrantfile, for the number of machines that is asked for.
 func TestVagrantfileIsValid(t *testing.T) {
+	floetest.SkipShort(t, "needs Vagrant")
 	dir := t.TempDir()
 	for to, from := range map[string]string{
 		"Vagrantfile":                  "../Vagrantfile",

@@ -14,6 +14,7 @@ import (
 func TestMain(m *testing.M) {
 	// Most of these tests wait most of the time, so a few more than there are processors run side by side.
 	_ = flag.Set("test.parallel", "4")
+	floetest.ExitIfShort()
 	code := floetest.Main(m)
 	if err := goleak.Find(); err != nil && code == 0 {
 		fmt.Fprintln(os.Stderr, err)

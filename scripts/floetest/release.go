@@ -37,7 +37,8 @@ func BuildRelease(t testing.TB, commit string) string {
 	}
 	run(t, tree, files, "tar", "-x")
 	path := filepath.Join(scratch, "floe-"+commit[:12])
-	run(t, tree, nil, "go", "build", "-o", path, "./cmd/node")
+	// As scripts/package builds it. Without paths in it, the build cache serves every later run.
+	run(t, tree, nil, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", path, "./cmd/node")
 	if releases.built == nil {
 		releases.built = map[string]string{}
 	}

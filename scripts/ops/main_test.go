@@ -14,6 +14,7 @@ import (
 
 func TestMain(m *testing.M) {
 	lab.ServeWire()
+	floetest.ExitIfShort()
 	code := floetest.Main(m)
 	if err := goleak.Find(); code == 0 && err != nil {
 		fmt.Fprintln(os.Stderr, err)

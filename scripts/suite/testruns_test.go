@@ -10,16 +10,18 @@ import (
 )
 
 // The failure runs of scripts/test strike by every kind of fault, take a majority away
-// and damage a file, whatever is drawn in the one whose seed is new each time.
+// and damage a file. They use every workload and a non-voter, and their seeds are fixed.
 func TestRunsOfTheTests(t *testing.T) {
 	seen := map[schedule.Kind]bool{}
 	nodes := map[int]bool{}
-	lost, drawn := false, 0
+	var used workloads
+	lost, nonVoters := false, 0
 	for _, o := range testRuns(t) {
 		if o.seedless {
-			drawn++
-			continue
+			t.Errorf("%s: the seed is not fixed", o.command())
 		}
+		used, nonVoters = append(used, o.Workload...), nonVoters+o.NonVoters
+		seen[schedule.Bootstrap] = seen[schedule.Bootstrap] || o.strikes(schedule.Bootstrap)
 		steps := o.schedule()
 		for _, s := range steps {
 			strong := slices.Contains([]schedule.Kind{schedule.Kill, schedule.Pause, schedule.Power}, s.Kind)
@@ -44,8 +46,13 @@ func TestRunsOfTheTests(t *testing.T) {
 	if !nodes[3] || !nodes[5] {
 		t.Errorf("there are runs with %v nodes, want 3 and 5", nodes)
 	}
-	if drawn != 1 {
-		t.Errorf("%d runs draw their seed, want one", drawn)
+	if nonVoters == 0 {
+		t.Error("no run has a non-voter")
+	}
+	for _, w := range allWorkloads {
+		if !used.has(w) {
+			t.Errorf("no run has the workload %s", w)
+		}
 	}
 }
 
@@ -62,12 +69,13 @@ func testRuns(t *testing.T) []testRun {
 		t.Fatal(err)
 	}
 	var runs []testRun
-	for line := range strings.Lines(string(text)) {
-		words := strings.Fields(line)
-		if len(words) < 2 || words[0] != "scripts/jepsen" || words[1] != "run" {
+	for line := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", "")) {
+		_, args, found := strings.Cut(line, "scripts/jepsen run ")
+		if !found {
 			continue
 		}
-		o, err := parseOptions(words[2:])
+		words := strings.Fields(args)
+		o, err := parseOptions(words)
 		if err != nil {
 			t.Fatalf("scripts/test: %s%v", line, err)
 		}

@@ -7,4 +7,7 @@ import (
 	"floe/scripts/floetest"
 )
 
-func TestMain(m *testing.M) { os.Exit(floetest.Main(m)) }
+func TestMain(m *testing.M) {
+	floetest.ExitIfShort()
+	os.Exit(floetest.Main(m))
+}
