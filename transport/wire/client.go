@@ -100,7 +100,9 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 	tune(tcp, dead)
 	nc := tcp
 	if plain, ok := tcp.(*net.TCPConn); ok && k != kindGossip {
-		nc = newWindowed(plain, plain, true)
+		w := newWindowed(plain, plain, true)
+		w.window.adapts = k != kindEvents
+		nc = w
 	}
 	if err := c.introduce(ctx, &nc, address, v, k); err != nil {
 		_ = nc.Close() // err is the one to tell

@@ -118,6 +118,12 @@ type window struct {
 
 	rtt time.Duration // of the idle path, as last asked
 	due time.Time     // when all written bytes have left, at one window per round trip
+
+	// adapts is for data that cannot be dropped: it accepts a slightly longer queue
+	// on a very slow link in return for noticing a longer path.
+	adapts         bool
+	delay          pathDelay
+	begun, pending time.Time // when the probe was first and last seen unacknowledged
 }
 
 // sent notes n written bytes.
@@ -135,6 +141,7 @@ func (w *window) sent(n int, now time.Time) {
 func (w *window) watch(now time.Time) {
 	if w.probe == 0 {
 		w.probe, w.since, w.limited, w.slow = w.total, now, false, false
+		w.begun, w.pending = now, now
 	}
 }
 
@@ -156,7 +163,9 @@ func (w *window) room(waiting int, now time.Time, idle func() time.Duration) int
 	step := max(w.size/16, windowMin/4)
 	spread := w.rtt > queueing/2
 	if waiting > w.size-step || spread && w.due.Sub(now) > queueing/2 {
-		w.watch(now)
+		if waiting > 0 {
+			w.watch(now)
+		}
 		w.limited, w.full = true, now
 		return 0
 	}
@@ -175,15 +184,21 @@ func (w *window) judge(acked int64, now time.Time, idle func() time.Duration) {
 	}
 	queued := now.Sub(w.since)
 	if queued > queueing/2 {
-		w.rtt = idle()
+		w.rtt = max(idle(), w.delay.rtt)
 		queued -= w.rtt
 	}
-	switch {
-	case acked >= w.probe:
+	if acked >= w.probe {
+		if w.adapts {
+			w.delay.observe(w.pending.Sub(w.begun), now.Sub(w.begun), w.rtt, w.size)
+		}
 		if w.limited && !w.slow {
 			w.grow(queued)
 		}
-		w.probe = 0
+		w.probe, w.rtt = 0, min(w.rtt, now.Sub(w.begun))
+		return
+	}
+	w.pending = now
+	switch {
 	case queued > 2*queueing:
 		w.size, w.since, w.slow = max(w.size/2, windowMin), now.Add(-queueing), true
 	case queued > queueing && !w.slow:

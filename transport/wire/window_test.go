@@ -17,6 +17,11 @@ type path struct {
 // drive has a writer that always has more use a path for a while, and returns
 // the bytes that came through and the longest queue of the last half, in time.
 func (p path) drive(w *window, begin time.Time, d time.Duration) (through int64, queue time.Duration) {
+	return p.driveAssuming(p.rtt, w, begin, d)
+}
+
+// driveAssuming is drive with the round trip time that the kernel reports.
+func (p path) driveAssuming(idle time.Duration, w *window, begin time.Time, d time.Duration) (through int64, queue time.Duration) {
 	const step = 100 * time.Microsecond
 	type sent struct {
 		total int64
@@ -29,7 +34,7 @@ func (p path) drive(w *window, begin time.Time, d time.Duration) (through int64,
 			acked, flying = flying[0].total, flying[1:]
 		}
 		for {
-			n := min(w.room(int(w.total-acked), now, func() time.Duration { return p.rtt }), 8<<10)
+			n := min(w.room(int(w.total-acked), now, func() time.Duration { return idle }), 8<<10)
 			if n == 0 || w.total-acked >= windowMax {
 				break
 			}
@@ -107,5 +112,14 @@ func TestStreamWindow(t *testing.T) {
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestWindowNoticesALongerPath(t *testing.T) {
+	for _, p := range []path{{250_000, 200 * time.Millisecond}, {1_250_000, 60 * time.Millisecond}, {125_000, time.Millisecond}} {
+		through, queue := p.driveAssuming(time.Millisecond, &window{adapts: true}, time.Unix(0, 0), 20*time.Second)
+		if want := int64(p.rate) * 16; through < want || queue > 3*queueing {
+			t.Errorf("%+v: %d bytes came through, want %d; the queue is %v long", p, through, want, queue)
+		}
 	}
 }
