@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -22,6 +23,9 @@ type addressBook struct {
 	fresh, replicated, hearsay map[string]string
 	// bad maps addresses to the time of the last failure.
 	bad map[string]time.Time
+	// members are the ids of the cluster's nodes, nil while this node cannot be
+	// sure of them. Other nodes are neither listed nor learnt from hearsay.
+	members map[string]bool
 }
 
 func newAddressBook(self string) *addressBook {
@@ -43,7 +47,7 @@ func (b *addressBook) told(addresses map[string]string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for id, address := range addresses {
-		if id != b.self && address != "" && len(b.hearsay) < 1024 {
+		if b.wanted(id) && address != "" && len(b.hearsay) < 1024 {
 			b.hearsay[id] = address
 		}
 	}
@@ -54,6 +58,24 @@ func (b *addressBook) setReplicated(addresses map[string]string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.replicated = addresses
+}
+
+// wanted reports whether id may be another member. The caller holds b.mu.
+func (b *addressBook) wanted(id string) bool {
+	return id != b.self && (b.members == nil || b.members[id])
+}
+
+// setMembers forgets all nodes but these. With nil, any node may be a member.
+func (b *addressBook) setMembers(members map[string]bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if members != nil {
+		b.members = members
+	}
+	for _, book := range []map[string]string{b.fresh, b.hearsay} {
+		maps.DeleteFunc(book, func(id, _ string) bool { return !b.wanted(id) })
+	}
+	b.members = members
 }
 
 // failed notes that an address could not be dialled.
@@ -102,7 +124,7 @@ func (b *addressBook) all() (addresses []string, best map[string]string) {
 	ids := map[string]bool{}
 	for _, book := range []map[string]string{b.fresh, b.replicated, b.hearsay} {
 		for id, address := range book {
-			if id != b.self {
+			if b.wanted(id) {
 				set[address], ids[id] = true, true
 			}
 		}
@@ -127,4 +149,28 @@ func (b *addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 		return raft.ServerAddress(string(id) + "@" + address), nil
 	}
 	return raft.ServerAddress(id), nil // dialling an id fails in words
+}
+
+// forgetFormerMembers limits the address book to the members while this node
+// follows a leader. Without one it may have missed joins, and needs any address.
+func (h *half) forgetFormerMembers(ctx context.Context) {
+	n := h.n
+	defer n.book.setMembers(nil)
+	for pause(ctx, 10*time.Millisecond) { // one look for many changes
+		changed, poked, elected := n.Changed(), n.poke.next(), n.leaders.changed.next()
+		var members map[string]bool
+		if leader := n.LeaderID(); leader != "" && h.caughtUp.Load() {
+			members = map[string]bool{leader: true}
+			for _, s := range h.servers() {
+				members[string(s.ID)] = true
+			}
+		}
+		n.book.setMembers(members)
+		select {
+		case <-changed:
+		case <-poked:
+		case <-elected:
+		case <-ctx.Done():
+		}
+	}
 }

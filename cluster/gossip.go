@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
+	"floe/cluster/internal/dial"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -54,6 +55,9 @@ type gossip struct {
 	sealed sealed
 	mu     sync.Mutex
 	here   map[string]bool // the nodes seen so far: do they live?
+
+	joins   sync.WaitGroup
+	joining sync.Map // addresses with a join under way
 }
 
 // runGossip runs memberlist while the half runs.
@@ -77,7 +81,8 @@ func (h *half) runGossip(ctx context.Context) {
 	g.list = list
 	h.gossip.Store(g)
 	g.run(ctx)
-	if err := list.Leave(n.cfg.Timing.askTime()); err != nil {
+	g.joins.Wait()
+	if err := list.Leave(h.stopTime(n.cfg.Timing.askTime())); err != nil {
 		n.log.Debug("gossip left without a good-bye", "error", err)
 	}
 	list.Shutdown()
@@ -90,7 +95,7 @@ func (g *gossip) config() *memberlist.Config {
 	}
 	c.Name = g.n.id
 	c.Label = g.n.clusterID()
-	c.Transport = &gossipTransport{g.n.cfg.Network.Gossip}
+	c.Transport = dial.Gossip(g.ctx, g.n.cfg.Network.Gossip)
 	c.BindAddr, c.AdvertiseAddr = "0.0.0.0", ""
 	if host, port, err := net.SplitHostPort(g.n.cfg.Network.Address); err == nil && net.ParseIP(host) != nil {
 		c.AdvertiseAddr = host
@@ -122,8 +127,7 @@ func (g *gossip) run(ctx context.Context) {
 		}
 		wait := lookCalm
 		if g.list.NumMembers() < len(g.n.View().Servers) {
-			places, _ := g.n.book.all()
-			g.list.Join(places) // errors are in the log; tried again
+			g.join()
 			wait = lookLater
 		}
 		if problem != "" {
@@ -135,6 +139,21 @@ func (g *gossip) run(ctx context.Context) {
 		case <-time.After(wait):
 		case <-ctx.Done():
 		}
+	}
+}
+
+// join contacts all known addresses, each on its own: memberlist would try them
+// in turn and wait 10 s for each silent one.
+func (g *gossip) join() {
+	addresses, _ := g.n.book.all()
+	for _, address := range addresses {
+		if _, busy := g.joining.LoadOrStore(address, true); busy {
+			continue
+		}
+		g.joins.Go(func() {
+			defer g.joining.Delete(address)
+			_, _ = g.list.Join([]string{address}) // errors are in the log; tried again
+		})
 	}
 }
 
@@ -237,12 +256,6 @@ func (g *gossip) NotifyMsg([]byte)                {}
 func (g *gossip) GetBroadcasts(int, int) [][]byte { return nil }
 func (g *gossip) LocalState(bool) []byte          { return nil }
 func (g *gossip) MergeRemoteState([]byte, bool)   {}
-
-// gossipTransport keeps the transport open for the next memberlist.
-type gossipTransport struct{ memberlist.NodeAwareTransport }
-
-// Shutdown does nothing; Run closes the transport at its end.
-func (*gossipTransport) Shutdown() error { return nil }
 
 // gossipLog turns memberlist's lines ("[WARN] memberlist: ...") into hclog's.
 type gossipLog struct {

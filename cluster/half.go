@@ -26,6 +26,7 @@ type half struct {
 	reads    *reads
 	progress *progress // of the leader, as a follower hears of it
 	gossip   atomic.Pointer[gossip]
+	stopBy   atomic.Pointer[time.Time] // see Node.StopBy
 
 	visibility atomic.Pointer[visibility] // of the last term that this node led
 
@@ -187,7 +188,7 @@ func (n *Node) serveGroup(ctx context.Context) error {
 func (h *half) goAll(ctx context.Context) {
 	for _, work := range []func(context.Context){
 		h.watchRaft, h.watchState, h.lookAround, h.announce, h.lead, h.hint, h.runGossip, h.watchDisk, h.enrol, h.catchUp, h.vouch, h.keepWitness, h.compare, h.removeDead,
-		h.saveCommits,
+		h.saveCommits, h.forgetFormerMembers,
 	} {
 		h.wg.Go(func() { work(ctx) })
 	}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -69,37 +68,6 @@ func (n *Node) hello(_ context.Context, caller string, from nodeInfo) (nodeInfo,
 		info.Seen = &seen
 	}
 	return info, nil
-}
-
-// greeting is one answer to a hello.
-type greeting struct {
-	address string
-	info    nodeInfo
-	err     error
-}
-
-// greet says hello to all addresses at once, and returns who answered in
-// time, in the order of the addresses. This process itself is left out.
-func (n *Node) greet(ctx context.Context, addresses []string) []greeting {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime())
-	defer cancel()
-	all := make([]greeting, len(addresses))
-	var wg sync.WaitGroup
-	for i, address := range addresses {
-		wg.Go(func() {
-			info, err := ask[nodeInfo](ctx, n, address, "cluster.hello", n.info())
-			all[i] = greeting{address, info, err}
-		})
-	}
-	wg.Wait()
-	for i, g := range all {
-		if g.err != nil {
-			n.book.failed(addresses[i])
-			continue
-		}
-		n.learn(g.info)
-	}
-	return slices.DeleteFunc(all, func(g greeting) bool { return g.err == nil && g.info.Nonce == n.nonce })
 }
 
 // answered leaves the greetings that were answered.
@@ -173,17 +141,6 @@ func (n *Node) helloTo(ctx context.Context, id string) (nodeInfo, error) {
 		return n.info(), nil
 	}
 	return askNode[nodeInfo](ctx, n, id, "cluster.hello", n.info())
-}
-
-// places returns all addresses where members may be found.
-func (n *Node) places() []string {
-	known, _ := n.book.all()
-	for _, address := range n.cfg.Join {
-		if !slices.Contains(known, address) {
-			known = append(known, address)
-		}
-	}
-	return slices.DeleteFunc(known, func(a string) bool { return a == n.cfg.Network.Address })
 }
 
 // Bounds of the pauses between two rounds of looking for others.

@@ -206,6 +206,7 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 	if err := CheckAddress(address); err != nil {
 		return err
 	}
+	address = n.memberAt(ctx, address)
 	if err := n.mayJoin(ctx, address); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -293,17 +294,18 @@ func (h *half) askBelonging(ctx context.Context) {
 	if id.State != logstore.Member {
 		return
 	}
-	for _, address := range n.places() {
-		short, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime())
-		reply, err := ask[belongsReply](short, n, address, "cluster.belongs", belongsRequest{ID: n.id, Incarnation: incarnationOf(id)})
-		cancel()
-		if err != nil {
-			continue
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime())
+	defer cancel()
+	places, _ := n.book.all() // lookAround adds those of the join list that answer
+	removed := inParallel(places, func(address string) bool {
+		reply, err := ask[belongsReply](ctx, n, address, "cluster.belongs", belongsRequest{ID: n.id, Incarnation: incarnationOf(id)})
+		if err == nil {
+			cancel() // one answer is enough
 		}
-		if !reply.Member && !n.leaving.Load() {
-			h.removed()
-		}
-		return
+		return err == nil && !reply.Member
+	})
+	if slices.Contains(removed, true) && !n.leaving.Load() {
+		h.removed()
 	}
 }
 

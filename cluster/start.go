@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +29,9 @@ func (n *Node) checkStart(ctx context.Context) error {
 		return n.checkAge(ctx)
 	}
 	var other error
-	for _, g := range n.greet(ctx, n.cfg.Join) {
+	brief, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime()) // a member does not wait for DNS
+	defer cancel()
+	for _, g := range n.greet(brief, n.cfg.Join) {
 		if g.err != nil || g.info.Cluster == "" || recoveredFrom(g.info.Cluster, id.ClusterID) {
 			continue
 		}
@@ -85,7 +86,7 @@ func (n *Node) begin(ctx context.Context) error {
 }
 
 func (n *Node) tryBegin(ctx context.Context, tries int) (done bool, err error) {
-	all := n.greet(ctx, n.cfg.Join)
+	all := n.greetUntil(ctx, n.cfg.Join, admitsNodes)
 	infos := answered(all)
 	if err := n.namesake(infos); err != nil {
 		return false, err
@@ -272,14 +273,16 @@ func (h *half) enrol(ctx context.Context) {
 	}
 }
 
-// requestEntry asks everybody known, in turn, until one has it done.
+// requestEntry asks the nodes that answer a hello, in turn, until one has it done.
 func (n *Node) requestEntry(ctx context.Context, incarnation uint64) error {
 	err := error(fmt.Errorf("no member's address is known"))
-	places := n.places()
-	slices.Sort(places)
-	for _, address := range places {
+	for _, g := range n.greetUntil(ctx, n.places(), func(info nodeInfo) bool { return admitsNodes(info) && info.Cluster == n.clusterID() }) {
+		if g.err != nil {
+			err = g.err
+			continue
+		}
 		var reply joinReply
-		if reply, err = n.requestJoin(ctx, address, incarnation, n.clusterID()); err == nil {
+		if reply, err = n.requestJoin(ctx, g.address, incarnation, n.clusterID()); err == nil {
 			n.book.told(reply.Addresses)
 			return nil
 		}

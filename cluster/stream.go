@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/dial"
 	"floe/cluster/internal/raftnet"
 )
 
@@ -73,7 +74,7 @@ func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	if !known {
 		return nil, fmt.Errorf("node %s: no address known", id)
 	}
-	conn, err := l.layer.Dial(raft.ServerAddress(address), timeout)
+	conn, err := dial.Until(l.closed, func() (net.Conn, error) { return l.layer.Dial(raft.ServerAddress(address), timeout) })
 	if err != nil {
 		l.n.book.failed(address)
 		return nil, err

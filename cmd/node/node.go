@@ -313,6 +313,8 @@ func (n *node) run(ctx context.Context) (left undelivered, err error) {
 	seed.end()
 	leaders.end()
 	secrets.end()
+	deadline, _ := limit.Deadline()
+	n.cluster.StopBy(deadline)
 	core.end()
 	if shut := n.port.Shutdown(limit); shut != nil {
 		n.log.Warn("the peer port did not end in time", "error", shut)
