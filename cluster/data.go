@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strconv"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -19,6 +20,8 @@ type disk struct {
 	health *logstore.Health
 	store  *logstore.Store
 	snaps  *logstore.Snapshots
+
+	replayTime time.Duration // of the log, at the start
 }
 
 func (n *Node) openDisk() (*disk, error) {
@@ -33,7 +36,7 @@ func (n *Node) openDisk() (*disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	snaps.CheckRoom(n.space.roomNow)
+	snaps.CheckRoom(n.space.roomForSnapshot)
 	return &disk{health: health, store: store, snaps: snaps}, nil
 }
 
@@ -130,7 +133,10 @@ func (n *Node) restore() error {
 	if err := n.disk.store.CheckContinuity(snapshot); err != nil {
 		return err
 	}
-	return n.replay(snapshot)
+	began := time.Now()
+	err = n.replay(snapshot)
+	n.disk.replayTime = time.Since(began)
+	return err
 }
 
 // replayBatch is how many entries are applied for one View.

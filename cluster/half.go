@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/compaction"
 	"floe/cluster/logstore"
 )
 
@@ -32,6 +33,7 @@ type half struct {
 
 	ready    atomic.Uint64 // the term whose barrier this leader has applied
 	settled  atomic.Uint64 // the index of that barrier
+	trailing atomic.Uint64 // how many entries fit the log's budget in bytes; 0: not known
 	caughtUp atomic.Bool   // was once as far as a leader
 	voting   chan struct{} // has an element while this leader gives a node its vote or removes one
 	done     chan struct{} // closed by finish
@@ -85,6 +87,7 @@ func (n *Node) raftConfig() raft.Config {
 func (n *Node) startHalf() (h *half, err error) {
 	h = &half{n: n, conf: n.raftConfig(), disk: n.disk, done: make(chan struct{}), gone: make(chan struct{}), voting: make(chan struct{}, 1)}
 	h.replica = newReplica(n.state, &n.marks, n.disk.snaps.Newest())
+	h.replica.meter.Add(compaction.Cost{Work: n.disk.replayTime}) // Raft brings the entries again, but not the work
 	h.layer = n.streams.forRaft(n.id)
 	h.reads = newReads()
 	h.progress = newProgress(n.cfg.Timing)
@@ -188,7 +191,7 @@ func (n *Node) serveGroup(ctx context.Context) error {
 func (h *half) goAll(ctx context.Context) {
 	for _, work := range []func(context.Context){
 		h.watchRaft, h.watchState, h.lookAround, h.announce, h.lead, h.hint, h.runGossip, h.watchDisk, h.enrol, h.catchUp, h.vouch, h.keepWitness, h.compare, h.removeDead,
-		h.saveCommits, h.forgetFormerMembers,
+		h.saveCommits, h.compactLog, h.forgetFormerMembers,
 	} {
 		h.wg.Go(func() { work(ctx) })
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +31,8 @@ type space struct {
 	written atomic.Uint64 // bytes taken in since the last look
 	full    atomic.Bool
 	unknown atomic.Bool // the file system does not tell
+
+	reclaiming atomic.Bool // a snapshot is under way that frees much more than it takes
 }
 
 func newSpace(cfg Config) *space {
@@ -66,6 +69,25 @@ func (s *space) admit(bytes int) error {
 func (s *space) roomNow() error {
 	s.measure()
 	return s.room()
+}
+
+// roomForSnapshot is roomNow, except that a snapshot that reclaims space may use
+// the reserve: a node whose log has filled the disk has no other way out.
+func (s *space) roomForSnapshot() error {
+	const untilNextCheck = 1<<20 + 256<<10 // a snapshot asks once per MiB
+	err := s.roomNow()
+	if s.reclaiming.Load() && s.free.Load() >= untilNextCheck {
+		return nil
+	}
+	return err
+}
+
+// usable returns the free bytes beyond the reserve.
+func (s *space) usable() int64 {
+	if s.unknown.Load() {
+		return math.MaxInt64
+	}
+	return int64(s.free.Load()) - int64(s.reserve.Load())
 }
 
 // room says why nothing may be added, nil where there is room.

@@ -22,6 +22,9 @@ func (h *half) takeThreshold() error {
 	return h.reload(func(c *raft.ReloadableConfig) {
 		c.SnapshotThreshold = h.n.entries.Load()
 		c.TrailingLogs = c.SnapshotThreshold
+		if fit := h.trailing.Load(); fit > 0 {
+			c.TrailingLogs = min(c.TrailingLogs, fit)
+		}
 	})
 }
 

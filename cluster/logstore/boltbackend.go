@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"sync"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -101,14 +102,18 @@ func (b *boltBackend) size() (size, free int64) {
 		return 0, 0 // no reason to do anything
 	}
 	st := b.Stats()
-	return info.Size(), int64(st.FreePageN+st.PendingPageN) * int64(os.Getpagesize())
+	size = info.Size()
+	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+		size = min(size, stat.Blocks*512) // bbolt grows the file by holes
+	}
+	return size, int64(st.FreePageN+st.PendingPageN) * int64(os.Getpagesize())
 }
 
 // compact replaces the file by one without free pages, if there is room for
 // both. Where that fails with the old one in place, all goes on with it.
 func (b *boltBackend) compact() error {
-	size, used := b.size()
-	if free, _, err := FreeSpace(b.path); err != nil || free < 2*uint64(size-used)+compactFree {
+	size, unused := b.size()
+	if free, _, err := FreeSpace(b.path); err != nil || int64(free) < 2*(size-unused) {
 		return nil
 	}
 	b.mu.Lock()

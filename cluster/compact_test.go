@@ -1,0 +1,50 @@
+package cluster_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/clustertest"
+	"floe/cluster/logstore"
+	"floe/fsm"
+)
+
+// 15 MB of entries pass through a state of 250 kB, far below the threshold in entries.
+func TestLogIsLimitedInBytes(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const entries, size = 60, 250_000
+		c := clustertest.New(t, 3)
+		leader, away := c.Leader(), c.Follower()
+		away.Stop()
+		for i := range entries {
+			mustPropose(t, leader, fsm.StageRestore{Restore: uint64(i + 1), Data: make([]byte, size)})
+			time.Sleep(20 * time.Millisecond)
+		}
+		mustPropose(t, leader, create("last"))
+		away.Start()
+		waitTopics(c, 1)
+		c.Stop()
+		for _, n := range c.Nodes {
+			store, err := logstore.Open(n.Config.DataDir, logstore.Config{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			last, err := store.LastIndex()
+			bytes := 0
+			for i := range last {
+				var l raft.Log
+				if store.GetLog(i+1, &l) == nil {
+					bytes += len(l.Data)
+				}
+			}
+			if err := errors.Join(err, store.Close()); err != nil || bytes > 5<<20 {
+				t.Errorf("%s keeps %d bytes of entries: %v", n.Name, bytes, err)
+			}
+			n.Start()
+		}
+		waitTopics(c, 1)
+	})
+}
