@@ -36,6 +36,9 @@ func New(group Group) *Loader { return &Loader{group: group, turn: make(chan str
 // *fsm.Refusal of kind [fsm.ErrRoutesChanged] says that the condition does not
 // hold, one of kind [fsm.ErrNoLoad] that others kept changing the routes.
 func (l *Loader) Load(ctx context.Context, u routing.Update, c fsm.Condition, from string) (fsm.Result, error) {
+	if r, err := l.confirmUnchanged(ctx, u, c, from); !errors.Is(err, errDiffers) {
+		return r, err
+	}
 	blocks := fsm.RouteBlocks(u)
 	parts := fsm.RouteParts(blocks)
 	if len(parts) == 1 {
