@@ -56,6 +56,8 @@ type node struct {
 	sources    *nbi.Sources
 	oldManager derive.Config // of --nbi-config
 	http       *http.Server
+	starting   *http.Starting // serves the listeners of http from before the data is loaded
+	httpEnds   []chan error   // what serving each of them ends with
 
 	// listening is where each listener is, for people.
 	listening map[string]string
@@ -71,12 +73,12 @@ type node struct {
 	settings    sync.Mutex // guards the options that change while the node runs
 }
 
-// build makes a node that listens and has its data, and does nothing yet. On
+// build makes a node that listens and has its data, and only answers probes. On
 // error nothing is left open.
 func build(o *options) (*node, error) {
 	n := &node{options: o, started: time.Now(), byPeer: newByPeer(), changes: newChanges(), leave: make(chan struct{}), whole: make(chan struct{}), listening: map[string]string{}}
 	n.log, n.audit = newLoggers(o)
-	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.openCluster, n.makeFederation, n.openBudget, n.makeDelivery, n.makeIce, n.makeNative, n.makeRMR, n.makeNBI, n.makeHTTP} {
+	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget, n.makeDelivery, n.makeIce, n.makeNative, n.makeRMR, n.makeNBI, n.makeHTTP} {
 		if err := step(); err != nil {
 			n.abandon()
 			return nil, err
@@ -118,6 +120,9 @@ func (n *node) abandon() {
 	if n.cluster != nil {
 		_ = n.cluster.Close()
 	}
+	if n.starting != nil {
+		n.starting.Close()
+	}
 	if n.sockets != nil {
 		n.sockets.close()
 	}
@@ -154,6 +159,20 @@ func (n *node) openSockets() error {
 	}
 	for name, at := range n.sockets.listening {
 		n.listening[name] = at
+	}
+	return nil
+}
+
+// serveProbes starts the HTTP listeners, so that a liveness probe does not kill
+// a node that is loading its data.
+func (n *node) serveProbes() error {
+	n.starting = http.NewStarting(n.httpTLS(), n.log.Named("http"))
+	for name, serve := range map[string]func(net.Listener) error{"http": n.starting.Serve, "metrics": n.starting.ServeHealth} {
+		for _, l := range n.sockets.plain[name] {
+			end := make(chan error, 1)
+			n.httpEnds = append(n.httpEnds, end)
+			go func() { end <- serve(l) }()
+		}
 	}
 	return nil
 }
@@ -232,6 +251,7 @@ func (n *node) makeHTTP() error {
 
 		Collectors: []prometheus.Collector{&gatherer{look: n.figures}, n.changes},
 	})
+	n.starting.Attach(n.http)
 	return nil
 }
 
@@ -384,11 +404,9 @@ func (n *node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
 			return n.face.ServePacket(p)
 		})
 	}
-	for _, l := range n.sockets.plain["http"] {
-		serve(func() error { return n.http.Serve(l) })
-	}
-	for _, l := range n.sockets.plain["metrics"] {
-		serve(func() error { return n.http.ServeHealth(l) })
+	n.starting.Release()
+	for _, end := range n.httpEnds {
+		serve(func() error { return <-end })
 	}
 	n.serveRMR(serve)
 	for _, l := range n.sockets.plain["nbi"] {
