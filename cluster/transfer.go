@@ -216,7 +216,7 @@ func (h *half) handOver() {
 	if h.raft.State() != raft.Leader || len(h.servers()) == 1 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), h.n.cfg.Timing.askTime()+2*h.n.cfg.Timing.Election)
+	ctx, cancel := context.WithTimeout(context.Background(), h.stopTime(h.n.cfg.Timing.askTime()+2*h.n.cfg.Timing.Election))
 	defer cancel()
 	if err := h.transferAny(ctx); err != nil {
 		h.n.log.Info("leadership not handed over", "reason", err)
