@@ -107,8 +107,9 @@ func (c *windowed) await() int {
 // acknowledgement after the other, as those of raft's packets, which wait in
 // the same queue, would be. It knows no clock and no socket.
 type window struct {
-	size  int   // bytes
-	total int64 // bytes ever written
+	size  int       // bytes
+	total int64     // bytes ever written
+	wrote time.Time // when the last of them were
 
 	probe   int64 // an acknowledgement of so many bytes is waited for; 0: of none
 	since   time.Time
@@ -123,12 +124,12 @@ type window struct {
 	// on a very slow link in return for noticing a longer path.
 	adapts         bool
 	delay          pathDelay
-	begun, pending time.Time // when the probe was first and last seen unacknowledged
+	begun, pending time.Time // when the probe was written, and last seen unacknowledged
 }
 
 // sent notes n written bytes.
 func (w *window) sent(n int, now time.Time) {
-	w.total += int64(n)
+	w.total, w.wrote = w.total+int64(n), now
 	if w.due.Before(now) {
 		w.due = now
 	}
@@ -140,8 +141,8 @@ func (w *window) sent(n int, now time.Time) {
 // unless one is waited for.
 func (w *window) watch(now time.Time) {
 	if w.probe == 0 {
-		w.probe, w.since, w.limited, w.slow = w.total, now, false, false
-		w.begun, w.pending = now, now
+		w.probe, w.since, w.limited, w.slow = w.total, w.wrote, false, false
+		w.begun, w.pending = w.wrote, now
 	}
 }
 
