@@ -19,10 +19,16 @@ type NoQuorum struct {
 	LastLeader string
 	// Reason says more where there is more to say.
 	Reason string
+	// Leader is set if the cluster has a leader that only this node cannot use.
+	// Voters and Reachable are then not counted.
+	Leader string
 }
 
 // Error is one line for people.
 func (e *NoQuorum) Error() string {
+	if e.Leader != "" {
+		return "no quorum at this node: " + e.Reason
+	}
 	if e.Voters == 0 && e.Reason != "" {
 		return "no quorum: " + e.Reason
 	}

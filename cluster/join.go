@@ -266,7 +266,7 @@ func (n *Node) mayJoin(ctx context.Context, address string) error {
 func (n *Node) awaitReady(ctx context.Context) error {
 	for {
 		changed, poked, leader := n.Changed(), n.poke.next(), n.leaders.changed.next()
-		err := n.Ready()
+		err := n.following()
 		if err == nil {
 			return nil
 		}

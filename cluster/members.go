@@ -49,12 +49,21 @@ func (n *Node) lookAt(ctx context.Context) (members []MemberInfo, failed map[str
 		all[n.id] = MemberInfo{ID: n.id, Incarnation: incarnationOf(n.Identity())}
 	}
 	infos, failed := n.askAll(ctx, slices.Collect(maps.Keys(all)))
+	var term uint64 // of the newest leader
+	for _, info := range infos {
+		if info.Role == "leader" {
+			term = max(term, info.Term)
+		}
+	}
 	for id, m := range all {
 		if address, ok := n.PeerAddress(id); ok {
 			m.Address = address
 		}
 		if info, ok := infos[id]; ok {
 			m.Role, m.Version, m.Address = info.Role, info.Program, info.Address
+			if info.Role == "leader" && info.Term < term { // deposed, and does not know yet
+				m.Role = "follower"
+			}
 			m.Applied, m.Draining, m.Incarnation = info.Applied, info.Draining, info.Incarnation
 			m.Voter = m.Voter && info.State != logstore.Left && info.State != logstore.Removed // its view is older
 		}
@@ -73,6 +82,9 @@ func compare(a, b string) int {
 	return 0
 }
 
+// roleOutOfService is the role of a member that takes no part in Raft.
+const roleOutOfService = "out of service"
+
 // role says in a word what this node is.
 func (n *Node) role() string {
 	switch id := n.Identity(); id.State {
@@ -83,8 +95,8 @@ func (n *Node) role() string {
 		return string(id.State)
 	}
 	h := n.half.Load()
-	if h == nil {
-		return "out of service"
+	if h == nil || h.trans.silent.Load() {
+		return roleOutOfService
 	}
 	for _, s := range n.View().Servers {
 		if s.ID == n.id && !s.Voter {
@@ -147,7 +159,7 @@ func (n *Node) Status(ctx context.Context) Status {
 // itself.
 func (n *Node) Problems() []string {
 	all := n.listProblems()
-	if err := n.Ready(); err != nil && len(all) == 0 {
+	if err := n.following(); err != nil && len(all) == 0 {
 		all = append(all, "not ready: "+err.Error())
 	}
 	return all
@@ -179,6 +191,8 @@ func (n *Node) serveMethods() {
 	n.Handle("cluster.transfer", typed(n.transfer))
 	n.Handle("cluster.propose", n.propose)
 	n.Handle("cluster.read", n.readIndex)
+	n.Handle("cluster.detour", typed(n.offerDetour))
+	n.Handle("cluster.relay", n.relay)
 	n.Handle("cluster.recheck", n.recheck)
 	n.Handle("cluster.keys", typed(n.obeyKeys))
 	n.cfg.Network.Server.Serve(n.serve)

@@ -44,6 +44,9 @@ type Node struct {
 	current     chan struct{} // closed once it was as far as a leader
 	currentOnce sync.Once
 
+	detour            atomic.Pointer[detour] // nil unless this node needs one and has found one
+	leaderUnreachable atomic.Bool            // a call to the leader could not be sent since the last look
+
 	foundersVersion atomic.Uint32 // supported by all nodes that this process bootstraps with; else 0
 
 	ring      ring
@@ -198,6 +201,7 @@ func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	n.wg.Go(n.streams.run)
 	n.wg.Go(func() { n.watchSpace(ctx) })
+	n.wg.Go(func() { n.watchDetour(ctx) })
 	err := explainFull(n.cfg.DataDir, n.live(ctx))
 	cancel()
 	n.stopNetwork()
@@ -286,11 +290,16 @@ func (n *Node) setProblem(key, text string) {
 }
 
 func (n *Node) listProblems() []string {
+	impaired := n.impairment()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	out := make([]string, 0, len(n.problems))
 	for _, key := range slices.Sorted(maps.Keys(n.problems)) {
 		if key == "leader" && n.LeaderID() != "" { // found since the last look
+			continue
+		}
+		if key == "leader" && impaired != nil {
+			out = append(out, "no leader here: "+impaired.Reason)
 			continue
 		}
 		out = append(out, n.problems[key])

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,24 +18,31 @@ import (
 // waits before it looks again, unless the leader changes first.
 const retryPause = 20 * time.Millisecond
 
-// Propose has the cluster apply a change, and returns once this node's View
-// has it; for a client's change, once the View of every healthy node has it.
-// Any node may be asked: the leader is found, also over an election,
-// until ctx ends (DefaultTimeout where it has no deadline), and the change is
-// applied once. from says who asked, for people.
+// Propose has the cluster apply a change, and returns once this node's View has
+// it; for a client's change, once the View of every healthy node has it. Any node
+// may be asked: the leader is found, also over an election, and the change is
+// applied once. Without a deadline in ctx, finding it may take DefaultTimeout.
+// from says who asked, for people.
+//
+// A node that is [Node.Impaired] passes a change of topics, links or
+// subscriptions through a peer, and returns although its own View lacks it.
 //
 // Errors: *fsm.Refusal, *[NoQuorum] and *[Refused] with [CodeNoSpace] say that
 // nothing was changed, and never will be; *[Unknown] that nobody knows. Others (an encoding error, or a
 // ctx that was over) happen before anything is sent.
 func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	ctx, cancel := withTimeout(ctx)
-	defer cancel()
 	if err, elsewhere := n.noRoom(); err != nil { // it could be made, but not reach this node's own copy
 		return fsm.Result{}, &Refused{Code: CodeNoSpace, Text: fmt.Sprintf("node %s: %v", n.id, err), Elsewhere: elsewhere}
 	}
-	p := &proposal{n: n, command: fsm.Command{
-		Request: newRequestID(), Base: n.View().Index, Time: time.Now().UnixNano(), From: from, Op: op,
-	}}
+	if err := n.Impaired(); err != nil && (!graphChange(op) || n.replicaFault() != nil) {
+		return fsm.Result{}, err
+	}
+	p, err := n.newProposal(op, from)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	ctx, cancel := p.withDeadline(ctx)
+	defer cancel()
 	result, err := p.run(ctx)
 	if err != nil {
 		return fsm.Result{}, err
@@ -41,8 +50,27 @@ func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result,
 	if errors.Is(result.Err(), fsm.ErrForgotten) {
 		return fsm.Result{}, &Unknown{Cause: result.Err()}
 	}
-	if _, err := n.state.Wait(ctx, result.Index); err != nil {
+	if _, err := n.awaitReplica(ctx, result.Index); err != nil && !(graphChange(op) && errors.As(err, new(*NoQuorum))) {
 		return result, n.notCaughtUp(result, err)
+	}
+	return result, result.Err()
+}
+
+// ProposeInTerm is Propose for a decision that only the leader of term may take.
+// It is neither forwarded nor repeated, and fails unless this node is that leader.
+func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error) {
+	ctx, cancel := withTimeout(ctx)
+	defer cancel()
+	p, err := n.newProposal(op, from)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	if h := n.half.Load(); h == nil || !h.leadsIn(term) {
+		return fsm.Result{}, errNotLeader
+	}
+	result, err := p.at(ctx, n.id)
+	if err != nil {
+		return fsm.Result{}, err
 	}
 	return result, result.Err()
 }
@@ -63,6 +91,21 @@ type proposal struct {
 	command fsm.Command
 	last    error
 	noRoom  time.Time // since when leaders say that there is no room
+
+	data     []byte      // command, encoded
+	underWay atomic.Bool // a leader is being asked, or may have the command
+}
+
+func (n *Node) newProposal(op fsm.Op, from string) (*proposal, error) {
+	p := &proposal{n: n, command: fsm.Command{
+		Request: newRequestID(), Base: n.View().Index, Time: time.Now().UnixNano(), From: from, Op: op,
+	}}
+	return p, p.encode()
+}
+
+func (p *proposal) encode() (err error) {
+	p.data, err = p.command.EncodeFor(p.n.View().Version)
+	return err
 }
 
 func (p *proposal) run(whole context.Context) (fsm.Result, error) {
@@ -71,11 +114,12 @@ func (p *proposal) run(whole context.Context) (fsm.Result, error) {
 	asked := time.Now()
 	for {
 		changed := p.n.leaders.changed.next()
-		leader, err := p.n.awaitLeader(ctx, asked)
+		send, err := p.route(ctx, asked)
 		if err != nil {
 			return fsm.Result{}, p.giveUp(ctx, err)
 		}
-		result, err := p.at(ctx, leader)
+		p.underWay.Store(true)
+		result, err := send()
 		if err == nil {
 			return result, nil
 		}
@@ -83,6 +127,7 @@ func (p *proposal) run(whole context.Context) (fsm.Result, error) {
 		if !p.again(err) {
 			return fsm.Result{}, p.refused(err)
 		}
+		p.underWay.Store(p.command.Repeat)
 		if !waitFor(ctx, changed, retryPause) {
 			return fsm.Result{}, p.giveUp(ctx, nil)
 		}
@@ -92,17 +137,16 @@ func (p *proposal) run(whole context.Context) (fsm.Result, error) {
 // again tells whether to try once more after an error, and notes that the
 // outcome is in doubt.
 func (p *proposal) again(err error) bool {
-	var encoding *encodingError
 	switch code := codeOf(err); {
 	case code == CodeNoSpace:
 		return p.waitsForRoom()
 	case code == codeNotLeader, code == CodeOtherCluster, notSent(err):
 		return true
-	case code == codeInvalid, code == CodeUnknownMethod, errors.As(err, &encoding):
+	case code == codeInvalid, code == CodeUnknownMethod:
 		return false
 	}
 	p.command.Repeat = true
-	return true
+	return p.encode() == nil
 }
 
 // refused is the error of a proposal that its last leader refuses: it decides
@@ -133,32 +177,56 @@ func (p *proposal) giveUp(ctx context.Context, err error) error {
 	case !p.command.Repeat:
 		return err
 	case err == nil:
-		err = ctx.Err()
+		err = context.Cause(ctx)
 	}
 	return &Unknown{Cause: fmt.Errorf("%v; %w", p.last, err)}
 }
 
-// at proposes at one node.
+// route waits for a way to the leader and returns the function that takes it.
+func (p *proposal) route(ctx context.Context, asked time.Time) (send func() (fsm.Result, error), err error) {
+	n := p.n
+	mayRelay := graphChange(p.command.Op) && (p.command.Repeat || n.replicaFault() == nil)
+	if d := n.detour.Load(); d != nil && mayRelay && n.LeaderID() == "" {
+		return func() (fsm.Result, error) { return p.through(ctx, d) }, nil
+	}
+	leader, err := n.awaitLeader(ctx, asked)
+	if err == nil {
+		return func() (fsm.Result, error) { return p.at(ctx, leader) }, nil
+	}
+	if mayRelay && n.AwaitImpaired(ctx) != nil && ctx.Err() == nil {
+		return p.route(ctx, asked)
+	}
+	return nil, err
+}
+
+// at proposes at a leader, for as long as this node takes it for the leader.
 func (p *proposal) at(ctx context.Context, leader string) (fsm.Result, error) {
-	data, err := p.command.EncodeFor(p.n.View().Version)
-	if err != nil {
-		return fsm.Result{}, &encodingError{err}
-	}
-	if leader == p.n.id {
-		return p.n.applyHere(ctx, p.command.Op, data)
-	}
 	ctx, cancel := p.n.leaders.during(ctx, leader)
 	defer cancel()
-	reply, err := p.n.Call(ctx, leader, "cluster.propose", data)
+	if leader == p.n.id {
+		return p.n.applyHere(ctx, p.command.Op, p.data)
+	}
+	result, err := p.call(ctx, leader, "cluster.propose")
+	if d := p.n.detourAfter(err); d != nil {
+		return p.call(ctx, d.Peer, "cluster.relay")
+	}
+	return result, err
+}
+
+// through proposes by a detour, for as long as this node has no leader.
+func (p *proposal) through(ctx context.Context, d *detour) (fsm.Result, error) {
+	ctx, cancel := p.n.leaders.during(ctx, "")
+	defer cancel()
+	return p.call(ctx, d.Peer, "cluster.relay")
+}
+
+func (p *proposal) call(ctx context.Context, id, method string) (fsm.Result, error) {
+	reply, err := p.n.Call(ctx, id, method, p.data)
 	if err != nil {
 		return fsm.Result{}, err
 	}
 	return fsm.DecodeResult(reply)
 }
-
-type encodingError struct{ error }
-
-func (e *encodingError) Unwrap() error { return e.error }
 
 // propose answers a node that forwards a change.
 func (n *Node) propose(ctx context.Context, _ string, data []byte) ([]byte, error) {
@@ -275,7 +343,7 @@ func (n *Node) awaitLeader(ctx context.Context, asked time.Time) (string, error)
 		}
 		if !time.Now().Before(until) {
 			q := n.noQuorum(ctx)
-			if 2*q.Reachable <= q.Voters || time.Since(later(lost, asked)) > DefaultTimeout-2*t.askTime() {
+			if q.Leader != "" || 2*q.Reachable <= q.Voters || time.Since(later(lost, asked)) > DefaultTimeout-2*t.askTime() {
 				return "", q
 			}
 			more += t.Election
@@ -320,7 +388,7 @@ func earlier(a, b time.Time) time.Time {
 // outOfTime is the error of an operation whose ctx ended before it was handed
 // to Raft. last says what went wrong on the way; may be nil.
 func (n *Node) outOfTime(ctx context.Context, last error) error {
-	if errors.Is(ctx.Err(), context.Canceled) {
+	if errors.Is(context.Cause(ctx), context.Canceled) {
 		return ctx.Err()
 	}
 	q := n.noQuorum(context.WithoutCancel(ctx))
@@ -346,14 +414,21 @@ func (n *Node) leaveTimeToAsk(ctx context.Context) (context.Context, context.Can
 
 // noQuorum counts who can be reached.
 func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
+	if q := n.impairment(); q != nil {
+		return q
+	}
 	_, last, _ := n.leaders.get()
 	q := &NoQuorum{LastLeader: last}
 	voters := n.voters()
 	reachable := n.askAround(ctx, voters)
 	if n.half.Load() == nil {
 		q.Reason = n.errOutOfService().Error()
-		delete(reachable, n.id) // it does not vote
+	} else if err := n.replicaFault(); err != nil {
+		q.Reason = fmt.Sprintf("node %s: %v", n.id, err)
 	}
+	maps.DeleteFunc(reachable, func(id string, info nodeInfo) bool { // they do not vote
+		return info.Role == roleOutOfService || id == n.id && n.half.Load() == nil
+	})
 	if err := n.bootstrapping(); err != nil && q.Reason == "" {
 		return &NoQuorum{LastLeader: last, Reason: err.Error()}
 	}

@@ -31,6 +31,11 @@ func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
 			return nil, err
 		}
 		index, err := n.readIndexAt(ctx, leader)
+		if d := n.detourAfter(err); d != nil {
+			var fresh detour
+			fresh, err = askNode[detour](ctx, n, d.Peer, "cluster.detour", struct{}{})
+			index = fresh.Index
+		}
 		if err == nil {
 			return n.awaitIndex(whole, index)
 		}
@@ -42,7 +47,7 @@ func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
 
 // awaitIndex waits until this node's own copy is that far.
 func (n *Node) awaitIndex(ctx context.Context, index uint64) (*fsm.View, error) {
-	v, err := n.state.Wait(ctx, index)
+	v, err := n.awaitReplica(ctx, index)
 	if err == nil {
 		return v, nil
 	}
@@ -82,9 +87,17 @@ func (n *Node) readIndexHere(ctx context.Context) (uint64, error) {
 	return h.readIndex(ctx)
 }
 
-// Ready returns nil while this node is a member that has a leader and has
-// caught up with it, else the reason why not, in words.
+// Ready returns nil while this node is a member that has a leader, has caught
+// up with it and is not draining, else the reason why not, in words.
 func (n *Node) Ready() error {
+	if n.Draining() {
+		return errors.New("draining")
+	}
+	return n.following()
+}
+
+// following is Ready without regard to draining.
+func (n *Node) following() error {
 	h := n.half.Load()
 	if h == nil {
 		return n.errOutOfService()
@@ -96,6 +109,9 @@ func (n *Node) Ready() error {
 	case n.Identity().State != "member":
 		return errors.New("not a member yet")
 	case leader == "":
+		if q := n.impairment(); q != nil {
+			return errors.New("no leader here: " + q.Reason)
+		}
 		return errors.New("no leader")
 	case !h.caughtUp.Load():
 		return fmt.Errorf("catching up with leader %s", leader)

@@ -130,12 +130,18 @@ func (f *fellows) note(all []greeting) (soon bool) {
 // noteLeaderless has the problems say that there is no leader, how many voters
 // answered a round of hellos, and what to do.
 func (n *Node) noteLeaderless(infos []nodeInfo) {
+	for _, info := range infos {
+		if info.Cluster == n.clusterID() && info.Leader != "" && info.Leader != n.id && info.Term >= n.Term() {
+			n.setProblem("leader", fmt.Sprintf("no leader here: other nodes report that %s leads, but node %s cannot follow it", info.Leader, n.id))
+			return
+		}
+	}
 	_, last, _ := n.leaders.get()
 	voters := n.voters()
 	q := NoQuorum{Voters: len(voters), LastLeader: last}
-	here := map[string]bool{n.id: true}
+	here := map[string]bool{n.id: n.role() != roleOutOfService}
 	for _, info := range infos {
-		if info.State == logstore.Member && info.Cluster == n.clusterID() {
+		if info.State == logstore.Member && info.Role != roleOutOfService && info.Cluster == n.clusterID() {
 			here[info.ID] = true
 		}
 	}

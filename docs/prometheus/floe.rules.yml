@@ -40,7 +40,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not keep up with a leader"
-          description: "It serves its last state. `floe status` there says why; /readyz does, too."
+          description: "It is drained, or serves its last state. `floe status` there says why; /readyz does, too."
       - alert: FloeNodesApart
         expr: floe_node_alive == 0 and on (job, node) (up == 1) * on (job, instance) group_left (node) floe_node_info
         for: 1m
