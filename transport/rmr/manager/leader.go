@@ -17,6 +17,7 @@ import (
 type roll struct {
 	mu       sync.Mutex
 	since    time.Time // it leads; zero: it does not
+	term     uint64    // in which it leads
 	heard    map[string]time.Time
 	known    map[string]time.Time // when a node was first seen in the group
 	resigned map[string]bool
@@ -110,6 +111,9 @@ func (r *roll) leads(leads bool, now time.Time) {
 	defer r.mu.Unlock()
 	switch {
 	case !leads:
+		if !r.since.IsZero() { // they may come back under the next leader
+			clear(r.resigned)
+		}
 		r.since = time.Time{}
 	case r.since.IsZero():
 		r.since = now
@@ -119,9 +123,11 @@ func (r *roll) leads(leads bool, now time.Time) {
 // assign commits who is out, who is back, and who serves the apps of those
 // that are out, if that is another thing than what holds.
 func (m *Manager) assign(ctx context.Context) error {
+	term := m.term()
 	if !m.cfg.Group.IsLeader() {
 		return nil
 	}
+	m.roll.enters(term, time.Now())
 	v := m.cfg.Group.View()
 	op := m.roll.serving(v, time.Now(), withMargin(m.cfg.Lease), withMargin(m.cfg.ownLease()))
 	if v.Version < servingVersion || len(op.Out)+len(op.In)+len(op.Assign) == 0 {
@@ -129,7 +135,7 @@ func (m *Manager) assign(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if _, err := m.cfg.Group.Propose(ctx, op, "route manager"); err != nil {
+	if _, err := m.decide(ctx, term, op); err != nil {
 		return err
 	}
 	m.log.Info("nodes that serve apps", "out", op.Out, "back", op.In, "apps moved", len(op.Assign))
