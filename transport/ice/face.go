@@ -139,13 +139,16 @@ func (f *Face) PublishedEndpoints() []string {
 // propose has an op applied and turns what goes wrong into what the client
 // of r is to be told.
 func (f *Face) propose(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
-	result, err := f.group.Propose(ctx, op, "ice "+caller(r))
+	result, err := f.change(ctx, r, op)
 	return result, wireError(r, err)
 }
 
 // fresh returns a view in which every change acknowledged before the call is
 // found, or the local copy where no leader answers in time.
 func (f *Face) fresh(ctx context.Context) *fsm.View {
+	if f.impaired() != nil {
+		return f.group.View()
+	}
 	ctx, cancel := context.WithTimeout(ctx, f.config.ConfirmTimeout)
 	defer cancel()
 	if v, err := f.group.Read(ctx); err == nil {

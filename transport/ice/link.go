@@ -26,6 +26,9 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 	if target.IsNull() {
 		return errors.New("link: the target is a null proxy")
 	}
+	if err := t.face.impaired(); c.Request.FailOver(err) { // the target may be newer than the local replica
+		return err
+	}
 	op := fsm.Link{From: t.Name, Cost: cost}
 	local, err := t.face.isLocal(ctx, &target)
 	if err != nil {
@@ -36,7 +39,7 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 	} else {
 		op.Remote = &topics.Remote{Identity: topics.Identity(target.Identity), Proxy: marshal(&target)}
 	}
-	_, err = t.face.group.Propose(ctx, op, "ice "+caller(c.Request))
+	_, err = t.face.change(ctx, c.Request, op)
 	if local && isMissing(err, op.To) && op.To != t.Name {
 		return missingTarget(&target, proto.StatusObjectNotExist)
 	}

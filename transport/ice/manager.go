@@ -43,7 +43,7 @@ func (f *Face) createOrRetrieve(ctx context.Context, c *server.Call) error {
 		return err
 	}
 	if f.group.View().Graph.Topic(name) == nil {
-		_, err = f.group.Propose(ctx, fsm.CreateTopic{Name: name}, "ice "+caller(c.Request))
+		_, err = f.change(ctx, c.Request, fsm.CreateTopic{Name: name})
 	}
 	if err != nil && !errors.Is(err, topics.ErrExists) {
 		return wireError(c.Request, err)
@@ -58,6 +58,7 @@ func (f *Face) retrieve(ctx context.Context, c *server.Call) error {
 		return err
 	}
 	if f.group.View().Graph.Topic(name) == nil && f.fresh(ctx).Graph.Topic(name) == nil {
+		c.Request.FailOver(f.impaired())
 		return proto.NoSuchTopic(name)
 	}
 	f.returnTopic(c, name)

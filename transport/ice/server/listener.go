@@ -83,6 +83,11 @@ func (ln *listener) accept(socket net.Conn) {
 	go func() {
 		defer ln.wg.Done()
 		defer ln.leave(c)
+		if ln.server.diverted.refuses(c.addr) {
+			c.socket.Close()
+			return
+		}
+		defer ln.server.diverted.end(c)
 		c.run()
 	}()
 }

@@ -46,7 +46,12 @@ func (c *conn) single(ctx context.Context, body []byte) error {
 		return err
 	}
 	s := c.locate(ctx)
-	if s != nil && !s.Inline(r) {
+	if s == nil {
+		if reason := c.outdated(); reason != nil {
+			c.failOver(reason)
+			return nil
+		}
+	} else if !s.Inline(r) {
 		return c.spawn(ctx, s, body)
 	}
 	c.dispatch(ctx, s)
@@ -146,7 +151,9 @@ func (c *conn) spawn(ctx context.Context, s Servant, body []byte) error {
 		defer c.recoverPanic()
 		r := Request{peer: c.peer, client: who}
 		proto.ParseRequest(body, &r.Request) // was parsed before
-		if reply := c.listener.server.answer(ctx, s, &r, nil); len(reply) > 0 {
+		if reply := c.listener.server.answer(ctx, s, &r, nil); r.failOver != nil {
+			c.failOver(r.failOver)
+		} else if len(reply) > 0 {
 			c.write(reply)
 		}
 	})

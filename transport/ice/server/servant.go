@@ -34,6 +34,8 @@ type Request struct {
 	session Session
 	addr    netip.AddrPort // of a datagram
 	client  client         // of a connection
+
+	failOver error // see FailOver
 }
 
 // client is who is at the other end of a connection.

@@ -19,6 +19,7 @@ type Server struct {
 
 	wg       sync.WaitGroup // connections, heartbeats
 	draining atomic.Bool
+	diverted diverted
 
 	mu        sync.Mutex
 	closed    chan struct{} // closed at Shutdown

@@ -1,0 +1,56 @@
+package ice
+
+import (
+	"context"
+	"errors"
+
+	"floe/cluster"
+	"floe/fsm"
+	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
+)
+
+// impairable is a Group that knows when this node cannot follow the leader while
+// another node can. Ice clients fail over only when they lose their connection,
+// so such a node closes it instead of answering with an exception.
+type impairable interface {
+	Impaired() error
+	AwaitImpaired(ctx context.Context) error
+}
+
+var _ impairable = (*cluster.Node)(nil)
+
+// impaired says why clients should use another node, or nil.
+func (f *Face) impaired() error {
+	if g, ok := f.group.(impairable); ok {
+		return g.Impaired()
+	}
+	return nil
+}
+
+// change proposes op for the client of r. An impaired node makes the client fail
+// over instead of forwarding the change, because the client's next events would
+// be routed here by a replica that lacks it.
+func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
+	if err := f.impaired(); r.FailOver(err) {
+		return fsm.Result{}, err
+	}
+	result, err := f.group.Propose(ctx, op, "ice "+caller(r))
+	if g, ok := f.group.(impairable); ok && neverApplied(err) {
+		r.FailOver(g.AwaitImpaired(ctx))
+	}
+	return result, err
+}
+
+// neverApplied tells the failures after which a client may repeat a change.
+func neverApplied(err error) bool {
+	return errors.As(err, new(*cluster.NoQuorum)) || errors.Is(err, &cluster.Refused{Code: cluster.CodeNoSpace})
+}
+
+// Outdated implements [server.Replicated].
+func (f *Face) Outdated(id proto.Identity) error {
+	if id.Category != f.group.View().Graph.Instance() || !ofTopic(id.Name) {
+		return nil
+	}
+	return f.impaired()
+}
