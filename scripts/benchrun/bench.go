@@ -117,7 +117,7 @@ func (b *bench) runRow(ctx context.Context, r row) result {
 		rounds = 1
 	}
 	sides := b.sides
-	if _, events := r.runner.(load); events {
+	if r.table == flatOut || r.table == paced || r.table == backlogs {
 		sides = b.loaded
 	}
 	for range rounds {

@@ -95,7 +95,7 @@ type sent struct{ events, seconds float64 }
 func publish(ctx context.Context, s *server, topic string, l load) (sent, error) {
 	c, err := startChild(icepeer, "publish", "--manager", s.manager, "--topic", topic, "--mode", l.publisherMode(),
 		"--size", fmt.Sprint(l.size), "--rate", fmt.Sprint(l.rate), "--threads", fmt.Sprint(l.publishers),
-		"--seconds", fmt.Sprint(l.seconds), "--timeout", "60000", "--until-eof")
+		"--count", fmt.Sprint(l.count), "--seconds", fmt.Sprint(l.seconds), "--timeout", "60000", "--until-eof")
 	if err != nil {
 		return sent{}, err
 	}

@@ -39,6 +39,7 @@ type load struct {
 	size                    int     // bytes of an event's body
 	rate                    float64 // events per second of all publishers; 0: flat out
 	seconds                 float64
+	count                   int // events after which publishers end sooner; 0: none
 }
 
 // publisherMode is oneway except where events travel in batches: flat out then means what a connection takes, not
@@ -65,7 +66,12 @@ func (l load) servers() int {
 }
 
 // run puts the load on new servers of a kind.
-func (l load) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
+func (l load) run(ctx context.Context, b *bench, kind system) (sample, error) {
+	return l.with(ctx, b, kind, func(f *fleet, subscribers audience) (sample, error) { return l.play(ctx, f, subscribers) })
+}
+
+// with calls play with new servers and the load's subscribers.
+func (l load) with(ctx context.Context, b *bench, kind system, play func(*fleet, audience) (sample, error)) (s sample, err error) {
 	f, err := b.launch(ctx, kind, l.servers())
 	if err != nil {
 		return nil, err
@@ -80,7 +86,7 @@ func (l load) run(ctx context.Context, b *bench, kind system) (s sample, err err
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, subscribers.close()) }()
-	return l.play(ctx, f, subscribers)
+	return play(f, subscribers)
 }
 
 // prepare makes the topics, and the link where there is one; it returns where to subscribe.
@@ -110,6 +116,11 @@ func (l load) play(ctx context.Context, f *fleet, subscribers audience) (sample,
 	if err != nil {
 		return nil, err
 	}
+	return l.finish(ctx, f, subscribers, out, before)
+}
+
+// finish is the part of play after publishing. before is the servers' CPU time at the start.
+func (l load) finish(ctx context.Context, f *fleet, subscribers audience, out sent, before time.Duration) (sample, error) {
 	after, err := l.drain(ctx, f, subscribers)
 	if err != nil {
 		return nil, err
@@ -135,8 +146,8 @@ func (l load) drain(ctx context.Context, f *fleet, subscribers audience) (time.D
 	var server, client time.Duration
 	var since time.Time
 	for {
-		s, errS := runTime(f.pids())
-		c, errC := runTime(subscribers.pids())
+		s, errS := cpuTime(f.pids())
+		c, errC := cpuTime(subscribers.pids())
 		if err := errors.Join(errS, errC); err != nil {
 			return 0, err
 		}

@@ -23,8 +23,7 @@ const usage = `Usage: scripts/bench ice|rmr [--short] [--rounds N] [--seconds S]
   --floe        measures this program instead of the one built from the source
   --list        prints the names of the rows and ends
 scripts/bench ice [--floe-flags 'FLAGS'] [--control]: events, beside a stock IceStorm
-  --floe-flags  flags of 'floe start' for the rows with events ('` + loadFlags + `'): an IceStorm's
-                queues have no bound either, so nothing is dropped and both do the same work
+  --floe-flags  flags of 'floe start' for the rows with events; none by default
   --control     IceStorm on both sides: shows how far ratios stray by themselves
 scripts/bench rmr [--peer DIR]: route tables and RMR messages
   --peer        the yardstick of the rows of forwarding: two unmodified RMR applications, one sending straight to
@@ -37,9 +36,6 @@ const (
 	iceSuite = "ice"
 	rmrSuite = "rmr"
 )
-
-// loadFlags take the bounds off floe's queues, which the default drops events at where publishers go flat out.
-const loadFlags = "--queue-events 100000000 --queue-bytes 8GiB"
 
 // options are the command line's.
 type options struct {
@@ -105,7 +101,7 @@ func parse(args []string) (options, error) {
 	flags.StringVar(&o.floe, "floe", "", "")
 	if o.suite == iceSuite {
 		flags.BoolVar(&o.control, "control", false, "")
-		flags.StringVar(&o.floeFlags, "floe-flags", loadFlags, "")
+		flags.StringVar(&o.floeFlags, "floe-flags", "", "")
 	} else {
 		flags.StringVar(&o.peer, "peer", "", "")
 	}

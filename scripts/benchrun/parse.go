@@ -26,7 +26,7 @@ func fields(line string) map[string]float64 {
 // received is what one subscriber counted.
 type received struct {
 	count, dup float64
-	seconds    float64 // from the first event to the last
+	seconds    float64 // from publishing the first event to receiving the last
 	p50, p99   float64 // in ns
 }
 

@@ -44,43 +44,19 @@ func TestParseSummary(t *testing.T) {
 	}
 }
 
-func TestParseStat(t *testing.T) {
-	stat := "4711 (ice (box) 1) S 1 4711 4711 0 -1 4194560 2219 0 0 0 135 100 7 8 20 0 9 0 1892 1128648704 2980"
-	got, err := parseStat(stat)
-	if err != nil || got != 2350*time.Millisecond {
-		t.Errorf("got %v, %v; want 2.35s", got, err)
-	}
-	for _, bad := range []string{"", "no bracket 1 2 3", "1 (x) S 1 2", "1 (x) S 1 1 1 0 -1 4 2 0 0 0 a b 7 8"} {
-		if got, err := parseStat(bad); err == nil {
-			t.Errorf("%q: got %v, want an error", bad, got)
-		}
-	}
-}
-
-func TestParseSchedstat(t *testing.T) {
-	if got, err := parseSchedstat("1234567 89 10\n"); err != nil || got != 1234567 {
-		t.Errorf("got %v, %v; want 1.234567ms", got, err)
-	}
-	for _, bad := range []string{"", "1 2", "x 2 3"} {
-		if got, err := parseSchedstat(bad); err == nil {
-			t.Errorf("%q: got %v, want an error", bad, got)
-		}
-	}
-}
-
-func TestRunTimeGrowsWithWork(t *testing.T) {
+func TestCPUTimeGrowsWithWork(t *testing.T) {
 	me := []int{os.Getpid()}
-	before, err := runTime(me)
+	before, err := cpuTime(me)
 	if err != nil {
 		t.Fatal(err)
 	}
 	deadline := time.Now().Add(10 * time.Second)
-	for after := before; after == before; after, err = runTime(me) {
+	for after := before; after == before; after, err = cpuTime(me) {
 		if err != nil || time.Now().After(deadline) {
 			t.Fatalf("stands at %v: %v", before, err)
 		}
 	}
-	if _, err := runTime([]int{1 << 30}); err == nil {
+	if _, err := cpuTime([]int{1 << 24}); err == nil {
 		t.Error("no error for a process that doesn't exist")
 	}
 }

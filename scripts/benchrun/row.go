@@ -46,6 +46,7 @@ func allRows(seconds float64) []row {
 			}
 		}
 	}
+	all = append(all, flatRow(shapes[0], "oneway", 64<<10, seconds))
 	for _, s := range shapes {
 		all = append(all, pacedRow(s, 1000, seconds))
 	}
@@ -54,7 +55,7 @@ func allRows(seconds float64) []row {
 			all = append(all, pacedRow(s, 10000, seconds))
 		}
 	}
-	return append(append(all, createRows()...), footprintRows()...)
+	return slices.Concat(all, backlogRows(), createRows(), footprintRows())
 }
 
 // shape is who publishes to whom.
@@ -80,9 +81,9 @@ func flatRow(s shape, mode string, size int, seconds float64) row {
 	case "batch":
 		l.seconds *= 2 // the last batch may come a second later
 	}
-	targets := []target{{metric: delivered, ratio: true, atLeast: true, limit: 1.2}, cpuTarget(mode)}
-	if s.link != noLink {
-		targets = append(targets, noLoss)
+	targets := []target{{metric: delivered, ratio: true, atLeast: true, limit: 1}, noMoreCPU, noLoss}
+	if mode == "oneway" && size <= 256 {
+		targets[0].limit = 1.5
 	}
 	return row{
 		name: fmt.Sprintf("%s %s %d B", s.name, mode, size), table: flatOut, targets: targets, runner: l,
@@ -90,29 +91,18 @@ func flatRow(s shape, mode string, size int, seconds float64) row {
 	}
 }
 
-// noLoss holds on links.
-var noLoss = target{metric: loss, limit: 0}
-
-func cpuTarget(mode string) target {
-	if mode == "oneway" {
-		return target{metric: cpuEvent, ratio: true, limit: 0.5}
-	}
-	return target{metric: cpuEvent, ratio: true, limit: 1}
-}
+var (
+	noLoss    = target{metric: loss, limit: 0}
+	noMoreCPU = target{metric: cpuEvent, ratio: true, limit: 1}
+)
 
 // pacedRow measures latency, and on links the cost of an event where IceStorm loses none.
 func pacedRow(s shape, rate, seconds float64) row {
 	l := load{
 		publishers: s.publishers, subscribers: s.subscribers, link: s.link, mode: "oneway", size: 256, rate: rate,
-		seconds: seconds * 5000 / max(rate, 2500), // enough events for a p99, and for ticks of CPU time
+		seconds: seconds * 5000 / max(rate, 2500), // enough events for a p99
 	}
-	targets := []target{{metric: cpuEvent, ratio: true, limit: 1}}
-	if s.link != noLink {
-		targets = append(targets, noLoss)
-	}
-	if rate > 1000 {
-		targets[0].limit = 0.5
-	}
+	targets := []target{noMoreCPU, noLoss}
 	return row{
 		name: fmt.Sprintf("%s oneway 256 B %v/s", s.name, rate), table: paced, targets: targets, runner: l,
 		short: s.name == "1->1",

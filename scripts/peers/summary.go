@@ -10,7 +10,7 @@ import (
 type Summary struct {
 	Count, Dup, Gaps, Inversions, Foreign int
 	P50, P99, Max                         time.Duration
-	// Span is the time from the first event to the last.
+	// Span is the time from publishing the first event to receiving the last.
 	Span time.Duration
 }
 

@@ -86,6 +86,10 @@ void Stats::addForeign()
 void Stats::add(const Event& event, int64_t latencyNs)
 {
     count();
+    if(_count == 1)
+    {
+        _first -= latencyNs; // a service that holds its first events back must not seem faster for it
+    }
     auto verdict = _publishers[event.publisher].add(event.seq);
     _dup += verdict == Sequence::repeated;
     _inversions += verdict == Sequence::late;
