@@ -165,6 +165,7 @@ func (b *Budget) Memory() (used, limit int64) { return b.used.Load(), b.config.M
 
 // Marks of memory use, in sixteenths of the limit.
 const (
+	idleMark = 1  // the memory of events is no longer reused
 	lowMark  = 8  // spooling ends
 	highMark = 14 // spooling begins
 	dropMark = 15 // dropping ends
@@ -189,15 +190,35 @@ func (b *Budget) refund(bytes int) {
 }
 
 func (b *Budget) retain(ev *Event) {
-	if b != nil && atomic.AddInt32(&ev.refs, 1) == 1 {
+	if b == nil {
+		ev.Keep()
+	} else if atomic.AddInt32(&ev.refs, 1)&queued == 1 {
 		b.charge(ev.memory())
 	}
 }
 
+// release ends the charge for an event that somebody may still read.
 func (b *Budget) release(ev *Event) {
-	if b != nil && atomic.AddInt32(&ev.refs, -1) == 0 {
+	ev.Keep()
+	if b != nil && ev.unref(1) == 0 {
 		b.refund(ev.memory())
 	}
+}
+
+// recycle releases all events of d, which their sender has finished with. It
+// does nothing while there are backlogs, which would fill the pool of spares.
+func (b *Budget) recycle(d *deque) {
+	if b == nil || b.over(idleMark) {
+		return
+	}
+	freed := 0
+	for d.n > 0 {
+		ev := d.popFront().ev
+		if size := ev.memory(); ev.unref(1) == 0 {
+			freed += size
+		}
+	}
+	b.refund(freed)
 }
 
 // admit charges for an event that was offered to q. Each queue has a small

@@ -22,8 +22,8 @@ type Event struct {
 	Cost int32
 
 	// refs counts the places in queues that hold the event: the first charges
-	// it to the budget. congested is 1 once it joined a backlog while the budget
-	// was exceeded. Both are accessed atomically.
+	// it to the budget; reuse.go has its flags. congested is 1 once it joined a
+	// backlog while the budget was exceeded. Both are accessed atomically.
 	refs, congested int32
 	// stored is its latest copy in the spool; guarded by Budget.writing.
 	stored *location

@@ -29,6 +29,7 @@ type exit struct {
 
 // leave hands an event on as a message, and counts it.
 func (r *Receiver) leave(ev *Event, t *Traced) {
+	ev.Keep()
 	err := error(errNoMessages)
 	if r.exit.send != nil {
 		err = r.exit.send(r.exit.to, ev)

@@ -114,6 +114,9 @@ func (q *Queue) TakeTagged() (ev *Event, tag uint64) {
 
 // Done counts n events under way as delivered.
 func (q *Queue) Done(n int) {
+	if n == q.sent.n {
+		q.budget.recycle(&q.sent)
+	}
 	q.settle(n)
 	q.counts.Queued -= uint64(n)
 	q.counts.Delivered += uint64(n)

@@ -66,6 +66,7 @@ func (b *Budget) fileOf(d *deque, batch []slot) []slot {
 		if room -= int64(s.ev.size()); room < 0 && len(batch) > 0 {
 			break
 		}
+		s.ev.Keep()
 		batch = append(batch, s)
 	}
 	return batch
@@ -152,7 +153,7 @@ func locate(written [][]slot, file *spool.File) {
 	offset := int64(0)
 	for _, part := range written {
 		for _, s := range part {
-			if atomic.LoadInt32(&s.ev.refs) > 1 {
+			if atomic.LoadInt32(&s.ev.refs)&queued > 1 {
 				s.ev.stored = &location{file, offset, s.tag}
 			}
 			offset += spool.Size(len(s.ev.Tail))

@@ -107,6 +107,7 @@ func (t *Topic) pass(hop *hop, ev *Event, now int64, b *Burst, seen *Traced) {
 func (h *Hub) tap(id topics.ID, ev *Event) {
 	for _, tap := range h.taps {
 		if tap.Wants(id) {
+			ev.Keep()
 			tap.Push(id, ev)
 		}
 	}

@@ -102,6 +102,7 @@ func (t *Topic) witness(f *fanout, ev *Event, came Came) *Traced {
 	if wanted == nil {
 		return nil
 	}
+	ev.Keep()
 	parts := ev.Parts()
 	operation := parts.Operation
 	cost, _ := parts.Context.Lookup("cost")

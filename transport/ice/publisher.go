@@ -24,11 +24,12 @@ func (p *publisher) Dispatch(_ context.Context, r *server.Request, dst []byte) [
 	if refused := refuseEvent(r, dst); refused != nil {
 		return refused
 	}
-	ev, err := delivery.NewEvent(r.Tail)
-	if err != nil {
-		return server.AppendError(dst, r, badEvent(err))
+	ev := delivery.BorrowEvent(&r.Request)
+	if _, ours := p.topic.(*delivery.Topic); !ours {
+		ev.Keep() // another implementation may hold on to it
 	}
 	p.topic.Publish(ev, burst(r))
+	ev.Release()
 	return appendTaken(dst, r)
 }
 

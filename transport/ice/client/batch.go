@@ -13,6 +13,7 @@ import (
 type batch struct {
 	conn     *conn
 	limit    int // largest message
+	room     int // size at which it is time to write
 	buf      []byte
 	segments []segment
 	size     int // bytes of buf and the large tails
@@ -43,8 +44,11 @@ type part struct {
 }
 
 const (
-	// maxWrite is how much is gathered for one write.
-	maxWrite = 64 << 10
+	// One write gathers from minWrite to maxWrite bytes: its share of allWrites.
+	// A stalled connection holds on to that, outside the budget of the queues.
+	minWrite  = 4 << 10
+	maxWrite  = 128 << 10
+	allWrites = 8 << 20
 	// shareEvents and shareBytes are what one sender may add in its turn.
 	shareEvents = 256
 	shareBytes  = 32 << 10
@@ -59,7 +63,7 @@ var batches = sync.Pool{New: func() any { return new(batch) }}
 // newBatch returns an empty batch for a connection.
 func newBatch(c *conn, limit int) *batch {
 	b := batches.Get().(*batch)
-	b.conn, b.limit = c, limit
+	b.conn, b.limit, b.room = c, limit, maxWrite
 	return b
 }
 
@@ -83,7 +87,7 @@ func (b *batch) reset() {
 }
 
 // full tells whether it is time to write.
-func (b *batch) full() bool { return b.size >= maxWrite }
+func (b *batch) full() bool { return b.size >= b.room }
 
 // grew counts what was appended to buf since it was n long.
 func (b *batch) grew(n int) { b.size += len(b.buf) - n }
@@ -114,7 +118,9 @@ func requestSize(target []byte, ev *delivery.Event) int {
 
 // from notes that the entries since n are those of a source.
 func (b *batch) from(s source, n int) {
-	if len(b.entries) > n {
+	if last := len(b.parts) - 1; last >= 0 && b.parts[last].source == s {
+		b.parts[last].to = len(b.entries)
+	} else if len(b.entries) > n {
 		b.parts = append(b.parts, part{source: s, from: n, to: len(b.entries)})
 	}
 }

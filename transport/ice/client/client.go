@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -10,6 +11,8 @@ import (
 
 // Client sends to Ice objects. All methods are safe for concurrent use.
 type Client struct {
+	connected atomic.Int64 // number of connections
+
 	config  Config
 	log     hclog.Logger
 	ctx     context.Context // ends with Close
@@ -129,6 +132,8 @@ func (c *Client) fill(a address, s *slot) {
 	c.mu.Unlock()
 	close(s.done)
 	if err == nil {
+		c.connected.Add(1)
+		defer c.connected.Add(-1)
 		conn.run()
 	}
 }

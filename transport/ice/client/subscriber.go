@@ -29,6 +29,7 @@ type subscriber struct {
 
 	timer *time.Timer // of the flush; nil: not armed
 	due   int         // events to be flushed
+	urged bool        // a flush was asked for early since the timer was last armed
 }
 
 // unanswered is an event sent and not yet answered.
@@ -111,17 +112,27 @@ func (s *subscriber) Ready(b *delivery.Burst) {
 	s.wanted(b)
 }
 
+// burstTail is the flush interval after an early flush, so that the end of a
+// burst does not arrive a whole interval after the rest.
+const burstTail = 20 * time.Millisecond
+
 // arm starts the flush interval.
 func (s *subscriber) arm() {
-	if s.timer == nil && !s.closed {
-		s.timer = time.AfterFunc(s.client.config.FlushInterval, s.flush)
+	if s.timer != nil || s.closed {
+		return
 	}
+	interval := s.client.config.FlushInterval
+	if s.urged {
+		interval, s.urged = min(interval, burstTail), false
+	}
+	s.timer = time.AfterFunc(interval, func() { s.flush(false) })
 }
 
 // flush ends the flush interval: what was gathered is sent.
-func (s *subscriber) flush() {
+func (s *subscriber) flush(early bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.urged = s.urged || early
 	if s.timer == nil {
 		return
 	}
@@ -142,7 +153,7 @@ func (s *subscriber) Window() int {
 // Urge implements [delivery.Sender].
 func (s *subscriber) Urge() {
 	if s.batch {
-		s.flush()
+		s.flush(true)
 	}
 }
 
@@ -184,7 +195,7 @@ func (s *subscriber) fillOneway(b *batch) (more bool) {
 	if s.uncached {
 		share = 1
 	}
-	b.events = s.receiver.Take(b.events[:0], share, shareBytes)
+	b.events = s.receiver.Take(b.events[:0], share, min(shareBytes, b.room))
 	for _, ev := range b.events {
 		if s.fits(b, ev) {
 			b.request(0, s.target, ev)
@@ -204,7 +215,7 @@ func (s *subscriber) fits(b *batch, ev *delivery.Event) bool {
 
 func (s *subscriber) fillTwoway(b *batch) (more bool) {
 	room := s.window - len(s.outstanding)
-	b.events = s.receiver.Take(b.events[:0], room, shareBytes)
+	b.events = s.receiver.Take(b.events[:0], room, min(shareBytes, b.room))
 	for _, ev := range b.events {
 		if !s.fits(b, ev) {
 			continue
@@ -229,6 +240,7 @@ func (s *subscriber) fillBatch(b *batch) (more bool) {
 		s.due = s.receiver.Waiting()
 	}
 	half := (b.limit - batchHead) / 2
+	half = min(half, b.room)
 	b.events = s.receiver.Take(b.events[:0], max(1, min(s.due, half/len(s.target))), half)
 	s.due -= len(b.events)
 	if len(b.events) == 0 { // less waits than did: some were dropped meanwhile
@@ -313,6 +325,9 @@ func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
 	i := s.find(r.ID)
 	if i < 0 {
 		return
+	}
+	if u := s.outstanding[i]; !u.written {
+		u.event.Keep() // the peer answers what is still being written
 	}
 	s.outstanding = slices.Delete(s.outstanding, i, i+1)
 	s.losses = 0

@@ -108,6 +108,7 @@ func (c *conn) forsake() {
 // gather makes a batch of what all that are ready have, s first.
 func (c *conn) gather(s source) *batch {
 	b := newBatch(c, c.limit)
+	b.room = min(max(allWrites/max(1, int(c.client.connected.Load())), minWrite), maxWrite)
 	for ; s != nil; s = c.next() {
 		n := len(b.entries)
 		more := s.fill(b)
