@@ -31,6 +31,7 @@ func (h *Hub) Suspend() {
 		if r.state != closed {
 			r.stopTimer()
 			r.state = suspended
+			r.queue.limits.Policy = DropOldest // nobody is removed any more, so save what fits
 		}
 		r.mu.Unlock()
 	}
