@@ -168,7 +168,7 @@ func TestSubscriberFedByItsOwnPublisherIsRemoved(t *testing.T) {
 // S01: a stopped subscriber with endless retries costs bounded memory; what does not fit is counted.
 func TestStoppedSubscriberCostsBoundedMemory(t *testing.T) {
 	t.Parallel()
-	const events, size, bound = 30_000, 4 << 10, 16 << 20
+	const events, size, bound = 7500, 16 << 10, 16 << 20
 	n := startNode(t, "--queue-bytes", fmt.Sprint(bound))
 	s := service(n)
 	admin(t, s, "create A")

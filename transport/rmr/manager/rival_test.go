@@ -65,12 +65,14 @@ func TestAskedWhileATableIsOnItsWay(t *testing.T) {
 	routed(t, before, 100, "a:1")
 	m.lease.refuse(true) // nothing is sent before the new program reads no more
 	before.Close()
+	eventually(t, "the old connections are gone", func() bool { return m.Stats().Connections == 0 && m.Stats().Pushes > 0 })
+	pushes := m.Stats().Pushes // more than one if the program asked twice
 	a := start(t, "", func(cfg *rmrapp.Config) {
 		cfg.Listen, cfg.Control = before.DataAddress(), before.ControlAddress()
 	})
 	a.StopReading(true)
 	m.Drain(soon(t), true)
-	eventually(t, "sent again", func() bool { return m.Stats().Pushes == 2 })
+	eventually(t, "sent again", func() bool { return m.Stats().Pushes > pushes })
 	nc := dial(t, m.address)
 	send(t, nc, request(a.ID(), a.ControlAddress()))
 	tables := proto.NewReader(nc, maxFrame)
