@@ -88,9 +88,9 @@ func (f facts) replaces() bool {
 	return slices.Contains(f.Nemesis, schedule.Churn) || slices.Contains(f.Nemesis, schedule.Damage)
 }
 
-// gatherPace is how often a node's log is read during the run. A node keeps its newest
-// 8192 entries at least, which are those of minutes.
-const gatherPace = 20 * time.Second
+// gatherPace is how often a node's log is read during the run. A node keeps its log back to
+// its last snapshot but one, and each large change may cause a snapshot.
+const gatherPace = 5 * time.Second
 
 // gather reads the log of one node after the other until ctx ends. Where one can't be
 // read, since it is down or its disk is gone, the next is.

@@ -104,7 +104,7 @@ func (l *Lab) takeNumber() error {
 		dir := filepath.Join(root(), strconv.Itoa(n))
 		err := os.Mkdir(dir, 0o755)
 		if errors.Is(err, fs.ErrNotExist) { // the last lab just went, and the root with it
-			err = os.MkdirAll(dir, 0o755)
+			return l.takeNumber()
 		}
 		if errors.Is(err, fs.ErrExist) {
 			continue

@@ -27,6 +27,7 @@ func newLab(t *testing.T, nodes int) *lab.Lab {
 // checks at the end that nothing of it is left.
 func newLabOf(t *testing.T, c lab.Config, script string) *lab.Lab {
 	t.Helper()
+	floetest.SkipShort(t, "needs root")
 	if c.Binary == "" {
 		c.Binary = filepath.Join(t.TempDir(), "floe")
 		if err := os.WriteFile(c.Binary, []byte(script), 0o755); err != nil {
