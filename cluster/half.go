@@ -114,7 +114,7 @@ func (n *Node) startHalf() (h *half, err error) {
 	}
 	store := n.disk.store.ForRaft(n.disk.snaps)
 	err = store.Start(func() (err error) {
-		h.raft, err = raft.NewRaft(&h.conf, h.replica, store, store, n.disk.snaps, h.trans)
+		h.raft, err = raft.NewRaft(&h.conf, h.replica, &gaplessLog{ForRaft: store}, &orderedVotes{StableStore: store}, n.disk.snaps, h.trans)
 		return err
 	})
 	if err != nil {
@@ -134,7 +134,7 @@ func (n *Node) prepareLog(h *half) error {
 		return nil
 	}
 	servers := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(n.id), Address: raft.ServerAddress(n.id)}}}
-	err := raft.BootstrapCluster(&h.conf, n.disk.store, n.disk.store, n.disk.snaps, h.trans, servers)
+	err := raft.BootstrapCluster(&h.conf, n.disk.store, termless{n.disk.store}, n.disk.snaps, h.trans, servers)
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("found cluster: %w", err)
 	}

@@ -46,10 +46,10 @@ func (h *half) lead(ctx context.Context) {
 
 // settle makes sure that everything of former terms is applied.
 func (h *half) settle(ctx context.Context) bool {
-	if h.leads() {
-		return true
-	}
 	term := h.raft.CurrentTerm()
+	if h.ready.Load() == term { // readIndex relies on one barrier per term
+		return h.leads()
+	}
 	barrier, err := h.await(ctx, func() raft.Future { return h.raft.Barrier(DefaultTimeout) })
 	if err != nil || h.raft.CurrentTerm() != term || h.raft.State() != raft.Leader {
 		return false

@@ -1,0 +1,26 @@
+package cluster
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/raft"
+
+	"floe/fsm"
+)
+
+func TestHintIsAnsweredOnceApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, state, leader := &gate{closed: make(chan struct{})}, fsm.New(fsm.Config{}), make(chan raft.RPCResponse, 1)
+		rpc := g.answerOnceApplied(raft.RPC{RespChan: leader}, state, 7)
+		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+		synctest.Wait()
+		if len(leader) > 0 {
+			t.Fatal("answered before the entry was applied")
+		}
+		state.StoreConfiguration(7, raft.Configuration{})
+		if answer := <-leader; !answer.Response.(*raft.AppendEntriesResponse).Success {
+			t.Errorf("got %+v", answer.Response)
+		}
+	})
+}

@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"floe/cluster/logstore"
+)
+
+// orderedVotes stores a vote's candidate before its term. Raft writes the term
+// first. After a crash between the two, it would take the previous candidate for
+// that of the new term, and repeat the "vote" without comparing logs. A new
+// candidate beside an old term is harmless: that term is over.
+type orderedVotes struct {
+	raft.StableStore
+	term uint64 // of the vote that Raft's main goroutine is writing
+}
+
+const (
+	voteTermKey      = "LastVoteTerm"
+	voteCandidateKey = "LastVoteCand"
+)
+
+func (s *orderedVotes) SetUint64(key []byte, value uint64) error {
+	if string(key) != voteTermKey {
+		return s.StableStore.SetUint64(key, value)
+	}
+	s.term = value
+	return nil
+}
+
+func (s *orderedVotes) Set(key, value []byte) error {
+	if err := s.StableStore.Set(key, value); err != nil || string(key) != voteCandidateKey {
+		return err
+	}
+	return s.StableStore.SetUint64([]byte(voteTermKey), s.term)
+}
+
+// gaplessLog drops the entries from before an installed snapshot when the first
+// entry after it arrives. Raft keeps them, although the last ones may never have
+// been committed, and would send them to followers once this node leads.
+type gaplessLog struct {
+	*logstore.ForRaft
+	next uint64 // the index after the last append; 0 before the first
+}
+
+func (s *gaplessLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+
+func (s *gaplessLog) StoreLogs(logs []*raft.Log) error {
+	if logs[0].Index != s.next {
+		last, err := s.LastIndex()
+		if err == nil && last != 0 && logs[0].Index > last+1 {
+			err = s.DeleteRange(0, last)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.next = logs[len(logs)-1].Index + 1
+	return s.ForRaft.StoreLogs(logs)
+}
+
+// termless hides the stored term from raft.BootstrapCluster, which writes the
+// term and then the first entry, and would refuse to finish after a crash between
+// the two. It still refuses if there is an entry or a snapshot.
+type termless struct{ raft.StableStore }
+
+func (termless) GetUint64([]byte) (uint64, error) { return 0, raftboltdb.ErrKeyNotFound }
