@@ -20,6 +20,7 @@ publish    --topic T --count N (1; 0: until the end) --seconds S --size BYTES (1
            --context k=v --op tick|message|mark|say|count|ask --text TEXT (say: sent as it is) --threads K
            --publisher ID (1; thread k is ID+k) --seq-start N (0) --create --gate (waits for a line of stdin)
            --publisher-kind any|local --keep-going (after errors) --each (a line per event) --transport tcp|ssl|ws|wss
+           --inflight K (1: twoway ticks that may be unanswered)
            prints: ready PROXY; ok SEQ; err SEQ ERROR; published N acked N errors N seconds S
 subscribe  --topic T[,T...] --mode twoway|oneway|batch|datagram|batchdatagram|ordered --identity [CATEGORY/]NAME
            --qos k=v --endpoints E --adapter ID (registered at Ice.Default.Locator) --create --again (unsubscribes first) --any (takes every operation)

@@ -5,6 +5,8 @@
 #include "lines.h"
 #include <Peer.h>
 #include <atomic>
+#include <deque>
+#include <future>
 #include <mutex>
 #include <sstream>
 #include <thread>
@@ -21,6 +23,7 @@ struct Plan
     size_t size;
     string mode, op, text;
     int batch;
+    size_t inflight;     // twoway ticks that may be unanswered
     vector<string> costs; // used in turn
     Ice::Context context;
     uint32_t seqStart;
@@ -38,6 +41,7 @@ Plan planFrom(Options& options, int threads)
     plan.op = options.text("op", "tick");
     plan.text = options.text("text");
     plan.batch = static_cast<int>(options.number("batch", 100));
+    plan.inflight = static_cast<size_t>(options.number("inflight", 1));
     plan.costs = options.list("cost");
     plan.context = options.pairs("context");
     plan.seqStart = static_cast<uint32_t>(options.number("seq-start", 0));
@@ -46,6 +50,10 @@ Plan planFrom(Options& options, int threads)
     if(plan.size < Event::headSize)
     {
         throw Usage("--size: at least 16");
+    }
+    if(plan.inflight > 1 && (plan.mode != "twoway" || plan.op != "tick" || plan.each))
+    {
+        throw Usage("--inflight: only for twoway ticks, without --each");
     }
     return plan;
 }
@@ -120,6 +128,12 @@ private:
         ++published;
         try
         {
+            if(_plan.inflight > 1)
+            {
+                _answers.push_back(_to->tickAsync(_body, contextOf(i)));
+                awaitAnswers(_plan.inflight - 1);
+                return true;
+            }
             invoke(*_to, _plan, _event.seq, _body, contextOf(i));
             ++_pending;
             if(!_batched || _pending >= static_cast<uint64_t>(_plan.batch))
@@ -136,6 +150,17 @@ private:
             return fail(current_exception());
         }
         return true;
+    }
+
+    void awaitAnswers(size_t mayRemain)
+    {
+        while(_answers.size() > mayRemain)
+        {
+            auto oldest = std::move(_answers.front());
+            _answers.pop_front();
+            oldest.get();
+            ++acked;
+        }
     }
 
     // Written (and answered, in mode twoway): what was pending counts as acknowledged.
@@ -172,6 +197,7 @@ private:
     {
         try
         {
+            awaitAnswers(0);
             settle();
         }
         catch(...)
@@ -196,6 +222,7 @@ private:
     Peer::Bytes _body;
     Event _event;
     uint64_t _pending = 0;
+    deque<future<void>> _answers;
 };
 
 shared_ptr<Ice::ObjectPrx> publisherOf(const shared_ptr<IceStorm::TopicPrx>& topic, const string& kind)
