@@ -14,15 +14,19 @@ const (
 )
 
 // Near returns MEIDs of the map that are spelled almost like an unknown
-// one; see the function [Near]. It looks at all MEIDs.
+// one; see the function [Near] and [NearCandidates].
 func (m *MEIDMap) Near(meid string) []string {
-	return Near(meid, func(yield func(string) bool) {
+	all := func(yield func(string) bool) {
 		for known := range m.All() {
 			if !yield(known) {
 				return
 			}
 		}
-	})
+	}
+	return Near(meid, NearCandidates(meid, m.Len(), all, func(name string) bool {
+		_, known := m.Owner(name)
+		return known
+	}))
 }
 
 // Near returns those known names, five at most, that are spelled almost like

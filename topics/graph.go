@@ -67,6 +67,19 @@ func (g *Graph) All() iter.Seq[*Topic] {
 	}
 }
 
+// After yields the topics whose names sort after the given one, in the order of All.
+func (g *Graph) After(name string) iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		it := g.byName.Root().Iterator()
+		it.SeekLowerBound(nameKey(name + "\x00"))
+		for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
+			if !yield(t) {
+				return
+			}
+		}
+	}
+}
+
 // Identity returns the Ice identity of a topic of this graph.
 func (g *Graph) Identity(t *Topic) Identity { return g.identity(t.Name) }
 

@@ -10,20 +10,35 @@ import (
 )
 
 // receiverFigures finds what this node counted for subscribers and links.
-// The nil map has no figures at all.
-type receiverFigures map[topics.ID]delivery.TopicStats
+// If it is nil, there are no figures at all.
+type receiverFigures func(topics.ID) delivery.TopicStats
 
-// figures takes this node's counts as they are now.
+// topicFigures is a [Figures] that can be asked about one topic.
+type topicFigures interface {
+	TopicStats(topics.ID) delivery.TopicStats
+}
+
+var _ topicFigures = (*delivery.Hub)(nil)
+
+// figures returns this node's counts. It reads those of each topic once, and if
+// it can, only those that are asked for.
 func (s *Server) figures() receiverFigures {
 	if s.config.Figures == nil {
 		return nil
 	}
-	all := s.config.Figures.Stats().Topics
-	by := make(receiverFigures, len(all))
-	for _, t := range all {
-		by[t.ID] = t
+	by := map[topics.ID]delivery.TopicStats{}
+	one, lazy := s.config.Figures.(topicFigures)
+	if !lazy {
+		for _, t := range s.config.Figures.Stats().Topics {
+			by[t.ID] = t
+		}
 	}
-	return by
+	return func(id topics.ID) delivery.TopicStats {
+		if _, known := by[id]; lazy && !known {
+			by[id] = one.TopicStats(id)
+		}
+		return by[id]
+	}
 }
 
 // receiver returns the figures of a subscription, or of a link that leaves
@@ -32,7 +47,7 @@ func (f receiverFigures) receiver(t *topics.Topic, serial uint64) *api.Figures {
 	if f == nil {
 		return nil
 	}
-	all := f[t.ID].Receivers
+	all := f(t.ID).Receivers
 	i, found := slices.BinarySearchFunc(all, serial, func(r delivery.ReceiverStats, serial uint64) int { return cmp.Compare(r.Serial, serial) })
 	if found {
 		return figuresOf(all[i])
@@ -41,7 +56,12 @@ func (f receiverFigures) receiver(t *topics.Topic, serial uint64) *api.Figures {
 }
 
 // passed counts what a link let pass.
-func (f receiverFigures) passed(t *topics.Topic, serial uint64) uint64 { return f[t.ID].Passed[serial] }
+func (f receiverFigures) passed(t *topics.Topic, serial uint64) uint64 {
+	if f == nil {
+		return 0
+	}
+	return f(t.ID).Passed[serial]
+}
 
 func figuresOf(r delivery.ReceiverStats) *api.Figures {
 	f := &api.Figures{

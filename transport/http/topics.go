@@ -3,7 +3,6 @@ package http
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"floe/fsm"
 	"floe/topics"
@@ -29,11 +28,18 @@ func (s *Server) listTopics(ctx context.Context, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := topicValues(v.Graph)
-	if after := q.Get("after"); q.Has("after") {
-		all = slices.DeleteFunc(all, func(t api.Topic) bool { return t.Name <= after })
+	rest := v.Graph.All()
+	if q.Has("after") {
+		rest = v.Graph.After(q.Get("after"))
 	}
-	return all[:min(limit, len(all))], nil
+	page := []api.Topic{}
+	for t := range rest {
+		if len(page) == limit {
+			break
+		}
+		page = append(page, topicValue(t))
+	}
+	return page, nil
 }
 
 func (s *Server) createTopic(ctx context.Context, r *http.Request) (any, error) {
