@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -59,7 +58,7 @@ func writeBacklogs(to io.Writer, all []api.Backlog) {
 		if b.Kind != "node" {
 			whose += " of " + script.QuoteTopic(b.Topic)
 		}
-		return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t  %s", b.Events, bytesText(uint64(b.Bytes)), bytesText(uint64(b.SpooledBytes)),
+		return sprintf("%d\t%s\t%s\t%s\t%s\t  %s", b.Events, bytesText(uint64(b.Bytes)), bytesText(uint64(b.SpooledBytes)),
 			backlogAgeText(b.OldestSeconds), b.Node, whose)
 	})
 }
@@ -70,7 +69,7 @@ func backlogAgeText(seconds float64) string { return (time.Duration(seconds) * t
 // so that stdout keeps the format of icestormadmin.
 func (s *session) sayBacklog(sub api.Subscriber) {
 	if f := sub.Figures; f != nil && (f.OldestSeconds >= backlogAge || f.SpooledBytes > 0) {
-		fmt.Fprintf(s.err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", script.QuoteTopic(sub.Identity),
+		fprintf(s.err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", script.QuoteTopic(sub.Identity),
 			f.Queued, bytesText(uint64(f.QueuedBytes)), bytesText(uint64(f.SpooledBytes)), backlogAgeText(f.OldestSeconds))
 	}
 }

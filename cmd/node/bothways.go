@@ -98,7 +98,7 @@ func (b *bothWays) withdraw(ctx context.Context, s *session, here map[string]pro
 		return fmt.Errorf("%s: %w; no link of this cluster leads there", theirs.Identity, dead)
 	}
 	err := s.print(bridged{b.done, b.done}, func() { s.say("%s of this cluster removed", api.Plural(b.done, "link")) })
-	fmt.Fprintf(s.err, "note: %s does not answer (%v), so that its own links stay: if it is started again, repeat this\n", theirs.Identity, dead)
+	fprintf(s.err, "note: %s does not answer (%v), so that its own links stay: if it is started again, repeat this\n", theirs.Identity, dead)
 	return err
 }
 

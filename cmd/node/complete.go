@@ -5,7 +5,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -142,7 +141,7 @@ func (c *command) offering(std stdio, names func(ctx context.Context, s *session
 }
 
 // unfit tells whether a name can't be offered: completion has one a line.
-func unfit(name string) bool { return name == "" || strings.ContainsFunc(name, unicode.IsControl) }
+func unfit(name string) bool { return name == "" || api.Printable(name) != name }
 
 // completeFlags offers values of flags: names, files, and those
 // of which there are few.

@@ -105,7 +105,7 @@ func runSub(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	defer stream.Close()
-	fmt.Fprintf(s.err, "subscribed to %s\n", strings.Join(c.args, ", "))
+	fprintf(s.err, "subscribed to %s\n", strings.Join(c.args, ", "))
 	return s.printEvents(ctx, stream, limit)
 }
 
@@ -113,7 +113,7 @@ func (s *session) printEvents(ctx context.Context, stream *client.Stream, limit 
 	var missed uint64
 	defer func() {
 		if missed > 0 {
-			fmt.Fprintf(s.err, "missed %s in all\n", api.Plural(int(missed), "event"))
+			fprintf(s.err, "missed %s in all\n", api.Plural(int(missed), "event"))
 		}
 	}()
 	for n := 0; limit == 0 || n < limit; {
@@ -126,10 +126,10 @@ func (s *session) printEvents(ctx context.Context, stream *client.Stream, limit 
 		}
 		if ev.Missed > 0 {
 			missed += ev.Missed
-			fmt.Fprintf(s.err, "missed %s\n", api.Plural(int(ev.Missed), "event"))
+			fprintf(s.err, "missed %s\n", api.Plural(int(ev.Missed), "event"))
 		}
 		if ev.Gap != "" {
-			fmt.Fprintf(s.err, "events may be missing: %s\n", ev.Gap)
+			fprintf(s.err, "events may be missing: %s\n", ev.Gap)
 		}
 		if ev.Received != nil {
 			n++
@@ -145,7 +145,7 @@ func (s *session) printEvent(ev *api.Received) error {
 	if s.json {
 		return s.printLine(ev)
 	}
-	_, err := fmt.Fprintf(s.out, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), payloadText(ev))
+	_, err := fprintf(s.out, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), s.data(payloadText(ev)))
 	return err
 }
 

@@ -77,7 +77,7 @@ func warnOfStrays(std stdio) {
 	names, near := strays(std.environ)
 	for i, name := range names {
 		if near[i] != "" {
-			fmt.Fprintf(std.err, "warning: %s: %s%s\n", name, noSetting, near[i])
+			fprintf(std.err, "warning: %s: %s%s\n", name, noSetting, near[i])
 		}
 	}
 }

@@ -116,7 +116,7 @@ func recordLine(r *api.Record) string {
 	case r.Cut:
 		text += " (too large to be kept whole)"
 	}
-	return fmt.Sprintf("%d\t%s\t%s\t%s", r.Index, at, who, text)
+	return sprintf("%d\t%s\t%s\t%s", r.Index, at, who, text)
 }
 
 func runWatch(ctx context.Context, s *session, c *call) error {
@@ -150,7 +150,7 @@ func runWatch(ctx context.Context, s *session, c *call) error {
 			}
 		case !begun:
 			begun = true
-			fmt.Fprintf(s.err, "watching from index %d\n", ev.Index)
+			fprintf(s.err, "watching from index %d\n", ev.Index)
 		}
 	}
 	return nil
@@ -161,7 +161,7 @@ func (s *session) printGap(g *api.Gap) error {
 	if s.json {
 		return s.printLine(map[string]*api.Gap{"gap": g})
 	}
-	fmt.Fprintf(s.err, "gap: %s\n", g.Message)
+	fprintf(s.err, "gap: %s\n", g.Message)
 	return nil
 }
 
@@ -184,7 +184,7 @@ func (s *session) printChange(r *api.Record) error {
 }
 
 // sayRoutes prints records that go and come.
-func (s *session) sayRoutes(removed, added []string, indent string) {
+func (s *session) sayRoutes(removed, added []string, indent verbatim) {
 	for _, r := range removed {
 		s.say("%s- %s", indent, r)
 	}
@@ -235,7 +235,7 @@ func (s *session) agrees(question string) bool {
 	if !isTerminal(s.in) {
 		return false
 	}
-	fmt.Fprintf(s.err, "%s [y/N] ", question)
+	fprintf(s.err, "%s [y/N] ", question)
 	answer, err := bufio.NewReader(s.in).ReadString('\n')
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	return err == nil && (answer == "y" || answer == "yes")

@@ -81,7 +81,7 @@ func runImportRouteManager(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	for _, n := range done.Notes {
-		fmt.Fprintf(s.err, "note: %s\n", n)
+		fprintf(s.err, "note: %s\n", n)
 	}
 	return s.print(done, func() {
 		for _, f := range done.Facts {

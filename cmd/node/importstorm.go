@@ -31,7 +31,7 @@ func runImportIceStorm(ctx context.Context, s *session, c *call) error {
 	}
 	check := c.bool("check")
 	for _, l := range held.Left {
-		fmt.Fprintf(s.err, "can't be carried over: %s\n", l)
+		fprintf(s.err, "can't be carried over: %s\n", l)
 	}
 	left := len(held.Left) > 0 && !c.bool("leave-out")
 	if left && !check {
@@ -56,7 +56,7 @@ func runImportIceStorm(ctx context.Context, s *session, c *call) error {
 
 func (s *session) sayImported(done api.Imported, left []string, check bool) error {
 	for _, k := range done.Kept {
-		fmt.Fprintf(s.err, "kept as it is here: %s\n", k)
+		fprintf(s.err, "kept as it is here: %s\n", k)
 	}
 	shown := struct {
 		api.Imported

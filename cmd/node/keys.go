@@ -75,7 +75,7 @@ func (s *session) sayKeys(keys api.Keys, err error) error {
 		w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
 		fmt.Fprintln(w, "ID\tKNOWN TO\tSENT WITH BY")
 		for _, k := range keys.Keys {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", k.ID, strings.Join(k.Nodes, ","), strings.Join(k.Senders, ","))
+			fprintf(w, "%s\t%s\t%s\n", k.ID, strings.Join(k.Nodes, ","), strings.Join(k.Senders, ","))
 		}
 		_ = w.Flush() // stdout is gone if this fails
 		if len(keys.Silent) > 0 {

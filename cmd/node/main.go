@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -50,10 +49,10 @@ func run(ctx context.Context, args []string, std stdio) int {
 	if errors.As(err, &silent) {
 		return silent.code
 	}
-	fmt.Fprintf(std.err, "error: %v\n", err)
+	fprintf(std.err, "error: %v\n", errorText(err))
 	code := exitCode(err)
 	if code == api.ExitUsage {
-		fmt.Fprintf(std.err, "type `%s --help` for more\n", usedCommand(root, args))
+		fprintf(std.err, "type `%s --help` for more\n", usedCommand(root, args))
 	}
 	return code
 }

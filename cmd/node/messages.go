@@ -146,7 +146,7 @@ func runRecv(ctx context.Context, s *session, c *call) error {
 	app := rmr.New(rmr.Config{Listener: l})
 	defer s.sayMissed(app)
 	defer app.Close()
-	fmt.Fprintf(s.err, "listening on %s\n", l.Addr())
+	fprintf(s.err, "listening on %s\n", l.Addr())
 	limit, _ := strconv.Atoi(c.text("count")) // checked when it was set
 	for n := 0; limit == 0 || n < limit; n++ {
 		r, err := app.Receive(ctx)
@@ -177,10 +177,10 @@ func (s *session) reply(ctx context.Context, app *rmr.App, r *rmr.Received, c *c
 func (s *session) sayMissed(app *rmr.App) {
 	got := app.Stats()
 	if got.Dropped > 0 {
-		fmt.Fprintf(s.err, "dropped %d messages: they came faster than they were printed\n", got.Dropped)
+		fprintf(s.err, "dropped %d messages: they came faster than they were printed\n", got.Dropped)
 	}
 	if got.Refused > 0 {
-		fmt.Fprintf(s.err, "closed %d connections for what they sent\n", got.Refused)
+		fprintf(s.err, "closed %d connections for what they sent\n", got.Refused)
 	}
 }
 
@@ -204,6 +204,6 @@ func (s *session) printMessage(r *rmr.Received) error {
 			XID: hex.EncodeToString(r.XID[:]), Call: r.IsCall(), Data: r.Payload,
 		})
 	}
-	_, err := fmt.Fprintf(s.out, "%d\t%d\t%s\t%s\t%s\n", r.Type, r.SubID, lineText(r.MEID), lineText(r.Src), lineText(r.Payload))
+	_, err := fprintf(s.out, "%d\t%d\t%s\t%s\t%s\n", r.Type, r.SubID, lineText(r.MEID), lineText(r.Src), s.data(lineText(r.Payload)))
 	return err
 }

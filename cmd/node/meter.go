@@ -82,7 +82,7 @@ func (m *meter) draw() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.drawn = true
-	fmt.Fprintf(m.terminal, "\r\x1b[K%s\r", m.progress.text(time.Since(m.begun)))
+	fprintf(m.terminal, "\r\x1b[K%s\r", m.progress.text(time.Since(m.begun)))
 }
 
 // text is what a meter shows: a bar while bytes go out or come, how many came

@@ -144,7 +144,7 @@ func (s *session) sayMembers(all []api.Member) {
 	w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tADDRESS\tROLE\tVOTER\tVERSION")
 	for _, m := range all {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%t\t%s\n", m.ID, m.Address, roleText(m.Role, m.Draining), m.Voter, m.Version)
+		fprintf(w, "%s\t%s\t%s\t%t\t%s\n", m.ID, m.Address, roleText(m.Role, m.Draining), m.Voter, m.Version)
 	}
 	_ = w.Flush() // stdout is gone if this fails
 }
@@ -181,7 +181,7 @@ func runLeave(ctx context.Context, s *session, _ *call) error {
 	}
 	done, err := s.client.Leave(ctx)
 	if err == nil && !awaitClosed(ctx, portsOf(s.config.Addresses[0], st.Listeners), endTime) {
-		fmt.Fprintf(s.err, "the node left, but its process has not ended within %s\n", endTime)
+		fprintf(s.err, "the node left, but its process has not ended within %s\n", endTime)
 	}
 	return s.done(done, err)
 }

@@ -101,7 +101,7 @@ func runShowRoutes(ctx context.Context, s *session, c *call) error {
 	}{string(text)}
 	return s.print(shown, func() {
 		s.none(bytes.Count(text, []byte("\nmse|"))+bytes.Count(text, []byte("\nmme_ar|")), "no routes yet; floe routes load FILE loads some")
-		_, _ = s.out.Write(text)
+		fmt.Fprint(s.out, s.data(shown.Text))
 	})
 }
 
@@ -203,7 +203,7 @@ func (s *session) loadRoutes(ctx context.Context, path, text string, at *uint64)
 	}
 	s.meter.stop()
 	for _, f := range loaded.Findings {
-		fmt.Fprintln(s.err, f)
+		fprintf(s.err, "%v\n", f)
 	}
 	return s.print(loaded, func() {
 		word := "loaded"
@@ -252,7 +252,7 @@ func runApps(ctx context.Context, s *session, _ *call) error {
 		w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
 		fmt.Fprintln(w, "NAME\tADDRESS\tNODE\tSENT\tACKED\tAGE\tERROR")
 		for _, a := range apps {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1fs\t%s\n", a.Name, a.Address, a.Node, a.VersionSent, a.VersionAcked, a.AgeSeconds, a.Error)
+			fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1fs\t%s\n", a.Name, a.Address, a.Node, a.VersionSent, a.VersionAcked, a.AgeSeconds, a.Error)
 		}
 		_ = w.Flush() // stdout is gone if this fails
 	})

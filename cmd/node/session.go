@@ -51,7 +51,7 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 	s.config = client.Config{
 		Addresses: addresses,
 		Timeout:   timeout,
-		OnStale:   func(c client.Copy) { fmt.Fprintf(std.err, "stale: %s\n", c) },
+		OnStale:   func(c client.Copy) { fprintf(std.err, "stale: %s\n", c) },
 	}
 	if s.config.TLS, err = clientFiles(flags); err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (s *session) print(v any, text func()) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.out, "%s\n", b)
+	_, err = fprintf(s.out, "%s\n", s.data(string(b)))
 	return err
 }
 
@@ -137,7 +137,7 @@ var errShellInput = usagef("in the shell - stands for nothing: stdin holds the c
 
 // say prints a line of text that no program needs.
 func (s *session) say(format string, args ...any) {
-	fmt.Fprintf(s.out, format+"\n", args...)
+	fprintf(s.out, format+"\n", args...)
 }
 
 // warn writes a line to stderr; in a script it names the line.
@@ -146,7 +146,7 @@ func (s *session) warn(kind string, err error) {
 	if s.line > 0 {
 		where = fmt.Sprintf("line %d: ", s.line)
 	}
-	fmt.Fprintf(s.err, "%s%s: %v\n", where, kind, err)
+	fprintf(s.err, "%s%s: %v\n", where, kind, errorText(err))
 }
 
 // printLine writes a value as one line of JSON.
@@ -155,7 +155,7 @@ func (s *session) printLine(v any) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.out, "%s\n", b)
+	_, err = fprintf(s.out, "%s\n", s.data(string(b)))
 	return err
 }
 

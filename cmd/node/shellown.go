@@ -70,7 +70,7 @@ func (sh *shell) list(s *session, wanted func(*command) bool) error {
 	w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
 	for _, c := range sh.order {
 		if wanted(c) {
-			fmt.Fprintf(w, "%s\t%s\n", strings.TrimSpace(c.path()+" "+c.args), c.short)
+			fprintf(w, "%s\t%s\n", strings.TrimSpace(c.path()+" "+c.args), c.short)
 		}
 	}
 	return w.Flush()
@@ -85,7 +85,7 @@ func (sh *shell) explain(s *session, name string) error {
 		}
 		return sh.unknown(word, parent)
 	}
-	s.say("%s\n%s\n", strings.TrimSpace(c.path()+" "+c.args), c.help())
+	s.say("%s\n%s\n", strings.TrimSpace(c.path()+" "+c.args), verbatim(c.help()))
 	if c.run == nil {
 		if err := sh.list(s, func(part *command) bool { return part.parent == name }); err != nil {
 			return err
@@ -95,8 +95,8 @@ func (sh *shell) explain(s *session, name string) error {
 	flags := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	flags.SortFlags = false
 	if c.addFlags(flags, false); flags.HasFlags() {
-		s.say("Flags:\n%s", flags.FlagUsages())
+		s.say("Flags:\n%s", verbatim(flags.FlagUsages()))
 	}
-	s.say("Example:\n%s", indent(strings.ReplaceAll(c.example, "floe ", "")))
+	s.say("Example:\n%s", verbatim(indent(strings.ReplaceAll(c.example, "floe ", ""))))
 	return nil
 }

@@ -22,7 +22,7 @@ func (s *session) sayNodes(st api.Status) {
 	w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tADDRESS\tROLE\tVOTER\tVERSION\tAPPLIED\tLAG\tCONTACT\tDISK FREE\tCONNS\tQUEUED\tDROPPED")
 	for _, n := range st.Nodes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%t\t%s\t%s\n", n.ID, n.Address, roleText(n.Role, n.Draining), voters[n.ID], n.Version, figuresText(n))
+		fprintf(w, "%s\t%s\t%s\t%t\t%s\t%s\n", n.ID, n.Address, roleText(n.Role, n.Draining), voters[n.ID], n.Version, verbatim(figuresText(n)))
 	}
 	_ = w.Flush() // stdout is gone if this fails
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/peterh/liner"
 	"github.com/spf13/pflag"
 
+	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
 
@@ -37,11 +38,11 @@ func isTerminal(in io.Reader) bool {
 
 // paint returns what gives a text a colour, or another look, on a terminal
 // that has colours (no-color.org).
-func (s *session) paint(code string) func(string) string {
+func (s *session) paint(code string) func(string) verbatim {
 	if !s.inColour() {
-		return func(text string) string { return text }
+		return func(text string) verbatim { return verbatim(api.Printable(text)) }
 	}
-	return func(text string) string { return "\x1b[" + code + "m" + text + "\x1b[0m" }
+	return func(text string) verbatim { return verbatim(sprintf("\x1b[%sm%s\x1b[0m", code, text)) }
 }
 
 func (s *session) inColour() bool {
@@ -176,7 +177,7 @@ func asWords(names []string, topics bool) (words []string) {
 		if topics {
 			name = script.QuoteTopic(name)
 		}
-		words = append(words, name+" ")
+		words = append(words, api.Printable(name)+" ")
 	}
 	return words
 }

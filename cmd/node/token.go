@@ -81,7 +81,7 @@ func runTokenList(ctx context.Context, s *session, _ *call) error {
 		w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
 		fmt.Fprintln(w, "NAME\tROLE\tMADE\tENDS")
 		for _, t := range all {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, tokenRole(t), t.Made.Format(time.RFC3339), tokenEnd(t))
+			fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, tokenRole(t), t.Made.Format(time.RFC3339), tokenEnd(t))
 		}
 		_ = w.Flush() // stdout is gone if this fails
 	})

@@ -295,43 +295,43 @@ func (r *topRates) write(to io.Writer) {
 	if len(r.Missing) > 0 {
 		missing = "; no answer from " + strings.Join(r.Missing, ", ")
 	}
-	fmt.Fprintf(to, "%s  leader %s  nodes %s%s\n", time.Now().Format(time.TimeOnly), cmp.Or(r.Leader, "none"), strings.Join(r.Nodes, ", "), missing)
+	fprintf(to, "%s  leader %s  nodes %s%s\n", time.Now().Format(time.TimeOnly), cmp.Or(r.Leader, "none"), strings.Join(r.Nodes, ", "), missing)
 	for _, p := range r.Problems[:min(len(r.Problems), shownProblems)] {
-		fmt.Fprintf(to, "problem: %s\n", p)
+		fprintf(to, "problem: %s\n", p)
 	}
 	if more := len(r.Problems) - shownProblems; more > 0 {
-		fmt.Fprintf(to, "and %d more: floe status lists all\n", more)
+		fprintf(to, "and %d more: floe status lists all\n", more)
 	}
 	fmt.Fprintln(to)
 	w := tabwriter.NewWriter(to, 0, 8, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(w, "PER SECOND\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\t")
-	fmt.Fprintf(w, "events\t%s\n", r.Events.cells())
-	fmt.Fprintf(w, "messages\t%s\n", r.Messages.cells())
+	fprintf(w, "events\t%s\n", r.Events.cells())
+	fprintf(w, "messages\t%s\n", r.Messages.cells())
 	_ = w.Flush() // it is memory
 	table(to, "\nPUBLISHED\tARRIVED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\tFAILING\t  TOPIC", r.Topics, func(t topicRate) string {
-		return fmt.Sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
+		return sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
 	})
 	writeBacklogs(to, r.Backlogs)
 	table(to, "\nFORWARDED\t  LINK", r.Links, func(l linkRate) string {
-		return fmt.Sprintf("%.1f\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)
+		return sprintf("%.1f\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)
 	})
 	table(to, "\nOFFERED\tDELIVERED\tDROPPED\tQUEUED\t  ENDPOINT", r.Endpoints, func(e endpointRate) string {
 		dead := ""
 		if e.Dead {
 			dead = ", passed over as dead"
 		}
-		return fmt.Sprintf("%s  %s%s", e.cells(), e.Name, dead)
+		return sprintf("%s  %s%s", e.cells(), e.Name, dead)
 	})
 	table(to, "\nMESSAGES\t  ROUTE", r.Routes, func(r routeRate) string {
 		if r.SubID == -1 {
-			return fmt.Sprintf("%.1f\t  type %d", r.Messages, r.MType)
+			return sprintf("%.1f\t  type %d", r.Messages, r.MType)
 		}
-		return fmt.Sprintf("%.1f\t  type %d, sub id %d", r.Messages, r.MType, r.SubID)
+		return sprintf("%.1f\t  type %d, sub id %d", r.Messages, r.MType, r.SubID)
 	})
 }
 
-func (r rates) cells() string {
-	return fmt.Sprintf("%.1f\t%.1f\t%.1f\t%d\t", r.Offered, r.Delivered, r.Dropped, r.Queued)
+func (r rates) cells() verbatim {
+	return verbatim(sprintf("%.1f\t%.1f\t%.1f\t%d\t", r.Offered, r.Delivered, r.Dropped, r.Queued))
 }
 
 // table writes rows under a head, nothing where there are none.

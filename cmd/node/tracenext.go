@@ -83,14 +83,14 @@ func (s *session) traceMessages(ctx context.Context, c *call) error {
 // and a hint.
 func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, what, none, hint string) error {
 	defer trace.Close()
-	fmt.Fprintf(s.err, "waiting for %s at node %s\n", api.Plural(int(c.number("next")), what), trace.Node)
+	fprintf(s.err, "waiting for %s at node %s\n", api.Plural(int(c.number("next")), what), trace.Node)
 	for n := 0; ; {
 		line, err := trace.Next()
 		if ctx.Err() != nil && n == 0 { // stopped by the user
 			return fmt.Errorf("stopped: %s, unless that was in the last 2s", none)
 		}
 		if ctx.Err() != nil {
-			fmt.Fprintf(s.err, "stopped after %d of %s; what came in the last 2s may be missing\n", n, api.Plural(int(c.number("next")), what))
+			fprintf(s.err, "stopped after %d of %s; what came in the last 2s may be missing\n", n, api.Plural(int(c.number("next")), what))
 			return nil
 		}
 		if err != nil {
@@ -103,14 +103,14 @@ func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, 
 			}
 		}
 		if line.Missed > 0 {
-			fmt.Fprintf(s.err, "%s more came than could be told\n", api.Plural(int(line.Missed), what))
+			fprintf(s.err, "%s more came than could be told\n", api.Plural(int(line.Missed), what))
 		}
 		switch {
 		case line.Ended == "":
 		case n == 0:
 			return fmt.Errorf("%s within %s%s", none, c.text("for"), hint)
 		case line.Ended == "time":
-			fmt.Fprintf(s.err, "%d of %s came within %s\n", n, api.Plural(int(c.number("next")), what), c.text("for"))
+			fprintf(s.err, "%d of %s came within %s\n", n, api.Plural(int(c.number("next")), what), c.text("for"))
 			return nil
 		default:
 			return nil
@@ -132,7 +132,7 @@ func (s *session) printTraced(line api.TraceLine) error {
 		why = line.Message.Why
 	}
 	for _, text := range why {
-		if _, err := fmt.Fprintln(s.out, text); err != nil {
+		if _, err := fprintf(s.out, "%s\n", text); err != nil {
 			return err
 		}
 	}

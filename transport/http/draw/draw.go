@@ -15,14 +15,14 @@ import (
 func Script(g api.Graph) string {
 	var b strings.Builder
 	for _, t := range g.Topics {
-		fmt.Fprintf(&b, "create %s\n", script.QuoteTopic(t.Name))
+		fmt.Fprintf(&b, "create %s\n", api.Printable(script.QuoteTopic(t.Name)))
 	}
 	for _, l := range g.Links {
 		if l.Remote == "icestorm" {
 			fmt.Fprintf(&b, "/* link %q to %q of an IceStorm, with cost %d */\n", comment(l.From), comment(l.To), l.Cost)
 			continue
 		}
-		fmt.Fprintf(&b, "link %s %s %d\n", script.QuoteTopic(l.From), target(l), l.Cost)
+		fmt.Fprintf(&b, "link %s %s %d\n", api.Printable(script.QuoteTopic(l.From)), api.Printable(target(l)), l.Cost)
 	}
 	return b.String()
 }
@@ -46,22 +46,21 @@ func Dot(g api.Graph) string {
 	var b strings.Builder
 	b.WriteString("digraph topics {\n  rankdir=LR;\n  node [shape=box, style=rounded];\n")
 	for _, t := range g.Topics {
-		fmt.Fprintf(&b, "  %s;\n", dotText(t.Name))
+		fmt.Fprintf(&b, "  %s%s;\n", dotText(t.Name), dotLabel(t.Name))
 	}
 	for _, l := range g.Links {
 		style := ""
 		if l.Remote != "" {
 			style = ", style=dashed"
+			if label := dotLabel(l.To); label != "" {
+				fmt.Fprintf(&b, "  %s%s;\n", dotText(l.To), label)
+			}
 		}
 		fmt.Fprintf(&b, "  %s -> %s [label=\"%d\"%s];\n", dotText(l.From), dotText(l.To), l.Cost, style)
 	}
 	b.WriteString("}\n")
 	return b.String()
 }
-
-var dotEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-
-func dotText(s string) string { return `"` + dotEscapes.Replace(s) + `"` }
 
 // Mermaid returns the graph for Mermaid, as Markdown pages draw it.
 func Mermaid(g api.Graph) string {
@@ -90,7 +89,3 @@ func Mermaid(g api.Graph) string {
 	}
 	return b.String()
 }
-
-var mermaidEscapes = strings.NewReplacer(`"`, "#quot;", "#", "#35;", "<", "#lt;", ">", "#gt;", "\n", " ")
-
-func mermaidText(s string) string { return mermaidEscapes.Replace(s) }
