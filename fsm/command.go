@@ -46,6 +46,9 @@ const snappyVersion = 3
 // MaxCommand is the largest encoded command, in bytes.
 const MaxCommand = 8 << 20
 
+// ErrCommandSize is wrapped by the error for a command larger than [MaxCommand].
+var ErrCommandSize = fmt.Errorf("more than a log entry holds (%d); split the change", MaxCommand)
+
 type envelope struct {
 	Request []byte `codec:"q,omitempty"`
 	Base    uint64 `codec:"b,omitempty"`
@@ -84,7 +87,7 @@ func (c Command) Encode() ([]byte, error) {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}
 	if buf.Len() > MaxCommand {
-		return nil, fmt.Errorf("encode command: %d bytes are more than a log entry holds (%d); split the change", buf.Len(), MaxCommand)
+		return nil, fmt.Errorf("encode command: %d bytes are %w", buf.Len(), ErrCommandSize)
 	}
 	return buf.Bytes(), nil
 }

@@ -40,6 +40,9 @@ func (p *Parsed) Err() error {
 // update shares the memory of the text.
 func Parse(text string, o Options) *Parsed {
 	p := &parser{options: o, out: &Parsed{}, lines: strings.Count(text, "\n")}
+	if p.oversize(text) {
+		return &Parsed{Findings: p.findings.list}
+	}
 	p.whole(text)
 	for l := range lines(text, true) {
 		p.line = l.number

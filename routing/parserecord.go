@@ -75,7 +75,7 @@ func (p *parser) del() {
 
 // key reads the type field with its senders, and the sub id.
 func (p *parser) key(r *Record, subID field) bool {
-	p.parts = p.fields[1].split(p.parts[:0], ',', 1<<30)
+	p.parts = p.fields[1].split(p.parts[:0], ',', MaxSenders+2)
 	if len(p.parts) == 0 {
 		p.fail(p.fields[1], BadNumber, "no message type")
 		return false
@@ -92,7 +92,7 @@ func (p *parser) key(r *Record, subID field) bool {
 
 func (p *parser) senders(r *Record, parts []field) bool {
 	if len(parts) > MaxSenders {
-		p.fail(parts[MaxSenders], TooMany, "%d senders: a program reads %d", len(parts), MaxSenders)
+		p.fail(parts[MaxSenders], TooMany, "%d senders: a program reads %d", strings.Count(p.fields[1].text, ","), MaxSenders)
 		return false
 	}
 	for _, s := range parts {
@@ -131,13 +131,13 @@ func (p *parser) groups(r *Record, f field) bool {
 		r.ByMEID = true
 		return true
 	}
-	p.parts = f.split(p.parts[:0], ';', 1<<30)
+	p.parts = f.split(p.parts[:0], ';', MaxGroups+1)
 	switch {
 	case len(p.parts) == 0:
 		p.fail(f, ShortRecord, "%v", errNoEndpoint)
 		return false
 	case len(p.parts) > MaxGroups:
-		p.fail(p.parts[MaxGroups], TooMany, "%v", tooManyGroups(len(p.parts)))
+		p.fail(p.parts[MaxGroups], TooMany, "%v", tooManyGroups(strings.Count(f.text, ";")+1))
 		return false
 	case p.parts[0].trim().text == marker:
 		p.fail(f, BadEndpoint, "%v", errMarkerNotAlone)
@@ -157,13 +157,13 @@ func (p *parser) groups(r *Record, f field) bool {
 }
 
 func (p *parser) group(r *Record, g field) bool {
-	p.items = g.split(p.items[:0], ',', 1<<30)
+	p.items = g.split(p.items[:0], ',', MaxMembers+1)
 	switch {
 	case len(p.items) == 0:
 		p.fail(g, EmptyMember, "empty group")
 		return false
 	case len(p.items) > MaxMembers:
-		p.fail(p.items[MaxMembers], TooMany, "%v", tooManyMembers(len(p.items)))
+		p.fail(p.items[MaxMembers], TooMany, "%v", tooManyMembers(strings.Count(g.text, ",")+1))
 		return false
 	}
 	group := make([]string, 0, len(p.items))
@@ -272,7 +272,7 @@ func (p *parser) meids(b *openBlock, r *Record, f field) {
 		p.fail(f, BadMEID, "%v", errEmptyMEID)
 		return
 	}
-	r.MEIDs = make([]string, 0, strings.Count(f.text, " ")+1)
+	r.MEIDs = make([]string, 0, min(strings.Count(f.text, " ")+1, MaxMEIDs))
 	b.named.begin(r.Owner, p.line)
 	stray := false
 	for at, meid := range words(f, &stray) {

@@ -246,6 +246,8 @@ func (n *node) makeHTTP() error {
 
 		OldManager: readOldManager,
 
+		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.size("message-size-max"),
+
 		RefuseReserved: n.options.text("refuse-reserved") == "true",
 		Program:        programVersion(),
 

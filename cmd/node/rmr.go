@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"os"
 
 	"floe/cluster"
@@ -68,7 +69,10 @@ func (n *node) makeNBI() error {
 	n.sources = nbi.NewSources(nbi.SourcesConfig{
 		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged, Log: n.log.Named("nbi"),
 	})
-	config := nbi.Config{Group: n.audited(), Ready: n.cluster.Ready, Log: n.log.Named("nbi")}
+	config := nbi.Config{Group: n.audited(), Ready: n.cluster.Ready, Hosts: n.options.allowedHosts(), Log: n.log.Named("nbi")}
+	if target, err := url.Parse(urls.Target); err == nil {
+		config.Hosts = append(config.Hosts, target.Hostname())
+	}
 	if urls.XApps != "" {
 		config.XApps = n.sources
 	}

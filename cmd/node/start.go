@@ -62,6 +62,7 @@ func startSettings() []setting {
 		{name: "metrics", value: newListener("off"), help: "listener for /metrics, /healthz and /readyz alone, always in the clear"},
 		{name: "ice-published", value: newText(""), help: "`HOST[:PORT]` or Ice endpoints that Ice clients are told"},
 		{name: "allow-from", value: newPrefixes(""), help: "`CIDR[,...]` that may use plain Ice, RMR, --nbi and --metrics beyond this machine"},
+		{name: "allow-host", value: newHostNames(), help: "`NAME[,...]` that --http, --nbi and --metrics on loopback accept as Host, besides this machine's; * for any"},
 		{name: "clusters-ca", value: newText(""), help: "`FILE` with the authorities of other clusters with certificates, to link topics with them"},
 		{name: "ice-allow", value: newText(""), help: "`RULES` who may do what over Ice: read, publish, subscribe or change=any, none, CIDR, cert or cert:NAME; ..."},
 		{name: "insecure", value: newNames("", "peer", "http"), bare: "peer,http", help: "peer, http or peer,http: which may listen beyond this machine without certificates; bare: both"},

@@ -32,8 +32,8 @@ func TestStopWithClientsThatStandStill(t *testing.T) {
 	n := startNode(t, "--flush-interval", "1h", "--stop-timeout", "8s")
 	s := service(n)
 	admin(t, s, "create A B")
-	still(t, n, "GET /v1/events?topic=B HTTP/1.1\r\nHost: x\r\n\r\n")
-	still(t, n, "POST /v1/topics HTTP/1.1\r\nHost: x\r\nContent-Length: 20\r\n\r\n{")
+	still(t, n, "GET /v1/events?topic=B HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	still(t, n, "POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 20\r\n\r\n{")
 	waitMetric(t, n, func(v float64) bool { return v == 1 }, "floe_native_subscribers")
 	for range 120 {
 		n.Must("pub", "B", strings.Repeat("x", 100_000))

@@ -101,7 +101,7 @@ var garbage = func() string {
 // What can't be the port's protocol, and frames that stand still: each connection is closed, soon or after 5 s.
 var badInput = map[string]map[string]string{
 	"peer": {
-		"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "http": "GET / HTTP/1.1\r\nHost: x\r\n\r\n",
+		"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "http": "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
 		"an Ice client": request(), "tls": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "one byte": "\xf1", "half a preamble": "\xf1FLO",
 		"another version": "\xf1FLOE\xff\x01\x00", "no such kind": "\xf1FLOE\x02\xff\x00",
 		"raft garbage": "\xf1FLOE\x02\x01\x00" + garbage, "raft oversized": "\xf1FLOE\x02\x01\x00" + "\x00\xdf\xff\xff\xff\xff",
@@ -109,7 +109,7 @@ var badInput = map[string]map[string]string{
 		"gossip garbage": "\xf1FLOE\x02\x02\x00" + garbage, "events oversized": "\xf1FLOE\x02\x04\x00" + strings.Repeat("\xff", 64),
 	},
 	"ice": {
-		"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "http": "GET / HTTP/1.1\r\nHost: x\r\n\r\n",
+		"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "http": "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
 		"a floe node": "\xf1FLOE\x02\x01\x00", "tls": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
 		"another protocol": "IceP\x02\x00\x01\x00\x00\x00\x0e\x00\x00\x00", "no such type": iceHeader(9, 14),
 		"size 2^31-1": iceHeader(0, 1<<31-1), "negative size": iceHeader(0, -1), "size 13": iceHeader(0, 13), "over the limit": iceHeader(0, 1<<20+1),
@@ -119,23 +119,23 @@ var badInput = map[string]map[string]string{
 	},
 	"http": {
 		"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "an Ice client": request(), "a floe node": "\xf1FLOE\x02\x01\x00\r\n\r\n",
-		"tls": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "a header that stands still": "GET /v1/topics HTTP/1.1\r\nHost: x\r\n", "one byte": "G",
-		"a long header": "GET / HTTP/1.1\r\nX: " + strings.Repeat("x", 1<<20) + "\r\n\r\n", "bad chunks": "POST /v1/topics HTTP/1.1\r\nHost: x\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
-		"no JSON":   "POST /v1/topics HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 3\r\n\r\n{{{",
-		"long body": "POST /v1/topics HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 8000000\r\n\r\n" + strings.Repeat("x", 8_000_000),
+		"tls": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "a header that stands still": "GET /v1/topics HTTP/1.1\r\nHost: localhost\r\n", "one byte": "G",
+		"a long header": "GET / HTTP/1.1\r\nX: " + strings.Repeat("x", 1<<20) + "\r\n\r\n", "bad chunks": "POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
+		"no JSON":   "POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 3\r\n\r\n{{{",
+		"long body": "POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 8000000\r\n\r\n" + strings.Repeat("x", 8_000_000),
 	},
 	"nbi": {
 		"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "an Ice client": request(),
-		"tls": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "a header that stands still": "POST /ric/v1/handles/e2t HTTP/1.1\r\nHost: x\r\n", "one byte": "P",
+		"tls": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "a header that stands still": "POST /ric/v1/handles/e2t HTTP/1.1\r\nHost: localhost\r\n", "one byte": "P",
 		"a long header": "GET / HTTP/1.1\r\nX: " + strings.Repeat("x", 1<<20) + "\r\n\r\n",
-		"no JSON":       "POST /ric/v1/handles/e2t HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 3\r\n\r\n{{{",
+		"no JSON":       "POST /ric/v1/handles/e2t HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 3\r\n\r\n{{{",
 	},
 	"rmr": badFrames, "rmr-topics": badFrames, "rtg": badFrames,
 }
 
 // badFrames can't be the beginning of an RMR message. A message that stands still has longer: see TestStalledFrames.
 var badFrames = map[string]string{
-	"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "http": "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "an Ice client": request(),
+	"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "http": "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "an Ice client": request(),
 	"a floe node": "\xf1FLOE\x02\x01\x00\x00", "tls": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
 	"size 2^31-1": rmrFrame(func(b []byte) { putSize(b, 1<<31-1) }), "negative size": rmrFrame(func(b []byte) { putSize(b, 1<<32-256) }),
 	"size 40": rmrFrame(func(b []byte) { putSize(b, 40) }), "over the limit": rmrFrame(func(b []byte) { putSize(b, 16<<20+1) }),

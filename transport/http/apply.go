@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 
@@ -22,6 +23,15 @@ func (s *Server) apply(ctx context.Context, r *http.Request) (any, error) {
 	var ask api.Apply
 	if err := decode(r, bulkLimit, &ask, "script"); err != nil {
 		return nil, err
+	}
+	if len(ask.Script) > smallBytes {
+		v, err := s.config.Group.Read(ctx)
+		if err == nil {
+			err = checkScriptSize(ask.Script, v.Graph)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	wanted, err := parseGraph(ask.Script)
 	if err != nil {
@@ -83,21 +93,31 @@ type wantedLink struct {
 
 // parseGraph reads a graph script: create and link commands.
 func parseGraph(text string) (*wantedGraph, error) {
-	commands, err := script.All(text)
-	var bad *script.Error
-	if errors.As(err, &bad) {
-		return nil, atLine(bad.Line, bad.Text)
-	}
-	if err != nil {
-		return nil, err
-	}
-	g := &wantedGraph{named: map[string]bool{}, at: map[api.NewLink]int{}}
-	for _, c := range commands {
-		if err := g.add(c); err != nil {
-			return nil, err
+	g := newWantedGraph()
+	return g, eachCommand(text, g.add)
+}
+
+func newWantedGraph() *wantedGraph {
+	return &wantedGraph{named: map[string]bool{}, at: map[api.NewLink]int{}}
+}
+
+// eachCommand reads a script one command at a time, up to the first error.
+func eachCommand(text string, do func(script.Command) error) error {
+	for r := script.NewReader(strings.NewReader(text)); ; {
+		c, err := r.Next()
+		var bad *script.Error
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.As(err, &bad):
+			return atLine(bad.Line, bad.Text)
+		case err != nil:
+			return err
+		}
+		if err := do(c); err != nil {
+			return err
 		}
 	}
-	return g, nil
 }
 
 func atLine(line int, text string) error {
@@ -134,6 +154,9 @@ func (g *wantedGraph) addTopics(line int, words []string) error {
 			g.topics = append(g.topics, name)
 		}
 		g.named[name] = true
+		if len(g.topics) > topics.MaxTopics {
+			return errTooManyTopics
+		}
 	}
 	return nil
 }

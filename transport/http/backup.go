@@ -14,6 +14,7 @@ import (
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
+	"floe/transport/internal/httpguard"
 	"floe/transport/routeload"
 )
 
@@ -75,13 +76,9 @@ func (s *Server) restore(ctx context.Context, r *http.Request) (any, error) {
 		return nil, refuse(api.Changed, "this node is restoring another backup; nothing was changed")
 	}
 	defer s.restoring.Unlock()
-	b, err := readBody(r, int64(fsm.MaxBackup+backup.Overhead))
+	header, content, err := readBackup(r)
 	if err != nil {
 		return nil, err
-	}
-	header, content, err := backup.Content(b)
-	if err != nil {
-		return nil, refuse(api.BadRequest, err.Error()+"; nothing was changed")
 	}
 	v, err := s.restorable(ctx, header, content)
 	if err != nil {
@@ -97,6 +94,28 @@ func (s *Server) restore(ctx context.Context, r *http.Request) (any, error) {
 		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index, Index: result.Index, Digest: v.Digest().String(),
 		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers, Routes: header.Routes, MEIDs: header.MEIDs,
 	}, nil
+}
+
+// readBackup checks a backup while it arrives, so that another kind of file is
+// refused at its first bytes.
+func readBackup(r *http.Request) (header backup.Header, content []byte, err error) {
+	var whole bytes.Buffer
+	pieces := &httpguard.Collector{Into: &whole, Length: r.ContentLength}
+	defer pieces.Close()
+	body, err := httpguard.Limit(r, int64(fsm.MaxBackup+backup.Overhead))
+	if err == nil {
+		_, _, err = backup.Copy(pieces, body)
+	}
+	if err == nil {
+		err = pieces.Flush()
+	}
+	if err == nil {
+		header, content, err = backup.Content(whole.Bytes())
+	}
+	if err = bodyError(err); err != nil && !errors.As(err, new(*api.Error)) {
+		err = refuse(api.BadRequest, err.Error()+"; nothing was changed")
+	}
+	return header, content, err
 }
 
 // restorable reads the content and asks, before all the work, what the state

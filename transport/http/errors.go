@@ -120,7 +120,7 @@ func kindOf(err error) api.Kind {
 		return api.OtherCluster
 	case errors.As(err, &kind) && kinds[kind] != "":
 		return kinds[kind]
-	case errors.As(err, &large):
+	case errors.As(err, &large), errors.Is(err, fsm.ErrCommandSize):
 		return api.TooLarge
 	case errors.Is(err, context.DeadlineExceeded):
 		return api.Timeout

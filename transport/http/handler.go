@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"floe/fsm"
 	"floe/transport/http/api"
 	"floe/transport/http/web"
+	"floe/transport/internal/httpguard"
 )
 
 const (
@@ -26,11 +26,6 @@ const (
 	defaultTimeout = 5 * time.Second
 	// margin is how much earlier than its caller the server gives up.
 	margin = 100 * time.Millisecond
-
-	// bodyLimit, bulkLimit and routesLimit bound a request's body, in bytes.
-	bodyLimit   = 1 << 20
-	bulkLimit   = 32 << 20
-	routesLimit = 128 << 20
 )
 
 // call answers one request with a value to be sent as JSON.
@@ -140,13 +135,14 @@ func (s *Server) answer(c call) http.Handler {
 			s.fail(w, r, err)
 			return
 		}
-		v, err := c(ctx, r)
+		var proposed uint64
+		v, err := c(context.WithValue(ctx, proposedKey{}, &proposed), r)
 		if err != nil {
 			s.fail(w, r, s.hinted(err))
 			return
 		}
-		if r.Method != http.MethodGet { // what it changed is in the copy
-			w.Header().Set(indexHeader, strconv.FormatUint(s.config.Group.View().Index, 10))
+		if r.Method != http.MethodGet {
+			w.Header().Set(indexHeader, strconv.FormatUint(max(proposed, s.config.Group.View().Index), 10))
 		}
 		if t, ok := v.(text); ok {
 			t.send(w)
@@ -227,15 +223,24 @@ func (s *Server) view(ctx context.Context, r *http.Request) (*fsm.View, error) {
 	return s.config.Group.Read(ctx)
 }
 
+// proposedKey is where a call's context holds the index of its last change. The
+// local replica may lack a change that was forwarded through another node.
+type proposedKey struct{}
+
 // propose makes one change.
 func (s *Server) propose(ctx context.Context, r *http.Request, op fsm.Op) (fsm.Result, error) {
-	return s.config.Group.Propose(ctx, op, source(r))
+	result, err := s.config.Group.Propose(ctx, op, source(r))
+	if index, ok := ctx.Value(proposedKey{}).(*uint64); ok {
+		*index = max(*index, result.Index)
+	}
+	return result, err
 }
 
 // decode reads a request's body, which is one JSON value with known fields.
 // The needed ones have to be there: an empty name is a name as well.
-func decode(r *http.Request, limit int64, into any, needed ...string) error {
-	body, err := readBody(r, limit)
+func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error {
+	body, shape, err := readJSON(r, limit)
+	defer httpguard.Reclaim(len(body))
 	var refused *api.Error
 	if errors.As(err, &refused) {
 		return err
@@ -247,7 +252,7 @@ func decode(r *http.Request, limit int64, into any, needed ...string) error {
 		err = errors.New(`a \u escape is half a character`)
 	}
 	if err == nil {
-		err = decodeOne(body, into)
+		err = decodeBody(body, shape, into)
 	}
 	if err == nil {
 		err = requireFields(body, needed)
@@ -258,22 +263,20 @@ func decode(r *http.Request, limit int64, into any, needed ...string) error {
 	return nil
 }
 
-func readBody(r *http.Request, limit int64) ([]byte, error) {
-	body, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, limit))
-	var large *http.MaxBytesError
-	if errors.As(err, &large) {
-		return nil, refuse(api.TooLarge, fmt.Sprintf("the request's body is over the limit of %d bytes", limit))
-	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return nil, refuse(api.Timeout, "the request's body did not come in time")
-	}
-	return body, err
-}
-
 func decodeOne(body []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
-	err := d.Decode(into)
+	if err := d.Decode(into); err != nil {
+		return typeError(err)
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("more than one value")
+	}
+	return nil
+}
+
+// typeError rewords a decoder's error about a value of the wrong type.
+func typeError(err error) error {
 	var wrong *json.UnmarshalTypeError
 	if errors.As(err, &wrong) && wrong.Field != "" {
 		return fmt.Errorf("in %q stands a %s where %s is due", wrong.Field, wrong.Value, wrong.Type)
@@ -281,13 +284,7 @@ func decodeOne(body []byte, into any) error {
 	if wrong != nil {
 		return fmt.Errorf("it is %s and should be an object", wrong.Value)
 	}
-	if err != nil {
-		return err
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("more than one value")
-	}
-	return nil
+	return err
 }
 
 // param returns a query parameter that has to be there, though it may be empty.

@@ -21,7 +21,7 @@ const partLimit = fsm.MaxCommand / 2
 // importIceStorm makes what an IceStorm holds here, too.
 func (s *Server) importIceStorm(ctx context.Context, r *http.Request) (any, error) {
 	var ask api.ImportIceStorm
-	if err := decode(r, bulkLimit, &ask, "instance"); err != nil {
+	if err := decode(r, importLimit, &ask, "instance"); err != nil {
 		return nil, err
 	}
 	for range applyTries {
@@ -86,6 +86,9 @@ func (p *importPlan) compare(ask *api.ImportIceStorm) error {
 		}
 		if p.view.Graph.Topic(name) == nil && !p.made[name] {
 			p.made[name] = true
+			if p.view.Graph.Len()+len(p.made) > topics.MaxTopics {
+				return errTooManyTopics
+			}
 			p.step(api.Change{Op: "create", From: name}, fsm.CreateTopic{Name: name})
 		}
 	}

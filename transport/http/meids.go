@@ -61,7 +61,7 @@ func unknownMEID(meids *routing.MEIDMap, meid string) error {
 
 func (s *Server) setMEIDs(ctx context.Context, r *http.Request) (any, error) {
 	var ask api.SetMEIDs
-	if err := decode(r, bulkLimit, &ask, "owner", "meids"); err != nil {
+	if err := decode(r, meidsLimit, &ask, "owner", "meids"); err != nil {
 		return nil, err
 	}
 	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Assign, Owner: ask.Owner, MEIDs: ask.MEIDs})
@@ -70,7 +70,7 @@ func (s *Server) setMEIDs(ctx context.Context, r *http.Request) (any, error) {
 // deleteMEIDs passes MEIDs that are not there.
 func (s *Server) deleteMEIDs(ctx context.Context, r *http.Request) (any, error) {
 	var ask api.DeleteMEIDs
-	if err := decode(r, bulkLimit, &ask, "meids"); err != nil {
+	if err := decode(r, meidsLimit, &ask, "meids"); err != nil {
 		return nil, err
 	}
 	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Release, MEIDs: ask.MEIDs})

@@ -19,6 +19,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/http/api"
+	"floe/transport/internal/httpguard"
 	"floe/transport/routeload"
 )
 
@@ -135,6 +136,12 @@ type Config struct {
 	// RefuseReserved refuses routes for the message types that RMR keeps for
 	// itself.
 	RefuseReserved bool
+	// Hosts are the names, besides localhost, that a loopback listener without
+	// authentication answers to; "*" stands for all.
+	Hosts []string
+	// EventSizeMax is the largest event that Events takes, in bytes, so that
+	// larger ones are refused early; 0: unknown.
+	EventSizeMax int
 	// Program is the program's version, which backups name.
 	Program string
 	// TLS has Serve speak TLS; nil: in the clear. Certificates of clients are
@@ -185,7 +192,8 @@ func New(config Config) *Server {
 	}
 	s.conns, s.failures, s.metrics = &conns{log: s.log}, newFailures(), s.newMetrics()
 	s.streams, s.stop = context.WithCancel(context.Background())
-	s.server, s.looks = s.newServer(s.Handler()), s.newServer(s.healthHandler())
+	s.server = s.newServer(s.knownHosts(s.Handler(), func() bool { return config.Group.View().HasRights() }))
+	s.looks = s.newServer(s.knownHosts(s.healthHandler(), func() bool { return false }))
 	s.server.TLSConfig = config.TLS
 	return s
 }
@@ -200,6 +208,7 @@ func (s *Server) newServer(h http.Handler) *http.Server {
 		ReadTimeout:       bodyTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
+		BaseContext:       httpguard.ListenerContext,
 		ConnContext:       s.conns.known,
 		ConnState:         s.conns.changed,
 		ErrorLog:          log.New(logLines{s.log}, "", 0),

@@ -49,7 +49,7 @@ func requireFields(body []byte, needed []string) error {
 	if len(needed) == 0 {
 		return nil
 	}
-	var fields map[string]json.RawMessage
+	var fields map[string]present
 	if err := json.Unmarshal(body, &fields); err != nil {
 		return err
 	}
@@ -62,9 +62,9 @@ func requireFields(body []byte, needed []string) error {
 }
 
 // hasField looks a field up as the decoder does, in any case.
-func hasField(fields map[string]json.RawMessage, name string) bool {
+func hasField(fields map[string]present, name string) bool {
 	for key, value := range fields {
-		if strings.EqualFold(key, name) && string(value) != "null" {
+		if strings.EqualFold(key, name) && bool(value) {
 			return true
 		}
 	}

@@ -91,7 +91,7 @@ func (e *endless) Close()                                  { e.closed.Store(true
 func TestBodyThatStandsStill(t *testing.T) {
 	inTime(t, func(s *timed) {
 		begun := time.Now()
-		c := s.ask("POST /v1/topics HTTP/1.1\r\nHost: x\r\nContent-Length: 12\r\n\r\n{")
+		c := s.ask("POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 12\r\n\r\n{")
 		s.want(59*time.Second, 1)
 		got, err := http.ReadResponse(bufio.NewReader(c), nil)
 		if err != nil {
@@ -116,7 +116,7 @@ func TestAnswerThatIsNotTaken(t *testing.T) {
 	for _, path := range []string{"/v1/topics", "/metrics"} {
 		t.Run(path, func(t *testing.T) {
 			inTime(t, func(s *timed) {
-				s.ask("GET " + path + " HTTP/1.1\r\nHost: x\r\n\r\n")
+				s.ask("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
 				s.want(59*time.Second, 1)
 				s.want(7*time.Second, 0) // the time for the call is beside it
 				s.wantLine("did not take the answer in time")
@@ -128,7 +128,7 @@ func TestAnswerThatIsNotTaken(t *testing.T) {
 // So does one that does not take a backup, once the time of its call is over.
 func TestBackupThatIsNotTaken(t *testing.T) {
 	inTime(t, func(s *timed) {
-		s.ask("GET /v1/backup HTTP/1.1\r\nHost: x\r\nFloe-Timeout: 30000\r\n\r\n")
+		s.ask("GET /v1/backup HTTP/1.1\r\nHost: localhost\r\nFloe-Timeout: 30000\r\n\r\n")
 		s.want(29*time.Second, 1)
 		s.want(2*time.Second, 0)
 		s.wantLine("did not take the answer in time")
@@ -147,7 +147,7 @@ func TestStreamWhoseReaderTakesNothing(t *testing.T) {
 	for path, line := range map[string]string{"/v1/events?topic=A": `{"missed":1}`, "/v1/watch": "event: progress"} {
 		t.Run(path, func(t *testing.T) {
 			inTime(t, func(s *timed) {
-				c := s.ask("GET " + path + " HTTP/1.1\r\nHost: x\r\n\r\n")
+				c := s.ask("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
 				lines := bufio.NewScanner(c)
 				for begun := time.Now(); time.Since(begun) < 3*time.Minute; {
 					if !lines.Scan() {
@@ -171,7 +171,7 @@ func TestStreamWhoseReaderTakesNothing(t *testing.T) {
 // A connection may be without requests for a while, and is closed then, which is nothing to tell of.
 func TestIdleConnectionsAreClosed(t *testing.T) {
 	inTime(t, func(s *timed) {
-		c := s.ask("GET /v1/topics HTTP/1.1\r\nHost: x\r\n\r\n")
+		c := s.ask("GET /v1/topics HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		from := bufio.NewReader(c)
 		for range 3 {
 			got, err := http.ReadResponse(from, nil)
@@ -182,7 +182,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 				s.t.Errorf("answered %d, %v", got.StatusCode, err)
 			}
 			s.want(2*time.Minute-time.Second, 1)
-			if _, err := io.WriteString(c, "GET /v1/topics HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+			if _, err := io.WriteString(c, "GET /v1/topics HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
 				s.t.Fatal(err)
 			}
 		}

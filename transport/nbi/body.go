@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"floe/routing/derive"
+	"floe/transport/internal/httpguard"
 )
 
 // body reads the JSON value of a request.
@@ -18,17 +19,21 @@ func (s *Server) body(w http.ResponseWriter, r *http.Request, into any) error {
 	if err != nil || kind != "application/json" {
 		return refusef(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
 	}
+	if r.ContentLength > maxBody {
+		return &http.MaxBytesError{Limit: maxBody}
+	}
 	from := http.MaxBytesReader(w, r.Body, maxBody)
-	text, err := io.ReadAll(io.LimitReader(from, smallBody))
-	if err == nil && len(text) == smallBody {
+	var text bytes.Buffer
+	pieces := &httpguard.Collector{Into: &text, Length: r.ContentLength}
+	defer pieces.Close()
+	n, err := io.Copy(pieces, io.LimitReader(from, smallBody))
+	if err == nil && n == smallBody {
 		var free func()
 		if free, err = s.place(r.Context()); err != nil {
 			return err
 		}
 		defer free()
-		var rest []byte
-		rest, err = io.ReadAll(from)
-		text = append(text, rest...)
+		_, err = io.Copy(pieces, from)
 	}
 	if err != nil {
 		var large *http.MaxBytesError
@@ -37,8 +42,22 @@ func (s *Server) body(w http.ResponseWriter, r *http.Request, into any) error {
 		}
 		return refusef(http.StatusBadRequest, "read the body: %v", err)
 	}
-	if err := parse(text, into); err != nil {
+	if err := pieces.Flush(); err != nil {
+		return err
+	}
+	if err := checkItems(text.Bytes()); err != nil {
+		return err
+	}
+	if err := parse(text.Bytes(), into); err != nil {
 		return refusef(http.StatusBadRequest, "the body is not the JSON that belongs here: %v", err)
+	}
+	return nil
+}
+
+// checkItems refuses JSON that would take many times its size once decoded.
+func checkItems[T string | []byte](text T) error {
+	if n := httpguard.ShapeOf(text).Items; n > maxItems {
+		return refusef(http.StatusRequestEntityTooLarge, "an array or object has %d items, over the limit of %d", n, maxItems)
 	}
 	return nil
 }

@@ -95,5 +95,8 @@ func array(text []byte, into any) error {
 	if text = bytes.TrimSpace(text); len(text) == 0 || text[0] != '[' {
 		return errors.New("it is no JSON array")
 	}
+	if err := checkItems(text); err != nil {
+		return err
+	}
 	return json.Unmarshal(text, into)
 }

@@ -38,6 +38,9 @@ type Config struct {
 	// AppliedWithin is how long ?wait=applied waits for the apps unless the
 	// call says otherwise; 0: 10 s.
 	AppliedWithin time.Duration
+	// Hosts are the names, besides localhost, that a loopback listener answers
+	// to; "*" stands for all.
+	Hosts []string
 	// Log gets what an operator should know; nil: silence.
 	Log hclog.Logger
 }

@@ -3,6 +3,8 @@ package nbi
 import (
 	"net/http"
 	"strings"
+
+	"floe/transport/internal/httpguard"
 )
 
 // base is the path of all calls.
@@ -42,7 +44,19 @@ func (s *Server) Handler() http.Handler {
 		verb, path, _ := strings.Cut(pattern, " ")
 		mux.Handle(verb+" "+base+path, s.serve(c))
 	}
-	return good(withoutSlash(named(mux)))
+	return good(s.knownHosts(withoutSlash(named(mux))))
+}
+
+// knownHosts refuses requests for foreign host names.
+func (s *Server) knownHosts(next http.Handler) http.Handler {
+	return s.serve(func(w http.ResponseWriter, r *http.Request) error {
+		if err := httpguard.CheckHost(r, s.config.Hosts); err != nil {
+			s.complain("call refused", "from", r.RemoteAddr, "reason", err)
+			return refusef(http.StatusForbidden, "%v", err)
+		}
+		next.ServeHTTP(w, r)
+		return nil
+	})
 }
 
 // withoutSlash serves a path with a slash at its end as the one without:

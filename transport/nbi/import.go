@@ -36,6 +36,9 @@ func Read(now *derive.Facts, texts []string) (Found, error) {
 	config := now.Config()
 	var answer *debugInfo
 	for i, text := range texts {
+		if err := checkItems(text); err != nil {
+			return Found{}, fmt.Errorf("text %d: %w", i+1, err)
+		}
 		d, is := readDebugInfo(text)
 		switch {
 		case is && answer != nil:
@@ -94,6 +97,9 @@ func (f *Found) note(format string, args ...any) {
 }
 
 func (f *Found) read(now *derive.Facts, config derive.Config, answer *debugInfo) error {
+	if err := checkItems(answer.RouteConfigs); err != nil {
+		return fmt.Errorf("RouteConfigs: %w", err)
+	}
 	var old routeConfigs
 	if answer.RouteConfigs != "" {
 		if err := json.Unmarshal([]byte(answer.RouteConfigs), &old); err != nil {

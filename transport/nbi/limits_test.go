@@ -51,7 +51,7 @@ func TestConnectionsBeyondTheLimit(t *testing.T) {
 	var open []net.Conn
 	for range nbi.MaxConns {
 		c := dial()
-		if _, err := c.Write([]byte("GET /ric/v1/health/alive HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
+		if _, err := c.Write([]byte("GET /ric/v1/health/alive HTTP/1.1\r\nHost: localhost\r\n\r\n")); err != nil {
 			t.Fatal(err)
 		}
 		open = append(open, c)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/transport/internal/httpguard"
 	"floe/transport/seldom"
 )
 
@@ -22,6 +23,8 @@ const (
 	MaxConns = 1024
 	// maxBody is the largest body of a call or of a manager's answer, in bytes.
 	maxBody = 16 << 20
+	// maxItems is the largest array or object in a body.
+	maxItems = 500_000
 	// smallBody is the largest body, in bytes, that is read without waiting
 	// for others: all that managers send in the course of a day.
 	smallBody = 64 << 10
@@ -86,6 +89,7 @@ func New(config Config) *Server {
 		WriteTimeout:      answerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
+		BaseContext:       httpguard.ListenerContext,
 		ConnContext:       known,
 		ConnState:         s.changed,
 		ErrorLog:          log.New(logLines{s.log}, "", 0),

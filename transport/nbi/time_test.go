@@ -17,7 +17,7 @@ import (
 // Requests have to come in time, and their headers in bounds: others are answered where that is possible, closed, counted
 // and told of.
 func TestRequestsAreBounded(t *testing.T) {
-	const post = "POST /ric/v1/handles/e2t HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
+	const post = "POST /ric/v1/handles/e2t HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
 	for name, tt := range map[string]struct {
 		sent         string
 		within, past time.Duration

@@ -1,0 +1,65 @@
+package http
+
+import (
+	"fmt"
+	"hash/maphash"
+
+	"floe/fsm"
+	"floe/topics"
+	"floe/transport/http/api"
+	"floe/transport/http/script"
+)
+
+var errTooManyTopics = refuse(api.Limit, fmt.Sprintf("limit reached: a cluster holds at most %d topics; nothing was changed", topics.MaxTopics))
+
+// minLinkOp is what a link takes in a log entry at least, apart from its names.
+const minLinkOp = 7
+
+// scriptSize refuses a large script that asks for more than a graph or a log
+// entry holds, before memory is spent on its links and on a plan.
+type scriptSize struct {
+	graph  *topics.Graph
+	fanout map[string]int // links from each topic that the script names
+	seed   maphash.Seed
+	links  map[uint64]struct{} // by hash: a collision only counts too little
+	bytes  int                 // of the links that are surely new
+}
+
+func checkScriptSize(text string, graph *topics.Graph) error {
+	size := &scriptSize{graph: graph, fanout: map[string]int{}, seed: maphash.MakeSeed(), links: map[uint64]struct{}{}}
+	rest := newWantedGraph()
+	return eachCommand(text, func(c script.Command) error {
+		if c.Words[0].Text != "link" {
+			return rest.add(c)
+		}
+		link, err := linkWords(c.Words[1:])
+		if err != nil {
+			return atLine(c.Line, err.Error())
+		}
+		return size.add(link)
+	})
+}
+
+func (s *scriptSize) add(link api.NewLink) error {
+	if link.Cost = 0; link.Cluster == s.graph.Instance() {
+		link.Cluster = ""
+	}
+	hash := maphash.Comparable(s.seed, link)
+	if _, seen := s.links[hash]; seen {
+		return nil
+	}
+	s.links[hash] = struct{}{}
+	s.fanout[link.From]++
+	if t := s.graph.Topic(link.From); t == nil || s.fanout[link.From] > len(t.Links) {
+		s.bytes += minLinkOp + len(link.From) + len(link.To)
+	}
+	switch {
+	case len(s.fanout) > topics.MaxTopics:
+		return errTooManyTopics
+	case s.fanout[link.From] > topics.MaxFanout:
+		return refuse(api.Limit, fmt.Sprintf("limit reached: topic %.255q would have more than %d links; nothing was changed", link.From, topics.MaxFanout))
+	case s.bytes > fsm.MaxCommand:
+		return fmt.Errorf("the script's new links are %w", fsm.ErrCommandSize)
+	}
+	return nil
+}

@@ -1,0 +1,21 @@
+package http
+
+import (
+	"net/http"
+
+	"floe/transport/http/api"
+	"floe/transport/internal/httpguard"
+)
+
+// knownHosts refuses requests for foreign host names, unless the listener
+// requires authentication.
+func (s *Server) knownHosts(next http.Handler, authenticated func() bool) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := httpguard.CheckHost(r, s.config.Hosts); err != nil && !authenticated() {
+			good(r)
+			s.fail(w, r, refuse(api.Forbidden, err.Error()))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,111 @@
+package httpguard
+
+import (
+	"io"
+	"net/http"
+	"runtime"
+	"slices"
+)
+
+// Limit returns a request's body, which fails with an *http.MaxBytesError
+// beyond limit bytes. If the declared length is over the limit, Limit returns
+// that error and nothing is read.
+func Limit(r *http.Request, limit int64) (io.Reader, error) {
+	if r.ContentLength > limit {
+		return nil, &http.MaxBytesError{Limit: limit}
+	}
+	return http.MaxBytesReader(nil, r.Body, limit), nil
+}
+
+// Buffer is a *bytes.Buffer or a *strings.Builder.
+type Buffer interface {
+	io.Writer
+	Grow(n int)
+}
+
+// Collector gathers a body in a Buffer that grows only once, since a buffer
+// that keeps growing costs several times its size. Until the size is known it
+// holds the body in pieces, or in a temporary file. It must be closed.
+type Collector struct {
+	Into Buffer
+	// Length is the declared length, 0 or less if there is none. It is trusted
+	// once an eighth of it has arrived.
+	Length int64
+
+	head   overflow
+	pieces [][]byte
+	size   int
+	grown  bool
+}
+
+const (
+	// maxPiece is the size up to which pieces double.
+	maxPiece = 256 << 10
+	// largeBody is the size from which a body matters to a small node.
+	largeBody = 8 << 20
+)
+
+// Write implements io.Writer.
+func (c *Collector) Write(p []byte) (int, error) {
+	if c.size += len(p); c.Length > 0 && int64(c.size) >= c.Length/8 {
+		if err := c.Flush(); err != nil {
+			return 0, err
+		}
+		return c.Into.Write(p)
+	}
+	if c.Length <= 0 && c.size > largeBody {
+		for len(c.pieces) > 0 && c.head.store(c.pieces[0]) {
+			c.pieces = slices.Delete(c.pieces, 0, 1)
+		}
+		if len(c.pieces) == 0 && c.head.store(p) {
+			return len(p), nil
+		}
+	}
+	last := len(c.pieces) - 1
+	if last < 0 || len(c.pieces[last])+len(p) > cap(c.pieces[last]) {
+		c.pieces, last = append(c.pieces, make([]byte, 0, min(c.size, maxPiece))), last+1
+	}
+	c.pieces[last] = append(c.pieces[last], p...)
+	return len(p), nil
+}
+
+// Flush moves what is held to the Buffer. Call it once the body is complete.
+func (c *Collector) Flush() error {
+	if c.grown {
+		return nil
+	}
+	size := max(c.size, int(c.Length))
+	Reclaim(size)
+	c.Into.Grow(size)
+	err := c.head.copyTo(c.Into)
+	for _, p := range c.pieces {
+		_, _ = c.Into.Write(p) // a Buffer takes everything
+	}
+	c.pieces, c.grown = nil, true
+	return err
+}
+
+// Close removes the temporary file, if there is one.
+func (c *Collector) Close() { c.head.close() }
+
+// Reclaim collects garbage if a body of that size is large. Otherwise the heap
+// would grow to twice the size of the previous body and its copies.
+func Reclaim(size int) {
+	if size > largeBody {
+		runtime.GC()
+	}
+}
+
+// Read reads a request's body of at most limit bytes; see [Limit].
+func Read(into Buffer, r *http.Request, limit int64) error {
+	body, err := Limit(r, limit)
+	if err != nil {
+		return err
+	}
+	c := &Collector{Into: into, Length: r.ContentLength}
+	defer c.Close()
+	if _, err := io.CopyBuffer(c, body, make([]byte, min(max(r.ContentLength, 4<<10), 32<<10))); err != nil {
+		return err
+	}
+	return c.Flush()
+}
