@@ -256,10 +256,13 @@ func TestDrain(t *testing.T) {
 	if now := c.WaitLeader(); now == leader {
 		t.Error("the drained node leads")
 	}
-	c.WaitVoters(3) // it stays a member
+	if code, text := floetest.Get(leader.HTTP(), "/readyz"); code != 503 || strings.TrimSpace(text) != "draining" {
+		t.Errorf("/readyz of the drained node: %d %s", code, text)
+	}
 	leader.Must("create", "through-the-drained-one")
 	leader.Must("drain")
 	leader.Must("drain", "--undo")
+	c.WaitVoters(3) // it stayed a member, and is ready again
 	c.WaitLeader().Must("transfer", leader.ID)
 	stays(t, c, leader)
 
