@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"io"
 	"net/http"
 	"os"
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) {
 // process, "exec floe-bin" as a process of its own. "node" starts a node on free
 // ports and waits until it is ready; "halt" stops it as SIGTERM does, as "stop" would end the script.
 func TestScripts(t *testing.T) {
+	_, _ = x509.SystemCertPool() // loaded once, and slowly: not within a command's timeout
 	here, err := filepath.Abs(".")
 	if err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package relay_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -107,7 +108,7 @@ func startOn(t testing.TB, cfg relay.Config, messages, topics net.Listener) *nod
 }
 
 func report(t testing.TB, err error) {
-	if err != nil {
+	if err != nil && !errors.Is(err, relay.ErrStopped) { // a short test may end before Serve begins
 		t.Error(err)
 	}
 }
