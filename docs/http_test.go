@@ -69,6 +69,11 @@ func TestMetricsAreTheNodes(t *testing.T) {
 	n.Must("clusters", "add", "west", far.Peer())
 	n.Must("link", "A", "west/News")
 	subscribe(t, n, "A")
+	stream, err := n.Client(floetest.Patience).Subscribe(t.Context(), []string{"A"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
 	n.Must("pub", "A", "hello")
 	message(t, n)
 	code, text := floetest.Get(n.HTTP(), "/metrics")
