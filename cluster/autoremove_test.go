@@ -19,6 +19,9 @@ func members(n *clustertest.Node) (ids []string) {
 }
 
 func TestSilentNodesAreRemoved(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	bubble(t, func(t *testing.T) {
 		const after = 20 * time.Second
 		auto := func(cfg *cluster.Config) { cfg.AutoRemove = cluster.AutoRemove{After: after} }
@@ -58,6 +61,9 @@ func TestSilentNodesAreRemoved(t *testing.T) {
 
 // Who comes back in time stays, and so do all without the setting.
 func TestNodesThatComeBackStay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	for name, auto := range map[string]cluster.AutoRemove{"in time": {After: 2 * time.Minute}, "off": {}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

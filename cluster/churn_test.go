@@ -144,6 +144,9 @@ func TestChangesOfMembershipAtOnce(t *testing.T) {
 // TestThrowAwayMembers: many short-lived nodes that are never removed block
 // nothing and slow nothing down, and go when they are told to.
 func TestThrowAwayMembers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, onMemory(map[string]*clustertest.Disk{}))
 		voters := c.Nodes[:3:3]
@@ -192,6 +195,9 @@ func TestThrowAwayMembers(t *testing.T) {
 // TestMassRestarts (C14): the power of five nodes fails at one moment, again and
 // again, at times while they are starting; all five hold all five to be alive soon.
 func TestMassRestarts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	bubble(t, func(t *testing.T) {
 		disks := map[string]*clustertest.Disk{}
 		c := clustertest.New(t, 5, onMemory(disks))

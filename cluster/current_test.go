@@ -13,6 +13,9 @@ import (
 // What a node starts with may lack the last changes: it is current once it was as far as a leader, and makes do with
 // what it has where there is none.
 func TestStartAwaitsALeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		c.WaitReady()

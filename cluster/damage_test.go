@@ -57,6 +57,9 @@ func refusedForDamage(err error, dir string) bool {
 // it, and has it lead: it refuses by name, or has all that was acknowledged,
 // and never anything else. See C12.
 func TestDamagedFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	const rounds = 8
 	files := map[string]string{
 		"log": "raft.db", "identity": "identity.json", "witness": "witness.json",

@@ -160,6 +160,9 @@ func TestExitOnDiskError(t *testing.T) {
 // gives no answer, and it comes back when the disk does. A second time within
 // ten minutes it does not give up.
 func TestDiskHangsOnLeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		leader := c.Leader()

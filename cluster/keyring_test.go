@@ -44,6 +44,9 @@ func allSeen(c *clustertest.Cluster, want int, nodes ...*clustertest.Node) {
 // The secret is changed under load, and no node is lost to another meanwhile;
 // what was changed lasts over restarts, and the old one is good for nothing.
 func TestGossipSecretsAreRotated(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, withKey('a'))
 		allSeen(c, 3, c.Nodes...)
@@ -171,6 +174,9 @@ func TestJoinNeedsASecret(t *testing.T) {
 // member, as Raft goes on. Both sides name each other, in their problems and in
 // few lines of their logs, until it has the right one.
 func TestMemberWithAnotherSecret(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	for name, change := range map[string]func(*cluster.Config){"another": withKey('b'), "none": func(cfg *cluster.Config) { cfg.GossipKey = nil }} {
 		bubble(t, func(t *testing.T) {
 			logs := map[string]*logText{}

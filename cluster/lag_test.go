@@ -18,6 +18,9 @@ const lagBound = time.Second
 // changes soon after, in entries or as a snapshot; and as long as it lacks
 // what was made meanwhile it is not ready.
 func TestCaughtUpSoonAfterACut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	for name, threshold := range map[string]uint64{"entries": 0, "snapshot": 10} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

@@ -82,6 +82,9 @@ func loseHalfOfGossip(c *clustertest.Cluster) {
 // R17: a follower that was cut off for a minute and comes back forces no
 // election, whichever it is and however often.
 func TestReturningFollowerForcesNoElection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader := c.Leader()

@@ -115,6 +115,9 @@ func TestEqualStatesAreFoundEqual(t *testing.T) {
 // TestNodeThatCantCatchUpIsNamed on every node that can be asked, and no more
 // once it has.
 func TestNodeThatCantCatchUpIsNamed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
 		stuck := c.Follower()

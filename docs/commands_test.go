@@ -146,6 +146,9 @@ func commandLines(text string) (lines []string) {
 
 // TestFlagsInTheTextExist: some command, or script, has each flag the pages speak of.
 func TestFlagsInTheTextExist(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	h := &helps{t: t, said: map[string]string{}}
 	all, scripts := h.everything(nil), scriptFlags(t)
 	for path, text := range pages(t) {

@@ -18,6 +18,7 @@ source <(floe-bin completion bash)
 // In a bash Tab goes on with commands, flags, topics, nodes, MEIDs and files; what is called then has the names as they are,
 // and none of them is run.
 func TestBashCompletes(t *testing.T) {
+	floetest.SkipShort(t, "needs bash-completion")
 	if _, err := os.Stat("/usr/share/bash-completion/bash_completion"); err != nil {
 		floetest.Unable(t, "no bash-completion, which scripts/install-deps installs")
 	}

@@ -257,6 +257,9 @@ func publishBatch(t *testing.T, address string, target proto.Identity, n int) {
 // while events and messages come by the thousand and queues overflow: to Ice
 // and native subscribers, over a link to another cluster, and to endpoints.
 func TestSumsHoldUnderLoad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	r, address := start(t, "--queue-events", "50")
 	east, eastAddress := start(t)
 	eastAt, there := east.out.await(`listening for peer +(\S+)`, nil)
@@ -367,6 +370,9 @@ func eventBatch(target proto.Identity, n int) []byte {
 // A scrape stays bounded: 1000 topics, links and receivers have figures of
 // their own, the most troubled receivers first, and nothing is lost in the sums.
 func TestScrapesAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	const n = 10_000
 	f, lost := manyTopics(t, n)
 	got, samples := gathered(t, f), 0

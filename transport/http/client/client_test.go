@@ -412,6 +412,9 @@ func TestTraceEndsWithItsNode(t *testing.T) {
 // An event stream outlives its node where another one is named: one that
 // ends, that says that it stops, that is silent. What a node refuses ends it.
 func TestStreamGoesOnElsewhere(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	t.Parallel()
 	const event = `{"event":{"topic":"A","operation":"message","cost":0,"context":{},"data":"aGk="}}` + "\n"
 	begins := func(rest string, hang bool) http.HandlerFunc {
@@ -502,6 +505,9 @@ func TestStreamGoesOnElsewhere(t *testing.T) {
 
 // A watch goes on elsewhere also where its node was silent for longer than a call may take.
 func TestWatchOutlivesASilentNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
 	t.Parallel()
 	mute := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
