@@ -176,6 +176,9 @@ func (g *gossip) NotifyAlive(peer *memberlist.Node) error {
 	if err != nil {
 		return err
 	}
+	if peer.Name == g.n.id && m.Address == g.n.cfg.Network.Address {
+		return nil // memberlist asks about this node too, and panics in Leave if it was refused
+	}
 	if m.Cluster != g.n.clusterID() {
 		return fmt.Errorf("node %s belongs to cluster %s", peer.Name, m.Cluster)
 	}
