@@ -48,3 +48,23 @@ func TestLogIsLimitedInBytes(t *testing.T) {
 		waitTopics(c, 1)
 	})
 }
+
+// The log has taken all space down to the reserve, and only a snapshot can free it.
+func TestLogThatFilledTheDiskIsCut(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, rooms := roomyCluster(t, 1)
+		n := c.Nodes[0]
+		for i := range 15 {
+			mustPropose(t, n, fsm.StageRestore{Restore: uint64(i + 1), Data: make([]byte, 100_000)})
+		}
+		if at := n.Figures().SnapshotIndex; at != 0 {
+			t.Fatalf("a snapshot at %d while there was space", at)
+		}
+		rooms[n.Name].free.Store(3 << 20)
+		waitProblem(c, n, "no space")
+		time.Sleep(3 * time.Second)
+		if n.Figures().SnapshotIndex == 0 {
+			t.Error("no snapshot")
+		}
+	})
+}

@@ -104,7 +104,8 @@ func (b *boltBackend) size() (size, free int64) {
 	st := b.Stats()
 	size = info.Size()
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		size = min(size, stat.Blocks*512) // bbolt grows the file by holes
+		// bbolt grows the file by a hole of up to 16 MiB. Any more is compression.
+		size = min(size, max(stat.Blocks*512, size-16<<20))
 	}
 	return size, int64(st.FreePageN+st.PendingPageN) * int64(os.Getpagesize())
 }
