@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/raftnet"
 )
 
 // badFor is how long an address that could not be dialled comes last.
@@ -145,7 +147,7 @@ func (b *addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if string(id) == b.self {
 		return raft.ServerAddress(id), nil
 	}
-	if address, ok := b.pick(string(id)); ok {
+	if address, ok := b.pick(raftnet.NodeID(string(id))); ok {
 		return raft.ServerAddress(string(id) + "@" + address), nil
 	}
 	return raft.ServerAddress(id), nil // dialling an id fails in words

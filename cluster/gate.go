@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/raftnet"
 	"floe/fsm"
 )
 
@@ -217,7 +218,7 @@ func (g *gate) tryEntries(id raft.ServerID, target raft.ServerAddress, r *raft.A
 	if g.watch != nil {
 		done = g.watch(string(id), r)
 	}
-	err := g.NetworkTransport.AppendEntries(id, target, r, reply)
+	err := g.NetworkTransport.AppendEntries(raftnet.PoolFor(id, r), target, r, reply)
 	done(err == nil && reply.Success && reply.Term == r.Term, err)
 	g.noteRoom(string(id), len(r.Entries) > 0, err)
 	if err == nil && reply.Success {
@@ -252,7 +253,7 @@ func (g *gate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, r *r
 	if g.silent.Load() {
 		return errSilent
 	}
-	err := g.NetworkTransport.InstallSnapshot(id, target, r, reply, data)
+	err := g.NetworkTransport.InstallSnapshot(raftnet.LogPool(id), target, r, reply, data)
 	g.noteRoom(string(id), true, err)
 	return err
 }

@@ -71,6 +71,7 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 // Dial connects to a node, as the book's ServerAddr names it.
 func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	id, address, known := strings.Cut(string(target), "@")
+	id = raftnet.NodeID(id)
 	if !known {
 		return nil, fmt.Errorf("node %s: no address known", id)
 	}
