@@ -69,11 +69,7 @@ func TestMetricsAreTheNodes(t *testing.T) {
 	n.Must("clusters", "add", "west", far.Peer())
 	n.Must("link", "A", "west/News")
 	subscribe(t, n, "A")
-	stream, err := n.Client(floetest.Patience).Subscribe(t.Context(), []string{"A"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stream.Close()
+	stallStream(t, n, "B")
 	n.Must("pub", "A", "hello")
 	message(t, n)
 	code, text := floetest.Get(n.HTTP(), "/metrics")
@@ -101,6 +97,22 @@ func TestMetricsAreTheNodes(t *testing.T) {
 	for _, name := range first("`?(floe_[a-z_]+)", read(t, "limits.md")+read(t, "icestorm.md")+read(t, "federation.md")) {
 		if !slices.Contains(want, name) {
 			t.Errorf("a page names %s, which a node does not have", name)
+		}
+	}
+}
+
+// stallStream publishes to an event stream that nobody reads until it has a backlog beyond any socket buffer.
+func stallStream(t *testing.T, n *floetest.Node, topic string) {
+	t.Helper()
+	c := n.Client(floetest.Patience)
+	stream, err := c.Subscribe(t.Context(), []string{topic})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { stream.Close() })
+	for range 48 {
+		if err := c.Publish(t.Context(), api.Publish{Topic: topic, Data: make([]byte, 512<<10)}); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
