@@ -2,19 +2,20 @@ package cluster
 
 import (
 	"testing"
-	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 func TestHintIsAnsweredOnceApplied(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		g, state, leader := &gate{closed: make(chan struct{})}, fsm.New(fsm.Config{}), make(chan raft.RPCResponse, 1)
 		rpc := g.answerOnceApplied(raft.RPC{RespChan: leader}, state, 7)
 		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
-		synctest.Wait()
+		time.Sleep(time.Second)
 		if len(leader) > 0 {
 			t.Fatal("answered before the entry was applied")
 		}
