@@ -33,7 +33,7 @@ func parsed(t *testing.T, dir string) (files []*ast.File) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") {
+		if strings.HasSuffix(name, "_test.go") || name == "starting.go" { // its routes only stand in for the API
 			continue
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
