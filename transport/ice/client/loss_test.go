@@ -92,6 +92,9 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports acknowledgements")
 	}
+	if testing.Short() {
+		t.Skip("-short: takes over a second")
+	}
 	s := newServer(t)
 	s.set(func(s *server) { s.deaf = true })
 	st := newStand(t, Config{}, delivery.Config{})
@@ -99,20 +102,36 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	st.publish("first")
 	eventually(t, "it is connected", func() bool { return st.receiver().Delivered == 1 })
 	var b delivery.Burst
-	for range 8000 {
+	u := &st.client.open()[0].unacked
+	// Fill the peer's socket slowly, so that whole events get stuck in ours.
+	eventually(t, "the peer's window is closed", func() bool {
 		st.Topic("a").Publish(sized("e", 1000), &b)
 		b.Flush()
-	}
-	u := &st.client.open()[0].unacked
-	eventually(t, "more is written than the peer's socket holds", func() bool {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		return u.written > 500_000 && len(u.runs) < 3*exactRuns
+		u.refresh()
+		return st.receiver().Queued > 1000 && !u.empty()
 	})
 	s.stop()
 	eventually(t, "drops are counted", func() bool { return st.receiver().Dropped[delivery.Doubtful] > 0 })
 	if r := st.receiver(); r.Offered != r.Delivered+r.Lost()+r.Queued {
 		t.Errorf("counters don't add up: %+v", r.Counts)
+	}
+}
+
+func TestUnacknowledgedRunsAreMerged(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports acknowledgements")
+	}
+	var u unacked // without a socket, nothing is acknowledged
+	first, second := new(delivery.Receiver), new(delivery.Receiver)
+	b := &batch{entries: []entry{{end: 10}, {end: 20}, {end: 30}, {end: 40}}, parts: []part{
+		{&subscriber{line: line{receiver: first, awaitsAcks: true}}, 0, 2},
+		{&subscriber{line: line{receiver: second, awaitsAcks: true}}, 2, 4},
+	}}
+	for range 1000 {
+		u.add(b, 35) // the last event is cut short
+	}
+	if got := byReceiver(u.runs); got[first] != 2000 || got[second] != 1000 || len(u.runs) > 3*exactRuns {
+		t.Errorf("%d and %d events in %d runs", got[first], got[second], len(u.runs))
 	}
 }
 
