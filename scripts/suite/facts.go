@@ -104,15 +104,23 @@ func (r *run) gather(ctx context.Context) {
 		case <-tick.C:
 		}
 		for range r.nodes {
-			l, err := replay.ReadRunning(r.place(turn%len(r.nodes)), filepath.Join(r.lab.Dir(), "log"))
-			if err == nil {
-				r.gathered.Add(l)
+			if r.gatherFrom(turn % len(r.nodes)) {
 				break
 			}
-			r.log.Note("log", r.nodes[turn%len(r.nodes)].Name, fmt.Sprintf("can't be read: %v", err), nil)
 			turn++
 		}
 	}
+}
+
+// gatherFrom reads the log of one node, and reports whether it could.
+func (r *run) gatherFrom(i int) bool {
+	l, err := replay.ReadRunning(r.place(i), filepath.Join(r.lab.Dir(), "log"))
+	if err != nil {
+		r.log.Note("log", r.nodes[i].Name, fmt.Sprintf("can't be read: %v", err), nil)
+		return false
+	}
+	r.gathered.Add(l)
+	return true
 }
 
 // place is where a node's log is, and how much of it is committed.

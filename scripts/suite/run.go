@@ -121,6 +121,10 @@ func (r *run) start(ctx context.Context) error {
 	if err := startNodes(ctx, r.lab.Nodes[:r.options.size()]); err != nil {
 		return err
 	}
+	r.watch.digests(ctx)
+	for i := range r.nodes {
+		r.gatherFrom(i) // before a large change has the first entries compacted
+	}
 	if err := r.setUp(ctx); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"floe/scripts/suite/check"
 	"floe/scripts/suite/history"
 	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 // Bulk is the workload of large changes. Each sets the cost of every link among topics
@@ -22,7 +23,10 @@ type Bulk struct {
 	cost int32 // of the last change
 }
 
-const bulkPace = 40 * time.Second
+const (
+	bulkPace     = 40 * time.Second
+	bulkPatience = 30 * time.Second
+)
 
 // Setup creates the topics and makes the first change. The cluster is whole.
 func (b *Bulk) Setup() error {
@@ -67,7 +71,7 @@ func (b *Bulk) change(n Node) {
 			fmt.Fprintf(&script, "link %s %s %d\n", check.BulkTopic(from), check.BulkTopic(to), b.cost)
 		}
 	}
-	c := newClient(n)
+	c := client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: bulkPatience})
 	defer c.Close()
 	p := b.Log.Invoke("bulk", n.Name, "bulk", "", &history.Value{Cost: b.cost})
 	applied, err := c.Apply(always, api.Apply{Script: script.String()})
