@@ -35,6 +35,17 @@ func (w *wire) Write(p []byte) (int, error) {
 	return w.out.Write(p)
 }
 
+// nextFrame returns the next frame that was written, with its payload unmasked.
+func (w *wire) nextFrame(t *testing.T) ws.Frame {
+	h, err := ws.ReadHeader(&w.out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	payload := w.out.Next(int(h.Length))
+	ws.Cipher(payload, h.Mask, 0)
+	return ws.Frame{Header: h, Payload: payload}
+}
+
 // halting lets a deadline expire before every byte.
 type halting struct {
 	io.Reader
@@ -59,9 +70,9 @@ func TestEachMessageHasItsOwnFrame(t *testing.T) {
 			t.Fatalf("wrote %d of %d: %v", n, len(all), err)
 		}
 		for i, want := range messages {
-			f, err := ws.ReadFrame(&w.out)
-			if err != nil || f.Header.Masked != side.ClientSide() || !bytes.Equal(ws.UnmaskFrame(f).Payload, want) {
-				t.Fatalf("frame %d: %+v, %v", i, f.Header, err)
+			f := w.nextFrame(t)
+			if f.Header.Masked != side.ClientSide() || !bytes.Equal(f.Payload, want) {
+				t.Fatalf("frame %d: %+v", i, f.Header)
 			}
 		}
 	}
@@ -83,7 +94,7 @@ func TestPingBetweenFragments(t *testing.T) {
 	if got, err := io.ReadAll(newConn(w, ws.StateClientSide)); err != nil || string(got) != "Hello" {
 		t.Errorf("got %q, %v", got, err)
 	}
-	if f := ws.UnmaskFrame(ws.MustReadFrame(&w.out)); f.Header.OpCode != ws.OpPong || string(f.Payload) != "hi" {
+	if f := w.nextFrame(t); f.Header.OpCode != ws.OpPong || string(f.Payload) != "hi" {
 		t.Errorf("got %+v, want a pong", f)
 	}
 }
