@@ -18,7 +18,8 @@ import (
 const savedPrefix = "backup-before-recover-"
 
 // save copies what is in the data directory into a new one below it, which has
-// its name once all of it is on the disk.
+// its name once all of it is on the disk. The spool is left out: a recovery
+// does not change it, and a copy could deliver its events a second time.
 func (r *Recovery) save(now time.Time) (string, error) {
 	name := savedPrefix + now.UTC().Format("20060102T150405Z")
 	to := filepath.Join(r.Dir, name)
@@ -27,7 +28,7 @@ func (r *Recovery) save(now time.Time) (string, error) {
 	}
 	tmp := to + ".tmp"
 	err := copyDir(r.Dir, tmp, func(entry string) bool {
-		return entry == "lock" || strings.HasPrefix(entry, savedPrefix)
+		return entry == "lock" || entry == "spool" || strings.HasPrefix(entry, savedPrefix)
 	})
 	if err == nil {
 		err = os.Rename(tmp, to)
