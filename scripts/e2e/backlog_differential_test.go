@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"strconv"
 	"testing"
 
@@ -27,20 +28,24 @@ func TestBurstsMatchIceStorm(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			differential(t, func(t *testing.T, b broker) received {
+				events := c.events
+				if b.node == nil && os.Getenv("FLOE_SOAK") == "" {
+					events /= c.subscribers // IceStorm's fan-out would take most of the test's time
+				}
 				all := audience{}
 				for i := range c.subscribers {
 					transport := "tcp"
 					if c.subscribers == len(iceTransports) {
 						transport = iceTransports[i]
 					}
-					all[fmt.Sprint(transport, i)] = b.subscribe(t, "--mode", c.mode, "--endpoints", transport+" -h 127.0.0.1", "--print", "summary", "--expect", strconv.Itoa(c.events))
+					all[fmt.Sprint(transport, i)] = b.subscribe(t, "--mode", c.mode, "--endpoints", transport+" -h 127.0.0.1", "--print", "summary", "--expect", strconv.Itoa(events))
 				}
-				b.publish(t, c.events, append([]string{"--size", "256"}, c.publisher...)...)
+				b.publish(t, events, append([]string{"--size", "256"}, c.publisher...)...)
 				got := received{}
 				for name, s := range all {
 					s.Wait()
 					sum := s.Summary("T")
-					got[name] = fmt.Sprintf("%d events, %d twice, %d gaps, %d out of order", sum.Count, sum.Dup, sum.Gaps, sum.Inversions)
+					got[name] = fmt.Sprintf("%d missing, %d twice, %d gaps, %d out of order", events-sum.Count, sum.Dup, sum.Gaps, sum.Inversions)
 				}
 				return got
 			})
