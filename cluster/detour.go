@@ -89,6 +89,9 @@ func (n *Node) watchDetour(ctx context.Context) {
 		if (faulty || cutOff) && n.mayDetour() {
 			found = n.findDetour(ctx)
 		}
+		if found != nil && n.awaitedByCluster(found) {
+			found = nil
+		}
 		// After an election a peer may know the leader a moment before this node
 		// does, so a broken network has to be seen twice.
 		if faulty || previous != nil {
@@ -96,6 +99,13 @@ func (n *Node) watchDetour(ctx context.Context) {
 		}
 		previous = found
 	}
+}
+
+// awaitedByCluster tells whether the local disk is slow but nothing has been
+// committed without it. When shared storage stalls, no other node is better off.
+func (n *Node) awaitedByCluster(d *detour) bool {
+	h := n.half.Load()
+	return h != nil && h.disk.health.Stalled() >= hangsAfter/2 && !h.trans.silent.Load() && d.Index <= h.raft.LastIndex()
 }
 
 // findDetour asks the other voters at once and returns the first offer, or nil.

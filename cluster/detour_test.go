@@ -151,3 +151,20 @@ func TestLargeChangeGetsTimeForItsBytes(t *testing.T) {
 		mustPropose(t, c.Follower(), fsm.StageRestore{Restore: 1, Data: make([]byte, 512<<10)})
 	})
 }
+
+func TestSharedStallImpairsNoNode(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, disks := faultyCluster(t, 3)
+		leader, follower := c.Leader(), c.Follower()
+		mustPropose(t, leader, create("before"))
+		for _, n := range without(c.Nodes, leader) {
+			time.AfterFunc(3*time.Second, disks[n.Name].hang(t))
+		}
+		time.AfterFunc(2500*time.Millisecond, func() {
+			if err := follower.Impaired(); err != nil {
+				t.Error(err)
+			}
+		})
+		mustPropose(t, follower, create("during"))
+	})
+}
