@@ -157,7 +157,7 @@ func (s *storm) pause(limit time.Duration) { time.Sleep(time.Duration(s.rand.Int
 // routes soon after, and none was sent half a table, two at a time or an older one.
 func TestNodesKilledAtRandomWhileRoutesChange(t *testing.T) {
 	t.Parallel()
-	seed := numberFrom("FLOE_SEED", int(time.Now().UnixNano()))
+	seed := numberFrom("FLOE_SEED", numberFrom("RAPID_SEED", int(time.Now().UnixNano())))
 	t.Logf("FLOE_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(uint64(seed), 1))
 	c := startThree(t)

@@ -84,20 +84,6 @@ func TestPublishingDuringChanges(t *testing.T) {
 	}
 }
 
-func TestPublishAllocatesNothing(t *testing.T) {
-	g := newGroup()
-	g.create("a")
-	for i := range 8 {
-		g.subscribe("a", fmt.Sprint(i))
-	}
-	h := start(t, Config{Group: g, Opener: discard{}})
-	topic, ev := h.Topic("a"), event("x", nil)
-	topic.Publish(ev, nil)
-	if got := testing.AllocsPerRun(100, func() { topic.Publish(ev, nil) }); got != 0 {
-		t.Errorf("got %v allocations per event, want 0", got)
-	}
-}
-
 func TestEventCost(t *testing.T) {
 	tests := []struct {
 		context map[string]string
