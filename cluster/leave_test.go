@@ -333,6 +333,9 @@ func TestTransfersAtOnce(t *testing.T) {
 // TestTransferToOneThatIsBehind: who lacks more entries than it could soon have does not get the leadership, nor does
 // one that lacks fewer and takes none. Changes go on beside it and after it.
 func TestTransferToOneThatIsBehind(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
 		leader, full := c.Leader(), c.Follower()

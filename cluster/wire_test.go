@@ -75,6 +75,9 @@ func waitReal(t testing.TB, what string, condition func() error) {
 // TestOverWire runs three nodes over loopback, kills the leader's process
 // from their point of view, and starts all again at other ports.
 func TestOverWire(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	start := func(i int, join ...string) *realNode {
 		return startReal(t, func(c *cluster.Config) {

@@ -25,6 +25,9 @@ func start(t *testing.T, flags ...string) (r *running, address string) {
 
 // A node leaves nothing behind, clients that are still connected included.
 func TestStopLeavesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	ignore := goleak.IgnoreCurrent()
 	r, address := start(t)
 	idle, err := net.Dial("tcp", address)

@@ -57,6 +57,9 @@ func TestWaitsEndWithTheContext(t *testing.T) {
 }
 
 func TestStopEndsGrandchildren(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	c := shell(t, "trap 'exit 0' TERM; sleep 300 & echo ready; wait")
 	if _, err := c.line(t.Context(), "ready"); err != nil {
 		t.Fatal(err)

@@ -37,6 +37,9 @@ func run(t *testing.T, s *certs.Source) chan<- os.Signal {
 // A new certificate is used by new connections; calls never fail meanwhile,
 // and a connection that stands goes on.
 func TestNewCertificatesWithoutARestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	w := newWorld(t, "demo")
 	n1, n2 := w.node("n1", time.Hour), w.node("n2", time.Hour)
 	run(t, n1)

@@ -164,6 +164,9 @@ func TestSharedEventCountsOnceInMemory(t *testing.T) {
 }
 
 func TestBacklogsOverflowToOneCopyOnDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	for _, n := range []int{1, 40} {
 		b := openBudget(t, BudgetConfig{SpoolBytes: 6 << 20})
 		stalled := readers(b, n)

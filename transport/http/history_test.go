@@ -179,6 +179,9 @@ func indexes(t *testing.T, watch *client.Watch, n int) []uint64 {
 }
 
 func TestWatch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel()
 	w := newWorld(t)
 	c := client.New(client.Config{Addresses: []string{served(t, w)}})
@@ -210,6 +213,9 @@ func TestWatch(t *testing.T) {
 // A quiet stream shows that it lives also where entries come that change
 // nothing to be told.
 func TestWatchShowsProgressBetweenEntriesOfNoChange(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel()
 	w := newWorld(t)
 	c := client.New(client.Config{Addresses: []string{served(t, w)}})
@@ -282,6 +288,9 @@ func TestWatchIsRefused(t *testing.T) {
 
 // The stream is one that browsers read.
 func TestWatchIsAStreamOfServerSentEvents(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel()
 	w := newWorld(t)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})

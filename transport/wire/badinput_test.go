@@ -72,6 +72,9 @@ func drained(nc net.Conn) error {
 }
 
 func TestBadInputClosesThatConnectionOnly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	// IceP, protocol 1.0, encoding 1.0, validateConnection, uncompressed, size 14.
 	ice := []byte{'I', 'c', 'e', 'P', 1, 0, 1, 0, 3, 0, 14, 0, 0, 0}
 	request := message{typ: msgRequest, id: 1, name: "m"}.head(nil)

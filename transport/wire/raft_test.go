@@ -88,6 +88,9 @@ func apply(t *testing.T, nodes []*raftNode) (by *raftNode) {
 }
 
 func TestRaftOverThePort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	var nodes []*raftNode
 	var members raft.Configuration
 	for i := range 3 {

@@ -149,6 +149,9 @@ func TestStreamCloseEndsItsReaderAndWriter(t *testing.T) {
 }
 
 func TestStreamStaysOpenWhileSilent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel() // it waits for seconds
 	server, caller := listen(t, Config{Options: patient}), listen(t, Config{Options: patient})
 	server.ServeStreams(stay)
@@ -217,6 +220,9 @@ func TestDeadPeerEndsReaderAndBlockedWriter(t *testing.T) {
 
 // A peer whose application reads nothing is alive; its stream only waits.
 func TestSlowReaderIsNotDead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel() // it waits for seconds
 	server, caller := listen(t, Config{Options: patient}), listen(t, Config{Options: patient})
 	const want = 32 << 20

@@ -90,6 +90,9 @@ func wantKind(t *testing.T, err error, kind api.Kind, text string) {
 }
 
 func TestAddressesAreTriedInTurn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	topics := []api.Topic{{Name: "A", ID: 1}}
 	good := serve(t, answer(200, topics))
 	for name, addresses := range map[string][]string{
@@ -124,6 +127,9 @@ func TestChangesGoOnFromAFullNode(t *testing.T) {
 }
 
 func TestNoNodeAnswers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	down, mute := refused(t), silent(t)
 	start := time.Now()
 	_, err := newClient(t, 10*time.Second, down).Topics(t.Context())
@@ -218,6 +224,9 @@ func TestRefusalsAreFinal(t *testing.T) {
 
 // A change whose answer never comes has an unknown outcome and is not sent again.
 func TestUnknownOutcome(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	var asked atomic.Int32
 	release := make(chan struct{})
 	hang := func(w http.ResponseWriter, r *http.Request) { asked.Add(1); <-release }

@@ -81,6 +81,9 @@ func TestCallEndsWithItsContext(t *testing.T) {
 }
 
 func TestProbe(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	alive, dead, mute := newServer(t), newServer(t), newServer(t)
 	alive.set(always(answerObjectNotExist))
 	dead.stop()

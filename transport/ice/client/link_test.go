@@ -85,6 +85,9 @@ func TestLinkForwardsAllInOrder(t *testing.T) {
 }
 
 func TestLinkMessagesAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	for _, c := range []struct{ limit, event, most int }{{0, 4 << 10, 256 << 10}, {20_000, 100, 20_000}, {20_000, 9_000, 20_000}} {
 		s := asTopic(newServer(t))
 		s.set(always(answerNothing))

@@ -59,6 +59,9 @@ func TestSlowEndpointsAreAllAwaited(t *testing.T) {
 }
 
 func TestUncachedSubscriberGetsEachEventOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
 		first, second := newServer(t), newServer(t)
 		st := newStand(t, Config{MessageSizeMax: 100}, delivery.Config{}) // many small batches

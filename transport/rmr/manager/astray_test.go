@@ -62,6 +62,9 @@ func whole(t *testing.T, a *rmrapp.App) {
 // What the system of a killed node delivers late, which nobody hears of, is made
 // good by who serves now, without anything being changed.
 func TestTableOfADeadServerComesLate(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for seconds")
+	}
 	t.Parallel()
 	_, a, old := takenOver(t, 5*time.Second)
 	astray(t, a, old.Name)
@@ -70,6 +73,9 @@ func TestTableOfADeadServerComesLate(t *testing.T) {
 
 // It is made good too when it came so late that the node is back.
 func TestServerIsBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for seconds")
+	}
 	t.Parallel()
 	c, a, old := takenOver(t, time.Hour)
 	astray(t, a, old.Name)
@@ -80,6 +86,9 @@ func TestServerIsBack(t *testing.T) {
 
 // A node that may not push any more takes back what the app's system has not taken.
 func TestLeaseEndsWhileATableIsOnItsWay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for seconds")
+	}
 	t.Parallel()
 	c := newThree(t, short)
 	c.load("mse|100|-1|a:1")

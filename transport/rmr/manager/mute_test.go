@@ -38,6 +38,9 @@ func TestMuteAppHasChangesSoon(t *testing.T) {
 
 // It keeps its connection, and is known for as long as it lives.
 func TestMuteAppIsNotForgotten(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for seconds")
+	}
 	t.Parallel() // it waits for seconds
 	const expire = 2 * time.Second
 	g, m, a := mute(t, func(c *Config) { c.AckTimeout, c.Expire = 500*time.Millisecond, expire })

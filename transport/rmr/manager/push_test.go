@@ -55,6 +55,9 @@ func TestFullTableFirst(t *testing.T) {
 
 // What is acknowledged becomes known to the state, whole, and once.
 func TestChangesAreAcknowledged(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g)
@@ -88,6 +91,9 @@ func TestChangesAreAcknowledged(t *testing.T) {
 // A change that changes nothing for an app is not pushed, and counts as
 // acknowledged; what is for senders that are no app we know goes to all.
 func TestWhatConcernsOthersIsNotPushed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for seconds")
+	}
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g)
@@ -141,6 +147,9 @@ func TestEntryOfAForgottenAppIsForAll(t *testing.T) {
 
 // Case T03: a refused table is resent in full, and shown.
 func TestRefusedTables(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for seconds")
+	}
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g)
@@ -198,6 +207,9 @@ func TestRefusedMaps(t *testing.T) {
 
 // A program that can't answer any more gets what changes all the same.
 func TestSilentApps(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for seconds")
+	}
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout = 100 * time.Millisecond })

@@ -158,6 +158,9 @@ func (m *member) accept() {
 }
 
 func TestDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel()
 	a, b, c := newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0")
 	for _, m := range []*member{a, b, c} {
@@ -175,6 +178,9 @@ func TestDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
 // A process that stands still takes no connection, but the kernel takes some
 // for it.
 func TestStoppedMemberIsWithdrawn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel()
 	a, b, stopped := newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0")
 	go a.accept()
@@ -187,6 +193,9 @@ func TestStoppedMemberIsWithdrawn(t *testing.T) {
 // Where many don't answer it takes long to ask all of them: longer than a report counts. It is
 // reported and agreed upon all the same, once, and what is withdrawn stays so.
 func TestManyThatDoNotAnswer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	t.Parallel()
 	var table strings.Builder
 	for i := range 10 {
