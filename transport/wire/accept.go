@@ -133,7 +133,10 @@ func (p *Port) handshake(nc net.Conn) (preamble, error) {
 	case err != nil:
 		return preamble{}, err
 	}
-	answer := preamble{version: min(max(hello.version, plainVersion), version), kind: hello.kind, status: p.judge(hello)}
+	answer := preamble{version: hello.version, kind: hello.kind, status: p.judge(hello)}
+	if answer.status == statusVersion {
+		answer.version = version // a lower one would have the dialler give up checksums
+	}
 	b := answer.bytes()
 	if _, err := nc.Write(b[:]); err != nil {
 		return preamble{}, err

@@ -72,6 +72,9 @@ func (c *Client) dialFor(ctx context.Context, address string, k kind, timeout ti
 	defer context.AfterFunc(c.ctx, cancel)()
 
 	nc, err := c.dialVersion(ctx, address, k, c.versionOf(address))
+	for said := 1; errors.Is(err, errOlder) && said < olderAnswers; said++ {
+		nc, err = c.dialVersion(ctx, address, k, version)
+	}
 	if errors.Is(err, errOlder) {
 		c.noteOlder(address)
 		nc, err = c.dialVersion(ctx, address, k, plainVersion)
@@ -113,6 +116,10 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 	}
 	return nc, nil
 }
+
+// olderAnswers is how often in a row a peer must claim version 1, which has no
+// checksums. A corrupt preamble can produce one such answer.
+const olderAnswers = 3
 
 // rememberOlder is how long a peer counts as one of an older version: it may
 // be replaced any time.

@@ -75,8 +75,8 @@ func TestPeersOfAnOlderVersion(t *testing.T) {
 			t.Fatalf("got %q, %v", got, err)
 		}
 	}
-	if old.refused.Load() != 1 || old.taken.Load() != 1 {
-		t.Errorf("refused %d and taken %d times, want once each", old.refused.Load(), old.taken.Load())
+	if old.refused.Load() != 3 || old.taken.Load() != 1 {
+		t.Errorf("refused %d and taken %d times, want 3 and 1", old.refused.Load(), old.taken.Load())
 	}
 
 	// One that dials is answered in its version, and its frames bear no sums.
@@ -109,5 +109,23 @@ func TestOlderPeerIsTriedAgain(t *testing.T) {
 	}
 	if _, err := c.Call(context.Background(), "127.0.0.1:1", "m", nil); errors.Is(err, errOlder) {
 		t.Error(err)
+	}
+}
+
+// The preamble has no checksum. Damage to it must not look like a peer of
+// version 1, with which all later traffic would go without checksums too.
+func TestCorruptPreambleCausesNoDowngrade(t *testing.T) {
+	server := listen(t, Config{})
+	server.Serve(echo)
+	for bit := len(magic) * 8; bit < preambleSize*8; bit++ {
+		hello := preamble{version: version, kind: kindRPC}.bytes()
+		hello[bit/8] ^= 1 << (bit % 8)
+		raw := dialRaw(t, server)
+		if _, err := raw.Write(hello[:]); err != nil {
+			t.Fatal(err)
+		}
+		if answer, _, err := readPreamble(raw); err != nil || errors.Is(answer.refusal(version, kindRPC), errOlder) {
+			t.Errorf("bit %d: answered %+v, %v", bit, answer, err)
+		}
 	}
 }
