@@ -30,7 +30,7 @@ require (
 	go.etcd.io/bbolt v1.5.0 // the database of the log: its check and its figures
 	go.uber.org/goleak v1.3.0 // tests: no goroutine is left behind
 	go.yaml.in/yaml/v3 v3.0.5 // the file of the old route manager is YAML; the maintained reader of it, without dependencies
-	golang.org/x/sys v0.48.0 // system calls: direct writes to sockets, network namespaces for failure runs
+	golang.org/x/sys v0.50.0 // system calls: direct writes to sockets, network namespaces for failure runs
 	pgregory.net/rapid v1.3.0 // tests: models with random operations
 )
 
@@ -42,6 +42,7 @@ require (
 	github.com/boltdb/bolt v1.3.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/clipperhouse/uax29/v2 v2.7.0 // indirect
+	github.com/dustin/go-humanize v1.1.0 // indirect
 	github.com/fatih/color v1.13.0 // indirect
 	github.com/gobwas/httphead v0.1.0 // indirect
 	github.com/google/btree v1.1.3 // indirect
@@ -65,6 +66,7 @@ require (
 	golang.org/x/net v0.59.0 // indirect
 	golang.org/x/perf v0.0.0-20260908200009-22c9c6c9d4da // indirect
 	golang.org/x/sync v0.23.0 // indirect
+	golang.org/x/term v0.48.0 // indirect
 	golang.org/x/tools v0.51.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	honnef.co/go/tools v0.8.2 // indirect
