@@ -18,7 +18,7 @@ require (
 	// compat of go-metrics, which go-metrics v0.7.0 dropped, and raft v1.8.0 and memberlist v0.7.0
 	// need that one. Together they don't build.
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0
-	github.com/mattn/go-isatty v0.0.14 // tells a terminal from /dev/null; go-hclog has it anyway
+	github.com/mattn/go-isatty v0.0.14 // indirect; tells a terminal from /dev/null; go-hclog has it anyway
 	github.com/pelletier/go-toml/v2 v2.4.3 // the file --config names
 	github.com/peterh/liner v1.2.3 // the shell: history and completion
 	github.com/prometheus/client_golang v1.25.0 // /metrics
@@ -35,6 +35,11 @@ require (
 )
 
 require (
+	github.com/dustin/go-humanize v1.1.0
+	golang.org/x/term v0.48.0
+)
+
+require (
 	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c // indirect
 	github.com/aclements/go-moremath v0.0.0-20210112150236-f10218a38794 // indirect
 	github.com/armon/go-metrics v0.4.1 // indirect
@@ -42,7 +47,6 @@ require (
 	github.com/boltdb/bolt v1.3.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/clipperhouse/uax29/v2 v2.7.0 // indirect
-	github.com/dustin/go-humanize v1.1.0 // indirect
 	github.com/fatih/color v1.13.0 // indirect
 	github.com/gobwas/httphead v0.1.0 // indirect
 	github.com/google/btree v1.1.3 // indirect
@@ -66,7 +70,6 @@ require (
 	golang.org/x/net v0.59.0 // indirect
 	golang.org/x/perf v0.0.0-20260908200009-22c9c6c9d4da // indirect
 	golang.org/x/sync v0.23.0 // indirect
-	golang.org/x/term v0.48.0 // indirect
 	golang.org/x/tools v0.51.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	honnef.co/go/tools v0.8.2 // indirect

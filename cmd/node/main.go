@@ -1,58 +1,10 @@
-// Command floe is a replicated home for IceStorm topics and RMR routes: one program that is
-// a node (floe start) and everything one asks of nodes. See floe --help.
+// Command floe is a highly available replacement for ZeroC IceStorm and the O-RAN
+// route manager. One binary is both the server (floe start) and its client.
 package main
 
-import (
-	"context"
-	"errors"
-	"io"
-	"os"
-	"os/signal"
-	"syscall"
+import "floe/cmd/node/internal/cli"
 
-	"floe/transport/http/api"
-)
+// version is set by the linker for releases (-X main.version=...).
+var version = ""
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	code := run(ctx, os.Args[1:], stdio{os.Stdin, os.Stdout, os.Stderr, os.LookupEnv, os.Environ()})
-	stop()
-	os.Exit(code)
-}
-
-// stdio is what a command reads and writes, and its environment.
-type stdio struct {
-	in  io.Reader
-	out io.Writer
-	err io.Writer
-	env func(name string) (value string, found bool)
-	// environ is the whole environment, NAME=VALUE each.
-	environ []string
-}
-
-// run runs one command line and returns its exit code.
-func run(ctx context.Context, args []string, std stdio) int {
-	root := newRoot(std)
-	root.SetArgs(settleNumbers(root, settleBare(args)))
-	if completes(args) {
-		plainUsage(root)
-	}
-	err := helpOfNothing(root, args)
-	if err == nil {
-		err = root.ExecuteContext(ctx)
-	}
-	if err == nil {
-		return api.ExitDone
-	}
-	var silent *exitError
-	if errors.As(err, &silent) {
-		return silent.code
-	}
-	fprintf(std.err, "error: %v\n", errorText(err))
-	code := exitCode(err)
-	if code == api.ExitUsage {
-		fprintf(std.err, "type `%s --help` for more\n", usedCommand(root, args))
-	}
-	return code
-}
+func main() { cli.Main(version) }

@@ -1,0 +1,23 @@
+package cli
+
+import "floe/cmd/node/internal/server"
+
+func iceSettings(c *server.Config) []setting {
+	return []setting{
+		{name: "ice", value: newListener("10000"), help: "listeners for Ice, tcp and udp; a list may be given"},
+		{name: "ice-ssl", value: newListener("off"), help: "listener for Ice over ssl"},
+		{name: "ice-ws", value: newListener("off"), help: "listener for Ice over WebSocket"},
+		{name: "ice-wss", value: newListener("off"), help: "listener for Ice over WebSocket and ssl"},
+		{name: "ice-published", to: &c.IcePublished, value: newText(""), help: "`HOST[:PORT]` or Ice endpoints that Ice clients are told"},
+		{name: "ice-allow", to: &c.IceAllow, value: newText(""), help: "`RULES` who may do what over Ice: read, publish, subscribe or change=any, none, CIDR, cert or cert:NAME; ..."},
+		{name: "ice-instance", to: &c.IceInstance, value: newText("IceStorm"), help: "category of the Ice identities (first start of a cluster)"},
+		{name: "ice-heartbeat", to: &c.IceHeartbeat, value: newDuration(defaultIceHeartbeat), help: "heartbeat period on quiet Ice connections; at most half of the clients' idle timeout"},
+		{name: "ice-read-timeout", to: &c.IceReadTimeout, value: newDuration(defaultIceReadTimeout), help: "how long an Ice client may stall in a message or handshake"},
+		{name: "ice-locator", to: &c.IceLocator, value: newText(""), help: "`PROXY` of a locator that resolves indirect proxies"},
+		{name: "ice-adapter-id", to: &c.IceAdapterID, value: newText(""), help: "`ID[/REPLICAGROUP]` to register at the locator's registry"},
+		{name: "ice-config", value: newText(""), help: "`FILE` with properties of an IceStorm service; flags, environment and --config count more"},
+		{name: "ice-tls-cert", to: &c.IceTLS.Cert, value: newText(""), help: "`FILE` with a certificate for Ice, if not that of --tls-cert"},
+		{name: "ice-tls-key", to: &c.IceTLS.Key, value: newText(""), help: "`FILE` with the key of --ice-tls-cert"},
+		{name: "ice-tls-ca", to: &c.IceTLS.CA, value: newText(""), help: "`FILE` with the authorities of subscribers over ssl, if not --tls-ca"},
+	}
+}

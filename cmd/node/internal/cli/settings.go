@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/server"
+	"floe/transport/http/api"
+)
+
+func settingCommands() []*command {
+	return []*command{
+		{name: "settings", args: "[NAME VALUE]", min: 0, max: 2, prints: true, one: true, shell: true,
+			short: "list what can be changed while the node at --addr runs, or change it",
+			long: `List the settings that can be changed while a node runs, or change one of the node
+at --addr: log-level (trace, debug, info, warn, error), queue-events, queue-bytes,
+queue-policy, snapshot-threshold. What is changed holds until the node stops.`,
+			example: "floe settings\nfloe settings log-level debug",
+			choices: settingWords,
+			run:     runSettings},
+	}
+}
+
+// settingWords are the names of settings, and the values of one that has few.
+func settingWords(args []string) []string {
+	if len(args) == 0 {
+		return live
+	}
+	for _, s := range startSettings(new(server.Config)) {
+		if choices := choicesOf(s.value); s.name == args[0] && len(args) == 1 && slices.Contains(live, s.name) && len(choices) > 1 {
+			return choices
+		}
+	}
+	return nil
+}
+
+func runSettings(ctx context.Context, s *session, c *call) error {
+	if len(c.args) == 1 {
+		return usagef("`settings' takes a name and a value, or nothing")
+	}
+	if len(c.args) == 2 {
+		set := api.Setting{Name: c.args[0], Value: c.args[1]}
+		if err := s.client.Set(ctx, set); err != nil {
+			return err
+		}
+		return s.print(set, func() { s.say("%s is %s until the node stops", set.Name, set.Value) })
+	}
+	all, err := s.client.Settings(ctx)
+	if err != nil {
+		return err
+	}
+	return s.print(all, func() {
+		for _, one := range all {
+			s.say("%s %s", one.Name, one.Value)
+		}
+	})
+}
+
+// live are the settings that can be changed.
+var live = []string{"log-level", "queue-events", "queue-bytes", "queue-policy", "snapshot-threshold"}
+
+// liveSettings lists and changes the flags of a running node.
+type liveSettings struct {
+	mu    sync.Mutex
+	flags *pflag.FlagSet
+	node  *server.Node
+}
+
+// List returns the settings with their values.
+func (l *liveSettings) List() (all []api.Setting) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, name := range live {
+		all = append(all, api.Setting{Name: name, Value: l.flags.Lookup(name).Value.String()})
+	}
+	return all
+}
+
+// Set changes one.
+func (l *liveSettings) Set(s api.Setting) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.Contains(live, s.Name) {
+		return fmt.Errorf("%q is none of the settings that can be changed while a node runs: %s%s", s.Name, strings.Join(live, ", "), didYouMean(s.Name, slices.Values(live)))
+	}
+	err := l.flags.Lookup(s.Name).Value.Set(s.Value)
+	if err == nil {
+		err = l.node.Reconfigure(configOf(l.flags))
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.Name, err)
+	}
+	l.node.Log().Info("setting changed until the node stops", "setting", s.Name, "value", s.Value)
+	return nil
+}

@@ -1,0 +1,179 @@
+package cli
+
+import (
+	"context"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/server"
+)
+
+const startHelp = `Start a node. The first start of a node alone founds a cluster of one; with
+--join it enters the cluster that is found there, and with --bootstrap-expect N
+as well, N fresh nodes found one together. Later starts take up what the data
+directory says.
+
+A listener is HOST:PORT, :PORT (the host is that of --bind) or off. Listeners
+beyond this machine are refused unless you say who may use them: --allow-from
+for plain Ice, RMR, --nbi and --metrics, certificates (--tls-cert, --tls-key, --tls-ca; floe
+cert makes them) or --insecure for the peer and HTTP ports.
+
+What it listens on, where its data is and how to stop it is printed first: in
+colour on a terminal unless NO_COLOR is set, with --log-format json as one line of
+JSON.
+
+SIGTERM or Ctrl-C stops the node: within --stop-timeout it delivers what is
+queued, saves the rest for the next start, and says how much that was.`
+
+func startCommands() []*command {
+	return []*command{
+		{name: "start", args: "", min: 0, max: 0, local: true,
+			short:   "start a node",
+			long:    startHelp,
+			flags:   startFlags,
+			example: "floe start\nfloe start --bind 127.0.0.2 --data n2 --join 127.0.0.1:7400",
+			run:     runStart},
+	}
+}
+
+// runStart runs a node until ctx ends.
+func runStart(ctx context.Context, s *session, c *call) error {
+	notes, err := useIceConfig(c.flags)
+	if err != nil {
+		return err
+	}
+	config, err := startConfig(c.flags, s.stdio)
+	if err != nil {
+		return err
+	}
+	settings := &liveSettings{flags: c.flags}
+	config.Settings = settings
+	n, err := server.New(config)
+	if err != nil {
+		return err
+	}
+	settings.node = n
+	names, near := strays(s.environ)
+	for i, name := range names {
+		n.Log().Warn(noSetting+near[i], "name", name)
+	}
+	logNotes(n.Log(), c.text("ice-config"), notes)
+	logListeners(n.Log(), n.Info())
+	s.json = c.text("log-format") == "json"
+	started := startedOf(config, n.Info())
+	if err := s.sayStarted(started); err != nil {
+		return err
+	}
+	left, err := n.Run(ctx)
+	if said := s.sayStopped(left); err == nil {
+		err = said
+	}
+	return err
+}
+
+// startConfig adds the secrets and the log's output to what the flags say.
+func startConfig(flags *pflag.FlagSet, std stdio) (c server.Config, err error) {
+	if flags.Changed("join-token") && flags.Changed("join-token-file") {
+		return c, errTwoJoinTokens
+	}
+	c = configOf(flags)
+	c.LogOutput = std.err
+	c.JoinToken = func() (string, error) { return joinToken(flags) }
+	if err = c.Check(); err == nil {
+		c.GossipKey, err = gossipKey(flags.Lookup("gossip-key-file").Value.String(), std)
+	}
+	return c, err
+}
+
+// started is what a person, or a program that reads the log, wants to know
+// first.
+type started struct {
+	Version   string            `json:"version"`
+	Node      string            `json:"node"`
+	Data      string            `json:"data"`
+	Listeners map[string]string `json:"listeners"`
+	// Plain are the listeners in the clear, with who beyond this machine may
+	// use them.
+	Plain map[string][]string `json:"plain"`
+	// Status is the command that says how the node is; "" where its HTTP
+	// listener is off.
+	Status string `json:"status,omitempty"`
+	// Page is the address of the web page, "" likewise.
+	Page string `json:"page,omitempty"`
+	Stop string `json:"stop"`
+}
+
+func startedOf(c server.Config, n server.Info) started {
+	st := started{Version: c.Version, Node: n.ID, Data: c.DataDir, Listeners: n.Listeners, Plain: n.Plain, Stop: "Ctrl-C or SIGTERM"}
+	if n.HTTP != "" {
+		st.Status, st.Page = "floe status --addr "+n.HTTP, "http://"+n.HTTP+"/"
+		if n.HTTPS {
+			st.Page = "https://" + n.HTTP + "/"
+			// It takes a role, and the node's certificate is the one that is sure to be here.
+			st.Status += " --tls-ca " + c.TLS.CA + " --tls-cert " + c.TLS.Cert + " --tls-key " + c.TLS.Key
+		}
+	}
+	return st
+}
+
+// logListeners logs where the node listens, and who may use plaintext listeners.
+func logListeners(log hclog.Logger, n server.Info) {
+	var all []any
+	for _, name := range server.ListenerNames {
+		if at := n.Listeners[name]; at != "" {
+			all = append(all, name, at+plainText(n.Plain, name))
+		}
+	}
+	log.Info("listening", all...)
+}
+
+// sayStarted says it: in colour on a terminal, as one line of JSON where the
+// log is JSON, else in plain lines.
+func (s *session) sayStarted(st started) error {
+	if s.json {
+		return s.printLine(st)
+	}
+	bold, blue, green := s.paint("1"), s.paint("36"), s.paint("32")
+	s.say("floe %s, node %s", st.Version, bold(st.Node))
+	s.say("data in %s", blue(st.Data))
+	for _, name := range server.ListenerNames {
+		if at := st.Listeners[name]; at != "" {
+			s.say("listening for %-10s %s%s", name, blue(at), plainText(st.Plain, name))
+		}
+	}
+	if st.Status != "" {
+		s.say("%s says how it is", green(st.Status))
+		s.say("its web page is %s", blue(st.Page))
+	}
+	s.say("stop with %s", bold(st.Stop))
+	return nil
+}
+
+// sayStopped says how much was left undelivered.
+func (s *session) sayStopped(left server.Undelivered) error {
+	switch {
+	case s.json:
+		return s.printLine(struct {
+			Stopped     bool `json:"stopped"`
+			Undelivered int  `json:"undelivered"`
+			Saved       int  `json:"saved,omitempty"`
+		}{true, left.Events, left.Saved})
+	case left.Events == 0:
+		s.say("stopped; no event was left undelivered")
+	case left.Events == 1:
+		s.say("stopped; 1 event was left undelivered")
+	default:
+		s.say("stopped; %d events were left undelivered", left.Events)
+	}
+	if left.Saved > 0 {
+		s.say("saved for delivery after the next start: %d", left.Saved)
+	}
+	return nil
+}
+
+func firstOf(list string) string {
+	first, _, _ := strings.Cut(list, " ")
+	return first
+}

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"floe/transport/http/api"
+)
+
+func TestRates(t *testing.T) {
+	was := api.Top{Events: api.Counts{Offered: 10, Delivered: 10}, Messages: api.Counts{Offered: 50},
+		Topics:    []api.TopicTraffic{{Name: "A", Published: 4, Links: []api.LinkTraffic{{To: "B", Forwarded: 4}}}},
+		Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Offered: 7}}}, Routes: []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 10}}}
+	now := api.Top{Nodes: []string{"n1"}, Events: api.Counts{Offered: 30, Delivered: 20, Queued: 10}, Messages: api.Counts{Offered: 20},
+		Topics:    []api.TopicTraffic{{Name: "A", Published: 8, Offered: 2, Links: []api.LinkTraffic{{To: "B", Forwarded: 8}, {To: "C", Forwarded: 20}}}, {Name: "B", Published: 100}},
+		Endpoints: []api.EndpointTraffic{{Name: "w:1"}, {Name: "x:1", Counts: api.Counts{Offered: 9, Dropped: 2}, Dead: true}},
+		Routes:    []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 14}, {MType: 7, SubID: 3, Messages: 6}}}
+	got := ratesOf(was, now, 2*time.Second)
+	want := topRates{Seconds: 2, Nodes: []string{"n1"}, Events: rates{Offered: 10, Delivered: 5, Queued: 10},
+		Topics:    []topicRate{{Name: "B", Published: 50, Arrived: 2}, {Name: "A", Published: 2, rates: rates{Offered: 1}}},
+		Links:     []linkRate{{From: "A", To: "C", Forwarded: 10}, {From: "A", To: "B", Forwarded: 2}},
+		Endpoints: []endpointRate{{Name: "x:1", rates: rates{Offered: 1, Dropped: 1}, Dead: true}, {Name: "w:1"}},
+		Routes:    []routeRate{{MType: 7, SubID: 3, Messages: 3}, {MType: 7, SubID: -1, Messages: 2}}}
+	if diff := cmp.Diff(got, want, cmp.AllowUnexported(topicRate{}, endpointRate{}), cmpopts.EquateEmpty()); diff != "" {
+		t.Errorf("(-got +want):\n%s", diff)
+	}
+	got.cut(1)
+	if len(got.Topics) != 1 || len(got.Links) != 1 || len(got.Endpoints) != 1 || len(got.Routes) != 1 || got.Topics[0].Name != "B" {
+		t.Errorf("cut: %+v", got)
+	}
+}
+
+// A picture fits the screen, with its head, and with each kind while there is room.
+func TestTopFitsTheScreen(t *testing.T) {
+	for height, last := range map[int]string{8: "and 2 more", 23: "ROUTE", 50: "ROUTE"} {
+		r := topRates{Leader: "n2", Problems: []string{strings.Repeat("x", 100), "b", "c", "d", "e"},
+			Topics: make([]topicRate, 30), Links: make([]linkRate, 30), Endpoints: make([]endpointRate, 30), Routes: make([]routeRate, 30)}
+		got := r.fitted(80, height)
+		lines := strings.Count(got, "\n") + 1 // one wraps
+		if lines > height || lines <= height-4 || !strings.Contains(got, "leader n2") || !strings.Contains(got, last) {
+			t.Errorf("in %d lines:\n%s", height, got)
+		}
+	}
+}

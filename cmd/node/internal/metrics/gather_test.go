@@ -1,0 +1,196 @@
+package metrics
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"floe/fsm"
+	"floe/scripts/floetest/scrape"
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/http/api"
+	"floe/transport/ice/proto"
+	"floe/transport/rmr/manager"
+	"floe/transport/rmr/relay"
+	"floe/transport/socket"
+)
+
+// A scrape stays bounded: 1000 topics, links and receivers have figures of
+// their own, the most troubled receivers first, and nothing is lost in the sums.
+func TestScrapesAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short: takes seconds")
+	}
+	const n = 10_000
+	f, lost := manyTopics(t, n)
+	got, samples := gathered(t, f), 0
+	for _, family := range got {
+		samples += len(family.GetMetric())
+		if most := 1002; len(family.GetMetric()) > most {
+			t.Errorf("%s has %d samples, want %d at most", family.GetName(), len(family.GetMetric()), most)
+		}
+	}
+	if samples > 15_000 { // as http.md says, less what endpoints, routes and peers would have
+		t.Errorf("%d samples for %d topics", samples, n)
+	}
+	got.CheckSums(t)
+	for name, want := range map[string]float64{
+		"floe_topic_published_total": n * (n + 1) / 2, "floe_link_forwarded_total": 3 * (n - 1), "floe_subscriber_offered_total": n*10 + 500,
+	} {
+		sum := 0.0
+		for _, m := range got[name].GetMetric() {
+			sum += scrape.Value(m)
+		}
+		if sum != want {
+			t.Errorf("%s: the sum is %v, want %v", name, sum, want)
+		}
+	}
+	for _, name := range lost {
+		if v := got.Of("floe_subscriber_dropped_total", "topic", name, "subscriber", proto.Identity{Name: "\uFFFD" + name}.String()); v != 1 {
+			t.Errorf("the subscriber of %s, which lost an event, has no figures of its own: %v", name, v)
+			break
+		}
+	}
+	if v := got.Of("floe_subscriber_state", "topic", "", "subscriber", "", "state", "idle"); v != n-1000 {
+		t.Errorf("got %v others idle, want %d", v, n-1000)
+	}
+}
+
+// A scrape stays bounded with more endpoints, routes and apps than have figures of their own: of endpoints the most
+// troubled have them, of routes the busiest, and nothing is lost in the sums.
+func TestMessageFiguresAreBounded(t *testing.T) {
+	const more = 25
+	f := Figures{View: fsm.New(fsm.Config{}).View()}
+	for i := range MostEndpoints + more {
+		e := relay.EndpointStats{Name: fmt.Sprintf("e%05d:1", i), QueuedBytes: 2}
+		e.Offered, e.Delivered, e.Queued = 5, 4, 1
+		if i >= MostEndpoints { // the last by name are in trouble
+			e.Offered, e.Dropped[relay.QueueFull] = 7, 2
+		}
+		f.Messages.Endpoints = append(f.Messages.Endpoints, e)
+		f.Messages.Total.Offered += e.Offered
+		f.Messages.Total.Delivered += e.Delivered
+		f.Messages.Total.Queued += e.Queued
+		f.Messages.Total.Dropped[relay.QueueFull] += e.Lost()
+	}
+	for i := range MostRoutes + more {
+		f.Messages.Routes = append(f.Messages.Routes, relay.RouteStats{MType: int32(i), SubID: -1, Messages: uint64(i + 1)})
+	}
+	view := *f.View
+	for i := range mostApps + more {
+		name := fmt.Sprintf("app%05d:1", i)
+		f.Apps = append(f.Apps, manager.AppStatus{Name: name})
+		view.Apps = append(view.Apps, fsm.App{Name: name})
+	}
+	f.View = &view
+	got := gathered(t, f)
+	got.CheckSums(t)
+	for name, most := range map[string]int{
+		"floe_endpoint_offered_total": MostEndpoints + 1, "floe_endpoint_queued_bytes": MostEndpoints + 1, "floe_endpoint_dead": MostEndpoints, "floe_endpoint_connected": MostEndpoints,
+		"floe_route_messages_total": MostRoutes + 1,
+		"floe_app_version_sent":     mostApps, "floe_app_age_seconds": mostApps, "floe_app_failing": mostApps, "floe_app_version_acked": mostApps,
+	} {
+		if n := len(got[name].GetMetric()); n != most {
+			t.Errorf("%s has %d samples, want %d", name, n, most)
+		}
+	}
+	for _, want := range []struct {
+		value  float64
+		name   string
+		labels []string
+	}{
+		{2, "floe_endpoint_dropped_total", []string{"endpoint", fmt.Sprintf("e%05d:1", MostEndpoints)}},
+		{5 * more, "floe_endpoint_offered_total", []string{"endpoint", ""}},
+		{4 * more, "floe_endpoint_delivered_total", []string{"endpoint", ""}},
+		{0, "floe_endpoint_dropped_total", []string{"endpoint", ""}},
+		{more, "floe_endpoint_queued", []string{"endpoint", ""}},
+		{2 * more, "floe_endpoint_queued_bytes", []string{"endpoint", ""}},
+		{MostRoutes + more, "floe_route_messages_total", []string{"mtype", fmt.Sprint(MostRoutes + more - 1), "subid", "-1"}},
+		{more * (more + 1) / 2, "floe_route_messages_total", []string{"mtype", "", "subid", ""}},
+		{mostApps + more, "floe_apps", nil},
+	} {
+		if v := got.Of(want.name, want.labels...); v != want.value {
+			t.Errorf("%s%v: got %v, want %v", want.name, want.labels, v, want.value)
+		}
+	}
+}
+
+// gathered is what a scrape makes of the figures.
+func gathered(t *testing.T, f Figures) scrape.Families {
+	t.Helper()
+	registry := prometheus.NewPedanticRegistry()
+	registry.MustRegister(&gatherer{look: func() Figures { return f }})
+	all, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := scrape.Families{}
+	for _, family := range all {
+		got[family.GetName()] = family
+	}
+	return got
+}
+
+// manyTopics makes a chain of n topics with one subscriber each, which all
+// counted something; 500 subscribers, named in lost, lost an event.
+func manyTopics(t *testing.T, n int) (f Figures, lost []string) {
+	t.Helper()
+	state := fsm.New(fsm.Config{})
+	index := uint64(0)
+	apply := func(op fsm.Op) {
+		b, err := fsm.Command{Op: op}.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		index++
+		if r, ok := state.Apply(&raft.Log{Index: index, Data: b}).(fsm.Result); !ok || r.Err() != nil {
+			t.Fatal(r)
+		}
+	}
+	apply(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: 1})
+	name := func(i int) string { return fmt.Sprintf("topic \"%05d\\\n", i) }
+	for i := range n {
+		apply(fsm.CreateTopic{Name: name(i)})
+		if i > 0 {
+			apply(fsm.Link{From: name(i - 1), To: name(i)})
+		}
+	}
+	f.View = state.View()
+	serial := uint64(1 << 32)
+	for topic := range f.View.Graph.All() {
+		i := len(f.Events.Topics)
+		serial++
+		r := delivery.ReceiverStats{Identity: topics.Identity{Name: "\xff" + topic.Name}, Serial: serial, State: "idle", Counts: delivery.Counts{Offered: 10, Delivered: 10}}
+		if i%20 == 7 {
+			lost = append(lost, topic.Name)
+			r.Offered++
+			r.Dropped[delivery.QueueFull]++
+		}
+		stats := delivery.TopicStats{ID: topic.ID, Name: topic.Name, Published: uint64(i + 1), Receivers: []delivery.ReceiverStats{r}, Passed: map[uint64]uint64{}}
+		for _, l := range topic.Links {
+			stats.Passed[l.Serial] = 3
+		}
+		f.Events.Topics = append(f.Events.Topics, stats)
+	}
+	return f, lost
+}
+
+// A status has the peers with most connections, and none without any.
+func TestPeersOfAStatusAreBounded(t *testing.T) {
+	var peers []socket.PeerTraffic
+	for i := range 2 * mostPeers {
+		peers = append(peers, socket.PeerTraffic{Peer: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Traffic: socket.Traffic{Open: i % 150}})
+	}
+	peers = append(peers, socket.PeerTraffic{Traffic: socket.Traffic{Open: 500}})
+	got := BusiestPeers([]Listener{{Name: "tcp", Peers: peers[:100]}, {Name: "rmr", Peers: peers[100:]}})
+	if len(got) != mostPeers || got[0] != (api.PeerConnections{Listener: "rmr", Peer: "others", Open: 500}) || got[1].Open != 149 || got[1].Peer != "10.0.0.149" {
+		t.Errorf("%d peers, the first are %+v", len(got), got[:2])
+	}
+	if got := BusiestPeers([]Listener{{Name: "tcp", Peers: []socket.PeerTraffic{{Traffic: socket.Traffic{Accepted: 1}}}}}); len(got) != 0 {
+		t.Errorf("one without connections is in: %+v", got)
+	}
+}

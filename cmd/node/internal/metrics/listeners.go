@@ -1,0 +1,123 @@
+package metrics
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"floe/transport/http/api"
+	"floe/transport/nbi"
+	"floe/transport/socket"
+)
+
+var (
+	badInput    = counter("floe_bad_input_total", "Connections and datagrams that were closed or dropped for what they sent.", "listener")
+	connections = gauge("floe_connections", "Connections that are open.", "listener")
+	iceRefused  = counter("floe_ice_requests_refused_total", "Requests over Ice that --ice-allow kept out, by the word of its rules.", "what")
+	httpErrors  = counter("floe_http_errors_total", "Calls over HTTP that were answered with an error, by its kind.", "kind")
+	nbiCalls    = counter("floe_nbi_calls_total", "Calls at the port of the old route manager, by outcome: done, refused for what they said, or failed.", "outcome")
+	refused     = counter("floe_connections_refused_total", "Connections refused because there were too many.", "listener")
+	outsiders   = counter("floe_connections_not_allowed_total", "Connections and datagrams refused because they came from an address that --allow-from does not name.", "listener")
+
+	packetsDropped = counter("floe_peer_packets_dropped_total", "Gossip packets dropped because this node was too slow.")
+	callsRefused   = counter("floe_peer_calls_refused_total", "Calls of other nodes that were refused because there were too many at a time.")
+	acceptErrors   = counter("floe_peer_accept_errors_total", "Connections to the peer port that could not be accepted, for want of file descriptors for example.")
+)
+
+// Listener are the figures of the listeners of one name.
+type Listener struct {
+	Name              string
+	BadInput, Refused uint64
+	Connections       int
+	// Received counts RMR messages.
+	Received uint64
+	// Peers are its connections by who is at the other end.
+	Peers []socket.PeerTraffic
+	// Peer has what only the peer port counts; nil for others.
+	Peer *PeerPort
+}
+
+// PeerPort has the counters that only the peer port keeps.
+type PeerPort struct{ DroppedPackets, AcceptErrors, RefusedCalls uint64 }
+
+// calls are those over HTTP that had errors, and those at the port of the old
+// route manager.
+func (s samples) calls(errors map[api.Kind]uint64, old nbi.Stats) {
+	for kind, n := range errors {
+		s.put(httpErrors, float64(n), string(kind))
+	}
+	for outcome, n := range map[string]uint64{"done": old.Accepted, "refused": old.BadInput, "failed": old.Failed} {
+		s.put(nbiCalls, float64(n), outcome)
+	}
+}
+
+// listeners are the connections of each, with what --ice-allow and
+// --allow-from kept out.
+func (s samples) listeners(all []Listener, kept, notAllowed map[string]uint64) {
+	for what, n := range kept {
+		s.put(iceRefused, float64(n), what)
+	}
+	for name, n := range notAllowed {
+		s.put(outsiders, float64(n), name)
+	}
+	for _, l := range all {
+		s.put(badInput, float64(l.BadInput), l.Name)
+		s.put(refused, float64(l.Refused), l.Name)
+		s.put(connections, float64(l.Connections), l.Name)
+		s.peers(l.Name, l.Peers)
+		if strings.HasPrefix(l.Name, "rmr") {
+			s.put(messagesReceived, float64(l.Received), l.Name)
+		}
+		if l.Peer != nil {
+			s.put(packetsDropped, float64(l.Peer.DroppedPackets))
+			s.put(acceptErrors, float64(l.Peer.AcceptErrors))
+			s.put(callsRefused, float64(l.Peer.RefusedCalls))
+		}
+	}
+}
+
+var (
+	peerOpen     = gauge("floe_connections_open", "Connections of a listener that are open, by the IP address of their other end.", "listener", "peer")
+	peerAccepted = counter("floe_connections_accepted_total", "Connections of a listener that were accepted.", "listener", "peer")
+	peerReceived = counter("floe_connections_received_bytes_total", "Bytes that came over connections of a listener, with what TLS adds.", "listener", "peer")
+	peerSent     = counter("floe_connections_sent_bytes_total", "Bytes sent over connections of a listener, with what TLS adds.", "listener", "peer")
+)
+
+// otherPeers stands for the peers of a listener that have no figures of their
+// own.
+const otherPeers = "others"
+
+// mostPeers is how many peers of a node a status has.
+const mostPeers = 100
+
+// peers are the connections of a listener by who is at the other end.
+func (s samples) peers(listener string, all []socket.PeerTraffic) {
+	for _, p := range all {
+		name := peerName(p)
+		s.put(peerOpen, float64(p.Open), listener, name)
+		s.put(peerAccepted, float64(p.Accepted), listener, name)
+		s.put(peerReceived, float64(p.Received), listener, name)
+		s.put(peerSent, float64(p.Sent), listener, name)
+	}
+}
+
+func peerName(p socket.PeerTraffic) string {
+	if !p.Peer.IsValid() {
+		return otherPeers
+	}
+	return p.Peer.String()
+}
+
+// BusiestPeers are those with most open connections, in a listener each.
+func BusiestPeers(all []Listener) []api.PeerConnections {
+	out := []api.PeerConnections{}
+	for _, l := range all {
+		for _, p := range l.Peers {
+			if p.Open > 0 {
+				out = append(out, api.PeerConnections{Listener: l.Name, Peer: peerName(p), Open: p.Open, Accepted: p.Accepted, Received: p.Received, Sent: p.Sent})
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b api.PeerConnections) int { return cmp.Compare(b.Open, a.Open) })
+	return out[:min(len(out), mostPeers)]
+}

@@ -1,0 +1,19 @@
+package metrics
+
+import "time"
+
+var tlsExpiry = gauge("floe_tls_expiry_seconds", "How long the node's certificate, or the first of its authorities, is still good, and those of Ice over ssl where they are others; below 0: it ended.", "of")
+
+// Certificates are when certificates end; zero without any.
+type Certificates struct{ Cert, Authority, Ice, IceAuthority time.Time }
+
+func (s samples) certificates(c Certificates) {
+	for _, one := range []struct {
+		of  string
+		end time.Time
+	}{{"node", c.Cert}, {"authority", c.Authority}, {"ice", c.Ice}, {"ice_authority", c.IceAuthority}} {
+		if !one.end.IsZero() {
+			s.put(tlsExpiry, time.Until(one.end).Seconds(), one.of)
+		}
+	}
+}

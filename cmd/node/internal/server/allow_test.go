@@ -1,0 +1,106 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+func TestMayIn(t *testing.T) {
+	ranges := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("192.168.1.7/32"), netip.MustParsePrefix("fd00::/8")}
+	for from, want := range map[string]bool{
+		"127.0.0.1:1": true, "[::1]:1": true, "10.1.2.3:1": true, "10.2.0.1:1": false,
+		"192.168.1.7:1": true, "192.168.1.8:1": false, "[::ffff:10.1.2.3]:1": true, "[fd12::1]:1": true, "[2001:db8::1]:1": false,
+	} {
+		if got := mayIn(ipOf(netAddress(from)), ranges); got != want {
+			t.Errorf("%s: got %t, want %t", from, got, want)
+		}
+	}
+}
+
+func netAddress(text string) net.Addr { return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(text)) }
+
+// visits are what comes to a socket: somebody from each address, then its end.
+type visits struct {
+	net.Listener
+	net.PacketConn
+	from   []string
+	closed int
+}
+
+func (v *visits) next() (net.Addr, error) {
+	if len(v.from) == 0 {
+		return nil, net.ErrClosed
+	}
+	from := netAddress(v.from[0])
+	v.from = v.from[1:]
+	return from, nil
+}
+
+func (v *visits) Addr() net.Addr      { return netAddress("10.1.0.1:10000") }
+func (v *visits) LocalAddr() net.Addr { return v.Addr() }
+func (v *visits) Close() error        { return nil }
+
+func (v *visits) Accept() (net.Conn, error) {
+	from, err := v.next()
+	return &visit{from: from, to: v}, err
+}
+
+func (v *visits) ReadFrom([]byte) (int, net.Addr, error) {
+	from, err := v.next()
+	return 1, from, err
+}
+
+type visit struct {
+	net.Conn
+	from net.Addr
+	to   *visits
+}
+
+func (c *visit) RemoteAddr() net.Addr { return c.from }
+func (c *visit) Close() error         { c.to.closed++; return nil }
+
+// Who is not of --allow-from is refused, counted by listener, and told of in
+// the log: with listener and address, and not once for each try.
+func TestOutsidersAreCountedAndToldOf(t *testing.T) {
+	ranges := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
+	said := &strings.Builder{}
+	g := newGate(ranges, hclog.New(&hclog.LoggerOptions{Output: said}))
+	in := &visits{from: []string{"10.9.9.9:1", "10.1.2.3:2", "10.9.9.9:3", "10.9.9.8:4", "127.0.0.1:5", "10.9.9.9:6"}}
+	l, let := g.listener("tcp", in), []string{}
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			if !errors.Is(err, net.ErrClosed) {
+				t.Error(err)
+			}
+			break
+		}
+		let = append(let, c.RemoteAddr().String())
+	}
+	if fmt.Sprint(let) != "[10.1.2.3:2 127.0.0.1:5]" || in.closed != 4 {
+		t.Errorf("let in %v, %d closed", let, in.closed)
+	}
+	if _, from, err := g.packets("udp", &visits{from: []string{"10.9.9.9:7", "10.1.2.3:8"}}).ReadFrom(nil); err != nil || from.String() != "10.1.2.3:8" {
+		t.Errorf("a datagram from %v, %v", from, err)
+	}
+	g.listener("rmr", &visits{})
+	if got := fmt.Sprint(g.counts()); got != "map[rmr:0 tcp:4 udp:1]" {
+		t.Errorf("counted %s", got)
+	}
+	for line, want := range map[string]int{
+		"[WARN]": 3,
+		"connection refused by --allow-from: listener=10.1.0.1:10000 peer=10.9.9.9:1 suppressed=0": 1,
+		"connection refused by --allow-from: listener=10.1.0.1:10000 peer=10.9.9.8:4 suppressed=0": 1,
+		"datagram refused by --allow-from: listener=10.1.0.1:10000 peer=10.9.9.9:7 suppressed=0":   1,
+	} {
+		if got := strings.Count(said.String(), line); got != want {
+			t.Errorf("%d lines, want %d, with %q:\n%s", got, want, line, said)
+		}
+	}
+}

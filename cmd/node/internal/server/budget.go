@@ -1,0 +1,109 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"golang.org/x/sys/unix"
+
+	"floe/transport/delivery"
+	"floe/transport/http/api"
+	"floe/transport/ice/client"
+)
+
+// openBudget sets up the memory and the spool that all event queues share.
+func (n *Node) openBudget() error {
+	o := n.options
+	dir, err := spoolDir(o.SpoolDir, o.DataDir, n.cluster.ID())
+	if err != nil {
+		return fmt.Errorf("--spool-dir: %w", err)
+	}
+	n.budget = delivery.NewBudget(delivery.BudgetConfig{
+		Memory: queueMemory(o.QueueMemory, memlimit.FromCgroup), SpoolDir: dir, SpoolBytes: int64(o.SpoolBytes),
+		Stall: o.DiskStall, Log: n.log.Named("delivery"),
+	})
+	if err := n.budget.Open(); err != nil {
+		return fmt.Errorf("open the spool: %w", err)
+	}
+	return nil
+}
+
+// queueMemory returns the given budget, or for 0 the default.
+func queueMemory(given int, cgroupLimit func() (uint64, error)) int64 {
+	if given > 0 {
+		return int64(given)
+	}
+	if limit, err := cgroupLimit(); err == nil { // fails where there is no limit
+		return int64(min(delivery.DefaultMemory, limit/4))
+	}
+	return delivery.DefaultMemory
+}
+
+// spoolDir returns the node's own directory under parent, which several nodes
+// may share, or under its data directory.
+func spoolDir(parent, data, id string) (string, error) {
+	if parent == "" || filepath.Clean(parent) == filepath.Clean(data) {
+		return filepath.Join(data, "spool"), nil
+	}
+	dir := filepath.Join(parent, "spool-"+url.PathEscape(id))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	if err := unix.Access(dir, unix.W_OK); err != nil {
+		return "", fmt.Errorf("%s is not writable: %w", dir, err)
+	}
+	return dir, nil
+}
+
+// listedBacklogs is how many backlogs a node reports one by one.
+const listedBacklogs = 100
+
+func (n *Node) queues() *api.Queues {
+	s := n.budget.Stats()
+	listed := min(len(s.Backlogs), listedBacklogs)
+	out := &api.Queues{
+		MemoryBytes: s.Memory, MemoryLimit: s.MemoryLimit, SpoolBytes: s.Spool, SpoolLimit: s.SpoolLimit,
+		Backlogs: make([]api.Backlog, listed), More: len(s.Backlogs) - listed,
+	}
+	for i, b := range s.Backlogs[:listed] {
+		out.Backlogs[i] = api.Backlog{
+			Node: n.cluster.ID(), Kind: b.Kind, Topic: b.Topic, Receiver: b.Name,
+			Events: b.Events, Bytes: b.Bytes, SpooledBytes: b.SpooledBytes, OldestSeconds: b.Age.Seconds(),
+		}
+	}
+	return out
+}
+
+// Undelivered counts the events that a stop left behind, and those of them
+// that the next start will deliver.
+type Undelivered struct{ Events, Saved int }
+
+// finishDelivery delivers queued events for a part of the time until ctx's
+// deadline, closes the connections, and saves the rest. Publishing has ended.
+func (n *Node) finishDelivery(ctx context.Context) Undelivered {
+	deadline, _ := ctx.Deadline()
+	left := time.Until(deadline)
+	farewell := min(left/5, client.FarewellTime)
+	sending := left - 2*farewell
+	if n.options.SpoolBytes > 0 && n.isMember() {
+		sending = left * 2 / 5
+	}
+	draining, cancel := context.WithTimeout(ctx, sending)
+	defer cancel()
+	n.hub.Drain(draining)
+	between := n.native.Drain(draining)
+
+	dropped := n.hub.Stats().Total.Lost()
+	n.hub.Suspend()
+	closing, cancel := context.WithTimeout(ctx, farewell)
+	defer cancel()
+	n.sender.Close(closing)
+	dropped = n.hub.Stats().Total.Lost() - dropped
+	saved, lost := n.hub.Save(ctx)
+	return Undelivered{Events: between + int(dropped) + saved + lost, Saved: saved}
+}

@@ -1,0 +1,99 @@
+package server
+
+import (
+	"net"
+	"time"
+
+	"floe/cluster"
+	"floe/transport/wire"
+)
+
+// ClusterConfig configures membership, Raft and storage.
+type ClusterConfig struct {
+	ID                string
+	NonVoter          bool
+	Join              []string
+	BootstrapExpect   int
+	Timing            string
+	DiskStall         time.Duration
+	OnStorageError    string
+	SnapshotThreshold int
+	SnapshotInterval  time.Duration
+	AutoRemove        time.Duration
+	AutoRemoveMin     int
+	GossipKey         []byte
+	// JoinToken, if set, is called only while the node is in no cluster.
+	JoinToken func() (string, error)
+}
+
+func (o *options) checkPeer() error {
+	if len(o.at["peer"]) != 1 {
+		return usagef("--peer: a node needs exactly one listener for other nodes, and it can't be off")
+	}
+	if o.BootstrapExpect > 0 && len(o.Join) == 0 {
+		return usagef("--bootstrap-expect needs --join, which says where the other nodes are")
+	}
+	if o.BootstrapExpect == 1 {
+		return usagef("--bootstrap-expect 1: one node founds a cluster without it")
+	}
+	if o.BootstrapExpect > 0 && o.NonVoter {
+		return usagef("--bootstrap-expect founds a cluster of voters; a --non-voter joins it later")
+	}
+	return nil
+}
+
+func (n *Node) openPort() error {
+	o := n.options
+	advertise := o.Advertise
+	if advertise != "" {
+		advertise = net.JoinHostPort(advertise, "0")
+	}
+	options := n.peerTLS()
+	options.BulkCall = 32 << 10 // 130 ms at 2 Mbit/s
+	port, err := wire.Listen(wire.Config{Options: options, Bind: o.at["peer"][0], Advertise: advertise, Count: n.byPeer["peer"].Count, Log: n.log.Named("peer")})
+	if err != nil {
+		return err
+	}
+	n.port = port
+	n.listening["peer"] = port.Addr().String()
+	return nil
+}
+
+func (n *Node) openCluster() error {
+	o := n.options
+	timing, err := cluster.ParseTiming(o.Timing)
+	if err != nil {
+		return usagef("--timing: %v", err)
+	}
+	n.cluster, err = cluster.Open(cluster.Config{
+		DataDir: o.DataDir,
+		ID:      n.nodeID(),
+		Network: cluster.Network{
+			Raft: n.port.RaftLayer(), Gossip: n.port.GossipTransport(),
+			Caller: n.port.Client(), Server: n.port, Address: n.port.Advertised(),
+		},
+		Addresses:         n.sockets.published,
+		Join:              o.Join,
+		JoinByToken:       o.encrypted("peer"),
+		BootstrapExpect:   o.BootstrapExpect,
+		NonVoter:          o.NonVoter,
+		Instance:          o.IceInstance,
+		Timing:            timing,
+		SnapshotThreshold: uint64(o.SnapshotThreshold),
+		SnapshotInterval:  o.SnapshotInterval,
+		DiskStall:         o.DiskStall,
+		AutoRemove:        cluster.AutoRemove{After: o.AutoRemove, Min: o.AutoRemoveMin},
+		ExitOnDiskError:   o.OnStorageError == "exit",
+		GossipKey:         o.GossipKey,
+		Program:           n.options.Version,
+		Log:               n.log,
+	})
+	if err != nil || o.JoinToken == nil || n.isMember() { // a member that starts again shows no token
+		return err
+	}
+	token, err := o.JoinToken()
+	if err == nil {
+		n.cluster.UseJoinToken(token)
+	}
+	return err
+}

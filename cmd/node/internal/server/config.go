@@ -1,0 +1,97 @@
+// Package server assembles a node from the cluster, the delivery engine and the
+// protocol adapters, and starts and stops them in order.
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"time"
+
+	"floe/cluster"
+	"floe/transport/certs"
+	"floe/transport/http"
+	"floe/transport/ice"
+	"floe/transport/rmr/relay"
+)
+
+// Config configures a node. A field means what the flag of floe start with the
+// same name means; zero stands for off or auto.
+type Config struct {
+	DataDir     string
+	Bind        string
+	Advertise   string
+	AllowFrom   []netip.Prefix
+	AllowHosts  []string
+	Insecure    []string
+	LogLevel    string
+	LogFormat   string
+	StopTimeout time.Duration
+	TLS         certs.Files
+	// Listen maps one of ListenerNames to HOST:PORT or :PORT, separated by
+	// commas. A listener that is missing is off.
+	Listen map[string]string
+
+	ClusterConfig
+	DeliveryConfig
+	IceConfig
+	RMRConfig
+
+	Version   string // of the binary
+	LogOutput io.Writer
+	// Settings serves /v1/settings once the node runs; see Node.Reconfigure.
+	Settings http.Settings
+}
+
+// ListenerNames are the listeners in the order they are shown.
+var ListenerNames = []string{"peer", "ice", "ice-ssl", "ice-ws", "ice-wss", "rmr", "rmr-topics", "rtg", "nbi", "http", "metrics"}
+
+// ConfigError reports settings that are invalid or contradict each other.
+type ConfigError struct{ error }
+
+func usagef(format string, args ...any) error { return ConfigError{fmt.Errorf(format, args...)} }
+
+// options are a Config that was checked, with what was parsed from it.
+type options struct {
+	Config
+	at       map[string][]string // the addresses of each listener; none: off
+	access   ice.Access
+	messages relay.Access
+}
+
+// readOptions checks what one flag alone can't tell.
+func readOptions(c Config) (*options, error) {
+	o := &options{Config: c}
+	bind, err := netip.ParseAddr(o.Bind)
+	if err != nil {
+		return nil, usagef("--bind %q is not an IP address", o.Bind)
+	}
+	if adv := o.Advertise; adv != "" {
+		if ip, err := netip.ParseAddr(adv); err != nil || ip.IsUnspecified() {
+			return nil, usagef("--advertise %q is not an IP address others can reach", adv)
+		}
+	}
+	o.at = map[string][]string{}
+	for _, name := range ListenerNames {
+		if o.at[name], err = listenAt(o.Listen[name], bind); err != nil {
+			return nil, usagef("--%s: %v", name, err)
+		}
+	}
+	if o.access, err = ice.ParseAccess(o.IceAllow); err != nil {
+		return nil, usagef("--ice-allow: %v", err)
+	}
+	if o.messages, err = relay.ParseAccess(o.RMRAllow); err != nil {
+		return nil, usagef("--rmr-allow: %v", err)
+	}
+	if err := cluster.CheckID(o.ID); err != nil {
+		return nil, usagef("--id: %v", err)
+	}
+	return o, errors.Join(o.checkPeer(), o.checkReach(), o.checkTLS(), o.checkAdapter())
+}
+
+// Check returns a ConfigError if a node cannot start with c. It opens nothing.
+func (c Config) Check() error {
+	_, err := readOptions(c)
+	return err
+}

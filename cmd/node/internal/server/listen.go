@@ -1,0 +1,153 @@
+package server
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"floe/transport/ice/proto"
+)
+
+// listenAt gives listeners without a host that of --bind.
+func listenAt(text string, bind netip.Addr) ([]string, error) {
+	if text == "off" || text == "" {
+		return nil, nil
+	}
+	var out []string
+	for _, part := range strings.Split(text, ",") {
+		host, port, err := net.SplitHostPort(part)
+		if err != nil {
+			return nil, err
+		}
+		if host == "" {
+			host = bind.String()
+		}
+		if host == "localhost" {
+			host = "127.0.0.1"
+		}
+		out = append(out, net.JoinHostPort(host, port))
+	}
+	return out, nil
+}
+
+// checkReach refuses listeners beyond this machine that nobody allowed.
+func (o *options) checkReach() error {
+	insecure := o.Insecure
+	for _, name := range []string{"peer", "http"} {
+		if at := beyond(o.at[name]); at != "" && !o.encrypted(name) && !slices.Contains(insecure, name) {
+			return usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or say --insecure=%s to run it in the clear", name, at, name)
+		}
+	}
+	for _, name := range []string{"ice", "ice-ws", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {
+		if at := beyond(o.at[name]); at != "" && len(o.AllowFrom) == 0 {
+			return usagef("--%s %s can be reached from other machines: say with --allow-from CIDR[,...] who may use it", name, at)
+		}
+	}
+	return nil
+}
+
+// plainRanges are the listeners in the clear, with who beyond this machine
+// may use them.
+func (o *options) plainRanges() map[string][]string {
+	plain := map[string][]string{}
+	for _, name := range ListenerNames {
+		if len(o.at[name]) == 0 || name == "ice-ssl" || name == "ice-wss" || name == "peer" && o.encrypted(name) || name == "http" && o.encrypted(name) {
+			continue
+		}
+		plain[name] = []string{}
+		switch {
+		case beyond(o.at[name]) == "":
+		case name == "peer", name == "http":
+			plain[name] = []string{"0.0.0.0/0", "::/0"}
+		default:
+			for _, p := range o.AllowFrom {
+				plain[name] = append(plain[name], p.String())
+			}
+		}
+	}
+	return plain
+}
+
+// beyond returns the first address that is not of this machine alone.
+func beyond(at []string) string {
+	for _, a := range at {
+		ap, err := netip.ParseAddrPort(a)
+		if err != nil || !ap.Addr().IsLoopback() {
+			return a
+		}
+	}
+	return ""
+}
+
+// network keeps a listener of an IPv4 address to IPv4: asked for 0.0.0.0,
+// package net would listen on [::] as well.
+func network(kind, at string) string {
+	if ap, err := netip.ParseAddrPort(at); err == nil && ap.Addr().Is4() {
+		return kind + "4"
+	}
+	return kind
+}
+
+// listen opens a listener for a flag.
+func listen(flag, at string) (net.Listener, error) {
+	l, err := net.Listen(network("tcp", at), at)
+	if err != nil {
+		return nil, fmt.Errorf("--%s %s: %w; another program, or another floe, may have that address", flag, at, err)
+	}
+	return l, nil
+}
+
+// listenBoth opens tcp and udp on the same port.
+func listenBoth(flag, at string) (net.Listener, net.PacketConn, error) {
+	for tries := 0; ; tries++ {
+		l, err := listen(flag, at)
+		if err != nil {
+			return nil, nil, err
+		}
+		p, err := net.ListenPacket(network("udp", at), l.Addr().String())
+		if err == nil {
+			return l, p, nil
+		}
+		_ = l.Close() // err is the one to tell
+		if _, port, _ := net.SplitHostPort(at); port != "0" || tries > 20 {
+			return nil, nil, fmt.Errorf("--%s %s: %w; another program, or another floe, may have that address", flag, at, err)
+		}
+	}
+}
+
+// endpoint is what Ice clients are told about a listener.
+func endpoint(kind proto.EndpointType, host string, port int) string {
+	e := proto.Endpoint{Type: kind, Host: host, Port: int32(port), Timeout: proto.DefaultTimeout}
+	if kind == proto.EndpointWS || kind == proto.EndpointWSS {
+		e.Resource = "/"
+	}
+	return e.String()
+}
+
+// published returns host and port others are told for a bound address; flag
+// names where the override comes from.
+func published(bound net.Addr, advertised, flag, override string) (host string, port int, err error) {
+	ap, err := netip.ParseAddrPort(bound.String())
+	if err != nil {
+		return "", 0, err
+	}
+	host, port = ap.Addr().Unmap().String(), int(ap.Port())
+	if ap.Addr().IsUnspecified() || advertised != "" {
+		host = advertised
+	}
+	if override == "" {
+		return host, port, nil
+	}
+	h, p, err := net.SplitHostPort(override)
+	if err != nil {
+		return strings.Trim(override, "[]"), port, nil
+	}
+	n, err := strconv.ParseUint(p, 10, 16)
+	if err != nil || n == 0 {
+		return "", 0, usagef("--%s %q: the port is no number from 1 to 65535", flag, override)
+	}
+	return h, int(n), nil
+}

@@ -1,0 +1,261 @@
+package server
+
+import (
+	"context"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"floe/cluster"
+	"floe/cmd/node/internal/metrics"
+	"floe/routing/derive"
+	"floe/transport/certs"
+	"floe/transport/delivery"
+	"floe/transport/federation"
+	"floe/transport/http"
+	"floe/transport/ice"
+	"floe/transport/ice/client"
+	"floe/transport/native"
+	"floe/transport/nbi"
+	"floe/transport/rmr/manager"
+	"floe/transport/rmr/probe"
+	"floe/transport/rmr/relay"
+	"floe/transport/wire"
+)
+
+// Node is one running node: every part, in the order they are built. Each
+// part knows those above it, none below.
+type Node struct {
+	options *options
+	log     hclog.InterceptLogger
+	audit   hclog.Logger
+	started time.Time
+
+	tls        *certs.Source // nil: no certificates
+	iceTLS     *certs.Source // of Ice over ssl; nil: none
+	byPeer     byPeer
+	port       *wire.Port
+	sockets    *sockets
+	cluster    *cluster.Node
+	federation *federation.Federation
+	sender     *client.Client
+	budget     *delivery.Budget
+	hub        *delivery.Hub
+	face       *ice.Face
+	native     *native.Native
+	bridge     bridge
+	relay      *relay.Relay
+	manager    *manager.Manager
+	prober     *probe.Prober
+	nbi        *nbi.Server
+	sources    *nbi.Sources
+	oldManager derive.Config // of --nbi-config
+	http       *http.Server
+	starting   *http.Starting // serves the listeners of http from before the data is loaded
+	httpEnds   []chan error   // what serving each of them ends with
+
+	// listening is where each listener is, for people.
+	listening map[string]string
+	// leave is closed when the node left its cluster and has to end.
+	leave     chan struct{}
+	leaveOnce sync.Once
+	stopping  atomic.Bool   // the faces are being stopped
+	whole     chan struct{} // closed once events and messages are taken; see awaitState
+	leaders   atomic.Uint64 // how many this node saw come
+	// seedProblem says why the seed of routes can't be loaded; nil: it can.
+	seedProblem atomic.Pointer[string]
+	changes     *prometheus.HistogramVec
+}
+
+// New makes a node that listens and has its data, and only answers probes. On
+// error nothing is left open.
+func New(c Config) (*Node, error) {
+	o, err := readOptions(c)
+	if err != nil {
+		return nil, err
+	}
+	pacer := paceCollector(os.Getenv)
+	n := &Node{options: o, started: time.Now(), byPeer: newByPeer(), changes: newChanges(), leave: make(chan struct{}), whole: make(chan struct{}), listening: map[string]string{}}
+	n.log, n.audit = newLoggers(o)
+	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget, n.makeDelivery, n.makeIce, n.makeNative, n.makeRMR, n.makeNBI, n.makeHTTP} {
+		if err := step(); err != nil {
+			n.abandon()
+			return nil, err
+		}
+	}
+	pacer.budget.Store(n.budget)
+	n.serveReports() // of all parts, so not before they are there
+	n.announce()
+	return n, nil
+}
+
+// Log returns the node's logger.
+func (n *Node) Log() hclog.Logger { return n.log }
+
+// Info says where a node can be reached.
+type Info struct {
+	ID string
+	// Listeners maps a name to its addresses, and Plain a plaintext listener to
+	// the networks beyond this machine that may use it.
+	Listeners map[string]string
+	Plain     map[string][]string
+	// HTTP is the published address of the API, "" if it is off.
+	HTTP  string
+	HTTPS bool
+}
+
+// Info describes the node's listeners.
+func (n *Node) Info() Info {
+	return Info{n.cluster.ID(), n.listening, n.options.plainRanges(), firstOrNone(n.sockets.published["http"]), n.options.encrypted("http")}
+}
+
+// Reconfigure applies the log level, the queue limits and the snapshot threshold
+// of c to a running node. Calls must not overlap.
+func (n *Node) Reconfigure(c Config) error {
+	n.log.SetLevel(hclog.LevelFromString(c.LogLevel))
+	n.hub.SetQueue(queueLimits(c.QueueEvents, c.QueueBytes, c.QueuePolicy))
+	n.native.SetQueue(c.QueueEvents, c.QueueBytes)
+	if c.SnapshotThreshold == n.options.SnapshotThreshold {
+		return nil
+	}
+	n.options.SnapshotThreshold = c.SnapshotThreshold
+	return n.cluster.SetSnapshotThreshold(uint64(c.SnapshotThreshold))
+}
+
+// newLoggers returns the log, and that of audit lines, which no level turns off.
+func newLoggers(o *options) (log hclog.InterceptLogger, audit hclog.Logger) {
+	writing := new(sync.Mutex)
+	named := func(name string, level hclog.Level) *hclog.LoggerOptions {
+		return &hclog.LoggerOptions{Name: name, Level: level, Output: o.LogOutput, Mutex: writing, JSONFormat: o.LogFormat == "json"}
+	}
+	return hclog.NewInterceptLogger(named("floe", hclog.LevelFromString(o.LogLevel))), hclog.New(named("floe.audit", hclog.Info))
+}
+
+// abandon closes what was opened by a build that failed.
+func (n *Node) abandon() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if n.face != nil {
+		_ = n.face.Shutdown(ctx) // the build's error is the one to tell
+	}
+	if n.manager != nil {
+		n.manager.Shutdown(ctx)
+	}
+	if n.relay != nil {
+		_ = n.relay.Shutdown(ctx)
+	}
+	if n.sender != nil {
+		n.sender.Close(ctx)
+	}
+	if n.budget != nil {
+		n.budget.Close()
+	}
+	if n.cluster != nil {
+		_ = n.cluster.Close()
+	}
+	if n.starting != nil {
+		n.starting.Close()
+	}
+	if n.sockets != nil {
+		n.sockets.close()
+	}
+	if n.port != nil {
+		_ = n.port.Shutdown(ctx)
+	}
+}
+
+func (n *Node) openSockets() error {
+	host, _, err := net.SplitHostPort(n.port.Advertised())
+	if err != nil {
+		return err
+	}
+	n.sockets, err = openSockets(n.options, host, n.iceServerTLS(), newGate(n.options.AllowFrom, n.log.Named("access")), n.byPeer)
+	if err != nil {
+		return err
+	}
+	for name, at := range n.sockets.listening {
+		n.listening[name] = at
+	}
+	return nil
+}
+
+// serveProbes starts the HTTP listeners, so that a liveness probe does not kill
+// a node that is loading its data.
+func (n *Node) serveProbes() error {
+	n.starting = http.NewStarting(n.httpTLS(), n.log.Named("http"))
+	for name, serve := range map[string]func(net.Listener) error{"http": n.starting.Serve, "metrics": n.starting.ServeHealth} {
+		for _, l := range n.sockets.plain[name] {
+			end := make(chan error, 1)
+			n.httpEnds = append(n.httpEnds, end)
+			go func() { end <- serve(l) }()
+		}
+	}
+	return nil
+}
+
+func (n *Node) makeFederation() error {
+	n.federation = federation.New(federation.Config{Group: n.cluster, LinkProxy: n.linkProxy})
+	n.federation.Register(n.cluster.HandleOpen)
+	return nil
+}
+
+func (n *Node) makeHTTP() error {
+	n.http = http.New(http.Config{
+		TLS:      n.httpTLS(),
+		Group:    n.audited(),
+		Audit:    n.audit,
+		Nodes:    nodesFace{n},
+		Events:   eventsFace{n},
+		Clusters: n.federation,
+		Settings: n.options.Settings,
+		Figures:  n.hub,
+		Natives:  n.native,
+		Cluster:  clusterFace{n},
+		Apps:     appsFace{n.manager},
+		Log:      n.log.Named("http"),
+
+		EventTraces:   n.hub,
+		MessageTraces: messageTraces{n.relay}, Endpoints: n.relay,
+
+		OldManager: readOldManager,
+
+		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax,
+
+		RefuseReserved: n.options.RefuseReserved,
+		Program:        n.options.Version,
+
+		Collectors: []prometheus.Collector{metrics.NewCollector(n.figures), n.changes},
+	})
+	n.starting.Attach(n.http)
+	return nil
+}
+
+func (n *Node) makeNative() error {
+	o := n.options
+	n.native = native.New(native.Config{
+		Node:           n.cluster.ID(),
+		Group:          n.cluster,
+		Hub:            n.hub,
+		Open:           n.openEvents,
+		MessageSizeMax: o.MessageSizeMax,
+		QueueEvents:    o.QueueEvents,
+		QueueBytes:     o.QueueBytes,
+		Log:            n.log.Named("native"),
+	})
+	n.hub.Tap(n.native)
+	n.port.ServeStreams(n.serveStream)
+	return nil
+}
+
+// announce tells the others where this node's listeners are.
+func (n *Node) announce() {
+	if n.face != nil {
+		n.sockets.published["ice"] = n.face.PublishedEndpoints()
+	}
+	n.cluster.SetAddresses(n.sockets.published)
+}

@@ -1,0 +1,41 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest"
+)
+
+func TestNodeStartsFromAConfig(t *testing.T) {
+	n, err := New(Config{
+		DataDir: t.TempDir(), Bind: "127.0.0.1", Listen: map[string]string{"peer": ":0", "http": ":0"},
+		ClusterConfig: ClusterConfig{Timing: "lan"}, StopTimeout: 10 * time.Second, LogOutput: io.Discard,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		if _, err := n.Run(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+	floetest.Eventually(t, floetest.Patience, func() error {
+		resp, err := http.Post("http://"+n.Info().HTTP+"/v1/topics", "application/json", strings.NewReader(`{"name":"A"}`))
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		if n.cluster.View().Graph.Len() != 1 {
+			return errors.New(resp.Status)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,158 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"time"
+
+	"floe/cluster"
+	"floe/cluster/logstore"
+	"floe/transport/http/api"
+	"floe/transport/nbi"
+	"floe/transport/rmr/manager"
+	"floe/transport/rmr/probe"
+	"floe/transport/rmr/relay"
+)
+
+// RMRConfig configures the route manager and the message relay.
+type RMRConfig struct {
+	RMRAllow       string
+	NBIConfig      string
+	RMRPublished   string
+	RTGPublished   string
+	SeedRoutes     string
+	Probe          bool
+	RefuseReserved bool
+	RTGChunk       int
+	AppExpire      time.Duration
+}
+
+// makeRMR makes all that speaks with RMR applications: what routes their
+// messages, what gives them their tables, and what looks after endpoints.
+func (n *Node) makeRMR() error {
+	_, budget := n.budget.Memory()
+	n.relay = relay.New(relay.Config{
+		QueueMemory: budget / 4,
+		Group:       n.cluster, Publish: n.bridge.arrive, Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
+	})
+	n.bridge.send = n.relay.Send
+	timing, err := cluster.ParseTiming(n.options.Timing)
+	if err != nil {
+		return err
+	}
+	n.manager = manager.New(manager.Config{
+		Group: n.audited(), Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire, Log: n.log.Named("rtg"),
+	})
+	n.prober = probe.New(probe.Config{Group: n.cluster, Looks: n.options.Probe, Log: n.log.Named("probe")})
+	n.cluster.Handle(probe.Method, n.prober.Handle)
+	return nil
+}
+
+// isMember tells whether this node belongs to a cluster; it may have left one,
+// or been removed.
+func (n *Node) isMember() bool { return n.cluster.Identity().State == logstore.Member }
+
+// chunk is the size of a part of a table, 0 where only the largest are cut.
+func (n *Node) chunk() int {
+	if size := n.options.RTGChunk; size < 16<<20 {
+		return size
+	}
+	return 0
+}
+
+func firstOrNone(list []string) string {
+	if len(list) == 0 {
+		return ""
+	}
+	return list[0]
+}
+
+// makeNBI makes the face of the old route manager, and what asks its sources.
+func (n *Node) makeNBI() error {
+	file, err := oldManagerFile(n.options.NBIConfig)
+	if err != nil {
+		return err
+	}
+	n.oldManager = file.Config
+	urls := file.URLs
+	if at := n.sockets.published["nbi"]; len(at) > 0 && urls.Target == "" {
+		urls.Target = "http://" + at[0] + "/ric/v1/handles/xapp-handle/"
+	}
+	n.sources = nbi.NewSources(nbi.SourcesConfig{
+		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged, Log: n.log.Named("nbi"),
+	})
+	config := nbi.Config{Group: n.audited(), Ready: n.cluster.Ready, Hosts: n.options.allowedHosts(), Log: n.log.Named("nbi")}
+	if target, err := url.Parse(urls.Target); err == nil {
+		config.Hosts = append(config.Hosts, target.Hostname())
+	}
+	if urls.XApps != "" {
+		config.XApps = n.sources
+	}
+	n.nbi = nbi.New(config)
+	return nil
+}
+
+// oldManagerFile reads the configuration file of the old route manager; no
+// path is an empty one.
+func oldManagerFile(path string) (nbi.File, error) {
+	if path == "" {
+		return nbi.File{}, nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nbi.File{}, fmt.Errorf("--nbi-config: %w", err)
+	}
+	file, err := nbi.ParseFile(text)
+	if err != nil {
+		return nbi.File{}, fmt.Errorf("--nbi-config %s: %w", path, err)
+	}
+	return file, nil
+}
+
+// serveRMR serves the listeners of RMR applications.
+func (n *Node) serveRMR(serve func(func() error)) {
+	for _, l := range n.sockets.plain["rmr"] {
+		serve(func() error { return n.relay.Serve(&awaited{l, n}) })
+	}
+	for _, l := range n.sockets.plain["rmr-topics"] {
+		serve(func() error { return n.relay.ServeTopics(&awaited{l, n}) })
+	}
+	for _, l := range n.sockets.plain["rtg"] {
+		serve(func() error { return n.manager.Serve(&awaited{l, n}) })
+	}
+}
+
+// stopRMR ends them: first that nobody is sent here any more, then what is
+// under way.
+func (n *Node) stopRMR(ctx context.Context) {
+	n.manager.Shutdown(ctx)
+	if err := n.nbi.Shutdown(ctx); err != nil {
+		n.log.Warn("nbi did not end in time", "error", err)
+	}
+	if err := n.relay.Shutdown(ctx); err != nil {
+		n.log.Warn("messages were still queued", "dropped", n.relay.Stats().Total.Dropped[relay.Stopped], "error", err)
+	}
+}
+
+// runManager is manager.Run as a part of the node.
+func (n *Node) runManager(ctx context.Context) error {
+	n.manager.Run(ctx)
+	return nil
+}
+
+// appsFace knows apps, as the HTTP face wants it.
+type appsFace struct{ *manager.Manager }
+
+// Apps returns those of all nodes.
+func (f appsFace) Apps(ctx context.Context) []api.App {
+	var out []api.App
+	for _, a := range f.AllApps(ctx) {
+		out = append(out, api.App{
+			Name: a.Name, Address: a.Address, Node: a.Node, VersionSent: a.VersionSent, VersionAcked: a.VersionAcked,
+			AgeSeconds: a.AgeSeconds, Error: a.Error,
+		})
+	}
+	return out
+}

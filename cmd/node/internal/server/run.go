@@ -1,0 +1,191 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+)
+
+// part is one thing that runs until its context ends.
+type part struct {
+	name string
+	run  func(ctx context.Context) error
+	stop context.CancelFunc
+	done chan struct{}
+}
+
+// Run runs the node until ctx ends, the node leaves, or a part fails. It
+// returns how many events were left undelivered.
+func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
+	failed := make(chan error, 16)
+	core := n.startPart(failed, "cluster", n.cluster.Run)
+	secrets := n.startPart(failed, "tls", n.runTLS)
+	hub := n.startPart(failed, "delivery", n.hub.Run)
+	exchange := n.startPart(failed, "native", n.native.Run)
+	leaders := n.startPart(failed, "leaders", n.countLeaders)
+	seed := n.startPart(failed, "seed", n.seedRoutes)
+	manager := n.startPart(failed, "rtg", n.runManager)
+	prober := n.startPart(failed, "probe", n.prober.Run)
+	sources := n.startPart(failed, "nbi", n.runSources)
+	state := n.startPart(failed, "state", n.awaitState)
+	var faces sync.WaitGroup
+	n.serveFaces(&faces, failed)
+
+	select {
+	case <-ctx.Done():
+		n.log.Info("stopping")
+	case <-n.leave:
+		n.log.Info("stopping, as the node left its cluster")
+	case err = <-failed:
+		n.log.Error("stopping, as a part of the node failed") // how is said at the end, once
+	}
+
+	// The reverse of the start: nothing new comes in, what is queued goes
+	// out, and only then the group is left and the data closed.
+	timeout := n.options.StopTimeout
+	limit, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	dropped := n.native.Stats().Dropped
+	state.end()
+	n.stopFaces(limit)
+	faces.Wait()
+	left = n.finishDelivery(limit)
+	left.Events += int(n.native.Stats().Dropped - dropped)
+	sources.end()
+	prober.end()
+	manager.end()
+	exchange.end()
+	hub.end()
+	seed.end()
+	leaders.end()
+	secrets.end()
+	deadline, _ := limit.Deadline()
+	n.cluster.StopBy(deadline)
+	core.end()
+	if shut := n.port.Shutdown(limit); shut != nil {
+		n.log.Warn("the peer port did not end in time", "error", shut)
+	}
+	return left, errors.Join(err, firstError(failed, err))
+}
+
+// firstError is what a part said while it was being stopped.
+func firstError(failed chan error, already error) error {
+	select {
+	case err := <-failed:
+		if already == nil {
+			return err
+		}
+	default:
+	}
+	return nil
+}
+
+func (n *Node) startPart(failed chan<- error, name string, run func(context.Context) error) *part {
+	p := &part{name: name, run: run, done: make(chan struct{})}
+	ctx, cancel := context.WithCancel(context.Background())
+	p.stop = cancel
+	go func() {
+		defer close(p.done)
+		if err := run(ctx); err != nil {
+			failed <- err
+		}
+	}()
+	return p
+}
+
+func (p *part) end() {
+	p.stop()
+	<-p.done
+}
+
+// awaitState has events and messages taken once this node's state is whole. Before
+// that they would miss the latest subscribers and routes.
+func (n *Node) awaitState(ctx context.Context) error {
+	defer close(n.whole)
+	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
+		n.log.Warn("events and messages go by this node's own copy of the state, which may lack the last changes before its start", "why", err)
+	}
+	if ctx.Err() == nil {
+		n.hub.Resume()
+	}
+	return nil
+}
+
+// serveFaces serves every listener; those for events, messages and tables once the
+// state is whole (see awaited).
+func (n *Node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
+	serve := func(f func() error) {
+		wg.Go(func() {
+			if err := f(); err != nil && !n.stopping.Load() {
+				failed <- err
+			}
+		})
+	}
+	for _, l := range n.sockets.ice {
+		serve(func() error { return n.face.Serve(&awaited{l.Listener, n}, l.transport) })
+	}
+	for _, p := range n.sockets.packets {
+		serve(func() error {
+			<-n.whole
+			return n.face.ServePacket(p)
+		})
+	}
+	n.starting.Release()
+	for _, end := range n.httpEnds {
+		serve(func() error { return <-end })
+	}
+	n.serveRMR(serve)
+	for _, l := range n.sockets.plain["nbi"] {
+		serve(func() error { return n.nbi.Serve(l) })
+	}
+}
+
+// awaited is a listener whose connections wait until the node's state is whole.
+// For as long as it is outside of a cluster they are closed at once, so that
+// their clients go on to the endpoints of other nodes.
+type awaited struct {
+	net.Listener
+	node *Node
+}
+
+// Accept is that of net.Listener.
+func (a *awaited) Accept() (net.Conn, error) {
+	for {
+		c, err := a.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if !a.node.cluster.Outside() {
+			<-a.node.whole
+			return c, nil
+		}
+		_ = c.Close() // never used
+	}
+}
+
+// stopFaces ends all listeners, within half of the time there is: a client
+// that stands still must not take it from those that are owed events.
+func (n *Node) stopFaces(ctx context.Context) {
+	n.stopping.Store(true) // a face that is asked to serve only now refuses, which is no failure
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	defer cancel()
+	var all sync.WaitGroup
+	all.Go(func() { n.stopRMR(ctx) })
+	all.Go(func() {
+		if err := n.http.Shutdown(ctx); err != nil {
+			n.log.Warn("http did not end in time", "error", err)
+		}
+	})
+	all.Go(func() {
+		if err := n.face.Shutdown(ctx); err != nil {
+			n.log.Warn("ice did not end in time", "error", err)
+		}
+	})
+	all.Wait()
+}
+
+// left has the node end after it left its cluster.
+func (n *Node) leftCluster() { n.leaveOnce.Do(func() { close(n.leave) }) }

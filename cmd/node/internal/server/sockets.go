@@ -1,0 +1,239 @@
+package server
+
+import (
+	"crypto/tls"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
+	"floe/transport/rmr/relay"
+)
+
+// sockets are the listeners of the faces.
+type sockets struct {
+	gate    *gate
+	byPeer  byPeer
+	ice     []iceSocket
+	packets []net.PacketConn
+	// plain maps the name of a listener that carries no Ice to its sockets.
+	plain map[string][]net.Listener
+	// listening maps a listener's name to where it is, for people, and
+	// published to what others are told.
+	listening map[string]string
+	published map[string][]string
+}
+
+type iceSocket struct {
+	net.Listener
+	transport server.Transport
+}
+
+// iceKinds are the listeners that carry Ice.
+var iceKinds = []struct {
+	name      string
+	kind      proto.EndpointType
+	transport server.Transport
+	secure    bool
+}{
+	{"ice", proto.EndpointTCP, server.Transport{Name: "tcp"}, false},
+	{"ice-ssl", proto.EndpointSSL, server.Transport{Name: "ssl"}, true},
+	{"ice-ws", proto.EndpointWS, server.Transport{Name: "ws", WebSocket: true}, false},
+	{"ice-wss", proto.EndpointWSS, server.Transport{Name: "wss", WebSocket: true}, true},
+}
+
+// openSockets opens all listeners. host is what others are told of those
+// that listen everywhere, secure how ssl is spoken, gate who may use those in
+// the clear, and byPeer counts who does.
+func openSockets(o *options, host string, secure *tls.Config, gate *gate, byPeer byPeer) (*sockets, error) {
+	s := &sockets{gate: gate, byPeer: byPeer, plain: map[string][]net.Listener{}, listening: map[string]string{}, published: map[string][]string{}}
+	if err := s.openAll(o, host, secure); err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *sockets) openAll(o *options, host string, secure *tls.Config) error {
+	for _, k := range iceKinds {
+		transport := k.transport
+		if k.secure {
+			transport.TLS = secure
+		}
+		for _, at := range o.at[k.name] {
+			if err := s.openIce(o, k.name, at, host, k.kind, transport); err != nil {
+				return err
+			}
+		}
+	}
+	for _, name := range plainKinds {
+		for _, at := range o.at[name] {
+			if err := s.openPlain(o, name, at, host); err != nil {
+				return err
+			}
+		}
+	}
+	return s.override(o)
+}
+
+// plainKinds are the listeners that carry no Ice.
+var plainKinds = []string{"http", "metrics", "rmr", "rmr-topics", "rtg", "nbi"}
+
+// openPlain opens one of them.
+func (s *sockets) openPlain(o *options, name, at, host string) error {
+	l, err := listen(name, at)
+	if err != nil {
+		return err
+	}
+	s.note(name, l.Addr().String())
+	flag, override := publishedAs(o, name)
+	told, port, err := published(l.Addr(), advertisedFor(l.Addr(), host, o), flag, override)
+	if err != nil {
+		return err
+	}
+	s.published[name] = append(s.published[name], net.JoinHostPort(told, strconv.Itoa(port)))
+	if name == "rmr" || name == "rmr-topics" {
+		s.publishBound(name, l.Addr())
+	}
+	if name != "http" {
+		l = s.gate.listener(name, l)
+	}
+	s.plain[name] = append(s.plain[name], s.byPeer[name].Listener(l))
+	return nil
+}
+
+// publishBound tells other nodes where a listener for messages is, beside what
+// programs are told: they must not forward there, whatever a route calls it.
+func (s *sockets) publishBound(name string, at net.Addr) {
+	for _, address := range boundAt(at) {
+		if !slices.Contains(s.published[name], address) {
+			s.published[relay.BoundListener] = append(s.published[relay.BoundListener], address)
+		}
+	}
+}
+
+// boundAt returns the address of a listener and, if it listens everywhere, those
+// by which other machines reach it.
+func boundAt(at net.Addr) []string {
+	bound, err := netip.ParseAddrPort(at.String())
+	if err != nil || !bound.Addr().IsUnspecified() {
+		return []string{at.String()}
+	}
+	out := []string{at.String()}
+	all, _ := net.InterfaceAddrs() // none: it is known here at least
+	for _, a := range all {
+		p, err := netip.ParsePrefix(a.String())
+		if err != nil {
+			continue
+		}
+		ip := p.Addr().Unmap()
+		if !ip.IsLoopback() && !ip.IsLinkLocalUnicast() && (ip.Is4() || bound.Addr().Is6()) {
+			out = append(out, netip.AddrPortFrom(ip, bound.Port()).String())
+		}
+	}
+	return out
+}
+
+// publishedAs returns what a person wants others to be told of a listener,
+// and the flag that says so.
+func publishedAs(o *options, name string) (flag, text string) {
+	switch name {
+	case "rmr":
+		return "rmr-published", o.RMRPublished
+	case "rmr-topics": // the same host, but the port is that of --rmr
+		text = o.RMRPublished
+		if host, _, err := net.SplitHostPort(text); err == nil {
+			text = host
+		}
+		return "rmr-published", text
+	case "rtg":
+		return "rtg-published", o.RTGPublished
+	}
+	return "", ""
+}
+
+func (s *sockets) openIce(o *options, name, at, host string, kind proto.EndpointType, t server.Transport) error {
+	var packets net.PacketConn
+	l, err := net.Listener(nil), error(nil)
+	if kind == proto.EndpointTCP {
+		l, packets, err = listenBoth(name, at)
+	} else {
+		l, err = listen(name, at)
+	}
+	if err != nil {
+		return err
+	}
+	s.note(name, l.Addr().String())
+	told, port, err := published(l.Addr(), advertisedFor(l.Addr(), host, o), "ice-published", plainHost(o.IcePublished))
+	if err != nil {
+		return err
+	}
+	s.published["ice"] = append(s.published["ice"], endpoint(kind, told, port))
+	if kind != proto.EndpointSSL && kind != proto.EndpointWSS {
+		l = s.gate.listener(t.Name, l)
+	}
+	s.ice = append(s.ice, iceSocket{s.byPeer[t.Name].Listener(l), t})
+	if packets != nil {
+		s.packets = append(s.packets, s.gate.packets("udp", packets))
+		s.published["ice"] = append(s.published["ice"], endpoint(proto.EndpointUDP, told, port))
+	}
+	return nil
+}
+
+// override takes Ice endpoints from --ice-published where it holds some.
+func (s *sockets) override(o *options) error {
+	text := o.IcePublished
+	if !strings.Contains(text, " -") {
+		return nil
+	}
+	endpoints, err := proto.ParseEndpoints(text)
+	if err != nil {
+		return usagef("--ice-published: %v", err)
+	}
+	s.published["ice"] = nil
+	for i := range endpoints {
+		s.published["ice"] = append(s.published["ice"], endpoints[i].String())
+	}
+	return nil
+}
+
+func plainHost(text string) string {
+	if strings.Contains(text, " -") {
+		return ""
+	}
+	return text
+}
+
+// advertisedFor is the host others are told in place of the bound one, "" to
+// tell them the bound one.
+func advertisedFor(bound net.Addr, host string, o *options) string {
+	if o.Advertise != "" {
+		return o.Advertise
+	}
+	if h, _, err := net.SplitHostPort(bound.String()); err == nil && net.ParseIP(h).IsUnspecified() {
+		return host
+	}
+	return ""
+}
+
+func (s *sockets) note(name, at string) {
+	s.listening[name] = strings.TrimSpace(s.listening[name] + " " + at)
+}
+
+// close closes what nobody serves.
+func (s *sockets) close() {
+	for _, l := range s.ice {
+		_ = l.Close() // never used
+	}
+	for _, p := range s.packets {
+		_ = p.Close()
+	}
+	for _, list := range s.plain {
+		for _, l := range list {
+			_ = l.Close()
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/federation"
+	"floe/transport/ice/client"
+	"floe/transport/ice/proto"
+	"floe/transport/native"
+	"floe/transport/wire"
+)
+
+// DeliveryConfig configures queues and the delivery of events.
+type DeliveryConfig struct {
+	FlushInterval   time.Duration
+	DiscardInterval time.Duration
+	SendTimeout     time.Duration
+	QueueMemory     int
+	SpoolDir        string
+	SpoolBytes      int
+	QueueEvents     int
+	QueueBytes      int
+	QueuePolicy     string
+	MessageSizeMax  int
+}
+
+// makeDelivery makes the hub and the client that sends for it.
+func (n *Node) makeDelivery() error {
+	o := n.options
+	locator, err := locatorProxy(o)
+	if err != nil {
+		return err
+	}
+	n.sender = client.New(client.Config{
+		Log: n.log.Named("delivery"), TLS: n.iceClientTLS(), Locator: locator, Clusters: farTopics{n.federation},
+		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat,
+		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
+		MessageSizeMax: o.MessageSizeMax,
+	})
+	n.hub = delivery.New(delivery.Config{
+		Group: n.cluster, Opener: n.sender, Confirm: n.confirm, Messages: n.bridge.leave, Log: n.log.Named("delivery"),
+		Budget:   n.budget,
+		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
+		Interval: o.DiscardInterval,
+	})
+	n.bridge.deliver, n.bridge.limit = n.hub.DeliverMessage, o.MessageSizeMax
+	n.cluster.Handle(reachMethod, func(ctx context.Context, _ string, proxy []byte) ([]byte, error) {
+		return json.Marshal(n.sender.Probe(ctx, proxy))
+	})
+	return nil
+}
+
+func queueLimits(events, bytes int, policy string) delivery.Limits {
+	l := delivery.Limits{Events: events, Bytes: bytes, Policy: delivery.DropOldest}
+	if policy == "remove-subscriber" {
+		l.Policy = delivery.RemoveSubscriber
+	}
+	return l
+}
+
+// reachMethod asks another node whether it can reach what a proxy names.
+const reachMethod = "delivery.reach"
+
+// confirm asks the other voters, all at once; the first answer counts.
+func (n *Node) confirm(ctx context.Context, proxy []byte) (reachable, asked bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan *bool)
+	waiting := 0
+	for _, s := range n.cluster.View().Servers {
+		if !s.Voter || s.ID == n.cluster.ID() {
+			continue
+		}
+		waiting++
+		go func() { answers <- n.askReach(ctx, s.ID, proxy) }()
+	}
+	for ; waiting > 0; waiting-- {
+		if answer := <-answers; answer != nil && !asked {
+			reachable, asked = *answer, true
+			cancel() // the others end, and are waited for
+		}
+	}
+	return reachable, asked
+}
+
+// askReach asks one node, nil where it gives no answer.
+func (n *Node) askReach(ctx context.Context, id string, proxy []byte) *bool {
+	answer, err := n.cluster.Call(ctx, id, reachMethod, proxy)
+	var reachable bool
+	if err != nil || json.Unmarshal(answer, &reachable) != nil {
+		return nil
+	}
+	return &reachable
+}
+
+// farTopics finds the link proxies of topics of other floe clusters.
+type farTopics struct{ *federation.Federation }
+
+// LinkProxy asks the other cluster.
+func (f farTopics) LinkProxy(ctx context.Context, clusterID string, id topics.ID) (proto.Proxy, error) {
+	b, err := f.Federation.LinkProxy(ctx, clusterID, id)
+	if errors.Is(err, federation.ErrNoTopic) {
+		return proto.Proxy{}, fmt.Errorf("%w: %w", client.ErrGone, err)
+	}
+	if err != nil {
+		return proto.Proxy{}, err
+	}
+	d := proto.NewDecoder(b, proto.Encoding11)
+	p := d.Proxy()
+	return p, d.Err()
+}
+
+// linkProxy is the proxy that takes events for one of our topics: its link
+// object on every node.
+func (n *Node) linkProxy(t *topics.Topic) []byte {
+	v := n.cluster.View()
+	p := proto.NewProxy(proto.Identity{Name: t.Name + ".link", Category: v.Graph.Instance()})
+	for _, m := range v.Members {
+		for _, text := range m.Addresses["ice"] {
+			endpoints, err := proto.ParseEndpoints(text)
+			if err != nil {
+				continue // of a newer program
+			}
+			for _, e := range endpoints {
+				if e.Type != proto.EndpointUDP {
+					p.Endpoints = append(p.Endpoints, e)
+				}
+			}
+		}
+	}
+	return proto.AppendProxy(nil, &p, proto.Encoding11)
+}
+
+// eventStream is the name of the streams of native events.
+const eventStream = "native.events"
+
+// hello says who opens a stream, and to whom; older programs leave that out.
+type hello struct {
+	Node    string `json:"node"`
+	Cluster string `json:"cluster"`
+	To      string `json:"to,omitempty"`
+}
+
+func helloBytes(node, clusterID, to string) []byte {
+	b, err := json.Marshal(hello{node, clusterID, to})
+	if err != nil {
+		return nil // never: strings
+	}
+	return b
+}
+
+// serveStream takes the streams other nodes open.
+func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
+	var h hello
+	err := json.Unmarshal(s.Hello(), &h)
+	switch {
+	case err != nil || s.Name() != eventStream:
+		err = fmt.Errorf("no streams of name %q here", s.Name())
+	case claims(s, h.Node) != nil:
+		err = claims(s, h.Node)
+	case h.To != "" && h.To != n.cluster.ID(): // this one has its address now
+		err = fmt.Errorf("this is node %s, not %s", n.cluster.ID(), h.To)
+	case h.Cluster != n.cluster.Identity().ClusterID:
+		err = fmt.Errorf("this is cluster %s, not %s", n.cluster.Identity().ClusterID, h.Cluster)
+	default:
+		err = n.native.Serve(ctx, h.Node, s)
+	}
+	n.log.Debug("event stream ended", "node", h.Node, "error", err)
+	_ = s.CloseWithError(err) // the stream is over either way
+}
+
+var errNoAddress = errors.New("no address is known of that node")
+
+// openEvents opens a stream of native events to another node.
+func (n *Node) openEvents(ctx context.Context, id string) (native.Stream, error) {
+	address, ok := n.cluster.PeerAddress(id)
+	if !ok {
+		return nil, fmt.Errorf("node %s: %w", id, errNoAddress)
+	}
+	return n.port.Client().OpenStream(ctx, address, eventStream, helloBytes(n.cluster.ID(), n.cluster.Identity().ClusterID, id))
+}
