@@ -328,7 +328,7 @@ func cmdWaitFor(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: waitfor NAME N")
 	}
-	await(ts, func() bool { return strings.Contains(scrape(ts, args[0]), "\nfloe_native_topics "+args[1]+"\n") })
+	await(ts, func() bool { return strings.Contains(metricsText(ts, args[0]), "\nfloe_native_topics "+args[1]+"\n") })
 }
 
 // cmdHeard: heard AT NAME TOPIC waits until node AT knows that programs listen to a topic at node NAME.
@@ -345,7 +345,7 @@ func cmdVoters(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: voters NAME N")
 	}
-	await(ts, func() bool { return strings.Contains(scrape(ts, args[0]), "\nfloe_voters "+args[1]+"\n") })
+	await(ts, func() bool { return strings.Contains(metricsText(ts, args[0]), "\nfloe_voters "+args[1]+"\n") })
 }
 
 // cmdLeaderless: leaderless NAME waits until a node knows of no leader.
@@ -362,7 +362,7 @@ func cmdRoutes(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: routes NAME N")
 	}
-	await(ts, func() bool { return strings.Contains(scrape(ts, args[0]), "\nfloe_routes "+args[1]+"\n") })
+	await(ts, func() bool { return strings.Contains(metricsText(ts, args[0]), "\nfloe_routes "+args[1]+"\n") })
 }
 
 // cmdIndex: index NAME VAR sets VAR to the index a node's copy stands at.
@@ -370,7 +370,7 @@ func cmdIndex(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: index NAME VAR")
 	}
-	m := regexp.MustCompile(`\nfloe_applied_index (\d+)\n`).FindStringSubmatch(scrape(ts, args[0]))
+	m := regexp.MustCompile(`\nfloe_applied_index (\d+)\n`).FindStringSubmatch(metricsText(ts, args[0]))
 	if m == nil {
 		ts.Fatalf("node %s has no index", args[0])
 	}
@@ -405,8 +405,8 @@ func cmdEnded(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// scrape returns a node's metrics.
-func scrape(ts *testscript.TestScript, name string) string {
+// metricsText returns a node's metrics.
+func metricsText(ts *testscript.TestScript, name string) string {
 	return body(ts, "http://"+ts.Getenv(name+"_METRICS")+"/metrics")
 }
 
