@@ -139,9 +139,9 @@ func TestMessagesReachTopics(t *testing.T) {
 	beyond.next("the last") // and is the first that did
 	texts = append(texts, "by floe", "for both", "for both by floe", "the last")
 	var heard []string
-	for i, e := range ice.WaitEvents(len(texts)) {
+	for _, e := range ice.WaitEvents(len(texts)) { // events through different nodes arrive in any order
 		heard = append(heard, e.Text)
-		if i < 3 && fmt.Sprint(e.Context) != fmt.Sprint(want) {
+		if strings.HasPrefix(e.Text, "by ") && fmt.Sprint(e.Context) != fmt.Sprint(want) {
 			t.Errorf("Ice subscriber: context %v, want %v", e.Context, want)
 		}
 	}
