@@ -41,7 +41,7 @@ func (s *Server) Handler() http.Handler {
 	}))
 	calls := guard.Handler(s.guarded(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		good(r)
+		httpguard.Served(r)
 		calls.ServeHTTP(w, r)
 	})
 }

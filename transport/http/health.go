@@ -3,6 +3,8 @@ package http
 import (
 	"fmt"
 	"net/http"
+
+	"floe/transport/internal/httpguard"
 )
 
 // healthHandler answers what monitors ask, and nothing else.
@@ -11,7 +13,7 @@ func (s *Server) healthHandler() http.Handler {
 	s.health(mux)
 	mux.HandleFunc("/", s.nowhere)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		good(r)
+		httpguard.Served(r)
 		mux.ServeHTTP(w, r)
 	})
 }

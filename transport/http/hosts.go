@@ -12,7 +12,7 @@ import (
 func (s *Server) knownHosts(next http.Handler, authenticated func() bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := httpguard.CheckHost(r, s.config.Hosts); err != nil && !authenticated() {
-			good(r)
+			httpguard.Served(r)
 			s.fail(w, r, refuse(api.Forbidden, err.Error()))
 			return
 		}

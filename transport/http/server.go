@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log"
 	"net"
 	"net/http"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/internal/httpguard"
+	"floe/transport/internal/listen"
 	"floe/transport/routeload"
 )
 
@@ -171,7 +171,7 @@ type Server struct {
 	log      hclog.Logger
 	server   *http.Server
 	looks    *http.Server // of ServeHealth
-	conns    *conns
+	conns    *listen.Gate
 	refused  refusals
 	failures *failures
 	metrics  http.Handler
@@ -190,7 +190,7 @@ func New(config Config) *Server {
 	if s.log == nil {
 		s.log = hclog.NewNullLogger()
 	}
-	s.conns, s.failures, s.metrics = &conns{log: s.log}, newFailures(), s.newMetrics()
+	s.conns, s.failures, s.metrics = listen.NewGate(MaxConns, listen.PerAddress, s.log, "listener", "http"), newFailures(), s.newMetrics()
 	s.streams, s.stop = context.WithCancel(context.Background())
 	s.server = s.newServer(s.knownHosts(s.Handler(), func() bool { return config.Group.View().HasRights() }))
 	s.looks = s.newServer(s.knownHosts(s.healthHandler(), func() bool { return false }))
@@ -201,27 +201,23 @@ func New(config Config) *Server {
 func (s *Server) newServer(h http.Handler) *http.Server {
 	only1 := &http.Protocols{}
 	only1.SetHTTP1(true)
-	return &http.Server{
+	return httpguard.Track(&http.Server{
 		Handler:           h,
 		Protocols:         only1,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       bodyTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
-		BaseContext:       httpguard.ListenerContext,
-		ConnContext:       s.conns.known,
-		ConnState:         s.conns.changed,
-		ErrorLog:          log.New(logLines{s.log}, "", 0),
-	}
+	}, s.log)
 }
 
 // Serve serves a listener until Shutdown, and then returns nil.
 func (s *Server) Serve(l net.Listener) error {
 	var err error
 	if s.config.TLS != nil {
-		err = s.server.ServeTLS(&bounded{Listener: l, conns: s.conns, tls: true}, "", "")
+		err = s.server.ServeTLS(httpguard.Listener{Listener: l, Gate: s.conns, TLS: true}, "", "")
 	} else {
-		err = s.server.Serve(&bounded{Listener: l, conns: s.conns})
+		err = s.server.Serve(httpguard.Listener{Listener: l, Gate: s.conns})
 	}
 	if !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("http listener %s: %w", l.Addr(), err)
@@ -232,7 +228,7 @@ func (s *Server) Serve(l net.Listener) error {
 // ServeHealth serves /healthz, /readyz and /metrics alone, in the clear,
 // until Shutdown, and then returns nil.
 func (s *Server) ServeHealth(l net.Listener) error {
-	if err := s.looks.Serve(&bounded{Listener: l, conns: s.conns}); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.looks.Serve(httpguard.Listener{Listener: l, Gate: s.conns}); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("metrics listener %s: %w", l.Addr(), err)
 	}
 	return nil
@@ -248,13 +244,4 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return fmt.Errorf("http: calls were still running: %w", err)
 	}
 	return nil
-}
-
-// logLines writes what net/http wants to say as debug lines: it is about
-// single connections.
-type logLines struct{ log hclog.Logger }
-
-func (l logLines) Write(b []byte) (int, error) {
-	l.log.Debug("http", "message", string(b[:max(0, len(b)-1)]))
-	return len(b), nil
 }

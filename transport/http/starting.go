@@ -6,6 +6,9 @@ import (
 	"net/http"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/internal/httpguard"
+	"floe/transport/internal/listen"
 )
 
 // Starting serves a node's HTTP listeners from before its [Server] exists, so
@@ -19,7 +22,7 @@ type Starting struct {
 
 // NewStarting takes the TLS configuration and the logger of the later [Config].
 func NewStarting(config *tls.Config, log hclog.Logger) *Starting {
-	front := &Server{config: Config{TLS: config}, log: log, conns: &conns{log: log}}
+	front := &Server{config: Config{TLS: config}, log: log, conns: listen.NewGate(MaxConns, listen.PerAddress, log, "listener", "http")}
 	s := &Starting{front: front, released: make(chan struct{})}
 	front.server, front.looks = front.newServer(s.before(&s.api)), front.newServer(s.before(&s.looks))
 	front.server.TLSConfig = config
@@ -67,7 +70,7 @@ func (s *Starting) before(next *http.Handler) http.Handler {
 		case <-s.released:
 			(*next).ServeHTTP(w, r)
 		default:
-			good(r)
+			httpguard.Served(r)
 			loading.ServeHTTP(w, r)
 		}
 	})

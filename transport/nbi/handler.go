@@ -44,14 +44,15 @@ func (s *Server) Handler() http.Handler {
 		verb, path, _ := strings.Cut(pattern, " ")
 		mux.Handle(verb+" "+base+path, s.serve(c))
 	}
-	return good(s.knownHosts(withoutSlash(named(mux))))
+	return s.knownHosts(withoutSlash(named(mux)))
 }
 
 // knownHosts refuses requests for foreign host names.
 func (s *Server) knownHosts(next http.Handler) http.Handler {
 	return s.serve(func(w http.ResponseWriter, r *http.Request) error {
+		httpguard.Served(r)
 		if err := httpguard.CheckHost(r, s.config.Hosts); err != nil {
-			s.complain("call refused", "from", r.RemoteAddr, "reason", err)
+			s.conns.Warn("call refused", "from", r.RemoteAddr, "reason", err)
 			return refusef(http.StatusForbidden, "%v", err)
 		}
 		next.ServeHTTP(w, r)
@@ -111,7 +112,7 @@ func (s *Server) serve(c call) http.Handler {
 		if wire.status < http.StatusInternalServerError {
 			s.bad.Add(1)
 			if wire.status == http.StatusRequestEntityTooLarge {
-				s.complain("call refused, it is over a limit", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "reason", wire.text)
+				s.conns.Warn("call refused, it is over a limit", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "reason", wire.text)
 			}
 			s.log.Debug("call refused", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "status", wire.status, "reason", wire.text)
 		} else if s.failed.Add(1); wire.status != http.StatusServiceUnavailable || r.Method != http.MethodGet {

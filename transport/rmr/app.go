@@ -1,17 +1,18 @@
 package rmr
 
 import (
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
+
+	"floe/transport/internal/listen"
 )
 
 // App is one RMR application. Its methods may be called by several
 // goroutines at once.
 type App struct {
 	cfg    Config
+	gate   *listen.Gate
 	queue  chan *Received
 	queued atomic.Int64 // bytes in queue
 	closed chan struct{}
@@ -22,7 +23,6 @@ type App struct {
 	mu       sync.Mutex
 	isClosed bool
 	conns    map[*conn]struct{}
-	accepted int
 	peers    map[string]*peer
 	calls    map[[32]byte]chan *Received
 }
@@ -47,6 +47,7 @@ func New(cfg Config) *App {
 		peers:  map[string]*peer{},
 		calls:  map[[32]byte]chan *Received{},
 	}
+	a.gate = listen.NewGate(a.cfg.Conns, listen.PerAddress, a.cfg.Log)
 	a.queue = make(chan *Received, a.cfg.Queue)
 	if a.cfg.Listener != nil {
 		a.wg.Go(a.accept)
@@ -56,7 +57,7 @@ func New(cfg Config) *App {
 
 // Stats returns the counters.
 func (a *App) Stats() Stats {
-	return Stats{a.received.Load(), a.dropped.Load(), a.refused.Load(), a.late.Load()}
+	return Stats{a.received.Load(), a.dropped.Load(), a.refused.Load() + a.gate.Stats().Refused, a.late.Load()}
 }
 
 // Close closes the listener and all connections, and returns when everything
@@ -77,43 +78,19 @@ func (a *App) Close() {
 	a.wg.Wait()
 }
 
-// acceptPause is how long accepting rests after an error, such as one about
-// too many open files.
-const acceptPause = 50 * time.Millisecond
-
 func (a *App) accept() {
-	for {
-		nc, err := a.cfg.Listener.Accept()
-		if err == nil {
-			a.take(&conn{nc: nc, lock: make(chan struct{}, 1)})
-			continue
-		}
-		if errors.Is(err, net.ErrClosed) {
-			return
-		}
-		a.cfg.Log.Warn("can't accept a connection", "error", err)
-		select {
-		case <-time.After(acceptPause):
-		case <-a.closed:
-			return
-		}
-	}
+	_ = a.gate.Serve(a.closed, a.cfg.Listener.Accept, func(nc net.Conn) { // fails only once the listener is closed
+		a.take(&conn{nc: nc, lock: make(chan struct{}, 1)})
+	})
 }
 
-// take begins to read a connection, or closes it if it is one too many.
+// take begins to read a connection, or closes it if the app is closed.
 func (a *App) take(c *conn) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	incoming := c.endpoint == ""
-	if full := incoming && a.accepted >= a.cfg.Conns; full || a.isClosed {
-		if full {
-			a.refused.Add(1)
-		}
+	if a.isClosed {
 		_ = c.nc.Close()
 		return false
-	}
-	if incoming {
-		a.accepted++
 	}
 	c.keepAlive()
 	a.conns[c] = struct{}{}
@@ -131,7 +108,7 @@ func (a *App) drop(c *conn) {
 	}
 	delete(a.conns, c)
 	if c.endpoint == "" {
-		a.accepted--
+		a.gate.Release(c.nc)
 	} else if p := a.peers[c.endpoint]; p != nil && p.conn == c {
 		delete(a.peers, c.endpoint)
 	}

@@ -178,7 +178,7 @@ func TestTooManyConnections(t *testing.T) {
 	eventually(t, "there is room again", func() bool {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		return b.accepted == 1
+		return b.gate.Stats().Open == 1
 	})
 	write(t, raw(t, to), frame(t, text(1, "")))
 	receive(t, b)

@@ -5,62 +5,24 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"os"
 	"syscall"
 	"time"
 )
 
-// acceptPause and acceptPauseMax bound the wait after a failed accept.
-const (
-	acceptPause    = 5 * time.Millisecond
-	acceptPauseMax = time.Second
-)
-
-// accept takes connections from next until Shutdown. Failures, such as EMFILE,
-// are waited out.
+// accept takes connections from next until Shutdown.
 func (p *Port) accept(next func() (*net.TCPConn, error)) {
-	pause := acceptPause
-	for {
-		tcp, err := next()
-		if err == nil {
-			pause = acceptPause
-			p.admit(tcp)
-			continue
+	var last *net.TCPConn
+	counted := func() (_ net.Conn, err error) {
+		if last, err = next(); err != nil || p.cfg.Count == nil {
+			return last, err
 		}
-		if errors.Is(err, net.ErrClosed) {
-			return
-		}
-		p.limits.acceptErrors.Add(1)
-		p.complaints.warn("accept failed, trying again", "error", err, "pause", pause)
-		select {
-		case <-p.draining.Done():
-			return
-		case <-time.After(pause):
-			pause = min(2*pause, acceptPauseMax)
-		}
+		return p.cfg.Count(last), nil
 	}
-}
-
-// admit has the connection counted, checks the limits and starts the connection's goroutine.
-func (p *Port) admit(tcp *net.TCPConn) {
-	nc, ip := net.Conn(tcp), clientIP(tcp)
-	if p.cfg.Count != nil {
-		nc = p.cfg.Count(tcp)
-	}
-	if refusal := p.limits.take(ip); refusal != "" {
-		_ = nc.Close() // never used
-		p.complaints.warn("connection refused", "peer", tcp.RemoteAddr(), "reason", refusal)
-		return
-	}
-	p.wg.Go(func() { p.open(nc, tcp, func() { p.limits.give(ip) }) })
-}
-
-func clientIP(c net.Conn) netip.Addr {
-	if a, ok := c.RemoteAddr().(*net.TCPAddr); ok {
-		return a.AddrPort().Addr().Unmap().WithZone("")
-	}
-	return netip.Addr{}
+	_ = p.gate.Serve(p.draining.Done(), counted, func(nc net.Conn) { // fails only at Shutdown
+		tcp := last
+		p.wg.Go(func() { p.open(nc, tcp, func() { p.gate.Release(nc) }) })
+	})
 }
 
 // open reads the preamble and hands the connection, which runs on tcp, to its kind.
@@ -110,7 +72,7 @@ func (p *Port) open(accepted net.Conn, tcp *net.TCPConn, released func()) {
 // port is closing.
 func (p *Port) reject(peer net.Addr, err error) {
 	if !errors.Is(err, errSilentProbe) && !p.isDraining() {
-		p.complaints.badInput(peer, err)
+		p.gate.BadInput(peer, err)
 	}
 }
 
@@ -183,10 +145,10 @@ func (p *Port) dispatch(c *conn, tcp net.Conn, k kind) {
 	case kindGossip:
 		p.gossip.hand(c)
 	case kindRPC:
-		p.limits.serve(func() { p.serveCalls(c) })
+		p.handlers.serve(func() { p.serveCalls(c) })
 	case kindEvents:
 		tune(tcp, p.cfg.SendTimeout)
-		p.limits.serve(func() { p.serveStream(c) })
+		p.handlers.serve(func() { p.serveStream(c) })
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 func TestAcceptErrorsAreWaitedOut(t *testing.T) {
-	server := listen(t, Config{})
+	server := openPort(t, Config{})
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestAcceptedConnectionsAreCounted(t *testing.T) {
 	for name, opts := range map[string]Options{"plain": {}, "tls": secure} {
 		t.Run(name, func(t *testing.T) {
 			var counts socket.Peers
-			server, caller := listen(t, Config{Options: opts, Count: counts.Count, MaxConns: 2}), NewClient(opts)
+			server, caller := openPort(t, Config{Options: opts, Count: counts.Count, MaxConns: 2}), NewClient(opts)
 			defer caller.Close()
 			server.Serve(echo)
 			server.ServeStreams(stay)

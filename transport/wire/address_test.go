@@ -98,7 +98,7 @@ func gossipsOnly(t *testing.T, p *Port, want string) {
 }
 
 func TestTCPAndUDPShareANumber(t *testing.T) {
-	p := listen(t, Config{})
+	p := openPort(t, Config{})
 	udp := p.gossip.udp.LocalAddr().(*net.UDPAddr).AddrPort()
 	if got, want := udp, p.Addr(); got != want {
 		t.Errorf("got udp %s, want %s", got, want)
@@ -106,7 +106,7 @@ func TestTCPAndUDPShareANumber(t *testing.T) {
 }
 
 func TestListenErrors(t *testing.T) {
-	taken := listen(t, Config{}).Addr().String()
+	taken := openPort(t, Config{}).Addr().String()
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

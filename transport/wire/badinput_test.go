@@ -111,7 +111,7 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 		"events: unknown type":        opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(-1, []byte{77})),
 		"events: frame stands still":  opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(100, nil)),
 	}
-	server, caller := listen(t, Config{Options: hasty}), listen(t, Config{})
+	server, caller := openPort(t, Config{Options: hasty}), openPort(t, Config{})
 	server.Serve(echo)
 	server.ServeStreams(stay)
 	eventually(t, "the caller is connected", func() bool { // in the time that a hasty server gives it
@@ -137,7 +137,7 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 }
 
 func TestSlowBytesAreClosedAfterTheHandshakeTimeout(t *testing.T) {
-	server := listen(t, Config{Options: hasty})
+	server := openPort(t, Config{Options: hasty})
 	nc := dialRaw(t, server)
 	var wg sync.WaitGroup
 	wg.Go(func() { // one byte at a time never resets the clock
@@ -156,7 +156,7 @@ func TestSlowBytesAreClosedAfterTheHandshakeTimeout(t *testing.T) {
 }
 
 func TestPortProbeIsNoBadInput(t *testing.T) {
-	server := listen(t, Config{})
+	server := openPort(t, Config{})
 	for range 3 {
 		_ = dialRaw(t, server).Close()
 	}
@@ -167,7 +167,7 @@ func TestPortProbeIsNoBadInput(t *testing.T) {
 }
 
 func TestMemoryStaysFlatUnderBadInput(t *testing.T) {
-	server := listen(t, Config{Options: Options{HandshakeTimeout: time.Minute, StallTimeout: time.Minute}})
+	server := openPort(t, Config{Options: Options{HandshakeTimeout: time.Minute, StallTimeout: time.Minute}})
 	server.Serve(echo)
 	claim := opened(kindRPC, rawFrame(16<<20, message{typ: msgRequest, id: 1, name: "m"}.head(nil)))
 	before := heap()
@@ -214,7 +214,7 @@ func (s *syncBuffer) String() string {
 
 func TestBadInputIsOneLogLine(t *testing.T) {
 	var out syncBuffer
-	server := listen(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
+	server := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	var peer string
 	for range 20 {
 		nc := dialRaw(t, server)
@@ -242,7 +242,7 @@ func TestBadInputIsOneLogLine(t *testing.T) {
 func TestConnectionLimits(t *testing.T) {
 	t.Run("listener", func(t *testing.T) {
 		var out syncBuffer
-		server := listen(t, Config{MaxConns: 2, Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
+		server := openPort(t, Config{MaxConns: 2, Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 		for range 2 {
 			dialRaw(t, server)
 		}
@@ -256,27 +256,11 @@ func TestConnectionLimits(t *testing.T) {
 		eventually(t, "a line that tells of it", func() bool { return strings.Contains(out.String(), "connection refused") })
 	})
 	t.Run("loopback is exempt from the client's", func(t *testing.T) {
-		server := listen(t, Config{MaxConnsPerClient: 1})
+		server := openPort(t, Config{MaxConnsPerClient: 1})
 		for range 5 {
 			dialRaw(t, server)
 		}
 		eventually(t, "five open", func() bool { return server.Stats().Conns == 5 })
-	})
-	t.Run("client address", func(t *testing.T) {
-		l := newConnLimits(10, 2)
-		a, b := addr("192.0.2.1"), addr("192.0.2.2")
-		for i, step := range []struct {
-			refused bool
-			got     string
-		}{{false, l.take(a)}, {false, l.take(a)}, {true, l.take(a)}, {false, l.take(b)}} {
-			if (step.got != "") != step.refused {
-				t.Errorf("step %d: got %q", i, step.got)
-			}
-		}
-		l.give(a)
-		if got := l.take(a); got != "" {
-			t.Errorf("after one left: got %q", got)
-		}
 	})
 }
 
@@ -316,7 +300,7 @@ func TestDialErrorsSayWhatIsWrong(t *testing.T) {
 
 // The kinds that nobody takes are closed, not kept.
 func TestUntakenConnectionIsClosed(t *testing.T) {
-	server := listen(t, Config{Options: hasty})
+	server := openPort(t, Config{Options: hasty})
 	for _, k := range []kind{kindRaft, kindGossip} {
 		nc := dialRaw(t, server)
 		if _, err := nc.Write(hello(k)); err != nil {
@@ -330,7 +314,7 @@ func TestUntakenConnectionIsClosed(t *testing.T) {
 }
 
 func TestShutdownClosesHalfOpenConnectionsAtOnce(t *testing.T) {
-	server := listen(t, Config{Options: Options{HandshakeTimeout: time.Hour}})
+	server := openPort(t, Config{Options: Options{HandshakeTimeout: time.Hour}})
 	nc := dialRaw(t, server)
 	eventually(t, "accepted", func() bool { return server.Stats().Conns == 1 })
 	if err := server.Shutdown(context.Background()); err != nil {

@@ -9,7 +9,7 @@ import (
 func BenchmarkCall(b *testing.B) {
 	for _, size := range []int{16, 4 << 10, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
-			server, caller := listen(b, Config{}), listen(b, Config{})
+			server, caller := openPort(b, Config{}), openPort(b, Config{})
 			server.Serve(echo)
 			body := make([]byte, size)
 			b.SetBytes(int64(size))
@@ -24,7 +24,7 @@ func BenchmarkCall(b *testing.B) {
 }
 
 func BenchmarkCallParallel(b *testing.B) {
-	server, caller := listen(b, Config{}), listen(b, Config{})
+	server, caller := openPort(b, Config{}), openPort(b, Config{})
 	server.Serve(echo)
 	body := make([]byte, 256)
 	b.SetParallelism(32)
@@ -42,7 +42,7 @@ func BenchmarkCallParallel(b *testing.B) {
 func BenchmarkStream(b *testing.B) {
 	for _, size := range []int{256, 4 << 10, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
-			server, caller := listen(b, Config{}), listen(b, Config{})
+			server, caller := openPort(b, Config{}), openPort(b, Config{})
 			server.ServeStreams(stay)
 			s := openStream(b, caller.Client(), server)
 			body := make([]byte, size)

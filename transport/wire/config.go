@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/internal/listen"
 )
 
 // Defaults of [Options] and the limits of a listener.
@@ -21,10 +23,10 @@ const (
 	DefaultMaxInFlight      = 1024
 
 	// DefaultMaxConns is how many TCP connections one listener holds at a time.
-	DefaultMaxConns = 4096
+	DefaultMaxConns = listen.MaxConns
 	// DefaultMaxConnsPerClient is how many of them may come from one IP
 	// address. Loopback addresses are exempt.
-	DefaultMaxConnsPerClient = 256
+	DefaultMaxConnsPerClient = listen.PerAddress
 	// DefaultMaxHandlers is how many RPC handlers of one port run at a time.
 	DefaultMaxHandlers = 4096
 )

@@ -156,7 +156,7 @@ func (g *gossip) hand(c *conn) {
 
 // complain counts and logs what c announced.
 func (g *gossip) complain(c *conn) func(error) {
-	return func(err error) { g.port.complaints.badInput(c.RemoteAddr(), err) }
+	return func(err error) { g.port.gate.BadInput(c.RemoteAddr(), err) }
 }
 
 // read takes packets off the socket until it is closed.
@@ -188,15 +188,15 @@ func (g *gossip) deliver(packet *memberlist.Packet) {
 	case g.packets <- packet:
 	default:
 		g.dropped.Add(1)
-		g.port.complaints.warn("gossip packets are dropped, this node is too slow")
+		g.port.gate.Warn("gossip packets are dropped, this node is too slow")
 	}
 }
 
 // pause keeps a failing socket from spinning.
 func (g *gossip) pause(err error) {
-	g.port.complaints.warn("gossip socket read failed, trying again", "error", err)
+	g.port.gate.Warn("gossip socket read failed, trying again", "error", err)
 	select {
 	case <-g.done:
-	case <-time.After(acceptPause):
+	case <-time.After(5 * time.Millisecond):
 	}
 }

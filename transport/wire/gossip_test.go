@@ -53,7 +53,7 @@ func TestMemberlistOverThePort(t *testing.T) {
 	var states []*pushPulls
 	var ports []*Port
 	for i := range 3 {
-		ports = append(ports, listen(t, Config{}))
+		ports = append(ports, openPort(t, Config{}))
 		m, s := startGossip(t, fmt.Sprint("n", i), ports[i])
 		lists, states = append(lists, m), append(states, s)
 	}
@@ -81,7 +81,7 @@ func TestMemberlistOverThePort(t *testing.T) {
 }
 
 func TestGossipShutdownLeavesTheRest(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	server.Serve(echo)
 	for range 2 {
 		if err := server.GossipTransport().Shutdown(); err != nil {
@@ -98,7 +98,7 @@ func TestGossipShutdownLeavesTheRest(t *testing.T) {
 
 func TestPacketsOverTheQueueAreDroppedAndCounted(t *testing.T) {
 	var out syncBuffer
-	p := listen(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
+	p := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	for range packetQueue + 10 {
 		p.gossip.deliver(&memberlist.Packet{})
 	}
@@ -111,7 +111,7 @@ func TestPacketsOverTheQueueAreDroppedAndCounted(t *testing.T) {
 }
 
 func TestPacketsArriveWhole(t *testing.T) {
-	a, b := listen(t, Config{}), listen(t, Config{})
+	a, b := openPort(t, Config{}), openPort(t, Config{})
 	for _, n := range []int{1, 1400, 60_000} {
 		want := bytes.Repeat([]byte{byte(n)}, n)
 		if _, err := a.GossipTransport().WriteTo(want, b.Advertised()); err != nil {

@@ -13,8 +13,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// listen opens a port on a free loopback port and closes it with the test.
-func listen(t testing.TB, cfg Config) *Port {
+// openPort opens a port on a free loopback port and closes it with the test.
+func openPort(t testing.TB, cfg Config) *Port {
 	t.Helper()
 	set(&cfg.Bind, "127.0.0.1:0")
 	if cfg.Count == nil {

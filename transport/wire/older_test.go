@@ -66,7 +66,7 @@ func (o *older) serve(nc net.Conn, port *Port) {
 // A cluster is upgraded node by node: those of two versions speak with each
 // other, in the older one's.
 func TestPeersOfAnOlderVersion(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	server.Serve(echo)
 	old := newOlder(t, server)
 	for range 3 {
@@ -115,7 +115,7 @@ func TestOlderPeerIsTriedAgain(t *testing.T) {
 // The preamble has no checksum. Damage to it must not look like a peer of
 // version 1, with which all later traffic would go without checksums too.
 func TestCorruptPreambleCausesNoDowngrade(t *testing.T) {
-	server := listen(t, Config{})
+	server := openPort(t, Config{})
 	server.Serve(echo)
 	for bit := len(magic) * 8; bit < preambleSize*8; bit++ {
 		hello := preamble{version: version, kind: kindRPC}.bytes()

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"floe/transport/internal/listen"
 )
 
 // lastGrace is how long Shutdown waits for handlers after it has cancelled
@@ -31,8 +33,8 @@ type Port struct {
 
 	refusedCalls atomic.Uint64
 
-	limits      *connLimits
-	complaints  *complaints
+	gate        *listen.Gate
+	handlers    handlers
 	handshaking connSet // before their preamble
 	accepted    connSet // after it
 	wg          sync.WaitGroup
@@ -80,14 +82,13 @@ func Listen(cfg Config) (*Port, error) {
 
 func newPort(cfg Config, ln *net.TCPListener, advertise string) *Port {
 	p := &Port{
-		cfg:        cfg,
-		listener:   ln,
-		advertise:  advertise,
-		client:     NewClient(cfg.Options),
-		slots:      make(chan struct{}, cfg.MaxHandlers),
-		limits:     newConnLimits(cfg.MaxConns, cfg.MaxConnsPerClient),
-		complaints: &complaints{log: cfg.Log, flag: cfg.Flag, listener: ln.Addr()},
-		ended:      make(chan struct{}),
+		cfg:       cfg,
+		listener:  ln,
+		advertise: advertise,
+		client:    NewClient(cfg.Options),
+		slots:     make(chan struct{}, cfg.MaxHandlers),
+		gate:      listen.NewGate(cfg.MaxConns, cfg.MaxConnsPerClient, cfg.Log, "listener", cfg.Flag, "address", ln.Addr()),
+		ended:     make(chan struct{}),
 	}
 	p.draining, p.drain = context.WithCancel(context.Background())
 	p.stopping, p.stop = context.WithCancel(context.Background())
@@ -110,17 +111,18 @@ func (p *Port) Client() *Client { return p.client }
 
 // BadInput is how many connections were closed because what they sent was not
 // floe's peer protocol, broke it, or stood still.
-func (p *Port) BadInput() uint64 { return p.complaints.total.Load() }
+func (p *Port) BadInput() uint64 { return p.gate.Stats().BadInput }
 
 // Stats returns the counters.
 func (p *Port) Stats() Stats {
+	s := p.gate.Stats()
 	return Stats{
 		BadInput:       p.BadInput(),
-		RefusedConns:   p.limits.refused.Load(),
+		RefusedConns:   s.Refused,
 		DroppedPackets: p.gossip.dropped.Load(),
-		AcceptErrors:   p.limits.acceptErrors.Load(),
+		AcceptErrors:   s.AcceptErrors,
 		RefusedCalls:   p.refusedCalls.Load(),
-		Conns:          p.limits.open(),
+		Conns:          s.Open,
 	}
 }
 
@@ -166,7 +168,7 @@ func (p *Port) finish(ctx context.Context) {
 // waitServed returns when no RPC or stream connection is left, or ctx ends.
 func (p *Port) waitServed(ctx context.Context) {
 	select {
-	case <-p.limits.idle():
+	case <-p.handlers.idle():
 	case <-ctx.Done():
 	}
 }

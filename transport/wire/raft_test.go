@@ -95,7 +95,7 @@ func TestRaftOverThePort(t *testing.T) {
 	var members raft.Configuration
 	for i := range 3 {
 		id := fmt.Sprint("n", i)
-		n := startRaft(t, id, listen(t, Config{}))
+		n := startRaft(t, id, openPort(t, Config{}))
 		nodes = append(nodes, n)
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(n.port.Advertised())})
 	}
@@ -124,7 +124,7 @@ func TestRaftOverThePort(t *testing.T) {
 
 // Raft's own reads have no deadline: somebody who sends half a request must not keep the connection.
 func TestRaftRequestMustNotStandStill(t *testing.T) {
-	p := listen(t, Config{Options: Options{StallTimeout: 20 * time.Millisecond}})
+	p := openPort(t, Config{Options: Options{StallTimeout: 20 * time.Millisecond}})
 	nc := dialRaw(t, p)
 	if _, err := nc.Write(hello(kindRaft)); err != nil {
 		t.Fatal(err)
@@ -147,7 +147,7 @@ func TestRaftRequestMustNotStandStill(t *testing.T) {
 }
 
 func TestRaftLayerClose(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	layer := server.RaftLayer()
 	if got, want := layer.Addr().String(), server.Advertised(); got != want {
 		t.Errorf("got %s, want %s", got, want)

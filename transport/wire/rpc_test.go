@@ -18,7 +18,7 @@ import (
 )
 
 func TestCallsShareOneConnection(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	server.Serve(echo)
 	var wg sync.WaitGroup
 	for i := range 2000 {
@@ -40,7 +40,7 @@ func TestCallsShareOneConnection(t *testing.T) {
 }
 
 func TestHandlerSeesMethodCallerAndDeadline(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	server.Serve(func(ctx context.Context, from net.Addr, method string, body []byte) ([]byte, error) {
 		deadline, ok := ctx.Deadline()
 		left := time.Until(deadline)
@@ -68,7 +68,7 @@ func TestHandlerErrorsKeepCodeAndText(t *testing.T) {
 		"plain":         {errors.New("no such topic"), RemoteError{"", "no such topic"}},
 		"passed on":     {&RemoteError{"a", "b"}, RemoteError{"a", "b"}},
 	}
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			server.Serve(func(context.Context, net.Addr, string, []byte) ([]byte, error) { return nil, test.give })
@@ -97,7 +97,7 @@ func outcomeOf(err error) string {
 }
 
 func TestRefusedConnectionIsNotSent(t *testing.T) {
-	gone := listen(t, Config{})
+	gone := openPort(t, Config{})
 	address := gone.Advertised()
 	shutdown(t, gone)
 	client := NewClient(Options{})
@@ -109,7 +109,7 @@ func TestRefusedConnectionIsNotSent(t *testing.T) {
 }
 
 func TestNotServedIsNotSent(t *testing.T) {
-	server := listen(t, Config{})
+	server := openPort(t, Config{})
 	client := NewClient(Options{})
 	defer client.Close()
 	_, err := client.Call(within(t, 5*time.Second), server.Advertised(), "m", nil)
@@ -144,7 +144,7 @@ func stuck() (h Handler, entered, left chan struct{}) {
 }
 
 func TestDeadlineEndsCallAndHandler(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	h, _, left := stuck()
 	server.Serve(echo)
 	if _, err := caller.Client().Call(within(t, 10*time.Second), server.Advertised(), "m", nil); err != nil { // connects
@@ -159,7 +159,7 @@ func TestDeadlineEndsCallAndHandler(t *testing.T) {
 }
 
 func TestCancelEndsHandler(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	h, entered, left := stuck()
 	server.Serve(h)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -184,7 +184,7 @@ func receive(t testing.TB, ch <-chan struct{}, what string) {
 }
 
 func TestServerDeathMidCallIsUnknown(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	h, entered, left := stuck()
 	server.Serve(h)
 	go func() {
@@ -199,15 +199,15 @@ func TestServerDeathMidCallIsUnknown(t *testing.T) {
 }
 
 func TestCallAfterServerRestart(t *testing.T) {
-	caller := listen(t, Config{})
-	first := listen(t, Config{})
+	caller := openPort(t, Config{})
+	first := openPort(t, Config{})
 	first.Serve(echo)
 	address := first.Advertised()
 	if _, err := caller.Client().Call(within(t, 5*time.Second), address, "m", nil); err != nil {
 		t.Fatal(err)
 	}
 	shutdown(t, first)
-	second := listen(t, Config{Bind: address})
+	second := openPort(t, Config{Bind: address})
 	second.Serve(echo)
 	if _, err := caller.Client().Call(within(t, 5*time.Second), address, "m", nil); err != nil {
 		t.Errorf("after a restart: %v", err)
@@ -215,7 +215,7 @@ func TestCallAfterServerRestart(t *testing.T) {
 }
 
 func TestOneBusyConnectionMakesCallersWait(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{Options: Options{MaxInFlight: 2}})
+	server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{MaxInFlight: 2}})
 	h, entered, _ := stuck()
 	server.Serve(h)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -233,7 +233,7 @@ func TestOneBusyConnectionMakesCallersWait(t *testing.T) {
 }
 
 func TestHandlersAreBounded(t *testing.T) {
-	server, caller := listen(t, Config{MaxHandlers: 1}), listen(t, Config{})
+	server, caller := openPort(t, Config{MaxHandlers: 1}), openPort(t, Config{})
 	h, entered, _ := stuck()
 	server.Serve(h)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -254,7 +254,7 @@ func TestHandlersAreBounded(t *testing.T) {
 // A connection that asks for more at a time than it may is refused the rest, which was certainly not done.
 func TestCallsOfAConnectionAreBounded(t *testing.T) {
 	var out syncBuffer
-	server, caller := listen(t, Config{Options: Options{MaxInFlight: 1}, Log: hclog.New(&hclog.LoggerOptions{Output: &out})}), listen(t, Config{})
+	server, caller := openPort(t, Config{Options: Options{MaxInFlight: 1}, Log: hclog.New(&hclog.LoggerOptions{Output: &out})}), openPort(t, Config{})
 	h, entered, _ := stuck()
 	server.Serve(h)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -278,8 +278,8 @@ func TestCallsOfAConnectionAreBounded(t *testing.T) {
 }
 
 func TestSizeLimits(t *testing.T) {
-	server := listen(t, Config{Options: Options{MaxFrame: 1000}})
-	caller := listen(t, Config{Options: Options{MaxFrame: 1000}})
+	server := openPort(t, Config{Options: Options{MaxFrame: 1000}})
+	caller := openPort(t, Config{Options: Options{MaxFrame: 1000}})
 	server.Serve(func(_ context.Context, _ net.Addr, method string, body []byte) ([]byte, error) {
 		if method == "big" {
 			return make([]byte, 1001), nil
@@ -306,7 +306,7 @@ func TestSizeLimits(t *testing.T) {
 }
 
 func TestIdleConnectionCloses(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{Options: Options{IdleTimeout: 30 * time.Millisecond}})
+	server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{IdleTimeout: 30 * time.Millisecond}})
 	server.Serve(echo)
 	for range 3 {
 		if _, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil); err != nil {
@@ -317,7 +317,7 @@ func TestIdleConnectionCloses(t *testing.T) {
 }
 
 func TestShutdownFinishesHandlersAndRefusesNewOnes(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	entered, release := make(chan struct{}), make(chan struct{})
 	server.Serve(func(context.Context, net.Addr, string, []byte) ([]byte, error) {
 		close(entered)
@@ -358,7 +358,7 @@ func nextMessage(t *testing.T, frames *frameReader) string {
 
 // What a client sees on the wire that does not heed "go away" at once.
 func TestShutdownOnTheWire(t *testing.T) {
-	server := listen(t, Config{})
+	server := openPort(t, Config{})
 	entered, release := make(chan struct{}, 2), make(chan struct{})
 	server.Serve(func(context.Context, net.Addr, string, []byte) ([]byte, error) {
 		entered <- struct{}{}
@@ -398,7 +398,7 @@ func TestShutdownOnTheWire(t *testing.T) {
 }
 
 func TestShutdownCancelsStuckHandlers(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	h, entered, left := stuck()
 	server.Serve(h)
 	var wg sync.WaitGroup
@@ -417,7 +417,7 @@ func TestShutdownCancelsStuckHandlers(t *testing.T) {
 }
 
 func TestShutdownNamesAHandlerThatDoesNotEnd(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	entered, release := make(chan struct{}), make(chan struct{})
 	server.Serve(func(context.Context, net.Addr, string, []byte) ([]byte, error) {
 		close(entered)
@@ -436,7 +436,7 @@ func TestShutdownNamesAHandlerThatDoesNotEnd(t *testing.T) {
 
 // A random mix of cancelled and completed calls must leave nothing behind.
 func TestCancelStormLeavesNothing(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{Options: Options{MaxInFlight: 16}})
+	server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{MaxInFlight: 16}})
 	var ran atomic.Int64
 	server.Serve(func(_ context.Context, _ net.Addr, _ string, body []byte) ([]byte, error) {
 		ran.Add(1)
@@ -480,7 +480,7 @@ func TestCancelStormLeavesNothing(t *testing.T) {
 
 // S11: a handler that panics costs its call, and neither the connection nor the process.
 func TestHandlerThatPanics(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	server.Serve(func(_ context.Context, _ net.Addr, method string, body []byte) ([]byte, error) {
 		if method == "panic" {
 			panic("planted")

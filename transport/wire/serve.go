@@ -58,7 +58,7 @@ func (p *Port) serveCalls(c *conn) {
 	side.Go(func() { s.write(pc) })
 	side.Go(s.drain)
 	if err := s.read(pc); isBadInput(err) {
-		p.complaints.badInput(c.RemoteAddr(), err)
+		p.gate.BadInput(c.RemoteAddr(), err)
 	}
 	_ = c.Close() // the reader's error is the one that matters
 	s.cancel()
@@ -153,7 +153,7 @@ func (s *serverConn) refusal() string {
 // tooMany counts a call over a limit.
 func (s *serverConn) tooMany(refusal string) string {
 	s.port.refusedCalls.Add(1)
-	s.port.complaints.warn("call refused, there are too many", "peer", s.nc.RemoteAddr(), "reason", refusal)
+	s.port.gate.Warn("call refused, there are too many", "peer", s.nc.RemoteAddr(), "reason", refusal)
 	return refusal
 }
 
@@ -173,7 +173,7 @@ func (s *serverConn) answer(ctx context.Context, m message) (body []byte, err er
 		}
 	}()
 	if err := s.port.cfg.Options.checkAbroad(s.nc, m.name); err != nil {
-		s.port.complaints.warn("call refused", "peer", s.nc.RemoteAddr(), "error", err)
+		s.port.gate.Warn("call refused", "peer", s.nc.RemoteAddr(), "error", err)
 		return nil, err
 	}
 	return (*s.port.serving.Load())(ctx, s.nc.RemoteAddr(), m.name, m.body)

@@ -18,7 +18,7 @@ func (p *Port) serveStream(c *conn) {
 	s, err := p.opened(c)
 	if err != nil {
 		if isBadInput(err) {
-			p.complaints.badInput(c.RemoteAddr(), err)
+			p.gate.BadInput(c.RemoteAddr(), err)
 		}
 		_ = c.Close() // err is the one that matters
 		return
@@ -26,7 +26,7 @@ func (p *Port) serveStream(c *conn) {
 	ctx, cancel := context.WithCancel(p.draining)
 	defer cancel()
 	s.gone = cancel
-	s.bad = func(err error) { p.complaints.badInput(c.RemoteAddr(), err) }
+	s.bad = func(err error) { p.gate.BadInput(c.RemoteAddr(), err) }
 	var side sync.WaitGroup
 	side.Go(s.keepAlive)
 	(*p.streams.Load())(ctx, s)

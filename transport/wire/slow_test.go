@@ -30,7 +30,7 @@ func TestFrameThatMovesHasNoDeadline(t *testing.T) {
 
 func TestLargeCallsHaveTheirOwnConnection(t *testing.T) {
 	const bulkCall = 100
-	server, caller := listen(t, Config{}), listen(t, Config{Options: Options{BulkCall: bulkCall}})
+	server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{BulkCall: bulkCall}})
 	server.Serve(func(_ context.Context, from net.Addr, _ string, _ []byte) ([]byte, error) {
 		return []byte(from.String()), nil
 	})

@@ -38,7 +38,7 @@ func stay(_ context.Context, s *Stream) {
 }
 
 func TestStreamCarriesFramesBothWays(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	server.ServeStreams(func(_ context.Context, s *Stream) {
 		if s.Name() != "events" || string(s.Hello()) != "hello" {
 			t.Errorf("got name %q hello %q", s.Name(), s.Hello())
@@ -80,7 +80,7 @@ func TestStreamCarriesFramesBothWays(t *testing.T) {
 }
 
 func TestStreamCloseLosesNothing(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	got := make(chan int, 1)
 	server.ServeStreams(func(_ context.Context, s *Stream) {
 		n := 0
@@ -115,7 +115,7 @@ func TestStreamCloseLosesNothing(t *testing.T) {
 }
 
 func TestStreamCloseWithError(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	server.ServeStreams(func(_ context.Context, s *Stream) { _ = s.CloseWithError(&codedError{"n3"}) })
 	s := openStream(t, caller.Client(), server)
 	defer s.Close()
@@ -127,7 +127,7 @@ func TestStreamCloseWithError(t *testing.T) {
 }
 
 func TestStreamCloseEndsItsReaderAndWriter(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	server.ServeStreams(stay)
 	s := openStream(t, caller.Client(), server)
 	var wg sync.WaitGroup
@@ -153,7 +153,7 @@ func TestStreamStaysOpenWhileSilent(t *testing.T) {
 		t.Skip("takes more than a second")
 	}
 	t.Parallel() // it waits for seconds
-	server, caller := listen(t, Config{Options: patient}), listen(t, Config{Options: patient})
+	server, caller := openPort(t, Config{Options: patient}), openPort(t, Config{Options: patient})
 	server.ServeStreams(stay)
 	s := openStream(t, caller.Client(), server)
 	var wg sync.WaitGroup
@@ -224,7 +224,7 @@ func TestSlowReaderIsNotDead(t *testing.T) {
 		t.Skip("takes more than a second")
 	}
 	t.Parallel() // it waits for seconds
-	server, caller := listen(t, Config{Options: patient}), listen(t, Config{Options: patient})
+	server, caller := openPort(t, Config{Options: patient}), openPort(t, Config{Options: patient})
 	const want = 32 << 20
 	resume := make(chan struct{})
 	total := make(chan int, 1)
@@ -264,7 +264,7 @@ func TestSlowReaderIsNotDead(t *testing.T) {
 }
 
 func TestStreamCutIsNotAnOrderlyEnd(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	ended, left := make(chan error, 1), make(chan struct{})
 	server.ServeStreams(func(ctx context.Context, s *Stream) {
 		_, err := s.ReadFrame()
@@ -281,7 +281,7 @@ func TestStreamCutIsNotAnOrderlyEnd(t *testing.T) {
 }
 
 func TestShutdownEndsStreams(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	entered := make(chan struct{})
 	server.ServeStreams(func(ctx context.Context, s *Stream) {
 		close(entered)
@@ -307,7 +307,7 @@ func TestShutdownEndsStreams(t *testing.T) {
 }
 
 func TestStreamOpenRefused(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	_, err := caller.Client().OpenStream(within(t, 5*time.Second), server.Advertised(), "events", nil)
 	if err == nil {
 		t.Error("stream opened though nobody serves streams")
@@ -315,7 +315,7 @@ func TestStreamOpenRefused(t *testing.T) {
 }
 
 func TestStreamFrameOverLimitIsRefusedHarmlessly(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{Options: Options{MaxFrame: 100}})
+	server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{MaxFrame: 100}})
 	server.ServeStreams(stay)
 	s := openStream(t, caller.Client(), server)
 	if err := s.WriteFrame(make([]byte, 101)); err == nil {

@@ -53,7 +53,7 @@ func overTLS(t *testing.T) Options {
 func TestTLSFitsUnderTheSeam(t *testing.T) {
 	opts := overTLS(t)
 	opts.HandshakeTimeout = 10 * time.Second // both sides work on this machine
-	server, caller := listen(t, Config{Options: opts}), listen(t, Config{Options: opts})
+	server, caller := openPort(t, Config{Options: opts}), openPort(t, Config{Options: opts})
 	server.Serve(echo)
 	server.ServeStreams(stay)
 	want := bytes.Repeat([]byte("x"), 1<<20)
@@ -94,7 +94,7 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var log bytes.Buffer
-			server := listen(t, Config{Options: c.server, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+			server := openPort(t, Config{Options: c.server, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
 			server.Serve(echo)
 			client := NewClient(c.caller)
 			defer client.Close()
@@ -115,7 +115,7 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 }
 
 func TestPlainClientAtATLSPort(t *testing.T) {
-	server, caller := listen(t, Config{Options: overTLS(t)}), listen(t, Config{})
+	server, caller := openPort(t, Config{Options: overTLS(t)}), openPort(t, Config{})
 	server.Serve(echo)
 	_, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil)
 	if got, want := outcomeOf(err), "not sent"; got != want {

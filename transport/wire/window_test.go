@@ -95,7 +95,7 @@ func TestWindowFollowsThePath(t *testing.T) {
 
 // A frame far over the window gets through whole.
 func TestStreamWindow(t *testing.T) {
-	server, caller := listen(t, Config{}), listen(t, Config{})
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	got := make(chan []byte, 1)
 	server.ServeStreams(func(_ context.Context, s *Stream) {
 		b, _ := s.ReadFrame()

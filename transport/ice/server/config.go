@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/listen"
 )
 
 // Config says what a [Server] serves and within which bounds. Zero values
@@ -87,8 +88,8 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.WriteTimeout, 60*time.Second)
 	orDefault(&c.BatchTimeout, 60*time.Second)
 	orDefault(&c.CloseTimeout, 2*time.Second)
-	orDefault(&c.Connections, 4096)
-	orDefault(&c.PerAddress, 256)
+	orDefault(&c.Connections, listen.MaxConns)
+	orDefault(&c.PerAddress, listen.PerAddress)
 	orDefault(&c.InFlight, 1024)
 	orDefault(&c.Dispatches, 8192)
 	return c

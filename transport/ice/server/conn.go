@@ -106,7 +106,7 @@ func (c *conn) complain(err error) {
 	if err == nil || c.closing.Load() || errors.Is(err, errClosed) || errors.Is(err, errDraining) || errors.Is(err, io.EOF) || isLost(err) {
 		return
 	}
-	c.listener.bad.add(c.peer, err)
+	c.listener.gate.BadInput(c.peer, err)
 }
 
 // isLost tells a broken connection from bad bytes.

@@ -42,7 +42,7 @@ func (c *conn) outdated() error {
 
 // failOver closes the connection so that the client uses another endpoint.
 func (c *conn) failOver(reason error) {
-	c.listener.bad.say("client sent to another node", c.peer, reason)
+	c.listener.gate.Warn("client sent to another node", "peer", c.peer, "reason", reason)
 	c.listener.server.diverted.add(c)
 	c.close()
 }

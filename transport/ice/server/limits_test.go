@@ -43,35 +43,6 @@ func TestConnectionLimits(t *testing.T) {
 	h.dial(t).ping(1)
 }
 
-func TestConnectionsPerAddress(t *testing.T) {
-	ln := newListener(New(Config{Objects: newObjects(), PerAddress: 2}), Transport{Name: "tcp"}, nil)
-	admit := func(addr string) error { return ln.admit(newConn(ln, fakeConn{addr: addr})) }
-	for i, want := range []bool{true, true, false} {
-		if err := admit("10.0.0.1:5"); (err == nil) != want {
-			t.Errorf("connection %d: %v", i, err)
-		}
-	}
-	for range 5 {
-		if err := admit("127.0.0.1:5"); err != nil {
-			t.Errorf("loopback: %v", err)
-		}
-	}
-	if err := admit("[::ffff:10.0.0.1]:5"); err == nil {
-		t.Error("the same address in IPv6 clothes was let in")
-	}
-}
-
-type fakeConn struct {
-	net.Conn
-	addr string
-}
-
-func (c fakeConn) RemoteAddr() net.Addr { return fakeAddr(c.addr) }
-
-type fakeAddr string
-
-func (a fakeAddr) String() string { return string(a) }
-
 // Beyond InFlight nothing more is read, and all goes on once there is room.
 func TestRequestsInFlight(t *testing.T) {
 	h := start(t, Config{InFlight: 2}, Transport{})
@@ -144,5 +115,3 @@ func TestBatchThatTakesTooLong(t *testing.T) {
 		t.Errorf("as it comes a batch has %v", got)
 	}
 }
-
-func (fakeAddr) Network() string { return "tcp" }

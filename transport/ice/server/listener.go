@@ -3,9 +3,10 @@ package server
 import (
 	"fmt"
 	"net"
-	"net/netip"
 	"sync"
 	"time"
+
+	"floe/transport/internal/listen"
 )
 
 // listener is one listener with its connections.
@@ -13,13 +14,11 @@ type listener struct {
 	server    *Server
 	transport Transport
 	socket    interface{ Close() error }
-	bad       complaints
+	gate      *listen.Gate
 	wg        sync.WaitGroup // serve, connections, heartbeats
 
-	mu       sync.Mutex
-	conns    map[*conn]struct{}
-	from     map[netip.Addr]int
-	accepted uint64
+	mu    sync.Mutex
+	conns map[*conn]struct{}
 }
 
 func newListener(s *Server, t Transport, socket interface{ Close() error }) *listener {
@@ -27,9 +26,8 @@ func newListener(s *Server, t Transport, socket interface{ Close() error }) *lis
 		server:    s,
 		transport: t,
 		socket:    socket,
-		bad:       complaints{log: s.config.Log, listener: t.Name},
+		gate:      listen.NewGate(s.config.Connections, s.config.PerAddress, s.config.Log, "listener", t.Name),
 		conns:     make(map[*conn]struct{}),
-		from:      make(map[netip.Addr]int),
 	}
 }
 
@@ -39,49 +37,22 @@ func (ln *listener) close() { ln.socket.Close() }
 // descriptors pass: it tries again, after a growing pause.
 func (ln *listener) serve(l net.Listener) error {
 	defer ln.close()
-	pause := time.Duration(0)
-	for {
-		socket, err := l.Accept()
-		if err == nil {
-			pause = 0
-			ln.accept(socket)
-			continue
-		}
-		if ln.server.isClosed() {
-			return nil
-		}
-		if t, ok := err.(interface{ Temporary() bool }); !ok || !t.Temporary() {
-			return fmt.Errorf("listener %s: %w", ln.transport.Name, err)
-		}
-		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-		ln.server.config.Log.Warn("accept", "listener", ln.transport.Name, "error", err, "pause", pause)
-		if !ln.server.pause(pause) {
-			return nil
-		}
+	if err := ln.gate.Serve(ln.server.closed, l.Accept, ln.accept); !ln.server.isClosed() {
+		return fmt.Errorf("listener %s: %w", ln.transport.Name, err)
 	}
-}
-
-// pause waits and reports whether the server is still wanted.
-func (s *Server) pause(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-s.closed:
-		return false
-	case <-timer.C:
-		return true
-	}
+	return nil
 }
 
 func (ln *listener) accept(socket net.Conn) {
 	c := newConn(ln, socket)
-	if err := ln.admit(c); err != nil {
-		ln.bad.refuse(c.peer, err)
+	if !ln.enter(c) {
+		ln.gate.Release(socket)
 		socket.Close()
 		return
 	}
 	go func() {
 		defer ln.wg.Done()
+		defer ln.gate.Release(socket)
 		defer ln.leave(c)
 		if ln.server.diverted.refuses(c.addr) {
 			c.socket.Close()
@@ -92,36 +63,22 @@ func (ln *listener) accept(socket net.Conn) {
 	}()
 }
 
-// admit counts a connection in, unless it passes a limit.
-func (ln *listener) admit(c *conn) error {
+// enter registers a connection, unless the server is shut down.
+func (ln *listener) enter(c *conn) bool {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
-	config := &ln.server.config
-	if len(ln.conns) >= config.Connections {
-		return fmt.Errorf("more than %d connections", config.Connections)
-	}
-	if limited(c.addr) && ln.from[c.addr] >= config.PerAddress {
-		return fmt.Errorf("more than %d connections from one address", config.PerAddress)
-	}
 	if ln.server.isClosed() {
-		return ErrClosed
+		return false
 	}
 	ln.conns[c] = struct{}{}
-	ln.from[c.addr]++
-	ln.accepted++
 	ln.wg.Add(1)
-	return nil
+	return true
 }
-
-func limited(a netip.Addr) bool { return a.IsValid() && !a.IsLoopback() }
 
 func (ln *listener) leave(c *conn) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	delete(ln.conns, c)
-	if ln.from[c.addr]--; ln.from[c.addr] == 0 {
-		delete(ln.from, c.addr)
-	}
 }
 
 func (ln *listener) each(f func(*conn)) {
@@ -147,8 +104,6 @@ func (ln *listener) heartbeat(now time.Time) {
 }
 
 func (ln *listener) stats() Stats {
-	bad, refused := ln.bad.counts()
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-	return Stats{Listener: ln.transport.Name, Connections: len(ln.conns), Accepted: ln.accepted, Refused: refused, BadInput: bad}
+	s := ln.gate.Stats()
+	return Stats{Listener: ln.transport.Name, Connections: s.Open, Accepted: s.Accepted, Refused: s.Refused, BadInput: s.BadInput}
 }

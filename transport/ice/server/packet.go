@@ -55,7 +55,7 @@ func (p *packets) serve(socket net.PacketConn) error {
 			continue
 		}
 		if err := p.datagram(p.server.ctx, buf[:n], from); err != nil {
-			p.bad.add(from.String(), err)
+			p.gate.BadInput(from.String(), err)
 		}
 	}
 }

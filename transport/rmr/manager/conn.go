@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/transport/internal/listen"
 	"floe/transport/rmr/proto"
 	"floe/transport/socket"
 )
@@ -118,7 +119,7 @@ func (c *conn) ended(err error) {
 		return
 	}
 	c.m.counts.badInput.Add(1)
-	c.m.complain.warnOfPeer(c.nc, "connection closed for what came on it", "error", err)
+	c.m.gate.WarnOf(listen.IP(c.nc), "connection closed for what came on it", "peer", c.nc.RemoteAddr(), "error", err)
 }
 
 // timed is a connection with a deadline for each frame, from its first byte on.

@@ -1,15 +1,6 @@
 package manager
 
-import (
-	"errors"
-	"net"
-	"net/netip"
-	"time"
-)
-
-// acceptPause is how long accepting rests after an error, such as one about
-// too many open files.
-const acceptPause = 50 * time.Millisecond
+import "net"
 
 // Serve accepts connections of apps until Shutdown, which closes the
 // listener; it then returns nil. Several listeners may be served.
@@ -17,21 +8,8 @@ func (m *Manager) Serve(l net.Listener) error {
 	if !m.listen(l) {
 		return l.Close()
 	}
-	for {
-		nc, err := l.Accept()
-		if err == nil {
-			m.accept(nc)
-			continue
-		}
-		if errors.Is(err, net.ErrClosed) {
-			return nil
-		}
-		m.complain.warn("can't accept a connection", "error", err)
-		select {
-		case <-time.After(acceptPause):
-		case <-m.ctx.Done():
-		}
-	}
+	_ = m.gate.Serve(m.ctx.Done(), l.Accept, m.accept) // fails only once l is closed
+	return nil
 }
 
 func (m *Manager) listen(l net.Listener) bool {
@@ -48,21 +26,17 @@ func (m *Manager) accept(nc net.Conn) {
 	c := newConn(m, nc)
 	c.accepted = true
 	if !m.take(c) {
-		m.counts.refusedConns.Add(1)
-		m.complain.warnOfPeer(nc, "connection refused: there are as many as are allowed")
+		m.gate.Release(nc)
 		_ = nc.Close()
 	}
 }
 
-// take begins to read a connection, unless it is one too many.
+// take begins to read a connection, unless the manager is shut down.
 func (m *Manager) take(c *conn) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.closed || c.accepted && m.accepted >= m.cfg.Connections {
+	if m.closed {
 		return false
-	}
-	if c.accepted {
-		m.accepted++
 	}
 	m.conns[c] = struct{}{}
 	m.wg.Go(c.read)
@@ -74,16 +48,7 @@ func (m *Manager) drop(c *conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, ok := m.conns[c]; ok && c.accepted {
-		m.accepted--
+		m.gate.Release(c.nc)
 	}
 	delete(m.conns, c)
-}
-
-// hostOf returns the IP address at the other end of a connection.
-func hostOf(nc net.Conn) netip.Addr {
-	a, err := netip.ParseAddrPort(nc.RemoteAddr().String())
-	if err != nil {
-		return netip.Addr{}
-	}
-	return a.Addr().Unmap()
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/internal/listen"
 )
 
 // Manager is the Route Manager of one node. Its methods are safe for
@@ -17,7 +19,8 @@ type Manager struct {
 	cfg      Config
 	node     string
 	log      hclog.Logger
-	complain *complaints
+	complain *listen.Log[string] // by app
+	gate     *listen.Gate
 	buckets  *buckets
 	lease    lease
 	roll     *roll
@@ -37,7 +40,6 @@ type Manager struct {
 	closed    bool
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}
-	accepted  int
 	sessions  map[string]*session
 	telling   map[string]bool
 }
@@ -47,7 +49,8 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	cfg = cfg.filled()
 	m := &Manager{
-		cfg: cfg, node: cfg.Group.ID(), log: cfg.Log, complain: &complaints{log: cfg.Log},
+		cfg: cfg, node: cfg.Group.ID(), log: cfg.Log, complain: &listen.Log[string]{Logger: cfg.Log},
+		gate:    listen.NewGate(cfg.Connections, listen.PerAddress, cfg.Log),
 		buckets: &buckets{rate: cfg.Rate}, roll: newRoll(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 		sessions: map[string]*session{}, telling: map[string]bool{},

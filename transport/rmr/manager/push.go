@@ -254,7 +254,7 @@ func (s *session) answered(a *answer) {
 // rejected: everything is sent, at once and then with pauses.
 func (s *session) rejected(out *push, a *answer) {
 	s.m.counts.refusals.Add(1)
-	s.m.complain.warnOf(s.name, "app refused what it was sent", "app", s.name, "what", out.what(), "answer", a.Text)
+	s.m.complain.WarnOf(s.name, "app refused what it was sent", "app", s.name, "what", out.what(), "answer", a.Text)
 	s.setStatus(func(st *status) { st.err = out.what() + " refused: " + a.Text })
 	s.retryAt = time.Now().Add(pauses(s.refused, maxRetry))
 	s.refused++

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/transport/internal/listen"
 )
 
 // registration is the attempt to have an app committed.
@@ -36,7 +37,7 @@ func (s *session) register() {
 	ctx, cancel := context.WithCancel(s.m.ctx)
 	v := s.m.cfg.Group.View()
 	r := &registration{cancel: cancel, done: make(chan uint64, 1), since: v.Index + v.Shift}
-	peer, from := hostOf(s.conn.nc), "rtg "+s.conn.nc.RemoteAddr().String()
+	peer, from := listen.IP(s.conn.nc), "rtg "+s.conn.nc.RemoteAddr().String()
 	op := fsm.RegisterApp{Name: s.name, Control: s.control, Node: s.m.node, Time: time.Now().UnixNano()}
 	if s.m.spawn(func() {
 		if wait := time.Duration(0); !s.m.cfg.Exempt(peer) {
@@ -60,7 +61,7 @@ func (m *Manager) register(ctx context.Context, op fsm.RegisterApp, from string,
 			return
 		}
 		if ctx.Err() == nil {
-			m.complain.warn("app could not be registered, is tried again", "app", op.Name, "error", err)
+			m.complain.Warn("app could not be registered, is tried again", "app", op.Name, "error", err)
 		}
 		waitFor(ctx, m.cfg.Group.LeaderChanged(), pauses(n+1, maxRetry))
 	}
@@ -70,7 +71,7 @@ func (m *Manager) register(ctx context.Context, op fsm.RegisterApp, from string,
 // there is served no more, should it be another program of the same name.
 func (m *Manager) moves(app string, a *ask) {
 	if was, known := m.cfg.Group.View().App(app); known && !slices.Equal(was.Control, a.control) {
-		m.complain.warnOf(app, "app asks from another address: what asked before by this name is served no more", "app", app, "peer", a.conn.nc.RemoteAddr(), "address", a.control, "before", was.Control)
+		m.complain.WarnOf(app, "app asks from another address: what asked before by this name is served no more", "app", app, "peer", a.conn.nc.RemoteAddr(), "address", a.control, "before", was.Control)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"floe/routing"
+	"floe/transport/internal/listen"
 	"floe/transport/rmr/proto"
 )
 
@@ -36,7 +37,7 @@ func (m *Manager) arrived(c *conn, frame []byte, msg *proto.Message) {
 	}
 	if err != nil {
 		m.counts.badInput.Add(1)
-		m.complain.warnOfPeer(c.nc, "message refused", "source", string(msg.Src), "reason", err)
+		m.gate.WarnOf(listen.IP(c.nc), "message refused", "peer", c.nc.RemoteAddr(), "source", string(msg.Src), "reason", err)
 	}
 }
 
@@ -98,7 +99,7 @@ func (m *Manager) controls(c *conn, msg *proto.Message) []string {
 	}
 	for _, source := range []string{string(msg.SrcIP), string(msg.Src)} {
 		if _, port, err := net.SplitHostPort(source); err == nil {
-			add(hostOf(c.nc).String(), port)
+			add(listen.IP(c.nc).String(), port)
 		}
 	}
 	for _, source := range []string{string(msg.SrcIP), string(msg.Src)} {

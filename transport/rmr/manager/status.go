@@ -148,7 +148,7 @@ func (m *Manager) gather(ctx context.Context, v *fsm.View) (told map[string]AppS
 
 // counts are what Stats returns.
 type counts struct {
-	requests, pushes, acks, refusals, unanswered, badInput, refusedConns atomic.Uint64
+	requests, pushes, acks, refusals, unanswered, badInput atomic.Uint64
 }
 
 // Stats counts what happened since the Manager was made.
@@ -171,6 +171,6 @@ func (m *Manager) Stats() Stats {
 	defer m.mu.Unlock()
 	return Stats{
 		Requests: c.requests.Load(), Pushes: c.pushes.Load(), Acks: c.acks.Load(), Refusals: c.refusals.Load(), Unanswered: c.unanswered.Load(),
-		BadInput: c.badInput.Load(), RefusedConns: c.refusedConns.Load(), Connections: len(m.conns), Sessions: len(m.sessions),
+		BadInput: c.badInput.Load(), RefusedConns: m.gate.Stats().Refused, Connections: len(m.conns), Sessions: len(m.sessions),
 	}
 }

@@ -201,5 +201,5 @@ func (s spans) has(mtype int32) bool {
 func (c *inlet) refuse(m *proto.Message) {
 	c.relay.dropped[NotAllowed].Add(1)
 	c.router.refused(m, c)
-	c.listener.log.warnOf(c.addr, "message refused by --rmr-allow", "type", m.Type, "peer", c.in.nc.RemoteAddr(), "source", string(m.Src))
+	c.listener.gate.WarnOf(c.addr, "message refused by --rmr-allow", "type", m.Type, "peer", c.in.nc.RemoteAddr(), "source", string(m.Src))
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/transport/internal/listen"
 	"floe/transport/rmr/proto"
 )
 
@@ -74,8 +75,8 @@ func (c Config) filled() Config {
 	orElse(&c.QueueBytes, 16<<20)
 	orElse(&c.QueueMemory, max(64<<20, 2*c.QueueBytes))
 	orElse(&c.Limit, proto.DefaultLimit)
-	orElse(&c.Conns, 4096)
-	orElse(&c.PerAddress, 256)
+	orElse(&c.Conns, listen.MaxConns)
+	orElse(&c.PerAddress, listen.PerAddress)
 	orElse(&c.FrameTimeout, 30*time.Second)
 	orElse(&c.ConnectTimeout, 3*time.Second)
 	orElse(&c.Backoff, time.Second)

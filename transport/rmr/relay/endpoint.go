@@ -143,7 +143,7 @@ func (e *endpoint) failed(err error) bool {
 	e.overflow = DeadEndpoint
 	e.dead.Store(true)
 	if m := e.oldest(); m != nil {
-		e.relay.log.cutOff(e.name, m)
+		e.relay.cutOff(e.name, m)
 		e.lost = time.Now()
 	}
 	e.drop(DeadEndpoint)
@@ -197,7 +197,7 @@ func (e *endpoint) read(l *link) {
 	err := l.each(func(frame []byte, m *proto.Message) { e.answer(l, frame, m) })
 	if errors.Is(err, proto.ErrFrame) {
 		e.relay.badAnswers.Add(1)
-		e.relay.log.warn("connection to an endpoint closed for what came on it", "endpoint", e.name, "error", err)
+		e.relay.log.Warn("connection to an endpoint closed for what came on it", "endpoint", e.name, "error", err)
 	}
 	e.broken(l, err)
 }

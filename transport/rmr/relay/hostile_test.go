@@ -182,7 +182,7 @@ func TestTableDataFromPeers(t *testing.T) {
 		t.Error("it had an effect")
 	}
 	for _, peer := range peers {
-		if said := log.String(); strings.Count(said, "table data from a peer, ignored: listener="+n.rmr+" suppressed=0 peer="+peer+":") != 1 {
+		if said := log.String(); strings.Count(said, "table data from a peer, ignored: peer="+peer+":") != 1 {
 			t.Errorf("%s: the log says\n%s", peer, said)
 		}
 	}

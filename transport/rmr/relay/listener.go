@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"floe/transport/internal/listen"
 	"floe/transport/rmr/proto"
 )
 
@@ -17,14 +17,8 @@ type listener struct {
 	relay    *Relay
 	mode     mode
 	socket   net.Listener
-	log      complaints
+	gate     *listen.Gate
 	received atomic.Uint64
-
-	mu      sync.Mutex
-	open    int
-	from    map[netip.Addr]int
-	refused uint64
-	bad     uint64
 }
 
 // maxAnswers and maxAnswerBytes bound what waits to go back to a sender. It
@@ -49,35 +43,15 @@ type inlet struct {
 // serve accepts connections until the listener closes. Errors such as a lack
 // of file descriptors pass.
 func (ln *listener) serve() error {
-	pause := time.Duration(0)
-	for {
-		nc, err := ln.socket.Accept()
-		if err == nil {
-			pause = 0
-			ln.accept(nc)
-			continue
-		}
-		if ln.relay.ctx.Err() != nil || ln.relay.stopping.Load() {
-			return nil
-		}
-		if errors.Is(err, net.ErrClosed) {
-			return fmt.Errorf("RMR listener %s: %w", ln.socket.Addr(), err)
-		}
-		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-		ln.log.warn("can't accept a connection, trying again", "error", err, "pause", pause)
-		if !ln.relay.sleep(pause, nil) {
-			return nil
-		}
+	err := ln.gate.Serve(ln.relay.ctx.Done(), ln.socket.Accept, ln.accept)
+	if ln.relay.ctx.Err() != nil || ln.relay.stopping.Load() {
+		return nil
 	}
+	return fmt.Errorf("RMR listener %s: %w", ln.socket.Addr(), err)
 }
 
 func (ln *listener) accept(nc net.Conn) {
 	addr := addressOf(nc.RemoteAddr()).Addr()
-	if why := ln.admit(addr); why != "" {
-		ln.log.warn("connection refused", "peer", nc.RemoteAddr(), "reason", why)
-		_ = nc.Close() // never used
-		return
-	}
 	l := newLink(ln.relay, nc)
 	l.tally = &ln.received
 	c := &inlet{outbox: newOutbox(ln.relay, maxAnswers, maxAnswerBytes), listener: ln, addr: addr, keptOut: ln.relay.cfg.Access.keptOut(addr), in: l}
@@ -86,35 +60,7 @@ func (ln *listener) accept(nc net.Conn) {
 	c.router = newRouter(ln.relay, ln.mode, &l.debts)
 	if !ln.relay.enter(c) {
 		l.close()
-		ln.leave(addr)
-	}
-}
-
-// admit counts a connection in, or says which limit it passes.
-func (ln *listener) admit(a netip.Addr) (refusal string) {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-	cfg := &ln.relay.cfg
-	switch {
-	case ln.open >= cfg.Conns:
-		refusal = fmt.Sprintf("the listener has %d connections", ln.open)
-	case a.IsValid() && !a.IsLoopback() && ln.from[a] >= cfg.PerAddress:
-		refusal = fmt.Sprintf("the address has %d connections", ln.from[a])
-	default:
-		ln.open++
-		ln.from[a]++
-		return ""
-	}
-	ln.refused++
-	return refusal
-}
-
-func (ln *listener) leave(a netip.Addr) {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
-	ln.open--
-	if ln.from[a]--; ln.from[a] == 0 {
-		delete(ln.from, a)
+		ln.gate.Release(nc)
 	}
 }
 
@@ -123,10 +69,10 @@ func (ln *listener) leave(a netip.Addr) {
 func (c *inlet) run() {
 	err := c.in.each(c.take)
 	if errors.Is(err, proto.ErrFrame) {
-		c.listener.badInput(c.in.nc.RemoteAddr(), err)
+		c.listener.gate.BadInput(c.in.nc.RemoteAddr(), err)
 	}
 	c.relay.leave(c)
-	c.listener.leave(c.addr)
+	c.listener.gate.Release(c.in.nc)
 }
 
 func (c *inlet) take(frame []byte, m *proto.Message) {
@@ -145,9 +91,9 @@ func (c *inlet) take(frame []byte, m *proto.Message) {
 	default:
 		if m.Type == proto.TypeTable {
 			c.relay.tables.Add(1)
-			c.listener.log.warnOf(c.addr, "table data from a peer, ignored", "peer", c.in.nc.RemoteAddr(), "source", string(m.Src))
+			c.listener.gate.WarnOf(c.addr, "table data from a peer, ignored", "peer", c.in.nc.RemoteAddr(), "source", string(m.Src))
 		} else {
-			c.listener.log.lost(c.addr, reason, m, c.in.nc.RemoteAddr())
+			c.listener.lost(c.addr, reason, m, c.in.nc.RemoteAddr())
 		}
 		c.relay.dropped[reason].Add(1)
 	}
@@ -159,11 +105,4 @@ func (c *inlet) broken(l *link, _ error) {
 	c.mu.Lock()
 	c.link = nil
 	c.mu.Unlock()
-}
-
-func (ln *listener) badInput(peer net.Addr, err error) {
-	ln.mu.Lock()
-	ln.bad++
-	ln.mu.Unlock()
-	ln.log.warn("connection closed for what it sent", "peer", peer, "error", err)
 }

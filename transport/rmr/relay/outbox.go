@@ -89,7 +89,7 @@ func (o *outbox) put(frame []byte, seen *Copy) verdict {
 		o.refused[o.overflow]++
 		seen.drop(o.overflow)
 		if !o.full.Swap(true) && o.overflow == QueueFull {
-			o.relay.log.warn("queue full, messages are dropped", "to", o.to)
+			o.relay.log.Warn("queue full, messages are dropped", "to", o.to)
 		}
 		if o.overflow == DeadEndpoint {
 			return unreached

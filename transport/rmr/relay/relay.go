@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"floe/routing"
+	"floe/transport/internal/listen"
 	"floe/transport/rmr/proto"
 	"floe/transport/trace"
 )
@@ -24,9 +24,9 @@ type Relay struct {
 	queued atomic.Int64 // bytes in all outboxes
 
 	cfg    Config
-	source []byte // cfg.Source
-	log    complaints
-	ctx    context.Context // ends with the Relay
+	source []byte             // cfg.Source
+	log    listen.Log[string] // by endpoint
+	ctx    context.Context    // ends with the Relay
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
@@ -66,7 +66,7 @@ type Relay struct {
 func New(cfg Config) *Relay {
 	cfg = cfg.filled()
 	r := &Relay{
-		cfg: cfg, source: []byte(cfg.Source), log: complaints{log: cfg.Log}, begun: time.Now(),
+		cfg: cfg, source: []byte(cfg.Source), log: listen.Log[string]{Logger: cfg.Log}, begun: time.Now(),
 		calls: newMemory(cfg.Replies, int64(replyAge)), others: newMemory(cfg.Replies, int64(replyAge)),
 		answering: make(chan struct{}, maxAnswering),
 		endpoints: map[string]*endpoint{}, inlets: map[uint64]*inlet{},
@@ -96,7 +96,7 @@ func (r *Relay) ServeTopics(l net.Listener) error { return r.serve(l, topicsOnly
 
 func (r *Relay) serve(l net.Listener, m mode) error {
 	defer l.Close()
-	ln := &listener{relay: r, mode: m, socket: l, log: complaints{log: r.cfg.Log, listener: l.Addr()}, from: map[netip.Addr]int{}}
+	ln := &listener{relay: r, mode: m, socket: l, gate: listen.NewGate(r.cfg.Conns, r.cfg.PerAddress, r.cfg.Log, "listener", l.Addr())}
 	r.mu.Lock()
 	stopped := r.closed || r.stopping.Load()
 	if !stopped {

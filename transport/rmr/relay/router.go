@@ -231,7 +231,7 @@ func (t *router) publish(topic string) {
 	if ok {
 		t.relay.published.Add(1)
 	} else {
-		t.from.listener.log.lost(t.from.addr, reason, t.msg, t.from.in.nc.RemoteAddr(), "topic", topic)
+		t.from.listener.lost(t.from.addr, reason, t.msg, t.from.in.nc.RemoteAddr(), "topic", topic)
 		t.relay.dropped[reason].Add(1)
 	}
 }
@@ -311,7 +311,7 @@ func (t *router) send(name string) bool {
 			t.debts.add(&e.outbox)
 			return true
 		case unreached:
-			t.relay.log.cutOff(name, t.msg)
+			t.relay.cutOff(name, t.msg)
 			return true
 		case taken, refused:
 			return true

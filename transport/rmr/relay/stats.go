@@ -130,10 +130,9 @@ func (e *endpoint) stats() EndpointStats {
 }
 
 func (ln *listener) stats() ListenerStats {
-	ln.mu.Lock()
-	defer ln.mu.Unlock()
+	s := ln.gate.Stats()
 	return ListenerStats{
 		Address: ln.socket.Addr().String(), Topics: ln.mode == topicsOnly,
-		Connections: ln.open, Received: ln.received.Load(), Refused: ln.refused, BadInput: ln.bad,
+		Connections: s.Open, Received: ln.received.Load(), Refused: s.Refused, BadInput: s.BadInput,
 	}
 }
