@@ -96,7 +96,7 @@ func (c *labelled) open() (io.Reader, error) {
 	}
 	if head[0] != labelTag {
 		if generation(c.n.clusterID()) > 0 {
-			return nil, fmt.Errorf("%s is of the group before the cluster was recovered, or of another", c.RemoteAddr())
+			return nil, fmt.Errorf("%s belongs to the Raft group from before the recovery, or to another", c.RemoteAddr())
 		}
 		return io.MultiReader(bytes.NewReader(head[:1]), c.Conn), nil
 	}
@@ -108,7 +108,7 @@ func (c *labelled) open() (io.Reader, error) {
 		return nil, err
 	}
 	if c.n.checkAddressee(string(addressee)) != nil {
-		return nil, fmt.Errorf("%s looks for %q at this node's address; if that one is gone for good, floe remove takes it out of its cluster", c.RemoteAddr(), addressee)
+		return nil, fmt.Errorf("%s expects %q at this node's address; if that node is permanently gone, remove it from its cluster with floe remove", c.RemoteAddr(), addressee)
 	}
 	return c.Conn, nil
 }

@@ -27,7 +27,7 @@ func TestNameStandsForAllItsAddresses(t *testing.T) {
 		for range 3 {
 			c.Add(func(cfg *cluster.Config) { cfg.Join, cfg.BootstrapExpect = []string{serviceName}, 3 })
 		}
-		waitProblem(c, c.Nodes[0], "can't be looked up")
+		waitProblem(c, c.Nodes[0], "cannot be resolved")
 		c.Network.SetName(serviceName, c.Nodes[0].Address, c.Nodes[1].Address, c.Nodes[1].Address)
 		waitProblem(c, c.Nodes[0], "2 of the 3 nodes")
 		c.Network.SetName(serviceName, c.Addresses()...)

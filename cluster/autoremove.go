@@ -63,8 +63,8 @@ func (h *half) mayGo(s raft.Server, servers []raft.Server) bool {
 func (h *half) removeSilent(ctx context.Context, id string, silent time.Duration) {
 	ctx, cancel := withTimeout(ctx)
 	defer cancel()
-	h.n.log.Warn("a silent node is removed", "node", id, "silent", silent.Round(time.Second))
+	h.n.log.Warn("removing an unreachable node", "node", id, "silent", silent.Round(time.Second))
 	if _, err := h.n.remove(ctx, h.n.id, removeRequest{ID: id, From: "node " + h.n.id + " by itself, as " + id + " was silent"}); err != nil {
-		h.n.log.Warn("the silent node was not removed", "node", id, "error", err)
+		h.n.log.Warn("cannot remove the unreachable node", "node", id, "error", err)
 	}
 }

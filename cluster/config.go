@@ -67,7 +67,7 @@ func ParseTiming(name string) (Timing, error) {
 	case "wan":
 		return WAN, nil
 	}
-	return Timing{}, fmt.Errorf("timing %q is none of lan, fast, wan", name)
+	return Timing{}, fmt.Errorf("timing %q must be one of lan, fast, wan", name)
 }
 
 // noLeaderAfter is how long an operation waits without a leader before it
@@ -187,7 +187,7 @@ func (c Config) check() error {
 	case c.BootstrapExpect > 0 && len(c.Join) == 0:
 		return errors.New("bootstrap-expect needs a join list, which says where the other nodes are")
 	case c.BootstrapExpect > 0 && c.NonVoter:
-		return errors.New("bootstrap-expect founds a cluster of voters; a non-voter joins it later")
+		return errors.New("bootstrap-expect creates a cluster of voters; a non-voter joins it later")
 	}
 	for _, address := range c.Join {
 		if err := CheckAddress(address); err != nil {

@@ -43,7 +43,7 @@ func (n *Node) AwaitCurrent(ctx context.Context) error {
 				continue
 			}
 			if leader := n.LeaderID(); leader != "" {
-				return fmt.Errorf("not as far as leader %s after %v", leader, mostCatchingUp)
+				return fmt.Errorf("not caught up with leader %s after %v", leader, mostCatchingUp)
 			}
 			return errNoLeaderYet
 		case <-ctx.Done():
@@ -52,7 +52,7 @@ func (n *Node) AwaitCurrent(ctx context.Context) error {
 	}
 }
 
-var errNoLeaderYet = errors.New("no leader was heard of")
+var errNoLeaderYet = errors.New("no leader is known")
 
 // Outside tells whether this node is in no cluster and about to found none: it
 // has no copy of a state, and nobody knows when it will.

@@ -101,7 +101,7 @@ func wantOneLeader(t *testing.T, c *clustertest.Cluster) {
 				t.Errorf("%s shows %s as %s while %s leads", n.Name, m.ID, m.Role, leader.Name)
 			}
 		}
-		if problems := fmt.Sprint(status.Problems); strings.Contains(problems, "nothing can be changed") {
+		if problems := fmt.Sprint(status.Problems); strings.Contains(problems, "changes are refused") {
 			t.Errorf("%s: %s", n.Name, problems)
 		}
 	}

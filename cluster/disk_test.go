@@ -305,8 +305,8 @@ func TestDiskFull(t *testing.T) {
 		if got := full.View().Graph.Topic("a"); got != nil {
 			t.Error("a node without room took an entry")
 		}
-		wantNoSpace(t, full, true, "node "+full.Name, full.Config.DataDir, "this node takes changes again; until then ask another node")
-		waitProblem(c, full, "until then ask another node")
+		wantNoSpace(t, full, true, "node "+full.Name, full.Config.DataDir, "this node accepts changes again; until then use another node")
+		waitProblem(c, full, "until then use another node")
 		var refusal *cluster.Refused
 		if _, err := full.Read(t.Context()); !errors.As(err, &refusal) || refusal.Code != cluster.CodeNoSpace || !refusal.Elsewhere {
 			t.Errorf("a read of what it lacks: %v", err)
@@ -334,7 +334,7 @@ func wantNoSpace(t *testing.T, n *clustertest.Node, elsewhere bool, words ...str
 	if !errors.As(err, &refusal) || refusal.Code != cluster.CodeNoSpace {
 		t.Fatalf("got %v, want no space", err)
 	}
-	if refusal.Elsewhere != elsewhere || strings.Contains(err.Error(), "ask another node") != elsewhere {
+	if refusal.Elsewhere != elsewhere || strings.Contains(err.Error(), "use another node") != elsewhere {
 		t.Errorf("got %v (elsewhere: %v), want %v", err, refusal.Elsewhere, elsewhere)
 	}
 	for _, w := range words {

@@ -40,7 +40,7 @@ func (e *NoQuorum) Error() string {
 		text += ", last leader " + e.LastLeader
 	}
 	if missing := e.Voters/2 + 1 - e.Reachable; e.Voters > 0 && missing > 0 {
-		text += fmt.Sprintf("; start %d more, or see floe recover if they are lost for good", missing)
+		text += fmt.Sprintf("; start %d more, or see floe recover if they are permanently lost", missing)
 	}
 	switch {
 	case e.Reason != "":
@@ -82,14 +82,14 @@ func (e *DuplicateID) Error() string {
 	}
 	mine := ""
 	if strings.Contains(e.Detail, "does not answer") {
-		mine = "; if it is this very node, whose data is elsewhere (another --data, a disk that is not mounted), start it with that"
+		mine = "; if that is this node and its data is elsewhere (another --data, an unmounted disk), start it with that data"
 	}
 	remedy := "choose another --id"
 	if e.Bound {
-		remedy = "this directory is a copy of that member's, or an older one, and goes with no other id: start with an empty directory, another --id and --join"
+		remedy = "this directory is a copy of that member's, or an older one, and cannot take another id: start with an empty directory, another --id and --join"
 	}
 	if !e.Bound || !strings.Contains(e.Detail, "is running") {
-		remedy += fmt.Sprintf(", or, if that member is gone for good, run `floe remove %s --force` on the cluster first", e.ID)
+		remedy += fmt.Sprintf(", or, if that member is permanently gone, run `floe remove %s --force` on the cluster first", e.ID)
 	}
 	return fmt.Sprintf("node %q, data directory %s: the id belongs to a member%s%s%s; %s", e.ID, e.Dir, where, e.Detail, mine, remedy)
 }
@@ -127,7 +127,7 @@ func (e *DamagedData) Error() string {
 	if e.Node != "" {
 		node, id = fmt.Sprintf("node %q, ", e.Node), e.Node
 	}
-	return fmt.Sprintf("%sdata directory %s: %v; if the node has fellows, run `floe remove %s --force` there, then start it with an empty directory and --join; if it stood alone, put a backup of the whole directory in its place",
+	return fmt.Sprintf("%sdata directory %s: %v; if the cluster has other nodes, run `floe remove %s --force` there, then start it with an empty directory and --join; otherwise restore the whole directory from a backup",
 		node, e.Dir, e.Cause, id)
 }
 
@@ -176,7 +176,7 @@ func (e *OtherCluster) Error() string {
 		return fmt.Sprintf("node %q, data directory %s: its cluster was recovered without it, as %s shows (group %s, this node is in %s); nothing was changed. Start it with an empty data directory and --join %s",
 			e.Node, e.Dir, e.Address, e.Theirs, e.Ours, e.Address)
 	}
-	return fmt.Sprintf("node %q, data directory %s: belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. Name members of its own cluster, or start with an empty data directory to enter the other",
+	return fmt.Sprintf("node %q, data directory %s: belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. Name members of its own cluster, or start with an empty data directory to join the other",
 		e.Node, e.Dir, e.Ours, e.Address, e.Theirs)
 }
 
@@ -215,9 +215,9 @@ type Unreachable struct {
 
 // Error names address, cause and remedy.
 func (e *Unreachable) Error() string {
-	const other = "name the peer address (HOST:PORT) of a member that runs: floe members there lists them"
+	const other = "give the peer address (HOST:PORT) of a running member: floe members lists them"
 	if answers(e.Cause) {
-		return fmt.Sprintf("join through %s: %s; where a node listens there, start the one whose flags don't fit anew with those of the other, else %s", e.Address, whySilent(e.Cause), other)
+		return fmt.Sprintf("join through %s: %s; if a node listens there, restart one of the two with matching flags, else %s", e.Address, whySilent(e.Cause), other)
 	}
 	return fmt.Sprintf("join through %s: %s; %s", e.Address, whySilent(e.Cause), other)
 }

@@ -24,7 +24,7 @@ func TestUnknownOutcomeIsNoFailure(t *testing.T) {
 // Whoever finds a directory empty may have lost no data: it may be elsewhere.
 func TestEmptiedDirectoryInWords(t *testing.T) {
 	e := &cluster.DuplicateID{ID: "n3", Address: "h:1", Dir: "d", Detail: ", which does not answer"}
-	if got := e.Error(); !strings.Contains(got, "a disk that is not mounted") || !strings.Contains(got, "floe remove n3 --force") {
+	if got := e.Error(); !strings.Contains(got, "an unmounted disk") || !strings.Contains(got, "floe remove n3 --force") {
 		t.Error(got)
 	}
 	e.Bound = true

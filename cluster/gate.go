@@ -66,7 +66,7 @@ var errSilent = errors.New("silent: a disk operation hangs")
 
 // noRoom begins what a follower says that has no room for entries. It travels
 // as text.
-const noRoom = "no room for entries: "
+const noRoom = "no disk space for entries: "
 
 // pass hands on what others ask, unless it is refused.
 func (g *gate) pass() {

@@ -70,12 +70,12 @@ func (h *half) runGossip(ctx context.Context) {
 	config := g.config()
 	var err error
 	if config.Keyring, err = n.ring.forGossip(); err != nil {
-		n.setProblem("gossip", "gossip does not run: "+err.Error())
+		n.setProblem("gossip", "gossip is not running: "+err.Error())
 		return
 	}
 	list, err := memberlist.Create(config)
 	if err != nil {
-		n.setProblem("gossip", "gossip does not run: "+err.Error())
+		n.setProblem("gossip", "gossip is not running: "+err.Error())
 		return
 	}
 	g.list = list
@@ -83,7 +83,7 @@ func (h *half) runGossip(ctx context.Context) {
 	g.run(ctx)
 	g.joins.Wait()
 	if err := list.Leave(h.stopTime(n.cfg.Timing.askTime())); err != nil {
-		n.log.Debug("gossip left without a good-bye", "error", err)
+		n.log.Debug("left gossip without notifying the other nodes", "error", err)
 	}
 	list.Shutdown()
 }

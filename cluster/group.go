@@ -94,5 +94,5 @@ func (n *Node) mayEnter(r joinRequest) error {
 	if generation(n.clusterID()) == 0 || r.Supports >= recoveredVersion {
 		return nil
 	}
-	return refused(CodeVersion, "the cluster was recovered, and node %s has a program that knows nothing of that (it supports cluster version %d of %d); run a newer program", r.ID, r.Supports, fsm.ProgramVersion)
+	return refused(CodeVersion, "the cluster was recovered, and node %s runs a version without recovery (it supports cluster version %d of %d); upgrade floe", r.ID, r.Supports, fsm.ProgramVersion)
 }

@@ -150,7 +150,7 @@ func (h *half) startAlone() {
 		c.HeartbeatTimeout, c.ElectionTimeout = h.n.cfg.Timing.Election, h.n.cfg.Timing.Election
 	})
 	if err != nil {
-		h.n.log.Warn("election not hastened", "error", err)
+		h.n.log.Warn("cannot start an early election", "error", err)
 	}
 }
 
@@ -167,7 +167,7 @@ func (n *Node) serveGroup(ctx context.Context) error {
 	h.goAll(run)
 	n.half.Store(h)
 	if err := h.takeThreshold(); err != nil { // it may have been set since the start began
-		n.log.Warn("snapshot threshold not taken", "error", err)
+		n.log.Warn("cannot set the snapshot threshold", "error", err)
 	}
 	h.startAlone()
 	n.poke.fire()

@@ -25,7 +25,7 @@ func (n *Node) checkCaller(from net.Addr, claimed, method string) error {
 	}
 	count, now, said := n.methods.impostors.count.Add(1), time.Now().UnixNano(), n.methods.impostors.said.Load()
 	if now-said > int64(impostorEvery) && n.methods.impostors.said.CompareAndSwap(said, now) {
-		n.log.Warn("call refused: it says it is from another node than its certificate", "peer", from, "certificate", caller.NodeID(), "claims", claimed, "method", method, "so_far", count)
+		n.log.Warn("call refused: the node id does not match the certificate", "peer", from, "certificate", caller.NodeID(), "claims", claimed, "method", method, "so_far", count)
 	}
 	return refused(codeInvalid, "%s: the certificate is that of node %s, not %s", method, caller.NodeID(), claimed)
 }

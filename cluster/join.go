@@ -89,7 +89,7 @@ func (n *Node) join(ctx context.Context, caller string, r joinRequest) (joinRepl
 func (h *half) admit(ctx context.Context, r joinRequest) (joinReply, error) {
 	view := h.n.View()
 	if r.Supports < view.Version {
-		return joinReply{}, refused(CodeVersion, "the cluster is at version %d, node %s can only work with %d; run a newer program", view.Version, r.ID, r.Supports)
+		return joinReply{}, refused(CodeVersion, "the cluster is at version %d, node %s supports only %d; upgrade floe", view.Version, r.ID, r.Supports)
 	}
 	if err := h.n.mayEnter(r); err != nil {
 		return joinReply{}, err
@@ -102,7 +102,7 @@ func (h *half) admit(ctx context.Context, r joinRequest) (joinReply, error) {
 		return joinReply{}, h.taken(ctx, r)
 	}
 	if err := h.n.checkKeys(r); err != nil {
-		h.n.log.Warn("node refused: it shares no gossip secret with this one", "node", r.ID, "address", r.Address, "reason", err)
+		h.n.log.Warn("node refused: it shares no gossip key with this one", "node", r.ID, "address", r.Address, "reason", err)
 		return joinReply{}, err
 	}
 	if !known || member.Incarnation != r.Incarnation { // else it got this far before
@@ -213,7 +213,7 @@ func (n *Node) Join(ctx context.Context, address, from string) error {
 	n.methods.joinAsker.Store(&from)
 	accepted, err := n.requestJoin(ctx, address, 0, "")
 	if codeOf(err) == CodeDuplicate {
-		err = refused(CodeDuplicate, "%v; if it is gone for good, run `floe remove %s --force` there first", err, n.id)
+		err = refused(CodeDuplicate, "%v; if it is permanently gone, run `floe remove %s --force` there first", err, n.id)
 	}
 	if err != nil {
 		return unreachable(address, err)
@@ -258,7 +258,7 @@ func (n *Node) mayJoin(ctx context.Context, address string) error {
 	if len(view.Servers) < 2 {
 		remedy = "save its graph with `floe graph`, if it is still needed, and start it with an empty data directory and --join " + address
 	}
-	return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to cluster %s; nothing was changed. To have it enter that one, %s",
+	return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to cluster %s; nothing was changed. To join that cluster, %s",
 		n.id, id.ClusterID, address, info.Cluster, remedy)
 }
 

@@ -53,14 +53,14 @@ func (h *half) checkToken(r joinRequest) error {
 		if !view.TakesTokens() || !h.n.cfg.JoinByToken && !view.HasRights() || h.founding(view) {
 			return nil
 		}
-		return refused(CodeToken, "cluster %s takes a node by a join token alone: `floe token join` there makes one, for --join-token here", h.n.clusterID())
+		return refused(CodeToken, "cluster %s requires a join token: create one there with `floe token join`, and pass it with --join-token", h.n.clusterID())
 	}
 	t, known := view.Token(r.Token)
 	switch {
 	case !known || !t.Joins():
-		return refused(CodeToken, "cluster %s does not know this join token; one is good for one node, once, and for the cluster that made it", h.n.clusterID())
+		return refused(CodeToken, "cluster %s does not know this join token; a token is valid once, for one node, in the cluster that issued it", h.n.clusterID())
 	case t.Ended(time.Now()):
-		return refused(CodeToken, "the join token %s ended %s", t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
+		return refused(CodeToken, "the join token %s expired %s", t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
 	}
 	return nil
 }

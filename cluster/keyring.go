@@ -59,7 +59,7 @@ func (n *Node) loadKeys() error {
 	}
 	n.ring.keys = stored.Keys
 	if n.cfg.GossipKey != nil && n.find(KeyID(n.cfg.GossipKey)) < 0 {
-		n.log.Warn("the gossip secret given at the start is none of the ring any more; that of the data directory counts", "given", KeyID(n.cfg.GossipKey))
+		n.log.Warn("the configured gossip key is no longer in the keyring; using the keyring in the data directory", "given", KeyID(n.cfg.GossipKey))
 	}
 	return nil
 }
@@ -116,11 +116,11 @@ func (n *Node) checkKeys(r joinRequest) error {
 	case len(ours) == 0 && len(theirs) == 0:
 		return nil
 	case len(ours) == 0:
-		return refused(CodeKeys, "gossip of cluster %s is in the clear, and node %s has a secret for it; start it without --gossip-key-file", n.clusterID(), r.ID)
+		return refused(CodeKeys, "gossip of cluster %s is not encrypted, and node %s has a gossip key; start it without --gossip-key-file", n.clusterID(), r.ID)
 	case len(theirs) == 0:
-		return refused(CodeKeys, "cluster %s encrypts its gossip, and node %s shows no secret for it; start it with --gossip-key-file and the secret that the members have", n.clusterID(), r.ID)
+		return refused(CodeKeys, "cluster %s encrypts its gossip, and node %s has no gossip key; start it with --gossip-key-file and the key that the members have", n.clusterID(), r.ID)
 	}
-	return refused(CodeKeys, "node %s has none of the gossip secrets of cluster %s, but %s; start it with --gossip-key-file and the secret that the members have: floe keys list there names theirs",
+	return refused(CodeKeys, "node %s has none of the gossip keys of cluster %s, but %s; start it with --gossip-key-file and the key that the members have: floe keys list shows theirs",
 		r.ID, n.clusterID(), strings.Join(theirs, ", "))
 }
 
@@ -129,7 +129,7 @@ func (n *Node) ownKeys(err error) error {
 	if _, stored := logstore.ReadKeys(n.cfg.DataDir); codeOf(err) != CodeKeys || stored != nil {
 		return err
 	}
-	return refused(CodeKeys, "%v. The secrets in gossip-keys.json of %s count here, whatever the flag says: remove that file first", err, n.cfg.DataDir)
+	return refused(CodeKeys, "%v. The keys in gossip-keys.json of %s override the flag: remove that file first", err, n.cfg.DataDir)
 }
 
 func (n *Node) find(id string) int {
@@ -155,7 +155,7 @@ func (n *Node) obeyKeys(_ context.Context, from string, o keyOrder) (keyReply, e
 		if err := n.changeKeys(o); err != nil {
 			return keyReply{}, err
 		}
-		n.log.Info("gossip secrets changed", "by", from, "what", o.Do, "key", o.key())
+		n.log.Info("gossip keys changed", "by", from, "what", o.Do, "key", o.key())
 	}
 	var reply keyReply
 	for _, k := range n.ring.keys {
@@ -176,32 +176,32 @@ func (o keyOrder) key() string {
 // before is made again without harm.
 func (n *Node) changeKeys(o keyOrder) error {
 	if len(n.ring.keys) == 0 {
-		return refused(CodeKeys, "gossip of node %s is in the clear; start all nodes with --gossip-key-file", n.id)
+		return refused(CodeKeys, "gossip of node %s is not encrypted; start all nodes with --gossip-key-file", n.id)
 	}
 	keys, at := slices.Clone(n.ring.keys), n.find(o.ID)
 	switch {
 	case o.Do == "add":
 		if err := memberlist.ValidateKey(o.Key); err != nil {
-			return refused(codeInvalid, "a secret of the gossip has 16, 24 or 32 bytes, not %d", len(o.Key))
+			return refused(codeInvalid, "a gossip key has 16, 24 or 32 bytes, not %d", len(o.Key))
 		}
 		if n.find(KeyID(o.Key)) >= 0 {
 			return nil
 		}
 		if len(keys) >= maxKeys {
-			return refused(CodeKeys, "node %s holds %d secrets, which is the limit; remove old ones", n.id, maxKeys)
+			return refused(CodeKeys, "node %s holds %d keys, which is the limit; remove old ones", n.id, maxKeys)
 		}
 		keys = append(keys, o.Key)
 	case o.Do == "use" && at >= 0:
 		key := keys[at]
 		keys = slices.Insert(slices.Delete(keys, at, at+1), 0, key)
 	case o.Do == "remove" && at == 0:
-		return refused(CodeKeys, "node %s sends with %s; have it use another one first", n.id, o.ID)
+		return refused(CodeKeys, "node %s encrypts with %s; switch it to another key first", n.id, o.ID)
 	case o.Do == "remove" && at > 0:
 		keys = slices.Delete(keys, at, at+1)
 	case o.Do == "remove":
 		return nil
 	default:
-		return refused(CodeKeys, "node %s does not have the secret %s", n.id, o.ID)
+		return refused(CodeKeys, "node %s does not have the key %s", n.id, o.ID)
 	}
 	if err := logstore.WriteKeys(n.cfg.DataDir, logstore.Keys{Keys: keys}); err != nil {
 		return err
@@ -278,7 +278,7 @@ func (n *Node) AddKey(ctx context.Context, key []byte) error {
 func (n *Node) UseKey(ctx context.Context, id string) error {
 	return n.changeAll(ctx, keyOrder{Do: "use", ID: id}, func(node string, ids []string) error {
 		if !slices.Contains(ids, id) {
-			return refused(CodeKeys, "node %s does not have the secret %s; add it first", node, id)
+			return refused(CodeKeys, "node %s does not have the key %s; add it first", node, id)
 		}
 		return nil
 	})
@@ -290,12 +290,12 @@ func (n *Node) RemoveKey(ctx context.Context, id string) error {
 	err := n.changeAll(ctx, keyOrder{Do: "remove", ID: id}, func(node string, ids []string) error {
 		known = known || slices.Contains(ids, id)
 		if len(ids) > 0 && ids[0] == id {
-			return refused(CodeKeys, "node %s sends with %s; have all nodes use another one first", node, id)
+			return refused(CodeKeys, "node %s encrypts with %s; switch all nodes to another key first", node, id)
 		}
 		return nil
 	})
 	if err == nil && !known {
-		return refused(CodeKeys, "no node has the secret %s", id)
+		return refused(CodeKeys, "no node has the key %s", id)
 	}
 	return err
 }
@@ -304,7 +304,7 @@ func (n *Node) RemoveKey(ctx context.Context, id string) error {
 func (n *Node) changeAll(ctx context.Context, o keyOrder, may func(node string, ids []string) error) error {
 	replies, failed := n.orderAll(ctx, keyOrder{Do: "list"})
 	for node, err := range failed {
-		return refused(CodeKeys, "node %s does not answer, and all have to: start it, or remove it from the cluster; nothing was changed: %v", node, err)
+		return refused(CodeKeys, "node %s does not answer, and all nodes must: start it, or remove it from the cluster; nothing was changed: %v", node, err)
 	}
 	for _, node := range n.serverIDs() {
 		if reply, ok := replies[node]; ok && may != nil {
@@ -315,7 +315,7 @@ func (n *Node) changeAll(ctx context.Context, o keyOrder, may func(node string, 
 	}
 	_, failed = n.orderAll(ctx, o)
 	for node, err := range failed {
-		return fmt.Errorf("node %s: %w; do it again, for it and others may be left out", node, err)
+		return fmt.Errorf("node %s: %w; repeat the command, since some nodes may have missed it", node, err)
 	}
 	return nil
 }

@@ -136,8 +136,8 @@ func TestJoinNeedsASecret(t *testing.T) {
 		waitBarrier(c, index)
 		before, digest := c.Nodes[0].View().Servers, c.Nodes[0].View().Digest()
 		for what, change := range map[string]func(*cluster.Config){
-			"shows no secret":            func(*cluster.Config) {},
-			"none of the gossip secrets": withKey('b'),
+			"has no gossip key":       func(*cluster.Config) {},
+			"none of the gossip keys": withKey('b'),
 		} {
 			n := c.Plan(change)
 			n.Start()
@@ -193,14 +193,14 @@ func TestMemberWithAnotherSecret(t *testing.T) {
 			c.WaitReady()
 			host, _, _ := net.SplitHostPort(odd.Address)
 			waitProblem(c, other, "gossip from "+host+" can't be read")
-			waitProblem(c, odd, "can't be read: it is encrypted with a secret that this node does not have")
+			waitProblem(c, odd, "cannot be decrypted: it uses a key that this node does not have")
 			mustPropose(t, odd, create("a"))
-			begun := logs[other.Name].count("gossip can't be read")
+			begun := logs[other.Name].count("cannot decrypt gossip")
 			time.Sleep(time.Minute)
-			if err := logs[other.Name].holds("gossip can't be read: it is encrypted", "peer="+host); err != nil {
+			if err := logs[other.Name].holds("cannot decrypt gossip: it uses", "peer="+host); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
-			if got := logs[other.Name].count("gossip can't be read") - begun; got < 1 || got > 7 {
+			if got := logs[other.Name].count("cannot decrypt gossip") - begun; got < 1 || got > 7 {
 				t.Errorf("%s: %d lines in a minute", name, got)
 			}
 			if got := other.View().Voters(); got != 3 {

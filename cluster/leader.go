@@ -85,7 +85,7 @@ func (l *leadership) duties(ctx context.Context, h *half) {
 // nameCluster is the first command of a new cluster.
 func (h *half) nameCluster(ctx context.Context) {
 	if _, err := h.n.Propose(ctx, h.n.initCommand(), "node "+h.n.id); err != nil && !errors.Is(err, fsm.ErrInitialised) && ctx.Err() == nil {
-		h.n.log.Warn("cluster not named yet", "error", err)
+		h.n.log.Warn("cluster not initialized yet", "error", err)
 	}
 }
 
@@ -109,7 +109,7 @@ func (h *half) promote(ctx context.Context, view *fsm.View) {
 			continue
 		}
 		if dead := h.deadWeight(); dead != nil {
-			problem = fmt.Sprintf("nodes that join get no vote while the voters %s don't answer: start them, or floe remove those that are gone for good", strings.Join(dead, ", "))
+			problem = fmt.Sprintf("new nodes are not promoted while the voters %s don't answer: start them, or floe remove those that are permanently gone", strings.Join(dead, ", "))
 			return
 		}
 		select {

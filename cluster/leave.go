@@ -154,7 +154,7 @@ func (n *Node) remove(ctx context.Context, caller string, r removeRequest) (Remo
 	}
 	n.log.Info("node removed", "node", r.ID, "online", online, "forced", r.Force, "from", r.From)
 	if _, err := n.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From); err != nil {
-		n.log.Warn("record of a removed node stays", "node", r.ID, "error", err)
+		n.log.Warn("cannot delete the record of a removed node", "node", r.ID, "error", err)
 	}
 	if online && !r.Leave {
 		h.notify(ctx, r.ID, live[r.ID].Address)
@@ -187,7 +187,7 @@ func (h *half) notify(ctx context.Context, id, address string) {
 	ctx, cancel := context.WithTimeout(ctx, h.n.cfg.Timing.askTime())
 	defer cancel()
 	if _, err := h.n.callAddress(ctx, address, "cluster.recheck", nil); err != nil {
-		h.n.log.Debug("removed node not told", "node", id, "error", err)
+		h.n.log.Debug("cannot notify the removed node", "node", id, "error", err)
 	}
 }
 
@@ -221,7 +221,7 @@ func (h *half) checkQuorum(r removeRequest, live map[string]nodeInfo) error {
 		}
 	}
 	if voters == 0 {
-		return refused(CodeLastNode, "node %s is the last voter of its cluster and can't go", r.ID)
+		return refused(CodeLastNode, "node %s is the last voter of its cluster and cannot be removed", r.ID)
 	}
 	if need := voters/2 + 1; alive < need {
 		return refused(CodeQuorum, "without node %s the cluster would have %d voters, %d of them reachable, and needs %d: it would lose quorum; bring nodes back first%s",
@@ -233,7 +233,7 @@ func (h *half) checkQuorum(r removeRequest, live map[string]nodeInfo) error {
 // onlyRecovery is what is left to do, without and with force. Not even force
 // does it: those left could not agree on the change, and one of them that was
 // down when another joined might never give that its vote.
-var onlyRecovery = map[bool]string{false: ", or remove --force, which waits longer for them to answer", true: ", or see floe recover if they are lost for good"}
+var onlyRecovery = map[bool]string{false: ", or remove --force, which waits longer for them to answer", true: ", or see floe recover if they are permanently lost"}
 
 // forcedWait is how long a forced removal waits for voters to answer.
 const forcedWait = 3 * time.Second

@@ -522,7 +522,7 @@ func TestMembershipNamesWhoAsked(t *testing.T) {
 		c.Nodes = c.Nodes[:3]
 		wantCode(t, "transfer", stays.Transfer(t.Context(), "", asker), "")
 		wantCode(t, "drain", stays.Drain(t.Context(), false, asker), "")
-		if err := log.holds(`asked to hand leadership over: to="another node" from="`+asker, `drains: from="`+asker, `node removed: node=n4 online=true forced=false from="`+asker); err != nil {
+		if err := log.holds(`leadership transfer requested: to="another node" from="`+asker, `drains: from="`+asker, `node removed: node=n4 online=true forced=false from="`+asker); err != nil {
 			t.Error(err)
 		}
 		n.Stop()

@@ -230,7 +230,7 @@ func (n *Node) noteCommit() {
 	}
 	index := n.View().Index
 	if err := n.updateIdentity(func(id *logstore.Identity) { id.CommitIndex = max(id.CommitIndex, index) }); err != nil {
-		n.log.Warn("could not note the applied index", "error", err)
+		n.log.Warn("cannot store the applied index", "error", err)
 	}
 }
 
@@ -262,7 +262,7 @@ func (n *Node) logStart() {
 	id := n.Identity()
 	n.log.Info("node starts", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", n.View().Index)
 	if id.State != logstore.New && (n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter) {
-		n.log.Info("the data directory says what this node is: --bootstrap-expect and --non-voter change nothing", "dir", n.cfg.DataDir)
+		n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored", "dir", n.cfg.DataDir)
 	}
 }
 
@@ -343,12 +343,12 @@ func (n *Node) errOutOfService() error {
 	id := n.Identity()
 	switch id.State {
 	case logstore.Left:
-		return fmt.Errorf("node %s left cluster %s; floe join HOST:PORT enters a cluster again", n.id, id.ClusterID)
+		return fmt.Errorf("node %s left cluster %s; floe join HOST:PORT joins a cluster again", n.id, id.ClusterID)
 	case logstore.Removed:
-		return fmt.Errorf("node %s was removed from cluster %s; floe join HOST:PORT enters a cluster again", n.id, id.ClusterID)
+		return fmt.Errorf("node %s was removed from cluster %s; floe join HOST:PORT joins a cluster again", n.id, id.ClusterID)
 	case logstore.New:
 		if len(n.cfg.Join) > 0 {
-			return fmt.Errorf("node %s is in no cluster yet; it asks at %s, and floe status says what comes of that", n.id, strings.Join(n.cfg.Join, ", "))
+			return fmt.Errorf("node %s is in no cluster yet; it is contacting %s, and floe status shows the progress", n.id, strings.Join(n.cfg.Join, ", "))
 		}
 		return fmt.Errorf("node %s is in no cluster yet", n.id)
 	}

@@ -68,8 +68,8 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 	}{
 		{"plain at TLS", under(theirs), wire.Options{}, "perhaps it speaks TLS, and this side was started without --tls-ca, --tls-cert and --tls-key"},
 		{"TLS at plain", wire.Options{}, under(ours), "perhaps it speaks no TLS, as it was started without --tls-ca, --tls-cert and --tls-key, and this side with them"},
-		{"another authority", under(theirs), under(ours), "its certificate is of an authority that is not in --tls-ca of this node"},
-		{"our authority is not known there", under(theirs), under(lenient), "it does not take this node's certificate: tls: unknown certificate authority; that of --tls-cert here is not in --tls-ca there"},
+		{"another authority", under(theirs), under(ours), "its certificate is from a CA that is not in this node's --tls-ca"},
+		{"our authority is not known there", under(theirs), under(lenient), "it rejects this node's certificate: tls: unknown certificate authority; the CA of this node's --tls-cert is not in its --tls-ca"},
 		{"another program", wire.Options{WrapAccepted: other}, wire.Options{}, "name a peer port, which is 7400 unless set"},
 		{"another program, TLS", wire.Options{WrapAccepted: other}, under(ours), "it does not speak TLS: it was started without --tls-ca, --tls-cert and --tls-key"},
 	} {
@@ -92,9 +92,9 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 			beside := n.describe([]greeting{strange, {address: "h:1", err: errors.New("no such machine")}}, 1)
 			joins := (&Unreachable{Address: strange.address, Cause: err}).Error()
 			for text, want := range map[string]string{
-				alone:  "; something listens there: where it is a node, start the one whose flags don't fit anew",
-				beside: "; something listens at " + strange.address + ": where it is a node, start the one whose flags don't fit anew with those of the other; start a node at h:1, or stop this one",
-				joins:  "; where a node listens there, start the one whose flags don't fit anew",
+				alone:  "; something listens there: if it is a node, restart one",
+				beside: "; something listens at " + strange.address + ": if it is a node, restart one of the two with matching flags; start a node at h:1, or restart this node",
+				joins:  "; if a node listens there, restart one",
 			} {
 				if !strings.Contains(text, c.why) || !strings.Contains(text, want) || strings.Contains(text, "start a node there") || strings.Contains(text, "send preamble") {
 					t.Errorf("got  %s\nwant %s\nand  %s", text, c.why, want)

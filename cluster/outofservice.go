@@ -60,7 +60,7 @@ func (n *Node) outOfService(ctx context.Context) error {
 // reopen opens the storage as a start does. The state stays: it has nothing
 // that was not committed.
 func (n *Node) reopen() error {
-	n.log.Info("there is space: opening the storage anew", "dir", n.cfg.DataDir)
+	n.log.Info("disk space is available: reopening the storage", "dir", n.cfg.DataDir)
 	if err := n.openedDisk().store.Close(); err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (p *progress) lag(now time.Time, applied uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if silence := now.Sub(p.heard); silence >= p.patience {
-		return fmt.Errorf("it took none of its changes for %v", silence.Round(100*time.Millisecond))
+		return fmt.Errorf("it accepted no entries for %v", silence.Round(100*time.Millisecond))
 	}
 	if applied < p.old.index {
 		return fmt.Errorf("it is %d entries behind", p.last.index-applied)

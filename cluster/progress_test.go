@@ -19,7 +19,7 @@ func TestProgress(t *testing.T) {
 		want    string
 	}{
 		"just started":              {nil, 900 * ms, 0, ""},
-		"nothing heard for long":    {nil, 1200 * ms, 0, "it took none of its changes for 1.2s"},
+		"nothing heard for long":    {nil, 1200 * ms, 0, "it accepted no entries for 1.2s"},
 		"behind for a moment":       {[]heard{{0, 5}, {600 * ms, 9}}, 700 * ms, 5, ""},
 		"behind for longer":         {[]heard{{0, 5}, {600 * ms, 9}, {1200 * ms, 12}}, 1300 * ms, 8, "it is 4 entries behind"},
 		"as far as it was then":     {[]heard{{0, 5}, {600 * ms, 9}, {1200 * ms, 12}}, 1300 * ms, 9, ""},

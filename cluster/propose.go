@@ -299,7 +299,7 @@ func resultOf(response any) (fsm.Result, error) {
 	case *fsm.Halt:
 		return fsm.Result{}, refused(codeUnknown, "%v", r)
 	}
-	return fsm.Result{}, refused(codeUnknown, "no answer from the state")
+	return fsm.Result{}, refused(codeUnknown, "no result from the state machine")
 }
 
 // notHanded tells the errors of Raft that say that a request never got into

@@ -41,7 +41,7 @@ func ParseMembers(list string) ([]RecoveredMember, error) {
 		}
 		for _, m := range all {
 			if m.ID == id || m.Address == address {
-				return nil, fmt.Errorf("%q: the id or the address stands there twice", part)
+				return nil, fmt.Errorf("%q: the id or the address is listed twice", part)
 			}
 		}
 		all = append(all, RecoveredMember{id, address})
@@ -99,7 +99,7 @@ func OpenRecovery(dir string, members []RecoveredMember, log hclog.Logger) (*Rec
 		log = hclog.NewNullLogger()
 	}
 	if _, err := logstore.ReadIdentity(dir); errors.Is(err, fs.ErrNotExist) {
-		return nil, refused(codeInvalid, "%s holds no data of a node", dir)
+		return nil, refused(codeInvalid, "%s holds no node data", dir)
 	}
 	lock, err := logstore.Lock(dir)
 	if err != nil {
@@ -149,7 +149,7 @@ func (r *Recovery) examine() (err error) {
 	id := r.identity
 	r.Node, r.ClusterID = id.NodeID, clusterOf(id.ClusterID)
 	if id.State != logstore.Member {
-		return refused(CodeNotMember, "node %s is no member of a cluster (it is %s); there is nothing to recover", id.NodeID, id.State)
+		return refused(CodeNotMember, "node %s is not a member of a cluster (it is %s); there is nothing to recover", id.NodeID, id.State)
 	}
 	d, err := r.store(logstore.OpenBoltReadOnly)
 	if err != nil {
@@ -234,7 +234,7 @@ func checkRecovered(dir string) error {
 	if recovered(dir) {
 		return finishRecovery(dir)
 	}
-	return fmt.Errorf("data directory %s: a recovery was begun and did not come to its end; run floe recover again", dir)
+	return fmt.Errorf("data directory %s: a recovery was interrupted; run floe recover again", dir)
 }
 
 // recovered tells whether a recovery came so far that finishRecovery is all

@@ -99,7 +99,7 @@ func TestRecoverIsRefused(t *testing.T) {
 			}
 		}
 		empty := t.TempDir()
-		if _, err := openRecovery(empty, "n1=h:1"); err == nil || !strings.Contains(err.Error(), "holds no data of a node") || len(files(t, empty)) != 0 {
+		if _, err := openRecovery(empty, "n1=h:1"); err == nil || !strings.Contains(err.Error(), "holds no node data") || len(files(t, empty)) != 0 {
 			t.Errorf("an empty directory: %v", err)
 		}
 		if after := files(t, n.Config.DataDir); !maps.Equal(before, after) {

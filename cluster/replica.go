@@ -92,7 +92,7 @@ func (r *replica) StoreConfiguration(index uint64, c raft.Configuration) {
 	}
 }
 
-var errReplaying = errors.New("no snapshot yet: entries known from before the start come again")
+var errReplaying = errors.New("no snapshot yet: the log is being replayed")
 
 // Snapshot holds the state still, once Raft has come as far as the state.
 func (r *replica) Snapshot() (raft.FSMSnapshot, error) {

@@ -73,7 +73,7 @@ func (s *sealed) note(log hclog.Logger, from string) {
 		return
 	}
 	s.said = now
-	log.Warn("gossip can't be read: it is encrypted with a secret that this node does not have, or one side has none", "peer", from, "so_far", s.count)
+	log.Warn("cannot decrypt gossip: it uses a key that this node does not have, or one side has none", "peer", from, "so_far", s.count)
 }
 
 // problem says whose gossip could not be read of late, "" for nobody's.
@@ -84,6 +84,6 @@ func (s *sealed) problem() string {
 	if len(s.hosts) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("gossip from %s can't be read: it is encrypted with a secret that this node does not have, or one side has none; floe keys list shows who has which, floe keys add FILE gives all nodes a missing one, and a node without any needs --gossip-key-file",
+	return fmt.Sprintf("gossip from %s cannot be decrypted: it uses a key that this node does not have, or one side has none; floe keys list shows each node's keys, floe keys add FILE installs a missing one, and a node without any needs --gossip-key-file",
 		strings.Join(slices.Sorted(maps.Keys(s.hosts)), ", "))
 }

@@ -42,30 +42,30 @@ func whySilent(err error) string {
 	var op *net.OpError
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "connection refused, so no floe runs there"
+		return "connection refused, so floe is not running there"
 	case errors.As(err, &ended) && ended.Reason == x509.Expired && ended.Cert != nil:
 		return certificateSpan(ended.Cert, time.Now())
 	case errors.As(err, &strange):
-		return "its certificate is of an authority that is not in --tls-ca of this node; the nodes of a cluster need certificates (--tls-cert) of one authority"
+		return "its certificate is from a CA that is not in this node's --tls-ca; all nodes need certificates (--tls-cert) from one CA"
 	case errors.As(err, &untaken):
-		return "this node does not take its certificate: " + untaken.Err.Error()
+		return "this node rejects its certificate: " + untaken.Err.Error()
 	case errors.As(err, &plain):
 		return "it does not speak TLS: it was started without --tls-ca, --tls-cert and --tls-key, and this node with them, or it is no floe peer port, which is 7400 unless set"
 	case errors.As(err, &name):
-		return fmt.Sprintf("the name %s can't be looked up: %s", name.Name, name.Err)
+		return fmt.Sprintf("the name %s cannot be resolved: %s", name.Name, name.Err)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), codeOf(err) == "deadline":
-		return "silent, so its process hangs, or its machine or the network is down"
+		return "no response, so its process hangs, or its machine or the network is down"
 	case errors.As(err, &op) && op.Op == "remote error": // TLS tells that way what the other side thinks
-		text := "it does not take this node's certificate: " + op.Err.Error()
+		text := "it rejects this node's certificate: " + op.Err.Error()
 		if strings.Contains(text, "unknown certificate authority") {
-			text += "; that of --tls-cert here is not in --tls-ca there, and the nodes of a cluster need certificates of one authority"
+			text += "; the CA of this node's --tls-cert is not in its --tls-ca, and all nodes need certificates from one CA"
 		}
 		return text
 	case errors.As(err, &op):
 		return op.Err.Error()
 	}
 	if startsNow(err) {
-		return "it starts or stops, and takes no calls"
+		return "it is starting or stopping"
 	}
 	// What comes before says which call it was, and to whom.
 	text := err.Error()
@@ -81,9 +81,9 @@ func whySilent(err error) string {
 // certificateSpan says when a certificate that is not good now would be.
 func certificateSpan(c *x509.Certificate, now time.Time) string {
 	if now.Before(c.NotBefore) {
-		return "its certificate is good only from " + c.NotBefore.UTC().Format(time.RFC3339) + ": compare the clocks"
+		return "its certificate is not valid before " + c.NotBefore.UTC().Format(time.RFC3339) + ": compare the clocks"
 	}
-	return "its certificate ended " + c.NotAfter.UTC().Format(time.RFC3339) + ": put a new one in its place there"
+	return "its certificate expired " + c.NotAfter.UTC().Format(time.RFC3339) + ": renew it there"
 }
 
 // fellows notes which nodes of the group don't answer, for the log. A node is
@@ -150,5 +150,5 @@ func (n *Node) noteLeaderless(infos []nodeInfo) {
 			q.Reachable++
 		}
 	}
-	n.setProblem("leader", "no leader: "+strings.TrimPrefix(q.Error(), "no quorum: ")+"; until there is one nothing can be changed, while events and messages go on")
+	n.setProblem("leader", "no leader: "+strings.TrimPrefix(q.Error(), "no quorum: ")+"; changes are refused until one is elected, but events and messages still flow")
 }

@@ -61,7 +61,7 @@ func TestLeftAloneInWords(t *testing.T) {
 		missing := fmt.Sprintf("node %s can't be reached at %s: ", others[0].Name, others[0].Address)
 		nobody := []string{
 			"no leader: 1 of 3 voters reachable, 2 needed", "start 1 more, or see floe recover",
-			"until there is one nothing can be changed, while events and messages go on",
+			"changes are refused until one is elected, but events and messages still flow",
 		}
 		c.Wait("words for it", func() error {
 			text := strings.Join(one.Status(t.Context()).Problems, "\n")

@@ -32,17 +32,17 @@ func TestWhySilent(t *testing.T) {
 		err  error
 		want string
 	}{
-		{dial(&os.SyscallError{Syscall: "connect", Err: syscall.ECONNREFUSED}), "connection refused, so no floe runs there"},
+		{dial(&os.SyscallError{Syscall: "connect", Err: syscall.ECONNREFUSED}), "connection refused, so floe is not running there"},
 		{dial(&os.SyscallError{Syscall: "connect", Err: syscall.EHOSTUNREACH}), "connect: no route to host"},
-		{dial(&net.DNSError{Name: "far", Err: "no such host"}), "the name far can't be looked up: no such host"},
-		{fmt.Errorf("hello: %w", context.DeadlineExceeded), "silent, so its process hangs, or its machine or the network is down"},
-		{dial(os.ErrDeadlineExceeded), "silent, so its process hangs, or its machine or the network is down"},
-		{&net.OpError{Op: "remote error", Err: errors.New("tls: expired certificate")}, "it does not take this node's certificate: tls: expired certificate"},
+		{dial(&net.DNSError{Name: "far", Err: "no such host"}), "the name far cannot be resolved: no such host"},
+		{fmt.Errorf("hello: %w", context.DeadlineExceeded), "no response, so its process hangs, or its machine or the network is down"},
+		{dial(os.ErrDeadlineExceeded), "no response, so its process hangs, or its machine or the network is down"},
+		{&net.OpError{Op: "remote error", Err: errors.New("tls: expired certificate")}, "it rejects this node's certificate: tls: expired certificate"},
 		{&tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Cert: cert, Reason: x509.Expired, Detail: "current time 2026-03-01T00:00:01Z"}},
-			"its certificate ended 2026-02-01T00:00:00Z: put a new one in its place there"},
+			"its certificate expired 2026-02-01T00:00:00Z: renew it there"},
 		{&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}},
-			"its certificate is of an authority that is not in --tls-ca of this node; the nodes of a cluster need certificates (--tls-cert) of one authority"},
-		{&tls.CertificateVerificationError{Err: errors.New("incompatible key usage")}, "this node does not take its certificate: incompatible key usage"},
+			"its certificate is from a CA that is not in this node's --tls-ca; all nodes need certificates (--tls-cert) from one CA"},
+		{&tls.CertificateVerificationError{Err: errors.New("incompatible key usage")}, "this node rejects its certificate: incompatible key usage"},
 		{errors.New("call cluster.hello at h:1: not sent: peer h:1: send preamble: the certificate is of cluster a, this is b"), "the certificate is of cluster a, this is b"},
 		{errors.New("call cluster.hello at h:1: not sent: peer h:1: not floe's peer protocol: x"), "not floe's peer protocol: x"},
 	} {
@@ -50,7 +50,7 @@ func TestWhySilent(t *testing.T) {
 			t.Errorf("%v:\n got %s\nwant %s", c.err, got, c.want)
 		}
 	}
-	if got := certificateSpan(cert, begin.Add(-time.Hour)); got != "its certificate is good only from 2026-01-01T00:00:00Z: compare the clocks" {
+	if got := certificateSpan(cert, begin.Add(-time.Hour)); got != "its certificate is not valid before 2026-01-01T00:00:00Z: compare the clocks" {
 		t.Error(got)
 	}
 }
@@ -69,7 +69,7 @@ func TestANodeThatStartsTooIsNoProblemYet(t *testing.T) {
 	if got := n.describe(all, 1); got != "" {
 		t.Errorf("at first: %s", got)
 	}
-	want := "no answer from " + address + " (it starts or stops, and takes no calls); here so far: 2 of the 4 nodes"
+	want := "no answer from " + address + " (it is starting or stopping); here so far: 2 of the 4 nodes"
 	if got := n.describe(all, patientTries); !strings.Contains(got, want) {
 		t.Errorf("later: %q, want %q", got, want)
 	}

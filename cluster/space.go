@@ -99,7 +99,7 @@ func (s *space) room() error {
 	if !s.full.Load() && s.free.Load() >= reserve+2*s.written.Load() {
 		return nil
 	}
-	return fmt.Errorf("no space: the file system of data directory %s has no more left than the reserve of %.1f MiB; free some, and this node takes changes again", s.dir, float64(reserve)/(1<<20))
+	return fmt.Errorf("no space: the file system of data directory %s is down to the reserve of %.1f MiB; free some, and this node accepts changes again", s.dir, float64(reserve)/(1<<20))
 }
 
 // noRoom is room of this node in words for who asks it: while it alone is
@@ -109,7 +109,7 @@ func (n *Node) noRoom() (why error, elsewhere bool) {
 	if why == nil || len(n.voters()) < 2 {
 		return why, false
 	}
-	return fmt.Errorf("%w; until then ask another node, which takes them where it has room", why), true
+	return fmt.Errorf("%w; until then use another node that has disk space", why), true
 }
 
 // watchSpace looks, until ctx ends, how much space is left. A leader that has
@@ -143,7 +143,7 @@ func (h *half) yieldLead(ctx context.Context) {
 		return
 	}
 	if err := h.transferTo(ctx, best.ID); err != nil {
-		h.n.log.Info("leadership not handed over", "reason", err)
+		h.n.log.Info("leadership transfer failed", "reason", err)
 	}
 }
 
@@ -165,7 +165,7 @@ func (h *half) checkRoom(size int) error {
 		}
 	}
 	if 2*(voters-without) <= voters {
-		return refused(CodeNoSpace, "%d of %d voters have no room for changes; %s", without, voters, why)
+		return refused(CodeNoSpace, "%d of %d voters have no disk space for changes; %s", without, voters, why)
 	}
 	return nil
 }

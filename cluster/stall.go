@@ -23,7 +23,7 @@ func (h *half) watchDisk(ctx context.Context) {
 		stalled := h.disk.health.Stalled()
 		if stalled < limit {
 			if h.trans.silent.Swap(false) {
-				h.n.log.Info("the disk answers again", "dir", h.n.cfg.DataDir)
+				h.n.log.Info("the disk responds again", "dir", h.n.cfg.DataDir)
 			}
 			h.n.setProblem("stall", "")
 			continue
@@ -69,6 +69,6 @@ func (h *half) mayFallSilent() bool {
 		return false
 	}
 	h.n.gaveUp.Store(&now)
-	h.n.log.Warn("leadership given up, as a disk operation hangs", "dir", h.n.cfg.DataDir)
+	h.n.log.Warn("stepping down because a disk operation hangs", "dir", h.n.cfg.DataDir)
 	return true
 }

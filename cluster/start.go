@@ -134,7 +134,7 @@ const patientTries = 7
 // that is nothing to worry about.
 func (n *Node) describe(all []greeting, tries int) string {
 	if len(all) == 0 {
-		return fmt.Sprintf("in no cluster yet: the join list names only this node itself (%s); stop it and start it with --join HOST:PORT of another node, or without --join to found a cluster of its own",
+		return fmt.Sprintf("in no cluster yet: the join list names only this node itself (%s); restart it with --join HOST:PORT of another node, or without --join to bootstrap a new cluster",
 			strings.Join(n.cfg.Join, ", "))
 	}
 	var silent []string
@@ -181,16 +181,16 @@ func remedyFor(all []greeting) string {
 			missing = append(missing, g.address)
 		}
 	}
-	const other = "stop this one and start it with --join and the peer address (HOST:PORT) of a member that runs"
+	const other = "restart this node with --join and the peer address (HOST:PORT) of a running member"
 	switch {
 	case len(strange) == 0 && len(missing) == 0:
 		return ""
 	case len(strange) == 0:
 		return "; start a node there, or " + other
 	case len(missing) == 0:
-		return "; something listens there: where it is a node, start the one whose flags don't fit anew with those of the other, else " + other
+		return "; something listens there: if it is a node, restart one of the two with matching flags, else " + other
 	}
-	return fmt.Sprintf("; something listens at %s: where it is a node, start the one whose flags don't fit anew with those of the other; start a node at %s, or %s",
+	return fmt.Sprintf("; something listens at %s: if it is a node, restart one of the two with matching flags; start a node at %s, or %s",
 		strings.Join(strange, ", "), strings.Join(missing, ", "), other)
 }
 
@@ -255,7 +255,7 @@ func (h *half) enrol(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			n.setProblem("join", "can't enter the cluster yet: "+err.Error())
+			n.setProblem("join", "cannot join the cluster yet: "+err.Error())
 		} else {
 			n.setProblem("join", "")
 		}

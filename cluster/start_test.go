@@ -125,7 +125,7 @@ func TestBootstrapExpectWaitsForAll(t *testing.T) {
 		a.Start()
 		b.Start()
 		c.Wait("a problem in words", func() error {
-			if p := strings.Join(a.Status(t.Context()).Problems, "\n"); !strings.Contains(p, "no answer from "+late.Address) || !strings.Contains(p, "start a node there, or stop this one") {
+			if p := strings.Join(a.Status(t.Context()).Problems, "\n"); !strings.Contains(p, "no answer from "+late.Address) || !strings.Contains(p, "start a node there, or restart this node") {
 				return errors.New(p)
 			}
 			return nil
@@ -330,7 +330,7 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 		var u *cluster.Unreachable
 		if err := other.Join(t.Context(), c.Network.NewAddress(), "test"); !errors.As(err, &u) {
 			t.Errorf("join through nobody: %v, want unreachable", err)
-		} else if text := err.Error(); !strings.Contains(text, u.Address) || !strings.Contains(text, "name the peer address (HOST:PORT) of a member that runs") {
+		} else if text := err.Error(); !strings.Contains(text, u.Address) || !strings.Contains(text, "give the peer address (HOST:PORT) of a running member") {
 			t.Errorf("U01: %s: says not where, or not what to do", text)
 		}
 		other.Stop()

@@ -83,7 +83,7 @@ func (n *Node) transfer(ctx context.Context, caller string, r transferRequest) (
 	if h == nil || !h.leads() {
 		return struct{}{}, errNotLeader
 	}
-	n.log.Info("asked to hand leadership over", "to", orAny(r.ID), "from", cmp.Or(r.From, "node "+caller))
+	n.log.Info("leadership transfer requested", "to", orAny(r.ID), "from", cmp.Or(r.From, "node "+caller))
 	if r.ID == "" {
 		return struct{}{}, h.transferAny(ctx)
 	}
@@ -219,7 +219,7 @@ func (h *half) handOver() {
 	ctx, cancel := context.WithTimeout(context.Background(), h.stopTime(h.n.cfg.Timing.askTime()+2*h.n.cfg.Timing.Election))
 	defer cancel()
 	if err := h.transferAny(ctx); err != nil {
-		h.n.log.Info("leadership not handed over", "reason", err)
+		h.n.log.Info("leadership transfer failed", "reason", err)
 	}
 }
 

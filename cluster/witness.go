@@ -77,7 +77,7 @@ func (n *Node) loadWitness() {
 	n.witness = &witness{nodes: map[string]logstore.Sight{}}
 	stored, err := logstore.ReadWitness(n.cfg.DataDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		n.log.Warn("what this node knew of the others is lost, and will be noted anew", "error", err)
+		n.log.Warn("the record of other nodes' progress is lost and will be rebuilt", "error", err)
 	}
 	if err == nil && stored.ClusterID == n.clusterID() && stored.Nodes != nil {
 		n.witness.nodes = stored.Nodes
@@ -97,7 +97,7 @@ func (n *Node) writeWitness() {
 		return
 	}
 	if err := logstore.WriteWitness(n.cfg.DataDir, logstore.Witness{ClusterID: n.clusterID(), Nodes: nodes}); err != nil {
-		n.log.Warn("what this node knows of the others is not on disk", "error", err)
+		n.log.Warn("cannot store the record of other nodes' progress", "error", err)
 	}
 }
 
@@ -138,7 +138,7 @@ func (n *Node) mayVote() error {
 	if n.vouched.Load() {
 		return nil
 	}
-	return fmt.Errorf("node %s has started and does not vote before others have told what they know of it", n.id)
+	return fmt.Errorf("node %s has started and does not vote until other nodes confirm that its data is current", n.id)
 }
 
 // Bounds of the pauses before a node that nobody vouched for asks again.
@@ -181,7 +181,7 @@ func (n *Node) askVouchers(ctx context.Context, ids []string, need int) {
 		return
 	}
 	if !n.vouched.Swap(true) && need > 0 {
-		n.log.Debug("others know this node as it is", "answered", answered)
+		n.log.Debug("other nodes confirmed that the data directory is current", "answered", answered)
 	}
 }
 

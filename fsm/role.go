@@ -28,7 +28,7 @@ func ParseRole(name string) (Role, error) {
 	if r := Role(name); slices.Contains(roles, r) {
 		return r, nil
 	}
-	return "", fmt.Errorf("role %q is none of read, publish, operate, cluster", name)
+	return "", fmt.Errorf("role %q must be one of read, publish, operate, cluster", name)
 }
 
 // Includes tells whether who has this role may do what another one allows.

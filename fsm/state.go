@@ -44,7 +44,7 @@ type Halt struct {
 
 // Error names the index, the cause and the way out.
 func (h *Halt) Error() string {
-	return fmt.Sprintf("entry %d could not be applied: %v; this node serves the state before it. Run a program that can read it, or: floe recover --skip %d",
+	return fmt.Sprintf("entry %d could not be applied: %v; this node serves the state before it. Upgrade floe, or: floe recover --skip %d",
 		h.Index, h.Cause, h.Index)
 }
 

@@ -135,7 +135,7 @@ func checkOurs(dir string) error {
 		}
 	}
 	if foreign != "" {
-		return fmt.Errorf("data directory %s: holds %q and nothing of floe; name an empty or a new directory", dir, foreign)
+		return fmt.Errorf("data directory %s: holds %q and no floe data; use an empty or a new directory", dir, foreign)
 	}
 	return nil
 }

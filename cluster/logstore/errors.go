@@ -23,9 +23,9 @@ type CorruptError struct {
 func (e *CorruptError) Error() string {
 	switch {
 	case e.Index > 0:
-		return fmt.Sprintf("%s: log entry %d is damaged: %v", e.File, e.Index, e.Err)
+		return fmt.Sprintf("%s: log entry %d is corrupt: %v", e.File, e.Index, e.Err)
 	case e.Key != "":
-		return fmt.Sprintf("%s: stored value %q is damaged: %v", e.File, e.Key, e.Err)
+		return fmt.Sprintf("%s: stored value %q is corrupt: %v", e.File, e.Key, e.Err)
 	}
 	return fmt.Sprintf("%s is damaged: %v", e.File, e.Err)
 }

@@ -32,7 +32,7 @@ func ReadKeys(dir string) (Keys, error) {
 		return Keys{}, &CorruptError{File: path, Err: err}
 	}
 	if len(k.Keys) == 0 {
-		return Keys{}, &CorruptError{File: path, Err: errors.New("no secret in it")}
+		return Keys{}, &CorruptError{File: path, Err: errors.New("it contains no key")}
 	}
 	return k, nil
 }

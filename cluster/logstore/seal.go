@@ -54,7 +54,7 @@ func unsealLog(l *raft.Log, index uint64) (uint64, error) {
 	}
 	ext, trailer := l.Extensions[:n:n], l.Extensions[n:]
 	if v := trailer[12]; v != trailerVersion {
-		return 0, fmt.Errorf("format %d: %w, or damaged", v, ErrUnknownVersion)
+		return 0, fmt.Errorf("format %d: %w, or corrupt", v, ErrUnknownVersion)
 	}
 	commit := binary.BigEndian.Uint64(trailer)
 	if binary.BigEndian.Uint32(trailer[8:]) != entrySum(l, ext, commit) {

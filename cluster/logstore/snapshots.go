@@ -36,7 +36,7 @@ type SnapshotError struct {
 }
 
 func (e *SnapshotError) Error() string {
-	return fmt.Sprintf("no snapshot can be read, the newest is damaged: %v; "+
+	return fmt.Sprintf("no snapshot can be read, the newest is corrupt: %v; "+
 		"put a good copy of it back, or remove this node from the cluster and start it with an empty directory and --join", e.Err)
 }
 
@@ -109,7 +109,7 @@ func (s *Snapshots) scan() error {
 		}
 		m, err := s.load(e.Name())
 		if c := (*CorruptError)(nil); errors.As(err, &c) {
-			s.log.Error("damaged snapshot passed over", "path", path, "error", err)
+			s.log.Error("corrupt snapshot skipped", "path", path, "error", err)
 			s.damaged, bad = append(s.damaged, path), append(bad, c)
 			continue
 		}
@@ -186,7 +186,7 @@ func (s *Snapshots) openState(m *snapshotMeta) (*os.File, error) {
 	switch {
 	case err != nil:
 	case n != m.Size:
-		err = fmt.Errorf("%d bytes where %d belong", n, m.Size)
+		err = fmt.Errorf("%d bytes, but %d expected", n, m.Size)
 	case hex.EncodeToString(hash.Sum(nil)) != m.SHA256:
 		err = errChecksum
 	default:

@@ -250,7 +250,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(b) != 8 {
-		err := &CorruptError{File: s.path, Key: string(key), Err: fmt.Errorf("%d bytes where 8 belong", len(b))}
+		err := &CorruptError{File: s.path, Key: string(key), Err: fmt.Errorf("%d bytes, but 8 expected", len(b))}
 		return 0, s.health.Fail("read value", err)
 	}
 	return binary.BigEndian.Uint64(b), nil

@@ -61,7 +61,7 @@ func checkTree(file io.ReaderAt, m meta) error {
 	}
 	for id := uint64(firstPage); id < t.end; id++ {
 		if t.seen[id/64]&(1<<(id%64)) == 0 {
-			return fmt.Errorf("page %d is neither free nor of use", id)
+			return fmt.Errorf("page %d is neither free nor in use", id)
 		}
 	}
 	return nil
@@ -70,11 +70,11 @@ func checkTree(file io.ReaderAt, m meta) error {
 // mark notes that pages are of use, or free, which none is twice.
 func (t *tree) mark(id, pages uint64) error {
 	if id < firstPage || id >= t.end || pages > t.end-id {
-		return fmt.Errorf("page %d with %d behind it lies beyond the last, %d", id, pages-1, t.end-1)
+		return fmt.Errorf("page %d with %d overflow pages lies beyond the last, %d", id, pages-1, t.end-1)
 	}
 	for ; pages > 0; id, pages = id+1, pages-1 {
 		if bit := uint64(1) << (id % 64); t.seen[id/64]&bit != 0 {
-			return fmt.Errorf("page %d is led to twice, or free and of use", id)
+			return fmt.Errorf("page %d is referenced twice, or both free and in use", id)
 		} else {
 			t.seen[id/64] |= bit
 		}
@@ -101,7 +101,7 @@ func (t *tree) head(id uint64) (page, error) {
 	}
 	p := pageOf(b[:])
 	if p.id != id {
-		return page{}, fmt.Errorf("page %d calls itself %d", id, p.id)
+		return page{}, fmt.Errorf("page %d has the id %d", id, p.id)
 	}
 	return p, t.mark(id, 1+p.more)
 }
@@ -145,7 +145,7 @@ func (t *tree) walk(id uint64, depth int, low, high []byte, rule leafRule) error
 		return fmt.Errorf("page %d: %w", id, err)
 	}
 	if least := (used + t.pageSize - 1) / t.pageSize; 1+p.more != max(least, 1) && 1+p.more != used/t.pageSize+1 {
-		return fmt.Errorf("page %d has %d behind it for %d bytes", id, p.more, used)
+		return fmt.Errorf("page %d has %d overflow pages for %d bytes", id, p.more, used)
 	}
 	if err := inOrder(elements, low, high); err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
@@ -251,7 +251,7 @@ var (
 func rootLeaf(t *tree, e element, _ int) error {
 	name := string(e.key)
 	if !e.bucket || !slices.Contains(bucketNames, name) {
-		return fmt.Errorf("%.40q is none of the buckets", name)
+		return fmt.Errorf("%.40q is not a known bucket", name)
 	}
 	rule := leafRule(logLeaf)
 	if name == "conf" {
@@ -276,7 +276,7 @@ func inline(t *tree, b []byte, rule leafRule) error {
 	}
 	p := pageOf(b)
 	if p.kind != leafPage || p.more != 0 || p.id != 0 {
-		return fmt.Errorf("page %d of kind %#x with %d behind it", p.id, p.kind, p.more)
+		return fmt.Errorf("page %d of kind %#x with %d overflow pages", p.id, p.kind, p.more)
 	}
 	elements, used, err := elementsOf(p, uint64(len(b)), func(to []byte, at uint64) error { copy(to, b[at:]); return nil })
 	if err != nil {
@@ -298,14 +298,14 @@ func inline(t *tree, b []byte, rule leafRule) error {
 
 func logLeaf(_ *tree, e element, _ int) error {
 	if e.bucket || len(e.key) != 8 { // an index
-		return fmt.Errorf("%.40q is no index of an entry", e.key)
+		return fmt.Errorf("%.40q is not a log index", e.key)
 	}
 	return nil
 }
 
 func valueLeaf(_ *tree, e element, _ int) error {
 	if e.bucket || !slices.Contains(valueNames, string(e.key)) {
-		return fmt.Errorf("%.40q is no value that this program keeps", e.key)
+		return fmt.Errorf("%.40q is not a known key", e.key)
 	}
 	return nil
 }

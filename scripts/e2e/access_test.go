@@ -40,7 +40,7 @@ func TestIceAccessByCertificate(t *testing.T) {
 	n.WaitReady()
 	alice := withSSL(ours+"/alice.crt", ours+"/alice.key", ours+"/ca.crt")
 
-	if _, stderr, exit := peers.Admin(t, n.Ice(), "create A"); exit != 1 || !strings.Contains(stderr, "create is not for 127.") || !strings.Contains(stderr, "--ice-allow") {
+	if _, stderr, exit := peers.Admin(t, n.Ice(), "create A"); exit != 1 || !strings.Contains(stderr, "create is not allowed for 127.") || !strings.Contains(stderr, "--ice-allow") {
 		t.Errorf("create over tcp: exit %d, %q", exit, stderr)
 	}
 	if stdout, stderr, exit := peers.Admin(t, ssl, append(alice, "create A B", "link A B 5", "links")...); exit != 0 || !strings.Contains(stdout, "B with cost 5") {
@@ -49,7 +49,7 @@ func TestIceAccessByCertificate(t *testing.T) {
 	if stdout, stderr, exit := peers.Admin(t, n.Ice(), "topics"); exit != 0 || stdout != "A\nB\n" {
 		t.Errorf("topics over tcp: exit %d, %q, %q", exit, stdout, stderr)
 	}
-	if _, stderr, exit := peers.Admin(t, n.Ice(), "destroy A"); exit != 1 || !strings.Contains(stderr, "destroy is not for") {
+	if _, stderr, exit := peers.Admin(t, n.Ice(), "destroy A"); exit != 1 || !strings.Contains(stderr, "destroy is not allowed for") {
 		t.Errorf("destroy over tcp: exit %d, %q", exit, stderr)
 	}
 	mallory := withSSL(other+"/mallory.crt", other+"/mallory.key", ours+"/ca.crt")
@@ -57,7 +57,7 @@ func TestIceAccessByCertificate(t *testing.T) {
 		t.Errorf("over ssl with a certificate of others: exit %d, %q", exit, stderr)
 	}
 	nobody := []string{"--Ice.Plugin.IceSSL=IceSSL:createIceSSL", "--IceSSL.CAs=" + ours + "/ca.crt"}
-	if _, stderr, exit := peers.Admin(t, ssl, append(nobody, "destroy A")...); exit != 1 || !strings.Contains(stderr, "destroy is not for") {
+	if _, stderr, exit := peers.Admin(t, ssl, append(nobody, "destroy A")...); exit != 1 || !strings.Contains(stderr, "destroy is not allowed for") {
 		t.Errorf("over ssl without a certificate: exit %d, %q", exit, stderr)
 	}
 	if got := n.Must("topics"); got != "A\nB\n" {

@@ -227,7 +227,7 @@ func TestTableDataFromStrangers(t *testing.T) {
 	for _, to := range []string{rtg(n), rmrOf(n), topicsOf(n)} {
 		sendTo(t, stranger, to, m)
 	}
-	n.WaitLog("table data: a route manager takes none")
+	n.WaitLog("table data: a route manager does not accept it")
 	waitMetric(t, n, func(v float64) bool { return v == 2 }, "floe_messages_dropped_total", `reason="no_entry"`)
 	if now := shown(n); now != before {
 		t.Errorf("routes are\n%s", now)

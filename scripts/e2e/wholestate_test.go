@@ -86,7 +86,7 @@ func TestNodeInNoClusterSendsClientsOn(t *testing.T) {
 		}
 	}
 	o := lost.Floe("pub", "A", "x")
-	if o.Exit != api.ExitUnreachable || o.Stderr != "error: no quorum: node lost is in no cluster yet; it asks at "+late.Peer()+", and floe status says what comes of that\n" {
+	if o.Exit != api.ExitUnreachable || o.Stderr != "error: no quorum: node lost is in no cluster yet; it is contacting "+late.Peer()+", and floe status shows the progress\n" {
 		t.Errorf("%v", o)
 	}
 	late.Start()

@@ -236,7 +236,7 @@ func checkCallLines(t *testing.T, c *floetest.Cluster) {
 	for _, args := range [][]string{{"settings", "queue-events", "5000"}, {"transfer", "n2"}, {"drain"}, {"drain", "--undo"}} {
 		asked.Must(args...)
 	}
-	wantExit(t, asked.Floe("keys", "use", "0000"), 1, "does not have the secret")
+	wantExit(t, asked.Floe("keys", "use", "0000"), 1, "does not have the key")
 	wantExit(t, asked.Floe("remove", "nobody"), 1, "not in the cluster")
 	asked.Must("remove", "n3")
 	asked.WaitLog(`what="remove node \"n3\""`)

@@ -102,10 +102,10 @@ func refusedBackups(t *testing.T, file string) {
 	n.WaitReady()
 	before := statusOf(t, n).Digest
 	for name, c := range map[string]struct{ content, said string }{
-		"torn":    {string(good[:len(good)/2]), "torn or damaged"},
-		"flipped": {string(good[:5000]) + "xxxx" + string(good[5004:]), "torn or damaged"},
-		"foreign": {"create A B\n", "not a backup of floe"},
-		"empty":   {"", "not a backup of floe"},
+		"torn":    {string(good[:len(good)/2]), "truncated or corrupt"},
+		"flipped": {string(good[:5000]) + "xxxx" + string(good[5004:]), "truncated or corrupt"},
+		"foreign": {"create A B\n", "not a floe backup"},
+		"empty":   {"", "not a floe backup"},
 	} {
 		bad := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(bad, []byte(c.content), 0o600); err != nil {

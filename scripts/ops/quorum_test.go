@@ -22,7 +22,7 @@ func TestRefusalWithOneOfTwoNodes(t *testing.T) {
 	rest := c.Followers()[0]
 	leader.Kill()
 	rest.WaitStatus("without a leader", func(s api.Status) bool { return s.Leader == "" })
-	want := "no quorum: 1 of 2 voters reachable, 2 needed, last leader " + leader.ID + "; start 1 more, or see floe recover if they are lost for good"
+	want := "no quorum: 1 of 2 voters reachable, 2 needed, last leader " + leader.ID + "; start 1 more, or see floe recover if they are permanently lost"
 	wantExit(t, rest.Floe("create", "A"), 4, "error: "+want+"\n")
 	if _, err := rest.Client(floetest.Patience).Create(t.Context(), "A"); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("over HTTP: %v, want %q", err, want)

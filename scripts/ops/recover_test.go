@@ -28,7 +28,7 @@ func TestRecoverAfterLostMajority(t *testing.T) {
 
 	o := floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n1="+n.Peer())
 	wantExit(t, o, 1, "nothing was changed; add --yes")
-	for _, text := range []string{"voters n1, n2, n3", "lost is what the others acknowledged after entry", "n2, n3 will be members no more"} {
+	for _, text := range []string{"voters n1, n2, n3", "changes that the others acknowledged after entry", "n2, n3 will no longer be members"} {
 		if !strings.Contains(o.Stdout, text) {
 			t.Errorf("stdout does not say %q: %v", text, o)
 		}
@@ -97,8 +97,8 @@ func refusedRecoveries(t *testing.T, n, other *floetest.Node) {
 		"no address":     {n.Dir, "n1", 2, "is not ID=HOST:PORT"},
 		"unknown id":     {n.Dir, "n1=" + n.Peer() + ",n9=" + other.Peer(), 1, "node n9 is not in the cluster"},
 		"without itself": {n.Dir, "n2=" + other.Peer(), 1, "not among the members named"},
-		"empty":          {empty, "n1=" + n.Peer(), 1, "holds no data of a node"},
-		"nowhere":        {filepath.Join(empty, "none"), "n1=" + n.Peer(), 1, "holds no data of a node"},
+		"empty":          {empty, "n1=" + n.Peer(), 1, "holds no node data"},
+		"nowhere":        {filepath.Join(empty, "none"), "n1=" + n.Peer(), 1, "holds no node data"},
 	} {
 		o := floetest.Floe(t, "recover", "--data", c.dir, "--members", c.members, "--yes")
 		if o.Exit != c.exit || !strings.Contains(o.Stderr, c.said) {

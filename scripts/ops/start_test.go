@@ -99,7 +99,7 @@ func TestBootstrapFlagsLeftInPlace(t *testing.T) {
 		}
 		for _, n := range c.Running() {
 			n.WaitReady()
-			n.WaitLog("--bootstrap-expect and --non-voter change nothing")
+			n.WaitLog("--bootstrap-expect and --non-voter are ignored")
 		}
 		if !cut.Running() { // it meets the others only now
 			cut.Start(flags()...)

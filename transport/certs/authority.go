@@ -84,7 +84,7 @@ func (a *Authority) Issue(name Name, hosts []string, now time.Time, life time.Du
 		template.DNSNames = append(template.DNSNames, h)
 	}
 	if end := now.Add(life); end.After(a.Cert.NotAfter) {
-		return nil, fmt.Errorf("a certificate until %s would outlive its authority, which ends %s", day(end), day(a.Cert.NotAfter))
+		return nil, fmt.Errorf("a certificate until %s would outlive its CA, which expires %s", day(end), day(a.Cert.NotAfter))
 	}
 	return make509(template, a, now, life)
 }

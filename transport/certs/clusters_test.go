@@ -82,7 +82,7 @@ func TestNodesOfOtherClusters(t *testing.T) {
 	if own, err := ask(federated(east.far(t, "n2", "")), "join"); own != "join by n2" || err != nil {
 		t.Errorf("a node of the cluster: got %q, %v", own, err)
 	}
-	if _, err := ask(federated(third.far(t, "n1", ca(east))), "ask"); err == nil || !strings.Contains(err.Error(), "does not take this node's certificate") {
+	if _, err := ask(federated(third.far(t, "n1", ca(east))), "ask"); err == nil || !strings.Contains(err.Error(), "rejects this node's certificate") {
 		t.Errorf("a cluster that was not named: %v", err)
 	}
 	if _, err := ask(federated(west.far(t, "n3", "")), "ask"); err == nil || !strings.Contains(err.Error(), "unknown authority") {

@@ -32,7 +32,7 @@ func LoadAuthority(dir string) (*Authority, error) {
 	certFile, keyFile := filepath.Join(dir, AuthorityCert), filepath.Join(dir, AuthorityKey)
 	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("no authority in %s (%w): make one with `floe cert ca`", dir, err)
+		return nil, fmt.Errorf("no CA in %s (%w): create one with `floe cert ca`", dir, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s, %s: %w", certFile, keyFile, err)
@@ -45,7 +45,7 @@ func LoadAuthority(dir string) (*Authority, error) {
 		}
 	}
 	if !ok || !pair.Leaf.IsCA || !validPart.MatchString(cluster) {
-		return nil, fmt.Errorf("%s is no authority that floe made", certFile)
+		return nil, fmt.Errorf("%s is not a CA created by floe", certFile)
 	}
 	return &Authority{Cluster: cluster, Cert: pair.Leaf, Key: key}, nil
 }
@@ -59,7 +59,7 @@ func (p *Pair) Save(certFile, keyFile string, force bool) error {
 	}
 	for _, name := range []string{certFile, keyFile} {
 		if _, err := os.Lstat(name); err == nil && !force {
-			return fmt.Errorf("%s exists; nothing was written. --force writes over it", name)
+			return fmt.Errorf("%s exists; nothing was written. --force overwrites it", name)
 		}
 	}
 	if err := write(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})); err != nil {

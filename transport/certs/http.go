@@ -38,7 +38,7 @@ func (h *held) ours(cert *x509.Certificate) error {
 		return err
 	}
 	if name.Cluster != h.name.Cluster {
-		return fmt.Errorf("the certificate is of cluster %s, this is %s", name.Cluster, h.name.Cluster)
+		return fmt.Errorf("the certificate belongs to cluster %s, this is %s", name.Cluster, h.name.Cluster)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (h *held) verifyServer(state tls.ConnectionState) error {
 	case name.Node == "":
 		return fmt.Errorf("the server's certificate is for %s, not for a node", name)
 	case h.name.Cluster != "" && h.name.Cluster != name.Cluster:
-		return fmt.Errorf("the server is of cluster %s, your certificate of %s", name.Cluster, h.name.Cluster)
+		return fmt.Errorf("the server belongs to cluster %s, your certificate to %s", name.Cluster, h.name.Cluster)
 	}
 	return nil
 }

@@ -138,7 +138,7 @@ func TestStrangersInThePlaceOfAnHTTPPort(t *testing.T) {
 		{"good", "", here.node("n1", time.Hour).Server()},
 		{"wrong CA", "unknown authority", there.node("n2", time.Hour).Server()},
 		{"expired", "certificate has expired", here.node("n3", -time.Hour).Server()},
-		{"other cluster", "of cluster other, your certificate of demo", other.node("o2", time.Hour).Server()},
+		{"other cluster", "of cluster other, your certificate to demo", other.node("o2", time.Hour).Server()},
 		{"a person", "incompatible key usage", byHand(t, here.files("mallory", person, time.Hour), tls.VersionTLS13)},
 		{"TLS 1.2", "protocol version", byHand(t, here.files("n4", certs.Name{Node: "n4"}, time.Hour), tls.VersionTLS12)},
 	} {

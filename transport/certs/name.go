@@ -98,7 +98,7 @@ func NameOf(cert *x509.Certificate) (Name, error) {
 		name.Role = fsm.Role(rest)
 	}
 	if err := name.Check(); err != nil || name.URI().String() != found.String() {
-		return Name{}, fmt.Errorf("the certificate's name %q is none of a node or a role", found)
+		return Name{}, fmt.Errorf("the certificate's name %q identifies neither a node nor a role", found)
 	}
 	return name, nil
 }

@@ -44,7 +44,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "remote error" { // an alert; its type is not exported
-		err = fmt.Errorf("%s does not take this node's certificate: %w", c.Conn.RemoteAddr(), err)
+		err = fmt.Errorf("%s rejects this node's certificate: %w", c.Conn.RemoteAddr(), err)
 	}
 	return n, err
 }
@@ -90,11 +90,11 @@ func (c *Conn) meet(h *held, state tls.ConnectionState, usage x509.ExtKeyUsage) 
 	case err != nil:
 		return err
 	case far && name.Cluster == h.name.Cluster:
-		return fmt.Errorf("the certificate is of cluster %s, as this one, but of an authority of other clusters", name.Cluster)
+		return fmt.Errorf("the certificate names this cluster, %s, but was issued by another cluster's CA", name.Cluster)
 	case !far && name.Cluster != h.name.Cluster:
-		return fmt.Errorf("the certificate is of cluster %s, this is %s", name.Cluster, h.name.Cluster)
+		return fmt.Errorf("the certificate belongs to cluster %s, this is %s", name.Cluster, h.name.Cluster)
 	case name.Node == "":
-		return fmt.Errorf("the certificate is for %s, and only nodes may come here", name)
+		return fmt.Errorf("the certificate is for %s, and only nodes may connect", name)
 	}
 	c.abroad.Store(far)
 	c.node.Store(&name.Node)

@@ -150,7 +150,7 @@ func TestStrangersAtThePeerPort(t *testing.T) {
 		{"good", "", ""},
 		{"wrong CA", "unknown authority", "unknown certificate authority"},
 		{"expired", "expired", "expired certificate"},
-		{"client role", "only nodes may come here", "bad certificate"},
+		{"client role", "only nodes may connect", "bad certificate"},
 		{"other cluster", "of cluster other, this is demo", "bad certificate"},
 		{"no certificate", "didn't provide a certificate", "certificate required"},
 		{"TLS 1.2", "unsupported versions", "protocol version"},

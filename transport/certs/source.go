@@ -55,7 +55,7 @@ type held struct {
 func Open(files Files, log hclog.Logger) (*Source, error) {
 	s, err := open(files, log, false)
 	if err == nil && s.Name().Node == "" {
-		return nil, fmt.Errorf("%s is for %s, and a node needs one for a node", files.Cert, s.Name())
+		return nil, fmt.Errorf("%s is for %s, but a node certificate is required", files.Cert, s.Name())
 	}
 	return s, err
 }
@@ -144,13 +144,13 @@ func (s *Source) endings(now time.Time) (out []string) {
 	for _, x := range []struct {
 		what string
 		end  time.Time
-	}{{"the certificate " + s.files.Cert, cert}, {"an authority in " + s.files.CA, authority}} {
+	}{{"the certificate " + s.files.Cert, cert}, {"a CA in " + s.files.CA, authority}} {
 		switch left := x.end.Sub(now); {
 		case x.end.IsZero():
 		case left <= 0:
-			out = append(out, fmt.Sprintf("%s ended %s; put a new one in its place", x.what, x.end.UTC().Format(time.RFC3339)))
+			out = append(out, fmt.Sprintf("%s expired %s; renew it", x.what, x.end.UTC().Format(time.RFC3339)))
 		case left < WarnBefore:
-			out = append(out, fmt.Sprintf("%s ends %s; put a new one in its place before", x.what, x.end.UTC().Format(time.RFC3339)))
+			out = append(out, fmt.Sprintf("%s expires %s; renew it before then", x.what, x.end.UTC().Format(time.RFC3339)))
 		}
 	}
 	return out
@@ -196,7 +196,7 @@ func (s *Source) look(asked bool) {
 	case err == nil:
 		s.read, s.failing = now, nil
 		cert, _ := s.Ends()
-		s.log.Info("certificate files were read again", "certificate", s.files.Cert, "authorities", s.files.CA, "ends", cert.UTC().Format(time.RFC3339))
+		s.log.Info("certificate files reloaded", "certificate", s.files.Cert, "authorities", s.files.CA, "ends", cert.UTC().Format(time.RFC3339))
 	case asked || now == s.pending:
 		s.read, s.failing = now, err
 		s.log.Error("new certificate files can't be used, the old ones stay in use", "error", err)

@@ -75,12 +75,12 @@ func TestExpiredCertificateIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := run(t, n2)
-	eventually(t, "the log says so", func() bool { return strings.Contains(said.String(), "n2.crt ended") })
+	eventually(t, "the log says so", func() bool { return strings.Contains(said.String(), "n2.crt expired") })
 	port := peerPort(t, n1, &lines{})
 	if p := n2.Problems(time.Now()); len(p) != 1 || !strings.Contains(p[0], "ended") {
 		t.Errorf("problems %q", p)
 	}
-	if _, err := call(t, wire.Options{WrapDialled: n2.Dialled}, port.Advertised()); err == nil || !strings.Contains(err.Error(), "does not take this node's certificate") {
+	if _, err := call(t, wire.Options{WrapDialled: n2.Dialled}, port.Advertised()); err == nil || !strings.Contains(err.Error(), "rejects this node's certificate") {
 		t.Errorf("got %v", err)
 	}
 	w.files("n2", certs.Name{Node: "n2"}, 90*24*time.Hour)
@@ -173,11 +173,11 @@ func TestBadNewFiles(t *testing.T) {
 func TestNodesNeedANodesCertificate(t *testing.T) {
 	w := newWorld(t, "demo")
 	for want, f := range map[string]certs.Files{
-		"a node needs one for a node":     w.files("alice", certs.Name{Role: fsm.RoleCluster, Person: "alice"}, time.Hour),
-		"is none of a node or a role":     {Cert: w.dir + "/ca.crt", Key: w.dir + "/ca.key", CA: w.dir + "/ca.crt"},
-		"nowhere.crt":                     {Cert: w.dir + "/nowhere.crt", Key: w.dir + "/ca.key", CA: w.dir + "/ca.crt"},
-		"ca.key: no certificate in it":    {Cert: w.dir + "/n1.crt", Key: w.dir + "/n1.key", CA: w.dir + "/ca.key"},
-		"alice.key: tls: private key doe": {Cert: w.dir + "/n1.crt", Key: w.dir + "/alice.key", CA: w.dir + "/ca.crt"},
+		"a node certificate is required":       w.files("alice", certs.Name{Role: fsm.RoleCluster, Person: "alice"}, time.Hour),
+		"identifies neither a node nor a role": {Cert: w.dir + "/ca.crt", Key: w.dir + "/ca.key", CA: w.dir + "/ca.crt"},
+		"nowhere.crt":                          {Cert: w.dir + "/nowhere.crt", Key: w.dir + "/ca.key", CA: w.dir + "/ca.crt"},
+		"ca.key: no certificate in it":         {Cert: w.dir + "/n1.crt", Key: w.dir + "/n1.key", CA: w.dir + "/ca.key"},
+		"alice.key: tls: private key doe":      {Cert: w.dir + "/n1.crt", Key: w.dir + "/alice.key", CA: w.dir + "/ca.crt"},
 	} {
 		w.files("n1", certs.Name{Node: "n1"}, time.Hour)
 		if _, err := certs.Open(f, nil); err == nil || !strings.Contains(err.Error(), want) {

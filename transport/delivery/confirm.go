@@ -127,7 +127,7 @@ func (h *Hub) Problems() []string {
 	h.reaper.mu.Unlock()
 	if sick && h.reaper.isSick() {
 		ok, failed := h.reach()
-		problems = append(problems, fmt.Sprintf("this node can't reach %d of the %d addresses it delivered to in the last minute; it takes itself for the one cut off and has no subscribers removed", failed, ok+failed))
+		problems = append(problems, fmt.Sprintf("this node can't reach %d of the %d addresses it delivered to in the last minute; it assumes that it is partitioned and removes no subscribers", failed, ok+failed))
 	}
 	return problems
 }

@@ -184,7 +184,7 @@ func (r *Receiver) endEpisode() {
 		return
 	}
 	r.episode = r.queue.counts.Dropped[QueueFull]
-	r.log.Info("queue has room again", "topic", r.name, "receiver", r.label(), "dropped", r.episode)
+	r.log.Info("queue no longer full", "topic", r.name, "receiver", r.label(), "dropped", r.episode)
 }
 
 // Done reports n events as delivered. It ends an outage.

@@ -94,7 +94,7 @@ func (f *Federation) Discover(ctx context.Context, name string, addresses []stri
 func (f *Federation) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
 	peer, known := f.config.Group.View().Cluster(cluster)
 	if !known {
-		return topics.Remote{}, &fsm.Refusal{Kind: fsm.ErrNoCluster, Name: cluster, Detail: "floe clusters add " + cluster + " HOST:PORT makes it known"}
+		return topics.Remote{}, &fsm.Refusal{Kind: fsm.ErrNoCluster, Name: cluster, Detail: "floe clusters add " + cluster + " HOST:PORT registers it"}
 	}
 	a, err := f.ask(ctx, peer, methods+"topic", topicQuestion{ClusterID: peer.ID, Name: topic})
 	if err != nil {
@@ -129,7 +129,7 @@ func (f *Federation) ask(ctx context.Context, peer fsm.Peer, method string, q to
 		return a, err
 	}
 	if a.ClusterID != peer.ID {
-		return a, fmt.Errorf("%w (id %s, not %s); floe clusters add %s with its new addresses puts it right", ErrOtherCluster, a.ClusterID, peer.ID, peer.Name)
+		return a, fmt.Errorf("%w (id %s, not %s); run floe clusters add %s with its new addresses", ErrOtherCluster, a.ClusterID, peer.ID, peer.Name)
 	}
 	f.learn(peer.ID, a.Addresses)
 	if !a.Found {

@@ -43,7 +43,7 @@ func (s *Server) apply(ctx context.Context, r *http.Request) (any, error) {
 			return applied, err
 		}
 	}
-	return nil, refuse(api.Changed, "others kept changing the graph meanwhile; nothing was changed, try again")
+	return nil, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
 func (s *Server) applyOnce(ctx context.Context, r *http.Request, wanted *wantedGraph, ask api.Apply) (api.Applied, error) {
@@ -132,7 +132,7 @@ func (g *wantedGraph) add(c script.Command) error {
 	case "link":
 		return g.addLink(c.Line, c.Words[1:])
 	}
-	return atLine(c.Line, fmt.Sprintf("%q has no place in a graph script, which holds create and link commands", words[0]))
+	return atLine(c.Line, fmt.Sprintf("%q is not allowed in a graph script, which holds create and link commands", words[0]))
 }
 
 func (g *wantedGraph) addTopics(line int, words []string) error {
@@ -190,7 +190,7 @@ func linkWords(words []script.Word) (api.NewLink, error) {
 		targets = 0
 	}
 	if len(texts) < 1+targets || len(texts) > 2+targets {
-		return api.NewLink{}, errors.New("link needs two topics, or one and --to-messages, and perhaps a cost")
+		return api.NewLink{}, errors.New("link needs two topics, or one and --to-messages, and an optional cost")
 	}
 	instance, from, err := script.TopicWord(texts[0])
 	if err == nil && instance != "" {

@@ -51,7 +51,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	if err := backup.Write(w, header, v.WriteBackup); err != nil {
-		s.log.Debug("backup not sent to its end", "peer", r.RemoteAddr, "error", err)
+		s.log.Debug("backup transfer interrupted", "peer", r.RemoteAddr, "error", err)
 		panic(http.ErrAbortHandler) // so that the client knows
 	}
 }
@@ -126,7 +126,7 @@ func (s *Server) restorable(ctx context.Context, header backup.Header, content [
 		return nil, err
 	}
 	if v.Digest().String() != header.Digest {
-		return nil, &fsm.Refusal{Kind: fsm.ErrBackup, Detail: "its content has another digest than its header says"}
+		return nil, &fsm.Refusal{Kind: fsm.ErrBackup, Detail: "its content does not match the digest in its header"}
 	}
 	here, err := s.config.Group.Read(ctx)
 	if err != nil {

@@ -135,7 +135,7 @@ func TestBadBackupsAreRefused(t *testing.T) {
 	_ = backup.Write(&empty, header, func(w io.Writer) error { return nil })
 	for name, file := range map[string]string{
 		"nothing": "", "a script": "create A\n", "torn": good[:len(good)-1], "flipped": good[:80] + "x" + good[81:],
-		"another digest": wrong.String(), "without content": empty.String(),
+		"does not match the digest": wrong.String(), "without content": empty.String(),
 	} {
 		w := newWorld(t)
 		w.upgrade()

@@ -66,10 +66,10 @@ func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error)
 func bodyError(err error) error {
 	var large *http.MaxBytesError
 	if errors.As(err, &large) {
-		return refuse(api.TooLarge, fmt.Sprintf("the request's body is over the limit of %d bytes", large.Limit))
+		return refuse(api.TooLarge, fmt.Sprintf("the request body is over the limit of %d bytes", large.Limit))
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return refuse(api.Timeout, "the request's body did not come in time")
+		return refuse(api.Timeout, "timed out reading the request body")
 	}
 	return err
 }

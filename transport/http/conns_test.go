@@ -122,7 +122,7 @@ func TestWhyAConnectionEnded(t *testing.T) {
 		want string
 	}{
 		"plain": {false, "the client left before it had sent a request"},
-		"TLS":   {true, "TLS was not agreed on"},
+		"TLS":   {true, "TLS handshake failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			lines := make(chan string, 16)

@@ -63,7 +63,7 @@ func TestStaleReadThatWaitsForAnIndex(t *testing.T) {
 			t.Errorf("at index %d: %d %s", at, status, body)
 		}
 	}
-	if status, body, _ := read(fmt.Sprint(index + 1)); status != 503 || !strings.Contains(body, `"timeout"`) || !strings.Contains(body, fmt.Sprintf("at index %d, asked for was %d", index, index+1)) {
+	if status, body, _ := read(fmt.Sprint(index + 1)); status != 503 || !strings.Contains(body, `"timeout"`) || !strings.Contains(body, fmt.Sprintf("at index %d, but the request needs %d", index, index+1)) {
 		t.Errorf("at an index to come: %d %s", status, body)
 	}
 	if status, body, _ := read("soon"); status != 400 || !strings.Contains(body, `"bad_request"`) {

@@ -199,7 +199,7 @@ func (s *Server) withCopy(ctx context.Context, w http.ResponseWriter, r *http.Re
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, refuse(api.Timeout, fmt.Sprintf("the copy of node %s is at index %d, asked for was %d", s.config.Nodes.ID(), v.Index, index))
+			return nil, refuse(api.Timeout, fmt.Sprintf("the local replica of node %s is at index %d, but the request needs %d", s.config.Nodes.ID(), v.Index, index))
 		}
 	}
 }
@@ -258,7 +258,7 @@ func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error 
 		err = requireFields(body, needed)
 	}
 	if err != nil {
-		return refuse(api.BadRequest, "the request's body is not the JSON this call takes: "+err.Error())
+		return refuse(api.BadRequest, "invalid request body: "+err.Error())
 	}
 	return nil
 }
@@ -279,7 +279,7 @@ func decodeOne(body []byte, into any) error {
 func typeError(err error) error {
 	var wrong *json.UnmarshalTypeError
 	if errors.As(err, &wrong) && wrong.Field != "" {
-		return fmt.Errorf("in %q stands a %s where %s is due", wrong.Field, wrong.Value, wrong.Type)
+		return fmt.Errorf("field %q is a %s but must be of type %s", wrong.Field, wrong.Value, wrong.Type)
 	}
 	if wrong != nil {
 		return fmt.Errorf("it is %s and should be an object", wrong.Value)
@@ -307,7 +307,7 @@ func flagOf(q url.Values, name string) (bool, error) {
 	}
 	yes, err := strconv.ParseBool(q.Get(name))
 	if err != nil {
-		return false, refuse(api.BadRequest, fmt.Sprintf("the parameter %q is true or false, not %q", name, q.Get(name)))
+		return false, refuse(api.BadRequest, fmt.Sprintf("the parameter %q must be true or false, not %q", name, q.Get(name)))
 	}
 	return yes, nil
 }

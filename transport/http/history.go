@@ -54,7 +54,7 @@ func hasHistory(v *fsm.View) error {
 	if v.Version >= fsm.HistoryVersion {
 		return nil
 	}
-	return refuse(api.Version, fmt.Sprintf("changes are remembered from cluster version %d on, the cluster is at %d; it rises once all nodes run this program", fsm.HistoryVersion, v.Version))
+	return refuse(api.Version, fmt.Sprintf("history is kept from cluster version %d on, the cluster is at %d; it rises once all nodes are upgraded", fsm.HistoryVersion, v.Version))
 }
 
 // mayTouch tells whether a change has to do with a topic, as far as is known.
@@ -70,7 +70,7 @@ func count(r *http.Request, name string, usual int) (int, error) {
 	}
 	n, err := strconv.Atoi(q.Get(name))
 	if err != nil || n < 1 {
-		return 0, refuse(api.BadRequest, fmt.Sprintf("the parameter %q is %q, not a number from 1 on", name, q.Get(name)))
+		return 0, refuse(api.BadRequest, fmt.Sprintf("the parameter %q is %q, not a positive number", name, q.Get(name)))
 	}
 	return n, nil
 }

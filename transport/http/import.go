@@ -30,7 +30,7 @@ func (s *Server) importIceStorm(ctx context.Context, r *http.Request) (any, erro
 			return imported, err
 		}
 	}
-	return nil, refuse(api.Changed, "others kept changing the graph meanwhile; nothing was changed, try again")
+	return nil, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
 func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.ImportIceStorm) (api.Imported, error) {
@@ -52,7 +52,7 @@ func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.Impor
 		return p.answer, nil
 	}
 	if len(parts) > 1 && !ask.Parts {
-		return api.Imported{}, refuse(api.TooLarge, fmt.Sprintf("the import takes %d log entries and would not be one change: nothing was changed. With --parts it is made all the same; what an error in between leaves out is made by importing once more", len(parts)))
+		return api.Imported{}, refuse(api.TooLarge, fmt.Sprintf("the import takes %d log entries and would not be atomic: nothing was changed. --parts allows it; repeat the import if it is interrupted", len(parts)))
 	}
 	for i, part := range parts {
 		result, err := s.propose(ctx, r, part)
@@ -78,7 +78,7 @@ type importPlan struct {
 
 func (p *importPlan) compare(ask *api.ImportIceStorm) error {
 	if own := p.view.Graph.Instance(); ask.Instance != own {
-		return refuse(api.BadRequest, fmt.Sprintf("the IceStorm's instance is %q, this cluster's is %q, and programs ask for theirs by name: import into a cluster that was founded with --ice-instance %s", ask.Instance, own, ask.Instance))
+		return refuse(api.BadRequest, fmt.Sprintf("the IceStorm's instance is %q, this cluster's is %q, and clients use that name: import into a cluster bootstrapped with --ice-instance %s", ask.Instance, own, ask.Instance))
 	}
 	for _, name := range ask.Topics {
 		if err := topics.CheckName(name); err != nil {

@@ -24,7 +24,7 @@ func (s *Server) importRouteManager(ctx context.Context, r *http.Request) (any, 
 		return nil, err
 	}
 	if s.config.OldManager == nil {
-		return nil, refuse(api.BadRequest, "this node does not read what an old route manager left behind")
+		return nil, refuse(api.BadRequest, "this node cannot import from rtmgr")
 	}
 	v, err := s.config.Group.Read(ctx)
 	if err != nil {

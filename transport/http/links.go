@@ -62,7 +62,7 @@ func strangeCluster(to string, err error) error {
 		return err
 	}
 	told := *refusal
-	told.Detail = fmt.Sprintf("nor is a cluster %q known, which floe clusters add would change", cluster)
+	told.Detail = fmt.Sprintf("nor is a cluster %q known; register it with floe clusters add", cluster)
 	return &told
 }
 

@@ -76,7 +76,7 @@ func (s *Server) drain(ctx context.Context, r *http.Request) (any, error) {
 	noteAsked(r, "drain this node")
 	if ask.Undo {
 		message = "takes part again"
-		noteAsked(r, "take part again")
+		noteAsked(r, "return the node to service")
 	}
 	return done(message, s.config.Nodes.Drain(ctx, ask.Undo, source(r)))
 }

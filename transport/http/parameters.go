@@ -73,7 +73,7 @@ func checkQuery(pattern, query string) error {
 			return noParameter(name, slices.Sorted(maps.Keys(known)))
 		}
 		if len(q[name]) > 1 && !repeated {
-			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q is there %d times, and this call takes it once", name, len(q[name])))
+			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q is given %d times, but allowed once", name, len(q[name])))
 		}
 	}
 	_, err = flagOf(q, inReads)

@@ -34,8 +34,8 @@ func TestUnknownParameters(t *testing.T) {
 	for call, want := range map[string]string{
 		"DELETE /v1/topics?name=A&name=B":      `the parameter \"name\" is there 2 times`,
 		"GET /v1/traffic?stale=1&stale=1":      `the parameter \"stale\" is there 2 times`,
-		"GET /v1/topics?stale=yes":             `the parameter \"stale\" is true or false, not \"yes\"`,
-		"GET /v1/status?stale=":                `the parameter \"stale\" is true or false, not \"\"`,
+		"GET /v1/topics?stale=yes":             `the parameter \"stale\" must be true or false, not \"yes\"`,
+		"GET /v1/status?stale=":                `the parameter \"stale\" must be true or false, not \"\"`,
 		"POST /v1/topics?nme=1":                `no parameter \"nme\", and no other`,
 		"POST /v1/topics?stale=1":              `no parameter \"stale\"`,
 		"DELETE /v1/topics?stale=1&name=A":     `no parameter \"stale\"; it has force, name`,

@@ -28,7 +28,7 @@ func (s *Server) revert(ctx context.Context, r *http.Request) (any, error) {
 	}
 	seen := v.History.Last()
 	if ask.Seen != 0 && ask.Seen != seen {
-		return nil, refuse(api.Changed, fmt.Sprintf("graph or routes changed at index %d, after this was worked out; look at the difference again", seen))
+		return nil, refuse(api.Changed, fmt.Sprintf("graph or routes changed at index %d, after the revert was planned; review the difference again", seen))
 	}
 	if ask.To > v.Index {
 		return nil, refuse(api.BadRequest, fmt.Sprintf("index %d is to come: this is index %d", ask.To, v.Index))

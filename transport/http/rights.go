@@ -99,14 +99,14 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 			return caller{}, refuse(api.Unauthorized, "the token is not known here")
 		}
 		if t.Ended(time.Now()) {
-			return caller{}, refuse(api.Unauthorized, fmt.Sprintf("the token %s ended %s", t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339)))
+			return caller{}, refuse(api.Unauthorized, fmt.Sprintf("the token %s expired %s", t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339)))
 		}
 		return caller{"token:" + t.Name, t.Role}, nil
 	}
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // verified by the handshake, which may be long ago
 		shown := r.TLS.PeerCertificates[0]
 		if time.Now().After(shown.NotAfter) {
-			return caller{}, refuse(api.Unauthorized, "the certificate ended "+shown.NotAfter.UTC().Format(time.RFC3339))
+			return caller{}, refuse(api.Unauthorized, "the certificate expired "+shown.NotAfter.UTC().Format(time.RFC3339))
 		}
 		name, err := certs.NameOf(shown)
 		if err != nil {
@@ -145,7 +145,7 @@ type refusals struct {
 }
 
 func (f *refusals) complain(s *Server, r *http.Request, call string, err error) {
-	const message = "request refused for want of rights"
+	const message = "request refused: permission denied"
 	count := f.count.Add(1)
 	if _, ok := f.said.May(message, "", time.Now()); ok {
 		s.config.audit().Warn(message, "peer", r.RemoteAddr, "call", call, "reason", err, "so_far", count)

@@ -258,7 +258,7 @@ func TestCertificateEndsOnAnOpenConnection(t *testing.T) {
 	r, w := httptest.NewRequest("GET", "/v1/status", nil), httptest.NewRecorder()
 	r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: time.Now().Add(-time.Second)}}}
 	secure(Config{}).ServeHTTP(w, r)
-	if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "the certificate ended") {
+	if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "the certificate expired") {
 		t.Errorf("got %d %s", w.Code, w.Body)
 	}
 }

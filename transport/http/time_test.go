@@ -119,7 +119,7 @@ func TestAnswerThatIsNotTaken(t *testing.T) {
 				s.ask("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
 				s.want(59*time.Second, 1)
 				s.want(7*time.Second, 0) // the time for the call is beside it
-				s.wantLine("did not take the answer in time")
+				s.wantLine("did not read the response in time")
 			})
 		})
 	}
@@ -131,7 +131,7 @@ func TestBackupThatIsNotTaken(t *testing.T) {
 		s.ask("GET /v1/backup HTTP/1.1\r\nHost: localhost\r\nFloe-Timeout: 30000\r\n\r\n")
 		s.want(29*time.Second, 1)
 		s.want(2*time.Second, 0)
-		s.wantLine("did not take the answer in time")
+		s.wantLine("did not read the response in time")
 	})
 }
 
@@ -159,7 +159,7 @@ func TestStreamWhoseReaderTakesNothing(t *testing.T) {
 				}
 				s.want(58*time.Second, 1)
 				s.want(5*time.Second, 0) // something is written every 2 s
-				s.wantLine("did not take the answer in time")
+				s.wantLine("did not read the response in time")
 				if strings.Contains(path, "events") && !s.stream.closed.Load() {
 					s.t.Error("its subscription goes on")
 				}

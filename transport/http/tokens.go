@@ -55,17 +55,17 @@ func (s *Server) newToken(ask api.NewToken, now time.Time) (fsm.Token, error) {
 	t := fsm.Token{Name: ask.Name, Made: now.UnixNano()}
 	life := time.Duration(ask.TTLSeconds * float64(time.Second))
 	if ask.TTLSeconds < 0 || ask.TTLSeconds > 1e9 {
-		return t, refuse(api.BadRequest, "ttl_seconds is a time from now, of 30 years at most")
+		return t, refuse(api.BadRequest, "ttl_seconds must be between 0 and 30 years")
 	}
 	if ask.Join {
 		if ask.Role != "" {
-			return t, refuse(api.BadRequest, "a token for joining gives no role")
+			return t, refuse(api.BadRequest, "a join token has no role")
 		}
 		if life == 0 {
 			life = joinLife
 		}
 		if life > joinLifeMax {
-			return t, refuse(api.BadRequest, fmt.Sprintf("a token for joining is good for %s at most", joinLifeMax))
+			return t, refuse(api.BadRequest, fmt.Sprintf("a join token is valid for %s at most", joinLifeMax))
 		}
 		if t.Name == "" {
 			t.Name = "join-" + rand.Text()[:8]
@@ -98,7 +98,7 @@ func (s *Server) keepsAWayIn(t fsm.Token, life time.Duration) error {
 	if s.config.TLS != nil || s.config.Group.View().HasRights() || t.Role == fsm.RoleCluster && life == 0 {
 		return nil
 	}
-	return refuse(api.BadRequest, "the first token ends the time in which everybody may do everything, so it has to be of role cluster and without an end; nothing was changed")
+	return refuse(api.BadRequest, "the first token turns on authentication: create it with --role cluster and without --ttl; nothing was changed")
 }
 
 // removeToken removes one, unless it is the last that lets somebody in to
@@ -113,7 +113,7 @@ func (s *Server) removeToken(ctx context.Context, r *http.Request) (any, error) 
 		return nil, err
 	}
 	if s.config.TLS == nil && locksOut(v, name) {
-		return nil, refuse(api.InUse, fmt.Sprintf("%s is the last token of role cluster that does not end, and others give rights; remove those first", name))
+		return nil, refuse(api.InUse, fmt.Sprintf("%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name))
 	}
 	if _, err := s.propose(ctx, r, fsm.DropToken{Name: name}); err != nil {
 		return nil, err

@@ -184,7 +184,7 @@ func (s *Server) trace(w http.ResponseWriter, r *http.Request, begin func(count 
 	case s.traces <- struct{}{}:
 		defer func() { <-s.traces }()
 	default:
-		s.fail(w, r, refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of real events and messages, the most at a time: end one of them, or try again when its time is up", s.config.Nodes.ID(), mostTraces)))
+		s.fail(w, r, refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of live events and messages, which is the limit: end one of them, or try again later", s.config.Nodes.ID(), mostTraces)))
 		return
 	}
 	look, err := begin(count)

@@ -58,7 +58,7 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 	}
 	from, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, refuse(api.BadRequest, fmt.Sprintf("changes are asked for from %q, which is no index", text))
+		return 0, refuse(api.BadRequest, fmt.Sprintf("cannot watch from %q, which is not an index", text))
 	}
 	if from == 0 {
 		return v.History.Floor(), nil // all that is remembered
@@ -69,7 +69,7 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 		}
 	}
 	if from > v.Index {
-		return 0, refuse(api.BadRequest, fmt.Sprintf("changes are asked for from index %d, and this is index %d of cluster %s", from, v.Index, v.ClusterID))
+		return 0, refuse(api.BadRequest, fmt.Sprintf("cannot watch from index %d, as this is index %d of cluster %s", from, v.Index, v.ClusterID))
 	}
 	return from, nil
 }
@@ -87,7 +87,7 @@ func (s *Server) follow(ctx context.Context, r *http.Request, out *eventWriter, 
 		changed := s.config.Group.Changed()
 		v := s.config.Group.View()
 		if v.ClusterID != clusterID {
-			_ = out.event("error", at, refuse(api.NotReady, "this node went to another cluster")) // the last event
+			_ = out.event("error", at, refuse(api.NotReady, "this node joined another cluster")) // the last event
 			return
 		}
 		if err := s.revoked(r); err != nil {
@@ -131,7 +131,7 @@ func (w *eventWriter) changes(v *fsm.View, at uint64) (uint64, error) {
 	changes, whole := v.History.After(at)
 	if !whole {
 		gap := api.Gap{From: at, Floor: v.History.Floor(), Index: v.Index,
-			Message: fmt.Sprintf("changes after index %d are forgotten, up to %d: read graph and routes anew, as of index %d or later", at, v.History.Floor(), v.Index)}
+			Message: fmt.Sprintf("changes after index %d are no longer kept, up to %d: read graph and routes again, as of index %d or later", at, v.History.Floor(), v.Index)}
 		return v.Index, w.event("gap", v.Index, gap)
 	}
 	for _, c := range changes {

@@ -70,7 +70,7 @@ func ParseAccess(text string) (Access, error) {
 	for rule := range strings.SplitSeq(text, ";") {
 		what, who, ok := strings.Cut(rule, "=")
 		if !ok {
-			return Access{}, fmt.Errorf("rule %q: WHAT=WHO is meant", strings.TrimSpace(rule))
+			return Access{}, fmt.Errorf("rule %q: expected WHAT=WHO", strings.TrimSpace(rule))
 		}
 		c, err := parseCallers(who)
 		if err != nil {
@@ -115,7 +115,7 @@ func parseCallers(text string) (callers, error) {
 		default:
 			p, err := netip.ParsePrefix(who)
 			if err != nil {
-				return c, fmt.Errorf("%q is none of any, none, cert, cert:NAME and a range such as 10.0.0.0/8", who)
+				return c, fmt.Errorf("%q must be any, none, cert, cert:NAME or a range such as 10.0.0.0/8", who)
 			}
 			c.ranges = append(c.ranges, p.Masked())
 		}
@@ -160,7 +160,7 @@ func (f *Face) allow(r *server.Request, s server.Servant) error {
 		return nil
 	}
 	f.refusals.add(f, operation, r.Peer())
-	return &proto.UnknownError{Status: proto.StatusUnknownException, Text: fmt.Sprintf("%s is not for %s: this node's --ice-allow says who may", operation, caller(r))}
+	return &proto.UnknownError{Status: proto.StatusUnknownException, Text: fmt.Sprintf("%s is not allowed for %s: see this node's --ice-allow", operation, caller(r))}
 }
 
 // caller names who made a request, for audit lines and refusals.

@@ -17,11 +17,11 @@ func TestAccessRulesAreChecked(t *testing.T) {
 		"change=cert; publish = any":          "",
 		"create,destroy=10.0.0.0/8,cert:root": "",
 		"change=none;create=any":              "",
-		"change":                              `rule "change": WHAT=WHO is meant`,
+		"change":                              `rule "change": expected WHAT=WHO`,
 		"alter=any":                           `"alter" is neither an operation of IceStorm nor one of read, publish, subscribe, change`,
-		"change=10.0.0.1":                     `"10.0.0.1" is none of any, none, cert`,
-		"change=":                             `"" is none of any`,
-		"change=cert:":                        `"cert:" is none of any`,
+		"change=10.0.0.1":                     `"10.0.0.1" must be any, none, cert`,
+		"change=":                             `"" must be any`,
+		"change=cert:":                        `"cert:" must be any`,
 		"create=any;create=none":              "two rules are for create",
 		"read=any;read=none":                  "two rules are for read",
 		"change=any;":                         "WHAT=WHO",
@@ -98,7 +98,7 @@ func TestAccess(t *testing.T) {
 				switch {
 				case want && err != nil:
 					t.Errorf("%s: %v", what, err)
-				case !want && (err == nil || !strings.Contains(err.Error(), what+" is not for 127.0.0.1:") || !strings.Contains(err.Error(), "--ice-allow")):
+				case !want && (err == nil || !strings.Contains(err.Error(), what+" is not allowed for 127.0.0.1:") || !strings.Contains(err.Error(), "--ice-allow")):
 					t.Errorf("%s: got %v, want a refusal", what, err)
 				}
 			}

@@ -53,7 +53,7 @@ func Data(encaps []byte) (data []byte, ok bool) {
 // tail returns a message as the end of an Ice request.
 func (m Message) tail() ([]byte, error) {
 	if m.Text && !utf8.Valid(m.Data) {
-		return nil, fmt.Errorf("the data is no UTF-8 text and can't travel as a string")
+		return nil, fmt.Errorf("the data is not UTF-8 text and cannot be sent as a string")
 	}
 	operation := m.Operation
 	if operation == "" {

@@ -49,7 +49,7 @@ func (s *Server) body(w http.ResponseWriter, r *http.Request, into any) error {
 		return err
 	}
 	if err := parse(text.Bytes(), into); err != nil {
-		return refusef(http.StatusBadRequest, "the body is not the JSON that belongs here: %v", err)
+		return refusef(http.StatusBadRequest, "invalid JSON body: %v", err)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (s *Server) pulled(ctx context.Context) bool {
 	defer cancel()
 	err := s.config.XApps.PullXApps(ctx)
 	if err != nil && !errors.Is(err, errNotAsked) {
-		s.log.Warn("xApps were announced, but their list can't be had; what was announced is taken", "reason", err)
+		s.log.Warn("cannot fetch the xApp list from appmgr; using the xApps in its notification", "reason", err)
 	}
 	return err == nil
 }
@@ -93,7 +93,7 @@ func xappList(text []byte) ([]derive.XApp, error) {
 // array reads a JSON array. Nothing, null and all else is none.
 func array(text []byte, into any) error {
 	if text = bytes.TrimSpace(text); len(text) == 0 || text[0] != '[' {
-		return errors.New("it is no JSON array")
+		return errors.New("it is not a JSON array")
 	}
 	if err := checkItems(text); err != nil {
 		return err

@@ -28,7 +28,7 @@ func TestCodes(t *testing.T) {
 		want               int
 		reason             string
 	}{
-		{"POST", e2t, `{"E2TAddress":"e:1"`, 400, "the body is not the JSON that belongs here: unexpected end of JSON input"},
+		{"POST", e2t, `{"E2TAddress":"e:1"`, 400, "invalid JSON body: unexpected end of JSON input"},
 		{"POST", e2t, `{"E2TAddress":"e:1"} x`, 400, "invalid character"},
 		{"POST", e2t, `[]`, 400, "cannot unmarshal array"},
 		{"POST", e2t, `null`, 400, "it is null"},
@@ -50,7 +50,7 @@ func TestCodes(t *testing.T) {
 		{"POST", sub, `{"address":"a","port":1,"subscription_id":4294967296}`, 400, "cannot unmarshal"},
 		{"DELETE", sub, `{"address":"a","port":1,"subscription_id":1}`, 204, ""},
 		{"PUT", sub + "/1", `[{"address":"a"}]`, 422, "port is missing"},
-		{"PUT", sub + "/x", `[]`, 422, `subscription id "x" is no number`},
+		{"PUT", sub + "/x", `[]`, 422, `subscription id "x" is not a number`},
 		{"PUT", sub + "/1", `[]`, 201, ""},
 		{"PUT", sub + "/1/", `[{"address":"a","port":1}]`, 201, ""},
 		{"POST", "/handles/associate-ran-to-e2t", `{}`, 400, "cannot unmarshal object"},
@@ -60,10 +60,10 @@ func TestCodes(t *testing.T) {
 		{"POST", "/handles/dissociate-ran", `[{}]`, 422, "E2TAddress is missing"},
 		{"POST", "/handles/dissociate-ran", `[{"E2TAddress":"never-seen:1"}]`, 201, ""},
 		{"POST", "/handles/xapp-handle", `{"event":"deployed"}`, 400, "xApps: there are none"},
-		{"POST", "/handles/xapp-handle", `{"xApps":""}`, 400, "xApps: it is no JSON array"},
+		{"POST", "/handles/xapp-handle", `{"xApps":""}`, 400, "xApps: it is not a JSON array"},
 		{"POST", "/handles/xapp-handle", `{"xApps":"[{]"}`, 400, "xApps: invalid character"},
 		{"POST", "/handles/xapp-handle", `{"xApps":"[{}]"}`, 400, "xApps: xApp 1 has no name"},
-		{"POST", "/handles/xapp-handle", `{"xApps":"null"}`, 400, "xApps: it is no JSON array"},
+		{"POST", "/handles/xapp-handle", `{"xApps":"null"}`, 400, "xApps: it is not a JSON array"},
 		{"POST", "/handles/xapp-handle", `{"event":"deployed","xApps":"[]"}`, 200, ""},
 		{"POST", "/handles/xapp-handle", `{"event":"deployed","xApps":[{"name":"x"}]}`, 200, ""},
 		{"POST", "/handles/addrmrroute", `[{"MessageType":1}]`, 422, "TargetEndPoint is missing"},

@@ -81,7 +81,7 @@ func ParseFile(text []byte) (File, error) {
 		}
 	}
 	if f.empty() {
-		return File{}, errors.New("neither PlatformComponents nor PlatformRoutes nor messagetypes in it: it is no route manager's file")
+		return File{}, errors.New("not an rtmgr configuration file: it has no PlatformComponents, PlatformRoutes or messagetypes")
 	}
 	return f.use()
 }
@@ -97,7 +97,7 @@ func readFile(text []byte) (file, error) {
 	}
 	b, err := json.Marshal(tree)
 	if err != nil {
-		return file{}, fmt.Errorf("it has no form in JSON: %w", err)
+		return file{}, fmt.Errorf("cannot convert it to JSON: %w", err)
 	}
 	var f file
 	if err := json.Unmarshal(b, &f); err != nil {
@@ -118,9 +118,9 @@ func inWords(err error) error {
 		value = wrong.Value // a number
 	}
 	if wrong.Field == "" {
-		return fmt.Errorf("it is %s, and not names with values", value)
+		return fmt.Errorf("it is %s, not a mapping", value)
 	}
-	return fmt.Errorf("%s is %s, which can't stand there", wrong.Field, value)
+	return fmt.Errorf("%s is %s, which is not valid there", wrong.Field, value)
 }
 
 func (f file) empty() bool { return len(f.Components)+len(f.Routes)+len(f.MessageTypes) == 0 }

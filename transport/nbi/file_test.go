@@ -62,17 +62,17 @@ func TestFile(t *testing.T) {
 
 func TestFileRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                  "it is no route manager's file",
-		"local:\n  host: x\n":               "it is no route manager's file",
+		"":                                  "not an rtmgr configuration file",
+		"local:\n  host: x\n":               "not an rtmgr configuration file",
 		"a: [":                              "yaml: ",
-		"- 1\n":                             "it is a list, and not names with values",
-		"just a text\n":                     "it is text, and not names with values",
+		"- 1\n":                             "it is a list, not a mapping",
+		"just a text\n":                     "it is text, not a mapping",
 		"messagetypes: [\"A\"]":             `messagetypes: "A" is not NAME=number`,
 		"messagetypes: [\"A=99999999999\"]": `messagetypes: "A=99999999999" is not NAME=number`,
 		"messagetypes: [\"=5\"]":            "message type 5 has no name",
 		"PlatformComponents: [{name: A, fqdn: a}]":                       `component A: endpoint "a:0" has no port`,
-		"PlatformComponents: [{name: A, fqdn: a, port: 70000}]":          "PlatformComponents.port is number 70000, which can't stand there",
-		"PlatformRoutes: [{messagetype: A, subscriptionid: x}]":          "PlatformRoutes.subscriptionid is text, which can't stand there",
+		"PlatformComponents: [{name: A, fqdn: a, port: 70000}]":          "PlatformComponents.port is number 70000, which is not valid there",
+		"PlatformRoutes: [{messagetype: A, subscriptionid: x}]":          "PlatformRoutes.subscriptionid is text, which is not valid there",
 		"a: &a [x,x]\nb: &b [*a,*a]\n" + strings.Repeat("#", 5<<20) + "": "at most 4194304",
 	} {
 		if _, err := nbi.ParseConfig([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "Go ") {

@@ -26,7 +26,7 @@ func (s *Sources) get(ctx context.Context, url string) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(answer.Body, maxBody+1))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("%s: the answer breaks off: %w", url, err)
+		return nil, fmt.Errorf("%s: the response is truncated: %w", url, err)
 	case answer.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("%s answers %s", url, answer.Status)
 	case len(text) > maxBody:
@@ -41,7 +41,7 @@ func (s *Sources) get(ctx context.Context, url string) ([]byte, error) {
 func (s *Sources) PullXApps(ctx context.Context) error {
 	again, err := s.askXApps(ctx, s.propose)
 	if err == nil && again {
-		return fmt.Errorf("%s has no xApps all of a sudden", s.config.URLs.XApps)
+		return fmt.Errorf("%s unexpectedly lists no xApps", s.config.URLs.XApps)
 	}
 	return err
 }

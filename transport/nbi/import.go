@@ -103,7 +103,7 @@ func (f *Found) read(now *derive.Facts, config derive.Config, answer *debugInfo)
 	var old routeConfigs
 	if answer.RouteConfigs != "" {
 		if err := json.Unmarshal([]byte(answer.RouteConfigs), &old); err != nil {
-			return fmt.Errorf("RouteConfigs is not the JSON that belongs there: %w", inWords(err))
+			return fmt.Errorf("RouteConfigs is invalid: %w", inWords(err))
 		}
 	}
 	records, state, err := f.table(strings.Join(answer.RouteTable, "\n"))

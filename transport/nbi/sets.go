@@ -130,7 +130,7 @@ func (subscriptionSet) read(text []byte) (items, []string, error) {
 
 func checkXApp(endpoint string) error {
 	if _, topic := routing.Topic(endpoint); topic {
-		return errors.New("a topic is no xApp")
+		return errors.New("a topic cannot be an xApp")
 	}
 	return routing.CheckEndpoint(endpoint)
 }

@@ -108,10 +108,10 @@ func (s *Sources) once(ctx context.Context, from source) (bool, error) {
 
 func (s *Sources) complain(name string, failures int, err error) {
 	if failures == 1 {
-		s.log.Warn("a question to a manager came to nothing; what it said before stays", "source", name, "reason", err)
+		s.log.Warn("a request to a manager failed; keeping its previous answer", "source", name, "reason", err)
 		return
 	}
-	s.log.Debug("a question to a manager came to nothing again", "source", name, "failures", failures, "reason", err)
+	s.log.Debug("a request to a manager failed again", "source", name, "failures", failures, "reason", err)
 }
 
 func (s *Sources) delay(again bool, failures int) time.Duration {

@@ -141,7 +141,7 @@ func TestOneEmptyAnswerTakesNothingAway(t *testing.T) {
 	want := known(t, g)
 	m, url := newManager(t, "[]")
 	s := nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})
-	if err := s.PullXApps(t.Context()); err == nil || !strings.Contains(err.Error(), "no xApps all of a sudden") {
+	if err := s.PullXApps(t.Context()); err == nil || !strings.Contains(err.Error(), "unexpectedly lists no xApps") {
 		t.Errorf("%v", err)
 	}
 	m.says(200, "["+hw+"]")

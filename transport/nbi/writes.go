@@ -73,7 +73,7 @@ func (s *Server) unsubscribe(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) setSubscription(w http.ResponseWriter, r *http.Request) error {
 	id, err := strconv.ParseInt(r.PathValue("subscription_id"), 10, 32)
 	if err != nil {
-		return refusef(http.StatusUnprocessableEntity, "subscription id %q is no number", r.PathValue("subscription_id"))
+		return refusef(http.StatusUnprocessableEntity, "subscription id %q is not a number", r.PathValue("subscription_id"))
 	}
 	var list []xappEndpoint
 	if err := s.body(w, r, &list); err != nil {

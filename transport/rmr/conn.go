@@ -52,7 +52,7 @@ func (a *App) ended(c *conn, err error) {
 		return
 	}
 	a.refused.Add(1)
-	a.cfg.Log.Warn("connection closed for what it sent", "peer", c.nc.RemoteAddr(), "error", err)
+	a.cfg.Log.Warn("bad input, connection closed", "peer", c.nc.RemoteAddr(), "error", err)
 }
 
 // timed is a connection with a deadline for each frame, from its first byte on.

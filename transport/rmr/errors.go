@@ -33,9 +33,9 @@ type NoAnswer struct {
 
 // Error names the endpoint.
 func (e *NoAnswer) Error() string {
-	why := "it was called off"
+	why := "it was cancelled"
 	if errors.Is(e.Err, context.DeadlineExceeded) {
-		why = "the time is up; it may not be there, drop such messages, or answer none"
+		why = "timed out; it may be down, drop such messages, or not reply to them"
 	}
 	return fmt.Sprintf("no answer from RMR endpoint %s: %s", e.Endpoint, why)
 }

@@ -49,7 +49,7 @@ func givenAdvertise(address string, bound uint16) (string, error) {
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
-		return "", fmt.Errorf("--advertise %q: port is no number from 0 to 65535", address)
+		return "", fmt.Errorf("--advertise %q: port must be a number from 0 to 65535", address)
 	}
 	if number == 0 {
 		number = uint64(bound)

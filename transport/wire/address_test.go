@@ -117,8 +117,8 @@ func TestListenErrors(t *testing.T) {
 		want []string
 		is   error
 	}{
-		"tcp taken":     {taken, []string{"--peer " + taken, "another program"}, syscall.EADDRINUSE},
-		"udp taken":     {udp.LocalAddr().String(), []string{"--peer " + udp.LocalAddr().String(), "another program"}, syscall.EADDRINUSE},
+		"tcp taken":     {taken, []string{"--peer " + taken, "another process"}, syscall.EADDRINUSE},
+		"udp taken":     {udp.LocalAddr().String(), []string{"--peer " + udp.LocalAddr().String(), "another process"}, syscall.EADDRINUSE},
 		"no such ip":    {"192.0.2.1:0", []string{"--peer 192.0.2.1:0", "no such address"}, syscall.EADDRNOTAVAIL},
 		"no port":       {"127.0.0.1", []string{"--peer", "host:port"}, nil},
 		"port too high": {"127.0.0.1:65536", []string{"--peer", "65535"}, nil},

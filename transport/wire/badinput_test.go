@@ -102,14 +102,14 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 		"rpc: a server's frame":       opened(kindRPC, rawFrame(-1, message{typ: msgReply}.head(nil))),
 		"rpc: cut name":               opened(kindRPC, rawFrame(-1, request[:len(request)-1])),
 		"rpc: length stands still":    opened(kindRPC, []byte{0, 0}),
-		"rpc: frame stands still":     opened(kindRPC, rawFrame(16<<20, request)),
+		"rpc: frame stalled":          opened(kindRPC, rawFrame(16<<20, request)),
 		"events: not opened":          hello(kindEvents),
 		"events: begins with data":    opened(kindEvents, rawFrame(-1, []byte{byte(streamData), 1})),
 		"events: cut name":            opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 9, 1})),
 		"events: frame over limit":    opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(17<<20, nil)),
 		"events: opened twice":        opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(-1, []byte{byte(streamOpen), 0})),
 		"events: unknown type":        opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(-1, []byte{77})),
-		"events: frame stands still":  opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(100, nil)),
+		"events: frame stalled":       opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(100, nil)),
 	}
 	server, caller := openPort(t, Config{Options: hasty}), openPort(t, Config{})
 	server.Serve(echo)

@@ -39,7 +39,7 @@ func isBadInput(err error) bool {
 }
 
 // errStalled: a frame stood still for too long.
-var errStalled = errors.New("frame stands still")
+var errStalled = errors.New("frame stalled")
 
 // frameReader reads frames from one connection. Not safe for concurrent use.
 type frameReader struct {

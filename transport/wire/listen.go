@@ -20,7 +20,7 @@ func sockets(cfg Config) (*net.TCPListener, *net.UDPConn, error) {
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s %q: port is no number from 0 to 65535", cfg.Flag, cfg.Bind)
+		return nil, nil, fmt.Errorf("%s %q: port must be a number from 0 to 65535", cfg.Flag, cfg.Bind)
 	}
 	for try := 1; ; try++ {
 		ln, udp, err := pair(host, int(number))
@@ -54,7 +54,7 @@ func bindError(cfg Config, err error) error {
 	hint := ""
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		hint = "; another program holds it: stop that one or set another port with " + cfg.Flag
+		hint = "; another process holds it: stop that one or set another port with " + cfg.Flag
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		hint = "; this host has no such address: correct " + cfg.Flag + " or --bind"
 	case errors.Is(err, syscall.EACCES):

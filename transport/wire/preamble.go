@@ -57,7 +57,7 @@ const (
 var errNoPreamble = errors.New("not floe's peer protocol")
 
 // errTLS: they are those of TLS, as a node sends them that was started with it.
-var errTLS = fmt.Errorf("%w: it begins as TLS does, which nodes speak where all are started with --tls-ca, --tls-cert and --tls-key", errNoPreamble)
+var errTLS = fmt.Errorf("%w: it looks like TLS; start either all nodes or none with --tls-ca, --tls-cert and --tls-key", errNoPreamble)
 
 // The types of the first records of TLS: a hello, and an alert to what is none.
 const (
@@ -141,7 +141,7 @@ func supposed(err error, tls bool) error {
 	case errors.Is(err, errUntaken):
 		return fmt.Errorf("%w: perhaps it speaks no TLS, as it was started without --tls-ca, --tls-cert and --tls-key, and this side with them; %s", errUnanswered, or)
 	}
-	return fmt.Errorf("%w: perhaps it does not take this side's certificate; %s", errUnanswered, or)
+	return fmt.Errorf("%w: perhaps it rejects this side's certificate; %s", errUnanswered, or)
 }
 
 // greet is the dialler's half: it returns once the acceptor has taken the

@@ -23,7 +23,7 @@ const (
 )
 
 // errDamaged is why a connection ends whose bytes are not those that were sent.
-var errDamaged = fmt.Errorf("%w: bytes were damaged on the way", errBadFrame)
+var errDamaged = fmt.Errorf("%w: bytes were corrupted in transit", errBadFrame)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

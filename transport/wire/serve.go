@@ -168,7 +168,7 @@ func (s *serverConn) handle(ctx context.Context, m message) {
 func (s *serverConn) answer(ctx context.Context, m message) (body []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.port.cfg.Log.Error("a call could not be answered, tell the makers", "method", m.name, "panic", p, "stack", string(debug.Stack()))
+			s.port.cfg.Log.Error("internal error in a peer call; please report it", "method", m.name, "panic", p, "stack", string(debug.Stack()))
 			body, err = nil, fmt.Errorf("the handler of %s failed: %w", m.name, context.Canceled)
 		}
 	}()

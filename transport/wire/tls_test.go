@@ -90,7 +90,7 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 		{"TLS at plain", Options{}, secure, "closed by the peer before it answered: perhaps it speaks no TLS, as it was started without --tls-ca, --tls-cert and --tls-key, and this side with them; or"},
 		{"plain, closed", Options{WrapAccepted: closes}, Options{}, "perhaps it speaks TLS"},
 		{"TLS, closed", Options{WrapAccepted: closes}, secure, "perhaps it speaks no TLS"},
-		{"TLS, closed after it", Options{WrapAccepted: untrusted}, secure, "closed by the peer before it answered: perhaps it does not take this side's certificate; or"},
+		{"TLS, closed after it", Options{WrapAccepted: untrusted}, secure, "closed by the peer before it answered: perhaps it rejects this side's certificate; or"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var log bytes.Buffer
@@ -107,7 +107,7 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 				eventually(t, "counted", func() bool { return server.BadInput() == 1 })
 			}
 			shutdown(t, server)
-			if c.name == "TLS at plain" && !strings.Contains(log.String(), "it begins as TLS does") {
+			if c.name == "TLS at plain" && !strings.Contains(log.String(), "it looks like TLS") {
 				t.Errorf("the log of the plain side: %s", log.String())
 			}
 		})

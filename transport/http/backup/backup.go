@@ -31,9 +31,9 @@ const Overhead = prefix + maxHeader + sha256.Size
 
 // The kinds of error of a file that is no good backup.
 var (
-	ErrForeign = errors.New("not a backup of floe")
-	ErrNewer   = errors.New("the backup is of a format that this program does not know; run a newer one")
-	ErrDamaged = errors.New("the backup is torn or damaged, and nothing of it can be used")
+	ErrForeign = errors.New("not a floe backup")
+	ErrNewer   = errors.New("the backup has an unknown format; upgrade floe")
+	ErrDamaged = errors.New("the backup is truncated or corrupt")
 )
 
 // Header says what a backup holds and where it comes from.

@@ -68,7 +68,7 @@ func (a arriving) Read(b []byte) (int, error) {
 	case errors.Is(err, context.Canceled):
 		err = broken(a.address, a.r, err)
 	default:
-		err = &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("the backup from %s did not come whole: %v", a.address, err)}
+		err = &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("the backup from %s is incomplete: %v", a.address, err)}
 	}
 	return n, err
 }

@@ -65,7 +65,7 @@ func TestBackupThatIsCut(t *testing.T) {
 	for _, size := range []int{len(whole), chunked} {
 		for _, came := range []int{0, 5, 100, len(whole) / 2, len(whole) - 1} {
 			_, _, err := newClient(t, 5*time.Second, serve(t, sends(size, whole[:came], true))).Backup(t.Context(), io.Discard)
-			wantKind(t, err, api.Unreachable, "did not come whole")
+			wantKind(t, err, api.Unreachable, "is incomplete")
 		}
 	}
 }

@@ -154,7 +154,7 @@ func (c *Client) send(ctx context.Context, address string, r request, out any) e
 		return nil
 	}
 	if err := json.Unmarshal(body, out); err != nil {
-		return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s: the answer is not what this program knows: %v", address, err)}
+		return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s: cannot decode the response: %v", address, err)}
 	}
 	return nil
 }
@@ -278,13 +278,13 @@ func refusal(address string, response *http.Response) error {
 	}
 	text := strings.TrimSpace(string(body[:min(len(body), 200)]))
 	if strings.Contains(text, "HTTP request to an HTTPS server") {
-		return unreached(address, "it speaks TLS; give --tls-ca with the authority of its cluster")
+		return unreached(address, "it speaks TLS; give --tls-ca with the cluster's CA")
 	}
 	return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s answered %s: %s", address, response.Status, text)}
 }
 
 // noTLS is what there is to say about a listener that does not answer TLS.
-const noTLS = "it speaks no TLS, it seems; to ask in the clear, put http:// before the address"
+const noTLS = "it does not seem to speak TLS; for plaintext, put http:// before the address"
 
 // whatPort is what to ask who asked something that answers nothing of ours.
 const whatPort = "is it the HTTP port of a node (7480 unless --http says otherwise)?"
@@ -303,7 +303,7 @@ func broken(address string, r request, err error) error {
 	}
 	text := err.Error()
 	if strings.Contains(text, "malformed HTTP response") {
-		text = "what answers there speaks no HTTP; " + whatPort
+		text = "the server does not speak HTTP; " + whatPort
 	}
 	if strings.Contains(text, "server gave HTTP response to HTTPS client") {
 		text = noTLS
@@ -314,9 +314,9 @@ func broken(address string, r request, err error) error {
 	case dialling:
 		text = op.Err.Error()
 	case errors.As(err, &untrusted), errors.As(err, &authority):
-		text = "its certificate is not trusted here; give --tls-ca with the authority of its cluster (" + text + ")"
+		text = "its certificate is not trusted here; give --tls-ca with the cluster's CA (" + text + ")"
 	case op != nil && op.Op == "remote error" && strings.Contains(text, "certificate"): // an alert; its type is not exported
-		text = "it does not take the certificate of who asks (--tls-cert): " + op.Err.Error()
+		text = "it rejects the client certificate (--tls-cert): " + op.Err.Error()
 		if strings.Contains(text, "certificate required") { // the HTTP port takes who shows none
 			text += "; " + whatPort
 		}

@@ -180,7 +180,7 @@ func TestWhatAnswersNothing(t *testing.T) {
 	ended := ends(func(*net.TCPConn) {})
 	reset := ends(func(conn *net.TCPConn) { _ = conn.SetLinger(0) })
 	for _, address := range []string{ended, reset} {
-		for scheme, why := range map[string]string{"http://": "it closed the connection without an answer", "https://": "it speaks no TLS, it seems"} {
+		for scheme, why := range map[string]string{"http://": "it closed the connection without an answer", "https://": "it does not seem to speak TLS"} {
 			c := newClient(t, 10*time.Second, scheme+address)
 			_, read := c.Status(t.Context())
 			_, changed := c.Create(t.Context(), "A")
@@ -306,7 +306,7 @@ func TestStale(t *testing.T) {
 
 func TestAnswersThatAreNone(t *testing.T) {
 	_, err := newClient(t, 10*time.Second, serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("<html>")) })).Topics(t.Context())
-	wantKind(t, err, api.Internal, "not what this program knows")
+	wantKind(t, err, api.Internal, "cannot decode the response")
 	_, err = newClient(t, 10*time.Second, serve(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "go away", http.StatusTeapot) })).Topics(t.Context())
 	wantKind(t, err, api.Internal, "go away")
 }
@@ -354,7 +354,7 @@ func TestAnswersOverTheLimit(t *testing.T) {
 		if want && (err != nil || ev.Missed != 3) {
 			t.Errorf("a line of %d bytes: %v, %v", size, ev.Missed, err)
 		} else if !want {
-			wantKind(t, err, api.TooLarge, "has a line that is longer than this program takes")
+			wantKind(t, err, api.TooLarge, "has a line that is too long")
 		}
 		s.Close()
 	}
@@ -362,7 +362,7 @@ func TestAnswersOverTheLimit(t *testing.T) {
 	watch := c.Watch(t.Context(), nil)
 	defer watch.Close()
 	_, err = watch.Next()
-	wantKind(t, err, api.TooLarge, "has a line that is longer than this program takes")
+	wantKind(t, err, api.TooLarge, "has a line that is too long")
 	if got := asked.Load(); got != 1 {
 		t.Errorf("%d nodes were asked", got)
 	}

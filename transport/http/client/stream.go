@@ -126,7 +126,7 @@ func (c *Client) subscribe(ctx context.Context, address string, topics []string,
 	case err == nil && first.Error != nil:
 		err = first.Error
 	case err == nil:
-		err = &api.Error{Kind: api.Internal, Message: address + ": the event stream begins with a line this program does not know"}
+		err = &api.Error{Kind: api.Internal, Message: address + ": the event stream begins with an unknown line"}
 	}
 	s.close()
 	return nil, err
@@ -200,7 +200,7 @@ func (s *eventStream) next() (api.Event, error) {
 // the limit is of no more use at another node.
 func ended(stream string, err error) error {
 	if errors.Is(err, bufio.ErrTooLong) {
-		return &api.Error{Kind: api.TooLarge, Message: stream + " has a line that is longer than this program takes"}
+		return &api.Error{Kind: api.TooLarge, Message: stream + " has a line that is too long"}
 	}
 	return &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("%s ended: %v", stream, cmp.Or(err, io.ErrUnexpectedEOF))}
 }

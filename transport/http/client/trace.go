@@ -72,7 +72,7 @@ func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace
 	}
 	lines.close()
 	if err == nil {
-		err = &api.Error{Kind: api.Internal, Message: address + ": the trace begins with a line this program does not know"}
+		err = &api.Error{Kind: api.Internal, Message: address + ": the trace begins with an unknown line"}
 	}
 	return nil, err
 }

@@ -98,7 +98,7 @@ func Ask(ctx context.Context, caller Caller, manager proto.Proxy) (*Contents, er
 
 func (c *Contents) askTopic(ctx context.Context, caller Caller, name string, topic proto.Proxy) error {
 	if topic.Identity.Category != c.Instance || !strings.HasPrefix(topic.Identity.Name, topicPrefix) {
-		return fmt.Errorf("its identity %s is none of instance %q", topic.Identity, c.Instance)
+		return fmt.Errorf("its identity %s does not belong to instance %q", topic.Identity, c.Instance)
 	}
 	linked := map[proto.Identity]bool{}
 	links, err := Links(ctx, caller, topic)

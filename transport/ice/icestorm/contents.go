@@ -90,7 +90,7 @@ func (r *Receiver) unfit(instance string, kept map[string]bool) string {
 	}
 	for k, v := range r.QoS {
 		if !utf8.ValidString(k) || !utf8.ValidString(v) {
-			return "its quality of service is no UTF-8 text"
+			return "its QoS is not UTF-8 text"
 		}
 	}
 	return ""

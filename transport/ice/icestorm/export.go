@@ -36,7 +36,7 @@ func ParseExport(b []byte, instance string) (*Contents, error) {
 		return nil, fmt.Errorf("the export has %d bytes, at most %d", len(b), maxExport)
 	}
 	if !IsExport(b) {
-		return nil, errors.New("it is no export of icestormdb: it does not begin with the text IceStorm")
+		return nil, errors.New("not an icestormdb export: it does not begin with the text IceStorm")
 	}
 	d := proto.NewDecoder(b, proto.Encoding11)
 	_, version := d.Next(len(magic)), d.Int32()
@@ -85,14 +85,14 @@ func contents(records []record, instance string) (*Contents, error) {
 	if instance == "" {
 		names := slices.Sorted(maps.Keys(found))
 		if len(names) > 1 {
-			return nil, fmt.Errorf("the database has topics of the instances %q: say with --instance which are meant", names)
+			return nil, fmt.Errorf("the database has topics of the instances %q: choose one with --instance", names)
 		}
 		if len(names) == 1 {
 			instance = names[0]
 		}
 	}
 	if len(found) > 0 && !found[instance] {
-		return nil, fmt.Errorf("no topic of the instance %q is in the database, those there are of %q: --instance says which are meant", instance, slices.Sorted(maps.Keys(found)))
+		return nil, fmt.Errorf("no topic of the instance %q is in the database, which has %q: choose one with --instance", instance, slices.Sorted(maps.Keys(found)))
 	}
 	c := &Contents{Instance: instance}
 	for _, r := range records {
@@ -106,7 +106,7 @@ func (c *Contents) add(r *record) {
 	name, isTopic := strings.CutPrefix(r.topic.Name, topicPrefix)
 	switch {
 	case r.topic.Category != c.Instance || !isTopic:
-		c.leave("record of %s: it is no topic of instance %q", quoted(r.topic.String()), c.Instance)
+		c.leave("record of %s: it is not a topic of instance %q", quoted(r.topic.String()), c.Instance)
 	case r.id == proto.Identity{}:
 		c.Topics = append(c.Topics, name)
 	case r.link:

@@ -67,7 +67,7 @@ func TestExportOfARealDatabase(t *testing.T) {
 
 func TestExportOfAnotherInstance(t *testing.T) {
 	c, err := ParseExport(odd(t), "Other")
-	if want := `no topic of the instance "Other" is in the database, those there are of ["IceStorm"]: --instance says which are meant`; err == nil || err.Error() != want {
+	if want := `no topic of the instance "Other" is in the database, which has ["IceStorm"]: choose one with --instance`; err == nil || err.Error() != want {
 		t.Errorf("got %+v, %v", c, err)
 	}
 }
@@ -80,7 +80,7 @@ func TestTopicOfAnotherInstanceIsToldOfOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{`record of "J/topic.A": it is no topic of instance "I"`}; !slices.Equal(c.Left, want) || len(c.Receivers) != 1 {
+	if want := []string{`record of "J/topic.A": it is not a topic of instance "I"`}; !slices.Equal(c.Left, want) || len(c.Receivers) != 1 {
 		t.Errorf("got %+v", c)
 	}
 }

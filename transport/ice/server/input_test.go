@@ -45,7 +45,7 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 	if n := strings.Count(h.log.String(), "bad input"); n != 1 {
 		t.Errorf("%d lines for %d bad connections, want 1:\n%s", n, len(cases), h.log)
 	}
-	if !strings.Contains(h.log.String(), "listener=tcp peer=127.0.0.1:") {
+	if line := h.log.String(); !strings.Contains(line, "listener=tcp") || !strings.Contains(line, "peer=127.0.0.1:") {
 		t.Errorf("the line names no listener and peer: %s", h.log)
 	}
 }

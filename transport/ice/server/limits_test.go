@@ -108,7 +108,7 @@ func TestBatchThatTakesTooLong(t *testing.T) {
 	if begun := len(h.objects.begun); begun != 2 || h.objects.sink.events.Load() != 3 {
 		t.Errorf("%d requests were begun, %d events", begun, h.objects.sink.events.Load())
 	}
-	if got := h.log.String(); !strings.Contains(got, "[WARN]") || !strings.Contains(got, "not done in time, the rest fails") {
+	if got := h.log.String(); !strings.Contains(got, "[WARN]") || !strings.Contains(got, "a request batch timed out") {
 		t.Errorf("logged %q", got)
 	}
 	if got := New(Config{}).config.BatchTimeout; got != time.Minute {

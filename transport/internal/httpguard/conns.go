@@ -82,7 +82,7 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		c.gate.Warn("connection closed", "peer", c.RemoteAddr(), "reason", "the client did not take the answer in time")
+		c.gate.Warn("connection closed", "peer", c.RemoteAddr(), "reason", "the client did not read the response in time")
 	}
 	return n, err
 }
@@ -109,7 +109,7 @@ func (c *conn) fault() string {
 	case c.late.Load():
 		return "no HTTP request in time"
 	case c.tls:
-		return "TLS was not agreed on, or the client left: one side may not take the other's certificate, or the client speaks no TLS"
+		return "TLS handshake failed, or the client left: a certificate may have been rejected, or the client does not use TLS"
 	}
 	return "the client left before it had sent a request"
 }

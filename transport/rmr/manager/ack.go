@@ -43,7 +43,7 @@ func (m *Manager) commitAcks(ctx context.Context) {
 		}
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 		if _, err := m.cfg.Group.Propose(limited, fsm.AckApps{Acks: batch}, "route manager"); err != nil {
-			m.log.Debug("acknowledgements not committed, is tried again", "error", err)
+			m.log.Debug("acknowledgements not committed, trying again", "error", err)
 		}
 		cancel()
 	}

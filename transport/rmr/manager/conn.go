@@ -119,7 +119,7 @@ func (c *conn) ended(err error) {
 		return
 	}
 	c.m.counts.badInput.Add(1)
-	c.m.gate.WarnOf(listen.IP(c.nc), "connection closed for what came on it", "peer", c.nc.RemoteAddr(), "error", err)
+	c.m.gate.WarnOf(listen.IP(c.nc), "bad input, connection closed", "peer", c.nc.RemoteAddr(), "error", err)
 }
 
 // timed is a connection with a deadline for each frame, from its first byte on.
@@ -146,7 +146,7 @@ func (t *timed) Read(b []byte) (int, error) {
 	return n, err
 }
 
-var errMayNot = errors.New("this node may push no more")
+var errMayNot = errors.New("this node's lease to push tables has ended")
 
 // write sends one message with a text that is not copied; limit is how long its
 // other end may take nothing, left how long it may go on as of now. After an

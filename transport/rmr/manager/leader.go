@@ -86,7 +86,7 @@ func (m *Manager) lead(ctx context.Context) {
 		m.roll.sees(m.cfg.Group.LeaderID(), m.node, time.Now())
 		m.roll.leads(m.cfg.Group.IsLeader(), time.Now())
 		if err := m.assign(ctx); err != nil && ctx.Err() == nil {
-			m.complain.Warn("apps of dead nodes could not be given to others", "error", err)
+			m.complain.Warn("cannot reassign the apps of dead nodes", "error", err)
 		}
 		waitFor(ctx, changed, m.cfg.Lease/12)
 	}

@@ -61,7 +61,7 @@ func (m *Manager) register(ctx context.Context, op fsm.RegisterApp, from string,
 			return
 		}
 		if ctx.Err() == nil {
-			m.complain.Warn("app could not be registered, is tried again", "app", op.Name, "error", err)
+			m.complain.Warn("app could not be registered, trying again", "app", op.Name, "error", err)
 		}
 		waitFor(ctx, m.cfg.Group.LeaderChanged(), pauses(n+1, maxRetry))
 	}

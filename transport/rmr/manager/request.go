@@ -31,7 +31,7 @@ func (m *Manager) arrived(c *conn, frame []byte, msg *proto.Message) {
 		m.counts.acks.Add(1)
 		m.acknowledged(c, msg)
 	case proto.TypeTable:
-		err = errors.New("table data: a route manager takes none")
+		err = errors.New("table data: a route manager does not accept it")
 	default:
 		err = fmt.Errorf("message of type %d: only table requests (21) and acknowledgements (22) are taken here", msg.Type)
 	}

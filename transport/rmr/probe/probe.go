@@ -223,7 +223,7 @@ func (p *Prober) tell(ctx context.Context) {
 		_, err = p.config.Group.Call(limited, leader, Method, body)
 	}
 	if err != nil {
-		p.log.Debug("the leader was not told of dead members", "leader", leader, "error", err)
+		p.log.Debug("cannot report dead endpoints to the leader", "leader", leader, "error", err)
 	}
 }
 
@@ -258,10 +258,10 @@ func (p *Prober) decide(ctx context.Context) {
 		return
 	}
 	if len(op.Dead) > 0 {
-		p.log.Warn("withdrawn from tables, as they do not answer", "endpoints", some(op.Dead))
+		p.log.Warn("unreachable endpoints withdrawn from tables", "endpoints", some(op.Dead))
 	}
 	if len(op.Alive) > 0 {
-		p.log.Info("taken back into tables", "endpoints", some(op.Alive))
+		p.log.Info("endpoints restored to tables", "endpoints", some(op.Alive))
 	}
 }
 

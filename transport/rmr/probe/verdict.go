@@ -44,8 +44,8 @@ const words = 2
 
 // What keeps members from being withdrawn.
 const (
-	mostDead = "over half of all endpoints in groups of two and more seem dead: no more of them are withdrawn; look at the network between floe and the programs"
-	oneLooks = "one node alone looks whether endpoints answer, and none is withdrawn on its word: start the other nodes with --probe as well"
+	mostDead = "over half of all endpoints in groups of two and more seem dead: no more of them are withdrawn; check the network between floe and the applications"
+	oneLooks = "only one node probes endpoints, which is not enough to withdraw any: start the other nodes with --probe as well"
 )
 
 // decide compares the reports with what is withdrawn, in a cluster of so many

@@ -60,7 +60,7 @@ func ParseAccess(text string) (Access, error) {
 func (a *Access) parseRule(text string) error {
 	types, who, ok := strings.Cut(text, "=")
 	if !ok {
-		return fmt.Errorf("TYPES=WHO is meant")
+		return fmt.Errorf("expected TYPES=WHO")
 	}
 	from, err := parsePlaces(who)
 	if err != nil {
@@ -94,7 +94,7 @@ func parsePlaces(text string) (*places, error) {
 		default:
 			r, err := parseRange(who)
 			if err != nil {
-				return nil, fmt.Errorf("%q is none of any, none, an address and a range such as 10.0.0.0/8", who)
+				return nil, fmt.Errorf("%q must be any, none, an address or a range such as 10.0.0.0/8", who)
 			}
 			p.ranges = append(p.ranges, r)
 		}
@@ -153,7 +153,7 @@ func parseSpan(text string) (span, error) {
 	last, err2 := strconv.ParseUint(strings.TrimSpace(to), 10, 31)
 	switch {
 	case err != nil || err2 != nil:
-		return span{}, fmt.Errorf("%q is none of a message type, a range such as 12010-12099 and *", text)
+		return span{}, fmt.Errorf("%q must be a message type, a range such as 12010-12099, or *", text)
 	case last < first:
 		return span{}, fmt.Errorf("%q ends before it begins", text)
 	}

@@ -136,7 +136,7 @@ func TestEndpointSendsRubbish(t *testing.T) {
 	server.next(t)
 	write(t, server.last(), []byte("GET / HTTP/1.1\r\n\r\n"))
 	eventually(t, "it is connected to again", func() bool { return n.Stats().BadAnswers == 1 && server.connections() == 2 })
-	if want := "closed for what came on it: endpoint=" + server.name + " "; !strings.Contains(log.String(), want) {
+	if want := "closed for bad input: endpoint=" + server.name + " "; !strings.Contains(log.String(), want) {
 		t.Errorf("the log does not say %q:\n%s", want, log.String())
 	}
 	_ = n.Send(ptr(text(600, "")))

@@ -109,7 +109,7 @@ func (e *circleError) Error() string {
 	if e.node == "" {
 		node = "this node"
 	}
-	return fmt.Sprintf("%s is a listener of %s itself, messages would go round: name the program that is to get them", e.at, node)
+	return fmt.Sprintf("%s is a listener of %s itself, so messages would loop: name the receiving application", e.at, node)
 }
 
 // circle returns a circleError if a connection that we opened leads to a

@@ -12,8 +12,8 @@ import (
 // lostTo are the lines about messages that go nowhere, by reason.
 var lostTo = map[Reason]string{
 	NoEntry:      "message dropped, no route for its type",
-	UnknownMEID:  "message dropped, nobody owns its MEID",
-	DeadEndpoint: "message dropped, nobody is there to get it",
+	UnknownMEID:  "message dropped, its MEID has no owner",
+	DeadEndpoint: "message dropped, no endpoint is reachable",
 	NoTopic:      "message dropped, there is no such topic",
 	TooLarge:     "message dropped, it is too large for an event",
 }

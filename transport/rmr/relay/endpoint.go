@@ -197,7 +197,7 @@ func (e *endpoint) read(l *link) {
 	err := l.each(func(frame []byte, m *proto.Message) { e.answer(l, frame, m) })
 	if errors.Is(err, proto.ErrFrame) {
 		e.relay.badAnswers.Add(1)
-		e.relay.log.Warn("connection to an endpoint closed for what came on it", "endpoint", e.name, "error", err)
+		e.relay.log.Warn("connection to an endpoint closed for bad input", "endpoint", e.name, "error", err)
 	}
 	e.broken(l, err)
 }

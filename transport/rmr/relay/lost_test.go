@@ -35,7 +35,7 @@ func TestLostMessagesAreLogged(t *testing.T) {
 	said := log.String()
 	for _, want := range []string{
 		"message dropped, no route for its type: type=3 subid=-1 meid=\"\" source=app1:4560 peer=127.0.0.2:",
-		"message dropped, nobody owns its MEID: type=4 subid=-1 meid=gnb1 source=app1:4560 peer=127.0.0.2:",
+		"message dropped, its MEID has no owner: type=4 subid=-1 meid=gnb1 source=app1:4560 peer=127.0.0.2:",
 		"message dropped, there is no such topic: type=5 subid=-1 meid=gnb1 source=app1:4560 topic=gone peer=127.0.0.2:",
 		"message dropped, its endpoint can't be reached: type=6 subid=-1 meid=gnb1 source=app1:4560 endpoint=" + dead + " suppressed=0",
 	} {

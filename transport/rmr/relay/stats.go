@@ -115,7 +115,7 @@ func (s Stats) Problem() string {
 	if more := len(names) - mostNamed; more > 0 {
 		who += fmt.Sprintf(" and %d more", more)
 	}
-	return "RMR messages were dropped just now, as " + who + " can't be reached: start what is to listen there, or change the routes"
+	return "RMR messages were dropped just now, as " + who + " can't be reached: start the application, or change the routes"
 }
 
 func (e *endpoint) stats() EndpointStats {

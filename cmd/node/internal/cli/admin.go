@@ -19,14 +19,14 @@ import (
 func shellCommands() []*command {
 	return []*command{
 		{name: "admin", args: "[FILE]", min: 0, max: 1, reads: true, prints: true,
-			short: "the shell: icestormadmin's commands, from a terminal or a script",
-			long: `The shell. It takes the commands and the grammar of icestormadmin, and more; help
-lists them. On a terminal it has history and completion. A script from FILE or
-stdin prints data only; errors name the line, and the rest of the script goes
-on unless --stop-on-error is given.`,
+			short: "run icestormadmin commands interactively or from a script",
+			long: `Start a shell that accepts icestormadmin's commands and grammar, and most floe
+commands; help lists them. On a terminal it has history and completion. A script
+from FILE or stdin prints data only. Errors name the line, and the script
+continues unless --stop-on-error is given.`,
 			flags: func(f *pflag.FlagSet) {
 				f.VarP(&list{kind: "commands"}, "execute", "e", "run these `COMMANDS`; may be repeated")
-				f.Bool("stop-on-error", false, "end a script at the first error")
+				f.Bool("stop-on-error", false, "stop a script at the first error")
 			},
 			example: "floe admin < graph.txt\nfloe admin -e 'create A B; link A B 5; links'",
 			run:     runAdmin},
@@ -107,7 +107,7 @@ func (sh *shell) runScript(ctx context.Context, in io.Reader) error {
 		}
 	}
 	if ctx.Err() != nil {
-		stopped := errors.New("stopped: nothing more of the script is run")
+		stopped := errors.New("stopped: the rest of the script was not run")
 		if sh.code == 0 {
 			return failure{stopped}
 		}
@@ -187,7 +187,7 @@ func (sh *shell) find(words []script.Word) (*command, []script.Word, error) {
 		}
 		return nil, nil, sh.unknown(words[1].Text, name)
 	}
-	return nil, nil, usagef("`%s' needs one of its commands (type `help %s')", name, name)
+	return nil, nil, usagef("`%s' needs a subcommand (type `help %s')", name, name)
 }
 
 // unknown is the refusal of a word that is no command, or none of a parent's.

@@ -17,20 +17,18 @@ import (
 func backupCommands() []*command {
 	return []*command{
 		{name: "backup", args: "FILE", min: 1, max: 1, prints: true, reads: true, slow: true,
-			short: "write all that the cluster holds into a file",
-			long: `Write all that the cluster holds, as it stands at one moment, into a file with a
-checksum: topics, links, subscribers, other clusters, routes, MEIDs and apps. The
-cluster goes on meanwhile. FILE appears, or is replaced, once it is whole and on
-the disk. With --stale it is the copy of the node asked, for a cluster that lost
-its majority.`,
+			short: "save the cluster state to a file",
+			long: `Save a consistent, checksummed copy of the cluster state: topics, links,
+subscribers, other clusters, routes, MEIDs and RMR applications. The cluster stays
+available. FILE is written atomically. With --stale, back up the node's local
+replica, for a cluster that has lost quorum.`,
 			example: "floe backup floe-$(date +%F).backup",
 			run:     runBackup},
 		{name: "restore", args: "FILE", min: 1, max: 1, prints: true, slow: true,
-			short: "fill an empty cluster from a backup",
-			long: `Make what a backup holds the content of a cluster in which nobody changed anything
-yet, on all its nodes at once or not at all. The cluster keeps its own id and its
-own nodes; topics keep their ids, names and subscribers. A file that is torn,
-damaged or no backup changes nothing.`,
+			short: "restore a backup into an empty cluster",
+			long: `Restore a backup atomically into a cluster that has had no changes yet. The
+cluster keeps its id and its nodes; topics keep their ids, names and subscribers.
+A truncated or corrupt file changes nothing.`,
 			example: "floe restore floe-2026-11-30.backup",
 			run:     runRestore},
 	}
@@ -49,7 +47,7 @@ func runBackup(ctx context.Context, s *session, c *call) error {
 		return usagef("`backup' needs the name of a file")
 	}
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is no file that can be replaced", path)
+		return fmt.Errorf("%s is not a regular file", path)
 	}
 	var header backup.Header
 	var size int64
@@ -59,7 +57,7 @@ func runBackup(ctx context.Context, s *session, c *call) error {
 	})
 	var known *api.Error
 	if errors.As(err, &known) && known.Kind == api.NoQuorum {
-		return &api.Error{Kind: known.Kind, Message: known.Message + "; with --stale the node asked backs up its own copy"}
+		return &api.Error{Kind: known.Kind, Message: known.Message + "; --stale backs up the node's local replica"}
 	}
 	if err != nil {
 		return err

@@ -18,50 +18,50 @@ import (
 func certCommands() []*command {
 	shared := func(own func(*pflag.FlagSet)) func(*pflag.FlagSet) {
 		return func(f *pflag.FlagSet) {
-			f.Var(newText("floe-certs"), "dir", "`DIR` of the authority's files and of those that are made")
-			f.Bool("force", false, "write over files that exist")
+			f.Var(newText("floe-certs"), "dir", "`DIR` with the CA's files, where new files are written")
+			f.Bool("force", false, "overwrite existing files")
 			own(f)
 		}
 	}
 	return []*command{
-		{name: "cert", short: "make and show certificates", example: "floe cert ca --dir certs --cluster demo"},
+		{name: "cert", short: "create and inspect certificates", example: "floe cert ca --dir certs --cluster demo"},
 		{name: "ca", parent: "cert", max: 0, local: true,
-			short: "make the authority of a cluster",
-			long: `Make a certificate authority for one cluster: ca.crt, which every node and client
-needs, and ca.key, which makes certificates. Whoever has ca.key can become any node:
-keep it off the nodes.`,
+			short: "create a cluster's CA",
+			long: `Create a certificate authority (CA) for one cluster: ca.crt, which every node and
+client needs, and ca.key, which signs certificates. Anyone with ca.key can
+impersonate any node: keep it off the nodes.`,
 			flags: shared(func(f *pflag.FlagSet) {
-				f.Var(newText(""), "cluster", "a `NAME` for the cluster, which all of its certificates carry (needed)")
-				f.Var(newDuration(certs.AuthorityLife), "valid", "how long it is good")
+				f.Var(newText(""), "cluster", "cluster `NAME` in all its certificates (required)")
+				f.Var(newDuration(certs.AuthorityLife), "valid", "validity period")
 			}),
 			example: "floe cert ca --dir certs --cluster demo",
 			run:     runCertCA},
 		{name: "node", parent: "cert", max: 0, local: true,
-			short: "make the certificate of a node",
-			long: `Make certificate and key of one node: ID.crt and ID.key. Nodes know each other by the
-id in it, wherever they are; --host is for browsers and Ice programs, which
-compare it with the address they use.`,
+			short: "create a node certificate",
+			long: `Create a node's certificate and key: ID.crt and ID.key. Nodes authenticate each
+other by the id, not by address. --host is for browsers and Ice clients, which
+verify the host name.`,
 			flags: shared(func(f *pflag.FlagSet) {
-				f.Var(newText(""), "id", "the node's `ID` (needed)")
+				f.Var(newText(""), "id", "the node's `ID` (required)")
 				f.Var(&list{kind: "host"}, "host", "a `NAME` or address of the node; may be repeated")
-				f.Var(newDuration(certs.CertificateLife), "valid", "how long it is good")
+				f.Var(newDuration(certs.CertificateLife), "valid", "validity period")
 			}),
 			example: "floe cert node --dir certs --id n1 --host 10.0.0.1 --host n1.example.net",
 			run:     runCertNode},
 		{name: "client", parent: "cert", max: 0, local: true,
-			short: "make the certificate of a person or program",
-			long: `Make certificate and key of somebody who asks nodes: NAME.crt and NAME.key. The role
-in it says what for: read, publish, operate (topics, links, routes, MEIDs) or
-cluster (members, keys, tokens, restore); each includes those before it.`,
+			short: "create a client certificate",
+			long: `Create a client's certificate and key: NAME.crt and NAME.key. It carries a role:
+read, publish, operate (topics, links, routes, MEIDs) or cluster (members, keys,
+tokens, restore). Each role includes those before it.`,
 			flags: shared(func(f *pflag.FlagSet) {
-				f.Var(newText(""), "name", "the `NAME` that audit lines show (needed)")
-				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "what the holder may do")
-				f.Var(newDuration(certs.CertificateLife), "valid", "how long it is good")
+				f.Var(newText(""), "name", "`NAME` in the audit log (required)")
+				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the client's role")
+				f.Var(newDuration(certs.CertificateLife), "valid", "validity period")
 			}),
 			example: "floe cert client --dir certs --name alice --role operate",
 			run:     runCertClient},
 		{name: "show", parent: "cert", args: "FILE", min: 1, max: 1, prints: true, local: true,
-			short:   "show whom certificates are for and until when",
+			short:   "show the subject and validity of certificates",
 			example: "floe cert show certs/n1.crt",
 			run:     runCertShow},
 	}
@@ -78,7 +78,7 @@ func runCertCA(_ context.Context, s *session, c *call) error {
 	if err := a.Save(c.text("dir"), c.bool("force")); err != nil {
 		return err
 	}
-	s.say("%s is for every node and client, %s for nobody", filepath.Join(c.text("dir"), certs.AuthorityCert), filepath.Join(c.text("dir"), certs.AuthorityKey))
+	s.say("give %s to every node and client, and keep %s secret", filepath.Join(c.text("dir"), certs.AuthorityCert), filepath.Join(c.text("dir"), certs.AuthorityKey))
 	return nil
 }
 
@@ -106,7 +106,7 @@ func runCertClient(_ context.Context, s *session, c *call) error {
 func issue(s *session, c *call, name certs.Name, file string, hosts []string) error {
 	dir := c.text("dir")
 	if file == "ca" {
-		return errors.New("the files of ca are those of the authority; take another name")
+		return errors.New("the name ca is reserved for the CA's files; choose another")
 	}
 	a, err := certs.LoadAuthority(dir)
 	if err != nil {

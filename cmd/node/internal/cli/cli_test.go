@@ -113,9 +113,9 @@ func TestWhereSettingsComeFrom(t *testing.T) {
 		{name: "keys of other commands are known", file: "addr = \"h:1\"\nqueue-bytes = 5", want: "5"},
 		{name: "unknown key", file: `queue-byte = 5`, bad: `unknown key "queue-byte"`},
 		{name: "table", file: "[queue]\nbytes = 5", bad: `unknown key "queue"`},
-		{name: "not TOML", file: `queue-bytes = `, bad: "--config"},
+		{name: "not valid TOML", file: `queue-bytes = `, bad: "--config"},
 		{name: "bad value in the file", file: `queue-bytes = "x"`, bad: "key queue-bytes in"},
-		{name: "float in the file", file: `queue-bytes = 1.5`, bad: "no value of a setting"},
+		{name: "float in the file", file: `queue-bytes = 1.5`, bad: "not a valid setting"},
 		{name: "bad value in the environment", env: map[string]string{"FLOE_QUEUE_BYTES": "x"}, bad: "FLOE_QUEUE_BYTES in the environment"},
 		{name: "empty in the environment", env: map[string]string{"FLOE_QUEUE_BYTES": ""}, bad: "FLOE_QUEUE_BYTES in the environment"},
 	}
@@ -158,12 +158,12 @@ func TestStrays(t *testing.T) {
 		t.Errorf("got %q, %q", names, near)
 	}
 	_, _, errs := runFloe(t, map[string]string{"FLOE_ADR": "h:1", "FLOE_SOMETHING_ELSE": "1"}, "topics")
-	if want := "warning: FLOE_ADR: a variable of the environment is no setting, and counts for nothing; did you mean FLOE_ADDR?\n"; !strings.HasPrefix(errs, want) || strings.Contains(errs, "SOMETHING") {
+	if want := "warning: FLOE_ADR: ignoring an unknown environment variable; did you mean FLOE_ADDR?\n"; !strings.HasPrefix(errs, want) || strings.Contains(errs, "SOMETHING") {
 		t.Errorf("got %q", errs)
 	}
 	args := append([]string{"start", "--data", t.TempDir()}, freePorts...)
 	_, _, errs = runFloe(t, map[string]string{"FLOE_QUEUE_EVENT": "5", "FLOE_SOMETHING_ELSE": "1"}, args...)
-	if !strings.Contains(errs, "counts for nothing; did you mean FLOE_QUEUE_EVENTS?: name=FLOE_QUEUE_EVENT") || !strings.Contains(errs, "name=FLOE_SOMETHING_ELSE") {
+	if !strings.Contains(errs, "ignoring an unknown; did you mean FLOE_QUEUE_EVENTS?: name=FLOE_QUEUE_EVENT") || !strings.Contains(errs, "name=FLOE_SOMETHING_ELSE") {
 		t.Errorf("the log of a start: %s", errs)
 	}
 }

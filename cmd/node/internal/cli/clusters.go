@@ -9,21 +9,21 @@ import (
 
 func clusterCommands() []*command {
 	return []*command{
-		{name: "clusters", shell: true, short: "know other floe clusters, to link topics to theirs",
-			long: `Know other floe clusters. Once one is known, floe link A NAME/B links a topic to
-one of its topics. Add it again with new addresses where all its nodes moved at
-once; links stay.`,
+		{name: "clusters", shell: true, short: "register other floe clusters for federation",
+			long: `Register other floe clusters. floe link A NAME/B then links a topic to one of
+theirs. If all nodes of a cluster change address at once, add it again; links are
+kept.`,
 			example: "floe clusters add east 10.1.0.1:7400,10.1.0.2:7400\nfloe link A east/B 5"},
 		{parent: "clusters", shell: true, name: "add", args: "NAME HOST:PORT[,...]", min: 2, max: 2, prints: true,
-			short:   "make another cluster known by the peer addresses of some of its nodes",
+			short:   "register a cluster by the peer addresses of some of its nodes",
 			example: "floe clusters add east 10.1.0.1:7400,10.1.0.2:7400",
 			run:     runAddCluster},
 		{parent: "clusters", shell: true, name: "list", args: "", min: 0, max: 0, prints: true, reads: true,
-			short:   "list the clusters that are known",
+			short:   "list the registered clusters",
 			example: "floe clusters list",
 			run:     runListClusters},
 		{parent: "clusters", shell: true, name: "remove", args: "NAME", min: 1, max: 1,
-			short:   "forget a cluster no link leads to",
+			short:   "unregister a cluster that no link points to",
 			example: "floe clusters remove east",
 			run:     runRemoveCluster},
 	}
@@ -50,7 +50,7 @@ func runListClusters(ctx context.Context, s *session, _ *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		s.none(len(all), "no other clusters are known; floe clusters add NAME HOST:PORT changes that")
+		s.none(len(all), "no other clusters are known; add one with floe clusters add NAME HOST:PORT")
 		for _, c := range all {
 			s.say("%s %s %s", c.Name, c.ID, strings.Join(c.Addresses, ","))
 		}

@@ -22,8 +22,9 @@ func eventCommands() []*command {
 	return []*command{
 		{name: "pub", args: "TOPIC [DATA|-]", min: 1, max: 2, topic: firstArg, shell: true,
 			short: "publish an event",
-			long: `Publish an event. DATA (or, for -, what stdin holds) reaches Ice subscribers as
-one sequence<byte>; with --ice-string, as one string. Without DATA it is empty.`,
+			long: `Publish an event. DATA (- for stdin) reaches Ice subscribers as one
+sequence<byte>, or with --ice-string as one string. Without DATA the payload is
+empty.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost", "the event's cost; links with a lower cost do not carry it")
 				f.Var(&list{kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
@@ -33,14 +34,14 @@ one sequence<byte>; with --ice-string, as one string. Without DATA it is empty.`
 			example: "floe pub A hello --cost 2\ndate | floe pub A -",
 			run:     runPub},
 		{name: "sub", args: "TOPIC...", min: 1, max: -1, topic: everyArg, prints: true, shell: true,
-			short: "print the events of topics as they come",
-			long: `Print the events of topics as they come: topic, operation, cost, context and
-payload, with a tab between. How many events were missed goes to stderr. With
---json each event is one line. Where the node they come from is lost and --addr
-names others, one of those goes on, and stderr says so: what was published
-meanwhile is missing. In the shell it needs --count.`,
+			short: "subscribe to topics and print their events",
+			long: `Print events as they arrive: topic, operation, cost, context and payload,
+separated by tabs, or with --json one object per line. Missed events are counted
+on stderr. If the node fails and --addr lists others, the command fails over and
+says so on stderr; events published meanwhile are lost. In the shell it needs
+--count.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newNumber(0, 0, math.MaxInt32), "count", "end after so many events; 0: never")
+				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many events; 0: never")
 			},
 			example: "floe sub A B --count 10\nfloe sub A --addr 10.0.0.1:7480,10.0.0.2:7480",
 			run:     runSub},
@@ -75,7 +76,7 @@ func contextOf(c *call) (map[string]string, error) {
 		return out, nil
 	}
 	if _, twice := out["cost"]; twice {
-		return nil, usagef("--cost and --context cost=... say the same thing twice")
+		return nil, usagef("--cost and --context cost=... are mutually exclusive")
 	}
 	out["cost"] = c.text("cost")
 	return out, nil

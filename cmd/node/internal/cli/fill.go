@@ -69,7 +69,7 @@ func strays(environ []string) (names, near []string) {
 }
 
 // noSetting is what there is to say about a stray.
-const noSetting = "a variable of the environment is no setting, and counts for nothing"
+const noSetting = "ignoring an unknown environment variable"
 
 // warnOfStrays tells of those that are spelled almost like a setting: others
 // may be meant for programs around this one.
@@ -143,7 +143,7 @@ func readFile(cmd *cobra.Command, std stdio) (*settingsFile, error) {
 		var bad *toml.DecodeError
 		if errors.As(err, &bad) {
 			line, _ := bad.Position()
-			return nil, usagef("--config %s: line %d is not TOML, in which text stands in quotes: %v", path, line, err)
+			return nil, usagef("--config %s: line %d is not valid TOML (strings need quotes): %v", path, line, err)
 		}
 		return nil, usagef("--config %s: %v", path, err)
 	}
@@ -196,5 +196,5 @@ func tomlText(v any) (string, error) {
 		}
 		return strings.Join(parts, ","), nil
 	}
-	return "", fmt.Errorf("a %T is no value of a setting: text, whole numbers, true, false and lists of them are", v)
+	return "", fmt.Errorf("a %T is not a valid setting: use a string, an integer, a boolean or a list", v)
 }

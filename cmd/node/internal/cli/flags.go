@@ -68,29 +68,29 @@ func configOf(flags *pflag.FlagSet) server.Config {
 
 func nodeSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "data", to: &c.DataDir, value: newText("./floe-data"), help: "`DIR` that holds everything; made if missing"},
-		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "`IP` of all listeners that name no host"},
-		{name: "advertise", to: &c.Advertise, value: newText(""), help: "`IP` that others are told, if not the one listened on"},
+		{name: "data", to: &c.DataDir, value: newText("./floe-data"), help: "data `DIR`; created if missing"},
+		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "default `IP` of all listeners"},
+		{name: "advertise", to: &c.Advertise, value: newText(""), help: "`IP` to advertise to nodes and clients, if not the bind address"},
 		{name: "http", value: newListener("7480"), help: "listener for the API, /metrics, /healthz and /readyz"},
-		{name: "metrics", value: newListener("off"), help: "listener for /metrics, /healthz and /readyz alone, always in the clear"},
-		{name: "allow-from", to: &c.AllowFrom, value: newPrefixes(""), help: "`CIDR[,...]` that may use plain Ice, RMR, --nbi and --metrics beyond this machine"},
+		{name: "metrics", value: newListener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},
+		{name: "allow-from", to: &c.AllowFrom, value: newPrefixes(""), help: "remote `CIDR[,...]` allowed to use plaintext Ice, RMR, --nbi and --metrics"},
 		{name: "allow-host", to: &c.AllowHosts, value: newHostNames(), help: "`NAME[,...]` that --http, --nbi and --metrics on loopback accept as Host, besides this machine's; * for any"},
-		{name: "insecure", to: &c.Insecure, value: newNames("", "peer", "http"), bare: "peer,http", help: "peer, http or peer,http: which may listen beyond this machine without certificates; bare: both"},
+		{name: "insecure", to: &c.Insecure, value: newNames("", "peer", "http"), bare: "peer,http", help: "allow peer, http or both (without a value) to listen beyond loopback without TLS"},
 		{name: "log-level", to: &c.LogLevel, value: newChoice("info", "trace", "debug", "info", "warn", "error"), help: "trace, debug, info, warn or error"},
 		{name: "log-format", to: &c.LogFormat, value: newChoice("text", "text", "json"), help: "text or json"},
-		{name: "stop-timeout", to: &c.StopTimeout, value: newDuration(10 * time.Second), help: "how long a clean stop may take"},
-		{name: "tls-cert", to: &c.TLS.Cert, value: newText(""), help: "`FILE` with the node's certificate, which names its cluster and id: --peer and --http speak TLS then"},
-		{name: "tls-key", to: &c.TLS.Key, value: newText(""), help: "`FILE` with the key of --tls-cert"},
-		{name: "tls-ca", to: &c.TLS.CA, value: newText(""), help: "`FILE` with the authority of the cluster's certificates, or several"},
-		{name: "clusters-ca", to: &c.TLS.Clusters, value: newText(""), help: "`FILE` with the authorities of other clusters with certificates, to link topics with them"},
+		{name: "stop-timeout", to: &c.StopTimeout, value: newDuration(10 * time.Second), help: "time limit of a graceful shutdown"},
+		{name: "tls-cert", to: &c.TLS.Cert, value: newText(""), help: "node certificate `FILE`, which names its cluster and id; turns on TLS for --peer and --http"},
+		{name: "tls-key", to: &c.TLS.Key, value: newText(""), help: "private key `FILE` for --tls-cert"},
+		{name: "tls-ca", to: &c.TLS.CA, value: newText(""), help: "`FILE` with the cluster's CA certificates"},
+		{name: "clusters-ca", to: &c.TLS.Clusters, value: newText(""), help: "`FILE` with the CA certificates of federated clusters"},
 	}
 }
 
 func deliverySettings(c *server.Config) []setting {
 	return []setting{
-		{name: "flush-interval", to: &c.FlushInterval, value: newDuration(time.Second), help: "how long events of batch subscribers are gathered"},
-		{name: "discard-interval", to: &c.DiscardInterval, value: newDuration(time.Minute), help: "how long one outage of a subscriber counts once"},
-		{name: "send-timeout", to: &c.SendTimeout, value: newDuration(time.Minute), help: "how long a subscriber may take nothing"},
+		{name: "flush-interval", to: &c.FlushInterval, value: newDuration(time.Second), help: "flush period for batch subscribers"},
+		{name: "discard-interval", to: &c.DiscardInterval, value: newDuration(time.Minute), help: "failures of a subscriber within this time count as one retry"},
+		{name: "send-timeout", to: &c.SendTimeout, value: newDuration(time.Minute), help: "how long a send to a subscriber may stall"},
 		{name: "queue-memory", to: &c.QueueMemory, value: orWord(newSize("auto", 1<<20), "auto"), help: "memory for the backlogs of all subscribers, links and streams; auto is 256MiB, or a quarter of the cgroup memory limit if that is less"},
 		{name: "spool-dir", to: &c.SpoolDir, value: newText(""), help: "`DIR` for backlogs that do not fit in --queue-memory, if not the data directory"},
 		{name: "spool-bytes", to: &c.SpoolBytes, value: orWord(newSize("4GiB", 1<<20), "0", "off"), help: "disk space for backlogs, at most half of what is free; 0 turns the spool off"},

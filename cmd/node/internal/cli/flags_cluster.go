@@ -12,21 +12,21 @@ import (
 
 func clusterSettings(c *server.Config) []setting {
 	return []setting{
-		{name: "id", to: &c.ID, value: newText(""), help: "the node's `ID`, for good; made up at the first start if not given"},
+		{name: "id", to: &c.ID, value: newText(""), help: "permanent node `ID`; generated at the first start if not given"},
 		{name: "peer", value: newListener("7400"), help: "listener for other nodes, tcp and udp"},
-		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true", help: "follow and forward, without a vote (first start)"},
-		{name: "join", to: &c.Join, value: newAddresses(""), help: "`HOST:PORT[,...]` peer addresses of nodes of the cluster"},
-		{name: "join-token", value: newText(""), help: "`TOKEN` that floe token join made in that cluster, if it needs one (first start)"},
-		{name: "join-token-file", value: newText(""), help: "`FILE` with that token, which then stands in no list of processes; read where the node is in no cluster yet"},
-		{name: "bootstrap-expect", to: &c.BootstrapExpect, value: newNumber(0, 0, 99), help: "with --join: how many fresh nodes found a cluster together (first start)"},
-		{name: "timing", to: &c.Timing, value: newChoice("lan", "lan", "fast", "wan"), help: "how fast a lost leader is noticed"},
-		{name: "disk-stall", to: &c.DiskStall, value: newDuration(5 * time.Second), help: "how long a disk operation may take before the node falls silent in Raft, and others elect"},
-		{name: "on-storage-error", to: &c.OnStorageError, value: newChoice("stay", "stay", "exit"), help: "stay: deliver from memory after an error of the disk; exit: end with code 6"},
-		{name: "snapshot-threshold", to: &c.SnapshotThreshold, value: newNumber(8192, 1, 1<<40), help: "log entries that make a snapshot worth while"},
-		{name: "snapshot-interval", to: &c.SnapshotInterval, value: newDuration(2 * time.Minute), help: "how often --snapshot-threshold is looked at"},
-		{name: "auto-remove", to: &c.AutoRemove, value: newOffOrLonger(time.Minute), help: "off, or after how long (1m at least) a silent node is removed"},
-		{name: "auto-remove-min", to: &c.AutoRemoveMin, value: newNumber(3, 1, 99), help: "voters that stay whatever --auto-remove says"},
-		{name: "gossip-key-file", value: newText(""), help: "`FILE` with the secret of the gossip, in base64; FLOE_GOSSIP_KEY holds the secret itself"},
+		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true", help: "replicate and forward, but do not vote (first start)"},
+		{name: "join", to: &c.Join, value: newAddresses(""), help: "peer addresses `HOST:PORT[,...]` of the cluster to join"},
+		{name: "join-token", value: newText(""), help: "`TOKEN` from floe token join, if the cluster requires one (first start)"},
+		{name: "join-token-file", value: newText(""), help: "`FILE` with the join token, which keeps it out of the process list; read only before joining"},
+		{name: "bootstrap-expect", to: &c.BootstrapExpect, value: newNumber(0, 0, 99), help: "with --join: number of new nodes that bootstrap the cluster (first start)"},
+		{name: "timing", to: &c.Timing, value: newChoice("lan", "lan", "fast", "wan"), help: "preset for heartbeat and election timeouts"},
+		{name: "disk-stall", to: &c.DiskStall, value: newDuration(5 * time.Second), help: "how long a disk operation may hang before the node withdraws from Raft"},
+		{name: "on-storage-error", to: &c.OnStorageError, value: newChoice("stay", "stay", "exit"), help: "after a disk error: stay to keep delivering from memory, or exit with code 6"},
+		{name: "snapshot-threshold", to: &c.SnapshotThreshold, value: newNumber(8192, 1, 1<<40), help: "number of log entries that triggers a snapshot"},
+		{name: "snapshot-interval", to: &c.SnapshotInterval, value: newDuration(2 * time.Minute), help: "how often --snapshot-threshold is checked"},
+		{name: "auto-remove", to: &c.AutoRemove, value: newOffOrLonger(time.Minute), help: "remove a node that is unreachable for this long (1m at least), or off"},
+		{name: "auto-remove-min", to: &c.AutoRemoveMin, value: newNumber(3, 1, 99), help: "minimum number of voters that --auto-remove leaves"},
+		{name: "gossip-key-file", value: newText(""), help: "`FILE` with the gossip encryption key in base64; or set FLOE_GOSSIP_KEY"},
 	}
 }
 
@@ -46,7 +46,7 @@ func gossipKey(file string, std stdio) ([]byte, error) {
 	}
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(key) != 16 && len(key) != 24 && len(key) != 32 {
-		return nil, usagef("%s: the secret is not 16, 24 or 32 bytes in base64", from)
+		return nil, usagef("%s: the key is not 16, 24 or 32 bytes in base64", from)
 	}
 	return key, nil
 }

@@ -21,24 +21,23 @@ func graphCommands() []*command {
 	return []*command{
 		{name: "graph", args: "", min: 0, max: 0, prints: true, reads: true, shell: true,
 			short: "print the topic graph",
-			long: `Print the topic graph: as text, a script that floe apply and, but for links to
-messages, icestormadmin take; as a picture for Graphviz (dot) or Mermaid; or as JSON.`,
+			long: `Print the topic graph as a script for floe apply (icestormadmin accepts it too,
+except for links to messages), as a Graphviz (dot) or Mermaid diagram, or as JSON.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newChoice("text", "text", "dot", "mermaid", "json"), "format", "text, dot, mermaid or json")
 			},
 			example: "floe graph > graph.txt\nfloe graph --format dot > graph.dot",
 			run:     runGraph},
 		{name: "apply", args: "FILE|-", min: 1, max: 1, prints: true, slow: true,
-			short: "bring the graph, or the routes, to what a file says",
-			long: `Bring the topic graph to what a script of create and link commands says, whole
-or not at all. What is there already stays; topics, links and costs are added
-and changed. Only with --prune is removed what the script does not name.
-A file that begins with newrt, updatert or meid_map is a route text, and is
-checked, compared and loaded as by floe routes.`,
+			short: "apply a graph script or a route file",
+			long: `Apply a script of create and link commands atomically. Topics, links and costs are
+added or updated; only --prune removes what the script does not name. A file that
+begins with newrt, updatert or meid_map is a route file, and is handled as by floe
+routes.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("prune", false, "remove topics and links that the script does not name")
-				f.Bool("check", false, "change nothing; say whether the script is good")
-				f.Bool("diff", false, "change nothing; print what would change")
+				f.Bool("check", false, "only validate the script")
+				f.Bool("diff", false, "only print what would change")
 			},
 			example: "floe apply --diff graph.txt\nfloe apply routes.txt",
 			run:     runApply},
@@ -71,7 +70,7 @@ func runApply(ctx context.Context, s *session, c *call) error {
 	check, diff := c.bool("check"), c.bool("diff")
 	switch routes := isRouteText(text); {
 	case routes && c.bool("prune"):
-		return usagef("--prune is for graph scripts; a whole table (newrt) takes the place of the one before as it is")
+		return usagef("--prune is for graph scripts; a full table (newrt) always replaces the previous one")
 	case routes && diff:
 		return s.diffRoutes(ctx, c.args[0], text)
 	case routes && check:

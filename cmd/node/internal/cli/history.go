@@ -23,39 +23,39 @@ import (
 func historyCommands() []*command {
 	return []*command{
 		{name: "watch", min: 0, max: 0, prints: true, reads: true, shell: true,
-			short: "print every change as it comes: topics, links, routes, MEIDs, members",
-			long: `Print every change of topics, links, subscriptions, routes, MEIDs and members as it
-comes: index, time, who asked, what. Each comes once and in order, also where the
-node it comes from is lost and --addr names others. --from goes on after an index
-that was seen. Changes that are forgotten are named as a gap, on stderr or with --json
-as a line {"gap":...}: the state is then to be read anew. In the shell it needs --count.`,
+			short: "stream changes of topics, links, routes, MEIDs and members",
+			long: `Stream changes of topics, links, subscriptions, routes, MEIDs and members: index,
+time, author and description. Each is printed once and in order, also across a
+failover to another node in --addr. --from resumes after an index. Changes that
+are no longer in the history are reported as a gap, on stderr or with --json as
+{"gap":...}; read the state again after a gap. In the shell it needs --count.`,
 			flags: func(f *pflag.FlagSet) {
-				only(f, newNumber(0, 0, math.MaxInt64), "from", "begin with what came after this `INDEX`; else with what is to come")
-				f.Var(newNumber(0, 0, math.MaxInt32), "count", "end after so many changes; 0: never")
+				only(f, newNumber(0, 0, math.MaxInt64), "from", "start after this `INDEX` instead of now")
+				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many changes; 0: never")
 			},
 			example: "floe watch\nfloe watch --from 1200 --json",
 			run:     runWatch},
 		{name: "history", min: 0, max: 0, prints: true, reads: true, shell: true,
-			short: "list the latest changes: who, when, what",
-			long: `List the latest changes, the newest at the end: index, time, who asked, what. The
-cluster remembers 10 000 of them, or 8 MiB.`,
+			short: "list recent changes",
+			long: `List recent changes, oldest first: index, time, author and description. The
+cluster keeps 10,000 changes or 8 MiB.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newText(""), "topic", "only changes that have to do with this `TOPIC`")
-				f.Var(newNumber(100, 1, math.MaxInt32), "limit", "list so many at most")
-				f.Bool("all", false, "also what nodes did by themselves")
+				f.Var(newText(""), "topic", "only changes to this `TOPIC`")
+				f.Var(newNumber(100, 1, math.MaxInt32), "limit", "maximum number of changes")
+				f.Bool("all", false, "include the cluster's internal changes")
 			},
 			example: "floe history --topic A\nfloe history --limit 10 --json",
 			run:     runHistory},
 		{name: "revert", min: 0, max: 0, prints: true, slow: true,
-			short: "bring topics, links and routes back to how they were",
-			long: `Bring topics, links, costs, loaded routes and MEIDs back to how they were at an
-index that floe history shows: all at one index, and refused where anything changed
-since the difference was shown. Subscriptions stay; those of a topic that comes
-back come with it, and the topic has a new id. On a terminal it asks first.`,
+			short: "revert topics, links and routes to an earlier index",
+			long: `Revert topics, links, costs, loaded routes and MEIDs to an index from floe
+history. The revert is atomic, and is refused if anything changes after the
+difference is shown. Subscriptions are kept. A destroyed topic returns with its
+subscriptions and a new id. On a terminal the command asks for confirmation.`,
 			flags: func(f *pflag.FlagSet) {
-				only(f, newNumber(0, 0, math.MaxInt64), "to", "the `INDEX` to go back to (needed)")
-				f.Bool("diff", false, "change nothing; print what would change")
-				f.Bool("yes", false, "do not ask")
+				only(f, newNumber(0, 0, math.MaxInt64), "to", "`INDEX` to revert to (required)")
+				f.Bool("diff", false, "only print what would change")
+				f.Bool("yes", false, "do not ask for confirmation")
 			},
 			example: "floe revert --to 1200 --diff\nfloe revert --to 1200 --yes",
 			run:     runRevert},
@@ -88,7 +88,7 @@ func runHistory(ctx context.Context, s *session, c *call) error {
 		}
 	}
 	return s.print(h, func() {
-		s.none(len(h.Changes), "no changes yet; with --all those that nodes made by themselves are listed, too")
+		s.none(len(h.Changes), "no changes yet; --all includes internal changes")
 		w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
 		for i := range h.Changes {
 			fmt.Fprintln(w, recordLine(&h.Changes[i]))
@@ -209,8 +209,8 @@ func runRevert(ctx context.Context, s *session, c *call) error {
 	if c.bool("diff") || nothing {
 		return s.print(diff, func() {})
 	}
-	if !c.bool("yes") && !s.agrees(fmt.Sprintf("bring this back to index %d?", ask.To)) {
-		return errors.New("nothing was changed; --yes does it without a question")
+	if !c.bool("yes") && !s.agrees(fmt.Sprintf("revert to index %d?", ask.To)) {
+		return errors.New("nothing was changed; --yes skips the confirmation")
 	}
 	ask.Check, ask.Seen = false, diff.Seen
 	done, err := s.client.Revert(ctx, ask)

@@ -18,46 +18,46 @@ import (
 
 func importCommands() []*command {
 	return []*command{
-		{name: "import", short: "take over what an IceStorm, or an old route manager, holds",
-			long:    "Take over what an IceStorm, or an old route manager, holds. With --check nothing is changed.",
+		{name: "import", short: "migrate state from IceStorm or rtmgr",
+			long:    "Migrate state from IceStorm or rtmgr. With --check nothing is changed.",
 			example: "floe import icestorm --check /var/lib/icestorm\nfloe import rtmgr http://rtmgr:3800"},
 		{parent: "import", name: "icestorm", args: "[DIR|FILE]", min: 0, max: 1, prints: true, slow: true,
-			short: "make the topics, links and subscribers of an IceStorm here, too",
-			long: `Make the topics, links with costs, and subscribers with their quality of service
-of an IceStorm here, too, whole or not at all. What is here already stays; a second
-time changes nothing. DIR is the database (LMDB.Path), which may be in use, and is
-read by Debian's icestormdb; FILE is what icestormdb --export wrote, or the
-properties file of the service, which says where the database is. With --from a
-running service is asked, which tells topics and links, but not where subscribers are.
-The cluster has to have the IceStorm's instance name: found it with --ice-instance.`,
+			short: "import IceStorm's topics, links and subscribers",
+			long: `Import IceStorm's topics, links with costs, and subscribers with their QoS
+atomically. Existing state is kept, and a repeated import changes nothing. DIR is
+the database (LMDB.Path), which may be in use and is read with icestormdb. FILE is
+the output of icestormdb --export, or the service's properties file. --from
+queries a running service, which reports topics and links but not the subscribers'
+proxies. The cluster must have IceStorm's instance name: bootstrap it with
+--ice-instance.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Bool("check", false, "change nothing; say what would be done, and what can't be carried over")
-				f.Var(newText(""), "instance", "the `NAME` whose topics are meant, if the database has several")
-				f.Var(newText(""), "from", "ask the running service with this `PROXY` of its topic manager")
-				f.Bool("leave-out", false, "import the rest where something can't be carried over")
-				f.Bool("parts", false, "several changes, where one log entry does not hold it all")
+				f.Bool("check", false, "only report what would be imported and what cannot be")
+				f.Var(newText(""), "instance", "instance `NAME`, if the database has several")
+				f.Var(newText(""), "from", "topic manager `PROXY` of a running service to query")
+				f.Bool("leave-out", false, "skip what cannot be imported")
+				f.Bool("parts", false, "allow several changes if the import exceeds one log entry")
 			},
 			example: "floe import icestorm --check /etc/icestorm/config\nfloe import icestorm --from 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000' --leave-out",
 			run:     runImportIceStorm},
 		{parent: "import", name: "bridge", args: "PROXY [TOPIC...]", min: 1, max: -1, prints: true, slow: true,
-			short: "link topics with those of a running IceStorm, both ways, while its clients move",
-			long: `Link topics both ways with those of the same names in the running IceStorm whose
-topic manager has that PROXY: all that are in both, or those named. So an event reaches
-the subscribers of both, wherever it was published. --undo removes these links;
-of an IceStorm that does not answer those that lead there, with a note.
-Links from one topic to another are not crossed: an event crosses one link at most.`,
+			short: "link topics both ways with a running IceStorm during a migration",
+			long: `Link topics both ways with those of the same name in the IceStorm whose topic
+manager is PROXY: all common topics, or those named. Events then reach the
+subscribers of both services. --undo removes the links; if IceStorm is down, only
+floe's are removed. An event crosses at most one link, so other links are not
+followed across the bridge.`,
 			flags:   func(f *pflag.FlagSet) { f.Bool("undo", false, "remove the links") },
 			example: "floe import bridge 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000'\nfloe import bridge --undo 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000'",
 			run:     runBothWays},
 		{parent: "import", name: "rtmgr", args: "FILE|URL...", min: 1, max: 2, prints: true, slow: true,
-			short: "take over what an old route manager knows",
-			long: `Take over what an old route manager knows, from its configuration file, from the
-running one (URL, whose getdebuginfo is asked), from a FILE with that answer, or from
-file and answer together. Components and platform routes, xApps, E2 terminations
-with their RANs, and subscriptions take the place of those known here; routes that
-follow from none of these are added as routes made by hand.`,
+			short: "import rtmgr's configuration and state",
+			long: `Import from rtmgr's configuration file, from a running rtmgr (URL; its
+getdebuginfo is called), from a FILE with that response, or from both
+configuration and response. Components, platform routes, xApps, E2 terminations
+with their RANs, and subscriptions replace the current ones. Other routes are
+added as manual routes.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Bool("check", false, "change nothing; say what would be done")
+				f.Bool("check", false, "only report what would be done")
 			},
 			example: "floe import rtmgr --check rtmgr-config.yaml http://rtmgr:3800\nfloe import rtmgr rtmgr-config.yaml http://rtmgr:3800",
 			run:     runImportRouteManager},
@@ -142,4 +142,4 @@ func (s *session) oldManagerText(ctx context.Context, from string) (string, erro
 // importLimit is the largest text of an old route manager, in bytes.
 const importLimit = 16 << 20
 
-var errLeft = errors.New("nothing was imported, as that can't be carried over; with --leave-out the rest is")
+var errLeft = errors.New("nothing was imported, because some items cannot be; --leave-out imports the rest")

@@ -160,11 +160,11 @@ func isDir(path string) bool {
 // open, and reads that.
 func readDatabase(ctx context.Context, dir, instance string) (*icestorm.Contents, error) {
 	if _, err := os.Stat(filepath.Join(dir, "data.mdb")); err != nil {
-		return nil, fmt.Errorf("%s is no database of an IceStorm: %w", dir, err)
+		return nil, fmt.Errorf("%s is not an IceStorm database: %w", dir, err)
 	}
 	tool, err := exec.LookPath("icestormdb")
 	if err != nil {
-		return nil, fmt.Errorf("icestormdb is not here (Debian has it in zeroc-ice-utils); run icestormdb --export FILE --dbpath DIR where it is, and import FILE: %w", err)
+		return nil, fmt.Errorf("icestormdb is not installed (Debian has it in zeroc-ice-utils); run icestormdb --export FILE --dbpath DIR on a host that has it, and import FILE: %w", err)
 	}
 	temp, err := os.MkdirTemp("", "floe-import-")
 	if err != nil {

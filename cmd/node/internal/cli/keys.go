@@ -13,27 +13,28 @@ import (
 
 func keyCommands() []*command {
 	return []*command{
-		{name: "keys", short: "change the secrets of the gossip while all runs",
-			long: `Change the secrets of the gossip while all runs: add the new one, have all nodes use
-it, remove the old one. All nodes have to answer. Ids tell nothing of the secrets.`,
+		{name: "keys", short: "rotate gossip encryption keys without downtime",
+			long: `Rotate gossip encryption keys without downtime: add the new key, use it, then
+remove the old one. All nodes must be reachable. A key's id does not reveal the
+key.`,
 			example: "floe keys list\nfloe keys add new-secret"},
 		{name: "list", parent: "keys", max: 0, prints: true,
-			short:   "list the secrets by id, who has them and who sends with them",
+			short:   "list the keys, and which nodes have and use each",
 			example: "floe keys list",
 			run:     runKeysList},
 		{name: "add", parent: "keys", args: "FILE", min: 1, max: 1, prints: true,
-			short: "give all nodes a further secret, which they take from others",
-			long: `Give all nodes a further secret, 16, 24 or 32 bytes in base64, which they take from
-others and do not send with yet; head -c 32 /dev/urandom | base64 makes one. It has to
-stand in --gossip-key-file of nodes that are yet to come.`,
+			short: "install a key on all nodes",
+			long: `Install a key of 16, 24 or 32 bytes in base64 on all nodes. They accept it but do
+not encrypt with it yet. Generate one with: head -c 32 /dev/urandom | base64.
+Nodes that join later need it in --gossip-key-file.`,
 			example: "floe keys add new-secret",
 			run:     runKeysAdd},
 		{name: "use", parent: "keys", args: "ID", min: 1, max: 1, prints: true,
-			short:   "have all nodes send with a secret that all have",
+			short:   "encrypt with an installed key on all nodes",
 			example: "floe keys use 5a0c19e4",
 			run:     runKeysUse},
 		{name: "remove", parent: "keys", args: "ID", min: 1, max: 1, prints: true,
-			short:   "take a secret away that no node sends with",
+			short:   "remove a key that is no longer in use",
 			example: "floe keys remove 81f3b6aa",
 			run:     runKeysRemove},
 	}
@@ -51,7 +52,7 @@ func runKeysAdd(ctx context.Context, s *session, c *call) error {
 	}
 	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(b)))
 	if err != nil || len(key) != 16 && len(key) != 24 && len(key) != 32 {
-		return fmt.Errorf("%s: the secret is not 16, 24 or 32 bytes in base64", c.args[0])
+		return fmt.Errorf("%s: the key is not 16, 24 or 32 bytes in base64", c.args[0])
 	}
 	keys, err := s.client.ChangeKeys(ctx, api.KeyChange{Do: "add", Key: key})
 	return s.sayKeys(keys, err)

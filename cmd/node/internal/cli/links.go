@@ -14,14 +14,13 @@ func linkCommands() []*command {
 	return []*command{
 		{name: "link", args: "FROM TO [COST]", min: 1, max: 3, topic: twoArgs, shell: true,
 			short: "link a topic to another",
-			long: `Link a topic to another. An event published on FROM reaches TO's subscribers,
-and goes no further, if COST is 0 (the default) or the event's cost is not
-higher than COST. A topic that is linked to itself gives its subscribers each event
-twice, as with IceStorm. CLUSTER/TOPIC names a topic of another floe cluster; see
-floe clusters. With --to-messages in place of TO the events leave as RMR messages
-of that type and subscription id, by the route table.`,
+			long: `Link a topic to another. An event published on FROM reaches TO's subscribers, and
+goes no further, if COST is 0 (the default) or the event's cost is at most COST.
+As in IceStorm, a topic linked to itself delivers each event twice. CLUSTER/TOPIC
+names a topic of another floe cluster; see floe clusters. With --to-messages
+instead of TO, events are routed as RMR messages of that type and subscription id.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Bool("replace", false, "give a link that exists the new cost, in one step")
+				f.Bool("replace", false, "change the cost of an existing link atomically")
 				addToMessages(f)
 			},
 			example: "floe link A B 5\nfloe link A B -3 --replace\nfloe link A --to-messages 12050/3 5",
@@ -56,7 +55,7 @@ func runLink(ctx context.Context, s *session, c *call) error {
 	_, err = s.client.Link(ctx, ask)
 	var refused *api.Error
 	if errors.As(err, &refused) && refused.Kind == api.LinkExists {
-		return &api.Error{Kind: refused.Kind, Message: refused.Message + "; --replace gives it another cost"}
+		return &api.Error{Kind: refused.Kind, Message: refused.Message + "; --replace changes its cost"}
 	}
 	return err
 }
@@ -77,7 +76,7 @@ func runUnlink(ctx context.Context, s *session, c *call) error {
 }
 
 func addToMessages(f *pflag.FlagSet) {
-	f.Var(newText(""), "to-messages", "`MTYPE[/SUBID]` of the messages that events leave as")
+	f.Var(newText(""), "to-messages", "send events as RMR messages of this `MTYPE[/SUBID]`")
 }
 
 // linkEnds reads where a link begins and ends, and returns the arguments

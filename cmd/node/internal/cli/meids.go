@@ -8,25 +8,25 @@ import (
 
 func meidCommands() []*command {
 	return []*command{
-		{name: "meid", shell: true, short: "list, set and delete MEIDs, the radio nodes' names in RMR messages",
+		{name: "meid", shell: true, short: "manage MEIDs, the names of RAN nodes in RMR messages",
 			example: "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b\nfloe meid owner gnb_001_001_0000019b"},
 		{parent: "meid", shell: true, name: "list", min: 0, max: 0, prints: true, reads: true, slow: true,
 			short:   "list the MEIDs with their owners, sorted",
 			example: "floe meid list",
 			run:     runListMEIDs},
 		{parent: "meid", shell: true, name: "owner", args: "MEID", meid: firstArg, min: 1, max: 1, prints: true, reads: true,
-			short:   "print who owns an MEID",
-			long:    "Print who owns an MEID. Exits 1 where nobody does, and names those that are spelled almost alike.",
+			short:   "print the owner of an MEID",
+			long:    "Print the owner of an MEID. If it has none, suggest similar names and exit 1.",
 			example: "floe meid owner gnb_001_001_0000019b",
 			run:     runOwner},
 		{parent: "meid", shell: true, name: "set", args: "ENDPOINT MEID...", meid: laterArg, min: 2, max: -1, prints: true,
-			short:   "give MEIDs to an owner",
-			long:    "Give MEIDs to an owner, HOST:PORT. An MEID has one owner, the latest.",
+			short:   "assign MEIDs to an owner",
+			long:    "Assign MEIDs to an owner, HOST:PORT, replacing any previous owner.",
 			example: "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b",
 			run:     runSetMEIDs},
 		{parent: "meid", shell: true, name: "del", args: "MEID...", meid: everyArg, min: 1, max: -1, prints: true,
 			short:   "delete MEIDs",
-			long:    "Delete MEIDs. Those that are not there are passed; the answer says how many were.",
+			long:    "Delete MEIDs and print how many existed. Unknown ones are ignored.",
 			example: "floe meid del gnb_001_001_0000019b",
 			run:     runDeleteMEIDs},
 	}
@@ -38,7 +38,7 @@ func runListMEIDs(ctx context.Context, s *session, _ *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		s.none(len(all), "no MEIDs yet; floe meid set ENDPOINT MEID gives one to its owner")
+		s.none(len(all), "no MEIDs yet; floe meid set ENDPOINT MEID assigns one")
 		for _, m := range all {
 			s.say("%s %s", m.MEID, m.Owner)
 		}

@@ -22,32 +22,31 @@ func messageCommands() []*command {
 	return []*command{
 		{name: "send", args: "[DATA|-]", min: 0, max: 1, prints: true, local: true,
 			short: "send an RMR message to an endpoint",
-			long: `Send an RMR message to the endpoint --to names, as an RMR application would: no
-node and no route table takes part. DATA (or, for -, what stdin holds) is its
-payload; without DATA it has none. With --call it waits for the answer and prints
-it as floe recv does. That a message was sent does not mean that it was received:
-RMR has no acknowledgements.`,
+			long: `Send an RMR message directly to the endpoint in --to, without a node or a route
+table. DATA (- for stdin) is the payload, empty by default. With --call, wait for
+the reply and print it as floe recv does. RMR has no acknowledgements, so a sent
+message may not have been received.`,
 			flags: func(f *pflag.FlagSet) {
-				only(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "message type (needed)")
-				f.Var(newEndpoint(), "to", "`HOST:PORT` of the endpoint (needed); routes are not looked up")
+				only(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "message type (required)")
+				f.Var(newEndpoint(), "to", "`HOST:PORT` of the endpoint (required); routes are not looked up")
 				f.Var(newNumber(proto.NoSubID, math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
 				f.Var(newMEID(), "meid", "the message's `MEID`")
-				f.Bool("call", false, "wait for an answer and print it")
-				f.Var(newDuration(5*time.Second), "timeout", "how long to wait for the connection; with --call, for the answer: 1s unless given")
+				f.Bool("call", false, "wait for a reply and print it")
+				f.Var(newDuration(5*time.Second), "timeout", "connection timeout; with --call, reply timeout (default 1s)")
 			},
 			example: "floe send --mtype 1000 --to 10.0.1.1:4560 hello\nfloe send --mtype 1002 --meid gnb_001_001_0000019b --call --to 10.0.2.1:38000 -",
 			run:     runSend},
 		{name: "recv", args: "", min: 0, max: 0, prints: true, local: true,
-			short: "take RMR messages and print them",
-			long: `Listen as an RMR application does and print each message: type, subscription id,
-MEID, source and payload, with a tab between; with --json each is one line. With
---reply each is answered, whether it is a call or not. How many were dropped, and
-how many connections were closed for what they sent, goes to stderr at the end.`,
+			short: "receive and print RMR messages",
+			long: `Listen as an RMR application and print each message: type, subscription id, MEID,
+source and payload, separated by tabs, or with --json one object per line. --reply
+replies to every message. On exit, dropped messages and connections closed for bad
+input are counted on stderr.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newOwnListener(), "listen", "`HOST:PORT` or :PORT to listen on (needed); port 0: the system chooses, stderr says which")
-				f.Var(newNumber(0, 0, math.MaxInt32), "count", "end after so many messages; 0: never")
-				f.Var(newText(""), "reply", "answer each message with `DATA`")
-				only(f, newNumber(0, math.MinInt32, math.MaxInt32), "reply-mtype", "message type of the answers; the message's own unless given")
+				f.Var(newOwnListener(), "listen", "`HOST:PORT` or :PORT to listen on (required); port 0 picks a free port and prints it on stderr")
+				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many messages; 0: never")
+				f.Var(newText(""), "reply", "reply to each message with `DATA`")
+				only(f, newNumber(0, math.MinInt32, math.MaxInt32), "reply-mtype", "message type of the replies, if not that of the request")
 			},
 			example: "floe recv --listen :4560\nfloe recv --listen 127.0.0.1:4570 --count 1 --reply pong",
 			run:     runRecv},
@@ -180,7 +179,7 @@ func (s *session) sayMissed(app *rmr.App) {
 		fprintf(s.err, "dropped %d messages: they came faster than they were printed\n", got.Dropped)
 	}
 	if got.Refused > 0 {
-		fprintf(s.err, "closed %d connections for what they sent\n", got.Refused)
+		fprintf(s.err, "closed %d connections for bad input\n", got.Refused)
 	}
 }
 

@@ -99,7 +99,7 @@ func (p progress) text(since time.Duration) string {
 	case p.coming:
 		return fmt.Sprintf("%s came, %s", sizeText(p.moved), waited)
 	}
-	return fmt.Sprintf("%s sent; the cluster takes it over, %s", sizeText(p.moved), waited)
+	return fmt.Sprintf("%s sent; the cluster is applying it, %s", sizeText(p.moved), waited)
 }
 
 // sending counts what goes out of a body of so many bytes. It is called anew

@@ -20,58 +20,56 @@ import (
 func nodeCommands() []*command {
 	return []*command{
 		{name: "status", args: "", min: 0, max: 0, prints: true, reads: true, shell: true,
-			short:   "show the state of the cluster and what is wrong, also without a leader",
+			short:   "show the cluster's state and problems; works without a leader",
 			example: "floe status\nfloe status --json",
 			run:     runStatus},
 		{name: "members", args: "", min: 0, max: 0, prints: true, reads: true, shell: true,
-			short:   "list the nodes of the cluster, also without a leader",
+			short:   "list the cluster's nodes; works without a leader",
 			example: "floe members --addr 127.0.0.2:7480,127.0.0.3:7480",
 			run:     runMembers},
 		{name: "join", args: "HOST:PORT", min: 1, max: 1, prints: true, one: true,
-			short: "have the node at --addr enter a cluster",
-			long: `Have the node at --addr enter the cluster of the node whose peer address is
-HOST:PORT. It is for a node that left or was removed, or for a one-node cluster
-in which nobody changed anything.`,
+			short: "join the node at --addr to a cluster",
+			long: `Join the node at --addr to the cluster with the peer address HOST:PORT. The node
+must have left or been removed from its cluster, or be a single-node cluster
+without changes.`,
 			flags:   joinTokenFlag,
 			example: "floe join 10.0.0.1:7400",
 			run:     runJoin},
 		{name: "leave", args: "", min: 0, max: 0, prints: true, one: true,
-			short: "have the node at --addr leave its cluster; its data stays",
-			long: `Have the node at --addr leave its cluster. It hands leadership over, leaves,
-delivers what is queued and ends; the command waits for that. Its data stays:
-started again it idles until floe join takes it to a cluster. The last node of
-a cluster can't leave.`,
+			short: "remove the node at --addr from its cluster and stop it",
+			long: `The node at --addr transfers leadership, leaves its cluster, delivers queued
+events and exits; the command waits for that. Its data is kept. If restarted, it
+idles until floe join. The last node of a cluster cannot leave.`,
 			example: "floe leave --addr 10.0.0.3:7480",
 			run:     runLeave},
 		{name: "remove", args: "ID", node: firstArg, min: 1, max: 1, prints: true,
 			short: "remove a node from the cluster",
-			long: `Remove a node from the cluster, whether it runs or not. One that runs goes on and
-idles until floe join takes it to a cluster. Where too few voters would be left
-alive this is refused, as those left could not agree on it.`,
+			long: `Remove a node from the cluster, whether it is running or not. A running node then
+idles until floe join. The removal is refused if the remaining voters would have
+no quorum.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Bool("force", false, "wait longer (3s) for the voters that are left to answer")
+				f.Bool("force", false, "wait longer (3s) for the remaining voters")
 			},
 			example: "floe remove n3",
 			run:     runRemove},
 		{name: "transfer", args: "[ID]", node: firstArg, min: 0, max: 1, prints: true,
-			short:   "hand leadership over, to a node if one is named",
+			short:   "transfer leadership, optionally to a given node",
 			example: "floe transfer n2",
 			run:     runTransfer},
 		{name: "drain", args: "", min: 0, max: 0, prints: true, one: true,
-			short: "have the node at --addr let go of its work; it stays a member",
-			long: `Have the node at --addr hand over leadership and the RMR applications it serves,
-close its Ice connections gracefully and wait until its queues are empty. It stays
-a member, and takes no new Ice connections until --undo; members and status show it
-as draining.`,
-			flags:   func(f *pflag.FlagSet) { f.Bool("undo", false, "take part again") },
+			short: "drain the node at --addr for maintenance",
+			long: `The node at --addr hands over leadership and its RMR applications, closes Ice
+connections gracefully and waits until its queues are empty. It stays a member,
+and refuses Ice connections until --undo; members and status show it as draining.`,
+			flags:   func(f *pflag.FlagSet) { f.Bool("undo", false, "return the node to service") },
 			example: "floe drain\nfloe drain --undo",
 			run:     runDrain},
 	}
 }
 
 func joinTokenFlag(f *pflag.FlagSet) {
-	f.Var(newText(""), "join-token", "`TOKEN` that floe token join made in that cluster, if it needs one")
-	f.Var(newText(""), "join-token-file", "`FILE` with that token, which then stands in no list of processes")
+	f.Var(newText(""), "join-token", "`TOKEN` from floe token join, if the cluster requires one")
+	f.Var(newText(""), "join-token-file", "`FILE` with the join token, which keeps it out of the process list")
 }
 
 func runStatus(ctx context.Context, s *session, _ *call) error {

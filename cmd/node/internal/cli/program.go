@@ -17,11 +17,11 @@ var version = ""
 func programCommands() []*command {
 	return []*command{
 		{name: "version", args: "", min: 0, max: 0, prints: true, local: true,
-			short:   "print the version of this program",
+			short:   "print the version",
 			example: "floe version --json",
 			run:     runVersion},
 		{name: "completion", args: "bash|zsh|fish|powershell", min: 1, max: 1, local: true,
-			short:   "print a script that completes commands, flags, topics, nodes, MEIDs and files in a shell",
+			short:   "print a shell completion script",
 			long:    "Print a script that completes commands, flags, topics, nodes, MEIDs and files in a shell.\nThe one for bash needs the package bash-completion.",
 			example: "source <(floe completion bash)",
 			run:     runCompletion},

@@ -264,7 +264,7 @@ func progressOf(t *testing.T, want string, args ...string) {
 		_, _ = io.WriteString(w, `{"version": 7, "routes": 2, "changed": true, "findings": [], "from_cluster_id": "c1", "from_index": 5, "cluster_id": "c2"}`)
 	}))
 	defer node.Close()
-	at := map[string]chan struct{}{" of 32.0 MiB": halfway, "32.0 MiB sent; the cluster takes it over": whole}
+	at := map[string]chan struct{}{" of 32.0 MiB": halfway, "32.0 MiB sent; the cluster is applying it": whole}
 	see := func(screen string) bool {
 		for text, reached := range at {
 			if reached != nil && strings.Contains(screen, text) {
@@ -354,7 +354,7 @@ func TestBackupThatIsCutLeavesNothing(t *testing.T) {
 		}
 		for _, path := range []string{old, filepath.Join(dir, "new.backup")} {
 			code, out, errs := runFloeAt(t, map[string]string{"FLOE_ADDR": node.Listener.Addr().String()}, "backup", path)
-			if code != api.Unreachable.Exit() || out != "" || !strings.Contains(errs, "did not come whole") {
+			if code != api.Unreachable.Exit() || out != "" || !strings.Contains(errs, "is incomplete") {
 				t.Errorf("exit %d, %q, %q", code, out, errs)
 			}
 		}

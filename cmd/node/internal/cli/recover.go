@@ -20,27 +20,24 @@ import (
 func recoverCommands() []*command {
 	return []*command{
 		{name: "recover", args: "", min: 0, max: 0, prints: true, local: true,
-			short: "bring a cluster back from the data of a stopped node",
-			long: `Work on the data of a node that does not run, after what a majority does not help
-against.
+			short: "recover a cluster from a stopped node's data",
+			long: `Repair the data directory of a stopped node.
 
-With --members: a majority is lost for good, and this node has survived. Prints
-what may be lost, and on --yes, or a yes typed on a terminal, makes the node's data
-that of a cluster of the members named alone. The node itself has to be among them;
-where others survived, too, name all of them and run the same command on each.
-Only the data of the first named counts: the others are emptied and get it from
-that one. So name first the node whose last entry has the highest term, and of
-those the highest index. What the files were before is kept beside them. The
-nodes that are not named never come back with the data they have: started again,
-they are told so and idle, or end where --join names a recovered node.
+With --members: recover from the permanent loss of a majority. The command prints
+what may be lost and, after --yes or a confirmation, rewrites the membership to
+the listed nodes, which must include this one. List all survivors and run the same
+command on each. Only the data of the first is kept; the others are emptied and
+replicate from it. So list first the node whose last entry has the highest term,
+and then the highest index. The old files are kept beside the new ones. Nodes that
+are not listed cannot return with their old data: they idle, or exit if --join
+names a recovered node.
 
-With --skip: every node stops applying before one entry of the log, which status
-names. Passes over that entry for good. It has to be done on every node before any
-of them is started.`,
+With --skip: permanently skip a log entry that no node can apply; floe status
+names it. Run this on every node before starting any of them.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newText(""), "data", "the node's data directory (needed)")
-				f.Var(newText(""), "members", "`ID=HOST:PORT[,...]`: the nodes that are left, with their peer addresses; the data of the first counts")
-				f.Bool("yes", false, "do it without asking")
+				f.Var(newText(""), "data", "the node's data directory (required)")
+				f.Var(newText(""), "members", "surviving nodes with their peer addresses, `ID=HOST:PORT[,...]`; the data of the first is kept")
+				f.Bool("yes", false, "do not ask for confirmation")
 				only(f, newNumber(0, 1, math.MaxInt64), "skip", "`INDEX` of an entry that can't be applied")
 			},
 			example: "floe recover --data floe-data --members n1=10.0.0.1:7400\nfloe recover --data floe-data --skip 4711", runBy: "TestSkip",
@@ -81,10 +78,10 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 	return s.print(done, func() {
 		s.say("recovered; the files as they were are in %s", saved)
 		if !r.Counts() {
-			s.say("start the node as ever; it waits for %s", members[0].ID)
+			s.say("start the node as usual; it waits for %s", members[0].ID)
 			return
 		}
-		s.say("start the node as ever; new nodes join through it with an empty data directory and --join %s", members[0].Address)
+		s.say("start the node as usual; new nodes join through it with an empty data directory and --join %s", members[0].Address)
 	})
 }
 
@@ -125,26 +122,26 @@ func (s *session) sayRecovery(r *cluster.Recovery) {
 	}
 	s.say("voters will be %s", strings.Join(list, ", "))
 	if len(others) > 0 {
-		s.say("only the data of %s counts, as it is named first; it leads alone until the others have that from it", r.Members[0].ID)
+		s.say("only the data of %s is kept, as it is listed first; it leads alone until the others have replicated it", r.Members[0].ID)
 		s.say("name first the node whose last entry has the highest term, and of those the highest index: look at each without --yes")
 		s.say("run the same command on %s, too, with the members in the same order", strings.Join(others, ", "))
 	}
 	if len(r.Gone) > 0 {
-		s.say("%s will be members no more, whatever their disks hold", strings.Join(r.Gone, ", "))
+		s.say("%s will no longer be members, whatever their disks hold", strings.Join(r.Gone, ", "))
 	}
 }
 
 // sayLoss says what becomes of this node's entries.
 func (s *session) sayLoss(r *cluster.Recovery) {
 	if !r.Counts() {
-		s.say("this node will be emptied, and a copy of its files kept; lost is all that %s does not have", r.Members[0].ID)
+		s.say("this node will be emptied, and a copy of its files kept; anything that %s does not have is lost", r.Members[0].ID)
 		return
 	}
 	s.say("entries up to %d are known to be committed", r.Committed)
 	if more := r.Last - min(r.Committed, r.Last); more > 0 {
-		s.say("the %d after that are kept; they may be changes that nobody was told were made", more)
+		s.say("the %d after that are kept; they may be changes that were never acknowledged", more)
 	}
-	s.say("lost is what the others acknowledged after entry %d without this node, and nobody can tell from here what that is", r.Last)
+	s.say("changes that the others acknowledged after entry %d without this node are lost, and cannot be listed from here", r.Last)
 }
 
 var errNoConsent = errors.New("nothing was changed; add --yes to go on")

@@ -9,24 +9,23 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const rootHelp = `floe is a replicated home for IceStorm topics and RMR routes. A group of nodes keeps
-topics, links with costs and subscriptions for unmodified Ice programs, and gives
-O-RAN RMR applications their route tables and routes their messages.
+const rootHelp = `floe is a highly available replacement for ZeroC IceStorm and the O-RAN route
+manager (rtmgr). Ice and RMR applications connect to it unchanged.
 
-Start a node with floe start; the other commands talk to a running one.
-Each flag may also be given as FLOE_NAME in the environment (--queue-bytes is
-FLOE_QUEUE_BYTES) or as a key of the TOML file --config names. A flag counts
-more than the environment, and that more than the file.
+Start a node with floe start; the other commands talk to a running one. Each flag
+can also be set as FLOE_NAME in the environment (--queue-bytes is
+FLOE_QUEUE_BYTES) or as a key in the TOML file of --config. Flags override the
+environment, which overrides the file.
 
-Exit codes: 0 done, 1 refused or failed, 2 usage, 3 outcome unknown,
-4 no quorum, node not ready, no node reachable, or no answer in time,
-5 no disk space, 6 the disk failed a node with --on-storage-error=exit.`
+Exit codes: 0 done, 1 refused or failed, 2 usage, 3 outcome unknown, 4 no quorum,
+node not ready, no node reachable, or timeout, 5 no disk space, 6 disk failure
+with --on-storage-error=exit.`
 
 // newRoot makes the command line of the whole program.
 func newRoot(std stdio) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "floe",
-		Short:         "a replicated home for IceStorm topics and RMR routes",
+		Short:         "a highly available replacement for IceStorm and the O-RAN route manager",
 		Long:          rootHelp,
 		Example:       "  floe start\n  floe create A B\n  floe link A B 5",
 		SilenceErrors: true,
@@ -83,7 +82,7 @@ func add(parents map[string]*cobra.Command, c *command, std stdio) {
 	if c.run == nil {
 		cmd.Args = knownCommand
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-			return usagef("%s needs one of its commands", cmd.CommandPath())
+			return usagef("%s needs a subcommand", cmd.CommandPath())
 		}
 		parents[c.name] = cmd
 		return
@@ -225,10 +224,10 @@ func (c *command) help() string {
 
 func (c *command) checkArgs(flags *pflag.FlagSet, args []string) error {
 	if f := flags.Lookup("next"); f != nil && f.Changed && len(args) > c.max {
-		return usagef("--next takes a number from 1 to %d, and here is %q", mostNext, args[len(args)-1])
+		return usagef("--next takes a number from 1 to %d, got %q", mostNext, args[len(args)-1])
 	}
 	if c.max == 0 && len(args) > 0 {
-		return usagef("`%s' takes no arguments, and here is %q", c.path(), args[0])
+		return usagef("`%s' takes no arguments, got %q", c.path(), args[0])
 	}
 	if len(args) < c.min || c.max >= 0 && len(args) > c.max {
 		plural := "s"

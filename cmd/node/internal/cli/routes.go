@@ -20,40 +20,39 @@ import (
 
 func routeCommands() []*command {
 	return []*command{
-		{name: "routes", shell: true, short: "show, check, load and look up routes of RMR messages",
-			long: `Show, check, load and look up routes: the route table and MEID map of a group of
-RMR applications, in the text form of the RMR library.`,
+		{name: "routes", shell: true, short: "manage RMR routes",
+			long:    `Manage the route table and the MEID map, in the RMR library's text format.`,
 			example: "floe routes check routes.txt\nfloe routes load routes.txt\nfloe routes show"},
 		{parent: "routes", shell: true, name: "show", min: 0, max: 0, prints: true, reads: true, slow: true,
-			short: "print table and map, as text that loads as it stands",
-			long: `Print table and map as text that loads as it stands. Equal routes give equal bytes,
-on every node. To edit it and load it again take --loaded: a derived route that is
-loaded stays when its manager takes it back.`,
-			flags:   func(f *pflag.FlagSet) { f.Bool("loaded", false, "leave out what is derived from calls at --nbi") },
+			short: "print the route table and MEID map in a loadable form",
+			long: `Print the route table and MEID map in a loadable form. The output is identical on
+every node. To edit and reload it, use --loaded: a derived route that has been
+loaded stays when its manager withdraws it.`,
+			flags:   func(f *pflag.FlagSet) { f.Bool("loaded", false, "omit routes derived from --nbi calls") },
 			example: "floe routes show\nfloe routes show --loaded > routes.txt",
 			run:     runShowRoutes},
 		{parent: "routes", shell: true, name: "check", args: "FILE|-", min: 1, max: 1, prints: true, slow: true,
-			short:   "say all there is to say about a route text, and change nothing",
-			long:    "Say all there is to say about a route text, and change nothing: errors, for which it would be refused, and warnings. Exits 1 on an error.",
+			short:   "validate a route file",
+			long:    "Print the errors and warnings of a route file, and change nothing. Exits 1 on an error.",
 			example: "floe routes check routes.txt",
 			run:     runCheckRoutes},
 		{parent: "routes", shell: true, name: "diff", args: "FILE|-", min: 1, max: 1, prints: true, reads: true, slow: true,
-			short:   "print what loading a route text would change",
+			short:   "print what loading a route file would change",
 			example: "floe routes diff routes.txt",
 			run:     runDiffRoutes},
 		{parent: "routes", shell: true, name: "load", args: "FILE|-", min: 1, max: 1, prints: true, slow: true,
-			short: "load a route text, whole or not at all",
-			long: `Load a route text, whole or not at all. A whole table (newrt) takes the place of
-the one before, a delta (updatert) and a map (meid_map) change what they name.
-Warnings go to stderr.`,
+			short: "load a route file atomically",
+			long: `Load a route file atomically. A full table (newrt) replaces the previous one; a
+delta (updatert) and a map (meid_map) change only what they name. Warnings go to
+stderr.`,
 			flags: func(f *pflag.FlagSet) {
 				only(f, newNumber(0, 0, math.MaxInt64), "if-version", "load only if the routes are at this version; 0: if nothing was ever loaded")
 			},
 			example: "floe routes load routes.txt\nfloe routes load --if-version 17 routes.txt",
 			run:     runLoadRoutes},
 		{parent: "routes", shell: true, name: "lookup", min: 0, max: 0, prints: true, reads: true,
-			short:   "say where a message goes, and why",
-			long:    "Say where a message goes, step by step, or why it goes nowhere. Exits 1 where it goes nowhere.",
+			short:   "explain how a message is routed",
+			long:    "Explain step by step how a message is routed. Exits 1 if it has no destination.",
 			flags:   queryFlags,
 			example: "floe routes lookup --mtype 12050 --subid 7\nfloe routes lookup --mtype 12040 --meid gnb_001_001_0000019b",
 			run:     runLookup},
@@ -65,11 +64,11 @@ last. A program that is not listed never asked.`,
 			example: "floe routes apps",
 			run:     runApps},
 		{parent: "routes", shell: true, name: "relay", args: "[on|off]", min: 0, max: 1, prints: true,
-			short: "say whether messages go through floe, or switch it",
-			long: `Have messages go through floe (on) or straight from program to program (off, as
-at first): the tables that programs are given name floe's --rmr listeners, or the
-endpoints. With --mtype only messages of that type are switched. Without on or off
-it says what holds.`,
+			short: "show or set whether floe relays messages",
+			long: `With on, route tables point at floe's --rmr listeners and floe relays the
+messages. With off (the default), applications send directly to each other.
+--mtype limits the change to one message type. Without an argument, print the
+current setting.`,
 			flags: func(f *pflag.FlagSet) {
 				only(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "switch this message type only")
 			},
@@ -79,10 +78,10 @@ it says what holds.`,
 }
 
 func queryFlags(f *pflag.FlagSet) {
-	only(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "message type (needed)")
+	only(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "message type (required)")
 	f.Var(newNumber(int64(routing.AnySubID), math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
 	f.Var(newText(""), "meid", "the message's `MEID`")
-	f.Var(newText(""), "sender", "the application that sends it, `HOST:PORT` as floe routes apps shows it")
+	f.Var(newText(""), "sender", "the sender's `HOST:PORT`, as floe routes apps shows it")
 }
 
 func runShowRoutes(ctx context.Context, s *session, c *call) error {

@@ -46,7 +46,7 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 	}
 	addresses := strings.Split(flags.Lookup("addr").Value.String(), ",")
 	if c.one && len(addresses) > 1 { // whichever answers first must not do what is meant for one
-		return nil, usagef("`%s' is about one node, and --addr (or FLOE_ADDR) names %d: say which, such as --addr %s", c.path(), len(addresses), addresses[0])
+		return nil, usagef("`%s' acts on one node, but --addr (or FLOE_ADDR) names %d: choose one, such as --addr %s", c.path(), len(addresses), addresses[0])
 	}
 	s.config = client.Config{
 		Addresses: addresses,
@@ -77,7 +77,7 @@ func clientFiles(flags *pflag.FlagSet) (*tls.Config, error) {
 	case (files.Cert == "") != (files.Key == ""):
 		return nil, usagef("--tls-cert and --tls-key go together")
 	case files.CA == "" && files.Cert != "":
-		return nil, usagef("--tls-cert needs --tls-ca, the authority of the cluster")
+		return nil, usagef("--tls-cert needs --tls-ca, the cluster's CA")
 	case files.CA == "":
 		return nil, nil
 	}
@@ -133,7 +133,7 @@ func (s *session) none(found int, text string) bool {
 }
 
 // errShellInput is the answer to - for stdin inside the shell.
-var errShellInput = usagef("in the shell - stands for nothing: stdin holds the commands")
+var errShellInput = usagef("- is not available in the shell: stdin holds the commands")
 
 // say prints a line of text that no program needs.
 func (s *session) say(format string, args ...any) {

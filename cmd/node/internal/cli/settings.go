@@ -16,10 +16,10 @@ import (
 func settingCommands() []*command {
 	return []*command{
 		{name: "settings", args: "[NAME VALUE]", min: 0, max: 2, prints: true, one: true, shell: true,
-			short: "list what can be changed while the node at --addr runs, or change it",
-			long: `List the settings that can be changed while a node runs, or change one of the node
-at --addr: log-level (trace, debug, info, warn, error), queue-events, queue-bytes,
-queue-policy, snapshot-threshold. What is changed holds until the node stops.`,
+			short: "list or change the runtime settings of the node at --addr",
+			long: `List the runtime settings of the node at --addr, or change one: log-level (trace,
+debug, info, warn, error), queue-events, queue-bytes, queue-policy,
+snapshot-threshold. A change lasts until the node stops.`,
 			example: "floe settings\nfloe settings log-level debug",
 			choices: settingWords,
 			run:     runSettings},
@@ -86,7 +86,7 @@ func (l *liveSettings) Set(s api.Setting) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !slices.Contains(live, s.Name) {
-		return fmt.Errorf("%q is none of the settings that can be changed while a node runs: %s%s", s.Name, strings.Join(live, ", "), didYouMean(s.Name, slices.Values(live)))
+		return fmt.Errorf("%q is not one of the settings that can be changed while a node runs: %s%s", s.Name, strings.Join(live, ", "), didYouMean(s.Name, slices.Values(live)))
 	}
 	err := l.flags.Lookup(s.Name).Value.Set(s.Value)
 	if err == nil {

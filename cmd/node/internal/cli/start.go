@@ -10,22 +10,20 @@ import (
 	"floe/cmd/node/internal/server"
 )
 
-const startHelp = `Start a node. The first start of a node alone founds a cluster of one; with
---join it enters the cluster that is found there, and with --bootstrap-expect N
-as well, N fresh nodes found one together. Later starts take up what the data
-directory says.
+const startHelp = `Start a node. A new node bootstraps a single-node cluster, or joins the cluster at
+--join. With --join and --bootstrap-expect N, N new nodes bootstrap one together.
+Later starts resume from the data directory.
 
-A listener is HOST:PORT, :PORT (the host is that of --bind) or off. Listeners
-beyond this machine are refused unless you say who may use them: --allow-from
-for plain Ice, RMR, --nbi and --metrics, certificates (--tls-cert, --tls-key, --tls-ca; floe
-cert makes them) or --insecure for the peer and HTTP ports.
+A listener is HOST:PORT, :PORT (on the --bind address) or off. Listening beyond
+loopback requires --allow-from for plaintext Ice, RMR, --nbi and --metrics, and
+either TLS (--tls-cert, --tls-key, --tls-ca; see floe cert) or --insecure for the
+peer and HTTP ports.
 
-What it listens on, where its data is and how to stop it is printed first: in
-colour on a terminal unless NO_COLOR is set, with --log-format json as one line of
-JSON.
+The node first prints its listeners and data directory: in colour on a terminal
+unless NO_COLOR is set, or as one line of JSON with --log-format json.
 
-SIGTERM or Ctrl-C stops the node: within --stop-timeout it delivers what is
-queued, saves the rest for the next start, and says how much that was.`
+SIGTERM or Ctrl-C stops the node. It delivers queued events within --stop-timeout
+and saves the rest for the next start.`
 
 func startCommands() []*command {
 	return []*command{
@@ -144,7 +142,7 @@ func (s *session) sayStarted(st started) error {
 		}
 	}
 	if st.Status != "" {
-		s.say("%s says how it is", green(st.Status))
+		s.say("%s shows its state", green(st.Status))
 		s.say("its web page is %s", blue(st.Page))
 	}
 	s.say("stop with %s", bold(st.Stop))

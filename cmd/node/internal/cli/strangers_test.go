@@ -91,7 +91,7 @@ func TestForgedEntriesOfStrangers(t *testing.T) {
 		"in the clear":              {wire.Options{}, "not look like a TLS handshake"},
 		"no certificate":            {with(), "didn't provide a certificate"},
 		"a node's, of another CA":   {with(other + "/n2"), "unknown authority"},
-		"a person's, of this CA":    {with(dir + "/root"), "only nodes may come here"},
+		"a person's, of this CA":    {with(dir + "/root"), "only nodes may connect"},
 		"a node's, of this cluster": {with(dir + "/n2"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {

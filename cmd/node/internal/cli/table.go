@@ -57,9 +57,9 @@ func (c *command) withWayOut(s *session, err error) error {
 	told := *known
 	switch {
 	case known.Kind == api.NoQuorum && c.reads && !s.config.Stale && !strings.Contains(known.Message, "--stale"):
-		told.Message += "; --stale shows what the node asked has"
+		told.Message += "; --stale reads the node's local replica"
 	case known.Kind == api.Unreachable && len(s.config.Addresses) == 1 && strings.Contains(known.Message, " at "+defaultAddr+": ") && strings.Contains(known.Message, syscall.ECONNREFUSED.Error()):
-		told.Message += "; floe start starts a node there, --addr or FLOE_ADDR names one elsewhere"
+		told.Message += "; start a node with floe start, or set --addr or FLOE_ADDR"
 	default:
 		return err
 	}
@@ -133,18 +133,18 @@ func (c *command) addFlags(flags *pflag.FlagSet, shared bool) {
 		return
 	}
 	if c.reads {
-		flags.Bool("stale", false, "answer from the node's own copy, with or without quorum; a line on stderr says how old it is")
+		flags.Bool("stale", false, "read the node's local replica, even without quorum; its age is printed on stderr")
 	}
 	if shared {
-		help := "`HOST:PORT[,...]` of the HTTP listeners of nodes, tried in turn; https:// or http:// may stand before"
+		help := "HTTP addresses `HOST:PORT[,...]` of nodes, tried in order; may start with https:// or http://"
 		if c.one {
 			help = addrOfOne
 		}
 		flags.Var(newNodes(defaultAddr), "addr", help)
-		flags.Var(newText(""), "token-file", "`FILE` with your token, where rights come from one; FLOE_TOKEN holds the token itself")
-		flags.Var(newText(""), "tls-ca", "`FILE` with the authority of the cluster; with it nodes are asked over TLS")
-		flags.Var(newText(""), "tls-cert", "`FILE` with your certificate, where rights come from one")
-		flags.Var(newText(""), "tls-key", "`FILE` with the key of --tls-cert")
-		flags.Var(newDuration(timeoutFor(c)), "timeout", "how long to wait for an answer, such as 5s")
+		flags.Var(newText(""), "token-file", "`FILE` with your token; or set FLOE_TOKEN")
+		flags.Var(newText(""), "tls-ca", "`FILE` with the cluster's CA certificate; turns on TLS")
+		flags.Var(newText(""), "tls-cert", "client certificate `FILE`")
+		flags.Var(newText(""), "tls-key", "private key `FILE` for --tls-cert")
+		flags.Var(newDuration(timeoutFor(c)), "timeout", "request timeout, such as 5s")
 	}
 }

@@ -95,8 +95,8 @@ func TestExpiredCertificatesOnTheCommandLine(t *testing.T) {
 		address, want string
 		args          []string
 	}{
-		{good, "it does not take the certificate of who asks (--tls-cert): tls: expired certificate", append([]string{"topics"}, late...)},
-		{good, "it does not take the certificate of who asks (--tls-cert): tls: expired certificate", append([]string{"create", "A"}, late...)},
+		{good, "it rejects the client certificate (--tls-cert): tls: expired certificate", append([]string{"topics"}, late...)},
+		{good, "it rejects the client certificate (--tls-cert): tls: expired certificate", append([]string{"create", "A"}, late...)},
 		{ended, "certificate has expired", []string{"topics"}},
 		{ended, "certificate has expired", []string{"create", "A"}},
 	} {

@@ -15,26 +15,26 @@ import (
 
 func tokenCommands() []*command {
 	return []*command{
-		{name: "token", short: "say who may do what",
-			long: `Say who may do what. Until the first token is made, and without certificates,
-everybody who reaches a node's HTTP port may do everything; from then on each call
-needs a token, or a certificate, with the right for it.`,
+		{name: "token", short: "manage access tokens",
+			long: `Manage access tokens. Without tokens and certificates, anyone who reaches a node's
+HTTP port has full access. The first token turns on authentication: every request
+then needs a token or a certificate with a sufficient role.`,
 			example: "floe token add root --role cluster"},
 		{name: "add", parent: "token", args: "NAME", min: 1, max: 1, prints: true,
-			short: "make a token, which is shown this once",
-			long: `Make a token and print it. Nobody can show it again: nodes hold a hash of it. Roles are
-read, publish, operate (topics, links, routes, MEIDs) and cluster (members, keys,
-tokens, restore); each includes those before it.`,
+			short: "create a token and print it once",
+			long: `Create a token and print it. It cannot be shown again: nodes store only its hash.
+Roles are read, publish, operate (topics, links, routes, MEIDs) and cluster
+(members, keys, tokens, restore); each includes those before it.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "what its holder may do")
-				only(f, newDuration(time.Hour), "ttl", "how long it is good; for ever if not given")
+				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the token's role")
+				only(f, newDuration(time.Hour), "ttl", "validity period; unlimited by default")
 			},
 			example: "floe token add root --role cluster > root.token\nfloe token add ci --role operate --ttl 24h --token-file root.token",
 			run:     runTokenAdd},
 		{name: "join", parent: "token", max: 0, prints: true,
-			short: "make a token with which one node may join, once",
+			short: "create a single-use token for joining a node",
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newDuration(time.Hour), "ttl", "how long it is good, 720h at most")
+				f.Var(newDuration(time.Hour), "ttl", "validity period, at most 720h")
 			},
 			example: "floe token join --ttl 10m",
 			run:     runTokenJoin},
@@ -43,7 +43,7 @@ tokens, restore); each includes those before it.`,
 			example: "floe token list",
 			run:     runTokenList},
 		{name: "remove", parent: "token", args: "NAME", min: 1, max: 1, prints: true,
-			short:   "remove a token: it is good for nothing from then on",
+			short:   "revoke a token",
 			example: "floe token remove ci",
 			run:     runTokenRemove},
 	}
@@ -75,7 +75,7 @@ func runTokenList(ctx context.Context, s *session, _ *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		if s.none(len(all), "no tokens: whoever reaches a node may do everything; floe token add NAME --role cluster changes that") {
+		if s.none(len(all), "no tokens: anyone who reaches a node has full access; floe token add NAME --role cluster turns on authentication") {
 			return
 		}
 		w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
@@ -126,7 +126,7 @@ func secretOf(flags *pflag.FlagSet, std stdio) (string, error) {
 	return tokenIn("token-file", file)
 }
 
-var errTwoJoinTokens = usagef("--join-token and --join-token-file both say which token is shown: give one")
+var errTwoJoinTokens = usagef("--join-token and --join-token-file are mutually exclusive")
 
 // joinToken returns the token that a node shows where it asks to join: that of
 // --join-token, or of --join-token-file; "" where there is none.
@@ -149,7 +149,7 @@ func tokenIn(flag, file string) (string, error) {
 	}
 	text := strings.TrimSpace(string(b))
 	if text == "" || strings.ContainsAny(text, " \t\r\n") || len(text) > 1024 {
-		return "", failure{fmt.Errorf("--%s %s: one line with a token is due", flag, file)}
+		return "", failure{fmt.Errorf("--%s %s: expected one line with a token", flag, file)}
 	}
 	return text, nil
 }

@@ -24,24 +24,23 @@ func topCommands() []*command {
 	return []*command{
 		{name: "top", min: 0, max: 0, prints: true, shell: true,
 			short: "show events and messages per second, by topic, link, endpoint and route",
-			long: `Show what goes on in the whole cluster, again after each interval: events and
-messages per second by topic, link, endpoint and route, the busiest first, with
-the leader and what is wrong. On a terminal the screen is drawn anew until Ctrl-C,
-with as many rows as fit; elsewhere, and in the shell, there is one picture unless
---count says more.
+			long: `Show the cluster's events and messages per second by topic, link, endpoint and
+route, busiest first, with the leader and any problems. On a terminal the screen
+refreshes until Ctrl-C. Elsewhere, and in the shell, one sample is printed unless
+--count is given.
 
-PUBLISHED are events published on a topic, ARRIVED those that came to it over
-links or as messages. OFFERED counts each once for every receiver: a subscriber,
-a floe sub, a link that leaves the cluster, an endpoint. Of those, DELIVERED were
-handed over and DROPPED are lost. FORWARDED are events that a link let pass, and
-MESSAGES those that went through floe by a route. Two columns are not per second:
-QUEUED is what waits now, FAILING how many receivers can't be reached.
-Backlogs older than a second are listed with their size and age.`,
+PUBLISHED counts events published on a topic, and ARRIVED those that came over
+links or as messages. OFFERED counts each event once per receiver: a subscriber, a
+floe sub, a link to another cluster, or an endpoint. Of those, DELIVERED were sent
+and DROPPED are lost. FORWARDED counts events that crossed a link, and MESSAGES
+those relayed by a route. Two columns are not rates: QUEUED is the current
+backlog, and FAILING the number of unreachable receivers. Backlogs older than a
+second are listed with their size and age.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newDuration(time.Second), "interval", "time between two pictures")
-				f.Var(newNumber(0, 0, math.MaxInt32), "count", "end after so many pictures; 0: never")
-				f.Bool("once", false, "end after one picture")
-				f.Var(newNumber(10, 1, math.MaxInt32), "rows", "so many rows of each kind at most")
+				f.Var(newDuration(time.Second), "interval", "time between samples")
+				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many samples; 0: never")
+				f.Bool("once", false, "exit after one sample")
+				f.Var(newNumber(10, 1, math.MaxInt32), "rows", "maximum rows of each kind")
 			},
 			example: "floe top\nfloe top --once --interval 10s",
 			run:     runTop},
@@ -103,9 +102,9 @@ func runTop(ctx context.Context, s *session, c *call) error {
 	limit := c.number("count")
 	switch {
 	case c.bool("once") && c.flags.Changed("count"):
-		return usagef("--once and --count say two things")
+		return usagef("--once and --count are mutually exclusive")
 	case s.shell && c.flags.Changed("count") && limit == 0:
-		return usagef("in the shell `top' has an end: --count 0 would have none")
+		return usagef("in the shell `top' needs a --count above 0")
 	case c.bool("once"), !c.flags.Changed("count") && (s.shell || !showsTerminal(s.out)):
 		limit = 1
 	}

@@ -9,20 +9,18 @@ import (
 
 func traceCommands() []*command {
 	return []*command{
-		{name: "trace", shell: true, short: "say what becomes of an event or a message, and why",
+		{name: "trace", shell: true, short: "trace an event or a message",
 			example: "floe trace topic A --cost 3\nfloe trace message --mtype 12050 --subid 7"},
 		{parent: "trace", shell: true, name: "topic", args: "TOPIC", min: 1, max: 1, prints: true, reads: true, topic: firstArg,
-			short: "say who would get an event, or what became of the next ones, and why",
-			long: `Say step by step what would become of an event published on a topic at the node
-that is asked: its cost, its subscribers, which links let it pass and which hold it,
-programs that listen with floe sub or over HTTP by node, and what was dropped so
-far, with reasons.
+			short: "explain who would receive an event, or trace live events",
+			long: `Explain what would happen to an event published on a topic at the queried node:
+its cost, the subscribers, which links forward it, the floe sub and HTTP streams
+on each node, and drops so far with their reasons.
 
-With --next wait for real events instead and say what became of each: they have to
-come to the node that is asked, as each node delivers what is published to it; what
-comes over a link is told of at the topic that it comes from. It claims no more than
-was known two seconds after the event came. With --json each is one line. Exits 1
-where none came in time, or before Ctrl-C.`,
+With --next, trace live events instead. Only events published at the queried node
+are seen, and events that cross a link are reported at their source topic. Each
+report covers the two seconds after the event. --json prints one object per line.
+Exits 1 if no event arrives before the timeout or Ctrl-C.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost", "the event's cost")
 				f.Var(&list{kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
@@ -31,20 +29,18 @@ where none came in time, or before Ctrl-C.`,
 			example: "floe trace topic A\nfloe trace topic A --cost 3\nfloe trace topic A --next 5 --for 10m",
 			run:     runTraceTopic},
 		{parent: "trace", shell: true, name: "message", min: 0, max: 0, prints: true, reads: true,
-			short: "say what becomes of an RMR message, or became of the next ones, and why",
-			long: `Say step by step what becomes of an RMR message: the route, the owner of its MEID
-(with near spellings of an unknown one), whether programs send it through floe,
-which endpoints are passed over, also by the node that is asked, whether the sender
-has this table. Exits 1 where the message goes nowhere.
+			short: "explain how an RMR message is routed, or trace live messages",
+			long: `Explain how an RMR message is routed: the route, the owner of its MEID, whether it
+is relayed, which endpoints are skipped, and whether the sender has the current
+table. Exits 1 if the message has no destination.
 
-With --next wait for real messages instead and say what became of each: those that
-come to the node that is asked, and of which all holds that the other flags say, of
-which none is needed then. Those that programs send straight to each other come to
-no node. It claims no more than was known two seconds after the message came. With
---json each is one line. Exits 1 where none came in time, or before Ctrl-C.`,
+With --next, trace live messages that reach the queried node; the other flags are
+then optional filters. Messages sent directly between applications are not seen.
+Each report covers the two seconds after the message. --json prints one object per
+line. Exits 1 if no message arrives before the timeout or Ctrl-C.`,
 			flags: func(f *pflag.FlagSet) {
 				queryFlags(f)
-				f.Lookup("mtype").Usage = "message type (needed without --next)"
+				f.Lookup("mtype").Usage = "message type (required without --next)"
 				nextFlags(f, "messages")
 			},
 			example: "floe trace message --mtype 12040 --meid gnb_001_001_0000019b --sender app1:4560\nfloe trace message --next --mtype 12040 --for 10m",

@@ -19,9 +19,9 @@ const (
 )
 
 func nextFlags(f *pflag.FlagSet, what string) {
-	f.Var(newNumber(1, 1, mostNext), "next", fmt.Sprintf("wait for the next `N` real %s, 1 to %d, and say what became of them; alone: for one", what, mostNext))
+	f.Var(newNumber(1, 1, mostNext), "next", fmt.Sprintf("trace the next `N` live %s, 1 to %d; one without a value", what, mostNext))
 	f.Lookup("next").NoOptDefVal = "1"
-	f.Var(newDuration(time.Minute), "for", "with --next, how long to wait at most, up to 1h")
+	f.Var(newDuration(time.Minute), "for", "timeout of --next, at most 1h")
 }
 
 // needNext refuses what makes sense with --next only.
@@ -44,7 +44,7 @@ func (c *call) waitFor() (time.Duration, error) {
 func (s *session) traceEvents(ctx context.Context, c *call) error {
 	for _, name := range []string{"cost", "context"} {
 		if c.flags.Changed(name) {
-			return usagef("--next is about real events: --%s makes one up", name)
+			return usagef("--next traces live events: --%s describes a hypothetical one", name)
 		}
 	}
 	wait, err := c.waitFor()
@@ -56,7 +56,7 @@ func (s *session) traceEvents(ctx context.Context, c *call) error {
 		return err
 	}
 	return s.printTrace(ctx, c, trace, "event", fmt.Sprintf("no event was published on topic %q at node %s", c.args[0], trace.Node),
-		"; what is published at another node is traced there (--addr), and what comes over a link at the topic that it comes from")
+		"; trace events at the node where they are published (--addr), and linked events at their source topic")
 }
 
 func (s *session) traceMessages(ctx context.Context, c *call) error {
@@ -103,7 +103,7 @@ func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, 
 			}
 		}
 		if line.Missed > 0 {
-			fprintf(s.err, "%s more came than could be told\n", api.Plural(int(line.Missed), what))
+			fprintf(s.err, "%s more arrived than could be traced\n", api.Plural(int(line.Missed), what))
 		}
 		switch {
 		case line.Ended == "":

@@ -116,7 +116,7 @@ func offByDefault(v *value) *value {
 func newChoice(text string, choices ...string) *value {
 	return &value{text: text, kind: strings.Join(choices, "|"), check: func(s string) (string, error) {
 		if !slices.Contains(choices, s) {
-			return "", fmt.Errorf("%q is none of %s", s, strings.Join(choices, ", "))
+			return "", fmt.Errorf("%q must be one of %s", s, strings.Join(choices, ", "))
 		}
 		return s, nil
 	}}
@@ -128,7 +128,7 @@ func newSize(text string, least int64) *value {
 	return &value{text: text, kind: "bytes", check: func(s string) (string, error) {
 		n, err := parseSize(s)
 		if err == nil && n < least {
-			err = fmt.Errorf("%q is less than %d bytes, with which nothing works", s, least)
+			err = fmt.Errorf("%q is less than %d bytes, the minimum", s, least)
 		}
 		return s, err
 	}}
@@ -182,10 +182,10 @@ func checkAddress(s string) error {
 		return fmt.Errorf("%q is not HOST:PORT", s)
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("%q is not HOST:PORT: the port is no number from 1 to 65535", s)
+		return fmt.Errorf("%q is not HOST:PORT: the port must be a number from 1 to 65535", s)
 	}
 	if strings.ContainsAny(host, " /\\?#@\"'") {
-		return fmt.Errorf("%q is not HOST:PORT: the host has a character no host has", s)
+		return fmt.Errorf("%q is not HOST:PORT: the host contains an invalid character", s)
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func checkListener(s string) error {
 		return fmt.Errorf("%q is not HOST:PORT, :PORT or off", s)
 	}
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return fmt.Errorf("%q is not HOST:PORT, :PORT or off: the port is no number from 0 to 65535", s)
+		return fmt.Errorf("%q is not HOST:PORT, :PORT or off: the port must be a number from 0 to 65535", s)
 	}
 	if _, err := netip.ParseAddr(host); host != "" && host != "localhost" && err != nil {
 		return fmt.Errorf("%q is not HOST:PORT, :PORT or off: the host has to be an IP address of this machine", s)
@@ -256,7 +256,7 @@ func newNames(text string, names ...string) *value {
 	return &value{text: text, kind: "names", check: func(s string) (string, error) {
 		for _, part := range strings.Split(s, ",") {
 			if !slices.Contains(names, part) {
-				return "", fmt.Errorf("%q is none of %s", part, strings.Join(names, ", "))
+				return "", fmt.Errorf("%q must be one of %s", part, strings.Join(names, ", "))
 			}
 		}
 		return s, nil

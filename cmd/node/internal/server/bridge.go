@@ -45,7 +45,7 @@ func (b *bridge) leave(to topics.Messages, ev *delivery.Event) error {
 	case len(meid) > rmr.MaxMEID:
 		return &delivery.Unsent{Reason: delivery.BadMEID, Text: fmt.Sprintf("MEID of %d bytes: a message carries at most %d", len(meid), rmr.MaxMEID)}
 	case bytes.IndexByte(meid, 0) >= 0:
-		return &delivery.Unsent{Reason: delivery.BadMEID, Text: fmt.Sprintf("MEID %q: a message carries none with a zero byte", meid)}
+		return &delivery.Unsent{Reason: delivery.BadMEID, Text: fmt.Sprintf("MEID %q must not contain a zero byte", meid)}
 	}
 	err := b.send(&rmr.Message{Type: to.MType, SubID: to.SubID, MEID: meid, Payload: messagePayload(&parts)})
 	var large *rmr.SizeError

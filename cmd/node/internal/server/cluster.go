@@ -34,10 +34,10 @@ func (o *options) checkPeer() error {
 		return usagef("--bootstrap-expect needs --join, which says where the other nodes are")
 	}
 	if o.BootstrapExpect == 1 {
-		return usagef("--bootstrap-expect 1: one node founds a cluster without it")
+		return usagef("--bootstrap-expect 1: a single node bootstraps without this flag")
 	}
 	if o.BootstrapExpect > 0 && o.NonVoter {
-		return usagef("--bootstrap-expect founds a cluster of voters; a --non-voter joins it later")
+		return usagef("--bootstrap-expect creates a cluster of voters; a --non-voter joins it later")
 	}
 	return nil
 }

@@ -130,7 +130,7 @@ func (f nodesFace) Drain(ctx context.Context, undo bool, from string) error {
 		return err
 	}
 	if left := f.hub.Drain(ctx); left > 0 {
-		return &api.Error{Kind: api.Timeout, Message: fmt.Sprintf("drained but for %d events of subscribers that can't be reached", left)}
+		return &api.Error{Kind: api.Timeout, Message: fmt.Sprintf("drained except for %d events of unreachable subscribers", left)}
 	}
 	return nil
 }

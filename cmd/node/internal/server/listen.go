@@ -38,12 +38,12 @@ func (o *options) checkReach() error {
 	insecure := o.Insecure
 	for _, name := range []string{"peer", "http"} {
 		if at := beyond(o.at[name]); at != "" && !o.encrypted(name) && !slices.Contains(insecure, name) {
-			return usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or say --insecure=%s to run it in the clear", name, at, name)
+			return usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or --insecure=%s to allow plaintext", name, at, name)
 		}
 	}
 	for _, name := range []string{"ice", "ice-ws", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {
 		if at := beyond(o.at[name]); at != "" && len(o.AllowFrom) == 0 {
-			return usagef("--%s %s can be reached from other machines: say with --allow-from CIDR[,...] who may use it", name, at)
+			return usagef("--%s %s can be reached from other machines: list the allowed clients with --allow-from CIDR[,...]", name, at)
 		}
 	}
 	return nil
@@ -95,7 +95,7 @@ func network(kind, at string) string {
 func listen(flag, at string) (net.Listener, error) {
 	l, err := net.Listen(network("tcp", at), at)
 	if err != nil {
-		return nil, fmt.Errorf("--%s %s: %w; another program, or another floe, may have that address", flag, at, err)
+		return nil, fmt.Errorf("--%s %s: %w; another process may be using that address", flag, at, err)
 	}
 	return l, nil
 }
@@ -113,7 +113,7 @@ func listenBoth(flag, at string) (net.Listener, net.PacketConn, error) {
 		}
 		_ = l.Close() // err is the one to tell
 		if _, port, _ := net.SplitHostPort(at); port != "0" || tries > 20 {
-			return nil, nil, fmt.Errorf("--%s %s: %w; another program, or another floe, may have that address", flag, at, err)
+			return nil, nil, fmt.Errorf("--%s %s: %w; another process may be using that address", flag, at, err)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func published(bound net.Addr, advertised, flag, override string) (host string, 
 	}
 	n, err := strconv.ParseUint(p, 10, 16)
 	if err != nil || n == 0 {
-		return "", 0, usagef("--%s %q: the port is no number from 1 to 65535", flag, override)
+		return "", 0, usagef("--%s %q: the port must be a number from 1 to 65535", flag, override)
 	}
 	return h, int(n), nil
 }

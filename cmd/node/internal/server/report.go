@@ -179,7 +179,7 @@ func (f nodesFace) addReports(out *api.Status, members []cluster.MemberInfo, by 
 			}
 		}
 		if err := failed[m.ID]; !answers && err != nil && m.Role != "unreachable" && m.Applied > 0 {
-			out.Problems = append(out.Problems, fmt.Sprintf("node %s does not say how it is: %s", m.ID, whySilent(err)))
+			out.Problems = append(out.Problems, fmt.Sprintf("node %s does not report its status: %s", m.ID, whySilent(err)))
 		}
 	}
 }
@@ -188,7 +188,7 @@ func (f nodesFace) addReports(out *api.Status, members []cluster.MemberInfo, by 
 func whySilent(err error) string {
 	var refused *cluster.Refused
 	if errors.As(err, &refused) && refused.Code == cluster.CodeUnknownMethod {
-		return "it runs an older program"
+		return "it runs an older version"
 	}
 	return err.Error()
 }

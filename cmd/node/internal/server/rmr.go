@@ -129,7 +129,7 @@ func (n *Node) serveRMR(serve func(func() error)) {
 func (n *Node) stopRMR(ctx context.Context) {
 	n.manager.Shutdown(ctx)
 	if err := n.nbi.Shutdown(ctx); err != nil {
-		n.log.Warn("nbi did not end in time", "error", err)
+		n.log.Warn("nbi shutdown timed out", "error", err)
 	}
 	if err := n.relay.Shutdown(ctx); err != nil {
 		n.log.Warn("messages were still queued", "dropped", n.relay.Stats().Total.Dropped[relay.Stopped], "error", err)

@@ -37,9 +37,9 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	case <-ctx.Done():
 		n.log.Info("stopping")
 	case <-n.leave:
-		n.log.Info("stopping, as the node left its cluster")
+		n.log.Info("stopping because the node left its cluster")
 	case err = <-failed:
-		n.log.Error("stopping, as a part of the node failed") // how is said at the end, once
+		n.log.Error("stopping because a component failed") // how is said at the end, once
 	}
 
 	// The reverse of the start: nothing new comes in, what is queued goes
@@ -65,7 +65,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	n.cluster.StopBy(deadline)
 	core.end()
 	if shut := n.port.Shutdown(limit); shut != nil {
-		n.log.Warn("the peer port did not end in time", "error", shut)
+		n.log.Warn("peer port shutdown timed out", "error", shut)
 	}
 	return left, errors.Join(err, firstError(failed, err))
 }
@@ -105,7 +105,7 @@ func (p *part) end() {
 func (n *Node) awaitState(ctx context.Context) error {
 	defer close(n.whole)
 	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
-		n.log.Warn("events and messages go by this node's own copy of the state, which may lack the last changes before its start", "why", err)
+		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
 	if ctx.Err() == nil {
 		n.hub.Resume()
@@ -176,12 +176,12 @@ func (n *Node) stopFaces(ctx context.Context) {
 	all.Go(func() { n.stopRMR(ctx) })
 	all.Go(func() {
 		if err := n.http.Shutdown(ctx); err != nil {
-			n.log.Warn("http did not end in time", "error", err)
+			n.log.Warn("http shutdown timed out", "error", err)
 		}
 	})
 	all.Go(func() {
 		if err := n.face.Shutdown(ctx); err != nil {
-			n.log.Warn("ice did not end in time", "error", err)
+			n.log.Warn("ice shutdown timed out", "error", err)
 		}
 	})
 	all.Wait()

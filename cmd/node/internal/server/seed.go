@@ -66,8 +66,8 @@ func (s *seed) run(ctx context.Context) error {
 }
 
 func (s *seed) fail(err error) {
-	s.log.Warn("the seed of routes is not loaded", "file", s.path, "error", err)
-	s.problem(fmt.Sprintf("the seed of routes is not loaded: %s: %v", s.path, err))
+	s.log.Warn("cannot load the seed routes", "file", s.path, "error", err)
+	s.problem(fmt.Sprintf("cannot load the seed routes: %s: %v", s.path, err))
 }
 
 func (s *seed) read() (routing.Update, error) {
@@ -110,7 +110,7 @@ func (s *seed) try(ctx context.Context, u routing.Update) bool {
 	r, err := routeload.New(s.group).Load(ctx, u, fsm.AtVersion(0), "seed "+s.path)
 	switch {
 	case err == nil:
-		s.log.Info("the seed of routes is loaded", "file", s.path, "routes", r.Routes, "meids", r.MEIDs, "version", r.Version)
+		s.log.Info("seed routes loaded", "file", s.path, "routes", r.Routes, "meids", r.MEIDs, "version", r.Version)
 		return true
 	case errors.Is(err, fsm.ErrRoutes):
 		s.fail(err)
@@ -120,7 +120,7 @@ func (s *seed) try(ctx context.Context, u routing.Update) bool {
 }
 
 func (s *seed) tooLate(version uint64) {
-	s.log.Info("the seed of routes is not needed: the cluster has routes", "file", s.path, "version", version)
+	s.log.Info("seed routes skipped: the cluster has routes", "file", s.path, "version", version)
 }
 
 // seedRoutes is the node's seed.

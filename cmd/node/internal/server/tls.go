@@ -26,13 +26,13 @@ func (o *options) checkTLS() error {
 		}
 	}
 	if (o.TLS.Cert == "") != (o.TLS.CA == "") {
-		return usagef("--tls-cert needs --tls-ca, the authority of the cluster, and the other way round; authorities that only subscribers over ssl are checked by go to --ice-tls-ca")
+		return usagef("--tls-cert needs --tls-ca, and vice versa; use --ice-tls-ca for CAs that only verify ssl subscribers")
 	}
 	if o.TLS.Clusters != "" && o.TLS.Cert == "" {
-		return usagef("--clusters-ca needs --tls-cert, --tls-key and --tls-ca: without certificates other clusters need none")
+		return usagef("--clusters-ca needs --tls-cert, --tls-key and --tls-ca")
 	}
 	if files := o.iceTLSFiles(); o.access.Certificates() && (files.Cert == "" || files.CA == "") {
-		return usagef("--ice-allow looks at certificates, and only Ice over ssl has any: give --ice-ssl, --ice-tls-cert, --ice-tls-key and --ice-tls-ca, or certificates of the node")
+		return usagef("--ice-allow has certificate rules, which need Ice over ssl: give --ice-ssl, --ice-tls-cert, --ice-tls-key and --ice-tls-ca, or node certificates")
 	}
 	if cert, _, _ := o.iceTLS(); len(o.at["ice-ssl"])+len(o.at["ice-wss"]) > 0 && cert == "" {
 		return usagef("--ice-ssl and --ice-wss need --ice-tls-cert and --ice-tls-key, or those of the node: --tls-cert, --tls-key and --tls-ca")
@@ -77,7 +77,7 @@ func (n *Node) openTLS() error {
 		return fmt.Errorf("--tls-cert, --tls-key, --tls-ca: %w", err)
 	}
 	if o.encrypted("peer") && o.GossipKey == nil {
-		return usagef("with certificates gossip needs a secret, the same on all nodes: --gossip-key-file FILE, with 32 random bytes in base64")
+		return usagef("TLS requires a gossip encryption key, the same on all nodes: --gossip-key-file FILE, with 32 random bytes in base64")
 	}
 	if id := n.tls.Name().Node; o.ID != "" && o.ID != id {
 		return usagef("--id is %s, and %s is for node %s", o.ID, files.Cert, id)

@@ -175,7 +175,7 @@ func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
 	_ = s.CloseWithError(err) // the stream is over either way
 }
 
-var errNoAddress = errors.New("no address is known of that node")
+var errNoAddress = errors.New("the node's address is unknown")
 
 // openEvents opens a stream of native events to another node.
 func (n *Node) openEvents(ctx context.Context, id string) (native.Stream, error) {
