@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"floe/scripts/floetest/poll"
 )
 
 // machine is a state machine that counts what was applied.
@@ -84,19 +86,7 @@ func plain(r *ForRaft) raft.LogStore { return r }
 // replaying gives raft the commit index, so that it replays by itself.
 func replaying(r *ForRaft) raft.LogStore { return r.Store }
 
-func waitFor(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(10 * time.Second)
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-deadline:
-			t.Fatalf("no %s within 10s", what)
-		case <-tick.C:
-		}
-	}
-}
+var waitFor = poll.Until
 
 // lead makes a one-node cluster with n applied entries.
 func lead(t *testing.T, dir string, cfg Config, entries int) *node {

@@ -11,18 +11,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/scripts/floetest/poll"
 	"floe/transport/certs"
 	"floe/transport/wire"
 )
 
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for until := time.Now().Add(30 * time.Second); !cond(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(until) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
+var eventually = poll.Until
 
 func run(t *testing.T, s *certs.Source) chan<- os.Signal {
 	t.Helper()

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/fsm"
+	"floe/scripts/floetest/poll"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/ice/proto"
@@ -172,15 +173,7 @@ func event(name string, context map[string]string) *Event {
 	return ev
 }
 
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
+var eventually = poll.Until
 
 // start runs a hub until the test ends.
 func start(t *testing.T, config Config) *Hub {

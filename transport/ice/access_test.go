@@ -5,9 +5,9 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/poll"
 	"floe/transport/ice/proto"
 )
 
@@ -139,16 +139,4 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// waitUntil waits for a condition, 10 s at most.
-func waitUntil(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	tick, late := time.NewTicker(5*time.Millisecond), time.After(10*time.Second)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
+var waitUntil = poll.Until

@@ -20,6 +20,7 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/routing/derive"
+	"floe/scripts/floetest/poll"
 	"floe/transport/nbi"
 )
 
@@ -199,12 +200,4 @@ func setConfig(t testing.TB) derive.Change {
 	return derive.Change{Kind: derive.SetConfig, Config: &c}
 }
 
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(deadline); !ok(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
+var eventually = poll.Until

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"floe/scripts/floetest/poll"
 	"floe/transport/rmr/proto"
 )
 
@@ -77,20 +78,7 @@ func serve(t testing.TB, a *App) {
 	t.Cleanup(func() { cancel(); <-done })
 }
 
-// eventually polls until ok or fails the test after ten seconds.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(10 * time.Second)
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-deadline:
-			t.Fatalf("never happened: %s", what)
-		case <-tick.C:
-		}
-	}
-}
+var eventually = poll.Until
 
 // raw opens a bare connection.
 func raw(t testing.TB, endpoint string) net.Conn {

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"floe/scripts/floetest/poll"
 	"floe/transport/socket"
 )
 
@@ -45,20 +46,7 @@ func within(t testing.TB, d time.Duration) context.Context {
 	return ctx
 }
 
-// eventually polls until ok or fails the test after half a minute.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(30 * time.Second)
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-deadline:
-			t.Fatalf("never happened: %s", what)
-		case <-tick.C:
-		}
-	}
-}
+var eventually = poll.Until
 
 // dialRaw opens a bare TCP connection to p.
 func dialRaw(t testing.TB, p *Port) net.Conn {

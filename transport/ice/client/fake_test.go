@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/fsm"
+	"floe/scripts/floetest/poll"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -435,12 +436,4 @@ func proxyTo(mode proto.ProxyMode, endpoints ...proto.Endpoint) proto.Proxy {
 
 func retry(n string) topics.Setting { return topics.Setting{Key: "retryCount", Value: n} }
 
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
+var eventually = poll.Until

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/poll"
 	"floe/transport/ice/proto"
 	"floe/transport/socket"
 )
@@ -155,20 +156,7 @@ func (h *harness) shutdown(t testing.TB) {
 // patience is how long a test waits for what has to happen.
 const patience = 30 * time.Second
 
-// eventually waits until ok holds.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(patience)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited %v for %s", patience, what)
-		}
-	}
-}
+var eventually = poll.Until
 
 // peer is the client's end of a connection.
 type peer struct {

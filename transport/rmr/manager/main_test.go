@@ -15,6 +15,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/poll"
 	"floe/scripts/rmrapp"
 	"floe/transport/socket"
 )
@@ -267,20 +268,7 @@ func noFaults(t testing.TB, apps ...*rmrapp.App) {
 	}
 }
 
-// eventually polls until ok or fails the test.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-deadline:
-			t.Fatalf("never happened: %s", what)
-		case <-tick.C:
-		}
-	}
-}
+var eventually = poll.Until
 
 // kindOf returns how the newest table was begun.
 func kindOf(a *rmrapp.App) routing.Kind {

@@ -18,6 +18,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/poll"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -110,16 +111,7 @@ func (g *group) start(t *testing.T) {
 
 func (g *group) dead() []string { return g.state.View().Distribution.Dead }
 
-func eventually(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(30 * time.Second); !is(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatal("not within 30 s: " + what)
-		}
-	}
-}
+var eventually = poll.Until
 
 // member is a program that takes connections, as the library does: with a
 // backlog of one.

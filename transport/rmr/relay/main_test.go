@@ -15,6 +15,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/poll"
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -239,20 +240,7 @@ func write(t testing.TB, nc net.Conn, b []byte) {
 	}
 }
 
-// eventually polls until ok or fails the test.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-deadline:
-			t.Fatalf("never happened: %s", what)
-		case <-tick.C:
-		}
-	}
-}
+var eventually = poll.Until
 
 // balanced fails the test unless the figures add up.
 func balanced(t testing.TB, s relay.Stats) {
