@@ -16,9 +16,6 @@ import (
 // the call. It asks the leader how far that is and waits for the local copy.
 // Errors: *[NoQuorum], or ctx's. Without a deadline ctx gets DefaultTimeout.
 func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
-	if readUnverified {
-		return n.View(), nil
-	}
 	whole, cancel := withTimeout(ctx)
 	defer cancel()
 	ctx, cancelAsk := n.leaveTimeToAsk(whole)

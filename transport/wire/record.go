@@ -70,7 +70,7 @@ func (s *sealed) next() error {
 	record := s.buffer[s.used:s.have]
 	if len(record) >= recordHead {
 		size := recordHead + int(binary.BigEndian.Uint16(record))
-		damaged := binary.BigEndian.Uint16(record[2:]) != uint16(headSum(s.readNo, record)) && !checksumIgnored
+		damaged := binary.BigEndian.Uint16(record[2:]) != uint16(headSum(s.readNo, record))
 		if damaged || size == recordHead || size > len(s.buffer) {
 			s.readErr = errDamaged
 			return s.readErr
@@ -98,7 +98,7 @@ func (s *sealed) next() error {
 
 // open checks a whole record.
 func (s *sealed) open(record []byte) error {
-	if binary.BigEndian.Uint32(record[4:]) != recordSum(s.readNo, record) && !checksumIgnored {
+	if binary.BigEndian.Uint32(record[4:]) != recordSum(s.readNo, record) {
 		s.readErr = errDamaged
 		return s.readErr
 	}
