@@ -102,3 +102,35 @@ func TestFormerMembersAreForgotten(t *testing.T) {
 		}
 	})
 }
+
+func TestAdvertisedNamesFollowDNS(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := planFounders(t)
+		for _, n := range c.Nodes {
+			n.Advertise = n.Name + "." + serviceName
+			c.Network.SetName(n.Advertise)
+			n.Start()
+		}
+		waitProblem(c, c.Nodes[0], "gossip does not run: the name n1.")
+		publish := func() {
+			for _, n := range c.Nodes {
+				c.Network.SetName(n.Advertise, n.Address)
+			}
+			c.WaitReady()
+			time.Sleep(20 * time.Second) // gossip would give up on a wrong address
+			allSeen(c, 3, c.Nodes...)
+			for _, n := range c.Nodes {
+				if got, _ := c.Leader().PeerAddress(n.Name); got != n.Advertise || len(n.Problems()) > 0 {
+					t.Errorf("%s is at %s; problems: %v", n.Name, got, n.Problems())
+				}
+			}
+		}
+		publish()
+		clustertest.Kill(c.Nodes...)
+		for _, n := range c.Nodes {
+			n.Restart(n.Advertise)
+		}
+		time.Sleep(5 * time.Second) // the names still have the old addresses
+		publish()
+	})
+}

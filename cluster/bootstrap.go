@@ -37,7 +37,7 @@ type promiseReply struct {
 func (n *Node) givePromise(_ context.Context, _ string, r promiseRequest) (promiseReply, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.Identity().State != logstore.New || n.promise.seeking || n.cfg.BootstrapExpect == 0 || r.ID >= n.id {
+	if n.Identity().State != logstore.New || n.promise.seeking || n.sawCluster.Load() || n.cfg.BootstrapExpect == 0 || r.ID >= n.id {
 		return promiseReply{}, nil
 	}
 	free := n.promise.to == "" || n.promise.to == r.Nonce || time.Now().After(n.promise.until)
@@ -67,7 +67,7 @@ func (n *Node) seek(yes bool) bool {
 // expected and all others promise to enter it.
 func (n *Node) tryFound(ctx context.Context, infos []nodeInfo) (done bool, err error) {
 	expect := n.cfg.BootstrapExpect
-	if expect == 0 {
+	if expect == 0 || n.sawCluster.Load() {
 		return false, nil
 	}
 	others := map[string]nodeInfo{}

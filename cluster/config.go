@@ -38,7 +38,8 @@ type Network struct {
 	// Caller and Server carry everything else.
 	Caller Caller
 	Server Server
-	// Address is the host:port that others reach all of this at.
+	// Address is the host:port that others reach all of this at. The host may be
+	// a DNS name, which need not resolve yet.
 	Address string
 }
 
@@ -114,6 +115,10 @@ type Config struct {
 	Join []string
 	// BootstrapExpect, with Join, is how many fresh nodes found a cluster together; 0: none do.
 	BootstrapExpect int
+	// Rejoin, with Join, lets a node return under its id as a new incarnation.
+	// If its data is lost, it asks the leader to remove its old incarnation. If it
+	// was removed or left before this start, it joins its former cluster again.
+	Rejoin bool
 	// JoinToken is shown where this node asks to join; "": none.
 	JoinToken string
 	// JoinByToken has this node, while it leads, take others by a token alone.
@@ -186,6 +191,8 @@ func (c Config) check() error {
 		return fmt.Errorf("bootstrap-expect %d: needs 2 nodes or more; one node alone needs no such flag", c.BootstrapExpect)
 	case c.BootstrapExpect > 0 && len(c.Join) == 0:
 		return errors.New("bootstrap-expect needs a join list, which says where the other nodes are")
+	case c.Rejoin && len(c.Join) == 0:
+		return errors.New("rejoin needs a join list: without one, a node that lost its data bootstraps a new cluster")
 	case c.BootstrapExpect > 0 && c.NonVoter:
 		return errors.New("bootstrap-expect creates a cluster of voters; a non-voter joins it later")
 	}

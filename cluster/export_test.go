@@ -34,3 +34,7 @@ func (n *Node) Pipeline(id string) error {
 	_, err := n.half.Load().trans.AppendEntriesPipeline(raft.ServerID(id), raft.ServerAddress(id))
 	return err
 }
+
+// Halt stops this node's state as a corrupt entry in its own log would. Nothing
+// else may be under way.
+func (n *Node) Halt() { n.state.Apply(&raft.Log{Index: n.View().Index + 1, Data: []byte("corrupt")}) }

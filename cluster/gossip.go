@@ -7,6 +7,7 @@ import (
 	"io"
 	"log"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -51,41 +52,60 @@ type gossip struct {
 	ctx  context.Context // ends with the half
 	h    *half
 
-	since  time.Time
-	sealed sealed
-	mu     sync.Mutex
-	here   map[string]bool // the nodes seen so far: do they live?
+	address string // the ip:port that memberlist advertises
+	since   time.Time
+	sealed  sealed
+	mu      sync.Mutex
+	here    map[string]bool // the nodes seen so far: do they live?
 
 	joins   sync.WaitGroup
 	joining sync.Map // addresses with a join under way
 }
 
-// runGossip runs memberlist while the half runs.
+// runGossip runs memberlist while the half runs. memberlist advertises one IP
+// address for life, so it waits until the advertised name resolves, and starts
+// again when the name moves.
 func (h *half) runGossip(ctx context.Context) {
 	n := h.n
 	if n.cfg.Network.Gossip == nil {
 		return
 	}
-	g := &gossip{n: n, h: h, ctx: ctx, since: time.Now(), here: map[string]bool{}}
+	for began := time.Now(); ctx.Err() == nil; pause(ctx, lookLater/4) {
+		addresses, err := n.resolve(ctx, n.cfg.Network.Address)
+		if err == nil {
+			err = h.gossipAt(ctx, addresses[0])
+		}
+		if err != nil && ctx.Err() == nil && time.Since(began) > meetTime {
+			n.setProblem("gossip", "gossip does not run: "+whySilent(err))
+		}
+	}
+}
+
+// gossipAt runs one memberlist that advertises an ip:port.
+func (h *half) gossipAt(ctx context.Context, address string) error {
+	n := h.n
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	g := &gossip{n: n, h: h, ctx: ctx, address: address, since: time.Now(), here: map[string]bool{}}
 	config := g.config()
 	var err error
 	if config.Keyring, err = n.ring.forGossip(); err != nil {
-		n.setProblem("gossip", "gossip is not running: "+err.Error())
-		return
+		return err
 	}
 	list, err := memberlist.Create(config)
 	if err != nil {
-		n.setProblem("gossip", "gossip is not running: "+err.Error())
-		return
+		return err
 	}
 	g.list = list
 	h.gossip.Store(g)
+	n.setProblem("gossip", "")
 	g.run(ctx)
+	cancel()
 	g.joins.Wait()
 	if err := list.Leave(h.stopTime(n.cfg.Timing.askTime())); err != nil {
 		n.log.Debug("left gossip without notifying the other nodes", "error", err)
 	}
-	list.Shutdown()
+	return list.Shutdown()
 }
 
 func (g *gossip) config() *memberlist.Config {
@@ -97,7 +117,7 @@ func (g *gossip) config() *memberlist.Config {
 	c.Label = g.n.clusterID()
 	c.Transport = dial.Gossip(g.ctx, g.n.cfg.Network.Gossip)
 	c.BindAddr, c.AdvertiseAddr = "0.0.0.0", ""
-	if host, port, err := net.SplitHostPort(g.n.cfg.Network.Address); err == nil && net.ParseIP(host) != nil {
+	if host, port, err := net.SplitHostPort(g.address); err == nil && net.ParseIP(host) != nil {
 		c.AdvertiseAddr = host
 		c.AdvertisePort, _ = strconv.Atoi(port)
 		c.BindPort = c.AdvertisePort
@@ -114,7 +134,7 @@ func (g *gossip) config() *memberlist.Config {
 func (g *gossip) run(ctx context.Context) {
 	defer g.n.setProblem("gossip secrets", "")
 	told := string(g.NodeMeta(memberlist.MetaMaxSize))
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !g.moved() {
 		poked := g.n.poke.next()
 		problem := g.sealed.problem()
 		g.n.setProblem("gossip secrets", problem)
@@ -130,7 +150,7 @@ func (g *gossip) run(ctx context.Context) {
 			g.join()
 			wait = lookLater
 		}
-		if problem != "" {
+		if problem != "" || g.address != g.n.cfg.Network.Address && time.Since(g.since) < 2*lookCalm { // DNS may be stale after a start
 			wait = lookLater
 		}
 		select {
@@ -140,6 +160,12 @@ func (g *gossip) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// moved reports whether the advertised name now stands for other addresses.
+func (g *gossip) moved() bool {
+	addresses, err := g.n.resolve(g.ctx, g.n.cfg.Network.Address)
+	return err == nil && !slices.Contains(addresses, g.address)
 }
 
 // join contacts all known addresses, each on its own: memberlist would try them
@@ -152,7 +178,9 @@ func (g *gossip) join() {
 		}
 		g.joins.Go(func() {
 			defer g.joining.Delete(address)
-			_, _ = g.list.Join([]string{address}) // errors are in the log; tried again
+			if resolved, err := g.n.resolve(g.ctx, address); err == nil { // memberlist's own lookup cannot be cancelled
+				_, _ = g.list.Join(resolved) // errors are in the log; tried again
+			}
 		})
 	}
 }

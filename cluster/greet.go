@@ -18,6 +18,7 @@ type Resolver interface {
 
 // greeting is one answer to a hello.
 type greeting struct {
+	place   string // what was resolved to address
 	address string
 	info    nodeInfo
 	err     error
@@ -50,10 +51,11 @@ func (n *Node) greetUntil(ctx context.Context, places []string, enough func(node
 	all := slices.Concat(inParallel(places, func(place string) []greeting {
 		addresses, err := n.resolve(round, place)
 		if err != nil {
-			return []greeting{{address: place, err: err}}
+			return []greeting{{place: place, address: place, err: err}}
 		}
 		return inParallel(addresses, func(address string) greeting {
 			g := n.greetAddress(round, address)
+			g.place = place
 			if g.err == nil && g.info.Nonce != n.nonce && enough(g.info) {
 				finish()
 			}
@@ -81,7 +83,7 @@ func (n *Node) greetAddress(ctx context.Context, address string) greeting {
 	} else if ctx.Err() == nil {
 		n.book.failed(address)
 	}
-	return greeting{address, info, err}
+	return greeting{address: address, info: info, err: err}
 }
 
 // resolve looks a place up. Nothing is cached.

@@ -70,6 +70,9 @@ func (n *Node) raftConfig() raft.Config {
 	// A millisecond over: startAlone lowers it, which wakes Raft's timer.
 	c.HeartbeatTimeout = t.Election + time.Millisecond
 	c.ElectionTimeout = t.Election + time.Millisecond
+	if n.predatesJoin() { // until holdElections has seen the configuration
+		c.HeartbeatTimeout, c.ElectionTimeout = never, never
+	}
 	c.LeaderLeaseTimeout = t.Election
 	c.CommitTimeout = max(t.Election/8, 10*time.Millisecond)
 	c.MaxAppendEntries = 512 // small entries have to fill a round trip; raftnet limits the bytes
@@ -143,14 +146,14 @@ func (n *Node) prepareLog(h *half) error {
 
 // startAlone has the only voter of a cluster campaign at once.
 func (h *half) startAlone() {
-	if servers := h.servers(); len(servers) != 1 || servers[0].ID != raft.ServerID(h.n.id) {
-		return
+	if servers := h.servers(); len(servers) == 1 && servers[0].ID == raft.ServerID(h.n.id) && !h.n.predatesJoin() {
+		h.setElectionTimeout(h.n.cfg.Timing.Election)
 	}
-	err := h.reload(func(c *raft.ReloadableConfig) {
-		c.HeartbeatTimeout, c.ElectionTimeout = h.n.cfg.Timing.Election, h.n.cfg.Timing.Election
-	})
-	if err != nil {
-		h.n.log.Warn("cannot start an early election", "error", err)
+}
+
+func (h *half) setElectionTimeout(d time.Duration) {
+	if err := h.reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = d, d }); err != nil {
+		h.n.log.Warn("election timeout not changed", "error", err)
 	}
 }
 
@@ -191,7 +194,7 @@ func (n *Node) serveGroup(ctx context.Context) error {
 func (h *half) goAll(ctx context.Context) {
 	for _, work := range []func(context.Context){
 		h.watchRaft, h.watchState, h.lookAround, h.announce, h.lead, h.hint, h.runGossip, h.watchDisk, h.enrol, h.catchUp, h.vouch, h.keepWitness, h.compare, h.removeDead,
-		h.saveCommits, h.compactLog, h.forgetFormerMembers,
+		h.saveCommits, h.compactLog, h.forgetFormerMembers, h.holdElections,
 	} {
 		h.wg.Go(func() { work(ctx) })
 	}

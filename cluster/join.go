@@ -30,6 +30,9 @@ type joinRequest struct {
 	Keys []keyProof `json:"keys,omitempty"`
 	// From says who asked the node to join, "" where it does by itself.
 	From string `json:"from,omitempty"`
+	// Replace asks the leader to remove a member of this id that is gone. It is
+	// ignored before cluster version 4.
+	Replace bool `json:"replace,omitempty"`
 }
 
 type joinReply struct {
@@ -52,7 +55,7 @@ func (n *Node) requestJoin(ctx context.Context, address string, incarnation uint
 	r := joinRequest{
 		ID: n.id, Nonce: n.nonce, Cluster: cluster, Incarnation: incarnation, Address: n.cfg.Network.Address,
 		NonVoter: n.cfg.NonVoter, Program: n.cfg.Program, Supports: fsm.ProgramVersion,
-		Token: n.joinToken(), From: n.joinAsker(),
+		Token: n.joinToken(), From: n.joinAsker(), Replace: n.cfg.Rejoin && n.Identity().State == logstore.New,
 	}
 	r.Keys = n.ring.proofs(r)
 	reply, err := ask[joinReply](ctx, n, address, "cluster.join", r)
@@ -94,12 +97,21 @@ func (h *half) admit(ctx context.Context, r joinRequest) (joinReply, error) {
 	if err := h.n.mayEnter(r); err != nil {
 		return joinReply{}, err
 	}
+	if r.Replace && r.Incarnation == 0 && view.Version >= fsm.Version4 && h.inGroup(r.ID) {
+		if err := h.removePredecessor(ctx, r); err != nil {
+			return joinReply{}, err
+		}
+		view = h.n.View()
+	}
 	member, known := view.Member(r.ID)
 	if h.inGroup(r.ID) {
 		if r.Incarnation != 0 && known && member.Incarnation == r.Incarnation {
 			return h.accepted(r.Incarnation), nil // asked again
 		}
 		return joinReply{}, h.taken(ctx, r)
+	}
+	if inServers(view, r.ID) { // if the removal were undone, an empty node would have a vote
+		return joinReply{}, refused(codeNoQuorum, "the removal of node %s is not committed yet", r.ID)
 	}
 	if err := h.n.checkKeys(r); err != nil {
 		h.n.log.Warn("node refused: it shares no gossip key with this one", "node", r.ID, "address", r.Address, "reason", err)
@@ -155,12 +167,15 @@ func (h *half) taken(ctx context.Context, r joinRequest) error {
 	return refused(CodeDuplicate, "node %s is a member, at %s, %s", r.ID, address, how) // the remedy is for who asked to tell
 }
 
+// incarnationBits is the number of random bits in an incarnation.
+const incarnationBits = 20
+
 // newIncarnation returns a number that is larger than any given out before:
 // the log's last index with random bits below, so that two at once differ.
 func newIncarnation(index uint64) uint64 {
 	var b [8]byte
 	rand.Read(b[5:]) // never fails
-	return (index+1)<<20 | binary.BigEndian.Uint64(b[:])&(1<<20-1)
+	return (index+1)<<incarnationBits | binary.BigEndian.Uint64(b[:])&(1<<incarnationBits-1)
 }
 
 func (h *half) inGroup(id string) bool {

@@ -25,6 +25,7 @@ func (n *Node) Leave(ctx context.Context, from string) error {
 	if len(n.View().Servers) == 1 {
 		return refused(CodeLastNode, "node %s is the last of its cluster and can't leave; stop it instead, its data stays", n.id)
 	}
+	n.mayRejoin.Store(false)
 	n.leaving.Store(true)
 	defer n.leaving.Store(false)
 	if _, err := n.onLeader(ctx, removeRequest{ID: n.id, Leave: true, From: from}); err != nil {
@@ -66,6 +67,8 @@ type removeRequest struct {
 	Force bool   `json:"force,omitempty"`
 	Leave bool   `json:"leave,omitempty"`
 	From  string `json:"from,omitempty"`
+
+	replaced bool // for a successor of the same id; see checkReplaceable
 }
 
 // onLeader has the leader remove a node, over changes of the leader.
@@ -137,6 +140,9 @@ func (n *Node) remove(ctx context.Context, caller string, r removeRequest) (Remo
 		return Removal{}, errNotLeader
 	}
 	live, err := h.whoLives(ctx, r)
+	if err == nil && r.replaced {
+		err = h.checkReplaceable(r, live)
+	}
 	if err != nil {
 		return Removal{}, err
 	}

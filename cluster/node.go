@@ -49,6 +49,9 @@ type Node struct {
 
 	foundersVersion atomic.Uint32 // supported by all nodes that this process bootstraps with; else 0
 
+	mayRejoin  atomic.Bool // Config.Rejoin, until this process has been a member
+	sawCluster atomic.Bool // with Config.Rejoin: the join list has led to a cluster
+
 	ring      ring
 	space     *space
 	witness   *witness
@@ -113,6 +116,7 @@ func newNode(cfg Config, lock *logstore.DirLock) *Node {
 		space: newSpace(cfg),
 	}
 	n.identity.Store(&logstore.Identity{})
+	n.mayRejoin.Store(cfg.Rejoin)
 	n.entries.Store(cfg.SnapshotThreshold)
 	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), OnHalt: func(h *fsm.Halt) { n.setProblem("state", h.Error()) }})
 	return n

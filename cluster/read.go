@@ -126,6 +126,7 @@ func (h *half) catchUp(ctx context.Context) {
 		changed, poked := h.n.leaders.changed.next(), h.n.poke.next()
 		if h.n.LeaderID() != "" && h.n.Identity().State == "member" {
 			if _, err := h.n.Read(ctx); err == nil {
+				h.n.mayRejoin.Store(false)
 				h.caughtUp.Store(true)
 				h.n.isCurrent()
 				h.n.poke.fire()

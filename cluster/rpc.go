@@ -68,6 +68,9 @@ func (n *Node) Call(ctx context.Context, nodeID, name string, body []byte) ([]by
 	reply, err := n.callLabelled(ctx, n.labelFor(nodeID), address, name, body)
 	if codeOf(err) == codeOtherNode { // no refusal of the node that was meant
 		err = &unsentError{errors.New(err.Error())}
+		if pool, ok := n.cfg.Network.Caller.(interface{ Redial(address string) }); ok {
+			pool.Redial(address) // a stale DNS record must not outlive itself in an open connection
+		}
 	}
 	if notSent(err) {
 		n.book.failed(address)

@@ -101,7 +101,7 @@ func (f *fellows) note(all []greeting) (soon bool) {
 		if g.err == nil {
 			here[g.info.ID] = true
 		} else {
-			why[g.address] = g.err
+			why[g.place] = g.err
 		}
 	}
 	before := f.silent

@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,28 +27,42 @@ func (n *Node) checkStart(ctx context.Context) error {
 			return err
 		}
 	}
-	if len(n.cfg.Join) == 0 {
-		return n.checkAge(ctx)
+	if err := n.checkJoinList(ctx); err != nil {
+		return err
 	}
-	var other error
+	return n.checkAge(ctx)
+}
+
+// checkJoinList refuses a join list that leads to another cluster, unless this
+// node's own cluster answers too, there or at a known address.
+func (n *Node) checkJoinList(ctx context.Context) error {
+	var other *OtherCluster
+	ours, found := n.clusterID(), false
 	brief, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime()) // a member does not wait for DNS
 	defer cancel()
 	for _, g := range n.greet(brief, n.cfg.Join) {
-		if g.err != nil || g.info.Cluster == "" || recoveredFrom(g.info.Cluster, id.ClusterID) {
-			continue
+		switch {
+		case g.err != nil || g.info.Cluster == "" || recoveredFrom(g.info.Cluster, ours):
+		case n.isDouble(g.info):
+			return &DuplicateID{ID: n.id, Address: g.address, Dir: n.cfg.DataDir, Detail: " which is running", Bound: true}
+		case g.info.Cluster == ours:
+			found = true
+		default:
+			other = &OtherCluster{Node: n.id, Dir: n.cfg.DataDir, Ours: ours, Theirs: g.info.Cluster, Address: g.address}
 		}
-		if g.info.Cluster == id.ClusterID {
-			if n.isDouble(g.info) {
-				return &DuplicateID{ID: n.id, Address: g.address, Dir: n.cfg.DataDir, Detail: " which is running", Bound: true}
-			}
-			return n.checkAge(ctx)
-		}
-		other = &OtherCluster{Node: n.id, Dir: n.cfg.DataDir, Ours: id.ClusterID, Theirs: g.info.Cluster, Address: g.address}
 	}
-	if other != nil {
+	if other == nil {
+		return nil
+	}
+	if !found && !recoveredFrom(ours, other.Theirs) {
+		known, _ := n.book.all()
+		found = slices.ContainsFunc(answered(n.greet(ctx, known)), func(info nodeInfo) bool { return info.Cluster == ours })
+	}
+	if !found {
 		return other
 	}
-	return n.checkAge(ctx)
+	n.log.Warn("a --join address belongs to another cluster and is ignored", "address", other.Address, "its_cluster", other.Theirs, "cluster", ours)
+	return nil
 }
 
 // checkAge refuses to start on an older copy of the data, where others that
@@ -87,6 +103,12 @@ func (n *Node) begin(ctx context.Context) error {
 
 func (n *Node) tryBegin(ctx context.Context, tries int) (done bool, err error) {
 	all := n.greetUntil(ctx, n.cfg.Join, admitsNodes)
+	for i, g := range all {
+		all[i].info.Address = g.address // the name that it advertises may not resolve yet
+		if n.cfg.Rejoin && g.info.Cluster != "" {
+			n.sawCluster.Store(true)
+		}
+	}
 	infos := answered(all)
 	if err := n.namesake(infos); err != nil {
 		return false, err
@@ -109,6 +131,9 @@ func (n *Node) tryBegin(ctx context.Context, tries int) (done bool, err error) {
 			return false, final
 		}
 		problem = fmt.Sprintf("can't join through %s yet: %v", info.Address, err)
+	}
+	if n.cfg.Rejoin && len(infos) < len(all) {
+		return false, nil // a silent node may hold the cluster's data
 	}
 	return n.tryFound(ctx, infos)
 }
@@ -155,6 +180,10 @@ func (n *Node) describe(all []greeting, tries int) string {
 		text += "; no answer from " + strings.Join(silent, ", ")
 	}
 	switch {
+	case n.sawCluster.Load():
+		text += "; a cluster answered earlier, so this node will not bootstrap another"
+	case n.cfg.Rejoin && n.cfg.BootstrapExpect > 0 && here+1 >= n.cfg.BootstrapExpect && len(silent) > 0:
+		text += "; with --rejoin, every --join address must answer before a cluster is bootstrapped"
 	case n.cfg.BootstrapExpect > 0:
 		text += fmt.Sprintf("; here so far: %d of the %d nodes that --bootstrap-expect waits for", here+1, n.cfg.BootstrapExpect)
 	case here > 0:
@@ -199,6 +228,9 @@ func remedyFor(all []greeting) string {
 func (n *Node) finalRefusal(err error, address string) error {
 	switch codeOf(err) {
 	case CodeDuplicate:
+		if n.cfg.Rejoin {
+			return nil
+		}
 		return &DuplicateID{ID: n.id, Dir: n.cfg.DataDir, Detail: howTaken(err)}
 	case CodeVersion, CodeOtherCluster, CodeKeys:
 		return fmt.Errorf("node %q, data directory %s: %s refused: %w", n.id, n.cfg.DataDir, address, err)
@@ -229,6 +261,7 @@ func (n *Node) adopt(a joinReply) error {
 	if err := n.wipe(); err != nil {
 		return fmt.Errorf("clear data directory %s: %w", n.cfg.DataDir, err)
 	}
+	n.mayRejoin.Store(false)
 	n.book.told(a.Addresses)
 	n.setProblem("join", "")
 	n.setProblem("idle", "")
@@ -246,7 +279,7 @@ func (h *half) enrol(ctx context.Context) {
 	n := h.n
 	wait := lookSoon
 	for id := n.Identity(); id.State == logstore.Joining && id.PromisedTo != founding; id = n.Identity() {
-		err := n.requestEntry(ctx, incarnationOf(id))
+		_, err := n.requestEntry(ctx, incarnationOf(id))
 		if ctx.Err() != nil {
 			return
 		}
@@ -274,29 +307,37 @@ func (h *half) enrol(ctx context.Context) {
 }
 
 // requestEntry asks the nodes that answer a hello, in turn, until one has it done.
-func (n *Node) requestEntry(ctx context.Context, incarnation uint64) error {
-	err := error(fmt.Errorf("no member's address is known"))
+func (n *Node) requestEntry(ctx context.Context, incarnation uint64) (reply joinReply, err error) {
+	err = errors.New("no member's address is known")
 	for _, g := range n.greetUntil(ctx, n.places(), func(info nodeInfo) bool { return admitsNodes(info) && info.Cluster == n.clusterID() }) {
 		if g.err != nil {
 			err = g.err
 			continue
 		}
-		var reply joinReply
 		if reply, err = n.requestJoin(ctx, g.address, incarnation, n.clusterID()); err == nil {
 			n.book.told(reply.Addresses)
-			return nil
+			break
 		}
 		if codeOf(err) == CodeDuplicate {
-			return err
+			break
 		}
 	}
-	return err
+	return reply, err
 }
 
-// idle waits, without Raft, for an order to join.
+// idle waits, without Raft, for an order to join or the next attempt to rejoin.
 func (n *Node) idle(ctx context.Context) error {
 	n.setProblem("idle", n.errOutOfService().Error())
+	var retry <-chan time.Time
+	if n.mayRejoin.Load() {
+		if done, err := n.tryRejoin(ctx); done {
+			return err
+		}
+		retry = time.After(lookLater)
+	}
 	select {
+	case <-retry:
+		return nil
 	case j := <-n.joins:
 		err := n.adopt(j.accepted)
 		j.done <- err

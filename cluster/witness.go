@@ -173,7 +173,7 @@ func (n *Node) vouchers() (ids []string, need int) {
 }
 
 func (n *Node) askVouchers(ctx context.Context, ids []string, need int) {
-	if len(ids) == 0 && !n.standsAlone() {
+	if len(ids) == 0 && !n.standsAlone() || n.predatesJoin() {
 		return // knows nobody yet; its first entries tell
 	}
 	answered := len(n.askAround(ctx, ids))

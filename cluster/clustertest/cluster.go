@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -26,6 +27,8 @@ type Node struct {
 	*cluster.Node
 	// Name is the node's id, Address where it is or was last.
 	Name, Address string
+	// Advertise, if set, is told to others in place of Address; see SetName.
+	Advertise string
 	// Config is what it was last started with.
 	Config cluster.Config
 
@@ -128,6 +131,7 @@ func (n *Node) Start() {
 func (n *Node) TryStart() error {
 	n.host = n.c.Network.Host(n.Name, n.Address)
 	n.Config.Network = n.host.Network()
+	n.Config.Network.Address = cmp.Or(n.Advertise, n.Address)
 	n.Config.Network.Raft = holdingLayer{n.Config.Network.Raft, &n.held}
 	node, err := cluster.Open(n.Config)
 	if err != nil {

@@ -140,6 +140,9 @@ var errUnreachable = errors.New("host unreachable")
 func (n *Network) reach(layer Layer, from, address string) (*Host, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if resolved := n.names[address]; len(resolved) > 0 {
+		address = resolved[0]
+	}
 	host := n.hosts[address]
 	lost := n.loses[layer]
 	if host == nil || n.cuts[cut{layer, from, host.name}] || lost != nil && lost() {
@@ -380,7 +383,10 @@ type gossipLayer struct{ h *Host }
 
 var _ memberlist.NodeAwareTransport = gossipLayer{}
 
-func (l gossipLayer) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+func (l gossipLayer) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
+	if ip != "" {
+		return net.ParseIP(ip).To4(), port, nil
+	}
 	return l.h.ip, l.h.port, nil
 }
 func (l gossipLayer) PacketCh() <-chan *memberlist.Packet { return l.h.packets }
