@@ -120,8 +120,10 @@ func (g *gate) refuses(command any) error {
 	}
 	bytes := 0
 	switch c := command.(type) {
-	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
+	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
 		return g.mayVote()
+	case *raft.TimeoutNowRequest:
+		return g.mayStand()
 	case *raft.AppendEntriesRequest:
 		if len(c.Entries) == 0 {
 			return nil
@@ -277,6 +279,9 @@ func (g *gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *ra
 func (g *gate) mayStand() error {
 	if g.silent.Load() {
 		return errSilent
+	}
+	if g.state != nil && g.state.Halted() != nil { // as the leader it would replicate the entry, which may be corrupt
+		return errors.New("this node stopped applying entries and cannot lead")
 	}
 	return g.mayVote()
 }

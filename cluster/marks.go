@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -127,11 +128,11 @@ func (h *half) compareAll(infos map[string]nodeInfo) (stop bool) {
 	n := h.n
 	others := map[string][]mark{}
 	for id, info := range infos {
-		if id != n.id {
+		if id != n.id && !info.Halted { // older releases note digests beyond a halt
 			others[id] = info.Marks
 		}
 	}
-	d := differs(n.marks.list(), others, n.View().Voters(), n.LeaderID())
+	d := differs(n.marks.list(), others, n.id, h.voters())
 	if d == nil {
 		n.setProblem("digest", "")
 		return false
@@ -146,45 +147,49 @@ func (h *half) compareAll(infos map[string]nodeInfo) (stop bool) {
 
 // difference says that a node's state is not that of others.
 type difference struct {
-	index   uint64
-	ours    string
-	theirs  string
-	nodes   []string
-	wrong   bool // it is ours that is wrong
-	forSure bool // since a majority says so
+	index  uint64
+	ours   string
+	theirs string
+	nodes  []string
+	wrong  bool // a majority of the voters has theirs
+	right  bool // a majority of the voters has ours
 }
 
 func (d *difference) Error() string {
 	text := fmt.Sprintf("the state at index %d differs: digest %s here, %s on %s", d.index, d.ours, d.theirs, strings.Join(d.nodes, ", "))
 	switch {
-	case !d.wrong:
+	case d.right:
 		return text + "; theirs is held to be wrong"
-	case d.forSure:
+	case d.wrong:
 		return text + ", which are the majority; this node stopped taking part and goes on delivering by what it has. Remove it, and start it with an empty directory and --join"
 	}
-	return text + ", where the leader is; this node stopped taking part and goes on delivering by what it has. Remove it, and start it with an empty directory and --join"
+	return text + "; no majority of the voters confirms either, so no node stops. Compare their data, and replace the node that is wrong"
 }
 
-// differs compares our marks with those of the others. Where a majority of
-// the voters agrees, it is right, else the leader.
-func differs(own []mark, others map[string][]mark, voters int, leader string) *difference {
+// differs compares our marks with those of the others. Only a majority of the
+// voters decides: a leader may be wrong, and may have passed its fault on to
+// non-voters. Without a decision against us it returns the newest difference.
+func differs(own []mark, others map[string][]mark, self string, voters []string) (newest *difference) {
+	majority := func(ids []string) bool {
+		missing := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return slices.Contains(ids, id) })
+		return 2*len(missing) < len(voters)
+	}
 	for _, m := range slices.Backward(own) {
-		by := map[string][]string{}
+		by := map[string][]string{m.Digest: {self}}
 		for _, id := range slices.Sorted(maps.Keys(others)) {
 			if i := slices.IndexFunc(others[id], func(o mark) bool { return o.Index == m.Index }); i >= 0 {
 				by[others[id][i].Digest] = append(by[others[id][i].Digest], id)
 			}
 		}
-		agree := by[m.Digest]
+		right := majority(by[m.Digest])
 		delete(by, m.Digest)
-		for digest, ids := range by {
-			d := &difference{index: m.Index, ours: m.Digest, theirs: digest, nodes: ids}
-			d.forSure = 2*len(ids) > voters
-			d.wrong = d.forSure || slices.Contains(ids, leader) && 2*(1+len(agree)) <= voters
-			if d.wrong || len(by) == 1 {
+		for _, digest := range slices.Sorted(maps.Keys(by)) {
+			d := &difference{index: m.Index, ours: m.Digest, theirs: digest, nodes: by[digest], wrong: majority(by[digest]), right: right}
+			if d.wrong {
 				return d
 			}
+			newest = cmp.Or(newest, d)
 		}
 	}
-	return nil
+	return newest
 }

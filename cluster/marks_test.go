@@ -70,8 +70,7 @@ func TestStateDiffersUnderLoad(t *testing.T) {
 	})
 }
 
-// TestTwoStatesDiffer: where nobody has a majority the leader is taken to be
-// right.
+// TestTwoStatesDiffer: where nobody has a majority both say so, and neither stops.
 func TestTwoStatesDiffer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
@@ -80,9 +79,10 @@ func TestTwoStatesDiffer(t *testing.T) {
 		if err := f.Corrupt(create("only here")); err != nil {
 			t.Fatal(err)
 		}
-		waitProblem(c, f, "where the leader is")
+		waitProblem(c, f, "no majority of the voters")
 		waitProblem(c, c.Nodes[0], "the state at index")
 		waitProblem(c, c.Nodes[1], "the state at index")
+		mustPropose(t, f, create("b"))
 	})
 }
 
@@ -140,5 +140,25 @@ func TestNodeThatCantCatchUpIsNamed(t *testing.T) {
 			}
 			return nil
 		})
+	})
+}
+
+func TestNonVoterDecidesNoComparison(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		wrong := []*clustertest.Node{c.Leader(), c.Add(withoutVote)}
+		healthy := without(c.Nodes[:3], wrong[0])
+		c.WaitReady()
+		waitBarrier(c, mustPropose(t, wrong[0], create("a")).Index)
+		healthy[1].Stop()
+		for _, n := range wrong {
+			if err := n.Corrupt(create("only here")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		waitProblem(c, healthy[0], "no majority of the voters")
+		healthy[1].Start()
+		waitProblem(c, wrong[0], "which are the majority")
+		mustPropose(t, healthy[0], create("b"))
 	})
 }

@@ -52,7 +52,9 @@ func (r *replica) ApplyBatch(logs []*raft.Log) []any {
 	answers := make([]any, old, len(logs))
 	for rest := logs[old:]; len(rest) > 0; {
 		n := untilMark(rest)
-		r.marks.pass(r.View(), rest[0].Index)
+		if r.Halted() == nil { // a halted state does not reach that index
+			r.marks.pass(r.View(), rest[0].Index)
+		}
 		answers = append(answers, r.State.ApplyBatch(rest[:n])...)
 		rest = rest[n:]
 	}

@@ -28,3 +28,11 @@ func TestOvertakenSnapshotIsNotReportedToRaft(t *testing.T) {
 		t.Errorf("got %v, want %v", err, errOvertaken)
 	}
 }
+
+func TestHaltedStateNotesNoLaterDigest(t *testing.T) {
+	r := newReplica(fsm.New(fsm.Config{}), new(marks), 0)
+	r.ApplyBatch([]*raft.Log{entry(t, 1, fsm.Barrier{}), {Index: 2, Data: []byte("corrupt")}, entry(t, markEvery+1, fsm.Barrier{})})
+	if got := r.marks.list(); len(got) != 1 || got[0].Index != 1 {
+		t.Errorf("got %v, want the digest at index 1 alone", got)
+	}
+}

@@ -103,9 +103,8 @@ func TestSkip(t *testing.T) {
 	})
 }
 
-// TestSkipForgottenOnOneNode: that one stays stopped and says why, also when
-// it was to lead. R11: it can't do what a leader begins with, so it gives
-// leadership back, and changes go on.
+// TestSkipForgottenOnOneNode: that one stays stopped and says why. It is not
+// made the leader, and changes go on.
 func TestSkipForgottenOnOneNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, index := poisoned(t)
@@ -126,11 +125,7 @@ func TestSkipForgottenOnOneNode(t *testing.T) {
 			return err
 		})
 		waitProblem(c, forgotten, fmt.Sprintf("floe recover --skip %d", index))
-		if leader := c.Leader(); leader != forgotten {
-			if err := leader.Transfer(t.Context(), forgotten.Name, "test"); err != nil {
-				t.Fatal(err)
-			}
-		}
+		wantCode(t, "a transfer to it", c.Leader().Transfer(t.Context(), forgotten.Name, "test"), cluster.CodeLagging)
 		c.Wait("changes, though it was to lead", func() error {
 			_, err := c.Nodes[1].Propose(t.Context(), create("later"), "test")
 			return err
@@ -175,5 +170,26 @@ func TestSkipIsRefused(t *testing.T) {
 		n.Start()
 		c.WaitReady()
 		waitTopics(c, 20)
+	})
+}
+
+func TestHaltedNodeVotesButNeverLeads(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		leader := c.Leader()
+		followers := without(c.Nodes, leader)
+		halted, healthy := followers[0], followers[1]
+		waitBarrier(c, mustPropose(t, leader, create("a")).Index)
+		halted.Halt()
+		term := halted.Term()
+		c.Network.Cut(healthy.Name, halted.Name) // only the halted node could win
+		c.Network.Isolate(leader.Name, c.Names()...)
+		leader.Kill()
+		time.Sleep(10 * time.Second)
+		if got := halted.Term(); got != term {
+			t.Errorf("it campaigned: term %d, was %d", got, term)
+		}
+		c.Network.HealAll()
+		mustPropose(t, c.Leader(), create("b"))
 	})
 }

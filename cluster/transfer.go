@@ -141,7 +141,7 @@ func (h *half) transferTo(ctx context.Context, id string) (err error) {
 }
 
 // awaitCaughtUp waits until a node has all that is applied here by now, as long
-// as Raft's tries would take. One that stopped applying takes entries all the same.
+// as Raft's tries would take.
 func (h *half) awaitCaughtUp(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTries*h.n.cfg.Timing.Election)
 	defer cancel()
@@ -151,7 +151,10 @@ func (h *half) awaitCaughtUp(ctx context.Context, id string) error {
 		if ok {
 			applied = info.Applied
 		}
-		if applied >= index || info.Halted && !info.Full {
+		if info.Halted {
+			return refused(CodeLagging, "node %s stopped applying entries and cannot lead", id)
+		}
+		if applied >= index {
 			break
 		}
 		if !pause(ctx, 10*time.Millisecond) {
