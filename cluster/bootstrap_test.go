@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/cluster"
 	"floe/cluster/clustertest"
 )
@@ -74,5 +76,56 @@ func TestBootstrapWaitsForItsVoters(t *testing.T) {
 			t.Fatal(err)
 		}
 		mustPropose(t, c.Nodes[2], create("with two voters"))
+	})
+}
+
+func logWarnings(log *logText) func(*cluster.Config) {
+	return func(cfg *cluster.Config) { cfg.Log = hclog.New(&hclog.LoggerOptions{Output: log, Level: hclog.Warn}) }
+}
+
+func TestHealthyBootstrapLogsNoWarning(t *testing.T) {
+	together := func(gap time.Duration) func(*testing.T, *logText) *clustertest.Cluster {
+		return func(t *testing.T, log *logText) *clustertest.Cluster {
+			c := planFounders(t)
+			for _, n := range c.Nodes {
+				logWarnings(log)(&n.Config)
+				n.Config.SnapshotThreshold = 0
+				n.Start()
+				time.Sleep(gap)
+			}
+			return c
+		}
+	}
+	for name, start := range map[string]func(*testing.T, *logText) *clustertest.Cluster{
+		"one":           func(t *testing.T, log *logText) *clustertest.Cluster { return clustertest.New(t, 1, logWarnings(log)) },
+		"three by join": func(t *testing.T, log *logText) *clustertest.Cluster { return clustertest.New(t, 3, logWarnings(log)) },
+		"three at once": together(0),
+		"three in turn": together(3 * time.Second),
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				log := &logText{}
+				c := start(t, log)
+				c.WaitReady()
+				time.Sleep(11 * time.Second)
+				if log.count("\n") > 0 {
+					c.Stop()
+					t.Fatal(log.all.String())
+				}
+				if len(c.Nodes) > 1 {
+					isolateLeader(c)
+					c.Wait("a warning", func() error { return log.holds("heartbeat timeout reached") })
+				}
+			})
+		})
+	}
+}
+
+func TestStalledBootstrapWarns(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, log := planFounders(t), &logText{}
+		logWarnings(log)(&c.Nodes[0].Config)
+		c.Nodes[0].Start()
+		c.Wait("a warning", func() error { return log.holds("no answer from " + c.Nodes[1].Address) })
 	})
 }

@@ -76,7 +76,7 @@ func (h *half) runGossip(ctx context.Context) {
 			err = h.gossipAt(ctx, addresses[0])
 		}
 		if err != nil && ctx.Err() == nil && time.Since(began) > meetTime {
-			n.setProblem("gossip", "gossip does not run: "+whySilent(err))
+			n.problems.set("gossip", "gossip does not run: "+whySilent(err))
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (h *half) gossipAt(ctx context.Context, address string) error {
 	}
 	g.list = list
 	h.gossip.Store(g)
-	n.setProblem("gossip", "")
+	n.problems.set("gossip", "")
 	g.run(ctx)
 	cancel()
 	g.joins.Wait()
@@ -132,12 +132,12 @@ func (g *gossip) config() *memberlist.Config {
 
 // run joins others until all members are seen, and passes on changes of our own.
 func (g *gossip) run(ctx context.Context) {
-	defer g.n.setProblem("gossip secrets", "")
+	defer g.n.problems.set("gossip secrets", "")
 	told := string(g.NodeMeta(memberlist.MetaMaxSize))
 	for ctx.Err() == nil && !g.moved() {
 		poked := g.n.poke.next()
 		problem := g.sealed.problem()
-		g.n.setProblem("gossip secrets", problem)
+		g.n.problems.set("gossip secrets", problem)
 		if now := string(g.NodeMeta(memberlist.MetaMaxSize)); now != told {
 			told = now
 			// Without a limit it would wait for ever where nobody is left to hear it.

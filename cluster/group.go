@@ -79,11 +79,11 @@ func (h *half) checkOutlived(ctx context.Context, infos []nodeInfo) {
 		}
 		reply, err := ask[belongsReply](ctx, n, info.Address, "cluster.outlived", outlivedRequest{id.ClusterID, n.id, incarnationOf(id)})
 		if err != nil || reply.Member { // it has no leader yet, or counts on this node
-			n.setProblem("recovered", fmt.Sprintf("the cluster was recovered, as the node at %s shows, and this node was not: stop it; if it is one of the --members there, run the same floe recover on %s", info.Address, n.cfg.DataDir))
+			n.problems.set("recovered", fmt.Sprintf("the cluster was recovered, as the node at %s shows, and this node was not: stop it; if it is one of the --members there, run the same floe recover on %s", info.Address, n.cfg.DataDir))
 			continue
 		}
 		n.log.Warn("the cluster was recovered without this node", "seen at", info.Address, "group", info.Cluster)
-		n.setProblem("recovered", "")
+		n.problems.set("recovered", "")
 		h.removed()
 		return
 	}

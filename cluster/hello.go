@@ -153,9 +153,9 @@ const (
 // lookAround says hello to everybody as long as there is no leader, and now
 // and then while there is one: so a node that came back elsewhere is found.
 func (h *half) lookAround(ctx context.Context) {
-	wait := lookSoon
+	wait, began := lookSoon, time.Now()
 	group := fellows{n: h.n}
-	defer h.n.setProblem("leader", "")
+	defer h.n.problems.set("leader", "")
 	for ctx.Err() == nil {
 		changed, stirred := h.n.leaders.changed.next(), h.n.stirred.next()
 		all := h.n.greet(ctx, h.n.places())
@@ -168,7 +168,7 @@ func (h *half) lookAround(ctx context.Context) {
 		leader, _, lost := h.n.leaders.get()
 		if leader != "" {
 			wait = lookSoon
-			h.n.setProblem("leader", "")
+			h.n.problems.set("leader", "")
 			calm := lookCalm
 			if again {
 				calm = lookLater
@@ -176,7 +176,7 @@ func (h *half) lookAround(ctx context.Context) {
 			waitCalm(ctx, calm, changed, stirred)
 			continue
 		}
-		if time.Since(lost) > 2*h.n.cfg.Timing.Election {
+		if time.Since(later(lost, began)) > 2*h.n.cfg.Timing.Election {
 			h.n.noteLeaderless(infos)
 			h.askBelonging(ctx)
 		}

@@ -24,7 +24,7 @@ const promoteLag = 64
 // lead does what only the leader does, while this node is the leader.
 func (h *half) lead(ctx context.Context) {
 	var l leadership
-	defer h.n.setProblem("promotion", "")
+	defer h.n.problems.set("promotion", "")
 	for ctx.Err() == nil {
 		changed, leader := h.n.state.Changed(), h.n.leaders.changed.next()
 		wait := h.n.cfg.Timing.Election
@@ -32,7 +32,7 @@ func (h *half) lead(ctx context.Context) {
 			l.duties(ctx, h)
 			wait = min(wait, quiet/4)
 		} else {
-			h.n.setProblem("promotion", "")
+			h.n.problems.set("promotion", "")
 		}
 		select {
 		case <-changed:
@@ -103,7 +103,7 @@ func (l *leadership) addBarrier(ctx context.Context, h *half) {
 // promote gives their vote to joiners that have caught up.
 func (h *half) promote(ctx context.Context, view *fsm.View) {
 	problem := ""
-	defer func() { h.n.setProblem("promotion", problem) }()
+	defer func() { h.n.problems.set("promotion", problem) }()
 	for _, s := range view.Servers {
 		if member, known := view.Member(s.ID); s.Voter || !known || member.NonVoter {
 			continue
@@ -267,7 +267,7 @@ func (h *half) becomeMember(index uint64) {
 		h.n.end(err)
 		return
 	}
-	h.n.setProblem("join", "")
+	h.n.problems.set("join", "")
 	h.n.log.Info("member of the cluster", "cluster", h.n.clusterID(), "index", index)
 	h.n.poke.fire()
 }

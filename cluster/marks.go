@@ -92,7 +92,7 @@ func (h *half) compare(ctx context.Context) {
 	n := h.n
 	var l laggards
 	done := uint64(0) // all had this
-	defer n.setProblem("behind", "")
+	defer n.problems.set("behind", "")
 	for pause(ctx, compareEvery) {
 		view := n.View()
 		if view.Index == done {
@@ -107,7 +107,7 @@ func (h *half) compare(ctx context.Context) {
 			applied[id] = info.Applied
 		}
 		behind, lag := l.see(time.Now(), applied)
-		n.setProblem("behind", describeBehind(behind))
+		n.problems.set("behind", describeBehind(behind))
 		if !lag && len(infos) == len(view.Servers) {
 			done = view.Index
 		}
@@ -134,10 +134,10 @@ func (h *half) compareAll(infos map[string]nodeInfo) (stop bool) {
 	}
 	d := differs(n.marks.list(), others, n.id, h.voters())
 	if d == nil {
-		n.setProblem("digest", "")
+		n.problems.set("digest", "")
 		return false
 	}
-	n.setProblem("digest", fmt.Sprintf("node %s, data directory %s: %s", n.id, n.cfg.DataDir, d))
+	n.problems.set("digest", fmt.Sprintf("node %s, data directory %s: %s", n.id, n.cfg.DataDir, d))
 	if d.wrong {
 		n.diverged.Store(d)
 		h.finish()

@@ -27,12 +27,13 @@ type Node struct {
 	nonce   string // tells this process from others that claim the id
 	started time.Time
 
-	lock    *logstore.DirLock
-	state   *fsm.State
-	book    *addressBook
-	streams *streams
-	methods methods
-	leaders *leaderWatch
+	lock     *logstore.DirLock
+	state    *fsm.State
+	book     *addressBook
+	streams  *streams
+	methods  methods
+	problems problems
+	leaders  *leaderWatch
 
 	half     atomic.Pointer[half] // nil while no raft half runs
 	entries  atomic.Uint64        // Config.SnapshotThreshold, or what was set since
@@ -69,7 +70,6 @@ type Node struct {
 	mu        sync.Mutex
 	disk      *disk
 	addresses map[string][]string
-	problems  map[string]string
 	promise   promise
 
 	joins chan *joinOrder
@@ -111,14 +111,15 @@ func open(cfg Config) (*Node, error) {
 func newNode(cfg Config, lock *logstore.DirLock) *Node {
 	n := &Node{
 		cfg: cfg, log: cfg.Log.Named("cluster"), raftLog: newRaftLog(cfg.Log.Named("raft")), nonce: randomHex(8), started: time.Now(), lock: lock,
-		leaders: newLeaderWatch(), poke: newBroadcast(), stirred: newBroadcast(), current: make(chan struct{}), problems: map[string]string{},
+		leaders: newLeaderWatch(), poke: newBroadcast(), stirred: newBroadcast(), current: make(chan struct{}),
 		joins: make(chan *joinOrder), fatal: make(chan error, 1), addresses: maps.Clone(cfg.Addresses),
 		space: newSpace(cfg),
 	}
+	n.problems = problems{log: n.log, all: map[string]problem{}}
 	n.identity.Store(&logstore.Identity{})
 	n.mayRejoin.Store(cfg.Rejoin)
 	n.entries.Store(cfg.SnapshotThreshold)
-	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), OnHalt: func(h *fsm.Halt) { n.setProblem("state", h.Error()) }})
+	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), OnHalt: func(h *fsm.Halt) { n.problems.set("state", h.Error()) }})
 	return n
 }
 
@@ -278,27 +279,10 @@ func (n *Node) end(err error) {
 	}
 }
 
-// setProblem notes what is wrong for Status; an empty text takes it back.
-func (n *Node) setProblem(key, text string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.problems[key] == text {
-		return
-	}
-	if text == "" {
-		delete(n.problems, key)
-		return
-	}
-	n.problems[key] = text
-	n.log.Warn("problem", "what", text)
-}
-
 func (n *Node) listProblems() []string {
-	impaired := n.impairment()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	out := make([]string, 0, len(n.problems))
-	for _, key := range slices.Sorted(maps.Keys(n.problems)) {
+	impaired, all := n.impairment(), n.problems.current()
+	out := make([]string, 0, len(all))
+	for _, key := range slices.Sorted(maps.Keys(all)) {
 		if key == "leader" && n.LeaderID() != "" { // found since the last look
 			continue
 		}
@@ -306,7 +290,7 @@ func (n *Node) listProblems() []string {
 			out = append(out, "no leader here: "+impaired.Reason)
 			continue
 		}
-		out = append(out, n.problems[key])
+		out = append(out, all[key].text)
 	}
 	return out
 }

@@ -35,7 +35,7 @@ func (n *Node) diskErr() error {
 func (n *Node) outOfService(ctx context.Context) error {
 	why := n.stopped()
 	if n.diskErr() != nil {
-		n.setProblem("disk", why.Error())
+		n.problems.set("disk", why.Error())
 		if n.cfg.ExitOnDiskError {
 			return why
 		}
@@ -74,6 +74,6 @@ func (n *Node) reopen() error {
 	if err := n.readIdentity(); err != nil {
 		return err
 	}
-	n.setProblem("disk", "")
+	n.problems.set("disk", "")
 	return nil
 }

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // sameLine is how long a line of Raft's keeps its like out of the log.
@@ -38,11 +40,11 @@ func newRaftLog(log hclog.Logger) *raftLog {
 
 // Warn logs a line unless it was there lately.
 func (l *raftLog) Warn(message string, args ...any) {
-	if message == "skipping application of old log" || closedHere(args) {
+	if routine(message, args) || closedHere(args) {
 		l.Logger.Debug(message, args...)
 		return
 	}
-	leftOut, again := l.again(message + peerOf(args))
+	leftOut, again := l.again(fmt.Sprint(message, argument(args, "peer", "server-id", "id")))
 	switch {
 	case again:
 		return
@@ -105,13 +107,28 @@ func closedHere(args []any) bool {
 	return false
 }
 
-// peerOf returns whom a line is about.
-func peerOf(args []any) string {
+// routine reports whether a warning describes a normal start or join.
+func routine(message string, args []any) bool {
+	switch message {
+	case "skipping application of old log", "no known peers, aborting election":
+		return true
+	case "heartbeat timeout reached, starting election": // no leader was lost
+		return argument(args, "last-leader-id") == raft.ServerID("")
+	case "failed to get previous log": // the log is still empty
+		return argument(args, "last-index") == uint64(0)
+	case "appendEntries rejected, sending older logs": // the same, seen by the leader
+		peer, _ := argument(args, "peer").(raft.Server)
+		return peer.Suffrage == raft.Nonvoter && argument(args, "next") == uint64(1)
+	}
+	return false
+}
+
+// argument returns the first value that a line has under one of the keys.
+func argument(args []any, keys ...any) any {
 	for i := 0; i+1 < len(args); i += 2 {
-		switch args[i] {
-		case "peer", "server-id", "id":
-			return fmt.Sprint(args[i+1])
+		if slices.Contains(keys, args[i]) {
+			return args[i+1]
 		}
 	}
-	return ""
+	return nil
 }

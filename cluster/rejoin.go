@@ -36,7 +36,7 @@ func (h *half) checkReplaceable(r removeRequest, live map[string]nodeInfo) error
 func (n *Node) tryRejoin(ctx context.Context) (done bool, err error) {
 	accepted, err := n.requestEntry(ctx, 0)
 	if err != nil {
-		n.setProblem("join", "cannot rejoin the cluster yet: "+err.Error())
+		n.problems.set("join", "cannot rejoin the cluster yet: "+err.Error())
 		return false, nil
 	}
 	return true, n.adopt(accepted)

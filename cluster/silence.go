@@ -132,7 +132,7 @@ func (f *fellows) note(all []greeting) (soon bool) {
 func (n *Node) noteLeaderless(infos []nodeInfo) {
 	for _, info := range infos {
 		if info.Cluster == n.clusterID() && info.Leader != "" && info.Leader != n.id && info.Term >= n.Term() {
-			n.setProblem("leader", fmt.Sprintf("no leader here: other nodes report that %s leads, but node %s cannot follow it", info.Leader, n.id))
+			n.problems.set("leader", fmt.Sprintf("no leader here: other nodes report that %s leads, but node %s cannot follow it", info.Leader, n.id))
 			return
 		}
 	}
@@ -150,5 +150,5 @@ func (n *Node) noteLeaderless(infos []nodeInfo) {
 			q.Reachable++
 		}
 	}
-	n.setProblem("leader", "no leader: "+strings.TrimPrefix(q.Error(), "no quorum: ")+"; changes are refused until one is elected, but events and messages still flow")
+	n.problems.set("leader", "no leader: "+strings.TrimPrefix(q.Error(), "no quorum: ")+"; until there is one nothing can be changed, while events and messages go on")
 }

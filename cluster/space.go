@@ -122,9 +122,9 @@ func (n *Node) watchSpace(ctx context.Context) {
 		full := n.space.full.Load()
 		if full {
 			why, _ := n.noRoom()
-			n.setProblem("space", why.Error())
+			n.problems.set("space", why.Error())
 		} else {
-			n.setProblem("space", "")
+			n.problems.set("space", "")
 		}
 		unfit := full || n.state.Halted() != nil
 		if h := n.half.Load(); unfit && h != nil && h.leads() && time.Since(tried) > time.Second {

@@ -25,10 +25,10 @@ func (h *half) watchDisk(ctx context.Context) {
 			if h.trans.silent.Swap(false) {
 				h.n.log.Info("the disk responds again", "dir", h.n.cfg.DataDir)
 			}
-			h.n.setProblem("stall", "")
+			h.n.problems.set("stall", "")
 			continue
 		}
-		h.n.setProblem("stall", fmt.Sprintf("a disk operation in %s hangs for more than %v", h.n.cfg.DataDir, limit))
+		h.n.problems.set("stall", fmt.Sprintf("a disk operation in %s hangs for more than %v", h.n.cfg.DataDir, limit))
 		if !h.trans.silent.Load() && h.mayFallSilent() {
 			h.trans.silent.Store(true)
 			h.n.leaders.set(h.leader())

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/cluster/logstore"
 )
 
@@ -101,6 +103,9 @@ func (n *Node) begin(ctx context.Context) error {
 	return nil
 }
 
+// startSpread is how long waiting for other nodes to start deserves no warning.
+const startSpread = 30 * time.Second
+
 func (n *Node) tryBegin(ctx context.Context, tries int) (done bool, err error) {
 	all := n.greetUntil(ctx, n.cfg.Join, admitsNodes)
 	for i, g := range all {
@@ -113,10 +118,13 @@ func (n *Node) tryBegin(ctx context.Context, tries int) (done bool, err error) {
 	if err := n.namesake(infos); err != nil {
 		return false, err
 	}
-	problem := n.describe(all, tries)
+	problem, level := n.describe(all, tries), hclog.Info
+	if time.Since(n.started) > startSpread || len(all) == 0 || slices.ContainsFunc(all, func(g greeting) bool { return answers(g.err) }) {
+		level = hclog.Warn
+	}
 	defer func() {
 		if !done && err == nil {
-			n.setProblem("join", problem)
+			n.problems.setAt(level, "join", problem)
 		}
 	}()
 	for _, info := range infos {
@@ -131,6 +139,9 @@ func (n *Node) tryBegin(ctx context.Context, tries int) (done bool, err error) {
 			return false, final
 		}
 		problem = fmt.Sprintf("can't join through %s yet: %v", info.Address, err)
+		if codeOf(err) != codeNoQuorum {
+			level = hclog.Warn
+		}
 	}
 	if n.cfg.Rejoin && len(infos) < len(all) {
 		return false, nil // a silent node may hold the cluster's data
@@ -242,7 +253,7 @@ func (n *Node) finalRefusal(err error, address string) error {
 // prepareLog, as often as it takes.
 func (n *Node) found() error {
 	cluster := newUUID()
-	n.setProblem("join", "")
+	n.problems.set("join", "")
 	n.log.Info("founding a cluster", "cluster", cluster)
 	return n.updateIdentity(func(id *logstore.Identity) {
 		id.ClusterID, id.State, id.Incarnation, id.PromisedTo = cluster, logstore.Joining, "1", founding
@@ -263,8 +274,8 @@ func (n *Node) adopt(a joinReply) error {
 	}
 	n.mayRejoin.Store(false)
 	n.book.told(a.Addresses)
-	n.setProblem("join", "")
-	n.setProblem("idle", "")
+	n.problems.set("join", "")
+	n.problems.set("idle", "")
 	n.log.Info("accepted by a cluster", "cluster", a.Cluster, "incarnation", a.Incarnation)
 	return n.updateIdentity(func(id *logstore.Identity) {
 		*id = logstore.Identity{
@@ -288,9 +299,9 @@ func (h *half) enrol(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			n.setProblem("join", "cannot join the cluster yet: "+err.Error())
+			n.problems.set("join", "can't enter the cluster yet: "+err.Error())
 		} else {
-			n.setProblem("join", "")
+			n.problems.set("join", "")
 		}
 		changed := n.poke.next()
 		if n.Identity().State != logstore.Joining {
@@ -327,7 +338,7 @@ func (n *Node) requestEntry(ctx context.Context, incarnation uint64) (reply join
 
 // idle waits, without Raft, for an order to join or the next attempt to rejoin.
 func (n *Node) idle(ctx context.Context) error {
-	n.setProblem("idle", n.errOutOfService().Error())
+	n.problems.set("idle", n.errOutOfService().Error())
 	var retry <-chan time.Time
 	if n.mayRejoin.Load() {
 		if done, err := n.tryRejoin(ctx); done {
