@@ -111,7 +111,7 @@ func TestAdvertisedNamesFollowDNS(t *testing.T) {
 			c.Network.SetName(n.Advertise)
 			n.Start()
 		}
-		waitProblem(c, c.Nodes[0], "gossip does not run: the name n1.")
+		waitProblem(c, c.Nodes[0], "gossip is not running: the name n1.")
 		publish := func() {
 			for _, n := range c.Nodes {
 				c.Network.SetName(n.Advertise, n.Address)

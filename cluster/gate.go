@@ -65,8 +65,8 @@ func (g *gate) open(inner *raft.NetworkTransport) *gate {
 var errSilent = errors.New("silent: a disk operation hangs")
 
 // noRoom begins what a follower says that has no room for entries. It travels
-// as text.
-const noRoom = "no disk space for entries: "
+// as text, which other releases match: do not reword it.
+const noRoom = "no room for entries: "
 
 // pass hands on what others ask, unless it is refused.
 func (g *gate) pass() {

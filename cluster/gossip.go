@@ -76,7 +76,7 @@ func (h *half) runGossip(ctx context.Context) {
 			err = h.gossipAt(ctx, addresses[0])
 		}
 		if err != nil && ctx.Err() == nil && time.Since(began) > meetTime {
-			n.problems.set("gossip", "gossip does not run: "+whySilent(err))
+			n.problems.set("gossip", "gossip is not running: "+whySilent(err))
 		}
 	}
 }

@@ -150,5 +150,5 @@ func (n *Node) noteLeaderless(infos []nodeInfo) {
 			q.Reachable++
 		}
 	}
-	n.problems.set("leader", "no leader: "+strings.TrimPrefix(q.Error(), "no quorum: ")+"; until there is one nothing can be changed, while events and messages go on")
+	n.problems.set("leader", "no leader: "+strings.TrimPrefix(q.Error(), "no quorum: ")+"; changes are refused until one is elected, but events and messages still flow")
 }

@@ -299,7 +299,7 @@ func (h *half) enrol(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			n.problems.set("join", "can't enter the cluster yet: "+err.Error())
+			n.problems.set("join", "cannot join the cluster yet: "+err.Error())
 		} else {
 			n.problems.set("join", "")
 		}
