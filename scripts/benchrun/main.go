@@ -16,7 +16,7 @@ import (
 const usage = `Usage: scripts/bench ice|rmr [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
                              [--floe FILE] [--list] [FLAGS OF ITS OWN]
   --short       few rows, one round, under 90 s: shows that the benchmark works
-  --rounds      runs of each row (3); with two sides they are paired, and the ratio is the median of theirs
+  --rounds      runs of each row (3); with two sides they alternate, and the ratio is that of the medians
   --seconds     how long a publisher or sender goes flat out in a run (1)
   --rows        only rows whose name matches: '1->1 oneway', '^start'
   --out         also writes bench-ice.json and bench-ice.md (bench-rmr...) there

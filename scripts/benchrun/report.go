@@ -119,7 +119,7 @@ func (r *report) finish() {
 	}
 }
 
-// save writes both files into dir; nothing where dir is empty.
+// save writes the tables, their JSON and the chart into dir; nothing where dir is empty.
 func (r *report) save(dir string) error {
 	if dir == "" {
 		return nil
@@ -131,7 +131,11 @@ func (r *report) save(dir string) error {
 	if err != nil {
 		return err
 	}
+	if r.suite == iceSuite {
+		err = os.WriteFile(filepath.Join(dir, "bench-ice.svg"), []byte(r.chart()), 0o666)
+	}
 	return errors.Join(
+		err,
 		os.WriteFile(filepath.Join(dir, "bench-"+r.suite+".json"), append(data, '\n'), 0o666),
 		os.WriteFile(filepath.Join(dir, "bench-"+r.suite+".md"), []byte(r.text.String()), 0o666),
 	)

@@ -116,3 +116,14 @@ func TestNothingIsSavedWithoutAFolder(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestChartIsToScale(t *testing.T) {
+	got := resultOf(flatOut, sample{delivered: 3000}, sample{delivered: 1000, loss: 50})
+	got.name = "1->8 oneway 256 B"
+	svg := (&report{results: []result{got}}).chart()
+	for _, want := range []string{"1-&gt;8 oneway<", `width="420"`, `width="140"`, ">1 000 (50.0 % lost)<"} {
+		if !strings.Contains(svg, want) {
+			t.Errorf("no %s in %s", want, svg)
+		}
+	}
+}

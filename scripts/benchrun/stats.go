@@ -33,13 +33,10 @@ func column(samples []sample, m metric) []float64 {
 	return out
 }
 
-// ratio is the median of a[i]/b[i] over the rounds that both sides finished; NaN where there is none.
+// ratio divides the two medians that a cell shows; NaN where that is not possible.
 func ratio(a, b []float64) float64 {
-	var out []float64
-	for i := range min(len(a), len(b)) {
-		if b[i] != 0 {
-			out = append(out, a[i]/b[i])
-		}
+	if median(b) == 0 {
+		return math.NaN()
 	}
-	return median(out)
+	return median(a) / median(b)
 }

@@ -38,17 +38,17 @@ func TestMedianLeavesItsArgumentInOrder(t *testing.T) {
 	}
 }
 
-func TestRatioIsTheMedianOfPairs(t *testing.T) {
+func TestRatioIsThatOfTheMedians(t *testing.T) {
 	tests := []struct {
 		name string
 		a, b []float64
 		want float64
 	}{
 		{"none", nil, nil, nan},
-		{"not the ratio of medians", []float64{1, 10, 100}, []float64{2, 10, 400}, 0.5},
-		{"a round that only one side finished", []float64{1, 2, 3}, []float64{2, 4}, 0.5},
+		{"not the median of ratios", []float64{1, 10, 100}, []float64{2, 10, 400}, 1},
+		{"a round that only one side finished", []float64{1, 2, 3}, []float64{2, 6}, 0.5},
 		{"a figure that is missing", []float64{nan, 3}, []float64{1, 1}, 3},
-		{"nothing to divide by", []float64{1, 3}, []float64{0, 1}, 3},
+		{"one round of zero", []float64{1, 3}, []float64{0, 1}, 4},
 		{"nothing at all to divide by", []float64{1}, []float64{0}, nan},
 	}
 	for _, tt := range tests {
