@@ -19,46 +19,17 @@ type draft struct {
 
 // opVersion returns the cluster version an op needs.
 func opVersion(op Op) uint32 {
+	spec := op.Kind().spec()
+	need := spec.since
+	if spec.needs != nil {
+		need = max(need, spec.needs(op))
+	}
 	if b, ok := op.(Batch); ok {
-		need := uint32(1)
 		for _, part := range b.Ops {
 			need = max(need, opVersion(part))
 		}
-		return need
 	}
-	switch o := op.(type) {
-	case ChangeRoutes, StageRoutes, CommitRoutes:
-		return 2
-	case Link:
-		if o.Remote != nil && o.Remote.Messages != nil {
-			return distributionVersion
-		}
-	case DestroyTopic:
-		if o.Force {
-			return distributionVersion
-		}
-	case RegisterApp, ForgetApps, AckApps, SetServing, SetRelay, SetProbed, ChangeFacts:
-		return distributionVersion
-	case StageRestore, CommitRestore:
-		return restoreVersion
-	case SetToken, DropToken, SpendToken:
-		return tokenVersion
-	case Revert:
-		return HistoryVersion
-	}
-	return 1
-}
-
-// byNode tells the ops that nodes make by themselves, or that change no
-// content, from those somebody asked for.
-func byNode(op Op) bool {
-	switch op.(type) {
-	case Init, Barrier, SetMember, DropMember, Reap, RaiseVersion, RegisterApp, ForgetApps, AckApps, SetServing, SetProbed, SpendToken,
-		SetToken, DropToken, // who may do what is no content: a cluster with tokens alone is empty
-		StageRestore: // nothing is changed before the restore is committed
-		return true
-	}
-	return false
+	return need
 }
 
 // ofUsers tells whether an op changes what users have a cluster for. A node
@@ -67,7 +38,7 @@ func ofUsers(op Op) bool {
 	if b, ok := op.(Batch); ok && len(b.Ops) > 0 {
 		return slices.ContainsFunc(b.Ops, ofUsers)
 	}
-	return !byNode(op)
+	return op.Kind().spec().content
 }
 
 func (o Init) apply(d *draft) (Result, error) {
@@ -170,7 +141,7 @@ func (o Batch) apply(d *draft) (Result, error) {
 	var all Result
 	for i, op := range o.Ops {
 		part, err := Result{}, error(errNotInBatch)
-		if !isLoad(op) {
+		if !op.Kind().spec().alone {
 			part, err = op.apply(d)
 		}
 		if err != nil {
@@ -186,14 +157,6 @@ func (o Batch) apply(d *draft) (Result, error) {
 // A part of a load changes more than the draft, so it can't be taken back
 // with the others of a batch.
 var errNotInBatch = &Refusal{Kind: ErrNoLoad, Detail: "a batch can't hold a part of it"}
-
-func isLoad(op Op) bool {
-	switch op.(type) {
-	case StageRoutes, CommitRoutes, StageRestore, CommitRestore:
-		return true
-	}
-	return false
-}
 
 func (o SetMember) apply(d *draft) (Result, error) {
 	if old, known := d.Member(o.Member.ID); known && old.Incarnation > o.Member.Incarnation {

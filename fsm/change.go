@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 
 	"floe/routing"
@@ -134,18 +135,19 @@ func (c *Change) TopicNames() []string {
 	return slices.Compact(names)
 }
 
-// differs tells whether there is anything to remember.
-func (c *Change) differs() bool {
-	if !c.ByNode {
-		return true
+// Describe returns the name of the change's op, and a description of whatever
+// the lists of topics, links and routes do not show. The description may be empty.
+func (c *Change) Describe() (op, text string) {
+	spec := c.Kind.spec()
+	switch {
+	case c.Was != 0:
+		return KindRevert.spec().name, fmt.Sprintf("back to index %d", c.Was)
+	case spec.subject != nil:
+		return spec.name, fmt.Sprintf(spec.text, c.Name)
+	case (c.Kind == KindChangeRoutes || c.Kind == KindCommitRoutes) && c.Index != 0 && c.NRoutes+c.NMEIDs == 0:
+		return spec.name, "an empty table"
 	}
-	switch c.Kind {
-	case 0, KindReap:
-		return c.OfContent() || len(c.Servers) > 0
-	case KindInit, KindSetMember, KindDropMember, KindRaiseVersion:
-		return true
-	}
-	return false
+	return spec.name, spec.text
 }
 
 // size is about how many bytes the change takes.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/golang/snappy"
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -173,54 +172,6 @@ func DecodeCommand(b []byte) (Command, error) {
 	return c, nil
 }
 
-// readers makes an op of each kind from its bytes.
-var readers = map[Kind]func(*codec.Decoder) (Op, error){
-	KindInit:          read[Init],
-	KindBarrier:       read[Barrier],
-	KindCreateTopic:   read[CreateTopic],
-	KindDestroyTopic:  read[DestroyTopic],
-	KindLink:          read[Link],
-	KindUnlink:        read[Unlink],
-	KindSubscribe:     read[Subscribe],
-	KindUnsubscribe:   read[Unsubscribe],
-	KindReap:          read[Reap],
-	KindSetMember:     read[SetMember],
-	KindDropMember:    read[DropMember],
-	KindSetCluster:    read[SetCluster],
-	KindDropCluster:   read[DropCluster],
-	KindRaiseVersion:  read[RaiseVersion],
-	KindChangeRoutes:  read[ChangeRoutes],
-	KindStageRoutes:   read[StageRoutes],
-	KindCommitRoutes:  read[CommitRoutes],
-	KindRegisterApp:   read[RegisterApp],
-	KindForgetApps:    read[ForgetApps],
-	KindAckApps:       read[AckApps],
-	KindSetServing:    read[SetServing],
-	KindSetRelay:      read[SetRelay],
-	KindSetProbed:     read[SetProbed],
-	KindChangeFacts:   read[ChangeFacts],
-	KindStageRestore:  read[StageRestore],
-	KindCommitRestore: read[CommitRestore],
-	KindSetToken:      read[SetToken],
-	KindDropToken:     read[DropToken],
-	KindSpendToken:    read[SpendToken],
-	KindRevert:        read[Revert],
-}
-
-// Asked returns the kinds of op that somebody asks for, in their order; all
-// others nodes make by themselves.
-func Asked() []Kind {
-	asked := []Kind{KindBatch}
-	for kind, reader := range readers {
-		op, err := reader(codec.NewDecoderBytes([]byte{0x80}, handle)) // an empty map
-		if err != nil || !madeByNode(op) {
-			asked = append(asked, kind)
-		}
-	}
-	slices.Sort(asked)
-	return asked
-}
-
 func read[T Op](dec *codec.Decoder) (Op, error) {
 	var op T
 	err := dec.Decode(&op)
@@ -235,7 +186,7 @@ func decodeOp(dec *codec.Decoder, batch bool) (Op, error) {
 	if kind == KindBatch && batch {
 		return decodeBatch(dec)
 	}
-	reader := readers[kind]
+	reader := kind.spec().decode
 	if reader == nil {
 		return nil, fmt.Errorf("kind %d is unknown", kind)
 	}

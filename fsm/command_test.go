@@ -125,7 +125,7 @@ func TestGoldenCommands(t *testing.T) {
 			t.Errorf("%s: decoded (-got +want):\n%s", name, diff)
 		}
 	}
-	for k := fsm.KindInit; k <= fsm.KindRevert; k++ {
+	for k := fsm.KindInit; k <= fsm.LastKind; k++ {
 		if !seen[k] {
 			t.Errorf("kind %d has no golden file", k)
 		}

@@ -1,6 +1,9 @@
 package fsm
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // MaxWithdrawn is how many endpoints may be withdrawn at a time.
 const MaxWithdrawn = 100_000
@@ -81,6 +84,14 @@ func (SetRelay) Kind() Kind { return KindSetRelay }
 
 // Kind returns the number the op travels under.
 func (SetProbed) Kind() Kind { return KindSetProbed }
+
+func (o SetRelay) subject() string {
+	word := map[bool]string{true: "on", false: "off"}[o.On]
+	if o.MType != nil {
+		return fmt.Sprintf("%s for type %d", word, *o.MType)
+	}
+	return word
+}
 
 func (o SetRelay) apply(d *draft) (Result, error) {
 	if next := d.Distribution.Relay.with(o.On, o.MType); !next.Equal(d.Distribution.Relay) {

@@ -22,7 +22,7 @@ func (e *effect) idle(op Op) bool {
 		return known && was.Equal(o.Member)
 	case ChangeRoutes, CommitRoutes, ChangeFacts:
 		return e.before.Routes.Version == e.after.Routes.Version
-	case Unsubscribe, Batch, Link:
+	case Unsubscribe, Batch, Link, Reap:
 		return !e.change.OfContent()
 	}
 	return false

@@ -9,44 +9,6 @@ const ProgramVersion = 4
 // request that v0.2.0 does not know is used only once View.Version reaches it.
 const Version4 = 4
 
-// Kind tells ops apart in a command. Numbers are never reused.
-type Kind uint16
-
-// The kinds of op, in the order they came.
-const (
-	KindInit Kind = iota + 1
-	KindBarrier
-	KindCreateTopic
-	KindDestroyTopic
-	KindLink
-	KindUnlink
-	KindSubscribe
-	KindUnsubscribe
-	KindReap
-	KindBatch
-	KindSetMember
-	KindDropMember
-	KindSetCluster
-	KindDropCluster
-	KindRaiseVersion
-	KindChangeRoutes
-	KindStageRoutes
-	KindCommitRoutes
-	KindRegisterApp
-	KindForgetApps
-	KindAckApps
-	KindSetServing
-	KindSetRelay
-	KindSetProbed
-	KindChangeFacts
-	KindStageRestore
-	KindCommitRestore
-	KindSetToken
-	KindDropToken
-	KindSpendToken
-	KindRevert
-)
-
 // Op is one change of the state, as the body of a [Command]. The op types of
 // this package are the only ones.
 type Op interface {

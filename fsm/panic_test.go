@@ -4,11 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 )
 
-const kindPanics Kind = 60_000
+const kindPanics = KindBarrier
 
 // panics changes the draft and panics then.
 type panics struct{}
@@ -21,8 +20,9 @@ func (panics) apply(d *draft) (Result, error) {
 
 // withPanics has commands of that kind read.
 func withPanics(t *testing.T) {
-	readers[kindPanics] = func(dec *codec.Decoder) (Op, error) { return read[panics](dec) }
-	t.Cleanup(func() { delete(readers, kindPanics) })
+	before := commands[kindPanics]
+	commands[kindPanics].decode = read[panics]
+	t.Cleanup(func() { commands[kindPanics] = before })
 }
 
 func logged(t *testing.T, index uint64, op Op) *raft.Log {

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	"floe/routing"
@@ -32,16 +31,30 @@ func (v View) recorded(before *View, c Command, index uint64, t touched) View {
 		v.History = History{floor: index - 1} // nothing is known of what was before
 	}
 	op := withoutToken(c.Op)
-	change := &Change{Index: index, Time: c.Time, From: c.From, Kind: op.Kind(), ByNode: madeByNode(op), Name: about(op)}
-	change.Was, change.Cut = revertedTo(op), op.Kind() == KindCommitRestore
+	if spec := op.Kind().spec(); spec.origin != OriginClient && !spec.history {
+		return v
+	}
+	change := ChangeOf(op)
+	change.Index, change.Time, change.From = index, c.Time, c.From
 	e := effect{change: change, before: before, after: &v, room: maxChange}
 	e.graph(op)
 	e.routes(before.Routes.Loaded, v.Routes.Loaded, t.loaded, false)
 	e.routes(before.Routes.derived(), v.Routes.derived(), t.derived, true)
-	if change.differs() && !e.idle(op) {
+	if !e.idle(op) {
 		v.History = v.History.with(change)
 	}
 	return v
+}
+
+// ChangeOf returns the part of an op's history entry that does not depend on
+// the state: its kind and subject, but none of its effects.
+func ChangeOf(op Op) *Change {
+	spec := op.Kind().spec()
+	c := &Change{Kind: op.Kind(), ByNode: spec.origin != OriginClient, Was: revertedTo(op), Cut: op.Kind() == KindCommitRestore}
+	if spec.subject != nil {
+		c.Name = spec.subject(op)
+	}
+	return c
 }
 
 // withoutToken returns what a token was spent on in the same step; other ops are
@@ -60,7 +73,7 @@ func (v View) regrouped(now []Server, index uint64) View {
 	if v.Voters() >= v.ExpectedVoters {
 		v.ExpectedVoters = 0
 	}
-	if v.Version >= HistoryVersion && change.differs() {
+	if v.Version >= HistoryVersion && len(change.Servers) > 0 {
 		v.History = v.History.with(change)
 	}
 	return v
@@ -92,43 +105,4 @@ func ids(servers []Server) []string {
 		out = append(out, s.ID)
 	}
 	return out
-}
-
-// madeByNode tells what nodes do by themselves from what somebody asked for.
-// Other than byNode it is about who, and not about what.
-func madeByNode(op Op) bool {
-	switch op.Kind() {
-	case KindSetToken, KindDropToken:
-		return false
-	case KindStageRoutes:
-		return true // CommitRoutes is the change
-	}
-	return byNode(op)
-}
-
-// about names what an op of neither graph nor routes is about.
-func about(op Op) string {
-	switch o := op.(type) {
-	case SetMember:
-		return o.Member.ID
-	case DropMember:
-		return o.ID
-	case SetCluster:
-		return o.Cluster.Name
-	case DropCluster:
-		return o.Name
-	case SetToken:
-		return o.Token.Name
-	case DropToken:
-		return o.Name
-	case RaiseVersion:
-		return fmt.Sprint(o.Version)
-	case SetRelay:
-		word := map[bool]string{true: "on", false: "off"}[o.On]
-		if o.MType != nil {
-			return fmt.Sprintf("%s for type %d", word, *o.MType)
-		}
-		return word
-	}
-	return ""
 }

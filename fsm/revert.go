@@ -177,7 +177,7 @@ func (p *former) linkOps() (ops []Op, err error) {
 		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.target.Category, b.target.Category), cmp.Compare(a.target.Name, b.target.Name))
 	})
 	for _, key := range keys {
-		c, now := p.links[key], p.now(key)
+		c, now := p.links[key], p.view.Graph.FindLink(key.from, key.target)
 		switch {
 		case c.Was == nil && now != nil:
 			ops = append(ops, Unlink{From: key.from, Target: key.target})
@@ -189,20 +189,6 @@ func (p *former) linkOps() (ops []Op, err error) {
 		}
 	}
 	return append(ops, made...), nil
-}
-
-// now returns the link as it is, nil where there is none.
-func (p *former) now(key linkKey) *topics.Link {
-	t := p.view.Graph.Topic(key.from)
-	if t == nil {
-		return nil
-	}
-	for i := range t.Links {
-		if p.view.Graph.TargetIdentity(t.Links[i]) == key.target {
-			return &t.Links[i]
-		}
-	}
-	return nil
 }
 
 func (p *former) reachable(c LinkChange) error {

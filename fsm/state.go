@@ -188,7 +188,7 @@ func (d *draft) try(op Op) (next View, result Result, err error) {
 	if need := opVersion(op); need > max(v.Version, 1) {
 		return v, Result{Refused: &Refusal{Kind: ErrVersion, Detail: fmt.Sprintf("needs cluster version %d, the cluster is at %d; it rises by itself once all voters run a program that knows it", need, v.Version)}}, nil
 	}
-	if v.ClusterID == "" && !byNode(op) { // Init starts the graph anew
+	if v.ClusterID == "" && op.Kind().spec().content { // Init starts the graph anew
 		return v, Result{Refused: &Refusal{Kind: ErrUnnamed}}, nil
 	}
 	result, refused := op.apply(d)

@@ -114,6 +114,16 @@ func (g *Graph) unlinkAt(t *Topic, i int) *Graph {
 	return next
 }
 
+// FindLink returns a topic's link to that identity, or nil. Do not modify it.
+func (g *Graph) FindLink(from string, target Identity) *Link {
+	if t := g.Topic(from); t != nil {
+		if i := g.findLink(t, target); i >= 0 {
+			return &t.Links[i]
+		}
+	}
+	return nil
+}
+
 // findLink returns the place of the link to that identity, -1 if there is none.
 func (g *Graph) findLink(t *Topic, target Identity) int {
 	return slices.IndexFunc(t.Links, func(l Link) bool { return g.TargetIdentity(l) == target })

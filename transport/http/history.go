@@ -78,7 +78,7 @@ func count(r *http.Request, name string, usual int) (int, error) {
 // record is a change as it travels.
 func record(v *fsm.View, c *fsm.Change) api.Record {
 	out := api.Record{
-		Index: c.Index, From: c.From, ByNode: c.ByNode, Op: opWord(c), Topics: listed(c.TopicNames()), Graph: graphChanges(v, c), Cut: c.Cut,
+		Index: c.Index, From: c.From, ByNode: c.ByNode, Topics: listed(c.TopicNames()), Graph: graphChanges(v, c), Cut: c.Cut,
 		Removed: []string{}, Added: []string{},
 	}
 	if c.Time != 0 {
@@ -99,7 +99,8 @@ func record(v *fsm.View, c *fsm.Change) api.Record {
 	for _, s := range c.Servers {
 		out.Members = append(out.Members, api.MemberChange{ID: s.ID, Was: s.Was, Is: s.Is})
 	}
-	out.Text = changeText(c, out)
+	out.Op, _ = c.Describe()
+	out.Text = changeText(c, out.Graph)
 	return out
 }
 

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -9,105 +10,63 @@ import (
 	"floe/transport/http/script"
 )
 
-// opWords are what the ops are called; those of the graph as the commands are.
-var opWords = map[fsm.Kind]string{
-	0:                     "group",
-	fsm.KindInit:          "found",
-	fsm.KindCreateTopic:   "create",
-	fsm.KindDestroyTopic:  "destroy",
-	fsm.KindLink:          "link",
-	fsm.KindUnlink:        "unlink",
-	fsm.KindSubscribe:     "subscribe",
-	fsm.KindUnsubscribe:   "unsubscribe",
-	fsm.KindReap:          "reap",
-	fsm.KindBatch:         "apply",
-	fsm.KindSetMember:     "member",
-	fsm.KindDropMember:    "member_gone",
-	fsm.KindSetCluster:    "cluster",
-	fsm.KindDropCluster:   "cluster_gone",
-	fsm.KindRaiseVersion:  "version",
-	fsm.KindChangeRoutes:  "routes",
-	fsm.KindCommitRoutes:  "routes",
-	fsm.KindSetRelay:      "relay",
-	fsm.KindChangeFacts:   "facts",
-	fsm.KindCommitRestore: "restore",
-	fsm.KindSetToken:      "token",
-	fsm.KindDropToken:     "token_gone",
+// Describe returns the text that v's history has for the op applied at index. An
+// op without a history entry is described in the same words by what it requested.
+// Pass index 0 for an op that was refused or whose outcome is unknown.
+func Describe(v *fsm.View, op fsm.Op, index uint64) string {
+	c, note := fsm.ChangeOf(op), ""
+	if index != 0 && index <= v.Index && v.Version >= fsm.HistoryVersion && !c.ByNode {
+		changes, whole := v.History.After(index - 1)
+		if len(changes) > 0 && changes[0].Index == index {
+			return changeText(changes[0], graphChanges(v, changes[0]))
+		}
+		if whole {
+			note = " (no effect)"
+		}
+	}
+	if o, ok := op.(fsm.ChangeRoutes); ok {
+		addRequestedRoutes(c, o)
+	}
+	return changeText(c, requestedSteps(v, op)) + note
 }
 
-// opWord says in a word what was asked for.
-func opWord(c *fsm.Change) string {
-	if c.Was != 0 {
-		return "revert"
+// addRequestedRoutes lists the routes and MEIDs that an op names as if all had changed.
+func addRequestedRoutes(c *fsm.Change, o fsm.ChangeRoutes) {
+	for _, b := range o.Blocks {
+		for _, r := range b.Records {
+			c.NMEIDs += len(r.MEIDs)
+			for _, meid := range r.MEIDs[:min(len(r.MEIDs), api.ShownSteps-len(c.MEIDs))] {
+				c.MEIDs = append(c.MEIDs, fsm.MEIDChange{MEID: meid, Is: r.Owner})
+			}
+			if len(r.MEIDs) == 0 {
+				c.NRoutes++
+				c.Routes = append(c.Routes, fsm.RouteChange{MType: r.MType, SubID: r.SubID})
+			}
+		}
 	}
-	if word := opWords[c.Kind]; word != "" {
-		return word
-	}
-	return fmt.Sprintf("kind_%d", c.Kind) // of a newer program
 }
 
 // changeText says in one line what a change was.
-func changeText(c *fsm.Change, r api.Record) string {
+func changeText(c *fsm.Change, graph []api.Change) string {
 	var parts []string
-	for _, g := range r.Graph[:min(len(r.Graph), api.ShownSteps)] {
+	for _, g := range graph[:min(len(graph), api.ShownSteps)] {
 		parts = append(parts, stepText(g))
 	}
-	if more := len(r.Graph) - api.ShownSteps; more > 0 {
+	if more := len(graph) - api.ShownSteps; more > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", more))
 	}
-	for _, m := range r.Members {
+	for _, m := range c.Servers {
 		parts = append(parts, memberText(m))
 	}
 	if text := routesText(c); text != "" {
 		parts = append(parts, text)
 	}
+	op, lead := c.Describe()
 	text := strings.Join(parts, ", ")
-	if lead := leadText(c); lead != "" && text != "" {
+	if lead != "" && text != "" {
 		return lead + ": " + text
-	} else if lead != "" {
-		return lead
 	}
-	return text
-}
-
-// leadText says what the steps don't.
-func leadText(c *fsm.Change) string {
-	name := fmt.Sprintf("%q", c.Name)
-	switch c.Kind {
-	case fsm.KindInit:
-		return "the cluster is founded"
-	case fsm.KindReap:
-		return "found dead"
-	case fsm.KindSetMember:
-		return "node " + c.Name + " says where it is and what it runs"
-	case fsm.KindDropMember:
-		return "node " + c.Name + " is forgotten"
-	case fsm.KindSetCluster:
-		return "cluster " + name + " is known"
-	case fsm.KindDropCluster:
-		return "cluster " + name + " is forgotten"
-	case fsm.KindRaiseVersion:
-		return "the cluster version is " + c.Name
-	case fsm.KindSetRelay:
-		return "relay " + c.Name
-	case fsm.KindChangeFacts:
-		return "managers of the RIC"
-	case fsm.KindCommitRestore:
-		return "a backup was restored"
-	case fsm.KindSetToken:
-		return "token " + name + " is made"
-	case fsm.KindDropToken:
-		return "token " + name + " is gone"
-	case fsm.KindBatch:
-		if c.Was != 0 {
-			return fmt.Sprintf("back to index %d", c.Was)
-		}
-	case fsm.KindChangeRoutes, fsm.KindCommitRoutes:
-		if c.NRoutes+c.NMEIDs == 0 {
-			return "an empty table"
-		}
-	}
-	return ""
+	return cmp.Or(lead, text, "change "+op)
 }
 
 // stepText is a step as a person says it.
@@ -128,7 +87,7 @@ func stepText(g api.Change) string {
 	return g.Op + " " + from
 }
 
-func memberText(m api.MemberChange) string {
+func memberText(m fsm.ServerChange) string {
 	switch {
 	case m.Is == "":
 		return fmt.Sprintf("node %s is no member any more", m.ID)

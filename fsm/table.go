@@ -1,0 +1,171 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+)
+
+// Kind tells ops apart in a command. Numbers are never reused.
+type Kind uint16
+
+// The kinds of op, in the order they came.
+const (
+	KindInit Kind = iota + 1
+	KindBarrier
+	KindCreateTopic
+	KindDestroyTopic
+	KindLink
+	KindUnlink
+	KindSubscribe
+	KindUnsubscribe
+	KindReap
+	KindBatch
+	KindSetMember
+	KindDropMember
+	KindSetCluster
+	KindDropCluster
+	KindRaiseVersion
+	KindChangeRoutes
+	KindStageRoutes
+	KindCommitRoutes
+	KindRegisterApp
+	KindForgetApps
+	KindAckApps
+	KindSetServing
+	KindSetRelay
+	KindSetProbed
+	KindChangeFacts
+	KindStageRestore
+	KindCommitRestore
+	KindSetToken
+	KindDropToken
+	KindSpendToken
+	KindRevert
+)
+
+// commands has one row for each kind of op. Replicas must agree on since, origin,
+// content, history and subject, so these never change after a release.
+var commands = [...]spec{
+	0: {name: "group", origin: OriginNode, history: true}, // not an op: a change of the Raft configuration
+
+	KindInit:    {name: "found", decode: read[Init], since: 1, origin: OriginNode, history: true, text: "bootstrap the cluster"},
+	KindBarrier: {name: "barrier", decode: read[Barrier], since: 1, origin: OriginNode},
+	KindSetMember: {name: "member", decode: read[SetMember], since: 1, origin: OriginNode, history: true,
+		text: "update the addresses and version of node %s", subject: of(func(o SetMember) string { return o.Member.ID })},
+	KindDropMember: {name: "member_gone", decode: read[DropMember], since: 1, origin: OriginNode, history: true,
+		text: "node %s is forgotten", subject: of(func(o DropMember) string { return o.ID })},
+	KindRaiseVersion: {name: "version", decode: read[RaiseVersion], since: 1, origin: OriginNode, history: true,
+		text: "the cluster version is %s", subject: of(func(o RaiseVersion) string { return fmt.Sprint(o.Version) })},
+
+	KindCreateTopic: {name: "create", decode: read[CreateTopic], since: 1, origin: OriginClient, content: true},
+	KindDestroyTopic: {name: "destroy", decode: read[DestroyTopic], since: 1, origin: OriginClient, content: true,
+		needs: of(func(o DestroyTopic) uint32 { return versionIf(o.Force, distributionVersion) })},
+	KindLink: {name: "link", decode: read[Link], since: 1, origin: OriginClient, content: true,
+		needs: of(func(o Link) uint32 {
+			return versionIf(o.Remote != nil && o.Remote.Messages != nil, distributionVersion)
+		})},
+	KindUnlink:      {name: "unlink", decode: read[Unlink], since: 1, origin: OriginClient, content: true},
+	KindSubscribe:   {name: "subscribe", decode: read[Subscribe], since: 1, origin: OriginClient, content: true},
+	KindUnsubscribe: {name: "unsubscribe", decode: read[Unsubscribe], since: 1, origin: OriginClient, content: true},
+	KindReap:        {name: "reap", decode: read[Reap], since: 1, origin: OriginNode, history: true, text: "found dead"},
+	KindBatch:       {name: "apply", since: 1, origin: OriginClient, content: true}, // see decodeBatch
+	KindRevert:      {name: "revert", decode: read[Revert], since: HistoryVersion, origin: OriginClient, content: true},
+	KindSetCluster: {name: "cluster", decode: read[SetCluster], since: 1, origin: OriginClient, content: true,
+		text: "add cluster %q", subject: of(func(o SetCluster) string { return o.Cluster.Name })},
+	KindDropCluster: {name: "cluster_gone", decode: read[DropCluster], since: 1, origin: OriginClient, content: true,
+		text: "remove cluster %q", subject: of(func(o DropCluster) string { return o.Name })},
+
+	KindChangeRoutes: {name: "routes", decode: read[ChangeRoutes], since: 2, origin: OriginClient, content: true},
+	KindStageRoutes:  {name: "routes_part", decode: read[StageRoutes], since: 2, origin: OriginPart, content: true, alone: true},
+	KindCommitRoutes: {name: "routes", decode: read[CommitRoutes], since: 2, origin: OriginClient, content: true, alone: true},
+	KindChangeFacts: {name: "facts", decode: read[ChangeFacts], since: distributionVersion, origin: OriginClient, content: true,
+		text: "update derived routes"},
+	KindSetRelay: {name: "relay", decode: read[SetRelay], since: distributionVersion, origin: OriginClient, content: true,
+		text: "relay %s", subject: of(SetRelay.subject)},
+	KindRegisterApp: {name: "app", decode: read[RegisterApp], since: distributionVersion, origin: OriginApp,
+		text: "register app %s", subject: of(func(o RegisterApp) string { return fmt.Sprintf("%q at %s", o.Name, strings.Join(o.Control, ", ")) })},
+	KindForgetApps: {name: "apps_expired", decode: read[ForgetApps], since: distributionVersion, origin: OriginNode},
+	KindAckApps:    {name: "apps_acked", decode: read[AckApps], since: distributionVersion, origin: OriginNode},
+	KindSetServing: {name: "serving", decode: read[SetServing], since: distributionVersion, origin: OriginNode},
+	KindSetProbed:  {name: "probed", decode: read[SetProbed], since: distributionVersion, origin: OriginNode},
+
+	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: restoreVersion, origin: OriginPart, alone: true},
+	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: restoreVersion, origin: OriginClient, content: true, alone: true,
+		text: "restore a backup"},
+
+	KindSetToken: {name: "token", decode: read[SetToken], since: tokenVersion, origin: OriginClient,
+		text: "add token %q", subject: of(func(o SetToken) string { return o.Token.Name })},
+	KindDropToken: {name: "token_gone", decode: read[DropToken], since: tokenVersion, origin: OriginClient,
+		text: "remove token %q", subject: of(func(o DropToken) string { return o.Name })},
+	KindSpendToken: {name: "token_spent", decode: read[SpendToken], since: tokenVersion, origin: OriginNode},
+}
+
+// spec is a row of the command table.
+type spec struct {
+	name    string // the "op" of a history record
+	decode  func(*codec.Decoder) (Op, error)
+	since   uint32          // the minimum cluster version
+	needs   func(Op) uint32 // optional: a higher minimum, for fields that were added later
+	origin  Origin
+	content bool // it changes user data, so the cluster no longer counts as empty; tokens are not user data
+	history bool // the history records it although no client requested it
+	alone   bool // it cannot be part of a batch
+	// text describes the op in the history and the audit log, before the list of topics,
+	// links and routes that it changed. With a subject, it is a format for that one
+	// argument. Neither may contain a secret.
+	text    string
+	subject func(Op) string
+}
+
+// Origin says who causes an op.
+type Origin uint8
+
+// The origins.
+const (
+	OriginClient Origin = iota + 1 // a client requested the change
+	OriginPart                     // part of a client's large change, invisible until that is committed
+	OriginApp                      // an RMR application requested a route table
+	OriginNode                     // a node's own bookkeeping
+)
+
+// OriginOf returns the origin of an op. A batch is a client's if any part is.
+func OriginOf(op Op) Origin {
+	if b, ok := op.(Batch); ok && !slices.ContainsFunc(b.Ops, func(part Op) bool { return OriginOf(part) == OriginClient }) {
+		return OriginNode
+	}
+	return op.Kind().spec().origin
+}
+
+// Asked returns the kinds of op that somebody asks for, in their order; all
+// others nodes make by themselves.
+func Asked() (asked []Kind) {
+	for kind := range commands {
+		if commands[kind].origin == OriginClient {
+			asked = append(asked, Kind(kind))
+		}
+	}
+	return asked
+}
+
+// spec returns the kind's row. A kind from a newer binary has only a name.
+func (k Kind) spec() *spec {
+	if int(k) >= len(commands) {
+		return &spec{name: fmt.Sprintf("kind_%d", k)}
+	}
+	return &commands[k]
+}
+
+// of adapts a function of one op type to the table.
+func of[T Op, R any](f func(T) R) func(Op) R {
+	return func(op Op) R { return f(op.(T)) }
+}
+
+func versionIf(used bool, version uint32) uint32 {
+	if used {
+		return version
+	}
+	return 0
+}

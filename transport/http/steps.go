@@ -1,0 +1,55 @@
+package http
+
+import (
+	"floe/fsm"
+	"floe/topics"
+	"floe/transport/http/api"
+)
+
+// requestedSteps returns the changes of v's graph that ops request.
+func requestedSteps(v *fsm.View, ops ...fsm.Op) []api.Change {
+	steps := []api.Change{}
+	for _, op := range ops {
+		switch o := op.(type) {
+		case fsm.CreateTopic:
+			steps = append(steps, api.Change{Op: "create", From: o.Name})
+		case fsm.DestroyTopic:
+			steps = append(steps, api.Change{Op: "destroy", From: o.Name})
+		case fsm.Link:
+			steps = append(steps, linkStep(v, o))
+		case fsm.Unlink:
+			steps = append(steps, unlinkStep(v, o))
+		case fsm.Subscribe:
+			steps = append(steps, api.Change{Op: "subscribe", From: o.Topic, To: identityText(o.Subscription.Identity)})
+		case fsm.Unsubscribe:
+			steps = append(steps, api.Change{Op: "unsubscribe", From: o.Topic, To: identityText(o.Identity)})
+		case fsm.Batch:
+			steps = append(steps, requestedSteps(v, o.Ops...)...)
+		}
+	}
+	return steps
+}
+
+func linkStep(v *fsm.View, o fsm.Link) api.Change {
+	c := api.Change{Op: "link", From: o.From, To: targetName(v, o.To, o.Remote), Cost: o.Cost}
+	if !o.Replace {
+		return c
+	}
+	target := topics.Identity{Name: "topic." + o.To, Category: v.Graph.Instance()}
+	if o.Remote != nil {
+		target = o.Remote.Identity
+	}
+	if l := v.Graph.FindLink(o.From, target); l != nil {
+		c.Op, c.Was = "cost", l.Cost
+	}
+	return c
+}
+
+func unlinkStep(v *fsm.View, o fsm.Unlink) api.Change {
+	c := api.Change{Op: "unlink", From: o.From, To: topics.TopicName(o.Target)}
+	if l := v.Graph.FindLink(o.From, o.Target); l != nil {
+		c.To, _ = LinkName(v, *l)
+		c.Cost = l.Cost
+	}
+	return c
+}
