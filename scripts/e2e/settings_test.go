@@ -32,8 +32,8 @@ func TestSettingsOfOneOfThreeNodes(t *testing.T) {
 	n1.Must("settings", "log-level", "info")
 	n1.Must("create", "B")
 	n2.Must("create", "C")
-	n1.WaitLog("setting=log-level")  // it logs at level info
-	n2.WaitLog(`create topic \"C\"`) // audit lines come at every level
+	n1.WaitLog("setting=log-level") // it logs at level info
+	n2.WaitLog(`what="create C"`)   // audit lines come at every level
 	if log := n2.Log(); strings.Contains(log, "setting=queue-events") {
 		t.Errorf("%s, which logs at level warn, has a line of level info: %s", n2.ID, log)
 	}

@@ -49,28 +49,31 @@ func records(t *testing.T, n *floetest.Node) []record {
 	return out
 }
 
+// unescape removes the backslashes that the log adds to quoted values.
+func unescape(text string) string { return strings.ReplaceAll(text, `\`, "") }
+
 // callLine is what a node's log says of a call that is no change of the state.
 var callLine = regexp.MustCompile(`audit: call: from="(http [^"]*)" call="([^"]*)" what="(.*)" outcome=(.*)`)
 
 // auditedAs has what the line of each kind of change says, for all that somebody can ask for. What is done over Ice and over
 // HTTP is there for both.
 var auditedAs = map[fsm.Kind][]string{
-	fsm.KindCreateTopic:   {`http.*: create topic \\"A\\"$`, `ice.*: create topic \\"I\\"$`},
-	fsm.KindDestroyTopic:  {`http.*: destroy topic \\"E\\"$`, `ice.*: destroy topic \\"I\\"$`},
-	fsm.KindLink:          {`http.*: link \\"A\\" to \\"B\\" with cost 4$`, `ice.*: link \\"I\\" to \\"J\\" with cost 2$`},
-	fsm.KindUnlink:        {`http.*: unlink \\"A\\" from \\"B\\"$`, `ice.*: unlink \\"I\\" from \\"J\\"$`},
-	fsm.KindSubscribe:     {`ice.*: subscribe \\"nobody\\" to \\"A\\"$`},
-	fsm.KindUnsubscribe:   {`http.*: unsubscribe \\"nobody\\" from \\"A\\"$`},
-	fsm.KindBatch:         {`http.*: 3 changes of the graph$`},
-	fsm.KindRevert:        {`http.*: bring graph and routes back to index \d+$`},
+	fsm.KindCreateTopic:   {`http.*: create A$`, `ice.*: create I$`},
+	fsm.KindDestroyTopic:  {`http.*: destroy E$`, `ice.*: destroy I$`},
+	fsm.KindLink:          {`http.*: cost of A to B from 3 to 4$`, `ice.*: link I to J with cost 2$`},
+	fsm.KindUnlink:        {`http.*: unlink A from B, cost 4$`, `ice.*: unlink I from J, cost 2$`},
+	fsm.KindSubscribe:     {`ice.*: subscribe cat/nobody to A$`},
+	fsm.KindUnsubscribe:   {`http.*: unsubscribe cat/nobody from A$`},
+	fsm.KindBatch:         {`http.*: create D, create E, link D to E with cost 7$`},
+	fsm.KindRevert:        {`http.*: back to index \d+: destroy G$`},
 	fsm.KindSetCluster:    {`http.*: add cluster \\"east\\"$`},
 	fsm.KindDropCluster:   {`http.*: remove cluster \\"east\\"$`},
-	fsm.KindChangeRoutes:  {`http.*: change routes and MEIDs$`},
-	fsm.KindCommitRoutes:  {`http.*: change routes and MEIDs, in \d+ parts$`},
-	fsm.KindSetRelay:      {`http.*: change the relaying of messages$`},
-	fsm.KindChangeFacts:   {`nbi.*: change what managers said$`},
+	fsm.KindChangeRoutes:  {`http.*: 1 MEID changed: gnb deleted$`},
+	fsm.KindCommitRoutes:  {`http.*: \d{5} routes changed`},
+	fsm.KindSetRelay:      {`http.*: relay on for type 7$`},
+	fsm.KindChangeFacts:   {`nbi.*: update derived routes: .*gnb1 now at`},
 	fsm.KindCommitRestore: {`http.*: restore a backup$`},
-	fsm.KindSetToken:      {`http.*: make join token \\".*\\"$`},
+	fsm.KindSetToken:      {`http.*: add token \\".*\\"$`},
 	fsm.KindDropToken:     {`http.*: remove token \\".*\\"$`},
 }
 
@@ -175,8 +178,8 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.WaitSame()
 	// The last line of each is there a moment after the answer.
 	c.Nodes[0].WaitLog("outcome=refused")
-	c.Nodes[1].WaitLog(`destroy topic \"I\"`)
-	c.Nodes[2].WaitLog(`unsubscribe \"nobody\" from \"A\"`)
+	c.Nodes[1].WaitLog(`what="destroy I"`)
+	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
 	const changes = 29
 	done := map[uint64]record{}
@@ -189,7 +192,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 			switch {
 			case r.outcome == "done" && r.from != "" && r.what != "":
 				done[r.index] = r
-			case r.outcome == "refused" && strings.Contains(r.what, `create topic \"A\"`):
+			case r.outcome == "refused" && r.what == "create A":
 				refused++
 			default:
 				t.Errorf("%s: %+v", n.ID, r)
@@ -214,8 +217,8 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 				continue
 			}
 			told++
-			if got := done[r.Index]; got.from != r.From {
-				t.Errorf("%s: the history says %q of index %d, the audit line %+v", n.ID, r.From, r.Index, got)
+			if got := done[r.Index]; got.from != r.From || unescape(got.what) != unescape(r.Text) {
+				t.Errorf("%s: the history says %q, %q of index %d, the audit line %+v", n.ID, r.From, r.Text, r.Index, got)
 			}
 		}
 		if told != len(done) {
@@ -507,7 +510,7 @@ func TestRegistrationLeavesOneLine(t *testing.T) {
 	})
 	n.WaitLog("audit: change: from=\"rtg ") // it may be noted after it was served
 	n.Must("create", "A")
-	n.WaitLog(`create topic \"A\"`)
+	n.WaitLog(`what="create A"`)
 	var registered []string
 	for _, r := range records(t, n) {
 		switch {
