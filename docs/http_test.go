@@ -33,14 +33,6 @@ func first(pattern, text string) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-func TestCallsAreTheHandlers(t *testing.T) {
-	got := first("(?m)^\\| `((?:GET|POST|PUT|DELETE) /[^`]*)` \\|", read(t, "http.md"))
-	want := first(`"((?:GET|POST|PUT|DELETE) /[^"]*)"`, read(t, "../transport/http/handler.go"))
-	if diff := cmp.Diff(got, want); diff != "" || len(want) == 0 {
-		t.Errorf("calls in http.md (-) and in the handler (+):\n%s", diff)
-	}
-}
-
 func TestErrorsAreTheAPIs(t *testing.T) {
 	page := read(t, "http.md")
 	got := first("(?m)^\\| `([a-z_]+)` \\| \\d{3} \\|", page)
@@ -57,47 +49,6 @@ func TestErrorsAreTheAPIs(t *testing.T) {
 	}
 	if len(rows) != len(want) {
 		t.Errorf("%d of %d kinds have a whole row", len(rows), len(want))
-	}
-}
-
-// TestMetricsAreTheNodes looks at a node that has one of everything that has figures.
-func TestMetricsAreTheNodes(t *testing.T) {
-	n, far := startReady(t, "n1"), startReady(t, "west")
-	far.Must("create", "News")
-	n.Must("create", "A", "B")
-	n.Must("link", "A", "B")
-	n.Must("clusters", "add", "west", far.Peer())
-	n.Must("link", "A", "west/News")
-	subscribe(t, n, "A")
-	stallStream(t, n, "B")
-	n.Must("pub", "A", "hello")
-	message(t, n)
-	code, text := floetest.Get(n.HTTP(), "/metrics")
-	if code != 200 {
-		t.Fatalf("/metrics answers %d: %s", code, text)
-	}
-	page := read(t, "http.md")
-	got := first("(?m)^\\| `(floe_\\w+)` \\|", page)
-	want := first(`(?m)^# TYPE (floe_\w+) `, text)
-	if diff := cmp.Diff(got, want); diff != "" || len(want) == 0 {
-		t.Errorf("metrics in http.md (-) and of a node (+):\n%s", diff)
-	}
-	for _, m := range regexp.MustCompile("(?m)^\\| `(floe_\\w+)` \\| (\\w+) \\|").FindAllStringSubmatch(page, -1) {
-		if !strings.Contains(text, "# TYPE "+m[1]+" "+m[2]+"\n") {
-			t.Errorf("%s is no %s", m[1], m[2])
-		}
-	}
-	_, listeners, _ := strings.Cut(page, "\n`listener` is ")
-	listeners, _, _ = strings.Cut(listeners, "\n\n")
-	for _, name := range first(`listener="([^"]*)"`, text) {
-		if !strings.Contains(listeners, "`"+name+"`") {
-			t.Errorf("the page does not name the listener %s", name)
-		}
-	}
-	for _, name := range first("`?(floe_[a-z_]+)", read(t, "limits.md")+read(t, "icestorm.md")+read(t, "federation.md")) {
-		if !slices.Contains(want, name) {
-			t.Errorf("a page names %s, which a node does not have", name)
-		}
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,7 +15,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"floe/scripts/floetest"
 )
@@ -75,6 +75,9 @@ func newAsker(t *testing.T, n *floetest.Node) *asker {
 	code, text := floetest.Get(n.HTTP(), "/openapi.json")
 	if err := json.Unmarshal([]byte(text), &a.doc); err != nil || code != 200 {
 		t.Fatalf("/openapi.json: %d %v", code, err)
+	}
+	for _, schema := range dig(a.doc, "components", "schemas").(map[string]any) {
+		schema.(map[string]any)["additionalProperties"] = false // an undocumented field fails the test
 	}
 	for name, text := range map[string]string{
 		"routes.txt": "newrt|start\nmse|1000|-1|10.0.1.1:4560,10.0.1.2:4560\nmse|1001|-1|%meid\nnewrt|end|2\nmeid_map|start\nmme_ar|10.0.2.1:38000|g2\nmeid_map|end|1\n",
@@ -300,7 +303,7 @@ func dig(v any, path ...string) any {
 	return v
 }
 
-// valid holds JSON to a schema of the document, as far as it uses them.
+// valid holds JSON to a schema of the document.
 // Fields of which the schema knows nothing are wrong.
 func (a *asker) valid(schema any, body []byte, where string) {
 	a.t.Helper()
@@ -312,97 +315,21 @@ func (a *asker) valid(schema any, body []byte, where string) {
 		a.t.Errorf("%s: %v: %s", where, err, body)
 		return
 	}
-	if err := a.matches(schema, v, "answer"); err != nil {
+	if err := a.compile(schema).Validate(v); err != nil {
 		a.t.Errorf("%s: %v\n%s", where, err, body)
 	}
 }
 
-func (a *asker) matches(schema, v any, at string) error {
-	if ref, ok := dig(schema, "$ref").(string); ok {
-		schema = dig(a.doc, strings.Split(strings.TrimPrefix(ref, "#/"), "/")...)
+// compile prepares a schema that may refer to the document's components.
+func (a *asker) compile(schema any) *jsonschema.Schema {
+	a.t.Helper()
+	c := jsonschema.NewCompiler()
+	c.AssertFormat()
+	c.AssertContent()
+	if err := c.AddResource("schema.json", map[string]any{"allOf": []any{schema}, "components": a.doc["components"]}); err != nil {
+		a.t.Fatal(err)
 	}
-	if all, ok := dig(schema, "anyOf").([]any); ok {
-		var first error
-		for _, one := range all {
-			err := a.matches(one, v, at)
-			if err == nil {
-				return nil
-			}
-			first = fmt.Errorf("%w; %v", err, first)
-		}
-		return first
-	}
-	switch v := v.(type) {
-	case map[string]any:
-		return a.matchesObject(schema, v, at)
-	case []any:
-		for i, item := range v {
-			if err := a.matches(dig(schema, "items"), item, fmt.Sprintf("%s[%d]", at, i)); err != nil {
-				return err
-			}
-		}
-		return isKind(schema, at, "array")
-	case string:
-		if _, err := time.Parse(time.RFC3339Nano, v); dig(schema, "format") == "date-time" && err != nil {
-			return fmt.Errorf("%s: %v", at, err)
-		}
-		if _, err := base64.StdEncoding.DecodeString(v); dig(schema, "contentEncoding") == "base64" && err != nil {
-			return fmt.Errorf("%s: %v", at, err)
-		}
-		if all, ok := dig(schema, "enum").([]any); ok && !contains(all, v) {
-			return fmt.Errorf("%s: %q is none of %v", at, v, all)
-		}
-		return isKind(schema, at, "string")
-	case float64:
-		if least, ok := dig(schema, "minimum").(float64); ok && v < least {
-			return fmt.Errorf("%s: %v is below %v", at, v, least)
-		}
-		if v == float64(int64(v)) && dig(schema, "type") == "integer" {
-			return nil
-		}
-		return isKind(schema, at, "number")
-	case bool:
-		return isKind(schema, at, "boolean")
-	}
-	return isKind(schema, at, "null")
-}
-
-func (a *asker) matchesObject(schema any, v map[string]any, at string) error {
-	needed, _ := dig(schema, "required").([]any)
-	for _, name := range needed {
-		if _, there := v[name.(string)]; !there {
-			return fmt.Errorf("%s: %s is missing", at, name)
-		}
-	}
-	for name, value := range v {
-		of := dig(schema, "properties", name)
-		if of == nil {
-			of, _ = dig(schema, "additionalProperties").(map[string]any)
-		}
-		if fields, _ := of.(map[string]any); fields == nil && dig(schema, "properties") != nil {
-			return fmt.Errorf("%s.%s is not in the document", at, name)
-		}
-		if err := a.matches(of, value, at+"."+name); err != nil {
-			return err
-		}
-	}
-	return isKind(schema, at, "object")
-}
-
-func isKind(schema any, at, kind string) error {
-	if want := dig(schema, "type"); want != nil && want != kind {
-		return fmt.Errorf("%s is %s, not %v", at, kind, want)
-	}
-	return nil
-}
-
-func contains(all []any, v string) bool {
-	for _, one := range all {
-		if one == v {
-			return true
-		}
-	}
-	return false
+	return c.MustCompile("schema.json")
 }
 
 // others makes the calls that the page has no example of.
@@ -420,7 +347,7 @@ func (a *asker) others(n, west *floetest.Node) {
 	do("POST", "/v1/links", `{"from":"A","to":"west/News","cost":3}`)
 	do("POST", "/v1/links", `{"from":"A","to":"1000","messages":true,"cost":0}`)
 	do("DELETE", "/v1/links?from=A&to=1000&messages=true")
-	for _, path := range []string{"/healthz", "/readyz", "/metrics", "/openapi.json", "/v1/links?topic=A&stale=1", "/v1/subscribers?stale=1", "/v1/apps", "/v1/traffic?topic=A",
+	for _, path := range []string{"/healthz", "/readyz", "/readyz/traffic", "/metrics", "/openapi.json", "/v1/links?topic=A&stale=1", "/v1/subscribers?stale=1", "/v1/apps", "/v1/traffic?topic=A",
 		"/v1/top", "/v1/history?limit=10&all=true&topic=A", "/v1/trace/topic?topic=A&cost=1&context=k=v", "/v1/trace/message?mtype=1001&subid=-1&meid=g2&sender=h:1",
 		"/v1/trace/topic/next?topic=A&count=2&for=1ms&stale=1", "/v1/trace/message/next?mtype=1&subid=-1&meid=g2&sender=h:1&count=2&for=1ms",
 		"/v1/meids?meid=none", "/v1/meids?owner=10.0.2.1:38000", "/v1/routes/relay", "/v1/keys", "/v1/watch?from=1", "/v1/topics?name=nothing"} {

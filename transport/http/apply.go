@@ -19,23 +19,19 @@ import (
 const applyTries = 5
 
 // apply brings the graph to what a script says, whole or not at all.
-func (s *Server) apply(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.Apply
-	if err := decode(r, bulkLimit, &ask, "script"); err != nil {
-		return nil, err
-	}
+func (s *Server) apply(ctx context.Context, r *http.Request, ask api.Apply) (api.Applied, error) {
 	if len(ask.Script) > smallBytes {
 		v, err := s.config.Group.Read(ctx)
 		if err == nil {
 			err = checkScriptSize(ask.Script, v.Graph)
 		}
 		if err != nil {
-			return nil, err
+			return api.Applied{}, err
 		}
 	}
 	wanted, err := parseGraph(ask.Script)
 	if err != nil {
-		return nil, err
+		return api.Applied{}, err
 	}
 	for range applyTries {
 		applied, err := s.applyOnce(ctx, r, wanted, ask)
@@ -43,7 +39,7 @@ func (s *Server) apply(ctx context.Context, r *http.Request) (any, error) {
 			return applied, err
 		}
 	}
-	return nil, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
+	return api.Applied{}, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
 func (s *Server) applyOnce(ctx context.Context, r *http.Request, wanted *wantedGraph, ask api.Apply) (api.Applied, error) {

@@ -15,8 +15,8 @@ type Apps interface {
 }
 
 // listApps answers with what each app was sent and acknowledged.
-func (s *Server) listApps(ctx context.Context, r *http.Request) (any, error) {
-	v, err := s.view(ctx, r)
+func (s *Server) listApps(ctx context.Context, _ *http.Request) ([]api.App, error) {
+	v, err := s.view(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -39,11 +39,7 @@ func RecordedApp(a fsm.App) api.App {
 	return out
 }
 
-func (s *Server) showRelay(ctx context.Context, r *http.Request) (any, error) {
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) showRelay(v *fsm.View, _ query) (api.Relay, error) {
 	return relayOf(v), nil
 }
 
@@ -53,13 +49,9 @@ func relayOf(v *fsm.View) api.Relay {
 }
 
 // setRelay answers with what holds now.
-func (s *Server) setRelay(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.SetRelay
-	if err := decode(r, bodyLimit, &ask, "on"); err != nil {
-		return nil, err
-	}
+func (s *Server) setRelay(ctx context.Context, r *http.Request, ask api.SetRelay) (api.Relay, error) {
 	if _, err := s.propose(ctx, r, fsm.SetRelay{On: ask.On, MType: ask.MType}); err != nil {
-		return nil, err
+		return api.Relay{}, err
 	}
 	return relayOf(s.config.Group.View()), nil
 }

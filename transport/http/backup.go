@@ -24,36 +24,33 @@ const backupPart = 256 << 10
 
 // backup sends the content of the cluster as it stands at one index, and its
 // size before: a view never changes, so that it is the same bytes twice.
-func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
+func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
 	defer cancel()
 	ctx, err := s.withCopy(ctx, w, r)
 	if err != nil {
-		s.fail(w, r, err)
-		return
+		return err
 	}
-	v, err := s.view(ctx, r)
+	v, err := s.view(ctx)
 	if err != nil {
-		s.fail(w, r, err)
-		return
+		return err
 	}
 	if v.ClusterID == "" { // it would replace an older one that holds something
-		s.fail(w, r, refuse(api.NotReady, fmt.Sprintf("node %s is in no cluster, so it has nothing to back up", s.config.Nodes.ID())))
-		return
+		return refuse(api.NotReady, fmt.Sprintf("node %s is in no cluster, so it has nothing to back up", s.config.Nodes.ID()))
 	}
 	header := s.backupHeader(v)
 	size, err := backup.Size(ctx, header, v.WriteBackup)
 	if err != nil {
-		s.fail(w, r, fmt.Errorf("the size of the backup: %w", err))
-		return
+		return fmt.Errorf("the size of the backup: %w", err)
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience(r))) // httptest's recorder has none
-	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Type", bytesType)
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	if err := backup.Write(w, header, v.WriteBackup); err != nil {
 		s.log.Debug("backup transfer interrupted", "peer", r.RemoteAddr, "error", err)
 		panic(http.ErrAbortHandler) // so that the client knows
 	}
+	return nil
 }
 
 func (s *Server) backupHeader(v *fsm.View) backup.Header {
@@ -71,22 +68,22 @@ func (s *Server) backupHeader(v *fsm.View) backup.Header {
 
 // restore makes a backup the state of a cluster in which no user changed
 // anything yet.
-func (s *Server) restore(ctx context.Context, r *http.Request) (any, error) {
+func (s *Server) restore(ctx context.Context, r *http.Request) (api.Restored, error) {
 	if !s.restoring.TryLock() {
-		return nil, refuse(api.Changed, "this node is restoring another backup; nothing was changed")
+		return api.Restored{}, refuse(api.Changed, "this node is restoring another backup; nothing was changed")
 	}
 	defer s.restoring.Unlock()
 	header, content, err := readBackup(r)
 	if err != nil {
-		return nil, err
+		return api.Restored{}, err
 	}
 	v, err := s.restorable(ctx, header, content)
 	if err != nil {
-		return nil, err
+		return api.Restored{}, err
 	}
 	result, err := s.restoreParts(ctx, content, source(r))
 	if err != nil {
-		return nil, err
+		return api.Restored{}, err
 	}
 	now := s.config.Group.View()
 	s.log.Info("backup restored", "from", header.ClusterID, "index", result.Index)
@@ -162,12 +159,4 @@ func newRestore() uint64 {
 	var b [8]byte
 	rand.Read(b[:]) // never fails
 	return binary.BigEndian.Uint64(b[:])
-}
-
-// large gives a request's body as long to come as the client waits.
-func large(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(patience(r) + bodyTimeout)) // httptest's recorder has none
-		h.ServeHTTP(w, r)
-	})
 }

@@ -19,53 +19,48 @@ const heartbeat = 2 * time.Second
 // once the server ends.
 const streamGrace = time.Second
 
-func (s *Server) publish(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.Publish
-	if err := decode(r, s.eventLimit(), &ask, "topic"); err != nil {
-		return nil, err
-	}
+func (s *Server) publish(ctx context.Context, r *http.Request, ask api.Publish) (api.Done, error) {
 	if s.config.Events == nil {
-		return nil, refuse(api.NotBuilt, "this node carries no events")
+		return api.Done{}, refuse(api.NotBuilt, "this node carries no events")
 	}
 	if err := s.config.Events.Publish(ctx, ask); err != nil {
-		return nil, err
+		return api.Done{}, err
 	}
 	return api.Done{Message: "published"}, nil
 }
 
 // subscribe answers with a stream of lines, each an api.Event.
-func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) {
-	names := r.URL.Query()["topic"]
-	if len(names) == 0 {
-		s.fail(w, r, refuse(api.BadRequest, `the parameter "topic" is missing`))
-		return
-	}
+func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) error {
 	if s.config.Events == nil {
-		s.fail(w, r, refuse(api.NotBuilt, "this node carries no events"))
-		return
+		return refuse(api.NotBuilt, "this node carries no events")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
-	stream, err := s.config.Events.Subscribe(ctx, names)
+	stream, err := s.config.Events.Subscribe(ctx, r.URL.Query()["topic"])
 	cancel()
 	if err != nil {
-		s.fail(w, r, s.hinted(err))
-		return
+		return err
 	}
 	defer stream.Close()
-	w.Header().Set("Content-Type", "application/x-ndjson")
-	lines := &lineWriter{enc: json.NewEncoder(w), control: http.NewResponseController(w)}
-	s.copyLines(r, lines, stream)
+	s.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) { s.copyLines(ctx, r, lines, stream) })
+	return nil
 }
 
-// copyLines writes lines until the client, the stream or the server ends. At
-// the server's end what is queued is still written, by a reader that takes it.
-func (s *Server) copyLines(r *http.Request, lines *lineWriter, stream Stream) {
+// writeLines runs write with a context that ends when the client or the server does.
+func (s *Server) writeLines(w http.ResponseWriter, r *http.Request, contentType string, write func(context.Context, *lineWriter)) {
+	w.Header().Set("Content-Type", contentType)
+	lines := &lineWriter{enc: json.NewEncoder(w), control: http.NewResponseController(w)}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.streams, func() {
 		lines.hurry()
 		cancel()
 	})()
+	write(ctx, lines)
+}
+
+// copyLines writes lines until the client, the stream or the server ends. At
+// the server's end what is queued is still written, by a reader that takes it.
+func (s *Server) copyLines(ctx context.Context, r *http.Request, lines *lineWriter, stream Stream) {
 	if lines.write(api.Event{Subscribed: true}) != nil {
 		return
 	}

@@ -2,14 +2,12 @@ package http
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -28,128 +26,59 @@ const (
 	margin = 100 * time.Millisecond
 )
 
-// call answers one request with a value to be sent as JSON.
-type call func(ctx context.Context, r *http.Request) (any, error)
-
 // Handler returns the whole API as one handler.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	s.routes(mux)
+	for _, e := range s.endpoints() {
+		mux.Handle(e.pattern, s.serving(&e))
+		_, path, _ := strings.Cut(e.pattern, " ")
+		s.paths[path] = true
+	}
+	web.Handle(mux.Handle) // public: the page's own files hold nothing of the cluster
+	mux.HandleFunc("/", s.nowhere)
 	guard := http.NewCrossOriginProtection() // a web page elsewhere must not operate this node
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, refuse(api.Forbidden, "refused: the request comes from a web page of another origin"))
 	}))
-	calls := guard.Handler(s.guarded(mux))
+	calls := guard.Handler(mux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		httpguard.Served(r)
 		calls.ServeHTTP(w, r)
 	})
 }
 
-// routes is the list of all calls.
-func (s *Server) routes(mux *http.ServeMux) {
-	for pattern, c := range map[string]call{
-		"GET /v1/topics":         s.listTopics,
-		"POST /v1/topics":        s.createTopic,
-		"DELETE /v1/topics":      s.destroyTopic,
-		"GET /v1/links":          s.listLinks,
-		"POST /v1/links":         s.link,
-		"DELETE /v1/links":       s.unlink,
-		"GET /v1/subscribers":    s.listSubscribers,
-		"DELETE /v1/subscribers": s.unsubscribe,
-		"GET /v1/graph":          s.graph,
-		"POST /v1/apply":         s.apply,
-		"GET /v1/clusters":       s.listClusters,
-		"POST /v1/clusters":      s.addCluster,
-		"DELETE /v1/clusters":    s.removeCluster,
-		"GET /v1/members":        s.members,
-		"GET /v1/status":         s.status,
-		"POST /v1/join":          s.join,
-		"POST /v1/leave":         s.leave,
-		"POST /v1/remove":        s.remove,
-		"POST /v1/transfer":      s.transfer,
-		"POST /v1/drain":         s.drain,
-		"POST /v1/events":        s.publish,
-		"GET /v1/settings":       s.listSettings,
-		"POST /v1/settings":      s.changeSetting,
-		"GET /v1/routes":         s.showRoutes,
-		"POST /v1/routes":        s.loadRoutes,
-		"POST /v1/routes/check":  s.checkRoutes,
-		"POST /v1/routes/diff":   s.diffRoutes,
-		"GET /v1/routes/lookup":  s.lookupRoute,
-		"GET /v1/routes/relay":   s.showRelay,
-		"POST /v1/routes/relay":  s.setRelay,
-		"GET /v1/apps":           s.listApps,
-		"GET /v1/traffic":        s.traffic,
-		"GET /v1/top":            s.top,
-		"GET /v1/history":        s.history,
-		"POST /v1/revert":        s.revert,
-		"GET /v1/trace/topic":    s.traceTopic,
-		"GET /v1/trace/message":  s.traceMessage,
-		"GET /v1/meids":          s.listMEIDs,
-		"POST /v1/meids":         s.setMEIDs,
-		"DELETE /v1/meids":       s.deleteMEIDs,
-		"GET /v1/keys":           s.listKeys,
-		"POST /v1/keys":          s.changeKeys,
-		"GET /v1/tokens":         s.listTokens,
-		"POST /v1/tokens":        s.addToken,
-		"DELETE /v1/tokens":      s.removeToken,
-
-		"POST /v1/import/icestorm": s.importIceStorm,
-		"POST /v1/import/rtmgr":    s.importRouteManager,
-	} {
-		mux.Handle(pattern, s.answer(c))
-		_, path, _ := strings.Cut(pattern, " ")
-		s.paths[path] = true
-	}
-	mux.Handle("POST /v1/restore", large(s.answer(s.restore)))
-	mux.HandleFunc("GET /v1/backup", s.backup)
-	s.paths["/v1/restore"], s.paths["/v1/backup"] = true, true
-	mux.HandleFunc("GET /v1/events", s.subscribe)
-	mux.HandleFunc("GET /v1/watch", s.watch)
-	mux.HandleFunc("GET /v1/trace/topic/next", s.traceEvents)
-	mux.HandleFunc("GET /v1/trace/message/next", s.traceMessages)
-	s.paths["/v1/watch"], s.paths["/v1/trace/topic/next"], s.paths["/v1/trace/message/next"] = true, true, true
-	mux.HandleFunc("GET /openapi.json", s.describe)
-	s.paths["/openapi.json"] = true
-	s.health(mux)
-	web.Handle(mux.Handle)
-	mux.HandleFunc("/", s.nowhere)
-}
-
-// health is the list of what monitors ask.
-func (s *Server) health(mux *http.ServeMux) {
-	mux.HandleFunc("GET /healthz", s.healthz)
-	mux.HandleFunc("GET /readyz", s.readyz)
-	mux.Handle("GET /metrics", s.metrics)
-}
-
-// answer makes a call an HTTP handler.
-func (s *Server) answer(c call) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), patience(r))
-		defer cancel()
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience(r) + bodyTimeout)) // httptest's recorder has none
-		ctx, err := s.withCopy(ctx, w, r)
-		if err != nil {
-			s.fail(w, r, err)
-			return
-		}
-		var proposed uint64
-		v, err := c(context.WithValue(ctx, proposedKey{}, &proposed), r)
-		if err != nil {
+// serving returns the HTTP handler of an endpoint.
+func (s *Server) serving(e *endpoint) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if err := s.guarded(e, w, r); err != nil {
 			s.fail(w, r, s.hinted(err))
-			return
 		}
-		if r.Method != http.MethodGet {
-			w.Header().Set(indexHeader, strconv.FormatUint(max(proposed, s.config.Group.View().Index), 10))
-		}
-		if t, ok := v.(text); ok {
-			t.send(w)
-			return
-		}
+	}
+}
+
+// answer runs a call within the request's timeout and sends its result.
+func (s *Server) answer(w http.ResponseWriter, r *http.Request, call func(context.Context) (any, error)) error {
+	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
+	defer cancel()
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience(r) + bodyTimeout)) // httptest's recorder has none
+	ctx, err := s.withCopy(ctx, w, r)
+	if err != nil {
+		return err
+	}
+	var proposed uint64
+	v, err := call(context.WithValue(ctx, proposedKey{}, &proposed))
+	if err != nil {
+		return err
+	}
+	if r.Method != http.MethodGet {
+		w.Header().Set(indexHeader, strconv.FormatUint(max(proposed, s.config.Group.View().Index), 10))
+	}
+	if t, ok := v.(text); ok {
+		t.send(w)
+	} else {
 		send(w, http.StatusOK, v)
-	})
+	}
+	return nil
 }
 
 // timeoutHeader says how many milliseconds the caller waits.
@@ -166,10 +95,7 @@ func patience(r *http.Request) time.Duration {
 }
 
 // stale tells whether this node's own copy is to answer; the query is checked.
-func stale(r *http.Request) bool {
-	yes, err := flag(r, "stale")
-	return err == nil && yes
-}
+func stale(r *http.Request) bool { return queryOf(r).flag("stale") }
 
 // copyKey is where a stale read's context holds the View that its headers
 // describe, so that the answer is the state at exactly that index.
@@ -185,10 +111,7 @@ func (s *Server) withCopy(ctx context.Context, w http.ResponseWriter, r *http.Re
 	if !stale(r) {
 		return ctx, nil
 	}
-	index, err := strconv.ParseUint(cmp.Or(r.Header.Get(indexHeader), "0"), 10, 64)
-	if err != nil {
-		return nil, refuse(api.BadRequest, fmt.Sprintf("%s is %q, not an index", indexHeader, r.Header.Get(indexHeader)))
-	}
+	index, _ := strconv.ParseUint(r.Header.Get(indexHeader), 10, 64) // passed checkHeaders; 0 if absent
 	for {
 		changed := s.config.Group.Changed()
 		v := s.config.Group.View()
@@ -216,7 +139,7 @@ func (s *Server) describeCopy(w http.ResponseWriter, v *fsm.View) {
 }
 
 // view returns the state a read shows.
-func (s *Server) view(ctx context.Context, r *http.Request) (*fsm.View, error) {
+func (s *Server) view(ctx context.Context) (*fsm.View, error) {
 	if v, ok := ctx.Value(copyKey{}).(*fsm.View); ok {
 		return v, nil
 	}
@@ -287,31 +210,6 @@ func typeError(err error) error {
 	return err
 }
 
-// param returns a query parameter that has to be there, though it may be empty.
-func param(r *http.Request, name string) (string, error) {
-	q := r.URL.Query()
-	if !q.Has(name) {
-		return "", refuse(api.BadRequest, fmt.Sprintf("the parameter %q is missing", name))
-	}
-	return q.Get(name), nil
-}
-
-// flag returns a query parameter that is true or false, false where it is missing.
-func flag(r *http.Request, name string) (bool, error) {
-	return flagOf(r.URL.Query(), name)
-}
-
-func flagOf(q url.Values, name string) (bool, error) {
-	if !q.Has(name) {
-		return false, nil
-	}
-	yes, err := strconv.ParseBool(q.Get(name))
-	if err != nil {
-		return false, refuse(api.BadRequest, fmt.Sprintf("the parameter %q must be true or false, not %q", name, q.Get(name)))
-	}
-	return yes, nil
-}
-
 func send(w http.ResponseWriter, status int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -326,9 +224,6 @@ func send(w http.ResponseWriter, status int, v any) {
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	e := wireError(err)
 	s.failures.note(s.log, r, e)
-	if a, ok := r.Context().Value(askedKey{}).(*asked); ok {
-		a.failed = e
-	}
 	send(w, e.Kind.Status(), api.ErrorBody{Error: e})
 }
 

@@ -10,7 +10,11 @@ import (
 // healthHandler answers what monitors ask, and nothing else.
 func (s *Server) healthHandler() http.Handler {
 	mux := http.NewServeMux()
-	s.health(mux)
+	for _, e := range s.endpoints() {
+		if e.probe {
+			mux.Handle(e.pattern, s.serving(&e))
+		}
+	}
 	mux.HandleFunc("/", s.nowhere)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		httpguard.Served(r)
@@ -24,8 +28,19 @@ func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
 }
 
 // readyz: this node has caught up with a leader, or why not.
-func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
-	if err := s.config.Nodes.Ready(); err != nil {
+func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) { readiness(w, s.config.Nodes.Ready()) }
+
+// readyzTraffic: this node accepts events and messages, or why not.
+func (s *Server) readyzTraffic(w http.ResponseWriter, r *http.Request) {
+	if s.config.Serving == nil {
+		s.readyz(w, r)
+		return
+	}
+	readiness(w, s.config.Serving())
+}
+
+func readiness(w http.ResponseWriter, err error) {
+	if err != nil {
 		plain(w, http.StatusServiceUnavailable, err.Error())
 		return
 	}

@@ -1,11 +1,8 @@
 package http
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"floe/fsm"
@@ -17,23 +14,13 @@ import (
 const usualChanges = 100
 
 // history answers with the latest changes, of a topic if one is named.
-func (s *Server) history(ctx context.Context, r *http.Request) (any, error) {
-	limit, err := count(r, "limit", usualChanges)
-	if err != nil {
-		return nil, err
+func (s *Server) history(v *fsm.View, q query) (api.History, error) {
+	limit := q.count("limit", usualChanges)
+	all := q.flag("all")
+	if err := hasHistory(v); err != nil {
+		return api.History{}, err
 	}
-	all, err := flag(r, "all")
-	if err != nil {
-		return nil, err
-	}
-	v, err := s.view(ctx, r)
-	if err == nil {
-		err = hasHistory(v)
-	}
-	if err != nil {
-		return nil, err
-	}
-	topic, named := r.URL.Query().Get("topic"), r.URL.Query().Has("topic")
+	topic, named := q.Get("topic"), q.Has("topic")
 	out := api.History{Index: v.Index, Floor: v.History.Floor(), Changes: []api.Record{}}
 	changes, _ := v.History.After(0)
 	for _, c := range slices.Backward(changes) {
@@ -60,19 +47,6 @@ func hasHistory(v *fsm.View) error {
 // mayTouch tells whether a change has to do with a topic, as far as is known.
 func mayTouch(c *fsm.Change, topic string) bool {
 	return c.Touches(topic) || c.Cut && c.NRoutes+c.NMEIDs == 0
-}
-
-// count returns a query parameter that is a number from 1 on.
-func count(r *http.Request, name string, usual int) (int, error) {
-	q := r.URL.Query()
-	if !q.Has(name) {
-		return usual, nil
-	}
-	n, err := strconv.Atoi(q.Get(name))
-	if err != nil || n < 1 {
-		return 0, refuse(api.BadRequest, fmt.Sprintf("the parameter %q is %q, not a positive number", name, q.Get(name)))
-	}
-	return n, nil
 }
 
 // record is a change as it travels.

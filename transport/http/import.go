@@ -19,18 +19,14 @@ import (
 const partLimit = fsm.MaxCommand / 2
 
 // importIceStorm makes what an IceStorm holds here, too.
-func (s *Server) importIceStorm(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.ImportIceStorm
-	if err := decode(r, importLimit, &ask, "instance"); err != nil {
-		return nil, err
-	}
+func (s *Server) importIceStorm(ctx context.Context, r *http.Request, ask api.ImportIceStorm) (api.Imported, error) {
 	for range applyTries {
 		imported, err := s.importOnce(ctx, r, &ask)
 		if !crossed(err) || imported.Index > 0 { // a part is made
 			return imported, err
 		}
 	}
-	return nil, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
+	return api.Imported{}, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
 func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.ImportIceStorm) (api.Imported, error) {

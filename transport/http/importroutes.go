@@ -18,26 +18,22 @@ type OldManager struct {
 }
 
 // importRouteManager takes over what an old route manager knows.
-func (s *Server) importRouteManager(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.ImportRouteManager
-	if err := decode(r, bulkLimit, &ask, "texts"); err != nil {
-		return nil, err
-	}
+func (s *Server) importRouteManager(ctx context.Context, r *http.Request, ask api.ImportRouteManager) (api.RoutesImported, error) {
 	if s.config.OldManager == nil {
-		return nil, refuse(api.BadRequest, "this node cannot import from rtmgr")
+		return api.RoutesImported{}, refuse(api.BadRequest, "this node cannot import from rtmgr")
 	}
 	v, err := s.config.Group.Read(ctx)
 	if err != nil {
-		return nil, err
+		return api.RoutesImported{}, err
 	}
 	found, err := s.config.OldManager(v.Routes.Facts, ask.Texts)
 	if err != nil {
-		return nil, refuse(api.BadRequest, err.Error())
+		return api.RoutesImported{}, refuse(api.BadRequest, err.Error())
 	}
 	was := v.Routes.Facts.State()
 	facts, changes, err := v.Routes.Facts.ApplyAll(found.Changes)
 	if err != nil {
-		return nil, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
+		return api.RoutesImported{}, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
 	}
 	next := facts.State()
 	imported := api.RoutesImported{

@@ -16,12 +16,8 @@ import (
 // listLinks answers with the links sorted by source, in the order they were
 // made, of one topic only where it is asked for, and with this node's figures
 // of those that leave the graph.
-func (s *Server) listLinks(ctx context.Context, r *http.Request) (any, error) {
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	if q := r.URL.Query(); q.Has("topic") {
+func (s *Server) listLinks(v *fsm.View, q query) ([]api.Link, error) {
+	if q.Has("topic") {
 		t := v.Graph.Topic(q.Get("topic"))
 		if t == nil {
 			return nil, noTopic(q.Get("topic"))
@@ -31,17 +27,13 @@ func (s *Server) listLinks(ctx context.Context, r *http.Request) (any, error) {
 	return linkValues(v, s.figures()), nil
 }
 
-func (s *Server) link(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.NewLink
-	if err := decode(r, bodyLimit, &ask, "from", "to"); err != nil {
-		return nil, err
-	}
+func (s *Server) link(ctx context.Context, r *http.Request, ask api.NewLink) (api.Link, error) {
 	op, err := s.linkOp(ctx, s.config.Group.View(), ask)
 	if err != nil {
-		return nil, err
+		return api.Link{}, err
 	}
 	if _, err := s.propose(ctx, r, op); err != nil {
-		return nil, strangeCluster(op.To, err)
+		return api.Link{}, strangeCluster(op.To, err)
 	}
 	if ask.Messages {
 		return api.Link{From: ask.From, To: messagesName(op.Remote.Messages), Cost: ask.Cost, Remote: api.ToMessages}, nil
@@ -125,32 +117,22 @@ func (s *Server) remote(ctx context.Context, cluster, name string) (topics.Remot
 	return s.config.Clusters.Topic(ctx, cluster, name)
 }
 
-func (s *Server) unlink(ctx context.Context, r *http.Request) (any, error) {
-	from, err := param(r, "from")
-	if err != nil {
-		return nil, err
-	}
-	to, err := param(r, "to")
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) unlink(ctx context.Context, r *http.Request) (api.Removed, error) {
+	from := queryOf(r).Get("from")
+	to := queryOf(r).Get("to")
 	target, err := s.unlinkTarget(ctx, r, from, to)
 	if err != nil {
-		return nil, err
+		return api.Removed{}, err
 	}
 	if _, err := s.propose(ctx, r, fsm.Unlink{From: from, Target: target}); err != nil {
-		return nil, err
+		return api.Removed{}, err
 	}
 	return api.Removed{Removed: 1}, nil
 }
 
 // unlinkTarget finds out which of a topic's links is meant.
 func (s *Server) unlinkTarget(ctx context.Context, r *http.Request, from, to string) (topics.Identity, error) {
-	messages, err := flag(r, "messages")
-	if err != nil {
-		return topics.Identity{}, err
-	}
-	if messages {
+	if queryOf(r).flag("messages") {
 		remote, err := toMessages(api.NewLink{To: to})
 		return remote.Identity, err
 	}

@@ -7,25 +7,19 @@ import (
 	"strconv"
 	"strings"
 
+	"floe/fsm"
 	"floe/routing"
 	"floe/transport/http/api"
 )
 
 // listMEIDs answers with all MEIDs sorted by name, those of one owner, or
 // with the one that is asked for.
-func (s *Server) listMEIDs(ctx context.Context, r *http.Request) (any, error) {
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	meids, q := v.Routes.State().MEIDs, r.URL.Query()
+func (s *Server) listMEIDs(v *fsm.View, q query) (any, error) {
+	meids := v.Routes.State().MEIDs
 	if q.Has("meid") {
 		return oneMEID(meids, q.Get("meid"))
 	}
-	limit, err := count(r, "limit", meids.Len())
-	if err != nil {
-		return nil, err
-	}
+	limit := q.count("limit", meids.Len())
 	out := make([]api.MEID, 0, min(limit, meids.Len()))
 	for meid, owner := range meids.Sorted() {
 		if len(out) >= limit {
@@ -59,38 +53,26 @@ func unknownMEID(meids *routing.MEIDMap, meid string) error {
 	return refuse(api.NoSuchMEID, message)
 }
 
-func (s *Server) setMEIDs(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.SetMEIDs
-	if err := decode(r, meidsLimit, &ask, "owner", "meids"); err != nil {
-		return nil, err
-	}
+func (s *Server) setMEIDs(ctx context.Context, r *http.Request, ask api.SetMEIDs) (api.MEIDsChanged, error) {
 	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Assign, Owner: ask.Owner, MEIDs: ask.MEIDs})
 }
 
 // deleteMEIDs passes MEIDs that are not there.
-func (s *Server) deleteMEIDs(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.DeleteMEIDs
-	if err := decode(r, meidsLimit, &ask, "meids"); err != nil {
-		return nil, err
-	}
+func (s *Server) deleteMEIDs(ctx context.Context, r *http.Request, ask api.DeleteMEIDs) (api.MEIDsChanged, error) {
 	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Release, MEIDs: ask.MEIDs})
 }
 
-func (s *Server) changeMEIDs(ctx context.Context, r *http.Request, record routing.Record) (any, error) {
+func (s *Server) changeMEIDs(ctx context.Context, r *http.Request, record routing.Record) (api.MEIDsChanged, error) {
 	if len(record.MEIDs) == 0 {
-		return nil, refuse(api.BadRequest, "the field \"meids\" names no MEID")
+		return api.MEIDsChanged{}, refuse(api.BadRequest, "the field \"meids\" names no MEID")
 	}
 	if err := record.Check(); err != nil {
-		return nil, refuse(api.BadRequest, err.Error())
-	}
-	c, err := condition(r)
-	if err != nil {
-		return nil, err
+		return api.MEIDsChanged{}, refuse(api.BadRequest, err.Error())
 	}
 	u := routing.Update{Blocks: []routing.Block{{Kind: routing.MapUpdate, Records: []routing.Record{record}}}}
-	result, err := s.loader.Load(ctx, u, c, source(r))
+	result, err := s.loader.Load(ctx, u, condition(r), source(r))
 	if err != nil {
-		return nil, err
+		return api.MEIDsChanged{}, err
 	}
 	return api.MEIDsChanged{Version: result.Version, Changed: result.Count}, nil
 }

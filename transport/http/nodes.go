@@ -9,13 +9,13 @@ import (
 )
 
 // members answers from this node's own knowledge, also without a leader.
-func (s *Server) members(ctx context.Context, r *http.Request) (any, error) {
+func (s *Server) members(ctx context.Context, r *http.Request) ([]api.Member, error) {
 	s.confirm(ctx, r)
 	return s.config.Nodes.Members(ctx), nil
 }
 
 // status answers from this node's own knowledge, also without a leader.
-func (s *Server) status(ctx context.Context, r *http.Request) (any, error) {
+func (s *Server) status(ctx context.Context, r *http.Request) (api.Status, error) {
 	s.confirm(ctx, r)
 	return s.config.Nodes.Status(ctx), nil
 }
@@ -28,62 +28,39 @@ func (s *Server) confirm(ctx context.Context, r *http.Request) {
 	}
 }
 
-func (s *Server) join(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.Join
-	if err := decode(r, bodyLimit, &ask, "addresses"); err != nil {
-		return nil, err
-	}
+func (s *Server) join(ctx context.Context, r *http.Request, ask api.Join) (api.Done, error) {
 	if len(ask.Addresses) == 0 {
-		return nil, refuse(api.BadRequest, "join needs the peer address of a member")
+		return api.Done{}, refuse(api.BadRequest, "join needs the peer address of a member")
 	}
 	noteAsked(r, "join through %q", strings.Join(ask.Addresses, ","))
-	return done("joined", s.config.Nodes.Join(ctx, ask.Addresses, ask.Token, source(r)))
+	return api.Done{Message: "joined"}, s.config.Nodes.Join(ctx, ask.Addresses, ask.Token, source(r))
 }
 
-func (s *Server) leave(ctx context.Context, r *http.Request) (any, error) {
+func (s *Server) leave(ctx context.Context, r *http.Request) (api.Done, error) {
 	noteAsked(r, "leave the cluster")
-	return done("left", s.config.Nodes.Leave(ctx, source(r)))
+	return api.Done{Message: "left"}, s.config.Nodes.Leave(ctx, source(r))
 }
 
-func (s *Server) remove(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.Remove
-	if err := decode(r, bodyLimit, &ask, "id"); err != nil {
-		return nil, err
-	}
+func (s *Server) remove(ctx context.Context, r *http.Request, ask api.Remove) (api.Done, error) {
 	if ask.ID == "" {
-		return nil, refuse(api.BadRequest, "the field \"id\" names no node; floe members lists those of the cluster")
+		return api.Done{}, refuse(api.BadRequest, "the field \"id\" names no node; floe members lists those of the cluster")
 	}
 	how := map[bool]string{true: " by force"}[ask.Force]
 	noteAsked(r, "remove node %q%s", ask.ID, how)
-	return done("removed "+ask.ID, s.hintedNode(ctx, s.config.Nodes.Remove(ctx, ask.ID, ask.Force, source(r)), ask.ID))
+	return api.Done{Message: "removed " + ask.ID}, s.hintedNode(ctx, s.config.Nodes.Remove(ctx, ask.ID, ask.Force, source(r)), ask.ID)
 }
 
-func (s *Server) transfer(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.Transfer
-	if err := decode(r, bodyLimit, &ask); err != nil {
-		return nil, err
-	}
+func (s *Server) transfer(ctx context.Context, r *http.Request, ask api.Transfer) (api.Done, error) {
 	noteAsked(r, "hand leadership over to %q", ask.ID)
-	return done("leadership handed over", s.hintedNode(ctx, s.config.Nodes.Transfer(ctx, ask.ID, source(r)), ask.ID))
+	return api.Done{Message: "leadership handed over"}, s.hintedNode(ctx, s.config.Nodes.Transfer(ctx, ask.ID, source(r)), ask.ID)
 }
 
-func (s *Server) drain(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.Drain
-	if err := decode(r, bodyLimit, &ask); err != nil {
-		return nil, err
-	}
+func (s *Server) drain(ctx context.Context, r *http.Request, ask api.Drain) (api.Done, error) {
 	message := "drained"
 	noteAsked(r, "drain this node")
 	if ask.Undo {
 		message = "takes part again"
 		noteAsked(r, "return the node to service")
 	}
-	return done(message, s.config.Nodes.Drain(ctx, ask.Undo, source(r)))
-}
-
-func done(message string, err error) (any, error) {
-	if err != nil {
-		return nil, err
-	}
-	return api.Done{Message: message}, nil
+	return api.Done{Message: message}, s.config.Nodes.Drain(ctx, ask.Undo, source(r))
 }

@@ -5,8 +5,8 @@ import (
 	"net/http"
 )
 
-// openAPI describes the calls for programs. A test makes it of the calls'
-// list in docs/http.md, of the types in package api, and of the handlers.
+// openAPI describes the calls for programs. TestGeneratedFiles writes it from
+// the endpoint table.
 //
 //go:embed openapi.json
 var openAPI []byte

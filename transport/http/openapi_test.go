@@ -2,192 +2,49 @@ package http
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
-	goflag "flag"
-	"maps"
+	"flag"
+	"fmt"
 	"net/http/httptest"
 	"os"
-	"regexp"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
-	gocmp "github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp"
 
 	"floe/transport/http/api"
 )
 
-var update = goflag.Bool("update", false, "write openapi.json anew")
+var update = flag.Bool("update", false, "rewrite the generated files")
 
-// described says what the code of a call does not say by itself: the types of
-// body and answer. Parameters are found in the handlers, and summaries in
-// docs/http.md.
-type described struct {
-	// body and answer are values of the types that travel as JSON; nil: none.
-	body, answer any
-	// takes and gives are the content types where that is not JSON.
-	takes, gives string
-}
-
-const (
-	plainText = "text/plain"
-	bytesType = "application/octet-stream"
-)
-
-// either is an answer of one of two shapes.
-type either [2]any
-
-var describedCalls = map[string]described{
-	"GET /v1/topics":         {answer: either{[]api.Topic{}, api.Topic{}}},
-	"POST /v1/topics":        {body: api.NewTopic{}, answer: api.Topic{}},
-	"DELETE /v1/topics":      {answer: api.Removed{}},
-	"GET /v1/links":          {answer: []api.Link{}},
-	"POST /v1/links":         {body: api.NewLink{}, answer: api.Link{}},
-	"DELETE /v1/links":       {answer: api.Removed{}},
-	"GET /v1/subscribers":    {answer: []api.Subscriber{}},
-	"DELETE /v1/subscribers": {answer: api.Removed{}},
-	"GET /v1/graph":          {answer: api.Graph{}},
-	"POST /v1/apply":         {body: api.Apply{}, answer: api.Applied{}},
-	"GET /v1/clusters":       {answer: []api.Cluster{}},
-	"POST /v1/clusters":      {body: api.Cluster{}, answer: api.Cluster{}},
-	"DELETE /v1/clusters":    {answer: api.Removed{}},
-	"GET /v1/members":        {answer: []api.Member{}},
-	"GET /v1/status":         {answer: api.Status{}},
-	"POST /v1/join":          {body: api.Join{}, answer: api.Done{}},
-	"POST /v1/leave":         {answer: api.Done{}},
-	"POST /v1/remove":        {body: api.Remove{}, answer: api.Done{}},
-	"POST /v1/transfer":      {body: api.Transfer{}, answer: api.Done{}},
-	"POST /v1/drain":         {body: api.Drain{}, answer: api.Done{}},
-	"GET /v1/backup":         {gives: bytesType},
-	"POST /v1/restore":       {takes: bytesType, answer: api.Restored{}},
-	"POST /v1/events":        {body: api.Publish{}, answer: api.Done{}},
-	"GET /v1/events":         {answer: api.Event{}, gives: "application/x-ndjson"},
-	"GET /v1/settings":       {answer: []api.Setting{}},
-	"POST /v1/settings":      {body: api.Setting{}, answer: api.Setting{}},
-	"GET /v1/routes":         {gives: plainText},
-	"POST /v1/routes":        {takes: plainText, answer: api.Loaded{}},
-	"POST /v1/routes/check":  {takes: plainText, answer: api.Checked{}},
-	"POST /v1/routes/diff":   {takes: plainText, answer: api.RoutesDiff{}},
-	"GET /v1/routes/lookup":  {answer: api.RouteFound{}},
-	"GET /v1/routes/relay":   {answer: api.Relay{}},
-	"POST /v1/routes/relay":  {body: api.SetRelay{}, answer: api.Relay{}},
-	"GET /v1/apps":           {answer: []api.App{}},
-	"GET /v1/traffic":        {answer: api.Traffic{}},
-	"GET /v1/top":            {answer: api.Top{}},
-	"GET /v1/history":        {answer: api.History{}},
-	"GET /v1/watch":          {gives: "text/event-stream", answer: either{api.Record{}, either{api.Progress{}, api.Gap{}}}},
-	"POST /v1/revert":        {body: api.Revert{}, answer: api.Reverted{}},
-	"GET /v1/trace/topic":    {answer: api.TopicTrace{}},
-	"GET /v1/trace/message":  {answer: api.RouteFound{}},
-	"GET /v1/meids":          {answer: either{[]api.MEID{}, api.MEID{}}},
-	"POST /v1/meids":         {body: api.SetMEIDs{}, answer: api.MEIDsChanged{}},
-	"DELETE /v1/meids":       {body: api.DeleteMEIDs{}, answer: api.MEIDsChanged{}},
-	"GET /v1/keys":           {answer: api.Keys{}},
-	"POST /v1/keys":          {body: api.KeyChange{}, answer: api.Keys{}},
-	"GET /v1/tokens":         {answer: []api.Token{}},
-	"POST /v1/tokens":        {body: api.NewToken{}, answer: api.Token{}},
-	"DELETE /v1/tokens":      {answer: api.Removed{}},
-
-	"GET /v1/trace/topic/next":   {answer: api.TraceLine{}, gives: "application/x-ndjson"},
-	"GET /v1/trace/message/next": {answer: api.TraceLine{}, gives: "application/x-ndjson"},
-
-	"POST /v1/import/icestorm": {body: api.ImportIceStorm{}, answer: api.Imported{}},
-	"POST /v1/import/rtmgr":    {body: api.ImportRouteManager{}, answer: api.RoutesImported{}},
-
-	"GET /healthz":      {gives: plainText},
-	"GET /readyz":       {gives: plainText},
-	"GET /metrics":      {gives: plainText},
-	"GET /openapi.json": {answer: map[string]any{}},
-}
-
-// parameter is what is known of one by its name, or by call and name where a
-// call means something else; a * means that it may be repeated. The handlers
-// say which call has it.
-type parameter struct{ kind, about string }
-
-var parameters = map[string]parameter{
-	"name":               {"string", "a name, whole"},
-	"topic":              {"string", "a topic's name"},
-	"topic*":             {"string", "a topic's name; may be repeated"},
-	"from":               {"string", "the topic a link comes from"},
-	"to":                 {"string", "where it leads to, as lists of links show it"},
-	"messages":           {"boolean", "the link leads to messages, and to is MTYPE or MTYPE/SUBID"},
-	"force":              {"boolean", "also where a route leads to the topic"},
-	"identity":           {"string", "a subscriber's Ice identity"},
-	"loaded":             {"boolean", "without what is derived from the calls of managers"},
-	"after":              {"string", "the last name of the page before"},
-	"if_version":         {"integer", "only if the routes are at this version"},
-	"mtype":              {"integer", "message type"},
-	"subid":              {"integer", "subscription id, -1 for none"},
-	"meid":               {"string", "an MEID, whole"},
-	"owner":              {"string", "an endpoint, HOST:PORT"},
-	"prefix":             {"string", "what they begin with"},
-	"sender":             {"string", "who sends the message, as entries name it: HOST:PORT"},
-	"limit":              {"integer", "so many at most"},
-	"all":                {"boolean", "with changes that nodes made by themselves"},
-	"cost":               {"integer", "the event's cost"},
-	"count":              {"integer", "so many events or messages, 1 to 1000; 1 unless given"},
-	"for":                {"string", "how long to wait for them at most, a duration up to 1h such as 90s; 60s unless given"},
-	"context*":           {"string", "KEY=VALUE of the event's context; may be repeated"},
-	"GET /v1/watch from": {"integer", "the index after which changes are wanted; those to come unless given"},
-	"stale":              {"boolean", "answer from the asked node's own copy, with or without a majority; headers say how good it is, and in the request Floe-Index how far it has to be"},
-}
-
-// needed are the parameters without which a call is refused.
-var needed = map[string][]string{
-	"DELETE /v1/topics": {"name"}, "DELETE /v1/links": {"from", "to"}, "DELETE /v1/subscribers": {"topic", "identity"},
-	"DELETE /v1/clusters": {"name"}, "DELETE /v1/tokens": {"name"}, "GET /v1/events": {"topic*"}, "GET /v1/routes/lookup": {"mtype"},
-	"GET /v1/trace/message": {"mtype"}, "GET /v1/trace/topic": {"topic"}, "GET /v1/trace/topic/next": {"topic"},
-}
-
-// summaries are what docs/http.md says of each call.
-func summaries(t *testing.T) map[string]string {
-	page, err := os.ReadFile("../../docs/http.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := map[string]string{}
-	for _, m := range regexp.MustCompile("(?m)^\\| `((?:GET|POST|PUT|DELETE) /[^`]*)` \\| (.*) \\|$").FindAllStringSubmatch(string(page), -1) {
-		found[m[1]] = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`).ReplaceAllString(m[2], "$1")
-	}
-	return found
-}
-
-// document makes the whole description.
+// document returns the OpenAPI description of the endpoint table.
 func document(t *testing.T) []byte {
-	src, say, types := readSource(t), summaries(t), newSchemas(t)
-	paths := map[string]map[string]any{}
-	for _, call := range slices.Sorted(maps.Keys(describedCalls)) {
-		method, path, _ := strings.Cut(call, " ")
+	types, paths := newSchemas(t), map[string]map[string]any{}
+	for _, e := range allEndpoints() {
+		method, path, _ := strings.Cut(e.pattern, " ")
 		if paths[path] == nil {
 			paths[path] = map[string]any{}
 		}
-		paths[path][strings.ToLower(method)] = operation(call, src, say[call], types)
-	}
-	for _, call := range slices.Sorted(maps.Keys(describedCalls)) { // once all answers have their names
-		if d := describedCalls[call]; d.body != nil || d.takes != "" {
-			method, path, _ := strings.Cut(call, " ")
-			paths[path][strings.ToLower(method)].(map[string]any)["requestBody"] = map[string]any{"required": true,
-				"content": content(d.takes, types.body(d.body, src.bodyFields(call)))}
-		}
+		paths[path][strings.ToLower(method)] = operation(e, types)
 	}
 	doc := map[string]any{
 		"openapi": "3.1.0",
 		"info": map[string]any{"title": "floe", "version": "1", "license": map[string]any{"name": "Apache License 2.0", "identifier": "Apache-2.0"},
-			"description": "Any node takes any call. Unknown fields of bodies are refused; answers may gain fields. See docs/http.md."},
+			"description": "Any node accepts any request. Unknown fields in a request body are rejected; responses may gain fields. See docs/http.md."},
 		"servers":  []any{map[string]any{"url": "/"}},
 		"security": []any{map[string]any{"token": []any{}}, map[string]any{"certificate": []any{}}, map[string]any{}},
 		"paths":    paths,
 		"components": map[string]any{
 			"schemas": types.byName,
 			"securitySchemes": map[string]any{
-				"token":       map[string]any{"type": "http", "scheme": "bearer", "description": "a token of floe token add"},
-				"certificate": map[string]any{"type": "mutualTLS", "description": "a certificate of floe cert client"},
+				"token":       map[string]any{"type": "http", "scheme": "bearer", "description": "a token from floe token add"},
+				"certificate": map[string]any{"type": "mutualTLS", "description": "a certificate from floe cert client"},
 			},
 			"parameters": map[string]any{"timeout": map[string]any{"name": "Floe-Timeout", "in": "header", "schema": map[string]any{"type": "integer"},
-				"description": "how many milliseconds the caller waits, 1 to 600000; 5000 unless given"}},
-			"responses": map[string]any{"refused": map[string]any{"description": "it was refused, or failed", "content": content("", types.of(api.ErrorBody{}))}},
+				"description": "how many milliseconds the caller waits, 1 to 600000; default 5000"}},
+			"responses": map[string]any{"refused": map[string]any{"description": "the request was rejected or failed", "content": content(jsonType, types.of(api.ErrorBody{}))}},
 		},
 	}
 	var b bytes.Buffer
@@ -197,124 +54,108 @@ func document(t *testing.T) []byte {
 	if err := enc.Encode(doc); err != nil {
 		t.Fatal(err)
 	}
-	return b.Bytes()
+	return bytes.ReplaceAll(b.Bytes(), []byte("#/$defs/"), []byte("#/components/schemas/"))
 }
 
-func operation(call string, src *code, summary string, types *schemas) map[string]any {
-	d := describedCalls[call]
+func operation(e endpoint, types *schemas) map[string]any {
 	responses := map[string]any{
-		"200":     map[string]any{"description": "done", "content": content(d.gives, types.of(d.answer))},
+		"200":     map[string]any{"description": "success", "content": content(e.gives, types.of(e.answers...))},
 		"default": map[string]any{"$ref": "#/components/responses/refused"},
 	}
-	if call == "GET /readyz" {
-		responses["503"] = map[string]any{"description": "not ready, and why", "content": content(d.gives, types.of(nil))}
+	if strings.HasPrefix(e.pattern, "GET /readyz") {
+		responses["503"] = map[string]any{"description": "not ready, with the reason", "content": content(e.gives, types.of())}
 	}
-	op := map[string]any{"operationId": src.handlers[call], "summary": summary, "responses": responses}
-	if need := needs[call]; need == anybody {
+	op := map[string]any{"operationId": e.id, "summary": e.summary, "responses": responses}
+	if e.takes != "" {
+		op["requestBody"] = map[string]any{"required": true, "content": content(e.takes, types.body(e.body, e.required))}
+	}
+	if e.role == anybody {
 		op["security"] = []any{}
 	} else {
-		op["x-floe-role"] = need
-		op["parameters"] = append(queryParameters(call, src), map[string]any{"$ref": "#/components/parameters/timeout"})
+		op["x-floe-role"] = e.role
+		op["parameters"] = append(queryParameters(e), map[string]any{"$ref": "#/components/parameters/timeout"})
 	}
 	return op
 }
 
-func meaningOf(call, name string) parameter {
-	return cmp.Or(parameters[call+" "+name], parameters[name])
-}
-
-func queryParameters(call string, src *code) (params []any) {
-	for _, name := range src.parameters(call) {
-		p := meaningOf(call, name)
-		schema := map[string]any{"type": p.kind}
-		if strings.HasSuffix(name, "*") {
+func queryParameters(e endpoint) (params []any) {
+	for _, p := range slices.SortedFunc(slices.Values(e.parameters()), func(a, b param) int { return strings.Compare(a.name, b.name) }) {
+		schema := map[string]any{"type": p.schema}
+		if p.repeated {
 			schema = map[string]any{"type": "array", "items": schema}
 		}
-		params = append(params, map[string]any{"name": strings.TrimSuffix(name, "*"), "in": "query", "schema": schema, "description": p.about,
-			"required": slices.Contains(needed[call], name)})
+		params = append(params, map[string]any{"name": p.name, "in": "query", "schema": schema, "description": p.about, "required": p.required})
 	}
 	return params
 }
 
-// content is a schema under its content type, JSON where that is empty.
-func content(contentType string, schema map[string]any) map[string]any {
+// content is a schema under its content type.
+func content(contentType string, schema any) map[string]any {
 	if contentType == bytesType {
 		schema = map[string]any{}
 	}
-	return map[string]any{cmp.Or(contentType, "application/json"): map[string]any{"schema": schema}}
+	return map[string]any{contentType: map[string]any{"schema": schema}}
 }
 
-// The document says what the code does: it is made of it.
-func TestOpenAPIIsTheCodes(t *testing.T) {
-	want := document(t)
-	if *update {
-		if err := os.WriteFile("openapi.json", want, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	got, err := os.ReadFile("openapi.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := gocmp.Diff(string(got), string(want)); diff != "" {
-		t.Errorf("openapi.json (-) and the code (+) differ; go test ./transport/http -run TestOpenAPI -update writes it anew:\n%s", diff)
-	}
-}
+const referenceHead = `# HTTP endpoint reference
 
-// Every call that needs rights, and every one for monitors, is described, and
-// nothing else; each has a summary.
-func TestOpenAPIHasEveryCall(t *testing.T) {
-	calls := maps.Clone(needs)
-	for _, own := range []string{"/", "GET /{$}"} { // the web page's
-		delete(calls, own)
-	}
-	src, say := readSource(t), summaries(t)
-	for call := range calls {
-		if _, found := describedCalls[call]; !found {
-			t.Errorf("%s is not described", call)
-		}
-	}
-	for call := range describedCalls {
-		if _, found := calls[call]; !found {
-			t.Errorf("%s is described, and is no call", call)
-		}
-		if src.handlers[call] == "" || say[call] == "" {
-			t.Errorf("%s: handler %q, summary %q", call, src.handlers[call], say[call])
-		}
-	}
-}
+<!-- Generated from transport/http/endpoints.go: go test ./transport/http -run TestGeneratedFiles -update -->
 
-// The parameters that handlers read are those that have a meaning.
-func TestOpenAPIHasEveryParameter(t *testing.T) {
-	src, used := readSource(t), map[string]bool{}
-	for call := range describedCalls {
-		names := src.parameters(call)
-		for _, name := range names {
-			used[name], used[call+" "+name] = true, true
-			if meaningOf(call, name).kind == "" {
-				t.Errorf("%s reads the parameter %q, of which nothing is said", call, name)
+[The HTTP API](http.md) has conventions, examples and error kinds, and [openapi.json](../transport/http/openapi.json)
+has the schema of every body and response. Required parameters and fields are **bold**. Every endpoint that changes
+nothing also accepts ` + "`stale=1`" + `. The role is the least one that may call the endpoint once authentication is on.
+
+| Endpoint | Role | Description | Query parameters | Body |
+| --- | --- | --- | --- | --- |
+`
+
+// referencePage returns the manual's list of endpoints.
+func referencePage() []byte {
+	code := func(name string, required bool) string {
+		if required {
+			return "**`" + name + "`**"
+		}
+		return "`" + name + "`"
+	}
+	page := []byte(referenceHead)
+	for _, e := range allEndpoints() {
+		var params, body []string
+		for _, p := range e.params {
+			if p.repeated {
+				p.about += " (repeatable)"
+			}
+			params = append(params, code(p.name, p.required)+": "+p.about)
+		}
+		if e.body == nil {
+			body = []string{e.takes}
+		} else {
+			for f := range reflect.TypeOf(e.body).Fields() {
+				body = append(body, code(jsonName(f), slices.Contains(e.required, jsonName(f))))
 			}
 		}
-		for _, name := range needed[call] {
-			if !slices.Contains(names, name) {
-				t.Errorf("%s needs %q, and does not read it", call, name)
+		page = fmt.Appendf(page, "| `%s` | %s | %s | %s | %s |\n", e.pattern, e.role, e.summary, strings.Join(params, "<br>"), strings.Join(body, ", "))
+	}
+	return page
+}
+
+func TestGeneratedFiles(t *testing.T) {
+	for file, want := range map[string][]byte{"openapi.json": document(t), "../../docs/http-endpoints.md": referencePage()} {
+		if *update {
+			if err := os.WriteFile(file, want, 0o644); err != nil {
+				t.Fatal(err)
 			}
 		}
-	}
-	for name := range parameters {
-		if !used[name] {
-			t.Errorf("no call reads the parameter %q", name)
+		got, err := os.ReadFile(file)
+		if diff := cmp.Diff(string(got), string(want)); err != nil || diff != "" {
+			t.Errorf("%s is out of date; run go test ./transport/http -run TestGeneratedFiles -update: %v\n%s", file, err, diff)
 		}
 	}
 }
 
 // A node serves it, without rights.
 func TestOpenAPIIsServed(t *testing.T) {
-	if need := needs["GET /openapi.json"]; need != anybody {
-		t.Errorf("it needs the role %s", need)
-	}
 	recorder := httptest.NewRecorder()
-	(&Server{}).describe(recorder, nil)
+	secure(Config{}).ServeHTTP(recorder, httptest.NewRequest("GET", "/openapi.json", nil))
 	var doc struct {
 		OpenAPI string         `json:"openapi"`
 		Paths   map[string]any `json:"paths"`

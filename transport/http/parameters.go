@@ -1,83 +1,129 @@
 package http
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
+	"time"
 
+	"floe/fsm"
 	"floe/transport/http/api"
 )
 
-// inReads is the query parameter that any read takes: it says how that is answered,
-// and programs that send it with all reads need not know which of them look at the
-// state of the cluster.
-const inReads = "stale"
-
-// reads tells whether a call changes nothing.
-func reads(pattern string) bool {
-	return strings.HasPrefix(pattern, "GET ") || pattern == "POST /v1/routes/check" || pattern == "POST /v1/routes/diff"
+// param describes a query parameter.
+type param struct {
+	name, about        string
+	required, repeated bool
+	schema             string // the type in JSON Schema
+	expected           string // the valid values, for error messages
+	valid              func(string) bool
 }
 
-// parametersOf are the query parameters of each call, by its pattern, and whether
-// they may be repeated. The document lists all that the code reads, as a test makes
-// it of that.
-var parametersOf = sync.OnceValue(func() map[string]map[string]bool {
-	var document struct {
-		Paths map[string]map[string]struct {
-			Parameters []struct {
-				In, Name string
-				Schema   struct{ Type string }
-			}
-		}
+// The types of parameter.
+var (
+	aString = param{schema: "string", valid: func(string) bool { return true }}
+	aPair   = param{schema: "string", expected: "KEY=VALUE", valid: func(s string) bool { return strings.Index(s, "=") > 0 }}
+	aBool   = param{schema: "boolean", expected: "true or false", valid: func(s string) bool { return parses(strconv.ParseBool(s)) }}
+	anIndex = param{schema: "integer", expected: "an unsigned integer", valid: func(s string) bool { return parses(strconv.ParseUint(s, 10, 64)) }}
+	anInt32 = param{schema: "integer", expected: "a 32-bit integer", valid: func(s string) bool { return parses(parseInt32(s)) }}
+	aCount  = param{schema: "integer", expected: "a positive integer", valid: upTo(math.MaxInt, strconv.Atoi)}
+
+	aTraceCount = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", mostTraced), valid: upTo(mostTraced, strconv.Atoi)}
+	aTraceTime  = param{schema: "string", expected: fmt.Sprint("a duration above zero, up to ", longestTrace), valid: upTo(longestTrace, time.ParseDuration)}
+)
+
+func parses[T any](_ T, err error) bool { return err == nil }
+
+func parseInt32(s string) (int64, error) { return strconv.ParseInt(strings.TrimSpace(s), 10, 32) }
+
+func upTo[N int | time.Duration](most N, parse func(string) (N, error)) func(string) bool {
+	return func(s string) bool {
+		n, err := parse(s)
+		return err == nil && n > 0 && n <= most
 	}
-	_ = json.Unmarshal(openAPI, &document) // it is part of the program, and a test reads it
-	of := map[string]map[string]bool{}
-	for path, calls := range document.Paths {
-		for method, call := range calls {
-			pattern := strings.ToUpper(method) + " " + path
-			of[pattern] = map[string]bool{}
-			if reads(pattern) {
-				of[pattern][inReads] = false
-			}
-			for _, p := range call.Parameters {
-				if p.In == "query" {
-					of[pattern][p.Name] = p.Schema.Type == "array"
-				}
-			}
-		}
+}
+
+func (p param) named(name, about string) param {
+	p.name, p.about = name, about
+	return p
+}
+
+func (p param) require() param {
+	p.required = true
+	return p
+}
+
+func (p param) repeat() param {
+	p.repeated = true
+	return p
+}
+
+// staleParam is accepted by every endpoint that changes nothing, so that a client
+// need not know which of them read the replicated state.
+var staleParam = aBool.named("stale", "read this node's local replica, with or without quorum; ignored if the response does not use the replicated state")
+
+// parameters returns all query parameters that the endpoint accepts.
+func (e *endpoint) parameters() []param {
+	if strings.HasPrefix(e.pattern, "GET ") || e.role == fsm.RoleRead {
+		return append(slices.Clip(e.params), staleParam)
 	}
-	return of
-})
+	return e.params
+}
+
+// query holds parameters that passed checkQuery, so reading them cannot fail.
+type query struct{ url.Values }
+
+func queryOf(r *http.Request) query { return query{r.URL.Query()} }
+
+func (q query) flag(name string) bool {
+	yes, _ := strconv.ParseBool(q.Get(name))
+	return yes
+}
+
+func (q query) count(name string, otherwise int) int {
+	n, _ := strconv.Atoi(q.Get(name))
+	return cmp.Or(n, otherwise)
+}
+
+// number returns nil if the parameter is absent.
+func (q query) number(name string) *int32 {
+	if n, err := parseInt32(q.Get(name)); err == nil {
+		return new(int32(n))
+	}
+	return nil
+}
 
 // checkQuery refuses a query with a parameter that the call does not have: passed
 // over, a condition on the version would be no condition. One that is there twice
 // and no list is refused as well, since only the first would count.
-func checkQuery(pattern, query string) error {
+func checkQuery(known []param, query string) error {
 	q, err := url.ParseQuery(query)
 	if err != nil {
 		return refuse(api.BadRequest, "the query can't be read: "+err.Error())
 	}
-	known, listed := parametersOf()[pattern]
-	if !listed {
-		return nil
-	}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
-		repeated, has := known[name]
-		if !has {
-			return noParameter(name, slices.Sorted(maps.Keys(known)))
-		}
-		if len(q[name]) > 1 && !repeated {
-			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q is given %d times, but allowed once", name, len(q[name])))
+		if !slices.ContainsFunc(known, func(p param) bool { return p.name == name }) {
+			return noParameter(name, slices.Sorted(names(slices.Values(known), func(p param) string { return p.name })))
 		}
 	}
-	_, err = flagOf(q, inReads)
-	return err
+	for _, p := range known {
+		values := q[p.name]
+		switch bad := slices.IndexFunc(values, func(s string) bool { return !p.valid(s) }); {
+		case len(values) == 0 && p.required:
+			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q is missing", p.name))
+		case len(values) > 1 && !p.repeated:
+			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q is given %d times, but allowed once", p.name, len(values)))
+		case bad >= 0:
+			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q must be %s, not %q", p.name, p.expected, values[bad]))
+		}
+	}
+	return nil
 }
 
 func noParameter(name string, known []string) error {

@@ -3,6 +3,7 @@ package http
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -17,12 +18,10 @@ func TestUnknownParameters(t *testing.T) {
 		h.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader("{}")))
 		return w.Code, w.Body.String()
 	}
-	for _, p := range patterns(t) {
+	for _, e := range allEndpoints() {
+		p := e.pattern
 		method, path, _ := strings.Cut(p, " ")
-		if _, listed := parametersOf()[p]; !listed && strings.HasPrefix(path, "/v1/") {
-			t.Errorf("%s is not in the document", p)
-		}
-		if needs[p] == anybody {
+		if e.role == anybody {
 			continue // monitors send what they like
 		}
 		for query, want := range map[string]string{"nonsense=1": `no parameter \"nonsense\"`, "stale=1&Nonsense": `no parameter \"Nonsense\"`, "a=%zz": "can't be read", "a;b": "can't be read"} {
@@ -32,8 +31,8 @@ func TestUnknownParameters(t *testing.T) {
 		}
 	}
 	for call, want := range map[string]string{
-		"DELETE /v1/topics?name=A&name=B":      `the parameter \"name\" is there 2 times`,
-		"GET /v1/traffic?stale=1&stale=1":      `the parameter \"stale\" is there 2 times`,
+		"DELETE /v1/topics?name=A&name=B":      `the parameter \"name\" is given 2 times`,
+		"GET /v1/traffic?stale=1&stale=1":      `the parameter \"stale\" is given 2 times`,
 		"GET /v1/topics?stale=yes":             `the parameter \"stale\" must be true or false, not \"yes\"`,
 		"GET /v1/status?stale=":                `the parameter \"stale\" must be true or false, not \"\"`,
 		"POST /v1/topics?nme=1":                `no parameter \"nme\", and no other`,
@@ -41,7 +40,7 @@ func TestUnknownParameters(t *testing.T) {
 		"DELETE /v1/topics?stale=1&name=A":     `no parameter \"stale\"; it has force, name`,
 		"POST /v1/routes/check?stale=perhaps":  "true or false",
 		"GET /v1/events?topic=A&topic=B&x=1":   `no parameter \"x\"; it has stale, topic`,
-		"POST /v1/routes/diff?stale=T&stale=F": "is there 2 times",
+		"POST /v1/routes/diff?stale=T&stale=F": "is given 2 times",
 	} {
 		method, target, _ := strings.Cut(call, " ")
 		if code, body := ask(method, target); code != http.StatusBadRequest || !strings.Contains(body, want) {
@@ -83,6 +82,37 @@ func TestHeadersThatMeanNothing(t *testing.T) {
 	for name, value := range map[string]string{timeoutHeader: "600000", indexHeader: "0"} {
 		if code, body := ask("/v1/topics?stale=1", name, value); code != http.StatusOK {
 			t.Errorf("%s: %s: %d %s", name, value, code, body)
+		}
+	}
+}
+
+// Handlers rely on checkQuery, so no missing or malformed parameter may reach them.
+func TestEveryParameterIsValidated(t *testing.T) {
+	h := New(Config{Group: still{fsm.New(fsm.Config{}).View()}, Nodes: lonely{}}).Handler()
+	for _, e := range allEndpoints() {
+		method, path, _ := strings.Cut(e.pattern, " ")
+		refuses := func(name, want string, values ...string) {
+			q, w := url.Values{}, httptest.NewRecorder()
+			for _, p := range e.params {
+				if p.required {
+					q.Set(p.name, "1")
+				}
+			}
+			q[name] = values
+			h.ServeHTTP(w, httptest.NewRequest(method, path+"?"+q.Encode(), nil))
+			if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), name+`\" `+want) {
+				t.Errorf("%s?%s: %d %s", e.pattern, q.Encode(), w.Code, w.Body)
+			}
+		}
+		for _, p := range e.params {
+			if p.required {
+				refuses(p.name, "is missing")
+			}
+			if p.expected != "" {
+				for _, bad := range []string{"", "x", "=1", "1.5", "99999999999999999999"} {
+					refuses(p.name, "must be", bad)
+				}
+			}
 		}
 	}
 }

@@ -13,31 +13,27 @@ import (
 
 // revert brings graph and routes back to an index, or says what that would
 // change.
-func (s *Server) revert(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.Revert
-	if err := decode(r, bodyLimit, &ask, "to"); err != nil {
-		return nil, err
-	}
+func (s *Server) revert(ctx context.Context, r *http.Request, ask api.Revert) (api.Reverted, error) {
 	v, err := s.config.Group.Read(ctx)
 	if err == nil {
 		err = hasHistory(v)
 	}
 	if err != nil {
-		return nil, err
+		return api.Reverted{}, err
 	}
 	seen := v.History.Last()
 	if ask.Seen != 0 && ask.Seen != seen {
-		return nil, refuse(api.Changed, fmt.Sprintf("graph or routes changed at index %d, after the revert was planned; review the difference again", seen))
+		return api.Reverted{}, refuse(api.Changed, fmt.Sprintf("graph or routes changed at index %d, after the revert was planned; review the difference again", seen))
 	}
 	if ask.To > v.Index {
-		return nil, refuse(api.BadRequest, fmt.Sprintf("index %d is to come: this is index %d", ask.To, v.Index))
+		return api.Reverted{}, refuse(api.BadRequest, fmt.Sprintf("index %d is to come: this is index %d", ask.To, v.Index))
 	}
 	batch, err := v.RevertTo(ask.To)
 	if err != nil && beforeHistory(v, ask.To) { // a wrong index, and no limit that was met
-		return nil, refuse(api.BadRequest, err.Error())
+		return api.Reverted{}, refuse(api.BadRequest, err.Error())
 	}
 	if err != nil {
-		return nil, err
+		return api.Reverted{}, err
 	}
 	out := reverted(v, batch)
 	out.To, out.Seen, out.Index, out.Applied = ask.To, seen, v.Index, !ask.Check
@@ -46,7 +42,7 @@ func (s *Server) revert(ctx context.Context, r *http.Request) (any, error) {
 	}
 	result, err := s.propose(ctx, r, batch)
 	if err != nil {
-		return nil, err
+		return api.Reverted{}, err
 	}
 	out.Index = result.Index
 	return out, nil

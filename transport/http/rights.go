@@ -22,52 +22,41 @@ type caller struct {
 	role fsm.Role
 }
 
-type callerKey struct{}
-
 // source says who asked, for the log of changes: where they are, and who they
 // showed to be.
 func source(r *http.Request) string {
 	from := "http " + r.RemoteAddr
-	if c, ok := r.Context().Value(callerKey{}).(caller); ok && c.who != "" {
-		from += " " + c.who
+	if who := askedOf(r).who; who != "" {
+		from += " " + who
 	}
 	return from
 }
 
 // guarded lets requests through to the calls they have the rights for. It is
 // decided here, by this node's copy, before anything is handed on.
-func (s *Server) guarded(mux *http.ServeMux) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, pattern := mux.Handler(r)
-		need := needOf(pattern)
-		if need == anybody {
-			mux.ServeHTTP(w, r)
-			return
-		}
-		who, err := s.authorize(r, need)
-		if err != nil {
-			s.refused.complain(s, r, pattern, err)
-			w.Header().Set("WWW-Authenticate", "Bearer")
-			s.fail(w, r, err)
-			return
-		}
-		err = checkQuery(pattern, r.URL.RawQuery)
-		if err == nil {
-			err = checkHeaders(r.Header)
-		}
-		if err != nil {
-			s.fail(w, r, err)
-			return
-		}
-		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
-		if !outsideTheLog[pattern] {
-			mux.ServeHTTP(w, r)
-			return
-		}
-		a := &asked{}
-		mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), askedKey{}, a)))
-		s.config.audit().Info("call", append([]any{"from", source(r), "call", pattern}, a.pairs()...)...)
-	})
+func (s *Server) guarded(e *endpoint, w http.ResponseWriter, r *http.Request) error {
+	if e.role == anybody {
+		return e.serve(s, w, r)
+	}
+	who, err := s.authorize(r, e.role)
+	if err != nil {
+		s.refused.complain(s, r, e.pattern, err)
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		return err
+	}
+	if err := cmp.Or(checkQuery(e.parameters(), r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
+		return err
+	}
+	if e.takes == bytesType { // an upload may take as long as the client waits
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(patience(r) + bodyTimeout)) // httptest's recorder has none
+	}
+	a := &asked{who: who.who, need: e.role}
+	r = r.WithContext(context.WithValue(r.Context(), askedKey{}, a))
+	err = e.serve(s, w, r)
+	if e.audited {
+		s.config.audit().Info("call", append([]any{"from", source(r), "call", e.pattern}, a.pairs(err)...)...)
+	}
+	return err
 }
 
 // authorize returns who makes a request, or why they may not do what needs a role.
@@ -82,7 +71,7 @@ func (s *Server) authorize(r *http.Request, need fsm.Role) (caller, error) {
 // revoked says why a request that was let through would not be any more. Streams
 // ask before all that they send: they outlive tokens and certificates.
 func (s *Server) revoked(r *http.Request) error {
-	_, err := s.authorize(r, needOf(r.Pattern))
+	_, err := s.authorize(r, askedOf(r).need)
 	return err
 }
 
@@ -152,33 +141,34 @@ func (f *refusals) complain(s *Server, r *http.Request, call string, err error) 
 	}
 }
 
-// asked is what a call outside the log was about, for its audit line.
+// asked is what guarded knows about a request that it admitted.
 type asked struct {
-	what   string     // "" where the request could not be read
-	failed *api.Error // nil: it was done
+	who  string
+	need fsm.Role
+	what string // for the audit line; "" where the request could not be read
 }
 
 type askedKey struct{}
 
+func askedOf(r *http.Request) *asked { return r.Context().Value(askedKey{}).(*asked) }
+
 // noteAsked says for the audit line what a call asks for. It names no secrets.
 func noteAsked(r *http.Request, format string, args ...any) {
-	if a, ok := r.Context().Value(askedKey{}).(*asked); ok {
-		a.what = fmt.Sprintf(format, args...)
-	}
+	askedOf(r).what = fmt.Sprintf(format, args...)
 }
 
 // pairs are what was asked, the outcome in the words of the lines about changes,
 // and the reason where it is not "done".
-func (a *asked) pairs() []any {
-	if a.failed == nil {
+func (a *asked) pairs(err error) []any {
+	if err == nil {
 		return []any{"what", a.what, "outcome", "done"}
 	}
-	outcome := "failed"
+	failed, outcome := wireError(err), "failed"
 	switch {
-	case a.failed.Kind == api.UnknownOutcome:
+	case failed.Kind == api.UnknownOutcome:
 		outcome = "unknown"
-	case a.failed.Kind.Status() < http.StatusInternalServerError:
+	case failed.Kind.Status() < http.StatusInternalServerError:
 		outcome = "refused"
 	}
-	return []any{"what", a.what, "outcome", outcome, "reason", a.failed.Message}
+	return []any{"what", a.what, "outcome", outcome, "reason", failed.Message}
 }

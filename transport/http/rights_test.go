@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -49,47 +47,23 @@ func (lonely) Drain(context.Context, bool, string) error            { return nil
 func (lonely) Keys(context.Context) api.Keys                   { return api.Keys{} }
 func (lonely) ChangeKeys(context.Context, api.KeyChange) error { return nil }
 
-// patterns are all calls, as the source has them.
-func patterns(t *testing.T) []string {
-	t.Helper()
-	src, err := os.ReadFile("handler.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out []string
-	for _, m := range regexp.MustCompile(`"((?:GET|POST|PUT|DELETE) /[^"]*)"`).FindAllStringSubmatch(string(src), -1) {
-		out = append(out, m[1])
-	}
-	if len(out) < 40 {
-		t.Fatalf("only %d calls found", len(out))
-	}
-	return out
-}
+// allEndpoints returns the endpoint table.
+func allEndpoints() []endpoint { return New(Config{}).endpoints() }
 
 func TestEveryCallNeedsSomething(t *testing.T) {
-	seen := map[string]bool{"/": true, "GET /{$}": true}
-	for _, p := range patterns(t) {
-		seen[p] = true
-		need, listed := needs[p]
-		if !listed {
-			t.Errorf("%s: say in roles.go which role it needs", p)
+	ids := map[string]bool{"": true}
+	for _, e := range allEndpoints() {
+		if e.role != anybody && !e.role.Includes(fsm.RoleRead) || e.role == anybody && strings.Contains(e.pattern, " /v1/") {
+			t.Errorf("%s has role %q", e.pattern, e.role)
 		}
-		if method, path, _ := strings.Cut(p, " "); method != "GET" && strings.HasPrefix(path, "/v1/") && need == anybody {
-			t.Errorf("%s changes something, and anybody may call it", p)
+		if ids[e.id] || e.summary == "" {
+			t.Errorf("%s needs a unique id and a summary", e.pattern)
 		}
+		ids[e.id] = true
 	}
-	for p := range needs {
-		if !seen[p] {
-			t.Errorf("%s is no call", p)
-		}
-	}
-	for p := range outsideTheLog {
-		if !seen[p] {
-			t.Errorf("%s is no call", p)
-		}
-	}
-	if needOf("GET /v1/new") != fsm.RoleCluster {
-		t.Error("a call that is not listed is open")
+	s := New(Config{Group: still{fsm.New(fsm.Config{}).View()}})
+	if code := answerTo(s.serving(&endpoint{handler: raw(s.healthz, textType)}), "GET /v1/new", ""); code != http.StatusUnauthorized {
+		t.Errorf("an endpoint without a role answers %d", code)
 	}
 }
 
@@ -128,8 +102,9 @@ func answerTo(h http.Handler, pattern, secret string, with ...func(*http.Request
 func TestRolesAndCalls(t *testing.T) {
 	h := secure(Config{})
 	cells := 0
-	for _, p := range patterns(t) {
-		need := needs[p]
+	for _, e := range allEndpoints() {
+		p := e.pattern
+		need := e.role
 		for name, have := range map[string]fsm.Role{"read": fsm.RoleRead, "publish": fsm.RolePublish, "operate": fsm.RoleOperate, "cluster": fsm.RoleCluster} {
 			code := answerTo(h, p, "secret of "+name)
 			if refused := code == http.StatusForbidden; refused == (need == anybody || have.Includes(need)) || code == http.StatusUnauthorized {
@@ -153,11 +128,12 @@ func TestNothingBindsBeforeTheFirstToken(t *testing.T) {
 	v.Tokens = []fsm.Token{{Name: "join", Hash: fsm.HashToken("x"), Ends: 1}}
 	open := New(Config{Group: still{v}, Nodes: lonely{}}).Handler()
 	overTLS := New(Config{Group: still{v}, Nodes: lonely{}, TLS: &tls.Config{}}).Handler()
-	for _, p := range patterns(t) {
+	for _, e := range allEndpoints() {
+		p := e.pattern
 		if code := answerTo(open, p, ""); code == http.StatusUnauthorized || code == http.StatusForbidden {
 			t.Errorf("%s in the clear: %d", p, code)
 		}
-		if code := answerTo(overTLS, p, ""); (code == http.StatusUnauthorized) != (needs[p] != anybody) {
+		if code := answerTo(overTLS, p, ""); (code == http.StatusUnauthorized) != (e.role != anybody) {
 			t.Errorf("%s over TLS: %d", p, code)
 		}
 	}
@@ -224,14 +200,17 @@ func TestCallsOutsideTheLogSayWhatWasAsked(t *testing.T) {
 		"POST /v1/leave":    {``, `leave the cluster`, "done"},
 		"POST /v1/remove":   {`{"id":"n9","force":true}`, `remove node \"n9\" by force`, `refused reason="node n9 is not in the cluster"`},
 		"POST /v1/transfer": {`{"id":"n2"}`, `hand leadership over to \"n2\"`, "done"},
-		"POST /v1/drain":    {`{"undo":true}`, `take part again`, "done"},
+		"POST /v1/drain":    {`{"undo":true}`, `return the node to service`, "done"},
 		"POST /v1/settings": {`{"name":"log-level","value":"debug"}`, `set \"log-level\" to \"debug\"`, `failed reason="this node has no settings to change"`},
 		"POST /v1/keys":     {`{"do":"add","key":"YSBzZWNyZXQ="}`, `add the gossip secret ` + cluster.KeyID([]byte("a secret")), "done"},
 	}
-	for pattern := range outsideTheLog {
+	for _, e := range allEndpoints() {
+		pattern := e.pattern
 		c, known := calls[pattern]
+		if known != e.audited {
+			t.Errorf("%s: audited is %t, want %t", pattern, e.audited, known)
+		}
 		if !known {
-			t.Errorf("%s: say here what its line is to hold", pattern)
 			continue
 		}
 		var log strings.Builder

@@ -2,7 +2,6 @@ package http
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"strconv"
@@ -29,17 +28,9 @@ func (t text) send(w http.ResponseWriter) {
 }
 
 // showRoutes answers with table and map as text that loads as it stands.
-func (s *Server) showRoutes(ctx context.Context, r *http.Request) (any, error) {
-	loaded, err := flag(r, "loaded")
-	if err != nil {
-		return nil, err
-	}
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) showRoutes(v *fsm.View, q query) (text, error) {
 	shown := v.Routes.State()
-	if loaded {
+	if q.flag("loaded") {
 		shown = v.Routes.Loaded
 	}
 	version := strconv.FormatUint(v.Routes.Version, 10)
@@ -87,18 +78,14 @@ func (s *Server) parseGood(r *http.Request) (*routing.Parsed, error) {
 	return p, p.Err()
 }
 
-func (s *Server) loadRoutes(ctx context.Context, r *http.Request) (any, error) {
-	c, err := condition(r)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) loadRoutes(ctx context.Context, r *http.Request) (api.Loaded, error) {
 	p, err := s.parseGood(r)
 	if err != nil {
-		return nil, err
+		return api.Loaded{}, err
 	}
-	result, err := s.loader.Load(ctx, p.Update, c, source(r))
+	result, err := s.loader.Load(ctx, p.Update, condition(r), source(r))
 	if err != nil {
-		return nil, err
+		return api.Loaded{}, err
 	}
 	return api.Loaded{
 		Version: result.Version, Routes: result.Routes, MEIDs: result.MEIDs,
@@ -107,16 +94,9 @@ func (s *Server) loadRoutes(ctx context.Context, r *http.Request) (any, error) {
 }
 
 // condition reads the version that a change is limited to.
-func condition(r *http.Request) (fsm.Condition, error) {
-	q := r.URL.Query()
-	if !q.Has("if_version") {
-		return fsm.Condition{}, nil
-	}
-	version, err := strconv.ParseUint(q.Get("if_version"), 10, 64)
-	if err != nil {
-		return fsm.Condition{}, refuse(api.BadRequest, fmt.Sprintf("if_version is %q, not a version", q.Get("if_version")))
-	}
-	return fsm.AtVersion(version), nil
+func condition(r *http.Request) fsm.Condition {
+	version, err := strconv.ParseUint(queryOf(r).Get("if_version"), 10, 64) // fails only if absent
+	return fsm.Condition{Given: err == nil, Version: version}
 }
 
 // listed is never null in JSON.
@@ -128,10 +108,10 @@ func listed[T any](all []T) []T {
 }
 
 // checkRoutes says what there is to say about a text, and changes nothing.
-func (s *Server) checkRoutes(_ context.Context, r *http.Request) (any, error) {
+func (s *Server) checkRoutes(_ context.Context, r *http.Request) (api.Checked, error) {
 	p, err := s.parse(r)
 	if err != nil {
-		return nil, err
+		return api.Checked{}, err
 	}
 	checked := api.Checked{Findings: listed(p.Findings)}
 	if p.Err() != nil {
@@ -139,26 +119,26 @@ func (s *Server) checkRoutes(_ context.Context, r *http.Request) (any, error) {
 	}
 	made, _, err := routing.State{}.Apply(p.Update)
 	if err != nil {
-		return nil, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
+		return api.Checked{}, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
 	}
 	checked.OK, checked.Routes, checked.MEIDs = true, made.Table.Len(), made.MEIDs.Len()
 	return checked, nil
 }
 
 // diffRoutes says what a text would change.
-func (s *Server) diffRoutes(ctx context.Context, r *http.Request) (any, error) {
+func (s *Server) diffRoutes(ctx context.Context, r *http.Request) (api.RoutesDiff, error) {
 	p, err := s.parseGood(r)
 	if err != nil {
-		return nil, err
+		return api.RoutesDiff{}, err
 	}
-	v, err := s.view(ctx, r)
+	v, err := s.view(ctx)
 	if err != nil {
-		return nil, err
+		return api.RoutesDiff{}, err
 	}
 	was := v.Routes.Loaded
 	next, changes, err := was.Apply(p.Update)
 	if err != nil {
-		return nil, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
+		return api.RoutesDiff{}, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
 	}
 	return api.RoutesDiff{
 		Version: v.Routes.Version,
@@ -185,42 +165,15 @@ func records(s, other routing.State, c routing.Changes) []string {
 	return out
 }
 
-func (s *Server) lookupRoute(ctx context.Context, r *http.Request) (any, error) {
-	ask, err := routeQuery(r)
-	if err != nil {
-		return nil, err
-	}
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return findSent(v, ask), nil
+func (s *Server) lookupRoute(v *fsm.View, q query) (api.RouteFound, error) {
+	return findSent(v, routeQuery(q)), nil
 }
 
-func routeQuery(r *http.Request) (routing.Query, error) {
-	mtype, err := param(r, "mtype")
-	if err != nil {
-		return routing.Query{}, err
-	}
-	q := r.URL.Query()
-	ask := routing.Query{SubID: routing.AnySubID, MEID: q.Get("meid")}
-	if ask.MType, err = number("mtype", mtype); err != nil {
-		return ask, err
-	}
-	if q.Has("subid") {
-		if ask.SubID, err = number("subid", q.Get("subid")); err != nil {
-			return ask, err
-		}
-	}
+func routeQuery(q query) routing.Query {
 	sender := q.Get("sender")
-	ask.Sender = routing.Sender{Source: sender, Address: sender, Name: sender}
-	return ask, nil
-}
-
-func number(name, text string) (int32, error) {
-	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
-	if err != nil {
-		return 0, refuse(api.BadRequest, fmt.Sprintf("%s is %q, not a whole 32-bit number", name, text))
+	ask := routing.Query{MType: *q.number("mtype"), SubID: routing.AnySubID, MEID: q.Get("meid"), Sender: routing.Sender{Source: sender, Address: sender, Name: sender}}
+	if subid := q.number("subid"); subid != nil {
+		ask.SubID = *subid
 	}
-	return int32(n), nil
+	return ask
 }

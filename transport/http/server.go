@@ -111,6 +111,9 @@ type Config struct {
 	Events   Events
 	Clusters Clusters
 	Settings Settings
+	// Serving returns why the node does not accept events and messages, or nil.
+	// If unset, Nodes.Ready is used.
+	Serving func() error
 	// Apps knows what each app was sent; nil: what the state knows is told.
 	Apps Apps
 	// OldManager reads what an old route manager left behind, its

@@ -7,7 +7,7 @@ import (
 	"floe/transport/http/api"
 )
 
-func (s *Server) listSettings(context.Context, *http.Request) (any, error) {
+func (s *Server) listSettings(context.Context, *http.Request) ([]api.Setting, error) {
 	if s.config.Settings == nil {
 		return []api.Setting{}, nil
 	}
@@ -15,17 +15,13 @@ func (s *Server) listSettings(context.Context, *http.Request) (any, error) {
 }
 
 // changeSetting changes one value until this node stops.
-func (s *Server) changeSetting(_ context.Context, r *http.Request) (any, error) {
-	var ask api.Setting
-	if err := decode(r, bodyLimit, &ask, "name", "value"); err != nil {
-		return nil, err
-	}
+func (s *Server) changeSetting(_ context.Context, r *http.Request, ask api.Setting) (api.Setting, error) {
 	noteAsked(r, "set %q to %q", ask.Name, ask.Value)
 	if s.config.Settings == nil {
-		return nil, refuse(api.NotBuilt, "this node has no settings to change")
+		return api.Setting{}, refuse(api.NotBuilt, "this node has no settings to change")
 	}
 	if err := s.config.Settings.Set(ask); err != nil {
-		return nil, refuse(api.BadRequest, err.Error())
+		return api.Setting{}, refuse(api.BadRequest, err.Error())
 	}
 	return ask, nil
 }

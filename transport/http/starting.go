@@ -54,9 +54,11 @@ func (s *Starting) Close() {
 func (s *Starting) before(next *http.Handler) http.Handler {
 	loading := http.NewServeMux()
 	loading.HandleFunc("GET /healthz", s.front.healthz)
-	loading.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+	notReady := func(w http.ResponseWriter, _ *http.Request) {
 		plain(w, http.StatusServiceUnavailable, "starting: loading the data directory")
-	})
+	}
+	loading.HandleFunc("GET /readyz", notReady)
+	loading.HandleFunc("GET /readyz/traffic", notReady)
 	loading.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-s.released:

@@ -12,13 +12,9 @@ import (
 
 // listSubscribers answers with the subscribers and links of the named
 // topics, or of all, and with this node's figures of each.
-func (s *Server) listSubscribers(ctx context.Context, r *http.Request) (any, error) {
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) listSubscribers(v *fsm.View, q query) ([]api.Subscriber, error) {
 	out, figures := []api.Subscriber{}, s.figures()
-	names, named := r.URL.Query()["topic"]
+	names, named := q.Values["topic"]
 	if !named {
 		for t := range v.Graph.All() {
 			out = topicSubscribers(out, v, t, figures)
@@ -83,25 +79,19 @@ func qosValues(settings []topics.Setting) map[string]string {
 	return out
 }
 
-func (s *Server) unsubscribe(ctx context.Context, r *http.Request) (any, error) {
-	topic, err := param(r, "topic")
-	if err != nil {
-		return nil, err
-	}
-	text, err := param(r, "identity")
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) unsubscribe(ctx context.Context, r *http.Request) (api.Removed, error) {
+	topic := queryOf(r).Get("topic")
+	text := queryOf(r).Get("identity")
 	id, err := proto.ParseIdentity(text)
 	if err != nil {
-		return nil, refuse(api.BadRequest, err.Error())
+		return api.Removed{}, refuse(api.BadRequest, err.Error())
 	}
 	result, err := s.propose(ctx, r, fsm.Unsubscribe{Topic: topic, Identity: topics.Identity(id)})
 	if err != nil {
-		return nil, err
+		return api.Removed{}, err
 	}
 	if result.Count == 0 {
-		return nil, refuse(api.NoSubscriber, "topic "+quote(topic)+" has no subscriber "+quote(text))
+		return api.Removed{}, refuse(api.NoSubscriber, "topic "+quote(topic)+" has no subscriber "+quote(text))
 	}
 	return api.Removed{Removed: result.Count}, nil
 }

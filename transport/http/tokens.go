@@ -18,11 +18,7 @@ const (
 	joinLifeMax = 30 * 24 * time.Hour
 )
 
-func (s *Server) listTokens(ctx context.Context, r *http.Request) (any, error) {
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) listTokens(v *fsm.View, _ query) ([]api.Token, error) {
 	out := make([]api.Token, 0, len(v.Tokens))
 	for _, t := range v.Tokens {
 		out = append(out, tokenValue(t))
@@ -32,19 +28,15 @@ func (s *Server) listTokens(ctx context.Context, r *http.Request) (any, error) {
 
 // addToken draws a secret. The state has its hash alone; the answer is the
 // only place where the secret is ever seen.
-func (s *Server) addToken(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.NewToken
-	if err := decode(r, bodyLimit, &ask); err != nil {
-		return nil, err
-	}
+func (s *Server) addToken(ctx context.Context, r *http.Request, ask api.NewToken) (api.Token, error) {
 	t, err := s.newToken(ask, time.Now())
 	if err != nil {
-		return nil, err
+		return api.Token{}, err
 	}
 	secret := newSecret(t.Joins())
 	t.Hash = fsm.HashToken(secret)
 	if _, err := s.propose(ctx, r, fsm.SetToken{Token: t}); err != nil {
-		return nil, err
+		return api.Token{}, err
 	}
 	value := tokenValue(t)
 	value.Secret = secret
@@ -103,20 +95,17 @@ func (s *Server) keepsAWayIn(t fsm.Token, life time.Duration) error {
 
 // removeToken removes one, unless it is the last that lets somebody in to
 // make others.
-func (s *Server) removeToken(ctx context.Context, r *http.Request) (any, error) {
-	name, err := param(r, "name")
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) removeToken(ctx context.Context, r *http.Request) (api.Removed, error) {
+	name := queryOf(r).Get("name")
 	v, err := s.config.Group.Read(ctx)
 	if err != nil {
-		return nil, err
+		return api.Removed{}, err
 	}
 	if s.config.TLS == nil && locksOut(v, name) {
-		return nil, refuse(api.InUse, fmt.Sprintf("%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name))
+		return api.Removed{}, refuse(api.InUse, fmt.Sprintf("%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name))
 	}
 	if _, err := s.propose(ctx, r, fsm.DropToken{Name: name}); err != nil {
-		return nil, err
+		return api.Removed{}, err
 	}
 	return api.Removed{Removed: 1}, nil
 }

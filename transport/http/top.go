@@ -29,7 +29,7 @@ type NodeTraffic struct {
 }
 
 // top adds up what all nodes counted. It needs no leader.
-func (s *Server) top(ctx context.Context, _ *http.Request) (any, error) {
+func (s *Server) top(ctx context.Context, _ *http.Request) (api.Top, error) {
 	out := api.Top{Node: s.config.Nodes.ID(), Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{}, Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{}}
 	if s.config.Cluster == nil {
 		return out, nil

@@ -11,12 +11,7 @@ import (
 
 // listTopics answers with the topics sorted by name, all or a page of them, or
 // with the one that is asked for.
-func (s *Server) listTopics(ctx context.Context, r *http.Request) (any, error) {
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	q := r.URL.Query()
+func (s *Server) listTopics(v *fsm.View, q query) (any, error) {
 	if q.Has("name") {
 		t := v.Graph.Topic(q.Get("name"))
 		if t == nil {
@@ -24,10 +19,7 @@ func (s *Server) listTopics(ctx context.Context, r *http.Request) (any, error) {
 		}
 		return topicValue(t), nil
 	}
-	limit, err := count(r, "limit", v.Graph.Len())
-	if err != nil {
-		return nil, err
-	}
+	limit := q.count("limit", v.Graph.Len())
 	rest := v.Graph.All()
 	if q.Has("after") {
 		rest = v.Graph.After(q.Get("after"))
@@ -42,31 +34,12 @@ func (s *Server) listTopics(ctx context.Context, r *http.Request) (any, error) {
 	return page, nil
 }
 
-func (s *Server) createTopic(ctx context.Context, r *http.Request) (any, error) {
-	var ask api.NewTopic
-	if err := decode(r, bodyLimit, &ask, "name"); err != nil {
-		return nil, err
-	}
+func (s *Server) createTopic(ctx context.Context, r *http.Request, ask api.NewTopic) (api.Topic, error) {
 	result, err := s.propose(ctx, r, fsm.CreateTopic{Name: ask.Name})
 	if err != nil {
-		return nil, err
+		return api.Topic{}, err
 	}
 	return api.Topic{Name: ask.Name, ID: uint64(result.Topic)}, nil
-}
-
-func (s *Server) destroyTopic(ctx context.Context, r *http.Request) (any, error) {
-	name, err := param(r, "name")
-	if err != nil {
-		return nil, err
-	}
-	force, err := flag(r, "force")
-	if err != nil {
-		return nil, err
-	}
-	if _, err := s.propose(ctx, r, fsm.DestroyTopic{Name: name, Force: force}); err != nil {
-		return nil, err
-	}
-	return api.Removed{Removed: 1}, nil
 }
 
 func noTopic(name string) error { return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: name} }

@@ -1,10 +1,8 @@
 package http
 
 import (
-	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,15 +21,8 @@ type Endpoints interface {
 
 // traceMessage says what would become of a message that is sent to floe: the
 // lookup, and what floe knows of each endpoint.
-func (s *Server) traceMessage(ctx context.Context, r *http.Request) (any, error) {
-	ask, err := routeQuery(r)
-	if err != nil {
-		return nil, err
-	}
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
+	ask := routeQuery(q)
 	found := findSent(v, ask)
 	found.Why = append(found.Why, s.onTheWay(v, ask, &found)...)
 	return found, nil

@@ -1,11 +1,10 @@
 package http
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
@@ -56,24 +55,19 @@ type onlooker struct {
 }
 
 // traceEvents answers with what becomes of the next events of a topic, as lines.
-func (s *Server) traceEvents(w http.ResponseWriter, r *http.Request) {
-	s.trace(w, r, func(count int) (*onlooker, error) {
-		name, err := param(r, "topic")
-		if err != nil {
-			return nil, err
-		}
-		if s.config.EventTraces == nil {
-			return nil, refuse(api.NotBuilt, "this node carries no events")
-		}
-		if err := s.knowTopic(r, name); err != nil {
-			return nil, err
-		}
-		topic := s.config.EventTraces.Topic(name)
-		if topic == nil {
-			return nil, noTopic(name)
-		}
-		return s.eventOnlooker(topic, count), nil
-	})
+func (s *Server) traceEvents(r *http.Request, count int) (*onlooker, error) {
+	name := queryOf(r).Get("topic")
+	if s.config.EventTraces == nil {
+		return nil, refuse(api.NotBuilt, "this node carries no events")
+	}
+	if err := s.knowTopic(r, name); err != nil {
+		return nil, err
+	}
+	topic := s.config.EventTraces.Topic(name)
+	if topic == nil {
+		return nil, noTopic(name)
+	}
+	return s.eventOnlooker(topic, count), nil
 }
 
 // knowTopic waits until this node's copy has a topic that others may have.
@@ -109,100 +103,51 @@ func (s *Server) eventOnlooker(topic *delivery.Topic, count int) *onlooker {
 }
 
 // traceMessages answers with what becomes of the next messages, as lines.
-func (s *Server) traceMessages(w http.ResponseWriter, r *http.Request) {
-	s.trace(w, r, func(count int) (*onlooker, error) {
-		f, err := messageFilter(r)
-		if err != nil {
-			return nil, err
-		}
-		if s.config.MessageTraces == nil {
-			return nil, refuse(api.NotBuilt, "this node carries no messages")
-		}
-		trace := s.config.MessageTraces.Trace(f, count)
-		return &onlooker{
-			next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
-				settle, err := trace.Next(ctx)
-				return func(ctx context.Context) api.TraceLine {
-					seen := settle(ctx)
-					seen.Node = s.config.Nodes.ID()
-					seen.Why = s.messageTold(s.config.Group.View(), &seen)
-					return api.TraceLine{Message: &seen}
-				}, err
-			},
-			missed: trace.Missed,
-			alive:  func() error { return nil },
-			end:    trace.End,
-		}, nil
-	})
+func (s *Server) traceMessages(r *http.Request, count int) (*onlooker, error) {
+	q := queryOf(r)
+	f := api.MessageFilter{MType: q.number("mtype"), SubID: q.number("subid"), MEID: q.Get("meid"), Sender: q.Get("sender")}
+	if s.config.MessageTraces == nil {
+		return nil, refuse(api.NotBuilt, "this node carries no messages")
+	}
+	trace := s.config.MessageTraces.Trace(f, count)
+	return &onlooker{
+		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
+			settle, err := trace.Next(ctx)
+			return func(ctx context.Context) api.TraceLine {
+				seen := settle(ctx)
+				seen.Node = s.config.Nodes.ID()
+				seen.Why = s.messageTold(s.config.Group.View(), &seen)
+				return api.TraceLine{Message: &seen}
+			}, err
+		},
+		missed: trace.Missed,
+		alive:  func() error { return nil },
+		end:    trace.End,
+	}, nil
 }
 
-func messageFilter(r *http.Request) (api.MessageFilter, error) {
-	q := r.URL.Query()
-	f := api.MessageFilter{MEID: q.Get("meid"), Sender: q.Get("sender")}
-	if q.Has("mtype") {
-		n, err := number("mtype", q.Get("mtype"))
+// tracing streams what an onlooker sees. Of those there are only so many at a time.
+func (s *Server) tracing(begin func(r *http.Request, count int) (*onlooker, error)) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		count := queryOf(r).count("count", 1)
+		wait, _ := time.ParseDuration(queryOf(r).Get("for")) // 0 if absent
+		select {
+		case s.traces <- struct{}{}:
+			defer func() { <-s.traces }()
+		default:
+			return refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of live events and messages, which is the limit: end one of them, or try again later", s.config.Nodes.ID(), mostTraces))
+		}
+		look, err := begin(r, count)
 		if err != nil {
-			return f, err
+			return err
 		}
-		f.MType = &n
-	}
-	if q.Has("subid") {
-		n, err := number("subid", q.Get("subid"))
-		if err != nil {
-			return f, err
-		}
-		f.SubID = &n
-	}
-	return f, nil
-}
-
-// traceBounds reads how many events a trace is for and how long it waits.
-func traceBounds(r *http.Request) (count int, wait time.Duration, err error) {
-	count, wait = 1, traceTime
-	q := r.URL.Query()
-	if q.Has("count") {
-		if count, err = strconv.Atoi(q.Get("count")); err != nil || count < 1 || count > mostTraced {
-			return 0, 0, refuse(api.BadRequest, fmt.Sprintf("the parameter \"count\" is a whole number from 1 to %d, not %q", mostTraced, q.Get("count")))
-		}
-	}
-	if q.Has("for") {
-		if wait, err = time.ParseDuration(q.Get("for")); err != nil || wait <= 0 || wait > longestTrace {
-			return 0, 0, refuse(api.BadRequest, fmt.Sprintf("the parameter \"for\" is a duration above zero, up to %v, such as 60s, not %q", longestTrace, q.Get("for")))
-		}
-	}
-	return count, wait, nil
-}
-
-// trace streams what an onlooker sees. Of those there are only so many at a time.
-func (s *Server) trace(w http.ResponseWriter, r *http.Request, begin func(count int) (*onlooker, error)) {
-	count, wait, err := traceBounds(r)
-	if err != nil {
-		s.fail(w, r, err)
-		return
-	}
-	select {
-	case s.traces <- struct{}{}:
-		defer func() { <-s.traces }()
-	default:
-		s.fail(w, r, refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of live events and messages, which is the limit: end one of them, or try again later", s.config.Nodes.ID(), mostTraces)))
-		return
-	}
-	look, err := begin(count)
-	if err != nil {
-		s.fail(w, r, s.hinted(err))
-		return
-	}
-	defer look.end()
-	w.Header().Set("Content-Type", "application/x-ndjson")
-	lines := &lineWriter{enc: json.NewEncoder(w), control: http.NewResponseController(w)}
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
-	defer context.AfterFunc(s.streams, func() {
-		lines.hurry()
-		cancel()
-	})()
-	if lines.write(api.TraceLine{Tracing: s.config.Nodes.ID()}) == nil {
-		_ = lines.write(s.tell(ctx, r, lines, look, count, wait)) // the last line; the client may be gone
+		defer look.end()
+		s.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
+			if lines.write(api.TraceLine{Tracing: s.config.Nodes.ID()}) == nil {
+				_ = lines.write(s.tell(ctx, r, lines, look, count, cmp.Or(wait, traceTime))) // the last line; the client may be gone
+			}
+		})
+		return nil
 	}
 }
 

@@ -2,10 +2,8 @@ package http
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -27,22 +25,12 @@ type Natives interface {
 }
 
 // traceTopic says what would become of an event.
-func (s *Server) traceTopic(ctx context.Context, r *http.Request) (any, error) {
-	name, err := param(r, "topic")
-	if err != nil {
-		return nil, err
-	}
-	cost, text, err := eventCost(r)
-	if err != nil {
-		return nil, err
-	}
-	v, err := s.view(ctx, r)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) {
+	name := q.Get("topic")
+	cost, text := eventCost(q)
 	t := v.Graph.Topic(name)
 	if t == nil {
-		return nil, noTopic(name)
+		return api.TopicTrace{}, noTopic(name)
 	}
 	trace := &topicTrace{server: s, view: v, figures: s.figures(), out: api.TopicTrace{
 		Topic: name, Cost: cost, Node: s.config.Nodes.ID(), Receivers: []api.TraceReceiver{}, Links: []api.TraceLink{}, Native: []api.TraceNative{},
@@ -60,25 +48,16 @@ func (s *Server) traceTopic(ctx context.Context, r *http.Request) (any, error) {
 
 // eventCost reads what an event's context says of its cost, and how that was
 // read where it is no plain number.
-func eventCost(r *http.Request) (cost int32, how string, err error) {
+func eventCost(q query) (cost int32, how string) {
 	text := ""
-	for _, pair := range r.URL.Query()["context"] {
-		key, value, ok := strings.Cut(pair, "=")
-		if !ok || key == "" {
-			return 0, "", refuse(api.BadRequest, fmt.Sprintf("the parameter \"context\" is %q, not KEY=VALUE", pair))
-		}
-		if key == "cost" {
+	for _, pair := range q.Values["context"] {
+		if value, ok := strings.CutPrefix(pair, "cost="); ok {
 			text = value
 		}
 	}
-	if r.URL.Query().Has("cost") {
-		text = r.URL.Query().Get("cost")
-		if _, err := number("cost", text); err != nil {
-			return 0, "", err
-		}
-	}
+	text = cmp.Or(q.Get("cost"), text)
 	cost = topics.ParseCost([]byte(text))
-	return cost, howRead(cost, text), nil
+	return cost, howRead(cost, text)
 }
 
 // howRead says how a cost was read of a context's text, where that is no plain

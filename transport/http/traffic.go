@@ -14,12 +14,12 @@ import (
 
 // traffic answers with what this node counted by topic and link, of the named
 // topics or of all. It looks at this node alone and needs no leader.
-func (s *Server) traffic(_ context.Context, r *http.Request) (any, error) {
+func (s *Server) traffic(_ context.Context, r *http.Request) (api.Traffic, error) {
 	out := api.Traffic{Node: s.config.Nodes.ID(), Topics: []api.TopicTraffic{}}
 	named, v := map[string]bool{}, s.config.Group.View()
 	for _, name := range r.URL.Query()["topic"] {
 		if v.Graph.Topic(name) == nil {
-			return nil, noTopic(name)
+			return api.Traffic{}, noTopic(name)
 		}
 		named[name] = true
 	}

@@ -16,24 +16,16 @@ import (
 // watch answers with every change after an index, in order, as server-sent
 // events: change, progress in quiet times, gap where changes are forgotten.
 // Each has the index as its id, so that Last-Event-ID goes on at any node.
-func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
+func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
 	from, err := s.watchFrom(ctx, r)
 	cancel()
 	if err != nil {
-		s.fail(w, r, err)
-		return
+		return err
 	}
-	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
-	out := &eventWriter{lineWriter: lineWriter{control: http.NewResponseController(w)}, to: w}
-	ctx, cancel = context.WithCancel(r.Context())
-	defer cancel()
-	defer context.AfterFunc(s.streams, func() {
-		out.hurry()
-		cancel()
-	})()
-	s.follow(ctx, r, out, from)
+	s.writeLines(w, r, eventsType, func(ctx context.Context, lines *lineWriter) { s.follow(ctx, r, &eventWriter{lines, w}, from) })
+	return nil
 }
 
 // watchFrom returns the index after which changes are wanted, that of now
@@ -50,7 +42,7 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 		return 0, err
 	}
 	if !named {
-		v, err := s.view(ctx, r)
+		v, err := s.view(ctx)
 		if err != nil {
 			return 0, err
 		}
@@ -118,7 +110,7 @@ func (s *Server) follow(ctx context.Context, r *http.Request, out *eventWriter, 
 
 // eventWriter writes server-sent events.
 type eventWriter struct {
-	lineWriter
+	*lineWriter
 	to io.Writer
 }
 

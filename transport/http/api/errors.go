@@ -2,7 +2,9 @@ package api
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
+	"slices"
 )
 
 // Kind says what an error is about, in a word that programs can act on. The
@@ -132,3 +134,6 @@ type ErrorBody struct {
 
 // Known tells whether this program knows the kind.
 func (k Kind) Known() bool { _, known := meanings[k]; return known }
+
+// Kinds returns all kinds of error, sorted.
+func Kinds() []Kind { return slices.Sorted(maps.Keys(meanings)) }

@@ -1,0 +1,181 @@
+package http
+
+import (
+	"floe/fsm"
+	"floe/transport/http/api"
+)
+
+// endpoint is a row of the endpoint table. Routing, access control, query
+// validation, openapi.json and docs/http-endpoints.md all derive from that table.
+type endpoint struct {
+	pattern string   // for http.ServeMux
+	id      string   // the OpenAPI operationId
+	role    fsm.Role // the least role that may call it; if unset, nobody may
+	audited bool     // it changes something without a replicated command, so it writes its own audit line
+	probe   bool     // the metrics listener serves it too
+	summary string
+	params  []param
+	handler
+}
+
+// anybody is the role of an endpoint that needs no authentication.
+const anybody fsm.Role = "none"
+
+// endpoints returns the table. After a change, regenerate the documents:
+//
+//	go test ./transport/http -run TestGeneratedFiles -update
+func (s *Server) endpoints() []endpoint {
+	var (
+		name      = aString.named("name", "the exact name").require()
+		topic     = aString.named("topic", "a topic name")
+		limit     = aCount.named("limit", "the maximum number of results")
+		ifVersion = anIndex.named("if_version", "fail unless the routes are at this version")
+		mtype     = anInt32.named("mtype", "the message type")
+		subid     = anInt32.named("subid", "the subscription id, -1 for none")
+		meid      = aString.named("meid", "the message's MEID")
+		sender    = aString.named("sender", "the sender's `HOST:PORT`")
+		count     = aTraceCount.named("count", "how many to trace, up to 1000 (default 1)")
+		wait      = aTraceTime.named("for", "how long to wait, up to `1h` (default `60s`)")
+	)
+	return []endpoint{
+		{pattern: "GET /v1/topics", id: "listTopics", role: fsm.RoleRead,
+			handler: read(s.listTopics).giving(jsonType, []api.Topic{}, api.Topic{}),
+			summary: "List topics, sorted by name.",
+			params:  []param{aString.named("name", "return only this topic, as an object"), aString.named("after", "the last name of the previous page"), limit}},
+		{pattern: "POST /v1/topics", id: "createTopic", role: fsm.RoleOperate, handler: withBody(s.createTopic, bodyLimit, "name"),
+			summary: "Create a topic."},
+		{pattern: "DELETE /v1/topics", id: "destroyTopic", role: fsm.RoleOperate,
+			handler: removal(func(q query) fsm.Op { return fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")} }),
+			summary: "Delete a topic with its links and subscriptions.",
+			params:  []param{name, aBool.named("force", "delete it even if a route leads to it")}},
+		{pattern: "GET /v1/links", id: "listLinks", role: fsm.RoleRead, handler: read(s.listLinks),
+			summary: "List links. Those that leave the cluster include this node's counters.", params: []param{topic}},
+		{pattern: "POST /v1/links", id: "link", role: fsm.RoleOperate, handler: withBody(s.link, bodyLimit, "from", "to"),
+			summary: "Create a link, or change its cost with `replace`."},
+		{pattern: "DELETE /v1/links", id: "unlink", role: fsm.RoleOperate, handler: call(s.unlink),
+			summary: "Delete a link.",
+			params: []param{aString.named("from", "the source topic").require(), aString.named("to", "the target, as listed").require(),
+				aBool.named("messages", "the target is an RMR message type, `MTYPE[/SUBID]`")}},
+		{pattern: "GET /v1/subscribers", id: "listSubscribers", role: fsm.RoleRead, handler: read(s.listSubscribers),
+			summary: "List subscribers and links, with this node's counters.", params: []param{topic.repeat()}},
+		{pattern: "DELETE /v1/subscribers", id: "unsubscribe", role: fsm.RoleOperate, handler: call(s.unsubscribe),
+			summary: "Remove a subscriber.",
+			params:  []param{topic.require(), aString.named("identity", "the subscriber's Ice identity").require()}},
+		{pattern: "GET /v1/graph", id: "graph", role: fsm.RoleRead, handler: read(s.graph),
+			summary: "Return all topics and links at one index."},
+		{pattern: "POST /v1/apply", id: "apply", role: fsm.RoleOperate, handler: withBody(s.apply, bulkLimit, "script"),
+			summary: "Apply a graph script atomically."},
+		{pattern: "POST /v1/import/icestorm", id: "importIceStorm", role: fsm.RoleOperate, handler: withBody(s.importIceStorm, importLimit, "instance"),
+			summary: "Import topics, links and subscribers from IceStorm. `check` is a dry run."},
+		{pattern: "GET /v1/clusters", id: "listClusters", role: fsm.RoleRead, handler: read(s.listClusters),
+			summary: "List the federated clusters."},
+		{pattern: "POST /v1/clusters", id: "addCluster", role: fsm.RoleOperate, handler: withBody(s.addCluster, bodyLimit, "name", "addresses"),
+			summary: "Add a federated cluster, or update its addresses."},
+		{pattern: "DELETE /v1/clusters", id: "removeCluster", role: fsm.RoleOperate,
+			handler: removal(func(q query) fsm.Op { return fsm.DropCluster{Name: q.Get("name")} }),
+			summary: "Remove a federated cluster that no link leads to.", params: []param{name}},
+		{pattern: "POST /v1/events", id: "publish", role: fsm.RolePublish, handler: withBody(s.publish, s.eventLimit(), "topic"),
+			summary: "Publish an event."},
+		{pattern: "GET /v1/events", id: "subscribe", role: fsm.RoleRead, handler: stream(s.subscribe, linesType, api.Event{}),
+			summary: "Stream the events of topics.", params: []param{topic.require().repeat()}},
+
+		{pattern: "GET /v1/routes", id: "showRoutes", role: fsm.RoleRead, handler: read(s.showRoutes).giving(textType),
+			summary: "Return the route table and MEID map as a route file. The header `Floe-Routes-Version` has their version.",
+			params:  []param{aBool.named("loaded", "omit derived routes")}},
+		{pattern: "POST /v1/routes", id: "loadRoutes", role: fsm.RoleOperate, handler: call(s.loadRoutes).taking(textType),
+			summary: "Load a route file atomically.", params: []param{ifVersion}},
+		{pattern: "POST /v1/routes/check", id: "checkRoutes", role: fsm.RoleRead, handler: call(s.checkRoutes).taking(textType),
+			summary: "Validate a route file."},
+		{pattern: "POST /v1/routes/diff", id: "diffRoutes", role: fsm.RoleRead, handler: call(s.diffRoutes).taking(textType),
+			summary: "Show what loading a route file would change."},
+		{pattern: "GET /v1/routes/lookup", id: "lookupRoute", role: fsm.RoleRead, handler: read(s.lookupRoute),
+			summary: "Show where a message would go, and why.", params: []param{mtype.require(), subid, meid, sender}},
+		{pattern: "GET /v1/routes/relay", id: "showRelay", role: fsm.RoleRead, handler: read(s.showRelay),
+			summary: "Show which message types are relayed through floe."},
+		{pattern: "POST /v1/routes/relay", id: "setRelay", role: fsm.RoleOperate, handler: withBody(s.setRelay, bodyLimit, "on"),
+			summary: "Turn relaying on or off, for one `mtype` or for all."},
+		{pattern: "GET /v1/apps", id: "listApps", role: fsm.RoleRead, handler: call(s.listApps),
+			summary: "List RMR applications, with the table versions sent and acknowledged."},
+		{pattern: "GET /v1/meids", id: "listMEIDs", role: fsm.RoleRead, handler: read(s.listMEIDs).giving(jsonType, []api.MEID{}, api.MEID{}),
+			summary: "List MEIDs, sorted by name.",
+			params: []param{aString.named("meid", "return only this MEID, as an object"), aString.named("owner", "only MEIDs of this `HOST:PORT`"),
+				aString.named("prefix", "only MEIDs with this prefix"), limit}},
+		{pattern: "POST /v1/meids", id: "setMEIDs", role: fsm.RoleOperate, handler: withBody(s.setMEIDs, meidsLimit, "owner", "meids"),
+			summary: "Assign MEIDs to an owner.", params: []param{ifVersion}},
+		{pattern: "DELETE /v1/meids", id: "deleteMEIDs", role: fsm.RoleOperate, handler: withBody(s.deleteMEIDs, meidsLimit, "meids"),
+			summary: "Delete MEIDs. Unknown MEIDs are ignored.", params: []param{ifVersion}},
+		{pattern: "POST /v1/import/rtmgr", id: "importRouteManager", role: fsm.RoleOperate, handler: withBody(s.importRouteManager, bulkLimit, "texts"),
+			summary: "Import rtmgr's configuration file, its `getdebuginfo` response, or both. `check` is a dry run."},
+
+		{pattern: "GET /v1/history", id: "history", role: fsm.RoleRead, handler: read(s.history),
+			summary: "List the latest changes (100 by default), with who requested them and when.",
+			params:  []param{topic, limit, aBool.named("all", "include changes that nodes made by themselves")}},
+		{pattern: "GET /v1/watch", id: "watch", role: fsm.RoleRead,
+			handler: stream(s.watch, eventsType, api.Record{}, api.Progress{}, api.Gap{}),
+			summary: "Stream changes as server-sent events.",
+			params:  []param{anIndex.named("from", "start after this index instead of now; the header `Last-Event-ID` overrides it")}},
+		{pattern: "POST /v1/revert", id: "revert", role: fsm.RoleOperate, handler: withBody(s.revert, bodyLimit, "to"),
+			summary: "Revert the graph and the routes to an earlier index. `check` is a dry run."},
+		{pattern: "GET /v1/backup", id: "backup", role: fsm.RoleOperate, handler: stream(s.backup, bytesType),
+			summary: "Download a backup of the cluster, as one file with a checksum."},
+		{pattern: "POST /v1/restore", id: "restore", role: fsm.RoleCluster, handler: call(s.restore).taking(bytesType),
+			summary: "Restore a backup into a cluster that no user has changed yet."},
+
+		{pattern: "GET /v1/traffic", id: "traffic", role: fsm.RoleRead, handler: call(s.traffic),
+			summary: "Return this node's counters by topic and link.", params: []param{topic.repeat()}},
+		{pattern: "GET /v1/top", id: "top", role: fsm.RoleRead, handler: call(s.top),
+			summary: "Return the counters of all nodes, summed by topic, link, endpoint and route."},
+		{pattern: "GET /v1/trace/topic", id: "traceTopic", role: fsm.RoleRead, handler: read(s.traceTopic),
+			summary: "Show who would receive an event, and which links would block it.",
+			params:  []param{topic.require(), anInt32.named("cost", "the event's cost"), aPair.named("context", "a context entry, `KEY=VALUE`").repeat()}},
+		{pattern: "GET /v1/trace/topic/next", id: "traceEvents", role: fsm.RoleRead, handler: stream(s.tracing(s.traceEvents), linesType, api.TraceLine{}),
+			summary: "Stream what happens to the next events that arrive at this node.", params: []param{topic.require(), count, wait}},
+		{pattern: "GET /v1/trace/message", id: "traceMessage", role: fsm.RoleRead, handler: read(s.traceMessage),
+			summary: "Show where a message would go, with the state of its sender and endpoints.",
+			params:  []param{mtype.require(), subid, meid, sender}},
+		{pattern: "GET /v1/trace/message/next", id: "traceMessages", role: fsm.RoleRead,
+			handler: stream(s.tracing(s.traceMessages), linesType, api.TraceLine{}),
+			summary: "Stream what happens to the next RMR messages that arrive at this node.",
+			params:  []param{mtype, subid, meid, sender, count, wait}},
+
+		{pattern: "GET /v1/members", id: "members", role: fsm.RoleRead, handler: call(s.members),
+			summary: "List the nodes. Works without a leader."},
+		{pattern: "GET /v1/status", id: "status", role: fsm.RoleRead, handler: call(s.status),
+			summary: "Return the cluster's status and problems. Works without a leader."},
+		{pattern: "POST /v1/join", id: "join", role: fsm.RoleCluster, audited: true, handler: withBody(s.join, bodyLimit, "addresses"),
+			summary: "Make this node join a cluster."},
+		{pattern: "POST /v1/leave", id: "leave", role: fsm.RoleCluster, audited: true, handler: call(s.leave),
+			summary: "Make this node leave its cluster and exit."},
+		{pattern: "POST /v1/remove", id: "remove", role: fsm.RoleCluster, audited: true, handler: withBody(s.remove, bodyLimit, "id"),
+			summary: "Remove a node from the cluster."},
+		{pattern: "POST /v1/transfer", id: "transfer", role: fsm.RoleCluster, audited: true, handler: withBody(s.transfer, bodyLimit),
+			summary: "Transfer leadership."},
+		{pattern: "POST /v1/drain", id: "drain", role: fsm.RoleCluster, audited: true, handler: withBody(s.drain, bodyLimit),
+			summary: "Drain this node, or return it to service with `undo`."},
+		{pattern: "GET /v1/settings", id: "listSettings", role: fsm.RoleRead, handler: call(s.listSettings),
+			summary: "List this node's runtime settings."},
+		{pattern: "POST /v1/settings", id: "changeSetting", role: fsm.RoleCluster, audited: true, handler: withBody(s.changeSetting, bodyLimit, "name", "value"),
+			summary: "Change a setting until this node stops."},
+		{pattern: "GET /v1/keys", id: "listKeys", role: fsm.RoleCluster, handler: call(s.listKeys),
+			summary: "List the ids of the gossip encryption keys, and the nodes that have and use them."},
+		{pattern: "POST /v1/keys", id: "changeKeys", role: fsm.RoleCluster, audited: true, handler: withBody(s.changeKeys, bodyLimit, "do"),
+			summary: "Add, use or remove a gossip encryption key on all nodes."},
+		{pattern: "GET /v1/tokens", id: "listTokens", role: fsm.RoleCluster, handler: read(s.listTokens),
+			summary: "List tokens, without their secrets."},
+		{pattern: "POST /v1/tokens", id: "addToken", role: fsm.RoleCluster, handler: withBody(s.addToken, bodyLimit),
+			summary: "Create an access token or a join token. Only this response contains its secret."},
+		{pattern: "DELETE /v1/tokens", id: "removeToken", role: fsm.RoleCluster, handler: call(s.removeToken),
+			summary: "Remove a token.", params: []param{name}},
+
+		{pattern: "GET /healthz", id: "healthz", role: anybody, probe: true, handler: raw(s.healthz, textType),
+			summary: "Liveness: 200 while the process is working."},
+		{pattern: "GET /readyz", id: "readyz", role: anybody, probe: true, handler: raw(s.readyz, textType),
+			summary: "Readiness: 200 while caught up with a leader and not draining, otherwise 503 with the reason."},
+		{pattern: "GET /readyz/traffic", id: "readyzTraffic", role: anybody, probe: true, handler: raw(s.readyzTraffic, textType),
+			summary: "200 while the node accepts events and messages, even without quorum; otherwise 503 with the reason."},
+		{pattern: "GET /metrics", id: "metrics", role: anybody, probe: true, handler: raw(s.metrics.ServeHTTP, textType),
+			summary: "Return metrics in the Prometheus text format."},
+		{pattern: "GET /openapi.json", id: "describe", role: anybody, handler: raw(s.describe, jsonType, map[string]any{}),
+			summary: "Return the OpenAPI 3.1 description of this API."},
+	}
+}
