@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -143,9 +144,30 @@ func (n *Nemesis) end(s schedule.Step) error {
 	n.faults[s.Number] = f
 	err := n.undo(s, victims)
 	n.settle()
+	if len(n.victims) == 1 && time.Since(n.doubt) > decided {
+		for _, name := range n.Lab.Names() {
+			if n.prolong(name) {
+				n.back(name, comingBack)
+				n.unsure[name] = n.gone[name]
+			}
+		}
+	}
 	delete(n.victims, s.Number)
 	n.Log.Note("fault", strings.Join(victims, ","), "end "+s.What(), nil)
 	return err
+}
+
+// prolong reopens a node's last churn fault if the outcome of its removal was
+// unknown: it may have taken effect after the node was last seen as a member.
+func (n *Nemesis) prolong(name string) bool {
+	for _, number := range slices.Backward(slices.Sorted(maps.Keys(n.faults))) {
+		if f := n.faults[number]; n.unsure[name] && f.Kind == string(schedule.Churn) && slices.Contains(f.Nodes, name) {
+			f.End = history.Never
+			n.faults[number] = f
+			return true
+		}
+	}
+	return false
 }
 
 // settle ends the faults that are undone, once all that they struck are members.
@@ -189,6 +211,7 @@ func (n *Nemesis) whole() error {
 	}
 	for _, name := range n.Lab.Names() {
 		errs = append(errs, n.repair(name, comingHome, comingHome))
+		n.prolong(name)
 		n.back(name, comingHome)
 	}
 	for number, f := range n.faults {
