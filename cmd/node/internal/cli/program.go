@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"runtime/debug"
 	"strings"
 
 	"floe/fsm"
@@ -32,17 +31,6 @@ func programCommands() []*command {
 			example: "floe reference > commands.md\nfloe reference --man man1",
 			run:     runReference},
 	}
-}
-
-// programVersion is the version of this program, for people.
-func programVersion() string {
-	if version != "" {
-		return version
-	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		return info.Main.Version
-	}
-	return "devel"
 }
 
 func runVersion(_ context.Context, s *session, _ *call) error {
