@@ -69,9 +69,8 @@ func TestVagrantfileIsValid(t *testing.T) {
 	floetest.SkipShort(t, "needs Vagrant")
 	dir := t.TempDir()
 	for to, from := range map[string]string{
-		"Vagrantfile":                  "../Vagrantfile",
-		"scripts/provision":            "../scripts/provision",
-		"out/vagrant/floe_1_amd64.deb": "../README.md", // any file will do for a package
+		"Vagrantfile":       "../Vagrantfile",
+		"scripts/provision": "../scripts/provision",
 	} {
 		to = filepath.Join(dir, to)
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
