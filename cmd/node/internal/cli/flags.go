@@ -70,7 +70,7 @@ func nodeSettings(c *server.Config) []setting {
 	return []setting{
 		{name: "data", to: &c.DataDir, value: newText("./floe-data"), help: "data `DIR`; created if missing"},
 		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "default `IP` of all listeners"},
-		{name: "advertise", to: &c.Advertise, value: newText(""), help: "`IP` to advertise to nodes and clients, if not the bind address"},
+		{name: "advertise", to: &c.Advertise, value: newText(""), help: "`HOST` (IP or DNS name) to advertise to nodes and clients, if not the bind address"},
 		{name: "http", value: newListener("7480"), help: "listener for the API, /metrics, /healthz and /readyz"},
 		{name: "metrics", value: newListener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},
 		{name: "allow-from", to: &c.AllowFrom, value: newPrefixes(""), help: "remote `CIDR[,...]` allowed to use plaintext Ice, RMR, --nbi and --metrics"},

@@ -19,6 +19,7 @@ func clusterSettings(c *server.Config) []setting {
 		{name: "join-token", value: newText(""), help: "`TOKEN` from floe token join, if the cluster requires one (first start)"},
 		{name: "join-token-file", value: newText(""), help: "`FILE` with the join token, which keeps it out of the process list; read only before joining"},
 		{name: "bootstrap-expect", to: &c.BootstrapExpect, value: newNumber(0, 0, 99), help: "with --join: number of new nodes that bootstrap the cluster (first start)"},
+		{name: "rejoin", to: &c.Rejoin, value: newBool(), bare: "true", help: "with --join: join again at start after a removal or a lost data directory, replacing the old member with this ID"},
 		{name: "timing", to: &c.Timing, value: newChoice("lan", "lan", "fast", "wan"), help: "preset for heartbeat and election timeouts"},
 		{name: "disk-stall", to: &c.DiskStall, value: newDuration(5 * time.Second), help: "how long a disk operation may hang before the node withdraws from Raft"},
 		{name: "on-storage-error", to: &c.OnStorageError, value: newChoice("stay", "stay", "exit"), help: "after a disk error: stay to keep delivering from memory, or exit with code 6"},

@@ -23,6 +23,14 @@ func nodeCommands() []*command {
 			short:   "show the cluster's state and problems; works without a leader",
 			example: "floe status\nfloe status --json",
 			run:     runStatus},
+		{name: "ready", args: "", min: 0, max: 0, prints: true, one: true,
+			short: "check that the node at --addr is ready, for container health checks",
+			long:  "Exit 0 if the node at --addr has caught up with a leader, or 4 with the reason.\nIt needs no token.",
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("traffic", false, "only check that it accepts events and messages, which needs no quorum")
+			},
+			example: "floe ready\nfloe ready --traffic",
+			run:     runReady},
 		{name: "members", args: "", min: 0, max: 0, prints: true, reads: true, shell: true,
 			short:   "list the cluster's nodes; works without a leader",
 			example: "floe members --addr 127.0.0.2:7480,127.0.0.3:7480",
@@ -129,6 +137,14 @@ func plainText(plain map[string][]string, name string) string {
 		return "  plain, anybody"
 	}
 	return "  plain, loopback and " + strings.Join(ranges, ", ")
+}
+
+func runReady(ctx context.Context, s *session, c *call) error {
+	probe := s.client.Ready
+	if c.bool("traffic") {
+		probe = s.client.ReadyForTraffic
+	}
+	return s.done(api.Done{Message: "ready"}, probe(ctx))
 }
 
 func runMembers(ctx context.Context, s *session, _ *call) error {

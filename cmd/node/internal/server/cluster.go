@@ -13,6 +13,7 @@ type ClusterConfig struct {
 	ID                string
 	NonVoter          bool
 	Join              []string
+	Rejoin            bool
 	BootstrapExpect   int
 	Timing            string
 	DiskStall         time.Duration
@@ -32,6 +33,9 @@ func (o *options) checkPeer() error {
 	}
 	if o.BootstrapExpect > 0 && len(o.Join) == 0 {
 		return usagef("--bootstrap-expect needs --join, which says where the other nodes are")
+	}
+	if o.Rejoin && len(o.Join) == 0 {
+		return usagef("--rejoin requires --join")
 	}
 	if o.BootstrapExpect == 1 {
 		return usagef("--bootstrap-expect 1: a single node bootstraps without this flag")
@@ -74,6 +78,7 @@ func (n *Node) openCluster() error {
 		},
 		Addresses:         n.sockets.published,
 		Join:              o.Join,
+		Rejoin:            o.Rejoin,
 		JoinByToken:       o.encrypted("peer"),
 		BootstrapExpect:   o.BootstrapExpect,
 		NonVoter:          o.NonVoter,

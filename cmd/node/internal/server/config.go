@@ -67,11 +67,6 @@ func readOptions(c Config) (*options, error) {
 	if err != nil {
 		return nil, usagef("--bind %q is not an IP address", o.Bind)
 	}
-	if adv := o.Advertise; adv != "" {
-		if ip, err := netip.ParseAddr(adv); err != nil || ip.IsUnspecified() {
-			return nil, usagef("--advertise %q is not an IP address others can reach", adv)
-		}
-	}
 	o.at = map[string][]string{}
 	for _, name := range ListenerNames {
 		if o.at[name], err = listenAt(o.Listen[name], bind); err != nil {
@@ -87,7 +82,7 @@ func readOptions(c Config) (*options, error) {
 	if err := cluster.CheckID(o.ID); err != nil {
 		return nil, usagef("--id: %v", err)
 	}
-	return o, errors.Join(o.checkPeer(), o.checkReach(), o.checkTLS(), o.checkAdapter())
+	return o, errors.Join(o.checkAdvertise(), o.checkPeer(), o.checkReach(), o.checkTLS(), o.checkAdapter())
 }
 
 // Check returns a ConfigError if a node cannot start with c. It opens nothing.

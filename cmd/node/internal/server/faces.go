@@ -63,6 +63,7 @@ func (f nodesFace) Status(ctx context.Context) api.Status {
 		out.ContactAge = age.Seconds()
 	}
 	out.Problems = append(append(append(out.Problems, st.Problems...), f.hub.Problems()...), f.problems()...)
+	out.Problems = append(out.Problems, toleranceProblems(st.Members)...)
 	f.addReports(&out, st.Members, by, failed)
 	return out
 }

@@ -210,6 +210,7 @@ func (n *Node) makeHTTP() error {
 		Group:    n.audited(),
 		Audit:    n.audit,
 		Nodes:    nodesFace{n},
+		Serving:  n.serving,
 		Events:   eventsFace{n},
 		Clusters: n.federation,
 		Settings: n.options.Settings,
