@@ -11,6 +11,9 @@ import (
 // Options are what the strict parser lets pass.
 type Options struct {
 	RefuseReserved bool // message types 0 to 99 are errors, not warnings
+	// LeaveOut skips a route or map record with invalid fields, with a warning.
+	// Errors in the structure of the text remain errors.
+	LeaveOut bool
 	// Program returns the name of the program that is reached at an
 	// endpoint, "" where that is unknown; nil knows none. A group that names
 	// one program twice is warned of.
@@ -47,6 +50,7 @@ func Parse(text string, o Options) *Parsed {
 	for l := range lines(text, true) {
 		p.line = l.number
 		p.record(l.field)
+		p.skippable = false
 	}
 	p.last()
 	slices.SortStableFunc(p.findings.list, func(a, b Finding) int { return a.Line - b.Line })
@@ -65,6 +69,10 @@ type parser struct {
 	items    []field
 	open     *openBlock
 	full     int // line of the last full table, 0 for none
+
+	skippable bool // an error drops the present record alone
+	firstRTE  line // place and message type of the first rte record
+	rtes      int
 }
 
 // openBlock is a block that was begun.
@@ -94,6 +102,10 @@ type seenEntry struct {
 }
 
 func (p *parser) fail(at field, code Code, format string, args ...any) {
+	if p.skippable {
+		p.warn(at, code, "record left out: "+format, args...)
+		return
+	}
 	p.findings.add(Error, p.line, at, code, fmt.Sprintf(format, args...))
 }
 
@@ -112,6 +124,14 @@ func (p *parser) whole(text string) {
 
 // last looks at what is left at the end of the text.
 func (p *parser) last() {
+	if p.rtes > 0 {
+		more := ""
+		if p.rtes > 1 {
+			more = fmt.Sprintf(" (%d rte records in all)", p.rtes)
+		}
+		p.line = p.firstRTE.number
+		p.warn(p.firstRTE.field, OldRecord, "rte is the older form: write mse|%s|...%s", p.firstRTE.text, more)
+	}
 	if b := p.open; b != nil {
 		p.line = b.line
 		p.fail(b.at, BadStructure, "unfinished: the %v of this line has no end", b.Kind)

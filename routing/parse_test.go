@@ -152,7 +152,7 @@ func TestFindings(t *testing.T) {
 		{"general, then limited", table("mse|107|-1|a:1", "mse|107,x:1|-1|b:1"), nil},
 		{"limited, then general", table("mse|107,x:1|-1|b:1", "mse|107|-1|a:1"), []string{"3:1 warning shadowed line 2"}},
 		{"MEID twice", table("mme_ar|a:1|g1", "mme_ar|b:1|g1", "mme_del|g1"), []string{"3:12 warning duplicate line 2", "4:9 warning duplicate line 3"}},
-		{"rte", table("rte|100|a:1", "rte|101|a:1|5"), []string{"2:1 warning rte", "3:1 warning rte"}},
+		{"rte", table("rte|100|a:1", "rte|101|a:1|5"), []string{"2:1 warning rte"}},
 		{"key zero", table("mse|0|0|%meid"), []string{"2:5 warning key-zero", "2:5 warning reserved-type"}},
 		{"reserved", table("mse|0|-1|a:1", "mse|99|-1|a:1", "mse|100|-1|a:1", "mse|-5|-1|a:1"), []string{"2:5 warning reserved-type", "3:5 warning reserved-type"}},
 		{"numbers", table("mse|abc|-1|a:1", "mse|0x30|-1|a:1", "mse|2147483648|-1|a:1", "mse|100|7.9|a:1", "mse||1|a:1", "del|x|1"), []string{

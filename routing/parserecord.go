@@ -20,6 +20,7 @@ func (p *parser) inside(verb Verb, fields int) *openBlock {
 	} else {
 		b.maps++
 	}
+	p.skippable = p.options.LeaveOut
 	if n := len(p.fields); n < fields {
 		p.fail(p.fields[n-1], ShortRecord, "%s needs %d fields, this one has %d", p.fields[0].text, fields, n)
 		return nil
@@ -39,7 +40,9 @@ func (p *parser) rte() {
 	if b == nil {
 		return
 	}
-	p.warn(p.fields[0], OldRecord, "rte is the older form: write mse|%s|...", p.fields[1].text)
+	if p.rtes++; p.rtes == 1 {
+		p.firstRTE = line{field{p.fields[1].text, p.fields[0].column}, p.line}
+	}
 	p.extra(4)
 	subID := field{"-1", p.fields[2].column}
 	if len(p.fields) > 3 {
@@ -54,6 +57,9 @@ func (p *parser) route(b *openBlock, subID, groups field) {
 		return
 	}
 	p.types(r.Key)
+	if p.skippable && p.options.RefuseReserved && r.Key.reserved() {
+		return
+	}
 	p.duplicates(b, &r)
 	p.add(b, r)
 }
