@@ -19,7 +19,8 @@ type Config struct {
 	// Address is the IP address that it gives as its own; empty: that of
 	// Listen, or 127.0.0.1 if Listen has none.
 	Address string
-	// RouteManager is the HOST:PORT it asks for a table; empty: nobody.
+	// RouteManager is the HOST:PORT it asks for a table. If empty, the App only
+	// listens on Control, as with RMR_RTG_SVC=4561.
 	RouteManager string
 	// Every is the time between two requests, 5 s if zero.
 	Every time.Duration
@@ -44,6 +45,9 @@ type Config struct {
 	// Forgiving has it go on acknowledging after it once could not, which the library
 	// does not: for who waits for acknowledgements where connections end at any moment.
 	Forgiving bool
+	// NoDeltaAck applies updatert without acknowledging it, as the library does
+	// before release 4.4.3.
+	NoDeltaAck bool
 }
 
 func (c Config) filled() Config {

@@ -94,7 +94,7 @@ func (r *incarnation) answer(ctx context.Context, c *conn, m *proto.Message, e E
 	if nth == 2 {
 		c.fault(SecondAnswer, "%q", e.Answer)
 	}
-	if r.app.mode() == Silent || r.mute {
+	if r.app.mode() == Silent || r.mute || r.app.cfg.NoDeltaAck && e.Kind == routing.TableDelta {
 		e.Unsent = "silent"
 		r.app.happened(e)
 		return
