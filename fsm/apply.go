@@ -50,7 +50,7 @@ func (o Init) apply(d *draft) (Result, error) {
 		d.ExpectedVoters = o.ExpectedVoters
 	}
 	d.Graph = topics.New(o.Instance)
-	return Result{}, nil
+	return Result{}, d.upgradeFacts()
 }
 
 func (Barrier) apply(*draft) (Result, error) { return Result{}, nil }
@@ -216,5 +216,5 @@ func (o RaiseVersion) apply(d *draft) (Result, error) {
 		return Result{}, &Refusal{Kind: ErrVersion, Detail: "the cluster version never falls"}
 	}
 	d.Version = o.Version
-	return Result{}, nil
+	return Result{}, d.upgradeFacts()
 }

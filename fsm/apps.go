@@ -12,7 +12,8 @@ import (
 // MaxApps is how many apps may be registered.
 const MaxApps = 20_000
 
-// App is a program of the RMR library that asked for a route table.
+// App is a program of the RMR library that asked for a route table, or that
+// is known to wait for one.
 type App struct {
 	// Name is what it calls itself: HOST:PORT, with the port of its messages.
 	Name string `codec:"n"`
@@ -34,12 +35,37 @@ type App struct {
 	// Asked is when it asked, in nanoseconds since 1970 by the clock of the
 	// node it asked; for people.
 	Asked int64 `codec:"t,omitempty"`
+	// Dialed marks an app that never asked: it follows from the facts or from
+	// [View.Listeners]. Its Node is empty until the leader assigns one.
+	Dialed bool `codec:"d,omitempty"`
+}
+
+// ReplicaName names a further process that calls itself endpoint.
+func ReplicaName(endpoint, control string) string { return endpoint + "@" + control }
+
+// Endpoint returns what the app calls itself: its Name without the address that
+// [ReplicaName] adds.
+func (a App) Endpoint() string {
+	endpoint, _, _ := strings.Cut(a.Name, "@")
+	return endpoint
+}
+
+// Replicas returns all apps that call themselves endpoint.
+func (v *View) Replicas(endpoint string) []App {
+	var all []App
+	if a, known := v.App(endpoint); known {
+		all = append(all, a)
+	}
+	for i, _ := findApp(v.Apps, ReplicaName(endpoint, "")); i < len(v.Apps) && v.Apps[i].Endpoint() == endpoint; i++ {
+		all = append(all, v.Apps[i])
+	}
+	return all
 }
 
 // Equal tells whether two apps are alike in everything.
 func (a App) Equal(o App) bool {
 	return a.Name == o.Name && slices.Equal(a.Control, o.Control) && a.Node == o.Node && a.Before == o.Before && a.Serial == o.Serial &&
-		a.Assigned == o.Assigned && a.Acked == o.Acked && a.Asked == o.Asked
+		a.Assigned == o.Assigned && a.Acked == o.Acked && a.Asked == o.Asked && a.Dialed == o.Dialed
 }
 
 // RegisterApp records an app that asked for a table; the result's Serial is
@@ -71,7 +97,8 @@ type AckApps struct {
 	Acks []AppAck `codec:"a"`
 }
 
-// AppAck says that an incarnation of an app holds a table version.
+// AppAck says that an incarnation of an app holds a table version. Version 0
+// withdraws what a dialed app acknowledged.
 type AppAck struct {
 	Name    string `codec:"n"`
 	Serial  uint64 `codec:"s"`
@@ -133,6 +160,7 @@ func (o RegisterApp) apply(d *draft) (Result, error) {
 	}
 	d.Apps = put(d.Apps, App{Name: o.Name, Control: o.Control, Node: o.Node, Serial: d.at, Assigned: d.at, Asked: o.Time},
 		func(a App) string { return a.Name })
+	d.syncDialed()
 	return Result{Serial: d.at}, nil
 }
 
@@ -144,6 +172,7 @@ func (o ForgetApps) apply(d *draft) (Result, error) {
 	left := slices.DeleteFunc(slices.Clone(d.Apps), func(a App) bool { return gone[AppRef{a.Name, a.Serial}] })
 	r := Result{Count: len(d.Apps) - len(left)}
 	d.Apps = left
+	d.syncDialed()
 	d.letGo()
 	return r, nil
 }
@@ -153,6 +182,9 @@ func (o AckApps) apply(d *draft) (Result, error) {
 	for _, a := range o.Acks {
 		if i, same := d.app(a.Name, a.Serial); same {
 			d.Apps[i].Acked = max(d.Apps[i].Acked, a.Version)
+			if a.Version == 0 && d.Apps[i].Dialed {
+				d.Apps[i].Acked = 0
+			}
 		}
 	}
 	d.letGo()

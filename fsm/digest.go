@@ -11,6 +11,9 @@ func (v *View) Digest() topics.Digest {
 	for i := range v.Apps {
 		d = d.Add(hashApp(&v.Apps[i]))
 	}
+	for _, address := range v.Listeners {
+		d = d.Add(topics.Hash("listener", func(w *topics.RecordWriter) { w.Text(address) }))
+	}
 	return d.Add(v.Distribution.digest())
 }
 

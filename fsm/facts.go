@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"floe/routing"
 	"floe/routing/derive"
@@ -28,14 +29,41 @@ func (o ChangeFacts) apply(d *draft) (Result, error) {
 	if err := d.checkDerived(next.State(), changes); err != nil {
 		return Result{}, err
 	}
+	known := d.Routes.Facts.Programs()
+	d.setFacts(next, changes)
+	if !slices.Equal(known, next.Programs()) {
+		d.syncDialed()
+	}
+	r := d.routesResult()
+	r.Count = len(changes.Routes) + distinct(changes.MEIDs)
+	return r, nil
+}
+
+func (d *draft) setFacts(next *derive.Facts, changes routing.Changes) {
 	d.Routes.Facts = next
 	if !changes.Empty() {
 		d.touch(&d.derived, changes)
 		d.setUnion(d.Routes.union.Merge(d.Routes.Loaded, next.State(), changes), changes.MEIDs)
 	}
-	r := d.routesResult()
-	r.Count = len(changes.Routes) + distinct(changes.MEIDs)
-	return r, nil
+}
+
+// factsAt returns facts under the rules of a cluster version, and the routes that change by it.
+func factsAt(version uint32, f *derive.Facts) (*derive.Facts, routing.Changes, error) {
+	if version < Version4 {
+		return f, routing.Changes{}, nil
+	}
+	return f.WithSharedAnswers()
+}
+
+// upgradeFacts brings derived routes and dialed apps up to the cluster version.
+func (d *draft) upgradeFacts() error {
+	next, changes, err := factsAt(d.Version, d.Routes.Facts)
+	if err != nil {
+		return &Refusal{Kind: ErrRoutes, Detail: err.Error()}
+	}
+	d.setFacts(next, changes)
+	d.syncDialed()
+	return nil
 }
 
 // checkDerived is checkBlocks for what follows from facts.

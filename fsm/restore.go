@@ -136,7 +136,12 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	index := d.at - d.Shift
 	d.View = backup.into(&d.View, d.at)
+	d.at = index + d.Shift
+	if err := d.upgradeFacts(); err != nil {
+		return Result{}, err
+	}
 	return Result{Count: d.Graph.Len(), Version: d.TableVersion()}, nil
 }
 

@@ -20,6 +20,9 @@ type Routes struct {
 	// Gone are the MEIDs that were deleted, each with the index at which it
 	// was. Programs never forget an MEID unless they are told to.
 	Gone *routing.Tombstones
+	// MapOnly says that MEIDs were set, but there never was a route or a loaded
+	// table. It is kept from cluster version 4 on.
+	MapOnly bool
 
 	union routing.State
 	loads []load // those under way, the longest idle first
@@ -75,18 +78,20 @@ func (o ChangeRoutes) apply(d *draft) (Result, error) {
 // table is a change even if it is empty: a seed must not come after it.
 func (d *draft) setLoaded(next, union routing.State, touched []string, c routing.Changes, table bool) {
 	r := &d.Routes
-	if c.Empty() && (r.LoadedAt != 0 || !table) {
+	if c.Empty() && (r.LoadedAt != 0 && !r.MapOnly || !table) {
 		return
 	}
 	r.Loaded, r.LoadedAt, r.loads = next, d.at, nil
 	d.touch(&d.loaded, c)
 	d.setUnion(union, touched)
+	r.MapOnly = r.MapOnly && !table
 }
 
 // setUnion puts a union in the place of another.
 func (d *draft) setUnion(union routing.State, touched []string) {
 	r := &d.Routes
 	r.union = union
+	r.MapOnly = d.Version >= Version4 && (r.MapOnly || r.Version == 0) && union.Table.Len() == 0
 	r.Gone = buried(r.Gone, d.at, touched, union.MEIDs)
 	r.Version = d.at
 }

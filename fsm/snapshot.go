@@ -46,8 +46,10 @@ type snapshotHeader struct {
 	Topics      int      `codec:"nt"`
 	Requests    int      `codec:"nr"`
 	Floor       uint64   `codec:"fl"`
-	// ExpectedVoters came with cluster version 4.
-	ExpectedVoters int `codec:"ev,omitempty"`
+	// These came with cluster version 4.
+	ExpectedVoters int      `codec:"ev,omitempty"`
+	Listeners      []string `codec:"ls,omitempty"`
+	Files          []File   `codec:"fs,omitempty"`
 	// Routes is nil in the first format.
 	Routes *routesHeader `codec:"rt,omitempty"`
 	// These came with the third format.
@@ -106,8 +108,8 @@ func (p *snapshot) encode(enc *codec.Encoder) error {
 	v := p.view
 	head := snapshotHeader{
 		Index: v.Index, ClusterID: v.ClusterID, Version: v.Version, Instance: v.Graph.Instance(), Serial: v.Graph.Serial(),
-		ExpectedVoters: v.ExpectedVoters,
-		UserChanges:    v.UserChanges, Members: v.Members, Clusters: v.Clusters, Servers: v.Servers,
+		ExpectedVoters: v.ExpectedVoters, Listeners: v.Listeners, Files: v.Files,
+		UserChanges: v.UserChanges, Members: v.Members, Clusters: v.Clusters, Servers: v.Servers,
 		Topics: v.Graph.Len(), Requests: len(p.requests), Floor: p.floor, Routes: headerOf(v.Routes),
 	}
 	if v.Distribution.Version != 0 {
@@ -150,6 +152,16 @@ func (p *snapshot) encode(enc *codec.Encoder) error {
 		return nil
 	}
 	return encodeRoutes(enc, v.Routes)
+}
+
+func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {
+	if h.Facts != nil {
+		if facts, err = derive.Import(*h.Facts); err != nil {
+			return nil, err
+		}
+	}
+	facts, _, err = factsAt(h.Version, facts)
+	return facts, err
 }
 
 func (h *snapshotHeader) format() uint16 {
@@ -247,11 +259,9 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: history: %v", ErrSnapshot, err)
 	}
-	var facts *derive.Facts
-	if head.Facts != nil {
-		if facts, err = derive.Import(*head.Facts); err != nil {
-			return nil, nil, fmt.Errorf("%w: facts: %v", ErrSnapshot, err)
-		}
+	facts, err := head.facts()
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: facts: %v", ErrSnapshot, err)
 	}
 	routes, err := decodeRoutes(dec, head.Routes, facts)
 	if err != nil {
@@ -262,8 +272,8 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	}
 	view := &View{
 		Index: head.Index, ClusterID: head.ClusterID, Version: head.Version, Graph: graph, UserChanges: head.UserChanges,
-		ExpectedVoters: head.ExpectedVoters,
-		Members:        head.Members, Clusters: head.Clusters, Servers: head.Servers,
+		ExpectedVoters: head.ExpectedVoters, Listeners: head.Listeners, Files: head.Files,
+		Members: head.Members, Clusters: head.Clusters, Servers: head.Servers,
 		Routes: routes, Apps: apps, Shift: head.Shift, restore: head.Restore, Tokens: head.Tokens, History: history,
 	}
 	if head.Distribution != nil {

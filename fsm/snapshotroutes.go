@@ -15,6 +15,7 @@ type routesHeader struct {
 	// LoadedAt is nil where it is Version, as it always was in the second format.
 	LoadedAt *uint64 `codec:"la,omitempty"`
 	Loads    int     `codec:"nl,omitempty"`
+	MapOnly  bool    `codec:"mo,omitempty"`
 }
 
 // tablesHeader opens a table, a map and tombstones: entries ordered by key,
@@ -48,7 +49,7 @@ func headerOf(r Routes) *routesHeader {
 	if r.empty() {
 		return nil
 	}
-	h := &routesHeader{Version: r.Version, Loads: len(r.loads)}
+	h := &routesHeader{Version: r.Version, Loads: len(r.loads), MapOnly: r.MapOnly}
 	if r.LoadedAt != r.Version {
 		h.LoadedAt = &r.LoadedAt
 	}
@@ -115,7 +116,7 @@ func decodeRoutes(dec *codec.Decoder, head *routesHeader, facts *derive.Facts) (
 	if head == nil {
 		return Routes{Facts: facts}.united(), nil
 	}
-	r := Routes{Version: head.Version, LoadedAt: head.Version, Facts: facts}
+	r := Routes{Version: head.Version, LoadedAt: head.Version, Facts: facts, MapOnly: head.MapOnly}
 	if head.LoadedAt != nil {
 		r.LoadedAt = *head.LoadedAt
 	}

@@ -44,6 +44,8 @@ const (
 	KindDropToken
 	KindSpendToken
 	KindRevert
+	KindChangeListeners
+	KindNoteFile
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -91,6 +93,9 @@ var commands = [...]spec{
 	KindAckApps:    {name: "apps_acked", decode: read[AckApps], since: distributionVersion, origin: OriginNode},
 	KindSetServing: {name: "serving", decode: read[SetServing], since: distributionVersion, origin: OriginNode},
 	KindSetProbed:  {name: "probed", decode: read[SetProbed], since: distributionVersion, origin: OriginNode},
+	KindChangeListeners: {name: "listeners", decode: read[ChangeListeners], since: Version4, origin: OriginClient, content: true,
+		text: "RMR listeners: %s", subject: of(ChangeListeners.subject)},
+	KindNoteFile: {name: "file", decode: read[NoteFile], since: Version4, origin: OriginNode},
 
 	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: restoreVersion, origin: OriginPart, alone: true},
 	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: restoreVersion, origin: OriginClient, content: true, alone: true,

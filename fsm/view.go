@@ -24,8 +24,13 @@ type View struct {
 	Clusters []Peer
 	// Routes holds route table and MEID map.
 	Routes Routes
-	// Apps are the programs that asked for a route table, sorted by name.
+	// Apps are the programs that are sent route tables, sorted by name.
 	Apps []App
+	// Listeners are the control addresses that users added for programs that
+	// never ask, sorted.
+	Listeners []string
+	// Files are the histories of configuration files, sorted by name.
+	Files []File
 	// Distribution decides with the routes what apps are sent.
 	Distribution Distribution
 	// Tokens give rights, or let nodes join, sorted by name. They are no part of

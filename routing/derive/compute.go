@@ -15,8 +15,8 @@ func (f *Facts) deriveRules(was *Facts) (*Facts, error) {
 		r.platform(p)
 	}
 	r.e2ts(f.e2ts)
-	r.xapps(f.xapps)
-	f.rules, f.omitted = r.records, r.omitted
+	r.xapps(f.xapps, f.sharedAnswers)
+	f.rules, f.omitted, f.programs = r.records, r.omitted, f.listPrograms()
 	keys := slices.Collect(maps.Keys(f.rules))
 	return f.derive(slices.AppendSeq(keys, maps.Keys(was.rules)))
 }

@@ -93,6 +93,9 @@ func (c Config) component(name string) (string, bool) {
 	return c.Components[i].Endpoint(), true
 }
 
+// Same reports whether two configurations have the same effect.
+func (c Config) Same(o Config) bool { return c.own().equal(o.own()) }
+
 func (c Config) equal(o Config) bool {
 	return slices.Equal(c.MessageTypes, o.MessageTypes) && slices.Equal(c.Components, o.Components) && slices.Equal(c.Routes, o.Routes)
 }

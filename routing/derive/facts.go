@@ -26,6 +26,9 @@ type Facts struct {
 	omitted []string // of rules
 	state   routing.State
 	touched routing.Changes // of state, while a change is carried out
+
+	programs      []string // see Programs
+	sharedAnswers bool     // see WithSharedAnswers
 }
 
 var none = &Facts{}

@@ -132,13 +132,16 @@ func (r *ruling) e2ts(addresses []string) {
 }
 
 // xapps makes the records of all xApps. Of the answers to control requests
-// the last xApp gets all that bear no subscription id: the rules want it so.
-func (r *ruling) xapps(list []XApp) {
+// the last xApp gets all that bear no subscription id, unless they are shared.
+func (r *ruling) xapps(list []XApp, sharedAnswers bool) {
 	instances := r.usable(list)
 	for _, in := range instances {
 		if len(in.Tx)+len(in.Rx) > 0 {
 			r.instance(in.Endpoint())
 		}
+	}
+	if sharedAnswers {
+		r.shareAnswers(instances)
 	}
 	r.policies(instances)
 	r.between(instances)

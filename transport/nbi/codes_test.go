@@ -302,8 +302,8 @@ func TestWaitUntilApplied(t *testing.T) {
 		}
 		return r
 	}
-	// Nobody to wait for.
-	if r := read(f.want(201, "POST", wait, `{"E2TAddress":"e1:1","ranNamelist":["a"]}`)); !r.Applied || r.Version != 2 {
+	// The E2T itself is waited for, once.
+	if r := read(f.want(202, "POST", wait+"&timeout=1ms", `{"E2TAddress":"x:1","ranNamelist":["a"]}`)); !slices.Equal(r.Missing, []string{"x:1"}) || r.Version != 2 {
 		t.Errorf("%+v", r)
 	}
 	g.must(t, fsm.RegisterApp{Name: "x:1", Node: "n1"}, fsm.RegisterApp{Name: "y:1", Node: "n1"})
@@ -315,7 +315,7 @@ func TestWaitUntilApplied(t *testing.T) {
 	}
 	ack("x:1")
 	done := make(chan answer, 1)
-	go func() { done <- f.do("POST", wait+"&timeout=30s", `{"E2TAddress":"e2:1","ranNamelist":["a"]}`) }()
+	go func() { done <- f.do("POST", wait+"&timeout=30s", `{"E2TAddress":"y:1","ranNamelist":["a"]}`) }()
 	eventually(t, "the change", func() bool { return g.View().TableVersion() > 2 })
 	ack("x:1")
 	select {
@@ -328,7 +328,7 @@ func TestWaitUntilApplied(t *testing.T) {
 		t.Errorf("%d %s", a.code, a.body)
 	}
 	a := f.want(202, "POST", wait+"&timeout=50ms", `{"E2TAddress":"e3:1","ranNamelist":["a"]}`)
-	if r := read(a); r.Applied || !slices.Equal(r.Missing, []string{"x:1", "y:1"}) {
+	if r := read(a); r.Applied || !slices.Equal(r.Missing, []string{"e3:1", "x:1", "y:1"}) {
 		t.Errorf("%+v", r)
 	}
 }

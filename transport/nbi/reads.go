@@ -101,7 +101,7 @@ func (s *Server) clients(w http.ResponseWriter, _ *http.Request) error {
 	v := s.config.Group.View()
 	list := make([]client, len(v.Apps))
 	for i, a := range v.Apps {
-		list[i] = client{Name: a.Name, Control: a.Control, Node: a.Node, Version: a.Acked, Current: a.Acked >= v.TableVersion()}
+		list[i] = client{Name: a.Name, Control: a.Control, Node: a.Node, Version: a.Acked, Current: a.Acked >= max(v.TableVersion(), 1)}
 		if a.Asked != 0 {
 			at := time.Unix(0, a.Asked).UTC()
 			list[i].Asked = &at

@@ -92,7 +92,7 @@ func (s *Server) wait(ctx context.Context, version uint64, within time.Duration)
 func (s *Server) behind(version uint64) []string {
 	var names []string
 	for _, a := range s.config.Group.View().Apps {
-		if a.Acked < version {
+		if a.Acked < version || a.Dialed && a.Acked == 0 {
 			names = append(names, a.Name)
 		}
 	}

@@ -1,0 +1,65 @@
+package fsm
+
+import "slices"
+
+// maxFileVersions is how many applied versions of a file are remembered.
+const maxFileVersions = 64
+
+// File is the history of a configuration file of which each node has its own
+// copy. It lets a node tell an edit from an outdated copy.
+type File struct {
+	// Name is the flag that names the file.
+	Name string `codec:"n"`
+	// Applied are the checksums of the versions that took effect, the latest last.
+	Applied []string `codec:"a,omitempty"`
+	// Copies are what each node read last, sorted by node.
+	Copies []FileCopy `codec:"c,omitempty"`
+}
+
+// FileCopy is one node's copy of a [File].
+type FileCopy struct {
+	Node string `codec:"o"`
+	Sum  string `codec:"s"`
+	// Modified is the file's modification time in nanoseconds since 1970.
+	Modified int64 `codec:"t,omitempty"`
+}
+
+// File returns the history of a file, which is empty if no node has read it.
+func (v *View) File(name string) File {
+	if i := slices.IndexFunc(v.Files, func(f File) bool { return f.Name == name }); i >= 0 {
+		return v.Files[i]
+	}
+	return File{Name: name}
+}
+
+// Copy returns what a node read last, and whether it has read the file.
+func (f File) Copy(node string) (FileCopy, bool) {
+	if i := slices.IndexFunc(f.Copies, func(c FileCopy) bool { return c.Node == node }); i >= 0 {
+		return f.Copies[i], true
+	}
+	return FileCopy{}, false
+}
+
+// NoteFile records that a node has read a file, and whether it applied it.
+type NoteFile struct {
+	Name    string   `codec:"n"`
+	Copy    FileCopy `codec:"c"`
+	Applied bool     `codec:"a,omitempty"`
+}
+
+// Kind returns the number the op travels under.
+func (NoteFile) Kind() Kind { return KindNoteFile }
+
+func (o NoteFile) apply(d *draft) (Result, error) {
+	f := d.File(o.Name)
+	f.Copies = slices.DeleteFunc(slices.Clone(f.Copies), func(c FileCopy) bool {
+		return !slices.ContainsFunc(d.Servers, func(s Server) bool { return s.ID == c.Node })
+	})
+	f.Copies = put(f.Copies, o.Copy, func(c FileCopy) string { return c.Node })
+	if o.Applied {
+		f.Applied = append(without(f.Applied, []string{o.Copy.Sum}), o.Copy.Sum)
+		f.Applied = f.Applied[max(0, len(f.Applied)-maxFileVersions):]
+	}
+	d.Files = put(d.Files, f, func(f File) string { return f.Name })
+	return Result{}, nil
+}
