@@ -422,7 +422,7 @@ func TestATopicLinkedToItselfIsNotLinkedBothWays(t *testing.T) {
 func TestARouteManagerMovesIn(t *testing.T) {
 	t.Parallel()
 	config := filepath.Join(t.TempDir(), "rtmgr.yaml")
-	text := "PlatformComponents:\n- {name: SUBMAN, fqdn: submgr, port: 4560}\n- {name: E2MAN, fqdn: e2mgr, port: 3801}\n" +
+	text := "PlatformComponents:\n- {name: SUBMAN, fqdn: " + floetest.NewIP(t) + ", port: 4560}\n- {name: E2MAN, fqdn: " + floetest.NewIP(t) + ", port: 3801}\n" +
 		"PlatformRoutes:\n- {messagetype: RIC_SUB_REQ, senderendpoint: SUBMAN, subscriptionid: -1, meid: '%meid'}\nmessagetypes: ['MINE=30500']\n"
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -441,9 +441,10 @@ func TestARouteManagerMovesIn(t *testing.T) {
 		}
 	}
 	old.WaitLog("routes are derived by what --nbi-config says")
-	post("e2t", `{"E2TAddress":"10.0.0.5:38000","ranNamelist":["gnb1","gnb2"]}`, 201)
-	post("xapp-handle", `{"eventType":"deployed","xApps":"[{\"name\":\"kpi\",\"instances\":[{\"name\":\"kpi-1\",\"ip\":\"10.0.0.3\",\"port\":4560,\"txMessages\":[\"RIC_SUB_REQ\"],\"rxMessages\":[\"MINE\"]}]}]"}`, 200)
-	post("xapp-subscription-handle", `{"address":"10.0.0.3","port":4560,"subscription_id":9}`, 201)
+	e2t, xapp := floetest.NewIP(t), floetest.NewIP(t) // floe dials them
+	post("e2t", `{"E2TAddress":"`+e2t+`:38000","ranNamelist":["gnb1","gnb2"]}`, 201)
+	post("xapp-handle", `{"eventType":"deployed","xApps":"[{\"name\":\"kpi\",\"instances\":[{\"name\":\"kpi-1\",\"ip\":\"`+xapp+`\",\"port\":4560,\"txMessages\":[\"RIC_SUB_REQ\"],\"rxMessages\":[\"MINE\"]}]}]"}`, 200)
+	post("xapp-subscription-handle", `{"address":"`+xapp+`","port":4560,"subscription_id":9}`, 201)
 	post("addrmrroute", `[{"TargetEndPoint":"10.0.0.8:4560,10.0.0.9:4560","MessageType":30000,"SenderEndPoint":"10.0.0.3:4560"}]`, 201)
 
 	n := startNode(t)
@@ -454,7 +455,7 @@ func TestARouteManagerMovesIn(t *testing.T) {
 		t.Errorf("--check made routes: %s", got)
 	}
 	n.Must("import", "rtmgr", config, base)
-	if diff := cmp.Diff(n.Must("routes", "show"), old.Must("routes", "show")); diff != "" || !strings.Contains(n.Must("routes", "show"), "mme_ar|10.0.0.5:38000|") {
+	if diff := cmp.Diff(n.Must("routes", "show"), old.Must("routes", "show")); diff != "" || !strings.Contains(n.Must("routes", "show"), "mme_ar|"+e2t+":38000|") {
 		t.Errorf("routes (-imported +old):\n%s", diff)
 	}
 	if o := n.Floe("import", "rtmgr", config, base); o.Exit != 0 || !strings.HasSuffix(o.Stdout, "no change\n") || o.Stderr != "" {

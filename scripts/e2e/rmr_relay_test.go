@@ -51,7 +51,7 @@ func TestMessagesThroughTheNodes(t *testing.T) {
 	server := startApp(t, n1, rmrapp.Config{Handle: echo})
 	sink := startApp(t, n2, rmrapp.Config{})
 	caller := startApp(t, n3, rmrapp.Config{})
-	hidden := startApp(t, n2, rmrapp.Config{Name: "nowhere.invalid", Address: "192.0.2.1"})
+	hidden := startApp(t, n2, rmrapp.Config{Name: floetest.NewIP(t), Address: floetest.NewIP(t)})
 	text := strings.NewReplacer("SERVER", server.ID(), "SINK", sink.ID()).Replace(
 		"newrt|start\nmse|1000|-1|SERVER;SINK\nmse|1001|-1|SERVER\nmse|1003|5|%meid\nnewrt|end|3\nmeid_map|start\nmme_ar|SINK|gnb\nmeid_map|end|1\n")
 	loadRoutes(t, n1, text)
@@ -153,7 +153,7 @@ func TestRoutesThatLeadBackToFloe(t *testing.T) {
 func TestHealthCheckBeforeAnyRoutes(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
-	for _, name := range []string{"", "nowhere.invalid"} {
+	for _, name := range []string{"", floetest.NewIP(t)} {
 		a := startApp(t, n, rmrapp.Config{Name: name})
 		m := message(100, "ping")
 		copy(m.XID[:], "health")

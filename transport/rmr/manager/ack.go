@@ -27,6 +27,14 @@ func (a *acks) note(name string, serial, version uint64) {
 	a.waiting[ref] = max(a.waiting[ref], version)
 }
 
+// withdraw replaces what a dialed app acknowledged by version 0.
+func (a *acks) withdraw(name string, serial uint64) {
+	a.mu.Lock()
+	delete(a.waiting, fsm.AppRef{Name: name, Serial: serial})
+	a.mu.Unlock()
+	a.note(name, serial, 0)
+}
+
 const (
 	ackEvery = time.Second // once is how often they are committed
 	ackBatch = 5000        // at a time
@@ -59,7 +67,7 @@ func (a *acks) news(v *fsm.View) []fsm.AppAck {
 		app, known := v.App(ref.Name)
 		switch {
 		case known && app.Serial < ref.Serial: // this copy is behind
-		case !known || app.Serial != ref.Serial || app.Acked >= version:
+		case !known || app.Serial != ref.Serial || app.Acked == version || version > 0 && app.Acked > version:
 			delete(a.waiting, ref)
 		case len(batch) < ackBatch:
 			batch = append(batch, fsm.AppAck{Name: ref.Name, Serial: ref.Serial, Version: version})
@@ -73,10 +81,10 @@ func (a *acks) news(v *fsm.View) []fsm.AppAck {
 // another node serves is told there: the app may hold something else now than
 // that node thinks.
 func (m *Manager) acknowledged(c *conn, msg *proto.Message) {
-	a := &answer{proto.ParseAck(msg.Payload), c}
+	a := &answer{proto.ParseAck(msg.Payload), c, source{string(msg.Src), string(msg.SrcIP)}}
 	s, app := c.owner(), c.app
 	if s == nil && app == "" {
-		app = m.appAt(string(msg.Src), string(msg.SrcIP))
+		app = m.appAt(a.source.name, a.source.ip)
 	}
 	if s == nil {
 		s = m.session(app)

@@ -48,7 +48,7 @@ func BenchmarkFullTable(b *testing.B) {
 			e := newEdition(nil, g.View(), "n1")
 			b.ReportAllocs()
 			for b.Loop() {
-				c := m.encodeTable(e, nil, nil)
+				c := m.encodeTable(e, audience{}, nil)
 				b.SetBytes(int64(c.size))
 			}
 		})
@@ -66,7 +66,7 @@ func BenchmarkOneMEID(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		d := differ(e, next)
-		if c := m.encodeUpdate(e, next, &d, nil); len(c.texts) != 1 || c.size > 100 {
+		if c := m.encodeUpdate(e, next, &d, audience{}); len(c.texts) != 1 || c.size > 100 {
 			b.Fatalf("%d bytes", c.size)
 		}
 	}

@@ -46,7 +46,7 @@ func TestTakenNamesAreTold(t *testing.T) {
 			return strings.HasPrefix(first(app.Control), fmt.Sprintf("127.0.0.%d:", host))
 		})
 	}
-	names := []string{"one:4560", "two:4560"}
+	names := []string{"127.0.0.11:1", "127.0.0.12:1"}
 	for i, name := range names {
 		asks(byte(2+i), name)
 	}
@@ -54,7 +54,7 @@ func TestTakenNamesAreTold(t *testing.T) {
 		asks(9, name)
 	}
 	for i, name := range names {
-		line := []string{"[WARN]", "served no more", "app=" + name, "peer=127.0.0.9:", fmt.Sprintf("before=[\"127.0.0.%d:", 2+i)}
+		line := []string{"[WARN]", "asks from another address", "app=" + name, "peer=127.0.0.9:", fmt.Sprintf("before=[\"127.0.0.%d:", 2+i)}
 		if n := linesWith(log.String(), line...); n != 1 {
 			t.Errorf("%d lines about %s:\n%s", n, name, log.String())
 		}

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"net"
 	"net/netip"
 	"time"
 
@@ -61,6 +62,8 @@ type Config struct {
 	AckTimeout time.Duration
 	// WriteTimeout limits each message's write, in the same way; 5 s if zero.
 	WriteTimeout time.Duration
+	// Dial connects to an app; nil: a [net.Dialer] does.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// DialTimeout limits connecting to one address of an app, 3 s if zero.
 	DialTimeout time.Duration
 	// Late is how long what another node sent, or this one on a connection that
@@ -69,6 +72,12 @@ type Config struct {
 	// Redial is the longest pause between attempts to reach an app, 10 s if
 	// zero, dialling included.
 	Redial time.Duration
+	// DeltaTimeout is how long an app may take to acknowledge its first route
+	// delta before it is sent whole tables instead, 750 ms if zero.
+	DeltaTimeout time.Duration
+	// PendingDir is where registrations are stored until they are committed. It is
+	// created when needed. If empty, they are kept in memory only.
+	PendingDir string
 	// Log receives what an operator should know; nil is silence.
 	Log hclog.Logger
 }
@@ -84,9 +93,13 @@ func (c Config) filled() Config {
 	orElse(&c.WriteTimeout, 5*time.Second)
 	orElse(&c.DialTimeout, 3*time.Second)
 	orElse(&c.Redial, 10*time.Second)
+	orElse(&c.DeltaTimeout, 750*time.Millisecond)
 	orElse(&c.Late, 3*time.Second)
 	if c.Member == nil {
 		c.Member = func() bool { return true }
+	}
+	if c.Dial == nil {
+		c.Dial = new(net.Dialer).DialContext
 	}
 	if c.Exempt == nil {
 		c.Exempt = netip.Addr.IsLoopback

@@ -39,6 +39,8 @@ type conn struct {
 	address string    // that was dialled
 	due     time.Time // by when an answer is expected, to whichever table; zero: none is
 	mute    bool      // none came in time, and none since
+	source  source    // of the last answer
+	deltas  deltaTrial
 
 	mu      sync.Mutex
 	session *session // gets the acknowledgements

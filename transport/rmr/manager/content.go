@@ -46,10 +46,42 @@ type contents struct {
 type step struct{ from, to *edition }
 
 type shared struct {
-	differ, encode sync.Once
-	lacks          difference
-	content        *content
-	used           time.Time
+	differ             sync.Once
+	lacks              difference
+	filtered, complete encoded // for apps that asked, and for dialed ones
+	used               time.Time
+}
+
+type encoded struct {
+	once    sync.Once
+	content *content
+}
+
+// audience says which of the entries that are limited to senders an app needs.
+type audience struct {
+	own     []string // the senders that are this app
+	anybody bool     // it never said its name, so it gets all entries and picks its own
+}
+
+func (s *session) audience(editions ...*edition) audience {
+	if s.listens {
+		return audience{anybody: true}
+	}
+	var to audience
+	for _, e := range editions {
+		to.own = append(to.own, e.senders.own(s.name, s.control)...)
+	}
+	return to
+}
+
+// content returns the text that all apps of an audience's kind share.
+func (sh *shared) content(to audience, encode func() *content) *content {
+	e := &sh.filtered
+	if to.anybody {
+		e = &sh.complete
+	}
+	e.once.Do(func() { e.content = encode() })
+	return e.content
 }
 
 func (sh *shared) difference(from, to *edition) *difference {
@@ -95,30 +127,25 @@ func (cs *contents) sweep(now *edition, at time.Time) {
 
 // table returns all of an edition for an app. lost are MEIDs that it may hold
 // and that are gone.
-func (m *Manager) table(e *edition, name string, control []string, lost map[string]struct{}) *content {
-	own := e.senders.own(name, control)
-	if len(own) > 0 || len(lost) > 0 {
+func (m *Manager) table(e *edition, who audience, lost map[string]struct{}) *content {
+	if len(who.own) > 0 || len(lost) > 0 {
 		m.encoders <- struct{}{} // as many at a time as there are processors
 		defer func() { <-m.encoders }()
-		return m.encodeTable(e, own, lost)
+		return m.encodeTable(e, who, lost)
 	}
-	sh := m.contents.get(step{nil, e})
-	sh.encode.Do(func() { sh.content = m.encodeTable(e, nil, nil) })
-	return sh.content
+	return m.contents.get(step{nil, e}).content(who, func() *content { return m.encodeTable(e, who, nil) })
 }
 
 // update returns what brings an app from one edition to another.
-func (m *Manager) update(from, to *edition, name string, control []string) *content {
+func (m *Manager) update(from, to *edition, who audience) *content {
 	sh := m.contents.get(step{from, to})
 	d := sh.difference(from, to)
-	own := append(to.senders.own(name, control), from.senders.own(name, control)...)
-	if d.limited && len(own) > 0 {
+	if d.limited && len(who.own) > 0 {
 		m.encoders <- struct{}{}
 		defer func() { <-m.encoders }()
-		return m.encodeUpdate(from, to, d, own)
+		return m.encodeUpdate(from, to, d, who)
 	}
-	sh.encode.Do(func() { sh.content = m.encodeUpdate(from, to, d, nil) })
-	return sh.content
+	return sh.content(who, func() *content { return m.encodeUpdate(from, to, d, audience{anybody: who.anybody}) })
 }
 
 func differ(from, to *edition) difference {
@@ -134,8 +161,8 @@ const maxMessage = proto.DefaultLimit - 4096
 
 // encoder returns one for a new text. The version in its id comes first, for
 // people; the rest tells nodes and texts apart.
-func (m *Manager) encoder(e *edition, own []string) *routing.Encoder {
-	enc := e.encoder(own, nil)
+func (m *Manager) encoder(e *edition, who audience) *routing.Encoder {
+	enc := e.encoder(who, nil)
 	enc.ID = fmt.Sprintf("%d.%d.%s", e.version, m.counter.Add(1), m.node)
 	enc.Chunk = maxMessage
 	if m.cfg.Chunk > 0 {
@@ -144,14 +171,21 @@ func (m *Manager) encoder(e *edition, own []string) *routing.Encoder {
 	return enc
 }
 
-func (m *Manager) encodeTable(e *edition, own []string, lost map[string]struct{}) *content {
-	enc := m.encoder(e, own)
+func (m *Manager) encodeTable(e *edition, who audience, lost map[string]struct{}) *content {
+	enc := m.encoder(e, who)
+	if e.mapOnly {
+		meids := gone(e, lost)
+		for meid := range e.state.MEIDs.All() {
+			meids = append(meids, meid)
+		}
+		return newContent(e, enc, false, enc.Delta(e.state, routing.Changes{MEIDs: meids}))
+	}
 	return newContent(e, enc, true, enc.Full(e.state, gone(e, lost)))
 }
 
-func (m *Manager) encodeUpdate(from, to *edition, d *difference, own []string) *content {
-	enc := m.encoder(to, own)
-	routes := enc.Differing(to.state.Table, from.encoder(own, to), from.state.Table, d.routes)
+func (m *Manager) encodeUpdate(from, to *edition, d *difference, who audience) *content {
+	enc := m.encoder(to, who)
+	routes := enc.Differing(to.state.Table, from.encoder(who, to), from.state.Table, d.routes)
 	return newContent(to, enc, false, enc.Delta(to.state, routing.Changes{Routes: routes, MEIDs: d.meids}))
 }
 

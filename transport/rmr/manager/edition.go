@@ -17,6 +17,7 @@ type edition struct {
 	gone    *routing.Tombstones
 	outline *outline
 	senders *senders
+	mapOnly bool // there never was a route: apps keep their seed tables
 }
 
 // newEdition returns what apps are to be sent by a view: old itself where
@@ -25,7 +26,7 @@ func newEdition(old *edition, v *fsm.View, node string) *edition {
 	if v.Routes.Version == 0 {
 		return nil
 	}
-	e := &edition{version: v.TableVersion(), state: v.Routes.State(), gone: v.Routes.Gone, outline: newOutline(v, node)}
+	e := &edition{version: v.TableVersion(), state: v.Routes.State(), gone: v.Routes.Gone, outline: newOutline(v, node), mapOnly: v.Routes.MapOnly}
 	if old == nil {
 		e.senders = newSenders(e.state.Table, v.Apps)
 		return e
@@ -65,6 +66,7 @@ func (m *Manager) follow(ctx context.Context) {
 		}
 		if moved := !sameSlice(apps, v.Apps); moved || e != old {
 			apps = v.Apps
+			m.addresses.Store(&addressBook{apps: apps})
 			m.serve(v)
 			m.wakeAll()
 		}
@@ -105,15 +107,16 @@ func (m *Manager) returned(v *fsm.View, out []string) {
 	}
 }
 
-// encoder writes what an app is sent: own are the senders that are this app.
-// Those that are other apps of this or of the other edition are not for it.
-func (e *edition) encoder(own []string, other *edition) *routing.Encoder {
-	return &routing.Encoder{
-		Groups: e.outline.groups,
-		Other: func(s string) bool {
-			return !slices.Contains(own, s) && (e.senders.known[s] || other != nil && other.senders.known[s])
-		},
+// encoder writes what an audience is sent. Entries for other apps of this or of
+// the other edition are not for it.
+func (e *edition) encoder(to audience, other *edition) *routing.Encoder {
+	enc := &routing.Encoder{Groups: e.outline.groups}
+	if !to.anybody {
+		enc.Other = func(s string) bool {
+			return !slices.Contains(to.own, s) && (e.senders.known[s] || other != nil && other.senders.known[s])
+		}
 	}
+	return enc
 }
 
 // suspects are the keys whose entries an app might see otherwise than in old.

@@ -192,7 +192,7 @@ func (r *roll) meet(v *fsm.View, now time.Time) {
 		}
 	}
 	for _, a := range v.Apps {
-		if !here[a.Node] && r.known[a.Node].IsZero() {
+		if a.Node != "" && !here[a.Node] && r.known[a.Node].IsZero() {
 			r.known[a.Node] = now
 		}
 	}

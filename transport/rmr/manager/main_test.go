@@ -188,7 +188,7 @@ func serve(t testing.TB, g Group, change ...func(*Config)) *served {
 
 func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *served {
 	t.Helper()
-	cfg := Config{Group: g, Lease: time.Minute} // no pause of the machine ends it, or has a leader take who is not there for dead
+	cfg := Config{Group: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback} // no pause of the machine ends it, or has a leader take who is not there for dead
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -209,6 +209,14 @@ func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *se
 		}
 	})
 	return s
+}
+
+// dialLoopback keeps the made-up names and addresses of tests off the network.
+func dialLoopback(ctx context.Context, network, address string) (net.Conn, error) {
+	if host, _, _ := net.SplitHostPort(address); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return nil, fmt.Errorf("%s is not a loopback address", address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
 // halt ends it without a word to the leader.

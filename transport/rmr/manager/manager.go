@@ -32,6 +32,9 @@ type Manager struct {
 	counter  atomic.Uint64           // of encoded texts
 	counts   counts
 
+	addresses   atomic.Pointer[addressBook]
+	leftPending []string // files of an earlier process
+
 	ctx    context.Context // of sessions; ends at Shutdown
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -55,6 +58,8 @@ func New(cfg Config) *Manager {
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 		sessions: map[string]*session{}, telling: map[string]bool{},
 	}
+	m.addresses.Store(&addressBook{})
+	m.leftPending = m.listPending()
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	cfg.Group.Handle(renewMethod, m.renewed)
 	cfg.Group.Handle(resignMethod, m.resignedNow)
@@ -71,7 +76,7 @@ func (m *Manager) Run(ctx context.Context) {
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
 	var ended []chan struct{}
-	for _, work := range []func(context.Context){m.follow, m.keepLease, m.lead, m.commitAcks} {
+	for _, work := range []func(context.Context){m.follow, m.keepLease, m.lead, m.commitAcks, m.resumePending} {
 		done := make(chan struct{})
 		if m.spawn(func() { defer close(done); work(ctx) }) {
 			ended = append(ended, done)

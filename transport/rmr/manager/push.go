@@ -34,6 +34,8 @@ func (s *session) await(now time.Time) time.Duration {
 		if s.out != nil {
 			s.unanswered(now)
 		}
+	case s.conn.deltas.open() && s.out.routeDelta():
+		return s.awaitFirstDelta(now)
 	case !s.inTheWay():
 		return min(s.out.due.Sub(now), s.untilOver())
 	case now.Before(s.out.read) || s.conn.untaken():
@@ -59,14 +61,16 @@ func (s *session) serve(now time.Time) time.Duration {
 	s.expire(now)
 	e := s.m.edition.Load()
 	switch {
-	case e == nil: // no table yet: a program that asked goes on asking
+	case e == nil, e.mapOnly && s.listens: // no table yet: a program that asked goes on asking
 		return never
 	case s.conn == nil:
 		return min(s.reach(now), s.m.cfg.Expire)
 	case s.conn.over():
 		return never
-	case !s.owed && !s.allowed():
+	case !s.owed && !s.allowed(), s.mirror():
 		return never
+	case s.owed && s.reg.delays(now):
+		return s.reg.answerBy.Sub(now)
 	case now.Before(s.retryAt):
 		return s.retryAt.Sub(now)
 	case s.base == nil && e == s.last && now.Before(s.repeatAt):
@@ -127,7 +131,8 @@ func (s *session) push(c *content) time.Duration {
 		s.conn.due = s.out.due
 	}
 	s.setStatus(func(st *status) { st.sent, st.sentAt = c.of.version, now })
-	return min(limit, s.untilOver())
+	s.conn.deltas.sent(c, now.Add(forSize(s.m.cfg.DeltaTimeout, c.size)))
+	return min(limit, s.m.cfg.DeltaTimeout, s.untilOver())
 }
 
 // maxUnsure is how many editions are kept that an app may hold parts of.
@@ -136,8 +141,10 @@ const maxUnsure = 8
 // content returns what brings the app from what it holds, or from anything
 // that it may hold, to an edition.
 func (s *session) content(e *edition) *content {
-	if s.base != nil {
-		return s.m.update(s.base, e, s.name, s.control)
+	if s.base != nil && s.base.mapOnly == e.mapOnly {
+		if c := s.m.update(s.base, e, s.audience(s.base, e)); !c.routeDelta() || !s.conn.deltas.open() {
+			return c
+		}
 	}
 	for len(s.unsure) > maxUnsure {
 		s.lost = s.m.addGone(s.lost, s.unsure[0], e)
@@ -147,7 +154,7 @@ func (s *session) content(e *edition) *content {
 	for _, old := range s.unsure {
 		lost = s.m.addGone(lost, old, e)
 	}
-	return s.m.table(e, s.name, s.control, lost)
+	return s.m.table(e, s.audience(e), lost)
 }
 
 // addGone adds the MEIDs of an older edition that another one lacks, apart
@@ -230,7 +237,11 @@ func (s *session) answered(a *answer) {
 		return
 	}
 	s.heard = time.Now()
+	if s.conn != nil {
+		s.conn.deltas.answered(a)
+	}
 	if a.conn == s.conn {
+		s.conn.source = a.source
 		s.conn.answered()
 	}
 	if s.out == nil || !a.For(s.out.id) {

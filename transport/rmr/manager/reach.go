@@ -1,9 +1,12 @@
 package manager
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -29,7 +32,7 @@ func (s *session) reach(now time.Time) time.Duration {
 		return s.m.cfg.Redial
 	}
 	dials := make(chan dialed, 1)
-	if s.m.spawn(func() { dials <- s.m.dial(address) }) {
+	if s.m.spawn(func() { dials <- s.m.dial(s.m.ctx, address) }) {
 		s.dials = dials
 	}
 	return never
@@ -55,12 +58,16 @@ func (s *session) move() {
 	s.astray, s.torn = true, s.torn || s.m.cfg.Chunk > 0
 }
 
-func (m *Manager) dial(address string) dialed {
+func (m *Manager) dial(ctx context.Context, address string) dialed {
 	if m.listensAt(address) {
 		return dialed{nil, address, fmt.Errorf("%s is a listener of this cluster", address)}
 	}
-	d := net.Dialer{Timeout: m.cfg.DialTimeout}
-	nc, err := d.DialContext(m.ctx, "tcp", address)
+	if m.cfg.Group.View().Routes.Facts.IsDataPort(address) {
+		return dialed{nil, address, fmt.Errorf("%s is a data port: set RMR_CTL_PORT and RMR_RTG_SVC so that the program asks", address)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.DialTimeout)
+	defer cancel()
+	nc, err := m.cfg.Dial(ctx, "tcp", address)
 	return dialed{nc, address, err}
 }
 
@@ -68,6 +75,9 @@ func (m *Manager) dial(address string) dialed {
 // itself, or it leads where the one there is does.
 func (s *session) connected(d dialed) {
 	s.dials = nil
+	if d.err == nil || d.address == first(s.control) {
+		s.portClosed = errors.Is(d.err, syscall.ECONNREFUSED)
+	}
 	if d.err != nil {
 		if s.conn == nil {
 			s.failed(d)
@@ -95,11 +105,20 @@ const firstRedial = 100 * time.Millisecond
 // again after a pause.
 func (s *session) failed(d dialed) {
 	s.setStatus(func(st *status) { st.connected, st.err = false, "unreachable: "+d.err.Error() })
-	if s.dialNext%len(s.control) != 0 {
+	s.lostListener()
+	if len(s.control) > 0 && s.dialNext%len(s.control) != 0 {
 		s.dialAt = time.Now()
 		return
 	}
+	s.backOff()
+}
+
+// backOff doubles the pause before the next attempt, up to a limit.
+func (s *session) backOff() {
 	round := time.Duration(len(s.control)) * s.m.cfg.DialTimeout // what the addresses take, at the longest
 	s.dialWait = min(max(2*s.dialWait, firstRedial), max(firstRedial, s.m.cfg.Redial-round))
+	if s.listens {
+		s.dialWait = min(s.dialWait, listenerRedial)
+	}
 	s.dialAt = time.Now().Add(s.dialWait)
 }

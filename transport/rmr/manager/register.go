@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"floe/fsm"
@@ -14,6 +15,14 @@ type registration struct {
 	cancel context.CancelFunc
 	done   chan uint64 // gets the serial
 	since  uint64      // a registration after this one is a later one
+
+	stored   atomic.Bool // it is on disk
+	answerBy time.Time
+}
+
+// delays reports whether the answer still waits for the registration to be durable.
+func (r *registration) delays(now time.Time) bool {
+	return r != nil && !r.stored.Load() && now.Before(r.answerBy)
 }
 
 // result is nil while nothing is under way.
@@ -36,9 +45,13 @@ func (s *session) register() {
 	s.reg.stop()
 	ctx, cancel := context.WithCancel(s.m.ctx)
 	v := s.m.cfg.Group.View()
-	r := &registration{cancel: cancel, done: make(chan uint64, 1), since: v.Index + v.Shift}
+	r := &registration{cancel: cancel, done: make(chan uint64, 1), since: v.Index + v.Shift, answerBy: time.Now().Add(answerWait)}
 	peer, from := listen.IP(s.conn.nc), "rtg "+s.conn.nc.RemoteAddr().String()
 	op := fsm.RegisterApp{Name: s.name, Control: s.control, Node: s.m.node, Time: time.Now().UnixNano()}
+	p := pending{Cluster: v.ClusterID, Since: r.since, Name: op.Name, Control: op.Control, Time: op.Time}
+	s.m.spawn(func() {
+		s.m.keepPending(ctx, p, func() { r.stored.Store(true); s.poke(s.wake) })
+	})
 	if s.m.spawn(func() {
 		if wait := time.Duration(0); !s.m.cfg.Exempt(peer) {
 			wait = s.m.buckets.take(peer, time.Now())
@@ -67,11 +80,10 @@ func (m *Manager) register(ctx context.Context, op fsm.RegisterApp, from string,
 	}
 }
 
-// moves says that an app asks from other addresses than before: what asked
-// there is served no more, should it be another program of the same name.
+// moves logs that an app asks from other addresses than before.
 func (m *Manager) moves(app string, a *ask) {
-	if was, known := m.cfg.Group.View().App(app); known && !slices.Equal(was.Control, a.control) {
-		m.complain.WarnOf(app, "app asks from another address: what asked before by this name is served no more", "app", app, "peer", a.conn.nc.RemoteAddr(), "address", a.control, "before", was.Control)
+	if was, known := m.cfg.Group.View().App(app); known && !was.Dialed && !slices.Equal(was.Control, a.control) {
+		m.complain.WarnOf(app, "app asks from another address: an earlier process of this name is served while it stays connected", "app", app, "peer", a.conn.nc.RemoteAddr(), "address", a.control, "before", was.Control)
 	}
 }
 
@@ -84,13 +96,21 @@ func (s *session) registered(serial uint64) {
 }
 
 // expire has an app forgotten that gave no sign of life for long. A connection
-// that stays open is one.
+// that stays open is one. A dialed app stays for as long as it is known.
 func (s *session) expire(now time.Time) {
-	if s.conn != nil || now.Sub(s.heard) < s.m.cfg.Expire || now.Before(s.forgetAt) || !s.allowed() {
+	if s.conn != nil || s.listens || now.Before(s.forgetAt) || !s.allowed() {
+		return
+	}
+	op := fsm.ForgetApps{Apps: []fsm.AppRef{{Name: s.name, Serial: s.serial}}}
+	switch {
+	case now.Sub(s.heard) >= s.m.cfg.Expire:
+		op.Reason = "no sign of life for " + s.m.cfg.Expire.String()
+	case s.dialWait > 0 && s.superseded(now): // all its addresses were tried
+		op.Reason = "unreachable, and another process has its name"
+	default:
 		return
 	}
 	s.forgetAt = now.Add(time.Minute)
-	op := fsm.ForgetApps{Apps: []fsm.AppRef{{Name: s.name, Serial: s.serial}}, Reason: "no sign of life for " + s.m.cfg.Expire.String()}
 	s.m.spawn(func() {
 		ctx, cancel := context.WithTimeout(s.m.ctx, 10*time.Second)
 		defer cancel()
@@ -98,6 +118,6 @@ func (s *session) expire(now time.Time) {
 			s.m.log.Debug("app not forgotten", "app", s.name, "error", err)
 			return
 		}
-		s.m.log.Info("app forgotten", "app", s.name, "silent", s.m.cfg.Expire)
+		s.m.log.Info("app forgotten", "app", s.name, "reason", op.Reason)
 	})
 }

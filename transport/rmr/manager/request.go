@@ -53,7 +53,7 @@ func (m *Manager) requested(c *conn, frame []byte, msg *proto.Message) error {
 	c.app = name
 	m.counts.requests.Add(1)
 	a := &ask{conn: c, control: m.controls(c, msg)}
-	if !m.post(name, a) {
+	if !m.post(m.sessionName(name, a.control), a) {
 		return fmt.Errorf("table request of %s: %d apps are served already", name, m.cfg.Apps)
 	}
 	return nil

@@ -195,53 +195,6 @@ func TestNodeOfNoCluster(t *testing.T) {
 	routed(t, a, 100, "old:1")
 }
 
-// Case P02: of two programs of one name, a stranger that took another's among them, the later is served alone, and the log
-// says so. No routes change by it, and the right program gets its name back when it is started anew.
-func TestTwoOfOneName(t *testing.T) {
-	g := newGroup(t)
-	g.load(t, "mse|100|-1|a:1")
-	var log syncBuffer
-	m := serve(t, g, func(c *Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &log}) })
-	twin := func(c *rmrapp.Config) { c.Name = "twin" }
-	first := start(t, m.address, twin)
-	routed(t, first, 100, "a:1")
-	if strings.Contains(log.String(), "served no more") {
-		t.Errorf("%s", log.String())
-	}
-	eventually(t, "the first is known", func() bool { _, known := g.View().App(first.ID()); return known })
-	_, port, _ := net.SplitHostPort(first.DataAddress())
-	version := g.View().TableVersion()
-	second := start(t, m.address, twin, func(c *rmrapp.Config) { c.Listen = "127.0.0.2:" + port })
-	routed(t, second, 100, "a:1")
-	if got := log.String(); !strings.Contains(got, "served no more") || !strings.Contains(got, "twin:"+port) || !strings.Contains(got, first.ControlAddress()) {
-		t.Errorf("%s", got)
-	}
-	has := func(a *rmrapp.App) {
-		t.Helper()
-		eventually(t, "it has the name", func() bool { app, _ := g.View().App(a.ID()); return slices.Contains(app.Control, a.ControlAddress()) })
-	}
-	has(second)
-	if now := g.View().TableVersion(); now != version || goes(first, 100) != "a:1" {
-		t.Errorf("table version %d, before %d; the first sends to %s", now, version, goes(first, 100))
-	}
-	g.load(t, "updatert|start", "mse|100|-1|a:2")
-	routed(t, second, 100, "a:2")
-	if len(first.History()) != 1 || goes(first, 100) != "a:1" {
-		t.Errorf("what asked before was told of a change: %v", first.History())
-	}
-	if err := first.Restart(); err != nil {
-		t.Fatal(err)
-	}
-	routed(t, first, 100, "a:2")
-	has(first)
-	told := len(second.History())
-	g.load(t, "updatert|start", "mse|100|-1|a:3")
-	routed(t, first, 100, "a:3")
-	if len(second.History()) != told {
-		t.Errorf("the stranger was told of a change: %v", second.History())
-	}
-}
-
 // syncBuffer is a log that is read while it is written.
 type syncBuffer struct {
 	mu sync.Mutex

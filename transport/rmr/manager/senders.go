@@ -44,6 +44,9 @@ func (s *senders) know(apps []fsm.App) {
 		return
 	}
 	for _, a := range apps {
+		if a.Dialed {
+			continue // it may be another name of any app
+		}
 		for _, name := range s.own(a.Name, a.Control) {
 			s.known[name] = true
 		}
@@ -88,6 +91,7 @@ func (s *senders) own(name string, control []string) []string {
 			out = append(out, sender)
 		}
 	}
+	name = endpointOf(name)
 	add(name)
 	_, port, err := net.SplitHostPort(name)
 	if err != nil {

@@ -22,6 +22,7 @@ type session struct {
 
 	serial  uint64 // the incarnation this node serves; 0: none that is committed
 	control []string
+	listens bool          // it never asked; see fsm.App.Dialed
 	reg     *registration // under way
 	heard   time.Time     // last sign of life
 
@@ -48,6 +49,8 @@ type session struct {
 	retryAt  time.Time // not before is anything sent again
 	forgetAt time.Time
 
+	portClosed bool // its first address refused the last connection
+
 	mu     sync.Mutex
 	status status
 }
@@ -65,8 +68,12 @@ type push struct {
 // answer is an acknowledgement.
 type answer struct {
 	proto.Ack
-	conn *conn
+	conn   *conn
+	source source
 }
+
+// source is how a program names its control port.
+type source struct{ name, ip string }
 
 func newSession(m *Manager, name string) *session {
 	return &session{
@@ -135,14 +142,18 @@ func (s *session) adopt() bool {
 	a, known := s.m.cfg.Group.View().App(s.name)
 	ours := known && a.Node == s.m.node
 	if s.reg != nil {
-		if known && !ours && a.Serial > s.reg.since {
+		if known && !ours && !a.Dialed && a.Serial > s.reg.since {
 			s.reg.cancel() // it asked elsewhere since
 			s.reg = nil
 		}
 		return s.reg != nil
 	}
 	switch {
-	case !ours || a.Serial == s.serial:
+	case !ours:
+	case a.Serial == s.serial:
+		if a.Dialed && a.Acked == 0 {
+			s.noteAck() // a withdrawal may have been committed late
+		}
 	case s.conn != nil && s.conn.accepted:
 		s.rename(a)
 	default:
@@ -167,6 +178,7 @@ func (s *session) begin(a fsm.App) {
 		s.conn.abort()
 	}
 	s.serial, s.control, s.heard = a.Serial, a.Control, time.Now()
+	s.listens, s.portClosed = a.Dialed, false
 	s.forget()
 	s.foreign, s.dialled, s.torn = false, false, s.m.cfg.Chunk > 0 // who served it before may have been cut short
 	s.astray, s.again = a.Before != "", nil
@@ -188,12 +200,13 @@ func (s *session) asked(a *ask) {
 	if a.conn == s.conn {
 		return // it is owed a table still, or the two crossed
 	}
+	s.yield(a.control)
 	s.part()
 	s.forget()
 	s.m.moves(s.name, a)
 	s.conn, s.control, s.owed, s.torn, s.dialled, s.astray, s.again = a.conn, a.control, true, false, false, false, nil
 	s.conn.belongsTo(s)
-	s.serial = 0
+	s.serial, s.listens, s.portClosed = 0, false, false
 	s.setStatus(func(st *status) { *st = status{address: first(a.control), connected: true} })
 	s.register()
 }
@@ -235,7 +248,11 @@ func (s *session) repeat(now time.Time) time.Duration {
 func (s *session) broken(why string) {
 	if s.conn != nil {
 		_ = s.conn.nc.Close()
+		if s.listens && s.conn.stranger() {
+			s.backOff() // a proxy without a backend accepts connections and closes them
+		}
 	}
+	s.lostListener()
 	if s.out != nil || s.owed {
 		why += " before the table was acknowledged"
 	}
@@ -293,8 +310,15 @@ func (s *session) end() {
 			_ = d.nc.Close()
 		}
 	}
+	a, known := s.m.cfg.Group.View().App(s.name)
+	if known && !a.Dialed && a.Serial != s.serial {
+		s.yield(a.Control)
+	}
 	if s.conn != nil {
 		s.linger()
+	}
+	if s.listens && s.dialled && !known {
+		s.m.tell(s.m.appAt(s.control...)) // it may have asked under another name
 	}
 	if s.foreign || s.replaced() {
 		s.m.tell(s.name)

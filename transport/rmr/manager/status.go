@@ -27,6 +27,8 @@ type AppStatus struct {
 	Error string `json:"error"`
 	// Connected tells whether there is a connection.
 	Connected bool `json:"connected"`
+	// State is "current", "behind", "no-table" or "unreachable". Only AllApps sets it.
+	State string `json:"state,omitempty"`
 	// SentAt and AckedAt are when, zero: never by this node.
 	SentAt  time.Time `json:"sent_at,omitzero"`
 	AckedAt time.Time `json:"acked_at,omitzero"`
@@ -68,7 +70,7 @@ func (m *Manager) Apps() []AppStatus {
 
 // recorded is what the replicated state knows of an app.
 func recorded(a fsm.App, now time.Time) AppStatus {
-	st := AppStatus{Name: a.Name, Address: first(a.Control), Node: a.Node, VersionAcked: a.Acked}
+	st := AppStatus{Name: a.Name, Address: first(a.Control), Node: a.Node, VersionSent: a.Acked, VersionAcked: a.Acked}
 	if a.Asked > 0 {
 		st.AgeSeconds = max(0, now.Sub(time.Unix(0, a.Asked)).Seconds())
 	}
@@ -76,7 +78,8 @@ func recorded(a fsm.App, now time.Time) AppStatus {
 }
 
 func (a *AppStatus) fill(s status, now time.Time) {
-	a.VersionSent, a.VersionAcked = s.sent, max(a.VersionAcked, s.acked)
+	a.VersionAcked = max(a.VersionAcked, s.acked)
+	a.VersionSent = max(s.sent, a.VersionAcked) // a version that changes nothing for the app needs no message
 	a.Connected, a.Error, a.SentAt, a.AckedAt = s.connected, s.err, s.sentAt, s.ackedAt
 	if s.address != "" {
 		a.Address = s.address
@@ -84,6 +87,18 @@ func (a *AppStatus) fill(s status, now time.Time) {
 	if !s.ackedAt.IsZero() {
 		a.AgeSeconds = now.Sub(s.ackedAt).Seconds()
 	}
+}
+
+func (a *AppStatus) state(version uint64) string {
+	switch {
+	case !a.Connected && a.Error != "":
+		return "unreachable"
+	case a.VersionAcked == 0:
+		return "no-table"
+	case a.VersionAcked < version:
+		return "behind"
+	}
+	return "current"
 }
 
 // tellApps answers a node that gathers.
@@ -105,13 +120,16 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 	told, failed := m.gather(ctx, v)
 	for _, a := range v.Apps {
 		st, ok := told[a.Name]
-		if !ok || st.Node != a.Node {
+		if a.Node == "" {
+			st = recorded(a, time.Now())
+		} else if !ok || st.Node != a.Node {
 			st = recorded(a, time.Now())
 			st.Error = fmt.Sprintf("node %s does not know of it yet", a.Node)
 			if err := failed[a.Node]; err != nil {
 				st.Error = fmt.Sprintf("node %s does not answer: %v", a.Node, err)
 			}
 		}
+		st.State = st.state(v.TableVersion())
 		out = append(out, st)
 	}
 	slices.SortFunc(out, func(a, b AppStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -124,7 +142,7 @@ func (m *Manager) gather(ctx context.Context, v *fsm.View) (told map[string]AppS
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, a := range v.Apps {
-		if asked[a.Node] {
+		if a.Node == "" || asked[a.Node] {
 			continue
 		}
 		asked[a.Node] = true
