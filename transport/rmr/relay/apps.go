@@ -2,6 +2,7 @@ package relay
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 
 	"floe/fsm"
@@ -15,6 +16,8 @@ type apps struct {
 	from    []fsm.App
 	// by leads from a name or address to the app that has it; nil: several have.
 	by map[string]*app
+	// byHost leads from an IP address to the only app there; nil: several are.
+	byHost map[netip.Addr]*app
 }
 
 // app is one registered application.
@@ -28,36 +31,43 @@ func compileApps(from []fsm.App, old *apps) *apps {
 	if old != nil && slices.EqualFunc(from, old.from, func(a, b fsm.App) bool { return a.Name == b.Name && a.Serial == b.Serial }) {
 		return old
 	}
-	a := &apps{version: 1, from: from, by: make(map[string]*app, 4*len(from))}
+	a := &apps{version: 1, from: from, by: make(map[string]*app, 4*len(from)), byHost: map[netip.Addr]*app{}}
 	if old != nil {
 		a.version = old.version + 1
 	}
-	all := make([]*app, len(from))
+	all := make([]*app, 0, len(from))
 	for i := range from {
-		all[i] = newApp(&from[i])
+		if from[i].Dialed && slices.Contains(from[i].Control, from[i].Name) {
+			continue // a bare listener: its data port is unknown
+		}
+		one := newApp(&from[i])
+		all = append(all, one)
 		// Messages of its own, such as alarms, bear the control address.
-		for _, known := range slices.Concat(all[i].endpoints, from[i].Control) {
-			a.add(known, all[i])
+		for _, known := range slices.Concat(one.endpoints, from[i].Control) {
+			claim(a.by, known, one)
+		}
+		for _, host := range hostsOf(one.endpoints) {
+			claim(a.byHost, host, one)
 		}
 	}
 	for _, one := range all {
-		a.by[one.name] = one // names are unique, whatever else leads to them
+		a.by[one.name] = one // a name overrides whatever else leads there
 	}
 	return a
 }
 
-// add has a name or address lead to an app, or to nobody if another has it
+// claim has a name or address lead to an app, or to nobody if another has it
 // too: apps behind one address translator, or on one host with one control port.
-func (a *apps) add(known string, one *app) {
-	if other, taken := a.by[known]; taken && other != one {
+func claim[K comparable](by map[K]*app, known K, one *app) {
+	if other, taken := by[known]; taken && other != one {
 		one = nil
 	}
-	a.by[known] = one
+	by[known] = one
 }
 
 func newApp(from *fsm.App) *app {
-	one := &app{name: from.Name, endpoints: []string{from.Name}}
-	_, port, err := net.SplitHostPort(from.Name)
+	one := &app{name: from.Endpoint(), endpoints: []string{from.Endpoint()}}
+	_, port, err := net.SplitHostPort(one.name)
 	if err != nil {
 		return one
 	}
@@ -73,20 +83,22 @@ func newApp(from *fsm.App) *app {
 // origin is a sender as its messages name it.
 type origin struct {
 	routing.Sender
-	own []string // endpoints that are its own
+	own   []string     // endpoints that are its own
+	hosts []netip.Addr // where it may run
 }
 
 // origin returns the sender of messages with a source and a source address.
 func (a *apps) origin(src, srcIP string) *origin {
 	o := &origin{Sender: routing.Sender{Source: src, Address: srcIP}, own: []string{src, srcIP}}
+	o.hosts = hostsOf(o.own)
 	known := a.by[src]
-	if known == nil {
-		known = a.by[srcIP]
+	if replica := a.by[srcIP]; known == nil || replica != nil && replica.name == known.name {
+		known = replica
 	}
 	if known == nil {
 		return o
 	}
-	o.Name = known.name
+	o.Name, o.hosts = known.name, append(o.hosts, hostsOf(known.endpoints)...)
 	for _, endpoint := range known.endpoints {
 		if a.by[endpoint] == known && !slices.Contains(o.own, endpoint) {
 			o.own = append(o.own, endpoint)

@@ -29,6 +29,7 @@ type router struct {
 	origins map[originKey]*origin
 	of      uint64 // the version of apps that origins were made with
 	last    *origin
+	speaker speaker
 
 	// What follows is about the message that is being routed.
 	snap   *snapshot
@@ -67,9 +68,10 @@ func newRouter(r *Relay, m mode, d *debts) *router {
 func (t *router) route(frame []byte, m *proto.Message, from *inlet) (Reason, bool) {
 	t.frame, t.msg, t.from = frame, m, from
 	t.snap = t.relay.newest()
-	t.origin = t.sender(m)
+	claimed := t.sender(m)
+	t.origin = t.actual(claimed)
 	t.seen = t.look()
-	reason, ok := t.byEntry()
+	reason, ok := t.byCaller(claimed)
 	t.seen.end(reason, ok)
 	t.frame, t.msg, t.snap, t.seen = nil, nil, nil, nil // a silent connection keeps no old table
 	return reason, ok
@@ -107,20 +109,30 @@ func (t *router) refused(m *proto.Message, from *inlet) {
 func (t *router) sender(m *proto.Message) *origin {
 	if t.of != t.snap.apps.version {
 		t.of, t.last, t.origins = t.snap.apps.version, nil, nil
+		if own := t.speaker.own; own != nil {
+			t.speaker.own = t.originOf(originKey{own.Source, own.Address})
+		}
 	}
 	if o := t.last; o != nil && o.Source == string(m.Src) && o.Address == string(m.SrcIP) {
 		return o
 	}
 	o := t.origins[originKey{string(m.Src), string(m.SrcIP)}]
 	if o == nil {
+		o = t.originOf(originKey{string(m.Src), string(m.SrcIP)})
+	}
+	t.last = o
+	return o
+}
+
+func (t *router) originOf(key originKey) *origin {
+	o := t.origins[key]
+	if o == nil {
 		if t.origins == nil || len(t.origins) >= maxOrigins {
 			t.origins = map[originKey]*origin{}
 		}
-		key := originKey{string(m.Src), string(m.SrcIP)}
 		o = t.snap.apps.origin(key.src, key.srcIP)
 		t.origins[key] = o
 	}
-	t.last = o
 	return o
 }
 
