@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
+	"floe/fsm"
 	"floe/routing/derive"
 )
 
@@ -32,17 +34,29 @@ func (s *Server) xappHandle(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitWithin)
 	defer cancel()
-	if !s.pulled(ctx) {
-		kind := derive.PutXApps
-		if gone[b.Event] || gone[b.EventType] {
-			kind = derive.DropXApps
-		}
-		if _, err := s.commit(r.WithContext(ctx), derive.Change{Kind: kind, XApps: list}); err != nil {
-			return err
-		}
+	if err := s.applyHook(r.WithContext(ctx), list, gone[b.Event] || gone[b.EventType]); err != nil {
+		return err
 	}
 	s.done(w, r, http.StatusOK, wait)
 	return nil
+}
+
+// applyHook commits appmgr's list, and what the list cannot tell about the announced xApps.
+func (s *Server) applyHook(r *http.Request, list []derive.XApp, left bool) (err error) {
+	pulled := s.pulled(r.Context())
+	if !pulled && slices.ContainsFunc(list, func(x derive.XApp) bool { return x.Name == "" }) {
+		// Instances are looked up in the local replica, which must be current.
+		if _, err := s.config.Group.Propose(r.Context(), fsm.Barrier{}, "nbi "+r.RemoteAddr); err != nil {
+			return err
+		}
+	}
+	switch known := s.config.Group.View().Routes.Facts.XApps(); {
+	case left:
+		_, err = s.commit(r, undeployment(known, list, pulled)...)
+	case !pulled:
+		_, err = s.commit(r, deployment(known, list))
+	}
+	return err
 }
 
 // pulled says whether the manager's own list was committed. It leaves half
@@ -61,7 +75,7 @@ func (s *Server) pulled(ctx context.Context) bool {
 }
 
 // announced reads the xApps of a callback: a text that holds JSON, or the
-// JSON itself.
+// JSON itself. appmgr sends an instance without the name of its xApp.
 func announced(raw json.RawMessage) ([]derive.XApp, error) {
 	if len(raw) == 0 {
 		return nil, errors.New("there are none")
@@ -73,7 +87,16 @@ func announced(raw json.RawMessage) ([]derive.XApp, error) {
 		}
 		raw = json.RawMessage(text)
 	}
-	return xappList(raw)
+	var list []derive.XApp
+	if err := array(raw, &list); err != nil {
+		return nil, err
+	}
+	for i, x := range list {
+		if x.Name == "" && len(x.Instances) == 0 {
+			return nil, fmt.Errorf("xApp %d has no name", i+1)
+		}
+	}
+	return list, nil
 }
 
 // xappList reads an array of xApps.

@@ -8,6 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/transport/internal/brief"
 )
 
 // items are a set of facts in single parts, so that two sets can be compared
@@ -77,6 +78,7 @@ func (c *comparison) settle(ours items, found map[string]difference) (set items,
 // compared makes a source of a set that the manager's calls change, too.
 func (s *Sources) compared(name, url string, set kindOfSet) source {
 	c := &comparison{first: true}
+	logged := ""
 	ask := func(ctx context.Context) (bool, error) {
 		text, err := s.get(ctx, url)
 		if err != nil {
@@ -86,9 +88,11 @@ func (s *Sources) compared(name, url string, set kindOfSet) source {
 		if err != nil {
 			return false, fmt.Errorf("%s: %w", url, err)
 		}
-		for _, u := range unusable {
-			s.log.Debug("left out of a manager's answer", "source", name, "reason", u)
+		leftOut := brief.Join(unusable, "; ")
+		if leftOut != logged && leftOut != "" {
+			s.log.Warn("left out of a manager's answer", "source", name, "reason", leftOut)
 		}
+		logged = leftOut
 		return s.compare(ctx, c, name, set, theirs)
 	}
 	return source{name, ask, func() { *c = comparison{first: true} }}

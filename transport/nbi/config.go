@@ -91,6 +91,9 @@ type SourcesConfig struct {
 	// LeaderChanged returns a channel that is closed when Leads may answer
 	// otherwise. Take it before asking Leads. A nil function: never.
 	LeaderChanged func() <-chan struct{}
+	// Reachable reports whether the xApp at a data endpoint still runs. One that
+	// does keeps its routes when appmgr stops listing it. If nil, none does.
+	Reachable func(ctx context.Context, endpoint string) bool
 	// Every is the time between two questions; 0: a minute.
 	Every time.Duration
 	// Retry is the time after a question that failed, for the first 10

@@ -1,11 +1,13 @@
 package nbi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -159,6 +161,20 @@ func (f file) urls(submgr string) URLs {
 		u.Target = strings.TrimSuffix(f.NBI, "/") + base + "/handles/xapp-handle/"
 	}
 	return u
+}
+
+var submgrService = regexp.MustCompile(`^service-([a-z0-9-]+)-submgr-rmr(\.|$)`)
+
+// SubmgrURL returns where submgr lists its subscriptions, or "" if that is unknown.
+// If the file does not say and SUBMAN is a stock Kubernetes Service, it is the
+// Service that rtmgr asks, in namespace or else in that of SUBMAN.
+func (f File) SubmgrURL(namespace string) string {
+	for _, c := range slices.Backward(f.Config.Components) {
+		if m := submgrService.FindStringSubmatch(c.FQDN); m != nil && c.Name == "SUBMAN" && f.URLs.Subscriptions == "" {
+			return fmt.Sprintf("http://service-%[1]s-submgr-http.%[1]s:8088%s/subscriptions", cmp.Or(namespace, m[1]), base)
+		}
+	}
+	return f.URLs.Subscriptions
 }
 
 // messageType reads NAME=number. The RIC's own file has one with two equals

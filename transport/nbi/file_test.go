@@ -99,3 +99,17 @@ func FuzzParseFile(f *testing.F) {
 		}
 	})
 }
+
+func TestSubmgrURL(t *testing.T) {
+	for _, c := range []struct{ fqdn, more, namespace, want string }{
+		{"service-ricplt-submgr-rmr.ricplt", "", "", "http://service-ricplt-submgr-http.ricplt:8088/ric/v1/subscriptions"},
+		{"service-ricplt-submgr-rmr", "", "lab", "http://service-lab-submgr-http.lab:8088/ric/v1/subscriptions"},
+		{"service-ricplt-submgr-rmr", "subscription: {host: 'own:1'}", "", "http://own:1/ric/v1/subscriptions"},
+		{"10.0.2.13", "", "ricplt", ""},
+	} {
+		f, err := nbi.ParseFile([]byte("PlatformComponents: [{name: SUBMAN, port: 4560, fqdn: " + c.fqdn + "}]\n" + c.more))
+		if got := f.SubmgrURL(c.namespace); err != nil || got != c.want {
+			t.Errorf("%+v: %q, %v", c, got, err)
+		}
+	}
+}

@@ -37,7 +37,8 @@ func (s *Sources) get(ctx context.Context, url string) ([]byte, error) {
 
 // PullXApps makes appmgr's list the xApps that are known. Its list is the
 // only source for them, so it counts at once; only that there are none at
-// all, where there were some, it must say twice in a row.
+// all, where there were some, it must say twice in a row. An instance that
+// it lacks stays while it is reachable.
 func (s *Sources) PullXApps(ctx context.Context) error {
 	again, err := s.askXApps(ctx, s.propose)
 	if err == nil && again {
@@ -67,7 +68,7 @@ func (s *Sources) askXApps(ctx context.Context, put func(context.Context, string
 		s.empty = true
 		return true, nil
 	}
-	return false, put(ctx, "appmgr", derive.Change{Kind: derive.SetXApps, XApps: list})
+	return false, put(ctx, "appmgr", derive.Change{Kind: derive.SetXApps, XApps: s.withRunning(ctx, list)})
 }
 
 // hook is how a web hook is registered with appmgr. One with the same target

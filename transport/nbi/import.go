@@ -58,9 +58,12 @@ func Read(now *derive.Facts, texts []string) (Found, error) {
 		if len(texts) > 0 {
 			f.change(derive.Change{Kind: derive.SetConfig, Config: &config})
 		}
-		return f, nil
+		next, _, err := now.ApplyAll(f.Changes)
+		f.noteOmitted(next)
+		return f, err
 	}
-	return f, f.read(now, config, answer)
+	err := f.read(now, config, answer)
+	return f, err
 }
 
 // Recognize tells whether a text is one that [Read] can read: the error says
@@ -119,8 +122,8 @@ func (f *Found) read(now *derive.Facts, config derive.Config, answer *debugInfo)
 	if err != nil {
 		return err
 	}
-	f.rest(next.State().Table, records)
-	return nil
+	f.noteOmitted(next)
+	return f.rest(next, records)
 }
 
 // table reads a route table leniently: a record that no table can hold is
@@ -238,39 +241,6 @@ func (f *Found) subscriptions(now *derive.Facts, config derive.Config, records [
 	}
 	f.change(c)
 	f.found("%d subscriptions", len(c.Subscriptions))
-}
-
-// rest makes routes by hand of what does not follow from the facts, and
-// notes where what follows leaves somebody out.
-func (f *Found) rest(table *routing.Table, records []routing.Record) {
-	byHand := 0
-	for i := range records {
-		r := &records[i]
-		senders := r.Senders
-		if len(senders) == 0 {
-			senders = []string{""}
-		}
-		var missing []string
-		for _, sender := range senders {
-			switch e := entryFor(table, r.Key, sender); {
-			case e == nil:
-				missing = append(missing, sender)
-			case !reaches(e, r):
-				f.note("%s: from now on %s", recordText(r), e)
-			}
-		}
-		if len(missing) == 0 {
-			continue
-		}
-		if missing[0] == "" {
-			missing = nil
-		}
-		f.change(derive.Change{Kind: derive.AddRoute, Route: &derive.Route{
-			MType: r.Key.MType, SubID: r.Key.SubID, Senders: missing, ByMEID: r.ByMEID, Groups: r.Groups,
-		}})
-		byHand++
-	}
-	f.found("%d routes that follow from none of these, to be kept as routes by hand", byHand)
 }
 
 // entryFor returns the entry of exactly that sender, "" being everybody.

@@ -134,12 +134,22 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
-// A route that follows, but reached somebody else before, is noted and not pinned.
-func TestReadNotesWhomARouteReachesNoMore(t *testing.T) {
-	table := slices.Insert(slices.Clone(oldTable), 1, "mse|1090,e2mgr:3801|-1|10.0.0.77:38000\n")
+func TestReadKeepsWhatNoRuleExplains(t *testing.T) {
+	const edited = "mse|12050|7|10.0.0.3:4560;10.0.0.30:4560"
+	table := slices.Insert(slices.Clone(oldTable), 4, edited+"\n", "mse|12041|-1|10.0.0.99:4560\n", "mse|12041|-1|10.0.0.3:4560\n")
 	found, facts := mustRead(t, nil, oldAnswer(t, table...))
-	want := "mse|1090,e2mgr:3801|-1|10.0.0.77:38000: from now on mse|1090,e2mgr:3801|-1|10.0.0.5:38000"
-	if !slices.Contains(found.Notes, want) || len(facts.Routes()) != 2 {
-		t.Errorf("notes %q, routes by hand %+v", found.Notes, facts.Routes())
+	notes := strings.Join(found.Notes, "\n")
+	if !strings.Contains(string(facts.State().AppendText(nil)), edited+"\n") || len(facts.Routes()) != 3 ||
+		!strings.Contains(notes, edited+": kept") || strings.Contains(notes, "12041") {
+		t.Errorf("notes %q, manual routes %+v", found.Notes, facts.Routes())
+	}
+}
+
+func TestReadNamesWhatIsLeftOut(t *testing.T) {
+	found, facts := mustRead(t, nil, "PlatformRoutes: [{messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: Subman}]")
+	for _, lines := range [][]string{found.Notes, nbi.Problems(facts)} {
+		if len(lines) != 1 || !strings.Contains(lines[0], `RIC_SUB_RESP, subscription id -1: component "Subman" is not known`) {
+			t.Errorf("%q", lines)
+		}
 	}
 }

@@ -52,6 +52,7 @@ func (s *Sources) Run(ctx context.Context) error {
 	for _, from := range s.sources() {
 		all.Go(func() { s.run(ctx, from) })
 	}
+	all.Go(func() { s.logOmitted(ctx) })
 	all.Wait()
 	s.config.Client.CloseIdleConnections()
 	return nil

@@ -1,0 +1,159 @@
+package nbi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"floe/routing/derive"
+)
+
+// unlisted is the status of an instance that runs although appmgr no longer
+// lists it. appmgr forgets most xApps when it restarts.
+const unlisted = "unlisted"
+
+// sameInstance reports whether two records of one xApp describe one instance.
+func sameInstance(a, b derive.Instance) bool {
+	return a.Endpoint() == b.Endpoint() || a.Name != "" && a.Name == b.Name
+}
+
+// absent returns the known xApps reduced to the instances that list lacks.
+func absent(known, list []derive.XApp) []derive.XApp {
+	endpoints, byName := map[string]bool{}, map[string][]derive.Instance{}
+	for _, x := range list {
+		byName[x.Name] = x.Instances
+		for _, in := range x.Instances {
+			endpoints[in.Endpoint()] = true
+		}
+	}
+	var out []derive.XApp
+	for _, x := range known {
+		x.Instances = slices.DeleteFunc(slices.Clone(x.Instances), func(in derive.Instance) bool {
+			return endpoints[in.Endpoint()] || hasInstance(byName[x.Name], in)
+		})
+		if len(x.Instances) > 0 {
+			out = append(out, x)
+		}
+	}
+	return out
+}
+
+func hasInstance(list []derive.Instance, in derive.Instance) bool {
+	return slices.ContainsFunc(list, func(other derive.Instance) bool { return sameInstance(in, other) })
+}
+
+// withInstance adds an instance of x to list.
+func withInstance(list []derive.XApp, x derive.XApp, in derive.Instance) []derive.XApp {
+	if i := slices.IndexFunc(list, func(other derive.XApp) bool { return other.Name == x.Name }); i >= 0 {
+		list[i].Instances = append(list[i].Instances, in)
+		return list
+	}
+	x.Instances = []derive.Instance{in}
+	return append(list, x)
+}
+
+// withRunning adds to appmgr's list the known instances that still run.
+func (s *Sources) withRunning(ctx context.Context, list []derive.XApp) []derive.XApp {
+	if s.config.Reachable == nil {
+		return list
+	}
+	missing := func() []derive.XApp { return absent(s.config.Group.View().Routes.Facts.XApps(), list) }
+	down := s.unreachable(ctx, missing())
+	for _, x := range missing() { // a web hook may have removed some meanwhile
+		for _, in := range x.Instances {
+			if down[in.Endpoint()] {
+				s.log.Info("removing the routes of an xApp that is unreachable and not listed by appmgr", "xapp", x.Name, "endpoint", in.Endpoint())
+				continue
+			}
+			in.Status = unlisted
+			list = withInstance(list, x, in)
+		}
+	}
+	return list
+}
+
+// unreachable returns the endpoints that were found down in half of the time left.
+func (s *Sources) unreachable(ctx context.Context, list []derive.XApp) map[string]bool {
+	limit := s.config.Timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = time.Until(deadline)
+	}
+	end := time.Now().Add(limit / 2)
+	ctx, cancel := context.WithDeadline(ctx, end)
+	defer cancel()
+	down := map[string]bool{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, x := range list {
+		for _, in := range x.Instances {
+			wg.Go(func() {
+				failed := !s.config.Reachable(ctx, in.Endpoint()) && time.Now().Before(end)
+				mu.Lock()
+				defer mu.Unlock()
+				down[in.Endpoint()] = failed
+			})
+		}
+	}
+	wg.Wait()
+	return down
+}
+
+// withNames gives each instance of a notification without an xApp name to the xApp
+// that has it, or else to one named after the instance, as appmgr does.
+func withNames(known, announced []derive.XApp) []derive.XApp {
+	var out []derive.XApp
+	for _, x := range announced {
+		if x.Name != "" {
+			out = append(out, x)
+			continue
+		}
+		for _, in := range x.Instances {
+			x.Name = cmp.Or(in.Name, in.Endpoint())
+			if i := slices.IndexFunc(known, func(k derive.XApp) bool { return hasInstance(k.Instances, in) }); i >= 0 {
+				x.Name = known[i].Name
+			}
+			out = withInstance(out, x, in)
+		}
+	}
+	return out
+}
+
+// deployment returns the change for announced xApps. One with a name is replaced
+// as a whole; a bare instance leaves the others of its xApp in place.
+func deployment(known, announced []derive.XApp) derive.Change {
+	list := withNames(known, announced)
+	for _, x := range absent(known, list) {
+		isX := func(other derive.XApp) bool { return other.Name == x.Name }
+		if i := slices.IndexFunc(list, isX); i >= 0 && !slices.ContainsFunc(announced, isX) {
+			list[i].Instances = append(list[i].Instances, x.Instances...)
+		}
+	}
+	return derive.Change{Kind: derive.PutXApps, XApps: list}
+}
+
+// undeployment returns the changes that remove announced instances, or all of an
+// xApp that is announced by name. If appmgr's list was just read, an instance
+// that it has stays: it has registered again since the notification was sent.
+func undeployment(known, announced []derive.XApp, listRead bool) []derive.Change {
+	leaving := withNames(known, announced)
+	var staying []derive.XApp
+	for _, x := range known {
+		isX := func(other derive.XApp) bool { return other.Name == x.Name }
+		i := slices.IndexFunc(leaving, isX)
+		if i < 0 {
+			continue
+		}
+		for _, in := range x.Instances {
+			meant := slices.ContainsFunc(announced, isX) || hasInstance(leaving[i].Instances, in)
+			if !meant || listRead && in.Status != unlisted {
+				staying = withInstance(staying, x, in)
+			}
+		}
+	}
+	emptied := slices.DeleteFunc(leaving, func(x derive.XApp) bool {
+		return slices.ContainsFunc(staying, func(other derive.XApp) bool { return other.Name == x.Name })
+	})
+	return []derive.Change{{Kind: derive.DropXApps, XApps: emptied}, {Kind: derive.PutXApps, XApps: staying}}
+}
