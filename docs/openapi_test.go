@@ -355,6 +355,9 @@ func (a *asker) others(n, west *floetest.Node) {
 	}
 	do("DELETE", "/v1/subscribers?topic=A&identity=nobody")
 	do("POST", "/v1/routes/diff", read(a.t, filepath.Join(a.dir, "other.txt")))
+	do("POST", "/v1/routes/listeners", `{"addresses":["127.0.0.1:1"]}`)
+	do("GET", "/v1/routes/listeners", "")
+	do("DELETE", "/v1/routes/listeners", `{"addresses":["127.0.0.1:1"]}`)
 	do("POST", "/v1/routes/relay", `{"on":true,"mtype":7}`)
 	do("POST", "/v1/revert", `{"to":5,"check":true}`)
 	do("POST", "/v1/import/icestorm", `{"instance":"IceStorm","topics":["Old"],"receivers":[],"check":true}`)

@@ -58,23 +58,24 @@ var callLine = regexp.MustCompile(`audit: call: from="(http [^"]*)" call="([^"]*
 // auditedAs has what the line of each kind of change says, for all that somebody can ask for. What is done over Ice and over
 // HTTP is there for both.
 var auditedAs = map[fsm.Kind][]string{
-	fsm.KindCreateTopic:   {`http.*: create A$`, `ice.*: create I$`},
-	fsm.KindDestroyTopic:  {`http.*: destroy E$`, `ice.*: destroy I$`},
-	fsm.KindLink:          {`http.*: cost of A to B from 3 to 4$`, `ice.*: link I to J with cost 2$`},
-	fsm.KindUnlink:        {`http.*: unlink A from B, cost 4$`, `ice.*: unlink I from J, cost 2$`},
-	fsm.KindSubscribe:     {`ice.*: subscribe cat/nobody to A$`},
-	fsm.KindUnsubscribe:   {`http.*: unsubscribe cat/nobody from A$`},
-	fsm.KindBatch:         {`http.*: create D, create E, link D to E with cost 7$`},
-	fsm.KindRevert:        {`http.*: back to index \d+: destroy G$`},
-	fsm.KindSetCluster:    {`http.*: add cluster \\"east\\"$`},
-	fsm.KindDropCluster:   {`http.*: remove cluster \\"east\\"$`},
-	fsm.KindChangeRoutes:  {`http.*: 1 MEID changed: gnb deleted$`},
-	fsm.KindCommitRoutes:  {`http.*: \d{5} routes changed`},
-	fsm.KindSetRelay:      {`http.*: relay on for type 7$`},
-	fsm.KindChangeFacts:   {`nbi.*: update derived routes: .*gnb1 now at`},
-	fsm.KindCommitRestore: {`http.*: restore a backup$`},
-	fsm.KindSetToken:      {`http.*: add token \\".*\\"$`},
-	fsm.KindDropToken:     {`http.*: remove token \\".*\\"$`},
+	fsm.KindCreateTopic:     {`http.*: create A$`, `ice.*: create I$`},
+	fsm.KindDestroyTopic:    {`http.*: destroy E$`, `ice.*: destroy I$`},
+	fsm.KindLink:            {`http.*: cost of A to B from 3 to 4$`, `ice.*: link I to J with cost 2$`},
+	fsm.KindUnlink:          {`http.*: unlink A from B, cost 4$`, `ice.*: unlink I from J, cost 2$`},
+	fsm.KindSubscribe:       {`ice.*: subscribe cat/nobody to A$`},
+	fsm.KindUnsubscribe:     {`http.*: unsubscribe cat/nobody from A$`},
+	fsm.KindBatch:           {`http.*: create D, create E, link D to E with cost 7$`},
+	fsm.KindRevert:          {`http.*: back to index \d+: destroy G$`},
+	fsm.KindSetCluster:      {`http.*: add cluster \\"east\\"$`},
+	fsm.KindDropCluster:     {`http.*: remove cluster \\"east\\"$`},
+	fsm.KindChangeRoutes:    {`http.*: 1 MEID changed: gnb deleted$`},
+	fsm.KindCommitRoutes:    {`http.*: \d{5} routes changed`},
+	fsm.KindChangeListeners: {`http.*: RMR listeners: add 127.*:9$`},
+	fsm.KindSetRelay:        {`http.*: relay on for type 7$`},
+	fsm.KindChangeFacts:     {`nbi.*: update derived routes: .*gnb1 now at`},
+	fsm.KindCommitRestore:   {`http.*: restore a backup$`},
+	fsm.KindSetToken:        {`http.*: add token \\".*\\"$`},
+	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
 }
 
 // checkKinds checks that each kind of change left the lines that it should have.
@@ -164,9 +165,10 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		t.Fatalf("tokens %v, %v", tokens, err)
 	}
 	c.Nodes[2].Must("token", "remove", tokens[0].Name)
+	c.Nodes[0].Must("routes", "listeners", "add", c.Nodes[0].IP+":9")
 	c.Nodes[1].Must("create", "G")
 	c.Nodes[2].Must("revert", "--to", strconv.FormatUint(h.Changes[0].Index, 10), "--yes")
-	answer, err := http.Post("http://"+c.Nodes[1].IP+":3800/ric/v1/handles/e2t", "application/json", strings.NewReader(`{"E2TAddress":"10.0.0.5:38000","ranNamelist":["gnb1"]}`))
+	answer, err := http.Post("http://"+c.Nodes[1].IP+":3800/ric/v1/handles/e2t", "application/json", strings.NewReader(`{"E2TAddress":"`+floetest.NewIP(t)+`:38000","ranNamelist":["gnb1"]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +183,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
-	const changes = 29
+	const changes = 30
 	done := map[uint64]record{}
 	for i, n := range c.Nodes {
 		refused := 0
@@ -495,7 +497,7 @@ func TestRegistrationLeavesOneLine(t *testing.T) {
 	n.Start()
 	n.WaitReady()
 	n.Must("meid", "set", "10.0.0.1:38000", "gnb")
-	app, err := rmrapp.Start(rmrapp.Config{Name: "kpimon", RouteManager: net.JoinHostPort(n.IP, "4561"), Every: 200 * time.Millisecond, Forgiving: true})
+	app, err := rmrapp.Start(rmrapp.Config{RouteManager: net.JoinHostPort(n.IP, "4561"), Every: 200 * time.Millisecond, Forgiving: true})
 	if err != nil {
 		t.Fatal(err)
 	}

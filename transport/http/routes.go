@@ -45,7 +45,7 @@ func (s *Server) parse(r *http.Request) (*routing.Parsed, error) {
 	}
 	v := s.config.Group.View()
 	return routing.Parse(body.String(), routing.Options{
-		RefuseReserved: s.config.RefuseReserved, Program: programs(v),
+		RefuseReserved: s.config.RefuseReserved, LeaveOut: queryOf(r).flag("leave_out"), Program: programs(v),
 		Topic: func(name string) bool { return v.Graph.Topic(name) != nil },
 	}), nil
 }

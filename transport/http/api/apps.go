@@ -1,6 +1,6 @@
 package api
 
-// App is a program that asked for a route table, and what it has of it.
+// App is a program that asked for a route table or listens for one, and what it has of it.
 type App struct {
 	// Name is what it calls itself: HOST:PORT, with the port of its messages.
 	Name string `json:"name"`
@@ -16,6 +16,8 @@ type App struct {
 	AgeSeconds float64 `json:"age_seconds"`
 	// Error is what went wrong last, empty if nothing did since.
 	Error string `json:"error"`
+	// State is current, behind, no-table or unreachable.
+	State string `json:"state,omitempty"`
 }
 
 // Relay says the messages of which types go through floe.

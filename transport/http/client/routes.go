@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -40,6 +41,14 @@ func (c *Client) DiffRoutes(ctx context.Context, text string) (api.RoutesDiff, e
 // only if the routes are at that version. Error kind: changed_meanwhile.
 func (c *Client) LoadRoutes(ctx context.Context, text string, ifVersion *uint64) (api.Loaded, error) {
 	return change[api.Loaded](ctx, c, http.MethodPost, "/v1/routes", atVersion(ifVersion), text)
+}
+
+// LoadValidRoutes is LoadRoutes that skips records with invalid fields, and names
+// each in a finding.
+func (c *Client) LoadValidRoutes(ctx context.Context, text string, ifVersion *uint64) (api.Loaded, error) {
+	query := url.Values{"leave_out": {"true"}}
+	maps.Copy(query, atVersion(ifVersion))
+	return change[api.Loaded](ctx, c, http.MethodPost, "/v1/routes", query, text)
 }
 
 func atVersion(version *uint64) url.Values {

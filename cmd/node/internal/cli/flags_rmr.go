@@ -17,6 +17,7 @@ func rmrSettings(c *server.Config) []setting {
 		{name: "rmr-published", to: &c.RMRPublished, value: newText(""), help: "`HOST[:PORT]` of --rmr in route tables; the host also applies to --rmr-topics"},
 		{name: "rtg-published", to: &c.RTGPublished, value: newText(""), help: "`HOST[:PORT]` to display for --rtg"},
 		{name: "seed-routes", to: &c.SeedRoutes, value: newText(""), help: "`FILE` with initial routes, loaded once; also FLOE_SEED_RT"},
+		{name: "routes-file", to: &c.RoutesFile, value: newText(""), help: "`FILE` with routes, reloaded atomically whenever it changes"},
 		{name: "probe", to: &c.Probe, value: newBool(), bare: "true", help: "health-check the members of route groups, and withdraw those that two nodes cannot reach"},
 		{name: "refuse-reserved", to: &c.RefuseReserved, value: newBool(), bare: "true", help: "refuse routes for message types 0 to 99, which RMR reserves"},
 		{name: "rtg-chunk", to: &c.RTGChunk, value: newSize("16MiB", 1<<10), help: "largest route table message; use 4KiB for RMR older than 3.8"},

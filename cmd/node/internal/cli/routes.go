@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,7 @@ delta (updatert) and a map (meid_map) change only what they name. Warnings go to
 stderr.`,
 			flags: func(f *pflag.FlagSet) {
 				only(f, newNumber(0, 0, math.MaxInt64), "if-version", "load only if the routes are at this version; 0: if nothing was ever loaded")
+				f.Bool("leave-out", false, "skip records with invalid fields and load the rest")
 			},
 			example: "floe routes load routes.txt\nfloe routes load --if-version 17 routes.txt",
 			run:     runLoadRoutes},
@@ -57,12 +59,13 @@ stderr.`,
 			example: "floe routes lookup --mtype 12050 --subid 7\nfloe routes lookup --mtype 12040 --meid gnb_001_001_0000019b",
 			run:     runLookup},
 		{parent: "routes", shell: true, name: "apps", min: 0, max: 0, prints: true, reads: true,
-			short: "list the programs that asked for a table, and what each of them has",
-			long: `List the programs that asked any node for a table: name, address, the node that
-serves it, version sent, version acknowledged, how long ago, and what went wrong
-last. A program that is not listed never asked.`,
+			short: "list RMR programs and whether their tables are up to date",
+			long: `List the programs that asked for a table or that floe connects to: name, address,
+serving node, versions sent and acknowledged, age of the acknowledgement, state
+(current, behind, no-table or unreachable) and last error.`,
 			example: "floe routes apps",
 			run:     runApps},
+		listenersCommand(),
 		{parent: "routes", shell: true, name: "relay", args: "[on|off]", min: 0, max: 1, prints: true,
 			short: "show or set whether floe relays messages",
 			long: `With on, route tables point at floe's --rmr listeners and floe relays the
@@ -123,6 +126,9 @@ func (s *session) checkRoutes(ctx context.Context, text string) error {
 			s.say("the text is good: %s, %s", api.Plural(checked.Routes, "route"), api.Plural(checked.MEIDs, "MEID"))
 		} else {
 			s.say("the text would be refused")
+			if routing.Parse(text, routing.Options{LeaveOut: true}).Err() == nil {
+				fprintf(s.err, "floe routes load --leave-out skips the invalid records and loads the rest\n")
+			}
 		}
 	})
 	if err == nil && !checked.OK {
@@ -170,6 +176,10 @@ func runLoadRoutes(ctx context.Context, s *session, c *call) error {
 		}
 		at = &version
 	}
+	if c.bool("leave-out") {
+		loaded, err := s.client.LoadValidRoutes(ctx, text, at)
+		return s.printLoaded(c.args[0], loaded, err)
+	}
 	return s.loadRoutes(ctx, c.args[0], text, at)
 }
 
@@ -195,6 +205,10 @@ func (s *session) withAll(path string, err error) error {
 // loadRoutes loads a text from a file, if at is not nil only into routes of that version.
 func (s *session) loadRoutes(ctx context.Context, path, text string, at *uint64) error {
 	loaded, err := s.client.LoadRoutes(ctx, text, at)
+	return s.printLoaded(path, loaded, err)
+}
+
+func (s *session) printLoaded(path string, loaded api.Loaded, err error) error {
 	if err != nil {
 		return s.withAll(path, err)
 	}
@@ -247,9 +261,9 @@ func runApps(ctx context.Context, s *session, _ *call) error {
 			return
 		}
 		w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
-		fmt.Fprintln(w, "NAME\tADDRESS\tNODE\tSENT\tACKED\tAGE\tERROR")
+		fmt.Fprintln(w, "NAME\tADDRESS\tNODE\tSENT\tACKED\tAGE\tSTATE\tERROR")
 		for _, a := range apps {
-			fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1fs\t%s\n", a.Name, a.Address, a.Node, a.VersionSent, a.VersionAcked, a.AgeSeconds, a.Error)
+			fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1fs\t%s\t%s\n", a.Name, a.Address, cmp.Or(a.Node, "-"), a.VersionSent, a.VersionAcked, a.AgeSeconds, a.State, a.Error)
 		}
 		_ = w.Flush() // stdout is gone if this fails
 	})

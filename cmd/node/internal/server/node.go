@@ -13,7 +13,6 @@ import (
 
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
-	"floe/routing/derive"
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/federation"
@@ -54,7 +53,7 @@ type Node struct {
 	prober     *probe.Prober
 	nbi        *nbi.Server
 	sources    *nbi.Sources
-	oldManager derive.Config // of --nbi-config
+	files      routeFiles
 	http       *http.Server
 	starting   *http.Starting // serves the listeners of http from before the data is loaded
 	httpEnds   []chan error   // what serving each of them ends with

@@ -2,13 +2,14 @@ package server
 
 import (
 	"context"
-	"errors"
-	"time"
+	"slices"
+	"sync"
 
-	"floe/fsm"
+	"floe/cmd/node/internal/filesync"
 	"floe/routing/derive"
 	"floe/transport/http"
 	"floe/transport/nbi"
+	"floe/transport/rmr/manager"
 )
 
 // readOldManager is nbi.Read as the HTTP face wants it.
@@ -17,47 +18,25 @@ func readOldManager(now *derive.Facts, texts []string) (http.OldManager, error) 
 	return http.OldManager{Changes: found.Changes, Facts: found.Facts, Notes: found.Notes}, err
 }
 
-// runSources configures the derivation of routes, once, and asks the managers
-// of the RIC.
+// routeFiles are the files whose edits change the routes.
+type routeFiles struct {
+	platform *filesync.Platform
+	routes   *filesync.Routes
+}
+
+// runSources follows the route files and polls the managers of the RIC.
 func (n *Node) runSources(ctx context.Context) error {
-	if n.options.NBIConfig != "" {
-		n.configureDerivation(ctx)
-	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { n.files.routes.Run(ctx) })
+	// Routes derived before the configuration would be a table without the platform's.
+	n.files.platform.Apply(ctx)
+	wg.Go(func() { n.files.platform.Record(ctx) })
 	return n.sources.Run(ctx)
 }
 
-// configureDerivation makes what --nbi-config says the cluster's, where it
-// has no configuration yet. Every node may have the file: the first counts.
-func (n *Node) configureDerivation(ctx context.Context) {
-	op := fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetConfig, Config: &n.oldManager}}}
-	for ctx.Err() == nil {
-		changed := n.cluster.Changed()
-		if v, err := n.readWithin(ctx); err == nil {
-			if !v.Routes.Facts.Config().Empty() {
-				n.log.Info("--nbi-config is not needed: the cluster has a configuration; floe import rtmgr FILE changes it")
-				return
-			}
-			_, err = n.cluster.Propose(ctx, op, "nbi-config")
-			var refused *fsm.Refusal
-			switch {
-			case err == nil:
-				n.log.Info("routes are derived by what --nbi-config says", "file", n.options.NBIConfig)
-				return
-			case errors.As(err, &refused) && refused.Kind != fsm.ErrVersion:
-				n.log.Warn("--nbi-config was refused", "error", err)
-				return
-			}
-		}
-		select {
-		case <-changed:
-		case <-time.After(seedPause):
-		case <-ctx.Done():
-		}
-	}
-}
-
-func (n *Node) readWithin(ctx context.Context) (*fsm.View, error) {
-	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
-	defer cancel()
-	return n.cluster.Read(ctx)
+// routeProblems describes routes that are not in force or not delivered.
+func (n *Node) routeProblems() []string {
+	v := n.cluster.View()
+	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(), nbi.Problems(v.Routes.Facts), manager.Problems(v))
 }

@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"path/filepath"
 	"time"
 
 	"floe/cluster"
 	"floe/cluster/logstore"
+	"floe/cmd/node/internal/filesync"
+	"floe/routing"
 	"floe/transport/http/api"
 	"floe/transport/nbi"
 	"floe/transport/rmr/manager"
@@ -23,6 +26,7 @@ type RMRConfig struct {
 	RMRPublished   string
 	RTGPublished   string
 	SeedRoutes     string
+	RoutesFile     string
 	Probe          bool
 	RefuseReserved bool
 	RTGChunk       int
@@ -44,7 +48,11 @@ func (n *Node) makeRMR() error {
 	}
 	n.manager = manager.New(manager.Config{
 		Group: n.audited(), Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire, Log: n.log.Named("rtg"),
+		PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 	})
+	n.files.routes = &filesync.Routes{
+		Path: n.options.RoutesFile, Limit: RoutesLimit, Options: routing.Options{RefuseReserved: n.options.RefuseReserved}, Group: n.audited(), Log: n.log,
+	}
 	n.prober = probe.New(probe.Config{Group: n.cluster, Looks: n.options.Probe, Log: n.log.Named("probe")})
 	n.cluster.Handle(probe.Method, n.prober.Handle)
 	return nil
@@ -75,13 +83,19 @@ func (n *Node) makeNBI() error {
 	if err != nil {
 		return err
 	}
-	n.oldManager = file.Config
+	n.files.platform = &filesync.Platform{Path: n.options.NBIConfig, Config: file.Config, Group: n.audited(), Log: n.log}
+	if info, err := os.Stat(n.options.NBIConfig); err == nil {
+		n.files.platform.Modified = info.ModTime()
+	}
 	urls := file.URLs
+	if urls.Subscriptions = file.SubmgrURL(os.Getenv("PLT_NAMESPACE")); urls.Subscriptions == "" && n.options.NBIConfig != "" {
+		n.log.Info("submgr is not asked for existing subscriptions: set subscription.host in --nbi-config")
+	}
 	if at := n.sockets.published["nbi"]; len(at) > 0 && urls.Target == "" {
 		urls.Target = "http://" + at[0] + "/ric/v1/handles/xapp-handle/"
 	}
 	n.sources = nbi.NewSources(nbi.SourcesConfig{
-		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged, Log: n.log.Named("nbi"),
+		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged, Reachable: n.manager.Reachable, Log: n.log.Named("nbi"),
 	})
 	config := nbi.Config{Group: n.audited(), Ready: n.cluster.Ready, Hosts: n.options.allowedHosts(), Log: n.log.Named("nbi")}
 	if target, err := url.Parse(urls.Target); err == nil {
@@ -151,7 +165,7 @@ func (f appsFace) Apps(ctx context.Context) []api.App {
 	for _, a := range f.AllApps(ctx) {
 		out = append(out, api.App{
 			Name: a.Name, Address: a.Address, Node: a.Node, VersionSent: a.VersionSent, VersionAcked: a.VersionAcked,
-			AgeSeconds: a.AgeSeconds, Error: a.Error,
+			AgeSeconds: a.AgeSeconds, Error: a.Error, State: a.State,
 		})
 	}
 	return out

@@ -135,7 +135,7 @@ func (n *Node) seedRoutes(ctx context.Context) error {
 // problems are those of a node that its parts don't tell of. A seed that
 // can't be loaded is none any more once there are routes.
 func (n *Node) problems() []string {
-	all := n.tlsProblems()
+	all := append(n.tlsProblems(), n.routeProblems()...)
 	if text := n.seedProblem.Load(); text != nil && n.cluster.View().Routes.LoadedAt == 0 {
 		all = append(all, *text)
 	}

@@ -1,0 +1,69 @@
+// Package filesync makes edits of a local file take effect in the cluster. Each
+// node has its own copy of the file and the copies change at different times, so
+// a replicated history (fsm.File) tells an edit from an outdated copy.
+package filesync
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"floe/fsm"
+)
+
+const (
+	pollInterval = 500 * time.Millisecond
+	syncTimeout  = time.Minute
+)
+
+// Group is the replicated state; *cluster.Node is one.
+type Group interface {
+	ID() string
+	View() *fsm.View
+	Read(ctx context.Context) (*fsm.View, error)
+	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
+}
+
+func checksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
+
+// isEdit reports whether a node's copy should take effect. A version that was
+// applied before is outdated, unless the node had the latest version and its file
+// was rewritten since: that is a rollback.
+func isEdit(history fsm.File, now fsm.FileCopy) bool {
+	before, _ := history.Copy(now.Node)
+	switch {
+	case before.Sum == now.Sum:
+		return false
+	case !slices.Contains(history.Applied, now.Sum):
+		return true
+	}
+	return before.Sum == history.Applied[len(history.Applied)-1] && now.Modified > before.Modified
+}
+
+// record adds a node's copy to the history. It follows the change itself, so a
+// crash in between only repeats the change.
+func record(ctx context.Context, g Group, history fsm.File, now fsm.FileCopy, applied bool) error {
+	if before, _ := history.Copy(now.Node); before.Sum == now.Sum {
+		return nil
+	}
+	_, err := g.Propose(ctx, fsm.NoteFile{Name: history.Name, Copy: now, Applied: applied}, history.Name)
+	return err
+}
+
+// poll calls step until it reports that it is done, or ctx ends.
+func poll(ctx context.Context, step func(context.Context) (done bool)) {
+	for ctx.Err() == nil {
+		limited, cancel := context.WithTimeout(ctx, syncTimeout)
+		done := step(limited)
+		cancel()
+		if done {
+			return
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+		}
+	}
+}

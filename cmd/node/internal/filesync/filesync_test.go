@@ -1,0 +1,123 @@
+package filesync
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"floe/fsm"
+	"floe/routing/derive"
+)
+
+// member is one node's access to a shared state without Raft.
+type member struct {
+	*fsm.State
+	id string
+}
+
+func (m member) ID() string                              { return m.id }
+func (m member) Read(context.Context) (*fsm.View, error) { return m.View(), nil }
+
+func (m member) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
+	b, err := fsm.Command{Op: op}.Encode()
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	r := m.Apply(&raft.Log{Index: m.View().Index + 1, Data: b}).(fsm.Result)
+	return r, r.Err()
+}
+
+func newState(t *testing.T) *fsm.State {
+	s := fsm.New(fsm.Config{})
+	s.StoreConfiguration(1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
+	if _, err := (member{State: s}).Propose(t.Context(), fsm.Init{ClusterID: "c", Version: fsm.Version4}, ""); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// restarts are nodes that start with a version of a file, and the version in force afterwards.
+var restarts = []struct {
+	why, node, file string
+	modified        int64
+	want            string
+}{
+	{"first file", "n1", "a", 1, "a"},
+	{"same file", "n2", "a", 1, "a"},
+	{"edit", "n1", "b", 2, "b"},
+	{"old file, mounted again", "n2", "a", 3, "b"},
+	{"new node with the old file", "n3", "a", 4, "b"},
+	{"second edit", "n1", "c", 5, "c"},
+	{"first edit arrives late", "n2", "b", 6, "c"},
+	{"second edit arrives", "n2", "c", 7, "c"},
+	{"old copy on a current node", "n2", "a", 1, "c"},
+	{"rollback", "n1", "b", 8, "b"},
+}
+
+func TestOnlyEditsOfThePlatformApply(t *testing.T) {
+	s := newState(t)
+	for _, r := range restarts {
+		p := &Platform{Path: "f", Modified: time.Unix(r.modified, 0), Group: member{s, r.node}, Log: hclog.NewNullLogger(),
+			Config: derive.Config{MessageTypes: []derive.MessageType{{Name: r.file}}}}
+		p.Apply(t.Context())
+		if got := s.View().Routes.Facts.Config().MessageTypes[0].Name; got != r.want || (len(p.Problems()) == 0) != (r.file == r.want) {
+			t.Fatalf("%s: %s is in force, problems %q", r.why, got, p.Problems())
+		}
+	}
+}
+
+func newRoutes(t *testing.T, g Group) *Routes {
+	return &Routes{Path: filepath.Join(t.TempDir(), "routes"), Limit: 1000, Group: g, Log: hclog.NewNullLogger()}
+}
+
+func tableTo(host string) string { return "newrt|start\nmse|100|-1|" + host + ":1\nnewrt|end\n" }
+
+// edit rewrites the file, polls, and returns the host that the route leads to.
+func edit(t *testing.T, r *Routes, text string, modified int64, polls int) string {
+	t.Helper()
+	if err := os.WriteFile(r.Path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chtimes(r.Path, time.Time{}, time.Unix(modified, 0)); err != nil {
+		t.Fatal(err)
+	}
+	for range polls {
+		r.step(t.Context())
+	}
+	return strings.TrimSuffix(strings.Join(r.Group.View().Routes.Loaded.Table.Endpoints(), ""), ":1")
+}
+
+func TestOnlyEditsOfTheRoutesApply(t *testing.T) {
+	s := newState(t)
+	for _, r := range restarts {
+		routes := newRoutes(t, member{s, r.node})
+		if got := edit(t, routes, tableTo(r.file), r.modified, 2); got != r.want || (len(routes.Problems()) == 0) != (r.file == r.want) {
+			t.Fatalf("%s: %s is in force, problems %q", r.why, got, routes.Problems())
+		}
+	}
+}
+
+func TestBadRoutesChangeNothing(t *testing.T) {
+	r := newRoutes(t, member{newState(t), "n1"})
+	if r.step(t.Context()); len(r.Problems()) != 1 {
+		t.Error("a missing file is no problem")
+	}
+	edit(t, r, tableTo("a"), 1, 2)
+	for _, bad := range []string{"", "newrt|start\nmse|100|-1|b:1\n", tableTo("no host"), strings.Repeat(tableTo("b"), 100)} {
+		if got := edit(t, r, bad, 1, 2); got != "a" || len(r.Problems()) != 1 {
+			t.Errorf("%q: %s is in force, problems %q", bad, got, r.Problems())
+		}
+	}
+	if got := edit(t, r, tableTo("b"), 1, 1); got != "a" {
+		t.Error("a file that may be half written was loaded")
+	}
+	if got := edit(t, r, tableTo("c"), 1, 2); got != "c" || len(r.Problems()) != 0 {
+		t.Errorf("%s is in force, problems %q", got, r.Problems())
+	}
+}

@@ -1,0 +1,87 @@
+package filesync
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/routing/derive"
+)
+
+const platformFile = "nbi-config"
+
+// Platform applies the rtmgr configuration that a node read at its start.
+type Platform struct {
+	Path     string // empty: there is none
+	Modified time.Time
+	Config   derive.Config
+	Group    Group
+	Log      hclog.Logger
+
+	compared atomic.Bool
+	done     bool // the file is recorded or refused
+}
+
+// Apply returns once the file is applied, refused or found outdated, or ctx ends.
+func (p *Platform) Apply(ctx context.Context) {
+	poll(ctx, func(ctx context.Context) bool {
+		p.done = p.Path == "" || p.step(ctx)
+		return p.done || p.compared.Load()
+	})
+}
+
+// Record follows Apply. In a cluster that is being upgraded, it waits until the
+// file can be recorded.
+func (p *Platform) Record(ctx context.Context) {
+	poll(ctx, func(ctx context.Context) bool {
+		return p.done || p.Group.View().Version >= fsm.Version4 && p.step(ctx)
+	})
+}
+
+func (p *Platform) step(ctx context.Context) (done bool) {
+	v, err := p.Group.Read(ctx)
+	if err != nil {
+		return false
+	}
+	content, _ := json.Marshal(p.Config) // strings and numbers
+	now := fsm.FileCopy{Node: p.Group.ID(), Sum: checksum(content), Modified: p.Modified.UnixNano()}
+	history := v.File(platformFile)
+	// A node's first file is no edit: it may be older than what was imported.
+	_, readBefore := history.Copy(now.Node)
+	apply := v.Routes.Facts.Config().Empty() || readBefore && isEdit(history, now)
+	if apply {
+		_, err := p.Group.Propose(ctx, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetConfig, Config: &p.Config}}}, platformFile)
+		if errors.Is(err, fsm.ErrRoutes) {
+			p.Log.Warn("--nbi-config was refused", "error", err)
+			p.compared.Store(true)
+			return true
+		}
+		if err != nil {
+			return false
+		}
+	}
+	inForce := apply || p.Config.Same(v.Routes.Facts.Config())
+	if v.Version >= fsm.Version4 && record(ctx, p.Group, history, now, inForce) != nil {
+		return false
+	}
+	if p.compared.Store(true); inForce {
+		p.Log.Info("routes are derived by what --nbi-config says", "file", p.Path)
+	} else {
+		p.Log.Warn("--nbi-config differs from the configuration in force and is not applied", "file", p.Path)
+	}
+	return v.Version >= fsm.Version4
+}
+
+// Problems reports a file that is not the configuration in force.
+func (p *Platform) Problems() []string {
+	if !p.compared.Load() || p.Config.Same(p.Group.View().Routes.Facts.Config()) {
+		return nil
+	}
+	return []string{fmt.Sprintf("--nbi-config %s differs from the configuration in force: restart this node with the current file, or apply this one with floe import rtmgr FILE", p.Path)}
+}

@@ -1,0 +1,163 @@
+package filesync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/routing"
+	"floe/transport/routeload"
+)
+
+const (
+	routesFile = "routes-file"
+	// A file of up to smallFile bytes is read at every poll, because an edit may
+	// keep its size and modification time.
+	smallFile = 1 << 20
+)
+
+var (
+	errOldCluster = errors.New("not loaded until all nodes are upgraded to cluster version 4")
+	errNotInForce = errors.New("differs from the routes in force: update the file, or apply it with floe routes load")
+)
+
+// Routes loads a route file whenever it is edited. It polls, which also follows
+// the symbolic links that Kubernetes swaps.
+type Routes struct {
+	Path    string // empty: there is none
+	Limit   int64  // bytes
+	Options routing.Options
+	Group   Group
+	Log     hclog.Logger
+
+	file    *routeText // what was read last
+	problem atomic.Value
+}
+
+// routeText is one version of the file.
+type routeText struct {
+	info   os.FileInfo
+	sum    string
+	update routing.Update
+	err    error // why it cannot be loaded
+
+	settled    bool   // two polls have read it, so it is not being written
+	comparedAt uint64 // the version of the loaded routes that differs is about
+	differs    bool
+}
+
+// Run watches the file until ctx ends.
+func (r *Routes) Run(ctx context.Context) {
+	if r.Path != "" {
+		poll(ctx, func(ctx context.Context) bool { r.step(ctx); return false })
+	}
+}
+
+// Problems says why the file is not in force.
+func (r *Routes) Problems() []string {
+	if text, _ := r.problem.Load().(string); text != "" {
+		return []string{text}
+	}
+	return nil
+}
+
+func (r *Routes) step(ctx context.Context) {
+	if err := r.read(); err != nil {
+		r.report(fmt.Errorf("not loaded: %w", err))
+	} else if r.file.settled {
+		r.report(r.sync(ctx))
+	}
+}
+
+func (r *Routes) report(err error) {
+	text := ""
+	if err != nil {
+		text = fmt.Sprintf("--routes-file %s: %v", r.Path, err)
+	}
+	if before := r.problem.Swap(text); err != nil && before != text {
+		r.Log.Warn("--routes-file is not in force", "file", r.Path, "reason", err)
+	}
+}
+
+func (r *Routes) read() error {
+	info, err := os.Stat(r.Path)
+	switch f := r.file; {
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return errors.New("not a regular file")
+	case info.Size() > r.Limit:
+		return fmt.Errorf("larger than %d bytes", r.Limit)
+	case f != nil && info.Size() > smallFile && os.SameFile(info, f.info) && info.Size() == f.info.Size() && info.ModTime().Equal(f.info.ModTime()):
+		f.settled = true
+		return nil
+	}
+	text, err := os.ReadFile(r.Path)
+	if err != nil {
+		return err
+	}
+	sum := checksum(text)
+	if r.file != nil && r.file.sum == sum {
+		r.file.info, r.file.settled = info, true
+		return nil
+	}
+	p := routing.Parse(string(text), r.Options)
+	r.file = &routeText{info: info, sum: sum, update: p.Update, err: p.Err()}
+	if r.file.err == nil && len(p.Findings) > 0 {
+		r.Log.Warn("--routes-file has warnings; floe routes check lists all", "file", r.Path, "count", len(p.Findings), "first", p.Findings[0])
+	}
+	return nil
+}
+
+// sync loads the file if it was edited, and returns why it is not in force.
+func (r *Routes) sync(ctx context.Context) error {
+	f, v := r.file, r.Group.View()
+	if recorded, _ := v.File(routesFile).Copy(r.Group.ID()); f.err == nil && recorded.Sum != f.sum {
+		switch err := r.load(ctx); {
+		case errors.Is(err, fsm.ErrRoutes):
+			f.err = err
+		case v.ClusterID == "":
+			return nil // the cluster is still forming
+		case err != nil:
+			return err
+		}
+		v = r.Group.View()
+	}
+	if f.err != nil {
+		return fmt.Errorf("not loaded: %w", f.err)
+	}
+	if f.comparedAt != v.Routes.LoadedAt {
+		_, changes, err := v.Routes.Loaded.Apply(f.update)
+		f.comparedAt, f.differs = v.Routes.LoadedAt, err != nil || !changes.Empty()
+	}
+	if f.differs {
+		return errNotInForce
+	}
+	return nil
+}
+
+func (r *Routes) load(ctx context.Context) error {
+	v, err := r.Group.Read(ctx)
+	if err != nil {
+		return err
+	}
+	if v.Version < fsm.Version4 {
+		return errOldCluster
+	}
+	history := v.File(routesFile)
+	now := fsm.FileCopy{Node: r.Group.ID(), Sum: r.file.sum, Modified: r.file.info.ModTime().UnixNano()}
+	edited := isEdit(history, now)
+	if edited {
+		result, err := routeload.New(r.Group).Load(ctx, r.file.update, fsm.Condition{}, routesFile+" "+r.Path)
+		if err != nil {
+			return err
+		}
+		r.Log.Info("loaded --routes-file", "file", r.Path, "routes", result.Routes, "meids", result.MEIDs, "version", result.Version)
+	}
+	return record(ctx, r.Group, history, now, edited)
+}
