@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"floe/fsm"
 )
 
 // Who listens at an address changes: a new member, or a node of another
@@ -20,11 +22,18 @@ const labelVersion = 3
 // call and no request of Raft's begins so.
 const labelTag = 0xe7
 
+// labels makes and checks the labels of one node.
+type labels struct {
+	id    string
+	group func() string
+	state *fsm.State
+}
+
 // labelFor returns the label for a node of this one's group, nothing where an
 // older program may be in it.
-func (n *Node) labelFor(id string) []byte {
-	group := n.clusterID()
-	if n.View().Version < labelVersion && generation(group) == 0 {
+func (l labels) labelFor(id string) []byte {
+	group := l.group()
+	if l.state.View().Version < labelVersion && generation(group) == 0 {
 		return nil
 	}
 	addressee := id + "@" + group
@@ -32,16 +41,16 @@ func (n *Node) labelFor(id string) []byte {
 }
 
 // checkAddressee refuses what is for another node, in words for who sent it.
-func (n *Node) checkAddressee(addressee string) error {
-	if group := n.clusterID(); addressee != n.id+"@"+group {
-		return refused(codeOtherNode, "node %s of cluster %q answers there", n.id, group)
+func (l labels) checkAddressee(addressee string) error {
+	if group := l.group(); addressee != l.id+"@"+group {
+		return refused(codeOtherNode, "node %s of cluster %q answers there", l.id, group)
 	}
 	return nil
 }
 
 // unlabel returns what follows the label of a call. One without is for whoever
 // is at the address.
-func (n *Node) unlabel(request []byte) ([]byte, error) {
+func (l labels) unlabel(request []byte) ([]byte, error) {
 	if len(request) == 0 || request[0] != labelTag {
 		return request, nil
 	}
@@ -49,11 +58,12 @@ func (n *Node) unlabel(request []byte) ([]byte, error) {
 	if !ok {
 		return nil, refused(codeInvalid, "%v", errRequest)
 	}
-	return rest, n.checkAddressee(addressee)
+	return rest, l.checkAddressee(addressee)
 }
 
-// sendLabel begins a connection of Raft's.
-func sendLabel(conn net.Conn, label []byte, timeout time.Duration) error {
+// Send begins a connection of Raft's.
+func (l labels) Send(conn net.Conn, id string, timeout time.Duration) error {
+	label := l.labelFor(id)
 	if label == nil {
 		return nil
 	}
@@ -66,13 +76,16 @@ func sendLabel(conn net.Conn, label []byte, timeout time.Duration) error {
 	return conn.SetWriteDeadline(time.Time{})
 }
 
+// Check wraps an accepted connection of Raft's.
+func (l labels) Check(conn net.Conn) net.Conn { return &labelled{Conn: conn, labels: l} }
+
 // labelled is an accepted connection of Raft's, whose label is checked at the
 // first read.
 type labelled struct {
 	net.Conn
-	n    *Node
-	rest io.Reader
-	err  error
+	labels labels
+	rest   io.Reader
+	err    error
 }
 
 // Read reads what comes after the label.
@@ -95,7 +108,7 @@ func (c *labelled) open() (io.Reader, error) {
 		return nil, err
 	}
 	if head[0] != labelTag {
-		if generation(c.n.clusterID()) > 0 {
+		if generation(c.labels.group()) > 0 {
 			return nil, fmt.Errorf("%s belongs to the Raft group from before the recovery, or to another", c.RemoteAddr())
 		}
 		return io.MultiReader(bytes.NewReader(head[:1]), c.Conn), nil
@@ -107,7 +120,7 @@ func (c *labelled) open() (io.Reader, error) {
 	if _, err := io.ReadFull(c.Conn, addressee); err != nil {
 		return nil, err
 	}
-	if c.n.checkAddressee(string(addressee)) != nil {
+	if c.labels.checkAddressee(string(addressee)) != nil {
 		return nil, fmt.Errorf("%s expects %q at this node's address; if that node is permanently gone, remove it from its cluster with floe remove", c.RemoteAddr(), addressee)
 	}
 	return c.Conn, nil

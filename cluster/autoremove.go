@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/wake"
 )
 
 // AutoRemove says when a leader removes nodes by itself. The zero value is never.
@@ -27,7 +29,7 @@ func (h *half) removeDead(ctx context.Context) {
 		return
 	}
 	heard := map[string]time.Time{}
-	for pause(ctx, min(limit.After/4, time.Second)); ctx.Err() == nil; pause(ctx, min(limit.After/4, time.Second)) {
+	for wake.After(ctx, min(limit.After/4, time.Second)) {
 		if !h.leads() {
 			clear(heard)
 			continue
@@ -41,23 +43,12 @@ func (h *half) removeDead(ctx context.Context) {
 				heard[id] = now
 				continue
 			}
-			if now.Sub(heard[id]) >= limit.After && h.mayGo(s, servers) {
+			if now.Sub(heard[id]) >= limit.After && (s.Suffrage != raft.Voter || len(h.voters()) > limit.Min) {
 				h.removeSilent(ctx, id, now.Sub(heard[id]))
 				break // the next look begins with who is left
 			}
 		}
 	}
-}
-
-// mayGo tells whether enough voters are left without a node.
-func (h *half) mayGo(s raft.Server, servers []raft.Server) bool {
-	voters := 0
-	for _, other := range servers {
-		if other.Suffrage == raft.Voter {
-			voters++
-		}
-	}
-	return s.Suffrage != raft.Voter || voters > h.n.cfg.AutoRemove.Min
 }
 
 func (h *half) removeSilent(ctx context.Context, id string, silent time.Duration) {

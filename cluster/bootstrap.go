@@ -25,8 +25,6 @@ const promiseFor = 10 * time.Second
 type promiseRequest struct {
 	ID    string `json:"id"`
 	Nonce string `json:"nonce"`
-	// Release takes the promise back.
-	Release bool `json:"release,omitempty"`
 }
 
 type promiseReply struct {
@@ -42,10 +40,6 @@ func (n *Node) givePromise(_ context.Context, _ string, r promiseRequest) (promi
 	}
 	free := n.promise.to == "" || n.promise.to == r.Nonce || time.Now().After(n.promise.until)
 	if !free {
-		return promiseReply{}, nil
-	}
-	if r.Release {
-		n.promise = promise{}
 		return promiseReply{}, nil
 	}
 	n.promise = promise{to: r.Nonce, until: time.Now().Add(promiseFor)}

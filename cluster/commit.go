@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"floe/cluster/internal/wake"
 )
 
 // commitDelay is how long saveCommits waits for the next append to carry the
@@ -16,16 +18,14 @@ func (h *half) saveCommits(ctx context.Context) {
 	for {
 		changed := h.n.Changed()
 		index := h.n.View().Index
-		if !pause(ctx, commitDelay) {
+		if !wake.After(ctx, commitDelay) {
 			return
 		}
 		// After a snapshot from the leader, the log may hold other entries at that index.
-		if index > h.disk.snaps.Newest() {
-			_ = h.disk.store.SaveCommitIndex(index) // the store reports a failure through its health
+		if index > h.disk.Snaps.Newest() {
+			_ = h.disk.Store.SaveCommitIndex(index) // the store reports a failure through its health
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !wake.On(ctx, changed) {
 			return
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/peers"
 	"floe/cluster/logstore"
 )
 
@@ -158,12 +160,12 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	set(&c.Instance, DefaultInstance)
-	set(&c.Timing, LAN)
-	set(&c.SnapshotThreshold, DefaultSnapshotThreshold)
-	set(&c.SnapshotInterval, DefaultSnapshotInterval)
-	set(&c.DiskStall, DefaultDiskStall)
-	set(&c.AutoRemove.Min, 3)
+	c.Instance = cmp.Or(c.Instance, DefaultInstance)
+	c.Timing = cmp.Or(c.Timing, LAN)
+	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, DefaultSnapshotThreshold)
+	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, DefaultSnapshotInterval)
+	c.DiskStall = cmp.Or(c.DiskStall, DefaultDiskStall)
+	c.AutoRemove.Min = cmp.Or(c.AutoRemove.Min, 3)
 	if c.FreeSpace == nil {
 		c.FreeSpace = logstore.FreeSpace
 	}
@@ -171,14 +173,6 @@ func (c Config) withDefaults() Config {
 		c.Log = hclog.NewNullLogger()
 	}
 	return c
-}
-
-// set gives *field its default where it has no value.
-func set[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 func (c Config) check() error {
@@ -217,13 +211,4 @@ func CheckID(id string) error {
 }
 
 // CheckAddress returns an error if text is not host:port.
-func CheckAddress(text string) error {
-	host, port, err := net.SplitHostPort(text)
-	if err != nil {
-		return fmt.Errorf("address %q is not host:port", text)
-	}
-	if n, err := net.LookupPort("tcp", port); err != nil || n == 0 || host == "" {
-		return fmt.Errorf("address %q is not host:port", text)
-	}
-	return nil
-}
+func CheckAddress(text string) error { return peers.CheckAddress(text) }

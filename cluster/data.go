@@ -7,37 +7,23 @@ import (
 	"fmt"
 	"io/fs"
 	"strconv"
-	"time"
 
-	"github.com/hashicorp/raft"
-
+	"floe/cluster/internal/storage"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
 
-// disk is the open half of a data directory: log, stable values, snapshots.
-type disk struct {
-	health *logstore.Health
-	store  *logstore.Store
-	snaps  *logstore.Snapshots
-
-	replayTime time.Duration // of the log, at the start
-}
-
-func (n *Node) openDisk() (*disk, error) {
-	health := logstore.NewHealth(nil)
-	snaps, err := logstore.OpenSnapshots(n.cfg.DataDir, n.log.Named("snapshots"), health)
+// openDisk opens the log and the snapshots, in place of any that were closed.
+func (n *Node) openDisk() error {
+	d, err := storage.Open(n.cfg.DataDir, n.log, logstore.Config{Backend: n.cfg.Backend, OnVote: n.voted})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	store, err := logstore.Open(n.cfg.DataDir, logstore.Config{
-		Logger: n.log.Named("logstore"), Health: health, Backend: n.cfg.Backend, OnVote: n.voted,
-	})
-	if err != nil {
-		return nil, err
-	}
-	snaps.CheckRoom(n.space.roomForSnapshot)
-	return &disk{health: health, store: store, snaps: snaps}, nil
+	d.Snaps.CheckRoom(n.space.RoomForSnapshot)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.disk = d
+	return nil
 }
 
 // voted keeps the term of a vote in the identity, so that an emptied log
@@ -49,7 +35,7 @@ func (n *Node) voted(term uint64) error {
 // readIdentity reads or makes the identity and checks it against the log.
 func (n *Node) readIdentity() error {
 	stored, readErr := logstore.ReadIdentity(n.cfg.DataDir)
-	history, err := n.disk.store.History(n.disk.snaps.Newest())
+	history, err := n.disk.Store.History(n.disk.Snaps.Newest())
 	if err != nil {
 		return err
 	}
@@ -112,88 +98,20 @@ func incarnationOf(id logstore.Identity) uint64 {
 	return v
 }
 
-// restore brings the state to what was known to be committed when the node
-// stopped, so that it serves before it has a leader, or without one.
-func (n *Node) restore() error {
-	list, err := n.disk.snaps.List()
-	if err != nil {
-		return err
-	}
-	snapshot := uint64(0)
-	if len(list) > 0 {
-		_, from, err := n.disk.snaps.Open(list[0].ID)
-		if err != nil {
-			return err
-		}
-		if err := n.state.Restore(from); err != nil {
-			return fmt.Errorf("snapshot %s: %w", list[0].ID, err)
-		}
-		snapshot = list[0].Index
-	}
-	if err := n.disk.store.CheckContinuity(snapshot); err != nil {
-		return err
-	}
-	began := time.Now()
-	err = n.replay(snapshot)
-	n.disk.replayTime = time.Since(began)
-	return err
-}
-
-// replayBatch is how many entries are applied for one View.
-const replayBatch = 512
-
-// replay applies the entries from after the snapshot up to the commit index
-// on disk, or the one in the identity, which a clean stop notes. It stands in
-// for raft's own replay; see DESIGN.md of logstore.
-func (n *Node) replay(snapshot uint64) error {
-	commit, err := n.disk.store.GetCommitIndex()
-	if err != nil {
-		return err
-	}
-	commit = max(commit, n.Identity().CommitIndex)
-	if err := n.disk.store.StageCommitIndex(commit); err != nil {
-		return err
-	}
-	return replayInto(n.state, n.disk.store, snapshot+1, commit)
-}
-
-// replayInto applies the entries from one index to another, both included.
-func replayInto(state *fsm.State, store *logstore.Store, from, to uint64) error {
-	var batch []*raft.Log
-	for i := from; i <= to; i++ {
-		l := new(raft.Log)
-		if err := store.GetLog(i, l); err != nil {
-			return fmt.Errorf("replay entry %d: %w", i, err)
-		}
-		if l.Index > state.View().Index && (l.Type == raft.LogCommand || l.Type == raft.LogConfiguration) {
-			batch = append(batch, l)
-		}
-		if len(batch) == replayBatch || i == to && len(batch) > 0 {
-			state.ApplyBatch(batch)
-			batch = batch[:0:0]
-		}
-	}
-	return nil
-}
-
 // wipe forgets all Raft data, for a node that enters a cluster anew. No raft
 // half may be running. The identity must be one that needs no data.
 func (n *Node) wipe() error {
-	if err := n.disk.store.Close(); err != nil {
+	if err := n.disk.Store.Close(); err != nil {
 		return err
 	}
 	if err := logstore.Wipe(n.cfg.DataDir); err != nil {
 		return err
 	}
-	d, err := n.openDisk()
-	if err != nil {
+	if err := n.openDisk(); err != nil {
 		return err
 	}
-	n.mu.Lock()
-	n.disk = d
-	n.mu.Unlock()
 	n.state.Reset()
-	n.marks.reset()
+	n.marks.Reset()
 	n.vouched.Store(false)
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"floe/cluster/internal/wake"
 	"floe/fsm"
 )
 
@@ -25,7 +26,7 @@ func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.C
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout+DefaultDiskStall+transfer)
 	ctx, expire := context.WithCancelCause(ctx)
 	review := time.AfterFunc(DefaultTimeout-answerMargin-p.n.cfg.Timing.askTime(), func() {
-		for p.underWay.Load() && p.n.reachesMajority(ctx) && pause(ctx, time.Second) {
+		for p.underWay.Load() && p.n.reachesMajority(ctx) && wake.After(ctx, time.Second) {
 		}
 		expire(context.DeadlineExceeded)
 	})

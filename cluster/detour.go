@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/internal/wake"
 	"floe/fsm"
 )
 
@@ -34,10 +35,10 @@ func (n *Node) replicaFault() error {
 	if h == nil {
 		return n.stopped()
 	}
-	if h.disk.health.Stalled() >= min(hangsAfter, n.cfg.DiskStall) {
+	if h.disk.Health.Stalled() >= min(hangsAfter, n.cfg.DiskStall) {
 		return fmt.Errorf("a disk operation in %s hangs", n.cfg.DataDir)
 	}
-	return n.space.room()
+	return n.space.Room()
 }
 
 // Impaired returns a *[NoQuorum] if this node cannot follow the leader while
@@ -54,7 +55,7 @@ func (n *Node) Impaired() error {
 func (n *Node) AwaitImpaired(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, min(8*n.cfg.Timing.Election, DefaultTimeout-answerMargin))
 	defer cancel()
-	for n.Impaired() == nil && n.replicaFault() != nil && n.mayDetour() && pause(ctx, retryPause) {
+	for n.Impaired() == nil && n.replicaFault() != nil && n.mayDetour() && wake.After(ctx, retryPause) {
 	}
 	return n.Impaired()
 }
@@ -82,7 +83,7 @@ func (n *Node) mayDetour() bool {
 // watchDetour keeps n.detour current for as long as this node needs one.
 func (n *Node) watchDetour(ctx context.Context) {
 	var previous *detour
-	for pause(ctx, min(n.cfg.Timing.Election/2, 250*time.Millisecond)) {
+	for wake.After(ctx, min(n.cfg.Timing.Election/2, 250*time.Millisecond)) {
 		faulty := n.replicaFault() != nil
 		cutOff := n.leaderUnreachable.Swap(false) || n.half.Load() != nil && n.LeaderID() == ""
 		var found *detour
@@ -105,7 +106,7 @@ func (n *Node) watchDetour(ctx context.Context) {
 // committed without it. When shared storage stalls, no other node is better off.
 func (n *Node) awaitedByCluster(d *detour) bool {
 	h := n.half.Load()
-	return h != nil && h.disk.health.Stalled() >= hangsAfter/2 && !h.trans.silent.Load() && d.Index <= h.raft.LastIndex()
+	return h != nil && h.disk.Health.Stalled() >= hangsAfter/2 && !h.trans.Silent.Load() && d.Index <= h.raft.LastIndex()
 }
 
 // findDetour asks the other voters at once and returns the first offer, or nil.
@@ -114,10 +115,7 @@ func (n *Node) findDetour(ctx context.Context) (first *detour) {
 	defer cancel()
 	var asking sync.WaitGroup
 	var once sync.Once
-	for _, id := range n.voters() {
-		if id == n.id {
-			continue
-		}
+	for _, id := range except(n.voters(), n.id) {
 		asking.Go(func() {
 			if d, err := askNode[detour](ctx, n, id, "cluster.detour", struct{}{}); err == nil && d.Leader != n.id {
 				once.Do(func() { first = &d; cancel() })
@@ -154,7 +152,7 @@ func (n *Node) relay(ctx context.Context, _ string, data []byte) ([]byte, error)
 	if leader == "" {
 		return nil, errNotLeader
 	}
-	ctx, cancel := n.leaders.during(ctx, leader)
+	ctx, cancel := n.leaders.During(ctx, leader)
 	defer cancel()
 	reply, err := n.Call(ctx, leader, "cluster.propose", data)
 	if notSent(err) {
@@ -189,7 +187,7 @@ func (n *Node) awaitReplica(ctx context.Context, index uint64) (*fsm.View, error
 		if halt := n.state.Halted(); halt != nil {
 			return nil, halt
 		}
-		if !waitFor(ctx, changed, lookSoon) {
+		if !wake.After(ctx, lookSoon, changed) {
 			return nil, ctx.Err()
 		}
 	}

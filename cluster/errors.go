@@ -147,9 +147,7 @@ func explainFull(dir string, err error) error {
 	return fmt.Errorf("%w; the file system of data directory %s is full: free some of it%s and start the node again", err, dir, other)
 }
 
-// explain gives an error of the data directory node, path and remedy.
-func (n *Node) explain(err error) error { return explainDir(n.cfg.DataDir, err) }
-
+// explainDir gives an error of the data directory node, path and remedy.
 func explainDir(dir string, err error) error {
 	var corrupt *logstore.CorruptError
 	var gap *logstore.GapError

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"floe/cluster/internal/storage"
 	"floe/cluster/logstore"
 )
 
@@ -54,7 +55,7 @@ func (n *Node) Figures() Figures {
 	f.addStore(n, h.disk)
 	f.Nodes = n.aliveByID()
 	if g := h.gossip.Load(); g != nil {
-		f.Alive, f.GossipHealth = g.list.NumMembers(), g.list.GetHealthScore()
+		f.Alive, f.GossipHealth = g.Health()
 	}
 	return f
 }
@@ -67,23 +68,23 @@ func (n *Node) aliveByID() map[string]bool {
 	return alive
 }
 
-func (n *Node) openedDisk() *disk {
+func (n *Node) openedDisk() *storage.Disk {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.disk
 }
 
-func (f *Figures) addStore(n *Node, d *disk) {
-	f.Free, f.Reserve, f.Full, f.Differs = n.space.free.Load(), n.space.reserve.Load(), n.space.full.Load(), n.diverged.Load() != nil
+func (f *Figures) addStore(n *Node, d *storage.Disk) {
+	f.Free, f.Reserve, f.Full, f.Differs = n.space.Free.Load(), n.space.Reserve.Load(), n.space.Full.Load(), n.diverged.Load() != nil
 	if d == nil {
 		return // closed
 	}
-	f.Stalled, f.Failed = d.health.Stalled(), d.health.Err() != nil
-	if sizes, err := d.store.Sizes(); err == nil { // the file is gone for a moment while the node joins
+	f.Stalled, f.Failed = d.Health.Stalled(), d.Health.Err() != nil
+	if sizes, err := d.Store.Sizes(); err == nil { // the file is gone for a moment while the node joins
 		f.Sizes = sizes
 	}
 }
 
 // LeaderChanged returns a channel that is closed at the next change of
 // LeaderID. Take it before looking at that.
-func (n *Node) LeaderChanged() <-chan struct{} { return n.leaders.changed.next() }
+func (n *Node) LeaderChanged() <-chan struct{} { return n.leaders.Changed.Next() }

@@ -26,13 +26,13 @@ type greeting struct {
 
 // places returns all addresses and names where members may be found.
 func (n *Node) places() []string {
-	known, _ := n.book.all()
+	known, _ := n.book.All()
 	for _, address := range n.cfg.Join {
 		if !slices.Contains(known, address) {
 			known = append(known, address)
 		}
 	}
-	return slices.DeleteFunc(known, func(a string) bool { return a == n.cfg.Network.Address })
+	return except(known, n.cfg.Network.Address)
 }
 
 // greet says hello at all addresses of all places at once. It returns the
@@ -81,7 +81,7 @@ func (n *Node) greetAddress(ctx context.Context, address string) greeting {
 	if err == nil {
 		n.learn(info)
 	} else if ctx.Err() == nil {
-		n.book.failed(address)
+		n.book.Failed(address)
 	}
 	return greeting{address: address, info: info, err: err}
 }

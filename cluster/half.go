@@ -11,25 +11,25 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/internal/compaction"
+	"floe/cluster/internal/gossip"
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/replica"
+	"floe/cluster/internal/storage"
 	"floe/cluster/logstore"
 )
 
 // half is the raft half of a node while it runs: one Raft instance with what
 // belongs to it.
 type half struct {
-	n        *Node
-	raft     *raft.Raft
-	conf     raft.Config
-	trans    *gate
-	layer    *streamLayer
-	replica  *replica
-	disk     *disk
-	reads    *reads
-	progress *progress // of the leader, as a follower hears of it
-	gossip   atomic.Pointer[gossip]
-	stopBy   atomic.Pointer[time.Time] // see Node.StopBy
-
-	visibility atomic.Pointer[visibility] // of the last term that this node led
+	n       *Node
+	raft    *raft.Raft
+	conf    raft.Config
+	trans   *raftnet.Gate
+	layer   raft.StreamLayer
+	replica *replica.Replica
+	disk    *storage.Disk
+	gossip  atomic.Pointer[gossip.Gossip]
+	stopBy  atomic.Pointer[time.Time] // see Node.StopBy
 
 	ready    atomic.Uint64 // the term whose barrier this leader has applied
 	settled  atomic.Uint64 // the index of that barrier
@@ -89,23 +89,19 @@ func (n *Node) raftConfig() raft.Config {
 // startHalf starts Raft on the data directory.
 func (n *Node) startHalf() (h *half, err error) {
 	h = &half{n: n, conf: n.raftConfig(), disk: n.disk, done: make(chan struct{}), gone: make(chan struct{}), voting: make(chan struct{}, 1)}
-	h.replica = newReplica(n.state, &n.marks, n.disk.snaps.Newest())
-	h.replica.meter.Add(compaction.Cost{Work: n.disk.replayTime}) // Raft brings the entries again, but not the work
-	h.layer = n.streams.forRaft(n.id)
-	h.reads = newReads()
-	h.progress = newProgress(n.cfg.Timing)
-	h.trans = (&gate{
-		mayVote: n.mayVote, hasRoom: n.space.admit, acked: n.witness.acked, leadsTo: n.leadsTo, follows: n.follows,
-		watch: h.watchRequest, state: n.state,
-		heard: func(commit uint64) { h.progress.hear(time.Now(), commit) },
-	}).open(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		ServerAddressProvider: n.book,
+	h.replica = replica.New(n.state, &n.marks, n.disk.Snaps.Newest())
+	h.replica.Meter.Add(compaction.Cost{Work: n.disk.ReplayTime}) // Raft brings the entries again, but not the work
+	h.layer = n.streams.ForRaft()
+	h.trans = (&raftnet.Gate{
+		ID: n.id, State: n.state, MayVote: n.mayVote, HasRoom: n.space.Admit, Acked: n.witness.Acked,
+	}).Open(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		ServerAddressProvider: n.streams,
 		Logger:                n.raftLog,
 		Stream:                h.layer,
 		MaxPool:               4,
 		MaxRPCsInFlight:       rpcsInFlight,
 		Timeout:               max(5*n.cfg.Timing.Election, time.Second),
-	}))
+	}), n.cfg.Timing.Election)
 	trans := h.trans
 	defer func() {
 		if err != nil {
@@ -115,14 +111,15 @@ func (n *Node) startHalf() (h *half, err error) {
 	if err := n.prepareLog(h); err != nil {
 		return nil, err
 	}
-	store := n.disk.store.ForRaft(n.disk.snaps)
+	store := n.disk.Store.ForRaft(n.disk.Snaps)
 	err = store.Start(func() (err error) {
-		h.raft, err = raft.NewRaft(&h.conf, h.replica, &gaplessLog{ForRaft: store}, &orderedVotes{StableStore: store}, n.disk.snaps, h.trans)
+		h.raft, err = raft.NewRaft(&h.conf, h.replica, &gaplessLog{ForRaft: store}, &orderedVotes{StableStore: store}, n.disk.Snaps, h.trans)
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
+	h.trans.Attach(h.raft)
 	return h, nil
 }
 
@@ -130,14 +127,14 @@ func (n *Node) startHalf() (h *half, err error) {
 // identity says that this node does.
 func (n *Node) prepareLog(h *half) error {
 	id := n.Identity()
-	if err := n.disk.store.SetOwner(id); err != nil {
+	if err := n.disk.Store.SetOwner(id); err != nil {
 		return err
 	}
 	if id.State != logstore.Joining || id.PromisedTo != founding {
 		return nil
 	}
 	servers := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(n.id), Address: raft.ServerAddress(n.id)}}}
-	err := raft.BootstrapCluster(&h.conf, n.disk.store, termless{n.disk.store}, n.disk.snaps, h.trans, servers)
+	err := raft.BootstrapCluster(&h.conf, n.disk.Store, termless{n.disk.Store}, n.disk.Snaps, h.trans, servers)
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("found cluster: %w", err)
 	}
@@ -173,20 +170,20 @@ func (n *Node) serveGroup(ctx context.Context) error {
 		n.log.Warn("cannot set the snapshot threshold", "error", err)
 	}
 	h.startAlone()
-	n.poke.fire()
+	n.poke.Fire()
 
 	select {
 	case <-ctx.Done():
 	case <-h.done:
-	case <-h.disk.health.Done():
+	case <-h.disk.Health.Done():
 	case err = <-n.fatal:
 	}
 	h.handOver()
 	n.half.Store(nil)
-	n.leaders.set("")
+	n.leaders.Set("")
 	cancel()
 	h.stop()
-	n.leaders.set("") // who watches Raft may have named one until then
+	n.leaders.Set("") // who watches Raft may have named one until then
 	return err
 }
 
@@ -206,7 +203,7 @@ func (h *half) stop() {
 	h.stopped = true
 	h.mu.Unlock()
 	shutdown := h.raft.Shutdown()
-	h.trans.release()
+	h.trans.Release()
 	h.layer.Close() // wakes what waits for the network
 	if !h.awaitShutdown(shutdown) {
 		h.n.abandoned.Store(true)
@@ -218,29 +215,11 @@ func (h *half) stop() {
 	h.wg.Wait()
 }
 
-// servers are those of the latest configuration, committed or not.
-func (h *half) servers() []raft.Server {
-	f := h.raft.GetConfiguration()
-	if f.Error() != nil {
-		return nil
-	}
-	return f.Configuration().Servers
-}
-
-// leader returns the id of the leader this node knows of, "" for none.
-func (h *half) leader() string {
-	_, id := h.raft.LeaderWithID()
-	if string(id) == h.n.id && (h.raft.State() != raft.Leader || h.trans.silent.Load()) {
-		return ""
-	}
-	return string(id)
-}
-
 // leads tells whether this node is the leader, has applied all that went
 // before its term, and may speak for the group.
 func (h *half) leads() bool {
 	term := h.ready.Load()
-	return term != 0 && h.raft.CurrentTerm() == term && h.raft.State() == raft.Leader && !h.trans.silent.Load()
+	return term != 0 && h.trans.LeadsIn(term)
 }
 
 // watchRaft tells the rest of the node of elections.
@@ -256,7 +235,7 @@ func (h *half) watchRaft(ctx context.Context) {
 	h.raft.RegisterObserver(o)
 	defer h.raft.DeregisterObserver(o)
 	for {
-		h.n.leaders.set(h.leader())
+		h.n.leaders.Set(h.trans.Leader())
 		select {
 		case <-events:
 		case <-time.After(h.n.cfg.Timing.Election): // events may be dropped
@@ -264,4 +243,13 @@ func (h *half) watchRaft(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// reload changes some of what Raft can change while it runs; the rest stays.
+func (h *half) reload(change func(*raft.ReloadableConfig)) error {
+	h.tuning.Lock()
+	defer h.tuning.Unlock()
+	c := h.raft.ReloadableConfig()
+	change(&c)
+	return h.raft.ReloadConfig(c)
 }

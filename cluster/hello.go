@@ -3,9 +3,10 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
+	"floe/cluster/internal/replica"
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -36,7 +37,7 @@ type nodeInfo struct {
 	// Seen is what the sender knows of the node that it answers.
 	Seen *logstore.Sight `json:"seen,omitempty"`
 	// Marks are digests of the sender's state at some indexes.
-	Marks     []mark            `json:"marks,omitempty"`
+	Marks     []replica.Mark    `json:"marks,omitempty"`
 	Addresses map[string]string `json:"addresses,omitempty"` // of all nodes it knows
 }
 
@@ -46,14 +47,14 @@ func (n *Node) info() nodeInfo {
 	if leader != n.LeaderID() { // Raft knows it, the rest of this node not yet
 		leader = ""
 	}
-	_, addresses := n.book.all()
+	_, addresses := n.book.All()
 	addresses[n.id] = n.cfg.Network.Address
 	return nodeInfo{
 		ID: n.id, Nonce: n.nonce, Cluster: id.ClusterID, State: id.State, Incarnation: incarnationOf(id),
 		Address: n.cfg.Network.Address, Uptime: time.Since(n.started).Milliseconds(), Program: n.cfg.Program,
 		Supports: fsm.ProgramVersion, Expect: n.cfg.BootstrapExpect, Draining: n.draining.Load(),
 		Role: n.role(), Leader: leader, Term: term, Applied: n.View().Index, Problems: n.listProblems(), Addresses: addresses,
-		Full: n.space.full.Load(), Halted: n.state.Halted() != nil, Unproven: !n.vouched.Load(), VoteTerm: id.VoteTerm, Marks: n.marks.list(),
+		Full: n.space.Full.Load(), Halted: n.state.Halted() != nil, Unproven: !n.vouched.Load(), VoteTerm: id.VoteTerm, Marks: n.marks.List(),
 	}
 }
 
@@ -64,7 +65,7 @@ func (n *Node) hello(_ context.Context, caller string, from nodeInfo) (nodeInfo,
 	}
 	n.learn(from)
 	info := n.info()
-	if seen, ok := n.witness.of(from.ID); ok && from.Cluster == info.Cluster {
+	if seen, ok := n.witness.Of(from.ID); ok && from.Cluster == info.Cluster {
 		info.Seen = &seen
 	}
 	return info, nil
@@ -94,53 +95,32 @@ func (n *Node) learn(from nodeInfo) {
 		return // a removed namesake
 	}
 	if from.State == logstore.Member || from.State == logstore.Joining {
-		n.book.heard(from.ID, from.Address)
+		n.book.Heard(from.ID, from.Address)
 	}
-	n.book.told(from.Addresses)
+	n.book.Told(from.Addresses)
 	n.testify(from)
 }
 
 // askAround says hello to the nodes of those ids at once, by the address
 // book; those who don't answer are missing from the map.
 func (n *Node) askAround(ctx context.Context, ids []string) map[string]nodeInfo {
-	out, _ := n.askAll(ctx, ids)
+	out, _ := gather(ctx, n.cfg.Timing.askTime(), ids, n.helloTo)
 	return out
-}
-
-// askAll is askAround, and says why others did not answer.
-func (n *Node) askAll(ctx context.Context, ids []string) (out map[string]nodeInfo, failed map[string]error) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime())
-	defer cancel()
-	var mu sync.Mutex
-	out, failed = map[string]nodeInfo{}, map[string]error{}
-	var wg sync.WaitGroup
-	for _, id := range ids {
-		wg.Go(func() {
-			info, err := n.helloTo(ctx, id)
-			if err == nil && (info.ID != id || info.Cluster != n.clusterID()) {
-				err = fmt.Errorf("node %s of cluster %q answers there", info.ID, info.Cluster)
-			}
-			if err == nil {
-				n.learn(info)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failed[id] = err
-				return
-			}
-			out[id] = info
-		})
-	}
-	wg.Wait()
-	return out, failed
 }
 
 func (n *Node) helloTo(ctx context.Context, id string) (nodeInfo, error) {
 	if id == n.id {
 		return n.info(), nil
 	}
-	return askNode[nodeInfo](ctx, n, id, "cluster.hello", n.info())
+	info, err := askNode[nodeInfo](ctx, n, id, "cluster.hello", n.info())
+	if err != nil {
+		return info, err
+	}
+	if info.ID != id || info.Cluster != n.clusterID() {
+		return info, fmt.Errorf("node %s of cluster %q answers there", info.ID, info.Cluster)
+	}
+	n.learn(info)
+	return info, nil
 }
 
 // Bounds of the pauses between two rounds of looking for others.
@@ -157,7 +137,7 @@ func (h *half) lookAround(ctx context.Context) {
 	group := fellows{n: h.n}
 	defer h.n.problems.set("leader", "")
 	for ctx.Err() == nil {
-		changed, stirred := h.n.leaders.changed.next(), h.n.stirred.next()
+		changed, stirred := h.n.leaders.Changed.Next(), h.n.stirred.Next()
 		all := h.n.greet(ctx, h.n.places())
 		if ctx.Err() != nil {
 			return
@@ -165,7 +145,7 @@ func (h *half) lookAround(ctx context.Context) {
 		infos, again := answered(all), group.note(all)
 		h.n.checkDouble(ctx, infos)
 		h.checkOutlived(ctx, infos)
-		leader, _, lost := h.n.leaders.get()
+		leader, _, lost := h.n.leaders.Get()
 		if leader != "" {
 			wait = lookSoon
 			h.n.problems.set("leader", "")
@@ -173,28 +153,15 @@ func (h *half) lookAround(ctx context.Context) {
 			if again {
 				calm = lookLater
 			}
-			waitCalm(ctx, calm, changed, stirred)
+			wake.After(ctx, calm, changed, stirred)
 			continue
 		}
 		if time.Since(later(lost, began)) > 2*h.n.cfg.Timing.Election {
 			h.n.noteLeaderless(infos)
 			h.askBelonging(ctx)
 		}
-		pause(ctx, wait)
+		wake.After(ctx, wait)
 		wait = min(2*wait, lookLater)
-	}
-}
-
-// waitCalm waits until the leader changes, gossip sees a node come or go, or
-// for long.
-func waitCalm(ctx context.Context, long time.Duration, changed, stirred <-chan struct{}) {
-	t := time.NewTimer(long)
-	defer t.Stop()
-	select {
-	case <-changed:
-	case <-stirred:
-	case <-t.C:
-	case <-ctx.Done():
 	}
 }
 
@@ -236,4 +203,23 @@ func (n *Node) isDouble(info nodeInfo) bool {
 	}
 	ours := time.Since(n.started).Milliseconds()
 	return info.Uptime > ours || info.Uptime == ours && info.Nonce < n.nonce
+}
+
+// forgetFormerMembers limits the address book to the members while this node
+// follows a leader. Without one it may have missed joins, and needs any address.
+func (h *half) forgetFormerMembers(ctx context.Context) {
+	n := h.n
+	defer n.book.SetMembers(nil)
+	for wake.After(ctx, 10*time.Millisecond) { // one look for many changes
+		changed, poked, elected := n.Changed(), n.poke.Next(), n.leaders.Changed.Next()
+		var members map[string]bool
+		if leader := n.LeaderID(); leader != "" && h.caughtUp.Load() {
+			members = map[string]bool{leader: true}
+			for _, s := range h.servers() {
+				members[string(s.ID)] = true
+			}
+		}
+		n.book.SetMembers(members)
+		wake.On(ctx, changed, poked, elected)
+	}
 }

@@ -18,14 +18,14 @@ type impostors struct {
 
 // checkCaller refuses a call whose address knows better whose it is, as that
 // of a connection with certificates does.
-func (n *Node) checkCaller(from net.Addr, claimed, method string) error {
+func (m *methods) checkCaller(from net.Addr, claimed, method string) error {
 	caller, known := from.(interface{ NodeID() string })
 	if !known || caller.NodeID() == claimed {
 		return nil
 	}
-	count, now, said := n.methods.impostors.count.Add(1), time.Now().UnixNano(), n.methods.impostors.said.Load()
-	if now-said > int64(impostorEvery) && n.methods.impostors.said.CompareAndSwap(said, now) {
-		n.log.Warn("call refused: the node id does not match the certificate", "peer", from, "certificate", caller.NodeID(), "claims", claimed, "method", method, "so_far", count)
+	count, now, said := m.impostors.count.Add(1), time.Now().UnixNano(), m.impostors.said.Load()
+	if now-said > int64(impostorEvery) && m.impostors.said.CompareAndSwap(said, now) {
+		m.log.Warn("call refused: the node id does not match the certificate", "peer", from, "certificate", caller.NodeID(), "claims", claimed, "method", method, "so_far", count)
 	}
 	return refused(codeInvalid, "%s: the certificate is that of node %s, not %s", method, caller.NodeID(), claimed)
 }

@@ -20,7 +20,7 @@ func (c certified) NodeID() string { return c.id }
 // connection, and the log says so once in a while.
 func TestCallsAreBoundToCertificates(t *testing.T) {
 	var log strings.Builder
-	n := &Node{log: hclog.New(&hclog.LoggerOptions{Output: &log})}
+	n := &methods{log: hclog.New(&hclog.LoggerOptions{Output: &log})}
 	at := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4711}
 	for range 3 {
 		_, err := n.serve(t.Context(), certified{at, "n2"}, "m", seal("n3", "c", nil))

@@ -5,19 +5,19 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
-	"net"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/gossip"
+	"floe/cluster/internal/peers"
+	"floe/cluster/internal/storage"
 	"floe/cluster/logstore"
+	"floe/cluster/logstore/faulty"
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 )
@@ -45,43 +45,6 @@ func FuzzUnseal(f *testing.F) {
 			t.Errorf("%q reads as %q %q %q", b, node, cluster, body)
 		}
 	})
-}
-
-func FuzzParseMeta(f *testing.F) {
-	f.Add([]byte(`{"c":"x","i":1,"a":"10.0.0.1:7400","s":1,"t":"member"}`))
-	f.Add([]byte(`{"a":"nowhere"}`))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if m, err := parseMeta(b); err == nil && CheckAddress(m.Address) != nil {
-			t.Errorf("%q has the address %q", b, m.Address)
-		}
-	})
-}
-
-func TestAddressBook(t *testing.T) {
-	b := newAddressBook("self")
-	check := func(what, want string) {
-		t.Helper()
-		if got, _ := b.pick("n"); got != want {
-			t.Errorf("%s: got %q, want %q", what, got, want)
-		}
-	}
-	check("unknown", "")
-	b.told(map[string]string{"n": "h:1", "self": "h:9"})
-	check("hearsay", "h:1")
-	b.setReplicated(map[string]string{"n": "h:2"})
-	check("the state over hearsay", "h:2")
-	b.heard("n", "h:3")
-	check("itself over the state", "h:3")
-	b.failed("h:3")
-	check("passed over after a failure", "h:2")
-	b.failed("h:2")
-	b.failed("h:1")
-	check("all failed: the one that failed first", "h:3")
-	b.worked("h:2")
-	check("works again", "h:2")
-	if _, ok := b.pick("self"); ok {
-		t.Error("the book has an address of its owner")
-	}
 }
 
 // U01: the error says who can be reached, how many it takes, who led last, and what to try.
@@ -123,86 +86,28 @@ func TestIncarnationsGrow(t *testing.T) {
 	}
 }
 
-// entry is a log entry that carries a command.
-func entry(t *testing.T, index uint64, op fsm.Op) *raft.Log {
-	t.Helper()
-	data, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: data}
-}
-
-// TestReplayedEntriesComeAgain: what Open replayed is left out when Raft
-// brings it, and no snapshot is taken meanwhile.
-func TestReplayedEntriesComeAgain(t *testing.T) {
-	state := fsm.New(fsm.Config{})
-	old := []*raft.Log{entry(t, 1, fsm.CreateTopic{Name: "a"}), entry(t, 2, fsm.CreateTopic{Name: "b"})}
-	state.ApplyBatch(old)
-	r := newReplica(state, new(marks), 0)
-	if _, err := r.Snapshot(); err == nil {
-		t.Error("a snapshot before the entries came again")
-	}
-	before := state.View()
-	for _, l := range old {
-		if got := r.Apply(l); got != nil {
-			t.Errorf("entry %d again: got %v, want nothing", l.Index, got)
+// The proof of a secret is good for the node that shows it, at its address.
+func TestProofIsOfOneNode(t *testing.T) {
+	load := func(key string) *gossip.Ring {
+		ring, err := gossip.LoadRing("n", t.TempDir(), []byte(key), nil)
+		if err == nil {
+			err = ring.Change(gossip.KeyOrder{Do: "add", Key: []byte("fedcba9876543210")})
 		}
-	}
-	if state.View() != before {
-		t.Error("the view changed")
-	}
-	if _, err := r.Snapshot(); err != nil {
-		t.Error(err)
-	}
-	answers := r.ApplyBatch([]*raft.Log{old[1], entry(t, 3, fsm.CreateTopic{Name: "c"})})
-	if got, ok := answers[1].(fsm.Result); answers[0] != nil || !ok || got.Index != 3 {
-		t.Errorf("an old and a new entry: %v", answers)
-	}
-}
-
-func TestGossipOfOthersIsRefused(t *testing.T) {
-	state := fsm.New(fsm.Config{})
-	state.ApplyBatch([]*raft.Log{entry(t, 1, fsm.SetMember{Member: fsm.Member{ID: "n", Incarnation: 5}})})
-	n := &Node{id: "self", state: state, book: newAddressBook("self")}
-	n.identity.Store(&logstore.Identity{ClusterID: "c"})
-	g := &gossip{n: n}
-	for _, test := range []struct {
-		name string
-		meta meta
-		ok   bool
-	}{
-		{"ours", meta{Cluster: "c", Incarnation: 5, Address: "h:1"}, true},
-		{"newer", meta{Cluster: "c", Incarnation: 6, Address: "h:1"}, true},
-		{"other cluster", meta{Cluster: "d", Incarnation: 5, Address: "h:1"}, false},
-		{"removed incarnation", meta{Cluster: "c", Incarnation: 4, Address: "h:1"}, false},
-		{"no address", meta{Cluster: "c", Incarnation: 5}, false},
-	} {
-		b, err := json.Marshal(test.meta)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := g.NotifyAlive(&memberlist.Node{Name: "n", Meta: b}); (err == nil) != test.ok {
-			t.Errorf("%s: got %v", test.name, err)
-		}
+		return ring
 	}
-	if err := g.NotifyAlive(&memberlist.Node{Name: "n", Meta: []byte("garbage")}); err == nil {
-		t.Error("garbage was taken")
-	}
-}
-
-// The proof of a secret is good for the node that shows it, at its address.
-func TestProofIsOfOneNode(t *testing.T) {
-	n := &Node{ring: ring{keys: [][]byte{[]byte("0123456789abcdef"), []byte("fedcba9876543210")}}}
+	n := &Node{ring: load("0123456789abcdef")}
 	n.identity.Store(&logstore.Identity{ClusterID: "c"})
 	r := joinRequest{ID: "n4", Nonce: "4", Address: "h:4"}
-	r.Keys = []keyProof{prove([]byte("another secret .."), r), prove(n.ring.keys[1], r)}
+	r.Keys = load("another secret..").Proofs(r.claim())
 	if err := n.checkKeys(r); err != nil {
 		t.Errorf("one of two secrets: %v", err)
 	}
 	for what, change := range map[string]func(*joinRequest){
 		"another id": func(r *joinRequest) { r.ID = "n5" }, "another address": func(r *joinRequest) { r.Address = "h:5" },
-		"another process": func(r *joinRequest) { r.Nonce = "5" }, "the id alone": func(r *joinRequest) { r.Keys = []keyProof{{ID: KeyID(n.ring.keys[0])}} },
+		"another process": func(r *joinRequest) { r.Nonce = "5" }, "the id alone": func(r *joinRequest) { r.Keys = []gossip.KeyProof{{ID: n.ring.IDs()[0]}} },
 	} {
 		stolen := r
 		change(&stolen)
@@ -246,39 +151,6 @@ func TestPromisesAreExclusive(t *testing.T) {
 			t.Error("a member promised")
 		}
 	})
-}
-
-func TestRaftLogLeavesOutRepeats(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		var out bytes.Buffer
-		l := newRaftLog(hclog.New(&hclog.LoggerOptions{Output: &out}))
-		for range 100 {
-			l.Error("failed to heartbeat to", "peer", "n1")
-			l.Error("failed to heartbeat to", "peer", "n2")
-		}
-		time.Sleep(sameLine) // of virtual time
-		l.Error("failed to heartbeat to", "peer", "n1")
-		if got := strings.Count(out.String(), "[WARN]"); got != 3 || !strings.Contains(out.String(), "repeated=99") {
-			t.Errorf("got %d lines:\n%s", got, out.String())
-		}
-	})
-}
-
-// TestRaftLogIsQuietAboutAStop: what Raft says when its connections are
-// closed under it is no news.
-func TestRaftLogIsQuietAboutAStop(t *testing.T) {
-	var out bytes.Buffer
-	l := newRaftLog(hclog.New(&hclog.LoggerOptions{Output: &out}))
-	l.Error("failed to accept connection", "error", &net.OpError{Op: "accept", Err: net.ErrClosed})
-	l.Warn("failed to decode incoming command", "error", errors.New("read tcp: use of closed network connection"))
-	l.Warn("skipping application of old log", "index", 0)
-	if out.Len() > 0 {
-		t.Errorf("got %s", out.String())
-	}
-	l.Error("failed to decode incoming command", "error", io.ErrUnexpectedEOF)
-	if !strings.Contains(out.String(), "unexpected EOF") {
-		t.Errorf("another error: got %q", out.String())
-	}
 }
 
 // TestIdentityWaitsForNoDisk: who the node is can be told while a change of
@@ -360,6 +232,38 @@ func TestFoundingNeedsAllPromises(t *testing.T) {
 		others := map[string]nodeInfo{"n2": {Address: "h:2"}, "n3": {Address: "h:3"}}
 		if got := n.collect(t.Context(), others, 2); got != test.want {
 			t.Errorf("%v: got %v, want %v", test.given, got, test.want)
+		}
+	}
+}
+
+// TestTestimony: who is older, and who is not.
+func TestTestimony(t *testing.T) {
+	for name, test := range map[string]struct {
+		seen  *logstore.Sight
+		state logstore.Phase
+		older bool
+	}{
+		"nothing seen":        {nil, logstore.Member, false},
+		"as it is":            {&logstore.Sight{Incarnation: 5, Index: 100, VoteTerm: 3}, logstore.Member, false},
+		"less":                {&logstore.Sight{Incarnation: 5, Index: 99, VoteTerm: 2}, logstore.Member, false},
+		"more entries":        {&logstore.Sight{Incarnation: 5, Index: 101, VoteTerm: 3}, logstore.Member, true},
+		"a later vote":        {&logstore.Sight{Incarnation: 5, Index: 100, VoteTerm: 4}, logstore.Member, true},
+		"while it joins":      {&logstore.Sight{Incarnation: 5, Index: 101}, logstore.Joining, true},
+		"of its former life":  {&logstore.Sight{Incarnation: 4, Index: 900, VoteTerm: 9}, logstore.Member, false},
+		"of a node that left": {&logstore.Sight{Incarnation: 5, Index: 900}, logstore.Left, false},
+	} {
+		store, err := logstore.Open(t.TempDir(), logstore.Config{Backend: faulty.NewMem().Open})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := store.StoreLog(&raft.Log{Index: 100, Term: 1}); err != nil {
+			t.Fatal(err)
+		}
+		n := &Node{id: "n1", disk: &storage.Disk{Store: store, Snaps: new(logstore.Snapshots)}, state: fsm.New(fsm.Config{}), witness: peers.NewWitness(nil), fatal: make(chan error, 1)}
+		n.identity.Store(&logstore.Identity{NodeID: "n1", ClusterID: "c", State: test.state, Incarnation: "5", VoteTerm: 3})
+		n.testify(nodeInfo{ID: "n2", Cluster: "c", Seen: test.seen})
+		if got := len(n.fatal) == 1; got != test.older {
+			t.Errorf("%s: refused: %v, want %v", name, got, test.older)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/gossip"
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -27,7 +29,7 @@ type joinRequest struct {
 	Forwarded   bool   `json:"forwarded,omitempty"`
 	Token       string `json:"token,omitempty"`
 	// Keys prove which secrets of the gossip the node has; see checkKeys.
-	Keys []keyProof `json:"keys,omitempty"`
+	Keys []gossip.KeyProof `json:"keys,omitempty"`
 	// From says who asked the node to join, "" where it does by itself.
 	From string `json:"from,omitempty"`
 	// Replace asks the leader to remove a member of this id that is gone. It is
@@ -57,7 +59,7 @@ func (n *Node) requestJoin(ctx context.Context, address string, incarnation uint
 		NonVoter: n.cfg.NonVoter, Program: n.cfg.Program, Supports: fsm.ProgramVersion,
 		Token: n.joinToken(), From: n.joinAsker(), Replace: n.cfg.Rejoin && n.Identity().State == logstore.New,
 	}
-	r.Keys = n.ring.proofs(r)
+	r.Keys = n.ring.Proofs(r.claim())
 	reply, err := ask[joinReply](ctx, n, address, "cluster.join", r)
 	return reply, n.ownKeys(err)
 }
@@ -136,7 +138,7 @@ func (h *half) add(ctx context.Context, r joinRequest) (joinReply, error) {
 		ID: r.ID, Incarnation: r.Incarnation, Addresses: map[string][]string{"peer": {r.Address}},
 		Program: r.Program, Supports: r.Supports, NonVoter: r.NonVoter,
 	}
-	h.n.book.heard(r.ID, r.Address)
+	h.n.book.Heard(r.ID, r.Address)
 	from := r.asker(h.n.View()) // the token is gone afterwards
 	if err := h.enter(ctx, member, r.Token, from); err != nil {
 		return joinReply{}, err
@@ -151,7 +153,7 @@ func (h *half) add(ctx context.Context, r joinRequest) (joinReply, error) {
 }
 
 func (h *half) accepted(incarnation uint64) joinReply {
-	_, addresses := h.n.book.all()
+	_, addresses := h.n.book.All()
 	addresses[h.n.id] = h.n.cfg.Network.Address
 	view := h.n.View()
 	return joinReply{Cluster: h.n.clusterID(), Version: view.Version, Incarnation: incarnation, Leader: h.n.id, Addresses: addresses}
@@ -176,15 +178,6 @@ func newIncarnation(index uint64) uint64 {
 	var b [8]byte
 	rand.Read(b[5:]) // never fails
 	return (index+1)<<incarnationBits | binary.BigEndian.Uint64(b[:])&(1<<incarnationBits-1)
-}
-
-func (h *half) inGroup(id string) bool {
-	for _, s := range h.servers() {
-		if string(s.ID) == id {
-			return true
-		}
-	}
-	return false
 }
 
 // change makes one change of Raft's configuration and waits for it.
@@ -280,16 +273,12 @@ func (n *Node) mayJoin(ctx context.Context, address string) error {
 // awaitReady waits until the node is a member that has caught up.
 func (n *Node) awaitReady(ctx context.Context) error {
 	for {
-		changed, poked, leader := n.Changed(), n.poke.next(), n.leaders.changed.next()
+		changed, poked, leader := n.Changed(), n.poke.Next(), n.leaders.Changed.Next()
 		err := n.following()
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-changed:
-		case <-poked:
-		case <-leader:
-		case <-ctx.Done():
+		if !wake.On(ctx, changed, poked, leader) {
 			return fmt.Errorf("accepted, but not caught up yet: %v: %w", err, ctx.Err())
 		}
 	}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -26,7 +29,7 @@ func (h *half) lead(ctx context.Context) {
 	var l leadership
 	defer h.n.problems.set("promotion", "")
 	for ctx.Err() == nil {
-		changed, leader := h.n.state.Changed(), h.n.leaders.changed.next()
+		changed, leader := h.n.state.Changed(), h.n.leaders.Changed.Next()
 		wait := h.n.cfg.Timing.Election
 		if h.raft.State() == raft.Leader && h.settle(ctx) {
 			l.duties(ctx, h)
@@ -36,7 +39,7 @@ func (h *half) lead(ctx context.Context) {
 		}
 		select {
 		case <-changed:
-			pause(ctx, 10*time.Millisecond) // many changes, one look
+			wake.After(ctx, 10*time.Millisecond) // many changes, one look
 		case <-leader:
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -57,7 +60,7 @@ func (h *half) settle(ctx context.Context) bool {
 	h.settled.Store(barrier.(raft.IndexFuture).Index())
 	h.ready.Store(term)
 	h.n.log.Info("leading", "term", term)
-	h.n.poke.fire()
+	h.n.poke.Fire()
 	return true
 }
 
@@ -91,8 +94,8 @@ func (h *half) nameCluster(ctx context.Context) {
 
 // addBarrier proposes a barrier once it has been quiet.
 func (l *leadership) addBarrier(ctx context.Context, h *half) {
-	last := h.replica.latest.Load()
-	if last == nil || last.index <= l.barrier || time.Since(last.at) < quiet {
+	last := h.replica.Latest.Load()
+	if last == nil || last.Index <= l.barrier || time.Since(last.At) < quiet {
 		return
 	}
 	if r, err := h.n.Propose(ctx, fsm.Barrier{}, "node "+h.n.id); err == nil {
@@ -127,14 +130,10 @@ func (h *half) promote(ctx context.Context, view *fsm.View) {
 // newcomer: nodes that join and die, one after the other, would take it away.
 // A single one holds nobody back, so that its successor may come before it goes.
 func (h *half) deadWeight() (dead []string) {
-	voters := 0
-	for _, s := range h.servers() {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		if _, lost := h.trans.resumes(string(s.ID)); lost {
-			dead = append(dead, string(s.ID))
+	voters := len(h.voters())
+	for _, id := range h.voters() {
+		if h.trans.Lost(id) {
+			dead = append(dead, id)
 		}
 	}
 	if len(dead) < 2 || voters-len(dead) > (voters+1)/2 {
@@ -176,11 +175,7 @@ func (h *half) raiseVersion(ctx context.Context, view *fsm.View) {
 		return // a node with an older binary has yet to join
 	}
 	h.n.foundersVersion.Store(0)
-	ids := make([]string, 0, len(view.Servers))
-	for _, s := range view.Servers {
-		ids = append(ids, s.ID)
-	}
-	infos := h.n.askAround(ctx, ids)
+	infos := h.n.askAround(ctx, serverNames(view))
 	lowest := uint32(fsm.ProgramVersion)
 	for _, s := range view.Servers {
 		info, ok := infos[s.ID]
@@ -204,7 +199,7 @@ func (h *half) announce(ctx context.Context) {
 	n := h.n
 	wait := 2 * lookSoon
 	for ctx.Err() == nil {
-		changed, poked, leader := n.Changed(), n.poke.next(), n.leaders.changed.next()
+		changed, poked, leader := n.Changed(), n.poke.Next(), n.leaders.Changed.Next()
 		view := n.View()
 		stored, _ := view.Member(n.id)
 		truth := n.member()
@@ -218,23 +213,8 @@ func (h *half) announce(ctx context.Context) {
 				h.askBelonging(ctx)
 			}
 		}
-		select {
-		case <-changed:
-		case <-poked:
-		case <-leader:
-		case <-time.After(retry):
-		case <-ctx.Done():
-		}
+		wake.After(ctx, retry, changed, poked, leader)
 	}
-}
-
-func inServers(view *fsm.View, id string) bool {
-	for _, s := range view.Servers {
-		if s.ID == id {
-			return true
-		}
-	}
-	return false
 }
 
 // watchState follows the group as the state shows it: addresses, and whether
@@ -253,9 +233,7 @@ func (h *half) watchState(ctx context.Context) {
 		case id.State == logstore.Member && len(view.Servers) > 0 && !in:
 			h.askBelonging(ctx)
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !wake.On(ctx, changed) {
 			return
 		}
 	}
@@ -269,5 +247,55 @@ func (h *half) becomeMember(index uint64) {
 	}
 	h.n.problems.set("join", "")
 	h.n.log.Info("member of the cluster", "cluster", h.n.clusterID(), "index", index)
-	h.n.poke.fire()
+	h.n.poke.Fire()
+}
+
+// hint sends hints whenever this node leads.
+func (h *half) hint(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := h.n.leaders.Changed.Next()
+		if term := h.raft.CurrentTerm(); h.trans.LeadsIn(term) {
+			h.hintDuring(ctx, term)
+		}
+		wake.After(ctx, h.n.cfg.Timing.Election, changed)
+	}
+}
+
+// hintDuring maintains the visibility of one term.
+func (h *half) hintDuring(ctx context.Context, term uint64) {
+	v := raftnet.NewVisibility(term, h.trans.Progress.Patience)
+	defer v.End()
+	track := func(ids []string, since time.Time) {
+		for _, f := range v.Track(except(ids, h.n.id), since) {
+			h.wg.Go(func() { h.trans.HintFollower(v, f) })
+		}
+	}
+	// Silence counts from the end of the last leadership, so a leader that went
+	// silent is not waited for in full again after the election. Every node has
+	// half an election timeout to answer the new leader.
+	servers := h.n.View().Servers
+	track(serverIDs(h.servers()), later(h.trans.Progress.LastHeard(), time.Now().Add(h.n.cfg.Timing.Election/2-h.trans.Progress.Patience)))
+	h.trans.Visibility.Store(v)
+	timer := time.NewTimer(h.trans.Progress.Patience)
+	defer timer.Stop()
+	for changed := h.n.leaders.Changed.Next(); h.trans.LeadsIn(term); {
+		last := h.replica.Latest.Load()
+		if now := h.n.View().Servers; !slices.Equal(now, servers) {
+			servers = now
+			track(serverIDs(h.servers()), time.Now())
+		}
+		if last != nil && last.Term == term {
+			v.Committed(last.Index, time.Now())
+		}
+		timer.Reset(v.Advance(time.Now()))
+		select {
+		case <-h.replica.Nudge:
+		case <-v.Wake:
+		case <-timer.C:
+		case <-changed:
+			changed = h.n.leaders.Changed.Next()
+		case <-ctx.Done():
+			return
+		}
+	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -77,7 +78,7 @@ func (n *Node) onLeader(ctx context.Context, r removeRequest) (Removal, error) {
 	defer cancel()
 	asked := time.Now()
 	for doubt := error(nil); ; {
-		changed := n.leaders.changed.next()
+		changed := n.leaders.Changed.Next()
 		leader, err := n.awaitLeader(ctx, asked)
 		if err != nil {
 			return Removal{}, inDoubt(doubt, err)
@@ -96,7 +97,7 @@ func (n *Node) onLeader(ctx context.Context, r removeRequest) (Removal, error) {
 		if code != codeNotLeader && !notSent(err) {
 			doubt = err
 		}
-		if !waitFor(ctx, changed, 5*retryPause) {
+		if !wake.After(ctx, 5*retryPause, changed) {
 			return Removal{}, inDoubt(doubt, err)
 		}
 	}
@@ -106,7 +107,7 @@ func (n *Node) onLeader(ctx context.Context, r removeRequest) (Removal, error) {
 // node itself is awaited: it may see its own end before the answer comes.
 func (n *Node) askLeader(ctx context.Context, leader string, r removeRequest) (Removal, error) {
 	if r.ID != n.id && leader != n.id {
-		during, cancel := n.leaders.during(ctx, leader)
+		during, cancel := n.leaders.During(ctx, leader)
 		defer cancel()
 		ctx = during
 	}
@@ -180,10 +181,8 @@ func codedUnknown(err error) error {
 // forget drops the record of a node that is in the group no more.
 func (h *half) forget(ctx context.Context, r removeRequest) error {
 	if _, known := h.n.View().Member(r.ID); known {
-		if _, err := h.n.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From); err != nil {
-			return err
-		}
-		return nil
+		_, err := h.n.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From)
+		return err
 	}
 	return refused(CodeUnknownNode, "node %s is not in the cluster; floe members lists those that are", r.ID)
 }
@@ -192,37 +191,17 @@ func (h *half) forget(ctx context.Context, r removeRequest) error {
 func (h *half) notify(ctx context.Context, id, address string) {
 	ctx, cancel := context.WithTimeout(ctx, h.n.cfg.Timing.askTime())
 	defer cancel()
-	if _, err := h.n.callAddress(ctx, address, "cluster.recheck", nil); err != nil {
+	if _, err := h.n.Ask(ctx, address, "cluster.recheck", nil); err != nil {
 		h.n.log.Debug("cannot notify the removed node", "node", id, "error", err)
 	}
-}
-
-func (h *half) suffrage(id string) (voter, found bool) {
-	for _, s := range h.servers() {
-		if string(s.ID) == id {
-			return s.Suffrage == raft.Voter, true
-		}
-	}
-	return false, false
-}
-
-func serverIDs(servers []raft.Server) []string {
-	ids := make([]string, 0, len(servers))
-	for _, s := range servers {
-		ids = append(ids, string(s.ID))
-	}
-	return ids
 }
 
 // checkQuorum refuses a removal that leaves no live majority.
 func (h *half) checkQuorum(r removeRequest, live map[string]nodeInfo) error {
 	voters, alive := 0, 0
-	for _, s := range h.servers() {
-		if s.Suffrage != raft.Voter || string(s.ID) == r.ID {
-			continue
-		}
+	for _, id := range except(h.voters(), r.ID) {
 		voters++
-		if _, ok := live[string(s.ID)]; ok {
+		if _, ok := live[id]; ok {
 			alive++
 		}
 	}
@@ -252,7 +231,7 @@ func (h *half) whoLives(ctx context.Context, r removeRequest) (live map[string]n
 		if err = h.checkQuorum(r, live); err == nil || !r.Force || time.Now().After(until) {
 			return live, err
 		}
-		if !pause(ctx, retryPause) {
+		if !wake.After(ctx, retryPause) {
 			return live, err
 		}
 	}
@@ -283,7 +262,7 @@ func (n *Node) belongs(ctx context.Context, _ string, r belongsRequest) (belongs
 		r.Forwarded = true
 		return askNode[belongsReply](ctx, n, leader, "cluster.belongs", r)
 	}
-	if err := h.verifyLeader(ctx); err != nil {
+	if err := h.confirmTerm(ctx, h.ready.Load()); err != nil {
 		return belongsReply{}, err
 	}
 	view := n.View()
@@ -302,7 +281,7 @@ func (h *half) askBelonging(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime())
 	defer cancel()
-	places, _ := n.book.all() // lookAround adds those of the join list that answer
+	places, _ := n.book.All() // lookAround adds those of the join list that answer
 	removed := inParallel(places, func(address string) bool {
 		reply, err := ask[belongsReply](ctx, n, address, "cluster.belongs", belongsRequest{ID: n.id, Incarnation: incarnationOf(id)})
 		if err == nil {

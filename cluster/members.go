@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -48,7 +49,7 @@ func (n *Node) lookAt(ctx context.Context) (members []MemberInfo, failed map[str
 	if _, ok := all[n.id]; !ok {
 		all[n.id] = MemberInfo{ID: n.id, Incarnation: incarnationOf(n.Identity())}
 	}
-	infos, failed := n.askAll(ctx, slices.Collect(maps.Keys(all)))
+	infos, failed := gather(ctx, n.cfg.Timing.askTime(), slices.Collect(maps.Keys(all)), n.helloTo)
 	var term uint64 // of the newest leader
 	for _, info := range infos {
 		if info.Role == "leader" {
@@ -69,17 +70,7 @@ func (n *Node) lookAt(ctx context.Context) (members []MemberInfo, failed map[str
 		}
 		all[id] = m
 	}
-	return slices.SortedFunc(maps.Values(all), func(a, b MemberInfo) int { return compare(a.ID, b.ID) }), failed
-}
-
-func compare(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
+	return slices.SortedFunc(maps.Values(all), func(a, b MemberInfo) int { return cmp.Compare(a.ID, b.ID) }), failed
 }
 
 // roleOutOfService is the role of a member that takes no part in Raft.
@@ -95,7 +86,7 @@ func (n *Node) role() string {
 		return string(id.State)
 	}
 	h := n.half.Load()
-	if h == nil || h.trans.silent.Load() {
+	if h == nil || h.trans.Silent.Load() {
 		return roleOutOfService
 	}
 	for _, s := range n.View().Servers {
@@ -181,11 +172,10 @@ func (n *Node) LastContact() (time.Duration, bool) {
 
 // serveMethods takes the calls of others.
 func (n *Node) serveMethods() {
-	open := func(name string, h Handler) { n.methods.add(name, method{handler: h, open: true}) }
-	open("cluster.hello", typed(n.hello))
-	open("cluster.promise", typed(n.givePromise))
-	open("cluster.join", typed(n.join))
-	open("cluster.outlived", typed(n.outlived))
+	n.HandleOpen("cluster.hello", typed(n.hello))
+	n.HandleOpen("cluster.promise", typed(n.givePromise))
+	n.HandleOpen("cluster.join", typed(n.join))
+	n.HandleOpen("cluster.outlived", typed(n.outlived))
 	n.Handle("cluster.belongs", typed(n.belongs))
 	n.Handle("cluster.remove", typed(n.remove))
 	n.Handle("cluster.transfer", typed(n.transfer))
@@ -195,5 +185,28 @@ func (n *Node) serveMethods() {
 	n.Handle("cluster.relay", n.relay)
 	n.Handle("cluster.recheck", n.recheck)
 	n.Handle("cluster.keys", typed(n.obeyKeys))
-	n.cfg.Network.Server.Serve(n.serve)
+	n.cfg.Network.Server.Serve(n.methods.serve)
+}
+
+// LeaderID returns the id of the leader as this node knows it, "" for none.
+func (n *Node) LeaderID() string {
+	now, _, _ := n.leaders.Get()
+	return now
+}
+
+// Reign returns the Raft term this node is in and the id of the leader of that
+// very term, "" for none, as this node knows it. Outside a cluster the term is 0.
+func (n *Node) Reign() (leader string, term uint64) {
+	h := n.half.Load()
+	if h == nil {
+		return "", 0
+	}
+	return h.trans.Reign()
+}
+
+// IsLeader tells whether this node is the leader. By the time it returns it
+// may be no longer.
+func (n *Node) IsLeader() bool {
+	h := n.half.Load()
+	return h != nil && h.leads()
 }

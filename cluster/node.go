@@ -13,6 +13,13 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/internal/gossip"
+	"floe/cluster/internal/peers"
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/recovery"
+	"floe/cluster/internal/replica"
+	"floe/cluster/internal/storage"
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -29,18 +36,18 @@ type Node struct {
 
 	lock     *logstore.DirLock
 	state    *fsm.State
-	book     *addressBook
-	streams  *streams
+	book     *peers.Book
+	streams  *raftnet.Streams
 	methods  methods
 	problems problems
-	leaders  *leaderWatch
+	leaders  *peers.LeaderWatch
 
 	half     atomic.Pointer[half] // nil while no raft half runs
 	entries  atomic.Uint64        // Config.SnapshotThreshold, or what was set since
 	draining atomic.Bool
-	leaving  atomic.Bool // Leave is under way, and notes the end itself
-	poke     *broadcast  // something about this node changed
-	stirred  *broadcast  // gossip saw a node come or go
+	leaving  atomic.Bool    // Leave is under way, and notes the end itself
+	poke     wake.Broadcast // something about this node changed
+	stirred  wake.Broadcast // gossip saw a node come or go
 
 	current     chan struct{} // closed once it was as far as a leader
 	currentOnce sync.Once
@@ -53,14 +60,14 @@ type Node struct {
 	mayRejoin  atomic.Bool // Config.Rejoin, until this process has been a member
 	sawCluster atomic.Bool // with Config.Rejoin: the join list has led to a cluster
 
-	ring      ring
-	space     *space
-	witness   *witness
-	marks     marks
+	ring      *gossip.Ring
+	space     *storage.Space
+	witness   *peers.Witness
+	marks     replica.Marks
 	vouched   atomic.Bool // others have told what they know of this node
 	abandoned atomic.Bool // a disk operation hangs for good: the process has to end
 	gaveUp    atomic.Pointer[time.Time]
-	diverged  atomic.Pointer[difference] // this state is not that of the others
+	diverged  atomic.Pointer[replica.Difference] // this state is not that of the others
 
 	// identity is what identity.json says. Readers take no lock: writing it
 	// may take as long as the disk likes.
@@ -68,7 +75,7 @@ type Node struct {
 	identityMu sync.Mutex // one writer at a time
 
 	mu        sync.Mutex
-	disk      *disk
+	disk      *storage.Disk
 	addresses map[string][]string
 	promise   promise
 
@@ -102,7 +109,7 @@ func open(cfg Config) (*Node, error) {
 	}
 	n := newNode(cfg, lock)
 	if err := n.load(); err != nil {
-		return nil, errors.Join(n.explain(err), n.Close())
+		return nil, errors.Join(explainDir(n.cfg.DataDir, err), n.Close())
 	}
 	n.serveMethods()
 	return n, nil
@@ -110,10 +117,10 @@ func open(cfg Config) (*Node, error) {
 
 func newNode(cfg Config, lock *logstore.DirLock) *Node {
 	n := &Node{
-		cfg: cfg, log: cfg.Log.Named("cluster"), raftLog: newRaftLog(cfg.Log.Named("raft")), nonce: randomHex(8), started: time.Now(), lock: lock,
-		leaders: newLeaderWatch(), poke: newBroadcast(), stirred: newBroadcast(), current: make(chan struct{}),
+		cfg: cfg, log: cfg.Log.Named("cluster"), raftLog: raftnet.NewLog(cfg.Log.Named("raft")), nonce: randomHex(8), started: time.Now(), lock: lock,
+		leaders: peers.NewLeaderWatch(), current: make(chan struct{}),
 		joins: make(chan *joinOrder), fatal: make(chan error, 1), addresses: maps.Clone(cfg.Addresses),
-		space: newSpace(cfg),
+		space: storage.NewSpace(cfg.DataDir, cfg.FreeSpace),
 	}
 	n.problems = problems{log: n.log, all: map[string]problem{}}
 	n.identity.Store(&logstore.Identity{})
@@ -123,27 +130,28 @@ func newNode(cfg Config, lock *logstore.DirLock) *Node {
 	return n
 }
 
-func (n *Node) load() error {
-	if err := checkRecovered(n.cfg.DataDir); err != nil {
+func (n *Node) load() (err error) {
+	if err := recovery.Check(n.cfg.DataDir); err != nil {
 		return err
 	}
-	var err error
-	if n.disk, err = n.openDisk(); err != nil {
+	if err := n.openDisk(); err != nil {
 		return err
 	}
 	if err := n.readIdentity(); err != nil {
 		return err
 	}
 	n.id = n.Identity().NodeID
-	n.book = newAddressBook(n.id)
-	n.streams = newStreams(n)
-	if err := n.restore(); err != nil {
+	n.book = peers.NewBook(n.id)
+	n.methods.labels, n.methods.log = labels{n.id, n.clusterID, n.state}, n.log
+	n.streams = raftnet.NewStreams(n.cfg.Network.Raft, n.id, n.book, n.methods.labels)
+	if err := n.disk.Load(n.state, n.Identity().CommitIndex); err != nil {
 		return err
 	}
 	n.noteMembers()
-	n.marks.stand(n.View())
+	n.marks.Stand(n.View())
 	n.loadWitness()
-	return n.loadKeys()
+	n.ring, err = gossip.LoadRing(n.id, n.cfg.DataDir, n.cfg.GossipKey, n.log)
+	return err
 }
 
 // Close gives the data directory back. It is for a node whose Run is not
@@ -153,7 +161,7 @@ func (n *Node) Close() error {
 	defer n.mu.Unlock()
 	var err error
 	if n.disk != nil {
-		err = n.disk.store.Close()
+		err = n.disk.Store.Close()
 		n.disk = nil
 	}
 	if n.lock != nil {
@@ -179,7 +187,7 @@ func (n *Node) SetAddresses(addresses map[string][]string) {
 	n.mu.Lock()
 	n.addresses = maps.Clone(addresses)
 	n.mu.Unlock()
-	n.poke.fire()
+	n.poke.Fire()
 }
 
 // PeerAddress returns the host:port of a node's peer port as last heard.
@@ -187,7 +195,7 @@ func (n *Node) PeerAddress(id string) (string, bool) {
 	if id == n.id {
 		return n.cfg.Network.Address, true
 	}
-	return n.book.pick(id)
+	return n.book.Pick(id)
 }
 
 // clusterID is what the cluster goes by between nodes; see clusterOf.
@@ -204,7 +212,7 @@ func (n *Node) clusterID() string { return n.Identity().ClusterID }
 // process has to end.
 func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	n.wg.Go(n.streams.run)
+	n.wg.Go(n.streams.Run)
 	n.wg.Go(func() { n.watchSpace(ctx) })
 	n.wg.Go(func() { n.watchDetour(ctx) })
 	err := explainFull(n.cfg.DataDir, n.live(ctx))
@@ -220,8 +228,7 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 func (n *Node) stopNetwork() {
-	close(n.streams.done)
-	n.streams.layer.Close()
+	n.streams.Stop()
 	if g := n.cfg.Network.Gossip; g != nil {
 		g.Shutdown()
 	}
@@ -303,7 +310,7 @@ func (n *Node) noteMembers() {
 			addresses[m.ID] = a
 		}
 	}
-	n.book.setReplicated(addresses)
+	n.book.SetReplicated(addresses)
 }
 
 // member is what the cluster should know of this node.

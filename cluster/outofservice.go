@@ -20,13 +20,11 @@ func (n *Node) stopped() error {
 }
 
 func (n *Node) diskErr() error {
-	n.mu.Lock()
-	d := n.disk
-	n.mu.Unlock()
+	d := n.openedDisk()
 	if d == nil {
 		return nil
 	}
-	return d.health.Err()
+	return d.Health.Err()
 }
 
 // outOfService serves the last View once the raft half may not run any more.
@@ -48,7 +46,7 @@ func (n *Node) outOfService(ctx context.Context) error {
 			return err
 		case <-time.After(time.Second):
 		}
-		if !logstore.IsFull(why) || n.space.roomNow() != nil {
+		if !logstore.IsFull(why) || n.space.RoomNow() != nil {
 			continue
 		}
 		if err := n.reopen(); !logstore.IsFull(err) {
@@ -61,16 +59,12 @@ func (n *Node) outOfService(ctx context.Context) error {
 // that was not committed.
 func (n *Node) reopen() error {
 	n.log.Info("disk space is available: reopening the storage", "dir", n.cfg.DataDir)
-	if err := n.openedDisk().store.Close(); err != nil {
+	if err := n.openedDisk().Store.Close(); err != nil {
 		return err
 	}
-	d, err := n.openDisk()
-	if err != nil {
-		return n.explain(err)
+	if err := n.openDisk(); err != nil {
+		return explainDir(n.cfg.DataDir, err)
 	}
-	n.mu.Lock()
-	n.disk = d
-	n.mu.Unlock()
 	if err := n.readIdentity(); err != nil {
 		return err
 	}

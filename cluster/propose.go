@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -65,7 +67,7 @@ func (n *Node) ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from s
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	if h := n.half.Load(); h == nil || !h.leadsIn(term) {
+	if h := n.half.Load(); h == nil || !h.trans.LeadsIn(term) {
 		return fsm.Result{}, errNotLeader
 	}
 	result, err := p.at(ctx, n.id)
@@ -113,7 +115,7 @@ func (p *proposal) run(whole context.Context) (fsm.Result, error) {
 	defer cancel()
 	asked := time.Now()
 	for {
-		changed := p.n.leaders.changed.next()
+		changed := p.n.leaders.Changed.Next()
 		send, err := p.route(ctx, asked)
 		if err != nil {
 			return fsm.Result{}, p.giveUp(ctx, err)
@@ -128,7 +130,7 @@ func (p *proposal) run(whole context.Context) (fsm.Result, error) {
 			return fsm.Result{}, p.refused(err)
 		}
 		p.underWay.Store(p.command.Repeat)
-		if !waitFor(ctx, changed, retryPause) {
+		if !wake.After(ctx, retryPause, changed) {
 			return fsm.Result{}, p.giveUp(ctx, nil)
 		}
 	}
@@ -201,7 +203,7 @@ func (p *proposal) route(ctx context.Context, asked time.Time) (send func() (fsm
 
 // at proposes at a leader, for as long as this node takes it for the leader.
 func (p *proposal) at(ctx context.Context, leader string) (fsm.Result, error) {
-	ctx, cancel := p.n.leaders.during(ctx, leader)
+	ctx, cancel := p.n.leaders.During(ctx, leader)
 	defer cancel()
 	if leader == p.n.id {
 		return p.n.applyHere(ctx, p.command.Op, p.data)
@@ -215,7 +217,7 @@ func (p *proposal) at(ctx context.Context, leader string) (fsm.Result, error) {
 
 // through proposes by a detour, for as long as this node has no leader.
 func (p *proposal) through(ctx context.Context, d *detour) (fsm.Result, error) {
-	ctx, cancel := p.n.leaders.during(ctx, "")
+	ctx, cancel := p.n.leaders.During(ctx, "")
 	defer cancel()
 	return p.call(ctx, d.Peer, "cluster.relay")
 }
@@ -248,8 +250,8 @@ func (n *Node) applyHere(ctx context.Context, op fsm.Op, data []byte) (fsm.Resul
 	if h == nil || h.raft.State() != raft.Leader {
 		return fsm.Result{}, errNotLeader
 	}
-	followers := h.visibility.Load()
-	if clientChange(op) && (followers == nil || !h.leadsIn(followers.term)) {
+	followers := h.trans.Visibility.Load()
+	if clientChange(op) && (followers == nil || !h.trans.LeadsIn(followers.Term)) {
 		return fsm.Result{}, errNotLeader // elected a moment ago, or silent
 	}
 	if _, first := op.(fsm.Init); !first && n.View().ClusterID == "" {
@@ -282,7 +284,7 @@ func (n *Node) applyHere(ctx context.Context, op fsm.Op, data []byte) (fsm.Resul
 	result, err := resultOf(applied.Response())
 	// Half of the time is kept for the answer: a silent follower must not turn a
 	// committed change into an unknown outcome.
-	if err == nil && clientChange(op) && !followers.await(ctx, applied.Index(), time.Until(deadline)/2) {
+	if err == nil && clientChange(op) && !followers.Await(ctx, applied.Index(), time.Until(deadline)/2) {
 		return fsm.Result{}, refused(codeUnknown, "it was committed at index %d, but not all nodes confirmed it", result.Index)
 	}
 	return result, err
@@ -304,20 +306,6 @@ func notHanded(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, raft.ErrEnqueueTimeout)
 }
 
-// waitFor waits until the channel is closed, or for a time, and tells
-// whether ctx is still good.
-func waitFor(ctx context.Context, ch <-chan struct{}, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ch:
-	case <-t.C:
-	case <-ctx.Done():
-		return false
-	}
-	return ctx.Err() == nil
-}
-
 // awaitLeader returns the leader's id. Without one it waits as long as an
 // election may take from when the leader was lost, and one election time-out
 // from asked at least, then counts: it returns a *NoQuorum, or, where a
@@ -327,8 +315,8 @@ func (n *Node) awaitLeader(ctx context.Context, asked time.Time) (string, error)
 	t := n.cfg.Timing
 	var more time.Duration
 	for {
-		changed, poked := n.leaders.changed.next(), n.poke.next()
-		leader, _, lost := n.leaders.get()
+		changed, poked := n.leaders.Changed.Next(), n.poke.Next()
+		leader, _, lost := n.leaders.Get()
 		if leader != "" {
 			return leader, nil
 		}
@@ -345,11 +333,7 @@ func (n *Node) awaitLeader(ctx context.Context, asked time.Time) (string, error)
 			more += t.Election
 			continue
 		}
-		select {
-		case <-changed:
-		case <-poked:
-		case <-time.After(time.Until(until)):
-		case <-ctx.Done():
+		if !wake.After(ctx, time.Until(until), changed, poked) {
 			return "", n.outOfTime(ctx, nil)
 		}
 	}
@@ -413,7 +397,7 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 	if q := n.impairment(); q != nil {
 		return q
 	}
-	_, last, _ := n.leaders.get()
+	_, last, _ := n.leaders.Get()
 	q := &NoQuorum{LastLeader: last}
 	voters := n.voters()
 	reachable := n.askAround(ctx, voters)
@@ -432,18 +416,15 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 	return q
 }
 
-// voters are the ids of the nodes that count: as Raft has them, for after a
-// restart the View may be older; without Raft as the View has them.
-func (n *Node) voters() []string {
-	var ids []string
-	h := n.half.Load()
-	if h == nil {
-		for _, s := range n.View().Servers {
-			if s.Voter {
-				ids = append(ids, s.ID)
-			}
-		}
-		return ids
+// clientChange tells whether a client acts on the acknowledgement of op. The
+// nodes' own bookkeeping and the parts of a staged change are not such changes.
+func clientChange(op fsm.Op) bool {
+	switch op := op.(type) {
+	case fsm.Init, fsm.Barrier, fsm.SetMember, fsm.DropMember, fsm.RaiseVersion, fsm.SpendToken, fsm.Reap,
+		fsm.RegisterApp, fsm.ForgetApps, fsm.AckApps, fsm.SetServing, fsm.SetProbed, fsm.StageRoutes, fsm.StageRestore:
+		return false
+	case fsm.Batch:
+		return slices.ContainsFunc(op.Ops, clientChange)
 	}
-	return h.voters()
+	return true
 }

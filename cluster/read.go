@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/wake"
 	"floe/fsm"
 )
 
@@ -22,7 +23,7 @@ func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
 	defer cancelAsk()
 	asked := time.Now()
 	for {
-		changed := n.leaders.changed.next()
+		changed := n.leaders.Changed.Next()
 		leader, err := n.awaitLeader(ctx, asked)
 		if err != nil {
 			return nil, err
@@ -36,7 +37,7 @@ func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
 		if err == nil {
 			return n.awaitIndex(whole, index)
 		}
-		if !waitFor(ctx, changed, retryPause) {
+		if !wake.After(ctx, retryPause, changed) {
 			return nil, n.outOfTime(ctx, err)
 		}
 	}
@@ -58,7 +59,7 @@ func (n *Node) readIndexAt(ctx context.Context, leader string) (uint64, error) {
 	if leader == n.id {
 		return n.readIndexHere(ctx)
 	}
-	ctx, cancel := n.leaders.during(ctx, leader)
+	ctx, cancel := n.leaders.During(ctx, leader)
 	defer cancel()
 	reply, err := n.Call(ctx, leader, "cluster.read", nil)
 	if err != nil {
@@ -113,7 +114,7 @@ func (n *Node) following() error {
 	case !h.caughtUp.Load():
 		return fmt.Errorf("catching up with leader %s", leader)
 	case h.raft.State() != raft.Leader:
-		if err := h.progress.lag(time.Now(), h.raft.AppliedIndex()); err != nil {
+		if err := h.trans.Progress.Lag(time.Now(), h.raft.AppliedIndex()); err != nil {
 			return fmt.Errorf("catching up with leader %s: %w", leader, err)
 		}
 	}
@@ -123,22 +124,72 @@ func (n *Node) following() error {
 // catchUp notes when the node has been as far as a leader since it started.
 func (h *half) catchUp(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed, poked := h.n.leaders.changed.next(), h.n.poke.next()
+		changed, poked := h.n.leaders.Changed.Next(), h.n.poke.Next()
 		if h.n.LeaderID() != "" && h.n.Identity().State == "member" {
 			if _, err := h.n.Read(ctx); err == nil {
 				h.n.mayRejoin.Store(false)
 				h.caughtUp.Store(true)
 				h.n.isCurrent()
-				h.n.poke.fire()
+				h.n.poke.Fire()
 				h.compactLong(ctx)
 				return
 			}
 		}
+		wake.After(ctx, lookLater, changed, poked)
+	}
+}
+
+// readIndex returns an index that covers every change that any node had applied
+// before the call. That is the commit index, because a follower can apply an
+// entry before the leader does.
+func (h *half) readIndex(ctx context.Context) (uint64, error) {
+	term := h.ready.Load()
+	index := h.raft.CommitIndex()
+	if index <= h.settled.Load() { // Raft's barrier, which the state never sees
+		index = h.n.View().Index
+	}
+	if halt := h.n.state.Halted(); halt != nil {
+		return 0, refused(codeNotLeader, "node %s leads, but %v", h.n.id, halt)
+	}
+	return index, h.confirmTerm(ctx, term)
+}
+
+// confirmTerm waits until a majority of the voters has accepted requests that
+// this node sent, as the leader of term, after the call began.
+func (h *half) confirmTerm(ctx context.Context, term uint64) error {
+	ticket, idle := h.trans.Reads.Draw(h.voters(), h.n.id)
+	for _, id := range idle {
+		h.spawn(func() { h.askVoter(id) })
+	}
+	for {
+		answered, changed := h.trans.Reads.Answered.Next(), h.n.leaders.Changed.Next()
+		confirmed := h.trans.Reads.Majority(h.voters(), h.n.id, term, ticket)
+		if !h.trans.LeadsIn(term) {
+			return errNotLeader
+		}
+		if confirmed {
+			return nil
+		}
 		select {
+		case <-answered:
 		case <-changed:
-		case <-poked:
-		case <-time.After(lookLater):
+		case <-h.gone:
 		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// askVoter sends heartbeats to a voter, one at a time, while new reads arrive.
+// It leaves retries and unreachable voters to Raft, whose requests count too.
+func (h *half) askVoter(id string) {
+	for {
+		ticket, term := h.trans.Reads.Newest(), h.ready.Load()
+		if !h.trans.Lost(id) && h.trans.LeadsIn(term) {
+			_ = h.trans.SendHeartbeat(id, term) // the gate records the outcome
+		}
+		if !h.trans.Reads.AskAgain(id, ticket) {
+			return
 		}
 	}
 }

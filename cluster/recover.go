@@ -5,16 +5,14 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/recovery"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -82,11 +80,8 @@ type Recovery struct {
 	lock     *logstore.DirLock
 	log      hclog.Logger
 	identity logstore.Identity
-	state    *fsm.State
+	data     *recovery.Data
 }
-
-// pendingDir holds, while a recovery is under way, the identity that it gives.
-const pendingDir = "recovering"
 
 // OpenRecovery looks at the data directory of a stopped node and says what a
 // recovery with these members, of which the node is one, would bring back. It
@@ -125,25 +120,11 @@ func (r *Recovery) Close() error {
 // Counts tells whether this node is the one whose data the cluster goes on with.
 func (r *Recovery) Counts() bool { return r.Node == r.Members[0].ID }
 
-// store opens the log.
-func (r *Recovery) store(backend func(string) (logstore.Backend, error)) (*disk, error) {
-	health := logstore.NewHealth(nil)
-	snaps, err := logstore.OpenSnapshots(r.Dir, r.log, health)
-	if err != nil {
-		return nil, err
-	}
-	store, err := logstore.Open(r.Dir, logstore.Config{Logger: r.log, Health: health, Backend: backend})
-	if err != nil {
-		return nil, err
-	}
-	return &disk{health: health, store: store, snaps: snaps}, nil
-}
-
 func (r *Recovery) examine() (err error) {
 	if r.identity, err = logstore.ReadIdentity(r.Dir); err != nil {
 		return err
 	}
-	if recovered(r.Dir) {
+	if recovery.Recovered(r.Dir) {
 		return refused(CodeAlready, "%s is recovered already; start the node", r.Dir)
 	}
 	id := r.identity
@@ -151,133 +132,16 @@ func (r *Recovery) examine() (err error) {
 	if id.State != logstore.Member {
 		return refused(CodeNotMember, "node %s is not a member of a cluster (it is %s); there is nothing to recover", id.NodeID, id.State)
 	}
-	d, err := r.store(logstore.OpenBoltReadOnly)
-	if err != nil {
+	if r.data, err = recovery.Read(r.Dir, id, r.log); err != nil {
 		return err
 	}
-	err = r.read(d)
-	if closed := d.store.Close(); err == nil {
-		err = closed
-	}
-	if err != nil {
-		return err
-	}
+	r.Last, r.Term, r.LastTime, r.Committed = r.data.Last, r.data.Term, r.data.LastTime, r.data.Committed
 	return r.compare()
-}
-
-// read brings the state to the end of the log. Entries that are not known to
-// be committed count: a majority that is gone may have acknowledged them.
-func (r *Recovery) read(d *disk) error {
-	history, err := d.store.History(d.snaps.Newest())
-	if err != nil {
-		return err
-	}
-	if err := logstore.CheckHistory(r.Dir, r.identity, nil, history); err != nil && !r.interrupted(history) {
-		return err
-	}
-	r.state = fsm.New(fsm.Config{Log: r.log})
-	list, err := d.snaps.List()
-	if err != nil {
-		return err
-	}
-	if len(list) > 0 {
-		_, from, err := d.snaps.Open(list[0].ID)
-		if err != nil {
-			return err
-		}
-		if err := r.state.Restore(from); err != nil {
-			return fmt.Errorf("snapshot %s: %w", list[0].ID, err)
-		}
-		r.Last, r.Term, r.Committed = list[0].Index, list[0].Term, list[0].Index
-	}
-	return r.readLog(d.store, history.Last)
-}
-
-func (r *Recovery) readLog(store *logstore.Store, last uint64) error {
-	if err := store.CheckContinuity(r.Last); err != nil {
-		return err
-	}
-	if last > r.Last {
-		if err := replayInto(r.state, store, r.Last+1, last); err != nil {
-			return err
-		}
-		var entry raft.Log
-		if err := store.GetLog(last, &entry); err != nil {
-			return err
-		}
-		r.Last, r.Term = entry.Index, entry.Term
-		if !entry.AppendedAt.IsZero() {
-			r.LastTime = entry.AppendedAt.UTC().Format(time.RFC3339)
-		}
-	}
-	commit, err := store.GetCommitIndex()
-	r.Committed = max(r.Committed, commit, r.identity.CommitIndex)
-	if h := r.state.Halted(); h != nil {
-		return h
-	}
-	return err
-}
-
-// interrupted tells whether the data is that of a recovery which did not come
-// to its end.
-func (r *Recovery) interrupted(h logstore.History) bool {
-	pending, err := logstore.ReadIdentity(filepath.Join(r.Dir, pendingDir))
-	return err == nil && logstore.CheckHistory(r.Dir, pending, nil, h) == nil
-}
-
-// checkRecovered refuses to start on data whose recovery did not come to its
-// end, unless only the last steps are left. The caller holds the lock.
-func checkRecovered(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, pendingDir)); err != nil {
-		return nil // there is none, or what is wrong shows soon
-	}
-	if recovered(dir) {
-		return finishRecovery(dir)
-	}
-	return fmt.Errorf("data directory %s: a recovery was interrupted; run floe recover again", dir)
-}
-
-// recovered tells whether a recovery came so far that finishRecovery is all
-// that is left to do.
-func recovered(dir string) bool {
-	pending, err := logstore.ReadIdentity(filepath.Join(dir, pendingDir))
-	if err != nil {
-		return false
-	}
-	id, err := logstore.ReadIdentity(dir)
-	return err == nil && (id == pending || pending.State == logstore.Joining)
-}
-
-// finishRecovery gives the node the identity that is pending; one that is to
-// join loses its Raft data before. It may be cut short and done again.
-func finishRecovery(dir string) error {
-	pending := filepath.Join(dir, pendingDir)
-	next, err := logstore.ReadIdentity(pending)
-	if err != nil {
-		return err
-	}
-	if next.State == logstore.Joining {
-		if err := logstore.Wipe(dir); err != nil {
-			return err
-		}
-	}
-	if err := logstore.WriteIdentity(dir, next); err != nil {
-		return err
-	}
-	// In one step: an empty one would tell of a recovery that was just begun.
-	gone := pending + ".tmp"
-	if err := os.RemoveAll(gone); err != nil {
-		return err
-	}
-	if err := os.Rename(pending, gone); err != nil {
-		return err
-	}
-	return errors.Join(logstore.SyncDir(dir), os.RemoveAll(gone))
 }
 
 // compare holds the members wanted against those that the data knows.
 func (r *Recovery) compare() error {
-	view := r.state.View()
+	view := r.data.State.View()
 	known := map[string]bool{}
 	for _, s := range view.Servers {
 		known[s.ID] = true
@@ -314,7 +178,7 @@ func (r *Recovery) compare() error {
 func (r *Recovery) members(incarnation uint64) []fsm.Member {
 	var all []fsm.Member
 	for _, m := range r.Members {
-		record, _ := r.state.View().Member(m.ID)
+		record, _ := r.data.State.View().Member(m.ID)
 		record.ID, record.NonVoter = m.ID, false
 		record.Addresses = maps.Clone(record.Addresses)
 		if record.Addresses == nil {
@@ -339,26 +203,8 @@ func (r *Recovery) members(incarnation uint64) []fsm.Member {
 // Once begun it has to come to its end: until then the node does not start, and
 // Recover may be tried again.
 func (r *Recovery) Recover(now time.Time) (saved string, err error) {
-	if saved, err = r.save(now); err != nil {
-		return "", fmt.Errorf("keep a copy of %s: %w; nothing was changed", r.Dir, err)
-	}
 	next := r.nextIdentity()
-	pending := filepath.Join(r.Dir, pendingDir)
-	if err := os.MkdirAll(pending, 0o700); err != nil {
-		return saved, err
-	}
-	if err := logstore.WriteIdentity(pending, next); err != nil {
-		return saved, err
-	}
-	if err := logstore.SyncDir(r.Dir); err != nil {
-		return saved, err
-	}
-	if r.Counts() {
-		if err := r.rewrite(next, r.members(incarnationOf(next))); err != nil {
-			return saved, err
-		}
-	}
-	return saved, finishRecovery(r.Dir)
+	return r.data.Recover(next, r.members(incarnationOf(next)), now)
 }
 
 // nextIdentity is who the node is afterwards. One that joins keeps its
@@ -372,54 +218,38 @@ func (r *Recovery) nextIdentity() logstore.Identity {
 		Incarnation: strconv.FormatUint(incarnation, 10), VoteTerm: r.identity.VoteTerm, CommitIndex: r.Last}
 }
 
-// rewrite puts one snapshot in the place of the log and of all others: what
-// configurations are in them must not come again.
-func (r *Recovery) rewrite(next logstore.Identity, members []fsm.Member) (err error) {
-	d, err := r.store(nil)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if closed := d.store.Close(); err == nil {
-			err = closed
-		}
-	}()
-	if err := d.store.SetOwner(next); err != nil {
-		return err
-	}
-	if err := r.snapshot(d.snaps, members); err != nil {
-		return err
-	}
-	if err := d.snaps.DropOlder(); err != nil {
-		return err
-	}
-	first, err := d.store.FirstIndex()
-	if err != nil || first == 0 {
-		return err
-	}
-	last, err := d.store.LastIndex()
-	if err != nil {
-		return err
-	}
-	return d.store.DeleteRange(first, last)
+// Skipped says what Skip did.
+type Skipped struct {
+	// Node is the node the data directory belongs to.
+	Node string
+	// Index is the entry.
+	Index uint64
+	// Copy is the file that holds what the entry said, "" where it was
+	// skipped already.
+	Copy string
 }
 
-func (r *Recovery) snapshot(snaps *logstore.Snapshots, members []fsm.Member) error {
-	formed, err := r.state.Reformed(members, r.Node)
+// Skip has a node that does not run pass over one log entry, for good: the way
+// out where an entry can't be applied and every node stops before it. What the
+// entry said is replaced in the log by a change that changes nothing, so that
+// nodes that enter later get that, too, and kept in a file beside it. It has
+// to be done on every node of the cluster before any of them starts, or their
+// states differ.
+//
+// Errors: *logstore.LockedError where the node runs, those of [Open], and in
+// words where the entry is not there or may not be skipped. Nothing is changed
+// then.
+func Skip(dataDir string, index uint64) (Skipped, error) {
+	s := Skipped{Index: index}
+	id, err := logstore.ReadIdentity(dataDir)
 	if err != nil {
-		return err
+		return s, fmt.Errorf("data directory %s: %w", dataDir, err)
 	}
-	var servers raft.Configuration
-	for _, m := range members {
-		suffrage := raft.Nonvoter
-		if m.ID == r.Node {
-			suffrage = raft.Voter
-		}
-		servers.Servers = append(servers.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.ID)})
-	}
-	sink, err := snaps.Create(raft.SnapshotVersionMax, r.Last, r.Term, servers, 1, nil)
+	s.Node = id.NodeID
+	lock, err := logstore.Lock(dataDir)
 	if err != nil {
-		return err
+		return s, err
 	}
-	return formed.Persist(sink)
+	s.Copy, err = recovery.Skip(dataDir, id.NodeID, index)
+	return s, errors.Join(err, lock.Release())
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"floe/cluster/internal/wake"
 )
 
 // removePredecessor removes, as the leader, the member whose id a node without
@@ -21,8 +23,7 @@ func (h *half) removePredecessor(ctx context.Context, r joinRequest) error {
 // checkReplaceable refuses to replace a member that still answers, or one whose
 // removal would leave no majority of healthy voters.
 func (h *half) checkReplaceable(r removeRequest, live map[string]nodeInfo) error {
-	_, answers := live[r.ID]
-	if _, lost := h.trans.resumes(r.ID); answers || !lost {
+	if _, answers := live[r.ID]; answers || !h.trans.Lost(r.ID) {
 		return refused(CodeDuplicate, "node %s is a member, which still answers", r.ID)
 	}
 	healthy := maps.Clone(live)
@@ -67,7 +68,7 @@ func (h *half) holdElections(ctx context.Context) {
 		} else {
 			h.setElectionTimeout(timeout)
 		}
-		if !waitFor(ctx, changed, timeout/4) {
+		if !wake.After(ctx, timeout/4, changed) {
 			return
 		}
 	}

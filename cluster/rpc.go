@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 // Handler answers a call of another node. fromID is the caller's node id.
@@ -17,6 +19,9 @@ type Handler = func(ctx context.Context, fromID string, body []byte) ([]byte, er
 
 // methods is what others may call.
 type methods struct {
+	labels labels
+	log    hclog.Logger
+
 	mu sync.RWMutex
 	by map[string]method
 
@@ -61,11 +66,11 @@ func (n *Node) Call(ctx context.Context, nodeID, name string, body []byte) ([]by
 		}
 		return h.handler(ctx, n.id, body)
 	}
-	address, ok := n.book.pick(nodeID)
+	address, ok := n.book.Pick(nodeID)
 	if !ok {
 		return nil, &unsentError{fmt.Errorf("node %s: no address known", nodeID)}
 	}
-	reply, err := n.callLabelled(ctx, n.labelFor(nodeID), address, name, body)
+	reply, err := n.callLabelled(ctx, n.methods.labels.labelFor(nodeID), address, name, body)
 	if codeOf(err) == codeOtherNode { // no refusal of the node that was meant
 		err = &unsentError{errors.New(err.Error())}
 		if pool, ok := n.cfg.Network.Caller.(interface{ Redial(address string) }); ok {
@@ -73,7 +78,7 @@ func (n *Node) Call(ctx context.Context, nodeID, name string, body []byte) ([]by
 		}
 	}
 	if notSent(err) {
-		n.book.failed(address)
+		n.book.Failed(address)
 	}
 	return reply, err
 }
@@ -84,8 +89,15 @@ type unsentError struct{ error }
 func (e *unsentError) NotSent() bool { return true }
 func (e *unsentError) Unwrap() error { return e.error }
 
-// callAddress calls whoever is at an address.
-func (n *Node) callAddress(ctx context.Context, address, name string, body []byte) ([]byte, error) {
+// HandleOpen is [Node.Handle] for a method that nodes of other clusters may
+// call as well.
+func (n *Node) HandleOpen(name string, handler Handler) {
+	n.methods.add(name, method{handler: handler, open: true})
+}
+
+// Ask calls a method that is open to other clusters at a peer address,
+// whoever lives there. Errors are as for [Node.Call].
+func (n *Node) Ask(ctx context.Context, address, name string, body []byte) ([]byte, error) {
 	return n.callLabelled(ctx, nil, address, name, body)
 }
 
@@ -137,8 +149,8 @@ func cutText(b []byte) (string, []byte, bool) {
 }
 
 // serve is what Network.Server calls.
-func (n *Node) serve(ctx context.Context, from net.Addr, name string, request []byte) ([]byte, error) {
-	request, err := n.unlabel(request)
+func (m *methods) serve(ctx context.Context, from net.Addr, name string, request []byte) ([]byte, error) {
+	request, err := m.labels.unlabel(request)
 	if err != nil {
 		return nil, err
 	}
@@ -146,17 +158,17 @@ func (n *Node) serve(ctx context.Context, from net.Addr, name string, request []
 	if err != nil {
 		return nil, refused(codeInvalid, "%s: %v", name, err)
 	}
-	if err := n.checkCaller(from, node, name); err != nil {
+	if err := m.checkCaller(from, node, name); err != nil {
 		return nil, err
 	}
-	m, ok := n.methods.get(name)
+	called, ok := m.get(name)
 	if !ok {
 		return nil, refused(CodeUnknownMethod, "no method %s", name)
 	}
-	if ours := n.clusterID(); !m.open && (cluster != ours || ours == "") {
-		return nil, refused(CodeOtherCluster, "node %s belongs to cluster %q, this is node %s of cluster %q", node, cluster, n.id, ours)
+	if ours := m.labels.group(); !called.open && (cluster != ours || ours == "") {
+		return nil, refused(CodeOtherCluster, "node %s belongs to cluster %q, this is node %s of cluster %q", node, cluster, m.labels.id, ours)
 	}
-	return m.handler(ctx, node, body)
+	return called.handler(ctx, node, body)
 }
 
 // maxControl bounds the messages below, which are JSON.
@@ -182,7 +194,7 @@ func typed[Request, Reply any](f func(ctx context.Context, from string, request 
 
 // ask calls a typed method at an address; askNode at a node.
 func ask[Reply any](ctx context.Context, n *Node, address, name string, request any) (Reply, error) {
-	return exchange[Reply](request, func(body []byte) ([]byte, error) { return n.callAddress(ctx, address, name, body) })
+	return exchange[Reply](request, func(body []byte) ([]byte, error) { return n.Ask(ctx, address, name, body) })
 }
 
 func askNode[Reply any](ctx context.Context, n *Node, node, name string, request any) (Reply, error) {
@@ -205,14 +217,25 @@ func exchange[Reply any](request any, call func([]byte) ([]byte, error)) (Reply,
 	return reply, json.Unmarshal(answer, &reply)
 }
 
-// pause waits, and tells whether ctx is still good.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
+// gather calls f for all nodes at once, within a time limit.
+func gather[T any](ctx context.Context, limit time.Duration, ids []string, f func(context.Context, string) (T, error)) (map[string]T, map[string]error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	type result struct {
+		reply T
+		err   error
 	}
+	results := inParallel(ids, func(id string) result {
+		reply, err := f(ctx, id)
+		return result{reply, err}
+	})
+	replies, failed := map[string]T{}, map[string]error{}
+	for i, r := range results {
+		if r.err != nil {
+			failed[ids[i]] = r.err
+		} else {
+			replies[ids[i]] = r.reply
+		}
+	}
+	return replies, failed
 }

@@ -136,7 +136,7 @@ func (n *Node) noteLeaderless(infos []nodeInfo) {
 			return
 		}
 	}
-	_, last, _ := n.leaders.get()
+	_, last, _ := n.leaders.Get()
 	voters := n.voters()
 	q := NoQuorum{Voters: len(voters), LastLeader: last}
 	here := map[string]bool{n.id: n.role() != roleOutOfService}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -14,9 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"floe/scripts/floetest/virtual"
 	"floe/transport/wire"
 )
 
@@ -73,32 +69,4 @@ func TestANodeThatStartsTooIsNoProblemYet(t *testing.T) {
 	if got := n.describe(all, patientTries); !strings.Contains(got, want) {
 		t.Errorf("later: %q, want %q", got, want)
 	}
-}
-
-// A node that never wins an election says so now and then, and each new
-// election after a leader was known is said at once.
-func TestRaftLogOfElections(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		var out bytes.Buffer
-		l := newRaftLog(hclog.New(&hclog.LoggerOptions{Output: &out}))
-		lines := func(want int) {
-			t.Helper()
-			if got := strings.Count(out.String(), "entering candidate state"); got != want {
-				t.Errorf("%d lines, want %d:\n%s", got, want, out.String())
-			}
-		}
-		for range 100 {
-			l.Info("entering candidate state", "term", 5)
-		}
-		lines(1)
-		time.Sleep(sameLine) // of virtual time
-		l.Info("entering candidate state", "term", 5)
-		lines(2)
-		if !strings.Contains(out.String(), "repeated=99") {
-			t.Error(out.String())
-		}
-		l.Info("entering follower state")
-		l.Info("entering candidate state", "term", 6)
-		lines(3)
-	})
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/wake"
 )
 
 // giveUpAgain is how long a leader that gave up because its disk hung does not
@@ -19,19 +21,19 @@ const giveUpAgain = 10 * time.Minute
 // then the node finds a newer term, and follows.
 func (h *half) watchDisk(ctx context.Context) {
 	limit := h.n.cfg.DiskStall
-	for pause(ctx, limit/8) {
-		stalled := h.disk.health.Stalled()
+	for wake.After(ctx, limit/8) {
+		stalled := h.disk.Health.Stalled()
 		if stalled < limit {
-			if h.trans.silent.Swap(false) {
+			if h.trans.Silent.Swap(false) {
 				h.n.log.Info("the disk responds again", "dir", h.n.cfg.DataDir)
 			}
 			h.n.problems.set("stall", "")
 			continue
 		}
 		h.n.problems.set("stall", fmt.Sprintf("a disk operation in %s hangs for more than %v", h.n.cfg.DataDir, limit))
-		if !h.trans.silent.Load() && h.mayFallSilent() {
-			h.trans.silent.Store(true)
-			h.n.leaders.set(h.leader())
+		if !h.trans.Silent.Load() && h.mayFallSilent() {
+			h.trans.Silent.Store(true)
+			h.n.leaders.Set(h.trans.Leader())
 		}
 	}
 }
@@ -49,7 +51,7 @@ func (h *half) awaitShutdown(shutdown raft.Future) bool {
 			}
 			return true
 		case <-time.After(h.n.cfg.DiskStall / 8):
-			if h.disk.health.Stalled() >= h.n.cfg.DiskStall {
+			if h.disk.Health.Stalled() >= h.n.cfg.DiskStall {
 				return false
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 )
 
@@ -57,7 +58,7 @@ func (n *Node) checkJoinList(ctx context.Context) error {
 		return nil
 	}
 	if !found && !recoveredFrom(ours, other.Theirs) {
-		known, _ := n.book.all()
+		known, _ := n.book.All()
 		found = slices.ContainsFunc(answered(n.greet(ctx, known)), func(info nodeInfo) bool { return info.Cluster == ours })
 	}
 	if !found {
@@ -70,8 +71,7 @@ func (n *Node) checkJoinList(ctx context.Context) error {
 // checkAge refuses to start on an older copy of the data, where others that
 // answer know better. See vouch.
 func (n *Node) checkAge(ctx context.Context) error {
-	ids, need := n.vouchers()
-	n.askVouchers(ctx, ids, need)
+	n.askVouchers(ctx)
 	select {
 	case err := <-n.fatal:
 		return err
@@ -273,7 +273,7 @@ func (n *Node) adopt(a joinReply) error {
 		return fmt.Errorf("clear data directory %s: %w", n.cfg.DataDir, err)
 	}
 	n.mayRejoin.Store(false)
-	n.book.told(a.Addresses)
+	n.book.Told(a.Addresses)
 	n.problems.set("join", "")
 	n.problems.set("idle", "")
 	n.log.Info("accepted by a cluster", "cluster", a.Cluster, "incarnation", a.Incarnation)
@@ -303,14 +303,11 @@ func (h *half) enrol(ctx context.Context) {
 		} else {
 			n.problems.set("join", "")
 		}
-		changed := n.poke.next()
+		changed := n.poke.Next()
 		if n.Identity().State != logstore.Joining {
 			return
 		}
-		select {
-		case <-changed:
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !wake.After(ctx, wait, changed) {
 			return
 		}
 		wait = min(2*wait, lookLater)
@@ -326,7 +323,7 @@ func (n *Node) requestEntry(ctx context.Context, incarnation uint64) (reply join
 			continue
 		}
 		if reply, err = n.requestJoin(ctx, g.address, incarnation, n.clusterID()); err == nil {
-			n.book.told(reply.Addresses)
+			n.book.Told(reply.Addresses)
 			break
 		}
 		if codeOf(err) == CodeDuplicate {

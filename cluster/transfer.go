@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/fsm"
+	"floe/cluster/internal/wake"
 )
 
 // transferTimeout bounds a change of the leader that somebody asked for.
@@ -32,14 +32,14 @@ func (n *Node) Transfer(ctx context.Context, id, from string) error {
 		return err
 	}
 	for {
-		changed := n.leaders.changed.next()
+		changed := n.leaders.Changed.Next()
 		now := n.LeaderID()
 		if now != "" && now != old && (id == "" || now == id) {
 			n.awaitAgreement(ctx)
 			return nil
 		}
-		if !waitFor(ctx, changed, transferTimeout) {
-			return refused(CodeUnchanged, "leadership did not pass to %s within %v; the leader is %s", orAny(id), transferTimeout, n.LeaderID())
+		if !wake.After(ctx, transferTimeout, changed) {
+			return refused(CodeUnchanged, "leadership did not pass to %s within %v; the leader is %s", cmp.Or(id, "another node"), transferTimeout, n.LeaderID())
 		}
 	}
 }
@@ -49,7 +49,7 @@ func (n *Node) Transfer(ctx context.Context, id, from string) error {
 func (n *Node) requestTransfer(ctx context.Context, r transferRequest) (string, error) {
 	asked := time.Now()
 	for {
-		changed := n.leaders.changed.next()
+		changed := n.leaders.Changed.Next()
 		leader, err := n.awaitLeader(ctx, asked)
 		if err != nil {
 			return "", err
@@ -59,17 +59,10 @@ func (n *Node) requestTransfer(ctx context.Context, r transferRequest) (string, 
 			return leader, nil
 		}
 		again := codeOf(err) == codeNotLeader || notSent(err)
-		if !again || !waitFor(ctx, changed, 5*retryPause) {
+		if !again || !wake.After(ctx, 5*retryPause, changed) {
 			return "", err
 		}
 	}
-}
-
-func orAny(id string) string {
-	if id == "" {
-		return "another node"
-	}
-	return id
 }
 
 type transferRequest struct {
@@ -83,7 +76,7 @@ func (n *Node) transfer(ctx context.Context, caller string, r transferRequest) (
 	if h == nil || !h.leads() {
 		return struct{}{}, errNotLeader
 	}
-	n.log.Info("leadership transfer requested", "to", orAny(r.ID), "from", cmp.Or(r.From, "node "+caller))
+	n.log.Info("leadership transfer requested", "to", cmp.Or(r.ID, "another node"), "from", cmp.Or(r.From, "node "+caller))
 	if r.ID == "" {
 		return struct{}{}, h.transferAny(ctx)
 	}
@@ -131,7 +124,7 @@ func (h *half) transferTo(ctx context.Context, id string) (err error) {
 			break
 		}
 		if errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, raft.ErrEnqueueTimeout) { // somebody else asked too, or Raft is not done with the try before
-			pause(ctx, h.n.cfg.Timing.Election/2)
+			wake.After(ctx, h.n.cfg.Timing.Election/2)
 		}
 	}
 	if err != nil {
@@ -157,7 +150,7 @@ func (h *half) awaitCaughtUp(ctx context.Context, id string) error {
 		if applied >= index {
 			break
 		}
-		if !pause(ctx, 10*time.Millisecond) {
+		if !wake.After(ctx, 10*time.Millisecond) {
 			return refused(CodeLagging, "node %s is %d entries behind, does not catch up, and can't lead now", id, index-applied)
 		}
 	}
@@ -176,12 +169,7 @@ func (h *half) transferAny(ctx context.Context) error {
 
 // successor returns the voter that is to lead next.
 func (h *half) successor(ctx context.Context) (nodeInfo, error) {
-	var voters []string
-	for _, s := range h.servers() {
-		if s.Suffrage == raft.Voter && string(s.ID) != h.n.id {
-			voters = append(voters, string(s.ID))
-		}
-	}
+	voters := except(h.voters(), h.n.id)
 	if len(voters) == 0 {
 		return nodeInfo{}, refused(CodeUnchanged, "node %s is the only voter", h.n.id)
 	}
@@ -232,7 +220,7 @@ func (h *half) handOver() {
 func (n *Node) Drain(ctx context.Context, undo bool, from string) error {
 	n.draining.Store(!undo)
 	n.log.Info(map[bool]string{false: "drains", true: "takes part again"}[undo], "from", from)
-	n.poke.fire()
+	n.poke.Fire()
 	h := n.half.Load()
 	if undo || h == nil || !h.leads() || len(h.servers()) == 1 {
 		return nil
@@ -254,7 +242,7 @@ const agreementTime = 2 * time.Second
 func (n *Node) awaitAgreement(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, agreementTime)
 	defer cancel()
-	for !n.agreed(ctx) && pause(ctx, retryPause) {
+	for !n.agreed(ctx) && wake.After(ctx, retryPause) {
 	}
 }
 
@@ -268,13 +256,24 @@ func (n *Node) agreed(ctx context.Context) bool {
 	return leader != ""
 }
 
-func serverNames(v *fsm.View) []string {
-	ids := make([]string, 0, len(v.Servers))
-	for _, s := range v.Servers {
-		ids = append(ids, s.ID)
-	}
-	return ids
-}
-
 // Draining tells whether Drain was called.
 func (n *Node) Draining() bool { return n.draining.Load() }
+
+// StopBy limits the optional steps of the coming stop, the leadership transfer
+// and the gossip farewell, so that Run returns by the deadline. Call it before
+// Run's context ends.
+func (n *Node) StopBy(deadline time.Time) {
+	if h := n.half.Load(); h != nil {
+		h.stopBy.Store(&deadline)
+	}
+}
+
+// stopTime returns how long a step of the stop may take that would like to have
+// wish. It is never zero, which memberlist takes for no limit.
+func (h *half) stopTime(wish time.Duration) time.Duration {
+	if deadline := h.stopBy.Load(); deadline != nil {
+		wish = min(wish, time.Until(*deadline)*3/4)
+	}
+	// A transfer between healthy nodes is worth a moment even when time is up.
+	return max(wish, 100*time.Millisecond)
+}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"floe/cluster/internal/peers"
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 )
 
@@ -18,82 +18,32 @@ import (
 // other one, and answers a hello with it. A node that is less than what
 // somebody saw has forgotten votes or acknowledged entries. See DESIGN.md.
 
-// witness is what this node noted of the others.
-type witness struct {
-	mu    sync.Mutex
-	nodes map[string]logstore.Sight
-	dirty bool
-}
-
 // witnessEvery is how often what was noted is written, where it changed.
 const witnessEvery = 10 * time.Second
-
-func (w *witness) of(id string) (logstore.Sight, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s, ok := w.nodes[id]
-	return s, ok
-}
-
-// note takes in what was seen of a node. Of one that entered anew the former
-// life counts no more.
-func (w *witness) note(id string, s logstore.Sight) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	old := w.nodes[id]
-	if s.Incarnation < old.Incarnation {
-		return
-	}
-	if s.Incarnation == old.Incarnation {
-		s.Index, s.VoteTerm = max(s.Index, old.Index), max(s.VoteTerm, old.VoteTerm)
-	}
-	if s != old {
-		w.nodes[id], w.dirty = s, true
-	}
-}
-
-// acked takes in what the leader saw a follower have.
-func (w *witness) acked(id string, index uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if s, known := w.nodes[id]; known && index > s.Index {
-		s.Index = index
-		w.nodes[id], w.dirty = s, true
-	}
-}
-
-// take returns all of it where it changed since the last time.
-func (w *witness) take() (map[string]logstore.Sight, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	dirty := w.dirty
-	w.dirty = false
-	return maps.Clone(w.nodes), dirty
-}
 
 // loadWitness reads what was noted before the start. A damaged record is left
 // out: it protects the others, who have others.
 func (n *Node) loadWitness() {
-	n.witness = &witness{nodes: map[string]logstore.Sight{}}
+	n.witness = peers.NewWitness(nil)
 	stored, err := logstore.ReadWitness(n.cfg.DataDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		n.log.Warn("the record of other nodes' progress is lost and will be rebuilt", "error", err)
 	}
-	if err == nil && stored.ClusterID == n.clusterID() && stored.Nodes != nil {
-		n.witness.nodes = stored.Nodes
+	if err == nil && stored.ClusterID == n.clusterID() {
+		n.witness = peers.NewWitness(stored.Nodes)
 	}
 }
 
 // keepWitness writes what was noted, now and then.
 func (h *half) keepWitness(ctx context.Context) {
-	for pause(ctx, witnessEvery) {
+	for wake.After(ctx, witnessEvery) {
 		h.n.writeWitness()
 	}
 }
 
 func (n *Node) writeWitness() {
-	nodes, dirty := n.witness.take()
-	if !dirty || n.clusterID() == "" || n.diskErr() != nil || n.space.full.Load() {
+	nodes, dirty := n.witness.Take()
+	if !dirty || n.clusterID() == "" || n.diskErr() != nil || n.space.Full.Load() {
 		return
 	}
 	if err := logstore.WriteWitness(n.cfg.DataDir, logstore.Witness{ClusterID: n.clusterID(), Nodes: nodes}); err != nil {
@@ -105,7 +55,7 @@ func (n *Node) writeWitness() {
 // and what it has seen of us.
 func (n *Node) testify(from nodeInfo) {
 	if from.State == logstore.Member || from.State == logstore.Joining {
-		n.witness.note(from.ID, logstore.Sight{Incarnation: from.Incarnation, Index: from.Applied, VoteTerm: from.VoteTerm})
+		n.witness.Note(from.ID, logstore.Sight{Incarnation: from.Incarnation, Index: from.Applied, VoteTerm: from.VoteTerm})
 	}
 	id := n.Identity()
 	if from.Seen == nil || from.Seen.Incarnation != incarnationOf(id) || id.State != logstore.Member && id.State != logstore.Joining {
@@ -129,8 +79,8 @@ func (n *Node) reach() (uint64, error) {
 	if d == nil {
 		return 0, errors.New("closed")
 	}
-	last, err := d.store.LastIndex()
-	return max(last, d.snaps.Newest()), err
+	last, err := d.Store.LastIndex()
+	return max(last, d.Snaps.Newest()), err
 }
 
 // mayVote says why this node does not vote yet, nil where it does.
@@ -152,27 +102,18 @@ const (
 func (h *half) vouch(ctx context.Context) {
 	for wait := vouchSoon; !h.n.vouched.Load() && ctx.Err() == nil; wait = min(2*wait, vouchLater) {
 		changed := h.n.Changed()
-		ids, need := h.n.vouchers()
-		h.n.askVouchers(ctx, ids, need)
+		h.n.askVouchers(ctx)
 		if !h.n.vouched.Load() {
-			waitFor(ctx, changed, wait)
+			wake.After(ctx, wait, changed)
 		}
 	}
 }
 
-// vouchers are the other voters, and how many of them have to answer: with
-// this node they are a majority, so that its vote would count for something.
-func (n *Node) vouchers() (ids []string, need int) {
-	voters := n.voters()
-	for _, id := range voters {
-		if id != n.id {
-			ids = append(ids, id)
-		}
-	}
-	return ids, (len(ids) + 1) / 2
-}
-
-func (n *Node) askVouchers(ctx context.Context, ids []string, need int) {
+// askVouchers asks the other voters. Enough have to answer that with this node
+// they are a majority, so that its vote would count for something.
+func (n *Node) askVouchers(ctx context.Context) {
+	ids := except(n.voters(), n.id)
+	need := (len(ids) + 1) / 2
 	if len(ids) == 0 && !n.standsAlone() || n.predatesJoin() {
 		return // knows nobody yet; its first entries tell
 	}

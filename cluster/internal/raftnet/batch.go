@@ -1,5 +1,7 @@
-// Package raftnet adapts the network transport of hashicorp/raft to slow links:
-// it limits requests in bytes and lets their deadlines follow progress.
+// Package raftnet adapts the network transport of hashicorp/raft. [Gate] decides
+// what passes, works around the library's faults, and learns from the traffic how
+// far other nodes are. For slow links it limits requests in bytes and lets their
+// deadlines follow progress. ../../DESIGN.md gives the reasons.
 package raftnet
 
 import (

@@ -1,0 +1,185 @@
+package gossip
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/memberlist"
+
+	"floe/cluster/logstore"
+)
+
+// maxKeys is how many secrets of the gossip a node holds at a time: each is
+// tried on what comes in.
+const maxKeys = 8
+
+// Ring is a node's secrets of the gossip: it sends with the first, and takes
+// what comes by any. Without secrets gossip is in the clear.
+type Ring struct {
+	node, dir string
+
+	mu     sync.Mutex
+	keys   [][]byte
+	living *memberlist.Keyring // that of memberlist; nil: none runs
+}
+
+// KeyID names a secret without telling it.
+func KeyID(key []byte) string {
+	sum := sha256.Sum256(append([]byte("floe gossip key "), key...))
+	return hex.EncodeToString(sum[:4])
+}
+
+// LoadRing takes the secrets of a node's data directory, or the given one, if
+// any, where they were never changed.
+func LoadRing(node, dir string, given []byte, log hclog.Logger) (*Ring, error) {
+	stored, err := logstore.ReadKeys(dir)
+	r := &Ring{node: node, dir: dir, keys: stored.Keys}
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		if given != nil {
+			r.keys = [][]byte{given}
+		}
+	case err != nil:
+		return nil, err
+	case given != nil && r.find(KeyID(given)) < 0:
+		log.Warn("the configured gossip key is no longer in the keyring; using the keyring in the data directory", "given", KeyID(given))
+	}
+	return r, nil
+}
+
+// IDs names the keys; the first is sent with.
+func (r *Ring) IDs() (ids []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, k := range r.keys {
+		ids = append(ids, KeyID(k))
+	}
+	return ids
+}
+
+// forGossip returns memberlist's ring, nil for gossip in the clear.
+func (r *Ring) forGossip() (*memberlist.Keyring, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.keys) == 0 {
+		return nil, nil
+	}
+	var err error
+	r.living, err = memberlist.NewKeyring(r.keys, r.keys[0])
+	return r.living, err
+}
+
+// KeyProof shows that a node that asks to join has a secret, without telling it.
+type KeyProof struct {
+	ID  string `json:"id"`
+	MAC []byte `json:"mac"`
+}
+
+// Proofs signs a claim with each key.
+func (r *Ring) Proofs(claim string) (all []KeyProof) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, key := range r.keys {
+		mac := hmac.New(sha256.New, key)
+		mac.Write([]byte(claim)) // never fails
+		all = append(all, KeyProof{KeyID(key), mac.Sum(nil)})
+	}
+	return all
+}
+
+func (r *Ring) find(id string) int {
+	return slices.IndexFunc(r.keys, func(k []byte) bool { return KeyID(k) == id })
+}
+
+// KeyOrder asks a node about its ring, or to change it.
+type KeyOrder struct {
+	Do  string `json:"do"`            // list, add, use, remove
+	ID  string `json:"id,omitempty"`  // of use and remove
+	Key []byte `json:"key,omitempty"` // of add
+}
+
+// Subject is the id of the secret the order is about.
+func (o KeyOrder) Subject() string {
+	if o.Key != nil {
+		return KeyID(o.Key)
+	}
+	return o.ID
+}
+
+// RefusedError says that an order does not fit the ring.
+type RefusedError struct{ error }
+
+// InvalidKeyError says that a key has the wrong size.
+type InvalidKeyError struct{ error }
+
+// Change changes the ring, on the disk first. A change that was made
+// before is made again without harm.
+func (r *Ring) Change(o KeyOrder) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.keys) == 0 {
+		return RefusedError{fmt.Errorf("gossip of node %s is not encrypted; start all nodes with --gossip-key-file", r.node)}
+	}
+	keys, at := slices.Clone(r.keys), r.find(o.ID)
+	switch {
+	case o.Do == "add":
+		if err := memberlist.ValidateKey(o.Key); err != nil {
+			return InvalidKeyError{fmt.Errorf("a gossip key has 16, 24 or 32 bytes, not %d", len(o.Key))}
+		}
+		if r.find(KeyID(o.Key)) >= 0 {
+			return nil
+		}
+		if len(keys) >= maxKeys {
+			return RefusedError{fmt.Errorf("node %s holds %d keys, which is the limit; remove old ones", r.node, maxKeys)}
+		}
+		keys = append(keys, o.Key)
+	case o.Do == "use" && at >= 0:
+		key := keys[at]
+		keys = slices.Insert(slices.Delete(keys, at, at+1), 0, key)
+	case o.Do == "remove" && at == 0:
+		return RefusedError{fmt.Errorf("node %s encrypts with %s; switch it to another key first", r.node, o.ID)}
+	case o.Do == "remove" && at > 0:
+		keys = slices.Delete(keys, at, at+1)
+	case o.Do == "remove":
+		return nil
+	default:
+		return RefusedError{fmt.Errorf("node %s does not have the key %s", r.node, o.ID)}
+	}
+	if err := logstore.WriteKeys(r.dir, logstore.Keys{Keys: keys}); err != nil {
+		return err
+	}
+	old := r.keys
+	r.keys = keys
+	return r.tell(old)
+}
+
+// tell passes a change on to the memberlist that runs.
+func (r *Ring) tell(old [][]byte) error {
+	if r.living == nil {
+		return nil
+	}
+	for _, k := range r.keys {
+		if err := r.living.AddKey(k); err != nil {
+			return err
+		}
+	}
+	if err := r.living.UseKey(r.keys[0]); err != nil {
+		return err
+	}
+	for _, k := range old {
+		if !slices.ContainsFunc(r.keys, func(x []byte) bool { return bytes.Equal(x, k) }) {
+			if err := r.living.RemoveKey(k); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,288 @@
+package raftnet
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/fsm"
+)
+
+// gates are two transports with gates on real sockets; the second answers all
+// that is let through.
+func gates(t *testing.T) (near, far *Gate, rules *struct{ vote, room error }, acked map[string]uint64) {
+	t.Helper()
+	rules, acked = &struct{ vote, room error }{}, map[string]uint64{}
+	open := func() *Gate {
+		inner, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, 10*time.Second, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		g := (&Gate{
+			MayVote: func() error { return rules.vote },
+			HasRoom: func(int) error { return rules.room },
+			Acked:   func(id string, index uint64) { acked[id] = max(acked[id], index) },
+			State:   fsm.New(fsm.Config{}),
+		}).Open(inner, time.Second)
+		t.Cleanup(func() { g.CloseStreams(); g.Close() })
+		return g
+	}
+	near, far = open(), open()
+	far.State.StoreConfiguration(7, raft.Configuration{}) // a hint waits for its entry
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			select {
+			case rpc := <-far.Consumer():
+				if rpc.Reader != nil {
+					_, _ = io.Copy(io.Discard, rpc.Reader)
+				}
+				rpc.Respond(yes(rpc.Command), nil)
+			case <-far.closed:
+				return
+			}
+		}
+	}()
+	far.SetHeartbeatHandler(func(rpc raft.RPC) { rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil) })
+	t.Cleanup(func() { far.Close(); <-done })
+	return near, far, rules, acked
+}
+
+func yes(command any) any {
+	switch command.(type) {
+	case *raft.RequestVoteRequest:
+		return &raft.RequestVoteResponse{Granted: true}
+	case *raft.RequestPreVoteRequest:
+		return &raft.RequestPreVoteResponse{Granted: true}
+	case *raft.InstallSnapshotRequest:
+		return &raft.InstallSnapshotResponse{Success: true}
+	case *raft.TimeoutNowRequest:
+		return &raft.TimeoutNowResponse{}
+	}
+	return &raft.AppendEntriesResponse{Success: true}
+}
+
+// asks are all requests of Raft, from one gate to another.
+func asks(from, to *Gate) map[string]func() error {
+	at := to.LocalAddr()
+	append := func(r raft.AppendEntriesRequest) error {
+		r.Term, r.Addr = 1, []byte("x")
+		return from.AppendEntries("far", at, &r, new(raft.AppendEntriesResponse))
+	}
+	return map[string]func() error{
+		"vote": func() error {
+			return from.RequestVote("far", at, new(raft.RequestVoteRequest), new(raft.RequestVoteResponse))
+		},
+		"prevote": func() error {
+			return from.RequestPreVote("far", at, new(raft.RequestPreVoteRequest), new(raft.RequestPreVoteResponse))
+		},
+		"timeout": func() error {
+			return from.TimeoutNow("far", at, new(raft.TimeoutNowRequest), new(raft.TimeoutNowResponse))
+		},
+		"heartbeat": func() error { return append(raft.AppendEntriesRequest{}) },
+		"commit":    func() error { return append(raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 7}) },
+		"entries": func() error {
+			return append(raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 8, Entries: []*raft.Log{{Index: 8}, {Index: 9}}})
+		},
+		"snapshot": func() error {
+			b := make([]byte, 100_000)
+			return from.InstallSnapshot("far", at, &raft.InstallSnapshotRequest{Size: int64(len(b))}, new(raft.InstallSnapshotResponse), bytes.NewReader(b))
+		},
+	}
+}
+
+// records is a state machine that keeps what was applied.
+type records struct{ applied chan string }
+
+func (r *records) Apply(l *raft.Log) any             { r.applied <- string(l.Data); return nil }
+func (*records) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+func (*records) Restore(io.ReadCloser) error         { return nil }
+
+// terms is a store in which something happens while a term is written.
+type terms struct {
+	*raft.InmemStore
+	writes func(term uint64)
+}
+
+func (s *terms) SetUint64(key []byte, value uint64) error {
+	if string(key) == "CurrentTerm" {
+		s.writes(value)
+	}
+	return s.InmemStore.SetUint64(key, value)
+}
+
+// raftFollower is a Raft named far, behind a gate, that begins no election by itself.
+func raftFollower(t *testing.T, near *Gate, state raft.FSM, writes func(term uint64)) *Gate {
+	t.Helper()
+	inner, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, 10*time.Second, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := (&Gate{
+		MayVote: func() error { return nil }, HasRoom: func(int) error { return nil }, Acked: func(string, uint64) {},
+		State: fsm.New(fsm.Config{}),
+	}).Open(inner, time.Second)
+	t.Cleanup(func() { g.Close() })
+	conf, store := raft.DefaultConfig(), &terms{raft.NewInmemStore(), writes}
+	conf.LocalID, conf.LogOutput = "far", io.Discard
+	conf.HeartbeatTimeout, conf.ElectionTimeout = time.Hour, time.Hour
+	servers := raft.Configuration{Servers: []raft.Server{{ID: "far", Address: g.LocalAddr()}, {ID: "near", Address: near.LocalAddr()}, {ID: "other", Address: "other:1"}}}
+	if err := raft.BootstrapCluster(conf, store, store, raft.NewInmemSnapshotStore(), g, servers); err != nil {
+		t.Fatal(err)
+	}
+	var r *raft.Raft
+	if r, err = raft.NewRaft(conf, state, store, store, raft.NewInmemSnapshotStore(), g); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = r.Shutdown().Error() })
+	g.Attach(r)
+	return g
+}
+
+// by is the header of a request of that node.
+func by(g *Gate, id string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(g.LocalAddr()), ID: []byte(id)}
+}
+
+// TestHeartbeatWhileATermBegins: a heartbeat comes while the next term is written
+// down. Raft names its sender as the leader of that, which the node must not.
+func TestHeartbeatWhileATermBegins(t *testing.T) {
+	near, _, _, _ := gates(t)
+	var far *Gate
+	heartbeat := func() {
+		ask := raft.AppendEntriesRequest{RPCHeader: by(near, "near"), Term: 2}
+		if err := near.AppendEntries("far", far.LocalAddr(), &ask, new(raft.AppendEntriesResponse)); err != nil {
+			t.Error(err)
+		}
+	}
+	far = raftFollower(t, near, &records{make(chan string, 16)}, func(term uint64) {
+		if term == 3 {
+			heartbeat()
+		}
+	})
+	names := func(leader string, in uint64) {
+		t.Helper()
+		if got, term := far.Reign(); got != leader || term != in {
+			t.Errorf("%q leads in term %d, want %q in %d", got, term, leader, in)
+		}
+	}
+	heartbeat()
+	names("near", 2)
+	vote := raft.RequestVoteRequest{RPCHeader: by(near, "other"), Term: 3, LastLogIndex: 1, LastLogTerm: 1, LeadershipTransfer: true}
+	if err := near.RequestVote("far", far.LocalAddr(), &vote, new(raft.RequestVoteResponse)); err != nil {
+		t.Fatal(err)
+	}
+	names("", 3)
+	entries := raft.AppendEntriesRequest{RPCHeader: by(near, "other"), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1}
+	if err := near.AppendEntries("far", far.LocalAddr(), &entries, new(raft.AppendEntriesResponse)); err != nil {
+		t.Fatal(err)
+	}
+	names("other", 3)
+}
+
+// TestRestOfAnotherLeaderIsNotCommitted: a follower has entries that the leader
+// of the term before did not commit. Requests of the next one that end before
+// them, with a commit index beyond, don't commit them.
+func TestRestOfAnotherLeaderIsNotCommitted(t *testing.T) {
+	near, _, _, _ := gates(t)
+	state := &records{make(chan string, 16)}
+	far := raftFollower(t, near, state, func(uint64) {})
+	entry := func(index, term uint64, data string) *raft.Log {
+		return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: []byte(data)}
+	}
+	for i, ask := range []*raft.AppendEntriesRequest{
+		{Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 1, Entries: []*raft.Log{entry(2, 2, "a"), entry(3, 2, "lost"), entry(4, 2, "lost")}},
+		{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 9, Entries: []*raft.Log{entry(2, 2, "a")}},
+		{Term: 3, PrevLogEntry: 2, PrevLogTerm: 2, LeaderCommitIndex: 9},
+		{Term: 3, PrevLogEntry: 2, PrevLogTerm: 2, LeaderCommitIndex: 9, Entries: []*raft.Log{entry(3, 3, "b"), entry(4, 3, "c")}},
+	} {
+		ask.RPCHeader = by(near, "near")
+		far.State.StoreConfiguration(9, raft.Configuration{}) // an empty request is taken for a hint
+		reply := new(raft.AppendEntriesResponse)
+		if err := near.AppendEntries("far", far.LocalAddr(), ask, reply); err != nil || !reply.Success {
+			t.Fatalf("request %d: %+v, %v", i, reply, err)
+		}
+	}
+	for _, want := range []string{"a", "b", "c"} {
+		if got := <-state.applied; got != want {
+			t.Errorf("applied %q, want %q", got, want)
+		}
+	}
+}
+
+// TestHeartbeatThatChangesSomething: one of another term, or to a candidate, is
+// not handled beside what Raft does, but in turn.
+func TestHeartbeatThatChangesSomething(t *testing.T) {
+	near, _, _, _ := gates(t)
+	far := raftFollower(t, near, &records{}, func(uint64) {})
+	aside := 0
+	far.SetHeartbeatHandler(func(rpc raft.RPC) {
+		aside++
+		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+	})
+	for i, want := range []int{1, 0} {
+		term := uint64(i + 1)
+		aside = 0
+		r := raft.AppendEntriesRequest{Term: term, RPCHeader: by(near, "near")}
+		if err := near.AppendEntries("far", far.LocalAddr(), &r, new(raft.AppendEntriesResponse)); err != nil || aside != want {
+			t.Errorf("term %d: %d handled aside, want %d (%v)", term, aside, want, err)
+		}
+	}
+}
+
+// TestGate: what is let through in which state, on either side.
+func TestGate(t *testing.T) {
+	near, far, rules, acked := gates(t)
+	check := func(state string, refused ...string) {
+		t.Helper()
+		for name, ask := range asks(near, far) {
+			want := strings.Contains(strings.Join(refused, " ")+" ", name+" ")
+			if err := ask(); (err != nil) != want {
+				t.Errorf("%s: %s: got %v, want refused: %v", state, name, err, want)
+			}
+		}
+	}
+	check("open")
+	if acked["far"] != 8 {
+		t.Errorf("acknowledged up to %d, want 8: what is committed and there", acked["far"])
+	}
+	rules.vote = errors.New("not yet")
+	check("not vouched for", "vote", "prevote", "timeout")
+	rules.vote, rules.room = nil, errors.New("no space")
+	check("full", "entries", "snapshot")
+	for _, name := range []string{"entries", "snapshot"} {
+		_ = asks(near, far)[name]()
+		if got := near.WithoutRoom("far"); got != "no space" {
+			t.Errorf("%s: a follower without room says %q", name, got)
+		}
+		_ = asks(near, far)["heartbeat"]()
+		if near.WithoutRoom("far") == "" {
+			t.Error("a heartbeat counts as room")
+		}
+		rules.room = nil
+		_ = asks(near, far)[name]()
+		if near.WithoutRoom("far") != "" {
+			t.Errorf("%s: room is not noticed", name)
+		}
+		rules.room = errors.New("no space")
+	}
+	rules.room = nil
+	all := []string{"vote", "prevote", "timeout", "heartbeat", "commit", "entries", "snapshot"}
+	near.Silent.Store(true)
+	check("this one silent", all...)
+	near.Silent.Store(false)
+	far.Silent.Store(true)
+	check("the other silent", all...)
+	far.Silent.Store(false)
+	check("open again")
+	far.State.Apply(&raft.Log{Index: 8, Data: []byte("corrupt")})
+	check("the other halted", "timeout")
+	near.State.Apply(&raft.Log{Index: 8, Data: []byte("corrupt")})
+	check("both halted", "vote", "prevote", "timeout")
+}

@@ -1,0 +1,118 @@
+package raftnet
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/fsm"
+)
+
+// Raft tells followers of a commit with the next entries, or after
+// CommitTimeout. A hint tells them at once. It is an empty AppendEntries of the
+// leader's term about a committed entry of that term: a message that Raft might
+// have sent itself, and harmless however late it arrives. A follower answers a
+// hint only after it has applied the entry.
+
+// applyTimeout limits how long the answer to a hint is held back.
+const applyTimeout = 5 * time.Second
+
+// HintFollower keeps at most one hint in flight to a follower, so concurrent
+// changes share it. A failed hint is repeated when replication next succeeds.
+func (g *Gate) HintFollower(v *Visibility, f *FollowerState) {
+	for range f.wake {
+		if v.suspect(f) { // find out now, without Raft's pauses, whether it is down
+			if err := g.SendHeartbeat(f.id, v.Term); err != nil {
+				v.replicated(f.id, 0, false, err)
+				continue
+			}
+		}
+		for index := v.due(f); index != 0; index = v.due(f) {
+			request := g.heartbeatRequest(v.Term)
+			request.PrevLogEntry, request.PrevLogTerm, request.LeaderCommitIndex = index, v.Term, index
+			var reply raft.AppendEntriesResponse
+			if err := g.tryEntries(raft.ServerID(f.id), raft.ServerAddress(f.id), request, &reply); err != nil || !reply.Success {
+				break
+			}
+			v.confirmed(f)
+		}
+	}
+}
+
+// SendHeartbeat sends one heartbeat as the leader of term.
+func (g *Gate) SendHeartbeat(id string, term uint64) error {
+	return g.tryEntries(raft.ServerID(id), raft.ServerAddress(id), g.heartbeatRequest(term), new(raft.AppendEntriesResponse))
+}
+
+// heartbeatRequest returns a heartbeat of this node as the leader of term.
+func (g *Gate) heartbeatRequest(term uint64) *raft.AppendEntriesRequest {
+	id := raft.ServerID(g.ID)
+	return &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: g.EncodePeer(id, raft.ServerAddress(id))},
+		Term:      term,
+	}
+}
+
+// isHint tells a hint from Raft's own requests, which all set Leader.
+func isHint(r *raft.AppendEntriesRequest) bool {
+	//lint:ignore SA1019 Raft still sets the field, and hints never have.
+	return len(r.Leader) == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex > 0
+}
+
+// answerOnceApplied returns rpc, a hint, with its answer held back until the
+// state has applied the entry. Raft answers as soon as it has queued the entry.
+func (g *Gate) answerOnceApplied(rpc raft.RPC, index uint64) raft.RPC {
+	leader, answers := rpc.RespChan, make(chan raft.RPCResponse, 1)
+	rpc.RespChan = answers
+	go func() {
+		select {
+		case answer := <-answers:
+			if reply, ok := answer.Response.(*raft.AppendEntriesResponse); ok && reply.Success {
+				reply.Success = g.awaitApplied(index)
+			}
+			leader <- answer
+		case <-g.closed:
+		}
+	}()
+	return rpc
+}
+
+func (g *Gate) awaitApplied(index uint64) bool {
+	limit := time.NewTimer(applyTimeout)
+	defer limit.Stop()
+	for changed := g.State.Changed(); g.State.View().Index < index; changed = g.State.Changed() {
+		if g.State.Halted() != nil {
+			return false
+		}
+		select {
+		case <-changed:
+		case <-limit.C:
+			return false
+		case <-g.closed:
+			return false
+		}
+	}
+	return true
+}
+
+// watchRequest is called before each AppendEntries is sent. The function that
+// it returns takes the outcome.
+//
+// It also updates the commit index of a request that is sent again, so that a
+// follower that was away learns how far behind it is.
+func (g *Gate) watchRequest(id string, r *raft.AppendEntriesRequest) func(accepted bool, err error) {
+	ticket, v := g.Reads.Newest(), g.Visibility.Load()
+	index := r.PrevLogEntry + uint64(len(r.Entries))
+	replicates := index > 0 && !isHint(r)
+	if replicates && v != nil && v.Term == r.Term && g.State.View().Version >= fsm.Version4 {
+		r.LeaderCommitIndex = max(r.LeaderCommitIndex, v.lastCommitted())
+	}
+	return func(accepted bool, err error) {
+		if accepted {
+			g.Reads.confirm(id, confirmation{r.Term, ticket})
+		}
+		if v := g.Visibility.Load(); replicates && v != nil && v.Term == r.Term {
+			v.replicated(id, index, accepted, err)
+		}
+	}
+}

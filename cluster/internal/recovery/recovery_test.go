@@ -1,0 +1,77 @@
+package recovery
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/storage"
+	"floe/cluster/logstore"
+	"floe/fsm"
+)
+
+var member = logstore.Identity{ClusterID: "c", NodeID: "n1", Incarnation: "1", State: logstore.Member}
+
+func check(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// poisonedDir returns a data directory with a corrupt entry and then a topic,
+// none known to be committed.
+func poisonedDir(t *testing.T) string {
+	dir := t.TempDir()
+	d, err := storage.Open(dir, hclog.NewNullLogger(), logstore.Config{})
+	check(t, err)
+	first, err := fsm.Command{Op: fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}}.Encode()
+	check(t, err)
+	topic, err := fsm.Command{Op: fsm.CreateTopic{Name: "a"}}.Encode()
+	logs := []*raft.Log{{Index: 1, Term: 1, Data: []byte("corrupt")}, {Index: 2, Term: 1, Data: first}, {Index: 3, Term: 3, Data: topic}}
+	check(t, err, d.Store.StoreLogs(logs), d.Store.Close(), logstore.WriteIdentity(dir, member))
+	return dir
+}
+
+func TestSkipThenRecover(t *testing.T) {
+	for phase, topics := range map[logstore.Phase]int{logstore.Member: 1, logstore.Joining: 0} {
+		dir, log := poisonedDir(t), hclog.NewNullLogger()
+		if _, err := Read(dir, member, log); !errors.As(err, new(*fsm.Halt)) {
+			t.Fatalf("before the skip: %v", err)
+		}
+		_, err := Skip(dir, "n1", 1)
+		check(t, err)
+		data, err := Read(dir, member, log)
+		check(t, err)
+		if data.Last != 3 || data.Term != 3 || data.Committed != 0 || data.State.View().Graph.Len() != 1 {
+			t.Errorf("read %+v", data)
+		}
+		next := logstore.Identity{ClusterID: "c#1-x", NodeID: "n1", Incarnation: "2", State: phase}
+		saved, err := data.Recover(next, []fsm.Member{{ID: "n1", Incarnation: 2}}, time.Now())
+		check(t, err, Check(dir))
+		_, err = Read(saved, member, log)
+		check(t, err)
+
+		d, err := storage.Open(dir, log, logstore.Config{})
+		check(t, err)
+		state := fsm.New(fsm.Config{})
+		id, err := logstore.ReadIdentity(dir)
+		check(t, err, d.Load(state, 0), d.Store.Close())
+		if got := state.View().Graph.Len(); got != topics || id.ClusterID != next.ClusterID {
+			t.Errorf("%s: %d topics, identity %+v", phase, got, id)
+		}
+	}
+}
+
+func TestInterruptedRecoveryBlocksTheStart(t *testing.T) {
+	dir := poisonedDir(t)
+	check(t, Check(dir), os.Mkdir(filepath.Join(dir, pendingDir), 0o700))
+	if Check(dir) == nil {
+		t.Error("the node may start")
+	}
+}

@@ -1,0 +1,142 @@
+// Package replica connects the replicated state to one Raft instance, and keeps
+// the digests by which nodes compare their states.
+package replica
+
+import (
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/compaction"
+	"floe/cluster/internal/wake"
+	"floe/fsm"
+)
+
+// Replica is the state as one Raft instance sees it. Raft begins after the
+// newest snapshot, the state has replayed more already: those entries come a
+// second time and are left out.
+type Replica struct {
+	*fsm.State
+	marks    *Marks
+	replayed uint64 // the state's index when Raft started
+	seen     uint64 // raft's goroutine only
+	Latest   atomic.Pointer[AppliedEntry]
+	Nudge    chan struct{} // one pending, for hint
+
+	Meter    compaction.Meter // of the entries after the newest snapshot
+	Grown    chan struct{}    // one pending, for compactLog
+	Current  atomic.Bool      // Raft has come as far as the state
+	restores atomic.Uint64    // counts snapshots from leaders
+}
+
+// AppliedEntry is the last entry applied.
+type AppliedEntry struct {
+	Index, Term uint64
+	At          time.Time
+}
+
+// New wraps a state for a Raft instance whose newest snapshot has that index.
+func New(state *fsm.State, marks *Marks, snapshot uint64) *Replica {
+	return &Replica{State: state, marks: marks, replayed: state.View().Index, seen: snapshot, Nudge: make(chan struct{}, 1), Grown: make(chan struct{}, 1)}
+}
+
+// Apply applies one entry.
+func (r *Replica) Apply(l *raft.Log) any { return r.ApplyBatch([]*raft.Log{l})[0] }
+
+// ApplyBatch applies those entries that the state does not have yet.
+func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
+	defer r.measure(logs, time.Now())
+	old := 0
+	for old < len(logs) && logs[old].Index <= r.replayed {
+		old++
+	}
+	answers := make([]any, old, len(logs))
+	for rest := logs[old:]; len(rest) > 0; {
+		n := untilMark(rest)
+		if r.Halted() == nil { // a halted state does not reach that index
+			r.marks.pass(r.View(), rest[0].Index)
+		}
+		answers = append(answers, r.State.ApplyBatch(rest[:n])...)
+		rest = rest[n:]
+	}
+	r.marks.Stand(r.View())
+	last := logs[len(logs)-1]
+	r.note(last.Index, last.Term)
+	return answers
+}
+
+// measure counts entries that were applied since began.
+func (r *Replica) measure(logs []*raft.Log, began time.Time) {
+	cost := compaction.Cost{Entries: int64(len(logs)), Work: time.Since(began)}
+	for _, l := range logs {
+		cost.Bytes += int64(len(l.Data))
+	}
+	r.Meter.Add(cost)
+	r.Current.Store(r.seen >= r.replayed)
+	wake.Signal(r.Grown)
+}
+
+func (r *Replica) note(index, term uint64) {
+	r.seen = index
+	r.Latest.Store(&AppliedEntry{Index: index, Term: term, At: time.Now()})
+	wake.Signal(r.Nudge)
+}
+
+// StoreConfiguration is for raft without batches; see ApplyBatch.
+func (r *Replica) StoreConfiguration(index uint64, c raft.Configuration) {
+	if index > r.replayed {
+		r.State.StoreConfiguration(index, c)
+	}
+}
+
+var errReplaying = errors.New("no snapshot yet: the log is being replayed")
+
+// Snapshot holds the state still, once Raft has come as far as the state.
+func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
+	if r.seen < r.replayed {
+		return nil, errReplaying
+	}
+	state, err := r.State.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	return &ownSnapshot{FSMSnapshot: state, replica: r, covers: r.Meter.Cost(), restores: r.restores.Load()}, nil
+}
+
+// ownSnapshot is a snapshot that this node takes.
+type ownSnapshot struct {
+	raft.FSMSnapshot
+	replica  *Replica
+	covers   compaction.Cost
+	restores uint64
+}
+
+var errOvertaken = errors.New("a newer snapshot came from the leader meanwhile")
+
+// Persist writes the snapshot. It fails if the leader's has been installed
+// since: Raft takes whichever ends last for the newest.
+func (s *ownSnapshot) Persist(sink raft.SnapshotSink) error {
+	if err := s.FSMSnapshot.Persist(sink); err != nil {
+		return err
+	}
+	if s.replica.restores.Load() != s.restores {
+		return errOvertaken
+	}
+	s.replica.Meter.Remove(s.covers)
+	return nil
+}
+
+// Restore replaces the state.
+func (r *Replica) Restore(from io.ReadCloser) error {
+	r.restores.Add(1)
+	if err := r.State.Restore(from); err != nil {
+		return err
+	}
+	r.Meter.Remove(r.Meter.Cost())
+	r.replayed = 0
+	r.seen = r.View().Index
+	return nil
+}

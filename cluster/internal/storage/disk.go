@@ -1,0 +1,101 @@
+// Package storage opens a data directory, loads the state from it, and watches
+// its free space.
+package storage
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/logstore"
+	"floe/fsm"
+)
+
+// Disk is the open half of a data directory: log, stable values, snapshots.
+type Disk struct {
+	Health *logstore.Health
+	Store  *logstore.Store
+	Snaps  *logstore.Snapshots
+
+	ReplayTime time.Duration // of the log, at the start
+}
+
+// Open opens the log and the snapshots, with one Health. The caller closes Store.
+func Open(dir string, log hclog.Logger, cfg logstore.Config) (d *Disk, err error) {
+	d = &Disk{Health: logstore.NewHealth(nil)}
+	if d.Snaps, err = logstore.OpenSnapshots(dir, log.Named("snapshots"), d.Health); err != nil {
+		return nil, err
+	}
+	cfg.Logger, cfg.Health = log.Named("logstore"), d.Health
+	if d.Store, err = logstore.Open(dir, cfg); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// Restore loads the newest snapshot, if there is one, and checks that the log
+// continues it.
+func (d *Disk) Restore(state *fsm.State) (newest raft.SnapshotMeta, err error) {
+	list, err := d.Snaps.List()
+	if err != nil {
+		return newest, err
+	}
+	if len(list) > 0 {
+		newest = *list[0]
+		_, from, err := d.Snaps.Open(newest.ID)
+		if err != nil {
+			return newest, err
+		}
+		if err := state.Restore(from); err != nil {
+			return newest, fmt.Errorf("snapshot %s: %w", newest.ID, err)
+		}
+	}
+	return newest, d.Store.CheckContinuity(newest.Index)
+}
+
+// Load brings the state to what was known to be committed when the node stopped,
+// so that it serves before it has a leader, or without one: to the commit index
+// on disk, or the one that a clean stop noted. It stands in for raft's own
+// replay; see DESIGN.md of logstore.
+func (d *Disk) Load(state *fsm.State, noted uint64) error {
+	snapshot, err := d.Restore(state)
+	if err != nil {
+		return err
+	}
+	commit, err := d.Store.GetCommitIndex()
+	if err != nil {
+		return err
+	}
+	commit = max(commit, noted)
+	if err := d.Store.StageCommitIndex(commit); err != nil {
+		return err
+	}
+	began := time.Now()
+	err = d.Replay(state, snapshot.Index+1, commit)
+	d.ReplayTime = time.Since(began)
+	return err
+}
+
+// replayBatch is how many entries are applied for one View.
+const replayBatch = 512
+
+// Replay applies the entries from one index to another, both included.
+func (d *Disk) Replay(state *fsm.State, from, to uint64) error {
+	var batch []*raft.Log
+	for i := from; i <= to; i++ {
+		l := new(raft.Log)
+		if err := d.Store.GetLog(i, l); err != nil {
+			return fmt.Errorf("replay entry %d: %w", i, err)
+		}
+		if l.Index > state.View().Index && (l.Type == raft.LogCommand || l.Type == raft.LogConfiguration) {
+			batch = append(batch, l)
+		}
+		if len(batch) == replayBatch || i == to && len(batch) > 0 {
+			state.ApplyBatch(batch)
+			batch = batch[:0:0]
+		}
+	}
+	return nil
+}

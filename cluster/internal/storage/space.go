@@ -1,0 +1,101 @@
+package storage
+
+import (
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// reserveBytes and reserveShare say how much of a file system is kept
+	// free for what has to be written whatever happens (terms, votes, members):
+	// the one that is less.
+	reserveBytes = 16 << 20
+	reserveShare = 20 // 5 %
+	// SpacePoll is how often free space is looked at. What is written in
+	// between is counted twice over, since a database copies pages.
+	SpacePoll = 200 * time.Millisecond
+)
+
+// Space watches how much room there is for the data directory.
+type Space struct {
+	look func(dir string) (free, size uint64, err error)
+	dir  string
+
+	Free    atomic.Uint64
+	Reserve atomic.Uint64
+	written atomic.Uint64 // bytes taken in since the last look
+	Full    atomic.Bool
+	unknown atomic.Bool // the file system does not tell
+
+	Reclaiming atomic.Bool // a snapshot is under way that frees much more than it takes
+}
+
+// NewSpace measures a directory's file system with look.
+func NewSpace(dir string, look func(dir string) (free, size uint64, err error)) *Space {
+	s := &Space{look: look, dir: dir}
+	s.Measure()
+	return s
+}
+
+// Measure looks. Room counts as back only when there is a quarter more than
+// the reserve, or it would come and go.
+func (s *Space) Measure() {
+	s.written.Store(0)
+	free, size, err := s.look(s.dir)
+	s.unknown.Store(err != nil)
+	if err != nil {
+		return
+	}
+	reserve := min(reserveBytes, size/reserveShare)
+	s.Free.Store(free)
+	s.Reserve.Store(reserve)
+	s.Full.Store(free < reserve || s.Full.Load() && free < reserve+reserve/4)
+}
+
+// Admit is room for what is about to be written, and counts it.
+func (s *Space) Admit(bytes int) error {
+	if err := s.Room(); err != nil {
+		return err
+	}
+	s.written.Add(uint64(bytes))
+	return nil
+}
+
+// RoomNow is room after a fresh look, for who writes much in one go.
+func (s *Space) RoomNow() error {
+	s.Measure()
+	return s.Room()
+}
+
+// RoomForSnapshot is RoomNow, except that a snapshot that reclaims space may use
+// the reserve: a node whose log has filled the disk has no other way out.
+func (s *Space) RoomForSnapshot() error {
+	const untilNextCheck = 1<<20 + 256<<10 // a snapshot asks once per MiB
+	err := s.RoomNow()
+	if s.Reclaiming.Load() && s.Free.Load() >= untilNextCheck {
+		return nil
+	}
+	return err
+}
+
+// Usable returns the free bytes beyond the reserve.
+func (s *Space) Usable() int64 {
+	if s.unknown.Load() {
+		return math.MaxInt64
+	}
+	return int64(s.Free.Load()) - int64(s.Reserve.Load())
+}
+
+// Room says why nothing may be added, nil where there is room.
+func (s *Space) Room() error {
+	if s.unknown.Load() {
+		return nil
+	}
+	reserve := s.Reserve.Load()
+	if !s.Full.Load() && s.Free.Load() >= reserve+2*s.written.Load() {
+		return nil
+	}
+	return fmt.Errorf("no space: the file system of data directory %s is down to the reserve of %.1f MiB; free some, and this node accepts changes again", s.dir, float64(reserve)/(1<<20))
+}

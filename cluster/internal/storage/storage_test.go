@@ -1,0 +1,50 @@
+package storage
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/logstore"
+	"floe/fsm"
+)
+
+func TestLoadStopsAtTheCommitIndex(t *testing.T) {
+	d, err := Open(t.TempDir(), hclog.NewNullLogger(), logstore.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Store.Close()
+	data, err := fsm.Command{Op: fsm.Barrier{}}.Encode()
+	for i := range uint64(3) {
+		err = errors.Join(err, d.Store.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: data}))
+	}
+	if err := errors.Join(err, d.Store.SaveCommitIndex(1)); err != nil {
+		t.Fatal(err)
+	}
+	for noted, want := range []uint64{1, 1, 2} {
+		state := fsm.New(fsm.Config{})
+		if err := d.Load(state, uint64(noted)); err != nil || state.View().Index != want {
+			t.Errorf("noted %d: loaded up to %d, want %d: %v", noted, state.View().Index, want, err)
+		}
+	}
+}
+
+func TestSpaceKeepsItsReserve(t *testing.T) {
+	var free uint64
+	s := NewSpace("dir", func(string) (uint64, uint64, error) { return free << 20, 1 << 40, nil })
+	for _, step := range []struct {
+		mib  uint64
+		room bool
+	}{{100, true}, {17, true}, {15, false}, {17, false}, {20, true}} {
+		free = step.mib
+		if err := s.RoomNow(); (err == nil) != step.room {
+			t.Errorf("%d MiB free: %v", free, err)
+		}
+	}
+	if s.Admit(3<<20) != nil || s.Room() == nil {
+		t.Error("writes since the last measurement do not count twice")
+	}
+}
