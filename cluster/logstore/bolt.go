@@ -34,7 +34,7 @@ func OpenBolt(path string) (Backend, error) {
 	if err := inspect(path); err != nil {
 		return nil, err
 	}
-	db, err := openBolt(path)
+	db, err := openBolt(path, boltOptions())
 	if err != nil {
 		return nil, err
 	}
@@ -64,13 +64,12 @@ func createBolt(path string) error {
 	return os.Rename(tmp, path) // Open syncs the directory
 }
 
-func openBolt(path string) (*raftboltdb.BoltStore, error) {
+func openBolt(path string, opts *bbolt.Options) (*raftboltdb.BoltStore, error) {
 	var (
 		file *os.File
 		db   *raftboltdb.BoltStore
 	)
 	err := protect(func() (err error) {
-		opts := boltOptions()
 		opts.OpenFile = keepFile(&file)
 		db, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: opts, MsgpackUseNewTimeFormat: true})
 		return err
@@ -112,4 +111,22 @@ func openError(path string, file *os.File, err error) error {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	return &CorruptError{File: path, Err: err}
+}
+
+// OpenBoltReadOnly is [OpenBolt] for who only looks: nothing in the file is
+// changed, and writing fails. The file has to be there.
+func OpenBoltReadOnly(path string) (Backend, error) {
+	if _, err := os.Stat(path); err != nil {
+		return nil, err
+	}
+	if err := inspect(path); err != nil {
+		return nil, err
+	}
+	opts := boltOptions()
+	opts.ReadOnly, opts.PreLoadFreelist = true, true
+	db, err := openBolt(path, opts)
+	if err != nil {
+		return nil, err
+	}
+	return db, nil
 }

@@ -123,7 +123,7 @@ func (b *boltBackend) compact() error {
 		return err
 	}
 	failed := compact(b.path)
-	db, err := openBolt(b.path)
+	db, err := openBolt(b.path, boltOptions())
 	if err != nil {
 		return err
 	}

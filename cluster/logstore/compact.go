@@ -43,7 +43,7 @@ func compact(path string) error {
 		_ = os.Remove(tmp) // the next start does it
 		return fmt.Errorf("compact %s: %w", path, err)
 	}
-	if err := syncDir(filepath.Dir(path)); err != nil {
+	if err := SyncDir(filepath.Dir(path)); err != nil {
 		return &renameError{err}
 	}
 	return nil

@@ -115,7 +115,7 @@ func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make data directory %s: %w", dir, err)
 	}
-	return syncDir(filepath.Dir(filepath.Clean(dir)))
+	return SyncDir(filepath.Dir(filepath.Clean(dir)))
 }
 
 // checkOurs refuses a directory with files of somebody else, such as a home directory given by mistake.

@@ -68,8 +68,12 @@ func readSmall(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxJSON))
 }
 
-// writeAtomic replaces the file at path by b: after a crash it holds all of the old or all of the new.
-func writeAtomic(path string, b []byte) error {
+// writeSealed replaces the file at path by v: after a crash it holds all of the old or all of the new.
+func writeSealed(path string, v sealed) error {
+	b, err := encodeSealed(v)
+	if err != nil {
+		return err
+	}
 	tmp := path + tmpSuffix
 	if err := writeSynced(tmp, b); err != nil {
 		return errors.Join(err, os.Remove(tmp))
@@ -77,7 +81,7 @@ func writeAtomic(path string, b []byte) error {
 	if err := os.Rename(tmp, path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return SyncDir(filepath.Dir(path))
 }
 
 func writeSynced(path string, b []byte) error {
@@ -92,11 +96,23 @@ func writeSynced(path string, b []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// syncDir makes names in dir durable.
-func syncDir(dir string) error {
+// SyncDir makes names in dir durable.
+func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+// readSealed reads a sealed file. A damaged one is a *CorruptError.
+func readSealed(path string, v sealed) error {
+	b, err := readSmall(path)
+	if err != nil {
+		return err
+	}
+	if err := decodeSealed(b, v); err != nil {
+		return &CorruptError{File: path, Err: err}
+	}
+	return nil
 }

@@ -62,13 +62,9 @@ func (id Identity) owner() string {
 // fs.ErrNotExist; a damaged one is a *CorruptError.
 func ReadIdentity(dir string) (Identity, error) {
 	path := filepath.Join(dir, identityFile)
-	b, err := readSmall(path)
-	if err != nil {
-		return Identity{}, err
-	}
 	var id Identity
-	if err := decodeSealed(b, &id); err != nil {
-		return Identity{}, &CorruptError{File: path, Err: err}
+	if err := readSealed(path, &id); err != nil {
+		return Identity{}, err
 	}
 	if err := id.check(); err != nil {
 		return Identity{}, &CorruptError{File: path, Err: err}
@@ -81,11 +77,7 @@ func WriteIdentity(dir string, id Identity) error {
 	if err := id.check(); err != nil {
 		return fmt.Errorf("identity: %w", err)
 	}
-	b, err := encodeSealed(&id)
-	if err != nil {
-		return err
-	}
-	return writeAtomic(filepath.Join(dir, identityFile), b)
+	return writeSealed(filepath.Join(dir, identityFile), &id)
 }
 
 func (id Identity) check() error {

@@ -23,13 +23,9 @@ func (k *Keys) sum() *string { return &k.Checksum }
 // fs.ErrNotExist; a damaged one is a *CorruptError.
 func ReadKeys(dir string) (Keys, error) {
 	path := filepath.Join(dir, keysFile)
-	b, err := readSmall(path)
-	if err != nil {
-		return Keys{}, err
-	}
 	var k Keys
-	if err := decodeSealed(b, &k); err != nil {
-		return Keys{}, &CorruptError{File: path, Err: err}
+	if err := readSealed(path, &k); err != nil {
+		return Keys{}, err
 	}
 	if len(k.Keys) == 0 {
 		return Keys{}, &CorruptError{File: path, Err: errors.New("it contains no key")}
@@ -39,9 +35,5 @@ func ReadKeys(dir string) (Keys, error) {
 
 // WriteKeys replaces gossip-keys.json of dir, atomically and synced.
 func WriteKeys(dir string, k Keys) error {
-	b, err := encodeSealed(&k)
-	if err != nil {
-		return err
-	}
-	return writeAtomic(filepath.Join(dir, keysFile), b)
+	return writeSealed(filepath.Join(dir, keysFile), &k)
 }

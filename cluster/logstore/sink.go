@@ -107,13 +107,13 @@ func (k *sink) finish() error {
 	if err := writeSynced(filepath.Join(k.tmp, metaFile), b); err != nil {
 		return err
 	}
-	if err := syncDir(k.tmp); err != nil {
+	if err := SyncDir(k.tmp); err != nil {
 		return err
 	}
 	if err := os.Rename(k.tmp, filepath.Join(k.store.dir, k.meta.ID)); err != nil {
 		return err
 	}
-	if err := syncDir(k.store.dir); err != nil {
+	if err := SyncDir(k.store.dir); err != nil {
 		return err
 	}
 	return k.store.keep(k.meta)

@@ -264,7 +264,7 @@ func (s *Snapshots) keep(m *snapshotMeta) error {
 func (s *Snapshots) DropOlder() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return errors.Join(s.trim(1), syncDir(s.dir))
+	return errors.Join(s.trim(1), SyncDir(s.dir))
 }
 
 // trim removes the damaged snapshots and the ones beyond count. The caller holds mu.

@@ -75,7 +75,7 @@ func Open(dir string, cfg Config) (*Store, error) {
 		return nil, errors.Join(cause(err), s.Close())
 	}
 	s.commit.Store(commit)
-	if err := syncDir(dir); err != nil {
+	if err := SyncDir(dir); err != nil {
 		return nil, errors.Join(err, s.Close()) // else a second try would wait for the lock of the first
 	}
 	return s, nil

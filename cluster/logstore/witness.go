@@ -1,8 +1,6 @@
 package logstore
 
-import (
-	"path/filepath"
-)
+import "path/filepath"
 
 // witnessFile is the name of the record of other nodes in the data directory.
 const witnessFile = "witness.json"
@@ -36,22 +34,14 @@ func (w *Witness) sum() *string { return &w.Checksum }
 // fs.ErrNotExist; a damaged one is a *CorruptError.
 func ReadWitness(dir string) (Witness, error) {
 	path := filepath.Join(dir, witnessFile)
-	b, err := readSmall(path)
-	if err != nil {
-		return Witness{}, err
-	}
 	var w Witness
-	if err := decodeSealed(b, &w); err != nil {
-		return Witness{}, &CorruptError{File: path, Err: err}
+	if err := readSealed(path, &w); err != nil {
+		return Witness{}, err
 	}
 	return w, nil
 }
 
 // WriteWitness replaces witness.json of dir, atomically and synced.
 func WriteWitness(dir string, w Witness) error {
-	b, err := encodeSealed(&w)
-	if err != nil {
-		return err
-	}
-	return writeAtomic(filepath.Join(dir, witnessFile), b)
+	return writeSealed(filepath.Join(dir, witnessFile), &w)
 }

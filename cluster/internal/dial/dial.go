@@ -55,7 +55,12 @@ func (t *gossipTransport) DialAddressTimeout(a memberlist.Address, timeout time.
 	if err != nil {
 		return nil, err
 	}
-	return &boundConn{conn, context.AfterFunc(t.ctx, func() { conn.Close() })}, nil
+	return Bind(t.ctx, conn), nil
+}
+
+// Bind returns a connection that is closed when ctx ends.
+func Bind(ctx context.Context, conn net.Conn) net.Conn {
+	return &boundConn{conn, context.AfterFunc(ctx, func() { conn.Close() })}
 }
 
 // boundConn is a connection that a context closes.

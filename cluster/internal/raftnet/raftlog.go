@@ -45,27 +45,15 @@ func (l *raftLog) Warn(message string, args ...any) {
 		l.Logger.Debug(message, args...)
 		return
 	}
-	leftOut, again := l.again(fmt.Sprint(message, argument(args, "peer", "server-id", "id")))
-	switch {
-	case again:
-		return
-	case leftOut > 0:
-		args = append(args[:len(args):len(args)], "repeated", leftOut)
-	}
-	l.Logger.Warn(message, args...)
+	l.limit(l.Logger.Warn, fmt.Sprint(message, argument(args, "peer", "server-id", "id")), message, args)
 }
 
 // Info logs a line, but not each of the elections of a node that can't win one.
 func (l *raftLog) Info(message string, args ...any) {
 	switch message {
 	case "entering candidate state", "pre-vote campaign failed, waiting for election timeout":
-		leftOut, again := l.again(message)
-		if again {
-			return
-		}
-		if leftOut > 0 {
-			args = append(args[:len(args):len(args)], "repeated", leftOut)
-		}
+		l.limit(l.Logger.Info, message, message, args)
+		return
 	case "entering follower state", "entering leader state": // the next election is another one
 		l.mu.Lock()
 		delete(l.seen, "entering candidate state")
@@ -77,7 +65,8 @@ func (l *raftLog) Info(message string, args ...any) {
 // Error is Warn.
 func (l *raftLog) Error(message string, args ...any) { l.Warn(message, args...) }
 
-func (l *raftLog) again(key string) (leftOut int, again bool) {
+// limit logs a line, or counts it if one with the same key was logged lately.
+func (l *raftLog) limit(log func(string, ...any), key, message string, args []any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.seen) > 256 {
@@ -87,13 +76,13 @@ func (l *raftLog) again(key string) (leftOut int, again bool) {
 	before := l.seen[key]
 	if before != nil && now.Sub(before.at) < sameLine {
 		before.leftOut++
-		return 0, true
+		return
 	}
-	if before != nil {
-		leftOut = before.leftOut
+	if before != nil && before.leftOut > 0 {
+		args = append(slices.Clip(args), "repeated", before.leftOut)
 	}
 	l.seen[key] = &line{at: now}
-	return leftOut, false
+	log(message, args...)
 }
 
 // closedHere tells whether a line is about a connection or listener that this

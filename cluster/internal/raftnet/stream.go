@@ -1,10 +1,10 @@
 package raftnet
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -77,22 +77,22 @@ func (s *Streams) Run() {
 // streamLayer is the layer of one Raft instance.
 type streamLayer struct {
 	*Streams
-	closed chan struct{}
-	mu     sync.Mutex
-	open   map[*streamConn]struct{}
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
 }
 
 // ForRaft returns the layer for one Raft instance.
 func (s *Streams) ForRaft() raft.StreamLayer {
-	return &streamLayer{Streams: s, closed: make(chan struct{}), open: map[*streamConn]struct{}{}}
+	ctx, cancel := context.WithCancel(context.Background())
+	return &streamLayer{s, ctx, cancel}
 }
 
 // Accept waits for a connection.
 func (l *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:
-		return l.keep(l.labels.Check(conn)), nil
-	case <-l.closed:
+		return dial.Bind(l.ctx, l.labels.Check(conn)), nil
+	case <-l.ctx.Done():
 		return nil, net.ErrClosed
 	}
 }
@@ -104,7 +104,7 @@ func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	if !known {
 		return nil, fmt.Errorf("node %s: no address known", id)
 	}
-	conn, err := dial.Until(l.closed, func() (net.Conn, error) { return l.layer.Dial(raft.ServerAddress(address), timeout) })
+	conn, err := dial.Until(l.ctx.Done(), func() (net.Conn, error) { return l.layer.Dial(raft.ServerAddress(address), timeout) })
 	if err != nil {
 		l.book.Failed(address)
 		return nil, err
@@ -114,7 +114,7 @@ func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 		conn.Close()
 		return nil, err
 	}
-	return l.keep(FollowProgress(conn)), nil
+	return dial.Bind(l.ctx, FollowProgress(conn)), nil
 }
 
 // Addr is the node's id: Raft takes it for its own address.
@@ -122,44 +122,8 @@ func (l *streamLayer) Addr() net.Addr { return idAddr(l.id) }
 
 // Close closes what Raft leaves open: its own Close lets connections live.
 func (l *streamLayer) Close() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	select {
-	case <-l.closed:
-		return nil
-	default:
-	}
-	close(l.closed)
-	for c := range l.open {
-		c.Conn.Close()
-	}
+	l.cancel()
 	return nil
-}
-
-func (l *streamLayer) keep(conn net.Conn) net.Conn {
-	c := &streamConn{Conn: conn, layer: l}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	select {
-	case <-l.closed:
-		conn.Close()
-	default:
-		l.open[c] = struct{}{}
-	}
-	return c
-}
-
-type streamConn struct {
-	net.Conn
-	layer *streamLayer
-}
-
-// Close closes the connection and forgets it.
-func (c *streamConn) Close() error {
-	c.layer.mu.Lock()
-	delete(c.layer.open, c)
-	c.layer.mu.Unlock()
-	return c.Conn.Close()
 }
 
 // idAddr is a node id in the place of a socket address.
