@@ -24,6 +24,11 @@ func jepsen(ctx context.Context, args []string) error {
 		fmt.Print(listPlanted())
 		return nil
 	}
+	if len(args) == 3 && args[0] == "overlay" {
+		file, err := writeOverlay(args[1], args[2])
+		fmt.Println(file)
+		return err
+	}
 	if len(args) > 0 && args[0] == "planted" {
 		return plantedRun(args[1:])
 	}

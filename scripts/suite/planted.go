@@ -11,10 +11,11 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// plantedVariable tells a program built with the tag planted which bug it has.
+// plantedVariable tells the suite's own child process which bug the run is for.
 const plantedVariable = "FLOE_PLANTED"
 
 // bug is one that floe can be built with, and the run that catches it.
+// Its code is scripts/planted/NAME.patch.
 type bug struct {
 	name, what string
 	workload   workloads
@@ -55,7 +56,7 @@ func plantedRun(args []string) error {
 		return usage(jepsenUsage, "which bug? There are\n%s", listPlanted())
 	}
 	p := bugs[i]
-	if err := os.Setenv(plantedVariable, p.name); err != nil { // nodes inherit it
+	if err := os.Setenv(plantedVariable, p.name); err != nil {
 		return err
 	}
 	fmt.Printf("floe with a bug: %s\n", p.what)

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -26,5 +28,40 @@ func TestPlanted(t *testing.T) {
 	}
 	if err := plantedRun([]string{"nothing"}); !errors.Is(err, errUsage) {
 		t.Errorf("an unknown bug: %v", err)
+	}
+}
+
+func TestPlantedPatchesApply(t *testing.T) {
+	t.Chdir("../..")
+	var patches []string
+	for _, b := range bugs {
+		patches = append(patches, "scripts/planted/"+b.name+".patch")
+	}
+	if all, _ := filepath.Glob("scripts/planted/*.patch"); len(all) != len(patches) {
+		t.Errorf("patches %v, want %v", all, patches)
+	}
+	overlay, err := writeOverlay(t.TempDir(), patches...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if testing.Short() {
+		return
+	}
+	// Package cluster imports every other patched package.
+	if out, err := exec.Command("go", "build", "-overlay", overlay, "./cluster").CombinedOutput(); err != nil {
+		t.Errorf("the patched code does not compile: %v\n%s", err, out)
+	}
+}
+
+func TestHunkMustMatchOnce(t *testing.T) {
+	for source, want := range map[string]string{
+		"x\na\nb\ny\n":    "x\na\nc\ny\n",
+		"x\na\nbb\n":      "",
+		"x\nxa\nb\n":      "",
+		"x\na\nb\na\nb\n": "",
+	} {
+		if got, err := applyHunk(source, " a\n-b\n+c\n"); got != want || (err != nil) != (want == "") {
+			t.Errorf("%q: got %q, %v", source, got, err)
+		}
 	}
 }
