@@ -21,13 +21,12 @@ func (s *Server) listMEIDs(v *fsm.View, q query) (any, error) {
 	}
 	limit := q.count("limit", meids.Len())
 	out := make([]api.MEID, 0, min(limit, meids.Len()))
-	for meid, owner := range meids.Sorted() {
-		if len(out) >= limit {
-			break
-		}
-		if (!q.Has("owner") || owner == q.Get("owner")) && strings.HasPrefix(meid, q.Get("prefix")) {
-			out = append(out, api.MEID{MEID: meid, Owner: owner})
-		}
+	var only *string
+	if q.Has("owner") {
+		only = new(q.Get("owner"))
+	}
+	for meid, owner := range meids.First(limit, q.Get("prefix"), only) {
+		out = append(out, api.MEID{MEID: meid, Owner: owner})
 	}
 	return out, nil
 }
