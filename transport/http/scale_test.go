@@ -1,6 +1,7 @@
 package http_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,8 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
+	"floe/transport/http/api"
+	"floe/transport/native"
 )
 
 // chain serves n topics that are linked in a chain and known to the hub.
@@ -23,7 +26,18 @@ func chain(n int) http.Handler {
 		g.must(fsm.CreateTopic{Name: name}, fsm.Link{From: name, To: fmt.Sprint("t", max(0, i-1))})
 		hub.Topic(name)
 	}
-	return floehttp.New(floehttp.Config{Group: g, Nodes: &nodes{}, Figures: hub}).Handler()
+	events := nativePublisher{native: native.New(native.Config{Group: g, Hub: hub})}
+	return floehttp.New(floehttp.Config{Group: g, Nodes: &nodes{}, Figures: hub, Events: events}).Handler()
+}
+
+// nativePublisher publishes as a node does. It cannot subscribe.
+type nativePublisher struct {
+	floehttp.Events
+	native *native.Native
+}
+
+func (p nativePublisher) Publish(ctx context.Context, e api.Publish) error {
+	return p.native.Publish(ctx, e.Topic, native.Message{Data: e.Data})
 }
 
 // singleItemCalls are requests as "STATUS METHOD PATH [BODY]". Each row leaves the graph as it was.
@@ -33,6 +47,7 @@ var singleItemCalls = []struct {
 }{
 	{"topic", []string{"200 GET /v1/topics?name=t5"}},
 	{"missing", []string{"404 GET /v1/topics?name=nosuch"}},
+	{"publish-missing", []string{`404 POST /v1/events {"topic":"nosuch"}`}},
 	{"page", []string{"200 GET /v1/topics?limit=10&after=t8"}},
 	{"links", []string{"200 GET /v1/links?topic=t5"}},
 	{"subscribers", []string{"200 GET /v1/subscribers?topic=t5"}},
