@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -41,15 +42,7 @@ func (h History) Len() int { return len(h.changes) }
 // After returns the changes after an index, oldest first, and whether they
 // are all there were. Leave the slice unchanged.
 func (h History) After(index uint64) (changes []*Change, whole bool) {
-	i, _ := slices.BinarySearchFunc(h.changes, index+1, func(c *Change, x uint64) int {
-		switch {
-		case c.Index < x:
-			return -1
-		case c.Index > x:
-			return 1
-		}
-		return 0
-	})
+	i, _ := slices.BinarySearchFunc(h.changes, index+1, func(c *Change, x uint64) int { return cmp.Compare(c.Index, x) })
 	return h.changes[i:], index >= h.floor
 }
 

@@ -137,11 +137,11 @@ func (p *former) ops() ([]Op, error) {
 	if blocks := p.blocks(); len(blocks) > 0 {
 		ops = append(ops, ChangeRoutes{Blocks: blocks})
 	}
-	links, err := p.linkOps()
+	unlinks, links, err := p.linkOps()
 	if err != nil {
 		return nil, err
 	}
-	ops = append(ops, links[:p.unlinks(links)]...)
+	ops = append(ops, unlinks...)
 	back := []string{}
 	for _, name := range slices.Sorted(maps.Keys(p.topics)) {
 		switch was, is := p.topics[name], p.view.Graph.Topic(name) != nil; {
@@ -152,7 +152,7 @@ func (p *former) ops() ([]Op, error) {
 			ops = append(ops, CreateTopic{Name: name})
 		}
 	}
-	ops = append(ops, links[p.unlinks(links):]...)
+	ops = append(ops, links...)
 	for _, name := range back {
 		for _, s := range p.subscribers[name] {
 			ops = append(ops, Subscribe{Topic: name, Subscription: s})
@@ -161,18 +161,8 @@ func (p *former) ops() ([]Op, error) {
 	return ops, nil
 }
 
-// unlinks tells how many ops at the begin of a list are of that kind.
-func (p *former) unlinks(ops []Op) int {
-	n := slices.IndexFunc(ops, func(op Op) bool { return op.Kind() != KindUnlink })
-	if n < 0 {
-		return len(ops)
-	}
-	return n
-}
-
 // linkOps returns those that unlink, then those that link.
-func (p *former) linkOps() (ops []Op, err error) {
-	var made []Op
+func (p *former) linkOps() (ops, made []Op, err error) {
 	keys := slices.SortedFunc(maps.Keys(p.links), func(a, b linkKey) int {
 		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.target.Category, b.target.Category), cmp.Compare(a.target.Name, b.target.Name))
 	})
@@ -183,12 +173,12 @@ func (p *former) linkOps() (ops []Op, err error) {
 			ops = append(ops, Unlink{From: key.from, Target: key.target})
 		case c.Was != nil && (now == nil || !sameLink(c.Was, now)):
 			if err := p.reachable(c); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 			made = append(made, Link{From: key.from, To: c.To, Remote: c.Was.Remote, Cost: c.Was.Cost, Replace: now != nil})
 		}
 	}
-	return append(ops, made...), nil
+	return ops, made, nil
 }
 
 func (p *former) reachable(c LinkChange) error {

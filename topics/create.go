@@ -56,7 +56,7 @@ func (g *Graph) unlinkAll(from, to ID) *Graph {
 	return g
 }
 
-// dropLink forgets a link of a topic that goes away: the target's memory of
+// dropLink forgets a link that goes away: the target's memory of
 // it and its share of the digest.
 func (g *Graph) dropLink(t *Topic, l Link) *Graph {
 	next := *g

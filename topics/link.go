@@ -1,6 +1,9 @@
 package topics
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Link adds a link between two topics of the graph. With replace, a link
 // that is there already gets the new cost in this one step. It returns the
@@ -104,14 +107,7 @@ func (g *Graph) unlinkAt(t *Topic, i int) *Graph {
 	if l.To == t.ID {
 		source.From = slices.DeleteFunc(slices.Clone(t.From), func(id ID) bool { return id == t.ID })
 	}
-	next := g.put(source)
-	if l.Remote == nil && l.To != t.ID {
-		target := next.ByID(l.To).clone()
-		target.From = slices.DeleteFunc(slices.Clone(target.From), func(id ID) bool { return id == t.ID })
-		next = next.put(target)
-	}
-	next.digest = next.digest.sub(hashLink(t, l))
-	return next
+	return g.put(source).dropLink(t, l)
 }
 
 // FindLink returns a topic's link to that identity, or nil. Do not modify it.
@@ -131,10 +127,4 @@ func (g *Graph) findLink(t *Topic, target Identity) int {
 
 // TopicName returns the topic's name from its Ice identity: IceStorm's rule
 // is to cut "topic." off.
-func TopicName(id Identity) string {
-	const prefix = "topic."
-	if len(id.Name) >= len(prefix) && id.Name[:len(prefix)] == prefix {
-		return id.Name[len(prefix):]
-	}
-	return id.Name
-}
+func TopicName(id Identity) string { return strings.TrimPrefix(id.Name, "topic.") }

@@ -3,10 +3,9 @@ package http
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
@@ -133,7 +132,7 @@ func (s *Server) restorable(ctx context.Context, header backup.Header, content [
 }
 
 func (s *Server) restoreParts(ctx context.Context, content []byte, from string) (fsm.Result, error) {
-	id, parts := newRestore(), 0
+	id, parts := rand.Uint64(), 0
 	for len(content) > 0 {
 		part := content[:min(backupPart, len(content))]
 		content = content[len(part):]
@@ -153,10 +152,4 @@ func notRestored(err error) error {
 		return err
 	}
 	return &routeload.NotMade{Cause: err}
-}
-
-func newRestore() uint64 {
-	var b [8]byte
-	rand.Read(b[:]) // never fails
-	return binary.BigEndian.Uint64(b[:])
 }

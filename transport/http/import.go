@@ -34,7 +34,7 @@ func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.Impor
 	if err != nil {
 		return api.Imported{}, err
 	}
-	p := &importPlan{view: v, made: map[string]bool{}, answer: api.Imported{Changes: []api.Change{}, Kept: []string{}, Applied: !ask.Check}}
+	p := &importPlan{view: v, made: map[string]bool{}, answer: api.Imported{Kept: []string{}, Applied: !ask.Check}}
 	if err := p.compare(ask); err != nil {
 		return api.Imported{}, err
 	}
@@ -42,7 +42,7 @@ func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.Impor
 	if err != nil {
 		return api.Imported{}, err
 	}
-	p.answer.Parts = len(parts)
+	p.answer.Changes, p.answer.Parts = requestedSteps(v, p.ops...), len(parts)
 	if ask.Check {
 		p.answer.Index = v.Index
 		return p.answer, nil
@@ -85,7 +85,7 @@ func (p *importPlan) compare(ask *api.ImportIceStorm) error {
 			if p.view.Graph.Len()+len(p.made) > topics.MaxTopics {
 				return errTooManyTopics
 			}
-			p.step(api.Change{Op: "create", From: name}, fsm.CreateTopic{Name: name})
+			p.ops = append(p.ops, fsm.CreateTopic{Name: name})
 		}
 	}
 	seen := map[string]bool{}
@@ -95,11 +95,6 @@ func (p *importPlan) compare(ask *api.ImportIceStorm) error {
 		}
 	}
 	return nil
-}
-
-func (p *importPlan) step(c api.Change, op fsm.Op) {
-	p.answer.Changes = append(p.answer.Changes, c)
-	p.ops = append(p.ops, op)
 }
 
 func (p *importPlan) keep(format string, args ...any) {
@@ -129,7 +124,7 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 		return p.link(r, &proxy)
 	}
 	op := fsm.Subscribe{Topic: r.Topic, Subscription: topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy, QoS: settings(r.QoS)}}
-	p.step(api.Change{Op: "subscribe", From: r.Topic, To: proxy.Identity.String()}, op)
+	p.ops = append(p.ops, op)
 	return nil
 }
 
@@ -147,15 +142,12 @@ func settings(qos map[string]string) []topics.Setting {
 func (p *importPlan) stands(t *topics.Topic, r *api.ImportReceiver, proxy *proto.Proxy) bool {
 	id := topics.Identity(proxy.Identity)
 	text := quote(proxy.Identity.String())
-	for _, l := range t.Links {
-		if p.view.Graph.TargetIdentity(l) != id {
-			continue
-		}
+	if l := p.view.Graph.FindLink(t.Name, id); l != nil {
 		switch {
 		case !r.Link:
 			p.keep("topic %s has a link to %s, which subscribes in the IceStorm", quote(t.Name), text)
 		case l.Cost != r.Cost:
-			to, _ := LinkName(p.view, l)
+			to, _ := LinkName(p.view, *l)
 			p.keep("the link from %s to %s has cost %d here and %d in the IceStorm", quote(t.Name), quote(to), l.Cost, r.Cost)
 		}
 		return true
@@ -179,18 +171,16 @@ func (p *importPlan) stands(t *topics.Topic, r *api.ImportReceiver, proxy *proto
 // and to one outside of it otherwise.
 func (p *importPlan) link(r *api.ImportReceiver, proxy *proto.Proxy) error {
 	op := fsm.Link{From: r.Topic, Cost: r.Cost}
-	change := api.Change{Op: "link", From: r.Topic, Cost: r.Cost}
 	name, isTopic := strings.CutPrefix(proxy.Identity.Name, "topic.")
 	if isTopic && proxy.Identity.Category == p.view.Graph.Instance() {
 		if p.view.Graph.Topic(name) == nil && !p.made[name] {
 			return noTopic(name)
 		}
-		op.To, change.To = name, name
+		op.To = name
 	} else {
 		op.Remote = &topics.Remote{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy}
-		change.To, _ = LinkName(p.view, topics.Link{Remote: op.Remote})
 	}
-	p.step(change, op)
+	p.ops = append(p.ops, op)
 	return nil
 }
 

@@ -1,6 +1,8 @@
 package http
 
 import (
+	"maps"
+
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
@@ -129,10 +131,7 @@ func (p *graphPlan) existing(shown shownLink) (topics.Link, bool) {
 // prune removes links and topics that are not wanted. Links to a foreign
 // IceStorm stay as long as their topic does: a script can't name them.
 func (p *graphPlan) prune(wanted *wantedGraph, kept map[shownLink]bool) {
-	named := map[string]bool{}
-	for name := range wanted.named {
-		named[name] = true
-	}
+	named := maps.Clone(wanted.named)
 	for _, l := range wanted.links {
 		ask := l.ask
 		if ask.Cluster == p.view.Graph.Instance() {

@@ -19,30 +19,21 @@ func (c *Client) Backup(ctx context.Context, to io.Writer) (backup.Header, int64
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
 	r := request{method: http.MethodGet, path: "/v1/backup"}
-	var failed []error
-	for i, address := range c.config.Addresses {
-		response, err := c.open(ctx, address, r, len(c.config.Addresses)-i)
-		if err == nil {
-			defer response.Body.Close()
-			return backup.Copy(to, c.receiving(response, arriving{response.Body, address, r}))
+	var response *http.Response
+	var from string
+	err := c.failover(ctx, func(address string, left int) error {
+		// The download may take all the time there is, so find a live node first.
+		err := c.try(ctx, address, request{method: http.MethodGet, path: "/healthz"}, left, nil)
+		if from = address; err == nil {
+			response, err = c.start(ctx, address, r)
 		}
-		failed = append(failed, err)
-		if !elsewhere(err) || ctx.Err() != nil {
-			break
-		}
+		return err
+	})
+	if err != nil {
+		return backup.Header{}, 0, err
 	}
-	return backup.Header{}, 0, worst(failed)
-}
-
-// open starts a request whose answer may take all the time there is, at a
-// node that is known to live: of so many left to be tried it gets its share.
-func (c *Client) open(ctx context.Context, address string, r request, left int) (*http.Response, error) {
-	share, cancel := context.WithTimeout(ctx, c.share(ctx, left))
-	defer cancel()
-	if err := c.send(share, address, request{method: http.MethodGet, path: "/healthz"}, nil); err != nil {
-		return nil, err
-	}
-	return c.start(ctx, address, r)
+	defer response.Body.Close()
+	return backup.Copy(to, c.receiving(response, arriving{response.Body, from, r}))
 }
 
 // receiving lets somebody look on at what comes.

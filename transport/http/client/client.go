@@ -100,9 +100,15 @@ type request struct {
 func (c *Client) call(ctx context.Context, r request, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
+	return c.failover(ctx, func(address string, left int) error { return c.try(ctx, address, r, left, out) })
+}
+
+// failover tries the addresses in order until one succeeds or fails in a way that
+// another node would too. left counts the untried addresses, including this one.
+func (c *Client) failover(ctx context.Context, try func(address string, left int) error) error {
 	var failed []error
 	for i, address := range c.config.Addresses {
-		err := c.try(ctx, address, r, len(c.config.Addresses)-i, out)
+		err := try(address, len(c.config.Addresses)-i)
 		if err == nil {
 			return nil
 		}

@@ -95,21 +95,17 @@ func (s *lineStream) close() {
 // grants one. It ends with ctx or Close.
 func (c *Client) Subscribe(ctx context.Context, topics []string) (*Stream, error) {
 	deadline := time.Now().Add(c.config.Timeout)
-	var failed []error
-	for i, address := range c.config.Addresses {
-		share := max(time.Until(deadline)/time.Duration(len(c.config.Addresses)-i), time.Millisecond)
-		open, err := c.subscribe(ctx, address, topics, share)
-		if err == nil {
-			s := &Stream{client: c, topics: topics, turn: rota{next: i}, open: open}
-			s.ctx, s.end = context.WithCancel(ctx)
-			return s, nil
-		}
-		failed = append(failed, err)
-		if !elsewhere(err) || ctx.Err() != nil {
-			break
-		}
+	s := &Stream{client: c, topics: topics}
+	err := c.failover(ctx, func(address string, left int) (err error) {
+		s.turn.next = len(c.config.Addresses) - left
+		s.open, err = c.subscribe(ctx, address, topics, max(time.Until(deadline)/time.Duration(left), time.Millisecond))
+		return err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return nil, worst(failed)
+	s.ctx, s.end = context.WithCancel(ctx)
+	return s, nil
 }
 
 func (c *Client) subscribe(ctx context.Context, address string, topics []string, within time.Duration) (*eventStream, error) {

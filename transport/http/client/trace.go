@@ -47,18 +47,12 @@ func (c *Client) TraceMessages(ctx context.Context, f api.MessageFilter, count i
 func (c *Client) trace(ctx context.Context, path string, query url.Values, count int, wait time.Duration) (*Trace, error) {
 	query.Set("count", strconv.Itoa(count))
 	query.Set("for", wait.String())
-	var failed []error
-	for _, address := range c.config.Addresses {
-		t, err := c.traceAt(ctx, address, request{method: http.MethodGet, path: path, query: query})
-		if err == nil {
-			return t, nil
-		}
-		failed = append(failed, err)
-		if !elsewhere(err) || ctx.Err() != nil {
-			break
-		}
-	}
-	return nil, worst(failed)
+	var t *Trace
+	err := c.failover(ctx, func(address string, _ int) (err error) {
+		t, err = c.traceAt(ctx, address, request{method: http.MethodGet, path: path, query: query})
+		return err
+	})
+	return t, err
 }
 
 func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace, error) {
