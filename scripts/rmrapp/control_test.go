@@ -191,7 +191,7 @@ func TestAcknowledgesToTheSource(t *testing.T) {
 	m.push(nc, dialled.address(), table("t1"))
 	next(t, dialled.acks)
 	_ = dialled.l.Close()
-	for _, src := range []string{"127.0.0.1:1", "no.such.name.invalid:1"} {
+	for _, src := range []string{"127.0.0.1:1", "no..such.name:1"} {
 		m.push(nc, src, table("t2"))
 		if ack := next(t, m.acks); ack.conn != nc {
 			t.Error("not on the connection of the push")

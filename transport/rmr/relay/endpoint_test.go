@@ -251,7 +251,7 @@ func TestBrokenInTheMiddleOfAFrame(t *testing.T) {
 func TestLargeMessages(t *testing.T) {
 	to, toTo := app(t)
 	n := start(t, relay.Config{QueueBytes: 1 << 20})
-	n.load(t, "mse | 1 | -1 | "+toTo, "mse | 2 | -1 | 192.0.2.1:4560")
+	n.load(t, "mse | 1 | -1 | "+toTo, "mse | 2 | -1 | "+freePort(t))
 	sender := appOn(t, rmr.Config{Source: "s:1"})
 	send(t, sender, n.rmr, text(2, "into the void"))
 	for _, size := range []int{64 << 10, 1 << 20, 8 << 20} {
