@@ -25,10 +25,7 @@ const usage = `Usage: scripts/bench ice|rmr [--short] [--rounds N] [--seconds S]
 scripts/bench ice [--floe-flags 'FLAGS'] [--control]: events, beside a stock IceStorm
   --floe-flags  flags of 'floe start' for the rows with events; none by default
   --control     IceStorm on both sides: shows how far ratios stray by themselves
-scripts/bench rmr [--peer DIR]: route tables and RMR messages
-  --peer        the yardstick of the rows of forwarding: two unmodified RMR applications, one sending straight to
-                the other. DIR/app is one: 'DIR/app PORT' listens there, reads RMR_SEED_RT, RMR_CTL_PORT and RMR_BIND_IF,
-                and takes the lines 'quiet 1', 'sendn N MTYPE SUBID MEID @SIZE' and 'count' on stdin
+scripts/bench rmr: route tables and RMR messages
 `
 
 // What there is to measure.
@@ -45,7 +42,6 @@ type options struct {
 	seconds              float64
 	rows                 *regexp.Regexp
 	out, floe, floeFlags string
-	peer                 string
 }
 
 func main() {
@@ -102,8 +98,6 @@ func parse(args []string) (options, error) {
 	if o.suite == iceSuite {
 		flags.BoolVar(&o.control, "control", false, "")
 		flags.StringVar(&o.floeFlags, "floe-flags", "", "")
-	} else {
-		flags.StringVar(&o.peer, "peer", "", "")
 	}
 	if err := flags.Parse(args[1:]); err != nil {
 		return o, err

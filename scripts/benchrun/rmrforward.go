@@ -30,10 +30,7 @@ type forward struct {
 	seconds  float64
 }
 
-func (w forward) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
-	if kind.start == nil {
-		return w.direct(ctx, b)
-	}
+func (w forward) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
 	f, err := b.launchRMR(ctx, 1)
 	if err != nil {
 		return nil, err

@@ -23,9 +23,6 @@ func (b *bench) chooseRMR(ctx context.Context) error {
 		return nil, errors.New("these rows start their nodes themselves")
 	}}
 	b.floePath = program
-	if b.peer != "" {
-		b.sides[1] = system{name: "applications directly"}
-	}
 	b.routingTest = filepath.Join(b.temp, "routing.test")
 	return errors.Join(err, b.tool(ctx, "go", "test", "-c", "-o", b.routingTest, "./routing"))
 }
