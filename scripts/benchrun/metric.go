@@ -41,8 +41,10 @@ const (
 	cpuMessage   metric = "CPU µs/message"   // of floe, per message that arrived
 	directP50    metric = "direct p50 µs"    // the same applications without floe between them
 	directP99    metric = "direct p99 µs"
-	lastAck      metric = "ms to last ack" // from a change's request to the last application's acknowledgement
-	worstAck     metric = "worst ms"       // the same, of the slowest change
+	lastAck      metric = "ms to last ack"  // from a change's request to the last application's acknowledgement
+	worstAck     metric = "worst ms"        // the same, of the slowest change
+	reachP99     metric = "p99 ms"          // from a change's request until a listening program has applied it
+	failoverP99  metric = "failover p99 ms" // the same, when the leader is killed right before the request
 )
 
 // sample holds the figures of one run.

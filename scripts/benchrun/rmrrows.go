@@ -8,6 +8,7 @@ var (
 	forwarding = &table{title: "Forwarding messages", metrics: []metric{messages, cpuMessage, loss, cores}, limited: true}
 	calling    = &table{title: "Calls", metrics: []metric{p50, p99, directP50, directP99}}
 	changing   = &table{title: "From a change to the last acknowledgement", metrics: []metric{lastAck, worstAck}}
+	reaching   = &table{title: "From a change to listening programs, 10 % of the addresses silent", metrics: []metric{reachP99, failoverP99}}
 )
 
 // rmrRows is everything of RMR that can be measured, in the order of the tables. Senders send for so many seconds.
@@ -32,6 +33,12 @@ func rmrRows(seconds float64) []row {
 			r.targets = []target{{metric: worstAck, limit: 2000}}
 		}
 		all = append(all, r)
+	}
+	for _, apps := range []int{100, 1000} {
+		all = append(all, row{
+			name: fmt.Sprintf("%d listeners", apps), table: reaching, alone: true, runner: listeners{apps},
+			targets: []target{{metric: reachP99, limit: 1000}, {metric: failoverP99, limit: 3000}},
+		})
 	}
 	return all
 }
