@@ -93,9 +93,9 @@ func (p *snapshot) write(to io.Writer) error {
 	sum := sha256.New()
 	buf := bufio.NewWriterSize(io.MultiWriter(to, sum), 1<<16)
 	buf.WriteString(snapshotMagic)
-	enc := codec.NewEncoder(buf, handle)
-	if err := p.encode(enc); err != nil {
-		return err
+	enc := &recordEncoder{to: codec.NewEncoder(buf, handle)}
+	if p.encode(enc); enc.err != nil {
+		return enc.err
 	}
 	if err := buf.Flush(); err != nil {
 		return err
@@ -104,7 +104,19 @@ func (p *snapshot) write(to io.Writer) error {
 	return err
 }
 
-func (p *snapshot) encode(enc *codec.Encoder) error {
+// recordEncoder keeps its first error and writes nothing after it.
+type recordEncoder struct {
+	to  *codec.Encoder
+	err error
+}
+
+func (e *recordEncoder) put(record any) {
+	if e.err == nil {
+		e.err = e.to.Encode(record)
+	}
+}
+
+func (p *snapshot) encode(enc *recordEncoder) {
 	v := p.view
 	head := snapshotHeader{
 		Index: v.Index, ClusterID: v.ClusterID, Version: v.Version, Instance: v.Graph.Instance(), Serial: v.Graph.Serial(),
@@ -122,36 +134,23 @@ func (p *snapshot) encode(enc *codec.Encoder) error {
 		facts := v.Routes.Facts.Export()
 		head.Facts = &facts
 	}
-	if err := enc.Encode(head.format()); err != nil {
-		return err
-	}
-	if err := enc.Encode(head); err != nil {
-		return err
-	}
+	enc.put(head.format())
+	enc.put(head)
 	for t := range v.Graph.All() {
-		if err := enc.Encode(t); err != nil {
-			return err
-		}
+		enc.put(t)
 	}
 	for _, r := range p.requests {
-		if err := enc.Encode(r); err != nil {
-			return err
-		}
+		enc.put(r)
 	}
 	for i := range v.Apps {
-		if err := enc.Encode(&v.Apps[i]); err != nil {
-			return err
-		}
+		enc.put(&v.Apps[i])
 	}
 	for _, c := range v.History.changes {
-		if err := enc.Encode(c); err != nil {
-			return err
-		}
+		enc.put(c)
 	}
-	if head.Routes == nil {
-		return nil
+	if head.Routes != nil {
+		encodeRoutes(enc, v.Routes)
 	}
-	return encodeRoutes(enc, v.Routes)
 }
 
 func (h *snapshotHeader) facts() (facts *derive.Facts, err error) {

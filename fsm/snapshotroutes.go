@@ -56,59 +56,43 @@ func headerOf(r Routes) *routesHeader {
 	return h
 }
 
-func encodeRoutes(enc *codec.Encoder, r Routes) error {
-	if err := encodeTables(enc, r.Loaded, r.Gone); err != nil {
-		return err
-	}
+func encodeRoutes(enc *recordEncoder, r Routes) {
+	encodeTables(enc, r.Loaded, r.Gone)
 	for _, l := range r.loads {
 		past := pastLoad[encodedBlock]{ID: l.id, Last: l.last}
 		for _, p := range l.parts {
 			past.Parts = append(past.Parts, p.blocks)
 		}
-		if err := enc.Encode(&past); err != nil {
-			return err
-		}
+		enc.put(&past)
 	}
-	return nil
 }
 
-func encodeTables(enc *codec.Encoder, s routing.State, gone *routing.Tombstones) error {
+func encodeTables(enc *recordEncoder, s routing.State, gone *routing.Tombstones) {
 	owners, _ := s.MEIDs.Owners()
 	head := tablesHeader{Entries: s.Table.Len(), Owners: len(owners), MEIDs: s.MEIDs.Len(), Gone: gone.Len()}
-	if err := enc.Encode(&head); err != nil {
-		return err
-	}
+	enc.put(&head)
 	for e := range s.Table.All() {
 		r := recordOfEntry(e)
-		if err := enc.Encode(&r); err != nil {
-			return err
-		}
+		enc.put(&r)
 	}
-	return encodeMEIDs(enc, s.MEIDs, owners, gone)
+	encodeMEIDs(enc, s.MEIDs, owners, gone)
 }
 
-func encodeMEIDs(enc *codec.Encoder, m *routing.MEIDMap, owners []string, gone *routing.Tombstones) error {
+func encodeMEIDs(enc *recordEncoder, m *routing.MEIDMap, owners []string, gone *routing.Tombstones) {
 	number := make(map[string]uint64, len(owners))
 	for i, o := range owners {
 		number[o] = uint64(i)
-		if err := enc.Encode(o); err != nil {
-			return err
-		}
+		enc.put(o)
 	}
 	var n numbered
 	for meid, owner := range m.All() {
 		n.MEID, n.Number = meid, number[owner]
-		if err := enc.Encode(&n); err != nil {
-			return err
-		}
+		enc.put(&n)
 	}
 	for meid, index := range gone.All() {
 		n.MEID, n.Number = meid, index
-		if err := enc.Encode(&n); err != nil {
-			return err
-		}
+		enc.put(&n)
 	}
-	return nil
 }
 
 // decodeRoutes reads routes, which go with the facts.
