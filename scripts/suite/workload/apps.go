@@ -17,7 +17,8 @@ import (
 )
 
 // Apps are RMR applications beside the nodes: for each node a sender, which
-// asks that node for its table, and sinks of either side and of MEIDs.
+// asks that node for its table, a program that only listens for its table, and
+// sinks of either side and of MEIDs. Some behave like the library before 4.4.3.
 type Apps struct {
 	Log *history.Log
 	// Messages is the log of what was sent and arrived.
@@ -27,10 +28,11 @@ type Apps struct {
 	// Routes and MEIDs say which messages are sent.
 	Routes, MEIDs bool
 
-	senders []*rmrapp.App
-	sinks   map[string][]*rmrapp.App // by side; "M" for MEIDs
-	sides   check.Sinks
-	number  atomic.Uint64
+	senders   []*rmrapp.App
+	listeners []*rmrapp.App
+	sinks     map[string][]*rmrapp.App // by side; "M" for MEIDs
+	sides     check.Sinks
+	number    atomic.Uint64
 }
 
 // sendPace is how often each sender sends a message of each kind, at most.
@@ -39,7 +41,7 @@ const sendPace = 150 * time.Millisecond
 // Start starts the applications. The nodes are up.
 func (a *Apps) Start() error {
 	a.sinks, a.sides = map[string][]*rmrapp.App{}, check.Sinks{}
-	for _, n := range a.Nodes {
+	for i, n := range a.Nodes {
 		for _, side := range []string{"A", "B", "M"} {
 			sink, err := rmrapp.Start(a.config(n, func(_ *rmrapp.App, r *rmrapp.Received) { a.arrived(n, side, &r.Message) }))
 			if err != nil {
@@ -49,14 +51,31 @@ func (a *Apps) Start() error {
 			a.sides[sink.ID()] = side
 		}
 		c := a.config(n, nil)
-		c.RouteManager, c.Every = n.RTG, time.Second
+		c.RouteManager, c.Every, c.NoDeltaAck = n.RTG, time.Second, i%3 == 1
 		sender, err := rmrapp.Start(c)
 		if err != nil {
 			return fmt.Errorf("sender beside %s: %w", n.Name, err)
 		}
 		a.senders = append(a.senders, sender)
 	}
-	return nil
+	return a.startListeners()
+}
+
+func (a *Apps) startListeners() error {
+	var addresses []string
+	for i, n := range a.Nodes {
+		c := a.config(n, nil)
+		c.NoDeltaAck = i%3 == 2
+		listener, err := rmrapp.Start(c)
+		if err != nil {
+			return fmt.Errorf("listener beside %s: %w", n.Name, err)
+		}
+		a.listeners, addresses = append(a.listeners, listener), append(addresses, listener.ControlAddress())
+	}
+	c := newClient(a.Nodes[0])
+	defer c.Close()
+	_, err := c.AddListeners(always, addresses)
+	return err
 }
 
 func (a *Apps) config(n Node, handle func(*rmrapp.App, *rmrapp.Received)) rmrapp.Config {
@@ -145,11 +164,12 @@ func (a *Apps) SinkNodes() map[string]string {
 	return out
 }
 
-// Finish waits until all senders hold one table that is whole, and that which the
+// Finish waits until all senders and listeners hold one table that is whole, and that which the
 // cluster was read to have last, as check.Sum names it, or ctx ends, and writes down
 // what each was given. Empty: nobody could read it.
 func (a *Apps) Finish(ctx context.Context, last string) {
-	for i, s := range a.senders {
+	for i, s := range slices.Concat(a.senders, a.listeners) {
+		i %= len(a.Nodes)
 		p := a.Log.Invoke("app-"+a.Nodes[i].Name, a.Nodes[i].Name, "app", s.ID(), nil)
 		p.OK(a.await(ctx, s, last))
 		for _, e := range s.History() {
@@ -194,7 +214,7 @@ func (a *Apps) holds(s *rmrapp.App) *history.Value {
 
 // Close ends the applications.
 func (a *Apps) Close() {
-	for _, s := range a.senders {
+	for _, s := range slices.Concat(a.senders, a.listeners) {
 		s.Close()
 	}
 	for _, all := range a.sinks {
