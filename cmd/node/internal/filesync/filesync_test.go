@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -119,5 +120,28 @@ func TestBadRoutesChangeNothing(t *testing.T) {
 	}
 	if got := edit(t, r, tableTo("c"), 1, 2); got != "c" || len(r.Problems()) != 0 {
 		t.Errorf("%s is in force, problems %q", got, r.Problems())
+	}
+}
+
+// slow is a member that others overtake after each read.
+type slow struct {
+	member
+	meanwhile func()
+}
+
+func (s slow) Read(ctx context.Context) (*fsm.View, error) {
+	defer s.meanwhile()
+	return s.member.Read(ctx)
+}
+
+func TestSlowNodeKeepsTheNextEdit(t *testing.T) {
+	s := newState(t)
+	quick := newRoutes(t, member{s, "n1"})
+	late := newRoutes(t, slow{member{s, "n2"}, sync.OnceFunc(func() {
+		edit(t, quick, tableTo("a"), 1, 2)
+		edit(t, quick, tableTo("b"), 2, 2)
+	})})
+	if got := edit(t, late, tableTo("a"), 1, 3); got != "b" {
+		t.Errorf("%s is in force", got)
 	}
 }

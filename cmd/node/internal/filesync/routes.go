@@ -121,8 +121,8 @@ func (r *Routes) sync(ctx context.Context) error {
 		switch err := r.load(ctx); {
 		case errors.Is(err, fsm.ErrRoutes):
 			f.err = err
-		case v.ClusterID == "":
-			return nil // the cluster is still forming
+		case v.ClusterID == "", errors.Is(err, fsm.ErrRoutesChanged):
+			return nil // the cluster is still forming, or another node was first
 		case err != nil:
 			return err
 		}
@@ -153,11 +153,22 @@ func (r *Routes) load(ctx context.Context) error {
 	now := fsm.FileCopy{Node: r.Group.ID(), Sum: r.file.sum, Modified: r.file.info.ModTime().UnixNano()}
 	edited := isEdit(history, now)
 	if edited {
-		result, err := routeload.New(r.Group).Load(ctx, r.file.update, fsm.Condition{}, routesFile+" "+r.Path)
+		result, err := r.loadOver(ctx, v.Routes)
 		if err != nil {
 			return err
 		}
 		r.Log.Info("loaded --routes-file", "file", r.Path, "routes", result.Routes, "meids", result.MEIDs, "version", result.Version)
 	}
 	return record(ctx, r.Group, history, now, edited)
+}
+
+// loadOver loads the file unless others have loaded routes since was: a slow node
+// must not overwrite the next edit. Derived routes may change at any rate.
+func (r *Routes) loadOver(ctx context.Context, was fsm.Routes) (fsm.Result, error) {
+	loader, from := routeload.New(r.Group), routesFile+" "+r.Path
+	result, err := loader.Load(ctx, r.file.update, fsm.AtVersion(was.Version), from)
+	if errors.Is(err, fsm.ErrRoutesChanged) && r.Group.View().Routes.LoadedAt == was.LoadedAt {
+		return loader.Load(ctx, r.file.update, fsm.Condition{}, from)
+	}
+	return result, err
 }
