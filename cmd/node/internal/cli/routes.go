@@ -125,10 +125,10 @@ func (s *session) checkRoutes(ctx context.Context, text string) error {
 		if checked.OK {
 			s.say("the text is good: %s, %s", api.Plural(checked.Routes, "route"), api.Plural(checked.MEIDs, "MEID"))
 		} else {
-			s.say("the text would be refused")
 			if routing.Parse(text, routing.Options{LeaveOut: true}).Err() == nil {
-				fprintf(s.err, "floe routes load --leave-out skips the invalid records and loads the rest\n")
+				s.say("routes load --leave-out skips the invalid records and loads the rest")
 			}
+			s.say("the text would be refused")
 		}
 	})
 	if err == nil && !checked.OK {
