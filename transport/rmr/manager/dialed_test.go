@@ -159,7 +159,7 @@ func TestUncommittedRegistrationSurvivesARestart(t *testing.T) {
 func TestReplicasAreAllServed(t *testing.T) {
 	floetest.SkipShort(t, "waits for seconds")
 	t.Parallel()
-	c := newThree(t, long)
+	c := newThree(t, 4*long) // no stall of the machine moves an app
 	service := floetest.NewIP(t)
 	own := "mse|100," + service + ":4560|-1|"
 	c.load(own + "a:1")

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -215,6 +216,9 @@ func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *se
 func dialLoopback(ctx context.Context, network, address string) (net.Conn, error) {
 	if host, _, _ := net.SplitHostPort(address); host != "localhost" && !net.ParseIP(host).IsLoopback() {
 		return nil, fmt.Errorf("%s is not a loopback address", address)
+	}
+	if address == fsm.ControlAddress("127.0.0.1") {
+		return nil, syscall.ECONNREFUSED // it may be a developer's own node
 	}
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
