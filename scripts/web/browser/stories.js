@@ -67,7 +67,7 @@ async function everyView(visit, facts, size) {
   await page.locator('#route-list .row').first().click();
   await holds(page, '#route-picked', 'mse|3007,10.7.0.7:4560|7|10.8.0.7:4560');
   await ask(page, { mtype: '1000', subid: '', sender: '' });
-  await holds(page, '#traced', '10.0.1.1:4560 or 10.0.1.2:4560, in turns', 'and a copy to 10.0.2.1:4560');
+  await holds(page, '#traced', '10.0.1.1:4560 or 10.0.1.2:4560, round robin', 'and a copy to 10.0.2.1:4560');
   await ask(page, { mtype: '1001', meid: 'gnb_001' });
   await holds(page, '#traced', '10.0.2.1:38000', 'the owner of the MEID');
   await ask(page, { mtype: '1001', meid: 'gnb_oo1' });
@@ -96,7 +96,7 @@ async function everyView(visit, facts, size) {
   await good(page, 'routes ' + size.name);
 
   await tab(page, 'Apps');
-  await holds(page, '#apps', 'n1', 'n2', 'up to date', 'counts changes of the relay');
+  await holds(page, '#apps', 'n1', 'n2', 'up to date', 'counts relay changes');
   await visit.shot(page, 'apps-' + size.name);
   await good(page, 'apps ' + size.name);
   await tab(page, 'History');
@@ -112,7 +112,7 @@ async function everyView(visit, facts, size) {
 
 async function ask(page, fields) {
   for (const [name, value] of Object.entries(fields)) await page.locator(`#trace [name=${name}]`).fill(value);
-  await page.getByRole('button', { name: 'Find out' }).click();
+  await page.getByRole('button', { name: 'Trace' }).click();
 }
 
 // drawn: what the picture says of links, and a mouse on it.
@@ -221,7 +221,7 @@ async function changes(visit) {
   await page.getByLabel('Make changes').check();
   await page.locator('#create [name=name]').fill('fresh');
   await page.getByRole('button', { name: 'Create' }).click();
-  await holds(page, '#create', 'Topic “fresh” is there.');
+  await holds(page, '#create', 'Topic “fresh” created.');
   await holds(page, '#detail h2', 'fresh');
   await page.locator('#create [name=name]').fill('fresh');
   await page.getByRole('button', { name: 'Create' }).click();
@@ -229,7 +229,7 @@ async function changes(visit) {
   await page.locator('#link [name=to]').fill('rome');
   await page.locator('#link [name=cost]').fill('1.5');
   await page.getByRole('button', { name: 'Link', exact: true }).click();
-  await holds(page, '#link', 'The cost is a whole number');
+  await holds(page, '#link', 'The cost must be an integer');
   await page.locator('#link [name=cost]').fill('-7');
   await page.getByRole('button', { name: 'Link', exact: true }).click();
   await holds(page, '#link', 'Linked to “rome”.');
@@ -239,7 +239,7 @@ async function changes(visit) {
   await holds(page, '#link', 'Linked to “paris”.');
   page.agree = true;
   await page.getByRole('button', { name: 'Unlink' }).nth(1).click();
-  await holds(page, '#detail', 'The link is gone.', 'Links to 1');
+  await holds(page, '#detail', 'Link removed.', 'Links to 1');
   await visit.shot(page, 'changes');
   await good(page, 'changes');
   await tables(visit, page);
@@ -250,7 +250,7 @@ async function changes(visit) {
 async function tables(visit, page) {
   await tab(page, 'Routes');
   await holds(page, '#route-count', '304');
-  const text = page.locator('#load [name=text]'), load = page.getByRole('button', { name: 'Load', exact: true }), compare = page.getByRole('button', { name: 'Show what would change' });
+  const text = page.locator('#load [name=text]'), load = page.getByRole('button', { name: 'Load', exact: true }), compare = page.getByRole('button', { name: 'Preview changes' });
   await text.fill('newrt|start\nmse|2000|-1\nnewrt|end|7\n');
   await compare.click();
   await holds(page, '#load .said', 'can’t be loaded', 'line');
@@ -262,7 +262,7 @@ async function tables(visit, page) {
   await good(page, 'a comparison');
   await page.evaluate(() => fetch('/v1/meids', { method: 'POST', body: '{"owner":"10.0.2.1:38000","meids":["meanwhile"]}' }));
   await load.click();
-  await holds(page, '#load .said', 'Somebody changed the routes meanwhile');
+  await holds(page, '#load .said', 'The routes changed after the preview');
   await holds(page, '#meid-list', 'meanwhile');
   await compare.click();
   await holds(page, '#load .said', '1 record added');
@@ -276,27 +276,27 @@ async function back(visit, page) {
   await tab(page, 'History');
   const rows = page.locator('#history-list tbody tr'), said = '#revert .said';
   const change = (method, path, body) => page.evaluate(([method, path, body]) => fetch(path, { method, body }), [method, path, body]);
-  await holds(page, '#history-list', 'Go back to this');
+  await holds(page, '#history-list', 'Revert to here');
   const index = await rows.first().locator('td').first().textContent();
   await change('POST', '/v1/topics', '{"name":"a mistake"}');
   await change('POST', '/v1/links', '{"from":"fresh","to":"a mistake","cost":3}');
   await change('POST', '/v1/meids', '{"owner":"10.0.2.1:38000","meids":["mistaken"]}');
   await holds(page, '#history-list', 'mistaken');
   await rows.filter({ hasText: new RegExp('^' + index) }).getByRole('button').click();
-  await holds(page, said, `back to index ${index}`, '− topic “a mistake”', '− mme_ar|10.0.2.1:38000|', 'mistaken');
+  await holds(page, said, `Reverting to index ${index}`, '− topic “a mistake”', '− mme_ar|10.0.2.1:38000|', 'mistaken');
   await visit.shot(page, 'revert');
   await good(page, 'what would come back');
   await change('POST', '/v1/topics', '{"name":"meanwhile"}');
-  await page.getByRole('button', { name: 'Go back', exact: true }).click();
-  await holds(page, said, 'nothing was done');
+  await page.getByRole('button', { name: 'Revert', exact: true }).click();
+  await holds(page, said, 'nothing was reverted');
   await page.locator('#revert [name=to]').fill('x');
   await page.locator('#revert [name=compare]').click();
-  await holds(page, said, 'The index is a whole number');
+  await holds(page, said, 'The index must be a number');
   await page.locator('#revert [name=to]').fill(index);
   await page.locator('#revert [name=compare]').click();
   await holds(page, said, '− topic “meanwhile”');
-  await page.getByRole('button', { name: 'Go back', exact: true }).click();
-  await holds(page, said, `All is as it was at index ${index}.`);
+  await page.getByRole('button', { name: 'Revert', exact: true }).click();
+  await holds(page, said, `Reverted to index ${index}.`);
   await tab(page, 'Topics');
   await page.waitForFunction(() => { const t = document.getElementById('topic-list').textContent; return t.includes('fresh') && !t.includes('mistake') && !t.includes('meanwhile'); });
 }
@@ -321,14 +321,14 @@ async function rights(visit) {
   await page.getByLabel('Make changes').check();
   const create = page.getByRole('button', { name: 'Create' });
   await create.click();
-  await holds(page, '#create', 'This needs a token');
+  await holds(page, '#create', 'A token is required');
   await visit.shot(page, 'token');
   await good(page, 'token');
   await page.locator('#token-dialog input').fill('secret');
-  await page.getByRole('button', { name: 'Use it' }).click();
+  await page.getByRole('button', { name: 'Apply' }).click();
   answer = 403;
   await create.click();
-  await holds(page, '#create', 'You may not do that: role operate is needed');
+  await holds(page, '#create', 'Permission denied: role operate is needed');
   assert.equal(sent, 'Bearer secret');
   assert.equal(await page.evaluate(() => sessionStorage.getItem('floe-token')), 'secret');
   await tab(page, 'History');
@@ -346,23 +346,23 @@ exports.tokens = async (visit, { reader, root }) => {
   const use = async (token) => {
     if (!await page.locator('#token-dialog').isVisible()) await page.locator('#token').click();
     await page.locator('#token-dialog input').fill(token);
-    await page.getByRole('button', { name: 'Use it' }).click();
+    await page.getByRole('button', { name: 'Apply' }).click();
   };
   const create = page.getByRole('button', { name: 'Create' });
   await page.locator('#token-dialog').waitFor();
-  await holds(page, '#problems', 'This needs a token');
+  await holds(page, '#problems', 'A token is required');
   await use('nonsense');
-  await holds(page, '#problems', 'The token was not taken');
+  await holds(page, '#problems', 'The token was rejected');
   await use(reader);
   await holds(page, '#topic-list', 'there');
-  await holds(page, '#problems', 'Nothing is wrong.');
+  await holds(page, '#problems', 'No problems.');
   await page.getByLabel('Make changes').check();
   await page.locator('#create [name=name]').fill('mine');
   await create.click();
-  await holds(page, '#create', 'You may not do that: this needs the role operate');
+  await holds(page, '#create', 'Permission denied: this needs the role operate');
   await use(root);
   await create.click();
-  await holds(page, '#create', 'Topic “mine” is there.');
+  await holds(page, '#create', 'Topic “mine” created.');
   await holds(page, '#topic-list', 'mine');
   await good(page, 'with a token');
   await visit.done(page);
@@ -378,10 +378,10 @@ async function alone(visit) {
   await page.reload();
   await holds(page, '#topic-list', 'archive');
   assert.ok(await page.getByRole('tab', { name: 'History' }).isHidden());
-  await holds(page, '#graph-note', 'Rates are those of n1, n2.', 'n3 did not answer.');
+  await holds(page, '#graph-note', 'Rates from n1, n2.', 'n3 did not answer.');
   await page.waitForFunction(() => [...document.querySelectorAll('#topic-list .row')].some((r) => /berlin.*k\/s/.test(r.textContent)));
   await page.route('**/v1/status*', (route) => route.abort());
-  await holds(page, '#problems', 'This node does not answer.', 'old.');
+  await holds(page, '#problems', 'This node is not responding.', 'old.');
   await page.unroute('**/v1/status*');
   await page.route('**/v1/status*', async (route) => {
     const answer = await (await route.fetch()).json();

@@ -10,10 +10,10 @@ export class Refused extends Error {
 
   // words says what it means to the person at the page.
   get words() {
-    if (this.status === 0) return 'This node does not answer.';
+    if (this.status === 0) return 'This node is not responding.';
     const said = this.message.charAt(0).toUpperCase() + this.message.slice(1);
-    if (this.status === 401) return (token() ? 'The token was not taken: ' : 'This needs a token (the button is on top): ') + this.message;
-    if (this.status === 403) return 'You may not do that: ' + this.message;
+    if (this.status === 401) return (token() ? 'The token was rejected: ' : 'A token is required (select “Token” above): ') + this.message;
+    if (this.status === 403) return 'Permission denied: ' + this.message;
     return said;
   }
 }

@@ -100,21 +100,21 @@ async function inSight() {
 
 function head(s) {
   const age = s.contact_age_seconds;
-  const late = s.node !== s.leader && (age < 0 || age > 5) ? age < 0 ? ', no leader heard yet' : `, no leader heard for ${lasting(age)}` : '';
+  const late = s.node !== s.leader && (age < 0 || age > 5) ? age < 0 ? ', no leader contact yet' : `, no leader contact for ${lasting(age)}` : '';
   write(byID('where'), `node ${plain(s.node)} · ${s.leader ? 'leader ' + plain(s.leader) : 'no leader'} · index ${s.applied_index}${late}`);
   document.title = `floe ${s.node}` + (s.problems.length ? ` (${s.problems.length})` : '');
 }
 
 function problems(all, e) {
   const said = [];
-  if (e) said.push((e.words ?? 'This page failed: ' + e.message) + (e.status === 0 && page.last ? ` What is shown is ${lasting((performance.now() - page.last) / 1000)} old.` : ''));
+  if (e) said.push((e.words ?? 'This page failed: ' + e.message) + (e.status === 0 && page.last ? ` The data shown is ${lasting((performance.now() - page.last) / 1000)} old.` : ''));
   said.push(...all, ...failing());
   const box = byID('problems');
   const text = said.join('\n');
   if (box.said === text) return;
   box.said = text;
   box.className = said.length ? 'wrong' : 'fine';
-  fill(box, said.length ? el('ul', {}, ...said.map((p) => el('li', {}, plain(p)))) : el('p', {}, 'Nothing is wrong.'));
+  fill(box, said.length ? el('ul', {}, ...said.map((p) => el('li', {}, plain(p)))) : el('p', {}, 'No problems.'));
 }
 
 // failing says of which topics receivers can't be reached.
@@ -122,7 +122,7 @@ function failing() {
   const bad = [...page.rates.topics.values()].filter((t) => t.failing > 0);
   if (!bad.length) return [];
   const n = bad.reduce((sum, t) => sum + t.failing, 0);
-  return [`${plural(n, 'receiver')} can’t be reached, of ${bad.slice(0, 5).map((t) => `“${short(t.name, 40)}”`).join(', ')}${bad.length > 5 ? ` and ${bad.length - 5} more topics` : ''}; choose the topic to see why.`];
+  return [`${plural(n, 'receiver')} can’t be reached, on ${bad.slice(0, 5).map((t) => `“${short(t.name, 40)}”`).join(', ')}${bad.length > 5 ? ` and ${bad.length - 5} more topics` : ''}; select a topic for details.`];
 }
 
 function open(view) {

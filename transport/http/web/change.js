@@ -30,7 +30,7 @@ export function createForm(page) {
   form.addEventListener('submit', async (e) => {
     e.preventDefault();
     const name = form.elements.name.value;
-    if (await make(form.querySelector('.said'), page, `Topic “${plain(name)}” is there.`, 'POST', '/v1/topics', {}, { name })) {
+    if (await make(form.querySelector('.said'), page, `Topic “${plain(name)}” created.`, 'POST', '/v1/topics', {}, { name })) {
       form.reset();
       page.topics.select(name, true);
     }
@@ -45,13 +45,13 @@ export function linkForm(from, page) {
     el('label', {}, 'To ', el('input', { name: 'to', autocomplete: 'off', spellcheck: 'false', placeholder: 'TOPIC or CLUSTER/TOPIC' })),
     el('label', {}, 'Cost ', el('input', { name: 'cost', inputmode: 'numeric', value: '0', autocomplete: 'off' })),
     el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'messages' }), ' to RMR messages: To is MTYPE or MTYPE/SUBID'),
-    el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'replace' }), ' change the cost where the link exists'),
+    el('label', { class: 'check' }, el('input', { type: 'checkbox', name: 'replace' }), ' change the cost of an existing link'),
     el('button', {}, 'Link'), said);
   form.addEventListener('submit', (e) => {
     e.preventDefault();
     const { to, cost, messages, replace } = form.elements;
     const n = Number(cost.value);
-    if (cost.value.trim() === '' || !Number.isInteger(n) || Math.abs(n + 0.5) > 2147483648) return says(said, 'The cost is a whole number from −2147483648 to 2147483647.', true);
+    if (cost.value.trim() === '' || !Number.isInteger(n) || Math.abs(n + 0.5) > 2147483648) return says(said, 'The cost must be an integer from −2147483648 to 2147483647.', true);
     make(said, page, `Linked to “${plain(to.value)}”.`, 'POST', '/v1/links', {}, { from, to: to.value, cost: n, messages: messages.checked, replace: replace.checked });
   });
   return form;
@@ -60,5 +60,5 @@ export function linkForm(from, page) {
 // unlink removes a link after a question.
 export function unlink(l, page, said) {
   if (!confirm(`Remove the link from “${plain(l.from)}” to “${plain(l.to)}”, cost ${l.cost}?`)) return;
-  make(said, page, 'The link is gone.', 'DELETE', '/v1/links', { from: l.from, to: l.to });
+  make(said, page, 'Link removed.', 'DELETE', '/v1/links', { from: l.from, to: l.to });
 }

@@ -11,8 +11,8 @@ export async function apps(page) {
   const rows = data.map((a) => [called(a.name), a.node, had(a, version), a.age_seconds > 0 ? lasting(a.age_seconds) + ' ago' : '', a.error ? el('span', { class: 'bad' }, plain(a.error)) : 'none']);
   show('apps', [data, version], el('div', { class: 'card' },
     el('h2', {}, 'Apps ', el('span', { class: 'count' }, whole(data.length))),
-    el('p', { class: 'note' }, `The table that apps should have is version ${version}, which counts changes of the relay and endpoints found dead, too; Routes has the version of the routes alone. ${relayed(relay.data)}`),
-    rows.length ? table('Apps', ['App', 'Served by', 'Table', 'Heard', 'Error'], rows) : el('p', {}, 'No program asked for a route table yet.')));
+    el('p', { class: 'note' }, `The current table version is ${version}. Unlike the version under Routes, it also counts relay changes and withdrawn endpoints. ${relayed(relay.data)}`),
+    rows.length ? table('Apps', ['App', 'Served by', 'Table', 'Last seen', 'Error'], rows) : el('p', {}, 'No RMR applications are registered.')));
 }
 
 // show fills a view where the answer is another one than before.
@@ -30,9 +30,9 @@ function had(a, version) {
 }
 
 const relayed = ({ all, except }) => {
-  const but = except.length ? ', but not for types ' + except.join(', ') : '';
+  const but = except.length ? ', except types ' + except.join(', ') : '';
   if (all) return 'All messages go through floe' + but + '.';
-  return except.length ? 'Messages of types ' + except.join(', ') + ' go through floe.' : 'Programs send messages straight to each other.';
+  return except.length ? 'Messages of types ' + except.join(', ') + ' go through floe.' : 'Applications send messages directly to each other.';
 };
 
 // nodes shows the members, and more of the node that answers.
@@ -42,11 +42,11 @@ export function nodes(status) {
     el('span', { class: m.role === 'leader' ? 'good' : m.role === 'follower' || m.role === 'non-voter' ? '' : 'bad' }, m.role + (m.draining ? ', draining' : '')),
     m.voter ? 'yes' : 'no', m.version, where(m)]);
   const facts = [['Cluster', status.cluster_id], ['Leader', status.leader || 'none'], ['Term', status.term], ['Index', whole(status.applied_index) + ' of ' + whole(status.commit_index)],
-    ['State digest', status.digest], ['Ice instance', status.ice_instance], ['Cluster version', status.cluster_version], ['Data', status.data], ['Running for', lasting(status.uptime_seconds)]];
+    ['State digest', status.digest], ['Ice instance', status.ice_instance], ['Cluster version', status.cluster_version], ['Data', status.data], ['Uptime', lasting(status.uptime_seconds)]];
   show('nodes', status,
-    el('div', { class: 'card' }, el('h2', {}, 'Nodes ', el('span', { class: 'count' }, whole(rows.length))), table('Nodes', ['Node', 'Role', 'Votes', 'Version', 'Addresses'], rows)),
+    el('div', { class: 'card' }, el('h2', {}, 'Nodes ', el('span', { class: 'count' }, whole(rows.length))), table('Nodes', ['Node', 'Role', 'Voter', 'Version', 'Addresses'], rows)),
     backlogs((status.nodes ?? []).filter((n) => n.queues)),
-    el('div', { class: 'card' }, el('h2', {}, 'As node ', called(status.node), ' sees it'),
+    el('div', { class: 'card' }, el('h2', {}, 'Status of node ', called(status.node)),
       el('dl', { class: 'facts' }, ...facts.flatMap(([name, value]) => [el('dt', {}, name), el('dd', {}, called(String(value ?? '')))]))));
 }
 
@@ -73,9 +73,9 @@ const mostLines = 20; // of a change that are shown
 export async function history(page) {
   const { changes } = (await look('/v1/history', { limit: 200 })).data;
   const rows = [...changes].reverse().map((c) => [String(c.index), c.time ? new Date(c.time).toLocaleString() : '', c.from ? called(c.from) : c.by_node ? 'a node' : '',
-    page.editing ? el('div', {}, what(c), el('button', { type: 'button', class: 'small', 'data-key': 'to ' + c.index, onclick: () => offer(c.index) }, 'Go back to this …')) : what(c)]);
+    page.editing ? el('div', {}, what(c), el('button', { type: 'button', class: 'small', 'data-key': 'to ' + c.index, onclick: () => offer(c.index) }, 'Revert to here …')) : what(c)]);
   show('history-list', [changes, page.editing], el('div', { class: 'card' }, el('h2', {}, 'Changes ', el('span', { class: 'count' }, whole(rows.length))),
-    rows.length ? table('Changes', ['Index', 'When', 'Who', 'What'], rows) : el('p', {}, 'Nothing was changed yet.')));
+    rows.length ? table('Changes', ['Index', 'Time', 'Author', 'Change'], rows) : el('p', {}, 'No changes yet.')));
 }
 
 function what(c) {

@@ -77,7 +77,7 @@ export class Graph {
     const labels = svg('g', { class: 'labels' });
     for (const [line, points] of placed.lines) this.edge(line.of, points, placed.labels.get(line), down, lines, labels);
     const boxes = svg('g', {}, ...nodes.map((n) => this.node(n, placed.place.get(n.id))));
-    const about = `${nodes.length} nodes and ${links.length} links drawn; the table below says the same`;
+    const about = `${nodes.length} nodes and ${links.length} links drawn; also listed in the table below`;
     this.picture = svg('svg', { viewBox: `-12 -12 ${this.size.w} ${this.size.h}`, role: 'group', 'aria-label': about }, arrowhead(), lines, labels, boxes);
     fill(this.box, this.picture);
     this.fit();
@@ -119,7 +119,7 @@ export class Graph {
   // flow shows what goes over the links at the moment.
   flow() {
     const { nodes, missing } = this.rates;
-    write(byID('graph-note'), [this.part.note, nodes ? `Rates are those of ${plain(nodes)}.` : '', missing?.length ? `${plain(missing.join(', '))} did not answer.` : ''].filter(Boolean).join(' '));
+    write(byID('graph-note'), [this.part.note, nodes ? `Rates from ${plain(nodes)}.` : '', missing?.length ? `${plain(missing.join(', '))} did not answer.` : ''].filter(Boolean).join(' '));
     for (const n of this.part.nodes) {
       const events = n.remote ? '' : rate(this.rates.flow(n.name));
       const below = events || (n.more ? `+${n.more} links` : '');

@@ -45,7 +45,7 @@ export function loadForm(page) {
       page.routes.stale = true;
       await page.now();
     } catch (e) {
-      says(said, e.kind === 'changed_meanwhile' ? 'Somebody changed the routes meanwhile, nothing was loaded. Look again at what would change.' : e.words, true);
+      says(said, e.kind === 'changed_meanwhile' ? 'The routes changed after the preview, so nothing was loaded. Preview again.' : e.words, true);
       page.refused(e);
     }
   });

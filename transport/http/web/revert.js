@@ -16,12 +16,12 @@ export function revertForm(page) {
     e.preventDefault();
     forget();
     const index = Number(to.value);
-    if (!/^\d+$/.test(to.value.trim()) || !Number.isSafeInteger(index)) return says(said, 'The index is a whole number, as the list below names it.', true);
+    if (!/^\d+$/.test(to.value.trim()) || !Number.isSafeInteger(index)) return says(said, 'The index must be a number from the list below.', true);
     compare.disabled = true;
     try {
       const would = (await call('POST', '/v1/revert', {}, { to: index, check: true })).data;
       const lines = graph(would.graph), n = lines.length + would.removed.length + would.added.length;
-      fill(said, el('p', {}, n ? `To go back to index ${index}: ${plural(would.graph.length, 'change')} of topics and links, ${plural(would.removed.length, 'record')} removed, ${plural(would.added.length, 'record')} added.` : 'Nothing would change.'),
+      fill(said, el('p', {}, n ? `Reverting to index ${index}: ${plural(would.graph.length, 'change')} of topics and links, ${plural(would.removed.length, 'record')} removed, ${plural(would.added.length, 'record')} added.` : 'Nothing would change.'),
         n ? changes(would, lines) : null);
       compared = { to: index, seen: would.seen };
       revert.disabled = n === 0;
@@ -39,11 +39,11 @@ export function revertForm(page) {
     forget();
     try {
       const now = (await call('POST', '/v1/revert', {}, ask)).data;
-      says(said, `All is as it was at index ${now.to}.`);
+      says(said, `Reverted to index ${now.to}.`);
       page.routes.stale = true;
       await page.now();
     } catch (e) {
-      says(said, e.kind === 'changed_meanwhile' ? 'Somebody changed something meanwhile, nothing was done. Look again at what would change.' : e.words, true);
+      says(said, e.kind === 'changed_meanwhile' ? 'The state changed after the preview, so nothing was reverted. Preview again.' : e.words, true);
       page.refused(e);
     }
   });

@@ -37,7 +37,7 @@ export class Routes {
   told() {
     const r = this.chosen, e = this.page.rates.endpoints.get(this.endpoints.chosen);
     if (r) this.picked('route-picked', r.record + `: ${whole(this.flow(r).messages)} messages of this type and sub id went through floe`);
-    if (e) this.picked('endpoint-picked', `${e.name}: ${whole(e.delivered)} delivered, ${whole(e.queued)} queued, ${whole(e.dropped)} dropped${e.dead ? '; groups pass it over, as it was found dead' : ''}`);
+    if (e) this.picked('endpoint-picked', `${e.name}: ${whole(e.delivered)} delivered, ${whole(e.queued)} queued, ${whole(e.dropped)} dropped${e.dead ? '; unreachable, so groups skip it' : ''}`);
   }
 
   // tick shows new rates.
@@ -49,7 +49,7 @@ export class Routes {
     byID('endpoints').hidden = all.length === 0;
     this.endpoints.show(all.sort((a, b) => Number(b.dead ?? false) - Number(a.dead ?? false) || b.rate - a.rate || b.offered - a.offered));
     write(byID('endpoint-count'), whole(all.length));
-    write(byID('endpoint-note'), `Messages that ${plain(nodes ?? '')} sent on: per second, and since they started. What programs send each other straight is not counted.`);
+    write(byID('endpoint-note'), `Messages relayed by ${plain(nodes ?? '')}, per second and since startup. Direct messages between applications are not counted.`);
   }
 
   picked(id, text) { if (byID(id).textContent !== plain(text)) fill(byID(id), called(text)); }
@@ -109,15 +109,15 @@ export class Routes {
 
 const cell = (text) => el('span', {}, plain(text));
 
-const reasons = { no_entry: 'Nowhere: the table has no entry for it.', unknown_meid: 'Nowhere: the MEID is not known.', dead_endpoint: 'Nowhere: all its endpoints are dead.' };
+const reasons = { no_entry: 'No destination: the table has no entry for it.', unknown_meid: 'No destination: the MEID is not known.', dead_endpoint: 'No destination: all its endpoints are dead.' };
 
 // found says where a message goes.
 function found(f) {
   const out = [];
-  if (f.reason) out.push(el('p', { class: 'bad' }, reasons[f.reason] ?? 'Nowhere: ' + f.reason));
+  if (f.reason) out.push(el('p', { class: 'bad' }, reasons[f.reason] ?? 'No destination: ' + f.reason));
   else if (f.owner) out.push(el('p', { class: 'answer' }, 'To ', called(f.owner), ', the owner of the MEID.'));
-  else out.push(...(f.groups ?? []).map((g, i) => el('p', { class: 'answer' }, i ? 'and a copy to ' : 'To ', ...g.flatMap((m, k) => [k ? ' or ' : '', called(m)]), g.length > 1 ? ', in turns.' : '.')));
-  if (f.near?.length) out.push(el('p', {}, 'Spelled almost alike: ', f.near.map(plain).join(', ')));
+  else out.push(...(f.groups ?? []).map((g, i) => el('p', { class: 'answer' }, i ? 'and a copy to ' : 'To ', ...g.flatMap((m, k) => [k ? ' or ' : '', called(m)]), g.length > 1 ? ', round robin.' : '.')));
+  if (f.near?.length) out.push(el('p', {}, 'Similar MEIDs: ', f.near.map(plain).join(', ')));
   if (f.record) out.push(el('p', { class: 'note' }, 'Record: ', el('code', {}, plain(f.record))));
   out.push(el('ol', {}, ...f.why.map((w) => el('li', {}, plain(w)))));
   return out;

@@ -108,14 +108,14 @@ export class Topics {
       ...fact('Published', whole(f.published), rate(f.rate)), ...f.arrived ? fact('From outside', whole(f.arrived)) : [],
       ...over ? fact('Over links', rate(over)) : [],
       ...fact('Delivered', whole(f.delivered)), ...fact('Queued', whole(f.queued)), ...fact('Dropped', whole(f.dropped), rate(f.lost), f.dropped > 0));
-    if (!this.answer) return [facts, el('p', { class: 'note' }, 'Asks for subscribers …')];
+    if (!this.answer) return [facts, el('p', { class: 'note' }, 'Loading subscribers …')];
     const links = this.answer.filter((s) => s.link), subscribers = this.answer.filter((s) => !s.link);
     const out = this.model.out(name), into = this.model.into(name);
     return [
       facts,
-      el('p', { class: 'note' }, `Below: as node ${plain(this.page.status?.node ?? '')} counts, which delivers what is published there.`),
+      el('p', { class: 'note' }, `The counts below cover events published through node ${plain(this.page.status?.node ?? '')}.`),
       el('h3', {}, 'Subscribers ', el('span', { class: 'count' }, whole(subscribers.length))),
-      subscribers.length > shownMost ? el('p', { class: 'note' }, `${shownMost} are shown, those in trouble first.`) : null,
+      subscribers.length > shownMost ? el('p', { class: 'note' }, `${shownMost} are shown, those with problems first.`) : null,
       ...worst(subscribers).map(subscriber),
       el('h3', {}, 'Links to ', el('span', { class: 'count' }, whole(out.length))),
       few(out),
@@ -133,7 +133,7 @@ export class Topics {
     return el('div', { class: 'item' },
       el('p', {}, l.remote ? called(l.to) : this.jump(l.to), l.remote ? el('span', { class: 'tag' }, l.remote) : null, ` cost ${l.cost} `,
         el('span', { class: 'rate' }, rate(r.rate)), this.page.editing ? el('button', { type: 'button', class: 'small', 'data-key': 'unlink ' + l.key, onclick: () => unlink(l, this.page, this.form.said) }, 'Unlink') : null),
-      el('p', { class: 'note' }, `${whole(told?.forwarded ?? r.forwarded)} events let pass`),
+      el('p', { class: 'note' }, `${whole(told?.forwarded ?? r.forwarded)} events forwarded`),
       told?.state ? state(told) : null);
   }
 }
