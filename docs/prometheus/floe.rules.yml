@@ -1,5 +1,5 @@
 # Alerts on a floe cluster, for Prometheus 2.42 and newer. Every node is a target; what its job is called is free.
-# See ../watch.md#alerts.
+# See ../monitoring.md#alerts.
 #
 # critical: somebody has to act now. warning: somebody has to act today.
 groups:
@@ -13,7 +13,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Start the node again. One that is gone for good is removed with `floe remove ID --force`, and another one joins."
+          description: "Restart the node. If it is permanently lost, run `floe remove ID --force` and add another."
       - alert: FloeNoLeader
         expr: max by (job, cluster) (floe_leader * on (job, instance) group_left (cluster) floe_node_info) == 0
         for: 30s
@@ -21,7 +21,7 @@ groups:
           severity: critical
         annotations:
           summary: "cluster {{ $labels.cluster }} has no leader"
-          description: "Events and messages go on; nothing can be changed. A majority of voters has to run and reach each other: `floe status` at any node says who is missing."
+          description: "Events and messages still flow, but changes fail. Restore a majority of the voters: `floe status` at any node says who is missing."
       - alert: FloeMajorityAtRisk
         expr: |
           sum by (job, cluster) (floe_ready * on (job, instance) floe_voter * on (job, instance) group_left (cluster) floe_node_info)
@@ -32,7 +32,7 @@ groups:
           severity: warning
         annotations:
           summary: "cluster {{ $labels.cluster }} can lose no further node"
-          description: "Only {{ $value }} voters are ready. When one more goes, nothing can be changed any more."
+          description: "Only {{ $value }} voters are ready. One more failure loses quorum."
       - alert: FloeNotReady
         expr: floe_ready == 0
         for: 2m
@@ -47,15 +47,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not reach node {{ $labels.node }}, which answers here"
+          summary: "{{ $labels.instance }} does not reach node {{ $labels.node }}, although it is up"
           description: "The network between the two is cut: the peer port has to be open for tcp and udp, both ways."
       - alert: FloeLeaderChanges
         expr: increase(floe_leader_changes_total[15m]) > 4
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} saw {{ $value | printf \"%.0f\" }} leaders come within 15 minutes"
-          description: "Slow disks, a busy machine or a bad network make followers lose patience; `--timing` gives them more."
+          summary: "{{ $labels.instance }} saw {{ $value | printf \"%.0f\" }} leader changes within 15 minutes"
+          description: "Slow disks, a busy machine or a bad network cause election timeouts; consider a slower `--timing`."
       - alert: FloeLag
         expr: |
           max by (job, cluster) (floe_raft_commit_index * on (job, instance) group_left (cluster) floe_node_info)
@@ -72,15 +72,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} hears the others too late"
-          description: "It has too little processor time, or packets are lost on its way."
+          summary: "{{ $labels.instance }} misses gossip deadlines"
+          description: "Check it for CPU starvation and packet loss."
       - alert: FloeStateDiffers
         expr: floe_state_differs == 1
         labels:
           severity: critical
         annotations:
           summary: "the state of {{ $labels.instance }} differs from that of the others"
-          description: "It takes no part any more. Keep its data directory for the report of the defect, remove the node, and have another one join."
+          description: "Keep its data directory for a bug report, and replace the node."
       - alert: FloeVersionsDiffer
         expr: count by (job, cluster) (count by (job, cluster, version) (floe_node_info)) > 1
         for: 2h
@@ -88,14 +88,14 @@ groups:
           severity: warning
         annotations:
           summary: "cluster {{ $labels.cluster }} runs {{ $value }} versions of floe"
-          description: "Finish the upgrade: what is new waits for the last node."
+          description: "Finish the upgrade: new features wait for the last node."
       - alert: FloeChangesFail
         expr: sum by (job, instance) (increase(floe_change_seconds_count{outcome=~"failed|unknown"}[5m])) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "changes asked of {{ $labels.instance }} fail"
+          summary: "changes through {{ $labels.instance }} fail"
           description: "`floe status` there says why."
       - alert: FloeChangesSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(floe_change_seconds_bucket{outcome="done"}[5m]))) > 1
@@ -103,8 +103,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "changes asked of {{ $labels.instance }} take {{ $value | humanizeDuration }}"
-          description: "The disks of a majority have to take each one: look at FloeDiskBusy and at the network."
+          summary: "changes through {{ $labels.instance }} take {{ $value | humanizeDuration }}"
+          description: "Each change waits for the slowest healthy node: check FloeDiskBusy and the network."
 
   - name: floe-disk
     rules:
@@ -114,14 +114,14 @@ groups:
           severity: critical
         annotations:
           summary: "the disk of {{ $labels.instance }} failed"
-          description: "The node goes on delivering from memory and takes no part in changes. See what the system says of the disk, and start the node again."
+          description: "The node delivers from memory and has withdrawn from Raft. Repair the disk and restart the node."
       - alert: FloeDiskFull
         expr: floe_disk_full == 1
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} refuses changes for want of disk space"
-          description: "Make room on the file system of its data directory; all comes back by itself."
+          summary: "{{ $labels.instance }} refuses changes for lack of disk space"
+          description: "Free space on the file system of its data directory; the node then resumes."
       - alert: FloeDiskAlmostFull
         expr: floe_disk_free_bytes < 2 * floe_disk_reserve_bytes
         for: 5m
@@ -145,7 +145,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} waits for its disk {{ $value | humanizePercentage }} of the time"
-          description: "The log wants a disk of its own, or a faster one."
+          description: "Give the data directory a dedicated or faster disk."
 
   - name: floe-events
     rules:
@@ -212,7 +212,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not reach the endpoint {{ $labels.endpoint }}"
-          description: "Groups pass it over; messages that only it gets are dropped."
+          description: "Route groups skip it; messages with no other destination are dropped."
       - alert: FloeAppFailing
         expr: floe_app_failing == 1
         for: 2m
@@ -227,7 +227,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.app }} goes by an older route table"
+          summary: "{{ $labels.app }} uses an outdated route table"
           description: "It did not acknowledge the newest one; `floe routes apps` has more."
       - alert: FloeAppAlarm
         expr: floe_app_alarm == 1
@@ -245,15 +245,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) ends in {{ $value | humanizeDuration }}"
-          description: "Put a new one in its place: it is taken without a restart."
+          summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}"
+          description: "Replace the file; no restart is needed."
       - alert: FloeCertificateEndsSoon
         expr: floe_tls_expiry_seconds < 2 * 86400
         labels:
           severity: critical
         annotations:
-          summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) ends in {{ $value | humanizeDuration }}"
-          description: "Then others don't let the node in. Put a new one in its place: it is taken without a restart."
+          summary: "a certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}"
+          description: "Peers and clients will then reject it. Replace the file; no restart is needed."
       - alert: FloeConnectionsRefused
         expr: increase(floe_connections_refused_total[5m]) > 0
         labels:
@@ -266,5 +266,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} gets bytes on {{ $labels.listener }} that are none of its protocol"
+          summary: "{{ $labels.instance }} receives bad input on {{ $labels.listener }}"
           description: "The log says from where. A scanner, a wrong port, or a client of another version."

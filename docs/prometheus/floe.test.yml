@@ -94,12 +94,12 @@ tests:
         eval_time: 3m
         exp_alerts:
           - exp_labels: {severity: critical, job: floe, instance: c}
-            exp_annotations: {summary: "c does not answer", description: "Start the node again. One that is gone for good is removed with `floe remove ID --force`, and another one joins."}
+            exp_annotations: {summary: "c does not answer", description: "Restart the node. If it is permanently lost, run `floe remove ID --force` and add another."}
       - alertname: FloeMajorityAtRisk
         eval_time: 8m
         exp_alerts:
           - exp_labels: {severity: warning, job: floe, cluster: C}
-            exp_annotations: {summary: "cluster C can lose no further node", description: "Only 2 voters are ready. When one more goes, nothing can be changed any more."}
+            exp_annotations: {summary: "cluster C can lose no further node", description: "Only 2 voters are ready. One more failure loses quorum."}
       - alertname: FloeNodesApart # it is gone, not cut off
         eval_time: 8m
       - alertname: FloeNoLeader

@@ -18,17 +18,17 @@ var (
 	eventsOffered   = counter("floe_events_offered_total", "Events offered to receivers, counted per event and receiver.", "face")
 	eventsDelivered = counter("floe_events_delivered_total", "Events delivered to receivers.", "face")
 	eventsDropped   = counter("floe_events_dropped_total", "Events dropped, by reason.", "face", "reason")
-	eventsQueued    = gauge("floe_events_queued", "Events that wait for a receiver or are under way.", "face")
+	eventsQueued    = gauge("floe_events_queued", "Events queued or in flight.", "face")
 
-	topicPublished = counter("floe_topic_published_total", "Events published on a topic of this node.", "topic")
-	topicArrived   = counter("floe_topic_arrived_total", "Events that came to a topic over links from outside.", "topic")
+	topicPublished = counter("floe_topic_published_total", "Events published on a topic through this node.", "topic")
+	topicArrived   = counter("floe_topic_arrived_total", "Events that reached a topic over links from outside the cluster, or as RMR messages.", "topic")
 	topicFailing   = gauge("floe_topic_receivers_failing", "Receivers of a topic that can't be reached now.", "topic")
 
-	linkForwarded = counter("floe_link_forwarded_total", "Events that a link let pass.", "topic", "target")
+	linkForwarded = counter("floe_link_forwarded_total", "Events forwarded by a link, including links within the cluster.", "topic", "target")
 
-	nativeTopics      = gauge("floe_native_topics", "Topics that native subscribers of this node want.")
-	nativeSubscribers = gauge("floe_native_subscribers", "Native subscribers of this node.")
-	nativeBetween     = counter("floe_native_dropped_between_nodes_total", "Events for native subscribers of other nodes that were dropped on the way to their node, counted per event and node.")
+	nativeTopics      = gauge("floe_native_topics", "Topics that this node's event streams subscribe to.")
+	nativeSubscribers = gauge("floe_native_subscribers", "Event streams (floe sub and HTTP) on this node.")
+	nativeBetween     = counter("floe_native_dropped_between_nodes_total", "Events dropped on the way to event streams on other nodes, counted per event and node.")
 )
 
 // events adds the sums over all receivers, those that are gone included. At

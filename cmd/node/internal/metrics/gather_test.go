@@ -34,7 +34,7 @@ func TestScrapesAreBounded(t *testing.T) {
 			t.Errorf("%s has %d samples, want %d at most", family.GetName(), len(family.GetMetric()), most)
 		}
 	}
-	if samples > 15_000 { // as http.md says, less what endpoints, routes and peers would have
+	if samples > 15_000 { // as monitoring.md says, less what endpoints, routes and peers would have
 		t.Errorf("%d samples for %d topics", samples, n)
 	}
 	got.CheckSums(t)

@@ -11,17 +11,17 @@ import (
 )
 
 var (
-	badInput    = counter("floe_bad_input_total", "Connections and datagrams that were closed or dropped for what they sent.", "listener")
+	badInput    = counter("floe_bad_input_total", "Connections closed and datagrams dropped for bad input.", "listener")
 	connections = gauge("floe_connections", "Connections that are open.", "listener")
-	iceRefused  = counter("floe_ice_requests_refused_total", "Requests over Ice that --ice-allow kept out, by the word of its rules.", "what")
-	httpErrors  = counter("floe_http_errors_total", "Calls over HTTP that were answered with an error, by its kind.", "kind")
-	nbiCalls    = counter("floe_nbi_calls_total", "Calls at the port of the old route manager, by outcome: done, refused for what they said, or failed.", "outcome")
-	refused     = counter("floe_connections_refused_total", "Connections refused because there were too many.", "listener")
-	outsiders   = counter("floe_connections_not_allowed_total", "Connections and datagrams refused because they came from an address that --allow-from does not name.", "listener")
+	iceRefused  = counter("floe_ice_requests_refused_total", "Ice requests refused by --ice-allow: read, publish, subscribe or change.", "what")
+	httpErrors  = counter("floe_http_errors_total", "HTTP error responses, by error kind.", "kind")
+	nbiCalls    = counter("floe_nbi_calls_total", "Requests to the rtmgr REST API, by outcome: done, refused or failed.", "outcome")
+	refused     = counter("floe_connections_refused_total", "Connections refused at a connection limit.", "listener")
+	outsiders   = counter("floe_connections_not_allowed_total", "Connections and datagrams refused by --allow-from.", "listener")
 
 	packetsDropped = counter("floe_peer_packets_dropped_total", "Gossip packets dropped because this node was too slow.")
-	callsRefused   = counter("floe_peer_calls_refused_total", "Calls of other nodes that were refused because there were too many at a time.")
-	acceptErrors   = counter("floe_peer_accept_errors_total", "Connections to the peer port that could not be accepted, for want of file descriptors for example.")
+	callsRefused   = counter("floe_peer_calls_refused_total", "Peer calls refused at the concurrency limit.")
+	acceptErrors   = counter("floe_peer_accept_errors_total", "Accept errors on the peer port, such as running out of file descriptors.")
 )
 
 // Listener are the figures of the listeners of one name.
@@ -77,10 +77,10 @@ func (s samples) listeners(all []Listener, kept, notAllowed map[string]uint64) {
 }
 
 var (
-	peerOpen     = gauge("floe_connections_open", "Connections of a listener that are open, by the IP address of their other end.", "listener", "peer")
-	peerAccepted = counter("floe_connections_accepted_total", "Connections of a listener that were accepted.", "listener", "peer")
-	peerReceived = counter("floe_connections_received_bytes_total", "Bytes that came over connections of a listener, with what TLS adds.", "listener", "peer")
-	peerSent     = counter("floe_connections_sent_bytes_total", "Bytes sent over connections of a listener, with what TLS adds.", "listener", "peer")
+	peerOpen     = gauge("floe_connections_open", "Open connections, by remote IP address.", "listener", "peer")
+	peerAccepted = counter("floe_connections_accepted_total", "Accepted connections, including those closed at a connection limit.", "listener", "peer")
+	peerReceived = counter("floe_connections_received_bytes_total", "Bytes received on a listener's connections, including TLS overhead.", "listener", "peer")
+	peerSent     = counter("floe_connections_sent_bytes_total", "Bytes sent on a listener's connections, including TLS overhead.", "listener", "peer")
 )
 
 // otherPeers stands for the peers of a listener that have no figures of their

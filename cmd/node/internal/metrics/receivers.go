@@ -33,9 +33,9 @@ func newReceiverFamilies(kind, what, label string) receiverFamilies {
 		offered:   counter(name+"_offered_total", "Events offered to "+what+".", "topic", label),
 		delivered: counter(name+"_delivered_total", "Events delivered to "+what+".", "topic", label),
 		dropped:   counter(name+"_dropped_total", "Events of "+what+" that were dropped, for any reason.", "topic", label),
-		queued:    gauge(name+"_queued", "Events that wait for "+what+" or are under way.", "topic", label),
+		queued:    gauge(name+"_queued", "Events that wait for "+what+" or are in flight.", "topic", label),
 		bytes:     gauge(name+"_queued_bytes", "Bytes of the events that wait for "+what+".", "topic", label),
-		oldest:    gauge(name+"_oldest_seconds", "For how long the oldest event has been waiting for "+what+".", "topic", label),
+		oldest:    gauge(name+"_oldest_seconds", "Age of the oldest event that waits for "+what+".", "topic", label),
 		state:     gauge(name+"_state", "1 for the state of "+what+": idle, active, retrying or removing.", "topic", label, "state"),
 	}
 }

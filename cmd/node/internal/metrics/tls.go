@@ -2,7 +2,7 @@ package metrics
 
 import "time"
 
-var tlsExpiry = gauge("floe_tls_expiry_seconds", "How long the node's certificate, or the first of its authorities, is still good, and those of Ice over ssl where they are others; below 0: it ended.", "of")
+var tlsExpiry = gauge("floe_tls_expiry_seconds", "Time until a certificate expires, negative afterwards: node, authority (the earliest CA), and ice and ice_authority if they differ.", "of")
 
 // Certificates are when certificates end; zero without any.
 type Certificates struct{ Cert, Authority, Ice, IceAuthority time.Time }
