@@ -293,7 +293,8 @@ var (
 	tlsFlags   = regexp.MustCompile(`--tls-\w+[ =]\S+`)
 	isIdle     = regexp.MustCompile(`(?m)^node .*\((?:left|removed)\)$`)
 	isMember   = regexp.MustCompile(`(?m)^leader +\S+ in term \d+$`)
-	isOnTheWay = regexp.MustCompile(`(?m)^node .*\((?:joining|non-voter)\)$`)
+	isJoining  = regexp.MustCompile(`(?m)^node .*\(joining\)$`)
+	hasNoVote  = regexp.MustCompile(`(?m)^node .*\(non-voter\)$`)
 	patienceOf = floetest.Patience
 )
 
@@ -310,16 +311,17 @@ func (r *reader) settled(n *typed) error {
 	}
 	ask := "floe status --addr " + m[1] + " " + strings.Join(tlsFlags.FindAllString(n.line, -1), " ")
 	out, err := r.bash(ask).Output()
-	votes := isMember.Match(out) && (!isOnTheWay.Match(out) || strings.Contains(n.line, "--non-voter"))
+	votes := isMember.Match(out) && !isJoining.Match(out) && (!hasNoVote.Match(out) || strings.Contains(n.line, "--non-voter"))
 	if err != nil || !votes && !isIdle.Match(out) {
 		return fmt.Errorf("%s: %v\n%s\n%s", ask, err, out, read(r.t, n.said))
 	}
 	return nil
 }
 
-// bash is a line for the page's shell, with the variables that were set before.
+// bash is a line for the page's shell, with the variables that were set before. Their file is replaced atomically,
+// because a command that was just started in the background may be reading it.
 func (r *reader) bash(line string) *exec.Cmd {
-	cmd := exec.CommandContext(r.t.Context(), "bash", "-c", "set -a; ! test -e .set || . ./.set\n"+line+"\nended=$?; export -p >.set; exit $ended")
+	cmd := exec.CommandContext(r.t.Context(), "bash", "-c", "set -a; ! test -e .set || . ./.set\n"+line+"\nended=$?; export -p >.new; mv .new .set; exit $ended")
 	cmd.Dir, cmd.Env, cmd.WaitDelay = r.dir, r.shell, time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd

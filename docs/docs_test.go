@@ -135,13 +135,13 @@ func tests(t *testing.T) map[string]bool {
 	return known
 }
 
-// TestBoundsNameTestsThatExist: each bound says how one sees that it was met, and which test meets it.
+// TestBoundsNameTestsThatExist: each limit names a test that reaches it.
 func TestBoundsNameTestsThatExist(t *testing.T) {
 	known, rows := tests(t), 0
 	for _, row := range regexp.MustCompile(`(?m)^\| .* \|$`).FindAllString(read(t, "limits.md"), -1) {
 		cells := strings.Split(strings.Trim(row, "| "), " | ")
 		last := cells[len(cells)-1]
-		if strings.Trim(last, "- ") == "" || last == "test" {
+		if strings.Trim(last, "- ") == "" || last == "Test" {
 			continue
 		}
 		rows++
@@ -153,9 +153,6 @@ func TestBoundsNameTestsThatExist(t *testing.T) {
 			if !known[m[1]] {
 				t.Errorf("limits.md names %s, which does not exist", m[1])
 			}
-		}
-		if seen := cells[len(cells)-2]; strings.TrimSpace(seen) == "" {
-			t.Errorf("limits.md does not say how one sees it: %s", row)
 		}
 	}
 	if rows < 100 {

@@ -36,6 +36,9 @@ floe start --id n3 --bind 127.0.0.4 --data n3 --join 127.0.0.2:7400,127.0.0.3:74
 export FLOE_ADDR=127.0.0.2:7480,127.0.0.3:7480,127.0.0.4:7480
 `
 
+// linked is one node with two linked topics.
+const linked = "floe start\nfloe create A B\nfloe link A B 5\n"
+
 // table makes files with routes, and graph.txt.
 const table = `printf 'newrt|start\nmse|1000|-1|10.0.1.1:4560,10.0.1.2:4560;10.0.1.3:4560\nmse|1001,10.0.3.1:4560|7|10.0.1.4:4560\nmse|1002|-1|%%meid\nmse|12040|-1|%%meid\nmse|12050|7|10.0.1.1:4560\nnewrt|end|5\nmeid_map|start\nmme_ar|10.0.2.1:38000|gnb_001_001_0000019b gnb_001_001_0000019c\nmeid_map|end|1\n' > routes.txt
 sed 's/mse|1000|-1|[^,]*,/mse|1000|-1|/' routes.txt > changed.txt
@@ -43,7 +46,7 @@ printf 'create C D\nlink C D 5\n' > graph.txt
 `
 
 const (
-	rtmgrConfig = `printf 'PlatformComponents:\n- {name: SUBMAN, fqdn: submgr, port: 4560}\nPlatformRoutes:\n- {messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: SUBMAN}\n' > rtmgr-config.yaml
+	rtmgrConfig = `printf 'PlatformComponents:\n- {name: SUBMAN, fqdn: 10.0.2.13, port: 4560}\nPlatformRoutes:\n- {messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: SUBMAN}\n' > rtmgr-config.yaml
 `
 	elsewhere = `floe status | grep '^leader  *n1 in' || floe transfer n1` // for the leader may be n2
 	version   = `--if-version $(floe routes load --json routes.txt | grep -o '"version": *[0-9]*' | tr -dc 0-9)`
@@ -53,9 +56,8 @@ const (
 var stages = map[string]stage{
 	// A benchmark takes 20 s to 45 minutes and a failure run as long as it is told to: the page's lines name what would run.
 	"docs/benchmarks.md": {instead: []string{"scripts/bench ice", "scripts/bench ice --list", "scripts/bench rmr", "scripts/bench rmr --list", "scripts/bench outage", "scripts/bench outage --list"}},
-	"docs/failures.md":   {instead: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
-	"README.md":          {first: table},
-	"docs/cluster.md":    {before: map[string]string{"floe transfer n2": elsewhere}},
+	"docs/testing.md":    {instead: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
+	"docs/clustering.md": {before: map[string]string{"floe transfer n2": elsewhere}},
 	"docs/federation.md": {
 		serve: func(t *testing.T, r *reader) {
 			storm := peers.IceStorm(t, "--instance", "Other")
@@ -63,14 +65,10 @@ var stages = map[string]stage{
 		},
 	},
 	"docs/icestorm.md": {
-		serve: func(t *testing.T, r *reader) {
-			registry := peers.IceGridRegistry(t)
-			r.served = append(r.served, "IceGrid/Locator:tcp -h 127.0.0.1 -p 4061", registry.Locator)
-		},
 		first: three +
 			"floe cert ca --dir certs --cluster demo\nfloe cert node --dir certs --id s1 --host 127.0.0.9\ncat certs/s1.crt certs/ca.crt > cert.pem\ncp certs/s1.key key.pem\n",
 	},
-	"docs/movein.md": {
+	"docs/migrate-from-icestorm.md": {
 		serve: func(t *testing.T, r *reader) {
 			dir := filepath.Join(r.dir, "var/lib/icestorm")
 			storm := peers.IceStorm(t, "--dir", dir, "--instance", "Weather")
@@ -85,8 +83,8 @@ mkdir etc
 printf 'IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nIceStorm.InstanceName=Weather\nIceStorm.TopicManager.Endpoints=tcp -p 11000\nIceStorm.Publish.Endpoints=tcp -p 11001\nIceStorm.LMDB.Path=/var/lib/icestorm/db\n' > etc/icestorm.config
 `,
 	},
-	"docs/oldmanager.md": {first: rtmgrConfig},
-	"docs/recover.md": {
+	"docs/migrate-from-rtmgr.md": {first: rtmgrConfig},
+	"docs/backup-and-recovery.md": {
 		first:  "floe start --id n1 --bind 127.0.0.2 --data n1\nexport FLOE_ADDR=127.0.0.2:7480\nfloe create A B\nfloe link A B\n",
 		before: map[string]string{"floe recover --data n1 --members n1=127.0.0.2:7400": "stop n1"},
 	},
@@ -137,22 +135,15 @@ floe start --id east --bind 10.1.0.1 --data east
 		instead: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | sed -n 1p | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
 			"--if-version 17", version, "keys use 5a0c19e4", "keys use " + unused, "keys remove 81f3b6aa", "keys remove " + unused, "--interval 10s", "--interval 1s", "http://rtmgr:3800", "http://10.0.0.7:3800"},
 	},
-	"docs/secure.md": {
-		first: "floe cert ca --dir east --cluster east\n",
-		before: map[string]string{
-			"floe start --id w1 --bind 10.0.0.1":    "cp east/ca.crt east-ca.crt\nfloe cert node --dir certs --id w1 --host 10.0.0.1",
-			"(umask 077; floe token join --ttl 10m": "floe cert node --dir certs --id n3 --host 10.0.0.3\nexport FLOE_TOKEN_FILE=root.token",
-			"export FLOE_ADDR=10.0.0.1:7480":        "floe start --id n1 --bind 10.0.0.1 --tls-ca certs/ca.crt --tls-cert certs/n1.crt --tls-key certs/n1.key --gossip-key-file secret --allow-from 10.0.0.0/24",
-		},
-		instead: []string{"keys use 5a0c19e4", "keys use " + unused, "keys remove 81f3b6aa", "keys remove " + unused},
-	},
-	"docs/routemanager.md": {first: table},
-	"docs/routes.md": {
+	"docs/security.md": {instead: []string{"keys use 5a0c19e4", "keys use " + unused, "keys remove 81f3b6aa", "keys remove " + unused}},
+	"docs/routing.md": {
 		first:   table + "floe start\nfloe create A\necho > request.bin\n",
 		instead: []string{"--if-version 17", version, "--listen :4560", "--listen 10.0.1.1:4560"},
 	},
-	"docs/watch.md": {
-		first:   three + "floe create A B C\nfloe link A B 5\nfloe link A C 2\n",
-		instead: []string{"127.0.0.1:7480", "127.0.0.2:7480", "--to 19", `--to $(floe history --limit 1 | cut -d' ' -f1)`, "from=19", "from=1", "--from 1200", "--from 1"},
+	"docs/monitoring.md":      {first: linked},
+	"docs/troubleshooting.md": {first: linked},
+	"docs/history.md": {
+		first:   linked + "export INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B\n",
+		instead: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
 	},
 }

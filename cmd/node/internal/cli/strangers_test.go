@@ -67,7 +67,7 @@ func wantSame(t *testing.T, before, now api.Status) {
 }
 
 // P04: who has no certificate of a node of this cluster forges entries of Raft in vain: nothing changes, and the log names the
-// address they came from. With such a certificate they are taken, as docs/secure.md says.
+// address they came from. With such a certificate they are taken, as docs/security.md says.
 func TestForgedEntriesOfStrangers(t *testing.T) {
 	dir, other := madeCerts(t, "n1", "n2"), madeCerts(t, "n2")
 	if code, _, errs := runFloe(t, nil, "cert", "client", "--dir", dir, "--name", "root", "--role", "cluster"); code != 0 {
