@@ -2,7 +2,6 @@ package certs
 
 import (
 	"crypto/ecdsa"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -30,7 +29,7 @@ func (a *Authority) Save(dir string, force bool) error {
 // LoadAuthority reads what Save wrote.
 func LoadAuthority(dir string) (*Authority, error) {
 	certFile, keyFile := filepath.Join(dir, AuthorityCert), filepath.Join(dir, AuthorityKey)
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := readKeyPair(certFile, keyFile, "")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("no CA in %s (%w): create one with `floe cert ca`", dir, err)
 	}
@@ -93,6 +92,7 @@ func ReadCertificates(name string) ([]*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+	rest = cleanPEM(rest)
 	var all []*x509.Certificate
 	for {
 		var block *pem.Block

@@ -61,7 +61,7 @@ func Client(files Files) (*tls.Config, error) {
 		InsecureSkipVerify: true, // of the host's name only: see VerifyConnection
 	}
 	if files.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+		pair, err := readKeyPair(files.Cert, files.Key, "")
 		if err != nil {
 			return nil, fmt.Errorf("%s, %s: %w", files.Cert, files.Key, err)
 		}

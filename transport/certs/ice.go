@@ -9,7 +9,9 @@ import (
 // OpenIce reads the files of Ice over ssl. Who holds such certificates need
 // not have a name of floe's in them. Either the certificate with its key or
 // the authorities may be missing ("").
-func OpenIce(files Files, log hclog.Logger) (*Source, error) { return open(files, log, true) }
+func OpenIce(files Files, log hclog.Logger) (*Source, error) {
+	return open(&Source{files: files, ice: true}, log)
+}
 
 // IceServer returns the settings of a listener for Ice programs. With ask,
 // programs that have a certificate are asked for it, and one of other

@@ -30,7 +30,8 @@ type Files struct{ Cert, Key, CA, Clusters string }
 // take what it holds when they are made. Safe for concurrent use.
 type Source struct {
 	files   Files
-	ice     bool // see OpenIce
+	ice     bool    // see OpenIce
+	icessl  *IceSSL // see OpenIceSSL
 	log     hclog.Logger
 	current atomic.Pointer[held]
 	poll    time.Duration
@@ -53,18 +54,18 @@ type held struct {
 
 // Open reads the files of a node. Its certificate has to name one.
 func Open(files Files, log hclog.Logger) (*Source, error) {
-	s, err := open(files, log, false)
+	s, err := open(&Source{files: files}, log)
 	if err == nil && s.Name().Node == "" {
 		return nil, fmt.Errorf("%s is for %s, but a node certificate is required", files.Cert, s.Name())
 	}
 	return s, err
 }
 
-func open(files Files, log hclog.Logger, ice bool) (*Source, error) {
+func open(s *Source, log hclog.Logger) (*Source, error) {
 	if log == nil {
 		log = hclog.NewNullLogger()
 	}
-	s := &Source{files: files, ice: ice, log: log, poll: pollEvery, read: files.stamps()}
+	s.log, s.poll, s.read = log, pollEvery, s.files.stamps()
 	h, err := s.load()
 	if err != nil {
 		return nil, err
@@ -77,7 +78,7 @@ func open(files Files, log hclog.Logger, ice bool) (*Source, error) {
 func (s *Source) load() (*held, error) {
 	h, f, err := &held{pool: x509.NewCertPool(), far: x509.NewCertPool(), known: x509.NewCertPool()}, s.files, error(nil)
 	if f.Cert != "" || !s.ice {
-		if h.pair, err = tls.LoadX509KeyPair(f.Cert, f.Key); err != nil {
+		if h.pair, err = readKeyPair(f.Cert, f.Key, s.icessl.password()); err != nil {
 			return nil, fmt.Errorf("%s, %s: %w", f.Cert, f.Key, err)
 		}
 	}
@@ -87,9 +88,15 @@ func (s *Source) load() (*held, error) {
 		}
 	}
 	if f.CA != "" || !s.ice {
-		if h.authorities, err = ReadCertificates(f.CA); err != nil {
+		if h.authorities, err = readAuthorities(f.CA); err != nil {
 			return nil, err
 		}
+	}
+	if f.CA == "" && s.icessl != nil && s.icessl.PlatformCAs {
+		if h.pool, err = x509.SystemCertPool(); err != nil {
+			return nil, err
+		}
+		h.known = h.pool.Clone()
 	}
 	for _, cert := range h.authorities {
 		h.pool.AddCert(cert)
