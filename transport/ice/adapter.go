@@ -1,10 +1,13 @@
 package ice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/ice/proto"
 )
@@ -27,60 +30,85 @@ const (
 	withdrawTimeout = 2 * time.Second
 )
 
-// keepRegistered registers the adapter, looks again and again whether the
-// registry still knows it, and withdraws it in the end.
-func (f *Face) keepRegistered(ctx context.Context) {
-	every := f.config.Adapter.Every
-	if every == 0 {
-		every = 10 * time.Second
+// names reports whether id is the adapter's own or that of its replica group.
+func (a *Adapter) names(id string) bool { return id != "" && (id == a.ID || id == a.ReplicaGroup) }
+
+// Register keeps an adapter's endpoints registered at its locator until
+// Shutdown withdraws them. It ignores an adapter without an ID.
+func (f *Face) Register(a Adapter, endpoints []proto.Endpoint) {
+	if a.ID == "" {
+		return
 	}
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	var said string
+	r := &registration{
+		adapter: a, registry: Registry{f.config.Caller, a.Locator}, log: f.log.With("adapter", a.ID),
+		proxy: proto.NewProxy(proto.Identity{Name: "dummy"}, endpoints...),
+	}
+	f.registering.Add(1)
+	f.background.Go(func() {
+		r.renew(f.running)
+		f.registering.Done()
+		r.keep(f.running)
+	})
+}
+
+// AwaitRegistration waits for the first attempt to register each adapter. It
+// must not run concurrently with Register.
+func (f *Face) AwaitRegistration() { f.registering.Wait() }
+
+// registration is the entry of one adapter at a registry.
+type registration struct {
+	adapter  Adapter
+	registry Registry
+	proxy    proto.Proxy
+	log      hclog.Logger
+	accepted bool   // the registry accepted the proxy at least once
+	failure  string // of the last attempt
+}
+
+func (r *registration) keep(ctx context.Context) {
 	for {
-		err := f.register(ctx)
-		said = f.sayRegistered(said, err, ctx)
+		wait := cmp.Or(r.adapter.Every, 10*time.Second)
+		if r.failure != "" {
+			wait = min(wait, time.Second)
+		}
 		select {
-		case <-tick.C:
+		case <-time.After(wait):
+			r.renew(ctx)
 		case <-ctx.Done():
-			f.withdraw()
+			r.withdraw()
 			return
 		}
 	}
 }
 
-// sayRegistered logs a change of what registering came to, and only that.
-func (f *Face) sayRegistered(before string, err error, ctx context.Context) string {
-	now := "registered"
-	if err != nil {
-		now = err.Error()
+// renew registers the adapter if need be, and logs changes of the outcome.
+func (r *registration) renew(ctx context.Context) {
+	switch err := r.register(ctx); {
+	case ctx.Err() != nil:
+	case err != nil && err.Error() != r.failure:
+		r.failure = err.Error()
+		r.log.Warn("adapter not registered, trying again", "error", err)
+	case err == nil && (!r.accepted || r.failure != ""):
+		r.accepted, r.failure = true, ""
+		r.log.Info("adapter registered", "replica_group", r.adapter.ReplicaGroup)
 	}
-	if now == before || ctx.Err() != nil {
-		return before
-	}
-	if err != nil {
-		f.log.Warn("adapter not registered, trying again", "adapter", f.config.Adapter.ID, "error", err)
-	} else {
-		f.log.Info("adapter registered", "adapter", f.config.Adapter.ID, "replica_group", f.config.Adapter.ReplicaGroup)
-	}
-	return now
 }
 
-func (f *Face) register(ctx context.Context) error {
+func (r *registration) register(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	if f.isRegistered(ctx) {
+	if !r.accepted { // IceGrid would not answer a lookup before the adapter is registered
+		return r.registry.setAdapter(ctx, &r.adapter, &r.proxy)
+	}
+	found, err := r.registry.FindAdapter(ctx, r.adapter.ID)
+	if err == nil && slices.EqualFunc(found, r.proxy.Endpoints, sameEndpoint) {
 		return nil
 	}
-	p := proto.NewProxy(proto.Identity{Name: "dummy"}, f.own...)
-	return f.setDirectProxy(ctx, &p)
-}
-
-// isRegistered asks the locator for our adapter.
-func (f *Face) isRegistered(ctx context.Context) bool {
-	params := encapsulate(func(dst []byte) []byte { return proto.AppendString(dst, f.config.Adapter.ID) })
-	found, err := f.callForProxy(ctx, &f.config.Adapter.Locator, "findAdapterById", params)
-	return err == nil && slices.EqualFunc(found.Endpoints, f.own, sameEndpoint)
+	err = r.registry.setAdapter(ctx, &r.adapter, &r.proxy)
+	if e, ok := errors.AsType[*proto.UserException](err); ok && e.TypeID == "::Ice::AdapterAlreadyActiveException" {
+		return nil // IceGrid hides the endpoints of a disabled server
+	}
+	return err
 }
 
 func sameEndpoint(a, b proto.Endpoint) bool {
@@ -89,44 +117,13 @@ func sameEndpoint(a, b proto.Endpoint) bool {
 
 // withdraw tells the registry that the adapter is gone. The registry may be
 // gone too, so this is tried once.
-func (f *Face) withdraw() {
+func (r *registration) withdraw() {
+	if !r.accepted && r.failure != "" { // the entry may be another server's
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), withdrawTimeout)
 	defer cancel()
-	if err := f.setDirectProxy(ctx, &proto.Proxy{}); err != nil {
-		f.log.Warn("adapter not withdrawn", "adapter", f.config.Adapter.ID, "error", err)
+	if err := r.registry.setAdapter(ctx, &r.adapter, &proto.Proxy{}); err != nil {
+		r.log.Warn("adapter not withdrawn", "error", err)
 	}
-}
-
-// setDirectProxy gives the registry the adapter's proxy, null to withdraw it.
-func (f *Face) setDirectProxy(ctx context.Context, p *proto.Proxy) error {
-	a := f.config.Adapter
-	registry, err := f.callForProxy(ctx, &a.Locator, "getRegistry", nil)
-	if err != nil {
-		return err
-	}
-	if registry.IsNull() {
-		return errors.New("the locator has no registry")
-	}
-	operation := "setAdapterDirectProxy"
-	if a.ReplicaGroup != "" {
-		operation = "setReplicatedAdapterDirectProxy"
-	}
-	params := encapsulate(func(dst []byte) []byte {
-		dst = proto.AppendString(dst, a.ID)
-		if a.ReplicaGroup != "" {
-			dst = proto.AppendString(dst, a.ReplicaGroup)
-		}
-		return proto.AppendProxy(dst, p, proto.Encoding11)
-	})
-	_, err = f.call(ctx, &registry, operation, proto.ModeIdempotent, params)
-	return err
-}
-
-// callForProxy calls a query of the locator.
-func (f *Face) callForProxy(ctx context.Context, target *proto.Proxy, operation string, params []byte) (proto.Proxy, error) {
-	result, err := f.call(ctx, target, operation, proto.ModeNonmutating, params)
-	if err != nil {
-		return proto.Proxy{}, err
-	}
-	return proxyIn(result)
 }

@@ -17,7 +17,7 @@ type addresses struct {
 	servers *fsm.Server
 	count   [2]int
 
-	// stream are the endpoints for calls, all has those for datagrams too:
+	// stream are the endpoints for calls, all those for events:
 	// this node's first, then those of other voters.
 	stream, all []proto.Endpoint
 	// voters and members hold the stream endpoints by node id.
@@ -63,23 +63,25 @@ func (f *Face) compile(v *fsm.View) *addresses {
 		members: first(v.Members),
 		servers: first(v.Servers),
 		count:   [2]int{len(v.Members), len(v.Servers)},
-		all:     slices.Clone(f.own),
+		stream:  streams(f.own),
+		all:     slices.Clone(f.ownEvents),
 		ofNodes: make(map[hostPort]bool),
 	}
-	a.note(f.own)
+	a.note(slices.Concat(f.own, f.ownEvents, f.config.Manager.Replicated, f.config.Publish.Replicated))
 	nodes := 1
 	for _, m := range v.Members {
 		a.note(f.endpointsOf(v, m.ID))
+		a.note(f.eventEndpointsOf(v, m.ID))
 	}
 	for _, id := range f.ring(v) {
 		endpoints := f.endpointsOf(v, id)
 		a.voters = append(a.voters, nodeEndpoints{id, streams(endpoints)})
 		if id != f.config.Node && len(endpoints) > 0 && nodes < maxNodes {
-			a.all = append(a.all, endpoints...)
+			a.stream = append(a.stream, streams(endpoints)...)
+			a.all = append(a.all, f.eventEndpointsOf(v, id)...)
 			nodes++
 		}
 	}
-	a.stream = streams(a.all)
 	return a
 }
 
@@ -114,7 +116,20 @@ func (f *Face) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
 		return f.own
 	}
 	m, _ := v.Member(id)
-	endpoints, err := parseEndpoints(m.Addresses["ice"])
+	return f.recorded(id, m.Addresses["ice"])
+}
+
+// eventEndpointsOf is endpointsOf for the objects that take events.
+func (f *Face) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
+	if id == f.config.Node {
+		return f.ownEvents
+	}
+	m, _ := v.Member(id)
+	return f.recorded(id, EventEndpoints(m))
+}
+
+func (f *Face) recorded(id string, list []string) []proto.Endpoint {
+	endpoints, err := parseEndpoints(list)
 	if err != nil {
 		f.log.Debug("endpoints of another node can't be read", "node", id, "error", err)
 		return nil

@@ -12,11 +12,11 @@ var errNoCaller = errors.New("this node calls no other Ice servers")
 // call calls an object of another Ice server and returns the encapsulation of
 // its result. What the other side answers beyond success comes as the errors
 // of proto.Reply.Err; any other error means that it was not reached.
-func (f *Face) call(ctx context.Context, target *proto.Proxy, operation string, mode byte, params []byte) ([]byte, error) {
-	if f.config.Caller == nil {
+func call(ctx context.Context, caller Caller, target *proto.Proxy, operation string, mode byte, params []byte) ([]byte, error) {
+	if caller == nil {
 		return nil, errNoCaller
 	}
-	reply, err := f.config.Caller.Call(ctx, target, operation, mode, nil, params)
+	reply, err := caller.Call(ctx, target, operation, mode, nil, params)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@
 //
 // A proxy handed out carries the endpoints of this node first and then those
 // of the other voters, of five nodes at most. Objects are told apart by name
-// alone, so all of them live on each listener. The one ambiguity this brings,
+// alone; a listener's [Role] says which of them it serves. The one ambiguity,
 // a topic "x.publish" beside a topic "topic.x", whose publisher has the same
 // identity, is decided for the topic.
 package ice

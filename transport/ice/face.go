@@ -1,6 +1,7 @@
 package ice
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -28,6 +29,11 @@ type Config struct {
 	// Endpoints are what others reach this node at, in Ice's string form,
 	// such as "tcp -h 10.0.0.1 -p 10000 -t 60000".
 	Endpoints []string
+	// PublishEndpoints, if set, are those of a separate Publish adapter.
+	// Endpoints are then those of the TopicManager adapter.
+	PublishEndpoints []string
+	// Manager and Publish configure the two object adapters.
+	Manager, Publish AdapterOptions
 	// Caller reaches other Ice servers; nil: none can be linked to.
 	Caller Caller
 	// Dedupe recognises repeated forwards; nil: none is.
@@ -56,8 +62,9 @@ type Face struct {
 	group     Group
 	hub       Hub
 	own       []proto.Endpoint
+	ownEvents []proto.Endpoint
 	sizeMax   int
-	server    *server.Server
+	servers   [roles]*server.Server
 	addresses atomic.Pointer[addresses]
 	manager   server.Servant
 	finder    server.Servant
@@ -65,8 +72,10 @@ type Face struct {
 	topicType *server.Interface[*topic]
 	refusals  refusals
 
-	stop       context.CancelFunc
-	background sync.WaitGroup
+	running     context.Context // ends at Shutdown
+	registering sync.WaitGroup
+	stop        context.CancelFunc
+	background  sync.WaitGroup
 }
 
 // New returns a Face that listens nowhere yet. It starts to register the
@@ -84,7 +93,12 @@ func New(config Config) (*Face, error) {
 	if err != nil {
 		return nil, fmt.Errorf("published endpoints: %w", err)
 	}
-	f.own = own
+	f.own, f.ownEvents = own, own
+	if len(config.PublishEndpoints) > 0 {
+		if f.ownEvents, err = parseEndpoints(config.PublishEndpoints); err != nil {
+			return nil, fmt.Errorf("published endpoints: %w", err)
+		}
+	}
 	if f.sizeMax = config.Server.MessageSizeMax; f.sizeMax == 0 {
 		f.sizeMax = proto.DefaultMaxSize
 	}
@@ -95,24 +109,29 @@ func New(config Config) (*Face, error) {
 		config.Server.Allow = f.allow
 	}
 	config.Server.NewSession = func() server.Session { return new(delivery.Burst) }
-	f.server = server.New(config.Server)
-	ctx, stop := context.WithCancel(context.Background())
-	f.stop = stop
-	if config.Adapter.ID != "" {
-		f.background.Go(func() { f.keepRegistered(ctx) })
-	}
+	f.servers[RoleAll] = server.New(config.Server)
+	f.servers[RoleManager] = f.newRoleServer(config.Server, RoleManager, &config.Manager)
+	f.servers[RolePublish] = f.newRoleServer(config.Server, RolePublish, &config.Publish)
+	f.running, f.stop = context.WithCancel(context.Background())
+	f.Register(config.Adapter, f.own)
+	f.Register(config.Manager.Registration, f.own)
+	f.Register(config.Publish.Registration, f.ownEvents)
 	return f, nil
 }
 
 // Serve accepts connections until Shutdown. It closes l.
-func (f *Face) Serve(l net.Listener, t server.Transport) error { return f.server.Serve(l, t) }
+func (f *Face) Serve(l net.Listener, t server.Transport) error { return f.ServeRole(l, t, RoleAll) }
 
 // ServePacket takes events as datagrams until Shutdown. It closes p.
-func (f *Face) ServePacket(p net.PacketConn) error { return f.server.ServePacket(p, "udp") }
+func (f *Face) ServePacket(p net.PacketConn) error { return f.ServePacketRole(p, RoleAll) }
 
 // Drain with on closes all connections gracefully and sends new clients to
 // other nodes; without, it takes new ones again.
-func (f *Face) Drain(on bool) { f.server.Drain(on) }
+func (f *Face) Drain(on bool) {
+	for _, s := range f.servers {
+		s.Drain(on)
+	}
+}
 
 // Shutdown withdraws the adapter's registration, finishes what was begun,
 // tells the clients to go elsewhere, and waits for all goroutines. Where ctx
@@ -120,11 +139,23 @@ func (f *Face) Drain(on bool) { f.server.Drain(on) }
 func (f *Face) Shutdown(ctx context.Context) error {
 	f.stop()
 	f.background.Wait()
-	return f.server.Shutdown(ctx)
+	var errs [roles]error
+	var all sync.WaitGroup
+	for i, s := range f.servers {
+		all.Go(func() { errs[i] = s.Shutdown(ctx) })
+	}
+	all.Wait()
+	return cmp.Or(errs[:]...)
 }
 
 // Stats returns the figures of every listener.
-func (f *Face) Stats() []server.Stats { return f.server.Stats() }
+func (f *Face) Stats() []server.Stats {
+	var all []server.Stats
+	for _, s := range f.servers {
+		all = append(all, s.Stats()...)
+	}
+	return all
+}
 
 // PublishedEndpoints returns this node's endpoints as strings, to be recorded
 // as its addresses of the listener "ice".

@@ -69,7 +69,7 @@ func (f *Face) isLocal(ctx context.Context, target *proto.Proxy) (bool, error) {
 	}
 	// A name or address of ours that we don't know as such led back to us.
 	name, isLink := strings.CutSuffix(link.Identity.Name, linkSuffix)
-	back := isLink && link.Identity.Category == v.Graph.Instance() && f.addressesIn(v).ours(link.Endpoints)
+	back := isLink && link.Identity.Category == v.Graph.Instance() && (f.addressesIn(v).ours(link.Endpoints) || f.ownAdapter(link.AdapterID))
 	return back && target.Identity.Name == topicPrefix+name && target.Identity.Category == v.Graph.Instance(), nil
 }
 
@@ -110,7 +110,7 @@ func (f *Face) checkLocal(ctx context.Context, target *proto.Proxy) error {
 
 // askLinkProxy calls getLinkProxy on a topic of another server.
 func (f *Face) askLinkProxy(ctx context.Context, target *proto.Proxy) (proto.Proxy, error) {
-	result, err := f.call(ctx, target, getLinkProxy, proto.ModeIdempotent, nil)
+	result, err := call(ctx, f.config.Caller, target, getLinkProxy, proto.ModeIdempotent, nil)
 	if err != nil {
 		return proto.Proxy{}, nestedError(err)
 	}

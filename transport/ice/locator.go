@@ -41,9 +41,14 @@ func (f *Face) findAdapterByID(_ context.Context, c *server.Call) error {
 	if !f.ownAdapter(id) {
 		return &proto.UserException{TypeID: typeAdapterNotFound}
 	}
-	p := proto.NewProxy(proto.Identity{Name: "dummy"}, f.liveEndpoints(f.group.View())...)
-	if id == f.config.Adapter.ID {
+	p := proto.NewProxy(proto.Identity{Name: "dummy"}, f.liveEndpoints(f.endpointsOf)...)
+	switch id {
+	case f.config.Adapter.ID, f.config.Manager.Registration.ID:
 		p.Endpoints = f.own
+	case f.config.Publish.Registration.ID:
+		p.Endpoints = f.ownEvents
+	case f.config.Publish.Registration.ReplicaGroup:
+		p.Endpoints = f.liveEndpoints(f.eventEndpointsOf)
 	}
 	c.Out = proto.AppendProxy(c.Out, &p, c.In.Encoding())
 	return nil
@@ -51,17 +56,18 @@ func (f *Face) findAdapterByID(_ context.Context, c *server.Call) error {
 
 // ownAdapter tells whether an adapter id stands for this cluster or this node.
 func (f *Face) ownAdapter(id string) bool {
-	return id == clusterAdapter || id != "" && (id == f.config.Adapter.ID || id == f.config.Adapter.ReplicaGroup)
+	return id == clusterAdapter || f.config.Adapter.names(id) || f.config.Manager.Registration.names(id) || f.config.Publish.Registration.names(id)
 }
 
 // liveEndpoints returns the endpoints of the voters that live, this node's
 // first. This node lives: it answers.
-func (f *Face) liveEndpoints(v *fsm.View) []proto.Endpoint {
+func (f *Face) liveEndpoints(of func(*fsm.View, string) []proto.Endpoint) []proto.Endpoint {
+	v := f.group.View()
 	var out []proto.Endpoint
 	nodes := 0
 	for _, n := range f.addressesIn(v).voters {
 		if nodes < maxNodes && len(n.endpoints) > 0 && f.live(n.id) {
-			out = append(out, f.endpointsOf(v, n.id)...)
+			out = append(out, of(v, n.id)...)
 			nodes++
 		}
 	}
@@ -80,21 +86,20 @@ func (f *Face) findObjectByID(ctx context.Context, c *server.Call) error {
 	if s == nil {
 		return &proto.UserException{TypeID: typeObjectNotFound}
 	}
-	p := proto.NewProxy(id, f.endpointsFor(id)...)
+	p := proto.NewProxy(id, f.endpointsFor(id, s)...)
 	c.Out = proto.AppendProxy(c.Out, &p, c.In.Encoding())
 	return nil
 }
 
 // endpointsFor leaves the ones for datagrams out where an object takes no events.
-func (f *Face) endpointsFor(id proto.Identity) []proto.Endpoint {
-	v := f.group.View()
-	if strings.HasPrefix(id.Name, "node") {
+func (f *Face) endpointsFor(id proto.Identity, s server.Servant) []proto.Endpoint {
+	switch {
+	case roleOf(s) == RolePublish:
+		return f.liveEndpoints(f.eventEndpointsOf)
+	case strings.HasPrefix(id.Name, "node"):
 		return streams(f.own)
 	}
-	if strings.HasSuffix(id.Name, publishSuffix) || strings.Contains(id.Name, privateInfix) {
-		return f.liveEndpoints(v)
-	}
-	return streams(f.liveEndpoints(v))
+	return streams(f.liveEndpoints(f.endpointsOf))
 }
 
 // getRegistry returns null: servers can't register here.

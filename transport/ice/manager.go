@@ -83,15 +83,17 @@ func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 		return err
 	}
 	v := f.group.View()
-	endpoints := f.addressesIn(v).stream
-	n := fitting(v, endpoints, min(f.sizeMax, proto.DefaultMaxSize)-resultOverhead, c.In.Encoding())
+	p := f.topicProxy(v, "")
+	endpoints, overhead := p.Endpoints, resultOverhead+v.Graph.Len()*len(p.AdapterID)
+	n := fitting(v, endpoints, min(f.sizeMax, proto.DefaultMaxSize)-overhead, c.In.Encoding())
 	if n < 0 {
-		n = min(1, fitting(v, endpoints, f.sizeMax-resultOverhead, c.In.Encoding()))
+		n = min(1, fitting(v, endpoints, f.sizeMax-overhead, c.In.Encoding()))
 	}
 	if n < 0 {
 		return fmt.Errorf("retrieveAll: %d topics do not fit in a message of %d bytes; retrieve them by name, or list them with: floe topics", v.Graph.Len(), f.sizeMax)
 	}
-	c.Out = appendTopics(c.Out, v, endpoints[:n], c.In.Encoding())
+	p.Endpoints = endpoints[:n]
+	c.Out = appendTopics(c.Out, v, p, c.In.Encoding())
 	return nil
 }
 
@@ -128,9 +130,8 @@ func dictSize(v *fsm.View, encoding proto.Version) int {
 	return size
 }
 
-func appendTopics(dst []byte, v *fsm.View, endpoints []proto.Endpoint, encoding proto.Version) []byte {
+func appendTopics(dst []byte, v *fsm.View, p proto.Proxy, encoding proto.Version) []byte {
 	dst = proto.AppendSize(dst, v.Graph.Len())
-	p := proto.NewProxy(proto.Identity{Category: v.Graph.Instance()}, endpoints...)
 	for t := range v.Graph.All() {
 		p.Identity.Name = topicPrefix + t.Name
 		dst = proto.AppendString(dst, t.Name)

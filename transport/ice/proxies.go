@@ -8,12 +8,12 @@ import (
 
 // callProxy returns the proxy of an object that is called, at every node.
 func (f *Face) callProxy(v *fsm.View, name string) proto.Proxy {
-	return proto.NewProxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).stream...)
+	return f.config.Manager.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).stream)
 }
 
 // eventProxy returns the proxy of an object that takes events, at every node.
 func (f *Face) eventProxy(v *fsm.View, name string) proto.Proxy {
-	return proto.NewProxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).all...)
+	return f.config.Publish.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).all)
 }
 
 func (f *Face) topicProxy(v *fsm.View, name string) proto.Proxy {

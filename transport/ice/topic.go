@@ -56,9 +56,8 @@ func (t *topic) getPublisher(_ context.Context, c *server.Call) error {
 
 // getNonReplicatedPublisher returns the publisher at this node alone.
 func (t *topic) getNonReplicatedPublisher(_ context.Context, c *server.Call) error {
-	p := t.face.publisherProxy(t.view, t.Name)
-	p.Endpoints = t.face.own
-	return returnProxy(c, p)
+	id := proto.Identity{Name: t.Name + publishSuffix, Category: t.view.Graph.Instance()}
+	return returnProxy(c, t.face.config.Publish.localProxy(id, t.face.ownEvents))
 }
 
 func (t *topic) getLinkProxy(_ context.Context, c *server.Call) error {

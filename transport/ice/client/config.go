@@ -27,6 +27,10 @@ type Config struct {
 	// TLS returns what to use for the next connection to an ssl or wss endpoint;
 	// nil: there can be none.
 	TLS func() *tls.Config
+	// TLSFor, if set, is used instead of TLS and is told the endpoint's host.
+	TLSFor func(host string) *tls.Config
+	// Selection says which endpoints of a proxy are tried, and in what order.
+	Selection Selection
 	// Locator resolves proxies without endpoints; the null proxy: none.
 	Locator proto.Proxy
 	// Clusters resolves links to other floe clusters; nil: none.

@@ -75,10 +75,15 @@ func (c *Client) handshake(a address, nc net.Conn) (net.Conn, error) {
 }
 
 func (c *Client) secure(a address, nc net.Conn) (net.Conn, error) {
-	if c.config.TLS == nil {
+	var config *tls.Config
+	switch {
+	case c.config.TLSFor != nil:
+		config = c.config.TLSFor(a.host).Clone()
+	case c.config.TLS != nil:
+		config = c.config.TLS().Clone()
+	default:
 		return nil, errors.New("ssl: no certificates configured")
 	}
-	config := c.config.TLS().Clone()
 	if config.ServerName == "" {
 		config.ServerName = a.host
 	}

@@ -32,9 +32,17 @@ func (a address) datagram() bool { return a.kind == proto.EndpointUDP }
 
 func (a address) secure() bool { return a.kind == proto.EndpointSSL || a.kind == proto.EndpointWSS }
 
-// usable returns the addresses a proxy may be reached at, in random order as
-// Ice tries them.
-func usable(p *proto.Proxy) ([]address, error) {
+// Selection holds Ice's settings for choosing endpoints. The zero value tries
+// all of them in random order.
+type Selection struct {
+	// SecureOnly uses only ssl and wss endpoints; PreferSecure tries them first.
+	SecureOnly, PreferSecure bool
+	// Ordered keeps the order of the proxy.
+	Ordered bool
+}
+
+// usable returns the addresses of a proxy in the order in which to try them.
+func (s Selection) usable(p *proto.Proxy) ([]address, error) {
 	datagram := p.Mode == proto.Datagram || p.Mode == proto.BatchDatagram
 	var list []address
 	for i := range p.Endpoints {
@@ -42,13 +50,19 @@ func usable(p *proto.Proxy) ([]address, error) {
 		if e.Opaque() {
 			continue
 		}
-		if a := addressOf(e); a.datagram() == datagram && (a.secure() || !p.Secure) && !slices.Contains(list, a) {
+		if a := addressOf(e); a.datagram() == datagram && (a.secure() || !p.Secure && !s.SecureOnly) && !slices.Contains(list, a) {
 			list = append(list, a)
 		}
 	}
 	if len(list) == 0 {
 		return nil, fmt.Errorf("proxy %s: %w", p.String(), ErrNoEndpoint)
 	}
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	if !s.Ordered {
+		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	}
+	if s.PreferSecure {
+		plain := slices.DeleteFunc(slices.Clone(list), address.secure)
+		list = append(slices.DeleteFunc(list, func(a address) bool { return !a.secure() }), plain...)
+	}
 	return list, nil
 }

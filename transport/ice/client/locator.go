@@ -35,21 +35,21 @@ func newLocator(c *Client) *locator {
 // ever, but it is asked again as soon as nothing can be reached there.
 func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait patience) ([]address, error) {
 	if len(p.Endpoints) > 0 {
-		return usable(p)
+		return l.client.config.Selection.usable(p)
 	}
 	key := p.AdapterID
 	if key == "" {
 		key = "\x00" + p.Identity.String()
 	}
 	if endpoints, found := l.recall(key, ttl); found && l.works(ctx, p, endpoints) {
-		return usable(with(p, endpoints))
+		return l.client.config.Selection.usable(with(p, endpoints))
 	}
 	endpoints, err := l.ask(ctx, p, wait)
 	if err != nil {
 		return nil, fmt.Errorf("locate %s: %w", p.String(), err)
 	}
 	l.remember(key, endpoints)
-	return usable(with(p, endpoints))
+	return l.client.config.Selection.usable(with(p, endpoints))
 }
 
 func with(p *proto.Proxy, endpoints []proto.Endpoint) *proto.Proxy {
@@ -80,7 +80,7 @@ func (l *locator) remember(key string, endpoints []proto.Endpoint) {
 // works tells whether one of the endpoints remembered can still be reached.
 // The connection made stays in the cache for the caller.
 func (l *locator) works(ctx context.Context, p *proto.Proxy, endpoints []proto.Endpoint) bool {
-	list, err := usable(with(p, endpoints))
+	list, err := l.client.config.Selection.usable(with(p, endpoints))
 	if err != nil {
 		return false
 	}

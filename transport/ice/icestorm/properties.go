@@ -38,7 +38,7 @@ func ParseProperties(text []byte) (Properties, error) {
 	number := 0
 	for line := range strings.Lines(strings.TrimPrefix(string(text), "\ufeff")) {
 		number++
-		name, value, err := parseLine(strings.TrimRight(line, "\r\n"))
+		name, value, _, err := ParseProperty(strings.TrimRight(line, "\r\n"))
 		if err != nil {
 			return Properties{}, fmt.Errorf("line %d: %w", number, err)
 		}
@@ -50,8 +50,9 @@ func ParseProperties(text []byte) (Properties, error) {
 	return p, nil
 }
 
-// parseLine reads one line, "" for one without a property.
-func parseLine(line string) (name, value string, err error) {
+// ParseProperty reads one line of a properties file. name is empty for a blank
+// line or a comment, and assigned says whether an = follows it.
+func ParseProperty(line string) (name, value string, assigned bool, err error) {
 	var parts [2]strings.Builder
 	part, kept := 0, [2]int{} // bytes of each part that are no blanks at its end
 	for i := 0; i < len(line); i++ {
@@ -78,9 +79,9 @@ func parseLine(line string) (name, value string, err error) {
 	}
 	name, value = parts[0].String()[:kept[0]], parts[1].String()[:kept[1]]
 	if name == "" && part == 1 {
-		return "", "", fmt.Errorf("there is no name before the =")
+		return "", "", false, fmt.Errorf("there is no name before the =")
 	}
-	return name, value, nil
+	return name, value, part == 1, nil
 }
 
 const serviceEntry, creates = "IceBox.Service.", ":createIceStorm"
