@@ -12,6 +12,7 @@ import (
 	"github.com/peterh/liner"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
@@ -48,11 +49,11 @@ func runAdmin(ctx context.Context, s *session, c *call) error {
 			return err
 		}
 		defer f.Close()
-		return sh.runScript(ctx, f)
+		return sh.runScript(ctx, textfile.NewReader(f))
 	case isTerminal(s.in):
 		return sh.runTerminal(ctx)
 	}
-	return sh.runScript(ctx, s.in)
+	return sh.runScript(ctx, textfile.NewReader(s.in))
 }
 
 // shell runs commands one after the other.

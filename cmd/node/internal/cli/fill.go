@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/textfile"
 	"floe/routing"
 )
 
@@ -134,12 +134,12 @@ func readFile(cmd *cobra.Command, std stdio) (*settingsFile, error) {
 	if path == "" {
 		return &settingsFile{}, nil
 	}
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return nil, usagef("--config: %v", err)
 	}
 	var raw map[string]any
-	if err := toml.Unmarshal(b, &raw); err != nil {
+	if err := toml.Unmarshal(textfile.Printable(b), &raw); err != nil {
 		var bad *toml.DecodeError
 		if errors.As(err, &bad) {
 			line, _ := bad.Position()
@@ -155,6 +155,9 @@ func readFile(cmd *cobra.Command, std stdio) (*settingsFile, error) {
 		}
 		if file.values[key], err = tomlText(v); err != nil {
 			return nil, usagef("--config %s: key %s: %v", path, key, err)
+		}
+		if strings.Contains(file.values[key], "\ufffd") && !strings.Contains(string(b), file.values[key]) {
+			return nil, usagef("--config %s: key %s: the value has invalid UTF-8 or a control character", path, key)
 		}
 	}
 	return file, nil

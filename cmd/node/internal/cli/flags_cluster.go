@@ -3,11 +3,11 @@ package cli
 import (
 	"encoding/base64"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
 	"floe/cmd/node/internal/server"
+	"floe/cmd/node/internal/textfile"
 )
 
 func clusterSettings(c *server.Config) []setting {
@@ -36,7 +36,7 @@ func gossipKey(file string, std stdio) ([]byte, error) {
 	text, _ := std.env("FLOE_GOSSIP_KEY")
 	from := "FLOE_GOSSIP_KEY"
 	if file != "" {
-		b, err := os.ReadFile(file)
+		b, err := textfile.Read(file)
 		if err != nil {
 			return nil, fmt.Errorf("--gossip-key-file: %w", err)
 		}

@@ -2,16 +2,21 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/server"
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/http/draw"
+	"floe/transport/http/script"
 )
 
 // scriptLimit is the largest script floe apply takes, in bytes.
@@ -80,9 +85,27 @@ func runApply(ctx context.Context, s *session, c *call) error {
 	case len(text) > scriptLimit:
 		return fmt.Errorf("%s: more than %d bytes", c.args[0], scriptLimit)
 	}
+	return s.applyGraph(ctx, c, text)
+}
+
+func (s *session) applyGraph(ctx context.Context, c *call, text string) error {
+	check, diff := c.bool("check"), c.bool("diff")
+	commands, invalid := script.All(text) // the node reports an invalid script
+	if !slices.ContainsFunc(commands, func(c script.Command) bool { return !utf8.ValidString(strings.Join(c.Texts(), " ")) }) {
+		text = strings.ToValidUTF8(text, "?") // stray bytes are only in comments
+	}
+	wipes := c.bool("prune") && !check && !diff && invalid == nil && len(commands) == 0
+	if wipes && isTerminal(s.in) && !s.agrees(c.args[0]+" is empty or has only comments; destroy every topic?") {
+		return errors.New("nothing was changed")
+	}
 	applied, err := s.client.Apply(ctx, api.Apply{Script: text, Prune: c.bool("prune"), Check: check || diff})
 	if err != nil {
 		return err
+	}
+	if wipes && len(applied.Changes) > 0 {
+		fprintf(s.err, "warning: %s is empty or has only comments, so --prune destroyed every topic; to undo: floe revert --to %d\n", c.args[0], applied.Index-1)
+	} else if invalid == nil && len(commands) == 0 {
+		fprintf(s.err, "warning: %s is empty or has only comments\n", c.args[0])
 	}
 	return s.print(applied, func() { s.sayChanges(applied, check && !diff) })
 }
@@ -126,7 +149,7 @@ func (s *session) file(path string, limit int64) (string, error) {
 	if err == nil && n > limit {
 		err = fmt.Errorf("%s: more than %d bytes", path, limit)
 	}
-	return text.String(), err
+	return textfile.Normalize(text.String()), err
 }
 
 func (s *session) sayChanges(a api.Applied, count bool) {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"os"
 	"strings"
 	"text/tabwriter"
 
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 )
 
@@ -46,7 +46,7 @@ func runKeysList(ctx context.Context, s *session, _ *call) error {
 }
 
 func runKeysAdd(ctx context.Context, s *session, c *call) error {
-	b, err := os.ReadFile(c.args[0])
+	b, err := textfile.Read(c.args[0])
 	if err != nil {
 		return err
 	}

@@ -3,13 +3,13 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 )
 
@@ -143,7 +143,7 @@ func joinToken(flags *pflag.FlagSet) (string, error) {
 
 // tokenIn reads the file that a flag names.
 func tokenIn(flag, file string) (string, error) {
-	b, err := os.ReadFile(file)
+	b, err := textfile.Read(file)
 	if err != nil {
 		return "", failure{fmt.Errorf("--%s: %w", flag, err)}
 	}

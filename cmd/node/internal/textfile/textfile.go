@@ -1,0 +1,105 @@
+// Package textfile reads text as editors save it: with or without a byte order
+// mark, in UTF-8 or UTF-16, with LF, CRLF or CR line ends.
+package textfile
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"strings"
+	"unicode"
+
+	utf "golang.org/x/text/encoding/unicode"
+)
+
+// Read returns the normalized content of a file.
+func Read(path string) ([]byte, error) {
+	b, err := os.ReadFile(path)
+	return []byte(Normalize(string(b))), err
+}
+
+// Normalize returns text as [NewReader] reads it.
+func Normalize(text string) string {
+	if text == "" || !startsMark(text[0]) && !strings.Contains(text, "\r") {
+		return text
+	}
+	var b strings.Builder
+	b.Grow(len(text))
+	_, _ = io.Copy(&b, NewReader(strings.NewReader(text))) // neither side can fail
+	return b.String()
+}
+
+// Printable replaces invalid UTF-8 and control characters with U+FFFD, for
+// parsers that reject them even in comments.
+func Printable(text []byte) []byte {
+	return []byte(strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) && !strings.ContainsRune("\t\r\n", r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, string(text)))
+}
+
+// NewReader drops a byte order mark, converts UTF-16 that has one to UTF-8, and
+// converts line ends to LF. If the first line ends with LF, every CR stays: it
+// may be part of a quoted name. NewReader waits for the first byte of r.
+func NewReader(r io.Reader) io.Reader { return &lineEnds{in: decode(r)} }
+
+func startsMark(b byte) bool { return b == 0xef || b >= 0xfe }
+
+func decode(r io.Reader) io.Reader {
+	in := bufio.NewReader(r)
+	if first, err := in.Peek(1); err != nil || !startsMark(first[0]) {
+		return in
+	}
+	head, _ := in.Peek(3) // a shorter text has fewer
+	switch mark := string(head); {
+	case mark == "\ufeff":
+		_, _ = in.Discard(len(mark)) // they are buffered
+	case strings.HasPrefix(mark, "\xff\xfe"), strings.HasPrefix(mark, "\xfe\xff"):
+		return utf.UTF16(utf.LittleEndian, utf.ExpectBOM).NewDecoder().Reader(in)
+	}
+	return in
+}
+
+type lineEnds struct {
+	in   io.Reader
+	end  byte // that ended the first line; 0 within it
+	last byte
+	// The state of the first line.
+	quoted, escaped, comment bool
+}
+
+// Read implements [io.Reader].
+func (l *lineEnds) Read(p []byte) (int, error) {
+	n, err := l.in.Read(p)
+	out := p[:0]
+	for _, c := range p[:n] {
+		if l.end == 0 {
+			l.scanFirstLine(c)
+		}
+		switch {
+		case l.end == '\r' && c == '\r':
+			out = append(out, '\n')
+		case l.end != '\r' || c != '\n' || l.last != '\r':
+			out = append(out, c)
+		}
+		l.last = c
+	}
+	return len(out), err
+}
+
+func (l *lineEnds) scanFirstLine(c byte) {
+	switch {
+	case l.escaped:
+		l.escaped = false
+	case l.quoted:
+		l.quoted, l.escaped = c != '"', c == '\\'
+	case c == '\r' || c == '\n':
+		l.end = c
+	case c == '#' || l.last == '/' && (c == '/' || c == '*'):
+		l.comment = true
+	case c == '"':
+		l.quoted = !l.comment
+	}
+}

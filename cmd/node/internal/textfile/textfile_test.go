@@ -1,0 +1,39 @@
+package textfile
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+var normalized = map[string]string{
+	"":                                    "",
+	"\ufeffa\nb":                          "a\nb",
+	"a\r\n\r\nb\r\n":                      "a\n\nb\n",
+	"a\r\rb\r":                            "a\n\nb\n",
+	"# 19\" rack, S\xfcd\ra\r":            "# 19\" rack, S\xfcd\na\n",
+	"\xff\xfea\x00\r\x00\n\x00\xfc\x00":   "a\nü",
+	"\xfe\xff\x00a\x00\n":                 "a\n",
+	"create \"a\\\"\rb\"\nx \"c\r\nd\"\n": "create \"a\\\"\rb\"\nx \"c\r\nd\"\n",
+}
+
+func TestNormalize(t *testing.T) {
+	for text, want := range normalized {
+		if got := Normalize(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func FuzzReadSizeDoesNotMatter(f *testing.F) {
+	for text := range normalized {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		got, err := io.ReadAll(iotest.OneByteReader(NewReader(strings.NewReader(text))))
+		if want := Normalize(text); err != nil || string(got) != want {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	})
+}
