@@ -227,7 +227,7 @@ func TestTopicsAndLinksOfARunningIceStorm(t *testing.T) {
 	}
 }
 
-// Publishers and subscribers move one by one, as docs/movein.md has it: no event is lost, and none comes twice.
+// Publishers and subscribers move one by one, as docs/migrate-from-icestorm.md has it: no event is lost, and none comes twice.
 func TestMoveInWithPublishersRunning(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -311,18 +311,14 @@ func TestTheSamePropertiesFile(t *testing.T) {
 	if got := n.Must("import", "icestorm", config); got != "imported: 2 topics, 1 link, 1 subscriber\n" {
 		t.Fatalf("import: %s", got)
 	}
-	for _, manager := range []string{storm.Manager, "Demo/TopicManager:" + endpoint("tcp", ip, publish)} {
-		s := peers.Service{Manager: manager}
-		if got := admin(t, s, "links"); got != "A to B with cost 5\n" {
-			t.Errorf("links at %s: %q", manager, got)
-		}
-		before := len(sub.Events())
-		peers.Publish(t, s, peers.CPP, "A", "--cost", "5")
-		sub.WaitEvents(before + 1)
+	if got := admin(t, storm.Service, "links"); got != "A to B with cost 5\n" {
+		t.Errorf("links: %q", got)
 	}
+	peers.Publish(t, storm.Service, peers.CPP, "A", "--cost", "5")
+	sub.WaitEvents(1)
 }
 
-// Clients move one by one while topics are linked both ways, as docs/movein.md has it: every event reaches the old copy
+// Clients move one by one while topics are linked both ways, as docs/migrate-from-icestorm.md has it: every event reaches the old copy
 // of a subscriber, the new one, or both.
 func TestMoveInByLinksBothWays(t *testing.T) {
 	t.Parallel()

@@ -111,7 +111,7 @@ func (s *session) ownManager(ctx context.Context) (proto.Proxy, error) {
 	manager := proto.NewProxy(proto.Identity{Name: "TopicManager", Category: status.Instance})
 	for _, m := range status.Members {
 		for name, list := range m.Addresses {
-			if strings.HasPrefix(name, "ice") {
+			if name == "ice" {
 				endpoints, err := proto.ParseEndpoints(strings.Join(list, ":"))
 				if err != nil {
 					return proto.Proxy{}, fmt.Errorf("node %s: %w", m.ID, err)

@@ -9,104 +9,80 @@ import (
 	"github.com/spf13/pflag"
 )
 
-func iceFlags(t *testing.T, text string, args ...string) (*pflag.FlagSet, []iceNote, error) {
+const (
+	twoAdapters = "IceStorm.TopicManager.Endpoints=default -p 1\nIceStorm.Publish.Endpoints=default -p 2\n"
+	replicaOne  = twoAdapters + "IceStorm.NodeId=1\nIceStorm.Node.Endpoints=tcp -p 4\nIceStorm.LMDB.Path=db\n" +
+		"IceStorm.Nodes.0=n:tcp -p 3\nIceStorm.Nodes.1=n:tcp -h 127.0.0.2 -p 4\nIceStorm.Nodes.2=n:tcp -p 5\n"
+)
+
+func savedAs(t *testing.T, name, text string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "icestorm.config")
+	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	flags := pflag.NewFlagSet("start", pflag.ContinueOnError)
-	startFlags(flags)
-	if err := flags.Parse(append(args, "--ice-config", path)); err != nil {
-		t.Fatal(err)
-	}
-	notes, err := useIceConfig(flags)
-	return flags, notes, err
+	return path
 }
 
 func TestIceConfig(t *testing.T) {
-	for name, tt := range map[string]struct {
-		text  string
-		flags string   // NAME=VALUE after it
-		notes []string // properties
-	}{
-		"short timeouts": {
-			text:  "Ice.Connection.Client.IdleTimeout=10\nIce.Connection.Server.IdleTimeout=0\nIceStorm.Publish.Connection.IdleTimeout=20\nIce.Default.Timeout=1000\n",
-			flags: "ice-heartbeat=5s ice-read-timeout=1m",
-		},
-		"long timeouts": {
-			text:  "Ice.Connection.Client.IdleTimeout=600\nIce.ACM.Timeout=soon\nIceStorm.Publish.Endpoints=tcp -p 9 -t 90000\n",
-			flags: "ice-heartbeat=25s ice-read-timeout=1m30s",
-			notes: []string{"Ice.ACM.Timeout"},
-		},
-		"a service alone": {
-			text: "# service properties\nIceStorm.InstanceName=DemoIceStorm\nIceStorm.TopicManager.Endpoints=default -h localhost -p 9999\n" +
-				"IceStorm.Publish.Endpoints=tcp -h localhost -p 10000:udp -h localhost -p 10000\n" +
-				"IceStorm.Trace.TopicManager=2\nIceStorm.Trace.Topic=1\nIceStorm.Flush.Timeout=2000\nIceStorm.LMDB.Path=db\n#Ice.Trace.Network=3\n",
-			flags: "ice-instance=DemoIceStorm ice=:9999,:10000 ice-published=localhost flush-interval=2s",
-			notes: []string{"IceStorm.LMDB.Path", "IceStorm.Trace.Topic", "IceStorm.Trace.TopicManager"},
-		},
-		"a replica behind IceBox": {
-			text: "IceBox.Service.Weather=IceStormService,37:createIceStorm\nWeather.InstanceName=W\n" +
-				"Weather.TopicManager.Endpoints=tcp -h 10.0.0.1 -p 1\nWeather.Publish.Endpoints=tcp -h 10.0.0.1 -p 2:ws -h 10.0.0.1 -p 3\n" +
-				"Weather.Publish.PublishedEndpoints=tcp -h out.example -p 2\nWeather.NodeId=0\nWeather.Nodes.0=W/node0:tcp -p 4\nWeather.Node.Endpoints=tcp -p 4\n" +
-				"Weather.ReplicatedPublishEndpoints=tcp -p 2\nWeather.Election.MasterTimeout=1\nIceStorm.Flush.Timeout=5\n",
-			flags: "ice-instance=W ice=10.0.0.1:1,10.0.0.1:2 ice-ws=10.0.0.1:3 flush-interval=1s",
-			notes: []string{"Weather.Election.MasterTimeout", "Weather.Node.Endpoints", "Weather.NodeId", "Weather.Nodes.0", "Weather.ReplicatedPublishEndpoints"},
-		},
-		"times and queues": {
-			text:  "IceStorm.Discard.Interval=5\nIceStorm.Send.Timeout=1500\nIceStorm.Send.QueueSizeMax=7\nIce.MessageSizeMax=2048\nIce.Default.Locator=IceGrid/Locator:tcp -h h -p 4061\nIceStorm.TopicManager.AdapterId=TM\nIceStorm.TopicManager.ReplicaGroupId=G\n",
-			flags: "discard-interval=5s send-timeout=1.5s queue-events=7 queue-policy=remove-subscriber message-size-max=2048KiB ice-adapter-id=TM/G",
-		},
-		"drop events": {text: "IceStorm.Send.QueueSizeMax=7\nIceStorm.Send.QueueSizeMaxPolicy=DropEvents\n", flags: "queue-events=7 queue-policy=drop-oldest"},
-		"what floe can't": {
-			text:  "IceStorm.Send.Timeout=-1\nIceStorm.Send.QueueSizeMax=-1\nIceStorm.Send.QueueSizeMaxPolicy=Sometimes\nIceStorm.Transient=1\nIceStorm.Flush.Timeout=soon\nIceStorm.Publish.Endpoints=tcp\n",
-			flags: "send-timeout=1m queue-events=off queue-policy=drop-oldest flush-interval=1s ice=:10000",
-			notes: []string{"IceStorm.Flush.Timeout", "IceStorm.Send.Timeout", "IceStorm.Transient", "IceStorm.Publish.Endpoints", "IceStorm.Send.QueueSizeMax", "IceStorm.Send.QueueSizeMaxPolicy"},
-		},
-		"unknown ones":   {text: "IceStorm.Flush.Timeou=5\nIceStorm.Publish.ThreadPool.Size=4\nIce.Warn.Connections=1\n", notes: []string{"IceStorm.Flush.Timeou", "IceStorm.Publish.ThreadPool.Size"}},
-		"ssl alone":      {text: "IceStorm.TopicManager.Endpoints=ssl -p 9\nIceStorm.Publish.Endpoints=wss -p 8 -r /\n", flags: "ice=off ice-ssl=:9 ice-wss=:8"},
-		"every address":  {text: "IceStorm.TopicManager.Endpoints=tcp -h * -p 9\n", flags: "ice=:9"},
-		"a default host": {text: "Ice.Default.Host=127.0.0.7\nIceStorm.TopicManager.Endpoints=tcp -p 9\n", flags: "ice=127.0.0.7:9"},
+	existing := filepath.Dir(savedAs(t, "identity.json", "{}"))
+	for _, tt := range []struct{ text, args, want string }{
+		{"Ice.Connection.Client.IdleTimeout=10\nIce.Connection.Server.IdleTimeout=0\nIceStorm.Publish.Connection.IdleTimeout=20\nIce.Default.Timeout=1000", "", "ice-heartbeat=5s ice-read-timeout=1m ice=:10000"},
+		{"Ice.Connection.Client.IdleTimeout=600\nIceStorm.Publish.Endpoints=tcp -p 9 -t 90000", "", "ice-heartbeat=25s ice-read-timeout=1m30s"},
+		{"IceStorm.Discard.Interval=5\nIceStorm.Send.Timeout=1500\nIceStorm.Send.QueueSizeMax=7\nIce.MessageSizeMax=2048", "",
+			"discard-interval=5s send-timeout=1.5s queue-events=7 queue-policy=remove-subscriber message-size-max=2048KiB"},
+		{"IceStorm.Send.QueueSizeMax=7\nIceStorm.Send.QueueSizeMaxPolicy=DropEvents", "", "queue-events=7 queue-policy=drop-oldest"},
+		{"IceStorm.Send.Timeout=-1\nIceStorm.Send.QueueSizeMax=-1\nIceStorm.Flush.Timeout=soon", "", "send-timeout=1m queue-events=off flush-interval=1s"},
+		{"IceStorm.Flush.Timeout=50\nIceStorm.InstanceName=X", "--flush-interval=3s", "flush-interval=3s ice-instance=X"},
+		{"IceStorm.Flush.Timeout=50\nFloe.FlushInterval=2s\nFloe.log-level=warn\nFloe.Insecure=1", "", "flush-interval=2s log-level=warn insecure=peer,http"},
+		{twoAdapters, "", "ice=off peer=:7400 http=:7480 rtg=:4561 data=./floe-data"},
+		{twoAdapters, "--icebox", "ice=off peer=127.0.0.1:0 http=127.0.0.1:0 rmr=off rmr-topics=off rtg=off data=IceStorm/floe"},
+		{twoAdapters + "Ice.Default.Protocol=ssl", "--icebox", "http=off"},
+		{replicaOne, "", "peer=127.0.0.2:4 id=node1 data=db/floe-1 http=127.0.0.1:0"},
+		{replicaOne, "--join=127.0.0.1:7400", "peer=:7400 id= data=./floe-data"},
+		{replicaOne, "--data=" + existing, "peer=:7400 id= http=:7480"},
 	} {
-		flags, notes, err := iceFlags(t, tt.text)
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-			continue
+		c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
+		startFlags(c.flags)
+		if err := c.flags.Parse(strings.Fields(tt.args)); err != nil {
+			t.Fatal(err)
 		}
-		for _, want := range strings.Fields(tt.flags) {
-			flag, value, _ := strings.Cut(want, "=")
-			if got := flags.Lookup(flag).Value.String(); got != value {
-				t.Errorf("%s: --%s is %q, want %q", name, flag, got, value)
+		plan, err := loadIceConfig(t.Context(), stdio{}, c, savedAs(t, "config", tt.text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := planLaunches(c, plan)[0]
+		for want := range strings.FieldsSeq(tt.want) {
+			if flag, value, _ := strings.Cut(want, "="); l.text(flag) != value || plan.Err() != nil {
+				t.Errorf("%q %s: --%s is %q, want %q; %v", tt.text, tt.args, flag, l.text(flag), value, plan.Err())
 			}
 		}
-		var about []string
-		for _, n := range notes {
-			about = append(about, n.property)
-		}
-		if got := strings.Join(about, " "); got != strings.Join(tt.notes, " ") {
-			t.Errorf("%s: notes about %q, want %q", name, about, tt.notes)
-		}
 	}
 }
 
-// What a person gave counts more.
-func TestIceConfigIsLast(t *testing.T) {
-	flags, _, err := iceFlags(t, "IceStorm.Flush.Timeout=50\nIceStorm.InstanceName=X\n", "--flush-interval", "3s")
-	if err != nil || flags.Lookup("flush-interval").Value.String() != "3s" || flags.Lookup("ice-instance").Value.String() != "X" {
-		t.Errorf("got %s, %v", flags.Lookup("flush-interval").Value, err)
-	}
-}
-
+// config check and a real start give the same reason.
 func TestIceConfigRefuses(t *testing.T) {
-	for text, want := range map[string]string{
-		"=x\n": "line 1",
-		"IceBox.Service.IceStorm=IceStormService,37:createIceStorm --Ice.Config=storm.conf\n": "storm.conf: give that file",
-		"IceStorm.Publish.Endpoints=tcp -x\n":                                                 "Publish.Endpoints",
-		"Ice.MessageSizeMax=lots\n":                                                           "Ice.MessageSizeMax",
+	for more, want := range map[string]string{
+		"IceSSL.Ciphers=HIGH":                 "line 3: IceSSL.Ciphers",
+		"Ice.Default.Protocol=ssl":            "set IceSSL.CertFile",
+		"Ice.Default.Host=192.0.2.1":          "--allow-from",
+		"Ice.Admin.Endpoints=ws -h 192.0.2.1": "--allow-from",
+		"Floe.AlowFrom=10.0.0.0/8":            "Floe.AlowFrom",
+		"Floe.IcePublished=nat:1":             "PublishedEndpoints",
+		"IceBox.Service.Other=Other:create":   "IceBox.Service.Other",
+		"IceStorm.NodeId=0":                   "--join and --bootstrap-expect",
+		"IceStorm.TopicManager.Endpoints=":    "Endpoints is missing",
 	} {
-		if _, _, err := iceFlags(t, text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %q", text, err, want)
+		file := savedAs(t, "config", twoAdapters+more)
+		if code, out, _ := runFloe(t, nil, "config", "check", file); code != 1 || !strings.Contains(out, want) {
+			t.Fatalf("check %s: exit %d: %s", more, code, out)
 		}
+		if code, _, errs := runFloe(t, map[string]string{"ICE_CONFIG": file}); code != 2 || !strings.Contains(errs, want) {
+			t.Errorf("start %s: exit %d: %s", more, code, errs)
+		}
+	}
+	file := savedAs(t, "config", twoAdapters+"Ice.Default.Host=192.0.2.1")
+	if code, out, errs := runFloe(t, nil, "config", "check", file, "--Floe.AllowFrom=192.0.2.0/24"); code != 0 {
+		t.Errorf("exit %d: %s%s", code, out, errs)
 	}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"floe/cmd/node/internal/iceconfig"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"
 	"floe/transport/ice/icestorm"
@@ -37,13 +39,8 @@ func runImportIceStorm(ctx context.Context, s *session, c *call) error {
 	if left && !check {
 		return errLeft
 	}
-	ask := api.ImportIceStorm{Instance: held.Instance, Topics: held.Topics, Check: check, Parts: c.bool("parts")}
-	for i := range held.Receivers {
-		r := &held.Receivers[i]
-		ask.Receivers = append(ask.Receivers, api.ImportReceiver{
-			Topic: r.Topic, Link: r.Link, Cost: r.Cost, QoS: r.QoS, Proxy: proto.AppendProxy(nil, &r.Proxy, proto.Encoding11),
-		})
-	}
+	ask := importRequest(held)
+	ask.Check, ask.Parts = check, c.bool("parts")
 	done, err := s.client.ImportIceStorm(ctx, ask)
 	if err != nil {
 		return err
@@ -52,6 +49,17 @@ func runImportIceStorm(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	return &exitError{api.ExitRefused}
+}
+
+func importRequest(held *icestorm.Contents) api.ImportIceStorm {
+	ask := api.ImportIceStorm{Instance: held.Instance, Topics: held.Topics}
+	for i := range held.Receivers {
+		r := &held.Receivers[i]
+		ask.Receivers = append(ask.Receivers, api.ImportReceiver{
+			Topic: r.Topic, Link: r.Link, Cost: r.Cost, QoS: r.QoS, Proxy: proto.AppendProxy(nil, &r.Proxy, proto.Encoding11),
+		})
+	}
+	return ask
 }
 
 func (s *session) sayImported(done api.Imported, left []string, check bool) error {
@@ -111,18 +119,19 @@ func readIceStorm(ctx context.Context, c *call) (*icestorm.Contents, error) {
 		held, err := icestorm.ParseExport(b, instance)
 		return held, inFile(path, err)
 	}
-	p, err := icestorm.ParseProperties(b)
+	plan, err := iceconfig.Load(iceconfig.Input{Files: path})
 	if err != nil {
 		return nil, fmt.Errorf("%s is neither an export of icestormdb nor a properties file: %w", path, err)
 	}
-	if instance == "" {
-		instance = p.Instance()
+	i := slices.IndexFunc(plan.Services, func(s *iceconfig.Service) bool { return s.Instance == instance })
+	if i < 0 && len(plan.Services) > 1 {
+		return nil, fmt.Errorf("%s has several IceStorm services: choose one with --instance", path)
 	}
-	dir, err := databaseOf(&p, path)
-	if err != nil {
-		return nil, err
+	service := plan.Services[max(i, 0)]
+	if !exists(service.Database) {
+		return nil, fmt.Errorf("%s: no database at %s (%s.LMDB.Path): give the database's directory itself", path, service.Database, service.Name)
 	}
-	return readDatabase(ctx, dir, instance)
+	return readDatabase(ctx, service.Database, cmp.Or(instance, service.Instance))
 }
 
 func inFile(path string, err error) error {
@@ -130,30 +139,6 @@ func inFile(path string, err error) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return nil
-}
-
-// databaseOf returns the database that a properties file names. A relative
-// one is looked for here and beside the file: it is relative to where the
-// service was started.
-func databaseOf(p *icestorm.Properties, path string) (string, error) {
-	dir := p.Get("LMDB.Path")
-	switch {
-	case dir == "" && p.Elsewhere != "":
-		return "", fmt.Errorf("%s says that the service's properties are in %s: give that file", path, p.Elsewhere)
-	case dir == "":
-		return "", fmt.Errorf("%s has no %s.LMDB.Path: give the database's directory itself", path, p.Service)
-	}
-	if !filepath.IsAbs(dir) {
-		if beside := filepath.Join(filepath.Dir(path), dir); !isDir(dir) && isDir(beside) {
-			dir = beside
-		}
-	}
-	return dir, nil
-}
-
-func isDir(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
 }
 
 // readDatabase has icestormdb export a database, which the service may have

@@ -45,22 +45,6 @@ func TestLinksToThisClusterAreLeftOut(t *testing.T) {
 	}
 }
 
-func TestDatabaseOfAPropertiesFile(t *testing.T) {
-	for text, want := range map[string]string{
-		"IceStorm.LMDB.Path=/var/db\n":  "/var/db",
-		"IceStorm.LMDB.Path=testdata\n": "testdata", // here
-		"IceStorm.LMDB.Path=api\n":      "../../../../transport/http/api",
-	} {
-		p, err := icestorm.ParseProperties([]byte(text))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := databaseOf(&p, "../../../../transport/http/some.config"); err != nil || got != want {
-			t.Errorf("%q: got %q, %v", text, got, err)
-		}
-	}
-}
-
 func TestSharedEndpoints(t *testing.T) {
 	c := links(t, "A I/topic.A:tcp -h h -p 1:tcp -h h -p 2", "A I/topic.A:ws -h h -p 2", "A I/topic.A:tcp -h i -p 1", "A I/topic.A")
 	var got []bool

@@ -37,11 +37,14 @@ type stdio struct {
 // run runs one command line and returns its exit code.
 func run(ctx context.Context, args []string, std stdio) int {
 	root := newRoot(std)
+	args, err := iceBoxArgs(root, args, std)
 	root.SetArgs(settleNumbers(root, settleBare(args)))
 	if completes(args) {
 		plainUsage(root)
 	}
-	err := helpOfNothing(root, args)
+	if err == nil {
+		err = helpOfNothing(root, args)
+	}
 	if err == nil {
 		err = root.ExecuteContext(ctx)
 	}

@@ -59,6 +59,9 @@ func (c *command) manualFlags() []manualFlag {
 	c.addFlags(own, false)
 	var all []manualFlag
 	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
 		value, help := pflag.UnquoteUsage(f)
 		if f.Value.Type() == "bool" {
 			value = ""

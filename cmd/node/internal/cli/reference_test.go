@@ -57,7 +57,12 @@ func TestManualsHaveAllFlags(t *testing.T) {
 			}
 		}
 		n := 0
-		if flags.VisitAll(func(*pflag.Flag) { n++ }); n != len(m.flags) {
+		flags.VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden {
+				n++
+			}
+		})
+		if n != len(m.flags) {
 			t.Errorf("%s has %d flags, its page %d", c.path(), n, len(m.flags))
 		}
 	}

@@ -114,3 +114,16 @@ func TestShellEndsAtItsPrompt(t *testing.T) {
 	s.types("\x03")
 	s.leaves(before)
 }
+
+func TestPruningByAnEmptyFileAsksFirst(t *testing.T) {
+	_, address := start(t)
+	if code, _, errs := runLive(address, "create", "A"); code != 0 {
+		t.Fatal(errs)
+	}
+	for _, step := range [][2]string{{"n\r", "nothing was changed"}, {"y\r", "- topic A"}} {
+		s := sit(t, []string{"FLOE_ADDR=" + address}, "floe-bin", "apply", "--prune", savedAs(t, "empty", ""))
+		s.sees(`destroy every topic\? \[y/N\]`)
+		s.types(step[0])
+		s.sees(step[1])
+	}
+}

@@ -22,6 +22,10 @@ peer and HTTP ports.
 The node first prints its listeners and data directory: in colour on a terminal
 unless NO_COLOR is set, or as one line of JSON with --log-format json.
 
+floe --Ice.Config=FILE, with no command, runs in place of icebox: it is short for
+floe start --icebox --ice-config FILE. floe config check FILE shows what floe does
+with each property.
+
 SIGTERM or Ctrl-C stops the node. It delivers queued events within --stop-timeout
 and saves the rest for the next start.`
 
@@ -38,45 +42,36 @@ func startCommands() []*command {
 
 // runStart runs a node until ctx ends.
 func runStart(ctx context.Context, s *session, c *call) error {
-	notes, err := useIceConfig(c.flags)
-	if err != nil {
+	plan, err := loadIceConfig(ctx, s.stdio, c, c.text("ice-config"))
+	if err != nil && c.text("ice-config") != "" {
+		return usagef("--ice-config: %v", err)
+	} else if err != nil {
+		return usagef("%v", err)
+	}
+	launches := planLaunches(c, plan)
+	if err := plan.Err(); err != nil {
+		return usagef("%v", err)
+	}
+	for _, l := range launches {
+		if err := l.configure(s.stdio); err != nil {
+			return withPropertyHint(err, plan)
+		}
+	}
+	if err := s.prepareProcess(plan); err != nil {
 		return err
 	}
-	config, err := startConfig(c.flags, s.stdio)
-	if err != nil {
-		return err
-	}
-	settings := &liveSettings{flags: c.flags}
-	config.Settings = settings
-	n, err := server.New(config)
-	if err != nil {
-		return err
-	}
-	settings.node = n
-	names, near := strays(s.environ)
-	for i, name := range names {
-		n.Log().Warn(noSetting+near[i], "name", name)
-	}
-	logNotes(n.Log(), c.text("ice-config"), notes)
-	logListeners(n.Log(), n.Info())
-	s.json = c.text("log-format") == "json"
-	started := startedOf(config, n.Info())
-	if err := s.sayStarted(started); err != nil {
-		return err
-	}
-	left, err := n.Run(ctx)
-	if said := s.sayStopped(left); err == nil {
-		err = said
-	}
-	return err
+	return s.runLaunches(ctx, plan, launches)
 }
 
 // startConfig adds the secrets and the log's output to what the flags say.
-func startConfig(flags *pflag.FlagSet, std stdio) (c server.Config, err error) {
+func startConfig(flags *pflag.FlagSet, std stdio, changes ...func(*server.Config)) (c server.Config, err error) {
 	if flags.Changed("join-token") && flags.Changed("join-token-file") {
 		return c, errTwoJoinTokens
 	}
 	c = configOf(flags)
+	for _, change := range changes {
+		change(&c)
+	}
 	c.LogOutput = std.err
 	c.JoinToken = func() (string, error) { return joinToken(flags) }
 	if err = c.Check(); err == nil {

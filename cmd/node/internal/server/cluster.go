@@ -63,6 +63,18 @@ func (n *Node) openPort() error {
 	return nil
 }
 
+func (n *Node) network() cluster.Network {
+	o := n.options
+	network := cluster.Network{Raft: n.port.RaftLayer(), Caller: n.port.Client(), Server: n.port, Address: n.port.Advertised()}
+	if !o.peerIceSSL() || o.GossipKey != nil { // IceSSL cannot protect datagrams
+		network.Gossip = n.port.GossipTransport()
+	}
+	if o.IceService.Replica != nil {
+		network.Caller = replicaCaller{n.port.Client(), n}
+	}
+	return network
+}
+
 func (n *Node) openCluster() error {
 	o := n.options
 	timing, err := cluster.ParseTiming(o.Timing)
@@ -70,12 +82,9 @@ func (n *Node) openCluster() error {
 		return usagef("--timing: %v", err)
 	}
 	n.cluster, err = cluster.Open(cluster.Config{
-		DataDir: o.DataDir,
-		ID:      n.nodeID(),
-		Network: cluster.Network{
-			Raft: n.port.RaftLayer(), Gossip: n.port.GossipTransport(),
-			Caller: n.port.Client(), Server: n.port, Address: n.port.Advertised(),
-		},
+		DataDir:           o.DataDir,
+		ID:                n.nodeID(),
+		Network:           n.network(),
 		Addresses:         n.sockets.published,
 		Join:              o.Join,
 		Rejoin:            o.Rejoin,

@@ -1,11 +1,16 @@
 package server
 
 import (
-	"crypto/tls"
+	"context"
+	"errors"
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cmd/node/internal/iceconfig"
 	"floe/transport/certs"
+	"floe/transport/http/api"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	"floe/transport/ice/proto"
@@ -22,6 +27,15 @@ type IceConfig struct {
 	IceLocator     string
 	IceAdapterID   string
 	IceTLS         certs.Files
+
+	// IceService and IceAdmin come from an Ice configuration, and are zero without one.
+	IceService iceconfig.Service
+	IceAdmin   *iceconfig.Admin
+	// IcePeerAdapter, if set, names the adapter whose IceSSL rules protect the
+	// peer port when the node has no certificate of its own.
+	IcePeerAdapter string
+	// IceImport, if set, reads the database that a cluster without topics takes over.
+	IceImport func(context.Context, hclog.Logger) (*api.ImportIceStorm, error)
 }
 
 func (o *options) checkAdapter() error {
@@ -33,7 +47,14 @@ func (o *options) checkAdapter() error {
 			return usagef("--ice-locator: %v", err)
 		}
 	}
-	return nil
+	s := &o.IceService
+	adapters := []iceconfig.Adapter{s.Manager, s.Publish}
+	if o.peerIceSSL() && s.Replica != nil {
+		adapters = append(adapters, s.Replica.Node)
+	} else if o.IcePeerAdapter != "" && s.SSL == nil && !o.encrypted("peer") {
+		return usagef("%s.Endpoints uses TLS: set IceSSL.CertFile and IceSSL.CAs, or --tls-cert", o.IcePeerAdapter)
+	}
+	return errors.Join(o.checkIceSSL(s.Communicator, adapters...), o.checkPublished(), o.checkAdmin())
 }
 
 // makeIce makes the Ice face.
@@ -46,13 +67,17 @@ func (n *Node) makeIce() error {
 	n.face, err = ice.New(ice.Config{
 		Node: n.cluster.ID(), Group: n.audited(), Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
+		PublishEndpoints: n.sockets.published[ice.PublishListener], Manager: o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
 		Access: o.access,
 		Leader: n.cluster.Reign,
 		Live:   n.cluster.Alive,
 		Server: server.Config{MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout},
 		Log:    n.log.Named("ice"),
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return n.registerPeerPort()
 }
 
 func locatorProxy(o *options) (proto.Proxy, error) {
@@ -71,19 +96,7 @@ func adapterOf(o *options) (ice.Adapter, error) {
 	return ice.Adapter{ID: id, ReplicaGroup: group, Locator: locator}, nil
 }
 
-// iceClientTLS is how subscribers over ssl are spoken to; nil: not at all.
-func (n *Node) iceClientTLS() func() *tls.Config {
-	if n.iceTLS == nil || n.options.iceTLSFiles().CA == "" {
-		return nil
-	}
-	return n.iceTLS.IceClient
-}
+func (n *Node) iceServerTLS() adapterTLS { return n.communicator().incoming }
 
-// iceServerTLS is how Ice over ssl is spoken to programs, nil without a
-// certificate. They are asked for theirs where a rule of --ice-allow looks at it.
-func (n *Node) iceServerTLS() *tls.Config {
-	if n.iceTLS == nil || n.options.iceTLSFiles().Cert == "" {
-		return nil
-	}
-	return n.iceTLS.IceServer(n.options.access.Certificates())
-}
+// AwaitRegistration waits for the first attempt to register the node's adapters.
+func (n *Node) AwaitRegistration() { n.face.AwaitRegistration() }

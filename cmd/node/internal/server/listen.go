@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -35,18 +36,20 @@ func listenAt(text string, bind netip.Addr) ([]string, error) {
 
 // checkReach refuses listeners beyond this machine that nobody allowed.
 func (o *options) checkReach() error {
+	var errs []error
 	insecure := o.Insecure
 	for _, name := range []string{"peer", "http"} {
-		if at := beyond(o.at[name]); at != "" && !o.encrypted(name) && !slices.Contains(insecure, name) {
-			return usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or --insecure=%s to allow plaintext", name, at, name)
+		if at := beyond(o.at[name]); at != "" && !o.protected(name) && !slices.Contains(insecure, name) {
+			errs = append(errs, usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or --insecure=%s to allow plaintext", name, at, name))
 		}
 	}
 	for _, name := range []string{"ice", "ice-ws", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {
-		if at := beyond(o.at[name]); at != "" && len(o.AllowFrom) == 0 {
-			return usagef("--%s %s can be reached from other machines: list the allowed clients with --allow-from CIDR[,...]", name, at)
+		if at := beyond(o.addresses(name)); at != "" && len(o.AllowFrom) == 0 {
+			errs = append(errs, usagef("--%s %s can be reached from other machines: list the allowed clients with --allow-from CIDR[,...]", name, at))
+			break
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // plainRanges are the listeners in the clear, with who beyond this machine
@@ -54,12 +57,12 @@ func (o *options) checkReach() error {
 func (o *options) plainRanges() map[string][]string {
 	plain := map[string][]string{}
 	for _, name := range ListenerNames {
-		if len(o.at[name]) == 0 || name == "ice-ssl" || name == "ice-wss" || name == "peer" && o.encrypted(name) || name == "http" && o.encrypted(name) {
+		if len(o.addresses(name)) == 0 || name == "ice-ssl" || name == "ice-wss" || name == "peer" && o.protected(name) || name == "http" && o.encrypted(name) {
 			continue
 		}
 		plain[name] = []string{}
 		switch {
-		case beyond(o.at[name]) == "":
+		case beyond(o.addresses(name)) == "":
 		case name == "peer", name == "http":
 			plain[name] = []string{"0.0.0.0/0", "::/0"}
 		default:

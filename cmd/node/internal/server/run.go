@@ -70,6 +70,9 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	return left, errors.Join(err, firstError(failed, err))
 }
 
+// Close releases a node that will not be run.
+func (n *Node) Close() { n.abandon() }
+
 // firstError is what a part said while it was being stopped.
 func firstError(failed chan error, already error) error {
 	select {
@@ -107,10 +110,17 @@ func (n *Node) awaitState(ctx context.Context) error {
 	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
-	if ctx.Err() == nil {
+	n.awaitReplicas(ctx)
+	err := n.importDatabase(ctx)
+	if err != nil || ctx.Err() != nil {
+		n.face.Drain(true) // waiting clients must not be told that their topics are gone
+	} else {
 		n.hub.Resume()
 	}
-	return nil
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
 }
 
 // serveFaces serves every listener; those for events, messages and tables once the
@@ -124,12 +134,12 @@ func (n *Node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
 		})
 	}
 	for _, l := range n.sockets.ice {
-		serve(func() error { return n.face.Serve(&awaited{l.Listener, n}, l.transport) })
+		serve(func() error { return n.face.ServeRole(&awaited{l.Listener, n}, l.transport, l.role) })
 	}
 	for _, p := range n.sockets.packets {
 		serve(func() error {
 			<-n.whole
-			return n.face.ServePacket(p)
+			return n.face.ServePacketRole(p.PacketConn, p.role)
 		})
 	}
 	n.starting.Release()
@@ -157,6 +167,7 @@ func (a *awaited) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+		a.node.holdWhileForming()
 		if !a.node.cluster.Outside() {
 			<-a.node.whole
 			return c, nil

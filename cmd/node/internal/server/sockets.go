@@ -1,13 +1,13 @@
 package server
 
 import (
-	"crypto/tls"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
+	"floe/transport/ice"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 	"floe/transport/rmr/relay"
@@ -18,7 +18,7 @@ type sockets struct {
 	gate    *gate
 	byPeer  byPeer
 	ice     []iceSocket
-	packets []net.PacketConn
+	packets []icePackets
 	// plain maps the name of a listener that carries no Ice to its sockets.
 	plain map[string][]net.Listener
 	// listening maps a listener's name to where it is, for people, and
@@ -30,15 +30,23 @@ type sockets struct {
 type iceSocket struct {
 	net.Listener
 	transport server.Transport
+	role      ice.Role
 }
 
-// iceKinds are the listeners that carry Ice.
-var iceKinds = []struct {
+type icePackets struct {
+	net.PacketConn
+	role ice.Role
+}
+
+type iceKind struct {
 	name      string
 	kind      proto.EndpointType
 	transport server.Transport
 	secure    bool
-}{
+}
+
+// iceKinds are the listeners that carry Ice.
+var iceKinds = []iceKind{
 	{"ice", proto.EndpointTCP, server.Transport{Name: "tcp"}, false},
 	{"ice-ssl", proto.EndpointSSL, server.Transport{Name: "ssl"}, true},
 	{"ice-ws", proto.EndpointWS, server.Transport{Name: "ws", WebSocket: true}, false},
@@ -48,7 +56,7 @@ var iceKinds = []struct {
 // openSockets opens all listeners. host is what others are told of those
 // that listen everywhere, secure how ssl is spoken, gate who may use those in
 // the clear, and byPeer counts who does.
-func openSockets(o *options, host string, secure *tls.Config, gate *gate, byPeer byPeer) (*sockets, error) {
+func openSockets(o *options, host string, secure adapterTLS, gate *gate, byPeer byPeer) (*sockets, error) {
 	s := &sockets{gate: gate, byPeer: byPeer, plain: map[string][]net.Listener{}, listening: map[string]string{}, published: map[string][]string{}}
 	if err := s.openAll(o, host, secure); err != nil {
 		s.close()
@@ -57,17 +65,20 @@ func openSockets(o *options, host string, secure *tls.Config, gate *gate, byPeer
 	return s, nil
 }
 
-func (s *sockets) openAll(o *options, host string, secure *tls.Config) error {
+func (s *sockets) openAll(o *options, host string, secure adapterTLS) error {
 	for _, k := range iceKinds {
 		transport := k.transport
 		if k.secure {
-			transport.TLS = secure
+			transport.TLS = secure(o.IceService.Manager.Name, o.IceService.Publish.Name)
 		}
 		for _, at := range o.at[k.name] {
 			if err := s.openIce(o, k.name, at, host, k.kind, transport); err != nil {
 				return err
 			}
 		}
+	}
+	if err := s.openAdapters(o, host, secure); err != nil {
+		return err
 	}
 	for _, name := range plainKinds {
 		for _, at := range o.at[name] {
@@ -175,9 +186,9 @@ func (s *sockets) openIce(o *options, name, at, host string, kind proto.Endpoint
 	if kind != proto.EndpointSSL && kind != proto.EndpointWSS {
 		l = s.gate.listener(t.Name, l)
 	}
-	s.ice = append(s.ice, iceSocket{s.byPeer[t.Name].Listener(l), t})
+	s.ice = append(s.ice, iceSocket{s.byPeer[t.Name].Listener(l), t, ice.RoleAll})
 	if packets != nil {
-		s.packets = append(s.packets, s.gate.packets("udp", packets))
+		s.packets = append(s.packets, icePackets{s.gate.packets("udp", packets), ice.RoleAll})
 		s.published["ice"] = append(s.published["ice"], endpoint(proto.EndpointUDP, told, port))
 	}
 	return nil
@@ -193,10 +204,8 @@ func (s *sockets) override(o *options) error {
 	if err != nil {
 		return usagef("--ice-published: %v", err)
 	}
-	s.published["ice"] = nil
-	for i := range endpoints {
-		s.published["ice"] = append(s.published["ice"], endpoints[i].String())
-	}
+	s.published["ice"] = endpointStrings(endpoints)
+	delete(s.published, ice.PublishListener)
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -31,33 +30,18 @@ func (o *options) checkTLS() error {
 	if o.TLS.Clusters != "" && o.TLS.Cert == "" {
 		return usagef("--clusters-ca needs --tls-cert, --tls-key and --tls-ca")
 	}
-	if files := o.iceTLSFiles(); o.access.Certificates() && (files.Cert == "" || files.CA == "") {
+	files := o.iceTLSFiles()
+	if o.access.Certificates() && (files.Cert == "" || files.CA == "") {
 		return usagef("--ice-allow has certificate rules, which need Ice over ssl: give --ice-ssl, --ice-tls-cert, --ice-tls-key and --ice-tls-ca, or node certificates")
 	}
-	if cert, _, _ := o.iceTLS(); len(o.at["ice-ssl"])+len(o.at["ice-wss"]) > 0 && cert == "" {
+	if len(o.at["ice-ssl"])+len(o.at["ice-wss"]) > 0 && files.Cert == "" {
 		return usagef("--ice-ssl and --ice-wss need --ice-tls-cert and --ice-tls-key, or those of the node: --tls-cert, --tls-key and --tls-ca")
 	}
 	return nil
 }
 
-// iceTLS are the files for Ice: its own where given, else the node's.
-func (o *options) iceTLS() (cert, key, ca string) {
-	cert, key, ca = o.TLS.Cert, o.TLS.Key, cmp.Or(o.IceTLS.CA, o.TLS.CA)
-	if o.IceTLS.Cert != "" {
-		cert, key = o.IceTLS.Cert, o.IceTLS.Key
-	}
-	return cert, key, ca
-}
-
-// iceTLSFiles are the same as the certificates package takes them.
-func (o *options) iceTLSFiles() certs.Files {
-	cert, key, ca := o.iceTLS()
-	files := certs.Files{Cert: cert, Key: key, CA: ca}
-	if files != (certs.Files{}) {
-		files.Clusters = o.TLS.Clusters
-	}
-	return files
-}
+// iceTLSFiles are the certificate files of the IceStorm service.
+func (o *options) iceTLSFiles() certs.Files { return o.iceFiles(o.IceService.Communicator) }
 
 // encrypted tells whether a listener speaks TLS: with certificates both do,
 // unless one is to stay in the clear.
@@ -87,15 +71,9 @@ func (n *Node) openTLS() error {
 
 // openIceTLS reads the certificate files of Ice, which may be the node's.
 func (n *Node) openIceTLS() error {
-	files := n.options.iceTLSFiles()
-	if files == (certs.Files{}) {
-		return nil
-	}
-	var err error
-	if n.iceTLS, err = certs.OpenIce(files, n.log.Named("tls").Named("ice")); err != nil {
-		return fmt.Errorf("certificates of Ice, --ice-tls-cert, --ice-tls-key, --ice-tls-ca: %w", err)
-	}
-	return nil
+	c, err := n.options.openCommunicator(n.options.IceService.Communicator, n.log.Named("tls").Named("ice"))
+	n.iceTLS = c.source
+	return err
 }
 
 // nodeID is the id that flags or certificate give the node, "" where neither does.
@@ -108,6 +86,9 @@ func (n *Node) nodeID() string {
 
 // peerTLS puts TLS on the connections between nodes.
 func (n *Node) peerTLS() wire.Options {
+	if n.options.peerIceSSL() {
+		return n.communicator().peerOptions(n.options.IcePeerAdapter)
+	}
 	if n.tls == nil || !n.options.encrypted("peer") {
 		return wire.Options{}
 	}

@@ -10,6 +10,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/federation"
+	"floe/transport/ice"
 	"floe/transport/ice/client"
 	"floe/transport/ice/proto"
 	"floe/transport/native"
@@ -37,8 +38,8 @@ func (n *Node) makeDelivery() error {
 	if err != nil {
 		return err
 	}
-	n.sender = client.New(client.Config{
-		Log: n.log.Named("delivery"), TLS: n.iceClientTLS(), Locator: locator, Clusters: farTopics{n.federation},
+	n.sender = n.communicator().newClient(client.Config{
+		Log: n.log.Named("delivery"), Locator: locator, Clusters: farTopics{n.federation},
 		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat,
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
 		MessageSizeMax: o.MessageSizeMax,
@@ -122,7 +123,7 @@ func (n *Node) linkProxy(t *topics.Topic) []byte {
 	v := n.cluster.View()
 	p := proto.NewProxy(proto.Identity{Name: t.Name + ".link", Category: v.Graph.Instance()})
 	for _, m := range v.Members {
-		for _, text := range m.Addresses["ice"] {
+		for _, text := range ice.EventEndpoints(m) {
 			endpoints, err := proto.ParseEndpoints(text)
 			if err != nil {
 				continue // of a newer program

@@ -1,0 +1,168 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/pflag"
+
+	"floe/cluster/logstore"
+	"floe/cmd/node/internal/iceadmin"
+	"floe/cmd/node/internal/iceconfig"
+	"floe/cmd/node/internal/server"
+	"floe/transport/http/api"
+)
+
+// launch is one node of the process: its flags, and the parts of an IceStorm
+// service that no flag can express.
+type launch struct {
+	flags       *pflag.FlagSet
+	service     iceconfig.Service
+	admin       *iceconfig.Admin
+	icebox      bool   // floe runs in place of icebox
+	moved       bool   // flags replace some of the service's endpoints
+	peerAdapter string // see server.IceConfig
+
+	config    server.Config
+	temporary string // the data directory of a transient service
+}
+
+// configure makes and checks the node's Config.
+func (l *launch) configure(std stdio) (err error) {
+	l.config, err = startConfig(l.flags, std, func(c *server.Config) {
+		c.IceService, c.IceAdmin, c.IcePeerAdapter = l.service, l.admin, l.peerAdapter
+	})
+	if l.icebox && l.service.Transient == nil && exists(l.service.Database, "data.mdb") {
+		l.config.IceImport = l.readDatabase
+	}
+	return err
+}
+
+func (l *launch) readDatabase(ctx context.Context, log hclog.Logger) (*api.ImportIceStorm, error) {
+	held, err := readDatabase(ctx, l.service.Database, l.config.IceInstance)
+	if err != nil {
+		return nil, err
+	}
+	for _, what := range held.Left {
+		log.Warn("not imported from IceStorm's database", "what", what)
+	}
+	ask := importRequest(held)
+	return &ask, nil
+}
+
+// open makes the node, which listens but does not serve yet.
+func (l *launch) open(ctx context.Context) (*server.Node, error) {
+	if err := l.config.FindReplicas(ctx); err != nil {
+		return nil, err
+	}
+	if err := l.prepareData(); err != nil {
+		return nil, err
+	}
+	settings := &liveSettings{flags: l.flags}
+	l.config.Settings = settings
+	n, err := server.New(l.config)
+	settings.node = n
+	return n, err
+}
+
+func (l *launch) prepareData() (err error) {
+	switch dir := l.config.DataDir; {
+	case l.service.Transient != nil:
+		l.temporary, err = os.MkdirTemp("", "floe-transient-")
+		l.config.DataDir = l.temporary
+	case l.service.Replica != nil && !exists(dir, replicaMarker):
+		if err := logstore.CheckDir(dir); err != nil {
+			return err
+		}
+		lock, err := logstore.Lock(dir)
+		if err != nil {
+			return err
+		}
+		return errors.Join(os.WriteFile(filepath.Join(dir, replicaMarker), nil, 0o600), lock.Release())
+	}
+	return err
+}
+
+// runLaunches runs the nodes until ctx ends, one of them stops, or the admin
+// object is told to shut down.
+func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launches []*launch) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var nodes []*server.Node
+	abandon := func(err error) error {
+		for _, n := range nodes {
+			n.Close()
+		}
+		return err
+	}
+	for _, l := range launches {
+		l.config.LogOutput = s.err
+		n, err := l.open(ctx)
+		if l.temporary != "" {
+			defer os.RemoveAll(l.temporary)
+		}
+		if err != nil {
+			return abandon(err)
+		}
+		nodes = append(nodes, n)
+	}
+	if plan.Admin != nil {
+		admin, err := server.StartAdmin(nodes, iceadmin.Process{Shutdown: stop, Stdout: s.out, Stderr: s.err})
+		if err != nil {
+			return abandon(err)
+		}
+		defer admin.Close()
+	}
+	if err := s.announce(plan, launches, nodes); err != nil {
+		return abandon(err)
+	}
+	left, err := runNodes(ctx, nodes)
+	if said := s.sayStopped(left); err == nil {
+		err = said
+	}
+	return err
+}
+
+func (s *session) announce(plan *iceconfig.Plan, launches []*launch, nodes []*server.Node) error {
+	names, near := strays(s.environ)
+	for i, name := range names {
+		nodes[0].Log().Warn(noSetting+near[i], "name", name)
+	}
+	logVerdicts(nodes[0].Log(), plan)
+	s.json = launches[0].config.LogFormat == "json"
+	for i, n := range nodes {
+		logListeners(n.Log(), n.Info())
+		if err := s.sayStarted(startedOf(launches[i].config, n.Info())); err != nil {
+			return err
+		}
+		if len(plan.Ready) > 0 {
+			n.AwaitRegistration()
+		}
+	}
+	for _, name := range plan.Ready {
+		fprintf(s.out, "%s ready\n", name)
+	}
+	return nil
+}
+
+func runNodes(ctx context.Context, nodes []*server.Node) (total server.Undelivered, err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, n := range nodes {
+		all.Go(func() {
+			defer stop()
+			left, failure := n.Run(ctx)
+			mu.Lock()
+			defer mu.Unlock()
+			total.Events, total.Saved, err = total.Events+left.Events, total.Saved+left.Saved, errors.Join(err, failure)
+		})
+	}
+	all.Wait()
+	return total, err
+}

@@ -1,0 +1,184 @@
+package server
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"floe/cmd/node/internal/iceconfig"
+	"floe/transport/ice"
+	"floe/transport/ice/proto"
+)
+
+// adapterTLS returns the TLS settings of a listener of the named object adapters.
+type adapterTLS func(adapters ...string) *tls.Config
+
+// IceListener returns the flag for listeners of a type; udp goes with tcp.
+func IceListener(t proto.EndpointType) string { return iceKindOf(t).name }
+
+func iceKindOf(t proto.EndpointType) iceKind {
+	return iceKinds[max(0, slices.IndexFunc(iceKinds, func(k iceKind) bool { return k.kind == t }))]
+}
+
+// addressOf returns where to listen for an endpoint.
+func (o *options) addressOf(e iceconfig.Endpoint) string {
+	host := o.Bind
+	if e.IP.IsValid() {
+		host = e.IP.String()
+	}
+	return net.JoinHostPort(host, strconv.Itoa(int(e.Port)))
+}
+
+// addresses returns those of a listener flag and of the endpoints of its type.
+func (o *options) addresses(name string) []string {
+	all := slices.Clone(o.at[name])
+	for _, e := range slices.Concat(o.IceService.Manager.Endpoints, o.IceService.Publish.Endpoints) {
+		if IceListener(e.Type) == name {
+			all = append(all, o.addressOf(e))
+		}
+	}
+	return all
+}
+
+// openAdapters opens the endpoints of the two object adapters, after the
+// listeners of the flags, which serve both.
+func (s *sockets) openAdapters(o *options, host string, secure adapterTLS) error {
+	manager, publish := &o.IceService.Manager, &o.IceService.Publish
+	told := map[*iceconfig.Adapter][]string{manager: slices.Clone(s.published["ice"]), publish: slices.Clone(s.published["ice"])}
+	for _, l := range adapterListeners(o, manager, publish) {
+		var names []string
+		for _, a := range l.adapters {
+			names = append(names, a.Name)
+		}
+		bound, err := s.openEndpoint(o, l.Endpoint, l.role, secure(names...))
+		if err != nil {
+			return fmt.Errorf("%s.Endpoints: %w", names[0], err)
+		}
+		for _, a := range l.adapters {
+			for _, e := range o.publishedEndpoints(a, l.Endpoint, bound, host) {
+				h, port, err := published(bound, e.Host, "ice-published", plainHost(o.IcePublished))
+				if err != nil {
+					return err
+				}
+				e.Host, e.Port = h, int32(port)
+				told[a] = append(told[a], e.String())
+			}
+		}
+	}
+	for a := range told {
+		if len(a.Published) > 0 && o.IcePublished == "" {
+			told[a] = endpointStrings(a.Published)
+		}
+	}
+	if s.published["ice"] = told[manager]; !slices.Equal(told[manager], told[publish]) {
+		s.published[ice.PublishListener] = told[publish]
+	}
+	return nil
+}
+
+func endpointStrings(endpoints []proto.Endpoint) []string {
+	var all []string
+	for _, e := range endpoints {
+		all = append(all, e.String())
+	}
+	return all
+}
+
+type adapterListener struct {
+	iceconfig.Endpoint
+	role     ice.Role
+	adapters []*iceconfig.Adapter
+}
+
+// adapterListeners lists the sockets of the adapters. They share an endpoint
+// that both name, and all endpoints if only one of them is configured.
+func adapterListeners(o *options, manager, publish *iceconfig.Adapter) []adapterListener {
+	var all []adapterListener
+	both := []*iceconfig.Adapter{manager, publish}
+	for i, role := range []ice.Role{ice.RoleManager, ice.RolePublish} {
+		for _, e := range both[i].Endpoints {
+			same := slices.IndexFunc(all, func(l adapterListener) bool {
+				return e.Port != 0 && l.Type == e.Type && o.addressOf(l.Endpoint) == o.addressOf(e)
+			})
+			switch {
+			case same < 0 && both[1-i].From == nil:
+				all = append(all, adapterListener{e, ice.RoleAll, both})
+			case same < 0:
+				all = append(all, adapterListener{e, role, both[i : i+1]})
+			case all[same].role != role:
+				all[same].role, all[same].adapters = ice.RoleAll, both
+			}
+		}
+	}
+	return all
+}
+
+// openEndpoint opens one socket and returns its address.
+func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, secure *tls.Config) (net.Addr, error) {
+	at, k := o.addressOf(e), iceKindOf(e.Type)
+	if e.Type == proto.EndpointUDP {
+		p, err := net.ListenPacket(network("udp", at), at)
+		if err != nil {
+			return nil, err
+		}
+		s.packets = append(s.packets, icePackets{s.gate.packets("udp", p), role})
+		if size := o.IceService.UDPBuffer; size > 0 {
+			err = p.(*net.UDPConn).SetReadBuffer(size)
+		}
+		return p.LocalAddr(), err
+	}
+	l, err := net.Listen(network("tcp", at), at)
+	if err != nil {
+		return nil, err
+	}
+	s.note(k.name, l.Addr().String())
+	if k.secure {
+		k.transport.TLS = secure
+	} else {
+		l = s.gate.listener(k.transport.Name, l)
+	}
+	s.ice = append(s.ice, iceSocket{s.byPeer[k.transport.Name].Listener(l), k.transport, role})
+	return l.Addr(), nil
+}
+
+// publishedEndpoints returns what proxies say of a bound endpoint. For one that
+// listens everywhere that is peerHost, or else every interface, as in Ice.
+func (o *options) publishedEndpoints(a *iceconfig.Adapter, e iceconfig.Endpoint, bound net.Addr, peerHost string) []proto.Endpoint {
+	name := e.Host
+	if _, err := netip.ParseAddr(name); err == nil {
+		name = ""
+	}
+	addresses := boundAt(bound)
+	if at, _ := netip.ParseAddrPort(addresses[0]); at.Addr().IsUnspecified() {
+		if len(addresses) == 1 || !net.ParseIP(peerHost).IsLoopback() {
+			name = peerHost
+		} else {
+			addresses = addresses[1:]
+		}
+	}
+	var all []proto.Endpoint
+	for _, address := range addresses {
+		at, _ := netip.ParseAddrPort(address) // a socket's own
+		e.Host, e.Port = cmp.Or(a.PublishedHost, name, o.Advertise, at.Addr().Unmap().String()), int32(at.Port())
+		all = append(all, e.Endpoint)
+	}
+	return slices.CompactFunc(all, func(a, b proto.Endpoint) bool { return a.Host == b.Host })
+}
+
+// checkPublished refuses one published address for adapters on different ports.
+func (o *options) checkPublished() error {
+	_, _, err := net.SplitHostPort(o.IcePublished)
+	separate := slices.ContainsFunc(adapterListeners(o, &o.IceService.Manager, &o.IceService.Publish), func(l adapterListener) bool {
+		return l.role != ice.RoleAll && l.Type != proto.EndpointUDP
+	})
+	if separate && (err == nil || strings.Contains(o.IcePublished, " -")) {
+		return usagef("--ice-published names ports for both adapters, but they listen separately: set %s.PublishedEndpoints and %s.PublishedEndpoints, or serve both with --ice",
+			o.IceService.Manager.Name, o.IceService.Publish.Name)
+	}
+	return nil
+}

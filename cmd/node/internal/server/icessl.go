@@ -1,0 +1,139 @@
+package server
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"net"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cmd/node/internal/iceconfig"
+	"floe/transport/certs"
+	"floe/transport/ice/client"
+	"floe/transport/wire"
+)
+
+// iceFiles returns the certificate files of a communicator: those of the
+// --ice-tls flags, else of its IceSSL properties, else the node's.
+func (o *options) iceFiles(c iceconfig.Communicator) certs.Files {
+	var files certs.Files
+	ssl := cmp.Or(c.SSL, &certs.IceSSL{})
+	for _, from := range []certs.Files{o.TLS, ssl.Files, o.IceTLS} {
+		if from.Cert != "" {
+			files.Cert, files.Key = from.Cert, from.Key
+		}
+	}
+	if files.CA = cmp.Or(o.IceTLS.CA, ssl.Files.CA); !ssl.PlatformCAs {
+		files.CA = cmp.Or(files.CA, o.TLS.CA)
+	}
+	if files != (certs.Files{}) {
+		files.Clusters = o.TLS.Clusters
+	}
+	return files
+}
+
+// checkIceSSL checks that a communicator can serve its adapters' TLS endpoints.
+func (o *options) checkIceSSL(c iceconfig.Communicator, adapters ...iceconfig.Adapter) error {
+	files := o.iceFiles(c)
+	for _, a := range adapters {
+		for _, e := range a.Endpoints {
+			switch {
+			case !e.Secure():
+			case files.Cert == "":
+				return usagef("%s.Endpoints uses TLS: set IceSSL.CertFile, or --ice-tls-cert and --ice-tls-key", a.Name)
+			case c.SSL != nil && c.SSL.VerifyPeer == 2 && files.CA == "" && !c.SSL.PlatformCAs:
+				return usagef("IceSSL.VerifyPeer is 2, but no CA verifies the clients of %s: set IceSSL.CAs or --ice-tls-ca", a.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// communicator makes the TLS settings of a service or of the admin object. With
+// IceSSL properties it checks peers as Ice does, and otherwise as floe's flags say.
+type communicator struct {
+	iceconfig.Communicator
+	options *options
+	source  *certs.Source // nil without certificates
+}
+
+func (o *options) openCommunicator(settings iceconfig.Communicator, log hclog.Logger) (c communicator, err error) {
+	c = communicator{Communicator: settings, options: o}
+	switch files := o.iceFiles(settings); {
+	case c.SSL != nil:
+		ssl := *c.SSL
+		ssl.Files = files
+		source, err := certs.OpenIceSSL(ssl, log)
+		if err != nil {
+			return c, fmt.Errorf("IceSSL.CertFile, IceSSL.KeyFile, IceSSL.Password or IceSSL.CAs: %w", err)
+		}
+		c.source = source.Source
+	case files != certs.Files{}:
+		if c.source, err = certs.OpenIce(files, log); err != nil {
+			return c, fmt.Errorf("certificates of Ice, --ice-tls-cert, --ice-tls-key, --ice-tls-ca: %w", err)
+		}
+	}
+	return c, nil
+}
+
+// CheckIceCertificates reads the certificate files that Ice would use.
+func (c Config) CheckIceCertificates() error {
+	o := &options{Config: c}
+	_, err := o.openCommunicator(c.IceService.Communicator, nil)
+	if err == nil && c.IceAdmin != nil {
+		_, err = o.openCommunicator(c.IceAdmin.Communicator, nil)
+	}
+	return err
+}
+
+func (n *Node) communicator() communicator {
+	return communicator{n.options.IceService.Communicator, n.options, n.iceTLS}
+}
+
+func (c communicator) iceSSL() *certs.IceSSLSource { return &certs.IceSSLSource{Source: c.source} }
+
+// incoming is an adapterTLS. Clients are asked for a certificate if a rule of
+// --ice-allow looks at it.
+func (c communicator) incoming(adapters ...string) *tls.Config {
+	switch ask := c.options.access.Certificates(); {
+	case c.source == nil:
+		return nil
+	case c.SSL != nil:
+		return c.iceSSL().Incoming(ask, adapters...)
+	default:
+		return c.source.IceServer(ask)
+	}
+}
+
+// newClient returns a client that connects as the communicator says.
+func (c communicator) newClient(config client.Config) *client.Client {
+	if config.Selection = c.Selection; c.SSL != nil {
+		config.TLSFor = c.iceSSL().Outgoing
+	} else if c.options.iceFiles(c.Communicator).CA != "" {
+		config.TLS = c.source.IceClient
+	}
+	return client.New(config)
+}
+
+// peerIceSSL reports whether IceSSL protects the peer port.
+func (o *options) peerIceSSL() bool {
+	return o.IcePeerAdapter != "" && o.IceService.SSL != nil && !o.encrypted("peer")
+}
+
+// protected reports whether --peer or --http uses TLS and verifies its clients.
+func (o *options) protected(name string) bool {
+	return o.encrypted(name) || name == "peer" && o.peerIceSSL() && o.IceService.SSL.VerifyPeer == 2
+}
+
+// peerOptions protects the peer port as IceSSL would protect an adapter.
+func (c communicator) peerOptions(adapter string) wire.Options {
+	incoming := c.incoming(adapter)
+	return wire.Options{
+		WrapAccepted: func(conn net.Conn) net.Conn { return tls.Server(conn, incoming) },
+		WrapDialled: func(conn net.Conn, address string) net.Conn {
+			host, _, _ := net.SplitHostPort(address) // it was dialled
+			return tls.Client(conn, c.iceSSL().Outgoing(host))
+		},
+	}
+}
