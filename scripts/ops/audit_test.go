@@ -59,7 +59,7 @@ var callLine = regexp.MustCompile(`audit: call: from="(http [^"]*)" call="([^"]*
 // HTTP is there for both.
 var auditedAs = map[fsm.Kind][]string{
 	fsm.KindCreateTopic:     {`http.*: create A$`, `ice.*: create I$`},
-	fsm.KindDestroyTopic:    {`http.*: destroy E$`, `ice.*: destroy I$`},
+	fsm.KindDestroyTopic:    {`http.*: unlink D from E, cost 7, destroy E$`, `ice.*: destroy I$`},
 	fsm.KindLink:            {`http.*: cost of A to B from 3 to 4$`, `ice.*: link I to J with cost 2$`},
 	fsm.KindUnlink:          {`http.*: unlink A from B, cost 4$`, `ice.*: unlink I from J, cost 2$`},
 	fsm.KindSubscribe:       {`ice.*: subscribe cat/nobody to A$`},
@@ -69,7 +69,7 @@ var auditedAs = map[fsm.Kind][]string{
 	fsm.KindSetCluster:      {`http.*: add cluster \\"east\\"$`},
 	fsm.KindDropCluster:     {`http.*: remove cluster \\"east\\"$`},
 	fsm.KindChangeRoutes:    {`http.*: 1 MEID changed: gnb deleted$`},
-	fsm.KindCommitRoutes:    {`http.*: \d{5} routes changed`},
+	fsm.KindCommitRoutes:    {`http.*: 3 routes changed: .*, 12000 MEIDs changed`},
 	fsm.KindChangeListeners: {`http.*: RMR listeners: add 127.*:9$`},
 	fsm.KindSetRelay:        {`http.*: relay on for type 7$`},
 	fsm.KindChangeFacts:     {`nbi.*: update derived routes: .*gnb1 now at`},
@@ -247,7 +247,7 @@ func checkCallLines(t *testing.T, c *floetest.Cluster) {
 	asked.WaitLog(`what="remove node \"n3\""`)
 	want := []string{
 		`POST /v1/settings: set \"queue-events\" to \"5000\": done`, `POST /v1/transfer: hand leadership over to \"n2\": done`, "POST /v1/drain: drain this node: done",
-		"POST /v1/drain: take part again: done", `POST /v1/keys: use the gossip secret \"0000\": refused`, `POST /v1/remove: remove node \"nobody\": refused`,
+		"POST /v1/drain: return the node to service: done", `POST /v1/keys: use the gossip secret \"0000\": refused`, `POST /v1/remove: remove node \"nobody\": refused`,
 		`POST /v1/remove: remove node \"n3\": done`,
 	}
 	var got []string

@@ -58,3 +58,15 @@ func TestOneDescription(t *testing.T) {
 		}
 	}
 }
+
+func TestDestroyIsNamedDespiteManyLinks(t *testing.T) {
+	g := newGroup()
+	for _, name := range []string{"A", "B", "C"} {
+		g.must(fsm.CreateTopic{Name: name}, fsm.Link{From: "A", To: name})
+	}
+	op := fsm.DestroyTopic{Name: "A"}
+	g.must(op)
+	if got, want := floehttp.Describe(g.View(), op, g.index), "destroy A, unlink A from A, cost 0, unlink A from B, cost 0, and 1 more"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -3,6 +3,7 @@ package http
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"floe/fsm"
@@ -48,6 +49,9 @@ func addRequestedRoutes(c *fsm.Change, o fsm.ChangeRoutes) {
 
 // changeText says in one line what a change was.
 func changeText(c *fsm.Change, graph []api.Change) string {
+	if i := slices.IndexFunc(graph, func(g api.Change) bool { return g.Op == "destroy" }); c.Kind == fsm.KindDestroyTopic && i >= api.ShownSteps {
+		graph = slices.Concat(graph[i:], graph[:i]) // the topic's links must not crowd out the request itself
+	}
 	var parts []string
 	for _, g := range graph[:min(len(graph), api.ShownSteps)] {
 		parts = append(parts, stepText(g))
