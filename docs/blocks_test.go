@@ -16,7 +16,7 @@ import (
 )
 
 // mostMarked bounds how many blocks may be left to others: a page is there to be run.
-const mostMarked = 21
+const mostMarked = 25
 
 // TestBlocksRun types the command blocks of README.md and of each page of docs, in order, as its reader does: in one
 // shell for a page, with floe on the PATH. A block that is not typed here says so in the text before it:

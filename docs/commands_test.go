@@ -3,14 +3,15 @@ package docs_test
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"floe/scripts/floetest"
 )
 
-// foreign are flags in the text that belong to programs of others: icestormdb's.
-var foreign = map[string]bool{"export": true}
+// foreign are flags in the text that belong to programs of others: icestormdb's and icebox's.
+var foreign = map[string]bool{"export": true, "daemon": true}
 
 // scriptFlags are the flags of what is in scripts: as shell scripts spell them, and as Go programs declare them.
 func scriptFlags(t *testing.T) map[string]bool {
@@ -97,13 +98,17 @@ func TestCommandsExist(t *testing.T) {
 func (h *helps) check(page, line string) {
 	h.t.Helper()
 	words := strings.Fields(line)
-	if len(words) == 0 || words[0] == strings.ToUpper(words[0]) {
-		return // `floe` alone, or `floe COMMAND ...`
+	if len(words) == 0 || words[0] == strings.ToUpper(words[0]) || iceProperty.MatchString(words[0]) {
+		return // `floe` alone, `floe COMMAND ...`, or icebox's arguments
 	}
 	found, help := h.command(words)
 	if len(found) == 0 {
 		h.t.Errorf("%s: floe %s: no such command", page, line)
 		return
+	}
+	if strings.Join(found, " ") == "config check" { // takes the flags of start, and Ice properties
+		help += h.of("start")
+		words = slices.DeleteFunc(words, iceProperty.MatchString)
 	}
 	for _, w := range words[len(found):] {
 		name, isFlag := strings.CutPrefix(w, "--")
@@ -115,6 +120,7 @@ func (h *helps) check(page, line string) {
 }
 
 var (
+	iceProperty = regexp.MustCompile(`^--[A-Z]\w*\.`)
 	inline      = regexp.MustCompile("`(?:\\./)?floe ([^`]*)`")
 	assignments = regexp.MustCompile(`^(?:\w+=\S+ +)*(?:\./)?floe +(.*)$`)
 	shellEnd    = regexp.MustCompile(` *(?:[|&<>#]| # ).*$`)
