@@ -38,7 +38,7 @@ func waitProblem(n *floetest.Node, text string) {
 func TestStockRICGetsItsTables(t *testing.T) {
 	t.Parallel()
 	host, e2t := floetest.NewIP(t), floetest.NewIP(t)
-	config := "PlatformComponents: [{name: E2MAN, fqdn: " + host + ", port: 4560}]\nmessagetypes: [HINT=40000]\n" +
+	config := "\ufeff# caf\xe9\r\nPlatformComponents: [{name: E2MAN, fqdn: " + host + ", port: 4560}]\nmessagetypes: [HINT=40000]\n" +
 		"PlatformRoutes: [{messagetype: HINT, subscriptionid: -1, endpoint: E2MAN}]\n"
 	file := textFile(t, config)
 	n := floetest.NewNode(t, "n1", "--nbi", ":3800", "--nbi-config", file)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/nbi"
 )
@@ -107,7 +108,8 @@ func runImportRouteManager(ctx context.Context, s *session, c *call) error {
 // oldManagerText returns a file's text, or what a running manager answers.
 func (s *session) oldManagerText(ctx context.Context, from string) (string, error) {
 	if !strings.HasPrefix(from, "http://") && !strings.HasPrefix(from, "https://") {
-		return s.file(from, importLimit)
+		text, err := s.file(from, importLimit)
+		return string(textfile.Printable([]byte(text))), err
 	}
 	at, err := url.Parse(from)
 	if err != nil {

@@ -118,7 +118,7 @@ func TestBadRoutesChangeNothing(t *testing.T) {
 	if got := edit(t, r, tableTo("b"), 1, 1); got != "a" {
 		t.Error("a file that may be half written was loaded")
 	}
-	if got := edit(t, r, tableTo("c"), 1, 2); got != "c" || len(r.Problems()) != 0 {
+	if got := edit(t, r, "\ufeff"+tableTo("c"), 1, 2); got != "c" || len(r.Problems()) != 0 {
 		t.Errorf("%s is in force, problems %q", got, r.Problems())
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cmd/node/internal/textfile"
 	"floe/fsm"
 	"floe/routing"
 	"floe/transport/routeload"
@@ -97,7 +98,7 @@ func (r *Routes) read() error {
 		f.settled = true
 		return nil
 	}
-	text, err := os.ReadFile(r.Path)
+	text, err := textfile.Read(r.Path)
 	if err != nil {
 		return err
 	}

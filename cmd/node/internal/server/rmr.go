@@ -11,6 +11,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/filesync"
+	"floe/cmd/node/internal/textfile"
 	"floe/routing"
 	"floe/transport/http/api"
 	"floe/transport/nbi"
@@ -114,11 +115,11 @@ func oldManagerFile(path string) (nbi.File, error) {
 	if path == "" {
 		return nbi.File{}, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nbi.File{}, fmt.Errorf("--nbi-config: %w", err)
 	}
-	file, err := nbi.ParseFile(text)
+	file, err := nbi.ParseFile(textfile.Printable(text))
 	if err != nil {
 		return nbi.File{}, fmt.Errorf("--nbi-config %s: %w", path, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cmd/node/internal/textfile"
 	"floe/fsm"
 	"floe/routing"
 	"floe/transport/routeload"
@@ -78,7 +79,7 @@ func (s *seed) read() (routing.Update, error) {
 	if info.Size() > RoutesLimit {
 		return routing.Update{}, fmt.Errorf("more than %d bytes", RoutesLimit)
 	}
-	text, err := os.ReadFile(s.path)
+	text, err := textfile.Read(s.path)
 	if err != nil {
 		return routing.Update{}, reason(err)
 	}
