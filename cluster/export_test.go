@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+
 	"github.com/hashicorp/raft"
 
 	"floe/fsm"
@@ -38,3 +40,15 @@ func (n *Node) Pipeline(id string) error {
 // Halt stops this node's state as a corrupt entry in its own log would. Nothing
 // else may be under way.
 func (n *Node) Halt() { n.state.Apply(&raft.Log{Index: n.View().Index + 1, Data: []byte("corrupt")}) }
+
+// Hello is what a node tells of itself.
+type Hello = nodeInfo
+
+// RewriteHello changes this node's answers to hellos from now on.
+func (n *Node) RewriteHello(change func(*Hello)) {
+	n.HandleOpen("cluster.hello", typed(func(ctx context.Context, caller string, from Hello) (Hello, error) {
+		info, err := n.hello(ctx, caller, from)
+		change(&info)
+		return info, err
+	}))
+}

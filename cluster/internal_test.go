@@ -267,3 +267,25 @@ func TestTestimony(t *testing.T) {
 		}
 	}
 }
+
+// What older releases cannot read is sent only from the version that introduced it.
+func TestVersionGates(t *testing.T) {
+	for version := uint32(2); version <= fsm.ProgramVersion; version++ {
+		n := &Node{state: fsm.New(fsm.Config{}), cfg: Config{BootstrapExpect: 3, Instance: DefaultInstance}}
+		n.identity.Store(&logstore.Identity{ClusterID: "c"})
+		n.foundersVersion.Store(version)
+		first := n.initCommand()
+		data, err := fsm.Command{Op: first}.Encode()
+		if err != nil || (first.ExpectedVoters != 0) != (version >= 4) {
+			t.Errorf("version %d begins with %+v: %v", version, first, err)
+		}
+		n.state.Apply(&raft.Log{Index: 1, Data: data})
+		if label := (labels{"n1", n.clusterID, n.state}).labelFor("n2"); (label != nil) != (version >= 3) {
+			t.Errorf("version %d has the label %q", version, label)
+		}
+		n.identity.Store(&logstore.Identity{ClusterID: "c#1-x"})
+		if err := n.mayEnter(joinRequest{Supports: version}); (err == nil) != (version >= 3) {
+			t.Errorf("version %d joins a recovered cluster: %v", version, err)
+		}
+	}
+}

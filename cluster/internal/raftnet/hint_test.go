@@ -25,3 +25,40 @@ func TestHintIsAnsweredOnceApplied(t *testing.T) {
 		}
 	})
 }
+
+func TestResentRequestGetsTheNewestCommitIndex(t *testing.T) {
+	for _, tc := range []struct {
+		version    uint32
+		term, want uint64
+	}{{4, 5, 9}, {3, 5, 2}, {4, 4, 2}} {
+		g, v := &Gate{State: fsm.New(fsm.Config{}), Reads: newReads()}, NewVisibility(5, time.Second)
+		data, err := fsm.Command{Op: fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: tc.version}}.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.State.Apply(&raft.Log{Index: 1, Data: data})
+		v.Committed(9, time.Now())
+		g.Visibility.Store(v)
+		r := &raft.AppendEntriesRequest{Term: tc.term, PrevLogEntry: 2, LeaderCommitIndex: 2, Entries: []*raft.Log{{Index: 3}}}
+		if g.watchRequest("a", r); r.LeaderCommitIndex != tc.want {
+			t.Errorf("%+v: commit index %d", tc, r.LeaderCommitIndex)
+		}
+	}
+}
+
+func TestChangeIsVisibleOnceHealthyFollowersConfirm(t *testing.T) {
+	v, now := NewVisibility(1, time.Hour), time.Now()
+	followers := v.Track([]string{"a", "silent"}, now)
+	v.Committed(7, now)
+	v.replicated("a", 7, true, nil)
+	if got := v.due(followers[0]); got != 7 {
+		t.Fatalf("a hint is due for %d", got)
+	}
+	v.confirmed(followers[0])
+	if v.Advance(now); v.reached(7) {
+		t.Error("visible before all confirmed it")
+	}
+	if v.Advance(now.Add(time.Hour)); !v.reached(7) {
+		t.Error("a silent follower is waited for without limit")
+	}
+}

@@ -1,0 +1,90 @@
+package cluster_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"floe/cluster"
+	"floe/cluster/clustertest"
+	"floe/fsm"
+)
+
+// request sends JSON to a method of a node, as the node that the JSON names would.
+func request(t *testing.T, n *clustertest.Node, method, format string, args ...any) (string, error) {
+	reply, err := n.Call(t.Context(), n.Name, method, fmt.Appendf(nil, format, args...))
+	return string(reply), err
+}
+
+func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := planFounders(t)
+		old := c.Nodes[2]
+		old.Start()
+		old.RewriteHello(func(h *cluster.Hello) { h.Supports = 3 })
+		c.Nodes[1].Start()
+		c.Nodes[0].Start()
+		c.WaitVoters(3)
+		c.WaitReady()
+		leader := c.Leader()
+
+		c.Network.Isolate(old.Name, leader.Name)
+		time.Sleep(5 * time.Second)
+		if got := leader.View().Version; got != 3 {
+			t.Fatalf("version %d while the old voter is silent", got)
+		}
+		if err := old.Impaired(); err != nil {
+			t.Errorf("a detour at version 3: %v", err)
+		}
+		_, err := request(t, leader, "cluster.join", `{"id":"n3","address":"h:1","supports":4,"forwarded":true,"replace":true}`)
+		wantCode(t, "a rejoin at version 3", err, cluster.CodeDuplicate)
+		_, err = request(t, leader, "cluster.join", `{"id":"n4","address":"h:1","supports":2,"forwarded":true}`)
+		wantCode(t, "a join of version 2", err, cluster.CodeVersion)
+
+		old.RewriteHello(func(*cluster.Hello) {})
+		c.Network.HealAll()
+		time.Sleep(5 * time.Second)
+		if got := leader.View().Version; got != fsm.ProgramVersion {
+			t.Errorf("version %d after the upgrade", got)
+		}
+	})
+}
+
+func TestPromotionChecksIncarnationAndVersion(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 1)
+		c.Network.Cut("n1", "n2")
+		joiner := c.Add()
+		for name, change := range map[string]func(*cluster.Hello){
+			"another incarnation": func(h *cluster.Hello) { h.Incarnation-- },
+			"an older version":    func(h *cluster.Hello) { h.Supports-- },
+		} {
+			joiner.RewriteHello(change)
+			c.Network.HealAll()
+			time.Sleep(5 * time.Second)
+			if c.Nodes[0].View().Voters() != 1 {
+				t.Fatalf("%s was promoted", name)
+			}
+		}
+		joiner.RewriteHello(func(*cluster.Hello) {})
+		c.WaitVoters(2)
+	})
+}
+
+func TestOlderIncarnationIsNoMember(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 2)
+		leader, f := c.Leader(), c.Follower()
+		if reply, err := request(t, leader, "cluster.belongs", `{"id":%q,"incarnation":0}`, f.Name); reply != `{"member":false}` {
+			t.Errorf("belongs: %s, %v", reply, err)
+		}
+		hello := fmt.Appendf(nil, `{"id":%q,"cluster":%q,"state":"member","incarnation":0,"address":"h:1"}`, f.Name, f.View().ClusterID)
+		_, err := f.Call(t.Context(), leader.Name, "cluster.hello", hello)
+		if got, _ := leader.PeerAddress(f.Name); err != nil || got != f.Address {
+			t.Errorf("after its hello the address is %s: %v", got, err)
+		}
+		mustPropose(t, leader, fsm.SetMember{Member: fsm.Member{ID: "n3", Incarnation: 9}})
+		_, err = request(t, leader, "cluster.join", `{"id":"n3","incarnation":8,"address":"h:1","supports":%d,"forwarded":true}`, fsm.ProgramVersion)
+		wantCode(t, "its join", err, cluster.CodeDuplicate)
+	})
+}
