@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -416,15 +415,5 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 	return q
 }
 
-// clientChange tells whether a client acts on the acknowledgement of op. The
-// nodes' own bookkeeping and the parts of a staged change are not such changes.
-func clientChange(op fsm.Op) bool {
-	switch op := op.(type) {
-	case fsm.Init, fsm.Barrier, fsm.SetMember, fsm.DropMember, fsm.RaiseVersion, fsm.SpendToken, fsm.Reap,
-		fsm.RegisterApp, fsm.ForgetApps, fsm.AckApps, fsm.SetServing, fsm.SetProbed, fsm.StageRoutes, fsm.StageRestore:
-		return false
-	case fsm.Batch:
-		return slices.ContainsFunc(op.Ops, clientChange)
-	}
-	return true
-}
+// clientChange tells whether a client acts on the acknowledgement of op.
+func clientChange(op fsm.Op) bool { return fsm.OriginOf(op) == fsm.OriginClient }
