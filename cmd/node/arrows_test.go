@@ -5,79 +5,104 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// arrows says what a package must not import, and why. Imports point one
-// way: cmd/node, the faces, cluster, fsm, then topics and routing.
-var arrows = []struct{ from, not, why string }{
-	{"floe/topics", "floe/", "the graph is pure"},
-	{"floe/topics", "net", "the graph is pure"},
-	{"floe/topics", "os/", "the graph is pure"},
-	{"floe/topics", "github.com/hashicorp/raft", "the graph is pure"},
-	{"floe/routing", "floe/", "routes are pure"},
-	{"floe/routing", "os", "routes are pure"},
-	{"floe/routing", "time", "routes are pure"},
-	{"floe/routing", "github.com/", "routes are pure"},
-	{"floe/routing/derive", "floe/fsm", "derivation is pure"},
-	{"floe/routing/derive", "floe/cluster", "derivation is pure"},
-	{"floe/routing/derive", "floe/transport", "derivation is pure"},
-	{"floe/routing/derive", "os", "derivation is pure"},
-	{"floe/routing/derive", "net", "derivation is pure"},
-	{"floe/routing/derive", "time", "derivation is pure"},
-	{"floe/routing/derive", "github.com/", "derivation is pure"},
-	{"floe/transport/routeload", "floe/cluster", "it serves every face, and asks for two methods"},
-	{"floe/transport/routeload", "floe/transport", "it serves every face"},
-	{"floe/fsm", "floe/cluster", "the state knows no cluster"},
-	{"floe/fsm", "floe/transport", "the state knows no face"},
-	{"floe/cluster", "floe/transport", "the cluster says what it needs with interfaces of its own"},
-	{"floe/cluster", "floe/topics", "the cluster moves bytes: it knows no topic"},
-	{"floe/transport/delivery", "floe/transport/ice/client", "one engine for every face"},
-	{"floe/transport/delivery", "floe/transport/ice/server", "one engine for every face"},
-	{"floe/transport/delivery", "floe/transport/http", "one engine for every face"},
-	{"floe/transport/delivery", "floe/transport/native", "one engine for every face"},
-	{"floe/transport/delivery", "floe/transport/wire", "one engine for every face"},
-	{"floe/transport/wire", "floe/", "the peer port knows nothing of what it carries"},
-	{"floe/transport/ice", "floe/transport/http", "faces are strangers to each other"},
-	{"floe/transport/ice", "floe/transport/native", "faces are strangers to each other"},
-	{"floe/transport/ice", "floe/transport/wire", "faces are strangers to each other"},
-	{"floe/transport/ice/proto", "floe/", "bytes only"},
-	{"floe/transport/ice/icestorm", "floe/transport/ice/client", "it asks for one method"},
-	{"floe/transport/ice/icestorm", "floe/fsm", "it reads what a real IceStorm holds, and knows no floe"},
-	{"floe/transport/ice/server", "floe/transport/delivery", "the server knows no IceStorm"},
-	{"floe/transport/http", "floe/transport/wire", "faces are strangers to each other"},
-	{"floe/transport/rmr", "floe/cluster", "an application needs no cluster"},
-	{"floe/transport/rmr", "floe/transport/http", "faces are strangers to each other"},
-	{"floe/transport/rmr", "floe/transport/ice", "faces are strangers to each other"},
-	{"floe/transport/rmr", "floe/transport/native", "faces are strangers to each other"},
-	{"floe/transport/rmr", "floe/transport/wire", "faces are strangers to each other"},
-	{"floe/routing/derive", "floe/fsm", "facts are pure"},
-	{"floe/routing/derive", "net", "facts are pure"},
-	{"floe/routing/derive", "time", "facts are pure"},
-	{"floe/transport/rmr/proto", "floe/", "bytes only"},
-	{"floe/transport/rmr/relay", "floe/cluster", "it asks for two methods"},
-	{"floe/transport/rmr/relay", "floe/transport/rmr/manager", "faces are strangers to each other"},
-	{"floe/transport/rmr/relay", "floe/transport/delivery", "topics are reached through a function"},
-	{"floe/transport/rmr/manager", "floe/cluster", "it says what it needs with an interface of its own"},
-	{"floe/transport/rmr/manager", "floe/transport/http", "faces are strangers to each other"},
-	{"floe/transport/rmr/probe", "floe/transport/", "it needs no message"},
-	{"floe/transport/nbi", "floe/cluster", "it says what it needs with an interface of its own"},
-	{"floe/transport/nbi", "floe/transport/rmr", "faces are strangers to each other"},
-	{"floe/transport/nbi", "floe/transport/http", "faces are strangers to each other"},
-	{"floe/transport/rmr/proto", "net", "bytes only"},
-	{"floe/transport/certs", "floe/cluster", "it is about files and names"},
-	{"floe/transport/certs", "floe/transport", "it serves every face"},
-	{"floe/transport/native", "floe/transport/http", "faces are strangers to each other"},
-	{"floe/transport/seldom", "floe/", "it serves every face, and the peer port"},
-	{"floe/transport/seldom", "net", "it is about nothing of floe"},
-	{"floe/transport/seldom", "github.com/", "it is a rule and no logger"},
-	{"floe/transport/trace", "floe/", "it knows nothing of what passes"},
+// Groups of packages for the table below. A pattern that ends in /... includes subpackages.
+const (
+	state = " fsm topics routing/... "
+	// support is open to every protocol: the codecs, and helpers that know no protocol.
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace "
+)
+
+// allowed lists the packages of this module that product code may import. A package
+// without a row uses that of its closest parent; with none it may import nothing.
+// Imports point one way: cmd/node, transport, cluster, fsm, then topics and routing.
+var allowed = map[string]string{
+	"cmd/node":          "cmd/node/internal/...",
+	"cmd/node/internal": state + "cluster cluster/logstore transport/... cmd/node/internal/...",
+
+	"transport/certs":        "fsm",
+	"transport/delivery":     state + support + "transport/delivery/internal/...",
+	"transport/federation":   state,
+	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
+	"transport/ice":          state + support + "cluster transport/delivery transport/ice/server transport/ice/internal/...",
+	"transport/ice/client":   support + "topics transport/delivery transport/ice/internal/...",
+	"transport/ice/icestorm": support + "topics",
+	"transport/ice/internal": support,
+	"transport/ice/proto":    "",
+	"transport/ice/server":   support + "transport/ice/internal/...",
+	"transport/internal":     "transport/internal/... transport/seldom",
+	"transport/native":       state + support + "transport/delivery",
+	"transport/nbi":          state + support,
+	"transport/rmr":          state + support,
+	"transport/rmr/probe":    state,
+	"transport/rmr/proto":    "",
+	"transport/routeload":    state,
+	"transport/wire":         "transport/internal/listen transport/seldom",
+
+	"cluster":             "fsm cluster/logstore cluster/internal/...",
+	"cluster/clustertest": "cluster cluster/logstore/...",
+	"cluster/logstore":    "cluster/logstore",
+
+	"fsm":            "topics routing/...",
+	"routing/derive": "routing",
 }
 
-// granted is what a package may import though all of floe is forbidden to it.
-var granted = map[string]string{"floe/transport/wire": "floe/transport/seldom"}
+// computation is the part of the standard library that has no socket, file or clock.
+const computation = "bufio bytes cmp compress/... crypto/sha256 encoding/... errors fmt hash/... io iter maps math math/bits slices sort strconv strings sync/... unicode/... "
+
+// pure lists, for the packages that do no I/O, what they may import from outside this module.
+var pure = map[string]string{
+	"topics":              computation + "github.com/hashicorp/go-immutable-radix/v2",
+	"routing":             computation + "net/netip",
+	"routing/derive":      computation,
+	"transport/ice/proto": computation,
+	"transport/rmr/proto": computation,
+	"transport/seldom":    computation + "time",
+}
+
+func matches(patterns, pkg string) bool {
+	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool {
+		root, tree := strings.CutSuffix(pattern, "/...")
+		return pkg == root || tree && strings.HasPrefix(pkg, root+"/")
+	})
+}
+
+// mayImport takes a directory of this module and an import path.
+func mayImport(from, imported string) bool {
+	target, ours := strings.CutPrefix(imported, "floe/")
+	if !ours {
+		patterns, limited := pure[from]
+		return !limited || matches(patterns, imported)
+	}
+	for dir := from; dir != "."; dir = path.Dir(dir) {
+		if patterns, ok := allowed[dir]; ok {
+			return matches(patterns, target)
+		}
+	}
+	return false
+}
+
+func TestForbiddenImportsAreRefused(t *testing.T) {
+	for _, edge := range [][2]string{
+		{"transport/http", "floe/transport/ice"},
+		{"transport/http", "floe/transport/rmr/relay"},
+		{"transport/rmr/relay", "floe/transport/rmr/manager"},
+		{"transport/unlisted", "floe/fsm"},
+		{"cluster/internal/gossip", "floe/cluster"},
+		{"cluster", "floe/topics"},
+		{"cmd/node/internal/cli", "floe/scripts/floetest"},
+		{"topics", "time"},
+	} {
+		if mayImport(edge[0], edge[1]) {
+			t.Errorf("%s may import %s", edge[0], edge[1])
+		}
+	}
+}
 
 type listed struct {
 	ImportPath                         string
@@ -92,7 +117,7 @@ func TestImportsPointOneWay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen := map[string]bool{}
+	var seen []string
 	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
 		var p listed
 		if err := dec.Decode(&p); errors.Is(err, io.EOF) {
@@ -100,21 +125,22 @@ func TestImportsPointOneWay(t *testing.T) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		seen[p.ImportPath] = true
+		from := strings.TrimPrefix(p.ImportPath, "floe/")
+		seen = append(seen, from)
 		if all := slices.Concat(p.Imports, p.TestImports, p.XTestImports); p.ImportPath != virtual && slices.Contains(all, "testing/synctest") {
 			t.Errorf("%s imports testing/synctest: %s does so with care for the race detector", p.ImportPath, virtual)
 		}
-		for _, a := range arrows {
-			for _, imported := range p.Imports {
-				if p.ImportPath == a.from && strings.HasPrefix(imported, a.not) && imported != granted[a.from] {
-					t.Errorf("%s imports %s: %s", p.ImportPath, imported, a.why)
-				}
+		for _, imported := range p.Imports {
+			if !matches("scripts/...", from) && !mayImport(from, imported) {
+				t.Errorf("%s imports %s, which the allow list does not permit", p.ImportPath, imported)
 			}
 		}
 	}
-	for _, a := range arrows {
-		if !seen[a.from] {
-			t.Errorf("there is no package %s", a.from)
+	for _, table := range []map[string]string{allowed, pure} {
+		for dir := range table {
+			if !slices.ContainsFunc(seen, func(pkg string) bool { return matches(dir+"/...", pkg) }) {
+				t.Errorf("there is no package in %s", dir)
+			}
 		}
 	}
 }
