@@ -192,7 +192,7 @@ func TestMemberWithAnotherSecret(t *testing.T) {
 			odd.Start()
 			c.WaitReady()
 			host, _, _ := net.SplitHostPort(odd.Address)
-			waitProblem(c, other, "gossip from "+host+" can't be read")
+			waitProblem(c, other, "gossip from "+host+" cannot be decrypted")
 			waitProblem(c, odd, "cannot be decrypted: it uses a key that this node does not have")
 			mustPropose(t, odd, create("a"))
 			begun := logs[other.Name].count("cannot decrypt gossip")
