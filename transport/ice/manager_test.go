@@ -57,7 +57,7 @@ func TestFittingEstimate(t *testing.T) {
 	v := g.View()
 	for _, encoding := range []proto.Version{proto.Encoding10, proto.Encoding11} {
 		for n := 1; n <= len(endpoints); n++ {
-			size := len(appendTopics(nil, v, endpoints[:n], encoding))
+			size := len(appendTopics(nil, v, proto.NewProxy(proto.Identity{Category: v.Graph.Instance()}, endpoints[:n]...), encoding))
 			if got := fitting(v, endpoints, size-1, encoding); got >= n {
 				t.Errorf("%d endpoints take %d bytes, but fit in less", n, size)
 			}
