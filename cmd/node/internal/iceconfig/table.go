@@ -95,7 +95,7 @@ var table = []struct {
 		{Refused, "Ice.Default.Router Ice.{HTTP,SOCKS}ProxyHost", "floe would connect directly and bypass it", nil},
 		{Unsupported, "Ice.{HTTP,SOCKS}ProxyPort Ice.Default.SourceAddress", "floe connects directly, from the address that the system picks", nil},
 		{Unsupported, "Ice.Default.{Locator,Router}.*", "settings of a single proxy are ignored", nil},
-		{Unsupported, "Ice.{ACM,Connection}.*", "floe always sends heartbeats; see --ice-heartbeat, --ice-read-timeout and --send-timeout", nil},
+		{Unsupported, "Ice.{ACM,ACM.*,Connection.*}", "floe always sends heartbeats; see --ice-heartbeat, --ice-read-timeout and --send-timeout", nil},
 		{Unsupported, "Ice.Default.InvocationTimeout Ice.Override.{Close,Connect}Timeout", "use --send-timeout", []string{"-1"}},
 		{Unsupported, "Ice.Default.LocatorCacheTimeout Ice.BackgroundLocatorCacheUpdates", "floe asks the locator again after a failure, or as the QoS locatorCacheTimeout says", []string{"-1"}},
 		{Unsupported, "Ice.RetryIntervals", "the QoS retryCount controls retries", off},
