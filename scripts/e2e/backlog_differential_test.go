@@ -102,7 +102,7 @@ func fullQueueDrops(t *testing.T, b broker) received {
 }
 
 func fullQueueRemoves(t *testing.T, b broker) received {
-	b.subscribe(t, "--mode", "ordered", "--hold") // is offered five events, one too many
+	removed := b.subscribe(t, "--mode", "ordered", "--hold") // is offered five events, one too many
 	b.publish(t, 1)
 	fits := b.subscribe(t, "--mode", "ordered", "--hold")
 	b.publish(t, 4, "--seq-start", "1")
@@ -112,5 +112,5 @@ func fullQueueRemoves(t *testing.T, b broker) received {
 		}
 		return nil
 	})
-	return received{"fits": activateUntil(fits, 4)}
+	return received{"fits": activateUntil(fits, 4), "removed": activateUntil(removed, 0)}
 }

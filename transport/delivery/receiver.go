@@ -33,6 +33,7 @@ type Receiver struct {
 	outage   Outage
 	state    state
 	told     bool // Ready was called and Rest did not yet report true
+	finish   bool // see Finisher
 	episode  uint64
 	timer    *time.Timer
 	lastErr  error
@@ -233,6 +234,7 @@ func (r *Receiver) Fail(f Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.hub.now()
+	unsent := f.Err == errQueueLimit && r.queue.sent.n == 0 && r.address == ""
 	f.Err = brief(f.Err)
 	r.lastErr, r.lastFail = f.Err, now
 	if r.state >= condemned || r.state == waiting && f.Class != Hard {
@@ -245,6 +247,7 @@ func (r *Receiver) Fail(f Failure) {
 	first := r.outage.Over()
 	next, remove := r.outage.Fail(now, f.Class == Hard, r.rules)
 	if remove {
+		r.finish = unsent && first
 		r.condemn(f)
 		return
 	}
@@ -309,9 +312,17 @@ func (r *Receiver) close(reason Reason) Counts {
 	r.mu.Lock()
 	r.stopTimer()
 	r.state = closed
+	var last [][]byte
+	finisher, finishes := r.sender.(Finisher)
+	if finishes && r.finish && reason == Removed {
+		last = r.takeWindow()
+	}
 	r.queue.Close(reason)
 	counts := r.acks.final(r.queue.counts)
 	r.mu.Unlock()
+	if len(last) > 0 {
+		finisher.Finish(last)
+	}
 	r.sender.Close()
 	return counts
 }

@@ -20,6 +20,7 @@ const twowayWindow = 5
 // subscriber sends one subscription's events.
 type subscriber struct {
 	line
+	proxy    proto.Proxy
 	window   int  // most events unanswered; 0: no answers are asked for
 	batch    bool // events are gathered for the flush interval
 	uncached bool // each message may use another endpoint
@@ -62,6 +63,7 @@ func (c *Client) newSubscriber(r *delivery.Receiver, sub *topics.Subscription) *
 		s.resolve = func(context.Context) (route, error) { return route{}, fmt.Errorf("subscriber's proxy: %w", err) }
 		return s
 	}
+	s.proxy = p
 	s.configure(&p, sub)
 	ttl := cacheTime(sub.Setting("locatorCacheTimeout"))
 	s.resolve = func(ctx context.Context) (route, error) { return c.route(ctx, &p, ttl, patiently) }
@@ -155,6 +157,22 @@ func (s *subscriber) Urge() {
 	if s.batch {
 		s.flush(true)
 	}
+}
+
+// Finish implements [delivery.Finisher].
+func (s *subscriber) Finish(tails [][]byte) {
+	if s.proxy.Mode != proto.Twoway && s.proxy.Mode != proto.Oneway {
+		return
+	}
+	s.client.start(func() {
+		ctx, cancel := context.WithTimeout(s.client.ctx, s.client.config.SendTimeout)
+		defer cancel()
+		for _, tail := range tails {
+			if _, err := s.client.invoke(ctx, &s.proxy, tail, patiently); err != nil {
+				return
+			}
+		}
+	})
 }
 
 // Close implements [delivery.Sender].
