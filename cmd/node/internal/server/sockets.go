@@ -68,7 +68,7 @@ func openSockets(o *options, host string, secure adapterTLS, gate *gate, byPeer 
 func (s *sockets) openAll(o *options, host string, secure adapterTLS) error {
 	for _, k := range iceKinds {
 		transport := k.transport
-		if k.secure {
+		if k.secure && len(o.at[k.name]) > 0 {
 			transport.TLS = secure(o.IceService.Manager.Name, o.IceService.Publish.Name)
 		}
 		for _, at := range o.at[k.name] {
