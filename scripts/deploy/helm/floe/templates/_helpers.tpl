@@ -1,0 +1,29 @@
+{{/* A StatefulSet's name must leave room for the revision hash in a label of 63 characters. */}}
+{{- define "floe.name" -}}
+{{ contains "floe" .Release.Name | ternary .Release.Name (printf "%s-floe" .Release.Name) | trunc 52 | trimSuffix "-" }}
+{{- end }}
+
+{{/* The DNS name of all pods, and the domain of each pod's own name. */}}
+{{- define "floe.domain" -}}
+{{ include "floe.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "floe.labels" -}}
+app.kubernetes.io/name: floe
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Takes a list: the context and the object's name. */}}
+{{- define "floe.metadata" -}}
+name: {{ last . }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels:
+  {{- include "floe.labels" (first .) | nindent 2 }}
+{{- end }}
+
+{{- define "floe.otherPods" -}}
+topologyKey: kubernetes.io/hostname
+labelSelector:
+  matchLabels:
+    {{- include "floe.labels" . | nindent 4 }}
+{{- end }}

@@ -1,0 +1,180 @@
+{{- $name := include "floe.name" . }}
+{{- $secrets := .Values.secrets }}
+{{- $scheme := empty $secrets.tls | ternary "HTTP" "HTTPS" }}
+{{- if and $secrets.tls (not $secrets.gossip) }}
+{{- fail "secrets.tls requires secrets.gossip" }}
+{{- end }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "floe.metadata" (list . $name) | nindent 2 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-peers
+  # No pod of a new cluster is ready before the others run.
+  podManagementPolicy: Parallel
+  {{- if semverCompare ">=1.23-0" .Capabilities.KubeVersion.Version }}
+  minReadySeconds: 10
+  {{- end }}
+  selector:
+    matchLabels:
+      {{- include "floe.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "floe.labels" . | nindent 8 }}
+        {{- if .Values.ric.enabled }}
+        app: {{ .Values.ric.name }}
+        release: {{ .Release.Name | quote }}
+        {{- end }}
+      annotations:
+        checksum/config: {{ list .Values.ric.config .Values.rejoin | toJson | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 30
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        {{- if semverCompare ">=1.20-0" .Capabilities.KubeVersion.Version }}
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+        {{- end }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {{ include "floe.otherPods" . | indent 14 | trim }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                {{- include "floe.otherPods" . | nindent 16 }}
+          {{- end }}
+      containers:
+        - name: floe
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args:
+            - start
+            - --id=$(POD_NAME)
+            - --bind=0.0.0.0
+            # Peers and route tables follow the IP without waiting for DNS caches. Ice proxies get the stable name.
+            - --advertise=$(POD_IP)
+            - --ice-published=$(POD_NAME).{{ include "floe.domain" . }}
+            - --allow-from={{ join "," .Values.allowFrom }}
+            - --auto-remove={{ .Values.autoRemove }}
+            - --metrics=:7481
+            {{- if not $secrets.tls }}
+            - --insecure=peer,http
+            {{- end }}
+            {{- if $secrets.gossip }}
+            - --gossip-key-file=/secrets/gossip/key
+            {{- end }}
+            {{- if $secrets.joinTokens }}
+            - --join-token-file=/secrets/join-tokens/$(POD_NAME)
+            {{- end }}
+            {{- if .Values.routes }}
+            - --routes-file=/routes/routes.rt
+            {{- end }}
+            {{- if .Values.ric.enabled }}
+            - --nbi=:3800
+            - --nbi-config=/cfg/rtmgr-config.yaml
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          envFrom:
+            - configMapRef: {name: {{ $name }}-join}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            {{- if $secrets.tls }}
+            # In the environment, so that commands under kubectl exec use them too.
+            - {name: FLOE_TLS_CA, value: /secrets/tls/ca.crt}
+            - {name: FLOE_TLS_CERT, value: /secrets/tls/$(POD_NAME).crt}
+            - {name: FLOE_TLS_KEY, value: /secrets/tls/$(POD_NAME).key}
+            {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - {name: peer, containerPort: 7400}
+            - {name: gossip, containerPort: 7400, protocol: UDP}
+            - {name: api, containerPort: 7480}
+            - {name: metrics, containerPort: 7481}
+            - {name: ice, containerPort: 10000}
+            - {name: rmrdata, containerPort: 4560}
+            - {name: rmrroute, containerPort: 4561}
+            - {name: rmrtopics, containerPort: 4563}
+            {{- if .Values.ric.enabled }}
+            - {name: http, containerPort: 3800}
+            {{- end }}
+          # /healthz answers while the data directory loads, so no startup probe is needed.
+          livenessProbe:
+            httpGet: {path: /healthz, port: api, scheme: {{ $scheme }}}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # /readyz would take every pod out of the Services when quorum is lost.
+          readinessProbe:
+            httpGet: {path: /readyz/traffic, port: api, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 2
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            {{- range $kind, $secret := $secrets }}
+            {{- if $secret }}
+            - {name: {{ kebabcase $kind }}, mountPath: /secrets/{{ kebabcase $kind }}, readOnly: true}
+            {{- end }}
+            {{- end }}
+            {{- if .Values.routes }}
+            - {name: routes, mountPath: /routes, readOnly: true}
+            {{- end }}
+            {{- if .Values.ric.enabled }}
+            - {name: rtmgrcfg, mountPath: /cfg, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        {{- range $kind, $secret := $secrets }}
+        {{- if $secret }}
+        - name: {{ kebabcase $kind }}
+          secret: {secretName: {{ quote $secret }}, defaultMode: 0440}
+        {{- end }}
+        {{- end }}
+        {{- if .Values.routes }}
+        - name: routes
+          configMap: {name: {{ $name }}-routes}
+        {{- end }}
+        {{- if .Values.ric.enabled }}
+        - name: rtmgrcfg
+          configMap:
+            name: configmap-{{ .Values.ric.name }}-rtmgrcfg
+            items: [{key: rtmgrcfg, path: rtmgr-config.yaml}]
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}

@@ -1,0 +1,64 @@
+# Number of voters. When you lower it, keep a majority of the old number: 5 to 3, but not 7 to 3.
+replicas: 3
+
+image:
+  repository: localhost/floe
+  tag: latest
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+clusterDomain: cluster.local
+
+# Who may use the Ice, RMR, REST and metrics ports. It must cover the pod network.
+allowFrom: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10]
+
+# A pod that lost its volume or was removed joins again when it starts.
+rejoin: true
+# Members that are silent for this long are removed, down to three voters. At least 1m, or "off".
+autoRemove: 2m
+
+# Names of existing Secrets.
+secrets:
+  # Keys ca.crt, and POD.crt and POD.key for each pod. Without it the peer and API ports are plaintext.
+  tls: ""
+  # Key "key": the gossip encryption key in base64. Required with tls.
+  gossip: ""
+  # One key for each pod that joins an existing cluster with TLS or tokens. Leave it empty at the first install.
+  joinTokens: ""
+
+# An RMR route table (--set-file routes=FILE). Pods reload it without a restart.
+routes: ""
+
+# Stand in for rtmgr: see values-ric.yaml.
+ric:
+  enabled: false
+  # The Services are service-NAME-http and service-NAME-rmr.
+  name: ricplt-rtmgr
+  # rtmgr's configuration (--set-file ric.config=FILE). If empty, configmap-NAME-rtmgrcfg must exist.
+  config: ""
+
+# More flags of floe start, such as --timing=wan.
+extraArgs: []
+extraEnv: []
+
+storage:
+  size: 10Gi
+  # Empty for the default class.
+  className: ""
+
+# Event backlogs take a quarter of the memory limit, at most 256 MiB, and then spill to the volume.
+resources:
+  requests: {cpu: 250m, memory: 512Mi}
+  limits: {memory: 1Gi}
+
+# "required" never puts two pods on one machine. "preferred" also fits a one-machine cluster.
+antiAffinity: preferred
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
