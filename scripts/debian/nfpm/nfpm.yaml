@@ -14,6 +14,8 @@ description: |
   O-RAN RMR applications for their Route Manager, replicated by Raft.
 depends:
   - passwd
+suggests:
+  - zeroc-ice-utils
 contents:
   - src: ${FILES}/usr
     dst: /usr
