@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
@@ -64,9 +65,24 @@ func (l *launch) open(ctx context.Context) (*server.Node, error) {
 	}
 	settings := &liveSettings{flags: l.flags}
 	l.config.Settings = settings
-	n, err := server.New(l.config)
-	settings.node = n
-	return n, err
+	loaded := make(chan error, 1)
+	go func() {
+		var err error
+		settings.node, err = server.New(l.config)
+		loaded <- err
+	}()
+	// Loading a large data directory cannot be interrupted, but is safe to abandon.
+	var late <-chan time.Time
+	for stop := ctx.Done(); ; {
+		select {
+		case err := <-loaded:
+			return settings.node, err
+		case <-stop:
+			stop, late = nil, time.After(l.config.StopTimeout)
+		case <-late:
+			return nil, ctx.Err()
+		}
+	}
 }
 
 func (l *launch) prepareData() (err error) {

@@ -5,11 +5,17 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"floe/scripts/floetest"
 )
 
 // start starts a node in this process and stops it at the test's end.
@@ -134,4 +140,28 @@ func runLive(address string, args ...string) (code int, stdout, stderr string) {
 	var out, errs safeBuffer
 	code = run(context.Background(), append(args, "--addr", address), stdio{strings.NewReader(""), &out, &errs, noEnv, nil})
 	return code, out.String(), errs.String()
+}
+
+// A stop does not wait for a start that hangs, here on reading a named pipe.
+func TestStopDuringASlowStart(t *testing.T) {
+	pipe := filepath.Join(t.TempDir(), "ca.crt")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var writer sync.WaitGroup
+	t.Cleanup(writer.Wait)
+	writer.Go(func() {
+		f, _ := os.OpenFile(pipe, os.O_WRONLY, 0) // returns once the node reads
+		defer f.Close()
+		cancel()
+		select {
+		case <-t.Context().Done():
+		case <-time.After(floetest.Patience):
+		}
+	})
+	if code, _, errs := runIn(ctx, nil, append([]string{"start", "--data", t.TempDir(), "--ice-tls-ca", pipe, "--stop-timeout", "10ms"}, freePorts...)...); code != 0 {
+		t.Errorf("exit %d: %s", code, errs)
+	}
 }
