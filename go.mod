@@ -18,7 +18,7 @@ require (
 	// compat of go-metrics, which go-metrics v0.7.0 dropped, and raft v1.8.0 and memberlist v0.7.0
 	// need that one. Together they don't build.
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0
-	github.com/mattn/go-isatty v0.0.14 // indirect; tells a terminal from /dev/null; go-hclog has it anyway
+	github.com/mattn/go-isatty v0.0.14 // indirect
 	github.com/pelletier/go-toml/v2 v2.4.3 // the file --config names
 	github.com/peterh/liner v1.2.3 // the shell: history and completion
 	github.com/prometheus/client_golang v1.25.0 // /metrics
@@ -35,15 +35,15 @@ require (
 )
 
 require (
-	github.com/dustin/go-humanize v1.1.0
-	github.com/invopop/jsonschema v0.14.0
+	github.com/dustin/go-humanize v1.1.0 // parses and prints sizes
+	github.com/invopop/jsonschema v0.14.0 // tests: generates the schemas in openapi.json
 	github.com/miekg/dns v1.1.73
-	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3
-	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78
-	golang.org/x/term v0.48.0
-	golang.org/x/text v0.42.0
-	golang.org/x/time v0.16.0
-	software.sslmate.com/src/go-pkcs12 v0.7.4
+	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: validates responses against them
+	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // encrypted PEM keys for IceSSL
+	golang.org/x/term v0.48.0 // terminal detection and size
+	golang.org/x/text v0.42.0 // decodes UTF-16 configuration files
+	golang.org/x/time v0.16.0 // limits the rate of RMR registrations
+	software.sslmate.com/src/go-pkcs12 v0.7.4 // PKCS#12 files for IceSSL
 )
 
 require (

@@ -94,7 +94,7 @@ func TestStrangersAtTheHTTPPort(t *testing.T) {
 		{name: "no certificate", who: "nobody"},
 		{name: "wrong CA", caller: "unknown certificate authority", reason: "unknown authority"},
 		{name: "expired", caller: "expired certificate", reason: "expired"},
-		{name: "other cluster", caller: "bad certificate", reason: "of cluster other, this is demo"},
+		{name: "other cluster", caller: "bad certificate", reason: "to cluster other, this is demo"},
 		{name: "TLS 1.2", version: tls.VersionTLS12, caller: "protocol version", reason: "unsupported versions"},
 		{name: "TLS 1.1", version: tls.VersionTLS11, caller: "protocol version", reason: "unsupported versions"},
 		{name: "plain", scheme: "http", reason: "client sent an HTTP request to an HTTPS server"},
@@ -138,7 +138,7 @@ func TestStrangersInThePlaceOfAnHTTPPort(t *testing.T) {
 		{"good", "", here.node("n1", time.Hour).Server()},
 		{"wrong CA", "unknown authority", there.node("n2", time.Hour).Server()},
 		{"expired", "certificate has expired", here.node("n3", -time.Hour).Server()},
-		{"other cluster", "of cluster other, your certificate to demo", other.node("o2", time.Hour).Server()},
+		{"other cluster", "to cluster other, your certificate to demo", other.node("o2", time.Hour).Server()},
 		{"a person", "incompatible key usage", byHand(t, here.files("mallory", person, time.Hour), tls.VersionTLS13)},
 		{"TLS 1.2", "protocol version", byHand(t, here.files("n4", certs.Name{Node: "n4"}, time.Hour), tls.VersionTLS12)},
 	} {

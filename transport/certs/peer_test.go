@@ -151,7 +151,7 @@ func TestStrangersAtThePeerPort(t *testing.T) {
 		{"wrong CA", "unknown authority", "unknown certificate authority"},
 		{"expired", "expired", "expired certificate"},
 		{"client role", "only nodes may connect", "bad certificate"},
-		{"other cluster", "of cluster other, this is demo", "bad certificate"},
+		{"other cluster", "to cluster other, this is demo", "bad certificate"},
 		{"no certificate", "didn't provide a certificate", "certificate required"},
 		{"TLS 1.2", "unsupported versions", "protocol version"},
 		{"TLS 1.1", "unsupported versions", "protocol version"},
@@ -216,7 +216,7 @@ func TestStrangersInThePlaceOfANode(t *testing.T) {
 	}{
 		{"wrong CA", "unknown authority", there.node("n2", time.Hour).Accepted},
 		{"expired", "expired", here.node("n2", -time.Hour).Accepted},
-		{"other cluster", "of cluster other", other.node("o2", time.Hour).Accepted},
+		{"other cluster", "to cluster other", other.node("o2", time.Hour).Accepted},
 		{"a client", "incompatible key usage", func(nc net.Conn) net.Conn {
 			return tls.Server(nc, &tls.Config{Certificates: []tls.Certificate{alice}})
 		}},

@@ -71,7 +71,7 @@ func TestExpiredCertificateIsReplaced(t *testing.T) {
 	again := run(t, n2)
 	eventually(t, "the log says so", func() bool { return strings.Contains(said.String(), "n2.crt expired") })
 	port := peerPort(t, n1, &lines{})
-	if p := n2.Problems(time.Now()); len(p) != 1 || !strings.Contains(p[0], "ended") {
+	if p := n2.Problems(time.Now()); len(p) != 1 || !strings.Contains(p[0], "expired") {
 		t.Errorf("problems %q", p)
 	}
 	if _, err := call(t, wire.Options{WrapDialled: n2.Dialled}, port.Advertised()); err == nil || !strings.Contains(err.Error(), "rejects this node's certificate") {
@@ -183,7 +183,7 @@ func TestNodesNeedANodesCertificate(t *testing.T) {
 func TestWarnsBeforeTheEnd(t *testing.T) {
 	w := newWorld(t, "demo")
 	n1 := w.node("n1", 15*24*time.Hour)
-	for days, want := range map[int]string{0: "", 2: "ends", 16: "ended"} {
+	for days, want := range map[int]string{0: "", 2: "expires", 16: "expired"} {
 		got := strings.Join(n1.Problems(time.Now().Add(time.Duration(days)*24*time.Hour)), "\n")
 		if (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("after %d days: got %q, want %q", days, got, want)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestRedialOpensANewConnection(t *testing.T) {
-	server, client := listen(t, Config{}), listen(t, Config{}).Client()
+	server, client := openPort(t, Config{}), openPort(t, Config{}).Client()
 	server.Serve(func(_ context.Context, from net.Addr, method string, _ []byte) ([]byte, error) {
 		if method == "redial" {
 			client.Redial(server.Advertised())
