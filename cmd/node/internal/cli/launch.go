@@ -121,6 +121,9 @@ func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launche
 		if l.temporary != "" {
 			defer os.RemoveAll(l.temporary)
 		}
+		if errors.Is(err, context.Canceled) { // stopped while it was starting
+			return abandon(nil)
+		}
 		if err != nil {
 			return abandon(err)
 		}
