@@ -33,12 +33,13 @@ func TestMain(m *testing.M) {
 func isolated(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv("ISOLATED_TEST") == t.Name() {
+		releaseLabDisks(t)
 		return true
 	}
 	floetest.NeedsRoot(t, "namespaces")
 	t.Parallel()
 	run(t, "../helm", "version") // installing it needs the network
-	cmd := exec.Command("unshare", "--net", "--mount-proc", "--pid", "--kill-child",
+	cmd := exec.Command("unshare", "--net", "--mount-proc", "--propagation=private", "--pid", "--kill-child",
 		os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), "ISOLATED_TEST="+t.Name(), "TMPDIR="+t.TempDir(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -46,6 +47,17 @@ func isolated(t *testing.T) bool {
 	t.Logf("\n%s", out)
 	must(t, err)
 	return false
+}
+
+// releaseLabDisks drops this namespace's copies of the failure labs' mounts. They would keep a disk in use
+// after a test in another package has unmounted it.
+func releaseLabDisks(t *testing.T) {
+	t.Helper()
+	for line := range strings.Lines(read(t, "/proc/self/mounts")) {
+		if at := strings.Fields(line)[1]; strings.Contains(at, "/floe-lab") {
+			_ = syscall.Unmount(at, syscall.MNT_DETACH) // it may have gone with its parent
+		}
+	}
 }
 
 // scratch makes a directory for an isolated test. The outer test removes it, once the mounts in it are gone.
