@@ -129,3 +129,23 @@ func TestMigrationUnderIceGrid(t *testing.T) {
 	grid.Admin(t, "application update "+descriptor("icebox"))
 	awaitTopics(t, bus, "A B gone") // and never changed
 }
+
+// With dynamic registration, the registry forgets the adapters of a stopped server.
+func TestLinkOutlivesAWithdrawnAdapter(t *testing.T) {
+	t.Parallel()
+	registry := peers.IceGridRegistry(t)
+	near := startNode(t, "--ice-locator", registry.Locator, "--send-timeout", "1h")
+	config := boxConfig(t, floetest.NewIP(t), "Ice.Default.Locator="+registry.Locator, "IceStorm.InstanceName=Far",
+		"IceStorm.TopicManager.AdapterId=topics", "IceStorm.Publish.AdapterId=events")
+	box := startBox(t, floetest.Binary(), config)
+	far := located(peers.Service{Manager: "Far/TopicManager @ topics"}, registry.Locator)
+	createEventually(t, far, "in")
+	near.Must("create", "out")
+	call(t, located(service(near), registry.Locator), "link", "out", "Far/topic.in @ topics")
+	sub := peers.Subscribe(t, far, peers.CPP, "in")
+	box.Stop()
+	peers.Publish(t, service(near), peers.CPP, "out")
+	near.WaitLog("getLinkProxy")
+	startBox(t, floetest.Binary(), config)
+	sub.WaitEvents(1)
+}

@@ -39,14 +39,16 @@ type link struct {
 	since  time.Time
 	// preferred is host and port of the node that flight was sent to before a restart.
 	preferred string
-	missing   int // how often in a row the peer said that there is no such object
+	// unregistered is since when the locator has not known the topic.
+	unregistered time.Time
+	missing      int // how often in a row the peer said that there is no such object
 }
 
 // Link makes the sending end of a link that leaves the cluster.
 func (c *Client) Link(r *delivery.Receiver, _ *topics.Topic, l *topics.Link) delivery.Sender {
 	s := &link{remote: *l.Remote}
 	s.line = line{client: c, receiver: r, self: s}
-	s.resolve = s.askLinkProxy
+	s.resolve = s.locateTopic
 	if s.remote.Cluster != "" {
 		s.origin = c.config.Origin + "/" + strconv.FormatUint(l.Serial, 10) + "/" + rand.Text()
 		s.resolve = s.askCluster
@@ -69,6 +71,25 @@ func (s *link) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.shut()
+}
+
+// locateTopic is askLinkProxy, but believes only after the send timeout that the
+// topic is not registered: a locator also says so of a server that is restarting.
+func (s *link) locateTopic(ctx context.Context) (route, error) {
+	r, err := s.askLinkProxy(ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !errors.Is(err, ErrNotRegistered) {
+		s.unregistered = time.Time{}
+		return r, err
+	}
+	if s.unregistered.IsZero() {
+		s.unregistered = time.Now()
+	}
+	if time.Since(s.unregistered) < s.client.config.SendTimeout {
+		err = unwilling{errors.New(err.Error())}
+	}
+	return r, err
 }
 
 // askLinkProxy asks a topic of an IceStorm for its link proxy.

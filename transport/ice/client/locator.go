@@ -95,7 +95,7 @@ func (l *locator) ask(ctx context.Context, p *proto.Proxy, wait patience) ([]pro
 		return nil, fmt.Errorf("%w: it has none, and no locator is configured", ErrNoEndpoint)
 	}
 	found := *p
-	for step := 0; step < 2 && len(found.Endpoints) == 0; step++ {
+	for step := 0; step < 2 && !found.IsNull() && len(found.Endpoints) == 0; step++ { // null: the adapter is inactive
 		operation, params := "findObjectById", identityParams(found.Identity)
 		if found.AdapterID != "" {
 			operation, params = "findAdapterById", stringParams(found.AdapterID)

@@ -78,7 +78,14 @@ func StartAdmin(nodes []*Node, process iceadmin.Process) (*Admin, error) {
 		a.running.Go(func() { a.comm.source.Run(ctx, nil) })
 	}
 	if plan.ServerID != "" {
-		a.running.Go(func() { a.register(ctx, plan, endpoints) })
+		a.running.Go(func() {
+			// IceGrid takes the process for the end of the activation, and fails the
+			// lookups that still wait for an adapter.
+			for _, n := range nodes {
+				n.AwaitRegistration()
+			}
+			a.register(ctx, plan, endpoints)
+		})
 	}
 	return a, nil
 }
