@@ -223,3 +223,16 @@ func TestReplicaFilesFormOneCluster(t *testing.T) {
 		return nil
 	})
 }
+
+// A publisher proxy from before the adapters were separate names the topic manager's port.
+func TestOlderPublishersOutliveSeparateAdapters(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	n.Must("create", "T")
+	n.Stop()
+	ip, port, _ := net.SplitHostPort(n.Ice())
+	n.Start("--IceStorm.TopicManager.Endpoints="+endpoint("tcp", ip, port), "--IceStorm.Publish.Endpoints="+endpoint("tcp", ip, "9101"))
+	n.WaitReady()
+	call(t, service(n), "call", "IceStorm/T.publish:"+endpoint("tcp", ip, port), "tick")
+	failsWith(t, "ObjectNotExist", managerAt("tcp", ip, "9101"), "topics")
+}

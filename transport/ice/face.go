@@ -34,6 +34,8 @@ type Config struct {
 	PublishEndpoints []string
 	// Manager and Publish configure the two object adapters.
 	Manager, Publish AdapterOptions
+	// ManagerTakesEvents has listeners of RoleManager serve publishers and links too.
+	ManagerTakesEvents bool
 	// Caller reaches other Ice servers; nil: none can be linked to.
 	Caller Caller
 	// Dedupe recognises repeated forwards; nil: none is.

@@ -91,7 +91,7 @@ type roleObjects struct {
 // Locate implements [server.Objects].
 func (o roleObjects) Locate(id proto.Identity) server.Servant {
 	s := o.Face.Locate(id)
-	if s == nil || roleOf(s) == o.role || o.upgrading() {
+	if s == nil || roleOf(s) == o.role || o.upgrading() || o.role == RoleManager && o.config.ManagerTakesEvents {
 		return s
 	}
 	return nil

@@ -64,11 +64,15 @@ func (n *Node) makeIce() error {
 	if err != nil {
 		return err
 	}
+	shared, err := n.hadSharedAdapters()
+	if err != nil {
+		return err
+	}
 	n.face, err = ice.New(ice.Config{
 		Node: n.cluster.ID(), Group: n.audited(), Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
 		PublishEndpoints: n.sockets.published[ice.PublishListener], Manager: o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
-		Access: o.access,
+		Access: o.access, ManagerTakesEvents: shared,
 		Leader: n.cluster.Reign,
 		Live:   n.cluster.Alive,
 		Server: server.Config{MessageSizeMax: o.MessageSizeMax, Heartbeat: o.IceHeartbeat, FrameTimeout: o.IceReadTimeout},

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -181,4 +183,19 @@ func (o *options) checkPublished() error {
 			o.IceService.Manager.Name, o.IceService.Publish.Name)
 	}
 	return nil
+}
+
+// hadSharedAdapters reports whether this node ran before its adapters were
+// separate. Proxies of that time name the topic manager's port too, and oneway
+// events sent there would vanish without an error.
+func (n *Node) hadSharedAdapters() (bool, error) {
+	marker := filepath.Join(n.options.DataDir, "separate-adapters")
+	if _, err := os.Stat(marker); err == nil || len(n.sockets.published[ice.PublishListener]) == 0 {
+		return false, nil
+	}
+	if !n.isMember() {
+		return false, os.WriteFile(marker, nil, 0o600)
+	}
+	n.log.Warn("the topic manager's port still accepts events for older proxies; to end that, create this file and restart", "file", marker)
+	return true, nil
 }
