@@ -55,7 +55,8 @@ func TestStopLeavesNothing(t *testing.T) {
 		t.Errorf("the stop took %s", d)
 	}
 	http.DefaultClient.CloseIdleConnections()
-	goleak.VerifyNone(t, ignore)
+	const pacer = "floe/cmd/node/internal/server.(*pacer)." // belongs to the process
+	goleak.VerifyNone(t, ignore, goleak.IgnoreAnyFunction(pacer+"quiet"), goleak.IgnoreAnyFunction(pacer+"cycle"))
 }
 
 // A running event stream does not hold up a stop, and is told why it ends.

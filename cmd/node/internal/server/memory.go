@@ -1,6 +1,7 @@
 package server
 
 import (
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -41,6 +42,10 @@ type pacer struct {
 	kept  uint64 // bytes of the heap when memory was given back last
 	base  uint64 // live bytes beside the backlogs; it rises only while they are small
 }
+
+// processPacer is shared by all nodes of a process, as the collector is. It
+// follows the budget of the node that was started last.
+var processPacer = sync.OnceValue(func() *pacer { return paceCollector(os.Getenv) })
 
 // paceCollector starts the pacer. GOGC in the environment rules where it is set.
 func paceCollector(environ func(string) string) *pacer {

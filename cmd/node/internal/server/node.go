@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -78,7 +77,7 @@ func New(c Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	pacer := paceCollector(os.Getenv)
+	pacer := processPacer()
 	n := &Node{options: o, started: time.Now(), byPeer: newByPeer(), changes: newChanges(), leave: make(chan struct{}), whole: make(chan struct{}), listening: map[string]string{}}
 	n.log, n.audit = newLoggers(o)
 	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget, n.makeDelivery, n.makeIce, n.makeNative, n.makeRMR, n.makeNBI, n.makeHTTP} {
