@@ -27,7 +27,7 @@ func (e *CorruptError) Error() string {
 	case e.Key != "":
 		return fmt.Sprintf("%s: stored value %q is corrupt: %v", e.File, e.Key, e.Err)
 	}
-	return fmt.Sprintf("%s is damaged: %v", e.File, e.Err)
+	return fmt.Sprintf("%s is corrupt: %v", e.File, e.Err)
 }
 
 func (e *CorruptError) Unwrap() error { return e.Err }

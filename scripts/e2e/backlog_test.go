@@ -49,7 +49,7 @@ func TestPausedSubscribersGetEverythingAcrossARestart(t *testing.T) {
 	}
 	publishKiB(t, n, 1, events-100)
 
-	row := regexp.MustCompile(`9898 +10\.\d MiB +[\d.]+ MiB +\w+s +n1 +subscriber ordered of A`)
+	row := regexp.MustCompile(`9898 +1[01] MiB +[\d.]+ MiB +\w+s +n1 +subscriber ordered of A`)
 	for _, command := range []string{"status", "top"} {
 		if out := n.Must(command); !row.MatchString(out) {
 			t.Errorf("%s does not show the backlog:\n%s", command, out)

@@ -93,7 +93,7 @@ func TestSmallNodeSurvivesOversizedInput(t *testing.T) {
 		{"long table", "/v1/routes", "", strings.Repeat(" ", 210), million, "", "too_large"},
 		{"long table, chunked", "/v1/routes", "", strings.Repeat(" ", 210), million, "", "too_large"},
 		{"long backup", "/v1/restore", "", strings.Repeat(" ", 630), million, "", "too_large"},
-		{"no backup, chunked", "/v1/restore", "", strings.Repeat(" ", 630), million, "", "not a backup"},
+		{"no backup, chunked", "/v1/restore", "", strings.Repeat(" ", 630), million, "", "not a floe backup"},
 		{"members", "/v1/routes/check", table + "mse|100|-1|", "a:1,", 7 * million, "a:1", "7000001 endpoints in a group"},
 		{"groups", "/v1/routes/check", table + "mse|100|-1|", "a:1;", 7 * million, "a:1", "7000001 groups"},
 		{"senders", "/v1/routes/check", table + "mse|100", ",a:1", 7 * million, "|-1|a:1", "7000000 senders"},

@@ -34,7 +34,7 @@ func TestRecoverAfterLostMajority(t *testing.T) {
 		}
 	}
 	o = floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n2="+lost[0].Peer()+",n1="+n.Peer())
-	for _, text := range []string{"this node will be emptied", "only the data of n2 counts", "highest term"} {
+	for _, text := range []string{"this node will be emptied", "only the data of n2 is kept", "highest term"} {
 		if !strings.Contains(o.Stdout, text) {
 			t.Errorf("named second, stdout does not say %q: %v", text, o)
 		}

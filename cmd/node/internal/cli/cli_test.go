@@ -163,7 +163,7 @@ func TestStrays(t *testing.T) {
 	}
 	args := append([]string{"start", "--data", t.TempDir()}, freePorts...)
 	_, _, errs = runFloe(t, map[string]string{"FLOE_QUEUE_EVENT": "5", "FLOE_SOMETHING_ELSE": "1"}, args...)
-	if !strings.Contains(errs, "ignoring an unknown; did you mean FLOE_QUEUE_EVENTS?: name=FLOE_QUEUE_EVENT") || !strings.Contains(errs, "name=FLOE_SOMETHING_ELSE") {
+	if !strings.Contains(errs, "ignoring an unknown environment variable; did you mean FLOE_QUEUE_EVENTS?: name=FLOE_QUEUE_EVENT") || !strings.Contains(errs, "name=FLOE_SOMETHING_ELSE") {
 		t.Errorf("the log of a start: %s", errs)
 	}
 }

@@ -25,6 +25,7 @@ func savedAs(t *testing.T, name, text string) string {
 }
 
 func TestIceConfig(t *testing.T) {
+	t.Chdir(t.TempDir()) // an existing ./floe-data changes the result
 	existing := filepath.Dir(savedAs(t, "identity.json", "{}"))
 	for _, tt := range []struct{ text, args, want string }{
 		{"Ice.Connection.Client.IdleTimeout=10\nIce.Connection.Server.IdleTimeout=0\nIceStorm.Publish.Connection.IdleTimeout=20\nIce.Default.Timeout=1000", "", "ice-heartbeat=5s ice-read-timeout=1m ice=:10000"},
