@@ -4,16 +4,36 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"floe/fsm"
 	"floe/transport/http"
 )
 
-// importDatabase takes over IceStorm's database if the cluster never had a topic.
+// The history names these as the authors of an import's last and earlier parts.
+const (
+	lastImportPart  = "import of "
+	earlyImportPart = "partial import of "
+)
+
+// needsImport reports whether the cluster never had a topic, or an import of
+// several parts was interrupted.
+func needsImport(v *fsm.View) bool {
+	changes, _ := v.History.After(v.History.Floor())
+	for _, c := range slices.Backward(changes) {
+		if early := strings.HasPrefix(c.From, earlyImportPart); early || strings.HasPrefix(c.From, lastImportPart) {
+			return early
+		}
+	}
+	return v.Graph.Serial() == 0
+}
+
+// importDatabase takes over IceStorm's database if the cluster needs it.
 // It runs before clients are served, so none of them sees a topic missing.
 func (n *Node) importDatabase(ctx context.Context) error {
-	if n.options.IceImport == nil || n.cluster.View().Graph.Serial() > 0 {
+	if n.options.IceImport == nil || !needsImport(n.cluster.View()) {
 		return nil
 	}
 	held, err := n.options.IceImport(ctx, n.log)
@@ -30,7 +50,11 @@ func (n *Node) importDatabase(ctx context.Context) error {
 			n.log.Info("imported IceStorm's database", "topics", len(held.Topics), "subscribers_and_links", len(held.Receivers))
 			return nil
 		}
-		_, err = n.audited().Propose(ctx, parts[0], "import of "+n.options.IceService.Database)
+		from := lastImportPart
+		if len(parts) > 1 {
+			from = earlyImportPart
+		}
+		_, err = n.audited().Propose(ctx, parts[0], from+n.options.IceService.Database)
 		if errors.As(err, new(*fsm.Refusal)) {
 			if now, unread := n.cluster.Read(ctx); unread == nil && now.Graph.Serial() == v.Graph.Serial() {
 				return fmt.Errorf("import IceStorm's database: %w", err)
