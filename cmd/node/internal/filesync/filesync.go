@@ -30,16 +30,24 @@ func checksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(co
 
 // isEdit reports whether a node's copy should take effect. A version that was
 // applied before is outdated, unless the node had the latest version and its file
-// was rewritten since: that is a rollback.
+// was rewritten since: that is a rollback. An unknown version is an edit, unless
+// the node missed the latest version and its file is older than every copy of that.
 func isEdit(history fsm.File, now fsm.FileCopy) bool {
 	before, _ := history.Copy(now.Node)
-	switch {
-	case before.Sum == now.Sum:
-		return false
-	case !slices.Contains(history.Applied, now.Sum):
-		return true
+	if before.Sum == now.Sum || len(history.Applied) == 0 {
+		return before.Sum != now.Sum
 	}
-	return before.Sum == history.Applied[len(history.Applied)-1] && now.Modified > before.Modified
+	latest := history.Applied[len(history.Applied)-1]
+	if slices.Contains(history.Applied, now.Sum) {
+		return before.Sum == latest && now.Modified > before.Modified
+	}
+	var written []int64
+	for _, c := range history.Copies {
+		if c.Sum == latest {
+			written = append(written, c.Modified)
+		}
+	}
+	return before.Sum == latest || len(written) == 0 || now.Modified >= slices.Min(written)
 }
 
 // record adds a node's copy to the history. It follows the change itself, so a

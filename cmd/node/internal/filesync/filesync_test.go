@@ -2,6 +2,7 @@ package filesync
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,6 +60,9 @@ var restarts = []struct {
 	{"second edit arrives", "n2", "c", 7, "c"},
 	{"old copy on a current node", "n2", "a", 1, "c"},
 	{"rollback", "n1", "b", 8, "b"},
+	{"edit that was overtaken while its node was down", "n3", "d", 7, "b"},
+	{"new edit on that node", "n3", "e", 9, "e"},
+	{"swap to a file prepared earlier", "n3", "f", 1, "f"},
 }
 
 func TestOnlyEditsOfThePlatformApply(t *testing.T) {
@@ -143,5 +147,17 @@ func TestSlowNodeKeepsTheNextEdit(t *testing.T) {
 	})})
 	if got := edit(t, late, tableTo("a"), 1, 3); got != "b" {
 		t.Errorf("%s is in force", got)
+	}
+}
+
+func TestMisspelledNamesAreProblems(t *testing.T) {
+	g := member{newState(t), "n1"}
+	r := newRoutes(t, g)
+	if got := edit(t, r, "newrt|start\nmse|100|-1|a:1\nxse|101|-1|b:1\nnewrt|end\n", 1, 2); got != "a" || !strings.Contains(fmt.Sprint(r.Problems()), "xse") {
+		t.Errorf("%s is in force, problems %q", got, r.Problems())
+	}
+	p := &Platform{Path: "f", Group: g, Config: derive.Config{Components: make([]derive.Component, 1)}}
+	if !strings.Contains(fmt.Sprint(p.Problems()), "no PlatformRoutes") {
+		t.Errorf("problems %q", p.Problems())
 	}
 }

@@ -78,8 +78,11 @@ func (p *Platform) step(ctx context.Context) (done bool) {
 	return v.Version >= fsm.Version4
 }
 
-// Problems reports a file that is not the configuration in force.
+// Problems reports a file that is not the configuration in force, or lacks routes.
 func (p *Platform) Problems() []string {
+	if len(p.Config.Components) > 0 && len(p.Config.Routes) == 0 {
+		return []string{fmt.Sprintf("--nbi-config %s has PlatformComponents but no PlatformRoutes: check the spelling", p.Path)}
+	}
 	if !p.compared.Load() || p.Config.Same(p.Group.View().Routes.Facts.Config()) {
 		return nil
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -42,10 +44,11 @@ type Routes struct {
 
 // routeText is one version of the file.
 type routeText struct {
-	info   os.FileInfo
-	sum    string
-	update routing.Update
-	err    error // why it cannot be loaded
+	info    os.FileInfo
+	sum     string
+	update  routing.Update
+	err     error // why it cannot be loaded
+	skipped error // a record of it that is left out
 
 	settled    bool   // two polls have read it, so it is not being written
 	comparedAt uint64 // the version of the loaded routes that differs is about
@@ -81,7 +84,7 @@ func (r *Routes) report(err error) {
 		text = fmt.Sprintf("--routes-file %s: %v", r.Path, err)
 	}
 	if before := r.problem.Swap(text); err != nil && before != text {
-		r.Log.Warn("--routes-file is not in force", "file", r.Path, "reason", err)
+		r.Log.Warn("--routes-file is not fully in force", "file", r.Path, "reason", err)
 	}
 }
 
@@ -109,6 +112,11 @@ func (r *Routes) read() error {
 	}
 	p := routing.Parse(string(text), r.Options)
 	r.file = &routeText{info: info, sum: sum, update: p.Update, err: p.Err()}
+	for _, finding := range slices.Backward(p.Findings) {
+		if text := fmt.Sprint(finding); strings.Contains(text, "unknown word") || strings.Contains(text, "outside of a") {
+			r.file.skipped = errors.New(text)
+		}
+	}
 	if r.file.err == nil && len(p.Findings) > 0 {
 		r.Log.Warn("--routes-file has warnings; floe routes check lists all", "file", r.Path, "count", len(p.Findings), "first", p.Findings[0])
 	}
@@ -139,7 +147,7 @@ func (r *Routes) sync(ctx context.Context) error {
 	if f.differs {
 		return errNotInForce
 	}
-	return nil
+	return f.skipped
 }
 
 func (r *Routes) load(ctx context.Context) error {
