@@ -10,7 +10,7 @@ services:
       - start
       - --id=rtmgr
       - --bind=${RTMGR_SIM_IP:-10.0.2.15}
-      - --allow-from=10.0.2.0/24
+      - --allow-from=${RIC_SUBNET:-10.0.2.0/24}
       - --peer=127.0.0.1:7400
       - --http=127.0.0.1:7480
       - --ice=off

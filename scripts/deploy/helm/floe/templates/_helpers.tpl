@@ -1,5 +1,8 @@
 {{/* A StatefulSet's name must leave room for the revision hash in a label of 63 characters. */}}
 {{- define "floe.name" -}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]*$" .Release.Name) }}
+{{- fail "the release name must start with a letter and contain no dot, because Services are named after it" }}
+{{- end -}}
 {{ contains "floe" .Release.Name | ternary .Release.Name (printf "%s-floe" .Release.Name) | trunc 52 | trimSuffix "-" }}
 {{- end }}
 
