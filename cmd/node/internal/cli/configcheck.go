@@ -3,8 +3,11 @@ package cli
 import (
 	"context"
 	"errors"
+	"os"
 	"strings"
+	"syscall"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/iceconfig"
@@ -52,7 +55,7 @@ func runConfigCheck(ctx context.Context, s *session, c *call) error {
 	}
 	report := configReport{Properties: plan.Entries, Needed: []string{}}
 	for _, l := range planLaunches(c, plan) {
-		if err := errors.Join(l.configure(s.stdio), l.config.CheckIceCertificates()); err != nil {
+		if err := errors.Join(l.configure(s.stdio), l.config.CheckIceCertificates(), l.checkData(ctx)); err != nil {
 			report.Needed = append(report.Needed, strings.Split(err.Error(), "\n")...)
 		}
 	}
@@ -82,4 +85,16 @@ func (s *session) sayReport(r configReport) {
 	} else {
 		s.say("floe would not start with this configuration")
 	}
+}
+
+// checkData reports a data directory that cannot be made, and a database that
+// cannot be imported.
+func (l *launch) checkData(ctx context.Context) (err error) {
+	if _, err := os.Stat(l.config.DataDir); errors.Is(err, syscall.ENOTDIR) && l.service.Transient == nil {
+		return err
+	}
+	if l.config.IceImport != nil && !l.hasState() {
+		_, err = l.readDatabase(ctx, hclog.NewNullLogger())
+	}
+	return err
 }

@@ -39,6 +39,7 @@ func TestIceConfig(t *testing.T) {
 		{twoAdapters, "", "ice=off peer=:7400 http=:7480 rtg=:4561 data=./floe-data"},
 		{twoAdapters, "--icebox", "ice=off peer=127.0.0.1:0 http=127.0.0.1:0 rmr=off rmr-topics=off rtg=off data=IceStorm/floe"},
 		{twoAdapters + "Ice.Default.Protocol=ssl", "--icebox", "http=off"},
+		{twoAdapters + "IceStorm.Publish.Endpoints=ssl -p 2", "--icebox", "http=off"},
 		{replicaOne, "", "peer=127.0.0.2:4 id=node1 data=db/floe-1 http=127.0.0.1:0"},
 		{replicaOne, "--join=127.0.0.1:7400", "peer=:7400 id= data=./floe-data"},
 		{replicaOne, "--data=" + existing, "peer=:7400 id= http=:7480"},
@@ -85,5 +86,19 @@ func TestIceConfigRefuses(t *testing.T) {
 	file := savedAs(t, "config", twoAdapters+"Ice.Default.Host=192.0.2.1")
 	if code, out, errs := runFloe(t, nil, "config", "check", file, "--Floe.AllowFrom=192.0.2.0/24"); code != 0 {
 		t.Errorf("exit %d: %s%s", code, out, errs)
+	}
+}
+
+func TestConfigCheckFindsMistakes(t *testing.T) {
+	corrupt := savedAs(t, "data.mdb", "not a database")
+	for line, want := range map[string]string{
+		"IceStorm.LMDB.Path=" + corrupt + ".missing":  "not an existing directory",
+		"IceStorm.LMDB.Path=" + corrupt:               "would not start",
+		"IceStorm.LMDB.Path=" + filepath.Dir(corrupt): "would not start",
+		"IceSSL.TrustOnly.Server.Typo.Publish=CN=a":   "restricts nothing",
+	} {
+		if _, out, errs := runIn(t.Context(), nil, "config", "check", savedAs(t, "config", twoAdapters+line)); !strings.Contains(out, want) {
+			t.Errorf("%s: no %q in %s%s", line, want, out, errs)
+		}
 	}
 }

@@ -193,13 +193,15 @@ func (l *launch) planData() {
 }
 
 // avoidDefaultPorts lets several services share a host. Its listeners must not
-// offer a plaintext way around a topic manager that requires TLS.
+// offer a plaintext way around an adapter that requires TLS.
 func (l *launch) avoidDefaultPorts() {
-	manager := &l.service.Manager
-	if len(manager.Endpoints) > 0 && !slices.ContainsFunc(manager.Endpoints, func(e iceconfig.Endpoint) bool { return !e.Secure() }) {
+	for _, a := range []*iceconfig.Adapter{&l.service.Publish, &l.service.Manager} { // the manager's rules prevail
+		if len(a.Endpoints) == 0 || slices.ContainsFunc(a.Endpoints, func(e iceconfig.Endpoint) bool { return !e.Secure() }) {
+			continue
+		}
 		l.setDefault("http", "off")
 		if !l.flags.Changed("peer") && !l.flags.Changed("join") && l.service.SSL != nil {
-			l.peerAdapter = manager.Name
+			l.peerAdapter = a.Name
 		}
 	}
 	if !l.flags.Changed("join") { // else other nodes expect the usual port

@@ -3,6 +3,7 @@ package iceconfig
 import (
 	"cmp"
 	"math"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -27,6 +28,9 @@ func (s *scope) service() *Service {
 	out.From = s.from
 	if e := s.own("LMDB.Path"); e != nil {
 		out.Database = e.locate(e.Value)
+		if info, err := os.Stat(out.Database); err != nil || !info.IsDir() {
+			e.Caution(Honoured, "%s is not an existing directory, so no topics can be imported from it", out.Database)
+		}
 	}
 	for _, e := range s.under(floePrefix) {
 		if serviceRow(e.Name, s.prefix) == nil { // the service may be named Floe

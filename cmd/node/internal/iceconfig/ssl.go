@@ -43,6 +43,9 @@ func (s *scope) ssl() *certs.IceSSL {
 		if err != nil {
 			e.Mark(Refused, "%v", err)
 		}
+		if adapter, ok := strings.CutPrefix(e.Name, trustOnly+".Server."); ok && s.text(adapter+".Endpoints") == "" {
+			e.Caution(Honoured, "restricts nothing unless an adapter is named %s", adapter)
+		}
 		c.Trust[e.Name[len(trustOnly):]] = rules
 	}
 	c.MinVersion, c.MaxVersion = s.tlsRange()
