@@ -2,6 +2,7 @@ package ops
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -53,7 +54,7 @@ func TestOutOfDescriptors(t *testing.T) {
 		}
 	}
 	poor.WaitLog("too many open files")
-	for range 3 {
+	for i := range 3 {
 		load.wait(t, 10)
 		proxy, err := client.TopicProxy("T", floetest.Patience)
 		if err == nil {
@@ -62,7 +63,13 @@ func TestOutOfDescriptors(t *testing.T) {
 		if err != nil {
 			t.Fatalf("a client from before: %v", err)
 		}
-		rest[0].Must("transfer") // elections, in which it may have to vote
+		// Elections, in which it may have to vote. It cannot be expected to win one.
+		floetest.Eventually(t, floetest.Patience, func() error {
+			if o := rest[0].Floe("transfer", rest[i%2].ID); o.Exit != 0 && !strings.Contains(o.Stderr, "leader already") {
+				return fmt.Errorf("%v", o)
+			}
+			return nil
+		})
 	}
 	for _, conn := range held {
 		_ = conn.Close() // nothing was sent
