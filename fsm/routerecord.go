@@ -102,7 +102,7 @@ func holdsTable(blocks []RouteBlock) bool {
 // partSize is about how many bytes of records one log entry of a large load
 // holds. Another command may have to wait for two, on the disks, the network and
 // the processors of all nodes: with larger ones it waits longer, with smaller ones
-// the load takes longer (docs/benchmarks.md has both). partMEIDs bounds one record.
+// the load takes longer. partMEIDs bounds one record.
 const (
 	partSize  = 96 << 10
 	partMEIDs = 1000
