@@ -20,6 +20,7 @@ type bench struct {
 	floePath, routingTest string
 	sides                 [2]system
 	loaded                [2]system // the same for rows with events
+	peer                  string    // name and version of the second side, for the report; may be empty
 	report                *report
 	log                   io.Writer // progress, for people
 }
@@ -48,7 +49,7 @@ func measure(ctx context.Context, o options, stdout, log io.Writer) (err error) 
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(b.temp)) }()
-	if err := b.chooseSides(ctx); err != nil {
+	if err := suites[o.suite].prepare(b, ctx); err != nil {
 		return err
 	}
 	b.report = newReport(b, stdout)
@@ -76,9 +77,6 @@ func (b *bench) runAll(ctx context.Context, rows []row) error {
 
 // chooseSides makes sure that there are programs to run.
 func (b *bench) chooseSides(ctx context.Context) error {
-	if b.suite == rmrSuite {
-		return b.chooseRMR(ctx)
-	}
 	err := errors.Join(b.tool(ctx, "scripts/install-deps", "--no-js"), b.tool(ctx, "scripts/peers/build"))
 	b.sides = [2]system{iceStorm("IceStorm"), iceStorm("IceStorm")}
 	b.loaded = b.sides

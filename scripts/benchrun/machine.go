@@ -16,9 +16,10 @@ type machine struct {
 	MemoryMB   float64 `json:"memory_mb"`
 	Kernel     string  `json:"kernel"`
 	Go         string  `json:"go"`
-	Ice        string  `json:"ice,omitempty"` // empty where it takes no part
-	FileSystem string  `json:"file_system"`   // of the servers' data
-	Load       string  `json:"load"`          // average over the minute before
+	Ice        string  `json:"ice,omitempty"`  // empty where it takes no part
+	Peer       string  `json:"peer,omitempty"` // the other server, with its version
+	FileSystem string  `json:"file_system"`    // of the servers' data
+	Load       string  `json:"load"`           // average over the minute before
 }
 
 // thisMachine looks around; what can't be found is called unknown.
@@ -34,12 +35,15 @@ func thisMachine(data string) machine {
 }
 
 func (m machine) String() string {
-	ice := ""
+	others := ""
 	if m.Ice != "" {
-		ice = ", Ice " + m.Ice
+		others = ", Ice " + m.Ice
+	}
+	if m.Peer != "" {
+		others += ", " + m.Peer
 	}
 	return fmt.Sprintf("Machine: %d cores of %s, %.1f GB, Linux %s, data on %s; %s%s; load before the run %s.",
-		m.Cores, m.CPU, m.MemoryMB/1e3, m.Kernel, m.FileSystem, m.Go, ice, m.Load)
+		m.Cores, m.CPU, m.MemoryMB/1e3, m.Kernel, m.FileSystem, m.Go, others, m.Load)
 }
 
 func readText(path string) string {

@@ -9,34 +9,35 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
 
-const usage = `Usage: scripts/bench ice|rmr [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
-                             [--floe FILE] [--list] [FLAGS OF ITS OWN]
+const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
+                          [--floe FILE] [--list] [FLAGS OF ITS OWN]
   --short       few rows, one round, under 90 s: shows that the benchmark works
   --rounds      runs of each row (3); with two sides they alternate, and the ratio is that of the medians
   --seconds     how long a publisher or sender goes flat out in a run (1)
   --rows        only rows whose name matches: '1->1 oneway', '^start'
-  --out         also writes bench-ice.json and bench-ice.md (bench-rmr...) there
+  --out         also writes bench-NAME.json and bench-NAME.md there
   --floe        measures this program instead of the one built from the source
   --list        prints the names of the rows and ends
-scripts/bench ice [--floe-flags 'FLAGS'] [--control]: events, beside a stock IceStorm
-  --floe-flags  flags of 'floe start' for the rows with events; none by default
-  --control     IceStorm on both sides: shows how far ratios stray by themselves
-scripts/bench rmr: route tables and RMR messages
 `
 
-// What there is to measure.
-const (
-	iceSuite = "ice"
-	rmrSuite = "rmr"
-)
+// usage returns the help text.
+func usage() string {
+	text := commonUsage
+	for _, name := range suiteNames() {
+		text += suites[name].usage
+	}
+	return text
+}
 
 // options are the command line's.
 type options struct {
-	suite                string // ice or rmr
+	suite                string // a key of suites
 	short, control, list bool
 	rounds               int
 	seconds              float64
@@ -54,11 +55,11 @@ func main() {
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	o, err := parse(args)
 	if errors.Is(err, flag.ErrHelp) {
-		fmt.Fprint(stdout, usage)
+		fmt.Fprint(stdout, usage())
 		return 0
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "bench: %v\n%s", err, usage)
+		fmt.Fprintf(stderr, "bench: %v\n%s", err, usage())
 		return 2
 	}
 	if o.list {
@@ -81,8 +82,8 @@ func parse(args []string) (options, error) {
 	if len(args) > 0 && (args[0] == "-h" || args[0] == "--help") {
 		return options{}, flag.ErrHelp
 	}
-	if len(args) == 0 || args[0] != iceSuite && args[0] != rmrSuite {
-		return options{}, errors.New("say what to measure: ice or rmr")
+	if len(args) == 0 || !slices.Contains(suiteNames(), args[0]) {
+		return options{}, errors.New("say what to measure: " + strings.Join(suiteNames(), ", "))
 	}
 	o := options{suite: args[0]}
 	rows := ""
@@ -95,9 +96,8 @@ func parse(args []string) (options, error) {
 	flags.StringVar(&rows, "rows", "", "")
 	flags.StringVar(&o.out, "out", "", "")
 	flags.StringVar(&o.floe, "floe", "", "")
-	if o.suite == iceSuite {
-		flags.BoolVar(&o.control, "control", false, "")
-		flags.StringVar(&o.floeFlags, "floe-flags", "", "")
+	if own := suites[o.suite].flags; own != nil {
+		own(flags, &o)
 	}
 	if err := flags.Parse(args[1:]); err != nil {
 		return o, err
@@ -137,11 +137,7 @@ func list(o options, stdout io.Writer) error {
 // selected are the rows to run; none matching is an error.
 func (o *options) selected() ([]row, error) {
 	var out []row
-	all := allRows
-	if o.suite == rmrSuite {
-		all = rmrRows
-	}
-	for _, r := range all(o.seconds) {
+	for _, r := range suites[o.suite].rows(o) {
 		if o.rows.MatchString(r.name) && (!o.short || r.short) {
 			out = append(out, r)
 		}

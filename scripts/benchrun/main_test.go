@@ -28,7 +28,7 @@ func TestWrongCommandLinesAreUsage(t *testing.T) {
 func TestHelpGoesToStdout(t *testing.T) {
 	for _, args := range [][]string{{"--help"}, {"-h"}, {"ice", "--help"}} {
 		var stdout, stderr bytes.Buffer
-		if got := run(t.Context(), args, &stdout, &stderr); got != 0 || stdout.String() != usage || stderr.Len() > 0 {
+		if got := run(t.Context(), args, &stdout, &stderr); got != 0 || stdout.String() != usage() || stderr.Len() > 0 {
 			t.Errorf("%q: exit %d, stdout %q, stderr %q", args, got, stdout.String(), stderr.String())
 		}
 	}

@@ -25,6 +25,7 @@ type report struct {
 
 func newReport(b *bench, stdout io.Writer) *report {
 	r := &report{suite: b.suite, names: [2]string{b.sides[0].name, b.sides[1].name}, machine: thisMachine(b.temp), rounds: b.rounds}
+	r.machine.Peer = b.peer
 	if r.suite == iceSuite {
 		r.machine.Ice = iceVersion()
 	}

@@ -2,6 +2,16 @@ package main
 
 import "fmt"
 
+const rmrSuite = "rmr"
+
+func init() {
+	suites[rmrSuite] = suite{
+		usage:   "scripts/bench rmr: route tables and RMR messages\n",
+		rows:    func(o *options) []row { return rmrRows(o.seconds) },
+		prepare: (*bench).chooseRMR,
+	}
+}
+
 var (
 	lookingUp  = &table{title: "Looking up a message's route", metrics: []metric{perOp, allocs}}
 	loading    = &table{title: "Loading routes", metrics: []metric{readable, acked, loadCPU, held, heldBeside, leaderRSS, leaderAnon, followerRSS, followerAnon}}

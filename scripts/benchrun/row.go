@@ -2,9 +2,27 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"slices"
 )
+
+const iceSuite = "ice"
+
+func init() {
+	suites[iceSuite] = suite{
+		usage: `scripts/bench ice [--floe-flags 'FLAGS'] [--control]: events, beside a stock IceStorm
+  --floe-flags  flags of 'floe start' for the rows with events; none by default
+  --control     IceStorm on both sides: shows how far ratios stray by themselves
+`,
+		flags: func(flags *flag.FlagSet, o *options) {
+			flags.BoolVar(&o.control, "control", false, "")
+			flags.StringVar(&o.floeFlags, "floe-flags", "", "")
+		},
+		rows:    func(o *options) []row { return allRows(o.seconds) },
+		prepare: (*bench).chooseSides,
+	}
+}
 
 // row is one line of a table.
 type row struct {
