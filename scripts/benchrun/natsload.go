@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+// natsQuiet is how long no event may arrive before the missing ones count as lost.
+const natsQuiet = 3 * time.Second
+
+// natsLoad publishes on the first node at full speed, to the topics in turn. Every subscriber is on the last node and
+// subscribes to every topic. Each client has its own connection.
+type natsLoad struct {
+	nodes, publishers, subscribers, topics int
+	size, events                           int // bytes of a payload; events of each publisher
+}
+
+func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error) {
+	subjects := make([]string, l.topics)
+	for i := range subjects {
+		subjects[i] = fmt.Sprintf("bench.%d", i)
+	}
+	return b.withNATS(ctx, kind, l.nodes, subjects, func(f *natsFleet) (sample, error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		runtime.GC() // the previous run must not affect this one
+		begin := time.Now()
+		sinks := make([]*natsSink, l.subscribers)
+		for i := range sinks {
+			sinks[i] = &natsSink{next: make([]uint32, l.publishers)}
+			if err := l.subscribe(ctx, f, subjects, sinks[i]); err != nil {
+				return nil, err
+			}
+		}
+		subscribing := time.Since(begin)
+		s, err := l.play(ctx, f, subjects, sinks)
+		if err == nil && l.topics > 1 {
+			s[natsSubscribed] = float64(l.topics*l.subscribers) / subscribing.Seconds()
+		}
+		return s, err
+	})
+}
+
+// subscribe lifts the client's own queue limit, so that only a server can lose an event.
+func (l natsLoad) subscribe(ctx context.Context, f *natsFleet, subjects []string, sink *natsSink) error {
+	conn, err := f.connect(l.nodes - 1)
+	if err != nil {
+		return err
+	}
+	if len(subjects) == 1 {
+		sub, err := conn.Subscribe(subjects[0], sink.receive)
+		if err != nil {
+			return err
+		}
+		return errors.Join(sub.SetPendingLimits(-1, -1), conn.FlushTimeout(patience))
+	}
+	shared := make(chan *nats.Msg, l.publishers*l.events) // a callback would take a goroutine for each subscription
+	go func() {
+		for {
+			select {
+			case m := <-shared:
+				sink.receive(m)
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	for _, subject := range subjects {
+		if _, err := conn.ChanSubscribe(subject, shared); err != nil {
+			return err
+		}
+	}
+	return errors.Join(conn.FlushTimeout(patience), conn.LastError())
+}
+
+func (l natsLoad) play(ctx context.Context, f *natsFleet, subjects []string, sinks []*natsSink) (s sample, err error) {
+	conns := make([]*nats.Conn, l.publishers)
+	for i := range conns {
+		if conns[i], err = f.connect(0); err != nil {
+			return nil, err
+		}
+	}
+	probe := func(context.Context, string) error { return natsProbe(conns[0], subjects[len(subjects)-1], sinks) }
+	if err := await(ctx, f.servers[0].child, probe, f.addresses[0]); err != nil {
+		return nil, err
+	}
+	before, errBefore := f.cpu()
+	begin := time.Now()
+	var publishers sync.WaitGroup
+	errs := make([]error, len(conns))
+	for i, conn := range conns {
+		publishers.Go(func() { errs[i] = l.publish(ctx, conn, i, subjects) })
+	}
+	publishers.Wait()
+	due := float64(l.events * l.publishers * l.subscribers)
+	count, end := natsDrain(ctx, sinks, due)
+	if count == 0 {
+		errs = append(errs, errors.New("no event arrived"))
+	}
+	after, errAfter := f.cpu()
+	cpu, span := (after - before).Seconds(), end.Sub(begin).Seconds()
+	s = sample{delivered: count / span, cpuEvent: cpu * 1e6 / count, cores: cpu / span, loss: 100 * (due - count) / due}
+	s[peak], err = memoryOf(f.pids(), "VmHWM")
+	return s, errors.Join(append(errs, errBefore, errAfter, err)...)
+}
+
+// publish sends payloads that begin with the publisher's number and a sequence number.
+func (l natsLoad) publish(ctx context.Context, conn *nats.Conn, publisher int, subjects []string) error {
+	payload := make([]byte, l.size)
+	payload[0] = byte(publisher)
+	for i := 0; i < l.events && ctx.Err() == nil; i++ {
+		binary.LittleEndian.PutUint32(payload[1:], uint32(i))
+		if err := conn.Publish(subjects[i%len(subjects)], payload); err != nil {
+			return err
+		}
+	}
+	return conn.FlushTimeout(drainLimit)
+}
+
+// natsSink counts what one subscriber receives. A duplicate or an overtaken event does not count.
+type natsSink struct {
+	next   []uint32 // the lowest sequence number that counts, by publisher
+	count  atomic.Int64
+	probed atomic.Bool
+}
+
+func (s *natsSink) receive(m *nats.Msg) {
+	if len(m.Data) == 0 {
+		s.probed.Store(true)
+		return
+	}
+	if next, seq := &s.next[m.Data[0]], binary.LittleEndian.Uint32(m.Data[1:]); seq >= *next {
+		*next = seq + 1
+		s.count.Add(1)
+	}
+}
+
+// natsProbe sends an empty event and fails, until every subscriber has received one.
+func natsProbe(conn *nats.Conn, subject string, sinks []*natsSink) error {
+	for _, s := range sinks {
+		if !s.probed.Load() {
+			return errors.Join(errors.New("a subscriber receives nothing"), conn.Publish(subject, nil))
+		}
+	}
+	return nil
+}
+
+// natsDrain waits for the events that are due, and returns how many arrived and when the last one did.
+func natsDrain(ctx context.Context, sinks []*natsSink, due float64) (count float64, last time.Time) {
+	for last = time.Now(); ; time.Sleep(time.Millisecond) {
+		var sum float64
+		for _, s := range sinks {
+			sum += float64(s.count.Load())
+		}
+		if sum > count {
+			count, last = sum, time.Now()
+		}
+		if count == due || time.Since(last) > natsQuiet || ctx.Err() != nil {
+			return count, last
+		}
+	}
+}

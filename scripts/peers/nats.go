@@ -1,0 +1,33 @@
+package peers
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+)
+
+// NATSServerProgram returns the path of the nats-server that scripts/tools/go.mod names. Go builds it on first use and
+// keeps it in its cache.
+var NATSServerProgram = sync.OnceValues(func() (string, error) { return goInTools("tool", "-n", "nats-server") })
+
+// NATSServerVersion returns its version.
+func NATSServerVersion() (string, error) {
+	return goInTools("list", "-m", "-f", "{{.Version}}", "github.com/nats-io/nats-server/v2")
+}
+
+func goInTools(args ...string) (string, error) {
+	at, err := dir()
+	if err != nil {
+		return "", err
+	}
+	var stderr strings.Builder
+	cmd := exec.Command("go", args...)
+	cmd.Dir, cmd.Stderr = filepath.Join(at, "..", "tools"), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", cmd, err, &stderr)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
