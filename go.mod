@@ -7,9 +7,9 @@ require (
 	github.com/anishathalye/porcupine v1.3.1 // tests: judges recorded histories for linearizability
 	github.com/gobwas/ws v1.5.0 // WebSocket handshakes and frames; lets many frames share one write
 	github.com/golang/snappy v1.0.0 // parts of large route tables in the log; small, fast, without dependencies
+	github.com/google/btree v1.1.3 // topics in copy-on-write trees that readers share; memberlist has it anyway
 	github.com/google/go-cmp v0.7.0 // tests: differences in words
 	github.com/hashicorp/go-hclog v1.6.3 // the log; raft and memberlist take it, too
-	github.com/hashicorp/go-immutable-radix/v2 v2.1.0 // the state as an immutable tree that readers share
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // commands and snapshots in canonical form; raft has it anyway
 	github.com/hashicorp/memberlist v0.7.0 // gossip: who lives, and where
 	github.com/hashicorp/raft v1.8.0 // consensus
@@ -59,14 +59,12 @@ require (
 	github.com/clipperhouse/uax29/v2 v2.7.0 // indirect
 	github.com/fatih/color v1.13.0 // indirect
 	github.com/gobwas/httphead v0.1.0 // indirect
-	github.com/google/btree v1.1.3 // indirect
 	github.com/hashicorp/errwrap v1.1.0 // indirect
 	github.com/hashicorp/go-immutable-radix v1.3.1 // indirect
 	github.com/hashicorp/go-metrics v0.7.0 // indirect
 	github.com/hashicorp/go-multierror v1.1.1 // indirect
 	github.com/hashicorp/go-sockaddr v1.0.7 // indirect
 	github.com/hashicorp/golang-lru v1.0.2 // indirect
-	github.com/hashicorp/golang-lru/v2 v2.0.0 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/klauspost/compress v1.20.1 // indirect
 	github.com/mattn/go-colorable v0.1.12 // indirect

@@ -1,11 +1,8 @@
 package topics
 
 import (
-	"encoding/binary"
 	"iter"
 	"unicode/utf8"
-
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // Bounds of one graph.
@@ -22,8 +19,8 @@ const (
 // of no use: start with [New]. A Graph never changes and may be shared freely.
 type Graph struct {
 	instance string
-	byName   *iradix.Tree[*Topic]
-	byID     *iradix.Tree[*Topic]
+	byName   index[string]
+	byID     index[ID]
 	serial   uint64
 	digest   Digest
 }
@@ -31,54 +28,29 @@ type Graph struct {
 // New returns an empty graph. instance is the category of its topics' Ice
 // identities ("IceStorm" unless the cluster was given another).
 func New(instance string) *Graph {
-	return &Graph{instance: instance, byName: iradix.New[*Topic](), byID: iradix.New[*Topic]()}
+	return &Graph{instance: instance, byName: newIndex[string](), byID: newIndex[ID]()}
 }
 
 // Instance returns the category of the topics' Ice identities.
 func (g *Graph) Instance() string { return g.instance }
 
 // Len returns the number of topics.
-func (g *Graph) Len() int { return g.byName.Len() }
+func (g *Graph) Len() int { return g.byName.tree.Len() }
 
 // Serial returns the last number handed out for a topic, link or subscription.
 func (g *Graph) Serial() uint64 { return g.serial }
 
 // Topic returns the topic of that name, nil if there is none.
-func (g *Graph) Topic(name string) *Topic {
-	t, _ := g.byName.Get(nameKey(name))
-	return t
-}
+func (g *Graph) Topic(name string) *Topic { return g.byName.get(name) }
 
 // ByID returns the topic of that id, nil if there is none.
-func (g *Graph) ByID(id ID) *Topic {
-	t, _ := g.byID.Get(idKey(id))
-	return t
-}
+func (g *Graph) ByID(id ID) *Topic { return g.byID.get(id) }
 
 // All yields the topics sorted by name, bytewise.
-func (g *Graph) All() iter.Seq[*Topic] {
-	return func(yield func(*Topic) bool) {
-		it := g.byName.Root().Iterator()
-		for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
-			if !yield(t) {
-				return
-			}
-		}
-	}
-}
+func (g *Graph) All() iter.Seq[*Topic] { return g.byName.from("") }
 
 // After yields the topics whose names sort after the given one, in the order of All.
-func (g *Graph) After(name string) iter.Seq[*Topic] {
-	return func(yield func(*Topic) bool) {
-		it := g.byName.Root().Iterator()
-		it.SeekLowerBound(nameKey(name + "\x00"))
-		for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
-			if !yield(t) {
-				return
-			}
-		}
-	}
-}
+func (g *Graph) After(name string) iter.Seq[*Topic] { return g.byName.from(name + "\x00") }
 
 // Identity returns the Ice identity of a topic of this graph.
 func (g *Graph) Identity(t *Topic) Identity { return g.identity(t.Name) }
@@ -108,19 +80,13 @@ func CheckName(name string) error {
 func (g *Graph) put(changed ...*Topic) *Graph {
 	next := *g
 	for _, t := range changed {
-		next.byName, _, _ = next.byName.Insert(nameKey(t.Name), t)
-		next.byID, _, _ = next.byID.Insert(idKey(t.ID), t)
+		next.byName, next.byID = next.byName.with(t.Name, t), next.byID.with(t.ID, t)
 	}
 	return &next
 }
 
 func (g *Graph) drop(t *Topic) *Graph {
 	next := *g
-	next.byName, _, _ = next.byName.Delete(nameKey(t.Name))
-	next.byID, _, _ = next.byID.Delete(idKey(t.ID))
+	next.byName, next.byID = g.byName.without(t.Name), g.byID.without(t.ID)
 	return &next
 }
-
-func nameKey(name string) []byte { return []byte(name) }
-
-func idKey(id ID) []byte { return binary.BigEndian.AppendUint64(make([]byte, 0, 8), uint64(id)) }

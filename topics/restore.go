@@ -11,32 +11,27 @@ import (
 func Restore(instance string, serial uint64, all []Topic) (*Graph, error) {
 	g := New(instance)
 	g.serial = serial
-	byName, byID := g.byName.Txn(), g.byID.Txn()
-	records := make(map[ID]*Topic, len(all))
 	for i := range all {
 		t := &all[i]
 		t.From = nil
 		if err := CheckName(t.Name); err != nil {
 			return nil, err
 		}
-		if _, used := byName.Insert(nameKey(t.Name), t); used || t.ID == 0 || records[t.ID] != nil {
+		if g.byName.set(t.Name, t) || t.ID == 0 || g.byID.set(t.ID, t) {
 			return nil, fmt.Errorf("topic %q with id %d is there twice", t.Name, t.ID)
 		}
-		byID.Insert(idKey(t.ID), t)
-		records[t.ID] = t
 	}
 	for i := range all {
-		if err := g.adopt(&all[i], records); err != nil {
+		if err := g.adopt(&all[i]); err != nil {
 			return nil, err
 		}
 	}
-	g.byName, g.byID = byName.Commit(), byID.Commit()
 	return g, nil
 }
 
 // adopt adds a topic's share of the digest and makes it known to the targets
 // of its links.
-func (g *Graph) adopt(t *Topic, records map[ID]*Topic) error {
+func (g *Graph) adopt(t *Topic) error {
 	g.digest = g.digest.add(hashTopic(t))
 	for i := range t.Subscriptions {
 		g.digest = g.digest.add(hashSubscription(t, &t.Subscriptions[i]))
@@ -49,7 +44,7 @@ func (g *Graph) adopt(t *Topic, records map[ID]*Topic) error {
 			}
 			continue
 		}
-		target := records[l.To]
+		target := g.ByID(l.To)
 		if target == nil {
 			return fmt.Errorf("topic %q has a link to topic id %d, which does not exist", t.Name, l.To)
 		}

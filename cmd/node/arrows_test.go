@@ -57,7 +57,7 @@ const computation = "bufio bytes cmp compress/... crypto/sha256 encoding/... err
 
 // pure lists, for the packages that do no I/O, what they may import from outside this module.
 var pure = map[string]string{
-	"topics":              computation + "github.com/hashicorp/go-immutable-radix/v2",
+	"topics":              computation + "github.com/google/btree",
 	"routing":             computation + "net/netip",
 	"routing/derive":      computation,
 	"transport/ice/proto": computation,
