@@ -20,7 +20,10 @@ import (
 func nodeCommands() []*command {
 	return []*command{
 		{name: "status", args: "", min: 0, max: 0, prints: true, reads: true, shell: true,
-			short:   "show the cluster's state and problems; works without a leader",
+			short: "show the cluster's state and problems; works without a leader",
+			flags: func(f *pflag.FlagSet) {
+				f.Bool("all", false, fmt.Sprintf("list every node and problem, also with more than %d nodes", largeCluster))
+			},
 			example: "floe status\nfloe status --json",
 			run:     runStatus},
 		{name: "ready", args: "", min: 0, max: 0, prints: true, one: true,
@@ -80,15 +83,15 @@ func joinTokenFlag(f *pflag.FlagSet) {
 	f.Var(newText(""), "join-token-file", "`FILE` with the join token, which keeps it out of the process list")
 }
 
-func runStatus(ctx context.Context, s *session, _ *call) error {
+func runStatus(ctx context.Context, s *session, c *call) error {
 	st, err := s.client.Status(ctx)
 	if err != nil {
 		return err
 	}
-	return s.print(st, func() { s.sayStatus(st) })
+	return s.print(st, func() { s.sayStatus(st, c.bool("all")) })
 }
 
-func (s *session) sayStatus(st api.Status) {
+func (s *session) sayStatus(st api.Status, all bool) {
 	leader := st.Leader
 	if leader == "" {
 		leader = "none"
@@ -114,13 +117,20 @@ func (s *session) sayStatus(st api.Status) {
 		s.say("%-10s %s", "rmr-allow", st.RMRAllow)
 	}
 	s.say("")
-	s.sayNodes(st)
+	shown, rest := st, ""
+	if !all {
+		shown, rest = briefStatus(st)
+	}
+	s.sayNodes(shown)
+	if rest != "" {
+		s.say("other non-voters: %s; see floe status --all", rest)
+	}
 	s.sayBacklogs(st)
 	if len(st.Problems) == 0 {
 		return
 	}
 	s.say("\nproblems:")
-	for _, p := range st.Problems {
+	for _, p := range shown.Problems {
 		s.say("  %s", p)
 	}
 }
