@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -30,16 +31,17 @@ func (h *half) removeDead(ctx context.Context) {
 	}
 	heard := map[string]time.Time{}
 	for wake.After(ctx, min(limit.After/4, time.Second)) {
-		if !h.leads() {
+		if role := h.roleChanged.Next(); !h.leads() {
 			clear(heard)
+			wake.On(ctx, role)
 			continue
 		}
 		servers := h.servers()
-		live := h.n.askAround(ctx, serverIDs(servers))
+		live := h.n.askAround(ctx, slices.DeleteFunc(serverIDs(servers), h.trans.Follows))
 		now := time.Now()
 		for _, s := range servers {
 			id := string(s.ID)
-			if _, online := live[id]; online || heard[id].IsZero() {
+			if _, online := live[id]; online || h.trans.Follows(id) || heard[id].IsZero() {
 				heard[id] = now
 				continue
 			}

@@ -15,7 +15,7 @@ import (
 func (h *half) compactLog(ctx context.Context) {
 	var policy compaction.Policy
 	for {
-		if !wake.After(ctx, lookLater, h.replica.Grown) { // free space changes, and a snapshot may have failed
+		if !wake.After(ctx, lookCalm, h.replica.Grown, h.n.troubled.Next()) { // free space changes too
 			return
 		}
 		log := h.replica.Meter.Cost()
@@ -27,6 +27,7 @@ func (h *half) compactLog(ctx context.Context) {
 		began := time.Now()
 		if err := h.compact(ctx, policy, log); err != nil { // Raft has logged it
 			wake.After(ctx, max(lookLater, 10*time.Since(began)))
+			wake.Signal(h.replica.Grown) // try again
 			continue
 		}
 		policy.SnapshotTime = time.Since(began)

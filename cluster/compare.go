@@ -15,19 +15,18 @@ import (
 // compareEvery is how often a node compares.
 const compareEvery = 5 * time.Second
 
-// compare looks, now and then, whether the others came to the same state at
-// the same index, and whether all come along.
+// compare checks after changes whether the voters came to the same state at the
+// same index as this node, and whether all keep up.
 func (h *half) compare(ctx context.Context) {
 	n := h.n
 	var l laggards
-	done := uint64(0) // all had this
+	var previous uint64 // the index at the last round
 	defer n.problems.set("behind", "")
 	for wake.After(ctx, compareEvery) {
-		view := n.View()
-		if view.Index == done {
-			continue
-		}
-		infos := n.askAround(ctx, serverNames(view))
+		changed := n.Changed()
+		index := n.View().Index
+		ids := h.comparedWith(previous)
+		infos := n.askAround(ctx, ids)
 		if h.compareAll(infos) {
 			return
 		}
@@ -37,10 +36,22 @@ func (h *half) compare(ctx context.Context) {
 		}
 		behind, lag := l.see(time.Now(), applied)
 		n.problems.set("behind", describeBehind(behind))
-		if !lag && len(infos) == len(view.Servers) {
-			done = view.Index
+		if !lag && len(infos) == len(ids) && index == previous {
+			wake.On(ctx, changed)
+		}
+		previous = index
+	}
+}
+
+// comparedWith returns this node and the voters. The leader adds the non-voters
+// that have not acknowledged an index.
+func (h *half) comparedWith(index uint64) (ids []string) {
+	for _, s := range h.n.View().Servers {
+		if seen, _ := h.n.witness.Of(s.ID); s.Voter || s.ID == h.n.id || h.leads() && seen.Index < index {
+			ids = append(ids, s.ID)
 		}
 	}
+	return ids
 }
 
 func describeBehind(ids []string) string {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/wake"
 	"floe/fsm"
 )
@@ -83,7 +84,9 @@ func (n *Node) mayDetour() bool {
 // watchDetour keeps n.detour current for as long as this node needs one.
 func (n *Node) watchDetour(ctx context.Context) {
 	var previous *detour
-	for wake.After(ctx, min(n.cfg.Timing.Election/2, 250*time.Millisecond)) {
+	pause := min(n.cfg.Timing.Election/2, 250*time.Millisecond)
+	for wake.After(ctx, pause) {
+		troubled, elected := n.troubled.Next(), n.leaders.Changed.Next()
 		faulty := n.replicaFault() != nil
 		cutOff := n.leaderUnreachable.Swap(false) || n.half.Load() != nil && n.LeaderID() == ""
 		var found *detour
@@ -99,6 +102,12 @@ func (n *Node) watchDetour(ctx context.Context) {
 			n.detour.Store(found)
 		}
 		previous = found
+		if h := n.half.Load(); !faulty && !cutOff && h != nil && h.disk.Health.Stalled() == 0 {
+			wake.On(ctx, troubled, elected)
+		} else if view := n.View(); found == nil && raftnet.NeverVotes(view, n.id) {
+			// Without quorum all non-voters ask, and must not crowd out the election.
+			wake.After(ctx, pause*time.Duration(len(view.Servers)/10), elected)
+		}
 	}
 }
 
@@ -143,6 +152,7 @@ func (n *Node) detourAfter(err error) *detour {
 		return nil
 	}
 	n.leaderUnreachable.Store(true)
+	n.troubled.Fire()
 	return n.detour.Load()
 }
 

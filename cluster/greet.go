@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
 
+	"floe/cluster/internal/peers"
 	"floe/cluster/logstore"
 )
 
@@ -24,17 +26,6 @@ type greeting struct {
 	err     error
 }
 
-// places returns all addresses and names where members may be found.
-func (n *Node) places() []string {
-	known, _ := n.book.All()
-	for _, address := range n.cfg.Join {
-		if !slices.Contains(known, address) {
-			known = append(known, address)
-		}
-	}
-	return except(known, n.cfg.Network.Address)
-}
-
 // greet says hello at all addresses of all places at once. It returns the
 // answers and failures in the order of the places, one answer for each process
 // other than this one.
@@ -45,6 +36,11 @@ func (n *Node) greet(ctx context.Context, places []string) []greeting {
 // greetUntil is greet that waits only a moment longer once an answer is enough.
 // Addresses that have not answered by then are left out.
 func (n *Node) greetUntil(ctx context.Context, places []string, enough func(nodeInfo) bool) []greeting {
+	return n.greetSome(ctx, places, math.MaxInt, enough)
+}
+
+// greetSome is greetUntil that tries at most perName addresses of each name.
+func (n *Node) greetSome(ctx context.Context, places []string, perName int, enough func(nodeInfo) bool) []greeting {
 	round, cancel := context.WithCancel(ctx)
 	defer cancel()
 	finish := sync.OnceFunc(func() { time.AfterFunc(lookSoon, cancel) })
@@ -53,7 +49,7 @@ func (n *Node) greetUntil(ctx context.Context, places []string, enough func(node
 		if err != nil {
 			return []greeting{{place: place, address: place, err: err}}
 		}
-		return inParallel(addresses, func(address string) greeting {
+		return inParallel(peers.Sample(addresses, perName), func(address string) greeting {
 			g := n.greetAddress(round, address)
 			g.place = place
 			if g.err == nil && g.info.Nonce != n.nonce && enough(g.info) {

@@ -15,6 +15,7 @@ import (
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/replica"
 	"floe/cluster/internal/storage"
+	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
 )
 
@@ -30,6 +31,9 @@ type half struct {
 	disk    *storage.Disk
 	gossip  atomic.Pointer[gossip.Gossip]
 	stopBy  atomic.Pointer[time.Time] // see Node.StopBy
+
+	roleChanged wake.Broadcast // Raft's role or leader, or whether the gate is silent
+	regrouped   wake.Broadcast // the members or servers in the state
 
 	ready    atomic.Uint64 // the term whose barrier this leader has applied
 	settled  atomic.Uint64 // the index of that barrier
@@ -74,7 +78,7 @@ func (n *Node) raftConfig() raft.Config {
 		c.HeartbeatTimeout, c.ElectionTimeout = never, never
 	}
 	c.LeaderLeaseTimeout = t.Election
-	c.CommitTimeout = max(t.Election/8, 10*time.Millisecond)
+	c.CommitTimeout = raftnet.CommitTimeout(t.Election)
 	c.MaxAppendEntries = 512 // small entries have to fill a round trip; raftnet limits the bytes
 	c.BatchApplyCh = true
 	c.SnapshotThreshold = n.entries.Load()
@@ -191,7 +195,7 @@ func (n *Node) serveGroup(ctx context.Context) error {
 func (h *half) goAll(ctx context.Context) {
 	for _, work := range []func(context.Context){
 		h.watchRaft, h.watchState, h.lookAround, h.announce, h.lead, h.hint, h.runGossip, h.watchDisk, h.enrol, h.catchUp, h.vouch, h.keepWitness, h.compare, h.removeDead,
-		h.saveCommits, h.compactLog, h.forgetFormerMembers, h.holdElections,
+		h.saveCommits, h.compactLog, h.forgetFormerMembers, h.timeElections,
 	} {
 		h.wg.Go(func() { work(ctx) })
 	}
@@ -235,10 +239,12 @@ func (h *half) watchRaft(ctx context.Context) {
 	h.raft.RegisterObserver(o)
 	defer h.raft.DeregisterObserver(o)
 	for {
+		poked := h.n.poke.Next()
 		h.n.leaders.Set(h.trans.Leader())
+		h.roleChanged.Fire()
 		select {
-		case <-events:
-		case <-time.After(h.n.cfg.Timing.Election): // events may be dropped
+		case <-events: // one is dropped only while others wait here
+		case <-poked:
 		case <-ctx.Done():
 			return
 		}
@@ -252,4 +258,22 @@ func (h *half) reload(change func(*raft.ReloadableConfig)) error {
 	c := h.raft.ReloadableConfig()
 	change(&c)
 	return h.raft.ReloadConfig(c)
+}
+
+// timeElections maintains Raft's election timeout. That of a permanent non-voter
+// is longer, because the leader contacts it less often.
+func (h *half) timeElections(ctx context.Context) {
+	h.holdElections(ctx)
+	for extended := false; ctx.Err() == nil; {
+		regrouped := h.regrouped.Next()
+		if raftnet.NeverVotes(h.n.View(), h.n.id) != extended {
+			extended = !extended
+			timeout := h.n.cfg.Timing.Election
+			if extended {
+				timeout = raftnet.Patience(timeout)
+			}
+			h.setElectionTimeout(timeout)
+		}
+		wake.On(ctx, regrouped)
+	}
 }

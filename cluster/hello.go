@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"floe/cluster/internal/peers"
 	"floe/cluster/internal/replica"
 	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
@@ -38,7 +39,7 @@ type nodeInfo struct {
 	Seen *logstore.Sight `json:"seen,omitempty"`
 	// Marks are digests of the sender's state at some indexes.
 	Marks     []replica.Mark    `json:"marks,omitempty"`
-	Addresses map[string]string `json:"addresses,omitempty"` // of all nodes it knows
+	Addresses map[string]string `json:"addresses,omitempty"` // of itself and the voters
 }
 
 func (n *Node) info() nodeInfo {
@@ -47,13 +48,11 @@ func (n *Node) info() nodeInfo {
 	if leader != n.LeaderID() { // Raft knows it, the rest of this node not yet
 		leader = ""
 	}
-	_, addresses := n.book.All()
-	addresses[n.id] = n.cfg.Network.Address
 	return nodeInfo{
 		ID: n.id, Nonce: n.nonce, Cluster: id.ClusterID, State: id.State, Incarnation: incarnationOf(id),
 		Address: n.cfg.Network.Address, Uptime: time.Since(n.started).Milliseconds(), Program: n.cfg.Program,
 		Supports: fsm.ProgramVersion, Expect: n.cfg.BootstrapExpect, Draining: n.draining.Load(),
-		Role: n.role(), Leader: leader, Term: term, Applied: n.View().Index, Problems: n.listProblems(), Addresses: addresses,
+		Role: n.role(), Leader: leader, Term: term, Applied: n.View().Index, Problems: n.listProblems(), Addresses: n.voterAddresses(),
 		Full: n.space.Full.Load(), Halted: n.state.Halted() != nil, Unproven: !n.vouched.Load(), VoteTerm: id.VoteTerm, Marks: n.marks.List(),
 	}
 }
@@ -130,15 +129,22 @@ const (
 	lookCalm  = 30 * time.Second
 )
 
-// lookAround says hello to everybody as long as there is no leader, and now
-// and then while there is one: so a node that came back elsewhere is found.
+// lookAround says hello in quick rounds while there is no leader, and now and
+// then while there is one: so a node that came back elsewhere is found.
 func (h *half) lookAround(ctx context.Context) {
 	wait, began := lookSoon, time.Now()
 	group := fellows{n: h.n}
 	defer h.n.problems.set("leader", "")
 	for ctx.Err() == nil {
 		changed, stirred := h.n.leaders.Changed.Next(), h.n.stirred.Next()
-		all := h.n.greet(ctx, h.n.places())
+		if voter, _ := h.suffrage(h.n.id); !voter {
+			stirred = nil
+		}
+		places := h.routinePlaces(group.silent)
+		if h.n.LeaderID() == "" {
+			places = h.n.places(peers.Sample(h.n.cfg.Join, few))
+		}
+		all := h.n.greetSome(ctx, places, few, func(nodeInfo) bool { return false })
 		if ctx.Err() != nil {
 			return
 		}
@@ -154,6 +160,7 @@ func (h *half) lookAround(ctx context.Context) {
 				calm = lookLater
 			}
 			wake.After(ctx, calm, changed, stirred)
+			wake.After(ctx, lookSoon, changed) // one round for many arrivals
 			continue
 		}
 		if time.Since(later(lost, began)) > 2*h.n.cfg.Timing.Election {
@@ -211,7 +218,7 @@ func (h *half) forgetFormerMembers(ctx context.Context) {
 	n := h.n
 	defer n.book.SetMembers(nil)
 	for wake.After(ctx, 10*time.Millisecond) { // one look for many changes
-		changed, poked, elected := n.Changed(), n.poke.Next(), n.leaders.Changed.Next()
+		changed, poked, elected := h.regrouped.Next(), n.poke.Next(), n.leaders.Changed.Next()
 		var members map[string]bool
 		if leader := n.LeaderID(); leader != "" && h.caughtUp.Load() {
 			members = map[string]bool{leader: true}

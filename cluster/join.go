@@ -153,10 +153,8 @@ func (h *half) add(ctx context.Context, r joinRequest) (joinReply, error) {
 }
 
 func (h *half) accepted(incarnation uint64) joinReply {
-	_, addresses := h.n.book.All()
-	addresses[h.n.id] = h.n.cfg.Network.Address
 	view := h.n.View()
-	return joinReply{Cluster: h.n.clusterID(), Version: view.Version, Incarnation: incarnation, Leader: h.n.id, Addresses: addresses}
+	return joinReply{Cluster: h.n.clusterID(), Version: view.Version, Incarnation: incarnation, Leader: h.n.id, Addresses: h.n.voterAddresses()}
 }
 
 // taken says why a node of a known id is refused.

@@ -29,19 +29,21 @@ func (h *half) lead(ctx context.Context) {
 	var l leadership
 	defer h.n.problems.set("promotion", "")
 	for ctx.Err() == nil {
-		changed, leader := h.n.state.Changed(), h.n.leaders.Changed.Next()
-		wait := h.n.cfg.Timing.Election
-		if h.raft.State() == raft.Leader && h.settle(ctx) {
-			l.duties(ctx, h)
-			wait = min(wait, quiet/4)
-		} else {
+		changed, role := h.n.state.Changed(), h.roleChanged.Next()
+		if h.raft.State() != raft.Leader {
 			h.n.problems.set("promotion", "")
+			wake.On(ctx, role)
+			continue
+		}
+		var again <-chan time.Time
+		if !h.settle(ctx) || l.duties(ctx, h) {
+			again = time.After(min(h.n.cfg.Timing.Election, quiet/4))
 		}
 		select {
 		case <-changed:
 			wake.After(ctx, 10*time.Millisecond) // many changes, one look
-		case <-leader:
-		case <-time.After(wait):
+		case <-role:
+		case <-again:
 		case <-ctx.Done():
 		}
 	}
@@ -70,19 +72,21 @@ type leadership struct {
 	asked   time.Time
 }
 
-func (l *leadership) duties(ctx context.Context, h *half) {
+// duties does one round of the leader's work, and reports whether some is left.
+func (l *leadership) duties(ctx context.Context, h *half) (left bool) {
 	view := h.n.View()
 	if view.ClusterID == "" {
 		h.nameCluster(ctx)
-		return
+		return true
 	}
-	l.addBarrier(ctx, h)
+	left = l.addBarrier(ctx, h)
 	if time.Since(l.asked) < h.n.cfg.Timing.Election/4 {
-		return
+		return true
 	}
 	l.asked = time.Now()
-	h.promote(ctx, view)
+	joiners := h.promote(ctx, view)
 	h.raiseVersion(ctx, view)
+	return left || joiners || view.Version < fsm.ProgramVersion
 }
 
 // nameCluster is the first command of a new cluster.
@@ -92,19 +96,24 @@ func (h *half) nameCluster(ctx context.Context) {
 	}
 }
 
-// addBarrier proposes a barrier once it has been quiet.
-func (l *leadership) addBarrier(ctx context.Context, h *half) {
+// addBarrier proposes a barrier once it has been quiet, and reports whether one
+// was outstanding. A new leader does not wait: hints need an entry of its term.
+func (l *leadership) addBarrier(ctx context.Context, h *half) (outstanding bool) {
 	last := h.replica.Latest.Load()
-	if last == nil || last.Index <= l.barrier || time.Since(last.At) < quiet {
-		return
+	if last == nil || last.Index <= l.barrier {
+		return false
 	}
-	if r, err := h.n.Propose(ctx, fsm.Barrier{}, "node "+h.n.id); err == nil {
-		l.barrier = r.Index
+	if time.Since(last.At) >= quiet || last.Term < h.ready.Load() && len(h.servers()) > 1 {
+		if r, err := h.n.Propose(ctx, fsm.Barrier{}, "node "+h.n.id); err == nil {
+			l.barrier = r.Index
+		}
 	}
+	return true
 }
 
-// promote gives their vote to joiners that have caught up.
-func (h *half) promote(ctx context.Context, view *fsm.View) {
+// promote gives their vote to joiners that have caught up, and reports whether
+// there were any joiners.
+func (h *half) promote(ctx context.Context, view *fsm.View) (joiners bool) {
 	problem := ""
 	defer func() { h.n.problems.set("promotion", problem) }()
 	for _, s := range view.Servers {
@@ -113,16 +122,18 @@ func (h *half) promote(ctx context.Context, view *fsm.View) {
 		}
 		if dead := h.deadWeight(); dead != nil {
 			problem = fmt.Sprintf("new nodes are not promoted while the voters %s don't answer: start them, or floe remove those that are permanently gone", strings.Join(dead, ", "))
-			return
+			return true
 		}
 		select {
 		case h.voting <- struct{}{}:
 		default:
-			return // a node is being removed, this one maybe; the next round sees
+			return true // a node is being removed, this one maybe; the next round sees
 		}
 		h.promoteOne(ctx, s.ID)
 		<-h.voting
+		joiners = true
 	}
+	return joiners
 }
 
 // deadWeight returns the voters that answer no heartbeats, where they are
@@ -175,6 +186,12 @@ func (h *half) raiseVersion(ctx context.Context, view *fsm.View) {
 		return // a node with an older binary has yet to join
 	}
 	h.n.foundersVersion.Store(0)
+	for _, s := range view.Servers { // ask nobody while the outcome is clear
+		m, known := view.Member(s.ID)
+		if follows := h.trans.Follows(s.ID); s.Voter && !follows || follows && known && m.Supports <= view.Version {
+			return
+		}
+	}
 	infos := h.n.askAround(ctx, serverNames(view))
 	lowest := uint32(fsm.ProgramVersion)
 	for _, s := range view.Servers {
@@ -199,11 +216,11 @@ func (h *half) announce(ctx context.Context) {
 	n := h.n
 	wait := 2 * lookSoon
 	for ctx.Err() == nil {
-		changed, poked, leader := n.Changed(), n.poke.Next(), n.leaders.Changed.Next()
+		changed, poked, leader := h.regrouped.Next(), n.poke.Next(), n.leaders.Changed.Next()
 		view := n.View()
 		stored, _ := view.Member(n.id)
 		truth := n.member()
-		retry := lookCalm
+		retry := never
 		if view.ClusterID != "" && inServers(view, n.id) && n.LeaderID() != "" && !stored.Equal(truth) {
 			retry = wait
 			wait = min(2*wait, lookLater)
@@ -221,12 +238,18 @@ func (h *half) announce(ctx context.Context) {
 // this node is in it.
 func (h *half) watchState(ctx context.Context) {
 	n := h.n
+	var members []fsm.Member
+	var servers []fsm.Server
+	cluster, in := "", false
 	for {
 		changed := n.Changed()
-		n.noteMembers()
 		view := n.View()
+		if !identical(view.Members, members) || !identical(view.Servers, servers) || view.ClusterID != cluster {
+			members, servers, cluster, in = view.Members, view.Servers, view.ClusterID, inServers(view, n.id)
+			n.noteMembers()
+			h.regrouped.Fire()
+		}
 		id := n.Identity()
-		in := inServers(view, n.id)
 		switch {
 		case id.State == logstore.Joining && in && view.ClusterID == clusterOf(id.ClusterID):
 			h.becomeMember(view.Index)
@@ -253,11 +276,11 @@ func (h *half) becomeMember(index uint64) {
 // hint sends hints whenever this node leads.
 func (h *half) hint(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := h.n.leaders.Changed.Next()
+		changed := h.roleChanged.Next()
 		if term := h.raft.CurrentTerm(); h.trans.LeadsIn(term) {
 			h.hintDuring(ctx, term)
 		}
-		wake.After(ctx, h.n.cfg.Timing.Election, changed)
+		wake.On(ctx, changed)
 	}
 }
 
@@ -278,7 +301,7 @@ func (h *half) hintDuring(ctx context.Context, term uint64) {
 	h.trans.Visibility.Store(v)
 	timer := time.NewTimer(h.trans.Progress.Patience)
 	defer timer.Stop()
-	for changed := h.n.leaders.Changed.Next(); h.trans.LeadsIn(term); {
+	for changed := h.roleChanged.Next(); h.trans.LeadsIn(term); {
 		last := h.replica.Latest.Load()
 		if now := h.n.View().Servers; !slices.Equal(now, servers) {
 			servers = now
@@ -293,7 +316,7 @@ func (h *half) hintDuring(ctx context.Context, term uint64) {
 		case <-v.Wake:
 		case <-timer.C:
 		case <-changed:
-			changed = h.n.leaders.Changed.Next()
+			changed = h.roleChanged.Next()
 		case <-ctx.Done():
 			return
 		}

@@ -223,11 +223,11 @@ var onlyRecovery = map[bool]string{false: ", or remove --force, which waits long
 // forcedWait is how long a forced removal waits for voters to answer.
 const forcedWait = 3 * time.Second
 
-// whoLives asks the nodes of the group; with force again and again, until
+// whoLives asks the voters and the node to remove; with force again and again, until
 // enough of them answer.
 func (h *half) whoLives(ctx context.Context, r removeRequest) (live map[string]nodeInfo, err error) {
 	for until := time.Now().Add(forcedWait); ; {
-		live = h.n.askAround(ctx, serverIDs(h.servers()))
+		live = h.n.askAround(ctx, append(except(h.voters(), r.ID), r.ID))
 		if err = h.checkQuorum(r, live); err == nil || !r.Force || time.Now().After(until) {
 			return live, err
 		}
@@ -281,7 +281,7 @@ func (h *half) askBelonging(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime())
 	defer cancel()
-	places, _ := n.book.All() // lookAround adds those of the join list that answer
+	places := n.places(nil) // lookAround adds those of the join list that answer
 	removed := inParallel(places, func(address string) bool {
 		reply, err := ask[belongsReply](ctx, n, address, "cluster.belongs", belongsRequest{ID: n.id, Incarnation: incarnationOf(id)})
 		if err == nil {

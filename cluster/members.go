@@ -49,7 +49,9 @@ func (n *Node) lookAt(ctx context.Context) (members []MemberInfo, failed map[str
 	if _, ok := all[n.id]; !ok {
 		all[n.id] = MemberInfo{ID: n.id, Incarnation: incarnationOf(n.Identity())}
 	}
-	infos, failed := gather(ctx, n.cfg.Timing.askTime(), slices.Collect(maps.Keys(all)), n.helloTo)
+	const perNode = 4 * time.Millisecond // most connections have to be opened first
+	limit := min(n.cfg.Timing.askTime()+time.Duration(len(all))*perNode, time.Second)
+	infos, failed := gather(ctx, limit, slices.Collect(maps.Keys(all)), n.helloTo)
 	var term uint64 // of the newest leader
 	for _, info := range infos {
 		if info.Role == "leader" {

@@ -48,6 +48,7 @@ type Node struct {
 	leaving  atomic.Bool    // Leave is under way, and notes the end itself
 	poke     wake.Broadcast // something about this node changed
 	stirred  wake.Broadcast // gossip saw a node come or go
+	troubled wake.Broadcast // the local replica, or the way to the leader, may have a fault
 
 	current     chan struct{} // closed once it was as far as a leader
 	currentOnce sync.Once
@@ -126,7 +127,10 @@ func newNode(cfg Config, lock *logstore.DirLock) *Node {
 	n.identity.Store(&logstore.Identity{})
 	n.mayRejoin.Store(cfg.Rejoin)
 	n.entries.Store(cfg.SnapshotThreshold)
-	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), OnHalt: func(h *fsm.Halt) { n.problems.set("state", h.Error()) }})
+	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), OnHalt: func(h *fsm.Halt) {
+		n.problems.set("state", h.Error())
+		n.troubled.Fire()
+	}})
 	return n
 }
 

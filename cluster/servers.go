@@ -76,3 +76,6 @@ func inServers(view *fsm.View, id string) bool { return slices.Contains(serverNa
 func except(ids []string, id string) []string {
 	return slices.DeleteFunc(ids, func(other string) bool { return other == id })
 }
+
+// identical reports whether two immutable slices are the same one.
+func identical[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }

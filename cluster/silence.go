@@ -110,6 +110,7 @@ func (f *fellows) note(all []greeting) (soon bool) {
 		address, _ := f.n.PeerAddress(s.ID)
 		err := why[address]
 		if s.ID == f.n.id || err == nil && !here[s.ID] { // nobody was asked there in this round
+			f.silent[s.ID] = before[s.ID]
 			continue
 		}
 		if here[s.ID] {

@@ -19,12 +19,17 @@ func (n *Node) noRoom() (why error, elsewhere bool) {
 	return fmt.Errorf("%w; until then use another node that has disk space", why), true
 }
 
+// idleSpacePoll is how often a healthy node measures free space while it writes
+// nothing. No event tells when other programs fill the disk.
+const idleSpacePoll = 5 * time.Second
+
 // watchSpace looks, until ctx ends, how much space is left. A leader that has
 // no room, or stopped applying, hands over to a node that is better off, as
 // long as there is one.
 func (n *Node) watchSpace(ctx context.Context) {
 	var tried time.Time
 	for wake.After(ctx, storage.SpacePoll) {
+		troubled := n.troubled.Next()
 		n.space.Measure()
 		full := n.space.Full.Load()
 		if full {
@@ -33,8 +38,12 @@ func (n *Node) watchSpace(ctx context.Context) {
 		} else {
 			n.problems.set("space", "")
 		}
-		unfit := full || n.state.Halted() != nil
-		if h := n.half.Load(); unfit && h != nil && h.leads() && time.Since(tried) > time.Second {
+		if !full && n.state.Halted() == nil {
+			wake.After(ctx, idleSpacePoll, troubled, n.space.Filled)
+			continue
+		}
+		n.troubled.Fire()
+		if h := n.half.Load(); h != nil && h.leads() && time.Since(tried) > time.Second {
 			tried = time.Now()
 			h.yieldLead(ctx)
 		}

@@ -21,19 +21,26 @@ const giveUpAgain = 10 * time.Minute
 // then the node finds a newer term, and follows.
 func (h *half) watchDisk(ctx context.Context) {
 	limit := h.n.cfg.DiskStall
-	for wake.After(ctx, limit/8) {
+	for wake.After(ctx, min(limit/8, hangsAfter/2)) {
 		stalled := h.disk.Health.Stalled()
+		if stalled > 0 {
+			h.n.troubled.Fire()
+		}
 		if stalled < limit {
 			if h.trans.Silent.Swap(false) {
 				h.n.log.Info("the disk responds again", "dir", h.n.cfg.DataDir)
+				h.n.poke.Fire()
 			}
 			h.n.problems.set("stall", "")
+			if stalled == 0 {
+				wake.On(ctx, h.disk.Health.Active())
+			}
 			continue
 		}
 		h.n.problems.set("stall", fmt.Sprintf("a disk operation in %s hangs for more than %v", h.n.cfg.DataDir, limit))
 		if !h.trans.Silent.Load() && h.mayFallSilent() {
 			h.trans.Silent.Store(true)
-			h.n.leaders.Set(h.trans.Leader())
+			h.n.poke.Fire()
 		}
 	}
 }

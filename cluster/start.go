@@ -317,7 +317,7 @@ func (h *half) enrol(ctx context.Context) {
 // requestEntry asks the nodes that answer a hello, in turn, until one has it done.
 func (n *Node) requestEntry(ctx context.Context, incarnation uint64) (reply joinReply, err error) {
 	err = errors.New("no member's address is known")
-	for _, g := range n.greetUntil(ctx, n.places(), func(info nodeInfo) bool { return admitsNodes(info) && info.Cluster == n.clusterID() }) {
+	for _, g := range n.greetUntil(ctx, n.places(n.cfg.Join), func(info nodeInfo) bool { return admitsNodes(info) && info.Cluster == n.clusterID() }) {
 		if g.err != nil {
 			err = g.err
 			continue

@@ -19,6 +19,9 @@ func (n *Network) Throttle(name string, rate int) {
 func (c *conn) Write(b []byte) (int, error) {
 	c.network.mu.Lock()
 	rate := c.network.rates[c.to]
+	if c.layer == Raft && c.dialled {
+		c.network.traffic[cut{Raft, c.from, c.to}]++
+	}
 	c.network.mu.Unlock()
 	if rate == 0 || c.layer != Raft || !c.dialled {
 		return c.Conn.Write(b)

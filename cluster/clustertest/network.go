@@ -28,6 +28,8 @@ type Network struct {
 	conns map[*conn]struct{}
 	next  int
 
+	traffic map[cut]int // see Traffic
+
 	rates  map[string]int      // by host name; see Throttle
 	silent map[string]int      // attempts by address; see Silence
 	names  map[string][]string // see SetName
@@ -54,7 +56,7 @@ type cut struct {
 func NewNetwork() *Network {
 	return &Network{
 		hosts: map[string]*Host{}, cuts: map[cut]bool{}, loses: map[Layer]func() bool{}, conns: map[*conn]struct{}{},
-		rates: map[string]int{}, silent: map[string]int{}, names: map[string][]string{},
+		rates: map[string]int{}, silent: map[string]int{}, names: map[string][]string{}, traffic: map[cut]int{},
 	}
 }
 
@@ -148,6 +150,7 @@ func (n *Network) reach(layer Layer, from, address string) (*Host, error) {
 	if host == nil || n.cuts[cut{layer, from, host.name}] || lost != nil && lost() {
 		return nil, fmt.Errorf("%s: %w", address, errUnreachable)
 	}
+	n.traffic[cut{layer, from, host.name}]++
 	return host, nil
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"floe/cluster/internal/wake"
 )
 
 // slots bounds how many operations in flight are timed at once. Where more
@@ -25,6 +27,7 @@ type Health struct {
 	once      sync.Once
 	failed    atomic.Pointer[FailedError]
 	done      chan struct{}
+	active    chan struct{}
 	base      time.Time
 	started   [slots]atomic.Int64 // nanoseconds since base plus 1, 0 = free
 }
@@ -33,7 +36,7 @@ type Health struct {
 // nil, is called once, on the goroutine that met the first error: often raft's
 // own. It must neither block nor call raft; a watcher of Done does the rest.
 func NewHealth(onFailure func(*FailedError)) *Health {
-	return &Health{onFailure: onFailure, done: make(chan struct{}), base: time.Now()}
+	return &Health{onFailure: onFailure, done: make(chan struct{}), active: make(chan struct{}, 1), base: time.Now()}
 }
 
 // Err returns nil while the storage is in service, then a *FailedError.
@@ -46,6 +49,10 @@ func (h *Health) Err() error {
 
 // Done is closed at the first error.
 func (h *Health) Done() <-chan struct{} { return h.done }
+
+// Active has an element once an operation has begun, so that one watchdog can
+// sleep while the storage is idle.
+func (h *Health) Active() <-chan struct{} { return h.active }
 
 // Stalled returns for how long the oldest unfinished operation has been
 // running, 0 when none is. A watchdog compares it with --disk-stall.
@@ -97,6 +104,7 @@ func (h *Health) begin() int {
 	now := int64(time.Since(h.base)) + 1
 	for i := range h.started {
 		if h.started[i].CompareAndSwap(0, now) {
+			wake.Signal(h.active)
 			return i
 		}
 	}

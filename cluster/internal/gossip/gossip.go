@@ -159,9 +159,9 @@ func (g *Gossip) Run() {
 			}
 		}
 		wait := lookCalm
-		if g.list.NumMembers() < len(g.cfg.State.View().Servers) {
-			g.join()
-			wait = lookLater
+		if missing := g.missing(); len(missing) > 0 {
+			g.join(g.cfg.Book.Of(peers.Sample(missing, joinsAtOnce)))
+			wait = lookLater * time.Duration(1+g.list.NumMembers()/20) // the others look for them too
 		}
 		if problem != "" || g.address != g.cfg.Address && time.Since(g.since) < 2*lookCalm { // DNS may be stale after a start
 			wait = lookLater
@@ -181,10 +181,25 @@ func (g *Gossip) moved() bool {
 	return err == nil && !slices.Contains(addresses, g.address)
 }
 
-// join contacts all known addresses, each on its own: memberlist would try them
-// in turn and wait 10 s for each silent one.
-func (g *Gossip) join() {
-	addresses, _ := g.cfg.Book.All()
+// joinsAtOnce is how many missing members a round contacts. Each one that answers
+// tells of all the members that it knows.
+const joinsAtOnce = 3
+
+// missing returns the members that memberlist does not hold to be alive.
+func (g *Gossip) missing() (ids []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, s := range g.cfg.State.View().Servers {
+		if !g.here[s.ID] && s.ID != g.cfg.ID {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
+// join contacts each address on its own: memberlist would try them in turn and
+// wait 10 s for each silent one.
+func (g *Gossip) join(addresses []string) {
 	for _, address := range addresses {
 		if _, busy := g.joining.LoadOrStore(address, true); busy {
 			continue

@@ -5,6 +5,7 @@ package peers
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -151,4 +152,29 @@ func CheckAddress(text string) error {
 		return fmt.Errorf("address %q is not host:port", text)
 	}
 	return nil
+}
+
+// Of returns every known address of those nodes, sorted.
+func (b *Book) Of(ids []string) (addresses []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, book := range []map[string]string{b.fresh, b.replicated, b.hearsay} {
+		for _, id := range ids {
+			if address, ok := book[id]; ok && id != b.self {
+				addresses = append(addresses, address)
+			}
+		}
+	}
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
+}
+
+// Sample returns n elements at random, or the list itself if it has no more.
+func Sample(list []string, n int) []string {
+	if len(list) <= n {
+		return list
+	}
+	list = slices.Clone(list)
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list[:n]
 }

@@ -3,6 +3,7 @@ package raftnet
 import (
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,6 +44,8 @@ type Gate struct {
 	once   sync.Once
 	newest atomic.Pointer[reign] // of those that were heard of here
 
+	election time.Duration
+
 	mu      sync.Mutex
 	full    map[string]string // what followers without room said last
 	reached map[string]*reach
@@ -56,7 +59,7 @@ var (
 
 // Open gives a gate, whose functions are set, what it stands before.
 func (g *Gate) Open(inner *raft.NetworkTransport, election time.Duration) *Gate {
-	g.NetworkTransport = inner
+	g.NetworkTransport, g.election = inner, election
 	g.Progress, g.Reads = newProgress(election), newReads()
 	g.rpcs, g.closed = make(chan raft.RPC), make(chan struct{})
 	g.full, g.reached = map[string]string{}, map[string]*reach{}
@@ -172,13 +175,22 @@ func (g *Gate) SetHeartbeatHandler(handle func(raft.RPC)) {
 
 // AppendEntries sends entries or a heartbeat. Entries are sent until they are
 // answered; see persist.
-func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
-	if r.PrevLogEntry == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0 {
-		err := g.tryEntries(id, target, r, reply)
-		g.noteHeartbeat(string(id), err == nil)
-		return err
+func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) (err error) {
+	heartbeat := r.PrevLogEntry == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
+	if heartbeat && !g.awaitHeartbeat(string(id), r.Term) {
+		return net.ErrClosed // which is not logged as a warning
 	}
-	return g.sendEntries(id, target, r, reply)
+	sent := time.Now()
+	if heartbeat {
+		err = g.tryEntries(id, target, r, reply)
+		g.noteHeartbeat(string(id), err == nil)
+	} else {
+		err = g.sendEntries(id, target, r, reply)
+	}
+	if err == nil && reply.Success && g.in(raft.Leader, r.Term) {
+		g.noteContact(string(id), contact{r.Term, sent})
+	}
+	return err
 }
 
 // tryEntries sends entries or a heartbeat once.

@@ -27,7 +27,7 @@ type commitAt struct {
 }
 
 func newProgress(election time.Duration) *Progress {
-	return &Progress{Patience: max(2*election, time.Second), heard: time.Now()}
+	return &Progress{Patience: Patience(election), heard: time.Now()}
 }
 
 // hear takes in a message of the leader. What is committed when it is the

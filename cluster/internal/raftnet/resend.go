@@ -24,6 +24,7 @@ const (
 // reach is whether a node answers this leader's heartbeats.
 type reach struct {
 	lost    bool
+	contact contact
 	resumed wake.Broadcast
 	sender  Sender
 }

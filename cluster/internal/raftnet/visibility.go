@@ -89,6 +89,9 @@ func (v *Visibility) Committed(index uint64, now time.Time) {
 		switch {
 		case f.applied >= f.target:
 			f.target, f.owed = index, now
+			if f.stored > 0 && now.Sub(f.answered) < v.patience/2 { // it was idle, not silent
+				f.answered = now
+			}
 			wake.Signal(f.wake)
 		case f.owedNext.IsZero():
 			f.owedNext = now

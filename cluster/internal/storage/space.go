@@ -5,6 +5,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"floe/cluster/internal/wake"
 )
 
 const (
@@ -13,8 +15,8 @@ const (
 	// the one that is less.
 	reserveBytes = 16 << 20
 	reserveShare = 20 // 5 %
-	// SpacePoll is how often free space is looked at. What is written in
-	// between is counted twice over, since a database copies pages.
+	// SpacePoll is how long a measurement of free space is used. What is written
+	// meanwhile is counted twice over, since a database copies pages.
 	SpacePoll = 200 * time.Millisecond
 )
 
@@ -29,12 +31,16 @@ type Space struct {
 	Full    atomic.Bool
 	unknown atomic.Bool // the file system does not tell
 
+	measured atomic.Pointer[time.Time]
+	// Filled has an element once a measurement has found the file system full.
+	Filled chan struct{}
+
 	Reclaiming atomic.Bool // a snapshot is under way that frees much more than it takes
 }
 
 // NewSpace measures a directory's file system with look.
 func NewSpace(dir string, look func(dir string) (free, size uint64, err error)) *Space {
-	s := &Space{look: look, dir: dir}
+	s := &Space{look: look, dir: dir, Filled: make(chan struct{}, 1)}
 	s.Measure()
 	return s
 }
@@ -42,6 +48,7 @@ func NewSpace(dir string, look func(dir string) (free, size uint64, err error)) 
 // Measure looks. Room counts as back only when there is a quarter more than
 // the reserve, or it would come and go.
 func (s *Space) Measure() {
+	s.measured.Store(new(time.Now()))
 	s.written.Store(0)
 	free, size, err := s.look(s.dir)
 	s.unknown.Store(err != nil)
@@ -52,6 +59,16 @@ func (s *Space) Measure() {
 	s.Free.Store(free)
 	s.Reserve.Store(reserve)
 	s.Full.Store(free < reserve || s.Full.Load() && free < reserve+reserve/4)
+	if s.Full.Load() {
+		wake.Signal(s.Filled)
+	}
+}
+
+// refresh measures again if the last measurement is old.
+func (s *Space) refresh() {
+	if time.Since(*s.measured.Load()) >= SpacePoll {
+		s.Measure()
+	}
 }
 
 // Admit is room for what is about to be written, and counts it.
@@ -90,6 +107,7 @@ func (s *Space) Usable() int64 {
 
 // Room says why nothing may be added, nil where there is room.
 func (s *Space) Room() error {
+	s.refresh()
 	if s.unknown.Load() {
 		return nil
 	}
