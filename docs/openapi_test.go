@@ -342,6 +342,7 @@ func (a *asker) others(n, west *floetest.Node) {
 	subscribe(a.t, n, "A")
 	message(a.t, n)
 	do("POST", "/v1/events", `{"topic":"A","data":"aGVsbG8="}`)
+	do("POST", "/v1/events/batch", `{"topic":"A","payloads":["aGVsbG8=",""]}`)
 	do("POST", "/v1/clusters", fmt.Sprintf(`{"name":"west","addresses":[%q]}`, west.Peer()))
 	west.Must("create", "News")
 	do("POST", "/v1/links", `{"from":"A","to":"west/News","cost":3}`)

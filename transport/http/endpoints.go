@@ -76,6 +76,8 @@ func (s *Server) endpoints() []endpoint {
 			summary: "Remove a federated cluster that no link leads to.", params: []param{name}},
 		{pattern: "POST /v1/events", id: "publish", role: fsm.RolePublish, handler: withBody(s.publish, s.eventLimit(), "topic"),
 			summary: "Publish an event."},
+		{pattern: "POST /v1/events/batch", id: "publishBatch", role: fsm.RolePublish, handler: withBody(s.publishBatch, s.batchLimit(), "topic"),
+			summary: "Publish one event per payload, in order. An error's `line` is the position of the first payload that was not published."},
 		{pattern: "GET /v1/events", id: "subscribe", role: fsm.RoleRead, handler: stream(s.subscribe, linesType, api.Event{}),
 			summary: "Stream the events of topics.", params: []param{topic.require().repeat()}},
 

@@ -24,14 +24,22 @@ func eventCommands() []*command {
 			short: "publish an event",
 			long: `Publish an event. DATA (- for stdin) reaches Ice subscribers as one
 sequence<byte>, or with --ice-string as one string. Without DATA the payload is
-empty.`,
+empty.
+
+With --lines, each line of stdin becomes one event as soon as it is complete,
+in order and over one connection. The line end (LF or CRLF) and a byte order
+mark are removed. A refused line stops the command, and the error names it.
+If the node fails, the command continues with the next one in --addr. Lines
+that were in flight are named on stderr and not sent again; the exit code is
+then 3.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost", "the event's cost; links with a lower cost do not carry it")
 				f.Var(&list{kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
 				f.Var(newText("message"), "op", "the operation's `NAME`")
 				f.Bool("ice-string", false, "send DATA as one string")
+				f.Bool("lines", false, "publish each line of stdin as one event")
 			},
-			example: "floe pub A hello --cost 2\ndate | floe pub A -",
+			example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines",
 			run:     runPub},
 		{name: "sub", args: "TOPIC...", min: 1, max: -1, topic: everyArg, prints: true, shell: true,
 			short: "subscribe to topics and print their events",
@@ -53,6 +61,15 @@ func runPub(ctx context.Context, s *session, c *call) error {
 	var err error
 	if p.Context, err = contextOf(c); err != nil {
 		return err
+	}
+	if c.bool("lines") {
+		switch {
+		case s.shell:
+			return usagef("--lines is not available in the shell: stdin holds the commands")
+		case len(c.args) == 2 && c.args[1] != "-":
+			return usagef("--lines reads stdin and takes no DATA")
+		}
+		return s.publishLines(ctx, p)
 	}
 	if len(c.args) == 2 {
 		if p.Data, err = s.payload(c.args[1]); err != nil {

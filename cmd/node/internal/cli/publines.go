@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"floe/cmd/node/internal/textfile"
+	"floe/transport/http/api"
+)
+
+// publishLines publishes each line of stdin as an event like the given one.
+func (s *session) publishLines(ctx context.Context, like api.Publish) error {
+	publisher, err := s.client.NewPublisher(ctx, like)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	next := readLines(ctx, s.in)
+	var lines [][]byte
+	sent, unknown := 0, 0
+	for err == nil {
+		if len(lines) == 0 {
+			lines, err = next()
+			continue
+		}
+		var n int
+		n, err = publisher.Publish(context.WithoutCancel(ctx), lines) // after an interrupt, the count must still be exact
+		if failed := (*api.Error)(nil); errors.As(err, &failed) && failed.Kind == api.UnknownOutcome {
+			s.warn("warning", fmt.Errorf("lines %d to %d: %w", sent+1, sent+n, err))
+			unknown, err = unknown+n, nil
+		}
+		sent, lines = sent+n, lines[n:]
+	}
+	if !errors.Is(err, io.EOF) {
+		return fmt.Errorf("line %d and later lines were not published: %w", sent+1, err)
+	}
+	if unknown > 0 {
+		return &api.Error{Kind: api.UnknownOutcome, Message: fmt.Sprintf("%d of %s may not have been published", unknown, api.Plural(sent, "line"))}
+	}
+	return nil
+}
+
+// readLines reads in the background, because a read of stdin cannot be interrupted.
+// next waits for more lines, and returns io.EOF after the last.
+func readLines(ctx context.Context, in io.Reader) (next func() ([][]byte, error)) {
+	batches, end := make(chan [][]byte), make(chan error, 1)
+	go func() {
+		for lines, err := range textfile.Lines(in, payloadLimit) {
+			if err != nil {
+				end <- err
+				return
+			}
+			select {
+			case batches <- lines:
+			case <-ctx.Done():
+				return
+			}
+		}
+		end <- io.EOF
+	}()
+	return func() ([][]byte, error) {
+		select {
+		case lines := <-batches:
+			return lines, nil
+		case err := <-end:
+			return nil, err
+		case <-ctx.Done():
+			return nil, errors.New("interrupted")
+		}
+	}
+}

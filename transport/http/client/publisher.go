@@ -1,0 +1,100 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"floe/transport/http/api"
+)
+
+// The limits of a batch, which every node accepts. A larger event is sent alone.
+const (
+	batchEvents = 4096
+	batchBytes  = 256 << 10
+)
+
+// Publisher publishes a sequence of events in acknowledged batches. It stays with
+// one node, which keeps their order, until that node fails. It is not safe for
+// concurrent use.
+type Publisher struct {
+	client *Client
+	batch  api.PublishBatch // without payloads
+	shared int              // bytes that every event has besides its payload
+	rota   rota
+}
+
+// NewPublisher returns a publisher of events that differ from like only in their
+// data. It checks that the topic exists and that the client may publish.
+func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher, error) {
+	if err := checkEvent(like); err != nil {
+		return nil, err
+	}
+	p := &Publisher{client: c, shared: len(like.Operation)}
+	p.batch = api.PublishBatch{Topic: like.Topic, Operation: like.Operation, Context: like.Context, AsString: like.AsString}
+	for key, value := range like.Context {
+		p.shared += len(key) + len(value)
+	}
+	err := c.failover(ctx, func(_ string, left int) error {
+		p.rota.next = len(c.config.Addresses) - left
+		return p.send(ctx, nil)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// Publish publishes as many of the payloads as fit in one batch, and returns their
+// number. With an error of kind [api.UnknownOutcome], that many may or may not have
+// been published, and the next call goes to the next node.
+func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error) {
+	// An empty batch goes first, so that no event is sent to a node that has already failed.
+	for err := p.send(ctx, nil); err != nil; err = p.send(ctx, nil) {
+		if !p.client.passOn(ctx, &p.rota, err) {
+			return 0, err
+		}
+	}
+	p.rota.served()
+	n := p.fitting(payloads)
+	err := p.send(ctx, payloads[:n])
+	var refused *api.Error
+	switch {
+	case err == nil:
+		return n, nil
+	case !errors.As(err, &refused):
+		return 0, err
+	case refused.Kind == api.UnknownOutcome:
+		p.rota.next++
+		return n, err
+	case errors.As(err, new(silent)): // the node failed just now and received nothing
+		return p.Publish(ctx, payloads)
+	}
+	return min(max(refused.Line-1, 0), n), err
+}
+
+func (p *Publisher) fitting(payloads [][]byte) int {
+	size := 0
+	for i, payload := range payloads {
+		if size += p.shared + len(payload); i == batchEvents || i > 0 && size > batchBytes {
+			return i
+		}
+	}
+	return len(payloads)
+}
+
+func (p *Publisher) send(ctx context.Context, payloads [][]byte) error {
+	c, batch := p.client, p.batch
+	batch.Payloads = payloads
+	address, limit := c.whose(&p.rota), c.config.Timeout
+	if len(payloads) == 0 {
+		limit = c.turnTime()
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := c.send(ctx, address, request{method: http.MethodPost, path: "/v1/events/batch", body: batch, change: len(payloads) > 0}, nil)
+	if refused := (*api.Error)(nil); errors.As(err, &refused) && refused.Kind == api.NotFound {
+		return &api.Error{Kind: api.NotBuilt, Elsewhere: true, Message: address + " runs a version of floe that cannot publish batches: upgrade it"}
+	}
+	return err
+}
