@@ -104,10 +104,10 @@ func memberText(m fsm.ServerChange) string {
 // routesText says how much of the routes changed, and which of them first.
 func routesText(c *fsm.Change) string {
 	var routes, meids []string
-	for i := range c.Routes {
+	for i := range min(len(c.Routes), api.ShownSteps) {
 		routes = append(routes, c.Routes[i].Key().String())
 	}
-	for _, m := range c.MEIDs {
+	for _, m := range c.MEIDs[:min(len(c.MEIDs), api.ShownSteps)] {
 		if m.Is == "" {
 			meids = append(meids, m.MEID+" deleted")
 		} else {
@@ -123,14 +123,12 @@ func routesText(c *fsm.Change) string {
 	return strings.Join(parts, ", ")
 }
 
-// changedText says that n things changed, "" for none. Of a change that was cut
-// not all of them are known.
-func changedText(n int, thing string, known []string) string {
+// changedText says that n things changed, "" for none. It names the first of them.
+func changedText(n int, thing string, shown []string) string {
 	if n == 0 {
 		return ""
 	}
 	text := api.Plural(n, thing) + " changed"
-	shown := known[:min(len(known), api.ShownSteps)]
 	if len(shown) == 0 {
 		return text
 	}

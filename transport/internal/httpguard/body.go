@@ -104,7 +104,11 @@ func Read(into Buffer, r *http.Request, limit int64) error {
 	}
 	c := &Collector{Into: into, Length: r.ContentLength}
 	defer c.Close()
-	if _, err := io.CopyBuffer(c, body, make([]byte, min(max(r.ContentLength, 4<<10), 32<<10))); err != nil {
+	size := int64(4 << 10)
+	if r.ContentLength > 0 {
+		size = min(r.ContentLength, 32<<10)
+	}
+	if _, err := io.CopyBuffer(c, body, make([]byte, size)); err != nil {
 		return err
 	}
 	return c.Flush()
