@@ -42,6 +42,7 @@ var allowed = map[string]string{
 	"transport/rmr/probe":    state,
 	"transport/rmr/proto":    "",
 	"transport/routeload":    state,
+	"transport/socket":       "transport/internal/listen",
 	"transport/wire":         "transport/internal/listen transport/seldom",
 
 	"cluster":             "fsm cluster/logstore cluster/internal/...",
