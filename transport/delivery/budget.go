@@ -245,8 +245,8 @@ func (b *Budget) Pace(ev *Event, burst *Burst) {
 	}
 }
 
-// enforce is Pace for a publisher that must not wait.
-func (b *Budget) enforce(ev *Event) {
+// Enforce is Pace for a publisher that must not wait.
+func (b *Budget) Enforce(ev *Event) {
 	if atomic.LoadInt32(&ev.congested) != 0 && b.over(hardMark) {
 		b.shed(fullMark, errSpoolSlow)
 	}

@@ -35,6 +35,7 @@ type deque struct {
 	first, last *chunk
 	from, to    int // first.slots[from] is the front, last.slots[to-1] the back
 	n, bytes    int
+	events      int // more than n if there are bundles
 	popped      int // from the front, ever
 }
 
@@ -55,6 +56,7 @@ func (d *deque) pushBack(s slot) {
 	d.last.slots[d.to] = s
 	d.to++
 	d.n++
+	d.events += s.ev.Count()
 	d.bytes += s.ev.size()
 }
 
@@ -70,6 +72,7 @@ func (d *deque) pushFront(s slot) {
 	d.from--
 	d.first.slots[d.from] = s
 	d.n++
+	d.events += s.ev.Count()
 	d.bytes += s.ev.size()
 }
 
@@ -99,6 +102,7 @@ func (d *deque) remove(at *slot) slot {
 	s := *at
 	at.ev = nil
 	d.n--
+	d.events -= s.ev.Count()
 	d.bytes -= s.ev.size()
 	return s
 }

@@ -25,6 +25,8 @@ type Event struct {
 	// it to the budget; reuse.go has its flags. congested is 1 once it joined a
 	// backlog while the budget was exceeded. Both are accessed atomically.
 	refs, congested int32
+	// bundled is the number of events in a bundle, otherwise 0; see bundle.go.
+	bundled int32
 	// stored is its latest copy in the spool; guarded by Budget.writing.
 	stored *location
 }

@@ -78,8 +78,8 @@ func (h *health) dropped(from *Owner, n int, cause error) {
 }
 
 func (o *Owner) describe() string {
-	if o.Kind == "node" {
-		return fmt.Sprintf("node %q", o.Name)
+	if o.Kind == "node" || o.Kind == "stream" && o.Topic == "" {
+		return fmt.Sprintf("%s %q", o.Kind, o.Name)
 	}
 	return fmt.Sprintf("%s %q of topic %q", o.Kind, o.Name, o.Topic)
 }

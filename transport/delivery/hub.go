@@ -102,6 +102,7 @@ type Hub struct {
 	budget *Budget
 	reaper *reaper
 	taps   []Tap
+	sink   Sink
 	topics sync.Map // topics.ID -> *Topic
 
 	mu      sync.Mutex
@@ -120,7 +121,7 @@ var errQueueLimit = errors.New("queue limit reached")
 // what Run alone does is following removals.
 func New(config Config) *Hub {
 	config = config.withDefaults()
-	h := &Hub{config: config, log: config.Log, group: config.Group, budget: config.Budget, open: make(map[*Topic]struct{})}
+	h := &Hub{config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{}, open: make(map[*Topic]struct{})}
 	h.limits.Store(&config.Queue)
 	h.reaper = newReaper(h)
 	return h
@@ -130,7 +131,13 @@ func New(config Config) *Hub {
 func (h *Hub) Budget() *Budget { return h.budget }
 
 // Tap registers a tap. It must be called before the first event is published.
-func (h *Hub) Tap(t Tap) { h.taps = append(h.taps, t) }
+// One tap may also be the hub's [Sink].
+func (h *Hub) Tap(t Tap) {
+	h.taps = append(h.taps, t)
+	if s, ok := t.(Sink); ok {
+		h.sink = s
+	}
+}
 
 // NewEvent returns the event that an Ice tail stands for; see [NewEvent].
 func (h *Hub) NewEvent(tail []byte) (*Event, error) { return NewEvent(tail) }

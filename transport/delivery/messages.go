@@ -42,7 +42,7 @@ func (r *Receiver) leave(ev *Event, t *Traced) {
 	if r.state == closed {
 		return
 	}
-	r.queue.pass()
+	r.queue.pass(1)
 	reason := Refused
 	if err == nil {
 		r.queue.Done(1)
@@ -75,6 +75,6 @@ func (h *Hub) DeliverMessage(topic string, ev *Event) error {
 		return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
 	}
 	t.arrive(ev, nil, AsMessage)
-	h.budget.enforce(ev) // an RMR sender is never held up
+	h.budget.Enforce(ev) // an RMR sender is never held up
 	return nil
 }

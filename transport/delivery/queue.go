@@ -32,12 +32,12 @@ func NewQueue(l Limits) *Queue { return &Queue{limits: l} }
 // is RemoveSubscriber and the queue is full; the event is dropped then.
 func (q *Queue) Offer(ev *Event, at int64) bool { return q.OfferTagged(ev, at, 0) }
 
-// OfferTagged is Offer with a number that [Queue.TakeTagged] gives back.
+// OfferTagged is Offer with a number below 1<<63 that [Queue.TakeTagged] gives back.
 func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
-	q.pass()
+	q.pass(ev.Count())
 	if q.limits.Policy == RemoveSubscriber && q.full(ev) {
 		q.left(ev, QueueFull)
-		q.drop(1, QueueFull)
+		q.drop(ev.Count(), QueueFull)
 		return false
 	}
 	q.tail.pushBack(slot{ev, at, tag})
@@ -46,10 +46,10 @@ func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
 	return true
 }
 
-// pass counts an event as offered and queued.
-func (q *Queue) pass() {
-	q.counts.Offered++
-	q.counts.Queued++
+// pass counts n events as offered and queued.
+func (q *Queue) pass(n int) {
+	q.counts.Offered += uint64(n)
+	q.counts.Queued += uint64(n)
 }
 
 // next returns the part that holds the oldest waiting event; nil if that is in
@@ -74,10 +74,12 @@ func (q *Queue) drop(n int, reason Reason) {
 func (q *Queue) dropFront(d *deque, reason Reason) {
 	s := d.popFront()
 	q.left(s.ev, reason)
-	q.drop(1, reason)
+	q.drop(s.ev.Count(), reason)
 	q.budget.release(s.ev)
 	if q.owner.Dropped != nil {
-		q.owner.Dropped(s.tag)
+		for range s.ev.Count() {
+			q.owner.Dropped(s.tag)
+		}
 	}
 }
 
@@ -114,7 +116,7 @@ func (q *Queue) TakeTagged() (ev *Event, tag uint64) {
 
 // Done counts n events under way as delivered.
 func (q *Queue) Done(n int) {
-	if n == q.sent.n {
+	if n == q.sent.events {
 		q.budget.recycle(&q.sent)
 	}
 	q.settle(n)
@@ -137,8 +139,10 @@ func (q *Queue) Lose(n int, reason Reason) {
 // settle stops charging for n events under way. Senders report by number, so
 // the oldest stand in for whichever they mean.
 func (q *Queue) settle(n int) {
-	for range min(n, q.sent.n) {
-		q.budget.release(q.sent.popFront().ev)
+	for n > 0 && q.sent.n > 0 {
+		ev := q.sent.popFront().ev
+		n -= ev.Count()
+		q.budget.release(ev)
 	}
 }
 
@@ -180,7 +184,9 @@ func (q *Queue) Close(reason Reason) {
 }
 
 // Waiting returns the number of events that wait.
-func (q *Queue) Waiting() int { return q.head.n + q.spooled.events + q.tail.n }
+func (q *Queue) Waiting() int {
+	return q.head.events + q.spooled.events + q.spooled.extra + q.tail.events
+}
 
 // Bytes returns what the waiting events count for.
 func (q *Queue) Bytes() int { return q.head.bytes + q.spooled.bytes + q.tail.bytes }

@@ -50,7 +50,7 @@ func (e *Event) Keep() {
 func (e *Event) unref(ref int32) int32 {
 	left := atomic.AddInt32(&e.refs, -ref)
 	if left == reusable {
-		spare[bits.Len(uint(len(e.Tail)))].Put(e)
+		e.pool().Put(e)
 	}
 	return left & queued
 }

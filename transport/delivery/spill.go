@@ -44,6 +44,7 @@ func (b *Budget) spill(q *Queue, scratch *[]slot) error {
 		for ; gone > 0 && r.Events > 0; gone-- {
 			ev := batch[0].ev
 			r.From, r.Events, r.Bytes = r.From+spool.Size(len(ev.Tail)), r.Events-1, r.Bytes-ev.size()
+			r.Extra -= ev.Count() - 1
 			batch = batch[1:]
 		}
 		if r.Events == 0 {
@@ -114,6 +115,7 @@ func (b *Budget) store(batch []slot) ([]*spool.Run, error) {
 func extend(r *spool.Run, ev *Event) {
 	r.To += spool.Size(len(ev.Tail))
 	r.Events++
+	r.Extra += ev.Count() - 1
 	r.Bytes += ev.size()
 }
 
@@ -176,7 +178,7 @@ func (b *Budget) write(parts [][]slot, size int64) (*spool.File, error) {
 	records := func(yield func(spool.Record) bool) {
 		for _, part := range parts {
 			for _, s := range part {
-				if !yield(spool.Record{At: s.at, Tag: s.tag, Cost: s.ev.Cost, Data: s.ev.Tail}) {
+				if !yield(s.record()) {
 					return
 				}
 			}
@@ -190,4 +192,11 @@ func (b *Budget) write(parts [][]slot, size int64) (*spool.File, error) {
 		return nil, err
 	}
 	return file, nil
+}
+
+func (s slot) record() spool.Record {
+	if s.ev.IsBundle() {
+		return spool.Record{At: s.at, Tag: s.tag | bundleTag, Cost: s.ev.bundled, Data: s.ev.Tail}
+	}
+	return spool.Record{At: s.at, Tag: s.tag, Cost: s.ev.Cost, Data: s.ev.Tail}
 }

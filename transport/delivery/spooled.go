@@ -9,6 +9,7 @@ const runBytes = 80
 type spooled struct {
 	runs          []*spool.Run // oldest first; none is empty
 	events, bytes int
+	extra         int  // see spool.Run.Extra
 	reading       bool // the reader has been asked for the first run
 }
 
@@ -17,6 +18,7 @@ type spooled struct {
 func (q *Queue) appendRun(r *spool.Run) {
 	s := &q.spooled
 	s.events += r.Events
+	s.extra += r.Extra
 	s.bytes += r.Bytes
 	if len(s.runs) == 0 {
 		q.budget.spooling.Add(1)
@@ -38,6 +40,8 @@ func (q *Queue) shrinkRun(events, bytes int) {
 	if r.Events > 0 {
 		return
 	}
+	q.drop(r.Extra, QueueFull) // the rest of the bundles that were dropped unread
+	s.extra -= r.Extra
 	r.File.Release()
 	q.budget.refund(runBytes)
 	s.runs[0] = nil
@@ -71,13 +75,19 @@ func (q *Queue) readBack(records []spool.Record) {
 	for i := 0; i < len(records) && r.Events > 0; i++ {
 		record, ev := &records[i], &events[i]
 		r.From, r.At = r.From+spool.Size(len(record.Data)), record.At
+		ev.Tail, ev.Cost = record.Data, record.Cost
+		if record.Tag&bundleTag != 0 {
+			ev.bundled, ev.Cost = record.Cost, 0
+			r.Extra -= ev.Count() - 1
+			q.spooled.extra -= ev.Count() - 1
+		}
 		if r.Skip > 0 {
 			r.Skip--
+			q.drop(ev.Count()-1, QueueFull)
 			continue
 		}
-		ev.Tail, ev.Cost = record.Data, record.Cost
 		q.budget.retain(ev)
-		q.head.pushBack(slot{ev, record.At, record.Tag})
+		q.head.pushBack(slot{ev, record.At, record.Tag &^ bundleTag})
 		q.shrinkRun(1, ev.size())
 	}
 }

@@ -38,15 +38,22 @@ func (t *Topic) Alive() bool { return t.current().plan != nil }
 // subscribers, and over its links that let the event's cost pass to theirs.
 // It never waits for a receiver, but may for the spool; see [Budget.Pace].
 // What it gives to send is gathered in b; see [Burst].
-func (t *Topic) Publish(ev *Event, b *Burst) {
+func (t *Topic) Publish(ev *Event, b *Burst) { t.PublishVia(ev, b, t.hub.sink) }
+
+// PublishVia is Publish with another sink than the hub's.
+func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) {
 	f, now := t.current(), t.hub.nanos()
 	t.published.Add(1)
 	seen := t.seenBy(f, ev, Published)
 	t.deliver(f, ev, now, b, seen)
+	sink.Put(t.id, t.name, ev, b, true)
 	for i := range f.hops {
 		if hop := &f.hops[i]; topics.Passes(hop.cost, ev.Cost) {
 			seen.cross(i)
 			t.pass(hop, ev, now, b, seen)
+			if hop.target != 0 {
+				sink.Put(hop.target, f.plan.Hops[i].Target.Name, ev, b, true)
+			}
 		}
 	}
 	seen.end()
@@ -66,6 +73,7 @@ func (t *Topic) arrive(ev *Event, b *Burst, came Came) {
 	f := t.current()
 	seen := t.seenBy(f, ev, came)
 	t.deliver(f, ev, t.hub.nanos(), b, seen)
+	t.hub.sink.Put(t.id, t.name, ev, b, came != AsMessage)
 	seen.end()
 }
 

@@ -26,6 +26,8 @@ type Run struct {
 	Skip int `json:",omitempty"`
 	// Events is the number of the other records, and Bytes what they count for.
 	Events, Bytes int
+	// Extra is how many more events they hold as bundles, which are never saved.
+	Extra int `json:"-"`
 	// At is when the first of them arrived, or a little earlier.
 	At int64
 }
