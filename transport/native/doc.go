@@ -11,6 +11,9 @@
 // each event, however many subscribers and topics it is for. The stream is
 // opened again, with back-off, for as long as there are subscribers.
 //
+// A [Client] subscribes by subject instead, with wildcards and queue groups, over
+// the same queues and streams. The NATS listener is built on it.
+//
 // What a publisher hands in travels in Ice's own form, so that Ice
 // subscribers get it, too; see [Payload].
 package native

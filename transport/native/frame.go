@@ -15,6 +15,12 @@ const (
 	frameEvent    byte = 'E' // topic id u64, tail
 	frameRepeat   byte = 'R' // topic id u64: the last tail again, for another topic
 	frameMissed   byte = 'M' // count u64 of events that were dropped
+
+	// From cluster version 4.
+	framePatterns   byte = 'P' // to the sender: 0, then patterns whose counts changed
+	frameStarted    byte = 'S' // 0: the node that opened the stream has just started
+	frameBundle     byte = 'B' // topic id u64 or 0, bundle; another follows at once
+	frameLastBundle byte = 'L' // the same, when none follows
 )
 
 var errFrame = errors.New("not a frame of the native event exchange")
@@ -44,10 +50,10 @@ func parseFrame(b []byte) (frame, error) {
 			f.ids[i] = topics.ID(binary.BigEndian.Uint64(rest[8*i:]))
 		}
 		return f, nil
-	case frameEvent:
+	case frameEvent, framePatterns, frameBundle, frameLastBundle:
 		f.tail = rest
 		return f, nil
-	case frameAck, frameRepeat, frameMissed:
+	case frameAck, frameRepeat, frameMissed, frameStarted:
 		if len(rest) > 0 {
 			return frame{}, fmt.Errorf("%w: type %q with a body", errFrame, f.kind)
 		}

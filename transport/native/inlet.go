@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -24,8 +25,11 @@ const (
 type inlet struct {
 	node    string
 	cancel  context.CancelFunc
-	acked   uint64 // the last interest the other node acknowledged
-	failing bool   // the last try to reach it failed
+	acked   uint64        // the last interest the other node acknowledged
+	failing bool          // the last try to reach it failed
+	retry   chan struct{} // ends the pause between two tries
+	// untold has the patterns that changed since they were sent; nil without a stream.
+	untold map[pattern]int
 }
 
 // Run keeps streams to all other nodes while there are subscribers. It
@@ -33,6 +37,7 @@ type inlet struct {
 func (n *Native) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	tidied := time.Now()
 	for {
 		state := n.config.Group.Changed()
 		n.mu.Lock()
@@ -41,6 +46,10 @@ func (n *Native) Run(ctx context.Context) error {
 		n.mu.Unlock()
 		select {
 		case <-state:
+			if time.Since(tidied) > tidyEvery {
+				tidied = time.Now()
+				n.tidy()
+			}
 		case <-changed:
 		case <-ctx.Done():
 			return nil
@@ -48,8 +57,12 @@ func (n *Native) Run(ctx context.Context) error {
 	}
 }
 
-// others are the ids of the other nodes; n.mu may be held.
-func (n *Native) others() []string {
+// sources are the nodes that this one needs streams from: all others if it has
+// subscribers, since any may have publishers; n.mu is held.
+func (n *Native) sources() []string {
+	if len(n.local)+len(n.clients) == 0 {
+		return nil
+	}
 	var ids []string
 	for _, m := range n.config.Group.View().Members {
 		if m.ID != n.config.Node {
@@ -62,25 +75,45 @@ func (n *Native) others() []string {
 // reconcile starts and ends inlets; n.mu is held.
 func (n *Native) reconcile(ctx context.Context, wg *sync.WaitGroup) {
 	n.tellDestroyed()
-	var needed []string
-	if len(n.local) > 0 {
-		needed = n.others()
-	}
+	needed := n.sources()
 	for id, in := range n.inlets {
-		if !slices.Contains(needed, id) {
+		if _, found := slices.BinarySearch(needed, id); !found {
 			in.cancel()
 			delete(n.inlets, id)
+			n.tellAnswered()
 		}
 	}
 	for _, id := range needed {
 		if n.inlets[id] != nil {
 			continue
 		}
-		in := &inlet{node: id}
+		in := &inlet{node: id, retry: make(chan struct{}, 1)}
 		var own context.Context
 		own, in.cancel = context.WithCancel(ctx)
 		n.inlets[id] = in
 		wg.Go(func() { n.keep(own, in) })
+	}
+}
+
+// tidyEvery limits how often changes of the state cause a tidy.
+const tidyEvery = 10 * time.Second
+
+func (n *Native) tidy() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.clients {
+		c.queue.forgetDestroyed(n.config.Group.View().Graph)
+	}
+}
+
+// revive tries a failing node again at once, because it was heard from; n.mu is held.
+func (n *Native) revive(node string) {
+	if in := n.inlets[node]; in != nil && in.failing {
+		in.failing = false
+		select {
+		case in.retry <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -114,6 +147,7 @@ func (n *Native) keep(ctx context.Context, in *inlet) {
 		timer := time.NewTimer(pause)
 		select {
 		case <-timer.C:
+		case <-in.retry:
 		case <-ctx.Done():
 			timer.Stop()
 		}
@@ -131,8 +165,8 @@ func (n *Native) lost(in *inlet, err error) {
 	} else {
 		n.log.Debug("no event stream from another node", "node", in.node, "error", err)
 	}
-	in.acked, in.failing = 0, true
-	n.tell()
+	in.acked, in.failing, in.untold = 0, true, nil
+	n.tellAnswered()
 }
 
 // receive opens one stream and takes events until it ends.
@@ -147,7 +181,7 @@ func (n *Native) receive(ctx context.Context, in *inlet) error {
 	defer context.AfterFunc(ctx, s.Abort)()
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		n.sendInterests(ctx, s)
+		n.sendInterests(ctx, in, s)
 		s.Abort() // wakes the reader
 	})
 	err = n.takeEvents(in, s)
@@ -158,15 +192,19 @@ func (n *Native) receive(ctx context.Context, in *inlet) error {
 }
 
 // sendInterests tells the other node what this one wants, at each change.
-func (n *Native) sendInterests(ctx context.Context, s Stream) {
+func (n *Native) sendInterests(ctx context.Context, in *inlet, s Stream) {
 	told := uint64(0)
 	for {
 		n.mu.Lock()
 		ids, seq := n.wanted()
-		changed := n.changed
+		changed, patterns := n.changed, in.untold
+		if patterns == nil {
+			patterns = maps.Clone(n.patterns)
+		}
+		in.untold = map[pattern]int{}
 		n.mu.Unlock()
 		if seq != told {
-			if s.WriteFrame(interestFrame(seq, ids)) != nil || s.Flush() != nil {
+			if writePatterns(s, patterns) != nil || s.WriteFrame(interestFrame(seq, ids)) != nil || s.Flush() != nil {
 				return
 			}
 			told = seq
@@ -184,6 +222,8 @@ var errNoTail = errors.New("an event is to be repeated before there was one")
 // takeEvents hands the events of a stream to the subscribers of this node.
 func (n *Native) takeEvents(in *inlet, s Stream) error {
 	var last *delivery.Event
+	r := router{native: n, burst: new(delivery.Burst), wait: true}
+	defer r.burst.Flush()
 	for {
 		b, err := s.ReadFrame()
 		if err != nil {
@@ -199,6 +239,14 @@ func (n *Native) takeEvents(in *inlet, s Stream) error {
 			continue
 		case frameMissed:
 			n.noteMissed(f.number)
+			continue
+		case frameBundle, frameLastBundle:
+			if err := r.receive(topics.ID(f.number), f.tail); err != nil {
+				return err
+			}
+			if f.kind == frameLastBundle {
+				r.burst.Flush()
+			}
 			continue
 		case frameEvent:
 			if last, err = n.config.Hub.NewEvent(f.tail); err != nil {
@@ -220,7 +268,7 @@ func (n *Native) noteAck(in *inlet, seq uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	in.acked, in.failing = seq, false
-	n.tell()
+	n.tellAnswered()
 }
 
 // noteMissed tells all subscribers: which of them would have got the

@@ -13,6 +13,7 @@ import (
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery"
+	"floe/transport/internal/subject"
 )
 
 // Group is the replicated state as this face needs it.
@@ -64,14 +65,21 @@ type Native struct {
 	wants  atomic.Pointer[interest]
 	budget *delivery.Budget
 	counts counts
+	// subjects has the subscriptions by subject, of this node and of others.
+	subjects subject.Index[*subscription]
+	bundles  atomic.Pointer[bundleLimit]
 
-	mu      sync.Mutex
-	limits  delivery.Limits
-	local   map[*Subscriber]struct{}
-	outlets map[*outlet]struct{}
-	inlets  map[string]*inlet
-	seq     uint64        // counts changes of local's topics
-	changed chan struct{} // closed when something above changes
+	mu       sync.Mutex
+	limits   delivery.Limits
+	local    map[*Subscriber]struct{}
+	outlets  map[*outlet]struct{}
+	inlets   map[string]*inlet
+	clients  map[*Client]struct{} // the open ones that have ever subscribed
+	patterns map[pattern]int      // their subscriptions
+	load     int                  // see subscription.load
+	seq      uint64               // counts changes of local's topics and of patterns
+	changed  chan struct{}        // closed when something above changes
+	answered chan struct{}        // closed when an inlet is acknowledged, fails or ends
 }
 
 // interest is who wants which topic's events, compiled once per change.
@@ -98,6 +106,8 @@ type Stats struct {
 	// DroppedBetween counts the events of this node that subscribers of other
 	// nodes wanted, once per node, but that the way there had no room for.
 	DroppedBetween uint64
+	// Subscriptions counts the subscriptions by subject. Their events are included above.
+	Subscriptions int
 }
 
 // New returns a Native without subscribers. Register it as a tap of the hub,
@@ -106,7 +116,8 @@ func New(config Config) *Native {
 	n := &Native{
 		config: config, log: config.Log,
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
-		changed: make(chan struct{}),
+		clients: map[*Client]struct{}{}, patterns: map[pattern]int{},
+		changed: make(chan struct{}), answered: make(chan struct{}),
 	}
 	if n.log == nil {
 		n.log = hclog.NewNullLogger()
@@ -130,6 +141,10 @@ func (n *Native) SetQueue(events, bytes int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.limits = delivery.Limits{Events: events, Bytes: bytes}
+	n.bundles.Store(bundleLimitFor(n.limits))
+	for c := range n.clients {
+		c.queue.setLimits(n.limits)
+	}
 	for s := range n.local {
 		s.queue.setLimits(n.limits)
 	}
@@ -151,8 +166,17 @@ func (n *Native) Interest(id topics.ID) (here int, nodes []string) {
 	for _, o := range w.remote[id] {
 		nodes = append(nodes, o.node)
 	}
+	if t := n.config.Group.View().Graph.ByID(id); t != nil {
+		for _, s := range n.subjects.Match(nil, subject.Append(nil, t.Name)) {
+			if s.client != nil {
+				here++
+			} else {
+				nodes = append(nodes, s.outlet.node)
+			}
+		}
+	}
 	slices.Sort(nodes)
-	return len(w.local[id]), slices.Compact(nodes)
+	return here + len(w.local[id]), slices.Compact(nodes)
 }
 
 // Push hands over an event of a topic. It never blocks.
@@ -223,6 +247,10 @@ func (n *Native) Stats() Stats {
 	for sub := range n.local {
 		s.Queued += sub.queue.len()
 	}
+	for c := range n.clients {
+		s.Queued += c.queue.len()
+		s.Subscriptions += len(c.subs)
+	}
 	return s
 }
 
@@ -233,6 +261,9 @@ func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
 	all := map[topics.ID]delivery.Counts{}
 	for s := range n.local {
 		s.queue.addTo(all)
+	}
+	for c := range n.clients {
+		c.queue.addTo(all)
 	}
 	return all
 }
@@ -258,6 +289,12 @@ func (n *Native) compile() {
 func (n *Native) tell() {
 	close(n.changed)
 	n.changed = make(chan struct{})
+}
+
+// tellAnswered wakes whoever waits for other nodes; n.mu is held.
+func (n *Native) tellAnswered() {
+	close(n.answered)
+	n.answered = make(chan struct{})
 }
 
 // wanted returns the topics that subscribers of this node want, ascending,

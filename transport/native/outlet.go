@@ -2,7 +2,10 @@ package native
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,15 +22,18 @@ type outlet struct {
 	queue *queue
 	ids   []topics.ID // guarded by Native.mu
 	acks  chan uint64 // sequence numbers to be acknowledged; the latest counts
+	// patterns are the subscriptions by subject of that node; used by the stream's reader.
+	patterns map[pattern]*subscription
 }
 
 // Serve serves a stream that another node opened: it takes that node's
 // interests and sends the events. It returns when the stream ends.
 func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
-	o := &outlet{node: node, acks: make(chan uint64, 1)}
+	o := &outlet{node: node, acks: make(chan uint64, 1), patterns: map[pattern]*subscription{}}
 	n.mu.Lock()
 	o.queue = n.newQueue(delivery.Owner{Kind: "node", Name: node}, &n.counts.between)
 	n.outlets[o] = struct{}{}
+	n.revive(node)
 	n.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	var writer sync.WaitGroup
@@ -35,7 +41,7 @@ func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 		o.write(ctx, s)
 		s.Abort() // wakes the reader
 	})
-	err := n.takeInterests(o, s)
+	err := n.takeInterests(ctx, o, s)
 	n.dropOutlet(o)
 	cancel()
 	writer.Wait()
@@ -44,24 +50,38 @@ func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 }
 
 // takeInterests reads what the other node wants, until the stream ends.
-func (n *Native) takeInterests(o *outlet, s Stream) error {
+func (n *Native) takeInterests(ctx context.Context, o *outlet, s Stream) error {
 	for {
 		b, err := s.ReadFrame()
 		if err != nil {
 			return err
 		}
 		f, err := parseFrame(b)
-		if err == nil && f.kind != frameInterest || len(f.ids) > maxTopics {
+		switch {
+		case err != nil:
+		case f.kind == framePatterns:
+			err = n.takePatterns(o, f.tail)
+		case f.kind == frameInterest && len(f.ids) <= maxTopics:
+			n.setTopics(o, f.ids)
+			o.acknowledge(f.number)
+		case f.kind == frameStarted:
+			n.settle(ctx, 1, o.node) // the first acknowledgement covers all interest
+			return io.EOF
+		default:
 			err = fmt.Errorf("%w: type %q with %d topics from a subscriber's node", errFrame, f.kind, len(f.ids))
 		}
 		if err != nil {
 			return err
 		}
-		n.mu.Lock()
-		o.ids = f.ids
+	}
+}
+
+func (n *Native) setTopics(o *outlet, ids []topics.ID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !slices.Equal(o.ids, ids) {
+		o.ids = ids
 		n.compile()
-		n.mu.Unlock()
-		o.acknowledge(f.number)
 	}
 }
 
@@ -77,6 +97,9 @@ func (o *outlet) acknowledge(seq uint64) {
 }
 
 func (n *Native) dropOutlet(o *outlet) {
+	for p := range o.patterns {
+		n.setPattern(o, p, 0)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.outlets, o)
@@ -127,7 +150,9 @@ func (o *outlet) write(ctx context.Context, s Stream) {
 		}
 		var err error
 		if last, err = writeBatch(s, b, last); err != nil {
-			o.queue.everMissed.add(uint64(len(b.items))) // how much arrived is not known
+			for _, i := range b.items {
+				o.queue.everMissed.add(uint64(i.event.Count())) // how much arrived is not known
+			}
 			return
 		}
 	}
@@ -141,17 +166,24 @@ func writeBatch(s Stream, b batch, last *delivery.Event) (*delivery.Event, error
 			return nil, err
 		}
 	}
-	for _, i := range b.items {
-		var err error
-		if i.event == last {
-			err = s.WriteFrame(frameHead(frameRepeat, uint64(i.topic)))
-		} else {
-			err = s.WriteFrame(frameHead(frameEvent, uint64(i.topic)), i.event.Tail)
+	parts := [][]byte{make([]byte, 9), nil}
+	for k, i := range b.items {
+		kind, body := frameEvent, i.event.Tail
+		switch {
+		case i.event == last:
+			kind, body = frameRepeat, nil
+		case !i.event.IsBundle():
+			last = i.event
+		case k+1 < len(b.items) && b.items[k+1].event.IsBundle():
+			kind = frameBundle
+		default:
+			kind = frameLastBundle
 		}
-		if err != nil {
+		parts[0][0], parts[1] = kind, body
+		binary.BigEndian.PutUint64(parts[0][1:], uint64(i.topic))
+		if err := s.WriteFrame(parts...); err != nil {
 			return nil, err
 		}
-		last = i.event
 	}
 	return last, s.Flush()
 }

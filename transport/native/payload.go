@@ -1,7 +1,6 @@
 package native
 
 import (
-	"bytes"
 	"fmt"
 	"unicode/utf8"
 
@@ -46,7 +45,9 @@ func Data(encaps []byte) (data []byte, ok bool) {
 		return nil, false
 	}
 	data = d.Bytes()
-	ok = d.Err() == nil && d.Left() == 0 && bytes.Equal(Payload(data), encaps)
+	const head = 6 // the size and version of an encapsulation
+	shortest := head + len(proto.AppendSize(make([]byte, 0, 5), len(data))) + len(data)
+	ok = d.Err() == nil && d.Left() == 0 && len(encaps) == shortest
 	return data, ok
 }
 

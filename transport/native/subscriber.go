@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -52,13 +53,10 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 	}
 	s.queue = n.newQueue(owner, &n.counts.dropped)
 	s.queue.byTopic = make(map[topics.ID]*tally, len(ids))
-	for id := range ids {
-		s.queue.byTopic[id] = &tally{}
-	}
 	n.local[s] = struct{}{}
 	n.compile()
 	n.mu.Unlock()
-	n.settle(ctx, seq)
+	n.settle(ctx, seq, "")
 	if err := ctx.Err(); err != nil {
 		s.Close()
 		return nil, err
@@ -94,35 +92,46 @@ func find(v *fsm.View, names []string) (map[topics.ID]string, error) {
 	return ids, nil
 }
 
-// settle waits until the nodes that can be reached know of interest seq.
-func (n *Native) settle(ctx context.Context, seq uint64) {
-	ctx, cancel := context.WithTimeout(ctx, settleTime)
-	defer cancel()
-	for {
+// settle waits until a node, or with "" every node, knows of interest seq or can't
+// be reached. It reports whether that holds for all. A node that does not answer in
+// time is not waited for again until it has answered.
+func (n *Native) settle(ctx context.Context, seq uint64, node string) bool {
+	var timeout <-chan time.Time
+	for late := false; ctx.Err() == nil; {
 		n.mu.Lock()
-		done, changed := n.settled(seq), n.changed
+		behind, answered := n.behind(seq), n.answered
+		for _, id := range behind {
+			if in := n.inlets[id]; late && in != nil {
+				in.failing = true
+			}
+		}
 		n.mu.Unlock()
-		if done {
-			return
+		if late || len(behind) == 0 {
+			return true
+		}
+		if node != "" && !slices.Contains(behind, node) {
+			break
+		}
+		if timeout == nil {
+			timeout = time.After(settleTime)
 		}
 		select {
-		case <-changed:
+		case <-answered:
+		case <-timeout:
+			late = true
 		case <-ctx.Done():
-			return
 		}
 	}
+	return false
 }
 
-// settled tells whether every other node knows of interest seq or can't be
-// reached; n.mu is held.
-func (n *Native) settled(seq uint64) bool {
-	for _, id := range n.others() {
+// behind returns the nodes that can be reached and do not know of interest seq;
+// n.mu is held.
+func (n *Native) behind(seq uint64) []string {
+	return slices.DeleteFunc(n.sources(), func(id string) bool {
 		in := n.inlets[id]
-		if in == nil || in.acked < seq && !in.failing {
-			return false
-		}
-	}
-	return true
+		return in != nil && (in.acked >= seq || in.failing)
+	})
 }
 
 // Next returns the next line, or ctx's error. An event's bytes must not be

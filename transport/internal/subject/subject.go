@@ -1,0 +1,95 @@
+// Package subject implements NATS subjects: their syntax, their mapping to topic
+// names, and an index of patterns with the wildcards * and >.
+package subject
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+)
+
+// ValidPattern reports whether no token is empty, and > is at most the last.
+func ValidPattern(pattern string) bool {
+	previous := ""
+	for token := range strings.SplitSeq(pattern, ".") {
+		if token == "" || previous == ">" {
+			return false
+		}
+		previous = token
+	}
+	return true
+}
+
+// Literal reports whether no token is empty or a wildcard.
+func Literal(pattern string) bool {
+	for token := range strings.SplitSeq(pattern, ".") {
+		if token == "" || token == "*" || token == ">" {
+			return false
+		}
+	}
+	return true
+}
+
+// emptyName is the subject of the topic whose name is empty.
+const emptyName = "%"
+
+// Append appends the subject of a topic: its name, with %XX for each byte that a
+// literal subject cannot have in that place. No two names share a subject.
+func Append(dst []byte, name string) []byte {
+	if name == "" {
+		return append(dst, emptyName...)
+	}
+	for i := range len(name) {
+		if c := name[i]; ordinary(c) || !needsEscape(name, i) {
+			dst = append(dst, c)
+		} else {
+			dst = append(dst, '%', hexDigits[c>>4], hexDigits[c&15])
+		}
+	}
+	return dst
+}
+
+const hexDigits = "0123456789ABCDEF"
+
+func ordinary(c byte) bool { return c > '.' && c != '>' && c != 0x7f }
+
+func needsEscape(name string, i int) bool {
+	first, last := i == 0 || name[i-1] == '.', i == len(name)-1
+	switch name[i] {
+	case '.':
+		return first || last
+	case '*', '>':
+		return first && (last || name[i+1] == '.')
+	case '%':
+		return name == emptyName || isEscape(name[i:])
+	}
+	return name[i] <= ' ' || name[i] == 0x7f
+}
+
+func isEscape(s string) bool {
+	return len(s) >= 3 && s[0] == '%' && strings.IndexByte(hexDigits, s[1]) >= 0 && strings.IndexByte(hexDigits, s[2]) >= 0
+}
+
+// TopicName reverses [Append]. It reports false if no name has that subject.
+func TopicName(subject []byte) (name string, ok bool) {
+	if name = string(subject); name == emptyName {
+		return "", true
+	}
+	if strings.Contains(name, "%") {
+		name = unescape(name)
+	}
+	return name, bytes.Equal(Append(make([]byte, 0, 128), name), subject)
+}
+
+func unescape(s string) string {
+	var name []byte
+	for i := 0; i < len(s); i++ {
+		c := uint64(s[i])
+		if isEscape(s[i:]) {
+			c, _ = strconv.ParseUint(s[i+1:i+3], 16, 8)
+			i += 2
+		}
+		name = append(name, byte(c))
+	}
+	return string(name)
+}

@@ -1,0 +1,138 @@
+package native
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"floe/transport/delivery"
+	"floe/transport/ice/proto"
+)
+
+// The headers that carry what an event has beside its context and payload.
+const (
+	headerOperation     = "Floe-Operation"
+	headerMode          = "Floe-Mode"
+	headerEncapsulation = "Floe-Encapsulation"
+)
+
+func reserved(name string) bool {
+	return name == headerOperation || name == headerMode || name == headerEncapsulation
+}
+
+// converter translates between events and messages in a buffer that it reuses.
+type converter struct{ buf []byte }
+
+// keptBuffer is the largest buffer that a converter holds on to.
+const keptBuffer = 64 << 10
+
+func (c *converter) keep(b []byte) {
+	if cap(b) <= keptBuffer {
+		c.buf = b
+	}
+}
+
+// event returns a message as a borrowed event.
+func (c *converter) event(m *Msg) *delivery.Event {
+	operation, mode, whole := DefaultOperation, proto.ModeNormal, false
+	var context proto.Context
+	payload := m.Data[m.Header:]
+	if m.Header > 0 {
+		fields := parseHeader(m.Data[:m.Header])
+		if name := fields[headerOperation]; name != "" {
+			operation = name
+		}
+		if text := fields[headerMode]; text == "1" || text == "2" {
+			mode = text[0] - '0'
+		}
+		whole = fields[headerEncapsulation] == "true" && isEncapsulation(payload)
+		delete(fields, headerOperation)
+		delete(fields, headerMode)
+		delete(fields, headerEncapsulation)
+		context = proto.NewContext(fields)
+	}
+	b := proto.AppendTail(c.buf[:0], operation, mode, context, nil)
+	if whole {
+		b = append(b, payload...)
+	} else {
+		b = AppendPayload(b, payload)
+	}
+	c.keep(b)
+	return delivery.BorrowEvent(&proto.Request{Tail: b, Context: context})
+}
+
+func isEncapsulation(b []byte) bool {
+	d := proto.NewDecoder(b, proto.Encoding11)
+	d.Encapsulation()
+	return d.Err() == nil && d.Left() == 0
+}
+
+// parseHeader returns the first value of each name, as the UTF-8 that Ice requires.
+func parseHeader(block []byte) map[string]string {
+	fields := map[string]string{}
+	_, lines, _ := bytes.Cut(block, []byte("\n")) // the first has the version and a status
+	for line := range strings.Lines(strings.ToValidUTF8(string(lines), "\uFFFD")) {
+		name, value, ok := strings.Cut(line, ":")
+		if _, repeated := fields[name]; ok && !repeated {
+			fields[name] = strings.Trim(value, " \t\r\n")
+		}
+	}
+	return fields
+}
+
+// message returns an event as a message, which is valid until the next call and
+// while the event is.
+func (c *converter) message(ev *delivery.Event) Msg {
+	const version = "NATS/1.0\r\n"
+	parts := ev.Parts()
+	b := append(c.buf[:0], version...)
+	if string(parts.Operation) != DefaultOperation {
+		b = appendValue(append(b, headerOperation...), parts.Operation)
+	}
+	if parts.Mode != proto.ModeNormal {
+		b = appendValue(append(b, headerMode...), []byte(strconv.Itoa(int(parts.Mode))))
+	}
+	payload, plain := Data(parts.Encaps)
+	if !plain {
+		b, payload = append(b, headerEncapsulation+": true\r\n"...), parts.Encaps
+	}
+	for name, value := range parts.Context.All() {
+		b = appendValue(appendName(b, name), value)
+	}
+	if len(b) == len(version) {
+		c.keep(b)
+		return Msg{Data: payload}
+	}
+	b = append(append(b, "\r\n"...), payload...)
+	c.keep(b)
+	return Msg{Data: b, Header: len(b) - len(payload)}
+}
+
+// appendName appends the name of a context entry as that of a header.
+func appendName(dst, name []byte) []byte {
+	if len(name) == 0 {
+		return append(dst, '%')
+	}
+	for i, c := range name {
+		if c <= ' ' || c >= 0x7f || c == ':' || i == 0 && reserved(string(name)) {
+			dst = fmt.Appendf(dst, "%%%02X", c)
+		} else {
+			dst = append(dst, c)
+		}
+	}
+	return dst
+}
+
+// appendValue appends the rest of a header's line. Clients trim outer spaces.
+func appendValue(dst, value []byte) []byte {
+	dst = append(dst, ": "...)
+	for i, c := range value {
+		if c < ' ' || c == 0x7f || c == ' ' && (i == 0 || i == len(value)-1) {
+			dst = fmt.Appendf(dst, "%%%02X", c)
+		} else {
+			dst = append(dst, c)
+		}
+	}
+	return append(dst, "\r\n"...)
+}

@@ -1,0 +1,120 @@
+package native
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"sync"
+
+	"floe/transport/internal/subject"
+)
+
+// pattern is what other nodes are told of subscriptions by subject.
+type pattern struct{ subject, group string }
+
+const (
+	patternHead = 8
+	// patternFrame is the size at which a frame of patterns ends.
+	patternFrame = 64 << 10
+)
+
+// changePattern changes the number of subscriptions with a pattern; n.mu is held.
+// Other nodes need that number only for queue groups.
+func (n *Native) changePattern(p pattern, change int) {
+	before := n.patterns[p]
+	after := before + change
+	if after == 0 {
+		delete(n.patterns, p)
+	} else {
+		n.patterns[p] = after
+	}
+	if p.group == "" && before > 0 && after > 0 {
+		return
+	}
+	n.seq++
+	for _, in := range n.inlets {
+		if in.untold != nil {
+			in.untold[p] = after
+		}
+	}
+}
+
+func writePatterns(s Stream, counts map[pattern]int) error {
+	var b []byte
+	left := len(counts)
+	for p, count := range counts {
+		b = binary.BigEndian.AppendUint16(b, uint16(len(p.subject)))
+		b = binary.BigEndian.AppendUint16(b, uint16(len(p.group)))
+		b = binary.BigEndian.AppendUint32(b, uint32(count))
+		b = append(append(b, p.subject...), p.group...)
+		if left--; left > 0 && len(b) < patternFrame {
+			continue
+		}
+		if err := s.WriteFrame(frameHead(framePatterns, 0), b); err != nil {
+			return err
+		}
+		b = b[:0]
+	}
+	return nil
+}
+
+var errPattern = fmt.Errorf("%w: invalid pattern", errFrame)
+
+// takePatterns applies a frame of patterns from the outlet's node.
+func (n *Native) takePatterns(o *outlet, b []byte) error {
+	for len(b) > 0 {
+		if len(b) < patternHead {
+			return errPattern
+		}
+		group := patternHead + int(binary.BigEndian.Uint16(b))
+		end := group + int(binary.BigEndian.Uint16(b[2:]))
+		if end > len(b) {
+			return errPattern
+		}
+		p := pattern{string(b[patternHead:group]), string(b[group:end])}
+		// New patterns may arrive before the removal of those that they replace.
+		if !subject.ValidPattern(p.subject) || len(o.patterns) > 2*maxNodeSubscriptions {
+			return errPattern
+		}
+		n.setPattern(o, p, int64(binary.BigEndian.Uint32(b[4:])))
+		b = b[end:]
+	}
+	return nil
+}
+
+func (n *Native) setPattern(o *outlet, p pattern, count int64) {
+	s := o.patterns[p]
+	switch {
+	case s == nil && count > 0:
+		s = newSubscription(p)
+		s.outlet, o.patterns[p] = o, s
+		s.weight.Store(count)
+		n.subjects.Add(&s.Entry)
+	case count > 0:
+		s.weight.Store(count)
+	case s != nil:
+		delete(o.patterns, p)
+		n.subjects.Remove(&s.Entry)
+	}
+}
+
+// Announce tells other nodes that this one has started, and waits until those with
+// subscribers have told it their interest, or ctx ends. They would otherwise miss
+// its events until their next try. The cluster must be at [fsm.Version4] or later.
+func (n *Native) Announce(ctx context.Context, nodes []string) {
+	var all sync.WaitGroup
+	for _, node := range nodes {
+		all.Go(func() {
+			s, err := n.config.Open(ctx, node)
+			if err != nil {
+				return
+			}
+			defer s.Abort()
+			defer context.AfterFunc(ctx, s.Abort)()
+			if s.WriteFrame(frameHead(frameStarted, 0)) == nil && s.Flush() == nil {
+				_, _ = s.ReadFrame() // the other node ends the stream when it is done
+			}
+		})
+	}
+	all.Wait()
+}

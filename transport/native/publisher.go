@@ -1,0 +1,102 @@
+package native
+
+import (
+	"bytes"
+
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/internal/subject"
+)
+
+// publisher is the publishing half of a [Client]. Subscribers by subject get its
+// messages unchanged; only the other receivers of a topic need them as events.
+type publisher struct {
+	router    router
+	converter converter
+
+	// The subject of the latest messages, looked up once for all of them.
+	subject   []byte
+	topic     *delivery.Topic // nil: there is none
+	asEvents  bool
+	uncounted int
+
+	current Msg    // being published as an event
+	target  []byte // the subject of a topic that it reaches
+}
+
+// Publish publishes a message, whose bytes must stay unchanged until Commit. It
+// reports false for a message with a reply subject that no subscription took.
+func (p *publisher) Publish(name []byte, m *Msg) bool {
+	if !bytes.Equal(name, p.subject) {
+		p.lookUp(name)
+	}
+	request := len(m.Reply) > 0
+	if request {
+		p.router.commit()
+		p.router.reached = false
+	}
+	if p.asEvents {
+		ev := p.converter.event(m)
+		p.current = *m
+		p.topic.PublishVia(ev, p.router.burst, (*messageSink)(p))
+		p.current = Msg{}
+		ev.Release()
+	} else {
+		p.uncounted++
+		p.router.add(m)
+	}
+	if request {
+		p.router.commit()
+	}
+	return !request || p.router.reached
+}
+
+func (p *publisher) lookUp(name []byte) {
+	p.Commit()
+	p.subject, p.topic, p.asEvents = append(p.subject, name...), nil, false
+	if topic, ok := subject.TopicName(name); ok {
+		p.topic = p.router.native.config.Hub.Topic(topic)
+	}
+	id := topics.ID(0)
+	if p.topic != nil {
+		id, p.asEvents = p.topic.ID(), !p.topic.SinkOnly()
+	}
+	p.router.address(name, id)
+}
+
+// Commit puts what was published into the queues of its subscribers.
+func (p *publisher) Commit() {
+	if p.topic != nil && p.uncounted > 0 {
+		p.topic.CountPublished(p.uncounted)
+	}
+	p.router.commit()
+	p.subject, p.uncounted = p.subject[:0], 0
+}
+
+// Answer gives a message to one matching subscription of the client itself.
+func (p *publisher) Answer(name []byte, m Msg) {
+	p.Commit()
+	r := &p.router
+	r.address(name, 0)
+	r.match()
+	msgs := []Msg{m}
+	bundle := r.bundle(msgs)
+	for _, s := range r.matches {
+		if s.client == r.from && r.give(s, msgs, bundle, r.native.budget.Now()) > 0 {
+			break
+		}
+	}
+	clear(r.matches)
+	r.release(bundle)
+}
+
+// messageSink routes the message that an event was made from.
+type messageSink publisher
+
+func (p *messageSink) Put(id topics.ID, name string, _ *delivery.Event, _ *delivery.Burst, _ bool) {
+	if p.router.native.subjects.Len() > 0 {
+		p.target = subject.Append(p.target[:0], name)
+		p.router.address(p.target, id)
+		p.router.add(&p.current)
+	}
+}

@@ -1,0 +1,276 @@
+package native
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/internal/subject"
+)
+
+const (
+	// bundleEvents and bundleBytes limit a bundle; a single message may be larger.
+	bundleEvents = 512
+	bundleBytes  = 63 << 10
+	// maxHops limits how often nodes pass on a message for a queue group whose
+	// members have left.
+	maxHops = 3
+)
+
+// router gathers consecutive messages of one subject, and offers them as a bundle
+// to the matching subscriptions. It is for one goroutine.
+type router struct {
+	native *Native
+	burst  *delivery.Burst
+	wait   bool    // it may wait for the spool
+	from   *Client // nil if the messages are not from a client of this node
+
+	envelope
+	topic topics.ID // 0: the subject is no topic
+	msgs  []Msg
+	size  int
+
+	reached bool // some subscription took a message
+	matches []*subscription
+	nodes   []*outlet         // those that have the current bundle
+	groups  map[*queue]string // used by overlap
+}
+
+// address sets the subject of the messages that follow.
+func (r *router) address(name []byte, topic topics.ID) {
+	if topic != r.topic || !bytes.Equal(name, r.subject) {
+		r.commit()
+		r.subject, r.topic = append(r.subject[:0], name...), topic
+	}
+}
+
+// add adds a message, whose bytes must stay unchanged until commit.
+func (r *router) add(m *Msg) {
+	limit := r.native.bundles.Load()
+	if len(r.msgs) >= limit.events || r.size+m.size() > limit.bytes {
+		r.commit()
+	}
+	r.msgs = append(r.msgs, *m)
+	r.size += m.size()
+}
+
+// bundleLimit is the size of bundles under the current queue limits.
+type bundleLimit struct {
+	events, bytes int
+	// urgent: queues are limited, so nothing waits for the end of a burst.
+	urgent bool
+}
+
+// bundleLimitFor keeps bundles small against the queues, which drop them whole.
+func bundleLimitFor(l delivery.Limits) *bundleLimit {
+	b := &bundleLimit{bundleEvents, bundleBytes, l.Events > 0 || l.Bytes > 0}
+	if l.Events > 0 {
+		b.events = min(b.events, l.Events/16)
+	}
+	if l.Bytes > 0 {
+		b.bytes = min(b.bytes, l.Bytes/16)
+	}
+	return b
+}
+
+// commit offers the gathered messages.
+func (r *router) commit() {
+	if len(r.msgs) == 0 {
+		return
+	}
+	switch {
+	case !r.match():
+	case len(r.msgs) == 1 || !r.overlap():
+		r.offer(r.msgs)
+	default:
+		for i := range r.msgs {
+			r.match()
+			r.offer(r.msgs[i : i+1])
+		}
+	}
+	clear(r.msgs)
+	r.msgs, r.size = r.msgs[:0], 0
+}
+
+func (r *router) match() bool {
+	r.matches = r.native.subjects.Match(r.matches[:0], r.subject)
+	if r.hops > 0 { // the publisher's node serves other groups and other nodes
+		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool {
+			return s.group != string(r.group) || s.group == "" && s.client == nil
+		})
+	}
+	return len(r.matches) > 0
+}
+
+// overlap reports whether a client may get a bundle twice. It would see the
+// messages out of order.
+func (r *router) overlap() bool {
+	if len(r.matches) == 1 {
+		return false
+	}
+	if r.groups == nil {
+		r.groups = map[*queue]string{}
+	}
+	defer clear(r.groups)
+	for _, s := range r.matches {
+		group, twice := r.groups[s.queue()]
+		if twice && (group != s.group || group == "" && s.client != nil) {
+			return true
+		}
+		r.groups[s.queue()] = s.group
+	}
+	return false
+}
+
+// offer gives messages to each match without a group, and to each group once.
+func (r *router) offer(msgs []Msg) {
+	var shared *delivery.Event
+	now, members := r.native.budget.Now(), r.matches[:0]
+	for _, s := range r.matches {
+		switch {
+		case s.client != nil && s.client == r.from && s.client.NoEcho:
+		case s.group != "":
+			members = append(members, s)
+		case s.client != nil || !slices.Contains(r.nodes, s.outlet):
+			if shared == nil {
+				shared = envelope{subject: r.subject, hops: 1}.bundle(msgs)
+			}
+			r.give(s, msgs, shared, now)
+		}
+	}
+	if shared != nil {
+		r.release(shared)
+	}
+	if len(members) > 0 {
+		r.offerGroups(members, msgs, now)
+	}
+	clear(r.matches)
+	clear(r.nodes)
+	r.nodes = r.nodes[:0]
+	if r.burst != nil && r.native.bundles.Load().urgent {
+		r.burst.Flush()
+	}
+}
+
+func (r *router) release(bundle *delivery.Event) {
+	if r.wait {
+		r.native.budget.Pace(bundle, r.burst)
+	} else {
+		r.native.budget.Enforce(bundle)
+	}
+	bundle.Release()
+}
+
+// give offers the bundle of msgs to a subscription, and returns how many it took.
+func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now int64) int {
+	took := len(msgs)
+	if s.client != nil {
+		took = s.client.put(s, r, msgs, bundle, now)
+	} else {
+		if r.from != nil && r.from.unsettled != 0 {
+			r.from.settleWith(s.outlet.node)
+		}
+		r.nodes = append(r.nodes, s.outlet)
+		s.outlet.queue.put(item{r.topic, bundle}, now)
+	}
+	r.reached = r.reached || took > 0
+	return took
+}
+
+// offerGroups serves queue groups. The publisher's node chooses among the members of
+// all nodes; any other prefers its own, since it was chosen for them.
+func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
+	if r.hops > 0 {
+		local := 0
+		for i, s := range members {
+			if s.client != nil {
+				members[i], members[local] = members[local], s
+				local++
+			}
+		}
+		if msgs = r.deal(members[:local], msgs, now); r.hops < maxHops {
+			msgs = r.deal(members[local:], msgs, now)
+		}
+		r.native.counts.between.add(uint64(len(msgs)))
+		return
+	}
+	slices.SortFunc(members, func(a, b *subscription) int { return strings.Compare(a.group, b.group) })
+	for len(members) > 0 {
+		n := 1
+		for n < len(members) && members[n].group == members[0].group {
+			n++
+		}
+		r.deal(members[:n], msgs, now)
+		members = members[n:]
+	}
+}
+
+// deal cuts messages into consecutive parts in proportion to the members' weights,
+// rounding at random. It returns those that no member took.
+func (r *router) deal(members []*subscription, msgs []Msg, now int64) []Msg {
+	if len(members) == 0 {
+		return msgs
+	}
+	total := int64(0)
+	for _, s := range members {
+		total += s.weight.Load()
+	}
+	done, share := 0, rand.Int64N(total)
+	for i := 0; i < 2*len(members) && done < len(msgs); i++ {
+		s, end := members[i%len(members)], len(msgs) // a second round offers what is left
+		if i < len(members) {
+			share += s.weight.Load() * int64(len(msgs))
+			end = int(min(int64(end), share/total))
+		}
+		if end > done {
+			bundle := envelope{r.subject, []byte(s.group), r.hops + 1}.bundle(msgs[done:end])
+			done += r.give(s, msgs[done:end], bundle, now)
+			r.release(bundle)
+		}
+	}
+	return msgs[done:]
+}
+
+// receive routes a bundle from another node.
+func (r *router) receive(topic topics.ID, bundle []byte) error {
+	e, msgs, ok := openBundle(bundle)
+	if !ok || e.hops == 0 || topic > topicMask {
+		return errFrame
+	}
+	r.envelope, r.topic = e, topic
+	d := Delivery{msgs: msgs}
+	for m := new(Msg); d.Next(m); {
+		r.add(m)
+	}
+	if d.read != len(msgs) {
+		return errFrame
+	}
+	r.commit()
+	return nil
+}
+
+// eventRouter routes events that did not come from a client.
+type eventRouter struct {
+	router
+	converter
+}
+
+var eventRouters = sync.Pool{New: func() any { return new(eventRouter) }}
+
+// Put offers an event to the subscriptions that match its topic; see [delivery.Sink].
+func (n *Native) Put(id topics.ID, name string, ev *delivery.Event, b *delivery.Burst, wait bool) {
+	if n.subjects.Len() == 0 {
+		return
+	}
+	r := eventRouters.Get().(*eventRouter)
+	r.native, r.burst, r.wait = n, b, wait
+	r.subject, r.topic = subject.Append(r.subject[:0], name), id
+	if r.match() {
+		r.offer([]Msg{r.message(ev)})
+	}
+	eventRouters.Put(r)
+}
