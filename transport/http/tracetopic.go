@@ -168,16 +168,20 @@ func (s *Server) natives(of *topics.Topic) (all []api.TraceNative, why []string)
 	}
 	name := script.QuoteTopic(of.Name)
 	here, nodes := s.config.Natives.Interest(of.ID)
+	how := "with floe sub or over HTTP"
+	if slices.ContainsFunc(s.config.Group.View().Members, func(m fsm.Member) bool { return m.Address("nats") != "" }) {
+		how = "with floe sub, over HTTP or over NATS"
+	}
 	if here > 0 {
 		all = append(all, api.TraceNative{Topic: of.Name, Node: s.config.Nodes.ID(), Subscribers: here})
-		why = append(why, fmt.Sprintf("%s listen to %s at this node, with floe sub or over HTTP", api.Plural(here, "program"), name))
+		why = append(why, fmt.Sprintf("%s listen to %s at this node, %s", api.Plural(here, "program"), name, how))
 		if here == 1 {
-			why[0] = fmt.Sprintf("1 program listens to %s at this node, with floe sub or over HTTP", name)
+			why[0] = fmt.Sprintf("1 program listens to %s at this node, %s", name, how)
 		}
 	}
 	for _, node := range nodes {
 		all = append(all, api.TraceNative{Topic: of.Name, Node: node})
-		why = append(why, fmt.Sprintf("programs listen to %s at node %s, with floe sub or over HTTP; that node gets one copy", name, node))
+		why = append(why, fmt.Sprintf("programs listen to %s at node %s, %s; that node gets one copy", name, node, how))
 	}
 	return all, why
 }

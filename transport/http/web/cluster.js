@@ -53,7 +53,7 @@ export function nodes(status) {
 // backlogs shows each node's queue memory and spool, and the largest backlogs.
 function backlogs(reports) {
   const rows = reports.flatMap((n) => n.queues.backlogs).filter((b) => b.oldest_seconds >= 1 || b.spooled_bytes).sort((a, b) => b.bytes - a.bytes).slice(0, 100)
-    .map((b) => [el('span', {}, b.kind + ' ', called(b.receiver)), b.kind === 'node' ? '' : called(b.topic), called(b.node),
+    .map((b) => [el('span', {}, b.kind + ' ', called(b.receiver)), b.kind === 'node' || (b.kind === 'stream' && !b.topic) ? '' : called(b.topic), called(b.node),
       whole(b.events), bytes(b.bytes), bytes(b.spooled_bytes), lasting(b.oldest_seconds)]);
   return el('div', { class: 'card' }, el('h2', {}, 'Backlogs'),
     ...reports.map(({ id, queues: q }) => el('p', { class: 'note' }, called(id),

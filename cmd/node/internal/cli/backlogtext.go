@@ -57,7 +57,7 @@ func (s *session) sayBacklogs(st api.Status) {
 func writeBacklogs(to io.Writer, all []api.Backlog) {
 	table(to, "\nEVENTS\tSIZE\tON DISK\tAGE\tNODE\t  BACKLOG", all, func(b api.Backlog) string {
 		whose := b.Kind + " " + script.QuoteTopic(b.Receiver)
-		if b.Kind != "node" {
+		if b.Kind != "node" && (b.Kind != "stream" || b.Topic != "") {
 			whose += " of " + script.QuoteTopic(b.Topic)
 		}
 		return sprintf("%d\t%s\t%s\t%s\t%s\t  %s", b.Events, humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.SpooledBytes)),

@@ -179,7 +179,7 @@ func settleBare(args []string) []string {
 func mayFollow(flag, word string) bool {
 	switch flag {
 	case "--insecure":
-		return newNames("", "peer", "http").Set(word) == nil
+		return newNames("", "peer", "http", "nats").Set(word) == nil
 	case "--next": // one that is no number is refused as such
 		digits := strings.TrimPrefix(word, "-")
 		return digits != "" && digits[0] >= '0' && digits[0] <= '9'

@@ -28,7 +28,8 @@ var (
 
 	nativeTopics      = gauge("floe_native_topics", "Topics that this node's event streams subscribe to.")
 	nativeSubscribers = gauge("floe_native_subscribers", "Event streams (floe sub and HTTP) on this node.")
-	nativeBetween     = counter("floe_native_dropped_between_nodes_total", "Events dropped on the way to event streams on other nodes, counted per event and node.")
+	natsSubscriptions = gauge("floe_nats_subscriptions", "Subscriptions of the NATS clients of this node.")
+	nativeBetween     = counter("floe_native_dropped_between_nodes_total", "Events dropped on the way to event streams and NATS clients on other nodes, counted per event and node.")
 )
 
 // events adds the sums over all receivers, those that are gone included. At
@@ -54,6 +55,7 @@ func (s samples) native(stats native.Stats) {
 	s.put(eventsQueued, float64(offered-past), "native")
 	s.put(nativeTopics, float64(stats.Topics))
 	s.put(nativeSubscribers, float64(stats.Subscribers))
+	s.put(natsSubscriptions, float64(stats.Subscriptions))
 	s.put(nativeBetween, float64(stats.DroppedBetween))
 }
 

@@ -45,7 +45,7 @@ type Config struct {
 }
 
 // ListenerNames are the listeners in the order they are shown.
-var ListenerNames = []string{"peer", "ice", "ice-ssl", "ice-ws", "ice-wss", "rmr", "rmr-topics", "rtg", "nbi", "http", "metrics"}
+var ListenerNames = []string{"peer", "ice", "ice-ssl", "ice-ws", "ice-wss", "nats", "rmr", "rmr-topics", "rtg", "nbi", "http", "metrics"}
 
 // ConfigError reports settings that are invalid or contradict each other.
 type ConfigError struct{ error }

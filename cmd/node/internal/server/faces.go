@@ -126,9 +126,13 @@ func (f nodesFace) Transfer(ctx context.Context, id, from string) error {
 // Drain lets go of leadership, connections and queues, or takes part again.
 func (f nodesFace) Drain(ctx context.Context, undo bool, from string) error {
 	f.face.Drain(!undo)
+	f.nats.Drain(!undo)
 	f.manager.Drain(ctx, undo)
 	if err := f.cluster.Drain(ctx, undo, from); err != nil || undo {
 		return err
+	}
+	if left := f.nats.Wait(ctx); left > 0 {
+		return &api.Error{Kind: api.Timeout, Message: "drained except for " + api.Plural(left, "slow NATS client")}
 	}
 	if left := f.hub.Drain(ctx); left > 0 {
 		return &api.Error{Kind: api.Timeout, Message: fmt.Sprintf("drained except for %d events of unreachable subscribers", left)}

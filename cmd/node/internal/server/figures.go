@@ -56,6 +56,7 @@ func (n *Node) listenerFigures() []metrics.Listener {
 		{Name: "nbi", BadInput: nbi.BadInput + nbi.BadConns, Refused: nbi.Refused, Connections: nbi.Connections},
 	}
 	all = append(append(all, sumByName(n.face.Stats())...), messageListeners(n.relay.Stats().Listeners)...)
+	all = append(all, n.natsListeners()...)
 	for i := range all {
 		all[i].Peers = n.byPeer.figures(all[i].Name)
 	}

@@ -43,8 +43,8 @@ func (o *options) checkReach() error {
 			errs = append(errs, usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or --insecure=%s to allow plaintext", name, at, name))
 		}
 	}
-	for _, name := range []string{"ice", "ice-ws", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {
-		if at := beyond(o.addresses(name)); at != "" && len(o.AllowFrom) == 0 {
+	for _, name := range []string{"ice", "ice-ws", "nats", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {
+		if at := beyond(o.addresses(name)); at != "" && len(o.AllowFrom) == 0 && !o.encryptedNATS(name) {
 			errs = append(errs, usagef("--%s %s can be reached from other machines: list the allowed clients with --allow-from CIDR[,...]", name, at))
 			break
 		}
@@ -57,7 +57,7 @@ func (o *options) checkReach() error {
 func (o *options) plainRanges() map[string][]string {
 	plain := map[string][]string{}
 	for _, name := range ListenerNames {
-		if len(o.addresses(name)) == 0 || name == "ice-ssl" || name == "ice-wss" || name == "peer" && o.protected(name) || name == "http" && o.encrypted(name) {
+		if len(o.addresses(name)) == 0 || name == "ice-ssl" || name == "ice-wss" || name == "peer" && o.protected(name) || name == "http" && o.encrypted(name) || o.encryptedNATS(name) {
 			continue
 		}
 		plain[name] = []string{}

@@ -12,6 +12,7 @@ import (
 
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
+	"floe/cmd/node/internal/nats"
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/federation"
@@ -46,6 +47,7 @@ type Node struct {
 	hub        *delivery.Hub
 	face       *ice.Face
 	native     *native.Native
+	nats       *nats.Server
 	bridge     bridge
 	relay      *relay.Relay
 	manager    *manager.Manager
@@ -80,7 +82,7 @@ func New(c Config) (*Node, error) {
 	pacer := processPacer()
 	n := &Node{options: o, started: time.Now(), byPeer: newByPeer(), changes: newChanges(), leave: make(chan struct{}), whole: make(chan struct{}), listening: map[string]string{}}
 	n.log, n.audit = newLoggers(o)
-	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget, n.makeDelivery, n.makeIce, n.makeNative, n.makeRMR, n.makeNBI, n.makeHTTP} {
+	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget, n.makeDelivery, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeHTTP} {
 		if err := step(); err != nil {
 			n.abandon()
 			return nil, err

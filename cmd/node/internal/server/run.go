@@ -111,6 +111,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
 	n.awaitReplicas(ctx)
+	n.awaitSubscriptions(ctx)
 	err := n.importDatabase(ctx)
 	if err != nil || ctx.Err() != nil {
 		n.face.Drain(true) // waiting clients must not be told that their topics are gone
@@ -147,6 +148,9 @@ func (n *Node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
 		serve(func() error { return <-end })
 	}
 	n.serveRMR(serve)
+	for _, l := range n.sockets.plain["nats"] {
+		serve(func() error { return n.nats.Serve(&awaited{l, n}) })
+	}
 	for _, l := range n.sockets.plain["nbi"] {
 		serve(func() error { return n.nbi.Serve(l) })
 	}
@@ -185,6 +189,7 @@ func (n *Node) stopFaces(ctx context.Context) {
 	defer cancel()
 	var all sync.WaitGroup
 	all.Go(func() { n.stopRMR(ctx) })
+	all.Go(func() { n.nats.Shutdown(ctx) })
 	all.Go(func() {
 		if err := n.http.Shutdown(ctx); err != nil {
 			n.log.Warn("http shutdown timed out", "error", err)

@@ -91,7 +91,7 @@ func (s *sockets) openAll(o *options, host string, secure adapterTLS) error {
 }
 
 // plainKinds are the listeners that carry no Ice.
-var plainKinds = []string{"http", "metrics", "rmr", "rmr-topics", "rtg", "nbi"}
+var plainKinds = []string{"http", "metrics", "rmr", "rmr-topics", "rtg", "nbi", "nats"}
 
 // openPlain opens one of them.
 func (s *sockets) openPlain(o *options, name, at, host string) error {
@@ -109,7 +109,7 @@ func (s *sockets) openPlain(o *options, name, at, host string) error {
 	if name == "rmr" || name == "rmr-topics" {
 		s.publishBound(name, l.Addr())
 	}
-	if name != "http" {
+	if name != "http" && !o.encryptedNATS(name) {
 		l = s.gate.listener(name, l)
 	}
 	s.plain[name] = append(s.plain[name], s.byPeer[name].Listener(l))

@@ -1,0 +1,95 @@
+package nats
+
+import (
+	"net"
+	"strconv"
+	"sync"
+
+	"floe/transport/native"
+)
+
+const (
+	// writeBytes is how much is copied together for one write.
+	writeBytes = 64 << 10
+	// Payloads from these sizes on are written from where they are. TLS makes a
+	// record and a system call of each piece.
+	uncopied    = 2 << 10
+	uncopiedTLS = 16 << 10
+)
+
+// encoder builds the writes of a connection, which has one only while it is busy.
+type encoder struct {
+	taken []native.Delivery
+	next  int // the first of taken that is not wholly encoded
+
+	buf     []byte
+	pieces  net.Buffers // parts of buf, and payloads
+	cut     int         // how much of buf is in pieces
+	scratch net.Buffers // a copy of pieces, for a write that changes it
+}
+
+var encoders = sync.Pool{New: func() any { return new(encoder) }}
+
+func (e *encoder) reset() {
+	clear(e.pieces)
+	e.buf, e.pieces, e.cut = e.buf[:0], e.pieces[:0], 0
+}
+
+// finish returns what was encoded since reset.
+func (e *encoder) finish() net.Buffers {
+	if e.cut < len(e.buf) {
+		e.pieces = append(e.pieces, e.buf[e.cut:])
+	}
+	return e.pieces
+}
+
+// messages encodes taken messages until the write is full.
+func (e *encoder) messages(headers bool, uncopied int) {
+	b := e.buf
+	var m native.Msg
+	for ; e.next < len(e.taken); e.next++ {
+		d := &e.taken[e.next]
+		var line []byte // the last control line, and the sizes that it fits
+		header, size := -1, -1
+		for d.Next(&m) {
+			if !headers {
+				m.Data, m.Header = m.Data[m.Header:], 0
+			}
+			if len(m.Data) == size && m.Header == header && len(m.Reply) == 0 {
+				b = append(b, line...)
+			} else {
+				start := len(b)
+				if b = appendControl(b, d, &m); len(m.Reply) == 0 {
+					line, header, size = b[start:], m.Header, len(m.Data)
+				}
+			}
+			if len(m.Data) < uncopied {
+				b = append(b, m.Data...)
+			} else {
+				e.pieces, e.cut = append(e.pieces, b[e.cut:], m.Data), len(b)
+			}
+			if b = append(b, "\r\n"...); len(b) >= writeBytes {
+				e.buf = b
+				return
+			}
+		}
+	}
+	e.buf = b
+}
+
+// appendControl appends the control line of a MSG or HMSG.
+func appendControl(b []byte, d *native.Delivery, m *native.Msg) []byte {
+	if m.Header > 0 {
+		b = append(b, 'H')
+	}
+	b = append(append(b, "MSG "...), d.Subject...)
+	b = append(append(b, ' '), d.ID...)
+	if len(m.Reply) > 0 {
+		b = append(append(b, ' '), m.Reply...)
+	}
+	if m.Header > 0 {
+		b = strconv.AppendInt(append(b, ' '), int64(m.Header), 10)
+	}
+	b = strconv.AppendInt(append(b, ' '), int64(len(m.Data)), 10)
+	return append(b, "\r\n"...)
+}

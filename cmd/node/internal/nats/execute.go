@@ -1,0 +1,125 @@
+package nats
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"floe/fsm"
+	"floe/transport/native"
+)
+
+// options are the fields of CONNECT that the server uses.
+type options struct {
+	Verbose      bool   `json:"verbose"`
+	Pedantic     bool   `json:"pedantic"`
+	Echo         bool   `json:"echo"`
+	Headers      bool   `json:"headers"`
+	NoResponders bool   `json:"no_responders"`
+	Protocol     int    `json:"protocol"`
+	Token        string `json:"auth_token"`
+	Password     string `json:"pass"`
+}
+
+var defaultOptions = options{Verbose: true, Pedantic: true, Echo: true}
+
+// execute returns a protocolError if the operation ends the connection.
+func (c *conn) execute(op *operation) error {
+	if !c.connected && op.verb != verbConnect { // CONNECT is optional
+		if err := c.connect([]byte("{}")); err != nil {
+			return err
+		}
+	}
+	switch op.verb {
+	case verbPub, verbHPub:
+		if op.verb == verbHPub && !c.options.Headers {
+			return errHeaders
+		}
+		c.publish(op)
+	case verbSub:
+		c.subscribe(op)
+	case verbUnsub:
+		c.client.Unsubscribe(string(op.id), uint64(op.after))
+		c.acknowledge()
+	case verbPing:
+		c.pong()
+	case verbConnect:
+		if err := c.connect(op.options); err != nil {
+			return err
+		}
+		c.acknowledge()
+	}
+	return nil
+}
+
+func (c *conn) acknowledge() {
+	if c.options.Verbose {
+		c.reply("+OK\r\n")
+	}
+}
+
+func (c *conn) connect(text []byte) error {
+	c.client.Commit()
+	o := &c.options
+	switch {
+	case json.Unmarshal(text, o) != nil:
+		return errSyntax
+	case o.Protocol != 0 && o.Protocol != 1:
+		return errProtocol
+	case o.NoResponders && !o.Headers:
+		return errNoResponders
+	case c.server.config.Group.View().Version < fsm.Version4:
+		return errUpgrade
+	case !c.admit(cmp.Or(o.Token, o.Password)):
+		return errAuthorization
+	}
+	c.connected, c.client.NoEcho = true, !o.Echo
+	c.out.headers.Store(o.Headers)
+	return nil
+}
+
+// pong answers a PING. Clients expect no INFO before their first PONG.
+func (c *conn) pong() {
+	c.client.Settle()
+	c.reply("PONG\r\n")
+	if c.options.Protocol > 0 && !c.updates { // only the reader sets it
+		c.mu.Lock()
+		c.updates = true
+		c.mu.Unlock()
+		c.sendInfo()
+	}
+}
+
+func (c *conn) subscribe(op *operation) {
+	switch err := c.client.Subscribe(string(op.id), string(op.subject), string(op.group)); {
+	case err == nil:
+		c.acknowledge()
+	case errors.Is(err, native.ErrInvalidSubject):
+		c.reply(errSubject.line())
+	default:
+		c.reply(errSubscriptions.line())
+	}
+}
+
+// jetStream starts the subjects of the JetStream API. Requests to them are not
+// published: a subscription to > would make them time out instead of failing.
+var jetStream = []byte("$JS.API.")
+
+func (c *conn) publish(op *operation) {
+	if !c.mayPublish.Load() {
+		c.server.noteDenied(c.tcp, "publishing needs the role publish")
+		c.reply(protocolError(fmt.Sprintf("Permissions Violation for Publish to %q", string(op.subject))).line())
+		return
+	}
+	if c.options.Pedantic && !native.LiteralSubject(string(op.subject)) {
+		c.reply(errPublishSubject.line())
+	}
+	c.acknowledge()
+	unserved := len(op.msg.Reply) > 0 && bytes.HasPrefix(op.subject, jetStream)
+	if (unserved || !c.client.Publish(op.subject, &op.msg)) && c.options.NoResponders {
+		header := []byte("NATS/1.0 503\r\nNats-Subject: " + string(op.subject) + "\r\n\r\n")
+		c.client.Answer(op.msg.Reply, native.Msg{Data: header, Header: len(header)})
+	}
+}

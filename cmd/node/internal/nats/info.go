@@ -1,0 +1,55 @@
+package nats
+
+import (
+	"encoding/json"
+	"net"
+	"net/netip"
+	"runtime"
+
+	"floe/fsm"
+)
+
+// serverVersion is the nats-server release that clients are told. They choose
+// features by it, and this is the first with headers and "no responders".
+const serverVersion = "2.2.0"
+
+type info struct {
+	ID           string   `json:"server_id"`
+	Name         string   `json:"server_name"`
+	Version      string   `json:"version"`
+	Go           string   `json:"go"`
+	Host         string   `json:"host"`
+	Port         uint16   `json:"port"`
+	Proto        int      `json:"proto"`
+	Headers      bool     `json:"headers"`
+	MaxPayload   int      `json:"max_payload"`
+	ClientID     uint64   `json:"client_id"`
+	ClientIP     string   `json:"client_ip"`
+	AuthRequired bool     `json:"auth_required,omitempty"`
+	TLSRequired  bool     `json:"tls_required,omitempty"`
+	ConnectURLs  []string `json:"connect_urls,omitempty"`
+	LameDuck     bool     `json:"ldm,omitempty"`
+}
+
+func (s *Server) infoLine(client uint64, nc net.Conn) string {
+	v := s.config.Group.View()
+	local, _ := netip.ParseAddrPort(nc.LocalAddr().String())
+	remote, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
+	text, _ := json.Marshal(info{ // cannot fail on these types
+		ID: s.config.Node, Name: s.config.Node, Version: serverVersion, Go: runtime.Version(),
+		Host: local.Addr().String(), Port: local.Port(), Proto: 1, Headers: true, MaxPayload: s.config.MaxPayload,
+		ClientID: client, ClientIP: remote.Addr().String(), AuthRequired: s.authRequired(v), TLSRequired: s.config.TLS != nil,
+		ConnectURLs: s.connectURLs(v), LameDuck: s.draining.Load(),
+	})
+	return "INFO " + string(text) + "\r\n"
+}
+
+// connectURLs are the addresses that clients may fail over to.
+func (s *Server) connectURLs(v *fsm.View) (urls []string) {
+	for _, m := range v.Members {
+		if m.ID != s.config.Node || !s.draining.Load() {
+			urls = append(urls, m.Addresses[Listener]...)
+		}
+	}
+	return urls
+}

@@ -1,0 +1,186 @@
+package nats
+
+import (
+	"bytes"
+
+	"floe/transport/native"
+)
+
+// maxLine limits the arguments of an operation, in bytes.
+const maxLine = 4096
+
+// protocolError is the text of an -ERR. Clients recognize errors by these texts.
+type protocolError string
+
+func (e protocolError) Error() string { return string(e) }
+func (e protocolError) line() string  { return "-ERR '" + string(e) + "'\r\n" }
+
+const (
+	errOperation      protocolError = "Unknown Protocol Operation"
+	errSyntax         protocolError = "Parser Error"
+	errLine           protocolError = "maximum control line exceeded"
+	errPayload        protocolError = "Maximum Payload Violation"
+	errSubscriptions  protocolError = "maximum subscriptions exceeded"
+	errSubject        protocolError = "Invalid Subject"
+	errPublishSubject protocolError = "Invalid Publish Subject"
+	errProtocol       protocolError = "invalid client protocol"
+	errHeaders        protocolError = "message headers not supported"
+	errNoResponders   protocolError = "no responders requires headers support"
+	errStale          protocolError = "Stale Connection"
+	errAuthorization  protocolError = "Authorization Violation"
+	errAuthTimeout    protocolError = "Authentication Timeout"
+	errExpired        protocolError = "User Authentication Expired"
+	errRevoked        protocolError = "User Authentication Revoked"
+	errUpgrade        protocolError = "NATS is available once all nodes of the cluster are upgraded"
+)
+
+type verb int
+
+const (
+	verbPub verb = iota
+	verbHPub
+	verbSub
+	verbUnsub
+	verbPing
+	verbPong
+	verbConnect
+)
+
+var verbs = [...]string{"PUB", "HPUB", "SUB", "UNSUB", "PING", "PONG", "CONNECT"}
+
+// operation is what a client sent. Its slices are part of the input, and only the
+// fields of its verb are set.
+type operation struct {
+	verb      verb
+	subject   []byte     // PUB, HPUB, SUB
+	msg       native.Msg // PUB, HPUB
+	group, id []byte     // SUB; UNSUB has an id
+	after     int64      // UNSUB
+	options   []byte     // CONNECT
+}
+
+// parser decodes the operations in one buffer.
+type parser struct {
+	operation
+	maxPayload int
+	// The control line of the last operation, if that was a PUB or HPUB, and its
+	// size. A stream of messages often repeats the line.
+	line []byte
+	size int
+}
+
+// next decodes the operation at the start of b and returns its length, or 0 if it
+// is incomplete. Bytes passed to earlier calls must not have changed.
+func (p *parser) next(b []byte) (int, error) {
+	if len(p.line) == 0 || !bytes.HasPrefix(b, p.line) {
+		const longest = len("CONNECT ") + maxLine + len("\r\n")
+		n := bytes.IndexByte(b[:min(len(b), longest)], '\n') + 1
+		if n == 0 && len(b) >= longest {
+			return 0, errLine
+		} else if n == 0 {
+			return 0, nil
+		}
+		p.line = nil
+		if err := p.control(bytes.TrimSuffix(b[:n-1], []byte("\r"))); err != nil {
+			return 0, err
+		}
+		if p.verb != verbPub && p.verb != verbHPub {
+			return n, nil
+		}
+		p.line = b[:n]
+	}
+	end := len(p.line) + p.size
+	if len(b) < end+2 {
+		return 0, nil
+	}
+	if b[end] != '\r' || b[end+1] != '\n' {
+		return 0, errOperation
+	}
+	p.msg.Data = b[len(p.line):end]
+	return end + 2, nil
+}
+
+// control decodes a line without its end.
+func (p *parser) control(line []byte) error {
+	name, rest := cutField(line)
+	var known bool
+	if p.verb, known = verbOf(name); !known {
+		return errOperation
+	}
+	if len(rest) > maxLine {
+		return errLine
+	}
+	if p.verb == verbConnect {
+		p.options = rest
+		return nil
+	}
+	var args [5][]byte
+	n := 0
+	for ; len(rest) > 0 && n < len(args); n++ {
+		args[n], rest = cutField(rest)
+	}
+	switch {
+	case p.verb == verbPub && (n == 2 || n == 3):
+		return p.publish(args[:n-1], 0, number(args[n-1]))
+	case p.verb == verbHPub && (n == 3 || n == 4):
+		return p.publish(args[:n-2], number(args[n-2]), number(args[n-1]))
+	case p.verb == verbSub && n == 2:
+		p.subject, p.group, p.id = args[0], nil, args[1]
+	case p.verb == verbSub && n == 3:
+		p.subject, p.group, p.id = args[0], args[1], args[2]
+	case p.verb == verbUnsub && (n == 1 || n == 2):
+		p.id, p.after = args[0], max(0, number(args[1]))
+	case p.verb != verbPing && p.verb != verbPong:
+		return errSyntax
+	}
+	return nil
+}
+
+func (p *parser) publish(subjects [][]byte, header, size int64) error {
+	if header < 0 || size < header {
+		return errSyntax
+	}
+	if size > int64(p.maxPayload) {
+		return errPayload
+	}
+	p.subject, p.size, p.msg.Header, p.msg.Reply = subjects[0], int(size), int(header), nil
+	if len(subjects) == 2 {
+		p.msg.Reply = subjects[1]
+	}
+	return nil
+}
+
+func verbOf(name []byte) (verb, bool) {
+	for v, text := range &verbs {
+		if len(name) == len(text) && (string(name) == text || bytes.EqualFold(name, []byte(text))) {
+			return verb(v), true
+		}
+	}
+	return 0, false
+}
+
+// cutField splits at the first blanks. A carriage return is one, so that no field
+// can end the line of a subscriber.
+func cutField(b []byte) (field, rest []byte) {
+	blank := func(c byte) bool { return c <= ' ' && (c == ' ' || c == '\t' || c == '\r') }
+	end := 0
+	for end < len(b) && !blank(b[end]) {
+		end++
+	}
+	next := end
+	for next < len(b) && blank(b[next]) {
+		next++
+	}
+	return b[:end], b[next:]
+}
+
+// number returns the value of up to 18 digits, and -1 for anything else.
+func number(digits []byte) (n int64) {
+	for i, c := range digits {
+		if c < '0' || c > '9' || i == 18 {
+			return -1
+		}
+		n = 10*n + int64(c-'0')
+	}
+	return n
+}

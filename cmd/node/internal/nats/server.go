@@ -1,0 +1,243 @@
+// Package nats serves the core NATS client protocol. It parses and encodes
+// operations and checks credentials. Subscriptions, queues and the exchange between
+// nodes are those of package native.
+package nats
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/fsm"
+	"floe/transport/native"
+	"floe/transport/seldom"
+	"floe/transport/socket"
+)
+
+// Listener is the name of the listener in flags, metrics and member addresses.
+const Listener = "nats"
+
+const (
+	// maxPayload keeps a message well within a frame between nodes.
+	maxPayload = 8 << 20
+	// lameDuck is how long clients have to leave a draining node by themselves. The
+	// rest are closed over the same time again, so they do not all reconnect at once.
+	lameDuck = time.Second
+)
+
+// Group is the local replica of the cluster's state.
+type Group interface {
+	View() *fsm.View
+	Changed() <-chan struct{}
+}
+
+// Config configures a [Server]. Only TLS is optional.
+type Config struct {
+	Node        string
+	Group       Group
+	Native      *native.Native
+	TLS         *tls.Config
+	MaxPayload  int
+	SendTimeout time.Duration
+	Log, Audit  hclog.Logger
+}
+
+// Server serves NATS clients. It is safe for concurrent use.
+type Server struct {
+	config   Config
+	gate     *socket.Gate
+	denials  seldom.Lines[string]
+	lastID   atomic.Uint64
+	draining atomic.Bool
+	stopping context.Context
+	stop     context.CancelFunc
+	running  sync.WaitGroup
+
+	mu    sync.Mutex
+	conns map[*conn]chan struct{} // closed when the connection has ended
+}
+
+// New returns a server, which the caller must shut down.
+func New(config Config) *Server {
+	config.MaxPayload = min(config.MaxPayload, maxPayload)
+	s := &Server{config: config, gate: socket.NewGate(config.Log), conns: map[*conn]chan struct{}{}}
+	s.stopping, s.stop = context.WithCancel(context.Background())
+	return s
+}
+
+// Stats returns the counters of the listener.
+func (s *Server) Stats() socket.GateStats { return s.gate.Stats() }
+
+// Serve accepts clients until Shutdown, which closes the listener.
+func (s *Server) Serve(l net.Listener) error {
+	context.AfterFunc(s.stopping, func() { _ = l.Close() })
+	s.start(s.follow)
+	return s.gate.Serve(s.stopping.Done(), l.Accept, func(nc net.Conn) {
+		release := func() {
+			_ = nc.Close() // nothing is left to send
+			s.gate.Release(nc)
+		}
+		if s.draining.Load() || !s.start(func() { s.serve(nc); release() }) {
+			release()
+		}
+	})
+}
+
+// start runs f in a goroutine that Shutdown waits for, unless that has begun.
+func (s *Server) start(f func()) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopping.Err() != nil {
+		return false
+	}
+	s.running.Go(f)
+	return true
+}
+
+func (s *Server) serve(tcp net.Conn) {
+	c := s.greet(tcp)
+	if c == nil {
+		return
+	}
+	defer c.client.Close()
+	ended := make(chan struct{})
+	defer close(ended)
+	s.mu.Lock()
+	s.conns[c] = ended
+	s.mu.Unlock()
+	if s.draining.Load() || s.stopping.Err() != nil { // it began during the handshake
+		c.finish("", linger)
+	}
+	c.serve()
+	s.mu.Lock()
+	delete(s.conns, c)
+	s.mu.Unlock()
+}
+
+// greet sends INFO and starts TLS. It returns nil if either fails.
+func (s *Server) greet(tcp net.Conn) *conn {
+	_ = tcp.SetDeadline(time.Now().Add(connectTimeout)) // on a closed connection the write fails too
+	defer tcp.SetDeadline(time.Time{})
+	id := s.lastID.Add(1)
+	info := s.infoLine(id, tcp)
+	if _, err := io.WriteString(tcp, info); err != nil {
+		return nil
+	}
+	nc, state := tcp, tls.ConnectionState{}
+	if s.config.TLS != nil {
+		secure := tls.Server(tcp, s.config.TLS)
+		if err := secure.HandshakeContext(s.stopping); err != nil {
+			if err != io.EOF && s.stopping.Err() == nil {
+				s.gate.BadInput(tcp.RemoteAddr(), err)
+			}
+			return nil
+		}
+		nc, state = secure, secure.ConnectionState()
+	}
+	c := newConn(s, id, tcp, nc, fmt.Sprint("nats-", id))
+	if c.info = info; len(state.PeerCertificates) > 0 {
+		c.certificate = state.PeerCertificates[0]
+	}
+	return c
+}
+
+func (s *Server) open() map[*conn]chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.conns)
+}
+
+// follow applies changes of tokens and members to the open connections.
+func (s *Server) follow() {
+	var tokens []fsm.Token
+	var urls []string
+	for s.stopping.Err() == nil {
+		changed := s.config.Group.Changed()
+		v := s.config.Group.View()
+		if now := s.connectURLs(v); !slices.Equal(now, urls) || !reflect.DeepEqual(v.Tokens, tokens) {
+			tokens, urls = v.Tokens, now
+			for c := range s.open() {
+				c.reauthorize()
+				c.sendInfo()
+			}
+		}
+		select {
+		case <-changed:
+		case <-s.stopping.Done():
+		}
+	}
+}
+
+// Drain enters lame-duck mode, in which clients are sent to other nodes, or leaves it.
+func (s *Server) Drain(on bool) {
+	if s.draining.Swap(on) == on {
+		return
+	}
+	conns, delay := s.open(), lameDuck
+	for c := range conns {
+		c.sendInfo()
+		time.AfterFunc(delay, func() {
+			if on && s.draining.Load() {
+				c.finish("", s.config.SendTimeout)
+			}
+		})
+		delay += lameDuck / time.Duration(len(conns))
+	}
+}
+
+// Wait waits until the open connections or ctx have ended, and returns how many are left.
+func (s *Server) Wait(ctx context.Context) int {
+	for _, ended := range s.open() {
+		select {
+		case <-ended:
+		case <-ctx.Done():
+			return len(s.open())
+		}
+	}
+	return 0
+}
+
+// Shutdown closes each connection once its backlog is written, or when ctx ends.
+func (s *Server) Shutdown(ctx context.Context) {
+	s.mu.Lock()
+	s.draining.Store(true)
+	s.stop()
+	s.mu.Unlock()
+	for c := range s.open() {
+		c.sendInfo()
+		c.finish("", s.config.SendTimeout)
+	}
+	s.Wait(ctx)
+	for c := range s.open() {
+		c.abort()
+	}
+	s.running.Wait()
+}
+
+func (s *Server) noteViolation(nc net.Conn, err protocolError) {
+	switch err {
+	case errAuthorization:
+		s.noteDenied(nc, "no valid token or certificate")
+	case errUpgrade:
+		s.gate.Warn("client refused", "peer", nc.RemoteAddr(), "reason", err)
+	default:
+		s.gate.BadInput(nc.RemoteAddr(), err)
+	}
+}
+
+func (s *Server) noteDenied(nc net.Conn, reason string) {
+	const message = "NATS client refused: permission denied"
+	if withheld, ok := s.denials.May(message, "", time.Now()); ok {
+		s.config.Audit.Warn(message, "peer", nc.RemoteAddr(), "reason", reason, "suppressed", withheld)
+	}
+}

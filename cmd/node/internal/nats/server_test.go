@@ -1,0 +1,201 @@
+package nats
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+	"go.uber.org/goleak"
+
+	"floe/fsm"
+	"floe/transport/delivery"
+	"floe/transport/native"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// node is a server on a state machine without Raft.
+type node struct {
+	*fsm.State
+	t       *testing.T
+	server  *Server
+	address string
+}
+
+func (n *node) Read(context.Context) (*fsm.View, error) { return n.View(), nil }
+
+func (n *node) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
+	b, err := fsm.Command{Op: op}.Encode()
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	r := n.Apply(&raft.Log{Index: n.View().Index + 1, Data: b}).(fsm.Result)
+	return r, r.Err()
+}
+
+func (n *node) do(op fsm.Op) {
+	n.t.Helper()
+	if _, err := n.Propose(n.t.Context(), op, ""); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func start(t *testing.T, version uint32, sendTimeout time.Duration) *node {
+	t.Parallel()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &node{State: fsm.New(fsm.Config{}), t: t, address: l.Addr().String()}
+	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
+	events := native.New(native.Config{Node: "n1", Group: n, Hub: delivery.New(delivery.Config{Group: n})})
+	log := hclog.NewNullLogger()
+	n.server = New(Config{Node: "n1", Group: n, Native: events, MaxPayload: 1 << 20, SendTimeout: sendTimeout, Log: log, Audit: log})
+	go n.server.Serve(l)
+	t.Cleanup(func() { n.server.Shutdown(t.Context()) })
+	return n
+}
+
+type client struct {
+	net.Conn
+	t *testing.T
+	r *bufio.Reader
+}
+
+func (n *node) dial() *client {
+	n.t.Helper()
+	nc, err := net.Dial("tcp", n.address)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.t.Cleanup(func() { nc.Close() })
+	nc.SetDeadline(time.Now().Add(time.Minute))
+	c := &client{nc, n.t, bufio.NewReader(nc)}
+	c.info(`"max_payload":1048576`)
+	return c
+}
+
+func (n *node) connect(options string) *client {
+	c := n.dial()
+	c.talk(`CONNECT {"verbose":false`+options+"}|PING|", "PONG|")
+	return c
+}
+
+func (c *client) info(want string) {
+	c.t.Helper()
+	if line, err := c.r.ReadString('\n'); !strings.HasPrefix(line, "INFO {") || !strings.Contains(line, want) {
+		c.t.Fatalf("got %q, %v; want INFO with %s", line, err, want)
+	}
+}
+
+// talk sends text and checks the answer. | is a line end, and a final $ the end of the stream.
+func (c *client) talk(send, want string) {
+	c.t.Helper()
+	if _, err := io.WriteString(c, strings.ReplaceAll(send, "|", "\r\n")); err != nil && send != "" {
+		c.t.Fatal(err)
+	}
+	want, closes := strings.CutSuffix(strings.ReplaceAll(want, "|", "\r\n"), "$")
+	size := int64(len(want))
+	if closes {
+		size++
+	}
+	if got, err := io.ReadAll(io.LimitReader(c.r, size)); err != nil || string(got) != want {
+		c.t.Fatalf("sent %.100q, got %.200q, %v; want %.200q", send, got, err, want)
+	}
+}
+
+func TestDialogues(t *testing.T) {
+	const full = `CONNECT {"verbose":false,"headers":true,"no_responders":true}|`
+	for name, c := range map[string][2]string{
+		"without CONNECT":  {"SUB a 1|PUB a 1|x|PING|", "+OK|+OK|MSG a 1 1|x|PONG|"},
+		"auto-unsubscribe": {full + "SUB a 1|UNSUB 1 2|PUB a 1|x|PUB a 1|y|PUB a 1|z|PING|", "MSG a 1 1|x|MSG a 1 1|y|PONG|"},
+		"no echo":          {`CONNECT {"verbose":false,"echo":false}|SUB a 1|PUB a 0||PING|`, "PONG|"},
+		"headers":          {full + "SUB * 1|HPUB a r 12 13|NATS/1.0||x|", "HMSG a 1 r 12 13|NATS/1.0||x|"},
+		"no responders":    {full + "SUB r 1|PUB a r 0||", "HMSG r 1 33 33|NATS/1.0 503|Nats-Subject: a|||"},
+		"JetStream":        {full + "SUB > 1|PUB $JS.API.INFO r 0||", "HMSG r 1 44 44|NATS/1.0 503|"},
+		"invalid subject":  {full + "SUB a.>.b 1|PING|", "-ERR 'Invalid Subject'|PONG|"},
+		"large payload":    {full + "PUB a 1048577|xxxx", "-ERR 'Maximum Payload Violation'|$"},
+	} {
+		t.Run(name, func(t *testing.T) { start(t, fsm.Version4, time.Minute).dial().talk(c[0], c[1]) })
+	}
+}
+
+func TestClientsWaitForTheUpgrade(t *testing.T) {
+	n := start(t, fsm.Version4-1, time.Minute)
+	n.dial().talk("SUB a 1|", errUpgrade.line()+"$")
+	n.do(fsm.RaiseVersion{Version: fsm.Version4})
+	n.connect("")
+}
+
+func TestTokensApplyToOpenConnections(t *testing.T) {
+	n := start(t, fsm.Version4, time.Minute)
+	anonymous := n.connect("")
+	for _, role := range []fsm.Role{fsm.RoleCluster, fsm.RoleRead} {
+		n.do(fsm.SetToken{Token: fsm.Token{Name: string(role), Role: role, Hash: fsm.HashToken(string(role))}})
+	}
+	anonymous.talk("", errRevoked.line()+"$")
+	n.dial().talk("SUB > 1|", errAuthorization.line()+"$")
+	n.dial().talk(`CONNECT {"auth_token":"wrong"}|`, errAuthorization.line()+"$")
+	reader := n.connect(`,"auth_token":"read"`)
+	reader.talk("SUB a 1|PUB a 0||PING|", `-ERR 'Permissions Violation for Publish to "a"'|PONG|`)
+	n.do(fsm.DropToken{Name: "read"})
+	reader.talk("", errRevoked.line()+"$")
+}
+
+// flood publishes more than the sockets hold, and returns what subscription 1 gets.
+func flood(c *client) string {
+	var want strings.Builder
+	for i := range 1000 {
+		payload := strings.Repeat(fmt.Sprintf("%4d", i), []int{1, 400, 400, 10_000}[i%4])
+		c.talk(fmt.Sprintf("PUB a %d|%s|", len(payload), payload), "")
+		fmt.Fprintf(&want, "MSG a 1 %d|%s|", len(payload), payload)
+	}
+	c.talk("PING|", "PONG|")
+	return want.String()
+}
+
+func TestPongAndDrainFollowTheBacklog(t *testing.T) {
+	n := start(t, fsm.Version4, time.Minute)
+	slow, publisher := n.connect(""), n.connect(`,"protocol":1`)
+	slow.talk("SUB a 1|PING|", "PONG|")
+	slow.talk("PING|", flood(publisher)+"PONG|")
+	backlog := flood(publisher)
+	n.server.Drain(true)
+	publisher.info(`"ldm":true`)
+	publisher.talk("", "$")
+	slow.talk("", backlog+"$")
+}
+
+func TestClientThatReadsNothingIsClosed(t *testing.T) {
+	n := start(t, fsm.Version4, 100*time.Millisecond)
+	c := n.connect("")
+	c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
+	c.talk("SUB a 1|PING|", "PONG|")
+	publisher := n.connect("")
+	flood(publisher)
+	publisher.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	left := n.server.Wait(ctx)
+	if s := n.server.config.Native.Stats(); left > 0 || s.Subscriptions > 0 || s.Offered != s.Delivered+s.Dropped {
+		t.Errorf("%d connections are left; %+v", left, s)
+	}
+}
+
+func TestSilentClientBecomesStale(t *testing.T) {
+	n := start(t, fsm.Version4, time.Minute)
+	client := n.connect("")
+	for c := range n.server.open() {
+		for range maxPings + 1 {
+			c.keepAlive()
+		}
+	}
+	client.talk("", "PING|PING|"+errStale.line()+"$")
+}
