@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+)
+
+func init() {
+	suites["changes"] = suite{
+		usage:   "scripts/bench changes: changes and linearizable reads on three nodes, beside etcd and bare Raft\n",
+		rows:    changesRows,
+		prepare: (*bench).prepareChanges,
+	}
+}
+
+const (
+	changesRate     metric = "changes/s"
+	changesP99      metric = "change p99 ms"
+	changesCPU      metric = "CPU µs/change"    // of the three servers
+	changesClient   metric = "client µs/change" // CPU time, on the same cores
+	changesReadRate metric = "reads/s"
+	changesReadP99  metric = "read p99 ms"
+	changesReadCPU  metric = "CPU µs/read"
+)
+
+var (
+	changesTable = &table{
+		title:   "Changes and linearizable reads",
+		metrics: []metric{changesRate, changesP99, changesCPU, changesClient, changesReadRate, changesReadP99, changesReadCPU},
+	}
+	changesBareTable = &table{title: "Bare hashicorp/raft on raft-boltdb", metrics: []metric{changesRate, changesP99, changesCPU}}
+)
+
+func changesRows(*options) []row {
+	timesEtcd := func(writes float64) []target {
+		return []target{
+			{metric: changesRate, ratio: true, atLeast: true, limit: writes},
+			{metric: changesReadRate, ratio: true, atLeast: true, limit: 1},
+		}
+	}
+	return []row{
+		{name: "1 client", table: changesTable, runner: changesLoad{clients: 1}, targets: timesEtcd(1)},
+		{name: "64 clients", table: changesTable, runner: changesLoad{clients: 64}, targets: timesEtcd(2), short: true},
+		{name: "1 client at a follower", table: changesTable, runner: changesLoad{clients: 1, follower: true}},
+		{name: "64 clients at a follower", table: changesTable, runner: changesLoad{clients: 64, follower: true}},
+		{name: "bare Raft, 1 client", table: changesBareTable, runner: changesLoad{clients: 1, bare: true}, alone: true},
+		{name: "bare Raft, 64 clients", table: changesBareTable, runner: changesLoad{clients: 64, bare: true}, alone: true, short: true},
+	}
+}
+
+// changesLoad has clients write new names to one node of a new cluster, and then read them.
+type changesLoad struct {
+	clients  int
+	follower bool // else the leader
+	bare     bool // bare Raft in place of floe; it serves no reads
+}
+
+func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
+	etcd := kind.name == etcdSide
+	var f *fleet
+	switch {
+	case l.bare:
+		f, err = b.launchTrio(ctx, b.bareRaftCommand)
+	case etcd:
+		f, err = b.launchTrio(ctx, etcdCommand)
+	default:
+		f, err = b.launchTrio(ctx, b.floeCommand)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.discard()) }()
+	args := []string{fmt.Sprint("--clients=", l.clients), fmt.Sprint("--time=", publishing(b.seconds)),
+		fmt.Sprint("--follower=", l.follower), fmt.Sprint("--etcd=", etcd)}
+	for _, server := range f.servers {
+		args = append(args, server.http)
+	}
+	client, err := startChild(filepath.Join(b.temp, "changeload"), args...)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, client.stop()) }()
+	if _, err := client.line(ctx, "ready"); err != nil {
+		return nil, err
+	}
+	writes, err := changesPhase(ctx, f, client, "write")
+	s = sample{changesRate: writes.rate, changesP99: writes.p99, changesCPU: writes.serverCPU, changesClient: writes.clientCPU}
+	if err != nil || l.bare {
+		return s, err
+	}
+	reads, err := changesPhase(ctx, f, client, "read")
+	s[changesReadRate], s[changesReadP99], s[changesReadCPU] = reads.rate, reads.p99, reads.serverCPU
+	return s, err
+}
+
+// changesFigures are requests per second, milliseconds of latency, and microseconds of CPU time per request.
+type changesFigures struct{ rate, p99, serverCPU, clientCPU float64 }
+
+// changesPhase has the client run one phase, which the client limits in time.
+func changesPhase(ctx context.Context, f *fleet, client *child, phase string) (changesFigures, error) {
+	var errs error
+	used := func(pids ...int) float64 {
+		d, err := cpuTime(pids)
+		errs = errors.Join(errs, err)
+		return float64(d.Microseconds())
+	}
+	pid := client.cmd.Process.Pid
+	serversBefore, clientBefore := used(f.pids()...), used(pid)
+	fmt.Fprintln(client.stdin, phase) // if the client has ended, so have its lines
+	select {
+	case <-ctx.Done():
+		return changesFigures{}, ctx.Err()
+	case line := <-client.lines:
+		got := fields(line)
+		n := got["count"]
+		if n == 0 {
+			return changesFigures{}, client.failed("no figures for " + phase)
+		}
+		figures := changesFigures{got["per_second"], got["p99_us"] / 1e3, (used(f.pids()...) - serversBefore) / n, (used(pid) - clientBefore) / n}
+		return figures, errs
+	}
+}
