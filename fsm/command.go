@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"sync"
 
 	"github.com/golang/snappy"
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -67,6 +69,13 @@ var handle = func() *codec.MsgpackHandle {
 	return h
 }()
 
+// Setting up a codec costs more than coding a small command. Only those that
+// succeeded are put back, detached from their bytes.
+var (
+	encoders = sync.Pool{New: func() any { return codec.NewEncoder(nil, handle) }}
+	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nil, handle) }}
+)
+
 // Encode returns the command's bytes.
 func (c Command) Encode() ([]byte, error) {
 	var buf bytes.Buffer
@@ -74,7 +83,8 @@ func (c Command) Encode() ([]byte, error) {
 		buf.Grow(sizeOf(stage.Blocks) + 1<<10)
 	}
 	buf.WriteByte(formatMsgpack)
-	enc := codec.NewEncoder(&buf, handle)
+	enc := encoders.Get().(*codec.Encoder)
+	enc.Reset(&buf)
 	e := envelope{Base: c.Base, Repeat: c.Repeat, Time: c.Time, From: c.From}
 	if c.Request != (RequestID{}) {
 		e.Request = c.Request[:]
@@ -85,6 +95,8 @@ func (c Command) Encode() ([]byte, error) {
 	if err := encodeOp(enc, c.Op); err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}
+	enc.Reset(io.Discard)
+	encoders.Put(enc)
 	if buf.Len() > MaxCommand {
 		return nil, fmt.Errorf("encode command: %d bytes are %w", buf.Len(), ErrCommandSize)
 	}
@@ -154,7 +166,8 @@ func DecodeCommand(b []byte) (Command, error) {
 	if err != nil {
 		return Command{}, fmt.Errorf("%w: %v", ErrCommand, err)
 	}
-	dec := codec.NewDecoderBytes(b, handle)
+	dec := decoders.Get().(*codec.Decoder)
+	dec.ResetBytes(b)
 	var e envelope
 	if err := dec.Decode(&e); err != nil {
 		return Command{}, fmt.Errorf("%w: envelope: %v", ErrCommand, err)
@@ -169,6 +182,8 @@ func DecodeCommand(b []byte) (Command, error) {
 	if dec.NumBytesRead() != len(b) {
 		return Command{}, fmt.Errorf("%w: bytes after its end", ErrCommand)
 	}
+	dec.ResetBytes([]byte{})
+	decoders.Put(dec)
 	return c, nil
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // indexDegree keeps tree nodes small, because each change copies one per level.
-const indexDegree = 5
+const indexDegree = 4
 
 // index is an immutable sorted map of topics. Its versions share their nodes.
 //
