@@ -141,6 +141,15 @@ func (c *child) stop() error {
 	return c.failed(fmt.Sprintf("still there %v after SIGTERM: killed", grace))
 }
 
+// kill ends the program with SIGKILL and waits until it is gone.
+func (c *child) kill() error {
+	err := c.killGroup()
+	if err == nil {
+		<-c.done
+	}
+	return err
+}
+
 // killGroup removes what the program left behind.
 func (c *child) killGroup() error {
 	if err := syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {

@@ -43,6 +43,7 @@ type options struct {
 	seconds              float64
 	rows                 *regexp.Regexp
 	out, floe, floeFlags string
+	scale                scaleOptions
 }
 
 func main() {
@@ -53,6 +54,13 @@ func main() {
 
 // run is the whole program: 0, 1 where something broke, 2 for a wrong command line, 130 where it was interrupted.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	if slices.Equal(args, []string{simulateCommand}) {
+		if err := simulatePrograms(ctx, os.Stdin, stdout); err != nil {
+			fmt.Fprintln(stderr, err)
+			return 1
+		}
+		return 0
+	}
 	o, err := parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		fmt.Fprint(stdout, usage())

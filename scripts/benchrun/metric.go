@@ -61,6 +61,8 @@ func format(v float64) string {
 		return grouped(int64(math.Round(v)))
 	case abs >= 10:
 		return strconv.FormatFloat(v, 'f', 1, 64)
+	case abs < 0.1:
+		return strconv.FormatFloat(v, 'f', 3, 64)
 	default:
 		return strconv.FormatFloat(v, 'f', 2, 64)
 	}

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestScaleFlags(t *testing.T) {
+	for flags, want := range map[string][]time.Duration{
+		"":                        {10 * time.Second, 10 * time.Second, 10 * time.Second, 10 * time.Minute},
+		"--nodes 4,120 --idle 3s": {3 * time.Second, 3 * time.Second},
+		"--short":                 {500 * time.Millisecond},
+	} {
+		o, err := parse(strings.Fields("scale " + flags))
+		var idle []time.Duration
+		for _, r := range scaleRows(&o) {
+			if size, ok := r.runner.(scaleSize); ok {
+				idle = append(idle, size.idle)
+			}
+		}
+		if err != nil || o.rounds != 1 || !slices.Equal(idle, want) {
+			t.Errorf("%q: %d rounds that idle for %v, want one with %v; error: %v", flags, o.rounds, idle, want, err)
+		}
+	}
+	for _, flag := range []string{"--nodes=2", "--nodes=251", "--nodes=3,", "--idle=0s", "--idle=5"} {
+		if _, err := parse([]string{"scale", flag}); err == nil {
+			t.Errorf("%s was accepted", flag)
+		}
+	}
+}

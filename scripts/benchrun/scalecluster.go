@@ -1,0 +1,194 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	scaleVoters   = 3
+	scaleMaxNodes = 250 // what a /24 holds
+	// scaleLimit bounds every wait. It exceeds the targets, so that a miss still has a figure.
+	scaleLimit = 3 * time.Minute
+)
+
+// scaleCluster is a cluster at default settings. Each node has a loopback address of its own.
+type scaleCluster struct {
+	fleet
+	program string
+	voters  int
+	subnet  string       // the first three bytes of the addresses
+	claim   net.Listener // keeps other runs and the process tests out of the subnet
+}
+
+// onScaleCluster starts all nodes at once and calls measure when they have formed a cluster.
+func (b *bench) onScaleCluster(ctx context.Context, nodes int, measure func(context.Context, *scaleCluster, sample) error) (_ sample, err error) {
+	c := &scaleCluster{program: b.floePath, voters: min(nodes, scaleVoters)}
+	if c.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
+		return nil, err
+	}
+	if err := c.claimSubnet(); err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, c.close()) }()
+	begin := time.Now()
+	for i := range nodes {
+		if _, err := c.start(i); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.formed(ctx); err != nil {
+		return nil, err
+	}
+	s := sample{scaleFormed: time.Since(begin).Seconds()}
+	if err := measure(ctx, c, s); err != nil {
+		return nil, fmt.Errorf("%w; measured until then: %v", err, s)
+	}
+	return s, nil
+}
+
+func (c *scaleCluster) claimSubnet() (err error) {
+	for range 100 {
+		c.subnet = fmt.Sprintf("127.%d.%d.", 1+rand.IntN(253), rand.IntN(256))
+		if c.claim, err = net.Listen("tcp", c.subnet+"1:7399"); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+func (c *scaleCluster) ip(i int) string { return c.subnet + strconv.Itoa(i+2) }
+
+// start starts the i-th node: the next new one, or one that was killed.
+func (c *scaleCluster) start(i int) (*server, error) {
+	id, ip := fmt.Sprintf("n%d", i+1), c.ip(i)
+	args := []string{"start", "--id", id, "--data", filepath.Join(c.dir, id), "--bind", ip}
+	var seeds []string
+	for voter := range c.voters {
+		seeds = append(seeds, c.ip(voter)+":7400")
+	}
+	if i >= c.voters {
+		args = append(args, "--join", strings.Join(seeds, ","), "--non-voter")
+	} else if c.voters > 1 {
+		args = append(args, "--join", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(c.voters))
+	}
+	process, err := startChild(c.program, args...)
+	if err != nil {
+		return nil, err
+	}
+	process.name = id
+	if i == len(c.servers) {
+		c.servers = append(c.servers, nil)
+	}
+	c.servers[i] = &server{
+		child: process, pid: process.cmd.Process.Pid, http: ip + ":7480", rtg: ip + ":4561",
+		manager: "IceStorm/TopicManager:tcp -p 10000 -h " + ip,
+	}
+	return c.servers[i], nil
+}
+
+// formed waits until every node is ready, knows all members, and votes if it should.
+func (c *scaleCluster) formed(ctx context.Context) error {
+	for i, s := range c.servers {
+		err := s.eventually(ctx, func(ctx context.Context) error {
+			if err := readyz(ctx, s.http); err != nil {
+				return err
+			}
+			g, err := s.gauges(ctx)
+			if members, votes := int(g["floe_members"]), g["floe_voter"] == 1; err == nil && (members != len(c.servers) || votes != (i < c.voters)) {
+				return fmt.Errorf("knows %d members; voter: %t", members, votes)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leader returns the leader's position and term. It avoids the status, which would open connections between nodes.
+func (c *scaleCluster) leader(ctx context.Context) (at int, term float64, err error) {
+	err = c.servers[0].eventually(ctx, func(ctx context.Context) error {
+		for i, s := range c.servers[:c.voters] {
+			if g, err := s.gauges(ctx); err != nil || g["floe_leader"] == 1 {
+				at, term = i, g["floe_raft_term"]
+				return err
+			}
+		}
+		return errors.New("no leader")
+	})
+	return at, term, err
+}
+
+// idleCores returns how many cores all nodes keep busy over a period.
+func (c *scaleCluster) idleCores(ctx context.Context, period time.Duration) (float64, error) {
+	begin := time.Now()
+	before, errBefore := c.cpu()
+	errSleep := sleep(ctx, period)
+	after, errAfter := c.cpu()
+	return float64(after-before) / float64(time.Since(begin)), errors.Join(errBefore, errSleep, errAfter)
+}
+
+// close kills the nodes, because a graceful stop of each would take minutes without a quorum.
+func (c *scaleCluster) close() error {
+	var errs []error
+	for _, s := range c.servers {
+		if s.ended() {
+			errs = append(errs, s.failed("ended during the run"))
+		}
+		errs = append(errs, s.killGroup())
+	}
+	for _, s := range c.servers {
+		<-s.done
+	}
+	return errors.Join(append(errs, os.RemoveAll(c.dir), c.claim.Close())...)
+}
+
+// eventually repeats try until it succeeds, the server ends or scaleLimit has passed.
+func (s *server) eventually(ctx context.Context, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, scaleLimit)
+	defer cancel()
+	for {
+		err := try(ctx)
+		if err == nil {
+			return nil
+		}
+		if s.ended() || sleep(ctx, 20*time.Millisecond) != nil {
+			return s.failed(err.Error())
+		}
+	}
+}
+
+// gauges returns the node's metrics by name.
+func (s *server) gauges(ctx context.Context) (map[string]float64, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.http+"/metrics", nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Close = true
+	reply, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer reply.Body.Close()
+	text, err := io.ReadAll(reply.Body)
+	values := map[string]float64{}
+	for line := range strings.SplitSeq(string(text), "\n") {
+		name, number, _ := strings.Cut(line, " ")
+		if value, err := strconv.ParseFloat(number, 64); err == nil {
+			values[name] = value
+		}
+	}
+	return values, err
+}

@@ -1,0 +1,174 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"floe/scripts/rmrapp"
+	"floe/transport/http/api"
+)
+
+const (
+	// simulateCommand makes this program simulate RMR programs for its parent.
+	simulateCommand = "simulate-programs"
+	// programsPerProcess keeps a simulator within 4,096 descriptors.
+	programsPerProcess = 1000
+	firstDataPort      = 20_000
+)
+
+// scalePrograms measures how fast a route change reaches programs that are spread evenly over the nodes.
+type scalePrograms struct {
+	nodes, programs int
+	rest            time.Duration
+}
+
+func (p scalePrograms) run(ctx context.Context, b *bench, _ system) (_ sample, err error) {
+	var simulators []*child
+	defer func() { // after the nodes, which would dial the vacated ports
+		for _, simulator := range simulators {
+			err = errors.Join(err, simulator.kill())
+		}
+	}()
+	return b.onScaleCluster(ctx, p.nodes, func(ctx context.Context, c *scaleCluster, s sample) (err error) {
+		if err := c.servers[0].addRoutes(ctx, appRoutes); err != nil {
+			return err
+		}
+		begin := time.Now()
+		if simulators, err = p.startSimulators(c); err != nil {
+			return err
+		}
+		if _, err := lastAcknowledged(ctx, simulators); err != nil {
+			return err
+		}
+		if err := p.confirmed(ctx, c.servers[0], 1); err != nil {
+			return err
+		}
+		s[scaleRegistered] = time.Since(begin).Seconds()
+		if err := errors.Join(p.timeChanges(ctx, c.servers[0], simulators, s), sleep(ctx, p.rest)); err != nil {
+			return err
+		}
+		if s[scaleCores], err = c.idleCores(ctx, p.rest/2); err != nil {
+			return err
+		}
+		leader, _, err := c.leader(ctx)
+		return errors.Join(err, c.footprints(leader, s))
+	})
+}
+
+// startSimulators returns the processes that it started, also with an error.
+func (p scalePrograms) startSimulators(c *scaleCluster) (started []*child, _ error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	for first := 0; first < p.programs; first += programsPerProcess {
+		simulator, err := startChild(self, simulateCommand)
+		if err != nil {
+			return started, err
+		}
+		started = append(started, simulator)
+		var pairs []string
+		for i := first; i < min(first+programsPerProcess, p.programs); i++ {
+			pairs = append(pairs, fmt.Sprintf("%s:%d", c.ip(i%p.nodes), firstDataPort+i), c.servers[i%p.nodes].rtg)
+		}
+		if _, err := fmt.Fprintln(simulator.stdin, strings.Join(pairs, " ")); err != nil {
+			return started, err
+		}
+	}
+	return started, nil
+}
+
+func (p scalePrograms) timeChanges(ctx context.Context, at *server, simulators []*child, s sample) error {
+	node := at.api()
+	defer node.Close()
+	var took []float64
+	for i := range changes {
+		to, begin := fmt.Sprintf("changed%d.ricxapp:4560", i), time.Now()
+		loaded, err := node.LoadRoutes(ctx, fmt.Sprintf("updatert|start|bench\nmse|%d|-1|%s\nupdatert|end|1\n", mtype, to), nil)
+		if err != nil {
+			return err
+		}
+		for _, simulator := range simulators {
+			if _, err := fmt.Fprintln(simulator.stdin, to); err != nil {
+				return err
+			}
+		}
+		last, err := lastAcknowledged(ctx, simulators)
+		if err != nil {
+			return err
+		}
+		if err := p.confirmed(ctx, at, loaded.Version); err != nil {
+			return err
+		}
+		took = append(took, milliseconds(last.Sub(begin)))
+		s[scaleConfirmed] = max(s[scaleConfirmed], milliseconds(time.Since(begin)))
+	}
+	s[lastAck] = median(took)
+	return nil
+}
+
+// confirmed waits until the cluster lists every program with an acknowledged version of at least version.
+func (p scalePrograms) confirmed(ctx context.Context, at *server, version uint64) error {
+	node := at.api()
+	defer node.Close()
+	return at.eventually(ctx, func(ctx context.Context) error {
+		apps, err := node.Apps(ctx)
+		apps = slices.DeleteFunc(apps, func(a api.App) bool { return a.VersionAcked < version })
+		if err == nil && len(apps) != p.programs {
+			return fmt.Errorf("%d of %d programs have acknowledged version %d", len(apps), p.programs, version)
+		}
+		return err
+	})
+}
+
+// lastAcknowledged reads the next answer of each simulator and returns the latest time.
+func lastAcknowledged(ctx context.Context, simulators []*child) (time.Time, error) {
+	var last int64
+	for _, simulator := range simulators {
+		line, err := simulator.line(ctx, "acknowledged")
+		if err != nil {
+			return time.Time{}, err
+		}
+		at, err := strconv.ParseInt(strings.TrimPrefix(line, "acknowledged "), 10, 64)
+		if err != nil {
+			return time.Time{}, err
+		}
+		last = max(last, at)
+	}
+	return time.Unix(0, last), nil
+}
+
+// simulatePrograms is a simulator. The first line of its input has each program's address and route manager, and every
+// further line an endpoint. It answers with the time at which the last program had a table, or routed to the endpoint.
+func simulatePrograms(ctx context.Context, in io.Reader, out io.Writer) error {
+	lines := bufio.NewScanner(in)
+	lines.Scan()
+	pairs := strings.Fields(lines.Text())
+	apps, err := rmrapp.StartFleet(len(pairs)/2, func(i int) rmrapp.Config {
+		return rmrapp.Config{Listen: pairs[2*i], RouteManager: pairs[2*i+1], Keep: 4, Queue: 1}
+	})
+	if err != nil {
+		return err
+	}
+	defer apps.Close()
+	if err := apps.Wait(ctx, "ready", (*rmrapp.App).Ready); err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "acknowledged", time.Now().UnixNano())
+	for lines.Scan() {
+		at, err := lastAt(ctx, apps, api.RouteQuery{MType: mtype}, lines.Text())
+		if err := errors.Join(err, apps.Faults()); err != nil {
+			return err
+		}
+		fmt.Fprintln(out, "acknowledged", at.UnixNano())
+	}
+	return lines.Err()
+}
