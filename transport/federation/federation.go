@@ -79,7 +79,7 @@ type topicAnswer struct {
 }
 
 // Discover asks peer addresses who they belong to and returns the cluster
-// under the given name, with the addresses of all its nodes. Nothing is
+// under the given name, with the addresses of its gateways. Nothing is
 // changed: propose fsm.SetCluster with what it returns.
 func (f *Federation) Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error) {
 	var h hello
@@ -204,10 +204,8 @@ func (f *Federation) Register(handle func(method string, answer func(ctx context
 func (f *Federation) hello() hello {
 	v := f.config.Group.View()
 	h := hello{ClusterID: v.ClusterID, Instance: v.Graph.Instance()}
-	for _, m := range v.Members {
-		if addr := m.Address("peer"); addr != "" {
-			h.Addresses = append(h.Addresses, addr)
-		}
+	for _, m := range Gateways(v, func(m fsm.Member) bool { return m.Address("peer") != "" }) {
+		h.Addresses = append(h.Addresses, m.Address("peer"))
 	}
 	return h
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"floe/fsm"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/federation"
@@ -118,11 +119,11 @@ func (f farTopics) LinkProxy(ctx context.Context, clusterID string, id topics.ID
 }
 
 // linkProxy is the proxy that takes events for one of our topics: its link
-// object on every node.
+// object on each gateway.
 func (n *Node) linkProxy(t *topics.Topic) []byte {
 	v := n.cluster.View()
 	p := proto.NewProxy(proto.Identity{Name: t.Name + ".link", Category: v.Graph.Instance()})
-	for _, m := range v.Members {
+	for _, m := range federation.Gateways(v, func(m fsm.Member) bool { return len(ice.EventEndpoints(m)) > 0 }) {
 		for _, text := range ice.EventEndpoints(m) {
 			endpoints, err := proto.ParseEndpoints(text)
 			if err != nil {
