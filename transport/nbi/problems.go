@@ -32,11 +32,16 @@ func Problems(f *derive.Facts) []string {
 // once per polling interval.
 func (s *Sources) logOmitted(ctx context.Context) {
 	for logged := ""; ctx.Err() == nil; pause(ctx, nil, time.Second) {
+		changed := s.config.Group.Changed()
 		text := brief.Join(s.config.Group.View().Routes.Facts.Omitted(), "; ")
 		if text != logged && text != "" {
 			s.log.Warn("routes are left out", "routes", text)
 			pause(ctx, nil, s.config.Every)
 		}
 		logged = text
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/internal/wake"
 )
 
 // Client sends to Ice objects. All methods are safe for concurrent use.
@@ -19,6 +21,7 @@ type Client struct {
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 	locator *locator
+	opened  wake.Signal // a connection was added
 
 	mu     sync.Mutex
 	slots  map[address]*slot
@@ -39,7 +42,7 @@ func New(config Config) *Client {
 	config = config.withDefaults()
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{config: config, log: config.Log, ctx: ctx, stop: stop, slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
-	c.locator = newLocator(c)
+	c.locator, c.opened = newLocator(c), wake.NewSignal()
 	c.wg.Go(c.housekeep)
 	return c
 }
@@ -127,6 +130,7 @@ func (c *Client) fill(a address, s *slot) {
 		delete(c.slots, a)
 	} else {
 		c.conns[conn] = struct{}{}
+		c.opened.Notify()
 	}
 	s.conn, s.err = conn, err
 	c.mu.Unlock()
@@ -169,16 +173,11 @@ func (c *Client) ended(conn *conn) {
 // housekeep looks after idle and silent connections.
 func (c *Client) housekeep() {
 	every := min(c.config.IdleTimeout, c.config.SendTimeout, c.config.Heartbeat) / 8
-	ticker := time.NewTicker(min(max(every, time.Millisecond), time.Second))
-	defer ticker.Stop()
-	for {
-		select {
-		case now := <-ticker.C:
-			for _, conn := range c.open() {
-				conn.check(now)
-			}
-		case <-c.ctx.Done():
-			return
+	c.opened.Repeat(c.ctx.Done(), min(max(every, time.Millisecond), time.Second), func(now time.Time) bool {
+		open := c.open()
+		for _, conn := range open {
+			conn.check(now)
 		}
-	}
+		return len(open) > 0
+	})
 }

@@ -72,6 +72,7 @@ func (ln *listener) enter(c *conn) bool {
 	}
 	ln.conns[c] = struct{}{}
 	ln.wg.Add(1)
+	ln.server.accepted.Notify()
 	return true
 }
 

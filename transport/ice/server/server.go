@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"floe/transport/internal/wake"
 )
 
 // Server serves the objects of its Config on any number of listeners. All
@@ -20,6 +22,7 @@ type Server struct {
 	wg       sync.WaitGroup // connections, heartbeats
 	draining atomic.Bool
 	diverted diverted
+	accepted wake.Signal // a connection was added
 
 	mu        sync.Mutex
 	closed    chan struct{} // closed at Shutdown
@@ -39,6 +42,7 @@ func New(config Config) *Server {
 		ctx:       ctx,
 		cancel:    cancel,
 		slots:     make(chan struct{}, config.Dispatches),
+		accepted:  wake.NewSignal(),
 		closed:    make(chan struct{}),
 		listeners: make(map[*listener]struct{}),
 	}
@@ -150,18 +154,13 @@ func (s *Server) Drain(on bool) {
 
 // heartbeats wakes every connection that was silent for too long.
 func (s *Server) heartbeats() {
-	tick := time.NewTicker(max(s.config.Heartbeat/5, time.Millisecond))
-	defer tick.Stop()
-	for {
-		select {
-		case <-s.closed:
-			return
-		case now := <-tick.C:
-			for _, ln := range s.all() {
-				ln.heartbeat(now)
-			}
+	s.accepted.Repeat(s.closed, max(s.config.Heartbeat/5, time.Millisecond), func(now time.Time) (more bool) {
+		for _, ln := range s.all() {
+			ln.heartbeat(now)
+			more = more || ln.stats().Connections > 0
 		}
-	}
+		return more
+	})
 }
 
 // Stats are the figures of one listener.

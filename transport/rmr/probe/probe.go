@@ -56,6 +56,8 @@ type Prober struct {
 	log    hclog.Logger
 	dial   func(ctx context.Context, endpoint string) error
 
+	reported chan struct{} // holds one; ends sleep
+
 	mu       sync.Mutex
 	members  *members
 	opinions map[string]*opinion
@@ -70,7 +72,7 @@ func New(config Config) *Prober {
 	if config.Log == nil {
 		config.Log = hclog.NewNullLogger()
 	}
-	return &Prober{config: config, log: config.Log, dial: connect, members: &members{}, opinions: map[string]*opinion{}}
+	return &Prober{config: config, log: config.Log, dial: connect, reported: make(chan struct{}, 1), members: &members{}, opinions: map[string]*opinion{}}
 }
 
 // connect opens a connection to an endpoint and closes it.
@@ -99,6 +101,10 @@ func (p *Prober) hear(from string, r report) {
 	if p.judge != nil {
 		p.judge.reports[from] = heard{r, time.Now()}
 	}
+	select {
+	case p.reported <- struct{}{}:
+	default:
+	}
 }
 
 // Problem says in words what keeps members from being withdrawn, "" if
@@ -118,12 +124,42 @@ func (p *Prober) Run(ctx context.Context) error {
 		looking.Go(func() { p.repeat(ctx, p.look) })
 	}
 	p.repeat(ctx, func(ctx context.Context) time.Duration {
+		p.sleep(ctx)
 		p.follow()
 		p.tell(ctx)
 		p.decide(ctx)
 		return 0
 	})
 	return nil
+}
+
+// sleep waits for a report or a change of the state, if this node has nothing to
+// probe or decide. A Group that does not announce changes is polled.
+func (p *Prober) sleep(ctx context.Context) {
+	g, announces := p.config.Group.(interface{ Changed() <-chan struct{} })
+	if !announces || p.config.Looks {
+		return
+	}
+	changed := g.Changed()
+	if len(p.config.Group.View().Distribution.Dead) > 0 || !p.dismissJudge() {
+		return
+	}
+	select {
+	case <-changed:
+	case <-p.reported:
+	case <-ctx.Done():
+	}
+}
+
+// dismissJudge drops a judge that has waited for reports in vain, and reports whether
+// none is left. One that slept could miss a change of leader.
+func (p *Prober) dismissJudge() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.judge != nil && len(p.judge.reports) == 0 && p.judge.complete(time.Now()) {
+		p.judge = nil
+	}
+	return p.judge == nil
 }
 
 // repeat does something every so often until ctx ends, and not sooner again than it says.

@@ -4,16 +4,18 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"floe/fsm"
 	"floe/routing"
 )
 
 // apps tells under which other names a sender is known, from the
-// registrations. It never changes.
+// registrations. It is indexed at its first use.
 type apps struct {
 	version uint64 // grows with each change
 	from    []fsm.App
+	once    sync.Once
 	// by leads from a name or address to the app that has it; nil: several have.
 	by map[string]*app
 	// byHost leads from an IP address to the only app there; nil: several are.
@@ -28,13 +30,23 @@ type app struct {
 
 // compileApps returns old if the same apps are registered.
 func compileApps(from []fsm.App, old *apps) *apps {
-	if old != nil && slices.EqualFunc(from, old.from, func(a, b fsm.App) bool { return a.Name == b.Name && a.Serial == b.Serial }) {
+	if old == nil {
+		return &apps{version: 1, from: from}
+	}
+	if slices.EqualFunc(from, old.from, func(a, b fsm.App) bool { return a.Name == b.Name && a.Serial == b.Serial }) {
 		return old
 	}
-	a := &apps{version: 1, from: from, by: make(map[string]*app, 4*len(from)), byHost: map[netip.Addr]*app{}}
-	if old != nil {
-		a.version = old.version + 1
-	}
+	return &apps{version: old.version + 1, from: from}
+}
+
+// indexed returns a with its maps filled.
+func (a *apps) indexed() *apps {
+	a.once.Do(func() { a.index(a.from) })
+	return a
+}
+
+func (a *apps) index(from []fsm.App) {
+	a.by, a.byHost = make(map[string]*app, 4*len(from)), map[netip.Addr]*app{}
 	all := make([]*app, 0, len(from))
 	for i := range from {
 		if from[i].Dialed && slices.Contains(from[i].Control, from[i].Name) {
@@ -53,7 +65,6 @@ func compileApps(from []fsm.App, old *apps) *apps {
 	for _, one := range all {
 		a.by[one.name] = one // a name overrides whatever else leads there
 	}
-	return a
 }
 
 // claim has a name or address lead to an app, or to nobody if another has it
@@ -91,7 +102,7 @@ type origin struct {
 func (a *apps) origin(src, srcIP string) *origin {
 	o := &origin{Sender: routing.Sender{Source: src, Address: srcIP}, own: []string{src, srcIP}}
 	o.hosts = hostsOf(o.own)
-	known := a.by[src]
+	known := a.indexed().by[src]
 	if replica := a.by[srcIP]; known == nil || replica != nil && replica.name == known.name {
 		known = replica
 	}

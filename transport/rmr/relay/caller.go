@@ -28,7 +28,7 @@ func (t *router) actual(claimed *origin) *origin {
 	switch {
 	case s.own == claimed:
 	case s.own == nil:
-		if at := t.snap.apps.byHost[peer]; at != nil && claimed.Name != "" && !claimed.isAt(peer) {
+		if at := t.snap.apps.indexed().byHost[peer]; at != nil && claimed.Name != "" && !claimed.isAt(peer) {
 			return t.originOf(originKey{src: at.name})
 		}
 	case claimed.isAt(peer) != s.own.isAt(peer):

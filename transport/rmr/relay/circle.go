@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"floe/fsm"
 )
@@ -20,7 +21,7 @@ const BoundListener = "rmr-bound"
 type nodes struct {
 	members []fsm.Member
 	names   map[string]struct{} // as they are published
-	spots   []spot
+	spots   func() []spot       // computed at the first call
 }
 
 // spot is where a node listens for messages.
@@ -32,23 +33,34 @@ type spot struct {
 
 // compileNodes returns old if the same nodes listen at the same addresses.
 func compileNodes(members []fsm.Member, old *nodes) *nodes {
-	if old != nil && slices.EqualFunc(members, old.members, fsm.Member.Equal) {
+	if old != nil && (sameSlice(members, old.members) || slices.EqualFunc(members, old.members, fsm.Member.Equal)) {
 		return old
 	}
 	n := &nodes{members: members, names: map[string]struct{}{}}
+	n.spots = sync.OnceValue(func() []spot { return spotsOf(members) })
+	for _, m := range members {
+		for _, listener := range listeners {
+			for _, address := range m.Addresses[listener] {
+				n.names[address] = struct{}{}
+			}
+		}
+	}
+	return n
+}
+
+func spotsOf(members []fsm.Member) (spots []spot) {
 	own := machine()
 	for _, m := range members {
 		here := isHere(m, own)
 		for _, listener := range listeners {
 			for _, address := range m.Addresses[listener] {
-				n.names[address] = struct{}{}
 				if at, err := netip.ParseAddrPort(address); err == nil {
-					n.spots = append(n.spots, spot{m.ID, plain(at), here})
+					spots = append(spots, spot{m.ID, plain(at), here})
 				}
 			}
 		}
 	}
-	return n
+	return spots
 }
 
 // machine returns this machine's addresses.
@@ -124,7 +136,7 @@ func (r *Relay) circle(nc net.Conn) error {
 			return &circleError{at: to}
 		}
 	}
-	for _, s := range r.current.Load().nodes.spots {
+	for _, s := range r.current.Load().nodes.spots() {
 		if s.meets(to, local) {
 			return &circleError{node: s.node, at: to}
 		}

@@ -23,7 +23,8 @@ func (r *Relay) endpoint(name string) *endpoint {
 	}
 	r.ids++
 	e = newEndpoint(r, r.ids, name)
-	e.used = r.clock.Load()
+	e.used = r.tick()
+	r.used.Notify()
 	r.endpoints[name] = e
 	return e
 }
@@ -37,6 +38,8 @@ func (r *Relay) enter(c *inlet) bool {
 	}
 	r.ids++
 	c.id = r.ids
+	r.tick()
+	r.used.Notify()
 	if !r.spawn(c.run) {
 		return false
 	}
@@ -66,22 +69,23 @@ func (r *Relay) tick() int64 {
 // maintain moves the clock, ends connections that stand still in the middle
 // of a frame or whose host is gone, and closes what is not used any more.
 func (r *Relay) maintain() {
-	ticker := time.NewTicker(r.tickEvery())
-	defer ticker.Stop()
 	looked := int64(0)
-	for {
-		select {
-		case <-ticker.C:
-		case <-r.ctx.Done():
-			return
-		}
+	r.used.Repeat(r.ctx.Done(), r.tickEvery(), func(time.Time) bool {
 		now := r.tick()
 		r.overdue(now)
 		if now-looked >= int64(min(time.Second, r.cfg.IdleTimeout)) {
 			looked = now
 			r.sweep()
 		}
-	}
+		return r.inUse()
+	})
+}
+
+// inUse reports whether there is an inlet or an endpoint.
+func (r *Relay) inUse() bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return len(r.inlets)+len(r.endpoints) > 0
 }
 
 func (r *Relay) overdue(now int64) {

@@ -11,6 +11,7 @@ import (
 
 	"floe/routing"
 	"floe/transport/internal/listen"
+	"floe/transport/internal/wake"
 	"floe/transport/rmr/proto"
 	"floe/transport/trace"
 )
@@ -32,7 +33,8 @@ type Relay struct {
 
 	current           atomic.Pointer[snapshot]
 	updating          sync.Mutex   // held while current is made anew
-	clock             atomic.Int64 // nanoseconds since the Relay began, up to a tick old
+	clock             atomic.Int64 // nanoseconds since the Relay began, up to a tick old; it stands still while the Relay is unused
+	used              wake.Signal  // an inlet or endpoint was added
 	begun             time.Time
 	turns, topicTurns routing.Chooser
 	calls, others     *memory
@@ -68,7 +70,7 @@ func New(cfg Config) *Relay {
 	r := &Relay{
 		cfg: cfg, source: []byte(cfg.Source), log: listen.Log[string]{Logger: cfg.Log}, begun: time.Now(),
 		calls: newMemory(cfg.Replies, int64(replyAge)), others: newMemory(cfg.Replies, int64(replyAge)),
-		answering: make(chan struct{}, maxAnswering),
+		answering: make(chan struct{}, maxAnswering), used: wake.NewSignal(),
 		endpoints: map[string]*endpoint{}, inlets: map[uint64]*inlet{},
 	}
 	r.senders.New = func() any {
@@ -77,7 +79,7 @@ func New(cfg Config) *Relay {
 		return s
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.current.Store(&snapshot{nodes: &nodes{}})
+	r.current.Store(&snapshot{})
 	r.tick()
 	r.update()
 	r.wg.Go(r.watch)

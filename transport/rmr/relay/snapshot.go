@@ -14,18 +14,26 @@ type snapshot struct {
 	table   *routing.Table
 	meids   *routing.MEIDMap
 	apps    *apps
-	dead    []string // endpoints found dead by the probe, sorted
+	listed  []fsm.App // the view's; apps may stem from an equivalent list
+	dead    []string  // endpoints found dead by the probe, sorted
 	nodes   *nodes
 }
 
 // compile makes the snapshot of a view from that of the view before.
 func compile(v *fsm.View, old *snapshot) *snapshot {
 	state := v.Routes.State()
+	known := old.apps
+	if known == nil || !sameSlice(v.Apps, old.listed) {
+		known = compileApps(v.Apps, known)
+	}
 	return &snapshot{
 		version: v.TableVersion(), table: state.Table, meids: state.MEIDs,
-		dead: v.Distribution.Dead, apps: compileApps(v.Apps, old.apps), nodes: compileNodes(v.Members, old.nodes),
+		dead: v.Distribution.Dead, apps: known, listed: v.Apps, nodes: compileNodes(v.Members, old.nodes),
 	}
 }
+
+// sameSlice reports whether two views share a list, which then has not changed.
+func sameSlice[E any](a, b []E) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
 // isDead tells whether the probe found an endpoint dead.
 func (s *snapshot) isDead(endpoint string) bool {
@@ -63,6 +71,9 @@ func (r *Relay) update() {
 	defer r.updating.Unlock()
 	old := r.current.Load()
 	s := compile(r.cfg.Group.View(), old)
+	if s.apps != old.apps && r.inUse() {
+		s.apps.indexed() // so that no message waits for it
+	}
 	r.current.Store(s)
 	if s.table != old.table {
 		r.turns.Prune(s.table)
