@@ -2,11 +2,8 @@ package fsm
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
-
-	"floe/routing"
 )
 
 // MaxApps is how many apps may be registered.
@@ -152,15 +149,9 @@ func (d *draft) app(name string, serial uint64) (int, bool) {
 }
 
 func (o RegisterApp) apply(d *draft) (Result, error) {
-	if o.Name == "" || len(o.Name) > routing.MaxEndpoint {
-		return Result{}, &Refusal{Kind: ErrApp, Name: o.Name, Detail: fmt.Sprintf("a name has 1 to %d bytes", routing.MaxEndpoint)}
+	if err := d.register(o); err != nil {
+		return Result{}, err
 	}
-	if _, known := d.App(o.Name); !known && len(d.Apps) >= MaxApps {
-		return Result{}, &Refusal{Kind: ErrApp, Name: o.Name, Detail: fmt.Sprintf("%d are registered already", MaxApps)}
-	}
-	d.Apps = put(d.Apps, App{Name: o.Name, Control: o.Control, Node: o.Node, Serial: d.at, Assigned: d.at, Asked: o.Time},
-		func(a App) string { return a.Name })
-	d.syncDialed()
 	return Result{Serial: d.at}, nil
 }
 
@@ -179,7 +170,13 @@ func (o ForgetApps) apply(d *draft) (Result, error) {
 
 func (o AckApps) apply(d *draft) (Result, error) {
 	d.Apps = slices.Clone(d.Apps)
-	for _, a := range o.Acks {
+	d.acknowledge(o.Acks)
+	return Result{}, nil
+}
+
+// acknowledge edits the list of apps, which the caller has copied.
+func (d *draft) acknowledge(acks []AppAck) {
+	for _, a := range acks {
 		if i, same := d.app(a.Name, a.Serial); same {
 			d.Apps[i].Acked = max(d.Apps[i].Acked, a.Version)
 			if a.Version == 0 && d.Apps[i].Dialed {
@@ -188,7 +185,6 @@ func (o AckApps) apply(d *draft) (Result, error) {
 		}
 	}
 	d.letGo()
-	return Result{}, nil
 }
 
 // lateTables is how many log entries a deletion is remembered for after every

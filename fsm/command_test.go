@@ -45,6 +45,7 @@ func golden() map[string]fsm.Command {
 		"batch":            fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "a"}, fsm.DestroyTopic{Name: "b"}}},
 		"set-member":       fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 2, Addresses: map[string][]string{"peer": {"127.0.0.2:7400"}, "ice": {"tcp -h 127.0.0.2 -p 10000"}}, Program: "0.1.0", Supports: 1}},
 		"change-listeners": fsm.ChangeListeners{Add: []string{"a:4561"}, Remove: []string{"b:4561"}},
+		"update-apps":      fsm.UpdateApps{Register: []fsm.RegisterApp{{Name: "a:1", Node: "n1"}}, Acks: []fsm.AppAck{{Name: "b:1", Serial: 4, Version: 7}}},
 		"note-file":        fsm.NoteFile{Name: "routes-file", Copy: fsm.FileCopy{Node: "n1", Sum: "5e", Modified: 7}, Applied: true},
 		"drop-member":      fsm.DropMember{ID: "n1"},
 		"set-cluster":      fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "6e1d", Instance: "IceStorm", Addresses: []string{"10.0.0.1:7400"}}},

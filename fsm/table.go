@@ -46,6 +46,7 @@ const (
 	KindRevert
 	KindChangeListeners
 	KindNoteFile
+	KindUpdateApps
 )
 
 // commands has one row for each kind of op. Replicas must agree on since, origin,
@@ -95,7 +96,8 @@ var commands = [...]spec{
 	KindSetProbed:  {name: "probed", decode: read[SetProbed], since: distributionVersion, origin: OriginNode},
 	KindChangeListeners: {name: "listeners", decode: read[ChangeListeners], since: Version4, origin: OriginClient, content: true,
 		text: "RMR listeners: %s", subject: of(ChangeListeners.subject)},
-	KindNoteFile: {name: "file", decode: read[NoteFile], since: Version4, origin: OriginNode},
+	KindUpdateApps: {name: "apps", decode: read[UpdateApps], since: Version4, origin: OriginNode},
+	KindNoteFile:   {name: "file", decode: read[NoteFile], since: Version4, origin: OriginNode},
 
 	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: restoreVersion, origin: OriginPart, alone: true},
 	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: restoreVersion, origin: OriginClient, content: true, alone: true,

@@ -20,9 +20,10 @@ type audited struct {
 	*cluster.Node
 	log     hclog.Logger
 	changes *prometheus.HistogramVec // by outcome
+	propose func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
-func (n *Node) audited() audited { return audited{n.cluster, n.audit, n.changes} }
+func (n *Node) audited() audited { return audited{n.cluster, n.audit, n.changes, n.cluster.Propose} }
 
 // newChanges makes the figures of changes, from 1 ms, which a fast disk takes,
 // to 16 s, longer than anybody waits.
@@ -42,10 +43,10 @@ func newChanges() *prometheus.HistogramVec {
 func (a audited) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
 	origin := fsm.OriginOf(op)
 	if origin == fsm.OriginNode {
-		return a.Node.Propose(ctx, op, from)
+		return a.propose(ctx, op, from)
 	}
 	begun := time.Now()
-	result, err := a.Node.Propose(ctx, op, from)
+	result, err := a.propose(ctx, op, from)
 	a.changes.WithLabelValues(outcome(err)).Observe(time.Since(begun).Seconds())
 	if origin == fsm.OriginPart || origin == fsm.OriginApp && err != nil { // the route manager logs and retries a failed registration
 		return result, err

@@ -10,6 +10,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/logstore"
+	"floe/cmd/node/internal/appbatch"
 	"floe/cmd/node/internal/filesync"
 	"floe/cmd/node/internal/textfile"
 	"floe/routing"
@@ -47,8 +48,11 @@ func (n *Node) makeRMR() error {
 	if err != nil {
 		return err
 	}
+	batcher, batched := appbatch.New(n.cluster), n.audited()
+	batched.propose = batcher.Propose
+	n.cluster.Handle(appbatch.Method, batcher.Handle)
 	n.manager = manager.New(manager.Config{
-		Group: n.audited(), Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire, Log: n.log.Named("rtg"),
+		Group: batched, Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire, Log: n.log.Named("rtg"),
 		PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 	})
 	n.files.routes = &filesync.Routes{
