@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/transport/internal/wake"
 	"floe/transport/rmr/proto"
 )
 
@@ -15,6 +16,7 @@ import (
 type acks struct {
 	mu      sync.Mutex
 	waiting map[fsm.AppRef]uint64
+	noted   wake.Signal
 }
 
 func (a *acks) note(name string, serial, version uint64) {
@@ -25,6 +27,13 @@ func (a *acks) note(name string, serial, version uint64) {
 	}
 	ref := fsm.AppRef{Name: name, Serial: serial}
 	a.waiting[ref] = max(a.waiting[ref], version)
+	a.noted.Notify()
+}
+
+func (a *acks) pending() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.waiting) > 0
 }
 
 // withdraw replaces what a dialed app acknowledged by version 0.
@@ -36,25 +45,25 @@ func (a *acks) withdraw(name string, serial uint64) {
 }
 
 const (
-	ackEvery = time.Second // once is how often they are committed
-	ackBatch = 5000        // at a time
+	ackEvery = 500 * time.Millisecond // how long they are gathered before a commit
+	ackBatch = 5000                   // at a time
 )
 
 // commitAcks commits acknowledgements until ctx ends. Nothing waits for them
 // but MEIDs that were deleted.
 func (m *Manager) commitAcks(ctx context.Context) {
-	for ctx.Err() == nil {
-		waitFor(ctx, nil, ackEvery)
+	m.acks.noted.Repeat(ctx.Done(), ackEvery, func(time.Time) bool {
 		batch := m.acks.news(m.cfg.Group.View())
 		if len(batch) == 0 || m.cfg.Group.LeaderID() == "" {
-			continue
+			return m.acks.pending()
 		}
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 		if _, err := m.cfg.Group.Propose(limited, fsm.AckApps{Acks: batch}, "route manager"); err != nil {
 			m.log.Debug("acknowledgements not committed, trying again", "error", err)
 		}
 		cancel()
-	}
+		return true
+	})
 }
 
 // news returns what the state does not know yet, a batch at most; what it
@@ -167,7 +176,7 @@ func (m *Manager) tellUntilHeard(app string) {
 		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 		_, err := m.cfg.Group.Call(limited, a.Node, againMethod, []byte(app))
 		cancel()
-		waitFor(ctx, nil, ackEvery) // also where it is done: nobody is told more often
+		waitFor(ctx, nil, time.Second) // also where it is done: nobody is told more often
 		if err == nil {
 			return
 		}

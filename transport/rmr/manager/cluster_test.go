@@ -50,7 +50,7 @@ func (c *three) serve(n *clustertest.Node) {
 	c.managers[n.Name] = m
 	n.SetAddresses(map[string][]string{Listener: {m.address}})
 	c.Wait("a lease at "+n.Name, func() error {
-		if !m.lease.valid() {
+		if leaseholders(n.View())[n.Name] && !m.lease.valid() {
 			return fmt.Errorf("none")
 		}
 		return nil

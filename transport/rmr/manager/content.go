@@ -115,7 +115,8 @@ func (cs *contents) get(s step) *shared {
 }
 
 // sweep drops what leads to an older edition, and what was not used lately.
-func (cs *contents) sweep(now *edition, at time.Time) {
+// It reports whether anything is left.
+func (cs *contents) sweep(now *edition, at time.Time) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for s, sh := range cs.by {
@@ -123,6 +124,7 @@ func (cs *contents) sweep(now *edition, at time.Time) {
 			delete(cs.by, s)
 		}
 	}
+	return len(cs.by) > 0
 }
 
 // table returns all of an edition for an app. lost are MEIDs that it may hold

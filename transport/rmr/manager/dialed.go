@@ -47,6 +47,7 @@ func (s *session) mirror() bool {
 // addressBook finds apps by control address. It is indexed at its first use.
 type addressBook struct {
 	apps  []fsm.App
+	homes homes
 	index sync.Once
 	by    map[string]*fsm.App
 }

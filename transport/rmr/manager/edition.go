@@ -49,8 +49,7 @@ const (
 
 // follow keeps edition and sessions up to the state until ctx ends.
 func (m *Manager) follow(ctx context.Context) {
-	var apps []fsm.App
-	var out []string
+	last := &fsm.View{}
 	for ctx.Err() == nil {
 		changed := m.cfg.Group.Changed()
 		began := time.Now()
@@ -64,23 +63,43 @@ func (m *Manager) follow(ctx context.Context) {
 		case before < from && from <= v.Index:
 			m.wakeAll() // now the lease covers it
 		}
-		if moved := !sameSlice(apps, v.Apps); moved || e != old {
-			apps = v.Apps
-			m.addresses.Store(&addressBook{apps: apps})
-			m.serve(v)
-			m.wakeAll()
+		if e != old || !samePlacement(last, v) {
+			m.place(v)
+			m.returned(v, last.Distribution.Out)
 		}
-		m.returned(v, out)
-		out = v.Distribution.Out
-		m.contents.sweep(e, began)
+		last = v
+		rest := never
+		if m.contents.sweep(e, began) || m.Stats().Sessions > 0 {
+			rest = sweepEvery
+		}
 		// What is dear to compute is not computed all the time.
 		waitFor(ctx, nil, min(max(minPause, 2*time.Since(began)), maxPause))
-		waitFor(ctx, changed, sweepEvery)
+		waitFor(ctx, changed, rest)
 	}
 }
 
+// samePlacement reports whether nothing has changed that decides which node serves an app or needs a lease.
+func samePlacement(old, v *fsm.View) bool {
+	return old.Version == v.Version && sameSlice(old.Apps, v.Apps) && sameSlice(old.Servers, v.Servers) &&
+		sameSlice(old.Members, v.Members) && sameSlice(old.Distribution.Out, v.Distribution.Out)
+}
+
+// place brings sessions, the lease and the leader's watch up to a view.
+func (m *Manager) place(v *fsm.View) {
+	book := &addressBook{apps: v.Apps}
+	if len(v.Apps) > 0 {
+		book.homes = newHomes(v)
+	}
+	m.addresses.Store(book)
+	m.leased.Store(leaseholders(v)[m.node])
+	m.leaseNews.Notify()
+	m.rollNews.Notify()
+	m.serve(v)
+	m.wakeAll()
+}
+
 // sameSlice tells whether two lists are one: a state that changes has others.
-func sameSlice(a, b []fsm.App) bool {
+func sameSlice[E any](a, b []E) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }
 

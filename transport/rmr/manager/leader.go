@@ -21,6 +21,9 @@ type roll struct {
 	heard    map[string]time.Time
 	known    map[string]time.Time // when a node was first seen in the group
 	resigned map[string]bool
+	exempt   map[string]bool      // needed no lease at the last look
+	bound    map[string]time.Time // when a node ceased to be exempt
+	next     time.Time            // when the first lease runs out, as of the last look
 
 	seen        string    // who led at the last look
 	former      string    // who led right before this node, if that is known
@@ -28,7 +31,10 @@ type roll struct {
 }
 
 func newRoll() *roll {
-	return &roll{heard: map[string]time.Time{}, known: map[string]time.Time{}, resigned: map[string]bool{}}
+	return &roll{
+		heard: map[string]time.Time{}, known: map[string]time.Time{}, resigned: map[string]bool{},
+		exempt: map[string]bool{}, bound: map[string]time.Time{},
+	}
 }
 
 var errNotLeader = errors.New("this node is not the leader")
@@ -43,6 +49,9 @@ func (m *Manager) renewed(ctx context.Context, from string, _ []byte) ([]byte, e
 		return nil, fmt.Errorf("node %s is not in the group", from)
 	}
 	m.roll.hear(from, time.Now())
+	if m.cfg.Group.View().Distribution.IsOut(from) {
+		m.rollNews.Notify()
+	}
 	v, err := m.cfg.Group.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -59,6 +68,7 @@ func (m *Manager) resignedNow(ctx context.Context, from string, _ []byte) ([]byt
 		return nil, errNotLeader
 	}
 	m.roll.resign(from)
+	defer m.rollNews.Notify() // lead tries again if this fails
 	return nil, m.assign(ctx)
 }
 
@@ -83,13 +93,31 @@ func (r *roll) resign(node string) {
 func (m *Manager) lead(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := m.cfg.Group.LeaderChanged()
-		m.roll.sees(m.cfg.Group.LeaderID(), m.node, time.Now())
-		m.roll.leads(m.cfg.Group.IsLeader(), time.Now())
+		leader, leads := m.cfg.Group.LeaderID(), m.cfg.Group.IsLeader()
+		m.roll.sees(leader, m.node, time.Now())
+		m.roll.leads(leads, time.Now())
 		if err := m.assign(ctx); err != nil && ctx.Err() == nil {
 			m.complain.Warn("cannot reassign the apps of dead nodes", "error", err)
 		}
+		if !leads && leader != m.node {
+			waitFor(ctx, changed, never)
+			continue
+		}
 		waitFor(ctx, changed, m.cfg.Lease/12)
+		select {
+		case <-time.After(m.roll.untilNext()):
+		case <-m.rollNews:
+		case <-changed:
+		case <-ctx.Done():
+		}
 	}
+}
+
+// untilNext returns how long the last decision holds unless something changes.
+func (r *roll) untilNext() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Until(r.next)
 }
 
 // sees notes who leads; "" is nobody.
@@ -114,7 +142,8 @@ func (r *roll) leads(leads bool, now time.Time) {
 		if !r.since.IsZero() { // they may come back under the next leader
 			clear(r.resigned)
 		}
-		r.since = time.Time{}
+		r.since, r.next = time.Time{}, time.Time{}
+		clear(r.exempt)
 	case r.since.IsZero():
 		r.since = now
 	}
@@ -156,16 +185,17 @@ func (r *roll) serving(v *fsm.View, now time.Time, limit, own time.Duration) fsm
 		return op
 	}
 	r.meet(v, now)
-	dead := func(node string) bool {
-		if r.resigned[node] || r.known[node].IsZero() {
-			return true
+	r.excuse(v, now)
+	r.next = now.Add(never)
+	alive := map[string]bool{}
+	for node := range r.known {
+		end := r.expiry(node, limit, own)
+		alive[node] = !r.resigned[node] && (r.exempt[node] || !now.After(end))
+		if alive[node] && !r.exempt[node] && end.Before(r.next) {
+			r.next = end
 		}
-		if node == r.former {
-			return now.Sub(r.since) > own && now.Sub(latest(r.formerSince, r.heard[node])) > limit
-		}
-		last := latest(r.since, r.heard[node], r.known[node])
-		return now.Sub(last) > limit
 	}
+	dead := func(node string) bool { return !alive[node] }
 	for _, s := range v.Servers {
 		if dead(s.ID) && !v.Distribution.IsOut(s.ID) {
 			op.Out = append(op.Out, s.ID)
@@ -177,7 +207,30 @@ func (r *roll) serving(v *fsm.View, now time.Time, limit, own time.Duration) fsm
 		}
 	}
 	op.Assign = assignments(v, dead)
+	if len(op.Out)+len(op.In)+len(op.Assign) > 0 {
+		r.next = now // the commit may fail
+	}
 	return op
+}
+
+// expiry returns the time after which a node that stays silent has no lease.
+func (r *roll) expiry(node string, limit, own time.Duration) time.Time {
+	last := latest(r.heard[node], r.bound[node])
+	if node == r.former {
+		return latest(r.since.Add(own), latest(r.formerSince, last).Add(limit))
+	}
+	return latest(r.since, r.known[node], last).Add(limit)
+}
+
+// excuse notes which nodes need no lease. One that needs it again gets a full period to ask.
+func (r *roll) excuse(v *fsm.View, now time.Time) {
+	holders := leaseholders(v)
+	for node := range r.known {
+		if r.exempt[node] && holders[node] {
+			r.bound[node] = now
+		}
+		r.exempt[node] = !holders[node]
+	}
 }
 
 // meet notes who is in the group, and since when this leader knows it. Of
@@ -201,12 +254,14 @@ func (r *roll) meet(v *fsm.View, now time.Time) {
 			delete(r.known, node)
 			delete(r.heard, node)
 			delete(r.resigned, node)
+			delete(r.exempt, node)
+			delete(r.bound, node)
 		}
 	}
 }
 
-// assignments gives the apps of the dead to the living, to who has fewest
-// first.
+// assignments gives the apps of the dead to the living, each to its home, or
+// else to the voter that has fewest.
 func assignments(v *fsm.View, dead func(string) bool) []fsm.Assignment {
 	var orphans []fsm.App
 	load := map[string]int{}
@@ -220,8 +275,12 @@ func assignments(v *fsm.View, dead func(string) bool) []fsm.Assignment {
 		return nil
 	}
 	var out []fsm.Assignment
+	homes, nodes := newHomes(v), preferVoters(v, nodes)
 	for _, a := range orphans {
-		to := slices.MinFunc(nodes, func(a, b string) int { return load[a] - load[b] })
+		to := homes.of(a)
+		if dead(to) {
+			to = slices.MinFunc(nodes, func(a, b string) int { return load[a] - load[b] })
+		}
 		load[to]++
 		out = append(out, fsm.Assignment{Name: a.Name, Serial: a.Serial, Node: to})
 	}

@@ -116,7 +116,9 @@ func TestFormerLeaderIsOutSooner(t *testing.T) {
 			}
 		}
 	}
-	m := serve(t, newGroup(t))
+	g := newGroup(t)
+	g.load(t, "mse|100|-1|a:1")
+	m := serve(t, g)
 	eventually(t, "the leader has a lease", m.lease.valid)
 	if left := m.lease.left(); left > m.cfg.ownLease() {
 		t.Errorf("it lasts %v", left)

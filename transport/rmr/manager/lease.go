@@ -94,15 +94,17 @@ func (l *lease) wanted() bool {
 
 var errNoLeader = errors.New("no leader is known")
 
-// keepLease renews the lease until ctx ends.
+// keepLease renews the lease whenever this node needs one, until ctx ends.
 func (m *Manager) keepLease(ctx context.Context) {
 	for ctx.Err() == nil {
+		if !m.leased.Load() || !m.lease.wanted() {
+			waitFor(ctx, m.leaseNews, never)
+			continue
+		}
 		asked := time.Now()
 		changed := m.cfg.Group.LeaderChanged()
 		rest := m.leaseFrom(m.cfg.Group.LeaderID()) / 4
-		if !m.lease.wanted() {
-			rest = m.cfg.Lease / 6
-		} else if err := m.renew(ctx, asked); err != nil {
+		if err := m.renew(ctx, asked); err != nil {
 			m.log.Debug("lease not renewed", "error", err)
 			rest = m.cfg.Lease / 6
 		} else {

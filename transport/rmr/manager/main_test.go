@@ -53,9 +53,13 @@ func newGroup(t testing.TB) *group {
 
 var errCut = errors.New("no quorum")
 
-func (g *group) ID() string                     { return "n1" }
-func (g *group) IsLeader() bool                 { return !g.isCut() }
-func (g *group) LeaderChanged() <-chan struct{} { return g.leads }
+func (g *group) ID() string     { return "n1" }
+func (g *group) IsLeader() bool { return !g.isCut() }
+func (g *group) LeaderChanged() <-chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.leads
+}
 
 func (g *group) LeaderID() string {
 	if g.isCut() {
@@ -74,6 +78,8 @@ func (g *group) setCut(cut bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.cut = cut
+	close(g.leads)
+	g.leads = make(chan struct{})
 }
 
 func (g *group) Read(context.Context) (*fsm.View, error) {

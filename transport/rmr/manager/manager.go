@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/internal/listen"
+	"floe/transport/internal/wake"
 )
 
 // Manager is the Route Manager of one node. Its methods are safe for
@@ -31,6 +32,10 @@ type Manager struct {
 	followed atomic.Uint64           // index that the edition is made of
 	counter  atomic.Uint64           // of encoded texts
 	counts   counts
+
+	leased    atomic.Bool // this node is one of the leaseholders
+	leaseNews wake.Signal // for keepLease
+	rollNews  wake.Signal // for lead
 
 	addresses   atomic.Pointer[addressBook]
 	leftPending []string // files of an earlier process
@@ -57,6 +62,7 @@ func New(cfg Config) *Manager {
 		buckets: &buckets{rate: cfg.Rate}, roll: newRoll(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 		sessions: map[string]*session{}, telling: map[string]bool{},
+		leaseNews: wake.NewSignal(), rollNews: wake.NewSignal(), acks: acks{noted: wake.NewSignal()},
 	}
 	m.addresses.Store(&addressBook{})
 	m.leftPending = m.listPending()
@@ -104,6 +110,7 @@ func (m *Manager) Shutdown(ctx context.Context) {
 // unasked; it goes on answering those that ask. undo lets it serve again.
 func (m *Manager) Drain(ctx context.Context, undo bool) {
 	m.lease.refuse(!undo)
+	m.leaseNews.Notify()
 	if !undo {
 		m.resign(ctx)
 		return

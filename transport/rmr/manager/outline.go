@@ -18,7 +18,7 @@ const (
 // without the dead.
 type outline struct {
 	relay  fsm.Relay
-	relays []string // this node's first, then those of the others that are not out
+	relays []string // see addresses
 	topics []string
 	dead   []string // sorted
 }
@@ -32,19 +32,20 @@ func newOutline(v *fsm.View, node string) *outline {
 	}
 }
 
-// addresses returns those of a listener on nodes that are not out.
-func addresses(v *fsm.View, node, listener string) []string {
-	var own, others []string
-	for _, m := range v.Members {
-		switch address := m.Address(listener); {
-		case address == "" || v.Distribution.IsOut(m.ID):
-		case m.ID == node:
-			own = append(own, address)
-		default:
-			others = append(others, address)
+// addresses returns where the apps of a node find a listener, the node's own first.
+// A non-voter names only itself, so that messages stay on its host.
+func addresses(v *fsm.View, node, listener string) (all []string) {
+	if own, _ := v.Member(node); own.Address(listener) != "" && !v.Distribution.IsOut(node) {
+		if all = []string{own.Address(listener)}; nonVoter(v, node) {
+			return all
 		}
 	}
-	return append(own, others...)
+	for _, id := range sharedNodes(v, listener) {
+		if m, _ := v.Member(id); id != node && len(all) < maxShared {
+			all = append(all, m.Address(listener))
+		}
+	}
+	return all
 }
 
 func (o *outline) equal(p *outline) bool {

@@ -78,6 +78,7 @@ func (s *session) serve(now time.Time) time.Duration {
 	case s.base == nil && e == s.last && s.conn.suspect() && s.dials != nil:
 		return never // the same may be about to go elsewhere
 	case s.base == e:
+		s.sendHome()
 		return never
 	}
 	if c := s.content(e); len(c.texts) > 0 {
@@ -87,6 +88,7 @@ func (s *session) serve(now time.Time) time.Duration {
 		return s.push(c)
 	}
 	s.holds(e) // nothing that matters to it changed
+	s.sendHome()
 	return never
 }
 

@@ -49,7 +49,8 @@ type session struct {
 	retryAt  time.Time // not before is anything sent again
 	forgetAt time.Time
 
-	portClosed bool // its first address refused the last connection
+	released   uint64 // the assignment that this node has given up; see sendHome
+	portClosed bool   // its first address refused the last connection
 
 	mu     sync.Mutex
 	status status
@@ -150,6 +151,9 @@ func (s *session) adopt() bool {
 	}
 	switch {
 	case !ours:
+	case a.Serial == s.serial && s.released != 0 && s.released != a.Assigned:
+		s.released = 0 // it is back already
+		s.doubt()
 	case a.Serial == s.serial:
 		if a.Dialed && a.Acked == 0 {
 			s.noteAck() // a withdrawal may have been committed late
@@ -275,7 +279,7 @@ func (s *session) allowed() bool {
 		return false
 	}
 	a, known := v.App(s.name)
-	return known && a.Serial == s.serial && a.Node == s.m.node
+	return known && a.Serial == s.serial && a.Node == s.m.node && a.Assigned != s.released
 }
 
 // part leaves a connection for another one. A table under way may be the

@@ -92,9 +92,24 @@ func (s samples) raft(f cluster.Figures, at Standing) {
 	s.put(raftSnapshot, float64(f.SnapshotIndex))
 	s.put(gossipAlive, float64(f.Alive))
 	s.put(gossipHealth, float64(f.GossipHealth))
-	for id, alive := range f.Nodes {
-		s.put(nodeAlive, yesNo(alive), id)
+}
+
+// mostNodes is the cluster size up to which a non-voter reports on every node.
+const mostNodes = 32
+
+// nodes reports which nodes are down. Gossip stands in for the lease of a node that holds none.
+func (s samples) nodes(v *fsm.View, alive map[string]bool, self string) {
+	votes := func(id string) bool { return slices.Contains(v.Servers, fsm.Server{ID: id, Voter: true}) }
+	all, out := len(v.Members) <= mostNodes || votes(self), len(v.Distribution.Out)
+	for id, lives := range alive {
+		if all || id == self || votes(id) {
+			s.put(nodeAlive, yesNo(lives), id)
+		}
+		if _, member := v.Member(id); member && !lives && !v.Distribution.IsOut(id) {
+			out++
+		}
 	}
+	s.put(nodesOut, float64(out))
 }
 
 func (s samples) store(f cluster.Figures) {

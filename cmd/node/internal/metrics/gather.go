@@ -93,6 +93,7 @@ func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s.apps(now.View, now.Apps)
 	s.graph(now.View, g.measure(now.View.Graph), now.Node, now.Version)
 	s.raft(now.Cluster, now.Standing)
+	s.nodes(now.View, now.Cluster.Nodes, now.Node)
 	s.store(now.Cluster)
 	s.listeners(now.Listeners, now.Refused, now.Outsiders)
 	s.calls(now.Errors, now.OldCalls)

@@ -127,7 +127,6 @@ func (s samples) apps(v *fsm.View, served []manager.AppStatus) {
 	s.put(tableVersion, float64(v.TableVersion()))
 	s.put(appsCount, float64(len(v.Apps)))
 	s.put(withdrawn, float64(len(v.Distribution.Dead)))
-	s.put(nodesOut, float64(len(v.Distribution.Out)))
 	for i := range min(len(v.Apps), mostApps) {
 		s.put(appAcked, float64(v.Apps[i].Acked), v.Apps[i].Name)
 	}

@@ -1,0 +1,121 @@
+package manager
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"floe/fsm"
+)
+
+// maxShared is how many nodes a group in a table names at most. The library reads no more.
+const maxShared = 32
+
+// nonVoter reports whether a node is in the Raft configuration without a vote.
+func nonVoter(v *fsm.View, node string) bool { return slices.Contains(v.Servers, fsm.Server{ID: node}) }
+
+// preferVoters returns the voters among nodes, or all nodes if none votes.
+func preferVoters(v *fsm.View, nodes []string) []string {
+	if voters := slices.DeleteFunc(slices.Clone(nodes), func(id string) bool { return nonVoter(v, id) }); len(voters) > 0 {
+		return voters
+	}
+	return nodes
+}
+
+// sharedNodes returns the nodes whose listener may appear in the tables that other nodes send.
+func sharedNodes(v *fsm.View, listener string) []string {
+	var nodes []string
+	for _, m := range v.Members {
+		if m.Address(listener) != "" && !v.Distribution.IsOut(m.ID) {
+			nodes = append(nodes, m.ID)
+		}
+	}
+	nodes = preferVoters(v, nodes)
+	return nodes[:min(len(nodes), maxShared)]
+}
+
+// leaseholders returns the nodes that must renew a lease: those whose failure would
+// affect an app, and those that are out, so that the leader notices their return.
+func leaseholders(v *fsm.View) map[string]bool {
+	nodes := map[string]bool{}
+	inUse := v.Routes.Version > 0 || len(v.Apps) > 0
+	for _, s := range v.Servers {
+		// Before version 4 the leader may be one that expects a renewal from every node.
+		if v.Version < fsm.Version4 || inUse && s.Voter || v.Distribution.IsOut(s.ID) {
+			nodes[s.ID] = true
+		}
+	}
+	if inUse {
+		for _, id := range slices.Concat(sharedNodes(v, relayListener), sharedNodes(v, topicListener)) {
+			nodes[id] = true
+		}
+	}
+	for i := range v.Apps {
+		nodes[v.Apps[i].Node] = true
+	}
+	return nodes
+}
+
+// homes maps a host to the non-voter that should serve its apps. A host with a
+// voter or with several nodes has none.
+type homes map[string]string
+
+func newHomes(v *fsm.View) homes {
+	h := homes{}
+	for _, m := range v.Members {
+		host, _, err := net.SplitHostPort(m.Address("peer"))
+		if err != nil || m.Address(Listener) == "" {
+			continue
+		}
+		if _, several := h[host]; several || !nonVoter(v, m.ID) || v.Distribution.IsOut(m.ID) {
+			h[host] = ""
+		} else {
+			h[host] = m.ID
+		}
+	}
+	return h
+}
+
+// of returns an app's home, or "".
+func (h homes) of(a fsm.App) string {
+	for _, address := range a.Control {
+		if host, _, _ := net.SplitHostPort(address); h[host] != "" {
+			return h[host]
+		}
+	}
+	return ""
+}
+
+// sendHome hands an app that has failed over to this node back to its home. No
+// table may be under way. This node stops pushing first, so no lease has to expire.
+func (s *session) sendHome() {
+	a, _ := s.m.cfg.Group.View().App(s.name)
+	if a.Before == "" && !a.Dialed {
+		return // it chose this node
+	}
+	home := s.m.addresses.Load().homes.of(a)
+	if home == "" || home == s.m.node || a.Node != s.m.node || !s.allowed() {
+		return
+	}
+	s.released = a.Assigned
+	s.m.spawn(func() { s.m.handOver(a, home) })
+}
+
+// handOver proposes to move an app until it has moved, to whichever node.
+func (m *Manager) handOver(a fsm.App, to string) {
+	op := fsm.SetServing{Assign: []fsm.Assignment{{Name: a.Name, Serial: a.Serial, Node: to}}}
+	for ; m.ctx.Err() == nil; waitFor(m.ctx, nil, m.cfg.Lease/4) {
+		if now, _ := m.cfg.Group.View().App(a.Name); now.Assigned != a.Assigned {
+			return
+		}
+		// Once the lease has ended, the leader may give the app to a third node.
+		if left := m.lease.left(); left > 0 {
+			ctx, cancel := context.WithTimeout(m.ctx, min(left, 5*time.Second))
+			if _, err := m.cfg.Group.Propose(ctx, op, "route manager"); err != nil {
+				m.log.Debug("app not handed over, trying again", "app", a.Name, "to", to, "error", err)
+			}
+			cancel()
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"floe/fsm"
+)
+
+// largeView has the voters 000 to 002 and a hundred non-voters. Node N is on host hN.
+func largeView() *fsm.View {
+	v := &fsm.View{Version: fsm.Version4}
+	for i := range 103 {
+		id := fmt.Sprintf("%03d", i)
+		at := []string{"h" + id + ":1"}
+		v.Servers = append(v.Servers, fsm.Server{ID: id, Voter: i < 3})
+		v.Members = append(v.Members, fsm.Member{ID: id, Addresses: map[string][]string{"peer": at, Listener: at, relayListener: at}})
+	}
+	return v
+}
+
+func TestTablesNameFewNodes(t *testing.T) {
+	v := largeView()
+	v.Distribution.Out = []string{"002", "060"}
+	for node, want := range map[string]string{"001": "[h001:1 h000:1]", "050": "[h050:1]", "060": "[h000:1 h001:1]"} {
+		if got := fmt.Sprint(addresses(v, node, relayListener)); got != want {
+			t.Errorf("node %s: got %s, want %s", node, got, want)
+		}
+	}
+	for _, m := range v.Members[:3] {
+		delete(m.Addresses, relayListener)
+	}
+	v.Routes.Version = 1
+	if got := addresses(v, "000", relayListener); len(got) != maxShared || !leaseholders(v)["034"] {
+		t.Errorf("without a voter that relays: %v, leases of %v", got, leaseholders(v))
+	}
+}
+
+func TestWhoNeedsALease(t *testing.T) {
+	v := largeView()
+	expect := func(want ...string) {
+		t.Helper()
+		if got := slices.Sorted(maps.Keys(leaseholders(v))); !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	expect()
+	v.Distribution.Out = []string{"060"}
+	expect("060")
+	v.Apps = []fsm.App{{Name: "a", Node: "050"}}
+	expect("000", "001", "002", "050", "060")
+	if v.Version = 3; len(leaseholders(v)) != 103 {
+		t.Error("a leader of the previous release expects every node to renew")
+	}
+}
+
+func TestLeaseCountsFromWhenItIsNeeded(t *testing.T) {
+	const lease = time.Second
+	v, r, now := largeView(), newRoll(), time.Now()
+	r.sees("002", "000", now)
+	r.leads(true, now)
+	after := func(d time.Duration, want string) {
+		t.Helper()
+		now = now.Add(d)
+		r.hear("000", now)
+		if got := fmt.Sprint(r.serving(v, now, lease, lease)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	after(0, "{[] [] []}")
+	after(time.Hour, "{[] [] []}")
+	v.Apps = []fsm.App{{Name: "a", Node: "050", Control: []string{"h050:2"}}, {Name: "b", Node: "050", Control: []string{"x:2", "h070:2"}}}
+	after(time.Hour, "{[] [] []}")
+	if !r.next.Equal(now.Add(lease)) {
+		t.Errorf("the leader looks again after %v", r.next.Sub(now))
+	}
+	after(lease, "{[] [] []}")
+	after(1, "{[001 002 050] [] [{a 0 000} {b 0 070}]}")
+}
+
+// watchedGroup counts how often the manager looks at the state.
+type watchedGroup struct {
+	*group
+	looks atomic.Int64
+}
+
+func (g *watchedGroup) View() *fsm.View { g.looks.Add(1); return g.group.View() }
+
+func TestUnusedManagerSleeps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &watchedGroup{group: newGroup(t)}
+		m := New(Config{Group: g})
+		go m.Run(t.Context())
+		defer m.Shutdown(context.Background())
+		time.Sleep(time.Minute)
+		g.looks.Store(0)
+		if time.Sleep(10 * time.Minute); g.looks.Load() != 0 {
+			t.Errorf("%d looks at the state", g.looks.Load())
+		}
+		g.load(t, "mse|100|-1|a:1")
+		if synctest.Wait(); !m.lease.valid() {
+			t.Error("no lease after routes were loaded")
+		}
+	})
+}
