@@ -43,7 +43,7 @@ var allowed = map[string]string{
 	"transport/rmr/proto":    "",
 	"transport/routeload":    state,
 	"transport/socket":       "transport/internal/listen",
-	"transport/wire":         "transport/internal/listen transport/seldom",
+	"transport/wire":         "transport/internal/listen transport/seldom transport/socket",
 
 	"cluster":             "fsm cluster/logstore cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
