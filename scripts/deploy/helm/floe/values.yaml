@@ -9,7 +9,7 @@ imagePullSecrets: []
 
 clusterDomain: cluster.local
 
-# Who may use the Ice, RMR, REST and metrics ports. It must cover the pod network.
+# Who may use the Ice, NATS, RMR, REST and metrics ports. It must cover the pod network.
 allowFrom: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10]
 
 # A pod that lost its volume or was removed joins again when it starts.
@@ -36,6 +36,9 @@ ric:
   name: ricplt-rtmgr
   # rtmgr's configuration (--set-file ric.config=FILE). If empty, configmap-NAME-rtmgrcfg must exist.
   config: ""
+
+# Serve NATS clients on port 4222.
+nats: false
 
 # More flags of floe start, such as --timing=wan.
 extraArgs: []

@@ -28,3 +28,6 @@ spec:
     - {name: rmrdata, port: 4560, targetPort: rmrdata}
     - {name: rmrroute, port: 4561, targetPort: rmrroute}
     - {name: rmrtopics, port: 4563, targetPort: rmrtopics}
+    {{- if .Values.nats }}
+    - {name: nats, port: 4222, targetPort: nats}
+    {{- end }}

@@ -73,6 +73,9 @@ spec:
             - --allow-from={{ join "," .Values.allowFrom }}
             - --auto-remove={{ .Values.autoRemove }}
             - --metrics=:7481
+            {{- if .Values.nats }}
+            - --nats=:4222
+            {{- end }}
             {{- if not $secrets.tls }}
             - --insecure=peer,http
             {{- end }}
@@ -117,6 +120,9 @@ spec:
             - {name: rmrdata, containerPort: 4560}
             - {name: rmrroute, containerPort: 4561}
             - {name: rmrtopics, containerPort: 4563}
+            {{- if .Values.nats }}
+            - {name: nats, containerPort: 4222}
+            {{- end }}
             {{- if .Values.ric.enabled }}
             - {name: http, containerPort: 3800}
             {{- end }}
