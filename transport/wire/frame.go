@@ -22,7 +22,7 @@ const (
 	// writeBuffer bounds what gathers before it is written.
 	writeBuffer = 64 << 10
 	// gatherMin is the payload from which copying costs more than another write.
-	gatherMin = 16 << 10
+	gatherMin = writeBuffer
 	// firstChunk is the most that is allocated on the word of a length field
 	// alone; more follows as bytes arrive.
 	firstChunk = 64 << 10

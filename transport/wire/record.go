@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -20,6 +21,9 @@ const (
 	// recordMax is the most a record carries: little enough to come in one go
 	// on slow networks, since a record is of no use before it is whole.
 	recordMax = 16 << 10
+	// recordBatch is how many records one system call reads or writes.
+	recordBatch = 4
+	batchBuffer = recordBatch * (recordHead + recordMax)
 )
 
 // errDamaged is why a connection ends whose bytes are not those that were sent.
@@ -33,7 +37,7 @@ type sealed struct {
 	net.Conn
 	stall time.Duration // how long a record that has begun may stand still
 
-	buffer  []byte // has room for one record
+	buffer  []byte // has room for one record, and for a batch once a read has filled it
 	have    int    // bytes in it that were read
 	used    int    // bytes in it that belong to records before
 	ready   []byte // of the record read last, what nobody took yet
@@ -71,13 +75,16 @@ func (s *sealed) next() error {
 	if len(record) >= recordHead {
 		size := recordHead + int(binary.BigEndian.Uint16(record))
 		damaged := binary.BigEndian.Uint16(record[2:]) != uint16(headSum(s.readNo, record))
-		if damaged || size == recordHead || size > len(s.buffer) {
+		if damaged || size == recordHead || size > recordHead+recordMax {
 			s.readErr = errDamaged
 			return s.readErr
 		}
 		if len(record) >= size {
 			return s.open(record[:size])
 		}
+	}
+	if s.have == len(s.buffer) && s.have < batchBuffer {
+		s.buffer = make([]byte, batchBuffer)
 	}
 	copy(s.buffer, record)
 	s.used, s.have = 0, len(record)
@@ -127,19 +134,27 @@ func (s *sealed) Write(b []byte) (int, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	for done := 0; done < len(b); {
-		part := b[done:min(len(b), done+recordMax)]
-		record := append(append(s.record[:0], make([]byte, recordHead)...), part...)
-		binary.BigEndian.PutUint16(record, uint16(len(part)))
-		binary.BigEndian.PutUint16(record[2:], uint16(headSum(s.writeNo, record)))
-		binary.BigEndian.PutUint32(record[4:], recordSum(s.writeNo, record))
-		s.record = record
-		s.writeNo++
-		if _, err := s.Conn.Write(record); err != nil {
+		part := b[done:min(len(b), done+recordBatch*recordMax)]
+		s.record = s.record[:0]
+		for data := range slices.Chunk(part, recordMax) {
+			s.appendRecord(data)
+		}
+		if _, err := s.Conn.Write(s.record); err != nil {
 			return done, err
 		}
 		done += len(part)
 	}
 	return len(b), nil
+}
+
+func (s *sealed) appendRecord(data []byte) {
+	start := len(s.record)
+	s.record = append(append(s.record, make([]byte, recordHead)...), data...)
+	record := s.record[start:]
+	binary.BigEndian.PutUint16(record, uint16(len(data)))
+	binary.BigEndian.PutUint16(record[2:], uint16(headSum(s.writeNo, record)))
+	binary.BigEndian.PutUint32(record[4:], recordSum(s.writeNo, record))
+	s.writeNo++
 }
 
 // CloseWrite sends the peer an end of file, where the transport can.
