@@ -54,6 +54,7 @@ func (p *Port) open(accepted net.Conn, tcp *net.TCPConn, released func()) {
 		p.reject(nc.RemoteAddr(), fmt.Errorf("%s: %w", k, errAbroad))
 		return
 	}
+	w.carry(k)
 	w.window.adapts = k == kindRPC // replies may be large; those of raft never are
 	if w.on.Store(k == kindEvents || k == kindRPC); !w.on.Load() && nc == w {
 		nc = accepted // as it is

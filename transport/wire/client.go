@@ -105,6 +105,7 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 	if plain, ok := tcp.(*net.TCPConn); ok && k != kindGossip {
 		w := newWindowed(plain, plain, true)
 		w.window.adapts = k != kindEvents
+		w.carry(k)
 		nc = w
 	}
 	if err := c.introduce(ctx, &nc, address, v, k); err != nil {

@@ -4,6 +4,7 @@ import (
 	"net"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -30,7 +31,13 @@ func setUserTimeout(tcp *net.TCPConn, d time.Duration) error {
 // unacknowledged returns how many written bytes the peer has not acknowledged
 // (SIOCOUTQ of tcp(7)).
 func unacknowledged(tcp *net.TCPConn) (int, error) {
-	return ask(tcp, func(fd int) (int, error) { return unix.IoctlGetInt(fd, unix.SIOCOUTQ) })
+	return ask(tcp, func(fd int) (int, error) {
+		var n int32 // the call never blocks, so the scheduler need not be told
+		if _, _, errno := unix.RawSyscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCOUTQ, uintptr(unsafe.Pointer(&n))); errno != 0 {
+			return 0, errno
+		}
+		return int(n), nil
+	})
 }
 
 // idleRTT returns the shortest round trip time of the last minutes, 0 where

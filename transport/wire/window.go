@@ -4,6 +4,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"floe/transport/socket"
 )
 
 // How much of a connection's data may be on its way at a time, in bytes.
@@ -34,6 +36,9 @@ type windowed struct {
 	tcp      *net.TCPConn // what it runs on
 	on       atomic.Bool
 	deadline atomic.Int64 // of writes, see moment; 0: none
+
+	// direct makes the system calls of an event stream, where latency counts; else nil.
+	direct *socket.Conn
 
 	window window // used by the writing goroutine
 }
@@ -68,6 +73,31 @@ func (c *windowed) note(t time.Time) {
 	c.deadline.Store(max(1, moment(t))) // a deadline of old is over as well
 }
 
+// Read is that of net.Conn.
+func (c *windowed) Read(b []byte) (int, error) {
+	if c.direct != nil {
+		return c.direct.Read(b)
+	}
+	return c.Conn.Read(b)
+}
+
+// write writes at least a part of b, or fails.
+func (c *windowed) write(b []byte) (int, error) {
+	if c.direct != nil && len(b) > 0 {
+		if n, _ := c.direct.Push(net.Buffers{b}); n > 0 { // an error recurs below
+			return n, nil
+		}
+	}
+	return c.Conn.Write(b)
+}
+
+// carry prepares the connection for its kind, before it is shared.
+func (c *windowed) carry(k kind) {
+	if k == kindEvents {
+		c.direct = socket.Wrap(c.Conn)
+	}
+}
+
 // Write writes in pieces, each once there is room for it.
 func (c *windowed) Write(b []byte) (int, error) {
 	if !c.on.Load() {
@@ -76,7 +106,7 @@ func (c *windowed) Write(b []byte) (int, error) {
 	done := 0
 	for {
 		room := c.await()
-		n, err := c.Conn.Write(b[done:min(len(b), done+room)])
+		n, err := c.write(b[done:min(len(b), done+room)])
 		c.window.sent(n, time.Now())
 		if done += n; done == len(b) || err != nil {
 			return done, err
