@@ -170,6 +170,9 @@ func (t *Topic) newReceiver(id topics.Identity, serial uint64, proxy []byte) *Re
 }
 
 func (t *Topic) add(r *Receiver) {
+	if t.receivers == nil {
+		t.receivers = make(map[uint64]*Receiver)
+	}
 	t.receivers[r.serial] = r
 	t.hub.open[t] = struct{}{}
 }

@@ -160,7 +160,7 @@ func (h *Hub) handle(t *topics.Topic) *Topic {
 }
 
 func (h *Hub) addTopic(t *topics.Topic) *Topic {
-	fresh := &Topic{hub: h, id: t.ID, name: strings.Clone(t.Name), receivers: make(map[uint64]*Receiver)}
+	fresh := &Topic{hub: h, id: t.ID, name: strings.Clone(t.Name)}
 	known, found := h.topics.LoadOrStore(t.ID, fresh)
 	if !found || known.(*Topic).name == t.Name {
 		return known.(*Topic)

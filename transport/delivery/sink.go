@@ -13,17 +13,20 @@ type noSink struct{}
 
 func (noSink) Put(topics.ID, string, *Event, *Burst, bool) {}
 
-// SinkOnly reports whether an event published now would go only to the sink, under
-// this topic's name. A publisher that has its own sink then needs no [Event], and
-// calls [Topic.CountPublished] instead of [Topic.PublishVia].
-func (t *Topic) SinkOnly() bool {
-	for _, tap := range t.hub.taps {
+// Lookup is [Hub.Topic], and also reports whether an event published now would go
+// only to the sink, under this name. A publisher that has its own sink then needs no
+// [Event], and calls [Topic.CountPublished] instead of [Topic.PublishVia].
+func (h *Hub) Lookup(name string) (t *Topic, sinkOnly bool) {
+	g := h.group.View().Graph.Topic(name)
+	if t = h.handle(g); t == nil {
+		return nil, true
+	}
+	for _, tap := range h.taps {
 		if tap.Wants(t.id) {
-			return false
+			return t, false
 		}
 	}
-	f := t.current()
-	return len(f.own) == 0 && len(f.hops) == 0 && t.watches.All() == nil
+	return t, len(g.Subscriptions) == 0 && len(g.Links) == 0 && t.watches.All() == nil
 }
 
 // CountPublished counts n events as published on the topic.

@@ -249,6 +249,25 @@ func TestClientBacklogIsCountedInEvents(t *testing.T) {
 	}
 }
 
+func TestOnlyMovingBacklogsSlowPublishers(t *testing.T) {
+	q := New(Config{}).newQueue(delivery.Owner{}, &counter{})
+	ev := &delivery.Event{Tail: make([]byte, paceStep/2)}
+	offer := func(events int, at, want time.Duration) {
+		t.Helper()
+		for range events {
+			q.put(item{1, ev}, int64(at))
+		}
+		if got := time.Duration(q.pause.Load()); got != want {
+			t.Errorf("a pause of %s, want %s", got, want)
+		}
+	}
+	offer(1, 0, 0)
+	offer(20, 0, maxPause)
+	offer(1, 2*stalledAfter, 0)
+	q.take(1)
+	offer(1, 2*stalledAfter, maxPause)
+}
+
 func TestHeadersAndContext(t *testing.T) {
 	g := newGroup(t, "A", "B b", "C")
 	g.do(t, fsm.Link{From: "A", To: "B b"})

@@ -3,7 +3,7 @@
 //
 // A subscriber's queue shares the hub's budget and spool; what does not fit is
 // dropped, oldest first, and the subscriber is told how many it missed. No
-// publisher ever waits for a subscriber.
+// publisher ever waits for a stalled subscriber.
 //
 // Nodes exchange events over streams of the peer port. A node that has native
 // subscribers opens one stream to each other node and tells it the ids of the

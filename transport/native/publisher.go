@@ -55,13 +55,23 @@ func (p *publisher) lookUp(name []byte) {
 	p.Commit()
 	p.subject, p.topic, p.asEvents = append(p.subject, name...), nil, false
 	if topic, ok := subject.TopicName(name); ok {
-		p.topic = p.router.native.config.Hub.Topic(topic)
+		p.topic, p.asEvents = p.router.native.lookUp(topic)
 	}
 	id := topics.ID(0)
 	if p.topic != nil {
-		id, p.asEvents = p.topic.ID(), !p.topic.SinkOnly()
+		id = p.topic.ID()
 	}
 	p.router.address(name, id)
+}
+
+// lookUp returns a topic, and whether any of its receivers needs events.
+func (n *Native) lookUp(name string) (t *delivery.Topic, events bool) {
+	if hub, ok := n.config.Hub.(*delivery.Hub); ok {
+		t, sinkOnly := hub.Lookup(name)
+		return t, !sinkOnly
+	}
+	t = n.config.Hub.Topic(name)
+	return t, t != nil
 }
 
 // Commit puts what was published into the queues of its subscribers.
@@ -78,7 +88,7 @@ func (p *publisher) Answer(name []byte, m Msg) {
 	p.Commit()
 	r := &p.router
 	r.address(name, 0)
-	r.match()
+	r.matches = r.native.subjects.Match(r.matches[:0], name)
 	msgs := []Msg{m}
 	bundle := r.bundle(msgs)
 	for _, s := range r.matches {

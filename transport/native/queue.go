@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 
 	"floe/topics"
 	"floe/transport/delivery"
@@ -35,16 +36,21 @@ type item struct {
 type queue struct {
 	wake       chan struct{}
 	everMissed *counter
+	pause      atomic.Int64 // see noteLoad
 
 	mu       sync.Mutex
 	events   *delivery.Queue
 	taken    int    // by the last take; they count against the budget until the next
 	position uint64 // events ever taken
-	items    []item // of the last take
-	dropped  uint64 // by events, as far as that is in missed and everMissed
-	missed   uint64 // since the last take
-	gap      string
-	closed   bool // nothing goes in any more
+	moved    struct {
+		position uint64
+		at       int64
+	} // when an offer last saw a new position
+	items   []item // of the last take
+	dropped uint64 // by events, as far as that is in missed and everMissed
+	missed  uint64 // since the last take
+	gap     string
+	closed  bool // nothing goes in any more
 	// byTopic has the topics of a subscriber; nil on the way to another node.
 	byTopic map[topics.ID]*tally
 	// untallied counts drops from the spool, whose topics are not known.
@@ -92,6 +98,7 @@ func (q *queue) offer(ev *delivery.Event, tag uint64, now int64) {
 		q.tally(tag).put += uint64(ev.Count())
 	}
 	q.events.OfferTagged(ev, now, tag)
+	q.noteLoad(now)
 	q.countDrops()
 }
 
@@ -163,6 +170,10 @@ func (q *queue) signal() {
 
 // batch is what is to be told at once.
 type batch struct {
+	moved struct {
+		position uint64
+		at       int64
+	} // when an offer last saw a new position
 	items  []item
 	missed uint64
 	gap    string

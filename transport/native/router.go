@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"floe/topics"
 	"floe/transport/delivery"
@@ -33,6 +34,9 @@ type router struct {
 	topic topics.ID // 0: the subject is no topic
 	msgs  []Msg
 	size  int
+
+	pause time.Duration // the shortest that a queue asked for
+	ahead int           // bytes offered towards the next pause
 
 	reached bool // some subscription took a message
 	matches []*subscription
@@ -82,8 +86,9 @@ func (r *router) commit() {
 	if len(r.msgs) == 0 {
 		return
 	}
-	switch {
+	switch r.pause = maxPause; {
 	case !r.match():
+		r.pause = 0
 	case len(r.msgs) == 1 || !r.overlap():
 		r.offer(r.msgs)
 	default:
@@ -92,6 +97,7 @@ func (r *router) commit() {
 			r.offer(r.msgs[i : i+1])
 		}
 	}
+	r.pace()
 	clear(r.msgs)
 	r.msgs, r.size = r.msgs[:0], 0
 }
@@ -102,6 +108,8 @@ func (r *router) match() bool {
 		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool {
 			return s.group != string(r.group) || s.group == "" && s.client == nil
 		})
+	} else if r.from != nil && r.from.NoEcho {
+		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool { return s.client == r.from })
 	}
 	return len(r.matches) > 0
 }
@@ -132,7 +140,6 @@ func (r *router) offer(msgs []Msg) {
 	now, members := r.native.budget.Now(), r.matches[:0]
 	for _, s := range r.matches {
 		switch {
-		case s.client != nil && s.client == r.from && s.client.NoEcho:
 		case s.group != "":
 			members = append(members, s)
 		case s.client != nil || !slices.Contains(r.nodes, s.outlet):
@@ -177,6 +184,7 @@ func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now i
 		r.nodes = append(r.nodes, s.outlet)
 		s.outlet.queue.put(item{r.topic, bundle}, now)
 	}
+	r.pause = min(r.pause, time.Duration(s.queue().pause.Load()))
 	r.reached = r.reached || took > 0
 	return took
 }
