@@ -104,6 +104,7 @@ type Hub struct {
 	taps   []Tap
 	sink   Sink
 	topics sync.Map // topics.ID -> *Topic
+	names  nameCache
 
 	mu      sync.Mutex
 	open    map[*Topic]struct{} // those with receivers

@@ -1,6 +1,10 @@
 package delivery
 
-import "floe/topics"
+import (
+	"sync"
+
+	"floe/topics"
+)
 
 // Sink serves the subscribers that select topics by name.
 type Sink interface {
@@ -17,8 +21,8 @@ func (noSink) Put(topics.ID, string, *Event, *Burst, bool) {}
 // only to the sink, under this name. A publisher that has its own sink then needs no
 // [Event], and calls [Topic.CountPublished] instead of [Topic.PublishVia].
 func (h *Hub) Lookup(name string) (t *Topic, sinkOnly bool) {
-	g := h.group.View().Graph.Topic(name)
-	if t = h.handle(g); t == nil {
+	found := h.lookUp(name)
+	if t = found.topic; t == nil {
 		return nil, true
 	}
 	for _, tap := range h.taps {
@@ -26,7 +30,43 @@ func (h *Hub) Lookup(name string) (t *Topic, sinkOnly bool) {
 			return t, false
 		}
 	}
-	return t, len(g.Subscriptions) == 0 && len(g.Links) == 0 && t.watches.All() == nil
+	return t, found.bare && t.watches.All() == nil
+}
+
+// nameCache holds the topics that were looked up in one graph. Among many topics a
+// map is several times faster than the graph's tree.
+type nameCache struct {
+	sync.RWMutex
+	graph  *topics.Graph
+	topics map[string]namedTopic
+}
+
+type namedTopic struct {
+	topic *Topic
+	bare  bool // it has no subscriptions and no links
+}
+
+func (h *Hub) lookUp(name string) namedTopic {
+	c, graph := &h.names, h.group.View().Graph
+	c.RLock()
+	found, ok := c.topics[name]
+	ok = ok && c.graph == graph
+	c.RUnlock()
+	if ok {
+		return found
+	}
+	t := graph.Topic(name)
+	if t == nil {
+		return namedTopic{}
+	}
+	found = namedTopic{h.handle(t), len(t.Subscriptions) == 0 && len(t.Links) == 0}
+	c.Lock()
+	defer c.Unlock()
+	if c.graph != graph {
+		c.graph, c.topics = graph, map[string]namedTopic{}
+	}
+	c.topics[found.topic.name] = found
+	return found
 }
 
 // CountPublished counts n events as published on the topic.

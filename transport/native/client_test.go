@@ -268,6 +268,17 @@ func TestOnlyMovingBacklogsSlowPublishers(t *testing.T) {
 	offer(1, 2*stalledAfter, maxPause)
 }
 
+func TestPublisherFollowsTheGraph(t *testing.T) {
+	g := newGroup(t, "A", "B")
+	c := connect(t, newNet(t, g).start("n1"), "B")
+	c.send("A", "before")
+	g.do(t, fsm.Link{From: "A", To: "B"})
+	c.send("A", "linked")
+	g.do(t, fsm.DestroyTopic{Name: "A"})
+	c.send("A", "after")
+	c.expect("0 B linked")
+}
+
 func TestHeadersAndContext(t *testing.T) {
 	g := newGroup(t, "A", "B b", "C")
 	g.do(t, fsm.Link{From: "A", To: "B b"})
