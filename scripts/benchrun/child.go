@@ -76,7 +76,11 @@ func (c *child) read(stdout io.Reader) {
 
 // line waits for the next line that begins with the word and returns it; lines before it are passed over.
 func (c *child) line(ctx context.Context, word string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	return c.lineWithin(ctx, word, patience)
+}
+
+func (c *child) lineWithin(ctx context.Context, word string, limit time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
 		select {

@@ -133,7 +133,7 @@ func (p scalePrograms) confirmed(ctx context.Context, at *server, version uint64
 func lastAcknowledged(ctx context.Context, simulators []*child) (time.Time, error) {
 	var last int64
 	for _, simulator := range simulators {
-		line, err := simulator.line(ctx, "acknowledged")
+		line, err := simulator.lineWithin(ctx, "acknowledged", scaleLimit)
 		if err != nil {
 			return time.Time{}, err
 		}
