@@ -8,12 +8,13 @@ import (
 	"floe/routing"
 )
 
-// UpdateApps has the effect of several [RegisterApp] and an [AckApps], at the cost
+// UpdateApps has the effect of several [RegisterApp], an [AckApps] and assignments, at the cost
 // of one: each of these commands copies the list of apps. All registrations get the
 // result's Serial; of two with one name the later counts.
 type UpdateApps struct {
 	Register []RegisterApp `codec:"r,omitempty"`
 	Acks     []AppAck      `codec:"a,omitempty"`
+	Assign   []Assignment  `codec:"as,omitempty"`
 }
 
 // Kind implements Op.
@@ -24,6 +25,7 @@ func (o UpdateApps) apply(d *draft) (Result, error) {
 		return Result{}, err
 	}
 	d.acknowledge(o.Acks)
+	d.assign(o.Assign)
 	return Result{Serial: d.at}, nil
 }
 

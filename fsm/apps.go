@@ -212,12 +212,17 @@ func (o SetServing) apply(d *draft) (Result, error) {
 	if len(o.Assign) > 0 {
 		d.Apps = slices.Clone(d.Apps)
 	}
-	for _, a := range o.Assign {
+	d.assign(o.Assign)
+	return Result{}, nil
+}
+
+// assign edits the list of apps, which the caller has copied.
+func (d *draft) assign(list []Assignment) {
+	for _, a := range list {
 		if i, same := d.app(a.Name, a.Serial); same && d.Apps[i].Node != a.Node {
 			d.Apps[i].Before, d.Apps[i].Node, d.Apps[i].Assigned = d.Apps[i].Node, a.Node, d.at
 		}
 	}
-	return Result{}, nil
 }
 
 // union returns what is in either list, sorted.

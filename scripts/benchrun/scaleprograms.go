@@ -42,10 +42,7 @@ func (p scalePrograms) run(ctx context.Context, b *bench, _ system) (_ sample, e
 			return err
 		}
 		begin := time.Now()
-		if simulators, err = p.startSimulators(c); err != nil {
-			return err
-		}
-		if _, err := lastAcknowledged(ctx, simulators); err != nil {
+		if simulators, err = p.startSimulators(ctx, c); err != nil {
 			return err
 		}
 		if err := p.confirmed(ctx, c.servers[0], 1); err != nil {
@@ -63,8 +60,9 @@ func (p scalePrograms) run(ctx context.Context, b *bench, _ system) (_ sample, e
 	})
 }
 
-// startSimulators returns the processes that it started, also with an error.
-func (p scalePrograms) startSimulators(c *scaleCluster) (started []*child, _ error) {
+// startSimulators starts each process when the programs of the one before have their tables.
+// It returns the processes that it started, also with an error.
+func (p scalePrograms) startSimulators(ctx context.Context, c *scaleCluster) (started []*child, _ error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -80,6 +78,9 @@ func (p scalePrograms) startSimulators(c *scaleCluster) (started []*child, _ err
 			pairs = append(pairs, fmt.Sprintf("%s:%d", c.ip(i%p.nodes), firstDataPort+i), c.servers[i%p.nodes].rtg)
 		}
 		if _, err := fmt.Fprintln(simulator.stdin, strings.Join(pairs, " ")); err != nil {
+			return started, err
+		}
+		if _, err := lastAcknowledged(ctx, []*child{simulator}); err != nil {
 			return started, err
 		}
 	}
@@ -153,6 +154,7 @@ func simulatePrograms(ctx context.Context, in io.Reader, out io.Writer) error {
 	lines.Scan()
 	pairs := strings.Fields(lines.Text())
 	apps, err := rmrapp.StartFleet(len(pairs)/2, func(i int) rmrapp.Config {
+		time.Sleep(time.Millisecond) // the nodes share this machine's cores
 		return rmrapp.Config{Listen: pairs[2*i], RouteManager: pairs[2*i+1], Keep: 4, Queue: 1}
 	})
 	if err != nil {

@@ -38,7 +38,9 @@ type Manager struct {
 	rollNews  wake.Signal // for lead
 
 	addresses   atomic.Pointer[addressBook]
-	leftPending []string // files of an earlier process
+	leftPending []string                  // files of an earlier process
+	storing     chan struct{}             // full while a registration is written
+	storedAt    atomic.Pointer[time.Time] // when the last write ended
 
 	ctx    context.Context // of sessions; ends at Shutdown
 	cancel context.CancelFunc
@@ -62,6 +64,7 @@ func New(cfg Config) *Manager {
 		buckets: &buckets{rate: cfg.Rate}, roll: newRoll(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
 		sessions: map[string]*session{}, telling: map[string]bool{},
+		storing:   make(chan struct{}, 1),
 		leaseNews: wake.NewSignal(), rollNews: wake.NewSignal(), acks: acks{noted: wake.NewSignal()},
 	}
 	m.addresses.Store(&addressBook{})

@@ -39,7 +39,16 @@ func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
 		stored()
 		return
 	}
+	// One at a time: thousands of concurrent syncs would stall the Raft log on the same disk.
+	select {
+	case m.storing <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
 	path, err := p.write(m.cfg.PendingDir)
+	now := time.Now()
+	m.storedAt.Store(&now)
+	<-m.storing
 	if err != nil {
 		m.complain.Warn("cannot store an uncommitted registration; a restart of this node would lose it", "app", p.Name, "error", err)
 	}

@@ -69,7 +69,7 @@ func (s *session) serve(now time.Time) time.Duration {
 		return never
 	case !s.owed && !s.allowed(), s.mirror():
 		return never
-	case s.owed && s.reg.delays(now):
+	case s.owed && s.reg.delays(now, s.m.storedAt.Load()):
 		return s.reg.answerBy.Sub(now)
 	case now.Before(s.retryAt):
 		return s.retryAt.Sub(now)

@@ -21,7 +21,11 @@ type registration struct {
 }
 
 // delays reports whether the answer still waits for the registration to be durable.
-func (r *registration) delays(now time.Time) bool {
+// It goes on waiting while the disk makes progress with other registrations.
+func (r *registration) delays(now time.Time, progress *time.Time) bool {
+	if r != nil && progress != nil {
+		r.answerBy = latest(r.answerBy, progress.Add(answerWait))
+	}
 	return r != nil && !r.stored.Load() && now.Before(r.answerBy)
 }
 

@@ -60,9 +60,12 @@ func (b *Batcher) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 		update.Register = []fsm.RegisterApp{o}
 	case fsm.AckApps:
 		update.Acks = o.Acks
+	case fsm.SetServing:
+		if len(o.Out)+len(o.In) == 0 {
+			update.Assign = o.Assign
+		}
 	}
-	// A request that waits for a leader stays alone, so that its caller can still withdraw it.
-	if size(update) > 0 && b.group.View().Version >= fsm.Version4 && b.group.LeaderID() != "" {
+	if size(update) > 0 && b.group.View().Version >= fsm.Version4 {
 		if result, err := b.submit(ctx, update); !errors.Is(err, fsm.ErrApp) { // the refusal may concern another request
 			return result, err
 		}
@@ -70,7 +73,7 @@ func (b *Batcher) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resu
 	return b.group.Propose(ctx, op, from)
 }
 
-func size(op fsm.UpdateApps) int { return len(op.Register) + len(op.Acks) }
+func size(op fsm.UpdateApps) int { return len(op.Register) + len(op.Acks) + len(op.Assign) }
 
 // submit queues a request. Whichever caller gets the turn commits for all that wait.
 func (b *Batcher) submit(ctx context.Context, op fsm.UpdateApps) (fsm.Result, error) {
@@ -83,7 +86,7 @@ func (b *Batcher) submit(ctx context.Context, op fsm.UpdateApps) (fsm.Result, er
 		case <-r.done:
 			return r.result, r.err
 		case b.turn <- struct{}{}:
-			b.flush(ctx)
+			b.flush(ctx, r)
 			time.AfterFunc(time.Duration(len(b.group.View().Apps))*pausePerApp, func() { <-b.turn })
 		case <-ctx.Done():
 			b.withdraw(r)
@@ -92,17 +95,19 @@ func (b *Batcher) submit(ctx context.Context, op fsm.UpdateApps) (fsm.Result, er
 	}
 }
 
-func (b *Batcher) withdraw(r *request) {
+func (b *Batcher) withdraw(r *request) (queued bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if i := slices.Index(b.waiting, r); i >= 0 {
+	i := slices.Index(b.waiting, r)
+	if i >= 0 {
 		b.waiting = slices.Delete(b.waiting, i, i+1)
 	}
+	return i >= 0
 }
 
 // flush commits one batch. If ctx ends, all its requests fail, and the route manager repeats them.
-func (b *Batcher) flush(ctx context.Context) {
-	op, requests := b.take()
+func (b *Batcher) flush(ctx context.Context, own *request) {
+	op, requests := b.take(own)
 	if len(requests) == 0 {
 		return
 	}
@@ -117,8 +122,15 @@ func (b *Batcher) flush(ctx context.Context) {
 	}
 }
 
-// take removes the oldest requests from the queue and combines them.
-func (b *Batcher) take() (op fsm.UpdateApps, requests []*request) {
+// take removes the oldest requests from the queue and combines them. Without a leader
+// it takes only own, so that the other callers can still withdraw theirs.
+func (b *Batcher) take(own *request) (op fsm.UpdateApps, requests []*request) {
+	if b.group.LeaderID() == "" {
+		if b.withdraw(own) {
+			requests = append(requests, own)
+		}
+		return own.op, requests
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, r := range b.waiting {
@@ -126,6 +138,7 @@ func (b *Batcher) take() (op fsm.UpdateApps, requests []*request) {
 			break
 		}
 		op.Register, op.Acks = append(op.Register, r.op.Register...), append(op.Acks, r.op.Acks...)
+		op.Assign = append(op.Assign, r.op.Assign...)
 		requests = append(requests, r)
 	}
 	b.waiting = slices.Delete(b.waiting, 0, len(requests))

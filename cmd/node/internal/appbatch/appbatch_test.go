@@ -19,7 +19,8 @@ type group struct {
 	*fsm.State
 	mu          sync.Mutex
 	nodes       []*Batcher
-	unreachable bool // calls to the leader fail
+	unreachable bool      // calls to the leader fail
+	elected     time.Time // no leader is known before
 }
 
 type node struct {
@@ -27,8 +28,14 @@ type node struct {
 	leads bool
 }
 
-func (n node) IsLeader() bool   { return n.leads }
-func (*group) LeaderID() string { return "0" }
+func (n node) IsLeader() bool { return n.leads }
+
+func (g *group) LeaderID() string {
+	if time.Now().Before(g.elected) {
+		return ""
+	}
+	return "0"
+}
 
 func (g *group) Call(ctx context.Context, _, _ string, body []byte) ([]byte, error) {
 	if g.unreachable {
@@ -39,7 +46,7 @@ func (g *group) Call(ctx context.Context, _, _ string, body []byte) ([]byte, err
 }
 
 func (g *group) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	time.Sleep(10 * time.Millisecond)
+	time.Sleep(max(0, time.Until(g.elected)) + 10*time.Millisecond)
 	data, err := fsm.Command{Op: op}.Encode()
 	if err != nil {
 		return fsm.Result{}, err
@@ -72,7 +79,7 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 		unreachable bool
 		most        uint64 // commands
 	}{
-		"three nodes":          {fsm.Version4, 3, false, 30},
+		"during an election":   {fsm.Version4, 3, false, 30},
 		"a hundred nodes":      {fsm.Version4, 100, false, 30},
 		"no call gets through": {fsm.Version4, 10, true, 100},
 		"cluster version 3":    {3, 10, false, 2 * apps},
@@ -80,6 +87,9 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g := newGroup(t, test.version, test.nodes)
 			g.unreachable = test.unreachable
+			if test.nodes == 3 {
+				g.elected = time.Now().Add(time.Second)
+			}
 			before := g.View().Index
 			var wg sync.WaitGroup
 			for i := range apps {
