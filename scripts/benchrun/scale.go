@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,7 +13,7 @@ import (
 func init() {
 	suites["scale"] = suite{
 		usage: `scripts/bench scale [--nodes N,...] [--idle D]: three voters plus non-voters, many programs, large state; one round
-  --nodes       cluster sizes (3,13,53,103)
+  --nodes       cluster sizes (3,13,53,103; with RMR programs only 3)
   --idle        how long each cluster idles (10m from 100 nodes on, else 10s)
 `,
 		flags: func(flags *flag.FlagSet, o *options) {
@@ -90,12 +89,12 @@ var (
 
 // scaleRows lists the rows. The short run has every kind of row, at a hundredth of the size.
 func scaleRows(o *options) []row {
-	sizes, share, rest := []int{3, 13, 53, 103}, 1, restBefore
+	sizes, serving, share, rest := []int{3, 13, 53, 103}, []int{3}, 1, restBefore
 	if o.short {
-		sizes, share, rest = []int{5}, 100, 100*time.Millisecond
+		sizes, serving, share, rest = []int{5}, []int{5}, 100, 100*time.Millisecond
 	}
 	if o.scale.nodes != nil {
-		sizes = o.scale.nodes
+		sizes, serving = o.scale.nodes, o.scale.nodes
 	}
 	var rows []row
 	add := func(name string, t *table, r runner, targets ...target) {
@@ -105,7 +104,7 @@ func scaleRows(o *options) []row {
 		size := scaleSize{nodes: n, changes: max(100/share, 5), rest: rest, idle: o.scaleIdle(n)}
 		add(nodesText(n), scaleSizeTable, size, size.targets()...)
 	}
-	for _, n := range slices.Compact([]int{slices.Min(sizes), slices.Max(sizes)}) {
+	for _, n := range serving {
 		p := scalePrograms{nodes: n, programs: 10_000 / share, rest: rest}
 		add(grouped(int64(p.programs))+" programs, "+nodesText(n), scaleProgramTable, p, target{metric: scaleConfirmed, limit: 5000})
 	}

@@ -154,7 +154,6 @@ func simulatePrograms(ctx context.Context, in io.Reader, out io.Writer) error {
 	lines.Scan()
 	pairs := strings.Fields(lines.Text())
 	apps, err := rmrapp.StartFleet(len(pairs)/2, func(i int) rmrapp.Config {
-		time.Sleep(time.Millisecond) // the nodes share this machine's cores
 		return rmrapp.Config{Listen: pairs[2*i], RouteManager: pairs[2*i+1], Keep: 4, Queue: 1}
 	})
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	// maxItems is the size from which a batch takes no further request.
 	maxItems = 5000
 	// pausePerApp spaces commands by several times what they cost to apply.
-	pausePerApp = 5 * time.Microsecond
+	pausePerApp = 20 * time.Microsecond
 )
 
 // Group is the cluster; *cluster.Node is one.
