@@ -122,9 +122,11 @@ func (p scalePrograms) confirmed(ctx context.Context, at *server, version uint64
 	defer node.Close()
 	return at.eventually(ctx, func(ctx context.Context) error {
 		apps, err := node.Apps(ctx)
-		apps = slices.DeleteFunc(apps, func(a api.App) bool { return a.VersionAcked < version })
+		if i := slices.IndexFunc(apps, func(a api.App) bool { return a.VersionAcked < version }); i >= 0 {
+			return fmt.Errorf("version %d is not acknowledged by %+v", version, apps[i])
+		}
 		if err == nil && len(apps) != p.programs {
-			return fmt.Errorf("%d of %d programs have acknowledged version %d", len(apps), p.programs, version)
+			return fmt.Errorf("%d of %d programs are registered", len(apps), p.programs)
 		}
 		return err
 	})
@@ -154,7 +156,9 @@ func simulatePrograms(ctx context.Context, in io.Reader, out io.Writer) error {
 	lines.Scan()
 	pairs := strings.Fields(lines.Text())
 	apps, err := rmrapp.StartFleet(len(pairs)/2, func(i int) rmrapp.Config {
-		return rmrapp.Config{Listen: pairs[2*i], RouteManager: pairs[2*i+1], Keep: 4, Queue: 1}
+		// A fixed port, because the kernel takes very long to find thousands of free ones.
+		_, port, _ := strings.Cut(pairs[2*i], ":")
+		return rmrapp.Config{Listen: pairs[2*i], Control: "127.0.0.1:" + port, RouteManager: pairs[2*i+1], Keep: 4, Queue: 1}
 	})
 	if err != nil {
 		return err
