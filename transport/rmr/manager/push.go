@@ -129,6 +129,7 @@ func (s *session) push(c *content) time.Duration {
 	s.m.counts.pushes.Add(1)
 	now, limit := time.Now(), forSize(s.m.cfg.AckTimeout, c.size)
 	s.out = &push{content: c, wait: limit, due: now.Add(limit), read: now.Add(min(limit, forSize(readTime, c.size))), asked: asked}
+	s.out.taken = now.Add(delayedAck)
 	if s.conn.due.IsZero() {
 		s.conn.due = s.out.due
 	}
@@ -273,17 +274,22 @@ func (s *session) rejected(out *push, a *answer) {
 	s.refused++
 }
 
+// delayedAck covers the 40 ms for which TCP may hold back its acknowledgement of a table
+// that has arrived. Resetting the connection then would silence the program permanently.
+// It is less than the margin by which the leader outwaits a lease.
+const delayedAck = 60 * time.Millisecond
+
 // overdrawn tells whether a table that the app's system has not taken all of is under
 // way without a lease: another node may push by now, and the rest would
 // come after what that one sends. One in several messages is left: on a new
 // connection the same node would have its parts meet those that the app has not read yet.
 func (s *session) overdrawn() bool {
-	return !s.out.asked && s.out.whole() && !s.m.lease.valid() && s.conn.untaken()
+	return !s.out.asked && s.out.whole() && !s.m.lease.valid() && time.Now().After(s.out.taken) && s.conn.untaken()
 }
 
 // untilOver returns when a table under way is to be looked at, should the lease end.
 func (s *session) untilOver() time.Duration {
-	if left := s.m.lease.left(); left > 0 && !s.out.asked {
+	if left := max(s.m.lease.left(), time.Until(s.out.taken)); left > 0 && !s.out.asked {
 		return left
 	}
 	return never

@@ -62,6 +62,7 @@ type push struct {
 	wait  time.Duration
 	due   time.Time // when wait is over; then it counts as not answered
 	read  time.Time // when an app that can't answer is taken to have read it
+	taken time.Time // when a healthy host has confirmed a small table
 	void  bool      // an answer says nothing about what the app holds
 	asked bool      // it answers a request
 }
