@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"testing"
 )
 
 // NATSServerProgram returns the path of the nats-server that scripts/tools/go.mod names. Go builds it on first use and
@@ -30,4 +31,16 @@ func goInTools(args ...string) (string, error) {
 		return "", fmt.Errorf("%s: %w\n%s", cmd, err, &stderr)
 	}
 	return strings.TrimSpace(string(out)), nil
+}
+
+// NATSServer starts nats-server at its defaults, on port 4222 of the IP address. It does not wait for it.
+func NATSServer(t testing.TB, ip string) *Process {
+	t.Helper()
+	return start(t, must(t, NATSServerProgram), "--addr", ip)
+}
+
+// NodeJS starts a program of the folder js.
+func NodeJS(t testing.TB, file string, args ...string) *Process {
+	t.Helper()
+	return start(t, must(t, node), append([]string{script(t, "js", file)}, args...)...)
 }

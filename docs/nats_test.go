@@ -1,0 +1,41 @@
+package docs_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"floe/scripts/floetest"
+)
+
+// Each program of nats.md prints the block that follows it, on the node that the page's first block starts.
+func TestNATSExamples(t *testing.T) {
+	floetest.SkipShort(t, "needs Node.js")
+	blocks := fenced.FindAllStringSubmatch(read(t, "nats.md"), -1)
+	r := newReader(t, "docs/nats.md")
+	r.typeAll(blocks[0][2])
+	ran := 0
+	for i, block := range blocks {
+		var cmd *exec.Cmd
+		switch block[1] {
+		case "go":
+			r.write("main.go", block[2])
+			cmd = exec.CommandContext(t.Context(), "go", "run", filepath.Join(r.dir, "main.go"))
+		case "js":
+			cmd = exec.CommandContext(t.Context(), "node", "--input-type=module", "--eval", r.here(block[2]))
+			cmd.Dir = filepath.Join(root, "scripts", "peers", "js")
+		default:
+			continue
+		}
+		var stderr strings.Builder
+		cmd.Stderr = &stderr
+		if out, err := cmd.Output(); err != nil || string(out) != blocks[i+1][2] {
+			t.Errorf("the %s example printed %q, want %q: %v\n%s", block[1], out, blocks[i+1][2], err, &stderr)
+		}
+		ran++
+	}
+	if ran != 2 {
+		t.Errorf("%d examples ran, want 2", ran)
+	}
+}
