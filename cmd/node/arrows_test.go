@@ -47,7 +47,7 @@ var allowed = map[string]string{
 
 	"cluster":             "fsm cluster/logstore cluster/internal/...",
 	"cluster/clustertest": "cluster cluster/logstore/...",
-	"cluster/logstore":    "cluster/logstore",
+	"cluster/logstore":    "cluster/logstore cluster/internal/wake",
 
 	"fsm":            "topics routing/...",
 	"routing/derive": "routing",

@@ -3,12 +3,13 @@ package wake
 import (
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"floe/scripts/floetest/virtual"
 )
 
 func TestRepeatRunsOnlyWhileThereIsWork(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
 		s := NewSignal()
 		go s.Repeat(t.Context().Done(), time.Second, func(time.Time) bool {

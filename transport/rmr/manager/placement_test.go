@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 // largeView has the voters 000 to 002 and a hundred non-voters. Node N is on host hN.
@@ -93,7 +93,7 @@ type watchedGroup struct {
 func (g *watchedGroup) View() *fsm.View { g.looks.Add(1); return g.group.View() }
 
 func TestUnusedManagerSleeps(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		g := &watchedGroup{group: newGroup(t)}
 		m := New(Config{Group: g})
 		go m.Run(t.Context())
@@ -104,7 +104,7 @@ func TestUnusedManagerSleeps(t *testing.T) {
 			t.Errorf("%d looks at the state", g.looks.Load())
 		}
 		g.load(t, "mse|100|-1|a:1")
-		if synctest.Wait(); !m.lease.valid() {
+		if virtual.Wait(); !m.lease.valid() {
 			t.Error("no lease after routes were loaded")
 		}
 	})

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 )
 
 // group is one state machine for all nodes. A commit takes 10 ms.
@@ -84,7 +84,7 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 		"no call gets through": {fsm.Version4, 10, true, 100},
 		"cluster version 3":    {3, 10, false, 2 * apps},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
 			g := newGroup(t, test.version, test.nodes)
 			g.unreachable = test.unreachable
 			if test.nodes == 3 {
@@ -111,7 +111,7 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 }
 
 func TestRefusedOrWithdrawnRequestAffectsNoOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t, fsm.Version4, 10)
 		brief, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
@@ -122,7 +122,7 @@ func TestRefusedOrWithdrawnRequestAffectsNoOther(t *testing.T) {
 					t.Errorf("%q: got %v, want %v", name, err, want)
 				}
 			})
-			synctest.Wait()
+			virtual.Wait()
 		}
 		register(t.Context(), "first:1", nil) // the others queue behind it
 		register(t.Context(), "", fsm.ErrApp)
