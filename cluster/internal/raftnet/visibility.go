@@ -27,8 +27,9 @@ type Visibility struct {
 
 	mu        sync.Mutex
 	followers map[string]*FollowerState
-	latest    uint64 // the last entry of this term that the leader has applied
-	visible   uint64 // applied by every healthy follower
+	untracked map[string]uint64 // stored by new nodes, which Raft sends entries before it commits their addition
+	latest    uint64            // the last entry of this term that the leader has applied
+	visible   uint64            // applied by every healthy follower
 }
 
 // FollowerState is what a leader knows of another node, voter or not. The mutex of
@@ -52,6 +53,7 @@ func NewVisibility(term uint64, patience time.Duration) *Visibility {
 	return &Visibility{
 		Term: term, patience: patience,
 		Wake: make(chan struct{}, 1), ended: make(chan struct{}), followers: map[string]*FollowerState{},
+		untracked: map[string]uint64{},
 	}
 }
 
@@ -70,6 +72,9 @@ func (v *Visibility) Track(ids []string, since time.Time) (added []*FollowerStat
 	for _, id := range ids {
 		if v.followers[id] == nil {
 			f := &FollowerState{id: id, wake: make(chan struct{}, 1), answered: since, target: v.latest, owed: since}
+			f.stored = v.untracked[id]
+			delete(v.untracked, id)
+			wake.Signal(f.wake)
 			v.followers[id] = f
 			added = append(added, f)
 		}
@@ -106,6 +111,9 @@ func (v *Visibility) replicated(id string, index uint64, accepted bool, err erro
 	f := v.followers[id]
 	switch {
 	case f == nil:
+		if accepted {
+			v.untracked[id] = index
+		}
 	case err != nil:
 		f.failures++
 		wake.Signal(f.wake)
