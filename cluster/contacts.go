@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"floe/cluster/internal/peers"
+	"floe/cluster/logstore"
 )
 
 // A node's routine hellos go to the voters only, so their number does not grow
@@ -14,12 +16,29 @@ import (
 const few = 5
 
 // places returns where a node looks for its cluster: at the voters, at a few other
-// members, and at the given join addresses.
+// members, and at the given join addresses. A non-voter turns to other members only
+// when the voters stay silent, or every election would connect all of them to each other.
 func (n *Node) places(join []string) []string {
-	voters := n.book.Of(n.voters())
+	ids := n.voters()
+	voters := n.book.Of(ids)
+	if since := n.votersSilent.Load(); !slices.Contains(ids, n.id) && (since == nil || time.Since(*since) < 2*lookLater) {
+		return n.distinct(voters, join)
+	}
 	others, _ := n.book.All()
 	others = slices.DeleteFunc(others, func(a string) bool { return slices.Contains(voters, a) })
 	return n.distinct(voters, peers.Sample(others, few), join)
+}
+
+// noteVoters records whether a voter was among those that answered a round.
+func (n *Node) noteVoters(infos []nodeInfo) {
+	voters := n.voters()
+	if slices.ContainsFunc(infos, func(info nodeInfo) bool {
+		return info.Cluster == n.clusterID() && info.State == logstore.Member && info.Role != roleOutOfService && slices.Contains(voters, info.ID)
+	}) {
+		n.votersSilent.Store(nil)
+	} else {
+		n.votersSilent.CompareAndSwap(nil, new(time.Now()))
+	}
 }
 
 // routinePlaces returns whom a node greets while it has a leader. Voters also

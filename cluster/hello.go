@@ -149,6 +149,7 @@ func (h *half) lookAround(ctx context.Context) {
 			return
 		}
 		infos, again := answered(all), group.note(all)
+		h.n.noteVoters(infos)
 		h.n.checkDouble(ctx, infos)
 		h.checkOutlived(ctx, infos)
 		leader, _, lost := h.n.leaders.Get()

@@ -61,6 +61,8 @@ type Node struct {
 	mayRejoin  atomic.Bool // Config.Rejoin, until this process has been a member
 	sawCluster atomic.Bool // with Config.Rejoin: the join list has led to a cluster
 
+	votersSilent atomic.Pointer[time.Time] // since when no voter answers hellos; nil: one does
+
 	ring      *gossip.Ring
 	space     *storage.Space
 	witness   *peers.Witness

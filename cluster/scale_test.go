@@ -46,6 +46,26 @@ func TestNonVotersCallOnlyVoters(t *testing.T) {
 	})
 }
 
+func TestElectionCausesNoCallsBetweenNonVoters(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, voters, nonVoters := largeCluster(t)
+		time.Sleep(3 * time.Second)
+		c.Network.ResetTraffic()
+		clustertest.Kill(voters[:2]...)
+		time.Sleep(10 * time.Second)
+		for _, from := range nonVoters {
+			if from.LeaderID() != "" {
+				t.Errorf("%s still names a leader", from.Name)
+			}
+			for _, to := range nonVoters {
+				if calls := c.Network.Traffic(clustertest.Calls, from.Name, to.Name); calls > 0 {
+					t.Errorf("%s called %s %d times", from.Name, to.Name, calls)
+				}
+			}
+		}
+	})
+}
+
 func TestIdleFollowersGetFewRequestsAndStayReady(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
