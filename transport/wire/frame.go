@@ -154,11 +154,9 @@ func (f *frameWriter) write(head []byte, parts ...[]byte) error {
 	return nil
 }
 
+// room flushes unless n more bytes fit. The buffer grows only as far as it is used.
 func (f *frameWriter) room(n int) error {
-	if f.buf == nil {
-		f.buf = make([]byte, 0, writeBuffer) // silent connections have none
-	}
-	if len(f.buf)+n <= cap(f.buf) {
+	if len(f.buf)+n <= writeBuffer {
 		return nil
 	}
 	return f.flush()

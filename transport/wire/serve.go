@@ -36,7 +36,7 @@ type serverConn struct {
 	nc     *conn
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
-	out    chan message // full: handlers wait for the writer
+	out    chan *message // full: handlers wait for the writer
 
 	mu       sync.Mutex
 	calls    map[uint64]context.CancelFunc
@@ -49,7 +49,7 @@ func (p *Port) serveCalls(c *conn) {
 	s := &serverConn{
 		port:  p,
 		nc:    c,
-		out:   make(chan message, p.cfg.MaxInFlight),
+		out:   make(chan *message, p.cfg.MaxInFlight),
 		calls: make(map[uint64]context.CancelFunc),
 	}
 	s.ctx, s.cancel = context.WithCancel(p.stopping)
@@ -203,7 +203,7 @@ func (s *serverConn) end(id uint64) {
 // send queues m for the writer, which takes it or the connection ends.
 func (s *serverConn) send(m message) {
 	select {
-	case s.out <- m:
+	case s.out <- &m:
 	case <-s.ctx.Done():
 	}
 }
@@ -215,7 +215,7 @@ var errNotReading = fmt.Errorf("%w: client reads no replies", errBadFrame)
 // writer.
 func (s *serverConn) sendNow(m message) error {
 	select {
-	case s.out <- m:
+	case s.out <- &m:
 		return nil
 	default:
 		return errNotReading
