@@ -22,7 +22,8 @@ const (
 	quietFor  = 2 * time.Second
 	quietRate = 4 << 20
 	// worthFreeing is by how many bytes the heap must have grown over what was
-	// left of it when the system was given memory back last.
+	// left of it when the system was given memory back last. For a small heap,
+	// twice its live bytes are enough.
 	worthFreeing = 32 << 20
 )
 
@@ -36,11 +37,12 @@ const (
 type pacer struct {
 	budget atomic.Pointer[delivery.Budget]
 
-	mu    sync.Mutex
-	timer *time.Timer
-	seen  uint64 // bytes allocated ever, when the timer was set
-	kept  uint64 // bytes of the heap when memory was given back last
-	base  uint64 // live bytes beside the backlogs; it rises only while they are small
+	mu      sync.Mutex
+	timer   *time.Timer
+	percent int    // GOGC, as last set
+	seen    uint64 // bytes allocated ever, when the timer was set
+	kept    uint64 // bytes of the heap when memory was given back last
+	base    uint64 // live bytes beside the backlogs; it rises only while they are small
 }
 
 // processPacer is shared by all nodes of a process, as the collector is. It
@@ -69,9 +71,14 @@ func (p *pacer) cycle() {
 	} else {
 		p.base = live
 	}
-	debug.SetGCPercent(percent)
+	p.setPercent(percent)
 	runtime.AddCleanup(new([16]byte), func(p *pacer) { p.cycle() }, p)
 	p.watch()
+}
+
+func (p *pacer) setPercent(percent int) {
+	p.percent = percent
+	debug.SetGCPercent(percent)
 }
 
 // backlogPercent is the highest GOGC that keeps the heap within 1.2 times the
@@ -95,16 +102,20 @@ func (p *pacer) watch() {
 	}
 }
 
-// quiet gives memory back if no cycle ran lately, little is allocated, and it
-// is worth while.
+// quiet ends the slack if no cycle ran lately and little is allocated, and gives
+// memory back if that is worth while. The next cycle restores the slack.
 func (p *pacer) quiet() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	h := readHeap()
-	switch {
-	case h.allocated-p.seen > uint64(quietRate*quietFor.Seconds()):
+	if h.allocated-p.seen > uint64(quietRate*quietFor.Seconds()) {
 		p.watch()
-	case h.taken > p.kept+worthFreeing:
+		return
+	}
+	if p.percent > 100 {
+		p.setPercent(100)
+	}
+	if h.taken > p.kept+min(worthFreeing, 2*h.live) {
 		debug.FreeOSMemory()
 		p.kept = readHeap().taken
 	}
