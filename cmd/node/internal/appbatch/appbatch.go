@@ -111,11 +111,7 @@ func (b *Batcher) flush(ctx context.Context, own *request) {
 	if len(requests) == 0 {
 		return
 	}
-	result, forwarded := b.forward(ctx, op)
-	var err error
-	if !forwarded {
-		result, err = b.group.Propose(ctx, op, "route manager")
-	}
+	result, err := b.commit(ctx, op)
 	for _, r := range requests {
 		r.result, r.err = result, err
 		close(r.done)

@@ -40,10 +40,14 @@ func (g *group) LeaderID() string {
 func (g *group) Call(ctx context.Context, _, _ string, body []byte) ([]byte, error) {
 	if g.unreachable {
 		<-ctx.Done()
-		return nil, ctx.Err()
+		return nil, unsent{ctx.Err()}
 	}
 	return g.nodes[0].Handle(ctx, "", body)
 }
+
+type unsent struct{ error }
+
+func (unsent) NotSent() bool { return true }
 
 func (g *group) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
 	time.Sleep(max(0, time.Until(g.elected)) + 10*time.Millisecond)
@@ -77,17 +81,19 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 		version     uint32
 		nodes       int
 		unreachable bool
+		election    bool
 		most        uint64 // commands
 	}{
-		"during an election":   {fsm.Version4, 3, false, 30},
-		"a hundred nodes":      {fsm.Version4, 100, false, 30},
-		"no call gets through": {fsm.Version4, 10, true, 100},
-		"cluster version 3":    {3, 10, false, 2 * apps},
+		"during an election":                 {fsm.Version4, 3, false, true, 30},
+		"a hundred nodes during an election": {fsm.Version4, 100, false, true, 30},
+		"a hundred nodes":                    {fsm.Version4, 100, false, false, 30},
+		"no call gets through":               {fsm.Version4, 10, true, false, 100},
+		"cluster version 3":                  {3, 10, false, false, 2 * apps},
 	} {
 		virtual.Test(t, func(t *testing.T) {
 			g := newGroup(t, test.version, test.nodes)
 			g.unreachable = test.unreachable
-			if test.nodes == 3 {
+			if test.election {
 				g.elected = time.Now().Add(time.Second)
 			}
 			before := g.View().Index
