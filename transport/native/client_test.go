@@ -262,7 +262,7 @@ func TestOnlyMovingBacklogsSlowPublishers(t *testing.T) {
 		}
 	}
 	offer(1, 0, 0)
-	offer(20, 0, maxPause)
+	offer(30, 0, maxPause)
 	offer(1, 2*stalledAfter, 0)
 	q.take(1)
 	offer(1, 2*stalledAfter, maxPause)

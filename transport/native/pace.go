@@ -5,12 +5,12 @@ import "time"
 // A publisher that outruns all its subscribers only builds a backlog, in memory that
 // is in no cache, with CPU time that they may need. So after each paceBytes it pauses
 // for a millisecond per paceStep in the shortest of their queues, up to maxPause.
-// That still allows about 60 MB/s. A queue whose reader took nothing for stalledAfter
+// That still allows about 20 MB/s. A queue whose reader took nothing for stalledAfter
 // causes no pause.
 const (
 	paceBytes    = 256 << 10
-	paceStep     = 2 << 20
-	maxPause     = 4 * time.Millisecond
+	paceStep     = 1 << 20
+	maxPause     = 12 * time.Millisecond
 	stalledAfter = 50 * time.Millisecond
 )
 
