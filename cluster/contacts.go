@@ -21,7 +21,8 @@ const few = 5
 func (n *Node) places(join []string) []string {
 	ids := n.voters()
 	voters := n.book.Of(ids)
-	if since := n.votersSilent.Load(); !slices.Contains(ids, n.id) && (since == nil || time.Since(*since) < 2*lookLater) {
+	since := n.votersSilent.Load()
+	if len(voters) > 0 && !slices.Contains(ids, n.id) && (since == nil || time.Since(*since) < 2*lookLater) {
 		return n.distinct(voters, join)
 	}
 	others, _ := n.book.All()

@@ -66,6 +66,20 @@ func TestElectionCausesNoCallsBetweenNonVoters(t *testing.T) {
 	})
 }
 
+// A node without a join list knows only the addresses that came with its acceptance.
+func TestJoinByCommandDoesNotWaitForVoters(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		late := c.Add(func(cfg *cluster.Config) { cfg.Join = nil })
+		c.WaitReady()
+		takesAtMost(t, time.Second, "the join", func() {
+			if err := late.Join(t.Context(), c.Nodes[0].Address, "test"); err != nil {
+				t.Fatal(err)
+			}
+		})
+	})
+}
+
 func TestIdleFollowersGetFewRequestsAndStayReady(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
