@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -39,11 +40,11 @@ impersonate any node: keep it off the nodes.`,
 		{name: "node", parent: "cert", max: 0, local: true,
 			short: "create a node certificate",
 			long: `Create a node's certificate and key: ID.crt and ID.key. Nodes authenticate each
-other by the id, not by address. --host is for browsers and Ice clients, which
-verify the host name.`,
+other by the id, not by address. --host is for browsers, Ice clients and NATS
+clients, which verify the host name.`,
 			flags: shared(func(f *pflag.FlagSet) {
 				f.Var(newText(""), "id", "the node's `ID` (required)")
-				f.Var(&list{kind: "host"}, "host", "a `NAME` or address of the node; may be repeated")
+				f.Var(&list{kind: "host"}, "host", "a `NAME` or address of the node; repeat the flag or separate with commas")
 				f.Var(newDuration(certs.CertificateLife), "valid", "validity period")
 			}),
 			example: "floe cert node --dir certs --id n1 --host 10.0.0.1 --host n1.example.net",
@@ -89,7 +90,7 @@ func runCertNode(_ context.Context, s *session, c *call) error {
 	if err := cluster.CheckID(c.text("id")); err != nil {
 		return err
 	}
-	return issue(s, c, certs.Name{Node: c.text("id")}, c.text("id"), c.list("host"))
+	return issue(s, c, certs.Name{Node: c.text("id")}, c.text("id"), strings.FieldsFunc(strings.Join(c.list("host"), ","), func(r rune) bool { return r == ',' || r == ' ' }))
 }
 
 func runCertClient(_ context.Context, s *session, c *call) error {
