@@ -66,6 +66,33 @@ func TestNATSTokensAndRoles(t *testing.T) {
 	writer.flush()
 }
 
+func TestRemovedNodeSendsClientsOn(t *testing.T) {
+	t.Parallel()
+	member := startNode(t, withNATS)
+	member.Must("create", "A")
+	removed := floetest.NewNode(t, "removed", withNATS, "--join", member.Peer(), "--non-voter")
+	removed.Start()
+	removed.WaitReady()
+	sub, stranded := connectNATS(t, member).sub("A"), connectNATS(t, removed, nats.NoReconnect())
+	member.Must("remove", "removed")
+	floetest.Eventually(t, floetest.Patience, func() error { return closedAtOnce(natsOf(removed)) })
+
+	_ = stranded.Publish("other", nil) // the connection may be closed already
+	stranded.waitClosed()
+	for _, address := range []string{removed.Ice(), rmrOf(removed), rtg(removed)} {
+		if err := closedAtOnce(address); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, command := range []string{"pub A lost", "sub A"} {
+		if o := removed.Floe(strings.Fields(command)...); o.Exit != api.ExitUnreachable || !strings.Contains(o.Stderr, "no longer a member") {
+			t.Errorf("%s: %v", command, o)
+		}
+	}
+	removed.Must("pub", "A", "delivered", "--addr", removed.HTTP()+","+member.HTTP())
+	sub.expect("delivered")
+}
+
 func TestNATSOverTLS(t *testing.T) {
 	t.Parallel()
 	n := floetest.NewNode(t, "n1", withNATS)

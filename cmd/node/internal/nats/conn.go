@@ -104,6 +104,8 @@ func (c *conn) read() {
 		if text, ok := violation.(protocolError); ok {
 			c.server.noteViolation(c.tcp, text)
 			c.fail(text)
+		} else if removed := c.server.config.Removed; removed != nil && removed() {
+			c.finish("", c.server.config.SendTimeout)
 		}
 	}
 }

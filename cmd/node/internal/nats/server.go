@@ -41,7 +41,7 @@ type Group interface {
 	Changed() <-chan struct{}
 }
 
-// Config configures a [Server]. Only TLS is optional.
+// Config configures a [Server]. Only TLS and Removed are optional.
 type Config struct {
 	Node        string
 	Group       Group
@@ -50,6 +50,9 @@ type Config struct {
 	MaxPayload  int
 	SendTimeout time.Duration
 	Log, Audit  hclog.Logger
+	// Removed reports whether the node is no longer a member. Clients that still use it
+	// are then disconnected, so that they reconnect to one.
+	Removed func() bool
 }
 
 // Server serves NATS clients. It is safe for concurrent use.

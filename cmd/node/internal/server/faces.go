@@ -146,6 +146,9 @@ type eventsFace struct{ *Node }
 // Publish publishes one event, once events are taken. Outside of a cluster no
 // topic is known, so that the leader is asked for it, which says what is wrong.
 func (f eventsFace) Publish(ctx context.Context, p api.Publish) error {
+	if f.isRemoved() {
+		return f.errRemoved()
+	}
 	if !f.cluster.Outside() {
 		select {
 		case <-f.whole:
@@ -167,6 +170,9 @@ func (f eventsFace) Publish(ctx context.Context, p api.Publish) error {
 
 // Subscribe subscribes to topics.
 func (f eventsFace) Subscribe(ctx context.Context, topics []string) (http.Stream, error) {
+	if f.isRemoved() {
+		return nil, f.errRemoved()
+	}
 	s, err := f.native.Subscribe(ctx, topics)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ const announceTime = time.Second
 func (n *Node) makeNATS() error {
 	o := n.options
 	config := nats.Config{
-		Node: n.cluster.ID(), Group: n.cluster, Native: n.native,
+		Node: n.cluster.ID(), Group: n.cluster, Native: n.native, Removed: n.isRemoved,
 		MaxPayload: o.MessageSizeMax, SendTimeout: o.SendTimeout, Log: n.log.Named("nats"), Audit: n.audit,
 	}
 	if o.encrypted(nats.Listener) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"floe/cluster"
+	"floe/cluster/logstore"
 )
 
 // serving returns why a load balancer should not send clients to this node, or
@@ -44,4 +45,15 @@ func toleranceProblems(members []cluster.MemberInfo) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("no further failure can be tolerated: %d of %d voters are available; restart the others, or use `floe remove ID` if they are permanently gone", up, voters)}
+}
+
+// isRemoved reports whether this node left its cluster or was removed from it. Other nodes
+// take no events from it, so it must send its clients to them.
+func (n *Node) isRemoved() bool {
+	state := n.cluster.Identity().State
+	return state == logstore.Left || state == logstore.Removed
+}
+
+func (n *Node) errRemoved() error {
+	return &cluster.NoQuorum{Reason: fmt.Sprintf("node %s is no longer a member of its cluster; use another node, or floe join", n.cluster.ID())}
 }

@@ -172,7 +172,7 @@ func (a *awaited) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		a.node.holdWhileForming()
-		if !a.node.cluster.Outside() {
+		if !a.node.cluster.Outside() && !a.node.isRemoved() {
 			<-a.node.whole
 			return c, nil
 		}
