@@ -28,7 +28,8 @@ empty.
 
 With --lines, each line of stdin becomes one event as soon as it is complete,
 in order and over one connection. The line end (LF or CRLF) and a byte order
-mark are removed. A refused line stops the command, and the error names it.
+mark are removed, UTF-16 becomes UTF-8, and an empty line is an empty event.
+A refused line stops the command, and the error names it.
 If the node fails, the command continues with the next one in --addr. Lines
 that were in flight are named on stderr and not sent again; the exit code is
 then 3.`,

@@ -70,8 +70,9 @@ no quorum.`,
 		{name: "drain", args: "", min: 0, max: 0, prints: true, one: true,
 			short: "drain the node at --addr for maintenance",
 			long: `The node at --addr hands over leadership and its RMR applications, closes Ice
-connections gracefully and waits until its queues are empty. It stays a member,
-and refuses Ice connections until --undo; members and status show it as draining.`,
+and NATS connections gracefully and waits until its queues are empty. It stays a
+member and serves HTTP. Until --undo or a restart, it refuses Ice and NATS
+connections, /readyz answers 503, and members and status show it as draining.`,
 			flags:   func(f *pflag.FlagSet) { f.Bool("undo", false, "return the node to service") },
 			example: "floe drain\nfloe drain --undo",
 			run:     runDrain},

@@ -29,7 +29,7 @@ func (s *session) publishLines(ctx context.Context, like api.Publish) error {
 		var n int
 		n, err = publisher.Publish(context.WithoutCancel(ctx), lines) // after an interrupt, the count must still be exact
 		if failed := (*api.Error)(nil); errors.As(err, &failed) && failed.Kind == api.UnknownOutcome {
-			s.warn("warning", fmt.Errorf("lines %d to %d: %w", sent+1, sent+n, err))
+			s.warn("warning", fmt.Errorf("%s: %w", lineRange(sent+1, sent+n), err))
 			unknown, err = unknown+n, nil
 		}
 		sent, lines = sent+n, lines[n:]
@@ -41,6 +41,13 @@ func (s *session) publishLines(ctx context.Context, like api.Publish) error {
 		return &api.Error{Kind: api.UnknownOutcome, Message: fmt.Sprintf("%d of %s may not have been published", unknown, api.Plural(sent, "line"))}
 	}
 	return nil
+}
+
+func lineRange(first, last int) string {
+	if first == last {
+		return fmt.Sprint("line ", first)
+	}
+	return fmt.Sprintf("lines %d to %d", first, last)
 }
 
 // readLines reads in the background, because a read of stdin cannot be interrupted.

@@ -155,5 +155,5 @@ func TestPubLinesFailsOverWithoutDuplicates(t *testing.T) {
 		first.Close() // waits for the response
 	}
 	input.Close()
-	ends(3, "warning: lines 3 to 3: outcome unknown")
+	ends(3, "warning: line 3: outcome unknown")
 }
