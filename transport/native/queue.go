@@ -170,10 +170,6 @@ func (q *queue) signal() {
 
 // batch is what is to be told at once.
 type batch struct {
-	moved struct {
-		position uint64
-		at       int64
-	} // when an offer last saw a new position
 	items  []item
 	missed uint64
 	gap    string
