@@ -55,7 +55,7 @@ const (
 
 var stages = map[string]stage{
 	// A benchmark takes 20 s to 45 minutes and a failure run as long as it is told to: the page's lines name what would run.
-	"docs/benchmarks.md": {instead: []string{"scripts/bench ice", "scripts/bench ice --list", "scripts/bench rmr", "scripts/bench rmr --list", "scripts/bench outage", "scripts/bench outage --list"}},
+	"docs/benchmarks.md": {instead: []string{"scripts/bench ice", "scripts/bench ice --list", "scripts/bench rmr", "scripts/bench rmr --list", "scripts/bench outage", "scripts/bench outage --list", "scripts/bench changes", "scripts/bench changes --list"}},
 	"docs/capacity.md":   {instead: []string{"scripts/bench scale", "scripts/bench scale --list"}},
 	"docs/testing.md":    {instead: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
 	"docs/clustering.md": {before: map[string]string{"floe transfer n2": elsewhere}},
