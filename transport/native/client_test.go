@@ -263,7 +263,7 @@ func TestOnlyMovingBacklogsSlowPublishers(t *testing.T) {
 	}
 	offer(1, 0, 0)
 	offer(30, 0, maxPause)
-	offer(1, 2*stalledAfter, 0)
+	offer(1, 2*stalledAfter, leftOut)
 	q.take(1)
 	offer(1, 2*stalledAfter, maxPause)
 }
@@ -339,4 +339,18 @@ func FuzzBundlesAndPatterns(f *testing.F) {
 			t.Fatal("patterns outlive their stream")
 		}
 	})
+}
+
+func TestStalledSubscriberDoesNotDecideThePause(t *testing.T) {
+	n := newNet(t, newGroup(t)).start("n1")
+	stalled, reading, from := connect(t, n, "a", "only"), connect(t, n, "a"), connect(t, n)
+	for _, c := range []*testClient{stalled, reading} {
+		c.queue.put(item{1, &delivery.Event{Tail: make([]byte, 2*paceStep)}}, 0)
+	}
+	stalled.queue.moved.at, reading.queue.moved.at = math.MinInt64/2, math.MaxInt64/2
+	for subject, paced := range map[string]bool{"a": true, "only": false, "nobody": false} {
+		if from.send(subject, "x"); (from.router.ahead > 0) != paced {
+			t.Errorf("%s: pause %s, want a pause: %t", subject, from.router.pause, paced)
+		}
+	}
 }

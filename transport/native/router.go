@@ -86,9 +86,8 @@ func (r *router) commit() {
 	if len(r.msgs) == 0 {
 		return
 	}
-	switch r.pause = maxPause; {
+	switch r.pause = leftOut; {
 	case !r.match():
-		r.pause = 0
 	case len(r.msgs) == 1 || !r.overlap():
 		r.offer(r.msgs)
 	default:
