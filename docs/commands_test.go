@@ -10,8 +10,8 @@ import (
 	"floe/scripts/floetest"
 )
 
-// foreign are flags in the text that belong to programs of others: icestormdb's and icebox's.
-var foreign = map[string]bool{"export": true, "daemon": true}
+// foreign are flags in the text that belong to programs of others: etcd's, icestormdb's and icebox's.
+var foreign = map[string]bool{"data-dir": true, "endpoints": true, "initial-cluster": true, "force-new-cluster": true, "export": true, "daemon": true}
 
 // scriptFlags are the flags of what is in scripts: as shell scripts spell them, and as Go programs declare them.
 func scriptFlags(t *testing.T) map[string]bool {

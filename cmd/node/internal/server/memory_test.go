@@ -69,11 +69,9 @@ func TestQuietNodeGivesMemoryBack(t *testing.T) {
 func TestQuietNodeKeepsNoSlack(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for before, want := range map[int]int{400: 100, 30: 30} { // a low one protects the backlog budget
-		p := &pacer{seen: readHeap().allocated}
-		p.setPercent(before)
-		p.quiet()
-		if got := debug.SetGCPercent(100); got != want {
-			t.Errorf("GOGC went from %d to %d, want %d", before, got, want)
+		p := &pacer{seen: readHeap().allocated, percent: before}
+		if p.quiet(); p.percent != want { // the pacers of other tests also set the runtime's value
+			t.Errorf("GOGC went from %d to %d, want %d", before, p.percent, want)
 		}
 	}
 }
