@@ -148,7 +148,7 @@ func (g *Gossip) Run() {
 	defer g.cfg.Problem("gossip secrets", "")
 	told := string(g.NodeMeta(memberlist.MetaMaxSize))
 	for ctx.Err() == nil && !g.moved() {
-		poked := g.cfg.SelfChanged.Next()
+		poked, stirred := g.cfg.SelfChanged.Next(), g.cfg.Stirred.Next()
 		problem := g.sealed.problem()
 		g.cfg.Problem("gossip secrets", problem)
 		if now := string(g.NodeMeta(memberlist.MetaMaxSize)); now != told {
@@ -158,10 +158,10 @@ func (g *Gossip) Run() {
 				g.cfg.Log.Debug("gossip update", "error", err)
 			}
 		}
-		wait := lookCalm
+		wait, retry := lookCalm, lookLater*time.Duration(1+g.list.NumMembers()/20) // the others look for members too
 		if missing := g.missing(); len(missing) > 0 {
 			g.join(g.cfg.Book.Of(peers.Sample(missing, joinsAtOnce)))
-			wait = lookLater * time.Duration(1+g.list.NumMembers()/20) // the others look for them too
+			wait, stirred = retry, nil
 		}
 		if problem != "" || g.address != g.cfg.Address && time.Since(g.since) < 2*lookCalm { // DNS may be stale after a start
 			wait = lookLater
@@ -169,6 +169,8 @@ func (g *Gossip) Run() {
 		select {
 		case <-poked:
 			wake.After(ctx, 2*lookSoon)
+		case <-stirred: // a member may be missing now, perhaps wrongly
+			wake.After(ctx, min(wait, retry), poked)
 		case <-time.After(wait):
 		case <-ctx.Done():
 		}
