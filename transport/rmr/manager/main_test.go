@@ -229,6 +229,13 @@ func dialLoopback(ctx context.Context, network, address string) (net.Conn, error
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
+// caughtUp waits until requests are answered from the current state.
+func (s *served) caughtUp(t testing.TB) {
+	t.Helper()
+	index := s.cfg.Group.View().Index
+	eventually(t, "the manager has caught up", func() bool { return s.followed.Load() >= index })
+}
+
 // halt ends it without a word to the leader.
 func (s *served) halt() {
 	s.stopRun()

@@ -161,9 +161,11 @@ func TestWithoutQuorum(t *testing.T) {
 	old := start(t, m.address)
 	routed(t, old, 100, "a:1")
 	eventually(t, "it is settled", func() bool { st := m.Apps(); return len(st) == 1 && st[0].VersionAcked > 0 })
+	eventually(t, "there is a lease", m.lease.valid)
 	g.setCut(true)
 	eventually(t, "the lease ran out", func() bool { return !m.lease.valid() })
 	g.load(t, "updatert|start", "mse|100|-1|a:2") // as if it were committed before
+	m.caughtUp(t)
 	fresh := start(t, m.address)
 	routed(t, fresh, 100, "a:2")
 	if _, ok := g.View().App(fresh.ID()); ok || len(old.History()) != 1 {
