@@ -12,6 +12,7 @@ import (
 
 	"floe/cluster/internal/compaction"
 	"floe/cluster/internal/gossip"
+	"floe/cluster/internal/overlap"
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/replica"
 	"floe/cluster/internal/storage"
@@ -116,8 +117,10 @@ func (n *Node) startHalf() (h *half, err error) {
 		return nil, err
 	}
 	store := n.disk.Store.ForRaft(n.disk.Snaps)
+	log := overlap.New(&gaplessLog{ForRaft: store}, h.trans.NeedsFollower)
+	h.trans.Log = log
 	err = store.Start(func() (err error) {
-		h.raft, err = raft.NewRaft(&h.conf, h.replica, &gaplessLog{ForRaft: store}, &orderedVotes{StableStore: store}, n.disk.Snaps, h.trans)
+		h.raft, err = raft.NewRaft(&h.conf, h.replica, log, &orderedVotes{StableStore: log}, n.disk.Snaps, h.trans)
 		return err
 	})
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 const giveUpAgain = 10 * time.Minute
 
 // watchDisk keeps the node silent in Raft while an operation on its disk
-// hangs. Raft alone would stay leader for ever: its heartbeats need no disk,
-// its main loop waits. Once silent, the others elect; a follower that is
+// hangs. Raft alone would stay leader for ever: its heartbeats need no disk.
+// Once silent, the others elect; a follower that is
 // silent votes for nobody and confirms nobody. What hung may still succeed:
 // then the node finds a newer term, and follows.
 func (h *half) watchDisk(ctx context.Context) {
@@ -49,7 +49,11 @@ func (h *half) watchDisk(ctx context.Context) {
 // while an operation hangs for longer than --disk-stall.
 func (h *half) awaitShutdown(shutdown raft.Future) bool {
 	done := make(chan error, 1)
-	go func() { done <- shutdown.Error() }()
+	go func() {
+		err := shutdown.Error()
+		_ = h.trans.Log.Flush() // the store reports a failure through its health
+		done <- err
+	}()
 	for {
 		select {
 		case err := <-done:

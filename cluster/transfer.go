@@ -202,9 +202,9 @@ func better(a, b nodeInfo) bool {
 }
 
 // handOver gives leadership away before this node's Raft stops. It may fail:
-// the others then elect.
+// the others then elect. After a failed append no follower could count as caught up.
 func (h *half) handOver() {
-	if h.raft.State() != raft.Leader || len(h.servers()) == 1 {
+	if h.raft.State() != raft.Leader || len(h.servers()) == 1 || h.trans.Log.Failed() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), h.stopTime(h.n.cfg.Timing.askTime()+2*h.n.cfg.Timing.Election))

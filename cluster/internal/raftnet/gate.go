@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/overlap"
 	"floe/fsm"
 )
 
@@ -27,6 +28,8 @@ type Gate struct {
 	Acked func(id string, index uint64)
 	// State has to apply a hinted entry before the hint is answered.
 	State *fsm.State
+	// Log is this node's. A follower's reply waits until it has the entries too.
+	Log *overlap.Log
 	// ID is this node's.
 	ID string
 
@@ -189,6 +192,9 @@ func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raf
 	}
 	if err == nil && reply.Success && g.in(raft.Leader, r.Term) {
 		g.noteContact(string(id), contact{r.Term, sent})
+	}
+	if err == nil && reply.Success {
+		return g.awaitOwnDisk(id, target, r)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/overlap"
 	"floe/fsm"
 )
 
@@ -24,6 +25,7 @@ func gates(t *testing.T) (near, far *Gate, rules *struct{ vote, room error }, ac
 			t.Fatal(err)
 		}
 		g := (&Gate{
+			Log:     new(overlap.Log),
 			MayVote: func() error { return rules.vote },
 			HasRoom: func(int) error { return rules.room },
 			Acked:   func(id string, index uint64) { acked[id] = max(acked[id], index) },
@@ -125,6 +127,7 @@ func raftFollower(t *testing.T, near *Gate, state raft.FSM, writes func(term uin
 		t.Fatal(err)
 	}
 	g := (&Gate{
+		Log:     new(overlap.Log),
 		MayVote: func() error { return nil }, HasRoom: func(int) error { return nil }, Acked: func(string, uint64) {},
 		State: fsm.New(fsm.Config{}),
 	}).Open(inner, time.Second)

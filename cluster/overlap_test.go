@@ -1,0 +1,52 @@
+package cluster_test
+
+import (
+	"testing"
+	"time"
+)
+
+func TestChangeTakesOneDiskWrite(t *testing.T) {
+	const write = 100 * time.Millisecond
+	for _, size := range []int{1, 3} {
+		bubble(t, func(t *testing.T) {
+			c, disks := faultyCluster(t, size)
+			time.Sleep(5 * time.Second) // the nodes' own changes are over
+			for _, d := range disks {
+				d.slow.Store(int64(write))
+			}
+			began := time.Now()
+			mustPropose(t, c.Leader(), create("a"))
+			if took := time.Since(began); took < write || took >= 2*write {
+				t.Errorf("%d nodes: the change took %s, and a write takes %s", size, took, write)
+			}
+		})
+	}
+}
+
+// Raft counts the leader's copy before it is written. With one follower that would
+// commit an entry that is on a single disk.
+func TestNoCommitBeforeTheLeaderHasTheEntry(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, disks := faultyCluster(t, 3)
+		leader, follower := c.Leader(), c.Follower()
+		without(without(c.Nodes, leader), follower)[0].Kill()
+		time.Sleep(5 * time.Second)
+		release := disks[leader.Name].hang(t)
+		done := make(chan error, 1)
+		go func() {
+			_, err := leader.Propose(t.Context(), create("a"), "test")
+			done <- err
+		}()
+		time.Sleep(1400 * time.Millisecond) // longer than a follower stays ready on heartbeats alone
+		if len(done) > 0 || leader.View().Graph.Len()+follower.View().Graph.Len() > 0 {
+			t.Error("the change was applied")
+		}
+		if err := follower.Ready(); err != nil {
+			t.Errorf("the follower: %v", err)
+		}
+		release()
+		if err := <-done; err != nil || follower.View().Graph.Topic("a") == nil {
+			t.Errorf("after the write: %v", err)
+		}
+	})
+}
