@@ -32,7 +32,7 @@ type Mark struct {
 type Marks struct {
 	mu     sync.Mutex
 	passed []Mark
-	last   Mark
+	last   func() Mark // nil before the first Stand
 }
 
 // untilMark returns how many entries may be applied before the next index at
@@ -62,25 +62,30 @@ func (m *Marks) pass(v *fsm.View, next uint64) {
 	}
 }
 
-// Stand notes where the state stands.
+// Stand notes where the state stands. The digest is left to List: it hashes every
+// RMR program, which is too slow for each change.
 func (m *Marks) Stand(v *fsm.View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.last = Mark{v.Index, v.Digest().String()}
+	m.last = sync.OnceValue(func() Mark { return Mark{v.Index, v.Digest().String()} })
 }
 
 // List returns the digests, oldest first.
 func (m *Marks) List() []Mark {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	return append(slices.Clone(m.passed), m.last)
+	passed, last := slices.Clone(m.passed), m.last
+	m.mu.Unlock()
+	if last == nil {
+		return append(passed, Mark{})
+	}
+	return append(passed, last())
 }
 
 // Reset forgets, for a state that begins anew.
 func (m *Marks) Reset() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.passed, m.last = nil, Mark{}
+	m.passed, m.last = nil, nil
 }
 
 // Difference says that a node's state is not that of others.

@@ -3,6 +3,8 @@ package replica
 import (
 	"strings"
 	"testing"
+
+	"floe/fsm"
 )
 
 func TestOnlyAMajorityOfVotersDecides(t *testing.T) {
@@ -22,5 +24,17 @@ func TestOnlyAMajorityOfVotersDecides(t *testing.T) {
 		if d := Differs(ours, tc.others, "n1", strings.Fields(tc.voters)); d == nil || d.Wrong != tc.wrong || d.right != tc.right {
 			t.Errorf("%s: %v", name, d)
 		}
+	}
+}
+
+func TestStandingDoesNotHashPrograms(t *testing.T) {
+	v := *fsm.New(fsm.Config{}).View()
+	v.Index, v.Apps = 7, make([]fsm.App, 1000)
+	var m Marks
+	if allocs := testing.AllocsPerRun(3, func() { m.Stand(&v) }); allocs > 10 {
+		t.Errorf("%.0f allocations for %d programs", allocs, len(v.Apps))
+	}
+	if got, want := m.List(), (Mark{7, v.Digest().String()}); len(got) != 1 || got[0] != want {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
