@@ -56,7 +56,7 @@ func (p *Port) open(accepted net.Conn, tcp *net.TCPConn, released func()) {
 	}
 	w.carry(k)
 	w.window.adapts = k == kindRPC // replies may be large; those of raft never are
-	if w.on.Store(k == kindEvents || k == kindRPC); !w.on.Load() && nc == w {
+	if w.on.Store(k == kindEvents || k == kindRPC); k == kindGossip && nc == w {
 		nc = accepted // as it is
 	}
 	if p.cfg.WrapAccepted == nil && hello.version > plainVersion {
@@ -65,7 +65,7 @@ func (p *Port) open(accepted net.Conn, tcp *net.TCPConn, released func()) {
 	c, ok := p.accepted.add(nc, released)
 	p.handshaking.remove(early)
 	if ok {
-		p.dispatch(c, tcp, k)
+		p.dispatch(c, w, k)
 	}
 }
 
@@ -139,7 +139,7 @@ func (p *Port) judge(hello preamble) status {
 
 // dispatch gives the connection to whoever serves its kind. tcp is what c
 // runs on.
-func (p *Port) dispatch(c *conn, tcp net.Conn, k kind) {
+func (p *Port) dispatch(c *conn, w *windowed, k kind) {
 	switch k {
 	case kindRaft:
 		p.raft.hand(c)
@@ -148,8 +148,8 @@ func (p *Port) dispatch(c *conn, tcp net.Conn, k kind) {
 	case kindRPC:
 		p.handlers.serve(func() { p.serveCalls(c) })
 	case kindEvents:
-		tune(tcp, p.cfg.SendTimeout)
-		p.handlers.serve(func() { p.serveStream(c) })
+		tune(w.tcp, p.cfg.SendTimeout)
+		p.handlers.serve(func() { p.serveStream(c, w) })
 	}
 }
 

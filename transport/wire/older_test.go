@@ -59,7 +59,7 @@ func (o *older) serve(nc net.Conn, port *Port) {
 	}
 	o.taken.Add(1)
 	if c, ok := port.accepted.add(nc, func() {}); ok {
-		port.dispatch(c, nc, hello.kind)
+		port.dispatch(c, newWindowed(nc, nc.(*net.TCPConn), false), hello.kind)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 func (p *Port) ServeStreams(f func(ctx context.Context, s *Stream)) { p.streams.Store(&f) }
 
 // serveStream reads the opening frame and runs the callback.
-func (p *Port) serveStream(c *conn) {
+func (p *Port) serveStream(c *conn, w *windowed) {
 	s, err := p.opened(c)
 	if err != nil {
 		if isBadInput(err) {
@@ -25,7 +25,7 @@ func (p *Port) serveStream(c *conn) {
 	}
 	ctx, cancel := context.WithCancel(p.draining)
 	defer cancel()
-	s.gone = cancel
+	s.below, s.gone = w, cancel
 	s.bad = func(err error) { p.gate.BadInput(c.RemoteAddr(), err) }
 	var side sync.WaitGroup
 	side.Go(s.keepAlive)

@@ -23,6 +23,7 @@ type Stream struct {
 	hello []byte
 	opts  Options
 	nc    *conn
+	below *windowed // nil at the opening end
 	pc    *paced
 	bad   func(error) // told of input that breaks the protocol
 	gone  func()      // told once that the connection is of no more use
@@ -188,6 +189,17 @@ var (
 	dataHead = streamFrame{typ: streamData}.head(nil)
 	pingHead = streamFrame{typ: streamPing}.head(nil)
 )
+
+// TakesAtOnce reports whether a frame of n bytes can be written and flushed now
+// without waiting. It may be wrong only in saying no, as the opening end always does.
+func (s *Stream) TakesAtOnce(n int) bool {
+	if s.below == nil || !s.writing.TryLock() {
+		return false
+	}
+	defer s.writing.Unlock()
+	waiting, err := unacknowledged(s.below.tcp)
+	return err == nil && s.below.window.takesAtOnce(waiting, len(s.w.buf)+n)
+}
 
 // Flush sends what has gathered.
 func (s *Stream) Flush() error {

@@ -37,7 +37,8 @@ type windowed struct {
 	on       atomic.Bool
 	deadline atomic.Int64 // of writes, see moment; 0: none
 
-	// direct makes the system calls of an event stream, where latency counts; else nil.
+	// direct makes the system calls of events, where latency counts, and of raft,
+	// whose heartbeats are most of an idle node's work; else nil.
 	direct *socket.Conn
 
 	window window // used by the writing goroutine
@@ -81,19 +82,20 @@ func (c *windowed) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// write writes at least a part of b, or fails.
-func (c *windowed) write(b []byte) (int, error) {
+// write writes b without regard to the window.
+func (c *windowed) write(b []byte) (n int, err error) {
 	if c.direct != nil && len(b) > 0 {
-		if n, _ := c.direct.Push(net.Buffers{b}); n > 0 { // an error recurs below
+		if n, _ = c.direct.Push(net.Buffers{b}); n == len(b) { // an error recurs below
 			return n, nil
 		}
 	}
-	return c.Conn.Write(b)
+	rest, err := c.Conn.Write(b[n:])
+	return n + rest, err
 }
 
 // carry prepares the connection for its kind, before it is shared.
 func (c *windowed) carry(k kind) {
-	if k == kindEvents {
+	if k == kindEvents || k == kindRaft {
 		c.direct = socket.Wrap(c.Conn)
 	}
 }
@@ -101,7 +103,7 @@ func (c *windowed) carry(k kind) {
 // Write writes in pieces, each once there is room for it.
 func (c *windowed) Write(b []byte) (int, error) {
 	if !c.on.Load() {
-		return c.Conn.Write(b)
+		return c.write(b)
 	}
 	done := 0
 	for {
@@ -140,6 +142,7 @@ type window struct {
 	size  int       // bytes
 	total int64     // bytes ever written
 	wrote time.Time // when the last of them were
+	last  int       // how many those were
 
 	probe   int64 // an acknowledgement of so many bytes is waited for; 0: of none
 	since   time.Time
@@ -159,7 +162,7 @@ type window struct {
 
 // sent notes n written bytes.
 func (w *window) sent(n int, now time.Time) {
-	w.total, w.wrote = w.total+int64(n), now
+	w.total, w.wrote, w.last = w.total+int64(n), now, n
 	if w.due.Before(now) {
 		w.due = now
 	}
@@ -204,6 +207,13 @@ func (w *window) room(waiting int, now time.Time, idle func() time.Duration) int
 		return step
 	}
 	return w.size - waiting
+}
+
+// takesAtOnce reports whether neither room nor the kernel would delay a frame of n
+// bytes. One earlier write may be unacknowledged, as TCP acknowledges every second one.
+func (w *window) takesAtOnce(waiting, n int) bool {
+	const headers = 128 // of the frame, and of a record or TLS
+	return waiting+n+headers <= windowMin/4 && (waiting == 0 || waiting <= w.last && w.rtt <= queueing/2)
 }
 
 // judge grows a window that was too small while acknowledgements come in time.

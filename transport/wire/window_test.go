@@ -3,6 +3,8 @@ package wire
 import (
 	"bytes"
 	"context"
+	"errors"
+	"runtime"
 	"testing"
 	"time"
 )
@@ -120,6 +122,46 @@ func TestWindowNoticesALongerPath(t *testing.T) {
 		through, queue := p.driveAssuming(time.Millisecond, &window{adapts: true}, time.Unix(0, 0), 20*time.Second)
 		if want := int64(p.rate) * 16; through < want || queue > 3*queueing {
 			t.Errorf("%+v: %d bytes came through, want %d; the queue is %v long", p, through, want, queue)
+		}
+	}
+}
+
+// What TakesAtOnce admits never waits, also when the peer has stopped reading.
+func TestTakesAtOnce(t *testing.T) {
+	server, caller := openPort(t, Config{}), openPort(t, Config{})
+	done := make(chan struct{})
+	server.ServeStreams(func(_ context.Context, s *Stream) {
+		defer close(done)
+		defer s.Abort()
+		if small, large := s.TakesAtOnce(100), s.TakesAtOnce(windowMin); small != (runtime.GOOS == "linux") || large {
+			t.Errorf("an idle stream takes a small frame: %t, a large one: %t", small, large)
+		}
+		frame := make([]byte, 800)
+		for n := 0; s.TakesAtOnce(len(frame)); n++ {
+			if err := errors.Join(s.WriteFrame(frame), s.Flush()); err != nil || n > 100_000 {
+				t.Errorf("frame %d: %v", n, err)
+				return
+			}
+		}
+	})
+	s := openStream(t, caller.Client(), server)
+	defer s.Abort()
+	<-done
+}
+
+func TestWindowTakesAtOnceOnlyWithRoom(t *testing.T) {
+	now := time.Unix(0, 0)
+	for _, rtt := range []time.Duration{time.Millisecond, 300 * time.Millisecond} {
+		w := window{size: windowMin, full: now, rtt: rtt}
+		waiting := 0
+		for ; w.takesAtOnce(waiting, 800); waiting += 800 {
+			if room := w.room(waiting, now, func() time.Duration { return rtt }); room < 800 {
+				t.Fatalf("%s: room for %d bytes with %d unacknowledged", rtt, room, waiting)
+			}
+			w.sent(800, now)
+		}
+		if want := map[bool]int{true: 1600, false: 800}[rtt < queueing/2]; waiting != want {
+			t.Errorf("%s: took %d bytes at once, want %d", rtt, waiting, want)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func (g *Gate) heartbeatGap(id string) time.Duration {
 	if view := g.State.View(); view.Version >= fsm.Version4 && NeverVotes(view, id) {
 		return g.Progress.Patience / 2
 	}
-	return g.election / 4
+	return g.election / 3
 }
 
 // awaitHeartbeat waits until a heartbeat is due, and reports whether it is still wanted.
