@@ -81,7 +81,7 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Ev
 	}
 	s.received += uint64(took)
 	c.native.counts.offered.add(uint64(took))
-	q.offer(bundle, uint64(s.slot)<<topicBits|uint64(r.topic), now)
+	r.pacer.note(q.offer(bundle, uint64(s.slot)<<topicBits|uint64(r.topic), now))
 	due, exhausted := c.due, s.received == s.limit
 	c.due = r.burst
 	q.mu.Unlock()

@@ -249,25 +249,6 @@ func TestClientBacklogIsCountedInEvents(t *testing.T) {
 	}
 }
 
-func TestOnlyMovingBacklogsSlowPublishers(t *testing.T) {
-	q := New(Config{}).newQueue(delivery.Owner{}, &counter{})
-	ev := &delivery.Event{Tail: make([]byte, paceStep/2)}
-	offer := func(events int, at, want time.Duration) {
-		t.Helper()
-		for range events {
-			q.put(item{1, ev}, int64(at))
-		}
-		if got := time.Duration(q.pause.Load()); got != want {
-			t.Errorf("a pause of %s, want %s", got, want)
-		}
-	}
-	offer(1, 0, 0)
-	offer(30, 0, maxPause)
-	offer(1, 2*stalledAfter, leftOut)
-	q.take(1)
-	offer(1, 2*stalledAfter, maxPause)
-}
-
 func TestPublisherFollowsTheGraph(t *testing.T) {
 	g := newGroup(t, "A", "B")
 	c := connect(t, newNet(t, g).start("n1"), "B")
@@ -339,18 +320,4 @@ func FuzzBundlesAndPatterns(f *testing.F) {
 			t.Fatal("patterns outlive their stream")
 		}
 	})
-}
-
-func TestStalledSubscriberDoesNotDecideThePause(t *testing.T) {
-	n := newNet(t, newGroup(t)).start("n1")
-	stalled, reading, from := connect(t, n, "a", "only"), connect(t, n, "a"), connect(t, n)
-	for _, c := range []*testClient{stalled, reading} {
-		c.queue.put(item{1, &delivery.Event{Tail: make([]byte, 2*paceStep)}}, 0)
-	}
-	stalled.queue.moved.at, reading.queue.moved.at = math.MinInt64/2, math.MaxInt64/2
-	for subject, paced := range map[string]bool{"a": true, "only": false, "nobody": false} {
-		if from.send(subject, "x"); (from.router.ahead > 0) != paced {
-			t.Errorf("%s: pause %s, want a pause: %t", subject, from.router.pause, paced)
-		}
-	}
 }

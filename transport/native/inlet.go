@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -199,7 +198,7 @@ func (n *Native) sendInterests(ctx context.Context, in *inlet, s Stream) {
 		ids, seq := n.wanted()
 		changed, patterns := n.changed, in.untold
 		if patterns == nil {
-			patterns = maps.Clone(n.patterns)
+			patterns = n.allPatterns()
 		}
 		in.untold = map[pattern]int{}
 		n.mu.Unlock()

@@ -75,7 +75,7 @@ type Native struct {
 	outlets  map[*outlet]struct{}
 	inlets   map[string]*inlet
 	clients  map[*Client]struct{} // the open ones that have ever subscribed
-	patterns map[pattern]int      // their subscriptions
+	patterns map[pattern]int      // their subscriptions; see allPatterns
 	load     int                  // see subscription.load
 	seq      uint64               // counts changes of local's topics and of patterns
 	changed  chan struct{}        // closed when something above changes
@@ -116,7 +116,7 @@ func New(config Config) *Native {
 	n := &Native{
 		config: config, log: config.Log,
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
-		clients: map[*Client]struct{}{}, patterns: map[pattern]int{},
+		clients: map[*Client]struct{}{},
 		changed: make(chan struct{}), answered: make(chan struct{}),
 	}
 	if n.log == nil {

@@ -2,7 +2,6 @@ package native
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
@@ -18,10 +17,9 @@ const maxTopics = topics.MaxTopics
 
 // outlet is the sending end of a stream that another node opened.
 type outlet struct {
-	node  string
-	queue *queue
-	ids   []topics.ID // guarded by Native.mu
-	acks  chan uint64 // sequence numbers to be acknowledged; the latest counts
+	sender
+	node string
+	ids  []topics.ID // guarded by Native.mu
 	// patterns are the subscriptions by subject of that node; used by the stream's reader.
 	patterns map[pattern]*subscription
 }
@@ -29,7 +27,7 @@ type outlet struct {
 // Serve serves a stream that another node opened: it takes that node's
 // interests and sends the events. It returns when the stream ends.
 func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
-	o := &outlet{node: node, acks: make(chan uint64, 1), patterns: map[pattern]*subscription{}}
+	o := &outlet{sender: sender{stream: s, acks: make(chan uint64, 1)}, node: node, patterns: map[pattern]*subscription{}}
 	n.mu.Lock()
 	o.queue = n.newQueue(delivery.Owner{Kind: "node", Name: node}, &n.counts.between)
 	n.outlets[o] = struct{}{}
@@ -38,7 +36,7 @@ func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		o.write(ctx, s)
+		o.write(ctx)
 		s.Abort() // wakes the reader
 	})
 	err := n.takeInterests(ctx, o, s)
@@ -123,67 +121,4 @@ func (n *Native) Drain(ctx context.Context) int {
 		}
 		<-ticker.C
 	}
-}
-
-// burst is how many events are written before a look at the queue.
-const burst = 256
-
-// write sends events and acknowledgements until ctx or the stream ends.
-func (o *outlet) write(ctx context.Context, s Stream) {
-	var last *delivery.Event
-	for {
-		select {
-		case seq := <-o.acks:
-			if s.WriteFrame(frameHead(frameAck, seq)) != nil || s.Flush() != nil {
-				return
-			}
-		default:
-		}
-		b := o.queue.take(burst)
-		if b.empty() {
-			select {
-			case <-o.queue.wake:
-			case <-ctx.Done():
-				return
-			}
-			continue
-		}
-		var err error
-		if last, err = writeBatch(s, b, last); err != nil {
-			for _, i := range b.items {
-				o.queue.everMissed.add(uint64(i.event.Count())) // how much arrived is not known
-			}
-			return
-		}
-	}
-}
-
-// writeBatch sends what was taken. An event that comes again for another
-// topic is not sent again: the pointer tells, as last keeps it alive.
-func writeBatch(s Stream, b batch, last *delivery.Event) (*delivery.Event, error) {
-	if b.missed > 0 {
-		if err := s.WriteFrame(frameHead(frameMissed, b.missed)); err != nil {
-			return nil, err
-		}
-	}
-	parts := [][]byte{make([]byte, 9), nil}
-	for k, i := range b.items {
-		kind, body := frameEvent, i.event.Tail
-		switch {
-		case i.event == last:
-			kind, body = frameRepeat, nil
-		case !i.event.IsBundle():
-			last = i.event
-		case k+1 < len(b.items) && b.items[k+1].event.IsBundle():
-			kind = frameBundle
-		default:
-			kind = frameLastBundle
-		}
-		parts[0][0], parts[1] = kind, body
-		binary.BigEndian.PutUint64(parts[0][1:], uint64(i.topic))
-		if err := s.WriteFrame(parts...); err != nil {
-			return nil, err
-		}
-	}
-	return last, s.Flush()
 }

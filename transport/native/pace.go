@@ -2,41 +2,78 @@ package native
 
 import "time"
 
-// A publisher that outruns all its subscribers only builds a backlog, in memory that
-// is in no cache, with CPU time that they may need. So after each paceBytes it pauses
-// for a millisecond per paceStep in the shortest of their queues, up to maxPause.
-// That still allows about 20 MB/s. A queue whose reader took nothing for stalledAfter
-// is left out: it neither causes a pause nor prevents one.
+// A publisher that outruns its subscribers only builds backlogs, in memory that is in
+// no cache, with CPU time that they may need. So after each paceBytes it pauses for a
+// millisecond per paceStep in a queue, up to maxPause. That still allows about 20 MB/s.
+//
+// The shortest queue decides, so a slow subscriber does not hold back the others. A
+// longer one decides only during catchUpTime after it fell behind. A queue whose reader
+// took nothing for stalledAfter neither causes a pause nor prevents one.
 const (
 	paceBytes    = 256 << 10
 	paceStep     = 1 << 20
 	maxPause     = 12 * time.Millisecond
+	catchUpTime  = 500 * time.Millisecond
 	stalledAfter = 50 * time.Millisecond
-	// leftOut stands for the pause of such a queue. It loses against any real one.
-	leftOut = maxPause + 1
 )
 
-// noteLoad updates pause after an offer; mu is held.
-func (q *queue) noteLoad(now int64) {
-	if q.position != q.moved.position {
-		q.moved.position, q.moved.at = q.position, now
+// load is what a queue asks of a publisher.
+type load struct {
+	pause      time.Duration
+	catchingUp bool
+	stalled    bool
+}
+
+// loadMeter follows the reader of a queue. Its times are those of the budget.
+type loadMeter struct {
+	position uint64
+	moved    int64 // when an offer last saw a new position
+	keptUp   int64 // when the queue was last shorter than paceStep
+}
+
+// measure returns the load of a queue after an offer.
+func (m *loadMeter) measure(position uint64, bytes int, now int64) load {
+	if position != m.position {
+		m.position, m.moved = position, now
 	}
-	pause := min(maxPause, time.Duration(q.events.Bytes()/paceStep)*time.Millisecond)
-	if pause > 0 && now-q.moved.at > int64(stalledAfter) {
-		pause = leftOut
+	if bytes < paceStep {
+		m.keptUp = now
+		return load{}
 	}
-	if int64(pause) != q.pause.Load() {
-		q.pause.Store(int64(pause))
+	return load{
+		pause:      min(maxPause, time.Duration(bytes/paceStep)*time.Millisecond),
+		catchingUp: now-m.keptUp < int64(catchUpTime),
+		stalled:    now-m.moved > int64(stalledAfter),
 	}
 }
 
-// pace is called after the gathered messages were offered.
-func (r *router) pace() {
-	if r.pause == 0 || r.pause == leftOut {
-		r.ahead = 0
-	} else if r.ahead += r.size; r.ahead >= paceBytes {
-		r.ahead = 0
-		r.burst.Flush()
-		time.Sleep(r.pause)
+// pacer decides on the pauses of one publisher.
+type pacer struct {
+	ahead int // bytes offered towards the next pause
+
+	// Of the queues that got the current messages.
+	queues            int
+	shortest, catchUp time.Duration
+}
+
+func (p *pacer) note(l load) {
+	if l.stalled {
+		return
 	}
+	if p.queues++; p.queues == 1 || l.pause < p.shortest {
+		p.shortest = l.pause
+	}
+	if l.catchingUp {
+		p.catchUp = max(p.catchUp, l.pause)
+	}
+}
+
+// after returns the pause that is due once the current messages, of size bytes, are offered.
+func (p *pacer) after(size int) time.Duration {
+	pause, ahead := max(p.shortest, p.catchUp), p.ahead+size
+	if *p = (pacer{}); pause > 0 && ahead < paceBytes {
+		p.ahead = ahead
+		return 0
+	}
+	return pause
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"sync"
 
 	"floe/transport/internal/subject"
@@ -21,6 +22,10 @@ const (
 // changePattern changes the number of subscriptions with a pattern; n.mu is held.
 // Other nodes need that number only for queue groups.
 func (n *Native) changePattern(p pattern, change int) {
+	if n.patterns == nil {
+		n.seq++
+		return
+	}
 	before := n.patterns[p]
 	after := before + change
 	if after == 0 {
@@ -37,6 +42,20 @@ func (n *Native) changePattern(p pattern, change int) {
 			in.untold[p] = after
 		}
 	}
+}
+
+// allPatterns returns a copy of the counts; n.mu is held. They are kept from the
+// first call on, so a node without peers does not pay for them.
+func (n *Native) allPatterns() map[pattern]int {
+	if n.patterns == nil {
+		n.patterns = map[pattern]int{}
+		for c := range n.clients {
+			for _, s := range c.subs {
+				n.patterns[pattern{s.Pattern, s.group}]++
+			}
+		}
+	}
+	return maps.Clone(n.patterns)
 }
 
 func writePatterns(s Stream, counts map[pattern]int) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"sync"
-	"sync/atomic"
 
 	"floe/topics"
 	"floe/transport/delivery"
@@ -36,21 +35,17 @@ type item struct {
 type queue struct {
 	wake       chan struct{}
 	everMissed *counter
-	pause      atomic.Int64 // see noteLoad
 
 	mu       sync.Mutex
 	events   *delivery.Queue
 	taken    int    // by the last take; they count against the budget until the next
 	position uint64 // events ever taken
-	moved    struct {
-		position uint64
-		at       int64
-	} // when an offer last saw a new position
-	items   []item // of the last take
-	dropped uint64 // by events, as far as that is in missed and everMissed
-	missed  uint64 // since the last take
-	gap     string
-	closed  bool // nothing goes in any more
+	meter    loadMeter
+	items    []item // of the last take
+	dropped  uint64 // by events, as far as that is in missed and everMissed
+	missed   uint64 // since the last take
+	gap      string
+	closed   bool // nothing goes in any more
 	// byTopic has the topics of a subscriber; nil on the way to another node.
 	byTopic map[topics.ID]*tally
 	// untallied counts drops from the spool, whose topics are not known.
@@ -89,17 +84,17 @@ func (q *queue) put(i item, now int64) {
 }
 
 // offer is put without waking the reader; mu is held.
-func (q *queue) offer(ev *delivery.Event, tag uint64, now int64) {
+func (q *queue) offer(ev *delivery.Event, tag uint64, now int64) load {
 	if q.closed {
 		q.everMissed.add(uint64(ev.Count()))
-		return
+		return load{stalled: true}
 	}
 	if q.byTopic != nil {
 		q.tally(tag).put += uint64(ev.Count())
 	}
 	q.events.OfferTagged(ev, now, tag)
-	q.noteLoad(now)
 	q.countDrops()
+	return q.meter.measure(q.position, int(q.events.Bytes()), now)
 }
 
 func (q *queue) tally(tag uint64) *tally {

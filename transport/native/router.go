@@ -34,9 +34,7 @@ type router struct {
 	topic topics.ID // 0: the subject is no topic
 	msgs  []Msg
 	size  int
-
-	pause time.Duration // the shortest that a queue asked for
-	ahead int           // bytes offered towards the next pause
+	pacer pacer
 
 	reached bool // some subscription took a message
 	matches []*subscription
@@ -86,7 +84,7 @@ func (r *router) commit() {
 	if len(r.msgs) == 0 {
 		return
 	}
-	switch r.pause = leftOut; {
+	switch {
 	case !r.match():
 	case len(r.msgs) == 1 || !r.overlap():
 		r.offer(r.msgs)
@@ -96,7 +94,10 @@ func (r *router) commit() {
 			r.offer(r.msgs[i : i+1])
 		}
 	}
-	r.pace()
+	if pause := r.pacer.after(r.size); pause > 0 {
+		r.burst.Flush()
+		time.Sleep(pause)
+	}
 	clear(r.msgs)
 	r.msgs, r.size = r.msgs[:0], 0
 }
@@ -181,9 +182,8 @@ func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now i
 			r.from.settleWith(s.outlet.node)
 		}
 		r.nodes = append(r.nodes, s.outlet)
-		s.outlet.queue.put(item{r.topic, bundle}, now)
+		r.pacer.note(s.outlet.put(item{r.topic, bundle}, now, r.burst))
 	}
-	r.pause = min(r.pause, time.Duration(s.queue().pause.Load()))
 	r.reached = r.reached || took > 0
 	return took
 }

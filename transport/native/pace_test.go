@@ -1,0 +1,76 @@
+package native
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/scripts/floetest/virtual"
+)
+
+func TestLoadOfAQueue(t *testing.T) {
+	var m loadMeter
+	for i, step := range []struct {
+		position uint64
+		bytes    int
+		at       time.Duration
+		want     load
+	}{
+		{0, paceStep - 1, 0, load{}},
+		{0, 3 * paceStep, 0, load{pause: 3 * time.Millisecond, catchingUp: true}},
+		{0, 3 * paceStep, 2 * stalledAfter, load{pause: 3 * time.Millisecond, catchingUp: true, stalled: true}},
+		{1, 99 * paceStep, 2 * stalledAfter, load{pause: maxPause, catchingUp: true}},
+		{2, 99 * paceStep, catchUpTime, load{pause: maxPause}},
+		{3, 0, catchUpTime, load{}},
+		{3, paceStep, catchUpTime, load{pause: time.Millisecond, catchingUp: true}},
+	} {
+		if got := m.measure(step.position, step.bytes, int64(step.at)); got != step.want {
+			t.Errorf("step %d: got %+v, want %+v", i, got, step.want)
+		}
+	}
+}
+
+func TestWhichQueueDecidesThePause(t *testing.T) {
+	slow, slower, behind, stalled := load{pause: 2}, load{pause: 5}, load{pause: 3, catchingUp: true}, load{pause: 9, catchingUp: true, stalled: true}
+	for _, c := range []struct {
+		loads []load
+		want  time.Duration
+	}{
+		{nil, 0}, {[]load{stalled}, 0}, {[]load{stalled, slow}, 2}, {[]load{slower, slow}, 2},
+		{[]load{slower, {}}, 0}, {[]load{{}, behind}, 3}, {[]load{slower, behind, slow}, 3},
+	} {
+		var p pacer
+		for _, want := range []time.Duration{0, c.want, 0, c.want} {
+			for _, l := range c.loads {
+				p.note(l)
+			}
+			if got := p.after(paceBytes / 2); got != want {
+				t.Errorf("%+v: a pause of %d, want %d", c.loads, got, want)
+			}
+		}
+	}
+}
+
+func TestSlowSubscriberHoldsAPublisherBackOnlyBriefly(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t)).start("n1")
+		fast, slow, from := connect(t, n, "a"), connect(t, n, "a"), connect(t, n)
+		payload := strings.Repeat("x", paceBytes)
+		publish := func(rounds int) time.Duration {
+			began := time.Now()
+			for range rounds {
+				from.send("a", payload, payload)
+				fast.receive(2)
+				slow.Take(nil, math.MaxUint64)
+			}
+			return time.Since(began)
+		}
+		if took := publish(80); took < catchUpTime/2 || took > catchUpTime+2*maxPause {
+			t.Errorf("paused for %s in all, want about %s", took, catchUpTime)
+		}
+		if took := publish(10); took != 0 {
+			t.Errorf("paused for %s later on", took)
+		}
+	})
+}

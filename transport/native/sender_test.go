@@ -1,0 +1,70 @@
+package native
+
+import (
+	"context"
+	"testing"
+
+	"floe/scripts/floetest/virtual"
+	"floe/transport/delivery"
+)
+
+// gatedStream takes frames at once while it is open.
+type gatedStream struct {
+	*stream
+	open bool
+}
+
+func (s *gatedStream) TakesAtOnce(int) bool { return s.open }
+
+func TestPublisherWritesOnlyWhatCannotBlock(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		near, far := newStreams()
+		stream, missed := &gatedStream{stream: near, open: true}, &counter{}
+		s := &sender{stream: stream, queue: New(Config{}).newQueue(delivery.Owner{}, missed)}
+		publish := func(payloads ...string) {
+			var b delivery.Burst
+			for _, p := range payloads {
+				bundle := envelope{}.bundle([]Msg{{Data: []byte(p)}})
+				s.put(item{1, bundle}, 0, &b)
+				bundle.Release()
+			}
+			b.Flush()
+		}
+		expect := func(want string) {
+			t.Helper()
+			got := ""
+			for len(far.in) > 0 {
+				frame := <-far.in
+				got += string(frame[len(frame)-1:])
+			}
+			if got != want {
+				t.Errorf("written: %q, want %q", got, want)
+			}
+		}
+		publish("a") // there is no goroutine yet
+		if expect("a"); s.queue.unsent() != 0 {
+			t.Error("a written message counts as unsent")
+		}
+		stream.open = false
+		publish("b")
+		publish("c", "d")
+		expect("")
+
+		ctx, stop := context.WithCancel(t.Context())
+		go s.write(ctx)
+		virtual.Wait()
+		expect("bcd")
+		publish("e")
+		virtual.Wait()
+		expect("e")
+
+		stop()
+		virtual.Wait()
+		stream.open = true
+		publish("f")
+		s.queue.close()
+		if expect(""); missed.Load() != 1 {
+			t.Errorf("%d messages count as missed after the end, want 1", missed.Load())
+		}
+	})
+}
