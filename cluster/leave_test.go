@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -530,3 +531,35 @@ func TestMembershipNamesWhoAsked(t *testing.T) {
 }
 
 func second[T any](_ T, err error) error { return err }
+
+// While it catches up, the node passes the record of its former membership.
+func TestJoiningAgainChangesTheRole(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 1)
+		leader, n := c.Leader(), c.Add()
+		c.WaitVoters(2)
+		for round, nonVoter := range []bool{true, false} {
+			for i := range 700 {
+				mustPropose(t, leader, create(fmt.Sprint(round, "-", i)))
+			}
+			if err := n.Leave(t.Context(), "test"); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second) // its Raft instance stops
+			if _, err := n.Propose(t.Context(), create("x"), "test"); err == nil || !strings.HasPrefix(err.Error(), "no quorum: node n2 left") {
+				t.Errorf("a change after leaving: %v", err)
+			}
+			n.Stop()
+			n.Config.NonVoter = nonVoter
+			n.Restart()
+			if err := n.Join(t.Context(), leader.Address, "test"); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(5 * time.Second)
+			member, _ := leader.View().Member(n.Name)
+			if member.NonVoter != nonVoter || !slices.Contains(leader.View().Servers, fsm.Server{ID: n.Name, Voter: !nonVoter}) {
+				t.Fatalf("joined with NonVoter %t: %+v in %+v", nonVoter, member, leader.View().Servers)
+			}
+		}
+	})
+}

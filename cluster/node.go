@@ -279,7 +279,7 @@ func (n *Node) phase(ctx context.Context) error {
 func (n *Node) logStart() {
 	id := n.Identity()
 	n.log.Info("node starts", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", n.View().Index)
-	if id.State != logstore.New && (n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter) {
+	if (id.State == logstore.Member || id.State == logstore.Joining) && (n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter) {
 		n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored", "dir", n.cfg.DataDir)
 	}
 }
@@ -329,12 +329,12 @@ func (n *Node) member() fsm.Member {
 		addresses = map[string][]string{}
 	}
 	addresses["peer"] = []string{n.cfg.Network.Address}
-	nonVoter := n.cfg.NonVoter
-	if known {
+	nonVoter, incarnation := n.cfg.NonVoter, incarnationOf(n.Identity())
+	if known && stored.Incarnation == incarnation { // else it is replaying a former membership
 		nonVoter = stored.NonVoter
 	}
 	return fsm.Member{
-		ID: n.id, Incarnation: incarnationOf(n.Identity()), Addresses: addresses, Program: n.cfg.Program,
+		ID: n.id, Incarnation: incarnation, Addresses: addresses, Program: n.cfg.Program,
 		Supports: fsm.ProgramVersion, NonVoter: nonVoter,
 	}
 }

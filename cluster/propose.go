@@ -396,6 +396,9 @@ func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 	if q := n.impairment(); q != nil {
 		return q
 	}
+	if state := n.Identity().State; state == logstore.Left || state == logstore.Removed {
+		return &NoQuorum{Reason: n.errOutOfService().Error()} // the voters that it remembers may have changed
+	}
 	_, last, _ := n.leaders.Get()
 	q := &NoQuorum{LastLeader: last}
 	voters := n.voters()

@@ -14,7 +14,7 @@ func clusterSettings(c *server.Config) []setting {
 	return []setting{
 		{name: "id", to: &c.ID, value: newText(""), help: "permanent node `ID`; generated at the first start if not given"},
 		{name: "peer", value: newListener("7400"), help: "listener for other nodes, tcp and udp"},
-		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true", help: "replicate and forward, but do not vote (first start)"},
+		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true", help: "replicate and forward, but do not vote (when the node joins)"},
 		{name: "join", to: &c.Join, value: newAddresses(""), help: "peer addresses `HOST:PORT[,...]` of the cluster to join"},
 		{name: "join-token", value: newText(""), help: "`TOKEN` from floe token join, if the cluster requires one (first start)"},
 		{name: "join-token-file", value: newText(""), help: "`FILE` with the join token, which keeps it out of the process list; read only before joining"},
