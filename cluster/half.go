@@ -33,6 +33,8 @@ type half struct {
 	gossip  atomic.Pointer[gossip.Gossip]
 	stopBy  atomic.Pointer[time.Time] // see Node.StopBy
 
+	transferFailed atomic.Pointer[time.Time] // when a try to transfer leadership last failed
+
 	roleChanged wake.Broadcast // Raft's role or leader, or whether the gate is silent
 	regrouped   wake.Broadcast // the members or servers in the state
 

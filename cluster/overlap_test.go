@@ -1,8 +1,11 @@
 package cluster_test
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"floe/cluster"
 )
 
 func TestChangeTakesOneDiskWrite(t *testing.T) {
@@ -47,6 +50,26 @@ func TestNoCommitBeforeTheLeaderHasTheEntry(t *testing.T) {
 		release()
 		if err := <-done; err != nil || follower.View().Graph.Topic("a") == nil {
 			t.Errorf("after the write: %v", err)
+		}
+	})
+}
+
+// A second try would stay in Raft, which refuses all changes until the disk responds.
+func TestTransferWhileTheLeadersDiskHangs(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, disks := faultyCluster(t, 3, func(cfg *cluster.Config) { cfg.DiskStall = time.Minute })
+		time.Sleep(5 * time.Second)
+		leader := c.Leader()
+		release := disks[leader.Name].hang(t)
+		go leader.Propose(t.Context(), create("a"), "test")
+		time.Sleep(time.Second)
+		if err := leader.Transfer(t.Context(), "", "test"); err == nil || !strings.Contains(err.Error(), "makes no progress") {
+			t.Errorf("transfer: %v", err)
+		}
+		release()
+		mustPropose(t, leader, create("b"))
+		if err := leader.Transfer(t.Context(), "", "test"); err != nil {
+			t.Errorf("transfer after the write: %v", err)
 		}
 	})
 }

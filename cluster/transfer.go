@@ -120,6 +120,7 @@ func (h *half) transferTo(ctx context.Context, id string) (err error) {
 		if err == nil || !h.leads() { // it went after all, or to somebody else: who asked sees
 			return nil
 		}
+		h.transferFailed.Store(new(time.Now()))
 		if ctx.Err() != nil {
 			break
 		}
@@ -134,7 +135,8 @@ func (h *half) transferTo(ctx context.Context, id string) (err error) {
 }
 
 // awaitCaughtUp waits until a node has all that is applied here by now, as long
-// as Raft's tries would take.
+// as Raft's tries would take. After a failed try, replication must also have moved:
+// it stands still while this node's own disk hangs.
 func (h *half) awaitCaughtUp(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTries*h.n.cfg.Timing.Election)
 	defer cancel()
@@ -147,10 +149,13 @@ func (h *half) awaitCaughtUp(ctx context.Context, id string) error {
 		if info.Halted {
 			return refused(CodeLagging, "node %s stopped applying entries and cannot lead", id)
 		}
-		if applied >= index {
+		if failed := h.transferFailed.Load(); applied >= index && (failed == nil || h.trans.ReplicatedAfter(id, *failed)) {
 			break
 		}
 		if !wake.After(ctx, 10*time.Millisecond) {
+			if applied >= index {
+				return refused(CodeUnchanged, "leadership stays with %s: replication to node %s makes no progress", h.n.id, id)
+			}
 			return refused(CodeLagging, "node %s is %d entries behind, does not catch up, and can't lead now", id, index-applied)
 		}
 	}

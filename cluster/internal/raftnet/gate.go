@@ -193,8 +193,10 @@ func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raf
 	if err == nil && reply.Success && g.in(raft.Leader, r.Term) {
 		g.noteContact(string(id), contact{r.Term, sent})
 	}
-	if err == nil && reply.Success {
-		return g.awaitOwnDisk(id, target, r)
+	if err == nil && reply.Success && !heartbeat {
+		if err = g.awaitOwnDisk(id, target, r); err == nil {
+			g.noteReplicated(string(id))
+		}
 	}
 	return err
 }

@@ -27,6 +27,8 @@ type reach struct {
 	contact contact
 	resumed wake.Broadcast
 	sender  Sender
+
+	replicated time.Time // when Raft last learnt that a request other than a heartbeat succeeded
 }
 
 // reachOf returns what is known of a node. The caller holds g.mu.
@@ -48,6 +50,19 @@ func (g *Gate) noteHeartbeat(id string, answered bool) {
 		r.resumed.Fire()
 	}
 	r.lost = !answered
+}
+
+func (g *Gate) noteReplicated(id string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.reachOf(id).replicated = time.Now()
+}
+
+// ReplicatedAfter reports whether Raft's replication to a node has made a step after t.
+func (g *Gate) ReplicatedAfter(id string, t time.Time) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.reachOf(id).replicated.After(t)
 }
 
 // resumes returns a channel that is closed once the node answers heartbeats
