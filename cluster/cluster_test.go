@@ -14,13 +14,12 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/leftover"
 	"floe/scripts/floetest/virtual"
 )
 
-// memberlist does not wait for its last probe, which ends by itself within its
-// time-out.
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
+	goleak.VerifyTestMain(m, leftover.Options()...)
 }
 
 // bubble runs a story in virtual time.
@@ -197,6 +196,7 @@ func TestChangesDuringElections(t *testing.T) {
 				made[o.name] = true
 			case errors.As(o.err, &u): // an election that took very long
 				doubtful++
+			case errors.As(o.err, new(*cluster.NoQuorum)): // the other workers have finished, so nobody healed the cut
 			default:
 				t.Errorf("topic %s: %v", o.name, o.err) // made twice would be a refusal
 			}
@@ -219,7 +219,7 @@ func TestChangesDuringElections(t *testing.T) {
 			}
 		}
 		t.Logf("%d made, %d unknown", len(made), doubtful)
-		if got := view.Graph.Len(); got < len(made) || got > len(made)+doubtful || doubtful > workers {
+		if got := view.Graph.Len(); got < len(made) || got > len(made)+doubtful || doubtful > workers || len(made) < workers*each/2 {
 			t.Errorf("%d topics, %d acknowledged, %d unknown", got, len(made), doubtful)
 		}
 		waitTopics(c, view.Graph.Len())

@@ -28,6 +28,8 @@ type App struct {
 	stats   Stats
 	starts  int
 	live    *incarnation
+
+	recording sync.Mutex // held while a table is ahead of the history
 }
 
 // incarnation is an App from one start to the next.

@@ -18,6 +18,8 @@ func (r *incarnation) tableMessage(ctx context.Context, c *conn, m *proto.Messag
 		c.fault(CutText, "%d bytes behind a NUL", len(behind))
 	}
 	defer r.app.wake()
+	r.app.recording.Lock()
+	defer r.app.recording.Unlock()
 	r.checkOpener(c, text)
 	answered := 0
 	for record := range strings.SplitSeq(text, "\n") {
@@ -100,6 +102,8 @@ func (r *incarnation) answer(ctx context.Context, c *conn, m *proto.Message, e E
 		return
 	}
 	kept := r.app.happened(e)
+	r.app.recording.Unlock() // the acknowledgement may block
+	defer r.app.recording.Lock()
 	if err := r.acknowledge(ctx, c, m, e.Answer, nth); err != nil {
 		r.app.unsent(kept, err.Error())
 		r.mute = !r.app.cfg.Forgiving && !errors.Is(err, net.ErrClosed) // not for what a test dropped

@@ -13,6 +13,8 @@ func (a *App) Wait(ctx context.Context, what string, ok func(*App) bool) error {
 	for {
 		change := a.change()
 		if ok(a) {
+			a.recording.Lock() // what ok saw of a table is in the history too
+			defer a.recording.Unlock()
 			return nil
 		}
 		select {

@@ -14,13 +14,14 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/leftover"
 	"floe/topics"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
 
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(m, leftover.Options()...)
 }
 
 // Every call in turn, on one graph.

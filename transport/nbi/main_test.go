@@ -20,11 +20,12 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/routing/derive"
+	"floe/scripts/floetest/leftover"
 	"floe/scripts/floetest/poll"
 	"floe/transport/nbi"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leftover.Options()...) }
 
 // deadline is how long tests wait for what must come.
 const deadline = 20 * time.Second

@@ -8,11 +8,12 @@ import (
 
 	"go.uber.org/goleak"
 
+	"floe/scripts/floetest/leftover"
 	"floe/scripts/floetest/poll"
 	"floe/transport/socket"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leftover.Options()...) }
 
 // openPort opens a port on a free loopback port and closes it with the test.
 func openPort(t testing.TB, cfg Config) *Port {

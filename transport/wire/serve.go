@@ -136,7 +136,7 @@ func (m message) context(parent context.Context) (context.Context, context.Cance
 // refusal says why no request may start now; otherwise it takes one of the
 // port's handler slots.
 func (s *serverConn) refusal() string {
-	if s.draining {
+	if s.draining || s.port.isDraining() { // drain may not have run yet
 		return "shutting down"
 	}
 	if len(s.calls) >= s.port.cfg.MaxInFlight {

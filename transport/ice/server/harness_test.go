@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -132,6 +133,9 @@ func start(t testing.TB, config Config, tr Transport) *harness {
 	var counts socket.Peers // as in a node
 	go func() { h.done <- h.Serve(counts.Listener(l), tr) }()
 	t.Cleanup(func() { h.shutdown(t) })
+	for len(h.Stats()) == 0 && len(h.done) == 0 { // until Serve has begun, or has refused to
+		runtime.Gosched()
+	}
 	return h
 }
 

@@ -16,20 +16,13 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/leftover"
 	"floe/scripts/floetest/poll"
 	"floe/scripts/rmrapp"
 	"floe/transport/socket"
 )
 
-// TestMain leaves out what the libraries leave behind where a node ends in the middle of
-// handing its leadership over, or of a probe.
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m,
-		goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*Raft).leaderLoop.func2"),
-		goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*Raft).leadershipTransfer"),
-		goleak.IgnoreTopFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"),
-	)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leftover.Options()...) }
 
 const patience = 30 * time.Second
 
@@ -234,6 +227,18 @@ func (s *served) caughtUp(t testing.TB) {
 	t.Helper()
 	index := s.cfg.Group.View().Index
 	eventually(t, "the manager has caught up", func() bool { return s.followed.Load() >= index })
+}
+
+// allTaken reports whether TCP has acknowledged everything that was sent.
+func (s *served) allTaken() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if c.untaken() {
+			return false
+		}
+	}
+	return true
 }
 
 // halt ends it without a word to the leader.

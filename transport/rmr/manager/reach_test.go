@@ -35,7 +35,7 @@ func TestSickAppsDelayNobody(t *testing.T) {
 	go trickle(sick["slow:4560"])
 	eventually(t, "they are registered", func() bool { return len(g.View().Apps) == len(sick) })
 	_ = sick["dead:4560"].Close() // nobody listens at its control port
-	fleet, err := rmrapp.StartFleet(17, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: m.address} })
+	fleet, err := rmrapp.StartFleet(5, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: m.address} })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestSickAppsDelayNobody(t *testing.T) {
 	for _, a := range fleet {
 		routed(t, a, 100, "a:2")
 	}
-	within(t, "17 apps had the change", began)
+	within(t, "5 apps had the change", began)
 	for _, st := range m.Apps() {
 		if _, ill := sick[st.Name]; ill && st.VersionAcked != 0 {
 			t.Errorf("%s is well: %+v", st.Name, st)

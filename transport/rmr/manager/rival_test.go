@@ -75,7 +75,7 @@ func TestAskedWhileATableIsOnItsWay(t *testing.T) {
 	})
 	a.StopReading(true)
 	m.Drain(soon(t), true)
-	eventually(t, "sent again", func() bool { return m.Stats().Pushes > pushes })
+	eventually(t, "sent again", func() bool { return m.Stats().Pushes > pushes && m.Stats().Connections > 0 && m.allTaken() })
 	nc := dial(t, m.address)
 	send(t, nc, request(a.ID(), a.ControlAddress()))
 	tables := proto.NewReader(nc, maxFrame)

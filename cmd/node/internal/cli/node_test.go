@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/leftover"
 )
 
 // start starts a node in this process and stops it at the test's end.
@@ -56,7 +57,7 @@ func TestStopLeavesNothing(t *testing.T) {
 	}
 	http.DefaultClient.CloseIdleConnections()
 	const pacer = "floe/cmd/node/internal/server.(*pacer)." // belongs to the process
-	goleak.VerifyNone(t, ignore, goleak.IgnoreAnyFunction(pacer+"quiet"), goleak.IgnoreAnyFunction(pacer+"cycle"))
+	goleak.VerifyNone(t, leftover.Options(ignore, goleak.IgnoreAnyFunction(pacer+"quiet"), goleak.IgnoreAnyFunction(pacer+"cycle"))...)
 }
 
 // A running event stream does not hold up a stop, and is told why it ends.
