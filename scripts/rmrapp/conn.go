@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +22,8 @@ type conn struct {
 	number int
 	ended  chan struct{}
 	write  sync.Mutex
+
+	dropped atomic.Bool // by a test; its reader may not have noticed yet
 }
 
 func (c *conn) peer() string { return c.nc.RemoteAddr().String() }
@@ -30,7 +33,7 @@ func (c *conn) over() bool {
 	case <-c.ended:
 		return true
 	default:
-		return false
+		return c.dropped.Load()
 	}
 }
 

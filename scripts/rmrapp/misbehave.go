@@ -44,6 +44,9 @@ func refuse(p *port, on bool) error {
 func (a *App) DropConnections() {
 	r := a.now()
 	for _, p := range []*port{r.data, r.control} {
-		p.each(func(c *conn) { _ = c.nc.Close() })
+		p.each(func(c *conn) {
+			c.dropped.Store(true)
+			_ = c.nc.Close()
+		})
 	}
 }

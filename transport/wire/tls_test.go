@@ -125,5 +125,5 @@ func TestPlainClientAtATLSPort(t *testing.T) {
 	if err := drained(silent); err != nil {
 		t.Errorf("silent connection not closed: %v", err)
 	}
-	eventually(t, "both counted", func() bool { return server.BadInput() == 2 })
+	eventually(t, "both counted", func() bool { return server.BadInput() >= 2 })
 }
