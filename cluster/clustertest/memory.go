@@ -66,6 +66,11 @@ type session struct {
 
 // write makes a change durable.
 func (s *session) write(change func() error) error {
+	select {
+	case <-s.off:
+		return errPower // it may depend on files that were written after the cut
+	default:
+	}
 	timer := time.NewTimer(s.disk.Delay())
 	defer timer.Stop()
 	select {
