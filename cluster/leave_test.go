@@ -563,3 +563,28 @@ func TestJoiningAgainChangesTheRole(t *testing.T) {
 		}
 	})
 }
+
+// A stop falls at each point of the gossip interval in turn.
+func TestStoppedNodeIsKnownToBeGoneAtOnce(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3)
+		for i := range 10 {
+			time.Sleep(5*time.Second + time.Duration(i)*100*time.Millisecond)
+			stopped, began := c.Follower(), time.Now()
+			stopped.Stop()
+			c.Wait("gone for all", func() error {
+				for _, n := range c.Nodes {
+					if n != stopped && n.Alive(stopped.Name) {
+						return fmt.Errorf("alive for %s", n.Name)
+					}
+				}
+				return nil
+			})
+			if took := time.Since(began); took > 100*time.Millisecond {
+				t.Errorf("stop %d was known after %v", i, took)
+			}
+			stopped.Restart(c.Leader().Address)
+			c.WaitReady()
+		}
+	})
+}

@@ -85,7 +85,7 @@ type Gossip struct {
 	since   time.Time
 	sealed  sealed
 	mu      sync.Mutex
-	here    map[string]bool // the nodes seen so far: do they live?
+	here    map[string]*net.UDPAddr // the nodes seen so far; nil for those that are gone
 
 	joins   sync.WaitGroup
 	joining sync.Map // addresses with a join under way
@@ -93,7 +93,7 @@ type Gossip struct {
 
 // Start creates a memberlist that advertises an ip:port. Call Run, then Leave.
 func Start(ctx context.Context, address string, cfg Config) (g *Gossip, err error) {
-	g = &Gossip{cfg: cfg, address: address, since: time.Now(), here: map[string]bool{}}
+	g = &Gossip{cfg: cfg, address: address, since: time.Now(), here: map[string]*net.UDPAddr{}}
 	g.ctx, g.cancel = context.WithCancel(ctx)
 	config := g.config()
 	if config.Keyring, err = cfg.Keys.forGossip(); err == nil {
@@ -124,6 +124,7 @@ func (g *Gossip) config() *memberlist.Config {
 	if g.cfg.WAN {
 		c = memberlist.DefaultWANConfig()
 	}
+	spaceRounds(c)
 	c.Name = g.cfg.ID
 	c.Label = g.cfg.Group
 	c.Transport = dial.Gossip(g.ctx, g.cfg.Transport)
@@ -192,7 +193,7 @@ func (g *Gossip) missing() (ids []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, s := range g.cfg.State.View().Servers {
-		if !g.here[s.ID] && s.ID != g.cfg.ID {
+		if g.here[s.ID] == nil && s.ID != g.cfg.ID {
 			ids = append(ids, s.ID)
 		}
 	}
@@ -250,19 +251,24 @@ func (g *Gossip) NotifyUpdate(peer *memberlist.Node) {
 	if m, err := parseMeta(peer.Meta); err == nil && m.Cluster == g.cfg.Group {
 		g.cfg.Book.Heard(peer.Name, m.Address)
 	}
-	g.note(peer.Name, true)
+	g.note(peer.Name, &net.UDPAddr{IP: peer.Addr, Port: int(peer.Port)})
 }
 
 // NotifyLeave notes that a node is gone, which is advice only.
-func (g *Gossip) NotifyLeave(peer *memberlist.Node) { g.note(peer.Name, false) }
+func (g *Gossip) NotifyLeave(peer *memberlist.Node) {
+	g.note(peer.Name, nil)
+	if peer.Name == g.cfg.ID { // Leave has queued the message
+		g.sendFarewell()
+	}
+}
 
-func (g *Gossip) note(id string, lives bool) {
+func (g *Gossip) note(id string, address *net.UDPAddr) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if before, seen := g.here[id]; !seen || before != lives {
+	if before, seen := g.here[id]; !seen || (before == nil) != (address == nil) {
 		g.cfg.Stirred.Fire()
 	}
-	g.here[id] = lives
+	g.here[id] = address
 }
 
 // MeetTime is how long gossip may take to meet the nodes that live.
@@ -272,8 +278,8 @@ const MeetTime = 10 * time.Second
 func (g *Gossip) Lives(id string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	lives, seen := g.here[id]
-	return lives || !seen && time.Since(g.since) < MeetTime
+	address, seen := g.here[id]
+	return address != nil || !seen && time.Since(g.since) < MeetTime
 }
 
 // NotifyConflict looks whether another process has our id.

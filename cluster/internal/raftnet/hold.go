@@ -14,16 +14,18 @@ func (g *Gate) awaitOwnDisk(id raft.ServerID, target raft.ServerAddress, r *raft
 	if n == 0 {
 		return nil
 	}
-	repeat := time.NewTicker(CommitTimeout(g.election))
-	defer repeat.Stop()
+	var repeat <-chan time.Time
 	for {
 		stored, retry, err := g.Log.Stored(r.Entries[n-1].Index)
 		if stored || err != nil {
 			return err
 		}
+		if repeat == nil {
+			repeat = time.Tick(CommitTimeout(g.election))
+		}
 		select {
 		case <-retry:
-		case <-repeat.C:
+		case <-repeat:
 			if !g.leadsTo(string(id), r.Term) {
 				return raft.ErrLeadershipLost
 			}

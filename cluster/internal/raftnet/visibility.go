@@ -3,6 +3,7 @@ package raftnet
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -164,11 +165,11 @@ func (v *Visibility) confirmed(f *FollowerState) {
 }
 
 // Advance releases the changes that all healthy followers have applied. It
-// returns how long the result holds if nothing else happens.
+// returns how long the result holds if nothing else happens, which may be for ever.
 func (v *Visibility) Advance(now time.Time) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	visible, holds := v.latest, v.patience
+	visible, holds := v.latest, time.Duration(math.MaxInt64)
 	for _, f := range v.followers {
 		if f.applied >= v.latest || f.failures >= downAfter {
 			continue
