@@ -6,11 +6,10 @@ import "floe/topics"
 // routes, MEIDs, deletions to be told, apps, and how routes are distributed.
 // Of the facts of a RIC it has what follows from them. It costs what there
 // are apps and withdrawn endpoints.
-func (v *View) Digest() topics.Digest {
+func (v *View) Digest() topics.Digest { return new(Digester).Digest(v) }
+
+func (v *View) digestWithoutApps() topics.Digest {
 	d := v.Graph.Digest().Add(topics.Digest(v.Routes.union.Digest())).Add(topics.Digest(v.Routes.Gone.Digest()))
-	for i := range v.Apps {
-		d = d.Add(hashApp(&v.Apps[i]))
-	}
 	for _, address := range v.Listeners {
 		d = d.Add(topics.Hash("listener", func(w *topics.RecordWriter) { w.Text(address) }))
 	}

@@ -4,8 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
-	"hash"
-	"io"
+	"sync"
 )
 
 // Digest is a sum of hashes over records. It depends on what the records
@@ -58,19 +57,17 @@ func hashSubscription(t *Topic, s *Subscription) Digest {
 
 // RecordWriter takes the fields of one record for [Hash]. Every field is
 // written with its length, so that no two records run into each other.
-type RecordWriter struct{ h hash.Hash }
+type RecordWriter struct{ record []byte }
+
+var recordWriters = sync.Pool{New: func() any { return new(RecordWriter) }}
 
 // Uint adds a number.
-func (w *RecordWriter) Uint(v uint64) {
-	var b [8]byte
-	binary.BigEndian.PutUint64(b[:], v)
-	w.h.Write(b[:])
-}
+func (w *RecordWriter) Uint(v uint64) { w.record = binary.BigEndian.AppendUint64(w.record, v) }
 
 // Text adds text or bytes.
 func (w *RecordWriter) Text(s string) {
 	w.Uint(uint64(len(s)))
-	io.WriteString(w.h, s)
+	w.record = append(w.record, s...)
 }
 
 // messages adds nothing where there are none: links without them keep their digests.
@@ -85,9 +82,11 @@ func (w *RecordWriter) identity(id Identity) { w.Text(id.Name); w.Text(id.Catego
 
 // Hash returns the digest of one record of the given kind.
 func Hash(kind string, fields func(*RecordWriter)) Digest {
-	w := &RecordWriter{h: sha256.New()}
+	w := recordWriters.Get().(*RecordWriter)
+	defer recordWriters.Put(w)
+	w.record = w.record[:0]
 	w.Text(kind)
 	fields(w)
-	sum := w.h.Sum(nil)
-	return Digest{binary.BigEndian.Uint64(sum), binary.BigEndian.Uint64(sum[8:])}
+	sum := sha256.Sum256(w.record)
+	return Digest{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
 }

@@ -30,6 +30,8 @@ type Mark struct {
 // Marks are those of this node: the last at each markEvery-th index, and
 // where it stands. When it is quiet that is the same index everywhere.
 type Marks struct {
+	digester fsm.Digester
+
 	mu     sync.Mutex
 	passed []Mark
 	last   func() Mark // nil before the first Stand
@@ -56,18 +58,18 @@ func (m *Marks) pass(v *fsm.View, next uint64) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.passed = append(m.passed, Mark{at, v.Digest().String()})
+	m.passed = append(m.passed, Mark{at, m.digester.Digest(v).String()})
 	if extra := len(m.passed) - marksKept; extra > 0 {
 		m.passed = slices.Delete(m.passed, 0, extra)
 	}
 }
 
-// Stand notes where the state stands. The digest is left to List: it hashes every
+// Stand notes where the state stands. The digest is left to List: it looks at every
 // RMR program, which is too slow for each change.
 func (m *Marks) Stand(v *fsm.View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.last = sync.OnceValue(func() Mark { return Mark{v.Index, v.Digest().String()} })
+	m.last = sync.OnceValue(func() Mark { return Mark{v.Index, m.digester.Digest(v).String()} })
 }
 
 // List returns the digests, oldest first.
