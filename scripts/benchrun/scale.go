@@ -13,7 +13,7 @@ import (
 func init() {
 	suites["scale"] = suite{
 		usage: `scripts/bench scale [--nodes N,...] [--idle D]: three voters plus non-voters, many programs, large state; one round
-  --nodes       cluster sizes (3,13,53,103; with RMR programs only 3)
+  --nodes       cluster sizes (3,13,53,103; with RMR programs 3,13,53)
   --idle        how long each cluster idles (10m from 100 nodes on, else 10s)
 `,
 		flags: func(flags *flag.FlagSet, o *options) {
@@ -89,7 +89,7 @@ var (
 
 // scaleRows lists the rows. The short run has every kind of row, at a hundredth of the size.
 func scaleRows(o *options) []row {
-	sizes, serving, share, rest := []int{3, 13, 53, 103}, []int{3}, 1, restBefore
+	sizes, serving, share, rest := []int{3, 13, 53, 103}, []int{3, 13, 53}, 1, restBefore
 	if o.short {
 		sizes, serving, share, rest = []int{5}, []int{5}, 100, 100*time.Millisecond
 	}

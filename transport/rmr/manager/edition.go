@@ -91,7 +91,7 @@ func (m *Manager) place(v *fsm.View) {
 		book.homes = newHomes(v)
 	}
 	m.addresses.Store(book)
-	m.leased.Store(leaseholders(v)[m.node])
+	m.leased.Store(needsLease(v, m.node))
 	m.leaseNews.Notify()
 	m.rollNews.Notify()
 	m.serve(v)

@@ -189,7 +189,7 @@ func (r *roll) serving(v *fsm.View, now time.Time, limit, own time.Duration) fsm
 	r.next = now.Add(never)
 	alive := map[string]bool{}
 	for node := range r.known {
-		end := r.expiry(node, limit, own)
+		end := r.expiry(node, limit+extraWait(v, node), own)
 		alive[node] = !r.resigned[node] && (r.exempt[node] || !now.After(end))
 		if alive[node] && !r.exempt[node] && end.Before(r.next) {
 			r.next = end

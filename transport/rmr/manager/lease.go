@@ -106,7 +106,7 @@ func (m *Manager) keepLease(ctx context.Context) {
 		rest := m.leaseFrom(m.cfg.Group.LeaderID()) / 4
 		if err := m.renew(ctx, asked); err != nil {
 			m.log.Debug("lease not renewed", "error", err)
-			rest = m.cfg.Lease / 6
+			rest = max(m.cfg.Lease/6, rest/2)
 		} else {
 			changed = nil
 		}
@@ -119,7 +119,7 @@ func (m *Manager) leaseFrom(leader string) time.Duration {
 	if leader == m.node {
 		return m.cfg.ownLease()
 	}
-	return m.cfg.Lease
+	return m.cfg.Lease + extraLease(m.cfg.Group.View(), m.node)
 }
 
 // renew asks the leader. The lease runs from before the question; it counts
@@ -130,7 +130,7 @@ func (m *Manager) renew(ctx context.Context, asked time.Time) error {
 	if leader == "" {
 		return errNoLeader
 	}
-	ctx, cancel := context.WithDeadline(ctx, asked.Add(m.cfg.Lease/2))
+	ctx, cancel := context.WithDeadline(ctx, asked.Add(max(m.cfg.Lease, m.leaseFrom(leader))/2))
 	defer cancel()
 	reply, err := m.cfg.Group.Call(ctx, leader, renewMethod, nil)
 	if err != nil {

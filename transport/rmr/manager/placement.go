@@ -57,6 +57,13 @@ func leaseholders(v *fsm.View) map[string]bool {
 	return nodes
 }
 
+// needsLease reports whether a node is one of the leaseholders, without hashing the node of each app.
+func needsLease(v *fsm.View, node string) bool {
+	few := *v
+	few.Apps = v.Apps[:min(len(v.Apps), 1)]
+	return slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Node == node }) || leaseholders(&few)[node]
+}
+
 // homes maps a host to the non-voter that should serve its apps. A host with a
 // voter or with several nodes has none.
 type homes map[string]string

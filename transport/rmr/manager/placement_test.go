@@ -49,12 +49,19 @@ func TestWhoNeedsALease(t *testing.T) {
 		if got := slices.Sorted(maps.Keys(leaseholders(v))); !slices.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
+		for _, s := range v.Servers {
+			if needsLease(v, s.ID) != slices.Contains(want, s.ID) {
+				t.Errorf("node %s disagrees with the leader", s.ID)
+			}
+		}
 	}
 	expect()
 	v.Distribution.Out = []string{"060"}
 	expect("060")
 	v.Apps = []fsm.App{{Name: "a", Node: "050"}}
 	expect("000", "001", "002", "050", "060")
+	v.Apps = append(v.Apps, fsm.App{Name: "b", Node: "070"})
+	expect("000", "001", "002", "050", "060", "070")
 	if v.Version = 3; len(leaseholders(v)) != 103 {
 		t.Error("a leader of the previous release expects every node to renew")
 	}
@@ -81,7 +88,8 @@ func TestLeaseCountsFromWhenItIsNeeded(t *testing.T) {
 		t.Errorf("the leader looks again after %v", r.next.Sub(now))
 	}
 	after(lease, "{[] [] []}")
-	after(1, "{[001 002 050] [] [{a 0 000} {b 0 070}]}")
+	after(1, "{[001 002] [] []}")
+	after(withMargin(longerLease), "{[001 002 050] [] [{a 0 000} {b 0 070}]}")
 }
 
 // watchedGroup counts how often the manager looks at the state.

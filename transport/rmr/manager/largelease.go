@@ -1,0 +1,33 @@
+package manager
+
+import (
+	"slices"
+	"time"
+
+	"floe/fsm"
+)
+
+// In a large cluster, non-voters have longer leases. Their renewals would otherwise be most
+// of the leader's work, and under load it would move the apps of nodes that are only late.
+// The leader allows for such leases in clusters of half the size, so that it also
+// outwaits those that began before nodes were removed.
+const (
+	largeCluster = 32
+	longerLease  = 3 * time.Second
+)
+
+// extraLease returns how much longer than usual a node's next lease lasts.
+func extraLease(v *fsm.View, node string) time.Duration {
+	if m, _ := v.Member(node); v.Version >= fsm.Version4 && len(v.Servers) > largeCluster && m.NonVoter && nonVoter(v, node) {
+		return longerLease
+	}
+	return 0
+}
+
+// extraWait returns how much longer than usual a node's current lease may last.
+func extraWait(v *fsm.View, node string) time.Duration {
+	if len(v.Servers) > largeCluster/2 && !slices.Contains(v.Servers, fsm.Server{ID: node, Voter: true}) {
+		return withMargin(longerLease)
+	}
+	return 0
+}

@@ -1,0 +1,90 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"floe/cluster"
+	"floe/cluster/clustertest"
+	"floe/fsm"
+	"floe/scripts/floetest/virtual"
+)
+
+// renewing counts the lease renewals of a node.
+type renewing struct {
+	Group
+	renewals atomic.Int64
+}
+
+func (g *renewing) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
+	if method == renewMethod {
+		g.renewals.Add(1)
+	}
+	return g.Group.Call(ctx, node, method, body)
+}
+
+func TestLeaseOfANonVoter(t *testing.T) {
+	for _, test := range []struct {
+		nodes    int
+		renewals int64 // in 10 s
+		moved    time.Duration
+	}{{5, 40, 1500 * time.Millisecond}, {largeCluster + 1, 10, 5 * time.Second}} {
+		t.Run(fmt.Sprint(test.nodes, " nodes"), func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
+				c := clustertest.New(t, 3)
+				for len(c.Nodes) < test.nodes {
+					c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true })
+				}
+				c.WaitReady()
+				var g *renewing
+				var m *Manager
+				for _, n := range c.Nodes {
+					g = &renewing{Group: n}
+					m = New(Config{Group: g})
+					go m.Run(t.Context())
+					defer m.stop()
+				}
+				if _, err := c.Leader().Propose(t.Context(), fsm.RegisterApp{Name: "a:1", Node: g.ID()}, "test"); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(2 * time.Second)
+				g.renewals.Store(0)
+				if time.Sleep(10 * time.Second); g.renewals.Load() > test.renewals+1 || !m.lease.valid() {
+					t.Errorf("%d renewals, and %v left of the lease", g.renewals.Load(), m.lease.left())
+				}
+
+				c.Network.Isolate(g.ID(), c.Names()...)
+				began := time.Now()
+				c.Wait("the app has moved", func() error {
+					if a, _ := c.Leader().View().App("a:1"); a.Node == g.ID() {
+						return fmt.Errorf("served by %s", a.Node)
+					}
+					return nil
+				})
+				if took := time.Since(began); took > test.moved || m.lease.valid() {
+					t.Errorf("moved after %v, with %v left of the lease", took, m.lease.left())
+				}
+			})
+		})
+	}
+}
+
+func TestLeaderOutwaitsLeasesOfALargerCluster(t *testing.T) {
+	v := largeView()
+	for i := range v.Members {
+		v.Members[i].NonVoter = i != 10 // which is about to get its vote
+	}
+	for node, want := range map[string]time.Duration{"000": 0, "010": 0, "011": longerLease, "050": longerLease} {
+		if got := extraLease(v, node); got != want {
+			t.Errorf("node %s: got %v, want %v", node, got, want)
+		}
+	}
+	v.Servers = v.Servers[:largeCluster/2+1]
+	if extraLease(v, "011") != 0 || extraWait(v, "011") <= longerLease || extraWait(v, "050") <= longerLease || extraWait(v, "000") != 0 {
+		t.Error("after removals, the leases of non-voters and removed nodes are short, but still waited for")
+	}
+}
