@@ -17,30 +17,30 @@ const (
 	stalledAfter = 50 * time.Millisecond
 )
 
-// load is what a queue asks of a publisher.
-type load struct {
+// pressure is what a queue asks of a publisher.
+type pressure struct {
 	pause      time.Duration
 	catchingUp bool
 	stalled    bool
 }
 
-// loadMeter follows the reader of a queue. Its times are those of the budget.
-type loadMeter struct {
+// pressureMeter follows the reader of a queue. Its times are those of the budget.
+type pressureMeter struct {
 	position uint64
 	moved    int64 // when an offer last saw a new position
 	keptUp   int64 // when the queue was last shorter than paceStep
 }
 
-// measure returns the load of a queue after an offer.
-func (m *loadMeter) measure(position uint64, bytes int, now int64) load {
+// measure returns the pressure of a queue after an offer.
+func (m *pressureMeter) measure(position uint64, bytes int, now int64) pressure {
 	if position != m.position {
 		m.position, m.moved = position, now
 	}
 	if bytes < paceStep {
 		m.keptUp = now
-		return load{}
+		return pressure{}
 	}
-	return load{
+	return pressure{
 		pause:      min(maxPause, time.Duration(bytes/paceStep)*time.Millisecond),
 		catchingUp: now-m.keptUp < int64(catchUpTime),
 		stalled:    now-m.moved > int64(stalledAfter),
@@ -56,7 +56,7 @@ type pacer struct {
 	shortest, catchUp time.Duration
 }
 
-func (p *pacer) note(l load) {
+func (p *pacer) note(l pressure) {
 	if l.stalled {
 		return
 	}

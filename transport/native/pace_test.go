@@ -10,20 +10,20 @@ import (
 )
 
 func TestLoadOfAQueue(t *testing.T) {
-	var m loadMeter
+	var m pressureMeter
 	for i, step := range []struct {
 		position uint64
 		bytes    int
 		at       time.Duration
-		want     load
+		want     pressure
 	}{
-		{0, paceStep - 1, 0, load{}},
-		{0, 3 * paceStep, 0, load{pause: 3 * time.Millisecond, catchingUp: true}},
-		{0, 3 * paceStep, 2 * stalledAfter, load{pause: 3 * time.Millisecond, catchingUp: true, stalled: true}},
-		{1, 99 * paceStep, 2 * stalledAfter, load{pause: maxPause, catchingUp: true}},
-		{2, 99 * paceStep, catchUpTime, load{pause: maxPause}},
-		{3, 0, catchUpTime, load{}},
-		{3, paceStep, catchUpTime, load{pause: time.Millisecond, catchingUp: true}},
+		{0, paceStep - 1, 0, pressure{}},
+		{0, 3 * paceStep, 0, pressure{pause: 3 * time.Millisecond, catchingUp: true}},
+		{0, 3 * paceStep, 2 * stalledAfter, pressure{pause: 3 * time.Millisecond, catchingUp: true, stalled: true}},
+		{1, 99 * paceStep, 2 * stalledAfter, pressure{pause: maxPause, catchingUp: true}},
+		{2, 99 * paceStep, catchUpTime, pressure{pause: maxPause}},
+		{3, 0, catchUpTime, pressure{}},
+		{3, paceStep, catchUpTime, pressure{pause: time.Millisecond, catchingUp: true}},
 	} {
 		if got := m.measure(step.position, step.bytes, int64(step.at)); got != step.want {
 			t.Errorf("step %d: got %+v, want %+v", i, got, step.want)
@@ -32,13 +32,13 @@ func TestLoadOfAQueue(t *testing.T) {
 }
 
 func TestWhichQueueDecidesThePause(t *testing.T) {
-	slow, slower, behind, stalled := load{pause: 2}, load{pause: 5}, load{pause: 3, catchingUp: true}, load{pause: 9, catchingUp: true, stalled: true}
+	slow, slower, behind, stalled := pressure{pause: 2}, pressure{pause: 5}, pressure{pause: 3, catchingUp: true}, pressure{pause: 9, catchingUp: true, stalled: true}
 	for _, c := range []struct {
-		loads []load
+		loads []pressure
 		want  time.Duration
 	}{
-		{nil, 0}, {[]load{stalled}, 0}, {[]load{stalled, slow}, 2}, {[]load{slower, slow}, 2},
-		{[]load{slower, {}}, 0}, {[]load{{}, behind}, 3}, {[]load{slower, behind, slow}, 3},
+		{nil, 0}, {[]pressure{stalled}, 0}, {[]pressure{stalled, slow}, 2}, {[]pressure{slower, slow}, 2},
+		{[]pressure{slower, {}}, 0}, {[]pressure{{}, behind}, 3}, {[]pressure{slower, behind, slow}, 3},
 	} {
 		var p pacer
 		for _, want := range []time.Duration{0, c.want, 0, c.want} {

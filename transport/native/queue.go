@@ -40,7 +40,7 @@ type queue struct {
 	events   *delivery.Queue
 	taken    int    // by the last take; they count against the budget until the next
 	position uint64 // events ever taken
-	meter    loadMeter
+	meter    pressureMeter
 	items    []item // of the last take
 	dropped  uint64 // by events, as far as that is in missed and everMissed
 	missed   uint64 // since the last take
@@ -84,10 +84,10 @@ func (q *queue) put(i item, now int64) {
 }
 
 // offer is put without waking the reader; mu is held.
-func (q *queue) offer(ev *delivery.Event, tag uint64, now int64) load {
+func (q *queue) offer(ev *delivery.Event, tag uint64, now int64) pressure {
 	if q.closed {
 		q.everMissed.add(uint64(ev.Count()))
-		return load{stalled: true}
+		return pressure{stalled: true}
 	}
 	if q.byTopic != nil {
 		q.tally(tag).put += uint64(ev.Count())

@@ -137,8 +137,7 @@ func (p *Port) judge(hello preamble) status {
 	return statusOK
 }
 
-// dispatch gives the connection to whoever serves its kind. tcp is what c
-// runs on.
+// dispatch gives the connection to whoever serves its kind. c runs on w.
 func (p *Port) dispatch(c *conn, w *windowed, k kind) {
 	switch k {
 	case kindRaft:
