@@ -30,7 +30,7 @@ var (
 		title:   "Changes and linearizable reads",
 		metrics: []metric{changesRate, changesP99, changesCPU, changesClient, changesReadRate, changesReadP99, changesReadCPU},
 	}
-	changesBareTable = &table{title: "Bare hashicorp/raft on raft-boltdb", metrics: []metric{changesRate, changesP99, changesCPU}}
+	changesBareTable = &table{title: "Bare hashicorp/raft on raft-boltdb, in place of floe", metrics: []metric{changesRate, changesP99, changesCPU}}
 )
 
 func changesRows(*options) []row {
@@ -45,8 +45,10 @@ func changesRows(*options) []row {
 		{name: "64 clients", table: changesTable, runner: changesLoad{clients: 64}, targets: timesEtcd(2), short: true},
 		{name: "1 client at a follower", table: changesTable, runner: changesLoad{clients: 1, follower: true}},
 		{name: "64 clients at a follower", table: changesTable, runner: changesLoad{clients: 64, follower: true}},
-		{name: "bare Raft, 1 client", table: changesBareTable, runner: changesLoad{clients: 1, bare: true}, alone: true},
-		{name: "bare Raft, 64 clients", table: changesBareTable, runner: changesLoad{clients: 64, bare: true}, alone: true, short: true},
+		{name: "bare Raft, 1 client", table: changesBareTable, runner: changesLoad{clients: 1, bare: true}},
+		{name: "bare Raft, 64 clients", table: changesBareTable, runner: changesLoad{clients: 64, bare: true}, short: true},
+		{name: "bare Raft without syncs, 1 client", table: changesBareTable, runner: changesLoad{clients: 1, bare: true, noSync: true}},
+		{name: "bare Raft without syncs, 64 clients", table: changesBareTable, runner: changesLoad{clients: 64, bare: true, noSync: true}},
 	}
 }
 
@@ -55,16 +57,17 @@ type changesLoad struct {
 	clients  int
 	follower bool // else the leader
 	bare     bool // bare Raft in place of floe; it serves no reads
+	noSync   bool // bare Raft does not sync its log; etcd still does
 }
 
 func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
 	etcd := kind.name == etcdSide
 	var f *fleet
 	switch {
-	case l.bare:
-		f, err = b.launchTrio(ctx, b.bareRaftCommand)
 	case etcd:
 		f, err = b.launchTrio(ctx, etcdCommand)
+	case l.bare:
+		f, err = b.launchTrio(ctx, b.bareRaftCommand(l.noSync))
 	default:
 		f, err = b.launchTrio(ctx, b.floeCommand)
 	}

@@ -58,8 +58,11 @@ func etcdCommand(n trioNode) ([]string, func(context.Context, string) error) {
 		"--listen-peer-urls", "http://" + n.peer, "--initial-advertise-peer-urls", "http://" + n.peer}, acceptsTCP
 }
 
-func (b *bench) bareRaftCommand(n trioNode) ([]string, func(context.Context, string) error) {
-	return append([]string{filepath.Join(b.temp, "bareraft"), n.dir, n.api, n.peer}, n.peers...), acceptsTCP
+func (b *bench) bareRaftCommand(noSync bool) trioCommand {
+	return func(n trioNode) ([]string, func(context.Context, string) error) {
+		args := []string{filepath.Join(b.temp, "bareraft"), fmt.Sprint("--no-sync=", noSync), n.dir, n.api, n.peer}
+		return append(args, n.peers...), acceptsTCP
+	}
 }
 
 func acceptsTCP(ctx context.Context, address string) error {

@@ -1,11 +1,12 @@
 // Command bareraft is one node of hashicorp/raft on raft-boltdb with a state machine that does nothing. It shows what
 // the two libraries cost by themselves, and answers the two calls of floe's API that changeload needs for writes.
 //
-// Usage: bareraft DIR HTTP-ADDRESS RAFT-ADDRESS ALL-RAFT-ADDRESSES...
+// Usage: bareraft [--no-sync] DIR HTTP-ADDRESS RAFT-ADDRESS ALL-RAFT-ADDRESSES...
 package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -21,11 +22,12 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 5 {
-		log.Fatal("usage: bareraft DIR HTTP-ADDRESS RAFT-ADDRESS ALL-RAFT-ADDRESSES...")
+	noSync := flag.Bool("no-sync", false, "never sync the log, to show what the syncs cost")
+	if flag.Parse(); flag.NArg() < 4 {
+		log.Fatal("usage: bareraft [--no-sync] DIR HTTP-ADDRESS RAFT-ADDRESS ALL-RAFT-ADDRESSES...")
 	}
-	dir, api, self, all := os.Args[1], os.Args[2], os.Args[3], os.Args[4:]
-	node, err := start(dir, self, all)
+	dir, api, self, all := flag.Arg(0), flag.Arg(1), flag.Arg(2), flag.Args()[3:]
+	node, err := start(dir, self, all, *noSync)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -49,12 +51,12 @@ func main() {
 }
 
 // start runs Raft with floe's batching, cache size and database options, and with the library's own pipeline.
-func start(dir, self string, all []string) (*raft.Raft, error) {
+func start(dir, self string, all []string, noSync bool) (*raft.Raft, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	store, err := raftboltdb.New(raftboltdb.Options{
-		Path: filepath.Join(dir, "raft.db"), MsgpackUseNewTimeFormat: true,
+		Path: filepath.Join(dir, "raft.db"), MsgpackUseNewTimeFormat: true, NoSync: noSync,
 		BoltOptions: &bbolt.Options{FreelistType: bbolt.FreelistMapType, InitialMmapSize: 128 << 20},
 	})
 	if err != nil {
