@@ -55,7 +55,6 @@ func (p *Port) open(accepted net.Conn, tcp *net.TCPConn, released func()) {
 		return
 	}
 	w.carry(k)
-	w.window.adapts = k == kindRPC // replies may be large; those of raft never are
 	if w.on.Store(k == kindEvents || k == kindRPC); k == kindGossip && nc == w {
 		nc = accepted // as it is
 	}

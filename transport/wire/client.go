@@ -104,7 +104,6 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 	nc := tcp
 	if plain, ok := tcp.(*net.TCPConn); ok && k != kindGossip {
 		w := newWindowed(plain, plain, true)
-		w.window.adapts = k != kindEvents
 		w.carry(k)
 		nc = w
 	}

@@ -153,9 +153,6 @@ type window struct {
 	rtt time.Duration // of the idle path, as last asked
 	due time.Time     // when all written bytes have left, at one window per round trip
 
-	// adapts is for data that cannot be dropped: it accepts a slightly longer queue
-	// on a very slow link in return for noticing a longer path.
-	adapts         bool
 	delay          pathDelay
 	begun, pending time.Time // when the probe was written, and last seen unacknowledged
 }
@@ -229,9 +226,7 @@ func (w *window) judge(acked int64, now time.Time, idle func() time.Duration) {
 		queued -= w.rtt
 	}
 	if acked >= w.probe {
-		if w.adapts {
-			w.delay.observe(w.pending.Sub(w.begun), now.Sub(w.begun), w.rtt, w.size)
-		}
+		w.delay.observe(w.pending.Sub(w.begun), now.Sub(w.begun), w.rtt, w.size)
 		if w.limited && !w.slow {
 			w.grow(queued)
 		}

@@ -67,7 +67,9 @@ func TestWindow(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			const d = 20 * time.Second
 			through, queue := p.drive(&window{}, time.Unix(0, 0), d)
-			if want := 2*queueing + p.rtt/4; queue > want { // it grows by a quarter within a round trip
+			// The window grows by a quarter within a round trip, and the time that the smallest
+			// one takes on a very slow link counts as part of the path.
+			if want := max(2*queueing, queueing+windowMin*time.Second/time.Duration(p.rate)) + p.rtt/4; queue > want {
 				t.Errorf("%v wait in the queue, want %v at most", queue, want)
 			}
 			if got, want := int(through), p.rate*int(d/time.Second)*8/10; got < want {
@@ -119,7 +121,7 @@ func TestStreamWindow(t *testing.T) {
 
 func TestWindowNoticesALongerPath(t *testing.T) {
 	for _, p := range []path{{250_000, 200 * time.Millisecond}, {1_250_000, 60 * time.Millisecond}, {125_000, time.Millisecond}} {
-		through, queue := p.driveAssuming(time.Millisecond, &window{adapts: true}, time.Unix(0, 0), 20*time.Second)
+		through, queue := p.driveAssuming(time.Millisecond, &window{}, time.Unix(0, 0), 20*time.Second)
 		if want := int64(p.rate) * 16; through < want || queue > 3*queueing {
 			t.Errorf("%+v: %d bytes came through, want %d; the queue is %v long", p, through, want, queue)
 		}
