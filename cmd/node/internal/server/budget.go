@@ -84,7 +84,9 @@ func (n *Node) queues() *api.Queues {
 type Undelivered struct{ Events, Saved int }
 
 // finishDelivery delivers queued events for a part of the time until ctx's
-// deadline, closes the connections, and saves the rest. Publishing has ended.
+// deadline, closes the connections, and saves the rest. Publishing has ended. Events
+// for other nodes cannot be saved, so they are sent until the peer port closes, and
+// are not counted here.
 func (n *Node) finishDelivery(ctx context.Context) Undelivered {
 	deadline, _ := ctx.Deadline()
 	left := time.Until(deadline)
@@ -96,7 +98,7 @@ func (n *Node) finishDelivery(ctx context.Context) Undelivered {
 	draining, cancel := context.WithTimeout(ctx, sending)
 	defer cancel()
 	n.hub.Drain(draining)
-	between := n.native.Drain(draining)
+	n.native.Drain(draining)
 
 	dropped := n.hub.Stats().Total.Lost()
 	n.hub.Suspend()
@@ -105,5 +107,5 @@ func (n *Node) finishDelivery(ctx context.Context) Undelivered {
 	n.sender.Close(closing)
 	dropped = n.hub.Stats().Total.Lost() - dropped
 	saved, lost := n.hub.Save(ctx)
-	return Undelivered{Events: between + int(dropped) + saved + lost, Saved: saved}
+	return Undelivered{Events: int(dropped) + saved + lost, Saved: saved}
 }

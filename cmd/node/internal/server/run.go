@@ -47,12 +47,12 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	timeout := n.options.StopTimeout
 	limit, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	dropped := n.native.Stats().Dropped
+	before := n.native.Stats()
 	state.end()
 	n.stopFaces(limit)
 	faces.Wait()
 	left = n.finishDelivery(limit)
-	left.Events += int(n.native.Stats().Dropped - dropped)
+	left.Events += int(n.native.Stats().Dropped - before.Dropped)
 	sources.end()
 	prober.end()
 	manager.end()
@@ -67,6 +67,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	if shut := n.port.Shutdown(limit); shut != nil {
 		n.log.Warn("peer port shutdown timed out", "error", shut)
 	}
+	left.Events += n.native.Drain(limit) + int(n.native.Stats().DroppedBetween-before.DroppedBetween)
 	return left, errors.Join(err, firstError(failed, err))
 }
 
