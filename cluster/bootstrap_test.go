@@ -121,6 +121,19 @@ func TestHealthyBootstrapLogsNoWarning(t *testing.T) {
 	}
 }
 
+func TestJoiningNodeWarnsOnlyOfALongWait(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, log := clustertest.New(t, 3), &logText{}
+		n := c.Plan(logWarnings(log), func(cfg *cluster.Config) { cfg.NonVoter = true })
+		c.Network.Cut(c.Leader().Name, n.Name, clustertest.Raft)
+		n.Start()
+		if time.Sleep(3 * time.Second); log.count("cannot follow") > 0 {
+			t.Error("a warning after 3 s")
+		}
+		c.Wait("a warning", func() error { return log.holds("cannot follow") })
+	})
+}
+
 func TestStalledBootstrapWarns(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, log := planFounders(t), &logText{}

@@ -165,7 +165,7 @@ func (h *half) lookAround(ctx context.Context) {
 			continue
 		}
 		if time.Since(later(lost, began)) > 2*h.n.cfg.Timing.Election {
-			h.n.noteLeaderless(infos)
+			h.n.noteLeaderless(infos, time.Since(began))
 			h.askBelonging(ctx)
 		}
 		wake.After(ctx, wait)

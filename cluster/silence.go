@@ -129,10 +129,13 @@ func (f *fellows) note(all []greeting) (soon bool) {
 }
 
 // noteLeaderless has the problems say that there is no leader, how many voters
-// answered a round of hellos, and what to do.
-func (n *Node) noteLeaderless(infos []nodeInfo) {
+// answered a round of hellos, and what to do. Raft has been running for age.
+func (n *Node) noteLeaderless(infos []nodeInfo, age time.Duration) {
 	for _, info := range infos {
 		if info.Cluster == n.clusterID() && info.Leader != "" && info.Leader != n.id && info.Term >= n.Term() {
+			if age < DefaultTimeout && n.Identity().State == logstore.Joining {
+				return // the leader adds nodes one at a time
+			}
 			n.problems.set("leader", fmt.Sprintf("no leader here: other nodes report that %s leads, but node %s cannot follow it", info.Leader, n.id))
 			return
 		}
