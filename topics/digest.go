@@ -57,17 +57,17 @@ func hashSubscription(t *Topic, s *Subscription) Digest {
 
 // RecordWriter takes the fields of one record for [Hash]. Every field is
 // written with its length, so that no two records run into each other.
-type RecordWriter struct{ record []byte }
+type RecordWriter struct{ record *[]byte } // a pointer keeps the type comparable
 
-var recordWriters = sync.Pool{New: func() any { return new(RecordWriter) }}
+var recordWriters = sync.Pool{New: func() any { return &RecordWriter{new([]byte)} }}
 
 // Uint adds a number.
-func (w *RecordWriter) Uint(v uint64) { w.record = binary.BigEndian.AppendUint64(w.record, v) }
+func (w *RecordWriter) Uint(v uint64) { *w.record = binary.BigEndian.AppendUint64(*w.record, v) }
 
 // Text adds text or bytes.
 func (w *RecordWriter) Text(s string) {
 	w.Uint(uint64(len(s)))
-	w.record = append(w.record, s...)
+	*w.record = append(*w.record, s...)
 }
 
 // messages adds nothing where there are none: links without them keep their digests.
@@ -84,9 +84,9 @@ func (w *RecordWriter) identity(id Identity) { w.Text(id.Name); w.Text(id.Catego
 func Hash(kind string, fields func(*RecordWriter)) Digest {
 	w := recordWriters.Get().(*RecordWriter)
 	defer recordWriters.Put(w)
-	w.record = w.record[:0]
+	*w.record = (*w.record)[:0]
 	w.Text(kind)
 	fields(w)
-	sum := sha256.Sum256(w.record)
+	sum := sha256.Sum256(*w.record)
 	return Digest{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
 }
