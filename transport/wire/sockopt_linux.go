@@ -44,9 +44,12 @@ func unacknowledged(tcp *net.TCPConn) (int, error) {
 // that is not known.
 func idleRTT(tcp *net.TCPConn) time.Duration {
 	micro, err := ask(tcp, func(fd int) (int, error) {
-		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-		if err != nil || info.Min_rtt == ^uint32(0) {
-			return 0, err
+		// A call that the scheduler is told of wakes its monitor thread, here at every heartbeat.
+		info, size := unix.TCPInfo{}, uint32(unix.SizeofTCPInfo)
+		_, _, errno := unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.IPPROTO_TCP, unix.TCP_INFO,
+			uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+		if errno != 0 || info.Min_rtt == ^uint32(0) {
+			return 0, nil
 		}
 		return int(info.Min_rtt), nil
 	})
