@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"sync/atomic"
 	"time"
 
@@ -90,6 +89,7 @@ func (n *Node) notCaughtUp(r fsm.Result, err error) error {
 type proposal struct {
 	n       *Node
 	command fsm.Command
+	leader  string // who was asked last
 	last    error
 	noRoom  time.Time // since when leaders say that there is no room
 
@@ -174,7 +174,7 @@ func (p *proposal) giveUp(ctx context.Context, err error) error {
 	case !p.command.Repeat && codeOf(p.last) == CodeNoSpace:
 		return p.last
 	case !p.command.Repeat && err == nil:
-		return p.n.outOfTime(ctx, p.last)
+		return p.n.outOfTime(ctx, p.leader, p.last)
 	case !p.command.Repeat:
 		return err
 	case err == nil:
@@ -202,6 +202,7 @@ func (p *proposal) route(ctx context.Context, asked time.Time) (send func() (fsm
 
 // at proposes at a leader, for as long as this node takes it for the leader.
 func (p *proposal) at(ctx context.Context, leader string) (fsm.Result, error) {
+	p.leader = leader
 	ctx, cancel := p.n.leaders.During(ctx, leader)
 	defer cancel()
 	if leader == p.n.id {
@@ -216,6 +217,7 @@ func (p *proposal) at(ctx context.Context, leader string) (fsm.Result, error) {
 
 // through proposes by a detour, for as long as this node has no leader.
 func (p *proposal) through(ctx context.Context, d *detour) (fsm.Result, error) {
+	p.leader = ""
 	ctx, cancel := p.n.leaders.During(ctx, "")
 	defer cancel()
 	return p.call(ctx, d.Peer, "cluster.relay")
@@ -333,7 +335,7 @@ func (n *Node) awaitLeader(ctx context.Context, asked time.Time) (string, error)
 			continue
 		}
 		if !wake.After(ctx, time.Until(until), changed, poked) {
-			return "", n.outOfTime(ctx, nil)
+			return "", n.outOfTime(ctx, "", nil)
 		}
 	}
 }
@@ -362,60 +364,6 @@ func earlier(a, b time.Time) time.Time {
 		return a
 	}
 	return b
-}
-
-// outOfTime is the error of an operation whose ctx ended before it was handed
-// to Raft. last says what went wrong on the way; may be nil.
-func (n *Node) outOfTime(ctx context.Context, last error) error {
-	if errors.Is(context.Cause(ctx), context.Canceled) {
-		return ctx.Err()
-	}
-	q := n.noQuorum(context.WithoutCancel(ctx))
-	if leader := n.LeaderID(); last != nil && q.Reason == "" && leader != "" { // there is one, but not for us
-		q.Reason = last.Error()
-		if 2*q.Reachable > q.Voters { // it may be lost, and another one elected in a moment
-			q.Reason = fmt.Sprintf("leader %s can't be asked, try again: %v", leader, last)
-		}
-	}
-	return q
-}
-
-// leaveTimeToAsk returns a context that ends so much earlier that there is
-// time left to count who can be reached, and to answer.
-func (n *Node) leaveTimeToAsk(ctx context.Context) (context.Context, context.CancelFunc) {
-	deadline, ok := ctx.Deadline()
-	ask := n.cfg.Timing.askTime()
-	if !ok || time.Until(deadline) < 3*ask {
-		return context.WithCancel(ctx)
-	}
-	return context.WithDeadline(ctx, deadline.Add(-ask-answerMargin))
-}
-
-// noQuorum counts who can be reached.
-func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
-	if q := n.impairment(); q != nil {
-		return q
-	}
-	if state := n.Identity().State; state == logstore.Left || state == logstore.Removed {
-		return &NoQuorum{Reason: n.errOutOfService().Error()} // the voters that it remembers may have changed
-	}
-	_, last, _ := n.leaders.Get()
-	q := &NoQuorum{LastLeader: last}
-	voters := n.voters()
-	reachable := n.askAround(ctx, voters)
-	if n.half.Load() == nil {
-		q.Reason = n.errOutOfService().Error()
-	} else if err := n.replicaFault(); err != nil {
-		q.Reason = fmt.Sprintf("node %s: %v", n.id, err)
-	}
-	maps.DeleteFunc(reachable, func(id string, info nodeInfo) bool { // they do not vote
-		return info.Role == roleOutOfService || id == n.id && n.half.Load() == nil
-	})
-	if err := n.bootstrapping(); err != nil && q.Reason == "" {
-		return &NoQuorum{LastLeader: last, Reason: err.Error()}
-	}
-	q.Voters, q.Reachable = len(voters), len(reachable)
-	return q
 }
 
 // clientChange tells whether a client acts on the acknowledgement of op.

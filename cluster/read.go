@@ -38,7 +38,7 @@ func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
 			return n.awaitIndex(whole, index)
 		}
 		if !wake.After(ctx, retryPause, changed) {
-			return nil, n.outOfTime(ctx, err)
+			return nil, n.outOfTime(ctx, leader, err)
 		}
 	}
 }

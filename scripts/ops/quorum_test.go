@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -60,10 +61,11 @@ func TestRefusalDuringAnElection(t *testing.T) {
 		})
 	}
 	asking.Wait()
-	want := regexp.MustCompile("^no quorum: 2 of 3 voters reachable, 2 needed, last leader " + leader.ID +
-		"; (an election is under way, try again|leader " + leader.ID + " can't be asked, try again: .+)$")
-	if len(refusals) == 0 {
-		t.Error("nothing was refused")
+	// A request may run out of time just after the election, when the last leader is the new one.
+	want := regexp.MustCompile(`^no quorum: 2 of 3 voters reachable, 2 needed, last leader \w+; ` +
+		`(an election is under way, try again|leader \w+ can't be asked, try again: .+)$`)
+	if !slices.ContainsFunc(refusals, func(text string) bool { return strings.Contains(text, "last leader "+leader.ID) }) {
+		t.Errorf("no refusal names the lost leader %s: %q", leader.ID, refusals)
 	}
 	for _, text := range refusals {
 		if !want.MatchString(text) {
