@@ -278,7 +278,6 @@ func (n *Native) Put(id topics.ID, name string, ev *delivery.Event, b *delivery.
 	r.subject, r.topic = subject.Append(r.subject[:0], name), id
 	if r.match() {
 		r.offer([]Msg{r.message(ev)})
-		r.pacer = pacer{} // other publishers are not paced
 	}
 	eventRouters.Put(r)
 }

@@ -38,6 +38,15 @@ func sharedNodes(v *fsm.View, listener string) []string {
 // leaseholders returns the nodes that must renew a lease: those whose failure would
 // affect an app, and those that are out, so that the leader notices their return.
 func leaseholders(v *fsm.View) map[string]bool {
+	nodes := holdersByRole(v)
+	for i := range v.Apps {
+		nodes[v.Apps[i].Node] = true
+	}
+	return nodes
+}
+
+// holdersByRole returns the leaseholders that need a lease even if they serve no app.
+func holdersByRole(v *fsm.View) map[string]bool {
 	nodes := map[string]bool{}
 	inUse := v.Routes.Version > 0 || len(v.Apps) > 0
 	for _, s := range v.Servers {
@@ -51,17 +60,12 @@ func leaseholders(v *fsm.View) map[string]bool {
 			nodes[id] = true
 		}
 	}
-	for i := range v.Apps {
-		nodes[v.Apps[i].Node] = true
-	}
 	return nodes
 }
 
 // needsLease reports whether a node is one of the leaseholders, without hashing the node of each app.
 func needsLease(v *fsm.View, node string) bool {
-	few := *v
-	few.Apps = v.Apps[:min(len(v.Apps), 1)]
-	return slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Node == node }) || leaseholders(&few)[node]
+	return slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Node == node }) || holdersByRole(v)[node]
 }
 
 // homes maps a host to the non-voter that should serve its apps. A host with a

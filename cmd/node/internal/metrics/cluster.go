@@ -32,7 +32,7 @@ var (
 	raftCommit     = gauge("floe_raft_commit_index", "Raft index that is known to be committed.")
 	raftApplied    = gauge("floe_raft_applied_index", "Raft index that Raft has applied.")
 	raftSnapshot   = gauge("floe_raft_snapshot_index", "Raft index of the newest snapshot, 0 for none.")
-	nodeAlive      = gauge("floe_node_alive", "1 if gossip considers the node alive, else 0. It notices a crash after 5 to 15 s.", "node")
+	nodeAlive      = gauge("floe_node_alive", "1 if gossip considers the node alive, else 0. It takes about 10 s to notice a crash, longer with --timing wan.", "node")
 	gossipHealth   = gauge("floe_gossip_health_score", "Gossip health, from 0 (healthy) to 8.")
 	gossipAlive    = gauge("floe_gossip_members", "Nodes that gossip considers alive, including this one.")
 	storeBytes     = gauge("floe_store_bytes", "Size of the log's database file.")

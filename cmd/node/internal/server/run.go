@@ -67,6 +67,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	if shut := n.port.Shutdown(limit); shut != nil {
 		n.log.Warn("peer port shutdown timed out", "error", shut)
 	}
+	// Closing the port drops what other nodes have not taken. Drain waits until that is counted.
 	left.Events += n.native.Drain(limit) + int(n.native.Stats().DroppedBetween-before.DroppedBetween)
 	return left, errors.Join(err, firstError(failed, err))
 }
