@@ -1,5 +1,5 @@
-// Package socket reads and writes plain TCP connections with system calls
-// that never block, straight on the socket's descriptor.
+// Package socket reads and writes plain TCP connections and UDP packets with system
+// calls that never block, straight on the socket's descriptor.
 //
 // The net package tells Go's scheduler about each system call, as it might
 // block. On a node that forwards single events that wakes the scheduler's

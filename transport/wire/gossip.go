@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"floe/transport/socket"
 )
 
 const (
@@ -82,7 +84,7 @@ func (g *gossip) WriteTo(b []byte, address string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	_, err = g.udp.WriteToUDPAddrPort(b, to)
+	err = socket.WritePacket(g.udp, b, to)
 	return time.Now(), err
 }
 
@@ -164,7 +166,7 @@ func (g *gossip) read() {
 	defer close(g.ended)
 	buf := make([]byte, packetMax)
 	for {
-		n, from, err := g.udp.ReadFromUDPAddrPort(buf)
+		n, from, err := socket.ReadPacket(g.udp, buf)
 		now := time.Now()
 		if errors.Is(err, net.ErrClosed) {
 			return
