@@ -200,7 +200,7 @@ func (n *Node) serveGroup(ctx context.Context) error {
 func (h *half) goAll(ctx context.Context) {
 	for _, work := range []func(context.Context){
 		h.watchRaft, h.watchState, h.lookAround, h.announce, h.lead, h.hint, h.runGossip, h.watchDisk, h.enrol, h.catchUp, h.vouch, h.keepWitness, h.compare, h.removeDead,
-		h.saveCommits, h.compactLog, h.forgetFormerMembers, h.timeElections,
+		h.saveCommits, h.compactLog, h.forgetFormerMembers, h.timeElections, h.skipHeartbeatTimers,
 	} {
 		h.wg.Go(func() { work(ctx) })
 	}

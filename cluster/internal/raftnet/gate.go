@@ -40,6 +40,8 @@ type Gate struct {
 	Progress   *Progress // of the leader, as a follower hears of it
 	Reads      *Reads
 	Visibility atomic.Pointer[Visibility] // of the last term that this node led
+	// Rounds tells a waiting receiver that heartbeats to the voters are leaving.
+	Rounds chan struct{}
 
 	raft   atomic.Pointer[raft.Raft] // nil before Attach
 	rpcs   chan raft.RPC
@@ -48,6 +50,7 @@ type Gate struct {
 	newest atomic.Pointer[reign] // of those that were heard of here
 
 	election time.Duration
+	opened   time.Time // rounds of heartbeats count from here
 
 	mu      sync.Mutex
 	full    map[string]string // what followers without room said last
@@ -62,9 +65,9 @@ var (
 
 // Open gives a gate, whose functions are set, what it stands before.
 func (g *Gate) Open(inner *raft.NetworkTransport, election time.Duration) *Gate {
-	g.NetworkTransport, g.election = inner, election
+	g.NetworkTransport, g.election, g.opened = inner, election, time.Now()
 	g.Progress, g.Reads = newProgress(election), newReads()
-	g.rpcs, g.closed = make(chan raft.RPC), make(chan struct{})
+	g.rpcs, g.closed, g.Rounds = make(chan raft.RPC), make(chan struct{}), make(chan struct{})
 	g.full, g.reached = map[string]string{}, map[string]*reach{}
 	go g.pass()
 	return g

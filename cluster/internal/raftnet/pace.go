@@ -4,13 +4,15 @@ import (
 	"slices"
 	"time"
 
+	"floe/cluster/internal/wake"
 	"floe/fsm"
 )
 
-// Raft sends every follower about seven heartbeats per election timeout, whatever
-// else it sends. Any accepted request does the same job, so the gate holds a
-// heartbeat back until the follower has had none for a while. It never answers in
-// a follower's place: the leader's lease rests on real replies.
+// Raft sends every follower about seven heartbeats per election timeout, each on a
+// timer of its own, and waking up is most of what an idle node does. So the gate holds
+// heartbeats back: those to voters leave together, three times per election timeout, and
+// one to a non-voter only after a pause in all requests. It never answers in a
+// follower's place: the leader's lease rests on real replies.
 
 // Patience returns how long a follower may lag, or hear no commit index, and
 // still count as current. It is also the election timeout of a permanent non-voter.
@@ -18,7 +20,7 @@ func Patience(election time.Duration) time.Duration { return max(2*election, tim
 
 // CommitTimeout returns Raft's setting of that name. An idle follower hears the
 // commit index every one to two of these; hints announce new commits at once.
-func CommitTimeout(election time.Duration) time.Duration { return Patience(election) / 5 }
+func CommitTimeout(election time.Duration) time.Duration { return Patience(election) / 4 }
 
 // NeverVotes reports whether a member is a non-voter that is not to be promoted.
 func NeverVotes(view *fsm.View, id string) bool {
@@ -55,12 +57,14 @@ func (g *Gate) Follows(id string) bool {
 	return id == g.ID || time.Since(g.lastContact(id).sent) < g.Progress.Patience
 }
 
-// heartbeatGap returns the longest pause between two requests to a follower.
-func (g *Gate) heartbeatGap(id string) time.Duration {
+// heartbeatDue returns when a follower needs a heartbeat after a request at the time
+// sent, and whether that is in a round with the other voters.
+func (g *Gate) heartbeatDue(id string, sent time.Time) (due time.Time, inRound bool) {
 	if view := g.State.View(); view.Version >= fsm.Version4 && NeverVotes(view, id) {
-		return g.Progress.Patience / 2
+		return sent.Add(g.Progress.Patience / 2), false
 	}
-	return g.election / 3
+	period := g.election / 3
+	return g.opened.Add(sent.Sub(g.opened).Truncate(period) + period), true
 }
 
 // awaitHeartbeat waits until a heartbeat is due, and reports whether it is still wanted.
@@ -70,7 +74,8 @@ func (g *Gate) awaitHeartbeat(id string, term uint64) bool {
 		if last.term != term || last.sent.IsZero() {
 			return true
 		}
-		wait := g.heartbeatGap(id) - time.Since(last.sent)
+		due, inRound := g.heartbeatDue(id, last.sent)
+		wait := time.Until(due)
 		if wait <= 0 {
 			return true
 		}
@@ -81,6 +86,9 @@ func (g *Gate) awaitHeartbeat(id string, term uint64) bool {
 		}
 		if !g.leadsTo(id, term) {
 			return false
+		}
+		if inRound {
+			wake.Signal(g.Rounds)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (v *Visibility) Committed(index uint64, now time.Time) {
 		switch {
 		case f.applied >= f.target:
 			f.target, f.owed = index, now
-			if f.stored > 0 && now.Sub(f.answered) < v.patience/2 { // it was idle, not silent
+			if f.stored > 0 && now.Sub(f.answered) < v.patience*3/4 { // it was idle, not silent: see CommitTimeout
 				f.answered = now
 			}
 			wake.Signal(f.wake)

@@ -15,3 +15,19 @@ func TestNewFollowerIsHintedAtWhatItStoredBeforeItWasTracked(t *testing.T) {
 		t.Errorf("a hint is due for entry %d, want 7; woken: %t", got, len(f.wake) > 0)
 	}
 }
+
+// Between two changes a healthy follower may have had nothing to answer for two
+// CommitTimeouts and a round trip. That takes nothing from its time to apply the next.
+func TestIdleFollowerGetsTheFullPatience(t *testing.T) {
+	const election, roundTrip = 400 * time.Millisecond, 200 * time.Millisecond
+	patience := Patience(election)
+	v := NewVisibility(1, patience)
+	v.Track([]string{"idle"}, time.Now())
+	before := time.Now()
+	v.replicated("idle", 7, true, nil)
+	now := before.Add(2*CommitTimeout(election) + roundTrip)
+	v.Committed(8, now)
+	if got := v.Advance(now); got != patience {
+		t.Errorf("it is waited for %v, want %v", got, patience)
+	}
+}

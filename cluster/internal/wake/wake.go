@@ -26,7 +26,7 @@ func (b *Broadcast) Fire() {
 	}
 }
 
-// Signal wakes the reader of a channel of capacity one.
+// Signal wakes the reader of a channel without waiting. With capacity one, a reader that is busy sees it later.
 func Signal(ch chan<- struct{}) {
 	select {
 	case ch <- struct{}{}:
