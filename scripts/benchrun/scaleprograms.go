@@ -21,7 +21,9 @@ const (
 	simulateCommand = "simulate-programs"
 	// programsPerProcess keeps a simulator within 4,096 descriptors.
 	programsPerProcess = 1000
-	firstDataPort      = 20_000
+	// Ports are fixed, because the kernel takes very long to find thousands of free ones. The ranges are apart: after
+	// a failover a node also tries the control port at a program's data address.
+	firstControlPort, firstDataPort = 11_000, 22_000
 )
 
 // scalePrograms measures how fast a route change reaches programs that are spread evenly over the nodes.
@@ -73,11 +75,12 @@ func (p scalePrograms) startSimulators(ctx context.Context, c *scaleCluster) (st
 			return started, err
 		}
 		started = append(started, simulator)
-		var pairs []string
+		var addresses []string
 		for i := first; i < min(first+programsPerProcess, p.programs); i++ {
-			pairs = append(pairs, fmt.Sprintf("%s:%d", c.ip(i%p.nodes), firstDataPort+i), c.servers[i%p.nodes].rtg)
+			data, control := fmt.Sprintf("%s:%d", c.ip(i%p.nodes), firstDataPort+i), fmt.Sprintf("127.0.0.1:%d", firstControlPort+i)
+			addresses = append(addresses, data, control, c.servers[i%p.nodes].rtg)
 		}
-		if _, err := fmt.Fprintln(simulator.stdin, strings.Join(pairs, " ")); err != nil {
+		if _, err := fmt.Fprintln(simulator.stdin, strings.Join(addresses, " ")); err != nil {
 			return started, err
 		}
 		if _, err := lastAcknowledged(ctx, []*child{simulator}); err != nil {
@@ -149,16 +152,15 @@ func lastAcknowledged(ctx context.Context, simulators []*child) (time.Time, erro
 	return time.Unix(0, last), nil
 }
 
-// simulatePrograms is a simulator. The first line of its input has each program's address and route manager, and every
-// further line an endpoint. It answers with the time at which the last program had a table, or routed to the endpoint.
+// simulatePrograms is a simulator. The first line of its input has each program's data, control and route manager
+// address, and every further line an endpoint. It answers with the time at which the last program had a table, or
+// routed to the endpoint.
 func simulatePrograms(ctx context.Context, in io.Reader, out io.Writer) error {
 	lines := bufio.NewScanner(in)
 	lines.Scan()
-	pairs := strings.Fields(lines.Text())
-	apps, err := rmrapp.StartFleet(len(pairs)/2, func(i int) rmrapp.Config {
-		// A fixed port, because the kernel takes very long to find thousands of free ones.
-		_, port, _ := strings.Cut(pairs[2*i], ":")
-		return rmrapp.Config{Listen: pairs[2*i], Control: "127.0.0.1:" + port, RouteManager: pairs[2*i+1], Keep: 4, Queue: 1}
+	addresses := strings.Fields(lines.Text())
+	apps, err := rmrapp.StartFleet(len(addresses)/3, func(i int) rmrapp.Config {
+		return rmrapp.Config{Listen: addresses[3*i], Control: addresses[3*i+1], RouteManager: addresses[3*i+2], Keep: 4, Queue: 1}
 	})
 	if err != nil {
 		return err
