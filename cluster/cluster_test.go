@@ -299,6 +299,25 @@ func TestUnknown(t *testing.T) {
 	})
 }
 
+// The error names the attempt that left the outcome in doubt. That later ones were never
+// sent would suggest that nothing has happened.
+func TestUnknownNamesItsCause(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, disks := faultyCluster(t, 3)
+		leader, follower := c.Leader(), c.Follower()
+		disks[leader.Name].slow.Store(int64(50 * time.Millisecond))
+		killed := make(chan struct{})
+		time.AfterFunc(10*time.Millisecond, func() { leader.Kill(); close(killed) })
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		_, err := follower.Propose(ctx, create("a"), "test")
+		if !errors.As(err, new(*cluster.Unknown)) || !strings.Contains(err.Error(), "connection lost before the answer") {
+			t.Errorf("got %v, want an unknown outcome because of the lost connection", err)
+		}
+		<-killed
+	})
+}
+
 // TestReadSeesOthersChanges: a read on any node has what was acknowledged on
 // any other before.
 func TestReadSeesOthersChanges(t *testing.T) {

@@ -91,6 +91,7 @@ type proposal struct {
 	command fsm.Command
 	leader  string // who was asked last
 	last    error
+	doubt   error     // of the first attempt that may have reached a log
 	noRoom  time.Time // since when leaders say that there is no room
 
 	data     []byte      // command, encoded
@@ -146,7 +147,9 @@ func (p *proposal) again(err error) bool {
 	case code == codeInvalid, code == CodeUnknownMethod:
 		return false
 	}
-	p.command.Repeat = true
+	if !p.command.Repeat {
+		p.command.Repeat, p.doubt = true, err
+	}
 	return p.encode() == nil
 }
 
@@ -154,9 +157,18 @@ func (p *proposal) again(err error) bool {
 // nothing where an earlier one may have the command in its log.
 func (p *proposal) refused(err error) error {
 	if p.command.Repeat {
-		return &Unknown{Cause: err}
+		return p.unknown(err)
 	}
 	return err
+}
+
+// unknown is the error of a proposal in doubt that err ends. The attempts in between
+// are left out: that they were not sent says nothing of the outcome.
+func (p *proposal) unknown(err error) error {
+	if errors.Is(p.doubt, err) {
+		return &Unknown{Cause: p.doubt}
+	}
+	return &Unknown{Cause: fmt.Errorf("%v; %w", p.doubt, err)}
 }
 
 // waitsForRoom tells whether the leader may yet hand over to a node with room.
@@ -180,7 +192,7 @@ func (p *proposal) giveUp(ctx context.Context, err error) error {
 	case err == nil:
 		err = context.Cause(ctx)
 	}
-	return &Unknown{Cause: fmt.Errorf("%v; %w", p.last, err)}
+	return p.unknown(err)
 }
 
 // route waits for a way to the leader and returns the function that takes it.
