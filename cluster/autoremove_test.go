@@ -8,6 +8,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // members are the nodes of the group as one of them sees it.
@@ -19,9 +20,7 @@ func members(n *clustertest.Node) (ids []string) {
 }
 
 func TestSilentNodesAreRemoved(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		const after = 20 * time.Second
 		auto := func(cfg *cluster.Config) { cfg.AutoRemove = cluster.AutoRemove{After: after} }
@@ -61,9 +60,7 @@ func TestSilentNodesAreRemoved(t *testing.T) {
 
 // Who comes back in time stays, and so do all without the setting.
 func TestNodesThatComeBackStay(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	for name, auto := range map[string]cluster.AutoRemove{"in time": {After: 2 * time.Minute}, "off": {}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

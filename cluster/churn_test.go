@@ -15,6 +15,7 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 var (
@@ -144,9 +145,7 @@ func TestChangesOfMembershipAtOnce(t *testing.T) {
 // TestThrowAwayMembers: many short-lived nodes that are never removed block
 // nothing and slow nothing down, and go when they are told to.
 func TestThrowAwayMembers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, onMemory(map[string]*clustertest.Disk{}))
 		voters := c.Nodes[:3:3]
@@ -195,9 +194,7 @@ func TestThrowAwayMembers(t *testing.T) {
 // TestMassRestarts (C14): the power of five nodes fails at one moment, again and
 // again, at times while they are starting; all five hold all five to be alive soon.
 func TestMassRestarts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		disks := map[string]*clustertest.Disk{}
 		c := clustertest.New(t, 5, onMemory(disks))

@@ -8,14 +8,13 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // What a node starts with may lack the last changes: it is current once it was as far as a leader, and makes do with
 // what it has where there is none.
 func TestStartAwaitsALeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		c.WaitReady()

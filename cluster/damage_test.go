@@ -13,6 +13,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
+	"floe/scripts/floetest/needs"
 )
 
 // damage changes bytes in one of the ways disks do.
@@ -57,9 +58,7 @@ func refusedForDamage(err error, dir string) bool {
 // it, and has it lead: it refuses by name, or has all that was acknowledged,
 // and never anything else. See C12.
 func TestDamagedFiles(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	const rounds = 8
 	files := map[string]string{
 		"log": "raft.db", "identity": "identity.json", "witness": "witness.json",

@@ -16,6 +16,7 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/cluster/logstore/faulty"
+	"floe/scripts/floetest/needs"
 )
 
 // disk is what a test does to the disk of a node.
@@ -160,9 +161,7 @@ func TestExitOnDiskError(t *testing.T) {
 // gives no answer, and it comes back when the disk does. A second time within
 // ten minutes it does not give up.
 func TestDiskHangsOnLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		leader := c.Leader()

@@ -16,6 +16,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 func withKey(b byte) func(*cluster.Config) {
@@ -44,9 +45,7 @@ func allSeen(c *clustertest.Cluster, want int, nodes ...*clustertest.Node) {
 // The secret is changed under load, and no node is lost to another meanwhile;
 // what was changed lasts over restarts, and the old one is good for nothing.
 func TestGossipSecretsAreRotated(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, withKey('a'))
 		allSeen(c, 3, c.Nodes...)
@@ -174,9 +173,7 @@ func TestJoinNeedsASecret(t *testing.T) {
 // member, as Raft goes on. Both sides name each other, in their problems and in
 // few lines of their logs, until it has the right one.
 func TestMemberWithAnotherSecret(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	for name, change := range map[string]func(*cluster.Config){"another": withKey('b'), "none": func(cfg *cluster.Config) { cfg.GossipKey = nil }} {
 		bubble(t, func(t *testing.T) {
 			logs := map[string]*logText{}

@@ -8,6 +8,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // lagBound is how long a node may be behind once it reaches the leader again:
@@ -18,9 +19,7 @@ const lagBound = time.Second
 // changes soon after, in entries or as a snapshot; and as long as it lacks
 // what was made meanwhile it is not ready.
 func TestCaughtUpSoonAfterACut(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	for name, threshold := range map[string]uint64{"entries": 0, "snapshot": 10} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

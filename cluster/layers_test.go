@@ -10,6 +10,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // M3: gossip is advice, Raft's membership is the truth. However badly gossip
@@ -82,9 +83,7 @@ func loseHalfOfGossip(c *clustertest.Cluster) {
 // R17: a follower that was cut off for a minute and comes back forces no
 // election, whichever it is and however often.
 func TestReturningFollowerForcesNoElection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader := c.Leader()

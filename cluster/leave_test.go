@@ -16,6 +16,7 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 // wantCode checks a refusal; "" is success.
@@ -334,9 +335,7 @@ func TestTransfersAtOnce(t *testing.T) {
 // TestTransferToOneThatIsBehind: who lacks more entries than it could soon have does not get the leadership, nor does
 // one that lacks fewer and takes none. Changes go on beside it and after it.
 func TestTransferToOneThatIsBehind(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
 		leader, full := c.Leader(), c.Follower()

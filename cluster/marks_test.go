@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // TestStateThatDiffersStops: a node whose state is not that of the others
@@ -115,9 +116,7 @@ func TestEqualStatesAreFoundEqual(t *testing.T) {
 // TestNodeThatCantCatchUpIsNamed on every node that can be asked, and no more
 // once it has.
 func TestNodeThatCantCatchUpIsNamed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
 		stuck := c.Follower()

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/cluster"
+	"floe/scripts/floetest/needs"
 	"floe/transport/wire"
 )
 
@@ -75,9 +76,7 @@ func waitReal(t testing.TB, what string, condition func() error) {
 // TestOverWire runs three nodes over loopback, kills the leader's process
 // from their point of view, and starts all again at other ports.
 func TestOverWire(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	start := func(i int, join ...string) *realNode {
 		return startReal(t, func(c *cluster.Config) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // mostMarked bounds how many blocks may be left to others: a page is there to be run.
@@ -26,7 +27,7 @@ const mostMarked = 25
 //
 // and with "all: " before the reason, or "all" behind the name, for all blocks of a page that follow.
 func TestBlocksRun(t *testing.T) {
-	floetest.SkipShort(t, "needs Ice and starts clusters")
+	needs.Time(t)
 	files := []string{"README.md"}
 	for name := range pages(t) {
 		if filepath.Dir(name) == filepath.Join(root, "docs") {

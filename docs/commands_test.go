@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // foreign are flags in the text that belong to programs of others: etcd's, icestormdb's and icebox's.
@@ -152,9 +153,7 @@ func commandLines(text string) (lines []string) {
 
 // TestFlagsInTheTextExist: some command, or script, has each flag the pages speak of.
 func TestFlagsInTheTextExist(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	h := &helps{t: t, said: map[string]string{}}
 	all, scripts := h.everything(nil), scriptFlags(t)
 	for path, text := range pages(t) {

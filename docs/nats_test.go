@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // Each program of nats.md prints the block that follows it, on the node that the page's first block starts.
 func TestNATSExamples(t *testing.T) {
-	floetest.SkipShort(t, "needs Node.js")
+	needs.Time(t)
 	blocks := fenced.FindAllStringSubmatch(read(t, "nats.md"), -1)
 	r := newReader(t, "docs/nats.md")
 	r.typeAll(blocks[0][2])

@@ -19,6 +19,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // asker makes calls as the page shows them, and holds each to the document
@@ -45,9 +46,7 @@ const secret = "FLOE_GOSSIP_KEY=MDEyMzQ1Njc4OWFiY2RlZg=="
 // with those that stand there, and holds bodies and answers to the document
 // that the node serves at /openapi.json.
 func TestHTTPPageAndDocument(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	n, west := startReady(t, "n1", secret), startReady(t, "west")
 	a := newAsker(t, n)
 	places := strings.NewReplacer("127.0.0.9:7400", west.Peer(), "127.0.0.1:7480", n.HTTP(), "127.0.0.1:7400", n.Peer(), "127.0.0.1", n.IP)

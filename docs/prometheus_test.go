@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // promtool runs Prometheus' own checks in the folder of the rules.
@@ -31,7 +32,7 @@ func promtool(t *testing.T, stdin string, args ...string) {
 
 // The rules are rules, each alert is raised by what it is for and by nothing else, and the configuration loads.
 func TestAlertRules(t *testing.T) {
-	floetest.SkipShort(t, "needs Prometheus")
+	needs.Time(t)
 	promtool(t, "", "check", "rules", "floe.rules.yml")
 	promtool(t, "", "check", "config", "prometheus.yml")
 	promtool(t, "", "test", "rules", "floe.test.yml")
@@ -220,7 +221,7 @@ func (p prometheus) awaitValue(expr string, want float64) {
 // U04: a real Prometheus watches three nodes, and one with certificates: it has every figure that dashboard and rules go
 // by, the figures are right, and it raises an alert for a node that was killed, until that is back.
 func TestPrometheusWatchesACluster(t *testing.T) {
-	floetest.SkipShort(t, "needs Prometheus")
+	needs.Time(t)
 	c := floetest.StartCluster(t, 3)
 	n := c.Nodes[0]
 	secured, metrics := startSecured(t)

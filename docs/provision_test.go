@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 )
 
 // TestProvisionedSettingsStartANode: the settings that scripts/provision writes are those of a node that starts.
 func TestProvisionedSettingsStartANode(t *testing.T) {
-	floetest.SkipShort(t, "provisions nodes")
+	needs.Time(t)
 	n := floetest.NewNode(t, "n1")
 	dir := t.TempDir()
 	network := netip.PrefixFrom(netip.MustParseAddr(n.IP), 24).Masked().String()
@@ -33,7 +34,7 @@ func TestProvisionedSettingsStartANode(t *testing.T) {
 
 // TestProvisionedSettingsFormACluster: three nodes with the settings of three machines are one cluster, with nothing done by hand.
 func TestProvisionedSettingsFormACluster(t *testing.T) {
-	floetest.SkipShort(t, "provisions nodes")
+	needs.Time(t)
 	var nodes []*floetest.Node
 	var join []string
 	for range 3 {
@@ -66,7 +67,7 @@ func TestProvisionedSettingsFormACluster(t *testing.T) {
 
 // TestVagrantfileIsValid: Vagrant takes the Vagrantfile, for the number of machines that is asked for.
 func TestVagrantfileIsValid(t *testing.T) {
-	floetest.SkipShort(t, "needs Vagrant")
+	needs.Time(t)
 	dir := t.TempDir()
 	for to, from := range map[string]string{
 		"Vagrantfile":       "../Vagrantfile",

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 )
 
@@ -345,9 +346,7 @@ func TestSnapshotAtAnyPointChangesNothing(t *testing.T) {
 // R14: after 10 000 random changes a node that went by snapshots has the digest, and
 // prints the table, of one that applied the whole log.
 func TestLongLogAndSnapshotsAgree(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	through, late, ops := routeNode(), routeNode(), anyOp()
 	for i := range 10_000 {
 		if i%2000 == 1000 {

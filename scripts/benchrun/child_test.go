@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/needs"
 )
 
 // shell runs a script that ends with the test.
@@ -57,9 +59,7 @@ func TestWaitsEndWithTheContext(t *testing.T) {
 }
 
 func TestStopEndsGrandchildren(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	c := shell(t, "trap 'exit 0' TERM; sleep 300 & echo ready; wait")
 	if _, err := c.line(t.Context(), "ready"); err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // build makes the package with a version and returns its path.
@@ -19,7 +19,7 @@ func build(t *testing.T, version string) string {
 }
 
 func TestPackage(t *testing.T) {
-	floetest.SkipShort(t, "needs Debian's packaging tools")
+	needs.Time(t)
 	deb := build(t, "1.2.3")
 	t.Run("is whole", func(t *testing.T) { isWhole(t, deb) })
 	t.Run("is a service", func(t *testing.T) { isService(t, deb) })
@@ -59,7 +59,7 @@ func isWhole(t *testing.T, deb string) {
 
 // A person installs the package, starts the service, reboots, meets a crash, upgrades and purges.
 func isService(t *testing.T, deb string) {
-	floetest.NeedsRoot(t, "no container, so nothing to install into")
+	needs.Root(t, "a container")
 	c := newContainer(t)
 	c.put(deb, "old.deb")
 	c.put(build(t, "1.10.0"), "new.deb")

@@ -3,12 +3,13 @@ package deploy
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/needs"
 )
 
 // ricValues installs floe as rtmgr, with a configuration that gives the message LOAD_HINT a number.
@@ -72,7 +73,7 @@ func TestChartLifecycle(t *testing.T) {
 	survived("3 to 5")
 
 	k.upgrade(ricValues(t, 3, 40001)...)
-	if os.Getenv("FLOE_SOAK") == "" { // autoRemove takes two minutes
+	if !needs.Soaking("long") { // autoRemove takes two minutes
 		removeMember(t, k.pods[0], "floe-3")
 		removeMember(t, k.pods[0], "floe-4")
 	}

@@ -12,10 +12,11 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 func TestMain(m *testing.M) {
-	floetest.ExitIfShort()
+	needs.ExitIfShort()
 	if os.Getenv("FLOE_TEST_IMAGE") == "" {
 		build := exec.Command("../image", "--arch", runtime.GOARCH, "--out", "../../out/test/image.tar")
 		archive, err := output(build)
@@ -36,7 +37,7 @@ func isolated(t *testing.T) bool {
 		releaseLabDisks(t)
 		return true
 	}
-	floetest.NeedsRoot(t, "namespaces")
+	needs.Root(t, "namespaces")
 	t.Parallel()
 	run(t, "../helm", "version") // installing it needs the network
 	cmd := exec.Command("unshare", "--net", "--mount-proc", "--propagation=private", "--pid", "--kill-child",

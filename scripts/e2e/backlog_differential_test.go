@@ -2,11 +2,11 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"strconv"
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
 
@@ -29,7 +29,7 @@ func TestBurstsMatchIceStorm(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			differential(t, func(t *testing.T, b broker) received {
 				events := c.events
-				if b.node == nil && os.Getenv("FLOE_SOAK") == "" {
+				if b.node == nil && !needs.Soaking("long") {
 					events /= c.subscribers // IceStorm's fan-out would take most of the test's time
 				}
 				all := audience{}

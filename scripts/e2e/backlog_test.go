@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
 
@@ -115,12 +116,12 @@ func TestStalledSubscribersStayWithinTheMemoryBudget(t *testing.T) {
 
 // The spool shares a small file system with the Raft log.
 func TestFullSpoolLeavesRaftItsDiskSpace(t *testing.T) {
-	floetest.NeedsRoot(t, "a small file system")
+	needs.Root(t, "a small file system")
 	t.Parallel()
 	const disk, events = 32 << 20, 40_000
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", disk)); err != nil {
-		floetest.Unable(t, "cannot mount: "+err.Error())
+		needs.Missing(t, "permission to mount: "+err.Error())
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
 	n := startNode(t, "--data", dir, "--queue-memory", "8MiB")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
 
@@ -23,7 +24,7 @@ func inOwnNetwork(t *testing.T, body func()) {
 		body()
 		return
 	}
-	floetest.NeedsRoot(t, "a network namespace")
+	needs.Root(t, "a network namespace")
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=10m")
 	cmd.Env = append(os.Environ(), inside+"="+t.Name(), "FLOE_TEST_BINARY="+floetest.Binary())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 )
 
@@ -24,7 +24,7 @@ func TestNATSBehavesLikeNATSServer(t *testing.T) {
 	nodes := []string{natsOf(c.Nodes[0]), natsOf(c.Nodes[1])}
 
 	seeds := 6
-	if os.Getenv("FLOE_SOAK") != "" {
+	if needs.Soaking("long") {
 		seeds = 200
 	}
 	for seed := range seeds {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // ownAddress is an address of this machine that is not of loopback: who comes from it is an outsider to --allow-from,
@@ -26,7 +27,7 @@ func ownAddress(t *testing.T) string {
 			return ip.String()
 		}
 	}
-	floetest.NeedsRoot(t, "no interface but loopback: everybody here is let in")
+	needs.Root(t, "network namespaces")
 	const ip = "198.18.77.1" // of the range for tests of devices, RFC 2544
 	address(t, "add", ip)
 	t.Cleanup(func() { address(t, "del", ip) })

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
 )
@@ -196,7 +197,7 @@ func publishOver(t *testing.T, at, from *floetest.Node, topic, linked string) {
 // A13: the disk that a backup goes to is full.
 func TestBackupOnFullDisk(t *testing.T) {
 	t.Parallel()
-	floetest.NeedsRoot(t, "no file system of its own, so nothing to fill")
+	needs.Root(t, "a small file system")
 	n := floetest.NewNode(t, "n1")
 	n.Start()
 	n.WaitReady()

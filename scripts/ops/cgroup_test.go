@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // group is a control group (cgroups(7)) of either version, for one controller.
@@ -31,11 +32,11 @@ func newGroup(t *testing.T, controller string) group {
 	}
 	var err error
 	if g.dir, err = os.MkdirTemp(g.parent, "floe-ops-"); err != nil {
-		floetest.Unable(t, fmt.Sprintf("no control groups here, so there is nothing to see: %v", err))
+		needs.Missing(t, fmt.Sprintf("permission to create a control group: %v", err))
 	}
 	t.Cleanup(func() { g.remove(t) })
 	if _, err := os.Stat(filepath.Join(g.dir, map[string]string{"cpu": g.processorFile(), "memory": g.memoryFile()}[controller])); err != nil {
-		floetest.Unable(t, fmt.Sprintf("no controller here, so there is nothing to see: %v", err))
+		needs.Missing(t, fmt.Sprintf("a cgroup controller: %v", err))
 	}
 	return g
 }

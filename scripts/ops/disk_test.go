@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 )
 
@@ -16,7 +17,7 @@ import (
 // on, it keeps forwarding, and comes back once there is space, without a restart. The disk is a tmpfs.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
-	floetest.NeedsRoot(t, "no file system of its own, so nothing to fill")
+	needs.Root(t, "a small file system")
 	t.Run("to the last byte", func(t *testing.T) { diskFull(t, 0) })
 	t.Run("to the reserve", func(t *testing.T) { diskFull(t, 1<<20) })
 }

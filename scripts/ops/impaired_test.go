@@ -3,12 +3,12 @@ package ops
 import (
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"testing"
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/peers"
 	"floe/scripts/suite/lab"
 )
@@ -16,7 +16,7 @@ import (
 // Thirty C++ clients subscribe through a proxy that names all three nodes, from the moment at which one of them breaks.
 func TestIceClientsSurviveAnImpairedNode(t *testing.T) {
 	t.Parallel()
-	floetest.NeedsRoot(t, "no disks and networks of their own, so none to break")
+	needs.Root(t, "disks and network namespaces")
 	for _, test := range []struct {
 		name   string
 		soak   bool
@@ -32,7 +32,7 @@ func TestIceClientsSurviveAnImpairedNode(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if test.soak && os.Getenv("FLOE_SOAK") == "" {
+			if test.soak && !needs.Soaking("long") {
 				t.Skip("runs with FLOE_SOAK=1")
 			}
 			icepeer := peers.Program(t)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -25,7 +26,7 @@ func TestInterfaceGoesDown(t *testing.T) {
 		}
 	})
 	if !l.Namespaces {
-		floetest.Unable(t, "without network namespaces there is no interface to take down")
+		needs.Missing(t, "root for network namespaces")
 	}
 	for _, n := range l.Nodes {
 		if err := n.Start(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // The identity is a FIFO here, so loading takes as long as the test likes.
@@ -49,9 +50,7 @@ func TestProbesAreAnsweredWhileDataIsLoaded(t *testing.T) {
 }
 
 func TestThousandReloads(t *testing.T) {
-	if os.Getenv("FLOE_SOAK") == "" {
-		t.Skip("takes minutes; set FLOE_SOAK=1")
-	}
+	needs.Soak(t, "long")
 	const routes = 20_000
 	var tables [2]string
 	for v := range tables {

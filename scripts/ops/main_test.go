@@ -9,12 +9,13 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
 func TestMain(m *testing.M) {
 	lab.ServeWire()
-	floetest.ExitIfShort()
+	needs.ExitIfShort()
 	code := floetest.Main(m)
 	if err := goleak.Find(); code == 0 && err != nil {
 		fmt.Fprintln(os.Stderr, err)

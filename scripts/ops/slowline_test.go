@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 	"floe/transport/http/api"
 )
@@ -29,10 +30,8 @@ type slowLab struct {
 }
 
 func newSlowLab(t *testing.T) *slowLab {
-	if os.Getenv("FLOE_SOAK") == "" {
-		t.Skip("takes minutes; set FLOE_SOAK=1")
-	}
-	floetest.NeedsRoot(t, "no interface of its own, so none to slow down")
+	needs.Soak(t, "long")
+	needs.Root(t, "network namespaces")
 	l, err := lab.Create(lab.Config{Nodes: 3, Binary: floetest.Binary()})
 	if err != nil {
 		t.Fatal(err)

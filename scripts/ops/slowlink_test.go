@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 	"floe/transport/http/api"
 )
@@ -20,7 +21,7 @@ import (
 // S04, shortened: 20 Mbit/s of events leave the leader through an interface of 1 Mbit/s. Heartbeats still get through, so
 // that it stays the leader, and the subscriber on another node hears how many events it missed.
 func TestSlowLink(t *testing.T) {
-	floetest.NeedsRoot(t, "no interface of its own, so none to slow down")
+	needs.Root(t, "network namespaces")
 	l, err := lab.Create(lab.Config{Nodes: 3, Binary: floetest.Binary()})
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -32,7 +33,7 @@ func (d hostDialer) Dial(network, address string) (net.Conn, error) {
 }
 
 func newNATSLine(t *testing.T) *natsLine {
-	floetest.NeedsRoot(t, "no interface of its own, so none to slow down")
+	needs.Root(t, "network namespaces")
 	t.Setenv("FLOE_NATS", ":4222")
 	l, err := lab.Create(lab.Config{Nodes: 2, Binary: floetest.Binary()})
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 	"floe/transport/http/api"
 )
@@ -23,7 +24,7 @@ const usualStalls = 15 * time.Second
 // Every second the disk of a node, each in its turn, takes no write for 300 ms, while other programs keep nine tenths of all
 // processors busy and topics are made: no election with the usual timing, and no topic is refused.
 func TestStallsOnABusyMachine(t *testing.T) {
-	floetest.NeedsRoot(t, "no disks of their own, so none to stall")
+	needs.Root(t, "loop devices")
 	length := usualStalls
 	if v := os.Getenv("FLOE_STALLS"); v != "" {
 		var err error

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 const remedy = "run scripts/install-deps"
@@ -80,9 +82,7 @@ var node = sync.OnceValues(func() (string, error) {
 // must ends the test where a program could not be found or built.
 func must(t testing.TB, find func() (string, error)) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("-short: needs Ice")
-	}
+	needs.Time(t)
 	path, err := find()
 	if err != nil {
 		t.Fatalf("peers: %v", err)
@@ -93,9 +93,7 @@ func must(t testing.TB, find func() (string, error)) string {
 // tool finds a program of the Debian packages.
 func tool(t testing.TB, name string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("-short: needs Ice")
-	}
+	needs.Time(t)
 	path, err := exec.LookPath(name)
 	if err != nil {
 		t.Fatalf("peers: %v: %s", err, remedy)

@@ -5,9 +5,10 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 func TestMain(m *testing.M) {
-	floetest.ExitIfShort()
+	needs.ExitIfShort()
 	os.Exit(floetest.Main(m))
 }

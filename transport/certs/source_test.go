@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/poll"
 	"floe/transport/certs"
 	"floe/transport/wire"
@@ -31,9 +32,7 @@ func run(t *testing.T, s *certs.Source) chan<- os.Signal {
 // A new certificate is used by new connections; calls never fail meanwhile,
 // and a connection that stands goes on.
 func TestNewCertificatesWithoutARestart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	w := newWorld(t, "demo")
 	n1, n2 := w.node("n1", time.Hour), w.node("n2", time.Hour)
 	run(t, n1)

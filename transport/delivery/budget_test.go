@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/needs"
 )
 
 const testMemory = 1 << 20
@@ -164,9 +166,7 @@ func TestSharedEventCountsOnceInMemory(t *testing.T) {
 }
 
 func TestBacklogsOverflowToOneCopyOnDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	for _, n := range []int{1, 40} {
 		b := openBudget(t, BudgetConfig{SpoolBytes: 6 << 20})
 		stalled := readers(b, n)

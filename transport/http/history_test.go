@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -179,9 +180,7 @@ func indexes(t *testing.T, watch *client.Watch, n int) []uint64 {
 }
 
 func TestWatch(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel()
 	w := newWorld(t)
 	c := client.New(client.Config{Addresses: []string{served(t, w)}})
@@ -213,9 +212,7 @@ func TestWatch(t *testing.T) {
 // A quiet stream shows that it lives also where entries come that change
 // nothing to be told.
 func TestWatchShowsProgressBetweenEntriesOfNoChange(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel()
 	w := newWorld(t)
 	c := client.New(client.Config{Addresses: []string{served(t, w)}})
@@ -288,9 +285,7 @@ func TestWatchIsRefused(t *testing.T) {
 
 // The stream is one that browsers read.
 func TestWatchIsAStreamOfServerSentEvents(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -118,9 +119,7 @@ func eventOf(cost string) *delivery.Event {
 var when = regexp.MustCompile(`^\d\d:\d\d:\d\d\.\d{3} `)
 
 func TestTraceNextEvents(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	w := newTracing(t, func(c *floehttp.Config) { c.Natives = natives{} })
 	sub := func(topic, name string) fsm.Op {
 		return fsm.Subscribe{Topic: topic, Subscription: topics.Subscription{Identity: topics.Identity{Name: name}}}
@@ -175,9 +174,7 @@ func TestTraceNextEvents(t *testing.T) {
 }
 
 func TestTraceNextEnds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	w := newTracing(t)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 	if last := w.open(t, "/v1/trace/topic/next?topic=A&for=10ms").next(t); last.Ended != "time" {
@@ -332,9 +329,7 @@ func TestTraceNextMessages(t *testing.T) {
 
 // TestStreamsEndWithTheirRights: who began when anybody could hears nothing once there are tokens.
 func TestStreamsEndWithTheirRights(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	for _, path := range []string{"/v1/watch", "/v1/trace/topic/next?topic=A"} {
 		tr := newTracing(t)
 		tr.group.must(fsm.CreateTopic{Name: "A"})

@@ -16,6 +16,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/needs"
 	"floe/transport/nbi"
 )
 
@@ -181,9 +182,7 @@ func TestCallsEndInTime(t *testing.T) {
 
 // Large bodies take turns; those of the day's work don't wait for them.
 func TestLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	f := serve(t, nbi.Config{Group: newGroup(t), CommitWithin: 2 * time.Second}) // the small one is in time
 	large := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 1<<20) + `"}`
 	var writers []*io.PipeWriter

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/rmr/proto"
 )
 
@@ -137,9 +138,7 @@ func TestSlowPeer(t *testing.T) {
 
 // Who does not read is given up after the time for a write, and a context cuts that short.
 func TestPeerThatReadsNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

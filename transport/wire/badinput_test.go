@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/scripts/floetest/needs"
 )
 
 // hasty makes a peer that stands still a short test.
@@ -72,9 +74,7 @@ func drained(nc net.Conn) error {
 }
 
 func TestBadInputClosesThatConnectionOnly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	// IceP, protocol 1.0, encoding 1.0, validateConnection, uncompressed, size 14.
 	ice := []byte{'I', 'c', 'e', 'P', 1, 0, 1, 0, 3, 0, 14, 0, 0, 0}
 	request := message{typ: msgRequest, id: 1, name: "m"}.head(nil)

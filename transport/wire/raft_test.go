@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"floe/scripts/floetest/needs"
 )
 
 // counter is a state machine that counts entries.
@@ -88,9 +90,7 @@ func apply(t *testing.T, nodes []*raftNode) (by *raftNode) {
 }
 
 func TestRaftOverThePort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	var nodes []*raftNode
 	var members raft.Configuration
 	for i := range 3 {

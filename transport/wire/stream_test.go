@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/needs"
 )
 
 // quick finds a dead peer soon. patient is for peers that live: no pause of the machine
@@ -149,9 +151,7 @@ func TestStreamCloseEndsItsReaderAndWriter(t *testing.T) {
 }
 
 func TestStreamStaysOpenWhileSilent(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	server, caller := openPort(t, Config{Options: patient}), openPort(t, Config{Options: patient})
 	server.ServeStreams(stay)
@@ -220,9 +220,7 @@ func TestDeadPeerEndsReaderAndBlockedWriter(t *testing.T) {
 
 // A peer whose application reads nothing is alive; its stream only waits.
 func TestSlowReaderIsNotDead(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	server, caller := openPort(t, Config{Options: patient}), openPort(t, Config{Options: patient})
 	const want = 32 << 20

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -23,7 +23,7 @@ func TestClock(t *testing.T) {
 		if err := a.SetClock(time.Hour); !errors.Is(err, lab.ErrNoClock) {
 			t.Errorf("clock: %v, want %v", err, lab.ErrNoClock)
 		}
-		floetest.Unable(t, lab.ErrNoClock.Error())
+		needs.Missing(t, "root and time namespaces")
 	}
 	if err := errors.Join(a.Start(), b.Start()); err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestDrift(t *testing.T) {
 		if err := a.SetDrift(10); !errors.Is(err, lab.ErrNoClock) {
 			t.Errorf("drift: %v, want %v", err, lab.ErrNoClock)
 		}
-		floetest.Unable(t, lab.ErrNoClock.Error())
+		needs.Missing(t, "root and time namespaces")
 	}
 	if err := errors.Join(a.Start(), b.Start()); err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -53,7 +53,7 @@ func TestPowerCut(t *testing.T) {
 		if err := a.PowerCut(); !errors.Is(err, lab.ErrNoDisk) {
 			t.Errorf("without root: %v, want %v", err, lab.ErrNoDisk)
 		}
-		floetest.Unable(t, lab.ErrNoDisk.Error())
+		needs.Missing(t, "root and loop devices")
 	}
 	if err := errors.Join(a.Start(), b.Start(), write(a, "kept", "kept", true), write(a, "gone", "gone", false), write(b, "other", "other", false)); err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestFill(t *testing.T) {
 		if err := n.Fill(0); !errors.Is(err, lab.ErrNoDisk) {
 			t.Errorf("without root: %v, want %v", err, lab.ErrNoDisk)
 		}
-		floetest.Unable(t, lab.ErrNoDisk.Error())
+		needs.Missing(t, "root and loop devices")
 	}
 	big := strings.Repeat("x", 3<<20)
 	if err := n.Fill(5 << 20); err != nil {
@@ -109,7 +109,7 @@ func TestFreeze(t *testing.T) {
 		if err := n.Freeze(); !errors.Is(err, lab.ErrNoDisk) {
 			t.Errorf("without root: %v, want %v", err, lab.ErrNoDisk)
 		}
-		floetest.Unable(t, lab.ErrNoDisk.Error())
+		needs.Missing(t, "root and loop devices")
 	}
 	if err := errors.Join(n.Start(), n.Freeze(), n.Freeze()); err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -27,7 +27,7 @@ func newLab(t *testing.T, nodes int) *lab.Lab {
 // checks at the end that nothing of it is left.
 func newLabOf(t *testing.T, c lab.Config, script string) *lab.Lab {
 	t.Helper()
-	floetest.SkipShort(t, "needs root")
+	needs.Time(t)
 	if c.Binary == "" {
 		c.Binary = filepath.Join(t.TempDir(), "floe")
 		if err := os.WriteFile(c.Binary, []byte(script), 0o755); err != nil {
@@ -63,7 +63,7 @@ func TestCuts(t *testing.T) {
 		if err := l.Partition("x", []string{"n1"}, false); !errors.Is(err, lab.ErrNoNetwork) {
 			t.Errorf("partition without root: %v, want %v", err, lab.ErrNoNetwork)
 		}
-		floetest.Unable(t, lab.ErrNoNetwork.Error())
+		needs.Missing(t, "root, ip and nft for network namespaces")
 	}
 	limit := patience // at first, since cables that were just laid may lose a packet
 	check := func(what string, err error, blocked ...string) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -73,7 +73,7 @@ func TestMove(t *testing.T) {
 }
 
 func moveInTrouble(t *testing.T, l *lab.Lab) {
-	floetest.NeedsRoot(t, "no network of the nodes' own, so none to cut")
+	needs.Root(t, "network namespaces")
 	a, b := l.Nodes[0], l.Nodes[1]
 	if err := l.Oneway("cut", []string{"n1"}, []string{"n2"}); err != nil {
 		t.Fatal(err)

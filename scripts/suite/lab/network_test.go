@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -21,7 +21,7 @@ func takesRoot(t *testing.T, l *lab.Lab, err error) {
 		if !errors.Is(err, lab.ErrNoNetwork) {
 			t.Errorf("without root: %v, want %v", err, lab.ErrNoNetwork)
 		}
-		floetest.Unable(t, lab.ErrNoNetwork.Error())
+		needs.Missing(t, "root, ip and nft for network namespaces")
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -83,7 +83,7 @@ func TestAfflict(t *testing.T) {
 		if err := a.Afflict(lab.Fails); !errors.Is(err, lab.ErrNoTrouble) {
 			t.Errorf("without root: %v, want %v", err, lab.ErrNoTrouble)
 		}
-		floetest.Unable(t, lab.ErrNoTrouble.Error())
+		needs.Missing(t, "root and strace")
 	}
 	must := func(err error) {
 		t.Helper()
@@ -133,7 +133,7 @@ func TestRelieveWhileTheDiskHangs(t *testing.T) {
 	l := newLabOf(t, lab.Config{Nodes: 1, Disks: true, Binary: toiler(t)}, "")
 	n := l.Nodes[0]
 	if !l.Disks {
-		floetest.Unable(t, lab.ErrNoDisk.Error())
+		needs.Missing(t, "root and loop devices")
 	}
 	must := func(err error) {
 		t.Helper()

@@ -19,6 +19,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -90,9 +91,7 @@ func wantKind(t *testing.T, err error, kind api.Kind, text string) {
 }
 
 func TestAddressesAreTriedInTurn(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	topics := []api.Topic{{Name: "A", ID: 1}}
 	good := serve(t, answer(200, topics))
 	for name, addresses := range map[string][]string{
@@ -127,9 +126,7 @@ func TestChangesGoOnFromAFullNode(t *testing.T) {
 }
 
 func TestNoNodeAnswers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	down, mute := refused(t), silent(t)
 	start := time.Now()
 	_, err := newClient(t, 10*time.Second, down).Topics(t.Context())
@@ -224,9 +221,7 @@ func TestRefusalsAreFinal(t *testing.T) {
 
 // A change whose answer never comes has an unknown outcome and is not sent again.
 func TestUnknownOutcome(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	var asked atomic.Int32
 	release := make(chan struct{})
 	hang := func(w http.ResponseWriter, r *http.Request) { asked.Add(1); <-release }
@@ -421,9 +416,7 @@ func TestTraceEndsWithItsNode(t *testing.T) {
 // An event stream outlives its node where another one is named: one that
 // ends, that says that it stops, that is silent. What a node refuses ends it.
 func TestStreamGoesOnElsewhere(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	t.Parallel()
 	const event = `{"event":{"topic":"A","operation":"message","cost":0,"context":{},"data":"aGk="}}` + "\n"
 	begins := func(rest string, hang bool) http.HandlerFunc {
@@ -514,9 +507,7 @@ func TestStreamGoesOnElsewhere(t *testing.T) {
 
 // A watch goes on elsewhere also where its node was silent for longer than a call may take.
 func TestWatchOutlivesASilentNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	t.Parallel()
 	mute := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/http/script"
 )
@@ -36,9 +37,7 @@ func oddGraph() (g api.Graph) {
 }
 
 func TestGraphvizShowsEveryName(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: needs Graphviz")
-	}
+	needs.Time(t)
 	g := oddGraph()
 	g.Links = append(g.Links, api.Link{To: "%far/&lt;", Remote: "icestorm"})
 	dot := exec.Command("dot", "-Tsvg")

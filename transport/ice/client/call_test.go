@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -81,9 +82,7 @@ func TestCallEndsWithItsContext(t *testing.T) {
 }
 
 func TestProbe(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	alive, dead, mute := newServer(t), newServer(t), newServer(t)
 	alive.set(always(answerObjectNotExist))
 	dead.stop()

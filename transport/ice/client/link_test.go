@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -85,9 +86,7 @@ func TestLinkForwardsAllInOrder(t *testing.T) {
 }
 
 func TestLinkMessagesAreBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	for _, c := range []struct{ limit, event, most int }{{0, 4 << 10, 256 << 10}, {20_000, 100, 20_000}, {20_000, 9_000, 20_000}} {
 		s := asTopic(newServer(t))
 		s.set(always(answerNothing))

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -59,9 +60,7 @@ func TestSlowEndpointsAreAllAwaited(t *testing.T) {
 }
 
 func TestUncachedSubscriberGetsEachEventOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
 		first, second := newServer(t), newServer(t)
 		st := newStand(t, Config{MessageSizeMax: 100}, delivery.Config{}) // many small batches
@@ -95,9 +94,7 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports acknowledgements")
 	}
-	if testing.Short() {
-		t.Skip("-short: takes over a second")
-	}
+	needs.Time(t)
 	s := newServer(t)
 	s.set(func(s *server) { s.deaf = true })
 	st := newStand(t, Config{}, delivery.Config{})

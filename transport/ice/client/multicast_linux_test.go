@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -18,9 +19,7 @@ const multicastEnv = "FLOE_TEST_MULTICAST"
 // TestMulticastSubscribers runs in a network namespace whose loopback carries
 // multicast, which the machine's own need not do.
 func TestMulticastSubscribers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: needs a network namespace")
-	}
+	needs.Time(t)
 	if os.Getenv(multicastEnv) != "" {
 		multicastSubscribers(t)
 		return

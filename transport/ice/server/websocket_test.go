@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/ice/proto"
 )
 
@@ -229,9 +230,7 @@ func TestPlainClientOnTLS(t *testing.T) {
 
 // A frame of a WebSocket that stands still closes its connection, as one of Ice does, wherever in it that is.
 func TestWebSocketFrameThatStandsStill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	h := start(t, Config{FrameTimeout: 2 * time.Second}, Transport{WebSocket: true}) // the opening handshake is in time
 	cases := []string{"\x82", "\x82\xfe\x00", "\x82\x8e\x01\x02\x03\x04", "\x89\x81\x01\x02\x03\x04"}
 	var open []io.Reader

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 )
 
@@ -62,9 +63,7 @@ func whole(t *testing.T, a *rmrapp.App) {
 // What the system of a killed node delivers late, which nobody hears of, is made
 // good by who serves now, without anything being changed.
 func TestTableOfADeadServerComesLate(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	t.Parallel()
 	_, a, old := takenOver(t, 5*time.Second)
 	astray(t, a, old.Name)
@@ -73,9 +72,7 @@ func TestTableOfADeadServerComesLate(t *testing.T) {
 
 // It is made good too when it came so late that the node is back.
 func TestServerIsBack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	t.Parallel()
 	c, a, old := takenOver(t, time.Hour)
 	astray(t, a, old.Name)
@@ -86,9 +83,7 @@ func TestServerIsBack(t *testing.T) {
 
 // A node that may not push any more takes back what the app's system has not taken.
 func TestLeaseEndsWhileATableIsOnItsWay(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	t.Parallel()
 	c := newThree(t, short)
 	c.load("mse|100|-1|a:1")

@@ -11,6 +11,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 )
 
@@ -175,9 +176,7 @@ func oneAtATime(t *testing.T, a *rmrapp.App) {
 // requests; its apps are served by others meanwhile. When it is back it
 // serves who asked it.
 func TestNodeThatIsCutOff(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	c := newThree(t, short)
 	c.load("mse|100|-1|a:1")
 	out := c.Follower()
@@ -237,9 +236,7 @@ func TestNodeThatIsCutOff(t *testing.T) {
 
 // What an old server wrote late is made good by who serves now.
 func TestLateTableOfAnOldServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	c := newThree(t, long)
 	c.load("mse|100|-1|a:1")
 	old, now := c.Nodes[0], c.Nodes[1]
@@ -275,9 +272,7 @@ func TestLateTableOfAnOldServer(t *testing.T) {
 
 // Who stops in good order hands its apps over at once.
 func TestShutdownHandsOver(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	c := newThree(t, long)
 	c.load("mse|100|-1|a:1")
 	for i, at := range []*clustertest.Node{c.Leader(), c.Follower()} {
@@ -306,9 +301,7 @@ func TestShutdownHandsOver(t *testing.T) {
 
 // Any node lists the apps of all, and says whose node does not answer.
 func TestAppsOfAllNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	c := newThree(t, long)
 	c.load("mse|100|-1|a:1")
 	var apps []*rmrapp.App

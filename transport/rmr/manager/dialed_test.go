@@ -12,6 +12,7 @@ import (
 	"floe/routing"
 	"floe/routing/derive"
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 )
 
@@ -41,7 +42,7 @@ func allCurrent(t *testing.T, g interface{ View() *fsm.View }, n int) {
 
 // serveListeners runs a manager that assigns new apps soon, for a test that waits.
 func serveListeners(t *testing.T, change ...func(*Config)) (*group, *served) {
-	floetest.SkipShort(t, "waits for seconds")
+	needs.Time(t)
 	t.Parallel()
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
@@ -157,7 +158,7 @@ func TestUncommittedRegistrationSurvivesARestart(t *testing.T) {
 }
 
 func TestReplicasAreAllServed(t *testing.T) {
-	floetest.SkipShort(t, "waits for seconds")
+	needs.Time(t)
 	t.Parallel()
 	c := newThree(t, 4*long) // no stall of the machine moves an app
 	service := floetest.NewIP(t)

@@ -8,6 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 )
 
@@ -38,9 +39,7 @@ func TestMuteAppHasChangesSoon(t *testing.T) {
 
 // It keeps its connection, and is known for as long as it lives.
 func TestMuteAppIsNotForgotten(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	const expire = 2 * time.Second
 	g, m, a := mute(t, func(c *Config) { c.AckTimeout, c.Expire = 500*time.Millisecond, expire })

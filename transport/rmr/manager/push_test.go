@@ -11,6 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 )
 
@@ -55,9 +56,7 @@ func TestFullTableFirst(t *testing.T) {
 
 // What is acknowledged becomes known to the state, whole, and once.
 func TestChangesAreAcknowledged(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g)
@@ -91,9 +90,7 @@ func TestChangesAreAcknowledged(t *testing.T) {
 // A change that changes nothing for an app is not pushed, and counts as
 // acknowledged; what is for senders that are no app we know goes to all.
 func TestWhatConcernsOthersIsNotPushed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g)
@@ -147,9 +144,7 @@ func TestEntryOfAForgottenAppIsForAll(t *testing.T) {
 
 // Case T03: a refused table is resent in full, and shown.
 func TestRefusedTables(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g)
@@ -207,9 +202,7 @@ func TestRefusedMaps(t *testing.T) {
 
 // A program that can't answer any more gets what changes all the same.
 func TestSilentApps(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout = 100 * time.Millisecond })

@@ -11,6 +11,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 	"floe/scripts/rmrapp"
 )
@@ -83,9 +84,7 @@ func within(t *testing.T, what string, began time.Time) {
 // more until it has read it: it would have all the more to read, and who finds the
 // connection closed never answers again.
 func TestAppThatReadsLate(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout = 3 * time.Second }) // none of what it reads later is answered too late
 	g.load(t, "mse|100|-1|a:1")

@@ -16,6 +16,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 	"floe/transport/rmr/proto"
 )
@@ -151,9 +152,7 @@ func TestRequestsBeforeThereIsATable(t *testing.T) {
 // Without a quorum requests are answered from the local copy, nothing is
 // pushed unasked, and the app is registered once there is one again.
 func TestWithoutQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.Lease = short })
@@ -245,9 +244,7 @@ func TestIncarnations(t *testing.T) {
 
 // An app that had nothing to say for long, as nothing changed, is alive as long as its connection is.
 func TestAppsThatRestAreNotForgotten(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	g := newGroup(t)
 	const expire = 2 * time.Second
 	m := serve(t, g, func(c *Config) { c.Expire = expire })
@@ -344,9 +341,7 @@ func TestControlAddresses(t *testing.T) {
 }
 
 func TestRegistrationsAreLimited(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel() // it waits for seconds
 	b := &buckets{rate: 50}
 	now := time.Now()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 	"floe/transport/rmr/proto"
 )
@@ -19,9 +20,7 @@ func apart(cfg *rmrapp.Config) { cfg.Listen, cfg.Control = "127.0.0.2:0", "127.0
 // one that served it, until that one hears of it: what it is sent there is not
 // missing from what the other one thinks it holds.
 func TestAppThatAskedElsewhere(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+	needs.Time(t)
 	c := newThree(t, long) // the one that is asked is not out before it is back
 	c.load("mse|100|-1|a:1")
 	asked := c.Follower()

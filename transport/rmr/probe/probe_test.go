@@ -18,6 +18,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/poll"
 )
 
@@ -150,9 +151,7 @@ func (m *member) accept() {
 }
 
 func TestDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel()
 	a, b, c := newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0")
 	for _, m := range []*member{a, b, c} {
@@ -170,9 +169,7 @@ func TestDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
 // A process that stands still takes no connection, but the kernel takes some
 // for it.
 func TestStoppedMemberIsWithdrawn(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel()
 	a, b, stopped := newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0")
 	go a.accept()
@@ -185,9 +182,7 @@ func TestStoppedMemberIsWithdrawn(t *testing.T) {
 // Where many don't answer it takes long to ask all of them: longer than a report counts. It is
 // reported and agreed upon all the same, once, and what is withdrawn stays so.
 func TestManyThatDoNotAnswer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	t.Parallel()
 	var table strings.Builder
 	for i := range 10 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/rmr/relay"
 )
 
@@ -113,9 +114,7 @@ func expectEnd(t testing.TB, nc net.Conn) {
 // A frame that does not end is given up; a connection that is silent between
 // frames is not, and one that dribbles frames in time neither.
 func TestStalledFrames(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	to := rawApp(t)
 	n := start(t, relay.Config{FrameTimeout: 2 * time.Second})
 	n.load(t, "mse | 7 | -1 | "+to.name)

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // bashrc makes floe print the words that it was called with.
@@ -18,9 +18,9 @@ source <(floe-bin completion bash)
 // In a bash Tab goes on with commands, flags, topics, nodes, MEIDs and files; what is called then has the names as they are,
 // and none of them is run.
 func TestBashCompletes(t *testing.T) {
-	floetest.SkipShort(t, "needs bash-completion")
+	needs.Time(t)
 	if _, err := os.Stat("/usr/share/bash-completion/bash_completion"); err != nil {
-		floetest.Unable(t, "no bash-completion, which scripts/install-deps installs")
+		needs.Missing(t, "bash-completion, which scripts/install-deps installs")
 	}
 	_, address := start(t, "--id", "n1")
 	for _, args := range [][]string{

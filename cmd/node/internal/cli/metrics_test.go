@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/scrape"
 	"floe/scripts/suite/ice"
 	"floe/transport/ice/proto"
@@ -192,9 +193,7 @@ func publishBatch(t *testing.T, address string, target proto.Identity, n int) {
 // while events and messages come by the thousand and queues overflow: to Ice
 // and native subscribers, over a link to another cluster, and to endpoints.
 func TestSumsHoldUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	r, address := start(t, "--queue-events", "50")
 	east, eastAddress := start(t)
 	eastAt, there := east.out.await(`listening for peer +(\S+)`, nil)

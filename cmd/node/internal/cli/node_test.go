@@ -17,6 +17,7 @@ import (
 
 	"floe/scripts/floetest"
 	"floe/scripts/floetest/leftover"
+	"floe/scripts/floetest/needs"
 )
 
 // start starts a node in this process and stops it at the test's end.
@@ -32,9 +33,7 @@ func start(t *testing.T, flags ...string) (r *running, address string) {
 
 // A node leaves nothing behind, clients that are still connected included.
 func TestStopLeavesNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes more than a second")
-	}
+	needs.Time(t)
 	ignore := goleak.IgnoreCurrent()
 	r, address := start(t)
 	idle, err := net.Dial("tcp", address)

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
 )
@@ -227,9 +228,7 @@ func TestEmptyListsSayWhatFillsThem(t *testing.T) {
 // it over, and leaves nothing of that where its answer stands; so it does in
 // the shell, and so do a restore and a route text that is applied.
 func TestProgressOnATerminal(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	const size = 32 << 20 // more than sockets hold
 	dir := t.TempDir()
 	routes, saved := filepath.Join(dir, "routes.txt"), filepath.Join(dir, "floe.backup")
@@ -291,9 +290,7 @@ func progressOf(t *testing.T, want string, args ...string) {
 // A backup shows on a terminal how far it is, or how much of it came from a node that does not
 // name its size, and nothing of that beside its answer.
 func TestBackupOnATerminal(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	file := aBackup(t, 32<<20)
 	for seen, length := range map[string]int{`\r\x1b\[K\[#+\.+\] \d+ %, \S+ MiB of 32.0 MiB`: len(file), `\r\x1b\[K\S+ MiB came, \d+s`: -1} {
 		halfway := make(chan struct{})

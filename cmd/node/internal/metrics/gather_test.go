@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/scrape"
 	"floe/topics"
 	"floe/transport/delivery"
@@ -22,9 +23,7 @@ import (
 // A scrape stays bounded: 1000 topics, links and receivers have figures of
 // their own, the most troubled receivers first, and nothing is lost in the sums.
 func TestScrapesAreBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	const n = 10_000
 	f, lost := manyTopics(t, n)
 	got, samples := gathered(t, f), 0

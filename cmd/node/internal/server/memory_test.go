@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 func TestGCPercent(t *testing.T) {
@@ -15,9 +17,7 @@ func TestGCPercent(t *testing.T) {
 }
 
 func TestCollectorIsPacedAgainAfterACycle(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	paceCollector(func(string) string { return "" })
 	for i := 0; ; i++ {
@@ -43,9 +43,7 @@ func TestGOGCRules(t *testing.T) {
 
 // After a large load the memory goes back to the system by itself, once.
 func TestQuietNodeGivesMemoryBack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: takes seconds")
-	}
+	needs.Time(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // nothing is collected in between
 	debug.FreeOSMemory()
 	p := &pacer{seen: readHeap().allocated}

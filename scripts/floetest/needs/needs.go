@@ -1,0 +1,93 @@
+// Package needs skips a test that this machine or this test tier cannot run, and gives the reason. It imports no other
+// package of floe, so every test can use it. docs/testing.md describes the tiers.
+package needs
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// Time skips a test under -short. Use it for a test that takes more than about half a second.
+func Time(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("-short: the test is slow")
+	}
+}
+
+// ExitIfShort skips all tests of a package under -short. Call it from TestMain.
+func ExitIfShort() {
+	flag.Parse()
+	if testing.Short() {
+		fmt.Println("-short: all tests of this package are skipped")
+		os.Exit(0)
+	}
+}
+
+// Soaking reports whether the named step of scripts/soak is running. FLOE_SOAK holds that name, or 1 for every step.
+func Soaking(step string) bool {
+	running := os.Getenv("FLOE_SOAK")
+	return running == step || running == "1"
+}
+
+// Soak skips a test unless the named step of scripts/soak is running.
+func Soak(t testing.TB, step string) {
+	t.Helper()
+	if !Soaking(step) {
+		t.Skipf("runs in scripts/soak %s, or with FLOE_SOAK=%[1]s", step)
+	}
+}
+
+// Root calls [Missing] unless the test runs as root. purpose completes "needs root for".
+func Root(t testing.TB, purpose string) {
+	t.Helper()
+	Time(t)
+	if os.Geteuid() != 0 {
+		Missing(t, "root for "+purpose)
+	}
+}
+
+// Tool returns the path of a program, or calls [Missing] if it is not installed. Under -short it skips the test.
+func Tool(t testing.TB, name string) string {
+	t.Helper()
+	Time(t)
+	for _, dir := range []string{"", "/usr/sbin/", "/sbin/"} {
+		if path, err := exec.LookPath(dir + name); err == nil {
+			return path
+		}
+	}
+	Missing(t, name+", which scripts/install-deps installs")
+	return ""
+}
+
+// Commit skips a test unless git can read the commit. A source archive or a shallow clone may lack it even in CI. In
+// a full clone it calls [Missing].
+func Commit(t testing.TB, commit string) {
+	t.Helper()
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() == nil {
+		return
+	}
+	// Git tracks no file here if the source was unpacked inside another project's clone.
+	tracked, _ := exec.Command("git", "ls-files").Output()
+	shallow, _ := exec.Command("git", "rev-parse", "--is-shallow-repository").Output()
+	if len(tracked) > 0 && strings.TrimSpace(string(shallow)) == "false" {
+		Missing(t, "commit "+commit)
+		return
+	}
+	t.Skip("needs git and a clone with its full history")
+}
+
+// Missing skips a test because this machine lacks something. what completes "needs". If CI is true, the test fails
+// instead, so that CI cannot pass without running it.
+func Missing(t testing.TB, what string) {
+	t.Helper()
+	if ci, _ := strconv.ParseBool(os.Getenv("CI")); ci {
+		t.Fatalf("needs %s; with CI=true, no test may be skipped for that", what)
+	}
+	t.Skip("needs " + what)
+}
