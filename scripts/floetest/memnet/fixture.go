@@ -1,0 +1,80 @@
+package memnet
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+
+	"floe/scripts/floetest/virtual"
+)
+
+// networks maps each test that runs under [Test] to its *Network.
+var networks sync.Map
+
+// Test runs a test in virtual time and gives it a new network, which [For] returns. The test cannot have subtests or
+// be parallel.
+func Test(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	virtual.Test(t, func(t *testing.T) {
+		networks.Store(t, New())
+		t.Cleanup(func() { networks.Delete(t) })
+		test(t)
+	})
+}
+
+// Run is t.Run for a subtest that runs under [Test].
+func Run(t *testing.T, name string, test func(t *testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { Test(t, test) })
+}
+
+// Sockets opens listeners and connections, in memory or in the kernel.
+type Sockets interface {
+	Listen(network, address string) (net.Listener, error)
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// For returns the [*Network] of a test that runs under [Test], and the kernel's sockets for any other test. A fixture
+// that uses it serves both kinds.
+func For(t testing.TB) Sockets {
+	if n, ok := networks.Load(t); ok {
+		return n.(*Network)
+	}
+	return new(kernel)
+}
+
+// Active reports whether a test runs under [Test].
+func Active(t testing.TB) bool {
+	_, ok := networks.Load(t)
+	return ok
+}
+
+type kernel struct{ net.Dialer }
+
+// Listen implements Sockets.
+func (*kernel) Listen(network, address string) (net.Listener, error) {
+	return net.Listen(network, address)
+}
+
+// Listen listens on a free loopback port of the test's network until the test ends.
+func Listen(t testing.TB) net.Listener {
+	t.Helper()
+	l, err := For(t).Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// Dial connects to an address of the test's network. The connection is closed when the test ends.
+func Dial(t testing.TB, address string) net.Conn {
+	t.Helper()
+	c, err := For(t).DialContext(context.Background(), "tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
