@@ -11,8 +11,8 @@ import (
 )
 
 // accept takes connections from next until Shutdown.
-func (p *Port) accept(next func() (*net.TCPConn, error)) {
-	var last *net.TCPConn
+func (p *Port) accept(next func() (net.Conn, error)) {
+	var last net.Conn
 	counted := func() (_ net.Conn, err error) {
 		if last, err = next(); err != nil || p.cfg.Count == nil {
 			return last, err
@@ -20,13 +20,13 @@ func (p *Port) accept(next func() (*net.TCPConn, error)) {
 		return p.cfg.Count(last), nil
 	}
 	_ = p.gate.Serve(p.draining.Done(), counted, func(nc net.Conn) { // fails only at Shutdown
-		tcp := last
+		tcp := last.(tcpConn)
 		p.wg.Go(func() { p.open(nc, tcp, func() { p.gate.Release(nc) }) })
 	})
 }
 
 // open reads the preamble and hands the connection, which runs on tcp, to its kind.
-func (p *Port) open(accepted net.Conn, tcp *net.TCPConn, released func()) {
+func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
 	tune(tcp, 2*p.cfg.PeerTimeout)
 	w := newWindowed(accepted, tcp, false)
 	var nc net.Conn = w

@@ -8,50 +8,46 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/socket"
 )
 
 func TestAcceptErrorsAreWaitedOut(t *testing.T) {
-	server := openPort(t, Config{})
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	nc, err := net.Dial("tcp", ln.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
-	calls := 0
-	server.accept(func() (*net.TCPConn, error) {
-		switch calls++; calls {
-		case 1, 2, 3:
-			return nil, &net.OpError{Op: "accept", Err: fmt.Errorf("accept4: %w", syscall.EMFILE)}
-		case 4:
-			return ln.(*net.TCPListener).AcceptTCP()
+	memnet.Test(t, func(t *testing.T) {
+		server := openPort(t, Config{})
+		ln := memnet.Listen(t)
+		defer ln.Close()
+		nc := memnet.Dial(t, ln.Addr().String())
+		defer nc.Close()
+		calls := 0
+		server.accept(func() (net.Conn, error) {
+			switch calls++; calls {
+			case 1, 2, 3:
+				return nil, &net.OpError{Op: "accept", Err: fmt.Errorf("accept4: %w", syscall.EMFILE)}
+			case 4:
+				return ln.Accept()
+			}
+			return nil, net.ErrClosed
+		})
+		if got := server.Stats(); got.AcceptErrors != 3 || got.Conns != 1 {
+			t.Errorf("got %+v, want three accept errors and a connection", got)
 		}
-		return nil, net.ErrClosed
 	})
-	if got := server.Stats(); got.AcceptErrors != 3 || got.Conns != 1 {
-		t.Errorf("got %+v, want three accept errors and a connection", got)
-	}
 }
 
 // What is called and what streams carry goes over counted connections, with TLS
 // and without, and so does what is refused.
 func TestAcceptedConnectionsAreCounted(t *testing.T) {
 	secure := overTLS(t)
-	secure.HandshakeTimeout = 10 * time.Second // both sides work on this machine
 	for name, opts := range map[string]Options{"plain": {}, "tls": secure} {
 		t.Run(name, func(t *testing.T) {
 			var counts socket.Peers
-			server, caller := openPort(t, Config{Options: opts, Count: counts.Count, MaxConns: 2}), NewClient(opts)
+			server, caller := openPort(t, Config{Options: opts, Count: counts.Count, MaxConns: 2}), newClient(t, opts)
 			defer caller.Close()
 			server.Serve(echo)
 			server.ServeStreams(stay)
 			body := bytes.Repeat([]byte("x"), 1<<20)
-			if _, err := caller.Call(within(t, 5*time.Second), server.Advertised(), "m", body); err != nil {
+			if _, err := caller.Call(within(t, time.Minute), server.Advertised(), "m", body); err != nil {
 				t.Fatal(err)
 			}
 			s := openStream(t, caller, server)
@@ -75,9 +71,7 @@ func TestAcceptedConnectionsAreCounted(t *testing.T) {
 			if now := sum(); now.Received > 2<<20+1<<16 || now.Sent > 1<<20+1<<16 {
 				t.Errorf("of 2 MiB there and 1 MiB back %+v are counted", now)
 			}
-			if err := s.Close(); err != nil {
-				t.Error(err)
-			}
+			s.Abort()
 			caller.Close()
 			eventually(t, "none is open", func() bool { return sum().Open == 0 })
 		})

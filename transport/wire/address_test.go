@@ -99,7 +99,7 @@ func gossipsOnly(t *testing.T, p *Port, want string) {
 
 func TestTCPAndUDPShareANumber(t *testing.T) {
 	p := openPort(t, Config{})
-	udp := p.gossip.udp.LocalAddr().(*net.UDPAddr).AddrPort()
+	udp := p.gossip.udp.(udpSocket).LocalAddr().(*net.UDPAddr).AddrPort()
 	if got, want := udp, p.Addr(); got != want {
 		t.Errorf("got udp %s, want %s", got, want)
 	}

@@ -16,11 +16,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 )
-
-// hasty makes a peer that stands still a short test.
-var hasty = Options{HandshakeTimeout: 300 * time.Millisecond, StallTimeout: 300 * time.Millisecond}
 
 // hello is the dialler's preamble for k.
 func hello(k kind) []byte {
@@ -63,9 +61,13 @@ func damaged(b []byte) []byte {
 
 func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 
-// drained reads nc to its end, within ten seconds.
+// drained reads nc to its end. It waits for ten seconds of virtual time, or a minute on a socket.
 func drained(nc net.Conn) error {
-	_ = nc.SetReadDeadline(time.Now().Add(10 * time.Second))
+	limit := time.Minute
+	if _, inMemory := nc.(*memnet.Conn); inMemory {
+		limit = 10 * time.Second
+	}
+	_ = nc.SetReadDeadline(time.Now().Add(limit))
 	_, err := io.Copy(io.Discard, nc)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
@@ -74,7 +76,6 @@ func drained(nc net.Conn) error {
 }
 
 func TestBadInputClosesThatConnectionOnly(t *testing.T) {
-	needs.Time(t)
 	// IceP, protocol 1.0, encoding 1.0, validateConnection, uncompressed, size 14.
 	ice := []byte{'I', 'c', 'e', 'P', 1, 0, 1, 0, 3, 0, 14, 0, 0, 0}
 	request := message{typ: msgRequest, id: 1, name: "m"}.head(nil)
@@ -111,16 +112,14 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 		"events: unknown type":        opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(-1, []byte{77})),
 		"events: frame stalled":       opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(100, nil)),
 	}
-	server, caller := openPort(t, Config{Options: hasty}), openPort(t, Config{})
-	server.Serve(echo)
-	server.ServeStreams(stay)
-	eventually(t, "the caller is connected", func() bool { // in the time that a hasty server gives it
-		_, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil)
-		return err == nil
-	})
 	for name, give := range tests {
-		t.Run(name, func(t *testing.T) {
-			before := server.BadInput()
+		memnet.Run(t, name, func(t *testing.T) {
+			server, caller := openPort(t, Config{}), openPort(t, Config{})
+			server.Serve(echo)
+			server.ServeStreams(stay)
+			if _, err := caller.Client().Call(t.Context(), server.Advertised(), "m", nil); err != nil {
+				t.Fatal(err)
+			}
 			nc := dialRaw(t, server)
 			if _, err := nc.Write(give); err != nil {
 				t.Fatal(err)
@@ -128,7 +127,8 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 			if err := drained(nc); err != nil {
 				t.Fatalf("not closed: %v", err)
 			}
-			eventually(t, "counted", func() bool { return server.BadInput() == before+1 })
+			eventually(t, "counted", func() bool { return server.BadInput() == 1 })
+			eventually(t, "only the caller is connected", func() bool { return server.Stats().Conns == 1 })
 			if _, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil); err != nil {
 				t.Errorf("others are affected: %v", err)
 			}
@@ -137,54 +137,64 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 }
 
 func TestSlowBytesAreClosedAfterTheHandshakeTimeout(t *testing.T) {
-	server := openPort(t, Config{Options: hasty})
-	nc := dialRaw(t, server)
-	var wg sync.WaitGroup
-	wg.Go(func() { // one byte at a time never resets the clock
-		for _, b := range hello(kindRPC) {
-			if _, err := nc.Write([]byte{b}); err != nil {
-				return
+	memnet.Test(t, func(t *testing.T) {
+		server := openPort(t, Config{})
+		nc := dialRaw(t, server)
+		start := time.Now()
+		var wg sync.WaitGroup
+		wg.Go(func() { // one byte at a time never resets the clock
+			for _, b := range hello(kindRPC) {
+				if _, err := nc.Write([]byte{b}); err != nil {
+					return
+				}
+				<-time.After(DefaultHandshakeTimeout / 3)
 			}
-			<-time.After(hasty.HandshakeTimeout / 3)
+		})
+		if err := drained(nc); err != nil {
+			t.Errorf("not closed: %v", err)
 		}
+		wantElapsed(t, start, DefaultHandshakeTimeout)
+		wg.Wait()
+		eventually(t, "counted", func() bool { return server.BadInput() == 1 })
 	})
-	if err := drained(nc); err != nil {
-		t.Errorf("not closed: %v", err)
-	}
-	wg.Wait()
-	eventually(t, "counted", func() bool { return server.BadInput() == 1 })
 }
 
 func TestPortProbeIsNoBadInput(t *testing.T) {
-	server := openPort(t, Config{})
-	for range 3 {
-		_ = dialRaw(t, server).Close()
-	}
-	eventually(t, "all gone", func() bool { return server.Stats().Conns == 0 })
-	if got := server.BadInput(); got != 0 {
-		t.Errorf("got %d, want 0", got)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		server := openPort(t, Config{})
+		for range 3 {
+			_ = dialRaw(t, server).Close()
+		}
+		virtual.Wait()
+		eventually(t, "all gone", func() bool { return server.Stats().Conns == 0 })
+		if got := server.BadInput(); got != 0 {
+			t.Errorf("got %d, want 0", got)
+		}
+	})
 }
 
 func TestMemoryStaysFlatUnderBadInput(t *testing.T) {
-	server := openPort(t, Config{Options: Options{HandshakeTimeout: time.Minute, StallTimeout: time.Minute}})
-	server.Serve(echo)
-	claim := opened(kindRPC, rawFrame(16<<20, message{typ: msgRequest, id: 1, name: "m"}.head(nil)))
-	before := heap()
-	conns := make([]net.Conn, 200)
-	for i := range conns {
-		conns[i] = dialRaw(t, server)
-		if _, err := conns[i].Write(claim); err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		server := openPort(t, Config{Options: Options{HandshakeTimeout: time.Minute, StallTimeout: time.Minute}})
+		server.Serve(echo)
+		claim := opened(kindRPC, rawFrame(16<<20, message{typ: msgRequest, id: 1, name: "m"}.head(nil)))
+		before := heap()
+		conns := make([]net.Conn, 200)
+		for i := range conns {
+			conns[i] = dialRaw(t, server)
+			if _, err := conns[i].Write(claim); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	eventually(t, "all are reading", func() bool { return server.Stats().Conns == len(conns) })
-	if got := heap() - before; got > 40<<20 {
-		t.Errorf("200 claims of 16 MiB take %d MiB, want under 40", got>>20)
-	}
-	for _, nc := range conns {
-		_ = nc.Close()
-	}
+		virtual.Wait()
+		eventually(t, "all are reading", func() bool { return server.Stats().Conns == len(conns) })
+		if got := heap() - before; got > 40<<20 {
+			t.Errorf("200 claims of 16 MiB take %d MiB, want under 40", got>>20)
+		}
+		for _, nc := range conns {
+			_ = nc.Close()
+		}
+	})
 }
 
 func heap() int64 {
@@ -213,34 +223,36 @@ func (s *syncBuffer) String() string {
 }
 
 func TestBadInputIsOneLogLine(t *testing.T) {
-	var out syncBuffer
-	server := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
-	var peer string
-	for range 20 {
-		nc := dialRaw(t, server)
-		set(&peer, nc.LocalAddr().String())
-		if _, err := nc.Write([]byte("GET / HTTP/1.0\r\n\r\n")); err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		var out syncBuffer
+		server := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
+		var peer string
+		for range 20 {
+			nc := dialRaw(t, server)
+			set(&peer, nc.LocalAddr().String())
+			if _, err := nc.Write([]byte("GET / HTTP/1.0\r\n\r\n")); err != nil {
+				t.Fatal(err)
+			}
+			if err := drained(nc); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "the first is told of", func() bool { return out.String() != "" }) // a moment after its end
 		}
-		if err := drained(nc); err != nil {
-			t.Fatal(err)
+		eventually(t, "all counted", func() bool { return server.BadInput() == 20 })
+		got := out.String()
+		if n := strings.Count(got, "\n"); n != 1 {
+			t.Errorf("got %d lines, want 1:\n%s", n, got)
 		}
-		eventually(t, "the first is told of", func() bool { return out.String() != "" }) // a moment after its end
-	}
-	eventually(t, "all counted", func() bool { return server.BadInput() == 20 })
-	got := out.String()
-	if n := strings.Count(got, "\n"); n != 1 {
-		t.Errorf("got %d lines, want 1:\n%s", n, got)
-	}
-	for _, want := range []string{"listener=--peer", server.Addr().String(), "peer=" + peer, "not floe's peer protocol"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("no %q in:\n%s", want, got)
+		for _, want := range []string{"listener=--peer", server.Addr().String(), "peer=" + peer, "not floe's peer protocol"} {
+			if !strings.Contains(got, want) {
+				t.Errorf("no %q in:\n%s", want, got)
+			}
 		}
-	}
+	})
 }
 
 func TestConnectionLimits(t *testing.T) {
-	t.Run("listener", func(t *testing.T) {
+	memnet.Run(t, "listener", func(t *testing.T) {
 		var out syncBuffer
 		server := openPort(t, Config{MaxConns: 2, Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 		for range 2 {
@@ -255,7 +267,7 @@ func TestConnectionLimits(t *testing.T) {
 		}
 		eventually(t, "a line that tells of it", func() bool { return strings.Contains(out.String(), "connection refused") })
 	})
-	t.Run("loopback is exempt from the client's", func(t *testing.T) {
+	memnet.Run(t, "loopback is exempt from the client's", func(t *testing.T) {
 		server := openPort(t, Config{MaxConnsPerClient: 1})
 		for range 5 {
 			dialRaw(t, server)
@@ -300,27 +312,31 @@ func TestDialErrorsSayWhatIsWrong(t *testing.T) {
 
 // The kinds that nobody takes are closed, not kept.
 func TestUntakenConnectionIsClosed(t *testing.T) {
-	server := openPort(t, Config{Options: hasty})
-	for _, k := range []kind{kindRaft, kindGossip} {
-		nc := dialRaw(t, server)
-		if _, err := nc.Write(hello(k)); err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		server := openPort(t, Config{})
+		for _, k := range []kind{kindRaft, kindGossip} {
+			nc := dialRaw(t, server)
+			if _, err := nc.Write(hello(k)); err != nil {
+				t.Fatal(err)
+			}
+			if err := drained(nc); err != nil {
+				t.Errorf("%s: not closed: %v", k, err)
+			}
 		}
-		if err := drained(nc); err != nil {
-			t.Errorf("%s: not closed: %v", k, err)
-		}
-	}
-	eventually(t, "released", func() bool { return server.Stats().Conns == 0 })
+		eventually(t, "released", func() bool { return server.Stats().Conns == 0 })
+	})
 }
 
 func TestShutdownClosesHalfOpenConnectionsAtOnce(t *testing.T) {
-	server := openPort(t, Config{Options: Options{HandshakeTimeout: time.Hour}})
-	nc := dialRaw(t, server)
-	eventually(t, "accepted", func() bool { return server.Stats().Conns == 1 })
-	if err := server.Shutdown(context.Background()); err != nil {
-		t.Error(err)
-	}
-	if err := drained(nc); err != nil {
-		t.Errorf("not closed: %v", err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		server := openPort(t, Config{Options: Options{HandshakeTimeout: time.Hour}})
+		nc := dialRaw(t, server)
+		eventually(t, "accepted", func() bool { return server.Stats().Conns == 1 })
+		if err := server.Shutdown(context.Background()); err != nil {
+			t.Error(err)
+		}
+		if err := drained(nc); err != nil {
+			t.Errorf("not closed: %v", err)
+		}
+	})
 }

@@ -91,8 +91,7 @@ func (c *Client) dialFor(ctx context.Context, address string, k kind, timeout ti
 
 // dialVersion connects and introduces itself as a program of version v.
 func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte) (net.Conn, error) {
-	var d net.Dialer
-	tcp, err := d.DialContext(ctx, "tcp", address)
+	tcp, err := c.opts.dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +101,7 @@ func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte
 	}
 	tune(tcp, dead)
 	nc := tcp
-	if plain, ok := tcp.(*net.TCPConn); ok && k != kindGossip {
+	if plain, ok := tcp.(tcpConn); ok && k != kindGossip {
 		w := newWindowed(plain, plain, true)
 		w.carry(k)
 		nc = w

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"context"
 	"net"
 	"net/netip"
 	"time"
@@ -73,6 +74,9 @@ type Options struct {
 	// to another cluster where what WrapDialled or WrapAccepted returned has a
 	// method Abroad() bool that says so once bytes have gone over it. nil: none.
 	Abroad func(method string) bool
+
+	// dial opens a TCP connection; tests replace it.
+	dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Config says how [Listen] opens a port.
@@ -114,6 +118,9 @@ func (o Options) withDefaults() Options {
 	set(&o.PeerTimeout, DefaultPeerTimeout)
 	set(&o.MaxFrame, DefaultMaxFrame)
 	set(&o.MaxInFlight, DefaultMaxInFlight)
+	if o.dial == nil {
+		o.dial = new(net.Dialer).DialContext
+	}
 	return o
 }
 

@@ -28,7 +28,7 @@ const (
 // connections of kind gossip. What packets hold is memberlist's matter.
 type gossip struct {
 	port    *Port
-	udp     *net.UDPConn
+	udp     packetConn
 	packets chan *memberlist.Packet
 	streams chan net.Conn // unbuffered, like raft's
 	dropped atomic.Uint64
@@ -39,8 +39,29 @@ type gossip struct {
 
 var _ memberlist.NodeAwareTransport = (*gossip)(nil)
 
-func newGossip(p *Port, udp *net.UDPConn) *gossip {
+// packetConn is a udpSocket, or an in-memory socket in tests.
+type packetConn interface {
+	readPacket(b []byte) (n int, from netip.AddrPort, err error)
+	writePacket(b []byte, to netip.AddrPort) error
+	Close() error
+}
+
+type udpSocket struct{ *net.UDPConn }
+
+func newUDPSocket(udp *net.UDPConn) udpSocket {
 	_ = udp.SetReadBuffer(packetSockBuf) // a wish; the kernel's limit will do
+	return udpSocket{udp}
+}
+
+func (s udpSocket) readPacket(b []byte) (int, netip.AddrPort, error) {
+	return socket.ReadPacket(s.UDPConn, b)
+}
+
+func (s udpSocket) writePacket(b []byte, to netip.AddrPort) error {
+	return socket.WritePacket(s.UDPConn, b, to)
+}
+
+func newGossip(p *Port, udp packetConn) *gossip {
 	return &gossip{
 		port:    p,
 		udp:     udp,
@@ -84,7 +105,7 @@ func (g *gossip) WriteTo(b []byte, address string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	err = socket.WritePacket(g.udp, b, to)
+	err = g.udp.writePacket(b, to)
 	return time.Now(), err
 }
 
@@ -166,7 +187,7 @@ func (g *gossip) read() {
 	defer close(g.ended)
 	buf := make([]byte, packetMax)
 	for {
-		n, from, err := socket.ReadPacket(g.udp, buf)
+		n, from, err := g.udp.readPacket(buf)
 		now := time.Now()
 		if errors.Is(err, net.ErrClosed) {
 			return

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
+
+	"floe/scripts/floetest/memnet"
 )
 
 // pushPulls counts the states a node was sent over a stream.
@@ -49,65 +51,72 @@ func startGossip(t *testing.T, name string, p *Port) (*memberlist.Memberlist, *p
 }
 
 func TestMemberlistOverThePort(t *testing.T) {
-	var lists []*memberlist.Memberlist
-	var states []*pushPulls
-	var ports []*Port
-	for i := range 3 {
-		ports = append(ports, openPort(t, Config{}))
-		m, s := startGossip(t, fmt.Sprint("n", i), ports[i])
-		lists, states = append(lists, m), append(states, s)
-	}
-	for _, m := range lists[1:] {
-		if _, err := m.Join([]string{ports[0].Advertised()}); err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not wait for its probes
+		var lists []*memberlist.Memberlist
+		var states []*pushPulls
+		var ports []*Port
+		for i := range 3 {
+			ports = append(ports, openPort(t, Config{}))
+			m, s := startGossip(t, fmt.Sprint("n", i), ports[i])
+			lists, states = append(lists, m), append(states, s)
 		}
-	}
-	all := func(n int, of ...*memberlist.Memberlist) func() bool {
-		return func() bool {
-			for _, m := range of {
-				if m.NumMembers() != n {
-					return false
-				}
+		for _, m := range lists[1:] {
+			if _, err := m.Join([]string{ports[0].Advertised()}); err != nil {
+				t.Fatal(err)
 			}
-			return true
 		}
-	}
-	eventually(t, "all know all", all(3, lists...))
-	eventually(t, "states pushed and pulled", func() bool {
-		return states[0].n.Load() > 2 && states[1].n.Load() > 1 && states[2].n.Load() > 1
+		all := func(n int, of ...*memberlist.Memberlist) func() bool {
+			return func() bool {
+				for _, m := range of {
+					if m.NumMembers() != n {
+						return false
+					}
+				}
+				return true
+			}
+		}
+		eventually(t, "all know all", all(3, lists...))
+		eventually(t, "states pushed and pulled", func() bool {
+			return states[0].n.Load() > 2 && states[1].n.Load() > 1 && states[2].n.Load() > 1
+		})
+		shutdown(t, ports[2]) // without a goodbye, as a killed process
+		eventually(t, "the dead one is gone", all(2, lists[:2]...))
 	})
-	shutdown(t, ports[2]) // without a goodbye, as a killed process
-	eventually(t, "the dead one is gone", all(2, lists[:2]...))
 }
 
 func TestGossipShutdownLeavesTheRest(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{})
-	server.Serve(echo)
-	for range 2 {
-		if err := server.GossipTransport().Shutdown(); err != nil {
-			t.Error(err)
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		server.Serve(echo)
+		for range 2 {
+			if err := server.GossipTransport().Shutdown(); err != nil {
+				t.Error(err)
+			}
 		}
-	}
-	if _, err := caller.GossipTransport().DialTimeout(server.Advertised(), time.Second); err == nil {
-		t.Error("gossip stream after shutdown: no error")
-	}
-	if _, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil); err != nil {
-		t.Errorf("the rest of the port: %v", err)
-	}
+		if _, err := caller.GossipTransport().DialTimeout(server.Advertised(), time.Second); err == nil {
+			t.Error("gossip stream after shutdown: no error")
+		}
+		if _, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil); err != nil {
+			t.Errorf("the rest of the port: %v", err)
+		}
+	})
 }
 
 func TestPacketsOverTheQueueAreDroppedAndCounted(t *testing.T) {
-	var out syncBuffer
-	p := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
-	for range packetQueue + 10 {
-		p.gossip.deliver(&memberlist.Packet{})
-	}
-	if got := p.Stats().DroppedPackets; got != 10 {
-		t.Errorf("got %d, want 10", got)
-	}
-	if got := strings.Count(out.String(), "gossip packets are dropped"); got != 1 {
-		t.Errorf("%d lines tell of them, want 1", got)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		var out syncBuffer
+		p := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
+		for range packetQueue + 10 {
+			p.gossip.deliver(&memberlist.Packet{})
+		}
+		if got := p.Stats().DroppedPackets; got != 10 {
+			t.Errorf("got %d, want 10", got)
+		}
+		if got := strings.Count(out.String(), "gossip packets are dropped"); got != 1 {
+			t.Errorf("%d lines tell of them, want 1", got)
+		}
+	})
 }
 
 func TestPacketsArriveWhole(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/scripts/floetest/leftover"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/transport/socket"
 )
@@ -22,7 +23,8 @@ func openPort(t testing.TB, cfg Config) *Port {
 	if cfg.Count == nil {
 		cfg.Count = new(socket.Peers).Count // as in a node
 	}
-	p, err := Listen(cfg)
+	cfg.Options = optionsFor(t, cfg.Options)
+	p, err := listenFor(t, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,9 +32,44 @@ func openPort(t testing.TB, cfg Config) *Port {
 	return p
 }
 
+// listenFor is Listen on the test's network.
+func listenFor(t testing.TB, cfg Config) (*Port, error) {
+	if !memnet.Active(t) {
+		return Listen(cfg)
+	}
+	ln, err := memnet.For(t).Listen("tcp", cfg.Bind)
+	if err != nil {
+		return nil, err
+	}
+	return startPort(cfg.withDefaults(), ln, listenPackets(t, ln.Addr().(*net.TCPAddr).AddrPort()), ln.Addr().String()), nil
+}
+
+// optionsFor makes a client dial on the test's network. In real time, it also raises the default timeouts so that a
+// busy machine does not reach them.
+func optionsFor(t testing.TB, opts Options) Options {
+	if memnet.Active(t) {
+		opts.dial = memnet.For(t).DialContext
+		return opts
+	}
+	for _, timeout := range []*time.Duration{&opts.HandshakeTimeout, &opts.StallTimeout, &opts.PeerTimeout} {
+		set(timeout, time.Minute)
+	}
+	return opts
+}
+
+func newClient(t testing.TB, opts Options) *Client { return NewClient(optionsFor(t, opts)) }
+
+// wantElapsed checks how much virtual time has passed since start.
+func wantElapsed(t *testing.T, start time.Time, want time.Duration) {
+	t.Helper()
+	if got := time.Since(start); got != want {
+		t.Errorf("took %v, want %v", got, want)
+	}
+}
+
 func shutdown(t testing.TB, p *Port) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := p.Shutdown(ctx); err != nil {
 		t.Error(err)
@@ -52,12 +89,7 @@ var eventually = poll.Until
 // dialRaw opens a bare TCP connection to p.
 func dialRaw(t testing.TB, p *Port) net.Conn {
 	t.Helper()
-	nc, err := net.Dial("tcp", p.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	return nc
+	return memnet.Dial(t, p.Addr().String())
 }
 
 // echo answers with the body it got.

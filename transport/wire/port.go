@@ -19,7 +19,7 @@ const lastGrace = time.Second
 // Port is an open peer port. Its methods are safe for concurrent use.
 type Port struct {
 	cfg       Config
-	listener  *net.TCPListener
+	listener  net.Listener
 	advertise string
 
 	client *Client
@@ -73,14 +73,11 @@ func Listen(cfg Config) (*Port, error) {
 		_, _ = ln.Close(), udp.Close() // err is the one to tell
 		return nil, err
 	}
-	p := newPort(cfg, ln, advertise)
-	p.gossip = newGossip(p, udp)
-	p.wg.Go(p.gossip.read)
-	p.wg.Go(func() { p.accept(ln.AcceptTCP) })
-	return p, nil
+	return startPort(cfg, ln, newUDPSocket(udp), advertise), nil
 }
 
-func newPort(cfg Config, ln *net.TCPListener, advertise string) *Port {
+// startPort returns a port that serves the given sockets.
+func startPort(cfg Config, ln net.Listener, udp packetConn, advertise string) *Port {
 	p := &Port{
 		cfg:       cfg,
 		listener:  ln,
@@ -93,6 +90,9 @@ func newPort(cfg Config, ln *net.TCPListener, advertise string) *Port {
 	p.draining, p.drain = context.WithCancel(context.Background())
 	p.stopping, p.stop = context.WithCancel(context.Background())
 	p.raft = newRaftLayer(p)
+	p.gossip = newGossip(p, udp)
+	p.wg.Go(p.gossip.read)
+	p.wg.Go(func() { p.accept(ln.Accept) })
 	return p
 }
 

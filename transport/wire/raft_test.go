@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 )
 
 // counter is a state machine that counts entries.
@@ -78,8 +78,7 @@ func leader(t *testing.T, nodes []*raftNode) *raftNode {
 	return found
 }
 
-// apply puts one entry through whichever node leads, which on a busy machine
-// may change meanwhile.
+// apply puts one entry through whichever node leads.
 func apply(t *testing.T, nodes []*raftNode) (by *raftNode) {
 	t.Helper()
 	eventually(t, "entry applied", func() bool {
@@ -90,82 +89,88 @@ func apply(t *testing.T, nodes []*raftNode) (by *raftNode) {
 }
 
 func TestRaftOverThePort(t *testing.T) {
-	needs.Time(t)
-	var nodes []*raftNode
-	var members raft.Configuration
-	for i := range 3 {
-		id := fmt.Sprint("n", i)
-		n := startRaft(t, id, openPort(t, Config{}))
-		nodes = append(nodes, n)
-		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(n.port.Advertised())})
-	}
-	if err := nodes[0].raft.BootstrapCluster(members).Error(); err != nil {
-		t.Fatal(err)
-	}
-	var first *raftNode
-	for range 100 {
-		first = apply(t, nodes)
-	}
-	first.stop(t)
-	shutdown(t, first.port) // its connections end, as with the process
-
-	var rest []*raftNode
-	for _, n := range nodes {
-		if n != first {
-			rest = append(rest, n)
+	memnet.Test(t, func(t *testing.T) {
+		var nodes []*raftNode
+		var members raft.Configuration
+		for i := range 3 {
+			id := fmt.Sprint("n", i)
+			n := startRaft(t, id, openPort(t, Config{}))
+			nodes = append(nodes, n)
+			members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(n.port.Advertised())})
 		}
-	}
-	apply(t, rest)
-	eventually(t, "both have all entries", func() bool {
-		n := rest[0].fsm.n.Load()
-		return n >= 101 && n == rest[1].fsm.n.Load()
+		if err := nodes[0].raft.BootstrapCluster(members).Error(); err != nil {
+			t.Fatal(err)
+		}
+		var first *raftNode
+		for range 100 {
+			first = apply(t, nodes)
+		}
+		first.stop(t)
+		shutdown(t, first.port) // its connections end, as with the process
+
+		var rest []*raftNode
+		for _, n := range nodes {
+			if n != first {
+				rest = append(rest, n)
+			}
+		}
+		apply(t, rest)
+		eventually(t, "both have all entries", func() bool {
+			n := rest[0].fsm.n.Load()
+			return n >= 101 && n == rest[1].fsm.n.Load()
+		})
 	})
 }
 
 // Raft's own reads have no deadline: somebody who sends half a request must not keep the connection.
 func TestRaftRequestMustNotStandStill(t *testing.T) {
-	p := openPort(t, Config{Options: Options{StallTimeout: 20 * time.Millisecond}})
-	nc := dialRaw(t, p)
-	if _, err := nc.Write(hello(kindRaft)); err != nil {
-		t.Fatal(err)
-	}
-	c, err := p.RaftLayer().Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, err := seal(nc, time.Minute).Write([]byte("half")); err != nil {
-		t.Fatal(err)
-	}
-	b := make([]byte, 4)
-	if _, err := io.ReadFull(c, b); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Read(b); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("read of a request that stands still: %v, want a deadline's error", err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		p := openPort(t, Config{})
+		nc := dialRaw(t, p)
+		if _, err := nc.Write(hello(kindRaft)); err != nil {
+			t.Fatal(err)
+		}
+		c, err := p.RaftLayer().Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := seal(nc, time.Minute).Write([]byte("half")); err != nil {
+			t.Fatal(err)
+		}
+		b := make([]byte, 4)
+		if _, err := io.ReadFull(c, b); err != nil {
+			t.Fatal(err)
+		}
+		defer wantElapsed(t, time.Now(), DefaultStallTimeout)
+		if _, err := c.Read(b); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("read of a request that stands still: %v, want a deadline's error", err)
+		}
+	})
 }
 
 func TestRaftLayerClose(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{})
-	layer := server.RaftLayer()
-	if got, want := layer.Addr().String(), server.Advertised(); got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-	for range 2 {
-		if err := layer.Close(); err != nil {
-			t.Error(err)
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		layer := server.RaftLayer()
+		if got, want := layer.Addr().String(), server.Advertised(); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
-	}
-	if _, err := layer.Accept(); err == nil {
-		t.Error("accept after close: no error")
-	}
-	nc, err := caller.RaftLayer().Dial(raft.ServerAddress(server.Advertised()), time.Second)
-	if err == nil || nc != nil {
-		t.Errorf("dial of a closed layer: got %v, %v", nc, err)
-	}
-	server.Serve(echo)
-	if _, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil); err != nil {
-		t.Errorf("the rest of the port: %v", err)
-	}
+		for range 2 {
+			if err := layer.Close(); err != nil {
+				t.Error(err)
+			}
+		}
+		if _, err := layer.Accept(); err == nil {
+			t.Error("accept after close: no error")
+		}
+		nc, err := caller.RaftLayer().Dial(raft.ServerAddress(server.Advertised()), time.Second)
+		if err == nil || nc != nil {
+			t.Errorf("dial of a closed layer: got %v, %v", nc, err)
+		}
+		server.Serve(echo)
+		if _, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil); err != nil {
+			t.Errorf("the rest of the port: %v", err)
+		}
+	})
 }

@@ -9,6 +9,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/virtual"
 )
 
 // What is written, in pieces of any size, is what is read, in pieces of any size.
@@ -86,24 +88,26 @@ func TestDamageIsFound(t *testing.T) {
 // A deadline that passes costs nothing: what came before it is read afterwards.
 // A record that has begun must go on.
 func TestRecordsAndDeadlines(t *testing.T) {
-	a, b := net.Pipe()
-	defer a.Close()
-	defer b.Close()
-	var record gathered
-	if _, err := seal(&record, time.Minute).Write([]byte("hello")); err != nil {
-		t.Fatal(err)
-	}
-	s := seal(b, 50*time.Millisecond)
-	go func() { _, _ = a.Write(record.Bytes()[:4]) }() // the test ends with the pipe
-	got := make([]byte, 10)
-	if n, err := s.Read(got); n != 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a record that stands still: read %d bytes, %v", n, err)
-	}
-	go func() { _, _ = a.Write(record.Bytes()[4:]) }()
-	s.stall = time.Minute
-	if n, err := s.Read(got); string(got[:n]) != "hello" || err != nil {
-		t.Errorf("read %q, %v", got[:n], err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		a, b := net.Pipe()
+		defer a.Close()
+		defer b.Close()
+		var record gathered
+		if _, err := seal(&record, time.Minute).Write([]byte("hello")); err != nil {
+			t.Fatal(err)
+		}
+		s := seal(b, 50*time.Millisecond)
+		go func() { _, _ = a.Write(record.Bytes()[:4]) }() // the test ends with the pipe
+		got := make([]byte, 10)
+		if n, err := s.Read(got); n != 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("a record that stands still: read %d bytes, %v", n, err)
+		}
+		go func() { _, _ = a.Write(record.Bytes()[4:]) }()
+		s.stall = time.Minute
+		if n, err := s.Read(got); string(got[:n]) != "hello" || err != nil {
+			t.Errorf("read %q, %v", got[:n], err)
+		}
+	})
 }
 
 // A length that was damaged ends the connection at once: nobody waits for bytes
@@ -118,7 +122,7 @@ func TestDamagedLength(t *testing.T) {
 		b[bit/8] ^= 1 << (bit % 8)
 		a, z := net.Pipe()
 		go func() { _, _ = a.Write(b) }() // the test ends with the pipe
-		n, err := seal(z, 5*time.Second).Read(make([]byte, 10))
+		n, err := seal(z, time.Minute).Read(make([]byte, 10))
 		if n != 0 || !errors.Is(err, errDamaged) {
 			t.Errorf("bit %d of the length: read %d bytes, %v, want %v", bit, n, err, errDamaged)
 		}

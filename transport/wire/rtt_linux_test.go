@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"context"
 	"net"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -20,5 +22,30 @@ func TestKernelReportsTheRoundTripTime(t *testing.T) {
 	defer c.Close()
 	if rtt, most := idleRTT(c.(*net.TCPConn)), time.Since(began); rtt <= 0 || rtt > most {
 		t.Errorf("got %v from a handshake of %v", rtt, most)
+	}
+}
+
+// The kernel's timeout also runs while a live peer reads nothing, so a stream needs the send timeout there.
+func TestKernelTimeoutOfAStreamIsTheSendTimeout(t *testing.T) {
+	opts := Options{SendTimeout: time.Hour}
+	sockets := make(chan net.Conn, 2)
+	server := openPort(t, Config{Options: opts, Count: func(nc net.Conn) net.Conn { sockets <- nc; return nc }})
+	served := make(chan struct{})
+	server.ServeStreams(func(ctx context.Context, s *Stream) { close(served); stay(ctx, s) })
+	opts.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		nc, err := new(net.Dialer).DialContext(ctx, network, address)
+		sockets <- nc
+		return nc, err
+	}
+	client := newClient(t, opts)
+	defer client.Close()
+	openStream(t, client, server)
+	<-served
+	for range 2 {
+		nc := <-sockets
+		got, err := ask(nc, func(fd int) (int, error) { return syscall.GetsockoptInt(fd, syscall.IPPROTO_TCP, tcpUserTimeout) })
+		if want := int(opts.SendTimeout.Milliseconds()); got != want || err != nil {
+			t.Errorf("TCP_USER_TIMEOUT at %s = %d ms, %v, want %d", nc.LocalAddr(), got, err, want)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 )
 
@@ -29,19 +30,21 @@ func TestFrameThatMovesHasNoDeadline(t *testing.T) {
 }
 
 func TestLargeCallsHaveTheirOwnConnection(t *testing.T) {
-	const bulkCall = 100
-	server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{BulkCall: bulkCall}})
-	server.Serve(func(_ context.Context, from net.Addr, _ string, _ []byte) ([]byte, error) {
-		return []byte(from.String()), nil
-	})
-	source := func(size int) string {
-		from, err := caller.Client().Call(t.Context(), server.Advertised(), "from", make([]byte, size))
-		if err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		const bulkCall = 100
+		server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{BulkCall: bulkCall}})
+		server.Serve(func(_ context.Context, from net.Addr, _ string, _ []byte) ([]byte, error) {
+			return []byte(from.String()), nil
+		})
+		source := func(size int) string {
+			from, err := caller.Client().Call(t.Context(), server.Advertised(), "from", make([]byte, size))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return string(from)
 		}
-		return string(from)
-	}
-	if small, large := source(1), source(bulkCall+1); small == large || source(bulkCall) != small {
-		t.Errorf("small calls come from %s, large ones from %s", small, large)
-	}
+		if small, large := source(1), source(bulkCall+1); small == large || source(bulkCall) != small {
+			t.Errorf("small calls come from %s, large ones from %s", small, large)
+		}
+	})
 }

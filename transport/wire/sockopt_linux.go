@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"errors"
 	"net"
 	"syscall"
 	"time"
@@ -30,7 +31,7 @@ func setUserTimeout(tcp *net.TCPConn, d time.Duration) error {
 
 // unacknowledged returns how many written bytes the peer has not acknowledged
 // (SIOCOUTQ of tcp(7)).
-func unacknowledged(tcp *net.TCPConn) (int, error) {
+func unacknowledged(tcp net.Conn) (int, error) {
 	return ask(tcp, func(fd int) (int, error) {
 		var n int32 // the call never blocks, so the scheduler need not be told
 		if _, _, errno := unix.RawSyscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCOUTQ, uintptr(unsafe.Pointer(&n))); errno != 0 {
@@ -42,7 +43,7 @@ func unacknowledged(tcp *net.TCPConn) (int, error) {
 
 // idleRTT returns the shortest round trip time of the last minutes, 0 where
 // that is not known.
-func idleRTT(tcp *net.TCPConn) time.Duration {
+func idleRTT(tcp net.Conn) time.Duration {
 	micro, err := ask(tcp, func(fd int) (int, error) {
 		// A call that the scheduler is told of wakes its monitor thread, here at every heartbeat.
 		info, size := unix.TCPInfo{}, uint32(unix.SizeofTCPInfo)
@@ -59,7 +60,11 @@ func idleRTT(tcp *net.TCPConn) time.Duration {
 	return time.Duration(micro) * time.Microsecond
 }
 
-func ask(tcp *net.TCPConn, question func(fd int) (int, error)) (int, error) {
+func ask(nc net.Conn, question func(fd int) (int, error)) (int, error) {
+	tcp, ok := nc.(*net.TCPConn)
+	if !ok {
+		return 0, errors.ErrUnsupported
+	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return 0, err

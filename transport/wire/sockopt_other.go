@@ -13,6 +13,6 @@ func setUserTimeout(*net.TCPConn, time.Duration) error { return nil }
 
 // unacknowledged always fails, so that only the kernel bounds what is on its
 // way.
-func unacknowledged(*net.TCPConn) (int, error) { return 0, errors.ErrUnsupported }
+func unacknowledged(net.Conn) (int, error) { return 0, errors.ErrUnsupported }
 
-func idleRTT(*net.TCPConn) time.Duration { return 0 }
+func idleRTT(net.Conn) time.Duration { return 0 }

@@ -6,24 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"sync"
 	"testing"
 	"time"
 
-	"floe/scripts/floetest/needs"
-)
-
-// quick finds a dead peer soon. patient is for peers that live: no pause of the machine
-// makes one dead.
-var (
-	quick   = Options{KeepAlive: 20 * time.Millisecond, PeerTimeout: 300 * time.Millisecond}
-	patient = Options{KeepAlive: 20 * time.Millisecond, PeerTimeout: 4 * time.Second}
+	"floe/scripts/floetest/memnet"
 )
 
 func openStream(t testing.TB, c *Client, p *Port) *Stream {
 	t.Helper()
-	s, err := c.OpenStream(within(t, 5*time.Second), p.Advertised(), "events", []byte("hello"))
+	s, err := c.OpenStream(within(t, time.Minute), p.Advertised(), "events", []byte("hello"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,16 +39,10 @@ func TestStreamCarriesFramesBothWays(t *testing.T) {
 		}
 		for {
 			frame, err := s.ReadFrame()
-			if err == io.EOF {
+			if err != nil { // the caller checks that every frame came back
 				return
 			}
-			if err == nil {
-				err = s.WriteFrame([]byte("re:"), frame)
-			}
-			if err == nil {
-				err = s.Flush()
-			}
-			if err != nil {
+			if err := errors.Join(s.WriteFrame([]byte("re:"), frame), s.Flush()); err != nil {
 				t.Error(err)
 				return
 			}
@@ -76,110 +62,111 @@ func TestStreamCarriesFramesBothWays(t *testing.T) {
 			t.Fatalf("frame of %d bytes: got %d bytes, %v", n, len(got), err)
 		}
 	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
+	s.Abort() // Close has a deadline of one second
 }
 
 func TestStreamCloseLosesNothing(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{})
-	got := make(chan int, 1)
-	server.ServeStreams(func(_ context.Context, s *Stream) {
-		n := 0
-		for {
-			if _, err := s.ReadFrame(); err != nil {
-				if err != io.EOF {
-					t.Error(err)
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		got := make(chan int, 1)
+		server.ServeStreams(func(_ context.Context, s *Stream) {
+			n := 0
+			for {
+				if _, err := s.ReadFrame(); err != nil {
+					if err != io.EOF {
+						t.Error(err)
+					}
+					got <- n
+					return
 				}
-				got <- n
-				return
-			}
-			if n++; n%10 == 0 { // unread answers make a careless close reset
-				if s.WriteFrame([]byte("noise")) != nil || s.Flush() != nil {
-					continue
+				if n++; n%10 == 0 { // unread answers make a careless close reset
+					if s.WriteFrame([]byte("noise")) != nil || s.Flush() != nil {
+						continue
+					}
 				}
 			}
+		})
+		s := openStream(t, caller.Client(), server)
+		const want = 5000
+		for i := range want {
+			if err := s.WriteFrame(fmt.Append(nil, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+		if n := <-got; n != want {
+			t.Errorf("got %d frames, want %d", n, want)
 		}
 	})
-	s := openStream(t, caller.Client(), server)
-	const want = 5000
-	for i := range want {
-		if err := s.WriteFrame(fmt.Append(nil, i)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
-	if n := <-got; n != want {
-		t.Errorf("got %d frames, want %d", n, want)
-	}
 }
 
 func TestStreamCloseWithError(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{})
-	server.ServeStreams(func(_ context.Context, s *Stream) { _ = s.CloseWithError(&codedError{"n3"}) })
-	s := openStream(t, caller.Client(), server)
-	defer s.Close()
-	_, err := s.ReadFrame()
-	var got *RemoteError
-	if want := (RemoteError{"not_leader", "not the leader: n3"}); !errors.As(err, &got) || *got != want {
-		t.Errorf("got %v, want %v", err, want)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		server.ServeStreams(func(_ context.Context, s *Stream) { _ = s.CloseWithError(&codedError{"n3"}) })
+		s := openStream(t, caller.Client(), server)
+		defer s.Close()
+		_, err := s.ReadFrame()
+		var got *RemoteError
+		if want := (RemoteError{"not_leader", "not the leader: n3"}); !errors.As(err, &got) || *got != want {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	})
 }
 
 func TestStreamCloseEndsItsReaderAndWriter(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{})
-	server.ServeStreams(stay)
-	s := openStream(t, caller.Client(), server)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		if _, err := s.ReadFrame(); !errors.Is(err, ErrClosed) {
-			t.Errorf("read: got %v, want ErrClosed", err)
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		server.ServeStreams(stay)
+		s := openStream(t, caller.Client(), server)
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			if _, err := s.ReadFrame(); !errors.Is(err, ErrClosed) {
+				t.Errorf("read: got %v, want ErrClosed", err)
+			}
+		})
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+		wg.Wait()
+		if err := s.WriteFrame([]byte("x")); !errors.Is(err, ErrClosed) {
+			t.Errorf("write: got %v, want ErrClosed", err)
+		}
+		if err := s.Close(); err != nil {
+			t.Errorf("second close: %v", err)
 		}
 	})
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
-	wg.Wait()
-	if err := s.WriteFrame([]byte("x")); !errors.Is(err, ErrClosed) {
-		t.Errorf("write: got %v, want ErrClosed", err)
-	}
-	if err := s.Close(); err != nil {
-		t.Errorf("second close: %v", err)
-	}
 }
 
 func TestStreamStaysOpenWhileSilent(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
-	server, caller := openPort(t, Config{Options: patient}), openPort(t, Config{Options: patient})
-	server.ServeStreams(stay)
-	s := openStream(t, caller.Client(), server)
-	var wg sync.WaitGroup
-	read := make(chan error, 1)
-	wg.Go(func() {
-		_, err := s.ReadFrame()
-		read <- err
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		server.ServeStreams(stay)
+		s := openStream(t, caller.Client(), server)
+		var wg sync.WaitGroup
+		read := make(chan error, 1)
+		wg.Go(func() {
+			_, err := s.ReadFrame()
+			read <- err
+		})
+		select {
+		case err := <-read:
+			t.Errorf("silent stream ended: %v", err)
+		case <-time.After(2 * DefaultPeerTimeout): // the time under test
+		}
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+		wg.Wait()
 	})
-	select {
-	case err := <-read:
-		t.Errorf("silent stream ended: %v", err)
-	case <-time.After(2 * patient.PeerTimeout): // the time under test
-	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
-	wg.Wait()
 }
 
 // deadPeer accepts events connections and never says another word.
 func deadPeer(t *testing.T) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := memnet.Listen(t)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		nc, err := ln.Accept()
@@ -199,130 +186,141 @@ func deadPeer(t *testing.T) string {
 }
 
 func TestDeadPeerEndsReaderAndBlockedWriter(t *testing.T) {
-	client := NewClient(quick)
-	defer client.Close()
-	s, err := client.OpenStream(within(t, 5*time.Second), deadPeer(t), "events", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for s.WriteFrame(make([]byte, 1<<20)) == nil {
+	memnet.Test(t, func(t *testing.T) {
+		client := newClient(t, Options{})
+		defer client.Close()
+		s, err := client.OpenStream(within(t, 5*time.Second), deadPeer(t), "events", nil)
+		if err != nil {
+			t.Fatal(err)
 		}
+		defer s.Close()
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for s.WriteFrame(make([]byte, 1<<20)) == nil {
+			}
+		})
+		start := time.Now()
+		if _, err := s.ReadFrame(); err == nil {
+			t.Error("read from a dead peer: no error")
+		}
+		wg.Wait()
+		wantElapsed(t, start, DefaultPeerTimeout)
 	})
-	start := time.Now()
-	if _, err := s.ReadFrame(); err == nil || time.Since(start) > 5*time.Second {
-		t.Errorf("got %v after %s, want an error soon", err, time.Since(start))
-	}
-	wg.Wait()
 }
 
 // A peer whose application reads nothing is alive; its stream only waits.
 func TestSlowReaderIsNotDead(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
-	server, caller := openPort(t, Config{Options: patient}), openPort(t, Config{Options: patient})
-	const want = 32 << 20
-	resume := make(chan struct{})
-	total := make(chan int, 1)
-	server.ServeStreams(func(ctx context.Context, s *Stream) {
-		<-resume
-		n := 0
-		for n < want {
-			frame, err := s.ReadFrame()
-			if err != nil {
-				break
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		const want = 2 << 20 // more than the connection holds
+		resume := make(chan struct{})
+		total := make(chan int, 1)
+		server.ServeStreams(func(ctx context.Context, s *Stream) {
+			<-resume
+			n := 0
+			for n < want {
+				frame, err := s.ReadFrame()
+				if err != nil {
+					break
+				}
+				n += len(frame)
 			}
-			n += len(frame)
-		}
-		total <- n
-		stay(ctx, s)
-	})
-	s := openStream(t, caller.Client(), server)
-	var wg sync.WaitGroup
-	wg.Go(func() { stay(context.Background(), s) })
-	wg.Go(func() {
-		for range want >> 20 {
-			if err := s.WriteFrame(make([]byte, 1<<20)); err != nil {
-				t.Error(err)
-				return
+			total <- n
+			stay(ctx, s)
+		})
+		s := openStream(t, caller.Client(), server)
+		var wg sync.WaitGroup
+		wg.Go(func() { stay(context.Background(), s) })
+		wg.Go(func() {
+			for range want >> 20 {
+				if err := s.WriteFrame(make([]byte, 1<<20)); err != nil {
+					t.Error(err)
+					return
+				}
 			}
+		})
+		<-time.After(2 * DefaultPeerTimeout) // the time under test
+		close(resume)
+		if got := <-total; got != want {
+			t.Errorf("got %d bytes, want %d", got, want)
 		}
+		if err := s.Close(); err != nil { // gives the other end a second
+			t.Error(err)
+		}
+		wg.Wait()
 	})
-	<-time.After(2 * patient.PeerTimeout) // the time under test
-	close(resume)
-	if got := <-total; got != want {
-		t.Errorf("got %d bytes, want %d", got, want)
-	}
-	if err := s.Close(); err != nil { // gives the other end a second
-		t.Error(err)
-	}
-	wg.Wait()
 }
 
 func TestStreamCutIsNotAnOrderlyEnd(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{})
-	ended, left := make(chan error, 1), make(chan struct{})
-	server.ServeStreams(func(ctx context.Context, s *Stream) {
-		_, err := s.ReadFrame()
-		ended <- err
-		<-ctx.Done()
-		close(left)
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		ended, left := make(chan error, 1), make(chan struct{})
+		server.ServeStreams(func(ctx context.Context, s *Stream) {
+			_, err := s.ReadFrame()
+			ended <- err
+			<-ctx.Done()
+			close(left)
+		})
+		s := openStream(t, caller.Client(), server)
+		s.Abort()
+		if err := <-ended; err == nil || err == io.EOF {
+			t.Errorf("got %v, want an error that is no io.EOF", err)
+		}
+		receive(t, left, "callback's context ended with its connection")
 	})
-	s := openStream(t, caller.Client(), server)
-	s.Abort()
-	if err := <-ended; err == nil || err == io.EOF {
-		t.Errorf("got %v, want an error that is no io.EOF", err)
-	}
-	receive(t, left, "callback's context ended with its connection")
 }
 
 func TestShutdownEndsStreams(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{})
-	entered := make(chan struct{})
-	server.ServeStreams(func(ctx context.Context, s *Stream) {
-		close(entered)
-		<-ctx.Done()
-		if err := s.WriteFrame([]byte("last")); err != nil {
-			t.Error(err)
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		entered := make(chan struct{})
+		server.ServeStreams(func(ctx context.Context, s *Stream) {
+			close(entered)
+			<-ctx.Done()
+			if err := s.WriteFrame([]byte("last")); err != nil {
+				t.Error(err)
+			}
+		})
+		s := openStream(t, caller.Client(), server)
+		defer s.Close()
+		receive(t, entered, "stream served")
+		var wg sync.WaitGroup
+		wg.Go(func() { shutdown(t, server) })
+		got, err := s.ReadFrame()
+		if err != nil || string(got) != "last" {
+			t.Errorf("got %q, %v, want what the callback wrote last", got, err)
 		}
+		if _, err := s.ReadFrame(); err != io.EOF {
+			t.Errorf("got %v, want io.EOF", err)
+		}
+		_ = s.Close()
+		wg.Wait()
 	})
-	s := openStream(t, caller.Client(), server)
-	defer s.Close()
-	receive(t, entered, "stream served")
-	var wg sync.WaitGroup
-	wg.Go(func() { shutdown(t, server) })
-	got, err := s.ReadFrame()
-	if err != nil || string(got) != "last" {
-		t.Errorf("got %q, %v, want what the callback wrote last", got, err)
-	}
-	if _, err := s.ReadFrame(); err != io.EOF {
-		t.Errorf("got %v, want io.EOF", err)
-	}
-	_ = s.Close()
-	wg.Wait()
 }
 
 func TestStreamOpenRefused(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{})
-	_, err := caller.Client().OpenStream(within(t, 5*time.Second), server.Advertised(), "events", nil)
-	if err == nil {
-		t.Error("stream opened though nobody serves streams")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{})
+		_, err := caller.Client().OpenStream(within(t, 5*time.Second), server.Advertised(), "events", nil)
+		if err == nil {
+			t.Error("stream opened though nobody serves streams")
+		}
+	})
 }
 
 func TestStreamFrameOverLimitIsRefusedHarmlessly(t *testing.T) {
-	server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{MaxFrame: 100}})
-	server.ServeStreams(stay)
-	s := openStream(t, caller.Client(), server)
-	if err := s.WriteFrame(make([]byte, 101)); err == nil {
-		t.Error("frame over the limit was taken")
-	}
-	if err := s.WriteFrame(make([]byte, 100)); err != nil {
-		t.Error(err)
-	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{MaxFrame: 100}})
+		server.ServeStreams(stay)
+		s := openStream(t, caller.Client(), server)
+		if err := s.WriteFrame(make([]byte, 101)); err == nil {
+			t.Error("frame over the limit was taken")
+		}
+		if err := s.WriteFrame(make([]byte, 100)); err != nil {
+			t.Error(err)
+		}
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/scripts/floetest/memnet"
 )
 
 // overTLS puts both ends under TLS with one certificate for both.
@@ -39,7 +41,6 @@ func overTLS(t *testing.T) Options {
 	pool.AddCert(root)
 	certs := []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}
 	return Options{
-		HandshakeTimeout: 300 * time.Millisecond,
 		WrapAccepted: func(nc net.Conn) net.Conn {
 			return tls.Server(nc, &tls.Config{Certificates: certs, ClientCAs: pool, ClientAuth: tls.RequireAnyClientCert})
 		},
@@ -51,29 +52,29 @@ func overTLS(t *testing.T) Options {
 }
 
 func TestTLSFitsUnderTheSeam(t *testing.T) {
-	opts := overTLS(t)
-	opts.HandshakeTimeout = 10 * time.Second // both sides work on this machine
-	server, caller := openPort(t, Config{Options: opts}), openPort(t, Config{Options: opts})
-	server.Serve(echo)
-	server.ServeStreams(stay)
-	want := bytes.Repeat([]byte("x"), 1<<20)
-	got, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", want)
-	if err != nil || !bytes.Equal(got, want) {
-		t.Errorf("got %d bytes, %v, want %d", len(got), err, len(want))
-	}
-	s := openStream(t, caller.Client(), server)
-	if err := s.WriteFrame(want); err != nil {
-		t.Error(err)
-	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		opts := overTLS(t)
+		server, caller := openPort(t, Config{Options: opts}), openPort(t, Config{Options: opts})
+		server.Serve(echo)
+		server.ServeStreams(stay)
+		want := bytes.Repeat([]byte("x"), 1<<20)
+		got, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", want)
+		if err != nil || !bytes.Equal(got, want) {
+			t.Errorf("got %d bytes, %v, want %d", len(got), err, len(want))
+		}
+		s := openStream(t, caller.Client(), server)
+		if err := s.WriteFrame(want); err != nil {
+			t.Error(err)
+		}
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // Where the other side ends the connection without a word, what may be behind it is said by what this side speaks.
 func TestOneSideSpeaksTLS(t *testing.T) {
 	secure := overTLS(t)
-	secure.HandshakeTimeout = 10 * time.Second
 	closes := func(nc net.Conn) net.Conn { _ = nc.Close(); return nc }
 	untrusted := func(nc net.Conn) net.Conn { // TLS stands, and then the connection ends
 		server := secure.WrapAccepted(nc).(*tls.Conn)
@@ -96,9 +97,9 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 			var log bytes.Buffer
 			server := openPort(t, Config{Options: c.server, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
 			server.Serve(echo)
-			client := NewClient(c.caller)
+			client := newClient(t, c.caller)
 			defer client.Close()
-			_, err := client.Call(within(t, 20*time.Second), server.Advertised(), "m", nil)
+			_, err := client.Call(within(t, time.Minute), server.Advertised(), "m", nil)
 			var unwelcome *UnwelcomeError
 			if !errors.As(err, &unwelcome) || !unwelcome.Answers() || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want one that says %q", err, c.want)
@@ -115,15 +116,17 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 }
 
 func TestPlainClientAtATLSPort(t *testing.T) {
-	server, caller := openPort(t, Config{Options: overTLS(t)}), openPort(t, Config{})
-	server.Serve(echo)
-	_, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil)
-	if got, want := outcomeOf(err), "not sent"; got != want {
-		t.Errorf("got %s (%v), want %s", got, err, want)
-	}
-	silent := dialRaw(t, server)
-	if err := drained(silent); err != nil {
-		t.Errorf("silent connection not closed: %v", err)
-	}
-	eventually(t, "both counted", func() bool { return server.BadInput() >= 2 })
+	memnet.Test(t, func(t *testing.T) {
+		server, caller := openPort(t, Config{Options: overTLS(t)}), openPort(t, Config{})
+		server.Serve(echo)
+		_, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil)
+		if got, want := outcomeOf(err), "not sent"; got != want {
+			t.Errorf("got %s (%v), want %s", got, err, want)
+		}
+		silent := dialRaw(t, server)
+		if err := drained(silent); err != nil {
+			t.Errorf("silent connection not closed: %v", err)
+		}
+		eventually(t, "both counted", func() bool { return server.BadInput() >= 2 })
+	})
 }

@@ -27,13 +27,19 @@ const (
 	peek, peekMax = 50 * time.Microsecond, 2 * time.Millisecond
 )
 
+// tcpConn is a *net.TCPConn, or an in-memory connection in tests.
+type tcpConn interface {
+	net.Conn
+	CloseWrite() error
+}
+
 // windowed is a TCP connection that can be told to keep the queues of the
 // network short: it lets the kernel have no more unacknowledged bytes than
 // come through within about the queueing time, whatever the kernel's own
 // congestion control is. One goroutine may write at a time.
 type windowed struct {
 	net.Conn
-	tcp      *net.TCPConn // what it runs on
+	tcp      tcpConn // what it runs on
 	on       atomic.Bool
 	deadline atomic.Int64 // of writes, see moment; 0: none
 
@@ -45,7 +51,7 @@ type windowed struct {
 }
 
 // newWindowed returns one of nc, which runs on tcp.
-func newWindowed(nc net.Conn, tcp *net.TCPConn, on bool) *windowed {
+func newWindowed(nc net.Conn, tcp tcpConn, on bool) *windowed {
 	w := &windowed{Conn: nc, tcp: tcp}
 	w.on.Store(on)
 	return w

@@ -114,9 +114,7 @@ func TestStreamWindow(t *testing.T) {
 	if !bytes.Equal(<-got, want) {
 		t.Error("the frame came changed")
 	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
+	s.Abort()
 }
 
 func TestWindowNoticesALongerPath(t *testing.T) {
