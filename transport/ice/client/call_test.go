@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -15,7 +15,7 @@ import (
 
 func newClient(t *testing.T, config Config) *Client {
 	t.Helper()
-	c := New(config)
+	c := clientFor(t, config)
 	t.Cleanup(func() { c.Close(t.Context()) })
 	return c
 }
@@ -26,94 +26,103 @@ func (c *Client) ping(ctx context.Context, endpoints ...proto.Endpoint) (proto.R
 }
 
 func TestCallReturnsEveryStatus(t *testing.T) {
-	tests := []struct {
-		verdict verdict
-		status  proto.Status
-	}{
-		{answerOK, proto.StatusOK}, {answerUserException, proto.StatusUserException},
-		{answerObjectNotExist, proto.StatusObjectNotExist}, {answerUnknown, proto.StatusUnknownException},
-	}
-	s := newServer(t)
-	c := newClient(t, Config{})
-	for _, test := range tests {
-		s.set(always(test.verdict))
-		r, err := c.ping(t.Context(), s.endpoint())
-		if err != nil || r.Status != test.status {
-			t.Errorf("got %v, %v, want %v", r.Status, err, test.status)
+	memnet.Test(t, func(t *testing.T) {
+		tests := []struct {
+			verdict verdict
+			status  proto.Status
+		}{
+			{answerOK, proto.StatusOK}, {answerUserException, proto.StatusUserException},
+			{answerObjectNotExist, proto.StatusObjectNotExist}, {answerUnknown, proto.StatusUnknownException},
 		}
-	}
+		s := newServer(t)
+		c := newClient(t, Config{})
+		for _, test := range tests {
+			s.set(always(test.verdict))
+			r, err := c.ping(t.Context(), s.endpoint())
+			if err != nil || r.Status != test.status {
+				t.Errorf("got %v, %v, want %v", r.Status, err, test.status)
+			}
+		}
+	})
 }
 
 func TestCallIsRepeatedOnlyWhenSurelyNotExecuted(t *testing.T) {
-	tests := []struct {
-		verdict  verdict
-		doubtful bool
-	}{{closeGracefully, false}, {die, true}}
-	for _, test := range tests {
-		s := newServer(t)
-		s.set(once("ice_ping", test.verdict))
-		_, err := newClient(t, Config{}).ping(t.Context(), s.endpoint())
-		if got := errors.Is(err, ErrDoubtful); got != test.doubtful || !test.doubtful && err != nil {
-			t.Errorf("verdict %v: got error %v", test.verdict, err)
+	memnet.Test(t, func(t *testing.T) {
+		tests := []struct {
+			verdict  verdict
+			doubtful bool
+		}{{closeGracefully, false}, {die, true}}
+		for _, test := range tests {
+			s := newServer(t)
+			s.set(once("ice_ping", test.verdict))
+			_, err := newClient(t, Config{}).ping(t.Context(), s.endpoint())
+			if got := errors.Is(err, ErrDoubtful); got != test.doubtful || !test.doubtful && err != nil {
+				t.Errorf("verdict %v: got error %v", test.verdict, err)
+			}
+			if got := len(s.executed()); got != 1 {
+				t.Errorf("verdict %v: executed %d times, want once", test.verdict, got)
+			}
 		}
-		if got := len(s.executed()); got != 1 {
-			t.Errorf("verdict %v: executed %d times, want once", test.verdict, got)
-		}
-	}
+	})
 }
 
 func TestCallEndsWithItsContext(t *testing.T) {
-	s := newServer(t)
-	c := newClient(t, Config{})
-	if _, err := c.ping(t.Context(), s.endpoint()); err != nil { // from here on there is a connection
-		t.Fatal(err)
-	}
-	s.set(always(answerNothing))
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	if _, err := c.ping(ctx, s.endpoint()); !errors.Is(err, ErrDoubtful) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, want a doubtful end by the deadline", err)
-	}
-	s.release()
-	s.set(always(answerOK))
-	if _, err := c.ping(t.Context(), s.endpoint()); err != nil {
-		t.Errorf("the connection is of no use afterwards: %v", err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		c := newClient(t, Config{})
+		if _, err := c.ping(t.Context(), s.endpoint()); err != nil { // from here on there is a connection
+			t.Fatal(err)
+		}
+		s.set(always(answerNothing))
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		if _, err := c.ping(ctx, s.endpoint()); !errors.Is(err, ErrDoubtful) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want a doubtful end by the deadline", err)
+		}
+		s.release()
+		s.set(always(answerOK))
+		if _, err := c.ping(t.Context(), s.endpoint()); err != nil {
+			t.Errorf("the connection is of no use afterwards: %v", err)
+		}
+	})
 }
 
 func TestProbe(t *testing.T) {
-	needs.Time(t)
-	alive, dead, mute := newServer(t), newServer(t), newServer(t)
-	alive.set(always(answerObjectNotExist))
-	dead.stop()
-	mute.set(func(s *server) { s.mute = true })
-	c := newClient(t, Config{ConnectTimeout: 2 * time.Second}) // those that live answer within it on a busy machine, too
-	tests := []struct {
-		name  string
-		proxy proto.Proxy
-		want  bool
-	}{
-		{"answers", proxyTo(proto.Twoway, alive.endpoint()), true},
-		{"oneway", proxyTo(proto.Oneway, alive.endpoint()), true},
-		{"refused", proxyTo(proto.Oneway, dead.endpoint()), false},
-		{"stopped", proxyTo(proto.Oneway, mute.endpoint()), false},
-		{"datagram", proxyTo(proto.Datagram), true},
-		{"nowhere", proxyTo(proto.Oneway), false},
-	}
-	for _, test := range tests {
-		if got := c.Probe(t.Context(), proto.AppendProxy(nil, &test.proxy, proto.Encoding11)); got != test.want {
-			t.Errorf("%s: got %v, want %v", test.name, got, test.want)
+	memnet.Test(t, func(t *testing.T) {
+		alive, dead, mute := newServer(t), newServer(t), newServer(t)
+		alive.set(always(answerObjectNotExist))
+		dead.stop()
+		mute.set(func(s *server) { s.mute = true })
+		c := newClient(t, Config{})
+		tests := []struct {
+			name  string
+			proxy proto.Proxy
+			want  bool
+		}{
+			{"answers", proxyTo(proto.Twoway, alive.endpoint()), true},
+			{"oneway", proxyTo(proto.Oneway, alive.endpoint()), true},
+			{"refused", proxyTo(proto.Oneway, dead.endpoint()), false},
+			{"stopped", proxyTo(proto.Oneway, mute.endpoint()), false},
+			{"datagram", proxyTo(proto.Datagram), true},
+			{"nowhere", proxyTo(proto.Oneway), false},
 		}
-	}
+		for _, test := range tests {
+			if got := c.Probe(t.Context(), proto.AppendProxy(nil, &test.proxy, proto.Encoding11)); got != test.want {
+				t.Errorf("%s: got %v, want %v", test.name, got, test.want)
+			}
+		}
+	})
 }
 
 func TestSecureProxiesUseOnlySSL(t *testing.T) {
-	s := newServer(t)
-	p := proxyTo(proto.Twoway, s.endpoint())
-	p.Secure = true
-	if _, err := newClient(t, Config{}).Call(t.Context(), &p, "x", 0, nil, nil); !errors.Is(err, ErrNoEndpoint) {
-		t.Errorf("got %v, want %v", err, ErrNoEndpoint)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		p := proxyTo(proto.Twoway, s.endpoint())
+		p.Secure = true
+		if _, err := newClient(t, Config{}).Call(t.Context(), &p, "x", 0, nil, nil); !errors.Is(err, ErrNoEndpoint) {
+			t.Errorf("got %v, want %v", err, ErrNoEndpoint)
+		}
+	})
 }
 
 // locate makes a server a locator that knows one adapter and one object.
@@ -130,7 +139,7 @@ func locate(s *server, at *proto.Endpoint) {
 
 func TestIndirectSubscribers(t *testing.T) {
 	for _, adapter := range []string{"adapter", ""} {
-		t.Run(fmt.Sprintf("adapter %q", adapter), func(t *testing.T) {
+		memnet.Run(t, fmt.Sprintf("adapter %q", adapter), func(t *testing.T) {
 			s, l := newServer(t), newServer(t)
 			at := s.endpoint()
 			l.set(func(s *server) { locate(s, &at) })
@@ -150,81 +159,89 @@ func TestIndirectSubscribers(t *testing.T) {
 
 // What a locator said is kept for so many proxies; with one more all is forgotten, and asked for again.
 func TestLocatedAddressesAreBounded(t *testing.T) {
-	s, l := newServer(t), newServer(t)
-	at, asked := s.endpoint(), 0
-	l.set(func(s *server) {
-		locate(s, &at)
-		answer := s.result
-		s.result = func(r *proto.Request) []byte { asked++; return answer(r) }
-	})
-	c := newClient(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())})
-	p := proxyTo(proto.Twoway)
-	p.AdapterID = "adapter"
-	find := func(want int) {
-		t.Helper()
-		got, err := c.locator.addresses(t.Context(), &p, -1, briefly)
-		if err != nil || len(got) != 1 {
-			t.Errorf("got %v, %v", got, err)
-		}
-		l.set(func(*server) {
-			if asked != want {
-				t.Errorf("the locator was asked %d times, want %d", asked, want)
-			}
+	memnet.Test(t, func(t *testing.T) {
+		s, l := newServer(t), newServer(t)
+		at, asked := s.endpoint(), 0
+		l.set(func(s *server) {
+			locate(s, &at)
+			answer := s.result
+			s.result = func(r *proto.Request) []byte { asked++; return answer(r) }
 		})
-	}
-	find(1)
-	for i := range 10_000 - 1 {
-		c.locator.remember(fmt.Sprint("other", i), []proto.Endpoint{at})
-	}
-	find(1)
-	c.locator.remember("one more", []proto.Endpoint{at})
-	find(2)
-	if got := len(c.locator.known); got != 2 {
-		t.Errorf("%d are known after all were forgotten", got)
-	}
+		c := newClient(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())})
+		p := proxyTo(proto.Twoway)
+		p.AdapterID = "adapter"
+		find := func(want int) {
+			t.Helper()
+			got, err := c.locator.addresses(t.Context(), &p, -1, briefly)
+			if err != nil || len(got) != 1 {
+				t.Errorf("got %v, %v", got, err)
+			}
+			l.set(func(*server) {
+				if asked != want {
+					t.Errorf("the locator was asked %d times, want %d", asked, want)
+				}
+			})
+		}
+		find(1)
+		for i := range 10_000 - 1 {
+			c.locator.remember(fmt.Sprint("other", i), []proto.Endpoint{at})
+		}
+		find(1)
+		c.locator.remember("one more", []proto.Endpoint{at})
+		find(2)
+		if got := len(c.locator.known); got != 2 {
+			t.Errorf("%d are known after all were forgotten", got)
+		}
+	})
 }
 
 func TestUnregisteredSubscriberIsRemoved(t *testing.T) {
-	l := newServer(t)
-	l.set(always(answerUserException))
-	st := newStand(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())}, delivery.Config{})
-	p := proxyTo(proto.Oneway)
-	p.AdapterID = "adapter"
-	st.group.subscribe("s", p, retry("-1"))
-	st.publish("a")
-	eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+	memnet.Test(t, func(t *testing.T) {
+		l := newServer(t)
+		l.set(always(answerUserException))
+		st := newStand(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())}, delivery.Config{})
+		p := proxyTo(proto.Oneway)
+		p.AdapterID = "adapter"
+		st.group.subscribe("s", p, retry("-1"))
+		st.publish("a")
+		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+	})
 }
 
 func TestNoLocator(t *testing.T) {
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway), retry("0"))
-	st.publish("a")
-	eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+	memnet.Test(t, func(t *testing.T) {
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Oneway), retry("0"))
+		st.publish("a")
+		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+	})
 }
 
 func TestUncachedConnectionsUseAllEndpoints(t *testing.T) {
-	first, second := newServer(t), newServer(t)
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway, first.endpoint(), second.endpoint()), topics.Setting{Key: "connectionCached", Value: "0"})
-	eventually(t, "both were used", func() bool {
-		st.publish("a")
-		return len(first.executed()) > 0 && len(second.executed()) > 0
+	memnet.Test(t, func(t *testing.T) {
+		first, second := newServer(t), newServer(t)
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Oneway, first.endpoint(), second.endpoint()), topics.Setting{Key: "connectionCached", Value: "0"})
+		eventually(t, "both were used", func() bool {
+			st.publish("a")
+			return len(first.executed()) > 0 && len(second.executed()) > 0
+		})
 	})
 }
 
 func TestHeartbeatsOnAQuietConnection(t *testing.T) {
-	s := newServer(t)
-	s.set(always(answerNothing))
-	c := newClient(t, Config{IdleTimeout: 40 * time.Millisecond})
-	beats := 0
-	s.set(func(s *server) { s.beat = func() { beats++ } })
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	done := make(chan error, 1)
-	go func() { _, err := c.ping(ctx, s.endpoint()); done <- err }()
-	eventually(t, "heartbeats come", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return beats > 1 })
-	s.release()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		s.set(always(answerNothing))
+		c := newClient(t, Config{IdleTimeout: 20 * time.Second})
+		beats := 0
+		s.set(func(s *server) { s.beat = func() { beats++ } })
+		done := make(chan error, 1)
+		go func() { _, err := c.ping(t.Context(), s.endpoint()); done <- err }()
+		becomesTrue(t, "two heartbeats have come", 20*time.Second, 22*time.Second, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return beats > 1 })
+		s.release()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
 }

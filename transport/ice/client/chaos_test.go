@@ -35,15 +35,16 @@ func TestNothingTwiceAndInOrder(t *testing.T) {
 		st.group.subscribe(id, proxyTo(mode, s.endpoint()), qos...)
 		servers[id] = s
 	}
+	queued := func() uint64 { st.checkAcks(); return st.Stats().Total.Queued }
 	for i, name := range names(n) {
 		st.publish(name)
 		if i%100 == 99 {
 			servers["batch"].cut()
 			servers["oneway"].cut()
-			eventually(t, "not too much waits", func() bool { return st.Stats().Total.Queued < 1000 })
+			eventually(t, "not too much waits", func() bool { return queued() < 1000 })
 		}
 	}
-	eventually(t, "all is sent", func() bool { return st.Stats().Total.Queued == 0 })
+	eventually(t, "all is sent", func() bool { return queued() == 0 })
 	for _, r := range st.Stats().Topics[0].Receivers {
 		got := servers[r.Identity.Name].executed()
 		checkSequence(t, r.Identity.Name, got)

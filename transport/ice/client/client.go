@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +24,10 @@ type Client struct {
 	locator *locator
 	opened  wake.Signal // a connection was added
 
+	// dialContext opens a connection, and unackedBytes is the function of that name. Tests replace both.
+	dialContext  func(ctx context.Context, network, address string) (net.Conn, error)
+	unackedBytes func(net.Conn) (n int, known bool)
+
 	mu     sync.Mutex
 	slots  map[address]*slot
 	conns  map[*conn]struct{}
@@ -43,6 +48,8 @@ func New(config Config) *Client {
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{config: config, log: config.Log, ctx: ctx, stop: stop, slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
 	c.locator, c.opened = newLocator(c), wake.NewSignal()
+	dialer := &net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
+	c.dialContext, c.unackedBytes = dialer.DialContext, unackedBytes
 	c.wg.Go(c.housekeep)
 	return c
 }

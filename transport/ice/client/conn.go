@@ -69,7 +69,7 @@ const maxDatagram = 65507
 func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	conn := &conn{
 		client: c, address: a, raw: raw, nc: nc, limit: c.config.MessageSizeMax, wake: make(chan struct{}, 1),
-		attached: make(map[source]struct{}), pending: make(map[int32]source), unacked: unacked{socket: raw},
+		attached: make(map[source]struct{}), pending: make(map[int32]source), unacked: unacked{socket: raw, pending: c.unackedBytes},
 	}
 	if a.datagram() {
 		conn.limit = min(conn.limit, maxDatagram)

@@ -47,11 +47,12 @@ func orClosed(err error) error {
 }
 
 func (c *Client) dialRaw(a address) (net.Conn, error) {
-	d := net.Dialer{Timeout: c.config.ConnectTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
+	ctx, cancel := context.WithTimeout(c.ctx, c.config.ConnectTimeout)
+	defer cancel()
 	if a.datagram() {
-		return d.DialContext(c.ctx, "udp", a.hostPort())
+		return c.dialContext(ctx, "udp", a.hostPort())
 	}
-	return d.DialContext(c.ctx, "tcp", a.hostPort())
+	return c.dialContext(ctx, "tcp", a.hostPort())
 }
 
 // handshake brings a TCP connection to the point where requests may be sent.

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"slices"
 	"syscall"
 	"testing"
-	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -35,10 +36,10 @@ func TestBurstOvertakesNothing(t *testing.T) {
 			st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 20}})
 			st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
 			st.publish("first")
-			eventually(t, "it is connected", func() bool { return st.receiver().Delivered == 1 })
+			eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
 			var b delivery.Burst
 			want := []string{"first"}
-			for i := range 2000 {
+			for i := range (4 << 20) / size / 50 * 50 { // far more than the sockets hold
 				want = append(want, fmt.Sprint("e", i))
 				st.Topic("a").Publish(sized(want[i+1], size), &b)
 				if i%50 == 49 {
@@ -57,44 +58,64 @@ func TestBurstOvertakesNothing(t *testing.T) {
 // TestBurstNeedsNoWriter sees that a flush sends by itself: the connection's
 // own goroutine is kept from writing.
 func TestBurstNeedsNoWriter(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has direct writes")
+	}
 	s := newServer(t)
 	st := newStand(t, Config{}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
+	p := proxyTo(proto.Oneway, s.endpoint())
+	addresses, err := Selection{}.usable(&p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := st.client.dial(addresses[0]) // its goroutine is never started
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.end()
+	defer conn.closeSocket()
+	cached := &slot{done: make(chan struct{}), conn: conn}
+	close(cached.done)
+	st.client.mu.Lock()
+	st.client.slots[conn.address] = cached
+	st.client.mu.Unlock()
+	st.group.subscribe("s", p)
 	st.publish("first")
-	eventually(t, "the first arrives", func() bool { return len(s.executed()) == 1 && st.receiver().Delivered == 1 })
-	conn := st.client.open()[0]
-	eventually(t, "its own goroutine rests", func() bool { return len(conn.wake) == 0 && conn.quiet() })
+	eventually(t, "the writer is woken", func() bool { return len(conn.wake) == 1 })
+	<-conn.wake
+	conn.work()
+
 	var b delivery.Burst
 	st.Topic("a").Publish(event("second"), &b)
-	if len(s.executed()) != 1 || len(conn.wake) != 0 {
+	if st.receiver().QueuedBytes == 0 || len(conn.wake) != 0 {
 		t.Error("it did not wait for the flush")
 	}
 	b.Flush()
 	if got := st.receiver(); got.Offered != 2 || got.QueuedBytes != 0 {
 		t.Errorf("after the flush: %+v, want both written", got.Counts)
 	}
+	eventually(t, "both arrive", func() bool { return len(s.executed()) == 2 })
 }
 
 func TestSilenceIsAFailureInTheEnd(t *testing.T) {
-	s := newServer(t)
-	st := newStand(t, Config{SendTimeout: 50 * time.Millisecond}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
-	st.publish("first")
-	eventually(t, "it is connected", func() bool { return st.receiver().Delivered == 1 })
-	conn := st.client.open()[0]
-	s.listener.Close()
-	conn.fail(errUnheard)
-	st.publish("second")
-	eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
+		st.publish("first")
+		eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
+		conn := st.client.open()[0]
+		s.listener.Close()
+		conn.fail(errUnheard)
+		st.publish("second")
+		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+	})
 }
 
 // TestGivenUpConnectionIsAborted sees to it that nothing sent on a connection
 // that was given up can arrive after what is sent on the next one.
 func TestGivenUpConnectionIsAborted(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	defer l.Close()
 	accepted := make(chan net.Conn, 1)
 	go func() {
@@ -110,7 +131,7 @@ func TestGivenUpConnectionIsAborted(t *testing.T) {
 	st.publish("first")
 	nc := <-accepted
 	defer nc.Close()
-	eventually(t, "it is written", func() bool { return st.receiver().Delivered == 1 })
+	eventually(t, "it is written", func() bool { return st.delivered() == 1 })
 	l.Close()
 	st.client.open()[0].fail(errUnheard)
 	if _, err := io.ReadAll(nc); !errors.Is(err, syscall.ECONNRESET) {

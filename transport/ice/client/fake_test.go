@@ -15,7 +15,9 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -42,7 +44,7 @@ const (
 	die             // after the request is executed
 )
 
-// server is a subscriber, or any other Ice object, on a real socket.
+// server is a subscriber, or any other Ice object, on the test's network.
 type server struct {
 	t        *testing.T
 	listener net.Listener
@@ -70,7 +72,7 @@ func newServer(t *testing.T) *server { return serverAt(t, "127.0.0.1:0") }
 
 func serverAt(t *testing.T, address string) *server {
 	t.Helper()
-	l, err := net.Listen("tcp", address)
+	l, err := memnet.For(t).Listen("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,10 +82,7 @@ func serverAt(t *testing.T, address string) *server {
 // serverOn makes a server whose connections go through what wrap does.
 func serverOn(t *testing.T, wrap func(net.Listener) net.Listener) *server {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	return serve(t, wrap(l))
 }
 
@@ -119,10 +118,13 @@ func (s *server) cut() {
 	clear(s.conns)
 }
 
-// abort makes Close reset the connection.
+// abort resets the connection, at the latest when it is closed.
 func abort(nc net.Conn) {
-	if tcp, ok := nc.(*net.TCPConn); ok {
-		tcp.SetLinger(0)
+	switch nc := nc.(type) {
+	case *net.TCPConn:
+		nc.SetLinger(0)
+	case *memnet.Conn:
+		nc.Reset()
 	}
 }
 
@@ -147,7 +149,9 @@ func (s *server) serve(nc net.Conn, mute, deaf bool) {
 		nc.Write(proto.AppendValidate(nil))
 	}
 	if deaf {
-		nc.(*net.TCPConn).SetReadBuffer(64 << 10)
+		if tcp, ok := nc.(*net.TCPConn); ok {
+			tcp.SetReadBuffer(64 << 10)
+		}
 		for s.isDeaf() {
 			time.Sleep(time.Millisecond)
 			if _, err := nc.Write(nil); err != nil {
@@ -365,6 +369,19 @@ func (g *group) linkTo(r topics.Remote) {
 	g.apply(func(old *topics.Graph) *topics.Graph { next, _, _ := old.LinkRemote("a", r, 0, false); return next })
 }
 
+// clientFor returns a client on the test's network.
+func clientFor(t testing.TB, config Config) *Client {
+	if !memnet.Active(t) {
+		setDefault(&config.ConnectTimeout, time.Minute) // a busy machine must not reach it
+	}
+	c := New(config)
+	if memnet.Active(t) {
+		c.dialContext = memnet.For(t).DialContext
+		c.unackedBytes = func(net.Conn) (int, bool) { return 0, true } // a write puts its bytes in the peer's buffer
+	}
+	return c
+}
+
 // bench is a hub with a client, both with short times.
 type stand struct {
 	*delivery.Hub
@@ -376,7 +393,7 @@ type stand struct {
 func newStand(t testing.TB, config Config, hub delivery.Config) *stand {
 	t.Helper()
 	setDefault(&config.FlushInterval, 50*time.Millisecond)
-	c := New(config)
+	c := clientFor(t, config)
 	g := newGroup()
 	hub.Group, hub.Opener = g, c
 	setDefault(&hub.ReapEvery, time.Millisecond)
@@ -412,6 +429,18 @@ func (s *stand) receiver() delivery.ReceiverStats {
 	return delivery.ReceiverStats{}
 }
 
+// checkAcks counts acknowledged events as delivered, which the client otherwise does once a second.
+func (s *stand) checkAcks() {
+	for _, conn := range s.client.open() {
+		conn.unacked.refresh()
+	}
+}
+
+func (s *stand) delivered() uint64 {
+	s.checkAcks()
+	return s.receiver().Delivered
+}
+
 func event(name string) *delivery.Event {
 	ev, err := delivery.NewEvent(proto.AppendTail(nil, name, 0, nil, proto.AppendEmptyEncapsulation(nil, proto.Encoding11)))
 	if err != nil {
@@ -437,3 +466,17 @@ func proxyTo(mode proto.ProxyMode, endpoints ...proto.Endpoint) proto.Proxy {
 func retry(n string) topics.Setting { return topics.Setting{Key: "retryCount", Value: n} }
 
 var eventually = poll.Until
+
+// becomesTrue checks that a condition is false until just before from, and true at to. Both count from now, in virtual
+// time.
+func becomesTrue(t *testing.T, what string, from, to time.Duration, ok func() bool) {
+	t.Helper()
+	time.Sleep(from - 1)
+	if virtual.Wait(); ok() {
+		t.Errorf("%s: true before %v", what, from)
+	}
+	time.Sleep(to - from + 1)
+	if virtual.Wait(); !ok() {
+		t.Fatalf("%s: still false after %v", what, to)
+	}
+}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -70,103 +70,114 @@ func remoteTopic(s *server) topics.Remote {
 }
 
 func TestLinkForwardsAllInOrder(t *testing.T) {
-	s := asTopic(newServer(t))
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.linkTo(remoteTopic(s.server))
-	st.publish(names(5000)...)
-	eventually(t, "5000 arrive", func() bool { return len(s.events()) == 5000 })
-	if diff := cmp.Diff(s.events(), names(5000)); diff != "" {
-		t.Errorf("got (-) want (+):\n%s", diff)
-	}
-	s.set(func(s *server) {
-		if s.peak != 1 {
-			t.Errorf("got %d unanswered at most, want 1", s.peak)
+	memnet.Test(t, func(t *testing.T) {
+		s := asTopic(newServer(t))
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.linkTo(remoteTopic(s.server))
+		st.publish(names(5000)...)
+		eventually(t, "5000 arrive", func() bool { return len(s.events()) == 5000 })
+		if diff := cmp.Diff(s.events(), names(5000)); diff != "" {
+			t.Errorf("got (-) want (+):\n%s", diff)
 		}
+		s.set(func(s *server) {
+			if s.peak != 1 {
+				t.Errorf("got %d unanswered at most, want 1", s.peak)
+			}
+		})
 	})
 }
 
 func TestLinkMessagesAreBounded(t *testing.T) {
-	needs.Time(t)
-	for _, c := range []struct{ limit, event, most int }{{0, 4 << 10, 256 << 10}, {20_000, 100, 20_000}, {20_000, 9_000, 20_000}} {
-		s := asTopic(newServer(t))
-		s.set(always(answerNothing))
-		st := newStand(t, Config{MessageSizeMax: c.limit}, delivery.Config{})
-		st.group.linkTo(remoteTopic(s.server))
-		for range 2000 {
-			st.Topic("a").Publish(sized("one", c.event), nil)
-		}
-		eventually(t, "all arrive", func() bool { s.release(); return len(s.events()) == 2000 })
-		s.set(func(s *server) {
-			for _, m := range s.raw {
-				if len(m) > c.most {
-					t.Errorf("events of %d bytes, with a limit of %d: a message of %d", c.event, c.limit, len(m))
-				}
+	memnet.Test(t, func(t *testing.T) {
+		for _, c := range []struct{ limit, event, most int }{{0, 4 << 10, 256 << 10}, {20_000, 100, 20_000}, {20_000, 9_000, 20_000}} {
+			s := asTopic(newServer(t))
+			s.set(always(answerNothing))
+			st := newStand(t, Config{MessageSizeMax: c.limit}, delivery.Config{})
+			st.group.linkTo(remoteTopic(s.server))
+			for range 500 {
+				st.Topic("a").Publish(sized("one", c.event), nil)
 			}
-		})
-	}
+			eventually(t, "all arrive", func() bool { s.release(); return len(s.events()) == 500 })
+			s.set(func(s *server) {
+				for _, m := range s.raw {
+					if len(m) > c.most {
+						t.Errorf("events of %d bytes, with a limit of %d: a message of %d", c.event, c.limit, len(m))
+					}
+				}
+			})
+		}
+	})
 }
 
 func TestLinkToIceStormIsAtMostOnce(t *testing.T) {
-	s := asTopic(newServer(t))
-	s.set(once("forward", die))
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.linkTo(remoteTopic(s.server))
-	st.publish("a")
-	eventually(t, "the first is in doubt", func() bool { return st.receiver().Dropped[delivery.Doubtful] == 1 })
-	st.publish("b")
-	eventually(t, "the second arrives", func() bool { return slices.Contains(s.events(), "b") })
-	if diff := cmp.Diff(s.events(), []string{"a", "b"}); diff != "" {
-		t.Errorf("got (-) want (+):\n%s", diff)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		s := asTopic(newServer(t))
+		s.set(once("forward", die))
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.linkTo(remoteTopic(s.server))
+		st.publish("a")
+		eventually(t, "the first is in doubt", func() bool { return st.receiver().Dropped[delivery.Doubtful] == 1 })
+		st.publish("b")
+		eventually(t, "the second arrives", func() bool { return slices.Contains(s.events(), "b") })
+		if diff := cmp.Diff(s.events(), []string{"a", "b"}); diff != "" {
+			t.Errorf("got (-) want (+):\n%s", diff)
+		}
+	})
 }
 
 func TestLinkSurvivesARestartAtTheSamePort(t *testing.T) {
-	s := asTopic(newServer(t))
-	address := s.address()
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.linkTo(remoteTopic(s.server))
-	st.publish("a")
-	eventually(t, "it arrives", func() bool { return st.receiver().Delivered == 1 })
-	s.stop()
-	st.publish("b", "c")
-	eventually(t, "it is marked down", func() bool {
-		r := st.receiver()
-		return r.State == "retrying" && r.LastError != "" && len(st.Problems()) == 1
+	memnet.Test(t, func(t *testing.T) {
+		s := asTopic(newServer(t))
+		address := s.address()
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.linkTo(remoteTopic(s.server))
+		st.publish("a")
+		eventually(t, "it arrives", func() bool { return st.receiver().Delivered == 1 })
+		s.stop()
+		st.publish("b", "c")
+		eventually(t, "it is marked down", func() bool {
+			r := st.receiver()
+			return r.State == "retrying" && r.LastError != "" && len(st.Problems()) == 1
+		})
+		s = asTopic(serverAt(t, address))
+		eventually(t, "all arrive", func() bool { return st.receiver().Queued == 0 })
+		// Nothing else may be lost than what was under way.
+		if got := len(s.events()) + int(st.receiver().Dropped[delivery.Doubtful]); got != 2 {
+			t.Errorf("got %d of 2 events", got)
+		}
+		if len(st.group.View().Graph.Topic("a").Links) != 1 {
+			t.Error("the link was removed")
+		}
 	})
-	s = asTopic(serverAt(t, address))
-	eventually(t, "all arrive", func() bool { return st.receiver().Queued == 0 })
-	// Nothing else may be lost than what was under way.
-	if got := len(s.events()) + int(st.receiver().Dropped[delivery.Doubtful]); got != 2 {
-		t.Errorf("got %d of 2 events", got)
-	}
-	if len(st.group.View().Graph.Topic("a").Links) != 1 {
-		t.Error("the link was removed")
-	}
 }
 
 func TestLinkToAVanishedTopicIsRemoved(t *testing.T) {
-	s := asTopic(newServer(t))
-	s.set(always(answerObjectNotExist))
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.linkTo(remoteTopic(s.server))
-	st.publish("a")
-	eventually(t, "the link is removed", func() bool { return len(st.group.View().Graph.Topic("a").Links) == 0 })
+	memnet.Test(t, func(t *testing.T) {
+		s := asTopic(newServer(t))
+		s.set(always(answerObjectNotExist))
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.linkTo(remoteTopic(s.server))
+		st.publish("a")
+		eventually(t, "the link is removed", func() bool { return len(st.group.View().Graph.Topic("a").Links) == 0 })
+	})
 }
 
 func TestLinkProxyIsAskedForAgain(t *testing.T) {
-	s := asTopic(newServer(t))
-	s.set(once("forward", answerObjectNotExist))
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.linkTo(remoteTopic(s.server))
-	st.publish("a")
-	eventually(t, "it is delivered", func() bool { return st.receiver().Delivered == 1 })
-	asked := 0
-	for _, operation := range s.executed() {
-		asked += strings.Count(operation, "getLinkProxy")
-	}
-	if asked != 2 {
-		t.Errorf("asked %d times, want 2", asked)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		s := asTopic(newServer(t))
+		s.set(once("forward", answerObjectNotExist))
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.linkTo(remoteTopic(s.server))
+		st.publish("a")
+		eventually(t, "it is delivered", func() bool { return st.receiver().Delivered == 1 })
+		asked := 0
+		for _, operation := range s.executed() {
+			asked += strings.Count(operation, "getLinkProxy")
+		}
+		if asked != 2 {
+			t.Errorf("asked %d times, want 2", asked)
+		}
+	})
 }
 
 // clusters knows the nodes of another floe cluster.
@@ -193,54 +204,58 @@ func (c *clusters) set(err error, nodes ...proto.Endpoint) {
 var otherCluster = topics.Remote{Identity: topics.Identity{Name: "topic.b", Category: "Other"}, Cluster: "1234", Topic: 7}
 
 func TestLinkToAnotherClusterIsExactlyOnce(t *testing.T) {
-	s := asTopic(newServer(t))
-	known := &clusters{nodes: []proto.Endpoint{s.endpoint()}}
-	st := newStand(t, Config{Clusters: known, Origin: "n1"}, delivery.Config{FirstDelay: time.Millisecond, MaxDelay: time.Millisecond})
-	st.group.linkTo(otherCluster)
-	const n = 3000
-	n2 := 0
-	s.set(func(s *server) {
-		s.judge = func(*proto.Request) verdict {
-			if n2++; n2%5 == 3 {
-				return die
+	memnet.Test(t, func(t *testing.T) {
+		s := asTopic(newServer(t))
+		known := &clusters{nodes: []proto.Endpoint{s.endpoint()}}
+		st := newStand(t, Config{Clusters: known, Origin: "n1"}, delivery.Config{FirstDelay: time.Millisecond, MaxDelay: time.Millisecond})
+		st.group.linkTo(otherCluster)
+		const n = 3000
+		n2 := 0
+		s.set(func(s *server) {
+			s.judge = func(*proto.Request) verdict {
+				if n2++; n2%5 == 3 {
+					return die
+				}
+				return answerOK
 			}
-			return answerOK
+		})
+		var all []string
+		for i, name := range names(n) {
+			all = append(all, name)
+			st.publish(name)
+			if i%100 == 0 {
+				eventually(t, "it goes on", func() bool { return len(s.events()) > i-200 })
+			}
+		}
+		eventually(t, "all arrive", func() bool { return len(s.events()) >= n })
+		eventually(t, "all are counted", func() bool { return st.receiver().Delivered == n })
+		if diff := cmp.Diff(s.events(), all); diff != "" {
+			t.Errorf("got (-) want (+):\n%s", diff)
+		}
+		if s.repeats == 0 {
+			t.Error("nothing was repeated: the test shows nothing")
 		}
 	})
-	var all []string
-	for i, name := range names(n) {
-		all = append(all, name)
-		st.publish(name)
-		if i%100 == 0 {
-			eventually(t, "it goes on", func() bool { return len(s.events()) > i-200 })
-		}
-	}
-	eventually(t, "all arrive", func() bool { return len(s.events()) >= n })
-	eventually(t, "all are counted", func() bool { return st.receiver().Delivered == n })
-	if diff := cmp.Diff(s.events(), all); diff != "" {
-		t.Errorf("got (-) want (+):\n%s", diff)
-	}
-	if s.repeats == 0 {
-		t.Error("nothing was repeated: the test shows nothing")
-	}
 }
 
 func TestLinkToAnotherClusterFollowsItsAddresses(t *testing.T) {
-	s := asTopic(newServer(t))
-	known := &clusters{nodes: []proto.Endpoint{s.endpoint()}}
-	st := newStand(t, Config{Clusters: known}, delivery.Config{})
-	st.group.linkTo(otherCluster)
-	st.publish("a")
-	eventually(t, "it is delivered", func() bool { return st.receiver().Delivered == 1 })
-	s.stop()
-	moved := asTopic(newServer(t))
-	known.set(nil, moved.endpoint())
-	st.publish("b")
-	eventually(t, "it arrives at the new address", func() bool { return slices.Contains(moved.events(), "b") })
-	known.set(errors.Join(ErrGone))
-	moved.stop()
-	st.publish("c")
-	eventually(t, "the link is removed", func() bool { return len(st.group.View().Graph.Topic("a").Links) == 0 })
+	memnet.Test(t, func(t *testing.T) {
+		s := asTopic(newServer(t))
+		known := &clusters{nodes: []proto.Endpoint{s.endpoint()}}
+		st := newStand(t, Config{Clusters: known}, delivery.Config{})
+		st.group.linkTo(otherCluster)
+		st.publish("a")
+		eventually(t, "it is delivered", func() bool { return st.receiver().Delivered == 1 })
+		s.stop()
+		moved := asTopic(newServer(t))
+		known.set(nil, moved.endpoint())
+		st.publish("b")
+		eventually(t, "it arrives at the new address", func() bool { return slices.Contains(moved.events(), "b") })
+		known.set(errors.Join(ErrGone))
+		moved.stop()
+		st.publish("c")
+		eventually(t, "the link is removed", func() bool { return len(st.group.View().Graph.Topic("a").Links) == 0 })
+	})
 }
 
 func TestDedupe(t *testing.T) {

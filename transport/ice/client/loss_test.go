@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -24,89 +24,97 @@ func (s *server) send(message []byte) {
 }
 
 func TestFailedReplyHurtsOnlyItsSubscriber(t *testing.T) {
-	// A text is malformed after status 2, and valid after the others.
-	for _, status := range []proto.Status{2, 8, 9, 255} {
-		s := newServer(t)
-		s.set(always(answerNothing))
-		st := newStand(t, Config{}, delivery.Config{})
-		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
-		st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
-		st.publish("a")
-		eventually(t, "both have it", func() bool { return len(s.executed()) == 2 })
-		refused, other := s.requests[0], s.requests[1]
-		s.send(proto.AppendEmptyReply(proto.AppendUnknown(nil, refused.ID, status, "no"), other.ID, proto.Encoding11))
-		eventually(t, "one is removed", func() bool { return !st.group.subscribed(refused.Identity.Name) })
-		eventually(t, "both are counted", func() bool { return st.Stats().Total.Queued == 0 })
-		if got := st.Stats().Total; got.Delivered != 1 || !st.group.subscribed(other.Identity.Name) {
-			t.Errorf("status %d: the other subscriber failed too: %+v", status, got)
+	memnet.Test(t, func(t *testing.T) {
+		// A text is malformed after status 2, and valid after the others.
+		for _, status := range []proto.Status{2, 8, 9, 255} {
+			s := newServer(t)
+			s.set(always(answerNothing))
+			st := newStand(t, Config{}, delivery.Config{})
+			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+			st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
+			st.publish("a")
+			eventually(t, "both have it", func() bool { return len(s.executed()) == 2 })
+			refused, other := s.requests[0], s.requests[1]
+			s.send(proto.AppendEmptyReply(proto.AppendUnknown(nil, refused.ID, status, "no"), other.ID, proto.Encoding11))
+			eventually(t, "one is removed", func() bool { return !st.group.subscribed(refused.Identity.Name) })
+			eventually(t, "both are counted", func() bool { return st.Stats().Total.Queued == 0 })
+			if got := st.Stats().Total; got.Delivered != 1 || !st.group.subscribed(other.Identity.Name) {
+				t.Errorf("status %d: the other subscriber failed too: %+v", status, got)
+			}
 		}
-	}
+	})
 }
 
 func TestSlowEndpointsAreAllAwaited(t *testing.T) {
-	never, late := newServer(t), newServer(t)
-	for _, s := range []*server{never, late} {
-		s.set(func(s *server) { s.mute = true })
-	}
-	const turn = 20 * time.Millisecond
-	st := newStand(t, Config{ConnectTimeout: turn}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway, never.endpoint(), late.endpoint()))
-	st.publish("a")
-	time.Sleep(5 * turn)
-	eventually(t, "it arrives", func() bool {
-		late.send(proto.AppendValidate(nil))
-		return len(late.executed()) == 1
+	memnet.Test(t, func(t *testing.T) {
+		never, late := newServer(t), newServer(t)
+		for _, s := range []*server{never, late} {
+			s.set(func(s *server) { s.mute = true })
+		}
+		const turn = 20 * time.Millisecond
+		st := newStand(t, Config{ConnectTimeout: turn}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Oneway, never.endpoint(), late.endpoint()))
+		st.publish("a")
+		time.Sleep(5 * turn)
+		eventually(t, "it arrives", func() bool {
+			late.send(proto.AppendValidate(nil))
+			return len(late.executed()) == 1
+		})
 	})
 }
 
 func TestUncachedSubscriberGetsEachEventOnce(t *testing.T) {
-	needs.Time(t)
-	for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
-		first, second := newServer(t), newServer(t)
-		st := newStand(t, Config{MessageSizeMax: 100}, delivery.Config{}) // many small batches
-		st.group.subscribe("s", proxyTo(mode, first.endpoint(), second.endpoint()), uncached)
-		want := names(400)
-		st.publish(want...)
-		eventually(t, "all arrive", func() bool { return len(first.executed())+len(second.executed()) >= len(want) })
-		eventually(t, "all are counted", func() bool { return st.receiver().Delivered == 400 })
-		got := append(first.executed(), second.executed()...)
-		slices.Sort(got)
-		slices.Sort(want)
-		if n := len(first.executed()); n < 60 || n > 340 || !slices.Equal(got, want) {
-			t.Errorf("mode %d: the first endpoint got %d of %v", mode, n, got)
+	memnet.Test(t, func(t *testing.T) {
+		for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
+			first, second := newServer(t), newServer(t)
+			st := newStand(t, Config{MessageSizeMax: 100}, delivery.Config{}) // many small batches
+			st.group.subscribe("s", proxyTo(mode, first.endpoint(), second.endpoint()), uncached)
+			want := names(400)
+			st.publish(want...)
+			eventually(t, "all arrive", func() bool { return len(first.executed())+len(second.executed()) >= len(want) })
+			eventually(t, "all are counted", func() bool { return st.receiver().Delivered == 400 })
+			got := append(first.executed(), second.executed()...)
+			slices.Sort(got)
+			slices.Sort(want)
+			if n := len(first.executed()); n < 60 || n > 340 || !slices.Equal(got, want) {
+				t.Errorf("mode %d: the first endpoint got %d of %v", mode, n, got)
+			}
 		}
-	}
+	})
 }
 
 func TestUncachedTwowayKeepsItsWindow(t *testing.T) {
-	first, second := newServer(t), newServer(t)
-	first.set(always(answerNothing))
-	second.set(always(answerNothing))
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Twoway, first.endpoint(), second.endpoint()), uncached)
-	for i, name := range names(twowayWindow) {
-		st.publish(name)
-		eventually(t, name+" is under way", func() bool { return len(first.executed())+len(second.executed()) == i+1 })
-	}
+	memnet.Test(t, func(t *testing.T) {
+		first, second := newServer(t), newServer(t)
+		first.set(always(answerNothing))
+		second.set(always(answerNothing))
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Twoway, first.endpoint(), second.endpoint()), uncached)
+		for i, name := range names(twowayWindow) {
+			st.publish(name)
+			eventually(t, name+" is under way", func() bool { return len(first.executed())+len(second.executed()) == i+1 })
+		}
+	})
 }
 
 func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports acknowledgements")
 	}
-	needs.Time(t)
 	s := newServer(t)
 	s.set(func(s *server) { s.deaf = true })
 	st := newStand(t, Config{}, delivery.Config{})
 	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
 	st.publish("first")
-	eventually(t, "it is connected", func() bool { return st.receiver().Delivered == 1 })
+	eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
 	var b delivery.Burst
 	u := &st.client.open()[0].unacked
 	// Fill the peer's socket slowly, so that whole events get stuck in ours.
 	eventually(t, "the peer's window is closed", func() bool {
-		st.Topic("a").Publish(sized("e", 1000), &b)
-		b.Flush()
+		for range 20 {
+			st.Topic("a").Publish(sized("e", 1000), &b)
+			b.Flush()
+		}
 		u.refresh()
 		return st.receiver().Queued > 1000 && !u.empty()
 	})
@@ -121,7 +129,7 @@ func TestUnacknowledgedRunsAreMerged(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports acknowledgements")
 	}
-	var u unacked // without a socket, nothing is acknowledged
+	u := unacked{pending: unackedBytes} // without a socket, nothing is acknowledged
 	first, second := new(delivery.Receiver), new(delivery.Receiver)
 	b := &batch{entries: []entry{{end: 10}, {end: 20}, {end: 30}, {end: 40}}, parts: []part{
 		{&subscriber{line: line{receiver: first, awaitsAcks: true}}, 0, 2},

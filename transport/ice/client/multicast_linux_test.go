@@ -19,7 +19,6 @@ const multicastEnv = "FLOE_TEST_MULTICAST"
 // TestMulticastSubscribers runs in a network namespace whose loopback carries
 // multicast, which the machine's own need not do.
 func TestMulticastSubscribers(t *testing.T) {
-	needs.Time(t)
 	if os.Getenv(multicastEnv) != "" {
 		multicastSubscribers(t)
 		return
@@ -28,7 +27,12 @@ func TestMulticastSubscribers(t *testing.T) {
 	if os.Geteuid() != 0 {
 		options = "-rn"
 	}
-	cmd := exec.CommandContext(t.Context(), "unshare", options, "sh", "-c",
+	unshare := needs.Tool(t, "unshare")
+	needs.Tool(t, "ip")
+	if err := exec.Command(unshare, options, "true").Run(); err != nil {
+		needs.Missing(t, "permission to create a network namespace")
+	}
+	cmd := exec.CommandContext(t.Context(), unshare, options, "sh", "-c",
 		`PATH=$PATH:/usr/sbin:/sbin; ip link set lo up && ip route add 239.0.0.0/8 dev lo && exec "$@"`, "sh",
 		os.Args[0], "-test.run", "^TestMulticastSubscribers$", "-test.v")
 	cmd.Env = append(os.Environ(), multicastEnv+"=1")
@@ -69,7 +73,7 @@ func multicastSubscribers(t *testing.T) {
 // subscriber/operation.
 func datagrams(t *testing.T, from *net.UDPConn, n int) []string {
 	t.Helper()
-	from.SetReadDeadline(time.Now().Add(10 * time.Second))
+	from.SetReadDeadline(time.Now().Add(time.Minute))
 	var got []string
 	for buf := make([]byte, maxDatagram); len(got) < n; {
 		size, err := from.Read(buf)

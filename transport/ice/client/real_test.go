@@ -89,7 +89,7 @@ func TestRealSubscribers(t *testing.T) {
 			if diff := cmp.Diff(operations(sub.WaitEvents(200)), names(200), anyOrder(mode)); diff != "" {
 				t.Errorf("got (-) want (+):\n%s", diff)
 			}
-			eventually(t, "all are counted", func() bool { return st.receiver().Delivered == 200 })
+			eventually(t, "all are counted", func() bool { return st.delivered() == 200 })
 		})
 	}
 }

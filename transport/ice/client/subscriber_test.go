@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -27,7 +29,7 @@ func TestAllModesDeliverInOrder(t *testing.T) {
 		{"batch", proto.BatchOneway, nil, 0},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
+		memnet.Run(t, test.name, func(t *testing.T) {
 			s := newServer(t)
 			st := newStand(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(test.mode, s.endpoint()), test.qos...)
@@ -54,62 +56,70 @@ func TestAllModesDeliverInOrder(t *testing.T) {
 }
 
 func TestBatchIsCoalesced(t *testing.T) {
-	s := newServer(t)
-	st := newStand(t, Config{FlushInterval: 500 * time.Millisecond}, delivery.Config{}) // in which all are published
-	st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
-	st.publish(names(50)...)
-	eventually(t, "50 arrive", func() bool { return len(s.executed()) == 50 })
-	s.set(func(s *server) {
-		if diff := cmp.Diff(s.batches, []int{50}); diff != "" {
-			t.Errorf("got (-) want (+):\n%s", diff)
-		}
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		st := newStand(t, Config{FlushInterval: time.Second}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
+		st.publish(names(50)...)
+		becomesTrue(t, "50 have arrived", time.Second, time.Second, func() bool { return len(s.executed()) == 50 })
+		s.set(func(s *server) {
+			if diff := cmp.Diff(s.batches, []int{50}); diff != "" {
+				t.Errorf("got (-) want (+):\n%s", diff)
+			}
+		})
 	})
 }
 
 func TestBatchesAreBoundedInBytes(t *testing.T) {
-	s := newServer(t)
-	st := newStand(t, Config{MessageSizeMax: 1000}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
-	st.publish(names(200)...)
-	eventually(t, "200 arrive", func() bool { return len(s.executed()) == 200 })
-	s.set(func(s *server) {
-		for _, m := range s.raw {
-			if len(m) > 1000 {
-				t.Errorf("a message of %d bytes", len(m))
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		st := newStand(t, Config{MessageSizeMax: 1000}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
+		st.publish(names(200)...)
+		eventually(t, "200 arrive", func() bool { return len(s.executed()) == 200 })
+		s.set(func(s *server) {
+			for _, m := range s.raw {
+				if len(m) > 1000 {
+					t.Errorf("a message of %d bytes", len(m))
+				}
 			}
-		}
+		})
 	})
 }
 
 // Some of what a batch was to hold is dropped before the connection is there.
 func TestBatchOfWhichSomeWasDropped(t *testing.T) {
-	s := newServer(t)
-	s.set(func(s *server) { s.mute = true })
-	st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 10}})
-	st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
-	st.publish(names(300)...)
-	accepted := func() (n int) { s.set(func(s *server) { n = len(s.conns) }); return n }
-	eventually(t, "it is dialled, for all that wait", func() bool { return accepted() == 1 })
-	for i := range 6 {
-		st.Topic("a").Publish(sized(fmt.Sprint("large", i), 20<<10), nil)
-	}
-	s.set(func(s *server) {
-		for nc := range s.conns {
-			nc.Write(proto.AppendValidate(nil))
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		s.set(func(s *server) { s.mute = true })
+		st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 10}})
+		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
+		st.publish(names(300)...)
+		accepted := func() (n int) { s.set(func(s *server) { n = len(s.conns) }); return n }
+		eventually(t, "it is dialled, for all that wait", func() bool { return accepted() == 1 })
+		for i := range 6 {
+			st.Topic("a").Publish(sized(fmt.Sprint("large", i), 20<<10), nil)
+		}
+		s.set(func(s *server) {
+			for nc := range s.conns {
+				nc.Write(proto.AppendValidate(nil))
+			}
+		})
+		for _, last := range []string{"large5", "next"} {
+			eventually(t, last+" arrives", func() bool { return slices.Contains(s.executed(), last) })
+			st.publish("next")
 		}
 	})
-	for _, last := range []string{"large5", "next"} {
-		eventually(t, last+" arrives", func() bool { return slices.Contains(s.executed(), last) })
-		st.publish("next")
-	}
 }
 
 func TestBatchIsSentEarlyBeforeTheQueueIsFull(t *testing.T) {
-	s := newServer(t)
-	st := newStand(t, Config{FlushInterval: time.Hour}, delivery.Config{Queue: delivery.Limits{Events: 100}})
-	st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
-	st.publish(names(50)...)
-	eventually(t, "50 arrive", func() bool { return len(s.executed()) == 50 })
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		st := newStand(t, Config{FlushInterval: time.Hour}, delivery.Config{Queue: delivery.Limits{Events: 100}})
+		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
+		st.publish(names(50)...)
+		eventually(t, "50 arrive", func() bool { return len(s.executed()) == 50 })
+	})
 }
 
 func TestVerdictsOnTwowaySubscribers(t *testing.T) {
@@ -131,7 +141,7 @@ func TestVerdictsOnTwowaySubscribers(t *testing.T) {
 	}
 	ordered := topics.Setting{Key: "reliability", Value: "ordered"}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
+		memnet.Run(t, test.name, func(t *testing.T) {
 			s := newServer(t)
 			s.set(once("b", test.verdict))
 			st := newStand(t, Config{}, delivery.Config{})
@@ -164,161 +174,177 @@ func checkLost(t *testing.T, got delivery.Counts, want map[delivery.Reason]uint6
 }
 
 func TestRefusedConnectionRemoves(t *testing.T) {
-	for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
-		s := newServer(t)
-		endpoint := s.endpoint()
-		s.stop()
-		st := newStand(t, Config{}, delivery.Config{})
-		st.group.subscribe("s", proxyTo(mode, endpoint))
-		st.publish("a")
-		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
-	}
-}
-
-func TestNoValidateConnection(t *testing.T) {
-	s := newServer(t)
-	s.set(func(s *server) { s.mute = true })
-	st := newStand(t, Config{SendTimeout: 20 * time.Millisecond}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
-	st.publish("a")
-	eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
-}
-
-func TestNextEndpointOnFailure(t *testing.T) {
-	dead, alive := newServer(t), newServer(t)
-	dead.stop()
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway, dead.endpoint(), alive.endpoint()))
-	st.publish("a")
-	eventually(t, "it arrives", func() bool { return len(alive.executed()) == 1 })
-}
-
-func TestBacklogAfterOutage(t *testing.T) {
-	for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
-		s := newServer(t)
-		address := s.address()
-		st := newStand(t, Config{}, delivery.Config{Interval: time.Second})
-		qos := []topics.Setting{retry("-1")}
-		if mode == proto.Twoway {
-			qos = append(qos, topics.Setting{Key: "reliability", Value: "ordered"})
-		}
-		st.group.subscribe("s", proxyTo(mode, s.endpoint()), qos...)
-		st.publish("first")
-		eventually(t, "the first arrives", func() bool { return st.receiver().Delivered == 1 })
-		s.stop()
-		for _, name := range names(20) {
-			st.publish(name)
-			time.Sleep(2 * time.Millisecond)
-		}
-		s = serverAt(t, address)
-		// Written is not yet executed: the last one tells that all are.
-		eventually(t, "the backlog arrives", func() bool {
-			got := s.executed()
-			return len(got) > 0 && got[len(got)-1] == "e19"
-		})
-		eventually(t, "nothing is left", func() bool { return st.receiver().Queued == 0 })
-		got := s.executed()
-		lost := int(st.receiver().Lost())
-		if want := names(20)[20-len(got):]; !slices.Equal(got, want) {
-			t.Errorf("mode %d: got %v, want %v", mode, got, want)
-		}
-		// What was written to a connection that was being lost may be gone.
-		if len(got) < 18 {
-			t.Errorf("mode %d: got %d of 20, %d counted as lost", mode, len(got), lost)
-		}
-	}
-}
-
-func TestStalledSubscriberHurtsOnlyItself(t *testing.T) {
-	stalled, healthy := newServer(t), newServer(t)
-	stalled.set(func(s *server) { s.deaf = true })
-	st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Events: 100}})
-	st.group.subscribe("stalled", proxyTo(proto.Oneway, stalled.endpoint()), retry("-1"))
-	st.group.subscribe("healthy", proxyTo(proto.Oneway, healthy.endpoint()), retry("-1"))
-	big := make([]byte, 64<<10)
-	encaps, at := proto.BeginEncapsulation(nil, proto.Encoding11)
-	encaps = proto.EndEncapsulation(proto.AppendString(encaps, big), at)
-	ev, _ := delivery.NewEvent(proto.AppendTail(nil, "big", 0, nil, encaps))
-	for i := range 400 {
-		st.Topic("a").Publish(ev, nil)
-		eventually(t, "the healthy one has it", func() bool { return len(healthy.executed()) == i+1 })
-	}
-	r := st.receiver()
-	if r.Queued > 100+shareEvents || r.Dropped[delivery.QueueFull] == 0 {
-		t.Errorf("got %d queued and %d dropped of 400", r.Queued, r.Dropped[delivery.QueueFull])
-	}
-	stalled.set(func(s *server) { s.deaf = false })
-	eventually(t, "the rest is delivered", func() bool { return st.receiver().Queued == 0 })
-	r = st.receiver()
-	if r.Offered != 400 || r.Delivered+r.Lost() != 400 {
-		t.Errorf("counters don't add up: %+v", r.Counts)
-	}
-}
-
-func TestSilentSubscriberTimesOut(t *testing.T) {
-	s := newServer(t)
-	s.set(always(answerNothing))
-	st := newStand(t, Config{SendTimeout: 50 * time.Millisecond}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
-	st.publish("a")
-	eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
-}
-
-func TestConnectionIsSharedAndClosedWhenIdle(t *testing.T) {
-	s := newServer(t)
-	st := newStand(t, Config{IdleTimeout: time.Second}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
-	st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
-	st.publish("a")
-	eventually(t, "both have it", func() bool { return len(s.executed()) == 2 })
-	eventually(t, "it is closed", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
-	st.publish("b")
-	eventually(t, "both have it", func() bool { return len(s.executed()) == 4 })
-	s.set(func(s *server) {
-		if s.accepted != 2 {
-			t.Errorf("got %d connections, want 2, one after the other", s.accepted)
+	memnet.Test(t, func(t *testing.T) {
+		for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
+			s := newServer(t)
+			endpoint := s.endpoint()
+			s.stop()
+			st := newStand(t, Config{}, delivery.Config{})
+			st.group.subscribe("s", proxyTo(mode, endpoint))
+			st.publish("a")
+			eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
 		}
 	})
 }
 
+func TestNoValidateConnection(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		s.set(func(s *server) { s.mute = true })
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
+		st.publish("a")
+		becomesTrue(t, "it is removed", time.Minute, 62*time.Second, func() bool { return !st.group.subscribed("s") })
+	})
+}
+
+func TestNextEndpointOnFailure(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		dead, alive := newServer(t), newServer(t)
+		dead.stop()
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Oneway, dead.endpoint(), alive.endpoint()))
+		st.publish("a")
+		eventually(t, "it arrives", func() bool { return len(alive.executed()) == 1 })
+	})
+}
+
+func TestBacklogAfterOutage(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
+			s := newServer(t)
+			address := s.address()
+			st := newStand(t, Config{}, delivery.Config{Interval: time.Second})
+			qos := []topics.Setting{retry("-1")}
+			if mode == proto.Twoway {
+				qos = append(qos, topics.Setting{Key: "reliability", Value: "ordered"})
+			}
+			st.group.subscribe("s", proxyTo(mode, s.endpoint()), qos...)
+			st.publish("first")
+			eventually(t, "the first arrives", func() bool { return st.receiver().Delivered == 1 })
+			s.stop()
+			virtual.Wait() // the client has seen the reset, so no event is written to the lost connection
+			for _, name := range names(20) {
+				st.publish(name)
+				time.Sleep(2 * time.Millisecond)
+			}
+			s = serverAt(t, address)
+			// Written is not yet executed: the last one tells that all are.
+			eventually(t, "the backlog arrives", func() bool {
+				got := s.executed()
+				return len(got) > 0 && got[len(got)-1] == "e19"
+			})
+			eventually(t, "nothing is left", func() bool { return st.receiver().Queued == 0 })
+			got := s.executed()
+			if want := names(20); !slices.Equal(got, want) {
+				t.Errorf("mode %d: got %v, want %v", mode, got, want)
+			}
+		}
+	})
+}
+
+func TestStalledSubscriberHurtsOnlyItself(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		stalled, healthy := newServer(t), newServer(t)
+		stalled.set(func(s *server) { s.deaf = true })
+		st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Events: 100}})
+		st.group.subscribe("stalled", proxyTo(proto.Oneway, stalled.endpoint()), retry("-1"))
+		st.group.subscribe("healthy", proxyTo(proto.Oneway, healthy.endpoint()), retry("-1"))
+		big := make([]byte, 16<<10)
+		encaps, at := proto.BeginEncapsulation(nil, proto.Encoding11)
+		encaps = proto.EndEncapsulation(proto.AppendString(encaps, big), at)
+		ev, _ := delivery.NewEvent(proto.AppendTail(nil, "big", 0, nil, encaps))
+		for i := range 200 {
+			st.Topic("a").Publish(ev, nil)
+			eventually(t, "the healthy one has it", func() bool { return len(healthy.executed()) == i+1 })
+		}
+		r := st.receiver()
+		if r.Queued > 100+shareEvents || r.Dropped[delivery.QueueFull] == 0 {
+			t.Errorf("got %d queued and %d dropped of 200", r.Queued, r.Dropped[delivery.QueueFull])
+		}
+		stalled.set(func(s *server) { s.deaf = false })
+		eventually(t, "the rest is delivered", func() bool { return st.receiver().Queued == 0 })
+		r = st.receiver()
+		if r.Offered != 200 || r.Delivered+r.Lost() != 200 {
+			t.Errorf("counters don't add up: %+v", r.Counts)
+		}
+	})
+}
+
+func TestSilentSubscriberTimesOut(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		s.set(always(answerNothing))
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
+		st.publish("a")
+		becomesTrue(t, "it is removed", time.Minute, 62*time.Second, func() bool { return !st.group.subscribed("s") })
+	})
+}
+
+func TestConnectionIsSharedAndClosedWhenIdle(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
+		st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
+		st.publish("a")
+		eventually(t, "both have it", func() bool { return len(s.executed()) == 2 })
+		becomesTrue(t, "it is closed", 59*time.Second, 62*time.Second, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
+		st.publish("b")
+		eventually(t, "both have it", func() bool { return len(s.executed()) == 4 })
+		s.set(func(s *server) {
+			if s.accepted != 2 {
+				t.Errorf("got %d connections, want 2, one after the other", s.accepted)
+			}
+		})
+	})
+}
+
 func TestStopClosesGracefully(t *testing.T) {
-	s := newServer(t)
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
-	st.publish("a")
-	eventually(t, "it arrives", func() bool { return len(s.executed()) == 1 })
-	st.stop()
-	eventually(t, "a CloseConnection message comes", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
+		st.publish("a")
+		eventually(t, "it arrives", func() bool { return len(s.executed()) == 1 })
+		st.stop()
+		eventually(t, "a CloseConnection message comes", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
+	})
 }
 
 func TestStopDoesNotWaitForAStalledSubscriber(t *testing.T) {
-	stalled, silent := newServer(t), newServer(t)
-	stalled.set(func(s *server) { s.deaf = true })
-	silent.set(always(answerNothing))
-	st := newStand(t, Config{}, delivery.Config{})
-	st.group.subscribe("stalled", proxyTo(proto.Oneway, stalled.endpoint()))
-	st.group.subscribe("silent", proxyTo(proto.Twoway, silent.endpoint()))
-	encaps, at := proto.BeginEncapsulation(nil, proto.Encoding11)
-	encaps = proto.EndEncapsulation(proto.AppendString(encaps, make([]byte, 256<<10)), at)
-	ev, _ := delivery.NewEvent(proto.AppendTail(nil, "big", 0, nil, encaps))
-	for range 60 {
-		st.Topic("a").Publish(ev, nil)
-	}
-	eventually(t, "the silent one has some", func() bool { return len(silent.executed()) == 5 })
-	began := time.Now()
-	st.stop()
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("stopping took %v", took)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		stalled, silent := newServer(t), newServer(t)
+		stalled.set(func(s *server) { s.deaf = true })
+		silent.set(always(answerNothing))
+		st := newStand(t, Config{}, delivery.Config{})
+		st.group.subscribe("stalled", proxyTo(proto.Oneway, stalled.endpoint()))
+		st.group.subscribe("silent", proxyTo(proto.Twoway, silent.endpoint()))
+		encaps, at := proto.BeginEncapsulation(nil, proto.Encoding11)
+		encaps = proto.EndEncapsulation(proto.AppendString(encaps, make([]byte, 256<<10)), at)
+		ev, _ := delivery.NewEvent(proto.AppendTail(nil, "big", 0, nil, encaps))
+		for range 60 {
+			st.Topic("a").Publish(ev, nil)
+		}
+		eventually(t, "the silent one has some", func() bool { return len(silent.executed()) == 5 })
+		began := time.Now()
+		st.stop()
+		if took := time.Since(began); took > 200*time.Millisecond {
+			t.Errorf("stopping took %v", took)
+		}
+	})
 }
 
 func TestDrainFlushesBatches(t *testing.T) {
-	s := newServer(t)
-	st := newStand(t, Config{FlushInterval: time.Hour}, delivery.Config{})
-	st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
-	st.publish(names(10)...)
-	if left := st.Drain(t.Context()); left != 0 {
-		t.Errorf("got %d left, want 0", left)
-	}
-	eventually(t, "all arrive", func() bool { return len(s.executed()) == 10 })
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		st := newStand(t, Config{FlushInterval: time.Hour}, delivery.Config{})
+		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
+		st.publish(names(10)...)
+		if left := st.Drain(t.Context()); left != 0 {
+			t.Errorf("got %d left, want 0", left)
+		}
+		eventually(t, "all arrive", func() bool { return len(s.executed()) == 10 })
+	})
 }

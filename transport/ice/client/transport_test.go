@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
@@ -85,7 +86,7 @@ func TestOtherTransports(t *testing.T) {
 		}},
 	}
 	for _, test := range tests {
-		t.Run(fmt.Sprint(test.kind), func(t *testing.T) {
+		memnet.Run(t, fmt.Sprint(test.kind), func(t *testing.T) {
 			s := serverOn(t, func(l net.Listener) net.Listener { return wrapped{l, test.wrap} })
 			endpoint := s.endpoint()
 			endpoint.Type, endpoint.Resource = test.kind, "/chat"
@@ -103,11 +104,13 @@ func TestOtherTransports(t *testing.T) {
 }
 
 func TestSSLWithoutCertificates(t *testing.T) {
-	s := newServer(t)
-	endpoint := s.endpoint()
-	endpoint.Type = proto.EndpointSSL
-	_, err := newClient(t, Config{}).ping(t.Context(), endpoint)
-	if err == nil || !strings.Contains(err.Error(), "no certificates configured") {
-		t.Errorf("got %v", err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		s := newServer(t)
+		endpoint := s.endpoint()
+		endpoint.Type = proto.EndpointSSL
+		_, err := newClient(t, Config{}).ping(t.Context(), endpoint)
+		if err == nil || !strings.Contains(err.Error(), "no certificates configured") {
+			t.Errorf("got %v", err)
+		}
+	})
 }

@@ -16,6 +16,8 @@ import (
 // but never early.
 type unacked struct {
 	socket net.Conn
+	// pending returns how many bytes written to the socket are not acknowledged.
+	pending func(net.Conn) (n int, known bool)
 
 	mu      sync.Mutex
 	written int64
@@ -87,7 +89,7 @@ func (u *unacked) confirm() {
 	if len(u.runs) == 0 {
 		return
 	}
-	pending, known := unackedBytes(u.socket)
+	pending, known := u.pending(u.socket)
 	n := 0
 	for ; known && n < len(u.runs) && u.runs[n].end <= u.written-int64(pending); n++ {
 		u.runs[n].receiver.Acked(u.runs[n].events)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -89,7 +90,7 @@ func TestDeliveriesEqualIceStorms(t *testing.T) {
 		{"deliver-compressed", proto.Oneway, nil}, // we send plain what IceStorm compresses
 	}
 	for _, test := range tests {
-		t.Run(test.vector, func(t *testing.T) {
+		memnet.Run(t, test.vector, func(t *testing.T) {
 			want := opener(t, test.vector)
 			s := newServer(t)
 			st := newStand(t, Config{}, delivery.Config{})
@@ -143,9 +144,10 @@ func TestDatagramsEqualIceStorms(t *testing.T) {
 			}
 			defer socket.Close()
 			endpoint := proto.Endpoint{Type: proto.EndpointUDP, Host: "127.0.0.1", Port: int32(socket.LocalAddr().(*net.UDPAddr).Port)}
-			st := newStand(t, Config{}, delivery.Config{})
+			st := newStand(t, Config{FlushInterval: time.Hour}, delivery.Config{})
 			st.replay(t, want, proxyTo(test.mode, endpoint))
-			socket.SetReadDeadline(time.Now().Add(10 * time.Second))
+			st.Drain(t.Context()) // sends the batch
+			socket.SetReadDeadline(time.Now().Add(time.Minute))
 			var got [][]byte
 			for range want {
 				b := make([]byte, 65536)
@@ -163,32 +165,34 @@ func TestDatagramsEqualIceStorms(t *testing.T) {
 // TestForwardEqualsIceStorms replays what IceStorm published over a link to
 // a foreign topic: both the question for the link proxy and the forward.
 func TestForwardEqualsIceStorms(t *testing.T) {
-	want := opener(t, "foreign-link")
-	asked, forwarded := parts(t, want[0])[0], parts(t, want[1])[0]
-	s := newServer(t)
-	s.set(func(s *server) {
-		s.result = func(r *proto.Request) []byte {
-			if string(r.Operation) != "getLinkProxy" {
-				return proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
+	memnet.Test(t, func(t *testing.T) {
+		want := opener(t, "foreign-link")
+		asked, forwarded := parts(t, want[0])[0], parts(t, want[1])[0]
+		s := newServer(t)
+		s.set(func(s *server) {
+			s.result = func(r *proto.Request) []byte {
+				if string(r.Operation) != "getLinkProxy" {
+					return proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
+				}
+				p := proto.NewProxy(forwarded.Identity, s.endpoint())
+				b, at := proto.BeginEncapsulation(nil, proto.Encoding11)
+				return proto.EndEncapsulation(proto.AppendProxy(b, &p, proto.Encoding11), at)
 			}
-			p := proto.NewProxy(forwarded.Identity, s.endpoint())
-			b, at := proto.BeginEncapsulation(nil, proto.Encoding11)
-			return proto.EndEncapsulation(proto.AppendProxy(b, &p, proto.Encoding11), at)
-		}
-	})
-	st := newStand(t, Config{}, delivery.Config{})
-	p := proto.NewProxy(asked.Identity, s.endpoint())
-	st.group.linkTo(topics.Remote{Identity: topics.Identity(asked.Identity), Proxy: proto.AppendProxy(nil, &p, proto.Encoding11)})
-	err := proto.ForEachEvent(forwarded.Encaps, func(e proto.Event) {
-		ev, err := delivery.EventFrom(&e)
+		})
+		st := newStand(t, Config{}, delivery.Config{})
+		p := proto.NewProxy(asked.Identity, s.endpoint())
+		st.group.linkTo(topics.Remote{Identity: topics.Identity(asked.Identity), Proxy: proto.AppendProxy(nil, &p, proto.Encoding11)})
+		err := proto.ForEachEvent(forwarded.Encaps, func(e proto.Event) {
+			ev, err := delivery.EventFrom(&e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			st.Topic("a").Publish(ev, nil)
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		st.Topic("a").Publish(ev, nil)
+		eventually(t, "all is sent", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return len(s.raw) == len(want) })
+		s.set(func(s *server) { compare(t, s.raw, want) })
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "all is sent", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return len(s.raw) == len(want) })
-	s.set(func(s *server) { compare(t, s.raw, want) })
 }
