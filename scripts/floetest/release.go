@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 // releases are the programs built so far, by commit.
@@ -15,9 +17,10 @@ var releases struct {
 }
 
 // BuildRelease builds the program as it was at a commit of this repository, once for the test binary, and returns its
-// path. The test fails where the commit is not there: a clone with all its history has it.
+// path. It skips the test in a source archive or a shallow clone.
 func BuildRelease(t testing.TB, commit string) string {
 	t.Helper()
+	needs.Commit(t, commit)
 	releases.Lock()
 	defer releases.Unlock()
 	if path := releases.built[commit]; path != "" {
@@ -27,9 +30,6 @@ func BuildRelease(t testing.TB, commit string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Fatalf("commit %s is not in the repository at %s, so the release can't be built (%v); a clone needs its whole history: git fetch --unshallow", commit, root, err)
-	}
 	tree := t.TempDir()
 	files, err := exec.Command("git", "-C", root, "archive", commit).Output()
 	if err != nil {
@@ -38,7 +38,7 @@ func BuildRelease(t testing.TB, commit string) string {
 	run(t, tree, files, "tar", "-x")
 	path := filepath.Join(scratch, "floe-"+commit[:12])
 	// As scripts/package builds it. Without paths in it, the build cache serves every later run.
-	run(t, tree, nil, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", path, "./cmd/node")
+	run(t, tree, nil, "env", "CGO_ENABLED=0", "go", "build", "-buildvcs=false", "-trimpath", "-ldflags=-s -w", "-o", path, "./cmd/node")
 	if releases.built == nil {
 		releases.built = map[string]string{}
 	}

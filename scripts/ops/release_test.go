@@ -50,13 +50,26 @@ func (r release) archive() string { return filepath.Join(releaseDir, r.name+".ta
 
 func (r release) backup() string { return filepath.Join(releaseDir, r.name+".backup") }
 
+// With -keep, this test writes the fixtures of a release. It is not parallel, so it ends before the tests that read them.
+func TestReleaseFixturesExist(t *testing.T) {
+	for i, r := range releases(t) {
+		if r.name == *keep {
+			r.write(t)
+			r.writeSpool(t)
+		}
+		files := []string{r.archive(), r.backup(), r.spool()}
+		for _, file := range files[:min(i+1, len(files))] { // the first two releases have fewer
+			if _, err := os.Stat(file); err != nil {
+				t.Errorf("%v; see %s/README.md", err, releaseDir)
+			}
+		}
+	}
+}
+
 // The data directories of each release, log and snapshots, are those of a cluster of today's program, with all they held.
 func TestReleaseDataLoads(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases(t) {
-		if r.name == *keep {
-			r.write(t)
-		}
 		dir := t.TempDir()
 		unpack(t, r.archive(), dir)
 		want, err := os.ReadFile(filepath.Join(dir, "content.txt"))
@@ -152,7 +165,7 @@ func (r release) write(t *testing.T) {
 	n.Must("destroy", "gone")
 	n.Must("clusters", "add", "far", far.Peer())
 	n.Must("link", "A", "far/News", "7")
-	subscribeNobody(t, n, "A")
+	subscribeForever(t, n, "A", "nobody:tcp -h 127.0.0.1 -p 9")
 	routes := filepath.Join(t.TempDir(), "routes.rt")
 	if err := os.WriteFile(routes, []byte(manyRoutes(200)), 0o600); err != nil {
 		t.Fatal(err)
@@ -180,6 +193,12 @@ func (r release) write(t *testing.T) {
 		t.Fatalf("backup: %v\n%s", err, out)
 	}
 	c.Kill()
+	pack(t, r.archive(), text, c.Nodes...)
+}
+
+// pack writes an archive with the data directory of each node under its id, and with text as content.txt.
+func pack(t *testing.T, archive, text string, nodes ...*floetest.Node) {
+	t.Helper()
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
 	w := tar.NewWriter(z)
@@ -193,7 +212,7 @@ func (r release) write(t *testing.T) {
 		}
 	}
 	add("content.txt", []byte(text))
-	for _, n := range c.Nodes {
+	for _, n := range nodes {
 		err := filepath.WalkDir(n.Dir, func(path string, d os.DirEntry, err error) error {
 			if err != nil || d.IsDir() || d.Name() == "lock" {
 				return err
@@ -206,13 +225,13 @@ func (r release) write(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(w.Close(), z.Close(), os.WriteFile(r.archive(), b.Bytes(), 0o600)); err != nil {
+	if err := errors.Join(w.Close(), z.Close(), os.WriteFile(archive, b.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// subscribeNobody subscribes an object that is nowhere; as nothing is published it stays.
-func subscribeNobody(t *testing.T, n *floetest.Node, topic string) {
+// subscribeForever adds an ordered subscriber that stays subscribed while it is unreachable.
+func subscribeForever(t *testing.T, n *floetest.Node, topic, proxy string) {
 	t.Helper()
 	conn, err := ice.Dial(n.Ice(), floetest.Patience)
 	if err != nil {
@@ -223,11 +242,11 @@ func subscribeNobody(t *testing.T, n *floetest.Node, topic string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nobody, err := proto.ParseProxy("nobody:tcp -h 127.0.0.1 -p 9")
+	subscriber, err := proto.ParseProxy(proxy)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := conn.Subscribe(at.Identity, map[string]string{"retryCount": "-1", "reliability": "ordered"}, nobody, floetest.Patience); err != nil {
+	if err := conn.Subscribe(at.Identity, map[string]string{"retryCount": "-1", "reliability": "ordered"}, subscriber, floetest.Patience); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -6,31 +6,42 @@ import (
 )
 
 const (
-	// lastRelease is the newest release that this source includes.
-	lastRelease = "v0.2.0"
+	// lastRelease is the newest release that this source includes. scripts/build.sh reads it from here.
+	lastRelease = "v0.3.0"
 	// archivedCommit is filled in by git archive: see .gitattributes.
-	archivedCommit = "$Format:%h$"
+	archivedCommit = "$Format:%H$"
 )
 
-// programVersion names the release or the commit of this binary.
+// programVersion returns the version of this binary, such as v0.3.0+g0123abc.
 func programVersion() string {
-	stamped := ""
+	var settings []debug.BuildSetting
 	if info, ok := debug.ReadBuildInfo(); ok {
-		stamped = info.Main.Version
+		settings = info.Settings
 	}
-	return bestVersion(version, stamped, archivedCommit)
+	return formatVersion(version, settings, archivedCommit)
 }
 
-// bestVersion chooses among what the linker, the go command and git archive
-// recorded. go run, -buildvcs=false and linked git worktrees record nothing.
-func bestVersion(linked, stamped, archived string) string {
-	switch {
-	case linked != "":
+// formatVersion returns the version that was given to the linker, or else the last release and the commit. The commit
+// is unknown after go run, with -buildvcs=false and in a linked git worktree. scripts/build.sh uses the same format.
+func formatVersion(linked string, settings []debug.BuildSetting, archived string) string {
+	if linked != "" {
 		return linked
-	case stamped != "" && stamped != "(devel)":
-		return stamped
-	case !strings.HasPrefix(archived, "$"):
-		return lastRelease + "+g" + archived
 	}
-	return lastRelease + "+unknown"
+	commit, dirty := "", ""
+	for _, s := range settings {
+		switch {
+		case s.Key == "vcs.revision":
+			commit = s.Value
+		case s.Key == "vcs.modified" && s.Value == "true":
+			dirty = ".dirty"
+		}
+	}
+	// An archive may be unpacked inside another repository, whose commit the go command would record.
+	if !strings.HasPrefix(archived, "$") {
+		commit, dirty = archived, ""
+	}
+	if commit == "" {
+		return lastRelease + "+unknown"
+	}
+	return lastRelease + "+g" + commit[:min(7, len(commit))] + dirty
 }

@@ -2,20 +2,29 @@ package cli
 
 import (
 	"os"
+	"runtime/debug"
 	"strings"
 	"testing"
 )
 
-func TestVersionNamesReleaseOrCommit(t *testing.T) {
-	const pseudo, unfilled = "v0.0.0-20260102030405-0123456789ab", "$Format:%h$"
-	for _, c := range []struct{ linked, stamped, archived, want string }{
-		{"1.2.3", pseudo, unfilled, "1.2.3"},
-		{"", pseudo, unfilled, pseudo},
-		{"", "(devel)", "0123456", lastRelease + "+g0123456"},
-		{"", "(devel)", unfilled, lastRelease + "+unknown"},
-		{"", "", unfilled, lastRelease + "+unknown"},
+func TestVersionNamesReleaseAndCommit(t *testing.T) {
+	const notArchived = "$Format"
+	stamp := func(modified string) []debug.BuildSetting {
+		return []debug.BuildSetting{{Key: "vcs.revision", Value: "0123456789ab"}, {Key: "vcs.modified", Value: modified}}
+	}
+	for _, c := range []struct {
+		linked         string
+		settings       []debug.BuildSetting
+		archived, want string
+	}{
+		{"1.2.3", stamp("false"), notArchived, "1.2.3"},
+		{"", stamp("false"), notArchived, lastRelease + "+g0123456"},
+		{"", stamp("true"), notArchived, lastRelease + "+g0123456.dirty"},
+		{"", nil, "abcdef012345", lastRelease + "+gabcdef0"},
+		{"", stamp("true"), "abcdef012345", lastRelease + "+gabcdef0"},
+		{"", nil, notArchived, lastRelease + "+unknown"},
 	} {
-		if got := bestVersion(c.linked, c.stamped, c.archived); got != c.want {
+		if got := formatVersion(c.linked, c.settings, c.archived); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
 		}
 	}
