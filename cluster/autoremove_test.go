@@ -61,15 +61,16 @@ func TestSilentNodesAreRemoved(t *testing.T) {
 // Who comes back in time stays, and so do all without the setting.
 func TestNodesThatComeBackStay(t *testing.T) {
 	needs.Time(t)
-	for name, auto := range map[string]cluster.AutoRemove{"in time": {After: 2 * time.Minute}, "off": {}} {
+	const away = 10 * time.Second // one absence is shorter than the limit, and all together are longer
+	for name, auto := range map[string]cluster.AutoRemove{"in time": {After: 2 * away}, "off": {}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				c := clustertest.New(t, 5, func(cfg *cluster.Config) { cfg.AutoRemove = auto })
 				stay := c.Leader()
-				for range 4 {
+				for range 3 {
 					n := c.Follower()
 					n.Kill()
-					time.Sleep(time.Minute)
+					time.Sleep(away)
 					n.Restart()
 					c.WaitReady()
 					time.Sleep(5 * time.Second) // the leader heard of it

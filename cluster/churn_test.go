@@ -15,12 +15,11 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/fsm"
-	"floe/scripts/floetest/needs"
 )
 
 var (
-	throwAways   = flag.Int("throwaways", 40, "how many members TestThrowAwayMembers throws away")
-	massRestarts = flag.Int("restarts", 20, "how often TestMassRestarts restarts all")
+	throwAways   = flag.Int("throwaways", soakSize(10, 40), "how many members TestThrowAwayMembers throws away")
+	massRestarts = flag.Int("restarts", soakSize(5, 20), "how often TestMassRestarts restarts all")
 )
 
 // onMemory gives a node a disk in memory and returns it.
@@ -145,7 +144,6 @@ func TestChangesOfMembershipAtOnce(t *testing.T) {
 // TestThrowAwayMembers: many short-lived nodes that are never removed block
 // nothing and slow nothing down, and go when they are told to.
 func TestThrowAwayMembers(t *testing.T) {
-	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, onMemory(map[string]*clustertest.Disk{}))
 		voters := c.Nodes[:3:3]
@@ -194,7 +192,6 @@ func TestThrowAwayMembers(t *testing.T) {
 // TestMassRestarts (C14): the power of five nodes fails at one moment, again and
 // again, at times while they are starting; all five hold all five to be alive soon.
 func TestMassRestarts(t *testing.T) {
-	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		disks := map[string]*clustertest.Disk{}
 		c := clustertest.New(t, 5, onMemory(disks))

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,21 +17,37 @@ import (
 	"floe/cluster/clustertest"
 	"floe/fsm"
 	"floe/scripts/floetest/leftover"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 )
 
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, leftover.Options()...)
+	debug.SetGCPercent(400) // the live heap is small, and each Raft connection allocates 512 KiB of buffers
+	goleak.VerifyTestMain(virtual.TempInMemory{M: m}, leftover.Options()...)
 }
 
-// bubble runs a story in virtual time.
+// parallelTests holds each *testing.T on which bubble has called Parallel, which may be called only once.
+var parallelTests sync.Map
+
+// bubble runs a story in virtual time, in parallel with other tests.
 func bubble(t *testing.T, story func(t *testing.T)) {
 	t.Helper()
+	if _, again := parallelTests.LoadOrStore(t, true); !again {
+		t.Parallel()
+	}
 	virtual.Test(t, func(t *testing.T) {
 		// Virtual time in which memberlist's last probe ends; see TestMain.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		story(t)
 	})
+}
+
+// soakSize returns long during "scripts/soak long", and usual otherwise.
+func soakSize[T any](usual, long T) T {
+	if needs.Soaking("long") {
+		return long
+	}
+	return usual
 }
 
 func create(name string) fsm.Op { return fsm.CreateTopic{Name: name} }

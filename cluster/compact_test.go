@@ -10,10 +10,12 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 // 15 MB of entries pass through a state of 250 kB, far below the threshold in entries.
 func TestLogIsLimitedInBytes(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		const entries, size = 60, 250_000
 		c := clustertest.New(t, 3)

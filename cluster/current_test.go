@@ -8,13 +8,11 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
-	"floe/scripts/floetest/needs"
 )
 
 // What a node starts with may lack the last changes: it is current once it was as far as a leader, and makes do with
 // what it has where there is none.
 func TestStartAwaitsALeader(t *testing.T) {
-	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		c.WaitReady()
@@ -40,7 +38,7 @@ func TestStartAwaitsALeader(t *testing.T) {
 		}
 		fresh := c.Plan(func(cfg *cluster.Config) { cfg.Join = []string{"nobody:7400"} })
 		fresh.Start()
-		ctx, cancel = context.WithTimeout(t.Context(), time.Hour)
+		ctx, cancel = context.WithTimeout(t.Context(), time.Minute) // far beyond the limit for a member, checked above
 		defer cancel()
 		if err := fresh.AwaitCurrent(ctx); !errors.Is(err, context.DeadlineExceeded) || !fresh.Outside() || alone.Outside() {
 			t.Errorf("in no cluster yet: %v, outside %v; alone: outside %v", err, fresh.Outside(), alone.Outside())

@@ -1,11 +1,13 @@
 package cluster_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +21,10 @@ import (
 // damage changes bytes in one of the ways disks do.
 func damage(r *rand.Rand, kind int, b []byte) []byte {
 	used := len(b)
-	for used > 1 && b[used-1] == 0 { // most of a database file is unused
+	for zeros := make([]byte, 4096); used > len(zeros) && bytes.HasSuffix(b[:used], zeros); { // most of a database file is unused
+		used -= len(zeros)
+	}
+	for used > 1 && b[used-1] == 0 {
 		used--
 	}
 	if used == 0 {
@@ -59,7 +64,7 @@ func refusedForDamage(err error, dir string) bool {
 // and never anything else. See C12.
 func TestDamagedFiles(t *testing.T) {
 	needs.Time(t)
-	const rounds = 8
+	rounds := soakSize(4, 8) // four rounds apply each kind of damage once
 	files := map[string]string{
 		"log": "raft.db", "identity": "identity.json", "witness": "witness.json",
 		"snapshot": "snapshots/*/state.bin", "snapshot meta": "snapshots/*/meta.json",
@@ -79,7 +84,7 @@ func TestDamagedFiles(t *testing.T) {
 						mustPropose(t, c.Nodes[0], create(fmt.Sprintf("%d-%d", round, i)))
 					}
 					waitTopics(c, made)
-					time.Sleep(15 * time.Second) // of virtual time: snapshots, and the witness is written
+					time.Sleep(11 * time.Second) // of virtual time: snapshots, and the witness is written
 					n.Stop()
 					path := newestMatch(t, filepath.Join(n.Config.DataDir, files[class]))
 					whole, err := os.ReadFile(path)
@@ -148,18 +153,19 @@ func lead(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 	})
 }
 
-// newestMatch returns the last file of a pattern by name.
+// newestMatch returns the only file that matches a pattern or, among snapshots, the one with the highest index.
+// Modification times are too coarse to order files that were written in virtual time.
 func newestMatch(t *testing.T, pattern string) string {
 	t.Helper()
 	all, err := filepath.Glob(pattern)
 	if err != nil || len(all) == 0 {
 		t.Fatalf("no %s: %v", pattern, err)
 	}
-	newest, at := "", time.Time{}
-	for _, path := range all {
-		if info, err := os.Stat(path); err == nil && (newest == "" || info.ModTime().After(at)) {
-			newest, at = path, info.ModTime()
+	index := func(path string) (index int) {
+		if _, err := fmt.Sscanf(filepath.Base(filepath.Dir(path)), "%d-%d-", new(int), &index); err != nil {
+			t.Fatalf("snapshot %s: %v", path, err)
 		}
+		return index
 	}
-	return newest
+	return slices.MaxFunc(all, func(a, b string) int { return index(a) - index(b) })
 }

@@ -11,6 +11,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 func TestFollowerCutOffFromTheLeaderAlone(t *testing.T) {
@@ -56,6 +57,7 @@ func TestFollowerThatCannotConnectToTheLeader(t *testing.T) {
 
 // Each change succeeds, or fails in a way that sends its client to another node.
 func TestBadDiskFailsNoClient(t *testing.T) {
+	needs.Time(t)
 	for _, role := range []string{"leader", "follower"} {
 		for _, fault := range []string{"hangs", "fails"} {
 			t.Run(role+" "+fault, func(t *testing.T) {

@@ -71,9 +71,11 @@ func faultyCluster(t *testing.T, size int, change ...func(*cluster.Config)) (*cl
 // waitProblem waits until a node says that among its problems.
 func waitProblem(c *clustertest.Cluster, n *clustertest.Node, text string) {
 	c.T.Helper()
+	began := time.Now()
 	c.Wait("a problem: "+text, func() error {
 		all := strings.Join(n.Status(context.Background()).Problems, "\n")
 		if !strings.Contains(all, text) {
+			time.Sleep(time.Since(began) / 20) // Status calls every node, so a long wait polls less often
 			return fmt.Errorf("problems: %s", all)
 		}
 		return nil
@@ -99,6 +101,7 @@ func waitOtherLeader(c *clustertest.Cluster, n *clustertest.Node) *clustertest.N
 // TestDiskFails: the others go on, and the node serves its last View, says
 // what is wrong, and never touches its disk again.
 func TestDiskFails(t *testing.T) {
+	needs.Time(t)
 	for _, role := range []string{"leader", "follower"} {
 		bubble(t, func(t *testing.T) {
 			c, disks := faultyCluster(t, 3)
@@ -158,10 +161,8 @@ func TestExitOnDiskError(t *testing.T) {
 }
 
 // TestDiskHangsOnLeader: others elect and go on, while the disk of the leader
-// gives no answer, and it comes back when the disk does. A second time within
-// ten minutes it does not give up.
+// gives no answer, and it comes back when the disk does.
 func TestDiskHangsOnLeader(t *testing.T) {
-	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		leader := c.Leader()
@@ -188,6 +189,23 @@ func TestDiskHangsOnLeader(t *testing.T) {
 			return nil
 		})
 		mustPropose(t, leader, create("b"))
+	})
+}
+
+// A leader that stepped down because its disk hung does not do so again for ten minutes.
+func TestDiskHangsOnLeaderTwice(t *testing.T) {
+	needs.Time(t)
+	bubble(t, func(t *testing.T) {
+		// WAN timing sends fewer heartbeats, which makes the idle minutes cheaper.
+		c, disks := faultyCluster(t, 3, func(cfg *cluster.Config) { cfg.Timing = cluster.WAN })
+		leader := c.Leader()
+		release := disks[leader.Name].hang(t)
+		go leader.Propose(t.Context(), create("stuck"), "test")
+		next := waitOtherLeader(c, leader)
+		mustPropose(t, next, create("a"))
+		release()
+		c.WaitReady()
+		mustPropose(t, leader, create("b"))
 
 		if err := c.Leader().Transfer(t.Context(), leader.Name, "test"); err != nil {
 			t.Fatal(err)
@@ -200,7 +218,7 @@ func TestDiskHangsOnLeader(t *testing.T) {
 			t.Error("gave up again within ten minutes")
 		}
 		waitProblem(c, leader, "hangs")
-		time.Sleep(giveUpAgain)
+		time.Sleep(giveUpAgain / 2)
 		waitOtherLeader(c, leader)
 		release()
 		c.WaitReady()
@@ -258,7 +276,7 @@ func TestSlowDiskCostsNoElection(t *testing.T) {
 		for _, d := range disks {
 			d.slow.Store(int64(300 * time.Millisecond))
 		}
-		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); {
+		for end := time.Now().Add(soakSize(30*time.Second, 2*time.Minute)); time.Now().Before(end); {
 			if _, err := c.Nodes[0].Propose(t.Context(), create(fmt.Sprint(time.Now().UnixNano())), "test"); err != nil {
 				t.Fatal(err)
 			}

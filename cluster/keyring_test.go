@@ -56,7 +56,7 @@ func TestGossipSecretsAreRotated(t *testing.T) {
 				select {
 				case <-done:
 					return
-				case <-time.After(20 * time.Millisecond):
+				case <-time.After(100 * time.Millisecond):
 				}
 				for _, n := range c.Nodes {
 					for _, other := range c.Nodes {

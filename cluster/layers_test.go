@@ -18,6 +18,7 @@ import (
 // its vote, though silent nodes are removed here; once all is well again all
 // hold all to be alive.
 func TestGossipIsAdvice(t *testing.T) {
+	needs.Time(t)
 	for _, test := range []struct {
 		name  string
 		cut   func(*clustertest.Cluster)
@@ -33,7 +34,7 @@ func TestGossipIsAdvice(t *testing.T) {
 			allSeen(c, 3, c.Nodes...)
 			leader, term, servers := c.Leader(), c.Leader().Term(), c.Nodes[0].View().Servers
 			test.cut(c)
-			time.Sleep(time.Minute)
+			time.Sleep(soakSize(30*time.Second, time.Minute))
 			if test.alive > 0 {
 				allSeen(c, test.alive, c.Nodes...)
 			}
@@ -43,7 +44,7 @@ func TestGossipIsAdvice(t *testing.T) {
 					t.Errorf("%s: a change through %s: %v", test.name, n.Name, err)
 				}
 			}
-			time.Sleep(time.Minute)
+			time.Sleep(soakSize(15*time.Second, time.Minute))
 			if now := c.Nodes[0].Term(); test.works && (now != term || !leader.IsLeader()) {
 				t.Errorf("%s: term %d with leader %s, was %d with %s", test.name, now, c.Nodes[0].LeaderID(), term, leader.Name)
 			}
@@ -83,12 +84,11 @@ func loseHalfOfGossip(c *clustertest.Cluster) {
 // R17: a follower that was cut off for a minute and comes back forces no
 // election, whichever it is and however often.
 func TestReturningFollowerForcesNoElection(t *testing.T) {
-	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader := c.Leader()
 		others, term := without(c.Nodes, leader), leader.Term()
-		for round := range 10 {
+		for round := range soakSize(2, 10) {
 			away := others[round%2]
 			c.Network.Isolate(away.Name, c.Names()...)
 			for i := range 4 {

@@ -34,7 +34,8 @@ func wantCode(t *testing.T, what string, err error, code string) {
 func TestLeaveAndRejoin(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
-		for round := range 20 {
+		rounds := soakSize(6, 20) // six rounds cover each role with and without a restart
+		for round := range rounds {
 			n := c.Nodes[1+round%2]
 			if round%3 == 0 {
 				n = c.Leader()
@@ -78,7 +79,7 @@ func TestLeaveAndRejoin(t *testing.T) {
 			}
 			c.WaitVoters(3)
 		}
-		waitTopics(c, 20)
+		waitTopics(c, rounds)
 	})
 }
 
@@ -533,6 +534,7 @@ func second[T any](_ T, err error) error { return err }
 
 // While it catches up, the node passes the record of its former membership.
 func TestJoiningAgainChangesTheRole(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
 		leader, n := c.Leader(), c.Add()

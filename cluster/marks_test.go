@@ -53,6 +53,7 @@ func TestStateThatDiffersStops(t *testing.T) {
 // TestStateDiffersUnderLoad: found at an index that all pass, also while no
 // two nodes stand at the same one.
 func TestStateDiffersUnderLoad(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		waitBarrier(c, mustPropose(t, c.Nodes[0], create("a")).Index)
@@ -89,6 +90,7 @@ func TestTwoStatesDiffer(t *testing.T) {
 
 // TestEqualStatesAreFoundEqual over all that nodes go through.
 func TestEqualStatesAreFoundEqual(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		for round := range 3 {

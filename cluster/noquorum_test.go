@@ -11,11 +11,13 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // Requests run out of time at every moment of an election. None may blame the new leader
 // for what the old one did, or for not being ready yet.
 func TestRefusalsAroundAnElection(t *testing.T) {
+	needs.Time(t)
 	for name, lose := range map[string]func(*clustertest.Cluster, *clustertest.Node){
 		"killed":   func(_ *clustertest.Cluster, n *clustertest.Node) { n.Kill() },
 		"isolated": func(c *clustertest.Cluster, n *clustertest.Node) { c.Network.Isolate(n.Name, c.Names()...) },

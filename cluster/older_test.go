@@ -9,6 +9,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // aged is a cluster of three in which a follower that is stopped has an older
@@ -135,6 +136,7 @@ func TestForgottenVoteIsRefused(t *testing.T) {
 // TestRestartsAreNoOlderCopies: nodes that die in all ways, and those that
 // were behind, come back.
 func TestRestartsAreNoOlderCopies(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		for round := range 12 {

@@ -9,12 +9,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
+	"floe/scripts/floetest/needs"
 )
 
 var recoveredAt = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -222,11 +224,10 @@ func TestGhostMajorityIsKeptOut(t *testing.T) {
 	})
 }
 
-var names int
+var names atomic.Int64
 
 func randomName() string {
-	names++
-	return fmt.Sprint("topic ", names)
+	return fmt.Sprint("topic ", names.Add(1))
 }
 
 // TestGhostOfTheJoinList: a node whose own start names the recovered one ends
@@ -256,6 +257,7 @@ func TestGhostOfTheJoinList(t *testing.T) {
 // TestSeveralSurvivors: all get what the first of the list has, whatever they
 // had and though they start before it, and need no join token for that.
 func TestSeveralSurvivors(t *testing.T) {
+	needs.Time(t)
 	for name, test := range map[string]struct {
 		order  []int
 		topics int

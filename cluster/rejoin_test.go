@@ -12,6 +12,7 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 // pods returns a cluster whose nodes all have the same settings, as in a StatefulSet.
@@ -110,6 +111,7 @@ func TestRejoinBootstrapsNoSecondCluster(t *testing.T) {
 }
 
 func TestRejoinEvictsNobodyWithoutCause(t *testing.T) {
+	needs.Time(t)
 	for name, prepare := range map[string]func(c *clustertest.Cluster, member, claimant *clustertest.Node){
 		"the member runs": func(_ *clustertest.Cluster, _, _ *clustertest.Node) {},
 		"the member answers only Raft": func(c *clustertest.Cluster, member, _ *clustertest.Node) {

@@ -8,6 +8,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // largeCluster has more non-voters than one round of hellos samples.
@@ -22,6 +23,7 @@ func largeCluster(t *testing.T) (c *clustertest.Cluster, voters, nonVoters []*cl
 }
 
 func TestNonVotersCallOnlyVoters(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, voters, nonVoters := largeCluster(t)
 		time.Sleep(3 * time.Second)

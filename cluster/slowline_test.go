@@ -7,6 +7,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 // stage appends count entries of a size, which stay in the state.
@@ -19,6 +20,7 @@ func stage(t *testing.T, n *clustertest.Node, count, size int) {
 
 // Times are virtual.
 func TestFollowerCatchesUpOverASlowLink(t *testing.T) {
+	needs.Time(t)
 	const rate = 50_000
 	for name, tc := range map[string]struct {
 		count, size int

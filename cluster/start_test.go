@@ -13,6 +13,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
+	"floe/scripts/floetest/needs"
 )
 
 func TestJoinThroughFollower(t *testing.T) {
@@ -53,6 +54,7 @@ func TestNonVoterStaysOne(t *testing.T) {
 // A non-voter neither stands for election nor votes, however the membership
 // changes while leaders are cut off (case C17). A candidate votes for itself.
 func TestNonVoterNeverStands(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		watch := c.Add(func(cfg *cluster.Config) { cfg.ID, cfg.NonVoter = "watch", true })

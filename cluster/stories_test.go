@@ -4,15 +4,15 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 var (
-	storyCount = flag.Int("stories", 16, "how many seeded stories TestStories runs")
+	storyCount = flag.Int("stories", soakSize(8, 200), "how many seeded stories TestStories runs")
 	storySeed  = flag.Uint64("seed", 1, "the seed of TestStories' first story; the others count up")
 )
 
@@ -31,26 +31,13 @@ var (
 //
 //	go test ./cluster -run 'TestStories$' -stories 1 -seed N -count 20
 func TestStories(t *testing.T) {
-	t.Setenv("TMPDIR", memoryDir(t))
+	needs.Time(t)
 	for i := range *storyCount {
 		seed := *storySeed + uint64(i)
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			t.Parallel()
 			bubble(t, func(t *testing.T) { tell(t, seed) })
 		})
 	}
-}
-
-// memoryDir returns a directory whose files are in memory where the system has
-// one, as what is small beside the log is in real files, synced at each write.
-func memoryDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("/dev/shm", "floe-stories")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
 }
 
 // tell runs one story.

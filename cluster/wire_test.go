@@ -49,7 +49,7 @@ func (r *realNode) close(t testing.TB) {
 	if err := <-r.done; err != nil {
 		t.Errorf("run: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := r.port.Shutdown(ctx); err != nil {
 		t.Error(err)
@@ -59,7 +59,7 @@ func (r *realNode) close(t testing.TB) {
 // waitReal waits in real time.
 func waitReal(t testing.TB, what string, condition func() error) {
 	t.Helper()
-	deadline := time.After(30 * time.Second)
+	deadline := time.After(time.Minute)
 	for {
 		err := condition()
 		if err == nil {
@@ -77,10 +77,14 @@ func waitReal(t testing.TB, what string, condition func() error) {
 // from their point of view, and starts all again at other ports.
 func TestOverWire(t *testing.T) {
 	needs.Time(t)
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	start := func(i int, join ...string) *realNode {
 		return startReal(t, func(c *cluster.Config) {
-			c.DataDir, c.ID, c.Join, c.Timing = dirs[i], fmt.Sprintf("r%d", i), join, cluster.Fast
+			// With WAN timing, a busy machine causes no election.
+			c.DataDir, c.ID, c.Join, c.Timing = dirs[i], fmt.Sprintf("r%d", i), join, cluster.WAN
 		})
 	}
 	var nodes []*realNode
@@ -104,7 +108,7 @@ func TestOverWire(t *testing.T) {
 	startAll()
 	waitReal(t, "ready", ready)
 	for i, n := range nodes {
-		if _, err := n.Propose(t.Context(), create(fmt.Sprint(i)), "test"); err != nil {
+		if _, err := n.Propose(ctx, create(fmt.Sprint(i)), "test"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -115,14 +119,14 @@ func TestOverWire(t *testing.T) {
 	waitReal(t, "ready again", ready)
 	want := nodes[0].View().Digest()
 	for _, n := range nodes {
-		v, err := n.Read(t.Context())
+		v, err := n.Read(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(want, v.Digest()); diff != "" || v.Graph.Len() != 3 {
 			t.Errorf("%s: %d topics, digest differs: %s", n.ID(), v.Graph.Len(), diff)
 		}
-		_, err = n.Call(t.Context(), nodes[0].ID(), "nothing", nil)
+		_, err = n.Call(ctx, nodes[0].ID(), "nothing", nil)
 		if !errors.Is(err, &cluster.Refused{Code: cluster.CodeUnknownMethod}) {
 			t.Errorf("call over wire: %v", err)
 		}

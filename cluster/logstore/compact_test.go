@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"floe/scripts/floetest/needs"
 )
 
 // enough is how many entries of large make a file worth compacting, which grows by 16 MiB.
@@ -61,6 +63,7 @@ func wantSmall(t *testing.T, s *Store) {
 // R01: a log that was large once is small again, and appends to it are as
 // fast as at the start. Nothing is lost, and it opens as any other.
 func TestLargeLogGetsSmallWhileItRuns(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 256))
@@ -85,6 +88,7 @@ func TestLargeLogGetsSmallWhileItRuns(t *testing.T) {
 // TestLargeLogGetsSmallAtTheStart where there is too much left in it to do it
 // before, and where a crash left half a copy.
 func TestLargeLogGetsSmallAtTheStart(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	db := s.db.(*boltBackend)
@@ -112,6 +116,7 @@ func TestLargeLogGetsSmallAtTheStart(t *testing.T) {
 
 // TestCompactingFails: the old file goes on.
 func TestCompactingFails(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	next := large(t, s, 1, enough)

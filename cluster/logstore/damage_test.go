@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
+
+	"floe/scripts/floetest/needs"
 )
 
 // TestFlippedBitInEntry flips each bit of a stored entry in turn: either
@@ -115,6 +117,7 @@ func TestDamagedStableValue(t *testing.T) {
 // TestDamagedFile flips, zeroes and cuts the database file at random places.
 // Open finds it, or all is as it was.
 func TestDamagedFile(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	const mutants = 90
 	s := open(t, dir, Config{})
@@ -323,6 +326,7 @@ func TestPageThatLeadsToItself(t *testing.T) {
 // TestBitsOfTheTree flips bits in a database with branches, large pages and free ones: each is found by checkTree, in few
 // words and little time, or lies where nothing is or in a value, and then the store finds it or all is as it was.
 func TestBitsOfTheTree(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	for i := uint64(1); i < 200; i += 40 {

@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 	"go.uber.org/goleak"
+
+	"floe/scripts/floetest/virtual"
 )
 
 func TestMain(m *testing.M) {
@@ -25,7 +27,7 @@ func TestMain(m *testing.M) {
 		syscall.Exit(openCramped(dir)) // os.Exit would write files of coverage
 	}
 	// go-metrics, used by raft, starts one for its default sink.
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(virtual.TempInMemory{M: m})
 }
 
 func open(t testing.TB, dir string, cfg Config) *Store {

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/scripts/floetest/poll"
+	"floe/scripts/floetest/virtual"
 )
 
 // machine is a state machine that counts what was applied.
@@ -104,69 +105,75 @@ func lead(t *testing.T, dir string, cfg Config, entries int) *node {
 
 // TestRestartedNodeKnowsWhatItKnew kills a node by copying its file while it runs, and starts the copy.
 func TestRestartedNodeKnowsWhatItKnew(t *testing.T) {
-	dir, copied := t.TempDir(), t.TempDir()
-	n := lead(t, dir, Config{}, 20)
-	if err := n.raft.Barrier(time.Second).Error(); err != nil { // covers the last change, as cluster does after a quiet second
-		t.Fatal(err)
-	}
-	copyFile(t, filepath.Join(dir, logFile), filepath.Join(copied, logFile))
-	s := open(t, copied, Config{})
-	commit, err := s.GetCommitIndex()
-	if err != nil {
-		t.Fatal(err)
-	}
-	fsm := new(machine)
-	reached, err := s.Replay(0, func(l *raft.Log) error { fsm.Apply(l); return nil })
-	if err != nil || reached != commit || fsm.count() != 20 {
-		t.Errorf("got %d commands up to %d (%v), want all 20 up to %d", fsm.count(), reached, err, commit)
-	}
-	s.Close()
+	virtual.Test(t, func(t *testing.T) {
+		dir, copied := t.TempDir(), t.TempDir()
+		n := lead(t, dir, Config{}, 20)
+		if err := n.raft.Barrier(time.Second).Error(); err != nil { // covers the last change, as cluster does after a quiet second
+			t.Fatal(err)
+		}
+		copyFile(t, filepath.Join(dir, logFile), filepath.Join(copied, logFile))
+		s := open(t, copied, Config{})
+		commit, err := s.GetCommitIndex()
+		if err != nil {
+			t.Fatal(err)
+		}
+		fsm := new(machine)
+		reached, err := s.Replay(0, func(l *raft.Log) error { fsm.Apply(l); return nil })
+		if err != nil || reached != commit || fsm.count() != 20 {
+			t.Errorf("got %d commands up to %d (%v), want all 20 up to %d", fsm.count(), reached, err, commit)
+		}
+		s.Close()
 
-	again := start(t, copied, Config{}, plain)
-	waitFor(t, "leader after restart", func() bool { return again.raft.State() == raft.Leader })
-	waitFor(t, "all entries applied", func() bool { return again.fsm.count() == 20 })
+		again := start(t, copied, Config{}, plain)
+		waitFor(t, "leader after restart", func() bool { return again.raft.State() == raft.Leader })
+		waitFor(t, "all entries applied", func() bool { return again.fsm.count() == 20 })
+	})
 }
 
 // TestUpstreamReplayForgetsConfiguration holds the reason for ForRaft's
 // GetCommitIndex: hashicorp/raft v1.8.0 that replays by itself starts without
 // any member. When this test fails the library was mended; drop the workaround.
 func TestUpstreamReplayForgetsConfiguration(t *testing.T) {
-	dir := t.TempDir()
-	lead(t, dir, Config{}, 5).stop()
-	n := start(t, dir, Config{}, replaying)
-	f := n.raft.GetConfiguration()
-	if err := f.Error(); err != nil {
-		t.Fatal(err)
-	}
-	if got := len(f.Configuration().Servers); got != 0 {
-		t.Errorf("got %d servers after raft's own replay: the library is mended", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		lead(t, dir, Config{}, 5).stop()
+		n := start(t, dir, Config{}, replaying)
+		f := n.raft.GetConfiguration()
+		if err := f.Error(); err != nil {
+			t.Fatal(err)
+		}
+		if got := len(f.Configuration().Servers); got != 0 {
+			t.Errorf("got %d servers after raft's own replay: the library is mended", got)
+		}
+	})
 }
 
 // TestFailureDoesNotPanicRaft breaks the store under a leader and lets raft
 // run into it: elections, applies, terms. The process lives, raft can be shut down.
 func TestFailureDoesNotPanicRaft(t *testing.T) {
-	var broken atomic.Bool
-	cfg := Config{Backend: func(path string) (Backend, error) {
-		b, err := OpenBolt(path)
-		return &breakable{Backend: b, broken: &broken}, err
-	}}
-	n := lead(t, t.TempDir(), cfg, 3)
-	broken.Store(true)
-	if err := n.raft.Apply([]byte("lost"), time.Second).Error(); err == nil {
-		t.Error("got an acknowledged change on a broken disk")
-	}
-	select {
-	case <-n.store.Health().Done():
-	case <-time.After(5 * time.Second):
-		t.Fatal("Health is not done")
-	}
-	waitFor(t, "end of leadership", func() bool { return n.raft.State() != raft.Leader })
-	waitFor(t, "candidate that meets the failure", func() bool { return n.raft.State() == raft.Candidate })
-	broken.Store(false)
-	if err := n.raft.Apply([]byte("lost too"), 100*time.Millisecond).Error(); err == nil {
-		t.Error("got an acknowledged change after a failure")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		var broken atomic.Bool
+		cfg := Config{Backend: func(path string) (Backend, error) {
+			b, err := OpenBolt(path)
+			return &breakable{Backend: b, broken: &broken}, err
+		}}
+		n := lead(t, t.TempDir(), cfg, 3)
+		broken.Store(true)
+		if err := n.raft.Apply([]byte("lost"), time.Second).Error(); err == nil {
+			t.Error("got an acknowledged change on a broken disk")
+		}
+		select {
+		case <-n.store.Health().Done():
+		case <-time.After(5 * time.Second):
+			t.Fatal("Health is not done")
+		}
+		waitFor(t, "end of leadership", func() bool { return n.raft.State() != raft.Leader })
+		waitFor(t, "candidate that meets the failure", func() bool { return n.raft.State() == raft.Candidate })
+		broken.Store(false)
+		if err := n.raft.Apply([]byte("lost too"), 100*time.Millisecond).Error(); err == nil {
+			t.Error("got an acknowledged change after a failure")
+		}
+	})
 }
 
 type breakable struct {
