@@ -15,6 +15,7 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/routing/derive"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 )
 
@@ -311,6 +312,7 @@ func TestRevertIsRefused(t *testing.T) {
 // Whatever happened, every index that is remembered can be gone back to, and
 // snapshots keep it so.
 func TestRevertToAnyIndex(t *testing.T) {
+	needs.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
 		n := historyNode()
 		was := map[uint64]map[string]string{n.index: content(n.View())}

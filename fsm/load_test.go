@@ -10,11 +10,13 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/routing/derive"
+	"floe/scripts/floetest/needs"
 )
 
 // Whatever is derived meanwhile, and wherever a snapshot was taken, a load in
 // parts leads to what the same load in one piece leads to.
 func TestLoadBesideFactsInParts(t *testing.T) {
+	needs.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
 		inParts, whole := appNode(), appNode()
 		both := func(op fsm.Op) { inParts.op(op); whole.op(op) }

@@ -13,6 +13,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 )
 
@@ -156,6 +157,7 @@ func manyRoutes(entries, meids int) string {
 func warnless(text string) []fsm.RouteBlock { return blocks(strings.ReplaceAll(text, " \n", "\n")) }
 
 func TestLargeLoadIsSeenAtOnce(t *testing.T) {
+	needs.Time(t)
 	whole := warnless(manyRoutes(9000, 25_000))
 	parts := fsm.RouteParts(whole)
 	if len(parts) < 3 {

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 )
 
 // byCodec reads records as the codec does by itself.
@@ -64,6 +65,7 @@ func TestRecordsReadAsByTheCodec(t *testing.T) {
 
 // TestRecordsOfAllSizes meets each way in which a number and a length are written.
 func TestRecordsOfAllSizes(t *testing.T) {
+	needs.Time(t)
 	for _, n := range []int{0, 1, 15, 16, 31, 32, 127, 128, 255, 256, 32767, 32768, 65535, 65536} {
 		names := slices.Repeat([]string{"a"}, n)
 		want := slices.Repeat([]RouteRecord{{Verb: routing.Verb(n), MType: int32(n), SubID: int32(-n - 1)}}, n)

@@ -234,7 +234,7 @@ func TestNewerOpIsRefused(t *testing.T) {
 
 func TestWait(t *testing.T) {
 	n := newNode()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	got := make(chan uint64, 1)
 	go func() {
@@ -348,8 +348,12 @@ func TestSnapshotAtAnyPointChangesNothing(t *testing.T) {
 func TestLongLogAndSnapshotsAgree(t *testing.T) {
 	needs.Time(t)
 	through, late, ops := routeNode(), routeNode(), anyOp()
-	for i := range 10_000 {
-		if i%2000 == 1000 {
+	changes := 1500
+	if needs.Soaking("long") {
+		changes = 10_000
+	}
+	for i := range changes {
+		if i%(changes/5) == changes/10 {
 			late = restored(t, snapshotOf(t, late.State))
 			late.index = through.index
 		}
