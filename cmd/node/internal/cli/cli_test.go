@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/pflag"
+
+	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 )
 
 // runFloe runs one command line in this process.
@@ -24,7 +28,9 @@ func runFloe(t *testing.T, env map[string]string, args ...string) (code int, std
 // runFloeAt is runFloe for what asks a node.
 func runFloeAt(t *testing.T, env map[string]string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	return runIn(t.Context(), env, args...)
+	patient := map[string]string{"FLOE_TIMEOUT": floetest.Patience.String()}
+	maps.Copy(patient, env)
+	return runIn(t.Context(), patient, args...)
 }
 
 func runIn(ctx context.Context, env map[string]string, args ...string) (code int, stdout, stderr string) {
@@ -66,11 +72,19 @@ func TestHelpEndsWithAnExample(t *testing.T) {
 
 // An empty value is a usage error for each flag of each command, never a crash.
 func TestEmptyValuesAreUsageErrors(t *testing.T) {
+	needs.Time(t)
+	// Many commands share a flag. Outside the soak run, each definition is tried with one of them.
+	tried := map[[2]string]bool{}
 	for _, c := range commandTable() {
 		flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
 		c.addFlags(flags, true)
 		flags.Var(newText(""), "config", "")
 		flags.VisitAll(func(f *pflag.Flag) {
+			definition := [2]string{f.Name, f.Usage}
+			if tried[definition] && !needs.Soaking("long") {
+				return
+			}
+			tried[definition] = true
 			args := append(c.words(), "--"+f.Name+"=")
 			for range c.min {
 				args = append(args, "x")

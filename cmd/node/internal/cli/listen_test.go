@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/server"
+	"floe/scripts/floetest"
 )
 
 func optionsOf(t *testing.T, args ...string) (server.Config, error) {
@@ -109,8 +110,8 @@ func TestAwaitClosed(t *testing.T) {
 		t.Error("closed, and it listens")
 	}
 	time.AfterFunc(100*time.Millisecond, func() { l.Close() })
-	if !awaitClosed(t.Context(), []string{l.Addr().String()}, 10*time.Second) {
-		t.Error("not closed within 10 s")
+	if !awaitClosed(t.Context(), []string{l.Addr().String()}, floetest.Patience) {
+		t.Error("the listener was closed, and awaitClosed did not notice")
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/scrape"
 	"floe/scripts/suite/ice"
@@ -68,7 +69,7 @@ func TestForwardedCountsEvents(t *testing.T) {
 	if code, _, errs := runLive(address, "pub", odd, "x"); code != 0 {
 		t.Fatal(errs)
 	}
-	c, err := ice.Dial(at, 5*time.Second)
+	c, err := ice.Dial(at, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +129,7 @@ func waitFor(t *testing.T, cond func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for range 1000 {
+	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); {
 		if cond() || t.Failed() {
 			return
 		}
@@ -139,7 +140,7 @@ func waitFor(t *testing.T, cond func() bool) {
 
 func publisher(t *testing.T, c *ice.Conn, topic string) proto.Proxy {
 	t.Helper()
-	p, err := c.Publisher(proto.Identity{Name: "topic." + topic, Category: "IceStorm"}, 5*time.Second)
+	p, err := c.Publisher(proto.Identity{Name: "topic." + topic, Category: "IceStorm"}, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +149,7 @@ func publisher(t *testing.T, c *ice.Conn, topic string) proto.Proxy {
 
 func subscribe(t *testing.T, c *ice.Conn, topic string, subscriber proto.Proxy) {
 	t.Helper()
-	err := c.Subscribe(proto.Identity{Name: "topic." + topic, Category: "IceStorm"}, map[string]string{"retryCount": "-1"}, subscriber, 5*time.Second)
+	err := c.Subscribe(proto.Identity{Name: "topic." + topic, Category: "IceStorm"}, map[string]string{"retryCount": "-1"}, subscriber, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +219,7 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 	if code, _, errs := runLive(address, "routes", "load", routes); code != 0 {
 		t.Fatal(errs)
 	}
-	c, err := ice.Dial(iceAt, 5*time.Second)
+	c, err := ice.Dial(iceAt, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,15 +247,18 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 	for at, bytes := range map[string][]byte{iceAt: events, rmrAt: messages} {
 		load.Go(func() { flood(t, at, bytes, stop) })
 	}
-	defer load.Wait()
-	defer close(stop)
+	stopLoad := sync.OnceFunc(func() { close(stop); load.Wait() })
+	defer stopLoad()
 
 	var now scrape.Families
-	scrapes := 0
+	scrapes, enough, toIce := 0, 20, 100.0 // with so short a queue, an Ice subscriber gets few events at a time
+	if needs.Soaking("long") {
+		enough, toIce = 100, 1000
+	}
 	waitFor(t, func() bool {
 		now = scrapeNode(t, address)
 		scrapes++
-		return scrapes >= 100 && now.Of("floe_subscriber_delivered_total", "topic", "B", "subscriber", "IceStorm/C.publish") > 1000 &&
+		return scrapes >= enough && now.Of("floe_subscriber_delivered_total", "topic", "B", "subscriber", "IceStorm/C.publish") > toIce &&
 			now.Of("floe_subscriber_dropped_total", "topic", "B", "subscriber", "nobody") > 1000 && now.Of("floe_messages_dropped_total", "reason", "no_entry") > 1000 &&
 			now.Of("floe_events_delivered_total", "face", "native") > 1000 && now.Of("floe_events_dropped_total", "face", "native", "reason", "queue_full") > 0 &&
 			now.Of("floe_link_delivered_total", "topic", "A", "target", "east/D") > 1000 &&
@@ -263,7 +267,15 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 	if t.Failed() {
 		t.Logf("after %d scrapes: %v", scrapes, now)
 	}
-	if went, came := now.Of("floe_route_messages_total", "mtype", "2", "subid", "-1"), now.Of("floe_messages_received_total", "listener", "rmr"); went <= 1000 || came < 3*went-300 {
+	// A scrape reads these two counters at different moments, so they need to agree only once the load has ended.
+	stopLoad()
+	var went, came float64
+	waitFor(t, func() bool {
+		now = scrapeNode(t, address)
+		went, came = now.Of("floe_route_messages_total", "mtype", "2", "subid", "-1"), now.Of("floe_messages_received_total", "listener", "rmr")
+		return went > 1000 && came >= 3*went-300
+	})
+	if t.Failed() {
 		t.Errorf("%v messages by the route to a topic, %v came for three types", went, came)
 	}
 }

@@ -35,7 +35,7 @@ func start(t *testing.T, flags ...string) (r *running, address string) {
 func TestStopLeavesNothing(t *testing.T) {
 	needs.Time(t)
 	ignore := goleak.IgnoreCurrent()
-	r, address := start(t)
+	r, address := start(t, "--stop-timeout", "1h") // a stop that waits for the idle client takes this long
 	idle, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func TestStopLeavesNothing(t *testing.T) {
 		t.Errorf("ended with %d: %s", code, r.err.String())
 	}
 	r.done <- 0
-	if d := time.Since(began); d > 8*time.Second {
+	if d := time.Since(began); d > floetest.Patience {
 		t.Errorf("the stop took %s", d)
 	}
 	http.DefaultClient.CloseIdleConnections()
@@ -139,7 +139,7 @@ func TestSettingsChangeLive(t *testing.T) {
 // runLive runs one command line against a node.
 func runLive(address string, args ...string) (code int, stdout, stderr string) {
 	var out, errs safeBuffer
-	code = run(context.Background(), append(args, "--addr", address), stdio{strings.NewReader(""), &out, &errs, noEnv, nil})
+	code = run(context.Background(), append(args, "--addr", address), stdio{strings.NewReader(""), &out, &errs, patientEnv, nil})
 	return code, out.String(), errs.String()
 }
 

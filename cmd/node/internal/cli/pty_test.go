@@ -144,7 +144,12 @@ func (s *seat) mode() *unix.Termios {
 func onTerminal(t *testing.T, env map[string]string, ended func(screen string) bool, args ...string) (code int, screen string) {
 	t.Helper()
 	near, far := openTerminal(t)
-	lookup := func(name string) (string, bool) { v, found := env[name]; return v, found }
+	lookup := func(name string) (string, bool) {
+		if v, found := env[name]; found {
+			return v, true
+		}
+		return patientEnv(name)
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), floetest.Patience)
 	defer cancel()
 	done := make(chan int, 1)
@@ -229,10 +234,11 @@ func TestEmptyListsSayWhatFillsThem(t *testing.T) {
 // the shell, and so do a restore and a route text that is applied.
 func TestProgressOnATerminal(t *testing.T) {
 	needs.Time(t)
+	t.Parallel()
 	const size = 32 << 20 // more than sockets hold
 	dir := t.TempDir()
 	routes, saved := filepath.Join(dir, "routes.txt"), filepath.Join(dir, "floe.backup")
-	text := append([]byte("newrt|start\n"), bytes.Repeat([]byte("#\n"), size/2)...)
+	text := append([]byte("newrt|start\n"), bytes.Repeat([]byte(strings.Repeat("#", 1023)+"\n"), size/1024)...)
 	if err := errors.Join(os.WriteFile(routes, text, 0o600), os.WriteFile(saved, aBackup(t, size), 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -291,6 +297,7 @@ func progressOf(t *testing.T, want string, args ...string) {
 // name its size, and nothing of that beside its answer.
 func TestBackupOnATerminal(t *testing.T) {
 	needs.Time(t)
+	t.Parallel()
 	file := aBackup(t, 32<<20)
 	for seen, length := range map[string]int{`\r\x1b\[K\[#+\.+\] \d+ %, \S+ MiB of 32.0 MiB`: len(file), `\r\x1b\[K\S+ MiB came, \d+s`: -1} {
 		halfway := make(chan struct{})

@@ -19,16 +19,19 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/virtual"
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"floe-bin": func() { Main("") }})
+	testscript.Main(virtual.TempInMemory{M: m}, map[string]func(){"floe-bin": func() { Main("") }})
 }
 
 // The scripts are what a person types and sees. "floe" runs inside this
 // process, "exec floe-bin" as a process of its own. "node" starts a node on free
 // ports and waits until it is ready; "halt" stops it as SIGTERM does, as "stop" would end the script.
 func TestScripts(t *testing.T) {
+	needs.Time(t)
 	_, _ = x509.SystemCertPool() // loaded once, and slowly: not within a command's timeout
 	here, err := filepath.Abs(".")
 	if err != nil {
@@ -38,6 +41,7 @@ func TestScripts(t *testing.T) {
 		Dir: "testdata",
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("HOME", e.WorkDir)
+			e.Setenv("FLOE_TIMEOUT", floetest.Patience.String())
 			e.Setenv("ICESTORM_EXPORT", filepath.Join(here, "../../../../transport/ice/icestorm/testdata/odd.export"))
 			e.Values[nodesKey] = map[string]*running{}
 			return nil
@@ -135,7 +139,7 @@ func startNode(args ...string) (r *running, http string, ok bool) {
 func awaitReady(address string) bool {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for range 2000 {
+	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); {
 		resp, err := http.Get("http://" + address + "/readyz")
 		if err == nil {
 			resp.Body.Close()
@@ -155,6 +159,14 @@ func (r *running) end() int {
 }
 
 func noEnv(string) (string, bool) { return "", false }
+
+// patientEnv is an environment that replaces a command's default timeout with one that a busy machine meets.
+func patientEnv(name string) (string, bool) {
+	if name == "FLOE_TIMEOUT" {
+		return floetest.Patience.String(), true
+	}
+	return "", false
+}
 
 // cmdFloe: floe [<FILE] ARGS... runs one command line inside this process,
 // which is much faster than a process of its own; FILE is its stdin.
@@ -259,7 +271,10 @@ func background(ts *testscript.TestScript, name, pattern string, line []string) 
 	r := &running{done: make(chan int, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
 	r.cancel = cancel
-	env := func(name string) (string, bool) { v := ts.Getenv(name); return v, v != "" && name == "FLOE_ADDR" }
+	env := func(name string) (string, bool) {
+		v := ts.Getenv(name)
+		return v, v != "" && (name == "FLOE_ADDR" || name == "FLOE_TIMEOUT")
+	}
 	go func() { r.done <- run(ctx, line, stdio{strings.NewReader(""), &r.out, &r.err, env, nil}) }()
 	ts.Defer(func() {
 		r.cancel()
@@ -422,9 +437,9 @@ func body(ts *testscript.TestScript, at string) string {
 
 // await looks again and again until cond holds.
 func await(ts *testscript.TestScript, cond func() bool) {
-	tick := time.NewTicker(5 * time.Millisecond)
+	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for range 4000 {
+	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); {
 		if cond() {
 			return
 		}

@@ -3,8 +3,8 @@ package cli
 import (
 	"fmt"
 	"testing"
-	"time"
 
+	"floe/scripts/floetest"
 	"floe/scripts/suite/ice"
 )
 
@@ -24,7 +24,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 		}
 	}
 	do("create", "A")
-	c, err := ice.Dial(at, 5*time.Second)
+	c, err := ice.Dial(at, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -44,7 +43,7 @@ func appendTo(t *testing.T, opts wire.Options, peer string, entries *raft.Append
 	if err != nil {
 		t.Fatal(err)
 	}
-	transport := raft.NewNetworkTransport(port.RaftLayer(), 1, 10*time.Second, io.Discard)
+	transport := raft.NewNetworkTransport(port.RaftLayer(), 1, floetest.Patience, io.Discard)
 	defer func() { _, _ = transport.Close(), port.Shutdown(t.Context()) }()
 	return transport.AppendEntries("n1", raft.ServerAddress(peer), entries, new(raft.AppendEntriesResponse))
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
+	"floe/scripts/floetest"
 	"floe/transport/http/client"
 )
 
@@ -50,7 +50,7 @@ func TestOffersNames(t *testing.T) {
 			t.Fatal(args, errs)
 		}
 	}
-	s := &session{config: client.Config{Addresses: []string{address}, Timeout: 10 * time.Second}}
+	s := &session{config: client.Config{Addresses: []string{address}, Timeout: floetest.Patience}}
 	s.connect()
 	defer s.close()
 	term := &terminal{shell: newShell(s, false, false), ctx: t.Context()}

@@ -31,7 +31,7 @@ func listenLocal(t *testing.T) net.Listener {
 // An event goes to an application by the route table, and one that it sends to
 // topics comes as an event, through a real relay.
 func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	atApp, atTopics := listenLocal(t), listenLocal(t)
 	app := rmr.New(rmr.Config{Listener: atApp})
