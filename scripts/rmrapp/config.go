@@ -1,6 +1,7 @@
 package rmrapp
 
 import (
+	"context"
 	"net"
 	"time"
 
@@ -40,6 +41,9 @@ type Config struct {
 	// Within, if not nil, calls f where sockets that it opens belong to the
 	// App's machine, such as in a network namespace.
 	Within func(f func() error) error
+	// Network, if not nil, replaces the machine's sockets, so that the App can run in
+	// virtual time. SharePort has no effect then.
+	Network Network
 	// Limit is the longest frame that is taken, in bytes; 64 MiB if zero.
 	Limit int
 	// Forgiving has it go on acknowledging after it once could not, which the library
@@ -48,6 +52,13 @@ type Config struct {
 	// NoDeltaAck applies updatert without acknowledging it, as the library does
 	// before release 4.4.3.
 	NoDeltaAck bool
+}
+
+// Network is an in-memory network, such as a *memnet.Network. Its connections must
+// also have the AtEOF and WaitWritable methods of a *memnet.Conn.
+type Network interface {
+	Listen(network, address string) (net.Listener, error)
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 func (c Config) filled() Config {

@@ -17,13 +17,19 @@ import (
 // conn is one connection; frames go both ways on it, whoever opened it.
 type conn struct {
 	port   *port
-	nc     *net.TCPConn
+	nc     net.Conn  // a *net.TCPConn or a memoryConn
 	to     *endpoint // it was opened to; nil: it was accepted
 	number int
 	ended  chan struct{}
 	write  sync.Mutex
 
 	dropped atomic.Bool // by a test; its reader may not have noticed yet
+}
+
+// memoryConn is a connection of a [Network]. Its methods replace system calls.
+type memoryConn interface {
+	AtEOF() bool
+	WaitWritable(timeout time.Duration) bool
 }
 
 func (c *conn) peer() string { return c.nc.RemoteAddr().String() }
@@ -40,7 +46,10 @@ func (c *conn) over() bool {
 // hungUp tells whether the end of the connection is the next to be read. The library
 // reads in a thread of its own, and knows it before it answers.
 func (c *conn) hungUp() (yes bool) {
-	if raw, err := c.nc.SyscallConn(); err == nil {
+	if m, ok := c.nc.(memoryConn); ok {
+		return m.AtEOF()
+	}
+	if raw, err := c.nc.(*net.TCPConn).SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
 			n, _, err := unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK)
 			yes = n == 0 && err == nil
@@ -145,21 +154,26 @@ func (c *conn) send(ctx context.Context, m *proto.Message, wait time.Duration) e
 // writable waits until the system says what it says to the library, too: that
 // the socket has room.
 func (c *conn) writable(wait time.Duration) error {
-	raw, err := c.nc.SyscallConn()
+	if m, ok := c.nc.(memoryConn); ok {
+		if !m.WaitWritable(wait) {
+			return errBlocked
+		}
+		return nil
+	}
+	raw, err := c.nc.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return err
 	}
-	_ = c.nc.SetWriteDeadline(time.Now().Add(wait))
 	room := false
 	look := func(fd uintptr) bool {
 		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
 		n, _ := unix.Poll(poll, 0)
 		room = n > 0
-		return room || wait == 0
+		return room
 	}
-	if wait == 0 {
-		err = raw.Control(func(fd uintptr) { look(fd) })
-	} else {
+	// The first poll has no deadline, which could pass before it on a busy machine.
+	if err = raw.Control(func(fd uintptr) { look(fd) }); err == nil && !room && wait > 0 {
+		_ = c.nc.SetWriteDeadline(time.Now().Add(wait))
 		err = raw.Write(look)
 	}
 	if err == nil && !room || errors.Is(err, os.ErrDeadlineExceeded) {

@@ -3,12 +3,14 @@ package rmrapp
 import (
 	"bytes"
 	"encoding/hex"
-	"net"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/rmr/proto"
 )
 
@@ -60,7 +62,9 @@ func same(t testing.TB, got arrival, want proto.Message, a *App, src, payload st
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':'):] }
 
 // The request is that of the library, and is repeated on the same connection until a table message comes, be it blank.
-func TestAsksUntilATableMessage(t *testing.T) {
+func TestAsksUntilATableMessage(t *testing.T) { memnet.Test(t, testAsksUntilATableMessage) }
+
+func testAsksUntilATableMessage(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{Name: "app0", RouteManager: m.address(), Every: 10 * time.Millisecond})
 	first := next(t, m.requests)
@@ -80,10 +84,11 @@ func TestAsksUntilATableMessage(t *testing.T) {
 	if err := a.WaitTable(soon(t), "t1"); err != nil {
 		t.Fatal(err)
 	}
+	time.Sleep(time.Second)
 	after := a.Stats().Asked
 	_ = first.conn.Close()
 	wait(t, a, "cut", func(a *App) bool { return a.Connections() == 0 })
-	if after > before+1 || a.Stats().Asked != after {
+	if after != before || a.Stats().Asked != after {
 		t.Errorf("asked %d times, then %d, then %d", before, after, a.Stats().Asked)
 	}
 	noFaults(t, a)
@@ -91,17 +96,16 @@ func TestAsksUntilATableMessage(t *testing.T) {
 
 // An App connects again for each request as long as it has no table.
 func TestAsksAgainAfterTheManagerIsGone(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	memnet.Test(t, testAsksAgainAfterTheManagerIsGone)
+}
+
+func testAsksAgainAfterTheManagerIsGone(t *testing.T) {
+	l := memnet.Listen(t)
 	address := l.Addr().String()
 	_ = l.Close()
 	a := started(t, Config{RouteManager: address, Every: 5 * time.Millisecond})
-	if l, err = net.Listen("tcp", address); err != nil {
-		t.Fatal(err)
-	}
-	m := newManagerOn(t, l)
+	virtual.Wait() // the first attempt is refused
+	m := newManagerOn(t, memnet.ListenAt(t, address))
 	first := next(t, m.requests)
 	_ = first.conn.Close()
 	later := first
@@ -116,7 +120,9 @@ func TestAsksAgainAfterTheManagerIsGone(t *testing.T) {
 
 // Acknowledgements are those of the library: on the same connection without a
 // source, and with the transaction id of the push.
-func TestAcknowledges(t *testing.T) {
+func TestAcknowledges(t *testing.T) { memnet.Test(t, testAcknowledges) }
+
+func testAcknowledges(t *testing.T) {
 	m := newManager(t)
 	for _, name := range []string{"table-push-ok", "delta-push-ok", "meid-push-ok", "table-push-err", "delta-push-err", "meid-push-err"} {
 		a := started(t, Config{Name: "app0"})
@@ -144,6 +150,10 @@ func TestAcknowledges(t *testing.T) {
 // A table in two messages, begun while another one was unfinished: the old one is
 // refused with the first message, and the new one accepted with the last.
 func TestAcknowledgesATableInTwoMessages(t *testing.T) {
+	memnet.Test(t, testAcknowledgesATableInTwoMessages)
+}
+
+func testAcknowledgesATableInTwoMessages(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{Name: "app0"})
 	nc := m.dial(a.ControlAddress())
@@ -164,6 +174,10 @@ func TestAcknowledgesATableInTwoMessages(t *testing.T) {
 // Two tables in one message have an answer each; the second has lost the transaction id, and finds
 // its way by the source alone.
 func TestAcknowledgesTwoTablesInOneMessage(t *testing.T) {
+	memnet.Test(t, testAcknowledgesTwoTablesInOneMessage)
+}
+
+func testAcknowledgesTwoTablesInOneMessage(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{Name: "app0", RouteManager: m.address(), Every: time.Minute})
 	asked := next(t, m.requests).conn
@@ -184,7 +198,9 @@ func TestAcknowledgesTwoTablesInOneMessage(t *testing.T) {
 
 // With a source the acknowledgement goes there, on a connection that is opened
 // for it; if nobody listens, it comes on the connection of the push.
-func TestAcknowledgesToTheSource(t *testing.T) {
+func TestAcknowledgesToTheSource(t *testing.T) { memnet.Test(t, testAcknowledgesToTheSource) }
+
+func testAcknowledgesToTheSource(t *testing.T) {
 	m, dialled := newManager(t), newManager(t)
 	a := started(t, Config{})
 	nc := m.dial(a.ControlAddress())
@@ -201,7 +217,9 @@ func TestAcknowledgesToTheSource(t *testing.T) {
 
 // A source that is the text by which the App knows its manager is answered on
 // the connection that it asked on.
-func TestAcknowledgesWhereItAsked(t *testing.T) {
+func TestAcknowledgesWhereItAsked(t *testing.T) { memnet.Test(t, testAcknowledgesWhereItAsked) }
+
+func testAcknowledgesWhereItAsked(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{RouteManager: m.address(), Every: time.Minute})
 	asked := next(t, m.requests).conn
@@ -221,6 +239,11 @@ func TestAcknowledgesWhereItAsked(t *testing.T) {
 
 // After an acknowledgement that found its connection closed, tables are applied and none is acknowledged.
 func TestNeverAcknowledgesAgain(t *testing.T) {
+	t.Run("sockets", testNeverAcknowledgesAgain)
+	memnet.Run(t, "memory", testNeverAcknowledgesAgain)
+}
+
+func testNeverAcknowledgesAgain(t *testing.T) {
 	for _, forgiving := range []bool{false, true} {
 		m := newManager(t)
 		a := started(t, Config{Forgiving: forgiving})
@@ -229,7 +252,8 @@ func TestNeverAcknowledgesAgain(t *testing.T) {
 		r.ctl.Lock() // it is busy until the connection has ended
 		m.push(nc, "", table("t1"))
 		_ = nc.Close()
-		for ctx, tick, ended := soon(t), time.Tick(time.Millisecond), false; !ended && ctx.Err() == nil; <-tick {
+		// Virtual time stands still while the App waits for the lock, so this cannot sleep.
+		for ctx, ended := soon(t), false; !ended && ctx.Err() == nil; runtime.Gosched() {
 			r.control.each(func(c *conn) { ended = ended || c.hungUp() })
 		}
 		r.ctl.Unlock()

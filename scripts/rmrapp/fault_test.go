@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"floe/routing"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
@@ -30,7 +31,7 @@ func TestFaults(t *testing.T) {
 		{"empty member at the end", "empty member", []string{table("t", "rte|1|a:1;b:1,")}},
 		{"two tables", "second answer", []string{full + full}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		memnet.Run(t, c.name, func(t *testing.T) {
 			a := started(t, Config{})
 			nc := newManager(t).dial(a.ControlAddress())
 			m := newManager(t)
@@ -49,7 +50,9 @@ func TestFaults(t *testing.T) {
 }
 
 // Every text that the library dies of is a crash, and no other is.
-func TestCrashesAreThoseOfTheLibrary(t *testing.T) {
+func TestCrashesAreThoseOfTheLibrary(t *testing.T) { memnet.Test(t, testCrashesAreThoseOfTheLibrary) }
+
+func testCrashesAreThoseOfTheLibrary(t *testing.T) {
 	for name, dies := range map[string]bool{
 		"crash-newrt-alone": true, "crash-word-n": true, "crash-rte-short": true, "crash-begin-map-count": true,
 		"unterminated": false, "start-twice": false, "guide-basic": false,
@@ -78,7 +81,9 @@ func has(a *App, k Kind) bool {
 }
 
 // Chunks of two connections make one corrupt table, as in the library.
-func TestInterleaved(t *testing.T) {
+func TestInterleaved(t *testing.T) { memnet.Test(t, testInterleaved) }
+
+func testInterleaved(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{})
 	one, two := m.dial(a.ControlAddress()), m.dial(a.ControlAddress())
@@ -96,7 +101,9 @@ func TestInterleaved(t *testing.T) {
 }
 
 // A new manager may begin anew where the old one's connection closed, and not go on.
-func TestTakeoverOfAnOpenTable(t *testing.T) {
+func TestTakeoverOfAnOpenTable(t *testing.T) { memnet.Test(t, testTakeoverOfAnOpenTable) }
+
+func testTakeoverOfAnOpenTable(t *testing.T) {
 	for text, want := range map[string]string{"newrt|start|t2\n": "", table("t2"): "second answer", "mse|2|-1|b:1\n": "spliced"} {
 		m := newManager(t)
 		a := started(t, Config{})
@@ -121,7 +128,9 @@ func TestTakeoverOfAnOpenTable(t *testing.T) {
 	}
 }
 
-func TestWrongMessages(t *testing.T) {
+func TestWrongMessages(t *testing.T) { memnet.Test(t, testWrongMessages) }
+
+func testWrongMessages(t *testing.T) {
 	a := started(t, Config{})
 	m := newManager(t)
 	control, data := m.dial(a.ControlAddress()), m.dial(a.DataAddress())

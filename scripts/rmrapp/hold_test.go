@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/routing"
+	"floe/scripts/floetest/memnet"
 )
 
 func vector(t testing.TB, name string) string {
@@ -20,7 +21,9 @@ func vector(t testing.TB, name string) string {
 }
 
 // What an App holds is the text of the state it was pushed, where it is in none of it.
-func TestHoldsTheState(t *testing.T) {
+func TestHoldsTheState(t *testing.T) { memnet.Test(t, testHoldsTheState) }
+
+func testHoldsTheState(t *testing.T) {
 	parsed := routing.Parse(table("x", "mse|1|-1|a:1,b:1;c:1", "mse|2|7|%meid")+
 		block("meid_map", "y", "mme_ar|o:1|m1 m2", "mme_ar|n:1|m3"), routing.Options{})
 	state, _, err := routing.State{}.Apply(parsed.Update)
@@ -76,7 +79,9 @@ func TestHoldsTheState(t *testing.T) {
 }
 
 // An App leaves out itself and what is meant for others; a group it is alone in stays as an entry for nobody.
-func TestLeavesItselfOut(t *testing.T) {
+func TestLeavesItselfOut(t *testing.T) { memnet.Test(t, testLeavesItselfOut) }
+
+func testLeavesItselfOut(t *testing.T) {
 	a := started(t, Config{Name: "app0"})
 	self, address := a.ID(), a.DataAddress()
 	got, err := a.TextOf(table("t", "mse|1|-1|"+self+",x:1", "mse|2|-1|"+self, "mse|3,other:1|-1|x:1", "mse|4,"+address+"|-1|"+address+";x:1"))
@@ -89,7 +94,9 @@ func TestLeavesItselfOut(t *testing.T) {
 	}
 }
 
-func TestHistory(t *testing.T) {
+func TestHistory(t *testing.T) { memnet.Test(t, testHistory) }
+
+func testHistory(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{Keep: 4})
 	nc := m.dial(a.ControlAddress())

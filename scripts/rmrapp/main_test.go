@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
@@ -26,6 +27,9 @@ func soon(t testing.TB) context.Context {
 
 func started(t testing.TB, cfg Config) *App {
 	t.Helper()
+	if n := memnet.Of(t); n != nil {
+		cfg.Network = n
+	}
 	a, err := Start(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -71,17 +75,10 @@ type arrival struct {
 	conn  net.Conn
 }
 
-func newManager(t testing.TB) *manager {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return newManagerOn(t, l)
-}
+func newManager(t testing.TB) *manager { return newManagerOn(t, memnet.Listen(t)) }
 
 func newManagerOn(t testing.TB, l net.Listener) *manager {
 	m := &manager{t, l, make(chan arrival, 1000), make(chan arrival, 1000)}
-	t.Cleanup(func() { _ = l.Close() })
 	go func() {
 		for {
 			nc, err := l.Accept()
@@ -134,11 +131,7 @@ func next(t testing.TB, from chan arrival) arrival {
 // dial opens a connection to a control port, whose acknowledgements the manager reads.
 func (m *manager) dial(address string) net.Conn {
 	m.t.Helper()
-	nc, err := net.Dial("tcp", address)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	m.t.Cleanup(func() { _ = nc.Close() })
+	nc := memnet.Dial(m.t, address)
 	go m.read(nc)
 	return nc
 }

@@ -1,16 +1,21 @@
 package rmrapp
 
 import (
-	"net"
-	"runtime"
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/rmr/proto"
 )
 
 // A black hole takes nothing from its sockets; what is sent to it waits in them.
 func TestBlackHole(t *testing.T) {
+	t.Run("sockets", func(t *testing.T) { needs.Time(t); testBlackHole(t) })
+	memnet.Run(t, "memory", testBlackHole)
+}
+
+func testBlackHole(t *testing.T) {
 	b := started(t, Config{})
 	a := given(t, "mse|1|-1|"+b.DataAddress())
 	a.Send(soon(t), message(1, -1, "before"))
@@ -33,13 +38,15 @@ func TestBlackHole(t *testing.T) {
 	}
 }
 
-func TestPausedManagerSide(t *testing.T) {
+func TestPausedManagerSide(t *testing.T) { memnet.Test(t, testPausedManagerSide) }
+
+func testPausedManagerSide(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{})
 	a.Pause(true)
 	nc := m.dial(a.ControlAddress()) // the system still takes it
 	m.push(nc, "", table("t"))
-	runtime.Gosched()
+	time.Sleep(time.Second)
 	if a.Ready() || len(a.History()) != 0 {
 		t.Error("a paused app reads")
 	}
@@ -47,7 +54,9 @@ func TestPausedManagerSide(t *testing.T) {
 	next(t, m.acks)
 }
 
-func TestRefusesConnections(t *testing.T) {
+func TestRefusesConnections(t *testing.T) { memnet.Test(t, testRefusesConnections) }
+
+func testRefusesConnections(t *testing.T) {
 	a := started(t, Config{})
 	for _, p := range []struct {
 		refuse  func(bool) error
@@ -56,7 +65,7 @@ func TestRefusesConnections(t *testing.T) {
 		if err := p.refuse(true); err != nil {
 			t.Fatal(err)
 		}
-		if nc, err := net.Dial("tcp", p.address); err == nil {
+		if nc, err := memnet.For(t).DialContext(t.Context(), "tcp", p.address); err == nil {
 			_ = nc.Close()
 			t.Error("connected")
 		}
@@ -65,7 +74,7 @@ func TestRefusesConnections(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		nc, err := net.Dial("tcp", p.address)
+		nc, err := memnet.For(t).DialContext(t.Context(), "tcp", p.address)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +82,9 @@ func TestRefusesConnections(t *testing.T) {
 	}
 }
 
-func TestAnswers(t *testing.T) {
+func TestAnswers(t *testing.T) { memnet.Test(t, testAnswers) }
+
+func testAnswers(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{})
 	nc := m.dial(a.ControlAddress())
@@ -103,7 +114,9 @@ func TestAnswers(t *testing.T) {
 	noFaults(t, a)
 }
 
-func TestRestart(t *testing.T) {
+func TestRestart(t *testing.T) { memnet.Test(t, testRestart) }
+
+func testRestart(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{RouteManager: m.address(), Every: time.Minute})
 	id, control := a.ID(), a.ControlAddress()
@@ -131,7 +144,9 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-func TestDropConnections(t *testing.T) {
+func TestDropConnections(t *testing.T) { memnet.Test(t, testDropConnections) }
+
+func testDropConnections(t *testing.T) {
 	m := newManager(t)
 	a := started(t, Config{RouteManager: m.address(), Every: time.Minute})
 	asked := next(t, m.requests).conn

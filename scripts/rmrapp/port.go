@@ -55,7 +55,11 @@ func (p *port) listen(address string) error {
 	}
 	var l net.Listener
 	err := p.app.within(func() (err error) {
-		l, err = lc.Listen(p.life, "tcp", address)
+		if n := p.app.cfg.Network; n != nil {
+			l, err = n.Listen("tcp", address)
+		} else {
+			l, err = lc.Listen(p.life, "tcp", address)
+		}
 		return err
 	})
 	if err != nil {
@@ -159,7 +163,7 @@ func (p *port) take(nc net.Conn, to *endpoint) *conn {
 		_ = nc.Close()
 		return nil
 	}
-	c := &conn{port: p, nc: nc.(*net.TCPConn), to: to, number: int(p.app.number.Add(1)), ended: make(chan struct{})}
+	c := &conn{port: p, nc: nc, to: to, number: int(p.app.number.Add(1)), ended: make(chan struct{})}
 	p.conns[c] = struct{}{}
 	p.wg.Go(func() { c.read(p.life) })
 	return c
@@ -167,6 +171,15 @@ func (p *port) take(nc net.Conn, to *endpoint) *conn {
 
 // dialLimit is what connecting may take: the library has the system try three times.
 const dialLimit = 7 * time.Second
+
+func (p *port) dial(ctx context.Context, address string) (net.Conn, error) {
+	if n := p.app.cfg.Network; n != nil {
+		ctx, cancel := context.WithTimeout(ctx, dialLimit)
+		defer cancel()
+		return n.DialContext(ctx, "tcp", address)
+	}
+	return (&net.Dialer{Timeout: dialLimit, KeepAliveConfig: keepAlive}).DialContext(ctx, "tcp", address)
+}
 
 // to returns the connection to an endpoint, and opens it if need be.
 func (p *port) to(ctx context.Context, text string) (*conn, error) {
@@ -184,7 +197,7 @@ func (p *port) to(ctx context.Context, text string) (*conn, error) {
 	}
 	var nc net.Conn
 	err := p.app.within(func() (err error) {
-		nc, err = (&net.Dialer{Timeout: dialLimit, KeepAliveConfig: keepAlive}).DialContext(ctx, "tcp", strings.TrimLeft(text, " \t"))
+		nc, err = p.dial(ctx, strings.TrimLeft(text, " \t"))
 		return err
 	})
 	if err != nil {

@@ -3,16 +3,18 @@ package rmrapp
 import (
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
-func TestSendsByItsTable(t *testing.T) {
+func TestSendsByItsTable(t *testing.T) { memnet.Test(t, testSendsByItsTable) }
+
+func testSendsByItsTable(t *testing.T) {
 	b, c := started(t, Config{}), started(t, Config{})
 	bb, cc := b.DataAddress(), c.DataAddress()
 	const nobody = "127.0.0.1:1" // refuses
@@ -41,7 +43,9 @@ func TestSendsByItsTable(t *testing.T) {
 }
 
 // By MEID, with the header that the library makes; nothing of a call.
-func TestSentHeader(t *testing.T) {
+func TestSentHeader(t *testing.T) { memnet.Test(t, testSentHeader) }
+
+func testSentHeader(t *testing.T) {
 	b := started(t, Config{})
 	a := started(t, Config{Name: "app0", Seed: table("s", "mse|300|-1|%meid") + block("meid_map", "m", "mme_ar|"+b.DataAddress()+"|meid000")})
 	m := message(300, 12, "hello")
@@ -60,7 +64,9 @@ func TestSentHeader(t *testing.T) {
 }
 
 // An untouched entry keeps its turn over a delta, a full table begins anew.
-func TestTurns(t *testing.T) {
+func TestTurns(t *testing.T) { memnet.Test(t, testTurns) }
+
+func testTurns(t *testing.T) {
 	m, b, c := newManager(t), started(t, Config{}), started(t, Config{})
 	a := started(t, Config{})
 	nc := m.dial(a.ControlAddress())
@@ -90,7 +96,9 @@ func TestTurns(t *testing.T) {
 }
 
 // T06: a group that is the application alone is left out; those before and behind it get their copies.
-func TestGroupOfTheSenderAlone(t *testing.T) {
+func TestGroupOfTheSenderAlone(t *testing.T) { memnet.Test(t, testGroupOfTheSenderAlone) }
+
+func testGroupOfTheSenderAlone(t *testing.T) {
 	m, b, c, a := newManager(t), started(t, Config{}), started(t, Config{}), started(t, Config{Name: "app0"})
 	bb, cc := b.DataAddress(), c.DataAddress()
 	m.push(m.dial(a.ControlAddress()), "", table("1", "mse|10|-1|"+a.ID()+";"+bb+";"+cc, "mse|11|-1|"+bb+";"+a.DataAddress()+";"+cc, "mse|12|-1|"+a.ID()))
@@ -105,7 +113,9 @@ func TestGroupOfTheSenderAlone(t *testing.T) {
 	}
 }
 
-func TestReplies(t *testing.T) {
+func TestReplies(t *testing.T) { memnet.Test(t, testReplies) }
+
+func testReplies(t *testing.T) {
 	b := started(t, Config{Handle: func(a *App, r *Received) {
 		if err := a.Reply(context.Background(), r, r.Type+1, append([]byte("re: "), r.Payload...)); err != nil {
 			t.Error(err)
@@ -122,11 +132,7 @@ func TestReplies(t *testing.T) {
 		t.Errorf("%+v", got.Message)
 	}
 	// Without a source the answer comes on the same connection.
-	nc, err := net.Dial("tcp", b.DataAddress())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
+	nc := memnet.Dial(t, b.DataAddress())
 	write(t, nc, message(1, -1, "raw"))
 	frame, err := proto.NewReader(nc, 0).Next()
 	if err != nil {
@@ -138,7 +144,9 @@ func TestReplies(t *testing.T) {
 	}
 }
 
-func TestCalls(t *testing.T) {
+func TestCalls(t *testing.T) { memnet.Test(t, testCalls) }
+
+func testCalls(t *testing.T) {
 	wrong := make(chan byte, 1)
 	b := started(t, Config{Handle: func(a *App, r *Received) {
 		switch {
@@ -184,7 +192,9 @@ func TestCalls(t *testing.T) {
 	}
 }
 
-func TestQueueDropsTheNewest(t *testing.T) {
+func TestQueueDropsTheNewest(t *testing.T) { memnet.Test(t, testQueueDropsTheNewest) }
+
+func testQueueDropsTheNewest(t *testing.T) {
 	b := started(t, Config{Queue: 2})
 	a := given(t, "mse|1|-1|"+b.DataAddress())
 	for _, text := range []string{"1", "2", "3"} {
