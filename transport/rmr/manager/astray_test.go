@@ -2,12 +2,11 @@ package manager
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"floe/cluster/clustertest"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
 )
 
@@ -15,7 +14,7 @@ import (
 // goes on until all is there, and nobody is left to hear the answer.
 func astray(t *testing.T, a *rmrapp.App, from string) {
 	t.Helper()
-	m := &Manager{cfg: Config{}.filled(), conns: map[*conn]struct{}{}}
+	m := &Manager{cfg: Config{sendQueue: memoryQueue{}}.filled(), conns: map[*conn]struct{}{}}
 	c := newConn(m, dial(t, a.ControlAddress()))
 	s := newSession(m, a.ID())
 	s.conn = c
@@ -62,18 +61,18 @@ func whole(t *testing.T, a *rmrapp.App) {
 
 // What the system of a killed node delivers late, which nobody hears of, is made
 // good by who serves now, without anything being changed.
-func TestTableOfADeadServerComesLate(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
+func TestTableOfADeadServerComesLate(t *testing.T) { memnet.Test(t, testTableOfADeadServerComesLate) }
+
+func testTableOfADeadServerComesLate(t *testing.T) {
 	_, a, old := takenOver(t, 5*time.Second)
 	astray(t, a, old.Name)
 	whole(t, a)
 }
 
 // It is made good too when it came so late that the node is back.
-func TestServerIsBack(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
+func TestServerIsBack(t *testing.T) { memnet.Test(t, testServerIsBack) }
+
+func testServerIsBack(t *testing.T) {
 	c, a, old := takenOver(t, time.Hour)
 	astray(t, a, old.Name)
 	old.Start()
@@ -83,27 +82,23 @@ func TestServerIsBack(t *testing.T) {
 
 // A node that may not push any more takes back what the app's system has not taken.
 func TestLeaseEndsWhileATableIsOnItsWay(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
-	c := newThree(t, short)
-	c.load("mse|100|-1|a:1")
-	for part := range 4 { // more than systems hold for who does not read
-		lines := []string{"updatert|start"}
-		for i := range 1500 {
-			lines = append(lines, fmt.Sprintf("mse|%d|-1|%s:4560", 1000+1500*part+i, strings.Repeat("n", 500)))
-		}
-		c.load(lines...)
+	for name, size := range map[string]int{"in the send queue": 2 * memnet.Window, "during the write": memnet.BufferSize} {
+		memnet.Run(t, name, func(t *testing.T) { testLeaseEndsWhileATableIsOnItsWay(t, size) })
 	}
+}
+
+func testLeaseEndsWhileATableIsOnItsWay(t *testing.T, size int) {
+	c := newThree(t, short)
+	c.load(append(filler(size), "mse|100|-1|a:1")...)
 	old := c.Follower()
 	a := start(t, c.managers[old.Name].address)
 	routed(t, a, 100, "a:1")
 	c.servedBy(old, a.ID())
 	had := len(a.History())
 	a.StopReading(true)
-	sent := c.managers[old.Name].Stats().Pushes
 	a.DropConnections() // all is sent again
 	c.Wait("a table is on its way", func() error {
-		if c.managers[old.Name].Stats().Pushes == sent {
+		if c.managers[old.Name].allTaken() {
 			return fmt.Errorf("not yet")
 		}
 		return nil

@@ -11,14 +11,13 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
 )
 
 var _ Group = (*cluster.Node)(nil)
 
-// Leases: short where one is waited for, long where a node that stalls on a
-// busy machine must not lose its apps.
+// Leases: short where one is waited for, long where a node must keep its apps.
 const (
 	short = time.Second
 	long  = 3 * time.Second
@@ -33,6 +32,7 @@ type three struct {
 }
 
 func newThree(t *testing.T, lease time.Duration) *three {
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
 	c := &three{lease: lease, Cluster: clustertest.New(t, 3, func(c *cluster.Config) { c.Timing = cluster.Fast }), t: t, managers: map[string]*served{}}
 	c.Wait("cluster version", func() error {
 		if v := c.Nodes[0].View().Version; v < servingVersion {
@@ -118,8 +118,7 @@ func (c *three) kill(name string) {
 // more, and the versions never fall.
 func TestTakeover(t *testing.T) {
 	for _, leader := range []bool{false, true} {
-		t.Run(fmt.Sprintf("leader=%v", leader), func(t *testing.T) {
-			t.Parallel()
+		memnet.Run(t, fmt.Sprintf("leader=%v", leader), func(t *testing.T) {
 			c := newThree(t, short)
 			c.load("mse|100|-1|a:1", "mme_ar|o:1|m1 m2")
 			at := c.Follower()
@@ -137,7 +136,7 @@ func TestTakeover(t *testing.T) {
 			c.Leader()
 			c.load("updatert|start", "mse|100|-1|a:2", "mme_del|m1")
 			routed(t, a, 100, "a:2")
-			within(t, "taken over", began)
+			within(t, "taken over", began, 2*time.Second)
 			wait(t, a, "forgot a MEID", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 1 })
 			c.Wait("it is known", func() error { // a node may hear of it after the app has it from another one
 				if by := c.servedBy(c.running(), a.ID()); by == at.Name {
@@ -175,8 +174,9 @@ func oneAtATime(t *testing.T, a *rmrapp.App) {
 // A node that is cut off from the leader pushes nothing unasked, and answers
 // requests; its apps are served by others meanwhile. When it is back it
 // serves who asked it.
-func TestNodeThatIsCutOff(t *testing.T) {
-	needs.Time(t)
+func TestNodeThatIsCutOff(t *testing.T) { memnet.Test(t, testNodeThatIsCutOff) }
+
+func testNodeThatIsCutOff(t *testing.T) {
 	c := newThree(t, short)
 	c.load("mse|100|-1|a:1")
 	out := c.Follower()
@@ -235,8 +235,9 @@ func TestNodeThatIsCutOff(t *testing.T) {
 }
 
 // What an old server wrote late is made good by who serves now.
-func TestLateTableOfAnOldServer(t *testing.T) {
-	needs.Time(t)
+func TestLateTableOfAnOldServer(t *testing.T) { memnet.Test(t, testLateTableOfAnOldServer) }
+
+func testLateTableOfAnOldServer(t *testing.T) {
 	c := newThree(t, long)
 	c.load("mse|100|-1|a:1")
 	old, now := c.Nodes[0], c.Nodes[1]
@@ -271,8 +272,9 @@ func TestLateTableOfAnOldServer(t *testing.T) {
 }
 
 // Who stops in good order hands its apps over at once.
-func TestShutdownHandsOver(t *testing.T) {
-	needs.Time(t)
+func TestShutdownHandsOver(t *testing.T) { memnet.Test(t, testShutdownHandsOver) }
+
+func testShutdownHandsOver(t *testing.T) {
 	c := newThree(t, long)
 	c.load("mse|100|-1|a:1")
 	for i, at := range []*clustertest.Node{c.Leader(), c.Follower()} {
@@ -300,8 +302,9 @@ func TestShutdownHandsOver(t *testing.T) {
 }
 
 // Any node lists the apps of all, and says whose node does not answer.
-func TestAppsOfAllNodes(t *testing.T) {
-	needs.Time(t)
+func TestAppsOfAllNodes(t *testing.T) { memnet.Test(t, testAppsOfAllNodes) }
+
+func testAppsOfAllNodes(t *testing.T) {
 	c := newThree(t, long)
 	c.load("mse|100|-1|a:1")
 	var apps []*rmrapp.App
@@ -318,7 +321,7 @@ func TestAppsOfAllNodes(t *testing.T) {
 	}
 	m := c.managers[c.Nodes[0].Name]
 	var list []AppStatus
-	c.Wait("each tells of its app", func() error { // in 2 s, which a busy machine may not have
+	c.Wait("each tells of its app", func() error {
 		if list = m.AllApps(soon(t)); len(list) != 3 {
 			return fmt.Errorf("%+v", list)
 		}

@@ -9,11 +9,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
 // A second program that sends what is refused does not hide behind the first.
-func TestEachRogueIsTold(t *testing.T) {
+func TestEachRogueIsTold(t *testing.T) { memnet.Test(t, testEachRogueIsTold) }
+
+func testEachRogueIsTold(t *testing.T) {
 	g := newGroup(t)
 	var log syncBuffer
 	m := serve(t, g, func(c *Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &log}) })
@@ -33,7 +36,9 @@ func TestEachRogueIsTold(t *testing.T) {
 
 // A name is believed: who asks by another app's gets its tables. Each name that is
 // taken leaves a line with the address that it was taken from.
-func TestTakenNamesAreTold(t *testing.T) {
+func TestTakenNamesAreTold(t *testing.T) { memnet.Test(t, testTakenNamesAreTold) }
+
+func testTakenNamesAreTold(t *testing.T) {
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
 	var log syncBuffer
@@ -64,13 +69,7 @@ func TestTakenNamesAreTold(t *testing.T) {
 // dialFrom connects from 127.0.0.HOST.
 func dialFrom(t *testing.T, host byte, address string) net.Conn {
 	t.Helper()
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}
-	nc, err := d.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	return nc
+	return memnet.DialFrom(t, fmt.Sprintf("127.0.0.%d", host), address)
 }
 
 // linesWith counts the lines that have all parts.

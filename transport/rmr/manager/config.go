@@ -80,6 +80,9 @@ type Config struct {
 	PendingDir string
 	// Log receives what an operator should know; nil is silence.
 	Log hclog.Logger
+
+	// sendQueue is the kernel's, unless a test with an in-memory network replaces it.
+	sendQueue sendQueue
 }
 
 func (c Config) filled() Config {
@@ -100,6 +103,9 @@ func (c Config) filled() Config {
 	}
 	if c.Dial == nil {
 		c.Dial = new(net.Dialer).DialContext
+	}
+	if c.sendQueue == nil {
+		c.sendQueue = kernelQueue{}
 	}
 	if c.Exempt == nil {
 		c.Exempt = netip.Addr.IsLoopback

@@ -182,11 +182,7 @@ func (c *conn) patience(d time.Duration) {
 // stuck tells whether part of what was sent was not taken, and whether the
 // other end's system was heard of since.
 func (c *conn) stuck(since time.Duration) (stuck, lives bool) {
-	tcp := socket.TCP(c.nc)
-	if tcp == nil {
-		return false, false
-	}
-	bytes, heard := untaken(tcp)
+	bytes, heard := c.m.cfg.sendQueue.untaken(c.nc)
 	return bytes > 0, heard < since
 }
 
@@ -198,11 +194,31 @@ func (c *conn) untaken() bool {
 
 // abort closes the connection and has the system forget what was not sent:
 // nothing of it must come after what a later connection brings.
-func (c *conn) abort() {
-	if tcp := socket.TCP(c.nc); tcp != nil {
+func (c *conn) abort() { c.m.cfg.sendQueue.abort(c.nc) }
+
+// sendQueue gives access to the bytes that were written to a connection and that the peer's TCP has not acknowledged.
+type sendQueue interface {
+	// untaken returns their number, and the time since the peer's last acknowledgement.
+	untaken(nc net.Conn) (bytes int, heard time.Duration)
+	// abort discards them and closes the connection.
+	abort(nc net.Conn)
+}
+
+// kernelQueue implements sendQueue for sockets.
+type kernelQueue struct{}
+
+func (kernelQueue) untaken(nc net.Conn) (bytes int, heard time.Duration) {
+	if tcp := socket.TCP(nc); tcp != nil {
+		return untaken(tcp)
+	}
+	return 0, 0
+}
+
+func (kernelQueue) abort(nc net.Conn) {
+	if tcp := socket.TCP(nc); tcp != nil {
 		_ = tcp.SetLinger(0)
 	}
-	_ = c.nc.Close()
+	_ = nc.Close()
 }
 
 // lingerTime is how long a connection is kept open for an acknowledgement.

@@ -5,20 +5,25 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"floe/fsm"
 	"floe/routing"
 	"floe/routing/derive"
-	"floe/scripts/floetest"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
 )
 
+var hosts atomic.Uint32
+
+// newIP returns an address that the test has not used yet.
+func newIP() string { return fmt.Sprintf("127.0.1.%d", 1+hosts.Add(1)%250) }
+
 // stock gives an app the library's default ports on an address of its own.
-func stock(t *testing.T) func(*rmrapp.Config) {
-	ip := floetest.NewIP(t)
+func stock() func(*rmrapp.Config) {
+	ip := newIP()
 	return func(c *rmrapp.Config) { c.Listen, c.Control = ip+":4560", ip+":4561" }
 }
 
@@ -42,16 +47,18 @@ func allCurrent(t *testing.T, g interface{ View() *fsm.View }, n int) {
 
 // serveListeners runs a manager that assigns new apps soon, for a test that waits.
 func serveListeners(t *testing.T, change ...func(*Config)) (*group, *served) {
-	needs.Time(t)
-	t.Parallel()
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
 	return g, serve(t, g, append(change, func(c *Config) { c.Lease = 10 * time.Second })...)
 }
 
 func TestListenerIsServedWhileItIsKnown(t *testing.T) {
+	memnet.Test(t, testListenerIsServedWhileItIsKnown)
+}
+
+func testListenerIsServedWhileItIsKnown(t *testing.T) {
 	g, m := serveListeners(t, func(c *Config) { c.Expire = 100 * time.Millisecond })
-	a := start(t, "", stock(t))
+	a := start(t, "", stock())
 	g.must(t, e2t(derive.PutE2T, a.ID()))
 	allCurrent(t, g, 1)
 	g.load(t, "updatert|start", "mse|100|-1|a:2")
@@ -75,21 +82,27 @@ func TestListenerIsServedWhileItIsKnown(t *testing.T) {
 
 // An E2T is announced by address and calls itself by name.
 func TestListenerGetsEntriesForItsOtherName(t *testing.T) {
+	memnet.Test(t, testListenerGetsEntriesForItsOtherName)
+}
+
+func testListenerGetsEntriesForItsOtherName(t *testing.T) {
 	g, m := serveListeners(t)
-	service := floetest.NewIP(t)
+	service := newIP()
 	name := func(c *rmrapp.Config) { c.Name = service }
-	start(t, m.address, stock(t), name)
+	start(t, m.address, stock(), name)
 	allCurrent(t, g, 1)
-	a := start(t, "", stock(t), name)
+	a := start(t, "", stock(), name)
 	g.load(t, "mse|100,"+a.ID()+"|-1|own:1")
 	g.must(t, e2t(derive.PutE2T, a.DataAddress()))
 	routed(t, a, 100, "own:1")
 }
 
-func TestListenerThatAsksIsServedOnce(t *testing.T) {
+func TestListenerThatAsksIsServedOnce(t *testing.T) { memnet.Test(t, testListenerThatAsksIsServedOnce) }
+
+func testListenerThatAsksIsServedOnce(t *testing.T) {
 	g, m := serveListeners(t)
-	announced := floetest.NewIP(t)
-	a := start(t, m.address, stock(t), func(c *rmrapp.Config) { c.Address = announced })
+	announced := newIP()
+	a := start(t, m.address, stock(), func(c *rmrapp.Config) { c.Address = announced })
 	allCurrent(t, g, 1)
 	// Its name is recognised at once, its other address by its acknowledgement.
 	g.must(t, e2t(derive.PutE2T, a.ID()), e2t(derive.PutE2T, a.DataAddress()))
@@ -105,17 +118,21 @@ func TestListenerThatAsksIsServedOnce(t *testing.T) {
 	}
 }
 
-func TestDataPortIsNotDialled(t *testing.T) {
+func TestDataPortIsNotDialled(t *testing.T) { memnet.Test(t, testDataPortIsNotDialled) }
+
+func testDataPortIsNotDialled(t *testing.T) {
 	g, m := serveListeners(t)
-	ip := floetest.NewIP(t)
+	ip := newIP()
 	a := start(t, "", func(c *rmrapp.Config) { c.Listen = net.JoinHostPort(ip, fsm.ControlPort) })
 	g.must(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 1, Endpoint: a.ID()}}}, e2t(derive.PutE2T, ip+":38000"))
 	eventually(t, "the reason is shown", func() bool { return strings.Contains(m.AllApps(soon(t))[0].Error, "is a data port") })
 }
 
-func TestOldLibraryGetsWholeTables(t *testing.T) {
+func TestOldLibraryGetsWholeTables(t *testing.T) { memnet.Test(t, testOldLibraryGetsWholeTables) }
+
+func testOldLibraryGetsWholeTables(t *testing.T) {
 	g, m := serveListeners(t, func(c *Config) { c.AckTimeout, c.DeltaTimeout = time.Hour, 0 })
-	a := start(t, m.address, stock(t), func(c *rmrapp.Config) { c.NoDeltaAck = true })
+	a := start(t, m.address, stock(), func(c *rmrapp.Config) { c.NoDeltaAck = true })
 	allCurrent(t, g, 1)
 	for _, to := range []string{"a:2", "a:3", "a:4", "a:5"} {
 		g.load(t, "updatert|start", "mse|100|-1|"+to)
@@ -129,10 +146,12 @@ func TestOldLibraryGetsWholeTables(t *testing.T) {
 	}
 }
 
-func TestRANsAloneLeaveTheSeed(t *testing.T) {
+func TestRANsAloneLeaveTheSeed(t *testing.T) { memnet.Test(t, testRANsAloneLeaveTheSeed) }
+
+func testRANsAloneLeaveTheSeed(t *testing.T) {
 	g := newGroup(t)
 	g.must(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Associate, E2T: "e:1", RANs: []string{"gnb"}}}})
-	a := start(t, serve(t, g).address, stock(t), func(c *rmrapp.Config) { c.Seed = "newrt|start\nmse|100|-1|seed:1\nnewrt|end\n" })
+	a := start(t, serve(t, g).address, stock(), func(c *rmrapp.Config) { c.Seed = "newrt|start\nmse|100|-1|seed:1\nnewrt|end\n" })
 	wait(t, a, "has the RAN", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 1 })
 	if problems := Problems(g.View()); goes(a, 100) != "seed:1" || len(problems) != 1 {
 		t.Errorf("sends to %q, problems %q", goes(a, 100), problems)
@@ -142,12 +161,16 @@ func TestRANsAloneLeaveTheSeed(t *testing.T) {
 }
 
 func TestUncommittedRegistrationSurvivesARestart(t *testing.T) {
+	memnet.Test(t, testUncommittedRegistrationSurvivesARestart)
+}
+
+func testUncommittedRegistrationSurvivesARestart(t *testing.T) {
 	dir := t.TempDir()
 	onDisk := func(c *Config) { c.PendingDir, c.Lease = dir, long }
 	files := func() int { entries, _ := os.ReadDir(dir); return len(entries) }
 	g, m := serveListeners(t, onDisk)
 	g.setCut(true)
-	a := start(t, m.address, stock(t))
+	a := start(t, m.address, stock())
 	routed(t, a, 100, "a:1")
 	m.halt()
 	serve(t, g, onDisk)
@@ -157,16 +180,16 @@ func TestUncommittedRegistrationSurvivesARestart(t *testing.T) {
 	eventually(t, "the file is removed", func() bool { return files() == 0 })
 }
 
-func TestReplicasAreAllServed(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
-	c := newThree(t, 4*long) // no stall of the machine moves an app
-	service := floetest.NewIP(t)
+func TestReplicasAreAllServed(t *testing.T) { memnet.Test(t, testReplicasAreAllServed) }
+
+func testReplicasAreAllServed(t *testing.T) {
+	c := newThree(t, short)
+	service := newIP()
 	own := "mse|100," + service + ":4560|-1|"
 	c.load(own + "a:1")
 	var pods []*rmrapp.App
 	for _, node := range []int{0, 0, 1} {
-		pods = append(pods, start(t, c.managers[c.Nodes[node].Name].address, stock(t), func(c *rmrapp.Config) { c.Name = service }))
+		pods = append(pods, start(t, c.managers[c.Nodes[node].Name].address, stock(), func(c *rmrapp.Config) { c.Name = service }))
 		allCurrent(t, c.Nodes[1], len(pods))
 	}
 	c.load(own + "a:2")

@@ -5,12 +5,15 @@ import (
 	"encoding/binary"
 	"testing"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
 // Frames that kill or jam the library end their own connection here, and
 // nothing else.
-func TestHostileFrames(t *testing.T) {
+func TestHostileFrames(t *testing.T) { memnet.Test(t, testHostileFrames) }
+
+func testHostileFrames(t *testing.T) {
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -10,13 +11,31 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
 )
 
-// renewing counts the lease renewals of a node.
+// renewing counts the lease renewals of a node, and adds non-voters that do not run to its view of the cluster.
 type renewing struct {
 	Group
+	absent   []fsm.Server
 	renewals atomic.Int64
+}
+
+func (g *renewing) View() *fsm.View { return g.enlarged(g.Group.View()) }
+
+func (g *renewing) Read(ctx context.Context) (*fsm.View, error) {
+	v, err := g.Group.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return g.enlarged(v), nil
+}
+
+func (g *renewing) enlarged(v *fsm.View) *fsm.View {
+	larger := *v
+	larger.Servers = slices.Concat(v.Servers, g.absent)
+	return &larger
 }
 
 func (g *renewing) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
@@ -27,6 +46,7 @@ func (g *renewing) Call(ctx context.Context, node, method string, body []byte) (
 }
 
 func TestLeaseOfANonVoter(t *testing.T) {
+	needs.Time(t)
 	for _, test := range []struct {
 		nodes    int
 		renewals int64 // in 10 s
@@ -36,14 +56,19 @@ func TestLeaseOfANonVoter(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
 				c := clustertest.New(t, 3)
-				for len(c.Nodes) < test.nodes {
-					c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true })
+				var absent []fsm.Server
+				for i := len(c.Nodes); i < test.nodes; i++ {
+					if i < 4 || needs.Soaking("long") {
+						c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true })
+					} else {
+						absent = append(absent, fsm.Server{ID: fmt.Sprintf("z%02d", i)})
+					}
 				}
 				c.WaitReady()
 				var g *renewing
 				var m *Manager
 				for _, n := range c.Nodes {
-					g = &renewing{Group: n}
+					g = &renewing{Group: n, absent: absent}
 					m = New(Config{Group: g})
 					go m.Run(t.Context())
 					defer m.stop()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 )
 
 // The leader's rule, without a network.
@@ -86,7 +87,9 @@ func TestServing(t *testing.T) {
 }
 
 // Who led before is waited for as long as its own lease lasts, unless it may have another one.
-func TestFormerLeaderIsOutSooner(t *testing.T) {
+func TestFormerLeaderIsOutSooner(t *testing.T) { memnet.Test(t, testFormerLeaderIsOutSooner) }
+
+func testFormerLeaderIsOutSooner(t *testing.T) {
 	const limit, own = 10 * time.Second, 5 * time.Second
 	v := &fsm.View{Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
 	for name, test := range map[string]struct {
@@ -126,7 +129,9 @@ func TestFormerLeaderIsOutSooner(t *testing.T) {
 }
 
 // A leader gives no lease that it is not sure of.
-func TestLeasesOfNoLeader(t *testing.T) {
+func TestLeasesOfNoLeader(t *testing.T) { memnet.Test(t, testLeasesOfNoLeader) }
+
+func testLeasesOfNoLeader(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	g.setCut(true)

@@ -17,6 +17,7 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/scripts/floetest/leftover"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/scripts/rmrapp"
 	"floe/transport/socket"
@@ -189,13 +190,13 @@ func serve(t testing.TB, g Group, change ...func(*Config)) *served {
 func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *served {
 	t.Helper()
 	cfg := Config{Group: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback} // no pause of the machine ends it, or has a leader take who is not there for dead
+	if n := memnet.Of(t); n != nil {
+		cfg.Dial, cfg.sendQueue = n.DialContext, memoryQueue{}
+	}
 	for _, f := range change {
 		f(&cfg)
 	}
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.ListenAt(t, address)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &served{Manager: New(cfg), address: l.Addr().String(), stopRun: cancel, ran: make(chan struct{})}
 	go func() { defer close(s.ran); s.Run(ctx) }()
@@ -209,6 +210,22 @@ func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *se
 		}
 	})
 	return s
+}
+
+// memoryQueue implements sendQueue for connections of memnet, whose hosts always respond.
+type memoryQueue struct{}
+
+func (memoryQueue) untaken(nc net.Conn) (int, time.Duration) {
+	return nc.(*memnet.Conn).Unacknowledged(), 0
+}
+func (memoryQueue) abort(nc net.Conn) { nc.(*memnet.Conn).Abort() }
+
+// filler returns routes whose text has at least the given size.
+func filler(size int) (lines []string) {
+	for i := range size/500 + 1 {
+		lines = append(lines, fmt.Sprintf("mse|%d|-1|%s:4560", 1000+i, strings.Repeat("n", 500)))
+	}
+	return lines
 }
 
 // dialLoopback keeps the made-up names and addresses of tests off the network.
@@ -258,7 +275,10 @@ func soon(t testing.TB) context.Context {
 // start starts a simulated app that asks at an address.
 func start(t testing.TB, manager string, change ...func(*rmrapp.Config)) *rmrapp.App {
 	t.Helper()
-	cfg := rmrapp.Config{RouteManager: manager, Every: 200 * time.Millisecond, Forgiving: true} // a lease may end at any moment of a busy machine
+	cfg := rmrapp.Config{RouteManager: manager, Every: 200 * time.Millisecond, Forgiving: true} // a node may be killed before it has read an acknowledgement
+	if n := memnet.Of(t); n != nil {
+		cfg.Network = n
+	}
 	for _, f := range change {
 		f(&cfg)
 	}

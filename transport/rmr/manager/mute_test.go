@@ -8,7 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
 )
 
@@ -17,7 +17,7 @@ func mute(t *testing.T, change func(*Config)) (*group, *served, *rmrapp.App) {
 	g := newGroup(t)
 	m := serve(t, g, change)
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2")
-	a := start(t, "", func(c *rmrapp.Config) { c.Control = "127.0.0.3:0" }) // where no app of another test was
+	a := start(t, "")
 	a.SetAnswer(rmrapp.Silent)
 	g.must(t, fsm.RegisterApp{Name: a.ID(), Node: "n1", Control: []string{a.ControlAddress(), "127.0.0.1:1"}})
 	routed(t, a, 100, "a:1")
@@ -25,22 +25,23 @@ func mute(t *testing.T, change func(*Config)) (*group, *served, *rmrapp.App) {
 }
 
 // A change does not wait for an answer that may never come, but until the app has had time to read.
-func TestMuteAppHasChangesSoon(t *testing.T) {
-	t.Parallel() // it waits for a second
+func TestMuteAppHasChangesSoon(t *testing.T) { memnet.Test(t, testMuteAppHasChangesSoon) }
+
+func testMuteAppHasChangesSoon(t *testing.T) {
 	began := time.Now()
 	g, _, a := mute(t, func(c *Config) { c.AckTimeout = time.Hour })
 	g.load(t, "updatert|start", "mse|100|-1|a:2", "mme_del|m1")
 	wait(t, a, "has a second table", func(a *rmrapp.App) bool { return len(a.History()) > 1 })
-	if took := time.Since(began); took < time.Second || kindOf(a) != routing.FullTable || goes(a, 100) != "a:2" || len(a.MEIDs()) != 1 {
+	if took := time.Since(began); took < time.Second || took > 1100*time.Millisecond || kindOf(a) != routing.FullTable || goes(a, 100) != "a:2" || len(a.MEIDs()) != 1 {
 		t.Errorf("after %v: %v, MEIDs %v", took, a.History(), a.MEIDs())
 	}
 	noFaults(t, a)
 }
 
 // It keeps its connection, and is known for as long as it lives.
-func TestMuteAppIsNotForgotten(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
+func TestMuteAppIsNotForgotten(t *testing.T) { memnet.Test(t, testMuteAppIsNotForgotten) }
+
+func testMuteAppIsNotForgotten(t *testing.T) {
 	const expire = 2 * time.Second
 	g, m, a := mute(t, func(c *Config) { c.AckTimeout, c.Expire = 500*time.Millisecond, expire })
 	for i, began := 1, time.Now(); time.Since(began) < expire+expire/4; i++ {

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -11,13 +12,15 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
 )
 
 // Case T01: the first thing an app gets is a complete table, while routes
 // change all the time.
-func TestFullTableFirst(t *testing.T) {
+func TestFullTableFirst(t *testing.T) { memnet.Test(t, testFullTableFirst) }
+
+func testFullTableFirst(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
@@ -30,6 +33,9 @@ func TestFullTableFirst(t *testing.T) {
 				return
 			default:
 				g.load(t, "updatert|start", fmt.Sprintf("mse|100|-1|a:%d", 2+i%1000))
+			}
+			if runtime.Gosched(); i%20 == 19 {
+				time.Sleep(10 * time.Millisecond) // lets virtual time pass
 			}
 		}
 	}()
@@ -55,9 +61,9 @@ func TestFullTableFirst(t *testing.T) {
 }
 
 // What is acknowledged becomes known to the state, whole, and once.
-func TestChangesAreAcknowledged(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
+func TestChangesAreAcknowledged(t *testing.T) { memnet.Test(t, testChangesAreAcknowledged) }
+
+func testChangesAreAcknowledged(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1", "mse|101|-1|%meid", "mme_ar|o:1|m1 m2")
@@ -90,8 +96,10 @@ func TestChangesAreAcknowledged(t *testing.T) {
 // A change that changes nothing for an app is not pushed, and counts as
 // acknowledged; what is for senders that are no app we know goes to all.
 func TestWhatConcernsOthersIsNotPushed(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
+	memnet.Test(t, testWhatConcernsOthersIsNotPushed)
+}
+
+func testWhatConcernsOthersIsNotPushed(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	a := start(t, m.address, func(c *rmrapp.Config) { c.Name = "localhost" })
@@ -126,7 +134,9 @@ func TestWhatConcernsOthersIsNotPushed(t *testing.T) {
 
 // An entry that was left out because its sender was another app must come
 // when that app is forgotten.
-func TestEntryOfAForgottenAppIsForAll(t *testing.T) {
+func TestEntryOfAForgottenAppIsForAll(t *testing.T) { memnet.Test(t, testEntryOfAForgottenAppIsForAll) }
+
+func testEntryOfAForgottenAppIsForAll(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	a := start(t, m.address)
@@ -143,9 +153,9 @@ func TestEntryOfAForgottenAppIsForAll(t *testing.T) {
 }
 
 // Case T03: a refused table is resent in full, and shown.
-func TestRefusedTables(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
+func TestRefusedTables(t *testing.T) { memnet.Test(t, testRefusedTables) }
+
+func testRefusedTables(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
@@ -162,8 +172,8 @@ func TestRefusedTables(t *testing.T) {
 		refused = slices.DeleteFunc(a.History(), func(e rmrapp.Event) bool { return e.Applied })
 		return len(refused) >= 3
 	})
-	if pause := refused[2].At.Sub(refused[1].At); pause < 500*time.Millisecond {
-		t.Errorf("sent again and again, after %v", pause)
+	if pause := refused[2].At.Sub(refused[1].At); pause != time.Second {
+		t.Errorf("sent again after %v, want 1s", pause)
 	}
 	a.SetAnswer(rmrapp.Honest)
 	routed(t, a, 100, "a:2")
@@ -175,7 +185,9 @@ func TestRefusedTables(t *testing.T) {
 }
 
 // Case M08: what is said of a map is told apart from what is said of routes.
-func TestRefusedMaps(t *testing.T) {
+func TestRefusedMaps(t *testing.T) { memnet.Test(t, testRefusedMaps) }
+
+func testRefusedMaps(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
@@ -201,9 +213,9 @@ func TestRefusedMaps(t *testing.T) {
 }
 
 // A program that can't answer any more gets what changes all the same.
-func TestSilentApps(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
+func TestSilentApps(t *testing.T) { memnet.Test(t, testSilentApps) }
+
+func testSilentApps(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout = 100 * time.Millisecond })
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2 m3")
@@ -241,7 +253,9 @@ func TestSilentApps(t *testing.T) {
 }
 
 // Case T05: large tables are cut at ends of records.
-func TestChunkedTables(t *testing.T) {
+func TestChunkedTables(t *testing.T) { memnet.Test(t, testChunkedTables) }
+
+func testChunkedTables(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.Chunk = 4000 })
 	var lines []string
@@ -271,7 +285,9 @@ func TestChunkedTables(t *testing.T) {
 
 // A table that was cut in two is finished by nobody: the next one makes a
 // fresh start that the program can answer.
-func TestTableAfterATornOne(t *testing.T) {
+func TestTableAfterATornOne(t *testing.T) { memnet.Test(t, testTableAfterATornOne) }
+
+func testTableAfterATornOne(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.Chunk = 1 << 20 })
 	g.load(t, "mse|100|-1|a:1")
@@ -299,6 +315,10 @@ func TestTableAfterATornOne(t *testing.T) {
 
 // What is sent in place of topics and relayed types, and without the dead.
 func TestWhatIsSentFollowsTheDistribution(t *testing.T) {
+	memnet.Test(t, testWhatIsSentFollowsTheDistribution)
+}
+
+func testWhatIsSentFollowsTheDistribution(t *testing.T) {
 	g := newGroup(t)
 	g.must(t, member("n1", map[string][]string{"rmr": {"n1:4560"}, "rmr-topics": {"n1:4563"}}), member("n0", map[string][]string{"rmr": {"n0:4560"}, "rmr-topics": {"n0:4563"}}))
 	// Else the leader takes a node that it does not know for one that is back.
@@ -329,6 +349,10 @@ func TestWhatIsSentFollowsTheDistribution(t *testing.T) {
 // Nothing is pushed where nothing an app sees has changed, even if the
 // version is another.
 func TestVersionsWithoutAChangeForApps(t *testing.T) {
+	memnet.Test(t, testVersionsWithoutAChangeForApps)
+}
+
+func testVersionsWithoutAChangeForApps(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
@@ -345,6 +369,10 @@ func TestVersionsWithoutAChangeForApps(t *testing.T) {
 // An app that was answered without a quorum may hold MEIDs that are deleted,
 // and no longer known as such, by the time it is registered.
 func TestDeletionsBeforeTheRegistration(t *testing.T) {
+	memnet.Test(t, testDeletionsBeforeTheRegistration)
+}
+
+func testDeletionsBeforeTheRegistration(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout, c.Lease = 100*time.Millisecond, short })
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2")

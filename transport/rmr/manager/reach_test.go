@@ -6,37 +6,38 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"floe/fsm"
 	"floe/routing"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 	"floe/scripts/rmrapp"
 )
 
 // Apps have a change at once while others are black holes, which take connections and read
 // nothing, so that what is written to them gets stuck, are slow, or dead.
-func TestSickAppsDelayNobody(t *testing.T) {
+func TestSickAppsDelayNobody(t *testing.T) { memnet.Test(t, testSickAppsDelayNobody) }
+
+func testSickAppsDelayNobody(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
-	lines := []string{"mse|100|-1|a:1"}
-	for i := range 12000 { // more than systems hold for who does not read
-		lines = append(lines, fmt.Sprintf("mse|%d|-1|%s:4560", 1000+i, strings.Repeat("n", 500)))
-	}
-	g.load(t, lines...)
+	g.load(t, append(filler(2*memnet.BufferSize), "mse|100|-1|a:1")...)
 	sick := map[string]net.Conn{}
 	for _, name := range []string{"hole:4560", "slow:4560", "dead:4560"} {
 		nc := dial(t, m.address)
-		_ = nc.(*net.TCPConn).SetReadBuffer(4096)
 		send(t, nc, request(name, "127.0.0.1:1"))
 		sick[name] = nc
 	}
-	go trickle(sick["slow:4560"])
+	var trickling sync.WaitGroup
+	trickling.Go(func() { trickle(sick["slow:4560"]) })
+	defer trickling.Wait()
+	defer sick["slow:4560"].Close()
 	eventually(t, "they are registered", func() bool { return len(g.View().Apps) == len(sick) })
 	_ = sick["dead:4560"].Close() // nobody listens at its control port
-	fleet, err := rmrapp.StartFleet(5, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: m.address} })
+	fleet, err := rmrapp.StartFleet(5, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: m.address, Network: memnet.Of(t)} })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,7 @@ func TestSickAppsDelayNobody(t *testing.T) {
 	for _, a := range fleet {
 		routed(t, a, 100, "a:2")
 	}
-	within(t, "5 apps had the change", began)
+	within(t, "5 apps had the change", began, 50*time.Millisecond)
 	for _, st := range m.Apps() {
 		if _, ill := sick[st.Name]; ill && st.VersionAcked != 0 {
 			t.Errorf("%s is well: %+v", st.Name, st)
@@ -69,34 +70,28 @@ func trickle(nc net.Conn) {
 	}
 }
 
-// within fails the test if something took several times what it takes on a machine that does nothing else.
-func within(t *testing.T, what string, began time.Time) {
+// within fails the test if more virtual time than limit has passed since began.
+func within(t *testing.T, what string, began time.Time, limit time.Duration) {
 	t.Helper()
-	const generous = 20 * time.Second
-	took := time.Since(began)
-	t.Logf("%s after %v", what, took)
-	if took > generous {
-		t.Errorf("%s after %v, more than %v", what, took, generous)
+	if took := time.Since(began); took > limit {
+		t.Errorf("%s after %v, want at most %v", what, took, limit)
 	}
 }
 
 // A program that is too busy to read a large table keeps its connection and is sent nothing
 // more until it has read it: it would have all the more to read, and who finds the
 // connection closed never answers again.
-func TestAppThatReadsLate(t *testing.T) {
-	needs.Time(t)
+func TestAppThatReadsLate(t *testing.T) { memnet.Test(t, testAppThatReadsLate) }
+
+func testAppThatReadsLate(t *testing.T) {
 	g := newGroup(t)
-	m := serve(t, g, func(c *Config) { c.AckTimeout = 3 * time.Second }) // none of what it reads later is answered too late
+	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
 	a := start(t, m.address)
 	settle(t, g, m, rmrapp.Fleet{a})
 	tables, before := len(a.History()), m.Stats()
 	a.StopReading(true)
-	lines := []string{"mse|100|-1|a:2"}
-	for i := range 3000 {
-		lines = append(lines, fmt.Sprintf("mse|%d|-1|%s:4560", 1000+i, strings.Repeat("n", 500)))
-	}
-	g.load(t, lines...)
+	g.load(t, append(filler(2*memnet.Window), "mse|100|-1|a:2")...)
 	eventually(t, "the error is shown", func() bool { return strings.Contains(m.Apps()[0].Error, "not being read") })
 	g.load(t, "updatert|start", "mse|100|-1|a:3")
 	a.StopReading(false)
@@ -166,14 +161,13 @@ func settle(t testing.TB, g *group, m *served, fleet rmrapp.Fleet) {
 
 // An app that can't be reached is tried again and again, at all its
 // addresses, and gets everything when it is there.
-func TestUnreachableApps(t *testing.T) {
+func TestUnreachableApps(t *testing.T) { memnet.Test(t, testUnreachableApps) }
+
+func testUnreachableApps(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	refuses := l.Addr().String()
 	l.Close()
 	a := start(t, "")
@@ -202,14 +196,14 @@ func TestUnreachableApps(t *testing.T) {
 // Who takes connections and never answers may not be the app: the other
 // addresses are tried.
 func TestWrongHostThatTakesConnections(t *testing.T) {
+	memnet.Test(t, testWrongHostThatTakesConnections)
+}
+
+func testWrongHostThatTakesConnections(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout = 50 * time.Millisecond })
 	g.load(t, "mse|100|-1|a:1")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+	l := memnet.Listen(t)
 	a := start(t, "")
 	g.must(t, fsm.RegisterApp{Name: a.ID(), Node: "n1", Control: []string{l.Addr().String(), a.ControlAddress()}})
 	routed(t, a, 100, "a:1")
@@ -221,8 +215,7 @@ func TestWrongHostThatTakesConnections(t *testing.T) {
 // reached: the app is found soon after it is there, also where routes change all the time.
 func TestWrongHostForLong(t *testing.T) {
 	for _, changing := range []bool{false, true} {
-		t.Run(fmt.Sprintf("changing=%v", changing), func(t *testing.T) {
-			t.Parallel()
+		memnet.Run(t, fmt.Sprintf("changing=%v", changing), func(t *testing.T) {
 			g := newGroup(t)
 			m := serve(t, g, func(c *Config) { c.AckTimeout, c.Redial = 50*time.Millisecond, 300*time.Millisecond })
 			g.load(t, "mse|100|-1|a:1")
@@ -256,10 +249,7 @@ func TestWrongHostForLong(t *testing.T) {
 // takesAll takes connections, and says nothing.
 func takesAll(t *testing.T) (address string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -278,6 +268,10 @@ func takesAll(t *testing.T) (address string) {
 // What was sent where nobody answered in time may have been read by the app after
 // what it was sent next: everything comes once more.
 func TestUnansweredElsewhereIsMadeGood(t *testing.T) {
+	memnet.Test(t, testUnansweredElsewhereIsMadeGood)
+}
+
+func testUnansweredElsewhereIsMadeGood(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout, c.Late = 200*time.Millisecond, 300*time.Millisecond })
 	g.load(t, "mse|100|-1|a:1")

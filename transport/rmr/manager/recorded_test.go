@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
@@ -100,8 +101,9 @@ func (a *actor) answer(to proto.Message, frame []byte, was, id string) {
 
 // An unmodified program's request, and all answers of it that were recorded:
 // floe does what they ask for.
-func TestRecordedExchanges(t *testing.T) {
-	t.Parallel() // it waits for seconds
+func TestRecordedExchanges(t *testing.T) { memnet.Test(t, testRecordedExchanges) }
+
+func testRecordedExchanges(t *testing.T) {
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
@@ -179,8 +181,7 @@ func TestRecordedExchanges(t *testing.T) {
 // unless that is the same one: then it comes once more.
 func TestRecordedAnswersToATableAfterATornOne(t *testing.T) {
 	for _, same := range []bool{false, true} {
-		t.Run(fmt.Sprintf("same=%v", same), func(t *testing.T) {
-			t.Parallel() // it waits for a second
+		memnet.Run(t, fmt.Sprintf("same=%v", same), func(t *testing.T) {
 			g := newGroup(t)
 			var lines []string
 			for i := range 200 {
@@ -188,11 +189,7 @@ func TestRecordedAnswersToATableAfterATornOne(t *testing.T) {
 			}
 			g.load(t, lines...)
 			m := serve(t, g, func(c *Config) { c.Chunk = 1000 })
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer l.Close()
+			l := memnet.Listen(t)
 			asks := newActor(t, dial(t, m.address))
 			send(t, asks.nc, request("app0:43086", l.Addr().String()))
 			_, torn := asks.begins("newrt")
@@ -231,15 +228,10 @@ func TestRecordedAnswersToATableAfterATornOne(t *testing.T) {
 // Who answers at last on a connection that was dialled is an app, if a slow one, whatever it says: the connection is kept.
 func TestLateAnswersAreAnswers(t *testing.T) {
 	for _, name := range []string{"table-push-ok", "table-push-err"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel() // it waits for seconds
+		memnet.Run(t, name, func(t *testing.T) {
 			g := newGroup(t)
 			g.load(t, "mse|100|-1|a:1")
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer l.Close()
+			l := memnet.Listen(t)
 			m := serve(t, g, func(c *Config) { c.AckTimeout = 2 * time.Second }) // the last answer is in time
 			g.must(t, fsm.RegisterApp{Name: "app0:43086", Node: "n1", Control: []string{l.Addr().String()}})
 			nc, err := l.Accept()

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,20 +18,12 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/rmrapp"
 	"floe/transport/rmr/proto"
 )
 
-func dial(t testing.TB, address string) net.Conn {
-	t.Helper()
-	nc, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	return nc
-}
+var dial = memnet.Dial
 
 func send(t testing.TB, nc net.Conn, m proto.Message) {
 	t.Helper()
@@ -48,7 +42,9 @@ func request(name, src string) proto.Message {
 
 // Case P02 and others: what is no request and no acknowledgement is refused,
 // counted, and changes nothing.
-func TestRefusedMessages(t *testing.T) {
+func TestRefusedMessages(t *testing.T) { memnet.Test(t, testRefusedMessages) }
+
+func testRefusedMessages(t *testing.T) {
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
@@ -82,7 +78,9 @@ func TestRefusedMessages(t *testing.T) {
 }
 
 // Case T21: a source of more than 63 bytes is refused.
-func TestSourcesThatAreTooLong(t *testing.T) {
+func TestSourcesThatAreTooLong(t *testing.T) { memnet.Test(t, testSourcesThatAreTooLong) }
+
+func testSourcesThatAreTooLong(t *testing.T) {
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
@@ -103,6 +101,10 @@ func TestSourcesThatAreTooLong(t *testing.T) {
 }
 
 func TestRequestsOnOneConnectionAreOfOneApp(t *testing.T) {
+	memnet.Test(t, testRequestsOnOneConnectionAreOfOneApp)
+}
+
+func testRequestsOnOneConnectionAreOfOneApp(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	nc := dial(t, m.address)
@@ -116,12 +118,23 @@ func TestRequestsOnOneConnectionAreOfOneApp(t *testing.T) {
 	}
 }
 
+// fromIPv6 is a network whose connections come from ::1.
+type fromIPv6 struct{ *memnet.Network }
+
+func (n fromIPv6) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
+	return n.DialFrom(ctx, netip.IPv6Loopback(), address)
+}
+
 // Case T21: everything over IPv6.
-func TestIPv6(t *testing.T) {
+func TestIPv6(t *testing.T) { memnet.Test(t, testIPv6) }
+
+func testIPv6(t *testing.T) {
 	g := newGroup(t)
 	m := serveOn(t, g, "[::1]:0")
 	g.load(t, "mse|100|-1|[::1]:4560")
-	a := start(t, m.address, func(c *rmrapp.Config) { c.Listen, c.Control = "[::1]:0", "[::1]:0" })
+	a := start(t, m.address, func(c *rmrapp.Config) {
+		c.Listen, c.Control, c.Network = "[::1]:0", "[::1]:0", fromIPv6{memnet.Of(t)}
+	})
 	routed(t, a, 100, "[::1]:4560")
 	eventually(t, "it is registered", func() bool { app, ok := g.View().App(a.ID()); return ok && first(app.Control) == a.ControlAddress() })
 	a.DropConnections()
@@ -132,7 +145,9 @@ func TestIPv6(t *testing.T) {
 
 // Case T26, and a cluster without routes: who asks goes on asking, and is
 // answered on its connection as soon as there is a table.
-func TestRequestsBeforeThereIsATable(t *testing.T) {
+func TestRequestsBeforeThereIsATable(t *testing.T) { memnet.Test(t, testRequestsBeforeThereIsATable) }
+
+func testRequestsBeforeThereIsATable(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	a := start(t, m.address, func(c *rmrapp.Config) { c.Every = 20 * time.Millisecond })
@@ -151,9 +166,9 @@ func TestRequestsBeforeThereIsATable(t *testing.T) {
 
 // Without a quorum requests are answered from the local copy, nothing is
 // pushed unasked, and the app is registered once there is one again.
-func TestWithoutQuorum(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
+func TestWithoutQuorum(t *testing.T) { memnet.Test(t, testWithoutQuorum) }
+
+func testWithoutQuorum(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) { c.Lease = short })
 	g.load(t, "mse|100|-1|a:1")
@@ -181,7 +196,9 @@ func TestWithoutQuorum(t *testing.T) {
 
 // A node that was removed, or left, has a table that nobody changes any more: who
 // asks it gets none, and goes on asking.
-func TestNodeOfNoCluster(t *testing.T) {
+func TestNodeOfNoCluster(t *testing.T) { memnet.Test(t, testNodeOfNoCluster) }
+
+func testNodeOfNoCluster(t *testing.T) {
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|old:1")
 	var member atomic.Bool
@@ -217,10 +234,22 @@ func (s *syncBuffer) String() string {
 // A restarted program has nothing, and gets everything; so does one whose
 // connection was cut, which never asks again.
 func TestIncarnations(t *testing.T) {
+	t.Run("sockets", testIncarnations)
+	memnet.Run(t, "memory", testIncarnations)
+}
+
+func testIncarnations(t *testing.T) {
 	g := newGroup(t)
-	m := serve(t, g)
+	m := serve(t, g, func(c *Config) {
+		c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if !strings.HasPrefix(address, "127.0.0.2:") {
+				return nil, syscall.ECONNREFUSED // the app's port number may belong to another process there
+			}
+			return memnet.For(t).DialContext(ctx, network, address)
+		}
+	})
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1")
-	a := start(t, m.address)
+	a := start(t, m.address, apart, func(c *rmrapp.Config) { c.Every = time.Hour })
 	routed(t, a, 100, "a:1")
 	eventually(t, "it is registered", func() bool { _, ok := g.View().App(a.ID()); return ok })
 	one, _ := g.View().App(a.ID())
@@ -243,8 +272,9 @@ func TestIncarnations(t *testing.T) {
 }
 
 // An app that had nothing to say for long, as nothing changed, is alive as long as its connection is.
-func TestAppsThatRestAreNotForgotten(t *testing.T) {
-	needs.Time(t)
+func TestAppsThatRestAreNotForgotten(t *testing.T) { memnet.Test(t, testAppsThatRestAreNotForgotten) }
+
+func testAppsThatRestAreNotForgotten(t *testing.T) {
 	g := newGroup(t)
 	const expire = 2 * time.Second
 	m := serve(t, g, func(c *Config) { c.Expire = expire })
@@ -259,8 +289,8 @@ func TestAppsThatRestAreNotForgotten(t *testing.T) {
 		a := start(t, m.address)
 		routed(t, a, 100, "a:1")
 		eventually(t, "it is known that it has the table", func() bool { app, _ := g.View().App(a.ID()); return app.Acked > 0 })
-		rests, had := time.Now(), len(a.History())
-		eventually(t, "it rests for long", func() bool { return time.Since(rests) > expire+expire/4 })
+		had := len(a.History())
+		time.Sleep(10 * expire)
 		if err := happens(a); err != nil {
 			t.Fatal(err)
 		}
@@ -274,7 +304,9 @@ func TestAppsThatRestAreNotForgotten(t *testing.T) {
 
 // Case T13: an app that comes back at other addresses has one destination,
 // and what is not there any more is forgotten in the end.
-func TestAppsThatGoAreForgotten(t *testing.T) {
+func TestAppsThatGoAreForgotten(t *testing.T) { memnet.Test(t, testAppsThatGoAreForgotten) }
+
+func testAppsThatGoAreForgotten(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g, func(c *Config) {
 		c.Expire = 700 * time.Millisecond
@@ -282,30 +314,19 @@ func TestAppsThatGoAreForgotten(t *testing.T) {
 		c.DialTimeout = 100 * time.Millisecond
 	})
 	g.load(t, "mse|100|-1|a:1")
-	dead := map[string]bool{}                                 // control ports that are dialled still
-	fresh := func(more ...func(*rmrapp.Config)) *rmrapp.App { // at none of them, where it would get the tables of another
-		for {
-			a := start(t, m.address, more...)
-			if !dead[a.DataAddress()] && !dead[a.ControlAddress()] {
-				return a
-			}
-			a.Close()
-		}
-	}
 	end := func(a *rmrapp.App) {
 		wait(t, a, "has a table", (*rmrapp.App).Ready)
 		a.Close()
-		dead[a.ControlAddress()] = true
 	}
-	stays := fresh()
+	stays := start(t, m.address)
 	for range 20 {
-		end(fresh())
+		end(start(t, m.address))
 	}
-	same := fresh()
+	same := start(t, m.address)
 	for range 5 { // the same name from other control ports
 		end(same)
 		data := same.DataAddress()
-		same = fresh(func(c *rmrapp.Config) { c.Listen = data })
+		same = start(t, m.address, func(c *rmrapp.Config) { c.Listen = data })
 	}
 	routed(t, same, 100, "a:1")
 	eventually(t, "only those that live are left", func() bool {
@@ -318,7 +339,9 @@ func TestAppsThatGoAreForgotten(t *testing.T) {
 	noFaults(t, stays, same)
 }
 
-func TestControlAddresses(t *testing.T) {
+func TestControlAddresses(t *testing.T) { memnet.Test(t, testControlAddresses) }
+
+func testControlAddresses(t *testing.T) {
 	g := newGroup(t)
 	m := serve(t, g)
 	for _, test := range []struct{ src, srcIP, want string }{
@@ -340,9 +363,9 @@ func TestControlAddresses(t *testing.T) {
 	}
 }
 
-func TestRegistrationsAreLimited(t *testing.T) {
-	needs.Time(t)
-	t.Parallel() // it waits for seconds
+func TestRegistrationsAreLimited(t *testing.T) { memnet.Test(t, testRegistrationsAreLimited) }
+
+func testRegistrationsAreLimited(t *testing.T) {
 	b := &buckets{rate: 50}
 	now := time.Now()
 	a, other := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
@@ -372,12 +395,14 @@ func TestRegistrationsAreLimited(t *testing.T) {
 		routed(t, a, 100, "a:1") // at once
 	}
 	eventually(t, "all are registered", func() bool { return len(g.View().Apps) == 3 })
-	if took := time.Since(began); took < 2*time.Second {
-		t.Errorf("3 were registered within %v", took)
+	if took := time.Since(began); took < 2*time.Second || took > 2100*time.Millisecond {
+		t.Errorf("3 were registered after %v, want 2s", took)
 	}
 }
 
-func TestBounds(t *testing.T) {
+func TestBounds(t *testing.T) { memnet.Test(t, testBounds) }
+
+func testBounds(t *testing.T) {
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
 	var log syncBuffer
@@ -406,7 +431,9 @@ func TestBounds(t *testing.T) {
 }
 
 // Case M04: what an app gets first has all MEIDs, also after a restart.
-func TestFirstTableHasTheWholeMap(t *testing.T) {
+func TestFirstTableHasTheWholeMap(t *testing.T) { memnet.Test(t, testFirstTableHasTheWholeMap) }
+
+func testFirstTableHasTheWholeMap(t *testing.T) {
 	g := newGroup(t)
 	var lines []string
 	for i := range 200 {

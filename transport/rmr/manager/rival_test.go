@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 	"floe/transport/rmr/proto"
@@ -19,8 +20,9 @@ func apart(cfg *rmrapp.Config) { cfg.Listen, cfg.Control = "127.0.0.2:0", "127.0
 // A program that is started anew and asks another node is pushed to by the
 // one that served it, until that one hears of it: what it is sent there is not
 // missing from what the other one thinks it holds.
-func TestAppThatAskedElsewhere(t *testing.T) {
-	needs.Time(t)
+func TestAppThatAskedElsewhere(t *testing.T) { memnet.Test(t, testAppThatAskedElsewhere) }
+
+func testAppThatAskedElsewhere(t *testing.T) {
 	c := newThree(t, long) // the one that is asked is not out before it is back
 	c.load("mse|100|-1|a:1")
 	asked := c.Follower()
@@ -59,7 +61,9 @@ func TestAppThatAskedElsewhere(t *testing.T) {
 // A table that was on its way when its program asked is acknowledged on its
 // own connection, which must be there for it; and then nobody knows which of the
 // two tables came last.
-func TestAskedWhileATableIsOnItsWay(t *testing.T) {
+func TestAskedWhileATableIsOnItsWay(t *testing.T) { memnet.Test(t, testAskedWhileATableIsOnItsWay) }
+
+func testAskedWhileATableIsOnItsWay(t *testing.T) {
 	g := newGroup(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
@@ -90,17 +94,23 @@ func TestAskedWhileATableIsOnItsWay(t *testing.T) {
 
 // A program that is started anew is dialled and asks, both at once: tables in
 // several messages come one after the other all the same.
-func TestPartsOfTwoTablesNeverMeet(t *testing.T) {
+func TestPartsOfTwoTablesNeverMeet(t *testing.T) { memnet.Test(t, testPartsOfTwoTablesNeverMeet) }
+
+func testPartsOfTwoTablesNeverMeet(t *testing.T) {
 	g := newGroup(t)
 	var table []string
-	for i := range 3000 {
+	routes, restarts := 300, 20
+	if needs.Soaking("long") {
+		routes, restarts = 3000, 50
+	}
+	for i := range routes {
 		table = append(table, fmt.Sprintf("mse|%d|-1|a-host-with-a-long-name:4560", 1000+i))
 	}
 	g.load(t, table...)
 	m := serve(t, g, func(c *Config) { c.Chunk = 4096 })
 	a := start(t, m.address, apart)
-	for range 50 {
-		routed(t, a, 3999, "a-host-with-a-long-name:4560")
+	for range restarts {
+		routed(t, a, int32(999+routes), "a-host-with-a-long-name:4560")
 		if err := a.Restart(); err != nil {
 			t.Fatal(err)
 		}

@@ -1,0 +1,74 @@
+package manager
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"floe/scripts/floetest/memnet"
+	"floe/transport/socket"
+)
+
+// The tests in virtual time replace the kernel's send queue. This one checks that the kernel behaves as they assume.
+func TestKernelQueueReportsAndDiscardsUnacknowledgedBytes(t *testing.T) {
+	l := memnet.Listen(t)
+	peer := dial(t, l.Addr().String())
+	nc, err := new(socket.Peers).Listener(l).Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	c := &conn{m: &Manager{cfg: Config{}.filled()}, nc: nc}
+
+	written := fillSendQueue(t, nc)
+	if stuck, lives := c.stuck(time.Hour); !stuck || !lives {
+		t.Errorf("stuck, lives = %v, %v while the peer does not read, want true, true", stuck, lives)
+	}
+	if _, err := io.CopyN(io.Discard, peer, written); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the send queue is empty", func() bool { return !c.untaken() })
+
+	written = fillSendQueue(t, nc)
+	c.abort()
+	if read, err := io.Copy(io.Discard, peer); read >= written || !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the peer read %d of %d bytes and then %v, want fewer and a reset", read, written, err)
+	}
+}
+
+// fillSendQueue writes until the socket is full, and returns the number of bytes written.
+func fillSendQueue(t *testing.T, nc net.Conn) (written int64) {
+	t.Helper()
+	block := make([]byte, 256<<10)
+	for {
+		_ = nc.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
+		n, err := nc.Write(block)
+		written += int64(n)
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatal(err)
+		}
+		// A deadline can also pass because this goroutine was not scheduled.
+		if err != nil && !writable(t, nc) {
+			return written
+		}
+	}
+}
+
+func writable(t *testing.T, nc net.Conn) (yes bool) {
+	t.Helper()
+	raw, err := socket.TCP(nc).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = raw.Control(func(fd uintptr) {
+		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 0)
+		yes = n != 0
+	})
+	return yes
+}
