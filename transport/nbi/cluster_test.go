@@ -3,16 +3,21 @@ package nbi_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"floe/cluster/clustertest"
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/nbi"
 )
 
 // The same day on three nodes: each call goes to another node, and in the
 // middle of it the leader dies.
-func TestDayOnThreeNodes(t *testing.T) {
+func TestDayOnThreeNodes(t *testing.T) { memnet.Test(t, testDayOnThreeNodes) }
+
+func testDayOnThreeNodes(t *testing.T) {
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
 	c := clustertest.New(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
 	defer cancel()

@@ -16,11 +16,13 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/nbi"
 )
 
-func TestCodes(t *testing.T) {
+func TestCodes(t *testing.T) { memnet.Test(t, testCodes) }
+
+func testCodes(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g})
 	sub, e2t := "/handles/xapp-subscription-handle", "/handles/e2t"
@@ -93,7 +95,9 @@ func TestCodes(t *testing.T) {
 	wantTable(t, g.View(), table(subscriptionRecords("1", "a:1")[strings.Index(subscriptionRecords("1", "a:1"), "mse|12050"):]))
 }
 
-func TestContentType(t *testing.T) {
+func TestContentType(t *testing.T) { memnet.Test(t, testContentType) }
+
+func testContentType(t *testing.T) {
 	f := serve(t, nbi.Config{Group: newGroup(t)})
 	for kind, want := range map[string]int{"": 415, "text/plain": 415, "application/jsonx": 415, "application/json; charset=utf-8": 201, "Application/JSON": 201} {
 		if a := f.do("POST", "/handles/e2t", `{"E2TAddress":"e:1"}`, "Content-Type", kind); a.code != want {
@@ -102,7 +106,9 @@ func TestContentType(t *testing.T) {
 	}
 }
 
-func TestBodiesAreBounded(t *testing.T) {
+func TestBodiesAreBounded(t *testing.T) { memnet.Test(t, testBodiesAreBounded) }
+
+func testBodiesAreBounded(t *testing.T) {
 	var out syncBuffer
 	f := serve(t, nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	body := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 16<<20) + `"}`
@@ -114,7 +120,9 @@ func TestBodiesAreBounded(t *testing.T) {
 
 // submgr takes 200 and 201 for a new subscription and nothing else, and it
 // reads no body.
-func TestAnswersToOldCallersAreBare(t *testing.T) {
+func TestAnswersToOldCallersAreBare(t *testing.T) { memnet.Test(t, testAnswersToOldCallersAreBare) }
+
+func testAnswersToOldCallersAreBare(t *testing.T) {
 	f := serve(t, nbi.Config{Group: newGroup(t)})
 	for _, a := range []answer{
 		f.want(201, "POST", "/handles/xapp-subscription-handle", `{"address":"a","port":1,"subscription_id":1}`),
@@ -128,7 +136,9 @@ func TestAnswersToOldCallersAreBare(t *testing.T) {
 	}
 }
 
-func TestNoCommitIsNoSuccess(t *testing.T) {
+func TestNoCommitIsNoSuccess(t *testing.T) { memnet.Test(t, testNoCommitIsNoSuccess) }
+
+func testNoCommitIsNoSuccess(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g, Ready: func() error { return errors.New("no leader") }, CommitWithin: 50 * time.Millisecond})
 	g.mu.Lock()
@@ -163,7 +173,9 @@ func TestNoCommitIsNoSuccess(t *testing.T) {
 	}
 }
 
-func TestHealthy(t *testing.T) {
+func TestHealthy(t *testing.T) { memnet.Test(t, testHealthy) }
+
+func testHealthy(t *testing.T) {
 	f := serve(t, nbi.Config{Group: newGroup(t)})
 	if a := f.want(200, "GET", "/health", ""); a.body != `{"status":"healthy"}`+"\n" {
 		t.Error(a.body)
@@ -172,7 +184,9 @@ func TestHealthy(t *testing.T) {
 }
 
 // A commit that does not come is given up within the time submgr waits.
-func TestCallsEndInTime(t *testing.T) {
+func TestCallsEndInTime(t *testing.T) { memnet.Test(t, testCallsEndInTime) }
+
+func testCallsEndInTime(t *testing.T) {
 	g := &deafGroup{newGroup(t)}
 	f := serve(t, nbi.Config{Group: g, CommitWithin: 50 * time.Millisecond})
 	if a := f.want(503, "PUT", "/handles/xapp-subscription-handle/1", `[{"address":"a","port":1}]`); !strings.Contains(a.body, "not committed in time, the outcome is unknown") {
@@ -182,7 +196,10 @@ func TestCallsEndInTime(t *testing.T) {
 
 // Large bodies take turns; those of the day's work don't wait for them.
 func TestLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
-	needs.Time(t)
+	memnet.Test(t, testLargeBodiesDoNotHoldUpSmallOnes)
+}
+
+func testLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
 	f := serve(t, nbi.Config{Group: newGroup(t), CommitWithin: 2 * time.Second}) // the small one is in time
 	large := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 1<<20) + `"}`
 	var writers []*io.PipeWriter
@@ -238,7 +255,9 @@ func (*deafGroup) Propose(ctx context.Context, _ fsm.Op, _ string) (fsm.Result, 
 	return fsm.Result{}, ctx.Err()
 }
 
-func TestReads(t *testing.T) {
+func TestReads(t *testing.T) { memnet.Test(t, testReads) }
+
+func testReads(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g})
 	g.facts(t, derive.Change{Kind: derive.Subscribe, SubID: 7, Endpoint: "a:1"}, derive.Change{Kind: derive.Associate, E2T: "e:1", RANs: []string{"g/1"}})
@@ -285,7 +304,9 @@ func TestReads(t *testing.T) {
 	}
 }
 
-func TestWaitUntilApplied(t *testing.T) {
+func TestWaitUntilApplied(t *testing.T) { memnet.Test(t, testWaitUntilApplied) }
+
+func testWaitUntilApplied(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g})
 	wait := "/handles/e2t?wait=applied"
@@ -332,7 +353,9 @@ func TestWaitUntilApplied(t *testing.T) {
 	}
 }
 
-func TestShutdownEndsWaits(t *testing.T) {
+func TestShutdownEndsWaits(t *testing.T) { memnet.Test(t, testShutdownEndsWaits) }
+
+func testShutdownEndsWaits(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g})
 	g.must(t, fsm.RegisterApp{Name: "x:1", Node: "n1"})

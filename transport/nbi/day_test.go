@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/nbi"
 )
 
@@ -26,7 +27,8 @@ type manager struct {
 
 func newManager(t testing.TB, body string) (*manager, string) {
 	m := &manager{code: http.StatusOK, body: body}
-	s := httptest.NewServer(m)
+	s := &httptest.Server{Listener: memnet.Listen(t), Config: &http.Server{Handler: m}}
+	s.Start()
 	t.Cleanup(s.Close)
 	return m, s.URL
 }
@@ -209,7 +211,9 @@ func script(t *testing.T, view func() *fsm.View, appmgr *manager, at func() *fac
 	}
 }
 
-func TestDayOfTheManagers(t *testing.T) {
+func TestDayOfTheManagers(t *testing.T) { memnet.Test(t, testDayOfTheManagers) }
+
+func testDayOfTheManagers(t *testing.T) {
 	for _, asked := range []bool{true, false} {
 		g := newGroup(t)
 		g.facts(t, setConfig(t))
@@ -230,12 +234,14 @@ func TestDayOfTheManagers(t *testing.T) {
 }
 
 func client(t testing.TB) *http.Client {
-	c := &http.Client{Transport: &http.Transport{}}
+	c := &http.Client{Transport: &http.Transport{DialContext: memnet.For(t).DialContext}}
 	t.Cleanup(c.CloseIdleConnections)
 	return c
 }
 
-func TestDebugInfo(t *testing.T) {
+func TestDebugInfo(t *testing.T) { memnet.Test(t, testDebugInfo) }
+
+func testDebugInfo(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, setConfig(t))
 	f := serve(t, nbi.Config{Group: g})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/nbi"
 )
 
@@ -32,16 +33,14 @@ func (s *syncBuffer) String() string {
 
 // Connections beyond the limit are closed, counted and told of; the others are served, and there is room again
 // when they go.
-func TestConnectionsBeyondTheLimit(t *testing.T) {
+func TestConnectionsBeyondTheLimit(t *testing.T) { memnet.Test(t, testConnectionsBeyondTheLimit) }
+
+func testConnectionsBeyondTheLimit(t *testing.T) {
 	var out syncBuffer
 	f := serve(t, nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	address := strings.TrimSuffix(strings.TrimPrefix(f.url, "http://"), "/ric/v1")
 	dial := func() net.Conn {
-		c, err := net.Dial("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Close() })
+		c := memnet.Dial(t, address)
 		if err := c.SetDeadline(time.Now().Add(deadline)); err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"floe/routing"
 	"floe/routing/derive"
 	"floe/scripts/floetest/leftover"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/transport/nbi"
 )
@@ -105,11 +105,8 @@ type face struct {
 
 func serve(t testing.TB, config nbi.Config) *face {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := &face{t: t, server: nbi.New(config), url: "http://" + l.Addr().String() + "/ric/v1", client: &http.Client{Transport: &http.Transport{}, Timeout: deadline}}
+	l := memnet.Listen(t)
+	f := &face{t: t, server: nbi.New(config), url: "http://" + l.Addr().String() + "/ric/v1", client: &http.Client{Transport: &http.Transport{DialContext: memnet.For(t).DialContext}, Timeout: deadline}}
 	ended := make(chan error, 1)
 	go func() { ended <- f.server.Serve(l) }()
 	t.Cleanup(func() {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"floe/routing/derive"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/nbi"
 )
 
@@ -42,7 +44,9 @@ func names(list []derive.XApp) (l []string) {
 	return l
 }
 
-func TestPullsAtTheStart(t *testing.T) {
+func TestPullsAtTheStart(t *testing.T) { memnet.Test(t, testPullsAtTheStart) }
+
+func testPullsAtTheStart(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, setConfig(t))
 	appmgr, apps := newManager(t, "["+hw+","+kpimon+"]")
@@ -65,6 +69,7 @@ func TestPullsAtTheStart(t *testing.T) {
 
 // Whatever a manager answers that is no answer, the state stays as it is.
 func TestSourcesThatGiveNoAnswer(t *testing.T) {
+	needs.Time(t)
 	for name, c := range map[string]struct {
 		code int
 		body string
@@ -83,7 +88,7 @@ func TestSourcesThatGiveNoAnswer(t *testing.T) {
 		"more than fits": {200, "[" + strings.Repeat(" ", 16<<20) + "]"},
 		"created":        {201, "[]"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			g := newGroup(t)
 			apps, url := newManager(t, c.body)
 			apps.says(c.code, c.body)
@@ -108,7 +113,9 @@ func known(t *testing.T, g *group) *derive.Facts {
 	return g.View().Routes.Facts
 }
 
-func TestSourcesThatAreDown(t *testing.T) {
+func TestSourcesThatAreDown(t *testing.T) { memnet.Test(t, testSourcesThatAreDown) }
+
+func testSourcesThatAreDown(t *testing.T) {
 	g := newGroup(t)
 	want := known(t, g)
 	m, url := newManager(t, "[]")
@@ -125,7 +132,9 @@ func TestSourcesThatAreDown(t *testing.T) {
 
 // An empty list from a manager that is well is an answer; where it takes all
 // away it must come twice.
-func TestEmptyListsAreBelieved(t *testing.T) {
+func TestEmptyListsAreBelieved(t *testing.T) { memnet.Test(t, testEmptyListsAreBelieved) }
+
+func testEmptyListsAreBelieved(t *testing.T) {
 	g := newGroup(t)
 	known(t, g)
 	_, url := newManager(t, " [ ] ")
@@ -137,6 +146,10 @@ func TestEmptyListsAreBelieved(t *testing.T) {
 }
 
 func TestOneEmptyAnswerTakesNothingAway(t *testing.T) {
+	memnet.Test(t, testOneEmptyAnswerTakesNothingAway)
+}
+
+func testOneEmptyAnswerTakesNothingAway(t *testing.T) {
 	g := newGroup(t)
 	want := known(t, g)
 	m, url := newManager(t, "[]")
@@ -158,7 +171,9 @@ func TestOneEmptyAnswerTakesNothingAway(t *testing.T) {
 }
 
 // What a call changed is not undone by an answer that is older.
-func TestCompareTakesTwoAnswers(t *testing.T) {
+func TestCompareTakesTwoAnswers(t *testing.T) { memnet.Test(t, testCompareTakesTwoAnswers) }
+
+func testCompareTakesTwoAnswers(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, derive.Change{Kind: derive.PutE2T, E2T: "e1:1", RANs: []string{"a"}}, derive.Change{Kind: derive.PutE2T, E2T: "e2:1"})
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["b"]},{"e2tAddress":"e2:1","ranNames":["a"]}]`)
@@ -185,7 +200,9 @@ func TestCompareTakesTwoAnswers(t *testing.T) {
 }
 
 // A call that comes between the comparison and its commit wins.
-func TestCallsDuringTheCommit(t *testing.T) {
+func TestCallsDuringTheCommit(t *testing.T) { memnet.Test(t, testCallsDuringTheCommit) }
+
+func testCallsDuringTheCommit(t *testing.T) {
 	g := newGroup(t)
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["a"]}]`)
 	hold := make(chan struct{})
@@ -202,7 +219,9 @@ func TestCallsDuringTheCommit(t *testing.T) {
 	eventually(t, "e1", func() bool { owner, _ := g.View().Routes.State().MEIDs.Owner("a"); return owner == "e1:1" })
 }
 
-func TestOnlyTheLeaderAsks(t *testing.T) {
+func TestOnlyTheLeaderAsks(t *testing.T) { memnet.Test(t, testOnlyTheLeaderAsks) }
+
+func testOnlyTheLeaderAsks(t *testing.T) {
 	g := newGroup(t)
 	m, url := newManager(t, "["+hw+"]")
 	var leads atomic.Bool
@@ -228,7 +247,9 @@ func TestOnlyTheLeaderAsks(t *testing.T) {
 	eventually(t, "another question", func() bool { return m.questions() == asked+1 })
 }
 
-func TestTheWebHookIsRenewed(t *testing.T) {
+func TestTheWebHookIsRenewed(t *testing.T) { memnet.Test(t, testTheWebHookIsRenewed) }
+
+func testTheWebHookIsRenewed(t *testing.T) {
 	g := newGroup(t)
 	appmgr, url := newManager(t, "[]")
 	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{Hooks: url, Target: "http://vip:3800/ric/v1/handles/xapp-handle/"}})
@@ -242,7 +263,9 @@ func TestTheWebHookIsRenewed(t *testing.T) {
 }
 
 // appmgr announces only what changed: without its list the others stay.
-func TestAnnouncementsWithoutAList(t *testing.T) {
+func TestAnnouncementsWithoutAList(t *testing.T) { memnet.Test(t, testAnnouncementsWithoutAList) }
+
+func testAnnouncementsWithoutAList(t *testing.T) {
 	g := newGroup(t)
 	appmgr, url := newManager(t, "")
 	appmgr.says(http.StatusInternalServerError, "")
@@ -274,7 +297,9 @@ func TestAnnouncementsWithoutAList(t *testing.T) {
 }
 
 // RANs that no message can name are left out; the rest of the answer counts.
-func TestNamesThatNoMessageCarries(t *testing.T) {
+func TestNamesThatNoMessageCarries(t *testing.T) { memnet.Test(t, testNamesThatNoMessageCarries) }
+
+func testNamesThatNoMessageCarries(t *testing.T) {
 	g := newGroup(t)
 	_, e2mgr := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["`+strings.Repeat("x", 32)+`","ok"]}]`)
 	_, submgr := newManager(t, `[{"SubscriptionId":1,"ClientEndpoint":["topic:x","noport","a:1"]}]`)
@@ -290,7 +315,9 @@ func TestNamesThatNoMessageCarries(t *testing.T) {
 }
 
 // A RAN of an E2T that e2mgr does not list stays until it was said twice.
-func TestOwnersThatAreNoE2T(t *testing.T) {
+func TestOwnersThatAreNoE2T(t *testing.T) { memnet.Test(t, testOwnersThatAreNoE2T) }
+
+func testOwnersThatAreNoE2T(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, derive.Change{Kind: derive.Associate, E2T: "e9:1", RANs: []string{"a"}})
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["b"]}]`)

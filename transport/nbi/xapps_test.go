@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/nbi"
 )
 
@@ -23,6 +24,10 @@ func wantPrograms(t *testing.T, g *group, want ...string) {
 }
 
 func TestRunningXAppsOutliveARestartOfAppmgr(t *testing.T) {
+	memnet.Test(t, testRunningXAppsOutliveARestartOfAppmgr)
+}
+
+func testRunningXAppsOutliveARestartOfAppmgr(t *testing.T) {
 	g := newGroup(t)
 	appmgr, url := newManager(t, "["+hw+","+kpimon+"]")
 	var stopped atomic.Bool
@@ -52,7 +57,9 @@ func TestRunningXAppsOutliveARestartOfAppmgr(t *testing.T) {
 	wantPrograms(t, g)
 }
 
-func TestHookWithoutXAppName(t *testing.T) {
+func TestHookWithoutXAppName(t *testing.T) { memnet.Test(t, testHookWithoutXAppName) }
+
+func testHookWithoutXAppName(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g, CommitWithin: deadline})
 	hook := func(event, xapp string) { f.want(200, "POST", "/handles/xapp-handle/", announce(event, xapp)) }

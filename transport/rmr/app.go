@@ -1,6 +1,7 @@
 package rmr
 
 import (
+	"context"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,8 @@ type App struct {
 	queued atomic.Int64 // bytes in queue
 	closed chan struct{}
 	wg     sync.WaitGroup
+	// dialContext opens connections. Tests replace it with an in-memory network.
+	dialContext func(ctx context.Context, network, address string) (net.Conn, error)
 
 	received, dropped, refused, late atomic.Uint64
 
@@ -47,6 +50,7 @@ func New(cfg Config) *App {
 		peers:  map[string]*peer{},
 		calls:  map[[32]byte]chan *Received{},
 	}
+	a.dialContext = new(net.Dialer).DialContext
 	a.gate = listen.NewGate(a.cfg.Conns, listen.PerAddress, a.cfg.Log)
 	a.queue = make(chan *Received, a.cfg.Queue)
 	if a.cfg.Listener != nil {

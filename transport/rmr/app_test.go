@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net"
 	"strconv"
 	"sync"
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
@@ -34,7 +34,9 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	eventually(t, "all are counted, and nothing else", func() bool { return b.Stats() == (Stats{Received: 200}) })
 }
 
-func TestOneConnectionForEachEndpoint(t *testing.T) {
+func TestOneConnectionForEachEndpoint(t *testing.T) { memnet.Test(t, testOneConnectionForEachEndpoint) }
+
+func testOneConnectionForEachEndpoint(t *testing.T) {
 	b, to := listening(t, Config{})
 	a := made(t, Config{})
 	var wg sync.WaitGroup
@@ -52,7 +54,9 @@ func TestOneConnectionForEachEndpoint(t *testing.T) {
 	}
 }
 
-func TestLargeMessages(t *testing.T) {
+func TestLargeMessages(t *testing.T) { memnet.Test(t, testLargeMessages) }
+
+func testLargeMessages(t *testing.T) {
 	a, _ := listening(t, Config{})
 	b, to := listening(t, Config{})
 	large := bytes.Repeat([]byte("0123456789abcdef"), 8<<20/16)
@@ -77,10 +81,12 @@ func TestLargeMessages(t *testing.T) {
 
 // Answers come to the caller's own endpoint, or on the same connection if it has none.
 func TestCalls(t *testing.T) {
-	named, _ := listening(t, Config{})
-	wrong, _ := listening(t, Config{Source: "127.0.0.1:1"}) // refuses
-	for name, caller := range map[string]*App{"with a listener": named, "without": made(t, Config{}), "unreachable": wrong} {
-		t.Run(name, func(t *testing.T) {
+	for name, cfg := range map[string]Config{"with a listener": {}, "without": {}, "unreachable": {Source: "127.0.0.1:1"}} {
+		memnet.Run(t, name, func(t *testing.T) {
+			if name != "without" {
+				cfg.Listener = memnet.Listen(t)
+			}
+			caller := made(t, cfg)
 			b, to := listening(t, Config{})
 			serve(t, b)
 			var wg sync.WaitGroup
@@ -98,12 +104,18 @@ func TestCalls(t *testing.T) {
 	}
 }
 
-func TestCallsEnd(t *testing.T) {
+func TestCallsEnd(t *testing.T) { memnet.Test(t, testCallsEnd) }
+
+func testCallsEnd(t *testing.T) {
 	a := made(t, Config{})
 	b, to := listening(t, Config{})
 	send(t, a, to, text(1, "a call's second is not for connecting"))
 	receive(t, b)
-	_, err := a.Call(t.Context(), to, text(100, "?")) // nobody receives it: one second
+	began := time.Now()
+	_, err := a.Call(t.Context(), to, text(100, "?")) // nobody receives it
+	if took := time.Since(began); took != time.Second {
+		t.Errorf("the call ended after %v, want 1s", took)
+	}
 	var silent *NoAnswer
 	if !errors.As(err, &silent) || silent.Endpoint != to || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("no answer: %v", err)
@@ -131,7 +143,9 @@ func TestCallsEnd(t *testing.T) {
 }
 
 // What the answer to an ordinary message keeps.
-func TestReplyToAMessage(t *testing.T) {
+func TestReplyToAMessage(t *testing.T) { memnet.Test(t, testReplyToAMessage) }
+
+func testReplyToAMessage(t *testing.T) {
 	a, _ := listening(t, Config{})
 	b, to := listening(t, Config{Source: "app1:4560"})
 	m := text(100, "ping")
@@ -147,12 +161,11 @@ func TestReplyToAMessage(t *testing.T) {
 	}
 }
 
-func TestNoSuchEndpoint(t *testing.T) {
+func TestNoSuchEndpoint(t *testing.T) { memnet.Test(t, testNoSuchEndpoint) }
+
+func testNoSuchEndpoint(t *testing.T) {
 	a := made(t, Config{})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	gone := l.Addr().String()
 	l.Close()
 	for _, to := range []string{gone, "nonsense", "", "127.0.0.1:nonsense"} {
@@ -176,7 +189,9 @@ func TestNoSuchEndpoint(t *testing.T) {
 }
 
 // An endpoint that went away and came back is connected to again.
-func TestReconnects(t *testing.T) {
+func TestReconnects(t *testing.T) { memnet.Test(t, testReconnects) }
+
+func testReconnects(t *testing.T) {
 	a := made(t, Config{})
 	b, to := listening(t, Config{})
 	send(t, a, to, text(1, "one"))
@@ -187,10 +202,7 @@ func TestReconnects(t *testing.T) {
 		defer a.mu.Unlock()
 		return len(a.conns) == 0 && len(a.peers) == 0
 	})
-	l, err := net.Listen("tcp", to)
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.ListenAt(t, to)
 	again := made(t, Config{Listener: l})
 	send(t, a, to, text(1, "two"))
 	if r := receive(t, again); string(r.Payload) != "two" {
@@ -199,7 +211,9 @@ func TestReconnects(t *testing.T) {
 }
 
 // What finds its connection broken is sent on another one.
-func TestSendsAgainOnANewConnection(t *testing.T) {
+func TestSendsAgainOnANewConnection(t *testing.T) { memnet.Test(t, testSendsAgainOnANewConnection) }
+
+func testSendsAgainOnANewConnection(t *testing.T) {
 	a := made(t, Config{})
 	b, to := listening(t, Config{})
 	for range 20 {
@@ -209,7 +223,7 @@ func TestSendsAgainOnANewConnection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = c.nc.(*net.TCPConn).CloseWrite()
+		_ = c.nc.(*memnet.Conn).CloseWrite()
 		send(t, a, to, text(1, "two"))
 		receive(t, b)
 	}
@@ -218,7 +232,7 @@ func TestSendsAgainOnANewConnection(t *testing.T) {
 // The newest is dropped where nobody receives; the sender is never held up.
 func TestFullQueue(t *testing.T) {
 	for name, cfg := range map[string]Config{"messages": {Queue: 4}, "bytes": {QueueBytes: 4 * 344}} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			a := made(t, Config{})
 			b, to := listening(t, cfg)
 			for i := range 10 {

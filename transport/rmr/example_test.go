@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"time"
 
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
@@ -28,7 +29,9 @@ func Example() {
 		}
 		done <- err
 	}()
-	answer, err := client.Call(context.Background(), l.Addr().String(), proto.Message{Type: 100, SubID: proto.NoSubID, Payload: []byte("ping")})
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	answer, err := client.Call(ctx, l.Addr().String(), proto.Message{Type: 100, SubID: proto.NoSubID, Payload: []byte("ping")})
 	if err != nil {
 		fmt.Println(err)
 		return

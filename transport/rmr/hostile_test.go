@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
@@ -98,7 +98,7 @@ func TestHostileFrames(t *testing.T) {
 // expectEnd waits until the other side closes the connection.
 func expectEnd(t testing.TB, nc net.Conn) {
 	t.Helper()
-	_ = nc.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = nc.SetReadDeadline(time.Now().Add(patience))
 	_, err := nc.Read(make([]byte, 1))
 	var timeout net.Error
 	if err == nil || errors.As(err, &timeout) && timeout.Timeout() {
@@ -107,21 +107,29 @@ func expectEnd(t testing.TB, nc net.Conn) {
 }
 
 // A frame that does not end is given up; a connection that is silent between frames is not.
-func TestStalledFrames(t *testing.T) {
-	b, to := listening(t, Config{FrameTimeout: 50 * time.Millisecond})
+func TestStalledFrames(t *testing.T) { memnet.Test(t, testStalledFrames) }
+
+func testStalledFrames(t *testing.T) {
+	b, to := listening(t, Config{})
 	whole := frame(t, text(100, "hello"))
 	silent, stalled := raw(t, to), raw(t, to)
 	write(t, silent, whole)
 	receive(t, b)
 	write(t, stalled, whole[:100])
+	began := time.Now()
 	expectEnd(t, stalled)
+	if took := time.Since(began); took != 30*time.Second {
+		t.Errorf("the stalled connection was closed after %v, want 30s", took)
+	}
 	write(t, silent, whole)
 	receive(t, b)
 	eventually(t, "two are counted, and one refused", func() bool { return b.Stats() == (Stats{Received: 2, Refused: 1}) })
 }
 
 // A peer that is slow holds up nobody else.
-func TestSlowPeer(t *testing.T) {
+func TestSlowPeer(t *testing.T) { memnet.Test(t, testSlowPeer) }
+
+func testSlowPeer(t *testing.T) {
 	b, to := listening(t, Config{})
 	a := made(t, Config{})
 	slow := raw(t, to)
@@ -137,33 +145,28 @@ func TestSlowPeer(t *testing.T) {
 }
 
 // Who does not read is given up after the time for a write, and a context cuts that short.
-func TestPeerThatReadsNothing(t *testing.T) {
-	needs.Time(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+func TestPeerThatReadsNothing(t *testing.T) { memnet.Test(t, testPeerThatReadsNothing) }
+
+func testPeerThatReadsNothing(t *testing.T) {
+	l := memnet.Listen(t)
 	a := made(t, Config{Timeout: 2 * time.Second})
 	b, to := listening(t, Config{})
 	stuck := l.Addr().String()
 	for name, ctx := range map[string]time.Duration{"timeout": 10 * time.Second, "context": 30 * time.Millisecond} {
-		err = nil
-		for range 20 {
-			if err = a.Send(within(t, ctx), stuck, proto.Message{Payload: make([]byte, 8<<20)}); err != nil {
-				break
-			}
-		}
+		began := time.Now()
+		err := a.Send(within(t, ctx), stuck, proto.Message{Payload: make([]byte, memnet.BufferSize)})
 		var out *Unreachable
-		if !errors.As(err, &out) {
-			t.Errorf("%s: %v", name, err)
+		if took, want := time.Since(began), min(ctx, a.cfg.Timeout); !errors.As(err, &out) || took != want {
+			t.Errorf("%s: got %v after %v, want Unreachable after %v", name, err, took, want)
 		}
 	}
 	send(t, a, to, text(1, "others"))
 	receive(t, b)
 }
 
-func TestTooManyConnections(t *testing.T) {
+func TestTooManyConnections(t *testing.T) { memnet.Test(t, testTooManyConnections) }
+
+func testTooManyConnections(t *testing.T) {
 	b, to := listening(t, Config{Conns: 2})
 	first, second := raw(t, to), raw(t, to)
 	write(t, first, frame(t, text(1, "")))
@@ -184,7 +187,9 @@ func TestTooManyConnections(t *testing.T) {
 }
 
 // The connection of an answer may be gone meanwhile: then the source address is tried.
-func TestReplyWithoutConnection(t *testing.T) {
+func TestReplyWithoutConnection(t *testing.T) { memnet.Test(t, testReplyWithoutConnection) }
+
+func testReplyWithoutConnection(t *testing.T) {
 	b, to := listening(t, Config{})
 	third, other := listening(t, Config{})
 	nc := raw(t, to)

@@ -8,25 +8,32 @@ import (
 
 	"go.uber.org/goleak"
 
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/transport/rmr/proto"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// patience is how long a test waits for what has to happen.
+const patience = time.Minute
+
 // listening returns an App that listens on a free port, and its endpoint.
 func listening(t testing.TB, cfg Config) (*App, string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	cfg.Listener = l
 	return made(t, cfg), l.Addr().String()
 }
 
 func made(t testing.TB, cfg Config) *App {
+	if !memnet.Active(t) {
+		cfg.Timeout = patience // a stalled machine must not trigger it
+	}
 	a := New(cfg)
+	if memnet.Active(t) {
+		a.dialContext = memnet.For(t).DialContext
+	}
 	t.Cleanup(a.Close)
 	return a
 }
@@ -41,7 +48,7 @@ func within(t testing.TB, d time.Duration) context.Context {
 // receive returns the next message, which has to come soon.
 func receive(t testing.TB, a *App) *Received {
 	t.Helper()
-	r, err := a.Receive(within(t, 10*time.Second))
+	r, err := a.Receive(within(t, patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +57,7 @@ func receive(t testing.TB, a *App) *Received {
 
 func send(t testing.TB, a *App, to string, m proto.Message) {
 	t.Helper()
-	if err := a.Send(within(t, 10*time.Second), to, m); err != nil {
+	if err := a.Send(within(t, patience), to, m); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -81,15 +88,7 @@ func serve(t testing.TB, a *App) {
 var eventually = poll.Until
 
 // raw opens a bare connection.
-func raw(t testing.TB, endpoint string) net.Conn {
-	t.Helper()
-	nc, err := net.Dial("tcp", endpoint)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	return nc
-}
+var raw = memnet.Dial
 
 func write(t testing.TB, nc net.Conn, b []byte) {
 	t.Helper()

@@ -2,7 +2,6 @@ package rmr
 
 import (
 	"context"
-	"net"
 	"time"
 )
 
@@ -42,7 +41,7 @@ func (a *App) connTo(ctx context.Context, endpoint string) (c *conn, old bool, e
 func (a *App) dial(p *peer, endpoint string) {
 	ctx, cancel := a.within(a.cfg.Timeout)
 	defer cancel()
-	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", endpoint)
+	nc, err := a.dialContext(ctx, "tcp", endpoint)
 	a.mu.Lock()
 	if err == nil {
 		p.conn = &conn{nc: nc, endpoint: endpoint, lock: make(chan struct{}, 1)}

@@ -18,7 +18,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 )
 
@@ -97,7 +97,14 @@ func (g *group) run(t *testing.T, ids ...string) {
 func (g *group) make(t *testing.T, ids ...string) {
 	for _, id := range ids {
 		g.propose(t, fsm.SetMember{Member: fsm.Member{ID: id}})
-		g.probers[id] = New(Config{Group: node{g, id}, Looks: true, Every: 50 * time.Millisecond, Timeout: 2 * time.Second}) // a packet that finds no room is sent again after a second
+		g.probers[id] = New(Config{Group: node{g, id}, Looks: true})
+		g.probers[id].dial = func(ctx context.Context, endpoint string) error {
+			c, err := memnet.For(t).DialContext(ctx, "tcp", endpoint)
+			if err != nil {
+				return err
+			}
+			return c.Close()
+		}
 	}
 }
 
@@ -114,20 +121,52 @@ func (g *group) dead() []string { return g.state.View().Distribution.Dead }
 
 var eventually = poll.Until
 
-// member is a program that takes connections, as the library does: with a
-// backlog of one.
-type member struct {
-	endpoint string
-	l        net.Listener
+// expectDead checks which endpoints are withdrawn after some time.
+func (g *group) expectDead(t *testing.T, after time.Duration, want ...string) {
+	t.Helper()
+	time.Sleep(after)
+	if got := g.dead(); !slices.Equal(got, want) {
+		t.Fatalf("withdrawn = %q, want %q", got, want)
+	}
 }
 
-func newMember(t *testing.T, at string) *member {
-	t.Helper()
-	backlog := net.ListenConfig{}
-	l, err := backlog.Listen(t.Context(), "tcp", at)
-	if err != nil {
-		t.Fatal(err)
-	}
+// threeMembers starts the listeners of one group.
+func threeMembers(t *testing.T) (table string, last net.Listener) {
+	a, b, c := memnet.Listen(t), memnet.Listen(t), memnet.Listen(t)
+	return fmt.Sprintf("mse|5|-1|%s,%s,%s\nmse|6|-1|%[1]s\n", a.Addr(), b.Addr(), c.Addr()), c
+}
+
+func TestDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
+	memnet.Test(t, testDeadMemberIsWithdrawnAndComesBack)
+}
+
+func testDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
+	table, l := threeMembers(t)
+	g := newGroup(t, table)
+	g.run(t, "n1", "n2", "n3")
+	g.expectDead(t, 2*fresh+time.Millisecond)
+	_ = l.Close()
+	g.expectDead(t, 1500*time.Millisecond, l.Addr().String())
+	memnet.ListenAt(t, l.Addr().String())
+	g.expectDead(t, firstWay, l.Addr().String())
+	g.expectDead(t, 1500*time.Millisecond)
+}
+
+// Once the backlog of a stopped process is full, the kernel ignores attempts to connect.
+func TestStoppedMemberIsWithdrawn(t *testing.T) { memnet.Test(t, testStoppedMemberIsWithdrawn) }
+
+func testStoppedMemberIsWithdrawn(t *testing.T) {
+	table, l := threeMembers(t)
+	g := newGroup(t, table)
+	g.run(t, "n1", "n2")
+	g.expectDead(t, 2*fresh+time.Millisecond)
+	memnet.Of(t).Blackhole(l.Addr().String())
+	g.expectDead(t, 2*time.Second, l.Addr().String())
+}
+
+// The library listens with a backlog of one, so a few probes fill the backlog of a stopped process.
+func TestConnectFailsOnceTheBacklogIsFull(t *testing.T) {
+	l := memnet.Listen(t)
 	raw, err := l.(*net.TCPListener).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
@@ -135,55 +174,24 @@ func newMember(t *testing.T, at string) *member {
 	if err := raw.Control(func(fd uintptr) { _ = syscall.Listen(int(fd), 1) }); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = l.Close() })
-	return &member{endpoint: l.Addr().String(), l: l}
-}
-
-// accept takes connections until the listener closes.
-func (m *member) accept() {
-	for {
-		c, err := m.l.Accept()
-		if err != nil {
+	if err := connect(t.Context(), l.Addr().String()); err != nil {
+		t.Fatal(err)
+	}
+	for range 20 {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		err := connect(ctx, l.Addr().String())
+		if cancel(); err != nil {
 			return
 		}
-		_ = c.Close()
 	}
-}
-
-func TestDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
-	a, b, c := newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0")
-	for _, m := range []*member{a, b, c} {
-		go m.accept()
-	}
-	g := newGroup(t, fmt.Sprintf("mse|5|-1|%s,%s,%s\nmse|6|-1|%s\n", a.endpoint, b.endpoint, c.endpoint, a.endpoint))
-	g.run(t, "n1", "n2", "n3")
-	_ = b.l.Close()
-	eventually(t, "the dead one withdrawn", func() bool { return slices.Equal(g.dead(), []string{b.endpoint}) })
-	again := newMember(t, b.endpoint)
-	go again.accept()
-	eventually(t, "taken back", func() bool { return len(g.dead()) == 0 })
-}
-
-// A process that stands still takes no connection, but the kernel takes some
-// for it.
-func TestStoppedMemberIsWithdrawn(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
-	a, b, stopped := newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0"), newMember(t, "127.0.0.1:0")
-	go a.accept()
-	go b.accept()
-	g := newGroup(t, fmt.Sprintf("mse|5|-1|%s,%s,%s\n", a.endpoint, b.endpoint, stopped.endpoint))
-	g.run(t, "n1", "n2")
-	eventually(t, "the stopped one withdrawn", func() bool { return slices.Equal(g.dead(), []string{stopped.endpoint}) })
+	t.Error("20 probes succeeded, although the listener accepts no connection")
 }
 
 // Where many don't answer it takes long to ask all of them: longer than a report counts. It is
 // reported and agreed upon all the same, once, and what is withdrawn stays so.
-func TestManyThatDoNotAnswer(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
+func TestManyThatDoNotAnswer(t *testing.T) { memnet.Test(t, testManyThatDoNotAnswer) }
+
+func testManyThatDoNotAnswer(t *testing.T) {
 	var table strings.Builder
 	for i := range 10 {
 		fmt.Fprintf(&table, "mse|%d|-1|dead%d:1", 100+i, i)
