@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 )
 
 func block(k routing.Kind, records ...routing.Record) routing.Update {
@@ -118,6 +119,7 @@ func TestNearSpellings(t *testing.T) {
 // TestMapIsTheModel compares large random maps with Go maps, old versions
 // with what they were.
 func TestMapIsTheModel(t *testing.T) {
+	needs.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
 		type version struct {
 			s    routing.State

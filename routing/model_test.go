@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 )
 
 // names of programs; those of apps also limit entries.
@@ -69,6 +70,7 @@ type program struct {
 // programs from it, each at its own pace, with answers that get lost. Each
 // must end with what a program holds that reads the texts themselves.
 func TestProgramsHoldTheState(t *testing.T) {
+	needs.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
 		var s routing.State
 		var gone *routing.Tombstones
@@ -82,6 +84,13 @@ func TestProgramsHoldTheState(t *testing.T) {
 			}
 			served[a] = &program{Reader: &routing.Reader{Name: a}}
 		}
+		check := func(t *rapid.T) {
+			for _, a := range apps {
+				compare(t, s, a, model[a])
+			}
+			checkText(t, s)
+		}
+		check(t)
 		change := func(t *rapid.T) {
 			text := drawText(t)
 			p := routing.Parse(text, routing.Options{})
@@ -101,6 +110,7 @@ func TestProgramsHoldTheState(t *testing.T) {
 					t.Fatalf("%q, %v\n%s", answers, err, text)
 				}
 			}
+			check(t)
 		}
 		push := func(t *rapid.T, name string, lost bool) {
 			a := served[name]
@@ -119,12 +129,6 @@ func TestProgramsHoldTheState(t *testing.T) {
 			"change": change,
 			"push": func(t *rapid.T) {
 				push(t, rapid.SampledFrom(apps).Draw(t, "app"), rapid.Bool().Draw(t, "lost"))
-			},
-			"": func(t *rapid.T) {
-				for _, a := range apps {
-					compare(t, s, a, model[a])
-					checkText(t, s)
-				}
 			},
 		})
 		for _, a := range apps {

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 )
 
 var anyone = routing.Sender{Source: "anyone:1"}
@@ -269,6 +270,7 @@ func TestLookupDoesNotAllocate(t *testing.T) {
 }
 
 func TestLimitOfSendersPerKey(t *testing.T) {
+	needs.Time(t)
 	var records []string
 	for range routing.MaxPerKey + 1 {
 		records = append(records, "mse|100,s"+strings.Repeat("i", len(records)%60)+":"+string(rune('a'+len(records)/60%26))+string(rune('a'+len(records)/1560))+"|-1|a:1")

@@ -12,6 +12,7 @@ import (
 
 	"floe/routing"
 	"floe/routing/derive"
+	"floe/scripts/floetest/needs"
 )
 
 var config = derive.Config{
@@ -376,6 +377,7 @@ func TestWholeSets(t *testing.T) {
 // Whatever the order of changes, the facts say what their export says, and a
 // table made change by change is the one made at once.
 func TestRandomChanges(t *testing.T) {
+	needs.Time(t)
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var f *derive.Facts
