@@ -152,9 +152,9 @@ func (t fakeTopic) record(how string, ev *delivery.Event) {
 	}
 }
 
-// wait returns the events once there are n of them, or those after 3 s.
+// wait returns the events once there are n of them, or those after a minute.
 func (h *fakeHub) wait(n int) []hubEvent {
-	timeout := time.After(3 * time.Second)
+	timeout := time.After(patience)
 	for {
 		if events := h.list(); len(events) >= n {
 			return events

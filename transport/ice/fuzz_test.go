@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest/virtual"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/server"
 )
 
 // FuzzConversation sends a whole connection's bytes to a face, seeded with
 // what real clients sent.
 func FuzzConversation(f *testing.F) {
-	files, _ := filepath.Glob("testdata/vectors/*.txt")
+	files, _ := filepath.Glob("proto/testdata/*.txt")
 	for _, file := range files {
 		var sent []byte
 		for _, l := range readVector(f, file) {
@@ -24,7 +24,7 @@ func FuzzConversation(f *testing.F) {
 		}
 		f.Add(sent)
 	}
-	f.Fuzz(func(t *testing.T, sent []byte) { converse(t, sent) })
+	f.Fuzz(func(t *testing.T, sent []byte) { memnet.Test(t, func(t *testing.T) { converse(t, sent) }) })
 }
 
 func converse(t *testing.T, sent []byte) {
@@ -35,11 +35,11 @@ func converse(t *testing.T, sent []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := virtual.Listen()
+	l := memnet.Listen(t)
 	served := make(chan error, 1)
 	go func() { served <- face.Serve(l, server.Transport{Name: "pipe"}) }()
-	ours := l.Dial()
-	go func() { ours.Write(sent); ours.Close() }()
+	ours := memnet.Dial(t, l.Addr().String())
+	go func() { ours.Write(sent); ours.(*memnet.Conn).CloseWrite() }()
 	io.Copy(io.Discard, ours)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

@@ -10,11 +10,15 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )
 
-// testFace is a face on a loopback socket over a fake group and hub.
+// patience is how long a test waits for what has to happen.
+const patience = time.Minute
+
+// testFace is a face on the test's network over a fake group and hub.
 type testFace struct {
 	*Face
 	group *fakeGroup
@@ -28,18 +32,22 @@ type testFace struct {
 func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	t.Helper()
 	hub := &fakeHub{group: g, news: make(chan struct{}, 1)}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	l := memnet.Listen(t)
+	config := Config{Node: "n1", Group: g, Hub: hub, Caller: dialer{memnet.For(t)}}
+	// In virtual time, the face advertises a UDP endpoint but has no socket for it.
+	var packets net.PacketConn
+	udp := l.Addr().String()
+	if !memnet.Active(t) {
+		var err error
+		if packets, err = net.ListenPacket("udp", "127.0.0.1:0"); err != nil {
+			t.Fatal(err)
+		}
+		udp = packets.LocalAddr().String()
+		config.ConfirmTimeout = patience
 	}
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	_, udpPort, _ := net.SplitHostPort(p.LocalAddr().String())
-	config := Config{Node: "n1", Group: g, Hub: hub, Caller: dialer{}, ConfirmTimeout: 200 * time.Millisecond,
-		Endpoints: []string{"tcp -h 127.0.0.1 -p " + port, "udp -h 127.0.0.1 -p " + udpPort}}
+	_, udpPort, _ := net.SplitHostPort(udp)
+	config.Endpoints = []string{"tcp -h 127.0.0.1 -p " + port, "udp -h 127.0.0.1 -p " + udpPort}
 	if change != nil {
 		change(&config)
 	}
@@ -49,9 +57,13 @@ func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	}
 	served := make(chan error, 2)
 	go func() { served <- f.Serve(l, server.Transport{Name: "tcp"}) }()
-	go func() { served <- f.ServePacket(p) }()
+	if packets != nil {
+		go func() { served <- f.ServePacket(packets) }()
+	} else {
+		served <- nil
+	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
 		if err := f.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
@@ -62,7 +74,7 @@ func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 			}
 		}
 	})
-	return &testFace{Face: f, group: g, hub: hub, addr: l.Addr().String(), udp: p.LocalAddr().String()}
+	return &testFace{Face: f, group: g, hub: hub, addr: l.Addr().String(), udp: udp}
 }
 
 // peer is a hand-made Ice client.
@@ -74,11 +86,7 @@ type peer struct {
 
 func (f *testFace) dial(t testing.TB) *peer {
 	t.Helper()
-	conn, err := net.Dial("tcp", f.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	conn := memnet.Dial(t, f.addr)
 	c := &peer{t: t, conn: conn}
 	if b, err := c.message(); err != nil || proto.MessageType(b[8]) != proto.MessageValidateConnection {
 		t.Fatalf("first message: % x, %v", b, err)
@@ -88,7 +96,7 @@ func (f *testFace) dial(t testing.TB) *peer {
 
 // message reads one whole message.
 func (c *peer) message() ([]byte, error) {
-	c.conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+	c.conn.SetReadDeadline(time.Now().Add(patience))
 	return readMessage(c.conn)
 }
 
@@ -171,19 +179,19 @@ func obj(category, name string) proto.Identity {
 var manager = obj("IceStorm", "TopicManager")
 
 // dialer is a Caller that opens a connection for each call.
-type dialer struct{}
+type dialer struct{ memnet.Sockets }
 
-func (dialer) Call(ctx context.Context, target *proto.Proxy, op string, mode byte, _ proto.Context, params []byte) (reply proto.Reply, err error) {
+func (d dialer) Call(ctx context.Context, target *proto.Proxy, op string, mode byte, _ proto.Context, params []byte) (reply proto.Reply, err error) {
 	if len(target.Endpoints) == 0 {
 		return reply, errors.New("no endpoints")
 	}
 	e := target.Endpoints[0]
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+	conn, err := d.DialContext(ctx, "tcp", net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
 	if err != nil {
 		return reply, err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(5 * time.Second))
+	conn.SetDeadline(time.Now().Add(patience))
 	if _, err := readMessage(conn); err != nil {
 		return reply, err
 	}

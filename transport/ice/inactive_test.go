@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/client"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
@@ -29,17 +30,14 @@ func (inactiveLocator) Locate(proto.Identity) server.Servant {
 
 // A receiver that is not registered is removed; one without endpoints is retried.
 func TestAnInactiveAdapterIsStillRegistered(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	s := server.New(server.Config{Objects: inactiveLocator{}})
 	var serving sync.WaitGroup
 	serving.Go(func() { s.Serve(l, server.Transport{Name: "tcp"}) })
 	defer serving.Wait()
 	defer s.Shutdown(t.Context())
 	at := proto.Endpoint{Type: proto.EndpointTCP, Host: "127.0.0.1", Port: int32(l.Addr().(*net.TCPAddr).Port)}
-	c := client.New(client.Config{Locator: proto.NewProxy(locatorID, at)})
+	c := client.New(client.Config{ConnectTimeout: patience, Locator: proto.NewProxy(locatorID, at)})
 	defer c.Close(t.Context())
 	target := proto.NewProxy(obj("", "subscriber"))
 	target.AdapterID = "down"

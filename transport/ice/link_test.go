@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/ice/proto"
 )
@@ -55,7 +56,7 @@ func TestLinkElsewhere(t *testing.T) {
 		{"no topic", answering{reply: proto.Reply{Status: proto.StatusOperationNotExist}}, obj("Foreign", "x"), proto.StatusOperationNotExist, 0},
 		{"no caller", nil, obj("Foreign", "topic.b"), proto.StatusUnknownLocalException, 0},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		memnet.Run(t, c.name, func(t *testing.T) {
 			f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), func(config *Config) { config.Caller = c.caller })
 			target := proto.NewProxy(c.target, far)
 			cl := f.dial(t)
@@ -85,26 +86,30 @@ func TestLinkElsewhere(t *testing.T) {
 // A topic of ours stays inside the cluster, by whatever way it is named.
 func TestLinkInside(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		target  func(f *testFace) proto.Proxy
-		through Caller
+		name     string
+		target   func(f *testFace) proto.Proxy
+		callsOut bool
 	}{
-		{"our address", func(f *testFace) proto.Proxy { return f.topicProxy(f.group.View(), "b") }, nil},
+		{"our address", func(f *testFace) proto.Proxy { return f.topicProxy(f.group.View(), "b") }, false},
 		{"adapter", func(*testFace) proto.Proxy {
 			p := proto.NewProxy(obj("IceStorm", "topic.b"))
 			p.AdapterID = "floe"
 			return p
-		}, nil},
-		{"well known", func(*testFace) proto.Proxy { return proto.NewProxy(obj("IceStorm", "topic.b")) }, nil},
+		}, false},
+		{"well known", func(*testFace) proto.Proxy { return proto.NewProxy(obj("IceStorm", "topic.b")) }, false},
 		{"another name of our host", func(f *testFace) proto.Proxy {
 			p := f.topicProxy(f.group.View(), "b")
 			p.Endpoints = slices.Clone(p.Endpoints)
 			p.Endpoints[0].Host = "localhost"
 			return p
-		}, dialer{}},
+		}, true},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), func(config *Config) { config.Caller = c.through })
+		memnet.Run(t, c.name, func(t *testing.T) {
+			f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), func(config *Config) {
+				if !c.callsOut {
+					config.Caller = nil
+				}
+			})
 			if r := f.dial(t).call(obj("IceStorm", "topic.a"), "link", 0, linkParams(c.target(f), 3)); r.Err() != nil {
 				t.Fatal(r.Err())
 			}
@@ -145,33 +150,35 @@ func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 
 // What linking to an object of ours gives where it is no topic.
 func TestLinkInsideRefused(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
-	c := f.dial(t)
-	link := func(p proto.Proxy) proto.Reply {
-		return c.call(obj("IceStorm", "topic.a"), "link", 0, linkParams(p, 0))
-	}
-	faceted := f.topicProxy(f.group.View(), "b")
-	faceted.Facet = "f"
-	for _, x := range []struct {
-		target proto.Proxy
-		status proto.Status
-	}{
-		{faceted, proto.StatusFacetNotExist},
-		{f.topicProxy(f.group.View(), "never"), proto.StatusObjectNotExist},
-		{f.callProxy(f.group.View(), managerName), proto.StatusOperationNotExist},
-	} {
-		if r := link(x.target); r.Status != x.status || r.Identity != x.target.Identity || r.Operation != "getLinkProxy" {
-			t.Errorf("%s: got %v %v %q", x.target.String(), r.Status, r.Identity, r.Operation)
+	memnet.Test(t, func(t *testing.T) {
+		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
+		c := f.dial(t)
+		link := func(p proto.Proxy) proto.Reply {
+			return c.call(obj("IceStorm", "topic.a"), "link", 0, linkParams(p, 0))
 		}
-	}
-	// The target goes while the change is on its way.
-	f.group.setRefuse(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "b"})
-	if r := link(f.topicProxy(f.group.View(), "b")); r.Status != proto.StatusObjectNotExist || r.Identity.Name != "topic.b" {
-		t.Errorf("got %v %v", r.Status, r.Identity)
-	}
-	// The source does.
-	f.group.setRefuse(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "a"})
-	if r := link(f.topicProxy(f.group.View(), "b")); r.Status != proto.StatusObjectNotExist || r.Identity.Name != "topic.a" {
-		t.Errorf("got %v %v", r.Status, r.Identity)
-	}
+		faceted := f.topicProxy(f.group.View(), "b")
+		faceted.Facet = "f"
+		for _, x := range []struct {
+			target proto.Proxy
+			status proto.Status
+		}{
+			{faceted, proto.StatusFacetNotExist},
+			{f.topicProxy(f.group.View(), "never"), proto.StatusObjectNotExist},
+			{f.callProxy(f.group.View(), managerName), proto.StatusOperationNotExist},
+		} {
+			if r := link(x.target); r.Status != x.status || r.Identity != x.target.Identity || r.Operation != "getLinkProxy" {
+				t.Errorf("%s: got %v %v %q", x.target.String(), r.Status, r.Identity, r.Operation)
+			}
+		}
+		// The target goes while the change is on its way.
+		f.group.setRefuse(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "b"})
+		if r := link(f.topicProxy(f.group.View(), "b")); r.Status != proto.StatusObjectNotExist || r.Identity.Name != "topic.b" {
+			t.Errorf("got %v %v", r.Status, r.Identity)
+		}
+		// The source does.
+		f.group.setRefuse(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "a"})
+		if r := link(f.topicProxy(f.group.View(), "b")); r.Status != proto.StatusObjectNotExist || r.Identity.Name != "topic.a" {
+			t.Errorf("got %v %v", r.Status, r.Identity)
+		}
+	})
 }

@@ -6,42 +6,47 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/proto"
 )
 
 func TestCreateOrRetrieve(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm"), nil)
-	c := f.dial(t)
-	for range 2 {
-		d := c.result(manager, "createOrRetrieve", proto.ModeNormal, str("x"))
-		if p := d.Proxy(); p.Identity != obj("IceStorm", "topic.x") || d.Finish() != nil {
-			t.Errorf("got %v", p.String())
+	memnet.Test(t, func(t *testing.T) {
+		f := startFace(t, newGroup(t, "IceStorm"), nil)
+		c := f.dial(t)
+		for range 2 {
+			d := c.result(manager, "createOrRetrieve", proto.ModeNormal, str("x"))
+			if p := d.Proxy(); p.Identity != obj("IceStorm", "topic.x") || d.Finish() != nil {
+				t.Errorf("got %v", p.String())
+			}
 		}
-	}
-	f.group.setRefuse(errNoQuorum)
-	c.result(manager, "createOrRetrieve", proto.ModeNormal, str("x"))
-	r := c.call(manager, "createOrRetrieve", proto.ModeNormal, str("y"))
-	if r.Status != proto.StatusUnknownException || r.Text != errNoQuorum.Error() {
-		t.Errorf("got %v %q", r.Status, r.Text)
-	}
+		f.group.setRefuse(errNoQuorum)
+		c.result(manager, "createOrRetrieve", proto.ModeNormal, str("x"))
+		r := c.call(manager, "createOrRetrieve", proto.ModeNormal, str("y"))
+		if r.Status != proto.StatusUnknownException || r.Text != errNoQuorum.Error() {
+			t.Errorf("got %v %q", r.Status, r.Text)
+		}
+	})
 }
 
 func TestRetrieveAllThatNeverFits(t *testing.T) {
-	g := newGroup(t, "IceStorm")
-	for i := range 3000 {
-		g.must(t, fsm.CreateTopic{Name: fmt.Sprintf("%0250d", i)})
-	}
-	f := startFace(t, g, nil)
-	r := f.dial(t).call(manager, "retrieveAll", proto.ModeIdempotent, nil)
-	if r.Status != proto.StatusUnknownException || !strings.Contains(r.Text, "3000 topics do not fit") {
-		t.Errorf("got %v %q", r.Status, r.Text)
-	}
-	// An operator who raised the limit raised it for clients too.
-	f = startFace(t, g, func(c *Config) { c.Server.MessageSizeMax = 4 << 20 })
-	d := f.dial(t).result(manager, "retrieveAll", proto.ModeIdempotent, nil)
-	if n := d.SeqSize(2); n != 3000 {
-		t.Errorf("%d topics", n)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		g := newGroup(t, "IceStorm")
+		for i := range 3000 {
+			g.must(t, fsm.CreateTopic{Name: fmt.Sprintf("%0250d", i)})
+		}
+		f := startFace(t, g, nil)
+		r := f.dial(t).call(manager, "retrieveAll", proto.ModeIdempotent, nil)
+		if r.Status != proto.StatusUnknownException || !strings.Contains(r.Text, "3000 topics do not fit") {
+			t.Errorf("got %v %q", r.Status, r.Text)
+		}
+		// An operator who raised the limit raised it for clients too.
+		f = startFace(t, g, func(c *Config) { c.Server.MessageSizeMax = 4 << 20 })
+		d := f.dial(t).result(manager, "retrieveAll", proto.ModeIdempotent, nil)
+		if n := d.SeqSize(2); n != 3000 {
+			t.Errorf("%d topics", n)
+		}
+	})
 }
 
 // The estimate that fitting goes by is never too low, and close.
@@ -69,11 +74,13 @@ func TestFittingEstimate(t *testing.T) {
 }
 
 func TestNameThatIsNone(t *testing.T) {
-	f := startFace(t, newGroup(t, "IceStorm"), nil)
-	c := f.dial(t)
-	for _, n := range []string{strings.Repeat("x", 256), "\xff"} {
-		if r := c.call(manager, "create", 0, str(n)); r.Status != proto.StatusUnknownException || !strings.Contains(r.Text, "not a topic name") {
-			t.Errorf("got %v %q", r.Status, r.Text)
+	memnet.Test(t, func(t *testing.T) {
+		f := startFace(t, newGroup(t, "IceStorm"), nil)
+		c := f.dial(t)
+		for _, n := range []string{strings.Repeat("x", 256), "\xff"} {
+			if r := c.call(manager, "create", 0, str(n)); r.Status != proto.StatusUnknownException || !strings.Contains(r.Text, "not a topic name") {
+				t.Errorf("got %v %q", r.Status, r.Text)
+			}
 		}
-	}
+	})
 }

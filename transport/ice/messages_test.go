@@ -8,6 +8,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/peers"
 	"floe/topics"
 	"floe/transport/ice/proto"
@@ -26,39 +27,41 @@ func messagesGroup(t *testing.T) *fakeGroup {
 // Ice tools see a link to messages under the category rmr, may remove it, and
 // are told that there is no such object if they call it.
 func TestLinksToMessages(t *testing.T) {
-	f := startFace(t, messagesGroup(t), nil)
-	cl, a := f.dial(t), obj("IceStorm", "topic.a")
-	d := cl.result(a, "getLinkInfoSeq", proto.ModeIdempotent, nil)
-	infos := d.LinkInfos()
-	tcp := f.own[:1]
-	want := []proto.LinkInfo{
-		{Topic: proto.NewProxy(obj("IceStorm", "topic.b"), tcp...), Name: "b", Cost: 1},
-		{Topic: proto.NewProxy(obj("rmr", "12050"), tcp...), Name: "rmr:12050", Cost: -5},
-		{Topic: proto.NewProxy(obj("rmr", "12050/3"), tcp...), Name: "rmr:12050/3", Cost: -5},
-	}
-	if diff := cmp.Diff(infos, want); diff != "" {
-		t.Fatalf("got (-) want (+):\n%s", diff)
-	}
-	target := infos[2].Topic
-	for _, op := range []string{"ice_ping", "getName", "getLinkProxy", "message"} {
-		if r := cl.call(target.Identity, op, proto.ModeIdempotent, nil); r.Status != proto.StatusObjectNotExist {
-			t.Errorf("%s: %v, want %v", op, r.Status, proto.StatusObjectNotExist)
+	memnet.Test(t, func(t *testing.T) {
+		f := startFace(t, messagesGroup(t), nil)
+		cl, a := f.dial(t), obj("IceStorm", "topic.a")
+		d := cl.result(a, "getLinkInfoSeq", proto.ModeIdempotent, nil)
+		infos := d.LinkInfos()
+		tcp := f.own[:1]
+		want := []proto.LinkInfo{
+			{Topic: proto.NewProxy(obj("IceStorm", "topic.b"), tcp...), Name: "b", Cost: 1},
+			{Topic: proto.NewProxy(obj("rmr", "12050"), tcp...), Name: "rmr:12050", Cost: -5},
+			{Topic: proto.NewProxy(obj("rmr", "12050/3"), tcp...), Name: "rmr:12050/3", Cost: -5},
 		}
-	}
-	// A link to messages can't be made over Ice: the target has no link object.
-	if r := cl.call(obj("IceStorm", "topic.b"), "link", 0, linkParams(target, 0)); r.Status != proto.StatusObjectNotExist {
-		t.Errorf("link: %v, want %v", r.Status, proto.StatusObjectNotExist)
-	}
-	proxy := func(dst []byte) []byte { return proto.AppendProxy(dst, &target, proto.Encoding11) }
-	if r := cl.call(a, "unlink", 0, proxy); r.Status != proto.StatusOK {
-		t.Fatalf("unlink: %v", r.Err())
-	}
-	if links := f.group.View().Graph.Topic("a").Links; len(links) != 2 || links[1].Remote.Messages.SubID != -1 {
-		t.Errorf("left: %+v", links)
-	}
-	if r := cl.call(a, "unlink", 0, proxy); r.Status != proto.StatusUserException {
-		t.Errorf("unlink again: %v, want NoSuchLink", r.Status)
-	}
+		if diff := cmp.Diff(infos, want); diff != "" {
+			t.Fatalf("got (-) want (+):\n%s", diff)
+		}
+		target := infos[2].Topic
+		for _, op := range []string{"ice_ping", "getName", "getLinkProxy", "message"} {
+			if r := cl.call(target.Identity, op, proto.ModeIdempotent, nil); r.Status != proto.StatusObjectNotExist {
+				t.Errorf("%s: %v, want %v", op, r.Status, proto.StatusObjectNotExist)
+			}
+		}
+		// A link to messages can't be made over Ice: the target has no link object.
+		if r := cl.call(obj("IceStorm", "topic.b"), "link", 0, linkParams(target, 0)); r.Status != proto.StatusObjectNotExist {
+			t.Errorf("link: %v, want %v", r.Status, proto.StatusObjectNotExist)
+		}
+		proxy := func(dst []byte) []byte { return proto.AppendProxy(dst, &target, proto.Encoding11) }
+		if r := cl.call(a, "unlink", 0, proxy); r.Status != proto.StatusOK {
+			t.Fatalf("unlink: %v", r.Err())
+		}
+		if links := f.group.View().Graph.Topic("a").Links; len(links) != 2 || links[1].Remote.Messages.SubID != -1 {
+			t.Errorf("left: %+v", links)
+		}
+		if r := cl.call(a, "unlink", 0, proxy); r.Status != proto.StatusUserException {
+			t.Errorf("unlink again: %v, want NoSuchLink", r.Status)
+		}
+	})
 }
 
 func TestAdminShowsLinksToMessages(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 // startWhole serves a face over a real hub and client: all of a node but raft.
 func startWhole(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	t.Helper()
-	calls := client.New(client.Config{FlushInterval: 50 * time.Millisecond})
+	calls := client.New(client.Config{ConnectTimeout: patience, FlushInterval: 50 * time.Millisecond})
 	hub := delivery.New(delivery.Config{Group: g, Opener: calls})
 	ctx, stop := context.WithCancel(context.Background())
 	ran := make(chan error, 1)
@@ -75,7 +75,7 @@ func TestJavaScriptOverWebSocket(t *testing.T) {
 
 func (f *testFace) shutdownNow(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	if err := f.Shutdown(ctx); err != nil {
 		t.Error(err)
@@ -141,7 +141,7 @@ func TestAdapterAtRealRegistry(t *testing.T) {
 
 func waitRegistered(t *testing.T, r *peers.Registry, adapter string, want bool) {
 	t.Helper()
-	for deadline := time.Now().Add(15 * time.Second); ; {
+	for deadline := time.Now().Add(patience); ; {
 		endpoints := r.AdapterEndpoints(t, adapter) // starts a program: no busy loop
 		if strings.Contains(endpoints, "127.0.0.1") == want {
 			return

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/ice/proto"
 )
@@ -135,11 +136,18 @@ func readVector(t testing.TB, file string) []line {
 }
 
 func TestVectors(t *testing.T) {
-	files, _ := filepath.Glob("testdata/vectors/*.txt")
+	files, _ := filepath.Glob("proto/testdata/*.txt")
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")
-		if !isLeftOut(name) {
-			t.Run(name, func(t *testing.T) { replay(t, name, readVector(t, file)) })
+		if isLeftOut(name) {
+			continue
+		}
+		lines := readVector(t, file)
+		test := func(t *testing.T) { replay(t, name, lines) }
+		if lines[0].fromClient { // datagrams need a real socket
+			t.Run(name, test)
+		} else {
+			memnet.Run(t, name, test)
 		}
 	}
 }
@@ -157,11 +165,11 @@ func isLeftOut(name string) bool {
 // capture of the collection got lost.
 func TestVectorsAreAllThere(t *testing.T) {
 	for pattern := range notReplayed {
-		if files, _ := filepath.Glob("testdata/vectors/" + pattern + ".txt"); len(files) == 0 {
+		if files, _ := filepath.Glob("proto/testdata/" + pattern + ".txt"); len(files) == 0 {
 			t.Errorf("%s: no such capture", pattern)
 		}
 	}
-	files, _ := filepath.Glob("testdata/vectors/*.txt")
+	files, _ := filepath.Glob("proto/testdata/*.txt")
 	if want := 143; len(files) != want {
 		t.Errorf("%d captures, want %d", len(files), want)
 	}

@@ -8,35 +8,38 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/proto"
 )
 
 // What is begun at Shutdown is answered, then the client is told to go.
 func TestShutdownFinishesWhatWasBegun(t *testing.T) {
-	h := start(t, Config{}, Transport{})
-	p, idle := h.dial(t), h.dial(t)
-	p.send(call(1, "typed", "wait", 0, nil))
-	<-h.objects.begun
-	down := make(chan struct{})
-	go func() { defer close(down); h.shutdown(t) }()
-	idle.want(proto.MessageCloseConnection)
-	idle.Close()
-	close(h.objects.gate)
-	p.wantReply(1)
-	p.want(proto.MessageCloseConnection)
-	// What crossed it: a client repeats the first elsewhere, the others never.
-	p.send(call(2, "sink", "late", 0, nil))
-	p.send(call(0, "sink", "late", 0, nil))
-	batch, at := proto.BeginBatch(nil)
-	p.send(proto.EndBatch(append(batch, call(0, "sink", "late", 0, nil)[18:]...), at, 1, 0))
-	p.Close()
-	<-down
-	if n, twoway := h.objects.sink.events.Load(), h.objects.sink.twoway.Load(); n != 2 || twoway != 0 {
-		t.Errorf("%d requests executed after CloseConnection, %d of them twoway; want 2 and 0", n, twoway)
-	}
-	if _, err := net.Dial("tcp", h.addr); err == nil {
-		t.Error("still accepting")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		p, idle := h.dial(t), h.dial(t)
+		p.send(call(1, "typed", "wait", 0, nil))
+		<-h.objects.begun
+		down := make(chan struct{})
+		go func() { defer close(down); h.shutdown(t) }()
+		idle.want(proto.MessageCloseConnection)
+		idle.Close()
+		close(h.objects.gate)
+		p.wantReply(1)
+		p.want(proto.MessageCloseConnection)
+		// What crossed it: a client repeats the first elsewhere, the others never.
+		p.send(call(2, "sink", "late", 0, nil))
+		p.send(call(0, "sink", "late", 0, nil))
+		batch, at := proto.BeginBatch(nil)
+		p.send(proto.EndBatch(append(batch, call(0, "sink", "late", 0, nil)[18:]...), at, 1, 0))
+		p.Close()
+		<-down
+		if n, twoway := h.objects.sink.events.Load(), h.objects.sink.twoway.Load(); n != 2 || twoway != 0 {
+			t.Errorf("%d requests executed after CloseConnection, %d of them twoway; want 2 and 0", n, twoway)
+		}
+		if _, err := memnet.For(t).DialContext(t.Context(), "tcp", h.addr); err == nil {
+			t.Error("still accepting")
+		}
+	})
 }
 
 // Whatever a client sent oneway before it hears that we close is executed.
@@ -71,47 +74,50 @@ func TestNoOnewayIsLostAtDrain(t *testing.T) {
 }
 
 func TestShutdownCutsOffWhatHangs(t *testing.T) {
-	h := start(t, Config{}, Transport{})
-	p := h.dial(t)
-	p.send(call(1, "typed", "wait", 0, nil))
-	<-h.objects.begun
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
-	defer cancel()
-	if err := h.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v", err)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		p := h.dial(t)
+		p.send(call(1, "typed", "wait", 0, nil))
+		<-h.objects.begun
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
+		defer cancel()
+		if err := h.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 func TestClientThatStaysIsLeftAfterAWhile(t *testing.T) {
-	h := start(t, Config{CloseTimeout: 20 * time.Millisecond}, Transport{})
-	p := h.dial(t)
-	begin := time.Now()
-	h.shutdown(t)
-	if d := time.Since(begin); d > patience/3 {
-		t.Errorf("took %v", d)
-	}
-	p.want(proto.MessageCloseConnection)
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		p := h.dial(t)
+		begin := time.Now()
+		h.shutdown(t)
+		if d := time.Since(begin); d < 2*time.Second || d > 2*time.Second+100*time.Millisecond {
+			t.Errorf("took %v, want the close timeout of 2s", d)
+		}
+		p.want(proto.MessageCloseConnection)
+	})
 }
 
 func TestDrain(t *testing.T) {
-	h := start(t, Config{}, Transport{})
-	p := h.dial(t)
-	h.Drain(true)
-	p.want(proto.MessageCloseConnection)
-	p.Close()
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		p := h.dial(t)
+		h.Drain(true)
+		p.want(proto.MessageCloseConnection)
+		p.Close()
 
-	// A new one ends before it is validated: its client tries another endpoint.
-	q, err := net.Dial("tcp", h.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer q.Close()
-	if err := q.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	if n, err := q.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
-		t.Errorf("read %d bytes, %v", n, err)
-	}
-	h.Drain(false)
-	h.dial(t).ping(1)
+		// A new one ends before it is validated: its client tries another endpoint.
+		q := memnet.Dial(t, h.addr)
+		defer q.Close()
+		if err := q.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+			t.Fatal(err)
+		}
+		if n, err := q.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
+			t.Errorf("read %d bytes, %v", n, err)
+		}
+		h.Drain(false)
+		h.dial(t).ping(1)
+	})
 }

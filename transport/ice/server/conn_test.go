@@ -5,33 +5,40 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/proto"
 )
 
 // Idle or busy, no connection is silent. No client of Ice 3.8, which closes a
 // connection after 60 s of silence, is at hand: this reads the frames by hand.
 func TestHeartbeats(t *testing.T) {
-	h := start(t, Config{Heartbeat: 20 * time.Millisecond}, Transport{})
-	idle := h.dial(t)
-	for range 3 {
-		idle.want(proto.MessageValidateConnection)
-	}
-	busy := h.dial(t)
-	busy.send(call(1, "typed", "wait", 0, nil))
-	<-h.objects.begun
-	for range 3 {
-		busy.want(proto.MessageValidateConnection)
-	}
-	close(h.objects.gate)
-	for {
-		b, err := busy.read()
-		if err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		idle := h.dial(t)
+		for range 3 {
+			last := time.Now()
+			idle.want(proto.MessageValidateConnection)
+			if d := time.Since(last); d < 20*time.Second || d > 30*time.Second {
+				t.Errorf("heartbeat after %v, want about 25s", d)
+			}
 		}
-		if b[8] == byte(proto.MessageReply) {
-			break
+		busy := h.dial(t)
+		busy.send(call(1, "typed", "wait", 0, nil))
+		<-h.objects.begun
+		for range 3 {
+			busy.want(proto.MessageValidateConnection)
 		}
-	}
+		close(h.objects.gate)
+		for {
+			b, err := busy.read()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if b[8] == byte(proto.MessageReply) {
+				break
+			}
+		}
+	})
 }
 
 func FuzzConnection(f *testing.F) {

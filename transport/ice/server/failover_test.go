@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"testing"
+	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/proto"
 )
 
@@ -33,22 +34,15 @@ func (outdatedObjects) Dispatch(_ context.Context, r *Request, dst []byte) []byt
 
 func TestFailOverClosesWithoutAReply(t *testing.T) {
 	for _, object := range []string{"known", "missing"} {
-		t.Run(object, func(t *testing.T) {
-			t.Parallel()
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
+		memnet.Run(t, object, func(t *testing.T) {
+			l := memnet.Listen(t)
 			h := &harness{Server: New(Config{Objects: outdatedObjects{}}), addr: l.Addr().String(), log: &syncBuffer{}, done: make(chan error, 1)}
 			go func() { h.done <- h.Serve(l, Transport{Name: "tcp"}) }()
 			t.Cleanup(func() { h.shutdown(t) })
 			validates := func() bool {
-				c, err := net.Dial("tcp", h.addr)
-				if err != nil {
-					t.Fatal(err)
-				}
+				c := memnet.Dial(t, h.addr)
 				defer c.Close()
-				_, err = io.ReadFull(c, make([]byte, proto.HeaderSize))
+				_, err := io.ReadFull(c, make([]byte, proto.HeaderSize))
 				return err == nil
 			}
 			p := h.dial(t)
@@ -58,7 +52,11 @@ func TestFailOverClosesWithoutAReply(t *testing.T) {
 				t.Error("the client's retry was accepted by the same server")
 			}
 			p.Close()
+			closed := time.Now()
 			eventually(t, "the client may connect again", validates)
+			if d := time.Since(closed); d < time.Second || d > 1100*time.Millisecond {
+				t.Errorf("the client was diverted for %v, want 1s", d)
+			}
 		})
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/transport/ice/proto"
 	"floe/transport/socket"
@@ -119,23 +119,21 @@ func (b *syncBuffer) String() string {
 
 func start(t testing.TB, config Config, tr Transport) *harness {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	h := &harness{objects: newObjects(), addr: l.Addr().String(), log: &syncBuffer{}, done: make(chan error, 1)}
 	config.Objects = h.objects
 	config.Log = hclog.New(&hclog.LoggerOptions{Output: h.log})
 	if tr.Name == "" {
 		tr.Name = "tcp"
 	}
+	if !memnet.Active(t) && config.CloseTimeout == 0 {
+		config.CloseTimeout = patience // a busy machine must not reach it
+	}
 	h.Server = New(config)
 	var counts socket.Peers // as in a node
 	go func() { h.done <- h.Serve(counts.Listener(l), tr) }()
 	t.Cleanup(func() { h.shutdown(t) })
-	for len(h.Stats()) == 0 && len(h.done) == 0 { // until Serve has begun, or has refused to
-		runtime.Gosched()
-	}
+	eventually(t, "Serve has begun, or has refused to", func() bool { return len(h.Stats()) > 0 || len(h.done) > 0 })
 	return h
 }
 
@@ -158,7 +156,7 @@ func (h *harness) shutdown(t testing.TB) {
 }
 
 // patience is how long a test waits for what has to happen.
-const patience = 30 * time.Second
+const patience = time.Minute
 
 var eventually = poll.Until
 
@@ -170,10 +168,7 @@ type peer struct {
 
 func (h *harness) dial(t testing.TB) *peer {
 	t.Helper()
-	conn, err := net.Dial("tcp", h.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := memnet.Dial(t, h.addr)
 	return validated(t, conn)
 }
 

@@ -7,60 +7,64 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/proto"
 )
 
 func TestBadInputClosesThatConnectionOnly(t *testing.T) {
-	h := start(t, Config{FrameTimeout: 50 * time.Millisecond}, Transport{})
-	good := h.dial(t)
-	ping := call(1, "typed", "ice_ping", 1, nil)
-	change := func(at int, b byte) []byte { c := bytes.Clone(ping); c[at] = b; return c }
-	cases := []struct {
-		name string
-		sent []byte
-	}{
-		{"http", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")},
-		{"magic", change(0, 'X')},
-		{"protocol", change(4, 2)},
-		{"protocol minor", change(5, 1)},
-		{"header encoding", change(7, 1)},
-		{"type", change(8, 9)},
-		{"size too small", change(10, 13)},
-		{"size too large", change(12, 0x11)},
-		{"stands still in the header", ping[:7]},
-		{"stands still in the body", ping[:20]},
-		{"bzip2", change(9, 2)},
-		{"cut inside", proto.PatchSize(bytes.Clone(ping[:22]), 0, 0)},
-		{"batch of less than nothing", append(proto.AppendHeader(nil, proto.Header{Type: 1, Size: 18}), 255, 255, 255, 255)},
-	}
-	for i, c := range cases {
-		t.Run(c.name, func(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{FrameTimeout: 50 * time.Millisecond}, Transport{})
+		good := h.dial(t)
+		ping := call(1, "typed", "ice_ping", 1, nil)
+		change := func(at int, b byte) []byte { c := bytes.Clone(ping); c[at] = b; return c }
+		cases := []struct {
+			name string
+			sent []byte
+		}{
+			{"http", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")},
+			{"magic", change(0, 'X')},
+			{"protocol", change(4, 2)},
+			{"protocol minor", change(5, 1)},
+			{"header encoding", change(7, 1)},
+			{"type", change(8, 9)},
+			{"size too small", change(10, 13)},
+			{"size too large", change(12, 0x11)},
+			{"stands still in the header", ping[:7]},
+			{"stands still in the body", ping[:20]},
+			{"bzip2", change(9, 2)},
+			{"cut inside", proto.PatchSize(bytes.Clone(ping[:22]), 0, 0)},
+			{"batch of less than nothing", append(proto.AppendHeader(nil, proto.Header{Type: 1, Size: 18}), 255, 255, 255, 255)},
+		}
+		for i, c := range cases {
+			t.Log(c.name)
 			p := h.dial(t)
 			p.send(c.sent)
 			p.wantClosed()
 			eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == uint64(i+1) })
 			good.ping(int32(i + 1))
-		})
-	}
-	if n := strings.Count(h.log.String(), "bad input"); n != 1 {
-		t.Errorf("%d lines for %d bad connections, want 1:\n%s", n, len(cases), h.log)
-	}
-	if line := h.log.String(); !strings.Contains(line, "listener=tcp") || !strings.Contains(line, "peer=127.0.0.1:") {
-		t.Errorf("the line names no listener and peer: %s", h.log)
-	}
+		}
+		if n := strings.Count(h.log.String(), "bad input"); n != 1 {
+			t.Errorf("%d lines for %d bad connections, want 1:\n%s", n, len(cases), h.log)
+		}
+		if line := h.log.String(); !strings.Contains(line, "listener=tcp") || !strings.Contains(line, "peer=127.0.0.1:") {
+			t.Errorf("the line names no listener and peer: %s", h.log)
+		}
+	})
 }
 
 // Coming and going without a word is no bad input.
 func TestHealthCheckIsNoBadInput(t *testing.T) {
-	h := start(t, Config{}, Transport{})
-	h.dial(t).Close()
-	p := h.dial(t)
-	p.send(proto.AppendClose(nil))
-	p.wantClosed()
-	eventually(t, "both to end", func() bool { return h.Stats()[0].Connections == 0 })
-	if s := h.Stats()[0]; s.BadInput != 0 || s.Accepted != 2 {
-		t.Errorf("got %+v", s)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		h.dial(t).Close()
+		p := h.dial(t)
+		p.send(proto.AppendClose(nil))
+		p.wantClosed()
+		eventually(t, "both to end", func() bool { return h.Stats()[0].Connections == 0 })
+		if s := h.Stats()[0]; s.BadInput != 0 || s.Accepted != 2 {
+			t.Errorf("got %+v", s)
+		}
+	})
 }
 
 func TestOversizedMessage(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/proto"
 )
 
@@ -40,18 +41,20 @@ func TestDispatchStatuses(t *testing.T) {
 
 // A request with id 0 gets no reply, whatever becomes of it.
 func TestOnewayIsNeverAnswered(t *testing.T) {
-	h := start(t, Config{}, Transport{})
-	close(h.objects.gate)
-	p := h.dial(t)
-	for _, b := range [][]byte{
-		call(0, "typed", "echo", 2, str("x")), call(0, "typed", "echo", 0, nil), call(0, "nobody", "x", 0, nil),
-		call(0, "typed", "frob", 0, nil), call(0, "typed", "wait", 0, nil), call(0, "sink", "x", 0, nil),
-		call(0, "typed", "wait", 2, nil),
-	} {
-		p.send(b)
-	}
-	<-h.objects.begun
-	p.ping(7)
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		close(h.objects.gate)
+		p := h.dial(t)
+		for _, b := range [][]byte{
+			call(0, "typed", "echo", 2, str("x")), call(0, "typed", "echo", 0, nil), call(0, "nobody", "x", 0, nil),
+			call(0, "typed", "frob", 0, nil), call(0, "typed", "wait", 0, nil), call(0, "sink", "x", 0, nil),
+			call(0, "typed", "wait", 2, nil),
+		} {
+			p.send(b)
+		}
+		<-h.objects.begun
+		p.ping(7)
+	})
 }
 
 // A slow request does not keep later ones from being answered.
@@ -65,43 +68,49 @@ func TestRepliesComeInAnyOrder(t *testing.T) {
 }
 
 func TestPanicEndsTheConnectionOnly(t *testing.T) {
-	h := start(t, Config{}, Transport{})
-	good, p := h.dial(t), h.dial(t)
-	p.send(call(1, "typed", "panic", 0, nil))
-	p.wantClosed()
-	good.ping(1)
-	if !strings.Contains(h.log.String(), "on purpose") {
-		t.Error("not logged")
-	}
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		good, p := h.dial(t), h.dial(t)
+		p.send(call(1, "typed", "panic", 0, nil))
+		p.wantClosed()
+		good.ping(1)
+		if !strings.Contains(h.log.String(), "on purpose") {
+			t.Error("not logged")
+		}
+	})
 }
 
 func TestRefreshOncePerRead(t *testing.T) {
-	h := start(t, Config{}, Transport{})
-	p := h.dial(t)
-	var b []byte
-	for i := range 20 {
-		b = append(b, call(int32(i+1), "nobody", "x", 0, nil)...)
-	}
-	p.send(b)
-	for i := range 20 {
-		p.wantReply(int32(i + 1))
-	}
-	if n := h.objects.refreshes.Load(); n > 3 {
-		t.Errorf("%d refreshes for requests in one write", n)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		p := h.dial(t)
+		var b []byte
+		for i := range 20 {
+			b = append(b, call(int32(i+1), "nobody", "x", 0, nil)...)
+		}
+		p.send(b)
+		for i := range 20 {
+			p.wantReply(int32(i + 1))
+		}
+		if n := h.objects.refreshes.Load(); n > 3 {
+			t.Errorf("%d refreshes for requests in one write", n)
+		}
+	})
 }
 
 // What was made since the last time is asked for anew.
 func TestRefreshAgainLater(t *testing.T) {
-	h := start(t, Config{}, Transport{})
-	p := h.dial(t)
-	for i := range 3 {
-		p.send(call(int32(i+1), "nobody", "x", 0, nil))
-		p.wantReply(int32(i + 1))
-	}
-	if n := h.objects.refreshes.Load(); n != 3 {
-		t.Errorf("%d refreshes for 3 requests one after the other", n)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{})
+		p := h.dial(t)
+		for i := range 3 {
+			p.send(call(int32(i+1), "nobody", "x", 0, nil))
+			p.wantReply(int32(i + 1))
+		}
+		if n := h.objects.refreshes.Load(); n != 3 {
+			t.Errorf("%d refreshes for 3 requests one after the other", n)
+		}
+	})
 }
 
 type mortal struct {

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/ice/proto"
 )
 
@@ -131,12 +131,9 @@ func TestTransports(t *testing.T) {
 	big := strings.Repeat("0123456789", 20_000)
 	for _, tr := range []Transport{{Name: "ssl", TLS: cert}, {Name: "ws", WebSocket: true}, {Name: "wss", TLS: cert, WebSocket: true}} {
 		for _, piece := range []int{1 << 20, 1000, 7} {
-			t.Run(tr.Name, func(t *testing.T) {
+			memnet.Run(t, tr.Name, func(t *testing.T) {
 				h := start(t, Config{}, tr)
-				conn, err := net.Dial("tcp", h.addr)
-				if err != nil {
-					t.Fatal(err)
-				}
+				conn := memnet.Dial(t, h.addr)
 				defer conn.Close()
 				if tr.TLS != nil {
 					conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
@@ -165,90 +162,85 @@ func TestTransports(t *testing.T) {
 }
 
 func TestWebSocketControlFrames(t *testing.T) {
-	h := start(t, Config{}, Transport{Name: "ws", WebSocket: true})
-	conn, err := net.Dial("tcp", h.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := upgrade(t, conn, 1<<20)
-	p := validated(t, w)
-	w.frame(wsFinal|wsPing, []byte("are you there"))
-	w.frame(wsFinal|wsPong, nil)
-	p.ping(1)
-	w.frame(wsFinal|wsClose, []byte{3, 0xe8})
-	p.wantClosed()
-	if !bytes.Equal(w.ops, []byte{wsPong, wsClose}) {
-		t.Errorf("control frames %v", w.ops)
-	}
-	if n := h.Stats()[0].BadInput; n != 0 {
-		t.Errorf("%d bad", n)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{}, Transport{Name: "ws", WebSocket: true})
+		conn := memnet.Dial(t, h.addr)
+		w := upgrade(t, conn, 1<<20)
+		p := validated(t, w)
+		w.frame(wsFinal|wsPing, []byte("are you there"))
+		w.frame(wsFinal|wsPong, nil)
+		p.ping(1)
+		w.frame(wsFinal|wsClose, []byte{3, 0xe8})
+		p.wantClosed()
+		if !bytes.Equal(w.ops, []byte{wsPong, wsClose}) {
+			t.Errorf("control frames %v", w.ops)
+		}
+		if n := h.Stats()[0].BadInput; n != 0 {
+			t.Errorf("%d bad", n)
+		}
+	})
 }
 
 func TestBadWebSockets(t *testing.T) {
-	h := start(t, Config{FrameTimeout: 50 * time.Millisecond}, Transport{Name: "ws", WebSocket: true})
-	replace := func(old, with string) string { return strings.Replace(opening, old, with, 1) }
-	cases := []string{
-		"IceP\x01\x00\x01\x00",
-		"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
-		replace("13", "8"),
-		replace("ice.zeroc.com", "chat"),
-		replace("GET", "POST"),
-		replace("Sec-WebSocket-Key", "X"),
-		"GET / HTTP/1.1\r\nHost: " + strings.Repeat("x", 20_000),
-		opening + "\x82\x01x",             // not masked
-		opening + "\xf2\x81\x00\x00\x00x", // reserved bits
-		opening + "\x81\x81\x00\x00\x00\x00x",
-		opening + "\x89\xfe\x01\x00\x00\x00\x00\x00", // ping too long
-		opening + "\x82\x83\x00\x00\x00\x00GET",      // no Ice, and stands still
-	}
-	for i, sent := range cases {
-		conn, err := net.Dial("tcp", h.addr)
-		if err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{FrameTimeout: 50 * time.Millisecond}, Transport{Name: "ws", WebSocket: true})
+		replace := func(old, with string) string { return strings.Replace(opening, old, with, 1) }
+		cases := []string{
+			"IceP\x01\x00\x01\x00",
+			"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
+			replace("13", "8"),
+			replace("ice.zeroc.com", "chat"),
+			replace("GET", "POST"),
+			replace("Sec-WebSocket-Key", "X"),
+			"GET / HTTP/1.1\r\nHost: " + strings.Repeat("x", 20_000),
+			opening + "\x82\x01x",             // not masked
+			opening + "\xf2\x81\x00\x00\x00x", // reserved bits
+			opening + "\x81\x81\x00\x00\x00\x00x",
+			opening + "\x89\xfe\x01\x00\x00\x00\x00\x00", // ping too long
+			opening + "\x82\x83\x00\x00\x00\x00GET",      // no Ice, and stands still
 		}
-		conn.SetDeadline(time.Now().Add(5 * time.Second))
-		io.WriteString(conn, sent)
-		if _, err := io.Copy(io.Discard, conn); err != nil && strings.Contains(err.Error(), "timeout") {
-			t.Errorf("case %d: stays open", i)
+		for i, sent := range cases {
+			conn := memnet.Dial(t, h.addr)
+			conn.SetDeadline(time.Now().Add(5 * time.Second))
+			io.WriteString(conn, sent)
+			if _, err := io.Copy(io.Discard, conn); err != nil && strings.Contains(err.Error(), "timeout") {
+				t.Errorf("case %d: stays open", i)
+			}
+			conn.Close()
+			eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == uint64(i+1) })
 		}
-		conn.Close()
-		eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == uint64(i+1) })
-	}
+	})
 }
 
 func TestPlainClientOnTLS(t *testing.T) {
-	h := start(t, Config{FrameTimeout: 50 * time.Millisecond}, Transport{Name: "ssl", TLS: certificate(t)})
-	conn, err := net.Dial("tcp", h.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	conn.Write(call(1, "sink", "x", 0, nil))
-	eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == 1 })
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{FrameTimeout: 50 * time.Millisecond}, Transport{Name: "ssl", TLS: certificate(t)})
+		conn := memnet.Dial(t, h.addr)
+		defer conn.Close()
+		conn.Write(call(1, "sink", "x", 0, nil))
+		eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == 1 })
+	})
 }
 
 // A frame of a WebSocket that stands still closes its connection, as one of Ice does, wherever in it that is.
 func TestWebSocketFrameThatStandsStill(t *testing.T) {
-	needs.Time(t)
-	h := start(t, Config{FrameTimeout: 2 * time.Second}, Transport{WebSocket: true}) // the opening handshake is in time
-	cases := []string{"\x82", "\x82\xfe\x00", "\x82\x8e\x01\x02\x03\x04", "\x89\x81\x01\x02\x03\x04"}
-	var open []io.Reader
-	for _, sent := range cases {
-		conn, err := net.Dial("tcp", h.addr)
-		if err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		h := start(t, Config{FrameTimeout: 2 * time.Second}, Transport{WebSocket: true})
+		cases := []string{"\x82", "\x82\xfe\x00", "\x82\x8e\x01\x02\x03\x04", "\x89\x81\x01\x02\x03\x04"}
+		var open []io.Reader
+		for _, sent := range cases {
+			conn := memnet.Dial(t, h.addr)
+			defer conn.Close()
+			w := upgrade(t, conn, 100)
+			io.WriteString(conn, sent)
+			conn.SetReadDeadline(time.Now().Add(patience))
+			open = append(open, w.in)
 		}
-		defer conn.Close()
-		w := upgrade(t, conn, 100)
-		io.WriteString(conn, sent)
-		conn.SetReadDeadline(time.Now().Add(patience))
-		open = append(open, w.in)
-	}
-	for i, in := range open {
-		if _, err := io.Copy(io.Discard, in); err != nil {
-			t.Errorf("%q: %v, want the end of the connection", cases[i], err)
+		for i, in := range open {
+			if _, err := io.Copy(io.Discard, in); err != nil {
+				t.Errorf("%q: %v, want the end of the connection", cases[i], err)
+			}
 		}
-	}
-	eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == uint64(len(cases)) })
+		eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == uint64(len(cases)) })
+	})
 }
