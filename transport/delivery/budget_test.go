@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/virtual"
 )
 
 const testMemory = 1 << 20
@@ -158,56 +160,70 @@ func readers(b *Budget, n int) (all []*reader) {
 }
 
 func TestSharedEventCountsOnceInMemory(t *testing.T) {
-	b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
-	flood(t, b, 600, readers(b, 8)...)
-	if _, err := os.Stat(b.config.SpoolDir); err == nil || b.Stats().Memory < 600<<10 {
-		t.Errorf("600 KiB for 8 receivers should stay in memory: %+v", b.Stats())
-	}
+	virtual.Test(t, func(t *testing.T) {
+		b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
+		flood(t, b, 600, readers(b, 8)...)
+		if _, err := os.Stat(b.config.SpoolDir); err == nil || b.Stats().Memory < 600<<10 {
+			t.Errorf("600 KiB for 8 receivers should stay in memory: %+v", b.Stats())
+		}
+	})
 }
 
 func TestBacklogsOverflowToOneCopyOnDisk(t *testing.T) {
-	needs.Time(t)
-	for _, n := range []int{1, 40} {
-		b := openBudget(t, BudgetConfig{SpoolBytes: 6 << 20})
-		stalled := readers(b, n)
-		flood(t, b, 4096, stalled...)
-		if s := b.Stats(); s.Spool < 3<<20 || len(s.Backlogs) != n || s.Backlogs[0].Events != 4096 || s.Backlogs[0].Age <= 0 {
-			t.Errorf("%d receivers: %+v", n, s)
+	virtual.Test(t, func(t *testing.T) {
+		many := 4 // a copy for each would not fit in the spool
+		if needs.Soaking("long") {
+			many = 40
 		}
-		for _, r := range stalled {
-			if lost := r.drain(t); lost > 0 {
-				t.Fatalf("one of %d receivers lost %d events", n, lost)
+		for _, n := range []int{1, many} {
+			b := openBudget(t, BudgetConfig{SpoolBytes: 6 << 20})
+			stalled := readers(b, n)
+			flood(t, b, 4096, stalled...)
+			time.Sleep(time.Second)
+			if s := b.Stats(); s.Spool < 3<<20 || len(s.Backlogs) != n || s.Backlogs[0].Events != 4096 || s.Backlogs[0].Age < time.Second {
+				t.Errorf("%d receivers: %+v", n, s)
 			}
+			for _, r := range stalled {
+				if lost := r.drain(t); lost > 0 {
+					t.Fatalf("one of %d receivers lost %d events", n, lost)
+				}
+			}
+			checkReleased(t, b)
 		}
-		checkReleased(t, b)
-	}
+	})
 }
 
 func TestRandomUseLosesNothing(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
-	all := readers(b, 5)
-	for i := range 20_000 {
-		size := 4 + random.IntN(1000)
-		if random.IntN(4000) == 0 {
-			size = 2 * testMemory
+	virtual.Test(t, func(t *testing.T) {
+		random := rand.New(rand.NewPCG(1, 2))
+		b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
+		all := readers(b, 5)
+		events := 8000
+		if needs.Soaking("long") {
+			events = 20_000
 		}
-		offer(b, numbered(i, size), all[random.IntN(3):]...)
-		switch r := all[random.IntN(len(all))]; random.IntN(100) {
-		case 0:
-			r.take(t, random.IntN(500))
-		case 1:
-			r.Lock()
-			r.q.Return(r.q.Take(nil, 100, 1<<15), 0)
-			r.Unlock()
+		for i := range events {
+			size := 4 + random.IntN(1000)
+			if random.IntN(events/5) == 0 {
+				size = 2 * testMemory
+			}
+			offer(b, numbered(i, size), all[random.IntN(3):]...)
+			switch r := all[random.IntN(len(all))]; random.IntN(100) {
+			case 0:
+				r.take(t, random.IntN(500))
+			case 1:
+				r.Lock()
+				r.q.Return(r.q.Take(nil, 100, 1<<15), 0)
+				r.Unlock()
+			}
 		}
-	}
-	for _, r := range all {
-		if lost := r.drain(t); lost > 0 {
-			t.Errorf("%d events lost", lost)
+		for _, r := range all {
+			if lost := r.drain(t); lost > 0 {
+				t.Errorf("%d events lost", lost)
+			}
 		}
-	}
-	checkReleased(t, b)
+		checkReleased(t, b)
+	})
 }
 
 func TestLargestBacklogLosesWhenTheSpoolTakesNothing(t *testing.T) {
@@ -222,7 +238,7 @@ func TestLargestBacklogLosesWhenTheSpoolTakesNothing(t *testing.T) {
 		"failing": {BudgetConfig{SpoolBytes: 1 << 30}, func(_ *testing.T, dir string) { os.WriteFile(dir, nil, 0o600) }, 700, "not a directory"},
 		"hung":    {BudgetConfig{SpoolBytes: 1 << 30, Stall: 500 * time.Millisecond}, hang, 700, "does not respond"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		overflow := func(t *testing.T) {
 			b := openBudget(t, test.config)
 			if test.sabotage != nil {
 				test.sabotage(t, b.config.SpoolDir)
@@ -244,6 +260,14 @@ func TestLargestBacklogLosesWhenTheSpoolTakesNothing(t *testing.T) {
 				t.Errorf("the small backlog lost %d events", lost)
 			}
 			checkProblem(t, b, test.problem)
+		}
+		t.Run(name, func(t *testing.T) {
+			if name == "hung" { // virtual time stands still during a system call
+				needs.Time(t)
+				overflow(t)
+			} else {
+				virtual.Test(t, overflow)
+			}
 		})
 	}
 }
@@ -283,7 +307,7 @@ func TestCorruptSpoolLosesOnlyWhatIsCorrupt(t *testing.T) {
 		"truncated": {func(path string) error { return os.Truncate(path, 20*1052+9) }, 40},
 		"deleted":   {os.Remove, 60},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
 			r := newReader(b, "stalled", Limits{})
 			flood(t, b, 1500, r)
@@ -301,50 +325,56 @@ func TestCorruptSpoolLosesOnlyWhatIsCorrupt(t *testing.T) {
 }
 
 func TestLimitsCoverTheSpool(t *testing.T) {
-	for _, l := range []Limits{{Events: 2000}, {Bytes: 2000 * (1024 + eventOverhead)}} {
-		b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
-		r := newReader(b, "stalled", l)
-		flood(t, b, 3010, r)
-		if lost := r.drain(t); lost != 1010 || r.got[0] != 1010 {
-			t.Errorf("%+v: %d lost, first is %d", l, lost, r.got[0])
+	virtual.Test(t, func(t *testing.T) {
+		for _, l := range []Limits{{Events: 2000}, {Bytes: 2000 * (1024 + eventOverhead)}} {
+			b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
+			r := newReader(b, "stalled", l)
+			flood(t, b, 3010, r)
+			if lost := r.drain(t); lost != 1010 || r.got[0] != 1010 {
+				t.Errorf("%+v: %d lost, first is %d", l, lost, r.got[0])
+			}
+			checkReleased(t, b)
 		}
-		checkReleased(t, b)
-	}
+	})
 }
 
 func TestEventsBeingSentLeaveMemoryForOthers(t *testing.T) {
-	b := openBudget(t, BudgetConfig{})
-	for _, r := range readers(b, 3) {
-		offer(b, numbered(0, testMemory), r)
-		r.Lock()
-		if len(r.q.Take(nil, 1, 0)) != 1 {
-			t.Error("an event of the budget's size does not fit an empty queue")
+	virtual.Test(t, func(t *testing.T) {
+		b := openBudget(t, BudgetConfig{})
+		for _, r := range readers(b, 3) {
+			offer(b, numbered(0, testMemory), r)
+			r.Lock()
+			if len(r.q.Take(nil, 1, 0)) != 1 {
+				t.Error("an event of the budget's size does not fit an empty queue")
+			}
+			r.Unlock()
 		}
-		r.Unlock()
-	}
-	r := newReader(b, "healthy", Limits{})
-	for i := range 100 {
-		offer(b, numbered(i, 1024), r)
-	}
-	b.keeper.await()
-	if lost := r.drain(t); lost > 0 {
-		t.Errorf("%d events lost", lost)
-	}
+		r := newReader(b, "healthy", Limits{})
+		for i := range 100 {
+			offer(b, numbered(i, 1024), r)
+		}
+		b.keeper.await()
+		if lost := r.drain(t); lost > 0 {
+			t.Errorf("%d events lost", lost)
+		}
+	})
 }
 
 func TestEventBeingSentIsNotInTheQueue(t *testing.T) {
-	for policy, want := range map[Policy][]int{DropOldest: {0, 7, 8, 9}, RemoveSubscriber: {0, 1, 2, 3}} {
-		q := NewQueue(Limits{Events: 3, Policy: policy})
-		q.window = 1
-		for i := range 10 {
-			q.Offer(numbered(i, 4), 0)
+	virtual.Test(t, func(t *testing.T) {
+		for policy, want := range map[Policy][]int{DropOldest: {0, 7, 8, 9}, RemoveSubscriber: {0, 1, 2, 3}} {
+			q := NewQueue(Limits{Events: 3, Policy: policy})
+			q.window = 1
+			for i := range 10 {
+				q.Offer(numbered(i, 4), 0)
+			}
+			var got []int
+			for _, ev := range q.Take(nil, 10, 100) {
+				got = append(got, number(ev))
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("policy %d: got %v, want %v", policy, got, want)
+			}
 		}
-		var got []int
-		for _, ev := range q.Take(nil, 10, 100) {
-			got = append(got, number(ev))
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("policy %d: got %v, want %v", policy, got, want)
-		}
-	}
+	})
 }

@@ -15,7 +15,7 @@ const confirmers = 16
 
 // confirmWithin is how long a second opinion may take. It covers a host that
 // doesn't answer at all.
-var confirmWithin = 10 * time.Second
+const confirmWithin = 10 * time.Second
 
 // confirm asks another voter about receivers that could not be reached.
 // Those at one address are asked about once.

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
@@ -271,7 +272,7 @@ func TestTopicKeepsNoView(t *testing.T) {
 
 func TestRetryCountZeroIsRemovedAtFirstFailure(t *testing.T) {
 	for _, class := range []Class{Unreachable, Unwilling, Hard} {
-		t.Run(fmt.Sprint(class), func(t *testing.T) {
+		memnet.Run(t, fmt.Sprint(class), func(t *testing.T) {
 			g, o := newGroup(), newOpener()
 			g.create("a")
 			g.subscribe("a", "s")
@@ -303,24 +304,26 @@ func TestWordsOfTheOtherSideAreCut(t *testing.T) {
 }
 
 func TestBacklogIsDeliveredAfterAnOutage(t *testing.T) {
-	g, o := newGroup(), newOpener()
-	g.create("a")
-	g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
-	o.setFail("s", &Failure{Unreachable, errors.New("down")})
-	h := start(t, Config{Group: g, Opener: o, Interval: 200 * time.Millisecond, FirstDelay: time.Millisecond})
-	var want []string
-	for i := range 20 {
-		want = append(want, fmt.Sprint(i))
-		h.Topic("a").Publish(event(fmt.Sprint(i), nil), nil)
-	}
-	o.setFail("s", nil)
-	eventually(t, "the backlog is delivered", func() bool { return len(o.got("a/s")) >= 20 })
-	if diff := cmp.Diff(o.got("a/s"), want); diff != "" {
-		t.Errorf("got (-) want (+):\n%s", diff)
-	}
-	if g.proposals() != 0 {
-		t.Error("something was proposed")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
+		o.setFail("s", &Failure{Unreachable, errors.New("down")})
+		h := start(t, Config{Group: g, Opener: o, Interval: 200 * time.Millisecond, FirstDelay: time.Millisecond})
+		var want []string
+		for i := range 20 {
+			want = append(want, fmt.Sprint(i))
+			h.Topic("a").Publish(event(fmt.Sprint(i), nil), nil)
+		}
+		o.setFail("s", nil)
+		eventually(t, "the backlog is delivered", func() bool { return len(o.got("a/s")) >= 20 })
+		if diff := cmp.Diff(o.got("a/s"), want); diff != "" {
+			t.Errorf("got (-) want (+):\n%s", diff)
+		}
+		if g.proposals() != 0 {
+			t.Error("something was proposed")
+		}
+	})
 }
 
 func TestSuccessResetsTheCount(t *testing.T) { virtual.Test(t, successResetsTheCount) }
@@ -355,7 +358,7 @@ func TestSecondOpinion(t *testing.T) {
 		{"the other reaches it", true, true, false},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
+		memnet.Run(t, test.name, func(t *testing.T) {
 			g, o := newGroup(), newOpener()
 			g.create("a")
 			g.subscribe("a", "s")
@@ -384,80 +387,88 @@ func TestSecondOpinion(t *testing.T) {
 }
 
 func TestSecondOpinionThatDoesNotComeInTime(t *testing.T) {
-	defer func(d time.Duration) { confirmWithin = d }(confirmWithin)
-	confirmWithin = 10 * time.Millisecond
-	g, o := newGroup(), newOpener()
-	g.create("a")
-	g.subscribe("a", "s")
-	o.setFail("s", &Failure{Unreachable, errors.New("down")})
-	asked := make(chan struct{}, 1000)
-	h := New(Config{
-		Group: g, Opener: o, ReapEvery: time.Millisecond,
-		Confirm: func(ctx context.Context, _ []byte) (bool, bool) {
-			asked <- struct{}{}
-			<-ctx.Done()
-			return false, false
-		},
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		g.subscribe("a", "s")
+		o.setFail("s", &Failure{Unreachable, errors.New("down")})
+		asked := make(chan struct{}, 1000)
+		h := New(Config{
+			Group: g, Opener: o, ReapEvery: time.Millisecond,
+			Confirm: func(ctx context.Context, _ []byte) (bool, bool) {
+				asked <- struct{}{}
+				<-ctx.Done()
+				return false, false
+			},
+		})
+		ctx, stop := context.WithCancel(context.Background())
+		var wg sync.WaitGroup
+		wg.Go(func() { h.Run(ctx) })
+		h.Topic("a").Publish(event("x", nil), nil)
+		<-asked
+		first := time.Now()
+		<-asked // once more
+		if d := time.Since(first); d < 10*time.Second || d > 12*time.Second {
+			t.Errorf("asked again after %v, want about 10s", d)
+		}
+		stop()
+		wg.Wait()
+		if g.proposals() != 0 {
+			t.Error("its removal was proposed")
+		}
 	})
-	ctx, stop := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() { h.Run(ctx) })
-	h.Topic("a").Publish(event("x", nil), nil)
-	<-asked
-	<-asked // once more
-	stop()
-	wg.Wait()
-	if g.proposals() != 0 {
-		t.Error("its removal was proposed")
-	}
 }
 
 func TestSickNodeRemovesNobody(t *testing.T) {
-	g, o := newGroup(), newOpener()
-	g.create("a")
-	for i := range 6 {
-		id := fmt.Sprint(i)
-		g.subscribe("a", id)
-		o.setFail(id, &Failure{Unreachable, errors.New("down")})
-	}
-	failed := make(chan struct{}) // by fewer than all of them the node can't tell
-	h := start(t, Config{
-		Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour,
-		Confirm: func(context.Context, []byte) (bool, bool) { <-failed; return false, true },
-	})
-	h.Topic("a").Publish(event("x", nil), nil)
-	close(failed)
-	eventually(t, "the node says that it is sick", func() bool { return len(h.Problems()) == 1 })
-	eventually(t, "all are spared", func() bool {
-		spared := 0
-		for _, r := range h.Stats().Topics[0].Receivers {
-			if r.State == "retrying" {
-				spared++
-			}
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		for i := range 6 {
+			id := fmt.Sprint(i)
+			g.subscribe("a", id)
+			o.setFail(id, &Failure{Unreachable, errors.New("down")})
 		}
-		return spared == 6
+		failed := make(chan struct{}) // by fewer than all of them the node can't tell
+		h := start(t, Config{
+			Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour,
+			Confirm: func(context.Context, []byte) (bool, bool) { <-failed; return false, true },
+		})
+		h.Topic("a").Publish(event("x", nil), nil)
+		close(failed)
+		eventually(t, "the node says that it is sick", func() bool { return len(h.Problems()) == 1 })
+		eventually(t, "all are spared", func() bool {
+			spared := 0
+			for _, r := range h.Stats().Topics[0].Receivers {
+				if r.State == "retrying" {
+					spared++
+				}
+			}
+			return spared == 6
+		})
+		if g.proposals() != 0 {
+			t.Error("a sick node proposed a removal")
+		}
 	})
-	if g.proposals() != 0 {
-		t.Error("a sick node proposed a removal")
-	}
 }
 
 func TestFailedProposalIsRetriedUnlessItWorksAgain(t *testing.T) {
-	g, o := newGroup(), newOpener()
-	g.create("a")
-	g.subscribe("a", "s")
-	g.setRefuse(errors.New("no quorum"))
-	o.setFail("s", &Failure{Unwilling, errors.New("down")})
-	h := start(t, Config{Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Millisecond, Interval: time.Hour})
-	h.Topic("a").Publish(event("x", nil), nil)
-	eventually(t, "the removal is proposed again", func() bool { return g.proposals() >= 2 })
-	o.setFail("s", nil)
-	eventually(t, "the event is delivered", func() bool { return len(o.got("a/s")) == 1 })
-	h.reaper.mu.Lock()
-	defer h.reaper.mu.Unlock()
-	if len(h.reaper.ripe) != 0 {
-		t.Error("the verdict was kept although the subscriber works again")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		g.subscribe("a", "s")
+		g.setRefuse(errors.New("no quorum"))
+		o.setFail("s", &Failure{Unwilling, errors.New("down")})
+		h := start(t, Config{Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Millisecond, Interval: time.Hour})
+		h.Topic("a").Publish(event("x", nil), nil)
+		eventually(t, "the removal is proposed again", func() bool { return g.proposals() >= 2 })
+		o.setFail("s", nil)
+		eventually(t, "the event is delivered", func() bool { return len(o.got("a/s")) == 1 })
+		h.reaper.mu.Lock()
+		defer h.reaper.mu.Unlock()
+		if len(h.reaper.ripe) != 0 {
+			t.Error("the verdict was kept although the subscriber works again")
+		}
+	})
 }
 
 // While a removal is proposed, which takes long without quorum, its receiver goes on trying.
@@ -478,48 +489,52 @@ func TestFailedProposalLeavesAloneWhoWorksAgain(t *testing.T) {
 }
 
 func TestQueuePolicies(t *testing.T) {
-	tests := []struct {
-		policy  Policy
-		removed bool
-	}{{DropOldest, false}, {RemoveSubscriber, true}}
-	for _, test := range tests {
-		g, o := newGroup(), newOpener()
-		g.create("a")
-		g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
-		o.setFail("s", &Failure{Unreachable, errors.New("down")})
-		h := start(t, Config{
-			Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour, Interval: time.Hour * 5,
-			Queue: Limits{Events: 100, Policy: test.policy},
-		})
-		for i := range 300 {
-			h.Topic("a").Publish(event(fmt.Sprint(i), nil), nil)
+	virtual.Test(t, func(t *testing.T) {
+		tests := []struct {
+			policy  Policy
+			removed bool
+		}{{DropOldest, false}, {RemoveSubscriber, true}}
+		for _, test := range tests {
+			g, o := newGroup(), newOpener()
+			g.create("a")
+			g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
+			o.setFail("s", &Failure{Unreachable, errors.New("down")})
+			h := start(t, Config{
+				Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour, Interval: time.Hour * 5,
+				Queue: Limits{Events: 100, Policy: test.policy},
+			})
+			for i := range 300 {
+				h.Topic("a").Publish(event(fmt.Sprint(i), nil), nil)
+			}
+			if test.removed {
+				eventually(t, "it is removed", func() bool { return !g.subscribed("a", "s") })
+				continue
+			}
+			s := h.Stats().Topics[0].Receivers[0]
+			got := []uint64{s.Offered, s.Queued, s.Dropped[QueueFull]}
+			if diff := cmp.Diff(got, []uint64{300, 100, 200}); diff != "" {
+				t.Errorf("offered, queued, dropped: got (-) want (+):\n%s", diff)
+			}
 		}
-		if test.removed {
-			eventually(t, "it is removed", func() bool { return !g.subscribed("a", "s") })
-			continue
-		}
-		s := h.Stats().Topics[0].Receivers[0]
-		got := []uint64{s.Offered, s.Queued, s.Dropped[QueueFull]}
-		if diff := cmp.Diff(got, []uint64{300, 100, 200}); diff != "" {
-			t.Errorf("offered, queued, dropped: got (-) want (+):\n%s", diff)
-		}
-	}
+	})
 }
 
 func TestDrain(t *testing.T) {
-	g, o := newGroup(), newOpener()
-	g.create("a")
-	g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
-	h := start(t, Config{Group: g, Opener: o, FirstDelay: time.Hour, MaxDelay: time.Hour, Interval: 5 * time.Hour})
-	h.Topic("a").Publish(event("x", nil), nil)
-	if left := h.Drain(context.Background()); left != 0 {
-		t.Errorf("got %d left, want 0", left)
-	}
-	o.setFail("s", &Failure{Unreachable, errors.New("down")})
-	h.Topic("a").Publish(event("y", nil), nil)
-	if left := h.Drain(context.Background()); left != 1 {
-		t.Errorf("got %d left, want 1: nobody waits for a dead receiver", left)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g, o := newGroup(), newOpener()
+		g.create("a")
+		g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
+		h := start(t, Config{Group: g, Opener: o, FirstDelay: time.Hour, MaxDelay: time.Hour, Interval: 5 * time.Hour})
+		h.Topic("a").Publish(event("x", nil), nil)
+		if left := h.Drain(context.Background()); left != 0 {
+			t.Errorf("got %d left, want 0", left)
+		}
+		o.setFail("s", &Failure{Unreachable, errors.New("down")})
+		h.Topic("a").Publish(event("y", nil), nil)
+		if left := h.Drain(context.Background()); left != 1 {
+			t.Errorf("got %d left, want 1: nobody waits for a dead receiver", left)
+		}
+	})
 }
 
 type fakeTap struct {

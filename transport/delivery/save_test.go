@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 )
 
@@ -64,81 +65,93 @@ func (l life) expect(t *testing.T, id string, want []string) {
 }
 
 func TestBacklogSurvivesCleanStops(t *testing.T) {
-	g, c := patientGroup("s", "renewed"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
-	l := begin(t, g, c, "s", "renewed")
-	want := l.publish(0, 1500)
-	l.stop(t, 3000, 0)
+	virtual.Test(t, func(t *testing.T) {
+		g, c := patientGroup("s", "renewed"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
+		l := begin(t, g, c, "s", "renewed")
+		want := l.publish(0, 1500)
+		l.stop(t, 3000, 0)
 
-	early := New(Config{Group: g, Opener: newOpener(), Budget: openBudget(t, c)})
-	early.Save(t.Context()) // a start that ends before the state is current
+		early := New(Config{Group: g, Opener: newOpener(), Budget: openBudget(t, c)})
+		early.Save(t.Context()) // a start that ends before the state is current
 
-	l = begin(t, g, c, "s", "renewed")
-	want = append(want, l.publish(1500, 1600)...)
-	l.stop(t, 3200, 0)
+		l = begin(t, g, c, "s", "renewed")
+		want = append(want, l.publish(1500, 1600)...)
+		l.stop(t, 3200, 0)
 
-	g.unsubscribe("a", "renewed")
-	g.subscribe("a", "renewed")
-	c.SpoolBytes = 0 // what was saved is delivered all the same
-	l = begin(t, g, c)
-	last := l.publish(1600, 1610)
-	l.expect(t, "s", append(want, last...))
-	l.expect(t, "renewed", last)
-	if got := l.Stats().Total.Dropped[Removed]; got != 1600 {
-		t.Errorf("%d events counted as removed, want 1600", got)
-	}
-	checkReleased(t, l.budget)
+		g.unsubscribe("a", "renewed")
+		g.subscribe("a", "renewed")
+		c.SpoolBytes = 0 // what was saved is delivered all the same
+		l = begin(t, g, c)
+		last := l.publish(1600, 1610)
+		l.expect(t, "s", append(want, last...))
+		l.expect(t, "renewed", last)
+		if got := l.Stats().Total.Dropped[Removed]; got != 1600 {
+			t.Errorf("%d events counted as removed, want 1600", got)
+		}
+		checkReleased(t, l.budget)
+	})
 }
 
 func TestNothingIsDeliveredTwiceAfterACrash(t *testing.T) {
-	g, c := patientGroup("s", "away"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
-	l := begin(t, g, c, "s", "away")
-	l.publish(0, 200)
-	l.stop(t, 400, 0)
-	l = begin(t, g, c, "away")
-	eventually(t, "s has its events", func() bool { return len(l.opener.got("a/s")) == 200 })
-	l.budget.Close()
-	l = begin(t, g, c)
-	l.expect(t, "s", nil)
-	checkReleased(t, l.budget)
+	virtual.Test(t, func(t *testing.T) {
+		g, c := patientGroup("s", "away"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
+		l := begin(t, g, c, "s", "away")
+		l.publish(0, 200)
+		l.stop(t, 400, 0)
+		l = begin(t, g, c, "away")
+		eventually(t, "s has its events", func() bool { return len(l.opener.got("a/s")) == 200 })
+		l.budget.Close()
+		l = begin(t, g, c)
+		l.expect(t, "s", nil)
+		checkReleased(t, l.budget)
+	})
 }
 
 func TestStopWithoutASpoolCountsTheLoss(t *testing.T) {
-	l := begin(t, patientGroup("s"), BudgetConfig{}, "s")
-	l.publish(0, 10)
-	l.stop(t, 0, 10)
+	virtual.Test(t, func(t *testing.T) {
+		l := begin(t, patientGroup("s"), BudgetConfig{}, "s")
+		l.publish(0, 10)
+		l.stop(t, 0, 10)
+	})
 }
 
 func TestCorruptManifestDoesNotPreventAStart(t *testing.T) {
-	g, c := patientGroup("s"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
-	l := begin(t, g, c, "s")
-	l.publish(0, 10)
-	l.stop(t, 10, 0)
-	if err := os.Truncate(filepath.Join(c.SpoolDir, "manifest"), 40); err != nil {
-		t.Fatal(err)
-	}
-	l = begin(t, g, c)
-	l.expect(t, "s", l.publish(10, 11))
-	checkProblem(t, l.budget, "saved at the last stop are lost")
-	checkReleased(t, l.budget)
+	virtual.Test(t, func(t *testing.T) {
+		g, c := patientGroup("s"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
+		l := begin(t, g, c, "s")
+		l.publish(0, 10)
+		l.stop(t, 10, 0)
+		if err := os.Truncate(filepath.Join(c.SpoolDir, "manifest"), 40); err != nil {
+			t.Fatal(err)
+		}
+		l = begin(t, g, c)
+		l.expect(t, "s", l.publish(10, 11))
+		checkProblem(t, l.budget, "saved at the last stop are lost")
+		checkReleased(t, l.budget)
+	})
 }
 
 func TestFullBudgetRemovesTheSubscriberByPolicy(t *testing.T) {
-	g := patientGroup("s", "away")
-	l := begin(t, g, BudgetConfig{}, "away")
-	l.SetQueue(Limits{Policy: RemoveSubscriber})
-	l.expect(t, "s", l.publish(0, 1500))
-	if g.subscribed("a", "away") || !g.subscribed("a", "s") {
-		t.Error("only the subscriber with the backlog should be removed")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := patientGroup("s", "away")
+		l := begin(t, g, BudgetConfig{}, "away")
+		l.SetQueue(Limits{Policy: RemoveSubscriber})
+		l.expect(t, "s", l.publish(0, 1500))
+		if g.subscribed("a", "away") || !g.subscribed("a", "s") {
+			t.Error("only the subscriber with the backlog should be removed")
+		}
+	})
 }
 
 func TestMessagesDoNotWaitForTheSpool(t *testing.T) {
-	l := begin(t, patientGroup("away"), BudgetConfig{SpoolBytes: 1 << 30, Stall: time.Hour}, "away")
-	hang(t, l.budget.config.SpoolDir)
-	for i := range 3000 {
-		l.DeliverMessage("a", event(fmt.Sprintf("%01000d", i), nil))
-	}
-	if used, limit := l.budget.Memory(); used > limit*5/4 || l.Stats().Total.Lost() == 0 {
-		t.Errorf("%d bytes in memory, %+v", used, l.Stats().Total)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l := begin(t, patientGroup("away"), BudgetConfig{SpoolBytes: 1 << 30, Stall: time.Hour}, "away")
+		hang(t, l.budget.config.SpoolDir)
+		for i := range 3000 {
+			l.DeliverMessage("a", event(fmt.Sprintf("%01000d", i), nil))
+		}
+		if used, limit := l.budget.Memory(); used > limit*5/4 || l.Stats().Total.Lost() == 0 {
+			t.Errorf("%d bytes in memory, %+v", used, l.Stats().Total)
+		}
+	})
 }

@@ -5,12 +5,18 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 // Whatever a sender does, a trace claims nothing that is not so, and in the
 // end it claims something of each event, and follows none.
 func TestTraceModel(t *testing.T) {
-	for seed := range uint64(300) {
+	seeds := uint64(60)
+	if needs.Soaking("long") {
+		seeds = 300
+	}
+	for seed := range seeds {
 		g, o := newGroup(), &held{}
 		g.create("a")
 		g.subscribe("a", "s")

@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -101,119 +103,133 @@ func numbers(n int, format string) (all []string) {
 }
 
 func TestEventsGoOnlyToNodesWithInterest(t *testing.T) {
-	net := newNet(t, newGroup(t, "a.b"))
-	n1, n2, n3 := net.start("n1"), net.start("n2"), net.start("n3")
-	from := connect(t, n1)
-	from.send("a.b", "unheard")
-	net.mu.Lock()
-	if len(net.open) > 0 {
-		t.Errorf("%d streams without a subscriber", len(net.open))
-	}
-	net.mu.Unlock()
-	first, second, other := connect(t, n2, "a.*"), connect(t, n2, "a.>"), connect(t, n3, "x")
-	from.send("a.b", "1", "2")
-	from.send("x", "3")
-	first.expect("0 a.b 1", "0 a.b 2")
-	second.expect("0 a.b 1", "0 a.b 2")
-	other.expect("0 x 3")
-	if got := net.frames(frameBundle) + net.frames(frameLastBundle); got != 2 {
-		t.Errorf("%d bundles travelled, want one to each node", got)
-	}
-	id := n1.config.Hub.Topic("a.b").ID()
-	if _, nodes := n1.Interest(id); !slices.Equal(nodes, []string{"n2"}) || n2.ByTopic()[id].Delivered != 4 {
-		t.Errorf("interest at %v, counts %+v", nodes, n2.ByTopic())
-	}
-	for _, c := range []*testClient{first, second, other} {
-		c.Close()
-	}
-	await(t, n1, func() bool {
-		n1.mu.Lock()
-		defer n1.mu.Unlock()
-		return len(n1.outlets)+n1.subjects.Len() == 0
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "a.b"))
+		n1, n2, n3 := net.start("n1"), net.start("n2"), net.start("n3")
+		from := connect(t, n1)
+		from.send("a.b", "unheard")
+		net.mu.Lock()
+		if len(net.open) > 0 {
+			t.Errorf("%d streams without a subscriber", len(net.open))
+		}
+		net.mu.Unlock()
+		first, second, other := connect(t, n2, "a.*"), connect(t, n2, "a.>"), connect(t, n3, "x")
+		from.send("a.b", "1", "2")
+		from.send("x", "3")
+		first.expect("0 a.b 1", "0 a.b 2")
+		second.expect("0 a.b 1", "0 a.b 2")
+		other.expect("0 x 3")
+		if got := net.frames(frameBundle) + net.frames(frameLastBundle); got != 2 {
+			t.Errorf("%d bundles travelled, want one to each node", got)
+		}
+		id := n1.config.Hub.Topic("a.b").ID()
+		if _, nodes := n1.Interest(id); !slices.Equal(nodes, []string{"n2"}) || n2.ByTopic()[id].Delivered != 4 {
+			t.Errorf("interest at %v, counts %+v", nodes, n2.ByTopic())
+		}
+		for _, c := range []*testClient{first, second, other} {
+			c.Close()
+		}
+		await(t, n1, func() bool {
+			n1.mu.Lock()
+			defer n1.mu.Unlock()
+			return len(n1.outlets)+n1.subjects.Len() == 0
+		})
 	})
 }
 
 func TestQueueGroupSpansNodes(t *testing.T) {
-	net := newNet(t, newGroup(t))
-	n1, n2, n3 := net.start("n1"), net.start("n2"), net.start("n3")
-	members := []*testClient{connect(t, n1, "job g"), connect(t, n2, "job g"), connect(t, n2, "job g"), connect(t, n3, "* g")}
-	otherGroup := connect(t, n1, "job h")
-	connect(t, n1).send("job", numbers(100, "%02d")...)
-	var got []string
-	for _, m := range members {
-		got = append(got, m.receive(25)...)
-	}
-	slices.Sort(got)
-	if d := cmp.Diff(numbers(100, "0 job %02d"), got); d != "" {
-		t.Error(d)
-	}
-	otherGroup.expect(got...)
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t))
+		n1, n2, n3 := net.start("n1"), net.start("n2"), net.start("n3")
+		members := []*testClient{connect(t, n1, "job g"), connect(t, n2, "job g"), connect(t, n2, "job g"), connect(t, n3, "* g")}
+		otherGroup := connect(t, n1, "job h")
+		connect(t, n1).send("job", numbers(100, "%02d")...)
+		var got []string
+		for _, m := range members {
+			got = append(got, m.receive(25)...)
+		}
+		slices.Sort(got)
+		if d := cmp.Diff(numbers(100, "0 job %02d"), got); d != "" {
+			t.Error(d)
+		}
+		otherGroup.expect(got...)
+	})
 }
 
 func TestGroupMessagesOutliveTheChosenMember(t *testing.T) {
-	net := newNet(t, newGroup(t))
-	n1, n2 := net.start("n1"), net.start("n2")
-	stays, leaves := connect(t, n1, "job g"), connect(t, n2, "job g")
-	leaves.Unsubscribe("0", 1)
-	connect(t, n1).send("job", numbers(10, "%d")...)
-	got := append(stays.receive(9), leaves.receive(1)...)
-	slices.Sort(got)
-	if d := cmp.Diff(numbers(10, "0 job %d"), got); d != "" {
-		t.Error(d)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t))
+		n1, n2 := net.start("n1"), net.start("n2")
+		stays, leaves := connect(t, n1, "job g"), connect(t, n2, "job g")
+		leaves.Unsubscribe("0", 1)
+		connect(t, n1).send("job", numbers(10, "%d")...)
+		got := append(stays.receive(9), leaves.receive(1)...)
+		slices.Sort(got)
+		if d := cmp.Diff(numbers(10, "0 job %d"), got); d != "" {
+			t.Error(d)
+		}
+	})
 }
 
 func TestRequestDoesNotOvertakeItsInbox(t *testing.T) {
-	net := newNet(t, newGroup(t))
-	n1, n2 := net.start("n1", func(c *Config) {
-		open := c.Open
-		c.Open = func(ctx context.Context, node string) (Stream, error) {
-			time.Sleep(50 * time.Millisecond)
-			return open(ctx, node)
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t))
+		n1, n2 := net.start("n1", func(c *Config) {
+			open := c.Open
+			c.Open = func(ctx context.Context, node string) (Stream, error) {
+				time.Sleep(50 * time.Millisecond)
+				return open(ctx, node)
+			}
+		}), net.start("n2")
+		service, caller := connect(t, n2, "ask"), connect(t, n1)
+		for _, inbox := range numbers(50, "inbox.%d") {
+			caller.subscribe("r", inbox)
+			caller.Unsubscribe("r", 1)
+			caller.send("ask", inbox)
+			service.expect("0 ask " + inbox)
+			service.send(inbox, "answer")
+			caller.expect("r " + inbox + " answer")
 		}
-	}), net.start("n2")
-	service, caller := connect(t, n2, "ask"), connect(t, n1)
-	for _, inbox := range numbers(50, "inbox.%d") {
-		caller.subscribe("r", inbox)
-		caller.Unsubscribe("r", 1)
-		caller.send("ask", inbox)
-		service.expect("0 ask " + inbox)
-		service.send(inbox, "answer")
-		caller.expect("r " + inbox + " answer")
-	}
+	})
 }
 
 func TestStartedNodeLearnsSubscriptions(t *testing.T) {
-	g := newGroup(t)
-	net := newNet(t, g)
-	g.do(t, fsm.SetMember{Member: fsm.Member{ID: "n2"}})
-	c := connect(t, net.start("n1"), "a")
-	n2 := net.start("n2")
-	n2.Announce(t.Context(), []string{"n1", "down"})
-	connect(t, n2).send("a", "first")
-	c.expect("0 a first")
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup(t)
+		net := newNet(t, g)
+		g.do(t, fsm.SetMember{Member: fsm.Member{ID: "n2"}})
+		c := connect(t, net.start("n1"), "a")
+		n2 := net.start("n2")
+		n2.Announce(t.Context(), []string{"n1", "down"})
+		connect(t, n2).send("a", "first")
+		c.expect("0 a first")
+	})
 }
 
 func TestQueuedMessagesKeepTheirOrderAndSubscription(t *testing.T) {
-	c := connect(t, newNet(t, newGroup(t)).start("n1"), "a", ">")
-	c.send("a", "1", "2")
-	c.Unsubscribe("0", 0)
-	c.subscribe("new", "b")
-	c.expect("0 a 1", "1 a 1", "0 a 2", "1 a 2")
+	virtual.Test(t, func(t *testing.T) {
+		c := connect(t, newNet(t, newGroup(t)).start("n1"), "a", ">")
+		c.send("a", "1", "2")
+		c.Unsubscribe("0", 0)
+		c.subscribe("new", "b")
+		c.expect("0 a 1", "1 a 1", "0 a 2", "1 a 2")
+	})
 }
 
 func TestSubscriptionLimits(t *testing.T) {
-	n := newNet(t, newGroup(t)).start("n1")
-	long := strings.Repeat("x", 256*(maxClientSubscriptions/2500-1)) // 2,500 of them fill a client
-	for range maxNodeSubscriptions / maxClientSubscriptions {
-		c := connect(t, n, slices.Repeat([]string{long}, 2500)...)
-		if err := c.Subscribe("more", "a", ""); !errors.Is(err, ErrTooManySubscriptions) {
-			t.Fatalf("beyond the client's limit: %v", err)
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t)).start("n1")
+		long := strings.Repeat("x", 256*(maxClientSubscriptions/2500-1)) // 2,500 of them fill a client
+		for range maxNodeSubscriptions / maxClientSubscriptions {
+			c := connect(t, n, slices.Repeat([]string{long}, 2500)...)
+			if err := c.Subscribe("more", "a", ""); !errors.Is(err, ErrTooManySubscriptions) {
+				t.Fatalf("beyond the client's limit: %v", err)
+			}
 		}
-	}
-	if err := connect(t, n).Subscribe("more", "a", ""); !errors.Is(err, ErrTooManySubscriptions) {
-		t.Fatalf("beyond the node's limit: %v", err)
-	}
+		if err := connect(t, n).Subscribe("more", "a", ""); !errors.Is(err, ErrTooManySubscriptions) {
+			t.Fatalf("beyond the node's limit: %v", err)
+		}
+	})
 }
 
 func TestClientBacklogIsCountedInEvents(t *testing.T) {
@@ -222,7 +238,7 @@ func TestClientBacklogIsCountedInEvents(t *testing.T) {
 		spool int64
 		limit int
 	}{"spooled": {64 << 20, 0}, "no spool": {0, 0}, "small spool": {256 << 10, 0}, "limited": {64 << 20, 9000}} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			budget := delivery.NewBudget(delivery.BudgetConfig{Memory: 1 << 20, SpoolDir: t.TempDir(), SpoolBytes: c.spool, Stall: time.Minute})
 			if err := budget.Open(); err != nil {
 				t.Fatal(err)
@@ -250,35 +266,39 @@ func TestClientBacklogIsCountedInEvents(t *testing.T) {
 }
 
 func TestPublisherFollowsTheGraph(t *testing.T) {
-	g := newGroup(t, "A", "B")
-	c := connect(t, newNet(t, g).start("n1"), "B")
-	c.send("A", "before")
-	g.do(t, fsm.Link{From: "A", To: "B"})
-	c.send("A", "linked")
-	g.do(t, fsm.DestroyTopic{Name: "A"})
-	c.send("A", "after")
-	c.expect("0 B linked")
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup(t, "A", "B")
+		c := connect(t, newNet(t, g).start("n1"), "B")
+		c.send("A", "before")
+		g.do(t, fsm.Link{From: "A", To: "B"})
+		c.send("A", "linked")
+		g.do(t, fsm.DestroyTopic{Name: "A"})
+		c.send("A", "after")
+		c.expect("0 B linked")
+	})
 }
 
 func TestHeadersAndContext(t *testing.T) {
-	g := newGroup(t, "A", "B b", "C")
-	g.do(t, fsm.Link{From: "A", To: "B b"})
-	g.do(t, fsm.Link{From: "A", To: "C", Cost: 1})
-	n := newNet(t, g).start("n1")
-	c, stream := connect(t, n, ">"), subscribe(t, n, "B b")
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup(t, "A", "B b", "C")
+		g.do(t, fsm.Link{From: "A", To: "B b"})
+		g.do(t, fsm.Link{From: "A", To: "C", Cost: 1})
+		n := newNet(t, g).start("n1")
+		c, stream := connect(t, n, ">"), subscribe(t, n, "B b")
 
-	const header = "NATS/1.0\r\ncost:2\r\nk: \xff \r\nk: again\r\nFloe-Operation: tick\r\nFloe-Encapsulation: true\r\n\r\n"
-	c.Publish([]byte("A"), &Msg{Data: []byte(header + "hi"), Header: len(header)})
-	c.Flush()
-	c.expect("0 A "+header+"hi", "0 B%20b "+header+"hi")
-	want := &Received{Topic: "B b", Operation: "tick", Cost: 2, Context: map[string]string{"cost": "2", "k": "\uFFFD"}, Data: []byte("hi")}
-	if d := cmp.Diff(want, next(t, stream).Event); d != "" {
-		t.Error(d)
-	}
+		const header = "NATS/1.0\r\ncost:2\r\nk: \xff \r\nk: again\r\nFloe-Operation: tick\r\nFloe-Encapsulation: true\r\n\r\n"
+		c.Publish([]byte("A"), &Msg{Data: []byte(header + "hi"), Header: len(header)})
+		c.Flush()
+		c.expect("0 A "+header+"hi", "0 B%20b "+header+"hi")
+		want := &Received{Topic: "B b", Operation: "tick", Cost: 2, Context: map[string]string{"cost": "2", "k": "\uFFFD"}, Data: []byte("hi")}
+		if d := cmp.Diff(want, next(t, stream).Event); d != "" {
+			t.Error(d)
+		}
 
-	publish(t, n, "C", Message{Data: []byte("plain")})
-	publish(t, n, "C", Message{Context: map[string]string{"": "", "Floe-Mode": "2", "a: b": " x\r\ny"}})
-	c.expect("0 C plain", "0 C NATS/1.0\r\n%: \r\n%46loe-Mode: 2\r\na%3A%20b: %20x%0D%0Ay\r\n\r\n")
+		publish(t, n, "C", Message{Data: []byte("plain")})
+		publish(t, n, "C", Message{Context: map[string]string{"": "", "Floe-Mode": "2", "a: b": " x\r\ny"}})
+		c.expect("0 C plain", "0 C NATS/1.0\r\n%: \r\n%46loe-Mode: 2\r\na%3A%20b: %20x%0D%0Ay\r\n\r\n")
+	})
 }
 
 func TestIceEventSurvivesAsMessage(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -112,129 +113,139 @@ func publish(t *testing.T, n *Native, topic string, m Message) {
 // An event published on one node reaches subscribers of another, of its
 // topic and of those one link away, and travels once.
 func TestRoundTripOverTwoNodes(t *testing.T) {
-	g := newGroup(t, "A", "B", "C")
-	g.do(t, fsm.Link{From: "A", To: "B", Cost: 0})
-	g.do(t, fsm.Link{From: "B", To: "C", Cost: 0})
-	net := newNet(t, g)
-	n1, n2 := net.start("n1"), net.start("n2")
-	s := subscribe(t, n2, "A", "B", "C")
-	second := subscribe(t, n2, "A")
-	publish(t, n1, "A", Message{Data: []byte("hello"), Context: map[string]string{"cost": "-3", "k": "v"}})
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup(t, "A", "B", "C")
+		g.do(t, fsm.Link{From: "A", To: "B", Cost: 0})
+		g.do(t, fsm.Link{From: "B", To: "C", Cost: 0})
+		net := newNet(t, g)
+		n1, n2 := net.start("n1"), net.start("n2")
+		s := subscribe(t, n2, "A", "B", "C")
+		second := subscribe(t, n2, "A")
+		publish(t, n1, "A", Message{Data: []byte("hello"), Context: map[string]string{"cost": "-3", "k": "v"}})
 
-	want := Received{Topic: "A", Operation: "message", Cost: -3, Context: map[string]string{"cost": "-3", "k": "v"}, Data: []byte("hello")}
-	for _, topic := range []string{"A", "B"} {
-		want.Topic = topic
-		if d := cmp.Diff(&want, next(t, s).Event); d != "" {
+		want := Received{Topic: "A", Operation: "message", Cost: -3, Context: map[string]string{"cost": "-3", "k": "v"}, Data: []byte("hello")}
+		for _, topic := range []string{"A", "B"} {
+			want.Topic = topic
+			if d := cmp.Diff(&want, next(t, s).Event); d != "" {
+				t.Error(d)
+			}
+		}
+		want.Topic = "A"
+		if d := cmp.Diff(&want, next(t, second).Event); d != "" {
 			t.Error(d)
 		}
-	}
-	want.Topic = "A"
-	if d := cmp.Diff(&want, next(t, second).Event); d != "" {
-		t.Error(d)
-	}
-	if e, r := net.frames(frameEvent), net.frames(frameRepeat); e != 1 || r != 1 {
-		t.Errorf("got %d copies and %d repeats, want one each", e, r)
-	}
+		if e, r := net.frames(frameEvent), net.frames(frameRepeat); e != 1 || r != 1 {
+			t.Errorf("got %d copies and %d repeats, want one each", e, r)
+		}
 
-	publish(t, n2, "C", Message{Operation: "op", Data: nil})
-	got := next(t, s)
-	if got.Event.Topic != "C" || got.Event.Operation != "op" || len(got.Event.Data) != 0 || got.Event.Encapsulation {
-		t.Errorf("got %+v", got.Event)
-	}
-	if e := net.frames(frameEvent); e != 1 {
-		t.Errorf("an event of the subscriber's own node travelled: %d copies", e)
-	}
+		publish(t, n2, "C", Message{Operation: "op", Data: nil})
+		got := next(t, s)
+		if got.Event.Topic != "C" || got.Event.Operation != "op" || len(got.Event.Data) != 0 || got.Event.Encapsulation {
+			t.Errorf("got %+v", got.Event)
+		}
+		if e := net.frames(frameEvent); e != 1 {
+			t.Errorf("an event of the subscriber's own node travelled: %d copies", e)
+		}
+	})
 }
 
 func TestForeignEventsKeepTheirEncapsulation(t *testing.T) {
-	net := newNet(t, newGroup(t, "A"))
-	n1, n2 := net.start("n1"), net.start("n2")
-	s := subscribe(t, n2, "A")
-	params := []byte{10, 0, 0, 0, 1, 0, 42, 0, 0, 0}
-	ev, err := delivery.NewEvent(proto.AppendTail(nil, "tick", 2, nil, params))
-	if err != nil {
-		t.Fatal(err)
-	}
-	n1.config.Hub.Topic("A").Publish(ev, nil)
-	got := next(t, s).Event
-	if !got.Encapsulation || !bytes.Equal(got.Data, params) || got.Operation != "tick" {
-		t.Errorf("got %+v", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "A"))
+		n1, n2 := net.start("n1"), net.start("n2")
+		s := subscribe(t, n2, "A")
+		params := []byte{10, 0, 0, 0, 1, 0, 42, 0, 0, 0}
+		ev, err := delivery.NewEvent(proto.AppendTail(nil, "tick", 2, nil, params))
+		if err != nil {
+			t.Fatal(err)
+		}
+		n1.config.Hub.Topic("A").Publish(ev, nil)
+		got := next(t, s).Event
+		if !got.Encapsulation || !bytes.Equal(got.Data, params) || got.Operation != "tick" {
+			t.Errorf("got %+v", got)
+		}
+	})
 }
 
 // A connection that breaks is told as a gap, and comes back by itself.
 func TestReconnects(t *testing.T) {
-	net := newNet(t, newGroup(t, "A"))
-	n1, n2 := net.start("n1"), net.start("n2")
-	s := subscribe(t, n2, "A")
-	net.setCut("n1", true)
-	if line := next(t, s); !strings.Contains(line.Gap, "node n1 was lost") {
-		t.Errorf("got %+v", line)
-	}
-	publish(t, n1, "A", Message{Data: []byte("lost")})
-	net.setCut("n1", false)
-	for i := 0; ; i++ {
-		publish(t, n1, "A", Message{Data: fmt.Append(nil, i)})
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		line, err := s.Next(ctx)
-		cancel()
-		if err == nil && line.Event != nil {
-			if string(line.Event.Data) == "lost" {
-				t.Error("got an event from before")
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "A"))
+		n1, n2 := net.start("n1"), net.start("n2")
+		s := subscribe(t, n2, "A")
+		net.setCut("n1", true)
+		if line := next(t, s); !strings.Contains(line.Gap, "node n1 was lost") {
+			t.Errorf("got %+v", line)
+		}
+		publish(t, n1, "A", Message{Data: []byte("lost")})
+		net.setCut("n1", false)
+		for i := 0; ; i++ {
+			publish(t, n1, "A", Message{Data: fmt.Append(nil, i)})
+			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			line, err := s.Next(ctx)
+			cancel()
+			if err == nil && line.Event != nil {
+				if string(line.Event.Data) == "lost" {
+					t.Error("got an event from before")
+				}
+				return
 			}
-			return
+			if i > 200 {
+				t.Fatal("no event after the connection came back")
+			}
 		}
-		if i > 200 {
-			t.Fatal("no event after the connection came back")
-		}
-	}
+	})
 }
 
 // A subscription is not held up by a node that can't be reached.
 func TestUnreachableNode(t *testing.T) {
-	g := newGroup(t, "A")
-	net := newNet(t, g)
-	n1 := net.start("n1")
-	g.do(t, fsm.SetMember{Member: fsm.Member{ID: "n9"}})
-	start := time.Now()
-	subscribe(t, n1, "A")
-	if d := time.Since(start); d >= settleTime {
-		t.Errorf("took %s", d)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup(t, "A")
+		net := newNet(t, g)
+		n1 := net.start("n1")
+		g.do(t, fsm.SetMember{Member: fsm.Member{ID: "n9"}})
+		start := time.Now()
+		subscribe(t, n1, "A")
+		if d := time.Since(start); d >= settleTime {
+			t.Errorf("took %s", d)
+		}
+	})
 }
 
 // What does not fit goes, oldest first, and is counted and told.
 func TestFullQueue(t *testing.T) {
-	net := newNet(t, newGroup(t, "A"))
-	n := net.start("n1", func(c *Config) { c.QueueEvents = 10 })
-	s := subscribe(t, n, "A")
-	for i := range 25 {
-		publish(t, n, "A", Message{Data: fmt.Append(nil, i)})
-	}
-	line := next(t, s)
-	if line.Missed != 15 || string(line.Event.Data) != "15" {
-		t.Errorf("got %+v, want 15 missed and event 15", line)
-	}
-	for i := 16; i < 25; i++ {
-		if line := next(t, s); line.Missed != 0 || string(line.Event.Data) != fmt.Sprint(i) {
-			t.Errorf("got %+v, want event %d", line, i)
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "A"))
+		n := net.start("n1", func(c *Config) { c.QueueEvents = 10 })
+		s := subscribe(t, n, "A")
+		for i := range 25 {
+			publish(t, n, "A", Message{Data: fmt.Append(nil, i)})
 		}
-	}
-	if d := cmp.Diff(Stats{Offered: 25, Delivered: 10, Dropped: 15, Subscribers: 1, Topics: 1}, n.Stats()); d != "" {
-		t.Error(d)
-	}
-	n.SetQueue(3, 0) // holds for streams that are open
-	for i := range 5 {
-		publish(t, n, "A", Message{Data: fmt.Append(nil, i)})
-	}
-	if line := next(t, s); line.Missed != 2 || string(line.Event.Data) != "2" {
-		t.Errorf("after the bound was lowered: %+v, want 2 missed and event 2", line)
-	}
-	want := delivery.Counts{Offered: 30, Delivered: 11, Queued: 2}
-	want.Dropped[delivery.QueueFull] = 17
-	if got := n.ByTopic()[n.config.Group.View().Graph.Topic("A").ID]; got != want {
-		t.Errorf("of the topic: %+v, want %+v", got, want)
-	}
+		line := next(t, s)
+		if line.Missed != 15 || string(line.Event.Data) != "15" {
+			t.Errorf("got %+v, want 15 missed and event 15", line)
+		}
+		for i := 16; i < 25; i++ {
+			if line := next(t, s); line.Missed != 0 || string(line.Event.Data) != fmt.Sprint(i) {
+				t.Errorf("got %+v, want event %d", line, i)
+			}
+		}
+		if d := cmp.Diff(Stats{Offered: 25, Delivered: 10, Dropped: 15, Subscribers: 1, Topics: 1}, n.Stats()); d != "" {
+			t.Error(d)
+		}
+		n.SetQueue(3, 0) // holds for streams that are open
+		for i := range 5 {
+			publish(t, n, "A", Message{Data: fmt.Append(nil, i)})
+		}
+		if line := next(t, s); line.Missed != 2 || string(line.Event.Data) != "2" {
+			t.Errorf("after the bound was lowered: %+v, want 2 missed and event 2", line)
+		}
+		want := delivery.Counts{Offered: 30, Delivered: 11, Queued: 2}
+		want.Dropped[delivery.QueueFull] = 17
+		if got := n.ByTopic()[n.config.Group.View().Graph.Topic("A").ID]; got != want {
+			t.Errorf("of the topic: %+v, want %+v", got, want)
+		}
+	})
 }
 
 func TestQueueBoundsBytes(t *testing.T) {
@@ -254,20 +265,22 @@ func TestQueueBoundsBytes(t *testing.T) {
 // TestPushAfterClose: an event on its way to a subscriber that closes is
 // offered and dropped; the figures add up.
 func TestPushAfterClose(t *testing.T) {
-	g := newGroup(t, "A")
-	n := newNet(t, g).start("n1")
-	s := subscribe(t, n, "A")
-	ev, err := n.config.Hub.NewEvent(mustTail(t, Message{Data: []byte("x")}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := n.wants.Load() // as a publisher has it
-	n.pushLocal(w, s.id("A"), ev)
-	s.Close()
-	n.pushLocal(w, s.id("A"), ev)
-	if got := n.Stats(); got.Offered != 2 || got.Dropped != 2 || got.Queued != 0 {
-		t.Errorf("got %+v, want 2 offered and dropped", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup(t, "A")
+		n := newNet(t, g).start("n1")
+		s := subscribe(t, n, "A")
+		ev, err := n.config.Hub.NewEvent(mustTail(t, Message{Data: []byte("x")}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := n.wants.Load() // as a publisher has it
+		n.pushLocal(w, s.id("A"), ev)
+		s.Close()
+		n.pushLocal(w, s.id("A"), ev)
+		if got := n.Stats(); got.Offered != 2 || got.Dropped != 2 || got.Queued != 0 {
+			t.Errorf("got %+v, want 2 offered and dropped", got)
+		}
+	})
 }
 
 func mustTail(t *testing.T, m Message) []byte {
@@ -289,80 +302,90 @@ func (s *Subscriber) id(name string) topics.ID {
 }
 
 func TestNoSuchTopic(t *testing.T) {
-	net := newNet(t, newGroup(t, "A"))
-	n := net.start("n1")
-	var refused *fsm.Refusal
-	if _, err := n.Subscribe(t.Context(), []string{"A", "zz"}); !errors.As(err, &refused) || refused.Kind != topics.ErrNoTopic {
-		t.Errorf("got %v", err)
-	}
-	if err := n.Publish(t.Context(), "zz", Message{}); !errors.As(err, &refused) || refused.Kind != topics.ErrNoTopic {
-		t.Errorf("got %v", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "A"))
+		n := net.start("n1")
+		var refused *fsm.Refusal
+		if _, err := n.Subscribe(t.Context(), []string{"A", "zz"}); !errors.As(err, &refused) || refused.Kind != topics.ErrNoTopic {
+			t.Errorf("got %v", err)
+		}
+		if err := n.Publish(t.Context(), "zz", Message{}); !errors.As(err, &refused) || refused.Kind != topics.ErrNoTopic {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 func TestMessagesThatAreNone(t *testing.T) {
-	net := newNet(t, newGroup(t, "A"))
-	n := net.start("n1", func(c *Config) { c.MessageSizeMax = 1000 })
-	var large *TooLarge
-	if err := n.Publish(t.Context(), "A", Message{Data: make([]byte, 1000)}); !errors.As(err, &large) {
-		t.Errorf("got %v", err)
-	}
-	var invalid *Invalid
-	if err := n.Publish(t.Context(), "A", Message{Data: []byte("\xff"), Text: true}); !errors.As(err, &invalid) {
-		t.Errorf("got %v", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "A"))
+		n := net.start("n1", func(c *Config) { c.MessageSizeMax = 1000 })
+		var large *TooLarge
+		if err := n.Publish(t.Context(), "A", Message{Data: make([]byte, 1000)}); !errors.As(err, &large) {
+			t.Errorf("got %v", err)
+		}
+		var invalid *Invalid
+		if err := n.Publish(t.Context(), "A", Message{Data: []byte("\xff"), Text: true}); !errors.As(err, &invalid) {
+			t.Errorf("got %v", err)
+		}
+	})
 }
 
 func TestDestroyedTopicIsTold(t *testing.T) {
-	g := newGroup(t, "A")
-	n := newNet(t, g).start("n1")
-	s := subscribe(t, n, "A")
-	g.do(t, fsm.DestroyTopic{Name: "A"})
-	if line := next(t, s); line.Gap != `topic "A" was destroyed` {
-		t.Errorf("got %+v", line)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := newGroup(t, "A")
+		n := newNet(t, g).start("n1")
+		s := subscribe(t, n, "A")
+		g.do(t, fsm.DestroyTopic{Name: "A"})
+		if line := next(t, s); line.Gap != `topic "A" was destroyed` {
+			t.Errorf("got %+v", line)
+		}
+	})
 }
 
 // Frames that break the exchange end the stream, and nothing else.
 func TestBadFrames(t *testing.T) {
-	n := newNet(t, newGroup(t, "A")).start("n1")
-	for _, b := range [][]byte{{}, {'I'}, append(frameHead(frameInterest, 1), 1), frameHead(frameAck, 1), frameHead('Z', 1)} {
-		a, server := newStreams()
-		a.out <- b
-		if err := n.Serve(t.Context(), "x", server); !errors.Is(err, errFrame) {
-			t.Errorf("%x: got %v", b, err)
+	virtual.Test(t, func(t *testing.T) {
+		n := newNet(t, newGroup(t, "A")).start("n1")
+		for _, b := range [][]byte{{}, {'I'}, append(frameHead(frameInterest, 1), 1), frameHead(frameAck, 1), frameHead('Z', 1)} {
+			a, server := newStreams()
+			a.out <- b
+			if err := n.Serve(t.Context(), "x", server); !errors.Is(err, errFrame) {
+				t.Errorf("%x: got %v", b, err)
+			}
 		}
-	}
-	for _, b := range [][]byte{frameHead(frameRepeat, 1), append(frameHead(frameEvent, 1), "no tail"...), interestFrame(1, nil)} {
-		a, client := newStreams()
-		a.out <- b
-		if err := n.takeEvents(&inlet{}, client); err == nil {
-			t.Errorf("%x: no error", b)
+		for _, b := range [][]byte{frameHead(frameRepeat, 1), append(frameHead(frameEvent, 1), "no tail"...), interestFrame(1, nil)} {
+			a, client := newStreams()
+			a.out <- b
+			if err := n.takeEvents(&inlet{}, client); err == nil {
+				t.Errorf("%x: no error", b)
+			}
 		}
-	}
+	})
 }
 
 // A publisher is never held up, whatever becomes of the other node.
 func TestStuckPeerHoldsNobodyUp(t *testing.T) {
-	net := newNet(t, newGroup(t, "A"))
-	n := net.start("n1", func(c *Config) { c.QueueEvents = 10 })
-	a, b := newStreams()
-	b.out = make(chan []byte) // nobody reads
-	a.out <- interestFrame(1, []topics.ID{n.config.Hub.Topic("A").ID()})
-	done := make(chan error)
-	go func() { done <- n.Serve(t.Context(), "x", b) }()
-	await(t, n, func() bool { return n.Wants(n.config.Hub.Topic("A").ID()) })
-	for range 1000 {
-		publish(t, n, "A", Message{Data: []byte("x")})
-	}
-	a.Abort()
-	<-done
-	if n.Wants(n.config.Hub.Topic("A").ID()) {
-		t.Error("the interest stayed")
-	}
-	if got := n.Stats().DroppedBetween; got != 1000 {
-		t.Errorf("%d events counted as dropped between the nodes, want 1000", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		net := newNet(t, newGroup(t, "A"))
+		n := net.start("n1", func(c *Config) { c.QueueEvents = 10 })
+		a, b := newStreams()
+		b.out = make(chan []byte) // nobody reads
+		a.out <- interestFrame(1, []topics.ID{n.config.Hub.Topic("A").ID()})
+		done := make(chan error)
+		go func() { done <- n.Serve(t.Context(), "x", b) }()
+		await(t, n, func() bool { return n.Wants(n.config.Hub.Topic("A").ID()) })
+		for range 1000 {
+			publish(t, n, "A", Message{Data: []byte("x")})
+		}
+		a.Abort()
+		<-done
+		if n.Wants(n.config.Hub.Topic("A").ID()) {
+			t.Error("the interest stayed")
+		}
+		if got := n.Stats().DroppedBetween; got != 1000 {
+			t.Errorf("%d events counted as dropped between the nodes, want 1000", got)
+		}
+	})
 }
 
 // await waits until cond holds; it looks at each change of who wants what.

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	"floe/transport/native"
 )
@@ -48,11 +49,7 @@ func (n *node) do(op fsm.Op) {
 }
 
 func start(t *testing.T, version uint32, sendTimeout time.Duration) *node {
-	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen(t)
 	n := &node{State: fsm.New(fsm.Config{}), t: t, address: l.Addr().String()}
 	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
 	events := native.New(native.Config{Node: "n1", Group: n, Hub: delivery.New(delivery.Config{Group: n})})
@@ -71,11 +68,7 @@ type client struct {
 
 func (n *node) dial() *client {
 	n.t.Helper()
-	nc, err := net.Dial("tcp", n.address)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	n.t.Cleanup(func() { nc.Close() })
+	nc := memnet.Dial(n.t, n.address)
 	nc.SetDeadline(time.Now().Add(time.Minute))
 	c := &client{nc, n.t, bufio.NewReader(nc)}
 	c.info(`"max_payload":1048576`)
@@ -128,25 +121,29 @@ func TestDialogues(t *testing.T) {
 }
 
 func TestClientsWaitForTheUpgrade(t *testing.T) {
-	n := start(t, fsm.Version4-1, time.Minute)
-	n.dial().talk("SUB a 1|", errUpgrade.line()+"$")
-	n.do(fsm.RaiseVersion{Version: fsm.Version4})
-	n.connect("")
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version4-1, time.Minute)
+		n.dial().talk("SUB a 1|", errUpgrade.line()+"$")
+		n.do(fsm.RaiseVersion{Version: fsm.Version4})
+		n.connect("")
+	})
 }
 
 func TestTokensApplyToOpenConnections(t *testing.T) {
-	n := start(t, fsm.Version4, time.Minute)
-	anonymous := n.connect("")
-	for _, role := range []fsm.Role{fsm.RoleCluster, fsm.RoleRead} {
-		n.do(fsm.SetToken{Token: fsm.Token{Name: string(role), Role: role, Hash: fsm.HashToken(string(role))}})
-	}
-	anonymous.talk("", errRevoked.line()+"$")
-	n.dial().talk("SUB > 1|", errAuthorization.line()+"$")
-	n.dial().talk(`CONNECT {"auth_token":"wrong"}|`, errAuthorization.line()+"$")
-	reader := n.connect(`,"auth_token":"read"`)
-	reader.talk("SUB a 1|PUB a 0||PING|", `-ERR 'Permissions Violation for Publish to "a"'|PONG|`)
-	n.do(fsm.DropToken{Name: "read"})
-	reader.talk("", errRevoked.line()+"$")
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version4, time.Minute)
+		anonymous := n.connect("")
+		for _, role := range []fsm.Role{fsm.RoleCluster, fsm.RoleRead} {
+			n.do(fsm.SetToken{Token: fsm.Token{Name: string(role), Role: role, Hash: fsm.HashToken(string(role))}})
+		}
+		anonymous.talk("", errRevoked.line()+"$")
+		n.dial().talk("SUB > 1|", errAuthorization.line()+"$")
+		n.dial().talk(`CONNECT {"auth_token":"wrong"}|`, errAuthorization.line()+"$")
+		reader := n.connect(`,"auth_token":"read"`)
+		reader.talk("SUB a 1|PUB a 0||PING|", `-ERR 'Permissions Violation for Publish to "a"'|PONG|`)
+		n.do(fsm.DropToken{Name: "read"})
+		reader.talk("", errRevoked.line()+"$")
+	})
 }
 
 // flood publishes more than the sockets hold, and returns what subscription 1 gets.
@@ -174,28 +171,31 @@ func TestPongAndDrainFollowTheBacklog(t *testing.T) {
 }
 
 func TestClientThatReadsNothingIsClosed(t *testing.T) {
-	n := start(t, fsm.Version4, 100*time.Millisecond)
-	c := n.connect("")
-	c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
-	c.talk("SUB a 1|PING|", "PONG|")
-	publisher := n.connect("")
-	flood(publisher)
-	publisher.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	left := n.server.Wait(ctx)
-	if s := n.server.config.Native.Stats(); left > 0 || s.Subscriptions > 0 || s.Offered != s.Delivered+s.Dropped {
-		t.Errorf("%d connections are left; %+v", left, s)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version4, 10*time.Second)
+		c := n.connect("")
+		c.talk("SUB a 1|PING|", "PONG|")
+		publisher := n.connect("")
+		flood(publisher)
+		publisher.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		left := n.server.Wait(ctx)
+		if s := n.server.config.Native.Stats(); left > 0 || s.Subscriptions > 0 || s.Offered != s.Delivered+s.Dropped {
+			t.Errorf("%d connections are left; %+v", left, s)
+		}
+	})
 }
 
 func TestSilentClientBecomesStale(t *testing.T) {
-	n := start(t, fsm.Version4, time.Minute)
-	client := n.connect("")
-	for c := range n.server.open() {
-		for range maxPings + 1 {
-			c.keepAlive()
+	memnet.Test(t, func(t *testing.T) {
+		n := start(t, fsm.Version4, time.Minute)
+		client := n.connect("")
+		for c := range n.server.open() {
+			for range maxPings + 1 {
+				c.keepAlive()
+			}
 		}
-	}
-	client.talk("", "PING|PING|"+errStale.line()+"$")
+		client.talk("", "PING|PING|"+errStale.line()+"$")
+	})
 }
