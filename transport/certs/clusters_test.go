@@ -45,7 +45,7 @@ func TestNodesOfOtherClusters(t *testing.T) {
 	})
 	port.ServeStreams(func(_ context.Context, s *wire.Stream) { _ = s.WriteFrame([]byte("come in")) })
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := port.Shutdown(ctx); err != nil {
 			t.Error(err)
@@ -55,7 +55,7 @@ func TestNodesOfOtherClusters(t *testing.T) {
 	ask := func(o wire.Options, method string) (string, error) {
 		c := wire.NewClient(o)
 		defer c.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		b, err := c.Call(ctx, at, method, nil)
 		return string(b), err

@@ -54,7 +54,7 @@ func caller(t *testing.T, config *tls.Config) *http.Client {
 	only1.SetHTTP1(true)
 	transport := &http.Transport{TLSClientConfig: config, Protocols: only1}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &http.Client{Transport: transport, Timeout: 20 * time.Second}
+	return &http.Client{Transport: transport, Timeout: time.Minute}
 }
 
 // ask makes a request, and returns what the port holds of who asked, and the

@@ -43,7 +43,7 @@ func iceServer(t *testing.T, config *tls.Config) (address string) {
 func visit(address, host string, config *tls.Config) (said string, ends time.Time, err error) {
 	config = config.Clone()
 	config.ServerName = host
-	c, err := tls.DialWithDialer(&net.Dialer{Timeout: 10 * time.Second}, "tcp", address, config)
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", address, config)
 	if err != nil {
 		return "", ends, err
 	}

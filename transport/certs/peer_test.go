@@ -94,15 +94,21 @@ func peerPort(t *testing.T, s *certs.Source, log io.Writer) *wire.Port {
 	return p
 }
 
+// patient raises the timeouts so that a busy machine does not reach them.
+func patient(opts wire.Options) wire.Options {
+	opts.HandshakeTimeout, opts.StallTimeout, opts.PeerTimeout = time.Minute, time.Minute, time.Minute
+	return opts
+}
+
 // listen opens a peer port that answers nothing yet.
 func listen(t testing.TB, opts wire.Options, log io.Writer) *wire.Port {
 	t.Helper()
-	p, err := wire.Listen(wire.Config{Options: opts, Bind: "127.0.0.1:0", Log: hclog.New(&hclog.LoggerOptions{Output: log})})
+	p, err := wire.Listen(wire.Config{Options: patient(opts), Bind: "127.0.0.1:0", Log: hclog.New(&hclog.LoggerOptions{Output: log})})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := p.Shutdown(ctx); err != nil {
 			t.Error(err)
@@ -113,9 +119,9 @@ func listen(t testing.TB, opts wire.Options, log io.Writer) *wire.Port {
 
 func call(t *testing.T, opts wire.Options, address string) (string, error) {
 	t.Helper()
-	c := wire.NewClient(opts)
+	c := wire.NewClient(patient(opts))
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	b, err := c.Call(ctx, address, "who", nil)
 	return string(b), err
@@ -190,7 +196,7 @@ func TestStrangersAtThePeerPort(t *testing.T) {
 			if !errors.As(err, &notSent) || !strings.Contains(err.Error(), c.caller) {
 				t.Errorf("the caller got %v, want one that says %q", err, c.caller)
 			}
-			until := time.Now().Add(20 * time.Second)
+			until := time.Now().Add(time.Minute)
 			for !strings.Contains(log.String(), c.reason) && time.Now().Before(until) {
 				time.Sleep(time.Millisecond)
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
-	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/poll"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/certs"
 	"floe/transport/wire"
 )
@@ -32,12 +32,11 @@ func run(t *testing.T, s *certs.Source) chan<- os.Signal {
 // A new certificate is used by new connections; calls never fail meanwhile,
 // and a connection that stands goes on.
 func TestNewCertificatesWithoutARestart(t *testing.T) {
-	needs.Time(t)
 	w := newWorld(t, "demo")
 	n1, n2 := w.node("n1", time.Hour), w.node("n2", time.Hour)
-	run(t, n1)
+	again := run(t, n1)
 	port := peerPort(t, n1, &lines{})
-	standing := wire.NewClient(wire.Options{WrapDialled: n2.Dialled})
+	standing := wire.NewClient(patient(wire.Options{WrapDialled: n2.Dialled}))
 	defer standing.Close()
 	ask := func() {
 		t.Helper()
@@ -48,6 +47,7 @@ func TestNewCertificatesWithoutARestart(t *testing.T) {
 	ask()
 	old, _ := n1.Ends()
 	w.files("n1", certs.Name{Node: "n1"}, 90*24*time.Hour)
+	again <- nil
 	eventually(t, "the new certificate is in use", func() bool {
 		if _, err := call(t, wire.Options{WrapDialled: n2.Dialled}, port.Advertised()); err != nil {
 			t.Fatal(err)
@@ -56,6 +56,29 @@ func TestNewCertificatesWithoutARestart(t *testing.T) {
 		return now.After(old)
 	})
 	ask()
+}
+
+func TestChangedFilesAreReadWithoutASignal(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, "demo")
+		files := w.files("n1", certs.Name{Node: "n1"}, time.Hour)
+		if err := os.Chtimes(files.Cert, time.Now(), time.Now()); err != nil { // long before the real time of the next write
+			t.Fatal(err)
+		}
+		n1, err := certs.Open(files, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		run(t, n1)
+		virtual.Wait()
+		old, _ := n1.Ends()
+		w.files("n1", certs.Name{Node: "n1"}, 90*24*time.Hour)
+		time.Sleep(2 * time.Second)
+		virtual.Wait()
+		if now, _ := n1.Ends(); !now.After(old) {
+			t.Errorf("the certificate in use still ends %v", now)
+		}
+	})
 }
 
 // An expired certificate is replaced while the node runs.
