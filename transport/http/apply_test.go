@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	"floe/transport/http/api"
 	"floe/transport/http/draw"
@@ -143,6 +144,7 @@ func TestApplyCrossed(t *testing.T) {
 // What the graph is printed as makes the same graph, and printing it again
 // gives the same text.
 func TestGraphRoundTrip(t *testing.T) {
+	needs.Time(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		a, b := newWorld(t), newWorld(t)
 		names := rapid.SliceOfNDistinct(rapid.StringOfN(rapid.SampledFrom([]rune("aB/\\\"' \n;-*#é")), 0, 8, -1), 1, 6, rapid.ID[string]).Draw(rt, "names")

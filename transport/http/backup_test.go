@@ -16,6 +16,7 @@ import (
 	"floe/cluster"
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -30,8 +31,8 @@ func (w *world) fill() {
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: []byte{3}}})
 	for owner := range 10 {
 		r := fsm.RouteRecord{Verb: routing.Assign, Owner: fmt.Sprintf("e%d:1", owner)}
-		for meid := range 4000 {
-			r.MEIDs = append(r.MEIDs, fmt.Sprintf("gnb_%d_%d", owner, meid))
+		for meid := range 1400 {
+			r.MEIDs = append(r.MEIDs, fmt.Sprintf("gnb_%d_%024d", owner, meid))
 		}
 		w.group.must(fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{r}}}})
 	}
@@ -41,11 +42,12 @@ func (w *world) fill() {
 func (w *world) backup(t *testing.T, query string) (int, string, http.Header) {
 	t.Helper()
 	recorder := httptest.NewRecorder()
-	w.calls.ServeHTTP(recorder, httptest.NewRequestWithContext(t.Context(), "GET", "/v1/backup"+query, nil))
+	w.calls.ServeHTTP(recorder, patientRequest(t, "GET", "/v1/backup"+query, nil))
 	return recorder.Code, recorder.Body.String(), recorder.Header()
 }
 
 func TestBackupIsRestored(t *testing.T) {
+	needs.Time(t)
 	from, to := newWorld(t), newWorld(t)
 	from.upgrade()
 	to.upgrade()
@@ -62,7 +64,7 @@ func TestBackupIsRestored(t *testing.T) {
 	if to.group.View().Digest() != from.group.View().Digest() || r.Digest != from.group.View().Digest().String() {
 		t.Errorf("digest %v, want %v", to.group.View().Digest(), from.group.View().Digest())
 	}
-	if r.Topics != 2 || r.Links != 1 || r.Subscribers != 1 || r.MEIDs != 40_000 || r.FromIndex != from.group.View().Index {
+	if r.Topics != 2 || r.Links != 1 || r.Subscribers != 1 || r.MEIDs != 14_000 || r.FromIndex != from.group.View().Index {
 		t.Errorf("%+v", r)
 	}
 	// What is restored is backed up alike.

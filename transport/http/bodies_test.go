@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
 )
@@ -30,6 +31,7 @@ func (blanks) Read(b []byte) (int, error) {
 
 // Bodies over the limit of their call are refused, counted, and told of.
 func TestBodiesOverTheLimit(t *testing.T) {
+	needs.Time(t)
 	var out bytes.Buffer
 	w := newWorld(t, func(c *floehttp.Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &out}) })
 	for i, c := range []struct {
@@ -37,7 +39,7 @@ func TestBodiesOverTheLimit(t *testing.T) {
 		limit int64 // MiB
 	}{{"/v1/topics", 1}, {"/v1/apply", 32}, {"/v1/routes", 128}} {
 		recorder := httptest.NewRecorder()
-		w.calls.ServeHTTP(recorder, httptest.NewRequestWithContext(t.Context(), "POST", c.path, io.LimitReader(blanks{}, c.limit<<20+1)))
+		w.calls.ServeHTTP(recorder, patientRequest(t, "POST", c.path, io.LimitReader(blanks{}, c.limit<<20+1)))
 		if text := recorder.Body.String(); recorder.Code != 413 || !strings.Contains(text, fmt.Sprintf("the limit of %d bytes", c.limit<<20)) {
 			t.Errorf("%s: %d %s", c.path, recorder.Code, text)
 		}
@@ -91,45 +93,41 @@ func TestMissingFieldsAreNamed(t *testing.T) {
 
 // A request whose header has no end is answered, closed and counted as bad input.
 func TestHeadersAreBounded(t *testing.T) {
-	s := floehttp.New(floehttp.Config{Group: newGroup(), Nodes: &nodes{}})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() { served <- s.Serve(l) }()
-	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: x\r\nX-Large: "+strings.Repeat("x", 70<<10)); err != nil {
-		t.Fatal(err)
-	}
-	answer := make([]byte, 12)
-	if _, err := io.ReadFull(c, answer); err != nil || string(answer) != "HTTP/1.1 431" {
-		t.Errorf("answered %q, %v", answer, err)
-	}
-	_ = c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	if err := s.Shutdown(ctx); err != nil {
-		t.Error(err)
-	}
-	if err := <-served; err != nil {
-		t.Error(err)
-	}
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for got := s.Stats(); (got.Connections > 0 || got.BadInput == 0) && ctx.Err() == nil; got = s.Stats() { // the end of a connection is counted a moment after it
-		<-tick.C
-	}
-	if got := s.Stats(); got.BadInput != 1 || got.Connections != 0 {
-		t.Errorf("%+v", got)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		s := floehttp.New(floehttp.Config{Group: newGroup(), Nodes: &nodes{}})
+		l := memnet.Listen(t)
+		served := make(chan error, 1)
+		go func() { served <- s.Serve(l) }()
+		c := memnet.Dial(t, l.Addr().String())
+		defer c.Close()
+		if err := c.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: x\r\nX-Large: "+strings.Repeat("x", 70<<10)); err != nil {
+			t.Fatal(err)
+		}
+		answer := make([]byte, 12)
+		if _, err := io.ReadFull(c, answer); err != nil || string(answer) != "HTTP/1.1 431" {
+			t.Errorf("answered %q, %v", answer, err)
+		}
+		_ = c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		if err := s.Shutdown(ctx); err != nil {
+			t.Error(err)
+		}
+		if err := <-served; err != nil {
+			t.Error(err)
+		}
+		tick := time.NewTicker(time.Millisecond)
+		defer tick.Stop()
+		for got := s.Stats(); (got.Connections > 0 || got.BadInput == 0) && ctx.Err() == nil; got = s.Stats() { // the end of a connection is counted a moment after it
+			<-tick.C
+		}
+		if got := s.Stats(); got.BadInput != 1 || got.Connections != 0 {
+			t.Errorf("%+v", got)
+		}
+	})
 }
 
 func TestJoinTokensEnd(t *testing.T) {

@@ -151,6 +151,13 @@ func newWorld(t *testing.T, change ...func(*floehttp.Config)) *world {
 	return w
 }
 
+// patientRequest returns a request with a timeout that a busy machine does not reach.
+func patientRequest(t *testing.T, method, path string, body io.Reader) *http.Request {
+	r := httptest.NewRequestWithContext(t.Context(), method, path, body)
+	r.Header.Set("Floe-Timeout", "120000")
+	return r
+}
+
 // do makes a call and returns status and body; a body of text is sent as it is.
 func (w *world) do(t *testing.T, method, path string, body any) (int, string, http.Header) {
 	t.Helper()
@@ -167,7 +174,7 @@ func (w *world) do(t *testing.T, method, path string, body any) (int, string, ht
 		in = strings.NewReader(string(raw))
 	}
 	recorder := httptest.NewRecorder()
-	w.calls.ServeHTTP(recorder, httptest.NewRequestWithContext(t.Context(), method, path, in))
+	w.calls.ServeHTTP(recorder, patientRequest(t, method, path, in))
 	return recorder.Code, strings.TrimSpace(recorder.Body.String()), recorder.Header()
 }
 

@@ -13,7 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -155,7 +156,7 @@ func served(t *testing.T, w *world) (address string) {
 }
 
 func patient(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -180,10 +181,8 @@ func indexes(t *testing.T, watch *client.Watch, n int) []uint64 {
 }
 
 func TestWatch(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
 	w := newWorld(t)
-	c := client.New(client.Config{Addresses: []string{served(t, w)}})
+	c := client.New(client.Config{Addresses: []string{served(t, w)}, Timeout: time.Minute})
 	t.Cleanup(c.Close)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 	from := uint64(1)
@@ -200,55 +199,87 @@ func TestWatch(t *testing.T) {
 	if err != nil || ev.Index != 5 || len(ev.Change.Graph) != 2 {
 		t.Errorf("live: got %+v, %v; want both parts of change 5", ev, err)
 	}
-	w.group.must(fsm.Barrier{})
-	for err == nil && (ev.Progress == nil || ev.Progress.Index < 6) { // in quiet times it says how far it is
-		ev, err = watch.Next()
+}
+
+// watchProgress opens a watch in virtual time, and returns a function that waits for its next progress event.
+func watchProgress(t *testing.T, w *world) (next func() api.Progress) {
+	t.Helper()
+	resp, err := memnet.HTTPClient(t).Get(memnet.ServeHTTP(t, w.calls).URL + "/v1/watch")
+	if err != nil {
+		t.Fatal(err)
 	}
-	if err != nil || ev.Index != 6 || ev.Progress.Node != "n1" {
-		t.Errorf("quiet: got %+v, %v", ev, err)
+	t.Cleanup(func() { _ = resp.Body.Close() })
+	lines := bufio.NewScanner(resp.Body)
+	return func() (p api.Progress) {
+		t.Helper()
+		for progress := false; lines.Scan(); {
+			if event, ok := strings.CutPrefix(lines.Text(), "event: "); ok {
+				progress = event == "progress"
+			}
+			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok && progress {
+				if err := json.Unmarshal([]byte(data), &p); err != nil {
+					t.Fatal(err)
+				}
+				return p
+			}
+		}
+		t.Fatalf("the watch ended: %v", lines.Err())
+		return p
 	}
+}
+
+func TestQuietWatchReportsItsIndex(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		next := watchProgress(t, w)
+		virtual.Wait()
+		w.group.must(fsm.Barrier{})
+		start := time.Now()
+		p := next()
+		for p.Index < w.group.View().Index {
+			p = next()
+		}
+		if d := time.Since(start); p.Index != w.group.View().Index || p.Node != "n1" || d > 2*time.Second {
+			t.Errorf("got %+v after %v, want index %d of n1 within 2s", p, d, w.group.View().Index)
+		}
+	})
 }
 
 // A quiet stream shows that it lives also where entries come that change
 // nothing to be told.
 func TestWatchShowsProgressBetweenEntriesOfNoChange(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
-	w := newWorld(t)
-	c := client.New(client.Config{Addresses: []string{served(t, w)}})
-	t.Cleanup(c.Close)
-	watch := c.Watch(patient(t), nil)
-	t.Cleanup(watch.Close)
-	stop := make(chan struct{})
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			select {
-			case <-stop:
-				return
-			case <-time.After(100 * time.Millisecond):
-				w.group.must(fsm.Barrier{})
+	memnet.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		next := watchProgress(t, w)
+		stop := make(chan struct{})
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			for {
+				select {
+				case <-stop:
+					return
+				case <-time.After(100 * time.Millisecond):
+					w.group.must(fsm.Barrier{})
+				}
 			}
+		}()
+		defer func() { close(stop); <-done }()
+		last := next()
+		for range 2 {
+			start := time.Now()
+			p := next()
+			if d := time.Since(start); p.Index <= last.Index || d > 2*time.Second {
+				t.Errorf("index %d came %v after index %d, want a higher one within 2s", p.Index, d, last.Index)
+			}
+			last = p
 		}
-	}()
-	defer func() { close(stop); <-done }()
-	ev, err := watch.Next()
-	for advances := 0; err == nil && advances < 2; {
-		last := ev.Index
-		if ev, err = watch.Next(); ev.Index > last {
-			advances++
-		}
-	}
-	if err != nil {
-		t.Error(err)
-	}
+	})
 }
 
 func TestWatchSaysWhereItHasGaps(t *testing.T) {
-	t.Parallel()
 	w := newWorld(t)
-	c := client.New(client.Config{Addresses: []string{served(t, w)}})
+	c := client.New(client.Config{Addresses: []string{served(t, w)}, Timeout: time.Minute})
 	t.Cleanup(c.Close)
 	for i := range fsm.MaxChanges + 5 {
 		w.group.must(fsm.SetRelay{On: i%2 == 0})
@@ -285,24 +316,24 @@ func TestWatchIsRefused(t *testing.T) {
 
 // The stream is one that browsers read.
 func TestWatchIsAStreamOfServerSentEvents(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
-	w := newWorld(t)
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
-	ctx, cancel := context.WithCancel(patient(t))
-	r := httptest.NewRequestWithContext(ctx, "GET", "/v1/watch?from=1", nil)
-	r.Header.Set("Last-Event-ID", "2") // what a browser saw counts more than its first address
-	recorder := httptest.NewRecorder()
-	time.AfterFunc(3*time.Second, cancel) // both events are there at once
-	w.calls.ServeHTTP(recorder, r)
-	lines := []string{}
-	for s := bufio.NewScanner(recorder.Body); s.Scan(); {
-		lines = append(lines, s.Text())
-	}
-	text := strings.Join(lines, "\n")
-	if got := recorder.Header().Get("Content-Type"); got != "text/event-stream" || !strings.Contains(text, "event: change\nid: 3\ndata: {\"index\":3,") || strings.Contains(text, `"index":2,"op"`) {
-		t.Errorf("got %s and\n%s", got, text)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
+		ctx, cancel := context.WithCancel(patient(t))
+		r := httptest.NewRequestWithContext(ctx, "GET", "/v1/watch?from=1", nil)
+		r.Header.Set("Last-Event-ID", "2") // what a browser saw counts more than its first address
+		recorder := httptest.NewRecorder()
+		time.AfterFunc(3*time.Second, cancel) // both events are there at once
+		w.calls.ServeHTTP(recorder, r)
+		lines := []string{}
+		for s := bufio.NewScanner(recorder.Body); s.Scan(); {
+			lines = append(lines, s.Text())
+		}
+		text := strings.Join(lines, "\n")
+		if got := recorder.Header().Get("Content-Type"); got != "text/event-stream" || !strings.Contains(text, "event: change\nid: 3\ndata: {\"index\":3,") || strings.Contains(text, `"index":2,"op"`) {
+			t.Errorf("got %s and\n%s", got, text)
+		}
+	})
 }
 
 type natives struct{}

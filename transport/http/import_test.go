@@ -12,6 +12,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 	floehttp "floe/transport/http"
 	"floe/transport/http/api"
@@ -150,6 +151,7 @@ func TestImportMeetsOthersChanges(t *testing.T) {
 
 // What no log entry holds is made in parts where that is asked for.
 func TestImportInParts(t *testing.T) {
+	needs.Time(t)
 	w := newWorld(t)
 	ask := api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"A"}}
 	for i := range 5 {

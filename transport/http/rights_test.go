@@ -15,6 +15,7 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 )
 
@@ -100,26 +101,28 @@ func answerTo(h http.Handler, pattern, secret string, with ...func(*http.Request
 
 // Each call with each role, and with nothing good: refused before anything is done.
 func TestRolesAndCalls(t *testing.T) {
-	h := secure(Config{})
-	cells := 0
-	for _, e := range allEndpoints() {
-		p := e.pattern
-		need := e.role
-		for name, have := range map[string]fsm.Role{"read": fsm.RoleRead, "publish": fsm.RolePublish, "operate": fsm.RoleOperate, "cluster": fsm.RoleCluster} {
-			code := answerTo(h, p, "secret of "+name)
-			if refused := code == http.StatusForbidden; refused == (need == anybody || have.Includes(need)) || code == http.StatusUnauthorized {
-				t.Errorf("%s as %s: %d", p, name, code)
+	virtual.Test(t, func(t *testing.T) {
+		h := secure(Config{})
+		cells := 0
+		for _, e := range allEndpoints() {
+			p := e.pattern
+			need := e.role
+			for name, have := range map[string]fsm.Role{"read": fsm.RoleRead, "publish": fsm.RolePublish, "operate": fsm.RoleOperate, "cluster": fsm.RoleCluster} {
+				code := answerTo(h, p, "secret of "+name)
+				if refused := code == http.StatusForbidden; refused == (need == anybody || have.Includes(need)) || code == http.StatusUnauthorized {
+					t.Errorf("%s as %s: %d", p, name, code)
+				}
+				cells++
 			}
-			cells++
-		}
-		for _, secret := range []string{"", "wrong", "secret of old", "secret of join", "secret of cluster2"} {
-			if code := answerTo(h, p, secret); (code == http.StatusUnauthorized) != (need != anybody) {
-				t.Errorf("%s with %q: %d", p, secret, code)
+			for _, secret := range []string{"", "wrong", "secret of old", "secret of join", "secret of cluster2"} {
+				if code := answerTo(h, p, secret); (code == http.StatusUnauthorized) != (need != anybody) {
+					t.Errorf("%s with %q: %d", p, secret, code)
+				}
+				cells++
 			}
-			cells++
 		}
-	}
-	t.Logf("%d cells", cells)
+		t.Logf("%d cells", cells)
+	})
 }
 
 // Until the first token, and without TLS, whoever reaches the port may do everything.
@@ -141,44 +144,48 @@ func TestNothingBindsBeforeTheFirstToken(t *testing.T) {
 
 // A verified certificate gives the rights of the role in it; a node has all.
 func TestRightsOfCertificates(t *testing.T) {
-	h := secure(Config{TLS: &tls.Config{}})
-	for uri, want := range map[string]int{
-		"floe://demo/role/read": http.StatusForbidden, "floe://demo/role/operate": http.StatusForbidden,
-		"floe://demo/role/cluster": http.StatusOK, "floe://demo/node/n1": http.StatusOK, "https://demo/": http.StatusUnauthorized,
-	} {
-		u, err := url.Parse(uri)
-		if err != nil {
-			t.Fatal(err)
+	virtual.Test(t, func(t *testing.T) {
+		h := secure(Config{TLS: &tls.Config{}})
+		for uri, want := range map[string]int{
+			"floe://demo/role/read": http.StatusForbidden, "floe://demo/role/operate": http.StatusForbidden,
+			"floe://demo/role/cluster": http.StatusOK, "floe://demo/node/n1": http.StatusOK, "https://demo/": http.StatusUnauthorized,
+		} {
+			u, err := url.Parse(uri)
+			if err != nil {
+				t.Fatal(err)
+			}
+			shown := func(r *http.Request) {
+				r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{URIs: []*url.URL{u}, NotAfter: time.Now().Add(time.Hour)}}}
+			}
+			if code := answerTo(h, "POST /v1/leave", "", shown); code != want {
+				t.Errorf("%s: %d, want %d", uri, code, want)
+			}
+			if code := answerTo(h, "POST /v1/leave", "secret of read", shown); code != http.StatusForbidden {
+				t.Errorf("%s with a token that has less: %d", uri, code)
+			}
 		}
-		shown := func(r *http.Request) {
-			r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{URIs: []*url.URL{u}, NotAfter: time.Now().Add(time.Hour)}}}
-		}
-		if code := answerTo(h, "POST /v1/leave", "", shown); code != want {
-			t.Errorf("%s: %d, want %d", uri, code, want)
-		}
-		if code := answerTo(h, "POST /v1/leave", "secret of read", shown); code != http.StatusForbidden {
-			t.Errorf("%s with a token that has less: %d", uri, code)
-		}
-	}
+	})
 }
 
 // Refusals, and what changes the cluster outside of its log, leave a line.
 func TestAuditLines(t *testing.T) {
-	var log strings.Builder
-	h := secure(Config{Audit: hclog.New(&hclog.LoggerOptions{Output: &log})})
-	for range 3 {
-		answerTo(h, "POST /v1/leave", "secret of operate")
-	}
-	answerTo(h, "POST /v1/leave", "secret of cluster")
-	got := log.String()
-	for _, want := range []string{`request refused`, `peer=192.0.2.1:1234`, `call="POST /v1/leave"`, `token:operate has operate`, `from="http 192.0.2.1:1234 token:cluster"`, `outcome=done`} {
-		if !strings.Contains(got, want) {
-			t.Errorf("no %q in %s", want, got)
+	virtual.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		h := secure(Config{Audit: hclog.New(&hclog.LoggerOptions{Output: &log})})
+		for range 3 {
+			answerTo(h, "POST /v1/leave", "secret of operate")
 		}
-	}
-	if strings.Count(got, "request refused") != 1 || strings.Contains(got, "secret") {
-		t.Errorf("log %s", got)
-	}
+		answerTo(h, "POST /v1/leave", "secret of cluster")
+		got := log.String()
+		for _, want := range []string{`request refused`, `peer=192.0.2.1:1234`, `call="POST /v1/leave"`, `token:operate has operate`, `from="http 192.0.2.1:1234 token:cluster"`, `outcome=done`} {
+			if !strings.Contains(got, want) {
+				t.Errorf("no %q in %s", want, got)
+			}
+		}
+		if strings.Count(got, "request refused") != 1 || strings.Contains(got, "secret") {
+			t.Errorf("log %s", got)
+		}
+	})
 }
 
 // refusing is a node that refuses what it is asked, in words of its own.
@@ -234,10 +241,12 @@ func TestCallsOutsideTheLogSayWhatWasAsked(t *testing.T) {
 }
 
 func TestCertificateEndsOnAnOpenConnection(t *testing.T) {
-	r, w := httptest.NewRequest("GET", "/v1/status", nil), httptest.NewRecorder()
-	r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: time.Now().Add(-time.Second)}}}
-	secure(Config{}).ServeHTTP(w, r)
-	if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "the certificate expired") {
-		t.Errorf("got %d %s", w.Code, w.Body)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		r, w := httptest.NewRequest("GET", "/v1/status", nil), httptest.NewRecorder()
+		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: time.Now().Add(-time.Second)}}}
+		secure(Config{}).ServeHTTP(w, r)
+		if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "the certificate expired") {
+			t.Errorf("got %d %s", w.Code, w.Body)
+		}
+	})
 }

@@ -27,14 +27,28 @@ type timed struct {
 	group  *group
 	stream *endless
 	log    *bytes.Buffer
-	port   *virtual.Listener
+	port   pipeListener
 }
+
+// pipeListener accepts the connections that are sent to it. Unlike those of memnet, pipes have no buffer, so even a
+// small response waits for its reader.
+type pipeListener chan net.Conn
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if c, ok := <-l; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l pipeListener) Close() error   { close(l); return nil }
+func (l pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "unix"} }
 
 // inTime tells a story in virtual time.
 func inTime(t *testing.T, story func(s *timed)) {
 	t.Helper()
 	virtual.Test(t, func(t *testing.T) {
-		s := &timed{t: t, group: newGroup(), stream: &endless{}, log: &bytes.Buffer{}, port: virtual.Listen()}
+		s := &timed{t: t, group: newGroup(), stream: &endless{}, log: &bytes.Buffer{}, port: make(pipeListener)}
 		s.group.must(fsm.CreateTopic{Name: "A"})
 		s.Server = floehttp.New(floehttp.Config{Group: s.group, Nodes: &nodes{}, Events: s.stream, Log: hclog.New(&hclog.LoggerOptions{Output: s.log})})
 		served := make(chan error, 1)
@@ -56,7 +70,8 @@ func inTime(t *testing.T, story func(s *timed)) {
 // ask sends what is the beginning of a request, or a whole one.
 func (s *timed) ask(text string) net.Conn {
 	s.t.Helper()
-	near := s.port.Dial()
+	near, far := net.Pipe()
+	s.port <- far
 	s.t.Cleanup(func() { _ = near.Close() })
 	if err := near.SetDeadline(time.Now().Add(time.Hour)); err != nil {
 		s.t.Fatal(err)

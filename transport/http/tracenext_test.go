@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
 	floehttp "floe/transport/http"
@@ -61,8 +61,7 @@ func newTracing(t *testing.T, change ...func(*floehttp.Config)) *tracing {
 		tr.hub = delivery.New(delivery.Config{Group: c.Group.(*group), Opener: senders{}, Queue: delivery.Limits{Events: 2}})
 		c.EventTraces = tr.hub
 	})...)
-	tr.server = httptest.NewServer(tr.calls)
-	t.Cleanup(tr.server.Close)
+	tr.server = memnet.ServeHTTP(t, tr.calls)
 	return tr
 }
 
@@ -80,7 +79,7 @@ func (tr *tracing) open(t *testing.T, path string) *stream {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := memnet.HTTPClient(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,122 +118,128 @@ func eventOf(cost string) *delivery.Event {
 var when = regexp.MustCompile(`^\d\d:\d\d:\d\d\.\d{3} `)
 
 func TestTraceNextEvents(t *testing.T) {
-	needs.Time(t)
-	w := newTracing(t, func(c *floehttp.Config) { c.Natives = natives{} })
-	sub := func(topic, name string) fsm.Op {
-		return fsm.Subscribe{Topic: topic, Subscription: topics.Subscription{Identity: topics.Identity{Name: name}}}
-	}
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
-		fsm.Link{From: "A", To: "B", Cost: 5}, fsm.Link{From: "A", To: "C", Cost: 3}, sub("A", "s"), sub("A", "slow"), sub("B", "t"))
-	for range 2 {
-		w.hub.Topic("A").Publish(eventOf("9"), nil)
-	}
-	s := w.open(t, "/v1/trace/topic/next?topic=A&count=2&for=1m")
-	w.hub.Topic("A").Publish(eventOf("5"), nil)
-	if err := w.hub.DeliverMessage("A", eventOf("4x")); err != nil {
-		t.Fatal(err)
-	}
-	got := s.next(t).Event
-	natively := func(topic string) []string {
-		return []string{"2 programs listen to " + topic + " at this node, with floe sub or over HTTP", "programs listen to " + topic + " at node n2, with floe sub or over HTTP; that node gets one copy"}
-	}
-	want := []string{
-		`published on A at node n1: operation "tick", 20 bytes`,
-		"the event costs 5",
-		"subscriber s of A got it",
-		"subscriber slow of A did not get it within 2s: it waits; 2 before it; 1 older dropped for it: queue_full",
-		natively("A")[0], natively("A")[1],
-		"the link to B let it pass: its cost 5 is not lower",
-		"  subscriber t of B got it",
-		"  " + natively("B")[0], "  " + natively("B")[1],
-		"the link to C held it: its cost 3 is lower",
-	}
-	if !when.MatchString(got.Why[0]) {
-		t.Errorf("no time in %s", got.Why[0])
-	}
-	got.Why[0] = when.ReplaceAllString(got.Why[0], "")
-	if diff := cmp.Diff(got.Why, want); diff != "" {
-		t.Errorf("why (-got +want):\n%s", diff)
-	}
-	if got.Topic != "A" || got.Node != "n1" || got.Came != "published" || got.Operation != "tick" || got.Cost != 5 || len(got.Receivers) != 3 || len(got.Native) != 4 || time.Since(got.Time) > time.Minute {
-		t.Errorf("got %+v", got)
-	}
-	if diff := cmp.Diff(got.Links, []api.TraceLink{{To: "B", Cost: 5, Passes: true}, {To: "C", Cost: 3}}); diff != "" {
-		t.Errorf("links (-got +want):\n%s", diff)
-	}
-	if r := got.Receivers[1]; r.Topic != "A" || r.Identity != "slow" || r.Outcome.Outcome != "waiting" || r.QueuedBefore != 2 || r.MadeRoom != 1 || r.State != "active" {
-		t.Errorf("the slow one: %+v", r)
-	}
-	if got := s.next(t).Event; got.Came != "message" || len(got.Links) != 0 || !strings.Contains(got.Why[0], "came as a message to A at node n1") || got.Why[1] != `the event costs 4: so "4x" is read` {
-		t.Errorf("the second: %+v", got)
-	}
-	if last := s.next(t); last.Ended != "count" || s.Scan() {
-		t.Errorf("the last line: %+v", last)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		w := newTracing(t, func(c *floehttp.Config) { c.Natives = natives{} })
+		sub := func(topic, name string) fsm.Op {
+			return fsm.Subscribe{Topic: topic, Subscription: topics.Subscription{Identity: topics.Identity{Name: name}}}
+		}
+		w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
+			fsm.Link{From: "A", To: "B", Cost: 5}, fsm.Link{From: "A", To: "C", Cost: 3}, sub("A", "s"), sub("A", "slow"), sub("B", "t"))
+		for range 2 {
+			w.hub.Topic("A").Publish(eventOf("9"), nil)
+		}
+		s := w.open(t, "/v1/trace/topic/next?topic=A&count=2&for=1m")
+		w.hub.Topic("A").Publish(eventOf("5"), nil)
+		if err := w.hub.DeliverMessage("A", eventOf("4x")); err != nil {
+			t.Fatal(err)
+		}
+		got := s.next(t).Event
+		natively := func(topic string) []string {
+			return []string{"2 programs listen to " + topic + " at this node, with floe sub or over HTTP", "programs listen to " + topic + " at node n2, with floe sub or over HTTP; that node gets one copy"}
+		}
+		want := []string{
+			`published on A at node n1: operation "tick", 20 bytes`,
+			"the event costs 5",
+			"subscriber s of A got it",
+			"subscriber slow of A did not get it within 2s: it waits; 2 before it; 1 older dropped for it: queue_full",
+			natively("A")[0], natively("A")[1],
+			"the link to B let it pass: its cost 5 is not lower",
+			"  subscriber t of B got it",
+			"  " + natively("B")[0], "  " + natively("B")[1],
+			"the link to C held it: its cost 3 is lower",
+		}
+		if !when.MatchString(got.Why[0]) {
+			t.Errorf("no time in %s", got.Why[0])
+		}
+		got.Why[0] = when.ReplaceAllString(got.Why[0], "")
+		if diff := cmp.Diff(got.Why, want); diff != "" {
+			t.Errorf("why (-got +want):\n%s", diff)
+		}
+		if got.Topic != "A" || got.Node != "n1" || got.Came != "published" || got.Operation != "tick" || got.Cost != 5 || len(got.Receivers) != 3 || len(got.Native) != 4 || time.Since(got.Time) > time.Minute {
+			t.Errorf("got %+v", got)
+		}
+		if diff := cmp.Diff(got.Links, []api.TraceLink{{To: "B", Cost: 5, Passes: true}, {To: "C", Cost: 3}}); diff != "" {
+			t.Errorf("links (-got +want):\n%s", diff)
+		}
+		if r := got.Receivers[1]; r.Topic != "A" || r.Identity != "slow" || r.Outcome.Outcome != "waiting" || r.QueuedBefore != 2 || r.MadeRoom != 1 || r.State != "active" {
+			t.Errorf("the slow one: %+v", r)
+		}
+		if got := s.next(t).Event; got.Came != "message" || len(got.Links) != 0 || !strings.Contains(got.Why[0], "came as a message to A at node n1") || got.Why[1] != `the event costs 4: so "4x" is read` {
+			t.Errorf("the second: %+v", got)
+		}
+		if last := s.next(t); last.Ended != "count" || s.Scan() {
+			t.Errorf("the last line: %+v", last)
+		}
+	})
 }
 
 func TestTraceNextEnds(t *testing.T) {
-	needs.Time(t)
-	w := newTracing(t)
-	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
-	if last := w.open(t, "/v1/trace/topic/next?topic=A&for=10ms").next(t); last.Ended != "time" {
-		t.Errorf("out of time: %+v", last)
-	}
-	s := w.open(t, "/v1/trace/topic/next?topic=B")
-	w.group.must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "B"}) // another one, of the same name
-	if last := s.next(t); last.Error == nil || last.Error.Kind != api.NoSuchTopic || last.Error.Message != `topic "B" was destroyed while it was traced` || s.Scan() {
-		t.Errorf("the topic is gone: %+v", last)
-	}
-	s = w.open(t, "/v1/trace/topic/next?topic=A")
-	if err := w.world.server.Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if last := s.next(t); last.Error == nil || last.Error.Kind != api.NotReady || s.Scan() {
-		t.Errorf("the node stops: %+v", last)
-	}
+	memnet.Test(t, func(t *testing.T) {
+		w := newTracing(t)
+		w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
+		if last := w.open(t, "/v1/trace/topic/next?topic=A&for=10ms").next(t); last.Ended != "time" {
+			t.Errorf("out of time: %+v", last)
+		}
+		s := w.open(t, "/v1/trace/topic/next?topic=B")
+		w.group.must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "B"}) // another one, of the same name
+		if last := s.next(t); last.Error == nil || last.Error.Kind != api.NoSuchTopic || last.Error.Message != `topic "B" was destroyed while it was traced` || s.Scan() {
+			t.Errorf("the topic is gone: %+v", last)
+		}
+		s = w.open(t, "/v1/trace/topic/next?topic=A")
+		if err := w.world.server.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if last := s.next(t); last.Error == nil || last.Error.Kind != api.NotReady || s.Scan() {
+			t.Errorf("the node stops: %+v", last)
+		}
+	})
 }
 
 func TestTraceNextIsRefused(t *testing.T) {
-	w := newTracing(t)
-	w.group.must(fsm.CreateTopic{Name: "News"})
-	if _, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=News&for=0s", nil); !strings.Contains(body, "a duration above zero") {
-		t.Error(body)
-	}
-	for path, want := range map[string]api.Kind{
-		"topic/next": api.BadRequest, "topic/next?topic=Newz": api.NoSuchTopic, "topic/next?topic=News&count=0": api.BadRequest, "topic/next?topic=News&count=1001": api.BadRequest,
-		"topic/next?topic=News&for=2h": api.BadRequest, "topic/next?topic=News&for=x": api.BadRequest, "message/next?mtype=x": api.BadRequest, "message/next?subid=x": api.BadRequest,
-		"message/next": api.NotBuilt,
-	} {
-		status, body, _ := w.do(t, "GET", "/v1/trace/"+path, nil)
-		if kind(body) != want || want == api.NoSuchTopic && !strings.Contains(body, `did you mean \"News\"?`) {
-			t.Errorf("%s: %d %s", path, status, body)
+	memnet.Test(t, func(t *testing.T) {
+		w := newTracing(t)
+		w.group.must(fsm.CreateTopic{Name: "News"})
+		if _, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=News&for=0s", nil); !strings.Contains(body, "a duration above zero") {
+			t.Error(body)
 		}
-	}
+		for path, want := range map[string]api.Kind{
+			"topic/next": api.BadRequest, "topic/next?topic=Newz": api.NoSuchTopic, "topic/next?topic=News&count=0": api.BadRequest, "topic/next?topic=News&count=1001": api.BadRequest,
+			"topic/next?topic=News&for=2h": api.BadRequest, "topic/next?topic=News&for=x": api.BadRequest, "message/next?mtype=x": api.BadRequest, "message/next?subid=x": api.BadRequest,
+			"message/next": api.NotBuilt,
+		} {
+			status, body, _ := w.do(t, "GET", "/v1/trace/"+path, nil)
+			if kind(body) != want || want == api.NoSuchTopic && !strings.Contains(body, `did you mean \"News\"?`) {
+				t.Errorf("%s: %d %s", path, status, body)
+			}
+		}
+	})
 }
 
 // Only so many run at a time, and one that was given up makes room.
 func TestTracesAtATime(t *testing.T) {
-	w := newTracing(t)
-	w.group.must(fsm.CreateTopic{Name: "A"})
-	var all []*stream
-	for range 16 {
-		all = append(all, w.open(t, "/v1/trace/topic/next?topic=A"))
-	}
-	if status, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A", nil); kind(body) != api.Limit || !strings.Contains(body, "node n1 runs 16 traces") {
-		t.Errorf("one more: %d %s", status, body)
-	}
-	all[0].end()
-	tick, late := time.NewTicker(time.Millisecond), time.After(20*time.Second)
-	defer tick.Stop()
-	for kind := api.Limit; kind == api.Limit; {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatal("there is no room once one was given up")
+	memnet.Test(t, func(t *testing.T) {
+		w := newTracing(t)
+		w.group.must(fsm.CreateTopic{Name: "A"})
+		var all []*stream
+		for range 16 {
+			all = append(all, w.open(t, "/v1/trace/topic/next?topic=A"))
 		}
-		_, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil)
-		kind = kindOf(body)
-	}
+		if status, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A", nil); kind(body) != api.Limit || !strings.Contains(body, "node n1 runs 16 traces") {
+			t.Errorf("one more: %d %s", status, body)
+		}
+		all[0].end()
+		tick, late := time.NewTicker(time.Millisecond), time.After(20*time.Second)
+		defer tick.Stop()
+		for kind := api.Limit; kind == api.Limit; {
+			select {
+			case <-tick.C:
+			case <-late:
+				t.Fatal("there is no room once one was given up")
+			}
+			_, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil)
+			kind = kindOf(body)
+		}
+	})
 }
 
 // kindOf is the kind of an error in a body, and "" for a stream.
@@ -264,84 +269,87 @@ func (m *messages) Next(ctx context.Context) (func(context.Context) api.MessageT
 }
 
 func TestTraceNextMessages(t *testing.T) {
-	to := func(name, outcome string) api.MessageCopy {
-		return api.MessageCopy{To: name, Outcome: api.Outcome{Outcome: outcome}}
-	}
-	group := to("b:1", "delivered")
-	group.Group, group.PassedOver = []string{"a:1", "b:1"}, []api.PassedOver{{Endpoint: "a:1", Why: "it can't be reached"}}
-	dead := to("a:1", "dropped")
-	dead.Group, dead.PassedOver = []string{"a:1"}, []api.PassedOver{{Endpoint: "a:1", Why: "it can't be reached"}}
-	dead.Dropped, dead.LastError = map[string]uint64{"dead_endpoint": 3}, "connection refused"
-	unsure := to("c:1", "delivered_or_dropped")
-	unsure.Delivered, unsure.Dropped, unsure.QueuedBefore = 2, map[string]uint64{"dead_endpoint": 3}, 4
-	none := api.MessageCopy{Group: []string{"s:1"}, PassedOver: []api.PassedOver{{Endpoint: "s:1", Why: "it is the sender itself"}}, Outcome: api.Outcome{Outcome: "nobody"}}
-	lost, large := to("topic:none", "dropped"), to("topic:News", "dropped")
-	lost.Dropped, large.Dropped = map[string]uint64{"no_topic": 1}, map[string]uint64{"too_large": 1}
-	at := time.Now()
-	all := []struct {
-		m    api.MessageTrace
-		want []string
-	}{
-		{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "10.0.0.1:9", Size: 40, Record: "mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", Copies: []api.MessageCopy{group, to("topic:News", "delivered"), to("topic:since", "delivered"), lost}},
-			[]string{"message of type 1 from s:1 at 10.0.0.1:9 at node n1: 40 bytes", "it went by the entry mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", "a copy to a:1 or b:1", "  a:1 was passed over: it can't be reached", "  b:1 got it",
-				`  it became an event of topic "News"`, `topic "News" has 0 subscribers in this cluster; a message crosses none of its links`, `  it became an event of topic "since"`, `  it became no event: there was no topic "none"`}},
-		{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Reason: "no_topic", Copies: []api.MessageCopy{lost, large}},
-			[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", `  it became no event: there was no topic "none"`,
-				`  it became no event of topic "News": dropped, too_large`, "it went nowhere: no_topic"}},
-		{api.MessageTrace{Came: "sent", MType: 1, SubID: 7, MEID: "g", Source: "x:1", App: "s:1", Peer: "p:1", Size: 1, Record: "mse|1|7|%meid", Owner: "c:1", Copies: []api.MessageCopy{unsure}},
-			[]string{`message of type 1, sub id 7, MEID "g" from s:1 (x:1) at p:1 at node n1: 1 byte`, "it went by the entry mse|1|7|%meid", `MEID "g" belongs to c:1`,
-				"  c:1 got it or not: of what was under way by then 2 were delivered and 3 dropped: dead_endpoint; 4 before it"}},
-		{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Copies: []api.MessageCopy{dead}},
-			[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", "  a:1 was taken although it can't be reached: there was no better one", "  a:1 did not get it: dropped, dead_endpoint; connection refused"}},
-		{api.MessageTrace{Came: "event", MType: 2, SubID: -1, Reason: "no_entry"}, []string{"message of type 2, made of a topic's event, at node n1: 0 bytes", "it went nowhere: no_entry"}},
-		{api.MessageTrace{Came: "sent", MType: 3, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Reason: "dead_endpoint", Copies: []api.MessageCopy{none}},
-			[]string{"message of type 3 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", "  s:1 was passed over: it is the sender itself", "  nobody was to get it", "it went nowhere: dead_endpoint"}},
-		{api.MessageTrace{Came: "sent", MType: 110, SubID: -1, Source: "s:1", Peer: "p:1", Ours: true},
-			[]string{"message of type 110 from s:1 at p:1 at node n1: 0 bytes", "no route is for it, and floe took it: it is an alarm or a health check"}},
-		{api.MessageTrace{Came: "answer", MType: 4, SubID: -1, Peer: "a:1", Copies: []api.MessageCopy{to("10.0.0.1:9", "delivered")}},
-			[]string{"message of type 4, an answer from a:1 at node n1: 0 bytes", "it went back to who asked, whatever the routes are", "  10.0.0.1:9, who asked, got it"}},
-	}
-	given := &messages{}
-	for _, one := range all {
-		one.m.Time = at
-		given.all = append(given.all, one.m)
-	}
-	w := newTracing(t, func(c *floehttp.Config) { c.MessageTraces = given })
-	w.group.must(fsm.CreateTopic{Name: "News"})
-	s := w.open(t, fmt.Sprintf("/v1/trace/message/next?mtype=1&subid=-1&meid=g&sender=s:1&count=%d", len(all)))
-	for _, one := range all {
-		line := s.next(t)
-		if got := line.Message; line.Missed != 7 || got == nil || got.Node != "n1" {
-			t.Fatalf("got %+v", line)
+	memnet.Test(t, func(t *testing.T) {
+		to := func(name, outcome string) api.MessageCopy {
+			return api.MessageCopy{To: name, Outcome: api.Outcome{Outcome: outcome}}
 		}
-		line.Message.Why[0] = when.ReplaceAllString(line.Message.Why[0], "")
-		if diff := cmp.Diff(line.Message.Why, one.want); diff != "" {
-			t.Errorf("(-got +want):\n%s", diff)
+		group := to("b:1", "delivered")
+		group.Group, group.PassedOver = []string{"a:1", "b:1"}, []api.PassedOver{{Endpoint: "a:1", Why: "it can't be reached"}}
+		dead := to("a:1", "dropped")
+		dead.Group, dead.PassedOver = []string{"a:1"}, []api.PassedOver{{Endpoint: "a:1", Why: "it can't be reached"}}
+		dead.Dropped, dead.LastError = map[string]uint64{"dead_endpoint": 3}, "connection refused"
+		unsure := to("c:1", "delivered_or_dropped")
+		unsure.Delivered, unsure.Dropped, unsure.QueuedBefore = 2, map[string]uint64{"dead_endpoint": 3}, 4
+		none := api.MessageCopy{Group: []string{"s:1"}, PassedOver: []api.PassedOver{{Endpoint: "s:1", Why: "it is the sender itself"}}, Outcome: api.Outcome{Outcome: "nobody"}}
+		lost, large := to("topic:none", "dropped"), to("topic:News", "dropped")
+		lost.Dropped, large.Dropped = map[string]uint64{"no_topic": 1}, map[string]uint64{"too_large": 1}
+		at := time.Now()
+		all := []struct {
+			m    api.MessageTrace
+			want []string
+		}{
+			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "10.0.0.1:9", Size: 40, Record: "mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", Copies: []api.MessageCopy{group, to("topic:News", "delivered"), to("topic:since", "delivered"), lost}},
+				[]string{"message of type 1 from s:1 at 10.0.0.1:9 at node n1: 40 bytes", "it went by the entry mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", "a copy to a:1 or b:1", "  a:1 was passed over: it can't be reached", "  b:1 got it",
+					`  it became an event of topic "News"`, `topic "News" has 0 subscribers in this cluster; a message crosses none of its links`, `  it became an event of topic "since"`, `  it became no event: there was no topic "none"`}},
+			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Reason: "no_topic", Copies: []api.MessageCopy{lost, large}},
+				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", `  it became no event: there was no topic "none"`,
+					`  it became no event of topic "News": dropped, too_large`, "it went nowhere: no_topic"}},
+			{api.MessageTrace{Came: "sent", MType: 1, SubID: 7, MEID: "g", Source: "x:1", App: "s:1", Peer: "p:1", Size: 1, Record: "mse|1|7|%meid", Owner: "c:1", Copies: []api.MessageCopy{unsure}},
+				[]string{`message of type 1, sub id 7, MEID "g" from s:1 (x:1) at p:1 at node n1: 1 byte`, "it went by the entry mse|1|7|%meid", `MEID "g" belongs to c:1`,
+					"  c:1 got it or not: of what was under way by then 2 were delivered and 3 dropped: dead_endpoint; 4 before it"}},
+			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Copies: []api.MessageCopy{dead}},
+				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", "  a:1 was taken although it can't be reached: there was no better one", "  a:1 did not get it: dropped, dead_endpoint; connection refused"}},
+			{api.MessageTrace{Came: "event", MType: 2, SubID: -1, Reason: "no_entry"}, []string{"message of type 2, made of a topic's event, at node n1: 0 bytes", "it went nowhere: no_entry"}},
+			{api.MessageTrace{Came: "sent", MType: 3, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Reason: "dead_endpoint", Copies: []api.MessageCopy{none}},
+				[]string{"message of type 3 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", "  s:1 was passed over: it is the sender itself", "  nobody was to get it", "it went nowhere: dead_endpoint"}},
+			{api.MessageTrace{Came: "sent", MType: 110, SubID: -1, Source: "s:1", Peer: "p:1", Ours: true},
+				[]string{"message of type 110 from s:1 at p:1 at node n1: 0 bytes", "no route is for it, and floe took it: it is an alarm or a health check"}},
+			{api.MessageTrace{Came: "answer", MType: 4, SubID: -1, Peer: "a:1", Copies: []api.MessageCopy{to("10.0.0.1:9", "delivered")}},
+				[]string{"message of type 4, an answer from a:1 at node n1: 0 bytes", "it went back to who asked, whatever the routes are", "  10.0.0.1:9, who asked, got it"}},
 		}
-	}
-	if last := s.next(t); last.Ended != "count" || s.Scan() || !given.ended {
-		t.Errorf("the last line: %+v, ended %t", last, given.ended)
-	}
-	if f := given.asked; *f.MType != 1 || *f.SubID != -1 || f.MEID != "g" || f.Sender != "s:1" {
-		t.Errorf("asked for %+v", f)
-	}
+		given := &messages{}
+		for _, one := range all {
+			one.m.Time = at
+			given.all = append(given.all, one.m)
+		}
+		w := newTracing(t, func(c *floehttp.Config) { c.MessageTraces = given })
+		w.group.must(fsm.CreateTopic{Name: "News"})
+		s := w.open(t, fmt.Sprintf("/v1/trace/message/next?mtype=1&subid=-1&meid=g&sender=s:1&count=%d", len(all)))
+		for _, one := range all {
+			line := s.next(t)
+			if got := line.Message; line.Missed != 7 || got == nil || got.Node != "n1" {
+				t.Fatalf("got %+v", line)
+			}
+			line.Message.Why[0] = when.ReplaceAllString(line.Message.Why[0], "")
+			if diff := cmp.Diff(line.Message.Why, one.want); diff != "" {
+				t.Errorf("(-got +want):\n%s", diff)
+			}
+		}
+		if last := s.next(t); last.Ended != "count" || s.Scan() || !given.ended {
+			t.Errorf("the last line: %+v, ended %t", last, given.ended)
+		}
+		if f := given.asked; *f.MType != 1 || *f.SubID != -1 || f.MEID != "g" || f.Sender != "s:1" {
+			t.Errorf("asked for %+v", f)
+		}
+	})
 }
 
 // TestStreamsEndWithTheirRights: who began when anybody could hears nothing once there are tokens.
 func TestStreamsEndWithTheirRights(t *testing.T) {
-	needs.Time(t)
-	for _, path := range []string{"/v1/watch", "/v1/trace/topic/next?topic=A"} {
-		tr := newTracing(t)
-		tr.group.must(fsm.CreateTopic{Name: "A"})
-		resp, err := (&http.Client{Timeout: 30 * time.Second}).Get(tr.server.URL + path)
-		if err != nil {
-			t.Fatal(err)
+	memnet.Test(t, func(t *testing.T) {
+		for _, path := range []string{"/v1/watch", "/v1/trace/topic/next?topic=A"} {
+			tr := newTracing(t)
+			tr.group.must(fsm.CreateTopic{Name: "A"})
+			resp, err := memnet.HTTPClient(t).Get(tr.server.URL + path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			tr.group.must(fsm.SetToken{Token: fsm.Token{Name: "secret", Role: fsm.RoleCluster, Hash: fsm.HashToken("x")}})
+			all, err := io.ReadAll(resp.Body)
+			_ = resp.Body.Close()
+			if err != nil || resp.StatusCode != http.StatusOK || !strings.Contains(string(all), `"unauthorized"`) || strings.Contains(string(all), "secret") {
+				t.Errorf("%s: got %d %s, %v", path, resp.StatusCode, all, err)
+			}
 		}
-		tr.group.must(fsm.SetToken{Token: fsm.Token{Name: "secret", Role: fsm.RoleCluster, Hash: fsm.HashToken("x")}})
-		all, err := io.ReadAll(resp.Body)
-		_ = resp.Body.Close()
-		if err != nil || resp.StatusCode != http.StatusOK || !strings.Contains(string(all), `"unauthorized"`) || strings.Contains(string(all), "secret") {
-			t.Errorf("%s: got %d %s, %v", path, resp.StatusCode, all, err)
-		}
-	}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/http/api"
 	"floe/transport/http/backup"
 	"floe/transport/http/client"
@@ -43,29 +44,33 @@ func sends(length int, body []byte, cut bool) http.HandlerFunc {
 
 // Who looks on is told the size that the node names, and sees all that comes.
 func TestBackupIsWatched(t *testing.T) {
-	want, whole := aBackup(t)
-	for _, size := range []int{len(whole), chunked} {
-		var told int64
-		var seen, to bytes.Buffer
-		c := client.New(client.Config{Addresses: []string{refused(t), serve(t, sends(size, whole, false))}, Receiving: func(body io.Reader, size int64) io.Reader {
-			told = size
-			return io.TeeReader(body, &seen)
-		}})
-		h, n, err := c.Backup(t.Context(), &to)
-		c.Close()
-		if err != nil || h != want || n != int64(len(whole)) || !bytes.Equal(to.Bytes(), whole) || !bytes.Equal(seen.Bytes(), whole) || told != int64(size) {
-			t.Errorf("size %d: told %d, %d of %d bytes, %d seen, %+v, %v", size, told, n, len(whole), seen.Len(), h, err)
+	memnet.Test(t, func(t *testing.T) {
+		want, whole := aBackup(t)
+		for _, size := range []int{len(whole), chunked} {
+			var told int64
+			var seen, to bytes.Buffer
+			c := clientFor(t, client.Config{Addresses: []string{refused(t), serve(t, sends(size, whole, false))}, Receiving: func(body io.Reader, size int64) io.Reader {
+				told = size
+				return io.TeeReader(body, &seen)
+			}})
+			h, n, err := c.Backup(t.Context(), &to)
+			c.Close()
+			if err != nil || h != want || n != int64(len(whole)) || !bytes.Equal(to.Bytes(), whole) || !bytes.Equal(seen.Bytes(), whole) || told != int64(size) {
+				t.Errorf("size %d: told %d, %d of %d bytes, %d seen, %+v, %v", size, told, n, len(whole), seen.Len(), h, err)
+			}
 		}
-	}
+	})
 }
 
 // A backup that ends before its end is none, wherever that is and whether or not its size was named.
 func TestBackupThatIsCut(t *testing.T) {
-	_, whole := aBackup(t)
-	for _, size := range []int{len(whole), chunked} {
-		for _, came := range []int{0, 5, 100, len(whole) / 2, len(whole) - 1} {
-			_, _, err := newClient(t, 5*time.Second, serve(t, sends(size, whole[:came], true))).Backup(t.Context(), io.Discard)
-			wantKind(t, err, api.Unreachable, "is incomplete")
+	memnet.Test(t, func(t *testing.T) {
+		_, whole := aBackup(t)
+		for _, size := range []int{len(whole), chunked} {
+			for _, came := range []int{0, 5, 100, len(whole) / 2, len(whole) - 1} {
+				_, _, err := newClient(t, 5*time.Second, serve(t, sends(size, whole[:came], true))).Backup(t.Context(), io.Discard)
+				wantKind(t, err, api.Unreachable, "is incomplete")
+			}
 		}
-	}
+	})
 }

@@ -1,9 +1,20 @@
 package client
 
+import (
+	"context"
+	"net"
+	"net/http"
+)
+
 // SetLimits changes what a client takes, in bytes: of an answer, and in one line of a stream. It returns what
 // that was.
 func (c *Client) SetLimits(answer, line int) (wasAnswer, wasLine int) {
 	wasAnswer, wasLine = c.answerLimit, c.lineLimit
 	c.answerLimit, c.lineLimit = answer, line
 	return wasAnswer, wasLine
+}
+
+// SetDial replaces the function with which the client opens connections.
+func (c *Client) SetDial(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
+	c.http.Transport.(*http.Transport).DialContext = dial
 }

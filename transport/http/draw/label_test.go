@@ -37,14 +37,14 @@ func oddGraph() (g api.Graph) {
 }
 
 func TestGraphvizShowsEveryName(t *testing.T) {
-	needs.Time(t)
+	path := needs.Tool(t, "dot")
 	g := oddGraph()
 	g.Links = append(g.Links, api.Link{To: "%far/&lt;", Remote: "icestorm"})
-	dot := exec.Command("dot", "-Tsvg")
+	dot := exec.Command(path, "-Tsvg")
 	dot.Stdin = strings.NewReader(Dot(g))
 	svg, err := dot.Output()
 	if err != nil {
-		t.Fatalf("dot: %v (scripts/install-deps installs it)", err)
+		t.Fatalf("dot: %v", err)
 	}
 	var picture struct {
 		Texts []string `xml:"g>g>text"`
