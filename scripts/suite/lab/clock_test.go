@@ -23,7 +23,7 @@ func TestClock(t *testing.T) {
 		if err := a.SetClock(time.Hour); !errors.Is(err, lab.ErrNoClock) {
 			t.Errorf("clock: %v, want %v", err, lab.ErrNoClock)
 		}
-		needs.Missing(t, "root and time namespaces")
+		needs.Missing(t, "root on amd64, to set the clock of a node")
 	}
 	if err := errors.Join(a.Start(), b.Start()); err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestDrift(t *testing.T) {
 		if err := a.SetDrift(10); !errors.Is(err, lab.ErrNoClock) {
 			t.Errorf("drift: %v, want %v", err, lab.ErrNoClock)
 		}
-		needs.Missing(t, "root and time namespaces")
+		needs.Missing(t, "root on amd64, to set the clock of a node")
 	}
 	if err := errors.Join(a.Start(), b.Start()); err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func TestDrift(t *testing.T) {
 // timers, over a second and with what the two readings of a moment may be apart.
 func runsBy(t *testing.T, n *lab.Node, percent int) {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(patience)
 	var wall, up, first int64
 	for ; time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		var nowWall, nowUp int64
@@ -138,7 +138,7 @@ func tick() {
 // moved by the offset, and checks that its timers did not move.
 func tellsTime(t *testing.T, n *lab.Node, offset time.Duration) {
 	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(patience)
 	var text []byte
 	for time.Now().Before(deadline) {
 		text, _ = os.ReadFile(n.Data() + ".time") // not there at first

@@ -88,7 +88,7 @@ func TestLastWords(t *testing.T) {
 		if err := n.Start(); err != nil {
 			t.Fatal(err)
 		}
-		for deadline := time.Now().Add(10 * time.Second); n.Running() && time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		for deadline := time.Now().Add(patience); n.Running() && time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		}
 	}
 	for count, want := range map[int]string{2: "two\nthree", 9: "one\ntwo\nthree"} {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,6 +26,8 @@ type Lab struct {
 	Owner process `json:"owner"`
 	// Binary is the lab's copy of the floe program.
 	Binary string `json:"binary"`
+	// Flags are added to every start of a node.
+	Flags []string `json:"flags,omitempty"`
 	// Cuts are the faults of the network, by name.
 	Cuts map[string][]Cut `json:"cuts,omitempty"`
 	// Lines are the bad lines, by name; Wire is the process that makes them.
@@ -63,6 +66,8 @@ type Config struct {
 	NonVoters []string
 	// Binary is the floe program, which is copied.
 	Binary string
+	// Flags are added to every start of a node.
+	Flags []string
 	// Stay has it outlive this process.
 	Stay bool
 	// Disks and Clocks ask for nodes with disks and clocks of their own, which
@@ -77,7 +82,7 @@ func Create(c Config) (*Lab, error) {
 		return nil, err
 	}
 	root := os.Geteuid() == 0
-	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: c.Clocks && clocksHere(), Cuts: map[string][]Cut{}}
+	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: c.Clocks && clocksHere(), Flags: c.Flags, Cuts: map[string][]Cut{}}
 	if !c.Stay {
 		l.Owner = self()
 	}
@@ -100,7 +105,14 @@ func (l *Lab) takeNumber() error {
 	if err := os.MkdirAll(root(), 0o755); err != nil {
 		return err
 	}
-	for n := 1; n <= highest; n++ {
+	// A lab that stays takes the lowest free number. Others start at a random one, so that the number of a removed lab
+	// is not reused at once, while its test is still checking that nothing is left.
+	first := 0
+	if l.Owner != (process{}) {
+		first = rand.IntN(highest - 50)
+	}
+	for i := range highest {
+		n := 1 + (first+i)%highest
 		dir := filepath.Join(root(), strconv.Itoa(n))
 		err := os.Mkdir(dir, 0o755)
 		if errors.Is(err, fs.ErrNotExist) { // the last lab just went, and the root with it
@@ -264,6 +276,13 @@ func removeAll(dir string) error {
 // Sweep removes labs whose owner is gone, directories of labs that never came
 // to be, and namespaces of no lab.
 func Sweep() error {
+	// The lock keeps two sweeps from removing the same lab.
+	if dir, err := os.Open(root()); err == nil {
+		defer dir.Close()
+		if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
+			return fmt.Errorf("lock %s: %w", root(), err)
+		}
+	}
 	all, err := List()
 	if err != nil {
 		return err

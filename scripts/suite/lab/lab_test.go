@@ -3,6 +3,7 @@ package lab_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
@@ -20,6 +22,7 @@ import (
 // newLab makes a lab whose nodes do nothing.
 func newLab(t *testing.T, nodes int) *lab.Lab {
 	t.Helper()
+	t.Parallel()
 	return newLabOf(t, lab.Config{Nodes: nodes}, "#!/bin/sh\necho \"$@\"\nexec sleep 600\n")
 }
 
@@ -28,6 +31,10 @@ func newLab(t *testing.T, nodes int) *lab.Lab {
 func newLabOf(t *testing.T, c lab.Config, script string) *lab.Lab {
 	t.Helper()
 	needs.Time(t)
+	if os.Geteuid() == 0 {
+		needs.Tool(t, "ip")
+		needs.Tool(t, "nft")
+	}
 	if c.Binary == "" {
 		c.Binary = filepath.Join(t.TempDir(), "floe")
 		if err := os.WriteFile(c.Binary, []byte(script), 0o755); err != nil {
@@ -65,30 +72,34 @@ func TestCuts(t *testing.T) {
 		}
 		needs.Missing(t, "root, ip and nft for network namespaces")
 	}
-	limit := patience // at first, since cables that were just laid may lose a packet
 	check := func(what string, err error, blocked ...string) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
-		reach, err := l.Probe(limit)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var got []string
-		for pair, ok := range reach {
-			if !ok {
-				got = append(got, pair)
+		// A probe of an open path may time out on a slow machine, but a probe of a cut path never succeeds.
+		floetest.Eventually(t, patience, func() error {
+			reach, err := l.Probe(time.Second)
+			if err != nil {
+				t.Fatal(err)
 			}
-		}
-		slices.Sort(got)
-		if d := cmp.Diff(got, blocked); d != "" {
-			t.Errorf("%s: cut off (-got +want):\n%s", what, d)
-		}
+			var got []string
+			for pair, ok := range reach {
+				if !ok {
+					got = append(got, pair)
+				} else if slices.Contains(blocked, pair) {
+					t.Fatalf("%s: %s is not cut off", what, pair)
+				}
+			}
+			slices.Sort(got)
+			if d := cmp.Diff(got, blocked); d != "" {
+				return fmt.Errorf("%s: cut off (-got +want):\n%s", what, d)
+			}
+			return nil
+		})
 	}
 	// A connection needs packets both ways, so cutting one cuts both pairs.
 	check("nothing", nil)
-	limit = time.Second
 	check("partition", l.Partition("p", []string{"n2"}, false), "n1>n2", "n2>n1", "n2>n3", "n3>n2")
 	check("partition and one way", l.Oneway("o", []string{"n1"}, []string{"n3"}), "n1>n2", "n1>n3", "n2>n1", "n2>n3", "n3>n1", "n3>n2")
 	check("healed the first", l.Heal("p"), "n1>n3", "n3>n1")
@@ -184,7 +195,7 @@ func orphaned(t *testing.T, l *lab.Lab) string {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(filepath.Dir(l.Dir()), "248")
-	if err := errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(filepath.Join(dir, "lab.json"), b, 0o644)); err != nil {
+	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if l.Namespaces {
@@ -192,6 +203,11 @@ func orphaned(t *testing.T, l *lab.Lab) string {
 		if err := errors.Join(os.Mkdir(disk, 0o755), unix.Mount("none", disk, "tmpfs", 0, "size=64k")); err != nil {
 			t.Fatal(err)
 		}
+	}
+	// The state comes last and in one step, because any other test may sweep from then on.
+	draft := filepath.Join(dir, "draft")
+	if err := errors.Join(os.WriteFile(draft, b, 0o644), os.Rename(draft, filepath.Join(dir, "lab.json"))); err != nil {
+		t.Fatal(err)
 	}
 	return dir
 }

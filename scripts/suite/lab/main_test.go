@@ -4,6 +4,7 @@ import (
 	"os"
 	"testing"
 
+	"floe/scripts/floetest"
 	"floe/scripts/suite/lab"
 )
 
@@ -18,5 +19,6 @@ func TestMain(m *testing.M) {
 		toil()
 		return
 	}
+	floetest.MoreParallel()
 	os.Exit(m.Run())
 }

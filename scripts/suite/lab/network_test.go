@@ -2,10 +2,12 @@ package lab_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"floe/scripts/floetest"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
@@ -27,7 +29,7 @@ func takesRoot(t *testing.T, l *lab.Lab, err error) {
 
 const (
 	// patience is how long packets that should arrive are waited for.
-	patience = 5 * time.Second
+	patience = time.Minute
 	// silence is how long those are that should not.
 	silence = 300 * time.Millisecond
 	// soon is what a packet takes less than where nothing delays it.
@@ -44,6 +46,17 @@ func send(t *testing.T, l *lab.Lab, from, to, count int, limit time.Duration) []
 	return packets
 }
 
+// undelayed waits for a packet that arrives sooner than a delayed path allows.
+func undelayed(t *testing.T, l *lab.Lab, from, to int) {
+	t.Helper()
+	floetest.Eventually(t, patience, func() error {
+		if got := send(t, l, from, to, 1, patience); len(got) != 1 || got[0].Took > soon {
+			return fmt.Errorf("from n%d to n%d: %v, want one packet within %v", from, to, got, soon)
+		}
+		return nil
+	})
+}
+
 // heal takes everything back and checks that all nodes hear each other well.
 func heal(t *testing.T, l *lab.Lab) {
 	t.Helper()
@@ -56,9 +69,10 @@ func heal(t *testing.T, l *lab.Lab) {
 				continue
 			}
 			got := send(t, l, from+1, to+1, 5, patience)
-			if len(got) != 5 || slices.ContainsFunc(got, func(p lab.Packet) bool { return p.Damaged || p.Took > soon }) {
+			if len(got) != 5 || slices.ContainsFunc(got, func(p lab.Packet) bool { return p.Damaged }) {
 				t.Errorf("healed: %d of 5 packets from n%d to n%d: %v", len(got), from+1, to+1, got)
 			}
+			undelayed(t, l, from+1, to+1)
 		}
 	}
 }
@@ -106,11 +120,8 @@ func TestDelay(t *testing.T) {
 				t.Errorf("packet %d came as number %d after %s", p.Number, i, p.Took)
 			}
 		}
-		for _, p := range append(send(t, l, 2, 1, 10, patience), send(t, l, 3, 2, 10, patience)...) {
-			if p.Took > soon {
-				t.Errorf("a packet on another line took %s", p.Took)
-			}
-		}
+		undelayed(t, l, 2, 1)
+		undelayed(t, l, 3, 2)
 	}
 	check()
 	if err := l.Spoil("l", []string{"n2"}, []string{"n3"}, lab.Quality{Loss: 100}); err != nil {
@@ -133,7 +144,7 @@ func TestDelay(t *testing.T) {
 func TestLoss(t *testing.T) {
 	l := newLab(t, 2)
 	takesRoot(t, l, l.Spoil("l", []string{"n1"}, []string{"n2"}, lab.Quality{Loss: 50}))
-	if got := len(send(t, l, 1, 2, 200, soon)); got < 60 || got > 140 {
+	if got := len(send(t, l, 1, 2, 200, 5*time.Second)); got < 60 || got > 140 {
 		t.Errorf("%d of 200 packets arrived, about 100 should", got)
 	}
 	if err := l.Spoil("l", []string{"n1"}, []string{"n2"}, lab.Quality{Reorder: 20}); err != nil {
@@ -201,7 +212,7 @@ func stream(t *testing.T, l *lab.Lab, port int) (wrong int) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		t.Fatal(err)
 	}
 	total := 0

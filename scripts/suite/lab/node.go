@@ -101,7 +101,7 @@ func (n *Node) arguments() []string {
 	if join != nil {
 		args = append(args, "--join", strings.Join(join, ","))
 	}
-	return append(args, n.next.flags...)
+	return append(append(args, n.lab.Flags...), n.next.flags...)
 }
 
 // Start starts the node, or does nothing where it runs. It does not wait until

@@ -63,7 +63,7 @@ func toil() {
 func awaitToil(t *testing.T, n *lab.Node, what string, wanted func(toiled) bool) toiled {
 	t.Helper()
 	var did toiled
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		b, err := os.ReadFile(n.Data() + ".did") // not there at first
 		did = toiled{}
 		if err == nil && json.Unmarshal(b, &did) == nil && wanted(did) {
@@ -77,13 +77,14 @@ func awaitToil(t *testing.T, n *lab.Node, what string, wanted func(toiled) bool)
 // A disk fails once, or for as long as it has trouble, or is slow, for that node
 // alone and also after the node started again, until it is relieved.
 func TestAfflict(t *testing.T) {
+	needs.Tool(t, "strace")
 	l := newLabOf(t, lab.Config{Nodes: 2, Binary: toiler(t)}, "")
 	a, b := l.Nodes[0], l.Nodes[1]
 	if !l.Namespaces {
 		if err := a.Afflict(lab.Fails); !errors.Is(err, lab.ErrNoTrouble) {
 			t.Errorf("without root: %v, want %v", err, lab.ErrNoTrouble)
 		}
-		needs.Missing(t, "root and strace")
+		needs.Missing(t, "root, to trace a node")
 	}
 	must := func(err error) {
 		t.Helper()
@@ -130,6 +131,7 @@ func TestAfflict(t *testing.T) {
 // Trouble that ends while the disk hangs as well ends at once, and the disk hangs on: the tracer can't leave a thread
 // that waits for such a disk.
 func TestRelieveWhileTheDiskHangs(t *testing.T) {
+	needs.Tool(t, "strace")
 	l := newLabOf(t, lab.Config{Nodes: 1, Disks: true, Binary: toiler(t)}, "")
 	n := l.Nodes[0]
 	if !l.Disks {
