@@ -41,13 +41,12 @@ require (
 	github.com/nats-io/nats.go v1.56.0 // tests and benchmarks: the real client of the NATS listener
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: validates responses against them
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // encrypted PEM keys for IceSSL
+	golang.org/x/net v0.59.0 // tests: checks that the in-memory network implements net.Conn
 	golang.org/x/term v0.48.0 // terminal detection and size
 	golang.org/x/text v0.42.0 // decodes UTF-16 configuration files
 	golang.org/x/time v0.16.0 // limits the rate of RMR registrations
 	software.sslmate.com/src/go-pkcs12 v0.7.4 // PKCS#12 files for IceSSL
 )
-
-require golang.org/x/net v0.59.0
 
 require (
 	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c // indirect

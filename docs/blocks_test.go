@@ -28,41 +28,53 @@ const mostMarked = 25
 // and with "all: " before the reason, or "all" behind the name, for all blocks of a page that follow.
 func TestBlocksRun(t *testing.T) {
 	needs.Time(t)
+	t.Parallel()
 	files := []string{"README.md"}
 	for name := range pages(t) {
 		if filepath.Dir(name) == filepath.Join(root, "docs") {
 			files = append(files, filepath.Join("docs", filepath.Base(name)))
 		}
 	}
-	typed, left := 0, 0
+	left := 0
 	for _, name := range files {
+		blocks := shellBlocks(t, read(t, filepath.Join(root, name)))
+		all := len(blocks)
+		blocks = slices.DeleteFunc(blocks, func(b shellBlock) bool { return b.left })
+		left += all - len(blocks)
 		t.Run(name, func(t *testing.T) {
-			r := newReader(t, name)
-			stage := stages[name]
-			if stage.serve != nil {
-				stage.serve(t, r)
-			}
-			r.typeAll(stage.first)
-			for _, b := range shellBlocks(t, read(t, filepath.Join(root, name))) {
-				switch {
-				case b.file != "":
-					r.write(b.file, strings.Join(b.lines, "\n")+"\n")
-				case b.left:
-					left++
-				default:
-					typed++
-					r.typeAll(stage.beforeBlock(b.lines[0]))
-					r.refused = b.fails
-					r.typeAll(strings.Join(b.lines, "\n"))
-				}
-			}
-			r.endlessAreWell()
+			t.Parallel()
+			runPage(t, name, blocks)
 		})
 	}
-	t.Logf("%d blocks ran, %d are marked", typed, left)
 	if left > mostMarked {
 		t.Errorf("%d blocks are marked, more than %d", left, mostMarked)
 	}
+}
+
+// otherTools matches the programs that the examples use beside floe and the basic shell tools.
+var otherTools = regexp.MustCompile(`\b(?:curl|icestormadmin|icestormdb)\b`)
+
+func runPage(t *testing.T, name string, blocks []shellBlock) {
+	stage := stages[name]
+	needs.Tool(t, "bash")
+	for _, tool := range otherTools.FindAllString(fmt.Sprint(stage.first, blocks), -1) {
+		needs.Tool(t, tool)
+	}
+	r := newReader(t, name)
+	if stage.serve != nil {
+		stage.serve(t, r)
+	}
+	r.typeAll(stage.first)
+	for _, b := range blocks {
+		if b.file != "" {
+			r.write(b.file, strings.Join(b.lines, "\n")+"\n")
+			continue
+		}
+		r.typeAll(stage.beforeBlock(b.lines[0]))
+		r.refused = b.fails
+		r.typeAll(strings.Join(b.lines, "\n"))
+	}
+	r.endlessAreWell()
 }
 
 // shellBlock is one block of commands, or of a file whose name stands in its first line.
@@ -285,18 +297,17 @@ func (r *reader) startAll(nodes []*typed) {
 		r.start(n)
 	}
 	for _, n := range nodes {
-		floetest.Eventually(r.t, floetest.Patience, func() error { return r.settled(n) })
+		floetest.Eventually(r.t, patienceFor(n.line), func() error { return r.settled(n) })
 	}
 }
 
 var (
-	listensAt  = regexp.MustCompile(`listening for http +(\S+)`)
-	tlsFlags   = regexp.MustCompile(`--tls-\w+[ =]\S+`)
-	isIdle     = regexp.MustCompile(`(?m)^node .*\((?:left|removed)\)$`)
-	isMember   = regexp.MustCompile(`(?m)^leader +\S+ in term \d+$`)
-	isJoining  = regexp.MustCompile(`(?m)^node .*\(joining\)$`)
-	hasNoVote  = regexp.MustCompile(`(?m)^node .*\(non-voter\)$`)
-	patienceOf = floetest.Patience
+	listensAt = regexp.MustCompile(`listening for http +(\S+)`)
+	tlsFlags  = regexp.MustCompile(`--tls-\w+[ =]\S+`)
+	isIdle    = regexp.MustCompile(`(?m)^node .*\((?:left|removed)\)$`)
+	isMember  = regexp.MustCompile(`(?m)^leader +\S+ in term \d+$`)
+	isJoining = regexp.MustCompile(`(?m)^node .*\(joining\)$`)
+	hasNoVote = regexp.MustCompile(`(?m)^node .*\(non-voter\)$`)
 )
 
 // settled tells why a node is neither part of a cluster with a leader, with its vote, nor idle.
@@ -328,6 +339,14 @@ func (r *reader) bash(line string) *exec.Cmd {
 	return cmd
 }
 
+// patienceFor returns how long a command may take. A script may have to compile a program first.
+func patienceFor(line string) time.Duration {
+	if isScript.MatchString(line) {
+		return 8 * time.Minute
+	}
+	return floetest.Patience
+}
+
 // run types a command that ends, and well.
 func (r *reader) run(line string) {
 	r.t.Helper()
@@ -335,11 +354,7 @@ func (r *reader) run(line string) {
 		r.t.Fatalf("%s: %s", line, closesPipeAdvice)
 	}
 	cmd := r.bash("set -o pipefail\n" + r.here(line))
-	patience := patienceOf
-	if isScript.MatchString(line) { // it may have a program to build
-		patience = 5 * time.Minute
-	}
-	late := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
+	late := time.AfterFunc(patienceFor(line), func() { _ = cmd.Process.Kill() })
 	defer late.Stop()
 	said := filepath.Join(r.dir, ".said") // a file, for what is left in the background keeps it open
 	out, err := os.Create(said)
@@ -403,7 +418,7 @@ func (r *reader) stop(which func(*typed) bool) {
 		_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
 		select {
 		case <-n.done:
-		case <-time.After(patienceOf):
+		case <-time.After(floetest.Patience):
 			r.t.Fatalf("%s: does not stop\n%s", n.line, read(r.t, n.said))
 		}
 		if !n.cmd.ProcessState.Success() {
@@ -423,7 +438,7 @@ func (r *reader) kill(line, data string) {
 		r.run(line)
 		select {
 		case <-n.done:
-		case <-time.After(patienceOf):
+		case <-time.After(floetest.Patience):
 			r.t.Fatalf("%s: the node goes on", line)
 		}
 		return

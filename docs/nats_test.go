@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/peers"
 )
 
 // Each program of nats.md prints the block that follows it, on the node that the page's first block starts.
 func TestNATSExamples(t *testing.T) {
-	needs.Time(t)
+	t.Parallel()
+	node := peers.Node(t)
 	blocks := fenced.FindAllStringSubmatch(read(t, "nats.md"), -1)
 	r := newReader(t, "docs/nats.md")
 	r.typeAll(blocks[0][2])
@@ -23,7 +24,7 @@ func TestNATSExamples(t *testing.T) {
 			r.write("main.go", block[2])
 			cmd = exec.CommandContext(t.Context(), "go", "run", filepath.Join(r.dir, "main.go"))
 		case "js":
-			cmd = exec.CommandContext(t.Context(), "node", "--input-type=module", "--eval", r.here(block[2]))
+			cmd = exec.CommandContext(t.Context(), node, "--input-type=module", "--eval", r.here(block[2]))
 			cmd.Dir = filepath.Join(root, "scripts", "peers", "js")
 		default:
 			continue

@@ -23,7 +23,7 @@ import (
 // promtool runs Prometheus' own checks in the folder of the rules.
 func promtool(t *testing.T, stdin string, args ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "promtool", args...)
+	cmd := exec.CommandContext(t.Context(), needs.Tool(t, "promtool"), args...)
 	cmd.Dir, cmd.Stdin = "prometheus", strings.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
@@ -32,7 +32,7 @@ func promtool(t *testing.T, stdin string, args ...string) {
 
 // The rules are rules, each alert is raised by what it is for and by nothing else, and the configuration loads.
 func TestAlertRules(t *testing.T) {
-	needs.Time(t)
+	needs.Soak(t, "prometheus")
 	promtool(t, "", "check", "rules", "floe.rules.yml")
 	promtool(t, "", "check", "config", "prometheus.yml")
 	promtool(t, "", "test", "rules", "floe.test.yml")
@@ -144,12 +144,12 @@ func startPrometheus(t *testing.T, targets []string) prometheus {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("prometheus", "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),
+	cmd := exec.Command(needs.Tool(t, "prometheus"), "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),
 		"--web.listen-address", p.address, "--log.level", "warn")
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // also where the test's process is killed
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v; scripts/install-deps installs prometheus", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have ended; nothing of it is kept
@@ -221,7 +221,7 @@ func (p prometheus) awaitValue(expr string, want float64) {
 // U04: a real Prometheus watches three nodes, and one with certificates: it has every figure that dashboard and rules go
 // by, the figures are right, and it raises an alert for a node that was killed, until that is back.
 func TestPrometheusWatchesACluster(t *testing.T) {
-	needs.Time(t)
+	needs.Soak(t, "prometheus")
 	c := floetest.StartCluster(t, 3)
 	n := c.Nodes[0]
 	secured, metrics := startSecured(t)

@@ -67,7 +67,8 @@ func TestProvisionedSettingsFormACluster(t *testing.T) {
 
 // TestVagrantfileIsValid: Vagrant takes the Vagrantfile, for the number of machines that is asked for.
 func TestVagrantfileIsValid(t *testing.T) {
-	needs.Time(t)
+	needs.Soak(t, "package")
+	needs.Tool(t, "vagrant")
 	dir := t.TempDir()
 	for to, from := range map[string]string{
 		"Vagrantfile":       "../Vagrantfile",

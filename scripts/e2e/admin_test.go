@@ -46,14 +46,16 @@ func TestCommandsGiveUpOnSilentHosts(t *testing.T) {
 	const limit = 20 * time.Second // the system itself gives up after two minutes
 	for _, address := range []string{silent, closed} {
 		o := floetest.Floe(t, "topics", "--addr", address)
-		if o.Exit != api.ExitUnreachable || o.Took > limit || !strings.Contains(o.Stderr, address) {
+		if o.Exit != api.ExitUnreachable || !strings.Contains(o.Stderr, address) {
 			t.Errorf("%v", o)
 		}
+		floetest.CheckTime(t, "giving up on "+address, o.Took, limit)
 	}
 	o := floetest.Floe(t, "create", "A", "--addr", silent+","+closed+","+n.HTTP())
-	if o.Exit != 0 || o.Took > limit {
+	if o.Exit != 0 {
 		t.Errorf("%v", o)
 	}
+	floetest.CheckTime(t, "reaching the third address", o.Took, limit)
 }
 
 // A04: alone, a node says like a stock service that it is not replicated; three show a table with one coordinator.

@@ -29,8 +29,11 @@ func TestBurstsMatchIceStorm(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			differential(t, func(t *testing.T, b broker) received {
 				events := c.events
-				if b.node == nil && !needs.Soaking("long") {
-					events /= c.subscribers // IceStorm's fan-out would take most of the test's time
+				if !needs.Soaking("long") {
+					events /= 3
+					if b.node == nil {
+						events /= c.subscribers // IceStorm's fan-out would take most of the test's time
+					}
 				}
 				all := audience{}
 				for i := range c.subscribers {

@@ -25,6 +25,9 @@ func inOwnNetwork(t *testing.T, body func()) {
 		return
 	}
 	needs.Root(t, "a network namespace")
+	needs.Tool(t, "ip")
+	needs.Tool(t, "nft")
+	peers.Program(t) // a skip inside the namespace would look like a pass
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=10m")
 	cmd.Env = append(os.Environ(), inside+"="+t.Name(), "FLOE_TEST_BINARY="+floetest.Binary())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}

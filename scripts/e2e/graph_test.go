@@ -152,15 +152,13 @@ func TestNegativeCostOutlivesRestartAndSnapshot(t *testing.T) {
 func TestStopAfterAllEventsWereTooCostly(t *testing.T) {
 	t.Parallel()
 	storm := peers.IceStorm(t, "--instance", "Storm")
-	n := startNode(t, "--stop-timeout", "40s") // what it takes where something has to be waited for
+	n := startNode(t, "--stop-timeout", "1h") // a stop that waits for anything fails the test
 	s := federated(service(n), storm)
 	admin(t, s, "create A IceStorm/B Storm/B; link A IceStorm/B 1; link A Storm/B 1")
 	here := peers.Subscribe(t, s, peers.CPP, "B", "--mode", "oneway")
 	there := peers.Subscribe(t, storm.Service, peers.CPP, "B", "--mode", "oneway")
 	peers.Publish(t, s, peers.CPP, "A", "--count", "500", "--cost", "5")
-	if d := took(n.Stop); d > 25*time.Second {
-		t.Errorf("stopping took %v", d)
-	}
+	floetest.CheckTime(t, "the stop", took(n.Stop), 25*time.Second)
 	peers.Publish(t, storm.Service, peers.CPP, "B", "--cost", "1")
 	if got, want := costs(there.WaitEvents(1)), []string{"1"}; !slices.Equal(got, want) {
 		t.Errorf("at the IceStorm: got %v, want %v", got, want)

@@ -147,6 +147,7 @@ func sslIdentities(t *testing.T, names ...string) func(name string) []string {
 }
 
 func TestIceBoxOverSSL(t *testing.T) {
+	t.Parallel()
 	as := sslIdentities(t, "server", "operator", "sensor")
 	likeIceBox(t, func(t *testing.T, program, ip string) {
 		startBox(t, program, append(as("server"), boxConfig(t, ip, `IceSSL.TrustOnly.Server.IceStorm.TopicManager=O="Plant, Inc.",CN=operator`))...)
@@ -165,6 +166,7 @@ func TestIceBoxOverSSL(t *testing.T) {
 }
 
 func TestIceBoxAdminObject(t *testing.T) {
+	t.Parallel()
 	likeIceBox(t, func(t *testing.T, program, ip string) {
 		box := startBox(t, program, boxConfig(t, ip, "Ice.Admin.Endpoints=tcp -p 9199", "Ice.Admin.InstanceName=box",
 			"Ice.Admin.Facets=IceBox.ServiceManager IceBox.Service.IceStorm.Metrics",

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"testing"
@@ -13,8 +12,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Most of these tests wait most of the time, so a few more than there are processors run side by side.
-	_ = flag.Set("test.parallel", "4")
 	needs.ExitIfShort()
 	code := floetest.Main(m)
 	if err := goleak.Find(); err != nil && code == 0 {

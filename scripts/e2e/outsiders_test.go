@@ -27,7 +27,7 @@ func ownAddress(t *testing.T) string {
 			return ip.String()
 		}
 	}
-	needs.Root(t, "network namespaces")
+	needs.Root(t, "an address beside loopback")
 	const ip = "198.18.77.1" // of the range for tests of devices, RFC 2544
 	address(t, "add", ip)
 	t.Cleanup(func() { address(t, "del", ip) })
@@ -37,7 +37,7 @@ func ownAddress(t *testing.T) string {
 // address adds an address to the loopback interface, or takes it away.
 func address(t *testing.T, what, ip string) {
 	t.Helper()
-	if out, err := exec.Command("ip", "address", what, ip+"/32", "dev", "lo").CombinedOutput(); err != nil {
+	if out, err := exec.Command(needs.Tool(t, "ip"), "address", what, ip+"/32", "dev", "lo").CombinedOutput(); err != nil {
 		t.Fatalf("ip address %s %s: %v: %s", what, ip, err, out)
 	}
 }

@@ -100,7 +100,8 @@ func TestSubscribeWithoutQuorum(t *testing.T) {
 	var exit int
 	d := took(func() { lines, exit = peers.Call(t, s, "subscribe", "A", proxy) })
 	failure := lines[len(lines)-1]
-	if exit != 1 || d > 25*time.Second || !strings.Contains(failure, "1 of 3 voters reachable") && !strings.Contains(failure, "unknown") {
+	floetest.CheckTime(t, "the refusal", d, 25*time.Second)
+	if exit != 1 || !strings.Contains(failure, "1 of 3 voters reachable") && !strings.Contains(failure, "unknown") {
 		t.Errorf("after %v: exit %d, %q", d, exit, failure)
 	}
 	for _, n := range followers {
@@ -213,9 +214,7 @@ func TestStopWithSubscribersAtSilentHosts(t *testing.T) {
 		call(t, s, "subscribe", "A", fmt.Sprintf("s%d -t:%s", i, endpoint("tcp", host, port)), "retryCount=-1")
 	}
 	peers.Publish(t, s, peers.CPP, "A", "--count", "10")
-	if d := took(n.Stop); d > 20*time.Second { // the calls are made again and again
-		t.Errorf("stopping took %v", d)
-	}
+	floetest.CheckTime(t, "the stop", took(n.Stop), 20*time.Second) // the calls are retried forever
 	if !strings.Contains(n.Log(), "200 events were left undelivered") {
 		t.Errorf("it does not say what was left:\n%s", n.Tail())
 	}

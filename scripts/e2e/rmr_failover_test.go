@@ -20,7 +20,7 @@ import (
 
 // usualRounds is how often a node is killed unless FLOE_ROUNDS says otherwise. For all of the failure runs:
 //
-//	FLOE_ROUNDS=100 go test ./scripts/e2e -run KilledAtRandom -count 1 -timeout 20m -v
+//	FLOE_SOAK=long FLOE_ROUNDS=100 go test ./scripts/e2e -run KilledAtRandom -count 1 -timeout 20m -v
 const usualRounds = 8
 
 // How long after a change was acknowledged the last application may have it, a node killed or not: what is
@@ -175,9 +175,7 @@ func TestNodesKilledAtRandomWhileRoutesChange(t *testing.T) {
 		s.round(t)
 	}
 	c.WaitSame()
-	if slowest := slices.Max(s.sinceChange); slowest > limit {
-		t.Errorf("an application had the last change %v after it was acknowledged, more than %v", slowest, limit)
-	}
+	floetest.CheckTime(t, "the slowest delivery of an acknowledged change", slices.Max(s.sinceChange), limit)
 	t.Logf("%d rounds, %d changes; all 50 had the last change after it was acknowledged: %s; after the kill: %s",
 		len(s.sinceKill), s.op.n, spread(s.sinceChange), spread(s.sinceKill))
 	var quiet []time.Duration

@@ -171,10 +171,7 @@ const withdrawal = 2 * time.Second
 // promptly fails the test where a withdrawal took much longer than it may.
 func promptly(t testing.TB, what string, took time.Duration) {
 	t.Helper()
-	t.Logf("%s after %v", what, took.Round(time.Millisecond))
-	if took > 10*withdrawal {
-		t.Errorf("%s after %v only, %v is promised", what, took, withdrawal)
-	}
+	floetest.CheckTime(t, "until "+what+", it", took, 10*withdrawal)
 }
 
 func same(a, b []string) bool {

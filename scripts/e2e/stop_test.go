@@ -50,16 +50,12 @@ func TestStopWithClientsThatStandStill(t *testing.T) {
 // A subscriber that never answers costs a stop its limit and no more.
 func TestStopTakesNoLongerThanItMay(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--stop-timeout", "4s")
+	n := startNode(t, "--stop-timeout", "4s", "--send-timeout", "1h") // only the first can end the stop
 	s := service(n)
 	admin(t, s, "create A")
 	peers.Subscribe(t, s, peers.CPP, "A", "--mode", "twoway", "--behaviour", "hang")
 	peers.Publish(t, s, peers.CPP, "A", "--count", "20")
-	began := time.Now()
-	n.Stop()
-	if took := time.Since(began); took > 20*time.Second { // it never ends by itself
-		t.Errorf("it took %v", took)
-	}
+	floetest.CheckTime(t, "the stop", took(n.Stop), 20*time.Second)
 	if !strings.Contains(n.Log(), "stopped; 20 events were left undelivered") {
 		t.Errorf("the last line does not say what was left:\n%s", n.Tail())
 	}

@@ -90,6 +90,7 @@ func (w *watched) check(t *testing.T, from uint64, history []api.Record) {
 // TestWatchOverFailover: watchers are told every change once and in order, while the nodes that tell them are killed,
 // leader included, and come back.
 func TestWatchOverFailover(t *testing.T) {
+	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	var addresses []string
 	for _, n := range c.Nodes {
@@ -164,6 +165,7 @@ func TestWatchOverFailover(t *testing.T) {
 
 // TestHistoryIsTheSameOnEveryNode: also on one that comes with a snapshot, and after all were killed.
 func TestHistoryIsTheSameOnEveryNode(t *testing.T) {
+	t.Parallel()
 	c := floetest.StartCluster(t, 2, "--snapshot-threshold", "20", "--snapshot-interval", "1s")
 	n := c.Nodes[0]
 	for i := range 40 {
@@ -202,6 +204,7 @@ func TestHistoryIsTheSameOnEveryNode(t *testing.T) {
 
 // TestStatusFromAnyNode: each node tells of all, also without a leader.
 func TestStatusFromAnyNode(t *testing.T) {
+	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	for _, n := range c.Nodes {
 		n.WaitStatus("told of by all", func(s api.Status) bool {

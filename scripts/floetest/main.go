@@ -2,10 +2,13 @@ package floetest
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"testing"
 )
 
@@ -21,6 +24,7 @@ func Binary() string { return binary }
 // Main builds floe, runs the tests and returns their exit code. FLOE_TEST_BINARY names a program to use instead of
 // building one.
 func Main(m *testing.M) int {
+	MoreParallel()
 	dir, err := os.MkdirTemp("", "floetest")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -38,12 +42,23 @@ func Main(m *testing.M) int {
 	return m.Run()
 }
 
+// MoreParallel runs three tests for each processor at a time, unless -parallel is given. Tests of processes wait most
+// of the time. Call it from TestMain.
+func MoreParallel() {
+	flag.Parse()
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
+	if !given {
+		_ = flag.Set("test.parallel", strconv.Itoa(min(3*runtime.GOMAXPROCS(0), 16))) // any number is valid
+	}
+}
+
 func build(path string) error {
 	root, err := moduleRoot()
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "build", "-o", path, "./cmd/node")
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-o", path, "./cmd/node")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build floe: %w\n%s", err, out)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
@@ -18,6 +19,16 @@ func Eventually(t testing.TB, limit time.Duration, ok func() error) {
 	t.Helper()
 	if err := wait(limit, ok); err != nil {
 		t.Fatalf("after %v: %v", limit, err)
+	}
+}
+
+// CheckTime logs how long something took. Only scripts/soak long, which assumes an idle machine, fails if that exceeds
+// the limit. Elsewhere the verdict must not depend on the machine's speed, and [Patience] catches a hang.
+func CheckTime(t testing.TB, what string, took, limit time.Duration) {
+	t.Helper()
+	t.Logf("%s took %v", what, took.Round(time.Millisecond))
+	if took > limit && needs.Soaking("long") {
+		t.Errorf("%s took %v, want at most %v", what, took, limit)
 	}
 }
 

@@ -11,23 +11,17 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
 // C-clock: a node's wall clock is set back, then forth. Its streams of events to other nodes live on, though they are
-// silent but for what keeps them alive. Where clocks can't be set there is nothing to see.
+// silent but for what keeps them alive.
 func TestClockIsSet(t *testing.T) {
-	l, err := lab.Create(lab.Config{Nodes: 2, Binary: floetest.Binary(), Clocks: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Remove(); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Parallel()
+	l := newLab(t, lab.Config{Nodes: 2, Binary: floetest.Binary(), Clocks: true})
 	if !l.Clocks {
-		return
+		needs.Missing(t, "root on amd64, to set the clock of a node")
 	}
 	for _, n := range l.Nodes {
 		if err := n.Start(); err != nil {

@@ -10,21 +10,19 @@ import (
 	"floe/transport/http/client"
 )
 
-// From kill -9 of the leader to the next accepted change, as a client sees it that asks the other nodes. The issue names
-// 1.2 s (lan) and 0.5 s (fast) as medians on an idle machine; the figures are printed, and only a hang fails.
+// A client of the other nodes can make a change again after the leader is killed, five times in a row.
 func TestFailover(t *testing.T) {
+	t.Parallel()
 	for _, timing := range []string{"lan", "fast"} {
 		t.Run(timing, func(t *testing.T) {
+			t.Parallel()
 			c := floetest.StartCluster(t, 3, "--timing", timing)
 			var took []time.Duration
 			for round := range 5 {
 				took = append(took, failover(t, c, round))
 			}
 			slices.Sort(took)
-			t.Logf("--timing %s: median %v of %v", timing, took[2], took)
-			if took[2] > 20*time.Second {
-				t.Errorf("a median of %v is a hang", took[2])
-			}
+			floetest.CheckTime(t, "the median failover", took[2], 20*time.Second)
 		})
 	}
 }

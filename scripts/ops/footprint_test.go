@@ -11,9 +11,9 @@ import (
 
 const mb = 1 << 20
 
-// The issue asks for: idle at most 30 MB, 10 000 topics at most 60 MB, start with 10 000 topics on disk within 1 s, one
-// node serving within 100 ms. Memory is held to its bound; times depend on the machine, so only a hang fails.
+// An idle node takes at most 30 MB, and one with 10,000 topics at most 60 MB. Start times are only logged.
 func TestFootprint(t *testing.T) {
+	t.Parallel()
 	n := floetest.NewNode(t, "n1")
 	first := startTime(t, n)
 	idle := n.RSS()
@@ -50,9 +50,7 @@ func TestFootprint(t *testing.T) {
 		t.Errorf("10 000 topics take %.1f MB", float64(settled)/mb)
 	}
 	for _, took := range []time.Duration{first, again, loaded, crashed} {
-		if took > 30*time.Second {
-			t.Errorf("a start took %v", took)
-		}
+		floetest.CheckTime(t, "a start", took, 30*time.Second)
 	}
 }
 

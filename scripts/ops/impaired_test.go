@@ -16,7 +16,6 @@ import (
 // Thirty C++ clients subscribe through a proxy that names all three nodes, from the moment at which one of them breaks.
 func TestIceClientsSurviveAnImpairedNode(t *testing.T) {
 	t.Parallel()
-	needs.Root(t, "disks and network namespaces")
 	for _, test := range []struct {
 		name   string
 		soak   bool
@@ -32,8 +31,8 @@ func TestIceClientsSurviveAnImpairedNode(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if test.soak && !needs.Soaking("long") {
-				t.Skip("runs with FLOE_SOAK=1")
+			if test.soak {
+				needs.Soak(t, "long")
 			}
 			icepeer := peers.Program(t)
 			l := startLabWithDisks(t)
@@ -71,15 +70,7 @@ func TestIceClientsSurviveAnImpairedNode(t *testing.T) {
 
 func startLabWithDisks(t *testing.T) *lab.Lab {
 	t.Helper()
-	l, err := lab.Create(lab.Config{Nodes: 3, Binary: floetest.Binary(), Disks: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Remove(); err != nil {
-			t.Error(err)
-		}
-	})
+	l := newLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary(), Disks: true})
 	for _, n := range l.Nodes {
 		if err := n.Start(); err != nil {
 			t.Fatal(err)

@@ -9,25 +9,14 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
-	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
 // X13, shortened: the interface of a node goes down and up again, many times. It serves again each time, in the same
 // process, and nothing piles up. Where root is missing there are no interfaces to take down.
 func TestInterfaceGoesDown(t *testing.T) {
-	l, err := lab.Create(lab.Config{Nodes: 3, Binary: floetest.Binary()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Remove(); err != nil {
-			t.Error(err)
-		}
-	})
-	if !l.Namespaces {
-		needs.Missing(t, "root for network namespaces")
-	}
+	t.Parallel()
+	l := newLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary()})
 	for _, n := range l.Nodes {
 		if err := n.Start(); err != nil {
 			t.Fatal(err)

@@ -43,3 +43,22 @@ func names(t *testing.T, n *floetest.Node, flags ...string) []string {
 	t.Helper()
 	return strings.Fields(n.Must(append([]string{"topics"}, flags...)...))
 }
+
+// newLab creates a lab that is removed when the test ends. Labs of these tests need root.
+func newLab(t *testing.T, c lab.Config) *lab.Lab {
+	t.Helper()
+	needs.Root(t, "network namespaces and loop devices")
+	for _, tool := range []string{"ip", "nft", "mkfs.ext4"} {
+		needs.Tool(t, tool)
+	}
+	l, err := lab.Create(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := l.Remove(); err != nil {
+			t.Error(err)
+		}
+	})
+	return l
+}

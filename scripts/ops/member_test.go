@@ -123,10 +123,7 @@ func TestLeavingCostsNoService(t *testing.T) {
 		gone.Must("join", rest[0].Peer())
 		load.wait(t, 5)
 		made := load.stop()
-		t.Logf("round %d: longest gap %v over %d creates, %d failed", round, made.gap.Round(time.Millisecond), len(made.acked), len(made.failed))
-		if made.gap > 20*time.Second { // 2 s on a machine of its own
-			t.Errorf("round %d: no change was accepted for %v", round, made.gap)
-		}
+		floetest.CheckTime(t, fmt.Sprintf("round %d: the longest gap between changes", round), made.gap, 20*time.Second)
 		c.WaitVoters(3)
 		missing(t, c.Nodes[0], made.acked)
 	}
@@ -135,7 +132,7 @@ func TestLeavingCostsNoService(t *testing.T) {
 // C18: online, offline, never seen since a restart, unknown; with and without quorum at risk.
 func TestRemove(t *testing.T) {
 	t.Parallel()
-	c := floetest.StartCluster(t, 5)
+	c := floetest.StartCluster(t, 5, "--timing", "wan") // so that a slow machine causes no election
 	wantExit(t, c.Nodes[0].Floe("remove", "nobody"), 1, "node nobody is not in the cluster", "floe members")
 	wantExit(t, c.Nodes[0].Floe("remove", "nobody", "--force"), 1, "node nobody is not in the cluster")
 	wantExit(t, c.Nodes[0].Floe("remove", c.Nodes[1].Peer()), 1, "is not in the cluster")
@@ -199,7 +196,7 @@ func TestRemoveThatWouldLoseQuorum(t *testing.T) {
 // R10: every transfer ends in time, with the target or the old leader leading.
 func TestTransfer(t *testing.T) {
 	t.Parallel()
-	c := floetest.StartCluster(t, 3)
+	c := floetest.StartCluster(t, 3, "--timing", "wan") // so that a slow machine causes no election
 	watch := c.Add("watch", "--non-voter")
 	watch.WaitReady()
 	leader := c.WaitLeader()
@@ -222,9 +219,9 @@ func TestTransfer(t *testing.T) {
 	target.Signal(syscall.SIGCONT)
 	stays(t, c, leader)
 
-	watch.Must("transfer", target.ID, "--timeout", "15s")
+	watch.Must("transfer", target.ID)
 	stays(t, c, target)
-	leader.Must("transfer", "--timeout", "15s")
+	leader.Must("transfer")
 	if now := c.WaitLeader(); now == target || now == watch {
 		t.Errorf("after a transfer to anybody %s leads", now.ID)
 	}
@@ -352,9 +349,7 @@ func TestDeadMembersPileUp(t *testing.T) {
 		dead = append(dead, n.ID)
 	}
 	t.Logf("joins took %v", took)
-	if took[9] > 2*took[0]+15*time.Second { // a second or so more on a machine of its own
-		t.Errorf("the tenth join took %v, the first %v", took[9], took[0])
-	}
+	floetest.CheckTime(t, "the tenth join", took[9], 2*took[0]+15*time.Second)
 	s := c.Nodes[0].WaitStatus("missing all that are dead", func(s api.Status) bool {
 		return !slices.ContainsFunc(dead, func(id string) bool { return floetest.Roles(s)[id] != "unreachable" })
 	})

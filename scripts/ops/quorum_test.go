@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/transport/http/api"
 )
 
@@ -36,6 +37,7 @@ func TestRefusalWithOneOfTwoNodes(t *testing.T) {
 // U01: a change that is refused before three nodes have another leader says that two of three can be reached, which is
 // enough, who led last, and that trying again helps; and that helps.
 func TestRefusalDuringAnElection(t *testing.T) {
+	needs.Soak(t, "long") // a slow machine misses the election; TestRefusalsAroundAnElection uses virtual time
 	t.Parallel()
 	c := floetest.StartCluster(t, 3, "--timing", "wan") // slow enough to be asked meanwhile
 	leader, others := c.WaitLeader(), c.Followers()

@@ -119,14 +119,10 @@ func TestCutOffNodeServesItsLastState(t *testing.T) {
 
 	o := survivor.Floe("topics")
 	wantExit(t, o, 4, "1 of 3 voters reachable")
-	if o.Took > 20*time.Second { // 5 s on a machine of its own
-		t.Errorf("topics without quorum took %v", o.Took)
-	}
+	floetest.CheckTime(t, "topics without quorum", o.Took, 20*time.Second)
 	o = survivor.Floe("create", "refused")
 	wantExit(t, o, 4, "1 of 3 voters reachable")
-	if o.Took > 20*time.Second {
-		t.Errorf("create without quorum took %v", o.Took)
-	}
+	floetest.CheckTime(t, "create without quorum", o.Took, 20*time.Second)
 	o = survivor.Floe("topics", "--stale")
 	if o.Exit != 0 || o.Stdout != "first\nlast\n" || !strings.Contains(o.Stderr, survivor.ID) {
 		t.Errorf("topics --stale: %v", o)

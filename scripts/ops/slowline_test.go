@@ -31,11 +31,7 @@ type slowLab struct {
 
 func newSlowLab(t *testing.T) *slowLab {
 	needs.Soak(t, "long")
-	needs.Root(t, "network namespaces")
-	l, err := lab.Create(lab.Config{Nodes: 3, Binary: floetest.Binary()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := newLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary()})
 	s := &slowLab{Lab: l, t: t, leader: l.Nodes[0], near: l.Nodes[1], far: l.Nodes[2]}
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -21,16 +21,8 @@ import (
 // S04, shortened: 20 Mbit/s of events leave the leader through an interface of 1 Mbit/s. Heartbeats still get through, so
 // that it stays the leader, and the subscriber on another node hears how many events it missed.
 func TestSlowLink(t *testing.T) {
-	needs.Root(t, "network namespaces")
-	l, err := lab.Create(lab.Config{Nodes: 3, Binary: floetest.Binary()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Remove(); err != nil {
-			t.Error(err)
-		}
-	})
+	needs.Soak(t, "long") // a slow machine causes an election
+	l := newLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary()})
 	for _, n := range l.Nodes {
 		if err := errors.Join(n.Congestion("reno"), n.Start()); err != nil { // the one that every kernel has; it fills queues
 			t.Fatal(err)

@@ -14,7 +14,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"floe/scripts/floetest"
-	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -33,14 +32,8 @@ func (d hostDialer) Dial(network, address string) (net.Conn, error) {
 }
 
 func newNATSLine(t *testing.T) *natsLine {
-	needs.Root(t, "network namespaces")
-	t.Setenv("FLOE_NATS", ":4222")
-	l, err := lab.Create(lab.Config{Nodes: 2, Binary: floetest.Binary()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := newLab(t, lab.Config{Nodes: 2, Binary: floetest.Binary(), Flags: []string{"--nats", ":4222"}})
 	s := &natsLine{slowLab: &slowLab{Lab: l, t: t, near: l.Nodes[0], far: l.Nodes[1]}}
-	t.Cleanup(func() { s.must(l.Remove()) })
 	s.must(s.near.Start(), s.far.Start())
 	lists(t, l, s.near, "members --json", `"voter": true`, 2)
 	s.publisher = s.connect(s.near)
@@ -74,6 +67,7 @@ func (s *natsLine) publish(count int) {
 
 // At the smallest window, these messages would take longer than a test waits.
 func TestNATSAfterThePathGotLonger(t *testing.T) {
+	t.Parallel()
 	const count = 24_000
 	s := newNATSLine(t)
 	near, far, delay := []string{s.near.Name}, []string{s.far.Name}, lab.Quality{Delay: 100 * time.Millisecond}
@@ -88,6 +82,7 @@ func TestNATSAfterThePathGotLonger(t *testing.T) {
 }
 
 func TestStopCountsWhatASlowLineDidNotCarry(t *testing.T) {
+	t.Parallel()
 	const count, lastWrite = 20_000, 1500 // the node cannot know how much of its last write arrived
 	s := newNATSLine(t)
 	s.must(s.near.Shape("2mbit"))

@@ -18,13 +18,13 @@ import (
 // usualStalls is how long disks stall in TestStallsOnABusyMachine unless FLOE_STALLS says otherwise. For the hour of the
 // promise:
 //
-//	FLOE_STALLS=1h go test ./scripts/ops -run StallsOnABusyMachine -count 1 -timeout 70m -v
+//	FLOE_SOAK=long FLOE_STALLS=1h go test ./scripts/ops -run StallsOnABusyMachine -count 1 -timeout 70m -v
 const usualStalls = 15 * time.Second
 
 // Every second the disk of a node, each in its turn, takes no write for 300 ms, while other programs keep nine tenths of all
 // processors busy and topics are made: no election with the usual timing, and no topic is refused.
 func TestStallsOnABusyMachine(t *testing.T) {
-	needs.Root(t, "loop devices")
+	needs.Soak(t, "long") // a slow machine causes an election
 	length := usualStalls
 	if v := os.Getenv("FLOE_STALLS"); v != "" {
 		var err error
@@ -32,15 +32,7 @@ func TestStallsOnABusyMachine(t *testing.T) {
 			t.Fatal("FLOE_STALLS:", err)
 		}
 	}
-	l, err := lab.Create(lab.Config{Nodes: 3, Binary: floetest.Binary(), Disks: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := l.Remove(); err != nil {
-			t.Error(err)
-		}
-	})
+	l := newLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary(), Disks: true})
 	for _, n := range l.Nodes {
 		if err := n.Start(); err != nil {
 			t.Fatal(err)

@@ -107,9 +107,9 @@ func TestFrozenLeader(t *testing.T) {
 		begun := time.Now()
 		for _, n := range c.Nodes {
 			n.WaitReady()
-			n.Must("create", fmt.Sprintf("after%d-%s", round, n.ID), "--timeout", "10s")
+			n.Must("create", fmt.Sprintf("after%d-%s", round, n.ID))
 		}
-		t.Logf("round %d: all nodes serve %v after the leader goes on", round, time.Since(begun).Round(time.Millisecond))
+		floetest.CheckTime(t, fmt.Sprintf("round %d: a change through each node", round), time.Since(begun), 10*time.Second)
 		made := load.stop()
 		c.WaitLeader()
 		for _, n := range c.Nodes {

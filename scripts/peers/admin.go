@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/needs"
 )
 
 // AdminLimit is how long an icestormadmin may run. Some inputs make it spin for ever and ignore SIGTERM, and it has no
@@ -59,7 +61,7 @@ func runAdmin(t testing.TB, limit time.Duration, stdin string, args []string) (s
 	t.Helper()
 	// timeout rather than a timer of ours: it also holds where the test binary is killed.
 	seconds := strconv.FormatFloat(limit.Seconds(), 'f', 3, 64)
-	cmd := exec.Command(tool(t, "timeout"), append([]string{"-s", "KILL", seconds, tool(t, "icestormadmin")}, args...)...)
+	cmd := exec.Command(needs.Tool(t, "timeout"), append([]string{"-s", "KILL", seconds, needs.Tool(t, "icestormadmin")}, args...)...)
 	var out, err bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &err
 	cmd.WaitDelay = time.Second

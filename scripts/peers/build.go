@@ -12,7 +12,20 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-const remedy = "run scripts/install-deps"
+// missingError names something that is not installed. A test that needs it is skipped.
+type missingError string
+
+func (e missingError) Error() string { return string(e) + ", which scripts/install-deps installs" }
+
+// lookPaths returns a missingError for the first program that is not on the PATH.
+func lookPaths(programs ...string) error {
+	for _, name := range programs {
+		if _, err := exec.LookPath(name); err != nil {
+			return missingError(name)
+		}
+	}
+	return nil
+}
 
 // dir returns the folder of this package's scripts: that of the module the test belongs to. (The path of this source
 // file would not do, as -trimpath hides it.)
@@ -40,8 +53,14 @@ var build = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := lookPaths("slice2cpp", "g++", "make", "flock"); err != nil {
+		return "", err
+	}
+	if _, err := os.Stat("/usr/include/IceStorm/IceStorm.h"); err != nil {
+		return "", missingError("Ice for C++")
+	}
 	if out, err := exec.Command(filepath.Join(at, "build")).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("scripts/peers/build: %w (%s):\n%s", err, remedy, out)
+		return "", fmt.Errorf("scripts/peers/build: %w:\n%s", err, out)
 	}
 	return filepath.Join(at, "out", "icepeer"), nil
 })
@@ -60,7 +79,7 @@ var python = sync.OnceValues(func() (string, error) {
 			return name, nil
 		}
 	}
-	return "", fmt.Errorf("no python3 that can import Ice: %s", remedy)
+	return "", missingError("Ice for Python")
 })
 
 // node finds Node.js with Ice for JavaScript beside our program.
@@ -71,32 +90,30 @@ var node = sync.OnceValues(func() (string, error) {
 	}
 	path, err := exec.LookPath("node")
 	if err != nil {
-		return "", fmt.Errorf("%w: %s", err, remedy)
+		return "", missingError("Node.js")
 	}
 	if _, err := os.Stat(filepath.Join(at, "js", "node_modules", "ice")); err != nil {
-		return "", fmt.Errorf("no Ice for JavaScript: %w: %s", err, remedy)
+		return "", missingError("Ice and NATS for JavaScript")
 	}
 	return path, nil
 })
 
-// must ends the test where a program could not be found or built.
+// Node returns the path of Node.js, once the packages of the folder js are installed.
+func Node(t testing.TB) string {
+	t.Helper()
+	return must(t, node)
+}
+
+// must skips the test if a program is not installed, and fails it if the program cannot be built.
 func must(t testing.TB, find func() (string, error)) string {
 	t.Helper()
 	needs.Time(t)
 	path, err := find()
+	if missing, ok := errors.AsType[missingError](err); ok {
+		needs.Missing(t, missing.Error())
+	}
 	if err != nil {
 		t.Fatalf("peers: %v", err)
-	}
-	return path
-}
-
-// tool finds a program of the Debian packages.
-func tool(t testing.TB, name string) string {
-	t.Helper()
-	needs.Time(t)
-	path, err := exec.LookPath(name)
-	if err != nil {
-		t.Fatalf("peers: %v: %s", err, remedy)
 	}
 	return path
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/needs"
 )
 
 // Call runs icepeer admin: calls that icestormadmin cannot make. It returns the lines printed and the exit code, 1 with
@@ -14,7 +16,7 @@ import (
 func Call(t testing.TB, s Service, words ...string) (lines []string, exit int) {
 	t.Helper()
 	args := append([]string{"-s", "KILL", "180", must(t, build), "admin", "--manager", s.Manager}, s.Properties...)
-	cmd := exec.Command(tool(t, "timeout"), append(args, words...)...)
+	cmd := exec.Command(needs.Tool(t, "timeout"), append(args, words...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
 	out, err := cmd.Output()

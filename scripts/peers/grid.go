@@ -6,19 +6,20 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/poll"
 )
 
 // Server starts a program that gets SIGTERM when the test ends or is killed.
 func Server(t testing.TB, path string, args ...string) *Process {
 	t.Helper()
-	return start(t, tool(t, "setpriv"), append([]string{"--pdeathsig", "TERM", path}, args...)...)
+	return start(t, needs.Tool(t, "setpriv"), append([]string{"--pdeathsig", "TERM", path}, args...)...)
 }
 
 // Run runs a stock tool that must succeed, and returns its output.
 func Run(t testing.TB, name string, args ...string) string {
 	t.Helper()
-	return start(t, tool(t, name), args...).output()
+	return start(t, needs.Tool(t, name), args...).output()
 }
 
 func (p *Process) output() string {
@@ -46,7 +47,7 @@ func IceGrid(t testing.TB, nodes ...string) *Registry {
 			}
 			args = append(args, "--IceGrid.Node.UserAccounts="+accounts, "--IceGrid.Node.AllowRunningServersAsRoot=1")
 		}
-		node := Server(t, tool(t, "icegridnode"), args...)
+		node := Server(t, needs.Tool(t, "icegridnode"), args...)
 		poll.Until(t, "icegridnode is ready", func() bool { return strings.Contains(node.Stderr(), "node ready") })
 	}
 	return r

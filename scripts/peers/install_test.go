@@ -6,12 +6,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 // installDeps runs scripts/install-deps with stand-ins for dpkg-query and apt-get, and returns the calls of apt-get.
 // Dpkg is what dpkg-query prints; apt-get install works from its nth call on.
 func installDeps(t *testing.T, dpkg, works string) (calls []string, out string, err error) {
 	t.Helper()
+	needs.Tool(t, "bash")
 	fake := t.TempDir()
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(fake, name), []byte("#!/bin/bash\n"+text), 0o755); err != nil {
@@ -22,7 +25,10 @@ func installDeps(t *testing.T, dpkg, works string) (calls []string, out string, 
 	write("dpkg-query", "printf '"+dpkg+"'\n")
 	write("apt-get", `echo "$1 ${*: -1}" >>`+log+`; [[ $1 == update ]] || [[ $(grep -c ^install `+log+`) -ge `+works+" ]]\n")
 	write("sudo", `"$@"`+"\n")
-	cmd := exec.Command(script(t, "..", "install-deps"), "--no-js")
+	for _, tool := range []string{"g++", "make", "python3", "flock"} {
+		write(tool, "")
+	}
+	cmd := exec.Command(script(t, "..", "install-deps"), "ice")
 	cmd.Env = append(os.Environ(), "PATH="+fake+":"+os.Getenv("PATH"))
 	bytes, err := cmd.CombinedOutput()
 	text, _ := os.ReadFile(log)

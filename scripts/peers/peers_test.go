@@ -13,6 +13,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestManualExample(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t, "--ws")
 	MakeManualGraph(t, storm.Service)
 	for _, pub := range []Language{CPP, Python, JavaScript} {
@@ -23,6 +24,7 @@ func TestManualExample(t *testing.T) {
 }
 
 func TestManualExampleOnReplicas(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t, "--replicas", "3")
 	MakeManualGraph(t, storm.Service)
 	CheckManualOutcome(t, CPP, CPP, storm.Service)
@@ -33,6 +35,7 @@ func TestManualExampleOnReplicas(t *testing.T) {
 }
 
 func TestGraphIsThereAfterRestart(t *testing.T) {
+	t.Parallel()
 	data := t.TempDir()
 	storm := IceStorm(t, "--dir", data)
 	MakeManualGraph(t, storm.Service)
@@ -45,6 +48,7 @@ func TestGraphIsThereAfterRestart(t *testing.T) {
 }
 
 func TestAdmin(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	for _, c := range []struct {
 		name, at                   string
@@ -66,6 +70,7 @@ func TestAdmin(t *testing.T) {
 }
 
 func TestAdminScript(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	stdout, stderr, exit := AdminScript(t, storm.Manager, "create A B\nlink A B 7 // why\n\nlinks\n")
 	if got, want := Unprompted(stdout), "A to B with cost 7\n"; got != want || stderr != "" || exit != 0 {
@@ -74,6 +79,7 @@ func TestAdminScript(t *testing.T) {
 }
 
 func TestAdminThatSpinsIsKilled(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	args := append(adminTarget(storm.Manager), "-e", "create \"open")
 	if _, _, exit := runAdmin(t, 500*time.Millisecond, "", args); exit != -1 {
@@ -82,6 +88,7 @@ func TestAdminThatSpinsIsKilled(t *testing.T) {
 }
 
 func TestEveryModeIsDelivered(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t, "--udp", "Flush.Timeout=50")
 	for _, mode := range []string{"twoway", "ordered", "oneway", "batch", "datagram", "batchdatagram"} {
 		t.Run(mode, func(t *testing.T) {
@@ -103,6 +110,7 @@ func TestEveryModeIsDelivered(t *testing.T) {
 }
 
 func TestEventsCarryWhatWasPublished(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	for _, c := range []struct {
 		args []string
@@ -131,6 +139,7 @@ func TestEventsCarryWhatWasPublished(t *testing.T) {
 }
 
 func TestUntypedSubscriberShowsEveryOperation(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	sub := Subscribe(t, storm.Service, CPP, "T U", "--create", "--any")
 	Publish(t, storm.Service, CPP, "T U")
@@ -145,6 +154,7 @@ func TestUntypedSubscriberShowsEveryOperation(t *testing.T) {
 }
 
 func TestBehaviours(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	sub := Subscribe(t, storm.Service, CPP, "T", "--create", "--identity", "s", "--behaviour", "throw-user")
 	Publish(t, storm.Service, CPP, "T")
@@ -167,6 +177,7 @@ func TestBehaviours(t *testing.T) {
 }
 
 func TestHangingSubscriberStops(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	sub := Subscribe(t, storm.Service, CPP, "T", "--create", "--behaviour", "hang")
 	Publish(t, storm.Service, CPP, "T", "--count", "3")
@@ -177,6 +188,7 @@ func TestHangingSubscriberStops(t *testing.T) {
 }
 
 func TestPublisherGoesOnAfterErrors(t *testing.T) {
+	t.Parallel()
 	data := t.TempDir()
 	storm := IceStorm(t, "--dir", data)
 	if _, exit := Call(t, storm.Service, "create", "T"); exit != 0 {
@@ -198,6 +210,7 @@ func TestPublisherGoesOnAfterErrors(t *testing.T) {
 }
 
 func TestCall(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	lines, exit := Call(t, storm.Service, "create-many", "--count", "50", "--inflight", "8", "--prefix", "n")
 	if exit != 0 || fields(lines[0])["created"] != 50 {
@@ -213,6 +226,7 @@ func TestCall(t *testing.T) {
 }
 
 func TestForeignTopic(t *testing.T) {
+	t.Parallel()
 	storm := IceStorm(t)
 	Call(t, storm.Service, "create", "T")
 	null, nullProxy := ForeignTopic(t, "null", "--name", "nobody")
@@ -231,6 +245,7 @@ func TestForeignTopic(t *testing.T) {
 }
 
 func TestRegistry(t *testing.T) {
+	t.Parallel()
 	registry := IceGridRegistry(t)
 	storm := IceStorm(t, "Ice.Default.Locator="+registry.Locator)
 	if got := registry.AdapterEndpoints(t, "Indirect"); got != "" {
@@ -245,6 +260,7 @@ func TestRegistry(t *testing.T) {
 }
 
 func TestFreePort(t *testing.T) {
+	t.Parallel()
 	if port := FreePort(t, "127.0.0.1"); port < 1024 {
 		t.Errorf("port %d", port)
 	}

@@ -55,7 +55,7 @@ func start(t testing.TB, path string, args ...string) *Process {
 	stdout, writer := io.Pipe()
 	p.cmd.Stdout = writer
 	if err := p.cmd.Start(); err != nil {
-		t.Fatalf("%s: %v: %s", p.name, err, remedy)
+		t.Fatalf("%s: %v", p.name, err)
 	}
 	go p.run(stdout, writer)
 	t.Cleanup(p.cleanup)

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"floe/scripts/floetest/needs"
 )
 
 // Service says where a topic service is: IceStorm or floe.
@@ -39,7 +41,7 @@ type Storm struct {
 // "Flush.Timeout=100", "--ws", "--replicas", "3".
 func IceStorm(t testing.TB, args ...string) *Storm {
 	t.Helper()
-	tool(t, "icebox")
+	needs.Tool(t, "icebox")
 	p := start(t, script(t, "icestorm"), append([]string{"--until-eof"}, args...)...)
 	p.WaitLine("ready")
 	s := &Storm{Process: p, Service: Service{Manager: p.WaitLine("manager")}, Finder: p.WaitLine("finder")}
@@ -71,7 +73,7 @@ type Registry struct {
 // scripts/peers/icegridregistry: "--dir" and "--port" for one that comes back as it was.
 func IceGridRegistry(t testing.TB, args ...string) *Registry {
 	t.Helper()
-	tool(t, "icegridregistry")
+	needs.Tool(t, "icegridregistry")
 	p := start(t, script(t, "icegridregistry"), append([]string{"--until-eof"}, args...)...)
 	p.WaitLine("ready")
 	return &Registry{Process: p, Locator: p.WaitLine("locator"), PIDs: pids(t, p.Lines())}
@@ -80,7 +82,7 @@ func IceGridRegistry(t testing.TB, args ...string) *Registry {
 // AdapterEndpoints asks the registry for an adapter's endpoints, as icegridadmin prints them; empty where it knows none.
 func (r *Registry) AdapterEndpoints(t testing.TB, adapter string) string {
 	t.Helper()
-	cmd := exec.Command("timeout", "-s", "KILL", "10", tool(t, "icegridadmin"), "--Ice.Default.Locator="+r.Locator,
+	cmd := exec.Command("timeout", "-s", "KILL", "10", needs.Tool(t, "icegridadmin"), "--Ice.Default.Locator="+r.Locator,
 		"-u", "floe", "-p", "floe", "-e", "adapter endpoints "+adapter)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.Output()

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,6 +19,8 @@ import (
 	"floe/transport/http/client"
 	iceclient "floe/transport/ice/client"
 	"floe/transport/ice/proto"
+
+	"floe/scripts/floetest/needs"
 )
 
 // lookLimit bounds one run of the browser.
@@ -26,6 +29,10 @@ const lookLimit = 5 * time.Minute
 // look opens the page of a node in a browser, for what one story of browser/look.js does and expects there.
 func look(t *testing.T, story string, n *floetest.Node, facts map[string]any) {
 	t.Helper()
+	node, chromium := needs.Tool(t, "node"), needs.Tool(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
+	if _, err := os.Stat("browser/node_modules/playwright-core"); err != nil {
+		needs.Missing(t, "Playwright, which scripts/install-deps installs")
+	}
 	shots := os.Getenv("FLOE_SCREENSHOTS")
 	if shots == "" {
 		shots = t.TempDir()
@@ -36,8 +43,8 @@ func look(t *testing.T, story string, n *floetest.Node, facts map[string]any) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), lookLimit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "node", filepath.Join("browser", "look.js"), story, "http://"+n.HTTP()+"/", shots, string(said))
-	cmd.WaitDelay = time.Second
+	cmd := exec.CommandContext(ctx, node, filepath.Join("browser", "look.js"), story, "http://"+n.HTTP()+"/", shots, string(said))
+	cmd.Env, cmd.WaitDelay = append(os.Environ(), "CHROMIUM="+chromium), time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Errorf("%s: %v\n%s", story, err, out)
@@ -70,7 +77,11 @@ func TestPage(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	published := make(chan error, 1)
 	go func() { published <- publish(ctx, n) }()
-	look(t, "page", n, map[string]any{"odd": odd, "topics": 9 + 1 + len(odd), "links": len(links) + len(odd), "follower": c.Nodes[1].HTTP(), "endpoint": nobody(c.Nodes[1])})
+	sizes := []string{"wide", "phone-dark"}
+	if needs.Soaking("long") || os.Getenv("FLOE_SCREENSHOTS") != "" {
+		sizes = append(sizes, "wide-dark", "phone")
+	}
+	look(t, "page", n, map[string]any{"sizes": sizes, "odd": odd, "topics": 9 + 1 + len(odd), "links": len(links) + len(odd), "follower": c.Nodes[1].HTTP(), "endpoint": nobody(c.Nodes[1])})
 	stop()
 	if err := <-published; err != nil {
 		t.Error(err)

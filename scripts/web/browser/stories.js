@@ -36,7 +36,7 @@ async function inTurn(...stories) {
 
 // page: one of everything.
 exports.page = async (visit, facts) => {
-  await inTurn(...sizes.map((s) => () => everyView(visit, facts, s)), () => drawn(visit, facts), () => names(visit, facts), () => shapes(visit), () => keys(visit), () => rights(visit), () => alone(visit), () => crowd(visit));
+  await inTurn(...sizes.filter((s) => facts.sizes.includes(s.name)).map((s) => () => everyView(visit, facts, s)), () => drawn(visit, facts), () => names(visit, facts), () => shapes(visit), () => keys(visit), () => rights(visit), () => alone(visit), () => crowd(visit));
   await changes(visit);
 };
 
