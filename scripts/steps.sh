@@ -1,40 +1,100 @@
 # shellcheck shell=bash
-# Named and timed steps, for scripts/test and scripts/soak.
+# Named and timed steps, and the build settings, for scripts/test and scripts/soak. Source it at the top of the tree.
 
-durations=()
+export PATH=$PATH:/usr/local/go/bin:/usr/sbin:/sbin
+# These are the flags of a release build. Tests, linters, tools and earlier releases then share one compilation, in
+# whichever directory the tree is. Only the race detector needs a second one.
+export GOFLAGS="${GOFLAGS:-} -trimpath -buildvcs=false" CGO_ENABLED=0
+export GORACE=atexit_sleep_ms=0 # by default every process waits a second before it exits
+export FLOE_TEST_BINARY=$PWD/out/test/floe
+unset FLOE_SOAK
 
-# step NAME COMMAND... runs a command and prints how long it took.
+# Steps may run in subshells, so they record their durations and skips in files.
+records=$(mktemp -d)
+trap 'rm -rf "$records"' EXIT
+touch "$records/durations" "$records/skipped"
+
+# step COMMAND runs a function and prints how long it took.
 step() {
-    local name=$1 begun=$SECONDS
-    shift
-    printf '\n== %s\n' "$name"
-    "$@"
-    durations+=("$(printf '%5d s  %s' $((SECONDS - begun)) "$name")")
-    printf -- '-- %s: %d s\n' "$name" $((SECONDS - begun))
+    local begun=$SECONDS
+    printf '\n== %s\n' "$1"
+    "$1"
+    printf '%5d s  %s\n' $((SECONDS - begun)) "$1" >>"$records/durations"
+    printf -- '-- %s: %d s\n' "$1" $((SECONDS - begun))
 }
 
-# together COMMAND... runs commands without arguments side by side, waits for all, and fails if any did.
+# together COMMAND... runs steps side by side, waits for all, and fails if any did.
 together() {
-    local name pid pids=() status=0 begun=$SECONDS
+    local name pids=() failed=() i
     set -m # a process group for each, so that an interrupt can end all that it started
     for name in "$@"; do
         (
             set +m
-            trap 'echo "-- $name: exit $? after $((SECONDS - begun)) s"' EXIT
-            "$name"
+            step "$name"
         ) </dev/null &
         pids+=($!)
     done
     set +m
     trap 'kill -TERM -- "${pids[@]/#/-}" 2>/dev/null || true; wait; exit 130' INT TERM HUP
-    for pid in "${pids[@]}"; do
-        wait "$pid" || status=1
+    for i in "${!pids[@]}"; do
+        wait "${pids[i]}" || failed+=("${@:i+1:1}")
     done
     trap - INT TERM HUP
-    return "$status"
+    [[ ${#failed[@]} -eq 0 ]] || { printf '\n== FAILED: %s\n' "${failed[*]}" >&2; return 1; }
+}
+
+# skip WHAT records a check that cannot run here.
+skip() {
+    echo "skipped: $1"
+    echo "$1" >>"$records/skipped"
+}
+
+# missing WHAT is skip for a check that CI must run, like needs.Missing in Go.
+missing() {
+    [[ ${CI:-} != true && ${CI:-} != 1 ]] || { echo "$1; with CI=true, no check may be skipped for that" >&2; exit 1; }
+    skip "$1"
+}
+
+# if_installed PROGRAM ARGUMENT... runs a program, or skips it if it is not installed.
+if_installed() {
+    if command -v "$1" >/dev/null; then "$@"; else missing "$1: not installed"; fi
+}
+
+# dependencies GROUP... installs what is missing, if this user may.
+dependencies() {
+    local status=0
+    scripts/install-deps "$@" || status=$?
+    [[ $status -eq 3 ]] || return "$status"
+    missing "installing packages: needs apt-get, and root or sudo"
+}
+
+# run_tests ARGUMENT... is go test, with a line for each package and the output of failed tests. It records each test
+# that this machine cannot run.
+run_tests() {
+    local events gotestsum
+    events=$(mktemp -p "$records")
+    gotestsum=$(CGO_ENABLED=0 go -C scripts/tools tool -n gotestsum)
+    "$gotestsum" --format pkgname --format-hide-empty-pkg --format-icons text --hide-summary skipped --jsonfile "$events" \
+        -- -vet=off -count 1 -timeout 30m "$@"
+    sed -nE 's|.*"Package":"floe/([^"]*)","Test":"([^"]*)","Output":" +\w+\.go:[0-9]+: (needs .*)\\n".*|\1 \2: \3|p' \
+        "$events" >>"$records/skipped"
+}
+
+# race_tests ARGUMENT... is run_tests with the race detector, which needs a C compiler.
+race_tests() {
+    if command -v "$(go env CC)" >/dev/null; then
+        CGO_ENABLED=1 run_tests -race "$@"
+    else
+        missing "the race detector: needs a C compiler"
+        run_tests "$@"
+    fi
 }
 
 summary() {
+    if [[ -s $records/skipped ]]; then
+        printf '\n== skipped on this machine\n'
+        sort -u "$records/skipped"
+    fi
     printf '\n== passed in %d s\n' "$SECONDS"
-    printf '%s\n' "${durations[@]}"
+    cat "$records/durations"
 }

@@ -77,7 +77,7 @@ func (b *bench) runAll(ctx context.Context, rows []row) error {
 
 // chooseSides makes sure that there are programs to run.
 func (b *bench) chooseSides(ctx context.Context) error {
-	err := errors.Join(b.tool(ctx, "scripts/install-deps", "--no-js"), b.tool(ctx, "scripts/peers/build"))
+	err := errors.Join(b.tool(ctx, "scripts/install-deps", "ice"), b.tool(ctx, "scripts/peers/build"))
 	b.sides = [2]system{iceStorm("IceStorm"), iceStorm("IceStorm")}
 	b.loaded = b.sides
 	if b.control || err != nil {

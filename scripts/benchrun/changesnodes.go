@@ -13,7 +13,7 @@ import (
 
 const (
 	etcdSide = "etcd"
-	// etcdProgram is where scripts/install-deps --etcd puts it.
+	// etcdProgram is where scripts/install-deps etcd puts it.
 	etcdProgram = "out/etcd/usr/bin/etcd"
 )
 
@@ -22,7 +22,7 @@ func (b *bench) prepareChanges(ctx context.Context) (err error) {
 	b.sides = [2]system{{name: "floe"}, {name: etcdSide}}
 	b.floePath, err = b.program(ctx)
 	err = errors.Join(err,
-		b.tool(ctx, "scripts/install-deps", "--etcd"),
+		b.tool(ctx, "scripts/install-deps", "etcd"),
 		b.tool(ctx, "go", "build", "-o", b.temp, "./scripts/benchrun/bareraft"),
 		b.tool(ctx, "go", "build", "-C", "scripts/benchrun/changeload", "-o", b.temp, "."))
 	if err != nil {

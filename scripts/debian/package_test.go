@@ -19,7 +19,7 @@ func build(t *testing.T, version string) string {
 }
 
 func TestPackage(t *testing.T) {
-	needs.Time(t)
+	needs.Soak(t, "package")
 	deb := build(t, "1.2.3")
 	t.Run("is whole", func(t *testing.T) { isWhole(t, deb) })
 	t.Run("is a service", func(t *testing.T) { isService(t, deb) })

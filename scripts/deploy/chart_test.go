@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"floe/scripts/floetest/needs"
 )
 
 var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.config=x,routes=x,antiAffinity=required,storage.className=fast," +
@@ -14,12 +16,14 @@ var everyOption = []string{"-f", chart + "/values-ric.yaml", "--set", "ric.confi
 	"podAnnotations.a=b,extraArgs[0]=--timing=wan,extraEnv[0].name=A,extraEnv[0].value=b"}
 
 func TestChartLints(t *testing.T) {
+	needs.Soak(t, "chart")
 	for _, flags := range [][]string{nil, {"-f", chart + "/values-ric.yaml"}, everyOption} {
 		run(t, "../helm", append([]string{"lint", "--strict", chart}, flags...)...)
 	}
 }
 
 func TestChartRefusesBadValues(t *testing.T) {
+	needs.Soak(t, "chart")
 	for value, want := range map[string]string{
 		"replicas=0": "replicas", "replicaCount=5": "replicaCount", "autoRemove=5s": "autoRemove",
 		"secrets.tls=a": "requires secrets.gossip", "ric.config=x": "requires ric.enabled",
@@ -32,6 +36,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 }
 
 func TestChartObjectsFitTogether(t *testing.T) {
+	needs.Soak(t, "chart")
 	objects := render(t, everyOption...)
 	pod, monitor := objects["StatefulSet/floe"].Spec.Template, objects["ServiceMonitor/floe"]
 	var scraped []int
@@ -62,6 +67,7 @@ func TestChartObjectsFitTogether(t *testing.T) {
 }
 
 func TestScalingAndNewRoutesRestartNoPod(t *testing.T) {
+	needs.Soak(t, "chart")
 	before := render(t, "--set", "replicas=5,routes=a")["StatefulSet/floe"]
 	after := render(t, "--set", "replicas=3,routes=b")["StatefulSet/floe"]
 	if diff := cmp.Diff(before.Spec.Template, after.Spec.Template); diff != "" {

@@ -3,13 +3,13 @@ package deploy
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"floe/scripts/floetest/needs"
 )
 
 // image is the configuration of the image under test, with the paths of its layers.
@@ -24,7 +24,9 @@ type image struct {
 func loadImage(t *testing.T) image {
 	t.Helper()
 	dir := t.TempDir()
-	run(t, "tar", "-xf", os.Getenv("FLOE_TEST_IMAGE"), "-C", dir)
+	archive, err := imageArchive()
+	must(t, err)
+	run(t, "tar", "-xf", archive, "-C", dir)
 	type descriptor struct {
 		Digest      string
 		Platform    struct{ Architecture string }
@@ -69,6 +71,7 @@ func (i image) unpack(t *testing.T, dir string) string {
 }
 
 func TestDockerfileMatchesTheImage(t *testing.T) {
+	needs.Soak(t, "image")
 	i, lines := loadImage(t), strings.Split(read(t, "Dockerfile"), "\n")
 	for _, want := range []string{
 		"USER " + i.User, "ENV " + strings.Join(i.Env, " "), fmt.Sprintf("ENTRYPOINT %q", i.Entrypoint), fmt.Sprintf("CMD %q", i.Cmd),
@@ -76,21 +79,5 @@ func TestDockerfileMatchesTheImage(t *testing.T) {
 		if !slices.Contains(lines, want) {
 			t.Errorf("the Dockerfile lacks %s", want)
 		}
-	}
-}
-
-func TestInstallFromAnyDirectory(t *testing.T) {
-	script, err := filepath.Abs("../install")
-	must(t, err)
-	cmd := exec.Command(script, "my prefix")
-	cmd.Dir = t.TempDir()
-	_, err = output(cmd)
-	must(t, err)
-	want := strings.TrimSpace(run(t, "git", "rev-parse", "--short", "HEAD"))
-	if tag, err := output(exec.Command("git", "describe", "--tags", "--exact-match", "--match", "v[0-9]*")); err == nil {
-		want = strings.TrimSpace(tag[1:])
-	}
-	if got := run(t, filepath.Join(cmd.Dir, "my prefix/bin/floe"), "version"); !strings.Contains(got, want) {
-		t.Errorf("floe version = %q, want it to name %s", got, want)
 	}
 }

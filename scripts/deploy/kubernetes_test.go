@@ -4,12 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	"floe/scripts/floetest/needs"
 )
 
 // ricValues installs floe as rtmgr, with a configuration that gives the message LOAD_HINT a number.
@@ -73,24 +70,10 @@ func TestChartLifecycle(t *testing.T) {
 	survived("3 to 5")
 
 	k.upgrade(ricValues(t, 3, 40001)...)
-	if !needs.Soaking("long") { // autoRemove takes two minutes
-		removeMember(t, k.pods[0], "floe-3")
-		removeMember(t, k.pods[0], "floe-4")
-	}
-	survived("5 to 3")
+	survived("5 to 3") // autoRemove takes two minutes
 
 	k.upgrade(ricValues(t, 5, 40001)...)
 	survived("3 to 5 on the volumes of removed members")
-}
-
-func removeMember(t *testing.T, at *container, id string) {
-	t.Helper()
-	eventually(t, func() error {
-		if _, err := at.floe("remove", id); err != nil && strings.Contains(at.must("members"), id) {
-			return err
-		}
-		return nil
-	})
 }
 
 func TestChartWithTLS(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -15,19 +16,14 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-func TestMain(m *testing.M) {
-	needs.ExitIfShort()
-	if os.Getenv("FLOE_TEST_IMAGE") == "" {
-		build := exec.Command("../image", "--arch", runtime.GOARCH, "--out", "../../out/test/image.tar")
-		archive, err := output(build)
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Setenv("FLOE_TEST_IMAGE", strings.TrimSpace(archive))
+// imageArchive builds the image once, unless FLOE_TEST_IMAGE names one.
+var imageArchive = sync.OnceValues(func() (string, error) {
+	if archive := os.Getenv("FLOE_TEST_IMAGE"); archive != "" {
+		return archive, nil
 	}
-	m.Run()
-}
+	archive, err := output(exec.Command("../image", "--arch", runtime.GOARCH, "--out", "../../out/test/image.tar"))
+	return strings.TrimSpace(archive), err
+})
 
 // isolated runs the calling test again in new network, mount and PID namespaces, and returns true only there.
 // No packet can leave them, and all mounts and processes end with the test.
@@ -37,12 +33,16 @@ func isolated(t *testing.T) bool {
 		releaseLabDisks(t)
 		return true
 	}
+	needs.Soak(t, "chart")
 	needs.Root(t, "namespaces")
 	t.Parallel()
+	archive, err := imageArchive()
+	must(t, err)
 	run(t, "../helm", "version") // installing it needs the network
 	cmd := exec.Command("unshare", "--net", "--mount-proc", "--propagation=private", "--pid", "--kill-child",
 		os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), "ISOLATED_TEST="+t.Name(), "TMPDIR="+t.TempDir(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
+	cmd.Env = append(os.Environ(), "ISOLATED_TEST="+t.Name(), "FLOE_TEST_IMAGE="+archive, "TMPDIR="+t.TempDir(),
+		"PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
 	t.Logf("\n%s", out)

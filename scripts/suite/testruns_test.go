@@ -9,17 +9,18 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// The failure runs of scripts/test strike by every kind of fault, take a majority away
-// and damage a file. They use every workload and a non-voter, and their seeds are fixed.
-func TestRunsOfTheTests(t *testing.T) {
+// Together, the failure runs with fixed seeds in scripts/test and scripts/soak inject every kind of fault, take a
+// majority away, and use every workload and a non-voter.
+func TestFixedRunsCoverEveryFault(t *testing.T) {
 	seen := map[schedule.Kind]bool{}
 	nodes := map[int]bool{}
 	var used workloads
 	lost, nonVoters := false, 0
-	for _, o := range testRuns(t) {
-		if o.seedless {
-			t.Errorf("%s: the seed is not fixed", o.command())
-		}
+	inTest := fixedRuns(t, "../test")
+	if len(inTest) != 1 {
+		t.Errorf("scripts/test has %d runs with a fixed seed, want 1", len(inTest))
+	}
+	for _, o := range append(inTest, fixedRuns(t, "../soak")...) {
 		used, nonVoters = append(used, o.Workload...), nonVoters+o.NonVoters
 		seen[schedule.Bootstrap] = seen[schedule.Bootstrap] || o.strikes(schedule.Bootstrap)
 		steps := o.schedule()
@@ -56,30 +57,24 @@ func TestRunsOfTheTests(t *testing.T) {
 	}
 }
 
-// testRun is a failure run of scripts/test.
-type testRun struct {
-	options
-	seedless bool
-}
-
-func testRuns(t *testing.T) []testRun {
+// fixedRuns returns the failure runs of a script that have a fixed seed.
+func fixedRuns(t *testing.T, script string) []options {
 	t.Helper()
-	text, err := os.ReadFile("../test")
+	text, err := os.ReadFile(script)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var runs []testRun
+	var runs []options
 	for line := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", "")) {
 		_, args, found := strings.Cut(line, "scripts/jepsen run ")
-		if !found {
+		if !found || !strings.Contains(args, "--seed") {
 			continue
 		}
-		words := strings.Fields(args)
-		o, err := parseOptions(words)
+		o, err := parseOptions(strings.Fields(args))
 		if err != nil {
-			t.Fatalf("scripts/test: %s%v", line, err)
+			t.Fatalf("%s: %s%v", script, line, err)
 		}
-		runs = append(runs, testRun{o, !slices.Contains(words, "--seed")})
+		runs = append(runs, o)
 	}
 	return runs
 }
