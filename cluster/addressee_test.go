@@ -7,11 +7,13 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // TestNobodyStandsInForADeadVoter (C13): who has its address now makes no majority,
 // answers no call in its name, and keeps its own state.
 func TestNobodyStandsInForADeadVoter(t *testing.T) {
+	needs.Time(t)
 	for name, heir := range map[string]func(cfg *cluster.Config, dead string){
 		"a new member":                  func(cfg *cluster.Config, _ string) { cfg.NonVoter = true },
 		"a node of another cluster":     func(cfg *cluster.Config, _ string) { cfg.Join = nil },

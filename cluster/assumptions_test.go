@@ -59,6 +59,7 @@ func TestDeadNodeMovesOnlyWithAReclaimTime(t *testing.T) {
 			b.Shutdown()
 			hosts[1].Close()
 			poll.Until(t, "b is dead", func() bool { return a.NumMembers() == 1 })
+			time.Sleep(time.Millisecond) // longer than the reclaim time
 			if join(moved); a.NumMembers() != members {
 				t.Errorf("reclaim time %v: %d members, want %d", reclaim, a.NumMembers(), members)
 			}

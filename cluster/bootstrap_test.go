@@ -10,6 +10,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // planFounders returns three stopped nodes that will bootstrap a cluster together.
@@ -41,6 +42,7 @@ func TestFirstChangeSurvivesTheFounder(t *testing.T) {
 }
 
 func TestBootstrapWaitsForItsVoters(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := planFounders(t)
 		c.Network.Cut("n1", "n3", clustertest.Raft)
@@ -84,6 +86,7 @@ func logWarnings(log *logText) func(*cluster.Config) {
 }
 
 func TestHealthyBootstrapLogsNoWarning(t *testing.T) {
+	needs.Time(t)
 	together := func(gap time.Duration) func(*testing.T, *logText) *clustertest.Cluster {
 		return func(t *testing.T, log *logText) *clustertest.Cluster {
 			c := planFounders(t)

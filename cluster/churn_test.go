@@ -15,6 +15,7 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 var (
@@ -112,6 +113,7 @@ func TestRemovedWhileItGetsItsVote(t *testing.T) {
 // TestChangesOfMembershipAtOnce: nodes join while others leave, all at one
 // moment, the leader too.
 func TestChangesOfMembershipAtOnce(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, onMemory(map[string]*clustertest.Disk{}))
 		for round := range 3 {
@@ -144,6 +146,7 @@ func TestChangesOfMembershipAtOnce(t *testing.T) {
 // TestThrowAwayMembers: many short-lived nodes that are never removed block
 // nothing and slow nothing down, and go when they are told to.
 func TestThrowAwayMembers(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, onMemory(map[string]*clustertest.Disk{}))
 		voters := c.Nodes[:3:3]
@@ -192,6 +195,7 @@ func TestThrowAwayMembers(t *testing.T) {
 // TestMassRestarts (C14): the power of five nodes fails at one moment, again and
 // again, at times while they are starting; all five hold all five to be alive soon.
 func TestMassRestarts(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		disks := map[string]*clustertest.Disk{}
 		c := clustertest.New(t, 5, onMemory(disks))
@@ -227,6 +231,7 @@ func TestMassRestarts(t *testing.T) {
 // TestRemovedBehindACut: a node that is removed while it is cut off changes
 // nothing, is told when it is back, and disturbs nobody.
 func TestRemovedBehindACut(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 4, onMemory(map[string]*clustertest.Disk{}))
 		for _, kind := range []string{"leader", "follower"} {
@@ -299,6 +304,7 @@ func TestThrowAwayVoters(t *testing.T) {
 // TestMembersChangeBetweenCutsAndKills (R21): one node is cut off, two are killed,
 // one of those is removed and comes back empty; all that was acknowledged is everywhere.
 func TestMembersChangeBetweenCutsAndKills(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		disks := onMemory(map[string]*clustertest.Disk{})
 		c := clustertest.New(t, 5, disks)

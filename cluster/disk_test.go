@@ -230,6 +230,7 @@ const giveUpAgain = 10 * time.Minute
 // TestDiskHangsOnFollower: it confirms nothing and votes for nobody until its
 // disk answers.
 func TestDiskHangsOnFollower(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		leader, f := c.Leader(), c.Follower()
@@ -367,6 +368,7 @@ func wantNoSpace(t *testing.T, n *clustertest.Node, elsewhere bool, words ...str
 // TestAllDisksFull: changes are refused with the reason and the place, nothing
 // is left of them, and they are taken again when there is space.
 func TestAllDisksFull(t *testing.T) {
+	needs.Time(t)
 	for _, size := range []int{1, 3} {
 		bubble(t, func(t *testing.T) {
 			c, rooms := roomyCluster(t, size)

@@ -7,6 +7,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
 func joinToken(c *clustertest.Cluster, secret string) {
@@ -17,6 +18,7 @@ func joinToken(c *clustertest.Cluster, secret string) {
 // A token is for one node, also where two show it at once. Where the founder
 // takes nodes by tokens alone, one without stays out.
 func TestJoinTokenIsGoodOnce(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		byToken := func(cfg *cluster.Config) { cfg.JoinByToken = true }
 		c := clustertest.New(t, 1, byToken)
@@ -51,6 +53,7 @@ func TestJoinTokenIsGoodOnce(t *testing.T) {
 
 // Nodes that found a cluster together need no token, and one that comes later does.
 func TestFoundersNeedNoToken(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.Empty(t)
 		var nodes []*clustertest.Node

@@ -84,6 +84,7 @@ func loseHalfOfGossip(c *clustertest.Cluster) {
 // R17: a follower that was cut off for a minute and comes back forces no
 // election, whichever it is and however often.
 func TestReturningFollowerForcesNoElection(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader := c.Leader()

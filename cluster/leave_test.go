@@ -136,6 +136,7 @@ func TestAllLeave(t *testing.T) {
 }
 
 func TestRemove(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 4)
 		leader := c.Leader()
@@ -380,6 +381,7 @@ func TestTransferToOneThatIsBehind(t *testing.T) {
 // TestTransferThatTakesTooLong: a hand-over that does not come about is given up after 10 s, and who led leads on.
 // Its target lacks an entry that it can't take; with this election time-out it would be waited for longer.
 func TestTransferThatTakesTooLong(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3, func(cfg *cluster.Config) { cfg.Timing = cluster.Timing{Election: 12 * time.Second, Gossip: "lan"} })
 		leader, full := c.Leader(), c.Follower()
@@ -567,6 +569,7 @@ func TestJoiningAgainChangesTheRole(t *testing.T) {
 
 // A stop falls at each point of the gossip interval in turn.
 func TestStoppedNodeIsKnownToBeGoneAtOnce(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		for i := range 10 {

@@ -15,6 +15,7 @@ import (
 // says so and takes no part any more, the leader too, and what the others
 // have stays.
 func TestStateThatDiffersStops(t *testing.T) {
+	needs.Time(t)
 	for _, role := range []string{"leader", "follower"} {
 		bubble(t, func(t *testing.T) {
 			c := clustertest.New(t, 3)
@@ -145,6 +146,7 @@ func TestNodeThatCantCatchUpIsNamed(t *testing.T) {
 }
 
 func TestNonVoterDecidesNoComparison(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		wrong := []*clustertest.Node{c.Leader(), c.Add(withoutVote)}

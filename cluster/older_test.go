@@ -94,6 +94,7 @@ func TestOlderCopyCutOff(t *testing.T) {
 // TestForgottenVoteIsRefused: a directory from before a vote, while nothing
 // else was changed.
 func TestForgottenVoteIsRefused(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		f, leader := c.Follower(), c.Leader()

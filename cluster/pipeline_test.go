@@ -12,12 +12,14 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 // TestLostAnswersWedgeNobody: a follower whose answers get lost, over and over
 // while changes are made, has them all soon after. Raft's pipeline, which may
 // stop for good towards such a follower and goes round the gate, is not used.
 func TestLostAnswersWedgeNobody(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, func(cfg *cluster.Config) {
 			disk := &clustertest.Disk{Delay: func() time.Duration { return 2 * time.Millisecond }}

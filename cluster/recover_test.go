@@ -118,6 +118,7 @@ func TestRecoverIsRefused(t *testing.T) {
 // TestRecover: the survivor leads with all it had; what comes back of the
 // others is told, and disturbs nobody; fresh nodes join.
 func TestRecover(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n, ghosts := c.Nodes[0], c.Nodes[1:]

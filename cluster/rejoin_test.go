@@ -89,6 +89,7 @@ func TestRejoinWaitsForAMajority(t *testing.T) {
 }
 
 func TestRejoinBootstrapsNoSecondCluster(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := pods(t, 5)
 		lost, survivor := c.Nodes[:3], c.Nodes[3]
@@ -174,6 +175,7 @@ func TestRemovedNodeRejoinsAtItsNextStart(t *testing.T) {
 
 // The log begins with a configuration in which the founder is the only voter.
 func TestRejoinedFounderDoesNotElectItself(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
 		founder := c.Nodes[0]

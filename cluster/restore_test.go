@@ -8,6 +8,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 	"floe/topics"
 )
 
@@ -40,6 +41,7 @@ func restore(t *testing.T, n *clustertest.Node, v *fsm.View) {
 // TestRestore: through a follower, with a node down that comes back, then one
 // that joins, and a restart of all of them.
 func TestRestore(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		want := filled(t).Nodes[0].View()
 		c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.SnapshotThreshold = 8 })

@@ -49,6 +49,7 @@ func TestNonVotersCallOnlyVoters(t *testing.T) {
 }
 
 func TestElectionCausesNoCallsBetweenNonVoters(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, voters, nonVoters := largeCluster(t)
 		time.Sleep(3 * time.Second)
@@ -110,6 +111,7 @@ func TestIdleFollowersGetFewRequestsAndStayReady(t *testing.T) {
 }
 
 func TestSlowNonVoterKeepsItsLeaderAndIsWaitedFor(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		disk := &clustertest.Disk{Delay: func() time.Duration { return 800 * time.Millisecond }}
@@ -145,6 +147,7 @@ func TestDivergedNonVoterStops(t *testing.T) {
 
 // The voters know no working address, except those of the non-voters.
 func TestLargeClusterFindsVotersThatAllMoved(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, voters, nonVoters := largeCluster(t)
 		waitBarrier(c, mustPropose(t, voters[0], create("before")).Index)

@@ -196,6 +196,7 @@ func TestFoundingTogetherRaisesNoAlarm(t *testing.T) {
 }
 
 func TestAllRestartElsewhere(t *testing.T) {
+	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		made := mustPropose(t, c.Nodes[1], create("a"))

@@ -9,6 +9,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 func withoutVote(cfg *cluster.Config) { cfg.NonVoter = true }
@@ -62,6 +63,7 @@ func TestAcknowledgedChangeIsOnEveryNode(t *testing.T) {
 }
 
 func TestUnhealthyFollowerDelaysOneChange(t *testing.T) {
+	needs.Time(t)
 	type fault func(*testing.T, *clustertest.Cluster, *clustertest.Node, *disk) (repair func())
 	for name, inject := range map[string]fault{
 		"killed": func(_ *testing.T, _ *clustertest.Cluster, n *clustertest.Node, _ *disk) func() {
