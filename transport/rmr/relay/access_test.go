@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr"
 	"floe/transport/rmr/relay"
 )
@@ -59,20 +60,11 @@ func access(t testing.TB, text string) relay.Access {
 	return a
 }
 
-// dialFrom connects from one of this machine's addresses.
-func dialFrom(t testing.TB, from, to string) net.Conn {
-	t.Helper()
-	nc, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}).Dial("tcp", to)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	return nc
-}
-
 // What may not come from an address is dropped and counted, on both listeners,
 // whatever source the message names; the rest of the connection goes on.
-func TestTypesFromAddresses(t *testing.T) {
+func TestTypesFromAddresses(t *testing.T) { memnet.Test(t, testTypesFromAddresses) }
+
+func testTypesFromAddresses(t *testing.T) {
 	log := &syncBuffer{}
 	to, topic := rawApp(t), "topic:news"
 	n := start(t, relay.Config{
@@ -124,10 +116,7 @@ func TestTypesFromAddresses(t *testing.T) {
 // An answer comes back from who may send nothing, for a connection to an
 // endpoint is one that we opened; a message that it sends by itself does not.
 func TestAnswersNeedNoRule(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.2:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.ListenAt(t, "127.0.0.2:0")
 	server := appOn(t, rmr.Config{Listener: l})
 	answerAll(t, server)
 	n := start(t, relay.Config{Access: access(t, "10=127.0.0.1; *=none")})
@@ -138,7 +127,12 @@ func TestAnswersNeedNoRule(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}
-	write(t, dialFrom(t, "127.0.0.2", n.rmr), frame(t, text(11, "by itself")))
+	nc, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", n.rmr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	write(t, nc, frame(t, text(11, "by itself")))
 	eventually(t, "it is refused", func() bool { return n.Stats().Total.Dropped[relay.NotAllowed] == 1 })
 	if s := n.Stats(); s.Total.Lost() != 1 {
 		t.Errorf("%+v", s.Total)
@@ -148,6 +142,10 @@ func TestAnswersNeedNoRule(t *testing.T) {
 // What is for the node itself is under the rules as well: health checks,
 // alarms, and table data, which is refused in any case.
 func TestMessagesForTheNodeItselfNeedARule(t *testing.T) {
+	memnet.Test(t, testMessagesForTheNodeItselfNeedARule)
+}
+
+func testMessagesForTheNodeItselfNeedARule(t *testing.T) {
 	n := start(t, relay.Config{Access: access(t, "100,110=127.0.0.1; *=none")})
 	alarm := text(110, `{"identifyingInfo": "drops", "AlarmAction": "RAISE"}`)
 	alarm.Src = []byte("app1:4560")

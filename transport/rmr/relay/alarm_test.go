@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -12,6 +13,10 @@ import (
 // S06: an application whose queue is full says so to an alarm manager, which
 // floe is to it: the alarm is there to be seen until it is over.
 func TestAlarmOfAnApplicationThatDropsMessages(t *testing.T) {
+	memnet.Test(t, testAlarmOfAnApplicationThatDropsMessages)
+}
+
+func testAlarmOfAnApplicationThatDropsMessages(t *testing.T) {
 	n := start(t, relay.Config{})
 	nc := dial(t, n.rmr)
 	say := func(body string) {
@@ -51,7 +56,9 @@ func TestAlarmOfAnApplicationThatDropsMessages(t *testing.T) {
 }
 
 // S06: what the library sent when its queue overflowed is an alarm.
-func TestRecordedAlarm(t *testing.T) {
+func TestRecordedAlarm(t *testing.T) { memnet.Test(t, testRecordedAlarm) }
+
+func testRecordedAlarm(t *testing.T) {
 	n := start(t, relay.Config{})
 	write(t, dial(t, n.rmr), vectors(t, "alarm")[0])
 	eventually(t, "it is raised", func() bool { return len(n.Stats().Alarms) == 1 })
@@ -61,7 +68,9 @@ func TestRecordedAlarm(t *testing.T) {
 }
 
 // The alarms of so many applications are told of; those of others are not, and theirs go on.
-func TestAlarmsOfTooManyApplications(t *testing.T) {
+func TestAlarmsOfTooManyApplications(t *testing.T) { memnet.Test(t, testAlarmsOfTooManyApplications) }
+
+func testAlarmsOfTooManyApplications(t *testing.T) {
 	const most = 1000
 	n := start(t, relay.Config{})
 	nc := dial(t, n.rmr)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -46,7 +47,9 @@ func TestCallsThroughTheRelay(t *testing.T) {
 
 // Answers that come on the endpoint's connection find the one who asked, by
 // transaction id and call id, byte by byte.
-func TestAnswersFindTheirAsker(t *testing.T) {
+func TestAnswersFindTheirAsker(t *testing.T) { memnet.Test(t, testAnswersFindTheirAsker) }
+
+func testAnswersFindTheirAsker(t *testing.T) {
 	server := rawApp(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 600 | -1 | "+server.name)
@@ -92,7 +95,9 @@ func TestAnswersFindTheirAsker(t *testing.T) {
 
 // A message that nothing tells from others, of a sender with a name, gets
 // no answer here: it might be somebody else's.
-func TestAnswersWithoutAnything(t *testing.T) {
+func TestAnswersWithoutAnything(t *testing.T) { memnet.Test(t, testAnswersWithoutAnything) }
+
+func testAnswersWithoutAnything(t *testing.T) {
 	server := rawApp(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 600 | -1 | "+server.name)
@@ -110,7 +115,9 @@ func TestAnswersWithoutAnything(t *testing.T) {
 }
 
 // An asker that has gone is dropped for, and nothing else happens.
-func TestAskerHasGone(t *testing.T) {
+func TestAskerHasGone(t *testing.T) { memnet.Test(t, testAskerHasGone) }
+
+func testAskerHasGone(t *testing.T) {
 	server := rawApp(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 600 | -1 | "+server.name)
@@ -125,7 +132,9 @@ func TestAskerHasGone(t *testing.T) {
 }
 
 // What is no frame ends the connection to an endpoint, which is made anew.
-func TestEndpointSendsRubbish(t *testing.T) {
+func TestEndpointSendsRubbish(t *testing.T) { memnet.Test(t, testEndpointSendsRubbish) }
+
+func testEndpointSendsRubbish(t *testing.T) {
 	server := rawApp(t)
 	log := &syncBuffer{}
 	cfg := quick()
@@ -178,14 +187,16 @@ func TestHealthCheck(t *testing.T) {
 
 	server, to := app(t)
 	n.load(t, "mse | 100 | -1 | "+to)
-	send(t, listening, n.rmr, text(100, "yours"))
+	send(t, newClient("s:1"), n.rmr, text(100, "yours"))
 	if r := receive(t, server); string(r.Payload) != "yours" {
 		t.Errorf("%+v", r.Message)
 	}
 }
 
 // Who asks and does not read costs a bounded queue, and is still drained.
-func TestAskerThatReadsNothing(t *testing.T) {
+func TestAskerThatReadsNothing(t *testing.T) { memnet.Test(t, testAskerThatReadsNothing) }
+
+func testAskerThatReadsNothing(t *testing.T) {
 	n := start(t, relay.Config{})
 	nc := dial(t, n.rmr)
 	f := frame(t, text(100, string(make([]byte, 1000))))
@@ -194,9 +205,7 @@ func TestAskerThatReadsNothing(t *testing.T) {
 		batch = append(batch, f...)
 	}
 	eventually(t, "answers are dropped", func() bool {
-		for range 100 {
-			write(t, nc, batch)
-		}
+		write(t, nc, batch)
 		return n.Stats().Answers.Dropped[relay.QueueFull] > 0
 	})
 	s := n.Stats()

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -19,7 +20,7 @@ func TestBorrowedSource(t *testing.T) {
 		"known by its address":    {own: "127.0.0.1:1", sources: "ABB", route: "1,127.0.0.1:1"},
 		"known by registration":   {own: "a:1", sources: "BB", route: "1,a:1", registered: true},
 	} {
-		t.Run(name, func(t *testing.T) {
+		memnet.Run(t, name, func(t *testing.T) {
 			b := rawAppAt(t, "127.0.0.2:0")
 			n := start(t, relay.Config{})
 			if c.registered {

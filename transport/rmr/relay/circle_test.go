@@ -1,7 +1,6 @@
 package relay_test
 
 import (
-	"context"
 	"net"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/relay"
 )
 
@@ -98,7 +98,9 @@ func member(id, peer string, bound ...string) fsm.Op {
 
 // Two nodes don't send a message to and fro, though routes have other names
 // for them than programs are told.
-func TestNothingGoesRoundBetweenNodes(t *testing.T) {
+func TestNothingGoesRoundBetweenNodes(t *testing.T) { memnet.Test(t, testNothingGoesRoundBetweenNodes) }
+
+func testNothingGoesRoundBetweenNodes(t *testing.T) {
 	one, two := start(t, relay.Config{}), startOn(t, relay.Config{}, listenAt(t, "tcp4", "0.0.0.0:0"), listen(t))
 	for _, n := range []*node{one, two} {
 		n.group.apply(member("n1", "127.0.0.1:7400", one.rmr, one.rmrTopics))
@@ -123,22 +125,22 @@ func TestNothingGoesRoundBetweenNodes(t *testing.T) {
 
 // A program at an address that a node has on another machine gets its messages; so does one whose address
 // was a node's, and none any more once it is one.
-func TestAddressesOfNodesElsewhere(t *testing.T) {
+func TestAddressesOfNodesElsewhere(t *testing.T) { memnet.Test(t, testAddressesOfNodesElsewhere) }
+
+func testAddressesOfNodesElsewhere(t *testing.T) {
 	a, to := app(t)
 	n := start(t, relay.Config{Backoff: 40 * time.Millisecond})
 	n.group.apply(member("n2", "198.51.100.1:7400", to, "[::]:"+portOf(to)))
 	n.load(t, "mse | 1 | -1 | "+"localhost:"+portOf(to))
-	arrives := func(payload string) { // what waits for an attempt that fails is dropped, so there are several
+	arrives := func(payload string) {
 		t.Helper()
-		eventually(t, payload+" comes", func() bool {
-			if err := n.Send(ptr(text(1, payload))); err != nil && !strings.Contains(err.Error(), "dead_endpoint") {
-				t.Error(err)
-			}
-			soon, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-			defer cancel()
-			r, err := a.Receive(soon)
-			return err == nil && string(r.Payload) == payload
-		})
+		eventually(t, "the endpoint is in use", func() bool { return n.PassedOver("localhost:"+portOf(to)) == "" })
+		if err := n.Send(ptr(text(1, payload))); err != nil {
+			t.Fatal(err)
+		}
+		if r := receive(t, a); string(r.Payload) != payload {
+			t.Errorf("got %q, want %q", r.Payload, payload)
+		}
 	}
 	dead := func() bool {
 		s := n.Stats().Endpoints

@@ -93,7 +93,7 @@ func (e *endpoint) pause() time.Duration {
 func (e *endpoint) dial() (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(e.relay.ctx, e.relay.cfg.ConnectTimeout)
 	defer cancel()
-	nc, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", e.name)
+	nc, err := e.relay.dial(&net.Dialer{KeepAlive: -1}, ctx, "tcp", e.name)
 	if err != nil {
 		return nil, err
 	}

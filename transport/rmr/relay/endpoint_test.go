@@ -4,15 +4,19 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
 
 	"floe/fsm"
-	"floe/transport/rmr"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -33,13 +37,15 @@ func endpoint(n *node, name string) relay.EndpointStats {
 
 // A dead member costs the messages that were on their way to it; the others
 // take its turns, and it takes them again once it is back.
-func TestDeadMemberIsPassedOver(t *testing.T) {
+func TestDeadMemberIsPassedOver(t *testing.T) { memnet.Test(t, testDeadMemberIsPassedOver) }
+
+func testDeadMemberIsPassedOver(t *testing.T) {
 	a, toA := app(t)
 	b, toB := app(t)
 	dead := freePort(t)
 	n := start(t, quick())
 	n.load(t, "mse | 1 | -1 | "+toA+","+toB+","+dead)
-	sender := appOn(t, rmr.Config{Source: "s:1"})
+	sender := newClient("s:1")
 	for range 3 {
 		send(t, sender, n.rmr, text(1, ""))
 	}
@@ -68,13 +74,15 @@ func TestDeadMemberIsPassedOver(t *testing.T) {
 
 // What is lost at a dead endpoint is a problem until that is back, or nothing
 // was lost for a while.
-func TestLossIsAProblemThatEnds(t *testing.T) {
+func TestLossIsAProblemThatEnds(t *testing.T) { memnet.Test(t, testLossIsAProblemThatEnds) }
+
+func testLossIsAProblemThatEnds(t *testing.T) {
 	lose := func(idle time.Duration) (*node, string) {
 		cfg, dead := quick(), freePort(t)
 		cfg.IdleTimeout = idle
 		n := start(t, cfg)
 		n.load(t, "mse | 1 | -1 | "+dead)
-		send(t, appOn(t, rmr.Config{Source: "s:1"}), n.rmr, text(1, ""))
+		send(t, newClient("s:1"), n.rmr, text(1, ""))
 		eventually(t, "it is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == 1 })
 		return n, dead
 	}
@@ -97,7 +105,9 @@ func TestLossIsAProblemThatEnds(t *testing.T) {
 }
 
 // What the probe withdrew gets nothing while others are left.
-func TestWithdrawnMemberIsPassedOver(t *testing.T) {
+func TestWithdrawnMemberIsPassedOver(t *testing.T) { memnet.Test(t, testWithdrawnMemberIsPassedOver) }
+
+func testWithdrawnMemberIsPassedOver(t *testing.T) {
 	a, toA := app(t)
 	b, toB := app(t)
 	n := start(t, relay.Config{})
@@ -118,17 +128,22 @@ func TestWithdrawnMemberIsPassedOver(t *testing.T) {
 
 // A message for an endpoint that is away waits for the next attempt to reach it.
 func TestMessagesWaitForTheNextAttempt(t *testing.T) {
+	memnet.Test(t, testMessagesWaitForTheNextAttempt)
+}
+
+func testMessagesWaitForTheNextAttempt(t *testing.T) {
 	to := freePort(t)
 	cfg := quick()
 	cfg.Backoff, cfg.MaxBackoff = 300*time.Millisecond, 300*time.Millisecond
 	n := start(t, cfg)
 	n.load(t, "mse | 1 | -1 | "+to)
+	began := time.Now()
 	_ = n.Send(ptr(text(1, "lost")))
 	eventually(t, "it is dropped", func() bool { return endpoint(n, to).Dropped[relay.DeadEndpoint] == 1 })
 	back := rawAppAt(t, to)
 	_ = n.Send(ptr(text(1, "waits")))
-	if m := parse(t, back.next(t)); string(m.Payload) != "waits" {
-		t.Errorf("%q", m.Payload)
+	if m := parse(t, back.next(t)); string(m.Payload) != "waits" || time.Since(began) != cfg.Backoff {
+		t.Errorf("got %q after %v, want the second message after %v", m.Payload, time.Since(began), cfg.Backoff)
 	}
 	if e := endpoint(n, to); !e.Connected || e.LastError == "" {
 		t.Errorf("%+v", e)
@@ -137,7 +152,9 @@ func TestMessagesWaitForTheNextAttempt(t *testing.T) {
 
 // An application that starts anew is connected to again, and gets whole
 // frames only.
-func TestReconnects(t *testing.T) {
+func TestReconnects(t *testing.T) { memnet.Test(t, testReconnects) }
+
+func testReconnects(t *testing.T) {
 	first := rawApp(t)
 	n := start(t, quick())
 	n.load(t, "mse | 1 | -1 | "+first.name)
@@ -160,17 +177,26 @@ func TestReconnects(t *testing.T) {
 // is drained all the same, others get theirs, and what it reads in the
 // end is whole and in order. Nothing is missing of what the queue had room for.
 func TestSlowEndpoint(t *testing.T) {
+	t.Run("sockets", testSlowEndpoint)
+	memnet.Run(t, "memory", testSlowEndpoint)
+}
+
+func testSlowEndpoint(t *testing.T) {
 	l := listen(t)
 	defer l.Close()
 	slow := l.Addr().String()
 	fast, to := app(t)
 	var out syncBuffer
-	const all, queue = 400, 50
+	const queue = 50
+	all := uint64(400) // more than the kernel buffers
+	if memnet.Active(t) {
+		all = 2 * queue
+	}
 	n := start(t, relay.Config{Queue: queue, Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	n.load(t, "mse | 1 | -1 | "+slow, "mse | 2 | -1 | "+to)
-	sender := appOn(t, rmr.Config{Source: "s:1"})
+	sender := newClient("s:1")
 	for i := range all {
-		m := text(1, strconv.Itoa(i))
+		m := text(1, strconv.FormatUint(i, 10))
 		m.Payload = append(m.Payload, make([]byte, 64<<10)...)
 		send(t, sender, n.rmr, m)
 		balanced(t, n.Stats())
@@ -213,10 +239,18 @@ func TestSlowEndpoint(t *testing.T) {
 // The last frame of a broken connection, of which a part was written, is
 // written again as a whole.
 func TestBrokenInTheMiddleOfAFrame(t *testing.T) {
-	l := listen(t)
+	t.Run("sockets", testBrokenInTheMiddleOfAFrame)
+	memnet.Run(t, "memory", testBrokenInTheMiddleOfAFrame)
+}
+
+func testBrokenInTheMiddleOfAFrame(t *testing.T) {
+	l := listenAt(t, "tcp", "127.0.0.2:0") // no outgoing connection takes a port of this address while it is closed
 	n := start(t, quick())
 	n.load(t, "mse | 1 | -1 | "+l.Addr().String())
-	const size = 8 << 20
+	size := 8 << 20 // more than the kernel buffers
+	if memnet.Active(t) {
+		size = 2 * memnet.BufferSize
+	}
 	for i := range 2 {
 		m := text(1, strconv.Itoa(i))
 		m.Payload = append(m.Payload, make([]byte, size-1)...)
@@ -252,7 +286,7 @@ func TestLargeMessages(t *testing.T) {
 	to, toTo := app(t)
 	n := start(t, relay.Config{QueueBytes: 1 << 20})
 	n.load(t, "mse | 1 | -1 | "+toTo, "mse | 2 | -1 | "+freePort(t))
-	sender := appOn(t, rmr.Config{Source: "s:1"})
+	sender := newClient("s:1")
 	send(t, sender, n.rmr, text(2, "into the void"))
 	for _, size := range []int{64 << 10, 1 << 20, 8 << 20} {
 		payload := bytes.Repeat([]byte("0123456789abcdef"), size/16)
@@ -265,7 +299,9 @@ func TestLargeMessages(t *testing.T) {
 }
 
 // What no route names, and nobody uses, is closed; what a route names stays.
-func TestIdleEndpointsClose(t *testing.T) {
+func TestIdleEndpointsClose(t *testing.T) { memnet.Test(t, testIdleEndpointsClose) }
+
+func testIdleEndpointsClose(t *testing.T) {
 	a, b := rawApp(t), rawApp(t)
 	cfg := quick()
 	cfg.IdleTimeout = 50 * time.Millisecond
@@ -291,16 +327,27 @@ func TestShutdownDrains(t *testing.T) {
 	l := listen(t)
 	defer l.Close()
 	n := start(t, relay.Config{})
-	n.load(t, "mse | 1 | -1 | "+name, "mse | 2 | -1 | "+l.Addr().String())
-	sender := appOn(t, rmr.Config{Source: "s:1"})
-	for range 1000 {
-		send(t, sender, n.rmr, text(1, ""))
-	}
-	eventually(t, "its connection is accepted", func() bool { return listener(n).Received > 0 })
-	if err := n.Shutdown(within(t)); err != nil {
+	n.load(t, "mse | 1 | -1 | "+name, "mse | 2 | -1 | topic:news")
+	sender := newClient("s:1")
+	send(t, sender, n.rmr, text(2, ""))
+	eventually(t, "its connection is being read", func() bool { return n.topics.count("news") == 1 })
+
+	// The reader blocks on the next topic message, so the others are still in its socket when Shutdown begins.
+	n.topics.mu.Lock()
+	unblock := sync.OnceFunc(n.topics.mu.Unlock)
+	defer unblock()
+	send(t, sender, n.rmr, text(2, ""))
+	const messages = 100 // they fit the socket's receive buffer
+	write(t, sender.conns[n.rmr], bytes.Repeat(frame(t, text(1, "")), messages))
+	eventually(t, "TCP has acknowledged all", func() bool { return unacknowledged(t, sender.conns[n.rmr]) == 0 })
+	stopped := make(chan error, 1)
+	go func() { stopped <- n.Shutdown(within(t)) }()
+	eventually(t, "Shutdown has begun", func() bool { return errors.Is(n.Send(ptr(text(3, ""))), relay.ErrStopped) })
+	unblock()
+	if err := <-stopped; err != nil {
 		t.Error(err)
 	}
-	for range 1000 {
+	for range messages {
 		receive(t, to)
 	}
 	if err := n.Send(ptr(text(1, ""))); !errors.Is(err, relay.ErrStopped) {
@@ -324,15 +371,31 @@ func TestShutdownDrains(t *testing.T) {
 	balanced(t, s)
 }
 
+// unacknowledged returns the number of bytes in a socket's send queue.
+func unacknowledged(t *testing.T, nc net.Conn) (n int) {
+	t.Helper()
+	raw, err := nc.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = raw.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.TIOCOUTQ) })
+	if err != nil {
+		needs.Missing(t, "a kernel that reports a socket's send queue")
+	}
+	return n
+}
+
 // A member that reads nothing is passed over once its queue is full.
-func TestStoppedMemberIsPassedOver(t *testing.T) {
+func TestStoppedMemberIsPassedOver(t *testing.T) { memnet.Test(t, testStoppedMemberIsPassedOver) }
+
+func testStoppedMemberIsPassedOver(t *testing.T) {
 	l := listen(t)
 	defer l.Close()
 	fast, to := app(t)
 	n := start(t, relay.Config{Queue: 10})
 	n.load(t, "mse | 1 | -1 | "+l.Addr().String()+","+to)
 	got := 0
-	m := proto.Message{Type: 1, SubID: -1, Payload: make([]byte, 1<<20)}
+	m := proto.Message{Type: 1, SubID: -1, Payload: make([]byte, memnet.BufferSize/2)}
 	for i := range 60 {
 		if err := n.Send(&m); err != nil {
 			t.Fatal(err)
@@ -355,7 +418,9 @@ func TestStoppedMemberIsPassedOver(t *testing.T) {
 
 // What takes connections and ends them at once, as a proxy for nobody does,
 // is passed over as well.
-func TestConnectionsThatDoNotLast(t *testing.T) {
+func TestConnectionsThatDoNotLast(t *testing.T) { memnet.Test(t, testConnectionsThatDoNotLast) }
+
+func testConnectionsThatDoNotLast(t *testing.T) {
 	l := listen(t)
 	defer l.Close()
 	accepted := make(chan struct{})

@@ -74,7 +74,7 @@ func (r *Relay) sendTo(address string, frame []byte) error {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.ConnectTimeout)
 	defer cancel()
-	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	nc, err := r.dial(&net.Dialer{}, ctx, "tcp", address)
 	if err != nil {
 		return err
 	}

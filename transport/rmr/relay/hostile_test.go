@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/scripts/floetest/needs"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/relay"
 )
 
@@ -113,10 +113,11 @@ func expectEnd(t testing.TB, nc net.Conn) {
 
 // A frame that does not end is given up; a connection that is silent between
 // frames is not, and one that dribbles frames in time neither.
-func TestStalledFrames(t *testing.T) {
-	needs.Time(t)
+func TestStalledFrames(t *testing.T) { memnet.Test(t, testStalledFrames) }
+
+func testStalledFrames(t *testing.T) {
 	to := rawApp(t)
-	n := start(t, relay.Config{FrameTimeout: 2 * time.Second})
+	n := start(t, relay.Config{})
 	n.load(t, "mse | 7 | -1 | "+to.name)
 	whole := frame(t, text(7, "hello"))
 	silent, stalled, busy := dial(t, n.rmr), dial(t, n.rmr), dial(t, n.rmr)
@@ -124,7 +125,14 @@ func TestStalledFrames(t *testing.T) {
 	to.next(t)
 	write(t, stalled, whole[:100])
 	ended := make(chan struct{})
-	go func() { defer close(ended); expectEnd(t, stalled) }()
+	go func() {
+		defer close(ended)
+		began := time.Now()
+		expectEnd(t, stalled)
+		if took := time.Since(began); took < 30*time.Second || took > 31*time.Second {
+			t.Errorf("the stalled connection was closed after %v, want 30s", took)
+		}
+	}()
 	// Each frame is cut in the middle by the end of a write.
 	rest := whole
 	for done := false; !done; {
@@ -134,7 +142,7 @@ func TestStalledFrames(t *testing.T) {
 		select {
 		case <-ended:
 			done = true
-		case <-time.After(time.Millisecond):
+		case <-time.After(time.Second):
 		}
 	}
 	write(t, busy, rest)
@@ -144,7 +152,9 @@ func TestStalledFrames(t *testing.T) {
 	eventually(t, "the stalled one alone is counted", func() bool { got := listener(n); return got.BadInput == 1 && got.Connections == 2 })
 }
 
-func TestTooManyConnections(t *testing.T) {
+func TestTooManyConnections(t *testing.T) { memnet.Test(t, testTooManyConnections) }
+
+func testTooManyConnections(t *testing.T) {
 	to := rawApp(t)
 	n := start(t, relay.Config{Conns: 2, PerAddress: 1})
 	n.load(t, "mse | 7 | -1 | "+to.name)
@@ -165,7 +175,9 @@ func TestTooManyConnections(t *testing.T) {
 
 // Table data is a message as any other, and changes nothing. Each address that sends some is
 // told of, whatever others do.
-func TestTableDataFromPeers(t *testing.T) {
+func TestTableDataFromPeers(t *testing.T) { memnet.Test(t, testTableDataFromPeers) }
+
+func testTableDataFromPeers(t *testing.T) {
 	log := &syncBuffer{}
 	n := start(t, relay.Config{Log: hclog.New(&hclog.LoggerOptions{Output: log})})
 	before := n.group.View().Index

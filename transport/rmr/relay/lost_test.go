@@ -7,12 +7,15 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/relay"
 )
 
 // A message that goes nowhere leaves a line with its type, MEID and source,
 // one for each reason, or dead endpoint, until 10 s have gone.
-func TestLostMessagesAreLogged(t *testing.T) {
+func TestLostMessagesAreLogged(t *testing.T) { memnet.Test(t, testLostMessagesAreLogged) }
+
+func testLostMessagesAreLogged(t *testing.T) {
 	log := &syncBuffer{}
 	n := start(t, relay.Config{Backoff: time.Millisecond, Log: hclog.New(&hclog.LoggerOptions{Output: log})})
 	dead := freePort(t)

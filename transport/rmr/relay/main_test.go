@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,7 +16,9 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -94,7 +97,7 @@ func startOn(t testing.TB, cfg relay.Config, messages, topics net.Listener) *nod
 	n := &node{group: newGroup(t), topics: newTopics()}
 	n.rmr, n.rmrTopics = messages.Addr().String(), topics.Addr().String()
 	cfg.Group, cfg.Publish, cfg.Source = n.group, n.topics.publish, n.rmr
-	n.Relay = relay.New(cfg)
+	n.Relay = newRelay(t, cfg)
 	var wg sync.WaitGroup
 	var counts socket.Peers // as in a node
 	wg.Go(func() { report(t, n.Serve(counts.Listener(messages))) })
@@ -106,6 +109,17 @@ func startOn(t testing.TB, cfg relay.Config, messages, topics net.Listener) *nod
 		wg.Wait()
 	})
 	return n
+}
+
+// newRelay returns a relay that connects through the test's network.
+func newRelay(t testing.TB, cfg relay.Config) *relay.Relay {
+	if !memnet.Active(t) {
+		cfg.ConnectTimeout, cfg.FrameTimeout = patience, patience // a stalled machine must not trigger them
+		return relay.New(cfg)
+	}
+	r := relay.New(cfg)
+	r.SetDial(memnet.For(t).DialContext)
+	return r
 }
 
 func report(t testing.TB, err error) {
@@ -123,6 +137,9 @@ func (n *node) load(t testing.TB, records ...string) {
 
 func (n *node) current(t testing.TB) {
 	t.Helper()
+	if memnet.Active(t) {
+		virtual.Wait() // covers changes that keep the table's version, such as a registration
+	}
 	want := n.group.View().TableVersion()
 	eventually(t, "the relay goes by the latest table", func() bool { return n.Stats().Version == want })
 }
@@ -160,7 +177,7 @@ func listen(t testing.TB) net.Listener {
 
 func listenAt(t testing.TB, network, address string) net.Listener {
 	t.Helper()
-	l, err := net.Listen(network, address)
+	l, err := memnet.For(t).Listen(network, address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +191,9 @@ func app(t testing.TB) (*rmr.App, string) {
 	return appOn(t, rmr.Config{Listener: l}), l.Addr().String()
 }
 
+// appOn starts an application. It always dials real sockets, so in virtual time it can only receive.
 func appOn(t testing.TB, cfg rmr.Config) *rmr.App {
+	cfg.Timeout = patience
 	a := rmr.New(cfg)
 	t.Cleanup(a.Close)
 	return a
@@ -182,9 +201,26 @@ func appOn(t testing.TB, cfg rmr.Config) *rmr.App {
 
 // freePort returns an endpoint where nobody listens.
 func freePort(t testing.TB) string {
-	l := listen(t)
-	defer l.Close()
-	return l.Addr().String()
+	t.Helper()
+	if memnet.Active(t) {
+		l := listen(t)
+		defer l.Close()
+		return l.Addr().String()
+	}
+	// A socket that is bound and does not listen refuses connections, and keeps other processes off its port.
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Close(fd) })
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		t.Fatal(err)
+	}
+	bound, err := syscall.Getsockname(fd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("127.0.0.1:%d", bound.(*syscall.SockaddrInet4).Port)
 }
 
 func within(t testing.TB) context.Context {
@@ -203,11 +239,21 @@ func receive(t testing.TB, a *rmr.App) *rmr.Received {
 	return r
 }
 
-func send(t testing.TB, a *rmr.App, to string, m proto.Message) {
+// client is an application that only sends, with one connection to each address.
+type client struct {
+	source string
+	conns  map[string]net.Conn
+}
+
+func newClient(source string) *client { return &client{source, map[string]net.Conn{}} }
+
+func send(t testing.TB, c *client, to string, m proto.Message) {
 	t.Helper()
-	if err := a.Send(within(t), to, m); err != nil {
-		t.Fatal(err)
+	if c.conns[to] == nil {
+		c.conns[to] = dial(t, to)
 	}
+	m.Src = []byte(c.source)
+	write(t, c.conns[to], frame(t, m))
 }
 
 func text(mtype int32, payload string) proto.Message {
@@ -223,15 +269,7 @@ func frame(t testing.TB, m proto.Message) []byte {
 	return b
 }
 
-func dial(t testing.TB, endpoint string) net.Conn {
-	t.Helper()
-	nc, err := net.Dial("tcp", endpoint)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nc.Close() })
-	return nc
-}
+var dial, dialFrom = memnet.Dial, memnet.DialFrom
 
 func write(t testing.TB, nc net.Conn, b []byte) {
 	t.Helper()

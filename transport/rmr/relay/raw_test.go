@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr/proto"
 )
 
@@ -24,10 +25,7 @@ func rawApp(t testing.TB) *rawPeer { return rawAppAt(t, "127.0.0.1:0") }
 
 func rawAppAt(t testing.TB, address string) *rawPeer {
 	t.Helper()
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.ListenAt(t, address)
 	p := &rawPeer{name: l.Addr().String(), l: l, frames: make(chan []byte, 10000)}
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -30,6 +30,8 @@ type Relay struct {
 	ctx    context.Context    // ends with the Relay
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+	// dial opens connections. Tests replace it with an in-memory network.
+	dial func(d *net.Dialer, ctx context.Context, network, address string) (net.Conn, error)
 
 	current           atomic.Pointer[snapshot]
 	updating          sync.Mutex   // held while current is made anew
@@ -70,7 +72,7 @@ func New(cfg Config) *Relay {
 	r := &Relay{
 		cfg: cfg, source: []byte(cfg.Source), log: listen.Log[string]{Logger: cfg.Log}, begun: time.Now(),
 		calls: newMemory(cfg.Replies, int64(replyAge)), others: newMemory(cfg.Replies, int64(replyAge)),
-		answering: make(chan struct{}, maxAnswering), used: wake.NewSignal(),
+		answering: make(chan struct{}, maxAnswering), used: wake.NewSignal(), dial: (*net.Dialer).DialContext,
 		endpoints: map[string]*endpoint{}, inlets: map[uint64]*inlet{},
 	}
 	r.senders.New = func() any {

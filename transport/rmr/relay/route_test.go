@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -68,7 +69,9 @@ func TestFramesPassAsTheyCame(t *testing.T) {
 	balanced(t, n.Stats())
 }
 
-func TestRoutes(t *testing.T) {
+func TestRoutes(t *testing.T) { memnet.Test(t, testRoutes) }
+
+func testRoutes(t *testing.T) {
 	a, toA := app(t)
 	b, toB := app(t)
 	c, toC := app(t)
@@ -80,7 +83,7 @@ func TestRoutes(t *testing.T) {
 		"mse | 3 | -1 | %meid",
 		"mse | 4,limited:1 | -1 | "+toB,
 		"mme_ar | "+toC+" | gnb_1")
-	sender := appOn(t, rmr.Config{Source: "limited:1"})
+	sender := newClient("limited:1")
 	tests := []struct {
 		name string
 		m    proto.Message
@@ -96,17 +99,15 @@ func TestRoutes(t *testing.T) {
 		{"limited to its sender", text(4, ""), []*rmr.App{b}},
 	}
 	for i, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			tt.m.Payload = []byte(strconv.Itoa(i))
-			send(t, sender, n.rmr, tt.m)
-			for _, to := range tt.to {
-				if r := receive(t, to); string(r.Payload) != strconv.Itoa(i) || string(r.Src) != "limited:1" {
-					t.Errorf("got %q from %q", r.Payload, r.Src)
-				}
+		tt.m.Payload = []byte(strconv.Itoa(i))
+		send(t, sender, n.rmr, tt.m)
+		for _, to := range tt.to {
+			if r := receive(t, to); string(r.Payload) != strconv.Itoa(i) || string(r.Src) != "limited:1" {
+				t.Errorf("%s: got %q from %q", tt.name, r.Payload, r.Src)
 			}
-		})
+		}
 	}
-	stranger := appOn(t, rmr.Config{Source: "other:1"})
+	stranger := newClient("other:1")
 	for _, m := range []proto.Message{text(4, ""), text(99, ""), text(3, ""), {Type: 3, MEID: []byte("gnb_2")}, text(proto.TypeTable, "newrt|start\n")} {
 		send(t, stranger, n.rmr, m)
 	}
@@ -135,7 +136,9 @@ func TestRoutes(t *testing.T) {
 }
 
 // Nobody gets its own messages back, whatever name the route has for it.
-func TestOwnEndpointIsBarred(t *testing.T) {
+func TestOwnEndpointIsBarred(t *testing.T) { memnet.Test(t, testOwnEndpointIsBarred) }
+
+func testOwnEndpointIsBarred(t *testing.T) {
 	other, to := app(t)
 	n := start(t, relay.Config{})
 	n.group.apply(fsm.RegisterApp{Name: "app1:4560", Control: []string{"app1:4561", "10.0.0.1:4561", "10.0.0.9:4561"}})
@@ -162,12 +165,14 @@ func TestOwnEndpointIsBarred(t *testing.T) {
 }
 
 // T06: a group that is the sender alone is none, as with the library; the others get their copies, and nothing is lost.
-func TestGroupOfTheSenderAlone(t *testing.T) {
+func TestGroupOfTheSenderAlone(t *testing.T) { memnet.Test(t, testGroupOfTheSenderAlone) }
+
+func testGroupOfTheSenderAlone(t *testing.T) {
 	one, toOne := app(t)
 	two, toTwo := app(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 10 | -1 | self:4560;"+toOne+";"+toTwo, "mse | 11 | -1 | "+toOne+";self:4560;topic:news", "mse | 12 | -1 | self:4560;self:4560")
-	self := appOn(t, rmr.Config{Source: "self:4560"})
+	self := newClient("self:4560")
 	for i := range uint64(3) {
 		send(t, self, n.rmr, text(10, ""))
 		receive(t, one)
@@ -185,7 +190,9 @@ func TestGroupOfTheSenderAlone(t *testing.T) {
 }
 
 // A route to a node of the cluster would go round for ever.
-func TestNodesAreBarred(t *testing.T) {
+func TestNodesAreBarred(t *testing.T) { memnet.Test(t, testNodesAreBarred) }
+
+func testNodesAreBarred(t *testing.T) {
 	a, to := app(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 1 | -1 | "+to+","+n.rmr+","+n.rmrTopics) // before it is one
@@ -203,11 +210,13 @@ func TestNodesAreBarred(t *testing.T) {
 func ptr(m proto.Message) *proto.Message { return &m }
 
 // A message for topics goes to one topic of each group, and to nobody else.
-func TestTopics(t *testing.T) {
+func TestTopics(t *testing.T) { memnet.Test(t, testTopics) }
+
+func testTopics(t *testing.T) {
 	a, to := app(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 1 | -1 | "+to+";topic:news;topic:left,topic:right", "mse | 5 | -1 | topic:mixed,"+to, "mse | 2 | -1 | "+to, "mse | 3 | -1 | topic:news", "mse | 4 | -1 | %meid", "mme_ar | "+to+" | gnb_1")
-	sender := appOn(t, rmr.Config{Source: "sender:1"})
+	sender := newClient("sender:1")
 
 	m := text(1, "hello")
 	m.MEID = []byte("gnb_1")

@@ -8,8 +8,8 @@ import (
 // drainPoll is how often Shutdown looks whether the queues are empty.
 const drainPoll = 5 * time.Millisecond
 
-// Shutdown stops to accept connections, forwards what senders have handed to
-// the system so far, waits until the queues are empty or ctx ends, and closes
+// Shutdown stops to accept connections, forwards what this host has
+// received so far, waits until the queues are empty or ctx ends, and closes
 // everything. What is left in queues then is counted as dropped, and the
 // error is that of ctx.
 func (r *Relay) Shutdown(ctx context.Context) error {

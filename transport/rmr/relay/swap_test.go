@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -31,7 +33,10 @@ func (r *trace) note(m *proto.Message, table string) {
 // copy of a message goes by the same table, and the versions of tables, which stand
 // in a topic's name, never step back.
 func TestNoMessageGoesByAMixture(t *testing.T) {
-	const messages = 20_000
+	messages := 2000
+	if needs.Soaking("long") {
+		messages = 20_000
+	}
 	seen := &trace{tables: make([][]string, messages)}
 	versions := make([]int, 0, messages)
 	publish := func(topic string, m *proto.Message) (relay.Reason, bool) {
@@ -41,7 +46,7 @@ func TestNoMessageGoesByAMixture(t *testing.T) {
 		return 0, true
 	}
 	g := newGroup(t)
-	r := relay.New(relay.Config{Group: g, Publish: publish, Queue: messages, QueueBytes: 1 << 30})
+	r := newRelay(t, relay.Config{Group: g, Publish: publish, Queue: messages, QueueBytes: 1 << 30})
 	l := listen(t)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -73,6 +78,23 @@ func TestNoMessageGoesByAMixture(t *testing.T) {
 	}
 	swap()
 	eventually(t, "there is a table", func() bool { return r.Stats().Version > 0 })
+	nc := dial(t, l.Addr().String())
+	numbered := func(i int) []byte {
+		return frame(t, proto.Message{Type: 1, SubID: -1, Payload: binary.BigEndian.AppendUint32(nil, uint32(i))})
+	}
+	arrived := func(messages int) {
+		t.Helper()
+		eventually(t, "all copies arrive", func() bool {
+			seen.mu.Lock()
+			defer seen.mu.Unlock()
+			return seen.copies == 3*messages
+		})
+	}
+	for i := range 2 { // both tables are used, however the goroutines below are scheduled
+		write(t, nc, numbered(i))
+		arrived(i + 1)
+		swap()
+	}
 	swapping, swapped := make(chan struct{}), make(chan struct{})
 	wg.Go(func() {
 		defer close(swapped)
@@ -85,14 +107,14 @@ func TestNoMessageGoesByAMixture(t *testing.T) {
 			}
 		}
 	})
-	nc := dial(t, l.Addr().String())
 	var batch []byte
 	last := uint64(0)
-	for i := range messages {
-		batch = append(batch, frame(t, proto.Message{Type: 1, SubID: -1, Payload: binary.BigEndian.AppendUint32(nil, uint32(i))})...)
-		if len(batch) > 8<<10 || i == messages-1 {
+	for i := 2; i < messages; i++ {
+		batch = append(batch, numbered(i)...)
+		if len(batch) > 32<<10 || i == messages-1 {
 			write(t, nc, batch)
 			batch = batch[:0]
+			arrived(i + 1) // spreads the messages over many tables
 			if v := r.Stats().Version; v < last {
 				t.Errorf("version %d after %d", v, last)
 			} else {
@@ -100,11 +122,6 @@ func TestNoMessageGoesByAMixture(t *testing.T) {
 			}
 		}
 	}
-	eventually(t, "all copies arrive", func() bool {
-		seen.mu.Lock()
-		defer seen.mu.Unlock()
-		return seen.copies == 3*messages
-	})
 	close(swapping)
 	<-swapped
 	close(stop)
@@ -133,9 +150,11 @@ func (deaf) Changed() <-chan struct{} { return nil }
 
 // A message goes by the table that the node has when it comes, whether or not
 // the relay was told of it already.
-func TestMessageGoesByTheNewestTable(t *testing.T) {
+func TestMessageGoesByTheNewestTable(t *testing.T) { memnet.Test(t, testMessageGoesByTheNewestTable) }
+
+func testMessageGoesByTheNewestTable(t *testing.T) {
 	g := newGroup(t)
-	r := relay.New(relay.Config{Group: deaf{g}, Source: "127.0.0.1:1"})
+	r := newRelay(t, relay.Config{Group: deaf{g}, Source: "127.0.0.1:1"})
 	defer func() { _ = r.Shutdown(within(t)) }()
 	m := proto.Message{Type: 7, SubID: proto.NoSubID}
 	if err := r.Send(&m); err == nil {

@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/fsm"
+	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/virtual"
 	"floe/transport/rmr"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
@@ -93,7 +95,9 @@ func same(t *testing.T, got []string, want ...string) {
 	}
 }
 
-func TestTraceTellsWhereAMessageWent(t *testing.T) {
+func TestTraceTellsWhereAMessageWent(t *testing.T) { memnet.Test(t, testTraceTellsWhereAMessageWent) }
+
+func testTraceTellsWhereAMessageWent(t *testing.T) {
 	_, a := app(t)
 	_, b := app(t)
 	dead, ours := freePort(t), listen(t)
@@ -104,7 +108,7 @@ func TestTraceTellsWhereAMessageWent(t *testing.T) {
 	n.current(t)
 	trace := n.Trace(relay.Filter{}, 100)
 	defer trace.End()
-	sender := appOn(t, rmr.Config{Source: "s:1"})
+	sender := newClient("s:1")
 	say := func(m proto.Message) []string { send(t, sender, n.rmr, m); return next(t, trace) }
 
 	same(t, say(text(1, "")), "sent 1/-1 from s:1 by mse|1|-1|"+a+";topic:news", "["+a+"] to \""+a+"\" delivered, not "+a+": the nodes that probe found it dead", `[topic:news] to "topic:news" delivered`)
@@ -162,7 +166,9 @@ func TestTraceTellsWhereAnAnswerWent(t *testing.T) {
 	}
 }
 
-func TestTraceTakesWhatItIsFor(t *testing.T) {
+func TestTraceTakesWhatItIsFor(t *testing.T) { memnet.Test(t, testTraceTakesWhatItIsFor) }
+
+func testTraceTakesWhatItIsFor(t *testing.T) {
 	_, to := app(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 1 | -1 | "+to, "mse | 2 | -1 | "+to)
@@ -182,31 +188,30 @@ func TestTraceTakesWhatItIsFor(t *testing.T) {
 		if seen := settled(t, trace); fmt.Sprintf("%d/%d", seen.Type, seen.SubID) != want {
 			t.Errorf("%s: got %q", want, lines(seen))
 		}
+		virtual.Wait() // the next trace must not see these messages
 		trace.End()
 	}
 }
 
 // A queue that is full refuses the message, and one that nobody empties keeps it.
-func TestTraceOfFullQueues(t *testing.T) {
+func TestTraceOfFullQueues(t *testing.T) { memnet.Test(t, testTraceOfFullQueues) }
+
+func testTraceOfFullQueues(t *testing.T) {
 	stuck := listen(t) // it accepts nothing, and the system takes little
 	defer stuck.Close()
 	to := stuck.Addr().String()
 	_, other := app(t)
 	n := start(t, relay.Config{Queue: 2})
 	n.load(t, "mse | 1 | -1 | "+to, "mse | 2 | -1 | "+to+","+other)
-	nc, large := dial(t, n.rmr), text(1, strings.Repeat("x", 1<<20))
-	for full := uint64(0); full < 50; full = endpoint(n, to).Dropped[relay.QueueFull] { // and the system takes no more
+	nc, large := dial(t, n.rmr), text(1, strings.Repeat("x", memnet.BufferSize))
+	for range 3 {
 		write(t, nc, frame(t, large))
 	}
+	virtual.Wait()
 	trace := n.Trace(relay.Filter{}, 100)
 	defer trace.End()
 	write(t, nc, bytes.Join([][]byte{frame(t, text(1, "")), frame(t, text(2, "")), frame(t, text(2, ""))}, nil))
-	// More of the large ones may be on their way.
-	seen := record(t, trace)
-	for seen.Size > 1<<20 {
-		seen = record(t, trace)
-	}
-	settle(t, seen)
+	seen := settled(t, trace)
 	same(t, lines(seen), "sent 1/-1 from  by mse|1|-1|"+to, "["+to+"] to \""+to+"\" dropped, 1 queue_full, not "+to+": its queue was full a moment ago")
 	for before := range 2 {
 		seen := settled(t, trace)
@@ -218,11 +223,13 @@ func TestTraceOfFullQueues(t *testing.T) {
 	}
 }
 
-func TestTraceOfWhatWaits(t *testing.T) {
+func TestTraceOfWhatWaits(t *testing.T) { memnet.Test(t, testTraceOfWhatWaits) }
+
+func testTraceOfWhatWaits(t *testing.T) {
 	n := start(t, relay.Config{Backoff: time.Hour, MaxBackoff: time.Hour})
 	dead := freePort(t)
 	n.load(t, "mse | 1 | -1 | "+dead)
-	sender := appOn(t, rmr.Config{Source: "s:1"})
+	sender := newClient("s:1")
 	send(t, sender, n.rmr, text(1, ""))
 	// That it is slow to connect makes it dead as well, and what comes before it fails is dropped.
 	eventually(t, "it is found dead", func() bool { e := endpoint(n, dead); return e.Dead && e.LastError != "" })
