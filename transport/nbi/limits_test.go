@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/transport/nbi"
 )
 
@@ -33,7 +34,10 @@ func (s *syncBuffer) String() string {
 
 // Connections beyond the limit are closed, counted and told of; the others are served, and there is room again
 // when they go.
-func TestConnectionsBeyondTheLimit(t *testing.T) { memnet.Test(t, testConnectionsBeyondTheLimit) }
+func TestConnectionsBeyondTheLimit(t *testing.T) {
+	needs.Time(t)
+	memnet.Test(t, testConnectionsBeyondTheLimit)
+}
 
 func testConnectionsBeyondTheLimit(t *testing.T) {
 	var out syncBuffer

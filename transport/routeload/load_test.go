@@ -12,6 +12,7 @@ import (
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/needs"
 	"floe/transport/routeload"
 )
 
@@ -75,6 +76,7 @@ func table(entries int) string {
 var setOne = fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{{Verb: routing.Assign, Owner: "e1:1", MEIDs: []string{"g1"}}}}}}
 
 func TestSmallAndLarge(t *testing.T) {
+	needs.Time(t)
 	g := newGroup()
 	l := routeload.New(g)
 	for _, entries := range []int{3, 30_000} {
@@ -109,6 +111,7 @@ func TestLargeLoadBeginsAnew(t *testing.T) {
 }
 
 func TestLargeLoadIsGivenUp(t *testing.T) {
+	needs.Time(t)
 	g := newGroup()
 	n := 0
 	g.before = func(op fsm.Op) error { // somebody is quicker, again and again

@@ -7,6 +7,7 @@ import (
 
 	"floe/cluster/clustertest"
 	"floe/scripts/floetest/memnet"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
 )
 
@@ -82,6 +83,7 @@ func testServerIsBack(t *testing.T) {
 
 // A node that may not push any more takes back what the app's system has not taken.
 func TestLeaseEndsWhileATableIsOnItsWay(t *testing.T) {
+	needs.Time(t)
 	for name, size := range map[string]int{"in the send queue": 2 * memnet.Window, "during the write": memnet.BufferSize} {
 		memnet.Run(t, name, func(t *testing.T) { testLeaseEndsWhileATableIsOnItsWay(t, size) })
 	}

@@ -31,9 +31,14 @@ type three struct {
 	lease    time.Duration
 }
 
+// inMemory keeps a node's log off the disk, whose speed would dominate the test's duration.
+func inMemory(c *cluster.Config) {
+	c.Backend = (&clustertest.Disk{Delay: func() time.Duration { return 0 }}).Open
+}
+
 func newThree(t *testing.T, lease time.Duration) *three {
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
-	c := &three{lease: lease, Cluster: clustertest.New(t, 3, func(c *cluster.Config) { c.Timing = cluster.Fast }), t: t, managers: map[string]*served{}}
+	c := &three{lease: lease, Cluster: clustertest.New(t, 3, func(c *cluster.Config) { c.Timing = cluster.Fast }, inMemory), t: t, managers: map[string]*served{}}
 	c.Wait("cluster version", func() error {
 		if v := c.Nodes[0].View().Version; v < servingVersion {
 			return fmt.Errorf("at %d", v)

@@ -55,11 +55,11 @@ func TestLeaseOfANonVoter(t *testing.T) {
 		t.Run(fmt.Sprint(test.nodes, " nodes"), func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
-				c := clustertest.New(t, 3)
+				c := clustertest.New(t, 3, inMemory)
 				var absent []fsm.Server
 				for i := len(c.Nodes); i < test.nodes; i++ {
 					if i < 4 || needs.Soaking("long") {
-						c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true })
+						c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true }, inMemory)
 					} else {
 						absent = append(absent, fsm.Server{ID: fmt.Sprintf("z%02d", i)})
 					}
