@@ -166,7 +166,6 @@ func TestIceBoxOverSSL(t *testing.T) {
 }
 
 func TestIceBoxAdminObject(t *testing.T) {
-	t.Parallel()
 	likeIceBox(t, func(t *testing.T, program, ip string) {
 		box := startBox(t, program, boxConfig(t, ip, "Ice.Admin.Endpoints=tcp -p 9199", "Ice.Admin.InstanceName=box",
 			"Ice.Admin.Facets=IceBox.ServiceManager IceBox.Service.IceStorm.Metrics",

@@ -30,10 +30,7 @@ func TestTenThousandTopicsOnThreeNodes(t *testing.T) {
 	first := create("first-", 1000, 16)
 	create("topic-", 8000, 64)
 	last := create("last-", 1000, 16)
-	if last > 3*first { // ten times where each looks through all that are there
-		t.Errorf("the last thousand took %v, the first %v", last, first)
-	}
-	t.Logf("the first thousand took %v, the last %v", first, last)
+	floetest.CheckTime(t, "processing the last thousand", last, 3*first) // ten times if each create scans all topics
 	var want []string
 	for prefix, count := range map[string]int{"first-": 1000, "topic-": 8000, "last-": 1000} {
 		for i := range count {

@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"strconv"
 	"testing"
+
+	"floe/scripts/floetest/virtual"
 )
 
 // binary is the path of the program under test; Main sets it.
@@ -32,14 +34,13 @@ func Main(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	scratch = dir
-	if binary = os.Getenv("FLOE_TEST_BINARY"); binary != "" {
-		return m.Run()
+	if binary = os.Getenv("FLOE_TEST_BINARY"); binary == "" {
+		if err := build(filepath.Join(dir, "floe")); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
 	}
-	if err := build(filepath.Join(dir, "floe")); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
+	return virtual.TempInMemory{M: m}.Run()
 }
 
 // MoreParallel runs three tests for each processor at a time, unless -parallel is given. Tests of processes wait most

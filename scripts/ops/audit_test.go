@@ -136,7 +136,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	if err := os.WriteFile(secret, []byte("YWFhYWFhYWFhYWFhYWFhYQ==\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := floetest.StartCluster(t, 3, "--nbi", ":3800", "--gossip-key-file", secret)
+	c := floetest.StartCluster(t, 3, "--timing", "wan", "--nbi", ":3800", "--gossip-key-file", secret)
 	file := func(name, text string) string {
 		at := filepath.Join(dir, name)
 		if err := os.WriteFile(at, []byte(text), 0o600); err != nil {

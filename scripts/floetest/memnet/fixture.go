@@ -3,6 +3,7 @@ package memnet
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync"
 	"testing"
 
@@ -60,7 +61,30 @@ func (*kernel) Listen(network, address string) (net.Listener, error) {
 // Listen listens on a free loopback port of the test's network until the test ends.
 func Listen(t testing.TB) net.Listener {
 	t.Helper()
-	l, err := For(t).Listen("tcp", "127.0.0.1:0")
+	return ListenAt(t, "127.0.0.1:0")
+}
+
+// Dial connects to an address of the test's network. The connection is closed when the test ends.
+func Dial(t testing.TB, address string) net.Conn {
+	t.Helper()
+	c, err := For(t).DialContext(context.Background(), "tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// Of returns the network of a test that runs under [Test], or nil for any other test.
+func Of(t testing.TB) *Network {
+	n, _ := For(t).(*Network)
+	return n
+}
+
+// ListenAt is [Listen] for a given address.
+func ListenAt(t testing.TB, address string) net.Listener {
+	t.Helper()
+	l, err := For(t).Listen("tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,10 +92,10 @@ func Listen(t testing.TB) net.Listener {
 	return l
 }
 
-// Dial connects to an address of the test's network. The connection is closed when the test ends.
-func Dial(t testing.TB, address string) net.Conn {
+// DialFrom is [Dial] for a connection that comes from the given IP address. The test must run under [Test].
+func DialFrom(t testing.TB, from, address string) net.Conn {
 	t.Helper()
-	c, err := For(t).DialContext(context.Background(), "tcp", address)
+	c, err := Of(t).DialFrom(t.Context(), netip.MustParseAddr(from), address)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,11 +1,9 @@
-// Package virtual runs tests in virtual time, with connections that take part in it. Only tests import it.
+// Package virtual runs tests in virtual time, and keeps their files in memory. Only tests import it.
 package virtual
 
 import (
-	"os"
 	"runtime"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 )
@@ -46,24 +44,3 @@ func leave() {
 
 // Wait is synctest.Wait: it returns once every other goroutine of the bubble waits for another of them or for time.
 func Wait() { synctest.Wait() }
-
-// TempInMemory wraps the tests of a package so that their temporary directories are in /dev/shm, where fsync costs
-// nothing. If /dev/shm is missing or has less than 1 GiB free, as in most containers, they stay where they are.
-type TempInMemory struct{ M *testing.M }
-
-// Run runs the tests and returns their exit code.
-func (m TempInMemory) Run() int {
-	const shm = "/dev/shm"
-	var fs syscall.Statfs_t
-	if syscall.Statfs(shm, &fs) != nil || uint64(fs.Bavail)*uint64(fs.Bsize) < 1<<30 {
-		return m.M.Run()
-	}
-	dir, err := os.MkdirTemp(shm, "floe-test")
-	if err != nil {
-		return m.M.Run()
-	}
-	defer os.RemoveAll(dir)
-	os.Setenv("TMPDIR", dir)
-	os.Setenv("GOTMPDIR", dir) // t.TempDir prefers it
-	return m.M.Run()
-}
