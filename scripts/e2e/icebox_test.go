@@ -147,7 +147,6 @@ func sslIdentities(t *testing.T, names ...string) func(name string) []string {
 }
 
 func TestIceBoxOverSSL(t *testing.T) {
-	t.Parallel()
 	as := sslIdentities(t, "server", "operator", "sensor")
 	likeIceBox(t, func(t *testing.T, program, ip string) {
 		startBox(t, program, append(as("server"), boxConfig(t, ip, `IceSSL.TrustOnly.Server.IceStorm.TopicManager=O="Plant, Inc.",CN=operator`))...)

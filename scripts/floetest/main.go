@@ -26,7 +26,7 @@ func Binary() string { return binary }
 // Main builds floe, runs the tests and returns their exit code. FLOE_TEST_BINARY names a program to use instead of
 // building one.
 func Main(m *testing.M) int {
-	MoreParallel()
+	moreParallel()
 	dir, err := os.MkdirTemp("", "floetest")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -43,9 +43,9 @@ func Main(m *testing.M) int {
 	return virtual.TempInMemory{M: m}.Run()
 }
 
-// MoreParallel runs three tests for each processor at a time, unless -parallel is given. Tests of processes wait most
-// of the time. Call it from TestMain.
-func MoreParallel() {
+// moreParallel runs three tests for each processor at a time, unless -parallel is given. Tests of processes wait most
+// of the time.
+func moreParallel() {
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })

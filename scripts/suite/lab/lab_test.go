@@ -19,10 +19,10 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// newLab makes a lab whose nodes do nothing.
+// newLab makes a lab whose nodes do nothing. These tests are not parallel: a process that one of them starts would
+// briefly hold a port that another has just closed and binds again.
 func newLab(t *testing.T, nodes int) *lab.Lab {
 	t.Helper()
-	t.Parallel()
 	return newLabOf(t, lab.Config{Nodes: nodes}, "#!/bin/sh\necho \"$@\"\nexec sleep 600\n")
 }
 

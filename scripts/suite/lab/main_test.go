@@ -4,7 +4,6 @@ import (
 	"os"
 	"testing"
 
-	"floe/scripts/floetest"
 	"floe/scripts/suite/lab"
 )
 
@@ -19,6 +18,5 @@ func TestMain(m *testing.M) {
 		toil()
 		return
 	}
-	floetest.MoreParallel()
 	os.Exit(m.Run())
 }
