@@ -320,7 +320,7 @@ func TestMembersAreWatched(t *testing.T) {
 // node gives, for people and programs.
 func TestStatusShowsQueuesDropsAndLag(t *testing.T) {
 	t.Parallel()
-	c := floetest.StartCluster(t, 2, "--queue-events", "100")
+	c := floetest.StartCluster(t, 2, "--queue-events", "100", "--send-timeout", "5s") // until then, one more event is being sent
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	behind := c.Add("behind", "--non-voter")
 	behind.WaitReady()
