@@ -7,13 +7,17 @@ import (
 	"net"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/raftnet"
 	"floe/fsm"
 )
 
 // Who listens at an address changes: a new member, or a node of another
 // cluster, may have that of a dead voter, and Raft would count its answers as
 // the voter's. So what is meant for one node begins with a label that names it
-// and its group, and any other node refuses it.
+// and its group, and any other node refuses it. The label of a Raft connection
+// also names the incarnation, if the configuration does.
 
 // labelVersion is the cluster version from which all nodes read labels.
 const labelVersion = 3
@@ -26,6 +30,8 @@ const labelTag = 0xe7
 type labels struct {
 	id    string
 	group func() string
+	// self returns this node's address in Raft's configuration, with its incarnation.
+	self  func() raft.ServerAddress
 	state *fsm.State
 }
 
@@ -33,7 +39,8 @@ type labels struct {
 // older program may be in it.
 func (l labels) labelFor(id string) []byte {
 	group := l.group()
-	if l.state.View().Version < labelVersion && generation(group) == 0 {
+	_, incarnation := raftnet.ParseMemberAddress(raft.ServerAddress(id))
+	if l.state.View().Version < labelVersion && generation(group) == 0 && incarnation == 0 {
 		return nil
 	}
 	addressee := id + "@" + group
@@ -42,7 +49,7 @@ func (l labels) labelFor(id string) []byte {
 
 // checkAddressee refuses what is for another node, in words for who sent it.
 func (l labels) checkAddressee(addressee string) error {
-	if group := l.group(); addressee != l.id+"@"+group {
+	if group := l.group(); addressee != l.id+"@"+group && addressee != string(l.self())+"@"+group {
 		return refused(codeOtherNode, "node %s of cluster %q answers there", l.id, group)
 	}
 	return nil
@@ -62,8 +69,8 @@ func (l labels) unlabel(request []byte) ([]byte, error) {
 }
 
 // Send begins a connection of Raft's.
-func (l labels) Send(conn net.Conn, id string, timeout time.Duration) error {
-	label := l.labelFor(id)
+func (l labels) Send(conn net.Conn, member raft.ServerAddress, timeout time.Duration) error {
+	label := l.labelFor(string(member))
 	if label == nil {
 		return nil
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -27,10 +28,6 @@ func (n *Node) ApplyRaw(data []byte) uint64 {
 	return f.Index()
 }
 
-// SetRPCsInFlight has nodes that start from now on send that many requests to
-// a follower before the first is answered.
-func SetRPCsInFlight(n int) { rpcsInFlight = n }
-
 // Pipeline has Raft's transport open a pipeline to another node.
 func (n *Node) Pipeline(id string) error {
 	_, err := n.half.Load().trans.AppendEntriesPipeline(raft.ServerID(id), raft.ServerAddress(id))
@@ -50,5 +47,23 @@ func (n *Node) RewriteHello(change func(*Hello)) {
 		info, err := n.hello(ctx, caller, from)
 		change(&info)
 		return info, err
+	}))
+}
+
+// RaftAddress returns a node's address in this node's Raft configuration.
+func (n *Node) RaftAddress(id string) string {
+	address, _ := n.half.Load().trans.Member(raft.ServerID(id))
+	return string(address)
+}
+
+// FailJoinsLate has this node carry out each join, and report a failure a second later.
+func (n *Node) FailJoinsLate() {
+	n.HandleOpen("cluster.join", typed(func(ctx context.Context, caller string, r joinRequest) (joinReply, error) {
+		reply, err := n.join(ctx, caller, r)
+		if r.Incarnation == 0 {
+			return reply, err
+		}
+		time.Sleep(time.Second)
+		return joinReply{}, refused(codeNoQuorum, "too late")
 	}))
 }

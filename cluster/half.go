@@ -42,7 +42,7 @@ type half struct {
 	settled  atomic.Uint64 // the index of that barrier
 	trailing atomic.Uint64 // how many entries fit the log's budget in bytes; 0: not known
 	caughtUp atomic.Bool   // was once as far as a leader
-	voting   chan struct{} // has an element while this leader gives a node its vote or removes one
+	voting   chan struct{} // has an element while this leader changes the membership
 	done     chan struct{} // closed by finish
 	gone     chan struct{} // closed once Raft has stopped
 	once     sync.Once
@@ -65,10 +65,6 @@ func (h *half) spawn(f func()) bool {
 
 // finish has the half stop; the phase then follows the identity.
 func (h *half) finish() { h.once.Do(func() { close(h.done) }) }
-
-// rpcsInFlight is 1, which is no pipeline: that of Raft may wedge towards one
-// follower, see DESIGN.md. A variable for the benchmark of what it costs.
-var rpcsInFlight = 1
 
 func (n *Node) raftConfig() raft.Config {
 	t := n.cfg.Timing
@@ -98,17 +94,18 @@ func (n *Node) startHalf() (h *half, err error) {
 	h = &half{n: n, conf: n.raftConfig(), disk: n.disk, done: make(chan struct{}), gone: make(chan struct{}), voting: make(chan struct{}, 1)}
 	h.replica = replica.New(n.state, &n.marks, n.disk.Snaps.Newest())
 	h.replica.Meter.Add(compaction.Cost{Work: n.disk.ReplayTime}) // Raft brings the entries again, but not the work
-	h.layer = n.streams.ForRaft()
-	h.trans = (&raftnet.Gate{
-		ID: n.id, State: n.state, MayVote: n.mayVote, HasRoom: n.space.Admit, Acked: n.witness.Acked,
-	}).Open(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		ServerAddressProvider: n.streams,
-		Logger:                n.raftLog,
-		Stream:                h.layer,
-		MaxPool:               4,
-		MaxRPCsInFlight:       rpcsInFlight,
-		Timeout:               max(5*n.cfg.Timing.Election, time.Second),
-	}), n.cfg.Timing.Election)
+	h.layer = n.streams.ForRaft(n.raftAddress())
+	transport := func(layer raft.StreamLayer) *raft.NetworkTransport {
+		return raft.NewNetworkTransportWithLogger(layer, 4, max(5*n.cfg.Timing.Election, time.Second), n.raftLog)
+	}
+	store := n.disk.Store.ForRaft(n.disk.Snaps)
+	h.trans = &raftnet.Gate{
+		ID: n.id, State: n.state, MayVote: n.mayVote, HasRoom: n.space.Admit, Acked: n.witness.Acked, HasEntry: n.disk.HasEntry,
+		Locate: n.streams.Locate, NewTransport: func() *raft.NetworkTransport { return transport(raftnet.DialOnly(h.layer)) },
+	}
+	log := &raftnet.Log{Log: overlap.New(store, h.trans.NeedsFollower), Snapshot: n.disk.Snaps.Newest}
+	h.trans.Log = log
+	h.trans.Open(transport(h.layer), n.cfg.Timing.Election)
 	trans := h.trans
 	defer func() {
 		if err != nil {
@@ -118,9 +115,6 @@ func (n *Node) startHalf() (h *half, err error) {
 	if err := n.prepareLog(h); err != nil {
 		return nil, err
 	}
-	store := n.disk.Store.ForRaft(n.disk.Snaps)
-	log := overlap.New(&gaplessLog{ForRaft: store}, h.trans.NeedsFollower)
-	h.trans.Log = log
 	err = store.Start(func() (err error) {
 		h.raft, err = raft.NewRaft(&h.conf, h.replica, log, &orderedVotes{StableStore: log}, n.disk.Snaps, h.trans)
 		return err
@@ -137,6 +131,9 @@ func (n *Node) startHalf() (h *half, err error) {
 func (n *Node) prepareLog(h *half) error {
 	id := n.Identity()
 	if err := n.disk.Store.SetOwner(id); err != nil {
+		return err
+	}
+	if err := n.disk.DropSupersededLog(); err != nil {
 		return err
 	}
 	if id.State != logstore.Joining || id.PromisedTo != founding {
@@ -265,20 +262,17 @@ func (h *half) reload(change func(*raft.ReloadableConfig)) error {
 	return h.raft.ReloadConfig(c)
 }
 
-// timeElections maintains Raft's election timeout. That of a permanent non-voter
-// is longer, because the leader contacts it less often.
+// timeElections keeps Raft's election timeout, and the patience with the leader, up to date.
 func (h *half) timeElections(ctx context.Context) {
+	n := h.n
 	h.holdElections(ctx)
-	for extended := false; ctx.Err() == nil; {
-		regrouped := h.regrouped.Next()
-		if raftnet.NeverVotes(h.n.View(), h.n.id) != extended {
-			extended = !extended
-			timeout := h.n.cfg.Timing.Election
-			if extended {
-				timeout = raftnet.Patience(timeout)
-			}
+	for current := n.cfg.Timing.Election; ctx.Err() == nil; {
+		regrouped, paced := h.regrouped.Next(), n.pace.changed.Next()
+		h.trans.Progress.Follow(n.pace.electionOr(n.cfg.Timing.Election))
+		if timeout := n.electionTimeout(); timeout != current {
+			current = timeout
 			h.setElectionTimeout(timeout)
 		}
-		wake.On(ctx, regrouped)
+		wake.On(ctx, regrouped, paced)
 	}
 }

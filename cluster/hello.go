@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -37,6 +38,12 @@ type nodeInfo struct {
 	Problems []string `json:"problems,omitempty"`
 	// Seen is what the sender knows of the node that it answers.
 	Seen *logstore.Sight `json:"seen,omitempty"`
+	// Admitted is the newest incarnation of the node that it answers which the sender knows the cluster to have admitted.
+	Admitted uint64 `json:"admitted,omitempty"`
+	// Election is the sender's election timeout.
+	Election time.Duration `json:"election_ns,omitempty"`
+	// Slow holds, if the sender leads, the followers that delay every change and by how much.
+	Slow map[string]time.Duration `json:"slow_ns,omitempty"`
 	// Marks are digests of the sender's state at some indexes.
 	Marks     []replica.Mark    `json:"marks,omitempty"`
 	Addresses map[string]string `json:"addresses,omitempty"` // of itself and the voters
@@ -54,6 +61,7 @@ func (n *Node) info() nodeInfo {
 		Supports: fsm.ProgramVersion, Expect: n.cfg.BootstrapExpect, Draining: n.draining.Load(),
 		Role: n.role(), Leader: leader, Term: term, Applied: n.View().Index, Problems: n.listProblems(), Addresses: n.voterAddresses(),
 		Full: n.space.Full.Load(), Halted: n.state.Halted() != nil, Unproven: !n.vouched.Load(), VoteTerm: id.VoteTerm, Marks: n.marks.List(),
+		Election: n.cfg.Timing.Election, Slow: n.slowFollowers(),
 	}
 }
 
@@ -64,7 +72,11 @@ func (n *Node) hello(_ context.Context, caller string, from nodeInfo) (nodeInfo,
 	}
 	n.learn(from)
 	info := n.info()
-	if seen, ok := n.witness.Of(from.ID); ok && from.Cluster == info.Cluster {
+	if from.Cluster != info.Cluster {
+		return info, nil
+	}
+	info.Admitted = n.newestIncarnation(from.ID)
+	if seen, ok := n.witness.Of(from.ID); ok {
 		info.Seen = &seen
 	}
 	return info, nil
@@ -87,11 +99,15 @@ func (n *Node) learn(from nodeInfo) {
 	if from.Nonce == n.nonce || ours == "" || from.Cluster != ours {
 		return
 	}
+	n.checkReplaced(from)
 	if from.ID == n.id {
 		return // see checkDouble
 	}
-	if m, known := n.View().Member(from.ID); known && from.Incarnation < m.Incarnation {
-		return // a removed namesake
+	if from.Incarnation < n.newestIncarnation(from.ID) {
+		return // it was replaced
+	}
+	if from.Role == "leader" && from.Term >= n.Term() {
+		n.pace.hear(from.Election, from.Slow[n.id])
 	}
 	if from.State == logstore.Member || from.State == logstore.Joining {
 		n.book.Heard(from.ID, from.Address)
@@ -119,6 +135,9 @@ func (n *Node) helloTo(ctx context.Context, id string) (nodeInfo, error) {
 		return info, fmt.Errorf("node %s of cluster %q answers there", info.ID, info.Cluster)
 	}
 	n.learn(info)
+	if info.Incarnation < n.newestIncarnation(id) {
+		return info, errors.New("a replaced incarnation of the node answers there")
+	}
 	return info, nil
 }
 
@@ -196,14 +215,20 @@ func (n *Node) doubleAt(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.askTime())
 	defer cancel()
 	info, err := ask[nodeInfo](ctx, n, address, "cluster.hello", n.info())
-	if err != nil || !n.isDouble(info) {
+	if err != nil {
+		return nil
+	}
+	n.checkReplaced(info)
+	if !n.isDouble(info) {
 		return nil
 	}
 	return &DuplicateID{ID: n.id, Address: address, Dir: n.cfg.DataDir, Detail: " which is running", Bound: true}
 }
 
+// isDouble reports whether another process runs as this very incarnation and started earlier. Between different
+// incarnations, age decides nothing: see checkReplaced.
 func (n *Node) isDouble(info nodeInfo) bool {
-	if info.ID != n.id || info.Nonce == n.nonce || info.Cluster != n.clusterID() {
+	if info.ID != n.id || info.Nonce == n.nonce || info.Cluster != n.clusterID() || info.Incarnation != incarnationOf(n.Identity()) {
 		return false
 	}
 	if info.State == logstore.Left || info.State == logstore.Removed {
@@ -215,6 +240,7 @@ func (n *Node) isDouble(info nodeInfo) bool {
 
 // forgetFormerMembers limits the address book to the members while this node
 // follows a leader. Without one it may have missed joins, and needs any address.
+// It also closes Raft's connections to former members.
 func (h *half) forgetFormerMembers(ctx context.Context) {
 	n := h.n
 	defer n.book.SetMembers(nil)
@@ -228,6 +254,7 @@ func (h *half) forgetFormerMembers(ctx context.Context) {
 			}
 		}
 		n.book.SetMembers(members)
+		h.trans.DropFormerMembers()
 		wake.On(ctx, changed, poked, elected)
 	}
 }

@@ -280,7 +280,7 @@ func TestVersionGates(t *testing.T) {
 			t.Errorf("version %d begins with %+v: %v", version, first, err)
 		}
 		n.state.Apply(&raft.Log{Index: 1, Data: data})
-		if label := (labels{"n1", n.clusterID, n.state}).labelFor("n2"); (label != nil) != (version >= 3) {
+		if label := (labels{"n1", n.clusterID, n.raftAddress, n.state}).labelFor("n2"); (label != nil) != (version >= 3) {
 			t.Errorf("version %d has the label %q", version, label)
 		}
 		n.identity.Store(&logstore.Identity{ClusterID: "c#1-x"})

@@ -105,6 +105,15 @@ func (h *half) admit(ctx context.Context, r joinRequest) (joinReply, error) {
 		}
 		view = h.n.View()
 	}
+	if r.Incarnation != 0 { // one at a time, or of two nodes with one id the second could take the first one's place
+		select {
+		case h.voting <- struct{}{}:
+			defer func() { <-h.voting }()
+		case <-ctx.Done():
+			return joinReply{}, errNotLeader
+		}
+		view = h.n.View()
+	}
 	member, known := view.Member(r.ID)
 	if h.inGroup(r.ID) {
 		if r.Incarnation != 0 && known && member.Incarnation == r.Incarnation {
@@ -144,7 +153,7 @@ func (h *half) add(ctx context.Context, r joinRequest) (joinReply, error) {
 		return joinReply{}, err
 	}
 	if err := h.change(ctx, func(timeout time.Duration) raft.IndexFuture {
-		return h.raft.AddNonvoter(raft.ServerID(r.ID), raft.ServerAddress(r.ID), 0, timeout)
+		return h.raft.AddNonvoter(raft.ServerID(r.ID), addressFor(h.n.View(), member), 0, timeout)
 	}); err != nil {
 		return joinReply{}, err
 	}

@@ -84,9 +84,10 @@ func (l *leadership) duties(ctx context.Context, h *half) (left bool) {
 		return true
 	}
 	l.asked = time.Now()
+	unfenced := h.fenceVoters(ctx, view)
 	joiners := h.promote(ctx, view)
 	h.raiseVersion(ctx, view)
-	return left || joiners || view.Version < fsm.ProgramVersion
+	return left || unfenced || joiners || view.Version < fsm.ProgramVersion
 }
 
 // nameCluster is the first command of a new cluster.
@@ -167,7 +168,7 @@ func (h *half) promoteOne(ctx context.Context, id string) {
 		return
 	}
 	err := h.change(ctx, func(timeout time.Duration) raft.IndexFuture {
-		return h.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, timeout)
+		return h.raft.AddVoter(raft.ServerID(id), addressFor(view, member), 0, timeout)
 	})
 	if err != nil {
 		h.n.log.Warn("node not promoted", "node", id, "error", err)
@@ -268,7 +269,6 @@ func (h *half) becomeMember(index uint64) {
 		h.n.end(err)
 		return
 	}
-	h.n.problems.set("join", "")
 	h.n.log.Info("member of the cluster", "cluster", h.n.clusterID(), "index", index)
 	h.n.poke.Fire()
 }
@@ -286,7 +286,9 @@ func (h *half) hint(ctx context.Context) {
 
 // hintDuring maintains the visibility of one term.
 func (h *half) hintDuring(ctx context.Context, term uint64) {
-	v := raftnet.NewVisibility(term, h.trans.Progress.Patience)
+	patience := raftnet.Patience(h.n.cfg.Timing.Election)
+	h.n.pace.hear(h.n.cfg.Timing.Election, 0) // a leader follows its own timing
+	v := raftnet.NewVisibility(term, patience)
 	defer v.End()
 	track := func(ids []string, since time.Time) {
 		for _, f := range v.Track(except(ids, h.n.id), since) {
@@ -297,11 +299,18 @@ func (h *half) hintDuring(ctx context.Context, term uint64) {
 	// silent is not waited for in full again after the election. Every node has
 	// half an election timeout to answer the new leader.
 	servers := h.n.View().Servers
-	track(serverIDs(h.servers()), later(h.trans.Progress.LastHeard(), time.Now().Add(h.n.cfg.Timing.Election/2-h.trans.Progress.Patience)))
+	track(serverIDs(h.servers()), later(h.trans.Progress.LastHeard(), time.Now().Add(h.n.cfg.Timing.Election/2-patience)))
 	h.trans.Visibility.Store(v)
-	timer := time.NewTimer(h.trans.Progress.Patience)
+	timer := time.NewTimer(patience)
 	defer timer.Stop()
+	var reported time.Time
 	for changed := h.roleChanged.Next(); h.trans.LeadsIn(term); {
+		if time.Since(reported) >= patience {
+			for id := range v.Slow(time.Now()) {
+				reported = time.Now()
+				h.wg.Go(func() { h.n.askAround(ctx, []string{id}) }) // the hello tells it
+			}
+		}
 		last := h.replica.Latest.Load()
 		if now := h.n.View().Servers; !slices.Equal(now, servers) {
 			servers = now

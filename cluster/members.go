@@ -152,7 +152,7 @@ func (n *Node) Status(ctx context.Context) Status {
 // itself.
 func (n *Node) Problems() []string {
 	all := n.listProblems()
-	if err := n.following(); err != nil && len(all) == 0 {
+	if err := cmp.Or(n.following(), n.pace.slow()); err != nil && len(all) == 0 {
 		all = append(all, "not ready: "+err.Error())
 	}
 	return all

@@ -41,6 +41,7 @@ type Node struct {
 	methods  methods
 	problems problems
 	leaders  *peers.LeaderWatch
+	pace     leaderPace
 
 	half     atomic.Pointer[half] // nil while no raft half runs
 	entries  atomic.Uint64        // Config.SnapshotThreshold, or what was set since
@@ -148,8 +149,8 @@ func (n *Node) load() (err error) {
 	}
 	n.id = n.Identity().NodeID
 	n.book = peers.NewBook(n.id)
-	n.methods.labels, n.methods.log = labels{n.id, n.clusterID, n.state}, n.log
-	n.streams = raftnet.NewStreams(n.cfg.Network.Raft, n.id, n.book, n.methods.labels)
+	n.methods.labels, n.methods.log = labels{n.id, n.clusterID, n.raftAddress, n.state}, n.log
+	n.streams = raftnet.NewStreams(n.cfg.Network.Raft, n.book, n.methods.labels)
 	if err := n.disk.Load(n.state, n.Identity().CommitIndex); err != nil {
 		return err
 	}

@@ -3,8 +3,6 @@ package cluster
 import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-
-	"floe/cluster/logstore"
 )
 
 // orderedVotes stores a vote's candidate before its term. Raft writes the term
@@ -34,30 +32,6 @@ func (s *orderedVotes) Set(key, value []byte) error {
 		return err
 	}
 	return s.StableStore.SetUint64([]byte(voteTermKey), s.term)
-}
-
-// gaplessLog drops the entries from before an installed snapshot when the first
-// entry after it arrives. Raft keeps them, although the last ones may never have
-// been committed, and would send them to followers once this node leads.
-type gaplessLog struct {
-	*logstore.ForRaft
-	next uint64 // the index after the last append; 0 before the first
-}
-
-func (s *gaplessLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
-
-func (s *gaplessLog) StoreLogs(logs []*raft.Log) error {
-	if logs[0].Index != s.next {
-		last, err := s.LastIndex()
-		if err == nil && last != 0 && logs[0].Index > last+1 {
-			err = s.DeleteRange(0, last)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	s.next = logs[len(logs)-1].Index + 1
-	return s.ForRaft.StoreLogs(logs)
 }
 
 // termless hides the stored term from raft.BootstrapCluster, which writes the

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -86,15 +87,15 @@ func (n *Node) readIndexHere(ctx context.Context) (uint64, error) {
 }
 
 // Ready returns nil while this node is a member that has a leader, has caught
-// up with it and is not draining, else the reason why not, in words.
+// up with it, is not slow and is not draining, else the reason why not, in words.
 func (n *Node) Ready() error {
 	if n.Draining() {
 		return errors.New("draining")
 	}
-	return n.following()
+	return cmp.Or(n.following(), n.pace.slow())
 }
 
-// following is Ready without regard to draining.
+// following is Ready without regard to draining and speed.
 func (n *Node) following() error {
 	h := n.half.Load()
 	if h == nil {

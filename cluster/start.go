@@ -154,7 +154,8 @@ func (n *Node) namesake(infos []nodeInfo) error {
 	for _, info := range infos {
 		ours := time.Since(n.started).Milliseconds()
 		older := info.Uptime > ours || info.Uptime == ours && info.Nonce < n.nonce
-		if info.ID == n.id && (info.State == logstore.Member || older) {
+		idle := info.State == logstore.Left || info.State == logstore.Removed
+		if info.ID == n.id && (info.State == logstore.Member || older && !idle) {
 			return &DuplicateID{ID: n.id, Address: info.Address, Dir: n.cfg.DataDir, Detail: " which is running"}
 		}
 	}
@@ -288,6 +289,7 @@ func (n *Node) adopt(a joinReply) error {
 // enrol has the leader add a joining node to the group, until it is in.
 func (h *half) enrol(ctx context.Context) {
 	n := h.n
+	defer n.problems.set("join", "") // a request may fail after the node has become a member
 	wait := lookSoon
 	for id := n.Identity(); id.State == logstore.Joining && id.PromisedTo != founding; id = n.Identity() {
 		_, err := n.requestEntry(ctx, incarnationOf(id))

@@ -489,3 +489,15 @@ func TestBadConfig(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinProblemEndsWhenTheNodeIsAMember(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 1)
+		c.Nodes[0].FailJoinsLate()
+		joiner := c.Add()
+		c.WaitVoters(2)
+		if time.Sleep(5 * time.Second); len(joiner.Problems()) > 0 {
+			t.Errorf("problems = %q, want none", joiner.Problems())
+		}
+	})
+}

@@ -3,7 +3,7 @@ package fsm
 import "floe/topics"
 
 // ProgramVersion is the newest cluster version this program can work with.
-const ProgramVersion = 4
+const ProgramVersion = 5
 
 // Version4 is the first cluster version after release v0.2.0. A command or peer
 // request that v0.2.0 does not know is used only once View.Version reaches it.

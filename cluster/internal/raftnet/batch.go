@@ -66,8 +66,8 @@ func (s *Sender) Refused() { s.failed.Store(false) }
 func (s *Sender) sendBatch(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse, exchange Exchange) error {
 	n := len(r.Entries)
 	if n > 0 && s.failed.Load() {
-		// Perhaps only the reply was lost. A follower would even reject the repeat
-		// of the first batch after a snapshot, as it has no entry before it.
+		// Perhaps only the reply was lost. A follower of an older release would even reject
+		// the repeat of the first batch after a snapshot, as it has no entry before it.
 		if err := exchange(slice(r, n, n), reply); err != nil || reply.Success {
 			return err
 		}

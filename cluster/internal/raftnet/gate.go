@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/overlap"
 	"floe/fsm"
 )
 
@@ -19,7 +18,14 @@ import (
 // node whose disk hangs silent, a node that has not been vouched for from
 // voting and standing, and entries from a node without room for them.
 type Gate struct {
+	// NetworkTransport receives requests. Those of this node leave through pools.
 	*raft.NetworkTransport
+	// NewTransport returns a transport that only sends.
+	NewTransport func() *raft.NetworkTransport
+	// Locate returns the target that such a transport dials to reach a member.
+	Locate func(member raft.ServerAddress) raft.ServerAddress
+	// HasEntry reports whether the log holds an entry with that index and term.
+	HasEntry func(index, term uint64) bool
 	// MayVote and HasRoom say why not; nil: it may, it has.
 	MayVote func() error
 	HasRoom func(bytes int) error
@@ -29,7 +35,7 @@ type Gate struct {
 	// State has to apply a hinted entry before the hint is answered.
 	State *fsm.State
 	// Log is this node's. A follower's reply waits until it has the entries too.
-	Log *overlap.Log
+	Log *Log
 	// ID is this node's.
 	ID string
 
@@ -44,6 +50,7 @@ type Gate struct {
 	Rounds chan struct{}
 
 	raft   atomic.Pointer[raft.Raft] // nil before Attach
+	pools  pools
 	rpcs   chan raft.RPC
 	closed chan struct{}
 	once   sync.Once
@@ -69,6 +76,7 @@ func (g *Gate) Open(inner *raft.NetworkTransport, election time.Duration) *Gate 
 	g.Progress, g.Reads = newProgress(election), newReads()
 	g.rpcs, g.closed, g.Rounds = make(chan raft.RPC), make(chan struct{}), make(chan struct{})
 	g.full, g.reached = map[string]string{}, map[string]*reach{}
+	g.pools.open, g.pools.all = g.NewTransport, map[poolKey]pooled{}
 	go g.pass()
 	return g
 }
@@ -85,15 +93,18 @@ func (g *Gate) pass() {
 		select {
 		case rpc := <-g.NetworkTransport.Consumer():
 			if err := g.refuses(rpc.Command); err != nil {
-				go turnAway(rpc, err)
+				go turnAway(rpc, nil, err)
 				continue
 			}
 			g.noteReign(rpc.Command)
-			if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-				g.Progress.hear(time.Now(), r.LeaderCommitIndex) // no heartbeat: those go by the handler
+			switch r := rpc.Command.(type) {
+			case *raft.AppendEntriesRequest: // no heartbeat: those go by the handler
+				rpc = g.watchAnswer(rpc, r)
 				bound(r)
-				if isHint(r) {
-					rpc = g.answerOnceApplied(rpc, r.LeaderCommitIndex)
+				skipCompacted(r, g.compacted())
+			case *raft.InstallSnapshotRequest:
+				if g.answerKnownSnapshot(rpc, r) {
+					continue
 				}
 			}
 			select {
@@ -115,13 +126,13 @@ func bound(r *raft.AppendEntriesRequest) {
 	r.LeaderCommitIndex = min(r.LeaderCommitIndex, r.PrevLogEntry+uint64(len(r.Entries)))
 }
 
-// turnAway answers with an error. What belongs to the request is read first:
+// turnAway answers in Raft's place. What belongs to the request is read first:
 // the connection goes on behind it.
-func turnAway(rpc raft.RPC, err error) {
+func turnAway(rpc raft.RPC, response any, err error) {
 	if rpc.Reader != nil {
 		_, _ = io.Copy(io.Discard, rpc.Reader) // the connection ends where this fails
 	}
-	rpc.Respond(nil, err)
+	rpc.Respond(response, err)
 }
 
 // refuses says why a request of another node is not passed on.
@@ -210,7 +221,9 @@ func (g *Gate) tryEntries(id raft.ServerID, target raft.ServerAddress, r *raft.A
 		return errSilent
 	}
 	done := g.watchRequest(string(id), r)
-	err := g.NetworkTransport.AppendEntries(PoolFor(id, r), target, r, reply)
+	err := g.call(id, target, poolFor(r), func(t *raft.NetworkTransport, to raft.ServerAddress) error {
+		return t.AppendEntries(id, to, r, reply)
+	})
 	done(err == nil && reply.Success && reply.Term == r.Term, err)
 	g.noteRoom(string(id), len(r.Entries) > 0, err)
 	if err == nil && reply.Success {
@@ -245,7 +258,9 @@ func (g *Gate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, r *r
 	if g.Silent.Load() {
 		return errSilent
 	}
-	err := g.NetworkTransport.InstallSnapshot(LogPool(id), target, r, reply, data)
+	err := g.call(id, target, logPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
+		return t.InstallSnapshot(id, to, r, reply, data)
+	})
 	g.noteRoom(string(id), true, err)
 	return err
 }
@@ -255,7 +270,9 @@ func (g *Gate) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.
 	if err := g.mayStand(); err != nil {
 		return err
 	}
-	return g.NetworkTransport.RequestVote(id, target, r, reply)
+	return g.call(id, target, controlPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
+		return t.RequestVote(id, to, r, reply)
+	})
 }
 
 // RequestPreVote asks whether a vote would be given.
@@ -263,7 +280,9 @@ func (g *Gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *ra
 	if err := g.mayStand(); err != nil {
 		return err
 	}
-	return g.NetworkTransport.RequestPreVote(id, target, r, reply)
+	return g.call(id, target, controlPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
+		return t.RequestPreVote(id, to, r, reply)
+	})
 }
 
 func (g *Gate) mayStand() error {
@@ -281,7 +300,9 @@ func (g *Gate) TimeoutNow(id raft.ServerID, target raft.ServerAddress, r *raft.T
 	if g.Silent.Load() {
 		return errSilent
 	}
-	return g.NetworkTransport.TimeoutNow(id, target, r, reply)
+	return g.call(id, target, controlPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
+		return t.TimeoutNow(id, to, r, reply)
+	})
 }
 
 // Release ends what waits to be sent again; nothing is passed on any more.
@@ -290,5 +311,6 @@ func (g *Gate) Release() { g.once.Do(func() { close(g.closed) }) }
 // Close ends the transport.
 func (g *Gate) Close() error {
 	g.Release()
+	g.pools.close()
 	return g.NetworkTransport.Close()
 }

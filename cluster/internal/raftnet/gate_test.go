@@ -14,24 +14,34 @@ import (
 	"floe/fsm"
 )
 
+// openGate completes a gate and opens it on a loopback socket. Members' addresses are socket addresses.
+func openGate(t *testing.T, g *Gate) *Gate {
+	g.NewTransport = func() *raft.NetworkTransport {
+		inner, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, time.Minute, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return inner
+	}
+	g.Locate = func(member raft.ServerAddress) raft.ServerAddress { return member }
+	g.HasEntry = func(uint64, uint64) bool { return false }
+	g.Log, g.State = &Log{Log: new(overlap.Log), Snapshot: func() uint64 { return 0 }}, fsm.New(fsm.Config{})
+	g.Open(g.NewTransport(), time.Second)
+	t.Cleanup(func() { g.CloseStreams(); g.Close() })
+	return g
+}
+
 // gates are two transports with gates on real sockets; the second answers all
 // that is let through.
 func gates(t *testing.T) (near, far *Gate, rules *struct{ vote, room error }, acked map[string]uint64) {
 	t.Helper()
 	rules, acked = &struct{ vote, room error }{}, map[string]uint64{}
 	open := func() *Gate {
-		inner, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, 10*time.Second, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		g := (&Gate{
-			Log:     new(overlap.Log),
+		g := openGate(t, &Gate{
 			MayVote: func() error { return rules.vote },
 			HasRoom: func(int) error { return rules.room },
 			Acked:   func(id string, index uint64) { acked[id] = max(acked[id], index) },
-			State:   fsm.New(fsm.Config{}),
-		}).Open(inner, time.Second)
-		t.Cleanup(func() { g.CloseStreams(); g.Close() })
+		})
 		return g
 	}
 	near, far = open(), open()
@@ -94,7 +104,7 @@ func asks(from, to *Gate) map[string]func() error {
 		},
 		"snapshot": func() error {
 			b := make([]byte, 100_000)
-			return from.InstallSnapshot("far", at, &raft.InstallSnapshotRequest{Size: int64(len(b))}, new(raft.InstallSnapshotResponse), bytes.NewReader(b))
+			return from.InstallSnapshot("far", at, &raft.InstallSnapshotRequest{LastLogIndex: 20, Size: int64(len(b))}, new(raft.InstallSnapshotResponse), bytes.NewReader(b))
 		},
 	}
 }
@@ -122,25 +132,21 @@ func (s *terms) SetUint64(key []byte, value uint64) error {
 // raftFollower is a Raft named far, behind a gate, that begins no election by itself.
 func raftFollower(t *testing.T, near *Gate, state raft.FSM, writes func(term uint64)) *Gate {
 	t.Helper()
-	inner, err := raft.NewTCPTransport("127.0.0.1:0", nil, 2, 10*time.Second, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := (&Gate{
-		Log:     new(overlap.Log),
-		MayVote: func() error { return nil }, HasRoom: func(int) error { return nil }, Acked: func(string, uint64) {},
-		State: fsm.New(fsm.Config{}),
-	}).Open(inner, time.Second)
-	t.Cleanup(func() { g.Close() })
+	g := openGate(t, &Gate{MayVote: func() error { return nil }, HasRoom: func(int) error { return nil }, Acked: func(string, uint64) {}})
 	conf, store := raft.DefaultConfig(), &terms{raft.NewInmemStore(), writes}
+	g.HasEntry = func(index, term uint64) bool {
+		var entry raft.Log
+		return store.GetLog(index, &entry) == nil && entry.Term == term
+	}
 	conf.LocalID, conf.LogOutput = "far", io.Discard
 	conf.HeartbeatTimeout, conf.ElectionTimeout = time.Hour, time.Hour
 	servers := raft.Configuration{Servers: []raft.Server{{ID: "far", Address: g.LocalAddr()}, {ID: "near", Address: near.LocalAddr()}, {ID: "other", Address: "other:1"}}}
 	if err := raft.BootstrapCluster(conf, store, store, raft.NewInmemSnapshotStore(), g, servers); err != nil {
 		t.Fatal(err)
 	}
-	var r *raft.Raft
-	if r, err = raft.NewRaft(conf, state, store, store, raft.NewInmemSnapshotStore(), g); err != nil {
+
+	r, err := raft.NewRaft(conf, state, store, store, raft.NewInmemSnapshotStore(), g)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.Shutdown().Error() })

@@ -48,7 +48,7 @@ func (g *Gate) SendHeartbeat(id string, term uint64) error {
 func (g *Gate) heartbeatRequest(term uint64) *raft.AppendEntriesRequest {
 	id := raft.ServerID(g.ID)
 	return &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: g.EncodePeer(id, raft.ServerAddress(id))},
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: g.EncodePeer(id, g.LocalAddr())},
 		Term:      term,
 	}
 }
@@ -59,16 +59,19 @@ func isHint(r *raft.AppendEntriesRequest) bool {
 	return len(r.Leader) == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex > 0
 }
 
-// answerOnceApplied returns rpc, a hint, with its answer held back until the
-// state has applied the entry. Raft answers as soon as it has queued the entry.
-func (g *Gate) answerOnceApplied(rpc raft.RPC, index uint64) raft.RPC {
+// watchAnswer returns rpc with Raft's answer to r passing through the gate. An accepted request counts as progress. The
+// answer to a hint is held back until the state has applied the entry; Raft answers as soon as it has queued it.
+func (g *Gate) watchAnswer(rpc raft.RPC, r *raft.AppendEntriesRequest) raft.RPC {
+	commit, hint := r.LeaderCommitIndex, isHint(r)
+	index := min(commit, r.PrevLogEntry)
 	leader, answers := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	rpc.RespChan = answers
 	go func() {
 		select {
 		case answer := <-answers:
 			if reply, ok := answer.Response.(*raft.AppendEntriesResponse); ok && reply.Success {
-				reply.Success = g.awaitApplied(index)
+				g.Progress.hear(time.Now(), commit)
+				reply.Success = !hint || g.awaitApplied(index)
 			}
 			leader <- answer
 		case <-g.closed:

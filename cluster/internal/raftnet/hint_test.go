@@ -12,8 +12,8 @@ import (
 
 func TestHintIsAnsweredOnceApplied(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g, leader := &Gate{closed: make(chan struct{}), State: fsm.New(fsm.Config{})}, make(chan raft.RPCResponse, 1)
-		rpc := g.answerOnceApplied(raft.RPC{RespChan: leader}, 7)
+		g, leader := &Gate{closed: make(chan struct{}), State: fsm.New(fsm.Config{}), Progress: newProgress(time.Second)}, make(chan raft.RPCResponse, 1)
+		rpc := g.watchAnswer(raft.RPC{RespChan: leader}, &raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 7})
 		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
 		time.Sleep(time.Second)
 		if len(leader) > 0 {
@@ -22,6 +22,21 @@ func TestHintIsAnsweredOnceApplied(t *testing.T) {
 		g.State.StoreConfiguration(7, raft.Configuration{})
 		if answer := <-leader; !answer.Response.(*raft.AppendEntriesResponse).Success {
 			t.Errorf("got %+v", answer.Response)
+		}
+	})
+}
+
+func TestOnlyAcceptedRequestsCountAsProgress(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		g, leader := &Gate{closed: make(chan struct{}), Progress: newProgress(time.Second)}, make(chan raft.RPCResponse, 1)
+		time.Sleep(time.Minute)
+		for _, accepted := range []bool{false, true} {
+			rpc := g.watchAnswer(raft.RPC{RespChan: leader}, &raft.AppendEntriesRequest{LeaderCommitIndex: 7, Entries: []*raft.Log{{Index: 8}}})
+			rpc.Respond(&raft.AppendEntriesResponse{Success: accepted}, nil)
+			<-leader
+			if err := g.Progress.Lag(time.Now(), 7); (err == nil) != accepted {
+				t.Errorf("accepted: %t, lag: %v", accepted, err)
+			}
 		}
 	})
 }

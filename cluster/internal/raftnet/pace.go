@@ -54,14 +54,14 @@ func (g *Gate) lastContact(id string) contact {
 
 // Follows reports whether a node has recently accepted a request from this leader.
 func (g *Gate) Follows(id string) bool {
-	return id == g.ID || time.Since(g.lastContact(id).sent) < g.Progress.Patience
+	return id == g.ID || time.Since(g.lastContact(id).sent) < Patience(g.election)
 }
 
 // heartbeatDue returns when a follower needs a heartbeat after a request at the time
 // sent, and whether that is in a round with the other voters.
 func (g *Gate) heartbeatDue(id string, sent time.Time) (due time.Time, inRound bool) {
 	if view := g.State.View(); view.Version >= fsm.Version4 && NeverVotes(view, id) {
-		return sent.Add(g.Progress.Patience / 2), false
+		return sent.Add(Patience(g.election) / 2), false
 	}
 	period := g.election / 3
 	return g.opened.Add(sent.Sub(g.opened).Truncate(period) + period), true

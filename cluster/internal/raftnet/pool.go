@@ -1,34 +1,106 @@
 package raftnet
 
 import (
-	"strings"
+	"net"
+	"sync"
 
 	"github.com/hashicorp/raft"
 )
 
-// Raft's transport pools connections by the address that its provider returns
-// for an id. With one pool per node, a heartbeat may find all connections busy,
-// and on a long path dialling takes longer than the leader's lease. A prefix on
-// the id and the address selects another pool; heartbeats and votes have none.
+// pool is a class of requests that has its own connections to each node. With one pool per node, a heartbeat may find
+// all connections busy, and on a long path dialling takes longer than the leader's lease.
+type pool int
+
 const (
-	logPool  = "log/"
-	hintPool = "hint/"
+	controlPool pool = iota // heartbeats and votes
+	logPool                 // entries and snapshots
+	hintPool
+	poolCount
 )
 
-// LogPool returns the id to give the transport for entries and snapshots.
-func LogPool(id raft.ServerID) raft.ServerID { return logPool + id }
-
-// PoolFor returns the id to give the transport for a request.
-func PoolFor(id raft.ServerID, r *raft.AppendEntriesRequest) raft.ServerID {
+func poolFor(r *raft.AppendEntriesRequest) pool {
+	switch {
 	//lint:ignore SA1019 Raft sets the field in all its own requests.
-	if len(r.Leader) == 0 {
-		return hintPool + id
+	case len(r.Leader) == 0:
+		return hintPool
+	case r.PrevLogEntry == 0 && len(r.Entries) == 0:
+		return controlPool
 	}
-	if r.PrevLogEntry == 0 && len(r.Entries) == 0 {
-		return id
-	}
-	return LogPool(id)
+	return logPool
 }
 
-// NodeID returns an id without its pool.
-func NodeID(id string) string { return id[strings.IndexByte(id, '/')+1:] }
+// sendFunc sends one request through a transport.
+type sendFunc func(t *raft.NetworkTransport, target raft.ServerAddress) error
+
+// pools holds the outgoing connections. Raft's transport cannot close the idle connections to just one node, so each
+// pool is a transport of its own, which is closed when the node moves or leaves.
+type pools struct {
+	open func() *raft.NetworkTransport
+
+	mu  sync.Mutex
+	all map[poolKey]pooled // nil after close
+}
+
+type poolKey struct {
+	id   raft.ServerID
+	pool pool
+}
+
+type pooled struct {
+	target    raft.ServerAddress
+	transport *raft.NetworkTransport
+}
+
+// close closes the idle connections, and each other one when its request ends.
+func (p pooled) close() {
+	if p.transport != nil {
+		p.transport.Close()
+		p.transport.CloseStreams()
+	}
+}
+
+// use calls send with the transport of a pool, which it replaces if the target has changed.
+func (p *pools) use(key poolKey, target raft.ServerAddress, send sendFunc) error {
+	p.mu.Lock()
+	if p.all == nil {
+		p.mu.Unlock()
+		return net.ErrClosed
+	}
+	current := p.all[key]
+	if current.transport == nil || current.target != target {
+		current.close()
+		current = pooled{target, p.open()}
+		p.all[key] = current
+	}
+	p.mu.Unlock()
+	return send(current.transport, target)
+}
+
+// drop closes all pools of a node.
+func (p *pools) drop(id raft.ServerID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for class := range poolCount {
+		p.all[poolKey{id, class}].close()
+		delete(p.all, poolKey{id, class})
+	}
+}
+
+// nodes returns the nodes that have a pool, once for each pool.
+func (p *pools) nodes() (ids []raft.ServerID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for key := range p.all {
+		ids = append(ids, key.id)
+	}
+	return ids
+}
+
+func (p *pools) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, one := range p.all {
+		one.close()
+	}
+	p.all = nil
+}

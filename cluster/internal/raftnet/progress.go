@@ -11,11 +11,11 @@ import (
 // go on while entries do not arrive or are refused, say nothing of it. Safe for concurrent
 // use.
 type Progress struct {
-	// Patience is for how long a follower may hear nothing, or lack what was
+	mu sync.Mutex
+	// patience is for how long a follower may hear nothing, or lack what was
 	// committed, and still count as caught up.
-	Patience time.Duration
+	patience time.Duration
 
-	mu        sync.Mutex
 	heard     time.Time
 	old, last commitAt // old is from before last, and was the last one for half the patience at least
 }
@@ -27,19 +27,26 @@ type commitAt struct {
 }
 
 func newProgress(election time.Duration) *Progress {
-	return &Progress{Patience: Patience(election), heard: time.Now()}
+	return &Progress{patience: Patience(election), heard: time.Now()}
 }
 
-// hear takes in a message of the leader. What is committed when it is the
+// Follow sets the election timeout of the leader, whose pace the patience depends on.
+func (p *Progress) Follow(election time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.patience = Patience(election)
+}
+
+// hear records a request that Raft accepted. What is committed when it is the
 // first one after a long silence may have been committed for as long.
 func (p *Progress) hear(now time.Time, commit uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	index := commitAt{now, max(commit, p.last.index)}
 	switch {
-	case now.Sub(p.heard) >= p.Patience:
+	case now.Sub(p.heard) >= p.patience:
 		p.old, p.last = index, index
-	case now.Sub(p.last.at) >= p.Patience/2:
+	case now.Sub(p.last.at) >= p.patience/2:
 		p.old, p.last = p.last, index
 	}
 	p.heard = now
@@ -50,7 +57,7 @@ func (p *Progress) hear(now time.Time, commit uint64) {
 func (p *Progress) Lag(now time.Time, applied uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if silence := now.Sub(p.heard); silence >= p.Patience {
+	if silence := now.Sub(p.heard); silence >= p.patience {
 		return fmt.Errorf("it accepted no entries for %v", silence.Round(100*time.Millisecond))
 	}
 	if applied < p.old.index {

@@ -1,8 +1,6 @@
 package raftnet
 
 import (
-	"slices"
-
 	"github.com/hashicorp/raft"
 )
 
@@ -20,8 +18,8 @@ func (g *Gate) LeadsIn(term uint64) bool { return g.in(raft.Leader, term) && !g.
 
 // leadsTo tells whether this node leads in that term, and another is a member.
 func (g *Gate) leadsTo(id string, term uint64) bool {
-	named := func(s raft.Server) bool { return string(s.ID) == id }
-	return g.in(raft.Leader, term) && slices.ContainsFunc(g.raft.Load().GetConfiguration().Configuration().Servers, named)
+	_, member := g.Member(raft.ServerID(id))
+	return member && g.in(raft.Leader, term)
 }
 
 // Leader returns the id of the leader this node knows of, "" for none.

@@ -17,7 +17,6 @@ import (
 // runs one after the other: Raft closes the layer it is given.
 type Streams struct {
 	layer  raft.StreamLayer
-	id     string
 	book   *peers.Book
 	labels Labels
 	conns  chan net.Conn
@@ -26,15 +25,15 @@ type Streams struct {
 
 // Labels tie a connection to the node that it is meant for.
 type Labels interface {
-	// Send begins a connection to a node.
-	Send(conn net.Conn, id string, timeout time.Duration) error
+	// Send begins a connection to a member; see MemberAddress.
+	Send(conn net.Conn, member raft.ServerAddress, timeout time.Duration) error
 	// Check returns a connection whose reads fail if it is meant for another node.
 	Check(accepted net.Conn) net.Conn
 }
 
-// NewStreams takes over the layer of the node with that id.
-func NewStreams(layer raft.StreamLayer, id string, book *peers.Book, labels Labels) *Streams {
-	return &Streams{layer: layer, id: id, book: book, labels: labels, conns: make(chan net.Conn), done: make(chan struct{})}
+// NewStreams takes over a node's layer.
+func NewStreams(layer raft.StreamLayer, book *peers.Book, labels Labels) *Streams {
+	return &Streams{layer: layer, book: book, labels: labels, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
 // Stop ends Run and closes the shared layer.
@@ -43,16 +42,13 @@ func (s *Streams) Stop() {
 	s.layer.Close()
 }
 
-// ServerAddr is raft's question: its own address stays its id, that of another
-// is id@host:port, so that two nodes never share a connection of Raft's pool.
-func (s *Streams) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	if string(id) == s.id {
-		return raft.ServerAddress(id), nil
+// Locate returns the target to dial for a member, as member@host:port.
+func (s *Streams) Locate(member raft.ServerAddress) raft.ServerAddress {
+	id, _ := ParseMemberAddress(member)
+	if address, ok := s.book.Pick(id); ok {
+		return member + "@" + raft.ServerAddress(address)
 	}
-	if address, ok := s.book.Pick(NodeID(string(id))); ok {
-		return raft.ServerAddress(string(id) + "@" + address), nil
-	}
-	return raft.ServerAddress(id), nil // dialling an id fails in words
+	return member // Dial explains that no address is known
 }
 
 // Run accepts until stop, or until the layer is closed. Connections that no
@@ -77,14 +73,15 @@ func (s *Streams) Run() {
 // streamLayer is the layer of one Raft instance.
 type streamLayer struct {
 	*Streams
+	self   raft.ServerAddress
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 }
 
-// ForRaft returns the layer for one Raft instance.
-func (s *Streams) ForRaft() raft.StreamLayer {
+// ForRaft returns the layer for one Raft instance, which runs as the member self.
+func (s *Streams) ForRaft(self raft.ServerAddress) raft.StreamLayer {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &streamLayer{s, ctx, cancel}
+	return &streamLayer{s, self, ctx, cancel}
 }
 
 // Accept waits for a connection.
@@ -97,11 +94,11 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to a node, as ServerAddr names it.
+// Dial connects to a node, as Locate names it.
 func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	id, address, known := strings.Cut(string(target), "@")
-	id = NodeID(id)
+	member, address, known := strings.Cut(string(target), "@")
 	if !known {
+		id, _ := ParseMemberAddress(target)
 		return nil, fmt.Errorf("node %s: no address known", id)
 	}
 	conn, err := dial.Until(l.ctx.Done(), func() (net.Conn, error) { return l.layer.Dial(raft.ServerAddress(address), timeout) })
@@ -110,15 +107,16 @@ func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 		return nil, err
 	}
 	l.book.Worked(address)
-	if err := l.labels.Send(conn, id, timeout); err != nil {
+	if err := l.labels.Send(conn, raft.ServerAddress(member), timeout); err != nil {
 		conn.Close()
 		return nil, err
 	}
 	return dial.Bind(l.ctx, FollowProgress(conn)), nil
 }
 
-// Addr is the node's id: Raft takes it for its own address.
-func (l *streamLayer) Addr() net.Addr { return idAddr(l.id) }
+// Addr returns what Raft takes for its own address. Other nodes record a vote under it, so it names the incarnation:
+// a vote for one must not be repeated for another.
+func (l *streamLayer) Addr() net.Addr { return idAddr(l.self) }
 
 // Close closes what Raft leaves open: its own Close lets connections live.
 func (l *streamLayer) Close() error {
@@ -126,7 +124,25 @@ func (l *streamLayer) Close() error {
 	return nil
 }
 
-// idAddr is a node id in the place of a socket address.
+// DialOnly returns a layer that dials through l and accepts nothing. Closing it leaves l open.
+func DialOnly(l raft.StreamLayer) raft.StreamLayer { return &dialOnly{l, make(chan struct{})} }
+
+type dialOnly struct {
+	raft.StreamLayer
+	closed chan struct{}
+}
+
+func (l *dialOnly) Accept() (net.Conn, error) {
+	<-l.closed
+	return nil, net.ErrClosed
+}
+
+func (l *dialOnly) Close() error {
+	close(l.closed) // Raft's transport calls it once
+	return nil
+}
+
+// idAddr is a member's address in Raft's configuration, in the place of a socket address.
 type idAddr string
 
 // Network is "floe".

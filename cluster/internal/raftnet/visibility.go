@@ -47,6 +47,8 @@ type FollowerState struct {
 	// oldest unconfirmed entry. owedNext is the same for the entries after target.
 	target         uint64
 	owed, owedNext time.Time
+
+	delays delays
 }
 
 // NewVisibility begins a term without followers.
@@ -159,6 +161,7 @@ func (v *Visibility) due(f *FollowerState) uint64 {
 func (v *Visibility) confirmed(f *FollowerState) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	f.delays.record(time.Since(f.owed), v.patience, time.Now())
 	f.applied = f.target
 	f.target, f.owed, f.owedNext = v.latest, f.owedNext, time.Time{}
 	wake.Signal(v.Wake)

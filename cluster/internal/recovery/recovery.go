@@ -60,7 +60,11 @@ func (r *Data) read(d *storage.Disk) error {
 		return err
 	}
 	r.Last, r.Term, r.Committed = snapshot.Index, snapshot.Term, snapshot.Index
-	if last := history.Last; last > r.Last {
+	superseded, err := d.LogSuperseded()
+	if err != nil {
+		return err
+	}
+	if last := history.Last; last > r.Last && !superseded {
 		if err := d.Replay(r.State, r.Last+1, last); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -76,6 +77,43 @@ func (d *Disk) Load(state *fsm.State, noted uint64) error {
 	err = d.Replay(state, snapshot.Index+1, commit)
 	d.ReplayTime = time.Since(began)
 	return err
+}
+
+// HasEntry reports whether the log holds an entry with that index and term.
+func (d *Disk) HasEntry(index, term uint64) bool {
+	var entry raft.Log
+	return d.Store.GetLog(index, &entry) == nil && entry.Term == term
+}
+
+// LogSuperseded reports whether the newest snapshot came from a leader and replaces the whole log, which ends before it
+// or conflicts with it. Such a log remains after a crash during the install, and from releases up to v0.3.0.
+func (d *Disk) LogSuperseded() (bool, error) {
+	list, err := d.Snaps.List()
+	if err != nil || len(list) == 0 {
+		return false, err
+	}
+	first, err := d.Store.FirstIndex()
+	if err != nil || first == 0 || first > list[0].Index {
+		return false, err
+	}
+	var entry raft.Log
+	if err := d.Store.GetLog(list[0].Index, &entry); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+		return false, err
+	}
+	return entry.Term != list[0].Term, nil
+}
+
+// DropSupersededLog empties the log if [Disk.LogSuperseded].
+func (d *Disk) DropSupersededLog() error {
+	superseded, err := d.LogSuperseded()
+	if err != nil || !superseded {
+		return err
+	}
+	last, err := d.Store.LastIndex()
+	if err != nil {
+		return err
+	}
+	return d.Store.DeleteRange(0, last)
 }
 
 // replayBatch is how many entries are applied for one View.

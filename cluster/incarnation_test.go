@@ -1,0 +1,165 @@
+package cluster_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/cluster"
+	"floe/cluster/clustertest"
+)
+
+func wantReplaced(t *testing.T, n *clustertest.Node) {
+	t.Helper()
+	if err := n.Err(); err == nil || !strings.Contains(err.Error(), "was replaced") || !strings.Contains(err.Error(), n.Config.DataDir) {
+		t.Errorf("%s ended with %v, want that it was replaced", n.Name, err)
+	}
+}
+
+// replacements are the ways in which a stopped voter gets a new incarnation. Each leaves the old data directory as it is.
+var replacements = map[string]func(*testing.T, *clustertest.Cluster, *clustertest.Node){
+	"rejoin": func(*testing.T, *clustertest.Cluster, *clustertest.Node) {},
+	"remove and join": func(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
+		if _, err := c.Leader().Remove(t.Context(), n.Name, false, "test"); err != nil {
+			t.Fatal(err)
+		}
+		n.Config.Rejoin = false
+	},
+	"leave and join": func(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
+		copied := t.TempDir()
+		copyDir(t, copied, n.Config.DataDir)
+		n.Config.DataDir = copied
+		n.Start()
+		c.WaitReady()
+		if err := n.Leave(t.Context(), "test"); err != nil {
+			t.Fatal(err)
+		}
+		n.Stop()
+		n.Config.Rejoin = false
+	},
+}
+
+// loseMajorityOfAChange replaces a voter, and then stops all nodes so that only the leader and the new incarnation hold
+// the topic X. It gives the replaced node its first data directory back, and returns that of the new incarnation.
+func loseMajorityOfAChange(t *testing.T, c *clustertest.Cluster, way string) (leader, stale, replaced *clustertest.Node, newer string) {
+	leader = c.Leader()
+	stale, replaced = without(c.Nodes, leader)[0], without(c.Nodes, leader)[1]
+	waitTopics(c, 1)
+	first, identity := replaced.Config.DataDir, replaced.Identity()
+	replaced.Stop()
+	replacements[way](t, c, replaced)
+	loseVolumes(t, replaced)
+	waitRejoined(c, replaced, identity)
+	stale.Stop()
+	mustPropose(t, leader, create("X"))
+	clustertest.Kill(leader, replaced)
+	newer, replaced.Config.DataDir = replaced.Config.DataDir, first
+	return leader, stale, replaced, newer
+}
+
+func TestReplacedDataDirectoryStopsAndLosesNoChange(t *testing.T) {
+	for way := range replacements {
+		t.Run(way, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c := pods(t, 3)
+				leader, stale, replaced, newer := loseMajorityOfAChange(t, c, way)
+				replaced.Start()
+				stale.Start()
+				wantReplaced(t, replaced)
+				if time.Sleep(5 * time.Second); stale.LeaderID() != "" {
+					t.Fatalf("%s leads without the change", stale.LeaderID())
+				}
+				leader.Start()
+				replaced.Config.DataDir = newer
+				replaced.Start()
+				c.WaitReady()
+				waitTopics(c, 2)
+			})
+		})
+	}
+}
+
+// The replaced node never learns of its successor here, and poses as that in its answers to hellos. Only the check on
+// Raft's connections is left.
+func TestReplacedIncarnationGivesNoVote(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := pods(t, 3)
+		leader, stale, replaced, _ := loseMajorityOfAChange(t, c, "rejoin")
+		successor, _ := stale.View().Member(replaced.Name)
+		c.Network.Isolate(replaced.Name, stale.Name)
+		stale.Start()
+		replaced.Start()
+		stale.RewriteHello(func(h *cluster.Hello) { h.Admitted = 0 })
+		replaced.RewriteHello(func(h *cluster.Hello) { h.Incarnation = successor.Incarnation })
+		c.Network.HealAll()
+		if time.Sleep(10 * time.Second); stale.LeaderID() != "" || !replaced.Running() {
+			t.Fatalf("leader %q, replaced node running: %t; want no leader, and the node running", stale.LeaderID(), replaced.Running())
+		}
+		leader.Start()
+		c.Wait("the change on the stale node", func() error { return hasTopic(stale, "X") })
+		stale.Kill()
+		if _, err := leader.Propose(t.Context(), create("Y"), "test"); err == nil {
+			t.Error("the replaced node counted towards a commit")
+		}
+	})
+}
+
+func hasTopic(n *clustertest.Node, name string) error {
+	if n.View().Graph.Topic(name) == nil {
+		return fmt.Errorf("%s lacks %s", n.Name, name)
+	}
+	return nil
+}
+
+func TestReplacedProcessStopsWhenItWakesUp(t *testing.T) {
+	for _, withLeader := range []bool{true, false} {
+		t.Run(fmt.Sprint("leader alive: ", withLeader), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c := pods(t, 3)
+				frozen := c.Follower()
+				c.Network.Isolate(frozen.Name, append(c.Names(), "successor")...)
+				t.Cleanup(frozen.Kill)
+				c.Nodes = without(c.Nodes, frozen)
+				time.Sleep(5 * time.Second)
+				successor := c.Plan(func(cfg *cluster.Config) { cfg.ID, cfg.Rejoin, cfg.Join = frozen.Name, true, frozen.Config.Join })
+				successor.Name = "successor"
+				successor.Start()
+				waitRejoined(c, successor, frozen.Identity())
+				if !withLeader {
+					c.Leader().Kill()
+				}
+				c.Network.HealAll()
+				wantReplaced(t, frozen)
+				if time.Sleep(10 * time.Second); !successor.Running() {
+					t.Fatalf("the successor ended: %v", successor.Err())
+				}
+				mustPropose(t, successor, create("after"))
+			})
+		})
+	}
+}
+
+func TestUpgradeFencesEveryVoter(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := planFounders(t)
+		old := c.Nodes[2]
+		old.Start()
+		old.RewriteHello(func(h *cluster.Hello) { h.Supports = 4 })
+		c.Nodes[1].Start()
+		c.Nodes[0].Start()
+		c.WaitVoters(3)
+		wantAddresses := func(address func(*clustertest.Node) string) {
+			t.Helper()
+			time.Sleep(5 * time.Second)
+			for _, n := range c.Nodes {
+				if got, want := old.RaftAddress(n.Name), address(n); got != want {
+					t.Errorf("version %d: the configuration has %q, want %q", old.View().Version, got, want)
+				}
+			}
+		}
+		wantAddresses(func(n *clustertest.Node) string { return n.Name })
+		old.RewriteHello(func(*cluster.Hello) {})
+		wantAddresses(func(n *clustertest.Node) string { return n.Name + ":" + n.Identity().Incarnation })
+	})
+}

@@ -1,0 +1,123 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster"
+	"floe/cluster/clustertest"
+	"floe/cluster/logstore"
+	"floe/cluster/logstore/faulty"
+)
+
+// proposeMany sends a node that many changes at once, and ignores their outcome.
+func proposeMany(ctx context.Context, n *cluster.Node, prefix string, count int) {
+	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+	defer cancel()
+	var all sync.WaitGroup
+	for i := range count {
+		all.Go(func() { _, _ = n.Propose(ctx, create(fmt.Sprint(prefix, i)), "test") })
+	}
+	all.Wait()
+}
+
+// installCounter is a log that counts installed snapshots.
+type installCounter struct {
+	hclog.Logger
+	count atomic.Int64
+}
+
+func (l *installCounter) Named(string) hclog.Logger { return l }
+
+func (l *installCounter) Info(message string, _ ...any) {
+	if message == "Installed remote snapshot" {
+		l.count.Add(1)
+	}
+}
+
+// orphanEntries stops the leader, and a non-voter if there is one, with uncommitted entries that reach beyond the
+// snapshots that the other nodes then take. The cluster has 48 topics afterwards.
+func orphanEntries(t *testing.T, withNonVoter bool) (c *clustertest.Cluster, stopped []*clustertest.Node) {
+	small := func(cfg *cluster.Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval = 16, time.Second }
+	c = clustertest.New(t, 3, small)
+	stopped = []*clustertest.Node{c.Leader()}
+	followers := without(c.Nodes, stopped[0])
+	if withNonVoter {
+		stopped = append(stopped, c.Add(small, withoutVote))
+		c.WaitReady()
+	}
+	clustertest.Kill(followers...)
+	proposeMany(t.Context(), stopped[0].Node, "orphan", 120)
+	clustertest.Kill(stopped...)
+	for _, n := range followers {
+		n.Start()
+	}
+	for i := range 48 {
+		if mustPropose(t, c.Leader(), create(fmt.Sprint(i))); i%16 == 15 {
+			time.Sleep(3 * time.Second)
+		}
+	}
+	if err := c.Leader().Transfer(t.Context(), "", "test"); err != nil { // ends the resending of old entries
+		t.Fatal(err)
+	}
+	return c, stopped
+}
+
+func TestOneSnapshotReplacesUncommittedEntriesBeyondIt(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, stopped := orphanEntries(t, true)
+		var logs []*installCounter
+		for _, n := range stopped {
+			logs = append(logs, &installCounter{Logger: hclog.NewNullLogger()})
+			n.Config.Log = logs[len(logs)-1]
+			n.Start()
+		}
+		time.Sleep(10 * time.Second)
+		without(without(c.Nodes[:3], stopped[0]), c.Leader())[0].Stop()
+		createVisible(t, c.Leader(), "by two voters", stopped)
+		waitTopics(c, 49)
+		for i, n := range stopped {
+			if got := logs[i].count.Load(); got != 1 || n.Ready() != nil {
+				t.Errorf("%s: installed %d snapshots, want 1; ready: %v", n.Name, got, n.Ready())
+			}
+		}
+	})
+}
+
+// The disk fails at the deletion of the log, which follows the snapshot, or at the first append after that.
+func TestSnapshotInstallResumesAfterACrash(t *testing.T) {
+	for _, failing := range []string{faulty.DeleteRange, faulty.StoreLogs} {
+		t.Run(failing, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c, stopped := orphanEntries(t, false)
+				n := stopped[0]
+				var failed atomic.Bool
+				n.Config.Backend = faulty.Wrap(logstore.OpenBolt, func(op string) error {
+					if op == failing {
+						failed.Store(true)
+						return errors.New("power lost")
+					}
+					return nil
+				})
+				n.Start()
+				time.Sleep(3 * time.Second)
+				if n.Kill(); !failed.Load() || n.View().Graph.Len() == 0 {
+					t.Fatal("the disk did not fail after a snapshot")
+				}
+				n.Config.Backend = nil
+				n.Start()
+				c.WaitReady()
+				without(without(c.Nodes, n), c.Leader())[0].Stop()
+				mustPropose(t, n, create("by two voters"))
+				waitTopics(c, 49)
+			})
+		})
+	}
+}

@@ -1,0 +1,75 @@
+package raftnet
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/hashicorp/raft"
+)
+
+// Raft knows a member by an id that a later node may reuse. The member's address in Raft's configuration therefore
+// names its incarnation, as "id:incarnation". Every request is sent to the incarnation that the latest configuration
+// names, and any other refuses the connection. See "Incarnations" in ../../DESIGN.md.
+
+// MemberAddress returns the address in Raft's configuration of an incarnation of a node. Incarnation 0 gives the bare
+// id, which any incarnation answers to; clusters before version 5 have only those.
+func MemberAddress(id string, incarnation uint64) raft.ServerAddress {
+	if incarnation == 0 {
+		return raft.ServerAddress(id)
+	}
+	return raft.ServerAddress(id + ":" + strconv.FormatUint(incarnation, 10))
+}
+
+// ParseMemberAddress is the inverse of MemberAddress.
+func ParseMemberAddress(address raft.ServerAddress) (id string, incarnation uint64) {
+	id, number, _ := strings.Cut(string(address), ":")
+	incarnation, _ = strconv.ParseUint(number, 10, 64) // 0 for a bare id
+	return id, incarnation
+}
+
+// Member returns the address of a node in the latest configuration, committed or not, and whether it is there.
+func (g *Gate) Member(id raft.ServerID) (raft.ServerAddress, bool) {
+	if r := g.raft.Load(); r != nil {
+		for _, s := range r.GetConfiguration().Configuration().Servers {
+			if s.ID == id {
+				return s.Address, true
+			}
+		}
+	}
+	return "", false
+}
+
+// call sends one request; every request of this Raft instance passes here. It fails unless the response comes from the
+// incarnation that the configuration names both before and after the request. fallback is the address of a node that
+// is no longer a member, whose response counts for nothing.
+func (g *Gate) call(id raft.ServerID, fallback raft.ServerAddress, p pool, send sendFunc) error {
+	asked, member := g.Member(id)
+	if !member {
+		asked = fallback
+	}
+	err := g.pools.use(poolKey{id, p}, g.Locate(asked), send)
+	now, member := g.Member(id)
+	if !member {
+		g.pools.drop(id)
+		return err
+	}
+	if _, incarnation := ParseMemberAddress(asked); err == nil && incarnation != 0 && now != asked {
+		return fmt.Errorf("node %s was replaced during the request", id)
+	}
+	return err
+}
+
+// AppendEntriesPipeline refuses, because a pipeline would bypass the gate. Raft's may also block forever.
+func (g *Gate) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
+// DropFormerMembers closes the connections to nodes that are no longer in the configuration.
+func (g *Gate) DropFormerMembers() {
+	for _, id := range g.pools.nodes() {
+		if _, member := g.Member(id); !member {
+			g.pools.drop(id)
+		}
+	}
+}
