@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/scripts/floetest/needs"
 )
@@ -17,13 +18,14 @@ var (
 )
 
 // TestStories runs clusters in virtual time through seeded sequences of cuts,
-// power cuts, restarts and changes of membership, while changes are made, and
-// checks at the end of each, and all along where it can, that
+// power cuts, restarts, changes of membership and timing, and returns of replaced
+// nodes, while changes are made, and checks at the end of each, and all along where it can, that
 //
 //   - no term has two leaders,
 //   - what was acknowledged is there and what was refused is not,
 //   - states at one index are the same, on all nodes and over restarts,
 //   - nobody who was removed is elected, or stands for election once it knows,
+//   - no node ends by itself, unless it was replaced,
 //   - once all is well again, all nodes work and the leader stays.
 //
 // A seed fixes the plan and the delays of the disks; the order in which
@@ -45,7 +47,7 @@ func tell(t *testing.T, seed uint64) {
 	s := &story{
 		T: t, plan: rand.New(rand.NewPCG(seed, 1)), begun: time.Now(),
 		disks: map[string]*clustertest.Disk{}, out: map[string]bool{}, left: map[string]bool{},
-		watch: newWatch(t, seed),
+		watch: newWatch(t, seed), started: map[*clustertest.Node]bool{}, slowest: cluster.LAN.Election,
 	}
 	s.found()
 	stop := s.write(seed)

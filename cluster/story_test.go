@@ -30,8 +30,16 @@ type story struct {
 	left  map[string]bool // those that left, or were removed perhaps
 	watch *watch
 
+	// started holds the nodes that must be running: the story has started them and not stopped them.
+	started map[*clustertest.Node]bool
+	// former holds the replaced incarnations, which are no longer in c.Nodes. generations counts the replacements.
+	former      []*clustertest.Node
+	generations int
+	// slowest is the longest election timeout that a node has had.
+	slowest time.Duration
+
 	mu             sync.Mutex
-	running        []*clustertest.Node // what the writer may ask
+	running        []*cluster.Node // what the writer may ask
 	acked, refused []string
 }
 
@@ -52,16 +60,28 @@ func (s *story) found() {
 			n.Config.Join = append(n.Config.Join, other.Address)
 		}
 	}
-	for _, n := range s.c.Nodes {
+	for i, n := range s.c.Nodes {
 		s.start(n)
+		if i == 0 && s.plan.IntN(4) == 0 {
+			s.note("%s poses as the previous release until it restarts", n.Name)
+			n.RewriteHello(func(h *cluster.Hello) { h.Supports = fsm.ProgramVersion - 1 })
+		}
 	}
+	s.Cleanup(s.stopFormer)
 	s.c.WaitVoters(3)
 	s.c.WaitReady()
 }
 
 // prepare makes a node, with a disk in memory, that does not run yet.
 func (s *story) prepare() *clustertest.Node {
-	return s.c.Plan(func(c *cluster.Config) {
+	id := fmt.Sprint("n", len(s.c.Nodes)+1)
+	return s.prepareAs(id, id)
+}
+
+// prepareAs is prepare for a node whose name in the story and on the network may differ from its id.
+func (s *story) prepareAs(id, name string) *clustertest.Node {
+	n := s.c.Plan(func(c *cluster.Config) {
+		c.ID = id
 		chance := rand.New(rand.NewPCG(s.plan.Uint64(), 2))
 		var mu sync.Mutex // the disk's own goroutines draw
 		disk := &clustertest.Disk{
@@ -76,19 +96,58 @@ func (s *story) prepare() *clustertest.Node {
 				return chance.IntN(2) == 0
 			},
 		}
-		s.disks[c.ID] = disk
-		c.Backend, c.Log = disk.Open, s.watch.log(c.ID)
+		s.disks[name] = disk
+		c.Backend, c.Log = disk.Open, s.watch.log(name)
 		c.SnapshotThreshold, c.SnapshotInterval = 20, 3*time.Second
 	})
+	n.Name = name
+	return n
 }
 
 // start starts a node; that it refuses to is the end of the story.
 func (s *story) start(n *clustertest.Node) {
+	for _, old := range s.former {
+		if old.Address == n.Address && runs(old) {
+			s.kill(old)
+		}
+	}
 	if err := n.TryStart(); err != nil {
 		s.Fatalf("start %s: %v", n.Name, err)
 	}
+	s.started[n] = true
 	s.watch.follow(n)
 	s.choose()
+}
+
+// kill cuts a node's power.
+func (s *story) kill(n *clustertest.Node) {
+	s.checkRunning()
+	s.note("power off at %s", n.Name)
+	delete(s.started, n)
+	n.PowerOff(s.disks[n.Name])
+}
+
+// stopNode stops a node cleanly.
+func (s *story) stopNode(n *clustertest.Node) {
+	s.checkRunning()
+	s.note("stop %s", n.Name)
+	delete(s.started, n)
+	n.Stop()
+}
+
+func (s *story) stopFormer() {
+	for _, n := range s.former {
+		n.Kill()
+	}
+}
+
+// checkRunning fails the story if a rightful node has ended by itself.
+func (s *story) checkRunning() {
+	for _, n := range s.c.Nodes {
+		if s.started[n] && stopped(n) {
+			s.Fatalf("%s ended by itself: %v", n.Name, n.Err())
+		}
+	}
 }
 
 // choose has the writer ask the nodes that run now.
@@ -98,7 +157,7 @@ func (s *story) choose() {
 	s.running = s.running[:0:0]
 	for _, n := range s.c.Nodes {
 		if n.Running() {
-			s.running = append(s.running, n)
+			s.running = append(s.running, n.Node)
 		}
 	}
 }
@@ -115,12 +174,19 @@ func (s *story) write(seed uint64) (stop func()) {
 			}
 		})
 	}
-	return func() { cancel(); done.Wait() }
+	stop = func() { cancel(); done.Wait() }
+	s.Cleanup(stop)
+	return stop
 }
 
 func (s *story) writeOne(plan *rand.Rand, name string) {
 	s.mu.Lock()
-	node := s.running[plan.IntN(len(s.running))].Node // of this start
+	if len(s.running) == 0 {
+		s.mu.Unlock()
+		time.Sleep(100 * time.Millisecond)
+		return
+	}
+	node := s.running[plan.IntN(len(s.running))]
 	pause := time.Duration(plan.IntN(200)) * time.Millisecond
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Second)
@@ -178,16 +244,17 @@ func (s *story) heal() {
 	before := s.acked[:len(s.acked):len(s.acked)]
 	s.mu.Unlock()
 	s.c.Network.HealAll()
+	s.checkRunning()
 	for _, n := range s.c.Nodes {
 		if n.Identity().State == logstore.New {
-			n.Stop()
+			s.stopNode(n)
 			n.Config.Join = s.addresses()
 		}
 		if stopped(n) {
 			s.start(n)
 		}
 	}
-	time.Sleep(lagBound)
+	time.Sleep(lagBound * (s.slowest / cluster.LAN.Election))
 	for _, n := range s.c.Nodes {
 		if n.Ready() == nil && len(before) > 0 && n.View().Graph.Topic(before[len(before)-1]) == nil {
 			s.Errorf("%s says that it is ready, and lacks %s", n.Name, before[len(before)-1])
@@ -224,6 +291,8 @@ func (s *story) end() {
 	}
 	s.writeThroughAll()
 	s.agree()
+	s.checkRunning()
+	s.stopFormer() // one that knows no current address would go on campaigning
 	elections := s.watch.elections()
 	time.Sleep(3 * time.Second)
 	if got := s.watch.elections(); got != elections {

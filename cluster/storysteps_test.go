@@ -11,6 +11,10 @@ import (
 // step does the next thing of the plan.
 func (s *story) step() {
 	steps := []func(){s.cut, s.cut, s.isolate, s.mend, s.powerOff, s.powerOff, s.restart, s.restart, s.stop, s.move, s.add, s.remove, s.leave, s.enter, s.enter, s.transfer}
+	if s.plan.IntN(5) == 0 {
+		steps = []func(){func() { s.replace() }, s.replaceAndFail, s.replaceAndFail, s.bringBackAny, s.bringBackAny, s.orphan, s.retime}
+	}
+	s.checkRunning()
 	steps[s.plan.IntN(len(steps))]()
 	s.choose()
 }
@@ -44,8 +48,7 @@ func (s *story) powerOff() {
 	if !s.mayEnd() {
 		return
 	}
-	s.note("power off at %s", n.Name)
-	n.PowerOff(s.disks[n.Name])
+	s.kill(n)
 	if s.plan.IntN(2) == 0 {
 		s.note("%s is back", n.Name)
 		s.start(n)
@@ -57,8 +60,7 @@ func (s *story) stop() {
 	if !s.mayEnd() {
 		return
 	}
-	s.note("stop %s", n.Name)
-	n.Stop()
+	s.stopNode(n)
 }
 
 func (s *story) restart() {
@@ -102,7 +104,7 @@ func (s *story) remove() {
 		return
 	}
 	force := s.plan.IntN(2) == 0
-	_, err := ask.Remove(s.Context(), victim.Name, force, "story")
+	_, err := ask.Remove(s.Context(), victim.ID(), force, "story")
 	s.note("%s removes %s, force %t: %v", ask.Name, victim.Name, force, err)
 	s.left[victim.Name] = true
 	if err == nil {
