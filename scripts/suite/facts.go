@@ -60,6 +60,9 @@ func newFacts(o options, l *lab.Lab) facts {
 	f := facts{options: o, Command: o.command(), Date: time.Now().UTC(), Machine: runtime.NumCPU(), Schedule: o.schedule(),
 		Network: "one network namespace a node", Commit: commit(),
 		Versions: map[string]string{"floe": output(o.Binary, "version"), "go": runtime.Version(), "icestormadmin": output("icestormadmin", "--version")}}
+	if o.OtherBinary != "" {
+		f.Versions["other floe"] = output(o.OtherBinary, "version")
+	}
 	if !l.Namespaces {
 		f.Network = "loopback addresses"
 	}
@@ -85,7 +88,7 @@ func (f facts) save(dir string) error {
 
 // replaces says whether members may have gone, or been replaced by empty ones.
 func (f facts) replaces() bool {
-	return slices.Contains(f.Nemesis, schedule.Churn) || slices.Contains(f.Nemesis, schedule.Damage)
+	return slices.ContainsFunc([]schedule.Kind{schedule.Churn, schedule.Damage, schedule.Rollback, schedule.Zombie}, f.strikes)
 }
 
 // gatherPace is how often a node's log is read during the run. A node keeps its log back to
@@ -114,7 +117,13 @@ func (r *run) gather(ctx context.Context) {
 
 // gatherFrom reads the log of one node, and reports whether it could.
 func (r *run) gatherFrom(i int) bool {
+	r.gathering.Lock()
+	defer r.gathering.Unlock()
+	outdated := r.lab.Nodes[i].HasAside()
 	l, err := replay.ReadRunning(r.place(i), filepath.Join(r.lab.Dir(), "log"))
+	if outdated || r.lab.Nodes[i].HasAside() {
+		return false // the applied index may belong to the node's other data directory
+	}
 	if err != nil {
 		r.log.Note("log", r.nodes[i].Name, fmt.Sprintf("can't be read: %v", err), nil)
 		return false

@@ -62,7 +62,8 @@ func begin(o options) error {
 	if o.Workload.has("members") {
 		nodes++ // the one that comes and goes
 	}
-	l, err := lab.Create(lab.Config{Nodes: nodes, NonVoters: o.nonVoters(), Binary: o.Binary, Disks: disks, Clocks: slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsClock)})
+	l, err := lab.Create(lab.Config{Nodes: nodes, NonVoters: o.nonVoters(), Binary: o.Binary, OtherBinary: o.OtherBinary, OtherNodes: o.Nodes,
+		Disks: disks, Clocks: slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsClock)})
 	if err != nil {
 		return err
 	}

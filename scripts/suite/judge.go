@@ -121,6 +121,8 @@ func judgeFaults(f facts, ops []history.Op) (verdicts []check.Verdict) {
 			verdicts = append(verdicts, check.Stops(ops))
 		case schedule.Bootstrap:
 			verdicts = append(verdicts, check.Bootstrap(ops))
+		case schedule.Rollback, schedule.Zombie, schedule.Orphans, schedule.Mixed:
+			verdicts = append(verdicts, check.Sequences(ops, string(k)))
 		}
 	}
 	return verdicts

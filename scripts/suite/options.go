@@ -16,12 +16,14 @@ import (
 
 const jepsenUsage = `usage: scripts/jepsen run [--workload graph|routes|meids|events|members|bursts|bulk,...|all] [--nemesis KIND,...|all]
                           [--nodes 3|5] [--non-voters 0|1|2] [--time 120s] [--seed N] [--report DIR] [--plan]
+                          [--other-binary PATH]
                           --plan: print the faults that would come, and end
+                          --other-binary: an older release that the voters start on; mixed upgrades them
        scripts/jepsen check DIR      judge the history of an earlier run again
        scripts/jepsen planted NAME   build floe with a bug and catch it; --list says which there are, all takes each
                                      in turn, today the one of the day
-kinds: kill, pause, churn, damage, move, bootstrap; as root also partition, oneway, bridge, delay, loss, corrupt, power,
-       diskfull, diskhang, diskerror, diskslow, clock, drift, depose, bandwidth, silent`
+kinds: kill, pause, churn, damage, move, bootstrap, rollback, zombie, orphans, mixed; as root also partition, oneway,
+       bridge, delay, loss, corrupt, power, diskfull, diskhang, diskerror, diskslow, clock, drift, depose, bandwidth, silent`
 
 // options are the settings of a run.
 type options struct {
@@ -36,6 +38,9 @@ type options struct {
 	Plan      bool            `json:"-"`
 	Lab       int             `json:"-"` // set where the run continues inside a lab
 	Started   int64           `json:"-"` // when it began, in Unix nanoseconds
+
+	// OtherBinary is the release that the voters run until a mixed fault upgrades them, or empty.
+	OtherBinary string `json:"-"`
 }
 
 // shortest is the least time in which there is room for a fault.
@@ -55,6 +60,7 @@ func parseOptions(args []string) (options, error) {
 	f.StringVar(&o.Report, "report", filepath.Join("out", "jepsen"), "")
 	f.BoolVar(&o.Plan, "plan", false, "")
 	f.StringVar(&o.Binary, "binary", "", "")
+	f.StringVar(&o.OtherBinary, "other-binary", "", "")
 	f.IntVar(&o.Lab, "lab", 0, "")
 	f.Int64Var(&o.Started, "started", time.Now().UnixNano(), "")
 	if err := f.Parse(args); err != nil {
@@ -77,6 +83,8 @@ func parseOptions(args []string) (options, error) {
 		return o, usage(jepsenUsage, "--time %s: at least %s", o.Time, shortest)
 	case o.Report == "":
 		return o, usage(jepsenUsage, "--report needs a directory")
+	case o.OtherBinary != "" && !slices.Contains(kinds, schedule.Mixed):
+		return o, usage(jepsenUsage, "--other-binary needs the nemesis mixed")
 	}
 	o.Nemesis, o.Workload = kinds, chosen
 	if !given(f, "seed") {
@@ -98,6 +106,14 @@ func usage(text, format string, args ...any) error {
 
 // command is how to repeat the run.
 func (o options) command() string {
+	if o.OtherBinary != "" {
+		return o.baseCommand() + " --other-binary " + o.OtherBinary
+	}
+	return o.baseCommand()
+}
+
+// baseCommand is the command without paths, which may contain spaces.
+func (o options) baseCommand() string {
 	text := fmt.Sprintf("scripts/jepsen run --workload %s --nemesis %s --nodes %d --time %s --seed %d",
 		o.Workload, schedule.List(o.Nemesis), o.Nodes, o.Time, o.Seed)
 	if o.NonVoters > 0 {
@@ -115,9 +131,9 @@ func (o options) strikes(k schedule.Kind) bool { return slices.Contains(o.Nemesi
 
 // arguments are those with which the run continues inside a lab.
 func (o options) arguments(lab int) []string {
-	words := strings.Fields(o.command())[1:]
+	words := strings.Fields(o.baseCommand())[1:]
 	return append(append([]string{os.Args[0], "jepsen"}, words...),
-		"--report", o.Report, "--binary", o.Binary, "--lab", fmt.Sprint(lab), "--started", fmt.Sprint(o.Started))
+		"--report", o.Report, "--binary", o.Binary, "--other-binary", o.OtherBinary, "--lab", fmt.Sprint(lab), "--started", fmt.Sprint(o.Started))
 }
 
 // setUp is the time left for starting the cluster before the first fault may

@@ -32,7 +32,7 @@ func TestOptions(t *testing.T) {
 func TestBadOptionsAreErrorsOfUsage(t *testing.T) {
 	for _, args := range []string{
 		"--workload fish", "--nemesis murder", "--nemesis", "--nodes 4", "--nodes x", "--non-voters 3", "--non-voters -1", "--time 5s", "--time soon",
-		"--seed -1", "--seed x", "--fast", "extra", "--report=",
+		"--seed -1", "--seed x", "--fast", "extra", "--report=", "--nemesis kill --other-binary floe",
 	} {
 		if _, err := parseOptions(strings.Fields(args)); !errors.Is(err, errUsage) {
 			t.Errorf("%s: %v, want an error of usage", args, err)

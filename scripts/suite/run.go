@@ -31,6 +31,8 @@ type run struct {
 	facts    facts
 	// gathered is what the nodes' logs held during the run.
 	gathered replay.Gather
+	// gathering guards gathered and the scratch directory for copies of logs.
+	gathering sync.Mutex
 
 	graph   *workload.Graph
 	routes  *workload.Routes

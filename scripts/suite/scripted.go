@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,4 +84,73 @@ func (r *run) LargeChange() {
 
 func (r *run) named(names ...string) []workload.Node {
 	return slices.DeleteFunc(slices.Clone(r.nodes), func(n workload.Node) bool { return !slices.Contains(names, n.Name) })
+}
+
+// HoldMembers implements nemesis.Clients.
+func (r *run) HoldMembers(ctx context.Context) (release func(), err error) {
+	if r.members == nil {
+		return func() {}, nil
+	}
+	return r.members.Hold(ctx)
+}
+
+// Settle implements nemesis.Clients.
+func (r *run) Settle(ctx context.Context) error {
+	nodes := slices.Clone(r.nodes)
+	for i := range nodes {
+		nodes[i].HTTP = r.lab.Nodes[i].Current().HTTP()
+	}
+	if err := awaitReady(ctx, nodes); err != nil {
+		return err
+	}
+	return poll(ctx, "all nodes to be voters", func() error { return allVote(ctx, nodes) })
+}
+
+// StayReady implements nemesis.Clients. It allows each node to fail a quarter of the probes, since the machine is busy.
+func (r *run) StayReady(ctx context.Context) error {
+	failed, rounds := map[string]int{}, 0
+	for ; ctx.Err() == nil; rounds++ {
+		for _, n := range r.nodes {
+			if ready(context.WithoutCancel(ctx), n) != nil {
+				failed[n.Name]++
+			}
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	for _, n := range r.nodes {
+		if 4*failed[n.Name] > rounds {
+			return fmt.Errorf("%s was not ready in %d of %d probes", n.Name, failed[n.Name], rounds)
+		}
+	}
+	return nil
+}
+
+// Change implements nemesis.Clients.
+func (r *run) Change(ctx context.Context, nodes []string) error {
+	if _, ok := r.probe.Change(ctx, r.named(nodes...)); !ok {
+		return errors.New("no change was acknowledged in time")
+	}
+	return nil
+}
+
+// Flood implements nemesis.Clients.
+func (r *run) Flood(node string, count int) { r.probe.Flood(r.named(node)[0], count) }
+
+// Lead implements nemesis.Clients.
+func (r *run) Lead(ctx context.Context, node string) error {
+	c := client.New(client.Config{Addresses: []string{r.named(node)[0].HTTP}, Timeout: workload.Patience})
+	defer c.Close()
+	return poll(ctx, node+" to lead", func() error {
+		s, err := c.Status(ctx)
+		if err != nil || s.Role == "leader" {
+			return err
+		}
+		_, err = c.Transfer(ctx, node)
+		return cmp.Or(err, errors.New("it does not lead yet"))
+	})
+}
+
+// GatherLog implements nemesis.Clients.
+func (r *run) GatherLog(node string) {
+	r.gatherFrom(slices.Index(r.lab.Names(), node))
 }

@@ -83,7 +83,8 @@ func (r *run) choose() {
 	}
 	if chosen.has("members") {
 		n := r.lab.Nodes[r.options.size()]
-		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Spare: workload.Spare{Name: n.Name, Join: n.Return, Leave: n.Leave, Remove: n.Expel, Renew: n.Renew}}
+		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Holds: make(chan chan struct{}),
+			Spare: workload.Spare{Name: n.Name, Join: n.Return, Leave: n.Leave, Remove: n.Expel, Renew: n.Renew}}
 	}
 }
 

@@ -12,6 +12,19 @@ func Bootstrap(ops []history.Op) Verdict {
 	return allSucceed(ops, "failover", "C5 a new cluster tolerates a failure from its first change on")
 }
 
+// sequencePromises holds the guarantee that each kind of fault sequence tests.
+var sequencePromises = map[string]string{
+	"rollback": "C1 a node on an earlier data directory exits, and the others go on",
+	"zombie":   "C5 a replaced process that resumes exits, and its successor does not",
+	"orphans":  "C5 a former leader with uncommitted entries catches up from a snapshot",
+	"mixed":    "C5 nodes with different timing or releases work together",
+}
+
+// Sequences checks that the cluster met every expectation that the faults of one kind recorded.
+func Sequences(ops []history.Op, kind string) Verdict {
+	return allSucceed(ops, kind, sequencePromises[kind])
+}
+
 func allSucceed(ops []history.Op, function, promise string) Verdict {
 	v := newVerdict(promise)
 	count := 0

@@ -26,6 +26,8 @@ type Lab struct {
 	Owner process `json:"owner"`
 	// Binary is the lab's copy of the floe program.
 	Binary string `json:"binary"`
+	// OtherBinary is its copy of another release, if any.
+	OtherBinary string `json:"other_binary,omitempty"`
 	// Flags are added to every start of a node.
 	Flags []string `json:"flags,omitempty"`
 	// Cuts are the faults of the network, by name.
@@ -66,6 +68,9 @@ type Config struct {
 	NonVoters []string
 	// Binary is the floe program, which is copied.
 	Binary string
+	// OtherBinary is another release, which the first OtherNodes nodes run until they are upgraded.
+	OtherBinary string
+	OtherNodes  int
 	// Flags are added to every start of a node.
 	Flags []string
 	// Stay has it outlive this process.
@@ -92,9 +97,10 @@ func Create(c Config) (*Lab, error) {
 	for i := range c.Nodes {
 		n := l.newNode(i + 1)
 		n.NonVoter = slices.Contains(c.NonVoters, n.Name)
+		n.OtherRelease = c.OtherBinary != "" && i < c.OtherNodes
 		l.Nodes = append(l.Nodes, n)
 	}
-	if err := errors.Join(l.takeBinary(c.Binary), l.save(), l.build(), l.makeDisks()); err != nil {
+	if err := errors.Join(l.takeBinaries(c), l.save(), l.build(), l.makeDisks()); err != nil {
 		return nil, errors.Join(err, l.Remove())
 	}
 	return l, nil
@@ -127,18 +133,26 @@ func (l *Lab) takeNumber() error {
 	return fmt.Errorf("all %d labs under %s are in use", highest, root())
 }
 
-// takeBinary copies the program into the lab, so that a later build does not
+// takeBinaries copies the binaries into the lab, so that a later build does not
 // change a cluster that runs.
-func (l *Lab) takeBinary(from string) error {
+func (l *Lab) takeBinaries(c Config) error {
+	l.Binary = filepath.Join(l.dir, "bin", "floe")
+	if c.OtherBinary == "" {
+		return copyBinary(c.Binary, l.Binary)
+	}
+	l.OtherBinary = filepath.Join(l.dir, "other-bin", "floe")
+	return errors.Join(copyBinary(c.Binary, l.Binary), copyBinary(c.OtherBinary, l.OtherBinary))
+}
+
+func copyBinary(from, to string) error {
 	b, err := os.ReadFile(from)
 	if err != nil {
 		return err
 	}
-	l.Binary = filepath.Join(l.dir, "bin", "floe")
-	if err := os.Mkdir(filepath.Dir(l.Binary), 0o755); err != nil {
+	if err := os.Mkdir(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(l.Binary, b, 0o755)
+	return os.WriteFile(to, b, 0o755)
 }
 
 // Open returns the lab of that number, or with 0 the newest that stays.

@@ -54,8 +54,12 @@ func (n *Node) empty() error {
 }
 
 // Return makes the node a member again, in its role, whatever way it went, or
-// says what it is where ctx ends before.
+// says what it is where ctx ends before. A node of the other release is upgraded
+// first, because the cluster version may have risen while it was out.
 func (n *Node) Return(ctx context.Context) error {
+	if err := n.Upgrade(); err != nil {
+		return err
+	}
 	for {
 		err := n.enter(ctx)
 		if err == nil {

@@ -16,8 +16,11 @@ func (n *Node) peerHost() string {
 	if n.Moves == 0 {
 		return n.Host
 	}
-	return n.lab.host(Most*(1+(n.Moves-1)%places) + n.Number)
+	return n.movedHost(n.Moves)
 }
+
+// movedHost is the IP address of the peer listener after one or more moves.
+func (n *Node) movedHost(moves int) string { return n.lab.host(Most*(1+(moves-1)%places) + n.Number) }
 
 // Most is how many nodes a lab may have.
 const Most = 20
@@ -56,7 +59,15 @@ func (n *Node) move() error {
 			return fmt.Errorf("move %s: %w", n.Name, err)
 		}
 	}
-	return ip("-n", ns, "addr", "add", n.peerHost()+"/24", "dev", "eth0")
+	return n.addAddress(n.peerHost())
+}
+
+// addAddress gives the node an IP address, unless it has it already.
+func (n *Node) addAddress(host string) error {
+	if !n.lab.Namespaces {
+		return nil
+	}
+	return ip("-n", n.lab.namespace(n.Name), "addr", "replace", host+"/24", "dev", "eth0")
 }
 
 // hosts are the node's IP addresses: it sends from either.

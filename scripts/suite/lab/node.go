@@ -38,6 +38,8 @@ type Node struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Damaged tells that a file of it was damaged and not replaced since.
 	Damaged bool `json:"damaged,omitempty"`
+	// OtherRelease makes it run the lab's OtherBinary.
+	OtherRelease bool `json:"other_release,omitempty"`
 	// Moves counts the changes of its peer address.
 	Moves int `json:"moves,omitempty"`
 	// Trouble is what its disk does to it, Tracer the process that sees to that.
@@ -49,6 +51,12 @@ type Node struct {
 	lab  *Lab
 	mu   sync.Mutex
 	next startup
+	// exitCode receives the exit code of the process that was started last.
+	exitCode chan int
+	// successor is the second process with this node's id, between StartSuccessor and AdoptSuccessor.
+	successor *Node
+	// suffix distinguishes a successor's data directory and log from its predecessor's.
+	suffix string
 }
 
 func (l *Lab) newNode(number int) *Node {
@@ -73,14 +81,14 @@ func (n *Node) Ice() string { return fmt.Sprintf("%s:%d", n.Host, IcePort) }
 func (n *Node) Peer() string { return fmt.Sprintf("%s:%d", n.peerHost(), PeerPort) }
 
 // Log is the file that holds what the node printed, over all its starts.
-func (n *Node) Log() string { return filepath.Join(n.lab.dir, n.Name+".log") }
+func (n *Node) Log() string { return filepath.Join(n.lab.dir, n.Name+n.suffix+".log") }
 
 // Data is the node's data directory.
 func (n *Node) Data() string {
 	if n.lab.Disks {
-		return filepath.Join(n.disk(), "data")
+		return filepath.Join(n.disk(), "data"+n.suffix)
 	}
-	return filepath.Join(n.lab.dir, n.Name)
+	return filepath.Join(n.lab.dir, n.Name+n.suffix)
 }
 
 // arguments are those of floe. The first node starts alone, the others join
@@ -120,7 +128,11 @@ func (n *Node) Start() error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(n.lab.Binary, n.arguments()...)
+	binary := n.lab.Binary
+	if n.OtherRelease {
+		binary = n.lab.OtherBinary
+	}
+	cmd := exec.Command(binary, n.arguments()...)
 	n.next = startup{}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.lab.dir, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C is for the harness
@@ -132,7 +144,12 @@ func (n *Node) Start() error {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
 	n.note(func() { n.Process = find(cmd.Process.Pid) })
-	go func() { _ = cmd.Wait() }() // reaps it; how it ended is in its log
+	exitCode := make(chan int, 1)
+	n.exitCode = exitCode
+	go func() {
+		_ = cmd.Wait() // the exit code says the same
+		exitCode <- cmd.ProcessState.ExitCode()
+	}()
 	return errors.Join(n.startTracer(), n.lab.save())
 }
 

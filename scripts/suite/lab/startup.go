@@ -15,6 +15,12 @@ func (n *Node) prepare(s startup) {
 	n.next = s
 }
 
+// StartWith starts a stopped node with additional flags, which apply to this start only.
+func (n *Node) StartWith(flags ...string) error {
+	n.prepare(startup{flags: flags})
+	return n.Start()
+}
+
 // Bootstrap starts the node as one of the lab's first nodes, which form a cluster together.
 func (n *Node) Bootstrap(voters int) error {
 	s := startup{flags: []string{"--bootstrap-expect", strconv.Itoa(voters)}}

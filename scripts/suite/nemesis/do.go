@@ -231,11 +231,7 @@ const (
 // goAway has a member go, once one that went before is back. Where too much is
 // broken the cluster may refuse, which is for the history to tell and no error.
 func (n *Nemesis) goAway(name string, exit schedule.Exit) {
-	for _, before := range n.Lab.Names() {
-		if n.gone[before] {
-			n.back(before, leaving)
-		}
-	}
+	n.recall()
 	if n.busy(name) || len(n.damaged) > 0 || isAway(n.gone) {
 		n.tell(name, string(exit), errBusy)
 		return
@@ -249,6 +245,15 @@ func (n *Nemesis) goAway(name string, exit schedule.Exit) {
 		n.doubt = time.Now()
 	}
 	n.tell(name, string(exit), err)
+}
+
+// recall tries again to bring back the nodes that are gone.
+func (n *Nemesis) recall() {
+	for _, name := range n.Lab.Names() {
+		if n.gone[name] {
+			n.back(name, leaving)
+		}
+	}
 }
 
 // errBusy says that another fault keeps a node from going or coming, or that it

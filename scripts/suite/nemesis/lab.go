@@ -43,6 +43,20 @@ type Lab interface {
 	// Go has a member go, Return has it come back.
 	Go(ctx context.Context, node string, exit schedule.Exit) error
 	Return(ctx context.Context, node string) error
+	// Running reports whether the node's successor runs, or the node itself if it has none.
+	Running(node string) bool
+	// The remaining methods are described at [lab.Node].
+	StartWith(node string, flags ...string) error
+	Set(ctx context.Context, node, name, value string) error
+	AwaitRefusal(ctx context.Context, node, reason string) error
+	OtherRelease(node string) bool
+	Upgrade(node string) error
+	MoveAside(node string) error
+	CopyAside(node string) error
+	SwapData(node string) error
+	DropAside(node string) error
+	StartSuccessor(node string) error
+	AdoptSuccessor(node string) error
 }
 
 // Of makes the first nodes of a lab, so many of them, a [Lab].
@@ -139,3 +153,33 @@ func (l nodes) Stop(node string, limit time.Duration) (exited bool, err error) {
 	})
 	return exited, err
 }
+
+func (l nodes) StartWith(node string, flags ...string) error {
+	return l.on(node, func(n *lab.Node) error { return n.StartWith(flags...) })
+}
+
+func (l nodes) Set(ctx context.Context, node, name, value string) error {
+	return l.on(node, func(n *lab.Node) error { return n.Set(ctx, name, value) })
+}
+
+func (l nodes) AwaitRefusal(ctx context.Context, node, reason string) error {
+	return l.on(node, func(n *lab.Node) error { return n.AwaitRefusal(ctx, reason) })
+}
+
+func (l nodes) Running(node string) bool {
+	n, err := l.Node(node)
+	return err == nil && n.Current().Running()
+}
+
+func (l nodes) OtherRelease(node string) bool {
+	n, err := l.Node(node)
+	return err == nil && n.OtherRelease
+}
+
+func (l nodes) Upgrade(node string) error        { return l.on(node, (*lab.Node).Upgrade) }
+func (l nodes) MoveAside(node string) error      { return l.on(node, (*lab.Node).MoveAside) }
+func (l nodes) CopyAside(node string) error      { return l.on(node, (*lab.Node).CopyAside) }
+func (l nodes) SwapData(node string) error       { return l.on(node, (*lab.Node).SwapData) }
+func (l nodes) DropAside(node string) error      { return l.on(node, (*lab.Node).DropAside) }
+func (l nodes) StartSuccessor(node string) error { return l.on(node, (*lab.Node).StartSuccessor) }
+func (l nodes) AdoptSuccessor(node string) error { return l.on(node, (*lab.Node).AdoptSuccessor) }

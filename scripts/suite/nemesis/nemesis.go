@@ -65,6 +65,9 @@ func (n *Nemesis) Run(ctx context.Context, steps []schedule.Step) ([]check.Fault
 			errs = append(errs, fmt.Errorf("%s: %w", a.step.What(), err))
 			break
 		}
+		if a.step.Kind.Sequence() {
+			start = start.Add(max(0, time.Since(start)-a.step.End()))
+		}
 	}
 	errs = append(errs, n.whole())
 	return n.list(), errors.Join(errs...)
@@ -96,7 +99,10 @@ func (n *Nemesis) reset() {
 func actions(steps []schedule.Step) []action {
 	var all []action
 	for _, s := range steps {
-		all = append(all, action{s.At, s, true}, action{s.End(), s, false})
+		all = append(all, action{s.At, s, true})
+		if !s.Kind.Sequence() {
+			all = append(all, action{s.End(), s, false})
+		}
 	}
 	slices.SortStableFunc(all, func(a, b action) int { return int(a.at - b.at) })
 	return all
@@ -114,6 +120,9 @@ func await(ctx context.Context, at time.Time) bool {
 }
 
 func (n *Nemesis) act(a action) error {
+	if a.step.Kind.Sequence() {
+		return n.runSequence(a.step)
+	}
 	if a.begin {
 		return n.begin(a.step)
 	}

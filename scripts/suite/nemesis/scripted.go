@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -16,6 +17,20 @@ type Clients interface {
 	ReadAcross(node string, others []string, isolate, resume func() error) error
 	// LargeChange begins a change of several megabytes and does not wait for it.
 	LargeChange()
+	// Change returns once a change through one of the nodes is acknowledged.
+	Change(ctx context.Context, nodes []string) error
+	// Flood sends a node count concurrent changes and does not wait for them.
+	Flood(node string, count int)
+	// Lead transfers the leadership to a voter.
+	Lead(ctx context.Context, node string) error
+	// Settle waits until every node is ready and is a member in its role.
+	Settle(ctx context.Context) error
+	// StayReady probes all nodes until ctx ends, and returns an error if one is often not ready.
+	StayReady(ctx context.Context) error
+	// HoldMembers keeps the extra node of the members workload out of the cluster until release, which is never nil.
+	HoldMembers(ctx context.Context) (release func(), err error)
+	// GatherLog collects a node's committed entries before they are lost or compacted.
+	GatherLog(node string)
 }
 
 // depose has the first victim, the leader, wake up to reads while it still believes that

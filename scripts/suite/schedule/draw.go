@@ -67,9 +67,20 @@ func (d dice) step(nodes int, kinds []Kind) Step {
 		s.Length = time.Duration(8+36/s.Mbit) * time.Second // a large change is 18 Mbit, and may take twice its time
 	case Silent:
 		s.Victims, s.Length = d.one(nodes), d.between(2*time.Second, 4*time.Second)
+	case Rollback:
+		s.Victims, s.Length, s.Copy = d.voter(), 8*time.Second, d.chance(30)
+	case Zombie:
+		s.Victims, s.Length, s.Leaderless = d.one(nodes), 10*time.Second, d.chance(60)
+	case Orphans:
+		s.Victims, s.Length = d.voter(), 10*time.Second
+	case Mixed:
+		s.Victims, s.Length, s.Timing = d.one(nodes), 10*time.Second, []string{"wan", "wan", "fast"}[d.IntN(3)]
 	}
 	return s
 }
+
+// voter draws the leader or a voting follower.
+func (d dice) voter() []int { return []int{[]int{Leader, Follower}[d.IntN(2)]} }
 
 // one draws a single victim, half of the time the leader.
 func (d dice) one(nodes int) []int {

@@ -33,19 +33,27 @@ const (
 	Bandwidth Kind = "bandwidth" // the links to a follower are slow while a large change is made
 	Silent    Kind = "silent"    // restarted while all addresses that it knows drop packets, then stopped with SIGTERM
 	Bootstrap Kind = "bootstrap" // nodes are killed while the cluster forms; never part of a schedule
+	Rollback  Kind = "rollback"  // an earlier data directory of a voter comes back
+	Zombie    Kind = "zombie"    // a frozen process resumes after it was replaced at another address
+	Orphans   Kind = "orphans"   // a leader dies with uncommitted entries and returns after a log compaction
+	Mixed     Kind = "mixed"     // a node runs with another --timing, and nodes of another release are upgraded
 )
 
 // Kinds are all kinds, in the order they are listed for users.
-var Kinds = []Kind{Kill, Pause, Partition, Oneway, Bridge, Delay, Loss, Corrupt, Power, DiskFull, DiskHang, Clock, Churn, DiskError, DiskSlow, Damage, Move, Drift, Depose, Bandwidth, Silent, Bootstrap}
+var Kinds = []Kind{Kill, Pause, Partition, Oneway, Bridge, Delay, Loss, Corrupt, Power, DiskFull, DiskHang, Clock, Churn, DiskError, DiskSlow, Damage, Move, Drift, Depose, Bandwidth, Silent, Bootstrap, Rollback, Zombie, Orphans, Mixed}
 
 // anywhere are the kinds that need no root.
-var anywhere = []Kind{Kill, Pause, Churn, Damage, Move, Bootstrap}
+var anywhere = []Kind{Kill, Pause, Churn, Damage, Move, Bootstrap, Rollback, Zombie, Orphans, Mixed}
 
 // Scripted says whether a fault of this kind is a sequence of actions with a check of its
 // own. No other fault overlaps it, and it is never the one that lasts.
 func (k Kind) Scripted() bool {
-	return slices.Contains([]Kind{Depose, Bandwidth, Silent, Bootstrap}, k)
+	return k.Sequence() || slices.Contains([]Kind{Depose, Bandwidth, Silent, Bootstrap}, k)
 }
+
+// Sequence reports whether a fault of this kind waits for the cluster between its actions. The length of its step is an
+// estimate, and later steps are delayed if it takes longer.
+func (k Kind) Sequence() bool { return slices.Contains([]Kind{Rollback, Zombie, Orphans, Mixed}, k) }
 
 // NeedsRoot says whether a fault of this kind needs a node with a network, a
 // disk and a clock of its own.

@@ -51,7 +51,7 @@ func TestEveryScheduleKeepsItsBounds(t *testing.T) {
 	for seed := range uint64(500) {
 		for _, nodes := range []int{3, 5} {
 			steps := schedule.Make(seed, nodes, schedule.Kinds, time.Minute)
-			if len(steps) < 4 && !slices.ContainsFunc(steps, func(s schedule.Step) bool { return s.Kind == schedule.Bandwidth }) {
+			if len(steps) < 4 && !slices.ContainsFunc(steps, func(s schedule.Step) bool { return s.Kind == schedule.Bandwidth || s.Kind.Sequence() }) {
 				t.Errorf("seed %d: only %d steps in a minute", seed, len(steps))
 			}
 			for i, s := range steps {

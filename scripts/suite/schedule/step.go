@@ -30,6 +30,13 @@ type Step struct {
 	File     string        `json:"file,omitempty"`      // damage: log, snapshot, meta or identity
 	Place    int           `json:"place,omitempty"`     // damage: where in it, in thousandths
 	Mbit     int           `json:"mbit,omitempty"`      // bandwidth: Mbit/s of each link, which also has Delay
+
+	// Copy makes a rollback restore an older copy of the same incarnation, instead of a replaced incarnation.
+	Copy bool `json:"copy,omitempty"`
+	// Leaderless makes a zombie resume while a majority of the voters is down.
+	Leaderless bool `json:"leaderless,omitempty"`
+	// Timing is the victim's --timing in a mixed step.
+	Timing string `json:"timing,omitempty"`
 }
 
 // Exit is a way in which a member goes before it comes back.
@@ -100,6 +107,18 @@ func (s Step) detail() string {
 		return fmt.Sprintf(": a sync takes %s longer", s.Delay)
 	case Bandwidth:
 		return fmt.Sprintf(": %d Mbit/s, %s of delay", s.Mbit, s.Delay)
+	case Rollback:
+		if s.Copy {
+			return ": an older copy"
+		}
+		return ": a replaced incarnation"
+	case Zombie:
+		if s.Leaderless {
+			return ": resumes without a leader"
+		}
+		return ": resumes under a leader"
+	case Mixed:
+		return ": --timing " + s.Timing
 	case Damage:
 		return fmt.Sprintf(": a bit of its %s, at %.1f %%", s.File, float64(s.Place)/10)
 	}

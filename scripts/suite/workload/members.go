@@ -28,6 +28,19 @@ type Members struct {
 	Nodes []Node
 	Spare Spare
 	Seed  uint64
+	// Holds passes the requests of Hold to Run. It must be unbuffered.
+	Holds chan chan struct{}
+}
+
+// Hold waits until the spare node has left the cluster, and keeps it out until release is called.
+func (m *Members) Hold(ctx context.Context) (release func(), err error) {
+	released := make(chan struct{})
+	select {
+	case m.Holds <- released:
+	case <-ctx.Done():
+		err = fmt.Errorf("wait for %s to leave: %w", m.Spare.Name, ctx.Err())
+	}
+	return func() { close(released) }, err
 }
 
 const (
@@ -54,9 +67,17 @@ func (m *Members) Run(ctx context.Context) {
 	}
 	random := stream(m.Seed, 7000)
 	pace(ctx, stay, func() {
-		if m.join(ctx) {
-			rest(ctx, stay)
-			m.leave(ctx, random)
+		if !m.join(ctx) {
+			return
+		}
+		rest(ctx, stay)
+		if !m.leave(ctx, random) {
+			return
+		}
+		select {
+		case released := <-m.Holds:
+			<-released
+		default:
 		}
 	})
 }
@@ -74,16 +95,16 @@ func (m *Members) join(ctx context.Context) bool {
 	return m.do(ctx, "join", joinLimit, m.Spare.Join)
 }
 
-func (m *Members) leave(ctx context.Context, r *rand.Rand) {
+func (m *Members) leave(ctx context.Context, r *rand.Rand) bool {
 	if ctx.Err() != nil {
-		return
+		return false
 	}
 	ways := []struct {
 		name string
 		f    func(context.Context) error
 	}{{"leave", m.Spare.Leave}, {"remove", m.Spare.Remove}, {"renew", m.Spare.Renew}}
 	way := ways[r.IntN(len(ways))]
-	m.do(ctx, way.name, goLimit, way.f)
+	return m.do(ctx, way.name, goLimit, way.f)
 }
 
 // do makes one change and records how it ended. Only what floe refuses, by its

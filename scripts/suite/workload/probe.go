@@ -20,7 +20,7 @@ type Probe struct {
 	Log *history.Log
 
 	count   int
-	reading sync.WaitGroup
+	pending sync.WaitGroup
 }
 
 const (
@@ -42,6 +42,15 @@ func (p *Probe) Change(ctx context.Context, nodes []Node) (topic string, acknowl
 	return "", false
 }
 
+// Flood creates count topics concurrently through a node. The outcomes are recorded in the background; see Wait.
+func (p *Probe) Flood(n Node, count int) {
+	for range count {
+		p.count++
+		topic := fmt.Sprintf("probe-%d", p.count)
+		p.pending.Go(func() { create(p.Log, topic, n, topic) })
+	}
+}
+
 // ReadAcross connects to a node and calls isolate. It then creates a topic through one of
 // the others, sends reads of it on the open connections, and calls resume. The answers are
 // recorded in the background; see Wait.
@@ -49,7 +58,7 @@ func (p *Probe) ReadAcross(n Node, others []Node, isolate, resume func() error) 
 	conns := connect(n, waitingReads)
 	busy := connect(n, busyReaders)
 	for _, conn := range busy {
-		p.reading.Go(func() { readUntilClosed(conn) })
+		p.pending.Go(func() { readUntilClosed(conn) })
 	}
 	time.Sleep(50 * time.Millisecond)
 	err := isolate()
@@ -66,7 +75,7 @@ func (p *Probe) ReadAcross(n Node, others []Node, isolate, resume func() error) 
 		}
 		read := p.Log.Invoke(fmt.Sprintf("%s-reader-%d", topic, i), n.Name, "exists", topic, nil)
 		askTopic(conn, topic)
-		p.reading.Go(func() {
+		p.pending.Go(func() {
 			defer conn.Close()
 			if v, err := readTopic(conn); err != nil {
 				read.Fail(err.Error())
@@ -78,8 +87,8 @@ func (p *Probe) ReadAcross(n Node, others []Node, isolate, resume func() error) 
 	return errors.Join(err, resume())
 }
 
-// Wait returns once all reads have ended.
-func (p *Probe) Wait() { p.reading.Wait() }
+// Wait returns once all background requests have ended.
+func (p *Probe) Wait() { p.pending.Wait() }
 
 // connect opens up to count connections that the node has already served a request on.
 func connect(n Node, count int) (conns []net.Conn) {

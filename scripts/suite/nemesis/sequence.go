@@ -1,0 +1,184 @@
+package nemesis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"floe/scripts/suite/check"
+	"floe/scripts/suite/history"
+	"floe/scripts/suite/schedule"
+)
+
+const (
+	// settleLimit is how long a cluster may take to have every node ready, including one that starts empty.
+	settleLimit = 30 * time.Second
+	// actLimit is how long a majority may take to commit, or an outdated process to exit.
+	actLimit = 15 * time.Second
+)
+
+// sequence is one running fault of a kind for which [schedule.Kind.Sequence] holds. Each kill, pause and replacement
+// in it is recorded as a fault of that basic kind, so the checks know what happened to each node and when.
+type sequence struct {
+	*Nemesis
+	step   schedule.Step
+	victim string
+	// stopped maps each node that is down to the key of its kill in faults.
+	stopped map[string]int
+	// err collects the errors of the lab, which make the run void.
+	err error
+}
+
+// runSequence carries out a whole step. It skips the step unless the cluster is healthy, because the sequences take
+// away as many nodes as the cluster can tolerate.
+func (n *Nemesis) runSequence(step schedule.Step) error {
+	release, err := n.prepareSequence(step.Kind)
+	defer release()
+	if err != nil {
+		n.Log.Note("fault", "", fmt.Sprintf("skip %s: %v", step.What(), err), nil)
+		return nil
+	}
+	s := &sequence{Nemesis: n, step: step, victim: n.resolve(step.Victims)[0], stopped: map[string]int{}}
+	if !slices.Contains(n.Lab.Names(), s.victim) { // the extra node of the members workload led until just now
+		s.victim = n.Lab.Names()[0]
+	}
+	n.Clients.GatherLog(s.victim)
+	n.Log.Note("fault", s.victim, "begin "+step.What(), nil)
+	whole := s.open(step.Kind, s.victim, noAction)
+	switch {
+	case step.Kind == schedule.Rollback && step.Copy:
+		s.restoreCopy()
+	case step.Kind == schedule.Rollback:
+		s.restorePredecessor()
+	case step.Kind == schedule.Zombie:
+		s.wakeZombie()
+	case step.Kind == schedule.Orphans:
+		s.orphanEntries()
+	case step.Kind == schedule.Mixed:
+		s.mix()
+	}
+	s.expect("every node is ready again", settleLimit, n.Clients.Settle)
+	s.close(whole, noAction)
+	n.Log.Note("fault", s.victim, "end "+step.What(), nil)
+	return s.err
+}
+
+// prepareSequence waits for a healthy cluster, whose membership then stays fixed until release is called.
+func (n *Nemesis) prepareSequence(kind schedule.Kind) (release func(), err error) {
+	release = func() {}
+	n.recall()
+	switch {
+	case len(n.damaged) > 0 || isAway(n.gone) || time.Since(n.doubt) < decided:
+		return release, errBusy
+	case kind != schedule.Mixed && len(n.notUpgraded()) > 0:
+		return release, errors.New("the upgrade is not complete")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), actLimit)
+	defer cancel()
+	if release, err = n.Clients.HoldMembers(ctx); err != nil {
+		return release, err
+	}
+	return release, n.Clients.Settle(ctx)
+}
+
+func (n *Nemesis) notUpgraded() []string {
+	return slices.DeleteFunc(slices.Clone(n.Lab.Names()), func(name string) bool { return !n.Lab.OtherRelease(name) })
+}
+
+// voters returns the voters apart from those named.
+func (s *sequence) voters(except ...string) []string {
+	return s.others(slices.Concat(s.NonVoters, except))
+}
+
+// tolerated returns how many voters may fail.
+func (s *sequence) tolerated() int { return len(s.voters()) / 2 }
+
+func (s *sequence) try(errs ...error) { s.err = errors.Join(s.err, errors.Join(errs...)) }
+
+// open begins a fault on one node and returns its key in faults. The keys are negative, unlike the numbers of steps.
+func (s *sequence) open(kind schedule.Kind, node string, do func(string) error) int {
+	f := check.Fault{Kind: string(kind), Nodes: []string{node}, Start: s.Log.Now(), End: history.Never}
+	s.try(do(node))
+	f.Held = check.Span{Start: s.Log.Now(), End: history.Never}
+	key := -1 - len(s.faults)
+	s.faults[key] = f
+	return key
+}
+
+// close ends a fault that open began.
+func (s *sequence) close(key int, undo func(string) error) {
+	f := s.faults[key]
+	f.Held.End = s.Log.Now()
+	s.faults[key] = f
+	s.try(undo(f.Nodes[0]))
+	s.settle()
+}
+
+func (s *sequence) kill(nodes ...string) {
+	for _, node := range nodes {
+		s.stopped[node] = s.open(schedule.Kill, node, s.Lab.Kill)
+	}
+}
+
+// revive starts killed nodes, with flags that apply to this start only.
+func (s *sequence) revive(nodes []string, flags ...string) {
+	for _, node := range nodes {
+		s.close(s.stopped[node], func(node string) error { return s.Lab.StartWith(node, flags...) })
+	}
+}
+
+func (s *sequence) restart(node string, flags ...string) {
+	s.kill(node)
+	s.revive([]string{node}, flags...)
+}
+
+// within calls f with a time limit.
+func within(limit time.Duration, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return f(ctx)
+}
+
+// expect records in the history whether f succeeds within the limit; see [check.Sequences].
+func (s *sequence) expect(what string, limit time.Duration, f func(context.Context) error) bool {
+	p := s.Log.Invoke("nemesis", s.victim, string(s.step.Kind), what, nil)
+	if err := within(limit, f); err != nil {
+		p.Fail(fmt.Sprintf("expected that %s: %v", what, err))
+		return false
+	}
+	p.OK(nil)
+	return true
+}
+
+// expectCommit expects that a change through one of the nodes is acknowledged.
+func (s *sequence) expectCommit(nodes ...string) bool {
+	return s.expect(fmt.Sprintf("a change through %v commits", nodes), actLimit, func(ctx context.Context) error { return s.Clients.Change(ctx, nodes) })
+}
+
+// expectRefusal expects that the victim's process exits and gives the reason.
+func (s *sequence) expectRefusal(reason string) {
+	s.expect(fmt.Sprintf("the outdated process exits with %q", reason), actLimit, func(ctx context.Context) error {
+		return s.Lab.AwaitRefusal(ctx, s.victim, reason)
+	})
+}
+
+// expectRejoin expects that the victim's new incarnation becomes a member in its role.
+func (s *sequence) expectRejoin() bool {
+	return s.expect("the empty node replaces its predecessor", settleLimit, s.Clients.Settle)
+}
+
+// replaceByForce is the operator's remedy for a victim that did not rejoin.
+func (s *sequence) replaceByForce(string) error {
+	s.goAway(s.victim, schedule.Replace)
+	s.back(s.victim, comingBack)
+	return nil
+}
+
+// lead makes a voter the leader, and reports whether that worked. A sequence is valid without it, but tests less.
+func (s *sequence) lead(node string) bool {
+	err := within(actLimit, func(ctx context.Context) error { return s.Clients.Lead(ctx, node) })
+	s.tell(node, "take the leadership", err)
+	return err == nil
+}
