@@ -28,7 +28,8 @@ func proposeMany(ctx context.Context, n *cluster.Node, prefix string, count int)
 	all.Wait()
 }
 
-// installCounter is a log that counts installed snapshots.
+// installCounter is a log that counts installed snapshots. It makes each take time, so that a node that installs one
+// forever does not stop the virtual clock.
 type installCounter struct {
 	hclog.Logger
 	count atomic.Int64
@@ -39,6 +40,7 @@ func (l *installCounter) Named(string) hclog.Logger { return l }
 func (l *installCounter) Info(message string, _ ...any) {
 	if message == "Installed remote snapshot" {
 		l.count.Add(1)
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 
@@ -98,6 +100,7 @@ func TestSnapshotInstallResumesAfterACrash(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				c, stopped := orphanEntries(t, false)
 				n := stopped[0]
+				n.Config.Log = &installCounter{Logger: hclog.NewNullLogger()}
 				var failed atomic.Bool
 				n.Config.Backend = faulty.Wrap(logstore.OpenBolt, func(op string) error {
 					if op == failing {

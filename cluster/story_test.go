@@ -283,6 +283,7 @@ func (s *story) end() {
 	})
 	for _, n := range s.c.Nodes {
 		s.c.Wait(n.Name+" to work", func() error {
+			s.checkRunning()
 			if idles(n) && (s.left[n.Name] || s.out[n.Name]) {
 				return nil
 			}

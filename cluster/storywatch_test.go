@@ -98,11 +98,11 @@ func (w *watch) elections() int {
 // log returns the log of a node, whose lines tell of elections: Raft says
 // nowhere else who won in which term.
 func (w *watch) log(name string) hclog.Logger {
-	return &electionLog{Logger: hclog.NewNullLogger(), watch: w, name: name}
+	return &electionLog{installCounter: installCounter{Logger: hclog.NewNullLogger()}, watch: w, name: name}
 }
 
 type electionLog struct {
-	hclog.Logger
+	installCounter
 	watch *watch
 	name  string
 }
@@ -110,9 +110,13 @@ type electionLog struct {
 // Named returns the log itself.
 func (l *electionLog) Named(string) hclog.Logger { return l }
 
-// Info notes a candidate and a winner.
+// Info notes a candidate, a winner and an installed snapshot.
 func (l *electionLog) Info(message string, args ...any) {
 	switch message {
+	case "Installed remote snapshot":
+		if l.installCounter.Info(message); l.count.Load() == 15 {
+			l.watch.t.Errorf("seed %d: %s installs snapshots over and over", l.watch.seed, l.name)
+		}
 	case "election won":
 		l.watch.elected(l.name, args[1].(uint64))
 	case "entering candidate state":
