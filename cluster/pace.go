@@ -32,7 +32,7 @@ func (p *leaderPace) hear(election, delay time.Duration) {
 	if delay > 0 {
 		p.delay, p.delayAt = delay, time.Now()
 	}
-	if election = min(election, time.Minute); election > 0 && election != p.election {
+	if election = min(max(election, 0), time.Minute); election != p.election {
 		p.election = election
 		p.changed.Fire()
 	}
