@@ -51,7 +51,8 @@ func (s *sequence) restoreCopy() {
 	s.try(s.Lab.CopyAside(victim))
 	s.expectCommit(s.voters(victim)...)
 	s.revive([]string{victim})
-	if !s.expect("the restarted node is ready", settleLimit, s.Clients.Settle) || !s.expectCommit(victim) {
+	current := s.expect("the restarted node is ready", settleLimit, s.Clients.Settle) && s.expectCommit(victim)
+	if !current || s.Leader() == victim {
 		s.try(s.Lab.DropAside(victim))
 		return
 	}

@@ -75,7 +75,7 @@ func (n *Nemesis) prepareSequence(kind schedule.Kind) (release func(), err error
 	case kind != schedule.Mixed && len(n.notUpgraded()) > 0:
 		return release, errors.New("the upgrade is not complete")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), actLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), settleLimit)
 	defer cancel()
 	if release, err = n.Clients.HoldMembers(ctx); err != nil {
 		return release, err
