@@ -47,12 +47,13 @@ func TestNodeThatDiesInTheMiddleOfATable(t *testing.T) {
 	c := startThree(t, "--rtg-chunk", "4096")
 	dies, lives := c.Nodes[0], c.Nodes[1]
 	loadRoutes(t, lives, "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
-	apps := startApps(t, 2, func(int) rmrapp.Config { return asking(dies, rmrapp.Config{Forgiving: true}) })
-	torn, healthy := apps[0], apps[1:]
+	apps := startApps(t, 1, func(int) rmrapp.Config { return asking(dies, rmrapp.Config{Forgiving: true}) })
+	torn := apps[0]
 	waitTables(t, apps, shown(lives))
 	torn.StopReading(true)
 	loadRoutes(t, lives, longRoutes(6000, strings.Repeat(";service-ricxapp-number-0-rmr.ricxapp.svc.cluster.local:4560", 35))) // more than the sockets hold
-	waitTables(t, healthy, shown(lives))
+	// The kill follows the first parts at once. After a long stall the node would start over on another connection.
+	waitMetric(t, dies, func(sent float64) bool { return sent > 16<<10 }, "floe_connections_sent_bytes_total", `listener="rtg"`)
 	dies.Kill()
 	torn.StopReading(false)
 	small := "newrt|start\nmse|1|-1|b:1\nnewrt|end|1\n" // that of the next node is one message
