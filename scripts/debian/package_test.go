@@ -20,6 +20,9 @@ func build(t *testing.T, version string) string {
 
 func TestPackage(t *testing.T) {
 	needs.Soak(t, "package")
+	for _, tool := range []string{"dpkg-deb", "file", "man"} {
+		needs.Tool(t, tool)
+	}
 	deb := build(t, "1.2.3")
 	t.Run("is whole", func(t *testing.T) { isWhole(t, deb) })
 	t.Run("is a service", func(t *testing.T) { isService(t, deb) })
@@ -60,6 +63,8 @@ func isWhole(t *testing.T, deb string) {
 // A person installs the package, starts the service, reboots, meets a crash, upgrades and purges.
 func isService(t *testing.T, deb string) {
 	needs.Root(t, "a container")
+	needs.Tool(t, "mmdebstrap")
+	needs.Tool(t, "systemd-nspawn")
 	c := newContainer(t)
 	c.put(deb, "old.deb")
 	c.put(build(t, "1.10.0"), "new.deb")

@@ -35,6 +35,7 @@ func isolated(t *testing.T) bool {
 	}
 	needs.Soak(t, "chart")
 	needs.Root(t, "namespaces")
+	needs.Tool(t, "docker-compose")
 	t.Parallel()
 	archive, err := imageArchive()
 	must(t, err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"floe/scripts/floetest"
+	"floe/scripts/floetest/needs"
 	"floe/scripts/suite/lab"
 )
 
@@ -16,6 +17,7 @@ import (
 // process, and nothing piles up. Where root is missing there are no interfaces to take down.
 func TestInterfaceGoesDown(t *testing.T) {
 	t.Parallel()
+	needs.Tool(t, "python3")
 	l := newLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary()})
 	for _, n := range l.Nodes {
 		if err := n.Start(); err != nil {

@@ -68,7 +68,7 @@ func begin(o options) error {
 		return err
 	}
 	if !l.Namespaces {
-		fmt.Println("no root: the nodes listen on loopback addresses; there is " + schedule.List(schedule.Possible(o.Nemesis)) + " alone")
+		fmt.Println("without root, the nodes listen on loopback and only these faults of the schedule are injected: " + schedule.List(schedule.Possible(o.Nemesis)))
 	}
 	argv := o.arguments(l.Number)
 	if argv[0], err = os.Executable(); err == nil {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 )
 
@@ -61,7 +61,7 @@ func Tool(t testing.TB, name string) string {
 			return path
 		}
 	}
-	Missing(t, name+", which scripts/install-deps installs")
+	Missing(t, name+"; see scripts/install-deps")
 	return ""
 }
 
@@ -72,14 +72,25 @@ func Commit(t testing.TB, commit string) {
 	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() == nil {
 		return
 	}
-	// Git tracks no file here if the source was unpacked inside another project's clone.
-	tracked, _ := exec.Command("git", "ls-files").Output()
-	shallow, _ := exec.Command("git", "rev-parse", "--is-shallow-repository").Output()
-	if len(tracked) > 0 && strings.TrimSpace(string(shallow)) == "false" {
-		Missing(t, "commit "+commit)
+	if inFullClone() {
+		Missing(t, "git, and commit "+commit)
 		return
 	}
-	t.Skip("needs git and a clone with its full history")
+	t.Skip("needs a clone with its full history")
+}
+
+// inFullClone reports whether the module is the top of a clone that is not shallow. It works without git, so that CI
+// fails if git is missing.
+func inFullClone() bool {
+	exists := func(path ...string) bool {
+		_, err := os.Stat(filepath.Join(path...))
+		return err == nil
+	}
+	dir, _ := os.Getwd()
+	for !exists(dir, "go.mod") && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return exists(dir, ".git") && !exists(dir, ".git", "shallow")
 }
 
 // Missing skips a test because this machine lacks something. what completes "needs". If CI is true, the test fails

@@ -50,9 +50,9 @@ func TestMissingCommitFailsInCIOnlyInAFullClone(t *testing.T) {
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	dir := t.TempDir()
 	t.Chdir(dir)
-	setUp := exec.Command("sh", "-ec", `git init -q full; cd full; touch file; git add file
+	setUp := exec.Command("sh", "-ec", `git init -q full; cd full; touch go.mod; git add go.mod
 		for i in 1 2; do git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m $i; done
-		mkdir vendored; cd ..; git clone -q --depth 1 "file://$PWD/full" shallow; mkdir archive`)
+		mkdir vendored; touch vendored/go.mod; cd ..; git clone -q --depth 1 "file://$PWD/full" shallow; mkdir archive`)
 	if out, err := setUp.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
