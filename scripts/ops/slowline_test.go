@@ -38,7 +38,6 @@ func newSlowLab(t *testing.T) *slowLab {
 			log, _ := os.ReadFile(s.leader.Log())
 			t.Logf("the leader's log ends:\n%s", log[max(0, len(log)-4000):])
 		}
-		s.must(l.Remove())
 	})
 	for _, n := range l.Nodes {
 		s.must(n.Congestion("reno"), n.Start()) // every kernel has it, and it fills queues
