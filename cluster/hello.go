@@ -103,8 +103,12 @@ func (n *Node) learn(from nodeInfo) {
 	if from.ID == n.id {
 		return // see checkDouble
 	}
-	if from.Incarnation < n.newestIncarnation(from.ID) {
+	admitted := n.newestIncarnation(from.ID)
+	if from.Incarnation < admitted {
 		return // it was replaced
+	}
+	if from.Incarnation > admitted && admitted != 0 && from.State == logstore.Joining {
+		return // it may have lost a race for the id
 	}
 	if from.Role == "leader" && from.Term >= n.Term() {
 		n.pace.hear(from.Election, from.Slow[n.id])

@@ -74,15 +74,16 @@ func (n *Node) newestIncarnation(id string) uint64 {
 	return max(member.Incarnation, configured)
 }
 
-// checkReplaced ends this process if a hello shows that the cluster has admitted a newer incarnation of its id.
+// checkReplaced ends this process if a hello shows that the cluster has admitted a newer incarnation of its id. A node
+// that has left or was removed goes on idling, unless it is trying to rejoin.
 func (n *Node) checkReplaced(from nodeInfo) {
 	id := n.Identity()
-	active := id.State == logstore.Member || id.State == logstore.Joining
+	active := id.State == logstore.Member || id.State == logstore.Joining || id.State != logstore.New && n.mayRejoin.Load()
 	if !active || from.Cluster != id.ClusterID || from.Admitted <= incarnationOf(id) {
 		return
 	}
 	n.end(fmt.Errorf("node %q, data directory %s: was replaced: this is incarnation %d, and node %s knows that the cluster has since admitted "+
 		"incarnation %d under that id; start the node with its newer data directory, or if that is lost, run `floe remove %[1]s` "+
-		"on the other nodes and join again",
+		"on another node and join again",
 		n.id, n.cfg.DataDir, incarnationOf(id), from.ID, from.Admitted))
 }

@@ -163,3 +163,37 @@ func TestUpgradeFencesEveryVoter(t *testing.T) {
 		wantAddresses(func(n *clustertest.Node) string { return n.Name + ":" + n.Identity().Incarnation })
 	})
 }
+
+func TestDirectoryThatLeftStopsInsteadOfRejoiningItsSuccessor(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := pods(t, 3)
+		n := c.Follower()
+		first, identity := n.Config.DataDir, n.Identity()
+		if err := n.Leave(t.Context(), "test"); err != nil {
+			t.Fatal(err)
+		}
+		loseVolumes(t, n)
+		waitRejoined(c, n, identity)
+		n.Stop()
+		n.Config.DataDir = first
+		n.Start()
+		wantReplaced(t, n)
+	})
+}
+
+// Two empty nodes with one id can both be given an incarnation, and the one with the lower may win.
+func TestHelloOfAJoinerThatLostTheRaceChangesNoAddress(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 2)
+		leader, winner := c.Leader(), c.Follower()
+		member, _ := leader.View().Member(winner.Name)
+		hello := fmt.Sprintf(`{"id":%q,"nonce":"loser","cluster":%q,"state":"joining","incarnation":%d,"address":"loser:1"}`,
+			winner.Name, winner.Identity().ClusterID, member.Incarnation+1)
+		if _, err := winner.Call(t.Context(), leader.Name, "cluster.hello", []byte(hello)); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := leader.PeerAddress(winner.Name); got != winner.Address {
+			t.Errorf("address = %s, want %s", got, winner.Address)
+		}
+	})
+}

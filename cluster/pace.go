@@ -55,7 +55,7 @@ func (p *leaderPace) slow() error {
 	if time.Since(p.delayAt) >= slowVerdictLasts {
 		return nil
 	}
-	return fmt.Errorf("it delays every change by about %v; check its disk and its network", p.delay.Round(10*time.Millisecond))
+	return fmt.Errorf("it is slow: it confirms every change about %v after the majority; check its disk and its network", p.delay.Round(10*time.Millisecond))
 }
 
 // slowFollowers returns, on the leader, the followers that delay every change.

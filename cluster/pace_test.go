@@ -41,6 +41,12 @@ func TestTimingChangesByARollingRestart(t *testing.T) {
 }
 
 func TestNodeThatDelaysEveryChangeIsNotReady(t *testing.T) {
+	for _, write := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} { // the second falls behind
+		t.Run(write.String(), func(t *testing.T) { testSlowDisk(t, write) })
+	}
+}
+
+func testSlowDisk(t *testing.T, write time.Duration) {
 	bubble(t, func(t *testing.T) {
 		slow := map[string]*atomic.Bool{}
 		c := clustertest.New(t, 3, func(cfg *cluster.Config) {
@@ -48,7 +54,7 @@ func TestNodeThatDelaysEveryChangeIsNotReady(t *testing.T) {
 			slow[cfg.ID] = flag
 			cfg.Backend = (&clustertest.Disk{Delay: func() time.Duration {
 				if flag.Load() {
-					return 300 * time.Millisecond
+					return write
 				}
 				return time.Millisecond
 			}}).Open
@@ -61,7 +67,7 @@ func TestNodeThatDelaysEveryChangeIsNotReady(t *testing.T) {
 				time.Sleep(300 * time.Millisecond)
 			}
 			for _, n := range c.Nodes {
-				named := strings.Contains(strings.Join(n.Problems(), "\n"), "delays every change")
+				named := strings.Contains(strings.Join(n.Problems(), "\n"), "it is slow")
 				if want := n == blamed; named != want || (n.Ready() != nil) != want {
 					t.Errorf("%s: ready: %v, problems: %q; want slow: %t", n.Name, n.Ready(), n.Problems(), want)
 				}
@@ -71,6 +77,9 @@ func TestNodeThatDelaysEveryChangeIsNotReady(t *testing.T) {
 		wantBlamed(follower)
 		slow[follower.Name].Store(false)
 		wantBlamed(nil)
+		if write > cluster.LAN.Election {
+			return // such disks on all nodes cause elections
+		}
 		for _, flag := range slow {
 			flag.Store(true)
 		}

@@ -2,8 +2,8 @@ package raftnet
 
 import "time"
 
-// A follower is slow if it has delayed slowChanges changes in a row, over slowFor at least, each by more than a fifth
-// of the patience.
+// A follower is slow if it has confirmed slowChanges changes in a row, over slowFor at least, each more than a fifth
+// of the patience after its commit.
 const (
 	slowChanges = 5
 	slowFor     = 3 * time.Second
@@ -19,10 +19,10 @@ type delays struct {
 	since time.Time
 }
 
-// record adds a confirmation. One that took longer than the patience delayed nothing: the leader had stopped waiting.
+// record adds a confirmation. After several times the patience, the follower was away rather than slow.
 func (d *delays) record(delay, patience time.Duration, now time.Time) {
 	d.last, d.at = delay, now
-	if delay <= patience/5 || delay > patience {
+	if delay <= patience/5 || delay > 5*patience {
 		d.count = 0
 	} else if d.count++; d.count == 1 {
 		d.since = now
@@ -37,7 +37,7 @@ func (v *Visibility) Slow(now time.Time) (slow map[string]time.Duration) {
 	prompt := 0
 	for id, f := range v.followers {
 		switch d := f.delays; {
-		case now.Sub(d.at) > v.patience:
+		case now.Sub(d.at) > 2*v.patience:
 		case d.count == 0:
 			prompt++
 		case d.count >= slowChanges && d.at.Sub(d.since) >= slowFor:
