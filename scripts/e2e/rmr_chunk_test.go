@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -51,13 +52,20 @@ func TestNodeThatDiesInTheMiddleOfATable(t *testing.T) {
 	torn := apps[0]
 	waitTables(t, apps, shown(lives))
 	torn.StopReading(true)
+	// No other connection may bring a table until the application has read all that the dead node sent.
+	if err := torn.RefuseControl(true); err != nil {
+		t.Fatal(err)
+	}
 	loadRoutes(t, lives, longRoutes(6000, strings.Repeat(";service-ricxapp-number-0-rmr.ricxapp.svc.cluster.local:4560", 35))) // more than the sockets hold
-	// The kill follows the first parts at once. After a long stall the node would start over on another connection.
 	waitMetric(t, dies, func(sent float64) bool { return sent > 16<<10 }, "floe_connections_sent_bytes_total", `listener="rtg"`)
 	dies.Kill()
 	torn.StopReading(false)
 	small := "newrt|start\nmse|1|-1|b:1\nnewrt|end|1\n" // that of the next node is one message
 	loadRoutes(t, lives, small)
+	drained := func(a *rmrapp.App) bool { return a.Open() && a.Connections() == 0 }
+	if err := errors.Join(torn.Wait(patient(t), "left with an open table", drained), torn.RefuseControl(false)); err != nil {
+		t.Fatal(err)
+	}
 	waitTables(t, apps, small)
 	left := 0
 	for _, e := range torn.History() {
