@@ -8,6 +8,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 func wantReplaced(t *testing.T, n *clustertest.Node) {
@@ -141,6 +142,7 @@ func TestReplacedProcessStopsWhenItWakesUp(t *testing.T) {
 }
 
 func TestUpgradeFencesEveryVoter(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := planFounders(t)
 		old := c.Nodes[2]
@@ -196,4 +198,12 @@ func TestHelloOfAJoinerThatLostTheRaceChangesNoAddress(t *testing.T) {
 			t.Errorf("address = %s, want %s", got, winner.Address)
 		}
 	})
+}
+
+// changesRaftAddress keeps a test that may change a follower's address out of the short tests, which scripts/test runs
+// with the race detector. Raft v1.8.0 then rewrites the follower's id, with the same value, while updateLastAppended
+// reads it without the lock.
+func changesRaftAddress(t *testing.T) {
+	t.Helper()
+	needs.Time(t)
 }

@@ -102,15 +102,21 @@ func TestSnapshotInstallResumesAfterACrash(t *testing.T) {
 				n := stopped[0]
 				n.Config.Log = &installCounter{Logger: hclog.NewNullLogger()}
 				var failed atomic.Bool
+				var running atomic.Pointer[cluster.Node]
 				n.Config.Backend = faulty.Wrap(logstore.OpenBolt, func(op string) error {
-					if op == failing {
+					if node := running.Load(); op == failing && node != nil && node.View().Graph.Len() > 0 {
 						failed.Store(true)
 						return errors.New("power lost")
 					}
 					return nil
 				})
+				c.Network.Isolate(n.Name, c.Names()...)
 				n.Start()
+				running.Store(n.Node)
+				c.Network.HealAll()
 				time.Sleep(3 * time.Second)
+				mustPropose(t, c.Leader(), create("after the snapshot"))
+				time.Sleep(time.Second)
 				if n.Kill(); !failed.Load() || n.View().Graph.Len() == 0 {
 					t.Fatal("the disk did not fail after a snapshot")
 				}
@@ -119,7 +125,7 @@ func TestSnapshotInstallResumesAfterACrash(t *testing.T) {
 				c.WaitReady()
 				without(without(c.Nodes, n), c.Leader())[0].Stop()
 				mustPropose(t, n, create("by two voters"))
-				waitTopics(c, 49)
+				waitTopics(c, 50)
 			})
 		})
 	}

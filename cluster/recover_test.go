@@ -78,6 +78,7 @@ func lostMajority(t *testing.T) *clustertest.Cluster {
 }
 
 func TestRecoverIsRefused(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]
@@ -185,6 +186,7 @@ func TestRecover(t *testing.T) {
 // TestGhostMajorityIsKeptOut: those who were lost come back together, elect a
 // leader in the group as it was, and reach the survivor before they are told.
 func TestGhostMajorityIsKeptOut(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n, ghosts := c.Nodes[0], c.Nodes[1:]
@@ -234,6 +236,7 @@ func randomName() string {
 // TestGhostOfTheJoinList: a node whose own start names the recovered one ends
 // with words.
 func TestGhostOfTheJoinList(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n, ghost := c.Nodes[0], c.Nodes[1]
@@ -315,6 +318,7 @@ func TestSeveralSurvivors(t *testing.T) {
 // TestSurvivorsWhoDisagree: two that each count as the first are of two groups,
 // so that their logs never mix.
 func TestSurvivorsWhoDisagree(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		one, other := recoverNode(t, c.Nodes[0], "n1=h:1,n2=h:2"), recoverNode(t, c.Nodes[1], "n2=h:2,n1=h:1")
@@ -327,6 +331,7 @@ func TestSurvivorsWhoDisagree(t *testing.T) {
 // TestInterruptedEmptying: what a crash left of the data of a survivor that is
 // not the first never counts again, and its start does the rest.
 func TestInterruptedEmptying(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n, other := c.Nodes[0], c.Nodes[1]
@@ -354,6 +359,7 @@ func TestInterruptedEmptying(t *testing.T) {
 // TestForgottenSurvivor: one that is counted on and was not recovered itself
 // is told what to do.
 func TestForgottenSurvivor(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n, other := c.Nodes[0], c.Nodes[1]
@@ -379,6 +385,7 @@ func TestForgottenSurvivor(t *testing.T) {
 // TestRecoverTwice: a recovered node may be recovered again, from what came
 // after.
 func TestRecoverTwice(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]
@@ -407,6 +414,7 @@ func TestRecoverTwice(t *testing.T) {
 // TestInterruptedRecovery: what a crash in the middle left does not start, and
 // is recovered all the same.
 func TestInterruptedRecovery(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]
@@ -460,6 +468,7 @@ func TestInterruptedRecovery(t *testing.T) {
 // TestNoWayBackBehindARecovery: a snapshot from before it has the old members,
 // and must not stand in for a damaged one.
 func TestNoWayBackBehindARecovery(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]

@@ -17,6 +17,7 @@ func request(t *testing.T, n *clustertest.Node, method, format string, args ...a
 }
 
 func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := planFounders(t)
 		old := c.Nodes[2]
@@ -51,6 +52,7 @@ func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
 }
 
 func TestPromotionChecksIncarnationAndVersion(t *testing.T) {
+	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
 		c.Network.Cut("n1", "n2")
