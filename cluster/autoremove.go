@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // AutoRemove says when a leader removes nodes by itself. The zero value is never.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // commitDelay is how long saveCommits waits for the next append to carry the

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/internal/compaction"
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // compactLog takes a snapshot whenever the log costs more than one.
@@ -27,7 +27,7 @@ func (h *half) compactLog(ctx context.Context) {
 		began := time.Now()
 		if err := h.compact(ctx, policy, log); err != nil { // Raft has logged it
 			wake.After(ctx, max(lookLater, 10*time.Since(began)))
-			wake.Signal(h.replica.Grown) // try again
+			wake.Signal(h.replica.Grown).Notify() // try again
 			continue
 		}
 		policy.SnapshotTime = time.Since(began)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"floe/cluster/internal/replica"
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // compareEvery is how often a node compares.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

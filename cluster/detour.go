@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"floe/cluster/internal/raftnet"
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

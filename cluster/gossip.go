@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"floe/cluster/internal/gossip"
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

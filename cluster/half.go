@@ -16,8 +16,8 @@ import (
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/replica"
 	"floe/cluster/internal/storage"
-	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 )
 
 // half is the raft half of a node while it runs: one Raft instance with what

@@ -8,8 +8,8 @@ import (
 
 	"floe/cluster/internal/peers"
 	"floe/cluster/internal/replica"
-	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/internal/gossip"
-	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

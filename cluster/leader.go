@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/internal/raftnet"
-	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

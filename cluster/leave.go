@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

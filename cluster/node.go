@@ -19,8 +19,8 @@ import (
 	"floe/cluster/internal/recovery"
 	"floe/cluster/internal/replica"
 	"floe/cluster/internal/storage"
-	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"floe/cluster/internal/raftnet"
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // slowVerdictLasts is how long a node counts as slow after its leader last said so.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // removePredecessor removes, as the leader, the member whose id a node without

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"floe/cluster/internal/storage"
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // noRoom is room of this node in words for who asks it: while it alone is

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // giveUpAgain is how long a leader that gave up because its disk hung does not

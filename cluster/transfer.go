@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // transferTimeout bounds a change of the leader that somebody asked for.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"floe/cluster/internal/peers"
-	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 )
 
 // An older copy of a node's whole data directory looks like any other. Only

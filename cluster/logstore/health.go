@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // slots bounds how many operations in flight are timed at once. Where more
@@ -104,7 +104,7 @@ func (h *Health) begin() int {
 	now := int64(time.Since(h.base)) + 1
 	for i := range h.started {
 		if h.started[i].CompareAndSwap(0, now) {
-			wake.Signal(h.active)
+			wake.Signal(h.active).Notify()
 			return i
 		}
 	}

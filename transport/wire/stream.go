@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"floe/transport/internal/monotime"
 )
 
 // Stream is an ordered stream of frames, both ways. One goroutine may read
@@ -39,7 +41,7 @@ type Stream struct {
 	writing  sync.Mutex
 	w        *frameWriter
 	writeErr error
-	wrote    atomic.Int64 // when the last flush began, see moment
+	wrote    atomic.Int64 // when the last flush began, see monotime.Of
 }
 
 // Name is what the opening end called the stream.
@@ -91,7 +93,7 @@ func newStream(nc *conn, pc *paced, frames *frameReader, opts Options) *Stream {
 	s := &Stream{opts: opts, nc: nc, pc: pc, frames: frames, stop: make(chan struct{}),
 		bad: func(error) {}, gone: func() {}}
 	s.w = newFrameWriter(pc, nc.Conn, opts.SendTimeout)
-	s.wrote.Store(moment(time.Now()))
+	s.wrote.Store(monotime.Of(time.Now()))
 	return s
 }
 
@@ -212,7 +214,7 @@ func (s *Stream) Flush() error {
 }
 
 func (s *Stream) flush() error {
-	s.wrote.Store(moment(time.Now()))
+	s.wrote.Store(monotime.Of(time.Now()))
 	return s.written(s.w.flush())
 }
 
@@ -241,7 +243,7 @@ func (s *Stream) keepAlive() {
 		case <-s.stop:
 			return
 		case now := <-ticker.C:
-			if moment(now)-s.wrote.Load() >= int64(s.opts.KeepAlive)/2 {
+			if monotime.Of(now)-s.wrote.Load() >= int64(s.opts.KeepAlive)/2 {
 				s.ping()
 			}
 		}

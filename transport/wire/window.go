@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/transport/internal/monotime"
 	"floe/transport/socket"
 )
 
@@ -77,7 +78,7 @@ func (c *windowed) note(t time.Time) {
 		c.deadline.Store(0)
 		return
 	}
-	c.deadline.Store(max(1, moment(t))) // a deadline of old is over as well
+	c.deadline.Store(max(1, monotime.Of(t))) // a deadline of old is over as well
 }
 
 // Read is that of net.Conn.
@@ -134,7 +135,7 @@ func (c *windowed) await() int {
 		if room > 0 {
 			return room
 		}
-		if d := c.deadline.Load(); d != 0 && moment(time.Now()) > d {
+		if d := c.deadline.Load(); d != 0 && monotime.Of(time.Now()) > d {
 			return windowMax
 		}
 		time.Sleep(pause)

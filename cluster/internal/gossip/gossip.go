@@ -18,8 +18,8 @@ import (
 
 	"floe/cluster/internal/dial"
 	"floe/cluster/internal/peers"
-	"floe/cluster/internal/wake"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 

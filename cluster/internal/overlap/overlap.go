@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // An append waits for the disk while this much is pending. That limits what a

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // LeaderWatch knows the leader and since when there is none.

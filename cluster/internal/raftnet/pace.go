@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -88,7 +88,7 @@ func (g *Gate) awaitHeartbeat(id string, term uint64) bool {
 			return false
 		}
 		if inRound {
-			wake.Signal(g.Rounds)
+			wake.Signal(g.Rounds).Notify()
 		}
 	}
 }

@@ -3,7 +3,7 @@ package raftnet
 import (
 	"sync"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // Reads confirms leadership for linearizable reads. Each read draws a ticket. A

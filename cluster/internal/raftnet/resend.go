@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // A leader's Raft waits after a failed request to a follower before it sends

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 // downAfter is the number of consecutive failed requests after which a follower
@@ -77,7 +77,7 @@ func (v *Visibility) Track(ids []string, since time.Time) (added []*FollowerStat
 			f := &FollowerState{id: id, wake: make(chan struct{}, 1), answered: since, target: v.latest, owed: since}
 			f.stored = v.untracked[id]
 			delete(v.untracked, id)
-			wake.Signal(f.wake)
+			wake.Signal(f.wake).Notify()
 			v.followers[id] = f
 			added = append(added, f)
 		}
@@ -100,7 +100,7 @@ func (v *Visibility) Committed(index uint64, now time.Time) {
 			if f.stored > 0 && now.Sub(f.answered) < v.patience*3/4 { // it was idle, not silent: see CommitTimeout
 				f.answered = now
 			}
-			wake.Signal(f.wake)
+			wake.Signal(f.wake).Notify()
 		case f.owedNext.IsZero():
 			f.owedNext = now
 		}
@@ -119,12 +119,12 @@ func (v *Visibility) replicated(id string, index uint64, accepted bool, err erro
 		}
 	case err != nil:
 		f.failures++
-		wake.Signal(f.wake)
-		wake.Signal(v.Wake)
+		wake.Signal(f.wake).Notify()
+		wake.Signal(v.Wake).Notify()
 	case accepted:
 		f.stored, f.answered, f.failures = index, time.Now(), 0
 		if f.applied < f.target {
-			wake.Signal(f.wake)
+			wake.Signal(f.wake).Notify()
 		}
 	}
 }
@@ -164,7 +164,7 @@ func (v *Visibility) confirmed(f *FollowerState) {
 	f.delays.record(time.Since(f.owed), v.patience, time.Now())
 	f.applied = f.target
 	f.target, f.owed, f.owedNext = v.latest, f.owedNext, time.Time{}
-	wake.Signal(v.Wake)
+	wake.Signal(v.Wake).Notify()
 }
 
 // Advance releases the changes that all healthy followers have applied. It

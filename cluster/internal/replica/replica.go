@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/internal/compaction"
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -76,13 +76,13 @@ func (r *Replica) measure(logs []*raft.Log, began time.Time) {
 	}
 	r.Meter.Add(cost)
 	r.Current.Store(r.seen >= r.replayed)
-	wake.Signal(r.Grown)
+	wake.Signal(r.Grown).Notify()
 }
 
 func (r *Replica) note(index, term uint64) {
 	r.seen = index
 	r.Latest.Store(&AppliedEntry{Index: index, Term: term, At: time.Now()})
-	wake.Signal(r.Nudge)
+	wake.Signal(r.Nudge).Notify()
 }
 
 // StoreConfiguration is for raft without batches; see ApplyBatch.

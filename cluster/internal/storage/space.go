@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"floe/cluster/internal/wake"
+	"floe/cluster/wake"
 )
 
 const (
@@ -60,7 +60,7 @@ func (s *Space) Measure() {
 	s.Reserve.Store(reserve)
 	s.Full.Store(free < reserve || s.Full.Load() && free < reserve+reserve/4)
 	if s.Full.Load() {
-		wake.Signal(s.Filled)
+		wake.Signal(s.Filled).Notify()
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/transport/internal/wake"
+	"floe/cluster/wake"
 )
 
 // Client sends to Ice objects. All methods are safe for concurrent use.

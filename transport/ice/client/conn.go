@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"floe/transport/delivery"
+	"floe/transport/internal/monotime"
 	"floe/transport/socket"
 )
 
@@ -77,7 +78,7 @@ func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	if conn.direct = socket.Wrap(nc); conn.direct != nil {
 		conn.nc = conn.direct
 	}
-	now := moment(time.Now())
+	now := monotime.Of(time.Now())
 	conn.lastRead.Store(now)
 	conn.lastWrite.Store(now)
 	conn.lastUse.Store(now)
@@ -254,7 +255,7 @@ func (c *conn) check(now time.Time) {
 	c.answers.Lock()
 	outstanding, due := len(c.pending) > 0, c.due
 	c.answers.Unlock()
-	since := func(at *atomic.Int64) time.Duration { return time.Duration(moment(now) - at.Load()) }
+	since := func(at *atomic.Int64) time.Duration { return time.Duration(monotime.Of(now) - at.Load()) }
 	writing := c.writing.Load()
 	inactive := min(since(&c.lastRead), since(&c.lastUse))
 	if outstanding && !writing && min(inactive, now.Sub(due)) > config.SendTimeout {

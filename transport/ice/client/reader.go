@@ -8,6 +8,7 @@ import (
 
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/monotime"
 )
 
 // read is the reader: it hands out replies until the connection ends.
@@ -38,7 +39,7 @@ func (c *conn) readMessage(r *bufio.Reader, buf []byte, b *delivery.Burst) ([]by
 		return nil, err
 	}
 	r.Discard(proto.HeaderSize)
-	c.lastRead.Store(moment(time.Now()))
+	c.lastRead.Store(monotime.Of(time.Now()))
 	buf, err = readBody(r, buf, h.Size-proto.HeaderSize)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/monotime"
 	"floe/transport/socket"
 )
 
@@ -142,7 +143,7 @@ func (c *conn) flush(b *batch, sent int) {
 
 // done tells the sources what became of a batch of which n bytes are sent.
 func (c *conn) done(b *batch, n int, err error) {
-	now := moment(time.Now())
+	now := monotime.Of(time.Now())
 	c.lastWrite.Store(now)
 	c.lastUse.Store(now)
 	b.settle(n)
@@ -182,7 +183,7 @@ func (c *conn) writeBeat() {
 	if _, err := c.nc.Write(proto.AppendValidate(nil)); err != nil {
 		c.fail(err)
 	}
-	c.lastWrite.Store(moment(time.Now()))
+	c.lastWrite.Store(monotime.Of(time.Now()))
 }
 
 // FarewellTime is how long [Client.Close] waits for peers to close their connections.

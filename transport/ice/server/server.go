@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"floe/transport/internal/wake"
+	"floe/cluster/wake"
 )
 
 // Server serves the objects of its Config on any number of listeners. All

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"floe/transport/ice/proto"
+	"floe/transport/internal/monotime"
 )
 
 // keepReplies is the most memory kept for gathering replies, in bytes.
@@ -36,7 +37,7 @@ func (c *conn) write(b []byte) error {
 func (c *conn) writeLocked(b []byte) error {
 	c.stream.SetWriteDeadline(time.Now().Add(c.config.WriteTimeout))
 	_, err := c.stream.Write(b)
-	c.wrote.Store(moment(time.Now()))
+	c.wrote.Store(monotime.Of(time.Now()))
 	if err != nil {
 		c.socket.Close()
 	}
@@ -45,7 +46,7 @@ func (c *conn) writeLocked(b []byte) error {
 
 // silent tells whether a heartbeat is due.
 func (c *conn) silent(now time.Time) bool {
-	return c.ready.Load() && !c.closing.Load() && moment(now)-c.wrote.Load() >= int64(c.config.Heartbeat)
+	return c.ready.Load() && !c.closing.Load() && monotime.Of(now)-c.wrote.Load() >= int64(c.config.Heartbeat)
 }
 
 // heartbeat sends ValidateConnection, unless a write is under way: that is

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
-	"floe/transport/internal/wake"
 	"floe/transport/rmr/proto"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/wake"
 	"floe/transport/internal/listen"
-	"floe/transport/internal/wake"
 )
 
 // Manager is the Route Manager of one node. Its methods are safe for

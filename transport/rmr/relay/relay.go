@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/routing"
 	"floe/transport/internal/listen"
-	"floe/transport/internal/wake"
 	"floe/transport/rmr/proto"
 	"floe/transport/trace"
 )

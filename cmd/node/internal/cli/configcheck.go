@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
-	"floe/cmd/node/internal/iceconfig"
 	"floe/transport/http/api"
+	iceconfig "floe/transport/ice/config"
 )
 
 const configCheckHelp = `Read an IceBox or IceStorm configuration as floe --Ice.Config=FILE would, without

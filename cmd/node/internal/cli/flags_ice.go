@@ -1,8 +1,8 @@
 package cli
 
 import (
-	"floe/cmd/node/internal/iceconfig"
 	"floe/cmd/node/internal/server"
+	iceconfig "floe/transport/ice/config"
 )
 
 func iceSettings(c *server.Config) []setting {

@@ -16,8 +16,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
-	"floe/cmd/node/internal/iceconfig"
 	"floe/cmd/node/internal/server"
+	"floe/cmd/node/internal/textfile"
+	iceconfig "floe/transport/ice/config"
 )
 
 // iceBoxArgs turns the command line of icebox into that of floe start, and
@@ -49,7 +50,7 @@ func iceBoxArgs(root *cobra.Command, args []string, std stdio) ([]string, error)
 
 // loadIceConfig reads the Ice configuration of a call. Without one the plan is empty.
 func loadIceConfig(ctx context.Context, std stdio, c *call, files string) (*iceconfig.Plan, error) {
-	in := iceconfig.Input{Files: files, LookUp: func(host string) ([]netip.Addr, error) {
+	in := iceconfig.Input{Files: files, Decode: textfile.Normalize, LookUp: func(host string) ([]netip.Addr, error) {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	}}
 	if files == "" && c.text("icebox") == "true" {

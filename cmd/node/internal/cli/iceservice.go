@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"floe/cmd/node/internal/iceconfig"
 	"floe/cmd/node/internal/server"
+	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 )
 

@@ -13,9 +13,10 @@ import (
 	"strconv"
 	"strings"
 
-	"floe/cmd/node/internal/iceconfig"
+	"floe/cmd/node/internal/textfile"
 	"floe/transport/http/api"
 	"floe/transport/ice/client"
+	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/icestorm"
 	"floe/transport/ice/proto"
 )
@@ -119,7 +120,7 @@ func readIceStorm(ctx context.Context, c *call) (*icestorm.Contents, error) {
 		held, err := icestorm.ParseExport(b, instance)
 		return held, inFile(path, err)
 	}
-	plan, err := iceconfig.Load(iceconfig.Input{Files: path})
+	plan, err := iceconfig.Load(iceconfig.Input{Files: path, Decode: textfile.Normalize})
 	if err != nil {
 		return nil, fmt.Errorf("%s is neither an export of icestormdb nor a properties file: %w", path, err)
 	}

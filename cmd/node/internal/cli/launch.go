@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/cluster/logstore"
-	"floe/cmd/node/internal/iceadmin"
-	"floe/cmd/node/internal/iceconfig"
 	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
+	iceadmin "floe/transport/ice/admin"
+	iceconfig "floe/transport/ice/config"
 )
 
 // launch is one node of the process: its flags, and the parts of an IceStorm

@@ -8,11 +8,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/cmd/node/internal/iceconfig"
 	"floe/transport/certs"
 	"floe/transport/http/api"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
+	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )

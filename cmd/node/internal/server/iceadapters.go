@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"floe/cmd/node/internal/iceconfig"
 	"floe/transport/ice"
+	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 )
 

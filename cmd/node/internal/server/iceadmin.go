@@ -10,12 +10,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/cmd/node/internal/iceadmin"
-	"floe/cmd/node/internal/iceconfig"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice"
+	iceadmin "floe/transport/ice/admin"
 	"floe/transport/ice/client"
+	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"floe/cmd/node/internal/iceconfig"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
+	iceconfig "floe/transport/ice/config"
 	"floe/transport/ice/proto"
 	"floe/transport/wire"
 )

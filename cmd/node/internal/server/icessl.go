@@ -8,9 +8,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"floe/cmd/node/internal/iceconfig"
 	"floe/transport/certs"
 	"floe/transport/ice/client"
+	iceconfig "floe/transport/ice/config"
 	"floe/transport/wire"
 )
 

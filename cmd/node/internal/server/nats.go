@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"floe/cmd/node/internal/metrics"
-	"floe/cmd/node/internal/nats"
 	"floe/fsm"
+	"floe/transport/nats"
 )
 
 // announceTime limits how long unreachable nodes delay a start.

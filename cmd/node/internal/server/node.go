@@ -12,7 +12,6 @@ import (
 
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
-	"floe/cmd/node/internal/nats"
 	"floe/transport/certs"
 	"floe/transport/delivery"
 	"floe/transport/federation"
@@ -20,6 +19,7 @@ import (
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	"floe/transport/native"
+	"floe/transport/nats"
 	"floe/transport/nbi"
 	"floe/transport/rmr/manager"
 	"floe/transport/rmr/probe"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"floe/cmd/node/internal/filesync"
+	"floe/cmd/node/internal/server/filesync"
 	"floe/routing/derive"
 	"floe/transport/http"
 	"floe/transport/nbi"

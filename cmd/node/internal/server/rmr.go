@@ -11,7 +11,7 @@ import (
 	"floe/cluster"
 	"floe/cluster/logstore"
 	"floe/cmd/node/internal/appbatch"
-	"floe/cmd/node/internal/filesync"
+	"floe/cmd/node/internal/server/filesync"
 	"floe/cmd/node/internal/textfile"
 	"floe/routing"
 	"floe/transport/http/api"

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Groups of packages for the table below. A pattern that ends in /... includes subpackages.
+const (
+	state = " fsm topics routing/... "
+	// support is open to every protocol: the codecs, and helpers that know no protocol.
+	support = " transport/ice/proto transport/rmr/proto transport/internal/... transport/seldom transport/socket transport/trace cluster/wake "
+)
+
+// allowed lists the packages of this module that product code may import. A package
+// without a row uses that of its closest parent; with none it may import nothing.
+// Imports point one way: cmd/node, transport, cluster, fsm, then topics and routing.
+var allowed = map[string]string{
+	"cmd/node":          "cmd/node/internal/...",
+	"cmd/node/internal": state + "cluster cluster/logstore cluster/wake transport/... cmd/node/internal/...",
+
+	"transport/certs":        "fsm",
+	"transport/delivery":     state + support + "transport/delivery/internal/...",
+	"transport/federation":   state,
+	"transport/http":         state + support + "cluster transport/http/... transport/certs transport/delivery transport/federation transport/routeload",
+	"transport/ice":          state + support + "cluster transport/delivery transport/ice/server transport/ice/internal/...",
+	"transport/ice/admin":    support + "topics transport/delivery transport/ice transport/ice/server",
+	"transport/ice/config":   "transport/certs transport/ice transport/ice/admin transport/ice/client transport/ice/icestorm transport/ice/proto",
+	"transport/ice/client":   support + "topics transport/delivery transport/ice/internal/...",
+	"transport/ice/icestorm": support + "topics",
+	"transport/ice/internal": support,
+	"transport/ice/proto":    "",
+	"transport/ice/server":   support + "transport/ice/internal/...",
+	"transport/internal":     "transport/internal/... transport/seldom cluster/wake",
+	"transport/native":       state + support + "transport/delivery",
+	"transport/nats":         state + support + "transport/certs transport/delivery transport/native",
+	"transport/nbi":          state + support,
+	"transport/rmr":          state + support,
+	"transport/rmr/probe":    state,
+	"transport/rmr/proto":    "",
+	"transport/routeload":    state,
+	"transport/socket":       "transport/internal/...",
+	"transport/wire":         "transport/internal/... transport/seldom transport/socket cluster/wake",
+
+	"cluster":             "fsm cluster/logstore cluster/wake cluster/internal/...",
+	"cluster/clustertest": "cluster cluster/logstore/...",
+	"cluster/logstore":    "cluster/logstore cluster/wake",
+
+	"fsm":            "topics routing/...",
+	"routing/derive": "routing",
+}
+
+// computation is the part of the standard library that has no socket, file or clock.
+const computation = "bufio bytes cmp compress/... crypto/sha256 encoding/... errors fmt hash/... io iter maps math math/bits slices sort strconv strings sync/... unicode/... "
+
+// pure lists, for the packages that do no I/O, what they may import from outside this module.
+var pure = map[string]string{
+	"topics":              computation + "github.com/google/btree",
+	"routing":             computation + "net/netip",
+	"routing/derive":      computation,
+	"transport/ice/proto": computation,
+	"transport/rmr/proto": computation,
+	"transport/seldom":    computation + "time",
+}
+
+func matches(patterns, pkg string) bool {
+	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool {
+		root, tree := strings.CutSuffix(pattern, "/...")
+		return pkg == root || tree && strings.HasPrefix(pkg, root+"/")
+	})
+}
+
+// mayImport takes a directory of this module and an import path.
+func mayImport(from, imported string) bool {
+	target, ours := strings.CutPrefix(imported, "floe/")
+	if !ours {
+		patterns, limited := pure[from]
+		return !limited || matches(patterns, imported)
+	}
+	for dir := from; dir != "."; dir = path.Dir(dir) {
+		if patterns, ok := allowed[dir]; ok {
+			return matches(patterns, target)
+		}
+	}
+	return false
+}
+
+func TestForbiddenImportsAreRefused(t *testing.T) {
+	for _, edge := range [][2]string{
+		{"transport/http", "floe/transport/ice"},
+		{"transport/http", "floe/transport/rmr/relay"},
+		{"transport/rmr/relay", "floe/transport/rmr/manager"},
+		{"transport/unlisted", "floe/fsm"},
+		{"cluster/internal/gossip", "floe/cluster"},
+		{"cluster", "floe/topics"},
+		{"cmd/node/internal/cli", "floe/scripts/floetest"},
+		{"topics", "time"},
+	} {
+		if mayImport(edge[0], edge[1]) {
+			t.Errorf("%s may import %s", edge[0], edge[1])
+		}
+	}
+}
+
+type listed struct {
+	ImportPath                         string
+	Imports, TestImports, XTestImports []string
+}
+
+// virtual is where tests get virtual time.
+const virtual = "floe/scripts/floetest/virtual"
+
+func TestImportsPointOneWay(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,TestImports,XTestImports", "floe/...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var seen []string
+	for dec := json.NewDecoder(strings.NewReader(string(out))); ; {
+		var p listed
+		if err := dec.Decode(&p); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		from := strings.TrimPrefix(p.ImportPath, "floe/")
+		seen = append(seen, from)
+		if all := slices.Concat(p.Imports, p.TestImports, p.XTestImports); p.ImportPath != virtual && slices.Contains(all, "testing/synctest") {
+			t.Errorf("%s imports testing/synctest: %s does so with care for the race detector", p.ImportPath, virtual)
+		}
+		for _, imported := range p.Imports {
+			if !matches("scripts/...", from) && !mayImport(from, imported) {
+				t.Errorf("%s imports %s, which the allow list does not permit", p.ImportPath, imported)
+			}
+		}
+	}
+	for _, table := range []map[string]string{allowed, pure} {
+		for dir := range table {
+			if !slices.ContainsFunc(seen, func(pkg string) bool { return matches(dir+"/...", pkg) }) {
+				t.Errorf("there is no package in %s", dir)
+			}
+		}
+	}
+}

@@ -1,0 +1,110 @@
+// Package admin implements the administrative objects of an IceBox server:
+// the admin object with its Process, Properties, Metrics and ServiceManager
+// facets, through which IceGrid and iceboxadmin manage floe.
+package admin
+
+import (
+	"context"
+	"io"
+	"maps"
+	"slices"
+
+	"floe/transport/ice"
+	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
+)
+
+// Config says which objects and facets exist.
+type Config struct {
+	// Identity is the admin object's. ManagerIdentity is the service manager's on
+	// an adapter of its own.
+	Identity, ManagerIdentity proto.Identity
+	// Box describes the facets of IceBox itself. Its filter covers all facets.
+	Box      Facets
+	Services []Service
+}
+
+// Facets describes the facets of one communicator.
+type Facets struct {
+	// Only, unless empty, lists the enabled facets.
+	Only       []string
+	Properties map[string]string
+	Views      map[string]View
+}
+
+func (f *Facets) filter(all facets) facets {
+	maps.DeleteFunc(all, func(name string, _ server.Servant) bool { return len(f.Only) > 0 && !slices.Contains(f.Only, name) })
+	return all
+}
+
+func (f *Facets) servants(service string, source Source) facets {
+	return facets{"Properties": propertiesType.Bind(f.Properties), "Metrics": metricsType.Bind(newMetrics(f.Views, service, source))}
+}
+
+// Service describes one service.
+type Service struct {
+	Name string
+	// Shared says that it uses IceBox's shared communicator, and Hidden that it
+	// has no facets.
+	Shared, Hidden bool
+	Facets
+}
+
+// Process is what the objects act on.
+type Process struct {
+	// Shutdown asks the process to stop and does not wait.
+	Shutdown       func()
+	Stdout, Stderr io.Writer
+	// Caller notifies service observers.
+	Caller ice.Caller
+	// Services are the running services by name.
+	Services map[string]Source
+}
+
+// Objects returns the objects of the adapters Ice.Admin and IceBox.ServiceManager.
+func Objects(c *Config, p *Process) (admin, manager server.Objects) {
+	all := c.Box.servants("", nil)
+	all["Process"], all["IceBox.ServiceManager"] = processType.Bind(p), managerType.Bind(p)
+	for _, s := range c.Services {
+		if s.Hidden || p.Services[s.Name] == nil {
+			continue
+		}
+		prefix := "IceBox.Service." + s.Name + "."
+		if s.Shared {
+			prefix = "IceBox.SharedCommunicator."
+		}
+		for name, servant := range s.filter(s.servants(s.Name, p.Services[s.Name])) {
+			all[prefix+name] = servant
+		}
+	}
+	return objects{c.Identity: c.Box.filter(all)}, objects{c.ManagerIdentity: managerType.Bind(p)}
+}
+
+type objects map[proto.Identity]server.Servant
+
+// Locate implements [server.Objects].
+func (o objects) Locate(id proto.Identity) server.Servant { return o[id] }
+
+// Refresh implements [server.Objects].
+func (objects) Refresh(context.Context, proto.Identity) bool { return false }
+
+// facets is an object with a servant for each facet.
+type facets map[string]server.Servant
+
+// Inline implements [server.Servant].
+func (facets) Inline(*server.Request) bool { return false }
+
+// Dispatch implements [server.Servant].
+func (f facets) Dispatch(ctx context.Context, r *server.Request, dst []byte) []byte {
+	servant := f[r.Facet]
+	if servant == nil {
+		return proto.AppendNotExist(dst, proto.StatusFacetNotExist, &r.Request)
+	}
+	plain := *r
+	plain.Facet = ""
+	return servant.Dispatch(ctx, &plain, dst)
+}
+
+func newInterface[S any](id string, operations map[string]server.Operation[S]) *server.Interface[S] {
+	return &server.Interface[S]{ID: id, IDs: slices.Sorted(slices.Values([]string{id, "::Ice::Object"})), Operations: operations}
+}

@@ -1,0 +1,103 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
+)
+
+// metrics is the Metrics facet of a service, or of IceBox if source is nil.
+type metrics struct {
+	service string
+	source  Source
+
+	mu    sync.Mutex
+	views map[string]View
+}
+
+func newMetrics(views map[string]View, service string, source Source) *metrics {
+	return &metrics{service: service, source: source, views: maps.Clone(views)}
+}
+
+var metricsType = newInterface("::IceMX::MetricsAdmin", map[string]server.Operation[*metrics]{
+	"getMetricsViewNames":   {Do: (*metrics).names},
+	"enableMetricsView":     {Do: (*metrics).toggle},
+	"disableMetricsView":    {Do: (*metrics).toggle},
+	"getMetricsView":        {Do: (*metrics).get},
+	"getMapMetricsFailures": {Do: (*metrics).mapFailures},
+	"getMetricsFailures":    {Do: (*metrics).failures},
+})
+
+func (m *metrics) names(_ context.Context, c *server.Call) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	byDisabled := map[bool][]string{}
+	for _, name := range slices.Sorted(maps.Keys(m.views)) {
+		disabled := m.views[name].Disabled
+		byDisabled[disabled] = append(byDisabled[disabled], name)
+	}
+	c.Out = proto.AppendStrings(proto.AppendStrings(c.Out, byDisabled[true]), byDisabled[false])
+	return c.In.Finish()
+}
+
+// view reads parameters that are the name of a view and so many more strings.
+func (m *metrics) view(c *server.Call, more int) (string, View, error) {
+	name := c.In.String()
+	for range more {
+		c.In.Bytes()
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	view, known := m.views[name]
+	err := c.In.Finish()
+	if err == nil && !known {
+		err = &proto.UserException{TypeID: "::IceMX::UnknownMetricsView"}
+	}
+	return name, view, err
+}
+
+func (m *metrics) toggle(_ context.Context, c *server.Call) error {
+	name, view, err := m.view(c, 0)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	view.Disabled = string(c.Operation) == "disableMetricsView"
+	m.views[name] = view
+	return nil
+}
+
+func (m *metrics) get(_ context.Context, c *server.Call) error {
+	_, view, err := m.view(c, 0)
+	if err != nil {
+		return err
+	}
+	result := map[string][]*group{}
+	if !view.Disabled && m.source != nil {
+		samples := collect(m.service, m.source)
+		for kind, config := range view.Maps {
+			result[kind] = config.groups(samples[kind])
+		}
+	}
+	c.Out = appendView(proto.AppendInt64(c.Out, time.Now().UnixMilli()), result, c.In.Encoding())
+	return nil
+}
+
+// mapFailures returns none: IceStorm records no failures in its two maps.
+func (m *metrics) mapFailures(_ context.Context, c *server.Call) error {
+	_, _, err := m.view(c, 1)
+	c.Out = proto.AppendSize(c.Out, 0)
+	return err
+}
+
+func (m *metrics) failures(_ context.Context, c *server.Call) error {
+	_, _, err := m.view(c, 2)
+	c.Out = proto.AppendSize(proto.AppendString(c.Out, ""), 0)
+	return err
+}

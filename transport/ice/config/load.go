@@ -1,0 +1,201 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Input says where a configuration comes from.
+type Input struct {
+	// Args are properties as arguments, such as --Ice.Config=FILE.
+	Args []string
+	// Files lists the files to read if Args name none, as ICE_CONFIG does.
+	Files string
+	// LookUp resolves the host of a listener. If nil, names stay unresolved.
+	LookUp func(host string) ([]netip.Addr, error)
+	// Decode converts the content of a file to UTF-8. If nil, files are read as UTF-8.
+	Decode func(content string) string
+}
+
+const servicePrefix = "IceBox.Service."
+
+// loader collects the properties of IceBox and of each service.
+type loader struct {
+	Input
+	plan     Plan
+	files    map[string][]*Entry
+	args     []*Entry
+	box      scope
+	services []*scope
+}
+
+// scope is the configuration of one communicator.
+type scope struct {
+	properties
+	// name is the service's. prefix begins its own properties, with the dot.
+	name, prefix string
+	from         *Entry // see Service.From
+	lookUp       func(string) ([]netip.Addr, error)
+}
+
+// Load reads a configuration. It fails if a file cannot be read or there is no
+// IceStorm service; [Plan.Err] reports problems of single properties.
+func Load(in Input) (*Plan, error) {
+	l := &loader{Input: in, files: map[string][]*Entry{}, box: scope{properties: properties{}, lookUp: in.LookUp}}
+	var err error
+	if l.args, err = parseArgs("", 0, in.Args); err != nil {
+		return nil, err
+	}
+	entries, err := l.read(l.args, in.Files)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		l.box.add(e)
+	}
+	if err := l.findServices(); err != nil {
+		return nil, err
+	}
+	l.classify()
+	for _, s := range l.services {
+		l.plan.Services = append(l.plan.Services, s.service())
+	}
+	l.planAdmin()
+	l.planProcess()
+	return &l.plan, nil
+}
+
+// read returns the entries of the files that args or else list name, then args.
+func (l *loader) read(args []*Entry, list string) ([]*Entry, error) {
+	from := &Entry{}
+	for _, e := range args {
+		if e.Name == "Ice.Config" {
+			e.Mark(Honoured, "names the files to read")
+			if from, list = e, e.Value; list == "" || list == "1" {
+				list = l.Files
+			}
+		}
+	}
+	paths, err := splitWords(list, ",")
+	if _, missing := os.Stat(list); missing == nil || err != nil {
+		paths = []string{list}
+	}
+	var entries []*Entry
+	for _, path := range paths {
+		path = from.locate(strings.TrimSpace(path))
+		if _, seen := l.files[path]; !seen {
+			if l.files[path], err = readFile(path, l.Decode); err != nil {
+				return nil, from.blame(err)
+			}
+			l.plan.Entries = append(l.plan.Entries, l.files[path]...)
+		}
+		entries = append(entries, l.files[path]...)
+	}
+	l.plan.Entries = append(l.plan.Entries, args...)
+	return append(entries, args...), nil
+}
+
+// blame adds the entry's place to an error, if it stands in a file.
+func (e *Entry) blame(err error) error {
+	if e.File == "" {
+		return err
+	}
+	return fmt.Errorf("%s: %s: %w", e.Where(), e.Name, err)
+}
+
+func (l *loader) findServices() error {
+	for _, e := range l.box.under(servicePrefix) {
+		words, err := splitWords(e.Value, " \t")
+		if err != nil {
+			return e.blame(err)
+		}
+		if len(words) == 0 || !strings.HasSuffix(words[0], ":createIceStorm") {
+			l.plan.Others = append(l.plan.Others, e)
+		} else if err := l.loadService(e, words[1:]); err != nil {
+			return err
+		}
+	}
+	if len(l.services) == 0 { // a service's own file
+		for _, name := range l.box.serviceNames() {
+			l.services = append(l.services, &scope{l.box.properties, name, name + ".", l.box.under(name + ".")[0], l.LookUp})
+		}
+	}
+	source := cmp.Or(strings.Join(slices.Sorted(maps.Keys(l.files)), ", "), "command line")
+	switch {
+	case len(l.services) > 0:
+		return nil
+	case len(l.plan.Entries) == 0:
+		return fmt.Errorf("%s: the file is empty or has only comments", source)
+	}
+	return fmt.Errorf("%s: no IceStorm service: expected IceBox.Service.NAME=...:createIceStorm or NAME.TopicManager.Endpoints", source)
+}
+
+// loadService follows IceBox: inherited properties, then the service's files,
+// the arguments of its entry, and those of the process that begin with its name.
+func (l *loader) loadService(entry *Entry, words []string) error {
+	name := strings.TrimPrefix(entry.Name, servicePrefix)
+	args, err := parseArgs(entry.File, entry.Line, words)
+	if err != nil {
+		return err
+	}
+	own, err := l.read(args, "")
+	if err != nil {
+		return err
+	}
+	// Without a file of its own, the service's properties can only be in IceBox's.
+	inherit := l.box.number("IceBox.InheritProperties", 0) > 0 || len(own) == len(args)
+	s := &scope{properties{}, name, name + ".", entry, l.LookUp}
+	for _, e := range l.box.properties {
+		if inherit && !strings.HasPrefix(e.Name, "Ice.Admin.") || strings.HasPrefix(e.Name, floePrefix) {
+			s.add(e)
+		}
+	}
+	for _, e := range own {
+		s.add(e)
+	}
+	for _, e := range l.args {
+		if strings.HasPrefix(e.Name, s.prefix) || strings.HasPrefix(e.Name, floePrefix) {
+			s.add(e)
+		}
+	}
+	if !s.configures(name) && s.configures("IceStorm") { // Ice 3.8 has one prefix for every service
+		s.prefix = "IceStorm."
+	}
+	l.services = append(l.services, s)
+	return nil
+}
+
+// configures reports whether any property of a service begins with name.
+func (p properties) configures(name string) bool {
+	return slices.ContainsFunc(p.under(name+"."), func(e *Entry) bool {
+		rest := e.Name[len(name)+1:]
+		return !strings.HasPrefix(rest, "TopicManager.Proxy") && serviceRow(e.Name, name+".") != nil
+	})
+}
+
+var serviceProperty = regexp.MustCompile(`^(.+)\.(TopicManager\.Endpoints|Publish\.Endpoints|Flush\.Timeout|Discard\.Interval|Send\.QueueSizeMax)$`)
+
+// serviceNames infers the services of a file that has no IceBox entry.
+func (p properties) serviceNames() []string {
+	var listening, others []string
+	if p.configures("IceStorm") {
+		others = append(others, "IceStorm")
+	}
+	for _, e := range p.under("") {
+		if m := serviceProperty.FindStringSubmatch(e.Name); m != nil && m[2] == "TopicManager.Endpoints" {
+			listening = append(listening, m[1])
+		} else if m != nil {
+			others = append(others, m[1])
+		}
+	}
+	if len(listening) > 0 {
+		return listening
+	}
+	return others[:min(1, len(others))]
+}

@@ -1,0 +1,78 @@
+package config
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"floe/transport/ice/proto"
+)
+
+func (s *scope) planReplica(out *Service) {
+	if out.Manager.Registration.ID == "" {
+		out.Manager.Replicated = s.endpoints(s.prefix + "ReplicatedTopicManagerEndpoints")
+		out.Publish.Replicated = s.endpoints(s.prefix + "ReplicatedPublishEndpoints")
+	}
+	nodes := s.under(s.prefix + "Nodes.")
+	r := &Replica{ID: s.number(s.prefix+"NodeId", -1)}
+	r.From = append([]*Entry{s.own("NodeId"), s.own("Node.Endpoints"), s.own("Node.AdapterId")}, nodes...)
+	if r.ID < 0 || out.Transient != nil {
+		for _, e := range r.From {
+			e.Caution(Irrelevant, "as in IceStorm, a service that is transient or has no NodeId is not replicated")
+		}
+		return
+	}
+	r.From = append(r.From, s.under(s.prefix+"Replicated")...)
+	r.Node, out.Replica = s.adapter(s.prefix+"Node"), r
+	r.Problem = s.findPeers(r, nodes, out.Manager.Registration.ID)
+}
+
+// findPeers completes r, or says why the replicas cannot form a cluster.
+func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem string) {
+	listeners := slices.DeleteFunc(r.Node.Endpoints, func(e Endpoint) bool { return e.Type == proto.EndpointUDP })
+	if len(listeners) == 0 {
+		return s.prefix + "Node.Endpoints is missing"
+	}
+	if r.Node.Endpoints = listeners[:1]; len(listeners) > 1 {
+		r.Node.From.Caution(Honoured, "only the first endpoint is used")
+	}
+	if len(nodes) == 0 {
+		if id := r.Node.Registration.ID; id == "" || id != NodeAdapterID(managerID) {
+			return "a replica needs " + s.prefix + "Nodes.N, or the IceGrid adapter ids NAME.TopicManager and NAME.Node"
+		}
+		return ""
+	}
+	for _, e := range nodes {
+		p := s.proxy(e.Name)
+		i := slices.IndexFunc(p.Endpoints, func(e proto.Endpoint) bool { return e.Type == listeners[0].Type && e.Port != 0 })
+		switch {
+		case p.AdapterID != "":
+			r.PeerAdapters = append(r.PeerAdapters, p.AdapterID)
+		case i < 0:
+			return e.Name + " needs an endpoint with a port and the protocol of " + r.Node.From.Name
+		default:
+			if e == s.own("Nodes."+strconv.Itoa(r.ID)) && !listeners[0].IP.IsValid() {
+				r.ListedIP, _ = s.resolve(p.Endpoints[i].Host) // without it, --bind applies
+			}
+			r.Peers = append(r.Peers, net.JoinHostPort(cmp.Or(p.Endpoints[i].Host, "127.0.0.1"), strconv.Itoa(int(p.Endpoints[i].Port))))
+		}
+	}
+	if self := "Nodes." + strconv.Itoa(r.ID); s.own(self) == nil {
+		return s.prefix + self + " is missing"
+	}
+	if len(nodes) < MinReplicas {
+		return "replication requires at least 3 nodes"
+	}
+	return ""
+}
+
+// MinReplicas is the size of the smallest replicated service, as in IceStorm.
+const MinReplicas = 3
+
+// NodeAdapterID returns the id of a replica's Node adapter under IceGrid, given
+// that of its TopicManager adapter.
+func NodeAdapterID(managerID string) string {
+	return strings.Replace(managerID, ".TopicManager", ".Node", 1)
+}

@@ -1,0 +1,164 @@
+package config
+
+import (
+	"cmp"
+	"math"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"floe/transport/ice/proto"
+)
+
+const floePrefix = "Floe."
+
+// Defaults of the flags that Ice's timeouts can only lower or raise.
+const (
+	DefaultHeartbeat   = 25 * time.Second
+	DefaultReadTimeout = time.Minute
+)
+
+func (s *scope) service() *Service {
+	out := &Service{
+		Name: s.name, Instance: cmp.Or(s.text(s.prefix+"InstanceName"), "IceStorm"), Database: strings.TrimSuffix(s.prefix, "."),
+		Manager: s.adapter(s.prefix + "TopicManager"), Publish: s.adapter(s.prefix + "Publish"),
+		UDPBuffer: s.number("Ice.UDP.RcvSize", 0), Communicator: s.communicator(),
+	}
+	out.From = s.from
+	if e := s.own("LMDB.Path"); e != nil {
+		out.Database = e.locate(e.Value)
+		if info, err := os.Stat(out.Database); err != nil || !info.IsDir() {
+			e.Caution(Honoured, "%s is not an existing directory, so no topics can be imported from it", out.Database)
+		}
+	}
+	for _, e := range s.under(floePrefix) {
+		if serviceRow(e.Name, s.prefix) == nil { // the service may be named Floe
+			out.set(e.Name[len(floePrefix):], e.Value, e)
+		}
+	}
+	out.set("ice-instance", out.Instance, s.own("InstanceName"))
+	if locator := s.proxy("Ice.Default.Locator"); !locator.IsNull() {
+		out.set("ice-locator", locator.String(), s.properties["Ice.Default.Locator"])
+	}
+	if s.number(s.prefix+"Transient", 0) > 0 {
+		out.Transient = s.own("Transient")
+	}
+	s.planIntervals(out)
+	s.planQueue(out)
+	s.planMessageSize(out)
+	s.planReadTimeout(out)
+	if period, from := s.heartbeat(out.Manager.Name, out.Publish.Name); from != nil {
+		out.set("ice-heartbeat", period.String(), from)
+	}
+	s.planReplica(out)
+	return out
+}
+
+// own returns one of the service's own properties, or nil.
+func (s *scope) own(name string) *Entry { return s.properties[s.prefix+name] }
+
+// set gives a flag a value if the property that it comes from is set.
+func (s *Service) set(flag, value string, from *Entry) {
+	if from != nil {
+		s.Flags = append(s.Flags, Flag{flag, value, from})
+	}
+}
+
+func (s *scope) planIntervals(out *Service) {
+	for _, t := range []struct {
+		flag, property string
+		unit           time.Duration
+	}{
+		{"flush-interval", "Flush.Timeout", time.Millisecond},
+		{"discard-interval", "Discard.Interval", time.Second},
+		{"send-timeout", "Send.Timeout", time.Millisecond},
+	} {
+		if n := s.number(s.prefix+t.property, 0); n > 0 {
+			out.set(t.flag, (time.Duration(n) * t.unit).String(), s.own(t.property))
+		} else {
+			s.own(t.property).Mark(Unsupported, "floe needs a positive integer; --%s keeps its value", t.flag)
+		}
+	}
+}
+
+func (s *scope) planQueue(out *Service) {
+	size, policy := s.own("Send.QueueSizeMax"), s.own("Send.QueueSizeMaxPolicy")
+	switch s.text(s.prefix + "Send.QueueSizeMaxPolicy") {
+	case "DropEvents":
+		out.set("queue-policy", "drop-oldest", policy)
+	case "", "RemoveSubscriber":
+	default:
+		policy.Mark(Unsupported, "expected RemoveSubscriber or DropEvents; the value is ignored")
+	}
+	n := s.number(s.prefix+"Send.QueueSizeMax", -1)
+	if n < 1 {
+		size.Caution(Honoured, "no limit for each subscriber; --queue-memory and --spool-bytes limit all backlogs together")
+		return
+	}
+	out.set("queue-events", strconv.Itoa(n), size)
+	if policy == nil || policy.Value != "DropEvents" {
+		out.set("queue-policy", "remove-subscriber", size)
+	}
+}
+
+// messageSize reads a limit in KiB and returns it in bytes, 0 if it is not set.
+func (s *scope) messageSize(name string) int {
+	const unlimited = math.MaxInt32 >> 10
+	n, err := strconv.ParseInt(s.text(name), 10, 32)
+	if err != nil {
+		s.properties[name].Mark(Refused, "expected a number of KiB")
+		return 0
+	}
+	if n < 1 || n > unlimited {
+		n = unlimited
+	}
+	return int(n) << 10
+}
+
+// planMessageSize lets the node send the largest event that it accepts.
+func (s *scope) planMessageSize(out *Service) {
+	size, from := cmp.Or(s.messageSize("Ice.MessageSizeMax"), proto.DefaultMaxSize), s.properties["Ice.MessageSizeMax"]
+	if out.Publish.MessageSizeMax > size {
+		out.Manager.MessageSizeMax = cmp.Or(out.Manager.MessageSizeMax, size)
+		size, from = out.Publish.MessageSizeMax, s.own("Publish.MessageSizeMax")
+		out.Publish.MessageSizeMax = 0
+	}
+	out.set("message-size-max", strconv.Itoa(size>>10)+"KiB", from)
+}
+
+// heartbeat returns half of the shortest idle timeout and its entry, or the
+// default and nil if that is shorter.
+func (s *scope) heartbeat(adapters ...string) (period time.Duration, from *Entry) {
+	names := []string{"Ice.Connection.Client.IdleTimeout", "Ice.Connection.Server.IdleTimeout", "Ice.ACM.Timeout", "Ice.ACM.Client.Timeout", "Ice.ACM.Server.Timeout"}
+	for _, a := range adapters {
+		names = append(names, a+".Connection.IdleTimeout", a+".ACM.Timeout")
+	}
+	period = DefaultHeartbeat
+	for _, name := range names {
+		if half := time.Duration(s.number(name, 0)) * time.Second / 2; half > 0 && half < period {
+			period, from = half, s.properties[name]
+		}
+	}
+	return period, from
+}
+
+// planReadTimeout takes the longest timeout of publishers' connections.
+func (s *scope) planReadTimeout(out *Service) {
+	longest, from := DefaultReadTimeout, (*Entry)(nil)
+	raise := func(milliseconds int, e *Entry) {
+		if d := time.Duration(milliseconds) * time.Millisecond; d > longest {
+			longest, from = d, e
+		}
+	}
+	for _, name := range []string{"Ice.Default.Timeout", "Ice.Override.Timeout"} {
+		raise(s.number(name, 0), s.properties[name])
+		if e := s.properties[name]; e != from {
+			e.Caution(Honoured, "floe never lowers or disables its timeouts for this; see --ice-read-timeout and --send-timeout")
+		}
+	}
+	for _, e := range out.Publish.Endpoints {
+		raise(int(e.Timeout), out.Publish.From)
+	}
+	out.set("ice-read-timeout", longest.String(), from)
+}

@@ -1,0 +1,117 @@
+package config
+
+// row gives a verdict to the properties that its patterns match. In a pattern, *
+// is any text, {A,B} is A or B, SERVICE is the service's name, and ADAPTER is one
+// of its object adapters or of IceBox's. The first matching row counts.
+type row struct {
+	verdict  Verdict
+	patterns string
+	reason   string
+	// harmless are values that make an unsupported or refused property irrelevant.
+	harmless []string
+}
+
+var off = []string{"0"}
+
+// table covers the properties of Ice 3.7 and 3.8.
+var table = []struct {
+	title string
+	rows  []row
+}{
+	{"floe", []row{
+		{Honoured, "Floe.*", "sets the flag of that name: Floe.AllowFrom is --allow-from", nil},
+	}},
+	{"IceStorm", []row{
+		{Honoured, "SERVICE.InstanceName", "sets --ice-instance, which is fixed at a cluster's first start", nil},
+		{Honoured, "SERVICE.Flush.Timeout", "sets --flush-interval", nil},
+		{Honoured, "SERVICE.Discard.Interval", "sets --discard-interval", nil},
+		{Honoured, "SERVICE.Send.Timeout", "sets --send-timeout", nil},
+		{Honoured, "SERVICE.Send.{QueueSizeMax,QueueSizeMaxPolicy}", "sets --queue-events and --queue-policy", nil},
+		{Honoured, "SERVICE.Transient", "state is kept in a temporary directory, unless the data directory already has some", nil},
+		{Honoured, "SERVICE.LMDB.Path", "the database to import; in place of icebox, floe keeps its data in a subdirectory", nil},
+		{Honoured, "SERVICE.{NodeId,Nodes.*}", "the replicas form one cluster", nil},
+		{Honoured, "SERVICE.Node.Endpoints", "sets --peer, which uses the port for both TCP and UDP", nil},
+		{Honoured, "SERVICE.Replicated{TopicManager,Publish}Endpoints", "the endpoints in direct proxies; by default those of up to five voters", nil},
+		{Irrelevant, "SERVICE.Election.{Master,Election,Response}Timeout", "Raft elects the leader; see --timing", nil},
+		{Irrelevant, "SERVICE.LMDB.MapSize", "floe's database has no fixed size", nil},
+		{Irrelevant, "SERVICE.Trace.{Election,Replication,Subscriber,Topic,TopicManager}", "use --log-level", nil},
+		{Irrelevant, "SERVICE.TopicManager.Proxy*", "only clients read it", nil},
+	}},
+	{"Object adapters", []row{
+		{Unsupported, "SERVICE.Node.{PublishedEndpoints,PublishedHost}", "use --advertise", nil},
+		{Irrelevant, "SERVICE.Node.{ProxyOptions,MessageSizeMax,MaxConnections,AllowedOrigins,ACM.*,Connection.*}", "nodes use floe's peer protocol, which has its own limits", nil},
+		{Unsupported, "{Ice.Admin,IceBox.ServiceManager}.{AdapterId,ReplicaGroupId,ProxyOptions,RegisterProcess}", "only the Process facet is registered, with a direct proxy", nil},
+		{Honoured, "ADAPTER.Endpoints", "listens there for this adapter's objects only; without a host, on --bind", nil},
+		{Honoured, "ADAPTER.{PublishedEndpoints,PublishedHost,ProxyOptions}", "applies to the proxies that floe hands out", nil},
+		{Honoured, "ADAPTER.{AdapterId,ReplicaGroupId,Locator}", "the adapter is registered at the locator, and its proxies are indirect", nil},
+		{Honoured, "ADAPTER.{MessageSizeMax,MaxConnections}", "limits each of the adapter's endpoints", nil},
+		{Honoured, "ADAPTER.{ACM.Timeout,Connection.IdleTimeout}", "lowers --ice-heartbeat to half of it; idle clients stay connected", nil},
+		{Refused, "ADAPTER.AllowedOrigins", "floe does not check the Origin header of WebSocket clients", []string{"*"}},
+		{Refused, "ADAPTER.Router", "floe cannot receive requests through a router", nil},
+		{Unsupported, "ADAPTER.{ACM,ACM.*,Connection.*}", "floe always sends heartbeats; see --ice-heartbeat and --ice-read-timeout", nil},
+		{Unsupported, "ADAPTER.{Locator,Router}.*", "settings of a single proxy are ignored", nil},
+		{Irrelevant, "ADAPTER.ThreadPool.*", "floe has no thread pools, and keeps the order of each connection's events", nil},
+	}},
+	{"IceBox and the admin object", []row{
+		{Honoured, "IceBox.Service.*", "each IceStorm service runs as one node; other services cannot run", nil},
+		{Honoured, "IceBox.InheritProperties", "services inherit the properties of IceBox; one without a file of its own always does", nil},
+		{Honoured, "IceBox.PrintServicesReady Ice.{PrintAdapterReady,PrintProcessId}", "printed on standard output", nil},
+		{Honoured, "IceBox.UseSharedCommunicator.*", "names the service's admin facets; refused if several services share properties this way", nil},
+		{Honoured, "IceBox.InstanceName Ice.Admin.{Enabled,Facets,InstanceName,ServerId}", "configures the admin object", nil},
+		{Irrelevant, "IceBox.LoadOrder Ice.Admin.DelayCreation", "services start together, and the admin object after them", nil},
+		{Unsupported, "Ice.Admin.Logger.*", "there is no Logger facet", nil},
+		{Unsupported, "IceMX.Metrics.*.RetainDetached", "metrics cover only existing topics and subscribers", off},
+		{Unsupported, "IceMX.Metrics.*.Map.{Connection,ConnectionEstablishment,Dispatch,EndpointLookup,Invocation,Thread}.*", "only the Topic and Subscriber maps exist; see /metrics", nil},
+		{Honoured, "IceMX.Metrics.*.{GroupBy,Disabled,Accept.*,Reject.*}", "defines a view of the Topic and Subscriber maps", nil},
+	}},
+	{"IceSSL", []row{
+		{Honoured, "Ice.Plugin.IceSSL{,.cpp}", "TLS is built in", nil},
+		{Honoured, "IceSSL.{CertFile,KeyFile,Password,DefaultDir}", "one certificate, as PEM or PKCS#12; reloaded when it changes", nil},
+		{Honoured, "IceSSL.{CAs,CertAuthFile,CertAuthDir,UsePlatformCAs}", "the trusted CAs: a PEM file, a hashed directory or the system's", nil},
+		{Honoured, "IceSSL.{VerifyPeer,VerifyDepthMax,CheckCertName}", "peers are verified as in Ice 3.7; by default clients need a certificate", nil},
+		{Honoured, "IceSSL.TrustOnly{,.Client,.Server,.Server.*}", "peers are accepted or rejected by their subject", nil},
+		{Honoured, "IceSSL.{Protocols,ProtocolVersionMin,ProtocolVersionMax}", "selects among TLS 1.2 and 1.3", nil},
+		{Refused, "IceSSL.Ciphers", "floe cannot apply an OpenSSL cipher list; remove it to use Go's default cipher suites", []string{"ALL", "DEFAULT"}},
+		{Refused, "IceSSL.SecurityLevel", "floe cannot enforce an OpenSSL security level", []string{"0", "1"}},
+		{Refused, "IceSSL.{RevocationCheck,CheckCRL}", "floe does not check revocation; reject subjects with IceSSL.TrustOnly", off},
+		{Refused, "IceSSL.CertVerifier", "floe cannot load a certificate verifier", nil},
+		{Unsupported, "IceSSL.{CertificateRevocationListFiles,RevocationCheckCacheOnly}", "no effect without IceSSL.RevocationCheck, which floe refuses", nil},
+		{Unsupported, "IceSSL.{Alias,CertStore*,FindCert*,Keychain*,Keystore*,Truststore*,PasswordCallback}", "use IceSSL.CertFile, IceSSL.CAs and IceSSL.Password", nil},
+		{Irrelevant, "IceSSL.{DH.*,DHParams,EntropyDaemon,InitOpenSSL,PasswordRetryMax,Random,SchannelStrongCrypto}", "tunes a TLS library that floe does not use", nil},
+	}},
+	{"Ice", []row{
+		{Honoured, "Ice.Config", "as an argument, names the files to read", nil},
+		{Honoured, "Ice.MessageSizeMax", "sets --message-size-max; below 1, the protocol's limit of 2 GiB", nil},
+		{Honoured, "Ice.Default.{Protocol,Host}", "completes the endpoints in the configuration", nil},
+		{Honoured, "Ice.Default.EncodingVersion", "applies to the proxies that floe hands out", nil},
+		{Honoured, "Ice.Default.Locator", "sets --ice-locator", nil},
+		{Honoured, "Ice.Default.{EndpointSelection,PreferSecure} Ice.Override.Secure", "selects the endpoints of outgoing connections", nil},
+		{Honoured, "Ice.{Default,Override}.Timeout", "raises --ice-read-timeout, as does -t in the Publish endpoints", nil},
+		{Honoured, "Ice.ACM.{,Client.,Server.}Timeout Ice.Connection.{Client,Server}.IdleTimeout", "lowers --ice-heartbeat to half of it; idle clients stay connected", nil},
+		{Honoured, "Ice.{IPv4,IPv6,PreferIPv6Address}", "selects the address of a listener's host; outgoing connections use either version", nil},
+		{Honoured, "Ice.UDP.RcvSize", "the receive buffer of udp endpoints", nil},
+		{Honoured, "Ice.{StdOut,StdErr,LogFile,Nohup}", "applies when floe runs in place of icebox", nil},
+		{Honoured, "Ice.ChangeUser", "refused unless floe already runs as that user", nil},
+		{Refused, "Ice.Default.Router Ice.{HTTP,SOCKS}ProxyHost", "floe would connect directly and bypass it", nil},
+		{Unsupported, "Ice.{HTTP,SOCKS}ProxyPort Ice.Default.SourceAddress", "floe connects directly, from the address that the system picks", nil},
+		{Unsupported, "Ice.Default.{Locator,Router}.*", "settings of a single proxy are ignored", nil},
+		{Unsupported, "Ice.{ACM,ACM.*,Connection.*}", "floe always sends heartbeats; see --ice-heartbeat, --ice-read-timeout and --send-timeout", nil},
+		{Unsupported, "Ice.Default.InvocationTimeout Ice.Override.{Close,Connect}Timeout", "use --send-timeout", []string{"-1"}},
+		{Unsupported, "Ice.Default.LocatorCacheTimeout Ice.BackgroundLocatorCacheUpdates", "floe asks the locator again after a failure, or as the QoS locatorCacheTimeout says", []string{"-1"}},
+		{Unsupported, "Ice.RetryIntervals", "the QoS retryCount controls retries", off},
+		{Unsupported, "Ice.Override.Compress Ice.Compression.Level", "floe reads compressed requests but sends none", off},
+		{Unsupported, "Ice.BatchAutoFlush{,Size}", "floe splits batches at about 128 KiB", nil},
+		{Unsupported, "Ice.ServerIdleTime", "floe does not stop when it is idle", off},
+		{Unsupported, "Ice.ToStringMode", "identities are always written in Unicode mode", []string{"Unicode"}},
+		{Unsupported, "Ice.{UseSyslog,UseSystemdJournal,UseOSLog,Syslog*,EventLog.Source,LogFile.SizeMax}", "floe logs to standard error or one file", off},
+		{Irrelevant, "Ice.Plugin.Ice{TCP,UDP,WS} Ice.{InitPlugins,PluginLoadOrder}", "the transports are built in", nil},
+		{Unsupported, "Ice.Plugin.* Ice{Discovery,LocatorDiscovery}.*", "floe cannot load plug-ins; instead of discovery, set Ice.Default.Locator", nil},
+		{Irrelevant, "{Ice,IceBox,IceSSL}.Trace.* Ice.{Warn.*,PrintStackTraces,ProgramName,LogStdErr.Convert}", "floe has its own log; see --log-level", nil},
+		{Irrelevant, "Ice.{ThreadPool.*,ThreadPriority}", "floe has no thread pools, and keeps the order of each connection's events", nil},
+		{Irrelevant, "Ice.{TCP.Backlog,TCP.RcvSize,TCP.SndSize,UDP.SndSize}", "the system sizes these buffers", nil},
+		{Irrelevant, "Ice.{AcceptClassCycles,ClassGraphDepthMax,CollectObjects,Default.SlicedFormat,SliceLoader.*}", "events are forwarded without decoding", nil},
+		{Irrelevant, "Ice.{CacheMessageBuffers,ClientAccessPolicyProtocol,ConsoleListener,Default.CollocationOptimized,Default.Package} " +
+			"Ice.{FactoryAssemblies,ImplicitContext,NullHandleAbort,Package.*,PreloadAssemblies} " +
+			"Ice.{ThreadInterruptSafe,UseApplicationClassLoader,WS.MaxBufferedAmount}", "concerns application code or another language", nil},
+	}},
+}
