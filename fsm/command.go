@@ -41,9 +41,6 @@ const (
 	formatSnappy  = 2 // the same as one block of Snappy
 )
 
-// snappyVersion is the cluster version from which all nodes read formatSnappy.
-const snappyVersion = 3
-
 // MaxCommand is the largest encoded command, in bytes.
 const MaxCommand = 8 << 20
 
@@ -108,7 +105,7 @@ func (c Command) Encode() ([]byte, error) {
 // writes an entry again with each of the next two or three.
 func (c Command) EncodeFor(version uint32) ([]byte, error) {
 	b, err := c.Encode()
-	if _, part := c.Op.(StageRoutes); err != nil || !part || version < snappyVersion {
+	if _, part := c.Op.(StageRoutes); err != nil || !part || version < Version3 {
 		return b, err
 	}
 	if block := snappy.Encode(nil, b[1:]); len(block) < len(b) {

@@ -8,9 +8,6 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// HistoryVersion is the cluster version from which changes are remembered.
-const HistoryVersion = 3
-
 // Bounds of the history. All nodes forget alike, so they belong to the
 // cluster version and not to the program.
 const (

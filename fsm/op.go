@@ -2,13 +2,6 @@ package fsm
 
 import "floe/topics"
 
-// ProgramVersion is the newest cluster version this program can work with.
-const ProgramVersion = 5
-
-// Version4 is the first cluster version after release v0.2.0. A command or peer
-// request that v0.2.0 does not know is used only once View.Version reaches it.
-const Version4 = 4
-
 // Op is one change of the state, as the body of a [Command]. The op types of
 // this package are the only ones.
 type Op interface {

@@ -24,10 +24,10 @@ func (*touched) touch(to *routing.Changes, c routing.Changes) {
 // recorded returns the view with a command that was applied to before noted
 // in its history.
 func (v View) recorded(before *View, c Command, index uint64, t touched) View {
-	if v.Version < HistoryVersion {
+	if v.Version < Version3 {
 		return v
 	}
-	if before.Version < HistoryVersion || c.Op.Kind() == KindCommitRestore {
+	if before.Version < Version3 || c.Op.Kind() == KindCommitRestore {
 		v.History = History{floor: index - 1} // nothing is known of what was before
 	}
 	op := withoutToken(c.Op)
@@ -73,7 +73,7 @@ func (v View) regrouped(now []Server, index uint64) View {
 	if v.Voters() >= v.ExpectedVoters {
 		v.ExpectedVoters = 0
 	}
-	if v.Version >= HistoryVersion && len(change.Servers) > 0 {
+	if v.Version >= Version3 && len(change.Servers) > 0 {
 		v.History = v.History.with(change)
 	}
 	return v

@@ -9,9 +9,6 @@ import (
 	"floe/topics"
 )
 
-// restoreVersion is the cluster version from which backups can be restored.
-const restoreVersion = 3
-
 // MaxBackup is the largest backup a cluster takes, in bytes: its nodes hold
 // it in memory until it is whole.
 const MaxBackup = 512 << 20

@@ -6,10 +6,6 @@ import (
 	"floe/routing"
 )
 
-// distributionVersion is the cluster version from which routes may lead to
-// topics and through floe, and are checked for it, and links to messages.
-const distributionVersion = 3
-
 // listeners are those of a node that no route may lead to: floe puts them in
 // the place of topics and relays itself, and would send messages in a circle.
 var listeners = []string{"rmr", "rmr-topics", "rtg"}
@@ -17,7 +13,7 @@ var listeners = []string{"rmr", "rmr-topics", "rtg"}
 // checkBlocks refuses routes that floe could not carry out. Older programs
 // would not, so it waits for the cluster version.
 func (d *draft) checkBlocks(blocks []RouteBlock) error {
-	if d.Version < distributionVersion {
+	if d.Version < Version3 {
 		return nil
 	}
 	own := d.ownListeners()

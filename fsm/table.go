@@ -65,17 +65,17 @@ var commands = [...]spec{
 
 	KindCreateTopic: {name: "create", decode: read[CreateTopic], since: 1, origin: OriginClient, content: true},
 	KindDestroyTopic: {name: "destroy", decode: read[DestroyTopic], since: 1, origin: OriginClient, content: true,
-		needs: of(func(o DestroyTopic) uint32 { return versionIf(o.Force, distributionVersion) })},
+		needs: of(func(o DestroyTopic) uint32 { return versionIf(o.Force, Version3) })},
 	KindLink: {name: "link", decode: read[Link], since: 1, origin: OriginClient, content: true,
 		needs: of(func(o Link) uint32 {
-			return versionIf(o.Remote != nil && o.Remote.Messages != nil, distributionVersion)
+			return versionIf(o.Remote != nil && o.Remote.Messages != nil, Version3)
 		})},
 	KindUnlink:      {name: "unlink", decode: read[Unlink], since: 1, origin: OriginClient, content: true},
 	KindSubscribe:   {name: "subscribe", decode: read[Subscribe], since: 1, origin: OriginClient, content: true},
 	KindUnsubscribe: {name: "unsubscribe", decode: read[Unsubscribe], since: 1, origin: OriginClient, content: true},
 	KindReap:        {name: "reap", decode: read[Reap], since: 1, origin: OriginNode, history: true, text: "found dead"},
 	KindBatch:       {name: "apply", since: 1, origin: OriginClient, content: true}, // see decodeBatch
-	KindRevert:      {name: "revert", decode: read[Revert], since: HistoryVersion, origin: OriginClient, content: true},
+	KindRevert:      {name: "revert", decode: read[Revert], since: Version3, origin: OriginClient, content: true},
 	KindSetCluster: {name: "cluster", decode: read[SetCluster], since: 1, origin: OriginClient, content: true,
 		text: "add cluster %q", subject: of(func(o SetCluster) string { return o.Cluster.Name })},
 	KindDropCluster: {name: "cluster_gone", decode: read[DropCluster], since: 1, origin: OriginClient, content: true,
@@ -84,30 +84,30 @@ var commands = [...]spec{
 	KindChangeRoutes: {name: "routes", decode: read[ChangeRoutes], since: 2, origin: OriginClient, content: true},
 	KindStageRoutes:  {name: "routes_part", decode: read[StageRoutes], since: 2, origin: OriginPart, content: true, alone: true},
 	KindCommitRoutes: {name: "routes", decode: read[CommitRoutes], since: 2, origin: OriginClient, content: true, alone: true},
-	KindChangeFacts: {name: "facts", decode: read[ChangeFacts], since: distributionVersion, origin: OriginClient, content: true,
+	KindChangeFacts: {name: "facts", decode: read[ChangeFacts], since: Version3, origin: OriginClient, content: true,
 		text: "update derived routes"},
-	KindSetRelay: {name: "relay", decode: read[SetRelay], since: distributionVersion, origin: OriginClient, content: true,
+	KindSetRelay: {name: "relay", decode: read[SetRelay], since: Version3, origin: OriginClient, content: true,
 		text: "relay %s", subject: of(SetRelay.subject)},
-	KindRegisterApp: {name: "app", decode: read[RegisterApp], since: distributionVersion, origin: OriginApp,
+	KindRegisterApp: {name: "app", decode: read[RegisterApp], since: Version3, origin: OriginApp,
 		text: "register app %s", subject: of(func(o RegisterApp) string { return fmt.Sprintf("%q at %s", o.Name, strings.Join(o.Control, ", ")) })},
-	KindForgetApps: {name: "apps_expired", decode: read[ForgetApps], since: distributionVersion, origin: OriginNode},
-	KindAckApps:    {name: "apps_acked", decode: read[AckApps], since: distributionVersion, origin: OriginNode},
-	KindSetServing: {name: "serving", decode: read[SetServing], since: distributionVersion, origin: OriginNode},
-	KindSetProbed:  {name: "probed", decode: read[SetProbed], since: distributionVersion, origin: OriginNode},
+	KindForgetApps: {name: "apps_expired", decode: read[ForgetApps], since: Version3, origin: OriginNode},
+	KindAckApps:    {name: "apps_acked", decode: read[AckApps], since: Version3, origin: OriginNode},
+	KindSetServing: {name: "serving", decode: read[SetServing], since: Version3, origin: OriginNode},
+	KindSetProbed:  {name: "probed", decode: read[SetProbed], since: Version3, origin: OriginNode},
 	KindChangeListeners: {name: "listeners", decode: read[ChangeListeners], since: Version4, origin: OriginClient, content: true,
 		text: "RMR listeners: %s", subject: of(ChangeListeners.subject)},
 	KindUpdateApps: {name: "apps", decode: read[UpdateApps], since: Version4, origin: OriginNode},
 	KindNoteFile:   {name: "file", decode: read[NoteFile], since: Version4, origin: OriginNode},
 
-	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: restoreVersion, origin: OriginPart, alone: true},
-	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: restoreVersion, origin: OriginClient, content: true, alone: true,
+	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: Version3, origin: OriginPart, alone: true},
+	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: Version3, origin: OriginClient, content: true, alone: true,
 		text: "restore a backup"},
 
-	KindSetToken: {name: "token", decode: read[SetToken], since: tokenVersion, origin: OriginClient,
+	KindSetToken: {name: "token", decode: read[SetToken], since: Version3, origin: OriginClient,
 		text: "add token %q", subject: of(func(o SetToken) string { return o.Token.Name })},
-	KindDropToken: {name: "token_gone", decode: read[DropToken], since: tokenVersion, origin: OriginClient,
+	KindDropToken: {name: "token_gone", decode: read[DropToken], since: Version3, origin: OriginClient,
 		text: "remove token %q", subject: of(func(o DropToken) string { return o.Name })},
-	KindSpendToken: {name: "token_spent", decode: read[SpendToken], since: tokenVersion, origin: OriginNode},
+	KindSpendToken: {name: "token_spent", decode: read[SpendToken], since: Version3, origin: OriginNode},
 }
 
 // spec is a row of the command table.

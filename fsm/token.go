@@ -11,9 +11,6 @@ import (
 	"time"
 )
 
-// tokenVersion is the cluster version from which there are tokens.
-const tokenVersion = 3
-
 // MaxTokens is how many tokens a cluster has at most.
 const MaxTokens = 1000
 
@@ -62,7 +59,7 @@ func (v *View) tokenOf(hash []byte) (Token, bool) {
 }
 
 // TakesTokens tells whether the cluster version has tokens.
-func (v *View) TakesTokens() bool { return v.Version >= tokenVersion }
+func (v *View) TakesTokens() bool { return v.Version >= Version3 }
 
 // HasRights tells whether there are tokens that give somebody a role, ended
 // ones included: from then on nobody has rights without.

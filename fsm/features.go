@@ -1,0 +1,39 @@
+package fsm
+
+// This is the table of cluster versions and the features that each one enables. The cluster version, [View.Version],
+// rises once every member's binary supports the next one, and never falls. A node must not use a feature before then,
+// because an older member could not decode it or would compute a different state.
+//
+// Version 1 has topics, links, subscriptions, members and remote clusters. Version 2 adds the route table and the MEID
+// map. The command table in table.go gives the minimum version of each op.
+const (
+	// Version3 is the cluster version of release v0.2.0. It adds:
+	//   - route distribution: RMR applications and serving nodes in the state, relays, and derived routes
+	//   - routes that lead to topics, and links that lead to RMR messages
+	//   - the change history and [Revert]
+	//   - restoring a backup
+	//   - tokens
+	//   - Snappy compression of staged routes
+	//   - labels that name the intended node and cluster on peer connections
+	//   - membership in a cluster that was recovered after losing its quorum
+	Version3 = 3
+
+	// Version4 is the cluster version of release v0.3.0. It adds:
+	//   - [Init.ExpectedVoters], and the replacement of a member by a node with the same id
+	//   - forwarding through a peer, leader hints, and paced replication to permanent non-voters
+	//   - connection-scoped subscriptions, and with them the NATS listener
+	//   - records of synchronized files ([NoteFile])
+	//   - RMR applications that only listen ([ChangeListeners]), and batched updates of applications ([UpdateApps])
+	//   - placement of route managers in large clusters
+	Version4 = 4
+
+	// Version5 adds incarnations to the Raft configuration and to the labels of peer connections, which fences off the
+	// old data directory of a replaced node. Older releases reject a label that has an incarnation.
+	Version5 = 5
+
+	// ProgramVersion is the newest cluster version that this binary supports.
+	ProgramVersion = Version5
+
+	// HistoryVersion is the first cluster version that records the change history.
+	HistoryVersion = Version3
+)
