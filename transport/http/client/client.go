@@ -336,20 +336,27 @@ func broken(address string, r request, err error) error {
 	if r.change && !dialling {
 		return &api.Error{Kind: api.UnknownOutcome, Message: fmt.Sprintf("outcome unknown: the change was sent to %s, then: %s", address, text)}
 	}
-	return unreached(address, text)
+	failed := unreached(address, text)
+	if op != nil {
+		failed.causes = []error{op}
+	}
+	return failed
 }
 
-// silent is the error of a node that gave no answer; that of a node which
-// could not reach another cluster is of the same kind.
-type silent struct{ err *api.Error }
+// noResponseError means that a node did not respond. A node that responds that it cannot reach another cluster uses
+// the same kind, api.Unreachable, but not this type.
+type noResponseError struct {
+	err *api.Error
+	// causes holds only *net.OpError values. A bare io.EOF would look to callers like the end of their own input.
+	causes []error
+}
 
-func (e silent) Error() string { return e.err.Error() }
+func (e *noResponseError) Error() string   { return e.err.Error() }
+func (e *noResponseError) Unwrap() []error { return append([]error{e.err}, e.causes...) }
 
-// Unwrap returns what callers act on.
-func (e silent) Unwrap() error { return e.err }
-
-func unreached(address, why string) error {
-	return silent{&api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("can't reach floe at %s: %s", address, why)}}
+func unreached(address, why string) *noResponseError {
+	message := fmt.Sprintf("can't reach floe at %s: %s", address, why)
+	return &noResponseError{err: &api.Error{Kind: api.Unreachable, Message: message}}
 }
 
 // elsewhere tells whether another node may do better. Nothing was changed.
@@ -371,16 +378,17 @@ func worst(failed []error) error {
 	if n := len(failed); n > 0 && !elsewhere(failed[n-1]) {
 		return failed[n-1]
 	}
-	texts := make([]string, 0, len(failed))
+	var texts []string
+	var causes []error
 	for _, err := range failed {
-		var e silent
+		var e *noResponseError
 		if !errors.As(err, &e) {
 			return err
 		}
-		texts = append(texts, e.err.Message)
+		texts, causes = append(texts, e.err.Message), append(causes, e.causes...)
 	}
 	if len(texts) == 0 {
 		return &api.Error{Kind: api.Unreachable, Message: "no address of a node given"}
 	}
-	return &api.Error{Kind: api.Unreachable, Message: strings.Join(texts, "; ")}
+	return &noResponseError{&api.Error{Kind: api.Unreachable, Message: strings.Join(texts, "; ")}, causes}
 }

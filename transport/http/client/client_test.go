@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -132,6 +133,9 @@ func TestNoNodeAnswers(t *testing.T) {
 		start := time.Now()
 		_, err := newClient(t, 10*time.Second, down).Topics(t.Context())
 		wantKind(t, err, api.Unreachable, down)
+		if !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("error = %v, want it to wrap ECONNREFUSED", err)
+		}
 		if d := time.Since(start); d > 0 {
 			t.Errorf("a refused connection took %s", d)
 		}
