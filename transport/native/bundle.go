@@ -8,20 +8,20 @@ import (
 
 // Msg is an event in the form that NATS clients send and receive.
 type Msg struct {
-	// Reply is the subject for an answer; it may be empty.
+	// Reply is the reply subject. It may be empty.
 	Reply []byte
 	// Data is the header block, of Header bytes, followed by the payload.
 	Data   []byte
 	Header int
 }
 
-// envelope is what the messages of a bundle share. DESIGN.md has the format.
+// envelope holds the fields that all messages of a bundle share. DESIGN.md has the format.
 type envelope struct {
 	subject []byte
-	// group, between nodes, is the queue group that the bundle is for. If it is
-	// empty, the bundle is for all subscriptions without a group.
+	// group is the queue group that a bundle sent to another node is for. If it is empty, the bundle is for all
+	// subscriptions without a group.
 	group []byte
-	// hops counts how often the messages went from one node to another.
+	// hops is the number of times that the messages were forwarded between nodes.
 	hops byte
 }
 

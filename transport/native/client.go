@@ -6,8 +6,8 @@ import (
 	"floe/transport/delivery"
 )
 
-// Writer is the connection of a [Client]. Neither method may block, and each call
-// must be followed by calls of [Client.Take] until that returns nothing.
+// Writer is the connection of a [Client]. Neither method may block. After each call, the connection must call
+// [Client.Take] until that returns nothing.
 type Writer interface {
 	// Flush may write on the caller's goroutine.
 	delivery.Flusher
@@ -15,22 +15,21 @@ type Writer interface {
 	Wake()
 }
 
-// Client is a connection that publishes and subscribes by subject. All its
-// subscriptions share one queue. The connection's reader calls Publish, Answer,
-// Commit, Flush, Subscribe, Unsubscribe and Settle, and one goroutine at a time
-// calls Take. The other methods are safe for concurrent use.
+// Client is a connection that publishes and subscribes by subject. All its subscriptions share one queue. Only the
+// connection's reader may call Publish, Answer, Commit, Flush, Subscribe, Unsubscribe and Settle, and only one
+// goroutine at a time may call Take. The other methods are safe for concurrent use.
 type Client struct {
-	// NoEcho keeps the client's own messages from its subscriptions.
+	// NoEcho prevents the client from receiving its own messages.
 	NoEcho bool
 
 	native *Native
 	writer Writer
 	queue  *queue
 
-	// Used by the reader.
+	// Used only by the connection's reader.
 	publisher
-	unsettled uint64 // the interest that other nodes may not know yet; 0: none
-	untold    bool   // the inlets have not been woken for it
+	unsettled   uint64 // sequence number of an interest change that other nodes may not have acknowledged, or 0
+	unannounced bool   // the inlets have not been woken to send that change
 
 	// Guarded by native.mu.
 	subs    map[string]*subscription
@@ -39,11 +38,11 @@ type Client struct {
 
 	// Guarded by queue.mu.
 	slots slots
-	due   *delivery.Burst // will flush the writer
+	due   *delivery.Burst // the burst that will flush the writer, if any
 }
 
-// Connect returns a client, which the caller must close. name identifies its
-// backlog to operators. The cluster must be at [fsm.Version4] or later.
+// Connect returns a client, which the caller must close. name identifies its backlog to operators. The cluster must be
+// at [fsm.Version4] or later.
 func (n *Native) Connect(name string, w Writer) *Client {
 	c := &Client{native: n, writer: w, subs: map[string]*subscription{}}
 	c.router = router{native: n, burst: new(delivery.Burst), wait: true, from: c}
@@ -53,7 +52,7 @@ func (n *Native) Connect(name string, w Writer) *Client {
 	return c
 }
 
-// Close ends the subscriptions and drops what is queued. The client can still publish.
+// Close removes the subscriptions and drops the queued messages. The client can still publish.
 func (c *Client) Close() {
 	c.UnsubscribeAll()
 	n := c.native
@@ -62,11 +61,12 @@ func (c *Client) Close() {
 	c.queue.close()
 	if _, subscribed := n.clients[c]; subscribed {
 		delete(n.clients, c)
-		n.tell()
+		n.notifyChanged()
 	}
 }
 
-// put queues the bundle of msgs, or as many as s still takes, and returns how many.
+// put queues bundle, which encodes msgs, for s. If s reaches its message limit, only the first messages are queued. It
+// returns the number queued.
 func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Event, now int64) int {
 	q := c.queue
 	q.mu.Lock()
@@ -80,7 +80,7 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Ev
 		defer bundle.Release()
 	}
 	s.received += uint64(took)
-	c.native.counts.offered.add(uint64(took))
+	c.native.counts.offered.Add(uint64(took))
 	r.pacer.note(q.offer(bundle, uint64(s.slot)<<topicBits|uint64(r.topic), now))
 	due, exhausted := c.due, s.received == s.limit
 	c.due = r.burst
@@ -96,8 +96,8 @@ func (c *Client) put(s *subscription, r *router, msgs []Msg, bundle *delivery.Ev
 	return took
 }
 
-// Take appends the oldest queued messages, stopping at a mark. Their bytes are valid
-// until the next call.
+// Take dequeues the oldest messages, up to the position mark, and appends them to dst. Their bytes are valid until the
+// next call.
 func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 	q := c.queue
 	q.mu.Lock()
@@ -114,12 +114,12 @@ func (c *Client) Take(dst []Delivery, mark uint64) []Delivery {
 		size += len(ev.Tail)
 	}
 	if q.taken > 0 {
-		c.native.counts.delivered.add(uint64(q.taken))
+		c.native.counts.delivered.Add(uint64(q.taken))
 	}
 	return dst
 }
 
-// Mark returns the position behind all messages that are queued now.
+// Mark returns the queue position that follows the last message queued so far.
 func (c *Client) Mark() uint64 {
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
@@ -135,32 +135,33 @@ func (c *Client) Passed(mark uint64) bool {
 
 // Settle waits until all reachable nodes know the client's subscriptions.
 func (c *Client) Settle() {
-	if c.Commit(); c.unsettled != 0 {
+	c.Commit()
+	if c.unsettled != 0 {
 		c.settleWith("")
 	}
 }
 
-// settleWith waits for one node, or for all with "". A request must not get to a
-// node before the subscription for its reply, which travels on another stream.
+// settleWith waits until node, or every node if node is "", has acknowledged the client's subscriptions. A request must
+// not reach a node before the subscription for its reply, which is sent on a different stream.
 func (c *Client) settleWith(node string) {
-	c.wakeOthers()
-	if c.native.settle(context.Background(), c.unsettled, node) {
+	c.notifyOthers()
+	if all := c.native.settle(context.Background(), c.unsettled, node); all {
 		c.unsettled = 0
 	}
 }
 
-// Flush sends what the client has published and subscribed to. The reader calls it
-// before it waits, and before it reuses the bytes of a message.
+// Flush sends the client's pending messages and subscription changes. The reader calls it before it blocks, and before
+// it reuses the bytes of a message.
 func (c *Client) Flush() {
 	c.Commit()
-	c.wakeOthers()
+	c.notifyOthers()
 }
 
-func (c *Client) wakeOthers() {
-	if c.untold {
-		c.untold = false
+func (c *Client) notifyOthers() {
+	if c.unannounced {
+		c.unannounced = false
 		c.native.mu.Lock()
-		c.native.tell()
+		c.native.notifyChanged()
 		c.native.mu.Unlock()
 	}
 	c.router.burst.Flush()

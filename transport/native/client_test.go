@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
@@ -20,27 +21,23 @@ import (
 	"floe/transport/ice/proto"
 )
 
-type signal chan struct{}
+// signalWriter is a Writer that only signals that messages are ready.
+type signalWriter struct{ wake.Signal }
 
-func (s signal) Flush() { s.Wake() }
+func (w signalWriter) Flush() { w.Notify() }
 
-func (s signal) Wake() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (w signalWriter) Wake() { w.Notify() }
 
 type testClient struct {
 	*Client
 	t    *testing.T
-	wake signal
+	wake wake.Signal
 }
 
 // connect returns a client with subscriptions "PATTERN [GROUP]", numbered from 0.
 func connect(t *testing.T, n *Native, subscriptions ...string) *testClient {
-	c := &testClient{t: t, wake: make(signal, 1)}
-	c.Client = n.Connect("test", c.wake)
+	c := &testClient{t: t, wake: wake.NewSignal()}
+	c.Client = n.Connect("test", signalWriter{c.wake})
 	t.Cleanup(c.Close)
 	for i, s := range subscriptions {
 		c.subscribe(strconv.Itoa(i), s)
@@ -120,7 +117,7 @@ func TestEventsGoOnlyToNodesWithInterest(t *testing.T) {
 		second.expect("0 a.b 1", "0 a.b 2")
 		other.expect("0 x 3")
 		if got := net.frames(frameBundle) + net.frames(frameLastBundle); got != 2 {
-			t.Errorf("%d bundles travelled, want one to each node", got)
+			t.Errorf("bundles sent = %d, want 2 (one to each node)", got)
 		}
 		id := n1.config.Hub.Topic("a.b").ID()
 		if _, nodes := n1.Interest(id); !slices.Equal(nodes, []string{"n2"}) || n2.ByTopic()[id].Delivered != 4 {
@@ -156,7 +153,7 @@ func TestQueueGroupSpansNodes(t *testing.T) {
 	})
 }
 
-func TestGroupMessagesOutliveTheChosenMember(t *testing.T) {
+func TestQueueGroupRedeliversWhenChosenMemberLeaves(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		net := newNet(t, newGroup(t))
 		n1, n2 := net.start("n1"), net.start("n2")
@@ -219,7 +216,7 @@ func TestQueuedMessagesKeepTheirOrderAndSubscription(t *testing.T) {
 func TestSubscriptionLimits(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNet(t, newGroup(t)).start("n1")
-		long := strings.Repeat("x", 256*(maxClientSubscriptions/2500-1)) // 2,500 of them fill a client
+		long := strings.Repeat("x", 256*(maxClientSubscriptions/2500-1)) // 2,500 of these reach a client's limit
 		for range maxNodeSubscriptions / maxClientSubscriptions {
 			c := connect(t, n, slices.Repeat([]string{long}, 2500)...)
 			if err := c.Subscribe("more", "a", ""); !errors.Is(err, ErrTooManySubscriptions) {
@@ -245,7 +242,7 @@ func TestClientBacklogIsCountedInEvents(t *testing.T) {
 			}
 			defer budget.Close()
 			g := newGroup(t, "a")
-			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: nobody{}, Budget: budget}), QueueEvents: c.limit})
+			n := New(Config{Group: g, Hub: delivery.New(delivery.Config{Group: g, Opener: noIceOpener{}, Budget: budget}), QueueEvents: c.limit})
 			client := connect(t, n, "a")
 			for part := range slices.Chunk(numbers(events, "%0200d"), 50) {
 				client.send("a", part...)
@@ -265,7 +262,7 @@ func TestClientBacklogIsCountedInEvents(t *testing.T) {
 	}
 }
 
-func TestPublisherFollowsTheGraph(t *testing.T) {
+func TestPublisherSeesLinkChanges(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t, "A", "B")
 		c := connect(t, newNet(t, g).start("n1"), "B")
@@ -278,7 +275,7 @@ func TestPublisherFollowsTheGraph(t *testing.T) {
 	})
 }
 
-func TestHeadersAndContext(t *testing.T) {
+func TestHeadersConvertToAndFromContext(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t, "A", "B b", "C")
 		g.do(t, fsm.Link{From: "A", To: "B b"})
@@ -301,7 +298,7 @@ func TestHeadersAndContext(t *testing.T) {
 	})
 }
 
-func TestIceEventSurvivesAsMessage(t *testing.T) {
+func TestIceEventRoundTripsThroughMessage(t *testing.T) {
 	tail := proto.AppendTail(nil, "tick", proto.ModeIdempotent, proto.NewContext(map[string]string{"k": "v"}), []byte{10, 0, 0, 0, 1, 0, 42, 0, 0, 0})
 	m := new(converter).message(&delivery.Event{Tail: tail})
 	if d := cmp.Diff(tail, new(converter).event(&m).Tail); d != "" {
@@ -309,7 +306,7 @@ func TestIceEventSurvivesAsMessage(t *testing.T) {
 	}
 }
 
-// FuzzHeader checks that any header block gives a valid event, and that a valid block.
+// FuzzHeader checks that any header block converts to a valid event, and that event back to a valid header block.
 func FuzzHeader(f *testing.F) {
 	f.Add([]byte("NATS/1.0 503\r\na: b\rc\r\nFloe-Encapsulation: true\r\n\r\n"), Payload(nil))
 	f.Fuzz(func(t *testing.T, header, payload []byte) {
@@ -331,7 +328,7 @@ func FuzzBundlesAndPatterns(f *testing.F) {
 	f.Add([]byte("\x00\x03\x00\x01\x00\x00\x00\x02a.*g"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n, o := New(Config{}), &outlet{patterns: map[pattern]*subscription{}}
-		for _, err := range []error{(&router{native: n}).receive(0, b), n.takePatterns(o, b)} {
+		for _, err := range []error{(&router{native: n}).receive(0, b), n.applyPatterns(o, b)} {
 			if err != nil && !errors.Is(err, errFrame) {
 				t.Fatal(err)
 			}

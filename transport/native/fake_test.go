@@ -4,28 +4,25 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"testing"
 
-	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/topics"
 	"floe/transport/delivery"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// group is a state without Raft, shared by the nodes of a test.
-type group struct {
-	*fsm.State
-	mu    sync.Mutex
-	index uint64
-}
+// group is a fake cluster that all nodes of a test share.
+type group struct{ *fakecluster.Cluster }
 
 func newGroup(t *testing.T, names ...string) *group {
-	g := &group{State: fsm.New(fsm.Config{})}
+	g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
 	g.do(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: 1})
 	for _, name := range names {
 		g.do(t, fsm.CreateTopic{Name: name})
@@ -35,77 +32,60 @@ func newGroup(t *testing.T, names ...string) *group {
 
 func (g *group) do(t *testing.T, op fsm.Op) {
 	t.Helper()
-	if _, err := g.Propose(t.Context(), op, ""); err != nil {
+	if _, err := g.Commit(op); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (g *group) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	g.index++
-	r := g.Apply(&raft.Log{Index: g.index, Data: b}).(fsm.Result)
-	return r, r.Err()
-}
+// noIceOpener is a delivery.Opener for tests without Ice subscribers.
+type noIceOpener struct{}
 
-func (g *group) Read(context.Context) (*fsm.View, error) { return g.View(), nil }
-
-// nobody opens no Ice receivers: the tests have none.
-type nobody struct{}
-
-func (nobody) Subscriber(*delivery.Receiver, *topics.Topic, *topics.Subscription) delivery.Sender {
+func (noIceOpener) Subscriber(*delivery.Receiver, *topics.Topic, *topics.Subscription) delivery.Sender {
 	panic("no Ice subscribers here")
 }
 
-func (nobody) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender {
+func (noIceOpener) Link(*delivery.Receiver, *topics.Topic, *topics.Link) delivery.Sender {
 	panic("no Ice links here")
 }
 
-// stream is one end of a stream in memory.
+// stream is one end of an in-memory stream.
 type stream struct {
 	in, out chan []byte
-	over    chan struct{}
+	closed  chan struct{}
 	once    *sync.Once
 	wrote   func(frame []byte)
 }
 
 func newStreams() (a, b *stream) {
 	x, y := make(chan []byte, 1024), make(chan []byte, 1024)
-	over, once := make(chan struct{}), &sync.Once{}
-	return &stream{in: x, out: y, over: over, once: once}, &stream{in: y, out: x, over: over, once: once}
+	closed, once := make(chan struct{}), &sync.Once{}
+	return &stream{in: x, out: y, closed: closed, once: once}, &stream{in: y, out: x, closed: closed, once: once}
 }
 
 func (s *stream) ReadFrame() ([]byte, error) {
 	select {
 	case b := <-s.in:
 		return b, nil
-	case <-s.over:
+	case <-s.closed:
 		return nil, io.ErrUnexpectedEOF
 	}
 }
 
 func (s *stream) WriteFrame(parts ...[]byte) error {
-	var b []byte
-	for _, p := range parts {
-		b = append(b, p...)
-	}
+	b := slices.Concat(parts...)
 	if s.wrote != nil {
 		s.wrote(b)
 	}
 	select {
 	case s.out <- b:
 		return nil
-	case <-s.over:
+	case <-s.closed:
 		return io.ErrClosedPipe
 	}
 }
 
 func (s *stream) Flush() error { return nil }
-func (s *stream) Abort()       { s.once.Do(func() { close(s.over) }) }
+func (s *stream) Abort()       { s.once.Do(func() { close(s.closed) }) }
 
 // net connects the nodes of a test.
 type net struct {
@@ -142,7 +122,7 @@ func (n *net) dial(ctx context.Context, from, to string) (Stream, error) {
 	n.open = append(n.open, a)
 	server := n.nodes[to]
 	n.wg.Go(func() {
-		_ = server.Serve(context.WithoutCancel(ctx), from, b) // how it ends is the test's doing
+		_ = server.Serve(context.WithoutCancel(ctx), from, b) // tests break streams on purpose
 		b.Abort()
 	})
 	return a, nil
@@ -154,7 +134,7 @@ func (n *net) frames(kind byte) int {
 	return n.sent[kind]
 }
 
-// setCut cuts a node off, or heals it.
+// setCut makes a node unreachable, or reachable again.
 func (n *net) setCut(id string, cut bool) {
 	n.mu.Lock()
 	n.cut[id] = cut
@@ -168,11 +148,10 @@ func (n *net) setCut(id string, cut bool) {
 	}
 }
 
-// start starts a node.
 func (n *net) start(id string, change ...func(*Config)) *Native {
 	n.t.Helper()
 	n.group.do(n.t, fsm.SetMember{Member: fsm.Member{ID: id}})
-	hub := delivery.New(delivery.Config{Group: n.group, Opener: nobody{}})
+	hub := delivery.New(delivery.Config{Group: n.group, Opener: noIceOpener{}})
 	config := Config{Node: id, Group: n.group, Hub: hub, Open: func(ctx context.Context, to string) (Stream, error) { return n.dial(ctx, id, to) }}
 	for _, f := range change {
 		f(&config)

@@ -8,19 +8,19 @@ import (
 	"floe/topics"
 )
 
-// A frame of an event stream begins with its type. Numbers are big-endian.
+// The first byte of a frame is its type. Numbers are big-endian. The comments list the fields that follow.
 const (
-	frameInterest byte = 'I' // to the sender: sequence u64, then topic ids u64 each
-	frameAck      byte = 'A' // to the subscriber's node: sequence u64 of the interest in force
-	frameEvent    byte = 'E' // topic id u64, tail
-	frameRepeat   byte = 'R' // topic id u64: the last tail again, for another topic
-	frameMissed   byte = 'M' // count u64 of events that were dropped
+	frameInterest byte = 'I' // to the publisher's node: sequence u64, then topic ids u64 each
+	frameAck      byte = 'A' // to the subscriber's node: sequence u64 of the interest that was applied
+	frameEvent    byte = 'E' // topic id u64, then the tail of an Ice request
+	frameRepeat   byte = 'R' // topic id u64; repeats the previous event for another topic
+	frameMissed   byte = 'M' // number u64 of dropped events
 
-	// From cluster version 4.
-	framePatterns   byte = 'P' // to the sender: 0, then patterns whose counts changed
-	frameStarted    byte = 'S' // 0: the node that opened the stream has just started
-	frameBundle     byte = 'B' // topic id u64 or 0, bundle; another follows at once
-	frameLastBundle byte = 'L' // the same, when none follows
+	// These need cluster version 4.
+	framePatterns   byte = 'P' // to the publisher's node: 0, then the patterns whose counts changed
+	frameStarted    byte = 'S' // 0; announces that the node that opened the stream has just started
+	frameBundle     byte = 'B' // topic id u64 or 0, then a bundle; another bundle follows immediately
+	frameLastBundle byte = 'L' // like frameBundle, but no bundle follows immediately
 )
 
 var errFrame = errors.New("not a frame of the native event exchange")
@@ -30,10 +30,10 @@ type frame struct {
 	kind   byte
 	number uint64 // sequence, topic id or count
 	ids    []topics.ID
-	tail   []byte // part of the input
+	tail   []byte // points into the input
 }
 
-// parseFrame decodes a frame. ids take no more memory than the frame.
+// parseFrame decodes a frame. It allocates no more memory than the size of b.
 func parseFrame(b []byte) (frame, error) {
 	if len(b) < 9 {
 		return frame{}, fmt.Errorf("%w: %d bytes", errFrame, len(b))

@@ -10,7 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// The headers that carry what an event has beside its context and payload.
+// These NATS headers carry the fields of an Ice event other than its context and payload.
 const (
 	headerOperation     = "Floe-Operation"
 	headerMode          = "Floe-Mode"
@@ -24,7 +24,7 @@ func reserved(name string) bool {
 // converter translates between events and messages in a buffer that it reuses.
 type converter struct{ buf []byte }
 
-// keptBuffer is the largest buffer that a converter holds on to.
+// keptBuffer is the capacity of the largest buffer that a converter reuses.
 const keptBuffer = 64 << 10
 
 func (c *converter) keep(b []byte) {
@@ -33,9 +33,9 @@ func (c *converter) keep(b []byte) {
 	}
 }
 
-// event returns a message as a borrowed event.
+// event converts a message to a pooled event, which the caller must release.
 func (c *converter) event(m *Msg) *delivery.Event {
-	operation, mode, whole := DefaultOperation, proto.ModeNormal, false
+	operation, mode, encapsulated := DefaultOperation, proto.ModeNormal, false
 	var context proto.Context
 	payload := m.Data[m.Header:]
 	if m.Header > 0 {
@@ -46,14 +46,14 @@ func (c *converter) event(m *Msg) *delivery.Event {
 		if text := fields[headerMode]; text == "1" || text == "2" {
 			mode = text[0] - '0'
 		}
-		whole = fields[headerEncapsulation] == "true" && isEncapsulation(payload)
+		encapsulated = fields[headerEncapsulation] == "true" && isEncapsulation(payload)
 		delete(fields, headerOperation)
 		delete(fields, headerMode)
 		delete(fields, headerEncapsulation)
 		context = proto.NewContext(fields)
 	}
 	b := proto.AppendTail(c.buf[:0], operation, mode, context, nil)
-	if whole {
+	if encapsulated {
 		b = append(b, payload...)
 	} else {
 		b = AppendPayload(b, payload)
@@ -68,10 +68,10 @@ func isEncapsulation(b []byte) bool {
 	return d.Err() == nil && d.Left() == 0
 }
 
-// parseHeader returns the first value of each name, as the UTF-8 that Ice requires.
+// parseHeader returns the first value of each header. It replaces invalid UTF-8, which Ice does not allow.
 func parseHeader(block []byte) map[string]string {
 	fields := map[string]string{}
-	_, lines, _ := bytes.Cut(block, []byte("\n")) // the first has the version and a status
+	_, lines, _ := bytes.Cut(block, []byte("\n")) // skip the version and status line
 	for line := range strings.Lines(strings.ToValidUTF8(string(lines), "\uFFFD")) {
 		name, value, ok := strings.Cut(line, ":")
 		if _, repeated := fields[name]; ok && !repeated {
@@ -81,8 +81,7 @@ func parseHeader(block []byte) map[string]string {
 	return fields
 }
 
-// message returns an event as a message, which is valid until the next call and
-// while the event is.
+// message converts an event to a message. The result is valid until the next call, and only as long as ev is.
 func (c *converter) message(ev *delivery.Event) Msg {
 	const version = "NATS/1.0\r\n"
 	parts := ev.Parts()
@@ -109,7 +108,7 @@ func (c *converter) message(ev *delivery.Event) Msg {
 	return Msg{Data: b, Header: len(b) - len(payload)}
 }
 
-// appendName appends the name of a context entry as that of a header.
+// appendName appends the key of a context entry, escaped for use as a header name.
 func appendName(dst, name []byte) []byte {
 	if len(name) == 0 {
 		return append(dst, '%')
@@ -124,7 +123,7 @@ func appendName(dst, name []byte) []byte {
 	return dst
 }
 
-// appendValue appends the rest of a header's line. Clients trim outer spaces.
+// appendValue appends ": ", the escaped value and CRLF. It escapes outer spaces, which clients would trim.
 func appendValue(dst, value []byte) []byte {
 	dst = append(dst, ": "...)
 	for i, c := range value {

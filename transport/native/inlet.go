@@ -8,35 +8,35 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/topics"
 	"floe/transport/delivery"
 )
 
-// The pause between two tries to open a stream grows from the first to the second.
+// Attempts to open a stream back off from minBackoff to maxBackoff.
 const (
-	firstPause   = 100 * time.Millisecond
-	longestPause = 2 * time.Second
-	openTimeout  = 2 * time.Second
+	minBackoff  = 100 * time.Millisecond
+	maxBackoff  = 2 * time.Second
+	openTimeout = 2 * time.Second
 )
 
-// inlet is the receiving end: the stream to one other node, for as long as
-// this node has subscribers.
+// inlet is the receiving end of the event stream from one other node. It exists while this node has subscribers.
 type inlet struct {
 	node    string
 	cancel  context.CancelFunc
-	acked   uint64        // the last interest the other node acknowledged
-	failing bool          // the last try to reach it failed
-	retry   chan struct{} // ends the pause between two tries
-	// untold has the patterns that changed since they were sent; nil without a stream.
-	untold map[pattern]int
+	acked   uint64      // sequence number of the last interest that the other node acknowledged
+	failing bool        // the last attempt to reach the other node failed
+	retry   wake.Signal // cuts the backoff short
+	// unsentPatterns holds the pattern counts that changed since they were last sent. It is nil if no stream is open.
+	unsentPatterns map[pattern]int
 }
 
-// Run keeps streams to all other nodes while there are subscribers. It
-// returns, when ctx ends, once all of them are closed.
+// Run keeps a stream open to every other node while there are subscribers. When ctx is done, it closes the streams and
+// returns.
 func (n *Native) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	tidied := time.Now()
+	pruned := time.Now()
 	for {
 		state := n.config.Group.Changed()
 		n.mu.Lock()
@@ -45,9 +45,9 @@ func (n *Native) Run(ctx context.Context) error {
 		n.mu.Unlock()
 		select {
 		case <-state:
-			if time.Since(tidied) > tidyEvery {
-				tidied = time.Now()
-				n.tidy()
+			if time.Since(pruned) > pruneInterval {
+				pruned = time.Now()
+				n.pruneTallies()
 			}
 		case <-changed:
 		case <-ctx.Done():
@@ -56,8 +56,8 @@ func (n *Native) Run(ctx context.Context) error {
 	}
 }
 
-// sources are the nodes that this one needs streams from: all others if it has
-// subscribers, since any may have publishers; n.mu is held.
+// sources returns the nodes from which this node needs a stream. If it has subscribers, those are all other nodes,
+// since any of them may have publishers. n.mu must be held.
 func (n *Native) sources() []string {
 	if len(n.local)+len(n.clients) == 0 {
 		return nil
@@ -71,33 +71,33 @@ func (n *Native) sources() []string {
 	return ids
 }
 
-// reconcile starts and ends inlets; n.mu is held.
+// reconcile starts and stops inlets so that there is one for each source. n.mu must be held.
 func (n *Native) reconcile(ctx context.Context, wg *sync.WaitGroup) {
-	n.tellDestroyed()
+	n.notifyDestroyed()
 	needed := n.sources()
 	for id, in := range n.inlets {
 		if _, found := slices.BinarySearch(needed, id); !found {
 			in.cancel()
 			delete(n.inlets, id)
-			n.tellAnswered()
+			n.notifyInletChanged()
 		}
 	}
 	for _, id := range needed {
 		if n.inlets[id] != nil {
 			continue
 		}
-		in := &inlet{node: id, retry: make(chan struct{}, 1)}
-		var own context.Context
-		own, in.cancel = context.WithCancel(ctx)
+		in := &inlet{node: id, retry: wake.NewSignal()}
+		var inletCtx context.Context
+		inletCtx, in.cancel = context.WithCancel(ctx)
 		n.inlets[id] = in
-		wg.Go(func() { n.keep(own, in) })
+		wg.Go(func() { n.runInlet(inletCtx, in) })
 	}
 }
 
-// tidyEvery limits how often changes of the state cause a tidy.
-const tidyEvery = 10 * time.Second
+// pruneInterval is the minimum time between two calls of pruneTallies.
+const pruneInterval = 10 * time.Second
 
-func (n *Native) tidy() {
+func (n *Native) pruneTallies() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.clients {
@@ -105,20 +105,16 @@ func (n *Native) tidy() {
 	}
 }
 
-// revive tries a failing node again at once, because it was heard from; n.mu is held.
-func (n *Native) revive(node string) {
+// retryNow skips the backoff for an unreachable node that has just connected to this one. n.mu must be held.
+func (n *Native) retryNow(node string) {
 	if in := n.inlets[node]; in != nil && in.failing {
 		in.failing = false
-		select {
-		case in.retry <- struct{}{}:
-		default:
-		}
+		in.retry.Notify()
 	}
 }
 
-// tellDestroyed tells subscribers, once, of topics that are gone for good;
-// n.mu is held.
-func (n *Native) tellDestroyed() {
+// notifyDestroyed notifies subscribers, once, of each of their topics that was destroyed. n.mu must be held.
+func (n *Native) notifyDestroyed() {
 	g := n.config.Group.View().Graph
 	for s := range n.local {
 		for id, name := range s.names {
@@ -130,32 +126,25 @@ func (n *Native) tellDestroyed() {
 	}
 }
 
-// keep opens the stream again and again until ctx ends.
-func (n *Native) keep(ctx context.Context, in *inlet) {
-	pause := firstPause
+// runInlet opens the stream, and reopens it with backoff, until ctx is done.
+func (n *Native) runInlet(ctx context.Context, in *inlet) {
+	backoff := wake.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := n.receive(ctx, in)
 		if ctx.Err() != nil {
 			return
 		}
-		n.lost(in, err)
-		if time.Since(began) > longestPause {
-			pause = firstPause
+		n.streamLost(in, err)
+		if time.Since(began) > maxBackoff {
+			backoff.Reset()
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-in.retry:
-		case <-ctx.Done():
-			timer.Stop()
-		}
-		pause = min(2*pause, longestPause)
+		wake.After(ctx, backoff.Next(), in.retry)
 	}
 }
 
-// lost notes that a stream ended. Subscribers are told if it had stood.
-func (n *Native) lost(in *inlet, err error) {
+// streamLost records that a stream failed. If it had been established, subscribers are notified of the gap.
+func (n *Native) streamLost(in *inlet, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if in.acked > 0 {
@@ -164,11 +153,11 @@ func (n *Native) lost(in *inlet, err error) {
 	} else {
 		n.log.Debug("no event stream from another node", "node", in.node, "error", err)
 	}
-	in.acked, in.failing, in.untold = 0, true, nil
-	n.tellAnswered()
+	in.acked, in.failing, in.unsentPatterns = 0, true, nil
+	n.notifyInletChanged()
 }
 
-// receive opens one stream and takes events until it ends.
+// receive opens one stream and reads events until it closes.
 func (n *Native) receive(ctx context.Context, in *inlet) error {
 	opening, cancel := context.WithTimeout(ctx, openTimeout)
 	s, err := n.config.Open(opening, in.node)
@@ -183,30 +172,30 @@ func (n *Native) receive(ctx context.Context, in *inlet) error {
 		n.sendInterests(ctx, in, s)
 		s.Abort() // wakes the reader
 	})
-	err = n.takeEvents(in, s)
+	err = n.readEvents(in, s)
 	cancel()
 	writer.Wait()
 	s.Abort()
 	return err
 }
 
-// sendInterests tells the other node what this one wants, at each change.
+// sendInterests sends this node's topics and patterns to the other node, initially and after each change.
 func (n *Native) sendInterests(ctx context.Context, in *inlet, s Stream) {
-	told := uint64(0)
+	sentSeq := uint64(0)
 	for {
 		n.mu.Lock()
 		ids, seq := n.wanted()
-		changed, patterns := n.changed, in.untold
+		changed, patterns := n.changed, in.unsentPatterns
 		if patterns == nil {
 			patterns = n.allPatterns()
 		}
-		in.untold = map[pattern]int{}
+		in.unsentPatterns = map[pattern]int{}
 		n.mu.Unlock()
-		if seq != told {
+		if seq != sentSeq {
 			if writePatterns(s, patterns) != nil || s.WriteFrame(interestFrame(seq, ids)) != nil || s.Flush() != nil {
 				return
 			}
-			told = seq
+			sentSeq = seq
 		}
 		select {
 		case <-changed:
@@ -216,10 +205,10 @@ func (n *Native) sendInterests(ctx context.Context, in *inlet, s Stream) {
 	}
 }
 
-var errNoTail = errors.New("an event is to be repeated before there was one")
+var errNothingToRepeat = errors.New("repeat frame without a preceding event")
 
-// takeEvents hands the events of a stream to the subscribers of this node.
-func (n *Native) takeEvents(in *inlet, s Stream) error {
+// readEvents passes the events of a stream to the subscribers of this node.
+func (n *Native) readEvents(in *inlet, s Stream) error {
 	var last *delivery.Event
 	r := router{native: n, burst: new(delivery.Burst), wait: true}
 	defer r.burst.Flush()
@@ -253,7 +242,7 @@ func (n *Native) takeEvents(in *inlet, s Stream) error {
 			}
 		case frameRepeat:
 			if last == nil {
-				return errNoTail
+				return errNothingToRepeat
 			}
 		default:
 			return fmt.Errorf("%w: type %q from a publisher's node", errFrame, f.kind)
@@ -267,11 +256,10 @@ func (n *Native) noteAck(in *inlet, seq uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	in.acked, in.failing = seq, false
-	n.tellAnswered()
+	n.notifyInletChanged()
 }
 
-// noteMissed tells all subscribers: which of them would have got the
-// dropped events is not known.
+// noteMissed reports the other node's drops to all subscribers, because it is unknown which of them were affected.
 func (n *Native) noteMissed(count uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -1,3 +1,20 @@
+// Package native serves connection-scoped ("native") subscribers and publishers. Unlike an Ice subscription, which is
+// replicated, a native one exists only on one node and only while its client is connected. A [Subscriber] subscribes to
+// topics by name, for the HTTP API. A [Client] subscribes by subject, with wildcards and queue groups, for the NATS
+// listener.
+//
+// A subscriber's queue shares the hub's memory budget and spool. When they are full, the oldest events are dropped and
+// the subscriber is told how many it missed. A publisher never waits for a stalled subscriber.
+//
+// Nodes exchange events over streams on the peer port. A node with native subscribers opens one stream to each other
+// node and sends its interest: the topic ids and subject patterns that it wants. The other node sends one copy of each
+// matching event, however many subscribers and topics it is for. A broken stream is reopened with backoff for as long
+// as there are subscribers.
+//
+// Published data is wrapped in the Ice encoding, so that Ice subscribers receive it too; see [Payload].
+//
+// Start reading at [Native]. inlet.go and outlet.go are the two ends of a stream, and router.go routes by subject.
+// DESIGN.md has the frame formats and the invariants.
 package native
 
 import (
@@ -16,22 +33,21 @@ import (
 	"floe/transport/internal/subject"
 )
 
-// Group is the replicated state as this face needs it.
+// Group is the part of the cluster that this package needs: the replicated state.
 type Group interface {
 	View() *fsm.View
 	Changed() <-chan struct{}
 	Read(ctx context.Context) (*fsm.View, error)
 }
 
-// Hub takes and makes events; *delivery.Hub does, and shares its budget with
-// the queues here.
+// Hub looks up topics and creates events. *delivery.Hub implements it, and shares its budget with this package's
+// queues.
 type Hub interface {
 	Topic(name string) *delivery.Topic
 	NewEvent(tail []byte) (*delivery.Event, error)
 }
 
-// Stream is one stream between two nodes; *wire.Stream is one. See there for
-// what its methods do.
+// Stream is a stream of frames between two nodes. *wire.Stream implements it and documents the methods.
 type Stream interface {
 	ReadFrame() ([]byte, error)
 	WriteFrame(parts ...[]byte) error
@@ -39,85 +55,78 @@ type Stream interface {
 	Abort()
 }
 
-// Config says what a [Native] needs. Node, Group, Hub and Open are required.
+// Config configures a [Native]. Node, Group, Hub and Open are required.
 type Config struct {
 	// Node is this node's id.
 	Node string
 	// Group is the replicated state.
 	Group Group
-	// Hub takes what is published.
+	// Hub receives the published events.
 	Hub Hub
-	// Open opens a stream to another node, which gives it to [Native.Serve].
+	// Open opens a stream to another node, which passes its end to [Native.Serve].
 	Open func(ctx context.Context, node string) (Stream, error)
-	// MessageSizeMax is the largest event taken, in bytes; 1 MiB.
+	// MessageSizeMax is the size limit of an event, in bytes. The default is 1 MiB.
 	MessageSizeMax int
-	// QueueEvents and QueueBytes bound each queue, see [Native.SetQueue].
+	// QueueEvents and QueueBytes limit each queue; see [Native.SetQueue].
 	QueueEvents, QueueBytes int
-	// Log gets what a person must know; nil is silence.
+	// Log is the logger. If it is nil, nothing is logged.
 	Log hclog.Logger
 }
 
-// Native is the native face of one node. It is a delivery.Tap: events reach
-// subscribers, and other nodes, through Push. Safe for concurrent use.
+// Native serves the connection-scoped subscribers and publishers of one node. It implements delivery.Tap: events reach
+// subscribers and other nodes through Push. It is safe for concurrent use.
 type Native struct {
 	config Config
 	log    hclog.Logger
 	wants  atomic.Pointer[interest]
 	budget *delivery.Budget
 	counts counts
-	// subjects has the subscriptions by subject, of this node and of others.
+	// subjects indexes the subscriptions by subject, both local and remote.
 	subjects subject.Index[*subscription]
 	bundles  atomic.Pointer[bundleLimit]
 
-	mu       sync.Mutex
-	limits   delivery.Limits
-	local    map[*Subscriber]struct{}
-	outlets  map[*outlet]struct{}
-	inlets   map[string]*inlet
-	clients  map[*Client]struct{} // the open ones that have ever subscribed
-	patterns map[pattern]int      // their subscriptions; see allPatterns
-	load     int                  // see subscription.load
-	seq      uint64               // counts changes of local's topics and of patterns
-	changed  chan struct{}        // closed when something above changes
-	answered chan struct{}        // closed when an inlet is acknowledged, fails or ends
+	mu           sync.Mutex
+	limits       delivery.Limits
+	local        map[*Subscriber]struct{}
+	outlets      map[*outlet]struct{}
+	inlets       map[string]*inlet
+	clients      map[*Client]struct{} // open clients that have subscribed at least once
+	patterns     map[pattern]int      // number of their subscriptions per pattern; see allPatterns
+	load         int                  // total load of their subscriptions; see subscription.load
+	seq          uint64               // interest sequence number; raised when the local topics or patterns change
+	changed      chan struct{}        // closed and replaced when the fields above change
+	inletChanged chan struct{}        // closed and replaced when an inlet is acknowledged, fails or stops
 }
 
-// interest is who wants which topic's events, compiled once per change.
+// interest maps each topic to the subscribers and nodes that want its events. It is immutable; see rebuildInterest.
 type interest struct {
 	local  map[topics.ID][]*Subscriber
 	remote map[topics.ID][]*outlet
 }
 
-// counter is a figure for Stats.
-type counter struct{ atomic.Uint64 }
+type counts struct{ offered, delivered, dropped, between atomic.Uint64 }
 
-func (c *counter) add(n uint64) { c.Add(n) }
-
-type counts struct{ offered, delivered, dropped, between counter }
-
-// Stats are figures since this node started, counted per event and native
-// subscriber of this node.
+// Stats holds the counters since this node started. An event counts once for each native subscriber of this node.
 type Stats struct {
 	Offered, Delivered, Dropped uint64
 	Queued                      int
 	Subscribers                 int
-	// Topics is how many topics they want.
+	// Topics is the number of topics that have subscribers.
 	Topics int
-	// DroppedBetween counts the events of this node that subscribers of other
-	// nodes wanted, once per node, but that the way there had no room for.
+	// DroppedBetween counts the events that were dropped on their way from this node to another, once per target node.
 	DroppedBetween uint64
 	// Subscriptions counts the subscriptions by subject. Their events are included above.
 	Subscriptions int
 }
 
-// New returns a Native without subscribers. Register it as a tap of the hub,
-// hand it the streams of other nodes, and call Run.
+// New returns a Native without subscribers. Register it as a tap of the hub, pass the streams that other nodes open to
+// Serve, and call Run.
 func New(config Config) *Native {
 	n := &Native{
 		config: config, log: config.Log,
 		local: map[*Subscriber]struct{}{}, outlets: map[*outlet]struct{}{}, inlets: map[string]*inlet{},
 		clients: map[*Client]struct{}{},
-		changed: make(chan struct{}), answered: make(chan struct{}),
+		changed: make(chan struct{}), inletChanged: make(chan struct{}),
 	}
 	if n.log == nil {
 		n.log = hclog.NewNullLogger()
@@ -135,8 +144,8 @@ func New(config Config) *Native {
 	return n
 }
 
-// SetQueue changes the bounds of all queues, those of open streams as well:
-// what is over is dropped, the oldest first. 0 sets no bound.
+// SetQueue changes the limits of all queues, including existing ones, which drop their oldest events if they are over
+// the new limits. 0 means no limit.
 func (n *Native) SetQueue(events, bytes int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -153,14 +162,14 @@ func (n *Native) SetQueue(events, bytes int) {
 	}
 }
 
-// Wants tells whether anybody here or elsewhere wants the topic's events.
+// Wants reports whether the topic has a [Subscriber] on any node.
 func (n *Native) Wants(id topics.ID) bool {
 	w := n.wants.Load()
 	return len(w.local[id]) > 0 || len(w.remote[id]) > 0
 }
 
-// Interest returns how many subscribers of this node want a topic's events,
-// and the ids of other nodes that have some, sorted.
+// Interest returns the number of a topic's native subscribers on this node, and the sorted ids of the other nodes that
+// have any.
 func (n *Native) Interest(id topics.ID) (here int, nodes []string) {
 	w := n.wants.Load()
 	for _, o := range w.remote[id] {
@@ -179,7 +188,7 @@ func (n *Native) Interest(id topics.ID) (here int, nodes []string) {
 	return here + len(w.local[id]), slices.Compact(nodes)
 }
 
-// Push hands over an event of a topic. It never blocks.
+// Push queues an event for the local subscribers of a topic and for the nodes that want it. It never blocks.
 func (n *Native) Push(id topics.ID, ev *delivery.Event) {
 	w := n.wants.Load()
 	n.pushLocal(w, id, ev)
@@ -190,14 +199,13 @@ func (n *Native) Push(id topics.ID, ev *delivery.Event) {
 
 func (n *Native) pushLocal(w *interest, id topics.ID, ev *delivery.Event) {
 	for _, s := range w.local[id] {
-		n.counts.offered.add(1)
+		n.counts.offered.Add(1)
 		s.queue.put(item{id, ev}, n.budget.Now())
 	}
 }
 
-// Publish publishes one event on a topic. Errors: *fsm.Refusal where there is
-// no such topic, which is confirmed with the leader before it is said;
-// *TooLarge; those of Group.Read.
+// Publish publishes one event on a topic. It returns *fsm.Refusal if the topic does not exist, after confirming that
+// with the leader. Other errors are *TooLarge, *Invalid and those of Group.Read.
 func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 	tail, err := m.tail()
 	if err != nil {
@@ -224,26 +232,28 @@ func (n *Native) Publish(ctx context.Context, topic string, m Message) error {
 	return nil
 }
 
-// TooLarge says that an event is over the limit.
+// TooLarge is the error for an event that exceeds the size limit.
 type TooLarge struct{ Size, Limit int }
 
-// Error names both sizes, in bytes.
+// Error states both sizes, in bytes.
 func (e *TooLarge) Error() string {
 	return fmt.Sprintf("the event has %d bytes; the limit is %d (--message-size-max)", e.Size, e.Limit)
 }
 
-// Invalid says that a message can't be an event.
+// Invalid is the error for a message that cannot be encoded as an event.
 type Invalid struct{ Text string }
 
-// Error is the text.
+// Error returns e.Text.
 func (e *Invalid) Error() string { return e.Text }
 
-// Stats returns the figures.
+// Stats returns the current counters.
 func (n *Native) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := Stats{Offered: n.counts.offered.Load(), Delivered: n.counts.delivered.Load(), Dropped: n.counts.dropped.Load(), Subscribers: len(n.local), Topics: len(n.wants.Load().local)}
-	s.DroppedBetween = n.counts.between.Load()
+	s := Stats{
+		Offered: n.counts.offered.Load(), Delivered: n.counts.delivered.Load(), Dropped: n.counts.dropped.Load(),
+		Subscribers: len(n.local), Topics: len(n.wants.Load().local), DroppedBetween: n.counts.between.Load(),
+	}
 	for sub := range n.local {
 		s.Queued += sub.queue.len()
 	}
@@ -254,7 +264,7 @@ func (n *Native) Stats() Stats {
 	return s
 }
 
-// ByTopic sums up the present subscribers of this node by topic.
+// ByTopic returns the counters of this node's current subscribers, summed by topic.
 func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -268,8 +278,8 @@ func (n *Native) ByTopic() map[topics.ID]delivery.Counts {
 	return all
 }
 
-// compile works out anew who wants what; n.mu is held.
-func (n *Native) compile() {
+// rebuildInterest recomputes n.wants from the subscribers and outlets. n.mu must be held.
+func (n *Native) rebuildInterest() {
 	w := &interest{local: map[topics.ID][]*Subscriber{}, remote: map[topics.ID][]*outlet{}}
 	for s := range n.local {
 		for id := range s.names {
@@ -282,23 +292,22 @@ func (n *Native) compile() {
 		}
 	}
 	n.wants.Store(w)
-	n.tell()
+	n.notifyChanged()
 }
 
-// tell wakes whoever waits for a change; n.mu is held.
-func (n *Native) tell() {
+// notifyChanged wakes the goroutines that wait on n.changed. n.mu must be held.
+func (n *Native) notifyChanged() {
 	close(n.changed)
 	n.changed = make(chan struct{})
 }
 
-// tellAnswered wakes whoever waits for other nodes; n.mu is held.
-func (n *Native) tellAnswered() {
-	close(n.answered)
-	n.answered = make(chan struct{})
+// notifyInletChanged wakes the goroutines that wait for acknowledgements from other nodes. n.mu must be held.
+func (n *Native) notifyInletChanged() {
+	close(n.inletChanged)
+	n.inletChanged = make(chan struct{})
 }
 
-// wanted returns the topics that subscribers of this node want, ascending,
-// and the sequence number of that set; n.mu is held.
+// wanted returns the sorted topics of this node's subscribers, and the interest sequence number. n.mu must be held.
 func (n *Native) wanted() ([]topics.ID, uint64) {
 	return slices.Sorted(maps.Keys(n.wants.Load().local)), n.seq
 }

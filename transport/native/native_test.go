@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-func TestPayload(t *testing.T) {
+func TestPayloadRoundTrip(t *testing.T) {
 	for _, n := range []int{0, 1, 254, 255, 70000} {
 		data := bytes.Repeat([]byte{7}, n)
 		got, ok := Data(Payload(data))
@@ -31,8 +32,7 @@ func TestPayload(t *testing.T) {
 	}
 }
 
-// Anything else than one sequence<byte> in encoding 1.1 stays as it is.
-func TestOtherEncapsulations(t *testing.T) {
+func TestDataRejectsOtherEncapsulations(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"encoding 1.0":       {8, 0, 0, 0, 1, 0, 1, 'x'},
 		"no parameters":      {6, 0, 0, 0, 1, 1},
@@ -81,7 +81,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// next returns the next line within a few seconds.
+// next returns the subscriber's next line, or fails the test after a timeout.
 func next(t *testing.T, s *Subscriber) Line {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -110,9 +110,8 @@ func publish(t *testing.T, n *Native, topic string, m Message) {
 	}
 }
 
-// An event published on one node reaches subscribers of another, of its
-// topic and of those one link away, and travels once.
-func TestRoundTripOverTwoNodes(t *testing.T) {
+// An event reaches another node's subscribers of its topic and of directly linked topics, and is sent only once.
+func TestEventIsSentOncePerNode(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t, "A", "B", "C")
 		g.do(t, fsm.Link{From: "A", To: "B", Cost: 0})
@@ -144,12 +143,12 @@ func TestRoundTripOverTwoNodes(t *testing.T) {
 			t.Errorf("got %+v", got.Event)
 		}
 		if e := net.frames(frameEvent); e != 1 {
-			t.Errorf("an event of the subscriber's own node travelled: %d copies", e)
+			t.Errorf("event frames after a local publish = %d, want 1", e)
 		}
 	})
 }
 
-func TestForeignEventsKeepTheirEncapsulation(t *testing.T) {
+func TestIceEventKeepsItsEncapsulation(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		net := newNet(t, newGroup(t, "A"))
 		n1, n2 := net.start("n1"), net.start("n2")
@@ -167,8 +166,7 @@ func TestForeignEventsKeepTheirEncapsulation(t *testing.T) {
 	})
 }
 
-// A connection that breaks is told as a gap, and comes back by itself.
-func TestReconnects(t *testing.T) {
+func TestBrokenStreamReportsGapAndReconnects(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		net := newNet(t, newGroup(t, "A"))
 		n1, n2 := net.start("n1"), net.start("n2")
@@ -186,7 +184,7 @@ func TestReconnects(t *testing.T) {
 			cancel()
 			if err == nil && line.Event != nil {
 				if string(line.Event.Data) == "lost" {
-					t.Error("got an event from before")
+					t.Error("received an event published during the outage")
 				}
 				return
 			}
@@ -197,8 +195,7 @@ func TestReconnects(t *testing.T) {
 	})
 }
 
-// A subscription is not held up by a node that can't be reached.
-func TestUnreachableNode(t *testing.T) {
+func TestSubscribeDoesNotWaitForUnreachableNode(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t, "A")
 		net := newNet(t, g)
@@ -207,13 +204,12 @@ func TestUnreachableNode(t *testing.T) {
 		start := time.Now()
 		subscribe(t, n1, "A")
 		if d := time.Since(start); d >= settleTime {
-			t.Errorf("took %s", d)
+			t.Errorf("Subscribe took %s, want less than settleTime", d)
 		}
 	})
 }
 
-// What does not fit goes, oldest first, and is counted and told.
-func TestFullQueue(t *testing.T) {
+func TestFullQueueDropsOldestAndReportsCount(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		net := newNet(t, newGroup(t, "A"))
 		n := net.start("n1", func(c *Config) { c.QueueEvents = 10 })
@@ -233,23 +229,23 @@ func TestFullQueue(t *testing.T) {
 		if d := cmp.Diff(Stats{Offered: 25, Delivered: 10, Dropped: 15, Subscribers: 1, Topics: 1}, n.Stats()); d != "" {
 			t.Error(d)
 		}
-		n.SetQueue(3, 0) // holds for streams that are open
+		n.SetQueue(3, 0) // applies to existing subscribers too
 		for i := range 5 {
 			publish(t, n, "A", Message{Data: fmt.Append(nil, i)})
 		}
 		if line := next(t, s); line.Missed != 2 || string(line.Event.Data) != "2" {
-			t.Errorf("after the bound was lowered: %+v, want 2 missed and event 2", line)
+			t.Errorf("after the limit was lowered: %+v, want 2 missed and event 2", line)
 		}
 		want := delivery.Counts{Offered: 30, Delivered: 11, Queued: 2}
 		want.Dropped[delivery.QueueFull] = 17
 		if got := n.ByTopic()[n.config.Group.View().Graph.Topic("A").ID]; got != want {
-			t.Errorf("of the topic: %+v, want %+v", got, want)
+			t.Errorf("topic counts = %+v, want %+v", got, want)
 		}
 	})
 }
 
-func TestQueueBoundsBytes(t *testing.T) {
-	q := New(Config{QueueEvents: 1000, QueueBytes: 10_000}).newQueue(delivery.Owner{}, &counter{})
+func TestQueueEnforcesByteLimit(t *testing.T) {
+	q := New(Config{QueueEvents: 1000, QueueBytes: 10_000}).newQueue(delivery.Owner{}, new(atomic.Uint64))
 	ev, err := delivery.NewEvent(proto.AppendTail(nil, "op", 0, nil, Payload(make([]byte, 900))))
 	if err != nil {
 		t.Fatal(err)
@@ -258,13 +254,11 @@ func TestQueueBoundsBytes(t *testing.T) {
 		q.put(item{1, ev}, 0)
 	}
 	if n := q.len(); n < 5 || n > 10 {
-		t.Errorf("holds %d events", n)
+		t.Errorf("queue length = %d, want 5 to 10", n)
 	}
 }
 
-// TestPushAfterClose: an event on its way to a subscriber that closes is
-// offered and dropped; the figures add up.
-func TestPushAfterClose(t *testing.T) {
+func TestPushAfterCloseCountsAsDropped(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t, "A")
 		n := newNet(t, g).start("n1")
@@ -273,7 +267,7 @@ func TestPushAfterClose(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := n.wants.Load() // as a publisher has it
+		w := n.wants.Load() // a publisher may still hold this snapshot after Close
 		n.pushLocal(w, s.id("A"), ev)
 		s.Close()
 		n.pushLocal(w, s.id("A"), ev)
@@ -301,7 +295,7 @@ func (s *Subscriber) id(name string) topics.ID {
 	return 0
 }
 
-func TestNoSuchTopic(t *testing.T) {
+func TestUnknownTopicIsRefused(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		net := newNet(t, newGroup(t, "A"))
 		n := net.start("n1")
@@ -315,7 +309,7 @@ func TestNoSuchTopic(t *testing.T) {
 	})
 }
 
-func TestMessagesThatAreNone(t *testing.T) {
+func TestPublishRejectsOversizedAndInvalidMessages(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		net := newNet(t, newGroup(t, "A"))
 		n := net.start("n1", func(c *Config) { c.MessageSizeMax = 1000 })
@@ -330,7 +324,7 @@ func TestMessagesThatAreNone(t *testing.T) {
 	})
 }
 
-func TestDestroyedTopicIsTold(t *testing.T) {
+func TestSubscriberIsNotifiedOfDestroyedTopic(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := newGroup(t, "A")
 		n := newNet(t, g).start("n1")
@@ -342,8 +336,7 @@ func TestDestroyedTopicIsTold(t *testing.T) {
 	})
 }
 
-// Frames that break the exchange end the stream, and nothing else.
-func TestBadFrames(t *testing.T) {
+func TestInvalidFrameClosesStream(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := newNet(t, newGroup(t, "A")).start("n1")
 		for _, b := range [][]byte{{}, {'I'}, append(frameHead(frameInterest, 1), 1), frameHead(frameAck, 1), frameHead('Z', 1)} {
@@ -356,20 +349,19 @@ func TestBadFrames(t *testing.T) {
 		for _, b := range [][]byte{frameHead(frameRepeat, 1), append(frameHead(frameEvent, 1), "no tail"...), interestFrame(1, nil)} {
 			a, client := newStreams()
 			a.out <- b
-			if err := n.takeEvents(&inlet{}, client); err == nil {
+			if err := n.readEvents(&inlet{}, client); err == nil {
 				t.Errorf("%x: no error", b)
 			}
 		}
 	})
 }
 
-// A publisher is never held up, whatever becomes of the other node.
-func TestStuckPeerHoldsNobodyUp(t *testing.T) {
+func TestStalledPeerDoesNotBlockPublisher(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		net := newNet(t, newGroup(t, "A"))
 		n := net.start("n1", func(c *Config) { c.QueueEvents = 10 })
 		a, b := newStreams()
-		b.out = make(chan []byte) // nobody reads
+		b.out = make(chan []byte) // never read
 		a.out <- interestFrame(1, []topics.ID{n.config.Hub.Topic("A").ID()})
 		done := make(chan error)
 		go func() { done <- n.Serve(t.Context(), "x", b) }()
@@ -380,7 +372,7 @@ func TestStuckPeerHoldsNobodyUp(t *testing.T) {
 		a.Abort()
 		<-done
 		if n.Wants(n.config.Hub.Topic("A").ID()) {
-			t.Error("the interest stayed")
+			t.Error("Wants = true after the stream closed, want false")
 		}
 		if got := n.Stats().DroppedBetween; got != 1000 {
 			t.Errorf("%d events counted as dropped between the nodes, want 1000", got)
@@ -388,7 +380,7 @@ func TestStuckPeerHoldsNobodyUp(t *testing.T) {
 	})
 }
 
-// await waits until cond holds; it looks at each change of who wants what.
+// await waits until cond is true, checking it after each change of interest.
 func await(t *testing.T, n *Native, cond func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -403,7 +395,7 @@ func await(t *testing.T, n *Native, cond func() bool) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			t.Fatal("it never came to that")
+			t.Fatal("timed out waiting for the condition")
 		}
 	}
 }

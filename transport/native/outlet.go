@@ -12,7 +12,7 @@ import (
 	"floe/transport/delivery"
 )
 
-// maxTopics is the most topics another node may ask for.
+// maxTopics limits the number of topics that another node may request.
 const maxTopics = topics.MaxTopics
 
 // outlet is the sending end of a stream that another node opened.
@@ -20,18 +20,18 @@ type outlet struct {
 	sender
 	node string
 	ids  []topics.ID // guarded by Native.mu
-	// patterns are the subscriptions by subject of that node; used by the stream's reader.
+	// patterns holds that node's subscriptions by subject. Only the stream's reader uses it.
 	patterns map[pattern]*subscription
 }
 
-// Serve serves a stream that another node opened: it takes that node's
-// interests and sends the events. It returns when the stream ends.
+// Serve serves a stream that another node opened: it reads that node's interest and sends the matching events. It
+// returns when the stream closes.
 func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	o := &outlet{sender: sender{stream: s, acks: make(chan uint64, 1)}, node: node, patterns: map[pattern]*subscription{}}
 	n.mu.Lock()
 	o.queue = n.newQueue(delivery.Owner{Kind: "node", Name: node}, &n.counts.between)
 	n.outlets[o] = struct{}{}
-	n.revive(node)
+	n.retryNow(node)
 	n.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	var writer sync.WaitGroup
@@ -39,7 +39,7 @@ func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 		o.write(ctx)
 		s.Abort() // wakes the reader
 	})
-	err := n.takeInterests(ctx, o, s)
+	err := n.readInterests(ctx, o, s)
 	n.dropOutlet(o)
 	cancel()
 	writer.Wait()
@@ -47,8 +47,8 @@ func (n *Native) Serve(ctx context.Context, node string, s Stream) error {
 	return err
 }
 
-// takeInterests reads what the other node wants, until the stream ends.
-func (n *Native) takeInterests(ctx context.Context, o *outlet, s Stream) error {
+// readInterests applies the other node's topics and patterns until the stream closes.
+func (n *Native) readInterests(ctx context.Context, o *outlet, s Stream) error {
 	for {
 		b, err := s.ReadFrame()
 		if err != nil {
@@ -58,12 +58,12 @@ func (n *Native) takeInterests(ctx context.Context, o *outlet, s Stream) error {
 		switch {
 		case err != nil:
 		case f.kind == framePatterns:
-			err = n.takePatterns(o, f.tail)
+			err = n.applyPatterns(o, f.tail)
 		case f.kind == frameInterest && len(f.ids) <= maxTopics:
 			n.setTopics(o, f.ids)
 			o.acknowledge(f.number)
 		case f.kind == frameStarted:
-			n.settle(ctx, 1, o.node) // the first acknowledgement covers all interest
+			n.settle(ctx, 1, o.node) // the first acknowledgement on a stream covers all of this node's interest
 			return io.EOF
 		default:
 			err = fmt.Errorf("%w: type %q with %d topics from a subscriber's node", errFrame, f.kind, len(f.ids))
@@ -79,19 +79,18 @@ func (n *Native) setTopics(o *outlet, ids []topics.ID) {
 	defer n.mu.Unlock()
 	if !slices.Equal(o.ids, ids) {
 		o.ids = ids
-		n.compile()
+		n.rebuildInterest()
 	}
 }
 
-// acknowledge has the writer answer; an older answer that was not sent yet
-// is replaced.
+// acknowledge makes the writer acknowledge seq. It replaces an older acknowledgement that has not been sent yet.
 func (o *outlet) acknowledge(seq uint64) {
 	select {
 	case <-o.acks:
 	default:
 	}
 	o.acks <- seq
-	o.queue.signal()
+	o.queue.wake.Notify()
 }
 
 func (n *Native) dropOutlet(o *outlet) {
@@ -101,11 +100,10 @@ func (n *Native) dropOutlet(o *outlet) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.outlets, o)
-	n.compile()
+	n.rebuildInterest()
 }
 
-// Drain waits until the events for other nodes are sent, or ctx ends, and
-// returns how many are left.
+// Drain waits until the events queued for other nodes are sent or ctx is done, and returns how many are left.
 func (n *Native) Drain(ctx context.Context) int {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()

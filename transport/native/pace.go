@@ -2,13 +2,12 @@ package native
 
 import "time"
 
-// A publisher that outruns its subscribers only builds backlogs, in memory that is in
-// no cache, with CPU time that they may need. So after each paceBytes it pauses for a
-// millisecond per paceStep in a queue, up to maxPause. That still allows about 20 MB/s.
+// A publisher that outruns its subscribers only builds backlogs. They fall out of the CPU caches, and building them
+// takes CPU time that the subscribers may need. So after every paceBytes, a publisher pauses for one millisecond per
+// paceStep of backlog, up to maxPause. That still allows about 20 MB/s.
 //
-// The shortest queue decides, so a slow subscriber does not hold back the others. A
-// longer one decides only during catchUpTime after it fell behind. A queue whose reader
-// took nothing for stalledAfter neither causes a pause nor prevents one.
+// The pause depends on the shortest queue, so a slow subscriber does not hold back the others. A longer queue counts
+// only during the first catchUpTime after it fell behind. A queue that was not read for stalledAfter is ignored.
 const (
 	paceBytes    = 256 << 10
 	paceStep     = 1 << 20
@@ -17,17 +16,17 @@ const (
 	stalledAfter = 50 * time.Millisecond
 )
 
-// pressure is what a queue asks of a publisher.
+// pressure is the backpressure that one queue puts on a publisher.
 type pressure struct {
 	pause      time.Duration
 	catchingUp bool
 	stalled    bool
 }
 
-// pressureMeter follows the reader of a queue. Its times are those of the budget.
+// pressureMeter tracks the progress of a queue's reader. Its times come from Budget.Now.
 type pressureMeter struct {
 	position uint64
-	moved    int64 // when an offer last saw a new position
+	moved    int64 // when the reader was last seen to advance
 	keptUp   int64 // when the queue was last shorter than paceStep
 }
 
@@ -49,9 +48,9 @@ func (m *pressureMeter) measure(position uint64, bytes int, now int64) pressure 
 
 // pacer decides on the pauses of one publisher.
 type pacer struct {
-	ahead int // bytes offered towards the next pause
+	ahead int // bytes offered since the last pause
 
-	// Of the queues that got the current messages.
+	// These summarize the pressure of the queues that received the current messages.
 	queues            int
 	shortest, catchUp time.Duration
 }
@@ -60,7 +59,8 @@ func (p *pacer) note(l pressure) {
 	if l.stalled {
 		return
 	}
-	if p.queues++; p.queues == 1 || l.pause < p.shortest {
+	p.queues++
+	if p.queues == 1 || l.pause < p.shortest {
 		p.shortest = l.pause
 	}
 	if l.catchingUp {
@@ -68,10 +68,11 @@ func (p *pacer) note(l pressure) {
 	}
 }
 
-// after returns the pause that is due once the current messages, of size bytes, are offered.
+// after returns how long to pause now that the current messages, of size bytes in total, have been offered.
 func (p *pacer) after(size int) time.Duration {
 	pause, ahead := max(p.shortest, p.catchUp), p.ahead+size
-	if *p = (pacer{}); pause > 0 && ahead < paceBytes {
+	*p = pacer{}
+	if pause > 0 && ahead < paceBytes {
 		p.ahead = ahead
 		return 0
 	}

@@ -9,7 +9,7 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-func TestLoadOfAQueue(t *testing.T) {
+func TestPressureMeterTracksBacklog(t *testing.T) {
 	var m pressureMeter
 	for i, step := range []struct {
 		position uint64
@@ -31,7 +31,7 @@ func TestLoadOfAQueue(t *testing.T) {
 	}
 }
 
-func TestWhichQueueDecidesThePause(t *testing.T) {
+func TestPacerUsesShortestOrCatchingUpQueue(t *testing.T) {
 	slow, slower, behind, stalled := pressure{pause: 2}, pressure{pause: 5}, pressure{pause: 3, catchingUp: true}, pressure{pause: 9, catchingUp: true, stalled: true}
 	for _, c := range []struct {
 		loads []pressure

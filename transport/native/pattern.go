@@ -10,17 +10,17 @@ import (
 	"floe/transport/internal/subject"
 )
 
-// pattern is what other nodes are told of subscriptions by subject.
+// pattern is the part of a subscription by subject that is sent to other nodes.
 type pattern struct{ subject, group string }
 
 const (
 	patternHead = 8
-	// patternFrame is the size at which a frame of patterns ends.
+	// patternFrame is the size at which writePatterns starts a new frame.
 	patternFrame = 64 << 10
 )
 
-// changePattern changes the number of subscriptions with a pattern; n.mu is held.
-// Other nodes need that number only for queue groups.
+// changePattern adds change to the number of subscriptions with pattern p. Other nodes need the exact number only for
+// queue groups. n.mu must be held.
 func (n *Native) changePattern(p pattern, change int) {
 	if n.patterns == nil {
 		n.seq++
@@ -38,14 +38,14 @@ func (n *Native) changePattern(p pattern, change int) {
 	}
 	n.seq++
 	for _, in := range n.inlets {
-		if in.untold != nil {
-			in.untold[p] = after
+		if in.unsentPatterns != nil {
+			in.unsentPatterns[p] = after
 		}
 	}
 }
 
-// allPatterns returns a copy of the counts; n.mu is held. They are kept from the
-// first call on, so a node without peers does not pay for them.
+// allPatterns returns a copy of the subscription counts per pattern. The counts are maintained only after the first
+// call, which spares a single-node cluster the cost. n.mu must be held.
 func (n *Native) allPatterns() map[pattern]int {
 	if n.patterns == nil {
 		n.patterns = map[pattern]int{}
@@ -79,8 +79,8 @@ func writePatterns(s Stream, counts map[pattern]int) error {
 
 var errPattern = fmt.Errorf("%w: invalid pattern", errFrame)
 
-// takePatterns applies a frame of patterns from the outlet's node.
-func (n *Native) takePatterns(o *outlet, b []byte) error {
+// applyPatterns applies a framePatterns body from the outlet's node.
+func (n *Native) applyPatterns(o *outlet, b []byte) error {
 	for len(b) > 0 {
 		if len(b) < patternHead {
 			return errPattern
@@ -117,9 +117,9 @@ func (n *Native) setPattern(o *outlet, p pattern, count int64) {
 	}
 }
 
-// Announce tells other nodes that this one has started, and waits until those with
-// subscribers have told it their interest, or ctx ends. They would otherwise miss
-// its events until their next try. The cluster must be at [fsm.Version4] or later.
+// Announce tells other nodes that this one has started, and waits until those with subscribers have sent their
+// interest, or ctx is done. Otherwise they would miss this node's events until their next connection attempt. The
+// cluster must be at [fsm.Version4] or later.
 func (n *Native) Announce(ctx context.Context, nodes []string) {
 	var all sync.WaitGroup
 	for _, node := range nodes {
@@ -131,7 +131,7 @@ func (n *Native) Announce(ctx context.Context, nodes []string) {
 			defer s.Abort()
 			defer context.AfterFunc(ctx, s.Abort)()
 			if s.WriteFrame(frameHead(frameStarted, 0)) == nil && s.Flush() == nil {
-				_, _ = s.ReadFrame() // the other node ends the stream when it is done
+				_, _ = s.ReadFrame() // the other node closes the stream when it is done
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"fmt"
 	"unicode/utf8"
 
@@ -8,24 +9,22 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// DefaultOperation is the operation of events whose publisher names none.
+// DefaultOperation is the operation of an event whose publisher does not specify one.
 const DefaultOperation = "message"
 
 // Message is one event to be published.
 type Message struct {
-	// Operation is DefaultOperation where empty.
+	// Operation is the Ice operation name. The default is DefaultOperation.
 	Operation string
-	// Context goes along; its entry "cost" is the event's cost.
+	// Context is the Ice request context. Its entry "cost" is the event's cost.
 	Context map[string]string
-	// Data is the payload. It travels as one sequence<byte>, which in Ice's
-	// encoding is one string as well.
+	// Data is the payload. It is encoded as one sequence<byte>, which Ice can also decode as a string.
 	Data []byte
-	// Text: Data is meant as a string and has to be UTF-8.
+	// Text declares that Data is a string, which must be valid UTF-8.
 	Text bool
 }
 
-// Payload returns the encapsulation (encoding 1.1) that holds data as one
-// sequence<byte>, and nothing else.
+// Payload returns an Ice encapsulation (encoding 1.1) that contains only data, as one sequence<byte>.
 func Payload(data []byte) []byte { return AppendPayload(make([]byte, 0, len(data)+11), data) }
 
 // AppendPayload appends what [Payload] returns.
@@ -34,8 +33,7 @@ func AppendPayload(dst, data []byte) []byte {
 	return proto.EndEncapsulation(proto.AppendString(dst, data), start)
 }
 
-// Data is the reverse of [Payload]. ok is false for any other encapsulation,
-// however alike.
+// Data reverses [Payload]. ok is false unless encaps is byte for byte what Payload would produce.
 func Data(encaps []byte) (data []byte, ok bool) {
 	if proto.EncapsulationVersion(encaps) != proto.Encoding11 {
 		return nil, false
@@ -51,28 +49,24 @@ func Data(encaps []byte) (data []byte, ok bool) {
 	return data, ok
 }
 
-// tail returns a message as the end of an Ice request.
+// tail encodes m as the tail of an Ice request: operation, mode, context and parameters.
 func (m Message) tail() ([]byte, error) {
 	if m.Text && !utf8.Valid(m.Data) {
 		return nil, fmt.Errorf("the data is not UTF-8 text and cannot be sent as a string")
 	}
-	operation := m.Operation
-	if operation == "" {
-		operation = DefaultOperation
-	}
+	operation := cmp.Or(m.Operation, DefaultOperation)
 	return proto.AppendTail(nil, operation, proto.ModeNormal, proto.NewContext(m.Context), Payload(m.Data)), nil
 }
 
-// Received is one event as a subscriber gets it.
+// Received is an event as delivered to a subscriber.
 type Received struct {
 	Topic     string
 	Operation string
 	Cost      int32
 	Context   map[string]string
-	// Data is the payload where the event has the form of [Payload], else
-	// the whole encapsulation.
+	// Data is the payload if the event has the form of [Payload], and otherwise the complete encapsulation.
 	Data []byte
-	// Encapsulation is true where Data is a whole encapsulation.
+	// Encapsulation is true if Data is a complete encapsulation.
 	Encapsulation bool
 }
 

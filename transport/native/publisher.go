@@ -8,24 +8,24 @@ import (
 	"floe/transport/internal/subject"
 )
 
-// publisher is the publishing half of a [Client]. Subscribers by subject get its
-// messages unchanged; only the other receivers of a topic need them as events.
+// publisher is the publishing side of a [Client]. Subscribers by subject receive its messages unchanged. A message is
+// converted to an Ice event only if its topic has other kinds of receivers.
 type publisher struct {
 	router    router
 	converter converter
 
-	// The subject of the latest messages, looked up once for all of them.
+	// The subject of the latest messages and the cached result of looking it up.
 	subject   []byte
-	topic     *delivery.Topic // nil: there is none
+	topic     *delivery.Topic // nil if the subject names no topic
 	asEvents  bool
 	uncounted int
 
-	current Msg    // being published as an event
-	target  []byte // the subject of a topic that it reaches
+	current Msg    // the message that is being published as an event
+	target  []byte // scratch buffer for the subject of a topic that the event reaches
 }
 
-// Publish publishes a message, whose bytes must stay unchanged until Commit. It
-// reports false for a message with a reply subject that no subscription took.
+// Publish publishes a message, whose bytes must stay unchanged until Commit. It returns false if the message has a
+// reply subject and no subscription received it.
 func (p *publisher) Publish(name []byte, m *Msg) bool {
 	if !bytes.Equal(name, p.subject) {
 		p.lookUp(name)
@@ -74,7 +74,7 @@ func (n *Native) lookUp(name string) (t *delivery.Topic, events bool) {
 	return t, t != nil
 }
 
-// Commit puts what was published into the queues of its subscribers.
+// Commit moves the published messages into the queues of their subscribers.
 func (p *publisher) Commit() {
 	if p.topic != nil && p.uncounted > 0 {
 		p.topic.CountPublished(p.uncounted)
@@ -83,7 +83,7 @@ func (p *publisher) Commit() {
 	p.subject, p.uncounted = p.subject[:0], 0
 }
 
-// Answer gives a message to one matching subscription of the client itself.
+// Answer delivers a message to one matching subscription of the client itself.
 func (p *publisher) Answer(name []byte, m Msg) {
 	p.Commit()
 	r := &p.router
@@ -100,7 +100,7 @@ func (p *publisher) Answer(name []byte, m Msg) {
 	r.release(bundle)
 }
 
-// messageSink routes the message that an event was made from.
+// messageSink is a delivery.Sink that routes the original message instead of the event converted from it.
 type messageSink publisher
 
 func (p *messageSink) Put(id topics.ID, name string, _ *delivery.Event, _ *delivery.Burst, _ bool) {

@@ -4,22 +4,24 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 
+	"floe/cluster/wake"
 	"floe/topics"
 	"floe/transport/delivery"
 )
 
-// Limits for [Native.SetQueue] that suit subscribers who prefer fresh events to
-// all events. By default only the budget limits a queue.
+// Limits for [Native.SetQueue] that suit subscribers who would rather lose old events than fall behind. By default only
+// the budget limits a queue.
 const (
 	DefaultQueueEvents = 10_000
 	DefaultQueueBytes  = 16 << 20
 )
 
-// maxGap bounds the text about gaps that waits, in bytes.
+// maxGap limits the accumulated text of unread gap notices, in bytes.
 const maxGap = 1024
 
-// The low bits of a tag are the topic. The others are the slot of a client's subscription.
+// The low topicBits of a queue tag are the topic id. The remaining bits are the slot of a client's subscription.
 const (
 	topicBits = 40
 	topicMask = 1<<topicBits - 1
@@ -31,62 +33,63 @@ type item struct {
 	event *delivery.Event
 }
 
-// queue is a [delivery.Queue] for one reader, who is told what it missed.
+// queue is a [delivery.Queue] with a single reader. It counts drops so that they can be reported to the reader.
 type queue struct {
-	wake       chan struct{}
-	everMissed *counter
+	wake        wake.Signal
+	totalMissed *atomic.Uint64
 
 	mu       sync.Mutex
 	events   *delivery.Queue
-	taken    int    // by the last take; they count against the budget until the next
-	position uint64 // events ever taken
+	taken    int    // events returned by the last take; they count against the budget until the next take
+	position uint64 // total number of events taken
 	meter    pressureMeter
-	items    []item // of the last take
-	dropped  uint64 // by events, as far as that is in missed and everMissed
-	missed   uint64 // since the last take
+	items    []item // result of the last take; its array is reused
+	dropped  uint64 // drops of q.events already added to missed and totalMissed
+	missed   uint64 // drops since the last take
 	gap      string
-	closed   bool // nothing goes in any more
-	// byTopic has the topics of a subscriber; nil on the way to another node.
+	closed   bool
+	// byTopic holds a subscriber's counters per topic. It is nil in a queue for another node.
 	byTopic map[topics.ID]*tally
 	// untallied counts drops from the spool, whose topics are not known.
 	untallied uint64
 }
 
-// tally is what a queue counted of one topic.
+// tally holds a queue's counters for one topic.
 type tally struct{ put, taken, dropped uint64 }
 
-// newQueue returns a queue of the owner's kind and names; n.mu is held.
-func (n *Native) newQueue(owner delivery.Owner, missed *counter) *queue {
-	q := &queue{wake: make(chan struct{}, 1), everMissed: missed}
+// newQueue returns a queue that the budget attributes to owner. Its drops are added to missed. n.mu must be held.
+func (n *Native) newQueue(owner delivery.Owner, missed *atomic.Uint64) *queue {
+	q := &queue{wake: wake.NewSignal(), totalMissed: missed}
 	changed := owner.Changed
 	owner.Lock, owner.Changed = &q.mu, func() {
-		if q.note(0, ""); changed != nil {
+		q.note(0, "")
+		if changed != nil {
 			changed()
 		}
 	}
 	owner.Dropped = func(tag uint64) {
 		if t := q.byTopic[topics.ID(tag&topicMask)]; t != nil {
 			t.dropped++
-			q.untallied-- // countDrops adds it
+			q.untallied-- // cancels the increment that countDrops will make
 		}
 	}
 	q.events = n.budget.NewQueue(n.limits, owner)
 	return q
 }
 
-// put adds an event. One that comes after close counts as missed: whoever
-// looked up the subscriber just before does not know yet.
+// put adds an event. An event that arrives after close counts as missed; this happens if a publisher looked up the
+// subscriber just before it closed.
 func (q *queue) put(i item, now int64) {
 	q.mu.Lock()
 	q.offer(i.event, uint64(i.topic), now)
 	q.mu.Unlock()
-	q.signal()
+	q.wake.Notify()
 }
 
-// offer is put without waking the reader; mu is held.
+// offer is like put, but does not wake the reader. q.mu must be held.
 func (q *queue) offer(ev *delivery.Event, tag uint64, now int64) pressure {
 	if q.closed {
-		q.everMissed.add(uint64(ev.Count()))
+		q.totalMissed.Add(uint64(ev.Count()))
 		return pressure{stalled: true}
 	}
 	if q.byTopic != nil {
@@ -107,20 +110,20 @@ func (q *queue) tally(tag uint64) *tally {
 	return t
 }
 
-// mark returns the position behind the waiting events; mu is held.
+// mark returns the position that follows the last queued event. q.mu must be held.
 func (q *queue) mark() uint64 { return q.position + uint64(q.events.Waiting()) }
 
-// passed reports whether no event before a mark waits; mu is held. Drops make it
-// true later than need be, never earlier.
+// passed reports whether all events before mark have left the queue. After drops it may become true late, but never
+// early. q.mu must be held.
 func (q *queue) passed(mark uint64) bool { return q.position >= mark || q.events.Waiting() == 0 }
 
-// countDrops takes note of what the limits or the budget dropped; mu is held.
+// countDrops counts the events that the limits or the budget dropped since the last call. q.mu must be held.
 func (q *queue) countDrops() {
 	if n := q.events.Counts().Dropped[delivery.QueueFull] - q.dropped; n > 0 && !q.closed {
 		q.dropped += n
 		q.missed += n
 		q.untallied += n
-		q.everMissed.add(n)
+		q.totalMissed.Add(n)
 	}
 }
 
@@ -131,17 +134,17 @@ func (q *queue) setLimits(l delivery.Limits) {
 	q.countDrops()
 }
 
-// close ends the queue; what waits in it counts as missed.
+// close closes the queue and counts the queued events as missed.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.countDrops()
-	q.everMissed.add(uint64(q.events.Waiting()))
+	q.totalMissed.Add(uint64(q.events.Waiting()))
 	q.events.Close(delivery.Removed)
 	q.closed, q.taken = true, 0
 }
 
-// note counts events that were missed elsewhere, or says why some may be.
+// note wakes the reader, and gives it a number of events dropped elsewhere or the reason for a gap of unknown size.
 func (q *queue) note(missed uint64, gap string) {
 	q.mu.Lock()
 	q.countDrops()
@@ -153,17 +156,10 @@ func (q *queue) note(missed uint64, gap string) {
 		q.gap = gap
 	}
 	q.mu.Unlock()
-	q.signal()
+	q.wake.Notify()
 }
 
-func (q *queue) signal() {
-	select {
-	case q.wake <- struct{}{}:
-	default: // it will look anyway
-	}
-}
-
-// batch is what is to be told at once.
+// batch is the result of one take: events, and the losses that preceded them.
 type batch struct {
 	items  []item
 	missed uint64
@@ -172,18 +168,17 @@ type batch struct {
 
 func (b batch) empty() bool { return len(b.items) == 0 && b.missed == 0 && b.gap == "" }
 
-// batchBytes is the size at which a batch ends.
+// batchBytes limits the size of a batch.
 const batchBytes = 256 << 10
 
-// take returns up to most events or bundles, and what was missed before them. The
-// result is valid until the next call.
-func (q *queue) take(most int) batch {
+// take dequeues up to limit events or bundles. The result is valid until the next call.
+func (q *queue) take(limit int) batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.finish()
 	clear(q.items)
 	b := batch{items: q.items[:0], missed: q.missed, gap: q.gap}
-	for size := 0; len(b.items) < most && size < batchBytes; {
+	for size := 0; len(b.items) < limit && size < batchBytes; {
 		ev, topic := q.next()
 		if ev == nil {
 			break
@@ -194,7 +189,7 @@ func (q *queue) take(most int) batch {
 	return b
 }
 
-// finish releases the events that were taken; mu is held.
+// finish releases the events of the last take. q.mu must be held.
 func (q *queue) finish() {
 	if q.taken > 0 {
 		q.events.Done(q.taken)
@@ -203,7 +198,7 @@ func (q *queue) finish() {
 	q.countDrops()
 }
 
-// next takes one event or bundle, nil if there is none now; mu is held.
+// next dequeues one event or bundle with its tag, or returns nil if none is available. q.mu must be held.
 func (q *queue) next() (*delivery.Event, uint64) {
 	ev, tag := q.events.TakeTagged()
 	if ev != nil {
@@ -222,10 +217,10 @@ func (q *queue) next() (*delivery.Event, uint64) {
 	return ev, tag
 }
 
-// wait is take, once there is something to take.
-func (q *queue) wait(ctx context.Context, most int) (batch, error) {
+// wait is like take, but blocks until the batch is not empty.
+func (q *queue) wait(ctx context.Context, limit int) (batch, error) {
 	for {
-		if b := q.take(most); !b.empty() {
+		if b := q.take(limit); !b.empty() {
 			return b, nil
 		}
 		select {
@@ -242,15 +237,15 @@ func (q *queue) len() int {
 	return q.events.Waiting()
 }
 
-// unsent counts the events that wait or are being written.
+// unsent returns the number of events that are queued or being written.
 func (q *queue) unsent() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.events.Waiting() + q.taken
 }
 
-// addTo adds what was counted, of the topics that had events. Until the queue
-// is empty, drops from the spool are spread over its topics in proportion.
+// addTo adds the queue's per-topic counters to all. The topics of events dropped from the spool are unknown, so until
+// the queue is empty those drops are estimated in proportion to each topic's backlog.
 func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -270,12 +265,14 @@ func (q *queue) addTo(all map[topics.ID]delivery.Counts) {
 	}
 }
 
-// forgetDestroyed drops the tallies of destroyed topics once they are the majority.
-// A subscription with wildcards would otherwise collect them without limit.
+// forgetDestroyed deletes the tallies of destroyed topics once they are the majority. A subscription with wildcards
+// would otherwise accumulate them without limit.
 func (q *queue) forgetDestroyed(g *topics.Graph) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.byTopic) > 2*g.Len()+1 {
-		maps.DeleteFunc(q.byTopic, func(id topics.ID, t *tally) bool { return t.put == t.taken+t.dropped && g.ByID(id) == nil })
+		maps.DeleteFunc(q.byTopic, func(id topics.ID, t *tally) bool {
+			return t.put == t.taken+t.dropped && g.ByID(id) == nil
+		})
 	}
 }

@@ -17,28 +17,27 @@ const (
 	// bundleEvents and bundleBytes limit a bundle; a single message may be larger.
 	bundleEvents = 512
 	bundleBytes  = 63 << 10
-	// maxHops limits how often nodes pass on a message for a queue group whose
-	// members have left.
+	// maxHops limits how often a message is forwarded between nodes because the chosen queue group members have left.
 	maxHops = 3
 )
 
-// router gathers consecutive messages of one subject, and offers them as a bundle
-// to the matching subscriptions. It is for one goroutine.
+// router collects consecutive messages of one subject, and offers them as a bundle to the matching subscriptions. It is
+// not safe for concurrent use.
 type router struct {
 	native *Native
 	burst  *delivery.Burst
-	wait   bool    // it may wait for the spool
+	wait   bool    // the router may block until the spool has caught up
 	from   *Client // nil if the messages are not from a client of this node
 
 	envelope
-	topic topics.ID // 0: the subject is no topic
+	topic topics.ID // 0 if the subject names no topic
 	msgs  []Msg
 	size  int
 	pacer pacer
 
-	reached bool // some subscription took a message
+	reached bool // at least one subscription received a message
 	matches []*subscription
-	nodes   []*outlet         // those that have the current bundle
+	nodes   []*outlet         // outlets that already have the current bundle
 	groups  map[*queue]string // used by overlap
 }
 
@@ -63,11 +62,11 @@ func (r *router) add(m *Msg) {
 // bundleLimit is the size of bundles under the current queue limits.
 type bundleLimit struct {
 	events, bytes int
-	// urgent: queues are limited, so nothing waits for the end of a burst.
+	// urgent is set if queues are limited. Writers are then flushed immediately, not at the end of the burst.
 	urgent bool
 }
 
-// bundleLimitFor keeps bundles small against the queues, which drop them whole.
+// bundleLimitFor keeps bundles small relative to the queue limits, because a queue drops entire bundles.
 func bundleLimitFor(l delivery.Limits) *bundleLimit {
 	b := &bundleLimit{bundleEvents, bundleBytes, l.Events > 0 || l.Bytes > 0}
 	if l.Events > 0 {
@@ -79,7 +78,7 @@ func bundleLimitFor(l delivery.Limits) *bundleLimit {
 	return b
 }
 
-// commit offers the gathered messages.
+// commit offers the collected messages to the matching subscriptions.
 func (r *router) commit() {
 	if len(r.msgs) == 0 {
 		return
@@ -104,7 +103,7 @@ func (r *router) commit() {
 
 func (r *router) match() bool {
 	r.matches = r.native.subjects.Match(r.matches[:0], r.subject)
-	if r.hops > 0 { // the publisher's node serves other groups and other nodes
+	if r.hops > 0 { // forwarded here; the publisher's node serves the other groups and nodes
 		r.matches = slices.DeleteFunc(r.matches, func(s *subscription) bool {
 			return s.group != string(r.group) || s.group == "" && s.client == nil
 		})
@@ -114,8 +113,8 @@ func (r *router) match() bool {
 	return len(r.matches) > 0
 }
 
-// overlap reports whether a client may get a bundle twice. It would see the
-// messages out of order.
+// overlap reports whether one client may receive the bundle through two subscriptions. It would then see the messages
+// out of order.
 func (r *router) overlap() bool {
 	if len(r.matches) == 1 {
 		return false
@@ -134,7 +133,7 @@ func (r *router) overlap() bool {
 	return false
 }
 
-// offer gives messages to each match without a group, and to each group once.
+// offer delivers msgs to each matching subscription without a queue group, and to one member of each group.
 func (r *router) offer(msgs []Msg) {
 	var shared *delivery.Event
 	now, members := r.native.budget.Now(), r.matches[:0]
@@ -172,7 +171,7 @@ func (r *router) release(bundle *delivery.Event) {
 	bundle.Release()
 }
 
-// give offers the bundle of msgs to a subscription, and returns how many it took.
+// give offers bundle, which encodes msgs, to a subscription and returns how many messages it accepted.
 func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now int64) int {
 	took := len(msgs)
 	if s.client != nil {
@@ -188,8 +187,8 @@ func (r *router) give(s *subscription, msgs []Msg, bundle *delivery.Event, now i
 	return took
 }
 
-// offerGroups serves queue groups. The publisher's node chooses among the members of
-// all nodes; any other prefers its own, since it was chosen for them.
+// offerGroups delivers msgs to queue groups. The publisher's node chooses among the members on all nodes. A node that
+// received forwarded messages prefers its local members, since the messages were sent to it for them.
 func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 	if r.hops > 0 {
 		local := 0
@@ -199,10 +198,10 @@ func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 				local++
 			}
 		}
-		if msgs = r.deal(members[:local], msgs, now); r.hops < maxHops {
-			msgs = r.deal(members[local:], msgs, now)
+		if msgs = r.distribute(members[:local], msgs, now); r.hops < maxHops {
+			msgs = r.distribute(members[local:], msgs, now)
 		}
-		r.native.counts.between.add(uint64(len(msgs)))
+		r.native.counts.between.Add(uint64(len(msgs)))
 		return
 	}
 	slices.SortFunc(members, func(a, b *subscription) int { return strings.Compare(a.group, b.group) })
@@ -211,14 +210,14 @@ func (r *router) offerGroups(members []*subscription, msgs []Msg, now int64) {
 		for n < len(members) && members[n].group == members[0].group {
 			n++
 		}
-		r.deal(members[:n], msgs, now)
+		r.distribute(members[:n], msgs, now)
 		members = members[n:]
 	}
 }
 
-// deal cuts messages into consecutive parts in proportion to the members' weights,
-// rounding at random. It returns those that no member took.
-func (r *router) deal(members []*subscription, msgs []Msg, now int64) []Msg {
+// distribute splits msgs into consecutive runs in proportion to the members' weights, rounding at random. It returns
+// the messages that no member accepted.
+func (r *router) distribute(members []*subscription, msgs []Msg, now int64) []Msg {
 	if len(members) == 0 {
 		return msgs
 	}
@@ -228,7 +227,7 @@ func (r *router) deal(members []*subscription, msgs []Msg, now int64) []Msg {
 	}
 	done, share := 0, rand.Int64N(total)
 	for i := 0; i < 2*len(members) && done < len(msgs); i++ {
-		s, end := members[i%len(members)], len(msgs) // a second round offers what is left
+		s, end := members[i%len(members)], len(msgs) // a second round offers the messages that were not accepted
 		if i < len(members) {
 			share += s.weight.Load() * int64(len(msgs))
 			end = int(min(int64(end), share/total))

@@ -9,25 +9,24 @@ import (
 	"floe/transport/delivery"
 )
 
-// burst is how many events are written before a look at the queue.
-const burst = 256
+// sendBatch limits the number of events that a sender dequeues at once.
+const sendBatch = 256
 
-// sender writes a queue to the stream of another node. A publisher writes a lone
-// message itself where that cannot block, because waking the sender's goroutine
-// takes longer than the write.
+// sender writes a queue to the stream of another node. A publisher writes a single message on its own goroutine if that
+// cannot block, because waking the sender's goroutine takes longer than the write.
 type sender struct {
 	stream Stream
 	queue  *queue
-	acks   chan uint64 // sequence numbers to be acknowledged; the latest counts
-	due    atomic.Bool // a burst will call Flush
+	acks   chan uint64 // the latest sequence number to acknowledge
+	due    atomic.Bool // a burst is going to call Flush
 
 	writing sync.Mutex
-	held    batch // taken by Flush, and left to the goroutine
+	held    batch // dequeued but not yet written
 	last    *delivery.Event
 	ended   bool
 }
 
-// promptStream is a [Stream] that can tell when a write will not block.
+// promptStream is a [Stream] that can report whether a write would complete without blocking.
 type promptStream interface{ TakesAtOnce(bytes int) bool }
 
 // put queues a bundle, to be sent at the end of a burst at the latest.
@@ -38,7 +37,7 @@ func (s *sender) put(i item, now int64, b *delivery.Burst) pressure {
 	if b != nil && i.event.Count() == 1 && !s.due.Swap(true) {
 		b.Later(s)
 	} else {
-		s.queue.signal()
+		s.queue.wake.Notify()
 	}
 	return l
 }
@@ -47,33 +46,34 @@ func (s *sender) put(i item, now int64, b *delivery.Burst) pressure {
 func (s *sender) Flush() {
 	s.due.Store(false)
 	if !s.writing.TryLock() {
-		s.queue.signal()
+		s.queue.wake.Notify()
 		return
 	}
 	defer s.writing.Unlock()
-	if s.take(); s.prompt() {
+	s.take()
+	if s.canSendNow() {
 		s.send()
 		s.take()
 	}
 	if s.ended || !s.held.empty() {
-		s.queue.signal()
+		s.queue.wake.Notify()
 	}
 }
 
-// prompt reports whether the held batch is one frame that the stream takes at once.
-func (s *sender) prompt() bool {
+// canSendNow reports whether the held batch is a single frame that the stream accepts without blocking.
+func (s *sender) canSendNow() bool {
 	stream, ok := s.stream.(promptStream)
 	return ok && len(s.held.items) == 1 && s.held.missed == 0 && stream.TakesAtOnce(len(s.held.items[0].event.Tail))
 }
 
-// take fills held, unless it is in use; writing is held.
+// take dequeues the next batch into s.held, if that is empty. s.writing must be held.
 func (s *sender) take() {
 	if s.held.empty() && !s.ended {
-		s.held = s.queue.take(burst)
+		s.held = s.queue.take(sendBatch)
 	}
 }
 
-// send writes the held batch; writing is held.
+// send writes the held batch. s.writing must be held.
 func (s *sender) send() {
 	var err error
 	if s.last, err = writeBatch(s.stream, s.held, s.last); err != nil {
@@ -82,15 +82,15 @@ func (s *sender) send() {
 	s.held = batch{}
 }
 
-// end stops all writing, and counts the held events as missed; writing is held.
+// end stops all writing, and counts the held events as missed. s.writing must be held.
 func (s *sender) end() {
 	for _, i := range s.held.items {
-		s.queue.everMissed.add(uint64(i.event.Count())) // how much arrived is not known
+		s.queue.totalMissed.Add(uint64(i.event.Count())) // some may have arrived, but that is unknown
 	}
 	s.held, s.ended = batch{}, true
 }
 
-// write sends events and acknowledgements until ctx or the stream ends.
+// write sends events and acknowledgements until ctx is done or the stream fails.
 func (s *sender) write(ctx context.Context) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -103,7 +103,8 @@ func (s *sender) write(ctx context.Context) {
 			}
 		default:
 		}
-		if s.take(); !s.held.empty() {
+		s.take()
+		if !s.held.empty() {
 			s.send()
 		} else if !s.wait(ctx) {
 			return
@@ -111,7 +112,7 @@ func (s *sender) write(ctx context.Context) {
 	}
 }
 
-// wait releases writing until there may be work, and reports whether ctx is still good.
+// wait unlocks s.writing until there may be more to send. It returns false if ctx is done.
 func (s *sender) wait(ctx context.Context) bool {
 	s.writing.Unlock()
 	defer s.writing.Lock()
@@ -123,8 +124,8 @@ func (s *sender) wait(ctx context.Context) bool {
 	}
 }
 
-// writeBatch sends what was taken. An event that comes again for another
-// topic is not sent again: the pointer tells, as last keeps it alive.
+// writeBatch writes a batch and returns the last event written. If an event is the same pointer as last, it is the same
+// event for another topic, and only a frameRepeat is sent. Holding last keeps its address from being reused.
 func writeBatch(s Stream, b batch, last *delivery.Event) (*delivery.Event, error) {
 	if b.missed > 0 {
 		if err := s.WriteFrame(frameHead(frameMissed, b.missed)); err != nil {

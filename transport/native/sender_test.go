@@ -2,13 +2,14 @@ package native
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 
 	"floe/scripts/floetest/virtual"
 	"floe/transport/delivery"
 )
 
-// gatedStream takes frames at once while it is open.
+// gatedStream reports that writes will not block while open is true.
 type gatedStream struct {
 	*stream
 	open bool
@@ -19,7 +20,7 @@ func (s *gatedStream) TakesAtOnce(int) bool { return s.open }
 func TestPublisherWritesOnlyWhatCannotBlock(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		near, far := newStreams()
-		stream, missed := &gatedStream{stream: near, open: true}, &counter{}
+		stream, missed := &gatedStream{stream: near, open: true}, new(atomic.Uint64)
 		s := &sender{stream: stream, queue: New(Config{}).newQueue(delivery.Owner{}, missed)}
 		publish := func(payloads ...string) {
 			var b delivery.Burst
@@ -41,7 +42,7 @@ func TestPublisherWritesOnlyWhatCannotBlock(t *testing.T) {
 				t.Errorf("written: %q, want %q", got, want)
 			}
 		}
-		publish("a") // there is no goroutine yet
+		publish("a") // the sender's goroutine is not running yet
 		if expect("a"); s.queue.unsent() != 0 {
 			t.Error("a written message counts as unsent")
 		}

@@ -11,33 +11,31 @@ import (
 	"floe/transport/delivery"
 )
 
-// settleTime is how long Subscribe waits for other nodes to take note.
+// settleTime limits the wait for other nodes to acknowledge a subscription.
 const settleTime = 2 * time.Second
 
-// Subscriber is one native subscription of some topics. Next is for one
-// goroutine; Close is safe to call from any.
+// Subscriber is a connection-scoped subscription to a set of topics. Only one goroutine at a time may call Next; any
+// goroutine may call Close.
 type Subscriber struct {
 	native *Native
 	names  map[topics.ID]string
-	gone   map[topics.ID]bool // destroyed; guarded by native.mu
+	gone   map[topics.ID]bool // topics already reported as destroyed; guarded by native.mu
 	queue  *queue
 }
 
-// Line is what a subscriber is told at once: an event, or what it missed
-// before the next one.
+// Line is one item of a subscriber's stream: an event, the losses that preceded it, or both.
 type Line struct {
-	// Event is nil in lines that only count.
+	// Event is nil if the line only reports losses.
 	Event *Received
 	// Missed is how many events were dropped.
 	Missed uint64
-	// Gap says why events of an unknown number may be missing.
+	// Gap, if not empty, explains why an unknown number of events may be missing.
 	Gap string
 }
 
-// Subscribe subscribes to topics. It returns once every other node that can
-// be reached has taken note, so that what is published anywhere from then on
-// arrives. Error: *fsm.Refusal where there is no such topic, those of
-// Group.Read, ctx's. The caller has to Close the subscriber.
+// Subscribe subscribes to topics. It returns once every reachable node has acknowledged the subscription, so that all
+// events published afterwards arrive. It returns *fsm.Refusal if a topic does not exist; other errors come from
+// Group.Read or ctx. The caller must close the subscriber.
 func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, error) {
 	ids, err := n.resolve(ctx, names)
 	if err != nil {
@@ -54,7 +52,7 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 	s.queue = n.newQueue(owner, &n.counts.dropped)
 	s.queue.byTopic = make(map[topics.ID]*tally, len(ids))
 	n.local[s] = struct{}{}
-	n.compile()
+	n.rebuildInterest()
 	n.mu.Unlock()
 	n.settle(ctx, seq, "")
 	if err := ctx.Err(); err != nil {
@@ -64,7 +62,7 @@ func (n *Native) Subscribe(ctx context.Context, names []string) (*Subscriber, er
 	return s, nil
 }
 
-// resolve finds the topics' ids; a missing one is confirmed with the leader.
+// resolve returns the topics' names by id. Before it reports a topic as missing, it confirms that with the leader.
 func (n *Native) resolve(ctx context.Context, names []string) (map[topics.ID]string, error) {
 	ids, missing := find(n.config.Group.View(), names)
 	if missing == nil {
@@ -92,14 +90,13 @@ func find(v *fsm.View, names []string) (map[topics.ID]string, error) {
 	return ids, nil
 }
 
-// settle waits until a node, or with "" every node, knows of interest seq or can't
-// be reached. It reports whether that holds for all. A node that does not answer in
-// time is not waited for again until it has answered.
+// settle waits until node, or every node if node is "", has acknowledged interest seq or is unreachable. It reports
+// whether that is true of all nodes. A node that misses settleTime counts as unreachable until it responds again.
 func (n *Native) settle(ctx context.Context, seq uint64, node string) bool {
 	var timeout <-chan time.Time
 	for late := false; ctx.Err() == nil; {
 		n.mu.Lock()
-		behind, answered := n.behind(seq), n.answered
+		behind, inletChanged := n.behind(seq), n.inletChanged
 		for _, id := range behind {
 			if in := n.inlets[id]; late && in != nil {
 				in.failing = true
@@ -116,7 +113,7 @@ func (n *Native) settle(ctx context.Context, seq uint64, node string) bool {
 			timeout = time.After(settleTime)
 		}
 		select {
-		case <-answered:
+		case <-inletChanged:
 		case <-timeout:
 			late = true
 		case <-ctx.Done():
@@ -125,8 +122,7 @@ func (n *Native) settle(ctx context.Context, seq uint64, node string) bool {
 	return false
 }
 
-// behind returns the nodes that can be reached and do not know of interest seq;
-// n.mu is held.
+// behind returns the reachable nodes that have not acknowledged interest seq. n.mu must be held.
 func (n *Native) behind(seq uint64) []string {
 	return slices.DeleteFunc(n.sources(), func(id string) bool {
 		in := n.inlets[id]
@@ -134,8 +130,7 @@ func (n *Native) behind(seq uint64) []string {
 	})
 }
 
-// Next returns the next line, or ctx's error. An event's bytes must not be
-// changed: other subscribers share them.
+// Next returns the next line, or ctx's error. Do not modify an event's bytes: other subscribers share them.
 func (s *Subscriber) Next(ctx context.Context) (Line, error) {
 	b, err := s.queue.wait(ctx, 1)
 	if err != nil {
@@ -145,12 +140,12 @@ func (s *Subscriber) Next(ctx context.Context) (Line, error) {
 	if len(b.items) > 0 {
 		r := received(s.names[b.items[0].topic], b.items[0].event)
 		line.Event = &r
-		s.native.counts.delivered.add(1)
+		s.native.counts.delivered.Add(1)
 	}
 	return line, nil
 }
 
-// Close ends the subscription. What is still queued counts as dropped.
+// Close cancels the subscription. Events that are still queued count as dropped.
 func (s *Subscriber) Close() {
 	n := s.native
 	n.mu.Lock()
@@ -160,11 +155,11 @@ func (s *Subscriber) Close() {
 	}
 	delete(n.local, s)
 	n.seq++
-	n.compile()
+	n.rebuildInterest()
 	s.queue.close()
 }
 
-// gap tells all subscribers that events may be missing; n.mu is held.
+// gap notifies all subscribers that events may be missing. n.mu must be held.
 func (n *Native) gap(text string) {
 	for s := range n.local {
 		s.queue.note(0, text)

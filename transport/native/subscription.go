@@ -10,7 +10,7 @@ import (
 	"floe/transport/internal/subject"
 )
 
-// The most subscriptions by subject; see subscription.load.
+// Limits on the subscriptions by subject, in the units of subscription.load.
 const (
 	maxClientSubscriptions = 250_000
 	maxNodeSubscriptions   = 1_000_000
@@ -25,17 +25,17 @@ var (
 // LiteralSubject reports whether a subject has no wildcard and no empty token.
 func LiteralSubject(name string) bool { return subject.Literal(name) }
 
-// subscription is that of a client, or stands for all of another node with the
-// same pattern and group.
+// subscription is either one subscription of a local client, or represents all of another node's subscriptions with the
+// same pattern and group. Exactly one of client and outlet is set.
 type subscription struct {
 	subject.Entry[*subscription]
 	group  string
 	client *Client
 	outlet *outlet
-	weight atomic.Int64 // the members that it stands for
+	weight atomic.Int64 // number of queue group members that it represents
 
 	id string
-	// Guarded by the client's queue.
+	// Guarded by client.queue.mu.
 	slot            int
 	received, limit uint64
 }
@@ -54,14 +54,13 @@ func (s *subscription) queue() *queue {
 	return s.outlet.queue
 }
 
-// load is what the subscription counts against the limits: more than one if it
-// takes much memory.
+// load returns how much the subscription counts against the limits: 1, or more if it needs a lot of memory.
 func (s *subscription) load() int {
 	return 1 + (len(s.Pattern)+len(s.group)+len(s.id))/256 + strings.Count(s.Pattern, ".")/8
 }
 
-// Subscribe subscribes to the subjects that match, in a queue group unless group is
-// empty. It does nothing if the id is in use.
+// Subscribe subscribes to the matching subjects, in a queue group unless group is empty. It does nothing if the id is
+// in use.
 func (c *Client) Subscribe(id, subjects, group string) error {
 	if !subject.ValidPattern(subjects) || len(subjects)+len(group) > math.MaxUint16 {
 		return ErrInvalidSubject
@@ -74,7 +73,10 @@ func (c *Client) Subscribe(id, subjects, group string) error {
 	if c.leaving || c.subs[id] != nil {
 		return nil
 	}
-	if c.load+s.load() > maxClientSubscriptions || n.load+s.load() > maxNodeSubscriptions || !c.assignSlot(s) {
+	if c.load+s.load() > maxClientSubscriptions || n.load+s.load() > maxNodeSubscriptions {
+		return ErrTooManySubscriptions
+	}
+	if ok := c.assignSlot(s); !ok {
 		return ErrTooManySubscriptions
 	}
 	if _, subscribed := n.clients[c]; !subscribed {
@@ -84,48 +86,55 @@ func (c *Client) Subscribe(id, subjects, group string) error {
 	c.subs[id] = s
 	n.subjects.Add(&s.Entry)
 	c.count(s, 1)
-	c.unsettled, c.untold = n.seq, true
+	c.unsettled, c.unannounced = n.seq, true
 	return nil
 }
 
-// Unsubscribe ends a subscription once it has received that many messages in all.
-// Those in the queue are still delivered.
+// Unsubscribe removes a subscription once it has received a total of after messages. Queued messages are still
+// delivered.
 func (c *Client) Unsubscribe(id string, after uint64) {
 	c.Commit()
 	n := c.native
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if s := c.subs[id]; s != nil && c.setLimit(s, after) {
-		c.unsettled, c.untold = n.seq, true
+	s := c.subs[id]
+	if s == nil {
+		return
+	}
+	if removed := c.setLimit(s, after); removed {
+		c.unsettled, c.unannounced = n.seq, true
 	}
 }
 
-// UnsubscribeAll ends all subscriptions, and ignores later ones.
+// UnsubscribeAll removes all subscriptions, and makes later calls of Subscribe do nothing.
 func (c *Client) UnsubscribeAll() {
 	c.native.mu.Lock()
 	defer c.native.mu.Unlock()
-	if c.leaving = true; len(c.subs) > 0 {
-		c.native.tell()
+	c.leaving = true
+	if len(c.subs) > 0 {
+		c.native.notifyChanged()
 	}
 	for _, s := range c.subs {
 		c.setLimit(s, 0)
 	}
 }
 
-// expire ends a subscription that has reached its limit.
+// expire removes a subscription that has reached its message limit.
 func (c *Client) expire(s *subscription) {
 	c.native.mu.Lock()
 	defer c.native.mu.Unlock()
 	if c.subs[s.id] == s {
 		c.setLimit(s, 0)
-		c.native.tell()
+		c.native.notifyChanged()
 	}
 }
 
-// setLimit reports whether the limit ended the subscription; native.mu is held.
+// setLimit sets the message limit of s, and removes s if the limit is reached. It reports whether it removed s.
+// native.mu must be held.
 func (c *Client) setLimit(s *subscription, limit uint64) (ended bool) {
 	c.queue.mu.Lock()
-	if s.limit, ended = limit, s.received >= limit; ended {
+	s.limit, ended = limit, s.received >= limit
+	if ended {
 		c.slots.retire(s.slot, c.queue.mark())
 	}
 	c.queue.mu.Unlock()
@@ -137,7 +146,7 @@ func (c *Client) setLimit(s *subscription, limit uint64) (ended bool) {
 	return ended
 }
 
-// count records that a subscription began (1) or ended (-1); native.mu is held.
+// count records that a subscription was added (1) or removed (-1). native.mu must be held.
 func (c *Client) count(s *subscription, change int) {
 	c.load += change * s.load()
 	c.native.load += change * s.load()
@@ -155,11 +164,11 @@ func (c *Client) assignSlot(s *subscription) (ok bool) {
 	return ok
 }
 
-// slots numbers the subscriptions of a client for the tags of its queue. A number
-// is used again only when no queued message has it.
+// slots assigns each subscription of a client a number, for use in queue tags. A number is reused only when no queued
+// message carries it.
 type slots struct {
 	ids     []string
-	bytes   int // roughly what the slots take
+	bytes   int // approximate memory use
 	retired []retiredSlot
 }
 
@@ -168,8 +177,8 @@ type retiredSlot struct {
 	mark uint64
 }
 
-// slotBytes and maxSlotBytes limit a client that keeps subscribing and
-// unsubscribing while it reads nothing.
+// slotBytes and maxSlotBytes limit the memory used by a client that keeps subscribing and unsubscribing without
+// reading.
 const (
 	slotBytes    = 32
 	maxSlotBytes = maxClientSubscriptions * (256 + slotBytes)

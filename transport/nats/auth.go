@@ -10,8 +10,8 @@ import (
 
 func (s *Server) authRequired(v *fsm.View) bool { return s.config.TLS != nil || v.HasRights() }
 
-// identify returns the role of a client, "" for none, and when it expires, if ever.
-// As in the HTTP API, a token overrides a certificate.
+// identify returns a client's role, or "" if it has none, and the time at which its credentials expire, if they do. As
+// in the HTTP API, a token overrides a certificate.
 func (s *Server) identify(secret string, cert *x509.Certificate) (role fsm.Role, expires time.Time) {
 	switch v := s.config.Group.View(); {
 	case !s.authRequired(v):
@@ -39,7 +39,7 @@ func (c *conn) admit(token string) bool {
 	return c.admitted
 }
 
-// authorize applies the client's current role, or says why it has none; mu is held.
+// authorize applies the client's current role. It returns the error to send if the client has none. c.mu must be held.
 func (c *conn) authorize() protocolError {
 	role, expires := c.server.identify(c.token, c.certificate)
 	if !role.Includes(fsm.RoleRead) {
@@ -56,7 +56,7 @@ func (c *conn) authorize() protocolError {
 	return ""
 }
 
-// reauthorize ends the connection if its credentials are no longer valid.
+// reauthorize closes the connection if its credentials are no longer valid.
 func (c *conn) reauthorize() {
 	var err protocolError
 	c.mu.Lock()
@@ -65,8 +65,8 @@ func (c *conn) reauthorize() {
 	}
 	c.mu.Unlock()
 	if err != "" {
-		c.server.noteDenied(c.tcp, string(err))
-		c.client.Close() // it must not get its backlog
+		c.server.logDenied(c.tcp, string(err))
+		c.client.Close() // an unauthorized client must not receive its backlog
 		c.fail(err)
 	}
 }

@@ -17,11 +17,11 @@ import (
 const (
 	// connectTimeout limits the TLS handshake, and the wait for the first operation.
 	connectTimeout = 10 * time.Second
-	// A client that is silent after maxPings pings is stale.
+	// A client that leaves maxPings pings unanswered is disconnected as stale.
 	pingInterval = 2 * time.Minute
 	maxPings     = 2
-	// linger is how long a client has to read the last line and close. Closing with
-	// unread input would reset the connection and discard that line.
+	// linger is how long a client has to read the last line and close. Closing with unread input would reset the
+	// connection and discard that line.
 	linger = 2 * time.Second
 )
 
@@ -29,40 +29,42 @@ const (
 type conn struct {
 	server      *Server
 	id          uint64
-	tcp         net.Conn // below TLS
+	tcp         net.Conn // the raw socket, without TLS
 	certificate *x509.Certificate
 	client      *native.Client
 	out         output
-	written     chan struct{} // closed when out has ended
+	written     chan struct{} // closed once out has stopped writing
 
-	// Used by the reader.
+	// Used only by the reading goroutine.
 	options   options
 	connected bool
-	replied   bool // out has lines from the current read
+	replied   bool // the current read has queued replies in out
 
 	mayPublish atomic.Bool
-	failed     atomic.Bool // input is discarded
+	failed     atomic.Bool // set after a fatal error; further input is discarded
 	pings      atomic.Int32
 
 	mu       sync.Mutex
 	admitted bool
 	token    string
-	updates  bool   // the client takes further INFO lines
-	info     string // the last one
+	updates  bool   // the client accepts asynchronous INFO updates
+	info     string // the last INFO line sent
 	ended    bool
-	// ping also limits the wait for the first operation.
+	// The ping timer also limits the wait for the first operation.
 	ping, expiry, closer *time.Timer
 }
 
 func newConn(s *Server, id uint64, tcp, nc net.Conn, name string) *conn {
 	c := &conn{server: s, id: id, tcp: tcp, options: defaultOptions, written: make(chan struct{})}
 	c.client = s.config.Native.Connect(name, &c.out)
-	c.out = output{nc: nc, direct: socket.Wrap(nc), client: c.client, timeout: s.config.SendTimeout, ended: c.outputEnded}
-	c.out.room.L = &c.out.mu
+	c.out = output{
+		nc: nc, direct: socket.Wrap(nc), client: c.client, timeout: s.config.SendTimeout, ended: c.outputEnded,
+	}
+	c.out.space.L = &c.out.mu
 	return c
 }
 
-// serve returns when the connection has ended.
+// serve reads and executes operations until the connection closes.
 func (c *conn) serve() {
 	c.mu.Lock()
 	c.schedule(&c.ping, connectTimeout, c.keepAlive)
@@ -78,7 +80,7 @@ func (c *conn) serve() {
 	}
 }
 
-// schedule stops a timer, and starts it again unless the connection has ended; mu is held.
+// schedule stops a timer, and restarts it unless the connection is closed. c.mu must be held.
 func (c *conn) schedule(timer **time.Timer, d time.Duration, f func()) {
 	if *timer != nil {
 		(*timer).Stop()
@@ -102,7 +104,7 @@ func (c *conn) read() {
 		b, violation = c.process(b)
 		c.flush()
 		if text, ok := violation.(protocolError); ok {
-			c.server.noteViolation(c.tcp, text)
+			c.server.logViolation(c.tcp, text)
 			c.fail(text)
 		} else if removed := c.server.config.Removed; removed != nil && removed() {
 			c.finish("", c.server.config.SendTimeout)
@@ -127,18 +129,20 @@ func (c *conn) process(b []byte) ([]byte, error) {
 }
 
 func (c *conn) flush() {
-	if c.client.Flush(); c.replied {
+	c.client.Flush()
+	if c.replied {
 		c.replied = false
 		c.out.Flush()
 	}
 }
 
-// reply answers an operation, after the messages that earlier ones caused.
+// reply queues the response to an operation, behind the messages that earlier operations produced.
 func (c *conn) reply(text string) {
 	c.client.Commit()
-	if c.replied = true; !c.out.add(text, false) {
+	c.replied = true
+	if hasSpace := c.out.add(text, false); !hasSpace {
 		c.flush()
-		c.out.awaitRoom()
+		c.out.awaitSpace()
 	}
 }
 
@@ -153,11 +157,11 @@ func (c *conn) keepAlive() {
 	case c.pings.Add(1) > maxPings:
 		c.fail(errStale)
 	default:
-		c.out.urge("PING\r\n")
+		c.out.addUrgent("PING\r\n")
 	}
 }
 
-// sendInfo sends INFO if it has changed and the client takes updates.
+// sendInfo sends INFO if it has changed and the client accepts updates.
 func (c *conn) sendInfo() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,19 +170,19 @@ func (c *conn) sendInfo() {
 	}
 	if info := c.server.infoLine(c.id, c.tcp); info != c.info {
 		c.info = info
-		c.out.urge(info)
+		c.out.addUrgent(info)
 	}
 }
 
-// fail ends the connection with an error.
+// fail sends err to the client and closes the connection.
 func (c *conn) fail(err protocolError) {
 	if !c.failed.Swap(true) {
 		c.finish(err.line(), linger)
 	}
 }
 
-// finish writes the backlog and a last line, and closes within the given time. What
-// the client publishes until it notices is still delivered.
+// finish writes the backlog and a last line, and closes the connection within the given time. Messages that the client
+// publishes in the meantime are still delivered.
 func (c *conn) finish(last string, within time.Duration) {
 	c.client.UnsubscribeAll()
 	c.out.add(last, true)
@@ -189,19 +193,59 @@ func (c *conn) finish(last string, within time.Duration) {
 }
 
 func (c *conn) abort() {
-	_ = c.tcp.Close() // ends the reader and a blocked writer
+	_ = c.tcp.Close() // unblocks the reader and the writer
 	c.client.Close()
-	c.out.Wake() // it may wait for the spool
+	c.out.Wake() // the writer may be waiting for the spool
 }
 
 func (c *conn) outputEnded(err error) {
 	defer close(c.written)
 	c.client.Close()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		c.server.gate.Warn("closing a client that reads nothing", "peer", c.tcp.RemoteAddr(), "timeout", c.out.timeout)
+		c.server.gate.Warn("closing a client that reads nothing",
+			"peer", c.tcp.RemoteAddr(), "timeout", c.out.timeout)
 	}
-	if half, ok := c.out.nc.(interface{ CloseWrite() error }); ok && err == nil {
-		_ = half.CloseWrite() // the deadline ends the connection in any case
+	if closer, ok := c.out.nc.(interface{ CloseWrite() error }); ok && err == nil {
+		_ = closer.CloseWrite() // on failure, the read deadline below closes the connection
 	}
 	_ = c.tcp.SetReadDeadline(time.Now().Add(linger))
+}
+
+const (
+	// A read buffer grows from minInput to maxInput while reads fill it. It grows beyond that only to hold one large
+	// message, as its bytes arrive.
+	minInput = 2 << 10
+	maxInput = 256 << 10
+	// shrinkAfter is the number of consecutive short reads after which the buffer shrinks.
+	shrinkAfter = 64
+)
+
+// input is the read buffer of a connection.
+type input struct {
+	buf   []byte
+	short int
+}
+
+// read returns rest, the unparsed tail of its previous result, followed by newly read bytes.
+func (in *input) read(r io.Reader, rest []byte) ([]byte, error) {
+	size := cap(in.buf)
+	switch {
+	case len(rest) == size, len(in.buf) == size && size < maxInput:
+		size, in.short = max(minInput, 2*size), 0
+	case len(in.buf) > size/8:
+		in.short = 0
+	case in.short < shrinkAfter:
+		in.short++
+	default:
+		size = max(minInput, size/2)
+	}
+	if size != cap(in.buf) {
+		in.buf = make([]byte, 0, size)
+	}
+	if len(rest) != len(in.buf) {
+		in.buf = append(in.buf[:0], rest...)
+	}
+	n, err := r.Read(in.buf[len(rest):size])
+	in.buf = in.buf[:len(rest)+n]
+	return in.buf, err
 }

@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// writeBytes is how much is copied together for one write.
+	// writeBytes is how many bytes are buffered for one write.
 	writeBytes = 64 << 10
-	// Payloads from these sizes on are written from where they are. TLS makes a
-	// record and a system call of each piece.
+	// Payloads of at least these sizes are written in place instead of being copied into the buffer. The TLS threshold
+	// is higher, because each separate piece costs a TLS record and a system call.
 	uncopied    = 2 << 10
 	uncopiedTLS = 16 << 10
 )
 
-// encoder builds the writes of a connection, which has one only while it is busy.
+// encoder builds the writes of a connection. Encoders are pooled, so an idle connection holds none.
 type encoder struct {
 	taken []native.Delivery
-	next  int // the first of taken that is not wholly encoded
+	next  int // index of the first delivery in taken that is not completely encoded
 
 	buf     []byte
-	pieces  net.Buffers // parts of buf, and payloads
-	cut     int         // how much of buf is in pieces
-	scratch net.Buffers // a copy of pieces, for a write that changes it
+	pieces  net.Buffers // slices of buf, interleaved with uncopied payloads
+	cut     int         // length of the prefix of buf that is already in pieces
+	scratch net.Buffers // a copy of pieces, because writing modifies its argument
 }
 
 var encoders = sync.Pool{New: func() any { return new(encoder) }}
@@ -43,13 +43,13 @@ func (e *encoder) finish() net.Buffers {
 	return e.pieces
 }
 
-// messages encodes taken messages until the write is full.
+// messages encodes the deliveries in e.taken until the buffer holds writeBytes.
 func (e *encoder) messages(headers bool, uncopied int) {
 	b := e.buf
 	var m native.Msg
 	for ; e.next < len(e.taken); e.next++ {
 		d := &e.taken[e.next]
-		var line []byte // the last control line, and the sizes that it fits
+		var line []byte // the last control line; reused while the sizes stay the same
 		header, size := -1, -1
 		for d.Next(&m) {
 			if !headers {

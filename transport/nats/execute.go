@@ -25,7 +25,7 @@ type options struct {
 
 var defaultOptions = options{Verbose: true, Pedantic: true, Echo: true}
 
-// execute returns a protocolError if the operation ends the connection.
+// execute runs one operation. It returns a protocolError if the connection must be closed.
 func (c *conn) execute(op *operation) error {
 	if !c.connected && op.verb != verbConnect { // CONNECT is optional
 		if err := c.connect([]byte("{}")); err != nil {
@@ -80,11 +80,11 @@ func (c *conn) connect(text []byte) error {
 	return nil
 }
 
-// pong answers a PING. Clients expect no INFO before their first PONG.
+// pong responds to a PING. Clients expect no INFO update before their first PONG.
 func (c *conn) pong() {
 	c.client.Settle()
 	c.reply("PONG\r\n")
-	if c.options.Protocol > 0 && !c.updates { // only the reader sets it
+	if c.options.Protocol > 0 && !c.updates { // no lock needed: only this goroutine sets c.updates
 		c.mu.Lock()
 		c.updates = true
 		c.mu.Unlock()
@@ -103,13 +103,13 @@ func (c *conn) subscribe(op *operation) {
 	}
 }
 
-// jetStream starts the subjects of the JetStream API. Requests to them are not
-// published: a subscription to > would make them time out instead of failing.
+// jetStream is the subject prefix of the JetStream API. Such requests are not published: a subscription to ">" would
+// make them time out instead of failing with "no responders".
 var jetStream = []byte("$JS.API.")
 
 func (c *conn) publish(op *operation) {
 	if !c.mayPublish.Load() {
-		c.server.noteDenied(c.tcp, "publishing needs the role publish")
+		c.server.logDenied(c.tcp, "publishing needs the role publish")
 		c.reply(protocolError(fmt.Sprintf("Permissions Violation for Publish to %q", string(op.subject))).line())
 		return
 	}

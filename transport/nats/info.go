@@ -9,8 +9,8 @@ import (
 	"floe/fsm"
 )
 
-// serverVersion is the nats-server release that clients are told. They choose
-// features by it, and this is the first with headers and "no responders".
+// serverVersion is the nats-server version announced to clients, which use it to detect features. It is the first
+// version with headers and "no responders".
 const serverVersion = "2.2.0"
 
 type info struct {
@@ -38,13 +38,13 @@ func (s *Server) infoLine(client uint64, nc net.Conn) string {
 	text, _ := json.Marshal(info{ // cannot fail on these types
 		ID: s.config.Node, Name: s.config.Node, Version: serverVersion, Go: runtime.Version(),
 		Host: local.Addr().String(), Port: local.Port(), Proto: 1, Headers: true, MaxPayload: s.config.MaxPayload,
-		ClientID: client, ClientIP: remote.Addr().String(), AuthRequired: s.authRequired(v), TLSRequired: s.config.TLS != nil,
-		ConnectURLs: s.connectURLs(v), LameDuck: s.draining.Load(),
+		ClientID: client, ClientIP: remote.Addr().String(), AuthRequired: s.authRequired(v),
+		TLSRequired: s.config.TLS != nil, ConnectURLs: s.connectURLs(v), LameDuck: s.draining.Load(),
 	})
 	return "INFO " + string(text) + "\r\n"
 }
 
-// connectURLs are the addresses that clients may fail over to.
+// connectURLs returns the addresses that clients may fail over to.
 func (s *Server) connectURLs(v *fsm.View) (urls []string) {
 	for _, m := range v.Members {
 		if m.ID != s.config.Node || !s.draining.Load() {

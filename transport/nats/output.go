@@ -15,37 +15,36 @@ import (
 )
 
 const (
-	// directWrites is how many writes a publisher makes for one subscriber in a row.
+	// directWrites limits the consecutive writes that a publisher's goroutine makes for one subscriber.
 	directWrites = 16
-	// maxLineBytes is how much of PONG, +OK and -ERR may wait before the client is
-	// no longer read. Each line counts lineOverhead more than its text.
+	// Once maxLineBytes of PONG, +OK and -ERR lines are queued, the server stops reading from the client. Each line
+	// counts as its length plus lineOverhead.
 	maxLineBytes = 1 << 20
 	lineOverhead = 32
 )
 
-// output writes a client's queue and the server's own lines. Whoever has something
-// to send becomes the writer, unless there is one. A goroutine is started only if
-// the socket would block.
+// output writes a client's queued messages and the server's protocol lines. A goroutine that has data to send becomes
+// the writer, unless another one already is. A separate goroutine is started only if the socket would block.
 type output struct {
 	nc      net.Conn
-	direct  *socket.Conn // nil if writes always may block, as with TLS
+	direct  *socket.Conn // for non-blocking writes; nil if they are impossible, as with TLS
 	client  *native.Client
 	timeout time.Duration
 	headers atomic.Bool
 	// ended is called once, after the last line or an error.
 	ended func(error)
 
-	requests atomic.Int64 // to write; whoever raises it from 0 is the writer
-	encoder  *encoder     // the writer's
+	requests atomic.Int64 // pending write requests; the goroutine that raises it from 0 becomes the writer
+	encoder  *encoder     // used only by the writer
 
 	mu      sync.Mutex
 	lines   []line
 	bytes   int
 	closing bool      // no more lines are accepted
-	room    sync.Cond // bytes fell, or closing was set
+	space   sync.Cond // signaled when bytes decreases or closing is set
 }
 
-// line is sent after the messages before its mark.
+// line is a protocol line. It is sent after all messages that precede the queue position mark.
 type line struct {
 	text string
 	mark uint64
@@ -61,21 +60,21 @@ func (o *output) add(text string, last bool) bool {
 	}
 	if last {
 		o.closing = true
-		o.room.Broadcast()
+		o.space.Broadcast()
 	}
 	return o.bytes < maxLineBytes
 }
 
-func (o *output) awaitRoom() {
+func (o *output) awaitSpace() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for o.bytes >= maxLineBytes && !o.closing {
-		o.room.Wait()
+		o.space.Wait()
 	}
 }
 
-// urge sends a line ahead of the queued messages.
-func (o *output) urge(text string) {
+// addUrgent sends a line ahead of the queued messages.
+func (o *output) addUrgent(text string) {
 	o.mu.Lock()
 	if !o.closing {
 		i := 0
@@ -111,7 +110,7 @@ func (o *output) Flush() {
 	go o.drain(rest)
 }
 
-// push returns what the socket did not take at once. An error recurs in write.
+// push writes v without blocking and returns the unwritten rest. It ignores errors, which write will hit again.
 func (o *output) push(v net.Buffers) net.Buffers {
 	e := o.encoder
 	e.scratch = append(e.scratch[:0], v...)
@@ -120,7 +119,7 @@ func (o *output) push(v net.Buffers) net.Buffers {
 	return socket.Rest(v, n)
 }
 
-// drain writes v and all that follows, waiting for the socket.
+// drain writes v and everything queued after it, blocking on the socket as needed.
 func (o *output) drain(v net.Buffers) {
 	for {
 		if len(v) > 0 {
@@ -139,7 +138,7 @@ func (o *output) drain(v net.Buffers) {
 	}
 }
 
-// write fails if the client takes nothing within the timeout.
+// write writes v. It fails if the client accepts no bytes within the timeout.
 func (o *output) write(v net.Buffers) error {
 	defer o.nc.SetWriteDeadline(time.Time{})
 	for {
@@ -150,7 +149,7 @@ func (o *output) write(v net.Buffers) error {
 	}
 }
 
-// next returns the next write. With nil the caller is no longer the writer.
+// next returns the buffers of the next write. If it returns nil, the caller is no longer the writer.
 func (o *output) next() net.Buffers {
 	for {
 		requests := o.requests.Load()
@@ -162,8 +161,9 @@ func (o *output) next() net.Buffers {
 			return v
 		}
 		encoders.Put(o.encoder)
-		if o.encoder = nil; last {
-			go o.ended(nil) // requests stays above 0, so nobody writes again
+		o.encoder = nil
+		if last {
+			go o.ended(nil) // requests stays above 0, so no goroutine becomes the writer again
 			return nil
 		}
 		if o.requests.CompareAndSwap(requests, 0) {
@@ -172,21 +172,22 @@ func (o *output) next() net.Buffers {
 	}
 }
 
-// encode returns a write, and whether the last line has been encoded.
+// encode returns the buffers of one write, and whether the last line has been encoded.
 func (o *output) encode(e *encoder) (v net.Buffers, last bool) {
 	size := uncopied
 	if o.direct == nil {
 		size = uncopiedTLS
 	}
 	e.reset()
-	if e.messages(o.headers.Load(), size); len(e.buf) == 0 {
+	e.messages(o.headers.Load(), size)
+	if len(e.buf) == 0 {
 		last = o.take(e)
 		e.messages(o.headers.Load(), size)
 	}
 	return e.finish(), last
 }
 
-// take encodes the lines that are due, and takes the messages before the next line.
+// take encodes the lines that are due, and dequeues the messages that precede the next line.
 func (o *output) take(e *encoder) (last bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -199,7 +200,7 @@ func (o *output) take(e *encoder) (last bool) {
 		}
 		e.buf, o.lines = append(e.buf, l.text...), o.lines[1:]
 		o.bytes -= len(l.text) + lineOverhead
-		o.room.Broadcast()
+		o.space.Broadcast()
 	}
 	clear(e.taken)
 	e.taken, e.next = o.client.Take(e.taken[:0], mark), 0

@@ -48,8 +48,7 @@ const (
 
 var verbs = [...]string{"PUB", "HPUB", "SUB", "UNSUB", "PING", "PONG", "CONNECT"}
 
-// operation is what a client sent. Its slices are part of the input, and only the
-// fields of its verb are set.
+// operation is one parsed client operation. Its slices point into the input, and only the fields of its verb are set.
 type operation struct {
 	verb      verb
 	subject   []byte     // PUB, HPUB, SUB
@@ -63,14 +62,14 @@ type operation struct {
 type parser struct {
 	operation
 	maxPayload int
-	// The control line of the last operation, if that was a PUB or HPUB, and its
-	// size. A stream of messages often repeats the line.
+	// line is the control line of the previous operation, if that was a PUB or HPUB, and size is its payload size.
+	// Consecutive messages often repeat the line, which then need not be parsed again.
 	line []byte
 	size int
 }
 
-// next decodes the operation at the start of b and returns its length, or 0 if it
-// is incomplete. Bytes passed to earlier calls must not have changed.
+// next decodes the operation at the start of b and returns its length, or 0 if it is incomplete. Bytes passed to
+// earlier calls must not have changed.
 func (p *parser) next(b []byte) (int, error) {
 	if len(p.line) == 0 || !bytes.HasPrefix(b, p.line) {
 		const longest = len("CONNECT ") + maxLine + len("\r\n")
@@ -100,7 +99,7 @@ func (p *parser) next(b []byte) (int, error) {
 	return end + 2, nil
 }
 
-// control decodes a line without its end.
+// control decodes a control line, given without its line ending.
 func (p *parser) control(line []byte) error {
 	name, rest := cutField(line)
 	var known bool
@@ -159,8 +158,8 @@ func verbOf(name []byte) (verb, bool) {
 	return 0, false
 }
 
-// cutField splits at the first blanks. A carriage return is one, so that no field
-// can end the line of a subscriber.
+// cutField splits b at the first run of whitespace. A carriage return counts as whitespace, so that a field cannot
+// inject a line ending into the MSG line sent to a subscriber.
 func cutField(b []byte) (field, rest []byte) {
 	blank := func(c byte) bool { return c <= ' ' && (c == ' ' || c == '\t' || c == '\r') }
 	end := 0
@@ -174,7 +173,7 @@ func cutField(b []byte) (field, rest []byte) {
 	return b[:end], b[next:]
 }
 
-// number returns the value of up to 18 digits, and -1 for anything else.
+// number parses a decimal number of up to 18 digits. It returns -1 for any other input.
 func number(digits []byte) (n int64) {
 	for i, c := range digits {
 		if c < '0' || c > '9' || i == 18 {

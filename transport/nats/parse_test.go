@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 )
 
-// parseAll describes the operations of a stream, and the error that ends it.
+// parseAll returns a description of each operation in r, followed by the parse error, if any.
 func parseAll(t *testing.T, r io.Reader) (all []string) {
 	var in input
 	var b []byte
@@ -25,7 +25,7 @@ func parseAll(t *testing.T, r io.Reader) (all []string) {
 				break
 			}
 			if bytes.ContainsAny(slices.Concat(p.subject, p.msg.Reply, p.group, p.id), " \t\r\n") {
-				t.Fatalf("a field would break a line: %+v", p.operation)
+				t.Fatalf("a field contains whitespace: %+v", p.operation)
 			}
 			text := verbs[p.verb]
 			switch p.verb {
@@ -61,7 +61,7 @@ var parseCases = [][2]string{
 	{"SUB " + strings.Repeat("a", 2*maxLine), string(errLine)},
 }
 
-func TestParserAndItsLimits(t *testing.T) {
+func TestParserDecodesOperationsAndEnforcesLimits(t *testing.T) {
 	for _, c := range parseCases {
 		if got := strings.Join(parseAll(t, strings.NewReader(c[0])), ", "); got != c[1] {
 			t.Errorf("%.60q: got %.60q, want %.60q", c[0], got, c[1])
@@ -77,7 +77,7 @@ func FuzzParser(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		whole, split := parseAll(t, bytes.NewReader(b)), parseAll(t, iotest.OneByteReader(bytes.NewReader(b)))
 		if !slices.Equal(whole, split) {
-			t.Fatalf("whole %q, byte by byte %q", whole, split)
+			t.Fatalf("parsed byte by byte = %q, want %q", split, whole)
 		}
 	})
 }

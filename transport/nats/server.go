@@ -1,6 +1,7 @@
-// Package nats serves the core NATS client protocol. It parses and encodes
-// operations and checks credentials. Subscriptions, queues and the exchange between
-// nodes are those of package native.
+// Package nats serves the core NATS client protocol. It parses and encodes operations and checks credentials. Package
+// native implements the subscriptions, the queues and the exchange between nodes.
+//
+// Start reading at [Server.Serve], then conn.go for a connection's lifecycle and execute.go for its operations.
 package nats
 
 import (
@@ -18,6 +19,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/native"
 	"floe/transport/seldom"
@@ -28,30 +30,28 @@ import (
 const Listener = "nats"
 
 const (
-	// maxPayload keeps a message well within a frame between nodes.
+	// maxPayload keeps a message well below the size limit of frames between nodes.
 	maxPayload = 8 << 20
-	// lameDuck is how long clients have to leave a draining node by themselves. The
-	// rest are closed over the same time again, so they do not all reconnect at once.
+	// lameDuck is how long clients have to leave a draining node by themselves. The remaining connections are closed
+	// gradually over a second such period, so that they do not all reconnect at once.
 	lameDuck = time.Second
 )
 
-// Group is the local replica of the cluster's state.
-type Group interface {
-	View() *fsm.View
-	Changed() <-chan struct{}
-}
-
 // Config configures a [Server]. Only TLS and Removed are optional.
 type Config struct {
-	Node        string
-	Group       Group
+	Node string
+	// Group is the local replica of the cluster's state.
+	Group interface {
+		View() *fsm.View
+		Changed() <-chan struct{}
+	}
 	Native      *native.Native
 	TLS         *tls.Config
 	MaxPayload  int
 	SendTimeout time.Duration
 	Log, Audit  hclog.Logger
-	// Removed reports whether the node is no longer a member. Clients that still use it
-	// are then disconnected, so that they reconnect to one.
+	// Removed reports whether the node has been removed from the cluster. Active clients are then disconnected, so that
+	// they reconnect to a member.
 	Removed func() bool
 }
 
@@ -67,7 +67,7 @@ type Server struct {
 	running  sync.WaitGroup
 
 	mu    sync.Mutex
-	conns map[*conn]chan struct{} // closed when the connection has ended
+	conns map[*conn]chan struct{} // each channel is closed when its connection has closed
 }
 
 // New returns a server, which the caller must shut down.
@@ -84,7 +84,7 @@ func (s *Server) Stats() socket.GateStats { return s.gate.Stats() }
 // Serve accepts clients until Shutdown, which closes the listener.
 func (s *Server) Serve(l net.Listener) error {
 	context.AfterFunc(s.stopping, func() { _ = l.Close() })
-	s.start(s.follow)
+	s.start(s.watchState)
 	return s.gate.Serve(s.stopping.Done(), l.Accept, func(nc net.Conn) {
 		release := func() {
 			_ = nc.Close() // nothing is left to send
@@ -96,7 +96,7 @@ func (s *Server) Serve(l net.Listener) error {
 	})
 }
 
-// start runs f in a goroutine that Shutdown waits for, unless that has begun.
+// start runs f in a goroutine that Shutdown waits for. It returns false if Shutdown has already begun.
 func (s *Server) start(f func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,7 +118,7 @@ func (s *Server) serve(tcp net.Conn) {
 	s.mu.Lock()
 	s.conns[c] = ended
 	s.mu.Unlock()
-	if s.draining.Load() || s.stopping.Err() != nil { // it began during the handshake
+	if s.draining.Load() || s.stopping.Err() != nil { // draining or shutdown began during the handshake
 		c.finish("", linger)
 	}
 	c.serve()
@@ -148,7 +148,8 @@ func (s *Server) greet(tcp net.Conn) *conn {
 		nc, state = secure, secure.ConnectionState()
 	}
 	c := newConn(s, id, tcp, nc, fmt.Sprint("nats-", id))
-	if c.info = info; len(state.PeerCertificates) > 0 {
+	c.info = info
+	if len(state.PeerCertificates) > 0 {
 		c.certificate = state.PeerCertificates[0]
 	}
 	return c
@@ -160,8 +161,8 @@ func (s *Server) open() map[*conn]chan struct{} {
 	return maps.Clone(s.conns)
 }
 
-// follow applies changes of tokens and members to the open connections.
-func (s *Server) follow() {
+// watchState applies changes of tokens and members to the open connections.
+func (s *Server) watchState() {
 	var tokens []fsm.Token
 	var urls []string
 	for s.stopping.Err() == nil {
@@ -174,14 +175,11 @@ func (s *Server) follow() {
 				c.sendInfo()
 			}
 		}
-		select {
-		case <-changed:
-		case <-s.stopping.Done():
-		}
+		wake.On(s.stopping, changed)
 	}
 }
 
-// Drain enters lame-duck mode, in which clients are sent to other nodes, or leaves it.
+// Drain enters or leaves lame-duck mode, in which clients are sent to other nodes.
 func (s *Server) Drain(on bool) {
 	if s.draining.Swap(on) == on {
 		return
@@ -198,7 +196,7 @@ func (s *Server) Drain(on bool) {
 	}
 }
 
-// Wait waits until the open connections or ctx have ended, and returns how many are left.
+// Wait waits until the open connections have closed or ctx is done, and returns how many are left.
 func (s *Server) Wait(ctx context.Context) int {
 	for _, ended := range s.open() {
 		select {
@@ -210,7 +208,7 @@ func (s *Server) Wait(ctx context.Context) int {
 	return 0
 }
 
-// Shutdown closes each connection once its backlog is written, or when ctx ends.
+// Shutdown closes each connection once its backlog is written, or when ctx is done.
 func (s *Server) Shutdown(ctx context.Context) {
 	s.mu.Lock()
 	s.draining.Store(true)
@@ -227,10 +225,10 @@ func (s *Server) Shutdown(ctx context.Context) {
 	s.running.Wait()
 }
 
-func (s *Server) noteViolation(nc net.Conn, err protocolError) {
+func (s *Server) logViolation(nc net.Conn, err protocolError) {
 	switch err {
 	case errAuthorization:
-		s.noteDenied(nc, "no valid token or certificate")
+		s.logDenied(nc, "no valid token or certificate")
 	case errUpgrade:
 		s.gate.Warn("client refused", "peer", nc.RemoteAddr(), "reason", err)
 	default:
@@ -238,9 +236,9 @@ func (s *Server) noteViolation(nc net.Conn, err protocolError) {
 	}
 }
 
-func (s *Server) noteDenied(nc net.Conn, reason string) {
+func (s *Server) logDenied(nc net.Conn, reason string) {
 	const message = "NATS client refused: permission denied"
-	if withheld, ok := s.denials.May(message, "", time.Now()); ok {
-		s.config.Audit.Warn(message, "peer", nc.RemoteAddr(), "reason", reason, "suppressed", withheld)
+	if suppressed, ok := s.denials.May(message, "", time.Now()); ok {
+		s.config.Audit.Warn(message, "peer", nc.RemoteAddr(), "reason", reason, "suppressed", suppressed)
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/transport/delivery"
 	"floe/transport/native"
@@ -24,33 +24,22 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // node is a server on a state machine without Raft.
 type node struct {
-	*fsm.State
+	*fakecluster.Cluster
 	t       *testing.T
 	server  *Server
 	address string
 }
 
-func (n *node) Read(context.Context) (*fsm.View, error) { return n.View(), nil }
-
-func (n *node) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	r := n.Apply(&raft.Log{Index: n.View().Index + 1, Data: b}).(fsm.Result)
-	return r, r.Err()
-}
-
 func (n *node) do(op fsm.Op) {
 	n.t.Helper()
-	if _, err := n.Propose(n.t.Context(), op, ""); err != nil {
+	if _, err := n.Commit(op); err != nil {
 		n.t.Fatal(err)
 	}
 }
 
 func start(t *testing.T, version uint32, sendTimeout time.Duration) *node {
 	l := memnet.Listen(t)
-	n := &node{State: fsm.New(fsm.Config{}), t: t, address: l.Addr().String()}
+	n := &node{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t, address: l.Addr().String()}
 	n.do(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version})
 	events := native.New(native.Config{Node: "n1", Group: n, Hub: delivery.New(delivery.Config{Group: n})})
 	log := hclog.NewNullLogger()
@@ -88,7 +77,7 @@ func (c *client) info(want string) {
 	}
 }
 
-// talk sends text and checks the answer. | is a line end, and a final $ the end of the stream.
+// talk sends text and checks the response. "|" stands for CRLF, and a final "$" for the end of the stream.
 func (c *client) talk(send, want string) {
 	c.t.Helper()
 	if _, err := io.WriteString(c, strings.ReplaceAll(send, "|", "\r\n")); err != nil && send != "" {
@@ -104,7 +93,7 @@ func (c *client) talk(send, want string) {
 	}
 }
 
-func TestDialogues(t *testing.T) {
+func TestServerRespondsToOperations(t *testing.T) {
 	const full = `CONNECT {"verbose":false,"headers":true,"no_responders":true}|`
 	for name, c := range map[string][2]string{
 		"without CONNECT":  {"SUB a 1|PUB a 1|x|PING|", "+OK|+OK|MSG a 1 1|x|PONG|"},
@@ -120,7 +109,7 @@ func TestDialogues(t *testing.T) {
 	}
 }
 
-func TestClientsWaitForTheUpgrade(t *testing.T) {
+func TestClientsAreRefusedBeforeClusterVersion4(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := start(t, fsm.Version4-1, time.Minute)
 		n.dial().talk("SUB a 1|", errUpgrade.line()+"$")
@@ -146,7 +135,7 @@ func TestTokensApplyToOpenConnections(t *testing.T) {
 	})
 }
 
-// flood publishes more than the sockets hold, and returns what subscription 1 gets.
+// flood publishes more than the socket buffers hold, and returns what subscription 1 should receive.
 func flood(c *client) string {
 	var want strings.Builder
 	for i := range 1000 {
@@ -158,7 +147,7 @@ func flood(c *client) string {
 	return want.String()
 }
 
-func TestPongAndDrainFollowTheBacklog(t *testing.T) {
+func TestBacklogIsWrittenBeforePongAndDrain(t *testing.T) {
 	n := start(t, fsm.Version4, time.Minute)
 	slow, publisher := n.connect(""), n.connect(`,"protocol":1`)
 	slow.talk("SUB a 1|PING|", "PONG|")
@@ -187,7 +176,7 @@ func TestClientThatReadsNothingIsClosed(t *testing.T) {
 	})
 }
 
-func TestSilentClientBecomesStale(t *testing.T) {
+func TestUnansweredPingsCloseConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := start(t, fsm.Version4, time.Minute)
 		client := n.connect("")

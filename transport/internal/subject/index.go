@@ -7,9 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Index finds the values whose patterns match a subject. Literal patterns take one
-// map lookup, and the others form a trie of tokens. The zero value is empty. It is
-// safe for concurrent use.
+// Index finds the values whose patterns match a subject. Literal patterns take one map lookup, and the others form a
+// trie of tokens. The zero value is empty. It is safe for concurrent use.
 type Index[T any] struct {
 	size atomic.Int64
 
@@ -19,8 +18,8 @@ type Index[T any] struct {
 	edges    map[edge[T]]*node[T]
 }
 
-// Entry is a value in an index, linked to the others of the same pattern. Its
-// fields must not change between Add and Remove.
+// Entry is a value in an index. Entries with the same pattern form a linked list. An entry's fields must not change
+// between Add and Remove.
 type Entry[T any] struct {
 	Pattern    string
 	Value      T
@@ -35,7 +34,7 @@ type edge[T any] struct {
 type node[T any] struct {
 	entries    *Entry[T]
 	star, rest *node[T] // the children * and >, which are also in edges
-	uses       int      // entries here and below
+	uses       int      // number of entries in this node and its descendants
 }
 
 // Len returns the number of entries.
@@ -75,7 +74,8 @@ func (x *Index[T]) Remove(e *Entry[T]) {
 
 // link and unlink change the list that starts at head, and return its new head.
 func (e *Entry[T]) link(head *Entry[T]) *Entry[T] {
-	if e.prev, e.next = nil, head; head != nil {
+	e.prev, e.next = nil, head
+	if head != nil {
 		head.prev = e
 	}
 	return e
@@ -94,8 +94,8 @@ func (e *Entry[T]) unlink(head *Entry[T]) *Entry[T] {
 	return head
 }
 
-// walk returns a pattern's node. It adds to the uses of each node on the way,
-// creating the missing ones and detaching the unused ones.
+// walk returns the trie node of a pattern. It adds uses to the count of each node on the path, creating missing nodes
+// and detaching those whose count drops to zero.
 func (x *Index[T]) walk(pattern string, uses int) *node[T] {
 	n := &x.root
 	for token := range strings.SplitSeq(pattern, ".") {
@@ -117,13 +117,14 @@ func (x *Index[T]) walk(pattern string, uses int) *node[T] {
 	return n
 }
 
-// Match appends the values that match a subject. A subject with an empty token
-// matches nothing, and wildcards in it are ordinary tokens.
+// Match appends the values that match a subject. A subject with an empty token matches nothing, and wildcards in a
+// subject are ordinary tokens.
 func (x *Index[T]) Match(dst []T, subject []byte) []T {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	dst = x.literals[string(subject)].appendAll(dst)
-	if len(x.edges) == 0 || len(subject) == 0 || subject[0] == '.' || subject[len(subject)-1] == '.' || bytes.Contains(subject, []byte("..")) {
+	if len(x.edges) == 0 || len(subject) == 0 ||
+		subject[0] == '.' || subject[len(subject)-1] == '.' || bytes.Contains(subject, []byte("..")) {
 		return dst
 	}
 	return x.match(dst, &x.root, subject)

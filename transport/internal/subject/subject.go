@@ -1,5 +1,5 @@
-// Package subject implements NATS subjects: their syntax, their mapping to topic
-// names, and an index of patterns with the wildcards * and >.
+// Package subject implements NATS subjects. subject.go has their syntax and their mapping to topic names, and [Index]
+// matches them against patterns with the wildcards * and >.
 package subject
 
 import (
@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// ValidPattern reports whether no token is empty, and > is at most the last.
+// ValidPattern reports whether pattern has no empty token, and ">" only as its last token.
 func ValidPattern(pattern string) bool {
 	previous := ""
 	for token := range strings.SplitSeq(pattern, ".") {
@@ -33,8 +33,8 @@ func Literal(pattern string) bool {
 // emptyName is the subject of the topic whose name is empty.
 const emptyName = "%"
 
-// Append appends the subject of a topic: its name, with %XX for each byte that a
-// literal subject cannot have in that place. No two names share a subject.
+// Append appends the subject of a topic: the topic's name, with each byte that a literal subject does not allow at that
+// position escaped as %XX. No two names share a subject.
 func Append(dst []byte, name string) []byte {
 	if name == "" {
 		return append(dst, emptyName...)

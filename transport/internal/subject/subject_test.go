@@ -12,7 +12,7 @@ var subjects = map[string]string{
 	"x\r\ny": "x%0D%0Ay", ".a..b.": "%2Ea.%2Eb%2E", "*.>": "%2A.%3E",
 }
 
-func TestTopicNamesAsSubjects(t *testing.T) {
+func TestAppendEscapesTopicNames(t *testing.T) {
 	for name, want := range subjects {
 		if got := string(Append(nil, name)); got != want {
 			t.Errorf("%q: got %q, want %q", name, got, want)
@@ -20,7 +20,7 @@ func TestTopicNamesAsSubjects(t *testing.T) {
 	}
 	for _, other := range []string{"%41", "*", "a..b", ""} {
 		if name, ok := TopicName([]byte(other)); ok {
-			t.Errorf("%q stands for topic %q", other, name)
+			t.Errorf("TopicName(%q) = %q, true; want false", other, name)
 		}
 	}
 }
@@ -44,7 +44,7 @@ func matches(pattern, subject []string) bool {
 	return pattern[0] == ">" || (pattern[0] == "*" || pattern[0] == subject[0]) && matches(pattern[1:], subject[1:])
 }
 
-func TestIndexAgainstLinearSearch(t *testing.T) {
+func TestIndexAgreesWithLinearSearch(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	tokens := func() (all []string) {
 		for range 1 + random.IntN(3) {
