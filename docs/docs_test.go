@@ -135,27 +135,19 @@ func tests(t *testing.T) map[string]bool {
 	return known
 }
 
-// TestBoundsNameTestsThatExist: each limit names a test that reaches it.
-func TestBoundsNameTestsThatExist(t *testing.T) {
+func TestEveryLimitNamesAnExistingTest(t *testing.T) {
 	known, rows := tests(t), 0
-	for _, row := range regexp.MustCompile(`(?m)^\| .* \|$`).FindAllString(read(t, "limits.md"), -1) {
-		cells := strings.Split(strings.Trim(row, "| "), " | ")
-		last := cells[len(cells)-1]
-		if strings.Trim(last, "- ") == "" || last == "Test" {
+	tables := read(t, "limits.md") + read(t, "internal-limits.md")
+	for _, row := range regexp.MustCompile(`(?m)^\| .* \|$`).FindAllString(tables, -1) {
+		if strings.HasPrefix(row, "| Item |") || strings.HasPrefix(row, "| --- |") {
 			continue
 		}
 		rows++
-		named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(last, -1)
-		if len(named) == 0 {
-			t.Errorf("limits.md names no test: %s", row)
-		}
-		for _, m := range named {
-			if !known[m[1]] {
-				t.Errorf("limits.md names %s, which does not exist", m[1])
-			}
+		if name := regexp.MustCompile(`\bTest[A-Z]\w+`).FindString(row); !known[name] {
+			t.Errorf("this limit names no existing test: %s", row)
 		}
 	}
 	if rows < 100 {
-		t.Errorf("only %d bounds", rows)
+		t.Errorf("found %d limits, want at least 100", rows)
 	}
 }
