@@ -12,6 +12,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"floe/transport/internal/tcpinfo"
 )
 
 // maxVector is the most pieces of one writev (IOV_MAX).
@@ -88,13 +90,9 @@ const (
 // Silent tells whether the other host is gone: it acknowledged nothing of what
 // was sent, again and again. A host that only takes nothing more, as its
 // program is slow, acknowledges that; it is not silent.
-func (c *Conn) Silent() (silent bool) {
-	c.out.raw.Control(func(fd uintptr) {
-		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			silent = isSilent(int(info.Retransmits), time.Duration(info.Last_data_sent)*time.Millisecond)
-		}
-	})
-	return silent
+func (c *Conn) Silent() bool {
+	info, err := tcpinfo.Of(c.TCPConn).Info()
+	return err == nil && isSilent(info.Retransmits, info.SinceSend)
 }
 
 func isSilent(tries int, last time.Duration) bool { return tries >= silentTries && last >= silentRest }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster/wake"
 )
 
 // Default limits of a listener. Loopback addresses are exempt from PerAddress.
@@ -45,18 +47,21 @@ func NewGate(max, perAddress int, log hclog.Logger, fields ...any) *Gate {
 // see to its Release. It backs off after errors such as EMFILE, and returns when
 // the listener is closed, or with nil if done closes while it backs off.
 func (g *Gate) Serve(done <-chan struct{}, accept func() (net.Conn, error), handle func(net.Conn)) error {
-	for pause := time.Duration(0); ; {
+	backoff := wake.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
+	for {
 		c, err := accept()
 		if errors.Is(err, net.ErrClosed) {
 			return err
 		}
 		if err == nil {
-			if pause = 0; g.Admit(c) {
+			backoff.Reset()
+			admitted := g.Admit(c)
+			if admitted {
 				handle(c)
 			}
 			continue
 		}
-		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
+		pause := backoff.Next()
 		g.count(&g.stats.AcceptErrors)
 		g.Warn("accept failed, trying again", "error", err, "pause", pause)
 		select {

@@ -1,5 +1,3 @@
-//go:build !linux
-
 package socket
 
 import (
@@ -7,12 +5,12 @@ import (
 	"net/netip"
 )
 
-// ReadPacket is [net.UDPConn.ReadFromUDPAddrPort].
+// ReadPacket calls [net.UDPConn.ReadFromUDPAddrPort]. It remains for compatibility.
 func ReadPacket(c *net.UDPConn, b []byte) (n int, from netip.AddrPort, err error) {
 	return c.ReadFromUDPAddrPort(b)
 }
 
-// WritePacket is [net.UDPConn.WriteToUDPAddrPort].
+// WritePacket calls [net.UDPConn.WriteToUDPAddrPort]. It remains for compatibility.
 func WritePacket(c *net.UDPConn, b []byte, to netip.AddrPort) error {
 	_, err := c.WriteToUDPAddrPort(b, to)
 	return err
