@@ -1,7 +1,6 @@
-// Package seldom keeps others from filling a log with what they do wrong: of
-// equal lines about one of them a log gets the first, and then one each ten
-// seconds that says how many it did not get. It is a rule and no logger, takes
-// the time from its caller, and is about nothing of floe.
+// Package seldom rate-limits repeated log messages, so that a misbehaving peer cannot flood the log. It allows one line
+// per message and peer every ten seconds, and counts the suppressed ones. The caller supplies the time and does the
+// logging. Start with [Lines.May].
 package seldom
 
 import (
@@ -9,75 +8,71 @@ import (
 	"time"
 )
 
-// Pause is the shortest time between two equal lines about the same one.
+// Pause is the minimum interval between two lines with the same message and peer.
 const Pause = 10 * time.Second
 
-// Most is how many lines about somebody are told apart at a time. Those about
-// others beyond have one together, for each message.
+// Most is the number of message and peer pairs that are tracked separately. Further peers share one limit per message.
 const Most = 100
 
-// Lines are what was said, about others that are told apart by an address, a
-// name, or whatever W is. Its zero value stands for whoever does something. The
-// zero value of Lines is one in which nothing was said. It is safe for
-// concurrent use.
+// Lines is a rate limiter for log lines. W identifies a peer, for example by address or name; the zero W means any
+// peer. The zero Lines is ready for use, and it is safe for concurrent use.
 type Lines[W comparable] struct {
-	mu  sync.Mutex
-	all map[line[W]]*said
+	mu      sync.Mutex
+	entries map[key[W]]*entry
 }
 
-// line is a message about somebody.
-type line[W comparable] struct {
+type key[W comparable] struct {
 	message string
-	who     W
+	peer    W
 }
 
-type said struct {
+type entry struct {
 	at       time.Time
 	withheld int
 }
 
-// May tells whether a message, one of few, may be said about somebody now, and
-// how many equal ones were withheld since the last.
-func (l *Lines[W]) May(message string, who W, now time.Time) (withheld int, ok bool) {
+// May reports whether message may be logged about peer now. If so, it also returns how many such lines were suppressed
+// since the last one. Messages must come from a small fixed set.
+func (l *Lines[W]) May(message string, peer W, now time.Time) (withheld int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	what, one := l.find(message, who, now)
-	if one != nil && now.Sub(one.at) < Pause {
-		one.withheld++
+	k, e := l.find(message, peer, now)
+	if e != nil && now.Sub(e.at) < Pause {
+		e.withheld++
 		return 0, false
 	}
-	if one == nil {
-		one = &said{}
-		if l.all == nil {
-			l.all = map[line[W]]*said{}
+	if e == nil {
+		e = &entry{}
+		if l.entries == nil {
+			l.entries = map[key[W]]*entry{}
 		}
-		l.all[what] = one
+		l.entries[k] = e
 	}
-	withheld, one.at, one.withheld = one.withheld, now, 0
+	withheld, e.at, e.withheld = e.withheld, now, 0
 	return withheld, true
 }
 
-// find returns the line that stands for a message about somebody, and what is
-// known of it, if anything.
-func (l *Lines[W]) find(message string, who W, now time.Time) (line[W], *said) {
-	what := line[W]{message: message, who: who}
-	if one := l.all[what]; one != nil || l.room(now) {
-		return what, one
+// find returns the key for message and peer, and its entry if there is one. If the table is full, it falls back to the
+// key that all untracked peers share.
+func (l *Lines[W]) find(message string, peer W, now time.Time) (key[W], *entry) {
+	k := key[W]{message: message, peer: peer}
+	if e := l.entries[k]; e != nil || l.makeSpace(now) {
+		return k, e
 	}
-	what = line[W]{message: message}
-	return what, l.all[what]
+	k = key[W]{message: message}
+	return k, l.entries[k]
 }
 
-// room tells whether one more finds room, made by those of long ago if need be.
-func (l *Lines[W]) room(now time.Time) bool {
-	if len(l.all) < Most {
+// makeSpace evicts expired entries if the table is full, and reports whether another entry fits.
+func (l *Lines[W]) makeSpace(now time.Time) bool {
+	if len(l.entries) < Most {
 		return true
 	}
-	var whoever W
-	for what, one := range l.all {
-		if what.who != whoever && now.Sub(one.at) >= Pause {
-			delete(l.all, what)
+	var anyPeer W
+	for k, e := range l.entries {
+		if k.peer != anyPeer && now.Sub(e.at) >= Pause {
+			delete(l.entries, k)
 		}
 	}
-	return len(l.all) < Most
+	return len(l.entries) < Most
 }

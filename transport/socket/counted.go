@@ -6,71 +6,71 @@ import (
 	"sync/atomic"
 )
 
-// Counted is a TCP connection whose bytes are counted, by whatever way they
-// go: the methods of net.Conn, [WriteBuffers], or a [Conn] made of it. It is
-// safe for concurrent use as net.Conn is.
+// Counted is a TCP connection that counts the bytes passing through its own methods, [WriteBuffers], or a [Conn] that
+// wraps it. It is safe for concurrent use.
 //
-// It embeds net.Conn alone: a *net.TCPConn brings net.Buffers a way past the
-// methods here.
+// It embeds net.Conn rather than *net.TCPConn, whose writev support would let net.Buffers bypass the counting.
 type Counted struct {
 	net.Conn
 	tcp   *net.TCPConn
 	peers *Peers
 	peer  *peer // guarded by peers.mu
 
-	received, sent atomic.Uint64 // bytes that peer has not taken over
+	// received and sent count the bytes that have not yet been added to the peer's totals.
+	received, sent atomic.Uint64
 	closed         atomic.Bool
 }
 
-// Read is that of net.Conn.
+// Read implements net.Conn.
 func (c *Counted) Read(b []byte) (int, error) {
 	n, err := c.tcp.Read(b)
-	c.got(n)
+	c.addReceived(n)
 	return n, err
 }
 
-// Write is that of net.Conn.
+// Write implements net.Conn.
 func (c *Counted) Write(b []byte) (int, error) {
 	n, err := c.tcp.Write(b)
-	c.gave(n)
+	c.addSent(n)
 	return n, err
 }
 
-// CloseWrite is that of net.TCPConn.
+// CloseWrite shuts down the writing side of the connection.
 func (c *Counted) CloseWrite() error { return c.tcp.CloseWrite() }
 
-// Close is that of net.Conn.
+// Close implements net.Conn.
 func (c *Counted) Close() error {
 	err := c.tcp.Close()
-	if !c.closed.Swap(true) {
-		c.peers.leave(c)
+	wasClosed := c.closed.Swap(true)
+	if !wasClosed {
+		c.peers.unregister(c)
 	}
 	return err
 }
 
-// got and gave count bytes; where c is nil nobody does.
-func (c *Counted) got(n int) {
+// addReceived and addSent count bytes. They do nothing if c is nil.
+func (c *Counted) addReceived(n int) {
 	if c != nil {
 		c.count(&c.received, n)
 	}
 }
 
-func (c *Counted) gave(n int) {
+func (c *Counted) addSent(n int) {
 	if c != nil {
 		c.count(&c.sent, n)
 	}
 }
 
-// count adds n bytes. What a read or write that Close interrupted brings in
-// the end is taken over at once, as nobody looks here any more.
+// count adds n bytes to a counter. A read or write that Close interrupted may finish after c was unregistered, so its
+// bytes go straight to the peer's totals.
 func (c *Counted) count(to *atomic.Uint64, n int) {
 	to.Add(uint64(n))
 	if c.closed.Load() {
-		c.peers.settle(c)
+		c.peers.collectLate(c)
 	}
 }
 
-// TCP returns the TCP connection that nc is, counted or not; nil: it is none.
+// TCP returns the *net.TCPConn behind nc, which may be a [Counted]. It returns nil for any other connection type.
 func TCP(nc net.Conn) *net.TCPConn {
 	switch c := nc.(type) {
 	case *Counted:
@@ -81,14 +81,25 @@ func TCP(nc net.Conn) *net.TCPConn {
 	return nil
 }
 
-// WriteBuffers is net.Buffers.WriteTo, with one system call on a [Counted] as
-// well.
+// WriteBuffers is like net.Buffers.WriteTo, but also uses a single writev call if w is a [Counted].
 func WriteBuffers(w io.Writer, v *net.Buffers) (int64, error) {
 	c, ok := w.(*Counted)
 	if !ok {
 		return v.WriteTo(w)
 	}
 	n, err := v.WriteTo(c.tcp)
-	c.gave(int(n))
+	c.addSent(int(n))
 	return n, err
+}
+
+// Rest returns what follows the first n bytes of v. It may change v.
+func Rest(v net.Buffers, n int) net.Buffers {
+	for len(v) > 0 && n >= len(v[0]) {
+		n -= len(v[0])
+		v = v[1:]
+	}
+	if n > 0 {
+		v[0] = v[0][n:]
+	}
+	return v
 }

@@ -1,4 +1,4 @@
 package socket
 
-// IsSilent is [Conn.Silent] of what the system says.
+// IsSilent exposes the rule that [Conn.Silent] applies to the kernel's TCP state.
 var IsSilent = isSilent

@@ -23,7 +23,7 @@ func listenUDP(t *testing.T, listen, ip string) (*net.UDPConn, netip.AddrPort) {
 	return c, netip.AddrPortFrom(netip.MustParseAddr(ip), c.LocalAddr().(*net.UDPAddr).AddrPort().Port())
 }
 
-func TestPacketsOfEachFamily(t *testing.T) {
+func TestPacketsRoundTripOverIPv4AndIPv6(t *testing.T) {
 	type family struct{ listen, ip string }
 	families := []family{{"127.0.0.1", "127.0.0.1"}, {"127.0.0.1", "::ffff:127.0.0.1"}, {"", "127.0.0.1"}}
 	if c, err := net.ListenPacket("udp6", "[::1]:0"); err == nil { // many containers lack IPv6

@@ -1,3 +1,12 @@
+// Package socket provides a fast path for plain TCP connections, and per-peer traffic counters. Start with [Wrap] for
+// the first and [Peers] for the second.
+//
+// The net package notifies Go's scheduler of every system call, because the call might block. On a node that forwards
+// single events, that wakes the runtime's sysmon thread for every read and write, which costs more than the call
+// itself. Sockets are non-blocking anyway, so [Conn] uses raw system calls. It leaves waiting to the network poller, so
+// deadlines and Close work as usual.
+//
+// [Peers] counts connections and bytes by remote IP address, at the cost of one atomic addition per read or write.
 package socket
 
 import (
@@ -8,67 +17,65 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/internal/listen"
 )
 
 const (
-	// MaxPeers is how many peers of a listener have figures of their own. The
-	// others share one line.
+	// MaxPeers is the number of addresses per listener that are tracked individually. All others share one total.
 	MaxPeers = 256
-	// forgetAfter is how long a peer without an open connection keeps its own.
+	// forgetAfter is how long an address without open connections stays tracked.
 	forgetAfter = 5 * time.Minute
 )
 
-// Peers counts the connections of a listener by the IP address at their other
-// end. [MaxPeers] addresses have figures of their own, and all others have some
-// together; these take over what is known of an address that is forgotten, so
-// that the sums of all figures only ever grow. The zero value is ready for use,
-// and safe for concurrent use.
+// Peers counts a listener's connections and bytes by remote IP address. Up to [MaxPeers] addresses are tracked
+// individually, and the rest share one total. When an idle address is forgotten, its counts move to that total, so the
+// sum over all entries never decreases. The zero value is ready for use, and it is safe for concurrent use.
 type Peers struct {
 	mu sync.Mutex
-	// by has every address with an open connection, and those with figures of
-	// their own.
-	by    map[netip.Addr]*peer
-	own   int     // how many have figures of their own
-	other Traffic // of connections that are closed, of all others
+	// byAddress holds every address that has an open connection or is tracked individually.
+	byAddress map[netip.Addr]*peer
+	tracked   int     // number of individually tracked addresses
+	other     Traffic // totals of forgotten addresses
 }
 
-// peer is one address.
+// peer holds the connections and totals of one remote address.
 type peer struct {
-	address netip.Addr
-	own     bool // it has figures of its own
-	gone    bool // it is not in Peers.by any more
-	conns   map[*Counted]struct{}
-	past    Traffic   // of connections that are closed
-	idle    time.Time // when the last one closed
+	address   netip.Addr
+	tracked   bool // reported individually
+	forgotten bool // removed from Peers.byAddress
+	conns     map[*Counted]struct{}
+	totals    Traffic   // totals, except for bytes still counted in conns
+	idleSince time.Time // when the last connection closed
 }
 
-// Traffic are figures of some connections.
+// Traffic holds the counters of a set of connections.
 type Traffic struct {
-	// Open connections there are now.
+	// Open is the number of currently open connections.
 	Open int
-	// Accepted counts connections ever.
+	// Accepted is the total number of connections.
 	Accepted uint64
-	// Received and Sent count bytes ever, as they went over the connections:
-	// with what TLS adds, without the headers of TCP.
+	// Received and Sent are total bytes, including TLS overhead but not TCP headers.
 	Received, Sent uint64
 }
 
-// PeerTraffic are figures of one peer.
+// PeerTraffic holds the counters of one peer.
 type PeerTraffic struct {
-	// Peer is its address; the zero Addr stands for all others together.
+	// Peer is the peer's address. The zero Addr means all peers that are not tracked individually.
 	Peer netip.Addr
 	Traffic
 }
 
-// add adds figures of connections that are closed.
+// add adds all counters except Open.
 func (t *Traffic) add(more Traffic) {
 	t.Accepted += more.Accepted
 	t.Received += more.Received
 	t.Sent += more.Sent
 }
 
-// Listener returns l with its connections counted, those that are plain TCP
-// connections. They are of type *[Counted].
+// Listener wraps l so that it returns plain TCP connections as *[Counted].
 func (p *Peers) Listener(l net.Listener) net.Listener { return &listener{l, p} }
 
 type listener struct {
@@ -76,7 +83,7 @@ type listener struct {
 	peers *Peers
 }
 
-// Accept is that of net.Listener.
+// Accept implements net.Listener.
 func (l *listener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
 	if err != nil {
@@ -85,20 +92,18 @@ func (l *listener) Accept() (net.Conn, error) {
 	return l.peers.Count(nc), nil
 }
 
-// Count returns nc as one that is counted from now on until it is closed, or as
-// it is where it is no plain TCP connection.
+// Count wraps nc in a [Counted]. It returns nc unchanged if nc is not a plain TCP connection.
 func (p *Peers) Count(nc net.Conn) net.Conn {
 	tcp, plain := nc.(*net.TCPConn)
 	if !plain {
 		return nc
 	}
 	c := &Counted{Conn: tcp, tcp: tcp, peers: p}
-	p.enter(c, addressOf(tcp))
+	p.register(c, addressOf(tcp))
 	return c
 }
 
-// addressOf is the IP address at the other end. One that is gone already may
-// have none.
+// addressOf returns the remote IP address. It may be zero if the peer has already disconnected.
 func addressOf(tcp *net.TCPConn) netip.Addr {
 	a, ok := tcp.RemoteAddr().(*net.TCPAddr)
 	if !ok {
@@ -107,84 +112,85 @@ func addressOf(tcp *net.TCPConn) netip.Addr {
 	return a.AddrPort().Addr().Unmap().WithZone("")
 }
 
-func (p *Peers) enter(c *Counted, address netip.Addr) {
+func (p *Peers) register(c *Counted, address netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	q := p.by[address]
+	q := p.byAddress[address]
 	if q == nil {
-		q = p.meet(address)
+		q = p.addPeer(address)
 	}
 	q.conns[c] = struct{}{}
-	q.past.Accepted++
+	q.totals.Accepted++
 	c.peer = q
 }
 
-// meet adds an address, with figures of its own where there is room.
-func (p *Peers) meet(address netip.Addr) *peer {
-	q := &peer{address: address, conns: map[*Counted]struct{}{}, own: address.IsValid() && p.own < MaxPeers}
-	if q.own {
-		p.own++
+// addPeer adds an address, and tracks it individually if there is space.
+func (p *Peers) addPeer(address netip.Addr) *peer {
+	q := &peer{address: address, conns: map[*Counted]struct{}{}, tracked: address.IsValid() && p.tracked < MaxPeers}
+	if q.tracked {
+		p.tracked++
 	}
-	if p.by == nil {
-		p.by = map[netip.Addr]*peer{}
+	if p.byAddress == nil {
+		p.byAddress = map[netip.Addr]*peer{}
 	}
-	p.by[address] = q
+	p.byAddress[address] = q
 	return q
 }
 
-// leave counts out a connection that is closed.
-func (p *Peers) leave(c *Counted) {
+// unregister removes a closed connection.
+func (p *Peers) unregister(c *Counted) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	q := c.peer
-	p.takeOver(c)
+	p.collect(c)
 	delete(q.conns, c)
 	if len(q.conns) > 0 {
 		return
 	}
-	if q.idle = time.Now(); !q.own {
+	q.idleSince = time.Now()
+	if !q.tracked {
 		p.forget(q)
 	}
 }
 
-// settle takes over what a connection counted after it was closed.
-func (p *Peers) settle(c *Counted) {
+// collectLate collects bytes that a connection counted after it was closed.
+func (p *Peers) collectLate(c *Counted) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.takeOver(c)
+	p.collect(c)
 }
 
-// takeOver adds what a connection counted to its peer's past.
-func (p *Peers) takeOver(c *Counted) {
-	past := &c.peer.past
-	if c.peer.gone {
-		past = &p.other
+// collect moves a connection's byte counts to its peer's totals.
+func (p *Peers) collect(c *Counted) {
+	totals := &c.peer.totals
+	if c.peer.forgotten {
+		totals = &p.other
 	}
-	past.add(Traffic{Received: c.received.Swap(0), Sent: c.sent.Swap(0)})
+	totals.add(Traffic{Received: c.received.Swap(0), Sent: c.sent.Swap(0)})
 }
 
-// forget leaves what a peer without connections did to the others.
+// forget removes a peer without connections, and adds its counts to the shared total.
 func (p *Peers) forget(q *peer) {
-	p.other.add(q.past)
-	q.gone = true
-	delete(p.by, q.address)
-	if q.own {
-		p.own--
+	p.other.add(q.totals)
+	q.forgotten = true
+	delete(p.byAddress, q.address)
+	if q.tracked {
+		p.tracked--
 	}
 }
 
-// Figures returns those of each peer, by address, and at the end those of all
-// others, if there ever were any.
+// Figures returns the counters of each tracked peer, sorted by address. The total of all other peers comes last, unless
+// it is zero.
 func (p *Peers) Figures() []PeerTraffic {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.forgetIdle(time.Now())
-	p.fill()
-	out := make([]PeerTraffic, 0, p.own+1)
+	p.promote()
+	out := make([]PeerTraffic, 0, p.tracked+1)
 	others := p.other
-	for _, q := range p.by {
+	for _, q := range p.byAddress {
 		t := q.traffic()
-		if q.own {
+		if q.tracked {
 			out = append(out, PeerTraffic{q.address, t})
 			continue
 		}
@@ -199,7 +205,7 @@ func (p *Peers) Figures() []PeerTraffic {
 }
 
 func (q *peer) traffic() Traffic {
-	t := q.past
+	t := q.totals
 	t.Open = len(q.conns)
 	for c := range q.conns {
 		t.Received += c.received.Load()
@@ -208,32 +214,41 @@ func (q *peer) traffic() Traffic {
 	return t
 }
 
-// forgetIdle makes room.
+// forgetIdle forgets the peers that have had no connection for forgetAfter.
 func (p *Peers) forgetIdle(now time.Time) {
-	for _, q := range p.by {
-		if len(q.conns) == 0 && now.Sub(q.idle) >= forgetAfter {
+	for _, q := range p.byAddress {
+		if len(q.conns) == 0 && now.Sub(q.idleSince) >= forgetAfter {
 			p.forget(q)
 		}
 	}
 }
 
-// fill gives figures of their own to others, those with most connections first,
-// as far as there is room. What they did so far stays where it was counted.
-func (p *Peers) fill() {
-	room := MaxPeers - p.own
-	if room == 0 || len(p.by) == p.own {
+// promote fills free tracking slots with the untracked peers that have the most connections. Their earlier traffic
+// stays in the shared total.
+func (p *Peers) promote() {
+	free := MaxPeers - p.tracked
+	if free == 0 || len(p.byAddress) == p.tracked {
 		return
 	}
-	others := slices.DeleteFunc(slices.Collect(maps.Values(p.by)), func(q *peer) bool { return q.own || !q.address.IsValid() })
+	others := slices.DeleteFunc(slices.Collect(maps.Values(p.byAddress)), func(q *peer) bool { return q.tracked || !q.address.IsValid() })
 	slices.SortFunc(others, func(a, b *peer) int {
 		return cmp.Or(cmp.Compare(len(b.conns), len(a.conns)), a.address.Compare(b.address))
 	})
-	for _, q := range others[:min(len(others), room)] {
+	for _, q := range others[:min(len(others), free)] {
 		for c := range q.conns {
-			p.takeOver(c)
+			p.collect(c)
 		}
-		p.other.add(q.past)
-		q.past, q.own = Traffic{}, true
-		p.own++
+		p.other.add(q.totals)
+		q.totals, q.tracked = Traffic{}, true
+		p.tracked++
 	}
 }
+
+// Gate is the accept loop that all listeners share. The alias makes it available to packages outside transport.
+type Gate = listen.Gate
+
+// GateStats are the counters of a [Gate].
+type GateStats = listen.Stats
+
+// NewGate returns a gate with the default connection limits.
+func NewGate(log hclog.Logger) *Gate { return listen.NewGate(listen.MaxConns, listen.PerAddress, log) }

@@ -14,7 +14,7 @@ import (
 	"floe/transport/socket"
 )
 
-// address is one of 65536.
+// address returns a distinct address for each i below 65536.
 func address(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}) }
 
 // total adds up all peers.
@@ -28,8 +28,8 @@ func total(all []socket.PeerTraffic) (t socket.Traffic) {
 	return t
 }
 
-// of returns the figures of one peer, and whether it has some.
-func of(all []socket.PeerTraffic, peer netip.Addr) (socket.Traffic, bool) {
+// trafficOf returns the counters of one peer, and whether it is listed.
+func trafficOf(all []socket.PeerTraffic, peer netip.Addr) (socket.Traffic, bool) {
 	for _, p := range all {
 		if p.Peer == peer {
 			return p.Traffic, true
@@ -38,10 +38,9 @@ func of(all []socket.PeerTraffic, peer netip.Addr) (socket.Traffic, bool) {
 	return socket.Traffic{}, false
 }
 
-// Beyond MaxPeers addresses share one line, until others are forgotten: then
-// those with most connections get one each, and what they did before stays
-// where it was counted.
-func TestPeersAreBounded(t *testing.T) {
+// Addresses beyond MaxPeers share one entry. When a tracked address is forgotten, the one with the most connections
+// takes its slot, and that address's earlier traffic stays in the shared entry.
+func TestPeersBeyondLimitShareOneEntry(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var p socket.Peers
 		var first []*socket.Counted
@@ -59,33 +58,32 @@ func TestPeersAreBounded(t *testing.T) {
 		if got := total(all); len(all) != socket.MaxPeers+1 || got != want {
 			t.Errorf("%d peers with %+v, want %+v", len(all), got, want)
 		}
-		if got, _ := of(all, netip.Addr{}); got != (socket.Traffic{Open: 3, Accepted: 3, Received: 300, Sent: 21}) {
-			t.Errorf("the others: %+v", got)
+		if got, _ := trafficOf(all, netip.Addr{}); got != (socket.Traffic{Open: 3, Accepted: 3, Received: 300, Sent: 21}) {
+			t.Errorf("shared entry = %+v", got)
 		}
 
 		first[5].Close()
 		want.Open--
 		time.Sleep(socket.ForgetAfter - time.Second)
-		if got, ok := of(p.Figures(), address(5)); !ok || got != (socket.Traffic{Accepted: 1, Received: 10, Sent: 1}) {
-			t.Errorf("who left a while ago: %+v", got)
+		if got, ok := trafficOf(p.Figures(), address(5)); !ok || got != (socket.Traffic{Accepted: 1, Received: 10, Sent: 1}) {
+			t.Errorf("recently disconnected peer = %+v", got)
 		}
 		time.Sleep(time.Second)
 		all = p.Figures()
-		if _, ok := of(all, address(5)); ok || len(all) != socket.MaxPeers+1 || total(all) != want {
-			t.Errorf("who left long ago is there %v, %d peers with %+v, want %+v", ok, len(all), total(all), want)
+		if _, ok := trafficOf(all, address(5)); ok || len(all) != socket.MaxPeers+1 || total(all) != want {
+			t.Errorf("expired peer listed = %v, %d peers with %+v, want %+v", ok, len(all), total(all), want)
 		}
-		if got, _ := of(all, many); got != (socket.Traffic{Open: 2}) {
-			t.Errorf("the one with most connections: %+v", got)
+		if got, _ := trafficOf(all, many); got != (socket.Traffic{Open: 2}) {
+			t.Errorf("promoted peer = %+v", got)
 		}
-		if got, _ := of(all, netip.Addr{}); got != (socket.Traffic{Open: 1, Accepted: 4, Received: 310, Sent: 22}) {
-			t.Errorf("the others: %+v", got)
+		if got, _ := trafficOf(all, netip.Addr{}); got != (socket.Traffic{Open: 1, Accepted: 4, Received: 310, Sent: 22}) {
+			t.Errorf("shared entry = %+v", got)
 		}
 	})
 }
 
-// Whatever comes and goes, the sums of all peers grow and are what went over
-// the connections, also what went while they were closed.
-func TestSumsOnlyGrow(t *testing.T) {
+// The sum over all peers never decreases, and finally equals the real traffic, including bytes that raced with Close.
+func TestTotalTrafficNeverDecreases(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var p socket.Peers
 		var accepted, received, sent atomic.Uint64
@@ -109,12 +107,12 @@ func TestSumsOnlyGrow(t *testing.T) {
 				}
 			})
 		}
-		ended := make(chan struct{})
-		go func() { load.Wait(); close(ended) }()
+		done := make(chan struct{})
+		go func() { load.Wait(); close(done) }()
 		var last socket.Traffic
 		for running := true; running; {
 			select {
-			case <-ended:
+			case <-done:
 				running = false
 			case <-time.After(7 * time.Second):
 			}
@@ -124,23 +122,23 @@ func TestSumsOnlyGrow(t *testing.T) {
 				t.Errorf("%d peers", len(all))
 			}
 			if now.Accepted < last.Accepted || now.Received < last.Received || now.Sent < last.Sent {
-				t.Errorf("the sums fell from %+v to %+v", last, now)
+				t.Errorf("totals fell from %+v to %+v", last, now)
 			}
 			last = now
 		}
 		want := socket.Traffic{Accepted: accepted.Load(), Received: received.Load(), Sent: sent.Load()}
 		if last != want {
-			t.Errorf("in the end %+v, want %+v", last, want)
+			t.Errorf("final totals = %+v, want %+v", last, want)
 		}
 		time.Sleep(socket.ForgetAfter)
 		if all := p.Figures(); len(all) != 1 || all[0].Peer.IsValid() || all[0].Traffic != want {
-			t.Errorf("when all are forgotten %+v, want %+v of the others", all, want)
+			t.Errorf("entries after expiry = %+v, want only a shared entry of %+v", all, want)
 		}
 	})
 }
 
-// from connects from an address of this machine, and returns both ends.
-func from(t *testing.T, l net.Listener, ip string) (near, far net.Conn) {
+// connectFrom dials l from a local address, and returns both ends.
+func connectFrom(t *testing.T, l net.Listener, ip string) (near, far net.Conn) {
 	t.Helper()
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
 	far, err := dialer.Dial("tcp", l.Addr().String())
@@ -155,9 +153,8 @@ func from(t *testing.T, l net.Listener, ip string) (near, far net.Conn) {
 	return near, far
 }
 
-// What goes over real connections is counted to the byte, whichever way it is
-// read and written, by the address without the port.
-func TestEveryWayIsCounted(t *testing.T) {
+// Every read and write method counts its bytes exactly, under the remote IP address without the port.
+func TestAllReadAndWriteMethodsAreCounted(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -165,9 +162,9 @@ func TestEveryWayIsCounted(t *testing.T) {
 	defer inner.Close()
 	var p socket.Peers
 	l := p.Listener(inner)
-	one, oneFar := from(t, l, "127.0.0.1")
-	two, twoFar := from(t, l, "127.0.0.2")
-	other, _ := from(t, l, "127.0.0.2")
+	one, oneFar := connectFrom(t, l, "127.0.0.1")
+	two, twoFar := connectFrom(t, l, "127.0.0.2")
+	other, _ := connectFrom(t, l, "127.0.0.2")
 
 	io.WriteString(oneFar, "hello")
 	io.ReadFull(one, make([]byte, 5))
@@ -183,7 +180,7 @@ func TestEveryWayIsCounted(t *testing.T) {
 	io.WriteString(twoFar, "hi")
 	over := io.ReadWriteCloser(two)
 	direct := socket.Wrap(two)
-	if direct != nil { // where the system has such
+	if direct != nil { // Linux only
 		over = direct
 		direct.Push(net.Buffers{[]byte("a"), []byte("b")})
 	} else {
@@ -196,27 +193,26 @@ func TestEveryWayIsCounted(t *testing.T) {
 	all := p.Figures()
 	want := map[string]socket.Traffic{"127.0.0.1": {Open: 1, Accepted: 1, Received: 5, Sent: 21}, "127.0.0.2": {Open: 2, Accepted: 2, Received: 2, Sent: 5}}
 	for ip, want := range want {
-		if got, _ := of(all, netip.MustParseAddr(ip)); got != want || len(all) != 2 {
+		if got, _ := trafficOf(all, netip.MustParseAddr(ip)); got != want || len(all) != 2 {
 			t.Errorf("%s: %+v, want %+v", ip, got, want)
 		}
 	}
-	for _, c := range []io.Closer{one, one, over, over, other} { // also twice
+	for _, c := range []io.Closer{one, one, over, over, other} { // closing twice must count once
 		c.Close()
 	}
 	if got := total(p.Figures()); got != (socket.Traffic{Accepted: 3, Received: 7, Sent: 26}) {
-		t.Errorf("when all are closed: %+v", got)
+		t.Errorf("totals after Close = %+v", got)
 	}
 }
 
-// A counted connection is still one that takes options and half an end.
-func TestCountedIsTCP(t *testing.T) {
+func TestCountedExposesTCPConnAndCloseWrite(t *testing.T) {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer inner.Close()
 	var p socket.Peers
-	near, far := from(t, p.Listener(inner), "127.0.0.1")
+	near, far := connectFrom(t, p.Listener(inner), "127.0.0.1")
 	tcp := socket.TCP(near)
 	if tcp == nil || tcp.RemoteAddr().String() != far.LocalAddr().String() || socket.TCP(tcp) != tcp {
 		t.Fatalf("got %v", tcp)
@@ -231,6 +227,6 @@ func TestCountedIsTCP(t *testing.T) {
 	defer a.Close()
 	defer b.Close()
 	if socket.TCP(a) != nil || p.Count(a) != a {
-		t.Error("a pipe is taken for TCP")
+		t.Error("a pipe was treated as TCP")
 	}
 }

@@ -16,20 +16,20 @@ import (
 	"floe/transport/internal/tcpinfo"
 )
 
-// maxVector is the most pieces of one writev (IOV_MAX).
+// maxVector is the maximum number of buffers in one writev call (IOV_MAX).
 const maxVector = 1024
 
-// Conn is a plain TCP connection. One goroutine may read while another
-// writes; neither Read nor Write is safe for concurrent use by itself.
+// Conn is a plain TCP connection that Read and Push access with raw system calls. One goroutine may read while another
+// writes, but two reads or two writes must not overlap.
 type Conn struct {
 	*net.TCPConn
-	counted *Counted // nil: its bytes are not counted
+	counted *Counted // nil if bytes are not counted
 	in      reader
 	out     writer
 }
 
-// Wrap returns a Conn, nil where nc is not a plain TCP connection. Where nc is
-// counted what goes over the Conn is, too.
+// Wrap returns a Conn for nc, or nil if nc is not a plain TCP connection. If nc is a [Counted], traffic on the Conn is
+// counted too.
 func Wrap(nc net.Conn) *Conn {
 	tcp := TCP(nc)
 	if tcp == nil {
@@ -45,21 +45,21 @@ func Wrap(nc net.Conn) *Conn {
 	return c
 }
 
-// Read reads as net.Conn does.
+// Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.in.read(b)
-	c.counted.got(n)
+	c.counted.addReceived(n)
 	return n, err
 }
 
-// Write writes as net.Conn does.
+// Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {
 	n, err := c.TCPConn.Write(b)
-	c.counted.gave(n)
+	c.counted.addSent(n)
 	return n, err
 }
 
-// Close closes as net.Conn does.
+// Close implements net.Conn.
 func (c *Conn) Close() error {
 	if c.counted != nil {
 		return c.counted.Close()
@@ -67,37 +67,37 @@ func (c *Conn) Close() error {
 	return c.TCPConn.Close()
 }
 
-// Push writes what the socket takes at once, which may be nothing, and
-// returns how much that was. It never waits. It may change v.
+// Push writes as much of v as fits in the socket buffer, possibly nothing, and returns the number of bytes written. It
+// never blocks. It may modify v.
 func (c *Conn) Push(v net.Buffers) (int, error) {
 	n, err := c.out.push(v)
-	c.counted.gave(n)
+	c.counted.addSent(n)
 	return n, err
 }
 
-// Bounds of [Conn.Silent].
+// Thresholds of [Conn.Silent].
 const (
-	// silentTries is how often what was sent is sent again in vain before the
-	// other host counts as silent: the fifth time is about 6 s after the first.
-	// The network would try on at ever longer intervals, and still be silent for
-	// a minute after the way is free again.
-	silentTries = 5
-	// silentRest is how long ago the last try is by then, so that nothing is on
-	// its way any more that could arrive after what is sent on another connection.
-	silentRest = 500 * time.Millisecond
+	// silentRetransmits is the number of unacknowledged retransmissions after which the peer's host counts as
+	// unresponsive. The fifth happens after about 6 s. The kernel would keep retrying at growing intervals, and could
+	// stay idle for a minute after the network recovers.
+	silentRetransmits = 5
+	// silentGrace is the minimum time since the last retransmission. It ensures that no copy is still in flight that
+	// could arrive after data sent on a new connection.
+	silentGrace = 500 * time.Millisecond
 )
 
-// Silent tells whether the other host is gone: it acknowledged nothing of what
-// was sent, again and again. A host that only takes nothing more, as its
-// program is slow, acknowledges that; it is not silent.
+// Silent reports whether the peer's host has failed to acknowledge repeated retransmissions. A slow application with a
+// full receive window does not count, because its host still sends acknowledgements.
 func (c *Conn) Silent() bool {
 	info, err := tcpinfo.Of(c.TCPConn).Info()
 	return err == nil && isSilent(info.Retransmits, info.SinceSend)
 }
 
-func isSilent(tries int, last time.Duration) bool { return tries >= silentTries && last >= silentRest }
+func isSilent(retransmits int, sinceSend time.Duration) bool {
+	return retransmits >= silentRetransmits && sinceSend >= silentGrace
+}
 
-// reader keeps what one read needs, so that reading allocates nothing.
+// reader holds the state of one read, so that reading does not allocate.
 type reader struct {
 	raw   syscall.RawConn
 	call  func(fd uintptr) bool
@@ -124,7 +124,7 @@ func (r *reader) read(b []byte) (int, error) {
 	return r.n, nil
 }
 
-// try reports false to be called again once there is something to read.
+// try is the callback for RawConn.Read. It returns false to be called again when the socket is readable.
 func (r *reader) try(fd uintptr) bool {
 	for {
 		n, _, errno := syscall.RawSyscall(syscall.SYS_READ, fd, uintptr(unsafe.Pointer(unsafe.SliceData(r.buf))), uintptr(len(r.buf)))
@@ -142,7 +142,7 @@ func (r *reader) try(fd uintptr) bool {
 	}
 }
 
-// writer keeps what one write needs.
+// writer holds the state of one push, so that pushing does not allocate.
 type writer struct {
 	raw  syscall.RawConn
 	call func(fd uintptr) bool
@@ -164,7 +164,7 @@ func (w *writer) push(v net.Buffers) (int, error) {
 
 func (w *writer) try(fd uintptr) bool {
 	for len(w.v) > 0 {
-		n, err := w.once(fd)
+		n, err := w.writeOnce(fd)
 		if errors.Is(err, syscall.EINTR) {
 			continue
 		}
@@ -178,15 +178,15 @@ func (w *writer) try(fd uintptr) bool {
 	return true
 }
 
-func (w *writer) once(fd uintptr) (n int, err error) {
+func (w *writer) writeOnce(fd uintptr) (n int, err error) {
 	if len(w.v) > 1 {
-		return w.vector(fd)
+		return w.writev(fd)
 	}
 	b := w.v[0]
 	return result(syscall.RawSyscall(syscall.SYS_WRITE, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b))))
 }
 
-func (w *writer) vector(fd uintptr) (int, error) {
+func (w *writer) writev(fd uintptr) (int, error) {
 	w.iov = w.iov[:0]
 	for _, b := range w.v[:min(len(w.v), maxVector)] {
 		v := unix.Iovec{Base: unsafe.SliceData(b)}

@@ -32,7 +32,7 @@ func pair(t testing.TB) (*socket.Conn, net.Conn) {
 	return socket.Wrap(ours), theirs
 }
 
-func TestReadWaitsAndEnds(t *testing.T) {
+func TestReadBlocksUntilDataOrEOF(t *testing.T) {
 	ours, theirs := pair(t)
 	got := make(chan []byte)
 	go func() {
@@ -50,11 +50,11 @@ func TestReadWaitsAndEnds(t *testing.T) {
 	}
 }
 
-func TestReadKeepsDeadlineAndClose(t *testing.T) {
+func TestReadHonorsDeadlineAndClose(t *testing.T) {
 	ours, _ := pair(t)
 	ours.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
 	if _, err := ours.Read(make([]byte, 8)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("got %v, want a deadline that passed", err)
+		t.Errorf("got %v, want os.ErrDeadlineExceeded", err)
 	}
 	ours.SetReadDeadline(time.Time{})
 	failed := make(chan error)
@@ -71,7 +71,7 @@ func TestReadKeepsDeadlineAndClose(t *testing.T) {
 	}
 }
 
-func TestReadSaysHowThePeerEnded(t *testing.T) {
+func TestReadReportsResetAsOpError(t *testing.T) {
 	ours, theirs := pair(t)
 	theirs.(*net.TCPConn).SetLinger(0)
 	theirs.Close()
@@ -86,7 +86,7 @@ func TestPushNeverWaits(t *testing.T) {
 	ours, theirs := pair(t)
 	chunk := bytes.Repeat([]byte("0123456789abcdef"), 4096)
 	var want bytes.Buffer
-	for full := false; !full; { // there is room again while the system hands over what it has
+	for full := false; !full; { // the buffer frees up again while the kernel transmits
 		n, err := ours.Push(net.Buffers{chunk[:1000], chunk[1000:]})
 		if err != nil {
 			t.Fatal(err)
@@ -95,7 +95,7 @@ func TestPushNeverWaits(t *testing.T) {
 		full = n == 0
 	}
 	if ours.Silent() {
-		t.Error("a host that takes nothing more counts as silent")
+		t.Error("Silent() = true for a full receive window, want false")
 	}
 	ours.CloseWrite()
 	got, err := io.ReadAll(theirs)
@@ -104,7 +104,7 @@ func TestPushNeverWaits(t *testing.T) {
 	}
 }
 
-func TestNothingIsAllocated(t *testing.T) {
+func TestReadAndPushDoNotAllocate(t *testing.T) {
 	ours, theirs := pair(t)
 	t.Run("plain", func(t *testing.T) { checkAllocations(t, ours, theirs) })
 	var p socket.Peers
@@ -135,7 +135,7 @@ func TestOnlyPlainTCPIsWrapped(t *testing.T) {
 	}
 }
 
-func TestRest(t *testing.T) {
+func TestRestSkipsBytesAcrossBuffers(t *testing.T) {
 	for n, want := range map[int]string{0: "abcde", 1: "bcde", 2: "cde", 4: "e", 5: ""} {
 		var got []byte
 		for _, b := range socket.Rest(net.Buffers{[]byte("ab"), []byte("cd"), []byte("e")}, n) {
@@ -147,9 +147,9 @@ func TestRest(t *testing.T) {
 	}
 }
 
-// A host is silent once the last of the tries is over: a copy that is still on
-// its way would arrive after what is sent on the next connection.
-func TestSilentHasRested(t *testing.T) {
+// A host counts as unresponsive only once the last retransmission can no longer be in flight. Otherwise it could arrive
+// after data sent on the next connection.
+func TestSilentRequiresRetransmitsAndGracePeriod(t *testing.T) {
 	for _, c := range []struct {
 		tries int
 		last  time.Duration

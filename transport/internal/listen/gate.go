@@ -1,5 +1,5 @@
-// Package listen is what all TCP listeners share: the accept loop, connection
-// limits, counters and rate-limited logging.
+// Package listen provides the accept loop, connection limits, counters and rate-limited logging that all TCP listeners
+// share. Start with [Gate.Serve].
 package listen
 
 import (
@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/wake"
+	"floe/transport/seldom"
 )
 
 // Default limits of a listener. Loopback addresses are exempt from PerAddress.
@@ -40,12 +42,14 @@ type Gate struct {
 
 // NewGate returns a gate whose log lines carry the given fields.
 func NewGate(max, perAddress int, log hclog.Logger, fields ...any) *Gate {
-	return &Gate{Log: Log[netip.Addr]{Logger: log, Fields: fields}, max: max, perAddress: perAddress, from: map[netip.Addr]int{}}
+	g := &Gate{max: max, perAddress: perAddress, from: map[netip.Addr]int{}}
+	g.Logger, g.Fields = log, fields
+	return g
 }
 
-// Serve passes each admitted connection to handle, which must not block and must
-// see to its Release. It backs off after errors such as EMFILE, and returns when
-// the listener is closed, or with nil if done closes while it backs off.
+// Serve passes each admitted connection to handle, which must not block and must arrange for Release to be called.
+// Serve backs off after errors such as EMFILE. It returns when the listener is closed, or with nil if done is closed
+// during a backoff.
 func (g *Gate) Serve(done <-chan struct{}, accept func() (net.Conn, error), handle func(net.Conn)) error {
 	backoff := wake.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
 	for {
@@ -78,7 +82,7 @@ func (g *Gate) Admit(c net.Conn) bool {
 	if err != nil {
 		g.count(&g.stats.Refused)
 		g.WarnOf(IP(c), "connection refused", "peer", c.RemoteAddr(), "reason", err)
-		_ = c.Close() // never used
+		_ = c.Close()
 	}
 	return err == nil
 }
@@ -98,18 +102,19 @@ func (g *Gate) take(ip netip.Addr) error {
 	return nil
 }
 
-// Release is called once for each admitted connection, when it has ended.
+// Release must be called once for each admitted connection, after it is closed.
 func (g *Gate) Release(c net.Conn) {
 	ip := IP(c)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stats.Open--
-	if g.from[ip]--; g.from[ip] == 0 {
+	g.from[ip]--
+	if g.from[ip] == 0 {
 		delete(g.from, ip)
 	}
 }
 
-// BadInput logs and counts a connection that is closed for what it sent.
+// BadInput logs and counts a connection that is closed because it sent invalid input.
 func (g *Gate) BadInput(peer, reason any) {
 	g.Warn("bad input, connection closed", "peer", peer, "reason", reason)
 	g.count(&g.stats.BadInput)
@@ -128,8 +133,31 @@ func (g *Gate) Stats() Stats {
 	return g.stats
 }
 
-// IP returns a connection's remote address; the zero value if it has none.
+// IP returns a connection's remote address, or the zero value if it has none.
 func IP(c net.Conn) netip.Addr {
 	a, _ := netip.ParseAddrPort(c.RemoteAddr().String())
 	return a.Addr().Unmap()
+}
+
+// Log rate-limits warnings that clients can cause. W identifies a client.
+// Messages must be constants. It is safe for concurrent use.
+type Log[W comparable] struct {
+	seldom.Lines[W]
+	Logger hclog.Logger
+	Fields []any // added to every line
+}
+
+// Warn logs a message unless it was logged recently.
+func (l *Log[W]) Warn(message string, pairs ...any) { l.WarnOf(*new(W), message, pairs...) }
+
+// WarnOf logs a message unless it was logged recently about the same client.
+func (l *Log[W]) WarnOf(client W, message string, pairs ...any) {
+	if withheld, ok := l.May(message, client, time.Now()); ok {
+		l.Write(withheld, message, pairs...)
+	}
+}
+
+// Write logs a line that May allowed, so that a hot path builds the pairs only when they are logged.
+func (l *Log[W]) Write(withheld int, message string, pairs ...any) {
+	l.Logger.Warn(message, slices.Concat(pairs, l.Fields, []any{"suppressed", withheld})...)
 }

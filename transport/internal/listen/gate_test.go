@@ -22,7 +22,7 @@ func (c *client) RemoteAddr() net.Addr {
 }
 func (c *client) Close() error { c.closed = true; return nil }
 
-func TestConnectionsPerAddress(t *testing.T) {
+func TestGateLimitsConnectionsPerAddress(t *testing.T) {
 	var log strings.Builder
 	g := NewGate(6, 2, hclog.New(&hclog.LoggerOptions{Output: &log}), "listener", "tcp")
 	admit := func(from string, want bool) {
@@ -49,7 +49,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 	}
 }
 
-func TestServeOutlastsAcceptErrors(t *testing.T) {
+func TestServeContinuesAfterAcceptErrors(t *testing.T) {
 	g, results, handled := NewGate(1, 1, hclog.NewNullLogger()), []error{syscall.EMFILE, syscall.ENOBUFS, nil, nil, net.ErrClosed}, 0
 	err := g.Serve(nil, func() (c net.Conn, err error) {
 		err, results = results[0], results[1:]

@@ -4,10 +4,10 @@ package socket
 
 import "net"
 
-// Conn is a plain TCP connection; there are none on this system.
+// Conn is a placeholder: the fast path exists only on Linux.
 type Conn struct{ *net.TCPConn }
 
-// Wrap returns nil: connections are used as they are.
+// Wrap returns nil, so callers use the connection directly.
 func Wrap(net.Conn) *Conn { return nil }
 
 // Silent is never called.
