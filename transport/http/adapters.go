@@ -17,25 +17,25 @@ const (
 	bytesType  = "application/octet-stream"
 )
 
-// handler serves an endpoint and knows the types that it exchanges. The functions
-// in this file take those types from a method's signature where they can.
+// handler serves an endpoint and records its request and response types for the generated documentation. The adapters
+// in this file infer those types from a function's signature when they can.
 type handler struct {
 	// serve returns an error only if it has written nothing.
-	serve        func(*Server, http.ResponseWriter, *http.Request) error
-	takes, gives string   // content types; takes is empty if there is no body
-	body         any      // a value of the JSON body's type
-	required     []string // the fields that the body must have
-	answers      []any    // a value of each type that a JSON response can have
+	serve                     func(*Server, http.ResponseWriter, *http.Request) error
+	requestType, responseType string   // content types; requestType is empty if there is no request body
+	body                      any      // a value of the JSON body's type
+	required                  []string // the fields that the body must have
+	responses                 []any    // a value of each type that a JSON response can have
 }
 
-// call adapts a method that returns one response.
+// call adapts a function that returns a single response.
 func call[T any](f func(context.Context, *http.Request) (T, error)) handler {
-	return answering(func(ctx context.Context, _ *Server, r *http.Request) (T, error) { return f(ctx, r) })
+	return jsonHandler(func(ctx context.Context, _ *Server, r *http.Request) (T, error) { return f(ctx, r) })
 }
 
-// read adapts a method that answers from the replicated state.
+// read adapts a function that computes its response from the replicated state.
 func read[T any](f func(*fsm.View, query) (T, error)) handler {
-	return answering(func(ctx context.Context, s *Server, r *http.Request) (none T, err error) {
+	return jsonHandler(func(ctx context.Context, s *Server, r *http.Request) (none T, err error) {
 		v, err := s.view(ctx)
 		if err != nil {
 			return none, err
@@ -44,7 +44,7 @@ func read[T any](f func(*fsm.View, query) (T, error)) handler {
 	})
 }
 
-// withBody adapts a method that takes a JSON body.
+// withBody adapts a function that takes a JSON body.
 func withBody[B, T any](f func(context.Context, *http.Request, B) (T, error), limit jsonLimit, required ...string) handler {
 	h := call(func(ctx context.Context, r *http.Request) (none T, err error) {
 		var body B
@@ -53,27 +53,27 @@ func withBody[B, T any](f func(context.Context, *http.Request, B) (T, error), li
 		}
 		return f(ctx, r, body)
 	})
-	h.takes, h.body, h.required = jsonType, *new(B), required
+	h.requestType, h.body, h.required = jsonType, *new(B), required
 	return h
 }
 
-// removal proposes an op that removes one thing or is refused.
+// removal returns a handler that proposes an op which either removes one item or fails.
 func removal(op func(query) fsm.Op) handler {
-	return answering(func(ctx context.Context, s *Server, r *http.Request) (api.Removed, error) {
+	return jsonHandler(func(ctx context.Context, s *Server, r *http.Request) (api.Removed, error) {
 		_, err := s.propose(ctx, r, op(queryOf(r)))
 		return api.Removed{Removed: 1}, err
 	})
 }
 
-func answering[T any](f func(context.Context, *Server, *http.Request) (T, error)) handler {
-	return handler{gives: jsonType, answers: []any{*new(T)}, serve: func(s *Server, w http.ResponseWriter, r *http.Request) error {
+func jsonHandler[T any](f func(context.Context, *Server, *http.Request) (T, error)) handler {
+	return handler{responseType: jsonType, responses: []any{*new(T)}, serve: func(s *Server, w http.ResponseWriter, r *http.Request) error {
 		return s.answer(w, r, func(ctx context.Context) (any, error) { return f(ctx, s, r) })
 	}}
 }
 
-// stream adapts a method that writes its own response.
+// stream adapts a function that writes its own response.
 func stream(f func(http.ResponseWriter, *http.Request) error, gives string, answers ...any) handler {
-	return handler{gives: gives, answers: answers, serve: func(_ *Server, w http.ResponseWriter, r *http.Request) error { return f(w, r) }}
+	return handler{responseType: gives, responses: answers, serve: func(_ *Server, w http.ResponseWriter, r *http.Request) error { return f(w, r) }}
 }
 
 // raw adapts an ordinary HTTP handler.
@@ -84,14 +84,14 @@ func raw(f http.HandlerFunc, gives string, answers ...any) handler {
 	}, gives, answers...)
 }
 
-// taking declares a body that the method reads itself.
-func (h handler) taking(contentType string) handler {
-	h.takes = contentType
+// withRequest declares the content type of a body that the handler reads itself.
+func (h handler) withRequest(contentType string) handler {
+	h.requestType = contentType
 	return h
 }
 
-// giving declares a response that the method's signature does not show.
-func (h handler) giving(contentType string, answers ...any) handler {
-	h.gives, h.answers = contentType, answers
+// withResponse declares a response type that cannot be inferred from the function's signature.
+func (h handler) withResponse(contentType string, answers ...any) handler {
+	h.responseType, h.responses = contentType, answers
 	return h
 }

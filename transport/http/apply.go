@@ -14,11 +14,11 @@ import (
 	"floe/transport/http/script"
 )
 
-// applyTries is how often a script is compared anew with a graph that others
-// change meanwhile.
-const applyTries = 5
+// applyAttempts limits how often an apply or an import is planned and proposed when concurrent changes invalidate the
+// plan.
+const applyAttempts = 5
 
-// apply brings the graph to what a script says, whole or not at all.
+// apply changes the graph to match a script, atomically.
 func (s *Server) apply(ctx context.Context, r *http.Request, ask api.Apply) (api.Applied, error) {
 	if len(ask.Script) > smallBytes {
 		v, err := s.config.Group.Read(ctx)
@@ -33,16 +33,16 @@ func (s *Server) apply(ctx context.Context, r *http.Request, ask api.Apply) (api
 	if err != nil {
 		return api.Applied{}, err
 	}
-	for range applyTries {
+	for range applyAttempts {
 		applied, err := s.applyOnce(ctx, r, wanted, ask)
-		if !crossed(err) {
+		if !isConflict(err) {
 			return applied, err
 		}
 	}
 	return api.Applied{}, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
-func (s *Server) applyOnce(ctx context.Context, r *http.Request, wanted *wantedGraph, ask api.Apply) (api.Applied, error) {
+func (s *Server) applyOnce(ctx context.Context, r *http.Request, wanted *desiredGraph, ask api.Apply) (api.Applied, error) {
 	v, err := s.config.Group.Read(ctx)
 	if err != nil {
 		return api.Applied{}, err
@@ -60,9 +60,8 @@ func (s *Server) applyOnce(ctx context.Context, r *http.Request, wanted *wantedG
 	return applied, err
 }
 
-// crossed tells whether a batch was refused because the graph was not any
-// more what it was compared with.
-func crossed(err error) bool {
+// isConflict reports whether a batch was rejected because the graph changed after the batch was planned.
+func isConflict(err error) bool {
 	var refused *fsm.Refusal
 	if !errors.As(err, &refused) || refused.Part == 0 {
 		return false
@@ -74,30 +73,30 @@ func crossed(err error) bool {
 	return false
 }
 
-// wantedGraph is what a script asks for, in the script's order.
-type wantedGraph struct {
-	topics []string
-	named  map[string]bool
-	links  []wantedLink
-	at     map[api.NewLink]int // source and target to the place in links
+// desiredGraph holds the topics and links of a script, in script order.
+type desiredGraph struct {
+	topics    []string
+	named     map[string]bool
+	links     []desiredLink
+	linkIndex map[api.NewLink]int // index into links, keyed by the link with its cost set to 0
 }
 
-type wantedLink struct {
-	ask  api.NewLink
+type desiredLink struct {
+	req  api.NewLink
 	line int
 }
 
 // parseGraph reads a graph script: create and link commands.
-func parseGraph(text string) (*wantedGraph, error) {
-	g := newWantedGraph()
+func parseGraph(text string) (*desiredGraph, error) {
+	g := newDesiredGraph()
 	return g, eachCommand(text, g.add)
 }
 
-func newWantedGraph() *wantedGraph {
-	return &wantedGraph{named: map[string]bool{}, at: map[api.NewLink]int{}}
+func newDesiredGraph() *desiredGraph {
+	return &desiredGraph{named: map[string]bool{}, linkIndex: map[api.NewLink]int{}}
 }
 
-// eachCommand reads a script one command at a time, up to the first error.
+// eachCommand calls do for each command of a script. It stops at the first error.
 func eachCommand(text string, do func(script.Command) error) error {
 	for r := script.NewReader(strings.NewReader(text)); ; {
 		c, err := r.Next()
@@ -106,7 +105,7 @@ func eachCommand(text string, do func(script.Command) error) error {
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.As(err, &bad):
-			return atLine(bad.Line, bad.Text)
+			return lineError(bad.Line, bad.Text)
 		case err != nil:
 			return err
 		}
@@ -116,11 +115,11 @@ func eachCommand(text string, do func(script.Command) error) error {
 	}
 }
 
-func atLine(line int, text string) error {
+func lineError(line int, text string) error {
 	return &api.Error{Kind: api.BadRequest, Line: line, Message: fmt.Sprintf("line %d: %s", line, text)}
 }
 
-func (g *wantedGraph) add(c script.Command) error {
+func (g *desiredGraph) add(c script.Command) error {
 	words := c.Texts()
 	switch words[0] {
 	case "create":
@@ -128,12 +127,12 @@ func (g *wantedGraph) add(c script.Command) error {
 	case "link":
 		return g.addLink(c.Line, c.Words[1:])
 	}
-	return atLine(c.Line, fmt.Sprintf("%q is not allowed in a graph script, which holds create and link commands", words[0]))
+	return lineError(c.Line, fmt.Sprintf("%q is not allowed in a graph script, which holds create and link commands", words[0]))
 }
 
-func (g *wantedGraph) addTopics(line int, words []string) error {
+func (g *desiredGraph) addTopics(line int, words []string) error {
 	if len(words) == 0 {
-		return atLine(line, "create needs the name of a topic")
+		return lineError(line, "create needs the name of a topic")
 	}
 	for _, w := range words {
 		instance, name, err := script.TopicWord(w)
@@ -144,7 +143,7 @@ func (g *wantedGraph) addTopics(line int, words []string) error {
 			err = topics.CheckName(name)
 		}
 		if err != nil {
-			return atLine(line, err.Error())
+			return lineError(line, err.Error())
 		}
 		if !g.named[name] {
 			g.topics = append(g.topics, name)
@@ -157,26 +156,26 @@ func (g *wantedGraph) addTopics(line int, words []string) error {
 	return nil
 }
 
-func (g *wantedGraph) addLink(line int, words []script.Word) error {
-	ask, err := linkWords(words)
+func (g *desiredGraph) addLink(line int, words []script.Word) error {
+	ask, err := parseLink(words)
 	if err != nil {
-		return atLine(line, err.Error())
+		return lineError(line, err.Error())
 	}
 	key := ask
 	key.Cost = 0
-	if i, twice := g.at[key]; twice {
-		if g.links[i].ask.Cost != ask.Cost {
-			return atLine(line, fmt.Sprintf("the link from %q to %q has cost %d in line %d", ask.From, ask.To, g.links[i].ask.Cost, g.links[i].line))
+	if i, twice := g.linkIndex[key]; twice {
+		if g.links[i].req.Cost != ask.Cost {
+			return lineError(line, fmt.Sprintf("the link from %q to %q has cost %d in line %d", ask.From, ask.To, g.links[i].req.Cost, g.links[i].line))
 		}
 		return nil
 	}
-	g.at[key] = len(g.links)
-	g.links = append(g.links, wantedLink{ask: ask, line: line})
+	g.linkIndex[key] = len(g.links)
+	g.links = append(g.links, desiredLink{req: ask, line: line})
 	return nil
 }
 
-// linkWords reads what follows the word link.
-func linkWords(words []script.Word) (api.NewLink, error) {
+// parseLink parses the arguments of a link command.
+func parseLink(words []script.Word) (api.NewLink, error) {
 	messages, texts, err := cutMessages(words)
 	if err != nil {
 		return api.NewLink{}, err
@@ -207,8 +206,8 @@ func linkWords(words []script.Word) (api.NewLink, error) {
 	return ask, err
 }
 
-// cutMessages takes --to-messages MTYPE[/SUBID] out of a link's words, nil
-// where they have none.
+// cutMessages removes the option --to-messages MTYPE[/SUBID] from a link command's arguments. to is nil if the option
+// is absent.
 func cutMessages(words []script.Word) (to *topics.Messages, rest []string, err error) {
 	const name = "--to-messages"
 	for i := 0; i < len(words); i++ {

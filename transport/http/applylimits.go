@@ -12,29 +12,29 @@ import (
 
 var errTooManyTopics = refuse(api.Limit, fmt.Sprintf("limit reached: a cluster holds at most %d topics; nothing was changed", topics.MaxTopics))
 
-// minLinkOp is what a link takes in a log entry at least, apart from its names.
+// minLinkOp is the minimum encoded size of a link op in bytes, not counting the topic names.
 const minLinkOp = 7
 
-// scriptSize refuses a large script that asks for more than a graph or a log
-// entry holds, before memory is spent on its links and on a plan.
+// scriptSize tracks the size of a large script while it is parsed. A script that exceeds the limits of the graph or of
+// a log entry is thus rejected before its links and a plan are held in memory.
 type scriptSize struct {
 	graph  *topics.Graph
-	fanout map[string]int // links from each topic that the script names
+	fanout map[string]int // number of links in the script, by source topic
 	seed   maphash.Seed
-	links  map[uint64]struct{} // by hash: a collision only counts too little
-	bytes  int                 // of the links that are surely new
+	links  map[uint64]struct{} // hashes of the links seen; a collision merely undercounts
+	bytes  int                 // lower bound on the encoded size of the new links
 }
 
 func checkScriptSize(text string, graph *topics.Graph) error {
 	size := &scriptSize{graph: graph, fanout: map[string]int{}, seed: maphash.MakeSeed(), links: map[uint64]struct{}{}}
-	rest := newWantedGraph()
+	rest := newDesiredGraph()
 	return eachCommand(text, func(c script.Command) error {
 		if c.Words[0].Text != "link" {
 			return rest.add(c)
 		}
-		link, err := linkWords(c.Words[1:])
+		link, err := parseLink(c.Words[1:])
 		if err != nil {
-			return atLine(c.Line, err.Error())
+			return lineError(c.Line, err.Error())
 		}
 		return size.add(link)
 	})

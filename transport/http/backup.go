@@ -17,14 +17,14 @@ import (
 	"floe/transport/routeload"
 )
 
-// backupPart is how much of a backup one log entry of a restore holds, in
-// bytes: little enough for heartbeats to find their way on a slow network.
+// backupPart is the number of backup bytes in each log entry of a restore. It is small so that Raft heartbeats are not
+// held up on a slow network.
 const backupPart = 256 << 10
 
-// backup sends the content of the cluster as it stands at one index, and its
-// size before: a view never changes, so that it is the same bytes twice.
+// backup sends the cluster's state at a single index. It encodes the view twice, first only to compute Content-Length;
+// views are immutable, so both passes produce the same bytes.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
-	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
 	ctx, err := s.withCopy(ctx, w, r)
 	if err != nil {
@@ -34,7 +34,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if v.ClusterID == "" { // it would replace an older one that holds something
+	if v.ClusterID == "" { // an empty backup could overwrite a good one
 		return refuse(api.NotReady, fmt.Sprintf("node %s is in no cluster, so it has nothing to back up", s.config.Nodes.ID()))
 	}
 	header := s.backupHeader(v)
@@ -42,12 +42,12 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("the size of the backup: %w", err)
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience(r))) // httptest's recorder has none
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout(r))) // httptest's recorder has no deadlines
 	w.Header().Set("Content-Type", bytesType)
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	if err := backup.Write(w, header, v.WriteBackup); err != nil {
 		s.log.Debug("backup transfer interrupted", "peer", r.RemoteAddr, "error", err)
-		panic(http.ErrAbortHandler) // so that the client knows
+		panic(http.ErrAbortHandler) // aborting tells the client that the download failed
 	}
 	return nil
 }
@@ -65,8 +65,7 @@ func (s *Server) backupHeader(v *fsm.View) backup.Header {
 	return h
 }
 
-// restore makes a backup the state of a cluster in which no user changed
-// anything yet.
+// restore loads a backup into a cluster that no user has changed yet.
 func (s *Server) restore(ctx context.Context, r *http.Request) (api.Restored, error) {
 	if !s.restoring.TryLock() {
 		return api.Restored{}, refuse(api.Changed, "this node is restoring another backup; nothing was changed")
@@ -92,8 +91,7 @@ func (s *Server) restore(ctx context.Context, r *http.Request) (api.Restored, er
 	}, nil
 }
 
-// readBackup checks a backup while it arrives, so that another kind of file is
-// refused at its first bytes.
+// readBackup validates a backup as it arrives, so that a file of another type is rejected after its first bytes.
 func readBackup(r *http.Request) (header backup.Header, content []byte, err error) {
 	var whole bytes.Buffer
 	pieces := &httpguard.Collector{Into: &whole, Length: r.ContentLength}
@@ -114,8 +112,8 @@ func readBackup(r *http.Request) (header backup.Header, content []byte, err erro
 	return header, content, err
 }
 
-// restorable reads the content and asks, before all the work, what the state
-// asks again after it.
+// restorable decodes a backup's content and checks that it can be restored. The state machine repeats the check at
+// commit; doing it here avoids staging a backup in vain.
 func (s *Server) restorable(ctx context.Context, header backup.Header, content []byte) (*fsm.View, error) {
 	v, err := fsm.ReadBackup(bytes.NewReader(content))
 	if err != nil {
@@ -137,16 +135,16 @@ func (s *Server) restoreParts(ctx context.Context, content []byte, from string) 
 		part := content[:min(backupPart, len(content))]
 		content = content[len(part):]
 		if _, err := s.config.Group.Propose(ctx, fsm.StageRestore{Restore: id, Part: parts, Data: part}, from); err != nil {
-			return fsm.Result{}, notRestored(err)
+			return fsm.Result{}, stagingError(err)
 		}
 		parts++
 	}
 	return s.config.Group.Propose(ctx, fsm.CommitRestore{Restore: id, Parts: parts}, from)
 }
 
-// notRestored is the error of a part: whatever became of it, nothing was
-// restored.
-func notRestored(err error) error {
+// stagingError wraps an error from proposing one part. Even if that part's outcome is unknown, nothing was restored,
+// because the commit was never proposed.
+func stagingError(err error) error {
 	var refused *fsm.Refusal
 	if errors.As(err, &refused) {
 		return err

@@ -13,7 +13,7 @@ import (
 	"floe/transport/internal/httpguard"
 )
 
-// jsonLimit limits a JSON body: its bytes, and the items of each array or object.
+// jsonLimit limits a JSON body's size in bytes, and the number of items in each of its arrays and objects.
 type jsonLimit struct {
 	bytes int64
 	items int
@@ -23,9 +23,9 @@ const (
 	smallBytes  = 1 << 20
 	bulkBytes   = 32 << 20
 	routesLimit = 128 << 20
-	// maxFields is more fields than any request has.
+	// maxFields limits a body's top-level fields. No valid request comes close to it.
 	maxFields = 100
-	// minReceiver is fewer bytes than any link or subscriber of an import has.
+	// minReceiver is a lower bound on the JSON size of one link or subscriber in an import.
 	minReceiver = 48
 )
 
@@ -36,8 +36,8 @@ var (
 	importLimit = jsonLimit{bulkBytes, bulkBytes / minReceiver}
 )
 
-// eventLimit admits every event that may be published. JSON takes up to six
-// bytes for one, and all but 129 context entries take four bytes of an event.
+// eventLimit returns a body limit that admits every publishable event. JSON escaping expands a byte to at most six.
+// Each context entry takes at least four bytes of an event, except for up to 129 whose keys are shorter than two bytes.
 func (s *Server) eventLimit() jsonLimit {
 	size := bulkBytes
 	if s.config.EventSizeMax > 0 {
@@ -46,7 +46,7 @@ func (s *Server) eventLimit() jsonLimit {
 	return jsonLimit{min(bulkBytes, 6*int64(size)+smallBytes), size/4 + 129}
 }
 
-// readJSON reads a body, and checks its limits before anything decodes it.
+// readJSON reads a body and checks its limits without decoding it.
 func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error) {
 	var body bytes.Buffer
 	if err := httpguard.Read(&body, r, limit.bytes); err != nil {
@@ -62,7 +62,7 @@ func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error)
 	return body.Bytes(), shape, nil
 }
 
-// bodyError gives an error from reading a body its kind.
+// bodyError converts an error from reading a body to an API error, if a kind fits.
 func bodyError(err error) error {
 	var large *http.MaxBytesError
 	if errors.As(err, &large) {
@@ -74,14 +74,14 @@ func bodyError(err error) error {
 	return err
 }
 
-// decodeBody decodes one value with known fields. Only a json.Decoder refuses
-// unknown fields, but it copies its input several times. So of a large body
-// without nested records it gets just the field names.
+// decodeBody decodes a single JSON value and rejects unknown fields. Only json.Decoder can reject unknown fields, but
+// it copies its input several times. For a large body without nested records, the Decoder therefore checks just the
+// field names, and json.Unmarshal decodes the values.
 func decodeBody(body []byte, shape httpguard.Shape, into any) error {
 	if len(body) <= smallBytes || shape.Depth > 2 {
 		return decodeOne(body, into)
 	}
-	var fields map[string]present
+	var fields map[string]nonNull
 	if err := json.Unmarshal(body, &fields); err != nil {
 		return typeError(err)
 	}
@@ -94,11 +94,11 @@ func decodeBody(body []byte, shape httpguard.Shape, into any) error {
 	return typeError(json.Unmarshal(body, into))
 }
 
-// present decodes any JSON value as whether it is not null.
-type present bool
+// nonNull decodes any JSON value to true, and null to false.
+type nonNull bool
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (p *present) UnmarshalJSON(value []byte) error {
+func (p *nonNull) UnmarshalJSON(value []byte) error {
 	*p = string(value) != "null"
 	return nil
 }

@@ -17,7 +17,7 @@ func (s *Server) listClusters(v *fsm.View, _ query) ([]api.Cluster, error) {
 	return out, nil
 }
 
-// addCluster asks the addresses which cluster lives there before it is noted.
+// add contacts the given addresses to learn the other cluster's id, and then registers that cluster.
 func (s *Server) addCluster(ctx context.Context, r *http.Request, ask api.Cluster) (api.Cluster, error) {
 	if ask.Name == "" || len(ask.Addresses) == 0 {
 		return api.Cluster{}, refuse(api.BadRequest, "another cluster needs a name and at least one peer address")

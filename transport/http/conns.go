@@ -5,24 +5,22 @@ import (
 	"floe/transport/internal/listen"
 )
 
-// MaxConns is how many connections one server holds at a time; those beyond
-// are closed at once.
+// MaxConns limits a server's open connections. Further connections are closed immediately.
 const MaxConns = listen.MaxConns
 
-// Stats are the figures of a server's connections and calls.
+// Stats holds a server's connection and error counters.
 type Stats struct {
-	// Connections are open now.
+	// Connections is the number of open connections.
 	Connections int
-	// Refused counts those beyond MaxConns.
+	// Refused counts connections that were closed because of a connection limit.
 	Refused uint64
-	// BadInput counts connections that sent something, but never a request
-	// in time.
+	// BadInput counts connections that sent data but no valid request before the timeout.
 	BadInput uint64
-	// Errors counts calls that were answered with an error, by its kind.
+	// Errors counts error responses by kind.
 	Errors map[api.Kind]uint64
 }
 
-// Stats returns the figures.
+// Stats returns the current counters.
 func (s *Server) Stats() Stats {
 	c := s.conns.Stats()
 	return Stats{Connections: c.Open, Refused: c.Refused, BadInput: c.BadInput, Errors: s.failures.counts()}

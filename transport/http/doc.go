@@ -1,17 +1,16 @@
-// Package http is floe's HTTP face: the JSON API that the command line uses,
-// health checks and metrics.
+// Package http serves floe's JSON API, which the command line uses, as well as health checks, metrics and the web page.
 //
-// Calls live under /v1/ and take and give the values of package api. Reads
-// are linearizable: they show every change acknowledged before. With ?stale=1
-// a read is answered from the asked node's own copy, with or without quorum,
-// and the headers Floe-Node, Floe-Index and Floe-Age (seconds since that node
-// last heard the leader, -1 where it never did) say how good that copy is. A
-// stale read that has the header Floe-Index waits until the copy is that far;
-// the answer to a change names an index that has it.
+// Start with the endpoint table in endpoints.go. Each row names a handler in one of the per-resource types (topicService,
+// routeService and so on), and router.go turns the rows into an http.Handler.
 //
-// An answer that is not 2xx has the body {"error":{"kind":...,"message":...}}.
-// The kinds and what they mean are one table, in package api.
+// The API is under /v1/ and exchanges the types of package api. Reads are linearizable: they reflect every change that
+// was acknowledged before they began. With ?stale=1, a node serves the read from its local replica, with or without
+// quorum. The response headers Floe-Node, Floe-Index and Floe-Age then give the node's id, its applied index and the
+// seconds since it last heard from the leader (-1 if never). The response to a change also carries Floe-Index. A stale
+// read that sends this header waits until the replica has applied that index, and so sees the change.
 //
-// The header Floe-Timeout (milliseconds) is how long the caller waits; the
-// server ends its work a little earlier, so that the caller gets an answer.
+// A response other than 2xx has the body {"error":{"kind":...,"message":...}}. Package api defines the kinds.
+//
+// The request header Floe-Timeout gives the client's timeout in milliseconds. The server gives up slightly earlier, so
+// that its response still reaches the client.
 package http

@@ -10,16 +10,16 @@ import (
 type endpoint struct {
 	pattern string   // for http.ServeMux
 	id      string   // the OpenAPI operationId
-	role    fsm.Role // the least role that may call it; if unset, nobody may
-	audited bool     // it changes something without a replicated command, so it writes its own audit line
-	probe   bool     // the metrics listener serves it too
+	role    fsm.Role // the minimum role; if unset, every request is rejected
+	audited bool     // set if it changes something outside the Raft log, and so needs its own audit line
+	probe   bool     // set if the metrics listener serves it too
 	summary string
 	params  []param
 	handler
 }
 
-// anybody is the role of an endpoint that needs no authentication.
-const anybody fsm.Role = "none"
+// public is the role of an endpoint that needs no authentication.
+const public fsm.Role = "none"
 
 // endpoints returns the table. After a change, regenerate the documents:
 //
@@ -39,7 +39,7 @@ func (s *Server) endpoints() []endpoint {
 	)
 	return []endpoint{
 		{pattern: "GET /v1/topics", id: "listTopics", role: fsm.RoleRead,
-			handler: read(s.listTopics).giving(jsonType, []api.Topic{}, api.Topic{}),
+			handler: read(s.listTopics).withResponse(jsonType, []api.Topic{}, api.Topic{}),
 			summary: "List topics, sorted by name.",
 			params:  []param{aString.named("name", "return only this topic, as an object"), aString.named("after", "the last name of the previous page"), limit}},
 		{pattern: "POST /v1/topics", id: "createTopic", role: fsm.RoleOperate, handler: withBody(s.createTopic, bodyLimit, "name"),
@@ -81,14 +81,14 @@ func (s *Server) endpoints() []endpoint {
 		{pattern: "GET /v1/events", id: "subscribe", role: fsm.RoleRead, handler: stream(s.subscribe, linesType, api.Event{}),
 			summary: "Stream the events of topics.", params: []param{topic.require().repeat()}},
 
-		{pattern: "GET /v1/routes", id: "showRoutes", role: fsm.RoleRead, handler: read(s.showRoutes).giving(textType),
+		{pattern: "GET /v1/routes", id: "showRoutes", role: fsm.RoleRead, handler: read(s.showRoutes).withResponse(textType),
 			summary: "Return the route table and MEID map as a route file. The header `Floe-Routes-Version` has their version.",
 			params:  []param{aBool.named("loaded", "omit derived routes")}},
-		{pattern: "POST /v1/routes", id: "loadRoutes", role: fsm.RoleOperate, handler: call(s.loadRoutes).taking(textType),
+		{pattern: "POST /v1/routes", id: "loadRoutes", role: fsm.RoleOperate, handler: call(s.loadRoutes).withRequest(textType),
 			summary: "Load a route file atomically.", params: []param{ifVersion, aBool.named("leave_out", "skip records with invalid fields")}},
-		{pattern: "POST /v1/routes/check", id: "checkRoutes", role: fsm.RoleRead, handler: call(s.checkRoutes).taking(textType),
+		{pattern: "POST /v1/routes/check", id: "checkRoutes", role: fsm.RoleRead, handler: call(s.checkRoutes).withRequest(textType),
 			summary: "Validate a route file."},
-		{pattern: "POST /v1/routes/diff", id: "diffRoutes", role: fsm.RoleRead, handler: call(s.diffRoutes).taking(textType),
+		{pattern: "POST /v1/routes/diff", id: "diffRoutes", role: fsm.RoleRead, handler: call(s.diffRoutes).withRequest(textType),
 			summary: "Show what loading a route file would change."},
 		{pattern: "GET /v1/routes/lookup", id: "lookupRoute", role: fsm.RoleRead, handler: read(s.lookupRoute),
 			summary: "Show where a message would go, and why.", params: []param{mtype.require(), subid, meid, sender}},
@@ -104,7 +104,7 @@ func (s *Server) endpoints() []endpoint {
 			summary: "Remove listeners. All must be in the list."},
 		{pattern: "GET /v1/apps", id: "listApps", role: fsm.RoleRead, handler: call(s.listApps),
 			summary: "List RMR applications, with the table versions sent and acknowledged."},
-		{pattern: "GET /v1/meids", id: "listMEIDs", role: fsm.RoleRead, handler: read(s.listMEIDs).giving(jsonType, []api.MEID{}, api.MEID{}),
+		{pattern: "GET /v1/meids", id: "listMEIDs", role: fsm.RoleRead, handler: read(s.listMEIDs).withResponse(jsonType, []api.MEID{}, api.MEID{}),
 			summary: "List MEIDs, sorted by name.",
 			params: []param{aString.named("meid", "return only this MEID, as an object"), aString.named("owner", "only MEIDs of this `HOST:PORT`"),
 				aString.named("prefix", "only MEIDs with this prefix"), limit}},
@@ -126,7 +126,7 @@ func (s *Server) endpoints() []endpoint {
 			summary: "Revert the graph and the routes to an earlier index. `check` is a dry run."},
 		{pattern: "GET /v1/backup", id: "backup", role: fsm.RoleOperate, handler: stream(s.backup, bytesType),
 			summary: "Download a backup of the cluster, as one file with a checksum."},
-		{pattern: "POST /v1/restore", id: "restore", role: fsm.RoleCluster, handler: call(s.restore).taking(bytesType),
+		{pattern: "POST /v1/restore", id: "restore", role: fsm.RoleCluster, handler: call(s.restore).withRequest(bytesType),
 			summary: "Restore a backup into a cluster that no user has changed yet."},
 
 		{pattern: "GET /v1/traffic", id: "traffic", role: fsm.RoleRead, handler: call(s.traffic),
@@ -175,15 +175,15 @@ func (s *Server) endpoints() []endpoint {
 		{pattern: "DELETE /v1/tokens", id: "removeToken", role: fsm.RoleCluster, handler: call(s.removeToken),
 			summary: "Remove a token.", params: []param{name}},
 
-		{pattern: "GET /healthz", id: "healthz", role: anybody, probe: true, handler: raw(s.healthz, textType),
+		{pattern: "GET /healthz", id: "healthz", role: public, probe: true, handler: raw(s.healthz, textType),
 			summary: "Liveness: 200 while the process is working."},
-		{pattern: "GET /readyz", id: "readyz", role: anybody, probe: true, handler: raw(s.readyz, textType),
+		{pattern: "GET /readyz", id: "readyz", role: public, probe: true, handler: raw(s.readyz, textType),
 			summary: "Readiness: 200 while caught up with a leader and not draining, otherwise 503 with the reason."},
-		{pattern: "GET /readyz/traffic", id: "readyzTraffic", role: anybody, probe: true, handler: raw(s.readyzTraffic, textType),
+		{pattern: "GET /readyz/traffic", id: "readyzTraffic", role: public, probe: true, handler: raw(s.readyzTraffic, textType),
 			summary: "200 while the node accepts events and messages, even without quorum; otherwise 503 with the reason."},
-		{pattern: "GET /metrics", id: "metrics", role: anybody, probe: true, handler: raw(s.metrics.ServeHTTP, textType),
+		{pattern: "GET /metrics", id: "metrics", role: public, probe: true, handler: raw(s.metrics.ServeHTTP, textType),
 			summary: "Return metrics in the Prometheus text format."},
-		{pattern: "GET /openapi.json", id: "describe", role: anybody, handler: raw(s.describe, jsonType, map[string]any{}),
+		{pattern: "GET /openapi.json", id: "describe", role: public, handler: raw(s.describe, jsonType, map[string]any{}),
 			summary: "Return the OpenAPI 3.1 description of this API."},
 	}
 }

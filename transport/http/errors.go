@@ -15,8 +15,7 @@ import (
 	"floe/transport/routeload"
 )
 
-// kinds gives each refusal of the state its kind on the wire. A test holds
-// it complete.
+// kinds maps the state machine's errors to API error kinds. A test checks that it is complete.
 var kinds = map[topics.Kind]api.Kind{
 	topics.ErrExists:     api.TopicExists,
 	topics.ErrNoTopic:    api.NoSuchTopic,
@@ -47,8 +46,7 @@ var kinds = map[topics.Kind]api.Kind{
 	fsm.ErrForgotten:     api.UnknownOutcome,
 }
 
-// codes gives each refusal of package cluster its kind. A test holds it
-// complete.
+// codes maps the error codes of package cluster to API error kinds. A test checks that it is complete.
 var codes = map[string]api.Kind{
 	cluster.CodeDuplicate:     api.Membership,
 	cluster.CodeOtherCluster:  api.OtherCluster,
@@ -65,7 +63,7 @@ var codes = map[string]api.Kind{
 	cluster.CodeNoSpace:       api.NoSpace,
 	cluster.CodeToken:         api.Unauthorized,
 	cluster.CodeKeys:          api.Membership,
-	// Those below have no name outside of package cluster.
+	// Package cluster does not export constants for the following codes.
 	"not_leader":      api.NoQuorum,
 	"no_quorum":       api.NoQuorum,
 	"outcome_unknown": api.UnknownOutcome,
@@ -74,7 +72,7 @@ var codes = map[string]api.Kind{
 	"other_node":      api.Membership,
 }
 
-// wireError turns any error into the one that travels.
+// wireError converts any error to the form that is sent to the client.
 func wireError(err error) *api.Error {
 	var ready *api.Error
 	if errors.As(err, &ready) {
@@ -99,12 +97,12 @@ func kindOf(err error) api.Kind {
 	var unknown *cluster.Unknown
 	var notMade *routeload.NotMade
 	switch {
-	case errors.As(err, &notMade): // whatever its cause says about one part of it
+	case errors.As(err, &notMade): // the load was not committed, even if the outcome of one part is unknown
 		if k := kindOf(notMade.Unwrap()); k != api.UnknownOutcome {
 			return k
 		}
 		return api.Timeout
-	case errors.As(err, &unknown): // before all that it may have been caused by
+	case errors.As(err, &unknown): // takes precedence over the errors that it wraps
 		return api.UnknownOutcome
 	case errors.As(err, &quorum):
 		return api.NoQuorum

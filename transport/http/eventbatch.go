@@ -7,7 +7,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// batchLimit admits the largest event, or many small ones.
+// batchLimit returns a body limit that admits either the largest event or many small ones.
 func (s *Server) batchLimit() jsonLimit {
 	limit := s.eventLimit()
 	limit.items = max(limit.items, bodyLimit.items)

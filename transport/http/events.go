@@ -11,12 +11,11 @@ import (
 	"floe/transport/http/api"
 )
 
-// heartbeat is how often a quiet event stream sends an empty line, so that
-// both ends notice when the other is gone.
+// heartbeat is the interval at which an idle stream sends an empty line, so that each side notices if the other is
+// gone.
 const heartbeat = 2 * time.Second
 
-// streamGrace is how long event streams have to write what waits for them
-// once the server ends.
+// streamGrace is how long streams may keep writing queued events after shutdown begins.
 const streamGrace = time.Second
 
 func (s *Server) publish(ctx context.Context, r *http.Request, ask api.Publish) (api.Done, error) {
@@ -29,12 +28,12 @@ func (s *Server) publish(ctx context.Context, r *http.Request, ask api.Publish) 
 	return api.Done{Message: "published"}, nil
 }
 
-// subscribe answers with a stream of lines, each an api.Event.
+// subscribe streams events as JSON lines, each an api.Event.
 func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) error {
 	if s.config.Events == nil {
 		return refuse(api.NotBuilt, "this node carries no events")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	stream, err := s.config.Events.Subscribe(ctx, r.URL.Query()["topic"])
 	cancel()
 	if err != nil {
@@ -45,35 +44,35 @@ func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// writeLines runs write with a context that ends when the client or the server does.
+// writeLines calls write with a context that is canceled when the client disconnects or the server shuts down.
 func (s *Server) writeLines(w http.ResponseWriter, r *http.Request, contentType string, write func(context.Context, *lineWriter)) {
 	w.Header().Set("Content-Type", contentType)
 	lines := &lineWriter{enc: json.NewEncoder(w), control: http.NewResponseController(w)}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.streams, func() {
-		lines.hurry()
+		lines.beginShutdown()
 		cancel()
 	})()
 	write(ctx, lines)
 }
 
-// copyLines writes lines until the client, the stream or the server ends. At
-// the server's end what is queued is still written, by a reader that takes it.
+// copyLines copies events to the client until it disconnects, the subscription fails or the server shuts down. On
+// shutdown, queued events are still written if the client reads them quickly enough.
 func (s *Server) copyLines(ctx context.Context, r *http.Request, lines *lineWriter, stream Stream) {
 	if lines.write(api.Event{Subscribed: true}) != nil {
 		return
 	}
 	for {
 		ev, err := nextLine(ctx, stream)
-		if s.streams.Err() != nil && (err != nil || lines.late()) {
+		if s.streams.Err() != nil && (err != nil || lines.graceNearlyOver()) {
 			err = refuse(api.NotReady, "this node stops")
 		}
 		if err == nil {
 			err = s.revoked(r)
 		}
 		if err != nil {
-			_ = lines.write(api.Event{Error: wireError(err)}) // the last line; the client may be gone
+			_ = lines.write(api.Event{Error: wireError(err)}) // best effort: the client may be gone
 			return
 		}
 		if lines.write(ev) != nil {
@@ -82,8 +81,7 @@ func (s *Server) copyLines(ctx context.Context, r *http.Request, lines *lineWrit
 	}
 }
 
-// nextLine returns the next line of the stream, or an empty one after a
-// quiet while.
+// nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval.
 func nextLine(ctx context.Context, stream Stream) (api.Event, error) {
 	quiet, cancel := context.WithTimeout(ctx, heartbeat)
 	defer cancel()
@@ -99,11 +97,10 @@ type lineWriter struct {
 	control *http.ResponseController
 
 	mu  sync.Mutex
-	end time.Time // of all writing, zero while the server goes on
+	end time.Time // deadline for all writes; zero until shutdown begins
 }
 
-// write sends one line at once; a client that takes nothing for bodyTimeout
-// loses its connection.
+// write sends and flushes one line. A client that reads nothing for bodyTimeout is disconnected.
 func (l *lineWriter) write(line any) error {
 	l.setDeadline()
 	if err := l.enc.Encode(line); err != nil {
@@ -119,19 +116,19 @@ func (l *lineWriter) setDeadline() {
 	if until.IsZero() {
 		until = time.Now().Add(bodyTimeout)
 	}
-	_ = l.control.SetWriteDeadline(until) // httptest's recorder has none
+	_ = l.control.SetWriteDeadline(until) // httptest's recorder has no deadlines
 }
 
-// hurry ends all writing soon, the one under way too.
-func (l *lineWriter) hurry() {
+// beginShutdown gives all remaining writes, including one in progress, streamGrace to finish.
+func (l *lineWriter) beginShutdown() {
 	l.mu.Lock()
 	l.end = time.Now().Add(streamGrace)
 	l.mu.Unlock()
 	l.setDeadline()
 }
 
-// late tells whether only the last line still has time.
-func (l *lineWriter) late() bool {
+// graceNearlyOver reports whether the rest of the grace period must be kept for the final error line.
+func (l *lineWriter) graceNearlyOver() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.end.IsZero() && time.Until(l.end) < streamGrace/2

@@ -7,7 +7,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// graph answers with all topics and links as they stand at one index.
+// getGraph returns all topics and links at a single index.
 func (s *Server) graph(v *fsm.View, _ query) (api.Graph, error) {
 	return api.Graph{Topics: topicValues(v.Graph), Links: linkValues(v, nil)}, nil
 }

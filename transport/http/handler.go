@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// defaultTimeout bounds a call that names no timeout of its own.
+	// defaultTimeout applies to requests without a Floe-Timeout header.
 	defaultTimeout = 5 * time.Second
-	// margin is how much earlier than its caller the server gives up.
-	margin = 100 * time.Millisecond
+	// timeoutMargin is how long before the client's timeout the server gives up.
+	timeoutMargin = 100 * time.Millisecond
 )
 
-// Handler returns the whole API as one handler.
+// handler returns the handler of the API listener.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	for _, e := range s.endpoints() {
@@ -34,9 +34,9 @@ func (s *Server) Handler() http.Handler {
 		_, path, _ := strings.Cut(e.pattern, " ")
 		s.paths[path] = true
 	}
-	web.Handle(mux.Handle) // public: the page's own files hold nothing of the cluster
+	web.Handle(mux.Handle) // public: the page's files contain no cluster data
 	mux.HandleFunc("/", s.nowhere)
-	guard := http.NewCrossOriginProtection() // a web page elsewhere must not operate this node
+	guard := http.NewCrossOriginProtection() // keeps other web sites from using a browser to control this node
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, r, refuse(api.Forbidden, "refused: the request comes from a web page of another origin"))
 	}))
@@ -56,11 +56,11 @@ func (s *Server) serving(e *endpoint) http.HandlerFunc {
 	}
 }
 
-// answer runs a call within the request's timeout and sends its result.
+// respond runs call within the request's timeout and sends its result.
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, call func(context.Context) (any, error)) error {
-	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience(r) + bodyTimeout)) // httptest's recorder has none
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout(r) + bodyTimeout)) // httptest's recorder has no deadlines
 	ctx, err := s.withCopy(ctx, w, r)
 	if err != nil {
 		return err
@@ -73,40 +73,40 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, call func(contex
 	if r.Method != http.MethodGet {
 		w.Header().Set(indexHeader, strconv.FormatUint(max(proposed, s.config.Group.View().Index), 10))
 	}
-	if t, ok := v.(text); ok {
-		t.send(w)
+	if t, ok := v.(textResponse); ok {
+		t.write(w)
 	} else {
-		send(w, http.StatusOK, v)
+		writeJSON(w, http.StatusOK, v)
 	}
 	return nil
 }
 
-// timeoutHeader says how many milliseconds the caller waits.
+// timeoutHeader holds the client's timeout in milliseconds.
 const timeoutHeader = "Floe-Timeout"
 
-// patience is how long the server works on a request, whose headers are checked.
-func patience(r *http.Request) time.Duration {
+// requestTimeout returns how long the server may work on r, which must have passed checkHeaders.
+func requestTimeout(r *http.Request) time.Duration {
 	ms, err := strconv.ParseInt(r.Header.Get(timeoutHeader), 10, 32)
 	if err != nil {
 		return defaultTimeout
 	}
 	d := time.Duration(ms) * time.Millisecond
-	return max(d-margin, d/2)
+	return max(d-timeoutMargin, d/2)
 }
 
-// stale tells whether this node's own copy is to answer; the query is checked.
+// stale reports whether r asks for a read from the local replica. r must have passed checkQuery.
 func stale(r *http.Request) bool { return queryOf(r).flag("stale") }
 
-// copyKey is where a stale read's context holds the View that its headers
-// describe, so that the answer is the state at exactly that index.
-type copyKey struct{}
+// staleViewKey is the context key of the View that a stale read uses. Pinning the View ensures that the body reflects
+// exactly the index in the response headers.
+type staleViewKey struct{}
 
-// indexHeader says in answers how far a copy is, and in stale reads how far it has
-// to be: who passes what a change was answered with sees that change.
+// indexHeader holds an applied index in a response, and the minimum applied index in a stale read request. A client
+// that copies it from the response to a change into a stale read is guaranteed to see that change.
 const indexHeader = "Floe-Index"
 
-// withCopy has a stale read answered from this node's own copy, once that is as far
-// as the caller asks.
+// pinStaleView prepares a stale read: it waits until the local replica reaches the index that the client requires, and
+// stores that View in the returned context. For other requests it returns ctx unchanged.
 func (s *Server) withCopy(ctx context.Context, w http.ResponseWriter, r *http.Request) (context.Context, error) {
 	if !stale(r) {
 		return ctx, nil
@@ -117,7 +117,7 @@ func (s *Server) withCopy(ctx context.Context, w http.ResponseWriter, r *http.Re
 		v := s.config.Group.View()
 		if v.Index >= index {
 			s.describeCopy(w, v)
-			return context.WithValue(ctx, copyKey{}, v), nil
+			return context.WithValue(ctx, staleViewKey{}, v), nil
 		}
 		select {
 		case <-changed:
@@ -127,7 +127,7 @@ func (s *Server) withCopy(ctx context.Context, w http.ResponseWriter, r *http.Re
 	}
 }
 
-// describeCopy says in headers how good this node's own copy is.
+// setHeaders reports how current the local replica is.
 func (s *Server) describeCopy(w http.ResponseWriter, v *fsm.View) {
 	w.Header().Set("Floe-Node", s.config.Nodes.ID())
 	w.Header().Set(indexHeader, strconv.FormatUint(v.Index, 10))
@@ -138,19 +138,19 @@ func (s *Server) describeCopy(w http.ResponseWriter, v *fsm.View) {
 	w.Header().Set("Floe-Age", strconv.FormatFloat(age, 'f', 3, 64))
 }
 
-// view returns the state a read shows.
+// view returns the View pinned for a stale read, or else performs a linearizable read.
 func (s *Server) view(ctx context.Context) (*fsm.View, error) {
-	if v, ok := ctx.Value(copyKey{}).(*fsm.View); ok {
+	if v, ok := ctx.Value(staleViewKey{}).(*fsm.View); ok {
 		return v, nil
 	}
 	return s.config.Group.Read(ctx)
 }
 
-// proposedKey is where a call's context holds the index of its last change. The
-// local replica may lack a change that was forwarded through another node.
+// proposedKey is the context key of the index of the request's latest proposal. That index may be ahead of the local
+// replica if the change was forwarded through another node.
 type proposedKey struct{}
 
-// propose makes one change.
+// propose submits op on behalf of r's client.
 func (s *Server) propose(ctx context.Context, r *http.Request, op fsm.Op) (fsm.Result, error) {
 	result, err := s.config.Group.Propose(ctx, op, source(r))
 	if index, ok := ctx.Value(proposedKey{}).(*uint64); ok {
@@ -159,8 +159,8 @@ func (s *Server) propose(ctx context.Context, r *http.Request, op fsm.Op) (fsm.R
 	return result, err
 }
 
-// decode reads a request's body, which is one JSON value with known fields.
-// The needed ones have to be there: an empty name is a name as well.
+// decode reads a request body that must be a single JSON value without unknown fields. The needed fields are checked
+// for presence, because a zero value such as an empty topic name can be valid.
 func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error {
 	body, shape, err := readJSON(r, limit)
 	defer httpguard.Reclaim(len(body))
@@ -168,10 +168,10 @@ func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error 
 	if errors.As(err, &refused) {
 		return err
 	}
-	if err == nil && !utf8.Valid(body) { // the decoder would put something else in its place
+	if err == nil && !utf8.Valid(body) { // the decoder would silently substitute U+FFFD
 		err = errors.New("it is not UTF-8")
 	}
-	if err == nil && halfCharacter(body) {
+	if err == nil && hasLoneSurrogate(body) {
 		err = errors.New(`a \u escape is half a character`)
 	}
 	if err == nil {
@@ -210,24 +210,24 @@ func typeError(err error) error {
 	return err
 }
 
-func send(w http.ResponseWriter, status int, v any) {
+func writeJSON(w http.ResponseWriter, status int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
 		status, b = http.StatusInternalServerError, []byte(`{"error":{"kind":"internal","message":"the answer can't be encoded"}}`)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(append(b, '\n')) // the client is gone if this fails
+	_, _ = w.Write(append(b, '\n')) // fails only if the client is gone
 }
 
-// fail answers a call with an error, and counts it.
+// fail sends an error response and counts it.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	e := wireError(err)
-	s.failures.note(s.log, r, e)
-	send(w, e.Kind.Status(), api.ErrorBody{Error: e})
+	s.failures.record(s.log, r, e)
+	writeJSON(w, e.Kind.Status(), api.ErrorBody{Error: e})
 }
 
-// nowhere answers for paths and methods that are none of the API.
+// notFound handles paths and methods that match no endpoint.
 func (s *Server) nowhere(w http.ResponseWriter, r *http.Request) {
 	kind := api.NotFound
 	if s.paths[r.URL.Path] {

@@ -12,17 +12,17 @@ import (
 	"floe/transport/http/script"
 )
 
-// clock is how a trace shows when something came.
-const clock = "15:04:05.000"
+// clockFormat is the format of arrival times in traces.
+const clockFormat = "15:04:05.000"
 
-// eventTold says what became of an event, in words, too.
+// explainEvent converts the recorded outcome of an event to its API form, with a human-readable explanation.
 func (s *Server) eventTold(topic *delivery.Topic, seen *delivery.Traced) *api.EventTrace {
 	t := &eventTrace{server: s, seen: seen, out: &api.EventTrace{
 		Topic: topic.Name(), Node: s.config.Nodes.ID(), Time: seen.At.UTC(), Came: seen.Came.String(), Operation: seen.Operation, Size: seen.Size, Cost: seen.Cost,
 		Receivers: []api.ReceiverOutcome{}, MoreReceivers: seen.More, Links: []api.TraceLink{}, Native: []api.TraceNative{},
 	}}
-	t.why("%s %s at node %s: operation %q, %s", seen.At.Format(clock), cameText(seen.Came, script.QuoteTopic(topic.Name())), t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
-	t.why("the event costs %d%s", seen.Cost, howRead(seen.Cost, seen.CostText))
+	t.why("%s %s at node %s: operation %q, %s", seen.At.Format(clockFormat), arrivalText(seen.Came, script.QuoteTopic(topic.Name())), t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
+	t.why("the event costs %d%s", seen.Cost, costNote(seen.Cost, seen.CostText))
 	if seen.Plan == nil {
 		t.why("the topic was destroyed: nobody got it")
 		return t.out
@@ -42,7 +42,7 @@ func (s *Server) eventTold(topic *delivery.Topic, seen *delivery.Traced) *api.Ev
 	return t.out
 }
 
-func cameText(c delivery.Came, topic string) string {
+func arrivalText(c delivery.Came, topic string) string {
 	switch c {
 	case delivery.OverLink:
 		return "came over a link from outside to " + topic
@@ -54,25 +54,25 @@ func cameText(c delivery.Came, topic string) string {
 	return "published on " + topic
 }
 
-// eventTrace is what became of an event, being told.
+// eventTrace builds the trace of one real event.
 type eventTrace struct {
-	server *Server
-	seen   *delivery.Traced
-	told   int // offers
-	out    *api.EventTrace
+	server    *Server
+	seen      *delivery.Traced
+	nextOffer int // index of the first entry of seen.Offers that has not been added yet
+	out       *api.EventTrace
 }
 
 func (t *eventTrace) why(format string, args ...any) {
 	t.out.Why = append(t.out.Why, fmt.Sprintf(format, args...))
 }
 
-// hop tells of one link.
+// hop adds the i-th link of the topic, and the receivers behind it.
 func (t *eventTrace) hop(i int) {
 	h := t.seen.Plan.Hops[i]
 	to, remote := LinkName(t.seen.View, h.Link)
 	link := api.TraceLink{To: to, Remote: remote, Cost: h.Link.Cost, Passes: topics.Passes(h.Link.Cost, t.seen.Cost)}
 	t.out.Links = append(t.out.Links, link)
-	shown := shownTarget(to, remote)
+	shown := targetText(to, remote)
 	switch {
 	case !link.Passes:
 		t.why("the link to %s held it: its cost %d is lower", shown, link.Cost)
@@ -83,17 +83,17 @@ func (t *eventTrace) hop(i int) {
 		t.why("the link to %s let it pass: its cost %d is not lower", shown, link.Cost)
 	}
 	if h.Target == nil {
-		t.offers(i, to, otherEnd(h.Link.Remote))
+		t.offers(i, to, remoteReceiver(h.Link.Remote))
 		return
 	}
 	t.topic(h.Target, i, "  ")
 }
 
-// offers tells of those that are behind one link, or behind none: subscribers
-// of a topic, or the end of a link that leads out, to.
+// offers adds the outcomes at the receivers behind one link, or at the topic's own subscribers if hop is -1. For a link
+// that leaves the graph, to is its target. name is the label of the topic or remote receiver in the explanation.
 func (t *eventTrace) offers(hop int, to, name string) {
-	for ; t.told < len(t.seen.Offers) && t.seen.Offers[t.told].Hop == hop; t.told++ {
-		o := t.seen.Offers[t.told]
+	for ; t.nextOffer < len(t.seen.Offers) && t.seen.Offers[t.nextOffer].Hop == hop; t.nextOffer++ {
+		o := t.seen.Offers[t.nextOffer]
 		r := api.ReceiverOutcome{Topic: to, Outcome: offerOutcome(o)}
 		who, indent := name, ""
 		if !o.Link {
@@ -108,7 +108,7 @@ func (t *eventTrace) offers(hop int, to, name string) {
 	}
 }
 
-// topic tells of the subscribers of a topic, behind a link or behind none.
+// topic adds the subscribers of the topic that hop leads to, or of the event's own topic if hop is -1.
 func (t *eventTrace) topic(of *topics.Topic, hop int, indent string) {
 	name := script.QuoteTopic(of.Name)
 	natives, listen := t.server.natives(of)
@@ -136,8 +136,7 @@ func offerOutcome(o *delivery.Offer) api.Outcome {
 	return out
 }
 
-// outcomeText says what became of something at who was to get it. It claims
-// no more than is known.
+// outcomeText describes the outcome at one receiver. If the outcome is uncertain, the text says so.
 func outcomeText(o *api.Outcome) string {
 	text := ""
 	switch o.Outcome {
@@ -169,12 +168,12 @@ func outcomeText(o *api.Outcome) string {
 	return text
 }
 
-// reasonsText names the reasons for which something was, or may have been, dropped.
+// reasonsText joins the possible reasons for a drop with "or".
 func reasonsText(dropped map[string]uint64) string {
 	return strings.Join(slices.Sorted(maps.Keys(dropped)), " or ")
 }
 
-// droppedText counts what was dropped, with reasons.
+// droppedText lists the number of drops for each reason.
 func droppedText(dropped map[string]uint64) string {
 	parts := make([]string, 0, len(dropped))
 	for _, reason := range slices.Sorted(maps.Keys(dropped)) {

@@ -7,7 +7,7 @@ import (
 	"floe/transport/internal/httpguard"
 )
 
-// healthHandler answers what monitors ask, and nothing else.
+// healthHandler returns the handler of the metrics listener, which serves only probes and metrics.
 func (s *Server) healthHandler() http.Handler {
 	mux := http.NewServeMux()
 	for _, e := range s.endpoints() {
@@ -22,15 +22,15 @@ func (s *Server) healthHandler() http.Handler {
 	})
 }
 
-// healthz: this process answers.
+// healthz is the liveness probe.
 func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
-	plain(w, http.StatusOK, "ok")
+	writeText(w, http.StatusOK, "ok")
 }
 
-// readyz: this node has caught up with a leader, or why not.
+// readyz reports whether this node has caught up with a leader, and if not, why.
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) { readiness(w, s.config.Nodes.Ready()) }
 
-// readyzTraffic: this node accepts events and messages, or why not.
+// readyzTraffic reports whether this node accepts events and messages, and if not, why.
 func (s *Server) readyzTraffic(w http.ResponseWriter, r *http.Request) {
 	if s.config.Serving == nil {
 		s.readyz(w, r)
@@ -41,14 +41,14 @@ func (s *Server) readyzTraffic(w http.ResponseWriter, r *http.Request) {
 
 func readiness(w http.ResponseWriter, err error) {
 	if err != nil {
-		plain(w, http.StatusServiceUnavailable, err.Error())
+		writeText(w, http.StatusServiceUnavailable, err.Error())
 		return
 	}
-	plain(w, http.StatusOK, "ready")
+	writeText(w, http.StatusOK, "ready")
 }
 
-func plain(w http.ResponseWriter, status int, text string) {
+func writeText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = fmt.Fprintln(w, text) // the client is gone if this fails
+	_, _ = fmt.Fprintln(w, text) // fails only if the client is gone
 }

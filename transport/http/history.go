@@ -10,14 +10,13 @@ import (
 	"floe/transport/http/api"
 )
 
-// usualChanges is how many changes a history shows unless asked for more.
-const usualChanges = 100
+const defaultHistoryLimit = 100
 
-// history answers with the latest changes, of a topic if one is named.
+// listHistory returns the latest changes, optionally only those of one topic.
 func (s *Server) history(v *fsm.View, q query) (api.History, error) {
-	limit := q.count("limit", usualChanges)
+	limit := q.count("limit", defaultHistoryLimit)
 	all := q.flag("all")
-	if err := hasHistory(v); err != nil {
+	if err := requireHistory(v); err != nil {
 		return api.History{}, err
 	}
 	topic, named := q.Get("topic"), q.Has("topic")
@@ -30,29 +29,29 @@ func (s *Server) history(v *fsm.View, q query) (api.History, error) {
 		if c.ByNode && !all && !named || named && !mayTouch(c, topic) {
 			continue
 		}
-		out.Changes = append(out.Changes, record(v, c))
+		out.Changes = append(out.Changes, toRecord(v, c))
 	}
 	slices.Reverse(out.Changes)
 	return out, nil
 }
 
-// hasHistory refuses what needs a history in a cluster that has none yet.
-func hasHistory(v *fsm.View) error {
+// requireHistory returns an error if the cluster version is too low to keep a history.
+func requireHistory(v *fsm.View) error {
 	if v.Version >= fsm.HistoryVersion {
 		return nil
 	}
 	return refuse(api.Version, fmt.Sprintf("history is kept from cluster version %d on, the cluster is at %d; it rises once all nodes are upgraded", fsm.HistoryVersion, v.Version))
 }
 
-// mayTouch tells whether a change has to do with a topic, as far as is known.
+// mayTouch reports whether a change affects a topic. A truncated change that is not about routes might, so it counts.
 func mayTouch(c *fsm.Change, topic string) bool {
 	return c.Touches(topic) || c.Cut && c.NRoutes+c.NMEIDs == 0
 }
 
-// record is a change as it travels.
-func record(v *fsm.View, c *fsm.Change) api.Record {
+// toRecord converts a change to its API form.
+func toRecord(v *fsm.View, c *fsm.Change) api.Record {
 	out := api.Record{
-		Index: c.Index, From: c.From, ByNode: c.ByNode, Topics: listed(c.TopicNames()), Graph: graphChanges(v, c), Cut: c.Cut,
+		Index: c.Index, From: c.From, ByNode: c.ByNode, Topics: nonNil(c.TopicNames()), Graph: graphChanges(v, c), Cut: c.Cut,
 		Removed: []string{}, Added: []string{},
 	}
 	if c.Time != 0 {
@@ -86,8 +85,7 @@ func recordTexts(records []fsm.RouteRecord) []string {
 	return out
 }
 
-// graphChanges are topics that were made, links, topics that were destroyed,
-// and subscriptions.
+// graphChanges lists a change's steps in this order: created topics, links, destroyed topics, subscriptions.
 func graphChanges(v *fsm.View, c *fsm.Change) []api.Change {
 	out := []api.Change{}
 	for _, t := range c.Topics {
@@ -126,7 +124,7 @@ func linkChange(v *fsm.View, l *fsm.LinkChange) api.Change {
 	return out
 }
 
-// targetName is how a link's target is shown; to is a topic of this graph.
+// targetName returns the display name of a link's target: remote if it is set, otherwise the local topic to.
 func targetName(v *fsm.View, to string, remote *topics.Remote) string {
 	if remote == nil {
 		return to

@@ -11,9 +11,8 @@ import (
 	"floe/transport/http/script"
 )
 
-// Describe returns the text that v's history has for the op applied at index. An
-// op without a history entry is described in the same words by what it requested.
-// Pass index 0 for an op that was refused or whose outcome is unknown.
+// Describe returns the text of v's history entry for the op applied at index. If there is no such entry, it describes
+// what the op requested, in the same wording. Pass index 0 for an op that was rejected or whose outcome is unknown.
 func Describe(v *fsm.View, op fsm.Op, index uint64) string {
 	c, note := fsm.ChangeOf(op), ""
 	if index != 0 && index <= v.Index && v.Version >= fsm.HistoryVersion && !c.ByNode {
@@ -47,10 +46,10 @@ func addRequestedRoutes(c *fsm.Change, o fsm.ChangeRoutes) {
 	}
 }
 
-// changeText says in one line what a change was.
+// changeText summarizes a change in one line.
 func changeText(c *fsm.Change, graph []api.Change) string {
 	if i := slices.IndexFunc(graph, func(g api.Change) bool { return g.Op == "destroy" }); c.Kind == fsm.KindDestroyTopic && i >= api.ShownSteps {
-		graph = slices.Concat(graph[i:], graph[:i]) // the topic's links must not crowd out the request itself
+		graph = slices.Concat(graph[i:], graph[:i]) // list the destroy first, so that truncation keeps it
 	}
 	var parts []string
 	for _, g := range graph[:min(len(graph), api.ShownSteps)] {
@@ -73,7 +72,7 @@ func changeText(c *fsm.Change, graph []api.Change) string {
 	return cmp.Or(lead, text, "change "+op)
 }
 
-// stepText is a step as a person says it.
+// stepText returns a human-readable description of one graph change.
 func stepText(g api.Change) string {
 	from, to := script.QuoteTopic(g.From), g.To
 	switch g.Op {
@@ -101,7 +100,7 @@ func memberText(m fsm.ServerChange) string {
 	return fmt.Sprintf("node %s is %s, and was %s", m.ID, m.Is, m.Was)
 }
 
-// routesText says how much of the routes changed, and which of them first.
+// routesText returns the number of changed routes and MEIDs, and names the first few.
 func routesText(c *fsm.Change) string {
 	var routes, meids []string
 	for i := range min(len(c.Routes), api.ShownSteps) {
@@ -123,7 +122,7 @@ func routesText(c *fsm.Change) string {
 	return strings.Join(parts, ", ")
 }
 
-// changedText says that n things changed, "" for none. It names the first of them.
+// changedText returns "n things changed", followed by the names in shown. It returns "" if n is 0.
 func changedText(n int, thing string, shown []string) string {
 	if n == 0 {
 		return ""

@@ -7,8 +7,7 @@ import (
 	"floe/transport/internal/httpguard"
 )
 
-// knownHosts refuses requests for foreign host names, unless the listener
-// requires authentication.
+// knownHosts rejects requests whose Host header is not allowed, unless the listener requires authentication.
 func (s *Server) knownHosts(next http.Handler, authenticated func() bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := httpguard.CheckHost(r, s.config.Hosts); err != nil && !authenticated() {

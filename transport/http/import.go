@@ -14,15 +14,14 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// partLimit is about how large the changes in one log entry of an import
-// are, in bytes: half of what an entry holds.
+// partLimit is the approximate size in bytes of each log entry of an import: half the maximum command size.
 const partLimit = fsm.MaxCommand / 2
 
-// importIceStorm makes what an IceStorm holds here, too.
+// iceStorm adds an IceStorm's topics, links and subscribers to the graph.
 func (s *Server) importIceStorm(ctx context.Context, r *http.Request, ask api.ImportIceStorm) (api.Imported, error) {
-	for range applyTries {
+	for range applyAttempts {
 		imported, err := s.importOnce(ctx, r, &ask)
-		if !crossed(err) || imported.Index > 0 { // a part is made
+		if !isConflict(err) || imported.Index > 0 { // no retry once a part has been applied
 			return imported, err
 		}
 	}
@@ -34,7 +33,7 @@ func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.Impor
 	if err != nil {
 		return api.Imported{}, err
 	}
-	p := &importPlan{view: v, made: map[string]bool{}, answer: api.Imported{Kept: []string{}, Applied: !ask.Check}}
+	p := &importPlan{view: v, created: map[string]bool{}, result: api.Imported{Kept: []string{}, Applied: !ask.Check}}
 	if err := p.compare(ask); err != nil {
 		return api.Imported{}, err
 	}
@@ -42,10 +41,10 @@ func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.Impor
 	if err != nil {
 		return api.Imported{}, err
 	}
-	p.answer.Changes, p.answer.Parts = requestedSteps(v, p.ops...), len(parts)
+	p.result.Changes, p.result.Parts = requestedSteps(v, p.ops...), len(parts)
 	if ask.Check {
-		p.answer.Index = v.Index
-		return p.answer, nil
+		p.result.Index = v.Index
+		return p.result, nil
 	}
 	if len(parts) > 1 && !ask.Parts {
 		return api.Imported{}, refuse(api.TooLarge, fmt.Sprintf("the import takes %d log entries and would not be atomic: nothing was changed. --parts allows it; repeat the import if it is interrupted", len(parts)))
@@ -53,23 +52,23 @@ func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.Impor
 	for i, part := range parts {
 		result, err := s.propose(ctx, r, part)
 		if err != nil && i > 0 {
-			return p.answer, fmt.Errorf("part %d of %d, those before it were made: %w", i+1, len(parts), err)
+			return p.result, fmt.Errorf("part %d of %d, those before it were made: %w", i+1, len(parts), err)
 		}
 		if err != nil {
 			return api.Imported{}, err
 		}
-		p.answer.Index = result.Index
+		p.result.Index = result.Index
 	}
-	p.answer.Index = max(p.answer.Index, v.Index)
-	return p.answer, nil
+	p.result.Index = max(p.result.Index, v.Index)
+	return p.result, nil
 }
 
-// importPlan compares what an IceStorm holds with the graph as it stands.
+// importPlan computes the ops that add an IceStorm's contents to the current graph.
 type importPlan struct {
-	view   *fsm.View
-	made   map[string]bool // topics that the plan makes
-	ops    []fsm.Op
-	answer api.Imported
+	view    *fsm.View
+	created map[string]bool // topics that the plan creates
+	ops     []fsm.Op
+	result  api.Imported
 }
 
 func (p *importPlan) compare(ask *api.ImportIceStorm) error {
@@ -80,9 +79,9 @@ func (p *importPlan) compare(ask *api.ImportIceStorm) error {
 		if err := topics.CheckName(name); err != nil {
 			return err
 		}
-		if p.view.Graph.Topic(name) == nil && !p.made[name] {
-			p.made[name] = true
-			if p.view.Graph.Len()+len(p.made) > topics.MaxTopics {
+		if p.view.Graph.Topic(name) == nil && !p.created[name] {
+			p.created[name] = true
+			if p.view.Graph.Len()+len(p.created) > topics.MaxTopics {
 				return errTooManyTopics
 			}
 			p.ops = append(p.ops, fsm.CreateTopic{Name: name})
@@ -98,10 +97,10 @@ func (p *importPlan) compare(ask *api.ImportIceStorm) error {
 }
 
 func (p *importPlan) keep(format string, args ...any) {
-	p.answer.Kept = append(p.answer.Kept, fmt.Sprintf(format, args...))
+	p.result.Kept = append(p.result.Kept, fmt.Sprintf(format, args...))
 }
 
-// receiver adds a link or a subscriber unless the topic has that identity.
+// receiver plans a link or a subscription, unless the topic already has a receiver with that identity.
 func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error {
 	d := proto.NewDecoder(r.Proxy, proto.Encoding11)
 	proxy := d.Proxy()
@@ -109,7 +108,7 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 		return refuse(api.BadRequest, "a receiver of topic "+quote(r.Topic)+" has no proxy in encoding 1.1")
 	}
 	t := p.view.Graph.Topic(r.Topic)
-	if t == nil && !p.made[r.Topic] {
+	if t == nil && !p.created[r.Topic] {
 		return noTopic(r.Topic)
 	}
 	key := quote(r.Topic) + proxy.Identity.String()
@@ -117,19 +116,19 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 		return refuse(api.BadRequest, "topic "+quote(r.Topic)+" is to have "+quote(proxy.Identity.String())+" twice")
 	}
 	seen[key] = true
-	if t != nil && p.stands(t, r, &proxy) {
+	if t != nil && p.alreadyPresent(t, r, &proxy) {
 		return nil
 	}
 	if r.Link {
 		return p.link(r, &proxy)
 	}
-	op := fsm.Subscribe{Topic: r.Topic, Subscription: topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy, QoS: settings(r.QoS)}}
+	op := fsm.Subscribe{Topic: r.Topic, Subscription: topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy, QoS: qosSettings(r.QoS)}}
 	p.ops = append(p.ops, op)
 	return nil
 }
 
-// settings returns a QoS as the graph keeps it.
-func settings(qos map[string]string) []topics.Setting {
+// qosSettings converts a QoS map to the sorted list that the graph stores.
+func qosSettings(qos map[string]string) []topics.Setting {
 	var out []topics.Setting
 	for _, k := range slices.Sorted(maps.Keys(qos)) {
 		out = append(out, topics.Setting{Key: k, Value: qos[k]})
@@ -137,9 +136,9 @@ func settings(qos map[string]string) []topics.Setting {
 	return out
 }
 
-// stands tells whether a topic has the identity already, and notes where
-// what it has differs.
-func (p *importPlan) stands(t *topics.Topic, r *api.ImportReceiver, proxy *proto.Proxy) bool {
+// alreadyPresent reports whether t has a link or subscriber with the proxy's identity. If that receiver differs from
+// the imported one, the difference is added to the result.
+func (p *importPlan) alreadyPresent(t *topics.Topic, r *api.ImportReceiver, proxy *proto.Proxy) bool {
 	id := topics.Identity(proxy.Identity)
 	text := quote(proxy.Identity.String())
 	if l := p.view.Graph.FindLink(t.Name, id); l != nil {
@@ -161,19 +160,19 @@ func (p *importPlan) stands(t *topics.Topic, r *api.ImportReceiver, proxy *proto
 		p.keep("%s subscribes to topic %s, which has a link to it in the IceStorm", text, quote(t.Name))
 	case string(s.Proxy) != string(r.Proxy):
 		p.keep("subscriber %s of topic %s is at %q here and at %q in the IceStorm", text, quote(t.Name), proxyText(s.Proxy), proxy.String())
-	case !slices.Equal(s.QoS, settings(r.QoS)):
+	case !slices.Equal(s.QoS, qosSettings(r.QoS)):
 		p.keep("subscriber %s of topic %s has other quality of service here", text, quote(t.Name))
 	}
 	return true
 }
 
-// link links to a topic of this cluster where the target has its instance,
-// and to one outside of it otherwise.
+// link plans a link. Its target is a local topic if the proxy has this cluster's instance name, and a remote topic
+// otherwise.
 func (p *importPlan) link(r *api.ImportReceiver, proxy *proto.Proxy) error {
 	op := fsm.Link{From: r.Topic, Cost: r.Cost}
 	name, isTopic := strings.CutPrefix(proxy.Identity.Name, "topic.")
 	if isTopic && proxy.Identity.Category == p.view.Graph.Instance() {
-		if p.view.Graph.Topic(name) == nil && !p.made[name] {
+		if p.view.Graph.Topic(name) == nil && !p.created[name] {
 			return noTopic(name)
 		}
 		op.To = name
@@ -184,7 +183,7 @@ func (p *importPlan) link(r *api.ImportReceiver, proxy *proto.Proxy) error {
 	return nil
 }
 
-// parts cuts the changes into what log entries hold.
+// parts splits the ops into batches that each fit in a log entry.
 func (p *importPlan) parts() ([]fsm.Batch, error) {
 	var parts []fsm.Batch
 	size := partLimit

@@ -9,15 +9,14 @@ import (
 	"floe/transport/http/api"
 )
 
-// OldManager is what an old route manager left behind, as changes of the
-// facts that routes are derived from.
+// OldManager holds the state imported from rtmgr, as changes to the RIC inventory from which routes are derived.
 type OldManager struct {
 	Changes []derive.Change
-	// Facts say in words what was found, Notes what will not be as it was.
+	// Facts and Notes are human-readable: Facts lists what was found, and Notes what cannot be imported unchanged.
 	Facts, Notes []string
 }
 
-// importRouteManager takes over what an old route manager knows.
+// routeManager imports rtmgr's state.
 func (s *Server) importRouteManager(ctx context.Context, r *http.Request, ask api.ImportRouteManager) (api.RoutesImported, error) {
 	if s.config.OldManager == nil {
 		return api.RoutesImported{}, refuse(api.BadRequest, "this node cannot import from rtmgr")
@@ -37,8 +36,8 @@ func (s *Server) importRouteManager(ctx context.Context, r *http.Request, ask ap
 	}
 	next := facts.State()
 	imported := api.RoutesImported{
-		Facts: listed(found.Facts), Notes: listed(found.Notes),
-		Removed: records(was, next, changes), Added: records(next, was, changes),
+		Facts: nonNil(found.Facts), Notes: nonNil(found.Notes),
+		Removed: diffRecords(was, next, changes), Added: diffRecords(next, was, changes),
 		Changed: facts != v.Routes.Facts, Version: v.Routes.Version, Applied: !ask.Check,
 	}
 	if ask.Check || !imported.Changed {

@@ -12,13 +12,13 @@ func (s *Server) listKeys(ctx context.Context, _ *http.Request) (api.Keys, error
 	return s.config.Nodes.Keys(ctx), nil
 }
 
-// changeKeys changes the secrets of the gossip on all nodes.
+// changeKeys changes the gossip encryption keys on all nodes.
 func (s *Server) changeKeys(ctx context.Context, r *http.Request, ask api.KeyChange) (api.Keys, error) {
 	switch {
 	case ask.Do == "add" && len(ask.Key) > 0 && ask.ID == "":
-		noteAsked(r, "add the gossip secret %s", cluster.KeyID(ask.Key))
+		setAuditDetail(r, "add the gossip secret %s", cluster.KeyID(ask.Key))
 	case (ask.Do == "use" || ask.Do == "remove") && ask.ID != "" && ask.Key == nil:
-		noteAsked(r, "%s the gossip secret %q", ask.Do, ask.ID)
+		setAuditDetail(r, "%s the gossip secret %q", ask.Do, ask.ID)
 	default:
 		return api.Keys{}, refuse(api.BadRequest, `do is "add" with a key, or "use" or "remove" with an id`)
 	}

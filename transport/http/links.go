@@ -13,9 +13,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// listLinks answers with the links sorted by source, in the order they were
-// made, of one topic only where it is asked for, and with this node's figures
-// of those that leave the graph.
+// list returns the links of one topic or of all, sorted by source and then by creation. Links that leave the graph
+// include this node's stats.
 func (s *Server) listLinks(v *fsm.View, q query) ([]api.Link, error) {
 	if q.Has("topic") {
 		t := v.Graph.Topic(q.Get("topic"))
@@ -33,7 +32,7 @@ func (s *Server) link(ctx context.Context, r *http.Request, ask api.NewLink) (ap
 		return api.Link{}, err
 	}
 	if _, err := s.propose(ctx, r, op); err != nil {
-		return api.Link{}, strangeCluster(op.To, err)
+		return api.Link{}, hintUnknownCluster(op.To, err)
 	}
 	if ask.Messages {
 		return api.Link{From: ask.From, To: messagesName(op.Remote.Messages), Cost: ask.Cost, Remote: api.ToMessages}, nil
@@ -45,9 +44,9 @@ func (s *Server) link(ctx context.Context, r *http.Request, ask api.NewLink) (ap
 	return api.Link{From: ask.From, To: to, Cost: ask.Cost}, nil
 }
 
-// strangeCluster adds to the refusal of a target that looks like one of another
-// cluster that no cluster is known by that name.
-func strangeCluster(to string, err error) error {
+// hintUnknownCluster extends a "no such topic" error for a target of the form CLUSTER/NAME: it adds that no cluster has
+// that name either.
+func hintUnknownCluster(to string, err error) error {
 	var refusal *fsm.Refusal
 	cluster, _, other := strings.Cut(to, "/")
 	if !other || !errors.As(err, &refusal) || refusal.Kind != topics.ErrNoTopic || refusal.Name != to {
@@ -58,8 +57,8 @@ func strangeCluster(to string, err error) error {
 	return &told
 }
 
-// linkOp works out what a link leads to: messages, a topic of this cluster
-// or, where none has that name, one of another cluster.
+// linkOp resolves the target of a requested link: an RMR message type, a local topic or, if no local topic has the
+// name, a topic of another cluster.
 func (s *Server) linkOp(ctx context.Context, v *fsm.View, ask api.NewLink) (fsm.Link, error) {
 	op := fsm.Link{From: ask.From, To: ask.To, Cost: ask.Cost, Replace: ask.Replace}
 	if ask.Messages {
@@ -67,7 +66,7 @@ func (s *Server) linkOp(ctx context.Context, v *fsm.View, ask api.NewLink) (fsm.
 		op.To, op.Remote = "", &remote
 		return op, err
 	}
-	cluster, name, other := farTarget(v, ask)
+	cluster, name, other := remoteTarget(v, ask)
 	if !other {
 		return op, nil
 	}
@@ -79,7 +78,7 @@ func (s *Server) linkOp(ctx context.Context, v *fsm.View, ask api.NewLink) (fsm.
 	return op, nil
 }
 
-// toMessages reads the target of a link to messages.
+// toMessages parses a link target that is an RMR message type.
 func toMessages(ask api.NewLink) (topics.Remote, error) {
 	if ask.Cluster != "" {
 		return topics.Remote{}, refuse(api.BadRequest, "a link leads to messages or to another cluster, not to both")
@@ -91,11 +90,12 @@ func toMessages(ask api.NewLink) (topics.Remote, error) {
 	return topics.ToMessages(m), nil
 }
 
-// messagesName is how messages are named as the target of a link.
+// messagesName returns the display name of a link target that is an RMR message type.
 func messagesName(m *topics.Messages) string { return api.ToMessages + ":" + m.String() }
 
-// farTarget tells whether a target lies in another floe cluster, and where.
-func farTarget(v *fsm.View, ask api.NewLink) (cluster, name string, other bool) {
+// remoteTarget reports whether the target is in another floe cluster, and if so returns that cluster and the topic
+// name.
+func remoteTarget(v *fsm.View, ask api.NewLink) (cluster, name string, other bool) {
 	if ask.Cluster != "" {
 		return ask.Cluster, ask.To, true
 	}
@@ -109,7 +109,6 @@ func farTarget(v *fsm.View, ask api.NewLink) (cluster, name string, other bool) 
 	return cluster, name, known
 }
 
-// remote asks another cluster for its topic.
 func (s *Server) remote(ctx context.Context, cluster, name string) (topics.Remote, error) {
 	if s.config.Clusters == nil {
 		return topics.Remote{}, refuse(api.NotBuilt, "this node knows no other floe clusters")
@@ -130,7 +129,7 @@ func (s *Server) unlink(ctx context.Context, r *http.Request) (api.Removed, erro
 	return api.Removed{Removed: 1}, nil
 }
 
-// unlinkTarget finds out which of a topic's links is meant.
+// unlinkTarget resolves the target name in an unlink request to an identity.
 func (s *Server) unlinkTarget(ctx context.Context, r *http.Request, from, to string) (topics.Identity, error) {
 	if queryOf(r).flag("messages") {
 		remote, err := toMessages(api.NewLink{To: to})
@@ -138,7 +137,7 @@ func (s *Server) unlinkTarget(ctx context.Context, r *http.Request, from, to str
 	}
 	v := s.config.Group.View()
 	target, found := linkTarget(v, from, to)
-	if !found { // this node's copy may be behind
+	if !found { // the local replica may be behind
 		v, err := s.config.Group.Read(ctx)
 		if err != nil {
 			return target, err
@@ -148,8 +147,8 @@ func (s *Server) unlinkTarget(ctx context.Context, r *http.Request, from, to str
 	return target, nil
 }
 
-// linkTarget returns the identity of the link's target that is shown as to. A
-// topic of this cluster comes before others that are shown alike.
+// linkTarget returns the identity of the link target whose display name is to. If several targets share that name, a
+// local topic wins.
 func linkTarget(v *fsm.View, from, to string) (topics.Identity, bool) {
 	none := topics.Identity{Name: "topic." + to, Category: v.Graph.Instance()}
 	t := v.Graph.Topic(from)
@@ -165,7 +164,7 @@ func linkTarget(v *fsm.View, from, to string) (topics.Identity, bool) {
 	return target, found
 }
 
-func linkValues(v *fsm.View, figures receiverFigures) []api.Link {
+func linkValues(v *fsm.View, figures statsLookup) []api.Link {
 	out := []api.Link{}
 	for t := range v.Graph.All() {
 		out = topicLinks(out, v, t, figures)
@@ -173,7 +172,7 @@ func linkValues(v *fsm.View, figures receiverFigures) []api.Link {
 	return out
 }
 
-func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures receiverFigures) []api.Link {
+func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures statsLookup) []api.Link {
 	for _, l := range t.Links {
 		to, remote := LinkName(v, l)
 		link := api.Link{From: t.Name, To: to, Cost: l.Cost, Remote: remote}
@@ -185,8 +184,8 @@ func topicLinks(out []api.Link, v *fsm.View, t *topics.Topic, figures receiverFi
 	return out
 }
 
-// LinkName returns how a link of the view's graph is named by its target,
-// and what that is if it is no topic of this cluster; see [api.Link].
+// LinkName returns the display name of a link's target and, unless the target is a local topic, its type. These are the
+// To and Remote fields of [api.Link].
 func LinkName(v *fsm.View, l topics.Link) (to, remote string) {
 	if l.Remote == nil {
 		return v.Graph.ByID(l.To).Name, ""
@@ -206,5 +205,5 @@ func LinkName(v *fsm.View, l topics.Link) (to, remote string) {
 	return l.Remote.Cluster + "/" + name, "floe " + l.Remote.Cluster
 }
 
-// identityText is an identity as Ice tools show it.
+// identityText formats an identity as Ice's tools do.
 func identityText(id topics.Identity) string { return proto.Identity(id).String() }

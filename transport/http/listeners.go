@@ -10,7 +10,7 @@ import (
 )
 
 func (s *Server) listListeners(v *fsm.View, _ query) (api.Listeners, error) {
-	return api.Listeners{Addresses: listed(v.Listeners)}, nil
+	return api.Listeners{Addresses: nonNil(v.Listeners)}, nil
 }
 
 func (s *Server) addListeners(ctx context.Context, r *http.Request, ask api.Listeners) (api.Listeners, error) {

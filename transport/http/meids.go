@@ -12,8 +12,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// listMEIDs answers with all MEIDs sorted by name, those of one owner, or
-// with the one that is asked for.
+// listMEIDs returns a single MEID, or a sorted list that can be filtered by owner and prefix.
 func (s *Server) listMEIDs(v *fsm.View, q query) (any, error) {
 	meids := v.Routes.State().MEIDs
 	if q.Has("meid") {
@@ -39,8 +38,8 @@ func oneMEID(meids *routing.MEIDMap, meid string) (any, error) {
 	return api.MEID{MEID: meid, Owner: owner}, nil
 }
 
-// unknownMEID names MEIDs that are spelled almost alike: people pad them with
-// other zeros than the radio network does.
+// unknownMEID returns an error that suggests similar MEIDs, because users often zero-pad an MEID differently than the
+// RAN does.
 func unknownMEID(meids *routing.MEIDMap, meid string) error {
 	if err := routing.CheckMEID(meid); err != nil {
 		return refuse(api.NoSuchMEID, err.Error())
@@ -56,7 +55,7 @@ func (s *Server) setMEIDs(ctx context.Context, r *http.Request, ask api.SetMEIDs
 	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Assign, Owner: ask.Owner, MEIDs: ask.MEIDs})
 }
 
-// deleteMEIDs passes MEIDs that are not there.
+// deleteMEIDs ignores unknown MEIDs.
 func (s *Server) deleteMEIDs(ctx context.Context, r *http.Request, ask api.DeleteMEIDs) (api.MEIDsChanged, error) {
 	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Release, MEIDs: ask.MEIDs})
 }
@@ -76,8 +75,8 @@ func (s *Server) changeMEIDs(ctx context.Context, r *http.Request, record routin
 	return api.MEIDsChanged{Version: result.Version, Changed: result.Count}, nil
 }
 
-// sorted returns each name once, in order.
-func sorted(names []string) []string {
+// sortedUnique returns a sorted copy of names without duplicates.
+func sortedUnique(names []string) []string {
 	out := slices.Clone(names)
 	slices.Sort(out)
 	return slices.Compact(out)

@@ -9,9 +9,9 @@ import (
 	"floe/transport/http/api"
 )
 
-// messageTold says in words what became of a message.
+// explainMessage returns a human-readable explanation of a real message's outcome.
 func (s *Server) messageTold(v *fsm.View, m *api.MessageTrace) []string {
-	why := []string{fmt.Sprintf("%s %s at node %s: %s", m.Time.Local().Format(clock), whatCame(m), m.Node, api.Plural(m.Size, "byte"))}
+	why := []string{fmt.Sprintf("%s %s at node %s: %s", m.Time.Local().Format(clockFormat), describeMessage(m), m.Node, api.Plural(m.Size, "byte"))}
 	say := func(format string, args ...any) { why = append(why, fmt.Sprintf(format, args...)) }
 	switch {
 	case m.Record != "":
@@ -33,8 +33,8 @@ func (s *Server) messageTold(v *fsm.View, m *api.MessageTrace) []string {
 	return why
 }
 
-// whatCame names a message and where it came from.
-func whatCame(m *api.MessageTrace) string {
+// describeMessage identifies a message and its origin.
+func describeMessage(m *api.MessageTrace) string {
 	text := fmt.Sprintf("message of type %d", m.MType)
 	if m.SubID != routing.AnySubID {
 		text += fmt.Sprintf(", sub id %d", m.SubID)
@@ -57,7 +57,7 @@ func whatCame(m *api.MessageTrace) string {
 	return text + fmt.Sprintf(" from %s at %s", m.Source, m.Peer)
 }
 
-// eventTexts say what became of a copy that was to be a topic's event.
+// explainTopicCopy explains the outcome of a message copy that was routed to a topic.
 func (s *Server) eventTexts(v *fsm.View, topic string, c *api.MessageCopy) []string {
 	switch {
 	case c.Dropped["no_topic"] > 0:
@@ -66,10 +66,10 @@ func (s *Server) eventTexts(v *fsm.View, topic string, c *api.MessageCopy) []str
 		return []string{fmt.Sprintf("  it became no event of topic %q: dropped, %s", topic, reasonsText(c.Dropped))}
 	}
 	why := []string{fmt.Sprintf("  it became an event of topic %q", topic)}
-	return append(why, s.aboutTopic(v, topic)...) // nothing where it was destroyed since
+	return append(why, s.aboutTopic(v, topic)...) // adds nothing if the topic has since been destroyed
 }
 
-// copyTold tells of one copy.
+// explainCopy explains the outcome of one copy of a message.
 func (s *Server) copyTold(v *fsm.View, m *api.MessageTrace, c *api.MessageCopy) (why []string) {
 	if len(c.Group) > 1 {
 		why = append(why, "a copy to "+strings.Join(c.Group, " or "))

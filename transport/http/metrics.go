@@ -15,15 +15,14 @@ import (
 	"floe/transport/http/api"
 )
 
-// maxScrapes is how many scrapes run at a time; those beyond are answered
-// with 503, and counted as calls over a limit. A scrape of many topics holds a few megabytes.
+// maxScrapes limits concurrent scrapes, because a scrape of many topics uses a few megabytes. Further scrapes get a 503
+// and are counted as limit errors.
 const maxScrapes = 4
 
-// newMetrics returns what answers GET /metrics: the node's figures, and what
-// the library knows of the Go runtime and the process, in the text format
-// of Prometheus. The registry is this server's own, so that several nodes
-// may run in one process. A figure that can't be given is logged and left
-// out. It panics where two collectors claim one name.
+// newMetrics returns the handler of GET /metrics. It serves the given collectors and the standard Go runtime and
+// process metrics in the Prometheus text format. Each server has its own registry, so that several nodes can run in one
+// process. A metric that fails to collect is logged and omitted. newMetrics panics if two collectors use the same
+// metric name.
 func (s *Server) newMetrics() http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -39,20 +38,19 @@ func (s *Server) newMetrics() http.Handler {
 			defer func() { <-places }()
 		default:
 			e := &api.Error{Kind: api.Limit, Message: fmt.Sprintf("%d scrapes are under way, which is the limit", maxScrapes)}
-			s.failures.note(s.log, r, e)
+			s.failures.record(s.log, r, e)
 			http.Error(w, e.Message, http.StatusServiceUnavailable)
 			return
 		}
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(bodyTimeout)) // httptest's recorder has none
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(bodyTimeout)) // httptest's recorder has no deadlines
 		scrape.ServeHTTP(w, r)
 	})
 }
 
-// scrapeLog is where the library says what went wrong with a scrape.
+// scrapeLog receives promhttp's errors.
 type scrapeLog struct{ *Server }
 
-// Println logs one line, but of a connection that broke or was too slow, which
-// the library says once for each family.
+// Println logs a scrape error. It skips connection errors and timeouts, which promhttp repeats for every metric family.
 func (l scrapeLog) Println(v ...any) {
 	for _, said := range v {
 		err, _ := said.(error)

@@ -14,8 +14,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// hinted adds to the refusal of an unknown topic, cluster or token the known
-// ones that are spelled almost like it.
+// suggestNames adds "did you mean" suggestions to an error about an unknown topic, cluster or token.
 func (s *Server) hinted(err error) error {
 	var refusal *fsm.Refusal
 	if !errors.As(err, &refusal) {
@@ -25,7 +24,7 @@ func (s *Server) hinted(err error) error {
 	var known iter.Seq[string]
 	switch refusal.Kind {
 	case topics.ErrNoLink:
-		if v.Graph.Topic(refusal.Name) != nil { // it is spelled right
+		if v.Graph.Topic(refusal.Name) != nil { // the topic exists; only the link is missing
 			return err
 		}
 		fallthrough
@@ -39,15 +38,15 @@ func (s *Server) hinted(err error) error {
 	default:
 		return err
 	}
-	return hint(err, refusal.Name, known)
+	return suggest(err, refusal.Name, known)
 }
 
-// hintedNode does so for an unknown node.
+// suggestNode adds "did you mean" suggestions to an error about an unknown node.
 func (s *Server) hintedNode(ctx context.Context, err error, id string) error {
 	if err == nil || wireError(err).Kind != api.NoSuchNode {
 		return err
 	}
-	return hint(err, id, names(slices.Values(s.config.Nodes.Members(ctx)), func(m api.Member) string { return m.ID }))
+	return suggest(err, id, names(slices.Values(s.config.Nodes.Members(ctx)), func(m api.Member) string { return m.ID }))
 }
 
 func names[T any](all iter.Seq[T], name func(T) string) iter.Seq[string] {
@@ -60,7 +59,7 @@ func names[T any](all iter.Seq[T], name func(T) string) iter.Seq[string] {
 	}
 }
 
-func hint(err error, word string, known iter.Seq[string]) error {
+func suggest(err error, word string, known iter.Seq[string]) error {
 	near := nearNames(word, known)
 	if near == "" {
 		return err
@@ -70,7 +69,7 @@ func hint(err error, word string, known iter.Seq[string]) error {
 	return &told
 }
 
-// nearNames are the known names spelled almost like a word, in words.
+// nearNames returns up to three known names that resemble word, quoted and joined with "or".
 func nearNames(word string, known iter.Seq[string]) string {
 	near := routing.Near(word, known)
 	for i := range near {

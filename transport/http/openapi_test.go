@@ -59,17 +59,17 @@ func document(t *testing.T) []byte {
 
 func operation(e endpoint, types *schemas) map[string]any {
 	responses := map[string]any{
-		"200":     map[string]any{"description": "success", "content": content(e.gives, types.of(e.answers...))},
+		"200":     map[string]any{"description": "success", "content": content(e.responseType, types.of(e.responses...))},
 		"default": map[string]any{"$ref": "#/components/responses/refused"},
 	}
 	if strings.HasPrefix(e.pattern, "GET /readyz") {
-		responses["503"] = map[string]any{"description": "not ready, with the reason", "content": content(e.gives, types.of())}
+		responses["503"] = map[string]any{"description": "not ready, with the reason", "content": content(e.responseType, types.of())}
 	}
 	op := map[string]any{"operationId": e.id, "summary": e.summary, "responses": responses}
-	if e.takes != "" {
-		op["requestBody"] = map[string]any{"required": true, "content": content(e.takes, types.body(e.body, e.required))}
+	if e.requestType != "" {
+		op["requestBody"] = map[string]any{"required": true, "content": content(e.requestType, types.body(e.body, e.required))}
 	}
-	if e.role == anybody {
+	if e.role == public {
 		op["security"] = []any{}
 	} else {
 		op["x-floe-role"] = e.role
@@ -127,7 +127,7 @@ func referencePage() []byte {
 			params = append(params, code(p.name, p.required)+": "+p.about)
 		}
 		if e.body == nil {
-			body = []string{e.takes}
+			body = []string{e.requestType}
 		} else {
 			for f := range reflect.TypeOf(e.body).Fields() {
 				body = append(body, code(jsonName(f), slices.Contains(e.required, jsonName(f))))
@@ -155,7 +155,7 @@ func TestGeneratedFiles(t *testing.T) {
 // A node serves it, without rights.
 func TestOpenAPIIsServed(t *testing.T) {
 	recorder := httptest.NewRecorder()
-	secure(Config{}).ServeHTTP(recorder, httptest.NewRequest("GET", "/openapi.json", nil))
+	authenticatedHandler(Config{}).ServeHTTP(recorder, httptest.NewRequest("GET", "/openapi.json", nil))
 	var doc struct {
 		OpenAPI string         `json:"openapi"`
 		Paths   map[string]any `json:"paths"`

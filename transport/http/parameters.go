@@ -34,8 +34,8 @@ var (
 	anInt32 = param{schema: "integer", expected: "a 32-bit integer", valid: func(s string) bool { return parses(parseInt32(s)) }}
 	aCount  = param{schema: "integer", expected: "a positive integer", valid: upTo(math.MaxInt, strconv.Atoi)}
 
-	aTraceCount = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", mostTraced), valid: upTo(mostTraced, strconv.Atoi)}
-	aTraceTime  = param{schema: "string", expected: fmt.Sprint("a duration above zero, up to ", longestTrace), valid: upTo(longestTrace, time.ParseDuration)}
+	aTraceCount = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", maxTraceCount), valid: upTo(maxTraceCount, strconv.Atoi)}
+	aTraceTime  = param{schema: "string", expected: fmt.Sprint("a duration above zero, up to ", maxTraceWait), valid: upTo(maxTraceWait, time.ParseDuration)}
 )
 
 func parses[T any](_ T, err error) bool { return err == nil }
@@ -99,9 +99,9 @@ func (q query) number(name string) *int32 {
 	return nil
 }
 
-// checkQuery refuses a query with a parameter that the call does not have: passed
-// over, a condition on the version would be no condition. One that is there twice
-// and no list is refused as well, since only the first would count.
+// checkQuery validates a query against an endpoint's parameters. It rejects unknown parameters, because ignoring a
+// misspelled if_version would make a conditional change unconditional. It also rejects repeats of a single-valued
+// parameter, because only the first would take effect.
 func checkQuery(known []param, query string) error {
 	q, err := url.ParseQuery(query)
 	if err != nil {
@@ -137,7 +137,7 @@ func noParameter(name string, known []string) error {
 	return refuse(api.BadRequest, text+"; it has "+strings.Join(known, ", "))
 }
 
-// checkHeaders refuses values of this API's own headers that mean nothing.
+// checkHeaders rejects invalid values of Floe-Timeout and Floe-Index.
 func checkHeaders(h http.Header) error {
 	if all := h.Values(timeoutHeader); len(all) > 0 {
 		ms, err := strconv.ParseInt(all[0], 10, 64)

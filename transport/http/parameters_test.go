@@ -12,7 +12,7 @@ import (
 
 // Each call refuses a parameter that it does not have, before anything is done.
 func TestUnknownParameters(t *testing.T) {
-	h := New(Config{Group: still{fsm.New(fsm.Config{}).View()}, Nodes: lonely{}}).Handler()
+	h := New(Config{Group: readOnlyGroup{fsm.New(fsm.Config{}).View()}, Nodes: stubNodes{}}).Handler()
 	ask := func(method, target string) (int, string) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader("{}")))
@@ -21,7 +21,7 @@ func TestUnknownParameters(t *testing.T) {
 	for _, e := range allEndpoints() {
 		p := e.pattern
 		method, path, _ := strings.Cut(p, " ")
-		if e.role == anybody {
+		if e.role == public {
 			continue // monitors send what they like
 		}
 		for query, want := range map[string]string{"nonsense=1": `no parameter \"nonsense\"`, "stale=1&Nonsense": `no parameter \"Nonsense\"`, "a=%zz": "can't be read", "a;b": "can't be read"} {
@@ -62,7 +62,7 @@ func TestUnknownParameters(t *testing.T) {
 
 // A header of the API with a value that means nothing is refused, by all calls but those of monitors.
 func TestHeadersThatMeanNothing(t *testing.T) {
-	h := New(Config{Group: still{fsm.New(fsm.Config{}).View()}, Nodes: lonely{}}).Handler()
+	h := New(Config{Group: readOnlyGroup{fsm.New(fsm.Config{}).View()}, Nodes: stubNodes{}}).Handler()
 	ask := func(path, name, value string) (int, string) {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
 		r.Header.Set(name, value)
@@ -88,7 +88,7 @@ func TestHeadersThatMeanNothing(t *testing.T) {
 
 // Handlers rely on checkQuery, so no missing or malformed parameter may reach them.
 func TestEveryParameterIsValidated(t *testing.T) {
-	h := New(Config{Group: still{fsm.New(fsm.Config{}).View()}, Nodes: lonely{}}).Handler()
+	h := New(Config{Group: readOnlyGroup{fsm.New(fsm.Config{}).View()}, Nodes: stubNodes{}}).Handler()
 	for _, e := range allEndpoints() {
 		method, path, _ := strings.Cut(e.pattern, " ")
 		refuses := func(name, want string, values ...string) {

@@ -8,7 +8,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// graphPlan compares the graph as it stands with the one that is wanted.
+// graphPlan computes the ops that turn the current graph into the desired one.
 type graphPlan struct {
 	view    *fsm.View
 	remote  func(cluster, topic string) (topics.Remote, error)
@@ -16,12 +16,12 @@ type graphPlan struct {
 	ops     []fsm.Op
 }
 
-// shownLink is a link as [api.Link] shows it.
+// shownLink identifies a link by the names that [api.Link] uses.
 type shownLink struct{ from, to, remote string }
 
-// compare fills in the changes: what is missing is added, a cost that
-// differs is changed and, with prune, what is not wanted goes.
-func (p *graphPlan) compare(wanted *wantedGraph, prune bool) error {
+// compare plans the changes: it adds missing topics and links, updates costs that differ and, with prune, removes
+// everything that the script does not mention.
+func (p *graphPlan) compare(wanted *desiredGraph, prune bool) error {
 	for _, name := range wanted.topics {
 		if p.view.Graph.Topic(name) == nil {
 			p.step(api.Change{Op: "create", From: name}, fsm.CreateTopic{Name: name})
@@ -46,16 +46,15 @@ func (p *graphPlan) step(c api.Change, op fsm.Op) {
 	p.ops = append(p.ops, op)
 }
 
-// link adds a link, changes its cost, or finds it as it should be. It
-// returns how it is shown.
-func (p *graphPlan) link(l wantedLink, made map[string]bool) (shownLink, error) {
-	ask := l.ask
+// link plans the creation of a link or a change of its cost, unless it already matches. It returns the link's names.
+func (p *graphPlan) link(l desiredLink, made map[string]bool) (shownLink, error) {
+	ask := l.req
 	if ask.Cluster == p.view.Graph.Instance() {
 		ask.Cluster = ""
 	}
-	for _, name := range topicsHere(ask) {
+	for _, name := range localTopics(ask) {
 		if p.view.Graph.Topic(name) == nil && !made[name] {
-			return shownLink{}, atLine(l.line, (&topics.Error{Kind: topics.ErrNoTopic, Name: name}).Error())
+			return shownLink{}, lineError(l.line, (&topics.Error{Kind: topics.ErrNoTopic, Name: name}).Error())
 		}
 	}
 	shown := shownAs(ask)
@@ -65,7 +64,7 @@ func (p *graphPlan) link(l wantedLink, made map[string]bool) (shownLink, error) 
 	}
 	op, err := p.linkOp(ask, old, exists)
 	if err != nil {
-		return shown, atLine(l.line, err.Error())
+		return shown, lineError(l.line, err.Error())
 	}
 	if exists {
 		p.step(api.Change{Op: "cost", From: ask.From, To: shown.to, Cost: ask.Cost, Was: old.Cost}, op)
@@ -75,15 +74,15 @@ func (p *graphPlan) link(l wantedLink, made map[string]bool) (shownLink, error) 
 	return shown, nil
 }
 
-// topicsHere are the topics of this cluster that a link is between.
-func topicsHere(ask api.NewLink) []string {
+// localTopics returns the ends of a link that are topics of this cluster.
+func localTopics(ask api.NewLink) []string {
 	if ask.Cluster != "" || ask.Messages {
 		return []string{ask.From}
 	}
 	return []string{ask.From, ask.To}
 }
 
-// shownAs is how a link that is asked for is shown once it is there.
+// shownAs returns the names that a requested link will have once it exists.
 func shownAs(ask api.NewLink) shownLink {
 	switch {
 	case ask.Messages:
@@ -128,16 +127,16 @@ func (p *graphPlan) existing(shown shownLink) (topics.Link, bool) {
 	return topics.Link{}, false
 }
 
-// prune removes links and topics that are not wanted. Links to a foreign
-// IceStorm stay as long as their topic does: a script can't name them.
-func (p *graphPlan) prune(wanted *wantedGraph, kept map[shownLink]bool) {
+// prune plans the removal of links and topics that the script does not mention. A link to an external IceStorm is kept
+// as long as its topic is, because scripts cannot express such links.
+func (p *graphPlan) prune(wanted *desiredGraph, kept map[shownLink]bool) {
 	named := maps.Clone(wanted.named)
 	for _, l := range wanted.links {
-		ask := l.ask
+		ask := l.req
 		if ask.Cluster == p.view.Graph.Instance() {
 			ask.Cluster = ""
 		}
-		for _, name := range topicsHere(ask) {
+		for _, name := range localTopics(ask) {
 			named[name] = true
 		}
 	}

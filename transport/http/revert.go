@@ -11,12 +11,11 @@ import (
 	"floe/transport/http/api"
 )
 
-// revert brings graph and routes back to an index, or says what that would
-// change.
+// revert restores the graph and the routes to their state at an earlier index. With Check it only reports the changes.
 func (s *Server) revert(ctx context.Context, r *http.Request, ask api.Revert) (api.Reverted, error) {
 	v, err := s.config.Group.Read(ctx)
 	if err == nil {
-		err = hasHistory(v)
+		err = requireHistory(v)
 	}
 	if err != nil {
 		return api.Reverted{}, err
@@ -29,13 +28,13 @@ func (s *Server) revert(ctx context.Context, r *http.Request, ask api.Revert) (a
 		return api.Reverted{}, refuse(api.BadRequest, fmt.Sprintf("index %d is to come: this is index %d", ask.To, v.Index))
 	}
 	batch, err := v.RevertTo(ask.To)
-	if err != nil && beforeHistory(v, ask.To) { // a wrong index, and no limit that was met
+	if err != nil && beforeHistory(v, ask.To) { // report this as a bad index rather than as an exceeded limit
 		return api.Reverted{}, refuse(api.BadRequest, err.Error())
 	}
 	if err != nil {
 		return api.Reverted{}, err
 	}
-	out := reverted(v, batch)
+	out := describeRevert(v, batch)
 	out.To, out.Seen, out.Index, out.Applied = ask.To, seen, v.Index, !ask.Check
 	if ask.Check || len(batch.Ops) == 0 {
 		return out, nil
@@ -48,29 +47,28 @@ func (s *Server) revert(ctx context.Context, r *http.Request, ask api.Revert) (a
 	return out, nil
 }
 
-// beforeHistory tells whether an index lies before the history, or before a
-// restore, with which that begins anew.
+// beforeHistory reports whether index precedes the oldest retained change, or a restore, which restarts the history.
 func beforeHistory(v *fsm.View, index uint64) bool {
 	changes, whole := v.History.After(index)
 	return !whole || slices.ContainsFunc(changes, func(c *fsm.Change) bool { return c.Kind == fsm.KindCommitRestore })
 }
 
-// reverted says what a batch would change.
-func reverted(v *fsm.View, batch fsm.Batch) api.Reverted {
+// describeRevert lists the changes that a revert batch would make.
+func describeRevert(v *fsm.View, batch fsm.Batch) api.Reverted {
 	out := api.Reverted{Graph: requestedSteps(v, batch), Removed: []string{}, Added: []string{}}
 	for _, op := range batch.Ops {
 		if o, ok := op.(fsm.ChangeRoutes); ok {
-			out.Removed, out.Added = routesAgain(v.Routes.Loaded, o)
+			out.Removed, out.Added = routeDiff(v.Routes.Loaded, o)
 		}
 	}
 	return out
 }
 
-// routesAgain says what a change does to loaded routes.
-func routesAgain(was routing.State, o fsm.ChangeRoutes) (removed, added []string) {
+// routeDiff returns the records that o removes from and adds to the loaded routes.
+func routeDiff(was routing.State, o fsm.ChangeRoutes) (removed, added []string) {
 	next, changes, err := was.Apply(fsm.RouteUpdate(o.Blocks))
 	if err != nil {
-		return []string{}, []string{} // then the batch is refused
+		return []string{}, []string{} // the state machine will reject the batch
 	}
-	return records(was, next, changes), records(next, was, changes)
+	return diffRecords(was, next, changes), diffRecords(next, was, changes)
 }

@@ -15,27 +15,26 @@ import (
 	"floe/transport/seldom"
 )
 
-// caller is who makes a request, and what they may do.
+// caller is the authenticated identity of a request.
 type caller struct {
-	// who is empty for somebody who showed nothing.
+	// who is "token:NAME" or "cert:NAME", or empty for an anonymous request.
 	who  string
 	role fsm.Role
 }
 
-// source says who asked, for the log of changes: where they are, and who they
-// showed to be.
+// source identifies r's client for the history and the audit log: its address and, if authenticated, its identity.
 func source(r *http.Request) string {
 	from := "http " + r.RemoteAddr
-	if who := askedOf(r).who; who != "" {
+	if who := infoOf(r).who; who != "" {
 		from += " " + who
 	}
 	return from
 }
 
-// guarded lets requests through to the calls they have the rights for. It is
-// decided here, by this node's copy, before anything is handed on.
+// serveAuthorized authorizes and validates a request, and then calls the endpoint's handler. Access is decided from the
+// local replica, before anything is forwarded to another node.
 func (s *Server) guarded(e *endpoint, w http.ResponseWriter, r *http.Request) error {
-	if e.role == anybody {
+	if e.role == public {
 		return e.serve(s, w, r)
 	}
 	who, err := s.authorize(r, e.role)
@@ -47,36 +46,36 @@ func (s *Server) guarded(e *endpoint, w http.ResponseWriter, r *http.Request) er
 	if err := cmp.Or(checkQuery(e.parameters(), r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
 		return err
 	}
-	if e.takes == bytesType { // an upload may take as long as the client waits
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(patience(r) + bodyTimeout)) // httptest's recorder has none
+	if e.requestType == bytesType { // an upload may take as long as the client's timeout
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(requestTimeout(r) + bodyTimeout)) // httptest's recorder has no deadlines
 	}
-	a := &asked{who: who.who, need: e.role}
-	r = r.WithContext(context.WithValue(r.Context(), askedKey{}, a))
+	a := &requestInfo{who: who.who, need: e.role}
+	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, a))
 	err = e.serve(s, w, r)
 	if e.audited {
-		s.config.audit().Info("call", append([]any{"from", source(r), "call", e.pattern}, a.pairs(err)...)...)
+		s.config.audit().Info("call", append([]any{"from", source(r), "call", e.pattern}, a.auditFields(err)...)...)
 	}
 	return err
 }
 
-// authorize returns who makes a request, or why they may not do what needs a role.
+// authorize identifies the caller, and returns an error unless the caller's role includes need.
 func (s *Server) authorize(r *http.Request, need fsm.Role) (caller, error) {
 	who, err := s.identify(r)
 	if err == nil && !who.role.Includes(need) {
-		err = lacks(who, need, s.config.TLS != nil)
+		err = permissionError(who, need, s.config.TLS != nil)
 	}
 	return who, err
 }
 
-// revoked says why a request that was let through would not be any more. Streams
-// ask before all that they send: they outlive tokens and certificates.
+// recheck authorizes an admitted request again. Streams call it before each write, because a stream can outlive its
+// token or certificate.
 func (s *Server) revoked(r *http.Request) error {
-	_, err := s.authorize(r, askedOf(r).need)
+	_, err := s.authorize(r, infoOf(r).need)
 	return err
 }
 
-// identify finds out who makes a request. As long as there are no tokens that
-// give rights, and no TLS, everybody who gets this far may do everything.
+// identify authenticates a request. Without TLS and without any access token in the cluster, authentication is off and
+// every caller has the highest role.
 func (s *Server) identify(r *http.Request) (caller, error) {
 	v := s.config.Group.View()
 	if s.config.TLS == nil && !v.HasRights() {
@@ -92,7 +91,7 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 		}
 		return caller{"token:" + t.Name, t.Role}, nil
 	}
-	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // verified by the handshake, which may be long ago
+	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // the handshake verified it, but it may have expired since
 		shown := r.TLS.PeerCertificates[0]
 		if time.Now().After(shown.NotAfter) {
 			return caller{}, refuse(api.Unauthorized, "the certificate expired "+shown.NotAfter.UTC().Format(time.RFC3339))
@@ -106,7 +105,7 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 	return caller{}, nil
 }
 
-// bearer returns the token of a request.
+// bearer returns a request's bearer token, if it has one.
 func bearer(r *http.Request) (secret string, shown bool) {
 	kind, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(kind, "Bearer") {
@@ -115,8 +114,8 @@ func bearer(r *http.Request) (secret string, shown bool) {
 	return strings.TrimSpace(secret), true
 }
 
-// lacks says what is missing.
-func lacks(who caller, need fsm.Role, tls bool) error {
+// permissionError returns the error for a caller whose role does not include need.
+func permissionError(who caller, need fsm.Role, tls bool) error {
 	if who.who != "" {
 		return refuse(api.Forbidden, fmt.Sprintf("this needs the role %s, and %s has %s", need, who.who, who.role))
 	}
@@ -127,7 +126,6 @@ func lacks(who caller, need fsm.Role, tls bool) error {
 	return refuse(api.Unauthorized, fmt.Sprintf("this needs the role %s: %s", need, how))
 }
 
-// refusals logs requests without rights, and no more than one in a while.
 type refusals struct {
 	count atomic.Uint64
 	said  seldom.Lines[string]
@@ -141,25 +139,25 @@ func (f *refusals) complain(s *Server, r *http.Request, call string, err error) 
 	}
 }
 
-// asked is what guarded knows about a request that it admitted.
-type asked struct {
+// requestInfo is stored in the context of an authorized request.
+type requestInfo struct {
 	who  string
 	need fsm.Role
-	what string // for the audit line; "" where the request could not be read
+	what string // the requested action, for the audit line; empty if the request was malformed
 }
 
-type askedKey struct{}
+type requestInfoKey struct{}
 
-func askedOf(r *http.Request) *asked { return r.Context().Value(askedKey{}).(*asked) }
+func infoOf(r *http.Request) *requestInfo { return r.Context().Value(requestInfoKey{}).(*requestInfo) }
 
-// noteAsked says for the audit line what a call asks for. It names no secrets.
-func noteAsked(r *http.Request, format string, args ...any) {
-	askedOf(r).what = fmt.Sprintf(format, args...)
+// setAuditDetail records the requested action for the audit line. The text must not contain secrets.
+func setAuditDetail(r *http.Request, format string, args ...any) {
+	infoOf(r).what = fmt.Sprintf(format, args...)
 }
 
-// pairs are what was asked, the outcome in the words of the lines about changes,
-// and the reason where it is not "done".
-func (a *asked) pairs(err error) []any {
+// auditFields returns the key/value pairs of an audit line: the action, the outcome and, on failure, the reason. The
+// outcomes are the same as in the audit lines of replicated changes.
+func (a *requestInfo) auditFields(err error) []any {
 	if err == nil {
 		return []any{"what", a.what, "outcome", "done"}
 	}

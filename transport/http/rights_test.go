@@ -19,34 +19,34 @@ import (
 	"floe/transport/http/api"
 )
 
-// still is a group that only has a View.
-type still struct{ v *fsm.View }
+// readOnlyGroup is a group that only has a View.
+type readOnlyGroup struct{ v *fsm.View }
 
-func (s still) View() *fsm.View          { return s.v }
-func (s still) Changed() <-chan struct{} { return nil }
-func (s still) Propose(context.Context, fsm.Op, string) (fsm.Result, error) {
+func (s readOnlyGroup) View() *fsm.View          { return s.v }
+func (s readOnlyGroup) Changed() <-chan struct{} { return nil }
+func (s readOnlyGroup) Propose(context.Context, fsm.Op, string) (fsm.Result, error) {
 	return fsm.Result{}, refuse(api.NotReady, "it stands still")
 }
-func (s still) Read(context.Context) (*fsm.View, error) {
+func (s readOnlyGroup) Read(context.Context) (*fsm.View, error) {
 	return nil, refuse(api.NotReady, "it stands still")
 }
 
-// lonely is a node that does nothing.
-type lonely struct{ Nodes }
+// stubNodes is a node that does nothing.
+type stubNodes struct{ Nodes }
 
-func (lonely) ID() string                                           { return "n1" }
-func (lonely) Members(context.Context) []api.Member                 { return nil }
-func (lonely) Status(context.Context) api.Status                    { return api.Status{} }
-func (lonely) Ready() error                                         { return nil }
-func (lonely) ContactAge() time.Duration                            { return 0 }
-func (lonely) Join(context.Context, []string, string, string) error { return nil }
-func (lonely) Leave(context.Context, string) error                  { return nil }
-func (lonely) Remove(context.Context, string, bool, string) error   { return nil }
-func (lonely) Transfer(context.Context, string, string) error       { return nil }
-func (lonely) Drain(context.Context, bool, string) error            { return nil }
+func (stubNodes) ID() string                                           { return "n1" }
+func (stubNodes) Members(context.Context) []api.Member                 { return nil }
+func (stubNodes) Status(context.Context) api.Status                    { return api.Status{} }
+func (stubNodes) Ready() error                                         { return nil }
+func (stubNodes) ContactAge() time.Duration                            { return 0 }
+func (stubNodes) Join(context.Context, []string, string, string) error { return nil }
+func (stubNodes) Leave(context.Context, string) error                  { return nil }
+func (stubNodes) Remove(context.Context, string, bool, string) error   { return nil }
+func (stubNodes) Transfer(context.Context, string, string) error       { return nil }
+func (stubNodes) Drain(context.Context, bool, string) error            { return nil }
 
-func (lonely) Keys(context.Context) api.Keys                   { return api.Keys{} }
-func (lonely) ChangeKeys(context.Context, api.KeyChange) error { return nil }
+func (stubNodes) Keys(context.Context) api.Keys                   { return api.Keys{} }
+func (stubNodes) ChangeKeys(context.Context, api.KeyChange) error { return nil }
 
 // allEndpoints returns the endpoint table.
 func allEndpoints() []endpoint { return New(Config{}).endpoints() }
@@ -54,7 +54,7 @@ func allEndpoints() []endpoint { return New(Config{}).endpoints() }
 func TestEveryCallNeedsSomething(t *testing.T) {
 	ids := map[string]bool{"": true}
 	for _, e := range allEndpoints() {
-		if e.role != anybody && !e.role.Includes(fsm.RoleRead) || e.role == anybody && strings.Contains(e.pattern, " /v1/") {
+		if e.role != public && !e.role.Includes(fsm.RoleRead) || e.role == public && strings.Contains(e.pattern, " /v1/") {
 			t.Errorf("%s has role %q", e.pattern, e.role)
 		}
 		if ids[e.id] || e.summary == "" {
@@ -62,14 +62,14 @@ func TestEveryCallNeedsSomething(t *testing.T) {
 		}
 		ids[e.id] = true
 	}
-	s := New(Config{Group: still{fsm.New(fsm.Config{}).View()}})
-	if code := answerTo(s.serving(&endpoint{handler: raw(s.healthz, textType)}), "GET /v1/new", ""); code != http.StatusUnauthorized {
+	s := New(Config{Group: readOnlyGroup{fsm.New(fsm.Config{}).View()}})
+	if code := statusOf(s.serving(&endpoint{handler: raw(s.healthz, textType)}), "GET /v1/new", ""); code != http.StatusUnauthorized {
 		t.Errorf("an endpoint without a role answers %d", code)
 	}
 }
 
-// secure returns a handler with a token for each role.
-func secure(config Config) http.Handler {
+// authenticatedHandler returns a handler with a token for each role.
+func authenticatedHandler(config Config) http.Handler {
 	v := fsm.New(fsm.Config{}).View()
 	add := func(name string, role fsm.Role, ends int64) {
 		v.Tokens = append(v.Tokens, fsm.Token{Name: name, Role: role, Hash: fsm.HashToken("secret of " + name), Ends: ends})
@@ -79,11 +79,11 @@ func secure(config Config) http.Handler {
 	}
 	add("old", fsm.RoleCluster, 1)
 	add("join", "", time.Now().Add(time.Hour).UnixNano())
-	config.Group, config.Nodes = still{v}, lonely{}
+	config.Group, config.Nodes = readOnlyGroup{v}, stubNodes{}
 	return New(config).Handler()
 }
 
-func answerTo(h http.Handler, pattern, secret string, with ...func(*http.Request)) int {
+func statusOf(h http.Handler, pattern, secret string, with ...func(*http.Request)) int {
 	method, path, _ := strings.Cut(pattern, " ")
 	r := httptest.NewRequest(method, path, strings.NewReader("{}"))
 	if secret != "" {
@@ -102,20 +102,20 @@ func answerTo(h http.Handler, pattern, secret string, with ...func(*http.Request
 // Each call with each role, and with nothing good: refused before anything is done.
 func TestRolesAndCalls(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		h := secure(Config{})
+		h := authenticatedHandler(Config{})
 		cells := 0
 		for _, e := range allEndpoints() {
 			p := e.pattern
 			need := e.role
 			for name, have := range map[string]fsm.Role{"read": fsm.RoleRead, "publish": fsm.RolePublish, "operate": fsm.RoleOperate, "cluster": fsm.RoleCluster} {
-				code := answerTo(h, p, "secret of "+name)
-				if refused := code == http.StatusForbidden; refused == (need == anybody || have.Includes(need)) || code == http.StatusUnauthorized {
+				code := statusOf(h, p, "secret of "+name)
+				if refused := code == http.StatusForbidden; refused == (need == public || have.Includes(need)) || code == http.StatusUnauthorized {
 					t.Errorf("%s as %s: %d", p, name, code)
 				}
 				cells++
 			}
 			for _, secret := range []string{"", "wrong", "secret of old", "secret of join", "secret of cluster2"} {
-				if code := answerTo(h, p, secret); (code == http.StatusUnauthorized) != (need != anybody) {
+				if code := statusOf(h, p, secret); (code == http.StatusUnauthorized) != (need != public) {
 					t.Errorf("%s with %q: %d", p, secret, code)
 				}
 				cells++
@@ -129,14 +129,14 @@ func TestRolesAndCalls(t *testing.T) {
 func TestNothingBindsBeforeTheFirstToken(t *testing.T) {
 	v := fsm.New(fsm.Config{}).View()
 	v.Tokens = []fsm.Token{{Name: "join", Hash: fsm.HashToken("x"), Ends: 1}}
-	open := New(Config{Group: still{v}, Nodes: lonely{}}).Handler()
-	overTLS := New(Config{Group: still{v}, Nodes: lonely{}, TLS: &tls.Config{}}).Handler()
+	open := New(Config{Group: readOnlyGroup{v}, Nodes: stubNodes{}}).Handler()
+	overTLS := New(Config{Group: readOnlyGroup{v}, Nodes: stubNodes{}, TLS: &tls.Config{}}).Handler()
 	for _, e := range allEndpoints() {
 		p := e.pattern
-		if code := answerTo(open, p, ""); code == http.StatusUnauthorized || code == http.StatusForbidden {
+		if code := statusOf(open, p, ""); code == http.StatusUnauthorized || code == http.StatusForbidden {
 			t.Errorf("%s in the clear: %d", p, code)
 		}
-		if code := answerTo(overTLS, p, ""); (code == http.StatusUnauthorized) != (e.role != anybody) {
+		if code := statusOf(overTLS, p, ""); (code == http.StatusUnauthorized) != (e.role != public) {
 			t.Errorf("%s over TLS: %d", p, code)
 		}
 	}
@@ -145,7 +145,7 @@ func TestNothingBindsBeforeTheFirstToken(t *testing.T) {
 // A verified certificate gives the rights of the role in it; a node has all.
 func TestRightsOfCertificates(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		h := secure(Config{TLS: &tls.Config{}})
+		h := authenticatedHandler(Config{TLS: &tls.Config{}})
 		for uri, want := range map[string]int{
 			"floe://demo/role/read": http.StatusForbidden, "floe://demo/role/operate": http.StatusForbidden,
 			"floe://demo/role/cluster": http.StatusOK, "floe://demo/node/n1": http.StatusOK, "https://demo/": http.StatusUnauthorized,
@@ -157,10 +157,10 @@ func TestRightsOfCertificates(t *testing.T) {
 			shown := func(r *http.Request) {
 				r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{URIs: []*url.URL{u}, NotAfter: time.Now().Add(time.Hour)}}}
 			}
-			if code := answerTo(h, "POST /v1/leave", "", shown); code != want {
+			if code := statusOf(h, "POST /v1/leave", "", shown); code != want {
 				t.Errorf("%s: %d, want %d", uri, code, want)
 			}
-			if code := answerTo(h, "POST /v1/leave", "secret of read", shown); code != http.StatusForbidden {
+			if code := statusOf(h, "POST /v1/leave", "secret of read", shown); code != http.StatusForbidden {
 				t.Errorf("%s with a token that has less: %d", uri, code)
 			}
 		}
@@ -171,11 +171,11 @@ func TestRightsOfCertificates(t *testing.T) {
 func TestAuditLines(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		h := secure(Config{Audit: hclog.New(&hclog.LoggerOptions{Output: &log})})
+		h := authenticatedHandler(Config{Audit: hclog.New(&hclog.LoggerOptions{Output: &log})})
 		for range 3 {
-			answerTo(h, "POST /v1/leave", "secret of operate")
+			statusOf(h, "POST /v1/leave", "secret of operate")
 		}
-		answerTo(h, "POST /v1/leave", "secret of cluster")
+		statusOf(h, "POST /v1/leave", "secret of cluster")
 		got := log.String()
 		for _, want := range []string{`request refused`, `peer=192.0.2.1:1234`, `call="POST /v1/leave"`, `token:operate has operate`, `from="http 192.0.2.1:1234 token:cluster"`, `outcome=done`} {
 			if !strings.Contains(got, want) {
@@ -188,13 +188,13 @@ func TestAuditLines(t *testing.T) {
 	})
 }
 
-// refusing is a node that refuses what it is asked, in words of its own.
-type refusing struct {
-	lonely
+// rejectingNodes is a node that refuses what it is asked, in words of its own.
+type rejectingNodes struct {
+	stubNodes
 	from *string
 }
 
-func (n refusing) Remove(_ context.Context, _ string, _ bool, from string) error {
+func (n rejectingNodes) Remove(_ context.Context, _ string, _ bool, from string) error {
 	*n.from = from
 	return refuse(api.NoSuchNode, "node n9 is not in the cluster")
 }
@@ -224,7 +224,7 @@ func TestCallsOutsideTheLogSayWhatWasAsked(t *testing.T) {
 		var from string
 		v := fsm.New(fsm.Config{}).View()
 		v.Tokens = []fsm.Token{{Name: "ada", Role: fsm.RoleCluster, Hash: fsm.HashToken("secret of ada")}}
-		h := New(Config{Group: still{v}, Nodes: refusing{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
+		h := New(Config{Group: readOnlyGroup{v}, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
 		method, path, _ := strings.Cut(pattern, " ")
 		r := httptest.NewRequest(method, path, strings.NewReader(c.body))
 		r.Header.Set("Authorization", "Bearer secret of ada")
@@ -244,7 +244,7 @@ func TestCertificateEndsOnAnOpenConnection(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		r, w := httptest.NewRequest("GET", "/v1/status", nil), httptest.NewRecorder()
 		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: time.Now().Add(-time.Second)}}}
-		secure(Config{}).ServeHTTP(w, r)
+		authenticatedHandler(Config{}).ServeHTTP(w, r)
 		if w.Code != http.StatusUnauthorized || !strings.Contains(w.Body.String(), "the certificate expired") {
 			t.Errorf("got %d %s", w.Code, w.Body)
 		}

@@ -13,31 +13,31 @@ import (
 	"floe/transport/internal/httpguard"
 )
 
-// text is an answer that is no JSON.
-type text struct {
+// textResponse is a plain-text response with extra headers.
+type textResponse struct {
 	body    []byte
 	headers map[string]string
 }
 
-func (t text) send(w http.ResponseWriter) {
+func (t textResponse) write(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	for name, value := range t.headers {
 		w.Header().Set(name, value)
 	}
-	_, _ = w.Write(t.body) // the client is gone if this fails
+	_, _ = w.Write(t.body) // fails only if the client is gone
 }
 
-// showRoutes answers with table and map as text that loads as it stands.
-func (s *Server) showRoutes(v *fsm.View, q query) (text, error) {
+// showRoutes returns the route table and the MEID map as a route file that can be loaded again.
+func (s *Server) showRoutes(v *fsm.View, q query) (textResponse, error) {
 	shown := v.Routes.State()
 	if q.flag("loaded") {
 		shown = v.Routes.Loaded
 	}
 	version := strconv.FormatUint(v.Routes.Version, 10)
-	return text{shown.AppendText(nil), map[string]string{"Floe-Routes-Version": version}}, nil
+	return textResponse{shown.AppendText(nil), map[string]string{"Floe-Routes-Version": version}}, nil
 }
 
-// parse reads a request's body as a route text.
+// parse parses the request body as a route file.
 func (s *Server) parse(r *http.Request) (*routing.Parsed, error) {
 	var body strings.Builder
 	if err := httpguard.Read(&body, r, routesLimit); err != nil {
@@ -45,14 +45,14 @@ func (s *Server) parse(r *http.Request) (*routing.Parsed, error) {
 	}
 	v := s.config.Group.View()
 	return routing.Parse(body.String(), routing.Options{
-		RefuseReserved: s.config.RefuseReserved, LeaveOut: queryOf(r).flag("leave_out"), Program: programs(v),
+		RefuseReserved: s.config.RefuseReserved, LeaveOut: queryOf(r).flag("leave_out"), Program: appResolver(v),
 		Topic: func(name string) bool { return v.Graph.Topic(name) != nil },
 	}), nil
 }
 
-// programs tells which app is reached at an endpoint: by its own name, or by
-// the port of that at one of the hosts that it takes tables at.
-func programs(v *fsm.View) func(endpoint string) string {
+// appResolver returns a function that maps an endpoint to the name of the application behind it. An application is
+// reachable under its name, and under its name's port on each host of its control addresses.
+func appResolver(v *fsm.View) func(endpoint string) string {
 	if len(v.Apps) == 0 {
 		return nil
 	}
@@ -69,7 +69,7 @@ func programs(v *fsm.View) func(endpoint string) string {
 	return func(endpoint string) string { return at[endpoint] }
 }
 
-// parseGood is parse where a text with errors is refused.
+// parseValid is like parse, but fails if the file has errors.
 func (s *Server) parseGood(r *http.Request) (*routing.Parsed, error) {
 	p, err := s.parse(r)
 	if err != nil {
@@ -89,31 +89,31 @@ func (s *Server) loadRoutes(ctx context.Context, r *http.Request) (api.Loaded, e
 	}
 	return api.Loaded{
 		Version: result.Version, Routes: result.Routes, MEIDs: result.MEIDs,
-		Changed: result.Version == result.Index+s.config.Group.View().Shift, Findings: listed(p.Findings),
+		Changed: result.Version == result.Index+s.config.Group.View().Shift, Findings: nonNil(p.Findings),
 	}, nil
 }
 
-// condition reads the version that a change is limited to.
+// condition returns the request's if_version precondition.
 func condition(r *http.Request) fsm.Condition {
 	version, err := strconv.ParseUint(queryOf(r).Get("if_version"), 10, 64) // fails only if absent
 	return fsm.Condition{Given: err == nil, Version: version}
 }
 
-// listed is never null in JSON.
-func listed[T any](all []T) []T {
+// nonNil replaces a nil slice with an empty one, which JSON encodes as [] rather than null.
+func nonNil[T any](all []T) []T {
 	if all == nil {
 		return []T{}
 	}
 	return all
 }
 
-// checkRoutes says what there is to say about a text, and changes nothing.
+// check validates a route file without loading it.
 func (s *Server) checkRoutes(_ context.Context, r *http.Request) (api.Checked, error) {
 	p, err := s.parse(r)
 	if err != nil {
 		return api.Checked{}, err
 	}
-	checked := api.Checked{Findings: listed(p.Findings)}
+	checked := api.Checked{Findings: nonNil(p.Findings)}
 	if p.Err() != nil {
 		return checked, nil
 	}
@@ -125,7 +125,7 @@ func (s *Server) checkRoutes(_ context.Context, r *http.Request) (api.Checked, e
 	return checked, nil
 }
 
-// diffRoutes says what a text would change.
+// diff returns the changes that loading a route file would make.
 func (s *Server) diffRoutes(ctx context.Context, r *http.Request) (api.RoutesDiff, error) {
 	p, err := s.parseGood(r)
 	if err != nil {
@@ -142,21 +142,21 @@ func (s *Server) diffRoutes(ctx context.Context, r *http.Request) (api.RoutesDif
 	}
 	return api.RoutesDiff{
 		Version: v.Routes.Version,
-		Removed: records(was, next, changes),
-		Added:   records(next, was, changes),
+		Removed: diffRecords(was, next, changes),
+		Added:   diffRecords(next, was, changes),
 	}, nil
 }
 
-// records returns what a state says of what differs in another: all entries
-// of each key, as their order counts, and each MEID.
-func records(s, other routing.State, c routing.Changes) []string {
+// diffRecords returns s's records for the route keys and MEIDs that differ in other. It lists all entries of a changed
+// key, because their order matters.
+func diffRecords(s, other routing.State, c routing.Changes) []string {
 	out := []string{}
 	for _, key := range c.Routes {
 		for _, e := range s.Table.Entries(key) {
 			out = append(out, e.String())
 		}
 	}
-	for _, meid := range sorted(c.MEIDs) {
+	for _, meid := range sortedUnique(c.MEIDs) {
 		owner, known := s.MEIDs.Owner(meid)
 		if was, _ := other.MEIDs.Owner(meid); known && was != owner {
 			out = append(out, "mme_ar|"+owner+"|"+meid)

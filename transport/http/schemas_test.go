@@ -17,10 +17,10 @@ import (
 
 // schemas collects the JSON schemas of the API's types, with their Go comments.
 type schemas struct {
-	reflector jsonschema.Reflector
-	byName    jsonschema.Definitions
-	answers   jsonschema.Definitions // those that occur in responses
-	types     map[string]reflect.Type
+	reflector   jsonschema.Reflector
+	byName      jsonschema.Definitions
+	inResponses jsonschema.Definitions // those that occur in responses
+	types       map[string]reflect.Type
 }
 
 func newSchemas(t *testing.T) *schemas {
@@ -32,9 +32,9 @@ func newSchemas(t *testing.T) *schemas {
 		}
 	}
 	for _, e := range allEndpoints() {
-		s.of(e.answers...)
+		s.of(e.responses...)
 	}
-	s.answers = maps.Clone(s.byName)
+	s.inResponses = maps.Clone(s.byName)
 	return s
 }
 
@@ -67,7 +67,7 @@ func (s *schemas) body(v any, required []string) *jsonschema.Schema {
 	ref, name := s.of(v), reflect.TypeOf(v).Name()
 	schema := *s.byName[name]
 	schema.AdditionalProperties, schema.Required = jsonschema.FalseSchema, required
-	if s.answers[name] != nil {
+	if s.inResponses[name] != nil {
 		name, ref.Ref = name+"Body", ref.Ref+"Body"
 	}
 	s.byName[name] = &schema

@@ -25,73 +25,72 @@ import (
 
 // Limits of the listener.
 const (
-	// maxHeader is the most a request's header may have, in bytes.
+	// maxHeader limits a request's header, in bytes.
 	maxHeader = 64 << 10
-	// headerTimeout bounds the reading of a request's header.
+	// headerTimeout limits the time to read a request's header.
 	headerTimeout = 5 * time.Second
-	// bodyTimeout bounds the reading of a request and the writing of an answer.
+	// bodyTimeout limits the time to read a request, and the time to write a response.
 	bodyTimeout = 60 * time.Second
-	// idleTimeout is how long a connection without requests stays open.
+	// idleTimeout is how long an idle connection stays open.
 	idleTimeout = 2 * time.Minute
 )
 
-// Group is the replicated state as this face needs it.
+// Group gives access to the replicated state. *cluster.Node implements it.
 type Group interface {
 	View() *fsm.View
-	// Changed is closed at the next change of the View.
+	// Changed returns a channel that is closed when the View next changes.
 	Changed() <-chan struct{}
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 	Read(ctx context.Context) (*fsm.View, error)
 }
 
-// Nodes is membership as this face needs it. Members, Status, Ready and
-// ContactAge answer at once and without a leader.
+// Nodes gives access to cluster membership. Members, Status, Ready and ContactAge must return promptly, even without a
+// leader.
 type Nodes interface {
 	ID() string
 	Members(ctx context.Context) []api.Member
 	Status(ctx context.Context) api.Status
-	// Ready is nil once caught up with a leader, else it says why not.
+	// Ready returns nil if this node has caught up with a leader, and otherwise the reason.
 	Ready() error
-	// ContactAge is how long ago the leader was heard; 0 on the leader,
-	// negative where it never was.
+	// ContactAge returns the time since this node last heard from the leader: 0 on the leader, and negative if it never
+	// has.
 	ContactAge() time.Duration
-	// from says who asked, for logs and the history.
+	// In the following methods, from identifies the client for logs and the history.
 	Join(ctx context.Context, addresses []string, token, from string) error
 	Leave(ctx context.Context, from string) error
 	Remove(ctx context.Context, id string, force bool, from string) error
 	Transfer(ctx context.Context, id, from string) error
 	Drain(ctx context.Context, undo bool, from string) error
-	// Keys are the secrets of the gossip, by ids; ChangeKeys changes them on
-	// all nodes.
+	// Keys lists the gossip encryption keys by id. ChangeKeys changes them on all nodes.
 	Keys(ctx context.Context) api.Keys
 	ChangeKeys(ctx context.Context, c api.KeyChange) error
 }
 
-// Events publishes and subscribes natively. Errors: *api.Error, or those of Group.
+// Events publishes events and opens connection-scoped subscriptions, which the API calls "native". Its errors are
+// *api.Error values or those of [Group].
 type Events interface {
 	Publish(ctx context.Context, p api.Publish) error
-	// Subscribe returns once events published anywhere in the cluster
-	// reach the stream, or after a short while where a node does not answer.
+	// Subscribe returns once events published on any node will reach the stream. It waits only briefly for unresponsive
+	// nodes.
 	Subscribe(ctx context.Context, topics []string) (Stream, error)
 }
 
-// Stream is one native subscription.
+// Stream is a subscription that lasts as long as its connection.
 type Stream interface {
-	// Next returns the next line, or ctx's error. The lines of one call are
-	// the caller's.
+	// Next returns the next line, or ctx's error. The caller owns the returned value.
 	Next(ctx context.Context) (api.Event, error)
 	Close()
 }
 
-// Clusters finds out about other floe clusters; *federation.Federation does.
+// Clusters queries other floe clusters. *federation.Federation implements it.
 type Clusters interface {
-	// Discover asks peer addresses which cluster lives there.
+	// Discover contacts peer addresses to learn which cluster they belong to.
 	Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error)
-	// Topic finds the link target for a topic of a cluster known by name.
+	// Topic returns the link target for a topic of a registered cluster.
 	Topic(ctx context.Context, cluster, topic string) (topics.Remote, error)
 }
 
-// Figures counts events by receiver; *delivery.Hub does.
+// Figures provides event delivery stats for each receiver. *delivery.Hub implements it.
 type Figures interface {
 	Stats() delivery.Stats
 }
@@ -99,12 +98,12 @@ type Figures interface {
 // Settings are the values that can be changed while the node runs.
 type Settings interface {
 	List() []api.Setting
-	// Set changes one; the error says which values it takes.
+	// Set changes one setting. If the value is invalid, the error lists the valid ones.
 	Set(s api.Setting) error
 }
 
-// Config says what a [Server] serves. Group and Nodes are needed; a nil
-// Events, Clusters or Settings refuses its calls.
+// Config holds the dependencies of a [Server]. Group and Nodes are required. If Events, Clusters or Settings is nil,
+// requests that need it fail.
 type Config struct {
 	Group    Group
 	Nodes    Nodes
@@ -114,47 +113,41 @@ type Config struct {
 	// Serving returns why the node does not accept events and messages, or nil.
 	// If unset, Nodes.Ready is used.
 	Serving func() error
-	// Apps knows what each app was sent; nil: what the state knows is told.
+	// Apps reports what each RMR application was sent. If nil, only the replicated state is reported.
 	Apps Apps
-	// OldManager reads what an old route manager left behind, its
-	// configuration file or its answer to getdebuginfo, given the facts as
-	// they are; nil refuses the import.
+	// OldManager converts rtmgr's configuration file or getdebuginfo response to changes of the current RIC inventory,
+	// now. If nil, imports from rtmgr fail.
 	OldManager func(now *derive.Facts, texts []string) (OldManager, error)
-	// Figures counts events by receiver; nil: the list of subscribers has none.
+	// Figures provides delivery stats. If nil, responses omit them.
 	Figures Figures
-	// Natives knows native subscribers; nil: a trace has none.
+	// Natives reports connection-scoped subscribers. If nil, traces omit them.
 	Natives Natives
-	// Endpoints knows what this node has against endpoints; nil: a trace says
-	// nothing of that.
+	// Endpoints reports which RMR endpoints this node avoids. If nil, traces omit that.
 	Endpoints Endpoints
-	// EventTraces and MessageTraces look on at events and messages that come
-	// to this node; nil: their calls are refused.
+	// EventTraces and MessageTraces observe the events and messages that arrive at this node. If one is nil, its live
+	// traces fail.
 	EventTraces   EventTraces
 	MessageTraces MessageTraces
-	// Cluster adds up what all nodes count; nil: only this one is told of.
+	// Cluster collects the traffic counters of all nodes. If nil, GET /v1/top reports no traffic.
 	Cluster Cluster
-	// Collectors give the node's figures to /metrics, beside those of the
-	// Go runtime and the process.
+	// Collectors provide the node's metrics for /metrics, in addition to the Go runtime and process metrics.
 	Collectors []prometheus.Collector
-	// RefuseReserved refuses routes for the message types that RMR keeps for
-	// itself.
+	// RefuseReserved rejects routes for the message types that RMR reserves for itself.
 	RefuseReserved bool
-	// Hosts are the names, besides localhost, that a loopback listener without
-	// authentication answers to; "*" stands for all.
+	// Hosts lists the host names, besides localhost, that an unauthenticated loopback listener accepts. "*" allows all.
 	Hosts []string
-	// EventSizeMax is the largest event that Events takes, in bytes, so that
-	// larger ones are refused early; 0: unknown.
+	// EventSizeMax is the size in bytes of the largest event that Events accepts, or 0 if unknown. It lets the server
+	// reject larger requests early.
 	EventSizeMax int
-	// Program is the program's version, which backups name.
+	// Program is floe's release version, which is recorded in backups.
 	Program string
-	// TLS has Serve speak TLS; nil: in the clear. Certificates of clients are
-	// for it to verify.
+	// TLS, if set, makes Serve use TLS. It must verify client certificates: the server trusts any that pass the
+	// handshake.
 	TLS *tls.Config
-	// Log gets what an operator should know; nil: silence.
+	// Log receives messages for operators. If nil, they are discarded.
 	Log hclog.Logger
-	// Audit gets a line for each call that changes the cluster, but not the
-	// replicated state, with what was asked and what came of it, and for those
-	// without rights; nil: Log does.
+	// Audit receives a line for each request that is denied, and for each request that changes the cluster outside the
+	// replicated state, with the action and its outcome. If nil, Log is used.
 	Audit hclog.Logger
 }
 
@@ -168,32 +161,32 @@ func (c *Config) audit() hclog.Logger {
 	return hclog.NewNullLogger()
 }
 
-// Server is the HTTP face of one node.
+// Server serves one node's HTTP API.
 type Server struct {
 	config   Config
 	log      hclog.Logger
 	server   *http.Server
-	looks    *http.Server // of ServeHealth
+	looks    *http.Server
 	conns    *listen.Gate
 	refused  refusals
-	failures *failures
+	failures *errorCounter
 	metrics  http.Handler
 	loader   *routeload.Loader
-	paths    map[string]bool // of all calls
-	streams  context.Context // ends when event streams have to
+	paths    map[string]bool
+	streams  context.Context
 	stop     context.CancelFunc
 
-	traces    chan struct{} // holds one for each that runs
-	restoring sync.Mutex    // one backup at a time is in memory
+	traces    chan struct{}
+	restoring sync.Mutex
 }
 
-// New returns a server; the caller calls Serve and Shutdown.
+// New returns a server. Call Serve to start it and Shutdown to stop it.
 func New(config Config) *Server {
-	s := &Server{config: config, log: config.Log, loader: routeload.New(config.Group), paths: map[string]bool{}, traces: make(chan struct{}, mostTraces)}
+	s := &Server{config: config, log: config.Log, loader: routeload.New(config.Group), paths: map[string]bool{}, traces: make(chan struct{}, maxTraces)}
 	if s.log == nil {
 		s.log = hclog.NewNullLogger()
 	}
-	s.conns, s.failures, s.metrics = listen.NewGate(MaxConns, listen.PerAddress, s.log, "listener", "http"), newFailures(), s.newMetrics()
+	s.conns, s.failures, s.metrics = listen.NewGate(MaxConns, listen.PerAddress, s.log, "listener", "http"), newErrorCounter(), s.newMetrics()
 	s.streams, s.stop = context.WithCancel(context.Background())
 	s.server = s.newServer(s.knownHosts(s.Handler(), func() bool { return config.Group.View().HasRights() }))
 	s.looks = s.newServer(s.knownHosts(s.healthHandler(), func() bool { return false }))
@@ -228,8 +221,7 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// ServeHealth serves /healthz, /readyz and /metrics alone, in the clear,
-// until Shutdown, and then returns nil.
+// ServeHealth serves only the health checks and /metrics, without TLS. It runs until Shutdown, and then returns nil.
 func (s *Server) ServeHealth(l net.Listener) error {
 	if err := s.looks.Serve(httpguard.Listener{Listener: l, Gate: s.conns}); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("metrics listener %s: %w", l.Addr(), err)
@@ -237,13 +229,12 @@ func (s *Server) ServeHealth(l net.Listener) error {
 	return nil
 }
 
-// Shutdown ends event streams, lets running calls end until ctx does, and
-// then closes their connections.
+// Shutdown closes all streams and waits for requests in flight. If ctx expires first, it closes their connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop()
 	err := errors.Join(s.server.Shutdown(ctx), s.looks.Shutdown(ctx))
 	if err != nil {
-		_, _ = s.server.Close(), s.looks.Close() // err is the one to tell
+		_, _ = s.server.Close(), s.looks.Close() // err is the more useful error
 		return fmt.Errorf("http: calls were still running: %w", err)
 	}
 	return nil

@@ -14,9 +14,9 @@ func (s *Server) listSettings(context.Context, *http.Request) ([]api.Setting, er
 	return s.config.Settings.List(), nil
 }
 
-// changeSetting changes one value until this node stops.
+// change sets one runtime setting. The new value lasts until this node stops.
 func (s *Server) changeSetting(_ context.Context, r *http.Request, ask api.Setting) (api.Setting, error) {
-	noteAsked(r, "set %q to %q", ask.Name, ask.Value)
+	setAuditDetail(r, "set %q to %q", ask.Name, ask.Value)
 	if s.config.Settings == nil {
 		return api.Setting{}, refuse(api.NotBuilt, "this node has no settings to change")
 	}

@@ -9,24 +9,23 @@ import (
 	"unicode/utf16"
 )
 
-// halfCharacter tells whether a string in JSON text has an escaped surrogate
-// without its other half, which the decoder would replace by another
-// character. A backslash stands nowhere else in JSON.
-func halfCharacter(b []byte) bool {
+// hasLoneSurrogate reports whether JSON text contains a \u escape of an unpaired UTF-16 surrogate, which the decoder
+// would silently replace with U+FFFD. It need not track string boundaries: in JSON, backslashes occur only in strings.
+func hasLoneSurrogate(b []byte) bool {
 	for {
 		i := bytes.IndexByte(b, '\\')
 		if i < 0 {
 			return false
 		}
 		b = b[i:]
-		r, ok := escaped(b)
+		r, ok := parseEscape(b)
 		switch {
 		case !ok:
 			b = b[min(2, len(b)):]
 		case !utf16.IsSurrogate(r):
 			b = b[6:]
 		default:
-			next, _ := escaped(b[6:])
+			next, _ := parseEscape(b[6:])
 			if utf16.DecodeRune(r, next) == '\uFFFD' {
 				return true
 			}
@@ -35,8 +34,8 @@ func halfCharacter(b []byte) bool {
 	}
 }
 
-// escaped reads the \u escape that b begins with.
-func escaped(b []byte) (rune, bool) {
+// parseEscape parses the \u escape at the start of b.
+func parseEscape(b []byte) (rune, bool) {
 	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 		return 0, false
 	}
@@ -44,12 +43,12 @@ func escaped(b []byte) (rune, bool) {
 	return rune(n), err == nil
 }
 
-// requireFields refuses an object without one of the fields.
+// requireFields returns an error if one of the needed fields is missing or null.
 func requireFields(body []byte, needed []string) error {
 	if len(needed) == 0 {
 		return nil
 	}
-	var fields map[string]present
+	var fields map[string]nonNull
 	if err := json.Unmarshal(body, &fields); err != nil {
 		return err
 	}
@@ -61,8 +60,8 @@ func requireFields(body []byte, needed []string) error {
 	return nil
 }
 
-// hasField looks a field up as the decoder does, in any case.
-func hasField(fields map[string]present, name string) bool {
+// hasField reports whether a field is present and not null. Like the JSON decoder, it ignores case.
+func hasField(fields map[string]nonNull, name string) bool {
 	for key, value := range fields {
 		if strings.EqualFold(key, name) && bool(value) {
 			return true

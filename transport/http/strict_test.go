@@ -15,7 +15,7 @@ func FuzzHalfCharacter(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		var text string
 		body := []byte(`"` + s + `"`)
-		got := halfCharacter(body)
+		got := hasLoneSurrogate(body)
 		if json.Unmarshal(body, &text) != nil || !utf8.ValidString(s) || strings.ContainsRune(s, '\uFFFD') || strings.Contains(strings.ToLower(s), `\ufffd`) {
 			return
 		}

@@ -10,8 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// listSubscribers answers with the subscribers and links of the named
-// topics, or of all, and with this node's figures of each.
+// listSubscribers returns the subscribers and links of the named topics, or of all topics, with this node's stats.
 func (s *Server) listSubscribers(v *fsm.View, q query) ([]api.Subscriber, error) {
 	out, figures := []api.Subscriber{}, s.figures()
 	names, named := q.Values["topic"]
@@ -31,7 +30,7 @@ func (s *Server) listSubscribers(v *fsm.View, q query) ([]api.Subscriber, error)
 	return out, nil
 }
 
-func topicSubscribers(out []api.Subscriber, v *fsm.View, t *topics.Topic, figures receiverFigures) []api.Subscriber {
+func topicSubscribers(out []api.Subscriber, v *fsm.View, t *topics.Topic, figures statsLookup) []api.Subscriber {
 	for _, sub := range t.Subscriptions {
 		out = append(out, api.Subscriber{
 			Topic:    t.Name,
@@ -58,7 +57,7 @@ func topicSubscribers(out []api.Subscriber, v *fsm.View, t *topics.Topic, figure
 	return out
 }
 
-// proxyText is a stored proxy in Ice's own form, empty where it can't be read.
+// proxyText returns a stored proxy in Ice's string form, or "" if it cannot be decoded.
 func proxyText(b []byte) string {
 	d := proto.NewDecoder(b, proto.Encoding11)
 	p := d.Proxy()

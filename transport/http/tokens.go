@@ -12,10 +12,10 @@ import (
 	"floe/transport/http/api"
 )
 
-// Lifetimes of tokens for joining.
+// The default and maximum lifetimes of a join token.
 const (
-	joinLife    = time.Hour
-	joinLifeMax = 30 * 24 * time.Hour
+	defaultJoinTTL = time.Hour
+	maxJoinTTL     = 30 * 24 * time.Hour
 )
 
 func (s *Server) listTokens(v *fsm.View, _ query) ([]api.Token, error) {
@@ -26,8 +26,8 @@ func (s *Server) listTokens(v *fsm.View, _ query) ([]api.Token, error) {
 	return out, nil
 }
 
-// addToken draws a secret. The state has its hash alone; the answer is the
-// only place where the secret is ever seen.
+// add creates a token with a random secret. Only the hash is stored, so this response is the only place where the
+// secret appears.
 func (s *Server) addToken(ctx context.Context, r *http.Request, ask api.NewToken) (api.Token, error) {
 	t, err := s.newToken(ask, time.Now())
 	if err != nil {
@@ -54,10 +54,10 @@ func (s *Server) newToken(ask api.NewToken, now time.Time) (fsm.Token, error) {
 			return t, refuse(api.BadRequest, "a join token has no role")
 		}
 		if life == 0 {
-			life = joinLife
+			life = defaultJoinTTL
 		}
-		if life > joinLifeMax {
-			return t, refuse(api.BadRequest, fmt.Sprintf("a join token is valid for %s at most", joinLifeMax))
+		if life > maxJoinTTL {
+			return t, refuse(api.BadRequest, fmt.Sprintf("a join token is valid for %s at most", maxJoinTTL))
 		}
 		if t.Name == "" {
 			t.Name = "join-" + rand.Text()[:8]
@@ -84,8 +84,8 @@ func (s *Server) newToken(ask api.NewToken, now time.Time) (fsm.Token, error) {
 	return t, nil
 }
 
-// keepsAWayIn refuses a first token that would lock everybody out where only
-// tokens give rights.
+// checkLockout rejects a first access token unless it has the cluster role and never expires. Without TLS, any other
+// first token would leave no way to administer the cluster.
 func (s *Server) keepsAWayIn(t fsm.Token, life time.Duration) error {
 	if s.config.TLS != nil || s.config.Group.View().HasRights() || t.Role == fsm.RoleCluster && life == 0 {
 		return nil
@@ -93,8 +93,7 @@ func (s *Server) keepsAWayIn(t fsm.Token, life time.Duration) error {
 	return refuse(api.BadRequest, "the first token turns on authentication: create it with --role cluster and without --ttl; nothing was changed")
 }
 
-// removeToken removes one, unless it is the last that lets somebody in to
-// make others.
+// remove deletes a token, unless that would leave authentication on with no permanent token that can create others.
 func (s *Server) removeToken(ctx context.Context, r *http.Request) (api.Removed, error) {
 	name := queryOf(r).Get("name")
 	v, err := s.config.Group.Read(ctx)
@@ -125,7 +124,7 @@ func locksOut(v *fsm.View, name string) bool {
 	return last && ways == 1 && rights > 1
 }
 
-// newSecret draws 256 bits. What stands before them says what it is.
+// newSecret returns 256 random bits, with a prefix that identifies the kind of token.
 func newSecret(join bool) string {
 	var b [32]byte
 	rand.Read(b[:]) // never fails

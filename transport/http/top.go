@@ -12,14 +12,14 @@ import (
 	"floe/transport/http/api"
 )
 
-// Cluster asks all nodes.
+// Cluster collects traffic counters from all nodes.
 type Cluster interface {
-	// Traffic returns what each node that answers counted, by node, and the
-	// ids of those that do not. It takes a second at most.
+	// Traffic returns the counters of each responding node by id, and the ids of the unresponsive nodes. It returns
+	// within a second.
 	Traffic(ctx context.Context) (by map[string]NodeTraffic, missing []string)
 }
 
-// NodeTraffic is what one node counted.
+// NodeTraffic holds one node's traffic counters.
 type NodeTraffic struct {
 	Events    api.Counts            `json:"events"`
 	Messages  api.Counts            `json:"messages"`
@@ -28,7 +28,7 @@ type NodeTraffic struct {
 	Routes    []api.RouteTraffic    `json:"routes"`
 }
 
-// top adds up what all nodes counted. It needs no leader.
+// top sums the counters of all nodes. It needs no leader.
 func (s *Server) top(ctx context.Context, _ *http.Request) (api.Top, error) {
 	out := api.Top{Node: s.config.Nodes.ID(), Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{}, Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{}}
 	if s.config.Cluster == nil {
@@ -99,7 +99,7 @@ func addTopic(all map[string]*api.TopicTraffic, t api.TopicTraffic) {
 	}
 }
 
-// TopicFigures are a node's figures of its busiest topics, so many at most.
+// TopicFigures returns a node's counters for its busiest topics, limited to most entries.
 func TopicFigures(v *fsm.View, stats delivery.Stats, natives Natives, most int) []api.TopicTraffic {
 	out := allTraffic(v, stats, natives)
 	slices.SortStableFunc(out, func(a, b api.TopicTraffic) int {

@@ -9,8 +9,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// listTopics answers with the topics sorted by name, all or a page of them, or
-// with the one that is asked for.
+// listTopics returns a single topic, or the topics sorted by name with optional paging.
 func (s *Server) listTopics(v *fsm.View, q query) (any, error) {
 	if q.Has("name") {
 		t := v.Graph.Topic(q.Get("name"))

@@ -12,15 +12,14 @@ import (
 	"floe/transport/http/api"
 )
 
-// Endpoints are those that messages go to from this node; *relay.Relay has them.
+// Endpoints reports the state of the RMR endpoints that this node sends to. *relay.Relay implements it.
 type Endpoints interface {
-	// PassedOver says why this node passes an endpoint over where another one is
-	// there, "" where it does not.
+	// PassedOver returns the reason why this node avoids an endpoint when it has an alternative, or "" if it does not.
 	PassedOver(endpoint string) (why string)
 }
 
-// traceMessage says what would become of a message that is sent to floe: the
-// lookup, and what floe knows of each endpoint.
+// traceMessage predicts the path of a message: the route lookup, plus the known state of the sender and of each
+// endpoint.
 func (s *Server) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
 	ask := routeQuery(q)
 	found := findSent(v, ask)
@@ -28,12 +27,12 @@ func (s *Server) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
 	return found, nil
 }
 
-// find answers a query with what the table says.
+// find looks up a message in the route table.
 func find(v *fsm.View, ask routing.Query) api.RouteFound {
 	a := v.Routes.State().Explain(ask)
 	found := api.RouteFound{
 		MType: ask.MType, SubID: ask.SubID, Groups: a.Groups, Owner: a.Owner,
-		Reason: string(a.Reason), Near: a.Near, Why: listed(a.Why),
+		Reason: string(a.Reason), Near: a.Near, Why: nonNil(a.Why),
 	}
 	if a.Entry != nil {
 		found.Record = a.Entry.String()
@@ -41,8 +40,8 @@ func find(v *fsm.View, ask routing.Query) api.RouteFound {
 	return found
 }
 
-// findSent is find for a message that a program sends: topics get it, too, and
-// where there are none of all those it is for, it goes nowhere.
+// findSent is find for a message that an RMR application sends, which can also be routed to topics. If all of its
+// destinations are missing topics, the reason is no_topic.
 func findSent(v *fsm.View, ask routing.Query) api.RouteFound {
 	found := find(v, ask)
 	missing := missingTopics(v, found.Groups)
@@ -55,7 +54,7 @@ func findSent(v *fsm.View, ask routing.Query) api.RouteFound {
 	return found
 }
 
-// missingTopics are those that groups name and that there are not.
+// missingTopics returns the topics in groups that do not exist.
 func missingTopics(v *fsm.View, groups [][]string) []string {
 	var missing []string
 	for _, member := range slices.Concat(groups...) {
@@ -66,9 +65,9 @@ func missingTopics(v *fsm.View, groups [][]string) []string {
 	return missing
 }
 
-// onTheWay says what lies between the sender and the endpoints of an answer.
+// explainPath describes how a message gets from its sender to the endpoints that the lookup found.
 func (s *Server) onTheWay(v *fsm.View, ask routing.Query, found *api.RouteFound) []string {
-	why := aboutSender(v, ask.Sender.Name)
+	why := explainSender(v, ask.Sender.Name)
 	if found.Reason != "" {
 		return why
 	}
@@ -98,7 +97,7 @@ func (s *Server) onTheWay(v *fsm.View, ask routing.Query, found *api.RouteFound)
 				why = append(why, s.aboutTopic(v, name)...)
 			}
 		}
-		if dead := deadOf(v, g); len(dead) > 0 && len(dead) < len(g) {
+		if dead := deadEndpoints(v, g); len(dead) > 0 && len(dead) < len(g) {
 			why = append(why, fmt.Sprintf("%s found dead and passed over", strings.Join(dead, " and ")))
 		}
 		why = append(why, s.passedOver(v, g)...)
@@ -106,7 +105,7 @@ func (s *Server) onTheWay(v *fsm.View, ask routing.Query, found *api.RouteFound)
 	return why
 }
 
-func aboutSender(v *fsm.View, sender string) []string {
+func explainSender(v *fsm.View, sender string) []string {
 	if sender == "" {
 		return nil
 	}
@@ -116,7 +115,7 @@ func aboutSender(v *fsm.View, sender string) []string {
 		near := nearNames(sender, names(slices.Values(v.Apps), func(a fsm.App) string { return a.Name }))
 		for _, a := range v.Apps {
 			if host, _, err := net.SplitHostPort(a.Name); err == nil && host == strings.Trim(sender, "[]") {
-				near = strconv.Quote(a.Name) // a sender is named with its port
+				near = strconv.Quote(a.Name) // the user omitted the sender's port
 				break
 			}
 		}
@@ -131,8 +130,8 @@ func aboutSender(v *fsm.View, sender string) []string {
 	return []string{fmt.Sprintf("%s has this table, version %d", a.Name, a.Acked)}
 }
 
-// aboutTopic says who gets what comes to a topic as a message, nothing where
-// there is no such topic.
+// explainTopic describes the receivers of a message that is routed to a topic. It returns nil if the topic does not
+// exist.
 func (s *Server) aboutTopic(v *fsm.View, name string) []string {
 	t := v.Graph.Topic(name)
 	if t == nil {
@@ -146,8 +145,7 @@ func (s *Server) aboutTopic(v *fsm.View, name string) []string {
 	return append([]string{fmt.Sprintf("topic %q has %s; a message crosses none of its links", name, who)}, listen...)
 }
 
-// passedOver says which of those of whom one gets a message this node has
-// something against, and what.
+// explainSkipped describes which endpoints of a round-robin group this node avoids, and why.
 func (s *Server) passedOver(v *fsm.View, group []string) (why []string) {
 	if s.config.Endpoints == nil {
 		return nil
@@ -168,6 +166,6 @@ func (s *Server) passedOver(v *fsm.View, group []string) (why []string) {
 	return why
 }
 
-func deadOf(v *fsm.View, group []string) []string {
+func deadEndpoints(v *fsm.View, group []string) []string {
 	return slices.DeleteFunc(slices.Clone(group), func(m string) bool { return !v.Distribution.IsDead(m) })
 }

@@ -13,49 +13,48 @@ import (
 )
 
 const (
-	// mostTraces is how many traces of real events and messages run at a time.
-	mostTraces = 16
-	// mostTraced is how many events one is for at most.
-	mostTraced = 1000
-	// traceTime is how long one waits unless told otherwise, longestTrace at
-	// most.
-	traceTime    = time.Minute
-	longestTrace = time.Hour
+	// maxTraces limits the number of concurrent live traces.
+	maxTraces = 16
+	// maxTraceCount limits the number of events or messages in one trace.
+	maxTraceCount = 1000
+	// The default and maximum durations of a trace.
+	defaultTraceWait = time.Minute
+	maxTraceWait     = time.Hour
 )
 
-// EventTraces looks on at topics; *delivery.Hub does.
+// EventTraces provides the topics whose events can be traced. *delivery.Hub implements it.
 type EventTraces interface {
 	// Topic returns the topic of that name, nil if there is none.
 	Topic(name string) *delivery.Topic
 }
 
-// MessageTraces looks on at RMR messages.
+// MessageTraces starts live traces of RMR messages.
 type MessageTraces interface {
-	// Trace begins to look on at the next count messages that f is for.
+	// Trace starts a trace of the next count messages that match f.
 	Trace(f api.MessageFilter, count int) MessageTrace
 }
 
-// MessageTrace tells of messages that came to this node.
+// MessageTrace is a live trace of the messages that arrive at this node.
 type MessageTrace interface {
-	// Next returns the next one, or ctx's error. What became of it is told by
-	// settle, which waits for a while, or until its ctx ends.
+	// Next waits for the next message, or returns ctx's error. Calling settle returns the message's outcome; it waits
+	// briefly for delivery to finish, or until its context is done.
 	Next(ctx context.Context) (settle func(context.Context) api.MessageTrace, err error)
-	// Missed returns how many more came since the last call than could be told of.
+	// Missed returns the number of matching messages since the previous call that arrived too fast to be traced.
 	Missed() uint64
 	End()
 }
 
-// onlooker is a trace of events or messages.
-type onlooker struct {
+// liveTrace is a running trace of either events or messages.
+type liveTrace struct {
 	next   func(context.Context) (settle func(context.Context) api.TraceLine, err error)
 	missed func() uint64
-	// alive says why there is nothing more to come; nil: there may be.
+	// alive returns an error if nothing more can arrive.
 	alive func() error
 	end   func()
 }
 
-// traceEvents answers with what becomes of the next events of a topic, as lines.
-func (s *Server) traceEvents(r *http.Request, count int) (*onlooker, error) {
+// events starts a trace of the next count events of a topic.
+func (s *Server) traceEvents(r *http.Request, count int) (*liveTrace, error) {
 	name := queryOf(r).Get("topic")
 	if s.config.EventTraces == nil {
 		return nil, refuse(api.NotBuilt, "this node carries no events")
@@ -70,20 +69,20 @@ func (s *Server) traceEvents(r *http.Request, count int) (*onlooker, error) {
 	return s.eventOnlooker(topic, count), nil
 }
 
-// knowTopic waits until this node's copy has a topic that others may have.
+// awaitTopic catches up with the leader if the local replica lacks the topic, which may have just been created.
 func (s *Server) knowTopic(r *http.Request, name string) error {
 	if stale(r) || s.config.Group.View().Graph.Topic(name) != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
 	_, err := s.config.Group.Read(ctx)
 	return err
 }
 
-func (s *Server) eventOnlooker(topic *delivery.Topic, count int) *onlooker {
+func (s *Server) eventOnlooker(topic *delivery.Topic, count int) *liveTrace {
 	trace := topic.Trace(count)
-	return &onlooker{
+	return &liveTrace{
 		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
 			seen, err := trace.Next(ctx)
 			return func(ctx context.Context) api.TraceLine {
@@ -102,15 +101,15 @@ func (s *Server) eventOnlooker(topic *delivery.Topic, count int) *onlooker {
 	}
 }
 
-// traceMessages answers with what becomes of the next messages, as lines.
-func (s *Server) traceMessages(r *http.Request, count int) (*onlooker, error) {
+// messages starts a trace of the next count messages that match the query.
+func (s *Server) traceMessages(r *http.Request, count int) (*liveTrace, error) {
 	q := queryOf(r)
 	f := api.MessageFilter{MType: q.number("mtype"), SubID: q.number("subid"), MEID: q.Get("meid"), Sender: q.Get("sender")}
 	if s.config.MessageTraces == nil {
 		return nil, refuse(api.NotBuilt, "this node carries no messages")
 	}
 	trace := s.config.MessageTraces.Trace(f, count)
-	return &onlooker{
+	return &liveTrace{
 		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
 			settle, err := trace.Next(ctx)
 			return func(ctx context.Context) api.TraceLine {
@@ -126,8 +125,8 @@ func (s *Server) traceMessages(r *http.Request, count int) (*onlooker, error) {
 	}, nil
 }
 
-// tracing streams what an onlooker sees. Of those there are only so many at a time.
-func (s *Server) tracing(begin func(r *http.Request, count int) (*onlooker, error)) func(http.ResponseWriter, *http.Request) error {
+// serve returns a handler that starts a trace with begin and streams its lines. It enforces maxTraces.
+func (s *Server) tracing(begin func(r *http.Request, count int) (*liveTrace, error)) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		count := queryOf(r).count("count", 1)
 		wait, _ := time.ParseDuration(queryOf(r).Get("for")) // 0 if absent
@@ -135,7 +134,7 @@ func (s *Server) tracing(begin func(r *http.Request, count int) (*onlooker, erro
 		case s.traces <- struct{}{}:
 			defer func() { <-s.traces }()
 		default:
-			return refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of live events and messages, which is the limit: end one of them, or try again later", s.config.Nodes.ID(), mostTraces))
+			return refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of live events and messages, which is the limit: end one of them, or try again later", s.config.Nodes.ID(), maxTraces))
 		}
 		look, err := begin(r, count)
 		if err != nil {
@@ -144,16 +143,16 @@ func (s *Server) tracing(begin func(r *http.Request, count int) (*onlooker, erro
 		defer look.end()
 		s.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
 			if lines.write(api.TraceLine{Tracing: s.config.Nodes.ID()}) == nil {
-				_ = lines.write(s.tell(ctx, r, lines, look, count, cmp.Or(wait, traceTime))) // the last line; the client may be gone
+				_ = lines.write(s.tell(ctx, r, lines, look, count, cmp.Or(wait, defaultTraceWait))) // best effort: the client may be gone
 			}
 		})
 		return nil
 	}
 }
 
-// tell writes what comes, and an empty line in quiet times. It returns the
-// last line.
-func (s *Server) tell(ctx context.Context, r *http.Request, lines *lineWriter, look *onlooker, count int, wait time.Duration) api.TraceLine {
+// streamTrace writes the lines of a trace, and an empty line at each heartbeat. It returns the final line, which the
+// caller writes.
+func (s *Server) tell(ctx context.Context, r *http.Request, lines *lineWriter, look *liveTrace, count int, wait time.Duration) api.TraceLine {
 	ctx, cancel := context.WithCancel(ctx)
 	seen := make(chan api.TraceLine)
 	var looking sync.WaitGroup
@@ -171,7 +170,7 @@ func (s *Server) tell(ctx context.Context, r *http.Request, lines *lineWriter, l
 			}
 		case <-quiet.C:
 			err := look.alive()
-			if err != nil && over { // what came before was told by now
+			if err != nil && over { // earlier events have had one heartbeat to be reported
 				return api.TraceLine{Error: wireError(err)}
 			}
 			over = err != nil
@@ -187,26 +186,26 @@ func (s *Server) tell(ctx context.Context, r *http.Request, lines *lineWriter, l
 	}
 }
 
-// run sends a line for each of count that come in time, and a last one.
-func (l *onlooker) run(ctx context.Context, count int, wait time.Duration, to chan<- api.TraceLine) {
+// run sends a line for each of up to count items that arrive within wait, and then a final line.
+func (l *liveTrace) run(ctx context.Context, count int, wait time.Duration, to chan<- api.TraceLine) {
 	inTime, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for range count {
 		settle, err := l.next(inTime)
 		if err != nil {
-			offer(ctx, to, api.TraceLine{Missed: l.missed(), Ended: "time"})
+			sendLine(ctx, to, api.TraceLine{Missed: l.missed(), Ended: "time"})
 			return
 		}
 		line := settle(ctx)
 		line.Missed = l.missed()
-		if !offer(ctx, to, line) {
+		if !sendLine(ctx, to, line) {
 			return
 		}
 	}
-	offer(ctx, to, api.TraceLine{Ended: "count"})
+	sendLine(ctx, to, api.TraceLine{Ended: "count"})
 }
 
-func offer(ctx context.Context, to chan<- api.TraceLine, line api.TraceLine) bool {
+func sendLine(ctx context.Context, to chan<- api.TraceLine, line api.TraceLine) bool {
 	select {
 	case to <- line:
 		return true

@@ -15,16 +15,15 @@ import (
 	"floe/transport/http/script"
 )
 
-// Natives knows who listens natively; *native.Native does.
+// Natives reports on connection-scoped ("native") subscribers, such as floe sub. *native.Native implements it.
 type Natives interface {
-	// Interest returns how many subscribers of this node want a topic, and
-	// the other nodes that have some.
+	// Interest returns the number of this node's subscribers to a topic, and the ids of the other nodes that have any.
 	Interest(topic topics.ID) (here int, nodes []string)
-	// ByTopic sums up the subscribers of this node; the map is the caller's.
+	// ByTopic sums the counters of this node's subscribers by topic. The caller owns the map.
 	ByTopic() map[topics.ID]delivery.Counts
 }
 
-// traceTopic says what would become of an event.
+// traceTopic predicts which subscribers would receive an event.
 func (s *Server) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) {
 	name := q.Get("topic")
 	cost, text := eventCost(q)
@@ -46,8 +45,7 @@ func (s *Server) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) {
 	return trace.out, nil
 }
 
-// eventCost reads what an event's context says of its cost, and how that was
-// read where it is no plain number.
+// eventCost returns the event cost that the query gives, and its costNote.
 func eventCost(q query) (cost int32, how string) {
 	text := ""
 	for _, pair := range q.Values["context"] {
@@ -57,12 +55,11 @@ func eventCost(q query) (cost int32, how string) {
 	}
 	text = cmp.Or(q.Get("cost"), text)
 	cost = topics.ParseCost([]byte(text))
-	return cost, howRead(cost, text)
+	return cost, costNote(cost, text)
 }
 
-// howRead says how a cost was read of a context's text, where that is no plain
-// number.
-func howRead(cost int32, text string) string {
+// costNote explains how cost was derived from the context entry text. It is empty if text is a plain number.
+func costNote(cost int32, text string) string {
 	switch {
 	case text == "":
 		return ", as its context has no cost"
@@ -72,11 +69,11 @@ func howRead(cost int32, text string) string {
 	return ""
 }
 
-// topicTrace is a trace being made.
+// topicTrace builds the predicted trace of one event.
 type topicTrace struct {
 	server  *Server
 	view    *fsm.View
-	figures receiverFigures
+	figures statsLookup
 	out     api.TopicTrace
 }
 
@@ -84,12 +81,12 @@ func (t *topicTrace) why(format string, args ...any) {
 	t.out.Why = append(t.out.Why, fmt.Sprintf(format, args...))
 }
 
-// hop adds one link of the topic.
+// hop adds one link of the topic, and the receivers behind it.
 func (t *topicTrace) hop(from *topics.Topic, h topics.Hop) {
 	to, remote := LinkName(t.view, h.Link)
 	link := api.TraceLink{To: to, Remote: remote, Cost: h.Link.Cost, Passes: topics.Passes(h.Link.Cost, t.out.Cost)}
 	t.out.Links = append(t.out.Links, link)
-	shown := shownTarget(to, remote)
+	shown := targetText(to, remote)
 	switch {
 	case !link.Passes:
 		t.why("the link to %s holds it: its cost %d is lower", shown, link.Cost)
@@ -109,11 +106,11 @@ func (t *topicTrace) hop(from *topics.Topic, h topics.Hop) {
 	if remote := h.Link.Remote; remote != nil && remote.Messages != nil {
 		t.message(*remote.Messages)
 	}
-	t.receiver("  ", otherEnd(h.Link.Remote), api.TraceReceiver{Topic: to, Figures: t.figures.receiver(from, h.Link.Serial)})
+	t.receiver("  ", remoteReceiver(h.Link.Remote), api.TraceReceiver{Topic: to, Figures: t.figures.receiver(from, h.Link.Serial)})
 }
 
-// message says where a message goes that the event leaves as; its MEID, the
-// context entry meid, is not known here.
+// message explains the route of an event that a link converts to an RMR message. The message's MEID comes from the
+// event's context entry "meid", which is unknown here.
 func (t *topicTrace) message(to topics.Messages) {
 	found := find(t.view, routing.Query{MType: to.MType, SubID: to.SubID})
 	if found.Reason == string(routing.UnknownMEID) {
@@ -128,22 +125,22 @@ func (t *topicTrace) message(to topics.Messages) {
 	}
 }
 
-func shownTarget(to, remote string) string {
+func targetText(to, remote string) string {
 	if remote == "" {
 		return script.QuoteTopic(to)
 	}
 	return to
 }
 
-// otherEnd names who takes an event that leaves the cluster.
-func otherEnd(r *topics.Remote) string {
+// remoteReceiver returns a label for the receiver of a link that leaves the graph.
+func remoteReceiver(r *topics.Remote) string {
 	if r != nil && r.Messages != nil {
 		return "the relay of this node"
 	}
 	return "the other end"
 }
 
-// topic adds the subscribers of a topic that the event comes to.
+// topic adds the subscribers of a topic that the event reaches.
 func (t *topicTrace) topic(of *topics.Topic, indent string) {
 	name := script.QuoteTopic(of.Name)
 	natives, listen := t.server.natives(of)
@@ -161,7 +158,8 @@ func (t *topicTrace) topic(of *topics.Topic, indent string) {
 	}
 }
 
-// natives are those who listen to a topic natively, with a line for each node.
+// nativeSubscribers returns a topic's connection-scoped subscribers, with one entry and one line of explanation for
+// each node.
 func (s *Server) natives(of *topics.Topic) (all []api.TraceNative, why []string) {
 	if s.config.Natives == nil {
 		return nil, nil
@@ -186,14 +184,14 @@ func (s *Server) natives(of *topics.Topic) (all []api.TraceNative, why []string)
 	return all, why
 }
 
-// receiver adds who gets the event, with how that went so far.
+// receiver adds one receiver of the event, with its current status.
 func (t *topicTrace) receiver(indent, who string, r api.TraceReceiver) {
 	t.out.Receivers = append(t.out.Receivers, r)
-	t.why("%s%s gets it%s", indent, who, soFar(r.Figures))
+	t.why("%s%s gets it%s", indent, who, receiverStatus(r.Figures))
 }
 
-// soFar says how a receiver does, nothing where all is well.
-func soFar(f *api.Figures) string {
+// receiverStatus describes a receiver's failures, backlog and drops. It is empty for a healthy receiver.
+func receiverStatus(f *api.Figures) string {
 	if f == nil {
 		return ""
 	}

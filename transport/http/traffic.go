@@ -12,8 +12,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// traffic answers with what this node counted by topic and link, of the named
-// topics or of all. It looks at this node alone and needs no leader.
+// traffic returns this node's counters by topic and link, for the named topics or for all. It needs no leader.
 func (s *Server) traffic(_ context.Context, r *http.Request) (api.Traffic, error) {
 	out := api.Traffic{Node: s.config.Nodes.ID(), Topics: []api.TopicTraffic{}}
 	named, v := map[string]bool{}, s.config.Group.View()
@@ -34,8 +33,8 @@ func (s *Server) traffic(_ context.Context, r *http.Request) (api.Traffic, error
 	return out, nil
 }
 
-// allTraffic are a node's figures of the topics that there are, by name, with
-// those of native subscribers unless natives is nil.
+// allTraffic returns a node's counters for the existing topics, sorted by name. They include connection-scoped
+// subscribers unless natives is nil.
 func allTraffic(v *fsm.View, stats delivery.Stats, natives Natives) (out []api.TopicTraffic) {
 	var streams map[topics.ID]delivery.Counts
 	if natives != nil {
@@ -50,7 +49,7 @@ func allTraffic(v *fsm.View, stats delivery.Stats, natives Natives) (out []api.T
 	for _, counted := range stats.Topics {
 		add(counted)
 	}
-	for id := range streams { // all their events came from other nodes
+	for id := range streams { // topics whose events all came from other nodes
 		add(delivery.TopicStats{ID: id})
 	}
 	slices.SortFunc(out, func(a, b api.TopicTraffic) int { return cmp.Compare(a.Name, b.Name) })

@@ -13,11 +13,11 @@ import (
 	"floe/transport/http/api"
 )
 
-// watch answers with every change after an index, in order, as server-sent
-// events: change, progress in quiet times, gap where changes are forgotten.
-// Each has the index as its id, so that Last-Event-ID goes on at any node.
+// watch streams the changes after an index, in order, as server-sent events: "change", "progress" when idle, and "gap"
+// if changes are no longer retained. Each event's id is its index, so a client can resume on any node with
+// Last-Event-ID.
 func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
-	ctx, cancel := context.WithTimeout(r.Context(), patience(r))
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	from, err := s.watchFrom(ctx, r)
 	cancel()
 	if err != nil {
@@ -28,9 +28,8 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// watchFrom returns the index after which changes are wanted, that of now
-// unless one is named. One that is to come is refused: it is of another
-// cluster.
+// watchFrom returns the index after which the watch starts, by default the current one. It rejects a future index,
+// which must have come from another cluster.
 func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error) {
 	q := r.URL.Query()
 	text, named := q.Get("from"), q.Has("from")
@@ -38,7 +37,7 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 		text, named = last, true
 	}
 	v := s.config.Group.View()
-	if err := hasHistory(v); err != nil {
+	if err := requireHistory(v); err != nil {
 		return 0, err
 	}
 	if !named {
@@ -53,7 +52,7 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 		return 0, refuse(api.BadRequest, fmt.Sprintf("cannot watch from %q, which is not an index", text))
 	}
 	if from == 0 {
-		return v.History.Floor(), nil // all that is remembered
+		return v.History.Floor(), nil // start at the oldest retained change
 	}
 	if from > v.Index && !stale(r) {
 		if v, err = s.config.Group.Read(ctx); err != nil {
@@ -66,8 +65,8 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 	return from, nil
 }
 
-// follow sends what comes after an index until the client, the cluster or the
-// server ends.
+// follow sends the changes after index at, until the client disconnects or loses access, the node joins another
+// cluster, or the server shuts down.
 func (s *Server) follow(ctx context.Context, r *http.Request, out *eventWriter, at uint64) {
 	clusterID := s.config.Group.View().ClusterID
 	if out.progress(s.config.Nodes.ID(), at) != nil {
@@ -79,11 +78,11 @@ func (s *Server) follow(ctx context.Context, r *http.Request, out *eventWriter, 
 		changed := s.config.Group.Changed()
 		v := s.config.Group.View()
 		if v.ClusterID != clusterID {
-			_ = out.event("error", at, refuse(api.NotReady, "this node joined another cluster")) // the last event
+			_ = out.event("error", at, refuse(api.NotReady, "this node joined another cluster")) // best effort: the stream ends anyway
 			return
 		}
 		if err := s.revoked(r); err != nil {
-			_ = out.event("error", at, wireError(err)) // the last event
+			_ = out.event("error", at, wireError(err)) // best effort: the stream ends anyway
 			return
 		}
 		next, err := out.changes(v, at)
@@ -98,7 +97,7 @@ func (s *Server) follow(ctx context.Context, r *http.Request, out *eventWriter, 
 		case <-changed:
 		case <-ctx.Done():
 			return
-		case <-quiet.C: // what is in v was sent, and what came since waits
+		case <-quiet.C: // all changes up to v.Index were sent; later ones follow in the next iteration
 			at = max(at, v.Index)
 			if out.progress(s.config.Nodes.ID(), at) != nil {
 				return
@@ -114,8 +113,7 @@ type eventWriter struct {
 	to io.Writer
 }
 
-// changes sends those of a view after an index, and returns the index up to
-// which everything is sent.
+// changes sends v's changes after index at, and returns the index up to which all changes have been sent.
 func (w *eventWriter) changes(v *fsm.View, at uint64) (uint64, error) {
 	if v.Index <= at {
 		return at, nil
@@ -127,7 +125,7 @@ func (w *eventWriter) changes(v *fsm.View, at uint64) (uint64, error) {
 		return v.Index, w.event("gap", v.Index, gap)
 	}
 	for _, c := range changes {
-		if err := w.event("change", c.Index, record(v, c)); err != nil {
+		if err := w.event("change", c.Index, toRecord(v, c)); err != nil {
 			return at, err
 		}
 		at = c.Index
@@ -139,8 +137,7 @@ func (w *eventWriter) progress(node string, at uint64) error {
 	return w.event("progress", at, api.Progress{Index: at, Node: node})
 }
 
-// event sends one event at once; a client that takes nothing for bodyTimeout
-// loses its connection.
+// event sends and flushes one event. A client that reads nothing for bodyTimeout is disconnected.
 func (w *eventWriter) event(name string, id uint64, data any) error {
 	b, err := json.Marshal(data)
 	if err != nil {
