@@ -2,6 +2,8 @@ package http
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/http"
 
 	"floe/fsm"
@@ -21,7 +23,7 @@ const (
 // in this file infer those types from a function's signature when they can.
 type handler struct {
 	// serve returns an error only if it has written nothing.
-	serve                     func(*Server, http.ResponseWriter, *http.Request) error
+	serve                     func(*replica, http.ResponseWriter, *http.Request) error
 	requestType, responseType string   // content types; requestType is empty if there is no request body
 	body                      any      // a value of the JSON body's type
 	required                  []string // the fields that the body must have
@@ -30,13 +32,13 @@ type handler struct {
 
 // call adapts a function that returns a single response.
 func call[T any](f func(context.Context, *http.Request) (T, error)) handler {
-	return jsonHandler(func(ctx context.Context, _ *Server, r *http.Request) (T, error) { return f(ctx, r) })
+	return jsonHandler(func(ctx context.Context, _ *replica, r *http.Request) (T, error) { return f(ctx, r) })
 }
 
 // read adapts a function that computes its response from the replicated state.
 func read[T any](f func(*fsm.View, query) (T, error)) handler {
-	return jsonHandler(func(ctx context.Context, s *Server, r *http.Request) (none T, err error) {
-		v, err := s.view(ctx)
+	return jsonHandler(func(ctx context.Context, p *replica, r *http.Request) (none T, err error) {
+		v, err := p.view(ctx)
 		if err != nil {
 			return none, err
 		}
@@ -59,21 +61,21 @@ func withBody[B, T any](f func(context.Context, *http.Request, B) (T, error), li
 
 // removal returns a handler that proposes an op which either removes one item or fails.
 func removal(op func(query) fsm.Op) handler {
-	return jsonHandler(func(ctx context.Context, s *Server, r *http.Request) (api.Removed, error) {
-		_, err := s.propose(ctx, r, op(queryOf(r)))
+	return jsonHandler(func(ctx context.Context, p *replica, r *http.Request) (api.Removed, error) {
+		_, err := p.propose(ctx, r, op(queryOf(r)))
 		return api.Removed{Removed: 1}, err
 	})
 }
 
-func jsonHandler[T any](f func(context.Context, *Server, *http.Request) (T, error)) handler {
-	return handler{responseType: jsonType, responses: []any{*new(T)}, serve: func(s *Server, w http.ResponseWriter, r *http.Request) error {
-		return s.answer(w, r, func(ctx context.Context) (any, error) { return f(ctx, s, r) })
+func jsonHandler[T any](f func(context.Context, *replica, *http.Request) (T, error)) handler {
+	return handler{responseType: jsonType, responses: []any{*new(T)}, serve: func(p *replica, w http.ResponseWriter, r *http.Request) error {
+		return p.respond(w, r, func(ctx context.Context) (any, error) { return f(ctx, p, r) })
 	}}
 }
 
 // stream adapts a function that writes its own response.
 func stream(f func(http.ResponseWriter, *http.Request) error, gives string, answers ...any) handler {
-	return handler{responseType: gives, responses: answers, serve: func(_ *Server, w http.ResponseWriter, r *http.Request) error { return f(w, r) }}
+	return handler{responseType: gives, responses: answers, serve: func(_ *replica, w http.ResponseWriter, r *http.Request) error { return f(w, r) }}
 }
 
 // raw adapts an ordinary HTTP handler.
@@ -94,4 +96,42 @@ func (h handler) withRequest(contentType string) handler {
 func (h handler) withResponse(contentType string, answers ...any) handler {
 	h.responseType, h.responses = contentType, answers
 	return h
+}
+
+func writeJSON(w http.ResponseWriter, status int, v any) {
+	b, err := json.Marshal(v)
+	if err != nil {
+		status, b = http.StatusInternalServerError, []byte(`{"error":{"kind":"internal","message":"the answer can't be encoded"}}`)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, _ = w.Write(append(b, '\n')) // fails only if the client is gone
+}
+
+func writeText(w http.ResponseWriter, status int, text string) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = fmt.Fprintln(w, text) // fails only if the client is gone
+}
+
+// textResponse is a plain-text response with extra headers.
+type textResponse struct {
+	body    []byte
+	headers map[string]string
+}
+
+func (t textResponse) write(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	for name, value := range t.headers {
+		w.Header().Set(name, value)
+	}
+	_, _ = w.Write(t.body) // fails only if the client is gone
+}
+
+// nonNil replaces a nil slice with an empty one, which JSON encodes as [] rather than null.
+func nonNil[T any](all []T) []T {
+	if all == nil {
+		return []T{}
+	}
+	return all
 }

@@ -18,10 +18,16 @@ import (
 // plan.
 const applyAttempts = 5
 
+// applyService applies graph scripts.
+type applyService struct {
+	replica  *replica
+	clusters Clusters
+}
+
 // apply changes the graph to match a script, atomically.
-func (s *Server) apply(ctx context.Context, r *http.Request, ask api.Apply) (api.Applied, error) {
+func (s *applyService) apply(ctx context.Context, r *http.Request, ask api.Apply) (api.Applied, error) {
 	if len(ask.Script) > smallBytes {
-		v, err := s.config.Group.Read(ctx)
+		v, err := s.replica.Read(ctx)
 		if err == nil {
 			err = checkScriptSize(ask.Script, v.Graph)
 		}
@@ -42,12 +48,12 @@ func (s *Server) apply(ctx context.Context, r *http.Request, ask api.Apply) (api
 	return api.Applied{}, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
-func (s *Server) applyOnce(ctx context.Context, r *http.Request, wanted *desiredGraph, ask api.Apply) (api.Applied, error) {
-	v, err := s.config.Group.Read(ctx)
+func (s *applyService) applyOnce(ctx context.Context, r *http.Request, wanted *desiredGraph, ask api.Apply) (api.Applied, error) {
+	v, err := s.replica.Read(ctx)
 	if err != nil {
 		return api.Applied{}, err
 	}
-	plan := &graphPlan{view: v, changes: []api.Change{}, remote: func(cluster, name string) (topics.Remote, error) { return s.remote(ctx, cluster, name) }}
+	plan := &graphPlan{view: v, changes: []api.Change{}, remote: func(cluster, name string) (topics.Remote, error) { return s.clusters.Topic(ctx, cluster, name) }}
 	if err := plan.compare(wanted, ask.Prune); err != nil {
 		return api.Applied{}, err
 	}
@@ -55,7 +61,7 @@ func (s *Server) applyOnce(ctx context.Context, r *http.Request, wanted *desired
 	if ask.Check || len(plan.ops) == 0 {
 		return applied, nil
 	}
-	result, err := s.propose(ctx, r, fsm.Batch{Ops: plan.ops})
+	result, err := s.replica.propose(ctx, r, fsm.Batch{Ops: plan.ops})
 	applied.Index = result.Index
 	return applied, err
 }

@@ -2,6 +2,7 @@ package http
 
 import (
 	"context"
+	"net"
 	"net/http"
 
 	"floe/fsm"
@@ -14,14 +15,20 @@ type Apps interface {
 	Apps(ctx context.Context) []api.App
 }
 
+// appService lists RMR applications and controls how route tables are distributed to them.
+type appService struct {
+	replica *replica
+	apps    Apps // may be nil
+}
+
 // list returns each application with the table versions that it was sent and has acknowledged.
-func (s *Server) listApps(ctx context.Context, _ *http.Request) ([]api.App, error) {
-	v, err := s.view(ctx)
+func (s *appService) list(ctx context.Context, _ *http.Request) ([]api.App, error) {
+	v, err := s.replica.view(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if s.config.Apps != nil {
-		return nonNil(s.config.Apps.Apps(ctx)), nil
+	if s.apps != nil {
+		return nonNil(s.apps.Apps(ctx)), nil
 	}
 	out := []api.App{}
 	for _, a := range v.Apps {
@@ -39,7 +46,7 @@ func RecordedApp(a fsm.App) api.App {
 	return out
 }
 
-func (s *Server) showRelay(v *fsm.View, _ query) (api.Relay, error) {
+func (s *appService) showRelay(v *fsm.View, _ query) (api.Relay, error) {
 	return relayOf(v), nil
 }
 
@@ -49,9 +56,38 @@ func relayOf(v *fsm.View) api.Relay {
 }
 
 // setRelay returns the relay settings after the change.
-func (s *Server) setRelay(ctx context.Context, r *http.Request, ask api.SetRelay) (api.Relay, error) {
-	if _, err := s.propose(ctx, r, fsm.SetRelay{On: ask.On, MType: ask.MType}); err != nil {
+func (s *appService) setRelay(ctx context.Context, r *http.Request, ask api.SetRelay) (api.Relay, error) {
+	if _, err := s.replica.propose(ctx, r, fsm.SetRelay{On: ask.On, MType: ask.MType}); err != nil {
 		return api.Relay{}, err
 	}
-	return relayOf(s.config.Group.View()), nil
+	return relayOf(s.replica.View()), nil
+}
+
+func (s *appService) listListeners(v *fsm.View, _ query) (api.Listeners, error) {
+	return api.Listeners{Addresses: nonNil(v.Listeners)}, nil
+}
+
+func (s *appService) addListeners(ctx context.Context, r *http.Request, ask api.Listeners) (api.Listeners, error) {
+	return s.changeListeners(ctx, r, fsm.ChangeListeners{Add: withControlPort(ask.Addresses)})
+}
+
+func (s *appService) removeListeners(ctx context.Context, r *http.Request, ask api.Listeners) (api.Listeners, error) {
+	return s.changeListeners(ctx, r, fsm.ChangeListeners{Remove: withControlPort(ask.Addresses)})
+}
+
+func (s *appService) changeListeners(ctx context.Context, r *http.Request, op fsm.ChangeListeners) (api.Listeners, error) {
+	if _, err := s.replica.propose(ctx, r, op); err != nil {
+		return api.Listeners{}, err
+	}
+	return s.listListeners(s.replica.View(), queryOf(r))
+}
+
+// withControlPort adds the default port to the addresses that have none.
+func withControlPort(addresses []string) []string {
+	for i, address := range addresses {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			addresses[i] = fsm.ControlAddress(address)
+		}
+	}
+	return addresses
 }

@@ -8,7 +8,10 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
 	"floe/transport/http/api"
@@ -21,23 +24,31 @@ import (
 // held up on a slow network.
 const backupPart = 256 << 10
 
+// backupService creates and restores backups.
+type backupService struct {
+	replica   *replica
+	program   string
+	log       hclog.Logger
+	restoring sync.Mutex // limits memory use to one backup at a time
+}
+
 // backup sends the cluster's state at a single index. It encodes the view twice, first only to compute Content-Length;
 // views are immutable, so both passes produce the same bytes.
-func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
+func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
-	ctx, err := s.withCopy(ctx, w, r)
+	ctx, err := s.replica.pinStaleView(ctx, w, r)
 	if err != nil {
 		return err
 	}
-	v, err := s.view(ctx)
+	v, err := s.replica.view(ctx)
 	if err != nil {
 		return err
 	}
 	if v.ClusterID == "" { // an empty backup could overwrite a good one
-		return refuse(api.NotReady, fmt.Sprintf("node %s is in no cluster, so it has nothing to back up", s.config.Nodes.ID()))
+		return refuse(api.NotReady, fmt.Sprintf("node %s is in no cluster, so it has nothing to back up", s.replica.node.ID()))
 	}
-	header := s.backupHeader(v)
+	header := s.header(v)
 	size, err := backup.Size(ctx, header, v.WriteBackup)
 	if err != nil {
 		return fmt.Errorf("the size of the backup: %w", err)
@@ -52,9 +63,9 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (s *Server) backupHeader(v *fsm.View) backup.Header {
+func (s *backupService) header(v *fsm.View) backup.Header {
 	h := backup.Header{
-		Program: s.config.Program, Node: s.config.Nodes.ID(), ClusterID: v.ClusterID, ClusterVersion: v.Version,
+		Program: s.program, Node: s.replica.node.ID(), ClusterID: v.ClusterID, ClusterVersion: v.Version,
 		Index: v.Index, Digest: v.Digest().String(), Time: time.Now().UTC().Format(time.RFC3339),
 		Topics: v.Graph.Len(), Routes: v.Routes.Loaded.Table.Len(), MEIDs: v.Routes.Loaded.MEIDs.Len(),
 	}
@@ -66,7 +77,7 @@ func (s *Server) backupHeader(v *fsm.View) backup.Header {
 }
 
 // restore loads a backup into a cluster that no user has changed yet.
-func (s *Server) restore(ctx context.Context, r *http.Request) (api.Restored, error) {
+func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Restored, error) {
 	if !s.restoring.TryLock() {
 		return api.Restored{}, refuse(api.Changed, "this node is restoring another backup; nothing was changed")
 	}
@@ -83,7 +94,7 @@ func (s *Server) restore(ctx context.Context, r *http.Request) (api.Restored, er
 	if err != nil {
 		return api.Restored{}, err
 	}
-	now := s.config.Group.View()
+	now := s.replica.View()
 	s.log.Info("backup restored", "from", header.ClusterID, "index", result.Index)
 	return api.Restored{
 		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index, Index: result.Index, Digest: v.Digest().String(),
@@ -114,7 +125,7 @@ func readBackup(r *http.Request) (header backup.Header, content []byte, err erro
 
 // restorable decodes a backup's content and checks that it can be restored. The state machine repeats the check at
 // commit; doing it here avoids staging a backup in vain.
-func (s *Server) restorable(ctx context.Context, header backup.Header, content []byte) (*fsm.View, error) {
+func (s *backupService) restorable(ctx context.Context, header backup.Header, content []byte) (*fsm.View, error) {
 	v, err := fsm.ReadBackup(bytes.NewReader(content))
 	if err != nil {
 		return nil, err
@@ -122,24 +133,24 @@ func (s *Server) restorable(ctx context.Context, header backup.Header, content [
 	if v.Digest().String() != header.Digest {
 		return nil, &fsm.Refusal{Kind: fsm.ErrBackup, Detail: "its content does not match the digest in its header"}
 	}
-	here, err := s.config.Group.Read(ctx)
+	here, err := s.replica.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return v, here.Restorable(v)
 }
 
-func (s *Server) restoreParts(ctx context.Context, content []byte, from string) (fsm.Result, error) {
+func (s *backupService) restoreParts(ctx context.Context, content []byte, from string) (fsm.Result, error) {
 	id, parts := rand.Uint64(), 0
 	for len(content) > 0 {
 		part := content[:min(backupPart, len(content))]
 		content = content[len(part):]
-		if _, err := s.config.Group.Propose(ctx, fsm.StageRestore{Restore: id, Part: parts, Data: part}, from); err != nil {
+		if _, err := s.replica.Propose(ctx, fsm.StageRestore{Restore: id, Part: parts, Data: part}, from); err != nil {
 			return fsm.Result{}, stagingError(err)
 		}
 		parts++
 	}
-	return s.config.Group.Propose(ctx, fsm.CommitRestore{Restore: id, Parts: parts}, from)
+	return s.replica.Propose(ctx, fsm.CommitRestore{Restore: id, Parts: parts}, from)
 }
 
 // stagingError wraps an error from proposing one part. Even if that part's outcome is unknown, nothing was restored,

@@ -5,8 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"floe/routing"
 	"floe/transport/http/api"
@@ -35,16 +40,6 @@ var (
 	meidsLimit  = jsonLimit{bulkBytes, routing.MaxMEIDs}
 	importLimit = jsonLimit{bulkBytes, bulkBytes / minReceiver}
 )
-
-// eventLimit returns a body limit that admits every publishable event. JSON escaping expands a byte to at most six.
-// Each context entry takes at least four bytes of an event, except for up to 129 whose keys are shorter than two bytes.
-func (s *Server) eventLimit() jsonLimit {
-	size := bulkBytes
-	if s.config.EventSizeMax > 0 {
-		size = min(size, s.config.EventSizeMax)
-	}
-	return jsonLimit{min(bulkBytes, 6*int64(size)+smallBytes), size/4 + 129}
-}
 
 // readJSON reads a body and checks its limits without decoding it.
 func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error) {
@@ -101,4 +96,116 @@ type nonNull bool
 func (p *nonNull) UnmarshalJSON(value []byte) error {
 	*p = string(value) != "null"
 	return nil
+}
+
+// decode reads a request body that must be a single JSON value without unknown fields. The needed fields are checked
+// for presence, because a zero value such as an empty topic name can be valid.
+func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error {
+	body, shape, err := readJSON(r, limit)
+	defer httpguard.Reclaim(len(body))
+	var refused *api.Error
+	if errors.As(err, &refused) {
+		return err
+	}
+	if err == nil && !utf8.Valid(body) { // the decoder would silently substitute U+FFFD
+		err = errors.New("it is not UTF-8")
+	}
+	if err == nil && hasLoneSurrogate(body) {
+		err = errors.New(`a \u escape is half a character`)
+	}
+	if err == nil {
+		err = decodeBody(body, shape, into)
+	}
+	if err == nil {
+		err = requireFields(body, needed)
+	}
+	if err != nil {
+		return refuse(api.BadRequest, "invalid request body: "+err.Error())
+	}
+	return nil
+}
+
+func decodeOne(body []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		return typeError(err)
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("more than one value")
+	}
+	return nil
+}
+
+// typeError rewords a decoder's error about a value of the wrong type.
+func typeError(err error) error {
+	var wrong *json.UnmarshalTypeError
+	if errors.As(err, &wrong) && wrong.Field != "" {
+		return fmt.Errorf("field %q is a %s but must be of type %s", wrong.Field, wrong.Value, wrong.Type)
+	}
+	if wrong != nil {
+		return fmt.Errorf("it is %s and should be an object", wrong.Value)
+	}
+	return err
+}
+
+// hasLoneSurrogate reports whether JSON text contains a \u escape of an unpaired UTF-16 surrogate, which the decoder
+// would silently replace with U+FFFD. It need not track string boundaries: in JSON, backslashes occur only in strings.
+func hasLoneSurrogate(b []byte) bool {
+	for {
+		i := bytes.IndexByte(b, '\\')
+		if i < 0 {
+			return false
+		}
+		b = b[i:]
+		r, ok := parseEscape(b)
+		switch {
+		case !ok:
+			b = b[min(2, len(b)):]
+		case !utf16.IsSurrogate(r):
+			b = b[6:]
+		default:
+			next, _ := parseEscape(b[6:])
+			if utf16.DecodeRune(r, next) == '\uFFFD' {
+				return true
+			}
+			b = b[12:]
+		}
+	}
+}
+
+// parseEscape parses the \u escape at the start of b.
+func parseEscape(b []byte) (rune, bool) {
+	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(string(b[2:6]), 16, 16)
+	return rune(n), err == nil
+}
+
+// requireFields returns an error if one of the needed fields is missing or null.
+func requireFields(body []byte, needed []string) error {
+	if len(needed) == 0 {
+		return nil
+	}
+	var fields map[string]nonNull
+	if err := json.Unmarshal(body, &fields); err != nil {
+		return err
+	}
+	for _, name := range needed {
+		if !hasField(fields, name) {
+			return fmt.Errorf("the field %q is missing", name)
+		}
+	}
+	return nil
+}
+
+// hasField reports whether a field is present and not null. Like the JSON decoder, it ignores case.
+func hasField(fields map[string]nonNull, name string) bool {
+	for key, value := range fields {
+		if strings.EqualFold(key, name) && bool(value) {
+			return true
+		}
+	}
+	return false
 }

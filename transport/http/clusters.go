@@ -6,10 +6,17 @@ import (
 	"net/http"
 
 	"floe/fsm"
+	"floe/topics"
 	"floe/transport/http/api"
 )
 
-func (s *Server) listClusters(v *fsm.View, _ query) ([]api.Cluster, error) {
+// clusterService serves the list of federated clusters.
+type clusterService struct {
+	replica  *replica
+	clusters Clusters
+}
+
+func (s *clusterService) list(v *fsm.View, _ query) ([]api.Cluster, error) {
 	out := make([]api.Cluster, 0, len(v.Clusters))
 	for _, p := range v.Clusters {
 		out = append(out, clusterValue(p))
@@ -18,21 +25,18 @@ func (s *Server) listClusters(v *fsm.View, _ query) ([]api.Cluster, error) {
 }
 
 // add contacts the given addresses to learn the other cluster's id, and then registers that cluster.
-func (s *Server) addCluster(ctx context.Context, r *http.Request, ask api.Cluster) (api.Cluster, error) {
+func (s *clusterService) add(ctx context.Context, r *http.Request, ask api.Cluster) (api.Cluster, error) {
 	if ask.Name == "" || len(ask.Addresses) == 0 {
 		return api.Cluster{}, refuse(api.BadRequest, "another cluster needs a name and at least one peer address")
 	}
-	if s.config.Clusters == nil {
-		return api.Cluster{}, refuse(api.NotBuilt, "this node knows no other floe clusters")
-	}
-	peer, err := s.config.Clusters.Discover(ctx, ask.Name, ask.Addresses)
+	peer, err := s.clusters.Discover(ctx, ask.Name, ask.Addresses)
 	if err != nil {
 		return api.Cluster{}, err
 	}
 	if ask.ID != "" && ask.ID != peer.ID {
 		return api.Cluster{}, &fsm.Refusal{Kind: fsm.ErrCluster, Name: ask.Name, Detail: fmt.Sprintf("the addresses lead to cluster %s, not to %s", peer.ID, ask.ID)}
 	}
-	if _, err := s.propose(ctx, r, fsm.SetCluster{Cluster: peer}); err != nil {
+	if _, err := s.replica.propose(ctx, r, fsm.SetCluster{Cluster: peer}); err != nil {
 		return api.Cluster{}, err
 	}
 	return clusterValue(peer), nil
@@ -40,4 +44,17 @@ func (s *Server) addCluster(ctx context.Context, r *http.Request, ask api.Cluste
 
 func clusterValue(p fsm.Peer) api.Cluster {
 	return api.Cluster{Name: p.Name, ID: p.ID, Addresses: p.Addresses}
+}
+
+// noClusters replaces a nil Config.Clusters.
+type noClusters struct{}
+
+var errNoFederation = refuse(api.NotBuilt, "this node does not support federation")
+
+func (noClusters) Discover(context.Context, string, []string) (fsm.Peer, error) {
+	return fsm.Peer{}, errNoFederation
+}
+
+func (noClusters) Topic(context.Context, string, string) (topics.Remote, error) {
+	return topics.Remote{}, errNoFederation
 }

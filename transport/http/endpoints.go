@@ -1,8 +1,14 @@
 package http
 
 import (
+	"cmp"
+	"net/http"
+
+	"github.com/hashicorp/go-hclog"
+
 	"floe/fsm"
 	"floe/transport/http/api"
+	"floe/transport/routeload"
 )
 
 // endpoint is a row of the endpoint table. Routing, access control, query
@@ -21,10 +27,56 @@ type endpoint struct {
 // public is the role of an endpoint that needs no authentication.
 const public fsm.Role = "none"
 
-// endpoints returns the table. After a change, regenerate the documents:
+// services holds the handlers, grouped by resource. Each service has only the dependencies that it uses.
+type services struct {
+	topics     *topicService
+	links      *linkService
+	clusters   *clusterService
+	scripts    *applyService
+	imports    *importService
+	events     *eventService
+	routes     *routeService
+	apps       *appService
+	history    *historyService
+	backups    *backupService
+	traffic    *trafficService
+	traces     *traceService
+	liveTraces *liveTraceService
+	members    *memberService
+	settings   *settingService
+	tokens     *tokenService
+	health     *healthService
+}
+
+func newServices(c Config, r *replica, streams *streamer, log hclog.Logger) *services {
+	clusters := cmp.Or[Clusters](c.Clusters, noClusters{})
+	traces := &traceService{replica: r, figures: c.Figures, natives: c.Natives, endpoints: c.Endpoints}
+	return &services{
+		topics:   &topicService{replica: r, figures: c.Figures},
+		links:    &linkService{replica: r, clusters: clusters, figures: c.Figures},
+		clusters: &clusterService{replica: r, clusters: clusters},
+		scripts:  &applyService{replica: r, clusters: clusters},
+		imports:  &importService{replica: r, readOldManager: c.OldManager},
+		events:   &eventService{replica: r, streams: streams, events: c.Events, sizeMax: c.EventSizeMax},
+		routes:   &routeService{replica: r, loader: routeload.New(c.Group), refuseReserved: c.RefuseReserved},
+		apps:     &appService{replica: r, apps: c.Apps},
+		history:  &historyService{replica: r, streams: streams},
+		backups:  &backupService{replica: r, program: c.Program, log: log},
+		traffic:  &trafficService{replica: r, figures: c.Figures, natives: c.Natives, cluster: c.Cluster},
+		traces:   traces,
+		liveTraces: &liveTraceService{replica: r, streams: streams, explainer: traces,
+			eventTraces: c.EventTraces, messageTraces: c.MessageTraces, slots: make(chan struct{}, maxTraces)},
+		members:  &memberService{replica: r, nodes: c.Nodes},
+		settings: &settingService{settings: c.Settings},
+		tokens:   &tokenService{replica: r, tls: c.TLS != nil},
+		health:   &healthService{nodes: c.Nodes, serving: c.Serving},
+	}
+}
+
+// endpointTable returns all endpoints. After a change, regenerate the documents:
 //
 //	go test ./transport/http -run TestGeneratedFiles -update
-func (s *Server) endpoints() []endpoint {
+func endpointTable(s *services, metrics http.Handler) []endpoint {
 	var (
 		name      = aString.named("name", "the exact name").require()
 		topic     = aString.named("topic", "a topic name")
@@ -39,151 +91,151 @@ func (s *Server) endpoints() []endpoint {
 	)
 	return []endpoint{
 		{pattern: "GET /v1/topics", id: "listTopics", role: fsm.RoleRead,
-			handler: read(s.listTopics).withResponse(jsonType, []api.Topic{}, api.Topic{}),
+			handler: read(s.topics.list).withResponse(jsonType, []api.Topic{}, api.Topic{}),
 			summary: "List topics, sorted by name.",
 			params:  []param{aString.named("name", "return only this topic, as an object"), aString.named("after", "the last name of the previous page"), limit}},
-		{pattern: "POST /v1/topics", id: "createTopic", role: fsm.RoleOperate, handler: withBody(s.createTopic, bodyLimit, "name"),
+		{pattern: "POST /v1/topics", id: "createTopic", role: fsm.RoleOperate, handler: withBody(s.topics.create, bodyLimit, "name"),
 			summary: "Create a topic."},
 		{pattern: "DELETE /v1/topics", id: "destroyTopic", role: fsm.RoleOperate,
 			handler: removal(func(q query) fsm.Op { return fsm.DestroyTopic{Name: q.Get("name"), Force: q.flag("force")} }),
 			summary: "Delete a topic with its links and subscriptions.",
 			params:  []param{name, aBool.named("force", "delete it even if a route leads to it")}},
-		{pattern: "GET /v1/links", id: "listLinks", role: fsm.RoleRead, handler: read(s.listLinks),
+		{pattern: "GET /v1/links", id: "listLinks", role: fsm.RoleRead, handler: read(s.links.list),
 			summary: "List links. Those that leave the cluster include this node's counters.", params: []param{topic}},
-		{pattern: "POST /v1/links", id: "link", role: fsm.RoleOperate, handler: withBody(s.link, bodyLimit, "from", "to"),
+		{pattern: "POST /v1/links", id: "link", role: fsm.RoleOperate, handler: withBody(s.links.link, bodyLimit, "from", "to"),
 			summary: "Create a link, or change its cost with `replace`."},
-		{pattern: "DELETE /v1/links", id: "unlink", role: fsm.RoleOperate, handler: call(s.unlink),
+		{pattern: "DELETE /v1/links", id: "unlink", role: fsm.RoleOperate, handler: call(s.links.unlink),
 			summary: "Delete a link.",
 			params: []param{aString.named("from", "the source topic").require(), aString.named("to", "the target, as listed").require(),
 				aBool.named("messages", "the target is an RMR message type, `MTYPE[/SUBID]`")}},
-		{pattern: "GET /v1/subscribers", id: "listSubscribers", role: fsm.RoleRead, handler: read(s.listSubscribers),
+		{pattern: "GET /v1/subscribers", id: "listSubscribers", role: fsm.RoleRead, handler: read(s.topics.listSubscribers),
 			summary: "List subscribers and links, with this node's counters.", params: []param{topic.repeat()}},
-		{pattern: "DELETE /v1/subscribers", id: "unsubscribe", role: fsm.RoleOperate, handler: call(s.unsubscribe),
+		{pattern: "DELETE /v1/subscribers", id: "unsubscribe", role: fsm.RoleOperate, handler: call(s.topics.unsubscribe),
 			summary: "Remove a subscriber.",
 			params:  []param{topic.require(), aString.named("identity", "the subscriber's Ice identity").require()}},
-		{pattern: "GET /v1/graph", id: "graph", role: fsm.RoleRead, handler: read(s.graph),
+		{pattern: "GET /v1/graph", id: "graph", role: fsm.RoleRead, handler: read(s.topics.graph),
 			summary: "Return all topics and links at one index."},
-		{pattern: "POST /v1/apply", id: "apply", role: fsm.RoleOperate, handler: withBody(s.apply, bulkLimit, "script"),
+		{pattern: "POST /v1/apply", id: "apply", role: fsm.RoleOperate, handler: withBody(s.scripts.apply, bulkLimit, "script"),
 			summary: "Apply a graph script atomically."},
-		{pattern: "POST /v1/import/icestorm", id: "importIceStorm", role: fsm.RoleOperate, handler: withBody(s.importIceStorm, importLimit, "instance"),
+		{pattern: "POST /v1/import/icestorm", id: "importIceStorm", role: fsm.RoleOperate, handler: withBody(s.imports.iceStorm, importLimit, "instance"),
 			summary: "Import topics, links and subscribers from IceStorm. `check` is a dry run."},
-		{pattern: "GET /v1/clusters", id: "listClusters", role: fsm.RoleRead, handler: read(s.listClusters),
+		{pattern: "GET /v1/clusters", id: "listClusters", role: fsm.RoleRead, handler: read(s.clusters.list),
 			summary: "List the federated clusters."},
-		{pattern: "POST /v1/clusters", id: "addCluster", role: fsm.RoleOperate, handler: withBody(s.addCluster, bodyLimit, "name", "addresses"),
+		{pattern: "POST /v1/clusters", id: "addCluster", role: fsm.RoleOperate, handler: withBody(s.clusters.add, bodyLimit, "name", "addresses"),
 			summary: "Add a federated cluster, or update its addresses."},
 		{pattern: "DELETE /v1/clusters", id: "removeCluster", role: fsm.RoleOperate,
 			handler: removal(func(q query) fsm.Op { return fsm.DropCluster{Name: q.Get("name")} }),
 			summary: "Remove a federated cluster that no link leads to.", params: []param{name}},
-		{pattern: "POST /v1/events", id: "publish", role: fsm.RolePublish, handler: withBody(s.publish, s.eventLimit(), "topic"),
+		{pattern: "POST /v1/events", id: "publish", role: fsm.RolePublish, handler: withBody(s.events.publish, s.events.eventLimit(), "topic"),
 			summary: "Publish an event."},
-		{pattern: "POST /v1/events/batch", id: "publishBatch", role: fsm.RolePublish, handler: withBody(s.publishBatch, s.batchLimit(), "topic"),
+		{pattern: "POST /v1/events/batch", id: "publishBatch", role: fsm.RolePublish, handler: withBody(s.events.publishBatch, s.events.batchLimit(), "topic"),
 			summary: "Publish one event per payload, in order. An error's `line` is the position of the first payload that was not published."},
-		{pattern: "GET /v1/events", id: "subscribe", role: fsm.RoleRead, handler: stream(s.subscribe, linesType, api.Event{}),
+		{pattern: "GET /v1/events", id: "subscribe", role: fsm.RoleRead, handler: stream(s.events.subscribe, linesType, api.Event{}),
 			summary: "Stream the events of topics.", params: []param{topic.require().repeat()}},
 
-		{pattern: "GET /v1/routes", id: "showRoutes", role: fsm.RoleRead, handler: read(s.showRoutes).withResponse(textType),
+		{pattern: "GET /v1/routes", id: "showRoutes", role: fsm.RoleRead, handler: read(s.routes.show).withResponse(textType),
 			summary: "Return the route table and MEID map as a route file. The header `Floe-Routes-Version` has their version.",
 			params:  []param{aBool.named("loaded", "omit derived routes")}},
-		{pattern: "POST /v1/routes", id: "loadRoutes", role: fsm.RoleOperate, handler: call(s.loadRoutes).withRequest(textType),
+		{pattern: "POST /v1/routes", id: "loadRoutes", role: fsm.RoleOperate, handler: call(s.routes.load).withRequest(textType),
 			summary: "Load a route file atomically.", params: []param{ifVersion, aBool.named("leave_out", "skip records with invalid fields")}},
-		{pattern: "POST /v1/routes/check", id: "checkRoutes", role: fsm.RoleRead, handler: call(s.checkRoutes).withRequest(textType),
+		{pattern: "POST /v1/routes/check", id: "checkRoutes", role: fsm.RoleRead, handler: call(s.routes.check).withRequest(textType),
 			summary: "Validate a route file."},
-		{pattern: "POST /v1/routes/diff", id: "diffRoutes", role: fsm.RoleRead, handler: call(s.diffRoutes).withRequest(textType),
+		{pattern: "POST /v1/routes/diff", id: "diffRoutes", role: fsm.RoleRead, handler: call(s.routes.diff).withRequest(textType),
 			summary: "Show what loading a route file would change."},
-		{pattern: "GET /v1/routes/lookup", id: "lookupRoute", role: fsm.RoleRead, handler: read(s.lookupRoute),
+		{pattern: "GET /v1/routes/lookup", id: "lookupRoute", role: fsm.RoleRead, handler: read(s.routes.lookup),
 			summary: "Show where a message would go, and why.", params: []param{mtype.require(), subid, meid, sender}},
-		{pattern: "GET /v1/routes/relay", id: "showRelay", role: fsm.RoleRead, handler: read(s.showRelay),
+		{pattern: "GET /v1/routes/relay", id: "showRelay", role: fsm.RoleRead, handler: read(s.apps.showRelay),
 			summary: "Show which message types are relayed through floe."},
-		{pattern: "POST /v1/routes/relay", id: "setRelay", role: fsm.RoleOperate, handler: withBody(s.setRelay, bodyLimit, "on"),
+		{pattern: "POST /v1/routes/relay", id: "setRelay", role: fsm.RoleOperate, handler: withBody(s.apps.setRelay, bodyLimit, "on"),
 			summary: "Turn relaying on or off, for one `mtype` or for all."},
-		{pattern: "GET /v1/routes/listeners", id: "listListeners", role: fsm.RoleRead, handler: read(s.listListeners),
+		{pattern: "GET /v1/routes/listeners", id: "listListeners", role: fsm.RoleRead, handler: read(s.apps.listListeners),
 			summary: "List the added addresses of RMR applications that wait for floe to connect."},
-		{pattern: "POST /v1/routes/listeners", id: "addListeners", role: fsm.RoleOperate, handler: withBody(s.addListeners, bodyLimit, "addresses"),
+		{pattern: "POST /v1/routes/listeners", id: "addListeners", role: fsm.RoleOperate, handler: withBody(s.apps.addListeners, bodyLimit, "addresses"),
 			summary: "Send route tables to these control addresses."},
-		{pattern: "DELETE /v1/routes/listeners", id: "removeListeners", role: fsm.RoleOperate, handler: withBody(s.removeListeners, bodyLimit, "addresses"),
+		{pattern: "DELETE /v1/routes/listeners", id: "removeListeners", role: fsm.RoleOperate, handler: withBody(s.apps.removeListeners, bodyLimit, "addresses"),
 			summary: "Remove listeners. All must be in the list."},
-		{pattern: "GET /v1/apps", id: "listApps", role: fsm.RoleRead, handler: call(s.listApps),
+		{pattern: "GET /v1/apps", id: "listApps", role: fsm.RoleRead, handler: call(s.apps.list),
 			summary: "List RMR applications, with the table versions sent and acknowledged."},
-		{pattern: "GET /v1/meids", id: "listMEIDs", role: fsm.RoleRead, handler: read(s.listMEIDs).withResponse(jsonType, []api.MEID{}, api.MEID{}),
+		{pattern: "GET /v1/meids", id: "listMEIDs", role: fsm.RoleRead, handler: read(s.routes.listMEIDs).withResponse(jsonType, []api.MEID{}, api.MEID{}),
 			summary: "List MEIDs, sorted by name.",
 			params: []param{aString.named("meid", "return only this MEID, as an object"), aString.named("owner", "only MEIDs of this `HOST:PORT`"),
 				aString.named("prefix", "only MEIDs with this prefix"), limit}},
-		{pattern: "POST /v1/meids", id: "setMEIDs", role: fsm.RoleOperate, handler: withBody(s.setMEIDs, meidsLimit, "owner", "meids"),
+		{pattern: "POST /v1/meids", id: "setMEIDs", role: fsm.RoleOperate, handler: withBody(s.routes.setMEIDs, meidsLimit, "owner", "meids"),
 			summary: "Assign MEIDs to an owner.", params: []param{ifVersion}},
-		{pattern: "DELETE /v1/meids", id: "deleteMEIDs", role: fsm.RoleOperate, handler: withBody(s.deleteMEIDs, meidsLimit, "meids"),
+		{pattern: "DELETE /v1/meids", id: "deleteMEIDs", role: fsm.RoleOperate, handler: withBody(s.routes.deleteMEIDs, meidsLimit, "meids"),
 			summary: "Delete MEIDs. Unknown MEIDs are ignored.", params: []param{ifVersion}},
-		{pattern: "POST /v1/import/rtmgr", id: "importRouteManager", role: fsm.RoleOperate, handler: withBody(s.importRouteManager, bulkLimit, "texts"),
+		{pattern: "POST /v1/import/rtmgr", id: "importRouteManager", role: fsm.RoleOperate, handler: withBody(s.imports.routeManager, bulkLimit, "texts"),
 			summary: "Import rtmgr's configuration file, its `getdebuginfo` response, or both. `check` is a dry run."},
 
-		{pattern: "GET /v1/history", id: "history", role: fsm.RoleRead, handler: read(s.history),
+		{pattern: "GET /v1/history", id: "history", role: fsm.RoleRead, handler: read(s.history.list),
 			summary: "List the latest changes (100 by default), with who requested them and when.",
 			params:  []param{topic, limit, aBool.named("all", "include changes that nodes made by themselves")}},
 		{pattern: "GET /v1/watch", id: "watch", role: fsm.RoleRead,
-			handler: stream(s.watch, eventsType, api.Record{}, api.Progress{}, api.Gap{}),
+			handler: stream(s.history.watch, eventsType, api.Record{}, api.Progress{}, api.Gap{}),
 			summary: "Stream changes as server-sent events.",
 			params:  []param{anIndex.named("from", "start after this index instead of now; the header `Last-Event-ID` overrides it")}},
-		{pattern: "POST /v1/revert", id: "revert", role: fsm.RoleOperate, handler: withBody(s.revert, bodyLimit, "to"),
+		{pattern: "POST /v1/revert", id: "revert", role: fsm.RoleOperate, handler: withBody(s.history.revert, bodyLimit, "to"),
 			summary: "Revert the graph and the routes to an earlier index. `check` is a dry run."},
-		{pattern: "GET /v1/backup", id: "backup", role: fsm.RoleOperate, handler: stream(s.backup, bytesType),
+		{pattern: "GET /v1/backup", id: "backup", role: fsm.RoleOperate, handler: stream(s.backups.backup, bytesType),
 			summary: "Download a backup of the cluster, as one file with a checksum."},
-		{pattern: "POST /v1/restore", id: "restore", role: fsm.RoleCluster, handler: call(s.restore).withRequest(bytesType),
+		{pattern: "POST /v1/restore", id: "restore", role: fsm.RoleCluster, handler: call(s.backups.restore).withRequest(bytesType),
 			summary: "Restore a backup into a cluster that no user has changed yet."},
 
-		{pattern: "GET /v1/traffic", id: "traffic", role: fsm.RoleRead, handler: call(s.traffic),
+		{pattern: "GET /v1/traffic", id: "traffic", role: fsm.RoleRead, handler: call(s.traffic.traffic),
 			summary: "Return this node's counters by topic and link.", params: []param{topic.repeat()}},
-		{pattern: "GET /v1/top", id: "top", role: fsm.RoleRead, handler: call(s.top),
+		{pattern: "GET /v1/top", id: "top", role: fsm.RoleRead, handler: call(s.traffic.top),
 			summary: "Return the counters of all nodes, summed by topic, link, endpoint and route."},
-		{pattern: "GET /v1/trace/topic", id: "traceTopic", role: fsm.RoleRead, handler: read(s.traceTopic),
+		{pattern: "GET /v1/trace/topic", id: "traceTopic", role: fsm.RoleRead, handler: read(s.traces.traceTopic),
 			summary: "Show who would receive an event, and which links would block it.",
 			params:  []param{topic.require(), anInt32.named("cost", "the event's cost"), aPair.named("context", "a context entry, `KEY=VALUE`").repeat()}},
-		{pattern: "GET /v1/trace/topic/next", id: "traceEvents", role: fsm.RoleRead, handler: stream(s.tracing(s.traceEvents), linesType, api.TraceLine{}),
+		{pattern: "GET /v1/trace/topic/next", id: "traceEvents", role: fsm.RoleRead, handler: stream(s.liveTraces.serve(s.liveTraces.events), linesType, api.TraceLine{}),
 			summary: "Stream what happens to the next events that arrive at this node.", params: []param{topic.require(), count, wait}},
-		{pattern: "GET /v1/trace/message", id: "traceMessage", role: fsm.RoleRead, handler: read(s.traceMessage),
+		{pattern: "GET /v1/trace/message", id: "traceMessage", role: fsm.RoleRead, handler: read(s.traces.traceMessage),
 			summary: "Show where a message would go, with the state of its sender and endpoints.",
 			params:  []param{mtype.require(), subid, meid, sender}},
 		{pattern: "GET /v1/trace/message/next", id: "traceMessages", role: fsm.RoleRead,
-			handler: stream(s.tracing(s.traceMessages), linesType, api.TraceLine{}),
+			handler: stream(s.liveTraces.serve(s.liveTraces.messages), linesType, api.TraceLine{}),
 			summary: "Stream what happens to the next RMR messages that arrive at this node.",
 			params:  []param{mtype, subid, meid, sender, count, wait}},
 
-		{pattern: "GET /v1/members", id: "members", role: fsm.RoleRead, handler: call(s.members),
+		{pattern: "GET /v1/members", id: "members", role: fsm.RoleRead, handler: call(s.members.list),
 			summary: "List the nodes. Works without a leader."},
-		{pattern: "GET /v1/status", id: "status", role: fsm.RoleRead, handler: call(s.status),
+		{pattern: "GET /v1/status", id: "status", role: fsm.RoleRead, handler: call(s.members.status),
 			summary: "Return the cluster's status and problems. Works without a leader."},
-		{pattern: "POST /v1/join", id: "join", role: fsm.RoleCluster, audited: true, handler: withBody(s.join, bodyLimit, "addresses"),
+		{pattern: "POST /v1/join", id: "join", role: fsm.RoleCluster, audited: true, handler: withBody(s.members.join, bodyLimit, "addresses"),
 			summary: "Make this node join a cluster."},
-		{pattern: "POST /v1/leave", id: "leave", role: fsm.RoleCluster, audited: true, handler: call(s.leave),
+		{pattern: "POST /v1/leave", id: "leave", role: fsm.RoleCluster, audited: true, handler: call(s.members.leave),
 			summary: "Make this node leave its cluster and exit."},
-		{pattern: "POST /v1/remove", id: "remove", role: fsm.RoleCluster, audited: true, handler: withBody(s.remove, bodyLimit, "id"),
+		{pattern: "POST /v1/remove", id: "remove", role: fsm.RoleCluster, audited: true, handler: withBody(s.members.remove, bodyLimit, "id"),
 			summary: "Remove a node from the cluster."},
-		{pattern: "POST /v1/transfer", id: "transfer", role: fsm.RoleCluster, audited: true, handler: withBody(s.transfer, bodyLimit),
+		{pattern: "POST /v1/transfer", id: "transfer", role: fsm.RoleCluster, audited: true, handler: withBody(s.members.transfer, bodyLimit),
 			summary: "Transfer leadership."},
-		{pattern: "POST /v1/drain", id: "drain", role: fsm.RoleCluster, audited: true, handler: withBody(s.drain, bodyLimit),
+		{pattern: "POST /v1/drain", id: "drain", role: fsm.RoleCluster, audited: true, handler: withBody(s.members.drain, bodyLimit),
 			summary: "Drain this node, or return it to service with `undo`."},
-		{pattern: "GET /v1/settings", id: "listSettings", role: fsm.RoleRead, handler: call(s.listSettings),
+		{pattern: "GET /v1/settings", id: "listSettings", role: fsm.RoleRead, handler: call(s.settings.list),
 			summary: "List this node's runtime settings."},
-		{pattern: "POST /v1/settings", id: "changeSetting", role: fsm.RoleCluster, audited: true, handler: withBody(s.changeSetting, bodyLimit, "name", "value"),
+		{pattern: "POST /v1/settings", id: "changeSetting", role: fsm.RoleCluster, audited: true, handler: withBody(s.settings.change, bodyLimit, "name", "value"),
 			summary: "Change a setting until this node stops."},
-		{pattern: "GET /v1/keys", id: "listKeys", role: fsm.RoleCluster, handler: call(s.listKeys),
+		{pattern: "GET /v1/keys", id: "listKeys", role: fsm.RoleCluster, handler: call(s.members.listKeys),
 			summary: "List the ids of the gossip encryption keys, and the nodes that have and use them."},
-		{pattern: "POST /v1/keys", id: "changeKeys", role: fsm.RoleCluster, audited: true, handler: withBody(s.changeKeys, bodyLimit, "do"),
+		{pattern: "POST /v1/keys", id: "changeKeys", role: fsm.RoleCluster, audited: true, handler: withBody(s.members.changeKeys, bodyLimit, "do"),
 			summary: "Add, use or remove a gossip encryption key on all nodes."},
-		{pattern: "GET /v1/tokens", id: "listTokens", role: fsm.RoleCluster, handler: read(s.listTokens),
+		{pattern: "GET /v1/tokens", id: "listTokens", role: fsm.RoleCluster, handler: read(s.tokens.list),
 			summary: "List tokens, without their secrets."},
-		{pattern: "POST /v1/tokens", id: "addToken", role: fsm.RoleCluster, handler: withBody(s.addToken, bodyLimit),
+		{pattern: "POST /v1/tokens", id: "addToken", role: fsm.RoleCluster, handler: withBody(s.tokens.add, bodyLimit),
 			summary: "Create an access token or a join token. Only this response contains its secret."},
-		{pattern: "DELETE /v1/tokens", id: "removeToken", role: fsm.RoleCluster, handler: call(s.removeToken),
+		{pattern: "DELETE /v1/tokens", id: "removeToken", role: fsm.RoleCluster, handler: call(s.tokens.remove),
 			summary: "Remove a token.", params: []param{name}},
 
-		{pattern: "GET /healthz", id: "healthz", role: public, probe: true, handler: raw(s.healthz, textType),
+		{pattern: "GET /healthz", id: "healthz", role: public, probe: true, handler: raw(healthz, textType),
 			summary: "Liveness: 200 while the process is working."},
-		{pattern: "GET /readyz", id: "readyz", role: public, probe: true, handler: raw(s.readyz, textType),
+		{pattern: "GET /readyz", id: "readyz", role: public, probe: true, handler: raw(s.health.readyz, textType),
 			summary: "Readiness: 200 while caught up with a leader and not draining, otherwise 503 with the reason."},
-		{pattern: "GET /readyz/traffic", id: "readyzTraffic", role: public, probe: true, handler: raw(s.readyzTraffic, textType),
+		{pattern: "GET /readyz/traffic", id: "readyzTraffic", role: public, probe: true, handler: raw(s.health.readyzTraffic, textType),
 			summary: "200 while the node accepts events and messages, even without quorum; otherwise 503 with the reason."},
-		{pattern: "GET /metrics", id: "metrics", role: public, probe: true, handler: raw(s.metrics.ServeHTTP, textType),
+		{pattern: "GET /metrics", id: "metrics", role: public, probe: true, handler: raw(metrics.ServeHTTP, textType),
 			summary: "Return metrics in the Prometheus text format."},
-		{pattern: "GET /openapi.json", id: "describe", role: public, handler: raw(s.describe, jsonType, map[string]any{}),
+		{pattern: "GET /openapi.json", id: "describe", role: public, handler: raw(serveOpenAPI, jsonType, map[string]any{}),
 			summary: "Return the OpenAPI 3.1 description of this API."},
 	}
 }

@@ -2,74 +2,102 @@ package http
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
-	"sync"
-	"time"
 
 	"floe/transport/http/api"
 )
 
-// heartbeat is the interval at which an idle stream sends an empty line, so that each side notices if the other is
-// gone.
-const heartbeat = 2 * time.Second
+// eventService publishes events and streams them to subscribers.
+type eventService struct {
+	replica *replica
+	streams *streamer
+	events  Events // may be nil
+	sizeMax int    // largest event in bytes; 0 if unknown
+}
 
-// streamGrace is how long streams may keep writing queued events after shutdown begins.
-const streamGrace = time.Second
+// eventLimit returns a body limit that admits every publishable event. JSON escaping expands a byte to at most six.
+// Each context entry takes at least four bytes of an event, except for up to 129 whose keys are shorter than two bytes.
+func (s *eventService) eventLimit() jsonLimit {
+	size := bulkBytes
+	if s.sizeMax > 0 {
+		size = min(size, s.sizeMax)
+	}
+	return jsonLimit{min(bulkBytes, 6*int64(size)+smallBytes), size/4 + 129}
+}
 
-func (s *Server) publish(ctx context.Context, r *http.Request, ask api.Publish) (api.Done, error) {
-	if s.config.Events == nil {
+// batchLimit returns a body limit that admits either the largest event or many small ones.
+func (s *eventService) batchLimit() jsonLimit {
+	limit := s.eventLimit()
+	limit.items = max(limit.items, bodyLimit.items)
+	return limit
+}
+
+func (s *eventService) publish(ctx context.Context, r *http.Request, ask api.Publish) (api.Done, error) {
+	if s.events == nil {
 		return api.Done{}, refuse(api.NotBuilt, "this node carries no events")
 	}
-	if err := s.config.Events.Publish(ctx, ask); err != nil {
+	if err := s.events.Publish(ctx, ask); err != nil {
 		return api.Done{}, err
 	}
 	return api.Done{Message: "published"}, nil
 }
 
+func (s *eventService) publishBatch(ctx context.Context, r *http.Request, batch api.PublishBatch) (api.Done, error) {
+	if s.replica.View().Graph.Topic(batch.Topic) == nil {
+		v, err := s.replica.Read(ctx) // the local replica may be behind
+		if err != nil {
+			return api.Done{}, err
+		}
+		if v.Graph.Topic(batch.Topic) == nil {
+			return api.Done{}, noTopic(batch.Topic)
+		}
+	}
+	event := api.Publish{Topic: batch.Topic, Operation: batch.Operation, Context: batch.Context, AsString: batch.AsString}
+	for i, payload := range batch.Payloads {
+		event.Data = payload
+		err := ctx.Err()
+		if err == nil {
+			_, err = s.publish(ctx, r, event)
+		}
+		if err != nil {
+			refused := *wireError(err)
+			refused.Line = i + 1
+			return api.Done{}, &refused
+		}
+	}
+	return api.Done{Message: "published " + api.Plural(len(batch.Payloads), "event")}, nil
+}
+
 // subscribe streams events as JSON lines, each an api.Event.
-func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) error {
-	if s.config.Events == nil {
+func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
+	if s.events == nil {
 		return refuse(api.NotBuilt, "this node carries no events")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
-	stream, err := s.config.Events.Subscribe(ctx, r.URL.Query()["topic"])
+	stream, err := s.events.Subscribe(ctx, r.URL.Query()["topic"])
 	cancel()
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
-	s.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) { s.copyLines(ctx, r, lines, stream) })
+	s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) { s.copyLines(ctx, r, lines, stream) })
 	return nil
-}
-
-// writeLines calls write with a context that is canceled when the client disconnects or the server shuts down.
-func (s *Server) writeLines(w http.ResponseWriter, r *http.Request, contentType string, write func(context.Context, *lineWriter)) {
-	w.Header().Set("Content-Type", contentType)
-	lines := &lineWriter{enc: json.NewEncoder(w), control: http.NewResponseController(w)}
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
-	defer context.AfterFunc(s.streams, func() {
-		lines.beginShutdown()
-		cancel()
-	})()
-	write(ctx, lines)
 }
 
 // copyLines copies events to the client until it disconnects, the subscription fails or the server shuts down. On
 // shutdown, queued events are still written if the client reads them quickly enough.
-func (s *Server) copyLines(ctx context.Context, r *http.Request, lines *lineWriter, stream Stream) {
+func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *lineWriter, stream Stream) {
 	if lines.write(api.Event{Subscribed: true}) != nil {
 		return
 	}
 	for {
 		ev, err := nextLine(ctx, stream)
-		if s.streams.Err() != nil && (err != nil || lines.graceNearlyOver()) {
+		if s.streams.stopping.Err() != nil && (err != nil || lines.graceNearlyOver()) {
 			err = refuse(api.NotReady, "this node stops")
 		}
 		if err == nil {
-			err = s.revoked(r)
+			err = s.streams.access.recheck(r)
 		}
 		if err != nil {
 			_ = lines.write(api.Event{Error: wireError(err)}) // best effort: the client may be gone
@@ -90,46 +118,4 @@ func nextLine(ctx context.Context, stream Stream) (api.Event, error) {
 		return api.Event{}, nil
 	}
 	return ev, err
-}
-
-type lineWriter struct {
-	enc     *json.Encoder
-	control *http.ResponseController
-
-	mu  sync.Mutex
-	end time.Time // deadline for all writes; zero until shutdown begins
-}
-
-// write sends and flushes one line. A client that reads nothing for bodyTimeout is disconnected.
-func (l *lineWriter) write(line any) error {
-	l.setDeadline()
-	if err := l.enc.Encode(line); err != nil {
-		return err
-	}
-	return l.control.Flush()
-}
-
-func (l *lineWriter) setDeadline() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	until := l.end
-	if until.IsZero() {
-		until = time.Now().Add(bodyTimeout)
-	}
-	_ = l.control.SetWriteDeadline(until) // httptest's recorder has no deadlines
-}
-
-// beginShutdown gives all remaining writes, including one in progress, streamGrace to finish.
-func (l *lineWriter) beginShutdown() {
-	l.mu.Lock()
-	l.end = time.Now().Add(streamGrace)
-	l.mu.Unlock()
-	l.setDeadline()
-}
-
-// graceNearlyOver reports whether the rest of the grace period must be kept for the final error line.
-func (l *lineWriter) graceNearlyOver() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return !l.end.IsZero() && time.Until(l.end) < streamGrace/2
 }

@@ -12,8 +12,14 @@ import (
 
 const defaultHistoryLimit = 100
 
-// listHistory returns the latest changes, optionally only those of one topic.
-func (s *Server) history(v *fsm.View, q query) (api.History, error) {
+// historyService lists, streams and reverts changes.
+type historyService struct {
+	replica *replica
+	streams *streamer
+}
+
+// list returns the latest changes, optionally only those of one topic.
+func (s *historyService) list(v *fsm.View, q query) (api.History, error) {
 	limit := q.count("limit", defaultHistoryLimit)
 	all := q.flag("all")
 	if err := requireHistory(v); err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"floe/fsm"
+	"floe/routing/derive"
 	"floe/topics"
 	"floe/transport/http/api"
 	"floe/transport/ice/proto"
@@ -17,10 +18,16 @@ import (
 // partLimit is the approximate size in bytes of each log entry of an import: half the maximum command size.
 const partLimit = fsm.MaxCommand / 2
 
+// importService imports the state of IceStorm and of rtmgr.
+type importService struct {
+	replica        *replica
+	readOldManager func(now *derive.Facts, texts []string) (OldManager, error) // may be nil
+}
+
 // iceStorm adds an IceStorm's topics, links and subscribers to the graph.
-func (s *Server) importIceStorm(ctx context.Context, r *http.Request, ask api.ImportIceStorm) (api.Imported, error) {
+func (s *importService) iceStorm(ctx context.Context, r *http.Request, ask api.ImportIceStorm) (api.Imported, error) {
 	for range applyAttempts {
-		imported, err := s.importOnce(ctx, r, &ask)
+		imported, err := s.iceStormOnce(ctx, r, &ask)
 		if !isConflict(err) || imported.Index > 0 { // no retry once a part has been applied
 			return imported, err
 		}
@@ -28,8 +35,8 @@ func (s *Server) importIceStorm(ctx context.Context, r *http.Request, ask api.Im
 	return api.Imported{}, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
-func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.ImportIceStorm) (api.Imported, error) {
-	v, err := s.config.Group.Read(ctx)
+func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, ask *api.ImportIceStorm) (api.Imported, error) {
+	v, err := s.replica.Read(ctx)
 	if err != nil {
 		return api.Imported{}, err
 	}
@@ -50,7 +57,7 @@ func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.Impor
 		return api.Imported{}, refuse(api.TooLarge, fmt.Sprintf("the import takes %d log entries and would not be atomic: nothing was changed. --parts allows it; repeat the import if it is interrupted", len(parts)))
 	}
 	for i, part := range parts {
-		result, err := s.propose(ctx, r, part)
+		result, err := s.replica.propose(ctx, r, part)
 		if err != nil && i > 0 {
 			return p.result, fmt.Errorf("part %d of %d, those before it were made: %w", i+1, len(parts), err)
 		}
@@ -61,6 +68,54 @@ func (s *Server) importOnce(ctx context.Context, r *http.Request, ask *api.Impor
 	}
 	p.result.Index = max(p.result.Index, v.Index)
 	return p.result, nil
+}
+
+// OldManager holds the state imported from rtmgr, as changes to the RIC inventory from which routes are derived.
+type OldManager struct {
+	Changes []derive.Change
+	// Facts and Notes are human-readable: Facts lists what was found, and Notes what cannot be imported unchanged.
+	Facts, Notes []string
+}
+
+// routeManager imports rtmgr's state.
+func (s *importService) routeManager(ctx context.Context, r *http.Request, ask api.ImportRouteManager) (api.RoutesImported, error) {
+	if s.readOldManager == nil {
+		return api.RoutesImported{}, refuse(api.BadRequest, "this node cannot import from rtmgr")
+	}
+	v, err := s.replica.Read(ctx)
+	if err != nil {
+		return api.RoutesImported{}, err
+	}
+	found, err := s.readOldManager(v.Routes.Facts, ask.Texts)
+	if err != nil {
+		return api.RoutesImported{}, refuse(api.BadRequest, err.Error())
+	}
+	was := v.Routes.Facts.State()
+	facts, changes, err := v.Routes.Facts.ApplyAll(found.Changes)
+	if err != nil {
+		return api.RoutesImported{}, &fsm.Refusal{Kind: fsm.ErrRoutes, Detail: err.Error()}
+	}
+	next := facts.State()
+	imported := api.RoutesImported{
+		Facts: nonNil(found.Facts), Notes: nonNil(found.Notes),
+		Removed: diffRecords(was, next, changes), Added: diffRecords(next, was, changes),
+		Changed: facts != v.Routes.Facts, Version: v.Routes.Version, Applied: !ask.Check,
+	}
+	if ask.Check || !imported.Changed {
+		return imported, nil
+	}
+	result, err := s.replica.propose(ctx, r, fsm.ChangeFacts{Changes: found.Changes})
+	imported.Version = result.Version
+	return imported, err
+}
+
+// PlanImport returns the log entries that add an IceStorm's topics, links and subscribers to v.
+func PlanImport(v *fsm.View, held *api.ImportIceStorm) ([]fsm.Batch, error) {
+	p := &importPlan{view: v, created: map[string]bool{}}
+	if err := p.compare(held); err != nil {
+		return nil, err
+	}
+	return p.parts()
 }
 
 // importPlan computes the ops that add an IceStorm's contents to the current graph.

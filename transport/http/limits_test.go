@@ -14,12 +14,12 @@ import (
 // Calls over a limit are all counted, and one line tells of them.
 func TestCallsOverALimitAreCountedAndLogged(t *testing.T) {
 	var text bytes.Buffer
-	f, log := newErrorCounter(), hclog.New(&hclog.LoggerOptions{Output: &text})
+	f := newErrorCounter(hclog.New(&hclog.LoggerOptions{Output: &text}))
 	r := httptest.NewRequest("POST", "/v1/topics", nil)
 	for range 3 {
-		f.record(log, r, &api.Error{Kind: api.TooLarge, Message: "over it"})
-		f.record(log, r, &api.Error{Kind: api.Limit, Message: "no more"})
-		f.record(log, r, &api.Error{Kind: api.NoSuchTopic, Message: "none"})
+		f.record(r, &api.Error{Kind: api.TooLarge, Message: "over it"})
+		f.record(r, &api.Error{Kind: api.Limit, Message: "no more"})
+		f.record(r, &api.Error{Kind: api.NoSuchTopic, Message: "none"})
 	}
 	got := f.counts()
 	if got[api.TooLarge] != 3 || got[api.Limit] != 3 || got[api.NoSuchTopic] != 3 {

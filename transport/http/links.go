@@ -13,25 +13,32 @@ import (
 	"floe/transport/ice/proto"
 )
 
+// linkService serves the links between topics.
+type linkService struct {
+	replica  *replica
+	clusters Clusters
+	figures  Figures // may be nil
+}
+
 // list returns the links of one topic or of all, sorted by source and then by creation. Links that leave the graph
 // include this node's stats.
-func (s *Server) listLinks(v *fsm.View, q query) ([]api.Link, error) {
+func (s *linkService) list(v *fsm.View, q query) ([]api.Link, error) {
 	if q.Has("topic") {
 		t := v.Graph.Topic(q.Get("topic"))
 		if t == nil {
 			return nil, noTopic(q.Get("topic"))
 		}
-		return topicLinks([]api.Link{}, v, t, s.figures()), nil
+		return topicLinks([]api.Link{}, v, t, newStatsLookup(s.figures)), nil
 	}
-	return linkValues(v, s.figures()), nil
+	return linkValues(v, newStatsLookup(s.figures)), nil
 }
 
-func (s *Server) link(ctx context.Context, r *http.Request, ask api.NewLink) (api.Link, error) {
-	op, err := s.linkOp(ctx, s.config.Group.View(), ask)
+func (s *linkService) link(ctx context.Context, r *http.Request, ask api.NewLink) (api.Link, error) {
+	op, err := s.linkOp(ctx, s.replica.View(), ask)
 	if err != nil {
 		return api.Link{}, err
 	}
-	if _, err := s.propose(ctx, r, op); err != nil {
+	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		return api.Link{}, hintUnknownCluster(op.To, err)
 	}
 	if ask.Messages {
@@ -59,7 +66,7 @@ func hintUnknownCluster(to string, err error) error {
 
 // linkOp resolves the target of a requested link: an RMR message type, a local topic or, if no local topic has the
 // name, a topic of another cluster.
-func (s *Server) linkOp(ctx context.Context, v *fsm.View, ask api.NewLink) (fsm.Link, error) {
+func (s *linkService) linkOp(ctx context.Context, v *fsm.View, ask api.NewLink) (fsm.Link, error) {
 	op := fsm.Link{From: ask.From, To: ask.To, Cost: ask.Cost, Replace: ask.Replace}
 	if ask.Messages {
 		remote, err := toMessages(ask)
@@ -70,7 +77,7 @@ func (s *Server) linkOp(ctx context.Context, v *fsm.View, ask api.NewLink) (fsm.
 	if !other {
 		return op, nil
 	}
-	remote, err := s.remote(ctx, cluster, name)
+	remote, err := s.clusters.Topic(ctx, cluster, name)
 	if err != nil {
 		return op, err
 	}
@@ -109,36 +116,29 @@ func remoteTarget(v *fsm.View, ask api.NewLink) (cluster, name string, other boo
 	return cluster, name, known
 }
 
-func (s *Server) remote(ctx context.Context, cluster, name string) (topics.Remote, error) {
-	if s.config.Clusters == nil {
-		return topics.Remote{}, refuse(api.NotBuilt, "this node knows no other floe clusters")
-	}
-	return s.config.Clusters.Topic(ctx, cluster, name)
-}
-
-func (s *Server) unlink(ctx context.Context, r *http.Request) (api.Removed, error) {
+func (s *linkService) unlink(ctx context.Context, r *http.Request) (api.Removed, error) {
 	from := queryOf(r).Get("from")
 	to := queryOf(r).Get("to")
 	target, err := s.unlinkTarget(ctx, r, from, to)
 	if err != nil {
 		return api.Removed{}, err
 	}
-	if _, err := s.propose(ctx, r, fsm.Unlink{From: from, Target: target}); err != nil {
+	if _, err := s.replica.propose(ctx, r, fsm.Unlink{From: from, Target: target}); err != nil {
 		return api.Removed{}, err
 	}
 	return api.Removed{Removed: 1}, nil
 }
 
 // unlinkTarget resolves the target name in an unlink request to an identity.
-func (s *Server) unlinkTarget(ctx context.Context, r *http.Request, from, to string) (topics.Identity, error) {
+func (s *linkService) unlinkTarget(ctx context.Context, r *http.Request, from, to string) (topics.Identity, error) {
 	if queryOf(r).flag("messages") {
 		remote, err := toMessages(api.NewLink{To: to})
 		return remote.Identity, err
 	}
-	v := s.config.Group.View()
+	v := s.replica.View()
 	target, found := linkTarget(v, from, to)
 	if !found { // the local replica may be behind
-		v, err := s.config.Group.Read(ctx)
+		v, err := s.replica.Read(ctx)
 		if err != nil {
 			return target, err
 		}

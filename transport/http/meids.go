@@ -13,7 +13,7 @@ import (
 )
 
 // listMEIDs returns a single MEID, or a sorted list that can be filtered by owner and prefix.
-func (s *Server) listMEIDs(v *fsm.View, q query) (any, error) {
+func (s *routeService) listMEIDs(v *fsm.View, q query) (any, error) {
 	meids := v.Routes.State().MEIDs
 	if q.Has("meid") {
 		return oneMEID(meids, q.Get("meid"))
@@ -51,16 +51,16 @@ func unknownMEID(meids *routing.MEIDMap, meid string) error {
 	return refuse(api.NoSuchMEID, message)
 }
 
-func (s *Server) setMEIDs(ctx context.Context, r *http.Request, ask api.SetMEIDs) (api.MEIDsChanged, error) {
+func (s *routeService) setMEIDs(ctx context.Context, r *http.Request, ask api.SetMEIDs) (api.MEIDsChanged, error) {
 	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Assign, Owner: ask.Owner, MEIDs: ask.MEIDs})
 }
 
 // deleteMEIDs ignores unknown MEIDs.
-func (s *Server) deleteMEIDs(ctx context.Context, r *http.Request, ask api.DeleteMEIDs) (api.MEIDsChanged, error) {
+func (s *routeService) deleteMEIDs(ctx context.Context, r *http.Request, ask api.DeleteMEIDs) (api.MEIDsChanged, error) {
 	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Release, MEIDs: ask.MEIDs})
 }
 
-func (s *Server) changeMEIDs(ctx context.Context, r *http.Request, record routing.Record) (api.MEIDsChanged, error) {
+func (s *routeService) changeMEIDs(ctx context.Context, r *http.Request, record routing.Record) (api.MEIDsChanged, error) {
 	if len(record.MEIDs) == 0 {
 		return api.MEIDsChanged{}, refuse(api.BadRequest, "the field \"meids\" names no MEID")
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -23,22 +24,22 @@ const maxScrapes = 4
 // process metrics in the Prometheus text format. Each server has its own registry, so that several nodes can run in one
 // process. A metric that fails to collect is logged and omitted. newMetrics panics if two collectors use the same
 // metric name.
-func (s *Server) newMetrics() http.Handler {
+func newMetrics(extra []prometheus.Collector, failures *errorCounter, log hclog.Logger) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	registry.MustRegister(s.config.Collectors...)
+	registry.MustRegister(extra...)
 	scrape := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
-		ErrorLog:      scrapeLog{s},
+		ErrorLog:      scrapeLog{log},
 		ErrorHandling: promhttp.ContinueOnError,
 	})
-	places := make(chan struct{}, maxScrapes)
+	slots := make(chan struct{}, maxScrapes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
-		case places <- struct{}{}:
-			defer func() { <-places }()
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
 		default:
 			e := &api.Error{Kind: api.Limit, Message: fmt.Sprintf("%d scrapes are under way, which is the limit", maxScrapes)}
-			s.failures.record(s.log, r, e)
+			failures.record(r, e)
 			http.Error(w, e.Message, http.StatusServiceUnavailable)
 			return
 		}
@@ -48,12 +49,12 @@ func (s *Server) newMetrics() http.Handler {
 }
 
 // scrapeLog receives promhttp's errors.
-type scrapeLog struct{ *Server }
+type scrapeLog struct{ log hclog.Logger }
 
 // Println logs a scrape error. It skips connection errors and timeouts, which promhttp repeats for every metric family.
 func (l scrapeLog) Println(v ...any) {
-	for _, said := range v {
-		err, _ := said.(error)
+	for _, arg := range v {
+		err, _ := arg.(error)
 		if errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, new(*net.OpError)) {
 			return
 		}

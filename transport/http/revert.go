@@ -12,8 +12,8 @@ import (
 )
 
 // revert restores the graph and the routes to their state at an earlier index. With Check it only reports the changes.
-func (s *Server) revert(ctx context.Context, r *http.Request, ask api.Revert) (api.Reverted, error) {
-	v, err := s.config.Group.Read(ctx)
+func (s *historyService) revert(ctx context.Context, r *http.Request, ask api.Revert) (api.Reverted, error) {
+	v, err := s.replica.Read(ctx)
 	if err == nil {
 		err = requireHistory(v)
 	}
@@ -39,7 +39,7 @@ func (s *Server) revert(ctx context.Context, r *http.Request, ask api.Revert) (a
 	if ask.Check || len(batch.Ops) == 0 {
 		return out, nil
 	}
-	result, err := s.propose(ctx, r, batch)
+	result, err := s.replica.propose(ctx, r, batch)
 	if err != nil {
 		return api.Reverted{}, err
 	}

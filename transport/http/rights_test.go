@@ -49,7 +49,7 @@ func (stubNodes) Keys(context.Context) api.Keys                   { return api.K
 func (stubNodes) ChangeKeys(context.Context, api.KeyChange) error { return nil }
 
 // allEndpoints returns the endpoint table.
-func allEndpoints() []endpoint { return New(Config{}).endpoints() }
+func allEndpoints() []endpoint { return New(Config{}).router.endpoints }
 
 func TestEveryCallNeedsSomething(t *testing.T) {
 	ids := map[string]bool{"": true}
@@ -63,7 +63,7 @@ func TestEveryCallNeedsSomething(t *testing.T) {
 		ids[e.id] = true
 	}
 	s := New(Config{Group: readOnlyGroup{fsm.New(fsm.Config{}).View()}})
-	if code := statusOf(s.serving(&endpoint{handler: raw(s.healthz, textType)}), "GET /v1/new", ""); code != http.StatusUnauthorized {
+	if code := statusOf(s.router.serving(&endpoint{handler: raw(healthz, textType)}), "GET /v1/new", ""); code != http.StatusUnauthorized {
 		t.Errorf("an endpoint without a role answers %d", code)
 	}
 }

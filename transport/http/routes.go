@@ -11,24 +11,18 @@ import (
 	"floe/routing"
 	"floe/transport/http/api"
 	"floe/transport/internal/httpguard"
+	"floe/transport/routeload"
 )
 
-// textResponse is a plain-text response with extra headers.
-type textResponse struct {
-	body    []byte
-	headers map[string]string
+// routeService serves the route table and the MEID map.
+type routeService struct {
+	replica        *replica
+	loader         *routeload.Loader
+	refuseReserved bool
 }
 
-func (t textResponse) write(w http.ResponseWriter) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	for name, value := range t.headers {
-		w.Header().Set(name, value)
-	}
-	_, _ = w.Write(t.body) // fails only if the client is gone
-}
-
-// showRoutes returns the route table and the MEID map as a route file that can be loaded again.
-func (s *Server) showRoutes(v *fsm.View, q query) (textResponse, error) {
+// show returns the route table and the MEID map as a route file that can be loaded again.
+func (s *routeService) show(v *fsm.View, q query) (textResponse, error) {
 	shown := v.Routes.State()
 	if q.flag("loaded") {
 		shown = v.Routes.Loaded
@@ -38,14 +32,14 @@ func (s *Server) showRoutes(v *fsm.View, q query) (textResponse, error) {
 }
 
 // parse parses the request body as a route file.
-func (s *Server) parse(r *http.Request) (*routing.Parsed, error) {
+func (s *routeService) parse(r *http.Request) (*routing.Parsed, error) {
 	var body strings.Builder
 	if err := httpguard.Read(&body, r, routesLimit); err != nil {
 		return nil, bodyError(err)
 	}
-	v := s.config.Group.View()
+	v := s.replica.View()
 	return routing.Parse(body.String(), routing.Options{
-		RefuseReserved: s.config.RefuseReserved, LeaveOut: queryOf(r).flag("leave_out"), Program: appResolver(v),
+		RefuseReserved: s.refuseReserved, LeaveOut: queryOf(r).flag("leave_out"), Program: appResolver(v),
 		Topic: func(name string) bool { return v.Graph.Topic(name) != nil },
 	}), nil
 }
@@ -70,7 +64,7 @@ func appResolver(v *fsm.View) func(endpoint string) string {
 }
 
 // parseValid is like parse, but fails if the file has errors.
-func (s *Server) parseGood(r *http.Request) (*routing.Parsed, error) {
+func (s *routeService) parseValid(r *http.Request) (*routing.Parsed, error) {
 	p, err := s.parse(r)
 	if err != nil {
 		return nil, err
@@ -78,8 +72,8 @@ func (s *Server) parseGood(r *http.Request) (*routing.Parsed, error) {
 	return p, p.Err()
 }
 
-func (s *Server) loadRoutes(ctx context.Context, r *http.Request) (api.Loaded, error) {
-	p, err := s.parseGood(r)
+func (s *routeService) load(ctx context.Context, r *http.Request) (api.Loaded, error) {
+	p, err := s.parseValid(r)
 	if err != nil {
 		return api.Loaded{}, err
 	}
@@ -89,7 +83,7 @@ func (s *Server) loadRoutes(ctx context.Context, r *http.Request) (api.Loaded, e
 	}
 	return api.Loaded{
 		Version: result.Version, Routes: result.Routes, MEIDs: result.MEIDs,
-		Changed: result.Version == result.Index+s.config.Group.View().Shift, Findings: nonNil(p.Findings),
+		Changed: result.Version == result.Index+s.replica.View().Shift, Findings: nonNil(p.Findings),
 	}, nil
 }
 
@@ -99,16 +93,8 @@ func condition(r *http.Request) fsm.Condition {
 	return fsm.Condition{Given: err == nil, Version: version}
 }
 
-// nonNil replaces a nil slice with an empty one, which JSON encodes as [] rather than null.
-func nonNil[T any](all []T) []T {
-	if all == nil {
-		return []T{}
-	}
-	return all
-}
-
 // check validates a route file without loading it.
-func (s *Server) checkRoutes(_ context.Context, r *http.Request) (api.Checked, error) {
+func (s *routeService) check(_ context.Context, r *http.Request) (api.Checked, error) {
 	p, err := s.parse(r)
 	if err != nil {
 		return api.Checked{}, err
@@ -126,12 +112,12 @@ func (s *Server) checkRoutes(_ context.Context, r *http.Request) (api.Checked, e
 }
 
 // diff returns the changes that loading a route file would make.
-func (s *Server) diffRoutes(ctx context.Context, r *http.Request) (api.RoutesDiff, error) {
-	p, err := s.parseGood(r)
+func (s *routeService) diff(ctx context.Context, r *http.Request) (api.RoutesDiff, error) {
+	p, err := s.parseValid(r)
 	if err != nil {
 		return api.RoutesDiff{}, err
 	}
-	v, err := s.view(ctx)
+	v, err := s.replica.view(ctx)
 	if err != nil {
 		return api.RoutesDiff{}, err
 	}
@@ -165,7 +151,7 @@ func diffRecords(s, other routing.State, c routing.Changes) []string {
 	return out
 }
 
-func (s *Server) lookupRoute(v *fsm.View, q query) (api.RouteFound, error) {
+func (s *routeService) lookup(v *fsm.View, q query) (api.RouteFound, error) {
 	return findSent(v, routeQuery(q)), nil
 }
 

@@ -1,26 +1,20 @@
 package http
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/prometheus/client_golang/prometheus"
 
-	"floe/fsm"
-	"floe/routing/derive"
-	"floe/topics"
-	"floe/transport/delivery"
 	"floe/transport/http/api"
 	"floe/transport/internal/httpguard"
 	"floe/transport/internal/listen"
-	"floe/transport/routeload"
 )
 
 // Limits of the listener.
@@ -35,185 +29,105 @@ const (
 	idleTimeout = 2 * time.Minute
 )
 
-// Group gives access to the replicated state. *cluster.Node implements it.
-type Group interface {
-	View() *fsm.View
-	// Changed returns a channel that is closed when the View next changes.
-	Changed() <-chan struct{}
-	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
-	Read(ctx context.Context) (*fsm.View, error)
-}
-
-// Nodes gives access to cluster membership. Members, Status, Ready and ContactAge must return promptly, even without a
-// leader.
-type Nodes interface {
-	ID() string
-	Members(ctx context.Context) []api.Member
-	Status(ctx context.Context) api.Status
-	// Ready returns nil if this node has caught up with a leader, and otherwise the reason.
-	Ready() error
-	// ContactAge returns the time since this node last heard from the leader: 0 on the leader, and negative if it never
-	// has.
-	ContactAge() time.Duration
-	// In the following methods, from identifies the client for logs and the history.
-	Join(ctx context.Context, addresses []string, token, from string) error
-	Leave(ctx context.Context, from string) error
-	Remove(ctx context.Context, id string, force bool, from string) error
-	Transfer(ctx context.Context, id, from string) error
-	Drain(ctx context.Context, undo bool, from string) error
-	// Keys lists the gossip encryption keys by id. ChangeKeys changes them on all nodes.
-	Keys(ctx context.Context) api.Keys
-	ChangeKeys(ctx context.Context, c api.KeyChange) error
-}
-
-// Events publishes events and opens connection-scoped subscriptions, which the API calls "native". Its errors are
-// *api.Error values or those of [Group].
-type Events interface {
-	Publish(ctx context.Context, p api.Publish) error
-	// Subscribe returns once events published on any node will reach the stream. It waits only briefly for unresponsive
-	// nodes.
-	Subscribe(ctx context.Context, topics []string) (Stream, error)
-}
-
-// Stream is a subscription that lasts as long as its connection.
-type Stream interface {
-	// Next returns the next line, or ctx's error. The caller owns the returned value.
-	Next(ctx context.Context) (api.Event, error)
-	Close()
-}
-
-// Clusters queries other floe clusters. *federation.Federation implements it.
-type Clusters interface {
-	// Discover contacts peer addresses to learn which cluster they belong to.
-	Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error)
-	// Topic returns the link target for a topic of a registered cluster.
-	Topic(ctx context.Context, cluster, topic string) (topics.Remote, error)
-}
-
-// Figures provides event delivery stats for each receiver. *delivery.Hub implements it.
-type Figures interface {
-	Stats() delivery.Stats
-}
-
-// Settings are the values that can be changed while the node runs.
-type Settings interface {
-	List() []api.Setting
-	// Set changes one setting. If the value is invalid, the error lists the valid ones.
-	Set(s api.Setting) error
-}
-
-// Config holds the dependencies of a [Server]. Group and Nodes are required. If Events, Clusters or Settings is nil,
-// requests that need it fail.
-type Config struct {
-	Group    Group
-	Nodes    Nodes
-	Events   Events
-	Clusters Clusters
-	Settings Settings
-	// Serving returns why the node does not accept events and messages, or nil.
-	// If unset, Nodes.Ready is used.
-	Serving func() error
-	// Apps reports what each RMR application was sent. If nil, only the replicated state is reported.
-	Apps Apps
-	// OldManager converts rtmgr's configuration file or getdebuginfo response to changes of the current RIC inventory,
-	// now. If nil, imports from rtmgr fail.
-	OldManager func(now *derive.Facts, texts []string) (OldManager, error)
-	// Figures provides delivery stats. If nil, responses omit them.
-	Figures Figures
-	// Natives reports connection-scoped subscribers. If nil, traces omit them.
-	Natives Natives
-	// Endpoints reports which RMR endpoints this node avoids. If nil, traces omit that.
-	Endpoints Endpoints
-	// EventTraces and MessageTraces observe the events and messages that arrive at this node. If one is nil, its live
-	// traces fail.
-	EventTraces   EventTraces
-	MessageTraces MessageTraces
-	// Cluster collects the traffic counters of all nodes. If nil, GET /v1/top reports no traffic.
-	Cluster Cluster
-	// Collectors provide the node's metrics for /metrics, in addition to the Go runtime and process metrics.
-	Collectors []prometheus.Collector
-	// RefuseReserved rejects routes for the message types that RMR reserves for itself.
-	RefuseReserved bool
-	// Hosts lists the host names, besides localhost, that an unauthenticated loopback listener accepts. "*" allows all.
-	Hosts []string
-	// EventSizeMax is the size in bytes of the largest event that Events accepts, or 0 if unknown. It lets the server
-	// reject larger requests early.
-	EventSizeMax int
-	// Program is floe's release version, which is recorded in backups.
-	Program string
-	// TLS, if set, makes Serve use TLS. It must verify client certificates: the server trusts any that pass the
-	// handshake.
-	TLS *tls.Config
-	// Log receives messages for operators. If nil, they are discarded.
-	Log hclog.Logger
-	// Audit receives a line for each request that is denied, and for each request that changes the cluster outside the
-	// replicated state, with the action and its outcome. If nil, Log is used.
-	Audit hclog.Logger
-}
-
-func (c *Config) audit() hclog.Logger {
-	switch {
-	case c.Audit != nil:
-		return c.Audit
-	case c.Log != nil:
-		return c.Log
-	}
-	return hclog.NewNullLogger()
-}
+// MaxConns limits a server's open connections. Further connections are closed immediately.
+const MaxConns = listen.MaxConns
 
 // Server serves one node's HTTP API.
 type Server struct {
-	config   Config
-	log      hclog.Logger
-	server   *http.Server
-	looks    *http.Server
-	conns    *listen.Gate
-	refused  refusals
-	failures *errorCounter
-	metrics  http.Handler
-	loader   *routeload.Loader
-	paths    map[string]bool
-	streams  context.Context
-	stop     context.CancelFunc
-
-	traces    chan struct{}
-	restoring sync.Mutex
+	router      *router
+	servers     httpServers
+	stopStreams context.CancelFunc
 }
 
 // New returns a server. Call Serve to start it and Shutdown to stop it.
 func New(config Config) *Server {
-	s := &Server{config: config, log: config.Log, loader: routeload.New(config.Group), paths: map[string]bool{}, traces: make(chan struct{}, maxTraces)}
-	if s.log == nil {
-		s.log = hclog.NewNullLogger()
+	log := cmp.Or(config.Log, hclog.NewNullLogger())
+	stopping, stopStreams := context.WithCancel(context.Background())
+	rt := &router{
+		replica:  &replica{Group: config.Group, node: config.Nodes},
+		access:   &accessControl{group: config.Group, tls: config.TLS != nil},
+		failures: newErrorCounter(log),
+		audit:    cmp.Or(config.Audit, log),
+		hosts:    config.Hosts,
 	}
-	s.conns, s.failures, s.metrics = listen.NewGate(MaxConns, listen.PerAddress, s.log, "listener", "http"), newErrorCounter(), s.newMetrics()
-	s.streams, s.stop = context.WithCancel(context.Background())
-	s.server = s.newServer(s.knownHosts(s.Handler(), func() bool { return config.Group.View().HasRights() }))
-	s.looks = s.newServer(s.knownHosts(s.healthHandler(), func() bool { return false }))
-	s.server.TLSConfig = config.TLS
-	return s
+	s := newServices(config, rt.replica, &streamer{access: rt.access, stopping: stopping}, log)
+	rt.endpoints = endpointTable(s, newMetrics(config.Collectors, rt.failures, log))
+
+	apiHandler := rt.knownHosts(rt.apiHandler(), func() bool { return config.Group.View().HasRights() })
+	healthHandler := rt.knownHosts(rt.healthHandler(), func() bool { return false })
+	servers := newHTTPServers(apiHandler, healthHandler, config.TLS, log)
+	return &Server{router: rt, servers: servers, stopStreams: stopStreams}
 }
 
-func (s *Server) newServer(h http.Handler) *http.Server {
-	only1 := &http.Protocols{}
-	only1.SetHTTP1(true)
-	return httpguard.Track(&http.Server{
-		Handler:           h,
-		Protocols:         only1,
-		ReadHeaderTimeout: headerTimeout,
-		ReadTimeout:       bodyTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeader,
-	}, s.log)
+// Handler returns the API as an http.Handler.
+func (s *Server) Handler() http.Handler { return s.router.apiHandler() }
+
+// Serve serves the API on l until Shutdown, and then returns nil.
+func (s *Server) Serve(l net.Listener) error { return s.servers.serveAPI(l) }
+
+// ServeHealth serves only the health checks and /metrics, without TLS. It runs until Shutdown, and then returns nil.
+func (s *Server) ServeHealth(l net.Listener) error { return s.servers.serveHealth(l) }
+
+// Shutdown closes all streams and waits for requests in flight. If ctx expires first, it closes their connections.
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.stopStreams()
+	err := errors.Join(s.servers.api.Shutdown(ctx), s.servers.health.Shutdown(ctx))
+	if err != nil {
+		s.servers.close()
+		return fmt.Errorf("http: requests were still in flight: %w", err)
+	}
+	return nil
 }
 
-// Serve serves a listener until Shutdown, and then returns nil.
-func (s *Server) Serve(l net.Listener) error {
+// Stats holds a server's connection and error counters.
+type Stats struct {
+	// Connections is the number of open connections.
+	Connections int
+	// Refused counts connections that were closed because of a connection limit.
+	Refused uint64
+	// BadInput counts connections that sent data but no valid request before the timeout.
+	BadInput uint64
+	// Errors counts error responses by kind.
+	Errors map[api.Kind]uint64
+}
+
+// Stats returns the current counters.
+func (s *Server) Stats() Stats {
+	c := s.servers.conns.Stats()
+	return Stats{Connections: c.Open, Refused: c.Refused, BadInput: c.BadInput, Errors: s.router.failures.counts()}
+}
+
+// httpServers holds the net/http servers of the API listener and the metrics listener. They share a connection limit.
+type httpServers struct {
+	api, health *http.Server
+	conns       *listen.Gate
+	tls         bool // the API listener uses TLS
+}
+
+func newHTTPServers(apiHandler, healthHandler http.Handler, config *tls.Config, log hclog.Logger) httpServers {
+	newServer := func(h http.Handler, config *tls.Config) *http.Server {
+		http1Only := &http.Protocols{}
+		http1Only.SetHTTP1(true)
+		return httpguard.Track(&http.Server{
+			Handler:           h,
+			TLSConfig:         config,
+			Protocols:         http1Only,
+			ReadHeaderTimeout: headerTimeout,
+			ReadTimeout:       bodyTimeout,
+			IdleTimeout:       idleTimeout,
+			MaxHeaderBytes:    maxHeader,
+		}, log)
+	}
+	conns := listen.NewGate(MaxConns, listen.PerAddress, log, "listener", "http")
+	return httpServers{newServer(apiHandler, config), newServer(healthHandler, nil), conns, config != nil}
+}
+
+func (s *httpServers) serveAPI(l net.Listener) error {
 	var err error
-	if s.config.TLS != nil {
-		err = s.server.ServeTLS(httpguard.Listener{Listener: l, Gate: s.conns, TLS: true}, "", "")
+	if s.tls {
+		err = s.api.ServeTLS(httpguard.Listener{Listener: l, Gate: s.conns, TLS: true}, "", "")
 	} else {
-		err = s.server.Serve(httpguard.Listener{Listener: l, Gate: s.conns})
+		err = s.api.Serve(httpguard.Listener{Listener: l, Gate: s.conns})
 	}
 	if !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("http listener %s: %w", l.Addr(), err)
@@ -221,21 +135,12 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// ServeHealth serves only the health checks and /metrics, without TLS. It runs until Shutdown, and then returns nil.
-func (s *Server) ServeHealth(l net.Listener) error {
-	if err := s.looks.Serve(httpguard.Listener{Listener: l, Gate: s.conns}); !errors.Is(err, http.ErrServerClosed) {
+func (s *httpServers) serveHealth(l net.Listener) error {
+	if err := s.health.Serve(httpguard.Listener{Listener: l, Gate: s.conns}); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("metrics listener %s: %w", l.Addr(), err)
 	}
 	return nil
 }
 
-// Shutdown closes all streams and waits for requests in flight. If ctx expires first, it closes their connections.
-func (s *Server) Shutdown(ctx context.Context) error {
-	s.stop()
-	err := errors.Join(s.server.Shutdown(ctx), s.looks.Shutdown(ctx))
-	if err != nil {
-		_, _ = s.server.Close(), s.looks.Close() // err is the more useful error
-		return fmt.Errorf("http: calls were still running: %w", err)
-	}
-	return nil
-}
+// close closes the listeners and all connections. It drops errors, because its callers already have one to report.
+func (s *httpServers) close() { _, _ = s.api.Close(), s.health.Close() }

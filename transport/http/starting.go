@@ -8,51 +8,46 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/internal/httpguard"
-	"floe/transport/internal/listen"
 )
 
 // Starting serves a node's HTTP listeners before its [Server] exists, so that probes get a response while the data
 // directory is loading. Other requests wait. Call Attach and then Release, or Close if startup fails.
 type Starting struct {
-	front      *Server
-	api, looks http.Handler
-	released   chan struct{}
+	servers     httpServers
+	api, health http.Handler // the attached server's handlers
+	released    chan struct{}
 }
 
 // NewStarting returns a Starting. config and log must be the TLS and Log of the later [Config].
 func NewStarting(config *tls.Config, log hclog.Logger) *Starting {
-	front := &Server{config: Config{TLS: config}, log: log, conns: listen.NewGate(MaxConns, listen.PerAddress, log, "listener", "http")}
-	s := &Starting{front: front, released: make(chan struct{})}
-	front.server, front.looks = front.newServer(s.before(&s.api)), front.newServer(s.before(&s.looks))
-	front.server.TLSConfig = config
+	s := &Starting{released: make(chan struct{})}
+	s.servers = newHTTPServers(s.before(&s.api), s.before(&s.health), config, log)
 	return s
 }
 
 // Serve is like [Server.Serve].
-func (s *Starting) Serve(l net.Listener) error { return s.front.Serve(l) }
+func (s *Starting) Serve(l net.Listener) error { return s.servers.serveAPI(l) }
 
 // ServeHealth is like [Server.ServeHealth].
-func (s *Starting) ServeHealth(l net.Listener) error { return s.front.ServeHealth(l) }
+func (s *Starting) ServeHealth(l net.Listener) error { return s.servers.serveHealth(l) }
 
 // Attach hands the listeners and their connections to a server that is not in use yet. From then on, the server's Stats
 // counts them and its Shutdown closes them.
 func (s *Starting) Attach(server *Server) {
-	s.api, s.looks = server.server.Handler, server.looks.Handler
-	server.server, server.looks, server.conns = s.front.server, s.front.looks, s.front.conns
+	s.api, s.health = server.servers.api.Handler, server.servers.health.Handler
+	server.servers = s.servers
 }
 
 // Release passes all requests to the attached server, including those that are waiting.
 func (s *Starting) Release() { close(s.released) }
 
 // Close closes the listeners and their connections.
-func (s *Starting) Close() {
-	_, _ = s.front.server.Close(), s.front.looks.Close() // the caller reports the startup error instead
-}
+func (s *Starting) Close() { s.servers.close() }
 
 // before returns a handler that stands in for *next until Release.
 func (s *Starting) before(next *http.Handler) http.Handler {
 	loading := http.NewServeMux()
-	loading.HandleFunc("GET /healthz", s.front.healthz)
+	loading.HandleFunc("GET /healthz", healthz)
 	notReady := func(w http.ResponseWriter, _ *http.Request) {
 		writeText(w, http.StatusServiceUnavailable, "starting: loading the data directory")
 	}

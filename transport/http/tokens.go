@@ -18,7 +18,13 @@ const (
 	maxJoinTTL     = 30 * 24 * time.Hour
 )
 
-func (s *Server) listTokens(v *fsm.View, _ query) ([]api.Token, error) {
+// tokenService serves access tokens and join tokens.
+type tokenService struct {
+	replica *replica
+	tls     bool
+}
+
+func (s *tokenService) list(v *fsm.View, _ query) ([]api.Token, error) {
 	out := make([]api.Token, 0, len(v.Tokens))
 	for _, t := range v.Tokens {
 		out = append(out, tokenValue(t))
@@ -28,14 +34,14 @@ func (s *Server) listTokens(v *fsm.View, _ query) ([]api.Token, error) {
 
 // add creates a token with a random secret. Only the hash is stored, so this response is the only place where the
 // secret appears.
-func (s *Server) addToken(ctx context.Context, r *http.Request, ask api.NewToken) (api.Token, error) {
+func (s *tokenService) add(ctx context.Context, r *http.Request, ask api.NewToken) (api.Token, error) {
 	t, err := s.newToken(ask, time.Now())
 	if err != nil {
 		return api.Token{}, err
 	}
 	secret := newSecret(t.Joins())
 	t.Hash = fsm.HashToken(secret)
-	if _, err := s.propose(ctx, r, fsm.SetToken{Token: t}); err != nil {
+	if _, err := s.replica.propose(ctx, r, fsm.SetToken{Token: t}); err != nil {
 		return api.Token{}, err
 	}
 	value := tokenValue(t)
@@ -43,7 +49,7 @@ func (s *Server) addToken(ctx context.Context, r *http.Request, ask api.NewToken
 	return value, nil
 }
 
-func (s *Server) newToken(ask api.NewToken, now time.Time) (fsm.Token, error) {
+func (s *tokenService) newToken(ask api.NewToken, now time.Time) (fsm.Token, error) {
 	t := fsm.Token{Name: ask.Name, Made: now.UnixNano()}
 	life := time.Duration(ask.TTLSeconds * float64(time.Second))
 	if ask.TTLSeconds < 0 || ask.TTLSeconds > 1e9 {
@@ -74,7 +80,7 @@ func (s *Server) newToken(ask api.NewToken, now time.Time) (fsm.Token, error) {
 			return t, refuse(api.BadRequest, err.Error())
 		}
 		t.Role = role
-		if err := s.keepsAWayIn(t, life); err != nil {
+		if err := s.checkLockout(t, life); err != nil {
 			return t, err
 		}
 	}
@@ -86,24 +92,24 @@ func (s *Server) newToken(ask api.NewToken, now time.Time) (fsm.Token, error) {
 
 // checkLockout rejects a first access token unless it has the cluster role and never expires. Without TLS, any other
 // first token would leave no way to administer the cluster.
-func (s *Server) keepsAWayIn(t fsm.Token, life time.Duration) error {
-	if s.config.TLS != nil || s.config.Group.View().HasRights() || t.Role == fsm.RoleCluster && life == 0 {
+func (s *tokenService) checkLockout(t fsm.Token, life time.Duration) error {
+	if s.tls || s.replica.View().HasRights() || t.Role == fsm.RoleCluster && life == 0 {
 		return nil
 	}
 	return refuse(api.BadRequest, "the first token turns on authentication: create it with --role cluster and without --ttl; nothing was changed")
 }
 
 // remove deletes a token, unless that would leave authentication on with no permanent token that can create others.
-func (s *Server) removeToken(ctx context.Context, r *http.Request) (api.Removed, error) {
+func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed, error) {
 	name := queryOf(r).Get("name")
-	v, err := s.config.Group.Read(ctx)
+	v, err := s.replica.Read(ctx)
 	if err != nil {
 		return api.Removed{}, err
 	}
-	if s.config.TLS == nil && locksOut(v, name) {
+	if !s.tls && locksOut(v, name) {
 		return api.Removed{}, refuse(api.InUse, fmt.Sprintf("%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name))
 	}
-	if _, err := s.propose(ctx, r, fsm.DropToken{Name: name}); err != nil {
+	if _, err := s.replica.propose(ctx, r, fsm.DropToken{Name: name}); err != nil {
 		return api.Removed{}, err
 	}
 	return api.Removed{Removed: 1}, nil

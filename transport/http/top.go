@@ -29,12 +29,12 @@ type NodeTraffic struct {
 }
 
 // top sums the counters of all nodes. It needs no leader.
-func (s *Server) top(ctx context.Context, _ *http.Request) (api.Top, error) {
-	out := api.Top{Node: s.config.Nodes.ID(), Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{}, Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{}}
-	if s.config.Cluster == nil {
+func (s *trafficService) top(ctx context.Context, _ *http.Request) (api.Top, error) {
+	out := api.Top{Node: s.replica.node.ID(), Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{}, Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{}}
+	if s.cluster == nil {
 		return out, nil
 	}
-	by, missing := s.config.Cluster.Traffic(ctx)
+	by, missing := s.cluster.Traffic(ctx)
 	topics, endpoints, routes := map[string]*api.TopicTraffic{}, map[string]*api.EndpointTraffic{}, map[[2]int32]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(by)) {
 		n := by[id]

@@ -3,14 +3,22 @@ package http
 import (
 	"context"
 	"net/http"
+	"strconv"
 
 	"floe/fsm"
 	"floe/topics"
 	"floe/transport/http/api"
+	"floe/transport/ice/proto"
 )
 
-// listTopics returns a single topic, or the topics sorted by name with optional paging.
-func (s *Server) listTopics(v *fsm.View, q query) (any, error) {
+// topicService serves topics and their subscribers.
+type topicService struct {
+	replica *replica
+	figures Figures // may be nil
+}
+
+// list returns a single topic, or the topics sorted by name with optional paging.
+func (s *topicService) list(v *fsm.View, q query) (any, error) {
 	if q.Has("name") {
 		t := v.Graph.Topic(q.Get("name"))
 		if t == nil {
@@ -33,8 +41,8 @@ func (s *Server) listTopics(v *fsm.View, q query) (any, error) {
 	return page, nil
 }
 
-func (s *Server) createTopic(ctx context.Context, r *http.Request, ask api.NewTopic) (api.Topic, error) {
-	result, err := s.propose(ctx, r, fsm.CreateTopic{Name: ask.Name})
+func (s *topicService) create(ctx context.Context, r *http.Request, ask api.NewTopic) (api.Topic, error) {
+	result, err := s.replica.propose(ctx, r, fsm.CreateTopic{Name: ask.Name})
 	if err != nil {
 		return api.Topic{}, err
 	}
@@ -51,4 +59,96 @@ func topicValues(g *topics.Graph) []api.Topic {
 		out = append(out, topicValue(t))
 	}
 	return out
+}
+
+// graph returns all topics and links at a single index.
+func (s *topicService) graph(v *fsm.View, _ query) (api.Graph, error) {
+	return api.Graph{Topics: topicValues(v.Graph), Links: linkValues(v, nil)}, nil
+}
+
+func quote(s string) string { return strconv.Quote(s) }
+
+// listSubscribers returns the subscribers and links of the named topics, or of all topics, with this node's stats.
+func (s *topicService) listSubscribers(v *fsm.View, q query) ([]api.Subscriber, error) {
+	out, figures := []api.Subscriber{}, newStatsLookup(s.figures)
+	names, named := q.Values["topic"]
+	if !named {
+		for t := range v.Graph.All() {
+			out = topicSubscribers(out, v, t, figures)
+		}
+		return out, nil
+	}
+	for _, name := range names {
+		t := v.Graph.Topic(name)
+		if t == nil {
+			return nil, noTopic(name)
+		}
+		out = topicSubscribers(out, v, t, figures)
+	}
+	return out, nil
+}
+
+func topicSubscribers(out []api.Subscriber, v *fsm.View, t *topics.Topic, figures statsLookup) []api.Subscriber {
+	for _, sub := range t.Subscriptions {
+		out = append(out, api.Subscriber{
+			Topic:    t.Name,
+			Identity: identityText(sub.Identity),
+			Proxy:    proxyText(sub.Proxy),
+			QoS:      qosValues(sub.QoS),
+			Serial:   sub.Serial,
+			Figures:  figures.receiver(t, sub.Serial),
+		})
+	}
+	for _, l := range t.Links {
+		link := api.Subscriber{
+			Topic:     t.Name,
+			Identity:  identityText(v.Graph.TargetIdentity(l)),
+			Link:      true,
+			Serial:    l.Serial,
+			Forwarded: figures.passed(t, l.Serial),
+		}
+		if l.Remote != nil {
+			link.Figures = figures.receiver(t, l.Serial)
+		}
+		out = append(out, link)
+	}
+	return out
+}
+
+// proxyText returns a stored proxy in Ice's string form, or "" if it cannot be decoded.
+func proxyText(b []byte) string {
+	d := proto.NewDecoder(b, proto.Encoding11)
+	p := d.Proxy()
+	if d.Err() != nil || p.IsNull() {
+		return ""
+	}
+	return p.String()
+}
+
+func qosValues(settings []topics.Setting) map[string]string {
+	if len(settings) == 0 {
+		return nil
+	}
+	out := make(map[string]string, len(settings))
+	for _, q := range settings {
+		out[q.Key] = q.Value
+	}
+	return out
+}
+
+func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Removed, error) {
+	topic := queryOf(r).Get("topic")
+	text := queryOf(r).Get("identity")
+	id, err := proto.ParseIdentity(text)
+	if err != nil {
+		return api.Removed{}, refuse(api.BadRequest, err.Error())
+	}
+	result, err := s.replica.propose(ctx, r, fsm.Unsubscribe{Topic: topic, Identity: topics.Identity(id)})
+	if err != nil {
+		return api.Removed{}, err
+	}
+	if result.Count == 0 {
+		return api.Removed{}, refuse(api.NoSubscriber, "topic "+quote(topic)+" has no subscriber "+quote(text))
+	}
+	return api.Removed{Removed: result.Count}, nil
 }

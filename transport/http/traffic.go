@@ -12,20 +12,28 @@ import (
 	"floe/transport/http/api"
 )
 
+// trafficService serves traffic counters. Every field but replica may be nil.
+type trafficService struct {
+	replica *replica
+	figures Figures
+	natives Natives
+	cluster Cluster
+}
+
 // traffic returns this node's counters by topic and link, for the named topics or for all. It needs no leader.
-func (s *Server) traffic(_ context.Context, r *http.Request) (api.Traffic, error) {
-	out := api.Traffic{Node: s.config.Nodes.ID(), Topics: []api.TopicTraffic{}}
-	named, v := map[string]bool{}, s.config.Group.View()
+func (s *trafficService) traffic(_ context.Context, r *http.Request) (api.Traffic, error) {
+	out := api.Traffic{Node: s.replica.node.ID(), Topics: []api.TopicTraffic{}}
+	named, v := map[string]bool{}, s.replica.View()
 	for _, name := range r.URL.Query()["topic"] {
 		if v.Graph.Topic(name) == nil {
 			return api.Traffic{}, noTopic(name)
 		}
 		named[name] = true
 	}
-	if s.config.Figures == nil {
+	if s.figures == nil {
 		return out, nil
 	}
-	for _, t := range allTraffic(v, s.config.Figures.Stats(), s.config.Natives) {
+	for _, t := range allTraffic(v, s.figures.Stats(), s.natives) {
 		if len(named) == 0 || named[t.Name] {
 			out.Topics = append(out.Topics, t)
 		}

@@ -16,7 +16,7 @@ import (
 // watch streams the changes after an index, in order, as server-sent events: "change", "progress" when idle, and "gap"
 // if changes are no longer retained. Each event's id is its index, so a client can resume on any node with
 // Last-Event-ID.
-func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
+func (s *historyService) watch(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	from, err := s.watchFrom(ctx, r)
 	cancel()
@@ -24,24 +24,24 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	w.Header().Set("Cache-Control", "no-store")
-	s.writeLines(w, r, eventsType, func(ctx context.Context, lines *lineWriter) { s.follow(ctx, r, &eventWriter{lines, w}, from) })
+	s.streams.writeLines(w, r, eventsType, func(ctx context.Context, lines *lineWriter) { s.follow(ctx, r, &eventWriter{lines, w}, from) })
 	return nil
 }
 
 // watchFrom returns the index after which the watch starts, by default the current one. It rejects a future index,
 // which must have come from another cluster.
-func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error) {
+func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64, error) {
 	q := r.URL.Query()
 	text, named := q.Get("from"), q.Has("from")
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		text, named = last, true
 	}
-	v := s.config.Group.View()
+	v := s.replica.View()
 	if err := requireHistory(v); err != nil {
 		return 0, err
 	}
 	if !named {
-		v, err := s.view(ctx)
+		v, err := s.replica.view(ctx)
 		if err != nil {
 			return 0, err
 		}
@@ -55,7 +55,7 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 		return v.History.Floor(), nil // start at the oldest retained change
 	}
 	if from > v.Index && !stale(r) {
-		if v, err = s.config.Group.Read(ctx); err != nil {
+		if v, err = s.replica.Read(ctx); err != nil {
 			return 0, err
 		}
 	}
@@ -67,21 +67,21 @@ func (s *Server) watchFrom(ctx context.Context, r *http.Request) (uint64, error)
 
 // follow sends the changes after index at, until the client disconnects or loses access, the node joins another
 // cluster, or the server shuts down.
-func (s *Server) follow(ctx context.Context, r *http.Request, out *eventWriter, at uint64) {
-	clusterID := s.config.Group.View().ClusterID
-	if out.progress(s.config.Nodes.ID(), at) != nil {
+func (s *historyService) follow(ctx context.Context, r *http.Request, out *eventWriter, at uint64) {
+	clusterID := s.replica.View().ClusterID
+	if out.progress(s.replica.node.ID(), at) != nil {
 		return
 	}
 	quiet := time.NewTimer(heartbeat)
 	defer quiet.Stop()
 	for {
-		changed := s.config.Group.Changed()
-		v := s.config.Group.View()
+		changed := s.replica.Changed()
+		v := s.replica.View()
 		if v.ClusterID != clusterID {
 			_ = out.event("error", at, refuse(api.NotReady, "this node joined another cluster")) // best effort: the stream ends anyway
 			return
 		}
-		if err := s.revoked(r); err != nil {
+		if err := s.streams.access.recheck(r); err != nil {
 			_ = out.event("error", at, wireError(err)) // best effort: the stream ends anyway
 			return
 		}
@@ -99,7 +99,7 @@ func (s *Server) follow(ctx context.Context, r *http.Request, out *eventWriter, 
 			return
 		case <-quiet.C: // all changes up to v.Index were sent; later ones follow in the next iteration
 			at = max(at, v.Index)
-			if out.progress(s.config.Nodes.ID(), at) != nil {
+			if out.progress(s.replica.node.ID(), at) != nil {
 				return
 			}
 			quiet.Reset(heartbeat)

@@ -16,9 +16,9 @@ import (
 const clockFormat = "15:04:05.000"
 
 // explainEvent converts the recorded outcome of an event to its API form, with a human-readable explanation.
-func (s *Server) eventTold(topic *delivery.Topic, seen *delivery.Traced) *api.EventTrace {
-	t := &eventTrace{server: s, seen: seen, out: &api.EventTrace{
-		Topic: topic.Name(), Node: s.config.Nodes.ID(), Time: seen.At.UTC(), Came: seen.Came.String(), Operation: seen.Operation, Size: seen.Size, Cost: seen.Cost,
+func (s *traceService) explainEvent(topic *delivery.Topic, seen *delivery.Traced) *api.EventTrace {
+	t := &eventTrace{service: s, seen: seen, out: &api.EventTrace{
+		Topic: topic.Name(), Node: s.replica.node.ID(), Time: seen.At.UTC(), Came: seen.Came.String(), Operation: seen.Operation, Size: seen.Size, Cost: seen.Cost,
 		Receivers: []api.ReceiverOutcome{}, MoreReceivers: seen.More, Links: []api.TraceLink{}, Native: []api.TraceNative{},
 	}}
 	t.why("%s %s at node %s: operation %q, %s", seen.At.Format(clockFormat), arrivalText(seen.Came, script.QuoteTopic(topic.Name())), t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
@@ -56,7 +56,7 @@ func arrivalText(c delivery.Came, topic string) string {
 
 // eventTrace builds the trace of one real event.
 type eventTrace struct {
-	server    *Server
+	service   *traceService
 	seen      *delivery.Traced
 	nextOffer int // index of the first entry of seen.Offers that has not been added yet
 	out       *api.EventTrace
@@ -111,7 +111,7 @@ func (t *eventTrace) offers(hop int, to, name string) {
 // topic adds the subscribers of the topic that hop leads to, or of the event's own topic if hop is -1.
 func (t *eventTrace) topic(of *topics.Topic, hop int, indent string) {
 	name := script.QuoteTopic(of.Name)
-	natives, listen := t.server.natives(of)
+	natives, listen := t.service.nativeSubscribers(of)
 	if t.seen.Came == delivery.ToOne {
 		natives, listen = nil, nil
 	} else if len(of.Subscriptions)+len(listen) == 0 {

@@ -1,7 +1,6 @@
 package http
 
 import (
-	"context"
 	"errors"
 	"iter"
 	"slices"
@@ -11,16 +10,15 @@ import (
 	"floe/fsm"
 	"floe/routing"
 	"floe/topics"
-	"floe/transport/http/api"
 )
 
 // suggestNames adds "did you mean" suggestions to an error about an unknown topic, cluster or token.
-func (s *Server) hinted(err error) error {
+func suggestNames(group Group, err error) error {
 	var refusal *fsm.Refusal
 	if !errors.As(err, &refusal) {
 		return err
 	}
-	v := s.config.Group.View()
+	v := group.View()
 	var known iter.Seq[string]
 	switch refusal.Kind {
 	case topics.ErrNoLink:
@@ -39,14 +37,6 @@ func (s *Server) hinted(err error) error {
 		return err
 	}
 	return suggest(err, refusal.Name, known)
-}
-
-// suggestNode adds "did you mean" suggestions to an error about an unknown node.
-func (s *Server) hintedNode(ctx context.Context, err error, id string) error {
-	if err == nil || wireError(err).Kind != api.NoSuchNode {
-		return err
-	}
-	return suggest(err, id, names(slices.Values(s.config.Nodes.Members(ctx)), func(m api.Member) string { return m.ID }))
 }
 
 func names[T any](all iter.Seq[T], name func(T) string) iter.Seq[string] {

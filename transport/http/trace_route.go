@@ -20,10 +20,10 @@ type Endpoints interface {
 
 // traceMessage predicts the path of a message: the route lookup, plus the known state of the sender and of each
 // endpoint.
-func (s *Server) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
+func (s *traceService) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
 	ask := routeQuery(q)
 	found := findSent(v, ask)
-	found.Why = append(found.Why, s.onTheWay(v, ask, &found)...)
+	found.Why = append(found.Why, s.explainPath(v, ask, &found)...)
 	return found, nil
 }
 
@@ -66,7 +66,7 @@ func missingTopics(v *fsm.View, groups [][]string) []string {
 }
 
 // explainPath describes how a message gets from its sender to the endpoints that the lookup found.
-func (s *Server) onTheWay(v *fsm.View, ask routing.Query, found *api.RouteFound) []string {
+func (s *traceService) explainPath(v *fsm.View, ask routing.Query, found *api.RouteFound) []string {
 	why := explainSender(v, ask.Sender.Name)
 	if found.Reason != "" {
 		return why
@@ -89,18 +89,18 @@ func (s *Server) onTheWay(v *fsm.View, ask routing.Query, found *api.RouteFound)
 		}
 	}
 	if found.Owner != "" {
-		return append(why, s.passedOver(v, []string{found.Owner})...)
+		return append(why, s.explainSkipped(v, []string{found.Owner})...)
 	}
 	for _, g := range found.Groups {
 		for _, member := range g {
 			if name, is := routing.Topic(member); is {
-				why = append(why, s.aboutTopic(v, name)...)
+				why = append(why, s.explainTopic(v, name)...)
 			}
 		}
 		if dead := deadEndpoints(v, g); len(dead) > 0 && len(dead) < len(g) {
 			why = append(why, fmt.Sprintf("%s found dead and passed over", strings.Join(dead, " and ")))
 		}
-		why = append(why, s.passedOver(v, g)...)
+		why = append(why, s.explainSkipped(v, g)...)
 	}
 	return why
 }
@@ -132,12 +132,12 @@ func explainSender(v *fsm.View, sender string) []string {
 
 // explainTopic describes the receivers of a message that is routed to a topic. It returns nil if the topic does not
 // exist.
-func (s *Server) aboutTopic(v *fsm.View, name string) []string {
+func (s *traceService) explainTopic(v *fsm.View, name string) []string {
 	t := v.Graph.Topic(name)
 	if t == nil {
 		return nil
 	}
-	_, listen := s.natives(t)
+	_, listen := s.nativeSubscribers(t)
 	who := api.Plural(len(t.Subscriptions), "subscriber") + " in this cluster"
 	if len(t.Subscriptions) == 0 && len(listen) > 0 {
 		who = "no subscribers but those that follow"
@@ -146,21 +146,21 @@ func (s *Server) aboutTopic(v *fsm.View, name string) []string {
 }
 
 // explainSkipped describes which endpoints of a round-robin group this node avoids, and why.
-func (s *Server) passedOver(v *fsm.View, group []string) (why []string) {
-	if s.config.Endpoints == nil {
+func (s *traceService) explainSkipped(v *fsm.View, group []string) (why []string) {
+	if s.endpoints == nil {
 		return nil
 	}
-	better := slices.ContainsFunc(group, func(m string) bool { return !v.Distribution.IsDead(m) && s.config.Endpoints.PassedOver(m) == "" })
+	better := slices.ContainsFunc(group, func(m string) bool { return !v.Distribution.IsDead(m) && s.endpoints.PassedOver(m) == "" })
 	for _, member := range group {
-		against := s.config.Endpoints.PassedOver(member)
+		against := s.endpoints.PassedOver(member)
 		switch {
 		case against == "":
 		case len(group) == 1:
-			why = append(why, fmt.Sprintf("%s would be tried by node %s although %s: there is no other one", member, s.config.Nodes.ID(), against))
+			why = append(why, fmt.Sprintf("%s would be tried by node %s although %s: there is no other one", member, s.replica.node.ID(), against))
 		case !better:
-			why = append(why, fmt.Sprintf("%s would be tried in its turn by node %s although %s: there is no better one", member, s.config.Nodes.ID(), against))
+			why = append(why, fmt.Sprintf("%s would be tried in its turn by node %s although %s: there is no better one", member, s.replica.node.ID(), against))
 		default:
-			why = append(why, fmt.Sprintf("%s is passed over by node %s while there is a better one: %s", member, s.config.Nodes.ID(), against))
+			why = append(why, fmt.Sprintf("%s is passed over by node %s while there is a better one: %s", member, s.replica.node.ID(), against))
 		}
 	}
 	return why

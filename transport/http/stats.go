@@ -21,14 +21,14 @@ var _ topicStatser = (*delivery.Hub)(nil)
 
 // newStatsLookup returns a lookup for use within one request. It reads each topic's stats at most once, and on demand
 // if figures supports that.
-func (s *Server) figures() statsLookup {
-	if s.config.Figures == nil {
+func newStatsLookup(figures Figures) statsLookup {
+	if figures == nil {
 		return nil
 	}
 	by := map[topics.ID]delivery.TopicStats{}
-	one, lazy := s.config.Figures.(topicStatser)
+	one, lazy := figures.(topicStatser)
 	if !lazy {
-		for _, t := range s.config.Figures.Stats().Topics {
+		for _, t := range figures.Stats().Topics {
 			by[t.ID] = t
 		}
 	}

@@ -2,18 +2,21 @@ package http
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"floe/fsm"
 	"floe/transport/certs"
 	"floe/transport/http/api"
-	"floe/transport/seldom"
 )
+
+// accessControl authenticates requests and checks their roles against the local replica.
+type accessControl struct {
+	group interface{ View() *fsm.View }
+	tls   bool
+}
 
 // caller is the authenticated identity of a request.
 type caller struct {
@@ -31,54 +34,27 @@ func source(r *http.Request) string {
 	return from
 }
 
-// serveAuthorized authorizes and validates a request, and then calls the endpoint's handler. Access is decided from the
-// local replica, before anything is forwarded to another node.
-func (s *Server) guarded(e *endpoint, w http.ResponseWriter, r *http.Request) error {
-	if e.role == public {
-		return e.serve(s, w, r)
-	}
-	who, err := s.authorize(r, e.role)
-	if err != nil {
-		s.refused.complain(s, r, e.pattern, err)
-		w.Header().Set("WWW-Authenticate", "Bearer")
-		return err
-	}
-	if err := cmp.Or(checkQuery(e.parameters(), r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
-		return err
-	}
-	if e.requestType == bytesType { // an upload may take as long as the client's timeout
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(requestTimeout(r) + bodyTimeout)) // httptest's recorder has no deadlines
-	}
-	a := &requestInfo{who: who.who, need: e.role}
-	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, a))
-	err = e.serve(s, w, r)
-	if e.audited {
-		s.config.audit().Info("call", append([]any{"from", source(r), "call", e.pattern}, a.auditFields(err)...)...)
-	}
-	return err
-}
-
 // authorize identifies the caller, and returns an error unless the caller's role includes need.
-func (s *Server) authorize(r *http.Request, need fsm.Role) (caller, error) {
-	who, err := s.identify(r)
+func (a *accessControl) authorize(r *http.Request, need fsm.Role) (caller, error) {
+	who, err := a.identify(r)
 	if err == nil && !who.role.Includes(need) {
-		err = permissionError(who, need, s.config.TLS != nil)
+		err = permissionError(who, need, a.tls)
 	}
 	return who, err
 }
 
 // recheck authorizes an admitted request again. Streams call it before each write, because a stream can outlive its
 // token or certificate.
-func (s *Server) revoked(r *http.Request) error {
-	_, err := s.authorize(r, infoOf(r).need)
+func (a *accessControl) recheck(r *http.Request) error {
+	_, err := a.authorize(r, infoOf(r).need)
 	return err
 }
 
 // identify authenticates a request. Without TLS and without any access token in the cluster, authentication is off and
 // every caller has the highest role.
-func (s *Server) identify(r *http.Request) (caller, error) {
-	v := s.config.Group.View()
-	if s.config.TLS == nil && !v.HasRights() {
+func (a *accessControl) identify(r *http.Request) (caller, error) {
+	v := a.group.View()
+	if !a.tls && !v.HasRights() {
 		return caller{role: fsm.RoleCluster}, nil
 	}
 	if secret, shown := bearer(r); shown {
@@ -124,19 +100,6 @@ func permissionError(who caller, need fsm.Role, tls bool) error {
 		how += " or a certificate (--tls-cert, --tls-key)"
 	}
 	return refuse(api.Unauthorized, fmt.Sprintf("this needs the role %s: %s", need, how))
-}
-
-type refusals struct {
-	count atomic.Uint64
-	said  seldom.Lines[string]
-}
-
-func (f *refusals) complain(s *Server, r *http.Request, call string, err error) {
-	const message = "request refused: permission denied"
-	count := f.count.Add(1)
-	if _, ok := f.said.May(message, "", time.Now()); ok {
-		s.config.audit().Warn(message, "peer", r.RemoteAddr, "call", call, "reason", err, "so_far", count)
-	}
 }
 
 // requestInfo is stored in the context of an authorized request.

@@ -53,41 +53,51 @@ type liveTrace struct {
 	end   func()
 }
 
+// liveTraceService streams the outcomes of real events and messages as they arrive at this node.
+type liveTraceService struct {
+	replica       *replica
+	streams       *streamer
+	explainer     *traceService
+	eventTraces   EventTraces   // may be nil
+	messageTraces MessageTraces // may be nil
+	slots         chan struct{} // semaphore of size maxTraces
+}
+
 // events starts a trace of the next count events of a topic.
-func (s *Server) traceEvents(r *http.Request, count int) (*liveTrace, error) {
+func (s *liveTraceService) events(r *http.Request, count int) (*liveTrace, error) {
 	name := queryOf(r).Get("topic")
-	if s.config.EventTraces == nil {
+	if s.eventTraces == nil {
 		return nil, refuse(api.NotBuilt, "this node carries no events")
 	}
-	if err := s.knowTopic(r, name); err != nil {
+	if err := s.awaitTopic(r, name); err != nil {
 		return nil, err
 	}
-	topic := s.config.EventTraces.Topic(name)
+	topic := s.eventTraces.Topic(name)
 	if topic == nil {
 		return nil, noTopic(name)
 	}
-	return s.eventOnlooker(topic, count), nil
+	return s.traceTopic(topic, count), nil
 }
 
 // awaitTopic catches up with the leader if the local replica lacks the topic, which may have just been created.
-func (s *Server) knowTopic(r *http.Request, name string) error {
-	if stale(r) || s.config.Group.View().Graph.Topic(name) != nil {
+func (s *liveTraceService) awaitTopic(r *http.Request, name string) error {
+	if stale(r) || s.replica.View().Graph.Topic(name) != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
-	_, err := s.config.Group.Read(ctx)
+	_, err := s.replica.Read(ctx)
 	return err
 }
 
-func (s *Server) eventOnlooker(topic *delivery.Topic, count int) *liveTrace {
+func (s *liveTraceService) traceTopic(topic *delivery.Topic, count int) *liveTrace {
 	trace := topic.Trace(count)
 	return &liveTrace{
 		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
 			seen, err := trace.Next(ctx)
 			return func(ctx context.Context) api.TraceLine {
 				seen.Settle(ctx)
-				return api.TraceLine{Event: s.eventTold(topic, seen)}
+				return api.TraceLine{Event: s.explainer.explainEvent(topic, seen)}
 			}, err
 		},
 		missed: trace.Missed,
@@ -102,20 +112,20 @@ func (s *Server) eventOnlooker(topic *delivery.Topic, count int) *liveTrace {
 }
 
 // messages starts a trace of the next count messages that match the query.
-func (s *Server) traceMessages(r *http.Request, count int) (*liveTrace, error) {
+func (s *liveTraceService) messages(r *http.Request, count int) (*liveTrace, error) {
 	q := queryOf(r)
 	f := api.MessageFilter{MType: q.number("mtype"), SubID: q.number("subid"), MEID: q.Get("meid"), Sender: q.Get("sender")}
-	if s.config.MessageTraces == nil {
+	if s.messageTraces == nil {
 		return nil, refuse(api.NotBuilt, "this node carries no messages")
 	}
-	trace := s.config.MessageTraces.Trace(f, count)
+	trace := s.messageTraces.Trace(f, count)
 	return &liveTrace{
 		next: func(ctx context.Context) (func(context.Context) api.TraceLine, error) {
 			settle, err := trace.Next(ctx)
 			return func(ctx context.Context) api.TraceLine {
 				seen := settle(ctx)
-				seen.Node = s.config.Nodes.ID()
-				seen.Why = s.messageTold(s.config.Group.View(), &seen)
+				seen.Node = s.replica.node.ID()
+				seen.Why = s.explainer.explainMessage(s.replica.View(), &seen)
 				return api.TraceLine{Message: &seen}
 			}, err
 		},
@@ -126,24 +136,24 @@ func (s *Server) traceMessages(r *http.Request, count int) (*liveTrace, error) {
 }
 
 // serve returns a handler that starts a trace with begin and streams its lines. It enforces maxTraces.
-func (s *Server) tracing(begin func(r *http.Request, count int) (*liveTrace, error)) func(http.ResponseWriter, *http.Request) error {
+func (s *liveTraceService) serve(begin func(r *http.Request, count int) (*liveTrace, error)) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		count := queryOf(r).count("count", 1)
 		wait, _ := time.ParseDuration(queryOf(r).Get("for")) // 0 if absent
 		select {
-		case s.traces <- struct{}{}:
-			defer func() { <-s.traces }()
+		case s.slots <- struct{}{}:
+			defer func() { <-s.slots }()
 		default:
-			return refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of live events and messages, which is the limit: end one of them, or try again later", s.config.Nodes.ID(), maxTraces))
+			return refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of live events and messages, which is the limit: end one of them, or try again later", s.replica.node.ID(), maxTraces))
 		}
 		look, err := begin(r, count)
 		if err != nil {
 			return err
 		}
 		defer look.end()
-		s.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
-			if lines.write(api.TraceLine{Tracing: s.config.Nodes.ID()}) == nil {
-				_ = lines.write(s.tell(ctx, r, lines, look, count, cmp.Or(wait, defaultTraceWait))) // best effort: the client may be gone
+		s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
+			if lines.write(api.TraceLine{Tracing: s.replica.node.ID()}) == nil {
+				_ = lines.write(s.streamTrace(ctx, r, lines, look, count, cmp.Or(wait, defaultTraceWait))) // best effort: the client may be gone
 			}
 		})
 		return nil
@@ -152,7 +162,7 @@ func (s *Server) tracing(begin func(r *http.Request, count int) (*liveTrace, err
 
 // streamTrace writes the lines of a trace, and an empty line at each heartbeat. It returns the final line, which the
 // caller writes.
-func (s *Server) tell(ctx context.Context, r *http.Request, lines *lineWriter, look *liveTrace, count int, wait time.Duration) api.TraceLine {
+func (s *liveTraceService) streamTrace(ctx context.Context, r *http.Request, lines *lineWriter, look *liveTrace, count int, wait time.Duration) api.TraceLine {
 	ctx, cancel := context.WithCancel(ctx)
 	seen := make(chan api.TraceLine)
 	var looking sync.WaitGroup
@@ -177,7 +187,7 @@ func (s *Server) tell(ctx context.Context, r *http.Request, lines *lineWriter, l
 		case <-ctx.Done():
 			return api.TraceLine{Error: wireError(refuse(api.NotReady, "this node stops"))}
 		}
-		if err := s.revoked(r); err != nil {
+		if err := s.streams.access.recheck(r); err != nil {
 			return api.TraceLine{Error: wireError(err)}
 		}
 		if err := lines.write(line); err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // explainMessage returns a human-readable explanation of a real message's outcome.
-func (s *Server) messageTold(v *fsm.View, m *api.MessageTrace) []string {
+func (s *traceService) explainMessage(v *fsm.View, m *api.MessageTrace) []string {
 	why := []string{fmt.Sprintf("%s %s at node %s: %s", m.Time.Local().Format(clockFormat), describeMessage(m), m.Node, api.Plural(m.Size, "byte"))}
 	say := func(format string, args ...any) { why = append(why, fmt.Sprintf(format, args...)) }
 	switch {
@@ -25,7 +25,7 @@ func (s *Server) messageTold(v *fsm.View, m *api.MessageTrace) []string {
 		say("MEID %q belongs to %s", m.MEID, m.Owner)
 	}
 	for i := range m.Copies {
-		why = append(why, s.copyTold(v, m, &m.Copies[i])...)
+		why = append(why, s.explainCopy(v, m, &m.Copies[i])...)
 	}
 	if m.Reason != "" {
 		say("it went nowhere: %s", m.Reason)
@@ -58,7 +58,7 @@ func describeMessage(m *api.MessageTrace) string {
 }
 
 // explainTopicCopy explains the outcome of a message copy that was routed to a topic.
-func (s *Server) eventTexts(v *fsm.View, topic string, c *api.MessageCopy) []string {
+func (s *traceService) explainTopicCopy(v *fsm.View, topic string, c *api.MessageCopy) []string {
 	switch {
 	case c.Dropped["no_topic"] > 0:
 		return []string{fmt.Sprintf("  it became no event: there was no topic %q", topic)}
@@ -66,11 +66,11 @@ func (s *Server) eventTexts(v *fsm.View, topic string, c *api.MessageCopy) []str
 		return []string{fmt.Sprintf("  it became no event of topic %q: dropped, %s", topic, reasonsText(c.Dropped))}
 	}
 	why := []string{fmt.Sprintf("  it became an event of topic %q", topic)}
-	return append(why, s.aboutTopic(v, topic)...) // adds nothing if the topic has since been destroyed
+	return append(why, s.explainTopic(v, topic)...) // adds nothing if the topic has since been destroyed
 }
 
 // explainCopy explains the outcome of one copy of a message.
-func (s *Server) copyTold(v *fsm.View, m *api.MessageTrace, c *api.MessageCopy) (why []string) {
+func (s *traceService) explainCopy(v *fsm.View, m *api.MessageTrace, c *api.MessageCopy) (why []string) {
 	if len(c.Group) > 1 {
 		why = append(why, "a copy to "+strings.Join(c.Group, " or "))
 	}
@@ -86,7 +86,7 @@ func (s *Server) copyTold(v *fsm.View, m *api.MessageTrace, c *api.MessageCopy) 
 	case c.To == "":
 		return append(why, "  nobody was to get it")
 	case isTopic:
-		return append(why, s.eventTexts(v, topic, c)...)
+		return append(why, s.explainTopicCopy(v, topic, c)...)
 	case m.Came == "answer" && c.To != "":
 		return append(why, fmt.Sprintf("  %s, who asked, %s", c.To, outcomeText(&c.Outcome)))
 	}

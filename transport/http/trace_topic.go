@@ -23,16 +23,25 @@ type Natives interface {
 	ByTopic() map[topics.ID]delivery.Counts
 }
 
+// traceService predicts the paths of events and messages, and explains the paths of real ones. Every field but
+// replica may be nil.
+type traceService struct {
+	replica   *replica
+	figures   Figures
+	natives   Natives
+	endpoints Endpoints
+}
+
 // traceTopic predicts which subscribers would receive an event.
-func (s *Server) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) {
+func (s *traceService) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) {
 	name := q.Get("topic")
 	cost, text := eventCost(q)
 	t := v.Graph.Topic(name)
 	if t == nil {
 		return api.TopicTrace{}, noTopic(name)
 	}
-	trace := &topicTrace{server: s, view: v, figures: s.figures(), out: api.TopicTrace{
-		Topic: name, Cost: cost, Node: s.config.Nodes.ID(), Receivers: []api.TraceReceiver{}, Links: []api.TraceLink{}, Native: []api.TraceNative{},
+	trace := &topicTrace{service: s, view: v, figures: newStatsLookup(s.figures), out: api.TopicTrace{
+		Topic: name, Cost: cost, Node: s.replica.node.ID(), Receivers: []api.TraceReceiver{}, Links: []api.TraceLink{}, Native: []api.TraceNative{},
 	}}
 	trace.why("the event costs %d%s", cost, text)
 	trace.topic(t, "")
@@ -71,7 +80,7 @@ func costNote(cost int32, text string) string {
 
 // topicTrace builds the predicted trace of one event.
 type topicTrace struct {
-	server  *Server
+	service *traceService
 	view    *fsm.View
 	figures statsLookup
 	out     api.TopicTrace
@@ -143,7 +152,7 @@ func remoteReceiver(r *topics.Remote) string {
 // topic adds the subscribers of a topic that the event reaches.
 func (t *topicTrace) topic(of *topics.Topic, indent string) {
 	name := script.QuoteTopic(of.Name)
-	natives, listen := t.server.natives(of)
+	natives, listen := t.service.nativeSubscribers(of)
 	if len(of.Subscriptions)+len(listen) == 0 {
 		t.why("%s%s has no subscribers", indent, name)
 	}
@@ -160,18 +169,18 @@ func (t *topicTrace) topic(of *topics.Topic, indent string) {
 
 // nativeSubscribers returns a topic's connection-scoped subscribers, with one entry and one line of explanation for
 // each node.
-func (s *Server) natives(of *topics.Topic) (all []api.TraceNative, why []string) {
-	if s.config.Natives == nil {
+func (s *traceService) nativeSubscribers(of *topics.Topic) (all []api.TraceNative, why []string) {
+	if s.natives == nil {
 		return nil, nil
 	}
 	name := script.QuoteTopic(of.Name)
-	here, nodes := s.config.Natives.Interest(of.ID)
+	here, nodes := s.natives.Interest(of.ID)
 	how := "with floe sub or over HTTP"
-	if slices.ContainsFunc(s.config.Group.View().Members, func(m fsm.Member) bool { return m.Address("nats") != "" }) {
+	if slices.ContainsFunc(s.replica.View().Members, func(m fsm.Member) bool { return m.Address("nats") != "" }) {
 		how = "with floe sub, over HTTP or over NATS"
 	}
 	if here > 0 {
-		all = append(all, api.TraceNative{Topic: of.Name, Node: s.config.Nodes.ID(), Subscribers: here})
+		all = append(all, api.TraceNative{Topic: of.Name, Node: s.replica.node.ID(), Subscribers: here})
 		why = append(why, fmt.Sprintf("%s listen to %s at this node, %s", api.Plural(here, "program"), name, how))
 		if here == 1 {
 			why[0] = fmt.Sprintf("1 program listens to %s at this node, %s", name, how)

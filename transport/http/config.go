@@ -1,0 +1,132 @@
+package http
+
+import (
+	"context"
+	"crypto/tls"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"floe/fsm"
+	"floe/routing/derive"
+	"floe/topics"
+	"floe/transport/delivery"
+	"floe/transport/http/api"
+)
+
+// Group gives access to the replicated state. *cluster.Node implements it.
+type Group interface {
+	View() *fsm.View
+	// Changed returns a channel that is closed when the View next changes.
+	Changed() <-chan struct{}
+	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
+	Read(ctx context.Context) (*fsm.View, error)
+}
+
+// Nodes gives access to cluster membership. Members, Status, Ready and ContactAge must return promptly, even without a
+// leader.
+type Nodes interface {
+	ID() string
+	Members(ctx context.Context) []api.Member
+	Status(ctx context.Context) api.Status
+	// Ready returns nil if this node has caught up with a leader, and otherwise the reason.
+	Ready() error
+	// ContactAge returns the time since this node last heard from the leader: 0 on the leader, and negative if it never
+	// has.
+	ContactAge() time.Duration
+	// In the following methods, from identifies the client for logs and the history.
+	Join(ctx context.Context, addresses []string, token, from string) error
+	Leave(ctx context.Context, from string) error
+	Remove(ctx context.Context, id string, force bool, from string) error
+	Transfer(ctx context.Context, id, from string) error
+	Drain(ctx context.Context, undo bool, from string) error
+	// Keys lists the gossip encryption keys by id. ChangeKeys changes them on all nodes.
+	Keys(ctx context.Context) api.Keys
+	ChangeKeys(ctx context.Context, c api.KeyChange) error
+}
+
+// Events publishes events and opens connection-scoped subscriptions, which the API calls "native". Its errors are
+// *api.Error values or those of [Group].
+type Events interface {
+	Publish(ctx context.Context, p api.Publish) error
+	// Subscribe returns once events published on any node will reach the stream. It waits only briefly for unresponsive
+	// nodes.
+	Subscribe(ctx context.Context, topics []string) (Stream, error)
+}
+
+// Stream is a subscription that lasts as long as its connection.
+type Stream interface {
+	// Next returns the next line, or ctx's error. The caller owns the returned value.
+	Next(ctx context.Context) (api.Event, error)
+	Close()
+}
+
+// Clusters queries other floe clusters. *federation.Federation implements it.
+type Clusters interface {
+	// Discover contacts peer addresses to learn which cluster they belong to.
+	Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error)
+	// Topic returns the link target for a topic of a registered cluster.
+	Topic(ctx context.Context, cluster, topic string) (topics.Remote, error)
+}
+
+// Figures provides event delivery stats for each receiver. *delivery.Hub implements it.
+type Figures interface {
+	Stats() delivery.Stats
+}
+
+// Settings are the values that can be changed while the node runs.
+type Settings interface {
+	List() []api.Setting
+	// Set changes one setting. If the value is invalid, the error lists the valid ones.
+	Set(s api.Setting) error
+}
+
+// Config holds the dependencies of a [Server]. Group and Nodes are required. If Events, Clusters or Settings is nil,
+// requests that need it fail.
+type Config struct {
+	Group    Group
+	Nodes    Nodes
+	Events   Events
+	Clusters Clusters
+	Settings Settings
+	// Serving returns why the node does not accept events and messages, or nil.
+	// If unset, Nodes.Ready is used.
+	Serving func() error
+	// Apps reports what each RMR application was sent. If nil, only the replicated state is reported.
+	Apps Apps
+	// OldManager converts rtmgr's configuration file or getdebuginfo response to changes of the current RIC inventory,
+	// now. If nil, imports from rtmgr fail.
+	OldManager func(now *derive.Facts, texts []string) (OldManager, error)
+	// Figures provides delivery stats. If nil, responses omit them.
+	Figures Figures
+	// Natives reports connection-scoped subscribers. If nil, traces omit them.
+	Natives Natives
+	// Endpoints reports which RMR endpoints this node avoids. If nil, traces omit that.
+	Endpoints Endpoints
+	// EventTraces and MessageTraces observe the events and messages that arrive at this node. If one is nil, its live
+	// traces fail.
+	EventTraces   EventTraces
+	MessageTraces MessageTraces
+	// Cluster collects the traffic counters of all nodes. If nil, GET /v1/top reports no traffic.
+	Cluster Cluster
+	// Collectors provide the node's metrics for /metrics, in addition to the Go runtime and process metrics.
+	Collectors []prometheus.Collector
+	// RefuseReserved rejects routes for the message types that RMR reserves for itself.
+	RefuseReserved bool
+	// Hosts lists the host names, besides localhost, that an unauthenticated loopback listener accepts. "*" allows all.
+	Hosts []string
+	// EventSizeMax is the size in bytes of the largest event that Events accepts, or 0 if unknown. It lets the server
+	// reject larger requests early.
+	EventSizeMax int
+	// Program is floe's release version, which is recorded in backups.
+	Program string
+	// TLS, if set, makes Serve use TLS. It must verify client certificates: the server trusts any that pass the
+	// handshake.
+	TLS *tls.Config
+	// Log receives messages for operators. If nil, they are discarded.
+	Log hclog.Logger
+	// Audit receives a line for each request that is denied, and for each request that changes the cluster outside the
+	// replicated state, with the action and its outcome. If nil, Log is used.
+	Audit hclog.Logger
+}

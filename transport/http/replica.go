@@ -1,0 +1,135 @@
+package http
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"floe/fsm"
+	"floe/transport/http/api"
+)
+
+const (
+	// defaultTimeout applies to requests without a Floe-Timeout header.
+	defaultTimeout = 5 * time.Second
+	// timeoutMargin is how long before the client's timeout the server gives up.
+	timeoutMargin = 100 * time.Millisecond
+)
+
+// replica gives handlers access to the replicated state. It adds what a request needs beyond [Group]: stale reads,
+// and the headers that let a client read its own changes.
+type replica struct {
+	Group
+	node localNode
+}
+
+// localNode is the part of [Nodes] that describes this node.
+type localNode interface {
+	ID() string
+	ContactAge() time.Duration
+}
+
+// respond runs call within the request's timeout and sends its result.
+func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(context.Context) (any, error)) error {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
+	defer cancel()
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout(r) + bodyTimeout)) // httptest's recorder has no deadlines
+	ctx, err := p.pinStaleView(ctx, w, r)
+	if err != nil {
+		return err
+	}
+	var proposed uint64
+	v, err := call(context.WithValue(ctx, proposedKey{}, &proposed))
+	if err != nil {
+		return err
+	}
+	if r.Method != http.MethodGet {
+		w.Header().Set(indexHeader, strconv.FormatUint(max(proposed, p.View().Index), 10))
+	}
+	if t, ok := v.(textResponse); ok {
+		t.write(w)
+	} else {
+		writeJSON(w, http.StatusOK, v)
+	}
+	return nil
+}
+
+// timeoutHeader holds the client's timeout in milliseconds.
+const timeoutHeader = "Floe-Timeout"
+
+// requestTimeout returns how long the server may work on r, which must have passed checkHeaders.
+func requestTimeout(r *http.Request) time.Duration {
+	ms, err := strconv.ParseInt(r.Header.Get(timeoutHeader), 10, 32)
+	if err != nil {
+		return defaultTimeout
+	}
+	d := time.Duration(ms) * time.Millisecond
+	return max(d-timeoutMargin, d/2)
+}
+
+// stale reports whether r asks for a read from the local replica. r must have passed checkQuery.
+func stale(r *http.Request) bool { return queryOf(r).flag("stale") }
+
+// staleViewKey is the context key of the View that a stale read uses. Pinning the View ensures that the body reflects
+// exactly the index in the response headers.
+type staleViewKey struct{}
+
+// indexHeader holds an applied index in a response, and the minimum applied index in a stale read request. A client
+// that copies it from the response to a change into a stale read is guaranteed to see that change.
+const indexHeader = "Floe-Index"
+
+// pinStaleView prepares a stale read: it waits until the local replica reaches the index that the client requires, and
+// stores that View in the returned context. For other requests it returns ctx unchanged.
+func (p *replica) pinStaleView(ctx context.Context, w http.ResponseWriter, r *http.Request) (context.Context, error) {
+	if !stale(r) {
+		return ctx, nil
+	}
+	index, _ := strconv.ParseUint(r.Header.Get(indexHeader), 10, 64) // passed checkHeaders; 0 if absent
+	for {
+		changed := p.Changed()
+		v := p.View()
+		if v.Index >= index {
+			p.setHeaders(w, v)
+			return context.WithValue(ctx, staleViewKey{}, v), nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, refuse(api.Timeout, fmt.Sprintf("the local replica of node %s is at index %d, but the request needs %d", p.node.ID(), v.Index, index))
+		}
+	}
+}
+
+// setHeaders reports how current the local replica is.
+func (p *replica) setHeaders(w http.ResponseWriter, v *fsm.View) {
+	w.Header().Set("Floe-Node", p.node.ID())
+	w.Header().Set(indexHeader, strconv.FormatUint(v.Index, 10))
+	age := -1.0
+	if a := p.node.ContactAge(); a >= 0 {
+		age = a.Seconds()
+	}
+	w.Header().Set("Floe-Age", strconv.FormatFloat(age, 'f', 3, 64))
+}
+
+// view returns the View pinned for a stale read, or else performs a linearizable read.
+func (p *replica) view(ctx context.Context) (*fsm.View, error) {
+	if v, ok := ctx.Value(staleViewKey{}).(*fsm.View); ok {
+		return v, nil
+	}
+	return p.Read(ctx)
+}
+
+// proposedKey is the context key of the index of the request's latest proposal. That index may be ahead of the local
+// replica if the change was forwarded through another node.
+type proposedKey struct{}
+
+// propose submits op on behalf of r's client.
+func (p *replica) propose(ctx context.Context, r *http.Request, op fsm.Op) (fsm.Result, error) {
+	result, err := p.Propose(ctx, op, source(r))
+	if index, ok := ctx.Value(proposedKey{}).(*uint64); ok {
+		*index = max(*index, result.Index)
+	}
+	return result, err
+}

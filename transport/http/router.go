@@ -1,0 +1,144 @@
+package http
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/transport/http/api"
+	"floe/transport/http/web"
+	"floe/transport/internal/httpguard"
+	"floe/transport/seldom"
+)
+
+// router turns the endpoint table into HTTP handlers. It does what all endpoints have in common: access control,
+// query validation, audit lines and error responses.
+type router struct {
+	endpoints []endpoint
+	replica   *replica
+	access    *accessControl
+	failures  *errorCounter
+	audit     hclog.Logger
+	hosts     []string
+
+	denied    atomic.Uint64 // requests rejected by access control
+	deniedLog seldom.Lines[string]
+}
+
+// apiHandler returns the handler of the API listener.
+func (rt *router) apiHandler() http.Handler {
+	mux := http.NewServeMux()
+	for _, e := range rt.endpoints {
+		mux.Handle(e.pattern, rt.serving(&e))
+	}
+	web.Handle(mux.Handle) // public: the page's files contain no cluster data
+	mux.HandleFunc("/", rt.notFound)
+	guard := http.NewCrossOriginProtection() // keeps other web sites from using a browser to control this node
+	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		rt.fail(w, r, refuse(api.Forbidden, "refused: the request comes from a web page of another origin"))
+	}))
+	calls := guard.Handler(mux)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		httpguard.Served(r)
+		calls.ServeHTTP(w, r)
+	})
+}
+
+// healthHandler returns the handler of the metrics listener, which serves only probes and metrics.
+func (rt *router) healthHandler() http.Handler {
+	mux := http.NewServeMux()
+	for _, e := range rt.endpoints {
+		if e.probe {
+			mux.Handle(e.pattern, rt.serving(&e))
+		}
+	}
+	mux.HandleFunc("/", rt.notFound)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		httpguard.Served(r)
+		mux.ServeHTTP(w, r)
+	})
+}
+
+// knownHosts rejects requests whose Host header is not allowed, unless the listener requires authentication.
+func (rt *router) knownHosts(next http.Handler, authenticated func() bool) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := httpguard.CheckHost(r, rt.hosts); err != nil && !authenticated() {
+			httpguard.Served(r)
+			rt.fail(w, r, refuse(api.Forbidden, err.Error()))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// serving returns the HTTP handler of an endpoint.
+func (rt *router) serving(e *endpoint) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if err := rt.serveAuthorized(e, w, r); err != nil {
+			rt.fail(w, r, suggestNames(rt.replica, err))
+		}
+	}
+}
+
+// serveAuthorized authorizes and validates a request, and then calls the endpoint's handler. Access is decided from the
+// local replica, before anything is forwarded to another node.
+func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Request) error {
+	if e.role == public {
+		return e.serve(rt.replica, w, r)
+	}
+	who, err := rt.access.authorize(r, e.role)
+	if err != nil {
+		rt.logDenied(r, e.pattern, err)
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		return err
+	}
+	if err := cmp.Or(checkQuery(e.parameters(), r.URL.RawQuery), checkHeaders(r.Header)); err != nil {
+		return err
+	}
+	if e.requestType == bytesType { // an upload may take as long as the client's timeout
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(requestTimeout(r) + bodyTimeout)) // httptest's recorder has no deadlines
+	}
+	info := &requestInfo{who: who.who, need: e.role}
+	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, info))
+	err = e.serve(rt.replica, w, r)
+	if e.audited {
+		rt.audit.Info("call", append([]any{"from", source(r), "call", e.pattern}, info.auditFields(err)...)...)
+	}
+	return err
+}
+
+// logDenied writes a rate-limited audit line for a request that access control rejected.
+func (rt *router) logDenied(r *http.Request, pattern string, err error) {
+	const message = "request refused: permission denied"
+	count := rt.denied.Add(1)
+	if _, ok := rt.deniedLog.May(message, "", time.Now()); ok {
+		rt.audit.Warn(message, "peer", r.RemoteAddr, "call", pattern, "reason", err, "so_far", count)
+	}
+}
+
+// fail sends an error response and counts it.
+func (rt *router) fail(w http.ResponseWriter, r *http.Request, err error) {
+	e := wireError(err)
+	rt.failures.record(r, e)
+	writeJSON(w, e.Kind.Status(), api.ErrorBody{Error: e})
+}
+
+// notFound handles paths and methods that match no endpoint.
+func (rt *router) notFound(w http.ResponseWriter, r *http.Request) {
+	kind := api.NotFound
+	hasPath := func(e endpoint) bool {
+		_, path, _ := strings.Cut(e.pattern, " ")
+		return path == r.URL.Path
+	}
+	if slices.ContainsFunc(rt.endpoints, hasPath) {
+		kind = api.MethodUnknown
+	}
+	rt.fail(w, r, refuse(kind, fmt.Sprintf("no call %s %s", r.Method, r.URL.Path)))
+}
