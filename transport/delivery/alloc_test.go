@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Under the race detector sync.Pool discards at random, so queues would allocate.
+// The race detector makes sync.Pool discard items at random, hence the build constraint.
 func TestPublishAllocatesNothing(t *testing.T) {
 	g := newGroup()
 	g.create("a")

@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// BudgetStats describe a [Budget] at one moment. Sizes are in bytes.
+// BudgetStats is a snapshot of a [Budget]. Sizes are in bytes.
 type BudgetStats struct {
 	Memory, MemoryLimit int64
 	// SpoolLimit is the configured size, or less if free disk space is short.
 	Spool, SpoolLimit int64
 	// SpoolErrors counts failed disk operations and corrupt records.
 	SpoolErrors uint64
-	// Backlogs are the queues in which events wait, largest first.
+	// Backlogs lists the queues that have waiting events, largest first.
 	Backlogs []Backlog
 }
 
-// Backlog is what waits in one queue.
+// Backlog describes the events waiting in one queue.
 type Backlog struct {
-	// Kind, Topic and Name are those of the queue's [Owner].
+	// Kind, Topic and Name are copied from the queue's [Owner].
 	Kind, Topic, Name string
 	Events            int
-	// Bytes is what the events count for, of which SpooledBytes are on disk.
+	// Bytes is the accounted size of the events, of which SpooledBytes are on disk.
 	Bytes, SpooledBytes int
 	// Age is how long the oldest event has been waiting.
 	Age time.Duration
 }
 
-// Stats returns the budget's use.
+// Stats returns the budget's current usage.
 func (b *Budget) Stats() BudgetStats {
 	s := BudgetStats{Spool: b.spool.Used(), SpoolLimit: b.capacity.Load(), SpoolErrors: b.health.errors.Load()}
 	s.Memory, s.MemoryLimit = b.Memory()

@@ -2,11 +2,11 @@ package delivery
 
 import "strings"
 
-// briefMax bounds the text of a failure, in bytes: it holds words of the
-// other side, and goes into the log, the status of all nodes and Raft.
+// maxErrorText limits the length of a failure's text, in bytes. The text may come from a remote peer, and ends up in
+// the log, in the status of all nodes and in Raft.
 const briefMax = 500
 
-// brief returns err, with its text cut where that is long.
+// truncateError returns err with its text cut to maxErrorText.
 func brief(err error) error {
 	if err == nil {
 		return nil

@@ -15,40 +15,37 @@ import (
 // DefaultMemory is the default size of a [Budget], in bytes.
 const DefaultMemory = 256 << 20
 
-// BudgetConfig configures a [Budget]. Each zero value has a default.
+// BudgetConfig configures a [Budget]. All fields are optional.
 type BudgetConfig struct {
-	// Memory is the most bytes that all queues keep in memory; DefaultMemory.
+	// Memory limits the bytes that all queues together keep in memory. The default is DefaultMemory.
 	Memory int64
-	// SpoolDir is the spool's directory. It is created when it is first needed;
-	// its parent must exist.
+	// SpoolDir is the spool's directory. It is created on first use; its parent must exist.
 	SpoolDir string
-	// SpoolBytes is the most that the spool holds; 0: nothing is written to it.
+	// SpoolBytes limits the size of the spool. Zero disables writing to it.
 	SpoolBytes int64
-	// Stall is how long a disk operation may take before the spool counts as hung; 5 s.
+	// Stall is how long a disk operation may take before the spool counts as hung. The default is 5 s.
 	Stall time.Duration
-	// Log gets failures of the spool and drops; nil is silence.
+	// Log receives spool failures and drops. It may be nil.
 	Log hclog.Logger
 }
 
-// Owner is how a [Budget] reaches whoever uses a queue.
+// Owner connects a queue in a [Budget] to the code that uses the queue.
 type Owner struct {
-	// Kind is "subscriber", "link", "stream" or "node". With Topic and Name, of
-	// which one may be empty, it identifies the queue to operators.
+	// Kind is "subscriber", "link", "stream" or "node". Together with Topic and Name, one of which may be empty, it
+	// identifies the queue to operators.
 	Kind, Topic, Name string
 	// Lock guards the queue.
 	Lock sync.Locker
-	// Changed is called, without the lock, after the budget read events back
-	// from the spool or dropped some. It must not block.
+	// Changed is called without the lock after the budget has read events back from the spool or dropped some. It must
+	// not block.
 	Changed func()
-	// Dropped, if set, is called under the lock with the tag of each waiting
-	// event that is dropped from memory.
+	// Dropped, if set, is called under the lock with the tag of each waiting event that is dropped from memory.
 	Dropped func(tag uint64)
 }
 
-// Budget limits the memory of all event queues of a node together. An event
-// counts once, however many queues hold it. Near the limit the largest backlogs
-// move to the spool; when that takes no more, the largest are dropped from.
-// It runs goroutines only while it has such work. It is safe for concurrent use.
+// Budget limits the total memory of a node's event queues. An event counts once, however many queues hold it. Near the
+// limit, the largest backlogs move to the spool. When the spool is full too, they lose their oldest events. A Budget
+// runs goroutines only while it has such work. It is safe for concurrent use.
 //
 // Lock order: writing, dropping, an owner's lock, mu.
 type Budget struct {
@@ -57,21 +54,21 @@ type Budget struct {
 	spool  *spool.Spool
 
 	used     atomic.Int64 // bytes in memory
-	excess   atomic.Int64 // of used, what is tolerated beyond the limit; see survey
-	alarm    atomic.Int64 // the keeper is woken when used passes it
-	capacity atomic.Int64 // of the spool, given the free space
-	count    atomic.Int64 // queues
-	spooling atomic.Int64 // queues with events in the spool
+	excess   atomic.Int64 // bytes tolerated beyond the limit; see survey
+	alarm    atomic.Int64 // the keeper is woken when used exceeds this
+	capacity atomic.Int64 // spool size limit, adjusted for free disk space
+	count    atomic.Int64 // number of queues
+	spooling atomic.Int64 // number of queues with events in the spool
 
 	keeper, reader worker
 	writes, reads  *lane
 	health         health
 
 	writing  sync.Mutex // held while events are moved to the spool
-	draining bool       // the keeper is on its way down to the low mark
-	writeErr error      // of the last write that failed; stands until retryAt
+	draining bool       // the keeper is spooling until usage falls to lowMark
+	writeErr error      // last write error; writes fail with it until retryAt
 	retryAt  time.Time
-	saved    []spool.Backlog // by the last stop, and not resumed yet
+	saved    []spool.Backlog // backlogs saved by the last stop and not yet resumed
 
 	dropping sync.Mutex
 
@@ -81,8 +78,8 @@ type Budget struct {
 	toRead []*Queue
 }
 
-// NewBudget returns a budget without queues. One with a spool directory needs
-// [Budget.Open] before its first use and [Budget.Close] after its last.
+// NewBudget returns a budget without queues. If it has a spool directory, call [Budget.Open] before the first use and
+// [Budget.Close] after the last.
 func NewBudget(c BudgetConfig) *Budget {
 	if c.Memory <= 0 {
 		c.Memory = DefaultMemory
@@ -102,8 +99,8 @@ func NewBudget(c BudgetConfig) *Budget {
 	return b
 }
 
-// Open reads what the last clean stop saved, for [Hub.Resume] to deliver, and
-// deletes what an unclean one left.
+// Open loads the backlogs that the last clean stop saved, for [Hub.Resume] to deliver, and deletes the files left by a
+// crash.
 func (b *Budget) Open() error {
 	var found spool.Found
 	if err := b.writes.do(func() (err error) { found, err = b.spool.Load(); return err }, nil); err != nil {
@@ -115,12 +112,12 @@ func (b *Budget) Open() error {
 	} else if found.Discarded > 0 {
 		b.config.Log.Warn("discarding spooled events because the node did not stop cleanly", "bytes", found.Discarded)
 	}
-	_, _ = b.sweep() // a failure is reported, and the node works without the spool
+	_, _ = b.sweep() // sweep logs its errors, and the node can run without the spool
 	b.keeper.wake()
 	return nil
 }
 
-// Close ends the budget's goroutines and unlocks the spool.
+// Close stops the budget's goroutines and unlocks the spool.
 func (b *Budget) Close() {
 	b.keeper.stop()
 	b.reads.abort()
@@ -150,27 +147,26 @@ func (b *Budget) remove(q *Queue) {
 	b.count.Store(int64(len(b.queues)))
 }
 
-// all returns the queues.
 func (b *Budget) all() []*Queue {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Collect(maps.Keys(b.queues))
 }
 
-// Now is the clock of the queues: Unix nanoseconds that never jump.
+// Now is the clock of the queues. It returns Unix nanoseconds, and is monotonic.
 func (b *Budget) Now() int64 { return b.start.UnixNano() + int64(time.Since(b.start)) }
 
 // Memory returns the bytes that queues hold in memory, and the limit.
 func (b *Budget) Memory() (used, limit int64) { return b.used.Load(), b.config.Memory }
 
-// Marks of memory use, in sixteenths of the limit.
+// Watermarks of memory use, in sixteenths of the limit.
 const (
-	idleMark = 1  // the memory of events is no longer reused
-	lowMark  = 8  // spooling ends
-	highMark = 14 // spooling begins
-	dropMark = 15 // dropping ends
-	fullMark = 16 // publishers wait for the spool; if it takes nothing, dropping begins
-	hardMark = 18 // dropping begins for publishers that cannot wait
+	idleMark = 1  // above this, event buffers are not reused
+	lowMark  = 8  // spooling stops
+	highMark = 14 // spooling starts
+	dropMark = 15 // dropping stops
+	fullMark = 16 // publishers wait for the spool; if it accepts nothing, dropping starts
+	hardMark = 18 // dropping starts for publishers that cannot wait
 )
 
 func (b *Budget) mark(sixteenths int64) int64 { return b.config.Memory/16*sixteenths + b.excess.Load() }
@@ -197,7 +193,7 @@ func (b *Budget) retain(ev *Event) {
 	}
 }
 
-// release ends the charge for an event that somebody may still read.
+// release drops a queue's reference to an event. The event is not recycled, as a sender may still be reading it.
 func (b *Budget) release(ev *Event) {
 	ev.Keep()
 	if b != nil && ev.unref(1) == 0 {
@@ -205,8 +201,8 @@ func (b *Budget) release(ev *Event) {
 	}
 }
 
-// recycle releases all events of d, which their sender has finished with. It
-// does nothing while there are backlogs, which would fill the pool of spares.
+// recycle releases all events of d for reuse; their sender must be finished with them. It does nothing while there are
+// backlogs, whose events would bloat the pool.
 func (b *Budget) recycle(d *deque) {
 	if b == nil || b.over(idleMark) {
 		return
@@ -221,8 +217,8 @@ func (b *Budget) recycle(d *deque) {
 	b.refund(freed)
 }
 
-// admit charges for an event that was offered to q. Each queue has a small
-// allowance beyond the limit, so that topics without a backlog are not paced.
+// admit charges for an event that was offered to q. Each queue has a small allowance beyond the limit, so that topics
+// without a backlog are not paced.
 func (b *Budget) admit(ev *Event, q *Queue) {
 	b.retain(ev)
 	if b != nil && b.over(fullMark) && int64(q.tail.memory())*b.count.Load() > b.config.Memory/16 {
@@ -230,10 +226,9 @@ func (b *Budget) admit(ev *Event, q *Queue) {
 	}
 }
 
-// Pace is called, without locks, after an event was offered to its queues. If
-// the event added to a backlog while memory was full, Pace flushes burst, which
-// may be nil, and waits until the keeper has made room. So a publisher that is
-// faster than the disk slows to the disk's speed and loses nothing.
+// Pace applies backpressure. Call it without locks after offering an event to its queues. If the event added to a
+// backlog while memory was full, Pace flushes burst, which may be nil, and waits until memory has been freed. A
+// publisher that is faster than the disk thus slows to the disk's speed and loses nothing.
 func (b *Budget) Pace(ev *Event, burst *Burst) {
 	if atomic.LoadInt32(&ev.congested) == 0 {
 		return
@@ -245,7 +240,7 @@ func (b *Budget) Pace(ev *Event, burst *Burst) {
 	}
 }
 
-// Enforce is Pace for a publisher that must not wait.
+// Enforce is Pace for a publisher that must not wait: it drops events instead.
 func (b *Budget) Enforce(ev *Event) {
 	if atomic.LoadInt32(&ev.congested) != 0 && b.over(hardMark) {
 		b.shed(fullMark, errSpoolSlow)

@@ -34,7 +34,7 @@ func openBudget(t *testing.T, c BudgetConfig) *Budget {
 	return b
 }
 
-// reader owns a queue, and keeps the numbers of the events that it took.
+// reader owns a queue, and records the sequence numbers of the events that it takes.
 type reader struct {
 	sync.Mutex
 	q    *Queue
@@ -65,7 +65,7 @@ func offer(b *Budget, ev *Event, to ...*reader) {
 	b.Pace(ev, nil)
 }
 
-// take takes up to most events, and waits for those in the spool.
+// take takes up to limit events, waiting for any that are in the spool.
 func (r *reader) take(t *testing.T, most int) {
 	t.Helper()
 	for most > 0 {
@@ -171,7 +171,7 @@ func TestSharedEventCountsOnceInMemory(t *testing.T) {
 
 func TestBacklogsOverflowToOneCopyOnDisk(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		many := 4 // a copy for each would not fit in the spool
+		many := 4 // one copy per receiver would not fit in the spool
 		if needs.Soaking("long") {
 			many = 40
 		}
@@ -272,7 +272,7 @@ func TestLargestBacklogLosesWhenTheSpoolTakesNothing(t *testing.T) {
 	}
 }
 
-// hang makes the spool's first file a pipe that nobody reads until the test ends.
+// hang blocks the spool's first write until the test ends, by making its file a FIFO without a reader.
 func hang(t *testing.T, dir string) {
 	path := filepath.Join(dir, "0000000000000001.events")
 	os.Mkdir(dir, 0o700)

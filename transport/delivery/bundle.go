@@ -5,11 +5,10 @@ import (
 	"sync"
 )
 
-// A bundle is an Event whose Tail holds several events, in a format that only the
-// owner of the queue knows. It takes one slot, so the queue's work is shared among
-// its events. Counts and limits are in events, but a bundle is dropped whole.
+// A bundle is an Event whose Tail holds several events, in a format that only the queue's owner knows. It takes one
+// slot, which amortizes the queue's overhead. Counts and limits are in events, but a bundle is dropped as a unit.
 
-// bundleTag marks a bundle in the spool, whose record has the count as its cost.
+// bundleTag marks a bundle in the spool. The record's Cost field then holds the number of events.
 const bundleTag = 1 << 63
 
 // spareBundles holds unused bundles by size class.
@@ -41,7 +40,7 @@ func (e *Event) IsBundle() bool { return e.bundled > 0 }
 // Count returns the number of events in a bundle, and 1 for any other event.
 func (e *Event) Count() int { return max(1, int(e.bundled)) }
 
-// pool returns where the event's memory goes when nobody uses it.
+// pool returns the pool that takes the event once it is unused.
 func (e *Event) pool() *sync.Pool {
 	if e.IsBundle() {
 		class, _ := sizeClass(cap(e.Tail))

@@ -1,21 +1,17 @@
 package delivery
 
-// Flusher is a connection that has something to send. Flush sends what can
-// be sent at once and leaves the rest to the connection's own goroutine; it
-// never waits.
+// Flusher is a connection with pending output. Flush writes as much as it can without blocking, and leaves the rest to
+// the connection's own goroutine.
 type Flusher interface{ Flush() }
 
-// Burst gathers the connections that became busy while a face worked through
-// what it had read, so that the face's own goroutine sends to each of them
-// once, at the end, with [Burst.Flush]. That saves waking a goroutine, which
-// for a single event costs more than sending it.
+// Burst collects the connections that got output while a protocol adapter processed one read. The adapter's goroutine
+// then writes to each of them once, with [Burst.Flush]. That avoids waking another goroutine, which costs more than
+// sending a single event.
 //
-// The zero value is ready for use, by one goroutine. With a nil *Burst each
-// connection's own goroutine is woken at once.
+// The zero value is ready for use by one goroutine. With a nil *Burst, each connection wakes its own goroutine.
 type Burst struct{ due []Flusher }
 
-// Later notes a connection to be flushed. It reports false for a nil Burst:
-// the connection has to see to it itself.
+// Later adds a connection to be flushed. If b is nil it returns false, and the connection must flush itself.
 func (b *Burst) Later(f Flusher) bool {
 	if b == nil {
 		return false
@@ -24,7 +20,7 @@ func (b *Burst) Later(f Flusher) bool {
 	return true
 }
 
-// Flush flushes the connections gathered.
+// Flush flushes the collected connections.
 func (b *Burst) Flush() {
 	for i, f := range b.due {
 		b.due[i] = nil

@@ -10,15 +10,13 @@ import (
 	"floe/topics"
 )
 
-// confirmers is how many second opinions are asked for at a time.
+// maxConfirms limits the concurrent calls of Config.Confirm.
 const confirmers = 16
 
-// confirmWithin is how long a second opinion may take. It covers a host that
-// doesn't answer at all.
+// confirmTimeout limits one call of Config.Confirm. It is long enough for a probe of an unresponsive host to time out.
 const confirmWithin = 10 * time.Second
 
-// confirm asks another voter about receivers that could not be reached.
-// Those at one address are asked about once.
+// confirm asks another voter to probe the receivers that this node could not reach, once per address.
 func (p *reaper) confirm(ctx context.Context, doubts map[*Receiver]Failure) {
 	byAddress := make(map[string][]*Receiver)
 	for r := range doubts {
@@ -37,7 +35,7 @@ func (p *reaper) confirm(ctx context.Context, doubts map[*Receiver]Failure) {
 	wg.Wait()
 }
 
-// judge decides on the receivers at one address.
+// confirmAddress decides whether to remove the receivers at one address.
 func (p *reaper) judge(ctx context.Context, group []*Receiver, doubts map[*Receiver]Failure) {
 	limit, cancel := context.WithTimeout(ctx, confirmWithin)
 	defer cancel()
@@ -60,8 +58,7 @@ func (p *reaper) judge(ctx context.Context, group []*Receiver, doubts map[*Recei
 	}
 }
 
-// doubtAgain asks once more later: the others did not answer in time, which
-// does not mean that there are none.
+// confirmLater queues the receivers for another confirmation. A timeout does not prove that no other voter is up.
 func (p *reaper) doubtAgain(group []*Receiver, doubts map[*Receiver]Failure) {
 	for _, r := range group {
 		if r.isCondemned() {
@@ -80,15 +77,14 @@ func (p *reaper) ripen(r *Receiver, f Failure) {
 	nudge(p.ripened)
 }
 
-// recent is how long a receiver's last success or failure tells something
-// about this node.
+// reachWindow is how long a receiver's last success or failure counts as evidence of this node's connectivity.
 const recent = time.Minute
 
-// sickAtLeast is the least number of addresses a node judges itself by.
+// minPartitionSample is the number of addresses below which a node never suspects a partition.
 const sickAtLeast = 5
 
-// isSick tells whether this node could not reach more than half of the
-// addresses it sent to lately.
+// checkPartitioned reports whether this node failed to reach more than half of the addresses that it tried recently. It
+// stores the result for [Hub.Problems].
 func (p *reaper) isSick() bool {
 	ok, failed := p.hub.reach()
 	sick := ok+failed >= sickAtLeast && failed > ok
@@ -98,7 +94,7 @@ func (p *reaper) isSick() bool {
 	return sick
 }
 
-// reach counts the addresses that were reached lately, and those that were not.
+// countReachable counts the addresses that were and were not reached within reachWindow.
 func (h *Hub) reach() (ok, failed int) {
 	now := h.now()
 	reached := make(map[string]bool)
@@ -118,8 +114,8 @@ func (h *Hub) reach() (ok, failed int) {
 	return ok, failed
 }
 
-// Problems says in words what people should look at: that this node takes
-// itself for the sick one, and which links that leave the cluster are down.
+// Problems returns human-readable descriptions of external links that are down, spool failures, dropped events and a
+// suspected partition of this node.
 func (h *Hub) Problems() []string {
 	problems := append(h.downLinks(), h.budget.health.problems()...)
 	h.reaper.mu.Lock()
@@ -142,7 +138,7 @@ func (h *Hub) downLinks() (problems []string) {
 	return problems
 }
 
-// appendDown appends a link's trouble, if it has any.
+// appendIfDown appends a description of the link's outage, if it is in one.
 func (r *Receiver) appendDown(problems []string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -152,7 +148,7 @@ func (r *Receiver) appendDown(problems []string) []string {
 	return append(problems, fmt.Sprintf("the link from topic %q to %s is down since %s: %v", r.name, r.shown(), r.down.UTC().Format(time.RFC3339), r.lastErr))
 }
 
-// shown is a link's target as lists of links have it.
+// linkName returns a link's target as link listings show it.
 func (r *Receiver) shown() string {
 	name := topics.TopicName(r.id)
 	if r.id.Category == "" {
@@ -161,7 +157,7 @@ func (r *Receiver) shown() string {
 	return r.id.Category + "/" + name
 }
 
-// where returns the address of a receiver, or its name where it has none yet.
+// addressOrLabel returns the receiver's address, or its label if the address is not known yet.
 func (r *Receiver) where() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +171,7 @@ func (r *Receiver) whereLocked() string {
 	return r.address
 }
 
-// recently says how the last try of the last minute went, if there was one.
+// lastAttempt reports whether the last delivery attempt succeeded, and whether it was made within reachWindow.
 func (r *Receiver) recently(now time.Time) (where string, good, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

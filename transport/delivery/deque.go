@@ -6,7 +6,7 @@ import (
 	"unsafe"
 )
 
-// slot is one queued event and when it came, in nanoseconds of the queue's clock.
+// slot holds one queued event and its arrival time, in nanoseconds on the queue's clock.
 type slot struct {
 	ev  *Event
 	at  int64
@@ -27,21 +27,20 @@ type chunk struct {
 
 var chunks = sync.Pool{New: func() any { return new(chunk) }}
 
-// deque is a double-ended queue of events. It grows and shrinks a chunk at a
-// time, so that a thousand queues of one topic never double at the same moment,
-// and it holds no memory while it is empty.
+// deque is a double-ended queue of events. It grows and shrinks a chunk at a time, so that a thousand queues of one
+// topic never double at the same moment. An empty deque holds no memory.
 type deque struct {
-	budget      *Budget // is charged for the chunks; may be nil
+	budget      *Budget // charged for the chunks; may be nil
 	first, last *chunk
 	from, to    int // first.slots[from] is the front, last.slots[to-1] the back
 	n, bytes    int
-	events      int // more than n if there are bundles
-	popped      int // from the front, ever
+	events      int // exceeds n if there are bundles
+	popped      int // total number of popFront calls
 }
 
 func (d *deque) front() *slot { return &d.first.slots[d.from] }
 
-// memory estimates what the events take if no other queue shares them.
+// memory estimates the heap size of the events, assuming that no other queue shares them.
 func (d *deque) memory() int { return d.bytes + d.n*slotBytes }
 
 func (d *deque) pushBack(s slot) {
@@ -128,8 +127,8 @@ func (d *deque) free(c *chunk) {
 	}
 }
 
-// pooledSlots keeps the chunks of long backlogs out of the pool, where they
-// would outlive a collection without counting against the budget.
+// pooledSlots keeps the chunks of long backlogs out of the pool, where they would survive a GC cycle without counting
+// against the budget.
 const pooledSlots = 16 * chunkSlots
 
 // all yields the events from front to back.

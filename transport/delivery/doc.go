@@ -1,26 +1,18 @@
-// Package delivery brings events to their receivers: subscribers and links.
-// It knows queues, outages, removals and who gets what; how bytes travel is
-// the business of the faces, which hand in an [Opener].
+// Package delivery queues events and delivers them to receivers: subscribers, and links that leave the cluster. It
+// implements fan-out, queues, retries and the removal of dead receivers. Network I/O is left to the protocol adapters,
+// which supply an [Opener]. Start with [Hub] and [Topic.Publish]; DESIGN.md has the invariants and state diagrams.
 //
-// A [Hub] follows the replicated state. [Topic.Publish] finds the topic's
-// receivers in a list that is compiled once per change of that part of the
-// state, and puts the event in the queue of each; it takes no lock that is
-// shared beyond one receiver, and never waits for a receiver. The face
-// is told that a queue is no longer empty ([Sender.Ready]), and then takes
-// events in its own time:
+// [Topic.Publish] appends an event to the queue of each receiver of the topic. It takes only per-receiver locks and
+// never waits for a receiver. [Sender.Ready] notifies the adapter that a queue is no longer empty, and the adapter
+// takes events when its connection can write:
 //
-//	Publish -> Receiver queue -> Ready -> Take -> (written, answered) -> Done
-//	                                           -> Return   surely not executed
-//	                                           -> Lose     may be executed, or refused
-//	                                           -> Fail     what it means for the receiver
+//	Publish -> queue -> Ready -> Take -> Done     written, or replied to
+//	                                  -> Return   certainly not executed
+//	                                  -> Lose     possibly executed, or refused
+//	                                  -> Fail     the attempt failed: back off, or remove the receiver
 //
-// An event once written is never sent a second time: what is not surely
-// unexecuted is counted as lost. At every moment a receiver's
-// offered = delivered + dropped + queued.
+// Delivery is at most once: an event that may have been executed is counted as dropped and never sent again.
 //
-// All queues of a node share a [Budget] of memory, and overflow to its spool.
-//
-// A receiver that fails is in an [Outage]: its backlog is kept and
-// retried with back-off, and when its retries are used up the reaper has it
-// removed from the replicated state, by a verdict that names the incarnation.
+// All queues of a node share a memory [Budget] and overflow to its spool on disk. A failing receiver is in an [Outage]:
+// its backlog is kept and retried with backoff. When its retries are used up, it is removed from the replicated state.
 package delivery

@@ -5,10 +5,8 @@ import (
 	"time"
 )
 
-// Drain waits until everything queued for receivers that can be reached is
-// delivered, or ctx ends, and returns how many events are left, those of
-// receivers in an outage included. Publishing goes on meanwhile: whoever
-// wants an end stops it first.
+// Drain waits until all reachable receivers have empty queues, or ctx is done. It returns the number of events left,
+// including those of receivers in an outage. Drain does not stop publishers; the caller should do that first.
 func (h *Hub) Drain(ctx context.Context) (left int) {
 	ticker := time.NewTicker(drainEvery)
 	defer ticker.Stop()
@@ -27,8 +25,8 @@ func (h *Hub) Drain(ctx context.Context) (left int) {
 
 const drainEvery = 5 * time.Millisecond
 
-// unsent counts what is not delivered yet and has senders hold nothing back.
-// hope says whether waiting may help.
+// flushSenders urges all senders to send now. It returns the number of undelivered events, and whether any of them
+// belong to an active receiver.
 func (h *Hub) unsent() (left int, hope bool) {
 	for _, r := range h.receivers() {
 		n, active := r.unsent()

@@ -9,30 +9,27 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Event is one event on its way. It is built once, never changed, and shared
-// by all its receivers; what is copied for each is its header only.
+// Event is an immutable event, shared by all its receivers. Only the request header is built per receiver.
 //
-// Every face carries events in Ice's own form, so that an event from one Ice
-// program reaches another byte for byte; the others translate at their edge.
+// Events are kept in Ice's encoding, so that they pass from one Ice application to another byte for byte. The other
+// protocol adapters translate.
 type Event struct {
-	// Tail is operation, mode, context and parameter encapsulation, as they
-	// stand at the end of an Ice request.
+	// Tail is the end of an Ice request: operation, mode, context and parameter encapsulation.
 	Tail []byte
-	// Cost is the context's entry "cost" as a number, 0 where absent.
+	// Cost is the numeric value of the context entry "cost", or 0 if there is none.
 	Cost int32
 
-	// refs counts the places in queues that hold the event: the first charges
-	// it to the budget; reuse.go has its flags. congested is 1 once it joined a
-	// backlog while the budget was exceeded. Both are accessed atomically.
+	// refs counts the queue slots that hold the event, and has the flags defined in reuse.go. The first reference
+	// charges the budget. congested becomes 1 if the event joins a backlog while the budget is exceeded. Both are
+	// accessed atomically.
 	refs, congested int32
 	// bundled is the number of events in a bundle, otherwise 0; see bundle.go.
 	bundled int32
-	// stored is its latest copy in the spool; guarded by Budget.writing.
+	// stored locates the event's latest copy in the spool. It is guarded by Budget.writing.
 	stored *location
 }
 
-// NewEvent returns the event that an Ice tail stands for. The tail is copied
-// and may be changed afterwards. An error says what the tail lacks.
+// NewEvent returns an event with a copy of the given Ice request tail. It fails if the tail is malformed.
 func NewEvent(tail []byte) (*Event, error) {
 	e, err := proto.ParseTail(tail)
 	if err != nil {
@@ -48,8 +45,7 @@ func costOf(c proto.Context) int32 {
 	return 0
 }
 
-// EventFrom returns the event that an element of a forward stands for. Its
-// bytes are copied.
+// EventFrom returns an event with a copy of e, which is one element of a forward request on a topic link.
 func EventFrom(e *proto.Event) (*Event, error) {
 	tail := e.AppendTail(slices.Grow([]byte(nil), len(e.Operation)+len(e.Encaps)+len(e.Context)+8))
 	parts, err := proto.ParseTail(tail)
@@ -59,20 +55,19 @@ func EventFrom(e *proto.Event) (*Event, error) {
 	return &Event{Tail: tail, Cost: costOf(parts.Context)}, nil
 }
 
-// Parts returns what the event is made of. Its slices lie in Tail.
+// Parts returns the decoded event. Its slices alias Tail.
 func (e *Event) Parts() proto.Event {
 	parts, err := proto.ParseTail(e.Tail)
 	if err != nil {
-		return proto.Event{} // never: it was parsed before
+		return proto.Event{} // unreachable: the constructor parsed the tail
 	}
 	return parts
 }
 
-// size is what an event counts for in a queue's bound, in bytes: its tail
-// and what it costs to keep it.
+// size returns the bytes that the event counts against a queue's limit: its tail plus a fixed overhead.
 func (e *Event) size() int { return len(e.Tail) + eventOverhead }
 
 const eventOverhead = 64
 
-// memory is what the event takes on the heap.
+// memory returns the event's size on the heap.
 func (e *Event) memory() int { return cap(e.Tail) + int(unsafe.Sizeof(*e)) }

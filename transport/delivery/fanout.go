@@ -10,14 +10,14 @@ import (
 	"floe/topics"
 )
 
-// fanout is who gets the events of one topic, as of one graph. It holds no view: a
-// topic without events would keep route tables of long ago.
+// fanout lists the receivers of one topic for one version of the graph. It must not reference an fsm.View, or an idle
+// topic would keep old route tables alive.
 type fanout struct {
 	graph *topics.Graph
-	plan  *topics.Plan // nil: there is no such topic
+	plan  *topics.Plan // nil if the topic does not exist
 	own   []*Receiver
 	hops  []hop
-	// byIdentity finds a subscriber of the topic; made at first use.
+	// byIdentity returns the topic's own subscribers. The map is built on first use.
 	byIdentity func() map[topics.Identity]*Receiver
 }
 
@@ -25,13 +25,13 @@ type fanout struct {
 type hop struct {
 	cost      int32
 	receivers []*Receiver
-	target    topics.ID // 0: outside the graph
+	target    topics.ID // 0 if the target is outside the cluster
 	passed    *atomic.Uint64
 }
 
 func (f *fanout) subscriber(id topics.Identity) *Receiver { return f.byIdentity()[id] }
 
-// current returns the fan-out for the view as it stands.
+// current returns the fan-out for the current graph.
 func (t *Topic) current() *fanout {
 	f := t.fanout.Load()
 	g := t.hub.group.View().Graph
@@ -47,8 +47,8 @@ func (t *Topic) current() *fanout {
 	return t.compile()
 }
 
-// compile works the fan-out out anew. It takes the view under the hub's
-// lock, as the sweep does, so that no receiver is opened after its removal.
+// compile rebuilds the fan-out. Like Hub.sweep, it reads the view under the hub's lock, so that it never opens a
+// receiver that was just removed.
 func (t *Topic) compile() *fanout {
 	h := t.hub
 	h.mu.Lock()
@@ -66,7 +66,7 @@ func (t *Topic) compile() *fanout {
 		f.own = t.subscribers(f.plan.Topic)
 		f.hops = t.hopsOf(f.plan)
 	}
-	own := f.own // all that the function is to hold on to
+	own := f.own // the closure must not keep f alive
 	f.byIdentity = sync.OnceValue(func() map[topics.Identity]*Receiver {
 		m := make(map[topics.Identity]*Receiver, len(own))
 		for _, r := range own {
@@ -103,8 +103,7 @@ func (t *Topic) passedOver(serial uint64) *atomic.Uint64 {
 	return t.passed[serial]
 }
 
-// subscribers returns the receivers of a topic's own subscriptions, opening
-// those that are new.
+// subscribers returns the receivers of the topic's own subscriptions, and opens any that are new.
 func (t *Topic) subscribers(g *topics.Topic) []*Receiver {
 	list := make([]*Receiver, len(g.Subscriptions))
 	for i := range g.Subscriptions {
@@ -126,8 +125,8 @@ func (t *Topic) subscribers(g *topics.Topic) []*Receiver {
 	return list
 }
 
-// retries reads the QoS retryCount as IceStorm does, with C's atoi: what is
-// no number, or less than -1, forgives nothing.
+// retries parses the QoS retryCount with C's atoi, as IceStorm does. Text that is not a number, and any value below -1,
+// means no retries.
 func retries(s *topics.Subscription) int {
 	n := int(topics.ParseCost([]byte(s.Setting("retryCount"))))
 	if n < -1 {
@@ -136,13 +135,13 @@ func retries(s *topics.Subscription) int {
 	return n
 }
 
-// outward returns the receiver of a link that leaves the graph.
+// externalLink returns the receiver of a link that leaves the cluster, and opens it if it is new.
 func (t *Topic) outward(g *topics.Topic, l *topics.Link) *Receiver {
 	if r := t.receivers[l.Serial]; r != nil {
 		if sameTarget(r.remote, l.Remote) {
 			return r
 		}
-		t.drop(l.Serial, r, Removed) // the link was given another address
+		t.drop(l.Serial, r, Removed) // the link's address changed
 	}
 	r := t.newReceiver(l.Remote.Identity, l.Serial, l.Remote.Proxy)
 	r.link, r.remote, r.rules.Retry = true, l.Remote, -1
@@ -156,7 +155,7 @@ func (t *Topic) outward(g *topics.Topic, l *topics.Link) *Receiver {
 	return r
 }
 
-// sameTarget compares two targets of one identity.
+// sameTarget reports whether two link targets with the same identity have the same address.
 func sameTarget(a, b *topics.Remote) bool {
 	return a == b || bytes.Equal(a.Proxy, b.Proxy) && a.Cluster == b.Cluster && a.Topic == b.Topic && (a.Messages == nil) == (b.Messages == nil)
 }
@@ -177,14 +176,14 @@ func (t *Topic) add(r *Receiver) {
 	t.hub.open[t] = struct{}{}
 }
 
-// drop closes a receiver and keeps its counts.
+// drop closes a receiver and adds its counts to the hub's total.
 func (t *Topic) drop(serial uint64, r *Receiver, reason Reason) {
 	delete(t.receivers, serial)
 	t.hub.reaper.withdraw(r)
 	t.hub.gone.add(r.close(reason))
 }
 
-// sweep closes the receivers that g, the topic as it stands, no longer has.
+// sweep closes the receivers that are missing from g, the topic's current state. g is nil if it was destroyed.
 func (t *Topic) sweep(g *topics.Topic) {
 	if g != nil && g == t.seen && g.Name == t.name {
 		return

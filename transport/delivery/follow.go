@@ -1,18 +1,16 @@
 package delivery
 
-// followed is an event of a queue that traces follow, until it left or they
-// forget it. What a sender reports of events under way it reports by number:
-// which of them those are is known once none is left.
+// followed tracks one traced event in one queue, until it leaves the queue or no trace needs it. Senders report only
+// how many events were delivered or lost, not which. The outcome is therefore known only once nothing is in flight.
 type followed struct {
 	ev        *Event
-	traces    int // that follow it
+	traces    int // number of traces that follow the event
 	fate      Fate
 	delivered uint64
 	dropped   [reasons]uint64
 }
 
-// follow begins to follow an event that is about to be offered, and that is not
-// followed yet, for so many traces.
+// follow starts to track an event that is about to be offered. The event must not be followed already.
 func (q *Queue) follow(ev *Event, traces int) *followed {
 	if q.followed == nil {
 		q.followed = make(map[*Event]*followed)
@@ -22,7 +20,7 @@ func (q *Queue) follow(ev *Event, traces int) *followed {
 	return f
 }
 
-// forget ends it for one of the traces.
+// forget releases one trace's interest in f.
 func (q *Queue) forget(f *followed) {
 	if f.traces--; f.traces == 0 && q.followed[f.ev] == f {
 		q.unfollow(f)
@@ -36,7 +34,7 @@ func (q *Queue) unfollow(f *followed) {
 	}
 }
 
-// moved notes that events were taken, or returned.
+// markMoved records that events were taken or returned.
 func (q *Queue) moved(events []*Event, to Fate) {
 	for _, ev := range events {
 		if f := q.followed[ev]; f != nil {
@@ -46,7 +44,7 @@ func (q *Queue) moved(events []*Event, to Fate) {
 	q.sort()
 }
 
-// left notes that an event was dropped that waited, or was to.
+// markDropped records that an event was dropped before it was taken.
 func (q *Queue) left(ev *Event, reason Reason) {
 	if f := q.followed[ev]; f != nil {
 		f.fate = Dropped
@@ -55,7 +53,7 @@ func (q *Queue) left(ev *Event, reason Reason) {
 	}
 }
 
-// reported notes what became of n events under way.
+// markReported records the outcome of n in-flight events.
 func (q *Queue) reported(n int, delivered bool, reason Reason) {
 	for _, f := range q.followed {
 		switch {
@@ -69,7 +67,7 @@ func (q *Queue) reported(n int, delivered bool, reason Reason) {
 	q.sort()
 }
 
-// sort says what became of those that were under way, where none is any more.
+// resolveSent decides the outcome of the sent events, if nothing is in flight any more.
 func (q *Queue) sort() {
 	if q.counts.Queued > uint64(q.Waiting()) {
 		return
@@ -82,7 +80,7 @@ func (q *Queue) sort() {
 	}
 }
 
-// end says what became of an event that is under way no more.
+// resolve derives the event's outcome from the reports made while it was in flight.
 func (f *followed) end() {
 	lost := Counts{Dropped: f.dropped}.Lost()
 	switch {

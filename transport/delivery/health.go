@@ -10,22 +10,21 @@ import (
 )
 
 const (
-	// lossShown and failureShown are how long a loss of events and a failure of
-	// the spool stay among the problems. A lasting failure recurs every second.
+	// lossShown and failureShown are how long Hub.Problems lists dropped events and a spool failure. A persistent
+	// failure is recorded again every second.
 	lossShown    = 10 * time.Minute
 	failureShown = 10 * time.Second
-	// logEvery limits how often each of the two is logged.
-	logEvery = 10 * time.Second
+	logEvery     = 10 * time.Second
 )
 
-// health records what went wrong with a budget, for the log and the status.
+// health records a budget's failures and drops, for the log and the status.
 type health struct {
 	log    hclog.Logger
 	errors atomic.Uint64 // failed operations of the spool
 
 	mu            sync.Mutex
 	failure, loss incident
-	events        int // dropped since the losses began
+	events        int // events dropped in the current series of losses
 }
 
 // incident is the latest problem of one kind.
@@ -34,7 +33,6 @@ type incident struct {
 	at, logged time.Time
 }
 
-// note records a problem, and reports whether it is time to log it.
 func (i *incident) note(text string) bool {
 	i.text, i.at = text, time.Now()
 	due := i.at.Sub(i.logged) >= logEvery
@@ -44,7 +42,7 @@ func (i *incident) note(text string) bool {
 	return due
 }
 
-// failed records a failed disk operation that lost nothing by itself.
+// failed records a failed disk operation that did not lose events.
 func (h *health) failed(err error) {
 	h.errors.Add(1)
 	h.mu.Lock()

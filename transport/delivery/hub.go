@@ -14,60 +14,53 @@ import (
 	"floe/topics"
 )
 
-// Group is what the hub needs of the replicated state; *cluster.Node has it.
+// Group gives the hub access to the replicated state. *cluster.Node implements it.
 type Group interface {
-	// View returns the local copy of the state.
+	// View returns the state of the local replica.
 	View() *fsm.View
 	// Changed returns a channel that is closed at the view's next change.
 	Changed() <-chan struct{}
-	// Propose has a change applied once, or says why it was not.
+	// Propose replicates a change and applies it at most once.
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
-// Confirm asks another voter whether it can reach what a proxy names. asked
-// is false where no other voter is up.
+// Confirm asks another voter whether it can reach the object of an Ice proxy. asked is false if no other voter
+// responded.
 type Confirm func(ctx context.Context, proxy []byte) (reachable, asked bool)
 
-// Tap is told of events that native subscribers may want, on this node or
-// others. Its methods are called by publishers: they must be quick, must not
-// block, and must be safe for concurrent use.
+// Tap receives the events that native (connection-scoped) subscribers on any node may want. Publishers call its
+// methods, which must be fast, must not block, and must be safe for concurrent use.
 type Tap interface {
-	// Wants tells whether anybody listens to that topic.
+	// Wants reports whether the topic has any such subscriber.
 	Wants(id topics.ID) bool
-	// Push hands over an event of that topic; it was published there or came
-	// over a link.
+	// Push passes on an event that was published on the topic or reached it over a link.
 	Push(id topics.ID, ev *Event)
 }
 
-// Config says what a [Hub] needs. Group and Opener must be given; the zero
-// value of all else has a default.
+// Config configures a [Hub]. Group and Opener are required.
 type Config struct {
 	Group  Group
 	Opener Opener
-	// Confirm gives the second opinion before a receiver that could not be
-	// reached is removed; nil: none is asked for.
+	// Confirm gets a second opinion before an unreachable receiver is removed. If it is nil, this node decides alone.
 	Confirm Confirm
-	// Messages takes the events of links that lead to messages. Publishers
-	// call it: it must be quick, must not block, and must be safe for
-	// concurrent use; events never change, so it may keep their bytes. An
-	// error means that the event was not sent, and counts as dropped: for the
-	// reason of an *[Unsent], else as Refused. nil refuses all.
+	// Messages sends an event as an RMR message, for a link to a message type. Publishers call it, so it must be fast,
+	// must not block, and must be safe for concurrent use. It may keep the event's bytes. If it fails, the event counts
+	// as dropped, with the reason of an *[Unsent] or else as Refused. If Messages is nil, all such events are refused.
 	Messages func(to topics.Messages, ev *Event) error
-	// Log gets what a person must know; nil is silence.
+	// Log may be nil.
 	Log hclog.Logger
-	// Budget limits all queues together; nil: DefaultMemory, without a spool.
+	// Budget limits all queues together. The default has DefaultMemory and no spool.
 	Budget *Budget
-	// Queue bounds each subscriber's queue; by default only Budget does.
+	// Queue limits each subscriber's queue. By default only Budget applies.
 	Queue Limits
-	// LinkQueue bounds each queue of a link that leaves the cluster, in the
-	// same way. Its policy is always DropOldest.
+	// LinkQueue limits the queue of each link that leaves the cluster. Its policy is always DropOldest.
 	LinkQueue Limits
-	// Interval is the discard interval; 60 s.
+	// Interval is the discard interval; see [Rules]. The default is 60 s.
 	Interval time.Duration
-	// ReapEvery is the shortest time between two proposals of removals; 100 ms.
+	// ReapEvery is the minimum time between two proposals to remove receivers. The default is 100 ms.
 	ReapEvery time.Duration
-	// FirstDelay and MaxDelay bound the back-off in an outage; 50 ms and 5 s,
-	// at most a quarter of Interval.
+	// FirstDelay and MaxDelay limit the backoff during an outage. The defaults are 50 ms and 5 s. MaxDelay is capped at
+	// a quarter of Interval.
 	FirstDelay, MaxDelay time.Duration
 }
 
@@ -93,8 +86,7 @@ func orDuration(d, otherwise time.Duration) time.Duration {
 	return d
 }
 
-// Hub brings the events published on this node to their receivers. All
-// methods are safe for concurrent use.
+// Hub delivers the events published on this node to their receivers. It is safe for concurrent use.
 type Hub struct {
 	config Config
 	log    hclog.Logger
@@ -107,19 +99,18 @@ type Hub struct {
 	names  nameCache
 
 	mu      sync.Mutex
-	open    map[*Topic]struct{} // those with receivers
-	cluster string              // id of the cluster the receivers belong to
-	gone    Counts              // of receivers that were closed
+	open    map[*Topic]struct{} // topics that have receivers
+	cluster string              // id of the cluster that the receivers belong to
+	gone    Counts              // total counts of closed receivers
 	stopped bool
-	tidied  time.Time // when handles were last let go of
+	tidied  time.Time // time of the last pruneTopics
 
-	limits atomic.Pointer[Limits] // of subscribers' queues
+	limits atomic.Pointer[Limits] // limits of the subscribers' queues
 }
 
 var errQueueLimit = errors.New("queue limit reached")
 
-// New returns a hub. Events published before Run are queued and sent too;
-// what Run alone does is following removals.
+// New returns a hub. It delivers events even before Run is called, but only Run handles removals.
 func New(config Config) *Hub {
 	config = config.withDefaults()
 	h := &Hub{config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{}, open: make(map[*Topic]struct{})}
@@ -128,11 +119,11 @@ func New(config Config) *Hub {
 	return h
 }
 
-// Budget returns the budget of the hub's queues, which those of its taps share.
+// Budget returns the budget of the hub's queues. Taps use it for their queues too.
 func (h *Hub) Budget() *Budget { return h.budget }
 
-// Tap registers a tap. It must be called before the first event is published.
-// One tap may also be the hub's [Sink].
+// Tap registers a tap. Call it before the first event is published. A tap that implements [Sink] also becomes the hub's
+// sink.
 func (h *Hub) Tap(t Tap) {
 	h.taps = append(h.taps, t)
 	if s, ok := t.(Sink); ok {
@@ -140,14 +131,14 @@ func (h *Hub) Tap(t Tap) {
 	}
 }
 
-// NewEvent returns the event that an Ice tail stands for; see [NewEvent].
+// NewEvent calls the function [NewEvent].
 func (h *Hub) NewEvent(tail []byte) (*Event, error) { return NewEvent(tail) }
 
-// Topic returns the topic of that name, nil if there is none. It takes no
-// lock; the result may be kept for the topic's life.
+// Topic returns the named topic, or nil if it does not exist. It takes no lock. The result stays valid for as long as
+// the topic exists.
 func (h *Hub) Topic(name string) *Topic { return h.handle(h.group.View().Graph.Topic(name)) }
 
-// TopicByID returns the topic of that id, nil if there is none.
+// TopicByID returns the topic with that id, or nil if it does not exist.
 func (h *Hub) TopicByID(id topics.ID) *Topic { return h.handle(h.group.View().Graph.ByID(id)) }
 
 func (h *Hub) handle(t *topics.Topic) *Topic {
@@ -166,13 +157,12 @@ func (h *Hub) addTopic(t *topics.Topic) *Topic {
 	if !found || known.(*Topic).name == t.Name {
 		return known.(*Topic)
 	}
-	// An id that stands for another name: this node entered another cluster.
+	// The id now belongs to another name, which means that this node has joined another cluster.
 	h.topics.Store(t.ID, fresh)
 	return fresh
 }
 
-// SetQueue changes the bounds of the queues of subscribers that are opened
-// from now on and of all that are open.
+// SetQueue changes the queue limits of all current and future subscribers.
 func (h *Hub) SetQueue(l Limits) {
 	h.limits.Store(&l)
 	for _, r := range h.receivers() {
@@ -182,9 +172,8 @@ func (h *Hub) SetQueue(l Limits) {
 	}
 }
 
-// Run follows the state until ctx ends: it closes the receivers that were
-// removed and has dead ones removed. At its end all receivers are closed and
-// what they had queued is dropped; see [Hub.Drain] and [Hub.Save].
+// Run closes receivers that were removed from the state, and proposes the removal of dead ones, until ctx is done. It
+// then closes all receivers and drops their queued events; see [Hub.Drain] and [Hub.Save] to avoid that.
 func (h *Hub) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { h.reaper.run(ctx) })
@@ -202,8 +191,7 @@ func (h *Hub) Run(ctx context.Context) error {
 	return nil
 }
 
-// sweepEvery bounds how often the receivers are compared with the state, as
-// thousands of changes may come in a second.
+// sweepEvery is the minimum time between two sweeps. The state may change thousands of times per second.
 const sweepEvery = 20 * time.Millisecond
 
 func rest(ctx context.Context, d time.Duration) {
@@ -238,7 +226,7 @@ func (h *Hub) sweep() {
 
 const tidyEvery = 5 * time.Second
 
-// forget lets go of the handles of topics that are no more.
+// pruneTopics deletes the handles of destroyed topics.
 func (h *Hub) forget(v *fsm.View) {
 	h.topics.Range(func(id, t any) bool {
 		if _, open := h.open[t.(*Topic)]; !open && v.Graph.ByID(id.(topics.ID)) == nil {
@@ -264,7 +252,7 @@ func (h *Hub) closeOpen(reason Reason) {
 	clear(h.open)
 }
 
-// receivers returns all that are open.
+// receivers returns all open receivers.
 func (h *Hub) receivers() []*Receiver {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -279,5 +267,4 @@ func (h *Hub) receivers() []*Receiver {
 
 func (h *Hub) now() time.Time { return time.Now() }
 
-// nanos is the clock of the queues.
 func (h *Hub) nanos() int64 { return h.budget.Now() }

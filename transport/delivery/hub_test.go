@@ -97,11 +97,11 @@ func (g *fakeGroup) subscribed(topic, id string) bool {
 	return g.View().Graph.Topic(topic).Subscription(topics.Identity{Name: id}) != nil
 }
 
-// fakeOpener makes senders that note what they are given.
+// fakeOpener creates senders that record their events.
 type fakeOpener struct {
 	mu   sync.Mutex
-	by   map[string]*fakeSender // topic/identity
-	fail map[string]*Failure    // by identity; nil: works
+	by   map[string]*fakeSender // keyed by "topic/identity"
+	fail map[string]*Failure    // keyed by identity; nil means success
 }
 
 func newOpener() *fakeOpener {
@@ -135,7 +135,7 @@ func (o *fakeOpener) got(key string) []string {
 	return append([]string(nil), o.by[key].got...)
 }
 
-// fakeSender sends at once, in the publisher's goroutine.
+// fakeSender sends synchronously, in the publisher's goroutine.
 type fakeSender struct {
 	opener *fakeOpener
 	r      *Receiver
@@ -164,7 +164,7 @@ func (s *fakeSender) Ready(*Burst) {
 func (s *fakeSender) Urge()  {}
 func (s *fakeSender) Close() { s.opener.mu.Lock(); s.closed = true; s.opener.mu.Unlock() }
 
-// event makes an event whose operation is its name.
+// event returns an event with name as its operation.
 func event(name string, context map[string]string) *Event {
 	encaps := proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
 	ev, err := NewEvent(proto.AppendTail(nil, name, 0, proto.NewContext(context), encaps))
@@ -252,7 +252,7 @@ func TestPublishTo(t *testing.T) {
 	}
 }
 
-// A topic holds on to no view: that of its last event may have held large tables.
+// An idle topic must not keep an old view alive, since a view may hold large route tables.
 func TestTopicKeepsNoView(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
@@ -332,7 +332,7 @@ func successResetsTheCount(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "1"})
-	const interval = 200 * time.Millisecond // an outage that lasts as long counts
+	const interval = 200 * time.Millisecond // an outage that lasts this long counts again
 	h := start(t, Config{Group: g, Opener: o, Interval: interval, FirstDelay: time.Millisecond, ReapEvery: time.Millisecond})
 	for i := range 5 {
 		o.setFail("s", &Failure{Unreachable, errors.New("down")})
@@ -407,7 +407,7 @@ func TestSecondOpinionThatDoesNotComeInTime(t *testing.T) {
 		h.Topic("a").Publish(event("x", nil), nil)
 		<-asked
 		first := time.Now()
-		<-asked // once more
+		<-asked // the retry
 		if d := time.Since(first); d < 10*time.Second || d > 12*time.Second {
 			t.Errorf("asked again after %v, want about 10s", d)
 		}
@@ -428,7 +428,7 @@ func TestSickNodeRemovesNobody(t *testing.T) {
 			g.subscribe("a", id)
 			o.setFail(id, &Failure{Unreachable, errors.New("down")})
 		}
-		failed := make(chan struct{}) // by fewer than all of them the node can't tell
+		failed := make(chan struct{}) // closed once all have failed; fewer failures do not suggest a partition
 		h := start(t, Config{
 			Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Hour, MaxDelay: time.Hour,
 			Confirm: func(context.Context, []byte) (bool, bool) { <-failed; return false, true },
@@ -471,7 +471,7 @@ func TestFailedProposalIsRetriedUnlessItWorksAgain(t *testing.T) {
 	})
 }
 
-// While a removal is proposed, which takes long without quorum, its receiver goes on trying.
+// A proposal takes long without quorum, and the receiver may recover in the meantime.
 func TestFailedProposalLeavesAloneWhoWorksAgain(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")

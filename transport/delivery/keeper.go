@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Why events could not move to the spool.
+// Reasons why events could not be moved to the spool.
 var (
 	errSpoolOff  = errors.New("queue memory is full and the spool is off")
 	errSpoolFull = errors.New("queue memory and the spool are full")
@@ -18,14 +18,14 @@ var (
 )
 
 const (
-	// recheck is how often free space is measured while the spool holds
-	// anything, and how soon a failed spool is tried again.
+	// recheck is how often free disk space is measured while the spool is not empty, and how soon a failed disk
+	// operation is retried.
 	recheck = time.Second
-	// lagging is the age of its oldest event from which a receiver counts as not keeping up.
+	// A receiver whose oldest event has waited longer than lagging counts as falling behind.
 	lagging = 2 * time.Second
 )
 
-// keep is one step of the keeper, which holds the queues within the budget.
+// keep is one step of the keeper, the worker that spools or drops events to stay within the budget.
 func (b *Budget) keep() time.Duration {
 	b.writing.Lock()
 	defer b.writing.Unlock()
@@ -57,7 +57,8 @@ func (b *Budget) keep() time.Duration {
 	return 0
 }
 
-// sleep sets the alarm, and returns when the keeper's next step is due without it.
+// sleep arranges for the keeper to wake when memory use exceeds mark. It returns the delay until its next periodic
+// step.
 func (b *Budget) sleep(mark int64) time.Duration {
 	b.alarm.Store(b.mark(mark))
 	switch {
@@ -69,7 +70,7 @@ func (b *Budget) sleep(mark int64) time.Duration {
 	return rested
 }
 
-// sweep deletes drained files, and returns how much the free space allows the spool.
+// sweep deletes drained files, and returns the spool size that the free disk space allows.
 func (b *Budget) sweep() (int64, error) {
 	if b.config.SpoolBytes == 0 && b.spool.Empty() {
 		return 0, errSpoolOff
@@ -83,7 +84,7 @@ func (b *Budget) sweep() (int64, error) {
 	return allowed, nil
 }
 
-// load is the size of one queue at one moment.
+// load is a snapshot of one queue's size.
 type load struct {
 	queue                   *Queue
 	movable, spooled, total int
@@ -96,9 +97,8 @@ func overall(l load) int  { return l.total }
 
 // survey returns the queues that have events to spool or to drop.
 //
-// Events that are being sent can be neither. If they take more than three quarters
-// of the budget, the marks rise by the excess: otherwise enough stalled
-// connections would leave no memory for receivers that keep up.
+// In-flight events can be neither spooled nor dropped. If they take more than three quarters of the budget, the
+// watermarks rise by the excess. Otherwise stalled connections could leave no memory for receivers that keep up.
 func (b *Budget) survey() []load {
 	var loads []load
 	fixed, now := b.used.Load(), b.Now()
@@ -119,8 +119,8 @@ func (b *Budget) survey() []load {
 	return loads
 }
 
-// movable returns the memory of the events that the budget may spool or drop.
-// An event that an idle sender is about to take is not among them.
+// movable returns the memory of the events that the budget may spool or drop. A queue's only event is exempt, because
+// an idle sender is about to take it.
 func (q *Queue) movable() int {
 	if q.counts.Queued <= 1 {
 		return 0
@@ -128,8 +128,7 @@ func (q *Queue) movable() int {
 	return q.tail.memory()
 }
 
-// largest keeps the loads that have at least that share of the largest size,
-// largest first.
+// largest returns the loads whose size is at least the given fraction of the largest one, largest first.
 func largest(loads []load, size func(load) int, share float64) []load {
 	most := 1
 	for _, l := range loads {
@@ -142,8 +141,8 @@ func largest(loads []load, size func(load) int, share float64) []load {
 	return loads
 }
 
-// spillLargest moves one file's worth of each of the largest backlogs to the
-// spool. Receivers that keep up are spared while others have enough to give.
+// spillLargest moves one file's worth of each of the largest backlogs to the spool. It skips receivers that keep up, as
+// long as those that fall behind hold enough memory.
 func (b *Budget) spillLargest() error {
 	loads := b.survey()
 	behind := 0
@@ -159,7 +158,7 @@ func (b *Budget) spillLargest() error {
 		return nil
 	}
 	loads = largest(loads, inMemory, 0.5)
-	// Queues of one topic hold the same events, and share files if they go in turn.
+	// Queues of one topic hold the same events. Spilling them consecutively lets them share files.
 	slices.SortFunc(loads, func(a, b load) int {
 		return cmp.Or(cmp.Compare(a.queue.owner.Topic, b.queue.owner.Topic), cmp.Compare(a.queue.order, b.queue.order))
 	})

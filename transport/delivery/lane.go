@@ -9,8 +9,7 @@ import (
 
 var errHung = errors.New("the spool's disk does not respond")
 
-// lane runs disk operations, for one caller at a time, so that a hung disk
-// blocks a single goroutine and not the caller.
+// lane runs one disk operation at a time in a separate goroutine, so that a hung disk does not block the caller.
 type lane struct {
 	stall   time.Duration
 	busy    atomic.Bool
@@ -24,8 +23,8 @@ func newLane(stall time.Duration) *lane {
 	return l
 }
 
-// do returns the result of op, or errHung if op, or an earlier one, takes too
-// long. If op succeeds after do gave up on it, undo is called unless it is nil.
+// do returns the result of op, or errHung if op or an earlier operation takes too long. If op succeeds after do has
+// timed out, undo is called unless it is nil.
 func (l *lane) do(op func() error, undo func()) error {
 	if !l.busy.CompareAndSwap(false, true) {
 		return errHung
@@ -42,7 +41,7 @@ func (l *lane) do(op func() error, undo func()) error {
 			}
 		}
 	}()
-	// Counting ticks keeps a pause of the whole process from being blamed on the disk.
+	// Several ticks instead of one timer, so that a pause of the whole process is not mistaken for a disk stall.
 	const ticks = 4
 	ticker := time.NewTicker(max(l.stall/ticks, time.Millisecond))
 	defer ticker.Stop()

@@ -1,24 +1,23 @@
 package delivery
 
-// Policy says what happens to a receiver whose queue is full.
+// Policy selects what happens when a receiver's queue is full.
 type Policy int
 
 const (
-	// DropOldest drops the oldest events to make room for the newest.
+	// DropOldest drops the oldest events in favor of new ones.
 	DropOldest Policy = iota
-	// RemoveSubscriber removes the receiver: a hard failure.
+	// RemoveSubscriber removes the receiver, as a Hard failure does.
 	RemoveSubscriber
 )
 
-// Limits bound one receiver's queue, in memory and in the spool together. A
-// zero field sets no limit. One event of any size fits an empty queue.
+// Limits restricts the size of one queue, in memory and in the spool together. A zero field means no limit. An empty
+// queue accepts one event of any size.
 type Limits struct {
-	// Events is the most events that wait.
+	// Events is the maximum number of waiting events.
 	Events int
-	// Bytes is the most bytes of events that wait; each event counts 64
-	// more than its tail.
+	// Bytes is the maximum size of the waiting events. Each counts as the length of its tail plus 64.
 	Bytes int
-	// Policy says what happens at the bound, and when the [Budget] is used up.
+	// Policy applies when a limit is reached or the [Budget] is used up.
 	Policy Policy
 }
 
@@ -32,7 +31,7 @@ func (q *Queue) SetLimits(l Limits) {
 	q.trim()
 }
 
-// full tells whether one more event would pass a bound.
+// full reports whether adding ev would exceed a limit.
 func (q *Queue) full(ev *Event) bool {
 	over := func() bool { return q.limits.exceeded(q.Waiting()+1, q.Bytes()+ev.size()) }
 	if !over() {
@@ -42,7 +41,7 @@ func (q *Queue) full(ev *Event) bool {
 	return over()
 }
 
-// trim drops the oldest events until the bounds are kept.
+// trim drops the oldest events until the queue is within its limits.
 func (q *Queue) trim() {
 	if !q.limits.exceeded(q.Waiting(), q.Bytes()) {
 		return
@@ -57,8 +56,8 @@ func (q *Queue) trim() {
 	}
 }
 
-// setAside removes the events that the sender would have taken if its
-// connection were up. As in IceStorm, the limits do not apply to them.
+// setAside removes the events that the sender would have taken if its connection were up. As in IceStorm, the limits do
+// not apply to them.
 func (q *Queue) setAside(aside []slot) []slot {
 	for d := q.next(); d != nil && len(aside)+q.sent.n < q.window; d = q.next() {
 		aside = append(aside, d.popFront())
@@ -72,12 +71,10 @@ func (q *Queue) putBack(aside []slot) {
 	}
 }
 
-// urgeBytes is how much is held back at most to be sent together: more than
-// that saves nothing, and only keeps memory busy.
+// urgeBytes limits how much a sender holds back for batching. Larger batches save nothing and only use memory.
 const urgeBytes = 256 << 10
 
-// pressed tells whether what is held back should be sent now: the queue is
-// half full, or holds a lot.
+// shouldFlush reports whether a batching sender should send now, because the queue is half full or holds urgeBytes.
 func (q *Queue) pressed() bool {
 	bytes := q.Bytes()
 	return bytes >= urgeBytes || q.limits.exceeded(2*q.Waiting()+1, 2*bytes+1)

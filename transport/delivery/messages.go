@@ -7,27 +7,26 @@ import (
 	"floe/topics"
 )
 
-// Unsent says that an event can't leave as a message, and why.
+// Unsent is the error for an event that cannot be sent as an RMR message.
 type Unsent struct {
-	// Reason is what its loss is counted as.
+	// Reason is the reason under which the drop is counted.
 	Reason Reason
-	// Text says what is wrong, in words.
+	// Text is a human-readable description.
 	Text string
 }
 
-// Error is the text.
+// Error returns e.Text.
 func (e *Unsent) Error() string { return e.Text }
 
 var errNoMessages = &Unsent{Reason: Refused, Text: "this node sends no messages"}
 
-// exit hands the events of a link that leads to messages on. They wait in no
-// queue here: who sends messages has a queue for each endpoint.
+// messageLink sends the events of a link as RMR messages. It needs no queue, because the relay has one per endpoint.
 type exit struct {
 	to   topics.Messages
 	send func(to topics.Messages, ev *Event) error
 }
 
-// leave hands an event on as a message, and counts it.
+// sendAsMessage passes an event to the relay and counts the outcome.
 func (r *Receiver) leave(ev *Event, t *Traced) {
 	ev.Keep()
 	err := error(errNoMessages)
@@ -59,22 +58,21 @@ func (r *Receiver) leave(ev *Event, t *Traced) {
 	}
 }
 
-// idle is the sending end of a receiver that never has anything to send.
+// noSender is the Sender of a receiver that never queues events.
 type idle struct{}
 
 func (idle) Ready(*Burst) {}
 func (idle) Urge()        {}
 func (idle) Close()       {}
 
-// DeliverMessage brings an event that was made from a message to the topic's
-// subscribers, on all nodes. It crosses no link, whatever it costs. The
-// error, an *fsm.Refusal, says that there is no such topic here.
+// DeliverMessage delivers an event made from an RMR message to the topic's subscribers on all nodes. The event crosses
+// no link, whatever its cost. If the topic does not exist, the error is an *fsm.Refusal.
 func (h *Hub) DeliverMessage(topic string, ev *Event) error {
 	t := h.Topic(topic)
 	if t == nil {
 		return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: topic}
 	}
 	t.arrive(ev, nil, AsMessage)
-	h.budget.Enforce(ev) // an RMR sender is never held up
+	h.budget.Enforce(ev) // RMR senders get no backpressure
 	return nil
 }

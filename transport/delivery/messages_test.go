@@ -23,7 +23,7 @@ func (g *fakeGroup) linkMessages(from, to string, cost int32) {
 	})
 }
 
-// outbox notes the events that leave as messages.
+// outbox records the events that are sent as RMR messages.
 type outbox struct {
 	mu   sync.Mutex
 	sent []string
@@ -104,7 +104,7 @@ func TestEventsThatCanNotLeaveAreCounted(t *testing.T) {
 	}
 }
 
-// The figures of one that works, and that a closed one counts nothing more.
+// The event published after the hub has stopped must not be counted.
 func TestFiguresOfLinksToMessages(t *testing.T) {
 	g, out := newGroup(), &outbox{}
 	g.create("a")

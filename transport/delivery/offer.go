@@ -6,58 +6,54 @@ import (
 	"floe/topics"
 )
 
-// Fate is what became of an event at one receiver.
+// Fate is the outcome of a traced event at one receiver.
 type Fate int
 
 const (
-	// Waiting in the queue still.
+	// Waiting means that the event is still in the queue.
 	Waiting Fate = iota
-	// Sent: it is under way, or it left and its sender did not say which of
-	// those under way did.
+	// Sent means that the sender took the event, and has not yet reported on all the events that it has in flight.
 	Sent
-	// Delivered: written (oneway), answered (twoway), or handed on as a message.
+	// Delivered means written (oneway), replied to (twoway), or passed on as an RMR message.
 	Delivered
-	// Dropped, for sure.
+	// Dropped means that the event was certainly dropped.
 	Dropped
-	// Unsure: it left, and of those under way with it some were delivered and
-	// some dropped.
+	// Unsure means that some of the events in flight with this one were delivered, and some dropped.
 	Unsure
-	// Gone: the receiver was closed when the event came.
+	// Gone means that the receiver was already closed when the event arrived.
 	Gone
 )
 
 var fateNames = [...]string{"waiting", "sent", "delivered", "dropped", "delivered_or_dropped", "gone"}
 
-// String names it as traces do.
+// String returns the name used in traces.
 func (f Fate) String() string { return fateNames[f] }
 
-// Offer is an event at one receiver.
+// Offer is the trace record of one event at one receiver.
 type Offer struct {
-	Topic    string // whose subscriber or link it is
+	Topic    string // the topic that the subscriber or link belongs to
 	Identity topics.Identity
 	Link     bool
-	// Hop is the link in front of it, by its place in the plan, -1 for a
-	// subscriber of the topic itself.
+	// Hop is the index in Plan.Hops of the link that led to the receiver, or -1 for the topic's own subscribers.
 	Hop int
-	// Before is how many events were in the queue and under way before it, and
-	// Room how many of those were dropped to make room for it.
+	// Before is the number of events that were already waiting or in flight. Room is how many of those were dropped to
+	// fit this event in.
 	Before, Room uint64
 	Fate         Fate
-	// Delivered and Dropped count what was reported of those under way while
-	// the event was among them; of one that was Dropped they are it alone.
+	// Delivered and Dropped count the sender's reports while the event was in flight. If it was dropped from the queue,
+	// they count only the event itself.
 	Delivered uint64
 	Dropped   [reasons]uint64
-	// State is the receiver's, as [ReceiverStats] has it, or "removed", and
-	// LastError what went wrong since, or before where it is in an outage.
+	// State is as in [ReceiverStats], or "removed". LastError is the receiver's last failure, if that happened after
+	// the event arrived or the receiver is in an outage.
 	State, LastError string
 
 	r      *Receiver
-	follow *followed // nil: all is known
+	follow *followed // nil once the outcome is final
 }
 
-// before begins the record of an offer, and returns the event to be offered:
-// the second of two alike in one queue is a copy, by which it is told from the
-// first. The receiver's lock is held.
+// beginOffer starts the record for r, and returns the event to offer. If r's queue already follows ev, that is a copy,
+// so that the two can be told apart. r.mu must be held.
 func (t *Traced) before(ev *Event, r *Receiver) *Event {
 	if t.current = nil; len(t.Offers) >= mostOffers {
 		t.More++
@@ -77,8 +73,7 @@ func (t *Traced) before(ev *Event, r *Receiver) *Event {
 	return ev
 }
 
-// after ends it once the event is in the queue, or was dropped there and
-// then. The receiver's lock is held.
+// endOffer completes the record after the event was queued or rejected. r.mu must be held.
 func (t *Traced) after(r *Receiver) {
 	o := t.current
 	if o == nil {
@@ -90,8 +85,7 @@ func (t *Traced) after(r *Receiver) {
 	}
 }
 
-// handed ends the record of an event that left as a message, or could not, for
-// that reason. The receiver's lock is held.
+// endMessageOffer completes the record of an event for an RMR link. err is the result of sending it. r.mu must be held.
 func (t *Traced) handed(r *Receiver, err error, reason Reason) {
 	o := t.current
 	switch {
@@ -104,7 +98,7 @@ func (t *Traced) handed(r *Receiver, err error, reason Reason) {
 	}
 }
 
-// told takes over the receiver's state and, if it matters, its last failure.
+// copyState records the receiver's state and, if failed is set, its last error.
 func (o *Offer) told(r *Receiver, failed bool) {
 	o.State = r.stateName()
 	if failed && r.lastErr != nil {
@@ -112,8 +106,7 @@ func (o *Offer) told(r *Receiver, failed bool) {
 	}
 }
 
-// look looks what became of an event that came at that time, and reports
-// whether that is known.
+// poll updates the outcome of an event that arrived at the given time, and reports whether the outcome is final.
 func (o *Offer) look(came time.Time) bool {
 	if o.follow == nil {
 		return true
@@ -125,7 +118,7 @@ func (o *Offer) look(came time.Time) bool {
 	return o.Fate > Sent
 }
 
-// forget ends the following of the event.
+// forget stops following the event.
 func (o *Offer) forget() {
 	if o.follow == nil {
 		return

@@ -2,28 +2,24 @@ package delivery
 
 import "time"
 
-// Rules say how a receiver's failures are counted.
+// Rules holds the retry policy of a receiver.
 type Rules struct {
-	// Retry is the subscription's retryCount: how many outages are
-	// forgiven, -1 for any number.
+	// Retry is the subscription's retryCount: the number of counted failures that are tolerated, or -1 for no limit.
 	Retry int
-	// Interval is the discard interval: a lasting outage counts once in it.
+	// Interval is the discard interval. At most one failure per interval is counted.
 	Interval time.Duration
-	// FirstDelay is the wait after the first failure; it doubles up to
-	// MaxDelay.
+	// The delay between attempts starts at FirstDelay and doubles up to MaxDelay.
 	FirstDelay, MaxDelay time.Duration
 }
 
-// Outage counts the failures of one receiver. The zero value stands for a
-// receiver that works. It reads no clock.
+// Outage counts the failures of one receiver. The zero value means that the receiver is healthy. It reads no clock.
 type Outage struct {
-	counted int       // failures that count, since the last success
-	since   time.Time // when the last of them was
+	counted int       // failures counted since the last success
+	since   time.Time // time of the last counted failure
 	delay   time.Duration
 }
 
-// Fail notes a failure. It returns when to try again, or that the receiver
-// is to be removed.
+// Fail records a failure. It returns the time of the next attempt, or remove = true if no retries are left.
 func (o *Outage) Fail(now time.Time, hard bool, r Rules) (next time.Time, remove bool) {
 	if hard {
 		return time.Time{}, true
@@ -38,8 +34,8 @@ func (o *Outage) Fail(now time.Time, hard bool, r Rules) (next time.Time, remove
 	return o.wait(now, r), false
 }
 
-// wait returns the time of the next try: after the back-off, or at the end
-// of the interval if that is sooner, so that the next count is on time.
+// nextAttempt returns the end of the backoff, or the end of the discard interval if that is sooner, so that the next
+// failure is counted on time.
 func (o *Outage) wait(now time.Time, r Rules) time.Time {
 	o.delay = min(max(2*o.delay, r.FirstDelay), r.MaxDelay)
 	next := now.Add(o.delay)
@@ -49,16 +45,16 @@ func (o *Outage) wait(now time.Time, r Rules) time.Time {
 	return next
 }
 
-// Pardon goes on after a verdict that was not carried out: it returns when
-// to try again. The verdict is asked for again after one more interval.
+// Pardon resumes retrying after a removal was not carried out, and returns the time of the next attempt. Fail requests
+// the removal again after one more interval.
 func (o *Outage) Pardon(now time.Time, r Rules) time.Time {
 	o.counted = max(o.counted, 1, r.Retry)
 	o.since = now
 	return o.wait(now, r)
 }
 
-// Success notes a delivery: the outage is over.
+// Success records a delivery, which ends the outage.
 func (o *Outage) Success() { *o = Outage{} }
 
-// Over tells whether there is no outage.
+// Over reports whether the receiver is healthy.
 func (o *Outage) Over() bool { return o.counted == 0 }

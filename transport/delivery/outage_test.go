@@ -14,7 +14,7 @@ func TestOutage(t *testing.T) {
 		success bool
 		hard    bool
 		removed bool
-		next    time.Duration // when to try again
+		next    time.Duration // expected time of the next attempt
 	}
 	tests := []struct {
 		name  string
@@ -74,9 +74,8 @@ func TestPardonAsksAgainAfterOneInterval(t *testing.T) {
 	}
 }
 
-// TestOutageModel: however the tries of one lasting outage are spread, a
-// receiver with n retries is removed at the first try after n intervals, and
-// never sooner; and each next try comes soon, but not too soon.
+// However the attempts of one outage are spaced, a receiver with n retries is removed at the first attempt after n
+// intervals and never sooner. Each delay is positive and at most MaxDelay.
 func TestOutageModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rules := Rules{Retry: rapid.IntRange(-1, 4).Draw(t, "retry"), Interval: 10 * time.Second, FirstDelay: time.Second, MaxDelay: 4 * time.Second}

@@ -12,7 +12,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// discard is an opener whose senders take everything and keep nothing.
+// discard is an Opener whose senders report every event as delivered.
 type discard struct{}
 
 func (discard) Subscriber(r *Receiver, _ *topics.Topic, _ *topics.Subscription) Sender {
@@ -37,8 +37,7 @@ func (d *discarder) Ready(*Burst) {
 func (d *discarder) Urge()  {}
 func (d *discarder) Close() {}
 
-// TestPublishingDuringChanges publishes while everything else changes: no
-// event may be counted twice or not at all, and nothing may be left open.
+// While subscriptions change, every event must be counted exactly once, and no receiver may stay open.
 func TestPublishingDuringChanges(t *testing.T) {
 	g := newGroup()
 	g.create("a", "b")

@@ -1,38 +1,36 @@
 package delivery
 
-// Queue holds the events of one receiver: those that wait, and those under way
-// (taken and not yet delivered, lost or returned). The bounds are on what
-// waits; what is under way the taker bounds. It keeps no lock, and none of its
-// methods touches the disk.
+// Queue holds the events of one receiver. An event is either waiting or in flight, which means taken and not yet
+// delivered, lost or returned. The limits apply to waiting events; the sender limits those in flight. A Queue is not
+// safe for concurrent use, and none of its methods touches the disk.
 type Queue struct {
 	limits Limits
 	window int     // see Windowed
-	budget *Budget // nil: only the limits apply
+	budget *Budget // if nil, only the limits apply
 	owner  Owner
-	order  int // in which the budget made its queues
+	order  int // creation order within the budget
 
 	// The events, from the oldest to the newest.
-	sent    deque // under way; kept for the memory they take
+	sent    deque // in flight; kept to account for their memory
 	head    deque // returned, or read back from the spool
 	spooled spooled
 	tail    deque
 
 	counts Counts
-	// overrun: the budget dropped events, and the policy is RemoveSubscriber.
+	// overrun is set when the budget has dropped events under the policy RemoveSubscriber.
 	overrun bool
 
-	followed map[*Event]*followed // those that traces follow; nil as a rule
+	followed map[*Event]*followed // traced events; usually nil
 }
 
 // NewQueue returns an empty queue outside any budget; see [Budget.NewQueue].
 func NewQueue(l Limits) *Queue { return &Queue{limits: l} }
 
-// Offer adds an event that came at the given time (nanoseconds; by
-// [Budget.Now] if the queue has a budget). It reports false where the policy
-// is RemoveSubscriber and the queue is full; the event is dropped then.
+// Offer adds an event with its arrival time in nanoseconds, taken from [Budget.Now] if the queue has a budget. If the
+// queue is full and the policy is RemoveSubscriber, it drops the event and returns false.
 func (q *Queue) Offer(ev *Event, at int64) bool { return q.OfferTagged(ev, at, 0) }
 
-// OfferTagged is Offer with a number below 1<<63 that [Queue.TakeTagged] gives back.
+// OfferTagged is like Offer, and stores a tag below 1<<63 that [Queue.TakeTagged] returns.
 func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
 	q.pass(ev.Count())
 	if q.limits.Policy == RemoveSubscriber && q.full(ev) {
@@ -46,14 +44,14 @@ func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
 	return true
 }
 
-// pass counts n events as offered and queued.
+// countOffered counts n events as offered and queued.
 func (q *Queue) pass(n int) {
 	q.counts.Offered += uint64(n)
 	q.counts.Queued += uint64(n)
 }
 
-// next returns the part that holds the oldest waiting event; nil if that is in
-// the spool, or none waits.
+// next returns the deque that holds the oldest waiting event. It returns nil if that event is in the spool, or if no
+// event is waiting.
 func (q *Queue) next() *deque {
 	switch {
 	case q.head.n > 0:
@@ -64,7 +62,7 @@ func (q *Queue) next() *deque {
 	return nil
 }
 
-// drop counts n events that left the queue, or what is under way.
+// drop counts n waiting or in-flight events as dropped.
 func (q *Queue) drop(n int, reason Reason) {
 	q.counts.Queued -= uint64(n)
 	q.counts.Dropped[reason] += uint64(n)
@@ -83,10 +81,9 @@ func (q *Queue) dropFront(d *deque, reason Reason) {
 	}
 }
 
-// Take moves the oldest events to dst until there are none, or maxEvents of
-// them, or one more would pass maxBytes of tails; the first one is taken
-// whatever its size. They are under way then. Take stops short of events that
-// are still in the spool; [Owner.Changed] says when they have been read.
+// Take appends the oldest waiting events to dst and marks them as in flight. It takes at most maxEvents, with at most
+// maxBytes of tails, except that the first event may have any size. It stops at events that are still in the spool;
+// [Owner.Changed] is called once they have been read.
 func (q *Queue) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	had := len(dst)
 	for d := q.next(); d != nil && len(dst)-had < maxEvents; d = q.next() {
@@ -104,7 +101,7 @@ func (q *Queue) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	return dst
 }
 
-// TakeTagged takes one event, with its tag; nil if none can be taken now.
+// TakeTagged takes one event and returns it with its tag. ev is nil if no event is available now.
 func (q *Queue) TakeTagged() (ev *Event, tag uint64) {
 	if d := q.next(); d != nil {
 		tag = d.front().tag
@@ -114,7 +111,7 @@ func (q *Queue) TakeTagged() (ev *Event, tag uint64) {
 	return one[0], tag
 }
 
-// Done counts n events under way as delivered.
+// Done counts n in-flight events as delivered.
 func (q *Queue) Done(n int) {
 	if n == q.sent.events {
 		q.budget.recycle(&q.sent)
@@ -127,7 +124,7 @@ func (q *Queue) Done(n int) {
 	}
 }
 
-// Lose counts n events under way as dropped.
+// Lose counts n in-flight events as dropped.
 func (q *Queue) Lose(n int, reason Reason) {
 	q.settle(n)
 	q.drop(n, reason)
@@ -136,8 +133,8 @@ func (q *Queue) Lose(n int, reason Reason) {
 	}
 }
 
-// settle stops charging for n events under way. Senders report by number, so
-// the oldest stand in for whichever they mean.
+// releaseSent refunds the memory of n in-flight events. Senders do not say which events they mean, so it releases the
+// oldest.
 func (q *Queue) settle(n int) {
 	for n > 0 && q.sent.n > 0 {
 		ev := q.sent.popFront().ev
@@ -146,8 +143,8 @@ func (q *Queue) settle(n int) {
 	}
 }
 
-// Return puts events under way back, in the order they were taken, before
-// all that wait. They keep their arrival times; at stands in for unknown ones.
+// Return puts in-flight events back at the front of the queue. They must be in the order in which they were taken. They
+// keep their arrival times; at is used if a time is unknown.
 func (q *Queue) Return(events []*Event, at int64) {
 	for i := len(events) - 1; i >= 0; i-- {
 		q.budget.retain(events[i])
@@ -165,7 +162,7 @@ func (q *Queue) Return(events []*Event, at int64) {
 	q.trim()
 }
 
-// Clear drops all that wait.
+// Clear drops all waiting events.
 func (q *Queue) Clear(reason Reason) {
 	for q.spooled.events > 0 {
 		q.dropSpooled(q.spooled.runs[0].Events, reason)
@@ -175,23 +172,23 @@ func (q *Queue) Clear(reason Reason) {
 	}
 }
 
-// Close drops all that wait or are under way, and leaves the budget. Nothing
-// may be offered afterwards.
+// Close drops all waiting and in-flight events, and removes the queue from its budget. Nothing may be offered
+// afterwards.
 func (q *Queue) Close(reason Reason) {
 	q.Clear(reason)
 	q.Lose(int(q.counts.Queued), reason)
 	q.budget.remove(q)
 }
 
-// Waiting returns the number of events that wait.
+// Waiting returns the number of waiting events.
 func (q *Queue) Waiting() int {
 	return q.head.events + q.spooled.events + q.spooled.extra + q.tail.events
 }
 
-// Bytes returns what the waiting events count for.
+// Bytes returns the size of the waiting events, as [Limits] counts it.
 func (q *Queue) Bytes() int { return q.head.bytes + q.spooled.bytes + q.tail.bytes }
 
-// Oldest returns when the oldest waiting event came, false where none waits.
+// Oldest returns the arrival time of the oldest waiting event, if there is one.
 func (q *Queue) Oldest() (at int64, found bool) {
 	if d := q.next(); d != nil {
 		return d.front().at, true

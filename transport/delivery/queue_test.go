@@ -7,13 +7,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// sized makes an event that counts for n bytes in a queue.
+// sized returns an event that counts as n bytes in a queue.
 func sized(n int) *Event { return &Event{Tail: make([]byte, n-eventOverhead)} }
 
 func TestQueueTake(t *testing.T) {
 	tests := []struct {
 		name       string
-		events     []int // bytes of tails
+		events     []int // tail lengths
 		max, bytes int
 		want       int
 	}{

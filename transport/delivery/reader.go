@@ -12,17 +12,17 @@ const (
 	// minRead and maxRead limit how much of one backlog is read at once.
 	minRead = 4 << 10
 	maxRead = 512 << 10
-	// readPatience is how long the read of a large event waits for memory. It
-	// then goes ahead, since stalled connections may hold that memory for long.
+	// readPatience is how long the read of a large event waits for free memory. It then proceeds anyway, since stalled
+	// connections may hold that memory for a long time.
 	readPatience = 100 * time.Millisecond
 )
 
-// readSize shares a small part of the budget among the spooled backlogs.
+// readSize divides a small part of the budget among the spooled backlogs.
 func (b *Budget) readSize() int64 {
 	return min(max(b.config.Memory/32/max(1, b.spooling.Load()), minRead), maxRead)
 }
 
-// requestRead has the start of a queue's spooled events read back.
+// requestRead asks the reader to load the queue's oldest spooled events.
 func (b *Budget) requestRead(q *Queue) {
 	b.mu.Lock()
 	b.toRead = append(b.toRead, q)
@@ -30,7 +30,7 @@ func (b *Budget) requestRead(q *Queue) {
 	b.reader.wake()
 }
 
-// readNext is one step of the reader: it serves the queue that asked first.
+// readNext is one step of the reader. It serves the oldest request.
 func (b *Budget) readNext() time.Duration {
 	b.mu.Lock()
 	if len(b.toRead) == 0 {
@@ -50,8 +50,8 @@ func (b *Budget) readNext() time.Duration {
 	return 0
 }
 
-// read reads events back into a queue, and drops those that are unreadable. An
-// error means that the read should be tried again later.
+// read loads spooled events into a queue, and drops any that are corrupt. An error means that the read should be
+// retried later.
 func (b *Budget) read(q *Queue) error {
 	q.owner.Lock.Lock()
 	if q.spooled.events == 0 {
@@ -75,7 +75,7 @@ func (b *Budget) read(q *Queue) error {
 	b.giveUp(q, err, func(q *Queue) {
 		q.spooled.reading = false
 		switch {
-		case run.Events == 0: // dropped meanwhile
+		case run.Events == 0: // the run was dropped during the read
 		case err == nil:
 			q.readBack(records)
 		default:

@@ -9,19 +9,19 @@ import (
 	"floe/fsm"
 )
 
-// reaper has dead receivers removed from the replicated state. A receiver
-// that could not be reached is first looked at from another node.
+// reaper removes dead receivers from the replicated state. Before it removes an unreachable receiver, it has another
+// voter probe it.
 //
 // Lock order: a receiver's lock comes before the reaper's.
 type reaper struct {
 	hub *Hub
 
 	mu     sync.Mutex
-	doubts map[*Receiver]Failure // wait for a second opinion
-	ripe   map[*Receiver]Failure // to be proposed
+	doubts map[*Receiver]Failure // waiting for a second opinion
+	ripe   map[*Receiver]Failure // ready for their removal to be proposed
 	sick   bool
 
-	doubted, ripened chan struct{} // something was added
+	doubted, ripened chan struct{} // notified when the sets above grow
 }
 
 func newReaper(h *Hub) *reaper {
@@ -31,7 +31,7 @@ func newReaper(h *Hub) *reaper {
 	}
 }
 
-// condemn takes up a receiver whose retries are used up.
+// condemn schedules the removal of a receiver that has no retries left.
 func (p *reaper) condemn(r *Receiver, f Failure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,7 +44,7 @@ func (p *reaper) condemn(r *Receiver, f Failure) {
 	nudge(p.ripened)
 }
 
-// withdraw forgets a receiver: it works again, or is closed.
+// withdraw cancels the removal of a receiver that has recovered or was closed.
 func (p *reaper) withdraw(r *Receiver) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,7 +59,7 @@ func nudge(c chan struct{}) {
 	}
 }
 
-// retryProposal is the wait after a proposal that failed, for lack of quorum.
+// retryProposal is the delay after a failed proposal, which usually means that there is no quorum.
 const retryProposal = time.Second
 
 func (p *reaper) run(ctx context.Context) {
@@ -69,7 +69,7 @@ func (p *reaper) run(ctx context.Context) {
 	wg.Wait()
 }
 
-// each gathers what is added to a set for a moment and then works it off.
+// processBatches waits for additions to a set, lets more accumulate for ReapEvery, and passes the batch to work.
 func (p *reaper) each(ctx context.Context, added chan struct{}, set *map[*Receiver]Failure, work func(context.Context, map[*Receiver]Failure)) {
 	for {
 		select {
@@ -84,10 +84,10 @@ func (p *reaper) each(ctx context.Context, added chan struct{}, set *map[*Receiv
 	}
 }
 
-// maxVerdicts is the most removals in one proposal.
+// maxVerdicts limits the removals in one proposal.
 const maxVerdicts = 1000
 
-// take empties a set, up to maxVerdicts of it.
+// take removes up to maxVerdicts entries from a set. If more remain, it notifies added.
 func (p *reaper) take(set *map[*Receiver]Failure, added chan struct{}) map[*Receiver]Failure {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,8 +103,8 @@ func (p *reaper) take(set *map[*Receiver]Failure, added chan struct{}) map[*Rece
 	return taken
 }
 
-// propose has receivers removed. Those whose proposal failed go on trying to
-// deliver, and are proposed again unless they succeed.
+// propose proposes the removal of the receivers. If that fails they resume retrying, and their removal is proposed
+// again unless they recover.
 func (p *reaper) propose(ctx context.Context, ripe map[*Receiver]Failure) {
 	op := fsm.Reap{Verdicts: make([]fsm.Verdict, 0, len(ripe))}
 	for r, f := range ripe {
@@ -124,8 +124,7 @@ func (p *reaper) propose(ctx context.Context, ripe map[*Receiver]Failure) {
 	}
 }
 
-// postpone keeps verdicts for the next proposal. A receiver that is not gone
-// for good retries meanwhile.
+// postpone keeps the removals for the next proposal. Meanwhile the receivers retry, except after a Hard failure.
 func (p *reaper) postpone(ripe map[*Receiver]Failure) {
 	for r, f := range ripe {
 		p.keep(r, f)
@@ -135,8 +134,7 @@ func (p *reaper) postpone(ripe map[*Receiver]Failure) {
 	}
 }
 
-// keep puts a verdict back, unless the receiver has come to work again, or was
-// closed, while it was proposed.
+// requeue schedules a removal again, unless the receiver recovered or was closed during the proposal.
 func (p *reaper) keep(r *Receiver, f Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -2,7 +2,7 @@ package delivery
 
 import "testing"
 
-// One log entry has a thousand removals at most; the rest is for the next one, which is asked for at once.
+// One proposal holds at most maxVerdicts removals. The rest are scheduled for the next one immediately.
 func TestRemovalsOfOneEntry(t *testing.T) {
 	p := &reaper{}
 	set := map[*Receiver]Failure{}

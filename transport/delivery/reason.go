@@ -1,25 +1,24 @@
 package delivery
 
-// Reason says why an event was dropped.
+// Reason is the reason why an event was dropped.
 type Reason int
 
 // The reasons, in the order of [Counts.Dropped].
 const (
-	// QueueFull: the queue was at its bound.
+	// QueueFull means that the queue or the budget was at its limit.
 	QueueFull Reason = iota
-	// Removed: the receiver went, with the event still in its queue.
+	// Removed means that the receiver was removed while the event was queued.
 	Removed
-	// Doubtful: the connection broke after the event was written and before
-	// it was answered. It may have been executed and is not sent again.
+	// Doubtful means that the connection broke after the event was written and before it was acknowledged. It may have
+	// been executed, so it is not sent again.
 	Doubtful
-	// Refused: the receiver answered that it could not execute it.
+	// Refused means that the receiver replied with an error.
 	Refused
-	// TooLarge: no message the receiver takes can hold it.
+	// TooLarge means that the event exceeds the receiver's maximum message size.
 	TooLarge
-	// BadMEID: the event was to leave as a message, and no message can hold
-	// the MEID of its context.
+	// BadMEID means that the MEID in the event's context is not valid in an RMR message.
 	BadMEID
-	// Stopped: this node stopped with the event still in a queue.
+	// Stopped means that this node stopped while the event was queued.
 	Stopped
 
 	reasons
@@ -27,7 +26,7 @@ const (
 
 var reasonNames = [reasons]string{"queue_full", "removed", "doubtful", "refused", "too_large", "bad_meid", "stopped"}
 
-// String returns the reason as metrics name it.
+// String returns the label used in metrics.
 func (r Reason) String() string { return reasonNames[r] }
 
 // Reasons returns all reasons.

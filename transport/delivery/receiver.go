@@ -9,20 +9,19 @@ import (
 	"floe/topics"
 )
 
-// Receiver is one incarnation of a subscription, or of a link that leaves
-// the graph: its queue, its outage and its sending end. All methods are safe
-// for concurrent use and none blocks.
+// Receiver holds the queue, retry state and sender of one subscription, or of one link that leaves the cluster.
+// Subscribing again creates a new Receiver. All methods are safe for concurrent use, and none blocks.
 type Receiver struct {
 	hub    *Hub
 	log    hclog.Logger
 	topic  topics.ID
-	name   string // of the topic
+	name   string // topic name
 	id     topics.Identity
 	serial uint64
 	proxy  []byte
 	link   bool
-	remote *topics.Remote // of a link
-	exit   *exit          // of a link that leads to messages, else nil
+	remote *topics.Remote // set for links
+	exit   *exit          // set for links to an RMR message type
 	rules  Rules
 	sender Sender
 	acks   acks
@@ -32,7 +31,7 @@ type Receiver struct {
 	queue    *Queue
 	outage   Outage
 	state    state
-	told     bool // Ready was called and Rest did not yet report true
+	told     bool // Ready was called, and Rest has not returned true since
 	finish   bool // see Finisher
 	episode  uint64
 	timer    *time.Timer
@@ -40,29 +39,28 @@ type Receiver struct {
 	address  string
 	lastOK   time.Time
 	lastFail time.Time
-	down     time.Time // when the outage began
+	down     time.Time // start of the outage
 }
 
-// state is what a receiver is doing.
+// state is a receiver's delivery state. DESIGN.md has the transitions.
 type state int
 
 const (
 	active    state = iota
-	waiting         // in an outage, until the timer fires
-	condemned       // the reaper has it
-	suspended       // the node stops
+	waiting         // backing off until the timer fires
+	condemned       // the reaper is removing it
+	suspended       // the node is stopping
 	closed
 )
 
-// Address notes where the receiver is reached, such as host:port. Receivers
-// at one address count once when a node asks itself whether it is sick.
+// Address records the receiver's network address, such as host:port. Receivers with the same address count once when
+// the node checks whether it is partitioned.
 func (r *Receiver) Address(address string) {
 	r.mu.Lock()
 	r.address = address
 	r.mu.Unlock()
 }
 
-// openQueue gives the receiver its queue.
 func (r *Receiver) openQueue(l Limits) {
 	owner := Owner{Kind: "subscriber", Topic: r.name, Name: r.label(), Lock: &r.mu, Changed: r.queueChanged}
 	if r.link {
@@ -84,7 +82,7 @@ func (r *Receiver) queueChanged() {
 	r.pressed(fits, full)
 }
 
-// offer queues an event, or hands it on as a message.
+// offer queues an event, or sends it as an RMR message.
 func (r *Receiver) offer(ev *Event, now int64, b *Burst, t *Traced) {
 	if r.exit != nil {
 		r.leave(ev, t)
@@ -115,7 +113,7 @@ func (r *Receiver) offer(ev *Event, now int64, b *Burst, t *Traced) {
 	}
 }
 
-// pressed deals with a queue that is half full or full.
+// handlePressure makes the sender flush a queue that is at least half full, and handles an overflow.
 func (r *Receiver) pressed(fits, full bool) {
 	r.sender.Urge()
 	if !fits {
@@ -138,12 +136,11 @@ func (r *Receiver) startEpisode() {
 	}
 }
 
-// inEpisode is the value of Receiver.episode while events are being dropped;
-// outside it is the number dropped so far.
+// inEpisode is the value of Receiver.episode from the first overflow until the queue is empty. At other times that
+// field holds the number of QueueFull drops so far.
 const inEpisode = ^uint64(0)
 
-// Take takes events to be sent; see [Queue.Take]. It takes none while the
-// receiver is in an outage.
+// Take takes events for sending; see [Queue.Take]. It takes none while the receiver is backing off or being removed.
 func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -153,8 +150,7 @@ func (r *Receiver) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	return r.queue.Take(dst, maxEvents, maxBytes)
 }
 
-// Rest reports whether there is nothing to be taken. If so the sender may
-// rest: it is told when that changes.
+// Rest reports whether there is nothing to take. If so, the sender may go idle until the next [Sender.Ready].
 func (r *Receiver) Rest() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -172,14 +168,14 @@ func (r *Receiver) Rest() bool {
 	return true
 }
 
-// Waiting returns the number of events that wait.
+// Waiting returns the number of waiting events.
 func (r *Receiver) Waiting() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.queue.Waiting()
 }
 
-// endEpisode logs how many events an episode of drops has cost.
+// endEpisode logs the total number of drops once an overflowed queue is empty again.
 func (r *Receiver) endEpisode() {
 	if r.episode != inEpisode {
 		return
@@ -214,8 +210,7 @@ func (r *Receiver) Lose(n int, reason Reason) {
 	}
 }
 
-// Return puts back events that were surely not executed, oldest first. They
-// are the next to be taken.
+// Return puts events that were certainly not executed back at the front of the queue. Pass them oldest first.
 func (r *Receiver) Return(events []*Event) {
 	if len(events) == 0 {
 		return
@@ -227,9 +222,8 @@ func (r *Receiver) Return(events []*Event) {
 	}
 }
 
-// Fail reports a failed try. Depending on the receiver's rules it is then
-// paused, and the sender told by Ready when to try again, or handed to the
-// reaper.
+// Fail reports a failed delivery attempt. If the receiver has retries left, it backs off, and [Sender.Ready] is called
+// when the next attempt is due. Otherwise its removal begins.
 func (r *Receiver) Fail(f Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -241,7 +235,7 @@ func (r *Receiver) Fail(f Failure) {
 		return
 	}
 	if f.Class != Hard && r.queue.limits.Policy == DropOldest {
-		r.queue.window = 0 // nothing is being sent, and fresh events are preferred
+		r.queue.window = 0 // nothing is in flight, so the limits now cover the oldest events too
 		r.queue.trim()
 	}
 	first := r.outage.Over()
@@ -265,7 +259,7 @@ func (r *Receiver) condemn(f Failure) {
 	r.hub.reaper.condemn(r, f)
 }
 
-// pause stops sending for a while.
+// pause stops sending for d.
 func (r *Receiver) pause(d time.Duration) {
 	r.state = waiting
 	r.told = true
@@ -287,7 +281,7 @@ func (r *Receiver) resume() {
 		return
 	}
 	r.state = active
-	r.told = r.queue.counts.Queued > 0 // a sender may hold what it has to repeat
+	r.told = r.queue.counts.Queued > 0 // includes events that the sender holds for resending
 	ready := r.told
 	r.mu.Unlock()
 	if ready {
@@ -295,7 +289,7 @@ func (r *Receiver) resume() {
 	}
 }
 
-// pardon puts a condemned receiver back to retrying.
+// pardon makes a condemned receiver retry again.
 func (r *Receiver) pardon() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -306,8 +300,7 @@ func (r *Receiver) pardon() {
 	r.pause(r.outage.Pardon(now, r.rules).Sub(now))
 }
 
-// close ends the receiver and returns its final counts: what was queued or
-// under way counts as dropped.
+// close closes the receiver and returns its final counts. Waiting and in-flight events count as dropped.
 func (r *Receiver) close(reason Reason) Counts {
 	r.mu.Lock()
 	r.stopTimer()
@@ -327,18 +320,16 @@ func (r *Receiver) close(reason Reason) Counts {
 	return counts
 }
 
-// urge asks the sender to hold nothing back.
 func (r *Receiver) urge() { r.sender.Urge() }
 
-// unsent returns how many events wait or are under way, and whether there is
-// hope to send them soon.
+// unsent returns the number of waiting and in-flight events, and whether the receiver is currently sending.
 func (r *Receiver) unsent() (n int, hope bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return int(r.queue.counts.Queued), r.state == active
 }
 
-// label names the receiver as Ice tools do.
+// label formats the receiver's identity as Ice tools do.
 func (r *Receiver) label() string {
 	if r.id.Category == "" {
 		return r.id.Name

@@ -53,7 +53,7 @@ func (h *Hub) Resume() {
 	}
 }
 
-// find opens the receiver that a backlog belongs to; nil if there is none.
+// find opens the receiver that owns a saved backlog. It returns nil if that receiver no longer exists.
 func (h *Hub) find(owner *savedOwner) *Receiver {
 	t := h.TopicByID(owner.Topic)
 	if t == nil || h.group.View().ClusterID != owner.Cluster {

@@ -8,24 +8,23 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// An event that all its receivers took without a hitch gives its memory to a
-// later one. That spares the garbage collector, and keeps the memory in the
-// CPU's cache. Every other path (a return, a drop, the spool, a tap, a trace)
-// calls [Event.Keep] and leaves the event to the collector.
+// An event is recycled if every receiver took and delivered it at the first attempt. That reduces garbage and keeps the
+// memory in the CPU cache. Every other path (a return, a drop, the spool, a tap, a trace) calls [Event.Keep], which
+// leaves the event to the garbage collector.
 
-// The parts of Event.refs.
+// The bit fields of Event.refs.
 const (
-	queued   = 1<<29 - 1 // the number of places in queues
+	queued   = 1<<29 - 1 // mask for the number of queue slots
 	reusable = 1 << 29
-	borrowed = 1 << 30 // its publisher has not released it
+	borrowed = 1 << 30 // the publisher has not released the event
 )
 
 // spare holds unused events by the bit length of their size.
 var spare [bits.UintSize]sync.Pool
 
-// BorrowEvent is [NewEvent] for a request that was parsed without an error. The
-// caller publishes the event, calls [Event.Release] and does not use it again.
-// A [Sender] must not read it after [Receiver.Done].
+// BorrowEvent is like [NewEvent] for an already parsed request, and may reuse an earlier event's memory. The caller
+// publishes the event, calls [Event.Release] and must not use it again. A [Sender] must not read it after
+// [Receiver.Done].
 func BorrowEvent(r *proto.Request) *Event {
 	n := len(r.Tail)
 	ev, _ := spare[bits.Len(uint(n))].Get().(*Event)
@@ -39,14 +38,14 @@ func BorrowEvent(r *proto.Request) *Event {
 // Release ends the publisher's use of a borrowed event.
 func (e *Event) Release() { e.unref(borrowed) }
 
-// Keep makes sure that the event's memory is never used again.
+// Keep prevents the event from being recycled.
 func (e *Event) Keep() {
 	if atomic.LoadInt32(&e.refs)&reusable != 0 {
 		atomic.AndInt32(&e.refs, ^reusable)
 	}
 }
 
-// unref gives up a reference, and returns how many places in queues are left.
+// unref drops a reference, and returns the number of queue slots that still hold the event.
 func (e *Event) unref(ref int32) int32 {
 	left := atomic.AddInt32(&e.refs, -ref)
 	if left == reusable {

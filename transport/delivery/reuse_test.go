@@ -8,8 +8,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Senders finish, lose and return borrowed events in any order. An event that
-// is queued or under way never changes.
+// Senders deliver, lose and return borrowed events in random order. A waiting or in-flight event must never change.
 func TestEventInUseIsNeverReused(t *testing.T) {
 	type flight struct {
 		ev *Event

@@ -16,31 +16,30 @@ type savedOwner struct {
 	Cluster string
 	Topic   topics.ID
 	Serial  uint64
-	// Label guards against a serial that was given out again after a recovery.
+	// Label guards against a serial that was reused after a cluster recovery.
 	Label []byte
-	// Held and Note are those of a [Resumable] sender.
+	// Held and Note are the results of [Resumable.Suspend].
 	Held []*Event `json:",omitempty"`
 	Note []byte   `json:",omitempty"`
 }
 
-// Suspend stops handing events to senders, so that those under way can settle
-// before [Hub.Save]. Publishing must have ended.
+// Suspend stops handing events to senders, so that in-flight events can complete before [Hub.Save]. Publishing must
+// have stopped.
 func (h *Hub) Suspend() {
 	for _, r := range h.receivers() {
 		r.mu.Lock()
 		if r.state != closed {
 			r.stopTimer()
 			r.state = suspended
-			r.queue.limits.Policy = DropOldest // nobody is removed any more, so save what fits
+			r.queue.limits.Policy = DropOldest // no more removals: save as much as fits
 		}
 		r.mu.Unlock()
 	}
 }
 
-// Save writes what is still queued to the spool, for [Hub.Resume] to deliver
-// after the next start, and closes the budget. Call it after [Hub.Suspend],
-// once the senders' connections are closed. It returns how many events were
-// saved, and how many were not for lack of space or time.
+// Save writes the queued events to the spool, for [Hub.Resume] to deliver after the next start, and closes the budget.
+// Call it after [Hub.Suspend], once the senders' connections are closed. It returns how many events were saved, and how
+// many were lost for lack of space or time.
 func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 	b := h.budget
 	defer context.AfterFunc(ctx, b.writes.abort)()
@@ -53,7 +52,7 @@ func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 
 	receivers, queued := h.backlogged()
 	spilling := ctx
-	if deadline, ok := ctx.Deadline(); ok { // the manifest needs time too
+	if deadline, ok := ctx.Deadline(); ok { // leave time to write the manifest
 		var cancel context.CancelFunc
 		spilling, cancel = context.WithTimeout(ctx, time.Until(deadline)*3/4)
 		defer cancel()
@@ -80,8 +79,8 @@ func (h *Hub) Save(ctx context.Context) (saved, lost int) {
 	return saved, queued - saved
 }
 
-// backlogged returns the receivers that have events, and the sum of those. The
-// smallest backlog is first, so that the largest loses if time runs out.
+// backlogged returns the receivers that have events, and the total number of events. The smallest backlog comes first,
+// so that only the largest are lost if time runs out.
 func (h *Hub) backlogged() (receivers []*Receiver, events int) {
 	size := map[*Receiver]int{}
 	for _, r := range h.receivers() {
@@ -140,7 +139,7 @@ func (b *Budget) spillHead(q *Queue) error {
 	return nil
 }
 
-// saved describes the receiver's spooled backlog, and counts its events.
+// saved returns the manifest entry for the receiver's spooled backlog, and its number of events.
 func (r *Receiver) saved() (backlog spool.Backlog, events int) {
 	owner := savedOwner{Cluster: r.hub.group.View().ClusterID, Topic: r.topic, Serial: r.serial, Label: r.savedLabel()}
 	if s, ok := r.sender.(Resumable); ok && r.hub.budget.config.SpoolBytes > 0 {
@@ -157,7 +156,7 @@ func (r *Receiver) saved() (backlog spool.Backlog, events int) {
 
 func (r *Receiver) savedLabel() []byte { return []byte(r.name + "\x00" + r.label()) }
 
-// writeManifest records the backlogs, after any that were never resumed.
+// writeManifest stores the backlogs, after any from the previous stop that were never resumed.
 func (b *Budget) writeManifest(ctx context.Context, backlogs []spool.Backlog) error {
 	if len(backlogs) == 0 {
 		return nil

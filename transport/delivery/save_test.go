@@ -13,7 +13,7 @@ import (
 	"floe/topics"
 )
 
-// life is a hub from one start to its stop, with subscribers of topic "a".
+// hubRun is one run of a hub, from start to stop, with subscribers on topic "a".
 type life struct {
 	*Hub
 	opener *fakeOpener
@@ -48,7 +48,7 @@ func (l life) publish(from, to int) (names []string) {
 
 func (l life) stop(t *testing.T, wantSaved, wantLost int) {
 	t.Helper()
-	l.opener.mu.Lock() // no sender has events under way
+	l.opener.mu.Lock() // ensures that no sender has events in flight
 	l.Suspend()
 	l.opener.mu.Unlock()
 	if saved, lost := l.Save(t.Context()); saved != wantSaved || lost != wantLost {
@@ -72,7 +72,7 @@ func TestBacklogSurvivesCleanStops(t *testing.T) {
 		l.stop(t, 3000, 0)
 
 		early := New(Config{Group: g, Opener: newOpener(), Budget: openBudget(t, c)})
-		early.Save(t.Context()) // a start that ends before the state is current
+		early.Save(t.Context()) // a run that stops before it calls Resume
 
 		l = begin(t, g, c, "s", "renewed")
 		want = append(want, l.publish(1500, 1600)...)
@@ -80,7 +80,7 @@ func TestBacklogSurvivesCleanStops(t *testing.T) {
 
 		g.unsubscribe("a", "renewed")
 		g.subscribe("a", "renewed")
-		c.SpoolBytes = 0 // what was saved is delivered all the same
+		c.SpoolBytes = 0 // saved events are delivered even if the spool is now off
 		l = begin(t, g, c)
 		last := l.publish(1600, 1610)
 		l.expect(t, "s", append(want, last...))

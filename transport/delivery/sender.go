@@ -2,58 +2,54 @@ package delivery
 
 import "floe/topics"
 
-// Sender is the sending end of one receiver, given by a face. Its methods
-// are called by publishers and timers; none may block.
+// Sender writes the events of one receiver to the network. Protocol adapters implement it. Publishers and timers call
+// its methods, so none may block.
 type Sender interface {
-	// Ready says that events wait. The sender takes from its receiver until
-	// [Receiver.Rest] reports true; only then is it told again. A sender
-	// whose connection is there may have b flush it; b may be nil.
+	// Ready signals that events are waiting. The sender takes events until [Receiver.Rest] returns true, and Ready is
+	// not called again before that. A connected sender may leave the write to b, which may be nil.
 	Ready(b *Burst)
-	// Urge says that the queue is half full, or that the node wants to
-	// stop: a sender that holds events back to gather them sends now.
+	// Urge tells a batching sender to send now, because the queue is half full or the node is stopping.
 	Urge()
-	// Close says that nothing is to be sent any more. The sender lets go of
-	// the receiver; it may still report what becomes of events under way.
+	// Close tells the sender to stop and to release the receiver. It may still report the outcome of in-flight events.
 	Close()
 }
 
-// Windowed is a [Sender] that has several events under way at once.
+// Windowed is a [Sender] that can have several events in flight.
 type Windowed interface {
-	// Window returns how many. So many events count as being sent, and not
-	// against the [Limits], also while the sender is still connecting.
+	// Window returns the maximum number of in-flight events. That many events are exempt from the [Limits], even while
+	// the sender is still connecting.
 	Window() int
 }
 
-// Resumable is a [Sender] that has state to carry over a clean stop.
+// Resumable is a [Sender] whose state survives a clean restart.
 type Resumable interface {
-	// Suspend is called when the sender's connections are closed. It returns
-	// the events that it has taken and must send again, and a note to itself.
+	// Suspend is called after the sender's connections are closed. It returns the events that the sender has taken and
+	// must send again, and opaque state of its own.
 	Suspend() (held []*Event, note []byte)
-	// Resume hands both to the sender of the next start, before any Ready.
+	// Resume passes the results of Suspend to the new sender after the restart, before any call of Ready.
 	Resume(held []*Event, note []byte)
 }
 
-// Opener makes the sending ends. A subscription or link that can't be sent to
-// gets a sender all the same, which calls [Receiver.Fail] once it is Ready.
-// The methods must not block and must not call back into the receiver.
+// Opener creates senders. Even an unusable subscription or link gets one, which calls [Receiver.Fail] on Ready. The
+// methods must not block and must not call back into the receiver.
 type Opener interface {
 	Subscriber(r *Receiver, t *topics.Topic, s *topics.Subscription) Sender
 	Link(r *Receiver, t *topics.Topic, l *topics.Link) Sender
 }
 
-// Class says what a failure means for the receiver.
+// Class is the kind of a delivery failure.
 type Class int
 
 const (
-	// Unreachable: no connection, or it broke, or no answer in time.
+	// Unreachable means that the connection could not be made, broke or timed out.
 	Unreachable Class = iota
-	// Unwilling: the receiver answered, with an error.
+	// Unwilling means that the receiver replied with an error.
 	Unwilling
-	// Hard: the receiver is gone for good; retries don't matter.
+	// Hard means that the receiver is permanently gone. It is removed without retries.
 	Hard
 )
 
-// Failure is a failed try to deliver.
+// Failure describes a failed delivery attempt.
 type Failure struct {
 	Class Class
 	Err   error

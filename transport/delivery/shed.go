@@ -1,14 +1,12 @@
 package delivery
 
-// shed drops the oldest events in memory, from the backlogs that have most
-// there, until memory use is down to the mark. What they have in the spool
-// stays: dropping it would free no memory.
+// shed drops the oldest in-memory events of the queues that use the most memory, until usage falls to mark. It keeps
+// their spooled events, since dropping those would free no memory.
 func (b *Budget) shed(mark int64, cause error) {
 	b.dropFrom(inMemory, cause, (*Queue).dropMovable, func() bool { return !b.over(mark) })
 }
 
-// evict drops the oldest events of the largest backlogs until that has freed a
-// file of the spool, or enough memory.
+// evict drops the oldest events of the largest backlogs until a spool file or enough memory has been freed.
 func (b *Budget) evict() {
 	disk, memory := b.spool.Used(), b.used.Load()-b.config.Memory/16
 	b.dropLargest(overall, errSpoolFull, func() bool { return b.spool.Used() < disk || b.used.Load() < memory })
@@ -18,8 +16,8 @@ func (b *Budget) dropLargest(size func(load) int, cause error, enough func() boo
 	b.dropFrom(size, cause, (*Queue).dropOldest, enough)
 }
 
-// dropFrom calls drop on the largest queues until that is enough. Queues of
-// nearly equal size take turns, since a shared event is freed by the last.
+// dropFrom calls drop on the largest queues until enough returns true. Queues of nearly equal size take turns, since a
+// shared event is freed only when the last queue drops it.
 func (b *Budget) dropFrom(size func(load) int, cause error, drop func(*Queue), enough func() bool) {
 	b.dropping.Lock()
 	defer b.dropping.Unlock()
@@ -37,8 +35,7 @@ func (b *Budget) dropFrom(size func(load) int, cause error, drop func(*Queue), e
 	}
 }
 
-// giveUp calls drop under the queue's lock, applies the queue's policy, and
-// reports the loss.
+// applyDrop calls drop under the queue's lock, applies the queue's policy, and reports the loss.
 func (b *Budget) giveUp(q *Queue, cause error, drop func(*Queue)) {
 	q.owner.Lock.Lock()
 	before := q.Waiting()

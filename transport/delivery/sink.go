@@ -6,10 +6,10 @@ import (
 	"floe/topics"
 )
 
-// Sink serves the subscribers that select topics by name.
+// Sink delivers events to subscribers that select topics by name, such as NATS clients.
 type Sink interface {
-	// Put is called by the publisher for each topic that an event reaches. It must
-	// not keep the event. It may wait for the spool only if wait is set.
+	// Put is called by the publisher for each topic that an event reaches. It must not keep the event. It may wait for
+	// the spool only if wait is set.
 	Put(id topics.ID, name string, ev *Event, b *Burst, wait bool)
 }
 
@@ -17,9 +17,9 @@ type noSink struct{}
 
 func (noSink) Put(topics.ID, string, *Event, *Burst, bool) {}
 
-// Lookup is [Hub.Topic], and also reports whether an event published now would go
-// only to the sink, under this name. A publisher that has its own sink then needs no
-// [Event], and calls [Topic.CountPublished] instead of [Topic.PublishVia].
+// Lookup is like [Hub.Topic]. It also reports whether an event published now would reach only the sink, and only under
+// this name. A publisher that has its own sink can then skip building an [Event], and call [Topic.CountPublished]
+// instead of [Topic.PublishVia].
 func (h *Hub) Lookup(name string) (t *Topic, sinkOnly bool) {
 	found := h.lookUp(name)
 	if t = found.topic; t == nil {
@@ -33,8 +33,8 @@ func (h *Hub) Lookup(name string) (t *Topic, sinkOnly bool) {
 	return t, found.bare && t.watches.All() == nil
 }
 
-// nameCache holds the topics that were looked up in one graph. Among many topics a
-// map is several times faster than the graph's tree.
+// nameCache caches topic lookups for one version of the graph. With many topics, a map is several times faster than the
+// graph's tree.
 type nameCache struct {
 	sync.RWMutex
 	graph  *topics.Graph
@@ -43,7 +43,7 @@ type nameCache struct {
 
 type namedTopic struct {
 	topic *Topic
-	bare  bool // it has no subscriptions and no links
+	bare  bool // the topic has no subscriptions and no links
 }
 
 func (h *Hub) lookUp(name string) namedTopic {

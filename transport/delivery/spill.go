@@ -8,23 +8,22 @@ import (
 )
 
 const (
-	// maxFile is the size at which a file of the spool ends.
+	// maxFile limits the size of a spool file.
 	maxFile = 4 << 20
-	// minShared is the shortest stretch of another queue's file that is referred
-	// to. Shorter ones are written again, to keep the list of runs small.
+	// minShared is the shortest range of another queue's file that is worth sharing. Shorter ranges are written again,
+	// to keep the list of runs small.
 	minShared = 8 << 10
 )
 
-// location is where an event is in the spool.
+// location is an event's position in the spool.
 type location struct {
 	file   *spool.File
 	offset int64
 	tag    uint64
 }
 
-// spill moves the oldest events of a queue's tail to the spool. They stay in
-// the queue during the write, so a hung disk does not hold up their delivery.
-// scratch is memory to be used again.
+// spill moves the oldest events of a queue's tail to the spool. They stay in the queue during the write, so that a hung
+// disk does not delay their delivery. scratch is a reusable buffer.
 func (b *Budget) spill(q *Queue, scratch *[]slot) error {
 	q.owner.Lock.Lock()
 	*scratch = b.fileOf(&q.tail, (*scratch)[:0])
@@ -33,13 +32,13 @@ func (b *Budget) spill(q *Queue, scratch *[]slot) error {
 
 	runs, err := b.store(batch)
 	if err != nil {
-		*scratch = nil // a hung write still reads it
+		*scratch = nil // a hung write may still read it
 		return err
 	}
 
 	q.owner.Lock.Lock()
 	defer q.owner.Lock.Unlock()
-	gone := q.tail.popped - popped // taken or dropped meanwhile
+	gone := q.tail.popped - popped // events taken or dropped during the write
 	for _, r := range runs {
 		for ; gone > 0 && r.Events > 0; gone-- {
 			ev := batch[0].ev
@@ -60,7 +59,7 @@ func (b *Budget) spill(q *Queue, scratch *[]slot) error {
 	return nil
 }
 
-// fileOf appends the first events of d that fill a file, at least one.
+// fileOf appends one file's worth of the oldest events of d to batch, and at least one event.
 func (b *Budget) fileOf(d *deque, batch []slot) []slot {
 	room := min(maxFile, b.config.Memory/16, b.capacity.Load()/16)
 	for s := range d.all() {
@@ -73,8 +72,8 @@ func (b *Budget) fileOf(d *deque, batch []slot) []slot {
 	return batch
 }
 
-// store returns runs that hold the batch, in order. Events that are in the
-// spool for another queue are referred to; the others go to one new file.
+// store returns runs that hold the batch, in order. It shares events that were already spooled for another queue, and
+// writes the rest to one new file.
 func (b *Budget) store(batch []slot) ([]*spool.Run, error) {
 	var runs []*spool.Run
 	var fresh [][]slot
@@ -119,8 +118,8 @@ func extend(r *spool.Run, ev *Event) {
 	r.Bytes += ev.size()
 }
 
-// storedRun returns the longest start of batch that is in one piece in the
-// spool, or as much of it as passes limit bytes. It takes no reference.
+// storedRun returns the longest prefix of batch that is contiguous in the spool, stopping once it reaches limit bytes.
+// It takes no reference to the file.
 func storedRun(batch []slot, limit int) (r spool.Run) {
 	first := batch[0].ev.stored
 	if first == nil || !first.file.Live() {
@@ -136,13 +135,13 @@ func storedRun(batch []slot, limit int) (r spool.Run) {
 	return r
 }
 
-// shareable tells whether enough at the start of batch is in the spool.
+// shareable reports whether the prefix of batch that is already spooled is long enough to share.
 func shareable(batch []slot) bool {
 	r := storedRun(batch, minShared)
 	return r.Bytes >= minShared || r.Events == len(batch)
 }
 
-// sharedRun refers to the start of batch in the spool; nil if it must be written.
+// sharedRun returns a run for the prefix of batch that is already spooled, or nil if there is none.
 func sharedRun(batch []slot) *spool.Run {
 	if r := storedRun(batch, maxFile); r.Events > 0 && r.File.Retain() {
 		return &r
@@ -150,7 +149,7 @@ func sharedRun(batch []slot) *spool.Run {
 	return nil
 }
 
-// locate notes where events were written, for the other queues that hold them.
+// locate records where events were written, for the other queues that hold them.
 func locate(written [][]slot, file *spool.File) {
 	offset := int64(0)
 	for _, part := range written {
@@ -163,7 +162,7 @@ func locate(written [][]slot, file *spool.File) {
 	}
 }
 
-// write makes a file of the events, which take size bytes there.
+// write stores the events in a new file of the given size.
 func (b *Budget) write(parts [][]slot, size int64) (*spool.File, error) {
 	switch need, capacity := spool.Footprint(size), b.capacity.Load(); {
 	case b.config.SpoolBytes == 0:

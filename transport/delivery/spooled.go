@@ -10,7 +10,7 @@ type spooled struct {
 	runs          []*spool.Run // oldest first; none is empty
 	events, bytes int
 	extra         int  // see spool.Run.Extra
-	reading       bool // the reader has been asked for the first run
+	reading       bool // a read of the first run has been requested
 }
 
 // appendRun adds events after those in the spool. It takes over the run's
@@ -27,7 +27,7 @@ func (q *Queue) appendRun(r *spool.Run) {
 	q.budget.charge(runBytes)
 }
 
-// shrinkRun takes events off the first run, and removes it once it is empty.
+// shrinkRun removes events from the front of the first run, and removes the run once it is empty.
 func (q *Queue) shrinkRun(events, bytes int) {
 	s := &q.spooled
 	r := s.runs[0]
@@ -40,7 +40,7 @@ func (q *Queue) shrinkRun(events, bytes int) {
 	if r.Events > 0 {
 		return
 	}
-	q.drop(r.Extra, QueueFull) // the rest of the bundles that were dropped unread
+	q.drop(r.Extra, QueueFull) // the remaining events of bundles that were dropped unread
 	s.extra -= r.Extra
 	r.File.Release()
 	q.budget.refund(runBytes)
@@ -51,8 +51,7 @@ func (q *Queue) shrinkRun(events, bytes int) {
 	}
 }
 
-// dropSpooled drops n events of the first run without reading them. Each is
-// taken to be of the run's average size.
+// dropSpooled drops n events of the first run without reading them. It assumes that they have the run's average size.
 func (q *Queue) dropSpooled(n int, reason Reason) {
 	r := q.spooled.runs[0]
 	r.Skip += n
@@ -60,7 +59,7 @@ func (q *Queue) dropSpooled(n int, reason Reason) {
 	q.drop(n, reason)
 }
 
-// readAhead has more events read back when few are left in memory.
+// readAhead requests more spooled events when few are left in memory.
 func (q *Queue) readAhead() {
 	if s := &q.spooled; s.events > 0 && !s.reading && int64(q.head.bytes) < q.budget.readSize()/2 {
 		s.reading = true
@@ -92,8 +91,8 @@ func (q *Queue) readBack(records []spool.Record) {
 	}
 }
 
-// skipUnreadable gives up the first record of the first run and continues at
-// the offset next. With next 0 it gives up the whole run.
+// skipUnreadable drops the first record of the first run and continues at offset next. If next is 0, it drops the
+// entire run.
 func (q *Queue) skipUnreadable(next int64) {
 	r := q.spooled.runs[0]
 	if next == 0 {

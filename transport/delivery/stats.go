@@ -8,53 +8,51 @@ import (
 	"floe/topics"
 )
 
-// Stats are the figures of a hub at one moment.
+// Stats is a snapshot of a hub's counters.
 type Stats struct {
-	// Topics are those an event came to since this node started, by name.
+	// Topics lists the topics that this node has used since it started, sorted by name.
 	Topics []TopicStats
-	// Total sums up all receivers, those included that are gone.
+	// Total is the sum over all receivers, including closed ones.
 	Total Counts
 }
 
-// TopicStats are the figures of one topic on this node.
+// TopicStats holds the counters of one topic on this node.
 type TopicStats struct {
 	ID   topics.ID
 	Name string
-	// Published counts the events published on it here.
+	// Published counts the events published on the topic through this node.
 	Published uint64
-	// Arrived counts the events that came to it over links from outside, or
-	// as messages.
+	// Arrived counts the events that came over links from outside the cluster, or as RMR messages.
 	Arrived uint64
-	// Receivers are its subscribers, and its links that leave the graph, in
-	// the order they were made.
+	// Receivers lists the topic's subscribers and its links that leave the cluster, in order of creation.
 	Receivers []ReceiverStats
-	// Passed counts, by link serial, the events its links let pass.
+	// Passed counts the events that crossed each link, keyed by the link's serial.
 	Passed map[uint64]uint64
 }
 
-// ReceiverStats are the figures of one subscriber or link on this node.
+// ReceiverStats holds the counters of one subscriber or link on this node.
 type ReceiverStats struct {
 	Identity topics.Identity
 	Serial   uint64
 	Link     bool
 	Counts
-	// QueuedBytes is what the waiting events count for in bytes.
+	// QueuedBytes is the size of the waiting events, as [Limits] counts it.
 	QueuedBytes int
 	// SpooledBytes is the part of QueuedBytes that is in the spool.
 	SpooledBytes int
-	// Oldest is for how long the oldest waiting event has been waiting.
+	// Oldest is the age of the oldest waiting event.
 	Oldest time.Duration
 	// State is "idle", "active", "retrying" or "removing".
 	State string
-	// Address is where it was last reached or tried, empty before that.
+	// Address is the address of the last connection attempt, or empty if there was none.
 	Address string
-	// LastError is the last failure in words, empty where there was none.
+	// LastError is the text of the last failure, or empty if there was none.
 	LastError string
-	// LastFailure is when that was.
+	// LastFailure is the time of the last failure.
 	LastFailure time.Time
 }
 
-// Stats returns the figures. Each receiver's are consistent in themselves.
+// Stats returns the hub's counters. Those of each receiver are read atomically.
 func (h *Hub) Stats() Stats {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -120,7 +118,7 @@ func (r *Receiver) stateName() string {
 	return "idle"
 }
 
-// setLimits changes the queue's bounds; what no longer fits is dropped.
+// setLimits changes the queue's limits, and drops the events that no longer fit.
 func (r *Receiver) setLimits(l Limits) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

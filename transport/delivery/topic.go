@@ -7,8 +7,8 @@ import (
 	"floe/transport/trace"
 )
 
-// Topic is one topic as publishers use it. It may be kept for the topic's
-// life. All methods are safe for concurrent use.
+// Topic is a publisher's handle for one topic. It stays valid for as long as the topic exists, and is safe for
+// concurrent use.
 type Topic struct {
 	hub    *Hub
 	id     topics.ID
@@ -20,8 +20,8 @@ type Topic struct {
 	watches   trace.Watches[struct{}, *Traced]
 
 	// Guarded by hub.mu.
-	receivers map[uint64]*Receiver // own subscriptions and links that leave the graph, by serial
-	seen      *topics.Topic        // what receivers was last compared with
+	receivers map[uint64]*Receiver // subscribers and external links, by serial
+	seen      *topics.Topic        // the topic's state at the last sweep
 	passed    map[uint64]*atomic.Uint64
 }
 
@@ -31,16 +31,15 @@ func (t *Topic) ID() topics.ID { return t.id }
 // Name returns the topic's name.
 func (t *Topic) Name() string { return t.name }
 
-// Alive tells whether the topic still exists.
+// Alive reports whether the topic still exists.
 func (t *Topic) Alive() bool { return t.current().plan != nil }
 
-// Publish brings an event that was published on this topic to the topic's
-// subscribers, and over its links that let the event's cost pass to theirs.
-// It never waits for a receiver, but may for the spool; see [Budget.Pace].
-// What it gives to send is gathered in b; see [Burst].
+// Publish delivers an event to the topic's subscribers, and to those of each linked topic whose link admits the event's
+// cost. It never waits for a receiver, but may wait for the spool; see [Budget.Pace]. Connections that need a flush are
+// added to b; see [Burst].
 func (t *Topic) Publish(ev *Event, b *Burst) { t.PublishVia(ev, b, t.hub.sink) }
 
-// PublishVia is Publish with another sink than the hub's.
+// PublishVia is like Publish, but uses the given sink instead of the hub's.
 func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) {
 	f, now := t.current(), t.hub.nanos()
 	t.published.Add(1)
@@ -60,14 +59,13 @@ func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) {
 	t.hub.budget.Pace(ev, b)
 }
 
-// Deliver brings an event that arrived over a link to the topic's
-// subscribers. It goes over no further link.
+// Deliver delivers an event that arrived over a link to the topic's subscribers. The event crosses no further link.
 func (t *Topic) Deliver(ev *Event, b *Burst) {
 	t.arrive(ev, b, OverLink)
 	t.hub.budget.Pace(ev, b)
 }
 
-// arrive brings an event from elsewhere to the topic's own subscribers.
+// arrive delivers an event from a link or an RMR message to the topic's own subscribers.
 func (t *Topic) arrive(ev *Event, b *Burst, came Came) {
 	t.arrived.Add(1)
 	f := t.current()
@@ -77,8 +75,7 @@ func (t *Topic) arrive(ev *Event, b *Burst, came Came) {
 	seen.end()
 }
 
-// PublishTo brings an event to one subscriber alone and reports whether the
-// topic has it.
+// PublishTo delivers an event to one subscriber only, and reports whether that subscriber exists.
 func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 	f := t.current()
 	r := f.subscriber(id)
@@ -101,7 +98,7 @@ func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, seen *Traced)
 	}
 }
 
-// pass takes an event over one link.
+// pass forwards an event over one link.
 func (t *Topic) pass(hop *hop, ev *Event, now int64, b *Burst, seen *Traced) {
 	hop.passed.Add(1)
 	for _, r := range hop.receivers {

@@ -2,8 +2,8 @@ package delivery
 
 import "floe/topics"
 
-// TopicStats returns what [Hub.Stats] has for one topic, without visiting the
-// others. It is empty if no event came to the topic.
+// TopicStats returns one topic's part of [Hub.Stats] without visiting the other topics. It is empty if this node has
+// not used the topic.
 func (h *Hub) TopicStats(id topics.ID) TopicStats {
 	h.mu.Lock()
 	defer h.mu.Unlock()

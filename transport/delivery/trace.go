@@ -9,81 +9,78 @@ import (
 	"floe/transport/trace"
 )
 
-// Came says how an event came to a topic.
+// Came is the way in which an event reached a topic.
 type Came int
 
 const (
-	// Published on it, on this node.
+	// Published means that it was published on the topic through this node.
 	Published Came = iota
-	// OverLink, from outside of the graph.
+	// OverLink means that it came over a link from outside the cluster.
 	OverLink
-	// AsMessage, by a route that names the topic.
+	// AsMessage means that it was made from an RMR message whose route names the topic.
 	AsMessage
-	// ToOne is an event for one subscriber alone, by that one's own publisher.
+	// ToOne means that it was sent to a single subscriber, through that subscriber's own publisher proxy.
 	ToOne
 )
 
 var cameNames = [...]string{"published", "link", "message", "subscriber"}
 
-// String names it as traces do.
+// String returns the name used in traces.
 func (c Came) String() string { return cameNames[c] }
 
 const (
-	// mostOffers is how many receivers of an event are told of one by one.
+	// maxOffers limits the receivers that one trace record lists.
 	mostOffers = 1000
-	// operationMax bounds the operation's name and the text of the cost in a
-	// record, in bytes.
+	// maxTraceText limits the operation name and the cost text in a trace record, in bytes.
 	operationMax = 200
 )
 
-// Traced is one event that came to a topic, and what became of it.
+// Traced is the trace record of one event on one topic.
 type Traced struct {
 	At        time.Time
 	Came      Came
-	Operation string // its beginning, where it is long
-	Size      int    // of all that travels, in bytes
+	Operation string // truncated if long
+	Size      int    // encoded size in bytes
 	Cost      int32
-	CostText  string // by which its context says that: its beginning, where it is long
-	// Plan is what the event went by, nil where there was no topic any more, and
-	// View the state then, or a moment later. Topic Hops of it that let the cost pass were crossed,
-	// unless the event was to cross none: see [Traced.Crosses].
+	CostText  string // the context's "cost" entry, truncated if long
+	// Plan is the fan-out plan that applied to the event, or nil if the topic had been destroyed. View is the state at
+	// that time or just after. If [Traced.Crosses] is true, the event crossed each of Plan.Hops that admits its cost.
 	View *fsm.View
 	Plan *topics.Plan
-	// Offers are its receivers, first the topic's own, then those behind each
-	// link; More is how many there were beyond the first thousand.
+	// Offers lists the receivers: first the topic's own, then those behind each link. More counts the receivers beyond
+	// the first thousand.
 	Offers []*Offer
 	More   int
 
-	hop     int    // that is being crossed, -1: none
-	current *Offer // that is being made, nil: it is one of More
-	lost    uint64 // what its receiver had dropped before
+	hop     int    // index of the link being crossed, or -1
+	current *Offer // the offer in progress; nil if it only counts in More
+	lost    uint64 // the current receiver's drops before the offer
 	watches []*trace.Watch[struct{}, *Traced]
 }
 
-// Crosses tells whether the event was one for links.
+// Crosses reports whether the event was eligible to cross links.
 func (t *Traced) Crosses() bool { return t.Came == Published }
 
-// Trace begins to look on at what comes to the topic, for the next count
-// events; End it after use.
+// Trace starts to trace the topic's next count events. Call [Trace.End] when done.
 func (t *Topic) Trace(count int) *Trace { return &Trace{t, t.watches.Begin(struct{}{}, count)} }
 
-// Trace tells of the events that come to one topic at this node.
+// Trace yields a record for each event that reaches one topic on this node.
 type Trace struct {
 	topic *Topic
 	*trace.Watch[struct{}, *Traced]
 }
 
-// End ends the trace, and the following of what nobody read.
+// End stops the trace, and stops following the events whose records were not read.
 func (t *Trace) End() {
 	for _, seen := range t.Watch.End() {
 		seen.forget()
 	}
 }
 
-// Alive tells whether the topic still exists.
+// Alive reports whether the topic still exists.
 func (t *Trace) Alive() bool { return t.topic.Alive() }
 
-// seenBy begins the record of an event; nil: nobody looks on.
+// beginRecord starts the trace record of an event, or returns nil if no trace wants it. It is small enough to inline.
 func (t *Topic) seenBy(f *fanout, ev *Event, came Came) *Traced {
 	if t.watches.All() == nil {
 		return nil
@@ -91,7 +88,7 @@ func (t *Topic) seenBy(f *fanout, ev *Event, came Came) *Traced {
 	return t.witness(f, ev, came)
 }
 
-// witness makes it for those who want one more, if anybody does.
+// newRecord is the slow path of beginRecord.
 func (t *Topic) witness(f *fanout, ev *Event, came Came) *Traced {
 	var wanted []*trace.Watch[struct{}, *Traced]
 	for _, w := range t.watches.All() {
@@ -112,14 +109,14 @@ func (t *Topic) witness(f *fanout, ev *Event, came Came) *Traced {
 	}
 }
 
-// cross says which link the receivers that follow are behind.
+// cross sets the link that the following offers belong to.
 func (t *Traced) cross(hop int) {
 	if t != nil {
 		t.hop = hop
 	}
 }
 
-// end hands the record to those who look on.
+// end passes the record to the traces that wanted it.
 func (t *Traced) end() {
 	if t != nil {
 		t.tell()
@@ -133,7 +130,7 @@ func (t *Traced) tell() {
 	}
 	for i, w := range t.watches {
 		record := t
-		if i+1 < len(t.watches) { // each settles its own
+		if i+1 < len(t.watches) { // Settle modifies the record, so each trace needs its own
 			record = t.clone()
 		}
 		if !w.Tell(record, 1+links+len(t.Offers)) {
@@ -142,7 +139,7 @@ func (t *Traced) tell() {
 	}
 }
 
-// forget ends the following of the event.
+// forget stops following the event in all queues.
 func (t *Traced) forget() {
 	for _, o := range t.Offers {
 		o.forget()
@@ -159,9 +156,8 @@ func (t *Traced) clone() *Traced {
 	return &c
 }
 
-// Settle waits until it is known what became of the event at all receivers,
-// for two seconds at most from when it came, or until ctx ends. It is to be
-// called once: from then on the event is not followed any more.
+// Settle waits until the event's outcome is known at all receivers, until two seconds after the event arrived, or until
+// ctx is done. Call it only once: it also stops following the event.
 func (t *Traced) Settle(ctx context.Context) {
 	defer t.forget()
 	trace.Settle(ctx, t.At, t.settled)

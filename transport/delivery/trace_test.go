@@ -13,7 +13,7 @@ import (
 	"floe/topics"
 )
 
-// looked is the next record, as it stands at the first look.
+// nextRecord returns the next record with its current outcome, without waiting for that to settle.
 func looked(t *testing.T, trace *Trace) *Traced {
 	t.Helper()
 	seen, err := trace.Next(t.Context())
@@ -26,7 +26,7 @@ func looked(t *testing.T, trace *Trace) *Traced {
 	return seen
 }
 
-// text is a record as one line for each receiver.
+// text formats a record as one line per receiver.
 func (t *Traced) text() (lines []string) {
 	for _, o := range t.Offers {
 		line := fmt.Sprintf("%d %s/%s %s, %d before", o.Hop, o.Topic, o.Identity.Name, o.Fate, o.Before)
@@ -65,7 +65,7 @@ func TestTraceTellsWhereAnEventWent(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.PublishTo(topics.Identity{Name: "s"}, ev, nil)
-	a.Publish(ev, nil) // one more than was asked for
+	a.Publish(ev, nil) // one more than the trace requested
 	own, linked := "-1 a/s delivered, 0 before", "0 b/t delivered, 0 before"
 	for _, want := range []struct {
 		came Came
@@ -92,7 +92,7 @@ func TestTraceTellsWhereAnEventWent(t *testing.T) {
 	}
 }
 
-// held is an opener whose senders do nothing by themselves.
+// manualOpener creates senders that do nothing, so that the test can drive the receiver.
 type held struct{ r *Receiver }
 
 func (o *held) Subscriber(r *Receiver, _ *topics.Topic, _ *topics.Subscription) Sender {
@@ -101,8 +101,7 @@ func (o *held) Subscriber(r *Receiver, _ *topics.Topic, _ *topics.Subscription) 
 }
 func (o *held) Link(r *Receiver, _ *topics.Topic, _ *topics.Link) Sender { o.r = r; return idle{} }
 
-// An event that comes to a subscriber twice, by the topic itself and by a link
-// of that to itself, is told of under each.
+// A link from a topic to itself delivers an event to the same subscriber twice. The trace must list both.
 func TestTraceOfTwoCopies(t *testing.T) {
 	g, o := newGroup(), &held{}
 	g.create("a")
@@ -119,8 +118,7 @@ func TestTraceOfTwoCopies(t *testing.T) {
 	}
 }
 
-// Each story is what happens to a receiver between an event and the look at
-// it; the event has one before it.
+// Each case queues two events, traces the second, and then acts on the receiver before it reads the record.
 func TestTraceSaysNoMoreThanIsKnown(t *testing.T) {
 	take := func(r *Receiver, n int) { r.Take(nil, n, 1<<20) }
 	down := Failure{Class: Unreachable, Err: errors.New("connection refused")}
@@ -225,7 +223,7 @@ func TestTraceOfMessagesAndOfWhoIsGone(t *testing.T) {
 	}
 }
 
-// Who looks on comes and goes while others publish, and everything is told of.
+// Traces start and stop during publishing. Every record must be complete.
 func TestTracesDuringPublishing(t *testing.T) {
 	g := newGroup()
 	g.create("a", "b")
@@ -253,7 +251,7 @@ func TestTracesDuringPublishing(t *testing.T) {
 						continue
 					}
 					seen.Settle(t.Context())
-					for _, o := range seen.Offers { // a queue is full while its sender stands still
+					for _, o := range seen.Offers { // a queue may overflow while its sender is not scheduled
 						if len(seen.Offers) != 2 || o.Fate != Delivered && (o.Fate != Dropped || o.Dropped[QueueFull] != 1) {
 							t.Errorf("got %q", seen.text())
 						}
@@ -268,7 +266,6 @@ func TestTracesDuringPublishing(t *testing.T) {
 	publishers.Wait()
 }
 
-// However many receivers there are, a record is bounded.
 func TestTraceOfManyReceivers(t *testing.T) {
 	g := newGroup()
 	g.create("a")

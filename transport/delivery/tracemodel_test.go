@@ -9,8 +9,8 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// Whatever a sender does, a trace claims nothing that is not so, and in the
-// end it claims something of each event, and follows none.
+// Whatever a sender does, a trace never reports a false outcome. In the end every event has a final outcome, and the
+// queue follows none.
 func TestTraceModel(t *testing.T) {
 	seeds := uint64(60)
 	if needs.Soaking("long") {
@@ -45,18 +45,18 @@ func TestTraceModel(t *testing.T) {
 
 const modelQueue = 8
 
-// traceModel is a receiver, and what became of its events in truth.
+// traceModel drives a receiver and tracks the true outcome of each event.
 type traceModel struct {
 	*rand.Rand
 	topic  *Topic
 	opener *held
-	// twoway events are answered one by one in any order, five at a time; else
-	// all of a write are reported together.
+	// If twoway is set, up to five events are in flight and complete one by one in any order. Otherwise all events of
+	// one write complete together.
 	twoway         bool
 	waiting, under []*Event
 	left           map[*Event]Fate
 	traced         []*Traced
-	of             []*Event // which each of traced is about
+	of             []*Event // the event of each record in traced
 }
 
 func (m *traceModel) step() {
@@ -114,7 +114,7 @@ func (m *traceModel) take() {
 	}
 }
 
-// finish reports n events under way, or all.
+// finish completes n in-flight events, or all of them for a oneway sender.
 func (m *traceModel) finish(n int) {
 	if !m.twoway {
 		n = len(m.under)
@@ -144,7 +144,7 @@ func (m *traceModel) report(n int, lose bool) {
 	}
 }
 
-// check holds what is claimed to the truth.
+// check compares the traced outcomes with the true ones.
 func (m *traceModel) check(t *testing.T, seed uint64) {
 	t.Helper()
 	for i, seen := range m.traced {

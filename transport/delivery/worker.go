@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// rested is what a worker's step returns when there is nothing left to do.
+// noWork is returned by a worker's step when nothing is left to do.
 const rested time.Duration = -1
 
 // worker calls step in a goroutine that exists only while there is work.
 type worker struct {
-	// step returns how long to wait before the next call, or rested.
+	// step returns the delay until the next call, or noWork.
 	step func() time.Duration
 
 	mu                      sync.Mutex
 	running, woken, stopped bool
 	timer                   *time.Timer
-	stepped                 chan struct{} // closed after the next step; nil: nobody waits
+	stepped                 chan struct{} // closed after the next step; nil if there are no waiters
 	ended                   sync.WaitGroup
 }
 
-// wake has step called at least once more. It never blocks.
+// wake schedules at least one more step. It never blocks.
 func (w *worker) wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -38,7 +38,7 @@ func (w *worker) wakeLocked() {
 	}
 }
 
-// proceed ends a step, and reports whether the next is due at once.
+// finishStep wakes the waiters, and reports whether the next step is due immediately.
 func (w *worker) proceed(pause time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -53,7 +53,7 @@ func (w *worker) proceed(pause time.Duration) bool {
 	return w.running
 }
 
-// report tells those who wait that a long step has made progress.
+// report wakes the callers of await when a long step has made progress.
 func (w *worker) report() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,7 +84,7 @@ func (w *worker) await() bool {
 	return true
 }
 
-// stop waits for the current step, after which there is none.
+// stop waits for the current step and prevents further ones.
 func (w *worker) stop() {
 	w.mu.Lock()
 	w.stopped = true

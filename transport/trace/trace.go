@@ -1,6 +1,6 @@
-// Package trace lets people look on while events or messages pass. What
-// nobody looks at pays one atomic load; what somebody looks at is never held
-// up: a record that finds no room is counted and gone.
+// Package trace buffers the records of live traces of events and RMR messages. Without a trace, the data path pays one
+// atomic load. With one, it never blocks: a record that does not fit in the buffer is counted and discarded. Start with
+// [Watches].
 package trace
 
 import (
@@ -10,20 +10,18 @@ import (
 	"time"
 )
 
-// room is how much one watch holds unread, in receivers, links or copies that
-// its records tell of.
+// capacity limits the unread records of one watch. A record's size is the number of receivers, links or copies that it
+// lists.
 const room = 1 << 14
 
-// settleTime is for how long it is waited to see what becomes of what was
-// traced, from when it came: batches of events are held back for a second.
-// lookEvery is how often it is looked at meanwhile.
+// settleTime is how long after its arrival a traced item's outcome is awaited. It exceeds the second for which batched
+// events are held back. pollInterval is how often the outcome is checked.
 const (
 	settleTime = 2 * time.Second
 	lookEvery  = 10 * time.Millisecond
 )
 
-// Settle waits until settled reports true, for two seconds at most from when
-// what was traced came, or until ctx ends.
+// Settle polls until settled returns true, until two seconds after the arrival time came, or until ctx is done.
 func Settle(ctx context.Context, came time.Time, settled func() bool) {
 	ctx, cancel := context.WithDeadline(ctx, came.Add(settleTime))
 	defer cancel()
@@ -38,15 +36,14 @@ func Settle(ctx context.Context, came time.Time, settled func() bool) {
 	}
 }
 
-// Watches are those who look on at one place, for records R of what their
-// filter F is for. The zero value has none and is ready for use; it is safe for
-// concurrent use.
+// Watches is the set of active traces at one point of the data path. Each has a filter of type F and collects records
+// of type R. The zero value is empty and ready for use. It is safe for concurrent use.
 type Watches[F, R any] struct {
 	mu  sync.Mutex
 	all atomic.Pointer[[]*Watch[F, R]]
 }
 
-// All returns those there are, nil as a rule. They must not be changed.
+// All returns the active watches, or nil if there are none. The caller must not modify the slice.
 func (w *Watches[F, R]) All() []*Watch[F, R] {
 	if all := w.all.Load(); all != nil {
 		return *all
@@ -54,14 +51,14 @@ func (w *Watches[F, R]) All() []*Watch[F, R] {
 	return nil
 }
 
-// Begin adds one that wants count records; End it after use.
+// Begin adds a watch for the next count records. Call [Watch.End] when done.
 func (w *Watches[F, R]) Begin(filter F, count int) *Watch[F, R] {
 	one := &Watch[F, R]{Filter: filter, of: w, left: count, more: make(chan struct{}, 1)}
 	w.change(func(all []*Watch[F, R]) []*Watch[F, R] { return append(all, one) })
 	return one
 }
 
-// change replaces the list by another one; nil where that is empty.
+// change replaces the list with f's result. f gets a copy, which it may modify.
 func (w *Watches[F, R]) change(f func([]*Watch[F, R]) []*Watch[F, R]) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,16 +70,16 @@ func (w *Watches[F, R]) change(f func([]*Watch[F, R]) []*Watch[F, R]) {
 	w.all.Store(&all)
 }
 
-// Watch is one who looks on. It is safe for concurrent use.
+// Watch buffers the records of one trace. It is safe for concurrent use.
 type Watch[F, R any] struct {
 	Filter F
 	of     *Watches[F, R]
-	more   chan struct{} // something was told; holds one
+	more   chan struct{} // notified when a record is added
 
 	mu     sync.Mutex
 	left   int // records still wanted
 	told   []sized[R]
-	held   int // the sizes of told
+	held   int // total size of the unread records
 	missed uint64
 }
 
@@ -91,8 +88,8 @@ type sized[R any] struct {
 	size   int
 }
 
-// Wants tells whether a record of what just comes by is to be made. Where one
-// is wanted and there is no room for it, that is counted.
+// Wants reports whether the caller should build a record for the current item. If the watch needs more records but its
+// buffer is full, Wants counts a miss and returns false.
 func (w *Watch[F, R]) Wants() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -103,12 +100,11 @@ func (w *Watch[F, R]) Wants() bool {
 	return w.left > 0
 }
 
-// Tell hands over a record of that size, unless no more are wanted, and tells
-// whether it did. It never waits.
+// Tell adds a record of the given size without blocking. It returns false if the watch needs no more records.
 func (w *Watch[F, R]) Tell(record R, size int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.left == 0 { // another publisher was first
+	if w.left == 0 { // another publisher added the last record after our call of Wants
 		return false
 	}
 	w.left--
@@ -121,8 +117,7 @@ func (w *Watch[F, R]) Tell(record R, size int) bool {
 	return true
 }
 
-// Next returns the oldest record that was not read yet, or waits for one. The
-// error is ctx's.
+// Next returns the oldest unread record, waiting for one if necessary. It fails only if ctx is done.
 func (w *Watch[F, R]) Next(ctx context.Context) (R, error) {
 	for {
 		if record, found := w.take(); found {
@@ -150,7 +145,7 @@ func (w *Watch[F, R]) take() (record R, found bool) {
 	return first.record, true
 }
 
-// Missed returns how many there was no room for since the last call.
+// Missed returns the number of records skipped because the buffer was full, since the last call.
 func (w *Watch[F, R]) Missed() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -159,7 +154,7 @@ func (w *Watch[F, R]) Missed() uint64 {
 	return missed
 }
 
-// End ends it, and returns what was not read. It may be called again.
+// End stops the watch and returns its unread records. It may be called more than once.
 func (w *Watch[F, R]) End() (unread []R) {
 	w.of.change(func(all []*Watch[F, R]) []*Watch[F, R] {
 		kept := all[:0]

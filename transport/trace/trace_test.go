@@ -49,8 +49,6 @@ func TestWatchGetsWhatItWants(t *testing.T) {
 	}
 }
 
-// What there is no room for is counted, and there is room again once
-// something was read.
 func TestWatchIsBounded(t *testing.T) {
 	var w Watches[struct{}, int]
 	one := w.Begin(struct{}{}, 1000)
@@ -73,7 +71,6 @@ func TestWatchIsBounded(t *testing.T) {
 	}
 }
 
-// Who looks on comes and goes while others tell.
 func TestWatchesComeAndGo(t *testing.T) {
 	var w Watches[struct{}, int]
 	var all sync.WaitGroup
