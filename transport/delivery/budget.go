@@ -72,10 +72,10 @@ type Budget struct {
 
 	dropping sync.Mutex
 
-	mu     sync.Mutex
-	queues map[*Queue]struct{}
-	made   int
-	toRead []*Queue
+	mu      sync.Mutex
+	queues  map[*Queue]struct{}
+	created int
+	toRead  []*Queue
 }
 
 // NewBudget returns a budget without queues. If it has a spool directory, call [Budget.Open] before the first use and
@@ -131,8 +131,8 @@ func (b *Budget) NewQueue(l Limits, owner Owner) *Queue {
 	q.sent.budget, q.head.budget, q.tail.budget = b, b, b
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.made++
-	q.order, b.queues[q] = b.made, struct{}{}
+	b.created++
+	q.order, b.queues[q] = b.created, struct{}{}
 	b.count.Store(int64(len(b.queues)))
 	return q
 }

@@ -193,7 +193,7 @@ func TestBacklogsOverflowToOneCopyOnDisk(t *testing.T) {
 	})
 }
 
-func TestRandomUseLosesNothing(t *testing.T) {
+func TestBudgetLosesNoEventsUnderRandomLoad(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		random := rand.New(rand.NewPCG(1, 2))
 		b := openBudget(t, BudgetConfig{SpoolBytes: 1 << 30})
@@ -226,7 +226,7 @@ func TestRandomUseLosesNothing(t *testing.T) {
 	})
 }
 
-func TestLargestBacklogLosesWhenTheSpoolTakesNothing(t *testing.T) {
+func TestLargestBacklogDropsEventsWhenSpoolIsUnavailable(t *testing.T) {
 	for name, test := range map[string]struct {
 		config   BudgetConfig
 		sabotage func(t *testing.T, dir string)
@@ -360,7 +360,7 @@ func TestEventsBeingSentLeaveMemoryForOthers(t *testing.T) {
 	})
 }
 
-func TestEventBeingSentIsNotInTheQueue(t *testing.T) {
+func TestSendWindowIsExemptFromQueueLimits(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		for policy, want := range map[Policy][]int{DropOldest: {0, 7, 8, 9}, RemoveSubscriber: {0, 1, 2, 3}} {
 			q := NewQueue(Limits{Events: 3, Policy: policy})

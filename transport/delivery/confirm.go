@@ -11,55 +11,55 @@ import (
 )
 
 // maxConfirms limits the concurrent calls of Config.Confirm.
-const confirmers = 16
+const maxConfirms = 16
 
 // confirmTimeout limits one call of Config.Confirm. It is long enough for a probe of an unresponsive host to time out.
-const confirmWithin = 10 * time.Second
+const confirmTimeout = 10 * time.Second
 
 // confirm asks another voter to probe the receivers that this node could not reach, once per address.
 func (p *reaper) confirm(ctx context.Context, doubts map[*Receiver]Failure) {
 	byAddress := make(map[string][]*Receiver)
 	for r := range doubts {
-		where := r.where()
+		where := r.addressOrLabel()
 		byAddress[where] = append(byAddress[where], r)
 	}
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, confirmers)
+	slots := make(chan struct{}, maxConfirms)
 	for _, group := range byAddress {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			p.judge(ctx, group, doubts)
+			p.confirmAddress(ctx, group, doubts)
 		})
 	}
 	wg.Wait()
 }
 
 // confirmAddress decides whether to remove the receivers at one address.
-func (p *reaper) judge(ctx context.Context, group []*Receiver, doubts map[*Receiver]Failure) {
-	limit, cancel := context.WithTimeout(ctx, confirmWithin)
+func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, doubts map[*Receiver]Failure) {
+	limit, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	reachable, asked := p.hub.config.Confirm(limit, group[0].proxy)
 	if ctx.Err() != nil {
 		return
 	}
 	if !asked && limit.Err() != nil {
-		p.doubtAgain(group, doubts)
+		p.confirmLater(group, doubts)
 		return
 	}
-	sick := asked && p.isSick()
+	sick := asked && p.checkPartitioned()
 	for _, r := range group {
 		if asked && (reachable || sick) {
 			p.hub.log.Info("not removed", "topic", r.name, "receiver", r.label(), "reachable_from_another_node", reachable, "this_node_is_sick", sick)
 			r.pardon()
 			continue
 		}
-		p.ripen(r, doubts[r])
+		p.markConfirmed(r, doubts[r])
 	}
 }
 
 // confirmLater queues the receivers for another confirmation. A timeout does not prove that no other voter is up.
-func (p *reaper) doubtAgain(group []*Receiver, doubts map[*Receiver]Failure) {
+func (p *reaper) confirmLater(group []*Receiver, doubts map[*Receiver]Failure) {
 	for _, r := range group {
 		if r.isCondemned() {
 			p.condemn(r, doubts[r])
@@ -67,39 +67,39 @@ func (p *reaper) doubtAgain(group []*Receiver, doubts map[*Receiver]Failure) {
 	}
 }
 
-func (p *reaper) ripen(r *Receiver, f Failure) {
+func (p *reaper) markConfirmed(r *Receiver, f Failure) {
 	if !r.isCondemned() {
 		return
 	}
 	p.mu.Lock()
-	p.ripe[r] = f
+	p.confirmed[r] = f
 	p.mu.Unlock()
-	nudge(p.ripened)
+	nudge(p.confirmedAdded)
 }
 
 // reachWindow is how long a receiver's last success or failure counts as evidence of this node's connectivity.
-const recent = time.Minute
+const reachWindow = time.Minute
 
 // minPartitionSample is the number of addresses below which a node never suspects a partition.
-const sickAtLeast = 5
+const minPartitionSample = 5
 
 // checkPartitioned reports whether this node failed to reach more than half of the addresses that it tried recently. It
 // stores the result for [Hub.Problems].
-func (p *reaper) isSick() bool {
-	ok, failed := p.hub.reach()
-	sick := ok+failed >= sickAtLeast && failed > ok
+func (p *reaper) checkPartitioned() bool {
+	ok, failed := p.hub.countReachable()
+	sick := ok+failed >= minPartitionSample && failed > ok
 	p.mu.Lock()
-	p.sick = sick
+	p.partitioned = sick
 	p.mu.Unlock()
 	return sick
 }
 
 // countReachable counts the addresses that were and were not reached within reachWindow.
-func (h *Hub) reach() (ok, failed int) {
+func (h *Hub) countReachable() (ok, failed int) {
 	now := h.now()
 	reached := make(map[string]bool)
 	for _, r := range h.receivers() {
-		where, good, known := r.recently(now)
+		where, good, known := r.lastAttempt(now)
 		if known {
 			reached[where] = reached[where] || good
 		}
@@ -119,10 +119,10 @@ func (h *Hub) reach() (ok, failed int) {
 func (h *Hub) Problems() []string {
 	problems := append(h.downLinks(), h.budget.health.problems()...)
 	h.reaper.mu.Lock()
-	sick := h.reaper.sick
+	sick := h.reaper.partitioned
 	h.reaper.mu.Unlock()
-	if sick && h.reaper.isSick() {
-		ok, failed := h.reach()
+	if sick && h.reaper.checkPartitioned() {
+		ok, failed := h.countReachable()
 		problems = append(problems, fmt.Sprintf("this node can't reach %d of the %d addresses it delivered to in the last minute; it assumes that it is partitioned and removes no subscribers", failed, ok+failed))
 	}
 	return problems
@@ -131,7 +131,7 @@ func (h *Hub) Problems() []string {
 func (h *Hub) downLinks() (problems []string) {
 	for _, r := range h.receivers() {
 		if r.link {
-			problems = r.appendDown(problems)
+			problems = r.appendIfDown(problems)
 		}
 	}
 	slices.Sort(problems)
@@ -139,17 +139,17 @@ func (h *Hub) downLinks() (problems []string) {
 }
 
 // appendIfDown appends a description of the link's outage, if it is in one.
-func (r *Receiver) appendDown(problems []string) []string {
+func (r *Receiver) appendIfDown(problems []string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.outage.Over() {
 		return problems
 	}
-	return append(problems, fmt.Sprintf("the link from topic %q to %s is down since %s: %v", r.name, r.shown(), r.down.UTC().Format(time.RFC3339), r.lastErr))
+	return append(problems, fmt.Sprintf("the link from topic %q to %s is down since %s: %v", r.name, r.linkName(), r.down.UTC().Format(time.RFC3339), r.lastErr))
 }
 
 // linkName returns a link's target as link listings show it.
-func (r *Receiver) shown() string {
+func (r *Receiver) linkName() string {
 	name := topics.TopicName(r.id)
 	if r.id.Category == "" {
 		return name
@@ -158,13 +158,13 @@ func (r *Receiver) shown() string {
 }
 
 // addressOrLabel returns the receiver's address, or its label if the address is not known yet.
-func (r *Receiver) where() string {
+func (r *Receiver) addressOrLabel() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.whereLocked()
+	return r.addressOrLabelLocked()
 }
 
-func (r *Receiver) whereLocked() string {
+func (r *Receiver) addressOrLabelLocked() string {
 	if r.address == "" {
 		return r.label()
 	}
@@ -172,15 +172,15 @@ func (r *Receiver) whereLocked() string {
 }
 
 // lastAttempt reports whether the last delivery attempt succeeded, and whether it was made within reachWindow.
-func (r *Receiver) recently(now time.Time) (where string, good, known bool) {
+func (r *Receiver) lastAttempt(now time.Time) (where string, good, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.lastOK
 	if r.lastFail.After(last) {
 		last = r.lastFail
 	}
-	known = !last.IsZero() && now.Sub(last) < recent
-	return r.whereLocked(), r.lastOK.Equal(last), known
+	known = !last.IsZero() && now.Sub(last) < reachWindow
+	return r.addressOrLabelLocked(), r.lastOK.Equal(last), known
 }
 
 func (r *Receiver) isCondemned() bool {

@@ -11,7 +11,7 @@ func (h *Hub) Drain(ctx context.Context) (left int) {
 	ticker := time.NewTicker(drainEvery)
 	defer ticker.Stop()
 	for {
-		left, hope := h.unsent()
+		left, hope := h.flushSenders()
 		if !hope {
 			return left
 		}
@@ -27,7 +27,7 @@ const drainEvery = 5 * time.Millisecond
 
 // flushSenders urges all senders to send now. It returns the number of undelivered events, and whether any of them
 // belong to an active receiver.
-func (h *Hub) unsent() (left int, hope bool) {
+func (h *Hub) flushSenders() (left int, hope bool) {
 	for _, r := range h.receivers() {
 		n, active := r.unsent()
 		left += n

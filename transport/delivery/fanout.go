@@ -82,9 +82,9 @@ func (t *Topic) hopsOf(plan *topics.Plan) []hop {
 	hops := make([]hop, len(plan.Hops))
 	for i := range plan.Hops {
 		h := &plan.Hops[i]
-		hops[i] = hop{cost: h.Link.Cost, passed: t.passedOver(h.Link.Serial)}
+		hops[i] = hop{cost: h.Link.Cost, passed: t.passedCounter(h.Link.Serial)}
 		if h.Target == nil {
-			hops[i].receivers = []*Receiver{t.outward(plan.Topic, &h.Link)}
+			hops[i].receivers = []*Receiver{t.externalLink(plan.Topic, &h.Link)}
 			continue
 		}
 		hops[i].target = h.Target.ID
@@ -93,7 +93,7 @@ func (t *Topic) hopsOf(plan *topics.Plan) []hop {
 	return hops
 }
 
-func (t *Topic) passedOver(serial uint64) *atomic.Uint64 {
+func (t *Topic) passedCounter(serial uint64) *atomic.Uint64 {
 	if t.passed == nil {
 		t.passed = make(map[uint64]*atomic.Uint64)
 	}
@@ -136,7 +136,7 @@ func retries(s *topics.Subscription) int {
 }
 
 // externalLink returns the receiver of a link that leaves the cluster, and opens it if it is new.
-func (t *Topic) outward(g *topics.Topic, l *topics.Link) *Receiver {
+func (t *Topic) externalLink(g *topics.Topic, l *topics.Link) *Receiver {
 	if r := t.receivers[l.Serial]; r != nil {
 		if sameTarget(r.remote, l.Remote) {
 			return r
@@ -147,7 +147,7 @@ func (t *Topic) outward(g *topics.Topic, l *topics.Link) *Receiver {
 	r.link, r.remote, r.rules.Retry = true, l.Remote, -1
 	r.openQueue(t.hub.config.LinkQueue)
 	if m := l.Remote.Messages; m != nil {
-		r.exit, r.sender = &exit{to: *m, send: t.hub.config.Messages}, idle{}
+		r.toRMR, r.sender = &messageLink{to: *m, send: t.hub.config.Messages}, noSender{}
 	} else {
 		r.sender = t.hub.config.Opener.Link(r, g, l)
 	}

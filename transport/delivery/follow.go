@@ -35,17 +35,17 @@ func (q *Queue) unfollow(f *followed) {
 }
 
 // markMoved records that events were taken or returned.
-func (q *Queue) moved(events []*Event, to Fate) {
+func (q *Queue) markMoved(events []*Event, to Fate) {
 	for _, ev := range events {
 		if f := q.followed[ev]; f != nil {
 			f.fate, f.delivered, f.dropped = to, 0, [reasons]uint64{}
 		}
 	}
-	q.sort()
+	q.resolveSent()
 }
 
 // markDropped records that an event was dropped before it was taken.
-func (q *Queue) left(ev *Event, reason Reason) {
+func (q *Queue) markDropped(ev *Event, reason Reason) {
 	if f := q.followed[ev]; f != nil {
 		f.fate = Dropped
 		f.dropped[reason]++
@@ -54,7 +54,7 @@ func (q *Queue) left(ev *Event, reason Reason) {
 }
 
 // markReported records the outcome of n in-flight events.
-func (q *Queue) reported(n int, delivered bool, reason Reason) {
+func (q *Queue) markReported(n int, delivered bool, reason Reason) {
 	for _, f := range q.followed {
 		switch {
 		case f.fate != Sent:
@@ -64,24 +64,24 @@ func (q *Queue) reported(n int, delivered bool, reason Reason) {
 			f.dropped[reason] += uint64(n)
 		}
 	}
-	q.sort()
+	q.resolveSent()
 }
 
 // resolveSent decides the outcome of the sent events, if nothing is in flight any more.
-func (q *Queue) sort() {
+func (q *Queue) resolveSent() {
 	if q.counts.Queued > uint64(q.Waiting()) {
 		return
 	}
 	for _, f := range q.followed {
 		if f.fate == Sent {
-			f.end()
+			f.resolve()
 			q.unfollow(f)
 		}
 	}
 }
 
 // resolve derives the event's outcome from the reports made while it was in flight.
-func (f *followed) end() {
+func (f *followed) resolve() {
 	lost := Counts{Dropped: f.dropped}.Lost()
 	switch {
 	case lost == 0:

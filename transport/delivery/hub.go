@@ -103,7 +103,7 @@ type Hub struct {
 	cluster string              // id of the cluster that the receivers belong to
 	gone    Counts              // total counts of closed receivers
 	stopped bool
-	tidied  time.Time // time of the last pruneTopics
+	pruned  time.Time // time of the last pruneTopics
 
 	limits atomic.Pointer[Limits] // limits of the subscribers' queues
 }
@@ -218,16 +218,16 @@ func (h *Hub) sweep() {
 			delete(h.open, t)
 		}
 	}
-	if now := h.now(); now.Sub(h.tidied) > tidyEvery {
-		h.tidied = now
-		h.forget(v)
+	if now := h.now(); now.Sub(h.pruned) > pruneEvery {
+		h.pruned = now
+		h.pruneTopics(v)
 	}
 }
 
-const tidyEvery = 5 * time.Second
+const pruneEvery = 5 * time.Second
 
 // pruneTopics deletes the handles of destroyed topics.
-func (h *Hub) forget(v *fsm.View) {
+func (h *Hub) pruneTopics(v *fsm.View) {
 	h.topics.Range(func(id, t any) bool {
 		if _, open := h.open[t.(*Topic)]; !open && v.Graph.ByID(id.(topics.ID)) == nil {
 			h.topics.CompareAndDelete(id, t)

@@ -207,7 +207,7 @@ func TestOneHopAndCost(t *testing.T) {
 	}
 }
 
-func TestChangesAreFollowed(t *testing.T) {
+func TestHubFollowsSubscriptionChanges(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	h := start(t, Config{Group: g, Opener: o})
@@ -253,7 +253,7 @@ func TestPublishTo(t *testing.T) {
 }
 
 // An idle topic must not keep an old view alive, since a view may hold large route tables.
-func TestTopicKeepsNoView(t *testing.T) {
+func TestIdleTopicDoesNotRetainOldView(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	g.subscribe("a", "s")
@@ -285,7 +285,7 @@ func TestRetryCountZeroIsRemovedAtFirstFailure(t *testing.T) {
 	}
 }
 
-func TestWordsOfTheOtherSideAreCut(t *testing.T) {
+func TestLongRemoteErrorIsTruncated(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
@@ -298,7 +298,7 @@ func TestWordsOfTheOtherSideAreCut(t *testing.T) {
 	if len(got) > 600 || !utf8.ValidString(got) || !strings.HasPrefix(got, "\u00e9\u00e9") {
 		t.Errorf("last error of %d bytes: %.20q", len(got), got)
 	}
-	if !errors.Is(brief(cause), cause) || brief(errors.New("down")).Error() != "down" {
+	if !errors.Is(truncateError(cause), cause) || truncateError(errors.New("down")).Error() != "down" {
 		t.Error("the error itself is lost, or a short one is changed")
 	}
 }
@@ -326,9 +326,9 @@ func TestBacklogIsDeliveredAfterAnOutage(t *testing.T) {
 	})
 }
 
-func TestSuccessResetsTheCount(t *testing.T) { virtual.Test(t, successResetsTheCount) }
+func TestSuccessResetsFailureCount(t *testing.T) { virtual.Test(t, successResetsFailureCount) }
 
-func successResetsTheCount(t *testing.T) {
+func successResetsFailureCount(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "1"})
@@ -386,7 +386,7 @@ func TestSecondOpinion(t *testing.T) {
 	}
 }
 
-func TestSecondOpinionThatDoesNotComeInTime(t *testing.T) {
+func TestSecondOpinionIsRetriedAfterTimeout(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, o := newGroup(), newOpener()
 		g.create("a")
@@ -419,7 +419,7 @@ func TestSecondOpinionThatDoesNotComeInTime(t *testing.T) {
 	})
 }
 
-func TestSickNodeRemovesNobody(t *testing.T) {
+func TestPartitionedNodeRemovesNoSubscribers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, o := newGroup(), newOpener()
 		g.create("a")
@@ -451,7 +451,7 @@ func TestSickNodeRemovesNobody(t *testing.T) {
 	})
 }
 
-func TestFailedProposalIsRetriedUnlessItWorksAgain(t *testing.T) {
+func TestFailedRemovalIsRetriedUntilReceiverRecovers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, o := newGroup(), newOpener()
 		g.create("a")
@@ -465,14 +465,14 @@ func TestFailedProposalIsRetriedUnlessItWorksAgain(t *testing.T) {
 		eventually(t, "the event is delivered", func() bool { return len(o.got("a/s")) == 1 })
 		h.reaper.mu.Lock()
 		defer h.reaper.mu.Unlock()
-		if len(h.reaper.ripe) != 0 {
+		if len(h.reaper.confirmed) != 0 {
 			t.Error("the verdict was kept although the subscriber works again")
 		}
 	})
 }
 
 // A proposal takes long without quorum, and the receiver may recover in the meantime.
-func TestFailedProposalLeavesAloneWhoWorksAgain(t *testing.T) {
+func TestFailedRemovalIsNotRequeuedForRecoveredReceiver(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	g.subscribe("a", "s")
@@ -483,8 +483,8 @@ func TestFailedProposalLeavesAloneWhoWorksAgain(t *testing.T) {
 	}
 	h.reaper.mu.Lock()
 	defer h.reaper.mu.Unlock()
-	if len(o.got("a/s")) != 1 || len(h.reaper.ripe) != 0 {
-		t.Errorf("got %v, to be removed: %v", o.got("a/s"), h.reaper.ripe)
+	if len(o.got("a/s")) != 1 || len(h.reaper.confirmed) != 0 {
+		t.Errorf("got %v, to be removed: %v", o.got("a/s"), h.reaper.confirmed)
 	}
 }
 
@@ -575,7 +575,7 @@ func TestRetryCount(t *testing.T) {
 	}
 }
 
-func TestLinkThatMovesIsOpenedAnew(t *testing.T) {
+func TestLinkIsReopenedWhenItsAddressChanges(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a")
 	link := func(cluster string, cost int32) {

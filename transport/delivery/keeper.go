@@ -67,7 +67,7 @@ func (b *Budget) sleep(mark int64) time.Duration {
 	case !b.spool.Empty() || b.excess.Load() > 0 || b.draining && b.config.SpoolBytes > 0:
 		return recheck
 	}
-	return rested
+	return noWork
 }
 
 // sweep deletes drained files, and returns the spool size that the free disk space allows.

@@ -75,7 +75,7 @@ func (q *Queue) putBack(aside []slot) {
 const urgeBytes = 256 << 10
 
 // shouldFlush reports whether a batching sender should send now, because the queue is half full or holds urgeBytes.
-func (q *Queue) pressed() bool {
+func (q *Queue) shouldFlush() bool {
 	bytes := q.Bytes()
 	return bytes >= urgeBytes || q.limits.exceeded(2*q.Waiting()+1, 2*bytes+1)
 }

@@ -21,27 +21,27 @@ func (e *Unsent) Error() string { return e.Text }
 var errNoMessages = &Unsent{Reason: Refused, Text: "this node sends no messages"}
 
 // messageLink sends the events of a link as RMR messages. It needs no queue, because the relay has one per endpoint.
-type exit struct {
+type messageLink struct {
 	to   topics.Messages
 	send func(to topics.Messages, ev *Event) error
 }
 
 // sendAsMessage passes an event to the relay and counts the outcome.
-func (r *Receiver) leave(ev *Event, t *Traced) {
+func (r *Receiver) sendAsMessage(ev *Event, t *Traced) {
 	ev.Keep()
 	err := error(errNoMessages)
-	if r.exit.send != nil {
-		err = r.exit.send(r.exit.to, ev)
+	if r.toRMR.send != nil {
+		err = r.toRMR.send(r.toRMR.to, ev)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if t != nil {
-		t.before(ev, r)
+		t.beginOffer(ev, r)
 	}
 	if r.state == closed {
 		return
 	}
-	r.queue.pass(1)
+	r.queue.countOffered(1)
 	reason := Refused
 	if err == nil {
 		r.queue.Done(1)
@@ -51,19 +51,19 @@ func (r *Receiver) leave(ev *Event, t *Traced) {
 			reason = unsent.Reason
 		}
 		r.queue.Lose(1, reason)
-		r.lastErr, r.lastFail = brief(err), r.hub.now()
+		r.lastErr, r.lastFail = truncateError(err), r.hub.now()
 	}
 	if t != nil {
-		t.handed(r, err, reason)
+		t.endMessageOffer(r, err, reason)
 	}
 }
 
 // noSender is the Sender of a receiver that never queues events.
-type idle struct{}
+type noSender struct{}
 
-func (idle) Ready(*Burst) {}
-func (idle) Urge()        {}
-func (idle) Close()       {}
+func (noSender) Ready(*Burst) {}
+func (noSender) Urge()        {}
+func (noSender) Close()       {}
 
 // DeliverMessage delivers an event made from an RMR message to the topic's subscribers on all nodes. The event crosses
 // no link, whatever its cost. If the topic does not exist, the error is an *fsm.Refusal.

@@ -39,7 +39,7 @@ func (o *outbox) send(to topics.Messages, ev *Event) error {
 	return o.fail
 }
 
-func TestEventsLeaveAsMessagesByTheSameRules(t *testing.T) {
+func TestRMRLinksObeyCostAndOneHopRules(t *testing.T) {
 	g, o, out := newGroup(), newOpener(), &outbox{}
 	g.create("a", "b")
 	g.link("a", "b", 0)
@@ -70,14 +70,14 @@ func TestEventsLeaveAsMessagesByTheSameRules(t *testing.T) {
 	}
 }
 
-func TestMessageForNoTopicIsAnError(t *testing.T) {
+func TestDeliverMessageFailsForUnknownTopic(t *testing.T) {
 	h := start(t, Config{Group: newGroup(), Opener: newOpener()})
 	if err := h.DeliverMessage("a", event("x", nil)); !errors.Is(err, topics.ErrNoTopic) {
 		t.Errorf("got %v, want %v", err, topics.ErrNoTopic)
 	}
 }
 
-func TestEventsThatCanNotLeaveAreCounted(t *testing.T) {
+func TestRMRLinkCountsUnsendableEvents(t *testing.T) {
 	for name, c := range map[string]struct {
 		send   func(topics.Messages, *Event) error
 		reason Reason
@@ -105,7 +105,7 @@ func TestEventsThatCanNotLeaveAreCounted(t *testing.T) {
 }
 
 // The event published after the hub has stopped must not be counted.
-func TestFiguresOfLinksToMessages(t *testing.T) {
+func TestRMRLinkCountsDeliveriesUntilClosed(t *testing.T) {
 	g, out := newGroup(), &outbox{}
 	g.create("a")
 	g.linkMessages("a", "7", 0)

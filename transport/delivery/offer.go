@@ -54,8 +54,8 @@ type Offer struct {
 
 // beginOffer starts the record for r, and returns the event to offer. If r's queue already follows ev, that is a copy,
 // so that the two can be told apart. r.mu must be held.
-func (t *Traced) before(ev *Event, r *Receiver) *Event {
-	if t.current = nil; len(t.Offers) >= mostOffers {
+func (t *Traced) beginOffer(ev *Event, r *Receiver) *Event {
+	if t.current = nil; len(t.Offers) >= maxOffers {
 		t.More++
 		return ev
 	}
@@ -63,7 +63,7 @@ func (t *Traced) before(ev *Event, r *Receiver) *Event {
 	switch {
 	case r.state == closed:
 		o.Fate = Gone
-	case r.exit == nil:
+	case r.toRMR == nil:
 		if r.queue.followed[ev] != nil {
 			ev = &Event{Tail: ev.Tail, Cost: ev.Cost}
 		}
@@ -74,7 +74,7 @@ func (t *Traced) before(ev *Event, r *Receiver) *Event {
 }
 
 // endOffer completes the record after the event was queued or rejected. r.mu must be held.
-func (t *Traced) after(r *Receiver) {
+func (t *Traced) endOffer(r *Receiver) {
 	o := t.current
 	if o == nil {
 		return
@@ -86,7 +86,7 @@ func (t *Traced) after(r *Receiver) {
 }
 
 // endMessageOffer completes the record of an event for an RMR link. err is the result of sending it. r.mu must be held.
-func (t *Traced) handed(r *Receiver, err error, reason Reason) {
+func (t *Traced) endMessageOffer(r *Receiver, err error, reason Reason) {
 	o := t.current
 	switch {
 	case o == nil:
@@ -94,12 +94,12 @@ func (t *Traced) handed(r *Receiver, err error, reason Reason) {
 		o.Fate = Delivered
 	default:
 		o.Fate, o.Dropped[reason] = Dropped, 1
-		o.told(r, true)
+		o.copyState(r, true)
 	}
 }
 
 // copyState records the receiver's state and, if failed is set, its last error.
-func (o *Offer) told(r *Receiver, failed bool) {
+func (o *Offer) copyState(r *Receiver, failed bool) {
 	o.State = r.stateName()
 	if failed && r.lastErr != nil {
 		o.LastError = r.lastErr.Error()
@@ -107,14 +107,14 @@ func (o *Offer) told(r *Receiver, failed bool) {
 }
 
 // poll updates the outcome of an event that arrived at the given time, and reports whether the outcome is final.
-func (o *Offer) look(came time.Time) bool {
+func (o *Offer) poll(came time.Time) bool {
 	if o.follow == nil {
 		return true
 	}
 	o.r.mu.Lock()
 	defer o.r.mu.Unlock()
 	o.Fate, o.Delivered, o.Dropped = o.follow.fate, o.follow.delivered, o.follow.dropped
-	o.told(o.r, !o.r.outage.Over() || o.r.lastFail.After(came))
+	o.copyState(o.r, !o.r.outage.Over() || o.r.lastFail.After(came))
 	return o.Fate > Sent
 }
 

@@ -31,12 +31,12 @@ func (o *Outage) Fail(now time.Time, hard bool, r Rules) (next time.Time, remove
 		o.counted++
 		o.since = now
 	}
-	return o.wait(now, r), false
+	return o.nextAttempt(now, r), false
 }
 
 // nextAttempt returns the end of the backoff, or the end of the discard interval if that is sooner, so that the next
 // failure is counted on time.
-func (o *Outage) wait(now time.Time, r Rules) time.Time {
+func (o *Outage) nextAttempt(now time.Time, r Rules) time.Time {
 	o.delay = min(max(2*o.delay, r.FirstDelay), r.MaxDelay)
 	next := now.Add(o.delay)
 	if end := o.since.Add(r.Interval); end.After(now) && next.After(end) {
@@ -50,7 +50,7 @@ func (o *Outage) wait(now time.Time, r Rules) time.Time {
 func (o *Outage) Pardon(now time.Time, r Rules) time.Time {
 	o.counted = max(o.counted, 1, r.Retry)
 	o.since = now
-	return o.wait(now, r)
+	return o.nextAttempt(now, r)
 }
 
 // Success records a delivery, which ends the outage.

@@ -58,7 +58,7 @@ func TestOutage(t *testing.T) {
 	}
 }
 
-func TestPardonAsksAgainAfterOneInterval(t *testing.T) {
+func TestPardonDelaysRemovalByOneInterval(t *testing.T) {
 	rules := Rules{Retry: 2, Interval: 10 * time.Second, FirstDelay: time.Second, MaxDelay: time.Second}
 	var o Outage
 	now := time.Unix(1e9, 0)

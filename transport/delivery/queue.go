@@ -32,9 +32,9 @@ func (q *Queue) Offer(ev *Event, at int64) bool { return q.OfferTagged(ev, at, 0
 
 // OfferTagged is like Offer, and stores a tag below 1<<63 that [Queue.TakeTagged] returns.
 func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
-	q.pass(ev.Count())
+	q.countOffered(ev.Count())
 	if q.limits.Policy == RemoveSubscriber && q.full(ev) {
-		q.left(ev, QueueFull)
+		q.markDropped(ev, QueueFull)
 		q.drop(ev.Count(), QueueFull)
 		return false
 	}
@@ -45,7 +45,7 @@ func (q *Queue) OfferTagged(ev *Event, at int64, tag uint64) bool {
 }
 
 // countOffered counts n events as offered and queued.
-func (q *Queue) pass(n int) {
+func (q *Queue) countOffered(n int) {
 	q.counts.Offered += uint64(n)
 	q.counts.Queued += uint64(n)
 }
@@ -71,7 +71,7 @@ func (q *Queue) drop(n int, reason Reason) {
 // dropFront drops the oldest event of head or tail.
 func (q *Queue) dropFront(d *deque, reason Reason) {
 	s := d.popFront()
-	q.left(s.ev, reason)
+	q.markDropped(s.ev, reason)
 	q.drop(s.ev.Count(), reason)
 	q.budget.release(s.ev)
 	if q.owner.Dropped != nil {
@@ -96,7 +96,7 @@ func (q *Queue) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	}
 	q.readAhead()
 	if q.followed != nil {
-		q.moved(dst[had:], Sent)
+		q.markMoved(dst[had:], Sent)
 	}
 	return dst
 }
@@ -116,26 +116,26 @@ func (q *Queue) Done(n int) {
 	if n == q.sent.events {
 		q.budget.recycle(&q.sent)
 	}
-	q.settle(n)
+	q.releaseSent(n)
 	q.counts.Queued -= uint64(n)
 	q.counts.Delivered += uint64(n)
 	if q.followed != nil {
-		q.reported(n, true, 0)
+		q.markReported(n, true, 0)
 	}
 }
 
 // Lose counts n in-flight events as dropped.
 func (q *Queue) Lose(n int, reason Reason) {
-	q.settle(n)
+	q.releaseSent(n)
 	q.drop(n, reason)
 	if q.followed != nil {
-		q.reported(n, false, reason)
+		q.markReported(n, false, reason)
 	}
 }
 
 // releaseSent refunds the memory of n in-flight events. Senders do not say which events they mean, so it releases the
 // oldest.
-func (q *Queue) settle(n int) {
+func (q *Queue) releaseSent(n int) {
 	for n > 0 && q.sent.n > 0 {
 		ev := q.sent.popFront().ev
 		n -= ev.Count()
@@ -157,7 +157,7 @@ func (q *Queue) Return(events []*Event, at int64) {
 		q.head.pushFront(s)
 	}
 	if q.followed != nil {
-		q.moved(events, Waiting)
+		q.markMoved(events, Waiting)
 	}
 	q.trim()
 }

@@ -36,7 +36,7 @@ func (b *Budget) readNext() time.Duration {
 	if len(b.toRead) == 0 {
 		b.toRead = nil
 		b.mu.Unlock()
-		return rested
+		return noWork
 	}
 	q := b.toRead[0]
 	b.mu.Unlock()
@@ -72,7 +72,7 @@ func (b *Budget) read(q *Queue) error {
 	if errors.Is(err, errHung) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
 		return err
 	}
-	b.giveUp(q, err, func(q *Queue) {
+	b.applyDrop(q, err, func(q *Queue) {
 		q.spooled.reading = false
 		switch {
 		case run.Events == 0: // the run was dropped during the read

@@ -16,18 +16,18 @@ import (
 type reaper struct {
 	hub *Hub
 
-	mu     sync.Mutex
-	doubts map[*Receiver]Failure // waiting for a second opinion
-	ripe   map[*Receiver]Failure // ready for their removal to be proposed
-	sick   bool
+	mu          sync.Mutex
+	suspects    map[*Receiver]Failure // waiting for a second opinion
+	confirmed   map[*Receiver]Failure // ready for their removal to be proposed
+	partitioned bool
 
-	doubted, ripened chan struct{} // notified when the sets above grow
+	suspectAdded, confirmedAdded chan struct{} // notified when the sets above grow
 }
 
 func newReaper(h *Hub) *reaper {
 	return &reaper{
-		hub: h, doubts: make(map[*Receiver]Failure), ripe: make(map[*Receiver]Failure),
-		doubted: make(chan struct{}, 1), ripened: make(chan struct{}, 1),
+		hub: h, suspects: make(map[*Receiver]Failure), confirmed: make(map[*Receiver]Failure),
+		suspectAdded: make(chan struct{}, 1), confirmedAdded: make(chan struct{}, 1),
 	}
 }
 
@@ -36,20 +36,20 @@ func (p *reaper) condemn(r *Receiver, f Failure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if f.Class == Unreachable && p.hub.config.Confirm != nil {
-		p.doubts[r] = f
-		nudge(p.doubted)
+		p.suspects[r] = f
+		nudge(p.suspectAdded)
 		return
 	}
-	p.ripe[r] = f
-	nudge(p.ripened)
+	p.confirmed[r] = f
+	nudge(p.confirmedAdded)
 }
 
 // withdraw cancels the removal of a receiver that has recovered or was closed.
 func (p *reaper) withdraw(r *Receiver) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.doubts, r)
-	delete(p.ripe, r)
+	delete(p.suspects, r)
+	delete(p.confirmed, r)
 }
 
 func nudge(c chan struct{}) {
@@ -64,13 +64,13 @@ const retryProposal = time.Second
 
 func (p *reaper) run(ctx context.Context) {
 	var wg sync.WaitGroup
-	wg.Go(func() { p.each(ctx, p.doubted, &p.doubts, p.confirm) })
-	p.each(ctx, p.ripened, &p.ripe, p.propose)
+	wg.Go(func() { p.processBatches(ctx, p.suspectAdded, &p.suspects, p.confirm) })
+	p.processBatches(ctx, p.confirmedAdded, &p.confirmed, p.propose)
 	wg.Wait()
 }
 
 // processBatches waits for additions to a set, lets more accumulate for ReapEvery, and passes the batch to work.
-func (p *reaper) each(ctx context.Context, added chan struct{}, set *map[*Receiver]Failure, work func(context.Context, map[*Receiver]Failure)) {
+func (p *reaper) processBatches(ctx context.Context, added chan struct{}, set *map[*Receiver]Failure, work func(context.Context, map[*Receiver]Failure)) {
 	for {
 		select {
 		case <-added:
@@ -116,7 +116,7 @@ func (p *reaper) propose(ctx context.Context, ripe map[*Receiver]Failure) {
 	if err != nil {
 		p.hub.log.Warn("dead receivers could not be removed, trying again", "receivers", len(ripe), "error", err)
 		p.postpone(ripe)
-		time.AfterFunc(retryProposal, func() { nudge(p.ripened) })
+		time.AfterFunc(retryProposal, func() { nudge(p.confirmedAdded) })
 		return
 	}
 	for r, f := range ripe {
@@ -127,7 +127,7 @@ func (p *reaper) propose(ctx context.Context, ripe map[*Receiver]Failure) {
 // postpone keeps the removals for the next proposal. Meanwhile the receivers retry, except after a Hard failure.
 func (p *reaper) postpone(ripe map[*Receiver]Failure) {
 	for r, f := range ripe {
-		p.keep(r, f)
+		p.requeue(r, f)
 		if f.Class != Hard {
 			r.pardon()
 		}
@@ -135,7 +135,7 @@ func (p *reaper) postpone(ripe map[*Receiver]Failure) {
 }
 
 // requeue schedules a removal again, unless the receiver recovered or was closed during the proposal.
-func (p *reaper) keep(r *Receiver, f Failure) {
+func (p *reaper) requeue(r *Receiver, f Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state == closed || r.state != condemned && r.outage.Over() {
@@ -143,7 +143,7 @@ func (p *reaper) keep(r *Receiver, f Failure) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ripe[r] = f
+	p.confirmed[r] = f
 }
 
 func reasonText(f Failure) string {

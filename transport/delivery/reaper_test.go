@@ -3,7 +3,7 @@ package delivery
 import "testing"
 
 // One proposal holds at most maxVerdicts removals. The rest are scheduled for the next one immediately.
-func TestRemovalsOfOneEntry(t *testing.T) {
+func TestReaperLimitsRemovalsPerProposal(t *testing.T) {
 	p := &reaper{}
 	set := map[*Receiver]Failure{}
 	for range maxVerdicts + 5 {

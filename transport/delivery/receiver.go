@@ -21,7 +21,7 @@ type Receiver struct {
 	proxy  []byte
 	link   bool
 	remote *topics.Remote // set for links
-	exit   *exit          // set for links to an RMR message type
+	toRMR  *messageLink   // set for links to an RMR message type
 	rules  Rules
 	sender Sender
 	acks   acks
@@ -31,7 +31,7 @@ type Receiver struct {
 	queue    *Queue
 	outage   Outage
 	state    state
-	told     bool // Ready was called, and Rest has not returned true since
+	notified bool // Ready was called, and Rest has not returned true since
 	finish   bool // see Finisher
 	episode  uint64
 	timer    *time.Timer
@@ -64,7 +64,7 @@ func (r *Receiver) Address(address string) {
 func (r *Receiver) openQueue(l Limits) {
 	owner := Owner{Kind: "subscriber", Topic: r.name, Name: r.label(), Lock: &r.mu, Changed: r.queueChanged}
 	if r.link {
-		owner.Kind, owner.Name = "link", r.shown()
+		owner.Kind, owner.Name = "link", r.linkName()
 	}
 	r.queue = r.hub.budget.NewQueue(l, owner)
 }
@@ -72,49 +72,49 @@ func (r *Receiver) openQueue(l Limits) {
 // queueChanged is called after the budget read events back or dropped some.
 func (r *Receiver) queueChanged() {
 	r.mu.Lock()
-	ready := r.state == active && !r.told
-	r.told = r.told || ready
+	ready := r.state == active && !r.notified
+	r.notified = r.notified || ready
 	fits, full := !r.queue.overrun, r.queue.counts.Dropped[QueueFull] > r.episode
 	r.mu.Unlock()
 	if ready {
 		r.sender.Ready(nil)
 	}
-	r.pressed(fits, full)
+	r.handlePressure(fits, full)
 }
 
 // offer queues an event, or sends it as an RMR message.
 func (r *Receiver) offer(ev *Event, now int64, b *Burst, t *Traced) {
-	if r.exit != nil {
-		r.leave(ev, t)
+	if r.toRMR != nil {
+		r.sendAsMessage(ev, t)
 		return
 	}
 	r.mu.Lock()
 	if t != nil {
-		ev = t.before(ev, r)
+		ev = t.beginOffer(ev, r)
 	}
 	if r.state == closed {
 		r.mu.Unlock()
 		return
 	}
 	fits := r.queue.Offer(ev, now)
-	ready := r.state == active && !r.told
-	r.told = r.told || ready
+	ready := r.state == active && !r.notified
+	r.notified = r.notified || ready
 	full := r.queue.counts.Dropped[QueueFull] > r.episode
-	urge := full || !fits || r.queue.pressed()
+	urge := full || !fits || r.queue.shouldFlush()
 	if t != nil {
-		t.after(r)
+		t.endOffer(r)
 	}
 	r.mu.Unlock()
 	if ready {
 		r.sender.Ready(b)
 	}
 	if urge {
-		r.pressed(fits, full)
+		r.handlePressure(fits, full)
 	}
 }
 
 // handlePressure makes the sender flush a queue that is at least half full, and handles an overflow.
-func (r *Receiver) pressed(fits, full bool) {
+func (r *Receiver) handlePressure(fits, full bool) {
 	r.sender.Urge()
 	if !fits {
 		r.Fail(Failure{Class: Hard, Err: errQueueLimit})
@@ -160,7 +160,7 @@ func (r *Receiver) Rest() bool {
 	if r.queue.next() != nil {
 		return false
 	}
-	r.told = false
+	r.notified = false
 	r.queue.readAhead()
 	if r.queue.Waiting() == 0 {
 		r.endEpisode()
@@ -229,7 +229,7 @@ func (r *Receiver) Fail(f Failure) {
 	defer r.mu.Unlock()
 	now := r.hub.now()
 	unsent := f.Err == errQueueLimit && r.queue.sent.n == 0 && r.address == ""
-	f.Err = brief(f.Err)
+	f.Err = truncateError(f.Err)
 	r.lastErr, r.lastFail = f.Err, now
 	if r.state >= condemned || r.state == waiting && f.Class != Hard {
 		return
@@ -255,14 +255,14 @@ func (r *Receiver) Fail(f Failure) {
 func (r *Receiver) condemn(f Failure) {
 	r.stopTimer()
 	r.state = condemned
-	r.told = true
+	r.notified = true
 	r.hub.reaper.condemn(r, f)
 }
 
 // pause stops sending for d.
 func (r *Receiver) pause(d time.Duration) {
 	r.state = waiting
-	r.told = true
+	r.notified = true
 	r.stopTimer()
 	r.timer = time.AfterFunc(d, r.resume)
 }
@@ -281,8 +281,8 @@ func (r *Receiver) resume() {
 		return
 	}
 	r.state = active
-	r.told = r.queue.counts.Queued > 0 // includes events that the sender holds for resending
-	ready := r.told
+	r.notified = r.queue.counts.Queued > 0 // includes events that the sender holds for resending
+	ready := r.notified
 	r.mu.Unlock()
 	if ready {
 		r.sender.Ready(nil)

@@ -62,7 +62,7 @@ func (h *Hub) find(owner *savedOwner) *Receiver {
 	t.current()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if r := t.receivers[owner.Serial]; r != nil && r.exit == nil && bytes.Equal(r.savedLabel(), owner.Label) {
+	if r := t.receivers[owner.Serial]; r != nil && r.toRMR == nil && bytes.Equal(r.savedLabel(), owner.Label) {
 		return r
 	}
 	return nil

@@ -14,12 +14,12 @@ import (
 )
 
 // hubRun is one run of a hub, from start to stop, with subscribers on topic "a".
-type life struct {
+type hubRun struct {
 	*Hub
 	opener *fakeOpener
 }
 
-func patientGroup(subscribers ...string) *fakeGroup {
+func retryForeverGroup(subscribers ...string) *fakeGroup {
 	g := newGroup()
 	g.create("a")
 	for _, s := range subscribers {
@@ -28,17 +28,17 @@ func patientGroup(subscribers ...string) *fakeGroup {
 	return g
 }
 
-func begin(t *testing.T, g *fakeGroup, c BudgetConfig, away ...string) life {
+func startRun(t *testing.T, g *fakeGroup, c BudgetConfig, away ...string) hubRun {
 	o := newOpener()
 	for _, id := range away {
 		o.setFail(id, &Failure{Err: errors.New("away")})
 	}
 	h := start(t, Config{Group: g, Opener: o, Budget: openBudget(t, c)})
 	h.Resume()
-	return life{h, o}
+	return hubRun{h, o}
 }
 
-func (l life) publish(from, to int) (names []string) {
+func (l hubRun) publish(from, to int) (names []string) {
 	for i := from; i < to; i++ {
 		names = append(names, fmt.Sprintf("%01000d", i))
 		l.Topic("a").Publish(event(names[i-from], nil), nil)
@@ -46,7 +46,7 @@ func (l life) publish(from, to int) (names []string) {
 	return names
 }
 
-func (l life) stop(t *testing.T, wantSaved, wantLost int) {
+func (l hubRun) stop(t *testing.T, wantSaved, wantLost int) {
 	t.Helper()
 	l.opener.mu.Lock() // ensures that no sender has events in flight
 	l.Suspend()
@@ -56,7 +56,7 @@ func (l life) stop(t *testing.T, wantSaved, wantLost int) {
 	}
 }
 
-func (l life) expect(t *testing.T, id string, want []string) {
+func (l hubRun) expect(t *testing.T, id string, want []string) {
 	t.Helper()
 	eventually(t, "nothing is queued", func() bool { return l.Stats().Total.Queued == 0 })
 	if got := l.opener.got("a/" + id); !slices.Equal(got, want) {
@@ -66,22 +66,22 @@ func (l life) expect(t *testing.T, id string, want []string) {
 
 func TestBacklogSurvivesCleanStops(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g, c := patientGroup("s", "renewed"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
-		l := begin(t, g, c, "s", "renewed")
+		g, c := retryForeverGroup("s", "renewed"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
+		l := startRun(t, g, c, "s", "renewed")
 		want := l.publish(0, 1500)
 		l.stop(t, 3000, 0)
 
 		early := New(Config{Group: g, Opener: newOpener(), Budget: openBudget(t, c)})
 		early.Save(t.Context()) // a run that stops before it calls Resume
 
-		l = begin(t, g, c, "s", "renewed")
+		l = startRun(t, g, c, "s", "renewed")
 		want = append(want, l.publish(1500, 1600)...)
 		l.stop(t, 3200, 0)
 
 		g.unsubscribe("a", "renewed")
 		g.subscribe("a", "renewed")
 		c.SpoolBytes = 0 // saved events are delivered even if the spool is now off
-		l = begin(t, g, c)
+		l = startRun(t, g, c)
 		last := l.publish(1600, 1610)
 		l.expect(t, "s", append(want, last...))
 		l.expect(t, "renewed", last)
@@ -94,14 +94,14 @@ func TestBacklogSurvivesCleanStops(t *testing.T) {
 
 func TestNothingIsDeliveredTwiceAfterACrash(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g, c := patientGroup("s", "away"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
-		l := begin(t, g, c, "s", "away")
+		g, c := retryForeverGroup("s", "away"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
+		l := startRun(t, g, c, "s", "away")
 		l.publish(0, 200)
 		l.stop(t, 400, 0)
-		l = begin(t, g, c, "away")
+		l = startRun(t, g, c, "away")
 		eventually(t, "s has its events", func() bool { return len(l.opener.got("a/s")) == 200 })
 		l.budget.Close()
-		l = begin(t, g, c)
+		l = startRun(t, g, c)
 		l.expect(t, "s", nil)
 		checkReleased(t, l.budget)
 	})
@@ -109,7 +109,7 @@ func TestNothingIsDeliveredTwiceAfterACrash(t *testing.T) {
 
 func TestStopWithoutASpoolCountsTheLoss(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		l := begin(t, patientGroup("s"), BudgetConfig{}, "s")
+		l := startRun(t, retryForeverGroup("s"), BudgetConfig{}, "s")
 		l.publish(0, 10)
 		l.stop(t, 0, 10)
 	})
@@ -117,14 +117,14 @@ func TestStopWithoutASpoolCountsTheLoss(t *testing.T) {
 
 func TestCorruptManifestDoesNotPreventAStart(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g, c := patientGroup("s"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
-		l := begin(t, g, c, "s")
+		g, c := retryForeverGroup("s"), BudgetConfig{SpoolDir: t.TempDir(), SpoolBytes: 1 << 30}
+		l := startRun(t, g, c, "s")
 		l.publish(0, 10)
 		l.stop(t, 10, 0)
 		if err := os.Truncate(filepath.Join(c.SpoolDir, "manifest"), 40); err != nil {
 			t.Fatal(err)
 		}
-		l = begin(t, g, c)
+		l = startRun(t, g, c)
 		l.expect(t, "s", l.publish(10, 11))
 		checkProblem(t, l.budget, "saved at the last stop are lost")
 		checkReleased(t, l.budget)
@@ -133,8 +133,8 @@ func TestCorruptManifestDoesNotPreventAStart(t *testing.T) {
 
 func TestFullBudgetRemovesTheSubscriberByPolicy(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g := patientGroup("s", "away")
-		l := begin(t, g, BudgetConfig{}, "away")
+		g := retryForeverGroup("s", "away")
+		l := startRun(t, g, BudgetConfig{}, "away")
 		l.SetQueue(Limits{Policy: RemoveSubscriber})
 		l.expect(t, "s", l.publish(0, 1500))
 		if g.subscribed("a", "away") || !g.subscribed("a", "s") {
@@ -145,7 +145,7 @@ func TestFullBudgetRemovesTheSubscriberByPolicy(t *testing.T) {
 
 func TestMessagesDoNotWaitForTheSpool(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		l := begin(t, patientGroup("away"), BudgetConfig{SpoolBytes: 1 << 30, Stall: time.Hour}, "away")
+		l := startRun(t, retryForeverGroup("away"), BudgetConfig{SpoolBytes: 1 << 30, Stall: time.Hour}, "away")
 		hang(t, l.budget.config.SpoolDir)
 		for i := range 3000 {
 			l.DeliverMessage("a", event(fmt.Sprintf("%01000d", i), nil))

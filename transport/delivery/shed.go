@@ -30,13 +30,13 @@ func (b *Budget) dropFrom(size func(load) int, cause error, drop func(*Queue), e
 			if enough() {
 				return
 			}
-			b.giveUp(l.queue, cause, drop)
+			b.applyDrop(l.queue, cause, drop)
 		}
 	}
 }
 
 // applyDrop calls drop under the queue's lock, applies the queue's policy, and reports the loss.
-func (b *Budget) giveUp(q *Queue, cause error, drop func(*Queue)) {
+func (b *Budget) applyDrop(q *Queue, cause error, drop func(*Queue)) {
 	q.owner.Lock.Lock()
 	before := q.Waiting()
 	if drop(q); q.Waiting() < before && q.limits.Policy == RemoveSubscriber {

@@ -43,7 +43,7 @@ func (t *Topic) Publish(ev *Event, b *Burst) { t.PublishVia(ev, b, t.hub.sink) }
 func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) {
 	f, now := t.current(), t.hub.nanos()
 	t.published.Add(1)
-	seen := t.seenBy(f, ev, Published)
+	seen := t.beginRecord(f, ev, Published)
 	t.deliver(f, ev, now, b, seen)
 	sink.Put(t.id, t.name, ev, b, true)
 	for i := range f.hops {
@@ -69,7 +69,7 @@ func (t *Topic) Deliver(ev *Event, b *Burst) {
 func (t *Topic) arrive(ev *Event, b *Burst, came Came) {
 	t.arrived.Add(1)
 	f := t.current()
-	seen := t.seenBy(f, ev, came)
+	seen := t.beginRecord(f, ev, came)
 	t.deliver(f, ev, t.hub.nanos(), b, seen)
 	t.hub.sink.Put(t.id, t.name, ev, b, came != AsMessage)
 	seen.end()
@@ -82,7 +82,7 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 	if r == nil {
 		return false
 	}
-	seen := t.seenBy(f, ev, ToOne)
+	seen := t.beginRecord(f, ev, ToOne)
 	r.offer(ev, t.hub.nanos(), b, seen)
 	seen.end()
 	t.hub.budget.Pace(ev, b)

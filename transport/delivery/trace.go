@@ -30,9 +30,9 @@ func (c Came) String() string { return cameNames[c] }
 
 const (
 	// maxOffers limits the receivers that one trace record lists.
-	mostOffers = 1000
+	maxOffers = 1000
 	// maxTraceText limits the operation name and the cost text in a trace record, in bytes.
-	operationMax = 200
+	maxTraceText = 200
 )
 
 // Traced is the trace record of one event on one topic.
@@ -81,15 +81,15 @@ func (t *Trace) End() {
 func (t *Trace) Alive() bool { return t.topic.Alive() }
 
 // beginRecord starts the trace record of an event, or returns nil if no trace wants it. It is small enough to inline.
-func (t *Topic) seenBy(f *fanout, ev *Event, came Came) *Traced {
+func (t *Topic) beginRecord(f *fanout, ev *Event, came Came) *Traced {
 	if t.watches.All() == nil {
 		return nil
 	}
-	return t.witness(f, ev, came)
+	return t.newRecord(f, ev, came)
 }
 
 // newRecord is the slow path of beginRecord.
-func (t *Topic) witness(f *fanout, ev *Event, came Came) *Traced {
+func (t *Topic) newRecord(f *fanout, ev *Event, came Came) *Traced {
 	var wanted []*trace.Watch[struct{}, *Traced]
 	for _, w := range t.watches.All() {
 		if w.Wants() {
@@ -104,7 +104,7 @@ func (t *Topic) witness(f *fanout, ev *Event, came Came) *Traced {
 	operation := parts.Operation
 	cost, _ := parts.Context.Lookup("cost")
 	return &Traced{
-		At: time.Now(), Came: came, Operation: string(operation[:min(len(operation), operationMax)]), Size: len(ev.Tail), Cost: ev.Cost, CostText: string(cost[:min(len(cost), operationMax)]),
+		At: time.Now(), Came: came, Operation: string(operation[:min(len(operation), maxTraceText)]), Size: len(ev.Tail), Cost: ev.Cost, CostText: string(cost[:min(len(cost), maxTraceText)]),
 		View: t.hub.group.View(), Plan: f.plan, hop: -1, watches: wanted,
 	}
 }
@@ -119,11 +119,11 @@ func (t *Traced) cross(hop int) {
 // end passes the record to the traces that wanted it.
 func (t *Traced) end() {
 	if t != nil {
-		t.tell()
+		t.emit()
 	}
 }
 
-func (t *Traced) tell() {
+func (t *Traced) emit() {
 	links := 0
 	if t.Plan != nil {
 		links = len(t.Plan.Hops)
@@ -166,7 +166,7 @@ func (t *Traced) Settle(ctx context.Context) {
 func (t *Traced) settled() bool {
 	all := true
 	for _, o := range t.Offers {
-		all = o.look(t.At) && all
+		all = o.poll(t.At) && all
 	}
 	return all
 }

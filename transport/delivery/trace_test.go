@@ -14,7 +14,7 @@ import (
 )
 
 // nextRecord returns the next record with its current outcome, without waiting for that to settle.
-func looked(t *testing.T, trace *Trace) *Traced {
+func nextRecord(t *testing.T, trace *Trace) *Traced {
 	t.Helper()
 	seen, err := trace.Next(t.Context())
 	if err != nil {
@@ -46,7 +46,7 @@ func (t *Traced) text() (lines []string) {
 	return lines
 }
 
-func TestTraceTellsWhereAnEventWent(t *testing.T) {
+func TestTraceListsReceiversOfEachEvent(t *testing.T) {
 	g, o := newGroup(), newOpener()
 	g.create("a", "b", "c")
 	g.link("a", "b", 5)
@@ -71,7 +71,7 @@ func TestTraceTellsWhereAnEventWent(t *testing.T) {
 		came Came
 		to   []string
 	}{{Published, []string{own, linked}}, {OverLink, []string{own}}, {AsMessage, []string{own}}, {ToOne, []string{own}}} {
-		seen := looked(t, trace)
+		seen := nextRecord(t, trace)
 		if diff := cmp.Diff(seen.text(), want.to); diff != "" || seen.Came != want.came {
 			t.Errorf("%s, want %s (-got +want):\n%s", seen.Came, want.came, diff)
 		}
@@ -93,17 +93,20 @@ func TestTraceTellsWhereAnEventWent(t *testing.T) {
 }
 
 // manualOpener creates senders that do nothing, so that the test can drive the receiver.
-type held struct{ r *Receiver }
+type manualOpener struct{ r *Receiver }
 
-func (o *held) Subscriber(r *Receiver, _ *topics.Topic, _ *topics.Subscription) Sender {
+func (o *manualOpener) Subscriber(r *Receiver, _ *topics.Topic, _ *topics.Subscription) Sender {
 	o.r = r
-	return idle{}
+	return noSender{}
 }
-func (o *held) Link(r *Receiver, _ *topics.Topic, _ *topics.Link) Sender { o.r = r; return idle{} }
+func (o *manualOpener) Link(r *Receiver, _ *topics.Topic, _ *topics.Link) Sender {
+	o.r = r
+	return noSender{}
+}
 
 // A link from a topic to itself delivers an event to the same subscriber twice. The trace must list both.
-func TestTraceOfTwoCopies(t *testing.T) {
-	g, o := newGroup(), &held{}
+func TestTraceListsBothCopiesOverSelfLink(t *testing.T) {
+	g, o := newGroup(), &manualOpener{}
 	g.create("a")
 	g.link("a", "a", 0)
 	g.subscribe("a", "s")
@@ -112,14 +115,14 @@ func TestTraceOfTwoCopies(t *testing.T) {
 	defer trace.End()
 	h.Topic("a").Publish(event("x", nil), nil)
 	o.r.Done(len(o.r.Take(nil, 1, 1<<20)))
-	seen := looked(t, trace)
+	seen := nextRecord(t, trace)
 	if diff := cmp.Diff(seen.text(), []string{"-1 a/s delivered, 0 before", "0 a/s waiting, 1 before"}); diff != "" || seen.More != 0 {
 		t.Errorf("%d more (-got +want):\n%s", seen.More, diff)
 	}
 }
 
 // Each case queues two events, traces the second, and then acts on the receiver before it reads the record.
-func TestTraceSaysNoMoreThanIsKnown(t *testing.T) {
+func TestTraceOutcomeFollowsSenderReports(t *testing.T) {
 	take := func(r *Receiver, n int) { r.Take(nil, n, 1<<20) }
 	down := Failure{Class: Unreachable, Err: errors.New("connection refused")}
 	for _, story := range []struct {
@@ -147,7 +150,7 @@ func TestTraceSaysNoMoreThanIsKnown(t *testing.T) {
 		{"it was removed", func(r *Receiver, _ func()) { r.close(Removed) }, "dropped, 1 before, 1 removed, removed: connection refused"},
 	} {
 		t.Run(story.name, func(t *testing.T) {
-			g, o := newGroup(), &held{}
+			g, o := newGroup(), &manualOpener{}
 			g.create("a")
 			g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
 			h := start(t, Config{Group: g, Opener: o})
@@ -160,14 +163,14 @@ func TestTraceSaysNoMoreThanIsKnown(t *testing.T) {
 			defer trace.End()
 			publish()
 			story.after(o.r, publish)
-			if diff := cmp.Diff(looked(t, trace).text(), []string{"-1 a/s " + story.want}); diff != "" {
+			if diff := cmp.Diff(nextRecord(t, trace).text(), []string{"-1 a/s " + story.want}); diff != "" {
 				t.Errorf("(-got +want):\n%s", diff)
 			}
 		})
 	}
 }
 
-func TestTraceOfFullQueues(t *testing.T) {
+func TestTraceReportsQueueOverflow(t *testing.T) {
 	one := len(event("x", nil).Tail) + eventOverhead
 	for _, test := range []struct {
 		limits Limits
@@ -177,7 +180,7 @@ func TestTraceOfFullQueues(t *testing.T) {
 		{Limits{Events: 2, Policy: RemoveSubscriber}, "dropped, 2 before, 1 queue_full, removing: queue limit reached"},
 		{Limits{Events: 2, Bytes: one - 1}, "waiting, 1 before, room 1"},
 	} {
-		g, o := newGroup(), &held{}
+		g, o := newGroup(), &manualOpener{}
 		g.create("a")
 		g.subscribe("a", "s")
 		h := New(Config{Group: g, Opener: o, Queue: test.limits})
@@ -186,15 +189,15 @@ func TestTraceOfFullQueues(t *testing.T) {
 		}
 		trace := h.Topic("a").Trace(1)
 		h.Topic("a").Publish(event("x", nil), nil)
-		if diff := cmp.Diff(looked(t, trace).text(), []string{"-1 a/s " + test.want}); diff != "" {
+		if diff := cmp.Diff(nextRecord(t, trace).text(), []string{"-1 a/s " + test.want}); diff != "" {
 			t.Errorf("%+v (-got +want):\n%s", test.limits, diff)
 		}
 		trace.End()
 	}
 }
 
-func TestTraceOfMessagesAndOfWhoIsGone(t *testing.T) {
-	g, o := newGroup(), &held{}
+func TestTraceReportsRMRLinksAndClosedReceivers(t *testing.T) {
+	g, o := newGroup(), &manualOpener{}
 	g.create("a")
 	g.subscribe("a", "s")
 	to := topics.Messages{MType: 7, SubID: -1}
@@ -211,7 +214,7 @@ func TestTraceOfMessagesAndOfWhoIsGone(t *testing.T) {
 		trace := h.Topic("a").Trace(1)
 		defer trace.End()
 		h.Topic("a").Publish(event("x", nil), nil)
-		return looked(t, trace).text()
+		return nextRecord(t, trace).text()
 	}
 	if diff := cmp.Diff(publish(), []string{"-1 a/s waiting, 0 before", "0 a/7 delivered, 0 before"}); diff != "" {
 		t.Errorf("handed over (-got +want):\n%s", diff)
@@ -266,17 +269,17 @@ func TestTracesDuringPublishing(t *testing.T) {
 	publishers.Wait()
 }
 
-func TestTraceOfManyReceivers(t *testing.T) {
+func TestTraceRecordIsLimitedInSize(t *testing.T) {
 	g := newGroup()
 	g.create("a")
-	for i := range mostOffers + 5 {
+	for i := range maxOffers + 5 {
 		g.subscribe("a", fmt.Sprint(i))
 	}
 	h := New(Config{Group: g, Opener: discard{}})
 	trace := h.Topic("a").Trace(1)
 	defer trace.End()
-	h.Topic("a").Publish(event(strings.Repeat("o", 2*operationMax), nil), nil)
-	if seen := looked(t, trace); len(seen.Offers) != mostOffers || seen.More != 5 || len(seen.Operation) != operationMax {
+	h.Topic("a").Publish(event(strings.Repeat("o", 2*maxTraceText), nil), nil)
+	if seen := nextRecord(t, trace); len(seen.Offers) != maxOffers || seen.More != 5 || len(seen.Operation) != maxTraceText {
 		t.Errorf("%d told of, %d more, operation of %d bytes", len(seen.Offers), seen.More, len(seen.Operation))
 	}
 }

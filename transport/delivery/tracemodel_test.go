@@ -17,19 +17,19 @@ func TestTraceModel(t *testing.T) {
 		seeds = 300
 	}
 	for seed := range seeds {
-		g, o := newGroup(), &held{}
+		g, o := newGroup(), &manualOpener{}
 		g.create("a")
 		g.subscribe("a", "s")
 		h := New(Config{Group: g, Opener: o, Queue: Limits{Events: modelQueue}})
-		m := &traceModel{Rand: rand.New(rand.NewPCG(seed, 0)), topic: h.Topic("a"), opener: o, twoway: seed%2 == 0, left: map[*Event]Fate{}}
+		m := &traceModel{Rand: rand.New(rand.NewPCG(seed, 0)), topic: h.Topic("a"), opener: o, twoway: seed%2 == 0, outcomes: map[*Event]Fate{}}
 		m.publish()
 		for range 200 {
 			m.step()
 			m.check(t, seed)
 		}
-		for len(m.waiting)+len(m.under) > 0 {
+		for len(m.waiting)+len(m.inFlight) > 0 {
 			m.take()
-			m.finish(len(m.under))
+			m.finish(len(m.inFlight))
 		}
 		m.check(t, seed)
 		for _, seen := range m.traced {
@@ -49,14 +49,14 @@ const modelQueue = 8
 type traceModel struct {
 	*rand.Rand
 	topic  *Topic
-	opener *held
+	opener *manualOpener
 	// If twoway is set, up to five events are in flight and complete one by one in any order. Otherwise all events of
 	// one write complete together.
-	twoway         bool
-	waiting, under []*Event
-	left           map[*Event]Fate
-	traced         []*Traced
-	of             []*Event // the event of each record in traced
+	twoway            bool
+	waiting, inFlight []*Event
+	outcomes          map[*Event]Fate
+	traced            []*Traced
+	events            []*Event // the event of each record in traced
 }
 
 func (m *traceModel) step() {
@@ -68,8 +68,8 @@ func (m *traceModel) step() {
 	case 6, 7:
 		m.finish(m.IntN(4))
 	case 8: // the connection broke
-		m.opener.r.Return(m.under)
-		m.waiting, m.under = append(m.under, m.waiting...), nil
+		m.opener.r.Return(m.inFlight)
+		m.waiting, m.inFlight = append(m.inFlight, m.waiting...), nil
 		m.trim()
 	}
 }
@@ -82,14 +82,14 @@ func (m *traceModel) publish() {
 	m.waiting = append(m.waiting, ev)
 	m.trim()
 	if seen, err := trace.Next(context.Background()); err == nil {
-		m.traced, m.of = append(m.traced, seen), append(m.of, ev)
+		m.traced, m.events = append(m.traced, seen), append(m.events, ev)
 	}
 }
 
 // trim drops the oldest, as a full queue does.
 func (m *traceModel) trim() {
 	for len(m.waiting) > modelQueue {
-		m.left[m.waiting[0]] = Dropped
+		m.outcomes[m.waiting[0]] = Dropped
 		m.waiting = m.waiting[1:]
 	}
 }
@@ -98,18 +98,18 @@ func (m *traceModel) take() {
 	room := 1 + m.IntN(modelQueue)
 	switch {
 	case m.twoway:
-		room = 5 - len(m.under)
-	case len(m.under) > 0:
+		room = 5 - len(m.inFlight)
+	case len(m.inFlight) > 0:
 		return
 	}
 	taken := m.opener.r.Take(nil, room, 1<<20)
 	m.waiting = m.waiting[len(taken):]
 	for _, ev := range taken {
 		if m.IntN(10) > 0 {
-			m.under = append(m.under, ev)
+			m.inFlight = append(m.inFlight, ev)
 			continue
 		}
-		m.left[ev] = Dropped
+		m.outcomes[ev] = Dropped
 		m.opener.r.Lose(1, TooLarge)
 	}
 }
@@ -117,16 +117,16 @@ func (m *traceModel) take() {
 // finish completes n in-flight events, or all of them for a oneway sender.
 func (m *traceModel) finish(n int) {
 	if !m.twoway {
-		n = len(m.under)
+		n = len(m.inFlight)
 	}
 	lose := m.IntN(4) == 0
-	for range min(n, len(m.under)) {
-		i := m.IntN(len(m.under))
-		m.left[m.under[i]] = Delivered
+	for range min(n, len(m.inFlight)) {
+		i := m.IntN(len(m.inFlight))
+		m.outcomes[m.inFlight[i]] = Delivered
 		if lose {
-			m.left[m.under[i]] = Dropped
+			m.outcomes[m.inFlight[i]] = Dropped
 		}
-		m.under = slices.Delete(m.under, i, i+1)
+		m.inFlight = slices.Delete(m.inFlight, i, i+1)
 		if m.twoway {
 			m.report(1, lose)
 		}
@@ -149,13 +149,13 @@ func (m *traceModel) check(t *testing.T, seed uint64) {
 	t.Helper()
 	for i, seen := range m.traced {
 		seen.settled()
-		fate, left := m.left[m.of[i]]
+		fate, left := m.outcomes[m.events[i]]
 		right := false
 		switch claim := seen.Offers[0].Fate; claim {
 		case Waiting:
-			right = slices.Contains(m.waiting, m.of[i])
+			right = slices.Contains(m.waiting, m.events[i])
 		case Sent:
-			right = len(m.under) > 0 && !slices.Contains(m.waiting, m.of[i])
+			right = len(m.inFlight) > 0 && !slices.Contains(m.waiting, m.events[i])
 		case Unsure:
 			right = left
 		default:

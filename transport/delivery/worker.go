@@ -6,7 +6,7 @@ import (
 )
 
 // noWork is returned by a worker's step when nothing is left to do.
-const rested time.Duration = -1
+const noWork time.Duration = -1
 
 // worker calls step in a goroutine that exists only while there is work.
 type worker struct {
@@ -32,14 +32,14 @@ func (w *worker) wakeLocked() {
 	if !w.running && !w.stopped {
 		w.running = true
 		w.ended.Go(func() {
-			for w.proceed(w.step()) {
+			for w.finishStep(w.step()) {
 			}
 		})
 	}
 }
 
 // finishStep wakes the waiters, and reports whether the next step is due immediately.
-func (w *worker) proceed(pause time.Duration) bool {
+func (w *worker) finishStep(pause time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reportLocked()
