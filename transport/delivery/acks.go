@@ -24,7 +24,8 @@ func (r *Receiver) Abandon(n int, cause error) {
 
 // LogDoubtful logs that n events were dropped because their connection closed.
 func (r *Receiver) LogDoubtful(n int, cause error) {
-	r.log.Warn("connection ended, unacknowledged events are dropped", "topic", r.name, "receiver", r.label(), "events", n, "error", truncateError(cause))
+	r.log.Warn("connection closed, unacknowledged events are dropped", "topic", r.name, "receiver", r.label(),
+		"events", n, "error", truncateError(cause))
 }
 
 // current corrects the counts of a live receiver.

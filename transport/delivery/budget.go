@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -90,7 +91,7 @@ func NewBudget(c BudgetConfig) *Budget {
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
 	}
-	c.Stall = orDuration(c.Stall, 5*time.Second)
+	c.Stall = cmp.Or(max(c.Stall, 0), 5*time.Second)
 	b := &Budget{config: c, start: time.Now(), queues: map[*Queue]struct{}{}}
 	b.keeper.step, b.reader.step = b.keep, b.readNext
 	b.writes, b.reads, b.health.log = newLane(c.Stall), newLane(c.Stall), c.Log

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"encoding/binary"
 	"io"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/virtual"
@@ -25,7 +27,7 @@ func openBudget(t *testing.T, c BudgetConfig) *Budget {
 	if c.SpoolDir == "" {
 		c.SpoolDir = filepath.Join(t.TempDir(), "spool")
 	}
-	c.Memory, c.Stall = testMemory, orDuration(c.Stall, time.Minute)
+	c.Memory, c.Stall = testMemory, cmp.Or(c.Stall, time.Minute)
 	b := NewBudget(c)
 	if err := b.Open(); err != nil {
 		t.Fatal(err)
@@ -38,13 +40,13 @@ func openBudget(t *testing.T, c BudgetConfig) *Budget {
 type reader struct {
 	sync.Mutex
 	q    *Queue
-	wake chan struct{}
+	wake wake.Signal
 	got  []int
 }
 
 func newReader(b *Budget, name string, l Limits) *reader {
-	r := &reader{wake: make(chan struct{}, 1)}
-	r.q = b.NewQueue(l, Owner{Kind: "subscriber", Name: name, Lock: r, Changed: func() { nudge(r.wake) }})
+	r := &reader{wake: wake.NewSignal()}
+	r.q = b.NewQueue(l, Owner{Kind: "subscriber", Name: name, Lock: r, Changed: r.wake.Notify})
 	return r
 }
 
@@ -66,9 +68,9 @@ func offer(b *Budget, ev *Event, to ...*reader) {
 }
 
 // take takes up to limit events, waiting for any that are in the spool.
-func (r *reader) take(t *testing.T, most int) {
+func (r *reader) take(t *testing.T, limit int) {
 	t.Helper()
-	for most > 0 {
+	for limit > 0 {
 		r.Lock()
 		ev, tag := r.q.TakeTagged()
 		if ev != nil {
@@ -81,7 +83,7 @@ func (r *reader) take(t *testing.T, most int) {
 			if n := number(ev); tag != uint64(n%3) || ev.Cost != int32(-n) {
 				t.Fatalf("event %d has tag %d and cost %d", n, tag, ev.Cost)
 			}
-			r.got, most = append(r.got, number(ev)), most-1
+			r.got, limit = append(r.got, number(ev)), limit-1
 		case waiting == 0:
 			return
 		default:
@@ -125,7 +127,7 @@ func checkReleased(t *testing.T, b *Budget) {
 
 func checkProblem(t *testing.T, b *Budget, want string) {
 	t.Helper()
-	eventually(t, "a problem says: "+want, func() bool { return strings.Contains(strings.Join(b.health.problems(), "\n"), want) })
+	eventually(t, "a problem contains "+want, func() bool { return strings.Contains(strings.Join(b.health.problems(), "\n"), want) })
 }
 
 // flood offers events of 1 KiB to stalled readers, beside one that keeps up.

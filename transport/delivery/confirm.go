@@ -17,11 +17,11 @@ const maxConfirms = 16
 const confirmTimeout = 10 * time.Second
 
 // confirm asks another voter to probe the receivers that this node could not reach, once per address.
-func (p *reaper) confirm(ctx context.Context, doubts map[*Receiver]Failure) {
+func (p *reaper) confirm(ctx context.Context, suspects map[*Receiver]Failure) {
 	byAddress := make(map[string][]*Receiver)
-	for r := range doubts {
-		where := r.addressOrLabel()
-		byAddress[where] = append(byAddress[where], r)
+	for r := range suspects {
+		address := r.addressOrLabel()
+		byAddress[address] = append(byAddress[address], r)
 	}
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxConfirms)
@@ -29,14 +29,14 @@ func (p *reaper) confirm(ctx context.Context, doubts map[*Receiver]Failure) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			p.confirmAddress(ctx, group, doubts)
+			p.confirmAddress(ctx, group, suspects)
 		})
 	}
 	wg.Wait()
 }
 
 // confirmAddress decides whether to remove the receivers at one address.
-func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, doubts map[*Receiver]Failure) {
+func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, suspects map[*Receiver]Failure) {
 	limit, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	reachable, asked := p.hub.config.Confirm(limit, group[0].proxy)
@@ -44,25 +44,26 @@ func (p *reaper) confirmAddress(ctx context.Context, group []*Receiver, doubts m
 		return
 	}
 	if !asked && limit.Err() != nil {
-		p.confirmLater(group, doubts)
+		p.confirmLater(group, suspects)
 		return
 	}
-	sick := asked && p.checkPartitioned()
+	partitioned := asked && p.checkPartitioned()
 	for _, r := range group {
-		if asked && (reachable || sick) {
-			p.hub.log.Info("not removed", "topic", r.name, "receiver", r.label(), "reachable_from_another_node", reachable, "this_node_is_sick", sick)
+		if asked && (reachable || partitioned) {
+			p.hub.log.Info("unreachable receiver is not removed", "topic", r.name, "receiver", r.label(),
+				"reachable_from_another_node", reachable, "this_node_is_partitioned", partitioned)
 			r.pardon()
 			continue
 		}
-		p.markConfirmed(r, doubts[r])
+		p.markConfirmed(r, suspects[r])
 	}
 }
 
 // confirmLater queues the receivers for another confirmation. A timeout does not prove that no other voter is up.
-func (p *reaper) confirmLater(group []*Receiver, doubts map[*Receiver]Failure) {
+func (p *reaper) confirmLater(group []*Receiver, suspects map[*Receiver]Failure) {
 	for _, r := range group {
 		if r.isCondemned() {
-			p.condemn(r, doubts[r])
+			p.condemn(r, suspects[r])
 		}
 	}
 }
@@ -74,7 +75,7 @@ func (p *reaper) markConfirmed(r *Receiver, f Failure) {
 	p.mu.Lock()
 	p.confirmed[r] = f
 	p.mu.Unlock()
-	nudge(p.confirmedAdded)
+	p.confirmedAdded.Notify()
 }
 
 // reachWindow is how long a receiver's last success or failure counts as evidence of this node's connectivity.
@@ -87,21 +88,21 @@ const minPartitionSample = 5
 // stores the result for [Hub.Problems].
 func (p *reaper) checkPartitioned() bool {
 	ok, failed := p.hub.countReachable()
-	sick := ok+failed >= minPartitionSample && failed > ok
+	partitioned := ok+failed >= minPartitionSample && failed > ok
 	p.mu.Lock()
-	p.partitioned = sick
+	p.partitioned = partitioned
 	p.mu.Unlock()
-	return sick
+	return partitioned
 }
 
 // countReachable counts the addresses that were and were not reached within reachWindow.
 func (h *Hub) countReachable() (ok, failed int) {
-	now := h.now()
+	now := time.Now()
 	reached := make(map[string]bool)
 	for _, r := range h.receivers() {
-		where, good, known := r.lastAttempt(now)
+		address, good, known := r.lastAttempt(now)
 		if known {
-			reached[where] = reached[where] || good
+			reached[address] = reached[address] || good
 		}
 	}
 	for _, good := range reached {
@@ -119,11 +120,13 @@ func (h *Hub) countReachable() (ok, failed int) {
 func (h *Hub) Problems() []string {
 	problems := append(h.downLinks(), h.budget.health.problems()...)
 	h.reaper.mu.Lock()
-	sick := h.reaper.partitioned
+	partitioned := h.reaper.partitioned
 	h.reaper.mu.Unlock()
-	if sick && h.reaper.checkPartitioned() {
+	if partitioned && h.reaper.checkPartitioned() {
 		ok, failed := h.countReachable()
-		problems = append(problems, fmt.Sprintf("this node can't reach %d of the %d addresses it delivered to in the last minute; it assumes that it is partitioned and removes no subscribers", failed, ok+failed))
+		problems = append(problems, fmt.Sprintf(
+			"this node can't reach %d of the %d addresses it delivered to in the last minute; "+
+				"it assumes that it is partitioned and removes no subscribers", failed, ok+failed))
 	}
 	return problems
 }
@@ -145,7 +148,8 @@ func (r *Receiver) appendIfDown(problems []string) []string {
 	if r.outage.Over() {
 		return problems
 	}
-	return append(problems, fmt.Sprintf("the link from topic %q to %s is down since %s: %v", r.name, r.linkName(), r.down.UTC().Format(time.RFC3339), r.lastErr))
+	return append(problems, fmt.Sprintf("the link from topic %q to %s is down since %s: %v",
+		r.name, r.linkName(), r.down.UTC().Format(time.RFC3339), r.lastErr))
 }
 
 // linkName returns a link's target as link listings show it.
@@ -172,7 +176,7 @@ func (r *Receiver) addressOrLabelLocked() string {
 }
 
 // lastAttempt reports whether the last delivery attempt succeeded, and whether it was made within reachWindow.
-func (r *Receiver) lastAttempt(now time.Time) (where string, good, known bool) {
+func (r *Receiver) lastAttempt(now time.Time) (address string, good, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.lastOK

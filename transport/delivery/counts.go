@@ -1,30 +1,46 @@
 package delivery
 
-// Counts are a receiver's events since it was opened. At every moment
-// Offered = Delivered + the sum of Dropped + Queued.
-type Counts struct {
-	Offered   uint64
-	Delivered uint64
-	Dropped   [reasons]uint64
-	// Queued counts the events that wait and those under way.
-	Queued uint64
-}
+import "floe/transport/internal/tally"
+
+// Counts holds the event counters of a receiver since it was opened: Offered, Delivered, Dropped (indexed by [Reason])
+// and Queued (waiting or in flight). Offered = Delivered + Lost() + Queued always holds.
+type Counts tally.Counts[[reasons]uint64]
+
+type sharedCounts = tally.Counts[[reasons]uint64]
 
 // Lost returns the sum of Dropped.
-func (c Counts) Lost() uint64 {
-	sum := uint64(0)
-	for _, n := range c.Dropped {
-		sum += n
-	}
-	return sum
-}
+func (c Counts) Lost() uint64 { return sharedCounts(c).Lost() }
 
-// add adds the counts of another receiver.
-func (c *Counts) add(o Counts) {
-	c.Offered += o.Offered
-	c.Delivered += o.Delivered
-	c.Queued += o.Queued
-	for i, n := range o.Dropped {
-		c.Dropped[i] += n
-	}
-}
+func (c *Counts) add(other Counts) { (*sharedCounts)(c).Add(sharedCounts(other)) }
+
+// Reason is the reason why an event was dropped.
+type Reason int
+
+// The reasons, in the order of Counts.Dropped.
+const (
+	// QueueFull means that the queue or the budget was at its limit.
+	QueueFull Reason = iota
+	// Removed means that the receiver was removed while the event was queued.
+	Removed
+	// Doubtful means that the connection broke after the event was written and before it was acknowledged. It may have
+	// been executed, so it is not sent again.
+	Doubtful
+	// Refused means that the receiver replied with an error.
+	Refused
+	// TooLarge means that the event exceeds the receiver's maximum message size.
+	TooLarge
+	// BadMEID means that the MEID in the event's context is not valid in an RMR message.
+	BadMEID
+	// Stopped means that this node stopped while the event was queued.
+	Stopped
+
+	reasons
+)
+
+var reasonNames = [reasons]string{"queue_full", "removed", "doubtful", "refused", "too_large", "bad_meid", "stopped"}
+
+// String returns the label used in metrics.
+func (r Reason) String() string { return reasonNames[r] }
+
+// Reasons returns all reasons.
+func Reasons() []Reason { return tally.Reasons(reasons) }

@@ -79,7 +79,8 @@ func (d *deque) popFront() slot {
 	c := d.first
 	s := d.remove(&c.slots[d.from])
 	d.popped++
-	if d.from++; d.n == 0 || d.from == chunkSlots {
+	d.from++
+	if d.n == 0 || d.from == chunkSlots {
 		d.first, d.from = c.next, 0
 		d.free(c)
 	}

@@ -2,10 +2,9 @@ package delivery
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/hashicorp/go-hclog"
 
 	"floe/topics"
 )
@@ -39,10 +38,10 @@ func (t *Topic) current() *fanout {
 		return f
 	}
 	if f != nil && f.plan != nil && f.plan.Current(g) {
-		still := *f
-		still.graph = g
-		t.fanout.Store(&still)
-		return &still
+		same := *f
+		same.graph = g
+		t.fanout.Store(&same)
+		return &same
 	}
 	return t.compile()
 }
@@ -108,7 +107,8 @@ func (t *Topic) subscribers(g *topics.Topic) []*Receiver {
 	list := make([]*Receiver, len(g.Subscriptions))
 	for i := range g.Subscriptions {
 		s := &g.Subscriptions[i]
-		if list[i] = t.receivers[s.Serial]; list[i] != nil {
+		list[i] = t.receivers[s.Serial]
+		if list[i] != nil {
 			continue
 		}
 		r := t.newReceiver(s.Identity, s.Serial, s.Proxy)
@@ -157,7 +157,8 @@ func (t *Topic) externalLink(g *topics.Topic, l *topics.Link) *Receiver {
 
 // sameTarget reports whether two link targets with the same identity have the same address.
 func sameTarget(a, b *topics.Remote) bool {
-	return a == b || bytes.Equal(a.Proxy, b.Proxy) && a.Cluster == b.Cluster && a.Topic == b.Topic && (a.Messages == nil) == (b.Messages == nil)
+	return a == b || bytes.Equal(a.Proxy, b.Proxy) && a.Cluster == b.Cluster && a.Topic == b.Topic &&
+		(a.Messages == nil) == (b.Messages == nil)
 }
 
 func (t *Topic) newReceiver(id topics.Identity, serial uint64, proxy []byte) *Receiver {
@@ -201,7 +202,7 @@ func (t *Topic) sweep(g *topics.Topic) {
 	for serial, r := range t.receivers {
 		if !keep[serial] {
 			t.drop(serial, r, Removed)
-			t.logRemoved(r)
+			t.hub.log.Debug("receiver closed", "topic", t.name, "receiver", r.label())
 		}
 	}
 	for serial := range t.passed {
@@ -212,17 +213,5 @@ func (t *Topic) sweep(g *topics.Topic) {
 }
 
 func hasLink(g *topics.Topic, serial uint64) bool {
-	for i := range g.Links {
-		if g.Links[i].Serial == serial {
-			return true
-		}
-	}
-	return false
-}
-
-func (t *Topic) logRemoved(r *Receiver) {
-	if t.hub.log.GetLevel() > hclog.Debug {
-		return
-	}
-	t.hub.log.Debug("receiver closed", "topic", t.name, "receiver", r.label())
+	return slices.ContainsFunc(g.Links, func(l topics.Link) bool { return l.Serial == serial })
 }

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/transport/seldom"
+
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -14,12 +16,12 @@ const (
 	// failure is recorded again every second.
 	lossShown    = 10 * time.Minute
 	failureShown = 10 * time.Second
-	logEvery     = 10 * time.Second
 )
 
 // health records a budget's failures and drops, for the log and the status.
 type health struct {
 	log    hclog.Logger
+	lines  seldom.Lines[struct{}]
 	errors atomic.Uint64 // failed operations of the spool
 
 	mu            sync.Mutex
@@ -29,17 +31,15 @@ type health struct {
 
 // incident is the latest problem of one kind.
 type incident struct {
-	text       string
-	at, logged time.Time
+	text string
+	at   time.Time
 }
 
-func (i *incident) note(text string) bool {
-	i.text, i.at = text, time.Now()
-	due := i.at.Sub(i.logged) >= logEvery
-	if due {
-		i.logged = i.at
+// warn logs a message unless the same one was logged recently.
+func (h *health) warn(message string, args ...any) {
+	if _, ok := h.lines.May(message, struct{}{}, time.Now()); ok {
+		h.log.Warn(message, args...)
 	}
-	return due
 }
 
 // failed records a failed disk operation that did not lose events.
@@ -47,9 +47,8 @@ func (h *health) failed(err error) {
 	h.errors.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.failure.note(fmt.Sprintf("the spool is failing, so backlogs are limited to memory: %v", err)) {
-		h.log.Warn("spool operation failed", "error", err)
-	}
+	h.failure = incident{fmt.Sprintf("the spool is failing, so backlogs are limited to memory: %v", err), time.Now()}
+	h.warn("spool operation failed", "error", err)
 }
 
 // lost records that the saved backlogs cannot be delivered.
@@ -57,7 +56,7 @@ func (h *health) lost(err error) {
 	h.errors.Add(1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.loss.note(fmt.Sprintf("the backlogs saved at the last stop are lost: %v", err))
+	h.loss = incident{fmt.Sprintf("the backlogs saved at the last stop are lost: %v", err), time.Now()}
 	h.log.Error("the backlogs saved at the last stop are lost", "error", err)
 }
 
@@ -69,10 +68,10 @@ func (h *health) dropped(from *Owner, n int, cause error) {
 		h.events = 0
 	}
 	h.events += n
-	if h.loss.note(fmt.Sprintf("%d queued events were dropped, most recently at %s for %s: %v",
-		h.events, time.Now().UTC().Format(time.RFC3339), from.describe(), cause)) {
-		h.log.Warn("dropping events from a backlog", "kind", from.Kind, "topic", from.Topic, "receiver", from.Name, "dropped", h.events, "cause", cause)
-	}
+	h.loss = incident{fmt.Sprintf("%d queued events were dropped, most recently at %s for %s: %v",
+		h.events, time.Now().UTC().Format(time.RFC3339), from.describe(), cause), time.Now()}
+	h.warn("dropping events from a backlog", "kind", from.Kind, "topic", from.Topic, "receiver", from.Name,
+		"dropped", h.events, "cause", cause)
 }
 
 func (o *Owner) describe() string {

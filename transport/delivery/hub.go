@@ -1,8 +1,11 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -10,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/topics"
 )
@@ -72,18 +76,11 @@ func (c Config) withDefaults() Config {
 		c.Budget = NewBudget(BudgetConfig{Log: c.Log})
 	}
 	c.LinkQueue.Policy = DropOldest
-	c.Interval = orDuration(c.Interval, time.Minute)
-	c.ReapEvery = orDuration(c.ReapEvery, 100*time.Millisecond)
-	c.FirstDelay = orDuration(c.FirstDelay, 50*time.Millisecond)
-	c.MaxDelay = max(c.FirstDelay, min(orDuration(c.MaxDelay, 5*time.Second), c.Interval/4))
+	c.Interval = cmp.Or(max(c.Interval, 0), time.Minute)
+	c.ReapEvery = cmp.Or(max(c.ReapEvery, 0), 100*time.Millisecond)
+	c.FirstDelay = cmp.Or(max(c.FirstDelay, 0), 50*time.Millisecond)
+	c.MaxDelay = max(c.FirstDelay, min(cmp.Or(max(c.MaxDelay, 0), 5*time.Second), c.Interval/4))
 	return c
-}
-
-func orDuration(d, otherwise time.Duration) time.Duration {
-	if d <= 0 {
-		return otherwise
-	}
-	return d
 }
 
 // Hub delivers the events published on this node to their receivers. It is safe for concurrent use.
@@ -113,7 +110,10 @@ var errQueueLimit = errors.New("queue limit reached")
 // New returns a hub. It delivers events even before Run is called, but only Run handles removals.
 func New(config Config) *Hub {
 	config = config.withDefaults()
-	h := &Hub{config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{}, open: make(map[*Topic]struct{})}
+	h := &Hub{
+		config: config, log: config.Log, group: config.Group, budget: config.Budget, sink: noSink{},
+		open: make(map[*Topic]struct{}),
+	}
 	h.limits.Store(&config.Queue)
 	h.reaper = newReaper(h)
 	return h
@@ -180,10 +180,8 @@ func (h *Hub) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := h.group.Changed()
 		h.sweep()
-		select {
-		case <-changed:
-			rest(ctx, sweepEvery)
-		case <-ctx.Done():
+		if wake.On(ctx, changed) {
+			wake.After(ctx, sweepEvery)
 		}
 	}
 	wg.Wait()
@@ -193,15 +191,6 @@ func (h *Hub) Run(ctx context.Context) error {
 
 // sweepEvery is the minimum time between two sweeps. The state may change thousands of times per second.
 const sweepEvery = 20 * time.Millisecond
-
-func rest(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
 
 // sweep closes the receivers that are no longer in the state.
 func (h *Hub) sweep() {
@@ -218,7 +207,7 @@ func (h *Hub) sweep() {
 			delete(h.open, t)
 		}
 	}
-	if now := h.now(); now.Sub(h.pruned) > pruneEvery {
+	if now := time.Now(); now.Sub(h.pruned) > pruneEvery {
 		h.pruned = now
 		h.pruneTopics(v)
 	}
@@ -258,13 +247,7 @@ func (h *Hub) receivers() []*Receiver {
 	defer h.mu.Unlock()
 	var all []*Receiver
 	for t := range h.open {
-		for _, r := range t.receivers {
-			all = append(all, r)
-		}
+		all = slices.AppendSeq(all, maps.Values(t.receivers))
 	}
 	return all
 }
-
-func (h *Hub) now() time.Time { return time.Now() }
-
-func (h *Hub) nanos() int64 { return h.budget.Now() }

@@ -15,7 +15,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"floe/cluster/wake"
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/scripts/floetest/virtual"
@@ -25,72 +27,34 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fakeGroup is a replicated state of one node without Raft.
-type fakeGroup struct {
-	mu       sync.Mutex
-	view     *fsm.View
-	changed  chan struct{}
-	refuse   error // what Propose fails with
-	proposed []fsm.Op
-}
+// fakeGroup adds shorthands for changes of the topic graph. They ignore errors, such as a repeated subscription.
+type fakeGroup struct{ *fakecluster.Cluster }
 
 func newGroup() *fakeGroup {
-	return &fakeGroup{view: &fsm.View{Graph: topics.New("IceStorm")}, changed: make(chan struct{})}
+	g := &fakeGroup{fakecluster.New(fsm.New(fsm.Config{}))}
+	g.Commit(fsm.Init{ClusterID: "test", Instance: "IceStorm", Version: fsm.ProgramVersion})
+	return g
 }
 
-func (g *fakeGroup) View() *fsm.View { g.mu.Lock(); defer g.mu.Unlock(); return g.view }
-
-func (g *fakeGroup) Changed() <-chan struct{} { g.mu.Lock(); defer g.mu.Unlock(); return g.changed }
-
-func (g *fakeGroup) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	g.mu.Lock()
-	g.proposed = append(g.proposed, op)
-	refuse := g.refuse
-	g.mu.Unlock()
-	if refuse != nil {
-		return fsm.Result{}, refuse
-	}
-	for _, v := range op.(fsm.Reap).Verdicts {
-		g.change(func(old *topics.Graph) *topics.Graph {
-			next, _, _ := old.Unsubscribe(old.ByID(v.Topic).Name, v.Identity, v.Serial)
-			return next
-		})
-	}
-	return fsm.Result{}, nil
-}
-
-func (g *fakeGroup) proposals() int { g.mu.Lock(); defer g.mu.Unlock(); return len(g.proposed) }
-
-func (g *fakeGroup) setRefuse(err error) { g.mu.Lock(); defer g.mu.Unlock(); g.refuse = err }
-
-func (g *fakeGroup) change(f func(*topics.Graph) *topics.Graph) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.view = &fsm.View{Index: g.view.Index + 1, Graph: f(g.view.Graph)}
-	close(g.changed)
-	g.changed = make(chan struct{})
-}
+func (g *fakeGroup) proposals() int { return len(g.Proposals()) }
 
 func (g *fakeGroup) create(names ...string) {
 	for _, name := range names {
-		g.change(func(old *topics.Graph) *topics.Graph { next, _, _ := old.Create(name); return next })
+		g.Commit(fsm.CreateTopic{Name: name})
 	}
 }
 
 func (g *fakeGroup) link(from, to string, cost int32) {
-	g.change(func(old *topics.Graph) *topics.Graph { next, _, _ := old.Link(from, to, cost, false); return next })
+	g.Commit(fsm.Link{From: from, To: to, Cost: cost})
 }
 
 func (g *fakeGroup) subscribe(topic, id string, qos ...topics.Setting) {
 	s := topics.Subscription{Identity: topics.Identity{Name: id}, QoS: qos}
-	g.change(func(old *topics.Graph) *topics.Graph { next, _, _ := old.Subscribe(topic, s); return next })
+	g.Commit(fsm.Subscribe{Topic: topic, Subscription: s})
 }
 
 func (g *fakeGroup) unsubscribe(topic, id string) {
-	g.change(func(old *topics.Graph) *topics.Graph {
-		next, _, _ := old.Unsubscribe(topic, topics.Identity{Name: id}, 0)
-		return next
-	})
+	g.Commit(fsm.Unsubscribe{Topic: topic, Identity: topics.Identity{Name: id}})
 }
 
 func (g *fakeGroup) subscribed(topic, id string) bool {
@@ -198,10 +162,10 @@ func TestOneHopAndCost(t *testing.T) {
 	}
 	h := start(t, Config{Group: g, Opener: o})
 	h.Topic("a").Publish(event("cheap", map[string]string{"cost": "1"}), nil)
-	h.Topic("a").Publish(event("dear", map[string]string{"cost": "2"}), nil)
+	h.Topic("a").Publish(event("expensive", map[string]string{"cost": "2"}), nil)
 	h.Topic("b").Deliver(event("linked", nil), nil)
 	got := map[string][]string{"a": o.got("a/s"), "b": o.got("b/s"), "c": o.got("c/s")}
-	want := map[string][]string{"a": {"cheap", "dear"}, "b": {"cheap", "dear", "linked"}, "c": {"cheap"}}
+	want := map[string][]string{"a": {"cheap", "expensive"}, "b": {"cheap", "expensive", "linked"}, "c": {"cheap"}}
 	if diff := cmp.Diff(got, want); diff != "" {
 		t.Errorf("got (-) want (+):\n%s", diff)
 	}
@@ -212,7 +176,7 @@ func TestHubFollowsSubscriptionChanges(t *testing.T) {
 	g.create("a")
 	h := start(t, Config{Group: g, Opener: o})
 	if h.Topic("b") != nil || h.TopicByID(999) != nil {
-		t.Error("a topic that is not there was found")
+		t.Error("lookup of an unknown topic succeeded")
 	}
 	a := h.Topic("a")
 	a.Publish(event("1", nil), nil)
@@ -228,7 +192,7 @@ func TestHubFollowsSubscriptionChanges(t *testing.T) {
 		defer o.mu.Unlock()
 		return o.by["a/s"].closed
 	})
-	g.change(func(old *topics.Graph) *topics.Graph { next, _ := old.Destroy("a"); return next })
+	g.Commit(fsm.DestroyTopic{Name: "a", Force: true})
 	if a.Alive() {
 		t.Error("a destroyed topic is alive")
 	}
@@ -241,10 +205,10 @@ func TestPublishTo(t *testing.T) {
 	g.subscribe("a", "u")
 	h := start(t, Config{Group: g, Opener: o})
 	if !h.Topic("a").PublishTo(topics.Identity{Name: "s"}, event("x", nil), nil) {
-		t.Error("no such subscriber: s")
+		t.Error("PublishTo(s) = false, want true")
 	}
 	if h.Topic("a").PublishTo(topics.Identity{Name: "nobody"}, event("x", nil), nil) {
-		t.Error("published to nobody")
+		t.Error("PublishTo(unknown subscriber) = true, want false")
 	}
 	got := map[string][]string{"s": o.got("a/s"), "u": o.got("a/u")}
 	if diff := cmp.Diff(got, map[string][]string{"s": {"x"}, "u": nil}); diff != "" {
@@ -262,7 +226,7 @@ func TestIdleTopicDoesNotRetainOldView(t *testing.T) {
 	a.Publish(event("x", nil), nil)
 	a.PublishTo(topics.Identity{Name: "s"}, event("x", nil), nil)
 	old := weak.Make(g.View())
-	g.change(func(same *topics.Graph) *topics.Graph { return same })
+	g.Commit(fsm.Barrier{})
 	eventually(t, "the view is gone", func() bool { runtime.GC(); return old.Value() == nil })
 	a.Publish(event("y", nil), nil)
 	if diff := cmp.Diff(o.got("a/s"), []string{"x", "x", "y"}); diff != "" {
@@ -294,12 +258,12 @@ func TestLongRemoteErrorIsTruncated(t *testing.T) {
 	h := start(t, Config{Group: g, Opener: o, Interval: time.Hour, FirstDelay: time.Hour})
 	h.Topic("a").Publish(event("x", nil), nil)
 	var got string
-	eventually(t, "the failure is noted", func() bool { got = h.Stats().Topics[0].Receivers[0].LastError; return got != "" })
+	eventually(t, "the failure is recorded", func() bool { got = h.Stats().Topics[0].Receivers[0].LastError; return got != "" })
 	if len(got) > 600 || !utf8.ValidString(got) || !strings.HasPrefix(got, "\u00e9\u00e9") {
 		t.Errorf("last error of %d bytes: %.20q", len(got), got)
 	}
 	if !errors.Is(truncateError(cause), cause) || truncateError(errors.New("down")).Error() != "down" {
-		t.Error("the error itself is lost, or a short one is changed")
+		t.Error("truncateError must wrap its cause and keep short errors unchanged")
 	}
 }
 
@@ -321,7 +285,7 @@ func TestBacklogIsDeliveredAfterAnOutage(t *testing.T) {
 			t.Errorf("got (-) want (+):\n%s", diff)
 		}
 		if g.proposals() != 0 {
-			t.Error("something was proposed")
+			t.Error("a removal was proposed, want none")
 		}
 	})
 }
@@ -339,11 +303,11 @@ func successResetsFailureCount(t *testing.T) {
 		h.Topic("a").Publish(event("x", nil), nil)
 		began := time.Now()
 		o.setFail("s", nil)
-		eventually(t, "it is delivered", func() bool { return len(o.got("a/s")) == i+1 })
+		eventually(t, "the event is delivered", func() bool { return len(o.got("a/s")) == i+1 })
 		eventually(t, "the interval is over", func() bool { return time.Since(began) > interval })
 	}
 	if !g.subscribed("a", "s") || g.proposals() != 0 {
-		t.Error("outages that ended were added up")
+		t.Error("separate outages led to a removal, want a success to reset the count")
 	}
 }
 
@@ -353,9 +317,9 @@ func TestSecondOpinion(t *testing.T) {
 		reachable, asked bool
 		removed          bool
 	}{
-		{"nobody to ask", false, false, true},
-		{"dead for the other too", false, true, true},
-		{"the other reaches it", true, true, false},
+		{"no other voter", false, false, true},
+		{"unreachable from the other voter too", false, true, true},
+		{"reachable from the other voter", true, true, false},
 	}
 	for _, test := range tests {
 		memnet.Run(t, test.name, func(t *testing.T) {
@@ -374,13 +338,13 @@ func TestSecondOpinion(t *testing.T) {
 			h.Topic("a").Publish(event("x", nil), nil)
 			<-asked
 			if test.removed {
-				eventually(t, "it is removed", func() bool { return !g.subscribed("a", "s") })
+				eventually(t, "the subscriber is removed", func() bool { return !g.subscribed("a", "s") })
 				return
 			}
 			o.setFail("s", nil)
-			eventually(t, "it is retried", func() bool { return len(o.got("a/s")) == 1 })
+			eventually(t, "the event is delivered by a retry", func() bool { return len(o.got("a/s")) == 1 })
 			if g.proposals() != 0 {
-				t.Error("its removal was proposed")
+				t.Error("a removal was proposed, want none")
 			}
 		})
 	}
@@ -414,7 +378,7 @@ func TestSecondOpinionIsRetriedAfterTimeout(t *testing.T) {
 		stop()
 		wg.Wait()
 		if g.proposals() != 0 {
-			t.Error("its removal was proposed")
+			t.Error("a removal was proposed, want none")
 		}
 	})
 }
@@ -435,8 +399,8 @@ func TestPartitionedNodeRemovesNoSubscribers(t *testing.T) {
 		})
 		h.Topic("a").Publish(event("x", nil), nil)
 		close(failed)
-		eventually(t, "the node says that it is sick", func() bool { return len(h.Problems()) == 1 })
-		eventually(t, "all are spared", func() bool {
+		eventually(t, "the node reports a partition", func() bool { return len(h.Problems()) == 1 })
+		eventually(t, "all receivers are retrying", func() bool {
 			spared := 0
 			for _, r := range h.Stats().Topics[0].Receivers {
 				if r.State == "retrying" {
@@ -446,7 +410,7 @@ func TestPartitionedNodeRemovesNoSubscribers(t *testing.T) {
 			return spared == 6
 		})
 		if g.proposals() != 0 {
-			t.Error("a sick node proposed a removal")
+			t.Error("a partitioned node proposed a removal")
 		}
 	})
 }
@@ -456,7 +420,7 @@ func TestFailedRemovalIsRetriedUntilReceiverRecovers(t *testing.T) {
 		g, o := newGroup(), newOpener()
 		g.create("a")
 		g.subscribe("a", "s")
-		g.setRefuse(errors.New("no quorum"))
+		g.Fail(errors.New("no quorum"))
 		o.setFail("s", &Failure{Unwilling, errors.New("down")})
 		h := start(t, Config{Group: g, Opener: o, ReapEvery: time.Millisecond, FirstDelay: time.Millisecond, Interval: time.Hour})
 		h.Topic("a").Publish(event("x", nil), nil)
@@ -466,7 +430,7 @@ func TestFailedRemovalIsRetriedUntilReceiverRecovers(t *testing.T) {
 		h.reaper.mu.Lock()
 		defer h.reaper.mu.Unlock()
 		if len(h.reaper.confirmed) != 0 {
-			t.Error("the verdict was kept although the subscriber works again")
+			t.Error("the removal is still scheduled after the subscriber recovered")
 		}
 	})
 }
@@ -507,7 +471,7 @@ func TestQueuePolicies(t *testing.T) {
 				h.Topic("a").Publish(event(fmt.Sprint(i), nil), nil)
 			}
 			if test.removed {
-				eventually(t, "it is removed", func() bool { return !g.subscribed("a", "s") })
+				eventually(t, "the subscriber is removed", func() bool { return !g.subscribed("a", "s") })
 				continue
 			}
 			s := h.Stats().Topics[0].Receivers[0]
@@ -532,7 +496,7 @@ func TestDrain(t *testing.T) {
 		o.setFail("s", &Failure{Unreachable, errors.New("down")})
 		h.Topic("a").Publish(event("y", nil), nil)
 		if left := h.Drain(context.Background()); left != 1 {
-			t.Errorf("got %d left, want 1: nobody waits for a dead receiver", left)
+			t.Errorf("Drain() = %d, want 1: it must not wait for an unreachable receiver", left)
 		}
 	})
 }
@@ -580,10 +544,7 @@ func TestLinkIsReopenedWhenItsAddressChanges(t *testing.T) {
 	g.create("a")
 	link := func(cluster string, cost int32) {
 		remote := topics.Remote{Identity: topics.Identity{Name: "topic.x"}, Cluster: cluster}
-		g.change(func(old *topics.Graph) *topics.Graph {
-			next, _, _ := old.LinkRemote("a", remote, cost, true)
-			return next
-		})
+		g.Commit(fsm.Link{From: "a", Remote: &remote, Cost: cost, Replace: true})
 	}
 	h := start(t, Config{Group: g, Opener: o})
 	sender := func() *fakeSender {
@@ -596,10 +557,31 @@ func TestLinkIsReopenedWhenItsAddressChanges(t *testing.T) {
 	first := sender()
 	link("one", 5)
 	if sender() != first {
-		t.Error("a new cost made a new receiver")
+		t.Error("changing the cost replaced the receiver")
 	}
 	link("two", 5)
 	if second := sender(); second == first || len(second.got) != 1 {
-		t.Error("a link that leads elsewhere kept its sender")
+		t.Error("changing the address did not replace the sender")
+	}
+}
+
+// One proposal holds at most maxVerdicts removals. The rest are scheduled for the next one immediately.
+func TestReaperLimitsRemovalsPerProposal(t *testing.T) {
+	p := &reaper{}
+	set := map[*Receiver]Failure{}
+	for range maxVerdicts + 5 {
+		set[&Receiver{}] = Failure{}
+	}
+	added := wake.NewSignal()
+	for i, want := range []int{maxVerdicts, 5} {
+		if got := len(p.take(&set, added)); got != want {
+			t.Errorf("proposal %d: removals = %d, want %d", i+1, got, want)
+		}
+		if more := len(added) == 1; more != (i == 0) {
+			t.Errorf("after proposal %d: another scheduled = %t, want %t", i+1, more, !more)
+		}
+		if i == 0 {
+			<-added
+		}
 	}
 }

@@ -130,11 +130,11 @@ func (q *Queue) movable() int {
 
 // largest returns the loads whose size is at least the given fraction of the largest one, largest first.
 func largest(loads []load, size func(load) int, share float64) []load {
-	most := 1
+	biggest := 1
 	for _, l := range loads {
-		most = max(most, size(l))
+		biggest = max(biggest, size(l))
 	}
-	loads = slices.DeleteFunc(loads, func(l load) bool { return float64(size(l)) < share*float64(most) })
+	loads = slices.DeleteFunc(loads, func(l load) bool { return float64(size(l)) < share*float64(biggest) })
 	slices.SortFunc(loads, func(a, b load) int {
 		return cmp.Or(cmp.Compare(size(b), size(a)), cmp.Compare(a.queue.order, b.queue.order))
 	})

@@ -1,6 +1,10 @@
 package delivery
 
-import "time"
+import (
+	"time"
+
+	"floe/cluster/wake"
+)
 
 // Rules holds the retry policy of a receiver.
 type Rules struct {
@@ -16,7 +20,7 @@ type Rules struct {
 type Outage struct {
 	counted int       // failures counted since the last success
 	since   time.Time // time of the last counted failure
-	delay   time.Duration
+	backoff wake.Backoff
 }
 
 // Fail records a failure. It returns the time of the next attempt, or remove = true if no retries are left.
@@ -37,8 +41,8 @@ func (o *Outage) Fail(now time.Time, hard bool, r Rules) (next time.Time, remove
 // nextAttempt returns the end of the backoff, or the end of the discard interval if that is sooner, so that the next
 // failure is counted on time.
 func (o *Outage) nextAttempt(now time.Time, r Rules) time.Time {
-	o.delay = min(max(2*o.delay, r.FirstDelay), r.MaxDelay)
-	next := now.Add(o.delay)
+	o.backoff.Min, o.backoff.Max = r.FirstDelay, r.MaxDelay
+	next := now.Add(o.backoff.Next())
 	if end := o.since.Add(r.Interval); end.After(now) && next.After(end) {
 		return end
 	}

@@ -23,7 +23,7 @@ func TestOutage(t *testing.T) {
 	}{
 		{"no retries", 0, []step{{at: 0, removed: true}}},
 		{"hard", -1, []step{{at: 0, hard: true, removed: true}}},
-		{"back-off doubles up to its bound", -1, []step{
+		{"backoff doubles up to its limit", -1, []step{
 			{at: 0, next: 1 * s}, {at: 1 * s, next: 3 * s}, {at: 3 * s, next: 7 * s}, {at: 7 * s, next: 10 * s}, {at: 10 * s, next: 14 * s}, {at: 14 * s, next: 18 * s}, {at: 18 * s, next: 20 * s},
 		}},
 		{"one outage counts once in an interval", 1, []step{
@@ -70,7 +70,7 @@ func TestPardonDelaysRemovalByOneInterval(t *testing.T) {
 		t.Error("removed within the interval")
 	}
 	if _, removed := o.Fail(now.Add(10*time.Second), false, rules); !removed {
-		t.Error("not removed after it")
+		t.Error("not removed after the interval")
 	}
 }
 

@@ -87,7 +87,8 @@ func (q *Queue) dropFront(d *deque, reason Reason) {
 func (q *Queue) Take(dst []*Event, maxEvents, maxBytes int) []*Event {
 	had := len(dst)
 	for d := q.next(); d != nil && len(dst)-had < maxEvents; d = q.next() {
-		if maxBytes -= len(d.front().ev.Tail); maxBytes < 0 && len(dst) > had {
+		maxBytes -= len(d.front().ev.Tail)
+		if maxBytes < 0 && len(dst) > had {
 			break
 		}
 		s := d.popFront()

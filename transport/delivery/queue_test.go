@@ -45,7 +45,7 @@ func TestQueueBytesBound(t *testing.T) {
 	}
 	q.Offer(sized(2000), 0)
 	if q.Waiting() != 1 || q.Counts().Lost() != 50 {
-		t.Errorf("an event larger than the bound: got %d waiting, %d lost", q.Waiting(), q.Counts().Lost())
+		t.Errorf("after an oversized event: waiting, lost = %d, %d, want 1, 50", q.Waiting(), q.Counts().Lost())
 	}
 }
 

@@ -69,7 +69,8 @@ func (b *Budget) read(q *Queue) error {
 	}
 	var records []spool.Record
 	err := b.reads.do(func() (err error) { records, err = extent.Read(size); return err }, nil)
-	if errors.Is(err, errHung) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) {
+	if errors.Is(err, errHung) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||
+		errors.Is(err, syscall.ENOMEM) {
 		return err
 	}
 	b.applyDrop(q, err, func(q *Queue) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -21,13 +22,13 @@ type reaper struct {
 	confirmed   map[*Receiver]Failure // ready for their removal to be proposed
 	partitioned bool
 
-	suspectAdded, confirmedAdded chan struct{} // notified when the sets above grow
+	suspectAdded, confirmedAdded wake.Signal // notified when the sets above grow
 }
 
 func newReaper(h *Hub) *reaper {
 	return &reaper{
 		hub: h, suspects: make(map[*Receiver]Failure), confirmed: make(map[*Receiver]Failure),
-		suspectAdded: make(chan struct{}, 1), confirmedAdded: make(chan struct{}, 1),
+		suspectAdded: wake.NewSignal(), confirmedAdded: wake.NewSignal(),
 	}
 }
 
@@ -37,11 +38,11 @@ func (p *reaper) condemn(r *Receiver, f Failure) {
 	defer p.mu.Unlock()
 	if f.Class == Unreachable && p.hub.config.Confirm != nil {
 		p.suspects[r] = f
-		nudge(p.suspectAdded)
+		p.suspectAdded.Notify()
 		return
 	}
 	p.confirmed[r] = f
-	nudge(p.confirmedAdded)
+	p.confirmedAdded.Notify()
 }
 
 // withdraw cancels the removal of a receiver that has recovered or was closed.
@@ -50,13 +51,6 @@ func (p *reaper) withdraw(r *Receiver) {
 	defer p.mu.Unlock()
 	delete(p.suspects, r)
 	delete(p.confirmed, r)
-}
-
-func nudge(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // retryProposal is the delay after a failed proposal, which usually means that there is no quorum.
@@ -70,14 +64,10 @@ func (p *reaper) run(ctx context.Context) {
 }
 
 // processBatches waits for additions to a set, lets more accumulate for ReapEvery, and passes the batch to work.
-func (p *reaper) processBatches(ctx context.Context, added chan struct{}, set *map[*Receiver]Failure, work func(context.Context, map[*Receiver]Failure)) {
-	for {
-		select {
-		case <-added:
-		case <-ctx.Done():
-			return
-		}
-		rest(ctx, p.hub.config.ReapEvery)
+func (p *reaper) processBatches(ctx context.Context, added wake.Signal, set *map[*Receiver]Failure,
+	work func(context.Context, map[*Receiver]Failure)) {
+	for wake.On(ctx, added) {
+		wake.After(ctx, p.hub.config.ReapEvery)
 		if taken := p.take(set, added); len(taken) > 0 && ctx.Err() == nil {
 			work(ctx, taken)
 		}
@@ -88,13 +78,13 @@ func (p *reaper) processBatches(ctx context.Context, added chan struct{}, set *m
 const maxVerdicts = 1000
 
 // take removes up to maxVerdicts entries from a set. If more remain, it notifies added.
-func (p *reaper) take(set *map[*Receiver]Failure, added chan struct{}) map[*Receiver]Failure {
+func (p *reaper) take(set *map[*Receiver]Failure, added wake.Signal) map[*Receiver]Failure {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	taken := make(map[*Receiver]Failure, min(len(*set), maxVerdicts))
 	for r, f := range *set {
 		if len(taken) == maxVerdicts {
-			nudge(added)
+			added.Notify()
 			break
 		}
 		taken[r] = f
@@ -105,28 +95,30 @@ func (p *reaper) take(set *map[*Receiver]Failure, added chan struct{}) map[*Rece
 
 // propose proposes the removal of the receivers. If that fails they resume retrying, and their removal is proposed
 // again unless they recover.
-func (p *reaper) propose(ctx context.Context, ripe map[*Receiver]Failure) {
-	op := fsm.Reap{Verdicts: make([]fsm.Verdict, 0, len(ripe))}
-	for r, f := range ripe {
-		op.Verdicts = append(op.Verdicts, fsm.Verdict{Topic: r.topic, Identity: r.id, Serial: r.serial, Reason: reasonText(f)})
+func (p *reaper) propose(ctx context.Context, confirmed map[*Receiver]Failure) {
+	op := fsm.Reap{Verdicts: make([]fsm.Verdict, 0, len(confirmed))}
+	for r, f := range confirmed {
+		v := fsm.Verdict{Topic: r.topic, Identity: r.id, Serial: r.serial, Reason: reasonText(f)}
+		op.Verdicts = append(op.Verdicts, v)
 	}
 	limit, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	result, err := p.hub.group.Propose(limit, op, "delivery")
 	if err != nil {
-		p.hub.log.Warn("dead receivers could not be removed, trying again", "receivers", len(ripe), "error", err)
-		p.postpone(ripe)
-		time.AfterFunc(retryProposal, func() { nudge(p.confirmedAdded) })
+		p.hub.log.Warn("failed to remove dead receivers, retrying", "receivers", len(confirmed), "error", err)
+		p.postpone(confirmed)
+		time.AfterFunc(retryProposal, p.confirmedAdded.Notify)
 		return
 	}
-	for r, f := range ripe {
-		p.hub.log.Info("dead receiver removed", "topic", r.name, "receiver", r.label(), "link", r.link, "reason", f.Err, "index", result.Index)
+	for r, f := range confirmed {
+		p.hub.log.Info("dead receiver removed", "topic", r.name, "receiver", r.label(), "link", r.link,
+			"reason", f.Err, "index", result.Index)
 	}
 }
 
 // postpone keeps the removals for the next proposal. Meanwhile the receivers retry, except after a Hard failure.
-func (p *reaper) postpone(ripe map[*Receiver]Failure) {
-	for r, f := range ripe {
+func (p *reaper) postpone(confirmed map[*Receiver]Failure) {
+	for r, f := range confirmed {
 		p.requeue(r, f)
 		if f.Class != Hard {
 			r.pardon()
@@ -150,7 +142,7 @@ func reasonText(f Failure) string {
 	if f.Err == nil {
 		return ""
 	}
-	const longest = 200
+	const maxLength = 200
 	text := f.Err.Error()
-	return strings.ToValidUTF8(text[:min(len(text), longest)], "")
+	return strings.ToValidUTF8(text[:min(len(text), maxLength)], "")
 }

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -192,12 +193,12 @@ func (r *Receiver) Done(n int) {
 		return
 	}
 	r.queue.Done(n)
-	r.lastOK = r.hub.now()
+	r.lastOK = time.Now()
 	if !r.outage.Over() && r.state == active {
 		r.outage.Success()
 		r.queue.window = r.window
 		r.hub.reaper.withdraw(r)
-		r.log.Info("receiver works again", "topic", r.name, "receiver", r.label(), "link", r.link)
+		r.log.Info("receiver recovered", "topic", r.name, "receiver", r.label(), "link", r.link)
 	}
 }
 
@@ -218,7 +219,7 @@ func (r *Receiver) Return(events []*Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state != closed {
-		r.queue.Return(events, r.hub.nanos())
+		r.queue.Return(events, r.hub.budget.Now())
 	}
 }
 
@@ -227,8 +228,8 @@ func (r *Receiver) Return(events []*Event) {
 func (r *Receiver) Fail(f Failure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now := r.hub.now()
-	unsent := f.Err == errQueueLimit && r.queue.sent.n == 0 && r.address == ""
+	now := time.Now()
+	neverConnected := errors.Is(f.Err, errQueueLimit) && r.queue.sent.n == 0 && r.address == ""
 	f.Err = truncateError(f.Err)
 	r.lastErr, r.lastFail = f.Err, now
 	if r.state >= condemned || r.state == waiting && f.Class != Hard {
@@ -241,13 +242,13 @@ func (r *Receiver) Fail(f Failure) {
 	first := r.outage.Over()
 	next, remove := r.outage.Fail(now, f.Class == Hard, r.rules)
 	if remove {
-		r.finish = unsent && first
+		r.finish = neverConnected && first
 		r.condemn(f)
 		return
 	}
 	if first {
 		r.down = now
-		r.log.Info("delivery fails, trying again", "topic", r.name, "receiver", r.label(), "link", r.link, "error", f.Err)
+		r.log.Info("delivery failed, retrying", "topic", r.name, "receiver", r.label(), "link", r.link, "error", f.Err)
 	}
 	r.pause(next.Sub(now))
 }
@@ -296,7 +297,7 @@ func (r *Receiver) pardon() {
 	if r.state != condemned {
 		return
 	}
-	now := r.hub.now()
+	now := time.Now()
 	r.pause(r.outage.Pardon(now, r.rules).Sub(now))
 }
 
@@ -320,10 +321,8 @@ func (r *Receiver) close(reason Reason) Counts {
 	return counts
 }
 
-func (r *Receiver) urge() { r.sender.Urge() }
-
 // unsent returns the number of waiting and in-flight events, and whether the receiver is currently sending.
-func (r *Receiver) unsent() (n int, hope bool) {
+func (r *Receiver) unsent() (n int, sending bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return int(r.queue.counts.Queued), r.state == active

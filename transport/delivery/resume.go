@@ -30,7 +30,9 @@ func (h *Hub) Resume() {
 		for _, run := range backlog.Runs {
 			events += run.Events
 		}
-		if r := h.find(&owner); err == nil && known && r != nil && r.restore(&owner, backlog.Runs, events) {
+		r := h.find(&owner)
+		restored := err == nil && known && r != nil && r.restore(&owner, backlog.Runs, events)
+		if restored {
 			resumed, kept = append(resumed, r), kept+events
 			continue
 		}
@@ -42,7 +44,7 @@ func (h *Hub) Resume() {
 	b.saved = nil
 	h.log.Info("delivering the events saved at the last stop", "events", kept, "receivers", len(resumed))
 	if dropped > 0 {
-		h.log.Warn("saved events are dropped, as their receivers are gone", "dropped", dropped)
+		h.log.Warn("dropping saved events because their receivers no longer exist", "dropped", dropped)
 		h.mu.Lock()
 		h.gone.Offered += uint64(dropped)
 		h.gone.Dropped[Removed] += uint64(dropped)
@@ -78,8 +80,7 @@ func (r *Receiver) restore(owner *savedOwner, runs []*spool.Run, events int) boo
 	if r.state == closed {
 		return false
 	}
-	r.queue.counts.Offered += uint64(events)
-	r.queue.counts.Queued += uint64(events)
+	r.queue.countOffered(events)
 	for _, run := range runs {
 		r.queue.appendRun(run)
 	}

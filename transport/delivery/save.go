@@ -117,7 +117,7 @@ func (b *Budget) spillAll(ctx context.Context, q *Queue, scratch *[]slot) error 
 			return err
 		}
 	}
-	return errors.New("the stop timeout ran out")
+	return errors.New("the stop timeout expired")
 }
 
 // spillHead moves the head of an idle queue to the front of its spooled events.
@@ -169,4 +169,38 @@ func (b *Budget) writeManifest(ctx context.Context, backlogs []spool.Backlog) er
 		b.config.Log.Warn("the saved backlogs may not survive a power loss", "error", err)
 	}
 	return nil
+}
+
+// Drain waits until all reachable receivers have empty queues, or ctx is done. It returns the number of events left,
+// including those of receivers in an outage. Drain does not stop publishers; the caller should do that first.
+func (h *Hub) Drain(ctx context.Context) (left int) {
+	ticker := time.NewTicker(drainEvery)
+	defer ticker.Stop()
+	for {
+		left, sending := h.flushSenders()
+		if !sending {
+			return left
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return left
+		}
+	}
+}
+
+const drainEvery = 5 * time.Millisecond
+
+// flushSenders urges all senders to send now. It returns the number of undelivered events, and whether any of them
+// belong to an active receiver.
+func (h *Hub) flushSenders() (left int, sending bool) {
+	for _, r := range h.receivers() {
+		n, active := r.unsent()
+		left += n
+		if n > 0 && active {
+			sending = true
+			r.sender.Urge()
+		}
+	}
+	return left, sending
 }

@@ -1,6 +1,12 @@
 package delivery
 
-import "floe/topics"
+import (
+	"bytes"
+	"math"
+	"strings"
+
+	"floe/topics"
+)
 
 // Sender writes the events of one receiver to the network. Protocol adapters implement it. Publishers and timers call
 // its methods, so none may block.
@@ -53,4 +59,74 @@ const (
 type Failure struct {
 	Class Class
 	Err   error
+}
+
+// Finisher is a [Windowed] sender that makes a last attempt for a subscriber whose queue reached its limit before a
+// connection was made. In that case IceStorm has already passed one window of events to Ice, and they arrive although
+// the subscriber is removed.
+type Finisher interface {
+	// Finish is called before Close with the tails of those events, and must not block. Like all events in flight at a
+	// removal, they count as dropped.
+	Finish(tails [][]byte)
+}
+
+// takeWindow returns copies of the first window of events. r.mu must be held.
+func (r *Receiver) takeWindow() (tails [][]byte) {
+	for _, ev := range r.queue.Take(nil, r.window, math.MaxInt) {
+		tails = append(tails, bytes.Clone(ev.Tail))
+	}
+	return tails
+}
+
+// maxErrorText limits the length of a failure's text, in bytes. The text may come from a remote peer, and ends up in
+// the log, in the status of all nodes and in Raft.
+const maxErrorText = 500
+
+// truncateError returns err with its text cut to maxErrorText.
+func truncateError(err error) error {
+	if err == nil {
+		return nil
+	}
+	text := err.Error()
+	if len(text) <= maxErrorText {
+		return err
+	}
+	return &truncatedError{strings.ToValidUTF8(text[:maxErrorText], "") + "...", err}
+}
+
+type truncatedError struct {
+	text string
+	err  error
+}
+
+func (e *truncatedError) Error() string { return e.text }
+func (e *truncatedError) Unwrap() error { return e.err }
+
+// Flusher is a connection with pending output. Flush writes as much as it can without blocking, and leaves the rest to
+// the connection's own goroutine.
+type Flusher interface{ Flush() }
+
+// Burst collects the connections that got output while a protocol adapter processed one read. The adapter's goroutine
+// then writes to each of them once, with [Burst.Flush]. That avoids waking another goroutine, which costs more than
+// sending a single event.
+//
+// The zero value is ready for use by one goroutine. With a nil *Burst, each connection wakes its own goroutine.
+type Burst struct{ due []Flusher }
+
+// Later adds a connection to be flushed. If b is nil it returns false, and the connection must flush itself.
+func (b *Burst) Later(f Flusher) bool {
+	if b == nil {
+		return false
+	}
+	b.due = append(b.due, f)
+	return true
+}
+
+// Flush flushes the collected connections.
+func (b *Burst) Flush() {
+	for i, f := range b.due {
+		b.due[i] = nil
+		f.Flush()
+	}
+	b.due = b.due[:0]
 }

@@ -39,7 +39,8 @@ func (b *Budget) dropFrom(size func(load) int, cause error, drop func(*Queue), e
 func (b *Budget) applyDrop(q *Queue, cause error, drop func(*Queue)) {
 	q.owner.Lock.Lock()
 	before := q.Waiting()
-	if drop(q); q.Waiting() < before && q.limits.Policy == RemoveSubscriber {
+	drop(q)
+	if q.Waiting() < before && q.limits.Policy == RemoveSubscriber {
 		q.overrun = true
 		q.Clear(QueueFull)
 	}

@@ -22,7 +22,8 @@ func (noSink) Put(topics.ID, string, *Event, *Burst, bool) {}
 // instead of [Topic.PublishVia].
 func (h *Hub) Lookup(name string) (t *Topic, sinkOnly bool) {
 	found := h.lookUp(name)
-	if t = found.topic; t == nil {
+	t = found.topic
+	if t == nil {
 		return nil, true
 	}
 	for _, tap := range h.taps {

@@ -61,9 +61,10 @@ func (b *Budget) spill(q *Queue, scratch *[]slot) error {
 
 // fileOf appends one file's worth of the oldest events of d to batch, and at least one event.
 func (b *Budget) fileOf(d *deque, batch []slot) []slot {
-	room := min(maxFile, b.config.Memory/16, b.capacity.Load()/16)
+	space := min(maxFile, b.config.Memory/16, b.capacity.Load()/16)
 	for s := range d.all() {
-		if room -= int64(s.ev.size()); room < 0 && len(batch) > 0 {
+		space -= int64(s.ev.size())
+		if space < 0 && len(batch) > 0 {
 			break
 		}
 		s.ev.Keep()

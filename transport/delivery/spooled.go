@@ -31,7 +31,8 @@ func (q *Queue) appendRun(r *spool.Run) {
 func (q *Queue) shrinkRun(events, bytes int) {
 	s := &q.spooled
 	r := s.runs[0]
-	if r.Events -= events; r.Events == 0 || bytes > r.Bytes {
+	r.Events -= events
+	if r.Events == 0 || bytes > r.Bytes {
 		bytes = r.Bytes
 	}
 	r.Bytes -= bytes
@@ -45,7 +46,8 @@ func (q *Queue) shrinkRun(events, bytes int) {
 	r.File.Release()
 	q.budget.refund(runBytes)
 	s.runs[0] = nil
-	if s.runs = s.runs[1:]; len(s.runs) == 0 {
+	s.runs = s.runs[1:]
+	if len(s.runs) == 0 {
 		s.runs = nil
 		q.budget.spooling.Add(-1)
 	}

@@ -57,7 +57,7 @@ func (h *Hub) Stats() Stats {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := Stats{Total: h.gone}
-	now := h.nanos()
+	now := h.budget.Now()
 	h.topics.Range(func(_, t any) bool {
 		s.add(t.(*Topic).stats(now))
 		return true
@@ -92,8 +92,9 @@ func (r *Receiver) stats(now int64) ReceiverStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := ReceiverStats{
-		Identity: r.id, Serial: r.serial, Link: r.link, Counts: r.acks.current(r.queue.Counts()), QueuedBytes: r.queue.Bytes(),
-		SpooledBytes: r.queue.spooled.bytes, State: r.stateName(), Address: r.address, LastFailure: r.lastFail,
+		Identity: r.id, Serial: r.serial, Link: r.link, Counts: r.acks.current(r.queue.Counts()),
+		QueuedBytes: r.queue.Bytes(), SpooledBytes: r.queue.spooled.bytes,
+		State: r.stateName(), Address: r.address, LastFailure: r.lastFail,
 	}
 	if at, found := r.queue.Oldest(); found {
 		s.Oldest = time.Duration(max(0, now-at))
@@ -123,4 +124,15 @@ func (r *Receiver) setLimits(l Limits) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.queue.SetLimits(l)
+}
+
+// TopicStats returns one topic's part of [Hub.Stats] without visiting the other topics. It is empty if this node has
+// not used the topic.
+func (h *Hub) TopicStats(id topics.ID) TopicStats {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if t, found := h.topics.Load(id); found {
+		return t.(*Topic).stats(h.budget.Now())
+	}
+	return TopicStats{}
 }

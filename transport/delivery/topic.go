@@ -41,21 +41,21 @@ func (t *Topic) Publish(ev *Event, b *Burst) { t.PublishVia(ev, b, t.hub.sink) }
 
 // PublishVia is like Publish, but uses the given sink instead of the hub's.
 func (t *Topic) PublishVia(ev *Event, b *Burst, sink Sink) {
-	f, now := t.current(), t.hub.nanos()
+	f, now := t.current(), t.hub.budget.Now()
 	t.published.Add(1)
-	seen := t.beginRecord(f, ev, Published)
-	t.deliver(f, ev, now, b, seen)
+	record := t.beginRecord(f, ev, Published)
+	t.deliver(f, ev, now, b, record)
 	sink.Put(t.id, t.name, ev, b, true)
 	for i := range f.hops {
 		if hop := &f.hops[i]; topics.Passes(hop.cost, ev.Cost) {
-			seen.cross(i)
-			t.pass(hop, ev, now, b, seen)
+			record.cross(i)
+			t.pass(hop, ev, now, b, record)
 			if hop.target != 0 {
 				sink.Put(hop.target, f.plan.Hops[i].Target.Name, ev, b, true)
 			}
 		}
 	}
-	seen.end()
+	record.end()
 	t.hub.budget.Pace(ev, b)
 }
 
@@ -69,10 +69,10 @@ func (t *Topic) Deliver(ev *Event, b *Burst) {
 func (t *Topic) arrive(ev *Event, b *Burst, came Came) {
 	t.arrived.Add(1)
 	f := t.current()
-	seen := t.beginRecord(f, ev, came)
-	t.deliver(f, ev, t.hub.nanos(), b, seen)
+	record := t.beginRecord(f, ev, came)
+	t.deliver(f, ev, t.hub.budget.Now(), b, record)
 	t.hub.sink.Put(t.id, t.name, ev, b, came != AsMessage)
-	seen.end()
+	record.end()
 }
 
 // PublishTo delivers an event to one subscriber only, and reports whether that subscriber exists.
@@ -82,16 +82,16 @@ func (t *Topic) PublishTo(id topics.Identity, ev *Event, b *Burst) bool {
 	if r == nil {
 		return false
 	}
-	seen := t.beginRecord(f, ev, ToOne)
-	r.offer(ev, t.hub.nanos(), b, seen)
-	seen.end()
+	record := t.beginRecord(f, ev, ToOne)
+	r.offer(ev, t.hub.budget.Now(), b, record)
+	record.end()
 	t.hub.budget.Pace(ev, b)
 	return true
 }
 
-func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, seen *Traced) {
+func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, record *Traced) {
 	for _, r := range f.own {
-		r.offer(ev, now, b, seen)
+		r.offer(ev, now, b, record)
 	}
 	if f.plan != nil {
 		t.hub.tap(t.id, ev)
@@ -99,10 +99,10 @@ func (t *Topic) deliver(f *fanout, ev *Event, now int64, b *Burst, seen *Traced)
 }
 
 // pass forwards an event over one link.
-func (t *Topic) pass(hop *hop, ev *Event, now int64, b *Burst, seen *Traced) {
+func (t *Topic) pass(hop *hop, ev *Event, now int64, b *Burst, record *Traced) {
 	hop.passed.Add(1)
 	for _, r := range hop.receivers {
-		r.offer(ev, now, b, seen)
+		r.offer(ev, now, b, record)
 	}
 	if hop.target != 0 {
 		t.hub.tap(hop.target, ev)

@@ -72,8 +72,8 @@ type Trace struct {
 
 // End stops the trace, and stops following the events whose records were not read.
 func (t *Trace) End() {
-	for _, seen := range t.Watch.End() {
-		seen.forget()
+	for _, record := range t.Watch.End() {
+		record.forget()
 	}
 }
 
@@ -101,10 +101,11 @@ func (t *Topic) newRecord(f *fanout, ev *Event, came Came) *Traced {
 	}
 	ev.Keep()
 	parts := ev.Parts()
-	operation := parts.Operation
 	cost, _ := parts.Context.Lookup("cost")
+	truncate := func(text []byte) string { return string(text[:min(len(text), maxTraceText)]) }
 	return &Traced{
-		At: time.Now(), Came: came, Operation: string(operation[:min(len(operation), maxTraceText)]), Size: len(ev.Tail), Cost: ev.Cost, CostText: string(cost[:min(len(cost), maxTraceText)]),
+		At: time.Now(), Came: came, Size: len(ev.Tail), Cost: ev.Cost,
+		Operation: truncate(parts.Operation), CostText: truncate(cost),
 		View: t.hub.group.View(), Plan: f.plan, hop: -1, watches: wanted,
 	}
 }
@@ -150,8 +151,7 @@ func (t *Traced) clone() *Traced {
 	c := *t
 	c.Offers = make([]*Offer, len(t.Offers))
 	for i, o := range t.Offers {
-		one := *o
-		c.Offers[i] = &one
+		c.Offers[i] = new(*o)
 	}
 	return &c
 }

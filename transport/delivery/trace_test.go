@@ -10,20 +10,21 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"floe/fsm"
 	"floe/topics"
 )
 
 // nextRecord returns the next record with its current outcome, without waiting for that to settle.
 func nextRecord(t *testing.T, trace *Trace) *Traced {
 	t.Helper()
-	seen, err := trace.Next(t.Context())
+	record, err := trace.Next(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	now, cancel := context.WithCancel(t.Context())
 	cancel()
-	seen.Settle(now)
-	return seen
+	record.Settle(now)
+	return record
 }
 
 // text formats a record as one line per receiver.
@@ -71,23 +72,24 @@ func TestTraceListsReceiversOfEachEvent(t *testing.T) {
 		came Came
 		to   []string
 	}{{Published, []string{own, linked}}, {OverLink, []string{own}}, {AsMessage, []string{own}}, {ToOne, []string{own}}} {
-		seen := nextRecord(t, trace)
-		if diff := cmp.Diff(seen.text(), want.to); diff != "" || seen.Came != want.came {
-			t.Errorf("%s, want %s (-got +want):\n%s", seen.Came, want.came, diff)
+		record := nextRecord(t, trace)
+		if diff := cmp.Diff(record.text(), want.to); diff != "" || record.Came != want.came {
+			t.Errorf("%s, want %s (-got +want):\n%s", record.Came, want.came, diff)
 		}
-		if seen.Operation != "tick" || seen.Cost != 4 || seen.Size != len(ev.Tail) || seen.Plan.Topic.Name != "a" || seen.More != 0 {
-			t.Errorf("%s: %+v", seen.Came, seen)
+		if record.Operation != "tick" || record.Cost != 4 || record.Size != len(ev.Tail) || record.Plan.Topic.Name != "a" || record.More != 0 {
+			t.Errorf("%s: %+v", record.Came, record)
 		}
 	}
 	now, cancel := context.WithCancel(t.Context())
 	cancel()
-	if seen, err := trace.Next(now); err == nil {
-		t.Errorf("a fifth one of four: %+v", seen)
+	if record, err := trace.Next(now); err == nil {
+		t.Errorf("Next() = %+v, want no record after the four requested", record)
 	}
 	if !trace.Alive() {
-		t.Error("the topic is gone")
+		t.Error("Alive() = false, want true")
 	}
-	if g.change(func(old *topics.Graph) *topics.Graph { next, _ := old.Destroy("a"); return next }); trace.Alive() {
+	g.Commit(fsm.DestroyTopic{Name: "a", Force: true})
+	if trace.Alive() {
 		t.Error("a topic that was destroyed is alive")
 	}
 }
@@ -115,9 +117,9 @@ func TestTraceListsBothCopiesOverSelfLink(t *testing.T) {
 	defer trace.End()
 	h.Topic("a").Publish(event("x", nil), nil)
 	o.r.Done(len(o.r.Take(nil, 1, 1<<20)))
-	seen := nextRecord(t, trace)
-	if diff := cmp.Diff(seen.text(), []string{"-1 a/s delivered, 0 before", "0 a/s waiting, 1 before"}); diff != "" || seen.More != 0 {
-		t.Errorf("%d more (-got +want):\n%s", seen.More, diff)
+	record := nextRecord(t, trace)
+	if diff := cmp.Diff(record.text(), []string{"-1 a/s delivered, 0 before", "0 a/s waiting, 1 before"}); diff != "" || record.More != 0 {
+		t.Errorf("%d more (-got +want):\n%s", record.More, diff)
 	}
 }
 
@@ -125,45 +127,45 @@ func TestTraceListsBothCopiesOverSelfLink(t *testing.T) {
 func TestTraceOutcomeFollowsSenderReports(t *testing.T) {
 	take := func(r *Receiver, n int) { r.Take(nil, n, 1<<20) }
 	down := Failure{Class: Unreachable, Err: errors.New("connection refused")}
-	for _, story := range []struct {
+	for _, test := range []struct {
 		name  string
 		after func(r *Receiver, publish func())
 		want  string
 	}{
 		{"nothing", func(*Receiver, func()) {}, "waiting, 1 before"},
-		{"the one before left", func(r *Receiver, _ func()) { take(r, 1); r.Done(1) }, "waiting, 1 before"},
+		{"the first was delivered", func(r *Receiver, _ func()) { take(r, 1); r.Done(1) }, "waiting, 1 before"},
 		{"both were taken", func(r *Receiver, _ func()) { take(r, 2) }, "sent, 1 before"},
-		{"one of both left", func(r *Receiver, _ func()) { take(r, 2); r.Done(1) }, "sent, 1 before"},
-		{"both left", func(r *Receiver, _ func()) { take(r, 2); r.Done(1); r.Done(1) }, "delivered, 1 before"},
+		{"one of the two was delivered", func(r *Receiver, _ func()) { take(r, 2); r.Done(1) }, "sent, 1 before"},
+		{"both were delivered", func(r *Receiver, _ func()) { take(r, 2); r.Done(1); r.Done(1) }, "delivered, 1 before"},
 		{"both were lost", func(r *Receiver, _ func()) { take(r, 2); r.Lose(2, Doubtful) }, "dropped, 1 before, 2 doubtful"},
-		{"one of both was lost", func(r *Receiver, _ func()) { take(r, 2); r.Lose(1, Refused); r.Done(1) }, "delivered_or_dropped, 1 before, 1 refused"},
-		{"it was returned", func(r *Receiver, _ func()) { events := r.Take(nil, 2, 1<<20); r.Done(1); r.Return(events[1:]) }, "waiting, 1 before"},
-		{"the one before was returned", func(r *Receiver, _ func()) { r.Return(r.Take(nil, 2, 1<<20)[:1]); r.Done(1) }, "delivered, 1 before"},
-		{"later ones were answered", func(r *Receiver, publish func()) {
+		{"one of the two was lost", func(r *Receiver, _ func()) { take(r, 2); r.Lose(1, Refused); r.Done(1) }, "delivered_or_dropped, 1 before, 1 refused"},
+		{"the second was returned", func(r *Receiver, _ func()) { events := r.Take(nil, 2, 1<<20); r.Done(1); r.Return(events[1:]) }, "waiting, 1 before"},
+		{"the first was returned", func(r *Receiver, _ func()) { r.Return(r.Take(nil, 2, 1<<20)[:1]); r.Done(1) }, "delivered, 1 before"},
+		{"later events were delivered", func(r *Receiver, publish func()) {
 			for range 10 {
 				publish()
 				r.Take(nil, 3, 1<<20)
 			}
 			r.Done(11)
 		}, "sent, 1 before"},
-		{"it can't be reached", func(r *Receiver, _ func()) { r.Fail(down) }, "waiting, 1 before, retrying: connection refused"},
-		{"it was removed", func(r *Receiver, _ func()) { r.close(Removed) }, "dropped, 1 before, 1 removed, removed: connection refused"},
+		{"the receiver is unreachable", func(r *Receiver, _ func()) { r.Fail(down) }, "waiting, 1 before, retrying: connection refused"},
+		{"the receiver was removed", func(r *Receiver, _ func()) { r.close(Removed) }, "dropped, 1 before, 1 removed, removed: connection refused"},
 	} {
-		t.Run(story.name, func(t *testing.T) {
+		t.Run(test.name, func(t *testing.T) {
 			g, o := newGroup(), &manualOpener{}
 			g.create("a")
 			g.subscribe("a", "s", topics.Setting{Key: "retryCount", Value: "-1"})
 			h := start(t, Config{Group: g, Opener: o})
 			publish := func() { h.Topic("a").Publish(event("x", nil), nil) }
 			publish()
-			if strings.Contains(story.want, "removed") {
+			if strings.Contains(test.want, "removed") {
 				o.r.Fail(down)
 			}
 			trace := h.Topic("a").Trace(1)
 			defer trace.End()
 			publish()
-			story.after(o.r, publish)
-			if diff := cmp.Diff(nextRecord(t, trace).text(), []string{"-1 a/s " + story.want}); diff != "" {
+			test.after(o.r, publish)
+			if diff := cmp.Diff(nextRecord(t, trace).text(), []string{"-1 a/s " + test.want}); diff != "" {
 				t.Errorf("(-got +want):\n%s", diff)
 			}
 		})
@@ -200,14 +202,7 @@ func TestTraceReportsRMRLinksAndClosedReceivers(t *testing.T) {
 	g, o := newGroup(), &manualOpener{}
 	g.create("a")
 	g.subscribe("a", "s")
-	to := topics.Messages{MType: 7, SubID: -1}
-	g.change(func(old *topics.Graph) *topics.Graph {
-		next, _, err := old.LinkRemote("a", topics.Remote{Messages: &to, Identity: topics.Identity{Category: "rmr", Name: "7"}}, 0, false)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return next
-	})
+	g.linkMessages("a", "7", 0)
 	var refuse error
 	h := New(Config{Group: g, Opener: o, Messages: func(topics.Messages, *Event) error { return refuse }})
 	publish := func() []string {
@@ -235,7 +230,7 @@ func TestTracesDuringPublishing(t *testing.T) {
 	g.subscribe("b", "t")
 	h := start(t, Config{Group: g, Opener: discard{}})
 	ctx, stop := context.WithCancel(t.Context())
-	var publishers, lookers sync.WaitGroup
+	var publishers, tracers sync.WaitGroup
 	for range 2 {
 		publishers.Go(func() {
 			for ctx.Err() == nil {
@@ -244,19 +239,19 @@ func TestTracesDuringPublishing(t *testing.T) {
 		})
 	}
 	for range 3 {
-		lookers.Go(func() {
+		tracers.Go(func() {
 			for range 20 {
 				trace := h.Topic("a").Trace(5)
 				for range 5 {
-					seen, err := trace.Next(t.Context())
+					record, err := trace.Next(t.Context())
 					if err != nil {
 						t.Error(err)
 						continue
 					}
-					seen.Settle(t.Context())
-					for _, o := range seen.Offers { // a queue may overflow while its sender is not scheduled
-						if len(seen.Offers) != 2 || o.Fate != Delivered && (o.Fate != Dropped || o.Dropped[QueueFull] != 1) {
-							t.Errorf("got %q", seen.text())
+					record.Settle(t.Context())
+					for _, o := range record.Offers { // a queue may overflow while its sender is not scheduled
+						if len(record.Offers) != 2 || o.Fate != Delivered && (o.Fate != Dropped || o.Dropped[QueueFull] != 1) {
+							t.Errorf("got %q", record.text())
 						}
 					}
 				}
@@ -264,7 +259,7 @@ func TestTracesDuringPublishing(t *testing.T) {
 			}
 		})
 	}
-	lookers.Wait()
+	tracers.Wait()
 	stop()
 	publishers.Wait()
 }
@@ -279,7 +274,8 @@ func TestTraceRecordIsLimitedInSize(t *testing.T) {
 	trace := h.Topic("a").Trace(1)
 	defer trace.End()
 	h.Topic("a").Publish(event(strings.Repeat("o", 2*maxTraceText), nil), nil)
-	if seen := nextRecord(t, trace); len(seen.Offers) != maxOffers || seen.More != 5 || len(seen.Operation) != maxTraceText {
-		t.Errorf("%d told of, %d more, operation of %d bytes", len(seen.Offers), seen.More, len(seen.Operation))
+	if record := nextRecord(t, trace); len(record.Offers) != maxOffers || record.More != 5 || len(record.Operation) != maxTraceText {
+		t.Errorf("offers, more, operation length = %d, %d, %d, want %d, 5, %d",
+			len(record.Offers), record.More, len(record.Operation), maxOffers, maxTraceText)
 	}
 }

@@ -5,34 +5,30 @@ package trace
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"floe/cluster/wake"
 )
 
 // capacity limits the unread records of one watch. A record's size is the number of receivers, links or copies that it
 // lists.
-const room = 1 << 14
+const capacity = 1 << 14
 
 // settleTime is how long after its arrival a traced item's outcome is awaited. It exceeds the second for which batched
 // events are held back. pollInterval is how often the outcome is checked.
 const (
-	settleTime = 2 * time.Second
-	lookEvery  = 10 * time.Millisecond
+	settleTime   = 2 * time.Second
+	pollInterval = 10 * time.Millisecond
 )
 
 // Settle polls until settled returns true, until two seconds after the arrival time came, or until ctx is done.
 func Settle(ctx context.Context, came time.Time, settled func() bool) {
 	ctx, cancel := context.WithDeadline(ctx, came.Add(settleTime))
 	defer cancel()
-	ticker := time.NewTicker(lookEvery)
-	defer ticker.Stop()
-	for !settled() {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for !settled() && wake.After(ctx, pollInterval) {
 	}
 }
 
@@ -53,7 +49,7 @@ func (w *Watches[F, R]) All() []*Watch[F, R] {
 
 // Begin adds a watch for the next count records. Call [Watch.End] when done.
 func (w *Watches[F, R]) Begin(filter F, count int) *Watch[F, R] {
-	one := &Watch[F, R]{Filter: filter, of: w, left: count, more: make(chan struct{}, 1)}
+	one := &Watch[F, R]{Filter: filter, of: w, left: count, more: wake.NewSignal()}
 	w.change(func(all []*Watch[F, R]) []*Watch[F, R] { return append(all, one) })
 	return one
 }
@@ -62,7 +58,7 @@ func (w *Watches[F, R]) Begin(filter F, count int) *Watch[F, R] {
 func (w *Watches[F, R]) change(f func([]*Watch[F, R]) []*Watch[F, R]) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	all := f(append([]*Watch[F, R](nil), w.All()...))
+	all := f(slices.Clone(w.All()))
 	if len(all) == 0 {
 		w.all.Store(nil)
 		return
@@ -74,11 +70,11 @@ func (w *Watches[F, R]) change(f func([]*Watch[F, R]) []*Watch[F, R]) {
 type Watch[F, R any] struct {
 	Filter F
 	of     *Watches[F, R]
-	more   chan struct{} // notified when a record is added
+	more   wake.Signal // notified when a record is added
 
 	mu     sync.Mutex
 	left   int // records still wanted
-	told   []sized[R]
+	unread []sized[R]
 	held   int // total size of the unread records
 	missed uint64
 }
@@ -93,7 +89,7 @@ type sized[R any] struct {
 func (w *Watch[F, R]) Wants() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.left > 0 && w.held >= room {
+	if w.left > 0 && w.held >= capacity {
 		w.missed++
 		return false
 	}
@@ -108,12 +104,9 @@ func (w *Watch[F, R]) Tell(record R, size int) bool {
 		return false
 	}
 	w.left--
-	w.told = append(w.told, sized[R]{record, size})
+	w.unread = append(w.unread, sized[R]{record, size})
 	w.held += size
-	select {
-	case w.more <- struct{}{}:
-	default:
-	}
+	w.more.Notify()
 	return true
 }
 
@@ -135,12 +128,12 @@ func (w *Watch[F, R]) Next(ctx context.Context) (R, error) {
 func (w *Watch[F, R]) take() (record R, found bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.told) == 0 {
+	if len(w.unread) == 0 {
 		return record, false
 	}
-	first := w.told[0]
-	w.told[0] = sized[R]{}
-	w.told = w.told[1:]
+	first := w.unread[0]
+	w.unread[0] = sized[R]{}
+	w.unread = w.unread[1:]
 	w.held -= first.size
 	return first.record, true
 }
@@ -157,19 +150,13 @@ func (w *Watch[F, R]) Missed() uint64 {
 // End stops the watch and returns its unread records. It may be called more than once.
 func (w *Watch[F, R]) End() (unread []R) {
 	w.of.change(func(all []*Watch[F, R]) []*Watch[F, R] {
-		kept := all[:0]
-		for _, one := range all {
-			if one != w {
-				kept = append(kept, one)
-			}
-		}
-		return kept
+		return slices.DeleteFunc(all, func(other *Watch[F, R]) bool { return other == w })
 	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, one := range w.told {
+	for _, one := range w.unread {
 		unread = append(unread, one.record)
 	}
-	w.told, w.left, w.held = nil, 0, 0
+	w.unread, w.left, w.held = nil, 0, 0
 	return unread
 }

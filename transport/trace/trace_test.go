@@ -11,10 +11,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestWatchGetsWhatItWants(t *testing.T) {
+func TestWatchReceivesRequestedNumberOfRecords(t *testing.T) {
 	var w Watches[string, int]
 	if w.All() != nil {
-		t.Error("somebody looks on before anybody began")
+		t.Error("All() of the zero value is not nil")
 	}
 	a, b := w.Begin("a", 2), w.Begin("b", 1)
 	for i := range 3 {
@@ -35,43 +35,44 @@ func TestWatchGetsWhatItWants(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if got, err := a.Next(ended); !errors.Is(err, context.Canceled) {
-		t.Errorf("a third one of two: %d, %v", got, err)
+		t.Errorf("third Next() = %d, %v, want context.Canceled", got, err)
 	}
 	if left := a.End(); left != nil || a.Wants() || a.Tell(9, 1) {
-		t.Errorf("after its end it has %v, or takes more", left)
+		t.Errorf("End() = %v, want nil and no further records accepted", left)
 	}
 	a.End()
 	if all := w.All(); len(all) != 1 || all[0] != b {
-		t.Errorf("after the end of a: %v", all)
+		t.Errorf("All() after a.End() = %v, want only b", all)
 	}
-	if b.End(); w.All() != nil {
-		t.Error("somebody looks on after all ended")
+	b.End()
+	if w.All() != nil {
+		t.Error("All() is not nil after all watches ended")
 	}
 }
 
-func TestWatchIsBounded(t *testing.T) {
+func TestFullWatchCountsMissedRecords(t *testing.T) {
 	var w Watches[struct{}, int]
 	one := w.Begin(struct{}{}, 1000)
 	defer one.End()
-	told := 0
+	added := 0
 	for range 10 {
 		if one.Wants() {
-			one.Tell(told, room/4)
-			told++
+			one.Tell(added, capacity/4)
+			added++
 		}
 	}
-	if told != 4 || one.Missed() != 6 || one.Missed() != 0 {
-		t.Errorf("%d told, and not 6 missed once", told)
+	if added != 4 || one.Missed() != 6 || one.Missed() != 0 {
+		t.Errorf("records added = %d, want 4, with 6 misses reported once", added)
 	}
 	if _, err := one.Next(t.Context()); err != nil || !one.Wants() || one.Missed() != 0 {
-		t.Errorf("no room after one was read, %v", err)
+		t.Errorf("Next() = %v, want nil and capacity for another record", err)
 	}
 	if left := one.End(); len(left) != 3 || left[0] != 1 {
-		t.Errorf("not read were %v", left)
+		t.Errorf("End() = %v, want [1 2 3]", left)
 	}
 }
 
-func TestWatchesComeAndGo(t *testing.T) {
+func TestWatchesBeginAndEndDuringWrites(t *testing.T) {
 	var w Watches[struct{}, int]
 	var all sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
@@ -86,9 +87,9 @@ func TestWatchesComeAndGo(t *testing.T) {
 			}
 		})
 	}
-	var lookers sync.WaitGroup
+	var tracers sync.WaitGroup
 	for range 3 {
-		lookers.Go(func() {
+		tracers.Go(func() {
 			for range 50 {
 				one := w.Begin(struct{}{}, 3)
 				for range 3 {
@@ -100,10 +101,10 @@ func TestWatchesComeAndGo(t *testing.T) {
 			}
 		})
 	}
-	lookers.Wait()
+	tracers.Wait()
 	stop()
 	all.Wait()
 	if w.All() != nil {
-		t.Error("somebody looks on after all ended")
+		t.Error("All() is not nil after all watches ended")
 	}
 }

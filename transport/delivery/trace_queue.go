@@ -22,7 +22,8 @@ func (q *Queue) follow(ev *Event, traces int) *followed {
 
 // forget releases one trace's interest in f.
 func (q *Queue) forget(f *followed) {
-	if f.traces--; f.traces == 0 && q.followed[f.ev] == f {
+	f.traces--
+	if f.traces == 0 && q.followed[f.ev] == f {
 		q.unfollow(f)
 	}
 }

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"errors"
+	"time"
 
 	"floe/fsm"
 	"floe/topics"
@@ -51,7 +52,7 @@ func (r *Receiver) sendAsMessage(ev *Event, t *Traced) {
 			reason = unsent.Reason
 		}
 		r.queue.Lose(1, reason)
-		r.lastErr, r.lastFail = truncateError(err), r.hub.now()
+		r.lastErr, r.lastFail = truncateError(err), time.Now()
 	}
 	if t != nil {
 		t.endMessageOffer(r, err, reason)

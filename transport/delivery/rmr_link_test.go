@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"floe/fsm"
 	"floe/topics"
 )
 
@@ -17,10 +18,7 @@ func (g *fakeGroup) linkMessages(from, to string, cost int32) {
 	if err != nil {
 		panic(err)
 	}
-	g.change(func(old *topics.Graph) *topics.Graph {
-		next, _, _ := old.LinkRemote(from, topics.ToMessages(m), cost, false)
-		return next
-	})
+	g.Commit(fsm.Link{From: from, Remote: new(topics.ToMessages(m)), Cost: cost})
 }
 
 // outbox records the events that are sent as RMR messages.
@@ -49,21 +47,18 @@ func TestRMRLinksObeyCostAndOneHopRules(t *testing.T) {
 	g.subscribe("b", "s")
 	h := start(t, Config{Group: g, Opener: o, Messages: out.send})
 	h.Topic("a").Publish(event("cheap", map[string]string{"cost": "1"}), nil)
-	h.Topic("a").Publish(event("dear", map[string]string{"cost": "2"}), nil)
+	h.Topic("a").Publish(event("expensive", map[string]string{"cost": "2"}), nil)
 	h.Topic("b").Deliver(event("linked", nil), nil)
 	if err := h.DeliverMessage("b", event("message", nil)); err != nil {
 		t.Error(err)
 	}
-	if diff := cmp.Diff(out.sent, []string{"cheap as 7", "cheap as 7/3", "dear as 7/3"}); diff != "" {
+	if diff := cmp.Diff(out.sent, []string{"cheap as 7", "cheap as 7/3", "expensive as 7/3"}); diff != "" {
 		t.Errorf("sent (-) want (+):\n%s", diff)
 	}
-	if diff := cmp.Diff(o.got("b/s"), []string{"cheap", "dear", "linked", "message"}); diff != "" {
+	if diff := cmp.Diff(o.got("b/s"), []string{"cheap", "expensive", "linked", "message"}); diff != "" {
 		t.Errorf("got (-) want (+):\n%s", diff)
 	}
-	g.change(func(old *topics.Graph) *topics.Graph {
-		next, _ := old.Unlink("a", topics.Identity{Name: "7/3", Category: "rmr"})
-		return next
-	})
+	g.Commit(fsm.Unlink{From: "a", Target: topics.Identity{Name: "7/3", Category: "rmr"}})
 	h.Topic("a").Publish(event("late", nil), nil)
 	if got, want := out.sent[3:], []string{"late as 7"}; !cmp.Equal(got, want) {
 		t.Errorf("after unlink: %v, want %v", got, want)
@@ -83,9 +78,9 @@ func TestRMRLinkCountsUnsendableEvents(t *testing.T) {
 		reason Reason
 		text   string
 	}{
-		"a reason of its own": {(&outbox{fail: &Unsent{BadMEID, "too long"}}).send, BadMEID, "too long"},
-		"any error":           {(&outbox{fail: errors.New("broken")}).send, Refused, "broken"},
-		"nobody to send":      {nil, Refused, "this node sends no messages"},
+		"error with a reason": {(&outbox{fail: &Unsent{BadMEID, "too long"}}).send, BadMEID, "too long"},
+		"other error":         {(&outbox{fail: errors.New("broken")}).send, Refused, "broken"},
+		"no relay":            {nil, Refused, "this node sends no messages"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newGroup()
@@ -98,7 +93,7 @@ func TestRMRLinkCountsUnsendableEvents(t *testing.T) {
 			want := Counts{Offered: 2}
 			want.Dropped[c.reason] = 2
 			if diff := cmp.Diff(s.Counts, want); diff != "" || s.LastError != c.text || s.LastFailure.IsZero() || s.State != "idle" || !s.Link {
-				t.Errorf("figures %+v\n%s", s, diff)
+				t.Errorf("stats = %+v, want an idle link with error %q; counts (-got +want):\n%s", s, c.text, diff)
 			}
 		})
 	}

@@ -55,11 +55,15 @@ type Offer struct {
 // beginOffer starts the record for r, and returns the event to offer. If r's queue already follows ev, that is a copy,
 // so that the two can be told apart. r.mu must be held.
 func (t *Traced) beginOffer(ev *Event, r *Receiver) *Event {
-	if t.current = nil; len(t.Offers) >= maxOffers {
+	t.current = nil
+	if len(t.Offers) >= maxOffers {
 		t.More++
 		return ev
 	}
-	o := &Offer{Topic: r.name, Identity: r.id, Link: r.link, Hop: t.hop, Before: r.queue.counts.Queued, State: r.stateName(), r: r}
+	o := &Offer{
+		Topic: r.name, Identity: r.id, Link: r.link, Hop: t.hop, Before: r.queue.counts.Queued,
+		State: r.stateName(), r: r,
+	}
 	switch {
 	case r.state == closed:
 		o.Fate = Gone

@@ -32,13 +32,13 @@ func TestTraceModel(t *testing.T) {
 			m.finish(len(m.inFlight))
 		}
 		m.check(t, seed)
-		for _, seen := range m.traced {
-			if seen.Offers[0].Fate <= Sent {
-				t.Errorf("seed %d: in the end %q", seed, seen.text())
+		for _, record := range m.traced {
+			if record.Offers[0].Fate <= Sent {
+				t.Errorf("seed %d: final record = %q, want a final outcome", seed, record.text())
 			}
 		}
 		if o.r.queue.followed != nil {
-			t.Errorf("seed %d: in the end %d are followed", seed, len(o.r.queue.followed))
+			t.Errorf("seed %d: followed events = %d, want 0", seed, len(o.r.queue.followed))
 		}
 	}
 }
@@ -81,8 +81,8 @@ func (m *traceModel) publish() {
 	m.topic.Publish(ev, nil)
 	m.waiting = append(m.waiting, ev)
 	m.trim()
-	if seen, err := trace.Next(context.Background()); err == nil {
-		m.traced, m.events = append(m.traced, seen), append(m.events, ev)
+	if record, err := trace.Next(context.Background()); err == nil {
+		m.traced, m.events = append(m.traced, record), append(m.events, ev)
 	}
 }
 
@@ -95,14 +95,14 @@ func (m *traceModel) trim() {
 }
 
 func (m *traceModel) take() {
-	room := 1 + m.IntN(modelQueue)
+	limit := 1 + m.IntN(modelQueue)
 	switch {
 	case m.twoway:
-		room = 5 - len(m.inFlight)
+		limit = 5 - len(m.inFlight)
 	case len(m.inFlight) > 0:
 		return
 	}
-	taken := m.opener.r.Take(nil, room, 1<<20)
+	taken := m.opener.r.Take(nil, limit, 1<<20)
 	m.waiting = m.waiting[len(taken):]
 	for _, ev := range taken {
 		if m.IntN(10) > 0 {
@@ -147,11 +147,11 @@ func (m *traceModel) report(n int, lose bool) {
 // check compares the traced outcomes with the true ones.
 func (m *traceModel) check(t *testing.T, seed uint64) {
 	t.Helper()
-	for i, seen := range m.traced {
-		seen.settled()
+	for i, record := range m.traced {
+		record.settled()
 		fate, left := m.outcomes[m.events[i]]
 		right := false
-		switch claim := seen.Offers[0].Fate; claim {
+		switch claim := record.Offers[0].Fate; claim {
 		case Waiting:
 			right = slices.Contains(m.waiting, m.events[i])
 		case Sent:
@@ -162,7 +162,7 @@ func (m *traceModel) check(t *testing.T, seed uint64) {
 			right = left && claim == fate
 		}
 		if !right {
-			t.Fatalf("seed %d: claims %q of what left: %t, %s", seed, seen.text(), left, fate)
+			t.Fatalf("seed %d: record = %q, but left the queue = %t, true outcome = %s", seed, record.text(), left, fate)
 		}
 	}
 }
