@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// accept takes connections from next until Shutdown.
+// accept serves the connections that next returns, until Shutdown.
 func (p *Port) accept(next func() (net.Conn, error)) {
 	var last net.Conn
 	counted := func() (_ net.Conn, err error) {
@@ -25,63 +25,63 @@ func (p *Port) accept(next func() (net.Conn, error)) {
 	})
 }
 
-// open reads the preamble and hands the connection, which runs on tcp, to its kind.
+// open performs the handshake on an accepted connection and dispatches it by kind. tcp is the underlying socket.
 func (p *Port) open(accepted net.Conn, tcp tcpConn, released func()) {
-	tune(tcp, 2*p.cfg.PeerTimeout)
+	detectDeadPeer(tcp, 2*p.cfg.PeerTimeout)
 	w := newWindowed(accepted, tcp, false)
 	var nc net.Conn = w
 	if p.cfg.WrapAccepted != nil {
 		nc = p.cfg.WrapAccepted(w)
 	}
-	// Two sets take turns, so that Shutdown can tell the two states apart;
-	// the connection ends, and is released, when it leaves its last one.
-	early, ok := p.handshaking.add(nc, nil)
+	// A connection moves from p.handshaking to p.accepted, so that Shutdown can close unfinished handshakes first. It
+	// is released when it leaves the last set that it was in.
+	pending, ok := p.handshaking.add(nc, nil)
 	if !ok {
 		released()
 		return
 	}
 	hello, err := p.handshake(nc)
 	if err != nil {
-		_ = early.Close() // err is the one that matters
+		_ = pending.Close()
 		released()
 		p.reject(nc.RemoteAddr(), err)
 		return
 	}
 	k := hello.kind
-	if k != kindRPC && abroad(nc) {
-		_ = early.Close()
+	if k != kindRPC && isForeign(nc) {
+		_ = pending.Close()
 		released()
-		p.reject(nc.RemoteAddr(), fmt.Errorf("%s: %w", k, errAbroad))
+		p.reject(nc.RemoteAddr(), fmt.Errorf("%s: %w", k, errForeign))
 		return
 	}
-	w.carry(k)
-	if w.on.Store(k == kindEvents || k == kindRPC); k == kindGossip && nc == w {
-		nc = accepted // as it is
+	w.setKind(k)
+	w.on.Store(k == kindEvents || k == kindRPC)
+	if k == kindGossip && nc == w {
+		nc = accepted // gossip needs no send window
 	}
 	if p.cfg.WrapAccepted == nil && hello.version > plainVersion {
-		nc = seal(nc, p.cfg.StallTimeout)
+		nc = newRecordConn(nc, p.cfg.StallTimeout)
 	}
 	c, ok := p.accepted.add(nc, released)
-	p.handshaking.remove(early)
+	p.handshaking.remove(pending)
 	if ok {
 		p.dispatch(c, w, k)
 	}
 }
 
-// reject counts a failed handshake, unless the peer just looked in or the
-// port is closing.
+// reject logs and counts a failed handshake, unless it was a port probe or the port is shutting down.
 func (p *Port) reject(peer net.Addr, err error) {
-	if !errors.Is(err, errSilentProbe) && !p.isDraining() {
+	if !errors.Is(err, errProbe) && !p.isDraining() {
 		p.gate.BadInput(peer, err)
 	}
 }
 
 func (p *Port) isDraining() bool { return p.draining.Err() != nil }
 
-// errSilentProbe: connected and left without a byte, as port probes do.
-var errSilentProbe = errors.New("closed without a byte")
+// errProbe marks a connection that closed without sending anything, as port probes do.
+var errProbe = errors.New("closed without a byte")
 
-// handshake reads the preamble within the handshake timeout and answers it.
+// handshake reads the preamble within the handshake timeout and responds to it.
 func (p *Port) handshake(nc net.Conn) (preamble, error) {
 	if err := nc.SetDeadline(time.Now().Add(p.cfg.HandshakeTimeout)); err != nil {
 		return preamble{}, err
@@ -91,29 +91,29 @@ func (p *Port) handshake(nc net.Conn) (preamble, error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return preamble{}, fmt.Errorf("no preamble within %s: %w", p.cfg.HandshakeTimeout, errNoPreamble)
 	case n == 0 && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
-		return preamble{}, errSilentProbe
+		return preamble{}, errProbe
 	case err != nil:
 		return preamble{}, err
 	}
-	answer := preamble{version: hello.version, kind: hello.kind, status: p.judge(hello)}
-	if answer.status == statusVersion {
-		answer.version = version // a lower one would have the dialler give up checksums
+	response := preamble{version: hello.version, kind: hello.kind, status: p.statusFor(hello)}
+	if response.status == statusVersion {
+		response.version = version // a lower version would make the dialer drop checksums
 	}
-	b := answer.bytes()
+	b := response.bytes()
 	if _, err := nc.Write(b[:]); err != nil {
 		return preamble{}, err
 	}
-	switch answer.status {
+	switch response.status {
 	case statusVersion, statusKind:
 		return preamble{}, fmt.Errorf("preamble of version %d, %s", hello.version, hello.kind)
 	case statusClosed:
-		return preamble{}, errSilentProbe // told so; no fault of the peer
+		return preamble{}, errProbe // not the peer's fault, so not counted as bad input
 	}
 	return hello, nc.SetDeadline(time.Time{})
 }
 
-// judge decides how a preamble is answered.
-func (p *Port) judge(hello preamble) status {
+// statusFor returns the status with which to respond to a preamble.
+func (p *Port) statusFor(hello preamble) status {
 	if hello.version < plainVersion || hello.version > version || hello.status != statusOK {
 		return statusVersion
 	}
@@ -136,7 +136,7 @@ func (p *Port) judge(hello preamble) status {
 	return statusOK
 }
 
-// dispatch gives the connection to whoever serves its kind. c runs on w.
+// dispatch passes c to the server for its kind. w is the connection underneath c.
 func (p *Port) dispatch(c *conn, w *windowed, k kind) {
 	switch k {
 	case kindRaft:
@@ -146,17 +146,17 @@ func (p *Port) dispatch(c *conn, w *windowed, k kind) {
 	case kindRPC:
 		p.handlers.serve(func() { p.serveCalls(c) })
 	case kindEvents:
-		tune(w.tcp, p.cfg.SendTimeout)
+		detectDeadPeer(w.tcp, p.cfg.SendTimeout)
 		p.handlers.serve(func() { p.serveStream(c, w) })
 	}
 }
 
-// handTo gives c to the taker of a channel; c is closed when nobody takes it
-// within the handshake timeout.
-func (p *Port) handTo(c *conn, send func(c *conn, timeout <-chan time.Time) bool) {
+// handOver passes c to send, and closes it if Raft or memberlist does not accept it within the handshake timeout.
+func (p *Port) handOver(c *conn, send func(c *conn, timeout <-chan time.Time) bool) {
 	timer := time.NewTimer(p.cfg.HandshakeTimeout)
 	defer timer.Stop()
-	if !send(c, timer.C) {
-		_ = c.Close() // nobody wants it
+	accepted := send(c, timer.C)
+	if !accepted {
+		_ = c.Close()
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"floe/transport/socket"
 )
 
-func TestAcceptErrorsAreWaitedOut(t *testing.T) {
+func TestAcceptContinuesAfterErrors(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server := openPort(t, Config{})
 		ln := memnet.Listen(t)
@@ -35,8 +35,7 @@ func TestAcceptErrorsAreWaitedOut(t *testing.T) {
 	})
 }
 
-// What is called and what streams carry goes over counted connections, with TLS
-// and without, and so does what is refused.
+// The counters include calls, streams and refused connections, with and without TLS.
 func TestAcceptedConnectionsAreCounted(t *testing.T) {
 	secure := overTLS(t)
 	for name, opts := range map[string]Options{"plain": {}, "tls": secure} {
@@ -45,7 +44,7 @@ func TestAcceptedConnectionsAreCounted(t *testing.T) {
 			server, caller := openPort(t, Config{Options: opts, Count: counts.Count, MaxConns: 2}), newClient(t, opts)
 			defer caller.Close()
 			server.Serve(echo)
-			server.ServeStreams(stay)
+			server.ServeStreams(discardFrames)
 			body := bytes.Repeat([]byte("x"), 1<<20)
 			if _, err := caller.Call(within(t, time.Minute), server.Advertised(), "m", body); err != nil {
 				t.Fatal(err)
@@ -54,8 +53,8 @@ func TestAcceptedConnectionsAreCounted(t *testing.T) {
 			if err := s.WriteFrame(body); err != nil {
 				t.Error(err)
 			}
-			if err := drained(dialRaw(t, server)); err != nil {
-				t.Errorf("one too many is not closed: %v", err)
+			if err := waitClosed(dialRaw(t, server)); err != nil {
+				t.Errorf("connection over the limit was not closed: %v", err)
 			}
 			sum := func() socket.Traffic {
 				all := counts.Figures()
@@ -64,12 +63,12 @@ func TestAcceptedConnectionsAreCounted(t *testing.T) {
 				}
 				return all[0].Traffic
 			}
-			eventually(t, "two are open, and one was", func() bool {
+			eventually(t, "two open connections and three accepted", func() bool {
 				now := sum()
 				return now.Open == 2 && now.Accepted == 3 && now.Received >= 2<<20 && now.Sent >= 1<<20
 			})
 			if now := sum(); now.Received > 2<<20+1<<16 || now.Sent > 1<<20+1<<16 {
-				t.Errorf("of 2 MiB there and 1 MiB back %+v are counted", now)
+				t.Errorf("counted %+v, want about 2 MiB received and 1 MiB sent", now)
 			}
 			s.Abort()
 			caller.Close()

@@ -10,12 +10,11 @@ import (
 	"strings"
 )
 
-// ErrNoAdvertise is wrapped by [Listen] when the bind address is unspecified
-// and no single interface address can stand for it.
+// ErrNoAdvertise is wrapped by the error of [Listen] if the bind address is a wildcard and the host does not have
+// exactly one address to advertise instead.
 var ErrNoAdvertise = errors.New("no address to advertise")
 
-// network is the one to listen on for host: an IPv4 wildcard does not mean
-// IPv6 as well.
+// network returns the network name for listening on host. It keeps an IPv4 wildcard from also binding IPv6.
 func network(kind, host string) string {
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Is4() {
 		return kind + "4"
@@ -23,29 +22,29 @@ func network(kind, host string) string {
 	return kind
 }
 
-// advertised returns the host:port that others are told for a port bound to
-// bound. It is never an unspecified address.
+// advertised returns the host:port to advertise for a listener on bound. It is never a wildcard address.
 func advertised(cfg Config, bound netip.AddrPort) (string, error) {
 	if cfg.Advertise != "" {
-		return givenAdvertise(cfg.Advertise, bound.Port())
+		return parseAdvertise(cfg.Advertise, bound.Port())
 	}
 	if ip := bound.Addr().Unmap(); !ip.IsUnspecified() {
 		return netip.AddrPortFrom(ip, bound.Port()).String(), nil
 	}
-	ip, err := onlyInterface(cfg, bound.Addr().Is4())
+	ip, err := soleInterfaceAddr(cfg, bound.Addr().Is4())
 	if err != nil {
 		return "", fmt.Errorf("%s %s: %w", cfg.Flag, cfg.Bind, err)
 	}
 	return netip.AddrPortFrom(ip, bound.Port()).String(), nil
 }
 
-func givenAdvertise(address string, bound uint16) (string, error) {
+func parseAdvertise(address string, bound uint16) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", fmt.Errorf("--advertise %q: not host:port: %w", address, err)
 	}
 	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.Unmap().IsUnspecified() {
-		return "", fmt.Errorf("--advertise %q: %w: give the address others can reach, not an unspecified one", address, ErrNoAdvertise)
+		return "", fmt.Errorf("--advertise %q: %w: give the address others can reach, not an unspecified one",
+			address, ErrNoAdvertise)
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
@@ -57,8 +56,8 @@ func givenAdvertise(address string, bound uint16) (string, error) {
 	return net.JoinHostPort(host, strconv.FormatUint(number, 10)), nil
 }
 
-// onlyInterface is the one address that can stand for a wildcard.
-func onlyInterface(cfg Config, only4 bool) (netip.Addr, error) {
+// soleInterfaceAddr returns the host's only usable address, or an error if there are none or several.
+func soleInterfaceAddr(cfg Config, only4 bool) (netip.Addr, error) {
 	all, err := cfg.interfaces()
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("read interface addresses: %w", err)
@@ -78,8 +77,7 @@ func onlyInterface(cfg Config, only4 bool) (netip.Addr, error) {
 		ErrNoAdvertise, strings.Join(names, ", "))
 }
 
-// usable keeps what another host could dial: no loopback, link-local or
-// multicast address, each once.
+// usable returns the distinct addresses that another host could dial: no loopback, link-local or multicast ones.
 func usable(all []netip.Addr, only4 bool) []netip.Addr {
 	var out []netip.Addr
 	for _, ip := range all {

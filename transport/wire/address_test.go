@@ -20,11 +20,11 @@ func addrs(s ...string) []netip.Addr {
 	return out
 }
 
-func TestAdvertised(t *testing.T) {
+func TestAdvertisedAddressSelection(t *testing.T) {
 	tests := map[string]struct {
 		bound, advertise string
 		interfaces       []netip.Addr
-		want             string // "" with errs
+		want             string // empty if errs is set
 		errs             []string
 	}{
 		"bound address":              {bound: "127.0.0.2:7400", want: "127.0.0.2:7400"},
@@ -62,9 +62,8 @@ func TestAdvertised(t *testing.T) {
 	}
 }
 
-// Case C19: wildcard binds start when the choice is unambiguous, and never
-// gossip an unspecified address.
-func TestWildcardBind(t *testing.T) {
+// A wildcard bind succeeds if the host has exactly one usable address, and gossip never advertises the wildcard.
+func TestWildcardBindNeedsExactlyOneInterface(t *testing.T) {
 	for _, bind := range []string{"0.0.0.0:0", "[::]:0", ":0"} {
 		for _, n := range []int{0, 1, 3} {
 			t.Run(fmt.Sprintf("%s %d interfaces", bind, n), func(t *testing.T) {
@@ -75,7 +74,7 @@ func TestWildcardBind(t *testing.T) {
 						t.Fatal(err)
 					}
 					defer shutdown(t, p)
-					gossipsOnly(t, p, "192.0.2.1")
+					checkGossipAddress(t, p, "192.0.2.1")
 					return
 				}
 				if !errors.Is(err, ErrNoAdvertise) || !strings.Contains(err.Error(), "--advertise") {
@@ -86,7 +85,7 @@ func TestWildcardBind(t *testing.T) {
 	}
 }
 
-func gossipsOnly(t *testing.T, p *Port, want string) {
+func checkGossipAddress(t *testing.T, p *Port, want string) {
 	t.Helper()
 	ip, port, err := p.GossipTransport().FinalAdvertiseAddr("", 0)
 	if err != nil || ip.String() != want || port != int(p.Addr().Port()) {
@@ -97,7 +96,7 @@ func gossipsOnly(t *testing.T, p *Port, want string) {
 	}
 }
 
-func TestTCPAndUDPShareANumber(t *testing.T) {
+func TestTCPAndUDPUseTheSamePort(t *testing.T) {
 	p := openPort(t, Config{})
 	udp := p.gossip.udp.(udpSocket).LocalAddr().(*net.UDPAddr).AddrPort()
 	if got, want := udp, p.Addr(); got != want {

@@ -20,13 +20,13 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// hello is the dialler's preamble for k.
+// hello returns the dialer's preamble for k.
 func hello(k kind) []byte {
 	b := preamble{version: version, kind: k}.bytes()
 	return b[:]
 }
 
-// frame is head in a frame whose length field says n (-1: the truth).
+// rawFrame returns a frame whose length field is n, or the real length of body if n is negative.
 func rawFrame(n int64, body []byte) []byte {
 	if n < 0 {
 		n = int64(len(body))
@@ -34,35 +34,36 @@ func rawFrame(n int64, body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(n)), body...)
 }
 
-// opened is the preamble for k and a record with the parts.
-func opened(k kind, parts ...[]byte) []byte {
-	b := &gathered{}
-	if _, err := seal(b, time.Minute).Write(join(parts...)); err != nil {
+// withPreamble returns the preamble for k, followed by a record that contains parts.
+func withPreamble(k kind, parts ...[]byte) []byte {
+	b := &bufferConn{}
+	if _, err := newRecordConn(b, time.Minute).Write(join(parts...)); err != nil {
 		panic(err)
 	}
 	return join(hello(k), b.Bytes())
 }
 
-// gathered keeps what is written to it.
-type gathered struct {
+// bufferConn is a net.Conn that reads from and writes to a buffer.
+type bufferConn struct {
 	net.Conn
 	bytes.Buffer
 }
 
-func (g *gathered) Read(b []byte) (int, error)      { return g.Buffer.Read(b) }
-func (g *gathered) Write(b []byte) (int, error)     { return g.Buffer.Write(b) }
-func (g *gathered) SetReadDeadline(time.Time) error { return nil }
+func (c *bufferConn) Read(b []byte) (int, error)       { return c.Buffer.Read(b) }
+func (c *bufferConn) Write(b []byte) (int, error)      { return c.Buffer.Write(b) }
+func (c *bufferConn) SetReadDeadline(time.Time) error  { return nil }
+func (c *bufferConn) SetWriteDeadline(time.Time) error { return nil }
 
-// damaged has its last byte changed.
-func damaged(b []byte) []byte {
+// corruptLast flips a bit in the last byte of b.
+func corruptLast(b []byte) []byte {
 	b[len(b)-1] ^= 1
 	return b
 }
 
 func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 
-// drained reads nc to its end. It waits for ten seconds of virtual time, or a minute on a socket.
-func drained(nc net.Conn) error {
+// waitClosed reads nc until the peer closes it. It waits ten seconds of virtual time, or a minute on a real socket.
+func waitClosed(nc net.Conn) error {
 	limit := time.Minute
 	if _, inMemory := nc.(*memnet.Conn); inMemory {
 		limit = 10 * time.Second
@@ -72,7 +73,7 @@ func drained(nc net.Conn) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
-	return nil // end of file or reset: closed either way
+	return nil // EOF and a reset both mean closed
 }
 
 func TestBadInputClosesThatConnectionOnly(t *testing.T) {
@@ -91,32 +92,32 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 		"half a preamble":             hello(kindRPC)[:5],
 		"unknown version":             []byte(magic + "\x09\x03\x00"),
 		"unknown kind":                []byte(magic + "\x02\x63\x00"),
-		"rpc: record stands still":    opened(kindRPC, rawFrame(-1, request))[:20],
-		"rpc: record of nothing":      join(hello(kindRPC), make([]byte, recordHead)),
+		"rpc: record stalled":         withPreamble(kindRPC, rawFrame(-1, request))[:20],
+		"rpc: empty record":           join(hello(kindRPC), make([]byte, recordHead)),
 		"rpc: record over the limit":  join(hello(kindRPC), bytes.Repeat([]byte{0xff}, recordHead)),
-		"rpc: damaged":                damaged(opened(kindRPC, rawFrame(-1, request))),
-		"events: damaged":             damaged(opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}))),
-		"rpc: frame over the limit":   opened(kindRPC, rawFrame(1<<31, nil)),
-		"rpc: empty frame":            opened(kindRPC, rawFrame(0, nil)),
-		"rpc: frame of a byte":        opened(kindRPC, rawFrame(-1, []byte{1})),
-		"rpc: unknown type":           opened(kindRPC, rawFrame(-1, make([]byte, 9))),
-		"rpc: a server's frame":       opened(kindRPC, rawFrame(-1, message{typ: msgReply}.head(nil))),
-		"rpc: cut name":               opened(kindRPC, rawFrame(-1, request[:len(request)-1])),
-		"rpc: length stands still":    opened(kindRPC, []byte{0, 0}),
-		"rpc: frame stalled":          opened(kindRPC, rawFrame(16<<20, request)),
+		"rpc: corrupt":                corruptLast(withPreamble(kindRPC, rawFrame(-1, request))),
+		"events: corrupt":             corruptLast(withPreamble(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}))),
+		"rpc: frame over the limit":   withPreamble(kindRPC, rawFrame(1<<31, nil)),
+		"rpc: empty frame":            withPreamble(kindRPC, rawFrame(0, nil)),
+		"rpc: frame of a byte":        withPreamble(kindRPC, rawFrame(-1, []byte{1})),
+		"rpc: unknown type":           withPreamble(kindRPC, rawFrame(-1, make([]byte, 9))),
+		"rpc: a server's frame":       withPreamble(kindRPC, rawFrame(-1, message{typ: msgReply}.head(nil))),
+		"rpc: truncated name":         withPreamble(kindRPC, rawFrame(-1, request[:len(request)-1])),
+		"rpc: length stalled":         withPreamble(kindRPC, []byte{0, 0}),
+		"rpc: frame stalled":          withPreamble(kindRPC, rawFrame(16<<20, request)),
 		"events: not opened":          hello(kindEvents),
-		"events: begins with data":    opened(kindEvents, rawFrame(-1, []byte{byte(streamData), 1})),
-		"events: cut name":            opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 9, 1})),
-		"events: frame over limit":    opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(17<<20, nil)),
-		"events: opened twice":        opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(-1, []byte{byte(streamOpen), 0})),
-		"events: unknown type":        opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(-1, []byte{77})),
-		"events: frame stalled":       opened(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(100, nil)),
+		"events: begins with data":    withPreamble(kindEvents, rawFrame(-1, []byte{byte(streamData), 1})),
+		"events: truncated name":      withPreamble(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 9, 1})),
+		"events: frame over limit":    withPreamble(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(17<<20, nil)),
+		"events: opened twice":        withPreamble(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(-1, []byte{byte(streamOpen), 0})),
+		"events: unknown type":        withPreamble(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(-1, []byte{77})),
+		"events: frame stalled":       withPreamble(kindEvents, rawFrame(-1, []byte{byte(streamOpen), 0}), rawFrame(100, nil)),
 	}
 	for name, give := range tests {
 		memnet.Run(t, name, func(t *testing.T) {
 			server, caller := openPort(t, Config{}), openPort(t, Config{})
 			server.Serve(echo)
-			server.ServeStreams(stay)
+			server.ServeStreams(discardFrames)
 			if _, err := caller.Client().Call(t.Context(), server.Advertised(), "m", nil); err != nil {
 				t.Fatal(err)
 			}
@@ -124,13 +125,13 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 			if _, err := nc.Write(give); err != nil {
 				t.Fatal(err)
 			}
-			if err := drained(nc); err != nil {
+			if err := waitClosed(nc); err != nil {
 				t.Fatalf("not closed: %v", err)
 			}
 			eventually(t, "counted", func() bool { return server.BadInput() == 1 })
 			eventually(t, "only the caller is connected", func() bool { return server.Stats().Conns == 1 })
 			if _, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil); err != nil {
-				t.Errorf("others are affected: %v", err)
+				t.Errorf("call on another connection: %v", err)
 			}
 		})
 	}
@@ -150,7 +151,7 @@ func TestSlowBytesAreClosedAfterTheHandshakeTimeout(t *testing.T) {
 				<-time.After(DefaultHandshakeTimeout / 3)
 			}
 		})
-		if err := drained(nc); err != nil {
+		if err := waitClosed(nc); err != nil {
 			t.Errorf("not closed: %v", err)
 		}
 		wantElapsed(t, start, DefaultHandshakeTimeout)
@@ -159,7 +160,7 @@ func TestSlowBytesAreClosedAfterTheHandshakeTimeout(t *testing.T) {
 	})
 }
 
-func TestPortProbeIsNoBadInput(t *testing.T) {
+func TestPortProbeIsNotCountedAsBadInput(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server := openPort(t, Config{})
 		for range 3 {
@@ -177,7 +178,7 @@ func TestMemoryStaysFlatUnderBadInput(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server := openPort(t, Config{Options: Options{HandshakeTimeout: time.Minute, StallTimeout: time.Minute}})
 		server.Serve(echo)
-		claim := opened(kindRPC, rawFrame(16<<20, message{typ: msgRequest, id: 1, name: "m"}.head(nil)))
+		claim := withPreamble(kindRPC, rawFrame(16<<20, message{typ: msgRequest, id: 1, name: "m"}.head(nil)))
 		before := heap()
 		conns := make([]net.Conn, 200)
 		for i := range conns {
@@ -204,7 +205,7 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// syncBuffer is a log's target.
+// syncBuffer is a log output that is safe for concurrent use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -222,21 +223,21 @@ func (s *syncBuffer) String() string {
 	return s.b.String()
 }
 
-func TestBadInputIsOneLogLine(t *testing.T) {
+func TestRepeatedBadInputIsLoggedOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var out syncBuffer
 		server := openPort(t, Config{Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 		var peer string
 		for range 20 {
 			nc := dialRaw(t, server)
-			set(&peer, nc.LocalAddr().String())
+			setDefault(&peer, nc.LocalAddr().String())
 			if _, err := nc.Write([]byte("GET / HTTP/1.0\r\n\r\n")); err != nil {
 				t.Fatal(err)
 			}
-			if err := drained(nc); err != nil {
+			if err := waitClosed(nc); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "the first is told of", func() bool { return out.String() != "" }) // a moment after its end
+			eventually(t, "the first log line", func() bool { return out.String() != "" }) // logging follows the close
 		}
 		eventually(t, "all counted", func() bool { return server.BadInput() == 20 })
 		got := out.String()
@@ -259,15 +260,15 @@ func TestConnectionLimits(t *testing.T) {
 			dialRaw(t, server)
 		}
 		eventually(t, "two open", func() bool { return server.Stats().Conns == 2 })
-		if err := drained(dialRaw(t, server)); err != nil {
+		if err := waitClosed(dialRaw(t, server)); err != nil {
 			t.Errorf("third connection not closed: %v", err)
 		}
 		if got := server.Stats().RefusedConns; got != 1 {
 			t.Errorf("got %d refused, want 1", got)
 		}
-		eventually(t, "a line that tells of it", func() bool { return strings.Contains(out.String(), "connection refused") })
+		eventually(t, "a log line about the refusal", func() bool { return strings.Contains(out.String(), "connection refused") })
 	})
-	memnet.Run(t, "loopback is exempt from the client's", func(t *testing.T) {
+	memnet.Run(t, "loopback is exempt from the per-client limit", func(t *testing.T) {
 		server := openPort(t, Config{MaxConnsPerClient: 1})
 		for range 5 {
 			dialRaw(t, server)
@@ -276,10 +277,10 @@ func TestConnectionLimits(t *testing.T) {
 	})
 }
 
-func TestDialErrorsSayWhatIsWrong(t *testing.T) {
+func TestHandshakeErrorsNameTheCause(t *testing.T) {
 	tests := map[string]struct {
-		answer []byte
-		want   string
+		response []byte
+		want     string
 	}{
 		"older version":   {[]byte(magic + "\x01\x03\x01"), "peer speaks wire version 1"},
 		"newer version":   {[]byte(magic + "\x07\x03\x01"), "peer speaks wire version 7, this program 2"},
@@ -298,7 +299,7 @@ func TestDialErrorsSayWhatIsWrong(t *testing.T) {
 			wg.Go(func() {
 				defer theirs.Close()
 				_, _ = io.ReadFull(theirs, make([]byte, preambleSize))
-				_, _ = theirs.Write(test.answer)
+				_, _ = theirs.Write(test.response)
 			})
 			err := greet(ours, version, kindRPC)
 			if err == nil || !strings.Contains(err.Error(), test.want) {
@@ -310,8 +311,8 @@ func TestDialErrorsSayWhatIsWrong(t *testing.T) {
 	}
 }
 
-// The kinds that nobody takes are closed, not kept.
-func TestUntakenConnectionIsClosed(t *testing.T) {
+// A connection is closed if neither Raft nor memberlist accepts it.
+func TestUnacceptedRaftOrGossipConnectionIsClosed(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server := openPort(t, Config{})
 		for _, k := range []kind{kindRaft, kindGossip} {
@@ -319,7 +320,7 @@ func TestUntakenConnectionIsClosed(t *testing.T) {
 			if _, err := nc.Write(hello(k)); err != nil {
 				t.Fatal(err)
 			}
-			if err := drained(nc); err != nil {
+			if err := waitClosed(nc); err != nil {
 				t.Errorf("%s: not closed: %v", k, err)
 			}
 		}
@@ -335,7 +336,7 @@ func TestShutdownClosesHalfOpenConnectionsAtOnce(t *testing.T) {
 		if err := server.Shutdown(context.Background()); err != nil {
 			t.Error(err)
 		}
-		if err := drained(nc); err != nil {
+		if err := waitClosed(nc); err != nil {
 			t.Errorf("not closed: %v", err)
 		}
 	})

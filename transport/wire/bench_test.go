@@ -43,7 +43,7 @@ func BenchmarkStream(b *testing.B) {
 	for _, size := range []int{256, 4 << 10, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			server, caller := openPort(b, Config{}), openPort(b, Config{})
-			server.ServeStreams(stay)
+			server.ServeStreams(discardFrames)
 			s := openStream(b, caller.Client(), server)
 			body := make([]byte, size)
 			b.SetBytes(int64(size))

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// A call is queued until a connection's writer takes it, or its caller gives
-// it up: whichever comes first decides whether it was sent.
+// States of a call. It is queued until either the connection's writer takes it or the caller abandons it. Whichever
+// happens first determines whether it counts as sent.
 const (
 	callQueued int32 = iota
 	callWritten
 	callAbandoned
 )
 
-// call is one request under way.
+// call is one request in flight.
 type call struct {
 	id       uint64
 	method   string
@@ -23,7 +23,7 @@ type call struct {
 	deadline time.Time
 	state    atomic.Int32
 	conn     *clientConn
-	done     chan outcome // one, never blocks
+	done     chan outcome // has capacity for the single outcome, so sending never blocks
 }
 
 // outcome is a reply or an error.
@@ -37,24 +37,24 @@ func newCall(ctx context.Context, method string, body []byte) *call {
 	return &call{method: method, body: body, deadline: deadline, done: make(chan outcome, 1)}
 }
 
-// wait returns the outcome, or ctx's error once that ends.
+// wait returns the outcome, or ctx's error if ctx is done first.
 func (c *call) wait(ctx context.Context) ([]byte, error) {
 	select {
 	case out := <-c.done:
 		return out.body, out.err
 	case <-ctx.Done():
 	}
-	c.conn.giveUp(c)
+	c.conn.abandon(c)
 	select {
-	case out := <-c.done: // just in time
+	case out := <-c.done: // the outcome arrived just in time
 		return out.body, out.err
 	default:
 		return nil, ctx.Err()
 	}
 }
 
-// explain makes the error that Call returns.
-func (c *call) explain(address string, err error) error {
+// classify converts err to one of the error types that Call documents.
+func (c *call) classify(address string, err error) error {
 	var fromHandler *RemoteError
 	var refused *refusedError
 	switch {
@@ -66,8 +66,8 @@ func (c *call) explain(address string, err error) error {
 	return &UnknownOutcomeError{address, c.method, err}
 }
 
-// fromHandler passes a handler's error on, unless all it says is that it was
-// interrupted: it may have done half or all of its work.
+// fromHandler returns a handler's error unchanged, unless it only says that the handler was interrupted. Then the
+// handler may have done some or all of its work, and the outcome is unknown.
 func (c *call) fromHandler(address string, err *RemoteError) error {
 	if err.Code == CodeDeadline || err.Code == CodeCanceled {
 		return &UnknownOutcomeError{address, c.method, err}
@@ -75,12 +75,12 @@ func (c *call) fromHandler(address string, err *RemoteError) error {
 	return err
 }
 
-// request is the frame to write now.
+// request returns the request frame, with the time that remains at now.
 func (c *call) request(now time.Time) message {
 	return message{typ: msgRequest, id: c.id, timeout: millis(c.deadline.Sub(now)), name: c.method}
 }
 
-// refusedError: the server did not run the request.
+// refusedError means that the server did not run the request.
 type refusedError struct{ text string }
 
 func (e *refusedError) Error() string { return "refused: " + e.text }

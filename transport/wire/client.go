@@ -9,20 +9,19 @@ import (
 	"time"
 )
 
-// Client calls and opens streams to peer ports. A [Port] has one; a program
-// without a port, such as floe sub, makes its own. It keeps one RPC
-// connection for each address it calls, opened at need, closed when idle. It
-// is safe for concurrent use.
+// Client makes calls and opens streams to peer ports. Every [Port] has one; a process without a port, such as floe sub,
+// creates its own. It keeps one RPC connection per address, opened on demand and closed when idle. It is safe for
+// concurrent use.
 type Client struct {
 	opts   Options
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	conns  connSet
-	bulk   *Client // for calls above Options.BulkCall; nil: none
+	bulk   *Client // handles calls larger than Options.BulkCall; may be nil
 
 	mu     sync.Mutex
 	pool   map[string]*clientConn
-	older  map[string]time.Time // addresses whose peer was of an older version, and when
+	older  map[string]time.Time // when each address was last found to speak only plainVersion
 	closed bool
 	wg     sync.WaitGroup
 }
@@ -38,8 +37,8 @@ func NewClient(opts Options) *Client {
 	return c
 }
 
-// Close closes all connections and streams of the client and waits for its
-// goroutines. Calls under way end as not sent or with an unknown outcome.
+// Close closes all of the client's connections and streams, and waits for its goroutines. Calls in flight fail as not
+// sent or with an unknown outcome.
 func (c *Client) Close() {
 	if c.bulk != nil {
 		c.bulk.Close()
@@ -52,7 +51,7 @@ func (c *Client) Close() {
 	c.wg.Wait()
 }
 
-// start runs f as a goroutine that Close waits for, unless it is too late.
+// start runs f in a goroutine that Close waits for. It returns false if the client is already closed.
 func (c *Client) start(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,16 +62,16 @@ func (c *Client) start(f func()) bool {
 	return true
 }
 
-// dialFor connects to address and says what for, within timeout (0: the
-// handshake timeout). On error the peer has seen nothing but a preamble.
+// dialFor opens a connection of kind k to address within timeout; zero means the handshake timeout. If it fails, the
+// peer has received at most a preamble.
 func (c *Client) dialFor(ctx context.Context, address string, k kind, timeout time.Duration) (*conn, error) {
-	set(&timeout, c.opts.HandshakeTimeout)
+	setDefault(&timeout, c.opts.HandshakeTimeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 
 	nc, err := c.dialVersion(ctx, address, k, c.versionOf(address))
-	for said := 1; errors.Is(err, errOlder) && said < olderAnswers; said++ {
+	for responses := 1; errors.Is(err, errOlder) && responses < downgradeAfter; responses++ {
 		nc, err = c.dialVersion(ctx, address, k, version)
 	}
 	if errors.Is(err, errOlder) {
@@ -82,49 +81,48 @@ func (c *Client) dialFor(ctx context.Context, address string, k kind, timeout ti
 	if err != nil {
 		return nil, c.dialError(err)
 	}
-	taken, ok := c.conns.add(nc, nil)
+	tracked, ok := c.conns.add(nc, nil)
 	if !ok {
 		return nil, ErrClosed
 	}
-	return taken, nil
+	return tracked, nil
 }
 
-// dialVersion connects and introduces itself as a program of version v.
+// dialVersion connects and performs the handshake for protocol version v.
 func (c *Client) dialVersion(ctx context.Context, address string, k kind, v byte) (net.Conn, error) {
 	tcp, err := c.opts.dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	dead := 2 * c.opts.PeerTimeout
+	deadAfter := 2 * c.opts.PeerTimeout
 	if k == kindEvents {
-		dead = c.opts.SendTimeout
+		deadAfter = c.opts.SendTimeout
 	}
-	tune(tcp, dead)
+	detectDeadPeer(tcp, deadAfter)
 	nc := tcp
 	if plain, ok := tcp.(tcpConn); ok && k != kindGossip {
 		w := newWindowed(plain, plain, true)
-		w.carry(k)
+		w.setKind(k)
 		nc = w
 	}
-	if err := c.introduce(ctx, &nc, address, v, k); err != nil {
-		_ = nc.Close() // err is the one to tell
+	if err := c.handshake(ctx, &nc, address, v, k); err != nil {
+		_ = nc.Close()
 		return nil, &UnwelcomeError{address, err}
 	}
 	if c.opts.WrapDialled == nil && v > plainVersion {
-		nc = seal(nc, c.opts.StallTimeout)
+		nc = newRecordConn(nc, c.opts.StallTimeout)
 	}
 	return nc, nil
 }
 
-// olderAnswers is how often in a row a peer must claim version 1, which has no
-// checksums. A corrupt preamble can produce one such answer.
-const olderAnswers = 3
+// downgradeAfter is how many times in a row a peer must claim version 1 before the client falls back to it. Version 1
+// has no checksums, and a corrupt preamble can produce one such response.
+const downgradeAfter = 3
 
-// rememberOlder is how long a peer counts as one of an older version: it may
-// be replaced any time.
+// rememberOlder is how long a peer's old version is cached. The peer may be upgraded at any time.
 const rememberOlder = time.Minute
 
-// versionOf is the version to try first.
+// versionOf returns the protocol version to try first for address.
 func (c *Client) versionOf(address string) byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +143,7 @@ func (c *Client) noteOlder(address string) {
 	c.older[address] = time.Now()
 }
 
-// dialConn is dialFor for libraries that want a net.Conn, nil with an error.
+// dialConn is dialFor for libraries that need a net.Conn. On error, it returns a nil interface value.
 func (c *Client) dialConn(address string, k kind, timeout time.Duration) (net.Conn, error) {
 	nc, err := c.dialFor(context.Background(), address, k, timeout)
 	if err != nil {
@@ -154,25 +152,25 @@ func (c *Client) dialConn(address string, k kind, timeout time.Duration) (net.Co
 	return nc, nil
 }
 
-// introduce puts TLS, where configured, on *nc and sends the preamble.
-func (c *Client) introduce(ctx context.Context, nc *net.Conn, address string, v byte, k kind) error {
+// handshake wraps *nc in TLS, if configured, and exchanges preambles.
+func (c *Client) handshake(ctx context.Context, nc *net.Conn, address string, v byte, k kind) error {
 	if c.opts.WrapDialled != nil {
 		*nc = c.opts.WrapDialled(*nc, address)
 	}
 	interrupt := context.AfterFunc(ctx, func() {
-		_ = (*nc).SetDeadline(time.Unix(1, 0)) // wakes greet
+		_ = (*nc).SetDeadline(time.Unix(1, 0)) // interrupts greet
 	})
 	err := greet(*nc, v, k)
 	if !interrupt() {
 		return ctx.Err()
 	}
-	if err == nil && k != kindRPC && abroad(*nc) {
-		return fmt.Errorf("%s: %w", k, errAbroad)
+	if err == nil && k != kindRPC && isForeign(*nc) {
+		return fmt.Errorf("%s: %w", k, errForeign)
 	}
-	return supposed(err, c.opts.WrapDialled != nil)
+	return addCloseHint(err, c.opts.WrapDialled != nil)
 }
 
-// dialError prefers "closed" to whatever closing made of the dial.
+// dialError returns ErrClosed if the client was closed, because err is then only a consequence of that.
 func (c *Client) dialError(err error) error {
 	if c.ctx.Err() != nil {
 		return ErrClosed
@@ -196,7 +194,7 @@ func (c *Client) connTo(address string) (*clientConn, error) {
 	return cc, nil
 }
 
-// forget takes cc out of the pool; the next call dials anew.
+// forget removes cc from the pool, so that the next call dials again.
 func (c *Client) forget(cc *clientConn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -205,18 +203,16 @@ func (c *Client) forget(cc *clientConn) {
 	}
 }
 
-// errTooLarge: a request over the frame limit.
+// errTooLarge marks a request or frame that exceeds the size limit.
 var errTooLarge = errors.New("larger than the frame limit")
 
-// Call sends one request to the peer port at address (host:port) and returns
-// the reply's body, which is the caller's. method is at most 255 bytes; body
-// must not be changed any more, not even after Call has returned.
+// Call sends one request to the peer port at address (host:port) and returns the reply body, which the caller owns.
+// method may be at most 255 bytes long. body must not be modified, even after Call returns.
 //
-// The server's handler sees ctx's deadline (or CallTimeout's, without one)
-// and its cancellation. Errors: [*RemoteError] from the handler,
-// [*NotSentError] when no handler saw the request, [*UnknownOutcomeError]
-// otherwise; the latter two wrap ctx's error when that was the cause. A handler
-// that returned a bare context error has an unknown outcome too.
+// The handler sees ctx's cancellation and deadline; without a deadline, CallTimeout applies. The error is a
+// [*RemoteError] if the handler failed, a [*NotSentError] if no handler saw the request, and an [*UnknownOutcomeError]
+// otherwise. The last two wrap ctx's error if that was the cause. If the handler returns a bare context error, the
+// outcome is also unknown.
 func (c *Client) Call(ctx context.Context, address, method string, body []byte) ([]byte, error) {
 	if c.bulk != nil && len(body) > c.opts.BulkCall {
 		return c.bulk.Call(ctx, address, method, body)
@@ -238,17 +234,17 @@ func (c *Client) Call(ctx context.Context, address, method string, body []byte) 
 	if err == nil {
 		return reply, nil
 	}
-	return nil, call.explain(address, err)
+	return nil, call.classify(address, err)
 }
 
-// send queues call on the address's connection. An error means not sent.
+// send queues call on the connection to address. An error means that the call was not sent.
 func (c *Client) send(ctx context.Context, address string, call *call) error {
 	for {
 		cc, err := c.connTo(address)
 		if err != nil {
 			return err
 		}
-		if err := cc.opened(ctx); err != nil {
+		if err := cc.waitReady(ctx); err != nil {
 			return err
 		}
 		err = cc.enqueue(ctx, call)
@@ -256,5 +252,39 @@ func (c *Client) send(ctx context.Context, address string, call *call) error {
 			return err
 		}
 		c.forget(cc)
+	}
+}
+
+// Resolve looks up a host:port and returns all of its current ip:port addresses.
+func (c *Client) Resolve(ctx context.Context, address string) ([]string, error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	addresses, err := net.DefaultResolver.LookupHost(ctx, host)
+	for i, ip := range addresses {
+		addresses[i] = net.JoinHostPort(ip, port)
+	}
+	return addresses, err
+}
+
+// Redial makes the next call to address resolve the name again and open a new connection. Calls in flight finish on the
+// old one.
+func (c *Client) Redial(address string) {
+	if c.bulk != nil {
+		c.bulk.Redial(address)
+	}
+	c.mu.Lock()
+	cc := c.pool[address]
+	c.mu.Unlock()
+	if cc == nil {
+		return
+	}
+	select {
+	case <-cc.ready:
+		if cc.dialErr == nil && cc.retire() != nil {
+			cc.fail(errRetired)
+		}
+	default: // still dialing, so already fresh
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// errRetired: the connection takes no more calls; another one will.
+// errRetired means that the connection accepts no more calls, and the caller should use a new one.
 var errRetired = errors.New("connection retired")
 
 // clientConn is a client's RPC connection to one address. A reader and a
@@ -17,19 +17,19 @@ var errRetired = errors.New("connection retired")
 type clientConn struct {
 	client  *Client
 	address string
-	ready   chan struct{} // closed when opening ended, dialErr is set then
+	ready   chan struct{} // closed when the dial has finished and dialErr is set
 	dialErr error
-	slots   chan struct{} // calls in flight; full: callers wait
-	out     chan *call    // to the writer; never more than slots, so never full
-	cancels chan uint64   // full: the cancellation is not sent, the deadline ends the handler
-	dead    chan struct{} // closed when no more can be sent
+	slots   chan struct{} // semaphore that limits the calls in flight
+	out     chan *call    // the writer's queue; as large as slots, so it never blocks
+	cancels chan uint64   // if full, a cancellation is dropped and the handler runs to its deadline
+	dead    chan struct{} // closed when the connection has failed or closed
 
 	mu      sync.Mutex
 	calls   map[uint64]*call
 	lastID  uint64
 	retired bool
-	err     error     // what ended the connection
-	used    time.Time // end of the last call
+	err     error     // why the connection closed
+	used    time.Time // when the last call finished
 	nc      *conn
 }
 
@@ -47,7 +47,7 @@ func newClientConn(c *Client, address string) *clientConn {
 	}
 }
 
-// run opens the connection and serves it to its end.
+// run dials, then serves the connection until it closes.
 func (cc *clientConn) run() {
 	nc, err := cc.client.dialFor(cc.client.ctx, cc.address, kindRPC, 0)
 	if err != nil {
@@ -58,15 +58,15 @@ func (cc *clientConn) run() {
 	}
 	cc.nc = nc
 	close(cc.ready)
-	p := &paced{Conn: nc}
+	p := &deadlineConn{Conn: nc}
 	var writer sync.WaitGroup
 	writer.Go(func() { cc.write(p) })
-	cc.end(cc.read(p))
+	cc.fail(cc.read(p))
 	writer.Wait()
 }
 
-// opened waits until the connection stands.
-func (cc *clientConn) opened(ctx context.Context) error {
+// waitReady waits for the dial to finish.
+func (cc *clientConn) waitReady(ctx context.Context) error {
 	select {
 	case <-cc.ready:
 		return cc.dialErr
@@ -80,7 +80,7 @@ func (cc *clientConn) enqueue(ctx context.Context, call *call) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := cc.client.opts.checkAbroad(cc.nc, call.method); err != nil {
+	if err := cc.client.opts.checkForeign(cc.nc, call.method); err != nil {
 		return err
 	}
 	select {
@@ -103,13 +103,13 @@ func (cc *clientConn) enqueue(ctx context.Context, call *call) error {
 	return nil
 }
 
-// giveUp forgets call and tells the server, if it knows of it.
-func (cc *clientConn) giveUp(c *call) {
+// abandon drops a call, and sends a cancellation if its request was already written.
+func (cc *clientConn) abandon(c *call) {
 	if c.state.CompareAndSwap(callQueued, callAbandoned) {
-		return // the writer drops it, and its slot
+		return // the writer will skip the call and free its slot
 	}
 	if cc.take(c.id) == nil {
-		return // its outcome is there
+		return // the outcome has already been delivered
 	}
 	<-cc.slots
 	select {
@@ -118,7 +118,7 @@ func (cc *clientConn) giveUp(c *call) {
 	}
 }
 
-// take removes a call from those that wait.
+// take removes and returns a pending call, or nil if there is none with that id.
 func (cc *clientConn) take(id uint64) *call {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
@@ -128,8 +128,8 @@ func (cc *clientConn) take(id uint64) *call {
 	return c
 }
 
-// write sends queued calls and cancellations, flushing when none waits.
-func (cc *clientConn) write(p *paced) {
+// write sends queued calls and cancellations. It flushes whenever both queues are empty.
+func (cc *clientConn) write(p *deadlineConn) {
 	w := newFrameWriter(p, cc.nc.Conn, cc.client.opts.StallTimeout)
 	idle := time.NewTicker(max(cc.client.opts.IdleTimeout/4, time.Millisecond))
 	defer idle.Stop()
@@ -139,7 +139,7 @@ func (cc *clientConn) write(p *paced) {
 			err = w.flush()
 		}
 		if err != nil {
-			cc.end(err)
+			cc.fail(err)
 			return
 		}
 	}
@@ -149,7 +149,8 @@ func (cc *clientConn) writeNext(w *frameWriter, idle <-chan time.Time) error {
 	var scratch [messageHead + 4 + 1 + codeMax]byte
 	select {
 	case c := <-cc.out:
-		if !c.state.CompareAndSwap(callQueued, callWritten) {
+		claimed := c.state.CompareAndSwap(callQueued, callWritten)
+		if !claimed {
 			cc.take(c.id)
 			<-cc.slots
 			return nil
@@ -164,7 +165,7 @@ func (cc *clientConn) writeNext(w *frameWriter, idle <-chan time.Time) error {
 	}
 }
 
-// errIdle ends a connection that nobody used for a while.
+// errIdle closes a connection that has been unused for IdleTimeout.
 var errIdle = errors.New("idle")
 
 func (cc *clientConn) retireIfIdle(now time.Time) error {
@@ -177,11 +178,11 @@ func (cc *clientConn) retireIfIdle(now time.Time) error {
 	return errIdle
 }
 
-// read delivers replies until the connection ends.
-func (cc *clientConn) read(p *paced) error {
+// read delivers replies until the connection fails or closes.
+func (cc *clientConn) read(p *deadlineConn) error {
 	frames := newFrameReader(p, cc.client.opts.MaxFrame, 0, cc.client.opts.StallTimeout)
 	for {
-		frame, err := frames.fresh()
+		frame, err := frames.readOwned()
 		if errors.Is(err, io.EOF) {
 			err = errors.New("connection closed by the peer")
 		}
@@ -212,24 +213,24 @@ func (cc *clientConn) receive(m message) error {
 	default:
 		return fmt.Errorf("%w: rpc frame of type %d from a server", errBadFrame, m.typ)
 	}
-	if c := cc.take(m.id); c != nil { // else given up
+	if c := cc.take(m.id); c != nil { // nil if the caller abandoned it
 		<-cc.slots
 		c.done <- out
 	}
-	return cc.leave()
+	return cc.checkDrained()
 }
 
-// retire sends no more calls here; those under way still get their replies.
+// retire stops new calls on this connection. Calls in flight still get their replies.
 func (cc *clientConn) retire() error {
 	cc.client.forget(cc)
 	cc.mu.Lock()
 	cc.retired = true
 	cc.mu.Unlock()
-	return cc.leave()
+	return cc.checkDrained()
 }
 
-// leave ends a retired connection with its last call.
-func (cc *clientConn) leave() error {
+// checkDrained returns errRetired once a retired connection has no calls left.
+func (cc *clientConn) checkDrained() error {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	if cc.retired && len(cc.calls) == 0 {
@@ -244,8 +245,8 @@ func (cc *clientConn) cause() error {
 	return cc.err
 }
 
-// end closes the connection for reason err, once, and tells all callers.
-func (cc *clientConn) end(err error) {
+// fail closes the connection and fails all pending calls with err. Only the first call has an effect.
+func (cc *clientConn) fail(err error) {
 	cc.client.forget(cc)
 	cc.mu.Lock()
 	if cc.err != nil {
@@ -258,7 +259,7 @@ func (cc *clientConn) end(err error) {
 	cc.calls = nil
 	cc.mu.Unlock()
 	close(cc.dead)
-	_ = cc.nc.Close() // err is the one that matters
+	_ = cc.nc.Close()
 	for _, c := range calls {
 		c.done <- outcome{err: err}
 	}

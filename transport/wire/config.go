@@ -23,12 +23,11 @@ const (
 	DefaultMaxFrame         = 16 << 20
 	DefaultMaxInFlight      = 1024
 
-	// DefaultMaxConns is how many TCP connections one listener holds at a time.
+	// DefaultMaxConns limits the open TCP connections of one listener.
 	DefaultMaxConns = listen.MaxConns
-	// DefaultMaxConnsPerClient is how many of them may come from one IP
-	// address. Loopback addresses are exempt.
+	// DefaultMaxConnsPerClient limits the connections from one IP address. Loopback addresses are exempt.
 	DefaultMaxConnsPerClient = listen.PerAddress
-	// DefaultMaxHandlers is how many RPC handlers of one port run at a time.
+	// DefaultMaxHandlers limits the RPC handlers that run concurrently on one port.
 	DefaultMaxHandlers = 4096
 )
 
@@ -36,50 +35,45 @@ const (
 // value of each field means its default. All nodes and clients of a cluster
 // should agree on MaxFrame, KeepAlive and PeerTimeout.
 type Options struct {
-	// HandshakeTimeout bounds connecting and the preamble, both ways (5 s).
+	// HandshakeTimeout limits connecting and exchanging preambles (5 s).
 	HandshakeTimeout time.Duration
-	// StallTimeout is how long an RPC or event frame, once begun, may stand
-	// still before its connection is closed (5 s).
+	// StallTimeout is how long a partly transferred frame may make no progress before its connection is closed (5 s).
 	StallTimeout time.Duration
 	// SendTimeout is how long a stream's write may wait for a peer that is
 	// alive but reads nothing (60 s).
 	SendTimeout time.Duration
 	// IdleTimeout is how long an RPC connection without calls stays open (60 s).
 	IdleTimeout time.Duration
-	// CallTimeout bounds a call whose context has no deadline (30 s).
+	// CallTimeout limits a call whose context has no deadline (30 s).
 	CallTimeout time.Duration
-	// KeepAlive is how long a stream may be silent before a keep-alive frame
-	// is sent (1 s).
+	// KeepAlive is how long a stream may be idle before a keep-alive frame is sent (1 s).
 	KeepAlive time.Duration
-	// PeerTimeout is the silence on a stream after which its peer counts as
-	// dead (4 s). It has to be larger than KeepAlive.
+	// PeerTimeout is how long a stream may receive nothing before its peer counts as dead (4 s). It must exceed
+	// KeepAlive.
 	PeerTimeout time.Duration
 	// MaxFrame is the largest RPC body or stream frame, in bytes (16 MiB).
 	MaxFrame int
 	// MaxInFlight is how many calls one connection carries at a time (1024).
 	MaxInFlight int
-	// BulkCall is the body size above which calls use a second connection, so
-	// that small ones do not time out behind them on a slow link (0: never).
+	// BulkCall is the body size above which calls use a second connection, so that small calls do not time out behind
+	// them on a slow link. Zero disables the second connection.
 	BulkCall int
 
-	// WrapDialled and WrapAccepted are the seam for TLS: they are given each
-	// new TCP connection before any byte is exchanged and return the
-	// connection to use. The handshake belongs to the first Read or Write,
-	// as crypto/tls does it, and is then bounded by HandshakeTimeout.
-	// nil: TCP, with sums of our own (records, see DESIGN.md).
+	// WrapDialled and WrapAccepted add TLS. They receive each new TCP connection before any byte is exchanged, and
+	// return the connection to use. As in crypto/tls, the handshake should run in the first Read or Write, where
+	// HandshakeTimeout limits it. If they are nil, data is sent in checksummed records over plain TCP (see DESIGN.md).
 	WrapDialled  func(conn net.Conn, address string) net.Conn
 	WrapAccepted func(conn net.Conn) net.Conn
-	// Abroad tells which methods may be called on nodes of other clusters, and
-	// by them; everything else between clusters is refused. A connection leads
-	// to another cluster where what WrapDialled or WrapAccepted returned has a
-	// method Abroad() bool that says so once bytes have gone over it. nil: none.
+	// Abroad reports whether method may be called across clusters, in either direction. All other traffic between
+	// clusters is refused, and so is every method if Abroad is nil. A connection counts as cross-cluster if the value
+	// from WrapDialled or WrapAccepted has an Abroad() bool method that returns true after the handshake.
 	Abroad func(method string) bool
 
 	// dial opens a TCP connection; tests replace it.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Config says how [Listen] opens a port.
+// Config configures [Listen].
 type Config struct {
 	Options
 
@@ -87,19 +81,17 @@ type Config struct {
 	// unspecified address; see Advertise. Port 0 picks one that is free for
 	// both TCP and UDP.
 	Bind string
-	// Advertise is the "host:port" that others are told. Empty: the bound
-	// address, or the only usable interface address when Bind has none. Port
-	// 0 stands for the bound port.
+	// Advertise is the "host:port" at which peers reach this port. It defaults to the bound address or, if that is a
+	// wildcard, to the host's only usable interface address. Port 0 means the bound port.
 	Advertise string
-	// Flag is how error texts name Bind's setting ("--peer").
+	// Flag is the name that error messages use for the Bind setting ("--peer").
 	Flag string
-	// Count is given each accepted connection and returns one that counts what
-	// goes over it. nil: nobody counts.
+	// Count, if set, wraps each accepted connection to count its traffic.
 	Count func(conn net.Conn) net.Conn
-	// Log receives what an operator should know. nil: silent.
+	// Log receives messages for the operator. It may be nil.
 	Log hclog.Logger
 
-	// MaxConns, MaxConnsPerClient, MaxHandlers: see the defaults.
+	// These limits default to DefaultMaxConns, DefaultMaxConnsPerClient and DefaultMaxHandlers.
 	MaxConns          int
 	MaxConnsPerClient int
 	MaxHandlers       int
@@ -109,15 +101,15 @@ type Config struct {
 }
 
 func (o Options) withDefaults() Options {
-	set(&o.HandshakeTimeout, DefaultHandshakeTimeout)
-	set(&o.StallTimeout, DefaultStallTimeout)
-	set(&o.SendTimeout, DefaultSendTimeout)
-	set(&o.IdleTimeout, DefaultIdleTimeout)
-	set(&o.CallTimeout, DefaultCallTimeout)
-	set(&o.KeepAlive, DefaultKeepAlive)
-	set(&o.PeerTimeout, DefaultPeerTimeout)
-	set(&o.MaxFrame, DefaultMaxFrame)
-	set(&o.MaxInFlight, DefaultMaxInFlight)
+	setDefault(&o.HandshakeTimeout, DefaultHandshakeTimeout)
+	setDefault(&o.StallTimeout, DefaultStallTimeout)
+	setDefault(&o.SendTimeout, DefaultSendTimeout)
+	setDefault(&o.IdleTimeout, DefaultIdleTimeout)
+	setDefault(&o.CallTimeout, DefaultCallTimeout)
+	setDefault(&o.KeepAlive, DefaultKeepAlive)
+	setDefault(&o.PeerTimeout, DefaultPeerTimeout)
+	setDefault(&o.MaxFrame, DefaultMaxFrame)
+	setDefault(&o.MaxInFlight, DefaultMaxInFlight)
 	if o.dial == nil {
 		o.dial = new(net.Dialer).DialContext
 	}
@@ -126,10 +118,10 @@ func (o Options) withDefaults() Options {
 
 func (c Config) withDefaults() Config {
 	c.Options = c.Options.withDefaults()
-	set(&c.Flag, "--peer")
-	set(&c.MaxConns, DefaultMaxConns)
-	set(&c.MaxConnsPerClient, DefaultMaxConnsPerClient)
-	set(&c.MaxHandlers, DefaultMaxHandlers)
+	setDefault(&c.Flag, "--peer")
+	setDefault(&c.MaxConns, DefaultMaxConns)
+	setDefault(&c.MaxConnsPerClient, DefaultMaxConnsPerClient)
+	setDefault(&c.MaxHandlers, DefaultMaxHandlers)
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
 	}
@@ -139,8 +131,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// set gives *field its default where it has no value.
-func set[T comparable](field *T, value T) {
+// setDefault sets *field to value if it is zero.
+func setDefault[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
 		*field = value

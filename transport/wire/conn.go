@@ -3,22 +3,22 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
 
-// conn is a TCP connection, perhaps under TLS, that belongs to a connSet
-// until it is closed.
+// conn is a TCP or TLS connection that is a member of a connSet until it is closed.
 type conn struct {
-	net.Conn // what bytes go through
-	once     sync.Once
-	release  func()
-	err      error
+	net.Conn
+	once    sync.Once
+	release func()
+	err     error
 }
 
-// Close closes the connection and leaves its set. Later calls return the
-// first one's error.
+// Close closes the connection and removes it from its set. Later calls return the first call's error.
 func (c *conn) Close() error {
 	c.once.Do(func() {
 		c.err = c.Conn.Close()
@@ -27,44 +27,43 @@ func (c *conn) Close() error {
 	return c.err
 }
 
-// abroad tells whether the other end is of another cluster.
-func abroad(nc net.Conn) bool {
+// isForeign reports whether the peer belongs to another cluster.
+func isForeign(nc net.Conn) bool {
 	if c, ok := nc.(*conn); ok {
 		nc = c.Conn
 	}
-	far, ok := nc.(interface{ Abroad() bool })
-	return ok && far.Abroad()
+	peer, ok := nc.(interface{ Abroad() bool })
+	return ok && peer.Abroad()
 }
 
-// errAbroad: the other end is of another cluster, and may do little.
-var errAbroad = errors.New("the certificate is of another cluster")
+// errForeign rejects traffic that is not allowed between clusters.
+var errForeign = errors.New("the certificate is of another cluster")
 
-// checkAbroad refuses calls over the border, but for the methods that are open.
-func (o *Options) checkAbroad(nc net.Conn, method string) error {
-	if abroad(nc) && (o.Abroad == nil || !o.Abroad(method)) {
-		return fmt.Errorf("%s: %w", method, errAbroad)
+// checkForeign returns an error if nc leads to another cluster and Options.Abroad does not allow method.
+func (o *Options) checkForeign(nc net.Conn, method string) error {
+	if isForeign(nc) && (o.Abroad == nil || !o.Abroad(method)) {
+		return fmt.Errorf("%s: %w", method, errForeign)
 	}
 	return nil
 }
 
-// closeWrite sends the peer an end of file, where the transport can.
+// closeWrite sends EOF to the peer, if the connection supports half-close.
 func (c *conn) closeWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
+	if hc, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return hc.CloseWrite()
 	}
 	return nil
 }
 
-// connSet holds open connections so that they can be closed from outside.
-// It is safe for concurrent use.
+// connSet tracks open connections so that they can be closed together. It is safe for concurrent use.
 type connSet struct {
 	mu     sync.Mutex
 	conns  map[*conn]struct{}
 	closed bool
 }
 
-// add takes nc in; released, when given, is called once at its end. After
-// closeAll it closes nc and reports false.
+// add tracks nc. released, if not nil, is called once when the connection is closed. After closeAll, add closes nc and
+// returns false.
 func (s *connSet) add(nc net.Conn, released func()) (*conn, bool) {
 	c := &conn{Conn: nc}
 	c.release = func() {
@@ -83,7 +82,7 @@ func (s *connSet) add(nc net.Conn, released func()) (*conn, bool) {
 	}
 	s.mu.Unlock()
 	if closed {
-		_ = c.Close() // never used
+		_ = c.Close()
 	}
 	return c, !closed
 }
@@ -97,53 +96,64 @@ func (s *connSet) remove(c *conn) {
 func (s *connSet) closeAll() {
 	s.mu.Lock()
 	s.closed = true
-	all := make([]*conn, 0, len(s.conns))
-	for c := range s.conns {
-		all = append(all, c)
-	}
+	all := slices.Collect(maps.Keys(s.conns))
 	s.mu.Unlock()
 	for _, c := range all {
-		_ = c.Close() // going away
+		_ = c.Close()
 	}
 }
 
-// paced sets a deadline before each read and write, until hurry sets the
-// last one.
-type paced struct {
+// deadlineConn sets a fresh deadline before each read and write, until setFinalDeadline is called.
+type deadlineConn struct {
 	net.Conn
-	readLimit time.Duration // used by the reading goroutine only; 0: none
+	readLimit time.Duration // timeout per read, or 0 for none; owned by the reading goroutine
 
-	mu      sync.Mutex
-	hurried bool
+	mu    sync.Mutex
+	final bool
 }
 
-// Read reads once, within readLimit.
-func (p *paced) Read(b []byte) (int, error) {
+// Read implements net.Conn, with readLimit as the timeout.
+func (p *deadlineConn) Read(b []byte) (int, error) {
 	p.limit(p.SetReadDeadline, p.readLimit)
 	return p.Conn.Read(b)
 }
 
-// limitWrite bounds the next write.
-func (p *paced) limitWrite(d time.Duration) { p.limit(p.SetWriteDeadline, d) }
+// limitWrite sets the timeout for the next write.
+func (p *deadlineConn) limitWrite(d time.Duration) { p.limit(p.SetWriteDeadline, d) }
 
-func (p *paced) limit(set func(time.Time) error, d time.Duration) {
+func (p *deadlineConn) limit(set func(time.Time) error, d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.hurried {
+	if p.final {
 		return
 	}
 	var t time.Time
 	if d > 0 {
 		t = time.Now().Add(d)
 	}
-	_ = set(t) // fails on a closed connection only, as the read or write will
+	_ = set(t) // fails only on a closed connection, which the I/O call then reports
 }
 
-// hurry bounds everything from now on by one deadline, running reads and
-// writes included.
-func (p *paced) hurry(d time.Duration) {
+// setFinalDeadline sets one deadline for all running and future reads and writes.
+func (p *deadlineConn) setFinalDeadline(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.hurried = true
-	_ = p.SetDeadline(time.Now().Add(d)) // see limit
+	p.final = true
+	_ = p.SetDeadline(time.Now().Add(d)) // fails only on a closed connection
+}
+
+// detectDeadPeer makes the kernel close nc if sent data, or keep-alive probes, stay unacknowledged for about d.
+func detectDeadPeer(nc net.Conn, d time.Duration) {
+	tcp, ok := nc.(*net.TCPConn)
+	if !ok {
+		return
+	}
+	// Errors are ignored: without these options, a dead connection only takes longer to close.
+	_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{
+		Enable:   true,
+		Idle:     max(d/4, time.Second),
+		Interval: max(d/4, time.Second),
+		Count:    3,
+	})
+	_ = setUserTimeout(tcp, d)
 }

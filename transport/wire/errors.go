@@ -6,48 +6,45 @@ import (
 	"fmt"
 )
 
-// ErrClosed: the client, port or stream was closed at this end.
+// ErrClosed means that the client, port or stream was closed locally.
 var ErrClosed = errors.New("closed")
 
-// NotNowError: the peer has its port open and serves no such connections yet, or
-// any more: its process starts, or ends.
+// NotNowError means that the peer's port is open but is not serving this kind of connection, because the peer is
+// starting or shutting down.
 type NotNowError struct{ Kind string }
 
-// Error is one line for people.
+// Error implements error.
 func (e *NotNowError) Error() string {
 	return "peer does not serve " + e.Kind + " connections now"
 }
 
-// NotNow is true; see [NotSentError.NotSent].
+// NotNow returns true. It is a marker method, like [NotSentError.NotSent].
 func (e *NotNowError) NotNow() bool { return true }
 
-// UnwelcomeError: something listens at Addr, and the connection to it did not
-// get as far as one between floe nodes does. Err says why.
+// UnwelcomeError means that the TCP connection to Addr succeeded but the handshake failed. Err is the cause.
 type UnwelcomeError struct {
 	Addr string
 	Err  error
 }
 
-// Error names address and reason.
+// Error implements error.
 func (e *UnwelcomeError) Error() string { return fmt.Sprintf("peer %s: %v", e.Addr, e.Err) }
 
 // Unwrap returns the reason.
 func (e *UnwelcomeError) Unwrap() error { return e.Err }
 
-// Answers is false where all that is known is that no answer came in time; see
-// [NotSentError.NotSent].
+// Answers reports whether the peer reacted to the handshake. It returns false after a timeout or cancellation.
 func (e *UnwelcomeError) Answers() bool {
 	return !errors.Is(e.Err, context.DeadlineExceeded) && !errors.Is(e.Err, context.Canceled)
 }
 
-// NotSentError: the request certainly reached no handler, so that it may be
-// sent again, to another node too. Err says why.
+// NotSentError means that the request did not reach a handler, so it is safe to retry on any node. Err is the cause.
 type NotSentError struct {
 	Addr, Method string
 	Err          error
 }
 
-// Error names method, address and reason.
+// Error implements error.
 func (e *NotSentError) Error() string {
 	why := e.Err.Error()
 	if errors.Is(e.Err, context.DeadlineExceeded) {
@@ -59,18 +56,17 @@ func (e *NotSentError) Error() string {
 // Unwrap returns the reason.
 func (e *NotSentError) Unwrap() error { return e.Err }
 
-// NotSent is true. It lets a package that does not import this one tell the
-// error by a method.
+// NotSent returns true. It lets other packages recognize this error without importing wire.
 func (e *NotSentError) NotSent() bool { return true }
 
-// UnknownOutcomeError: the request was written, at least in part, and no
-// reply came. It may have been carried out. Err says what went wrong.
+// UnknownOutcomeError means that the request was at least partly written, but no reply arrived. The request may have
+// been executed. Err is the cause.
 type UnknownOutcomeError struct {
 	Addr, Method string
 	Err          error
 }
 
-// Error names method, address and reason.
+// Error implements error.
 func (e *UnknownOutcomeError) Error() string {
 	return fmt.Sprintf("call %s at %s: outcome unknown: %v", e.Method, e.Addr, e.Err)
 }
@@ -78,25 +74,24 @@ func (e *UnknownOutcomeError) Error() string {
 // Unwrap returns the reason.
 func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 
-// OutcomeUnknown is true; see [NotSentError.NotSent].
+// OutcomeUnknown returns true. It is a marker method, like [NotSentError.NotSent].
 func (e *UnknownOutcomeError) OutcomeUnknown() bool { return true }
 
-// RemoteError is an error that a handler, or the other end of a stream,
-// returned. Code is what the error's ErrorCode() string method gave there, by
-// which the caller can build its own typed error again; it may be empty. Text
-// is what its Error method gave.
+// RemoteError is an error returned by a remote handler or by the other end of a stream. Text is the original error's
+// message. Code is the result of its ErrorCode() string method, if it has one, and lets the caller rebuild a typed
+// error.
 type RemoteError struct {
 	Code, Text string
 }
 
-// Codes this package gives to errors that have none of their own.
+// Codes that this package assigns to errors without an ErrorCode method.
 const (
 	CodeDeadline = "deadline"  // context.DeadlineExceeded
 	CodeCanceled = "canceled"  // context.Canceled
 	CodeTooLarge = "too_large" // a reply over the frame limit
 )
 
-// Error is the remote text, or the code where that is empty.
+// Error returns the remote text, or the code if the text is empty.
 func (e *RemoteError) Error() string {
 	if e.Text == "" {
 		return "remote error " + e.Code
@@ -104,14 +99,14 @@ func (e *RemoteError) Error() string {
 	return e.Text
 }
 
-// ErrorCode is Code, so that an error passed on keeps it.
+// ErrorCode returns Code, so that the code survives when the error is forwarded.
 func (e *RemoteError) ErrorCode() string { return e.Code }
 
-// codeMax is the most that the one byte length of a code or name can say.
+// codeMax is the maximum length of a code or name, which is encoded with a one-byte length.
 const codeMax = 255
 
-// remote turns any error into what travels.
-func remote(err error) *RemoteError {
+// toRemote converts err to the form that is sent to the peer.
+func toRemote(err error) *RemoteError {
 	return &RemoteError{Code: clip(errorCode(err), codeMax), Text: err.Error()}
 }
 

@@ -11,55 +11,53 @@ import (
 	"time"
 )
 
-// A frame, of RPC and event connections alike, is a four byte big-endian
-// length and that many bytes; zero is no length.
+// On both RPC and event connections, a frame is a four-byte big-endian length followed by that many bytes. The length
+// is never zero.
 const (
 	frameHeader = 4
-	// headRoom is what a frame may have beyond Options.MaxFrame: its type,
-	// ids, names.
-	headRoom   = 1 << 10
-	readBuffer = 32 << 10
-	// writeBuffer bounds what gathers before it is written.
+	// frameOverhead is the space allowed beyond Options.MaxFrame for a frame's type, id and name.
+	frameOverhead = 1 << 10
+	readBuffer    = 32 << 10
+	// writeBuffer is the maximum number of bytes buffered before a write.
 	writeBuffer = 64 << 10
-	// gatherMin is the payload from which copying costs more than another write.
-	gatherMin = writeBuffer
-	// firstChunk is the most that is allocated on the word of a length field
-	// alone; more follows as bytes arrive.
+	// unbufferedMin is the payload size from which copying into the buffer costs more than an extra write.
+	unbufferedMin = writeBuffer
+	// firstChunk is the most that is allocated based on a length field alone. The buffer then grows as bytes arrive.
 	firstChunk = 64 << 10
-	// keepBuffer is the largest read buffer that a quiet stream holds on to.
+	// keepBuffer is the largest read buffer that a stream keeps once its frames are small again.
 	keepBuffer = 1 << 20
 )
 
 // errBadFrame marks input that breaks the protocol.
 var errBadFrame = errors.New("bad frame")
 
-// isBadInput tells a peer's fault from a connection that merely ended.
+// isBadInput reports whether err is a protocol violation or stall, rather than a closed connection.
 func isBadInput(err error) bool {
 	return errors.Is(err, errBadFrame) || errors.Is(err, errStalled)
 }
 
-// errStalled: a frame stood still for too long.
+// errStalled means that a partly received frame made no progress within the timeout.
 var errStalled = errors.New("frame stalled")
 
 // frameReader reads frames from one connection. Not safe for concurrent use.
 type frameReader struct {
-	src   *paced
+	src   *deadlineConn
 	br    *bufio.Reader
-	max   int           // bytes in a frame
-	idle  time.Duration // between frames; 0: no limit
-	stall time.Duration // inside a frame
+	max   int           // maximum frame size in bytes
+	idle  time.Duration // read timeout between frames, or 0 for none
+	stall time.Duration // read timeout within a frame
 	buf   []byte
 }
 
-func newFrameReader(src *paced, max int, idle, stall time.Duration) *frameReader {
-	return &frameReader{src: src, br: bufio.NewReaderSize(src, readBuffer), max: max + headRoom, idle: idle, stall: stall}
+func newFrameReader(src *deadlineConn, max int, idle, stall time.Duration) *frameReader {
+	return &frameReader{src: src, br: bufio.NewReaderSize(src, readBuffer), max: max + frameOverhead, idle: idle, stall: stall}
 }
 
-// fresh returns the next frame in memory of its own.
-func (f *frameReader) fresh() ([]byte, error) { return f.next(nil) }
+// readOwned returns the next frame in a newly allocated buffer.
+func (f *frameReader) readOwned() ([]byte, error) { return f.next(nil) }
 
-// reused returns the next frame in a buffer that the next call overwrites.
-func (f *frameReader) reused() ([]byte, error) {
+// readShared returns the next frame in a buffer that the next call overwrites.
+func (f *frameReader) readShared() ([]byte, error) {
 	frame, err := f.next(f.buf)
 	if err == nil {
 		f.buf = frame[:0]
@@ -67,7 +65,7 @@ func (f *frameReader) reused() ([]byte, error) {
 	return frame, err
 }
 
-// next returns io.EOF only where a frame could have begun.
+// next reads a frame into buf. It returns io.EOF only at a frame boundary.
 func (f *frameReader) next(buf []byte) ([]byte, error) {
 	f.src.readLimit = f.idle
 	if _, err := f.br.Peek(1); err != nil {
@@ -76,19 +74,19 @@ func (f *frameReader) next(buf []byte) ([]byte, error) {
 	f.src.readLimit = f.stall
 	var head [frameHeader]byte
 	if _, err := io.ReadFull(f.br, head[:]); err != nil {
-		return nil, cutFrame(err)
+		return nil, midFrameError(err)
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n == 0 || uint64(n) > uint64(f.max) {
 		return nil, fmt.Errorf("%w: length %d is not within 1 and %d", errBadFrame, n, f.max)
 	}
 	if cap(buf) > keepBuffer && int(n) <= keepBuffer {
-		buf = nil // one large frame must not hold its memory for ever
+		buf = nil // release the memory of an earlier large frame
 	}
 	return f.body(buf[:0], int(n))
 }
 
-// body reads n bytes, growing buf only as they come.
+// body reads n bytes into buf, and grows it only as data arrives.
 func (f *frameReader) body(buf []byte, n int) ([]byte, error) {
 	for len(buf) < n {
 		have := len(buf)
@@ -99,14 +97,14 @@ func (f *frameReader) body(buf []byte, n int) ([]byte, error) {
 		}
 		buf = buf[:min(n, cap(buf))]
 		if _, err := io.ReadFull(f.br, buf[have:]); err != nil {
-			return nil, cutFrame(err)
+			return nil, midFrameError(err)
 		}
 	}
 	return buf, nil
 }
 
-// cutFrame names an end inside a frame.
-func cutFrame(err error) error {
+// midFrameError converts EOF or a timeout inside a frame to io.ErrUnexpectedEOF or errStalled.
+func midFrameError(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -117,36 +115,35 @@ func cutFrame(err error) error {
 	return err
 }
 
-// frameWriter gathers frames and writes them. Not safe for concurrent use.
-// After an error the connection is of no more use.
+// frameWriter buffers and writes frames. It is not safe for concurrent use. After an error, the connection is unusable.
 type frameWriter struct {
-	dst   *paced
+	dst   *deadlineConn
 	out   io.Writer
 	limit time.Duration
 	buf   []byte
 }
 
-func newFrameWriter(dst *paced, out io.Writer, limit time.Duration) *frameWriter {
+func newFrameWriter(dst *deadlineConn, out io.Writer, limit time.Duration) *frameWriter {
 	return &frameWriter{dst: dst, out: out, limit: limit}
 }
 
-// write adds a frame made of head and parts. Small parts are copied and wait
-// for flush; large ones are written at once, together with all before them.
+// write adds a frame that consists of head and parts. A small payload is buffered until flush. A large one is written
+// immediately, after everything that is already buffered.
 func (f *frameWriter) write(head []byte, parts ...[]byte) error {
 	n := len(head)
 	for _, p := range parts {
 		n += len(p)
 	}
-	if err := f.room(frameHeader + len(head)); err != nil {
+	if err := f.reserve(frameHeader + len(head)); err != nil {
 		return err
 	}
 	f.buf = binary.BigEndian.AppendUint32(f.buf, uint32(n))
 	f.buf = append(f.buf, head...)
-	if n-len(head) >= gatherMin {
-		return f.gather(parts)
+	if n-len(head) >= unbufferedMin {
+		return f.writeUnbuffered(parts)
 	}
 	for _, p := range parts {
-		if err := f.room(len(p)); err != nil {
+		if err := f.reserve(len(p)); err != nil {
 			return err
 		}
 		f.buf = append(f.buf, p...)
@@ -154,17 +151,17 @@ func (f *frameWriter) write(head []byte, parts ...[]byte) error {
 	return nil
 }
 
-// room flushes unless n more bytes fit. The buffer grows only as far as it is used.
-func (f *frameWriter) room(n int) error {
+// reserve flushes the buffer unless n more bytes fit.
+func (f *frameWriter) reserve(n int) error {
 	if len(f.buf)+n <= writeBuffer {
 		return nil
 	}
 	return f.flush()
 }
 
-// gather writes the buffer and then the parts, uncopied. Each step has a deadline
-// of its own, so a frame may take any time as long as it moves.
-func (f *frameWriter) gather(parts [][]byte) error {
+// writeUnbuffered flushes, then writes parts without copying them. Each chunk has its own deadline, so a frame may take
+// any time as long as it makes progress.
+func (f *frameWriter) writeUnbuffered(parts [][]byte) error {
 	if err := f.flush(); err != nil {
 		return err
 	}
@@ -179,7 +176,7 @@ func (f *frameWriter) gather(parts [][]byte) error {
 	return nil
 }
 
-// flush writes what waits.
+// flush writes the buffered bytes.
 func (f *frameWriter) flush() error {
 	if len(f.buf) == 0 {
 		return nil

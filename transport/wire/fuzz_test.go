@@ -4,31 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"net"
 	"testing"
-	"time"
 )
-
-// bytesConn is a connection on which given bytes arrive.
-type bytesConn struct {
-	net.Conn
-	*bytes.Reader
-}
-
-func (b bytesConn) Read(p []byte) (int, error)       { return b.Reader.Read(p) }
-func (b bytesConn) SetReadDeadline(time.Time) error  { return nil }
-func (b bytesConn) SetWriteDeadline(time.Time) error { return nil }
-
-// sink collects what is written.
-type sink struct {
-	net.Conn
-	bytes.Buffer
-}
-
-func (s *sink) Read(p []byte) (int, error)       { return s.Buffer.Read(p) }
-func (s *sink) Write(p []byte) (int, error)      { return s.Buffer.Write(p) }
-func (s *sink) SetReadDeadline(time.Time) error  { return nil }
-func (s *sink) SetWriteDeadline(time.Time) error { return nil }
 
 func FuzzPreamble(f *testing.F) {
 	f.Add(hello(kindRaft))
@@ -59,11 +36,11 @@ func FuzzFrames(f *testing.F) {
 	f.Add(rawFrame(1<<20, []byte("short")))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		const limit = 1 << 20
-		r := newFrameReader(&paced{Conn: bytesConn{Reader: bytes.NewReader(in)}}, limit, 0, 0)
-		out := &sink{}
-		w := newFrameWriter(&paced{Conn: out}, out, 0)
+		r := newFrameReader(&deadlineConn{Conn: &bufferConn{Buffer: *bytes.NewBuffer(in)}}, limit, 0, 0)
+		out := &bufferConn{}
+		w := newFrameWriter(&deadlineConn{Conn: out}, out, 0)
 		for {
-			frame, err := r.reused()
+			frame, err := r.readShared()
 			if err != nil {
 				checkEnd(t, err, len(in)-out.Len())
 				break

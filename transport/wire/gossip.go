@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,26 +16,24 @@ import (
 )
 
 const (
-	// packetQueue is how many gossip packets may wait for memberlist; what
-	// comes while it is full is dropped and counted, as UDP itself would.
+	// packetQueue is the number of packets that may wait for memberlist. Further ones are dropped and counted.
 	packetQueue = 1024
 	// packetMax is the largest UDP payload.
 	packetMax = 64 << 10
-	// packetSockBuf is asked of the kernel for bursts.
+	// packetSockBuf is the receive buffer size requested from the kernel, to absorb bursts.
 	packetSockBuf = 2 << 20
 )
 
-// gossip gives memberlist its share of the port: the UDP socket and the
-// connections of kind gossip. What packets hold is memberlist's matter.
+// gossip is memberlist's transport: the UDP socket and the TCP connections of kind gossip. It does not parse packets.
 type gossip struct {
-	port    *Port
-	udp     packetConn
-	packets chan *memberlist.Packet
-	streams chan net.Conn // unbuffered, like raft's
-	dropped atomic.Uint64
-	done    chan struct{}
-	ended   chan struct{} // read has returned
-	once    sync.Once
+	port     *Port
+	udp      packetConn
+	packets  chan *memberlist.Packet
+	streams  chan net.Conn // unbuffered, like raftLayer.conns
+	dropped  atomic.Uint64
+	done     chan struct{}
+	readDone chan struct{} // closed when read has returned
+	once     sync.Once
 }
 
 var _ memberlist.NodeAwareTransport = (*gossip)(nil)
@@ -49,7 +48,7 @@ type packetConn interface {
 type udpSocket struct{ *net.UDPConn }
 
 func newUDPSocket(udp *net.UDPConn) udpSocket {
-	_ = udp.SetReadBuffer(packetSockBuf) // a wish; the kernel's limit will do
+	_ = udp.SetReadBuffer(packetSockBuf) // best effort; the kernel may grant less
 	return udpSocket{udp}
 }
 
@@ -63,19 +62,17 @@ func (s udpSocket) writePacket(b []byte, to netip.AddrPort) error {
 
 func newGossip(p *Port, udp packetConn) *gossip {
 	return &gossip{
-		port:    p,
-		udp:     udp,
-		packets: make(chan *memberlist.Packet, packetQueue),
-		streams: make(chan net.Conn),
-		done:    make(chan struct{}),
-		ended:   make(chan struct{}),
+		port:     p,
+		udp:      udp,
+		packets:  make(chan *memberlist.Packet, packetQueue),
+		streams:  make(chan net.Conn),
+		done:     make(chan struct{}),
+		readDone: make(chan struct{}),
 	}
 }
 
-// GossipTransport returns memberlist's share of the port, the same value each
-// time. Shutting it down, as memberlist does, closes the UDP socket and
-// refuses gossip connections; the rest of the port goes on. That can't be
-// undone.
+// GossipTransport returns the port's transport for memberlist. Its Shutdown method permanently closes the UDP socket
+// and refuses gossip connections. The rest of the port keeps running.
 func (p *Port) GossipTransport() memberlist.NodeAwareTransport { return p.gossip }
 
 // FinalAdvertiseAddr returns ip and port when memberlist's configuration
@@ -145,14 +142,14 @@ func (g *gossip) DialAddressTimeout(a memberlist.Address, timeout time.Duration)
 // waits for the packet reader.
 func (g *gossip) Shutdown() error {
 	g.close()
-	<-g.ended
+	<-g.readDone
 	return nil
 }
 
 func (g *gossip) close() {
 	g.once.Do(func() {
 		close(g.done)
-		_ = g.udp.Close() // nothing is left to do about it
+		_ = g.udp.Close()
 	})
 }
 
@@ -166,9 +163,9 @@ func (g *gossip) closed() bool {
 }
 
 func (g *gossip) hand(c *conn) {
-	g.port.handTo(c, func(c *conn, timeout <-chan time.Time) bool {
+	g.port.handOver(c, func(c *conn, timeout <-chan time.Time) bool {
 		select {
-		case g.streams <- &gossipConn{conn: c, complain: g.complain(c)}:
+		case g.streams <- &gossipConn{conn: c, onBadInput: g.badInputReporter(c)}:
 			return true
 		case <-g.done:
 		case <-timeout:
@@ -177,14 +174,14 @@ func (g *gossip) hand(c *conn) {
 	})
 }
 
-// complain counts and logs what c announced.
-func (g *gossip) complain(c *conn) func(error) {
+// badInputReporter returns a function that logs and counts invalid input on c.
+func (g *gossip) badInputReporter(c *conn) func(error) {
 	return func(err error) { g.port.gate.BadInput(c.RemoteAddr(), err) }
 }
 
-// read takes packets off the socket until it is closed.
+// read receives packets until the socket is closed.
 func (g *gossip) read() {
-	defer close(g.ended)
+	defer close(g.readDone)
 	buf := make([]byte, packetMax)
 	for {
 		n, from, err := g.udp.readPacket(buf)
@@ -193,12 +190,12 @@ func (g *gossip) read() {
 			return
 		}
 		if err != nil {
-			g.pause(err)
+			g.backOff(err)
 			continue
 		}
 		if n > 0 {
 			g.deliver(&memberlist.Packet{
-				Buf:       append([]byte(nil), buf[:n]...),
+				Buf:       slices.Clone(buf[:n]),
 				From:      net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.Addr().Unmap(), from.Port())),
 				Timestamp: now,
 			})
@@ -215,8 +212,8 @@ func (g *gossip) deliver(packet *memberlist.Packet) {
 	}
 }
 
-// pause keeps a failing socket from spinning.
-func (g *gossip) pause(err error) {
+// backOff keeps the read loop from spinning on a failing socket.
+func (g *gossip) backOff(err error) {
 	g.port.gate.Warn("gossip socket read failed, trying again", "error", err)
 	select {
 	case <-g.done:

@@ -16,7 +16,7 @@ import (
 	"floe/scripts/floetest/memnet"
 )
 
-// pushPulls counts the states a node was sent over a stream.
+// pushPulls is a memberlist delegate that counts the remote states it receives.
 type pushPulls struct{ n atomic.Int64 }
 
 func (p *pushPulls) NodeMeta(int) []byte             { return nil }
@@ -36,7 +36,7 @@ func startGossip(t *testing.T, name string, p *Port) (*memberlist.Memberlist, *p
 	cfg.Name, cfg.Transport, cfg.Delegate = name, p.GossipTransport(), states
 	cfg.Logger = hclog.NewNullLogger().StandardLogger(nil)
 	cfg.ProbeInterval, cfg.ProbeTimeout, cfg.GossipInterval = 100*time.Millisecond, 50*time.Millisecond, 20*time.Millisecond
-	cfg.EnableCompression = false // as floe's
+	cfg.EnableCompression = false // as in floe
 	cfg.SuspicionMult, cfg.PushPullInterval = 1, 200*time.Millisecond
 	m, err := memberlist.Create(cfg)
 	if err != nil {
@@ -76,11 +76,11 @@ func TestMemberlistOverThePort(t *testing.T) {
 				return true
 			}
 		}
-		eventually(t, "all know all", all(3, lists...))
+		eventually(t, "every node to see three members", all(3, lists...))
 		eventually(t, "states pushed and pulled", func() bool {
 			return states[0].n.Load() > 2 && states[1].n.Load() > 1 && states[2].n.Load() > 1
 		})
-		shutdown(t, ports[2]) // without a goodbye, as a killed process
+		shutdown(t, ports[2]) // without leaving, like a killed process
 		eventually(t, "the dead one is gone", all(2, lists[:2]...))
 	})
 }
@@ -114,12 +114,12 @@ func TestPacketsOverTheQueueAreDroppedAndCounted(t *testing.T) {
 			t.Errorf("got %d, want 10", got)
 		}
 		if got := strings.Count(out.String(), "gossip packets are dropped"); got != 1 {
-			t.Errorf("%d lines tell of them, want 1", got)
+			t.Errorf("log lines = %d, want 1", got)
 		}
 	})
 }
 
-func TestPacketsArriveWhole(t *testing.T) {
+func TestPacketsArriveIntact(t *testing.T) {
 	a, b := openPort(t, Config{}), openPort(t, Config{})
 	for _, n := range []int{1, 1400, 60_000} {
 		want := bytes.Repeat([]byte{byte(n)}, n)
@@ -133,8 +133,7 @@ func TestPacketsArriveWhole(t *testing.T) {
 	}
 }
 
-// A stream that announces a million nodes or 20 MiB is closed before
-// memberlist makes room for them.
+// A stream that announces a million nodes or 20 MiB is closed before memberlist allocates memory for it.
 func TestGossipThatAnnouncesTooMuchIsClosed(t *testing.T) {
 	label := append([]byte{gossipLabelled, 2}, "me"...)
 	tests := map[string]struct {
@@ -156,16 +155,16 @@ func TestGossipThatAnnouncesTooMuchIsClosed(t *testing.T) {
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			near, far := net.Pipe()
-			var complaint error
-			c := &gossipConn{conn: &conn{Conn: near, release: func() {}}, complain: func(err error) { complaint = err }}
+			var reported error
+			c := &gossipConn{conn: &conn{Conn: near, release: func() {}}, onBadInput: func(err error) { reported = err }}
 			go func() {
-				far.Write(test.bytes) // cut short where it is refused
+				far.Write(test.bytes) // interrupted if the header is rejected
 				far.Close()
 			}()
 			got, err := io.ReadAll(c)
 			c.Close()
-			if ok := err == nil && complaint == nil && bytes.Equal(got, test.bytes); ok != test.ok {
-				t.Errorf("read %q, error %v, complaint %v", got, err, complaint)
+			if ok := err == nil && reported == nil && bytes.Equal(got, test.bytes); ok != test.ok {
+				t.Errorf("read %q, error %v, reported %v", got, err, reported)
 			}
 		})
 	}

@@ -10,17 +10,15 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// Bounds of what a gossip connection may announce. memberlist itself makes
-// room for a million nodes and 20 MiB before it has read any of it, for 127
-// connections at a time.
+// Limits on the sizes that a gossip stream may announce. Without them, memberlist would allocate space for up to a
+// million nodes and 20 MiB of state before reading any of it, on each of 127 concurrent connections.
 const (
 	gossipNodesMax = 4096
 	gossipStateMax = 256 << 10
-	gossipHeadMax  = 128 // of the header that announces, in bytes
+	gossipHeadMax  = 128 // size of the push/pull header in bytes
 )
 
-// Message types and the label's mark of memberlist's net.go, as far as they
-// open a stream.
+// The first bytes with which a stream can begin: message types and the label marker from memberlist's net.go.
 const (
 	gossipPing      = 0
 	gossipPushPull  = 6
@@ -30,22 +28,22 @@ const (
 
 var errGossip = errors.New("bad gossip")
 
-// gossipConn is an accepted gossip connection. Its first read looks at what
-// is announced, and fails where that is out of bounds.
+// gossipConn is an accepted gossip connection. Its first Read checks the stream's header, and fails if that announces
+// more than the limits allow.
 type gossipConn struct {
 	*conn
-	complain func(error)
-	once     sync.Once
-	err      error
-	seen     bytes.Buffer // what was looked at and not yet read
+	onBadInput func(error)
+	once       sync.Once
+	err        error
+	seen       bytes.Buffer // bytes consumed by the check that Read has not yet returned
 }
 
-// Read reads once.
+// Read implements net.Conn.
 func (c *gossipConn) Read(b []byte) (int, error) {
 	c.once.Do(func() {
 		c.err = checkGossip(io.TeeReader(io.LimitReader(c.conn, 2+255+1+gossipHeadMax), &c.seen))
 		if errors.Is(c.err, errGossip) {
-			c.complain(c.err)
+			c.onBadInput(c.err)
 		}
 	})
 	if c.err != nil {
@@ -57,9 +55,8 @@ func (c *gossipConn) Read(b []byte) (int, error) {
 	return c.conn.Read(b)
 }
 
-// checkGossip reads the beginning of a stream: perhaps a label, a type, and
-// the header of a push/pull. What is encrypted tells nothing before
-// memberlist has verified it.
+// checkGossip validates the start of a stream: an optional label, the message type, and the push/pull header. Encrypted
+// streams cannot be inspected here, and are left to memberlist to authenticate.
 func checkGossip(r io.Reader) error {
 	kind, err := readGossipType(r)
 	if err != nil {
@@ -71,7 +68,8 @@ func checkGossip(r io.Reader) error {
 	case gossipPushPull:
 		return checkPushPull(r)
 	}
-	return fmt.Errorf("%w: a stream of type %d", errGossip, kind) // floe sends none, nor compressed ones
+	// floe sends no other types, and does not use compression.
+	return fmt.Errorf("%w: a stream of type %d", errGossip, kind)
 }
 
 func readGossipType(r io.Reader) (byte, error) {
@@ -95,7 +93,8 @@ func checkPushPull(r io.Reader) error {
 		return fmt.Errorf("%w: header of a state: %w", errGossip, err)
 	}
 	if head.Nodes < 0 || head.Nodes > gossipNodesMax || head.UserStateLen < 0 || head.UserStateLen > gossipStateMax {
-		return fmt.Errorf("%w: a state of %d nodes and %d bytes, the limits are %d and %d", errGossip, head.Nodes, head.UserStateLen, gossipNodesMax, gossipStateMax)
+		return fmt.Errorf("%w: a state of %d nodes and %d bytes, the limits are %d and %d",
+			errGossip, head.Nodes, head.UserStateLen, gossipNodesMax, gossipStateMax)
 	}
 	return nil
 }

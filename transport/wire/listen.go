@@ -8,8 +8,7 @@ import (
 	"syscall"
 )
 
-// portTries is how often Listen asks for a free TCP port whose UDP twin is
-// free too.
+// portTries is how many ephemeral TCP ports Listen tries, to find one that is also free for UDP.
 const portTries = 50
 
 // sockets opens the TCP listener and the UDP socket on one port number.
@@ -23,7 +22,7 @@ func sockets(cfg Config) (*net.TCPListener, *net.UDPConn, error) {
 		return nil, nil, fmt.Errorf("%s %q: port must be a number from 0 to 65535", cfg.Flag, cfg.Bind)
 	}
 	for try := 1; ; try++ {
-		ln, udp, err := pair(host, int(number))
+		ln, udp, err := listenPair(host, int(number))
 		if err == nil {
 			return ln, udp, nil
 		}
@@ -34,7 +33,7 @@ func sockets(cfg Config) (*net.TCPListener, *net.UDPConn, error) {
 	}
 }
 
-func pair(host string, port int) (*net.TCPListener, *net.UDPConn, error) {
+func listenPair(host string, port int) (*net.TCPListener, *net.UDPConn, error) {
 	address := net.JoinHostPort(host, strconv.Itoa(port))
 	ln, err := net.Listen(network("tcp", host), address)
 	if err != nil {
@@ -44,7 +43,7 @@ func pair(host string, port int) (*net.TCPListener, *net.UDPConn, error) {
 	address = net.JoinHostPort(host, strconv.Itoa(tcp.Addr().(*net.TCPAddr).Port))
 	packets, err := net.ListenPacket(network("udp", host), address)
 	if err != nil {
-		_ = tcp.Close() // the UDP error is the one to tell
+		_ = tcp.Close()
 		return nil, nil, err
 	}
 	return tcp, packets.(*net.UDPConn), nil

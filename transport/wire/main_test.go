@@ -16,10 +16,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leftover.Options()...) }
 
-// openPort opens a port on a free loopback port and closes it with the test.
+// openPort opens a port on the loopback address, and shuts it down when the test ends.
 func openPort(t testing.TB, cfg Config) *Port {
 	t.Helper()
-	set(&cfg.Bind, "127.0.0.1:0")
+	setDefault(&cfg.Bind, "127.0.0.1:0")
 	if cfg.Count == nil {
 		cfg.Count = new(socket.Peers).Count // as in a node
 	}
@@ -52,7 +52,7 @@ func optionsFor(t testing.TB, opts Options) Options {
 		return opts
 	}
 	for _, timeout := range []*time.Duration{&opts.HandshakeTimeout, &opts.StallTimeout, &opts.PeerTimeout} {
-		set(timeout, time.Minute)
+		setDefault(timeout, time.Minute)
 	}
 	return opts
 }
@@ -76,7 +76,7 @@ func shutdown(t testing.TB, p *Port) {
 	}
 }
 
-// within ends with the test or after d.
+// within returns a context that is canceled after d, or when the test ends.
 func within(t testing.TB, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), d)
@@ -92,7 +92,7 @@ func dialRaw(t testing.TB, p *Port) net.Conn {
 	return memnet.Dial(t, p.Addr().String())
 }
 
-// echo answers with the body it got.
+// echo is a Handler that returns the request body.
 func echo(_ context.Context, _ net.Addr, _ string, body []byte) ([]byte, error) {
 	return body, nil
 }

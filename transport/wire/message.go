@@ -14,8 +14,8 @@ const (
 	msgReply   messageType = 2 // id, body
 	msgFailure messageType = 3 // id, code, text: the handler's error
 	msgRefusal messageType = 4 // id, text: no handler saw the request
-	msgCancel  messageType = 5 // id: nobody waits for the reply any more
-	msgGoAway  messageType = 6 // id 0: send no more requests, replies still come
+	msgCancel  messageType = 5 // id: the caller has abandoned the call
+	msgGoAway  messageType = 6 // id 0: send no more requests; pending replies still follow
 )
 
 const messageHead = 1 + 8
@@ -24,7 +24,7 @@ const messageHead = 1 + 8
 type message struct {
 	typ     messageType
 	id      uint64
-	timeout uint32 // request: milliseconds; 0: none
+	timeout uint32 // request: milliseconds, or 0 for none
 	name    string // request: method; failure: code
 	body    []byte // request, reply: body; failure, refusal: text
 }
@@ -49,7 +49,7 @@ func appendName(b []byte, name string) []byte {
 	return append(b, name...)
 }
 
-// parseMessage decodes a frame; the body is part of b.
+// parseMessage decodes a frame. The body aliases b.
 func parseMessage(b []byte) (message, error) {
 	if len(b) < messageHead {
 		return message{}, fmt.Errorf("%w: rpc frame of %d bytes", errBadFrame, len(b))
@@ -60,7 +60,7 @@ func parseMessage(b []byte) (message, error) {
 	switch m.typ {
 	case msgRequest:
 		if len(rest) < 4 {
-			return message{}, fmt.Errorf("%w: rpc request ends in its timeout", errBadFrame)
+			return message{}, fmt.Errorf("%w: rpc request has a truncated timeout", errBadFrame)
 		}
 		m.timeout = binary.BigEndian.Uint32(rest)
 		m.name, rest, err = cutName(rest[4:])
@@ -80,13 +80,13 @@ func parseMessage(b []byte) (message, error) {
 
 func cutName(b []byte) (name string, rest []byte, err error) {
 	if len(b) == 0 || len(b) < 1+int(b[0]) {
-		return "", nil, fmt.Errorf("%w: ends in a name", errBadFrame)
+		return "", nil, fmt.Errorf("%w: truncated name", errBadFrame)
 	}
 	n := 1 + int(b[0])
 	return string(b[1:n]), b[n:], nil
 }
 
-// millis is d as a request carries it: at least one, as zero means none.
+// millis converts d to a request's timeout field. The result is at least 1, because 0 means no timeout.
 func millis(d time.Duration) uint32 {
 	return uint32(min(max(d.Milliseconds(), 1), 1<<32-1))
 }

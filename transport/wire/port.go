@@ -1,3 +1,18 @@
+// Package wire implements floe's peer port (--peer, 7400): one TCP listener and one UDP socket with the same port
+// number. It carries all traffic between floe nodes, and between nodes and floe's own clients. Start with [Listen] and
+// [Client.Call].
+//
+// A TCP connection begins with an eight-byte preamble that names its kind:
+//
+//	raft    passed to hashicorp/raft through [Port.RaftLayer]
+//	gossip  passed to memberlist through [Port.GossipTransport], which also owns the UDP socket
+//	rpc     concurrent requests with one reply each; see [Client.Call] and [Port.Serve]
+//	events  framed byte streams; see [Client.OpenStream] and [Port.ServeStreams]
+//
+// The package only moves bytes; it knows nothing about topics, commands or membership. Its API uses plain Go types, so
+// that package cluster can describe what it needs with its own interfaces.
+//
+// DESIGN.md has the frame formats and the reasons for them.
 package wire
 
 import (
@@ -26,42 +41,40 @@ type Port struct {
 	raft   *raftLayer
 	gossip *gossip
 
-	// serving and streams are what Serve and ServeStreams were given.
+	// serving and streams hold the arguments of Serve and ServeStreams.
 	serving atomic.Pointer[Handler]
 	streams atomic.Pointer[func(context.Context, *Stream)]
-	slots   chan struct{} // running handlers
+	slots   chan struct{} // semaphore that limits the running handlers
 
 	refusedCalls atomic.Uint64
 
 	gate        *listen.Gate
 	handlers    handlers
-	handshaking connSet // before their preamble
-	accepted    connSet // after it
+	handshaking connSet // connections that have not finished the handshake
+	accepted    connSet // connections that have
 	wg          sync.WaitGroup
 
-	draining context.Context // ends first: nothing new
+	draining context.Context // canceled when Shutdown begins; new work is refused
 	drain    context.CancelFunc
-	stopping context.Context // ends then: running handlers should end
+	stopping context.Context // canceled when Shutdown stops waiting for handlers
 	stop     context.CancelFunc
 	once     sync.Once
-	ended    chan struct{}
+	done     chan struct{}
 }
 
-// Stats are a port's counters since it was opened, and Conns, the TCP
-// connections open now.
+// Stats holds a port's counters since it was opened. Conns is the number of currently open TCP connections.
 type Stats struct {
-	BadInput       uint64 // connections closed for what they sent, or did not send in time
+	BadInput       uint64 // connections closed for invalid input or a stall
 	RefusedConns   uint64 // connections over a limit
 	DroppedPackets uint64 // gossip packets dropped because memberlist was behind
-	AcceptErrors   uint64 // failed accepts, for example for want of file descriptors
+	AcceptErrors   uint64 // failed accepts, for example when out of file descriptors
 	RefusedCalls   uint64 // calls over a limit
 	Conns          int
 }
 
-// Listen opens the port and starts accepting. RPC and stream connections are
-// refused, in words, until Serve and ServeStreams are called; raft and gossip
-// ones wait up to the handshake timeout for their taker. The caller must call
-// Shutdown.
+// Listen opens the port and starts accepting. RPC and stream connections are refused with a [NotNowError] until Serve
+// and ServeStreams are called. Raft and gossip connections wait up to the handshake timeout to be accepted by their
+// library. The caller must call Shutdown.
 func Listen(cfg Config) (*Port, error) {
 	cfg = cfg.withDefaults()
 	ln, udp, err := sockets(cfg)
@@ -70,7 +83,7 @@ func Listen(cfg Config) (*Port, error) {
 	}
 	advertise, err := advertised(cfg, ln.Addr().(*net.TCPAddr).AddrPort())
 	if err != nil {
-		_, _ = ln.Close(), udp.Close() // err is the one to tell
+		_, _ = ln.Close(), udp.Close()
 		return nil, err
 	}
 	return startPort(cfg, ln, newUDPSocket(udp), advertise), nil
@@ -85,7 +98,7 @@ func startPort(cfg Config, ln net.Listener, udp packetConn, advertise string) *P
 		client:    NewClient(cfg.Options),
 		slots:     make(chan struct{}, cfg.MaxHandlers),
 		gate:      listen.NewGate(cfg.MaxConns, cfg.MaxConnsPerClient, cfg.Log, "listener", cfg.Flag, "address", ln.Addr()),
-		ended:     make(chan struct{}),
+		done:      make(chan struct{}),
 	}
 	p.draining, p.drain = context.WithCancel(context.Background())
 	p.stopping, p.stop = context.WithCancel(context.Background())
@@ -96,21 +109,18 @@ func startPort(cfg Config, ln net.Listener, udp packetConn, advertise string) *P
 	return p
 }
 
-// Addr is the bound TCP address; the UDP socket has the same.
+// Addr returns the bound address of the TCP listener and the UDP socket.
 func (p *Port) Addr() netip.AddrPort {
 	return p.listener.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// Advertised is the host:port that others are told; never an unspecified
-// address.
+// Advertised returns the host:port at which peers reach this port. It is never a wildcard address.
 func (p *Port) Advertised() string { return p.advertise }
 
-// Client returns the port's own client for calls and streams to other nodes.
-// It ends with the port.
+// Client returns the port's client for calls and streams to other nodes. Shutdown closes it.
 func (p *Port) Client() *Client { return p.client }
 
-// BadInput is how many connections were closed because what they sent was not
-// floe's peer protocol, broke it, or stood still.
+// BadInput returns the number of connections that were closed for a protocol violation or a stall.
 func (p *Port) BadInput() uint64 { return p.gate.Stats().BadInput }
 
 // Stats returns the counters.
@@ -126,36 +136,35 @@ func (p *Port) Stats() Stats {
 	}
 }
 
-// Shutdown stops accepting, answers new requests with a refusal that callers
-// may retry elsewhere, waits for running handlers and stream callbacks until
-// ctx ends, closes every connection, dialled ones included, and waits for the
-// port's goroutines. Raft and memberlist should have been shut down before.
+// Shutdown stops accepting connections, and refuses new requests in a way that callers can retry elsewhere. It waits
+// for running handlers and stream callbacks until ctx is done. Then it closes every connection, including dialed ones,
+// and waits for the port's goroutines. Shut down Raft and memberlist first.
 //
-// Stream callbacks see their context end at once; RPC handlers when ctx does.
-// An error says that a handler was still running in the end.
+// The contexts of stream callbacks are canceled immediately, and those of RPC handlers when ctx is done. An error means
+// that a handler was still running.
 func (p *Port) Shutdown(ctx context.Context) error {
 	p.once.Do(func() {
 		p.drain()
-		_ = p.listener.Close() // nothing is left to do about it
+		_ = p.listener.Close()
 		p.handshaking.closeAll()
 		go p.finish(ctx)
 	})
 	select {
-	case <-p.ended:
+	case <-p.done:
 		return nil
 	case <-ctx.Done():
 	}
 	select {
-	case <-p.ended:
+	case <-p.done:
 		return nil
 	case <-time.After(lastGrace):
-		return fmt.Errorf("shut down peer port %s: a handler did not end: %w", p.Addr(), ctx.Err())
+		return fmt.Errorf("shut down peer port %s: a handler is still running: %w", p.Addr(), ctx.Err())
 	}
 }
 
-// finish runs once, and ends when every other goroutine of the port has.
+// finish completes the shutdown. It returns when all of the port's other goroutines have exited.
 func (p *Port) finish(ctx context.Context) {
-	defer close(p.ended)
+	defer close(p.done)
 	p.waitServed(ctx)
 	p.stop()
 	_ = p.raft.Close() // never fails
@@ -165,10 +174,50 @@ func (p *Port) finish(ctx context.Context) {
 	p.wg.Wait()
 }
 
-// waitServed returns when no RPC or stream connection is left, or ctx ends.
+// waitServed returns when no RPC or stream connection is left, or ctx is done.
 func (p *Port) waitServed(ctx context.Context) {
 	select {
 	case <-p.handlers.idle():
 	case <-ctx.Done():
 	}
+}
+
+// handlers counts the RPC and stream connections that are being served, so that Shutdown can wait for them.
+type handlers struct {
+	mu      sync.Mutex
+	served  int
+	waiting chan struct{} // closed when served drops to 0
+}
+
+// serve counts a connection while f runs.
+func (h *handlers) serve(f func()) {
+	h.count(1)
+	defer h.count(-1)
+	f()
+}
+
+func (h *handlers) count(n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.served += n
+	if h.served == 0 && h.waiting != nil {
+		close(h.waiting)
+		h.waiting = nil
+	}
+}
+
+// idle returns a channel that is closed once no connection is being served.
+func (h *handlers) idle() <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.waiting == nil {
+		h.waiting = make(chan struct{})
+		if h.served == 0 {
+			close(h.waiting)
+			done := h.waiting
+			h.waiting = nil
+			return done
+		}
+	}
+	return h.waiting
 }

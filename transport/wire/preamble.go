@@ -7,19 +7,18 @@ import (
 	"syscall"
 )
 
-// The preamble, both ways: magic, version, kind, status.
+// Each side sends a preamble: magic, version, kind and status.
 //
-// The first byte has its top bit set and is no TLS record type, so no HTTP
-// method, "IceP" or TLS hello begins like this; read as RMR's frame length it
-// is over a gigabyte or negative.
+// The first byte has its top bit set and is not a TLS record type, so it differs from every HTTP method, "IceP" and a
+// TLS hello. Read as an RMR frame length, the magic is negative or over a gigabyte.
 const (
 	preambleSize = 8
 	magic        = "\xf1FLOE"
 	version      = 2
-	plainVersion = 1 // without records, as programs before 0.2 speak
+	plainVersion = 1 // no checksummed records; spoken by releases before 0.2
 )
 
-// kind says what a connection carries.
+// kind identifies the protocol that a connection carries.
 type kind byte
 
 const (
@@ -43,23 +42,24 @@ func (k kind) String() string {
 	return fmt.Sprintf("kind %d", byte(k))
 }
 
-// status is the acceptor's answer; a dialler sends statusOK.
+// status is the acceptor's verdict on a preamble. A dialer always sends statusOK.
 type status byte
 
 const (
 	statusOK      status = 0
 	statusVersion status = 1 // the acceptor does not speak this version
 	statusKind    status = 2 // the acceptor does not know this kind
-	statusClosed  status = 3 // known, but nobody serves it (yet, or any more)
+	statusClosed  status = 3 // the kind is known, but is not being served at the moment
 )
 
-// errNoPreamble: the bytes are those of another protocol.
+// errNoPreamble means that the peer speaks another protocol.
 var errNoPreamble = errors.New("not floe's peer protocol")
 
-// errTLS: they are those of TLS, as a node sends them that was started with it.
-var errTLS = fmt.Errorf("%w: it looks like TLS; start either all nodes or none with --tls-ca, --tls-cert and --tls-key", errNoPreamble)
+// errTLS means that the peer speaks TLS and this side does not.
+var errTLS = fmt.Errorf("%w: it looks like TLS; "+
+	"start either all nodes or none with --tls-ca, --tls-cert and --tls-key", errNoPreamble)
 
-// The types of the first records of TLS: a hello, and an alert to what is none.
+// TLS record types that can come first: an alert in response to non-TLS input, or a hello.
 const (
 	recordAlert     = 0x15
 	recordHandshake = 0x16
@@ -86,9 +86,8 @@ func parsePreamble(b []byte) (preamble, error) {
 	return preamble{version: b[5], kind: kind(b[6]), status: status(b[7])}, nil
 }
 
-// readPreamble takes exactly one preamble from r. It gives up at the first
-// chunk that can't be the magic instead of waiting for all eight bytes. n is
-// how many bytes had come.
+// readPreamble reads exactly one preamble from r, and returns the number of bytes read. It fails as soon as the input
+// differs from the magic, without waiting for all eight bytes.
 func readPreamble(r io.Reader) (p preamble, n int, err error) {
 	var b [preambleSize]byte
 	for n < len(b) {
@@ -102,60 +101,63 @@ func readPreamble(r io.Reader) (p preamble, n int, err error) {
 			return preamble{}, n, errNoPreamble
 		}
 		if err != nil && n < len(b) {
-			return preamble{}, n, cut(err, n)
+			return preamble{}, n, unexpectedEOF(err, n)
 		}
 	}
 	p, err = parsePreamble(b[:])
 	return p, n, err
 }
 
-// cut names an end of file after n bytes.
-func cut(err error, n int) error {
+// unexpectedEOF converts EOF to io.ErrUnexpectedEOF if n bytes, more than zero, were already read.
+func unexpectedEOF(err error, n int) error {
 	if n > 0 && errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// errUntaken: the acceptor ended the connection before it took the preamble,
-// which TLS comes before; errUnanswered: before it answered.
+// These errors mean that the acceptor closed the connection: errClosedOnWrite before the preamble was written, which
+// includes the TLS handshake, and errClosedOnRead before it responded.
 var (
-	errUntaken    = errors.New("closed by the peer before it took a byte")
-	errUnanswered = errors.New("closed by the peer before it answered")
+	errClosedOnWrite = errors.New("closed by the peer before it took a byte")
+	errClosedOnRead  = errors.New("closed by the peer before it answered")
 )
 
-// ended tells whether an error says that the other side ended the connection.
-func ended(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+// closedByPeer reports whether err means that the peer closed or reset the connection.
+func closedByPeer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// supposed says what may be behind a connection that the other side ended
-// without a word, where tls tells whether this one speaks it.
-func supposed(err error, tls bool) error {
+// addCloseHint adds the likely causes to err if the peer closed the connection without responding. tls is whether this
+// side uses TLS.
+func addCloseHint(err error, tls bool) error {
 	const or = "or it is at its connection limit, or no floe peer port"
 	switch {
-	case !errors.Is(err, errUntaken) && !errors.Is(err, errUnanswered):
+	case !errors.Is(err, errClosedOnWrite) && !errors.Is(err, errClosedOnRead):
 		return err
 	case !tls:
-		return fmt.Errorf("%w: perhaps it speaks TLS, and this side was started without --tls-ca, --tls-cert and --tls-key; %s", errUnanswered, or)
-	case errors.Is(err, errUntaken):
-		return fmt.Errorf("%w: perhaps it speaks no TLS, as it was started without --tls-ca, --tls-cert and --tls-key, and this side with them; %s", errUnanswered, or)
+		return fmt.Errorf("%w: perhaps it speaks TLS, and this side was started without "+
+			"--tls-ca, --tls-cert and --tls-key; %s", errClosedOnRead, or)
+	case errors.Is(err, errClosedOnWrite):
+		return fmt.Errorf("%w: perhaps it speaks no TLS, as it was started without "+
+			"--tls-ca, --tls-cert and --tls-key, and this side with them; %s", errClosedOnRead, or)
 	}
-	return fmt.Errorf("%w: perhaps it rejects this side's certificate; %s", errUnanswered, or)
+	return fmt.Errorf("%w: perhaps it rejects this side's certificate; %s", errClosedOnRead, or)
 }
 
-// greet is the dialler's half: it returns once the acceptor has taken the
-// connection, so that whatever fails here was certainly not sent.
+// greet performs the dialer's side of the handshake. It returns once the acceptor has confirmed the connection, so a
+// failure here means that no request was sent.
 func greet(rw io.ReadWriter, v byte, k kind) error {
 	hello := preamble{version: v, kind: k}.bytes()
-	if _, err := rw.Write(hello[:]); ended(err) {
-		return errUntaken
+	if _, err := rw.Write(hello[:]); closedByPeer(err) {
+		return errClosedOnWrite
 	} else if err != nil {
 		return fmt.Errorf("send preamble: %w", err)
 	}
-	answer, n, err := readPreamble(rw)
-	if ended(err) && n == 0 {
-		return errUnanswered
+	response, n, err := readPreamble(rw)
+	if closedByPeer(err) && n == 0 {
+		return errClosedOnRead
 	}
 	if errors.Is(err, errNoPreamble) {
 		return fmt.Errorf("%w: name a peer port, which is 7400 unless set", err)
@@ -163,13 +165,13 @@ func greet(rw io.ReadWriter, v byte, k kind) error {
 	if err != nil {
 		return fmt.Errorf("read preamble: %w", err)
 	}
-	return answer.refusal(v, k)
+	return response.refusal(v, k)
 }
 
-// errOlder: the peer speaks an older version, and said so.
+// errOlder means that the peer responded that it speaks only plainVersion.
 var errOlder = fmt.Errorf("peer speaks wire version %d", plainVersion)
 
-// refusal is what an answer to a preamble of version v and kind k means.
+// refusal interprets p as the response to a preamble of version v and kind k. It returns nil if p accepts it.
 func (p preamble) refusal(v byte, k kind) error {
 	switch {
 	case p.status == statusOK && p.kind == k && p.version == v:

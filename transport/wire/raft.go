@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLayer gives raft its share of the port.
+// raftLayer is Raft's stream layer: the TCP connections of kind raft.
 type raftLayer struct {
 	port  *Port
-	conns chan *conn // unbuffered: a waiting connection has a goroutine and a limit
+	conns chan *conn // unbuffered: each waiting connection has its own goroutine and timeout
 	done  chan struct{}
 	once  sync.Once
 }
@@ -23,10 +23,8 @@ func newRaftLayer(p *Port) *raftLayer {
 	return &raftLayer{port: p, conns: make(chan *conn), done: make(chan struct{})}
 }
 
-// RaftLayer returns raft's share of the port, the same value each time. Addr
-// is the advertised address; Dial takes host:port as raft's server addresses
-// hold it. Closing it, as raft's transport does, ends raft's share only and
-// can't be undone.
+// RaftLayer returns the port's stream layer for Raft. Its Addr is the advertised address, and Dial takes a host:port.
+// Closing it permanently refuses Raft connections; the rest of the port keeps running.
 func (p *Port) RaftLayer() raft.StreamLayer { return p.raft }
 
 // Accept waits for a raft connection; after Close it returns net.ErrClosed.
@@ -39,22 +37,21 @@ func (l *raftLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// raftConn is an accepted connection of raft's. Raft reads without a
-// deadline: a request that has begun must not stand still, while between two
-// requests there may be silence for as long as anybody likes.
+// raftConn is an accepted Raft connection. Raft reads without a deadline, so raftConn enforces the stall timeout within
+// a request. Between requests, the connection may be idle indefinitely.
 type raftConn struct {
 	*conn
 	stall time.Duration
-	begun atomic.Bool // bytes have come since the last answer
+	begun atomic.Bool // whether bytes have arrived since the last response
 }
 
-// Read reads once, within the stall timeout where a request has begun.
+// Read implements net.Conn. It applies the stall timeout if a request has begun.
 func (c *raftConn) Read(b []byte) (int, error) {
 	var until time.Time
 	if c.begun.Load() {
 		until = time.Now().Add(c.stall)
 	}
-	_ = c.SetReadDeadline(until) // fails on a closed connection only, as the read will
+	_ = c.SetReadDeadline(until) // fails only on a closed connection, which Read then reports
 	n, err := c.conn.Read(b)
 	if n > 0 {
 		c.begun.Store(true)
@@ -62,23 +59,22 @@ func (c *raftConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write writes an answer, or a part of one.
+// Write implements net.Conn. Any write marks the end of the current request.
 func (c *raftConn) Write(b []byte) (int, error) {
 	c.begun.Store(false)
 	return c.conn.Write(b)
 }
 
-// Close ends Accept and refuses further raft connections.
+// Close unblocks Accept and refuses further Raft connections.
 func (l *raftLayer) Close() error {
 	l.once.Do(func() { close(l.done) })
 	return nil
 }
 
-// Addr is the advertised address.
+// Addr returns the advertised address.
 func (l *raftLayer) Addr() net.Addr { return advertisedAddr(l.port.advertise) }
 
-// Dial opens a raft connection to another node's peer port, within timeout
-// (0: the handshake timeout).
+// Dial opens a Raft connection to another node's peer port. A zero timeout means the handshake timeout.
 func (l *raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return l.port.client.dialConn(string(address), kindRaft, timeout)
 }
@@ -93,7 +89,7 @@ func (l *raftLayer) closed() bool {
 }
 
 func (l *raftLayer) hand(c *conn) {
-	l.port.handTo(c, func(c *conn, timeout <-chan time.Time) bool {
+	l.port.handOver(c, func(c *conn, timeout <-chan time.Time) bool {
 		select {
 		case l.conns <- c:
 			return true
@@ -107,8 +103,8 @@ func (l *raftLayer) hand(c *conn) {
 // advertisedAddr is a host:port as a net.Addr; the host may be a name.
 type advertisedAddr string
 
-// Network is "tcp".
+// Network implements net.Addr.
 func (advertisedAddr) Network() string { return "tcp" }
 
-// String is the host:port.
+// String implements net.Addr.
 func (a advertisedAddr) String() string { return string(a) }

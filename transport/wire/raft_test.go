@@ -24,7 +24,7 @@ func (c *counter) Snapshot() (raft.FSMSnapshot, error) { return nil, raft.ErrNot
 
 func (c *counter) Restore(r io.ReadCloser) error { return r.Close() }
 
-// raftNode is one member of a test's raft group.
+// raftNode is one member of a test's Raft cluster.
 type raftNode struct {
 	port *Port
 	raft *raft.Raft
@@ -63,7 +63,7 @@ func (n *raftNode) stop(t *testing.T) {
 	}
 }
 
-// leader waits for the one leader among nodes.
+// leader waits until one of nodes is the leader, and returns it.
 func leader(t *testing.T, nodes []*raftNode) *raftNode {
 	t.Helper()
 	var found *raftNode
@@ -78,7 +78,7 @@ func leader(t *testing.T, nodes []*raftNode) *raftNode {
 	return found
 }
 
-// apply puts one entry through whichever node leads.
+// apply commits one entry, and returns the leader that did so.
 func apply(t *testing.T, nodes []*raftNode) (by *raftNode) {
 	t.Helper()
 	eventually(t, "entry applied", func() bool {
@@ -106,7 +106,7 @@ func TestRaftOverThePort(t *testing.T) {
 			first = apply(t, nodes)
 		}
 		first.stop(t)
-		shutdown(t, first.port) // its connections end, as with the process
+		shutdown(t, first.port) // closes its connections, as a process exit would
 
 		var rest []*raftNode
 		for _, n := range nodes {
@@ -122,8 +122,8 @@ func TestRaftOverThePort(t *testing.T) {
 	})
 }
 
-// Raft's own reads have no deadline: somebody who sends half a request must not keep the connection.
-func TestRaftRequestMustNotStandStill(t *testing.T) {
+// Raft reads without a deadline, so the stream layer must time out a peer that sends half a request.
+func TestStalledRaftRequestTimesOut(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		p := openPort(t, Config{})
 		nc := dialRaw(t, p)
@@ -135,7 +135,7 @@ func TestRaftRequestMustNotStandStill(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if _, err := seal(nc, time.Minute).Write([]byte("half")); err != nil {
+		if _, err := newRecordConn(nc, time.Minute).Write([]byte("half")); err != nil {
 			t.Fatal(err)
 		}
 		b := make([]byte, 4)
@@ -144,12 +144,12 @@ func TestRaftRequestMustNotStandStill(t *testing.T) {
 		}
 		defer wantElapsed(t, time.Now(), DefaultStallTimeout)
 		if _, err := c.Read(b); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("read of a request that stands still: %v, want a deadline's error", err)
+			t.Errorf("Read of a stalled request = %v, want a timeout", err)
 		}
 	})
 }
 
-func TestRaftLayerClose(t *testing.T) {
+func TestClosingRaftLayerKeepsRPCRunning(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		layer := server.RaftLayer()

@@ -10,37 +10,35 @@ import (
 	"time"
 )
 
-// Records carry what follows the preamble where there is no TLS: how many bytes
-// (2), a sum of that (2), a CRC32C (4), the bytes. The CRC32C goes over the record's
-// number on this connection (8, from 0), the two bytes of the length and the bytes;
-// the sum of the length is the low half of what it is before the bytes. Without it a
-// damaged length would be waited for. TCP's own sum has 16 bits and is made anew by
-// whatever passes packets on, so damage gets past it.
+// Without TLS, everything after the preamble is sent in records: the data length (2 bytes), a header checksum (2), a
+// CRC32C (4), and the data. The CRC32C covers the record's sequence number on this connection (8 bytes, from 0), the
+// length and the data. The header checksum is the low half of the same CRC without the data. It keeps the reader from
+// waiting for the bytes that a corrupt length announces. TCP's own checksum is not enough: it has only 16 bits, and
+// middleboxes recompute it.
 const (
 	recordHead = 8
-	// recordMax is the most a record carries: little enough to come in one go
-	// on slow networks, since a record is of no use before it is whole.
+	// recordMax is the maximum data size of a record. It is small because the reader can use a record only once it is
+	// complete, which takes time on a slow network.
 	recordMax = 16 << 10
 	// recordBatch is how many records one system call reads or writes.
 	recordBatch = 4
 	batchBuffer = recordBatch * (recordHead + recordMax)
 )
 
-// errDamaged is why a connection ends whose bytes are not those that were sent.
-var errDamaged = fmt.Errorf("%w: bytes were corrupted in transit", errBadFrame)
+// errCorrupt means that a record failed its checksum.
+var errCorrupt = fmt.Errorf("%w: bytes were corrupted in transit", errBadFrame)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sealed is a connection whose bytes travel in records. One goroutine may read
-// and several may write at a time.
-type sealed struct {
+// recordConn sends and receives data in checksummed records. It allows one reader and several writers at a time.
+type recordConn struct {
 	net.Conn
-	stall time.Duration // how long a record that has begun may stand still
+	stall time.Duration // read timeout within a record
 
-	buffer  []byte // has room for one record, and for a batch once a read has filled it
-	have    int    // bytes in it that were read
-	used    int    // bytes in it that belong to records before
-	ready   []byte // of the record read last, what nobody took yet
+	buffer  []byte // sized for one record at first, and for a batch once a read has filled it
+	have    int    // number of bytes read into buffer
+	used    int    // number of those bytes that belong to records already verified
+	ready   []byte // verified data that Read has not yet returned
 	readNo  uint64
 	readErr error
 
@@ -49,97 +47,96 @@ type sealed struct {
 	writeNo uint64
 }
 
-func seal(nc net.Conn, stall time.Duration) *sealed {
-	return &sealed{Conn: nc, stall: stall, buffer: make([]byte, recordHead+recordMax)}
+func newRecordConn(nc net.Conn, stall time.Duration) *recordConn {
+	return &recordConn{Conn: nc, stall: stall, buffer: make([]byte, recordHead+recordMax)}
 }
 
-// Read is that of net.Conn. It may be called again after a deadline passed. What
-// is left of a record that has begun has a deadline of its own.
-func (s *sealed) Read(b []byte) (int, error) {
-	for len(s.ready) == 0 && len(b) > 0 {
-		if err := s.next(); err != nil {
+// Read implements net.Conn. It may be called again after a timeout. Within a record, the stall timeout replaces the
+// caller's deadline.
+func (c *recordConn) Read(b []byte) (int, error) {
+	for len(c.ready) == 0 && len(b) > 0 {
+		if err := c.next(); err != nil {
 			return 0, err
 		}
 	}
-	n := copy(b, s.ready)
-	s.ready = s.ready[n:]
+	n := copy(b, c.ready)
+	c.ready = c.ready[n:]
 	return n, nil
 }
 
-// next makes the next record ready, or reads some more of it.
-func (s *sealed) next() error {
-	if s.readErr != nil {
-		return s.readErr
+// next verifies the next record if it is complete, and otherwise reads more of it.
+func (c *recordConn) next() error {
+	if c.readErr != nil {
+		return c.readErr
 	}
-	record := s.buffer[s.used:s.have]
+	record := c.buffer[c.used:c.have]
 	if len(record) >= recordHead {
 		size := recordHead + int(binary.BigEndian.Uint16(record))
-		damaged := binary.BigEndian.Uint16(record[2:]) != uint16(headSum(s.readNo, record))
-		if damaged || size == recordHead || size > recordHead+recordMax {
-			s.readErr = errDamaged
-			return s.readErr
+		corrupt := binary.BigEndian.Uint16(record[2:]) != uint16(headerChecksum(c.readNo, record))
+		if corrupt || size == recordHead || size > recordHead+recordMax {
+			c.readErr = errCorrupt
+			return c.readErr
 		}
 		if len(record) >= size {
-			return s.open(record[:size])
+			return c.verify(record[:size])
 		}
 	}
-	if s.have == len(s.buffer) && s.have < batchBuffer {
-		s.buffer = make([]byte, batchBuffer)
+	if c.have == len(c.buffer) && c.have < batchBuffer {
+		c.buffer = make([]byte, batchBuffer)
 	}
-	copy(s.buffer, record)
-	s.used, s.have = 0, len(record)
-	begun := s.have > 0
+	copy(c.buffer, record)
+	c.used, c.have = 0, len(record)
+	begun := c.have > 0
 	if begun {
-		_ = s.SetReadDeadline(time.Now().Add(s.stall)) // fails on a closed connection only, as the read will
+		_ = c.SetReadDeadline(time.Now().Add(c.stall)) // fails only on a closed connection, which Read then reports
 	}
-	n, err := s.Conn.Read(s.buffer[s.have:])
-	s.have += n
+	n, err := c.Conn.Read(c.buffer[c.have:])
+	c.have += n
 	if n > 0 {
-		return nil // an error comes again
+		return nil // the next read will repeat any error
 	}
 	if begun {
-		return cutFrame(err)
+		return midFrameError(err)
 	}
 	return err
 }
 
-// open checks a whole record.
-func (s *sealed) open(record []byte) error {
-	if binary.BigEndian.Uint32(record[4:]) != recordSum(s.readNo, record) {
-		s.readErr = errDamaged
-		return s.readErr
+// verify checks a complete record and makes its data available to Read.
+func (c *recordConn) verify(record []byte) error {
+	if binary.BigEndian.Uint32(record[4:]) != recordChecksum(c.readNo, record) {
+		c.readErr = errCorrupt
+		return c.readErr
 	}
-	s.readNo++
-	s.used += len(record)
-	s.ready = record[recordHead:]
+	c.readNo++
+	c.used += len(record)
+	c.ready = record[recordHead:]
 	return nil
 }
 
-// headSum is the CRC32C of a record's number and length.
-func headSum(number uint64, record []byte) uint32 {
+// headerChecksum returns the CRC32C of a record's sequence number and length.
+func headerChecksum(number uint64, record []byte) uint32 {
 	var b [10]byte
 	binary.BigEndian.PutUint64(b[:], number)
 	copy(b[8:], record[:2])
 	return crc32.Checksum(b[:], castagnoli)
 }
 
-// recordSum is the sum that belongs into a record.
-func recordSum(number uint64, record []byte) uint32 {
-	return crc32.Update(headSum(number, record), castagnoli, record[recordHead:])
+// recordChecksum returns the CRC32C of a record's sequence number, length and data.
+func recordChecksum(number uint64, record []byte) uint32 {
+	return crc32.Update(headerChecksum(number, record), castagnoli, record[recordHead:])
 }
 
-// Write is that of net.Conn. After an error the connection is of no more use for
-// writing, as a record may have gone out in part.
-func (s *sealed) Write(b []byte) (int, error) {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+// Write implements net.Conn. After an error, no further write is valid, because a record may have been sent partly.
+func (c *recordConn) Write(b []byte) (int, error) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	for done := 0; done < len(b); {
 		part := b[done:min(len(b), done+recordBatch*recordMax)]
-		s.record = s.record[:0]
+		c.record = c.record[:0]
 		for data := range slices.Chunk(part, recordMax) {
-			s.appendRecord(data)
+			c.appendRecord(data)
 		}
-		if _, err := s.Conn.Write(s.record); err != nil {
+		if _, err := c.Conn.Write(c.record); err != nil {
 			return done, err
 		}
 		done += len(part)
@@ -147,20 +144,20 @@ func (s *sealed) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (s *sealed) appendRecord(data []byte) {
-	start := len(s.record)
-	s.record = append(append(s.record, make([]byte, recordHead)...), data...)
-	record := s.record[start:]
+func (c *recordConn) appendRecord(data []byte) {
+	start := len(c.record)
+	c.record = append(append(c.record, make([]byte, recordHead)...), data...)
+	record := c.record[start:]
 	binary.BigEndian.PutUint16(record, uint16(len(data)))
-	binary.BigEndian.PutUint16(record[2:], uint16(headSum(s.writeNo, record)))
-	binary.BigEndian.PutUint32(record[4:], recordSum(s.writeNo, record))
-	s.writeNo++
+	binary.BigEndian.PutUint16(record[2:], uint16(headerChecksum(c.writeNo, record)))
+	binary.BigEndian.PutUint32(record[4:], recordChecksum(c.writeNo, record))
+	c.writeNo++
 }
 
-// CloseWrite sends the peer an end of file, where the transport can.
-func (s *sealed) CloseWrite() error {
-	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
+// CloseWrite sends EOF to the peer, if the connection supports half-close.
+func (c *recordConn) CloseWrite() error {
+	if hc, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return hc.CloseWrite()
 	}
 	return nil
 }

@@ -13,15 +13,15 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// What is written, in pieces of any size, is what is read, in pieces of any size.
-func TestRecordsCarryBytes(t *testing.T) {
+// Data survives a round trip through records, whatever the sizes of the writes and reads.
+func TestRecordsRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	want := make([]byte, 5*recordMax+77)
 	for i := range want {
 		want[i] = byte(r.Uint32())
 	}
-	b := &gathered{}
-	s := seal(b, time.Minute)
+	b := &bufferConn{}
+	s := newRecordConn(b, time.Minute)
 	for rest := want; len(rest) > 0; {
 		n := min(len(rest), r.IntN(2*recordMax)+1)
 		if m, err := s.Write(rest[:n]); m != n || err != nil {
@@ -46,33 +46,32 @@ func TestRecordsCarryBytes(t *testing.T) {
 	}
 }
 
-// No byte of a stream may change, go missing or come twice, and no record take
-// another's place, without the reader being told.
-func TestDamageIsFound(t *testing.T) {
-	b := &gathered{}
-	s := seal(b, time.Minute)
+// The reader detects flipped bits, and missing, duplicated, swapped or truncated records.
+func TestCorruptRecordsAreDetected(t *testing.T) {
+	b := &bufferConn{}
+	s := newRecordConn(b, time.Minute)
 	for _, text := range []string{"one", "two", "six"} {
 		if _, err := s.Write([]byte(text)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	whole := bytes.Clone(b.Bytes())
-	size := len(whole) / 3
+	intact := bytes.Clone(b.Bytes())
+	size := len(intact) / 3
 	read := func(stream []byte) ([]byte, error) {
-		return io.ReadAll(seal(&gathered{Buffer: *bytes.NewBuffer(stream)}, time.Minute))
+		return io.ReadAll(newRecordConn(&bufferConn{Buffer: *bytes.NewBuffer(stream)}, time.Minute))
 	}
-	if got, err := read(bytes.Clone(whole)); string(got) != "onetwosix" || err != nil {
-		t.Fatalf("undamaged: %q, %v", got, err)
+	if got, err := read(bytes.Clone(intact)); string(got) != "onetwosix" || err != nil {
+		t.Fatalf("intact stream: %q, %v", got, err)
 	}
 	bad := map[string][]byte{
-		"swapped": join(whole[size:2*size], whole[:size], whole[2*size:]),
-		"twice":   join(whole[:size], whole),
-		"missing": join(whole[:size], whole[2*size:]),
-		"cut":     whole[:len(whole)-1],
+		"swapped": join(intact[size:2*size], intact[:size], intact[2*size:]),
+		"twice":   join(intact[:size], intact),
+		"missing": join(intact[:size], intact[2*size:]),
+		"cut":     intact[:len(intact)-1],
 	}
-	for i := range whole {
+	for i := range intact {
 		for _, bit := range []byte{1, 0x80} {
-			stream := bytes.Clone(whole)
+			stream := bytes.Clone(intact)
 			stream[i] ^= bit
 			bad[string(rune('a'+i))+string(rune('0'+bit%2))] = stream
 		}
@@ -85,22 +84,21 @@ func TestDamageIsFound(t *testing.T) {
 	}
 }
 
-// A deadline that passes costs nothing: what came before it is read afterwards.
-// A record that has begun must go on.
-func TestRecordsAndDeadlines(t *testing.T) {
+// A stalled record times out, but no data is lost: a later Read returns the complete record.
+func TestRecordReadResumesAfterTimeout(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		a, b := net.Pipe()
 		defer a.Close()
 		defer b.Close()
-		var record gathered
-		if _, err := seal(&record, time.Minute).Write([]byte("hello")); err != nil {
+		var record bufferConn
+		if _, err := newRecordConn(&record, time.Minute).Write([]byte("hello")); err != nil {
 			t.Fatal(err)
 		}
-		s := seal(b, 50*time.Millisecond)
-		go func() { _, _ = a.Write(record.Bytes()[:4]) }() // the test ends with the pipe
+		s := newRecordConn(b, 50*time.Millisecond)
+		go func() { _, _ = a.Write(record.Bytes()[:4]) }() // closing the pipe stops this goroutine
 		got := make([]byte, 10)
 		if n, err := s.Read(got); n != 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("a record that stands still: read %d bytes, %v", n, err)
+			t.Errorf("stalled record: read %d bytes, %v", n, err)
 		}
 		go func() { _, _ = a.Write(record.Bytes()[4:]) }()
 		s.stall = time.Minute
@@ -110,21 +108,20 @@ func TestRecordsAndDeadlines(t *testing.T) {
 	})
 }
 
-// A length that was damaged ends the connection at once: nobody waits for bytes
-// that were never sent.
-func TestDamagedLength(t *testing.T) {
-	var record gathered
-	if _, err := seal(&record, time.Minute).Write([]byte("hello")); err != nil {
+// A corrupt length fails immediately. The reader does not wait for bytes that were never sent.
+func TestCorruptRecordLengthFailsImmediately(t *testing.T) {
+	var record bufferConn
+	if _, err := newRecordConn(&record, time.Minute).Write([]byte("hello")); err != nil {
 		t.Fatal(err)
 	}
 	for bit := range 16 {
 		b := bytes.Clone(record.Bytes())
 		b[bit/8] ^= 1 << (bit % 8)
 		a, z := net.Pipe()
-		go func() { _, _ = a.Write(b) }() // the test ends with the pipe
-		n, err := seal(z, time.Minute).Read(make([]byte, 10))
-		if n != 0 || !errors.Is(err, errDamaged) {
-			t.Errorf("bit %d of the length: read %d bytes, %v, want %v", bit, n, err, errDamaged)
+		go func() { _, _ = a.Write(b) }() // closing the pipe stops this goroutine
+		n, err := newRecordConn(z, time.Minute).Read(make([]byte, 10))
+		if n != 0 || !errors.Is(err, errCorrupt) {
+			t.Errorf("bit %d of the length: read %d bytes, %v, want %v", bit, n, err, errCorrupt)
 		}
 		_, _ = a.Close(), z.Close()
 	}

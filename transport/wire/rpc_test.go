@@ -56,7 +56,7 @@ func TestHandlerSeesMethodCallerAndDeadline(t *testing.T) {
 	})
 }
 
-// codedError stands for a domain error of another package.
+// codedError imitates a domain error from another package.
 type codedError struct{ leader string }
 
 func (e *codedError) Error() string     { return "not the leader: " + e.leader }
@@ -85,7 +85,7 @@ func TestHandlerErrorsKeepCodeAndText(t *testing.T) {
 	}
 }
 
-// outcomeOf is how package cluster tells the errors: by method, not by type.
+// outcomeOf classifies err by its marker methods, as package cluster does.
 func outcomeOf(err error) string {
 	var notSent interface{ NotSent() bool }
 	var unknown interface{ OutcomeUnknown() bool }
@@ -100,6 +100,13 @@ func outcomeOf(err error) string {
 	return "failed"
 }
 
+func wantOutcome(t *testing.T, err error, want string) {
+	t.Helper()
+	if got := outcomeOf(err); got != want {
+		t.Errorf("outcome = %s (%v), want %s", got, err, want)
+	}
+}
+
 func TestRefusedConnectionIsNotSent(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		gone := openPort(t, Config{})
@@ -108,25 +115,21 @@ func TestRefusedConnectionIsNotSent(t *testing.T) {
 		client := newClient(t, Options{})
 		defer client.Close()
 		_, err := client.Call(within(t, 5*time.Second), address, "m", nil)
-		if got, want := outcomeOf(err), "not sent"; got != want {
-			t.Errorf("got %s (%v), want %s", got, err, want)
-		}
+		wantOutcome(t, err, "not sent")
 	})
 }
 
-func TestNotServedIsNotSent(t *testing.T) {
+func TestCallBeforeServeIsNotSent(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server := openPort(t, Config{})
 		client := newClient(t, Options{})
 		defer client.Close()
 		_, err := client.Call(within(t, 5*time.Second), server.Advertised(), "m", nil)
-		if got, want := outcomeOf(err), "not sent"; got != want {
-			t.Errorf("got %s (%v), want %s", got, err, want)
-		}
+		wantOutcome(t, err, "not sent")
 	})
 }
 
-func TestSilentHostIsNotSent(t *testing.T) {
+func TestCallToUnresponsiveHostIsNotSent(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		silent := memnet.Listen(t)
 		defer silent.Close()
@@ -135,13 +138,11 @@ func TestSilentHostIsNotSent(t *testing.T) {
 		start := time.Now()
 		_, err := client.Call(t.Context(), silent.Addr().String(), "m", nil)
 		wantElapsed(t, start, DefaultHandshakeTimeout)
-		if got, want := outcomeOf(err), "not sent"; got != want {
-			t.Errorf("got %s (%v), want %s", got, err, want)
-		}
+		wantOutcome(t, err, "not sent")
 	})
 }
 
-// stuck is a handler that waits for its context and tells of both moments.
+// stuck returns a handler that blocks until its context is done. It signals when it starts and when it returns.
 func stuck() (h Handler, entered, left chan struct{}) {
 	entered, left = make(chan struct{}, 4096), make(chan struct{}, 4096)
 	return func(ctx context.Context, _ net.Addr, _ string, _ []byte) ([]byte, error) {
@@ -152,7 +153,7 @@ func stuck() (h Handler, entered, left chan struct{}) {
 	}, entered, left
 }
 
-func TestDeadlineEndsCallAndHandler(t *testing.T) {
+func TestDeadlineCancelsCallAndHandler(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		h, _, left := stuck()
@@ -162,14 +163,12 @@ func TestDeadlineEndsCallAndHandler(t *testing.T) {
 		}
 		server.Serve(h)
 		_, err := caller.Client().Call(within(t, 500*time.Millisecond), server.Advertised(), "m", nil)
-		if got, want := outcomeOf(err), "unknown"; got != want {
-			t.Errorf("got %s (%v), want %s", got, err, want)
-		}
+		wantOutcome(t, err, "unknown")
 		receive(t, left, "handler's context ended")
 	})
 }
 
-func TestCancelEndsHandler(t *testing.T) {
+func TestCancelReachesHandler(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		h, entered, left := stuck()
@@ -192,7 +191,7 @@ func receive(t testing.TB, ch <-chan struct{}, what string) {
 	select {
 	case <-ch:
 	case <-time.After(10 * time.Second):
-		t.Fatalf("never happened: %s", what)
+		t.Fatalf("timed out waiting for: %s", what)
 	}
 }
 
@@ -231,7 +230,7 @@ func TestCallAfterServerRestart(t *testing.T) {
 	})
 }
 
-func TestOneBusyConnectionMakesCallersWait(t *testing.T) {
+func TestCallWaitsAtInFlightLimit(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{MaxInFlight: 2}})
 		h, entered, _ := stuck()
@@ -243,15 +242,13 @@ func TestOneBusyConnectionMakesCallersWait(t *testing.T) {
 			receive(t, entered, "handler runs")
 		}
 		_, err := caller.Client().Call(within(t, 50*time.Millisecond), server.Advertised(), "m", nil)
-		if got, want := outcomeOf(err), "not sent"; got != want {
-			t.Errorf("got %s (%v), want %s", got, err, want)
-		}
+		wantOutcome(t, err, "not sent")
 		cancel()
 		wg.Wait()
 	})
 }
 
-func TestHandlersAreBounded(t *testing.T) {
+func TestCallsOverHandlerLimitAreRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{MaxHandlers: 1}), openPort(t, Config{})
 		h, entered, _ := stuck()
@@ -261,9 +258,7 @@ func TestHandlersAreBounded(t *testing.T) {
 		wg.Go(func() { _, _ = caller.Client().Call(ctx, server.Advertised(), "m", nil) })
 		receive(t, entered, "handler runs")
 		_, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", nil)
-		if got, want := outcomeOf(err), "not sent"; got != want {
-			t.Errorf("got %s (%v), want %s", got, err, want)
-		}
+		wantOutcome(t, err, "not sent")
 		if got := server.Stats().RefusedCalls; got != 1 {
 			t.Errorf("%d calls counted as refused, want 1", got)
 		}
@@ -272,8 +267,8 @@ func TestHandlersAreBounded(t *testing.T) {
 	})
 }
 
-// A connection that asks for more at a time than it may is refused the rest, which was certainly not done.
-func TestCallsOfAConnectionAreBounded(t *testing.T) {
+// Calls beyond a connection's in-flight limit are refused and reported as not sent.
+func TestCallsOverConnectionLimitAreRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var out syncBuffer
 		server, caller := openPort(t, Config{Options: Options{MaxInFlight: 1}, Log: hclog.New(&hclog.LoggerOptions{Output: &out})}), openPort(t, Config{})
@@ -293,7 +288,7 @@ func TestCallsOfAConnectionAreBounded(t *testing.T) {
 			t.Errorf("%d calls counted as refused, want 2", got)
 		}
 		if got := strings.Count(out.String(), "call refused, there are too many"); got != 1 {
-			t.Errorf("%d lines tell of them", got)
+			t.Errorf("log lines = %d, want 1", got)
 		}
 		cancel()
 		wg.Wait()
@@ -363,7 +358,7 @@ func TestShutdownFinishesHandlersAndRefusesNewOnes(t *testing.T) {
 		wg.Go(func() {
 			got, err := caller.Client().Call(within(t, 10*time.Second), server.Advertised(), "slow", nil)
 			if err != nil || string(got) != "done" {
-				t.Errorf("call under way: got %q, %v", got, err)
+				t.Errorf("call in flight: got %q, %v", got, err)
 			}
 		})
 		receive(t, entered, "handler runs")
@@ -381,7 +376,7 @@ func TestShutdownFinishesHandlersAndRefusesNewOnes(t *testing.T) {
 // nextMessage reads one RPC frame off a bare connection.
 func nextMessage(t *testing.T, frames *frameReader) string {
 	t.Helper()
-	b, err := frames.fresh()
+	b, err := frames.readOwned()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -392,8 +387,8 @@ func nextMessage(t *testing.T, frames *frameReader) string {
 	return fmt.Sprintf("type %d id %d %s", m.typ, m.id, m.body)
 }
 
-// What a client sees on the wire that does not heed "go away" at once.
-func TestShutdownOnTheWire(t *testing.T) {
+// Checks the frames that a client receives if it keeps sending after msgGoAway.
+func TestShutdownSendsGoAwayThenRefusesRequests(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server := openPort(t, Config{})
 		entered, release := make(chan struct{}, 2), make(chan struct{})
@@ -406,7 +401,7 @@ func TestShutdownOnTheWire(t *testing.T) {
 		if err := greet(raw, version, kindRPC); err != nil {
 			t.Fatal(err)
 		}
-		nc := seal(raw, time.Minute)
+		nc := newRecordConn(raw, time.Minute)
 		request := func(id uint64) {
 			if _, err := nc.Write(rawFrame(-1, message{typ: msgRequest, id: id, name: "m"}.head(nil))); err != nil {
 				t.Fatal(err)
@@ -417,7 +412,7 @@ func TestShutdownOnTheWire(t *testing.T) {
 		var wg sync.WaitGroup
 		wg.Go(func() { shutdown(t, server) })
 		defer wg.Wait()
-		frames := newFrameReader(&paced{Conn: nc}, DefaultMaxFrame, 10*time.Second, 10*time.Second)
+		frames := newFrameReader(&deadlineConn{Conn: nc}, DefaultMaxFrame, 10*time.Second, 10*time.Second)
 		if got, want := nextMessage(t, frames), "type 6 id 0 "; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -429,7 +424,7 @@ func TestShutdownOnTheWire(t *testing.T) {
 		if got, want := nextMessage(t, frames), "type 2 id 1 done"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if _, err := frames.fresh(); !errors.Is(err, io.EOF) {
+		if _, err := frames.readOwned(); !errors.Is(err, io.EOF) {
 			t.Errorf("got %v, want io.EOF", err)
 		}
 	})
@@ -456,7 +451,7 @@ func TestShutdownCancelsStuckHandlers(t *testing.T) {
 	})
 }
 
-func TestShutdownNamesAHandlerThatDoesNotEnd(t *testing.T) {
+func TestShutdownFailsIfHandlerIgnoresCancel(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		entered, release := make(chan struct{}), make(chan struct{})
@@ -476,8 +471,8 @@ func TestShutdownNamesAHandlerThatDoesNotEnd(t *testing.T) {
 	})
 }
 
-// A random mix of cancelled and completed calls must leave nothing behind.
-func TestCancelStormLeavesNothing(t *testing.T) {
+// A random mix of canceled and completed calls must not leak any slot.
+func TestCanceledCallsLeakNoSlots(t *testing.T) {
 	server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{MaxInFlight: 16}})
 	var ran atomic.Int64
 	server.Serve(func(_ context.Context, _ net.Addr, _ string, body []byte) ([]byte, error) {
@@ -520,8 +515,8 @@ func TestCancelStormLeavesNothing(t *testing.T) {
 	eventually(t, "all slots free", func() bool { return len(cc.slots) == 0 })
 }
 
-// S11: a handler that panics costs its call, and neither the connection nor the process.
-func TestHandlerThatPanics(t *testing.T) {
+// A panic in a handler fails that call only. The connection and the process survive.
+func TestHandlerPanicFailsOnlyItsCall(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		server.Serve(func(_ context.Context, _ net.Addr, method string, body []byte) ([]byte, error) {
@@ -538,7 +533,31 @@ func TestHandlerThatPanics(t *testing.T) {
 			t.Errorf("afterwards: %q, %v", got, err)
 		}
 		if got := server.Stats().Conns; got != 1 {
-			t.Errorf("%d connections, want the one", got)
+			t.Errorf("%d connections, want 1", got)
+		}
+	})
+}
+
+func TestRedialOpensANewConnection(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		server, client := openPort(t, Config{}), openPort(t, Config{}).Client()
+		server.Serve(func(_ context.Context, from net.Addr, method string, _ []byte) ([]byte, error) {
+			if method == "redial" {
+				client.Redial(server.Advertised())
+			}
+			return []byte(from.String()), nil
+		})
+		source := func(method string) string {
+			reply, err := client.Call(within(t, time.Minute), server.Advertised(), method, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return string(reply)
+		}
+		first, inFlight, second := source("m"), source("redial"), source("m")
+		client.Redial(server.Advertised())
+		if third := source("m"); inFlight != first || second == first || third == second {
+			t.Errorf("calls came from %s, %s, %s and %s", first, inFlight, second, third)
 		}
 	})
 }

@@ -12,21 +12,19 @@ import (
 )
 
 const (
-	// linger is how long a closing end waits for the other to close too, so
-	// that its last bytes are not lost to a reset.
+	// linger is how long a closing side waits for the peer to close too, so that a reset does not discard its last
+	// bytes.
 	linger = time.Second
-	// textMax bounds an error text on the wire, in bytes.
+	// textMax is the maximum size of an error text on the wire, in bytes.
 	textMax = 64 << 10
 )
 
-// Handler answers one request; body is the handler's. ctx ends with the
-// caller's deadline, when the caller gives up or its connection ends, and when
-// Shutdown runs out of time. An error travels as a [RemoteError]; its code is
-// what its ErrorCode() string method says, if it has one. Handlers run
-// concurrently.
+// Handler serves one request, and owns body. ctx is done when the caller's deadline passes, the caller cancels or
+// disconnects, or Shutdown runs out of time. A returned error reaches the caller as a [RemoteError], with the code from
+// its ErrorCode() string method if it has one. Handlers run concurrently.
 type Handler = func(ctx context.Context, from net.Addr, method string, body []byte) ([]byte, error)
 
-// Serve answers requests with h from now on.
+// Serve starts passing requests to h.
 func (p *Port) Serve(h Handler) { p.serving.Store(&h) }
 
 // serverConn is an accepted RPC connection: a reader, a writer, a goroutine
@@ -34,9 +32,9 @@ func (p *Port) Serve(h Handler) { p.serving.Store(&h) }
 type serverConn struct {
 	port   *Port
 	nc     *conn
-	ctx    context.Context // ends with the connection
+	ctx    context.Context // canceled when the connection closes
 	cancel context.CancelFunc
-	out    chan *message // full: handlers wait for the writer
+	out    chan *message // the writer's queue; handlers block when it is full
 
 	mu       sync.Mutex
 	calls    map[uint64]context.CancelFunc
@@ -44,7 +42,7 @@ type serverConn struct {
 	handlers sync.WaitGroup
 }
 
-// serveCalls serves c until it ends.
+// serveCalls serves c until it closes.
 func (p *Port) serveCalls(c *conn) {
 	s := &serverConn{
 		port:  p,
@@ -53,26 +51,26 @@ func (p *Port) serveCalls(c *conn) {
 		calls: make(map[uint64]context.CancelFunc),
 	}
 	s.ctx, s.cancel = context.WithCancel(p.stopping)
-	pc := &paced{Conn: c}
-	var side sync.WaitGroup
-	side.Go(func() { s.write(pc) })
-	side.Go(s.drain)
+	pc := &deadlineConn{Conn: c}
+	var wg sync.WaitGroup
+	wg.Go(func() { s.write(pc) })
+	wg.Go(s.drain)
 	if err := s.read(pc); isBadInput(err) {
 		p.gate.BadInput(c.RemoteAddr(), err)
 	}
-	_ = c.Close() // the reader's error is the one that matters
+	_ = c.Close()
 	s.cancel()
 	s.handlers.Wait()
-	side.Wait()
+	wg.Wait()
 }
 
-// read takes requests until the connection ends.
-func (s *serverConn) read(p *paced) error {
+// read receives requests until the connection fails or closes.
+func (s *serverConn) read(p *deadlineConn) error {
 	opts := s.port.cfg.Options
-	// The client closes first: three times its patience avoids a race.
+	// The idle timeout is three times the client's, so the client closes first and no request races with the close.
 	frames := newFrameReader(p, opts.MaxFrame, 3*opts.IdleTimeout, opts.StallTimeout)
 	for {
-		frame, err := frames.fresh()
+		frame, err := frames.readOwned()
 		if errors.Is(err, os.ErrDeadlineExceeded) && !isBadInput(err) && s.running() > 0 {
 			continue // a long call, not an idle connection
 		}
@@ -110,10 +108,10 @@ func (s *serverConn) receive(m message) error {
 func (s *serverConn) start(m message) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, twice := s.calls[m.id]; twice {
-		return fmt.Errorf("%w: rpc request id %d twice", errBadFrame, m.id)
+	if _, duplicate := s.calls[m.id]; duplicate {
+		return fmt.Errorf("%w: rpc request id %d is already in use", errBadFrame, m.id)
 	}
-	if why := s.refusal(); why != "" {
+	if why := s.acquireSlot(); why != "" {
 		return s.sendNow(message{typ: msgRefusal, id: m.id, body: []byte(why)})
 	}
 	ctx, cancel := m.context(s.ctx)
@@ -125,7 +123,7 @@ func (s *serverConn) start(m message) error {
 	return nil
 }
 
-// context is the one for a request's handler.
+// context returns the context for the request's handler.
 func (m message) context(parent context.Context) (context.Context, context.CancelFunc) {
 	if m.timeout == 0 {
 		return context.WithCancel(parent)
@@ -133,9 +131,8 @@ func (m message) context(parent context.Context) (context.Context, context.Cance
 	return context.WithTimeout(parent, time.Duration(m.timeout)*time.Millisecond)
 }
 
-// refusal says why no request may start now; otherwise it takes one of the
-// port's handler slots.
-func (s *serverConn) refusal() string {
+// acquireSlot takes one of the port's handler slots and returns "", or returns the reason for refusing the request.
+func (s *serverConn) acquireSlot() string {
 	if s.draining || s.port.isDraining() { // drain may not have run yet
 		return "shutting down"
 	}
@@ -150,7 +147,7 @@ func (s *serverConn) refusal() string {
 	}
 }
 
-// tooMany counts a call over a limit.
+// tooMany logs and counts a call that exceeds a limit, and returns refusal.
 func (s *serverConn) tooMany(refusal string) string {
 	s.port.refusedCalls.Add(1)
 	s.port.gate.Warn("call refused, there are too many", "peer", s.nc.RemoteAddr(), "reason", refusal)
@@ -158,21 +155,22 @@ func (s *serverConn) tooMany(refusal string) string {
 }
 
 func (s *serverConn) handle(ctx context.Context, m message) {
-	body, err := s.answer(ctx, m)
+	body, err := s.runHandler(ctx, m)
 	s.end(m.id)
 	s.send(reply(m.id, body, err, s.port.cfg.MaxFrame))
 }
 
-// answer has the handler answer. One that panics fails its own call only; it
-// may have done half of its work, so the outcome is unknown.
-func (s *serverConn) answer(ctx context.Context, m message) (body []byte, err error) {
+// runHandler calls the handler. A panic fails only this call. The handler may have done part of its work, so the caller
+// sees an unknown outcome.
+func (s *serverConn) runHandler(ctx context.Context, m message) (body []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.port.cfg.Log.Error("internal error in a peer call; please report it", "method", m.name, "panic", p, "stack", string(debug.Stack()))
+			s.port.cfg.Log.Error("internal error in a peer call; please report it",
+				"method", m.name, "panic", p, "stack", string(debug.Stack()))
 			body, err = nil, fmt.Errorf("the handler of %s failed: %w", m.name, context.Canceled)
 		}
 	}()
-	if err := s.port.cfg.Options.checkAbroad(s.nc, m.name); err != nil {
+	if err := s.port.cfg.Options.checkForeign(s.nc, m.name); err != nil {
 		s.port.gate.Warn("call refused", "peer", s.nc.RemoteAddr(), "error", err)
 		return nil, err
 	}
@@ -184,13 +182,13 @@ func reply(id uint64, body []byte, err error, limit int) message {
 		err = &RemoteError{CodeTooLarge, fmt.Sprintf("reply of %d bytes is over the limit of %d", len(body), limit)}
 	}
 	if err != nil {
-		r := remote(err)
+		r := toRemote(err)
 		return message{typ: msgFailure, id: id, name: r.Code, body: []byte(clip(r.Text, min(textMax, limit)))}
 	}
 	return message{typ: msgReply, id: id, body: body}
 }
 
-// end cancels the handler of a request and frees its id.
+// end cancels a request's handler and frees its id.
 func (s *serverConn) end(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -200,7 +198,7 @@ func (s *serverConn) end(id uint64) {
 	}
 }
 
-// send queues m for the writer, which takes it or the connection ends.
+// send queues m for the writer. It blocks until there is space or the connection closes.
 func (s *serverConn) send(m message) {
 	select {
 	case s.out <- &m:
@@ -208,11 +206,10 @@ func (s *serverConn) send(m message) {
 	}
 }
 
-// errNotReading: a client sends and sends but takes no replies.
+// errNotReading means that a client keeps sending requests without reading the replies.
 var errNotReading = fmt.Errorf("%w: client reads no replies", errBadFrame)
 
-// sendNow queues m without waiting, for the reader must not wait on the
-// writer.
+// sendNow queues m without blocking, because the reader must never wait for the writer.
 func (s *serverConn) sendNow(m message) error {
 	select {
 	case s.out <- &m:
@@ -222,8 +219,8 @@ func (s *serverConn) sendNow(m message) error {
 	}
 }
 
-// write sends replies, flushing when none waits.
-func (s *serverConn) write(p *paced) {
+// write sends replies. It flushes whenever the queue is empty.
+func (s *serverConn) write(p *deadlineConn) {
 	w := newFrameWriter(p, s.nc.Conn, s.port.cfg.StallTimeout)
 	var scratch [messageHead + 1 + codeMax]byte
 	for {
@@ -234,7 +231,7 @@ func (s *serverConn) write(p *paced) {
 				err = w.flush()
 			}
 			if err != nil {
-				_ = s.nc.Close() // ends the reader, and with it everything
+				_ = s.nc.Close() // stops the reader, which stops the other goroutines
 				return
 			}
 		case <-s.ctx.Done():
@@ -243,8 +240,8 @@ func (s *serverConn) write(p *paced) {
 	}
 }
 
-// drain waits for Shutdown, tells the client to go elsewhere, lets running
-// handlers end, and closes when the client has not done so.
+// drain waits for Shutdown to begin, sends msgGoAway, and waits for the running handlers. It then closes the
+// connection, unless the client does so within linger.
 func (s *serverConn) drain() {
 	select {
 	case <-s.ctx.Done():
@@ -259,6 +256,6 @@ func (s *serverConn) drain() {
 	select {
 	case <-s.ctx.Done():
 	case <-time.After(linger):
-		_ = s.nc.Close() // the client had its chance
+		_ = s.nc.Close()
 	}
 }

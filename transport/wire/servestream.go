@@ -8,39 +8,38 @@ import (
 	"sync"
 )
 
-// ServeStreams gives every accepted stream to f from now on, each in a
-// goroutine of its own; the stream is closed when f returns. ctx ends when the
-// connection is found dead and when Shutdown begins.
+// ServeStreams starts passing each accepted stream to f, in its own goroutine. The stream is closed when f returns. ctx
+// is canceled when the connection fails or Shutdown begins.
 func (p *Port) ServeStreams(f func(ctx context.Context, s *Stream)) { p.streams.Store(&f) }
 
 // serveStream reads the opening frame and runs the callback.
 func (p *Port) serveStream(c *conn, w *windowed) {
-	s, err := p.opened(c)
+	s, err := p.readStreamOpen(c)
 	if err != nil {
 		if isBadInput(err) {
 			p.gate.BadInput(c.RemoteAddr(), err)
 		}
-		_ = c.Close() // err is the one that matters
+		_ = c.Close()
 		return
 	}
 	ctx, cancel := context.WithCancel(p.draining)
 	defer cancel()
-	s.below, s.gone = w, cancel
-	s.bad = func(err error) { p.gate.BadInput(c.RemoteAddr(), err) }
-	var side sync.WaitGroup
-	side.Go(s.keepAlive)
+	s.below, s.onClose = w, cancel
+	s.onBadInput = func(err error) { p.gate.BadInput(c.RemoteAddr(), err) }
+	var wg sync.WaitGroup
+	wg.Go(s.keepAlive)
 	(*p.streams.Load())(ctx, s)
-	_ = s.Close() // the callback had its say
-	side.Wait()
+	_ = s.Close()
+	wg.Wait()
 }
 
-func (p *Port) opened(c *conn) (*Stream, error) {
+func (p *Port) readStreamOpen(c *conn) (*Stream, error) {
 	opts := p.cfg.Options
-	pc := &paced{Conn: c}
+	pc := &deadlineConn{Conn: c}
 	frames := newFrameReader(pc, opts.MaxFrame, opts.HandshakeTimeout, opts.StallTimeout)
-	b, err := frames.fresh()
+	b, err := frames.readOwned()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return nil, fmt.Errorf("%w: stream is not opened: %w", errStalled, err)
+		return nil, fmt.Errorf("%w: no opening frame on the stream: %w", errStalled, err)
 	}
 	if err != nil {
 		return nil, err

@@ -14,24 +14,22 @@ import (
 	"floe/transport/internal/monotime"
 )
 
-// Stream is an ordered stream of frames, both ways. One goroutine may read
-// while others write.
+// Stream is a bidirectional, ordered stream of frames. One goroutine may read while others write.
 //
-// A dead peer is noticed by reading: whoever only writes should still keep a
-// goroutine in ReadFrame, which then returns an error within the peer timeout
-// and ends blocked writes with it.
+// Only reading detects a dead peer, so even a write-only user should keep a goroutine in ReadFrame. That call then
+// fails within the peer timeout, and unblocks any writes.
 type Stream struct {
-	name  string
-	hello []byte
-	opts  Options
-	nc    *conn
-	below *windowed // nil at the opening end
-	pc    *paced
-	bad   func(error) // told of input that breaks the protocol
-	gone  func()      // told once that the connection is of no more use
+	name       string
+	hello      []byte
+	opts       Options
+	nc         *conn
+	below      *windowed // the underlying connection; nil on the dialing side
+	pc         *deadlineConn
+	onBadInput func(error) // called on a protocol violation
+	onClose    func()      // called once, when the connection is closed
 
 	closing atomic.Bool   // Close or Abort was called
-	stop    chan struct{} // ends the keep-alive goroutine
+	stop    chan struct{} // stops the keep-alive goroutine
 	once    sync.Once
 
 	reading sync.Mutex
@@ -44,19 +42,18 @@ type Stream struct {
 	wrote    atomic.Int64 // when the last flush began, see monotime.Of
 }
 
-// Name is what the opening end called the stream.
+// Name returns the name that the dialer gave to the stream.
 func (s *Stream) Name() string { return s.name }
 
-// Hello is what the opening end sent with the name.
+// Hello returns the payload that the dialer sent with the name.
 func (s *Stream) Hello() []byte { return s.hello }
 
-// RemoteAddr is the other end's address.
+// RemoteAddr returns the peer's address.
 func (s *Stream) RemoteAddr() net.Addr { return s.nc.RemoteAddr() }
 
-// OpenStream opens a stream to the peer port at address (host:port). ctx
-// bounds the opening only, together with the handshake timeout. name, at most
-// 255 bytes, and hello reach the other end's callback. An error means that no
-// callback ran. The caller must close the stream.
+// OpenStream opens a stream to the peer port at address (host:port). ctx and the handshake timeout limit only the
+// opening. name, at most 255 bytes, and hello are passed to the peer's callback. An error means that no callback ran.
+// The caller must close the stream.
 func (c *Client) OpenStream(ctx context.Context, address, name string, hello []byte) (*Stream, error) {
 	if len(name) > codeMax || len(hello) > c.opts.MaxFrame {
 		return nil, fmt.Errorf("open stream to %s: name or hello: %w", address, errTooLarge)
@@ -65,7 +62,7 @@ func (c *Client) OpenStream(ctx context.Context, address, name string, hello []b
 	if err != nil {
 		return nil, fmt.Errorf("open stream %q to %s: %w", name, address, err)
 	}
-	pc := &paced{Conn: nc}
+	pc := &deadlineConn{Conn: nc}
 	s := newStream(nc, pc, newFrameReader(pc, c.opts.MaxFrame, c.opts.PeerTimeout, c.opts.StallTimeout), c.opts)
 	s.name, s.hello = name, hello
 	if err := s.open(); err != nil {
@@ -73,8 +70,9 @@ func (c *Client) OpenStream(ctx context.Context, address, name string, hello []b
 		return nil, fmt.Errorf("open stream %q to %s: %w", name, address, err)
 	}
 	unhook := context.AfterFunc(c.ctx, s.Abort)
-	s.gone = func() { unhook() }
-	if !c.start(s.keepAlive) {
+	s.onClose = func() { unhook() }
+	started := c.start(s.keepAlive)
+	if !started {
 		s.Abort()
 		return nil, ErrClosed
 	}
@@ -89,18 +87,17 @@ func (s *Stream) open() error {
 	return s.w.flush()
 }
 
-func newStream(nc *conn, pc *paced, frames *frameReader, opts Options) *Stream {
+func newStream(nc *conn, pc *deadlineConn, frames *frameReader, opts Options) *Stream {
 	s := &Stream{opts: opts, nc: nc, pc: pc, frames: frames, stop: make(chan struct{}),
-		bad: func(error) {}, gone: func() {}}
+		onBadInput: func(error) {}, onClose: func() {}}
 	s.w = newFrameWriter(pc, nc.Conn, opts.SendTimeout)
 	s.wrote.Store(monotime.Of(time.Now()))
 	return s
 }
 
-// ReadFrame returns the next frame; its bytes are valid until the next call.
-// It blocks while the peer is alive and has nothing to say. io.EOF: the other
-// end closed in order; *RemoteError: it closed with an error; ErrClosed: this
-// end did; any other error: the connection broke.
+// ReadFrame returns the next frame, which is valid until the next call. It blocks while the peer is alive but idle. It
+// returns io.EOF if the peer closed cleanly, a *RemoteError if it closed with an error, and ErrClosed if this side
+// closed. Any other error means that the connection broke.
 func (s *Stream) ReadFrame() ([]byte, error) {
 	s.reading.Lock()
 	defer s.reading.Unlock()
@@ -120,11 +117,11 @@ func (s *Stream) ReadFrame() ([]byte, error) {
 	return nil, s.readErr
 }
 
-// readOne returns a data or keep-alive frame, or the stream's end.
+// readOne returns a data or keep-alive frame, or the error that ends the stream.
 func (s *Stream) readOne() (streamFrame, error) {
-	b, err := s.frames.reused()
+	b, err := s.frames.readShared()
 	if err != nil {
-		return streamFrame{}, s.broken(err)
+		return streamFrame{}, s.describeReadError(err)
 	}
 	f, err := parseStreamFrame(b)
 	if err != nil {
@@ -141,7 +138,7 @@ func (s *Stream) readOne() (streamFrame, error) {
 	return f, nil
 }
 
-func (s *Stream) broken(err error) error {
+func (s *Stream) describeReadError(err error) error {
 	switch {
 	case isBadInput(err):
 		return err
@@ -153,8 +150,8 @@ func (s *Stream) broken(err error) error {
 	return err
 }
 
-// endReading records why reading ended. Only an orderly end leaves the
-// connection open, for the answer to it.
+// endReading records why reading stopped. It closes the connection, unless the peer sent an end or failure frame and
+// expects one in return.
 func (s *Stream) endReading(err error) {
 	s.readErr = err
 	var failure *RemoteError
@@ -162,15 +159,14 @@ func (s *Stream) endReading(err error) {
 		return
 	}
 	if isBadInput(err) && !s.closing.Load() {
-		s.bad(err)
+		s.onBadInput(err)
 	}
 	s.drop()
 }
 
-// WriteFrame adds a frame made of parts, one after the other. Small frames
-// gather until Flush, a full buffer or the next keep-alive; large parts are
-// written at once, uncopied. It may block up to SendTimeout while the peer
-// reads nothing. A frame over MaxFrame is refused, any other error is final.
+// WriteFrame writes one frame, the concatenation of parts. Small frames are buffered until Flush, a full buffer or the
+// next keep-alive. Large ones are written immediately, without copying. It may block for up to SendTimeout if the peer
+// is not reading. A frame over MaxFrame is rejected; any other error is permanent.
 func (s *Stream) WriteFrame(parts ...[]byte) error {
 	n := 0
 	for _, p := range parts {
@@ -184,7 +180,7 @@ func (s *Stream) WriteFrame(parts ...[]byte) error {
 	if err := s.writable(); err != nil {
 		return err
 	}
-	return s.written(s.w.write(dataHead, parts...))
+	return s.failOnError(s.w.write(dataHead, parts...))
 }
 
 var (
@@ -192,18 +188,18 @@ var (
 	pingHead = streamFrame{typ: streamPing}.head(nil)
 )
 
-// TakesAtOnce reports whether a frame of n bytes can be written and flushed now
-// without waiting. It may be wrong only in saying no, as the opening end always does.
+// TakesAtOnce reports whether a frame of n bytes can be written and flushed now without blocking. It may return false
+// negatives, and always returns false on the dialing side.
 func (s *Stream) TakesAtOnce(n int) bool {
 	if s.below == nil || !s.writing.TryLock() {
 		return false
 	}
 	defer s.writing.Unlock()
-	waiting, err := unacknowledged(s.below.tcp)
-	return err == nil && s.below.window.takesAtOnce(waiting, len(s.w.buf)+n)
+	unacked, err := unacknowledged(s.below.tcp)
+	return err == nil && s.below.window.takesAtOnce(unacked, len(s.w.buf)+n)
 }
 
-// Flush sends what has gathered.
+// Flush sends the buffered frames.
 func (s *Stream) Flush() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -215,7 +211,7 @@ func (s *Stream) Flush() error {
 
 func (s *Stream) flush() error {
 	s.wrote.Store(monotime.Of(time.Now()))
-	return s.written(s.w.flush())
+	return s.failOnError(s.w.flush())
 }
 
 func (s *Stream) writable() error {
@@ -225,8 +221,8 @@ func (s *Stream) writable() error {
 	return s.writeErr
 }
 
-// written makes a write's error final.
-func (s *Stream) written(err error) error {
+// failOnError records a write error as permanent and closes the connection.
+func (s *Stream) failOnError(err error) error {
 	if err != nil {
 		s.writeErr = err
 		s.drop()
@@ -250,29 +246,32 @@ func (s *Stream) keepAlive() {
 	}
 }
 
-// ping does nothing while a write is under way: that speaks for itself.
+// ping sends a keep-alive frame, unless a write is in progress, which serves the same purpose.
 func (s *Stream) ping() {
 	if !s.writing.TryLock() {
 		return
 	}
 	defer s.writing.Unlock()
-	if s.writable() == nil && s.written(s.w.write(pingHead)) == nil {
-		_ = s.flush() // recorded; the next writer or reader gets it
+	if s.writable() != nil {
+		return
+	}
+	if err := s.failOnError(s.w.write(pingHead)); err == nil {
+		_ = s.flush() // the error is recorded for the next read or write
 	}
 }
 
-// Close sends what has gathered, says goodbye and waits, a second at most,
-// until the other end has read it and closed. Blocked reads and writes end.
+// Close flushes, sends an end frame, and waits up to a second for the peer to read it and close. It unblocks pending
+// reads and writes.
 func (s *Stream) Close() error { return s.close(streamFrame{typ: streamEnd}) }
 
-// CloseWithError is Close; the other end's ReadFrame returns err as a
-// [RemoteError] instead of io.EOF.
+// CloseWithError is like Close, but the peer's ReadFrame returns err as a [RemoteError] instead of io.EOF.
 func (s *Stream) CloseWithError(err error) error {
-	r := remote(err)
-	return s.close(streamFrame{typ: streamFailure, name: r.Code, body: []byte(clip(r.Text, min(textMax, s.opts.MaxFrame)))})
+	r := toRemote(err)
+	text := clip(r.Text, min(textMax, s.opts.MaxFrame))
+	return s.close(streamFrame{typ: streamFailure, name: r.Code, body: []byte(text)})
 }
 
-// Abort closes at once; the other end sees a cut stream.
+// Abort closes the connection immediately. The peer sees a broken stream.
 func (s *Stream) Abort() {
 	s.closing.Store(true)
 	s.drop()
@@ -283,13 +282,13 @@ func (s *Stream) close(last streamFrame) error {
 		return nil
 	}
 	defer s.drop()
-	s.pc.hurry(linger)
-	if err := s.sayGoodbye(last); err != nil {
+	s.pc.setFinalDeadline(linger)
+	if err := s.writeLast(last); err != nil {
 		return err
 	}
 	s.reading.Lock()
 	defer s.reading.Unlock()
-	for s.readErr == nil { // until the other end has closed, too
+	for s.readErr == nil { // wait for the peer to close too
 		if _, err := s.readOne(); err != nil {
 			s.endReading(err)
 		}
@@ -297,14 +296,14 @@ func (s *Stream) close(last streamFrame) error {
 	return nil
 }
 
-func (s *Stream) sayGoodbye(last streamFrame) error {
+func (s *Stream) writeLast(last streamFrame) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	if s.writeErr != nil {
 		return s.writeErr
 	}
 	if err := s.w.write(last.head(nil), last.body); err != nil {
-		return s.written(err)
+		return s.failOnError(err)
 	}
 	if err := s.flush(); err != nil {
 		return err
@@ -312,11 +311,11 @@ func (s *Stream) sayGoodbye(last streamFrame) error {
 	return s.nc.closeWrite()
 }
 
-// drop closes the connection and ends the keep-alives.
+// drop closes the connection and stops the keep-alives.
 func (s *Stream) drop() {
 	s.once.Do(func() {
-		_ = s.nc.Close() // of no more use
+		_ = s.nc.Close()
 		close(s.stop)
-		s.gone()
+		s.onClose()
 	})
 }

@@ -22,8 +22,8 @@ func openStream(t testing.TB, c *Client, p *Port) *Stream {
 	return s
 }
 
-// stay reads a stream to its end.
-func stay(_ context.Context, s *Stream) {
+// discardFrames reads a stream until it ends.
+func discardFrames(_ context.Context, s *Stream) {
 	for {
 		if _, err := s.ReadFrame(); err != nil {
 			return
@@ -49,7 +49,7 @@ func TestStreamCarriesFramesBothWays(t *testing.T) {
 		}
 	})
 	s := openStream(t, caller.Client(), server)
-	for _, n := range []int{0, 1, 100, gatherMin - 1, gatherMin, firstChunk + 1, writeBuffer + 1, 3 << 20, 5} {
+	for _, n := range []int{0, 1, 100, unbufferedMin - 1, unbufferedMin, firstChunk + 1, writeBuffer + 1, 3 << 20, 5} {
 		want := bytes.Repeat([]byte{byte(n)}, n)
 		if err := s.WriteFrame(want[:n/2], want[n/2:]); err != nil {
 			t.Fatal(err)
@@ -79,7 +79,7 @@ func TestStreamCloseLosesNothing(t *testing.T) {
 					got <- n
 					return
 				}
-				if n++; n%10 == 0 { // unread answers make a careless close reset
+				if n++; n%10 == 0 { // unread data would make an abrupt close send a reset
 					if s.WriteFrame([]byte("noise")) != nil || s.Flush() != nil {
 						continue
 					}
@@ -116,10 +116,10 @@ func TestStreamCloseWithError(t *testing.T) {
 	})
 }
 
-func TestStreamCloseEndsItsReaderAndWriter(t *testing.T) {
+func TestStreamCloseFailsReadsAndWrites(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
-		server.ServeStreams(stay)
+		server.ServeStreams(discardFrames)
 		s := openStream(t, caller.Client(), server)
 		var wg sync.WaitGroup
 		wg.Go(func() {
@@ -140,10 +140,10 @@ func TestStreamCloseEndsItsReaderAndWriter(t *testing.T) {
 	})
 }
 
-func TestStreamStaysOpenWhileSilent(t *testing.T) {
+func TestIdleStreamStaysOpen(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
-		server.ServeStreams(stay)
+		server.ServeStreams(discardFrames)
 		s := openStream(t, caller.Client(), server)
 		var wg sync.WaitGroup
 		read := make(chan error, 1)
@@ -154,7 +154,7 @@ func TestStreamStaysOpenWhileSilent(t *testing.T) {
 		select {
 		case err := <-read:
 			t.Errorf("silent stream ended: %v", err)
-		case <-time.After(2 * DefaultPeerTimeout): // the time under test
+		case <-time.After(2 * DefaultPeerTimeout):
 		}
 		if err := s.Close(); err != nil {
 			t.Error(err)
@@ -163,7 +163,7 @@ func TestStreamStaysOpenWhileSilent(t *testing.T) {
 	})
 }
 
-// deadPeer accepts events connections and never says another word.
+// deadPeer returns the address of a peer that completes the handshake and then neither reads nor writes.
 func deadPeer(t *testing.T) string {
 	t.Helper()
 	ln := memnet.Listen(t)
@@ -185,7 +185,7 @@ func deadPeer(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-func TestDeadPeerEndsReaderAndBlockedWriter(t *testing.T) {
+func TestDeadPeerUnblocksReaderAndWriter(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		client := newClient(t, Options{})
 		defer client.Close()
@@ -208,7 +208,7 @@ func TestDeadPeerEndsReaderAndBlockedWriter(t *testing.T) {
 	})
 }
 
-// A peer whose application reads nothing is alive; its stream only waits.
+// A peer whose application is not reading still counts as alive, so writes to it block instead of failing.
 func TestSlowReaderIsNotDead(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
@@ -226,11 +226,11 @@ func TestSlowReaderIsNotDead(t *testing.T) {
 				n += len(frame)
 			}
 			total <- n
-			stay(ctx, s)
+			discardFrames(ctx, s)
 		})
 		s := openStream(t, caller.Client(), server)
 		var wg sync.WaitGroup
-		wg.Go(func() { stay(context.Background(), s) })
+		wg.Go(func() { discardFrames(context.Background(), s) })
 		wg.Go(func() {
 			for range want >> 20 {
 				if err := s.WriteFrame(make([]byte, 1<<20)); err != nil {
@@ -239,19 +239,19 @@ func TestSlowReaderIsNotDead(t *testing.T) {
 				}
 			}
 		})
-		<-time.After(2 * DefaultPeerTimeout) // the time under test
+		<-time.After(2 * DefaultPeerTimeout)
 		close(resume)
 		if got := <-total; got != want {
 			t.Errorf("got %d bytes, want %d", got, want)
 		}
-		if err := s.Close(); err != nil { // gives the other end a second
+		if err := s.Close(); err != nil { // waits up to a second for the peer
 			t.Error(err)
 		}
 		wg.Wait()
 	})
 }
 
-func TestStreamCutIsNotAnOrderlyEnd(t *testing.T) {
+func TestAbortedStreamIsNotReportedAsEOF(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		ended, left := make(chan error, 1), make(chan struct{})
@@ -264,13 +264,13 @@ func TestStreamCutIsNotAnOrderlyEnd(t *testing.T) {
 		s := openStream(t, caller.Client(), server)
 		s.Abort()
 		if err := <-ended; err == nil || err == io.EOF {
-			t.Errorf("got %v, want an error that is no io.EOF", err)
+			t.Errorf("got %v, want an error other than io.EOF", err)
 		}
 		receive(t, left, "callback's context ended with its connection")
 	})
 }
 
-func TestShutdownEndsStreams(t *testing.T) {
+func TestShutdownClosesStreamsCleanly(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		entered := make(chan struct{})
@@ -303,7 +303,7 @@ func TestStreamOpenRefused(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		_, err := caller.Client().OpenStream(within(t, 5*time.Second), server.Advertised(), "events", nil)
 		if err == nil {
-			t.Error("stream opened though nobody serves streams")
+			t.Error("stream opened before ServeStreams")
 		}
 	})
 }
@@ -311,10 +311,10 @@ func TestStreamOpenRefused(t *testing.T) {
 func TestStreamFrameOverLimitIsRefusedHarmlessly(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{Options: Options{MaxFrame: 100}})
-		server.ServeStreams(stay)
+		server.ServeStreams(discardFrames)
 		s := openStream(t, caller.Client(), server)
 		if err := s.WriteFrame(make([]byte, 101)); err == nil {
-			t.Error("frame over the limit was taken")
+			t.Error("frame over the limit was accepted")
 		}
 		if err := s.WriteFrame(make([]byte, 100)); err != nil {
 			t.Error(err)

@@ -6,11 +6,11 @@ import "fmt"
 type streamType byte
 
 const (
-	streamOpen    streamType = 1 // name, hello; first frame of the dialler only
+	streamOpen    streamType = 1 // name, hello; only as the dialer's first frame
 	streamData    streamType = 2 // bytes
-	streamPing    streamType = 3 // nothing: the sender lives
-	streamEnd     streamType = 4 // nothing: no more data comes
-	streamFailure streamType = 5 // code, text: no more data comes, because
+	streamPing    streamType = 3 // empty: a keep-alive
+	streamEnd     streamType = 4 // empty: a clean end of the stream
+	streamFailure streamType = 5 // code, text: the stream ends with an error
 )
 
 // streamFrame is one decoded frame.
@@ -29,7 +29,7 @@ func (f streamFrame) head(b []byte) []byte {
 	return b
 }
 
-// parseStreamFrame decodes a frame; the body is part of b.
+// parseStreamFrame decodes a frame. The body aliases b.
 func parseStreamFrame(b []byte) (streamFrame, error) {
 	if len(b) == 0 {
 		return streamFrame{}, fmt.Errorf("%w: empty stream frame", errBadFrame)

@@ -17,7 +17,7 @@ import (
 	"floe/scripts/floetest/memnet"
 )
 
-// overTLS puts both ends under TLS with one certificate for both.
+// overTLS returns options that use TLS, with the same certificate on both sides.
 func overTLS(t *testing.T) Options {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(nil)
@@ -51,12 +51,12 @@ func overTLS(t *testing.T) Options {
 	}
 }
 
-func TestTLSFitsUnderTheSeam(t *testing.T) {
+func TestCallsAndStreamsOverTLS(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		opts := overTLS(t)
 		server, caller := openPort(t, Config{Options: opts}), openPort(t, Config{Options: opts})
 		server.Serve(echo)
-		server.ServeStreams(stay)
+		server.ServeStreams(discardFrames)
 		want := bytes.Repeat([]byte("x"), 1<<20)
 		got, err := caller.Client().Call(within(t, 5*time.Second), server.Advertised(), "m", want)
 		if err != nil || !bytes.Equal(got, want) {
@@ -72,11 +72,11 @@ func TestTLSFitsUnderTheSeam(t *testing.T) {
 	})
 }
 
-// Where the other side ends the connection without a word, what may be behind it is said by what this side speaks.
-func TestOneSideSpeaksTLS(t *testing.T) {
+// If the peer closes without responding, the error suggests causes that depend on whether this side uses TLS.
+func TestTLSMismatchErrorSuggestsCause(t *testing.T) {
 	secure := overTLS(t)
 	closes := func(nc net.Conn) net.Conn { _ = nc.Close(); return nc }
-	untrusted := func(nc net.Conn) net.Conn { // TLS stands, and then the connection ends
+	untrusted := func(nc net.Conn) net.Conn { // closes after the TLS handshake
 		server := secure.WrapAccepted(nc).(*tls.Conn)
 		_ = server.Handshake()
 		_ = nc.Close()
@@ -115,7 +115,7 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 	}
 }
 
-func TestPlainClientAtATLSPort(t *testing.T) {
+func TestPlainCallToTLSPortIsNotSent(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{Options: overTLS(t)}), openPort(t, Config{})
 		server.Serve(echo)
@@ -124,7 +124,7 @@ func TestPlainClientAtATLSPort(t *testing.T) {
 			t.Errorf("got %s (%v), want %s", got, err, want)
 		}
 		silent := dialRaw(t, server)
-		if err := drained(silent); err != nil {
+		if err := waitClosed(silent); err != nil {
 			t.Errorf("silent connection not closed: %v", err)
 		}
 		eventually(t, "both counted", func() bool { return server.BadInput() >= 2 })

@@ -9,7 +9,7 @@ import (
 	"floe/transport/socket"
 )
 
-// How much of a connection's data may be on its way at a time, in bytes.
+// Sizes of the send window, which limits a connection's unacknowledged bytes.
 const (
 	windowMin   = 8 << 10
 	windowFirst = 32 << 10
@@ -17,15 +17,14 @@ const (
 )
 
 const (
-	// queueing is how much longer than on an idle path an acknowledgement may
-	// take. It is well below the time-outs of raft, whose packets wait in the
-	// same queues of the network.
-	queueing = 50 * time.Millisecond
-	// unneeded is after how long a window that was not needed shrinks.
-	unneeded = time.Second
-	// peek and peekMax bound the pause between two looks at what was
-	// acknowledged; the kernel can't tell of it.
-	peek, peekMax = 50 * time.Microsecond, 2 * time.Millisecond
+	// targetDelay is the queueing delay that an acknowledgement may have on top of the idle round-trip time. It is well
+	// below Raft's timeouts, because Raft's packets wait in the same network queues.
+	targetDelay = 50 * time.Millisecond
+	// shrinkAfter is how long a window may go without filling up before it shrinks.
+	shrinkAfter = time.Second
+	// pollMin and pollMax limit the interval for polling the unacknowledged byte count. The kernel has no notification
+	// for it.
+	pollMin, pollMax = 50 * time.Microsecond, 2 * time.Millisecond
 )
 
 // tcpConn is a *net.TCPConn, or an in-memory connection in tests.
@@ -34,54 +33,53 @@ type tcpConn interface {
 	CloseWrite() error
 }
 
-// windowed is a TCP connection that can be told to keep the queues of the
-// network short: it lets the kernel have no more unacknowledged bytes than
-// come through within about the queueing time, whatever the kernel's own
-// congestion control is. One goroutine may write at a time.
+// windowed is a TCP connection with an optional send window that keeps network queues short. Regardless of the kernel's
+// congestion control, it limits unacknowledged data to what the path delivers within about targetDelay. One goroutine
+// may write at a time.
 type windowed struct {
 	net.Conn
-	tcp      tcpConn // what it runs on
+	tcp      tcpConn // the underlying socket
 	on       atomic.Bool
-	deadline atomic.Int64 // of writes, see moment; 0: none
+	deadline atomic.Int64 // write deadline as monotime.Of, or 0 for none
 
-	// direct makes the system calls of events, where latency counts, and of raft,
-	// whose heartbeats are most of an idle node's work; else nil.
+	// direct is the raw system call path, or nil. Event connections use it for latency, and Raft connections because
+	// heartbeats are most of an idle node's work.
 	direct *socket.Conn
 
 	window window // used by the writing goroutine
 }
 
-// newWindowed returns one of nc, which runs on tcp.
+// newWindowed wraps nc, whose underlying socket is tcp.
 func newWindowed(nc net.Conn, tcp tcpConn, on bool) *windowed {
 	w := &windowed{Conn: nc, tcp: tcp}
 	w.on.Store(on)
 	return w
 }
 
-// CloseWrite is that of net.TCPConn.
+// CloseWrite shuts down the writing side of the socket.
 func (c *windowed) CloseWrite() error { return c.tcp.CloseWrite() }
 
-// SetDeadline is that of net.Conn.
+// SetDeadline implements net.Conn.
 func (c *windowed) SetDeadline(t time.Time) error {
-	c.note(t)
+	c.storeDeadline(t)
 	return c.Conn.SetDeadline(t)
 }
 
-// SetWriteDeadline is that of net.Conn.
+// SetWriteDeadline implements net.Conn.
 func (c *windowed) SetWriteDeadline(t time.Time) error {
-	c.note(t)
+	c.storeDeadline(t)
 	return c.Conn.SetWriteDeadline(t)
 }
 
-func (c *windowed) note(t time.Time) {
+func (c *windowed) storeDeadline(t time.Time) {
 	if t.IsZero() {
 		c.deadline.Store(0)
 		return
 	}
-	c.deadline.Store(max(1, monotime.Of(t))) // a deadline of old is over as well
+	c.deadline.Store(max(1, monotime.Of(t))) // a deadline in the distant past must still count as expired
 }
 
-// Read is that of net.Conn.
+// Read implements net.Conn.
 func (c *windowed) Read(b []byte) (int, error) {
 	if c.direct != nil {
 		return c.direct.Read(b)
@@ -92,7 +90,9 @@ func (c *windowed) Read(b []byte) (int, error) {
 // write writes b without regard to the window.
 func (c *windowed) write(b []byte) (n int, err error) {
 	if c.direct != nil && len(b) > 0 {
-		if n, _ = c.direct.Push(net.Buffers{b}); n == len(b) { // an error recurs below
+		// If Push fails, the Write below reports the error.
+		n, _ = c.direct.Push(net.Buffers{b})
+		if n == len(b) {
 			return n, nil
 		}
 	}
@@ -100,40 +100,41 @@ func (c *windowed) write(b []byte) (n int, err error) {
 	return n + rest, err
 }
 
-// carry prepares the connection for its kind, before it is shared.
-func (c *windowed) carry(k kind) {
+// setKind prepares the connection for its kind. It must be called before any concurrent use.
+func (c *windowed) setKind(k kind) {
 	if k == kindEvents || k == kindRaft {
 		c.direct = socket.Wrap(c.Conn)
 	}
 }
 
-// Write writes in pieces, each once there is room for it.
+// Write implements net.Conn. It writes b in pieces as the window allows.
 func (c *windowed) Write(b []byte) (int, error) {
 	if !c.on.Load() {
 		return c.write(b)
 	}
 	done := 0
 	for {
-		room := c.await()
-		n, err := c.write(b[done:min(len(b), done+room)])
+		space := c.await()
+		n, err := c.write(b[done:min(len(b), done+space)])
 		c.window.sent(n, time.Now())
-		if done += n; done == len(b) || err != nil {
+		done += n
+		if done == len(b) || err != nil {
 			return done, err
 		}
 	}
 }
 
-// await waits until something may be written and returns how much. What ends
-// the wait otherwise, a deadline or Close, the write will tell.
+// await waits until the window has space, and returns the number of bytes that may be written. After the deadline or
+// Close, it returns windowMax so that the write reports the error.
 func (c *windowed) await() int {
-	for pause := peek; ; pause = min(2*pause, peekMax) {
-		waiting, err := unacknowledged(c.tcp)
+	for pause := pollMin; ; pause = min(2*pause, pollMax) {
+		unacked, err := unacknowledged(c.tcp)
 		if err != nil {
 			return windowMax
 		}
-		room := c.window.room(waiting, time.Now(), func() time.Duration { return idleRTT(c.tcp) })
-		if room > 0 {
-			return room
+		space := c.window.available(unacked, time.Now(), func() time.Duration { return idleRTT(c.tcp) })
+		if space > 0 {
+			return space
 		}
 		if d := c.deadline.Load(); d != 0 && monotime.Of(time.Now()) > d {
 			return windowMax
@@ -142,93 +143,90 @@ func (c *windowed) await() int {
 	}
 }
 
-// window decides how many bytes may be unacknowledged. It times one
-// acknowledgement after the other, as those of raft's packets, which wait in
-// the same queue, would be. It knows no clock and no socket.
+// window computes how many bytes may be unacknowledged. It times one acknowledgement at a time (the probe), to estimate
+// the delay that Raft's packets would see in the same queue. It uses no clock and no socket.
 type window struct {
-	size  int       // bytes
-	total int64     // bytes ever written
-	wrote time.Time // when the last of them were
-	last  int       // how many those were
+	size  int       // current limit in bytes
+	total int64     // total bytes written
+	wrote time.Time // time of the last write
+	last  int       // size of the last write
 
-	probe   int64 // an acknowledgement of so many bytes is waited for; 0: of none
+	probe   int64 // the value of total whose acknowledgement is being timed, or 0
 	since   time.Time
-	limited bool      // there was no room since then
-	slow    bool      // it has already taken too long
-	full    time.Time // when there was last no room
+	limited bool      // whether the window has been full during this probe
+	slow    bool      // whether this probe is already late
+	full    time.Time // when the window was last full
 
-	rtt time.Duration // of the idle path, as last asked
-	due time.Time     // when all written bytes have left, at one window per round trip
+	rtt time.Duration // latest estimate of the idle round-trip time
+	due time.Time     // when all written bytes will have left, at one window per round trip
 
 	delay          pathDelay
 	begun, pending time.Time // when the probe was written, and last seen unacknowledged
 }
 
-// sent notes n written bytes.
+// sent records a write of n bytes.
 func (w *window) sent(n int, now time.Time) {
 	w.total, w.wrote, w.last = w.total+int64(n), now, n
 	if w.due.Before(now) {
 		w.due = now
 	}
 	w.due = w.due.Add(w.rtt * time.Duration(n) / time.Duration(max(w.size, windowMin)))
-	w.watch(now)
+	w.startProbe(now)
 }
 
-// watch starts to wait for the acknowledgement of what was written so far,
-// unless one is waited for.
-func (w *window) watch(now time.Time) {
+// startProbe starts timing the acknowledgement of everything written so far, unless a probe is already running.
+func (w *window) startProbe(now time.Time) {
 	if w.probe == 0 {
 		w.probe, w.since, w.limited, w.slow = w.total, w.wrote, false, false
 		w.begun, w.pending = w.wrote, now
 	}
 }
 
-// room returns how many bytes may be written while so many are not
-// acknowledged. idle returns the round trip time without queues.
-func (w *window) room(waiting int, now time.Time, idle func() time.Duration) int {
+// available returns how many bytes may be written while unacked bytes are outstanding. idle returns the round-trip time
+// without queueing.
+func (w *window) available(unacked int, now time.Time, idle func() time.Duration) int {
 	if w.size == 0 {
 		w.size, w.full, w.rtt = windowFirst, now, idle()
 	}
-	w.judge(w.total-int64(waiting), now, idle)
-	if unused := now.Sub(w.full); unused > unneeded {
-		w.size, w.full = max(min(w.size, windowFirst), w.size>>(unused/unneeded)), now
+	w.adjust(w.total-int64(unacked), now, idle)
+	if unused := now.Sub(w.full); unused > shrinkAfter {
+		w.size, w.full = max(min(w.size, windowFirst), w.size>>(unused/shrinkAfter)), now
 	}
 	if w.size == windowMax { // the kernel's buffers are the limit
 		return windowMax
 	}
-	// Not a byte at a time: many tiny packets are worse than a few. On a long path
-	// not all at once either: the burst would wait in the queue for a round trip.
+	// Wait until a reasonable amount fits, to avoid many tiny packets. On a path with a long round-trip time, also pace
+	// the writes, because a burst would sit in the queue for a full round trip.
 	step := max(w.size/16, windowMin/4)
-	spread := w.rtt > queueing/2
-	if waiting > w.size-step || spread && w.due.Sub(now) > queueing/2 {
-		if waiting > 0 {
-			w.watch(now)
+	pace := w.rtt > targetDelay/2
+	if unacked > w.size-step || pace && w.due.Sub(now) > targetDelay/2 {
+		if unacked > 0 {
+			w.startProbe(now)
 		}
 		w.limited, w.full = true, now
 		return 0
 	}
-	if spread {
+	if pace {
 		return step
 	}
-	return w.size - waiting
+	return w.size - unacked
 }
 
-// takesAtOnce reports whether neither room nor the kernel would delay a frame of n
-// bytes. One earlier write may be unacknowledged, as TCP acknowledges every second one.
-func (w *window) takesAtOnce(waiting, n int) bool {
-	const headers = 128 // of the frame, and of a record or TLS
-	return waiting+n+headers <= windowMin/4 && (waiting == 0 || waiting <= w.last && w.rtt <= queueing/2)
+// takesAtOnce reports whether a frame of n bytes would be delayed by neither the window nor the kernel. One earlier
+// write may be unacknowledged, because TCP acknowledges only every second segment.
+func (w *window) takesAtOnce(unacked, n int) bool {
+	const headers = 128 // the frame header, plus a record or TLS header
+	return unacked+n+headers <= windowMin/4 && (unacked == 0 || unacked <= w.last && w.rtt <= targetDelay/2)
 }
 
-// judge grows a window that was too small while acknowledgements come in time.
-// It trims the window when one is late, which may be jitter, and halves it each
-// time that one is very late.
-func (w *window) judge(acked int64, now time.Time, idle func() time.Duration) {
+// adjust grows a full window while acknowledgements arrive on time. It shrinks the window by an eighth when one is
+// late, which may be jitter, and halves it each time that one is very late.
+func (w *window) adjust(acked int64, now time.Time, idle func() time.Duration) {
 	if w.probe == 0 {
 		return
 	}
 	queued := now.Sub(w.since)
-	if queued > queueing/2 {
+	if queued > targetDelay/2 {
 		w.rtt = max(idle(), w.delay.rtt)
 		queued -= w.rtt
 	}
@@ -242,15 +240,47 @@ func (w *window) judge(acked int64, now time.Time, idle func() time.Duration) {
 	}
 	w.pending = now
 	switch {
-	case queued > 2*queueing:
-		w.size, w.since, w.slow = max(w.size/2, windowMin), now.Add(-queueing), true
-	case queued > queueing && !w.slow:
+	case queued > 2*targetDelay:
+		w.size, w.since, w.slow = max(w.size/2, windowMin), now.Add(-targetDelay), true
+	case queued > targetDelay && !w.slow:
 		w.size, w.slow = max(w.size-w.size/8, windowMin), true
 	}
 }
 
-// grow adds up to a quarter, and less the longer the queue is.
+// grow enlarges the window by up to a quarter. The longer the queueing delay, the less it grows.
 func (w *window) grow(queued time.Duration) {
-	spare := min(max(queueing-queued, 0), queueing)
-	w.size = min(w.size+int(time.Duration(w.size/4)*spare/queueing), windowMax)
+	spare := min(max(targetDelay-queued, 0), targetDelay)
+	w.size = min(w.size+int(time.Duration(w.size/4)*spare/targetDelay), windowMax)
+}
+
+// lateInARow is the number of consecutive late acknowledgements that indicate a changed network path.
+const lateInARow = 3
+
+// pathDelay detects that a connection's round-trip time has grown. The kernel keeps reporting the old minimum for five
+// minutes. During that time the window would mistake the extra delay for queueing and stay at its minimum size.
+type pathDelay struct {
+	rtt      time.Duration // estimated round-trip time, or 0 to use the kernel's
+	late     int           // number of consecutive late acknowledgements
+	shortest time.Duration // shortest delay among them
+}
+
+// observe records an acknowledgement whose delay was between least and most. size and assumed are the window's size and
+// round-trip time at that moment.
+func (p *pathDelay) observe(least, most, assumed time.Duration, size int) {
+	p.rtt = min(p.rtt, most)
+	margin := targetDelay
+	if p.rtt > targetDelay/2 {
+		margin *= 2 // otherwise connections on one link would mistake each other's queues for path delay
+	}
+	if size > windowMin || least <= assumed+margin {
+		p.late = 0
+		return
+	}
+	if p.late == 0 || least < p.shortest {
+		p.shortest = least
+	}
+	p.late++
+	if p.late == lateInARow {
+		p.rtt, p.late = p.shortest-targetDelay/5, 0
+	}
 }

@@ -9,34 +9,33 @@ import (
 	"time"
 )
 
-// path is a link of so many bytes a second and a round trip time without
-// queues.
+// path models a network link by its rate in bytes per second and its idle round-trip time.
 type path struct {
 	rate int
 	rtt  time.Duration
 }
 
-// drive has a writer that always has more use a path for a while, and returns
-// the bytes that came through and the longest queue of the last half, in time.
-func (p path) drive(w *window, begin time.Time, d time.Duration) (through int64, queue time.Duration) {
+// drive simulates a saturating writer on the path for d. It returns the bytes delivered, and the longest queueing delay
+// in the second half of the run.
+func (p path) drive(w *window, begin time.Time, d time.Duration) (delivered int64, queue time.Duration) {
 	return p.driveAssuming(p.rtt, w, begin, d)
 }
 
-// driveAssuming is drive with the round trip time that the kernel reports.
-func (p path) driveAssuming(idle time.Duration, w *window, begin time.Time, d time.Duration) (through int64, queue time.Duration) {
+// driveAssuming is like drive, but the kernel reports idle as the round-trip time.
+func (p path) driveAssuming(idle time.Duration, w *window, begin time.Time, d time.Duration) (delivered int64, queue time.Duration) {
 	const step = 100 * time.Microsecond
 	type sent struct {
 		total int64
 		acked time.Time
 	}
-	var flying []sent
+	var inFlight []sent
 	acked, free := w.total, begin
 	for now := begin; now.Before(begin.Add(d)); now = now.Add(step) {
-		for len(flying) > 0 && !flying[0].acked.After(now) {
-			acked, flying = flying[0].total, flying[1:]
+		for len(inFlight) > 0 && !inFlight[0].acked.After(now) {
+			acked, inFlight = inFlight[0].total, inFlight[1:]
 		}
 		for {
-			n := min(w.room(int(w.total-acked), now, func() time.Duration { return idle }), 8<<10)
+			n := min(w.available(int(w.total-acked), now, func() time.Duration { return idle }), 8<<10)
 			if n == 0 || w.total-acked >= windowMax {
 				break
 			}
@@ -45,7 +44,7 @@ func (p path) driveAssuming(idle time.Duration, w *window, begin time.Time, d ti
 				free = now
 			}
 			free = free.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
-			flying = append(flying, sent{w.total, free.Add(p.rtt)})
+			inFlight = append(inFlight, sent{w.total, free.Add(p.rtt)})
 		}
 		if now.Sub(begin) > d/2 {
 			queue = max(queue, free.Sub(now))
@@ -54,34 +53,33 @@ func (p path) driveAssuming(idle time.Duration, w *window, begin time.Time, d ti
 	return acked, queue
 }
 
-// The queue stays short whatever the path, and the path is used.
-func TestWindow(t *testing.T) {
+// On every path, the queue stays short and at least 80% of the bandwidth is used.
+func TestWindowKeepsQueueShortAndPathBusy(t *testing.T) {
 	for name, p := range map[string]path{
-		"1 Mbit/s":                 {125_000, time.Millisecond},
-		"10 Mbit/s":                {1_250_000, time.Millisecond},
-		"100 Mbit/s":               {12_500_000, time.Millisecond},
-		"1 Gbit/s":                 {125_000_000, 100 * time.Microsecond},
-		"2 Mbit/s across the sea":  {250_000, 200 * time.Millisecond},
-		"10 Mbit/s across the sea": {1_250_000, 150 * time.Millisecond},
+		"1 Mbit/s":                   {125_000, time.Millisecond},
+		"10 Mbit/s":                  {1_250_000, time.Millisecond},
+		"100 Mbit/s":                 {12_500_000, time.Millisecond},
+		"1 Gbit/s":                   {125_000_000, 100 * time.Microsecond},
+		"2 Mbit/s intercontinental":  {250_000, 200 * time.Millisecond},
+		"10 Mbit/s intercontinental": {1_250_000, 150 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			const d = 20 * time.Second
-			through, queue := p.drive(&window{}, time.Unix(0, 0), d)
-			// The window grows by a quarter within a round trip, and the time that the smallest
-			// one takes on a very slow link counts as part of the path.
-			if want := max(2*queueing, queueing+windowMin*time.Second/time.Duration(p.rate)) + p.rtt/4; queue > want {
-				t.Errorf("%v wait in the queue, want %v at most", queue, want)
+			delivered, queue := p.drive(&window{}, time.Unix(0, 0), d)
+			// The tolerance has two sources: the window grows by a quarter per round trip, and on a very slow link the
+			// time to send the minimum window counts as path delay.
+			if want := max(2*targetDelay, targetDelay+windowMin*time.Second/time.Duration(p.rate)) + p.rtt/4; queue > want {
+				t.Errorf("queueing delay = %v, want %v at most", queue, want)
 			}
-			if got, want := int(through), p.rate*int(d/time.Second)*8/10; got < want {
-				t.Errorf("%d bytes came through, want %d", got, want)
+			if got, want := int(delivered), p.rate*int(d/time.Second)*8/10; got < want {
+				t.Errorf("%d bytes delivered, want %d", got, want)
 			}
 		})
 	}
 }
 
-// A window that was large is small again soon after the path got slow, and
-// large soon after it got fast.
-func TestWindowFollowsThePath(t *testing.T) {
+// The window shrinks soon after the path slows down, and grows soon after it speeds up.
+func TestWindowAdaptsToBandwidthChanges(t *testing.T) {
 	fast, slow := path{125_000_000, time.Millisecond}, path{125_000, time.Millisecond}
 	w, now := &window{}, time.Unix(0, 0)
 	for _, step := range []struct {
@@ -97,8 +95,7 @@ func TestWindowFollowsThePath(t *testing.T) {
 	}
 }
 
-// A frame far over the window gets through whole.
-func TestStreamWindow(t *testing.T) {
+func TestFrameLargerThanWindowArrivesIntact(t *testing.T) {
 	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	got := make(chan []byte, 1)
 	server.ServeStreams(func(_ context.Context, s *Stream) {
@@ -112,22 +109,22 @@ func TestStreamWindow(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(<-got, want) {
-		t.Error("the frame came changed")
+		t.Error("the received frame differs from the one sent")
 	}
 	s.Abort()
 }
 
-func TestWindowNoticesALongerPath(t *testing.T) {
+func TestWindowAdaptsToLongerRoundTrip(t *testing.T) {
 	for _, p := range []path{{250_000, 200 * time.Millisecond}, {1_250_000, 60 * time.Millisecond}, {125_000, time.Millisecond}} {
-		through, queue := p.driveAssuming(time.Millisecond, &window{}, time.Unix(0, 0), 20*time.Second)
-		if want := int64(p.rate) * 16; through < want || queue > 3*queueing {
-			t.Errorf("%+v: %d bytes came through, want %d; the queue is %v long", p, through, want, queue)
+		delivered, queue := p.driveAssuming(time.Millisecond, &window{}, time.Unix(0, 0), 20*time.Second)
+		if want := int64(p.rate) * 16; delivered < want || queue > 3*targetDelay {
+			t.Errorf("%+v: %d bytes delivered, want %d; the queue is %v long", p, delivered, want, queue)
 		}
 	}
 }
 
-// What TakesAtOnce admits never waits, also when the peer has stopped reading.
-func TestTakesAtOnce(t *testing.T) {
+// A frame that TakesAtOnce admits never blocks, even if the peer has stopped reading.
+func TestTakesAtOnceAdmitsOnlyNonBlockingWrites(t *testing.T) {
 	server, caller := openPort(t, Config{}), openPort(t, Config{})
 	done := make(chan struct{})
 	server.ServeStreams(func(_ context.Context, s *Stream) {
@@ -149,19 +146,19 @@ func TestTakesAtOnce(t *testing.T) {
 	<-done
 }
 
-func TestWindowTakesAtOnceOnlyWithRoom(t *testing.T) {
+func TestWindowTakesAtOnceOnlyWithFreeSpace(t *testing.T) {
 	now := time.Unix(0, 0)
 	for _, rtt := range []time.Duration{time.Millisecond, 300 * time.Millisecond} {
 		w := window{size: windowMin, full: now, rtt: rtt}
-		waiting := 0
-		for ; w.takesAtOnce(waiting, 800); waiting += 800 {
-			if room := w.room(waiting, now, func() time.Duration { return rtt }); room < 800 {
-				t.Fatalf("%s: room for %d bytes with %d unacknowledged", rtt, room, waiting)
+		unacked := 0
+		for ; w.takesAtOnce(unacked, 800); unacked += 800 {
+			if space := w.available(unacked, now, func() time.Duration { return rtt }); space < 800 {
+				t.Fatalf("%s: %d bytes available with %d unacknowledged", rtt, space, unacked)
 			}
 			w.sent(800, now)
 		}
-		if want := map[bool]int{true: 1600, false: 800}[rtt < queueing/2]; waiting != want {
-			t.Errorf("%s: took %d bytes at once, want %d", rtt, waiting, want)
+		if want := map[bool]int{true: 1600, false: 800}[rtt < targetDelay/2]; unacked != want {
+			t.Errorf("%s: took %d bytes at once, want %d", rtt, unacked, want)
 		}
 	}
 }

@@ -25,13 +25,13 @@ func TestKernelReportsTheRoundTripTime(t *testing.T) {
 	}
 }
 
-// The kernel's timeout also runs while a live peer reads nothing, so a stream needs the send timeout there.
+// TCP_USER_TIMEOUT also runs while a live peer is not reading, so on a stream it must equal the send timeout.
 func TestKernelTimeoutOfAStreamIsTheSendTimeout(t *testing.T) {
 	opts := Options{SendTimeout: time.Hour}
 	sockets := make(chan net.Conn, 2)
 	server := openPort(t, Config{Options: opts, Count: func(nc net.Conn) net.Conn { sockets <- nc; return nc }})
 	served := make(chan struct{})
-	server.ServeStreams(func(ctx context.Context, s *Stream) { close(served); stay(ctx, s) })
+	server.ServeStreams(func(ctx context.Context, s *Stream) { close(served); discardFrames(ctx, s) })
 	opts.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		nc, err := new(net.Dialer).DialContext(ctx, network, address)
 		sockets <- nc

@@ -10,7 +10,7 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-func TestFrameThatMovesHasNoDeadline(t *testing.T) {
+func TestSlowFrameDoesNotTimeOutWhileProgressing(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer near.Close()
@@ -21,11 +21,11 @@ func TestFrameThatMovesHasNoDeadline(t *testing.T) {
 				}
 			}
 		}()
-		w := newFrameWriter(&paced{Conn: near}, near, DefaultStallTimeout)
+		w := newFrameWriter(&deadlineConn{Conn: near}, near, DefaultStallTimeout)
 		if err := w.write([]byte{1}, make([]byte, 8<<20)); err != nil {
 			t.Errorf("8 MiB at 2 Mbit/s: %v", err)
 		}
-		time.Sleep(time.Second) // the reader is back in Read, which Close ends
+		time.Sleep(time.Second) // let the reader block in Read, which Close interrupts
 	})
 }
 

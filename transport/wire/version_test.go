@@ -12,16 +12,15 @@ import (
 	"floe/scripts/floetest/memnet"
 )
 
-// older is a peer of version 1: it refuses what is newer, and speaks without
-// records to whoever comes in its version.
-type older struct {
+// v1Peer imitates a peer of protocol version 1. It refuses newer versions, and does not use records.
+type v1Peer struct {
 	net.Listener
-	refused, taken atomic.Int64
+	refused, accepted atomic.Int64
 }
 
-func newOlder(t *testing.T, port *Port) *older {
+func newV1Peer(t *testing.T, port *Port) *v1Peer {
 	l := memnet.Listen(t)
-	o := &older{Listener: l}
+	o := &v1Peer{Listener: l}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -30,56 +29,54 @@ func newOlder(t *testing.T, port *Port) *older {
 			if err != nil {
 				return
 			}
-			go o.serve(nc, port) // ends with the port at the latest
+			go o.serve(nc, port) // exits when the port shuts down, if not earlier
 		}
 	}()
 	t.Cleanup(func() { _ = l.Close(); <-done })
 	return o
 }
 
-// serve answers a preamble as version 1 did, and leaves the rest to a port's
-// way of serving calls without records.
-func (o *older) serve(nc net.Conn, port *Port) {
+// serve performs the handshake of version 1, then lets port serve the connection without records.
+func (o *v1Peer) serve(nc net.Conn, port *Port) {
 	hello, _, err := readPreamble(nc)
 	if err != nil {
 		_ = nc.Close()
 		return
 	}
-	answer := preamble{version: plainVersion, kind: hello.kind}
+	response := preamble{version: plainVersion, kind: hello.kind}
 	if hello.version != plainVersion {
-		answer.status = statusVersion
+		response.status = statusVersion
 		o.refused.Add(1)
 	}
-	b := answer.bytes()
+	b := response.bytes()
 	_, _ = nc.Write(b[:])
-	if answer.status != statusOK {
+	if response.status != statusOK {
 		_ = nc.Close()
 		return
 	}
-	o.taken.Add(1)
+	o.accepted.Add(1)
 	if c, ok := port.accepted.add(nc, func() {}); ok {
 		port.dispatch(c, newWindowed(nc, nc.(tcpConn), false), hello.kind)
 	}
 }
 
-// A cluster is upgraded node by node: those of two versions speak with each
-// other, in the older one's.
-func TestPeersOfAnOlderVersion(t *testing.T) {
+// During a rolling upgrade, nodes of different versions communicate in the older protocol version.
+func TestCallsFallBackToVersion1(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server, caller := openPort(t, Config{}), openPort(t, Config{})
 		server.Serve(echo)
-		old := newOlder(t, server)
+		old := newV1Peer(t, server)
 		for range 3 {
 			got, err := caller.Client().Call(within(t, 10*time.Second), old.Addr().String(), "echo", []byte("hello"))
 			if err != nil || string(got) != "hello" {
 				t.Fatalf("got %q, %v", got, err)
 			}
 		}
-		if old.refused.Load() != 3 || old.taken.Load() != 1 {
-			t.Errorf("refused %d and taken %d times, want 3 and 1", old.refused.Load(), old.taken.Load())
+		if old.refused.Load() != 3 || old.accepted.Load() != 1 {
+			t.Errorf("refused %d and accepted %d times, want 3 and 1", old.refused.Load(), old.accepted.Load())
 		}
 
-		// One that dials is answered in its version, and its frames bear no sums.
+		// A version 1 dialer gets a version 1 response, and its frames have no checksums.
 		raw := dialRaw(t, server)
 		if err := greet(raw, plainVersion, kindRPC); err != nil {
 			t.Fatal(err)
@@ -96,18 +93,18 @@ func TestPeersOfAnOlderVersion(t *testing.T) {
 	})
 }
 
-// What is remembered of a peer's version lasts a minute: it may be replaced.
-func TestOlderPeerIsTriedAgain(t *testing.T) {
+// A peer's version is cached for only a minute, because the peer may be upgraded.
+func TestCachedPeerVersionExpires(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newClient(t, Options{})
 		defer c.Close()
 		c.noteOlder("a:1")
 		if c.versionOf("a:1") != plainVersion || c.versionOf("b:1") != version {
-			t.Error("not the version it said")
+			t.Error("versionOf does not return the cached version")
 		}
 		c.older["a:1"] = time.Now().Add(-rememberOlder)
 		if c.versionOf("a:1") != version {
-			t.Error("remembered for too long")
+			t.Error("the cached version did not expire")
 		}
 		if _, err := c.Call(context.Background(), "127.0.0.1:1", "m", nil); errors.Is(err, errOlder) {
 			t.Error(err)
@@ -115,8 +112,8 @@ func TestOlderPeerIsTriedAgain(t *testing.T) {
 	})
 }
 
-// The preamble has no checksum. Damage to it must not look like a peer of
-// version 1, with which all later traffic would go without checksums too.
+// The preamble has no checksum. Corruption must not make the peer look like version 1, which would disable checksums
+// for all later traffic.
 func TestCorruptPreambleCausesNoDowngrade(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		server := openPort(t, Config{})
@@ -128,8 +125,8 @@ func TestCorruptPreambleCausesNoDowngrade(t *testing.T) {
 			if _, err := raw.Write(hello[:]); err != nil {
 				t.Fatal(err)
 			}
-			if answer, _, err := readPreamble(raw); err != nil || errors.Is(answer.refusal(version, kindRPC), errOlder) {
-				t.Errorf("bit %d: answered %+v, %v", bit, answer, err)
+			if response, _, err := readPreamble(raw); err != nil || errors.Is(response.refusal(version, kindRPC), errOlder) {
+				t.Errorf("bit %d: answered %+v, %v", bit, response, err)
 			}
 		}
 	})
