@@ -98,7 +98,7 @@ func checkGossipAddress(t *testing.T, p *Port, want string) {
 
 func TestTCPAndUDPUseTheSamePort(t *testing.T) {
 	p := openPort(t, Config{})
-	udp := p.gossip.udp.(udpSocket).LocalAddr().(*net.UDPAddr).AddrPort()
+	udp := p.gossip.udp.(*net.UDPConn).LocalAddr().(*net.UDPAddr).AddrPort()
 	if got, want := udp, p.Addr(); got != want {
 		t.Errorf("got udp %s, want %s", got, want)
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"floe/transport/internal/tcpinfo"
 )
 
 // conn is a TCP or TLS connection that is a member of a connSet until it is closed.
@@ -155,5 +157,5 @@ func detectDeadPeer(nc net.Conn, d time.Duration) {
 		Interval: max(d/4, time.Second),
 		Count:    3,
 	})
-	_ = setUserTimeout(tcp, d)
+	_ = tcpinfo.SetUserTimeout(tcp, d)
 }

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-
-	"floe/transport/socket"
 )
 
 const (
@@ -38,26 +36,11 @@ type gossip struct {
 
 var _ memberlist.NodeAwareTransport = (*gossip)(nil)
 
-// packetConn is a udpSocket, or an in-memory socket in tests.
+// packetConn is a *net.UDPConn, or an in-memory socket in tests.
 type packetConn interface {
-	readPacket(b []byte) (n int, from netip.AddrPort, err error)
-	writePacket(b []byte, to netip.AddrPort) error
+	ReadFromUDPAddrPort(b []byte) (n int, from netip.AddrPort, err error)
+	WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error)
 	Close() error
-}
-
-type udpSocket struct{ *net.UDPConn }
-
-func newUDPSocket(udp *net.UDPConn) udpSocket {
-	_ = udp.SetReadBuffer(packetSockBuf) // best effort; the kernel may grant less
-	return udpSocket{udp}
-}
-
-func (s udpSocket) readPacket(b []byte) (int, netip.AddrPort, error) {
-	return socket.ReadPacket(s.UDPConn, b)
-}
-
-func (s udpSocket) writePacket(b []byte, to netip.AddrPort) error {
-	return socket.WritePacket(s.UDPConn, b, to)
 }
 
 func newGossip(p *Port, udp packetConn) *gossip {
@@ -102,7 +85,7 @@ func (g *gossip) WriteTo(b []byte, address string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	err = g.udp.writePacket(b, to)
+	_, err = g.udp.WriteToUDPAddrPort(b, to)
 	return time.Now(), err
 }
 
@@ -184,7 +167,7 @@ func (g *gossip) read() {
 	defer close(g.readDone)
 	buf := make([]byte, packetMax)
 	for {
-		n, from, err := g.udp.readPacket(buf)
+		n, from, err := g.udp.ReadFromUDPAddrPort(buf)
 		now := time.Now()
 		if errors.Is(err, net.ErrClosed) {
 			return

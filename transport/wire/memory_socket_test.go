@@ -34,7 +34,7 @@ func listenPackets(t testing.TB, address netip.AddrPort) *memorySocket {
 	return s
 }
 
-func (s *memorySocket) readPacket(b []byte) (int, netip.AddrPort, error) {
+func (s *memorySocket) ReadFromUDPAddrPort(b []byte) (int, netip.AddrPort, error) {
 	select {
 	case p := <-s.received:
 		return copy(b, p.data), p.from, nil
@@ -43,9 +43,9 @@ func (s *memorySocket) readPacket(b []byte) (int, netip.AddrPort, error) {
 	}
 }
 
-func (s *memorySocket) writePacket(b []byte, to netip.AddrPort) error {
+func (s *memorySocket) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error) {
 	if _, open := memorySockets.Load(s.socketKey); !open {
-		return net.ErrClosed
+		return 0, net.ErrClosed
 	}
 	if peer, open := memorySockets.Load(socketKey{s.test, to}); open {
 		select {
@@ -53,7 +53,7 @@ func (s *memorySocket) writePacket(b []byte, to netip.AddrPort) error {
 		default: // dropped, as with UDP
 		}
 	}
-	return nil
+	return len(b), nil
 }
 
 func (s *memorySocket) Close() error {

@@ -86,7 +86,8 @@ func Listen(cfg Config) (*Port, error) {
 		_, _ = ln.Close(), udp.Close()
 		return nil, err
 	}
-	return startPort(cfg, ln, newUDPSocket(udp), advertise), nil
+	_ = udp.SetReadBuffer(packetSockBuf) // best effort; the kernel may grant less
+	return startPort(cfg, ln, udp, advertise), nil
 }
 
 // startPort returns a port that serves the given sockets.

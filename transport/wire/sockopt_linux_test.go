@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestKernelReportsTheRoundTripTime(t *testing.T) {
@@ -20,7 +22,7 @@ func TestKernelReportsTheRoundTripTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if rtt, most := idleRTT(c.(*net.TCPConn)), time.Since(began); rtt <= 0 || rtt > most {
+	if rtt, most := newWindowed(c, c.(*net.TCPConn), true).idleRTT(), time.Since(began); rtt <= 0 || rtt > most {
 		t.Errorf("got %v from a handshake of %v", rtt, most)
 	}
 }
@@ -43,7 +45,12 @@ func TestKernelTimeoutOfAStreamIsTheSendTimeout(t *testing.T) {
 	<-served
 	for range 2 {
 		nc := <-sockets
-		got, err := ask(nc, func(fd int) (int, error) { return syscall.GetsockoptInt(fd, syscall.IPPROTO_TCP, tcpUserTimeout) })
+		raw, err := nc.(syscall.Conn).SyscallConn()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got int
+		raw.Control(func(fd uintptr) { got, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT) })
 		if want := int(opts.SendTimeout.Milliseconds()); got != want || err != nil {
 			t.Errorf("TCP_USER_TIMEOUT at %s = %d ms, %v, want %d", nc.LocalAddr(), got, err, want)
 		}

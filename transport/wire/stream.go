@@ -195,7 +195,7 @@ func (s *Stream) TakesAtOnce(n int) bool {
 		return false
 	}
 	defer s.writing.Unlock()
-	unacked, err := unacknowledged(s.below.tcp)
+	unacked, err := s.below.kernel.Unacked()
 	return err == nil && s.below.window.takesAtOnce(unacked, len(s.w.buf)+n)
 }
 

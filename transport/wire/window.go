@@ -5,7 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/transport/internal/monotime"
+	"floe/transport/internal/tcpinfo"
 	"floe/transport/socket"
 )
 
@@ -39,6 +41,7 @@ type tcpConn interface {
 type windowed struct {
 	net.Conn
 	tcp      tcpConn // the underlying socket
+	kernel   tcpinfo.Socket
 	on       atomic.Bool
 	deadline atomic.Int64 // write deadline as monotime.Of, or 0 for none
 
@@ -51,7 +54,7 @@ type windowed struct {
 
 // newWindowed wraps nc, whose underlying socket is tcp.
 func newWindowed(nc net.Conn, tcp tcpConn, on bool) *windowed {
-	w := &windowed{Conn: nc, tcp: tcp}
+	w := &windowed{Conn: nc, tcp: tcp, kernel: tcpinfo.Of(tcp)}
 	w.on.Store(on)
 	return w
 }
@@ -127,20 +130,27 @@ func (c *windowed) Write(b []byte) (int, error) {
 // await waits until the window has space, and returns the number of bytes that may be written. After the deadline or
 // Close, it returns windowMax so that the write reports the error.
 func (c *windowed) await() int {
-	for pause := pollMin; ; pause = min(2*pause, pollMax) {
-		unacked, err := unacknowledged(c.tcp)
+	backoff := wake.Backoff{Min: pollMin, Max: pollMax}
+	for {
+		unacked, err := c.kernel.Unacked()
 		if err != nil {
 			return windowMax
 		}
-		space := c.window.available(unacked, time.Now(), func() time.Duration { return idleRTT(c.tcp) })
+		space := c.window.available(unacked, time.Now(), c.idleRTT)
 		if space > 0 {
 			return space
 		}
 		if d := c.deadline.Load(); d != 0 && monotime.Of(time.Now()) > d {
 			return windowMax
 		}
-		time.Sleep(pause)
+		time.Sleep(backoff.Next())
 	}
+}
+
+// idleRTT returns the shortest round-trip time of the last few minutes, or 0 if it is unknown.
+func (c *windowed) idleRTT() time.Duration {
+	info, _ := c.kernel.Info() // zero on error
+	return info.MinRTT
 }
 
 // window computes how many bytes may be unacknowledged. It times one acknowledgement at a time (the probe), to estimate
