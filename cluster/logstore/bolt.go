@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	// lockWait bounds the wait for bbolt's own file lock; Lock is taken before, so it is free.
+	// lockWait limits the wait for bbolt's file lock. That lock is normally free, because [Lock] is taken first.
 	lockWait = time.Second
-	// mapSize is address space, not memory: below this size the database grows in
-	// steps of 16 MiB, so an append seldom pays the extra fsync of growing.
+	// mapSize reserves address space, not memory. Below this size the file grows in steps of 16 MiB, so an append
+	// rarely pays for the extra fsync that growing needs.
 	mapSize = 128 << 20
 )
 
-// OpenBolt checks the database file at path, see inspect, compacts it where
-// that is worth while, and opens it. It is the Backend of every real node.
+// OpenBolt checks the structure of the database file at path, opens it, and compacts it if it is mostly free space. It
+// is the default Backend.
 func OpenBolt(path string) (Backend, error) {
-	if err := removeIfThere(path + tmpSuffix); err != nil {
+	if err := removeIfExists(path + tmpSuffix); err != nil {
 		return nil, err
 	}
 	if err := createBolt(path); err != nil {
@@ -47,8 +47,8 @@ func OpenBolt(path string) (Backend, error) {
 	return b, nil
 }
 
-// createBolt makes the database where there is none, or an empty file. It gets its name
-// once its first pages are synced: some of them alone would look like damage for ever.
+// createBolt creates the database if its file is missing or empty. It uses a temporary name until the first pages are
+// synced, because a partly written file would look corrupt on every later start.
 func createBolt(path string) error {
 	if info, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) && (err != nil || info.Size() > 0) {
 		return err
@@ -59,7 +59,7 @@ func createBolt(path string) error {
 		err = db.Close()
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("make %s: %w", path, err), removeIfThere(tmp))
+		return errors.Join(fmt.Errorf("make %s: %w", path, err), removeIfExists(tmp))
 	}
 	return os.Rename(tmp, path) // Open syncs the directory
 }
@@ -80,14 +80,13 @@ func openBolt(path string, opts *bbolt.Options) (*raftboltdb.BoltStore, error) {
 	return db, nil
 }
 
-// boltOptions are the options for writing. The free list is kept on disk: with
-// NoFreelistSync bbolt rebuilds it at start on a goroutine of its own, where a
-// damaged page would end the process with a bare panic. NoSync is never set.
+// boltOptions returns the options for writing. NoSync is never set. Nor is NoFreelistSync, because bbolt would then
+// rebuild the free list at startup in its own goroutine, where a corrupt page causes an unrecoverable panic.
 func boltOptions() *bbolt.Options {
 	return &bbolt.Options{Timeout: lockWait, FreelistType: bbolt.FreelistMapType, InitialMmapSize: mapSize}
 }
 
-// keepFile is os.OpenFile that remembers the file, so that it can be closed after a panic inside bbolt.
+// keepFile returns an os.OpenFile that also stores the file, so that it can be closed after a panic in bbolt.
 func keepFile(file **os.File) func(string, int, os.FileMode) (*os.File, error) {
 	return func(name string, flag int, mode os.FileMode) (f *os.File, err error) {
 		f, err = os.OpenFile(name, flag, mode)
@@ -96,7 +95,8 @@ func keepFile(file **os.File) func(string, int, os.FileMode) (*os.File, error) {
 	}
 }
 
-// openError names the path and tells damage from what the system refused. A panic of bbolt leaves the file open.
+// openError classifies an error from opening path as corruption or a system error. It closes file after a panic,
+// because bbolt then leaves it open.
 func openError(path string, file *os.File, err error) error {
 	if p := (*panicError)(nil); errors.As(err, &p) {
 		if file != nil {
@@ -104,17 +104,16 @@ func openError(path string, file *os.File, err error) error {
 		}
 		return &CorruptError{File: path, Err: err}
 	}
-	var system syscall.Errno
-	// Where the file can't grow, bbolt keeps only the text of what the system said.
+	var errno syscall.Errno
+	// If the file cannot grow, bbolt keeps only the text of the system error.
 	growing := strings.HasPrefix(err.Error(), "file resize error") || strings.HasPrefix(err.Error(), "file sync error")
-	if growing || errors.As(err, &system) || errors.Is(err, berrors.ErrTimeout) {
+	if growing || errors.As(err, &errno) || errors.Is(err, berrors.ErrTimeout) {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
 	return &CorruptError{File: path, Err: err}
 }
 
-// OpenBoltReadOnly is [OpenBolt] for who only looks: nothing in the file is
-// changed, and writing fails. The file has to be there.
+// OpenBoltReadOnly is like [OpenBolt], but never modifies the file, and writes fail. The file must exist.
 func OpenBoltReadOnly(path string) (Backend, error) {
 	if _, err := os.Stat(path); err != nil {
 		return nil, err

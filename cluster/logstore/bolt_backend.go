@@ -11,8 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// boltBackend is a database of raft-boltdb that can be put in the place of
-// itself, smaller.
+// boltBackend is a raft-boltdb database whose file can be replaced by a compacted copy while it is in use.
 type boltBackend struct {
 	path string
 	mu   sync.RWMutex // held for writing while the file is replaced
@@ -52,8 +51,7 @@ func (b *boltBackend) StoreLogs(logs []*raft.Log) error {
 	return b.db.StoreLogs(logs)
 }
 
-// DeleteRange implements Backend. Where it leaves little in a large file, the
-// file is replaced by a small one; appends wait for that.
+// DeleteRange implements Backend. If the file is mostly free afterwards, it compacts it. Appends wait for that.
 func (b *boltBackend) DeleteRange(lo, hi uint64) error {
 	b.mu.RLock()
 	err := b.db.DeleteRange(lo, hi)
@@ -88,30 +86,31 @@ func (b *boltBackend) Close() error {
 	return b.db.Close()
 }
 
-// Stats returns bbolt's figures.
+// Stats returns bbolt's statistics.
 func (b *boltBackend) Stats() bbolt.Stats {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.db.Stats()
 }
 
-// size returns how many bytes the file has and how many of them are free.
+// size returns the size of the file and of its free pages, in bytes.
 func (b *boltBackend) size() (size, free int64) {
 	info, err := os.Stat(b.path)
 	if err != nil {
-		return 0, 0 // no reason to do anything
+		return 0, 0 // no compaction is attempted
 	}
 	st := b.Stats()
 	size = info.Size()
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		// bbolt grows the file by a hole of up to 16 MiB. Any more is compression.
+		// Exclude the sparse tail of up to 16 MiB by which bbolt grows the file. If even fewer blocks are allocated,
+		// that is due to file system compression.
 		size = min(size, max(stat.Blocks*512, size-16<<20))
 	}
 	return size, int64(st.FreePageN+st.PendingPageN) * int64(os.Getpagesize())
 }
 
-// compact replaces the file by one without free pages, if there is room for
-// both. Where that fails with the old one in place, all goes on with it.
+// compact replaces the file with a copy without free pages, if there is enough disk space. A failure that leaves the
+// old file in place is not an error: the old file stays in use.
 func (b *boltBackend) compact() error {
 	size, unused := b.size()
 	if free, _, err := FreeSpace(b.path); err != nil || int64(free) < 2*(size-unused) {
@@ -122,14 +121,14 @@ func (b *boltBackend) compact() error {
 	if err := b.db.Close(); err != nil {
 		return err
 	}
-	failed := compact(b.path)
+	compactErr := compact(b.path)
 	db, err := openBolt(b.path, boltOptions())
 	if err != nil {
 		return err
 	}
 	b.db = db
-	if renamed := (*renameError)(nil); errors.As(failed, &renamed) {
-		return failed
+	if renamed := (*renameError)(nil); errors.As(compactErr, &renamed) {
+		return compactErr
 	}
 	return nil
 }

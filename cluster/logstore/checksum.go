@@ -19,35 +19,35 @@ const (
 	trailerSize    = 8 + 4 + 1
 )
 
-// tagSize is what sealValue adds: a CRC32C.
+// tagSize is the size of the CRC32C that encodeValue appends.
 const tagSize = 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sealLogs returns copies of logs, each with the trailer behind its own
-// extensions. The logs of the caller stay as they are: raft sends and applies them later.
-func sealLogs(logs []*raft.Log, commit uint64) []*raft.Log {
+// withTrailers returns copies of logs with the trailer appended to their extensions. It must not modify the originals,
+// which Raft later sends and applies.
+func withTrailers(logs []*raft.Log, commit uint64) []*raft.Log {
 	copies := make([]raft.Log, len(logs))
-	sealed := make([]*raft.Log, len(logs))
+	encoded := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		copies[i] = *l
-		copies[i].AppendedAt = l.AppendedAt.UTC() // what a read gives back
+		copies[i].AppendedAt = l.AppendedAt.UTC() // a read returns UTC
 		copies[i].Extensions = appendTrailer(&copies[i], l.Extensions, commit)
-		sealed[i] = &copies[i]
+		encoded[i] = &copies[i]
 	}
-	return sealed
+	return encoded
 }
 
 func appendTrailer(l *raft.Log, ext []byte, commit uint64) []byte {
 	b := make([]byte, 0, len(ext)+trailerSize)
 	b = append(b, ext...)
 	b = binary.BigEndian.AppendUint64(b, commit)
-	b = binary.BigEndian.AppendUint32(b, entrySum(l, ext, commit))
+	b = binary.BigEndian.AppendUint32(b, entryChecksum(l, ext, commit))
 	return append(b, trailerVersion)
 }
 
-// unsealLog verifies what was read for index, takes the trailer off and returns the commit index in it.
-func unsealLog(l *raft.Log, index uint64) (uint64, error) {
+// stripTrailer verifies the entry that was read for index, removes its trailer, and returns the commit index in it.
+func stripTrailer(l *raft.Log, index uint64) (uint64, error) {
 	n := len(l.Extensions) - trailerSize
 	if n < 0 {
 		return 0, errors.New("no checksum")
@@ -57,7 +57,7 @@ func unsealLog(l *raft.Log, index uint64) (uint64, error) {
 		return 0, fmt.Errorf("format %d: %w, or corrupt", v, ErrUnknownVersion)
 	}
 	commit := binary.BigEndian.Uint64(trailer)
-	if binary.BigEndian.Uint32(trailer[8:]) != entrySum(l, ext, commit) {
+	if binary.BigEndian.Uint32(trailer[8:]) != entryChecksum(l, ext, commit) {
 		return 0, errChecksum
 	}
 	if l.Index != index {
@@ -70,8 +70,8 @@ func unsealLog(l *raft.Log, index uint64) (uint64, error) {
 	return commit, nil
 }
 
-// entrySum is the CRC32C over all that an entry says. Each variable part has its length before it.
-func entrySum(l *raft.Log, ext []byte, commit uint64) uint32 {
+// entryChecksum returns the CRC32C of all of an entry's fields, including the lengths of the variable ones.
+func entryChecksum(l *raft.Log, ext []byte, commit uint64) uint32 {
 	var head [8*6 + 4 + 2]byte
 	b := append(head[:0], trailerVersion, byte(l.Type))
 	b = binary.BigEndian.AppendUint64(b, l.Index)
@@ -86,26 +86,26 @@ func entrySum(l *raft.Log, ext []byte, commit uint64) uint32 {
 	return crc32.Update(sum, castagnoli, ext)
 }
 
-// sealValue returns value with a CRC32C over key and value behind it.
-func sealValue(key, value []byte) []byte {
+// encodeValue returns value followed by a CRC32C of key and value.
+func encodeValue(key, value []byte) []byte {
 	b := make([]byte, 0, len(value)+tagSize)
 	b = append(b, value...)
-	return binary.BigEndian.AppendUint32(b, valueSum(key, value))
+	return binary.BigEndian.AppendUint32(b, valueChecksum(key, value))
 }
 
-// unsealValue verifies what was read for key and returns the value.
-func unsealValue(key, sealed []byte) ([]byte, error) {
-	n := len(sealed) - tagSize
+// decodeValue verifies the bytes stored under key and returns the value.
+func decodeValue(key, encoded []byte) ([]byte, error) {
+	n := len(encoded) - tagSize
 	if n < 0 {
 		return nil, errors.New("too short")
 	}
-	if binary.BigEndian.Uint32(sealed[n:]) != valueSum(key, sealed[:n]) {
+	if binary.BigEndian.Uint32(encoded[n:]) != valueChecksum(key, encoded[:n]) {
 		return nil, errChecksum
 	}
-	return sealed[:n:n], nil
+	return encoded[:n:n], nil
 }
 
-func valueSum(key, value []byte) uint32 {
+func valueChecksum(key, value []byte) uint32 {
 	sum := crc32.Checksum(binary.BigEndian.AppendUint32(nil, uint32(len(key))), castagnoli)
 	sum = crc32.Update(sum, castagnoli, key)
 	return crc32.Update(sum, castagnoli, value)

@@ -10,29 +10,24 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// bbolt never gives space back, and writes the list of its free pages with
-// each commit: a log that was large once makes every append slow for good (6
-// times as slow after 300 MB). So the file is written anew where most of it is
-// free.
+// bbolt never shrinks its file, and writes its free list with each commit. A log that was once large therefore slows
+// every later append (sixfold after 300 MB), so floe rewrites a file that is mostly free.
 const (
-	// compactFree is from how many free bytes on it is worth while: 8192 pages,
-	// whose list is 64 KiB.
+	// compactFree is the minimum free space for compaction: 8192 pages, whose free list takes 64 KiB.
 	compactFree = 32 << 20
-	// compactLive bounds what is copied while a node runs: appends wait for it.
+	// compactLive is the most live data that is copied while the node runs, because appends wait for the copy.
 	compactLive = 64 << 20
-	// compactTx bounds what one transaction of the copy holds in memory.
+	// compactTx limits the memory used by one transaction of the copy.
 	compactTx = 8 << 20
 )
 
-// worthCompacting tells whether three quarters of a file are free, and it is
-// large enough to matter.
+// worthCompacting reports whether at least three quarters of a file, and at least compactFree bytes, are free.
 func worthCompacting(size, free int64) bool {
 	return free >= compactFree && free >= 3*(size-free)
 }
 
-// compact replaces the closed database at path by a copy without free pages.
-// The old one is in its place until the new one is complete and synced. An
-// error leaves the old one; *renameError does not.
+// compact replaces the closed database at path with a copy without free pages. The old file stays until the copy is
+// complete and synced. It is still in place after any error except a *renameError.
 func compact(path string) error {
 	tmp := path + tmpSuffix
 	err := copyDatabase(tmp, path)
@@ -40,7 +35,7 @@ func compact(path string) error {
 		err = os.Rename(tmp, path)
 	}
 	if err != nil {
-		_ = os.Remove(tmp) // the next start does it
+		_ = os.Remove(tmp) // on failure, the next start removes it
 		return fmt.Errorf("compact %s: %w", path, err)
 	}
 	if err := SyncDir(filepath.Dir(path)); err != nil {
@@ -49,13 +44,13 @@ func compact(path string) error {
 	return nil
 }
 
-// renameError says that nobody knows which of two files a crash would leave.
+// renameError means that the rename could not be synced, so a crash could leave either file.
 type renameError struct{ error }
 
 func (e *renameError) Unwrap() error { return e.error }
 
 func copyDatabase(to, from string) error {
-	if err := removeIfThere(to); err != nil {
+	if err := removeIfExists(to); err != nil {
 		return err
 	}
 	return protect(func() error {
@@ -72,7 +67,7 @@ func copyDatabase(to, from string) error {
 	})
 }
 
-func removeIfThere(path string) error {
+func removeIfExists(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

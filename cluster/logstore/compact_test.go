@@ -13,11 +13,11 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// enough is how many entries of large make a file worth compacting, which grows by 16 MiB.
-const enough = 224
+// compactableCount is the number of large entries that makes a file worth compacting, given its 16 MiB growth step.
+const compactableCount = 224
 
-// large appends n entries of 256 KiB from index on and returns the next index.
-func large(t *testing.T, s *Store, index uint64, n int) uint64 {
+// appendLarge appends n entries of 256 KiB starting at index, and returns the next index.
+func appendLarge(t *testing.T, s *Store, index uint64, n int) uint64 {
 	t.Helper()
 	data := make([]byte, 256<<10)
 	for i := range data {
@@ -34,7 +34,7 @@ func large(t *testing.T, s *Store, index uint64, n int) uint64 {
 	return index
 }
 
-// appendTime is how long an append of one entry takes, half of the time.
+// appendTime returns the median duration of n single-entry appends.
 func appendTime(t *testing.T, s *Store, index uint64, n int) time.Duration {
 	t.Helper()
 	took := make([]time.Duration, n)
@@ -48,7 +48,7 @@ func appendTime(t *testing.T, s *Store, index uint64, n int) time.Duration {
 	return took[n/2]
 }
 
-// wantSmall checks that hardly anything of the file is free.
+// wantSmall checks that the file is small and has few free pages.
 func wantSmall(t *testing.T, s *Store) {
 	t.Helper()
 	z, err := s.Sizes()
@@ -60,16 +60,16 @@ func wantSmall(t *testing.T, s *Store) {
 	}
 }
 
-// R01: a log that was large once is small again, and appends to it are as
-// fast as at the start. Nothing is lost, and it opens as any other.
-func TestLargeLogGetsSmallWhileItRuns(t *testing.T) {
+// Deleting most of a large log shrinks the file, so that appends are fast again. No entry is lost, and the file reopens
+// normally.
+func TestDeleteRangeCompactsLargeFile(t *testing.T) {
 	needs.Time(t)
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 256))
 	first := appendTime(t, s, 257, 200)
 	s.SetUint64(keyCurrentTerm, 9)
-	next := large(t, s, 457, enough)
+	next := appendLarge(t, s, 457, compactableCount)
 	mustStore(t, s, entries(next, 100))
 	if err := s.DeleteRange(1, next-1); err != nil {
 		t.Fatal(err)
@@ -85,41 +85,39 @@ func TestLargeLogGetsSmallWhileItRuns(t *testing.T) {
 	diff(t, "after opening again", dump(t, s), want)
 }
 
-// TestLargeLogGetsSmallAtTheStart where there is too much left in it to do it
-// before, and where a crash left half a copy.
-func TestLargeLogGetsSmallAtTheStart(t *testing.T) {
+// Open compacts a file that could not be compacted while running, and removes a partial copy left by a crash.
+func TestOpenCompactsLargeFile(t *testing.T) {
 	needs.Time(t)
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	db := s.db.(*boltBackend)
-	next := large(t, s, 1, enough)
+	next := appendLarge(t, s, 1, compactableCount)
 	mustStore(t, s, entries(next, 100))
-	if err := db.db.DeleteRange(1, next-1); err != nil { // behind the store's back
+	if err := db.db.DeleteRange(1, next-1); err != nil { // bypasses compaction
 		t.Fatal(err)
 	}
 	want := dump(t, s)
 	if z, _ := s.Sizes(); z.FileBytes <= compactFree {
-		t.Fatalf("%d bytes are not large", z.FileBytes)
+		t.Fatalf("file size = %d, want more than compactFree", z.FileBytes)
 	}
 	s.Close()
-	half := filepath.Join(dir, logFile+tmpSuffix)
-	if err := os.WriteFile(half, make([]byte, 9999), 0o600); err != nil {
+	partial := filepath.Join(dir, logFile+tmpSuffix)
+	if err := os.WriteFile(partial, make([]byte, 9999), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s = open(t, dir, Config{})
 	wantSmall(t, s)
 	diff(t, "after the start", dump(t, s), want)
-	if _, err := os.Stat(half); err == nil {
-		t.Error("half a copy was left")
+	if _, err := os.Stat(partial); err == nil {
+		t.Error("the partial copy was not removed")
 	}
 }
 
-// TestCompactingFails: the old file goes on.
-func TestCompactingFails(t *testing.T) {
+func TestFailedCompactionKeepsOldFileInUse(t *testing.T) {
 	needs.Time(t)
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
-	next := large(t, s, 1, enough)
+	next := appendLarge(t, s, 1, compactableCount)
 	mustStore(t, s, entries(next, 10))
 	if err := os.MkdirAll(filepath.Join(dir, logFile+tmpSuffix, "in the way"), 0o700); err != nil {
 		t.Fatal(err)
@@ -136,8 +134,8 @@ func TestCompactingFails(t *testing.T) {
 	}
 }
 
-// TestSmallLogIsLeftAlone: what is cut off now and then is used again.
-func TestSmallLogIsLeftAlone(t *testing.T) {
+// A small amount of free space is left for bbolt to reuse.
+func TestWorthCompactingThresholds(t *testing.T) {
 	for _, test := range []struct {
 		size, free int64
 		want       bool

@@ -18,13 +18,12 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// TestFlippedBitInEntry flips each bit of a stored entry in turn: either
-// the entry reads as before, or it is a CorruptError.
+// After any single bit flip in a stored entry, decoding either fails or returns the original entry.
 func TestFlippedBitInEntry(t *testing.T) {
 	want := entries(3, 1)[0]
 	var raw []byte
 	mem := &oneEntry{}
-	sealed := sealLogs([]*raft.Log{want}, 2)[0]
+	sealed := withTrailers([]*raft.Log{want}, 2)[0]
 	raw = mem.encode(t, sealed)
 	found := 0
 	for bit := range len(raw) * 8 {
@@ -36,7 +35,7 @@ func TestFlippedBitInEntry(t *testing.T) {
 			continue
 		}
 		if d := cmp.Diff(got, *want); d != "" {
-			t.Fatalf("bit %d of byte %d: damage went unnoticed:\n%s", bit%8, bit/8, d)
+			t.Fatalf("bit %d of byte %d: corruption was not detected:\n%s", bit%8, bit/8, d)
 		}
 	}
 	if found < len(raw)*7 {
@@ -65,11 +64,11 @@ func (o *oneEntry) decode(t *testing.T, raw []byte) (raft.Log, error) {
 	if err != nil {
 		return l, err
 	}
-	_, err = unsealLog(&l, 3)
+	_, err = stripTrailer(&l, 3)
 	return l, err
 }
 
-func TestDamagedEntryIsNamed(t *testing.T) {
+func TestOpenReportsIndexOfCorruptEntry(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 9))
@@ -84,7 +83,7 @@ func TestDamagedEntryIsNamed(t *testing.T) {
 	}
 }
 
-func TestEntryUnderAnotherIndex(t *testing.T) {
+func TestOpenRejectsEntryStoredUnderWrongIndex(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 9))
@@ -97,7 +96,7 @@ func TestEntryUnderAnotherIndex(t *testing.T) {
 	}
 }
 
-func TestDamagedStableValue(t *testing.T) {
+func TestOpenRejectsCorruptStableValue(t *testing.T) {
 	for _, key := range [][]byte{keyCurrentTerm, keyVoteTerm, keyVoteCand, keyOwner} {
 		dir := t.TempDir()
 		s := open(t, dir, Config{})
@@ -114,9 +113,8 @@ func TestDamagedStableValue(t *testing.T) {
 	}
 }
 
-// TestDamagedFile flips, zeroes and cuts the database file at random places.
-// Open finds it, or all is as it was.
-func TestDamagedFile(t *testing.T) {
+// After random bit flips, zeroing or truncation of the file, Open either fails or finds the original contents.
+func TestRandomFileCorruptionIsDetectedOrHarmless(t *testing.T) {
 	needs.Time(t)
 	dir := t.TempDir()
 	const mutants = 90
@@ -128,12 +126,12 @@ func TestDamagedFile(t *testing.T) {
 	s.SetUint64(keyCurrentTerm, 9)
 	want := dump(t, s)
 	s.Close()
-	whole := pagesOf(t, dir)
-	used := usedBytes(whole)
+	intact := pagesOf(t, dir)
+	used := usedBytes(intact)
 	r := rand.New(rand.NewPCG(1, 2))
 	outcome := map[string]int{}
 	for i := range mutants {
-		b := bytes.Clone(whole)
+		b := bytes.Clone(intact)
 		at := r.IntN(used)
 		switch kind := i % 3; kind {
 		case 0:
@@ -151,7 +149,7 @@ func TestDamagedFile(t *testing.T) {
 		case err != nil:
 			outcome["refused"]++
 		case !reflect.DeepEqual(got, want):
-			t.Errorf("%s: damage went unnoticed:\n%s", name, cmp.Diff(got, want))
+			t.Errorf("%s: corruption was not detected:\n%s", name, cmp.Diff(got, want))
 		default:
 			outcome["harmless"]++
 		}
@@ -162,7 +160,7 @@ func TestDamagedFile(t *testing.T) {
 	}
 }
 
-// openMutant opens a data directory with the given database and dumps it.
+// openMutant opens a data directory with the given database file, and returns its contents.
 func openMutant(t *testing.T, db []byte) (contents []raft.Log, err error) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, logFile), db, 0o600); err != nil {
@@ -196,7 +194,7 @@ func dump(t *testing.T, s *Store) []raft.Log {
 	return append(all, raft.Log{Term: term})
 }
 
-// pagesOf reads the database in dir without the 16 MiB of zeros behind its last page.
+// pagesOf reads the database in dir, without the 16 MiB of zeros after its last page.
 func pagesOf(t *testing.T, dir string) []byte {
 	t.Helper()
 	f, err := os.Open(filepath.Join(dir, logFile))
@@ -215,11 +213,11 @@ func pagesOf(t *testing.T, dir string) []byte {
 	return b
 }
 
-// usedBytes is the length of b up to its last byte that is not 0.
+// usedBytes returns the length of b without trailing zeros.
 func usedBytes(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 
-// TestCopyAfterEachAppend copies the file after each acknowledged append, as a power cut would leave it.
-func TestCopyAfterEachAppend(t *testing.T) {
+// A copy of the file taken after an acknowledged append, as a power cut would leave it, contains that append.
+func TestAcknowledgedAppendSurvivesFileCopy(t *testing.T) {
 	dir, cut := t.TempDir(), t.TempDir()
 	s := open(t, dir, Config{})
 	for i := uint64(1); i <= 20; i++ {
@@ -238,9 +236,8 @@ func TestCopyAfterEachAppend(t *testing.T) {
 	}
 }
 
-// TestShortenedPage lowers the number of elements of the last leaf by one, the
-// one flip that takes an acknowledged entry off the end of the log unseen.
-func TestShortenedPage(t *testing.T) {
+// Decrementing the last leaf's element count would silently remove an acknowledged entry from the end of the log.
+func TestOpenRejectsReducedElementCount(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 400))
@@ -253,16 +250,16 @@ func TestShortenedPage(t *testing.T) {
 	}
 }
 
-// TestDamagedMetaPage: bbolt alone would go back one transaction without a word.
-func TestDamagedMetaPage(t *testing.T) {
+// On its own, bbolt would silently roll back one transaction.
+func TestOpenRejectsCorruptMetaPage(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 3))
 	mustStore(t, s, entries(4, 1))
 	s.Close()
-	whole := pagesOf(t, dir)
+	intact := pagesOf(t, dir)
 	for page := range 2 {
-		b := bytes.Clone(whole)
+		b := bytes.Clone(intact)
 		b[page*os.Getpagesize()+metaOffset+metaTxID] ^= 1
 		if _, err := openMutant(t, b); !is[*CorruptError](err) {
 			t.Errorf("meta page %d: got %v, want CorruptError", page, err)
@@ -270,8 +267,8 @@ func TestDamagedMetaPage(t *testing.T) {
 	}
 }
 
-// TestMetaPagesThatDoNotBelongTogether puts an old meta page back, as a disk that lost a write does.
-func TestMetaPagesThatDoNotBelongTogether(t *testing.T) {
+// An outdated meta page is what a disk leaves when it loses a write.
+func TestOpenRejectsOutdatedMetaPage(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 1))
@@ -280,9 +277,9 @@ func TestMetaPagesThatDoNotBelongTogether(t *testing.T) {
 		mustStore(t, s, entries(i, 1))
 	}
 	s.Close()
-	whole := pagesOf(t, dir)
+	intact := pagesOf(t, dir)
 	for page := range 2 {
-		b := bytes.Clone(whole)
+		b := bytes.Clone(intact)
 		at := page * os.Getpagesize()
 		copy(b[at:at+os.Getpagesize()], old[at:])
 		if _, err := openMutant(t, b); !is[*CorruptError](err) {
@@ -291,41 +288,41 @@ func TestMetaPagesThatDoNotBelongTogether(t *testing.T) {
 	}
 }
 
-// TestPageThatLeadsToItself: bbolt would go round until there is no memory left.
-func TestPageThatLeadsToItself(t *testing.T) {
+// On its own, bbolt would follow the cycle until memory runs out.
+func TestOpenRejectsPageCycle(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 900))
 	s.Close()
 	path := filepath.Join(dir, logFile)
-	whole := pagesOf(t, dir)
+	intact := pagesOf(t, dir)
 	size, found := os.Getpagesize(), 0
-	for id := 2; (id+1)*size <= len(whole); id++ {
-		const branch = 1 // the flag, two bytes at 8 of the head
-		if page := whole[id*size:]; binary.NativeEndian.Uint64(page) != uint64(id) || binary.NativeEndian.Uint16(page[8:]) != branch {
+	for id := 2; (id+1)*size <= len(intact); id++ {
+		const branch = 1 // the page type, at offset 8 of the header
+		if page := intact[id*size:]; binary.NativeEndian.Uint64(page) != uint64(id) || binary.NativeEndian.Uint16(page[8:]) != branch {
 			continue
 		}
 		found++
-		damaged := bytes.Clone(whole)
-		binary.NativeEndian.PutUint64(damaged[id*size+pageHead+8:], uint64(id))
-		if err := os.WriteFile(path, damaged, 0o600); err != nil {
+		corrupt := bytes.Clone(intact)
+		binary.NativeEndian.PutUint64(corrupt[id*size+pageHead+8:], uint64(id))
+		if err := os.WriteFile(path, corrupt, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if again, err := Open(dir, Config{}); err == nil {
 			again.Close()
-			t.Errorf("page %d leads to itself, and the log was opened", id)
+			t.Errorf("Open succeeded although page %d points to itself", id)
 		} else if c := (*CorruptError)(nil); !errors.As(err, &c) {
 			t.Errorf("page %d: %v", id, err)
 		}
 	}
 	if found == 0 {
-		t.Error("no page leads to others")
+		t.Error("the database has no branch page")
 	}
 }
 
-// TestBitsOfTheTree flips bits in a database with branches, large pages and free ones: each is found by checkTree, in few
-// words and little time, or lies where nothing is or in a value, and then the store finds it or all is as it was.
-func TestBitsOfTheTree(t *testing.T) {
+// Flips bits in a database with branch, overflow and free pages. checkTree must report each flip with a short error,
+// unless it is in unused space or in a value. Then the Store must either detect it or return the original contents.
+func TestBitFlipsInTreeAreDetectedOrHarmless(t *testing.T) {
 	needs.Time(t)
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
@@ -334,20 +331,20 @@ func TestBitsOfTheTree(t *testing.T) {
 	}
 	large := entries(201, 3)
 	for _, l := range large {
-		l.Data = bytes.Repeat([]byte("x"), wholePageBytes+1)
+		l.Data = bytes.Repeat([]byte("x"), fullReadMax+1)
 	}
 	mustStore(t, s, large)
 	s.DeleteRange(1, 100)
 	s.SetUint64(keyCurrentTerm, 9)
 	want := dump(t, s)
 	s.Close()
-	whole := pagesOf(t, dir)
-	m, err := newestMeta(bytes.NewReader(whole))
+	intact := pagesOf(t, dir)
+	m, err := newestMeta(bytes.NewReader(intact))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := checkTree(bytes.NewReader(whole), m); err != nil {
-		t.Fatalf("nothing is damaged: %v", err)
+	if err := checkTree(bytes.NewReader(intact), m); err != nil {
+		t.Fatalf("checkTree of the intact file = %v, want nil", err)
 	}
 	var bits []int
 	for page := firstPage; page < int(m.end); page++ {
@@ -360,36 +357,36 @@ func TestBitsOfTheTree(t *testing.T) {
 		bits = append(bits, (firstPage*int(m.pageSize)+r.IntN((int(m.end)-firstPage)*int(m.pageSize)))*8+r.IntN(8))
 	}
 	kinds, opened := map[uint16]bool{}, 0
-	damaged := bytes.Clone(whole)
+	corrupt := bytes.Clone(intact)
 	for _, bit := range bits {
-		damaged[bit/8] ^= 1 << (bit % 8)
-		err := checkTree(bytes.NewReader(damaged), m)
+		corrupt[bit/8] ^= 1 << (bit % 8)
+		err := checkTree(bytes.NewReader(corrupt), m)
 		switch {
 		case err != nil:
-			kinds[binary.NativeEndian.Uint16(whole[bit/8/int(m.pageSize)*int(m.pageSize)+8:])] = true
+			kinds[binary.NativeEndian.Uint16(intact[bit/8/int(m.pageSize)*int(m.pageSize)+8:])] = true
 			if text := err.Error(); len(text) > 200 || strings.Contains(text, "runtime") || strings.Contains(text, "panic") {
 				t.Errorf("bit %d: %.300s", bit, text)
 			}
 		case opened < 40 && r.IntN(20) == 0:
 			opened++
-			if got, err := openMutant(t, damaged); err != nil && !is[*CorruptError](err) {
+			if got, err := openMutant(t, corrupt); err != nil && !is[*CorruptError](err) {
 				t.Errorf("bit %d: got %v, want CorruptError", bit, err)
 			} else if err == nil && !reflect.DeepEqual(got, want) {
-				t.Errorf("bit %d: damage went unnoticed", bit)
+				t.Errorf("bit %d: corruption was not detected", bit)
 			}
 		}
-		damaged[bit/8] ^= 1 << (bit % 8)
+		corrupt[bit/8] ^= 1 << (bit % 8)
 	}
 	t.Logf("%d bits of %d pages, %d not found by the tree", len(bits), m.end, opened)
 	for _, kind := range []uint16{branchPage, leafPage, freeListPage} {
 		if !kinds[kind] {
-			t.Errorf("nothing was found in pages of kind %#x", kind)
+			t.Errorf("no corruption was detected in pages of kind %#x", kind)
 		}
 	}
 }
 
-// TestEmptyLeafIsDamage: bbolt takes a leaf without elements for one, and the last entries of the log would be gone.
-func TestEmptyLeafIsDamage(t *testing.T) {
+// bbolt accepts a leaf without elements, which would silently drop the last entries of the log.
+func TestOpenRejectsEmptyLeaf(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 400))
@@ -402,9 +399,9 @@ func TestEmptyLeafIsDamage(t *testing.T) {
 	}
 }
 
-// TestLoweredKeyOfABranch: the keys are still in order, but bbolt looks a page up in its branch
-// by its first key, and at the next write would leave the branch leading to a free page.
-func TestLoweredKeyOfABranch(t *testing.T) {
+// After this corruption the keys are still ordered. But bbolt finds a page in its parent by its first key, so the next
+// write would leave the parent pointing to a free page.
+func TestOpenRejectsLoweredBranchKey(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	mustStore(t, s, entries(1, 100))
@@ -420,8 +417,8 @@ func TestLoweredKeyOfABranch(t *testing.T) {
 	}
 }
 
-// TestSoundTreesPass appends, jumps and deletes at both ends, as raft does.
-func TestSoundTreesPass(t *testing.T) {
+// inspect accepts every tree that results from appends, gaps and deletions at both ends, as Raft makes them.
+func TestInspectAcceptsValidTrees(t *testing.T) {
 	s := open(t, t.TempDir(), Config{})
 	r := rand.New(rand.NewPCG(5, 6))
 	for step := range 40 {
@@ -437,7 +434,7 @@ func TestSoundTreesPass(t *testing.T) {
 		default:
 			logs := entries(last+1+r.Uint64N(2)*9, 1+r.IntN(250))
 			for _, l := range logs {
-				l.Data = make([]byte, r.IntN(2000)) // few to a page, for branches of branches
+				l.Data = make([]byte, r.IntN(2000)) // few entries per page give a deep tree
 			}
 			err = s.StoreLogs(logs)
 		}

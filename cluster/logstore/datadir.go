@@ -12,25 +12,25 @@ import (
 	"syscall"
 )
 
-// lockFile is the name of the lock in the data directory.
+// lockFile is the name of the lock file in the data directory.
 const lockFile = "lock"
 
-// LockedError says that another process uses a data directory.
+// LockedError means that another process is using the data directory.
 type LockedError struct {
-	// Node is the id of the node it belongs to, "" when it can't be told.
+	// Node is the id of the directory's node, or "" if unknown.
 	Node string
 	// Dir is the data directory.
 	Dir string
-	// PID is the process that holds it, 0 when it can't be told.
+	// PID is the process that holds the lock, or 0 if unknown.
 	PID int
 }
 
-// Error says who has it, and what the node that wants it may do.
+// Error returns InUse followed by advice for the operator.
 func (e *LockedError) Error() string {
 	return e.InUse() + "; stop that one, or give this node a directory of its own with --data"
 }
 
-// InUse says who has it.
+// InUse describes which process holds the directory.
 func (e *LockedError) InUse() string {
 	node, holder := "", "another process"
 	if e.Node != "" {
@@ -42,11 +42,10 @@ func (e *LockedError) InUse() string {
 	return fmt.Sprintf("%sdata directory %s is in use by %s", node, e.Dir, holder)
 }
 
-// DirLock holds a data directory for this process.
+// DirLock is an exclusive lock on a data directory.
 type DirLock struct{ file *os.File }
 
-// Lock takes dir for this process until Release or until the process ends,
-// however it ends. A *LockedError says who has it.
+// Lock locks dir until Release is called or the process exits. It returns a *LockedError if dir is already locked.
 func Lock(dir string) (*DirLock, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -56,7 +55,7 @@ func Lock(dir string) (*DirLock, error) {
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		pid := readPID(f)
 		f.Close()
-		id, _ := ReadIdentity(dir) // "" where it can't be told
+		id, _ := ReadIdentity(dir) // the node id is optional
 		return nil, &LockedError{Node: id.NodeID, Dir: dir, PID: pid}
 	}
 	if err == nil {
@@ -69,7 +68,7 @@ func Lock(dir string) (*DirLock, error) {
 	return &DirLock{file: f}, nil
 }
 
-// Release gives the directory back. The file stays: removing it would let two processes hold two locks.
+// Release unlocks the directory. It keeps the lock file, because two processes could otherwise lock different files.
 func (l *DirLock) Release() error { return l.file.Close() }
 
 func readPID(f *os.File) int {
@@ -92,8 +91,8 @@ func writePID(f *os.File) error {
 	return err
 }
 
-// CheckDir makes dir (mode 0700, parents too) where it is missing and checks
-// that it is a directory, can be written, and is empty or floe's own.
+// CheckDir creates dir and its parents with mode 0700 if it is missing. Otherwise it checks that dir is a writable
+// directory that is empty or holds floe's data.
 func CheckDir(dir string) error {
 	info, err := os.Stat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -118,7 +117,7 @@ func makeDir(dir string) error {
 	return SyncDir(filepath.Dir(filepath.Clean(dir)))
 }
 
-// checkOurs refuses a directory with files of somebody else, such as a home directory given by mistake.
+// checkOurs rejects a directory that holds only unrelated files, such as a home directory given by mistake.
 func checkOurs(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -150,5 +149,37 @@ func checkWritable(dir string) error {
 
 // Wipe removes the log and the snapshots of dir, which must not be open. The caller syncs dir.
 func Wipe(dir string) error {
-	return errors.Join(removeIfThere(filepath.Join(dir, logFile)), os.RemoveAll(filepath.Join(dir, snapshotDir)))
+	return errors.Join(removeIfExists(filepath.Join(dir, logFile)), os.RemoveAll(filepath.Join(dir, snapshotDir)))
 }
+
+// FreeSpace returns the bytes available to this process on the file system of dir, and its total size.
+func FreeSpace(dir string) (free, size uint64, err error) {
+	var s syscall.Statfs_t
+	if err := syscall.Statfs(dir, &s); err != nil {
+		return 0, 0, fmt.Errorf("free space of %s: %w", dir, err)
+	}
+	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize), nil
+}
+
+// IsFull reports whether err means that a write found no disk space, or that an open ran out of file descriptors. In
+// both cases only that write is lost, so the storage may be reopened later. It returns false for a failed sync, after
+// which the disk's contents are unknown.
+func IsFull(err error) bool {
+	var path *fs.PathError
+	if !errors.As(err, &path) || path.Op == "sync" {
+		return false
+	}
+	noFile := errors.Is(path.Err, syscall.EMFILE) || errors.Is(path.Err, syscall.ENFILE)
+	return errors.Is(path.Err, syscall.ENOSPC) || noFile && path.Op == "open"
+}
+
+// NoRoomError means that a snapshot was not written because the file system has too little free space. The storage
+// stays in service.
+type NoRoomError struct {
+	// Err describes the shortage.
+	Err error
+}
+
+func (e *NoRoomError) Error() string { return fmt.Sprintf("snapshot not written: %v", e.Err) }
+
+func (e *NoRoomError) Unwrap() error { return e.Err }

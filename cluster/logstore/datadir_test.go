@@ -8,10 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
-// lockInChild is the second process: it takes the lock, says how that went and holds it until its input ends.
+// lockInChild runs in a child process. It takes the lock, prints the result, and holds the lock until stdin closes.
 func lockInChild(dir string) int {
 	if _, err := Lock(dir); err != nil {
 		fmt.Println(err)
@@ -44,7 +45,7 @@ func TestLockIsHeldAgainstOtherProcesses(t *testing.T) {
 	child.Wait()
 	lock, err := Lock(dir)
 	if err != nil {
-		t.Fatalf("after the child's end: %v", err)
+		t.Fatalf("after the child exited: %v", err)
 	}
 	second := exec.Command(os.Args[0])
 	second.Env = child.Env
@@ -64,7 +65,7 @@ func TestCheckDir(t *testing.T) {
 	os.MkdirAll(at("home/.ssh"), 0o700)
 	os.MkdirAll(at("disk/lost+found"), 0o700)
 	os.MkdirAll(at("ours/snapshots"), 0o700)
-	os.MkdirAll(at("blocked/lock"), 0o700) // a directory where the lock belongs can't be written, by root neither
+	os.MkdirAll(at("blocked/lock"), 0o700) // even root cannot open a directory as the lock file
 	tests := []struct{ dir, want string }{
 		{"new", ""}, {"new/deeper/still", ""}, {"disk", ""}, {"ours", ""},
 		{"file", "is a file"}, {"file/below", "not a directory"},
@@ -83,4 +84,32 @@ func TestCheckDir(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("got %v, %v, want mode 0700", info.Mode(), err)
 	}
+}
+
+// openWithSizeLimit tries to open dir under file size limits of 0 to 5 pages. It runs in a child process, because the
+// limit is process-wide.
+func openWithSizeLimit(dir string) int {
+	for pages := range uint64(6) {
+		size := uint64(os.Getpagesize())
+		err := syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: pages * size, Max: 6 * size})
+		if err == nil {
+			_, err = Open(dir, Config{})
+		}
+		if is[*CorruptError](err) || !strings.Contains(fmt.Sprint(err), syscall.EFBIG.Error()) {
+			fmt.Printf("with a limit of %d pages: %v", pages, err)
+			return 1
+		}
+	}
+	return 0
+}
+
+// Running out of space while creating the database must not leave a file that looks corrupt.
+func TestFailedCreationLeavesNoCorruptFile(t *testing.T) {
+	dir := t.TempDir()
+	child := exec.Command(os.Args[0])
+	child.Env = append(os.Environ(), "LOGSTORE_TEST_SIZE_LIMIT="+dir)
+	if out, err := child.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	mustStore(t, open(t, dir, Config{}), entries(1, 1))
 }

@@ -5,18 +5,18 @@ import (
 	"fmt"
 )
 
-// ErrUnknownVersion is wrapped where an entry was written in a format that this program does not know.
+// ErrUnknownVersion is wrapped by errors about data in a format that this release does not know.
 var ErrUnknownVersion = errors.New("written by a newer version of floe")
 
-// CorruptError says that bytes on disk are not those that were written.
+// CorruptError means that data on disk differs from what was written.
 type CorruptError struct {
-	// File is the path of the damaged file.
+	// File is the path of the corrupt file.
 	File string
-	// Index is the log index of the damaged entry, 0 where it is no log entry.
+	// Index is the index of the corrupt log entry, or 0 if the error is not about an entry.
 	Index uint64
-	// Key is the name of the damaged stable value, "" where it is none.
+	// Key is the key of the corrupt stable value, or "" if the error is not about a value.
 	Key string
-	// Err says what is wrong with it.
+	// Err describes the corruption.
 	Err error
 }
 
@@ -32,16 +32,16 @@ func (e *CorruptError) Error() string {
 
 func (e *CorruptError) Unwrap() error { return e.Err }
 
-// FailedError is what every call returns from the first storage error on.
+// FailedError is returned by every call once a storage error has occurred.
 type FailedError struct {
-	// Op is the operation that met the error.
+	// Op is the operation that failed first.
 	Op string
 	// Err is that error, for example a *CorruptError.
 	Err error
 }
 
 func (e *FailedError) Error() string {
-	if IsFull(e.Err) { // then the node opens it anew by itself
+	if IsFull(e.Err) { // the node reopens the storage by itself
 		return fmt.Sprintf("storage out of service until there is space, after %s: %v", e.Op, e.Err)
 	}
 	return fmt.Sprintf("storage out of service until restart, after %s: %v", e.Op, e.Err)
@@ -49,7 +49,7 @@ func (e *FailedError) Error() string {
 
 func (e *FailedError) Unwrap() error { return e.Err }
 
-// GapError says that snapshot and log do not join: entries between them are missing.
+// GapError means that entries are missing between the snapshot and the end of the log.
 type GapError struct {
 	// File is the path of the log.
 	File string

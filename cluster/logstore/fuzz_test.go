@@ -7,10 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// FuzzUnseal: whatever Extensions hold, unsealing never panics, and what it
-// accepts seals to the same bytes again.
+// stripTrailer never panics, and any trailer that it accepts is reproduced by withTrailers.
 func FuzzUnseal(f *testing.F) {
-	for _, l := range sealLogs(entries(1, 3), 2) {
+	for _, l := range withTrailers(entries(1, 3), 2) {
 		f.Add(l.Index, l.Term, l.Data, l.Extensions)
 	}
 	f.Add(uint64(1), uint64(1), []byte(nil), []byte{trailerVersion})
@@ -18,20 +17,20 @@ func FuzzUnseal(f *testing.F) {
 	at := entries(1, 1)[0].AppendedAt
 	f.Fuzz(func(t *testing.T, index, term uint64, data, ext []byte) {
 		l := raft.Log{Index: index, Term: term, Data: data, Extensions: ext, AppendedAt: at}
-		commit, err := unsealLog(&l, index)
+		commit, err := stripTrailer(&l, index)
 		if err != nil {
 			return
 		}
-		if d := cmp.Diff(sealLogs([]*raft.Log{&l}, commit)[0].Extensions, ext); d != "" {
+		if d := cmp.Diff(withTrailers([]*raft.Log{&l}, commit)[0].Extensions, ext); d != "" {
 			t.Error(d)
 		}
 	})
 }
 
-// FuzzIdentity: no text makes the decoder panic, and what it accepts is valid text of an identity.
+// The identity decoder never panics, and anything that it accepts survives a round trip.
 func FuzzIdentity(f *testing.F) {
 	id := member
-	b, err := encodeSealed(&id)
+	b, err := encodeChecksummed(&id)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -40,14 +39,14 @@ func FuzzIdentity(f *testing.F) {
 	f.Add([]byte("null"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var id, again Identity
-		if decodeSealed(b, &id) != nil {
+		if decodeChecksummed(b, &id) != nil {
 			return
 		}
-		text, err := encodeSealed(&id)
+		text, err := encodeChecksummed(&id)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := decodeSealed(text, &again); err != nil || again != id {
+		if err := decodeChecksummed(text, &again); err != nil || again != id {
 			t.Errorf("got %+v, %v, want %+v", again, err, id)
 		}
 	})

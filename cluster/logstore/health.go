@@ -14,14 +14,13 @@ import (
 	"floe/cluster/wake"
 )
 
-// slots bounds how many operations in flight are timed at once. Where more
-// run, the further ones are not timed: the oldest are, and those count.
+// slots is the number of concurrent operations that are timed. Further ones are not, which is harmless because only the
+// oldest matters.
 const slots = 64
 
-// Health is the state of a node's storage: in service until the first error,
-// then out of service for good. It also knows how long the oldest operation
-// has been running. Store and Snapshots of one node share it. Safe for
-// concurrent use; make it with [NewHealth].
+// Health tracks the state of a node's storage, which is in service until the first error and permanently out of service
+// afterwards. It also tracks how long the oldest operation has been running. A node's Store and Snapshots share one
+// Health. It is safe for concurrent use; create it with [NewHealth].
 type Health struct {
 	onFailure func(*FailedError)
 	once      sync.Once
@@ -29,12 +28,11 @@ type Health struct {
 	done      chan struct{}
 	active    chan struct{}
 	base      time.Time
-	started   [slots]atomic.Int64 // nanoseconds since base plus 1, 0 = free
+	started   [slots]atomic.Int64 // start times in nanoseconds since base, plus 1; 0 marks a free slot
 }
 
-// NewHealth returns the Health of storage that works. onFailure, which may be
-// nil, is called once, on the goroutine that met the first error: often raft's
-// own. It must neither block nor call raft; a watcher of Done does the rest.
+// NewHealth returns a Health that is in service. onFailure, if not nil, is called once by the goroutine that hit the
+// first error, which is often one of Raft's. It must not block or call Raft; do such work after Done is closed.
 func NewHealth(onFailure func(*FailedError)) *Health {
 	return &Health{onFailure: onFailure, done: make(chan struct{}), active: make(chan struct{}, 1), base: time.Now()}
 }
@@ -50,12 +48,12 @@ func (h *Health) Err() error {
 // Done is closed at the first error.
 func (h *Health) Done() <-chan struct{} { return h.done }
 
-// Active has an element once an operation has begun, so that one watchdog can
-// sleep while the storage is idle.
+// Active returns a channel that is signaled when an operation begins. It lets a single watchdog sleep while the storage
+// is idle.
 func (h *Health) Active() <-chan struct{} { return h.active }
 
-// Stalled returns for how long the oldest unfinished operation has been
-// running, 0 when none is. A watchdog compares it with --disk-stall.
+// Stalled returns how long the oldest unfinished operation has been running, or 0 if there is none. A watchdog compares
+// it with --disk-stall.
 func (h *Health) Stalled() time.Duration {
 	var oldest int64
 	for i := range h.started {
@@ -69,8 +67,8 @@ func (h *Health) Stalled() time.Duration {
 	return max(time.Since(h.base)-time.Duration(oldest-1), 0)
 }
 
-// Fail takes the storage out of service as if op had ended with err. Only the
-// first call has an effect; each returns the first error.
+// Fail takes the storage out of service as if op had failed with err. Only the first call has an effect; every call
+// returns the first error.
 func (h *Health) Fail(op string, err error) error {
 	h.once.Do(func() {
 		f := &FailedError{Op: op, Err: err}
@@ -83,7 +81,8 @@ func (h *Health) Fail(op string, err error) error {
 	return h.Err()
 }
 
-// do runs one operation: refused when out of service, timed, its panics turned into errors, its error final.
+// do runs and times fn, unless the storage is out of service. A panic, or any error except "not found", takes the
+// storage out of service.
 func (h *Health) do(op string, fn func() error) error {
 	if err := h.Err(); err != nil {
 		return err
@@ -91,11 +90,11 @@ func (h *Health) do(op string, fn func() error) error {
 	slot := h.begin()
 	err := protect(fn)
 	h.end(slot)
-	if err != nil && !benign(err) {
+	if err != nil && !isNotFound(err) {
 		return h.Fail(op, err)
 	}
 	if failed := h.Err(); failed != nil {
-		return failed // another goroutine failed meanwhile: nothing is acknowledged any more
+		return failed // another operation failed meanwhile, so do not acknowledge this one
 	}
 	return err
 }
@@ -117,13 +116,13 @@ func (h *Health) end(slot int) {
 	}
 }
 
-// benign tells the answers that say "there is none" from errors.
-func benign(err error) bool {
+// isNotFound reports whether err only means that an entry or key does not exist.
+func isNotFound(err error) bool {
 	return errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, raftboltdb.ErrKeyNotFound)
 }
 
-// protect turns a panic of fn into an error. bbolt asserts on damaged pages,
-// and reads a file that was cut short through its memory map, which faults.
+// protect converts a panic or memory fault in fn to an error. bbolt panics on corrupt pages, and faults when it reads a
+// truncated file through its memory map.
 func protect(fn func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -134,7 +133,7 @@ func protect(fn func() error) (err error) {
 	return fn()
 }
 
-// panicError is a panic of the database below.
+// panicError wraps a panic in the database.
 type panicError struct{ value any }
 
 func (e *panicError) Error() string { return fmt.Sprintf("database stopped: %v", e.value) }

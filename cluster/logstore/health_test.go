@@ -17,7 +17,8 @@ import (
 
 var errIO = errors.New("input/output error")
 
-// failing opens a store whose operation op fails once fail is set, and counts all operations.
+// failing opens a store in which operation op fails while fail is set. ops counts all operations, and calls counts the
+// calls of onFailure.
 func failing(t *testing.T, op string) (s *logstore.Store, fail *atomic.Bool, ops, calls *atomic.Int32) {
 	t.Helper()
 	fail, ops, calls = new(atomic.Bool), new(atomic.Int32), new(atomic.Int32)
@@ -43,7 +44,7 @@ func failing(t *testing.T, op string) (s *logstore.Store, fail *atomic.Bool, ops
 	return s, fail, ops, calls
 }
 
-// TestFirstErrorIsFinal makes each operation fail once and then tries all: none reaches the database again.
+// After any operation has failed once, no operation reaches the database again.
 func TestFirstErrorIsFinal(t *testing.T) {
 	do := map[string]func(*logstore.Store) error{
 		faulty.FirstIndex:  func(s *logstore.Store) error { _, err := s.FirstIndex(); return err },
@@ -84,7 +85,7 @@ func TestFirstErrorIsFinal(t *testing.T) {
 	}
 }
 
-func TestPanicOfDatabaseIsDamage(t *testing.T) {
+func TestDatabasePanicIsReportedAsCorruption(t *testing.T) {
 	var armed atomic.Bool
 	hook := func(string) error {
 		if armed.Load() {
@@ -106,7 +107,7 @@ func TestPanicOfDatabaseIsDamage(t *testing.T) {
 	}
 }
 
-func TestStalledIsTheAgeOfTheOldest(t *testing.T) {
+func TestStalledReturnsAgeOfOldestOperation(t *testing.T) {
 	dir := t.TempDir()
 	virtual.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
@@ -137,12 +138,12 @@ func TestStalledIsTheAgeOfTheOldest(t *testing.T) {
 			t.Error(err)
 		}
 		if got := s.Health().Stalled(); got != 0 {
-			t.Errorf("got %v after the end, want 0", got)
+			t.Errorf("got %v after the append finished, want 0", got)
 		}
 	})
 }
 
-func TestMemForgetsWhatWasNotSynced(t *testing.T) {
+func TestMemCrashLosesUnsyncedWrites(t *testing.T) {
 	mem := faulty.NewMem()
 	s, err := logstore.Open(t.TempDir(), logstore.Config{Backend: mem.Open})
 	if err != nil {
@@ -157,8 +158,8 @@ func TestMemForgetsWhatWasNotSynced(t *testing.T) {
 	}
 }
 
-// A full disk is no reason to restart: the node opens its data anew.
-func TestFailureInWords(t *testing.T) {
+// A full disk needs no restart, because the node reopens its storage.
+func TestFailedErrorSaysWhetherRestartIsNeeded(t *testing.T) {
 	for want, err := range map[string]error{
 		"storage out of service until there is space, after append: write f: no space left on device": &fs.PathError{Op: "write", Path: "f", Err: syscall.ENOSPC},
 		"storage out of service until restart, after append: sync f: input/output error":              &fs.PathError{Op: "sync", Path: "f", Err: syscall.EIO},

@@ -23,10 +23,9 @@ func TestMain(m *testing.M) {
 	if dir := os.Getenv("LOGSTORE_TEST_LOCK"); dir != "" {
 		os.Exit(lockInChild(dir))
 	}
-	if dir := os.Getenv("LOGSTORE_TEST_CRAMPED"); dir != "" {
-		syscall.Exit(openCramped(dir)) // os.Exit would write files of coverage
+	if dir := os.Getenv("LOGSTORE_TEST_SIZE_LIMIT"); dir != "" {
+		syscall.Exit(openWithSizeLimit(dir)) // os.Exit would try to write coverage files
 	}
-	// go-metrics, used by raft, starts one for its default sink.
 	goleak.VerifyTestMain(virtual.TempInMemory{M: m})
 }
 
@@ -40,7 +39,7 @@ func open(t testing.TB, dir string, cfg Config) *Store {
 	return s
 }
 
-// entries returns n logs from index first on, every third with extensions of its own.
+// entries returns n logs starting at index first. Every third has extensions.
 func entries(first uint64, n int) []*raft.Log {
 	at := time.Date(2024, 5, 6, 7, 8, 9, 123456789, time.UTC)
 	logs := make([]*raft.Log, n)
@@ -73,7 +72,7 @@ func is[E error](err error) bool {
 	return errors.As(err, &e)
 }
 
-// editBolt changes the raw value of an entry behind the store's back.
+// editBolt modifies a raw value in the database file, bypassing the Store.
 func editBolt(t testing.TB, dir, bucket string, key []byte, edit func([]byte) []byte) {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(dir, logFile), 0o600, nil)

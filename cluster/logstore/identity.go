@@ -8,19 +8,19 @@ import (
 	"strings"
 )
 
-// identityFile is the name of the identity in the data directory.
+// identityFile is the name of the identity file in the data directory.
 const identityFile = "identity.json"
 
-// Phase is how far a node's membership has come.
+// Phase is a node's membership state.
 type Phase string
 
-// The phases of a node. Only a Member and a Joining node may have raft data that counts.
+// The phases of a node. Raft data is meaningful only for a Member or a Joining node.
 const (
-	New     Phase = "new"     // made, in no cluster yet
-	Joining Phase = "joining" // a cluster was asked to take it
-	Member  Phase = "member"  // was seen in the cluster's configuration
-	Left    Phase = "left"    // left by its own wish
-	Removed Phase = "removed" // was removed by others
+	New     Phase = "new"     // created, but not yet in a cluster
+	Joining Phase = "joining" // has asked to join a cluster
+	Member  Phase = "member"  // has appeared in the cluster's configuration
+	Left    Phase = "left"    // left voluntarily
+	Removed Phase = "removed" // removed by another node
 )
 
 func (p Phase) valid() bool {
@@ -31,39 +31,39 @@ func (p Phase) valid() bool {
 	return false
 }
 
-// Identity says who a node is. It lives in identity.json of the data
-// directory, apart from the log, so that either can testify against the other.
+// Identity identifies a node. It is stored in identity.json, separately from the log, so that each can be checked
+// against the other.
 type Identity struct {
-	// ClusterID is the cluster's UUID, "" before there is one.
+	// ClusterID is the cluster's UUID, or "" before the node has a cluster.
 	ClusterID string `json:"cluster_id"`
-	// NodeID is the node's name for life.
+	// NodeID is the node's permanent name.
 	NodeID string `json:"node_id"`
-	// Incarnation is never used twice: a node that enters anew gets another.
+	// Incarnation is unique to one membership: a node that rejoins gets a new one.
 	Incarnation string `json:"incarnation"`
-	// State is how far its membership has come.
+	// State is the node's membership state.
 	State Phase `json:"state"`
-	// PromisedTo names the cluster or bootstrap round that a node promised to enter, "" for none.
+	// PromisedTo is the cluster or bootstrap round that the node has committed to joining, or "".
 	PromisedTo string `json:"promised_to,omitempty"`
-	// VoteTerm is a term that this node voted in, at most the last one, 0 for none. See Config.OnVote.
+	// VoteTerm is a term in which this node voted, not necessarily the latest, or 0. See Config.OnVote.
 	VoteTerm uint64 `json:"vote_term,omitempty"`
-	// CommitIndex is an index known to be committed: log or snapshot must reach it. 0 for none.
+	// CommitIndex is an index known to be committed, or 0. The log or a snapshot must reach it.
 	CommitIndex uint64 `json:"commit_index,omitempty"`
 	// Checksum is filled in by WriteIdentity.
 	Checksum string `json:"checksum"`
 }
 
-func (id *Identity) sum() *string { return &id.Checksum }
+func (id *Identity) checksumField() *string { return &id.Checksum }
 
 func (id Identity) owner() string {
 	return id.ClusterID + "/" + id.NodeID + "/" + id.Incarnation
 }
 
-// ReadIdentity reads identity.json of dir. Where there is none the error is
-// fs.ErrNotExist; a damaged one is a *CorruptError.
+// ReadIdentity reads identity.json in dir. It returns fs.ErrNotExist if the file is missing, and a *CorruptError if it
+// is invalid.
 func ReadIdentity(dir string) (Identity, error) {
 	path := filepath.Join(dir, identityFile)
 	var id Identity
-	if err := readSealed(path, &id); err != nil {
+	if err := readChecksummed(path, &id); err != nil {
 		return Identity{}, err
 	}
 	if err := id.check(); err != nil {
@@ -72,12 +72,12 @@ func ReadIdentity(dir string) (Identity, error) {
 	return id, nil
 }
 
-// WriteIdentity replaces identity.json of dir, atomically and synced.
+// WriteIdentity atomically and durably replaces identity.json in dir.
 func WriteIdentity(dir string, id Identity) error {
 	if err := id.check(); err != nil {
 		return fmt.Errorf("identity: %w", err)
 	}
-	return writeSealed(filepath.Join(dir, identityFile), &id)
+	return writeChecksummed(filepath.Join(dir, identityFile), &id)
 }
 
 func (id Identity) check() error {
@@ -94,19 +94,19 @@ func (id Identity) check() error {
 	return nil
 }
 
-// History is what the log and the snapshots know of their past.
+// History summarizes the log and snapshots, for comparison with an Identity.
 type History struct {
 	// Last is the last index of the log, 0 for an empty one.
 	Last uint64
 	// Snapshot is the index of the newest readable snapshot, 0 for none.
 	Snapshot uint64
-	// VoteTerm is the last term that the stable store knows a vote of.
+	// VoteTerm is the term of the last vote in the stable store.
 	VoteTerm uint64
-	// Owner is what SetOwner wrote, "" for nothing.
+	// Owner is the value that SetOwner wrote, or "".
 	Owner string
 }
 
-// node is the id of the node that the owner names, "" where there is none.
+// node returns the node id in Owner, or "" if there is none.
 func (h History) node() string {
 	parts := strings.Split(h.Owner, "/")
 	if len(parts) != 3 {
@@ -115,41 +115,41 @@ func (h History) node() string {
 	return parts[1]
 }
 
-// ForeignDataError says that identity, log and snapshots in a data directory
-// do not belong together. A node that started on them could vote twice or
-// forget what it acknowledged.
+// ForeignDataError means that the identity, log and snapshots in a data directory do not belong together. A node that
+// started with them could vote twice or lose entries that it acknowledged.
 type ForeignDataError struct {
-	// Node is the id of the node, "" where nothing tells.
+	// Node is the id of the node, or "" if unknown.
 	Node string
 	// Dir is the data directory.
 	Dir string
-	// Reason says what does not fit.
+	// Reason describes the mismatch.
 	Reason string
-	// Missing says that the identity is, and would do if it were put back.
+	// Missing is true if the identity file is missing, so that restoring it would fix the problem.
 	Missing bool
 }
 
 func (e *ForeignDataError) Error() string {
-	node, id, back := "", "ID", ""
+	node, id, restore := "", "ID", ""
 	if e.Node != "" {
 		node, id = fmt.Sprintf("node %q, ", e.Node), e.Node
 	}
 	if e.Missing {
-		back = "put the missing file back, or "
+		restore = "put the missing file back, or "
 	}
-	return fmt.Sprintf("%sdata directory %s: %s; %srun `floe remove %s --force` on the other nodes, then start it with an empty directory and --join",
-		node, e.Dir, e.Reason, back, id)
+	return fmt.Sprintf("%sdata directory %s: %s; %srun `floe remove %s --force` on the other nodes, "+
+		"then start it with an empty directory and --join",
+		node, e.Dir, e.Reason, restore, id)
 }
 
-// CheckHistory decides whether a node may start as id with the data in dir
-// and returns a *ForeignDataError where it may not: an emptied, older, half
-// copied or foreign directory. identityErr is what ReadIdentity returned.
+// CheckHistory checks that a node may start as id with the data in dir. It returns a *ForeignDataError if the directory
+// was emptied, is outdated, was partly copied, or belongs to another node. identityErr is the error from ReadIdentity.
 func CheckHistory(dir string, id Identity, identityErr error, h History) error {
 	if errors.Is(identityErr, fs.ErrNotExist) {
 		if h == (History{}) {
 			return nil
 		}
-		return &ForeignDataError{Node: h.node(), Dir: dir, Reason: "there is raft data but no " + identityFile, Missing: true}
+		reason := "there is raft data but no " + identityFile
+		return &ForeignDataError{Node: h.node(), Dir: dir, Reason: reason, Missing: true}
 	}
 	if identityErr != nil {
 		return identityErr
@@ -160,16 +160,16 @@ func CheckHistory(dir string, id Identity, identityErr error, h History) error {
 	return nil
 }
 
-// mismatch says in words why id and h do not fit, "" where they do.
+// mismatch describes how id and h contradict each other, or returns "" if they agree.
 func (id Identity) mismatch(h History) string {
-	reach := max(h.Last, h.Snapshot)
+	lastIndex := max(h.Last, h.Snapshot)
 	switch {
 	case h.Owner != "" && h.Owner != id.owner():
 		return fmt.Sprintf("the raft data belongs to %s, the identity is %s", h.Owner, id.owner())
-	case id.State == Member && reach == 0:
+	case id.State == Member && lastIndex == 0:
 		return "it is a member of a cluster, but its raft log and snapshots are empty"
-	case reach < id.CommitIndex:
-		return fmt.Sprintf("its raft log and snapshots end at index %d, but index %d was committed", reach, id.CommitIndex)
+	case lastIndex < id.CommitIndex:
+		return fmt.Sprintf("its raft log and snapshots end at index %d, but index %d was committed", lastIndex, id.CommitIndex)
 	case h.VoteTerm < id.VoteTerm:
 		return fmt.Sprintf("its raft data knows of no vote after term %d, but it voted in term %d", h.VoteTerm, id.VoteTerm)
 	}

@@ -33,25 +33,25 @@ func TestIdentityRoundTrip(t *testing.T) {
 	}
 }
 
-func TestDamagedIdentityNamesTheFile(t *testing.T) {
+func TestCorruptIdentityErrorNamesTheFile(t *testing.T) {
 	dir := t.TempDir()
 	if err := WriteIdentity(dir, member); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, identityFile)
-	whole, err := os.ReadFile(path)
+	intact, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	damage := map[string][]byte{
 		"empty":         {},
-		"zeroed":        make([]byte, len(whole)),
-		"cut":           whole[:len(whole)/2],
-		"node changed":  bytes.Replace(whole, []byte(`"n2"`), []byte(`"n3"`), 1),
-		"state changed": bytes.Replace(whole, []byte(`"member"`), []byte(`"joining"`), 1),
-		"sum changed":   bytes.Replace(whole, []byte(`crc32c:`), []byte(`crc32d:`), 1),
-		"unknown field": bytes.Replace(whole, []byte(`"node_id"`), []byte(`"node_ie"`), 1),
-		"twice":         append(bytes.Clone(whole), whole...),
+		"zeroed":        make([]byte, len(intact)),
+		"cut":           intact[:len(intact)/2],
+		"node changed":  bytes.Replace(intact, []byte(`"n2"`), []byte(`"n3"`), 1),
+		"state changed": bytes.Replace(intact, []byte(`"member"`), []byte(`"joining"`), 1),
+		"sum changed":   bytes.Replace(intact, []byte(`crc32c:`), []byte(`crc32d:`), 1),
+		"unknown field": bytes.Replace(intact, []byte(`"node_id"`), []byte(`"node_ie"`), 1),
+		"twice":         append(bytes.Clone(intact), intact...),
 		"not json":      []byte("node_id = n2\n"),
 	}
 	for name, b := range damage {
@@ -65,7 +65,7 @@ func TestDamagedIdentityNamesTheFile(t *testing.T) {
 	}
 }
 
-func TestIdentityThatMakesNoSenseIsNotWritten(t *testing.T) {
+func TestWriteIdentityRejectsInvalidIdentity(t *testing.T) {
 	dir := t.TempDir()
 	for _, id := range []Identity{{}, {NodeID: "n"}, {NodeID: "n", Incarnation: "i", State: "guest"}, {NodeID: "n", Incarnation: "i", State: Member}} {
 		if err := WriteIdentity(dir, id); err == nil {
@@ -82,7 +82,7 @@ func TestCheckHistory(t *testing.T) {
 		id      Identity
 		readErr error
 		h       History
-		want    string // part of the reason, "" for fine
+		want    string // substring of the error, or "" for success
 	}{
 		{"first start", Identity{}, fs.ErrNotExist, History{}, ""},
 		{"new node", fresh, nil, History{}, ""},
@@ -121,9 +121,9 @@ func TestCheckHistory(t *testing.T) {
 			}
 		}
 	}
-	damaged := &CorruptError{File: "identity.json", Err: errChecksum}
-	if err := CheckHistory("d", Identity{}, damaged, History{}); !is[*CorruptError](err) {
-		t.Errorf("damaged identity: got %v, want CorruptError", err)
+	corrupt := &CorruptError{File: "identity.json", Err: errChecksum}
+	if err := CheckHistory("d", Identity{}, corrupt, History{}); !is[*CorruptError](err) {
+		t.Errorf("corrupt identity: got %v, want CorruptError", err)
 	}
 }
 

@@ -26,20 +26,18 @@ const (
 	metaMagic    = 0xED0CDAED
 )
 
-// meta is what a meta page says: where the tree and the free list begin (noFreeList:
-// there is none) and how many pages there are.
+// meta holds the fields of a meta page: the first pages of the tree and of the free list (or noFreeList), and the total
+// number of pages.
 type meta struct {
 	pageSize            uint32
 	root, freeList, end uint64
 	transaction         uint64
 }
 
-// inspect reads the database at path before it is opened for writing and returns a
-// *CorruptError where its structure is damaged: a meta page, the file's length, the
-// tree, the free list. bbolt itself would go back one transaction in silence over a
-// damaged meta page (losing an acknowledged entry or a vote), and write over live
-// pages by a damaged free list. A missing or empty file is fine. Checksums of entries
-// are Verify's work.
+// inspect checks the database at path before it is opened for writing. It returns a *CorruptError for a bad meta page,
+// file length, tree or free list. bbolt itself would silently roll back one transaction after a corrupt meta page,
+// which loses an acknowledged entry or a vote, and would overwrite live pages after a corrupt free list. A missing or
+// empty file is valid. Store.Verify checks the entries' checksums.
 func inspect(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -60,15 +58,15 @@ func inspect(path string) error {
 	if err == nil {
 		err = checkTree(f, m)
 	}
-	var system syscall.Errno
-	if err == nil || errors.As(err, &system) { // it could not be read
+	var errno syscall.Errno
+	if err == nil || errors.As(err, &errno) { // a read error is not corruption
 		return err
 	}
 	return &CorruptError{File: path, Err: err}
 }
 
-// newestMeta demands two valid meta pages of neighbouring transactions. A
-// crash can't leave less: a meta page lies within one sector and is synced.
+// newestMeta returns the newer meta page. Both must be valid and from consecutive transactions. That holds even after a
+// crash, because a meta page fits in one sector and is synced.
 func newestMeta(f io.ReaderAt) (meta, error) {
 	first, err := readMeta(f, 0)
 	if err != nil {
@@ -84,7 +82,8 @@ func newestMeta(f io.ReaderAt) (meta, error) {
 	case second.transaction == first.transaction+1:
 		return second, nil
 	}
-	return meta{}, fmt.Errorf("meta pages of transactions %d and %d do not belong together", first.transaction, second.transaction)
+	return meta{}, fmt.Errorf("meta pages of transactions %d and %d do not belong together",
+		first.transaction, second.transaction)
 }
 
 func readMeta(f io.ReaderAt, page int64) (meta, error) {
@@ -98,5 +97,6 @@ func readMeta(f io.ReaderAt, page int64) (meta, error) {
 	if order.Uint32(b[:]) != metaMagic || order.Uint64(b[metaSum:]) != sum.Sum64() {
 		return meta{}, errChecksum
 	}
-	return meta{order.Uint32(b[metaPageSize:]), order.Uint64(b[metaRoot:]), order.Uint64(b[metaFreeList:]), order.Uint64(b[metaEnd:]), order.Uint64(b[metaTxID:])}, nil
+	return meta{order.Uint32(b[metaPageSize:]), order.Uint64(b[metaRoot:]), order.Uint64(b[metaFreeList:]),
+		order.Uint64(b[metaEnd:]), order.Uint64(b[metaTxID:])}, nil
 }

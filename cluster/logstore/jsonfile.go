@@ -11,51 +11,52 @@ import (
 	"path/filepath"
 )
 
-// maxJSON bounds what is read of a small JSON file, in bytes.
+// maxJSON is the most that is read from a JSON file, in bytes.
 const maxJSON = 1 << 20
 
-// sealed is a value kept as a JSON file with a checksum over its own text.
-type sealed interface {
-	// sum is the field that holds the checksum.
-	sum() *string
+// checksummed is a value that is stored as a JSON file with a checksum of its content.
+type checksummed interface {
+	// checksumField returns the field that holds the checksum.
+	checksumField() *string
 }
 
-// encodeSealed returns v as JSON text with its checksum filled in.
-func encodeSealed(v sealed) ([]byte, error) {
-	*v.sum() = ""
+// encodeChecksummed returns v as JSON text with its checksum filled in.
+func encodeChecksummed(v checksummed) ([]byte, error) {
+	*v.checksumField() = ""
 	plain, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
-	*v.sum() = jsonSum(plain)
+	*v.checksumField() = jsonChecksum(plain)
 	b, err := json.MarshalIndent(v, "", "  ")
 	return append(b, '\n'), err
 }
 
-// decodeSealed reads b into v and verifies the checksum. A field that this
-// program does not know is an error: it would fall out of the sum.
-func decodeSealed(b []byte, v sealed) error {
+// decodeChecksummed decodes b into v and verifies the checksum. Unknown fields are errors, because the checksum, which
+// is computed from v, would not cover them.
+func decodeChecksummed(b []byte, v checksummed) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
 		return err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("text after the end")
+		return errors.New("unexpected data after the JSON value")
 	}
-	got := *v.sum()
-	*v.sum() = ""
+	got := *v.checksumField()
+	*v.checksumField() = ""
 	plain, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	if *v.sum() = got; got != jsonSum(plain) {
+	*v.checksumField() = got
+	if got != jsonChecksum(plain) {
 		return errChecksum
 	}
 	return nil
 }
 
-func jsonSum(plain []byte) string {
+func jsonChecksum(plain []byte) string {
 	return fmt.Sprintf("crc32c:%08x", crc32.Checksum(plain, castagnoli))
 }
 
@@ -68,9 +69,9 @@ func readSmall(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxJSON))
 }
 
-// writeSealed replaces the file at path by v: after a crash it holds all of the old or all of the new.
-func writeSealed(path string, v sealed) error {
-	b, err := encodeSealed(v)
+// writeChecksummed atomically replaces the file at path with v.
+func writeChecksummed(path string, v checksummed) error {
+	b, err := encodeChecksummed(v)
 	if err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func writeSynced(path string, b []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// SyncDir makes names in dir durable.
+// SyncDir makes the directory entries of dir durable.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -105,14 +106,89 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// readSealed reads a sealed file. A damaged one is a *CorruptError.
-func readSealed(path string, v sealed) error {
+// readChecksummed reads the file at path into v. It returns a *CorruptError if the content is invalid.
+func readChecksummed(path string, v checksummed) error {
 	b, err := readSmall(path)
 	if err != nil {
 		return err
 	}
-	if err := decodeSealed(b, v); err != nil {
+	if err := decodeChecksummed(b, v); err != nil {
 		return &CorruptError{File: path, Err: err}
 	}
 	return nil
+}
+
+// keysFile is the name of the gossip keyring in the data directory.
+const keysFile = "gossip-keys.json"
+
+// Keys is the gossip keyring, which is stored in gossip-keys.json once the keys have been changed. The first key
+// encrypts outgoing messages.
+type Keys struct {
+	// Keys are 16, 24 or 32 bytes each.
+	Keys [][]byte `json:"keys"`
+	// Checksum is filled in by WriteKeys.
+	Checksum string `json:"checksum"`
+}
+
+func (k *Keys) checksumField() *string { return &k.Checksum }
+
+// ReadKeys reads gossip-keys.json in dir. It returns fs.ErrNotExist if the file is missing, and a *CorruptError if it
+// is invalid.
+func ReadKeys(dir string) (Keys, error) {
+	path := filepath.Join(dir, keysFile)
+	var k Keys
+	if err := readChecksummed(path, &k); err != nil {
+		return Keys{}, err
+	}
+	if len(k.Keys) == 0 {
+		return Keys{}, &CorruptError{File: path, Err: errors.New("it contains no key")}
+	}
+	return k, nil
+}
+
+// WriteKeys atomically and durably replaces gossip-keys.json in dir.
+func WriteKeys(dir string, k Keys) error {
+	return writeChecksummed(filepath.Join(dir, keysFile), &k)
+}
+
+// witnessFile is the name of the file that records the other nodes' progress.
+const witnessFile = "witness.json"
+
+// Sight is another node's known progress. None of its fields decreases unless that node loses data.
+type Sight struct {
+	// Incarnation is the node's incarnation, to which the other fields apply.
+	Incarnation uint64 `json:"incarnation"`
+	// Index is a committed log index that the node had stored.
+	Index uint64 `json:"index"`
+	// VoteTerm is a term that the node voted in, 0 for none.
+	VoteTerm uint64 `json:"vote_term"`
+}
+
+// Witness records the other nodes' progress, to detect a node that restarts from an outdated copy of its data. It is
+// stored in witness.json. Losing the file does not harm the local node.
+type Witness struct {
+	// ClusterID is the cluster that the nodes belong to.
+	ClusterID string `json:"cluster_id"`
+	// Nodes holds the other nodes by id.
+	Nodes map[string]Sight `json:"nodes"`
+	// Checksum is filled in by WriteWitness.
+	Checksum string `json:"checksum"`
+}
+
+func (w *Witness) checksumField() *string { return &w.Checksum }
+
+// ReadWitness reads witness.json in dir. It returns fs.ErrNotExist if the file is missing, and a *CorruptError if it is
+// invalid.
+func ReadWitness(dir string) (Witness, error) {
+	path := filepath.Join(dir, witnessFile)
+	var w Witness
+	if err := readChecksummed(path, &w); err != nil {
+		return Witness{}, err
+	}
+	return w, nil
+}
+
+// WriteWitness atomically and durably replaces witness.json in dir.
+func WriteWitness(dir string, w Witness) error {
+	return writeChecksummed(filepath.Join(dir, witnessFile), &w)
 }

@@ -8,25 +8,26 @@ import (
 )
 
 const (
-	// cacheEntries and cacheBytes bound the cache of recent entries: at most 8 MiB of data.
+	// The cache holds up to cacheEntries recent entries of at most cacheBytes each, or 8 MiB in total.
 	cacheEntries = 512
 	cacheBytes   = 16 << 10
 )
 
-// ForRaft is the store as raft gets it, as log store and as stable store. It
-// differs from Store in four ways, each for a reason in raft v1.8.0 that
-// DESIGN.md gives:
+// ForRaft adapts a Store for use as hashicorp/raft's log store and stable store. It differs from Store in four ways;
+// DESIGN.md gives the reasons in raft v1.8.0.
 //
-//   - A GetLog or SetUint64 that fails, which raft would answer with a panic, ends
-//     its goroutine by runtime.Goexit. Only raft's own goroutines may call it,
-//     and NewRaft runs within Start.
-//   - GetCommitIndex answers 0, so that raft stages commit indexes and does not replay. Store.Replay does.
-//   - Recent entries are cached, as raft.LogCache does not pass commit tracking on.
-//   - What raft deletes after a snapshot ends where the older of the snapshots that are kept does: raft counts entries,
-//     and where many came between two snapshots the older could not be gone on from if the newer is damaged.
+// A failing GetLog or SetUint64, on which Raft would panic, stops the calling goroutine with runtime.Goexit instead.
+// Only Raft's own goroutines may therefore call them, and NewRaft must run inside Start.
+//
+// GetCommitIndex returns 0, so that Raft stages commit indexes but leaves the replay to Store.Replay.
+//
+// Recent entries are cached here, because raft.LogCache does not support commit tracking.
+//
+// Log compaction keeps all entries after the oldest retained snapshot. Raft keeps only a fixed number, which may be too
+// few to recover from that snapshot if the newer one is corrupt.
 type ForRaft struct {
 	*Store
-	oldest func() uint64 // snapshot that is kept; 0: there is none
+	oldest func() uint64 // index of the oldest retained snapshot, or 0
 	mu     sync.RWMutex
 	cache  [cacheEntries]*raft.Log
 }
@@ -36,34 +37,34 @@ var (
 	_ raft.StableStore            = (*ForRaft)(nil)
 )
 
-// ForRaft returns the store as raft has to get it, beside the snapshots. Call it once per raft.
+// ForRaft returns the adapter to pass to Raft, together with snaps. Call it once per Raft instance.
 func (s *Store) ForRaft(snaps *Snapshots) *ForRaft { return &ForRaft{Store: s, oldest: snaps.Oldest} }
 
-// Start runs newRaft, which calls raft.NewRaft, on a goroutine of its own and
-// waits for it. What raft answers with a panic or what ends that goroutine
-// comes back as an error. From then on the owner watches Health.Done and shuts raft down.
+// Start runs newRaft, which calls raft.NewRaft, in a new goroutine and waits for it. A panic, or a storage failure that
+// stops the goroutine, is returned as an error. Afterwards the caller must watch Health.Done, and shut Raft down when
+// it is closed.
 func (r *ForRaft) Start(newRaft func() error) error {
 	var err error
-	ended := false
+	returned := false
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		err = protect(newRaft)
-		ended = true
+		returned = true
 	})
 	wg.Wait()
-	if !ended {
+	if !returned {
 		return r.health.Err()
 	}
 	return err
 }
 
-// GetCommitIndex returns 0: the owner replays, not raft.
+// GetCommitIndex returns 0, so that Raft does not replay the log itself.
 func (r *ForRaft) GetCommitIndex() (uint64, error) { return 0, r.health.Err() }
 
-// GetLog reads the entry at index, from the cache where it is there.
+// GetLog reads the entry at index, from the cache if possible.
 func (r *ForRaft) GetLog(index uint64, l *raft.Log) error {
 	if err := r.health.Err(); err != nil {
-		return r.end(err)
+		return r.exitOnFailure(err)
 	}
 	r.mu.RLock()
 	cached := r.cache[index%cacheEntries]
@@ -72,13 +73,13 @@ func (r *ForRaft) GetLog(index uint64, l *raft.Log) error {
 		*l = *cached
 		return nil
 	}
-	return r.end(r.Store.GetLog(index, l))
+	return r.exitOnFailure(r.Store.GetLog(index, l))
 }
 
 // StoreLog appends one entry.
 func (r *ForRaft) StoreLog(l *raft.Log) error { return r.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends entries. Its error is returned: raft steps down on it.
+// StoreLogs appends entries. It returns errors normally, because Raft handles them by stepping down.
 func (r *ForRaft) StoreLogs(logs []*raft.Log) error {
 	if err := r.Store.StoreLogs(logs); err != nil {
 		return err
@@ -87,20 +88,22 @@ func (r *ForRaft) StoreLogs(logs []*raft.Log) error {
 	defer r.mu.Unlock()
 	for _, l := range logs {
 		slot := &r.cache[l.Index%cacheEntries]
-		if *slot = l; len(l.Data)+len(l.Extensions) > cacheBytes {
+		*slot = l
+		if len(l.Data)+len(l.Extensions) > cacheBytes {
 			*slot = nil
 		}
 	}
 	return nil
 }
 
-// DeleteRange deletes entries, from the cache first. At the log's beginning it leaves those after the oldest snapshot.
+// DeleteRange clears the cache and deletes entries. When it compacts the start of the log, it keeps the entries after
+// the oldest snapshot.
 func (r *ForRaft) DeleteRange(lo, hi uint64) error {
 	first, last, err := r.bounds()
 	if err != nil {
 		return err
 	}
-	if lo <= first && hi < last { // else raft takes back an end that another leader does not have
+	if lo <= first && hi < last { // otherwise Raft is truncating a conflicting suffix
 		hi = min(hi, r.oldest())
 	}
 	if hi < lo {
@@ -112,15 +115,15 @@ func (r *ForRaft) DeleteRange(lo, hi uint64) error {
 	return r.Store.DeleteRange(lo, hi)
 }
 
-// SetUint64 stores a number: the current term among them, whose failure raft answers with a panic.
+// SetUint64 stores a number. Raft would panic on a failure to store the current term.
 func (r *ForRaft) SetUint64(key []byte, value uint64) error {
-	return r.end(r.Store.SetUint64(key, value))
+	return r.exitOnFailure(r.Store.SetUint64(key, value))
 }
 
-// end returns err, or never returns where raft would panic.
-func (r *ForRaft) end(err error) error {
-	if err != nil && !benign(err) {
-		runtime.Goexit() // runs raft's deferred steps: a leader stops replicating, a caller is answered
+// exitOnFailure returns err if it is nil or "not found". On any other error, it stops the calling goroutine.
+func (r *ForRaft) exitOnFailure(err error) error {
+	if err != nil && !isNotFound(err) {
+		runtime.Goexit() // runs Raft's deferred calls, which stop replication and respond to callers
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// machine is a state machine that counts what was applied.
+// machine is a state machine that records the applied indexes.
 type machine struct {
 	mu      sync.Mutex
 	applied []uint64
@@ -40,7 +40,7 @@ func (m *machine) count() int {
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("not in this test") }
 func (m *machine) Restore(io.ReadCloser) error         { return nil }
 
-// node is a raft on a store, as cluster starts it.
+// node is a Raft instance on a Store, set up as package cluster does it.
 type node struct {
 	raft  *raft.Raft
 	fsm   *machine
@@ -59,7 +59,7 @@ func raftConfig() *raft.Config {
 	return c
 }
 
-// start runs a node on dir whose only other members never answer.
+// start runs a node on dir, without a connection to any other node.
 func start(t *testing.T, dir string, cfg Config, logs func(*ForRaft) raft.LogStore) *node {
 	t.Helper()
 	n := &node{fsm: new(machine), snaps: openSnapshots(t, dir)}
@@ -84,12 +84,12 @@ func (n *node) stop() {
 
 func plain(r *ForRaft) raft.LogStore { return r }
 
-// replaying gives raft the commit index, so that it replays by itself.
+// replaying exposes the real commit index, so that Raft replays the log itself.
 func replaying(r *ForRaft) raft.LogStore { return r.Store }
 
 var waitFor = poll.Until
 
-// lead makes a one-node cluster with n applied entries.
+// lead starts a single-node cluster and applies the given number of entries.
 func lead(t *testing.T, dir string, cfg Config, entries int) *node {
 	t.Helper()
 	n := start(t, dir, cfg, plain)
@@ -103,12 +103,13 @@ func lead(t *testing.T, dir string, cfg Config, entries int) *node {
 	return n
 }
 
-// TestRestartedNodeKnowsWhatItKnew kills a node by copying its file while it runs, and starts the copy.
-func TestRestartedNodeKnowsWhatItKnew(t *testing.T) {
+// Simulates a crash by copying the file of a running node, and starts a node from the copy.
+func TestRestartReplaysCommittedEntries(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		dir, copied := t.TempDir(), t.TempDir()
 		n := lead(t, dir, Config{}, 20)
-		if err := n.raft.Barrier(time.Second).Error(); err != nil { // covers the last change, as cluster does after a quiet second
+		// The barrier persists the last change's commit index.
+		if err := n.raft.Barrier(time.Second).Error(); err != nil {
 			t.Fatal(err)
 		}
 		copyFile(t, filepath.Join(dir, logFile), filepath.Join(copied, logFile))
@@ -130,9 +131,8 @@ func TestRestartedNodeKnowsWhatItKnew(t *testing.T) {
 	})
 }
 
-// TestUpstreamReplayForgetsConfiguration holds the reason for ForRaft's
-// GetCommitIndex: hashicorp/raft v1.8.0 that replays by itself starts without
-// any member. When this test fails the library was mended; drop the workaround.
+// This test shows why ForRaft.GetCommitIndex returns 0: after its own replay, hashicorp/raft v1.8.0 starts without any
+// members. If the test fails, the library has been fixed and the workaround can be removed.
 func TestUpstreamReplayForgetsConfiguration(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
@@ -143,13 +143,13 @@ func TestUpstreamReplayForgetsConfiguration(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := len(f.Configuration().Servers); got != 0 {
-			t.Errorf("got %d servers after raft's own replay: the library is mended", got)
+			t.Errorf("got %d servers after raft's own replay: the library has been fixed", got)
 		}
 	})
 }
 
-// TestFailureDoesNotPanicRaft breaks the store under a leader and lets raft
-// run into it: elections, applies, terms. The process lives, raft can be shut down.
+// When a leader's store fails, later applies, elections and term changes must not crash the process, and Raft can still
+// be shut down.
 func TestFailureDoesNotPanicRaft(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var broken atomic.Bool
@@ -168,7 +168,7 @@ func TestFailureDoesNotPanicRaft(t *testing.T) {
 			t.Fatal("Health is not done")
 		}
 		waitFor(t, "end of leadership", func() bool { return n.raft.State() != raft.Leader })
-		waitFor(t, "candidate that meets the failure", func() bool { return n.raft.State() == raft.Candidate })
+		waitFor(t, "the node to become a candidate", func() bool { return n.raft.State() == raft.Candidate })
 		broken.Store(false)
 		if err := n.raft.Apply([]byte("lost too"), 100*time.Millisecond).Error(); err == nil {
 			t.Error("got an acknowledged change after a failure")
@@ -188,7 +188,7 @@ func (b *breakable) StoreLogs(logs []*raft.Log) error {
 	return b.Backend.StoreLogs(logs)
 }
 
-func TestCacheAnswersAndForgets(t *testing.T) {
+func TestCacheServesEntriesUntilDeleted(t *testing.T) {
 	dir := t.TempDir()
 	r := open(t, dir, Config{}).ForRaft(openSnapshots(t, dir))
 	logs := entries(1, 10)
@@ -211,7 +211,7 @@ func TestCacheAnswersAndForgets(t *testing.T) {
 	}
 }
 
-func TestStartReportsWhatEndsIt(t *testing.T) {
+func TestStartReturnsPanicsAndStorageFailures(t *testing.T) {
 	r := open(t, t.TempDir(), Config{}).ForRaft(openSnapshots(t, t.TempDir()))
 	if err := r.Start(func() error { panic("unrecognized log type") }); err == nil {
 		t.Error("panic: got no error")

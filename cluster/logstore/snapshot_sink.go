@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sink writes one snapshot into a directory that gets its final name last.
+// sink writes one snapshot into a temporary directory, which Close renames.
 type sink struct {
 	store  *Snapshots
 	meta   *snapshotMeta
@@ -22,17 +22,17 @@ type sink struct {
 	buf    *bufio.Writer
 	hash   hash.Hash
 	closed bool
-	// unchecked counts bytes since the last look for room.
+	// unchecked is the number of bytes written since the last free-space check.
 	unchecked int
 }
 
-// Create starts a snapshot. Any error in writing it ends the storage's service; Cancel does not.
+// Create starts a snapshot. A write error takes the storage out of service, but Cancel does not.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration,
 	confIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	if version != 1 {
 		return nil, fmt.Errorf("snapshot version %d is not supported", version)
 	}
-	if err := s.checkRoom(); err != nil {
+	if err := s.checkSpace(); err != nil {
 		return nil, err
 	}
 	k := &sink{store: s, hash: sha256.New()}
@@ -56,14 +56,15 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	return k, nil
 }
 
-// ID returns the id to open the snapshot by.
+// ID implements raft.SnapshotSink.
 func (k *sink) ID() string { return k.meta.ID }
 
-// Write adds to the state.
+// Write appends to the snapshot's state.
 func (k *sink) Write(b []byte) (n int, err error) {
-	if k.unchecked += len(b); k.unchecked > 1<<20 {
+	k.unchecked += len(b)
+	if k.unchecked > 1<<20 {
 		k.unchecked = 0
-		if err := k.store.checkRoom(); err != nil {
+		if err := k.store.checkSpace(); err != nil {
 			return 0, err
 		}
 	}
@@ -76,7 +77,7 @@ func (k *sink) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// Close makes the snapshot durable and gives it its name.
+// Close makes the snapshot durable under its final name.
 func (k *sink) Close() error {
 	if k.closed {
 		return nil
@@ -100,7 +101,7 @@ func (k *sink) finish() error {
 		return err
 	}
 	k.meta.SHA256 = hex.EncodeToString(k.hash.Sum(nil))
-	b, err := encodeSealed(k.meta)
+	b, err := encodeChecksummed(k.meta)
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (k *sink) finish() error {
 	return k.store.keep(k.meta)
 }
 
-// Cancel throws the snapshot away.
+// Cancel discards the snapshot.
 func (k *sink) Cancel() error {
 	if k.closed {
 		return nil
@@ -129,6 +130,6 @@ func (k *sink) Cancel() error {
 }
 
 func (k *sink) discard() error {
-	k.file.Close() // at times for the second time
+	k.file.Close() // may already be closed
 	return os.RemoveAll(k.tmp)
 }

@@ -26,53 +26,51 @@ const (
 	retain = 2
 )
 
-// SnapshotError says that there are snapshots and none can be read. A node
-// that started empty instead would forget what it acknowledged.
+// SnapshotError means that snapshots exist but none is readable. Starting with an empty state instead would lose
+// changes that the node acknowledged.
 type SnapshotError struct {
-	// File is the damaged file of the newest snapshot.
+	// File is the corrupt file of the newest snapshot.
 	File string
-	// Err says what is wrong with it.
+	// Err describes the corruption.
 	Err error
 }
 
 func (e *SnapshotError) Error() string {
 	return fmt.Sprintf("no snapshot can be read, the newest is corrupt: %v; "+
-		"put a good copy of it back, or remove this node from the cluster and start it with an empty directory and --join", e.Err)
+		"put a good copy of it back, or remove this node from the cluster "+
+		"and start it with an empty directory and --join", e.Err)
 }
 
 func (e *SnapshotError) Unwrap() error { return e.Err }
 
-// snapshotMeta is meta.json of one snapshot.
+// snapshotMeta is the content of a snapshot's meta.json.
 type snapshotMeta struct {
 	raft.SnapshotMeta
 	SHA256   string `json:"sha256"`
 	Checksum string `json:"checksum"`
 }
 
-func (m *snapshotMeta) sum() *string { return &m.Checksum }
+func (m *snapshotMeta) checksumField() *string { return &m.Checksum }
 
-// Snapshots is raft's snapshot store: one directory per snapshot with
-// meta.json and state.bin, each with a checksum, the newest two kept. Safe for
-// concurrent use.
+// Snapshots implements raft.SnapshotStore. Each snapshot is a directory with a checksummed meta.json and state.bin. The
+// newest two are kept. It is safe for concurrent use.
 type Snapshots struct {
 	dir    string
 	log    hclog.Logger
 	health *Health
 
-	room func() error // why there is none; may be nil
+	spaceCheck func() error // returns an error if disk space is short; may be nil
 
 	mu      sync.Mutex
 	good    []*snapshotMeta // newest first
-	damaged []string        // directories that are removed once a new snapshot is there
+	corrupt []string        // directories to remove after the next successful snapshot
 }
 
 var _ raft.SnapshotStore = (*Snapshots)(nil)
 
-// OpenSnapshots opens or makes the snapshot directory in dir and reads all
-// snapshots in it. What a crash left half-written is removed; a damaged
-// snapshot is passed over for an older one, with a line in the log. Where only
-// damaged ones are left the error is a *SnapshotError. health may be nil.
-// Store.CheckContinuity then tells whether the log reaches back to the one found.
+// OpenSnapshots opens or creates the snapshot directory in dir, and verifies all snapshots. It removes unfinished ones,
+// and logs and skips corrupt ones. If all are corrupt, it returns a *SnapshotError. health may be nil. Use
+// Store.CheckContinuity afterwards to check that the log reaches back to the newest readable snapshot.
 func OpenSnapshots(dir string, log hclog.Logger, health *Health) (*Snapshots, error) {
 	if log == nil {
 		log = hclog.NewNullLogger()
@@ -110,7 +108,7 @@ func (s *Snapshots) scan() error {
 		m, err := s.load(e.Name())
 		if c := (*CorruptError)(nil); errors.As(err, &c) {
 			s.log.Error("corrupt snapshot skipped", "path", path, "error", err)
-			s.damaged, bad = append(s.damaged, path), append(bad, c)
+			s.corrupt, bad = append(s.corrupt, path), append(bad, c)
 			continue
 		}
 		if err != nil {
@@ -126,17 +124,15 @@ func (s *Snapshots) scan() error {
 	return nil
 }
 
-// CheckRoom has room say, before a snapshot begins and after each MiB of it,
-// why it can't be written: nil where it can. What it says is a *NoRoomError,
-// gives up that snapshot, and leaves the storage in service. Call it before
-// raft starts.
-func (s *Snapshots) CheckRoom(room func() error) { s.room = room }
+// CheckRoom sets a free-space check, which runs before each snapshot and after each MiB of it. If room returns an
+// error, the snapshot fails with a *NoRoomError, and the storage stays in service. Call CheckRoom before Raft starts.
+func (s *Snapshots) CheckRoom(room func() error) { s.spaceCheck = room }
 
-func (s *Snapshots) checkRoom() error {
-	if s.room == nil {
+func (s *Snapshots) checkSpace() error {
+	if s.spaceCheck == nil {
 		return nil
 	}
-	if err := s.room(); err != nil {
+	if err := s.spaceCheck(); err != nil {
 		return &NoRoomError{Err: err}
 	}
 	return nil
@@ -162,7 +158,7 @@ func (s *Snapshots) readMeta(id string) (*snapshotMeta, error) {
 		return nil, &CorruptError{File: path, Err: err}
 	}
 	m := new(snapshotMeta)
-	if err := decodeSealed(b, m); err != nil {
+	if err := decodeChecksummed(b, m); err != nil {
 		return nil, &CorruptError{File: path, Err: err}
 	}
 	if m.ID != id {
@@ -174,7 +170,7 @@ func (s *Snapshots) readMeta(id string) (*snapshotMeta, error) {
 	return m, nil
 }
 
-// openState opens the state of m at its start, having read and verified all of it.
+// openState verifies the state file of m, and returns it positioned at the start.
 func (s *Snapshots) openState(m *snapshotMeta) (*os.File, error) {
 	path := filepath.Join(s.dir, m.ID, stateFile)
 	f, err := os.Open(path)
@@ -234,7 +230,7 @@ func (s *Snapshots) Oldest() uint64 {
 	return s.good[len(s.good)-1].Index
 }
 
-// Open returns the snapshot id, after all of it was read and verified. Damage ends the storage's service.
+// Open verifies and returns the snapshot with the given id. Corruption takes the storage out of service.
 func (s *Snapshots) Open(id string) (meta *raft.SnapshotMeta, state io.ReadCloser, err error) {
 	err = s.health.do("open snapshot", func() error {
 		m, err := s.readMeta(id)
@@ -251,7 +247,7 @@ func (s *Snapshots) Open(id string) (meta *raft.SnapshotMeta, state io.ReadClose
 	return meta, state, err
 }
 
-// keep takes a finished snapshot in and removes the ones beyond retain and the damaged ones.
+// keep adds a finished snapshot, and removes corrupt and surplus ones.
 func (s *Snapshots) keep(m *snapshotMeta) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -260,23 +256,23 @@ func (s *Snapshots) keep(m *snapshotMeta) error {
 	return s.trim(retain)
 }
 
-// DropOlder removes all snapshots but the newest, for good: none of them may stand in for it.
+// DropOlder durably removes all snapshots but the newest, so that a restart cannot fall back to an older one.
 func (s *Snapshots) DropOlder() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return errors.Join(s.trim(1), SyncDir(s.dir))
 }
 
-// trim removes the damaged snapshots and the ones beyond count. The caller holds mu.
+// trim removes the corrupt snapshots and all but the newest count. The caller holds mu.
 func (s *Snapshots) trim(count int) error {
-	gone := s.damaged
+	obsolete := s.corrupt
 	for len(s.good) > count {
 		last := len(s.good) - 1
-		gone = append(gone, filepath.Join(s.dir, s.good[last].ID))
+		obsolete = append(obsolete, filepath.Join(s.dir, s.good[last].ID))
 		s.good = s.good[:last]
 	}
-	s.damaged = nil
-	for _, path := range gone {
+	s.corrupt = nil
+	for _, path := range obsolete {
 		s.log.Debug("old snapshot removed", "path", path)
 		if err := removeSnapshot(path); err != nil {
 			return err
@@ -285,7 +281,7 @@ func (s *Snapshots) trim(count int) error {
 	return nil
 }
 
-// removeSnapshot renames first, so that a crash in the middle leaves no half snapshot that looks damaged.
+// removeSnapshot renames before it deletes, so that a crash cannot leave a partial snapshot that looks corrupt.
 func removeSnapshot(path string) error {
 	tmp := path + tmpSuffix
 	if err := os.Rename(path, tmp); err != nil {
@@ -294,12 +290,12 @@ func removeSnapshot(path string) error {
 	return os.RemoveAll(tmp)
 }
 
-// newID returns an id that is not in use. It holds no time: order comes from term, index and a counter.
+// newID returns an unused id. Ids are ordered by term, index and a counter, so they do not depend on the clock.
 func (s *Snapshots) newID(term, index uint64) string {
 	n := uint64(1)
 	for _, m := range s.good {
 		if m.Term == term && m.Index == index {
-			n = max(n, parseID(m.ID)[2]+1) // a lower one may be free again
+			n = max(n, parseID(m.ID)[2]+1) // a freed lower counter must not be reused
 		}
 	}
 	for ; ; n++ {
@@ -316,7 +312,7 @@ func newestFirst(a, b *snapshotMeta) int { return compareIDs(b.ID, a.ID) }
 
 func compareIDs(a, b string) int { return slices.Compare(parseID(a), parseID(b)) }
 
-// parseID returns term, index and counter; zeros for a name that floe did not make.
+// parseID returns an id's term, index and counter, or zeros if id has another format.
 func parseID(id string) []uint64 {
 	n := make([]uint64, 3)
 	if _, err := fmt.Sscanf(id, "%d-%d-%d", &n[0], &n[1], &n[2]); err != nil {
@@ -325,5 +321,5 @@ func parseID(id string) []uint64 {
 	return n
 }
 
-// snapshotOf returns the id of the snapshot that a damaged file belongs to.
+// snapshotOf returns the id of the snapshot that a corrupt file belongs to.
 func snapshotOf(c *CorruptError) string { return filepath.Base(filepath.Dir(c.File)) }

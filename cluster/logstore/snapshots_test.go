@@ -93,12 +93,12 @@ func TestCancelledSnapshotLeavesNothing(t *testing.T) {
 	}
 	left, _ := os.ReadDir(s.dir)
 	if len(left) != 0 || s.health.Err() != nil {
-		t.Errorf("got %v, %v, want nothing left and service", left, s.health.Err())
+		t.Errorf("got %v, %v, want no files and no failure", left, s.health.Err())
 	}
 }
 
-// damages are the ways in which a newest snapshot was found after machine crashes.
-var damages = map[string]func(t *testing.T, snap string){
+// corruptions lists the states in which the newest snapshot has been found after machine crashes.
+var corruptions = map[string]func(t *testing.T, snap string){
 	"state cut":         func(t *testing.T, d string) { edit(t, d, stateFile, func(b []byte) []byte { return b[:len(b)/2] }) },
 	"state zero-filled": func(t *testing.T, d string) { edit(t, d, stateFile, func(b []byte) []byte { clear(b); return b }) },
 	"state longer":      func(t *testing.T, d string) { edit(t, d, stateFile, func(b []byte) []byte { return append(b, 0) }) },
@@ -124,29 +124,28 @@ func edit(t *testing.T, dir, name string, f func([]byte) []byte) {
 	}
 }
 
-// R05, with TestUnfinishedSnapshotIsRemoved.
-func TestDamagedNewestSnapshotFallsBack(t *testing.T) {
-	for name, damage := range damages {
+func TestCorruptNewestSnapshotFallsBackToOlder(t *testing.T) {
+	for name, corrupt := range corruptions {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			s := openSnapshots(t, dir)
 			take(t, s, 10, "older state")
-			damage(t, take(t, s, 20, "newest state"))
+			corrupt(t, take(t, s, 20, "newest state"))
 			s = openSnapshots(t, dir)
 			diff(t, "readable", indexes(t, s), []uint64{10})
 			take(t, s, 30, "next")
 			left, _ := os.ReadDir(s.dir)
 			if len(left) != 2 {
-				t.Errorf("got %v, want the damaged one gone after the next", left)
+				t.Errorf("got %v, want the corrupt snapshot removed after the next one", left)
 			}
 		})
 	}
 }
 
-func TestOnlyDamagedSnapshotsRefuse(t *testing.T) {
-	for name, damage := range damages {
+func TestOpenFailsIfAllSnapshotsAreCorrupt(t *testing.T) {
+	for name, corrupt := range corruptions {
 		dir := t.TempDir()
-		damage(t, take(t, openSnapshots(t, dir), 20, "the only state"))
+		corrupt(t, take(t, openSnapshots(t, dir), 20, "the only state"))
 		_, err := OpenSnapshots(dir, nil, nil)
 		e := (*SnapshotError)(nil)
 		if !errors.As(err, &e) || !strings.HasPrefix(e.File, dir) || !strings.Contains(err.Error(), e.File) {
@@ -167,10 +166,10 @@ func TestUnfinishedSnapshotIsRemoved(t *testing.T) {
 	}
 }
 
-func TestDamageWhileRunningEndsService(t *testing.T) {
+func TestCorruptSnapshotAtRuntimeFailsStorage(t *testing.T) {
 	s := openSnapshots(t, t.TempDir())
 	snap := take(t, s, 20, "state")
-	damages["state cut"](t, snap)
+	corruptions["state cut"](t, snap)
 	if _, _, err := s.Open(filepath.Base(snap)); !is[*FailedError](err) || !is[*CorruptError](err) {
 		t.Errorf("got %v, want FailedError around CorruptError", err)
 	}
@@ -179,7 +178,7 @@ func TestDamageWhileRunningEndsService(t *testing.T) {
 	}
 }
 
-// TestFlippedBitInSnapshot: found, or without effect on what raft is told.
+// A flipped bit is either detected or does not change the metadata that Raft sees.
 func TestFlippedBitInSnapshot(t *testing.T) {
 	dir := t.TempDir()
 	snap := take(t, openSnapshots(t, dir), 20, strings.Repeat("state", 40))
@@ -189,9 +188,9 @@ func TestFlippedBitInSnapshot(t *testing.T) {
 	}
 	r := rand.New(rand.NewPCG(3, 4))
 	for _, name := range []string{metaFile, stateFile} {
-		whole, _ := os.ReadFile(filepath.Join(snap, name))
+		intact, _ := os.ReadFile(filepath.Join(snap, name))
 		for range 150 {
-			b := bytes.Clone(whole)
+			b := bytes.Clone(intact)
 			b[r.IntN(len(b))] ^= 1 << r.IntN(8)
 			os.WriteFile(filepath.Join(snap, name), b, 0o600)
 			s, err := OpenSnapshots(dir, nil, nil)
@@ -199,8 +198,8 @@ func TestFlippedBitInSnapshot(t *testing.T) {
 				continue
 			}
 			got, _ := s.List()
-			diff(t, name+": damage went unnoticed", got, want)
+			diff(t, name+": corruption was not detected", got, want)
 		}
-		os.WriteFile(filepath.Join(snap, name), whole, 0o600)
+		os.WriteFile(filepath.Join(snap, name), intact, 0o600)
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// TestSnapshotWithoutRoom is given up, before it begins or in the middle, and
-// costs neither what there was nor the service.
-func TestSnapshotWithoutRoom(t *testing.T) {
+// A snapshot fails if space is short at its start or while it is written. Older snapshots remain, and the storage stays
+// in service.
+func TestSnapshotWithoutSpaceFailsHarmlessly(t *testing.T) {
 	dir := t.TempDir()
 	s := openSnapshots(t, dir)
 	take(t, s, 5, "small")
@@ -23,9 +23,9 @@ func TestSnapshotWithoutRoom(t *testing.T) {
 		return nil
 	})
 	if _, err := s.Create(1, 9, 3, conf, 1, nil); !is[*NoRoomError](err) {
-		t.Errorf("without any room: %v", err)
+		t.Errorf("Create without space = %v, want NoRoomError", err)
 	}
-	left = 3 // to begin, and for two MiB
+	left = 3 // one check at the start, and one for each of two MiB
 	k, err := s.Create(1, 9, 3, conf, 1, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +48,6 @@ func TestSnapshotWithoutRoom(t *testing.T) {
 	}
 }
 
-// TestIsFull: a write that found no space, and nothing else.
 func TestIsFull(t *testing.T) {
 	path := func(op string, err error) error {
 		return &FailedError{Op: "append", Err: fmt.Errorf("raft.db: %w", &fs.PathError{Op: op, Path: "raft.db", Err: err})}
@@ -69,7 +68,7 @@ func TestIsFull(t *testing.T) {
 		{nil, false},
 	} {
 		if got := IsFull(test.err); got != test.want {
-			t.Errorf("%v: %v", test.err, got)
+			t.Errorf("IsFull(%v) = %v, want %v", test.err, got, test.want)
 		}
 	}
 }
@@ -80,6 +79,6 @@ func TestFreeSpace(t *testing.T) {
 		t.Errorf("%d of %d, %v", free, size, err)
 	}
 	if _, _, err := FreeSpace("/nowhere/at/all"); err == nil {
-		t.Error("free space of what is not there")
+		t.Error("FreeSpace of a missing directory succeeded")
 	}
 }

@@ -1,3 +1,12 @@
+// Package logstore is a node's durable storage: the Raft log and stable store, the snapshots, and the identity file.
+// Start with [Open].
+//
+// [Store] wraps raft-boltdb. It adds a CRC32C to every entry and stable value, and writes the commit index atomically
+// with each append. [Snapshots] is a checksummed snapshot store. Both may share one [Health], which fails all
+// operations after the first error and reports how long the oldest operation has been running.
+//
+// hashicorp/raft panics if certain store calls fail, so it must be given [Store.ForRaft] rather than the Store.
+// DESIGN.md explains this, and the order in which a node opens, checks and replays its files.
 package logstore
 
 import (
@@ -11,36 +20,37 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 )
 
 // logFile is the name of the database in the data directory.
 const logFile = "raft.db"
 
-// Config is what Open takes. The zero value is fit for use.
+// Config configures [Open]. The zero value is valid.
 type Config struct {
-	// Logger gets a line when the storage goes out of service; nil means silence.
+	// Logger reports when the storage goes out of service. It may be nil.
 	Logger hclog.Logger
-	// Health is shared with Snapshots; nil makes one of the store's own.
+	// Health is the Health shared with Snapshots. If it is nil, the Store creates its own.
 	Health *Health
-	// Backend opens the database at path; nil means OpenBolt. Tests put faults here.
+	// Backend opens the database at path. The default is OpenBolt; tests replace it to inject faults.
 	Backend func(path string) (Backend, error)
-	// OnVote is called after raft's vote of a term is durable and before raft sends
-	// it: the place to write Identity.VoteTerm. An error ends the storage. nil: none.
+	// OnVote, if set, is called after a vote is durable and before Raft sends it. Use it to write Identity.VoteTerm. An
+	// error takes the storage out of service.
 	OnVote func(term uint64) error
 }
 
-// Store is raft's log and stable store with checksums, a commit index and an
-// end of service at the first error. Safe for concurrent use. Hand raft the
-// value of ForRaft, not the Store.
+// Store is a Raft log store and stable store with checksums and a persistent commit index. The first error takes it out
+// of service. It is safe for concurrent use. Give Raft the result of ForRaft, not the Store itself.
 type Store struct {
 	path   string
 	log    hclog.Logger
 	health *Health
 	db     Backend
 	onVote func(term uint64) error
-	commit atomic.Uint64 // staged, to ride with the next append
+	commit atomic.Uint64 // staged commit index, written with the next append
 
-	writing chan struct{} // see lockEntries; waiting for a mutex would stop virtual time in tests
+	// writing is the lock behind lockEntries. It is a channel because waiting for a mutex stops virtual time in tests.
+	writing chan struct{}
 }
 
 var (
@@ -48,10 +58,11 @@ var (
 	_ raft.StableStore            = (*Store)(nil)
 )
 
-// Open opens or makes raft.db in dir, which must exist, and reads all of it:
-// structure, entries and values. What is damaged is a *CorruptError.
+// Open opens or creates raft.db in dir, which must exist. It verifies the structure, all entries and all values, and
+// returns a *CorruptError if any is invalid.
 func Open(dir string, cfg Config) (*Store, error) {
-	s := &Store{path: filepath.Join(dir, logFile), log: cfg.Logger, health: cfg.Health, onVote: cfg.OnVote, writing: make(chan struct{}, 1)}
+	s := &Store{path: filepath.Join(dir, logFile), log: cfg.Logger, health: cfg.Health, onVote: cfg.OnVote,
+		writing: make(chan struct{}, 1)}
 	if s.log == nil {
 		s.log = hclog.NewNullLogger()
 	}
@@ -70,18 +81,18 @@ func Open(dir string, cfg Config) (*Store, error) {
 	if err := s.Verify(); err != nil {
 		return nil, errors.Join(cause(err), s.Close())
 	}
-	commit, err := s.GetCommitIndex() // what the next append would else forget
+	commit, err := s.GetCommitIndex() // otherwise the next append would reset it
 	if err != nil {
 		return nil, errors.Join(cause(err), s.Close())
 	}
 	s.commit.Store(commit)
 	if err := SyncDir(dir); err != nil {
-		return nil, errors.Join(err, s.Close()) // else a second try would wait for the lock of the first
+		return nil, errors.Join(err, s.Close()) // closing releases the file lock for a retry
 	}
 	return s, nil
 }
 
-// cause takes a *FailedError off: at the opening, storage was never in service.
+// cause unwraps a *FailedError. Open uses it because the storage has not been in service yet.
 func cause(err error) error {
 	if f := (*FailedError)(nil); errors.As(err, &f) {
 		return f.Err
@@ -89,8 +100,8 @@ func cause(err error) error {
 	return err
 }
 
-// Close releases the database. After a failure that was a panic of the
-// database nothing is released, since its locks may be held; the process has to end.
+// Close closes the database. After a panic in the database it does nothing, because bbolt's locks may still be held;
+// the process must then exit.
 func (s *Store) Close() error {
 	if p := (*panicError)(nil); errors.As(s.health.Err(), &p) {
 		return nil
@@ -104,7 +115,7 @@ func (s *Store) Path() string { return s.path }
 // Health returns the state of the storage.
 func (s *Store) Health() *Health { return s.health }
 
-// do runs one operation on the database and logs the one that ends its service.
+// do runs one database operation, and logs it if it takes the storage out of service.
 func (s *Store) do(op string, fn func() error) error {
 	was := s.health.Err()
 	err := s.health.do(op, func() error {
@@ -114,7 +125,7 @@ func (s *Store) do(op string, fn func() error) error {
 		}
 		return err
 	})
-	if was == nil && err != nil && !benign(err) {
+	if was == nil && err != nil && !isNotFound(err) {
 		s.log.Error("storage out of service", "op", op, "file", s.path, "error", cause(err))
 	}
 	return err
@@ -132,7 +143,7 @@ func (s *Store) LastIndex() (index uint64, err error) {
 	return index, err
 }
 
-// GetLog reads and verifies the entry at index. raft.ErrLogNotFound says that there is none.
+// GetLog reads and verifies the entry at index. It returns raft.ErrLogNotFound if there is none.
 func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	_, err := s.read(index, l)
 	return err
@@ -140,13 +151,13 @@ func (s *Store) GetLog(index uint64, l *raft.Log) error {
 
 func (s *Store) read(index uint64, l *raft.Log) (commit uint64, err error) {
 	err = s.do("read log entry", func() error {
-		var entry raft.Log // fresh: the decoder would write into slices that l already has
+		var entry raft.Log // decoding into l would overwrite its existing slices
 		if err := s.db.GetLog(index, &entry); errors.Is(err, raft.ErrLogNotFound) {
 			return err
 		} else if err != nil {
 			return &CorruptError{File: s.path, Index: index, Err: err}
 		}
-		if commit, err = unsealLog(&entry, index); err != nil {
+		if commit, err = stripTrailer(&entry, index); err != nil {
 			return &CorruptError{File: s.path, Index: index, Err: err}
 		}
 		*l = entry
@@ -158,17 +169,15 @@ func (s *Store) read(index uint64, l *raft.Log) (commit uint64, err error) {
 // StoreLog appends one entry.
 func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends the entries and the staged commit index in one synced
-// transaction. The entries of the caller are not changed.
+// StoreLogs appends the entries and the staged commit index in one synced transaction. It does not modify logs.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	defer s.lockEntries()()
 	return s.do("append", func() error {
-		return s.wrap(s.db.StoreLogs(sealLogs(logs, s.commit.Load())))
+		return s.wrap(s.db.StoreLogs(withTrailers(logs, s.commit.Load())))
 	})
 }
 
-// Replace puts other data into the entry at index; all else in it stays. It
-// is for recovery by hand: no raft may be running.
+// Replace replaces the data of the entry at index. It is for manual recovery; Raft must not be running.
 func (s *Store) Replace(index uint64, data []byte) error {
 	var l raft.Log
 	commit, err := s.read(index, &l)
@@ -176,7 +185,7 @@ func (s *Store) Replace(index uint64, data []byte) error {
 		return err
 	}
 	l.Data = data
-	return s.do("replace", func() error { return s.wrap(s.db.StoreLogs(sealLogs([]*raft.Log{&l}, commit))) })
+	return s.do("replace", func() error { return s.wrap(s.db.StoreLogs(withTrailers([]*raft.Log{&l}, commit))) })
 }
 
 // DeleteRange deletes the entries from lo to hi, both included.
@@ -185,8 +194,7 @@ func (s *Store) DeleteRange(lo, hi uint64) error {
 	return s.do("delete log entries", func() error { return s.wrap(s.db.DeleteRange(lo, hi)) })
 }
 
-// StageCommitIndex has index written with the next append. A lower one than
-// staged before changes nothing: what was committed stays so.
+// StageCommitIndex sets the commit index to write with the next append. It ignores an index below the staged one.
 func (s *Store) StageCommitIndex(index uint64) error {
 	for {
 		old := s.commit.Load()
@@ -208,20 +216,20 @@ func (s *Store) GetCommitIndex() (uint64, error) {
 	return min(commit, last), err
 }
 
-// Set stores value under key, synced.
+// Set durably stores value under key.
 func (s *Store) Set(key, value []byte) error {
-	return s.do("store value", func() error { return s.wrap(s.db.Set(key, sealValue(key, value))) })
+	return s.do("store value", func() error { return s.wrap(s.db.Set(key, encodeValue(key, value))) })
 }
 
-// Get reads and verifies the value under key. Where there is none the error is
-// raftboltdb.ErrKeyNotFound itself, since raft compares its text.
+// Get reads and verifies the value under key. If there is none, it returns raftboltdb.ErrKeyNotFound unwrapped, because
+// Raft compares the error's text.
 func (s *Store) Get(key []byte) (value []byte, err error) {
 	err = s.do("read value", func() error {
-		sealed, err := s.db.Get(key)
+		stored, err := s.db.Get(key)
 		if err != nil {
 			return err
 		}
-		if value, err = unsealValue(key, sealed); err != nil {
+		if value, err = decodeValue(key, stored); err != nil {
 			return &CorruptError{File: s.path, Key: string(key), Err: err}
 		}
 		return nil
@@ -253,7 +261,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// wrap names the file in an error of the database.
+// wrap adds the file's path to a database error.
 func (s *Store) wrap(err error) error {
 	if err == nil {
 		return nil
@@ -261,24 +269,23 @@ func (s *Store) wrap(err error) error {
 	return fmt.Errorf("%s: %w", s.path, err)
 }
 
-// Sizes are figures of the database for metrics.
+// Sizes holds database statistics for metrics.
 type Sizes struct {
-	// FileBytes is the length of the file; holes count.
+	// FileBytes is the length of the file, including sparse regions.
 	FileBytes int64
-	// FreePages and PendingPages are pages that can be used again, at once or after open reads end.
+	// FreePages can be reused now, and PendingPages once the open read transactions finish.
 	FreePages, PendingPages int
 	// FreeBytes is the size of the free pages.
 	FreeBytes int64
-	// Writes counts writes to the file, WriteTime is how long they and the
-	// flushes to the disk took in all. Both begin at 0 when the file is opened or
-	// replaced by a smaller one.
+	// Writes counts writes to the file, and WriteTime is their total duration, including syncs. Both restart at 0 when
+	// the file is opened or compacted.
 	Writes    uint64
 	WriteTime time.Duration
-	// OpenReads are the reads of the file that are under way.
+	// OpenReads is the number of open read transactions.
 	OpenReads int
 }
 
-// Sizes returns the figures as they are now.
+// Sizes returns the current statistics.
 func (s *Store) Sizes() (Sizes, error) {
 	var z Sizes
 	info, err := os.Stat(s.path)
@@ -292,4 +299,50 @@ func (s *Store) Sizes() (Sizes, error) {
 		z.Writes, z.WriteTime, z.OpenReads = uint64(st.TxStats.GetWrite()), st.TxStats.GetWriteTime(), st.OpenTxN
 	}
 	return z, nil
+}
+
+// Backend is the database underneath a Store. Tests replace it with one from package faulty, to inject errors, delays
+// and hangs or to lose unsynced writes.
+//
+// A write that returns nil is durable and atomic. For missing data, GetLog returns raft.ErrLogNotFound and Get returns
+// raftboltdb.ErrKeyNotFound. The caller owns the returned slices.
+type Backend interface {
+	raft.LogStore
+	// Set stores a value under key.
+	Set(key, value []byte) error
+	// Get returns the value under key.
+	Get(key []byte) ([]byte, error)
+	// Close releases the database.
+	Close() error
+}
+
+// statsBackend is a Backend that provides bbolt's statistics.
+type statsBackend interface{ Stats() bbolt.Stats }
+
+// SaveCommitIndex durably records that the entry at index is committed, unless that is already on disk. It rewrites the
+// last entry with the new commit index, which keeps the file readable by older releases.
+func (s *Store) SaveCommitIndex(index uint64) error {
+	if err := s.StageCommitIndex(index); err != nil {
+		return err
+	}
+	defer s.lockEntries()()
+	last, err := s.LastIndex()
+	if err != nil || last == 0 {
+		return err
+	}
+	var l raft.Log
+	stored, err := s.read(last, &l)
+	if err != nil || stored >= index {
+		return err
+	}
+	return s.do("store commit index", func() error {
+		return s.wrap(s.db.StoreLogs(withTrailers([]*raft.Log{&l}, s.commit.Load())))
+	})
+}
+
+// lockEntries excludes other writes and deletions of entries, so that SaveCommitIndex cannot restore an entry that Raft
+// has removed.
+func (s *Store) lockEntries() (unlock func()) {
+	s.writing <- struct{}{}
+	return func() { <-s.writing }
 }

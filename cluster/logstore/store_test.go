@@ -9,7 +9,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-func TestEntriesComeBackAsTheyWere(t *testing.T) {
+func TestEntriesRoundTripAcrossReopen(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	logs := entries(1, 30)
@@ -60,7 +60,7 @@ func TestStableValues(t *testing.T) {
 	}
 }
 
-func TestCommitIndexRidesWithAppends(t *testing.T) {
+func TestCommitIndexIsWrittenWithAppends(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, Config{})
 	check := func(s *Store, what string, want uint64) {
@@ -131,7 +131,7 @@ func TestReplayStopsAtCommitIndex(t *testing.T) {
 	diff(t, "replayed", got, []uint64{3, 5, 6, 7, 8})
 }
 
-func TestContinuity(t *testing.T) {
+func TestCheckContinuityFindsGapAfterSnapshot(t *testing.T) {
 	s := open(t, t.TempDir(), Config{})
 	mustStore(t, s, entries(1, 5))
 	mustStore(t, s, entries(20, 5))
@@ -147,7 +147,7 @@ func TestContinuity(t *testing.T) {
 	}
 }
 
-func TestVoteIsReported(t *testing.T) {
+func TestOnVoteIsCalledForEachVote(t *testing.T) {
 	var terms []uint64
 	s := open(t, t.TempDir(), Config{OnVote: func(term uint64) error {
 		if terms = append(terms, term); term == 9 {

@@ -9,13 +9,13 @@ import (
 	"slices"
 )
 
-// A page of bbolt, internal/common/page.go, in host order: a head of its number (8
-// bytes), kind and number of elements (2 each) and how many more pages belong to it
-// (4); then elements of 16 bytes; then, without a gap, what the elements are of. A
-// leaf's element is flags, place, size of the key and of the value (4 each), a
-// branch's is place, size of the key (4 each) and the page that it leads to (8). Places
-// count from the element. The free list has page numbers of 8 bytes instead, and where
-// they are too many for the head their number before them.
+// The layout of a bbolt page (internal/common/page.go), in host byte order. The header has the page id (8 bytes), the
+// type (2), the element count (2) and the overflow page count (4). Elements of 16 bytes follow, and then their keys and
+// values, without gaps.
+//
+// A leaf element has flags, offset, key size and value size (4 bytes each). A branch element has offset, key size (4
+// each) and child page id (8). Offsets are relative to the element. A free list page holds page ids (8 each) instead,
+// preceded by their count if that does not fit in the header.
 const (
 	pageHead    = 16
 	elementSize = 16
@@ -25,26 +25,25 @@ const (
 	leafPage     = 0x02
 	freeListPage = 0x10
 
-	bucketElement  = 0x01          // flag of a leaf's element: its value is a bucket
-	bucketHead     = 16            // of that value: its first page or 0, and a sequence
-	manyFree       = 0xFFFF        // in the head: the number stands before the list
-	noFreeList     = ^uint64(0)    // in a meta page
-	firstPage      = 2             // behind the meta pages
-	maxTreeDepth   = 64            // of 2^64 pages with two children each
-	wholePageBytes = 16 << 10      // larger ones are read in parts, without their values
-	maxKey         = 32768         // bbolt.MaxKeySize
-	maxValue       = (1 << 31) - 2 // bbolt.MaxValueSize
+	bucketElement = 0x01          // leaf element flag: the value is a bucket
+	bucketHead    = 16            // size of a bucket header: root page id (0 if inline) and sequence
+	manyFree      = 0xFFFF        // element count that means the real count precedes the free list
+	noFreeList    = ^uint64(0)    // free list page id that means there is none
+	firstPage     = 2             // first page after the meta pages
+	maxTreeDepth  = 64            // enough for 2^64 pages with two children each
+	fullReadMax   = 16 << 10      // larger pages are read piecewise, skipping their values
+	maxKey        = 32768         // bbolt.MaxKeySize
+	maxValue      = (1 << 31) - 2 // bbolt.MaxValueSize
 )
 
-// tree checks the pages of a database, without bbolt: by sizes and places that are
-// damaged it reads where there is nothing, on goroutines whose faults end the process,
-// or goes round and takes memory until there is none. Whatever is damaged but for the
-// bytes of keys' values, which have checksums, is found here.
+// tree validates a database's pages without using bbolt. Given corrupt sizes or offsets, bbolt reads out of bounds in
+// goroutines whose faults crash the process, or loops until memory runs out. tree finds any corruption except in
+// values, which have their own checksums.
 type tree struct {
 	file     io.ReaderAt
 	pageSize uint64
-	end      uint64   // of the pages
-	seen     []uint64 // a bit for each page
+	end      uint64   // number of pages
+	seen     []uint64 // bitmap of the pages visited
 }
 
 // checkTree checks all pages of the newest transaction.
@@ -56,7 +55,7 @@ func checkTree(file io.ReaderAt, m meta) error {
 	if m.freeList == noFreeList {
 		return nil
 	}
-	if err := t.free(m.freeList); err != nil {
+	if err := t.checkFreeList(m.freeList); err != nil {
 		return fmt.Errorf("free list: %w", err)
 	}
 	for id := uint64(firstPage); id < t.end; id++ {
@@ -67,7 +66,7 @@ func checkTree(file io.ReaderAt, m meta) error {
 	return nil
 }
 
-// mark notes that pages are of use, or free, which none is twice.
+// mark records a run of pages as used or free. Marking a page twice is an error.
 func (t *tree) mark(id, pages uint64) error {
 	if id < firstPage || id >= t.end || pages > t.end-id {
 		return fmt.Errorf("page %d with %d overflow pages lies beyond the last, %d", id, pages-1, t.end-1)
@@ -82,15 +81,15 @@ func (t *tree) mark(id, pages uint64) error {
 	return nil
 }
 
-// page is a page that was read, or enough of it.
+// page is a decoded page header.
 type page struct {
-	id    uint64
-	kind  uint16
-	count int
-	more  uint64 // pages that belong to it
+	id       uint64
+	kind     uint16
+	count    int
+	overflow uint64 // number of overflow pages
 }
 
-// head reads the head of a page and marks it.
+// head reads a page's header and marks the page.
 func (t *tree) head(id uint64) (page, error) {
 	if id < firstPage || id >= t.end {
 		return page{}, fmt.Errorf("page %d lies beyond the last, %d", id, t.end-1)
@@ -103,7 +102,7 @@ func (t *tree) head(id uint64) (page, error) {
 	if p.id != id {
 		return page{}, fmt.Errorf("page %d has the id %d", id, p.id)
 	}
-	return p, t.mark(id, 1+p.more)
+	return p, t.mark(id, 1+p.overflow)
 }
 
 func pageOf(b []byte) page {
@@ -116,18 +115,18 @@ func (t *tree) read(b []byte, at uint64) error {
 	return err
 }
 
-// element is one of a branch or leaf. value is of a bucket's, else nil.
+// element is an entry of a branch or leaf page. value is set only for buckets.
 type element struct {
 	key, value []byte
 	bucket     bool
 	child      uint64
 }
 
-// leafRule checks an element of a leaf, of a bucket's or of the root.
+// leafRule validates one leaf element. The root and each bucket have their own rule.
 type leafRule func(t *tree, e element, depth int) error
 
-// walk checks the pages from one on. Their keys begin at low, if that is not nil, and end
-// before high.
+// walk validates the subtree at page id. Its first key must equal low, and all keys must be below high. A nil limit is
+// not checked.
 func (t *tree) walk(id uint64, depth int, low, high []byte, rule leafRule) error {
 	if depth > maxTreeDepth {
 		return fmt.Errorf("page %d is %d pages from the root", id, depth)
@@ -136,18 +135,18 @@ func (t *tree) walk(id uint64, depth int, low, high []byte, rule leafRule) error
 	if err != nil {
 		return err
 	}
-	if p.count == 0 && (p.kind != leafPage || depth > 0 || p.more > 0) {
-		return fmt.Errorf("page %d is empty", id) // but for an empty bucket
+	if p.count == 0 && (p.kind != leafPage || depth > 0 || p.overflow > 0) {
+		return fmt.Errorf("page %d is empty", id) // only the root of an empty bucket may be
 	}
-	size := (1 + p.more) * t.pageSize
+	size := (1 + p.overflow) * t.pageSize
 	elements, used, err := elementsOf(p, size, func(b []byte, at uint64) error { return t.read(b, id*t.pageSize+at) })
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
-	if least := (used + t.pageSize - 1) / t.pageSize; 1+p.more != max(least, 1) && 1+p.more != used/t.pageSize+1 {
-		return fmt.Errorf("page %d has %d overflow pages for %d bytes", id, p.more, used)
+	if least := (used + t.pageSize - 1) / t.pageSize; 1+p.overflow != max(least, 1) && 1+p.overflow != used/t.pageSize+1 {
+		return fmt.Errorf("page %d has %d overflow pages for %d bytes", id, p.overflow, used)
 	}
-	if err := inOrder(elements, low, high); err != nil {
+	if err := checkOrder(elements, low, high); err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
 	for i, e := range elements {
@@ -168,13 +167,13 @@ func (t *tree) walk(id uint64, depth int, low, high []byte, rule leafRule) error
 	return nil
 }
 
-// inOrder checks that keys rise, up to high, and that the first is low itself: bbolt writes a
-// page's first key into its branch (node.spill), and finds it there by that key alone.
-func inOrder(elements []element, low, high []byte) error {
+// checkOrder checks that the keys increase, stay below high, and begin exactly at low. bbolt copies a page's first key
+// into its parent (node.spill), and later finds the page there by that key alone.
+func checkOrder(elements []element, low, high []byte) error {
 	for i, e := range elements {
 		switch {
 		case i == 0 && low != nil && !bytes.Equal(e.key, low):
-			return errors.New("its first key is not the one that leads to it")
+			return errors.New("first key differs from the key in the parent page")
 		case i > 0 && bytes.Compare(e.key, elements[i-1].key) <= 0,
 			high != nil && bytes.Compare(e.key, high) >= 0:
 			return fmt.Errorf("key %d is out of order", i)
@@ -183,22 +182,21 @@ func inOrder(elements []element, low, high []byte) error {
 	return nil
 }
 
-// elementsOf reads the elements of a page and their keys, and returns how many bytes of
-// it are used.
+// elementsOf reads a page's elements and keys, and returns the number of bytes in use.
 func elementsOf(p page, size uint64, read func([]byte, uint64) error) (elements []element, used uint64, err error) {
 	if p.kind != branchPage && p.kind != leafPage {
-		return nil, 0, fmt.Errorf("it is of kind %#x", p.kind)
+		return nil, 0, fmt.Errorf("unexpected page type %#x", p.kind)
 	}
 	heads := uint64(p.count) * elementSize
 	if pageHead+heads > size {
-		return nil, 0, fmt.Errorf("%d elements are more than it holds", p.count)
+		return nil, 0, fmt.Errorf("%d elements do not fit in the page", p.count)
 	}
-	if size <= wholePageBytes {
-		whole := make([]byte, size)
-		if err := read(whole, 0); err != nil {
+	if size <= fullReadMax {
+		content := make([]byte, size)
+		if err := read(content, 0); err != nil {
 			return nil, 0, err
 		}
-		read = func(b []byte, at uint64) error { copy(b, whole[at:]); return nil }
+		read = func(b []byte, at uint64) error { copy(b, content[at:]); return nil }
 	}
 	raw := make([]byte, heads)
 	if err := read(raw, pageHead); err != nil {
@@ -219,10 +217,10 @@ func elementsOf(p page, size uint64, read func([]byte, uint64) error) (elements 
 		} else {
 			at, key, e.child = order.Uint32(b), order.Uint32(b[4:]), order.Uint64(b[8:])
 		}
-		begins := uint64(pageHead+i*elementSize) + uint64(at)
+		start := uint64(pageHead+i*elementSize) + uint64(at)
 		switch {
-		case begins != used:
-			return nil, 0, fmt.Errorf("element %d lies at %d, and the one before it ends at %d", i, begins, used)
+		case start != used:
+			return nil, 0, fmt.Errorf("element %d lies at %d, and the one before it ends at %d", i, start, used)
 		case key == 0 || key > maxKey || value > maxValue || used+uint64(key)+uint64(value) > size:
 			return nil, 0, fmt.Errorf("element %d has a key of %d bytes and a value of %d, which do not fit", i, key, value)
 		}
@@ -231,7 +229,7 @@ func elementsOf(p page, size uint64, read func([]byte, uint64) error) (elements 
 			return nil, 0, err
 		}
 		if e.bucket {
-			e.value = make([]byte, min(uint64(value), 64<<10)) // one within its value is less than a page
+			e.value = make([]byte, min(uint64(value), 64<<10)) // an inline bucket is smaller than a page
 			if err := read(e.value, used+uint64(key)); err != nil {
 				return nil, 0, err
 			}
@@ -241,13 +239,13 @@ func elementsOf(p page, size uint64, read func([]byte, uint64) error) (elements 
 	return elements, used, nil
 }
 
-// The buckets of raft-boltdb, and what is in the one for values.
+// The buckets that raft-boltdb creates, and the keys allowed in the stable store's bucket.
 var (
 	bucketNames = []string{"conf", "logs"}
 	valueNames  = []string{string(keyCurrentTerm), string(keyVoteCand), string(keyVoteTerm), string(keyOwner)}
 )
 
-// rootLeaf checks a bucket.
+// rootLeaf validates an element of the root, which must be a known bucket.
 func rootLeaf(t *tree, e element, _ int) error {
 	name := string(e.key)
 	if !e.bucket || !slices.Contains(bucketNames, name) {
@@ -263,20 +261,20 @@ func rootLeaf(t *tree, e element, _ int) error {
 	if first := binary.NativeEndian.Uint64(e.value); first != 0 {
 		return t.walk(first, 0, nil, nil, rule)
 	}
-	if err := inline(t, e.value[bucketHead:], rule); err != nil {
+	if err := checkInline(t, e.value[bucketHead:], rule); err != nil {
 		return fmt.Errorf("bucket %s: %w", name, err)
 	}
 	return nil
 }
 
-// inline checks the page of a bucket that is so small that it lies in the bucket's value.
-func inline(t *tree, b []byte, rule leafRule) error {
+// checkInline validates an inline bucket, whose page is stored inside the bucket's value.
+func checkInline(t *tree, b []byte, rule leafRule) error {
 	if len(b) < pageHead {
 		return errors.New("cut short")
 	}
 	p := pageOf(b)
-	if p.kind != leafPage || p.more != 0 || p.id != 0 {
-		return fmt.Errorf("page %d of kind %#x with %d overflow pages", p.id, p.kind, p.more)
+	if p.kind != leafPage || p.overflow != 0 || p.id != 0 {
+		return fmt.Errorf("page %d of kind %#x with %d overflow pages", p.id, p.kind, p.overflow)
 	}
 	elements, used, err := elementsOf(p, uint64(len(b)), func(to []byte, at uint64) error { copy(to, b[at:]); return nil })
 	if err != nil {
@@ -285,7 +283,7 @@ func inline(t *tree, b []byte, rule leafRule) error {
 	if used != uint64(len(b)) {
 		return fmt.Errorf("%d bytes, of which %d are used", len(b), used)
 	}
-	if err := inOrder(elements, nil, nil); err != nil {
+	if err := checkOrder(elements, nil, nil); err != nil {
 		return err
 	}
 	for _, e := range elements {
@@ -297,7 +295,7 @@ func inline(t *tree, b []byte, rule leafRule) error {
 }
 
 func logLeaf(_ *tree, e element, _ int) error {
-	if e.bucket || len(e.key) != 8 { // an index
+	if e.bucket || len(e.key) != 8 { // a log index has 8 bytes
 		return fmt.Errorf("%.40q is not a log index", e.key)
 	}
 	return nil
@@ -310,14 +308,14 @@ func valueLeaf(_ *tree, e element, _ int) error {
 	return nil
 }
 
-// free checks the free list and marks the pages in it.
-func (t *tree) free(id uint64) error {
+// checkFreeList validates the free list and marks its pages.
+func (t *tree) checkFreeList(id uint64) error {
 	p, err := t.head(id)
 	if err != nil {
 		return err
 	}
 	if p.kind != freeListPage {
-		return fmt.Errorf("page %d is of kind %#x", id, p.kind)
+		return fmt.Errorf("page %d has unexpected type %#x", id, p.kind)
 	}
 	at, count := id*t.pageSize+pageHead, uint64(p.count)
 	if count == manyFree {
@@ -327,23 +325,23 @@ func (t *tree) free(id uint64) error {
 		}
 		at, count = at+pageIDSize, binary.NativeEndian.Uint64(b[:])
 	}
-	if room := (id+1+p.more)*t.pageSize - at; count > room/pageIDSize {
-		return fmt.Errorf("%d pages are more than it holds", count)
+	if capacity := (id+1+p.overflow)*t.pageSize - at; count > capacity/pageIDSize {
+		return fmt.Errorf("%d page ids do not fit in the page", count)
 	}
 	list := make([]byte, count*pageIDSize)
 	if err := t.read(list, at); err != nil {
 		return err
 	}
-	before := uint64(0)
+	previous := uint64(0)
 	for i := range count {
 		free := binary.NativeEndian.Uint64(list[i*pageIDSize:])
-		if free <= before {
-			return fmt.Errorf("page %d comes after page %d", free, before)
+		if free <= previous {
+			return fmt.Errorf("page %d comes after page %d", free, previous)
 		}
 		if err := t.mark(free, 1); err != nil {
 			return err
 		}
-		before = free
+		previous = free
 	}
 	return nil
 }

@@ -8,43 +8,42 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// The names of raft's stable values, raft.go and api.go of hashicorp/raft.
+// The keys of Raft's stable values, from raft.go and api.go in hashicorp/raft.
 var (
 	keyCurrentTerm = []byte("CurrentTerm")
 	keyVoteTerm    = []byte("LastVoteTerm")
 	keyVoteCand    = []byte("LastVoteCand")
 )
 
-// Verify reads every entry and raft's stable values, and returns the first
-// damage as a *FailedError around a *CorruptError. Gaps in the log are fine
-// here: raft leaves one where a snapshot of the leader jumped over entries.
+// Verify reads every entry and Raft's stable values. It returns the first corruption as a *FailedError that wraps a
+// *CorruptError. Gaps in the log are allowed, because installing a leader's snapshot can leave one.
 func (s *Store) Verify() error {
 	first, last, err := s.bounds()
 	if err != nil {
 		return err
 	}
-	// The last one first: a damaged key must not make us count to 2^63.
+	// Check the last entry first: a corrupt last key could make the loop below count to 2^63.
 	if last > 0 {
 		if _, err := s.read(last, new(raft.Log)); err != nil {
-			return s.lost(last, err)
+			return s.notFoundIsCorrupt(last, err)
 		}
 	}
 	if first > 0 {
 		if _, err := s.read(first, new(raft.Log)); err != nil {
-			return s.lost(first, err)
+			return s.notFoundIsCorrupt(first, err)
 		}
 	}
 	for i := first + 1; i < last; i++ {
-		if _, err := s.read(i, new(raft.Log)); err != nil && !benign(err) {
+		if _, err := s.read(i, new(raft.Log)); err != nil && !isNotFound(err) {
 			return err
 		}
 	}
 	return s.verifyValues()
 }
 
-// lost turns "not found" for an index that the database itself named into damage.
-func (s *Store) lost(index uint64, err error) error {
-	if !benign(err) {
+// notFoundIsCorrupt treats "not found" as corruption, for an index that the database reported as its first or last.
+func (s *Store) notFoundIsCorrupt(index uint64, err error) error {
+	if !isNotFound(err) {
 		return err
 	}
 	return s.health.Fail("verify", &CorruptError{File: s.path, Index: index, Err: errors.New("not found by its index")})
@@ -52,12 +51,12 @@ func (s *Store) lost(index uint64, err error) error {
 
 func (s *Store) verifyValues() error {
 	for _, key := range [][]byte{keyCurrentTerm, keyVoteTerm} {
-		if _, err := s.GetUint64(key); err != nil && !benign(err) {
+		if _, err := s.GetUint64(key); err != nil && !isNotFound(err) {
 			return err
 		}
 	}
 	for _, key := range [][]byte{keyVoteCand, keyOwner} {
-		if _, err := s.Get(key); err != nil && !benign(err) {
+		if _, err := s.Get(key); err != nil && !isNotFound(err) {
 			return err
 		}
 	}
@@ -72,10 +71,9 @@ func (s *Store) bounds() (first, last uint64, err error) {
 	return first, last, err
 }
 
-// CheckContinuity returns a *GapError where an entry after the snapshot index
-// is missing: with an older snapshot in place of a damaged one, or with no
-// snapshot at all, the log may not reach back far enough. Call it before raft
-// starts: raft panics on such a gap.
+// CheckContinuity returns a *GapError if an entry after the snapshot index is missing. That can happen after falling
+// back from a corrupt snapshot to an older one or to none. Call it before Raft starts, because Raft panics on such a
+// gap.
 func (s *Store) CheckContinuity(snapshot uint64) error {
 	_, last, err := s.bounds()
 	if err != nil {
@@ -94,10 +92,9 @@ func (s *Store) CheckContinuity(snapshot uint64) error {
 	return nil
 }
 
-// Replay calls apply with each command from after the snapshot index up to the
-// persisted commit index, in order, and returns the index reached. A node that
-// starts cut off serves this state. It stands in for raft's own replay under
-// RestoreCommittedLogs, which forgets the cluster's configuration; see DESIGN.md.
+// Replay calls apply, in order, for each command after the snapshot index up to the persisted commit index, and returns
+// the last index reached. A node that starts without quorum serves this state. Replay replaces Raft's own replay
+// (RestoreCommittedLogs), which loses the cluster configuration; see DESIGN.md.
 func (s *Store) Replay(snapshot uint64, apply func(*raft.Log) error) (uint64, error) {
 	commit, err := s.GetCommitIndex()
 	if err != nil {
@@ -121,7 +118,8 @@ func (s *Store) Replay(snapshot uint64, apply func(*raft.Log) error) (uint64, er
 // keyOwner is the stable value that ties the log to an identity.
 var keyOwner = []byte("floe.owner")
 
-// History returns what CheckHistory compares with the identity. snapshot is the index of the newest readable snapshot, 0 for none.
+// History returns the values that CheckHistory compares with the identity. snapshot is the index of the newest readable
+// snapshot, or 0.
 func (s *Store) History(snapshot uint64) (History, error) {
 	h := History{Snapshot: snapshot}
 	var err error
@@ -139,5 +137,5 @@ func (s *Store) History(snapshot uint64) (History, error) {
 	return h, nil
 }
 
-// SetOwner ties the log to id, so that a log copied beside another identity is refused.
+// SetOwner records id in the log store, so that CheckHistory rejects the log if it is copied to another node.
 func (s *Store) SetOwner(id Identity) error { return s.Set(keyOwner, []byte(id.owner())) }

@@ -1,7 +1,5 @@
-// Package faulty holds databases for tests that fail on purpose: [Backend]
-// injects errors, delays and hangs around a real one, [Mem] lives in memory
-// and can forget what was never synced. Both are logstore.Backends and go into
-// logstore.Config.Backend.
+// Package faulty provides fault-injecting databases for logstore.Config.Backend in tests. [Wrap] injects errors, delays
+// and hangs into another backend. [Mem] is an in-memory backend that can lose unsynced writes.
 package faulty
 
 import (
@@ -15,7 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// The operations that a Hook is asked about.
+// The operation names that are passed to a Hook.
 const (
 	FirstIndex  = "FirstIndex"
 	LastIndex   = "LastIndex"
@@ -26,12 +24,11 @@ const (
 	Get         = "Get"
 )
 
-// Hook is called before each operation and decides its fate: nil lets it run,
-// an error is its result, and as long as the hook does not return, it hangs.
-// It may be called concurrently.
+// Hook is called before each operation, possibly concurrently. If it returns an error, the operation fails with that
+// error. If it blocks, the operation hangs.
 type Hook func(op string) error
 
-// Backend runs a hook before each operation of another one.
+// Backend wraps another backend and runs a hook before each operation.
 type Backend struct {
 	inner logstore.Backend
 	hook  Hook
@@ -39,7 +36,7 @@ type Backend struct {
 
 var _ logstore.Backend = (*Backend)(nil)
 
-// Wrap returns a function for logstore.Config.Backend that opens the database with open and puts hook before it.
+// Wrap returns a value for logstore.Config.Backend that calls open and adds hook to the result.
 func Wrap(open func(path string) (logstore.Backend, error), hook Hook) func(string) (logstore.Backend, error) {
 	return func(path string) (logstore.Backend, error) {
 		b, err := open(path)
@@ -109,15 +106,15 @@ func (b *Backend) Get(key []byte) ([]byte, error) {
 	return b.inner.Get(key)
 }
 
-// Close implements logstore.Backend. No hook: tests must be able to end.
+// Close implements logstore.Backend. It skips the hook, so that tests can always clean up.
 func (b *Backend) Close() error { return b.inner.Close() }
 
-// Mem is a database in memory. It outlives Close, so that a restarted node can
-// be given the same one. Safe for concurrent use; make it with NewMem.
+// Mem is an in-memory database. Its contents survive Close, so a restarted node can reuse it. It is safe for concurrent
+// use; create it with NewMem.
 type Mem struct {
 	mu     sync.Mutex
-	now    contents  // what reads see
-	synced *contents // what a crash leaves, nil while that is the same
+	now    contents  // contents visible to reads
+	synced *contents // contents that survive a crash, or nil if all writes are durable
 }
 
 type contents struct {
@@ -132,11 +129,10 @@ func NewMem() *Mem {
 	return &Mem{now: contents{logs: map[uint64]raft.Log{}, values: map[string][]byte{}}}
 }
 
-// Open has the shape of logstore.Config.Backend.
+// Open returns m. It can be used as logstore.Config.Backend.
 func (m *Mem) Open(string) (logstore.Backend, error) { return m, nil }
 
-// DropSyncs has all writes from now on acknowledged without being durable, as
-// by a disk that lies, until Sync or Crash.
+// DropSyncs simulates a disk that ignores fsync: until Sync or Crash, writes succeed but are not durable.
 func (m *Mem) DropSyncs() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -145,14 +141,14 @@ func (m *Mem) DropSyncs() {
 	}
 }
 
-// Sync makes all writes so far durable, and those to come.
+// Sync makes all past and future writes durable.
 func (m *Mem) Sync() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.synced = nil
 }
 
-// Crash loses what is not durable; writes to come are durable again.
+// Crash discards the writes that are not durable. Later writes are durable again.
 func (m *Mem) Crash() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
