@@ -14,18 +14,16 @@ import (
 	"time"
 )
 
-// Lifetimes of what is made here unless told otherwise.
+// Default lifetimes of a CA and of the certificates that it issues.
 const (
 	AuthorityLife   = 10 * 365 * 24 * time.Hour
 	CertificateLife = 365 * 24 * time.Hour
 )
 
-// backdate is how much earlier than now a certificate begins, for clocks
-// that differ.
+// backdate is how long before its creation a certificate becomes valid, to allow for clock skew.
 const backdate = 5 * time.Minute
 
-// Authority makes the certificates of one cluster. Whoever has its key can
-// become any node of the cluster.
+// Authority is the CA of one cluster. Its key allows impersonating any node of the cluster.
 type Authority struct {
 	Cluster string
 	Cert    *x509.Certificate
@@ -38,8 +36,7 @@ type Pair struct {
 	Key  *ecdsa.PrivateKey
 }
 
-// NewAuthority makes an authority for a cluster of that name; now is when it
-// begins to be good.
+// NewAuthority creates a CA for the named cluster, valid from now for life.
 func NewAuthority(cluster string, now time.Time, life time.Duration) (*Authority, error) {
 	if !validPart.MatchString(cluster) {
 		return nil, Name{Cluster: cluster}.Check()
@@ -52,15 +49,15 @@ func NewAuthority(cluster string, now time.Time, life time.Duration) (*Authority
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 	}
-	pair, err := make509(template, nil, now, life)
+	pair, err := createPair(template, nil, now, life)
 	if err != nil {
 		return nil, err
 	}
 	return &Authority{Cluster: cluster, Cert: pair.Cert, Key: pair.Key}, nil
 }
 
-// Issue makes a certificate. hosts are the names and addresses that browsers
-// and Ice programs reach a node by; nodes and the command line go by its id.
+// Issue creates a certificate for name. hosts are the host names and IP addresses that browsers and Ice applications
+// verify. Nodes and the CLI verify the node id instead.
 func (a *Authority) Issue(name Name, hosts []string, now time.Time, life time.Duration) (*Pair, error) {
 	name.Cluster = a.Cluster
 	if err := name.Check(); err != nil {
@@ -84,14 +81,14 @@ func (a *Authority) Issue(name Name, hosts []string, now time.Time, life time.Du
 		template.DNSNames = append(template.DNSNames, h)
 	}
 	if end := now.Add(life); end.After(a.Cert.NotAfter) {
-		return nil, fmt.Errorf("a certificate until %s would outlive its CA, which expires %s", day(end), day(a.Cert.NotAfter))
+		return nil, fmt.Errorf("a certificate until %s would outlive its CA, which expires %s",
+			day(end), day(a.Cert.NotAfter))
 	}
-	return make509(template, a, now, life)
+	return createPair(template, a, now, life)
 }
 
-// make509 makes a key and a certificate for it, signed by the authority, or
-// by itself where there is none.
-func make509(template *x509.Certificate, by *Authority, now time.Time, life time.Duration) (*Pair, error) {
+// createPair generates a key and a certificate signed by issuer, or self-signed if issuer is nil.
+func createPair(template *x509.Certificate, issuer *Authority, now time.Time, life time.Duration) (*Pair, error) {
 	if life <= 0 {
 		return nil, errors.New("a certificate needs a lifetime above zero")
 	}
@@ -106,8 +103,8 @@ func make509(template *x509.Certificate, by *Authority, now time.Time, life time
 	template.SerialNumber = serial
 	template.NotBefore, template.NotAfter = now.Add(-backdate), now.Add(life)
 	parent, signer := template, key
-	if by != nil {
-		parent, signer = by.Cert, by.Key
+	if issuer != nil {
+		parent, signer = issuer.Cert, issuer.Key
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
 	if err != nil {

@@ -11,10 +11,9 @@ import (
 	"floe/transport/wire"
 )
 
-// BenchmarkPeer is what certificates of both sides cost on the peer port: calls of 4 KiB, one after the other, and a new
-// connection with a call on it.
+// BenchmarkPeer measures the cost of mutual TLS on the peer port, for sequential 4 KiB calls and for new connections.
 func BenchmarkPeer(b *testing.B) {
-	w := newWorld(b, "demo")
+	w := newTestCA(b, "demo")
 	n1, n2 := w.node("n1", time.Hour), w.node("n2", time.Hour)
 	for _, c := range []struct {
 		name   string
@@ -23,7 +22,7 @@ func BenchmarkPeer(b *testing.B) {
 		port := listen(b, optionsOf(c.n1), io.Discard)
 		port.Serve(func(_ context.Context, _ net.Addr, _ string, body []byte) ([]byte, error) { return body, nil })
 		body := make([]byte, 4<<10)
-		say := func(b *testing.B, client *wire.Client) {
+		call := func(b *testing.B, client *wire.Client) {
 			if _, err := client.Call(b.Context(), port.Advertised(), "echo", body); err != nil {
 				b.Fatal(err)
 			}
@@ -33,14 +32,14 @@ func BenchmarkPeer(b *testing.B) {
 			defer client.Close()
 			b.ReportAllocs()
 			for b.Loop() {
-				say(b, client)
+				call(b, client)
 			}
 		})
 		b.Run("connections/"+c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				client := wire.NewClient(optionsOf(c.n2))
-				say(b, client)
+				call(b, client)
 				client.Close()
 			}
 		})

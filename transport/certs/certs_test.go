@@ -30,7 +30,7 @@ func issue(t *testing.T, a *Authority, n Name, life time.Duration) *Pair {
 	return p
 }
 
-func TestNamesComeBack(t *testing.T) {
+func TestNameRoundTripsThroughCertificate(t *testing.T) {
 	a := authority(t, "demo")
 	for _, want := range []Name{
 		{Cluster: "demo", Node: "n1", Person: "n1"},
@@ -43,7 +43,7 @@ func TestNamesComeBack(t *testing.T) {
 	}
 }
 
-func TestBadNames(t *testing.T) {
+func TestNameOfRejectsInvalidURIs(t *testing.T) {
 	for _, uris := range [][]string{
 		{}, {"https://demo/node/n1"}, {"floe://demo/node/"}, {"floe://demo/node/n1/x"}, {"floe://demo/role/root"}, {"floe://demo/node/n%201"},
 		{"floe://u@demo/node/n1"}, {"floe://demo/node/n1?x"}, {"floe:///node/n1"}, {"floe://demo/node/n1", "floe://demo/node/n2"}, {"floe://demo/authority"}, {"floe://demo:1/node/n1"},
@@ -62,7 +62,7 @@ func TestBadNames(t *testing.T) {
 	}
 }
 
-func TestFilesAreSecretAndKept(t *testing.T) {
+func TestSaveWritesPrivateFilesAndNeverOverwrites(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	a := authority(t, "demo")
 	if err := a.Save(dir, false); err != nil {
@@ -76,7 +76,7 @@ func TestFilesAreSecretAndKept(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if after, _ := os.ReadFile(filepath.Join(dir, AuthorityKey)); string(after) != string(before) {
-		t.Error("the key was written over")
+		t.Error("the key was overwritten")
 	}
 	for _, name := range []string{AuthorityCert, AuthorityKey} {
 		info, err := os.Stat(filepath.Join(dir, name))
@@ -95,18 +95,18 @@ func TestFilesAreSecretAndKept(t *testing.T) {
 		t.Error(err)
 	}
 	nowhere := filepath.Join(dir, "nowhere", "x.crt")
-	if err := write(nowhere, nil); err == nil || !strings.HasSuffix(err.Error(), nowhere+": no such file or directory") {
-		t.Errorf("a file in no directory: %v", err)
+	if err := writeAtomic(nowhere, nil); err == nil || !strings.HasSuffix(err.Error(), nowhere+": no such file or directory") {
+		t.Errorf("writing to a missing directory: %v", err)
 	}
 }
 
-func TestIssuedIsNoAuthority(t *testing.T) {
+func TestLoadAuthorityRejectsNodeCertificate(t *testing.T) {
 	dir := t.TempDir()
 	p := issue(t, authority(t, "demo"), Name{Node: "n1"}, time.Hour)
 	if err := p.Save(filepath.Join(dir, AuthorityCert), filepath.Join(dir, AuthorityKey), false); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := LoadAuthority(dir); err == nil {
-		t.Error("a node's certificate was taken for an authority")
+		t.Error("a node's certificate was accepted as a CA")
 	}
 }

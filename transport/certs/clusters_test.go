@@ -12,8 +12,8 @@ import (
 	"floe/transport/wire"
 )
 
-// far makes the certificate of a node that knows authorities of other clusters.
-func (w *world) far(t *testing.T, id, clusters string) *certs.Source {
+// federatedNode returns the source of a node that also trusts the CAs in the file clusters.
+func (w *testCA) federatedNode(t *testing.T, id, clusters string) *certs.Source {
 	t.Helper()
 	f := w.files(id, certs.Name{Node: id}, time.Hour)
 	f.Clusters = clusters
@@ -28,13 +28,12 @@ func federated(s *certs.Source) wire.Options {
 	return wire.Options{WrapDialled: s.Dialled, WrapAccepted: s.Accepted, Abroad: func(method string) bool { return method == "ask" }}
 }
 
-// A node of another cluster, by an authority that was named, may call what is
-// open to other clusters and nothing else, and is called for nothing else: no
-// other method, no stream, neither Raft nor gossip. Who was not named stays out.
-func TestNodesOfOtherClusters(t *testing.T) {
-	west, east, third := newWorld(t, "west"), newWorld(t, "east"), newWorld(t, "third")
-	ca := func(w *world) string { return w.dir + "/" + certs.AuthorityCert }
-	w, e := west.far(t, "n1", ca(east)), east.far(t, "n1", ca(west))
+// Between clusters that trust each other's CA, only the methods that Options.Abroad allows can be called, in either
+// direction, and streams are refused. A cluster whose CA is not trusted cannot connect.
+func TestForeignNodesMayCallOnlyAllowedMethods(t *testing.T) {
+	west, east, third := newTestCA(t, "west"), newTestCA(t, "east"), newTestCA(t, "third")
+	ca := func(w *testCA) string { return w.dir + "/" + certs.AuthorityCert }
+	w, e := west.federatedNode(t, "n1", ca(east)), east.federatedNode(t, "n1", ca(west))
 	opts := federated(e)
 	port, err := wire.Listen(wire.Config{Options: opts, Bind: "127.0.0.1:0"})
 	if err != nil {
@@ -52,7 +51,7 @@ func TestNodesOfOtherClusters(t *testing.T) {
 		}
 	})
 	at := port.Advertised()
-	ask := func(o wire.Options, method string) (string, error) {
+	callWith := func(o wire.Options, method string) (string, error) {
 		c := wire.NewClient(o)
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -60,37 +59,37 @@ func TestNodesOfOtherClusters(t *testing.T) {
 		b, err := c.Call(ctx, at, method, nil)
 		return string(b), err
 	}
-	if got, err := ask(federated(w), "ask"); got != "ask by n1" || err != nil {
-		t.Errorf("what is open: got %q, %v", got, err)
+	if got, err := callWith(federated(w), "ask"); got != "ask by n1" || err != nil {
+		t.Errorf("allowed method: got %q, %v", got, err)
 	}
-	if got, err := ask(federated(w), "join"); err == nil || !strings.Contains(err.Error(), "of another cluster") {
-		t.Errorf("the caller calls what is not open: got %q, %v", got, err)
+	if got, err := callWith(federated(w), "join"); err == nil || !strings.Contains(err.Error(), "of another cluster") {
+		t.Errorf("the client did not refuse a forbidden method: got %q, %v", got, err)
 	}
 	lax := federated(w)
 	lax.Abroad = func(string) bool { return true }
-	if got, err := ask(lax, "join"); err == nil || !strings.Contains(err.Error(), "of another cluster") {
-		t.Errorf("the called one answers what is not open: got %q, %v", got, err)
+	if got, err := callWith(lax, "join"); err == nil || !strings.Contains(err.Error(), "of another cluster") {
+		t.Errorf("the server did not refuse a forbidden method: got %q, %v", got, err)
 	}
 	c := wire.NewClient(federated(w))
 	defer c.Close()
 	if s, err := c.OpenStream(t.Context(), at, "events", nil); err == nil {
 		if _, err = s.ReadFrame(); err == nil {
-			t.Error("a stream to another cluster")
+			t.Error("a stream to another cluster was accepted")
 		}
 		_ = s.Close()
 	}
-	if own, err := ask(federated(east.far(t, "n2", "")), "join"); own != "join by n2" || err != nil {
+	if own, err := callWith(federated(east.federatedNode(t, "n2", "")), "join"); own != "join by n2" || err != nil {
 		t.Errorf("a node of the cluster: got %q, %v", own, err)
 	}
-	if _, err := ask(federated(third.far(t, "n1", ca(east))), "ask"); err == nil || !strings.Contains(err.Error(), "rejects this node's certificate") {
-		t.Errorf("a cluster that was not named: %v", err)
+	if _, err := callWith(federated(third.federatedNode(t, "n1", ca(east))), "ask"); err == nil || !strings.Contains(err.Error(), "rejects this node's certificate") {
+		t.Errorf("an untrusted cluster: %v", err)
 	}
-	if _, err := ask(federated(west.far(t, "n3", "")), "ask"); err == nil || !strings.Contains(err.Error(), "unknown authority") {
-		t.Errorf("a cluster that did not name us: %v", err)
+	if _, err := callWith(federated(west.federatedNode(t, "n3", "")), "ask"); err == nil || !strings.Contains(err.Error(), "unknown authority") {
+		t.Errorf("a client that does not trust the server: %v", err)
 	}
-	// An authority of another cluster makes no nodes of this one.
-	forger := &world{t, west.dir, &certs.Authority{Cluster: "east", Cert: west.Cert, Key: west.Key}}
-	if _, err := ask(clientOf(t, forger.files("n2", certs.Name{Node: "n2"}, time.Hour), tls.VersionTLS13), "ask"); err == nil || !strings.Contains(err.Error(), "bad certificate") {
+	// Another cluster's CA cannot issue certificates for this cluster.
+	forger := &testCA{t, west.dir, &certs.Authority{Cluster: "east", Cert: west.Cert, Key: west.Key}}
+	if _, err := callWith(clientOf(t, forger.files("n2", certs.Name{Node: "n2"}, time.Hour), tls.VersionTLS13), "ask"); err == nil || !strings.Contains(err.Error(), "bad certificate") {
 		t.Errorf("a forged node of this cluster: %v", err)
 	}
 }

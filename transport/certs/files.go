@@ -11,14 +11,14 @@ import (
 	"path/filepath"
 )
 
-// Names of the authority's files in its directory.
+// File names in a CA's directory.
 const (
 	AuthorityCert = "ca.crt"
 	AuthorityKey  = "ca.key"
 )
 
-// Save writes the authority's two files into a directory, which is made if
-// it is missing. Files that exist are kept, and an error, unless force is set.
+// Save writes the CA's certificate and key to dir, and creates dir if needed. It fails if either file exists, unless
+// force is set.
 func (a *Authority) Save(dir string, force bool) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -26,7 +26,7 @@ func (a *Authority) Save(dir string, force bool) error {
 	return (&Pair{a.Cert, a.Key}).Save(filepath.Join(dir, AuthorityCert), filepath.Join(dir, AuthorityKey), force)
 }
 
-// LoadAuthority reads what Save wrote.
+// LoadAuthority reads the files that [Authority.Save] wrote.
 func LoadAuthority(dir string) (*Authority, error) {
 	certFile, keyFile := filepath.Join(dir, AuthorityCert), filepath.Join(dir, AuthorityKey)
 	pair, err := readKeyPair(certFile, keyFile, "")
@@ -49,8 +49,8 @@ func LoadAuthority(dir string) (*Authority, error) {
 	return &Authority{Cluster: cluster, Cert: pair.Leaf, Key: key}, nil
 }
 
-// Save writes certificate and key, only readable by their owner. Files that
-// exist are kept, and an error, unless force is set.
+// Save writes the certificate and key, readable only by their owner. It fails if either file exists, unless force is
+// set.
 func (p *Pair) Save(certFile, keyFile string, force bool) error {
 	key, err := x509.MarshalPKCS8PrivateKey(p.Key)
 	if err != nil {
@@ -61,24 +61,23 @@ func (p *Pair) Save(certFile, keyFile string, force bool) error {
 			return fmt.Errorf("%s exists; nothing was written. --force overwrites it", name)
 		}
 	}
-	if err := write(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})); err != nil {
+	if err := writeAtomic(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})); err != nil {
 		return err
 	}
-	return write(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Cert.Raw}))
+	return writeAtomic(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Cert.Raw}))
 }
 
-// write puts a whole file in place, so that a node that looks at it just
-// then sees the old one or the new one.
-func write(name string, data []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(name), ".floe-cert-*") // of mode 0600
-	var about *fs.PathError
-	if errors.As(err, &about) {
-		return &fs.PathError{Op: about.Op, Path: name, Err: about.Err} // the other name says nothing to anybody
+// writeAtomic replaces a file atomically, so that a node that polls it never sees partial content.
+func writeAtomic(name string, data []byte) error {
+	f, err := os.CreateTemp(filepath.Dir(name), ".floe-cert-*") // mode 0600
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
+		return &fs.PathError{Op: pathErr.Op, Path: name, Err: pathErr.Err} // the temporary name would confuse the user
 	}
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // gone by then, if all went well
+	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	_, err = f.Write(data)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
@@ -86,7 +85,7 @@ func write(name string, data []byte) error {
 	return os.Rename(f.Name(), name)
 }
 
-// ReadCertificates reads all certificates of a PEM file, one at least.
+// ReadCertificates reads all certificates in a PEM file. It fails if there is none.
 func ReadCertificates(name string) ([]*x509.Certificate, error) {
 	rest, err := os.ReadFile(name)
 	if err != nil {
@@ -96,7 +95,8 @@ func ReadCertificates(name string) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 		if block.Type != "CERTIFICATE" {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// Server returns the settings of a listener for people and programs. They
-// need no certificate, but one they show has to be of this cluster.
+// Server returns the TLS configuration of a client-facing listener. Client certificates are optional, but must belong
+// to this cluster.
 func (s *Source) Server() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -24,15 +24,15 @@ func (s *Source) Server() *tls.Config {
 					if len(state.PeerCertificates) == 0 {
 						return nil
 					}
-					return h.ours(state.PeerCertificates[0])
+					return h.checkCluster(state.PeerCertificates[0])
 				},
 			}, nil
 		},
 	}
 }
 
-// ours checks that a certificate is of our cluster.
-func (h *held) ours(cert *x509.Certificate) error {
+// checkCluster returns an error unless cert belongs to this cluster.
+func (h *bundle) checkCluster(cert *x509.Certificate) error {
 	name, err := NameOf(cert)
 	if err != nil {
 		return err
@@ -43,22 +43,22 @@ func (h *held) ours(cert *x509.Certificate) error {
 	return nil
 }
 
-// Client returns the settings of somebody who asks nodes. Cert and Key may
-// both be empty. A server has to show the certificate of a node, of the same
-// cluster where we have a certificate ourselves; where it names none, it has to
-// be for the host name that was asked, as a proxy's is; an address is no name.
+// Client returns the TLS configuration for a client of nodes. files.Cert and files.Key may both be empty.
+//
+// The server must present a node certificate, from the client's cluster if the client has a certificate. A certificate
+// without a floe URI, such as a proxy's, must instead match the requested host name; an IP address does not qualify.
 func Client(files Files) (*tls.Config, error) {
 	authorities, err := ReadCertificates(files.CA)
 	if err != nil {
 		return nil, err
 	}
-	h := &held{pool: x509.NewCertPool()}
+	h := &bundle{pool: x509.NewCertPool()}
 	for _, cert := range authorities {
 		h.pool.AddCert(cert)
 	}
 	config := &tls.Config{
 		MinVersion:         tls.VersionTLS13,
-		InsecureSkipVerify: true, // of the host's name only: see VerifyConnection
+		InsecureSkipVerify: true, // VerifyConnection does the verification
 	}
 	if files.Cert != "" {
 		pair, err := readKeyPair(files.Cert, files.Key, "")
@@ -79,7 +79,7 @@ func Client(files Files) (*tls.Config, error) {
 	return config, nil
 }
 
-func (h *held) verifyServer(state tls.ConnectionState) error {
+func (h *bundle) verifyServer(state tls.ConnectionState) error {
 	if err := h.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth); err != nil {
 		return err
 	}

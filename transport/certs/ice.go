@@ -6,23 +6,21 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// OpenIce reads the files of Ice over ssl. Who holds such certificates need
-// not have a name of floe's in them. Either the certificate with its key or
-// the authorities may be missing ("").
+// OpenIce reads the certificate files for Ice over ssl. The certificates need no floe URI. Either the certificate and
+// key, or the CA, may be omitted.
 func OpenIce(files Files, log hclog.Logger) (*Source, error) {
 	return open(&Source{files: files, ice: true}, log)
 }
 
-// IceServer returns the settings of a listener for Ice programs. With ask,
-// programs that have a certificate are asked for it, and one of other
-// authorities ends the connection; those that have none may come in. The
-// source needs a certificate, and authorities for ask.
+// IceServer returns the TLS configuration of an Ice listener. If ask is set, it requests an optional client
+// certificate, and rejects one from an unknown CA. The source must have a certificate and, if ask is set, a CA.
 func (s *Source) IceServer(ask bool) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			h := s.current.Load()
-			config := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{h.pair}, SessionTicketsDisabled: true}
+			config := &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true}
+			config.Certificates = []tls.Certificate{h.pair}
 			if ask {
 				config.ClientAuth, config.ClientCAs = tls.VerifyClientCertIfGiven, h.pool
 			}
@@ -31,20 +29,19 @@ func (s *Source) IceServer(ask bool) *tls.Config {
 	}
 }
 
-// IceClient returns the settings by which Ice programs are called from now
-// on, until files change. They have to show a certificate of the source's
-// authorities, or of those of other clusters, for the host that is called. The
-// source needs authorities.
+// IceClient returns the TLS configuration for calling Ice applications, based on the current files. The server's
+// certificate must match the host, and come from the source's CAs or those of linked clusters. The source must have a
+// CA.
 func (s *Source) IceClient() *tls.Config {
 	h := s.current.Load()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		RootCAs:    h.known,
-		GetClientCertificate: func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			if h.pair.Leaf != nil && asked.SupportsCertificate(&h.pair) == nil {
+		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			if h.pair.Leaf != nil && request.SupportsCertificate(&h.pair) == nil {
 				return &h.pair, nil
 			}
-			return &tls.Certificate{}, nil // none is sent: it would be refused
+			return &tls.Certificate{}, nil // send no certificate rather than one that would be rejected
 		},
 	}
 }

@@ -27,8 +27,8 @@ type IceSSL struct {
 	DepthMax int
 	// MinVersion and MaxVersion narrow the range from TLS 1.2 to the latest.
 	MinVersion, MaxVersion uint16
-	// Trust holds the rules by the end of their property's name: "", ".Client",
-	// ".Server" and ".Server.ADAPTER".
+	// Trust holds the rules, keyed by the suffix of the IceSSL.TrustOnly property: "", ".Client", ".Server" or
+	// ".Server.ADAPTER".
 	Trust map[string]TrustRules
 }
 

@@ -23,7 +23,7 @@ import (
 type testIdentity struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
-	file string // both, as PEM
+	file string // path of a PEM file with the certificate and key
 }
 
 func orPanic[T any](v T, err error) T {

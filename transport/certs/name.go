@@ -11,33 +11,35 @@ import (
 	"floe/fsm"
 )
 
-// scheme is that of the URI that names a certificate's holder.
+// scheme is the scheme of the URI that names a certificate's holder.
 const scheme = "floe"
 
-// Name says whom a certificate is for: a node, or somebody with a role.
+// Name identifies a certificate's holder: either a node or a client with a role.
 type Name struct {
-	// Cluster is the name of the cluster, as its authority was made for.
+	// Cluster is the cluster name for which the CA was created.
 	Cluster string
-	// Node is a node's id, "" in a client's certificate.
+	// Node is the node id, or "" in a client certificate.
 	Node string
-	// Role is what a client may do, "" in a node's certificate.
+	// Role determines a client's permissions. It is "" in a node certificate.
 	Role fsm.Role
-	// Person is the certificate's common name, for people.
+	// Person is the certificate's common name, used for display.
 	Person string
 }
 
-// validPart is what names of clusters and nodes are made of.
+// validPart matches valid cluster names and node ids.
 var validPart = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-// Check says what is wrong with a name, nil where nothing is.
+// Check returns an error if n is invalid.
 func (n Name) Check() error {
 	switch {
 	case !validPart.MatchString(n.Cluster):
-		return fmt.Errorf("cluster name %q: 1 to 64 letters, digits, '.', '_' and '-' are allowed, a letter or digit first", n.Cluster)
+		return fmt.Errorf("cluster name %q: 1 to 64 letters, digits, '.', '_' and '-' are allowed, a letter or digit first",
+			n.Cluster)
 	case (n.Node == "") == (n.Role == ""):
 		return errors.New("a certificate is either for a node or for a role")
 	case n.Node != "" && !validPart.MatchString(n.Node):
-		return fmt.Errorf("node id %q: 1 to 64 letters, digits, '.', '_' and '-' are allowed, a letter or digit first", n.Node)
+		return fmt.Errorf("node id %q: 1 to 64 letters, digits, '.', '_' and '-' are allowed, a letter or digit first",
+			n.Node)
 	case n.Node == "":
 		_, err := fsm.ParseRole(string(n.Role))
 		return err
@@ -45,7 +47,7 @@ func (n Name) Check() error {
 	return nil
 }
 
-// URI is the name as it stands in the certificate.
+// URI returns the name as it is encoded in the certificate.
 func (n Name) URI() *url.URL {
 	path := "/role/" + string(n.Role)
 	if n.Node != "" {
@@ -54,7 +56,7 @@ func (n Name) URI() *url.URL {
 	return &url.URL{Scheme: scheme, Host: n.Cluster, Path: path}
 }
 
-// String is the name for people and audit lines.
+// String returns a human-readable name, as used in audit logs.
 func (n Name) String() string {
 	if n.Node != "" {
 		return "node " + n.Node
@@ -62,8 +64,7 @@ func (n Name) String() string {
 	return fmt.Sprintf("%s (%s)", n.Person, n.Role)
 }
 
-// Rights is what the holder may ask for. A node may do everything: it could
-// as well write into the log itself.
+// Rights returns the holder's role. A node has every permission, because it could write to the Raft log anyway.
 func (n Name) Rights() fsm.Role {
 	if n.Node != "" {
 		return fsm.RoleCluster
@@ -71,11 +72,12 @@ func (n Name) Rights() fsm.Role {
 	return n.Role
 }
 
-// ErrNoName: a certificate without a name of ours.
-var ErrNoName = errors.New("the certificate names no node and no role of a floe cluster (a URI such as floe://CLUSTER/node/ID)")
+// ErrNoName means that a certificate has no floe URI.
+var ErrNoName = errors.New("the certificate names no node and no role of a floe cluster " +
+	"(a URI such as floe://CLUSTER/node/ID)")
 
-// NameOf reads whom a certificate is for. The error is ErrNoName where there
-// is no floe URI, another one where there are two or a bad one.
+// NameOf returns the holder that cert names. It returns ErrNoName if there is no floe URI, and another error if there
+// are several or the URI is invalid.
 func NameOf(cert *x509.Certificate) (Name, error) {
 	var found *url.URL
 	for _, u := range cert.URIs {

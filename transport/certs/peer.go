@@ -9,28 +9,26 @@ import (
 	"sync/atomic"
 )
 
-// Conn is a connection between two nodes. Once bytes have gone over it, the
-// node id of its other end is known.
+// Conn is a TLS connection between two nodes. After the handshake, it knows the peer's node id.
 type Conn struct {
 	*tls.Conn
-	node   atomic.Pointer[string]
-	abroad atomic.Bool
+	node    atomic.Pointer[string]
+	foreign atomic.Bool
 }
 
-// Abroad tells, once bytes have gone over it, whether the other end is a node
-// of another cluster.
-func (c *Conn) Abroad() bool { return c.abroad.Load() }
+// Abroad reports whether the peer belongs to another cluster. It is valid after the handshake.
+func (c *Conn) Abroad() bool { return c.foreign.Load() }
 
-// Addr is the address of the other end, with the id in its certificate.
+// Addr is a peer's network address, together with the node id from its certificate.
 type Addr struct {
 	net.Addr
 	node string
 }
 
-// NodeID is the id that the certificate names, which nobody else can claim.
+// NodeID returns the authenticated node id.
 func (a Addr) NodeID() string { return a.node }
 
-// RemoteAddr is an [Addr] once the other end is known.
+// RemoteAddr implements net.Conn. After the handshake, it returns an [Addr].
 func (c *Conn) RemoteAddr() net.Addr {
 	if node := c.node.Load(); node != nil {
 		return Addr{c.Conn.RemoteAddr(), *node}
@@ -38,31 +36,32 @@ func (c *Conn) RemoteAddr() net.Addr {
 	return c.Conn.RemoteAddr()
 }
 
-// Read reads, and tells in words when the other end does not like our
-// certificate.
+// Read implements net.Conn. It adds an explanation to the error if the peer rejects this node's certificate.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	var op *net.OpError
-	if errors.As(err, &op) && op.Op == "remote error" { // an alert; its type is not exported
+	if errors.As(err, &op) && op.Op == "remote error" { // a TLS alert, whose type is not exported
 		err = fmt.Errorf("%s rejects this node's certificate: %w", c.Conn.RemoteAddr(), err)
 	}
 	return n, err
 }
 
-// Dialled puts TLS on a connection to another node. Nodes know each other by
-// the ids in their certificates, not by where they are.
+// Dialled wraps an outgoing connection to another node in TLS. It verifies the node id in the peer's certificate, not
+// its address.
 func (s *Source) Dialled(nc net.Conn, _ string) net.Conn {
 	h, c := s.current.Load(), &Conn{}
 	c.Conn = tls.Client(nc, &tls.Config{
 		MinVersion:         tls.VersionTLS13,
 		Certificates:       []tls.Certificate{h.pair},
-		InsecureSkipVerify: true, // of the host's name only: see VerifyConnection
-		VerifyConnection:   func(state tls.ConnectionState) error { return c.meet(h, state, x509.ExtKeyUsageServerAuth) },
+		InsecureSkipVerify: true, // VerifyConnection does the verification
+		VerifyConnection: func(state tls.ConnectionState) error {
+			return c.verifyPeer(h, state, x509.ExtKeyUsageServerAuth)
+		},
 	})
 	return c
 }
 
-// Accepted puts TLS on a connection that another node has to have opened.
+// Accepted wraps an incoming connection in TLS. The peer must present a node certificate.
 func (s *Source) Accepted(nc net.Conn) net.Conn {
 	h, c := s.current.Load(), &Conn{}
 	c.Conn = tls.Server(nc, &tls.Config{
@@ -71,32 +70,34 @@ func (s *Source) Accepted(nc net.Conn) net.Conn {
 		ClientAuth:             tls.RequireAndVerifyClientCert,
 		ClientCAs:              h.known,
 		SessionTicketsDisabled: true,
-		VerifyConnection:       func(state tls.ConnectionState) error { return c.meet(h, state, x509.ExtKeyUsageClientAuth) },
+		VerifyConnection: func(state tls.ConnectionState) error {
+			return c.verifyPeer(h, state, x509.ExtKeyUsageClientAuth)
+		},
 	})
 	return c
 }
 
-// meet checks whose certificate the other end shows. One of our cluster has to
-// be of our authorities; those of other clusters answer for other clusters alone.
-func (c *Conn) meet(h *held, state tls.ConnectionState, usage x509.ExtKeyUsage) error {
+// verifyPeer verifies the peer's certificate and records its identity. A certificate that names this cluster must come
+// from this cluster's CAs; the CAs of other clusters can vouch only for other clusters.
+func (c *Conn) verifyPeer(h *bundle, state tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	chain := state.PeerCertificates
 	err := h.verify(chain, usage)
-	far := err != nil && verify(h.far, chain, usage) == nil
-	if err != nil && !far {
+	foreign := err != nil && verify(h.foreign, chain, usage) == nil
+	if err != nil && !foreign {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}
 	name, err := NameOf(chain[0])
 	switch {
 	case err != nil:
 		return err
-	case far && name.Cluster == h.name.Cluster:
+	case foreign && name.Cluster == h.name.Cluster:
 		return fmt.Errorf("the certificate names this cluster, %s, but was issued by another cluster's CA", name.Cluster)
-	case !far && name.Cluster != h.name.Cluster:
+	case !foreign && name.Cluster != h.name.Cluster:
 		return fmt.Errorf("the certificate belongs to cluster %s, this is %s", name.Cluster, h.name.Cluster)
 	case name.Node == "":
 		return fmt.Errorf("the certificate is for %s, and only nodes may connect", name)
 	}
-	c.abroad.Store(far)
+	c.foreign.Store(foreign)
 	c.node.Store(&name.Node)
 	return nil
 }

@@ -19,28 +19,28 @@ import (
 	"floe/transport/wire"
 )
 
-// world is an authority and a directory for what it makes.
-type world struct {
+// testCA is a CA with a directory for the files that it issues.
+type testCA struct {
 	t   testing.TB
 	dir string
 	*certs.Authority
 }
 
-func newWorld(t testing.TB, cluster string) *world {
+func newTestCA(t testing.TB, cluster string) *testCA {
 	t.Helper()
 	a, err := certs.NewAuthority(cluster, time.Now().Add(-30*24*time.Hour), certs.AuthorityLife)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{t, t.TempDir(), a}
+	w := &testCA{t, t.TempDir(), a}
 	if err := a.Save(w.dir, false); err != nil {
 		t.Fatal(err)
 	}
 	return w
 }
 
-// files makes the files of a holder whose certificate ends after so long.
-func (w *world) files(file string, n certs.Name, ends time.Duration) certs.Files {
+// files issues and saves a certificate that expires after ends, which may be negative.
+func (w *testCA) files(file string, n certs.Name, ends time.Duration) certs.Files {
 	w.t.Helper()
 	begin := time.Now().Add(-24 * time.Hour)
 	pair, err := w.Issue(n, nil, begin, 24*time.Hour+ends)
@@ -54,7 +54,7 @@ func (w *world) files(file string, n certs.Name, ends time.Duration) certs.Files
 	return f
 }
 
-func (w *world) node(id string, ends time.Duration) *certs.Source {
+func (w *testCA) node(id string, ends time.Duration) *certs.Source {
 	w.t.Helper()
 	s, err := certs.Open(w.files(id, certs.Name{Node: id}, ends), nil)
 	if err != nil {
@@ -63,7 +63,7 @@ func (w *world) node(id string, ends time.Duration) *certs.Source {
 	return s
 }
 
-// lines is a log that can be read.
+// lines is a log output that is safe for concurrent use.
 type lines struct {
 	mu sync.Mutex
 	b  strings.Builder
@@ -87,23 +87,23 @@ func peerPort(t *testing.T, s *certs.Source, log io.Writer) *wire.Port {
 	p.Serve(func(_ context.Context, from net.Addr, _ string, _ []byte) ([]byte, error) {
 		id, ok := from.(interface{ NodeID() string })
 		if !ok {
-			return nil, errors.New("nobody knows who called")
+			return nil, errors.New("the caller has no node id")
 		}
 		return []byte(id.NodeID()), nil
 	})
 	return p
 }
 
-// patient raises the timeouts so that a busy machine does not reach them.
-func patient(opts wire.Options) wire.Options {
+// withLongTimeouts raises the timeouts so that a busy machine does not reach them.
+func withLongTimeouts(opts wire.Options) wire.Options {
 	opts.HandshakeTimeout, opts.StallTimeout, opts.PeerTimeout = time.Minute, time.Minute, time.Minute
 	return opts
 }
 
-// listen opens a peer port that answers nothing yet.
+// listen opens a peer port without a handler.
 func listen(t testing.TB, opts wire.Options, log io.Writer) *wire.Port {
 	t.Helper()
-	p, err := wire.Listen(wire.Config{Options: patient(opts), Bind: "127.0.0.1:0", Log: hclog.New(&hclog.LoggerOptions{Output: log})})
+	p, err := wire.Listen(wire.Config{Options: withLongTimeouts(opts), Bind: "127.0.0.1:0", Log: hclog.New(&hclog.LoggerOptions{Output: log})})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func listen(t testing.TB, opts wire.Options, log io.Writer) *wire.Port {
 
 func call(t *testing.T, opts wire.Options, address string) (string, error) {
 	t.Helper()
-	c := wire.NewClient(patient(opts))
+	c := wire.NewClient(withLongTimeouts(opts))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -127,15 +127,15 @@ func call(t *testing.T, opts wire.Options, address string) (string, error) {
 	return string(b), err
 }
 
-// clientOf dials with a certificate that Open would not take.
+// clientOf returns options that dial with any certificate, even one that Open would reject.
 func clientOf(t *testing.T, f certs.Files, version uint16) wire.Options {
 	t.Helper()
-	config := byHand(t, f, version)
+	config := rawTLS(t, f, version)
 	return wire.Options{WrapDialled: func(nc net.Conn, _ string) net.Conn { return tls.Client(nc, config) }}
 }
 
-// byHand is TLS with any certificate, or none, and where version is not 0 no other.
-func byHand(t *testing.T, f certs.Files, version uint16) *tls.Config {
+// rawTLS returns a TLS configuration with any certificate or none. A nonzero version is the only one allowed.
+func rawTLS(t *testing.T, f certs.Files, version uint16) *tls.Config {
 	t.Helper()
 	config := &tls.Config{InsecureSkipVerify: true, MinVersion: version, MaxVersion: version}
 	if f.Cert != "" {
@@ -148,10 +148,10 @@ func byHand(t *testing.T, f certs.Files, version uint16) *tls.Config {
 	return config
 }
 
-// Whoever is no node of this cluster is refused, and the log says who and why.
-func TestStrangersAtThePeerPort(t *testing.T) {
-	here, there := newWorld(t, "demo"), newWorld(t, "demo")
-	other := &world{t, here.dir, &certs.Authority{Cluster: "other", Cert: here.Cert, Key: here.Key}}
+// The peer port rejects clients that are not nodes of this cluster, and logs their address and the reason.
+func TestPeerPortRejectsInvalidClients(t *testing.T) {
+	here, there := newTestCA(t, "demo"), newTestCA(t, "demo")
+	other := &testCA{t, here.dir, &certs.Authority{Cluster: "other", Cert: here.Cert, Key: here.Key}}
 	for _, c := range []struct{ name, reason, caller string }{
 		{"good", "", ""},
 		{"wrong CA", "unknown authority", "unknown certificate authority"},
@@ -196,10 +196,7 @@ func TestStrangersAtThePeerPort(t *testing.T) {
 			if !errors.As(err, &notSent) || !strings.Contains(err.Error(), c.caller) {
 				t.Errorf("the caller got %v, want one that says %q", err, c.caller)
 			}
-			until := time.Now().Add(time.Minute)
-			for !strings.Contains(log.String(), c.reason) && time.Now().Before(until) {
-				time.Sleep(time.Millisecond)
-			}
+			eventually(t, "the node logs "+c.reason, func() bool { return strings.Contains(log.String(), c.reason) })
 			if line := log.String(); !strings.Contains(line, c.reason) || !strings.Contains(line, "peer=127.0.0.1:") {
 				t.Errorf("log %q, want one with the peer and %q", line, c.reason)
 			}
@@ -207,10 +204,10 @@ func TestStrangersAtThePeerPort(t *testing.T) {
 	}
 }
 
-// A node takes no answer from somebody who is no node of its cluster.
-func TestStrangersInThePlaceOfANode(t *testing.T) {
-	here, there := newWorld(t, "demo"), newWorld(t, "demo")
-	other := &world{t, here.dir, &certs.Authority{Cluster: "other", Cert: here.Cert, Key: here.Key}}
+// A node rejects a server that is not a node of its cluster.
+func TestPeerClientRejectsInvalidServers(t *testing.T) {
+	here, there := newTestCA(t, "demo"), newTestCA(t, "demo")
+	other := &testCA{t, here.dir, &certs.Authority{Cluster: "other", Cert: here.Cert, Key: here.Key}}
 	alice, err := tls.LoadX509KeyPair(pairOf(here.files("alice", certs.Name{Role: fsm.RoleCluster, Person: "alice"}, time.Hour)))
 	if err != nil {
 		t.Fatal(err)
@@ -236,9 +233,9 @@ func TestStrangersInThePlaceOfANode(t *testing.T) {
 			defer func() { _ = p.Shutdown(t.Context()) }()
 			p.Serve(func(context.Context, net.Addr, string, []byte) ([]byte, error) { return nil, nil })
 			_, err = call(t, wire.Options{WrapDialled: n1.Dialled}, p.Advertised())
-			if c.name == "plain" { // it closes a connection that does not begin as ours do
+			if c.name == "plain" { // a plain server just closes the connection
 				if err == nil {
-					t.Error("a plain peer was taken")
+					t.Error("a plain peer was accepted")
 				}
 				return
 			}

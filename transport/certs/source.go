@@ -1,3 +1,9 @@
+// Package certs provides TLS identities: certificates that name a node or a role in one floe cluster, a small CA that
+// issues them, and TLS configurations that reload their files when those change. Start with [Authority] and [Source].
+//
+// A certificate names its holder with one URI subject alternative name: floe://CLUSTER/node/ID or
+// floe://CLUSTER/role/ROLE. CLUSTER is a name chosen when the CA is created, not the cluster's id. Every check includes
+// it, so one CA can serve several clusters.
 package certs
 
 import (
@@ -15,44 +21,43 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// WarnBefore is how long before its end a certificate becomes a problem.
+// WarnBefore is how long before its expiry a certificate is reported as a problem.
 const WarnBefore = 14 * 24 * time.Hour
 
-// pollEvery is how often the files are looked at.
+// pollEvery is the interval at which the files are checked for changes.
 const pollEvery = 2 * time.Second
 
-// Files are where a holder's certificate, its key and the authorities of its
-// cluster stand, in PEM. Clusters holds the authorities of other clusters that
-// may ask for topics and link to them, "" for none.
+// Files holds the paths of the PEM files with a certificate, its key, and the cluster's CAs. Clusters is optional; it
+// holds the CAs of other clusters that may list topics and link to them.
 type Files struct{ Cert, Key, CA, Clusters string }
 
-// Source is what the files hold, read anew when they change. Connections
-// take what it holds when they are made. Safe for concurrent use.
+// Source provides the certificates from a set of files, and reloads them when the files change. Each connection uses
+// the certificates that were current when it was made. It is safe for concurrent use.
 type Source struct {
 	files   Files
 	ice     bool    // see OpenIce
 	icessl  *IceSSL // see OpenIceSSL
 	log     hclog.Logger
-	current atomic.Pointer[held]
+	current atomic.Pointer[bundle]
 	poll    time.Duration
 
-	mu      sync.Mutex // of reloading
-	read    stamps     // of the files when they were read last
-	failing error      // why those that are there now were not taken
-	pending stamps     // what did not fit when it was looked at last
+	mu        sync.Mutex // guards the fields below
+	read      stamps     // file stamps at the last reload
+	reloadErr error      // why the last reload failed, or nil
+	pending   stamps     // file stamps at the last attempt, to detect a stable mismatch
 }
 
-// held is what was read at one time. It never changes.
-type held struct {
+// bundle is an immutable snapshot of the files' contents.
+type bundle struct {
 	pair        tls.Certificate
 	name        Name
 	authorities []*x509.Certificate
 	pool        *x509.CertPool
-	far         *x509.CertPool // authorities of other clusters; may be empty
-	known       *x509.CertPool // both
+	foreign     *x509.CertPool // CAs of other clusters; may be empty
+	known       *x509.CertPool // the union of pool and foreign
 }
 
-// Open reads the files of a node. Its certificate has to name one.
+// Open reads a node's certificate files. The certificate must name a node.
 func Open(files Files, log hclog.Logger) (*Source, error) {
 	s, err := open(&Source{files: files}, log)
 	if err == nil && s.Name().Node == "" {
@@ -74,9 +79,10 @@ func open(s *Source, log hclog.Logger) (*Source, error) {
 	return s, nil
 }
 
-// load reads the files. Only those of Ice may be missing, or hold no name.
-func (s *Source) load() (*held, error) {
-	h, f, err := &held{pool: x509.NewCertPool(), far: x509.NewCertPool(), known: x509.NewCertPool()}, s.files, error(nil)
+// load reads the files. Only an Ice source may omit files or use a certificate without a floe URI.
+func (s *Source) load() (*bundle, error) {
+	h, f := &bundle{pool: x509.NewCertPool(), foreign: x509.NewCertPool(), known: x509.NewCertPool()}, s.files
+	var err error
 	if f.Cert != "" || !s.ice {
 		if h.pair, err = readKeyPair(f.Cert, f.Key, s.icessl.password()); err != nil {
 			return nil, fmt.Errorf("%s, %s: %w", f.Cert, f.Key, err)
@@ -105,22 +111,22 @@ func (s *Source) load() (*held, error) {
 	if f.Clusters == "" {
 		return h, nil
 	}
-	far, err := ReadCertificates(f.Clusters)
+	foreign, err := ReadCertificates(f.Clusters)
 	if err != nil {
 		return nil, err
 	}
-	for _, cert := range far {
-		h.far.AddCert(cert)
+	for _, cert := range foreign {
+		h.foreign.AddCert(cert)
 		h.known.AddCert(cert)
 	}
 	return h, nil
 }
 
-// Name says whom the certificate is for.
+// Name returns the certificate's holder.
 func (s *Source) Name() Name { return s.current.Load().name }
 
-// Ends returns when the certificate ends, and when the first of the
-// authorities does; zero for what there is none of.
+// Ends returns the expiry times of the certificate and of the CA that expires first. A time is zero if the source has
+// no such certificate.
 func (s *Source) Ends() (cert, authority time.Time) {
 	h := s.current.Load()
 	for _, a := range h.authorities {
@@ -134,19 +140,19 @@ func (s *Source) Ends() (cert, authority time.Time) {
 	return cert, authority
 }
 
-// Problems says what is wrong with the certificates, or will be soon.
+// Problems describes expired and expiring certificates, and a failed reload.
 func (s *Source) Problems(now time.Time) []string {
-	out := s.endings(now)
+	out := s.expiryWarnings(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failing != nil {
-		out = append(out, fmt.Sprintf("the new certificate files can't be used, the old ones stay in use: %v", s.failing))
+	if s.reloadErr != nil {
+		out = append(out, fmt.Sprintf("the new certificate files can't be used, the old ones stay in use: %v", s.reloadErr))
 	}
 	return out
 }
 
-// endings says what ended, or will soon.
-func (s *Source) endings(now time.Time) (out []string) {
+// expiryWarnings describes the certificates that have expired or will expire within WarnBefore.
+func (s *Source) expiryWarnings(now time.Time) (out []string) {
 	cert, authority := s.Ends()
 	for _, x := range []struct {
 		what string
@@ -163,68 +169,69 @@ func (s *Source) endings(now time.Time) (out []string) {
 	return out
 }
 
-// Run looks at the files every two seconds, and at once when again says so,
-// until ctx ends. The log has a line when something ended or will soon.
+// Run reloads changed files every two seconds, and immediately on a signal from again, until ctx is done. It logs
+// certificates that have expired or are about to.
 func (s *Source) Run(ctx context.Context, again <-chan os.Signal) {
 	tick := time.NewTicker(s.poll)
 	defer tick.Stop()
-	var said []string
+	var logged []string
 	for {
-		endings := s.endings(time.Now())
-		for _, text := range endings {
-			if !slices.Contains(said, text) {
+		warnings := s.expiryWarnings(time.Now())
+		for _, text := range warnings {
+			if !slices.Contains(logged, text) {
 				s.log.Error("certificate", "what", text)
 			}
 		}
-		said = endings
+		logged = warnings
 		select {
 		case <-ctx.Done():
 			return
 		case <-again:
-			s.look(true)
+			s.reloadIfChanged(true)
 		case <-tick.C:
-			s.look(false)
+			s.reloadIfChanged(false)
 		}
 	}
 }
 
-// look takes files that changed. As certificate and key are replaced one
-// after the other, what does not fit is only an error when it has not
-// changed by the next look, or when somebody asked.
-func (s *Source) look(asked bool) {
+// reloadIfChanged reloads the files if they have changed or force is set. Certificate and key are replaced one after
+// the other, so a failure is reported only if the files are still the same at the next poll, or if force is set.
+func (s *Source) reloadIfChanged(force bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.files.stamps()
-	if now == s.read && !asked {
+	if now == s.read && !force {
 		return
 	}
-	err := s.take()
+	err := s.reload()
 	switch {
 	case err == nil:
-		s.read, s.failing = now, nil
+		s.read, s.reloadErr = now, nil
 		cert, _ := s.Ends()
-		s.log.Info("certificate files reloaded", "certificate", s.files.Cert, "authorities", s.files.CA, "ends", cert.UTC().Format(time.RFC3339))
-	case asked || now == s.pending:
-		s.read, s.failing = now, err
+		s.log.Info("certificate files reloaded", "certificate", s.files.Cert, "authorities", s.files.CA,
+			"ends", cert.UTC().Format(time.RFC3339))
+	case force || now == s.pending:
+		s.read, s.reloadErr = now, err
 		s.log.Error("new certificate files can't be used, the old ones stay in use", "error", err)
 	}
 	s.pending = now
 }
 
-// take makes what the files hold the current.
-func (s *Source) take() error {
+// reload loads the files and makes them current, provided that they still name the same node and cluster.
+func (s *Source) reload() error {
 	h, err := s.load()
 	if err != nil {
 		return err
 	}
 	if old := s.Name(); h.name.Cluster != old.Cluster || h.name.Node != old.Node {
-		return fmt.Errorf("%s is for %s of cluster %s, this is %s of cluster %s", s.files.Cert, h.name, h.name.Cluster, old, old.Cluster)
+		return fmt.Errorf("%s is for %s of cluster %s, this is %s of cluster %s",
+			s.files.Cert, h.name, h.name.Cluster, old, old.Cluster)
 	}
 	s.current.Store(h)
 	return nil
 }
 
-// stamps tell whether files changed.
+// stamps holds the modification times and sizes of the four files, to detect changes.
 type stamps [4]struct {
 	changed, size int64
 	missing       bool
@@ -246,8 +253,8 @@ func (f Files) stamps() stamps {
 	return out
 }
 
-// verify checks that a chain leads to one of the authorities, for one usage.
-func (h *held) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
+// verify checks that chain leads to one of this cluster's CAs and permits usage.
+func (h *bundle) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	return verify(h.pool, chain, usage)
 }
 
@@ -255,10 +262,10 @@ func verify(roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUs
 	if len(chain) == 0 {
 		return errors.New("no certificate was sent")
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, cert := range chain[1:] {
-		between.AddCert(cert)
+		intermediates.AddCert(cert)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}})
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
 	return err
 }

@@ -29,22 +29,21 @@ func run(t *testing.T, s *certs.Source) chan<- os.Signal {
 	return again
 }
 
-// A new certificate is used by new connections; calls never fail meanwhile,
-// and a connection that stands goes on.
-func TestNewCertificatesWithoutARestart(t *testing.T) {
-	w := newWorld(t, "demo")
+// New connections use a renewed certificate. No call fails meanwhile, and existing connections stay open.
+func TestPeerPortReloadsCertificates(t *testing.T) {
+	w := newTestCA(t, "demo")
 	n1, n2 := w.node("n1", time.Hour), w.node("n2", time.Hour)
 	again := run(t, n1)
 	port := peerPort(t, n1, &lines{})
-	standing := wire.NewClient(patient(wire.Options{WrapDialled: n2.Dialled}))
-	defer standing.Close()
-	ask := func() {
+	persistent := wire.NewClient(withLongTimeouts(wire.Options{WrapDialled: n2.Dialled}))
+	defer persistent.Close()
+	checkCall := func() {
 		t.Helper()
-		if got, err := standing.Call(t.Context(), port.Advertised(), "who", nil); err != nil || string(got) != "n2" {
+		if got, err := persistent.Call(t.Context(), port.Advertised(), "who", nil); err != nil || string(got) != "n2" {
 			t.Fatalf("got %q, %v", got, err)
 		}
 	}
-	ask()
+	checkCall()
 	old, _ := n1.Ends()
 	w.files("n1", certs.Name{Node: "n1"}, 90*24*time.Hour)
 	again <- nil
@@ -55,14 +54,15 @@ func TestNewCertificatesWithoutARestart(t *testing.T) {
 		now, _ := n1.Ends()
 		return now.After(old)
 	})
-	ask()
+	checkCall()
 }
 
 func TestChangedFilesAreReadWithoutASignal(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newWorld(t, "demo")
+		w := newTestCA(t, "demo")
 		files := w.files("n1", certs.Name{Node: "n1"}, time.Hour)
-		if err := os.Chtimes(files.Cert, time.Now(), time.Now()); err != nil { // long before the real time of the next write
+		// Set the modification time to the virtual clock, so that the next real write certainly changes it.
+		if err := os.Chtimes(files.Cert, time.Now(), time.Now()); err != nil {
 			t.Fatal(err)
 		}
 		n1, err := certs.Open(files, nil)
@@ -76,22 +76,21 @@ func TestChangedFilesAreReadWithoutASignal(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		virtual.Wait()
 		if now, _ := n1.Ends(); !now.After(old) {
-			t.Errorf("the certificate in use still ends %v", now)
+			t.Errorf("the certificate in use still expires at %v", now)
 		}
 	})
 }
 
-// An expired certificate is replaced while the node runs.
 func TestExpiredCertificateIsReplaced(t *testing.T) {
-	w := newWorld(t, "demo")
+	w := newTestCA(t, "demo")
 	n1 := w.node("n1", 90*24*time.Hour)
-	said := &lines{}
-	n2, err := certs.Open(w.files("n2", certs.Name{Node: "n2"}, -time.Minute), hclog.New(&hclog.LoggerOptions{Output: said}))
+	logged := &lines{}
+	n2, err := certs.Open(w.files("n2", certs.Name{Node: "n2"}, -time.Minute), hclog.New(&hclog.LoggerOptions{Output: logged}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	again := run(t, n2)
-	eventually(t, "the log says so", func() bool { return strings.Contains(said.String(), "n2.crt expired") })
+	eventually(t, "the expiry is logged", func() bool { return strings.Contains(logged.String(), "n2.crt expired") })
 	port := peerPort(t, n1, &lines{})
 	if p := n2.Problems(time.Now()); len(p) != 1 || !strings.Contains(p[0], "expired") {
 		t.Errorf("problems %q", p)
@@ -101,15 +100,14 @@ func TestExpiredCertificateIsReplaced(t *testing.T) {
 	}
 	w.files("n2", certs.Name{Node: "n2"}, 90*24*time.Hour)
 	again <- nil
-	eventually(t, "it may come in", func() bool {
+	eventually(t, "the renewed node can connect", func() bool {
 		_, err := call(t, wire.Options{WrapDialled: n2.Dialled}, port.Advertised())
 		return err == nil && len(n2.Problems(time.Now())) == 0
 	})
 }
 
-// A new authority takes over while both are trusted.
-func TestNewAuthorityInOverlap(t *testing.T) {
-	before, after := newWorld(t, "demo"), newWorld(t, "demo")
+func TestAddedCAIsTrustedAfterReload(t *testing.T) {
+	before, after := newTestCA(t, "demo"), newTestCA(t, "demo")
 	n1 := before.node("n1", time.Hour)
 	again := run(t, n1)
 	port := peerPort(t, n1, &lines{})
@@ -123,13 +121,13 @@ func TestNewAuthorityInOverlap(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := call(t, wire.Options{WrapDialled: n2.Dialled}, port.Advertised()); err == nil {
-		t.Error("a certificate of an unknown authority was taken")
+		t.Error("a certificate of an unknown CA was accepted")
 	}
 	if err := os.WriteFile(before.dir+"/ca.crt", both, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	again <- nil
-	eventually(t, "the new authority counts", func() bool {
+	eventually(t, "the new CA is trusted", func() bool {
 		_, err := call(t, wire.Options{WrapDialled: n2.Dialled}, port.Advertised())
 		return err == nil
 	})
@@ -151,9 +149,9 @@ func read(t *testing.T, name string) []byte {
 	return b
 }
 
-// Files that can't be used are told about, and the old ones stay.
-func TestBadNewFiles(t *testing.T) {
-	w := newWorld(t, "demo")
+// Unusable new files are reported as a problem, and the old certificates stay in use.
+func TestFailedReloadKeepsOldCertificates(t *testing.T) {
+	w := newTestCA(t, "demo")
 	n1 := w.node("n1", 90*24*time.Hour)
 	again := run(t, n1)
 	for _, c := range []struct {
@@ -178,16 +176,16 @@ func TestBadNewFiles(t *testing.T) {
 		again <- nil
 		eventually(t, c.want, func() bool { return strings.Contains(strings.Join(n1.Problems(time.Now()), "\n"), c.want) })
 		if n1.Name().Node != "n1" {
-			t.Errorf("it is %v now", n1.Name())
+			t.Errorf("Name() = %v, want node n1", n1.Name())
 		}
 	}
 	w.files("n1", certs.Name{Node: "n1"}, 80*24*time.Hour)
 	again <- nil
-	eventually(t, "all is well", func() bool { return len(n1.Problems(time.Now())) == 0 })
+	eventually(t, "no problem is reported", func() bool { return len(n1.Problems(time.Now())) == 0 })
 }
 
-func TestNodesNeedANodesCertificate(t *testing.T) {
-	w := newWorld(t, "demo")
+func TestOpenRejectsUnusableFiles(t *testing.T) {
+	w := newTestCA(t, "demo")
 	for want, f := range map[string]certs.Files{
 		"a node certificate is required":       w.files("alice", certs.Name{Role: fsm.RoleCluster, Person: "alice"}, time.Hour),
 		"identifies neither a node nor a role": {Cert: w.dir + "/ca.crt", Key: w.dir + "/ca.key", CA: w.dir + "/ca.crt"},
@@ -202,8 +200,8 @@ func TestNodesNeedANodesCertificate(t *testing.T) {
 	}
 }
 
-func TestWarnsBeforeTheEnd(t *testing.T) {
-	w := newWorld(t, "demo")
+func TestProblemsWarnBeforeExpiry(t *testing.T) {
+	w := newTestCA(t, "demo")
 	n1 := w.node("n1", 15*24*time.Hour)
 	for days, want := range map[int]string{0: "", 2: "expires", 16: "expired"} {
 		got := strings.Join(n1.Problems(time.Now().Add(time.Duration(days)*24*time.Hour)), "\n")

@@ -85,7 +85,8 @@ func (r trustRule) matches(subject []pkix.AttributeTypeAndValue) bool {
 			if has.Type.String() != want.oid {
 				continue
 			}
-			if found = has.Value == want.value; !found {
+			found = has.Value == want.value
+			if !found {
 				break
 			}
 		}
