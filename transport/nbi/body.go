@@ -13,68 +13,68 @@ import (
 	"floe/transport/internal/httpguard"
 )
 
-// body reads the JSON value of a request.
-func (s *Server) body(w http.ResponseWriter, r *http.Request, into any) error {
+// readBody decodes a request's JSON body, and enforces the size limits.
+func (s *Server) readBody(w http.ResponseWriter, r *http.Request, into any) error {
 	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || kind != "application/json" {
-		return refusef(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
+		return statusErrorf(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
 	}
 	if r.ContentLength > maxBody {
 		return &http.MaxBytesError{Limit: maxBody}
 	}
 	from := http.MaxBytesReader(w, r.Body, maxBody)
 	var text bytes.Buffer
-	pieces := &httpguard.Collector{Into: &text, Length: r.ContentLength}
-	defer pieces.Close()
-	n, err := io.Copy(pieces, io.LimitReader(from, smallBody))
+	collector := &httpguard.Collector{Into: &text, Length: r.ContentLength}
+	defer collector.Close()
+	n, err := io.Copy(collector, io.LimitReader(from, smallBody))
 	if err == nil && n == smallBody {
 		var free func()
-		if free, err = s.place(r.Context()); err != nil {
+		if free, err = s.acquireLargeSlot(r.Context()); err != nil {
 			return err
 		}
 		defer free()
-		_, err = io.Copy(pieces, from)
+		_, err = io.Copy(collector, from)
 	}
 	if err != nil {
 		var large *http.MaxBytesError
 		if errors.As(err, &large) {
 			return err
 		}
-		return refusef(http.StatusBadRequest, "read the body: %v", err)
+		return statusErrorf(http.StatusBadRequest, "read the body: %v", err)
 	}
-	if err := pieces.Flush(); err != nil {
+	if err := collector.Flush(); err != nil {
 		return err
 	}
 	if err := checkItems(text.Bytes()); err != nil {
 		return err
 	}
 	if err := parse(text.Bytes(), into); err != nil {
-		return refusef(http.StatusBadRequest, "invalid JSON body: %v", err)
+		return statusErrorf(http.StatusBadRequest, "invalid JSON body: %v", err)
 	}
 	return nil
 }
 
-// checkItems refuses JSON that would take many times its size once decoded.
+// checkItems rejects JSON with so many items that decoding it would take many times its size in memory.
 func checkItems[T string | []byte](text T) error {
 	if n := httpguard.ShapeOf(text).Items; n > maxItems {
-		return refusef(http.StatusRequestEntityTooLarge, "an array or object has %d items, over the limit of %d", n, maxItems)
+		return statusErrorf(http.StatusRequestEntityTooLarge, "an array or object has %d items, over the limit of %d", n, maxItems)
 	}
 	return nil
 }
 
-// place waits for a place among the large bodies.
-func (s *Server) place(ctx context.Context) (free func(), err error) {
+// acquireLargeSlot waits until a large body may be read.
+func (s *Server) acquireLargeSlot(ctx context.Context) (free func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.CommitWithin)
 	defer cancel()
 	select {
 	case s.large <- struct{}{}:
 		return func() { <-s.large }, nil
 	case <-ctx.Done():
-		return nil, refusef(http.StatusServiceUnavailable, "too many large bodies at a time")
+		return nil, statusErrorf(http.StatusServiceUnavailable, "too many large bodies at a time")
 	}
 }
 
-// parse reads exactly one JSON value that is not null.
+// parse decodes exactly one JSON value, which must not be null.
 func parse(text []byte, into any) error {
 	if string(bytes.TrimSpace(text)) == "null" {
 		return errors.New("it is null")
@@ -82,11 +82,11 @@ func parse(text []byte, into any) error {
 	return json.Unmarshal(text, into)
 }
 
-// The bodies of calls. A pointer tells what is missing from what is empty.
+// Request bodies. Pointer fields distinguish a missing value from an empty one.
 type (
 	callback struct {
 		Event     string          `json:"event"`
-		EventType string          `json:"eventType"` // the key that appmgr really uses
+		EventType string          `json:"eventType"` // the key that appmgr actually sends
 		XApps     json.RawMessage `json:"xApps"`
 	}
 	xappEndpoint struct {
@@ -114,7 +114,7 @@ type (
 )
 
 func missing(field string) error {
-	return refusef(http.StatusUnprocessableEntity, "%s is missing", field)
+	return statusErrorf(http.StatusUnprocessableEntity, "%s is missing", field)
 }
 
 func (x xappEndpoint) endpoint() (string, error) {

@@ -12,12 +12,13 @@ import (
 	"floe/transport/nbi"
 )
 
-// The same day on three nodes: each call goes to another node, and in the
-// middle of it the leader dies.
-func TestDayOnThreeNodes(t *testing.T) { memnet.Test(t, testDayOnThreeNodes) }
+// Runs the scenario on three nodes. Each call goes to the next node, and the leader is killed halfway through.
+func TestScenarioSurvivesLeaderFailure(t *testing.T) {
+	memnet.Test(t, testScenarioSurvivesLeaderFailure)
+}
 
-func testDayOnThreeNodes(t *testing.T) {
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
+func testScenarioSurvivesLeaderFailure(t *testing.T) {
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // let memberlist's last probe finish
 	c := clustertest.New(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
 	defer cancel()
@@ -32,30 +33,30 @@ func testDayOnThreeNodes(t *testing.T) {
 	}
 	propose(fsm.ChangeFacts{Changes: []derive.Change{setConfig(t)}})
 	appmgr, url := newManager(t, "[]")
-	faces := map[*clustertest.Node]*face{}
+	servers := map[*clustertest.Node]*testServer{}
 	for _, n := range c.Nodes {
-		faces[n] = serve(t, nbi.Config{Group: n, CommitWithin: deadline,
+		servers[n] = serve(t, nbi.Config{Group: n, CommitWithin: deadline,
 			XApps: nbi.NewSources(nbi.SourcesConfig{Group: n, URLs: nbi.URLs{XApps: url}, Client: client(t)})})
 	}
 	turn := 0
 	var last *clustertest.Node
-	next := func() *face {
+	next := func() *testServer {
 		for {
 			turn++
 			if last = c.Nodes[turn%len(c.Nodes)]; last.Running() {
-				return faces[last]
+				return servers[last]
 			}
 		}
 	}
 	killed := false
-	script(t, func() *fsm.View { return last.View() }, appmgr, next, func(step string) {
+	runScenario(t, func() *fsm.View { return last.View() }, appmgr, next, func(step string) {
 		if step == "merged" {
 			c.Leader().Kill()
 			killed = true
 		}
 	})
 	if !killed {
-		t.Error("the leader lived")
+		t.Error("the scenario never killed the leader")
 	}
 	for _, n := range c.Nodes {
 		if n.Running() {

@@ -11,62 +11,60 @@ import (
 	"floe/transport/internal/brief"
 )
 
-// items are a set of facts in single parts, so that two sets can be compared
-// part by part: which E2Ts there are and who owns each RAN, or who takes part
-// in each subscription.
+// items is part of the RIC inventory, flattened into key/value pairs so that two versions can be compared item by item.
+// See e2tSet and subscriptionSet for the keys.
 type items map[string]string
 
-// kindOfSet reads and writes one kind of set.
-type kindOfSet interface {
+// setCodec converts one part of the inventory, either E2Ts or subscriptions, to and from items.
+type setCodec interface {
 	kind() derive.Kind
-	// current returns what the state has.
+	// current returns the items in the replicated state.
 	current(*derive.Facts) items
-	// read returns what a manager says, and what of it can't be used.
+	// read decodes a manager's response. It also returns the reasons for any items that it skipped.
 	read(text []byte) (items, []string, error)
-	// change returns the change that makes a set all there is.
+	// change returns the change that replaces this part of the inventory with the given items.
 	change(items) derive.Change
 }
 
-// difference is a part that the state and a manager see differently.
+// difference is an item on which the replicated state and a manager disagree.
 type difference struct {
-	ours, theirs string
-	has, says    bool // whether there is one at all
+	ours, theirs     string
+	inOurs, inTheirs bool // whether each side has the item
 }
 
-// comparison is what a manager's earlier answer came to.
+// comparison holds the differences that a manager's previous response showed.
 type comparison struct {
-	first bool // there was none so far
-	open  map[string]difference
+	first       bool // true until the first response
+	unconfirmed map[string]difference
 }
 
-// differences returns all parts that differ.
+// differences returns the items that differ, by key.
 func differences(ours, theirs items) map[string]difference {
 	found := map[string]difference{}
 	for key, value := range ours {
 		if other, ok := theirs[key]; !ok || other != value {
-			found[key] = difference{ours: value, theirs: other, has: true, says: ok}
+			found[key] = difference{ours: value, theirs: other, inOurs: true, inTheirs: ok}
 		}
 	}
 	for key, value := range theirs {
 		if _, ok := ours[key]; !ok {
-			found[key] = difference{theirs: value, says: true}
+			found[key] = difference{theirs: value, inTheirs: true}
 		}
 	}
 	return found
 }
 
-// settle returns the set to go by. The managers call us and note what they
-// did afterwards, so an answer may be older than what a call has changed.
-// A difference counts once two answers in a row show the same one; only what
-// we lack altogether is taken from a first answer, as a fresh cluster should
-// not wait.
-func (c *comparison) settle(ours items, found map[string]difference) (set items, again bool) {
+// reconcile returns the items that the state should have, and whether any difference is still unconfirmed. A manager
+// calls floe before it updates its own store, so its response may be older than the state. A difference is therefore
+// applied only after two consecutive responses show it. As an exception, the first response may add items immediately,
+// so that a new cluster does not have to wait.
+func (c *comparison) reconcile(ours items, found map[string]difference) (set items, again bool) {
 	set = maps.Clone(ours)
 	for key, d := range found {
 		switch {
-		case !(c.first && !d.has) && c.open[key] != d:
+		case !(c.first && !d.inOurs) && c.unconfirmed[key] != d:
 			again = true
-		case d.says:
+		case d.inTheirs:
 			set[key] = d.theirs
 		default:
 			delete(set, key)
@@ -75,11 +73,11 @@ func (c *comparison) settle(ours items, found map[string]difference) (set items,
 	return set, again
 }
 
-// compared makes a source of a set that the manager's calls change, too.
-func (s *Sources) compared(name, url string, set kindOfSet) source {
+// reconciledSource returns a source for a part of the inventory that the manager also changes through REST calls.
+func (s *Sources) reconciledSource(name, url string, set setCodec) source {
 	c := &comparison{first: true}
 	logged := ""
-	ask := func(ctx context.Context) (bool, error) {
+	poll := func(ctx context.Context) (bool, error) {
 		text, err := s.get(ctx, url)
 		if err != nil {
 			return false, err
@@ -90,34 +88,34 @@ func (s *Sources) compared(name, url string, set kindOfSet) source {
 		}
 		leftOut := brief.Join(unusable, "; ")
 		if leftOut != logged && leftOut != "" {
-			s.log.Warn("left out of a manager's answer", "source", name, "reason", leftOut)
+			s.log.Warn("skipped invalid items in a manager's response", "source", name, "reason", leftOut)
 		}
 		logged = leftOut
 		return s.compare(ctx, c, name, set, theirs)
 	}
-	return source{name, ask, func() { *c = comparison{first: true} }}
+	return source{name, poll, func() { *c = comparison{first: true} }}
 }
 
-func (s *Sources) compare(ctx context.Context, c *comparison, name string, set kindOfSet, theirs items) (bool, error) {
+func (s *Sources) compare(ctx context.Context, c *comparison, name string, set setCodec, theirs items) (bool, error) {
 	facts := s.config.Group.View().Routes.Facts
 	ours := set.current(facts)
 	found := differences(ours, theirs)
-	next, again := c.settle(ours, found)
-	c.first, c.open = false, found
+	next, again := c.reconcile(ours, found)
+	c.first, c.unconfirmed = false, found
 	if maps.Equal(next, ours) {
 		return again, nil
 	}
 	change := set.change(next)
 	change.Base = facts.Mark(set.kind())
 	err := s.commit(ctx, name, change)
-	if moved(err) {
+	if isConflict(err) {
 		return true, nil
 	}
 	return again, err
 }
 
-// moved says that a call changed the set while its manager was asked.
-func moved(err error) bool {
+// isConflict reports whether a change was rejected because a REST call modified the same data after the comparison.
+func isConflict(err error) bool {
 	var refusal *fsm.Refusal
 	return errors.Is(err, derive.ErrMoved) || errors.As(err, &refusal) && refusal.Kind == fsm.ErrRoutesChanged
 }

@@ -11,47 +11,42 @@ import (
 	"floe/fsm"
 )
 
-// Group is the replicated state as this face needs it; *cluster.Node is one.
+// Group is the part of the cluster that this adapter needs. *cluster.Node implements it.
 type Group interface {
-	// View returns this node's copy of the state.
+	// View returns the local replica's current state.
 	View() *fsm.View
-	// Changed returns a channel that is closed at the next change of the
-	// View. Take it before looking at the View.
+	// Changed returns a channel that is closed at the next change. Call it before View, so as not to miss one.
 	Changed() <-chan struct{}
-	// Propose returns once the View has the change, or with what went wrong.
+	// Propose returns once the change is visible in View, or has failed.
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 }
 
-// Config says what a [Server] serves.
+// Config configures a [Server].
 type Config struct {
-	// Group is needed.
+	// Group is required.
 	Group Group
-	// Ready is nil once the node has caught up with a leader, else it says
-	// why not. A nil function: it always has.
+	// Ready returns nil once the node has caught up with a leader, and otherwise the reason. If Ready is nil, the node
+	// is always ready.
 	Ready func() error
-	// XApps asks the application manager for its list when it announces a
-	// change; nil: what it announces is taken as it stands.
+	// XApps fetches appmgr's complete list after each notification. If it is nil, notifications are applied alone.
 	XApps XApps
-	// CommitWithin is how long a call may wait for its commit; 0: 1.8 s, as
-	// submgr waits 2 s for the answer and doesn't ask again.
+	// CommitWithin limits how long a request waits for its commit. The default is 1.8 s, because submgr waits 2 s and
+	// does not retry.
 	CommitWithin time.Duration
-	// AppliedWithin is how long ?wait=applied waits for the apps unless the
-	// call says otherwise; 0: 10 s.
+	// AppliedWithin is the default timeout of ?wait=applied (10 s).
 	AppliedWithin time.Duration
-	// Hosts are the names, besides localhost, that a loopback listener answers
-	// to; "*" stands for all.
+	// Hosts are the Host header values that a loopback listener accepts besides localhost. "*" accepts all.
 	Hosts []string
-	// Log gets what an operator should know; nil: silence.
+	// Log receives messages for the operator. It may be nil.
 	Log hclog.Logger
 }
 
-// XApps makes the application manager's list the xApps that are known;
-// *[Sources] does.
+// XApps fetches appmgr's list of xApps and commits it. *[Sources] implements it.
 type XApps interface {
 	PullXApps(ctx context.Context) error
 }
 
-func (c Config) filled() Config {
+func (c Config) withDefaults() Config {
 	c.CommitWithin = cmp.Or(c.CommitWithin, 1800*time.Millisecond)
 	c.AppliedWithin = cmp.Or(c.AppliedWithin, 10*time.Second)
 	if c.Ready == nil {
@@ -63,53 +58,50 @@ func (c Config) filled() Config {
 	return c
 }
 
-// URLs say where the managers are. An empty one is not asked.
+// URLs are the addresses of the RIC's managers. Empty ones are not polled.
 type URLs struct {
-	// XApps is appmgr's list of xApps, as http://HOST:8080/ric/v1/xapps
-	// (XMURL in the old manager's file).
+	// XApps is appmgr's list of xApps, such as http://HOST:8080/ric/v1/xapps (XMURL in rtmgr's configuration).
 	XApps string
-	// E2Ts is e2mgr's list of E2Ts, as http://HOST:3800/v1/e2t/list (E2MURL).
+	// E2Ts is e2mgr's list of E2Ts, such as http://HOST:3800/v1/e2t/list (E2MURL).
 	E2Ts string
-	// Subscriptions is submgr's list, as http://HOST:8088/ric/v1/subscriptions.
+	// Subscriptions is submgr's list, such as http://HOST:8088/ric/v1/subscriptions.
 	Subscriptions string
-	// Hooks is where appmgr takes web hooks, as
-	// http://HOST:8080/ric/v1/subscriptions; asked only together with Target.
+	// Hooks is where web hooks are registered with appmgr, such as http://HOST:8080/ric/v1/subscriptions. It is used
+	// only if Target is set too.
 	Hooks string
-	// Target is where appmgr is to announce changes: one stable address of
-	// this face, as http://VIRTUAL-IP:3800/ric/v1/handles/xapp-handle/.
+	// Target is the URL that appmgr should notify. It must be a stable address of this adapter, such as
+	// http://VIRTUAL-IP:3800/ric/v1/handles/xapp-handle/.
 	Target string
 }
 
-// SourcesConfig says which managers [Sources] asks, and when.
+// SourcesConfig configures which managers [Sources] polls, and how often.
 type SourcesConfig struct {
-	// Group is needed.
+	// Group is required.
 	Group Group
 	URLs  URLs
-	// Leads says whether this node is the leader: others ask nobody. A nil
-	// function: it is.
+	// Leads reports whether this node is the leader; only the leader polls. If it is nil, the node always polls.
 	Leads func() bool
-	// LeaderChanged returns a channel that is closed when Leads may answer
-	// otherwise. Take it before asking Leads. A nil function: never.
+	// LeaderChanged returns a channel that is closed when the result of Leads may have changed. It is called before
+	// Leads. It may be nil.
 	LeaderChanged func() <-chan struct{}
-	// Reachable reports whether the xApp at a data endpoint still runs. One that
-	// does keeps its routes when appmgr stops listing it. If nil, none does.
+	// Reachable reports whether the xApp at a data endpoint is still running. A running xApp keeps its routes when
+	// appmgr stops listing it. If Reachable is nil, no xApp counts as running.
 	Reachable func(ctx context.Context, endpoint string) bool
-	// Every is the time between two questions; 0: a minute.
+	// Every is the polling interval (one minute).
 	Every time.Duration
-	// Retry is the time after a question that failed, for the first 10
-	// failures in a row; 0: 2 s.
+	// Retry is the interval after a failed poll, up to 10 consecutive failures (2 s).
 	Retry time.Duration
-	// Confirm is the time after which a difference is looked at again; 0: 10 s.
+	// Confirm is the interval after a poll that found an unconfirmed difference (10 s).
 	Confirm time.Duration
-	// Timeout bounds one question; 0: 10 s.
+	// Timeout limits one poll (10 s).
 	Timeout time.Duration
-	// Client makes the calls; nil: one that goes by the environment's proxy.
+	// Client makes the requests. The default uses the proxy from the environment.
 	Client *http.Client
-	// Log gets what an operator should know; nil: silence.
+	// Log receives messages for the operator. It may be nil.
 	Log hclog.Logger
 }
 
-func (c SourcesConfig) filled() SourcesConfig {
+func (c SourcesConfig) withDefaults() SourcesConfig {
 	c.Every = cmp.Or(c.Every, time.Minute)
 	c.Retry = cmp.Or(c.Retry, 2*time.Second)
 	c.Confirm = cmp.Or(c.Confirm, 10*time.Second)

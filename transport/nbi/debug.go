@@ -10,13 +10,13 @@ import (
 	"floe/routing/derive"
 )
 
-// debugInfo is the answer that the robot tests of the RIC read.
+// debugInfo is the response to getdebuginfo, which the RIC's Robot Framework tests read.
 type debugInfo struct {
-	RouteTable   []string `json:"RouteTable"`   // one record each, with its newline
+	RouteTable   []string `json:"RouteTable"`   // one record per element, including its newline
 	RouteConfigs string   `json:"RouteConfigs"` // routeConfigs as JSON
 }
 
-// routeConfigs has the old manager's names.
+// routeConfigs is the RIC inventory, with rtmgr's field names.
 type routeConfigs struct {
 	XApps   []derive.XApp
 	E2Ts    map[string]e2tInfo
@@ -30,7 +30,7 @@ type e2tInfo struct {
 	RANList []string `json:"ranlist"`
 }
 
-// debugInfo shows the table that programs get, and the facts it follows from.
+// debugInfo serves the route table and the inventory from which it is derived.
 func (s *Server) debugInfo(w http.ResponseWriter, _ *http.Request) error {
 	v := s.config.Group.View()
 	f := v.Routes.Facts
@@ -50,8 +50,7 @@ func (s *Server) debugInfo(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-// tableLines returns a table as the old manager shows it: an MEID a record,
-// and no count of routes.
+// tableLines formats a table as rtmgr does: one record per MEID, and no route count.
 func tableLines(state routing.State) []string {
 	lines := []string{"newrt|start\n"}
 	for e := range state.Table.All() {

@@ -11,39 +11,37 @@ import (
 	"floe/topics"
 )
 
-// refused is an error with its status. No caller reads the body of an error,
-// people do.
-type refused struct {
+// statusError is an error with an HTTP status. Its text is for humans; no RIC component reads it.
+type statusError struct {
 	status int
 	text   string
 }
 
-func (r *refused) Error() string { return r.text }
+func (r *statusError) Error() string { return r.text }
 
-func refusef(status int, format string, args ...any) error {
-	return &refused{status, fmt.Sprintf(format, args...)}
+func statusErrorf(status int, format string, args ...any) error {
+	return &statusError{status, fmt.Sprintf(format, args...)}
 }
 
-// later are the refusals of the state that have nothing to do with what the
-// caller said.
-var later = map[topics.Kind]bool{fsm.ErrVersion: true, fsm.ErrUnnamed: true, fsm.ErrForgotten: true, fsm.ErrRoutesChanged: true}
+// retryable lists the state machine's refusals that are not caused by the request's content.
+var retryable = map[topics.Kind]bool{fsm.ErrVersion: true, fsm.ErrUnnamed: true, fsm.ErrForgotten: true, fsm.ErrRoutesChanged: true}
 
-// wireError gives an error its status: 503 where the call may succeed later.
-func wireError(err error) *refused {
-	var ready *refused
+// wireError maps an error to an HTTP status. It uses 503 if a retry may succeed.
+func wireError(err error) *statusError {
+	var known *statusError
 	var large *http.MaxBytesError
 	var refusal *fsm.Refusal
 	switch {
-	case errors.As(err, &ready):
-		return ready
+	case errors.As(err, &known):
+		return known
 	case errors.As(err, &large):
-		return &refused{http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is larger than %d bytes", maxBody)}
-	case errors.As(err, &refusal) && !later[refusal.Kind]:
-		return &refused{http.StatusBadRequest, err.Error()}
+		return &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is larger than %d bytes", maxBody)}
+	case errors.As(err, &refusal) && !retryable[refusal.Kind]:
+		return &statusError{http.StatusBadRequest, err.Error()}
 	case errors.Is(err, context.DeadlineExceeded):
-		return &refused{http.StatusServiceUnavailable, "not committed in time, the outcome is unknown: " + err.Error()}
+		return &statusError{http.StatusServiceUnavailable, "not committed in time, the outcome is unknown: " + err.Error()}
 	}
-	return &refused{http.StatusServiceUnavailable, err.Error()}
+	return &statusError{http.StatusServiceUnavailable, err.Error()}
 }
 
 func writeError(w http.ResponseWriter, err error) {
@@ -57,7 +55,7 @@ func writeError(w http.ResponseWriter, err error) {
 func writeJSON(w http.ResponseWriter, status int, body any) {
 	b, err := json.Marshal(body)
 	if err != nil {
-		status, b = http.StatusInternalServerError, []byte(`{"error":"the answer can't be written as JSON"}`)
+		status, b = http.StatusInternalServerError, []byte(`{"error":"cannot encode the response as JSON"}`)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)

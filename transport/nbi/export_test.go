@@ -1,4 +1,4 @@
 package nbi
 
-// LargeBodies is how many large bodies are being read.
+// LargeBodies returns the number of large bodies being read.
 func (s *Server) LargeBodies() int { return len(s.large) }

@@ -11,8 +11,8 @@ import (
 	"floe/transport/nbi"
 )
 
-// FuzzBodies gives any body to any call. Whatever comes is answered with a
-// status that callers know, and the table stays one that programs read.
+// FuzzBodies sends arbitrary bodies to each endpoint. The status must be one that callers expect, and the resulting
+// route table must still parse.
 func FuzzBodies(f *testing.F) {
 	calls := []struct{ method, path string }{
 		{"POST", "/handles/e2t"}, {"DELETE", "/handles/e2t"}, {"POST", "/handles/associate-ran-to-e2t"}, {"POST", "/handles/dissociate-ran"},

@@ -7,13 +7,13 @@ import (
 	"floe/transport/internal/httpguard"
 )
 
-// base is the path of all calls.
+// base is the path prefix of all endpoints.
 const base = "/ric/v1"
 
-// call answers a request, or returns what goes wrong with it.
+// call is an HTTP handler that returns its error instead of writing it.
 type call func(w http.ResponseWriter, r *http.Request) error
 
-// Handler returns the whole face as one handler.
+// Handler returns the handler for all endpoints.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	reads := map[string]call{
@@ -44,7 +44,7 @@ func (s *Server) Handler() http.Handler {
 		verb, path, _ := strings.Cut(pattern, " ")
 		mux.Handle(verb+" "+base+path, s.serve(c))
 	}
-	return s.knownHosts(withoutSlash(named(mux)))
+	return s.knownHosts(withoutSlash(withJSONErrors(mux)))
 }
 
 // knownHosts refuses requests for foreign host names.
@@ -53,15 +53,14 @@ func (s *Server) knownHosts(next http.Handler) http.Handler {
 		httpguard.Served(r)
 		if err := httpguard.CheckHost(r, s.config.Hosts); err != nil {
 			s.conns.Warn("call refused", "from", r.RemoteAddr, "reason", err)
-			return refusef(http.StatusForbidden, "%v", err)
+			return statusErrorf(http.StatusForbidden, "%v", err)
 		}
 		next.ServeHTTP(w, r)
 		return nil
 	})
 }
 
-// withoutSlash serves a path with a slash at its end as the one without:
-// appmgr is told the address of its web hook with one.
+// withoutSlash strips a trailing slash from the path, because the web hook URL that appmgr is given has one.
 func withoutSlash(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p := strings.TrimSuffix(r.URL.Path, "/"); p != "" && p != r.URL.Path {
@@ -72,35 +71,35 @@ func withoutSlash(next http.Handler) http.Handler {
 	})
 }
 
-// named answers what no call matches as all errors are answered.
-func named(mux *http.ServeMux) http.Handler {
+// withJSONErrors replaces the mux's plain-text 404 and 405 responses with JSON errors.
+func withJSONErrors(mux *http.ServeMux) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := mux.Handler(r); pattern != "" {
 			mux.ServeHTTP(w, r)
 			return
 		}
-		var e plainError
+		var e headerRecorder
 		mux.ServeHTTP(&e, r)
 		if allow := e.Header().Get("Allow"); allow != "" {
 			w.Header().Set("Allow", allow)
-			writeError(w, refusef(http.StatusMethodNotAllowed, "%s is not possible here, only %s", r.Method, allow))
+			writeError(w, statusErrorf(http.StatusMethodNotAllowed, "%s is not possible here, only %s", r.Method, allow))
 			return
 		}
-		writeError(w, refusef(http.StatusNotFound, "no such call: %s", r.URL.Path))
+		writeError(w, statusErrorf(http.StatusNotFound, "no such call: %s", r.URL.Path))
 	})
 }
 
-// plainError takes what the standard library says in place of a call.
-type plainError struct{ header http.Header }
+// headerRecorder is a ResponseWriter that keeps only the headers, to capture the mux's Allow header.
+type headerRecorder struct{ header http.Header }
 
-func (e *plainError) Header() http.Header {
+func (e *headerRecorder) Header() http.Header {
 	if e.header == nil {
 		e.header = http.Header{}
 	}
 	return e.header
 }
-func (e *plainError) Write(b []byte) (int, error) { return len(b), nil }
-func (e *plainError) WriteHeader(int)             {}
+func (e *headerRecorder) Write(b []byte) (int, error) { return len(b), nil }
+func (e *headerRecorder) WriteHeader(int)             {}
 
 func (s *Server) serve(c call) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -112,11 +111,17 @@ func (s *Server) serve(c call) http.Handler {
 		if wire.status < http.StatusInternalServerError {
 			s.bad.Add(1)
 			if wire.status == http.StatusRequestEntityTooLarge {
-				s.conns.Warn("call refused, it is over a limit", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "reason", wire.text)
+				s.conns.Warn("call refused, it is over a limit", "method", r.Method, "path", r.URL.Path,
+					"from", r.RemoteAddr, "reason", wire.text)
 			}
-			s.log.Debug("call refused", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "status", wire.status, "reason", wire.text)
-		} else if s.failed.Add(1); wire.status != http.StatusServiceUnavailable || r.Method != http.MethodGet {
-			s.log.Warn("call failed", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr, "reason", wire.text)
+			s.log.Debug("call refused", "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr,
+				"status", wire.status, "reason", wire.text)
+		} else {
+			s.failed.Add(1)
+			if wire.status != http.StatusServiceUnavailable || r.Method != http.MethodGet {
+				s.log.Warn("call failed", "method", r.Method, "path", r.URL.Path,
+					"from", r.RemoteAddr, "reason", wire.text)
+			}
 		}
 		writeError(w, wire)
 	})

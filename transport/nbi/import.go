@@ -12,49 +12,47 @@ import (
 	"floe/routing/derive"
 )
 
-// Found is what an old route manager left behind, as changes of the facts.
+// Found is the result of importing rtmgr's configuration and state.
 type Found struct {
-	// Changes make the facts what the old manager knew. Those that are so
-	// already are among them, and change nothing.
+	// Changes make the inventory match rtmgr's. Some of them may have no effect.
 	Changes []derive.Change
-	// Facts say in words what was found.
+	// Facts is a human-readable summary of what was imported.
 	Facts []string
-	// Notes say in words what will not be as it was.
+	// Notes describes what will behave differently than under rtmgr.
 	Notes []string
 }
 
-// Read reads what an old route manager left behind: its configuration file
-// (see [ParseFile]), its answer to getdebuginfo, or both. now are the facts
-// that the changes are for.
+// Read imports rtmgr's configuration file (see [ParseFile]), its response to getdebuginfo, or both. now is the
+// inventory to which the changes will be applied.
 //
-// The answer holds xApps, E2Ts and components as such. Subscriptions are read
-// from the routes of RIC_SUB_RESP, which the old manager makes for nothing
-// else. A route of its table that does not follow from all these becomes one
-// made by hand, so that nobody loses messages.
+// The response lists xApps, E2Ts and components directly. Subscriptions are inferred from the RIC_SUB_RESP routes,
+// which rtmgr creates only for subscriptions. Any route that cannot be derived from all this becomes a manual route, so
+// that no receiver loses messages.
 func Read(now *derive.Facts, texts []string) (Found, error) {
 	var f Found
 	config := now.Config()
-	var answer *debugInfo
+	var dump *debugInfo
 	for i, text := range texts {
 		if err := checkItems(text); err != nil {
 			return Found{}, fmt.Errorf("text %d: %w", i+1, err)
 		}
-		d, is := readDebugInfo(text)
+		d, ok := readDebugInfo(text)
 		switch {
-		case is && answer != nil:
+		case ok && dump != nil:
 			return Found{}, errors.New("two answers to getdebuginfo: give one")
-		case is:
-			answer = &d
+		case ok:
+			dump = &d
 		default:
 			file, err := ParseFile([]byte(text))
 			if err != nil {
-				return Found{}, fmt.Errorf("text %d is %w", i+1, neither(err))
+				return Found{}, fmt.Errorf("text %d is %w", i+1, unrecognized(err))
 			}
 			config = file.Config
-			f.found("%d message types, %d components, %d platform routes", len(config.MessageTypes), len(config.Components), len(config.Routes))
+			f.found("%d message types, %d components, %d platform routes",
+				len(config.MessageTypes), len(config.Components), len(config.Routes))
 		}
 	}
-	if answer == nil {
+	if dump == nil {
 		if len(texts) > 0 {
 			f.change(derive.Change{Kind: derive.SetConfig, Config: &config})
 		}
@@ -62,27 +60,26 @@ func Read(now *derive.Facts, texts []string) (Found, error) {
 		f.noteOmitted(next)
 		return f, err
 	}
-	err := f.read(now, config, answer)
+	err := f.read(now, config, dump)
 	return f, err
 }
 
-// Recognize tells whether a text is one that [Read] can read: the error says
-// what it is not.
+// Recognize returns an error unless text is in a format that [Read] accepts.
 func Recognize(text string) error {
-	if _, is := readDebugInfo(text); is {
+	if _, ok := readDebugInfo(text); ok {
 		return nil
 	}
 	if _, err := ParseFile([]byte(text)); err != nil {
-		return neither(err)
+		return unrecognized(err)
 	}
 	return nil
 }
 
-func neither(err error) error {
+func unrecognized(err error) error {
 	return fmt.Errorf("neither an answer to getdebuginfo nor a configuration file: %w", err)
 }
 
-// readDebugInfo tells whether a text is an answer to getdebuginfo.
+// readDebugInfo decodes text, and reports whether it is a response to getdebuginfo.
 func readDebugInfo(text string) (debugInfo, bool) {
 	var d debugInfo
 	err := json.Unmarshal([]byte(text), &d)
@@ -99,17 +96,17 @@ func (f *Found) note(format string, args ...any) {
 	f.Notes = append(f.Notes, fmt.Sprintf(format, args...))
 }
 
-func (f *Found) read(now *derive.Facts, config derive.Config, answer *debugInfo) error {
-	if err := checkItems(answer.RouteConfigs); err != nil {
+func (f *Found) read(now *derive.Facts, config derive.Config, dump *debugInfo) error {
+	if err := checkItems(dump.RouteConfigs); err != nil {
 		return fmt.Errorf("RouteConfigs: %w", err)
 	}
 	var old routeConfigs
-	if answer.RouteConfigs != "" {
-		if err := json.Unmarshal([]byte(answer.RouteConfigs), &old); err != nil {
-			return fmt.Errorf("RouteConfigs is invalid: %w", inWords(err))
+	if dump.RouteConfigs != "" {
+		if err := json.Unmarshal([]byte(dump.RouteConfigs), &old); err != nil {
+			return fmt.Errorf("RouteConfigs is invalid: %w", describeJSONError(err))
 		}
 	}
-	records, state, err := f.table(strings.Join(answer.RouteTable, "\n"))
+	records, state, err := f.table(strings.Join(dump.RouteTable, "\n"))
 	if err != nil {
 		return err
 	}
@@ -123,16 +120,15 @@ func (f *Found) read(now *derive.Facts, config derive.Config, answer *debugInfo)
 		return err
 	}
 	f.noteOmitted(next)
-	return f.rest(next, records)
+	return f.keepUnexplained(next, records)
 }
 
-// table reads a route table leniently: a record that no table can hold is
-// left out and noted.
+// table parses a route table. It skips invalid records and adds a note for each.
 func (f *Found) table(text string) ([]routing.Record, routing.State, error) {
 	var lines []string
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line != "" {
-			lines = append(lines, uncounted(line))
+			lines = append(lines, withoutCount(line))
 		}
 	}
 	p := routing.Parse(strings.Join(lines, "\n")+"\n", routing.Options{})
@@ -160,8 +156,8 @@ func (f *Found) table(text string) ([]routing.Record, routing.State, error) {
 	return records, state, err
 }
 
-// uncounted is the end of a table without the number of its records.
-func uncounted(line string) string {
+// withoutCount removes the record count from the end line of a table or MEID map.
+func withoutCount(line string) string {
 	if strings.HasPrefix(line, "newrt|end") {
 		return "newrt|end"
 	}
@@ -171,7 +167,7 @@ func uncounted(line string) string {
 	return line
 }
 
-// config takes components over where no file has told them.
+// config sets the configuration. It uses the given components if config has none.
 func (f *Found) config(config derive.Config, components []derive.Component) {
 	if len(config.Components) == 0 {
 		config.Components = components
@@ -183,8 +179,8 @@ func (f *Found) config(config derive.Config, components []derive.Component) {
 	f.found("%d components", len(config.Components))
 }
 
-// e2ts makes E2Ts and the owners of RANs those of the lists and of the map;
-// where they differ the map counts, as programs go by that.
+// e2ts imports the E2Ts and the owners of RANs. If an E2T's list contradicts the MEID map, the map wins, because RMR
+// applications route by it.
 func (f *Found) e2ts(now *derive.Facts, old map[string]e2tInfo, owners *routing.MEIDMap) {
 	c := derive.Change{Kind: derive.SetE2Ts, Base: now.Mark(derive.SetE2Ts)}
 	rans := map[string]string{}
@@ -200,7 +196,8 @@ func (f *Found) e2ts(now *derive.Facts, old map[string]e2tInfo, owners *routing.
 			continue
 		}
 		if rans[ran] != "" {
-			f.note("RAN %s is in the list of E2T %s, and the table gives it to %s: taken from there", ran, rans[ran], owner)
+			f.note("RAN %s is in the list of E2T %s, and the table gives it to %s: taken from there",
+				ran, rans[ran], owner)
 		}
 		rans[ran] = owner
 		others[owner] = append(others[owner], ran)
@@ -212,8 +209,7 @@ func (f *Found) e2ts(now *derive.Facts, old map[string]e2tInfo, owners *routing.
 	f.found("%d E2Ts, %d RANs", len(c.E2Ts), len(rans))
 }
 
-// subscriptionResponse is the message whose routes tell subscriptions, and
-// its well-known number.
+// The name and default number of the message type whose routes reveal the subscriptions.
 const (
 	subscriptionResponse     = "RIC_SUB_RESP"
 	subscriptionResponseType = 12011
@@ -243,7 +239,7 @@ func (f *Found) subscriptions(now *derive.Facts, config derive.Config, records [
 	f.found("%d subscriptions", len(c.Subscriptions))
 }
 
-// entryFor returns the entry of exactly that sender, "" being everybody.
+// entryFor returns the entry for exactly that sender. An empty sender selects the entry that applies to all senders.
 func entryFor(table *routing.Table, key routing.Key, sender string) *routing.Entry {
 	for _, e := range table.Entries(key) {
 		if !e.Hidden && (sender == "" && e.General() || sender != "" && slices.Contains(e.Senders, sender)) {
@@ -253,7 +249,7 @@ func entryFor(table *routing.Table, key routing.Key, sender string) *routing.Ent
 	return nil
 }
 
-// reaches tells whether everybody whom a record names is reached by an entry.
+// reaches reports whether entry e delivers to every endpoint that record r names.
 func reaches(e *routing.Entry, r *routing.Record) bool {
 	if e.ByMEID != r.ByMEID {
 		return false

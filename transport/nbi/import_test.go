@@ -13,8 +13,8 @@ import (
 	"floe/transport/nbi"
 )
 
-// oldAnswer is an answer to getdebuginfo in the old manager's form.
-func oldAnswer(t *testing.T, table ...string) string {
+// rtmgrDump returns a getdebuginfo response in rtmgr's format.
+func rtmgrDump(t *testing.T, table ...string) string {
 	t.Helper()
 	const configs = `{"XApps":[{"name":"kpi","status":"deployed","version":"1","instances":[{"name":"kpi-1","status":"running","ip":"10.0.0.3","port":4560,"txMessages":["RIC_SUB_REQ"],"rxMessages":["RIC_INDICATION"],"policies":[]}]}],
 "E2Ts":{"10.0.0.5:38000":{"name":"E2TERMINST","fqdn":"10.0.0.5:38000","ranlist":["gnb1","gnb2"]}},
@@ -54,8 +54,8 @@ func mustRead(t *testing.T, now *derive.Facts, texts ...string) (nbi.Found, *der
 	return found, next
 }
 
-func TestReadARunningManager(t *testing.T) {
-	found, facts := mustRead(t, nil, oldAnswer(t, oldTable...))
+func TestReadImportsRtmgrState(t *testing.T) {
+	found, facts := mustRead(t, nil, rtmgrDump(t, oldTable...))
 	want := []string{"2 components", "1 xApps", "1 E2Ts, 3 RANs", "1 subscriptions", "2 routes that follow from none of these, to be kept as routes by hand"}
 	if diff := cmp.Diff(found.Facts, want); diff != "" {
 		t.Errorf("facts (-got +want):\n%s", diff)
@@ -78,32 +78,32 @@ func TestReadARunningManager(t *testing.T) {
 			t.Errorf("no record %q in\n%s", line, text)
 		}
 	}
-	again, same := mustRead(t, facts, oldAnswer(t, oldTable...))
+	again, same := mustRead(t, facts, rtmgrDump(t, oldTable...))
 	if same != facts {
-		t.Errorf("a second time changes something: %+v", again.Changes)
+		t.Errorf("a repeated import changed the inventory: %+v", again.Changes)
 	}
 }
 
-// What floe itself answers can be read, and says what it knows.
-func TestReadFloesOwnAnswer(t *testing.T) {
+// Importing floe's own getdebuginfo response reproduces the same table.
+func TestReadImportsOwnDebugInfo(t *testing.T) {
 	file, err := os.ReadFile("testdata/config.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, facts := mustRead(t, nil, string(file), oldAnswer(t, oldTable...))
+	_, facts := mustRead(t, nil, string(file), rtmgrDump(t, oldTable...))
 	if len(facts.Config().Routes) == 0 || facts.Config().Components[0].Name == "" {
-		t.Fatalf("the file is not in it: %+v", facts.Config())
+		t.Fatalf("the configuration file was not imported: %+v", facts.Config())
 	}
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g})
-	g.facts(t, derive.Change{Kind: derive.SetConfig, Config: ptr(facts.Config())})
+	g.facts(t, derive.Change{Kind: derive.SetConfig, Config: new(facts.Config())})
 	f.want(201, "POST", "/handles/e2t", `{"E2TAddress":"e2t1:38000","ranNamelist":["r1","r2"]}`)
 	f.want(201, "POST", "/handles/xapp-subscription-handle", `{"address":"10.0.0.3","port":4560,"subscription_id":3}`)
 	answer := f.want(200, "GET", "/getdebuginfo", "").body
 	now := g.View().Routes.Facts
 	found, same := mustRead(t, now, answer)
 	if same != now {
-		t.Errorf("it would change: %+v", found.Changes)
+		t.Errorf("importing floe's own state changed the inventory: %+v", found.Changes)
 	}
 	_, fresh := mustRead(t, nil, string(file), answer)
 	if got, want := string(fresh.State().AppendText(nil)), string(now.State().AppendText(nil)); got != want {
@@ -111,21 +111,19 @@ func TestReadFloesOwnAnswer(t *testing.T) {
 	}
 }
 
-func ptr[T any](v T) *T { return &v }
-
-func TestReadLeavesOutWhatNoTableHolds(t *testing.T) {
+func TestReadSkipsInvalidRecords(t *testing.T) {
 	table := slices.Insert(slices.Clone(oldTable), 3, "mse|12|-1|no port\n", "what|is|this\n")
-	found, facts := mustRead(t, nil, oldAnswer(t, table...))
+	found, facts := mustRead(t, nil, rtmgrDump(t, table...))
 	left := slices.DeleteFunc(slices.Clone(found.Notes), func(n string) bool { return !strings.Contains(n, "left out") })
 	if len(left) != 1 || facts.State().Table.Len() == 0 {
 		t.Errorf("notes: %q", found.Notes)
 	}
 }
 
-func TestReadRefuses(t *testing.T) {
+func TestReadRejectsInvalidInput(t *testing.T) {
 	for name, texts := range map[string][]string{
 		"neither":  {"hello"},
-		"two":      {oldAnswer(t), oldAnswer(t)},
+		"two":      {rtmgrDump(t), rtmgrDump(t)},
 		"bad json": {`{"RouteTable":[],"RouteConfigs":"{"}`},
 	} {
 		if found, err := nbi.Read(nil, texts); err == nil {
@@ -134,10 +132,10 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
-func TestReadKeepsWhatNoRuleExplains(t *testing.T) {
+func TestReadKeepsUnderivableRoutesAsManual(t *testing.T) {
 	const edited = "mse|12050|7|10.0.0.3:4560;10.0.0.30:4560"
 	table := slices.Insert(slices.Clone(oldTable), 4, edited+"\n", "mse|12041|-1|10.0.0.99:4560\n", "mse|12041|-1|10.0.0.3:4560\n")
-	found, facts := mustRead(t, nil, oldAnswer(t, table...))
+	found, facts := mustRead(t, nil, rtmgrDump(t, table...))
 	notes := strings.Join(found.Notes, "\n")
 	if !strings.Contains(string(facts.State().AppendText(nil)), edited+"\n") || len(facts.Routes()) != 3 ||
 		!strings.Contains(notes, edited+": kept") || strings.Contains(notes, "12041") {
@@ -145,7 +143,7 @@ func TestReadKeepsWhatNoRuleExplains(t *testing.T) {
 	}
 }
 
-func TestReadNamesWhatIsLeftOut(t *testing.T) {
+func TestReadReportsOmittedRoutes(t *testing.T) {
 	found, facts := mustRead(t, nil, "PlatformRoutes: [{messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: Subman}]")
 	for _, lines := range [][]string{found.Notes, nbi.Problems(facts)} {
 		if len(lines) != 1 || !strings.Contains(lines[0], `RIC_SUB_RESP, subscription id -1: component "Subman" is not known`) {

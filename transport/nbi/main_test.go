@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leftover.Options()...) }
 
-// deadline is how long tests wait for what must come.
+// deadline limits waits that are expected to succeed.
 const deadline = 20 * time.Second
 
 // group is a state without Raft.
@@ -95,18 +95,18 @@ func (g *group) asked() int {
 	return g.proposals
 }
 
-// face is a served face and a caller of it.
-type face struct {
+// testServer is a running Server together with an HTTP client for it.
+type testServer struct {
 	t      testing.TB
 	server *nbi.Server
 	url    string
 	client *http.Client
 }
 
-func serve(t testing.TB, config nbi.Config) *face {
+func serve(t testing.TB, config nbi.Config) *testServer {
 	t.Helper()
 	l := memnet.Listen(t)
-	f := &face{t: t, server: nbi.New(config), url: "http://" + l.Addr().String() + "/ric/v1", client: &http.Client{Transport: &http.Transport{DialContext: memnet.For(t).DialContext}, Timeout: deadline}}
+	f := &testServer{t: t, server: nbi.New(config), url: "http://" + l.Addr().String() + "/ric/v1", client: &http.Client{Transport: &http.Transport{DialContext: memnet.For(t).DialContext}, Timeout: deadline}}
 	ended := make(chan error, 1)
 	go func() { ended <- f.server.Serve(l) }()
 	t.Cleanup(func() {
@@ -123,14 +123,13 @@ func serve(t testing.TB, config nbi.Config) *face {
 	return f
 }
 
-// answer is what came back.
 type answer struct {
 	code   int
 	body   string
 	header http.Header
 }
 
-func (f *face) do(method, path, body string, header ...string) answer {
+func (f *testServer) do(method, path, body string, header ...string) answer {
 	f.t.Helper()
 	r, err := http.NewRequest(method, f.url+path, strings.NewReader(body))
 	if err != nil {
@@ -155,7 +154,7 @@ func (f *face) do(method, path, body string, header ...string) answer {
 }
 
 // want makes a call whose status must be code.
-func (f *face) want(code int, method, path, body string) answer {
+func (f *testServer) want(code int, method, path, body string) answer {
 	f.t.Helper()
 	a := f.do(method, path, body)
 	if a.code != code {
@@ -164,7 +163,7 @@ func (f *face) want(code int, method, path, body string) answer {
 	return a
 }
 
-// wantTable compares the routes with records written by hand.
+// wantTable checks that the state's routes equal the table in text.
 func wantTable(t testing.TB, v *fsm.View, text string) {
 	t.Helper()
 	parsed := routing.Parse(text, routing.Options{})
@@ -176,7 +175,7 @@ func wantTable(t testing.TB, v *fsm.View, text string) {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff(string(want.AppendText(nil)), string(v.Routes.State().AppendText(nil))); d != "" {
-		t.Fatalf("other routes than the rules make (-want +got):\n%s", d)
+		t.Fatalf("routes differ (-want +got):\n%s", d)
 	}
 }
 

@@ -1,3 +1,12 @@
+// Package nbi implements the northbound REST interface of rtmgr, the RIC's route manager (/ric/v1 on port 3800). Start
+// with [Server.Handler] and [Sources].
+//
+// The RIC's managers (e2mgr, submgr and appmgr) use it to report E2 terminations (E2Ts), RANs, subscriptions and xApps.
+// [Sources] also polls them for the same data. This inventory is stored in the replicated state as derive.Facts, from
+// which package derive computes the routes.
+//
+// Any node can serve a request. It responds with 2xx once the change is committed, or with 503 and a reason if that
+// does not happen before the caller would time out. The adapter has no state of its own.
 package nbi
 
 import (
@@ -17,65 +26,61 @@ import (
 
 // Limits of the listener.
 const (
-	// MaxConns is how many connections are open at a time; those beyond are
-	// closed at once.
+	// MaxConns is the maximum number of open connections. Further ones are closed immediately.
 	MaxConns = listen.MaxConns
-	// maxBody is the largest body of a call or of a manager's answer, in bytes.
+	// maxBody is the size limit in bytes for a request body or a manager's response.
 	maxBody = 16 << 20
-	// maxItems is the largest array or object in a body.
+	// maxItems is the maximum number of items in one JSON array or object.
 	maxItems = 500_000
-	// smallBody is the largest body, in bytes, that is read without waiting
-	// for others: all that managers send in the course of a day.
+	// smallBody is the size up to which a body is read without waiting for a slot. Routine requests are smaller.
 	smallBody = 64 << 10
-	// maxLarge is how many larger bodies are read at a time, so that they
-	// don't fill the memory.
+	// maxLarge is the number of larger bodies that are read concurrently, which limits memory use.
 	maxLarge = 8
-	// maxHeader is the most a request's header may have, in bytes.
+	// maxHeader is the size limit in bytes for a request's headers.
 	maxHeader = 64 << 10
-	// headerTimeout bounds the reading of a request's header.
+	// headerTimeout limits the time to read a request's headers.
 	headerTimeout = 5 * time.Second
-	// bodyTimeout bounds the reading of a request.
+	// bodyTimeout limits the time to read an entire request.
 	bodyTimeout = 30 * time.Second
-	// answerTimeout bounds a call, and is more than the longest wait.
-	answerTimeout = maxWait + 30*time.Second
+	// responseTimeout limits the time to handle a request. It must exceed maxWait.
+	responseTimeout = maxWait + 30*time.Second
 	// idleTimeout is how long a connection without requests stays open.
 	idleTimeout = 2 * time.Minute
 )
 
-// Stats are figures of a server since its start.
+// Stats holds a server's counters since it started.
 type Stats struct {
 	// Accepted counts calls that were committed.
 	Accepted uint64
-	// BadInput counts calls that were refused for what they said.
+	// BadInput counts calls that were rejected as invalid.
 	BadInput uint64
-	// BadConns counts connections that sent something, but never a request in
-	// time.
+	// BadConns counts connections that sent data, but no valid request in time.
 	BadConns uint64
 	// Failed counts calls that could not be committed in time.
 	Failed uint64
 	// Refused counts connections beyond MaxConns.
 	Refused uint64
-	// Connections are open now.
+	// Connections is the number of currently open connections.
 	Connections int
 }
 
-// Server is the REST face of one node.
+// Server serves the REST interface on one node.
 type Server struct {
 	config Config
 	log    hclog.Logger
 	server *http.Server
-	large  chan struct{} // a place for each large body that is read
+	large  chan struct{} // semaphore for reading large bodies
 	conns  *listen.Gate
 	good   atomic.Uint64
 	bad    atomic.Uint64
 	failed atomic.Uint64
-	waits  context.Context // ends the waiting for apps
+	waits  context.Context // canceled by Shutdown, which interrupts ?wait=applied
 	stop   context.CancelFunc
 }
 
 // New returns a server; the caller calls Serve and Shutdown.
 func New(config Config) *Server {
-	config = config.filled()
+	config = config.withDefaults()
 	s := &Server{config: config, log: config.Log, large: make(chan struct{}, maxLarge)}
 	s.conns = listen.NewGate(MaxConns, listen.PerAddress, s.log, "listener", "nbi")
 	s.waits, s.stop = context.WithCancel(context.Background())
@@ -83,7 +88,7 @@ func New(config Config) *Server {
 		Handler:           s.Handler(),
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       bodyTimeout,
-		WriteTimeout:      answerTimeout,
+		WriteTimeout:      responseTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
 	}, s.log)
@@ -98,19 +103,19 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Shutdown lets running calls end until ctx does, and then closes their
-// connections.
+// Shutdown waits for running requests until ctx is done, and then closes their connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop()
 	if err := s.server.Shutdown(ctx); err != nil {
-		_ = s.server.Close() // err is the one to tell
+		_ = s.server.Close()
 		return fmt.Errorf("nbi: calls were still running: %w", err)
 	}
 	return nil
 }
 
-// Stats returns the figures so far.
+// Stats returns the current counters.
 func (s *Server) Stats() Stats {
 	c := s.conns.Stats()
-	return Stats{Accepted: s.good.Load(), BadInput: s.bad.Load(), BadConns: c.BadInput, Failed: s.failed.Load(), Refused: c.Refused, Connections: c.Open}
+	return Stats{Accepted: s.good.Load(), BadInput: s.bad.Load(), BadConns: c.BadInput,
+		Failed: s.failed.Load(), Refused: c.Refused, Connections: c.Open}
 }

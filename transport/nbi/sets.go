@@ -12,11 +12,10 @@ import (
 	"floe/routing/derive"
 )
 
-// present is the value of a part that is there or not.
+// present is the value of an item that has no data besides its key.
 const present = "+"
 
-// e2tSet has a part for each E2T, "e ADDRESS", and one for each RAN, "r NAME",
-// which says who owns it.
+// e2tSet has one item per E2T, with the key "e ADDRESS", and one per RAN, with the key "r NAME" and the owner as value.
 type e2tSet struct{}
 
 func (e2tSet) kind() derive.Kind { return derive.SetE2Ts }
@@ -37,7 +36,7 @@ func (e2tSet) read(text []byte) (items, []string, error) {
 		Address *string  `json:"e2tAddress"`
 		RANs    []string `json:"ranNames"`
 	}
-	if err := array(text, &list); err != nil {
+	if err := decodeArray(text, &list); err != nil {
 		return nil, nil, err
 	}
 	set := items{}
@@ -83,7 +82,7 @@ func (e2tSet) change(set items) derive.Change {
 	return c
 }
 
-// subscriptionSet has a part for each xApp of a subscription: "ID ENDPOINT".
+// subscriptionSet has one item per xApp in each subscription, with the key "ID ENDPOINT".
 type subscriptionSet struct{}
 
 func (subscriptionSet) kind() derive.Kind { return derive.SetSubscriptions }
@@ -92,20 +91,20 @@ func (subscriptionSet) current(f *derive.Facts) items {
 	set := items{}
 	for _, sub := range f.Subscriptions() {
 		for _, e := range sub.Endpoints {
-			set[part(sub.SubID, e)] = present
+			set[subscriptionKey(sub.SubID, e)] = present
 		}
 	}
 	return set
 }
 
-func part(id int32, endpoint string) string { return strconv.Itoa(int(id)) + " " + endpoint }
+func subscriptionKey(id int32, endpoint string) string { return strconv.Itoa(int(id)) + " " + endpoint }
 
 func (subscriptionSet) read(text []byte) (items, []string, error) {
 	var list []struct {
 		ID        *int32   `json:"SubscriptionId"`
 		Endpoints []string `json:"ClientEndpoint"`
 	}
-	if err := array(text, &list); err != nil {
+	if err := decodeArray(text, &list); err != nil {
 		return nil, nil, err
 	}
 	set := items{}
@@ -122,7 +121,7 @@ func (subscriptionSet) read(text []byte) (items, []string, error) {
 				unusable = append(unusable, err.Error())
 				continue
 			}
-			set[part(*sub.ID, e)] = present
+			set[subscriptionKey(*sub.ID, e)] = present
 		}
 	}
 	return set, unusable, nil
@@ -139,7 +138,7 @@ func (subscriptionSet) change(set items) derive.Change {
 	endpoints := map[int32][]string{}
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		id, endpoint, _ := strings.Cut(key, " ")
-		n, _ := strconv.ParseInt(id, 10, 32) // as part wrote it
+		n, _ := strconv.ParseInt(id, 10, 32) // subscriptionKey wrote a valid number
 		endpoints[int32(n)] = append(endpoints[int32(n)], endpoint)
 	}
 	c := derive.Change{Kind: derive.SetSubscriptions}

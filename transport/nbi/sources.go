@@ -10,47 +10,45 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/transport/internal/brief"
 )
 
-// firstTries is how many questions that fail in a row are asked again soon.
-const firstTries = 10
+// fastRetries is the number of consecutive failures after which polling returns to the normal interval.
+const fastRetries = 10
 
-// errNotAsked: no address of that manager is known.
-var errNotAsked = errors.New("its address is not known")
+// errNotConfigured means that the manager's URL is not set.
+var errNotConfigured = errors.New("its address is not known")
 
-// Sources asks the managers for what they know, as far as their addresses are
-// known: on the leader, when it becomes one and every minute from then on.
-// What a manager says goes to the state only where it is an answer; one that
-// is down or talks rubbish leaves everything as it is.
+// Sources polls the managers whose URLs are configured. Only the leader polls: immediately after its election, and then
+// every minute. If a manager is down or its response is invalid, the state stays unchanged.
 type Sources struct {
 	config SourcesConfig
 	log    hclog.Logger
 
-	xapps sync.Mutex // one question for xApps at a time, so that its answers come in order
-	empty bool       // the last answer was that there are none at all
+	xapps sync.Mutex // serializes xApp polls, so that responses are applied in order
+	empty bool       // whether the last response was an empty list
 }
 
 // NewSources returns sources; the caller calls Run.
 func NewSources(config SourcesConfig) *Sources {
-	config = config.filled()
+	config = config.withDefaults()
 	return &Sources{config: config, log: config.Log}
 }
 
-// source is one manager's answer to one question.
+// source is one periodic request to a manager.
 type source struct {
 	name string
-	// ask asks once and puts the answer into the state. It returns whether
-	// something is to be looked at again soon.
-	ask func(ctx context.Context) (again bool, err error)
-	// forget is called when this node is no longer, or not yet, the leader.
+	// poll makes the request and commits the result. again is true if a difference needs to be confirmed soon.
+	poll func(ctx context.Context) (again bool, err error)
+	// forget discards the results of earlier polls. It is called while this node is not the leader.
 	forget func()
 }
 
-// Run asks until ctx ends, and returns nil.
+// Run polls until ctx is done, and returns nil.
 func (s *Sources) Run(ctx context.Context) error {
 	var all sync.WaitGroup
-	for _, from := range s.sources() {
-		all.Go(func() { s.run(ctx, from) })
+	for _, src := range s.sources() {
+		all.Go(func() { s.run(ctx, src) })
 	}
 	all.Go(func() { s.logOmitted(ctx) })
 	all.Wait()
@@ -62,37 +60,38 @@ func (s *Sources) sources() []source {
 	u := s.config.URLs
 	var list []source
 	if u.XApps != "" {
-		list = append(list, source{"xApps of " + u.XApps, func(ctx context.Context) (bool, error) { return s.askXApps(ctx, s.commit) }, func() {}})
+		poll := func(ctx context.Context) (bool, error) { return s.pollXApps(ctx, s.commit) }
+		list = append(list, source{"xApps of " + u.XApps, poll, func() {}})
 	}
 	if u.E2Ts != "" {
-		list = append(list, s.compared("E2Ts of "+u.E2Ts, u.E2Ts, e2tSet{}))
+		list = append(list, s.reconciledSource("E2Ts of "+u.E2Ts, u.E2Ts, e2tSet{}))
 	}
 	if u.Subscriptions != "" {
-		list = append(list, s.compared("subscriptions of "+u.Subscriptions, u.Subscriptions, subscriptionSet{}))
+		list = append(list, s.reconciledSource("subscriptions of "+u.Subscriptions, u.Subscriptions, subscriptionSet{}))
 	}
 	if u.Hooks != "" && u.Target != "" {
-		list = append(list, source{"web hook at " + u.Hooks, s.askHook, func() {}})
+		list = append(list, source{"web hook at " + u.Hooks, s.registerHook, func() {}})
 	}
 	return list
 }
 
-func (s *Sources) run(ctx context.Context, from source) {
+func (s *Sources) run(ctx context.Context, src source) {
 	failures := 0
 	for ctx.Err() == nil {
 		changed := s.config.LeaderChanged()
 		if !s.config.Leads() {
-			from.forget()
+			src.forget()
 			failures = 0
-			pause(ctx, changed, s.config.Retry) // the news may come before Leads knows of it
+			pause(ctx, changed, s.config.Retry) // the notification may precede the change in Leads
 			continue
 		}
-		again, err := s.once(ctx, from)
+		again, err := s.pollOnce(ctx, src)
 		if err != nil && ctx.Err() == nil {
 			failures++
-			s.complain(from.name, failures, err)
+			s.logFailure(src.name, failures, err)
 		} else if err == nil {
 			if failures > 0 {
-				s.log.Info("a manager answers again", "source", from.name)
+				s.log.Info("a manager is responding again", "source", src.name)
 			}
 			failures = 0
 		}
@@ -100,16 +99,16 @@ func (s *Sources) run(ctx context.Context, from source) {
 	}
 }
 
-// once asks within the time for one question.
-func (s *Sources) once(ctx context.Context, from source) (bool, error) {
+// pollOnce polls a source within the timeout.
+func (s *Sources) pollOnce(ctx context.Context, src source) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	return from.ask(ctx)
+	return src.poll(ctx)
 }
 
-func (s *Sources) complain(name string, failures int, err error) {
+func (s *Sources) logFailure(name string, failures int, err error) {
 	if failures == 1 {
-		s.log.Warn("a request to a manager failed; keeping its previous answer", "source", name, "reason", err)
+		s.log.Warn("a request to a manager failed; keeping its previous data", "source", name, "reason", err)
 		return
 	}
 	s.log.Debug("a request to a manager failed again", "source", name, "failures", failures, "reason", err)
@@ -117,7 +116,7 @@ func (s *Sources) complain(name string, failures int, err error) {
 
 func (s *Sources) delay(again bool, failures int) time.Duration {
 	switch {
-	case failures > 0 && failures < firstTries:
+	case failures > 0 && failures < fastRetries:
 		return s.config.Retry
 	case failures == 0 && again:
 		return s.config.Confirm
@@ -125,7 +124,6 @@ func (s *Sources) delay(again bool, failures int) time.Duration {
 	return s.config.Every
 }
 
-// pause waits, but not over a change of leadership.
 func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -136,7 +134,7 @@ func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 	}
 }
 
-// commit puts a change into the state unless it would change nothing.
+// commit proposes a change, unless it would have no effect on the local replica.
 func (s *Sources) commit(ctx context.Context, from string, c derive.Change) error {
 	was := s.config.Group.View().Routes.Facts
 	if next, err := was.Apply(c); err != nil || next == was {
@@ -145,9 +143,46 @@ func (s *Sources) commit(ctx context.Context, from string, c derive.Change) erro
 	return s.propose(ctx, from, c)
 }
 
-// propose puts a change into the state, whatever this node's copy, which may
-// be old, says about it.
+// propose proposes a change without consulting the local replica, which may be stale.
 func (s *Sources) propose(ctx context.Context, from string, c derive.Change) error {
 	_, err := s.config.Group.Propose(ctx, fsm.ChangeFacts{Changes: []derive.Change{c}}, from)
 	return err
+}
+
+// Problems describes what an operator should know about the derived routes.
+func Problems(f *derive.Facts) []string {
+	var all, running []string
+	for _, x := range f.XApps() {
+		for _, in := range x.Instances {
+			if in.Status == unlisted {
+				running = append(running, x.Name+" ("+in.Endpoint()+")")
+			}
+		}
+	}
+	if len(running) > 0 {
+		all = append(all, "xApps that appmgr no longer lists keep their routes while they are reachable; "+
+			"register them again: "+brief.Join(running, ", "))
+	}
+	// Without a configuration, the platform's routes come from a route file, so omissions are expected.
+	if omitted := f.Omitted(); len(omitted) > 0 && !f.Config().Empty() {
+		all = append(all, "routes are left out: "+brief.Join(omitted, "; "))
+	}
+	return all
+}
+
+// logOmitted logs the omitted routes whenever that list changes, but at most once per polling interval.
+func (s *Sources) logOmitted(ctx context.Context) {
+	for logged := ""; ctx.Err() == nil; pause(ctx, nil, time.Second) {
+		changed := s.config.Group.Changed()
+		text := brief.Join(s.config.Group.View().Routes.Facts.Omitted(), "; ")
+		if text != logged && text != "" {
+			s.log.Warn("routes are left out", "routes", text)
+			pause(ctx, nil, s.config.Every)
+		}
+		logged = text
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
 }

@@ -15,8 +15,8 @@ import (
 	"floe/transport/nbi"
 )
 
-// asking runs sources with short times until the test ends.
-func asking(t testing.TB, g nbi.Group, c nbi.SourcesConfig) {
+// startSources runs Sources with short intervals until the test ends.
+func startSources(t testing.TB, g nbi.Group, c nbi.SourcesConfig) {
 	c.Group = g
 	c.Client = client(t)
 	if c.Every == 0 {
@@ -44,31 +44,32 @@ func names(list []derive.XApp) (l []string) {
 	return l
 }
 
-func TestPullsAtTheStart(t *testing.T) { memnet.Test(t, testPullsAtTheStart) }
+func TestSourcesLoadInventoryAtStart(t *testing.T) {
+	memnet.Test(t, testSourcesLoadInventoryAtStart)
+}
 
-func testPullsAtTheStart(t *testing.T) {
+func testSourcesLoadInventoryAtStart(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, setConfig(t))
 	appmgr, apps := newManager(t, "["+hw+","+kpimon+"]")
 	_, e2mgr := newManager(t, `[{"e2tAddress":"e2t1:38000","ranNames":["gnb1","gnb2"]},{"e2tAddress":"e2t2:38000","ranNames":[]}]`)
 	_, submgr := newManager(t, `[{"SubscriptionId":101,"Meid":"gnb1","ClientEndpoint":["hw:4560","kpimon:4560"]}]`)
-	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: apps, E2Ts: e2mgr, Subscriptions: submgr}})
+	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: apps, E2Ts: e2mgr, Subscriptions: submgr}})
 	eventually(t, "all facts", func() bool {
 		f := g.View().Routes.Facts
 		return len(f.XApps()) == 2 && len(f.E2Ts()) == 2 && len(f.Subscriptions()) == 1
 	})
 	wantTable(t, g.View(), table(platformRecords, e2tRecords("e2t1:38000;e2t2:38000"), hwRecords, kpimonRecords, toKpimon,
 		subscriptionRecords("101", "hw:4560;kpimon:4560"))+meids("mme_ar|e2t1:38000|gnb1 gnb2"))
-	// What is known already is not proposed again and again.
-	made, asked := g.asked(), appmgr.questions()
-	eventually(t, "more questions", func() bool { return appmgr.questions() > asked+3 })
+	// Unchanged data is not proposed again.
+	made, asked := g.asked(), appmgr.requests()
+	eventually(t, "more polls", func() bool { return appmgr.requests() > asked+3 })
 	if now := g.asked(); now != made {
 		t.Errorf("%d proposals that change nothing", now-made)
 	}
 }
 
-// Whatever a manager answers that is no answer, the state stays as it is.
-func TestSourcesThatGiveNoAnswer(t *testing.T) {
+func TestInvalidResponseLeavesInventoryUnchanged(t *testing.T) {
 	needs.Time(t)
 	for name, c := range map[string]struct {
 		code int
@@ -91,160 +92,165 @@ func TestSourcesThatGiveNoAnswer(t *testing.T) {
 		memnet.Run(t, name, func(t *testing.T) {
 			g := newGroup(t)
 			apps, url := newManager(t, c.body)
-			apps.says(c.code, c.body)
-			want := known(t, g)
-			asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url + "/x", E2Ts: url + "/e", Subscriptions: url + "/s"}})
+			apps.respondWith(c.code, c.body)
+			want := seedInventory(t, g)
+			startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url + "/x", E2Ts: url + "/e", Subscriptions: url + "/s"}})
 			enough := 9
 			if len(c.body) > 1<<20 {
 				enough = 3
 			}
-			eventually(t, "questions", func() bool { return apps.questions() > enough })
+			eventually(t, "several polls", func() bool { return apps.requests() > enough })
 			if got := g.View().Routes.Facts; got != want {
-				t.Errorf("the facts changed to %+v", got.Export())
+				t.Errorf("the inventory changed to %+v", got.Export())
 			}
 		})
 	}
 }
 
-// known fills a group with a bit of everything.
-func known(t *testing.T, g *group) *derive.Facts {
+// seedInventory adds an xApp, an E2T, a RAN and a subscription, and returns the resulting inventory.
+func seedInventory(t *testing.T, g *group) *derive.Facts {
 	g.facts(t, setConfig(t), derive.Change{Kind: derive.SetXApps, XApps: []derive.XApp{{Name: "hw"}}},
 		derive.Change{Kind: derive.PutE2T, E2T: "e2t1:38000", RANs: []string{"gnb1"}}, derive.Change{Kind: derive.Subscribe, SubID: 101, Endpoint: "hw:4560"})
 	return g.View().Routes.Facts
 }
 
-func TestSourcesThatAreDown(t *testing.T) { memnet.Test(t, testSourcesThatAreDown) }
+func TestUnreachableManagerLeavesInventoryUnchanged(t *testing.T) {
+	memnet.Test(t, testUnreachableManagerLeavesInventoryUnchanged)
+}
 
-func testSourcesThatAreDown(t *testing.T) {
+func testUnreachableManagerLeavesInventoryUnchanged(t *testing.T) {
 	g := newGroup(t)
-	want := known(t, g)
+	want := seedInventory(t, g)
 	m, url := newManager(t, "[]")
 	stall := make(chan struct{})
 	m.stall = stall
-	asking(t, g, nbi.SourcesConfig{Timeout: 20 * time.Millisecond,
+	startSources(t, g, nbi.SourcesConfig{Timeout: 20 * time.Millisecond,
 		URLs: nbi.URLs{XApps: "http://127.0.0.1:1/x", E2Ts: url, Subscriptions: "http://127.0.0.1:1/s", Hooks: "http://127.0.0.1:1/h", Target: "http://x/"}})
-	eventually(t, "questions", func() bool { return m.questions() > 5 })
+	eventually(t, "several polls", func() bool { return m.requests() > 5 })
 	if got := g.View().Routes.Facts; got != want {
-		t.Errorf("the facts changed to %+v", got.Export())
+		t.Errorf("the inventory changed to %+v", got.Export())
 	}
 	close(stall)
 }
 
-// An empty list from a manager that is well is an answer; where it takes all
-// away it must come twice.
-func TestEmptyListsAreBelieved(t *testing.T) { memnet.Test(t, testEmptyListsAreBelieved) }
+// An empty list is a valid response, and removes everything once it has been seen twice.
+func TestRepeatedEmptyListsClearInventory(t *testing.T) {
+	memnet.Test(t, testRepeatedEmptyListsClearInventory)
+}
 
-func testEmptyListsAreBelieved(t *testing.T) {
+func testRepeatedEmptyListsClearInventory(t *testing.T) {
 	g := newGroup(t)
-	known(t, g)
+	seedInventory(t, g)
 	_, url := newManager(t, " [ ] ")
-	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url + "/x", E2Ts: url + "/e", Subscriptions: url + "/s"}})
+	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url + "/x", E2Ts: url + "/e", Subscriptions: url + "/s"}})
 	eventually(t, "nothing left", func() bool {
 		f := g.View().Routes.Facts
 		return len(f.XApps())+len(f.E2Ts())+len(f.Subscriptions())+g.View().Routes.State().MEIDs.Len() == 0
 	})
 }
 
-func TestOneEmptyAnswerTakesNothingAway(t *testing.T) {
-	memnet.Test(t, testOneEmptyAnswerTakesNothingAway)
+func TestSingleEmptyListRemovesNoXApps(t *testing.T) {
+	memnet.Test(t, testSingleEmptyListRemovesNoXApps)
 }
 
-func testOneEmptyAnswerTakesNothingAway(t *testing.T) {
+func testSingleEmptyListRemovesNoXApps(t *testing.T) {
 	g := newGroup(t)
-	want := known(t, g)
+	want := seedInventory(t, g)
 	m, url := newManager(t, "[]")
 	s := nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})
 	if err := s.PullXApps(t.Context()); err == nil || !strings.Contains(err.Error(), "unexpectedly lists no xApps") {
 		t.Errorf("%v", err)
 	}
-	m.says(200, "["+hw+"]")
+	m.respondWith(200, "["+hw+"]")
 	if err := s.PullXApps(t.Context()); err != nil || len(g.View().Routes.Facts.XApps()) != 1 {
 		t.Errorf("%v", err)
 	}
-	m.says(200, "[]")
+	m.respondWith(200, "[]")
 	if err := s.PullXApps(t.Context()); err == nil || g.View().Routes.Facts.XApps()[0].Name != "hw" || want == nil {
 		t.Errorf("%v", err)
 	}
 	if err := s.PullXApps(t.Context()); err != nil || len(g.View().Routes.Facts.XApps()) != 0 {
-		t.Errorf("said twice: %v", err)
+		t.Errorf("second empty list: %v", err)
 	}
 }
 
-// What a call changed is not undone by an answer that is older.
-func TestCompareTakesTwoAnswers(t *testing.T) { memnet.Test(t, testCompareTakesTwoAnswers) }
+// A stale response from a manager does not undo a REST call.
+func TestDifferenceNeedsTwoResponses(t *testing.T) {
+	memnet.Test(t, testDifferenceNeedsTwoResponses)
+}
 
-func testCompareTakesTwoAnswers(t *testing.T) {
+func testDifferenceNeedsTwoResponses(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, derive.Change{Kind: derive.PutE2T, E2T: "e1:1", RANs: []string{"a"}}, derive.Change{Kind: derive.PutE2T, E2T: "e2:1"})
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["b"]},{"e2tAddress":"e2:1","ranNames":["a"]}]`)
 	hold := make(chan struct{})
 	m.stall = hold
-	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: url}})
+	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: url}})
 	owner := func(ran string) string { o, _ := g.View().Routes.State().MEIDs.Owner(ran); return o }
 	hold <- struct{}{}
-	// The new one is taken from the first answer, the move only from the second.
+	// The first response adds the new RAN. Moving the existing RAN needs a second response.
 	eventually(t, "b", func() bool { return owner("b") == "e1:1" })
-	eventually(t, "the second question", func() bool { return m.questions() == 2 })
+	eventually(t, "the second poll", func() bool { return m.requests() == 2 })
 	if owner("a") != "e1:1" {
-		t.Error("one answer moved a RAN")
+		t.Error("a single response moved a RAN")
 	}
-	// In between a call says the same as before: the difference is a new one.
+	// A REST call changes the owner meanwhile, so the next response shows a new, unconfirmed difference.
 	g.facts(t, derive.Change{Kind: derive.Associate, E2T: "e3:1", RANs: []string{"a"}})
 	hold <- struct{}{}
-	eventually(t, "the third question", func() bool { return m.questions() == 3 })
+	eventually(t, "the third poll", func() bool { return m.requests() == 3 })
 	if owner("a") != "e3:1" {
-		t.Error("an answer undid a call")
+		t.Error("a stale response undid a call")
 	}
 	close(hold)
 	eventually(t, "the move", func() bool { return owner("a") == "e2:1" })
 }
 
-// A call that comes between the comparison and its commit wins.
-func TestCallsDuringTheCommit(t *testing.T) { memnet.Test(t, testCallsDuringTheCommit) }
+// A REST call that commits between the comparison and its proposal takes precedence.
+func TestConcurrentCallWinsOverPoll(t *testing.T) { memnet.Test(t, testConcurrentCallWinsOverPoll) }
 
-func testCallsDuringTheCommit(t *testing.T) {
+func testConcurrentCallWinsOverPoll(t *testing.T) {
 	g := newGroup(t)
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["a"]}]`)
 	hold := make(chan struct{})
 	m.stall = hold
 	g.before = func() { g.facts(t, derive.Change{Kind: derive.Associate, E2T: "e2:1", RANs: []string{"a"}}) }
-	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: url}})
+	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: url}})
 	hold <- struct{}{}
-	eventually(t, "the second question", func() bool { return m.questions() == 2 })
+	eventually(t, "the second poll", func() bool { return m.requests() == 2 })
 	if owner, _ := g.View().Routes.State().MEIDs.Owner("a"); owner != "e2:1" {
 		t.Errorf("a belongs to %q: the call was undone", owner)
 	}
 	close(hold)
-	// The manager insists, so in the end it is believed.
+	// The manager keeps reporting the same owner, so that is eventually applied.
 	eventually(t, "e1", func() bool { owner, _ := g.View().Routes.State().MEIDs.Owner("a"); return owner == "e1:1" })
 }
 
-func TestOnlyTheLeaderAsks(t *testing.T) { memnet.Test(t, testOnlyTheLeaderAsks) }
+func TestOnlyTheLeaderPolls(t *testing.T) { memnet.Test(t, testOnlyTheLeaderPolls) }
 
-func testOnlyTheLeaderAsks(t *testing.T) {
+func testOnlyTheLeaderPolls(t *testing.T) {
 	g := newGroup(t)
 	m, url := newManager(t, "["+hw+"]")
 	var leads atomic.Bool
-	var looked atomic.Int64
+	var checks atomic.Int64
 	changed := make(chan struct{}, 1)
-	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url}, Every: time.Hour, LeaderChanged: func() <-chan struct{} { return changed },
-		Leads: func() bool { looked.Add(1); return leads.Load() }})
-	eventually(t, "a look", func() bool { return looked.Load() > 3 })
-	if m.questions() != 0 {
-		t.Error("a follower asked")
+	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{XApps: url}, Every: time.Hour, LeaderChanged: func() <-chan struct{} { return changed },
+		Leads: func() bool { checks.Add(1); return leads.Load() }})
+	eventually(t, "leadership checks", func() bool { return checks.Load() > 3 })
+	if m.requests() != 0 {
+		t.Error("a follower polled")
 	}
 	leads.Store(true)
 	eventually(t, "the xApps", func() bool { return slices.Equal(names(g.View().Routes.Facts.XApps()), []string{"hw"}) })
-	// No longer the leader: it stops; leader again: it asks at once.
-	asked, before := m.questions(), looked.Load()
+	// Polling stops when leadership is lost, and resumes immediately when it is regained.
+	asked, before := m.requests(), checks.Load()
 	leads.Store(false)
 	changed <- struct{}{}
-	eventually(t, "more looks", func() bool { return looked.Load() > before+3 })
-	if m.questions() != asked {
-		t.Error("it asked after it had lost the lead")
+	eventually(t, "more leadership checks", func() bool { return checks.Load() > before+3 })
+	if m.requests() != asked {
+		t.Error("the node polled after losing leadership")
 	}
 	leads.Store(true)
-	eventually(t, "another question", func() bool { return m.questions() == asked+1 })
+	eventually(t, "another poll", func() bool { return m.requests() == asked+1 })
 }
 
 func TestTheWebHookIsRenewed(t *testing.T) { memnet.Test(t, testTheWebHookIsRenewed) }
@@ -252,7 +258,7 @@ func TestTheWebHookIsRenewed(t *testing.T) { memnet.Test(t, testTheWebHookIsRene
 func testTheWebHookIsRenewed(t *testing.T) {
 	g := newGroup(t)
 	appmgr, url := newManager(t, "[]")
-	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{Hooks: url, Target: "http://vip:3800/ric/v1/handles/xapp-handle/"}})
+	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{Hooks: url, Target: "http://vip:3800/ric/v1/handles/xapp-handle/"}})
 	eventually(t, "renewals", func() bool { return len(appmgr.hooks()) > 2 })
 	want := `{"targetUrl":"http://vip:3800/ric/v1/handles/xapp-handle/","eventType":"all","maxRetries":5,"retryTimer":10}`
 	for _, got := range appmgr.hooks() {
@@ -262,13 +268,15 @@ func testTheWebHookIsRenewed(t *testing.T) {
 	}
 }
 
-// appmgr announces only what changed: without its list the others stay.
-func TestAnnouncementsWithoutAList(t *testing.T) { memnet.Test(t, testAnnouncementsWithoutAList) }
+// If appmgr's list is unavailable, a notification changes only the xApps that it names.
+func TestNotificationAppliesIfListIsUnavailable(t *testing.T) {
+	memnet.Test(t, testNotificationAppliesIfListIsUnavailable)
+}
 
-func testAnnouncementsWithoutAList(t *testing.T) {
+func testNotificationAppliesIfListIsUnavailable(t *testing.T) {
 	g := newGroup(t)
 	appmgr, url := newManager(t, "")
-	appmgr.says(http.StatusInternalServerError, "")
+	appmgr.respondWith(http.StatusInternalServerError, "")
 	f := serve(t, nbi.Config{Group: g, XApps: nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})})
 	want := func(want ...string) {
 		t.Helper()
@@ -283,7 +291,7 @@ func testAnnouncementsWithoutAList(t *testing.T) {
 	want("kpimon")
 	f.want(200, "POST", "/handles/xapp-handle/", strings.Replace(announce("deleted", kpimon), "eventType", "event", 1))
 	want()
-	// One that stalls leaves time for what it announced.
+	// If fetching the list hangs, there is still time to apply the notification.
 	stall := make(chan struct{})
 	appmgr.mu.Lock()
 	appmgr.stall = stall
@@ -291,19 +299,21 @@ func testAnnouncementsWithoutAList(t *testing.T) {
 	f.want(200, "POST", "/handles/xapp-handle/", announce("deployed", hw))
 	want("hw")
 	close(stall)
-	appmgr.says(200, "["+kpimon+"]")
+	appmgr.respondWith(200, "["+kpimon+"]")
 	f.want(200, "POST", "/handles/xapp-handle/", announce("deployed", hw))
 	want("kpimon")
 }
 
-// RANs that no message can name are left out; the rest of the answer counts.
-func TestNamesThatNoMessageCarries(t *testing.T) { memnet.Test(t, testNamesThatNoMessageCarries) }
+// Invalid RAN names and endpoints are skipped, and the rest of the response is applied.
+func TestInvalidItemsInResponseAreSkipped(t *testing.T) {
+	memnet.Test(t, testInvalidItemsInResponseAreSkipped)
+}
 
-func testNamesThatNoMessageCarries(t *testing.T) {
+func testInvalidItemsInResponseAreSkipped(t *testing.T) {
 	g := newGroup(t)
 	_, e2mgr := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["`+strings.Repeat("x", 32)+`","ok"]}]`)
 	_, submgr := newManager(t, `[{"SubscriptionId":1,"ClientEndpoint":["topic:x","noport","a:1"]}]`)
-	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: e2mgr, Subscriptions: submgr}})
+	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: e2mgr, Subscriptions: submgr}})
 	eventually(t, "the rest", func() bool {
 		return slices.EqualFunc(g.e2ts(), []derive.E2T{{Address: "e1:1", RANs: []string{"ok"}}}, func(a, b derive.E2T) bool {
 			return a.Address == b.Address && slices.Equal(a.RANs, b.RANs)
@@ -314,16 +324,18 @@ func testNamesThatNoMessageCarries(t *testing.T) {
 	}
 }
 
-// A RAN of an E2T that e2mgr does not list stays until it was said twice.
-func TestOwnersThatAreNoE2T(t *testing.T) { memnet.Test(t, testOwnersThatAreNoE2T) }
+// A RAN whose E2T is missing from e2mgr's list is removed only after the second response.
+func TestRANOfUnlistedE2TIsRemovedAfterTwoResponses(t *testing.T) {
+	memnet.Test(t, testRANOfUnlistedE2TIsRemovedAfterTwoResponses)
+}
 
-func testOwnersThatAreNoE2T(t *testing.T) {
+func testRANOfUnlistedE2TIsRemovedAfterTwoResponses(t *testing.T) {
 	g := newGroup(t)
 	g.facts(t, derive.Change{Kind: derive.Associate, E2T: "e9:1", RANs: []string{"a"}})
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["b"]}]`)
 	hold := make(chan struct{})
 	m.stall = hold
-	asking(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: url}})
+	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: url}})
 	hold <- struct{}{}
 	eventually(t, "b", func() bool { return g.View().Routes.State().MEIDs.Len() == 2 })
 	close(hold)

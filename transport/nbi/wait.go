@@ -7,43 +7,42 @@ import (
 	"time"
 )
 
-// maxWait is the longest that a call may wait for the apps.
+// maxWait is the largest timeout allowed with ?wait=applied.
 const maxWait = 60 * time.Second
 
-// waitOf returns how long a call wants to wait until all apps have what it
-// changed: ?wait=applied, with &timeout=5s if not the usual time. 0: not at all.
-func waitOf(r *http.Request, usual time.Duration) (time.Duration, error) {
+// parseWait returns how long the request wants to wait for all RMR applications to acknowledge its change. That is 0
+// without ?wait=applied, and otherwise the timeout parameter or its default.
+func parseWait(r *http.Request, defaultTimeout time.Duration) (time.Duration, error) {
 	q := r.URL.Query()
 	switch q.Get("wait") {
 	case "":
 		return 0, nil
 	case "applied":
 	default:
-		return 0, refusef(http.StatusBadRequest, "wait=%s: only wait=applied is known", q.Get("wait"))
+		return 0, statusErrorf(http.StatusBadRequest, "wait=%s: only wait=applied is known", q.Get("wait"))
 	}
 	if !q.Has("timeout") {
-		return usual, nil
+		return defaultTimeout, nil
 	}
 	d, err := time.ParseDuration(q.Get("timeout"))
 	if err != nil || d <= 0 || d > maxWait {
-		return 0, refusef(http.StatusBadRequest, "timeout=%s: a time like 5s is needed, up to %v", q.Get("timeout"), maxWait)
+		return 0, statusErrorf(http.StatusBadRequest, "timeout=%s: a time like 5s is needed, up to %v", q.Get("timeout"), maxWait)
 	}
 	return d, nil
 }
 
-// applied is what a call that waited comes to.
+// applied is the JSON response to a committed change.
 type applied struct {
 	Version uint64   `json:"version"`
-	Changed *int     `json:"changed,omitempty"` // keys and MEIDs
+	Changed *int     `json:"changed,omitempty"` // number of changed route keys and MEIDs
 	Applied *bool    `json:"applied,omitempty"`
 	Missing []string `json:"missing,omitempty"` // apps that have not acknowledged the version
 }
 
-// done answers a call that was committed: with nothing but the status, as
-// old callers know it, unless they asked to wait.
-func (s *Server) done(w http.ResponseWriter, r *http.Request, status int, wait time.Duration) {
+// respond completes a committed request. The body is empty, as with rtmgr, unless the caller asked to wait.
+func (s *Server) respond(w http.ResponseWriter, r *http.Request, status int, wait time.Duration) {
 	if wait > 0 {
-		s.answer(w, r, status, wait, nil)
+		s.respondJSON(w, r, status, wait, nil)
 		return
 	}
 	s.good.Add(1)
@@ -51,9 +50,9 @@ func (s *Server) done(w http.ResponseWriter, r *http.Request, status int, wait t
 	w.WriteHeader(status)
 }
 
-// answer answers in words. Where apps are missing after the wait it is 202:
-// the change is committed, and they get it once they can be reached.
-func (s *Server) answer(w http.ResponseWriter, r *http.Request, status int, wait time.Duration, changed *int) {
+// respondJSON waits for acknowledgements if requested, and responds with a JSON body. The status is 202 if some are
+// missing: the change is committed, and those applications get it when they are reachable.
+func (s *Server) respondJSON(w http.ResponseWriter, r *http.Request, status int, wait time.Duration, changed *int) {
 	s.good.Add(1)
 	a := applied{Version: s.config.Group.View().TableVersion(), Changed: changed}
 	if wait > 0 {
@@ -68,8 +67,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, status int, wait
 	writeJSON(w, status, a)
 }
 
-// wait returns once every app has acknowledged a version, or with those that
-// have not when the time is over.
+// wait blocks until every RMR application has acknowledged version. After a timeout, it returns those that have not.
 func (s *Server) wait(ctx context.Context, version uint64, within time.Duration) []string {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -99,7 +97,7 @@ func (s *Server) behind(version uint64) []string {
 	return names
 }
 
-// setVersion names the version of the table that an answer is about.
+// setVersion sets the ETag header to the table version.
 func setVersion(w http.ResponseWriter, version uint64) {
 	w.Header().Set("ETag", `"`+strconv.FormatUint(version, 10)+`"`)
 }

@@ -9,16 +9,16 @@ import (
 	"floe/routing/derive"
 )
 
-// commit has the cluster apply changes, all or none.
+// commit applies the changes atomically.
 func (s *Server) commit(r *http.Request, list ...derive.Change) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitWithin)
 	defer cancel()
 	return s.config.Group.Propose(ctx, fsm.ChangeFacts{Changes: list}, "nbi "+r.RemoteAddr)
 }
 
-// change commits and answers with a status.
+// change commits the changes and responds with status.
 func (s *Server) change(w http.ResponseWriter, r *http.Request, status int, list ...derive.Change) error {
-	wait, err := waitOf(r, s.config.AppliedWithin)
+	wait, err := parseWait(r, s.config.AppliedWithin)
 	if err != nil {
 		return err
 	}
@@ -27,13 +27,13 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, status int, list
 			return err
 		}
 	}
-	s.done(w, r, status, wait)
+	s.respond(w, r, status, wait)
 	return nil
 }
 
 func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) error {
 	var b subscription
-	if err := s.body(w, r, &b); err != nil {
+	if err := s.readBody(w, r, &b); err != nil {
 		return err
 	}
 	c, err := b.change(derive.Subscribe)
@@ -43,17 +43,17 @@ func (s *Server) subscribe(w http.ResponseWriter, r *http.Request) error {
 	return s.change(w, r, http.StatusCreated, c)
 }
 
-// unsubscribe answers 204 where there was nothing to end.
+// unsubscribe responds with 204 if the subscription did not exist.
 func (s *Server) unsubscribe(w http.ResponseWriter, r *http.Request) error {
 	var b subscription
-	if err := s.body(w, r, &b); err != nil {
+	if err := s.readBody(w, r, &b); err != nil {
 		return err
 	}
 	c, err := b.change(derive.Unsubscribe)
 	if err != nil {
 		return err
 	}
-	wait, err := waitOf(r, s.config.AppliedWithin)
+	wait, err := parseWait(r, s.config.AppliedWithin)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (s *Server) unsubscribe(w http.ResponseWriter, r *http.Request) error {
 		s.good.Add(1)
 		w.WriteHeader(http.StatusNoContent)
 	default:
-		s.done(w, r, http.StatusOK, wait)
+		s.respond(w, r, http.StatusOK, wait)
 	}
 	return nil
 }
@@ -73,10 +73,10 @@ func (s *Server) unsubscribe(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) setSubscription(w http.ResponseWriter, r *http.Request) error {
 	id, err := strconv.ParseInt(r.PathValue("subscription_id"), 10, 32)
 	if err != nil {
-		return refusef(http.StatusUnprocessableEntity, "subscription id %q is not a number", r.PathValue("subscription_id"))
+		return statusErrorf(http.StatusUnprocessableEntity, "subscription id %q is not a number", r.PathValue("subscription_id"))
 	}
 	var list []xappEndpoint
-	if err := s.body(w, r, &list); err != nil {
+	if err := s.readBody(w, r, &list); err != nil {
 		return err
 	}
 	c := derive.Change{Kind: derive.SetSubscription, SubID: int32(id)}
@@ -92,7 +92,7 @@ func (s *Server) setSubscription(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Server) putE2T(w http.ResponseWriter, r *http.Request) error {
 	var b e2t
-	if err := s.body(w, r, &b); err != nil {
+	if err := s.readBody(w, r, &b); err != nil {
 		return err
 	}
 	c, err := b.change(derive.PutE2T)
@@ -102,12 +102,11 @@ func (s *Server) putE2T(w http.ResponseWriter, r *http.Request) error {
 	return s.change(w, r, http.StatusCreated, c)
 }
 
-// dropE2T frees all that the E2T owned, so the list of RANs to dissociate
-// says nothing new; those that go to others are given to them in the same
-// step.
+// dropE2T removes an E2T and releases all of its RANs, so it ignores the request's list of RANs to dissociate. It
+// reassigns RANs to other E2Ts in the same commit.
 func (s *Server) dropE2T(w http.ResponseWriter, r *http.Request) error {
 	var b deadE2T
-	if err := s.body(w, r, &b); err != nil {
+	if err := s.readBody(w, r, &b); err != nil {
 		return err
 	}
 	c, err := e2t{Address: b.Address}.change(derive.DropE2T)
@@ -131,7 +130,7 @@ func (s *Server) dissociate(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Server) rans(w http.ResponseWriter, r *http.Request, kind derive.Kind) error {
 	var list []e2t
-	if err := s.body(w, r, &list); err != nil {
+	if err := s.readBody(w, r, &list); err != nil {
 		return err
 	}
 	changes, err := e2tChanges(kind, list)

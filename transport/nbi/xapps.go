@@ -19,7 +19,7 @@ func sameInstance(a, b derive.Instance) bool {
 	return a.Endpoint() == b.Endpoint() || a.Name != "" && a.Name == b.Name
 }
 
-// absent returns the known xApps reduced to the instances that list lacks.
+// absent returns the known xApps, each with only those instances that are missing from list.
 func absent(known, list []derive.XApp) []derive.XApp {
 	endpoints, byName := map[string]bool{}, map[string][]derive.Instance{}
 	for _, x := range list {
@@ -54,7 +54,7 @@ func withInstance(list []derive.XApp, x derive.XApp, in derive.Instance) []deriv
 	return append(list, x)
 }
 
-// withRunning adds to appmgr's list the known instances that still run.
+// withRunning adds the known instances that are still running to appmgr's list.
 func (s *Sources) withRunning(ctx context.Context, list []derive.XApp) []derive.XApp {
 	if s.config.Reachable == nil {
 		return list
@@ -64,7 +64,8 @@ func (s *Sources) withRunning(ctx context.Context, list []derive.XApp) []derive.
 	for _, x := range missing() { // a web hook may have removed some meanwhile
 		for _, in := range x.Instances {
 			if down[in.Endpoint()] {
-				s.log.Info("removing the routes of an xApp that is unreachable and not listed by appmgr", "xapp", x.Name, "endpoint", in.Endpoint())
+				s.log.Info("removing the routes of an xApp that is unreachable and not listed by appmgr",
+					"xapp", x.Name, "endpoint", in.Endpoint())
 				continue
 			}
 			in.Status = unlisted
@@ -74,7 +75,8 @@ func (s *Sources) withRunning(ctx context.Context, list []derive.XApp) []derive.
 	return list
 }
 
-// unreachable returns the endpoints that were found down in half of the time left.
+// unreachable probes the instances for half of the remaining time, and returns the endpoints that are certainly down. A
+// probe that times out does not count as down.
 func (s *Sources) unreachable(ctx context.Context, list []derive.XApp) map[string]bool {
 	limit := s.config.Timeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -100,8 +102,8 @@ func (s *Sources) unreachable(ctx context.Context, list []derive.XApp) map[strin
 	return down
 }
 
-// withNames gives each instance of a notification without an xApp name to the xApp
-// that has it, or else to one named after the instance, as appmgr does.
+// withNames fills in the xApp names that a notification omits. An instance goes to the known xApp that contains it, or
+// else to an xApp named after the instance, as in appmgr.
 func withNames(known, announced []derive.XApp) []derive.XApp {
 	var out []derive.XApp
 	for _, x := range announced {
@@ -120,8 +122,8 @@ func withNames(known, announced []derive.XApp) []derive.XApp {
 	return out
 }
 
-// deployment returns the change for announced xApps. One with a name is replaced
-// as a whole; a bare instance leaves the others of its xApp in place.
+// deployment returns the change for a deployment notification. A named xApp is replaced completely. An instance without
+// an xApp name leaves that xApp's other instances in place.
 func deployment(known, announced []derive.XApp) derive.Change {
 	list := withNames(known, announced)
 	for _, x := range absent(known, list) {
@@ -133,9 +135,8 @@ func deployment(known, announced []derive.XApp) derive.Change {
 	return derive.Change{Kind: derive.PutXApps, XApps: list}
 }
 
-// undeployment returns the changes that remove announced instances, or all of an
-// xApp that is announced by name. If appmgr's list was just read, an instance
-// that it has stays: it has registered again since the notification was sent.
+// undeployment returns the changes that remove the announced instances, or all instances of an xApp announced by name.
+// If appmgr's list was just read, the instances on it stay, because they have registered again since the notification.
 func undeployment(known, announced []derive.XApp, listRead bool) []derive.Change {
 	leaving := withNames(known, announced)
 	var staying []derive.XApp

@@ -11,7 +11,7 @@ import (
 	"floe/transport/nbi"
 )
 
-// bare is an instance as appmgr announces it: without the name of its xApp.
+// bare returns an instance as appmgr announces it, without an xApp name.
 func bare(name, host string) string {
 	return `{"name":null,"instances":[{"name":"` + name + `","ip":"` + host + `","port":4560}]}`
 }
@@ -36,8 +36,8 @@ func testRunningXAppsOutliveARestartOfAppmgr(t *testing.T) {
 	f := serve(t, nbi.Config{Group: g, XApps: s, CommitWithin: deadline})
 	pull := func(list string) string {
 		t.Helper()
-		appmgr.says(200, list)
-		eventually(t, "the list is believed", func() bool { return s.PullXApps(t.Context()) == nil })
+		appmgr.respondWith(200, list)
+		eventually(t, "the list is applied", func() bool { return s.PullXApps(t.Context()) == nil })
 		return strings.Join(nbi.Problems(g.View().Routes.Facts), "\n")
 	}
 	pull("[" + hw + "," + kpimon + "]")

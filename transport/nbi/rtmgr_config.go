@@ -20,17 +20,15 @@ import (
 // maxFile is the largest configuration file, in bytes.
 const maxFile = 4 << 20
 
-// File is what the old route manager's configuration file says, as far as
-// floe goes by it.
+// File holds the settings that floe uses from rtmgr's configuration file.
 type File struct {
 	Config derive.Config
-	// URLs are where its managers are. Hooks follows from XApps, Target from
-	// NBIURL, which is one address of the old manager: point it at floe.
+	// URLs are the managers' addresses. Hooks is derived from XApps. Target is derived from NBIURL, which is rtmgr's
+	// own address and must be changed to point at floe.
 	URLs URLs
 }
 
-// file has the names of the file. JSON finds them in any case, as the old
-// manager does.
+// file is the file's schema. Like rtmgr, encoding/json matches the names case-insensitively.
 type file struct {
 	MessageTypes []string
 	Components   []derive.Component `json:"PlatformComponents"`
@@ -46,7 +44,7 @@ type file struct {
 			Host string `json:"host"`
 		} `json:"subscription"`
 	} `json:"controls"`
-	// Data is where a ConfigMap keeps files.
+	// Data holds the embedded files if the input is a ConfigMap.
 	Data map[string]any `json:"data"`
 }
 
@@ -58,26 +56,23 @@ type platformRoute struct {
 	MEID     string `json:"meid"`
 }
 
-// ParseConfig reads what derivation goes by from the old route manager's
-// configuration file; see [ParseFile].
+// ParseConfig is like [ParseFile], but returns only the settings for deriving routes.
 func ParseConfig(text []byte) (derive.Config, error) {
 	f, err := ParseFile(text)
 	return f.Config, err
 }
 
-// ParseFile reads the old route manager's configuration file, YAML or JSON:
-// messagetypes, PlatformComponents, PlatformRoutes, and the addresses XMURL,
-// E2MURL, NBIURL and subscription host. A Kubernetes ConfigMap that holds the
-// file will do, too. What floe has no use for is skipped. A file without any
-// of the three lists is refused: it is another program's.
+// ParseFile parses rtmgr's configuration file, in YAML or JSON, or a Kubernetes ConfigMap that contains it. It reads
+// messagetypes, PlatformComponents, PlatformRoutes, XMURL, E2MURL, NBIURL and the subscription host, and ignores the
+// rest. It rejects a file without any of the three lists, as that must belong to another program.
 func ParseFile(text []byte) (File, error) {
 	f, err := readFile(text)
 	if err != nil {
 		return File{}, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Data)) {
-		if held, ok := f.Data[name].(string); ok && f.empty() {
-			if g, err := readFile([]byte(held)); err == nil && !g.empty() {
+		if embedded, ok := f.Data[name].(string); ok && f.empty() {
+			if g, err := readFile([]byte(embedded)); err == nil && !g.empty() {
 				f = g
 			}
 		}
@@ -85,10 +80,10 @@ func ParseFile(text []byte) (File, error) {
 	if f.empty() {
 		return File{}, errors.New("not an rtmgr configuration file: it has no PlatformComponents, PlatformRoutes or messagetypes")
 	}
-	return f.use()
+	return f.convert()
 }
 
-// readFile goes by way of JSON, so that names are found in any case.
+// readFile converts the YAML to JSON before decoding it, so that names match case-insensitively.
 func readFile(text []byte) (file, error) {
 	if len(text) > maxFile {
 		return file{}, fmt.Errorf("it has %d bytes, at most %d", len(text), maxFile)
@@ -103,31 +98,30 @@ func readFile(text []byte) (file, error) {
 	}
 	var f file
 	if err := json.Unmarshal(b, &f); err != nil {
-		return file{}, inWords(err)
+		return file{}, describeJSONError(err)
 	}
 	return f, nil
 }
 
-// inWords says what is wrong with a text whose root is an object, as package
-// json does, without types of Go.
-func inWords(err error) error {
-	var wrong *json.UnmarshalTypeError
-	if !errors.As(err, &wrong) {
+// describeJSONError rewords a JSON type error so that it does not mention Go types.
+func describeJSONError(err error) error {
+	var typeErr *json.UnmarshalTypeError
+	if !errors.As(err, &typeErr) {
 		return err
 	}
-	value, plain := map[string]string{"array": "a list", "object": "an object", "string": "text", "bool": "true or false"}[wrong.Value]
+	value, plain := map[string]string{"array": "a list", "object": "an object", "string": "text", "bool": "true or false"}[typeErr.Value]
 	if !plain {
-		value = wrong.Value // a number
+		value = typeErr.Value // a number
 	}
-	if wrong.Field == "" {
+	if typeErr.Field == "" {
 		return fmt.Errorf("it is %s, not a mapping", value)
 	}
-	return fmt.Errorf("%s is %s, which is not valid there", wrong.Field, value)
+	return fmt.Errorf("%s is %s, which is not valid there", typeErr.Field, value)
 }
 
 func (f file) empty() bool { return len(f.Components)+len(f.Routes)+len(f.MessageTypes) == 0 }
 
-func (f file) use() (File, error) {
+func (f file) convert() (File, error) {
 	c := derive.Config{Components: f.Components}
 	for _, m := range f.MessageTypes {
 		t, err := messageType(m)
@@ -137,15 +131,13 @@ func (f file) use() (File, error) {
 		c.MessageTypes = append(c.MessageTypes, t)
 	}
 	for _, r := range f.Routes {
-		c.Routes = append(c.Routes, derive.PlatformRoute{Message: r.Message, Sender: r.Sender, SubID: r.SubID, Endpoint: r.Endpoint, ByMEID: r.MEID == meidMark})
+		c.Routes = append(c.Routes, derive.PlatformRoute{Message: r.Message, Sender: r.Sender, SubID: r.SubID,
+			Endpoint: r.Endpoint, ByMEID: r.MEID == meidMark})
 	}
 	if err := c.Check(); err != nil {
 		return File{}, err
 	}
-	host := f.Controls.Subscription.Host
-	if host == "" {
-		host = f.Subscription.Host
-	}
+	host := cmp.Or(f.Controls.Subscription.Host, f.Subscription.Host)
 	return File{Config: c, URLs: f.urls(host)}, nil
 }
 
@@ -165,9 +157,9 @@ func (f file) urls(submgr string) URLs {
 
 var submgrService = regexp.MustCompile(`^service-([a-z0-9-]+)-submgr-rmr(\.|$)`)
 
-// SubmgrURL returns where submgr lists its subscriptions, or "" if that is unknown.
-// If the file does not say and SUBMAN is a stock Kubernetes Service, it is the
-// Service that rtmgr asks, in namespace or else in that of SUBMAN.
+// SubmgrURL returns the URL of submgr's subscription list, or "" if it is unknown. If the file has no subscription host
+// and SUBMAN has the standard Kubernetes Service name, it returns the URL that rtmgr would use. namespace defaults to
+// that of SUBMAN.
 func (f File) SubmgrURL(namespace string) string {
 	for _, c := range slices.Backward(f.Config.Components) {
 		if m := submgrService.FindStringSubmatch(c.FQDN); m != nil && c.Name == "SUBMAN" && f.URLs.Subscriptions == "" {
@@ -177,8 +169,8 @@ func (f File) SubmgrURL(namespace string) string {
 	return f.URLs.Subscriptions
 }
 
-// messageType reads NAME=number. The RIC's own file has one with two equals
-// signs, which the old manager takes for no number.
+// messageType parses NAME=number. It tolerates the doubled equals sign in one entry of the RIC's stock file, which
+// rtmgr treats as having no number.
 func messageType(text string) (derive.MessageType, error) {
 	name, number, _ := strings.Cut(text, "=")
 	number = strings.TrimSpace(strings.TrimLeft(number, "="))

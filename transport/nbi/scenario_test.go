@@ -15,14 +15,14 @@ import (
 	"floe/transport/nbi"
 )
 
-// manager is a program that is asked for its list.
+// manager is a fake appmgr, e2mgr or submgr that returns a configurable response.
 type manager struct {
 	mu     sync.Mutex
 	code   int
 	body   string
 	asked  int
 	posted []string
-	stall  chan struct{} // nil: answers at once
+	stall  chan struct{} // if not nil, each response waits for a receive from it
 }
 
 func newManager(t testing.TB, body string) (*manager, string) {
@@ -57,14 +57,14 @@ func (m *manager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write([]byte(body))
 }
 
-// says makes it answer something else from now on.
-func (m *manager) says(code int, body string) {
+// respondWith sets the response to later requests.
+func (m *manager) respondWith(code int, body string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.code, m.body = code, body
 }
 
-func (m *manager) questions() int {
+func (m *manager) requests() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.asked
@@ -76,7 +76,7 @@ func (m *manager) hooks() []string {
 	return append([]string{}, m.posted...)
 }
 
-// Two xApps as appmgr lists them. hw sends a message of its own that kpimon takes.
+// Two xApps in appmgr's format. hw sends a custom message type that kpimon receives.
 const (
 	hw = `{"name":"hw","status":"deployed","version":"1.0","instances":[{"name":"hw-1","status":"running","ip":"hw","port":4560,` +
 		`"txMessages":["RIC_SUB_REQ","MY_REPORT"],"rxMessages":["RIC_SUB_RESP","RIC_INDICATION"],"policies":[1]}]}`
@@ -84,7 +84,7 @@ const (
 		`"txMessages":["RIC_SUB_REQ"],"rxMessages":["RIC_INDICATION","MY_REPORT"],"policies":null}]}`
 )
 
-// The records below are those of the rules, written out by hand.
+// The expected route records, written out independently of the derivation code.
 const (
 	platformRecords = `
 mse|12010,submgr:4560|-1|%meid
@@ -141,21 +141,21 @@ func meids(records ...string) string {
 	return "meid_map|start\n" + strings.Join(records, "\n") + "\nmeid_map|end\n"
 }
 
-// announce is what appmgr's web hook posts.
+// announce returns the body of a notification from appmgr.
 func announce(event, xapp string) string {
 	b, _ := json.Marshal(map[string]any{"id": "1", "version": 1, "eventType": event, "xApps": "[" + xapp + "]"})
 	return string(b)
 }
 
-// script is a day of the three managers: their calls as they are documented,
-// and what follows. Calls go to any of the faces given, in turn.
-func script(t *testing.T, view func() *fsm.View, appmgr *manager, at func() *face, between func(step string)) {
+// runScenario makes the documented calls of the three managers, and checks the route table after each step. at returns
+// the server for the next call.
+func runScenario(t *testing.T, view func() *fsm.View, appmgr *manager, at func() *testServer, between func(step string)) {
 	step := func(name, want string) {
 		t.Helper()
 		wantTable(t, view(), want)
 		between(name)
 	}
-	appmgr.says(http.StatusOK, "[]")
+	appmgr.respondWith(http.StatusOK, "[]")
 
 	// e2mgr: an E2T starts, a RAN connects to it.
 	at().want(201, "POST", "/handles/e2t", `{"E2TAddress":"e2t1:38000"}`)
@@ -163,19 +163,20 @@ func script(t *testing.T, view func() *fsm.View, appmgr *manager, at func() *fac
 	step("first RAN", table(platformRecords, e2tRecords("e2t1:38000"))+meids("mme_ar|e2t1:38000|gnb1"))
 
 	// appmgr: an xApp is deployed; it subscribes.
-	appmgr.says(http.StatusOK, "["+hw+"]")
+	appmgr.respondWith(http.StatusOK, "["+hw+"]")
 	at().want(200, "POST", "/handles/xapp-handle/", announce("deployed", hw))
 	at().want(201, "POST", "/handles/xapp-subscription-handle", `{"address":"hw","port":4560,"subscription_id":101}`)
 	step("subscribed", table(platformRecords, e2tRecords("e2t1:38000"), hwRecords, toHW, subscriptionRecords("101", "hw:4560"))+meids("mme_ar|e2t1:38000|gnb1"))
 
-	// A second one wants the same: submgr merges the subscriptions.
-	appmgr.says(http.StatusOK, "["+kpimon+","+hw+"]")
+	// A second xApp subscribes to the same data, so submgr merges the subscriptions.
+	appmgr.respondWith(http.StatusOK, "["+kpimon+","+hw+"]")
 	at().want(200, "POST", "/handles/xapp-handle/", announce("deployed", kpimon))
 	at().want(201, "PUT", "/handles/xapp-subscription-handle/101", `[{"address":"hw","port":4560},{"address":"kpimon","port":4560}]`)
 	step("merged", table(platformRecords, e2tRecords("e2t1:38000"), hwRecords, kpimonRecords, toKpimon, subscriptionRecords("101", "hw:4560;kpimon:4560"))+
 		meids("mme_ar|e2t1:38000|gnb1"))
 
-	// A second E2T; a RAN moves there, another connects; the first E2T tells late.
+	// A second E2T starts and a RAN moves to it. The first E2T's dissociation arrives late, and then it gets two new
+	// RANs.
 	at().want(201, "POST", "/handles/e2t", `{"E2TAddress":"e2t2:38000"}`)
 	at().want(201, "POST", "/handles/associate-ran-to-e2t", `[{"E2TAddress":"e2t2:38000","ranNamelist":["gnb1"]}]`)
 	at().want(201, "POST", "/handles/dissociate-ran", `[{"E2TAddress":"e2t1:38000","ranNamelist":["gnb1"]}]`)
@@ -188,32 +189,34 @@ func script(t *testing.T, view func() *fsm.View, appmgr *manager, at func() *fac
 	step("E2T dead", table(platformRecords, e2tRecords("e2t2:38000"), hwRecords, kpimonRecords, toKpimon, subscriptionRecords("101", "hw:4560;kpimon:4560"))+
 		meids("mme_ar|e2t2:38000|gnb1 gnb3"))
 
-	// The red button: all RANs off.
+	// e2mgr's "red button" shutdown dissociates all RANs.
 	at().want(201, "POST", "/handles/dissociate-ran", `[{"E2TAddress":"e2t2:38000"}]`)
 	// The xApps leave, one after the other.
 	at().want(201, "PUT", "/handles/xapp-subscription-handle/101", `[{"address":"kpimon","port":4560}]`)
 	step("red button", table(platformRecords, e2tRecords("e2t2:38000"), hwRecords, kpimonRecords, toKpimon, subscriptionRecords("101", "kpimon:4560")))
 	at().want(200, "DELETE", "/handles/xapp-subscription-handle", `{"address":"kpimon","port":4560,"subscription_id":101}`)
 	at().want(204, "DELETE", "/handles/xapp-subscription-handle", `{"address":"kpimon","port":4560,"subscription_id":101}`)
-	appmgr.says(http.StatusOK, "["+hw+"]")
+	appmgr.respondWith(http.StatusOK, "["+hw+"]")
 	at().want(200, "POST", "/handles/xapp-handle/", announce("undeployed", kpimon))
 	step("left", table(platformRecords, e2tRecords("e2t2:38000"), hwRecords, toHW))
 
-	// Somebody adds routes by hand, twice, and takes them back, twice.
-	byHand := `[{"TargetEndPoint":"x:1,y:1;z:1","MessageType":4000,"SenderEndPoint":"hw:4560","SubscriptionID":0},{"TargetEndPoint":"%meid","MessageType":12011,"SubscriptionID":5}]`
+	// Adding and deleting manual routes is idempotent.
+	manual := `[{"TargetEndPoint":"x:1,y:1;z:1","MessageType":4000,"SenderEndPoint":"hw:4560","SubscriptionID":0},{"TargetEndPoint":"%meid","MessageType":12011,"SubscriptionID":5}]`
 	for range 2 {
-		at().want(201, "POST", "/handles/addrmrroute", byHand)
+		at().want(201, "POST", "/handles/addrmrroute", manual)
 		step("by hand", table(platformRecords, e2tRecords("e2t2:38000"), hwRecords, toHW, "mse|4000,hw:4560|-1|x:1,y:1;z:1\nmse|12011|5|%meid\n"))
 	}
 	for range 2 {
-		at().want(201, "DELETE", "/handles/delrmrroute", byHand)
+		at().want(201, "DELETE", "/handles/delrmrroute", manual)
 		step("back", table(platformRecords, e2tRecords("e2t2:38000"), hwRecords, toHW))
 	}
 }
 
-func TestDayOfTheManagers(t *testing.T) { memnet.Test(t, testDayOfTheManagers) }
+func TestManagerCallsProduceExpectedRoutes(t *testing.T) {
+	memnet.Test(t, testManagerCallsProduceExpectedRoutes)
+}
 
-func testDayOfTheManagers(t *testing.T) {
+func testManagerCallsProduceExpectedRoutes(t *testing.T) {
 	for _, asked := range []bool{true, false} {
 		g := newGroup(t)
 		g.facts(t, setConfig(t))
@@ -223,12 +226,12 @@ func testDayOfTheManagers(t *testing.T) {
 			c.XApps = nbi.NewSources(nbi.SourcesConfig{Group: g, URLs: nbi.URLs{XApps: url}, Client: client(t)})
 		}
 		f := serve(t, c)
-		script(t, g.View, appmgr, func() *face { return f }, func(string) {})
+		runScenario(t, g.View, appmgr, func() *testServer { return f }, func(string) {})
 		if got := f.server.Stats(); got.BadInput+got.Failed != 0 || got.Accepted == 0 {
-			t.Errorf("figures %+v", got)
+			t.Errorf("Stats() = %+v", got)
 		}
-		if asked != (appmgr.questions() > 0) {
-			t.Errorf("appmgr was asked %d times", appmgr.questions())
+		if asked != (appmgr.requests() > 0) {
+			t.Errorf("appmgr got %d requests", appmgr.requests())
 		}
 	}
 }

@@ -20,9 +20,9 @@ import (
 	"floe/transport/nbi"
 )
 
-func TestCodes(t *testing.T) { memnet.Test(t, testCodes) }
+func TestStatusCodesAndErrorTexts(t *testing.T) { memnet.Test(t, testStatusCodesAndErrorTexts) }
 
-func testCodes(t *testing.T) {
+func testStatusCodesAndErrorTexts(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g})
 	sub, e2t := "/handles/xapp-subscription-handle", "/handles/e2t"
@@ -88,10 +88,10 @@ func testCodes(t *testing.T) {
 		}
 		var wire struct{ Error string }
 		if c.reason != "" && (json.Unmarshal([]byte(a.body), &wire) != nil || !strings.Contains(wire.Error, c.reason)) {
-			t.Errorf("%s %s %s: says %s, want %s", c.method, c.path, c.body, a.body, c.reason)
+			t.Errorf("%s %s %s: body = %s, want %s", c.method, c.path, c.body, a.body, c.reason)
 		}
 	}
-	// What was refused left nothing behind.
+	// The rejected requests changed nothing.
 	wantTable(t, g.View(), table(subscriptionRecords("1", "a:1")[strings.Index(subscriptionRecords("1", "a:1"), "mse|12050"):]))
 }
 
@@ -106,9 +106,9 @@ func testContentType(t *testing.T) {
 	}
 }
 
-func TestBodiesAreBounded(t *testing.T) { memnet.Test(t, testBodiesAreBounded) }
+func TestOversizedBodyGets413(t *testing.T) { memnet.Test(t, testOversizedBodyGets413) }
 
-func testBodiesAreBounded(t *testing.T) {
+func testOversizedBodyGets413(t *testing.T) {
 	var out syncBuffer
 	f := serve(t, nbi.Config{Group: newGroup(t), Log: hclog.New(&hclog.LoggerOptions{Output: &out})})
 	body := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 16<<20) + `"}`
@@ -118,11 +118,10 @@ func testBodiesAreBounded(t *testing.T) {
 	}
 }
 
-// submgr takes 200 and 201 for a new subscription and nothing else, and it
-// reads no body.
-func TestAnswersToOldCallersAreBare(t *testing.T) { memnet.Test(t, testAnswersToOldCallersAreBare) }
+// Responses have no body unless the caller waits. submgr accepts only 200 and 201 for a new subscription.
+func TestSuccessResponsesHaveNoBody(t *testing.T) { memnet.Test(t, testSuccessResponsesHaveNoBody) }
 
-func testAnswersToOldCallersAreBare(t *testing.T) {
+func testSuccessResponsesHaveNoBody(t *testing.T) {
 	f := serve(t, nbi.Config{Group: newGroup(t)})
 	for _, a := range []answer{
 		f.want(201, "POST", "/handles/xapp-subscription-handle", `{"address":"a","port":1,"subscription_id":1}`),
@@ -136,9 +135,9 @@ func testAnswersToOldCallersAreBare(t *testing.T) {
 	}
 }
 
-func TestNoCommitIsNoSuccess(t *testing.T) { memnet.Test(t, testNoCommitIsNoSuccess) }
+func TestFailedCommitGets503(t *testing.T) { memnet.Test(t, testFailedCommitGets503) }
 
-func testNoCommitIsNoSuccess(t *testing.T) {
+func testFailedCommitGets503(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g, Ready: func() error { return errors.New("no leader") }, CommitWithin: 50 * time.Millisecond})
 	g.mu.Lock()
@@ -158,7 +157,7 @@ func testNoCommitIsNoSuccess(t *testing.T) {
 	if a := f.want(503, "POST", "/handles/e2t", `{"E2TAddress":"e:1"}`); !strings.Contains(a.body, "outcome is unknown") {
 		t.Error(a.body)
 	}
-	// Reading and health need nobody.
+	// Reads and health checks work without quorum.
 	f.want(200, "GET", "/routes", "")
 	f.want(200, "GET", "/getdebuginfo", "")
 	f.want(200, "GET", "/health/alive", "")
@@ -169,13 +168,13 @@ func testNoCommitIsNoSuccess(t *testing.T) {
 		t.Error(a.body)
 	}
 	if got := f.server.Stats(); got.Accepted != 0 || got.Failed != 4 {
-		t.Errorf("figures %+v", got)
+		t.Errorf("Stats() = %+v", got)
 	}
 }
 
-func TestHealthy(t *testing.T) { memnet.Test(t, testHealthy) }
+func TestReadyNodeReportsHealthy(t *testing.T) { memnet.Test(t, testReadyNodeReportsHealthy) }
 
-func testHealthy(t *testing.T) {
+func testReadyNodeReportsHealthy(t *testing.T) {
 	f := serve(t, nbi.Config{Group: newGroup(t)})
 	if a := f.want(200, "GET", "/health", ""); a.body != `{"status":"healthy"}`+"\n" {
 		t.Error(a.body)
@@ -183,24 +182,24 @@ func testHealthy(t *testing.T) {
 	f.want(200, "GET", "/health/ready", "")
 }
 
-// A commit that does not come is given up within the time submgr waits.
-func TestCallsEndInTime(t *testing.T) { memnet.Test(t, testCallsEndInTime) }
+// A commit that hangs fails with 503 before submgr would time out.
+func TestHangingCommitTimesOut(t *testing.T) { memnet.Test(t, testHangingCommitTimesOut) }
 
-func testCallsEndInTime(t *testing.T) {
-	g := &deafGroup{newGroup(t)}
+func testHangingCommitTimesOut(t *testing.T) {
+	g := &hangingGroup{newGroup(t)}
 	f := serve(t, nbi.Config{Group: g, CommitWithin: 50 * time.Millisecond})
 	if a := f.want(503, "PUT", "/handles/xapp-subscription-handle/1", `[{"address":"a","port":1}]`); !strings.Contains(a.body, "not committed in time, the outcome is unknown") {
 		t.Error(a.body)
 	}
 }
 
-// Large bodies take turns; those of the day's work don't wait for them.
+// Large bodies wait for a slot, but small ones do not.
 func TestLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
 	memnet.Test(t, testLargeBodiesDoNotHoldUpSmallOnes)
 }
 
 func testLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
-	f := serve(t, nbi.Config{Group: newGroup(t), CommitWithin: 2 * time.Second}) // the small one is in time
+	f := serve(t, nbi.Config{Group: newGroup(t), CommitWithin: 2 * time.Second}) // long enough for the small request
 	large := `{"E2TAddress":"e:1","x":"` + strings.Repeat("x", 1<<20) + `"}`
 	var writers []*io.PipeWriter
 	done := make(chan int, 8)
@@ -226,8 +225,8 @@ func testLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Asked by a call, a place would be taken that one of the eight needs.
-	eventually(t, "all places taken", func() bool { return f.server.LargeBodies() == len(writers) })
+	// Check the semaphore directly, because a probing request could take a slot from one of the eight.
+	eventually(t, "all slots to be taken", func() bool { return f.server.LargeBodies() == len(writers) })
 	f.want(503, "POST", "/handles/e2t", large[:100<<10])
 	f.want(201, "POST", "/handles/e2t", `{"E2TAddress":"e:2"}`)
 	for _, w := range writers {
@@ -244,20 +243,20 @@ func testLargeBodiesDoNotHoldUpSmallOnes(t *testing.T) {
 	f.want(201, "POST", "/handles/e2t", large)
 }
 
-// deafGroup commits nothing.
-type deafGroup struct{ *group }
+// hangingGroup blocks every proposal until its deadline.
+type hangingGroup struct{ *group }
 
-func (*deafGroup) Propose(ctx context.Context, _ fsm.Op, _ string) (fsm.Result, error) {
+func (*hangingGroup) Propose(ctx context.Context, _ fsm.Op, _ string) (fsm.Result, error) {
 	if _, ok := ctx.Deadline(); !ok {
-		return fsm.Result{}, errors.New("a call without an end")
+		return fsm.Result{}, errors.New("the context has no deadline")
 	}
 	<-ctx.Done()
 	return fsm.Result{}, ctx.Err()
 }
 
-func TestReads(t *testing.T) { memnet.Test(t, testReads) }
+func TestReadEndpointsReflectState(t *testing.T) { memnet.Test(t, testReadEndpointsReflectState) }
 
-func testReads(t *testing.T) {
+func testReadEndpointsReflectState(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g})
 	g.facts(t, derive.Change{Kind: derive.Subscribe, SubID: 7, Endpoint: "a:1"}, derive.Change{Kind: derive.Associate, E2T: "e:1", RANs: []string{"g/1"}})
@@ -322,12 +321,12 @@ func testWaitUntilApplied(t *testing.T) {
 		}
 		return r
 	}
-	// The E2T itself is waited for, once.
+	// A new E2T counts as missing until it has acknowledged a table.
 	if r := read(f.want(202, "POST", wait+"&timeout=1ms", `{"E2TAddress":"x:1","ranNamelist":["a"]}`)); !slices.Equal(r.Missing, []string{"x:1"}) || r.Version != 2 {
 		t.Errorf("%+v", r)
 	}
 	g.must(t, fsm.RegisterApp{Name: "x:1", Node: "n1"}, fsm.RegisterApp{Name: "y:1", Node: "n1"})
-	// One of two has not said so when the time is over.
+	// The response waits until both applications have acknowledged.
 	ack := func(name string) {
 		v := g.View()
 		app, _ := v.App(name)
@@ -340,7 +339,7 @@ func testWaitUntilApplied(t *testing.T) {
 	ack("x:1")
 	select {
 	case a := <-done:
-		t.Fatalf("answered %s while an app was missing", a.body)
+		t.Fatalf("responded with %s while an app was missing", a.body)
 	case <-time.After(50 * time.Millisecond):
 	}
 	ack("y:1")
@@ -353,9 +352,11 @@ func testWaitUntilApplied(t *testing.T) {
 	}
 }
 
-func TestShutdownEndsWaits(t *testing.T) { memnet.Test(t, testShutdownEndsWaits) }
+func TestShutdownInterruptsWaitApplied(t *testing.T) {
+	memnet.Test(t, testShutdownInterruptsWaitApplied)
+}
 
-func testShutdownEndsWaits(t *testing.T) {
+func testShutdownInterruptsWaitApplied(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g})
 	g.must(t, fsm.RegisterApp{Name: "x:1", Node: "n1"})

@@ -13,37 +13,36 @@ import (
 	"floe/routing/derive"
 )
 
-// gone are the events after which an xApp is not there any more.
-var gone = map[string]bool{"undeployed": true, "deleted": true}
+// removalEvents are the event types that mean an xApp was removed.
+var removalEvents = map[string]bool{"undeployed": true, "deleted": true}
 
-// xappHandle is appmgr's web hook. It announces the xApps that changed, not
-// all there are, so its list is asked for where it can be; if that fails,
-// what it announces is taken as it stands.
+// xappHandle serves appmgr's web hook. A notification lists only the xApps that changed, so the handler fetches
+// appmgr's complete list. If that fails, it applies the notification alone.
 func (s *Server) xappHandle(w http.ResponseWriter, r *http.Request) error {
 	var b callback
-	if err := s.body(w, r, &b); err != nil {
+	if err := s.readBody(w, r, &b); err != nil {
 		return err
 	}
-	list, err := announced(b.XApps)
+	list, err := parseAnnounced(b.XApps)
 	if err != nil {
-		return refusef(http.StatusBadRequest, "xApps: %v", err)
+		return statusErrorf(http.StatusBadRequest, "xApps: %v", err)
 	}
-	wait, err := waitOf(r, s.config.AppliedWithin)
+	wait, err := parseWait(r, s.config.AppliedWithin)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.CommitWithin)
 	defer cancel()
-	if err := s.applyHook(r.WithContext(ctx), list, gone[b.Event] || gone[b.EventType]); err != nil {
+	if err := s.applyHook(r.WithContext(ctx), list, removalEvents[b.Event] || removalEvents[b.EventType]); err != nil {
 		return err
 	}
-	s.done(w, r, http.StatusOK, wait)
+	s.respond(w, r, http.StatusOK, wait)
 	return nil
 }
 
-// applyHook commits appmgr's list, and what the list cannot tell about the announced xApps.
-func (s *Server) applyHook(r *http.Request, list []derive.XApp, left bool) (err error) {
-	pulled := s.pulled(r.Context())
+// applyHook commits appmgr's list, and then any part of the notification that the list does not cover.
+func (s *Server) applyHook(r *http.Request, list []derive.XApp, removed bool) (err error) {
+	pulled := s.tryPull(r.Context())
 	if !pulled && slices.ContainsFunc(list, func(x derive.XApp) bool { return x.Name == "" }) {
 		// Instances are looked up in the local replica, which must be current.
 		if _, err := s.config.Group.Propose(r.Context(), fsm.Barrier{}, "nbi "+r.RemoteAddr); err != nil {
@@ -51,7 +50,7 @@ func (s *Server) applyHook(r *http.Request, list []derive.XApp, left bool) (err 
 		}
 	}
 	switch known := s.config.Group.View().Routes.Facts.XApps(); {
-	case left:
+	case removed:
 		_, err = s.commit(r, undeployment(known, list, pulled)...)
 	case !pulled:
 		_, err = s.commit(r, deployment(known, list))
@@ -59,24 +58,24 @@ func (s *Server) applyHook(r *http.Request, list []derive.XApp, left bool) (err 
 	return err
 }
 
-// pulled says whether the manager's own list was committed. It leaves half
-// of the time for what was announced.
-func (s *Server) pulled(ctx context.Context) bool {
+// tryPull fetches and commits appmgr's list, and reports whether that succeeded. It uses at most half of the commit
+// timeout, to leave time for applying the notification instead.
+func (s *Server) tryPull(ctx context.Context) bool {
 	if s.config.XApps == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.config.CommitWithin/2)
 	defer cancel()
 	err := s.config.XApps.PullXApps(ctx)
-	if err != nil && !errors.Is(err, errNotAsked) {
+	if err != nil && !errors.Is(err, errNotConfigured) {
 		s.log.Warn("cannot fetch the xApp list from appmgr; using the xApps in its notification", "reason", err)
 	}
 	return err == nil
 }
 
-// announced reads the xApps of a callback: a text that holds JSON, or the
-// JSON itself. appmgr sends an instance without the name of its xApp.
-func announced(raw json.RawMessage) ([]derive.XApp, error) {
+// parseAnnounced decodes the xApps of a notification, given as JSON or as a string that contains JSON. The xApp name
+// may be empty, because appmgr omits it when it announces an instance.
+func parseAnnounced(raw json.RawMessage) ([]derive.XApp, error) {
 	if len(raw) == 0 {
 		return nil, errors.New("there are none")
 	}
@@ -88,7 +87,7 @@ func announced(raw json.RawMessage) ([]derive.XApp, error) {
 		raw = json.RawMessage(text)
 	}
 	var list []derive.XApp
-	if err := array(raw, &list); err != nil {
+	if err := decodeArray(raw, &list); err != nil {
 		return nil, err
 	}
 	for i, x := range list {
@@ -99,10 +98,10 @@ func announced(raw json.RawMessage) ([]derive.XApp, error) {
 	return list, nil
 }
 
-// xappList reads an array of xApps.
+// xappList decodes an array of xApps, each of which must have a name.
 func xappList(text []byte) ([]derive.XApp, error) {
 	var list []derive.XApp
-	if err := array(text, &list); err != nil {
+	if err := decodeArray(text, &list); err != nil {
 		return nil, err
 	}
 	for i, x := range list {
@@ -113,9 +112,10 @@ func xappList(text []byte) ([]derive.XApp, error) {
 	return list, nil
 }
 
-// array reads a JSON array. Nothing, null and all else is none.
-func array(text []byte, into any) error {
-	if text = bytes.TrimSpace(text); len(text) == 0 || text[0] != '[' {
+// decodeArray decodes a JSON array. Empty input, null and other types are errors.
+func decodeArray(text []byte, into any) error {
+	text = bytes.TrimSpace(text)
+	if len(text) == 0 || text[0] != '[' {
 		return errors.New("it is not a JSON array")
 	}
 	if err := checkItems(text); err != nil {

@@ -11,7 +11,7 @@ import (
 	"floe/transport/nbi"
 )
 
-// wantFile is what testdata/config.yaml says.
+// wantFile is the parsed form of testdata/config.yaml.
 var wantFile = nbi.File{
 	Config: derive.Config{
 		MessageTypes: []derive.MessageType{{Name: "RIC_ERROR_INDICATION", Number: 12007}, {Name: "RIC_E2NODE_CONFIG_UPDATE_ACK", Number: 12071}, {Name: "MY_REPORT", Number: 30500}},
@@ -39,7 +39,7 @@ func yamlFile(t testing.TB) string {
 	return string(text)
 }
 
-func TestFile(t *testing.T) {
+func TestParseFileAcceptsYAMLJSONAndConfigMap(t *testing.T) {
 	text := yamlFile(t)
 	inMap := "apiVersion: v1\nkind: ConfigMap\ndata:\n  other: x\n  rtmgr-config.yaml: |\n    " + strings.ReplaceAll(text, "\n", "\n    ") + "\n"
 	for name, text := range map[string]string{"yaml": text, "ConfigMap": inMap} {
@@ -60,7 +60,7 @@ func TestFile(t *testing.T) {
 	}
 }
 
-func TestFileRefused(t *testing.T) {
+func TestParseConfigRejectsInvalidFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                  "not an rtmgr configuration file",
 		"local:\n  host: x\n":               "not an rtmgr configuration file",
@@ -95,7 +95,7 @@ func FuzzParseFile(f *testing.F) {
 			t.Fatalf("a file that was read can't be used: %v", err)
 		}
 		if again, err := facts.Apply(derive.Change{Kind: derive.SetConfig, Config: &file.Config}); err != nil || again != facts {
-			t.Fatalf("used twice it changes something: %v", err)
+			t.Fatalf("applying the configuration again changed the inventory: %v", err)
 		}
 	})
 }

@@ -11,46 +11,46 @@ import (
 	"floe/routing/derive"
 )
 
-// get returns the body of a 200 answer.
+// get fetches url and returns the body. Any status other than 200 is an error.
 func (s *Sources) get(ctx context.Context, url string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
 	r.Header.Set("Accept", "application/json")
-	answer, err := s.config.Client.Do(r)
+	resp, err := s.config.Client.Do(r)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxBody+1))
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxBody+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s: the response is truncated: %w", url, err)
-	case answer.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("%s answers %s", url, answer.Status)
+	case resp.StatusCode != http.StatusOK:
+		return nil, fmt.Errorf("%s responded with %s", url, resp.Status)
 	case len(text) > maxBody:
-		return nil, fmt.Errorf("%s answers with more than %d bytes", url, maxBody)
+		return nil, fmt.Errorf("%s responded with more than %d bytes", url, maxBody)
 	}
 	return text, nil
 }
 
-// PullXApps makes appmgr's list the xApps that are known. Its list is the
-// only source for them, so it counts at once; only that there are none at
-// all, where there were some, it must say twice in a row. An instance that
-// it lacks stays while it is reachable.
+// PullXApps fetches appmgr's list of xApps and commits it. appmgr is the only source of xApps, so its list applies
+// immediately, with two exceptions. An empty list that would remove all xApps must be seen twice in a row. An instance
+// that is missing from the list stays while it is reachable.
 func (s *Sources) PullXApps(ctx context.Context) error {
-	again, err := s.askXApps(ctx, s.propose)
+	again, err := s.pollXApps(ctx, s.propose)
 	if err == nil && again {
 		return fmt.Errorf("%s unexpectedly lists no xApps", s.config.URLs.XApps)
 	}
 	return err
 }
 
-func (s *Sources) askXApps(ctx context.Context, put func(context.Context, string, derive.Change) error) (again bool, err error) {
+func (s *Sources) pollXApps(ctx context.Context,
+	put func(context.Context, string, derive.Change) error) (again bool, err error) {
 	url := s.config.URLs.XApps
 	if url == "" {
-		return false, errNotAsked
+		return false, errNotConfigured
 	}
 	s.xapps.Lock()
 	defer s.xapps.Unlock()
@@ -71,9 +71,8 @@ func (s *Sources) askXApps(ctx context.Context, put func(context.Context, string
 	return false, put(ctx, "appmgr", derive.Change{Kind: derive.SetXApps, XApps: s.withRunning(ctx, list)})
 }
 
-// hook is how a web hook is registered with appmgr. One with the same target
-// and events is recognised, so that it may be registered again and again;
-// it has to be, as appmgr forgets one that it could not reach.
+// hook is the request that registers a web hook with appmgr. Repeating it is safe, because appmgr recognizes a hook
+// with the same target and events. It must be repeated, because appmgr drops a hook that it could not reach.
 type hook struct {
 	Data hookData `json:"data"`
 }
@@ -85,7 +84,7 @@ type hookData struct {
 	RetryTimer int    `json:"retryTimer"` // seconds
 }
 
-func (s *Sources) askHook(ctx context.Context) (bool, error) {
+func (s *Sources) registerHook(ctx context.Context) (bool, error) {
 	text, err := json.Marshal(hook{hookData{TargetURL: s.config.URLs.Target, EventType: "all", MaxRetries: 5, RetryTimer: 10}})
 	if err != nil {
 		return false, err
@@ -95,14 +94,14 @@ func (s *Sources) askHook(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := s.config.Client.Do(r)
+	resp, err := s.config.Client.Do(r)
 	if err != nil {
 		return false, err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode < 200 || answer.StatusCode > 299 {
-		return false, fmt.Errorf("%s answers %s", s.config.URLs.Hooks, answer.Status)
+	defer resp.Body.Close()
+	if resp.StatusCode < 200 || resp.StatusCode > 299 {
+		return false, fmt.Errorf("%s responded with %s", s.config.URLs.Hooks, resp.Status)
 	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, maxBody)) // so that the connection can be used again
+	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxBody)) // allows connection reuse
 	return false, nil
 }
