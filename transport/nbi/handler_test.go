@@ -140,20 +140,14 @@ func TestFailedCommitGets503(t *testing.T) { memnet.Test(t, testFailedCommitGets
 func testFailedCommitGets503(t *testing.T) {
 	g := newGroup(t)
 	f := serve(t, nbi.Config{Group: g, Ready: func() error { return errors.New("no leader") }, CommitWithin: 50 * time.Millisecond})
-	g.mu.Lock()
-	g.fail = errors.New("no quorum: 1 of 3 voters reachable")
-	g.mu.Unlock()
+	g.Fail(errors.New("no quorum: 1 of 3 voters reachable"))
 	a := f.want(503, "POST", "/handles/e2t", `{"E2TAddress":"e:1"}`)
 	if !strings.Contains(a.body, "1 of 3 voters reachable") {
 		t.Error(a.body)
 	}
-	g.mu.Lock()
-	g.fail = &fsm.Refusal{Kind: fsm.ErrVersion}
-	g.mu.Unlock()
+	g.Fail(&fsm.Refusal{Kind: fsm.ErrVersion})
 	f.want(503, "POST", "/handles/e2t", `{"E2TAddress":"e:1"}`)
-	g.mu.Lock()
-	g.fail = fmt.Errorf("propose: %w", context.DeadlineExceeded)
-	g.mu.Unlock()
+	g.Fail(fmt.Errorf("propose: %w", context.DeadlineExceeded))
 	if a := f.want(503, "POST", "/handles/e2t", `{"E2TAddress":"e:1"}`); !strings.Contains(a.body, "outcome is unknown") {
 		t.Error(a.body)
 	}

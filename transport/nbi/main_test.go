@@ -3,22 +3,20 @@ package nbi_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
 	"floe/fsm"
 	"floe/routing"
 	"floe/routing/derive"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/leftover"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
@@ -30,18 +28,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leftover.Options()...) }
 // deadline limits waits that are expected to succeed.
 const deadline = 20 * time.Second
 
-// group is a state without Raft.
-type group struct {
-	*fsm.State
-	mu        sync.Mutex
-	index     uint64
-	proposals int
-	fail      error
-	before    func() // runs before the next proposal, once
-}
+// group is a fake cluster with helpers that change its state.
+type group struct{ *fakecluster.Cluster }
 
 func newGroup(t testing.TB) *group {
-	g := &group{State: fsm.New(fsm.Config{})}
+	g := &group{fakecluster.New(fsm.New(fsm.Config{}))}
 	g.must(t, fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	return g
 }
@@ -49,7 +40,7 @@ func newGroup(t testing.TB) *group {
 func (g *group) must(t testing.TB, ops ...fsm.Op) {
 	t.Helper()
 	for _, op := range ops {
-		if _, err := g.Propose(context.Background(), op, ""); err != nil {
+		if _, err := g.Commit(op); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -58,41 +49,6 @@ func (g *group) must(t testing.TB, ops ...fsm.Op) {
 func (g *group) facts(t testing.TB, changes ...derive.Change) {
 	t.Helper()
 	g.must(t, fsm.ChangeFacts{Changes: changes})
-}
-
-func (g *group) Propose(ctx context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	g.mu.Lock()
-	before := g.before
-	g.before = nil
-	g.mu.Unlock()
-	if before != nil {
-		before()
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.proposals++
-	if g.fail != nil {
-		return fsm.Result{}, g.fail
-	}
-	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, err
-	}
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	g.index++
-	r, ok := g.Apply(&raft.Log{Index: g.index, Data: b}).(fsm.Result)
-	if !ok {
-		return fsm.Result{}, errors.New("halted")
-	}
-	return r, r.Err()
-}
-
-func (g *group) asked() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.proposals
 }
 
 // testServer is a running Server together with an HTTP client for it.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/routing/derive"
 	"floe/transport/internal/brief"
@@ -82,7 +83,7 @@ func (s *Sources) run(ctx context.Context, src source) {
 		if !s.config.Leads() {
 			src.forget()
 			failures = 0
-			pause(ctx, changed, s.config.Retry) // the notification may precede the change in Leads
+			wake.After(ctx, s.config.Retry, changed) // the notification may precede the change in Leads
 			continue
 		}
 		again, err := s.pollOnce(ctx, src)
@@ -95,7 +96,7 @@ func (s *Sources) run(ctx context.Context, src source) {
 			}
 			failures = 0
 		}
-		pause(ctx, changed, s.delay(again, failures))
+		wake.After(ctx, s.delay(again, failures), changed)
 	}
 }
 
@@ -122,16 +123,6 @@ func (s *Sources) delay(again bool, failures int) time.Duration {
 		return s.config.Confirm
 	}
 	return s.config.Every
-}
-
-func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-changed:
-	case <-ctx.Done():
-	}
 }
 
 // commit proposes a change, unless it would have no effect on the local replica.
@@ -172,17 +163,14 @@ func Problems(f *derive.Facts) []string {
 
 // logOmitted logs the omitted routes whenever that list changes, but at most once per polling interval.
 func (s *Sources) logOmitted(ctx context.Context) {
-	for logged := ""; ctx.Err() == nil; pause(ctx, nil, time.Second) {
+	for logged := ""; ctx.Err() == nil; wake.After(ctx, time.Second) {
 		changed := s.config.Group.Changed()
 		text := brief.Join(s.config.Group.View().Routes.Facts.Omitted(), "; ")
 		if text != logged && text != "" {
 			s.log.Warn("routes are left out", "routes", text)
-			pause(ctx, nil, s.config.Every)
+			wake.After(ctx, s.config.Every)
 		}
 		logged = text
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
+		wake.On(ctx, changed)
 	}
 }

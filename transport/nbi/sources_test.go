@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"floe/fsm"
 	"floe/routing/derive"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
@@ -62,9 +63,9 @@ func testSourcesLoadInventoryAtStart(t *testing.T) {
 	wantTable(t, g.View(), table(platformRecords, e2tRecords("e2t1:38000;e2t2:38000"), hwRecords, kpimonRecords, toKpimon,
 		subscriptionRecords("101", "hw:4560;kpimon:4560"))+meids("mme_ar|e2t1:38000|gnb1 gnb2"))
 	// Unchanged data is not proposed again.
-	made, asked := g.asked(), appmgr.requests()
+	made, asked := len(g.Proposals()), appmgr.requests()
 	eventually(t, "more polls", func() bool { return appmgr.requests() > asked+3 })
-	if now := g.asked(); now != made {
+	if now := len(g.Proposals()); now != made {
 		t.Errorf("%d proposals that change nothing", now-made)
 	}
 }
@@ -213,7 +214,11 @@ func testConcurrentCallWinsOverPoll(t *testing.T) {
 	m, url := newManager(t, `[{"e2tAddress":"e1:1","ranNames":["a"]}]`)
 	hold := make(chan struct{})
 	m.stall = hold
-	g.before = func() { g.facts(t, derive.Change{Kind: derive.Associate, E2T: "e2:1", RANs: []string{"a"}}) }
+	g.Intercept(func(fsm.Op) error {
+		g.Intercept(nil)
+		g.facts(t, derive.Change{Kind: derive.Associate, E2T: "e2:1", RANs: []string{"a"}})
+		return nil
+	})
 	startSources(t, g, nbi.SourcesConfig{URLs: nbi.URLs{E2Ts: url}})
 	hold <- struct{}{}
 	eventually(t, "the second poll", func() bool { return m.requests() == 2 })
