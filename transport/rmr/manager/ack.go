@@ -12,14 +12,14 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// acks are those that are to be committed.
-type acks struct {
+// ackQueue holds the acknowledged table versions that are not committed yet.
+type ackQueue struct {
 	mu      sync.Mutex
 	waiting map[fsm.AppRef]uint64
-	noted   wake.Signal
+	added   wake.Signal
 }
 
-func (a *acks) note(name string, serial, version uint64) {
+func (a *ackQueue) add(name string, serial, version uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.waiting == nil {
@@ -27,33 +27,32 @@ func (a *acks) note(name string, serial, version uint64) {
 	}
 	ref := fsm.AppRef{Name: name, Serial: serial}
 	a.waiting[ref] = max(a.waiting[ref], version)
-	a.noted.Notify()
+	a.added.Notify()
 }
 
-func (a *acks) pending() bool {
+func (a *ackQueue) pending() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.waiting) > 0
 }
 
-// withdraw replaces what a dialed app acknowledged by version 0.
-func (a *acks) withdraw(name string, serial uint64) {
+// withdraw resets the acknowledged version of a listen-only app to 0.
+func (a *ackQueue) withdraw(name string, serial uint64) {
 	a.mu.Lock()
 	delete(a.waiting, fsm.AppRef{Name: name, Serial: serial})
 	a.mu.Unlock()
-	a.note(name, serial, 0)
+	a.add(name, serial, 0)
 }
 
 const (
-	ackEvery = 500 * time.Millisecond // how long they are gathered before a commit
-	ackBatch = 5000                   // at a time
+	ackInterval = 500 * time.Millisecond // how long acknowledgements are collected before a commit
+	ackBatch    = 5000                   // maximum per commit
 )
 
-// commitAcks commits acknowledgements until ctx ends. Nothing waits for them
-// but MEIDs that were deleted.
+// commitAcks commits acknowledgements until ctx is done. A delay only postpones the removal of MEID tombstones.
 func (m *Manager) commitAcks(ctx context.Context) {
-	m.acks.noted.Repeat(ctx.Done(), ackEvery, func(time.Time) bool {
-		batch := m.acks.news(m.cfg.Group.View())
+	m.acks.added.Repeat(ctx.Done(), ackInterval, func(time.Time) bool {
+		batch := m.acks.nextBatch(m.cfg.Group.View())
 		if len(batch) == 0 || m.cfg.Group.LeaderID() == "" {
 			return m.acks.pending()
 		}
@@ -66,16 +65,15 @@ func (m *Manager) commitAcks(ctx context.Context) {
 	})
 }
 
-// news returns what the state does not know yet, a batch at most; what it
-// knows, or can't use any more, goes.
-func (a *acks) news(v *fsm.View) []fsm.AppAck {
+// nextBatch returns up to ackBatch uncommitted acknowledgements. It drops those that are committed or obsolete.
+func (a *ackQueue) nextBatch(v *fsm.View) []fsm.AppAck {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var batch []fsm.AppAck
 	for ref, version := range a.waiting {
 		app, known := v.App(ref.Name)
 		switch {
-		case known && app.Serial < ref.Serial: // this copy is behind
+		case known && app.Serial < ref.Serial: // the local replica is behind
 		case !known || app.Serial != ref.Serial || app.Acked == version || version > 0 && app.Acked > version:
 			delete(a.waiting, ref)
 		case len(batch) < ackBatch:
@@ -85,11 +83,10 @@ func (a *acks) news(v *fsm.View) []fsm.AppAck {
 	return batch
 }
 
-// acknowledged hands an acknowledgement to the session of the connection or,
-// if an app opened another one for it, of the source. One for an app that
-// another node serves is told there: the app may hold something else now than
-// that node thinks.
-func (m *Manager) acknowledged(c *conn, msg *proto.Message) {
+// handleAck passes an acknowledgement to the session that owns the connection. If the app opened a new connection for
+// it, the source address identifies the session. If another node serves the app, that node is asked to resend, because
+// the app may have applied a table that it does not know about.
+func (m *Manager) handleAck(c *conn, msg *proto.Message) {
 	a := &answer{proto.ParseAck(msg.Payload), c, source{string(msg.Src), string(msg.SrcIP)}}
 	s, app := c.owner(), c.app
 	if s == nil && app == "" {
@@ -105,10 +102,10 @@ func (m *Manager) acknowledged(c *conn, msg *proto.Message) {
 		}
 		return
 	}
-	m.tell(app)
+	m.requestResend(app)
 }
 
-// appAt returns the name of the app whose control port a source is.
+// appAt returns the name of the app that has one of sources as a control address, or "".
 func (m *Manager) appAt(sources ...string) string {
 	for _, a := range m.cfg.Group.View().Apps {
 		for _, control := range a.Control {
@@ -122,47 +119,46 @@ func (m *Manager) appAt(sources ...string) string {
 	return ""
 }
 
-// tellTime is how long it is tried to tell a node something about an app.
-const tellTime = time.Minute
+// resendTimeout is how long requestResend keeps trying.
+const resendTimeout = time.Minute
 
-// tell has the node that serves an app push it everything, once more if it is
-// being told.
-func (m *Manager) tell(app string) {
+// requestResend asks, in the background, the node that serves app to send it the full table. If a request is already in
+// flight, one more follows it.
+func (m *Manager) requestResend(app string) {
 	m.mu.Lock()
-	_, told := m.telling[app]
-	if app == "" || m.closed || !told && len(m.telling) >= m.cfg.Apps {
+	_, told := m.resending[app]
+	if app == "" || m.closed || !told && len(m.resending) >= m.cfg.Apps {
 		m.mu.Unlock()
 		return
 	}
-	m.telling[app] = told
+	m.resending[app] = told
 	m.mu.Unlock()
 	if told {
 		return
 	}
 	if !m.spawn(func() {
-		for more := true; more; more = m.toldOnce(app) {
-			m.tellUntilHeard(app)
+		for more := true; more; more = m.finishResend(app) {
+			m.callResend(app)
 		}
 	}) {
-		m.toldOnce(app)
+		m.finishResend(app)
 	}
 }
 
-// toldOnce notes that an app's node was told, and returns whether there was
-// something new meanwhile.
-func (m *Manager) toldOnce(app string) (more bool) {
+// finishResend records that a resend request has finished, and reports whether another one is due.
+func (m *Manager) finishResend(app string) (more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if more = m.telling[app] && m.ctx.Err() == nil; more {
-		m.telling[app] = false
+	if more = m.resending[app] && m.ctx.Err() == nil; more {
+		m.resending[app] = false
 	} else {
-		delete(m.telling, app)
+		delete(m.resending, app)
 	}
 	return more
 }
 
-func (m *Manager) tellUntilHeard(app string) {
-	ctx, cancel := context.WithTimeout(m.ctx, tellTime)
+func (m *Manager) callResend(app string) {
+	ctx, cancel := context.WithTimeout(m.ctx, resendTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
 		a, known := m.cfg.Group.View().App(app)
@@ -170,21 +166,21 @@ func (m *Manager) tellUntilHeard(app string) {
 			return
 		}
 		if a.Node == m.node {
-			_, _ = m.again(ctx, m.node, []byte(app)) // there is no session yet: it begins with everything
+			_, _ = m.handleResend(ctx, m.node, []byte(app)) // if there is no session yet, it will start with a full table
 			return
 		}
 		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
-		_, err := m.cfg.Group.Call(limited, a.Node, againMethod, []byte(app))
+		_, err := m.cfg.Group.Call(limited, a.Node, resendMethod, []byte(app))
 		cancel()
-		waitFor(ctx, nil, time.Second) // also where it is done: nobody is told more often
+		waitFor(ctx, nil, time.Second) // also after a success, to limit the rate of requests
 		if err == nil {
 			return
 		}
 	}
 }
 
-// again answers a node that saw an app of ours acknowledge something else.
-func (m *Manager) again(_ context.Context, _ string, app []byte) ([]byte, error) {
+// handleResend handles resendMethod.
+func (m *Manager) handleResend(_ context.Context, _ string, app []byte) ([]byte, error) {
 	if len(app) > proto.MaxSource {
 		return nil, fmt.Errorf("app name of %d bytes", len(app))
 	}

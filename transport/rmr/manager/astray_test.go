@@ -11,11 +11,10 @@ import (
 	"floe/scripts/rmrapp"
 )
 
-// astray gives an app the end of what a process sent that was killed: its system
-// goes on until all is there, and nobody is left to hear the answer.
-func astray(t *testing.T, a *rmrapp.App, from string) {
+// sendLateTable simulates a table that a killed node's kernel still delivers. No node sees the acknowledgement.
+func sendLateTable(t *testing.T, a *rmrapp.App, from string) {
 	t.Helper()
-	m := &Manager{cfg: Config{sendQueue: memoryQueue{}}.filled(), conns: map[*conn]struct{}{}}
+	m := &Manager{cfg: Config{sendQueue: memoryQueue{}}.withDefaults(), conns: map[*conn]struct{}{}}
 	c := newConn(m, dial(t, a.ControlAddress()))
 	s := newSession(m, a.ID())
 	s.conn = c
@@ -35,9 +34,9 @@ func astray(t *testing.T, a *rmrapp.App, from string) {
 	c.abort()
 }
 
-// takenOver returns three nodes and an app whose node was killed; another one serves it.
-func takenOver(t *testing.T, late time.Duration) (*three, *rmrapp.App, *clustertest.Node) {
-	c := newThree(t, short)
+// takenOver returns a cluster, an app that has failed over, and the killed node that served it before.
+func takenOver(t *testing.T, late time.Duration) (*testCluster, *rmrapp.App, *clustertest.Node) {
+	c := newTestCluster(t, shortLease)
 	for _, m := range c.managers {
 		m.cfg.Late = late
 	}
@@ -53,35 +52,33 @@ func takenOver(t *testing.T, late time.Duration) (*three, *rmrapp.App, *clustert
 	return c, a, old
 }
 
-// whole waits until an app has all of the table and of the map again.
-func whole(t *testing.T, a *rmrapp.App) {
+// waitRepaired waits until the app has the current routes and MEIDs again.
+func waitRepaired(t *testing.T, a *rmrapp.App) {
 	t.Helper()
 	routed(t, a, 100, "a:2")
 	wait(t, a, "has both MEIDs", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 2 })
 }
 
-// What the system of a killed node delivers late, which nobody hears of, is made
-// good by who serves now, without anything being changed.
+// The new node must repair the damage although the routes do not change.
 func TestTableOfADeadServerComesLate(t *testing.T) { memnet.Test(t, testTableOfADeadServerComesLate) }
 
 func testTableOfADeadServerComesLate(t *testing.T) {
 	_, a, old := takenOver(t, 5*time.Second)
-	astray(t, a, old.Name)
-	whole(t, a)
+	sendLateTable(t, a, old.Name)
+	waitRepaired(t, a)
 }
 
-// It is made good too when it came so late that the node is back.
+// The table arrives long after the takeover, so only the old node's return triggers the resend.
 func TestServerIsBack(t *testing.T) { memnet.Test(t, testServerIsBack) }
 
 func testServerIsBack(t *testing.T) {
 	c, a, old := takenOver(t, time.Hour)
-	astray(t, a, old.Name)
+	sendLateTable(t, a, old.Name)
 	old.Start()
 	c.serve(old)
-	whole(t, a)
+	waitRepaired(t, a)
 }
 
-// A node that may not push any more takes back what the app's system has not taken.
 func TestLeaseEndsWhileATableIsOnItsWay(t *testing.T) {
 	needs.Time(t)
 	for name, size := range map[string]int{"in the send queue": 2 * memnet.Window, "during the write": memnet.BufferSize} {
@@ -90,7 +87,7 @@ func TestLeaseEndsWhileATableIsOnItsWay(t *testing.T) {
 }
 
 func testLeaseEndsWhileATableIsOnItsWay(t *testing.T, size int) {
-	c := newThree(t, short)
+	c := newTestCluster(t, shortLease)
 	c.load(append(filler(size), "mse|100|-1|a:1")...)
 	old := c.Follower()
 	a := start(t, c.managers[old.Name].address)
@@ -98,9 +95,9 @@ func testLeaseEndsWhileATableIsOnItsWay(t *testing.T, size int) {
 	c.servedBy(old, a.ID())
 	had := len(a.History())
 	a.StopReading(true)
-	a.DropConnections() // all is sent again
+	a.DropConnections() // forces a full table
 	c.Wait("a table is on its way", func() error {
-		if c.managers[old.Name].allTaken() {
+		if c.managers[old.Name].sendQueuesEmpty() {
 			return fmt.Errorf("not yet")
 		}
 		return nil

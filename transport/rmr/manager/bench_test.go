@@ -9,12 +9,11 @@ import (
 	"floe/scripts/rmrapp"
 )
 
-// BenchmarkChange is from a change to the last acknowledgement of so many
-// connected apps.
+// BenchmarkChange measures the time from a change until all connected apps have acknowledged it.
 func BenchmarkChange(b *testing.B) {
 	for _, apps := range []int{100, 1000} {
 		b.Run(fmt.Sprint(apps), func(b *testing.B) {
-			g := newGroup(b)
+			g := newFakeNode(b)
 			g.load(b, "mse|100|-1|a:1")
 			m := serve(b, g)
 			fleet, err := rmrapp.StartFleet(apps, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: m.address, Keep: 10} })
@@ -22,12 +21,12 @@ func BenchmarkChange(b *testing.B) {
 				b.Fatal(err)
 			}
 			b.Cleanup(fleet.Close)
-			settle(b, g, m, fleet)
+			waitAcked(b, g, m, fleet)
 			n := 1
 			for b.Loop() {
 				n++
 				g.load(b, "updatert|start", fmt.Sprintf("mse|100|-1|a:%d", 1+n%60000))
-				settle(b, g, m, fleet)
+				waitAcked(b, g, m, fleet)
 			}
 			if err := fleet.Faults(); err != nil {
 				b.Error(err)
@@ -36,12 +35,11 @@ func BenchmarkChange(b *testing.B) {
 	}
 }
 
-// BenchmarkFullTable encodes a table or map for an app that knows nothing,
-// BenchmarkOneMEID a change of one MEID of a million.
+// BenchmarkFullTable measures encoding a full table or MEID map.
 func BenchmarkFullTable(b *testing.B) {
 	for name, lines := range map[string][]string{"100000 entries": entries(100_000), "1000000 MEIDs": meids(1_000_000)} {
 		b.Run(name, func(b *testing.B) {
-			g := newGroup(b)
+			g := newFakeNode(b)
 			loadAll(b, g, lines)
 			m := New(Config{Group: g})
 			b.Cleanup(m.stop)
@@ -56,7 +54,7 @@ func BenchmarkFullTable(b *testing.B) {
 }
 
 func BenchmarkOneMEID(b *testing.B) {
-	g := newGroup(b)
+	g := newFakeNode(b)
 	loadAll(b, g, meids(1_000_000))
 	m := New(Config{Group: g})
 	b.Cleanup(m.stop)
@@ -65,7 +63,7 @@ func BenchmarkOneMEID(b *testing.B) {
 	next := newEdition(e, g.View(), "n1")
 	b.ReportAllocs()
 	for b.Loop() {
-		d := differ(e, next)
+		d := diffEditions(e, next)
 		if c := m.encodeUpdate(e, next, &d, audience{}); len(c.texts) != 1 || c.size > 100 {
 			b.Fatalf("%d bytes", c.size)
 		}
@@ -92,24 +90,24 @@ func meids(n int) []string {
 	return lines
 }
 
-// loadAll loads what one command can't hold.
-func loadAll(b *testing.B, g *group, lines []string) {
+// loadAll loads a table that is too large for one command.
+func loadAll(b *testing.B, g *fakeNode, lines []string) {
 	g.load(b)
 	for some := range slices.Chunk(lines, 2000) {
 		g.load(b, append([]string{"updatert|start"}, some...)...)
 	}
 }
 
-// BenchmarkFirstTable is from the start of an app to its acknowledgement.
+// BenchmarkFirstTable measures the time from an app's start until it has applied its first table.
 func BenchmarkFirstTable(b *testing.B) {
 	for name, lines := range map[string][]string{"100000 entries": entries(100_000), "1000000 MEIDs": meids(1_000_000)} {
 		b.Run(name, func(b *testing.B) {
-			g := newGroup(b)
+			g := newFakeNode(b)
 			loadAll(b, g, lines)
 			m := serve(b, g)
 			for b.Loop() {
 				a := start(b, m.address)
-				if err := a.WaitReady(soon(b)); err != nil {
+				if err := a.WaitReady(testContext(b)); err != nil {
 					b.Fatal(err)
 				}
 				a.Close()

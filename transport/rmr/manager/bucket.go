@@ -9,27 +9,26 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// buckets hand out turns to client addresses, so many a second to each.
-type buckets struct {
+// rateLimiters limits the registrations per second of each client address.
+type rateLimiters struct {
 	rate int
 
-	mu sync.Mutex
-	by map[netip.Addr]*rate.Limiter
+	mu     sync.Mutex
+	byAddr map[netip.Addr]*rate.Limiter
 }
 
-// take returns how long an address has to wait for its turn. A second's worth of
-// turns is had without waiting.
-func (b *buckets) take(a netip.Addr, now time.Time) time.Duration {
+// reserve returns how long the next registration from a must wait. It allows a burst of one second's worth.
+func (b *rateLimiters) reserve(a netip.Addr, now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.by) > 1000 { // a full limiter is the same as none
-		maps.DeleteFunc(b.by, func(_ netip.Addr, l *rate.Limiter) bool { return l.TokensAt(now) >= float64(b.rate) })
+	if len(b.byAddr) > 1000 { // a full limiter is the same as none
+		maps.DeleteFunc(b.byAddr, func(_ netip.Addr, l *rate.Limiter) bool { return l.TokensAt(now) >= float64(b.rate) })
 	}
-	if b.by == nil {
-		b.by = map[netip.Addr]*rate.Limiter{}
+	if b.byAddr == nil {
+		b.byAddr = map[netip.Addr]*rate.Limiter{}
 	}
-	if b.by[a] == nil {
-		b.by[a] = rate.NewLimiter(rate.Limit(b.rate), b.rate)
+	if b.byAddr[a] == nil {
+		b.byAddr[a] = rate.NewLimiter(rate.Limit(b.rate), b.rate)
 	}
-	return b.by[a].ReserveN(now, 1).DelayFrom(now)
+	return b.byAddr[a].ReserveN(now, 1).DelayFrom(now)
 }

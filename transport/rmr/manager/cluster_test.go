@@ -17,17 +17,17 @@ import (
 
 var _ Group = (*cluster.Node)(nil)
 
-// Leases: short where one is waited for, long where a node must keep its apps.
+// Tests use the short lease if they wait for it to expire, and the long one if a node must keep its apps.
 const (
-	short = time.Second
-	long  = 3 * time.Second
+	shortLease = time.Second
+	longLease  = 3 * time.Second
 )
 
-// three is three nodes in this process, with a manager each.
-type three struct {
+// testCluster is three in-process nodes with a manager each.
+type testCluster struct {
 	*clustertest.Cluster
 	t        *testing.T
-	managers map[string]*served
+	managers map[string]*testManager
 	lease    time.Duration
 }
 
@@ -36,9 +36,9 @@ func inMemory(c *cluster.Config) {
 	c.Backend = (&clustertest.Disk{Delay: func() time.Duration { return 0 }}).Open
 }
 
-func newThree(t *testing.T, lease time.Duration) *three {
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
-	c := &three{lease: lease, Cluster: clustertest.New(t, 3, func(c *cluster.Config) { c.Timing = cluster.Fast }, inMemory), t: t, managers: map[string]*served{}}
+func newTestCluster(t *testing.T, lease time.Duration) *testCluster {
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // wait for memberlist's last probe
+	c := &testCluster{lease: lease, Cluster: clustertest.New(t, 3, func(c *cluster.Config) { c.Timing = cluster.Fast }, inMemory), t: t, managers: map[string]*testManager{}}
 	c.Wait("cluster version", func() error {
 		if v := c.Nodes[0].View().Version; v < servingVersion {
 			return fmt.Errorf("at %d", v)
@@ -51,7 +51,7 @@ func newThree(t *testing.T, lease time.Duration) *three {
 	return c
 }
 
-func (c *three) serve(n *clustertest.Node) {
+func (c *testCluster) serve(n *clustertest.Node) {
 	m := serve(c.t, n, func(cfg *Config) { cfg.Lease = c.lease })
 	c.managers[n.Name] = m
 	n.SetAddresses(map[string][]string{Listener: {m.address}})
@@ -63,19 +63,19 @@ func (c *three) serve(n *clustertest.Node) {
 	})
 }
 
-func (c *three) propose(op fsm.Op) fsm.Result {
+func (c *testCluster) propose(op fsm.Op) fsm.Result {
 	c.t.Helper()
-	r, err := c.Leader().Propose(soon(c.t), op, "")
+	r, err := c.Leader().Propose(testContext(c.t), op, "")
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	return r
 }
 
-func (c *three) load(lines ...string) { c.t.Helper(); c.propose(change(c.t, lines...)) }
+func (c *testCluster) load(lines ...string) { c.t.Helper(); c.propose(change(c.t, lines...)) }
 
-// running returns a node that runs.
-func (c *three) running() *clustertest.Node {
+// running returns any running node.
+func (c *testCluster) running() *clustertest.Node {
 	for _, n := range c.Nodes {
 		if n.Running() {
 			return n
@@ -84,9 +84,8 @@ func (c *three) running() *clustertest.Node {
 	return nil
 }
 
-// servedBy waits until an app acknowledged the newest table, as far as a
-// node of the majority knows, and returns who serves it.
-func (c *three) servedBy(n *clustertest.Node, app string) string {
+// servedBy waits until n's replica shows that the app has acknowledged the latest table, and returns the app's node.
+func (c *testCluster) servedBy(n *clustertest.Node, app string) string {
 	c.t.Helper()
 	var by string
 	c.Wait("served", func() error {
@@ -100,7 +99,7 @@ func (c *three) servedBy(n *clustertest.Node, app string) string {
 	return by
 }
 
-// version is what a table's id begins with; node is what it ends with.
+// version returns the first part of a table id, and nodeOf the last.
 func version(id string) (uint64, error) {
 	text, _, _ := strings.Cut(id, ".")
 	return strconv.ParseUint(text, 10, 64)
@@ -108,8 +107,8 @@ func version(id string) (uint64, error) {
 
 func nodeOf(id string) string { return id[strings.LastIndexByte(id, '.')+1:] }
 
-// kill kills a node with its manager, at once.
-func (c *three) kill(name string) {
+// kill kills a node and its manager.
+func (c *testCluster) kill(name string) {
 	for _, n := range c.Nodes {
 		if n.Name == name {
 			n.Kill()
@@ -118,13 +117,11 @@ func (c *three) kill(name string) {
 	}
 }
 
-// An app whose node dies gets the latest table from another one, without
-// asking, also if it was the leader that died. The old one pushes nothing
-// more, and the versions never fall.
+// The app gets the latest table without a new request, also if the dead node was the leader.
 func TestTakeover(t *testing.T) {
 	for _, leader := range []bool{false, true} {
 		memnet.Run(t, fmt.Sprintf("leader=%v", leader), func(t *testing.T) {
-			c := newThree(t, short)
+			c := newTestCluster(t, shortLease)
 			c.load("mse|100|-1|a:1", "mme_ar|o:1|m1 m2")
 			at := c.Follower()
 			if leader {
@@ -143,7 +140,7 @@ func TestTakeover(t *testing.T) {
 			routed(t, a, 100, "a:2")
 			within(t, "taken over", began, 2*time.Second)
 			wait(t, a, "forgot a MEID", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 1 })
-			c.Wait("it is known", func() error { // a node may hear of it after the app has it from another one
+			c.Wait("it is known", func() error { // this replica may lag behind the new node's
 				if by := c.servedBy(c.running(), a.ID()); by == at.Name {
 					return fmt.Errorf("served by %s", by)
 				}
@@ -152,13 +149,13 @@ func TestTakeover(t *testing.T) {
 			if now := a.Stats().Asked; now != asked {
 				t.Errorf("asked %d times since", now-asked)
 			}
-			oneAtATime(t, a)
+			checkNoOverlap(t, a)
 		})
 	}
 }
 
-// oneAtATime: each node that pushed pushed without another one in between.
-func oneAtATime(t *testing.T, a *rmrapp.App) {
+// checkNoOverlap checks that table versions never decreased, and that no node pushed again after another one had.
+func checkNoOverlap(t *testing.T, a *rmrapp.App) {
 	t.Helper()
 	noFaults(t, a)
 	events := a.History()
@@ -176,13 +173,11 @@ func oneAtATime(t *testing.T, a *rmrapp.App) {
 	}
 }
 
-// A node that is cut off from the leader pushes nothing unasked, and answers
-// requests; its apps are served by others meanwhile. When it is back it
-// serves who asked it.
+// Other nodes take over its apps. After the partition it serves the apps that requested from it meanwhile.
 func TestNodeThatIsCutOff(t *testing.T) { memnet.Test(t, testNodeThatIsCutOff) }
 
 func testNodeThatIsCutOff(t *testing.T) {
-	c := newThree(t, short)
+	c := newTestCluster(t, shortLease)
 	c.load("mse|100|-1|a:1")
 	out := c.Follower()
 	m := c.managers[out.Name]
@@ -209,10 +204,10 @@ func testNodeThatIsCutOff(t *testing.T) {
 	})
 	c.load("updatert|start", "mse|100|-1|a:2")
 	routed(t, a, 100, "a:2")
-	oneAtATime(t, a)
+	checkNoOverlap(t, a)
 	before := m.Stats().Pushes
 	b := start(t, m.address)
-	routed(t, b, 100, "a:1") // what this node knows
+	routed(t, b, 100, "a:1") // the isolated node's last version
 	c.Wait("one push, to answer one request", func() error {
 		if got := m.Stats().Pushes; got != before+1 {
 			return fmt.Errorf("%d", got-before)
@@ -239,11 +234,10 @@ func testNodeThatIsCutOff(t *testing.T) {
 	noFaults(t, a, b)
 }
 
-// What an old server wrote late is made good by who serves now.
 func TestLateTableOfAnOldServer(t *testing.T) { memnet.Test(t, testLateTableOfAnOldServer) }
 
 func testLateTableOfAnOldServer(t *testing.T) {
-	c := newThree(t, long)
+	c := newTestCluster(t, longLease)
 	c.load("mse|100|-1|a:1")
 	old, now := c.Nodes[0], c.Nodes[1]
 	a := start(t, c.managers[old.Name].address)
@@ -254,10 +248,10 @@ func testLateTableOfAnOldServer(t *testing.T) {
 	c.load("updatert|start", "mse|100|-1|a:2")
 	routed(t, a, 100, "a:2")
 	c.servedBy(now, a.ID())
-	// It wakes up in the middle of a push.
+	// The old node resumes after a pause in the middle of a push.
 	m := c.managers[old.Name]
 	late := newConn(m.Manager, dial(t, a.ControlAddress()))
-	m.take(late)
+	m.addConn(late)
 	s := newSession(m.Manager, app.Name)
 	s.conn = late
 	text := []byte("newrt|start|1.1." + old.Name + "\nmse|100|-1|late:1\nnewrt|end|1\n")
@@ -276,17 +270,16 @@ func testLateTableOfAnOldServer(t *testing.T) {
 	noFaults(t, a)
 }
 
-// Who stops in good order hands its apps over at once.
 func TestShutdownHandsOver(t *testing.T) { memnet.Test(t, testShutdownHandsOver) }
 
 func testShutdownHandsOver(t *testing.T) {
-	c := newThree(t, long)
+	c := newTestCluster(t, longLease)
 	c.load("mse|100|-1|a:1")
 	for i, at := range []*clustertest.Node{c.Leader(), c.Follower()} {
 		a := start(t, c.managers[at.Name].address)
 		wait(t, a, "has a table", (*rmrapp.App).Ready)
 		c.servedBy(at, a.ID())
-		c.managers[at.Name].Shutdown(soon(t))
+		c.managers[at.Name].Shutdown(testContext(t))
 		c.Wait("handed over", func() error {
 			if app, _ := at.View().App(a.ID()); app.Node == at.Name || !at.View().Distribution.IsOut(at.Name) {
 				return fmt.Errorf("served by %s still, out: %v", app.Node, at.View().Distribution.Out)
@@ -302,15 +295,14 @@ func testShutdownHandsOver(t *testing.T) {
 			}
 			return nil
 		})
-		oneAtATime(t, a)
+		checkNoOverlap(t, a)
 	}
 }
 
-// Any node lists the apps of all, and says whose node does not answer.
 func TestAppsOfAllNodes(t *testing.T) { memnet.Test(t, testAppsOfAllNodes) }
 
 func testAppsOfAllNodes(t *testing.T) {
-	c := newThree(t, long)
+	c := newTestCluster(t, longLease)
 	c.load("mse|100|-1|a:1")
 	var apps []*rmrapp.App
 	for _, n := range c.Nodes {
@@ -322,12 +314,12 @@ func testAppsOfAllNodes(t *testing.T) {
 		if by := c.servedBy(n, apps[i].ID()); by != n.Name {
 			t.Errorf("%d is served by %s", i, by)
 		}
-		c.servedBy(c.Nodes[0], apps[i].ID()) // which is asked, and goes by its own copy
+		c.servedBy(c.Nodes[0], apps[i].ID()) // AllApps below runs on this node and uses its replica
 	}
 	m := c.managers[c.Nodes[0].Name]
 	var list []AppStatus
 	c.Wait("each tells of its app", func() error {
-		if list = m.AllApps(soon(t)); len(list) != 3 {
+		if list = m.AllApps(testContext(t)); len(list) != 3 {
 			return fmt.Errorf("%+v", list)
 		}
 		for _, st := range list {
@@ -345,7 +337,7 @@ func testAppsOfAllNodes(t *testing.T) {
 	}
 	c.Network.Isolate(c.Nodes[2].Name, c.Names()...)
 	c.Wait("all but the one that is cut off tell of theirs", func() error {
-		for _, st := range m.AllApps(soon(t)) {
+		for _, st := range m.AllApps(testContext(t)) {
 			if lost := st.Node == c.Nodes[2].Name; lost != strings.Contains(st.Error, "does not answer") {
 				return fmt.Errorf("%+v", st)
 			}

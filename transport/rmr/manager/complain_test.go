@@ -13,11 +13,10 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// A second program that sends what is refused does not hide behind the first.
 func TestEachRogueIsTold(t *testing.T) { memnet.Test(t, testEachRogueIsTold) }
 
 func testEachRogueIsTold(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	var log syncBuffer
 	m := serve(t, g, func(c *Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &log}) })
 	for i := range 3 {
@@ -34,12 +33,11 @@ func testEachRogueIsTold(t *testing.T) {
 	}
 }
 
-// A name is believed: who asks by another app's gets its tables. Each name that is
-// taken leaves a line with the address that it was taken from.
+// Names are not authenticated, so each takeover of a name is logged with the new and the old address.
 func TestTakenNamesAreTold(t *testing.T) { memnet.Test(t, testTakenNamesAreTold) }
 
 func testTakenNamesAreTold(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	var log syncBuffer
 	m := serve(t, g, func(c *Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &log}) })
@@ -72,7 +70,7 @@ func dialFrom(t *testing.T, host byte, address string) net.Conn {
 	return memnet.DialFrom(t, fmt.Sprintf("127.0.0.%d", host), address)
 }
 
-// linesWith counts the lines that have all parts.
+// linesWith counts the log lines that contain all parts.
 func linesWith(log string, parts ...string) (n int) {
 	for line := range strings.Lines(log) {
 		if !slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(line, p) }) {

@@ -11,8 +11,7 @@ import (
 	"floe/fsm"
 )
 
-// Group is the replicated state and the nodes that hold it; *cluster.Node is
-// one.
+// Group is the cluster that replicates the state. *cluster.Node implements it.
 type Group interface {
 	ID() string
 	View() *fsm.View
@@ -26,66 +25,56 @@ type Group interface {
 	LeaderChanged() <-chan struct{}
 }
 
-// Config says how a Manager works. Group is needed.
+// Config configures a Manager. Only Group is required.
 type Config struct {
 	Group Group
-	// Member tells whether this node belongs to a cluster; nil: it always
-	// does. While it does not, requests are not answered: its copy of the
-	// table stays as it was, and who has a table never asks again.
+	// Member reports whether this node belongs to a cluster; nil means always. A non-member refuses requests, because
+	// its table is no longer updated and an app that has a table never requests another.
 	Member func() bool
-	// Lease is how long a node may push unasked after it last heard of the
-	// leader; 1 s if zero, at least 500 ms. Two election time-outs fit: most
-	// leases outlast a change of the leader, and an app whose node died with the
-	// leadership has another one within 2 s. All nodes must have the same.
+	// Lease is how long a node may push unsolicited tables after it last renewed its lease: 1 s if zero, at least 500
+	// ms, and the same on all nodes. Two election timeouts are a good value: most leases then outlast a leader change,
+	// and the apps of a dead leader have a new node within 2 s.
 	Lease time.Duration
-	// Chunk is the size, in bytes, from which a table is cut into several
-	// messages, for programs older than release 3.8 of the library; 0: only
-	// what is larger than 16 MiB is.
+	// Chunk is the size in bytes above which a table is split into several messages, for apps that use a library older
+	// than release 3.8. If zero, only tables over 16 MiB are split.
 	Chunk int
-	// Expire is how long an app may give no sign of life before it is
-	// forgotten, 24 h if zero.
+	// Expire is how long an app may show no sign of life before it is forgotten, 24 h if zero.
 	Expire time.Duration
-	// Connections is how many connections are accepted at a time, 4096 if
-	// zero; others are closed at once.
+	// Connections limits the open accepted connections, 4096 if zero. Further ones are closed at once.
 	Connections int
-	// Apps is how many apps this node knows at a time, 20 000 if zero.
+	// Apps limits the apps that this node serves, 20 000 if zero.
 	Apps int
-	// Rate is how many registrations a second are committed for one client
-	// address, 50 if zero. Those beyond wait; what they asked for is answered
-	// all the same.
+	// Rate limits the registrations committed per second and client address, 50 if zero. Further registrations wait,
+	// but their requests still get a response.
 	Rate int
-	// Exempt says whose registrations are not limited; nil: those of this
-	// machine.
+	// Exempt reports whether a client address is exempt from Rate. If nil, loopback addresses are.
 	Exempt func(netip.Addr) bool
-	// AckTimeout is how long an app may take to acknowledge a table, 10 s if
-	// zero, and a second more for each MiB of it.
+	// AckTimeout is how long an app may take to acknowledge a table, 10 s if zero, plus 1 s per MiB.
 	AckTimeout time.Duration
-	// WriteTimeout limits each message's write, in the same way; 5 s if zero.
+	// WriteTimeout is how long a write may make no progress, 5 s if zero, plus 1 s per MiB.
 	WriteTimeout time.Duration
-	// Dial connects to an app; nil: a [net.Dialer] does.
+	// Dial connects to an app. If nil, a [net.Dialer] is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// DialTimeout limits connecting to one address of an app, 3 s if zero.
 	DialTimeout time.Duration
-	// Late is how long what another node sent, or this one on a connection that
-	// broke, may stay in the network, 3 s if zero.
+	// Late is how long a table from another node, or from a broken connection, may stay in the network, 3 s if zero.
 	Late time.Duration
-	// Redial is the longest pause between attempts to reach an app, 10 s if
-	// zero, dialling included.
+	// Redial is the longest interval between attempts to reach an app, including the time to dial, 10 s if zero.
 	Redial time.Duration
-	// DeltaTimeout is how long an app may take to acknowledge its first route
-	// delta before it is sent whole tables instead, 750 ms if zero.
+	// DeltaTimeout is how long an app may take to acknowledge its first route delta before it gets full tables instead,
+	// 750 ms if zero.
 	DeltaTimeout time.Duration
 	// PendingDir is where registrations are stored until they are committed. It is
 	// created when needed. If empty, they are kept in memory only.
 	PendingDir string
-	// Log receives what an operator should know; nil is silence.
+	// Log receives messages for the operator. If nil, they are discarded.
 	Log hclog.Logger
 
 	// sendQueue is the kernel's, unless a test with an in-memory network replaces it.
 	sendQueue sendQueue
 }
 
-func (c Config) filled() Config {
+func (c Config) withDefaults() Config {
 	orElse(&c.Lease, time.Second)
 	c.Lease = max(c.Lease, minLease)
 	orElse(&c.Expire, 24*time.Hour)
@@ -125,15 +114,14 @@ func orElse[T comparable](field *T, value T) {
 
 const minLease = 500 * time.Millisecond
 
-// ownLease is the lease that a leader gives itself. It need not outlast an
-// election, and is waited for after one.
+// ownLease is the duration of the lease that a leader grants itself. It is short because it need not outlast an
+// election, and the next leader has to wait for it to expire.
 func (c *Config) ownLease() time.Duration { return max(c.Lease/2, minLease) }
 
-// withMargin is how long the leader waits before it takes a node with such a lease
-// for out: clocks of two machines do not run at quite the same pace.
+// withMargin returns how long the leader waits for a lease to expire. The margin allows for clock drift.
 func withMargin(lease time.Duration) time.Duration { return lease + max(lease/5, 100*time.Millisecond) }
 
-// forSize adds to a time limit what so many bytes may take.
-func forSize(limit time.Duration, bytes int) time.Duration {
+// scaledBySize extends a timeout by about 1 s per MiB.
+func scaledBySize(limit time.Duration, bytes int) time.Duration {
 	return limit + time.Duration(bytes>>10)*time.Millisecond
 }

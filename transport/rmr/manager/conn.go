@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// maxFrame is the longest frame that is taken: requests and
-	// acknowledgements have some hundred bytes, of which a few may be rubbish.
+	// maxFrame limits incoming frames. Requests and acknowledgements have a few hundred bytes, some of which may be
+	// garbage.
 	maxFrame = 1 << 20
-	// frameTime is how long a frame may take from its first byte to its last.
-	frameTime = 30 * time.Second
-	// firstTime is how long a client may take until it says something.
-	firstTime = time.Minute
-	// deadAfter is when a connection ends whose other end is gone.
+	// frameTimeout limits the time from a frame's first byte to its last.
+	frameTimeout = 30 * time.Second
+	// firstFrameTimeout limits the time until a client sends its first byte.
+	firstFrameTimeout = time.Minute
+	// deadAfter is how long the peer's host may be unresponsive before the kernel closes the connection.
 	deadAfter = 9 * time.Second
 )
 
@@ -88,77 +88,76 @@ func (c *conn) answered() {
 	c.mute, c.due = false, time.Time{}
 }
 
-// read takes messages until the connection ends. It waits for nobody: a
-// program whose acknowledgement does not fit into the socket never sends
-// another one.
+// read handles messages until the connection closes. It must never block on anything else: an app that finds the socket
+// full when it acknowledges never acknowledges again.
 func (c *conn) read() {
 	defer close(c.done)
-	defer c.m.drop(c)
-	in := &timed{nc: c.nc}
+	defer c.m.removeConn(c)
+	in := &deadlineReader{nc: c.nc}
 	in.frames = proto.NewReader(in, maxFrame)
 	if c.accepted {
-		_ = c.nc.SetReadDeadline(time.Now().Add(firstTime))
-		in.set = true
+		_ = c.nc.SetReadDeadline(time.Now().Add(firstFrameTimeout))
+		in.hasDeadline = true
 	}
 	for {
 		frame, err := in.frames.Next()
-		in.running = false
+		in.inFrame = false
 		var m proto.Message
 		if err == nil {
 			err = proto.Parse(frame, &m)
 		}
 		if err != nil {
-			c.ended(err)
+			c.countBadInput(err)
 			return
 		}
-		c.m.arrived(c, frame, &m)
+		c.m.handleMessage(c, frame, &m)
 	}
 }
 
-// ended counts a connection that ended for what its peer sent.
-func (c *conn) ended(err error) {
+// countBadInput counts and logs a read error that the peer caused with a malformed or slow frame.
+func (c *conn) countBadInput(err error) {
 	if !errors.Is(err, proto.ErrFrame) && !errors.Is(err, os.ErrDeadlineExceeded) {
 		return
 	}
-	c.m.counts.badInput.Add(1)
+	c.m.counters.badInput.Add(1)
 	c.m.gate.WarnOf(listen.IP(c.nc), "bad input, connection closed", "peer", c.nc.RemoteAddr(), "error", err)
 }
 
-// timed is a connection with a deadline for each frame, from its first byte on.
-type timed struct {
-	nc      net.Conn
-	frames  *proto.Reader
-	running bool // the deadline of this frame
-	set     bool // some deadline is set
-	begun   bool // something came
+// deadlineReader sets a read deadline for each frame, counted from the frame's first byte.
+type deadlineReader struct {
+	nc          net.Conn
+	frames      *proto.Reader
+	inFrame     bool // the current frame has its deadline
+	hasDeadline bool // the connection has a deadline
+	started     bool // at least one byte has arrived
 }
 
-// Read reads as the connection does.
-func (t *timed) Read(b []byte) (int, error) {
+// Read implements io.Reader.
+func (t *deadlineReader) Read(b []byte) (int, error) {
 	switch inside := t.frames.Buffered() > 0; {
-	case inside && !t.running:
-		t.running, t.set = true, true
-		_ = t.nc.SetReadDeadline(time.Now().Add(frameTime))
-	case !inside && t.set && t.begun:
-		t.set = false
+	case inside && !t.inFrame:
+		t.inFrame, t.hasDeadline = true, true
+		_ = t.nc.SetReadDeadline(time.Now().Add(frameTimeout))
+	case !inside && t.hasDeadline && t.started:
+		t.hasDeadline = false
 		_ = t.nc.SetReadDeadline(time.Time{})
 	}
 	n, err := t.nc.Read(b)
-	t.begun = t.begun || n > 0
+	t.started = t.started || n > 0
 	return n, err
 }
 
-var errMayNot = errors.New("this node's lease to push tables has ended")
+var errLeaseExpired = errors.New("this node's lease to push tables has ended")
 
-// write sends one message with a text that is not copied; limit is how long its
-// other end may take nothing, left how long it may go on as of now. After an
-// error the connection is of no use: half a frame may be out.
+// write sends one message without copying text. It fails if the peer accepts nothing for limit, or once left, the
+// remaining lease time, is used up. After an error the connection is unusable, because part of a frame may have been
+// sent.
 func (c *conn) write(head, text []byte, limit time.Duration, left func() time.Duration) error {
 	parts := net.Buffers{head, text}
 	for moved := time.Now(); ; {
 		now, may := time.Now(), left()
 		if may <= 0 {
-			return errMayNot
+			return errLeaseExpired
 		}
 		_ = c.nc.SetWriteDeadline(now.Add(min(may, moved.Add(limit).Sub(now))))
 		n, err := socket.WriteBuffers(c.nc, &parts)
@@ -192,13 +191,12 @@ func (c *conn) untaken() bool {
 	return stuck
 }
 
-// abort closes the connection and has the system forget what was not sent:
-// nothing of it must come after what a later connection brings.
+// abort closes the connection and discards its send queue, so that nothing arrives after a newer connection's data.
 func (c *conn) abort() { c.m.cfg.sendQueue.abort(c.nc) }
 
 // sendQueue gives access to the bytes that were written to a connection and that the peer's TCP has not acknowledged.
 type sendQueue interface {
-	// untaken returns their number, and the time since the peer's last acknowledgement.
+	// unacked returns their number, and the time since the peer's last acknowledgement.
 	untaken(nc net.Conn) (bytes int, heard time.Duration)
 	// abort discards them and closes the connection.
 	abort(nc net.Conn)
@@ -224,15 +222,15 @@ func (kernelQueue) abort(nc net.Conn) {
 // lingerTime is how long a connection is kept open for an acknowledgement.
 const lingerTime = 30 * time.Second
 
-// linger keeps the connection open for a while. Its answer is told to who serves
-// the app then.
+// linger detaches the connection from its session and keeps it open for lingerTime. An acknowledgement that still
+// arrives makes the app's current node resend.
 func (c *conn) linger() {
 	c.belongsTo(nil)
 	time.AfterFunc(lingerTime, c.abort)
 }
 
-// over tells whether the connection has ended.
-func (c *conn) over() bool {
+// closed reports whether the reader has stopped.
+func (c *conn) closed() bool {
 	select {
 	case <-c.done:
 		return true

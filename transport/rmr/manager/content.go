@@ -10,45 +10,42 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// content is what an app is sent at a time: one table in one or more
-// messages. No texts: there is nothing to be sent.
+// content is one encoded table or update, with one text per message. If texts is empty, there is nothing to send.
 type content struct {
-	id    string
-	of    *edition
-	full  bool
-	texts [][]byte
-	size  int
+	id      string
+	edition *edition
+	full    bool
+	texts   [][]byte
+	size    int
 }
 
-// whole tells whether it is one message, which an app gets all of or nothing.
-func (c *content) whole() bool { return len(c.texts) == 1 }
+// singleMessage reports whether the content is one message, which an app receives completely or not at all.
+func (c *content) singleMessage() bool { return len(c.texts) == 1 }
 
-// what names the content in errors.
-func (c *content) what() string {
+// describe names the content in errors.
+func (c *content) describe() string {
 	switch {
 	case c.full:
-		return fmt.Sprintf("table of version %d", c.of.version)
+		return fmt.Sprintf("table of version %d", c.edition.version)
 	case len(c.texts) > 0 && slices.Equal(c.texts[0][:4], []byte("meid")):
-		return fmt.Sprintf("MEID map update to version %d", c.of.version)
+		return fmt.Sprintf("MEID map update to version %d", c.edition.version)
 	}
-	return fmt.Sprintf("update to version %d", c.of.version)
+	return fmt.Sprintf("update to version %d", c.edition.version)
 }
 
-// contents are those that apps share: made once, by the first that needs
-// one, and kept for a while. Most apps see the same and hold the same.
-type contents struct {
-	mu sync.Mutex
-	by map[step]*shared
+// contentCache encodes tables and updates. Most apps need the same text, so it is encoded on first use and cached.
+type contentCache struct {
+	mu      sync.Mutex
+	entries map[editionPair]*cacheEntry
 }
 
-// step is from the edition that an app holds to the one that it is to hold;
-// from nil: nothing is known.
-type step struct{ from, to *edition }
+// editionPair identifies the update between two editions, or a full table if from is nil.
+type editionPair struct{ from, to *edition }
 
-type shared struct {
-	differ             sync.Once
-	lacks              difference
-	filtered, complete encoded // for apps that asked, and for dialed ones
+type cacheEntry struct {
+	diffOnce           sync.Once
+	diff               difference
+	filtered, complete encoded // for registered apps, and for listen-only apps
 	used               time.Time
 }
 
@@ -57,103 +54,101 @@ type encoded struct {
 	content *content
 }
 
-// audience says which of the entries that are limited to senders an app needs.
+// audience selects which of the sender-restricted route entries an app gets.
 type audience struct {
-	own     []string // the senders that are this app
-	anybody bool     // it never said its name, so it gets all entries and picks its own
+	own        []string // the sender names that refer to this app
+	allEntries bool     // the app's name is unknown, so it gets all entries and picks its own
 }
 
 func (s *session) audience(editions ...*edition) audience {
 	if s.listens {
-		return audience{anybody: true}
+		return audience{allEntries: true}
 	}
 	var to audience
 	for _, e := range editions {
-		to.own = append(to.own, e.senders.own(s.name, s.control)...)
+		to.own = append(to.own, e.senders.matching(s.name, s.control)...)
 	}
 	return to
 }
 
-// content returns the text that all apps of an audience's kind share.
-func (sh *shared) content(to audience, encode func() *content) *content {
+// content returns the shared text for an audience, and encodes it on first use.
+func (sh *cacheEntry) content(to audience, encode func() *content) *content {
 	e := &sh.filtered
-	if to.anybody {
+	if to.allEntries {
 		e = &sh.complete
 	}
 	e.once.Do(func() { e.content = encode() })
 	return e.content
 }
 
-func (sh *shared) difference(from, to *edition) *difference {
-	sh.differ.Do(func() { sh.lacks = differ(from, to) })
-	return &sh.lacks
+func (sh *cacheEntry) difference(from, to *edition) *difference {
+	sh.diffOnce.Do(func() { sh.diff = diffEditions(from, to) })
+	return &sh.diff
 }
 
-// difference is what an app lacks, as far as it concerns the app.
+// difference lists the routes and MEIDs that may differ between two editions.
 type difference struct {
-	routes  []routing.Key
-	meids   []string
-	limited bool // some routes have entries for some senders only
+	routes     []routing.Key
+	meids      []string
+	restricted bool // some of the routes have sender-restricted entries
 }
 
-// sweepEvery is how long what nobody uses is kept.
+// sweepEvery is how long unused cache entries are kept.
 const sweepEvery = 5 * time.Second
 
-func (cs *contents) get(s step) *shared {
+func (cs *contentCache) get(s editionPair) *cacheEntry {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if cs.by == nil {
-		cs.by = map[step]*shared{}
+	if cs.entries == nil {
+		cs.entries = map[editionPair]*cacheEntry{}
 	}
-	sh := cs.by[s]
+	sh := cs.entries[s]
 	if sh == nil {
-		sh = &shared{}
-		cs.by[s] = sh
+		sh = &cacheEntry{}
+		cs.entries[s] = sh
 	}
 	sh.used = time.Now()
 	return sh
 }
 
-// sweep drops what leads to an older edition, and what was not used lately.
-// It reports whether anything is left.
-func (cs *contents) sweep(now *edition, at time.Time) bool {
+// sweep drops the entries for old editions and those not used recently. It reports whether any entry is left.
+func (cs *contentCache) sweep(now *edition, at time.Time) bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	for s, sh := range cs.by {
+	for s, sh := range cs.entries {
 		if s.to != now || at.Sub(sh.used) > sweepEvery {
-			delete(cs.by, s)
+			delete(cs.entries, s)
 		}
 	}
-	return len(cs.by) > 0
+	return len(cs.entries) > 0
 }
 
-// table returns all of an edition for an app. lost are MEIDs that it may hold
-// and that are gone.
+// table returns a full table. lost lists deleted MEIDs that the app may hold, in addition to the tombstones.
 func (m *Manager) table(e *edition, who audience, lost map[string]struct{}) *content {
 	if len(who.own) > 0 || len(lost) > 0 {
-		m.encoders <- struct{}{} // as many at a time as there are processors
+		m.encoders <- struct{}{} // at most one encoder per processor
 		defer func() { <-m.encoders }()
 		return m.encodeTable(e, who, lost)
 	}
-	return m.contents.get(step{nil, e}).content(who, func() *content { return m.encodeTable(e, who, nil) })
+	return m.cache.get(editionPair{nil, e}).content(who, func() *content { return m.encodeTable(e, who, nil) })
 }
 
-// update returns what brings an app from one edition to another.
+// update returns the changes between two editions.
 func (m *Manager) update(from, to *edition, who audience) *content {
-	sh := m.contents.get(step{from, to})
+	sh := m.cache.get(editionPair{from, to})
 	d := sh.difference(from, to)
-	if d.limited && len(who.own) > 0 {
+	if d.restricted && len(who.own) > 0 {
 		m.encoders <- struct{}{}
 		defer func() { <-m.encoders }()
 		return m.encodeUpdate(from, to, d, who)
 	}
-	return sh.content(who, func() *content { return m.encodeUpdate(from, to, d, audience{anybody: who.anybody}) })
+	return sh.content(who, func() *content { return m.encodeUpdate(from, to, d, audience{allEntries: who.allEntries}) })
 }
 
-func differ(from, to *edition) difference {
-	d := difference{routes: to.suspects(from), meids: routing.DiffMEIDs(from.state.MEIDs, to.state.MEIDs)}
+func diffEditions(from, to *edition) difference {
+	d := difference{routes: to.changedKeys(from), meids: routing.DiffMEIDs(from.state.MEIDs, to.state.MEIDs)}
 	for _, s := range []*senders{from.senders, to.senders} {
-		d.limited = d.limited || slices.ContainsFunc(d.routes, s.limits)
+		d.restricted = d.restricted || slices.ContainsFunc(d.routes, s.restricts)
 	}
 	return d
 }
@@ -161,8 +156,8 @@ func differ(from, to *edition) difference {
 // maxMessage is the longest text of one message.
 const maxMessage = proto.DefaultLimit - 4096
 
-// encoder returns one for a new text. The version in its id comes first, for
-// people; the rest tells nodes and texts apart.
+// encoder returns an encoder with a new table id. The id starts with the version, for human readers. The counter and
+// the node make it unique.
 func (m *Manager) encoder(e *edition, who audience) *routing.Encoder {
 	enc := e.encoder(who, nil)
 	enc.ID = fmt.Sprintf("%d.%d.%s", e.version, m.counter.Add(1), m.node)
@@ -176,13 +171,13 @@ func (m *Manager) encoder(e *edition, who audience) *routing.Encoder {
 func (m *Manager) encodeTable(e *edition, who audience, lost map[string]struct{}) *content {
 	enc := m.encoder(e, who)
 	if e.mapOnly {
-		meids := gone(e, lost)
+		meids := deletedMEIDs(e, lost)
 		for meid := range e.state.MEIDs.All() {
 			meids = append(meids, meid)
 		}
 		return newContent(e, enc, false, enc.Delta(e.state, routing.Changes{MEIDs: meids}))
 	}
-	return newContent(e, enc, true, enc.Full(e.state, gone(e, lost)))
+	return newContent(e, enc, true, enc.Full(e.state, deletedMEIDs(e, lost)))
 }
 
 func (m *Manager) encodeUpdate(from, to *edition, d *difference, who audience) *content {
@@ -192,17 +187,16 @@ func (m *Manager) encodeUpdate(from, to *edition, d *difference, who audience) *
 }
 
 func newContent(e *edition, enc *routing.Encoder, full bool, texts [][]byte) *content {
-	c := &content{id: enc.ID, of: e, full: full, texts: texts}
+	c := &content{id: enc.ID, edition: e, full: full, texts: texts}
 	for _, t := range texts {
 		c.size += len(t)
 	}
 	return c
 }
 
-// gone returns the MEIDs that an app has to forget: all that were deleted
-// and not every app was told of, and what is lost and did not come back.
-func gone(e *edition, lost map[string]struct{}) []string {
-	out := e.gone.Since(0)
+// deletedMEIDs returns the MEIDs that an app must delete: all tombstones, and those in lost that do not exist in e.
+func deletedMEIDs(e *edition, lost map[string]struct{}) []string {
+	out := e.tombstones.Since(0)
 	for meid := range lost {
 		if _, lives := e.state.MEIDs.Owner(meid); !lives {
 			out = append(out, meid)

@@ -35,37 +35,37 @@ func (s *session) mirror() bool {
 	}
 	if s.last != nil { // what was sent here may have overtaken a newer table
 		s.base, s.last = nil, nil
-		s.m.tell(other.Name)
+		s.m.requestResend(other.Name)
 	}
 	if other.Acked > 0 {
-		s.m.acks.note(s.name, s.serial, other.Acked)
+		s.m.acks.add(s.name, s.serial, other.Acked)
 		s.setStatus(func(st *status) { st.acked, st.err = other.Acked, "" })
 	}
 	return true
 }
 
-// addressBook finds apps by control address. It is indexed at its first use.
+// addressBook finds apps by control address. It builds its index on first use.
 type addressBook struct {
-	apps  []fsm.App
-	homes homes
-	index sync.Once
-	by    map[string]*fsm.App
+	apps      []fsm.App
+	homes     homes
+	index     sync.Once
+	byAddress map[string]*fsm.App
 }
 
 func (b *addressBook) at(address string) *fsm.App {
 	b.index.Do(func() {
-		b.by = make(map[string]*fsm.App, len(b.apps))
+		b.byAddress = make(map[string]*fsm.App, len(b.apps))
 		for i := range b.apps {
 			for _, control := range b.apps[i].Control {
-				b.by[control] = &b.apps[i]
+				b.byAddress[control] = &b.apps[i]
 			}
 		}
 	})
-	return b.by[address]
+	return b.byAddress[address]
 }
 
-// alias returns the app that a dialled connection leads to: the one that asked
-// with the sources of its acknowledgements, or the one at the resolved address.
+// alias returns the app that a dialed connection leads to: the registered app whose control addresses are the sources
+// of the last acknowledgement, or else the app at the connection's remote address.
 func (b *addressBook) alias(c *conn) (*fsm.App, bool) {
 	if a := b.at(c.source.ip); a != nil && !a.Dialed && slices.Contains(a.Control, c.source.name) {
 		return a, true
@@ -74,8 +74,7 @@ func (b *addressBook) alias(c *conn) (*fsm.App, bool) {
 	return a, a != nil
 }
 
-// Reachable reports whether a control port of the program that receives messages
-// at endpoint accepts a connection.
+// Reachable reports whether the app that receives messages at endpoint accepts connections on a control address.
 func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 	addresses := []string{fsm.ControlAddress(endpoint)}
 	if a, known := m.cfg.Group.View().App(endpoint); known {

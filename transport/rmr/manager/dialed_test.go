@@ -21,8 +21,8 @@ var hosts atomic.Uint32
 // newIP returns an address that the test has not used yet.
 func newIP() string { return fmt.Sprintf("127.0.1.%d", 1+hosts.Add(1)%250) }
 
-// stock gives an app the library's default ports on an address of its own.
-func stock() func(*rmrapp.Config) {
+// defaultPorts gives an app the library's default ports on an IP address of its own.
+func defaultPorts() func(*rmrapp.Config) {
 	ip := newIP()
 	return func(c *rmrapp.Config) { c.Listen, c.Control = ip+":4560", ip+":4561" }
 }
@@ -45,9 +45,9 @@ func allCurrent(t *testing.T, g interface{ View() *fsm.View }, n int) {
 	})
 }
 
-// serveListeners runs a manager that assigns new apps soon, for a test that waits.
-func serveListeners(t *testing.T, change ...func(*Config)) (*group, *served) {
-	g := newGroup(t)
+// serveListeners runs a manager with a shorter lease, so that it assigns listen-only apps soon.
+func serveListeners(t *testing.T, change ...func(*Config)) (*fakeNode, *testManager) {
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	return g, serve(t, g, append(change, func(c *Config) { c.Lease = 10 * time.Second })...)
 }
@@ -58,21 +58,23 @@ func TestListenerIsServedWhileItIsKnown(t *testing.T) {
 
 func testListenerIsServedWhileItIsKnown(t *testing.T) {
 	g, m := serveListeners(t, func(c *Config) { c.Expire = 100 * time.Millisecond })
-	a := start(t, "", stock())
+	a := start(t, "", defaultPorts())
 	g.must(t, e2t(derive.PutE2T, a.ID()))
 	allCurrent(t, g, 1)
 	g.load(t, "updatert|start", "mse|100|-1|a:2")
-	wait(t, a, "has a delta", func(a *rmrapp.App) bool { return kindOf(a) == routing.TableDelta && goes(a, 100) == "a:2" })
+	wait(t, a, "has a delta", func(a *rmrapp.App) bool { return kindOf(a) == routing.TableDelta && routeOf(a, 100) == "a:2" })
 
 	a.Close()
 	eventually(t, "it is a problem", func() bool { return strings.Contains(strings.Join(Problems(g.View()), ""), a.ID()) })
-	eventually(t, "it is unreachable", func() bool { return !m.Reachable(soon(t), a.ID()) && m.AllApps(soon(t))[0].State == "unreachable" })
+	eventually(t, "it is unreachable", func() bool {
+		return !m.Reachable(testContext(t), a.ID()) && m.AllApps(testContext(t))[0].State == "unreachable"
+	})
 	if err := a.Restart(); err != nil {
 		t.Fatal(err)
 	}
 	routed(t, a, 100, "a:2")
 	allCurrent(t, g, 1)
-	if st := m.AllApps(soon(t))[0]; st.State != "current" || !m.Reachable(soon(t), a.ID()) || len(Problems(g.View())) > 0 {
+	if st := m.AllApps(testContext(t))[0]; st.State != "current" || !m.Reachable(testContext(t), a.ID()) || len(Problems(g.View())) > 0 {
 		t.Errorf("%+v, problems %q", st, Problems(g.View()))
 	}
 	g.must(t, e2t(derive.DropE2T, a.ID()))
@@ -80,7 +82,7 @@ func testListenerIsServedWhileItIsKnown(t *testing.T) {
 	noFaults(t, a)
 }
 
-// An E2T is announced by address and calls itself by name.
+// An E2 termination is announced by IP address, but identifies itself by host name.
 func TestListenerGetsEntriesForItsOtherName(t *testing.T) {
 	memnet.Test(t, testListenerGetsEntriesForItsOtherName)
 }
@@ -89,9 +91,9 @@ func testListenerGetsEntriesForItsOtherName(t *testing.T) {
 	g, m := serveListeners(t)
 	service := newIP()
 	name := func(c *rmrapp.Config) { c.Name = service }
-	start(t, m.address, stock(), name)
+	start(t, m.address, defaultPorts(), name)
 	allCurrent(t, g, 1)
-	a := start(t, "", stock(), name)
+	a := start(t, "", defaultPorts(), name)
 	g.load(t, "mse|100,"+a.ID()+"|-1|own:1")
 	g.must(t, e2t(derive.PutE2T, a.DataAddress()))
 	routed(t, a, 100, "own:1")
@@ -102,9 +104,9 @@ func TestListenerThatAsksIsServedOnce(t *testing.T) { memnet.Test(t, testListene
 func testListenerThatAsksIsServedOnce(t *testing.T) {
 	g, m := serveListeners(t)
 	announced := newIP()
-	a := start(t, m.address, stock(), func(c *rmrapp.Config) { c.Address = announced })
+	a := start(t, m.address, defaultPorts(), func(c *rmrapp.Config) { c.Address = announced })
 	allCurrent(t, g, 1)
-	// Its name is recognised at once, its other address by its acknowledgement.
+	// The manager recognizes its name at once, and its other address from its acknowledgement.
 	g.must(t, e2t(derive.PutE2T, a.ID()), e2t(derive.PutE2T, a.DataAddress()))
 	allCurrent(t, g, 2)
 	before := len(a.History())
@@ -125,14 +127,14 @@ func testDataPortIsNotDialled(t *testing.T) {
 	ip := newIP()
 	a := start(t, "", func(c *rmrapp.Config) { c.Listen = net.JoinHostPort(ip, fsm.ControlPort) })
 	g.must(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 1, Endpoint: a.ID()}}}, e2t(derive.PutE2T, ip+":38000"))
-	eventually(t, "the reason is shown", func() bool { return strings.Contains(m.AllApps(soon(t))[0].Error, "is a data port") })
+	eventually(t, "the reason is shown", func() bool { return strings.Contains(m.AllApps(testContext(t))[0].Error, "is a data port") })
 }
 
 func TestOldLibraryGetsWholeTables(t *testing.T) { memnet.Test(t, testOldLibraryGetsWholeTables) }
 
 func testOldLibraryGetsWholeTables(t *testing.T) {
 	g, m := serveListeners(t, func(c *Config) { c.AckTimeout, c.DeltaTimeout = time.Hour, 0 })
-	a := start(t, m.address, stock(), func(c *rmrapp.Config) { c.NoDeltaAck = true })
+	a := start(t, m.address, defaultPorts(), func(c *rmrapp.Config) { c.NoDeltaAck = true })
 	allCurrent(t, g, 1)
 	for _, to := range []string{"a:2", "a:3", "a:4", "a:5"} {
 		g.load(t, "updatert|start", "mse|100|-1|"+to)
@@ -149,14 +151,14 @@ func testOldLibraryGetsWholeTables(t *testing.T) {
 func TestRANsAloneLeaveTheSeed(t *testing.T) { memnet.Test(t, testRANsAloneLeaveTheSeed) }
 
 func testRANsAloneLeaveTheSeed(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.must(t, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Associate, E2T: "e:1", RANs: []string{"gnb"}}}})
-	a := start(t, serve(t, g).address, stock(), func(c *rmrapp.Config) { c.Seed = "newrt|start\nmse|100|-1|seed:1\nnewrt|end\n" })
+	a := start(t, serve(t, g).address, defaultPorts(), func(c *rmrapp.Config) { c.Seed = "newrt|start\nmse|100|-1|seed:1\nnewrt|end\n" })
 	wait(t, a, "has the RAN", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 1 })
-	if problems := Problems(g.View()); goes(a, 100) != "seed:1" || len(problems) != 1 {
-		t.Errorf("sends to %q, problems %q", goes(a, 100), problems)
+	if problems := Problems(g.View()); routeOf(a, 100) != "seed:1" || len(problems) != 1 {
+		t.Errorf("sends to %q, problems %q", routeOf(a, 100), problems)
 	}
-	g.load(t) // an empty table that somebody loads is meant
+	g.load(t) // an explicitly loaded empty table does replace the seed
 	routed(t, a, 100, "")
 }
 
@@ -166,11 +168,11 @@ func TestUncommittedRegistrationSurvivesARestart(t *testing.T) {
 
 func testUncommittedRegistrationSurvivesARestart(t *testing.T) {
 	dir := t.TempDir()
-	onDisk := func(c *Config) { c.PendingDir, c.Lease = dir, long }
+	onDisk := func(c *Config) { c.PendingDir, c.Lease = dir, longLease }
 	files := func() int { entries, _ := os.ReadDir(dir); return len(entries) }
 	g, m := serveListeners(t, onDisk)
 	g.setCut(true)
-	a := start(t, m.address, stock())
+	a := start(t, m.address, defaultPorts())
 	routed(t, a, 100, "a:1")
 	m.halt()
 	serve(t, g, onDisk)
@@ -183,13 +185,13 @@ func testUncommittedRegistrationSurvivesARestart(t *testing.T) {
 func TestReplicasAreAllServed(t *testing.T) { memnet.Test(t, testReplicasAreAllServed) }
 
 func testReplicasAreAllServed(t *testing.T) {
-	c := newThree(t, short)
+	c := newTestCluster(t, shortLease)
 	service := newIP()
 	own := "mse|100," + service + ":4560|-1|"
 	c.load(own + "a:1")
 	var pods []*rmrapp.App
 	for _, node := range []int{0, 0, 1} {
-		pods = append(pods, start(t, c.managers[c.Nodes[node].Name].address, stock(), func(c *rmrapp.Config) { c.Name = service }))
+		pods = append(pods, start(t, c.managers[c.Nodes[node].Name].address, defaultPorts(), func(c *rmrapp.Config) { c.Name = service }))
 		allCurrent(t, c.Nodes[1], len(pods))
 	}
 	c.load(own + "a:2")

@@ -1,12 +1,11 @@
-// Package manager is the Route Manager face: applications of the RMR library
-// ask it for their route table and MEID map, and it pushes these, and every
-// change, from the replicated state, until each app has acknowledged them.
+// Package manager implements the RMR route manager protocol. RMR applications ("apps") request their route table and
+// MEID map from it. It pushes both from the replicated state, and then every change, until each app has acknowledged
+// them.
 //
-// Any node answers a request, from its own copy, with or without a leader.
-// One node at a time serves an app, which a committed entry says; it pushes
-// unasked while it holds a lease of the leader. When it dies, the leader gives
-// its apps to others, which dial them: an app asks only until it got its
-// first table, and never again.
+// Any node responds to a request from its local replica, with or without a leader. Later changes come from the one node
+// that the replicated state assigns to the app, and only while that node holds a lease from the leader. If the node
+// dies, the leader assigns its apps to other nodes. These dial the apps, because an app stops requesting once it has a
+// table.
 //
 //	m := manager.New(manager.Config{Group: node, Lease: 1 * time.Second})
 //	go m.Serve(listener)
@@ -14,5 +13,6 @@
 //	...
 //	m.Shutdown(ctx)
 //
-// DESIGN.md has the reasons.
+// Start reading at session.go, the state machine for one app, and driver.go, which does its I/O. DESIGN.md explains the
+// invariants.
 package manager

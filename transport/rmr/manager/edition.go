@@ -9,45 +9,43 @@ import (
 	"floe/routing"
 )
 
-// edition is all that decides what apps are sent, at one moment. It never
-// changes; two of them that give the same are one.
+// edition is an immutable snapshot of everything that determines what apps are sent. Editions are compared by pointer.
 type edition struct {
-	version uint64 // of the table, for people and for acknowledgements
-	state   routing.State
-	gone    *routing.Tombstones
-	outline *outline
-	senders *senders
-	mapOnly bool // there never was a route: apps keep their seed tables
+	version    uint64 // the table version, shown to users and committed in acknowledgements
+	state      routing.State
+	tombstones *routing.Tombstones
+	rewriter   *rewriter
+	senders    *senders
+	mapOnly    bool // no routes were ever loaded, so apps keep their seed tables
 }
 
-// newEdition returns what apps are to be sent by a view: old itself where
-// nothing changed, nil while there is no table.
+// newEdition returns the edition for v. It returns old if nothing changed, and nil if there is no table yet.
 func newEdition(old *edition, v *fsm.View, node string) *edition {
 	if v.Routes.Version == 0 {
 		return nil
 	}
-	e := &edition{version: v.TableVersion(), state: v.Routes.State(), gone: v.Routes.Gone, outline: newOutline(v, node), mapOnly: v.Routes.MapOnly}
+	e := &edition{version: v.TableVersion(), state: v.Routes.State(), tombstones: v.Routes.Gone, rewriter: newRewriter(v, node), mapOnly: v.Routes.MapOnly}
 	if old == nil {
 		e.senders = newSenders(e.state.Table, v.Apps)
 		return e
 	}
-	if e.outline.equal(old.outline) {
-		e.outline = old.outline
+	if e.rewriter.equal(old.rewriter) {
+		e.rewriter = old.rewriter
 	}
-	e.senders = old.senders.after(e.state.Table, v.Apps)
-	if e.version == old.version && e.state == old.state && e.outline == old.outline && e.senders == old.senders {
+	e.senders = old.senders.update(e.state.Table, v.Apps)
+	if e.version == old.version && e.state == old.state && e.rewriter == old.rewriter && e.senders == old.senders {
 		return old
 	}
 	return e
 }
 
-// Pauses between two editions: changes that come faster are taken together.
+// The interval between editions lies within these limits. Faster changes are combined.
 const (
-	minPause = 20 * time.Millisecond
-	maxPause = time.Second
+	minEditionInterval = 20 * time.Millisecond
+	maxEditionInterval = time.Second
 )
 
-// follow keeps edition and sessions up to the state until ctx ends.
+// follow updates the edition and the sessions whenever the state changes, until ctx is done.
 func (m *Manager) follow(ctx context.Context) {
 	last := &fsm.View{}
 	for ctx.Err() == nil {
@@ -57,23 +55,23 @@ func (m *Manager) follow(ctx context.Context) {
 		old := m.edition.Load()
 		e := newEdition(old, v, m.node)
 		m.edition.Store(e)
-		switch before, from := m.followed.Swap(v.Index), m.lease.began(); {
+		switch before, from := m.editionIndex.Swap(v.Index), m.lease.start(); {
 		case v.Index < before:
-			m.lease.drop() // the copy begins anew
+			m.lease.drop() // the replica was reset and is replaying the log
 		case before < from && from <= v.Index:
-			m.wakeAll() // now the lease covers it
+			m.wakeAll() // the lease now covers the edition
 		}
 		if e != old || !samePlacement(last, v) {
-			m.place(v)
-			m.returned(v, last.Distribution.Out)
+			m.applyPlacement(v)
+			m.resendAfterReturn(v, last.Distribution.Out)
 		}
 		last = v
 		rest := never
-		if m.contents.sweep(e, began) || m.Stats().Sessions > 0 {
+		if m.cache.sweep(e, began) || m.Stats().Sessions > 0 {
 			rest = sweepEvery
 		}
-		// What is dear to compute is not computed all the time.
-		waitFor(ctx, nil, min(max(minPause, 2*time.Since(began)), maxPause))
+		// Wait twice as long as the work took, to limit the CPU that large tables use.
+		waitFor(ctx, nil, min(max(minEditionInterval, 2*time.Since(began)), maxEditionInterval))
 		waitFor(ctx, changed, rest)
 	}
 }
@@ -84,27 +82,27 @@ func samePlacement(old, v *fsm.View) bool {
 		sameSlice(old.Members, v.Members) && sameSlice(old.Distribution.Out, v.Distribution.Out)
 }
 
-// place brings sessions, the lease and the leader's watch up to a view.
-func (m *Manager) place(v *fsm.View) {
+// applyPlacement starts the sessions that v assigns to this node, and wakes every goroutine that depends on v.
+func (m *Manager) applyPlacement(v *fsm.View) {
 	book := &addressBook{apps: v.Apps}
 	if len(v.Apps) > 0 {
 		book.homes = newHomes(v)
 	}
 	m.addresses.Store(book)
 	m.leased.Store(needsLease(v, m.node))
-	m.leaseNews.Notify()
-	m.rollNews.Notify()
-	m.serve(v)
+	m.leaseWake.Notify()
+	m.trackerWake.Notify()
+	m.startSessions(v)
 	m.wakeAll()
 }
 
-// sameSlice tells whether two lists are one: a state that changes has others.
+// sameSlice reports whether a and b are the same memory. The state copies a slice whenever it changes it.
 func sameSlice[E any](a, b []E) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }
 
-// serve sees to it that there is a session for every app of this node.
-func (m *Manager) serve(v *fsm.View) {
+// startSessions ensures that each app assigned to this node has a session.
+func (m *Manager) startSessions(v *fsm.View) {
 	for _, a := range v.Apps {
 		if a.Node == m.node {
 			m.post(a.Name, nil)
@@ -112,10 +110,9 @@ func (m *Manager) serve(v *fsm.View) {
 	}
 }
 
-// returned has the apps that a node served before sent everything again where
-// that node is back: what its process sent last, before it died or while it was cut
-// off, may have come meanwhile.
-func (m *Manager) returned(v *fsm.View, out []string) {
+// resendAfterReturn resends the full table to each app whose previous node was in out and is now back. A table that
+// node sent before it died or was isolated may have arrived in the meantime.
+func (m *Manager) resendAfterReturn(v *fsm.View, out []string) {
 	for _, a := range v.Apps {
 		if a.Node != m.node || v.Distribution.IsOut(a.Before) || !slices.Contains(out, a.Before) {
 			continue
@@ -126,11 +123,10 @@ func (m *Manager) returned(v *fsm.View, out []string) {
 	}
 }
 
-// encoder writes what an audience is sent. Entries for other apps of this or of
-// the other edition are not for it.
+// encoder returns an encoder that omits the entries restricted to other apps known in e or in other.
 func (e *edition) encoder(to audience, other *edition) *routing.Encoder {
-	enc := &routing.Encoder{Groups: e.outline.groups}
-	if !to.anybody {
+	enc := &routing.Encoder{Groups: e.rewriter.groups}
+	if !to.allEntries {
 		enc.Other = func(s string) bool {
 			return !slices.Contains(to.own, s) && (e.senders.known[s] || other != nil && other.senders.known[s])
 		}
@@ -138,12 +134,12 @@ func (e *edition) encoder(to audience, other *edition) *routing.Encoder {
 	return enc
 }
 
-// suspects are the keys whose entries an app might see otherwise than in old.
-func (e *edition) suspects(old *edition) []routing.Key {
+// changedKeys returns the keys whose encoded entries may differ from those in old.
+func (e *edition) changedKeys(old *edition) []routing.Key {
 	switch {
-	case e.outline != old.outline:
+	case e.rewriter != old.rewriter:
 		return union(old.state.Table.Keys(), e.state.Table.Keys())
-	case e.senders.lacks(old.senders):
+	case e.senders.lostAny(old.senders):
 		return union(routing.DiffTables(old.state.Table, e.state.Table), union(old.senders.keys, e.senders.keys))
 	}
 	return routing.DiffTables(old.state.Table, e.state.Table)

@@ -9,12 +9,11 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Frames that kill or jam the library end their own connection here, and
-// nothing else.
+// These frames would crash or hang the RMR library.
 func TestHostileFrames(t *testing.T) { memnet.Test(t, testHostileFrames) }
 
 func testHostileFrames(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
 	a := start(t, m.address)

@@ -7,10 +7,9 @@ import (
 	"floe/fsm"
 )
 
-// In a large cluster, non-voters have longer leases. Their renewals would otherwise be most
-// of the leader's work, and under load it would move the apps of nodes that are only late.
-// The leader allows for such leases in clusters of half the size, so that it also
-// outwaits those that began before nodes were removed.
+// In a large cluster, non-voters have longer leases. Otherwise their renewals would be most of the leader's work, and
+// under load it would move the apps of nodes that are merely slow. The leader already waits for such leases in a
+// cluster of half that size, to cover leases that began before nodes were removed.
 const (
 	largeCluster = 32
 	longerLease  = 3 * time.Second

@@ -15,16 +15,16 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// renewing counts the lease renewals of a node, and adds non-voters that do not run to its view of the cluster.
-type renewing struct {
+// countingNode counts a node's lease renewals, and adds absent non-voters to its view of the cluster.
+type countingNode struct {
 	Group
 	absent   []fsm.Server
 	renewals atomic.Int64
 }
 
-func (g *renewing) View() *fsm.View { return g.enlarged(g.Group.View()) }
+func (g *countingNode) View() *fsm.View { return g.enlarged(g.Group.View()) }
 
-func (g *renewing) Read(ctx context.Context) (*fsm.View, error) {
+func (g *countingNode) Read(ctx context.Context) (*fsm.View, error) {
 	v, err := g.Group.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -32,13 +32,13 @@ func (g *renewing) Read(ctx context.Context) (*fsm.View, error) {
 	return g.enlarged(v), nil
 }
 
-func (g *renewing) enlarged(v *fsm.View) *fsm.View {
+func (g *countingNode) enlarged(v *fsm.View) *fsm.View {
 	larger := *v
 	larger.Servers = slices.Concat(v.Servers, g.absent)
 	return &larger
 }
 
-func (g *renewing) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
+func (g *countingNode) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
 	if method == renewMethod {
 		g.renewals.Add(1)
 	}
@@ -54,7 +54,7 @@ func TestLeaseOfANonVoter(t *testing.T) {
 	}{{5, 40, 1500 * time.Millisecond}, {largeCluster + 1, 10, 5 * time.Second}} {
 		t.Run(fmt.Sprint(test.nodes, " nodes"), func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
-				t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's last probe ends
+				t.Cleanup(func() { time.Sleep(time.Minute) }) // wait for memberlist's last probe
 				c := clustertest.New(t, 3, inMemory)
 				var absent []fsm.Server
 				for i := len(c.Nodes); i < test.nodes; i++ {
@@ -65,10 +65,10 @@ func TestLeaseOfANonVoter(t *testing.T) {
 					}
 				}
 				c.WaitReady()
-				var g *renewing
+				var g *countingNode
 				var m *Manager
 				for _, n := range c.Nodes {
-					g = &renewing{Group: n, absent: absent}
+					g = &countingNode{Group: n, absent: absent}
 					m = New(Config{Group: g})
 					go m.Run(t.Context())
 					defer m.stop()
@@ -101,7 +101,7 @@ func TestLeaseOfANonVoter(t *testing.T) {
 func TestLeaderOutwaitsLeasesOfALargerCluster(t *testing.T) {
 	v := largeView()
 	for i := range v.Members {
-		v.Members[i].NonVoter = i != 10 // which is about to get its vote
+		v.Members[i].NonVoter = i != 10 // node 10 is about to be promoted
 	}
 	for node, want := range map[string]time.Duration{"000": 0, "010": 0, "011": longerLease, "050": longerLease} {
 		if got := extraLease(v, node); got != want {

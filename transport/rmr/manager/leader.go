@@ -12,63 +12,62 @@ import (
 	"floe/fsm"
 )
 
-// roll is what the leader knows of the nodes: who lives, by who renewed its
-// lease.
-type roll struct {
-	mu       sync.Mutex
-	since    time.Time // it leads; zero: it does not
-	term     uint64    // in which it leads
-	heard    map[string]time.Time
-	known    map[string]time.Time // when a node was first seen in the group
-	resigned map[string]bool
-	exempt   map[string]bool      // needed no lease at the last look
-	bound    map[string]time.Time // when a node ceased to be exempt
-	next     time.Time            // when the first lease runs out, as of the last look
+// leaseTracker is the leader's record of lease renewals, from which it decides which nodes are alive.
+type leaseTracker struct {
+	mu           sync.Mutex
+	leadingSince time.Time // zero while this node is not the leader
+	term         uint64    // the term in which this node leads
+	renewedAt    map[string]time.Time
+	firstSeen    map[string]time.Time // when each node was first seen in the cluster
+	resigned     map[string]bool
+	exempt       map[string]bool      // nodes that needed no lease at the last check
+	neededSince  map[string]time.Time // when each node last stopped being exempt
+	nextExpiry   time.Time            // the earliest lease expiry, as of the last check
 
-	seen        string    // who led at the last look
-	former      string    // who led right before this node, if that is known
-	formerSince time.Time // its leases are its own, or were asked for before
+	lastLeader   string    // the leader at the last check
+	formerLeader string    // the leader just before this node, or "" if unknown
+	formerSince  time.Time // when it took over; any lease from an earlier leader began before that
 }
 
-func newRoll() *roll {
-	return &roll{
-		heard: map[string]time.Time{}, known: map[string]time.Time{}, resigned: map[string]bool{},
-		exempt: map[string]bool{}, bound: map[string]time.Time{},
+func newLeaseTracker() *leaseTracker {
+	return &leaseTracker{
+		renewedAt: map[string]time.Time{}, firstSeen: map[string]time.Time{}, resigned: map[string]bool{},
+		exempt: map[string]bool{}, neededSince: map[string]time.Time{},
 	}
 }
 
 var errNotLeader = errors.New("this node is not the leader")
 
-// renewed answers a node that lives. It is heard before the leader makes sure
-// that it leads: so whoever leads later leads for longer than this lease.
-func (m *Manager) renewed(ctx context.Context, from string, _ []byte) ([]byte, error) {
+// handleRenew grants a lease. It records the renewal before it verifies its leadership, so any later leader takes over
+// after the lease began, and therefore waits until after it expires.
+func (m *Manager) handleRenew(ctx context.Context, from string, _ []byte) ([]byte, error) {
 	if !m.cfg.Group.IsLeader() {
 		return nil, errNotLeader
 	}
 	if !isServer(m.cfg.Group.View(), from) {
 		return nil, fmt.Errorf("node %s is not in the group", from)
 	}
-	m.roll.hear(from, time.Now())
+	m.tracker.recordRenewal(from, time.Now())
 	if m.cfg.Group.View().Distribution.IsOut(from) {
-		m.rollNews.Notify()
+		m.trackerWake.Notify()
 	}
 	v, err := m.cfg.Group.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !m.cfg.Group.IsLeader() { // another one may have answered the read
+	if !m.cfg.Group.IsLeader() { // a new leader may have served the read
 		return nil, errNotLeader
 	}
 	return binary.BigEndian.AppendUint64(nil, v.Index), nil
 }
 
-// resignedNow answers a node that stops.
-func (m *Manager) resignedNow(ctx context.Context, from string, _ []byte) ([]byte, error) {
+// handleResign handles resignMethod: it reassigns the caller's apps at once.
+func (m *Manager) handleResign(ctx context.Context, from string, _ []byte) ([]byte, error) {
 	if !m.cfg.Group.IsLeader() {
 		return nil, errNotLeader
 	}
-	m.roll.resign(from)
-	defer m.rollNews.Notify() // lead tries again if this fails
+	m.tracker.recordResignation(from)
+	defer m.trackerWake.Notify() // watchLeases retries if this fails
 	return nil, m.assign(ctx)
 }
 
@@ -76,28 +75,28 @@ func isServer(v *fsm.View, node string) bool {
 	return slices.ContainsFunc(v.Servers, func(s fsm.Server) bool { return s.ID == node })
 }
 
-func (r *roll) hear(node string, now time.Time) {
+func (r *leaseTracker) recordRenewal(node string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.heard[node] = now
+	r.renewedAt[node] = now
 	delete(r.resigned, node)
 }
 
-func (r *roll) resign(node string) {
+func (r *leaseTracker) recordResignation(node string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.resigned[node] = true
 }
 
-// lead gives the apps of dead nodes to others while this node is the leader.
-func (m *Manager) lead(ctx context.Context) {
+// watchLeases reassigns the apps of dead nodes while this node is the leader.
+func (m *Manager) watchLeases(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := m.cfg.Group.LeaderChanged()
 		leader, leads := m.cfg.Group.LeaderID(), m.cfg.Group.IsLeader()
-		m.roll.sees(leader, m.node, time.Now())
-		m.roll.leads(leads, time.Now())
+		m.tracker.observeLeader(leader, m.node, time.Now())
+		m.tracker.setLeading(leads, time.Now())
 		if err := m.assign(ctx); err != nil && ctx.Err() == nil {
-			m.complain.Warn("cannot reassign the apps of dead nodes", "error", err)
+			m.warnings.Warn("cannot reassign the apps of dead nodes", "error", err)
 		}
 		if !leads && leader != m.node {
 			waitFor(ctx, changed, never)
@@ -105,66 +104,65 @@ func (m *Manager) lead(ctx context.Context) {
 		}
 		waitFor(ctx, changed, m.cfg.Lease/12)
 		select {
-		case <-time.After(m.roll.untilNext()):
-		case <-m.rollNews:
+		case <-time.After(m.tracker.untilNext()):
+		case <-m.trackerWake:
 		case <-changed:
 		case <-ctx.Done():
 		}
 	}
 }
 
-// untilNext returns how long the last decision holds unless something changes.
-func (r *roll) untilNext() time.Duration {
+// untilNext returns the time until the earliest lease expires.
+func (r *leaseTracker) untilNext() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return time.Until(r.next)
+	return time.Until(r.nextExpiry)
 }
 
-// sees notes who leads; "" is nobody.
-func (r *roll) sees(leader, self string, now time.Time) {
+// observeLeader records the current leader, which is "" during an election.
+func (r *leaseTracker) observeLeader(leader, self string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case leader == r.seen:
+	case leader == r.lastLeader:
 	case leader != "" && leader != self:
-		r.former, r.formerSince = leader, now
-	case r.seen == self:
-		r.former = ""
+		r.formerLeader, r.formerSince = leader, now
+	case r.lastLeader == self:
+		r.formerLeader = ""
 	}
-	r.seen = leader
+	r.lastLeader = leader
 }
 
-func (r *roll) leads(leads bool, now time.Time) {
+func (r *leaseTracker) setLeading(leads bool, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case !leads:
-		if !r.since.IsZero() { // they may come back under the next leader
+		if !r.leadingSince.IsZero() { // resigned nodes may return under the next leader
 			clear(r.resigned)
 		}
-		r.since, r.next = time.Time{}, time.Time{}
+		r.leadingSince, r.nextExpiry = time.Time{}, time.Time{}
 		clear(r.exempt)
-	case r.since.IsZero():
-		r.since = now
+	case r.leadingSince.IsZero():
+		r.leadingSince = now
 	}
 }
 
-// assign commits who is out, who is back, and who serves the apps of those
-// that are out, if that is another thing than what holds.
+// assign commits which nodes are out or back in, and new nodes for the apps of dead ones, if any of that changed.
 func (m *Manager) assign(ctx context.Context) error {
 	term := m.term()
 	if !m.cfg.Group.IsLeader() {
 		return nil
 	}
-	m.roll.enters(term, time.Now())
+	m.tracker.enterTerm(term, time.Now())
 	v := m.cfg.Group.View()
-	op := m.roll.serving(v, time.Now(), withMargin(m.cfg.Lease), withMargin(m.cfg.ownLease()))
+	op := m.tracker.plan(v, time.Now(), withMargin(m.cfg.Lease), withMargin(m.cfg.ownLease()))
 	if v.Version < servingVersion || len(op.Out)+len(op.In)+len(op.Assign) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if _, err := m.decide(ctx, term, op); err != nil {
+	if _, err := m.proposeInTerm(ctx, term, op); err != nil {
 		return err
 	}
 	m.log.Info("nodes that serve apps", "out", op.Out, "back", op.In, "apps moved", len(op.Assign))
@@ -175,24 +173,23 @@ func (m *Manager) assign(ctx context.Context) error {
 // state.
 const servingVersion = 3
 
-// serving returns the change that is due. A lease is over after limit, one that a
-// leader gave itself after own.
-func (r *roll) serving(v *fsm.View, now time.Time, limit, own time.Duration) fsm.SetServing {
+// plan returns the changes that are due. A lease expires after limit, or after own if a leader granted it to itself.
+func (r *leaseTracker) plan(v *fsm.View, now time.Time, limit, own time.Duration) fsm.SetServing {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var op fsm.SetServing
-	if r.since.IsZero() {
+	if r.leadingSince.IsZero() {
 		return op
 	}
-	r.meet(v, now)
-	r.excuse(v, now)
-	r.next = now.Add(never)
+	r.updateNodes(v, now)
+	r.updateExempt(v, now)
+	r.nextExpiry = now.Add(never)
 	alive := map[string]bool{}
-	for node := range r.known {
+	for node := range r.firstSeen {
 		end := r.expiry(node, limit+extraWait(v, node), own)
 		alive[node] = !r.resigned[node] && (r.exempt[node] || !now.After(end))
-		if alive[node] && !r.exempt[node] && end.Before(r.next) {
-			r.next = end
+		if alive[node] && !r.exempt[node] && end.Before(r.nextExpiry) {
+			r.nextExpiry = end
 		}
 	}
 	dead := func(node string) bool { return !alive[node] }
@@ -202,66 +199,64 @@ func (r *roll) serving(v *fsm.View, now time.Time, limit, own time.Duration) fsm
 		}
 	}
 	for _, node := range v.Distribution.Out {
-		if r.known[node].IsZero() || !dead(node) && now.Sub(r.heard[node]) <= limit {
+		if r.firstSeen[node].IsZero() || !dead(node) && now.Sub(r.renewedAt[node]) <= limit {
 			op.In = append(op.In, node)
 		}
 	}
 	op.Assign = assignments(v, dead)
 	if len(op.Out)+len(op.In)+len(op.Assign) > 0 {
-		r.next = now // the commit may fail
+		r.nextExpiry = now // the commit may fail
 	}
 	return op
 }
 
-// expiry returns the time after which a node that stays silent has no lease.
-func (r *roll) expiry(node string, limit, own time.Duration) time.Time {
-	last := latest(r.heard[node], r.bound[node])
-	if node == r.former {
-		return latest(r.since.Add(own), latest(r.formerSince, last).Add(limit))
+// expiry returns when a node's lease expires unless it is renewed.
+func (r *leaseTracker) expiry(node string, limit, own time.Duration) time.Time {
+	last := latest(r.renewedAt[node], r.neededSince[node])
+	if node == r.formerLeader {
+		return latest(r.leadingSince.Add(own), latest(r.formerSince, last).Add(limit))
 	}
-	return latest(r.since, r.known[node], last).Add(limit)
+	return latest(r.leadingSince, r.firstSeen[node], last).Add(limit)
 }
 
-// excuse notes which nodes need no lease. One that needs it again gets a full period to ask.
-func (r *roll) excuse(v *fsm.View, now time.Time) {
+// updateExempt records which nodes need no lease. A node that needs one again gets a full period to request it.
+func (r *leaseTracker) updateExempt(v *fsm.View, now time.Time) {
 	holders := leaseholders(v)
-	for node := range r.known {
+	for node := range r.firstSeen {
 		if r.exempt[node] && holders[node] {
-			r.bound[node] = now
+			r.neededSince[node] = now
 		}
 		r.exempt[node] = !holders[node]
 	}
 }
 
-// meet notes who is in the group, and since when this leader knows it. Of
-// who left it takes note like of any other that is not heard of: it may be
-// pushing still.
-func (r *roll) meet(v *fsm.View, now time.Time) {
+// updateNodes tracks the nodes that are in the cluster. A removed node stays tracked while it has apps, because it may
+// still be pushing until its lease expires.
+func (r *leaseTracker) updateNodes(v *fsm.View, now time.Time) {
 	here := map[string]bool{}
 	for _, s := range v.Servers {
 		here[s.ID] = true
-		if r.known[s.ID].IsZero() {
-			r.known[s.ID] = now
+		if r.firstSeen[s.ID].IsZero() {
+			r.firstSeen[s.ID] = now
 		}
 	}
 	for _, a := range v.Apps {
-		if a.Node != "" && !here[a.Node] && r.known[a.Node].IsZero() {
-			r.known[a.Node] = now
+		if a.Node != "" && !here[a.Node] && r.firstSeen[a.Node].IsZero() {
+			r.firstSeen[a.Node] = now
 		}
 	}
-	for node := range r.known {
+	for node := range r.firstSeen {
 		if !here[node] && !slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Node == node }) {
-			delete(r.known, node)
-			delete(r.heard, node)
+			delete(r.firstSeen, node)
+			delete(r.renewedAt, node)
 			delete(r.resigned, node)
 			delete(r.exempt, node)
-			delete(r.bound, node)
+			delete(r.neededSince, node)
 		}
 	}
 }
 
-// assignments gives the apps of the dead to the living, each to its home, or
-// else to the voter that has fewest.
+// assignments moves each app of a dead node to its home node, or else to the live voter with the fewest apps.
 func assignments(v *fsm.View, dead func(string) bool) []fsm.Assignment {
 	var orphans []fsm.App
 	load := map[string]int{}
@@ -270,7 +265,7 @@ func assignments(v *fsm.View, dead func(string) bool) []fsm.Assignment {
 			orphans = append(orphans, a)
 		}
 	}
-	nodes := willing(v, dead)
+	nodes := candidates(v, dead)
 	if len(orphans) == 0 || len(nodes) == 0 {
 		return nil
 	}
@@ -287,9 +282,8 @@ func assignments(v *fsm.View, dead func(string) bool) []fsm.Assignment {
 	return out
 }
 
-// willing are the living nodes with a listener for apps or, if no node has
-// one, all.
-func willing(v *fsm.View, dead func(string) bool) []string {
+// candidates returns the live nodes that have a route manager listener, or all live nodes if none has one.
+func candidates(v *fsm.View, dead func(string) bool) []string {
 	var all, listening []string
 	for _, s := range v.Servers {
 		if dead(s.ID) {

@@ -11,9 +11,7 @@ import (
 	"floe/scripts/floetest/memnet"
 )
 
-// The leader's rule, without a network.
-// A member that was removed and joins again replays its past: nothing is pushed of it
-// by a lease from before.
+// A removed node that rejoins replays the log. Its earlier lease must not let it push those old tables.
 func TestLeaseCoversNoOlderCopy(t *testing.T) {
 	var l lease
 	soon := time.Now().Add(time.Hour)
@@ -60,22 +58,22 @@ func TestServing(t *testing.T) {
 		"resigned":                {time.Second, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, nil, "n1", "out [n1] in [] a>n2"},
 		"nobody with a listener":  {time.Hour, map[string]time.Duration{"n3": 1}, nil, "", "out [n1 n2] in [] a>n3 c>n3"},
 	} {
-		r := newRoll()
+		r := newLeaseTracker()
 		for n, at := range known {
-			r.known[n] = at
+			r.firstSeen[n] = at
 		}
 		if test.since > 0 {
-			r.since = ago(test.since)
+			r.leadingSince = ago(test.since)
 		}
 		for n, d := range test.heard {
-			r.heard[n] = ago(d)
+			r.renewedAt[n] = ago(d)
 		}
 		if test.quits != "" {
-			r.resign(test.quits)
+			r.recordResignation(test.quits)
 		}
 		view := *v
 		view.Distribution.Out = test.out
-		op := r.serving(&view, now, limit, limit/2)
+		op := r.plan(&view, now, limit, limit/2)
 		got := fmt.Sprintf("out %v in %v", op.Out, op.In)
 		for _, a := range op.Assign {
 			got += " " + a.Name + ">" + a.Node
@@ -86,14 +84,14 @@ func TestServing(t *testing.T) {
 	}
 }
 
-// Who led before is waited for as long as its own lease lasts, unless it may have another one.
+// The new leader waits only for the previous leader's short lease, unless that node may also hold a regular one.
 func TestFormerLeaderIsOutSooner(t *testing.T) { memnet.Test(t, testFormerLeaderIsOutSooner) }
 
 func testFormerLeaderIsOutSooner(t *testing.T) {
 	const limit, own = 10 * time.Second, 5 * time.Second
 	v := &fsm.View{Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
 	for name, test := range map[string]struct {
-		leaders []string // a second each, before n1
+		leaders []string // the leaders before n1, for one second each
 		heard   bool
 		after   time.Duration
 	}{
@@ -104,22 +102,22 @@ func testFormerLeaderIsOutSooner(t *testing.T) {
 		"this one led since": {[]string{"n2", "n1", ""}, false, limit},
 		"it asked this one":  {[]string{"n2", "n2", ""}, true, limit},
 	} {
-		r, now := newRoll(), time.Now()
+		r, now := newLeaseTracker(), time.Now()
 		for _, leader := range append(test.leaders, "n1") {
 			now = now.Add(time.Second)
-			r.sees(leader, "n1", now)
-			r.leads(leader == "n1", now)
+			r.observeLeader(leader, "n1", now)
+			r.setLeading(leader == "n1", now)
 		}
 		if test.heard {
-			r.hear("n2", now)
+			r.recordRenewal("n2", now)
 		}
 		for _, d := range []time.Duration{0, test.after, test.after + 1} {
-			if out := r.serving(v, now.Add(d), limit, own).Out; slices.Contains(out, "n2") != (d > test.after) {
+			if out := r.plan(v, now.Add(d), limit, own).Out; slices.Contains(out, "n2") != (d > test.after) {
 				t.Errorf("%s: out after %v: %v", name, d, out)
 			}
 		}
 	}
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
 	eventually(t, "the leader has a lease", m.lease.valid)
@@ -128,21 +126,20 @@ func testFormerLeaderIsOutSooner(t *testing.T) {
 	}
 }
 
-// A leader gives no lease that it is not sure of.
 func TestLeasesOfNoLeader(t *testing.T) { memnet.Test(t, testLeasesOfNoLeader) }
 
 func testLeasesOfNoLeader(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.setCut(true)
-	if _, err := m.renewed(context.Background(), "n1", nil); err == nil {
+	if _, err := m.handleRenew(context.Background(), "n1", nil); err == nil {
 		t.Error("a lease without leading")
 	}
 	g.setCut(false)
-	if _, err := m.renewed(context.Background(), "stranger", nil); err == nil {
+	if _, err := m.handleRenew(context.Background(), "stranger", nil); err == nil {
 		t.Error("a lease for who is not in the group")
 	}
-	if b, err := m.renewed(context.Background(), "n1", nil); err != nil || len(b) != 8 {
+	if b, err := m.handleRenew(context.Background(), "n1", nil); err != nil || len(b) != 8 {
 		t.Errorf("%v, %v", b, err)
 	}
 }

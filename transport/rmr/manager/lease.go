@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// Methods that nodes call at each other.
+// Methods that nodes call on each other.
 const (
-	renewMethod  = "rtg.renew"  // at the leader: I live; answered with an index
-	resignMethod = "rtg.resign" // at the leader: I push nothing any more
-	againMethod  = "rtg.again"  // at the node that serves an app: push it everything
-	appsMethod   = "rtg.apps"   // what apps were sent
+	renewMethod  = "rtg.renew"  // to the leader: renew my lease; returns the leader's applied index
+	resignMethod = "rtg.resign" // to the leader: I have stopped pushing
+	resendMethod = "rtg.again"  // to an app's node: send the app the full table
+	appsMethod   = "rtg.apps"   // to any node: return the status of your apps
 )
 
-// lease is until when this node may push unasked.
+// lease is this node's permission to push unsolicited tables.
 type lease struct {
-	mu      sync.Mutex
-	until   time.Time
-	from    uint64 // index that this node's copy had when it began
-	reached uint64 // and when it was renewed last
-	refused bool   // this node wants none
+	mu           sync.Mutex
+	until        time.Time
+	startIndex   uint64 // the leader's applied index when the lease began
+	renewedIndex uint64 // the leader's applied index at the last renewal
+	declined     bool   // this node is draining or stopping
 }
 
 func (l *lease) valid() bool {
@@ -32,56 +32,56 @@ func (l *lease) valid() bool {
 	return time.Now().Before(l.until)
 }
 
-// left returns how long the lease lasts; it is over if that is not positive.
+// left returns the remaining time, which is zero or negative if the lease has expired.
 func (l *lease) left() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Until(l.until)
 }
 
-// covers tells whether there is a lease, and neither the copy nor what was made of it is
-// older than the lease knew them: a member that was removed and is back replays its past.
+// covers reports whether the lease is valid and both the local replica and the edition have caught up with it. They can
+// be behind on a node that was removed, has rejoined and is replaying the log.
 func (l *lease) covers(index, followed uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Now().Before(l.until) && index >= l.reached && followed >= l.from
+	return time.Now().Before(l.until) && index >= l.renewedIndex && followed >= l.startIndex
 }
 
-// drop ends the lease; the next one begins anew.
+// drop invalidates the lease. The next renewal starts a new one.
 func (l *lease) drop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.until = time.Time{}
 }
 
-// began returns the index at which the lease began.
-func (l *lease) began() uint64 {
+// start returns the index at which the lease began.
+func (l *lease) start() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.from
+	return l.startIndex
 }
 
-// extend returns whether there was no lease and now there is one. index is the
-// leader's, which this node's copy has reached.
+// extend renews the lease at the leader's applied index, which the local replica must have reached. It reports whether
+// the lease changed from expired to valid.
 func (l *lease) extend(until time.Time, index uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	had := time.Now().Before(l.until)
-	if !had || index < l.from {
-		l.from = index
+	if !had || index < l.startIndex {
+		l.startIndex = index
 	}
-	l.reached = index
-	if until.After(l.until) && !l.refused {
+	l.renewedIndex = index
+	if until.After(l.until) && !l.declined {
 		l.until = until
 	}
 	return !had && time.Now().Before(l.until)
 }
 
-// refuse ends the lease and takes no further one, until that is taken back.
-func (l *lease) refuse(yes bool) {
+// decline(true) invalidates the lease and ignores renewals until decline(false).
+func (l *lease) decline(yes bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.refused = yes; yes {
+	if l.declined = yes; yes {
 		l.until = time.Time{}
 	}
 }
@@ -89,16 +89,16 @@ func (l *lease) refuse(yes bool) {
 func (l *lease) wanted() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.refused
+	return !l.declined
 }
 
 var errNoLeader = errors.New("no leader is known")
 
-// keepLease renews the lease whenever this node needs one, until ctx ends.
+// keepLease renews the lease whenever this node needs one, until ctx is done.
 func (m *Manager) keepLease(ctx context.Context) {
 	for ctx.Err() == nil {
 		if !m.leased.Load() || !m.lease.wanted() {
-			waitFor(ctx, m.leaseNews, never)
+			waitFor(ctx, m.leaseWake, never)
 			continue
 		}
 		asked := time.Now()
@@ -114,7 +114,7 @@ func (m *Manager) keepLease(ctx context.Context) {
 	}
 }
 
-// leaseFrom returns how long a lease lasts that this node has from a leader.
+// leaseFrom returns the duration of a lease that leader grants to this node.
 func (m *Manager) leaseFrom(leader string) time.Duration {
 	if leader == m.node {
 		return m.cfg.ownLease()
@@ -122,9 +122,8 @@ func (m *Manager) leaseFrom(leader string) time.Duration {
 	return m.cfg.Lease + extraLease(m.cfg.Group.View(), m.node)
 }
 
-// renew asks the leader. The lease runs from before the question; it counts
-// once this node's own copy is as far as the leader was, so that no app is
-// pushed to that was given to another node before.
+// renew requests a lease from the leader. The lease counts from before the request. It takes effect only when the local
+// replica has caught up with the leader, so that this node never pushes to an app that was already reassigned.
 func (m *Manager) renew(ctx context.Context, asked time.Time) error {
 	leader := m.cfg.Group.LeaderID()
 	if leader == "" {
@@ -149,7 +148,7 @@ func (m *Manager) renew(ctx context.Context, asked time.Time) error {
 	return nil
 }
 
-// reach waits until this node's copy has an index.
+// waitForIndex waits until the local replica has applied index.
 func (m *Manager) reach(ctx context.Context, index uint64) error {
 	for {
 		changed := m.cfg.Group.Changed()

@@ -2,17 +2,17 @@ package manager
 
 import "net"
 
-// Serve accepts connections of apps until Shutdown, which closes the
-// listener; it then returns nil. Several listeners may be served.
+// Serve accepts connections from apps until Shutdown closes l, and then returns nil. It may be called for several
+// listeners.
 func (m *Manager) Serve(l net.Listener) error {
-	if !m.listen(l) {
+	if !m.addListener(l) {
 		return l.Close()
 	}
 	_ = m.gate.Serve(m.ctx.Done(), l.Accept, m.accept) // fails only once l is closed
 	return nil
 }
 
-func (m *Manager) listen(l net.Listener) bool {
+func (m *Manager) addListener(l net.Listener) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
@@ -25,14 +25,14 @@ func (m *Manager) listen(l net.Listener) bool {
 func (m *Manager) accept(nc net.Conn) {
 	c := newConn(m, nc)
 	c.accepted = true
-	if !m.take(c) {
+	if !m.addConn(c) {
 		m.gate.Release(nc)
 		_ = nc.Close()
 	}
 }
 
-// take begins to read a connection, unless the manager is shut down.
-func (m *Manager) take(c *conn) bool {
+// addConn starts to read from c. It returns false if the manager has stopped.
+func (m *Manager) addConn(c *conn) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
@@ -43,7 +43,7 @@ func (m *Manager) take(c *conn) bool {
 	return true
 }
 
-func (m *Manager) drop(c *conn) {
+func (m *Manager) removeConn(c *conn) {
 	_ = c.nc.Close()
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -27,8 +27,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m, leftover.Options()...) }
 
 const patience = 30 * time.Second
 
-// group is a cluster of one node without Raft.
-type group struct {
+// fakeNode implements Group as a one-node cluster without Raft.
+type fakeNode struct {
 	*fsm.State
 	mu      sync.Mutex
 	methods map[string]func(context.Context, string, []byte) ([]byte, error)
@@ -38,8 +38,8 @@ type group struct {
 	ops     map[string]int // by type
 }
 
-func newGroup(t testing.TB) *group {
-	g := &group{State: fsm.New(fsm.Config{}), methods: map[string]func(context.Context, string, []byte) ([]byte, error){}, leads: make(chan struct{}), ops: map[string]int{}}
+func newFakeNode(t testing.TB) *fakeNode {
+	g := &fakeNode{State: fsm.New(fsm.Config{}), methods: map[string]func(context.Context, string, []byte) ([]byte, error){}, leads: make(chan struct{}), ops: map[string]int{}}
 	g.must(t, fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	g.StoreConfiguration(g.View().Index+1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}}})
 	return g
@@ -47,28 +47,28 @@ func newGroup(t testing.TB) *group {
 
 var errCut = errors.New("no quorum")
 
-func (g *group) ID() string     { return "n1" }
-func (g *group) IsLeader() bool { return !g.isCut() }
-func (g *group) LeaderChanged() <-chan struct{} {
+func (g *fakeNode) ID() string     { return "n1" }
+func (g *fakeNode) IsLeader() bool { return !g.isCut() }
+func (g *fakeNode) LeaderChanged() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.leads
 }
 
-func (g *group) LeaderID() string {
+func (g *fakeNode) LeaderID() string {
 	if g.isCut() {
 		return ""
 	}
 	return "n1"
 }
 
-func (g *group) isCut() bool {
+func (g *fakeNode) isCut() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.cut
 }
 
-func (g *group) setCut(cut bool) {
+func (g *fakeNode) setCut(cut bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.cut = cut
@@ -76,14 +76,14 @@ func (g *group) setCut(cut bool) {
 	g.leads = make(chan struct{})
 }
 
-func (g *group) Read(context.Context) (*fsm.View, error) {
+func (g *fakeNode) Read(context.Context) (*fsm.View, error) {
 	if g.isCut() {
 		return nil, errCut
 	}
 	return g.View(), nil
 }
 
-func (g *group) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
+func (g *fakeNode) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
 	if g.isCut() {
 		return fsm.Result{}, errCut
 	}
@@ -91,7 +91,7 @@ func (g *group) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, err
 }
 
 // apply applies an op as if it came from elsewhere.
-func (g *group) apply(op fsm.Op) (fsm.Result, error) {
+func (g *fakeNode) apply(op fsm.Op) (fsm.Result, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.ops[fmt.Sprintf("%T", op)]++
@@ -109,13 +109,13 @@ func (g *group) apply(op fsm.Op) (fsm.Result, error) {
 }
 
 // others has entries of others come before the next.
-func (g *group) others(n uint64) {
+func (g *fakeNode) others(n uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.skip = n
 }
 
-func (g *group) must(t testing.TB, ops ...fsm.Op) {
+func (g *fakeNode) must(t testing.TB, ops ...fsm.Op) {
 	t.Helper()
 	for _, op := range ops {
 		if _, err := g.apply(op); err != nil {
@@ -124,19 +124,19 @@ func (g *group) must(t testing.TB, ops ...fsm.Op) {
 	}
 }
 
-func (g *group) proposed(op fsm.Op) int {
+func (g *fakeNode) proposed(op fsm.Op) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.ops[fmt.Sprintf("%T", op)]
 }
 
-func (g *group) Handle(name string, h func(context.Context, string, []byte) ([]byte, error)) {
+func (g *fakeNode) Handle(name string, h func(context.Context, string, []byte) ([]byte, error)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.methods[name] = h
 }
 
-func (g *group) Call(ctx context.Context, node, name string, body []byte) ([]byte, error) {
+func (g *fakeNode) Call(ctx context.Context, node, name string, body []byte) ([]byte, error) {
 	g.mu.Lock()
 	h := g.methods[name]
 	g.mu.Unlock()
@@ -146,14 +146,13 @@ func (g *group) Call(ctx context.Context, node, name string, body []byte) ([]byt
 	return h(ctx, "n1", body)
 }
 
-// load changes the routes by a text.
-func (g *group) load(t testing.TB, lines ...string) {
+// load commits a route table or update; see change.
+func (g *fakeNode) load(t testing.TB, lines ...string) {
 	t.Helper()
 	g.must(t, change(t, lines...))
 }
 
-// change is a full table with the map records given, or an update if the first line
-// opens one.
+// change returns an update if the first line starts one, and otherwise a full table of the given records.
 func change(t testing.TB, lines ...string) fsm.ChangeRoutes {
 	t.Helper()
 	text := strings.Join(lines, "\n") + "\n"
@@ -169,27 +168,28 @@ func change(t testing.TB, lines ...string) fsm.ChangeRoutes {
 	return fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(p.Update)}
 }
 
-// member makes a node known, with its listeners.
+// member returns the op that adds a node with the given listeners.
 func member(id string, listeners map[string][]string) fsm.SetMember {
 	return fsm.SetMember{Member: fsm.Member{ID: id, Incarnation: 1, Addresses: listeners, Supports: fsm.ProgramVersion}}
 }
 
-// served is a manager at work on a free port.
-type served struct {
+// testManager is a running Manager that listens on a free port.
+type testManager struct {
 	*Manager
 	address string
 	stopRun context.CancelFunc
 	ran     chan struct{}
 }
 
-func serve(t testing.TB, g Group, change ...func(*Config)) *served {
+func serve(t testing.TB, g Group, change ...func(*Config)) *testManager {
 	t.Helper()
 	return serveOn(t, g, "127.0.0.1:0", change...)
 }
 
-func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *served {
+func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *testManager {
 	t.Helper()
-	cfg := Config{Group: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback} // no pause of the machine ends it, or has a leader take who is not there for dead
+	// The lease is long, so that a slow machine neither lets it expire nor marks a test's absent nodes as dead.
+	cfg := Config{Group: g, Lease: time.Minute, DeltaTimeout: time.Minute, Dial: dialLoopback}
 	if n := memnet.Of(t); n != nil {
 		cfg.Dial, cfg.sendQueue = n.DialContext, memoryQueue{}
 	}
@@ -198,7 +198,7 @@ func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *se
 	}
 	l := memnet.ListenAt(t, address)
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &served{Manager: New(cfg), address: l.Addr().String(), stopRun: cancel, ran: make(chan struct{})}
+	s := &testManager{Manager: New(cfg), address: l.Addr().String(), stopRun: cancel, ran: make(chan struct{})}
 	go func() { defer close(s.ran); s.Run(ctx) }()
 	ended := make(chan error, 1)
 	var counts socket.Peers // as in a node
@@ -239,15 +239,15 @@ func dialLoopback(ctx context.Context, network, address string) (net.Conn, error
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-// caughtUp waits until requests are answered from the current state.
-func (s *served) caughtUp(t testing.TB) {
+// caughtUp waits until the edition reflects the current state.
+func (s *testManager) caughtUp(t testing.TB) {
 	t.Helper()
 	index := s.cfg.Group.View().Index
-	eventually(t, "the manager has caught up", func() bool { return s.followed.Load() >= index })
+	eventually(t, "the manager has caught up", func() bool { return s.editionIndex.Load() >= index })
 }
 
-// allTaken reports whether TCP has acknowledged everything that was sent.
-func (s *served) allTaken() bool {
+// sendQueuesEmpty reports whether TCP has acknowledged everything that was sent.
+func (s *testManager) sendQueuesEmpty() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
@@ -258,24 +258,25 @@ func (s *served) allTaken() bool {
 	return true
 }
 
-// halt ends it without a word to the leader.
-func (s *served) halt() {
+// halt stops the manager without notifying the leader.
+func (s *testManager) halt() {
 	s.stopRun()
 	<-s.ran
 	s.stop()
 }
 
-func soon(t testing.TB) context.Context {
+func testContext(t testing.TB) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// start starts a simulated app that asks at an address.
+// start starts a simulated app that requests its table from manager.
 func start(t testing.TB, manager string, change ...func(*rmrapp.Config)) *rmrapp.App {
 	t.Helper()
-	cfg := rmrapp.Config{RouteManager: manager, Every: 200 * time.Millisecond, Forgiving: true} // a node may be killed before it has read an acknowledgement
+	// Forgiving, because a node may be killed before it has read an acknowledgement.
+	cfg := rmrapp.Config{RouteManager: manager, Every: 200 * time.Millisecond, Forgiving: true}
 	if n := memnet.Of(t); n != nil {
 		cfg.Network = n
 	}
@@ -292,18 +293,18 @@ func start(t testing.TB, manager string, change ...func(*rmrapp.Config)) *rmrapp
 
 func wait(t testing.TB, a *rmrapp.App, what string, ok func(*rmrapp.App) bool) {
 	t.Helper()
-	if err := a.Wait(soon(t), what, ok); err != nil {
+	if err := a.Wait(testContext(t), what, ok); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// routed waits until messages of a type go to that endpoint; "" for nowhere.
+// routed waits until the app routes mtype to endpoint, which is "" for no route.
 func routed(t testing.TB, a *rmrapp.App, mtype int32, endpoint string) {
 	t.Helper()
-	wait(t, a, fmt.Sprintf("sends %d to %q", mtype, endpoint), func(a *rmrapp.App) bool { return goes(a, mtype) == endpoint })
+	wait(t, a, fmt.Sprintf("sends %d to %q", mtype, endpoint), func(a *rmrapp.App) bool { return routeOf(a, mtype) == endpoint })
 }
 
-func goes(a *rmrapp.App, mtype int32) string {
+func routeOf(a *rmrapp.App, mtype int32) string {
 	var groups []string
 	for _, g := range a.Lookup(mtype, -1, "") {
 		groups = append(groups, strings.Join(g, ","))
@@ -320,7 +321,7 @@ func noFaults(t testing.TB, apps ...*rmrapp.App) {
 
 var eventually = poll.Until
 
-// kindOf returns how the newest table was begun.
+// kindOf returns the kind of the last table that the app received.
 func kindOf(a *rmrapp.App) routing.Kind {
 	e, _ := a.Last()
 	return e.Kind

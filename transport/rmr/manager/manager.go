@@ -14,35 +14,34 @@ import (
 	"floe/transport/internal/listen"
 )
 
-// Manager is the Route Manager of one node. Its methods are safe for
-// concurrent use.
+// Manager is the route manager of one node. It is safe for concurrent use.
 type Manager struct {
-	cfg      Config
-	node     string
-	log      hclog.Logger
-	complain *listen.Log[string] // by app
-	gate     *listen.Gate
-	buckets  *buckets
-	lease    lease
-	roll     *roll
-	acks     acks
-	contents contents
-	encoders chan struct{}
-	edition  atomic.Pointer[edition] // nil: there is no table yet
-	followed atomic.Uint64           // index that the edition is made of
-	counter  atomic.Uint64           // of encoded texts
-	counts   counts
+	cfg          Config
+	node         string
+	log          hclog.Logger
+	warnings     *listen.Log[string] // rate-limited per app
+	gate         *listen.Gate
+	limiters     *rateLimiters
+	lease        lease
+	tracker      *leaseTracker
+	acks         ackQueue
+	cache        contentCache
+	encoders     chan struct{}
+	edition      atomic.Pointer[edition] // nil until there is a table
+	editionIndex atomic.Uint64           // log index of the view that edition was built from
+	counter      atomic.Uint64           // of encoded texts
+	counters     counters
 
-	leased    atomic.Bool // this node is one of the leaseholders
-	leaseNews wake.Signal // for keepLease
-	rollNews  wake.Signal // for lead
+	leased      atomic.Bool // this node is one of the leaseholders
+	leaseWake   wake.Signal // wakes keepLease
+	trackerWake wake.Signal // wakes watchLeases
 
 	addresses   atomic.Pointer[addressBook]
-	leftPending []string                  // files of an earlier process
-	storing     chan struct{}             // full while a registration is written
-	storedAt    atomic.Pointer[time.Time] // when the last write ended
+	leftPending []string                  // registration files left by an earlier process
+	storing     chan struct{}             // semaphore for writing a registration file
+	storedAt    atomic.Pointer[time.Time] // when the last such write finished
 
-	ctx    context.Context // of sessions; ends at Shutdown
+	ctx    context.Context // canceled by Shutdown
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
@@ -51,41 +50,40 @@ type Manager struct {
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}
 	sessions  map[string]*session
-	telling   map[string]bool
+	resending map[string]bool
 }
 
-// New makes a Manager and has it answer the calls of other nodes. Call Run
-// and Serve to have it work, and Shutdown at the end in any case.
+// New returns a Manager and registers its handlers for calls from other nodes. Start it with Run and Serve, and always
+// call Shutdown.
 func New(cfg Config) *Manager {
-	cfg = cfg.filled()
+	cfg = cfg.withDefaults()
 	m := &Manager{
-		cfg: cfg, node: cfg.Group.ID(), log: cfg.Log, complain: &listen.Log[string]{Logger: cfg.Log},
-		gate:    listen.NewGate(cfg.Connections, listen.PerAddress, cfg.Log),
-		buckets: &buckets{rate: cfg.Rate}, roll: newRoll(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		cfg: cfg, node: cfg.Group.ID(), log: cfg.Log, warnings: &listen.Log[string]{Logger: cfg.Log},
+		gate:     listen.NewGate(cfg.Connections, listen.PerAddress, cfg.Log),
+		limiters: &rateLimiters{rate: cfg.Rate}, tracker: newLeaseTracker(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
-		sessions: map[string]*session{}, telling: map[string]bool{},
+		sessions: map[string]*session{}, resending: map[string]bool{},
 		storing:   make(chan struct{}, 1),
-		leaseNews: wake.NewSignal(), rollNews: wake.NewSignal(), acks: acks{noted: wake.NewSignal()},
+		leaseWake: wake.NewSignal(), trackerWake: wake.NewSignal(), acks: ackQueue{added: wake.NewSignal()},
 	}
 	m.addresses.Store(&addressBook{})
 	m.leftPending = m.listPending()
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	cfg.Group.Handle(renewMethod, m.renewed)
-	cfg.Group.Handle(resignMethod, m.resignedNow)
-	cfg.Group.Handle(againMethod, m.again)
-	cfg.Group.Handle(appsMethod, m.tellApps)
+	cfg.Group.Handle(renewMethod, m.handleRenew)
+	cfg.Group.Handle(resignMethod, m.handleResign)
+	cfg.Group.Handle(resendMethod, m.handleResend)
+	cfg.Group.Handle(appsMethod, m.handleApps)
 	return m
 }
 
-// Run follows the state, keeps the lease and, on the leader, watches the
-// other nodes, until ctx ends. It has to run on every node, also on one
-// without a listener: the leader takes a node that does not renew its lease for dead.
+// Run follows the state, renews the lease and, on the leader, watches the other nodes, until ctx is done. It must run
+// on every node, even without a listener, because the leader considers a node dead if it does not renew its lease.
 func (m *Manager) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
 	var ended []chan struct{}
-	for _, work := range []func(context.Context){m.follow, m.keepLease, m.lead, m.commitAcks, m.resumePending} {
+	for _, work := range []func(context.Context){m.follow, m.keepLease, m.watchLeases, m.commitAcks, m.resumePending} {
 		done := make(chan struct{})
 		if m.spawn(func() { defer close(done); work(ctx) }) {
 			ended = append(ended, done)
@@ -96,37 +94,35 @@ func (m *Manager) Run(ctx context.Context) {
 	}
 }
 
-// resignTime is how long Shutdown tries to tell the leader.
-const resignTime = time.Second
+// resignTimeout limits how long Shutdown waits for acknowledgements, and then for the leader.
+const resignTimeout = time.Second
 
-// Shutdown closes the listeners, ends what runs (tables under way are waited
-// for a moment: a program whose acknowledgement finds its connection closed never
-// sends another one), and tells the leader, who then gives the apps to other
-// nodes at once. Call it before the group stops. It returns when all is
-// done, at the latest a few seconds after ctx ends.
+// Shutdown closes the listeners, stops all sessions and notifies the leader, which reassigns the apps at once. It waits
+// briefly for tables in flight, because an app that finds its connection closed never acknowledges again. Call it
+// before the cluster node stops. It returns at most a few seconds after ctx is done.
 func (m *Manager) Shutdown(ctx context.Context) {
 	m.stop()
 	m.resign(ctx)
 }
 
-// Drain has other nodes serve the apps of this one, which pushes nothing more
-// unasked; it goes on answering those that ask. undo lets it serve again.
+// Drain moves this node's apps to other nodes and stops unsolicited pushes. The node still responds to requests. If
+// undo is set, the node serves apps again.
 func (m *Manager) Drain(ctx context.Context, undo bool) {
-	m.lease.refuse(!undo)
-	m.leaseNews.Notify()
+	m.lease.decline(!undo)
+	m.leaseWake.Notify()
 	if !undo {
 		m.resign(ctx)
 		return
 	}
-	// Else the leader would give away who asks here until the next renewal.
+	// Renew now, or the leader would reassign the apps that register here before the next renewal.
 	if err := m.renew(ctx, time.Now()); err != nil {
 		m.log.Debug("could not tell the leader that this node serves apps again", "error", err)
 	}
 }
 
-// resign tells the leader that this node pushes nothing unasked any more.
+// resign tells the leader that this node has stopped its unsolicited pushes.
 func (m *Manager) resign(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, resignTime)
+	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
 	defer cancel()
 	if leader := m.cfg.Group.LeaderID(); leader != "" {
 		if _, err := m.cfg.Group.Call(ctx, leader, resignMethod, nil); err != nil {
@@ -135,7 +131,7 @@ func (m *Manager) resign(ctx context.Context) {
 	}
 }
 
-// stop ends everything but the answers to other nodes.
+// stop stops everything except the handlers for calls from other nodes.
 func (m *Manager) stop() {
 	m.mu.Lock()
 	m.closed = true
@@ -151,7 +147,7 @@ func (m *Manager) stop() {
 	for _, s := range sessions {
 		<-s.done
 	}
-	m.lease.refuse(true)
+	m.lease.decline(true)
 	m.mu.Lock()
 	for c := range m.conns {
 		_ = c.nc.Close()
@@ -160,7 +156,7 @@ func (m *Manager) stop() {
 	m.wg.Wait()
 }
 
-// spawn runs f as a goroutine that stop waits for, unless it is too late.
+// spawn runs f in a goroutine that stop waits for. It returns false if the manager has stopped.
 func (m *Manager) spawn(f func()) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -171,9 +167,9 @@ func (m *Manager) spawn(f func()) bool {
 	return true
 }
 
-// post hands a request to the session of an app, which is made if there is
-// none; nil makes it only. It returns false if there are too many.
-func (m *Manager) post(name string, a *ask) bool {
+// post starts the app's session if there is none, and passes it the request unless that is nil. It returns false if
+// there are too many sessions or the manager has stopped.
+func (m *Manager) post(name string, a *tableRequest) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
@@ -192,15 +188,15 @@ func (m *Manager) post(name string, a *ask) bool {
 		return true
 	}
 	select {
-	case <-s.asks: // of two the later counts
+	case <-s.asks: // the newer request replaces it
 	default:
 	}
 	s.asks <- a
 	return true
 }
 
-// leave takes a session out, unless a request came for it.
-func (m *Manager) leave(s *session) bool {
+// removeSession removes a session, unless a request is waiting for it.
+func (m *Manager) removeSession(s *session) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(s.asks) > 0 && !m.closed {

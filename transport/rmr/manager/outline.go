@@ -7,24 +7,24 @@ import (
 	"floe/routing"
 )
 
-// Listeners of nodes, as fsm.Member.Addresses has them.
+// Names of listeners in fsm.Member.Addresses.
 const (
-	Listener      = "rtg"        // where apps ask for tables
-	relayListener = "rmr"        // takes messages that floe routes
-	topicListener = "rmr-topics" // takes messages for topics
+	Listener      = "rtg"        // accepts table requests
+	relayListener = "rmr"        // accepts messages that floe routes
+	topicListener = "rmr-topics" // accepts messages for topics
 )
 
-// outline says how groups are written: with relays and topics in place, and
-// without the dead.
-type outline struct {
+// rewriter adapts the endpoint groups of route entries for apps: it substitutes node addresses for relayed types and
+// topics, and removes dead endpoints.
+type rewriter struct {
 	relay  fsm.Relay
 	relays []string // see addresses
 	topics []string
 	dead   []string // sorted
 }
 
-func newOutline(v *fsm.View, node string) *outline {
-	return &outline{
+func newRewriter(v *fsm.View, node string) *rewriter {
+	return &rewriter{
 		relay:  v.Distribution.Relay,
 		relays: addresses(v, node, relayListener),
 		topics: addresses(v, node, topicListener),
@@ -32,8 +32,8 @@ func newOutline(v *fsm.View, node string) *outline {
 	}
 }
 
-// addresses returns where the apps of a node find a listener, the node's own first.
-// A non-voter names only itself, so that messages stay on its host.
+// addresses returns the listener addresses to put in the tables that node sends, its own first. A non-voter lists only
+// itself, so that messages stay on its host.
 func addresses(v *fsm.View, node, listener string) (all []string) {
 	if own, _ := v.Member(node); own.Address(listener) != "" && !v.Distribution.IsOut(node) {
 		if all = []string{own.Address(listener)}; nonVoter(v, node) {
@@ -48,14 +48,13 @@ func addresses(v *fsm.View, node, listener string) (all []string) {
 	return all
 }
 
-func (o *outline) equal(p *outline) bool {
+func (o *rewriter) equal(p *rewriter) bool {
 	return o.relay.Equal(p.relay) && slices.Equal(o.relays, p.relays) && slices.Equal(o.topics, p.topics) && slices.Equal(o.dead, p.dead)
 }
 
-// groups returns what to write as the groups of an entry. A relay that no
-// node has a listener for is none. Of several groups of topics one is
-// written: a message that arrives there serves them all.
-func (o *outline) groups(e *routing.Entry) (groups [][]string, byMEID bool) {
+// groups returns the groups to encode for e. Relaying is ignored if no node has a relay listener. Several groups of
+// topics become one, because one message to the topic listener reaches all the topics.
+func (o *rewriter) groups(e *routing.Entry) (groups [][]string, byMEID bool) {
 	if o.relay.On(e.Key.MType) && len(o.relays) > 0 {
 		return [][]string{o.relays}, false
 	}
@@ -66,20 +65,19 @@ func (o *outline) groups(e *routing.Entry) (groups [][]string, byMEID bool) {
 	for _, g := range e.Groups {
 		switch {
 		case !hasTopic(g):
-			groups = append(groups, o.alive(g))
+			groups = append(groups, o.withoutDead(g))
 		case slices.ContainsFunc(g, isEndpoint):
-			groups = append(groups, o.alive(o.inPlace(g)))
+			groups = append(groups, o.withoutDead(o.replaceTopics(g)))
 		case !topics:
 			topics = true
-			groups = append(groups, o.topics) // an empty group is not written
+			groups = append(groups, o.topics) // the encoder omits an empty group
 		}
 	}
 	return groups, false
 }
 
-// inPlace returns a group with this node's topic listener, or that of
-// another one, where it names topics, which are left out if there is none.
-func (o *outline) inPlace(group []string) []string {
+// replaceTopics replaces each topic in group with the preferred topic listener, or removes it if there is none.
+func (o *rewriter) replaceTopics(group []string) []string {
 	var out []string
 	for _, m := range group {
 		switch {
@@ -92,8 +90,8 @@ func (o *outline) inPlace(group []string) []string {
 	return out
 }
 
-// alive returns a group without those found dead; all of it if all are.
-func (o *outline) alive(group []string) []string {
+// withoutDead removes the dead endpoints from group, unless all of them are dead.
+func (o *rewriter) withoutDead(group []string) []string {
 	if !slices.ContainsFunc(group, o.isDead) {
 		return group
 	}
@@ -104,7 +102,7 @@ func (o *outline) alive(group []string) []string {
 	return left
 }
 
-func (o *outline) isDead(endpoint string) bool {
+func (o *rewriter) isDead(endpoint string) bool {
 	_, found := slices.BinarySearch(o.dead, endpoint)
 	return found
 }

@@ -13,24 +13,24 @@ import (
 	"floe/fsm"
 )
 
-// A program that has a table never asks again, so its registration must be
-// durable before it is answered: committed, or else in Config.PendingDir.
+// An app that has a table never requests again, so its registration must be durable before the response: either
+// committed, or stored in Config.PendingDir.
 const (
 	commitWait = 500 * time.Millisecond // for the commit, before the disk is used
-	answerWait = 2 * time.Second        // for either; a failed disk must not keep programs from starting
+	answerWait = 2 * time.Second        // for either; a failed disk must not keep apps from starting
 )
 
 // pending is a registration on disk.
 type pending struct {
 	Cluster string   `json:"cluster"`
-	Since   uint64   `json:"since"` // a registration with a higher serial is a later one
+	Since   uint64   `json:"since"` // a registration with a higher serial supersedes this one
 	Name    string   `json:"name"`
 	Control []string `json:"control"`
 	Time    int64    `json:"time"`
 }
 
-// keepPending stores a registration that is not committed soon, and calls stored.
-// It deletes the file when ctx ends, unless the node is stopping.
+// keepPending stores a registration on disk unless it is committed soon, and then calls stored. It deletes the file
+// when ctx is done, unless the node is stopping.
 func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
 	if m.cfg.Group.LeaderID() != "" {
 		waitFor(ctx, nil, commitWait)
@@ -50,7 +50,7 @@ func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
 	m.storedAt.Store(&now)
 	<-m.storing
 	if err != nil {
-		m.complain.Warn("cannot store an uncommitted registration; a restart of this node would lose it", "app", p.Name, "error", err)
+		m.warnings.Warn("cannot store an uncommitted registration; a restart of this node would lose it", "app", p.Name, "error", err)
 	}
 	stored()
 	<-ctx.Done()

@@ -9,7 +9,7 @@ import (
 	"floe/fsm"
 )
 
-// maxShared is how many nodes a group in a table names at most. The library reads no more.
+// maxShared limits the nodes in one group of a table. The library ignores further endpoints.
 const maxShared = 32
 
 // nonVoter reports whether a node is in the Raft configuration without a vote.
@@ -35,8 +35,8 @@ func sharedNodes(v *fsm.View, listener string) []string {
 	return nodes[:min(len(nodes), maxShared)]
 }
 
-// leaseholders returns the nodes that must renew a lease: those whose failure would
-// affect an app, and those that are out, so that the leader notices their return.
+// leaseholders returns the nodes that must renew a lease: those whose failure would affect an app, and those that are
+// out, so that the leader notices their return.
 func leaseholders(v *fsm.View) map[string]bool {
 	nodes := holdersByRole(v)
 	for i := range v.Apps {
@@ -68,8 +68,7 @@ func needsLease(v *fsm.View, node string) bool {
 	return slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Node == node }) || holdersByRole(v)[node]
 }
 
-// homes maps a host to the non-voter that should serve its apps. A host with a
-// voter or with several nodes has none.
+// homes maps a host to the non-voter that should serve its apps. A host with a voter or with several nodes has none.
 type homes map[string]string
 
 func newHomes(v *fsm.View) homes {
@@ -113,7 +112,7 @@ func (s *session) sendHome() {
 	s.m.spawn(func() { s.m.handOver(a, home) })
 }
 
-// handOver proposes to move an app until it has moved, to whichever node.
+// handOver keeps proposing to move an app until its assignment has changed, even if to a third node.
 func (m *Manager) handOver(a fsm.App, to string) {
 	op := fsm.SetServing{Assign: []fsm.Assignment{{Name: a.Name, Serial: a.Serial, Node: to}}}
 	for ; m.ctx.Err() == nil; waitFor(m.ctx, nil, m.cfg.Lease/4) {

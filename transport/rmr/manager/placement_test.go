@@ -69,14 +69,14 @@ func TestWhoNeedsALease(t *testing.T) {
 
 func TestLeaseCountsFromWhenItIsNeeded(t *testing.T) {
 	const lease = time.Second
-	v, r, now := largeView(), newRoll(), time.Now()
-	r.sees("002", "000", now)
-	r.leads(true, now)
+	v, r, now := largeView(), newLeaseTracker(), time.Now()
+	r.observeLeader("002", "000", now)
+	r.setLeading(true, now)
 	after := func(d time.Duration, want string) {
 		t.Helper()
 		now = now.Add(d)
-		r.hear("000", now)
-		if got := fmt.Sprint(r.serving(v, now, lease, lease)); got != want {
+		r.recordRenewal("000", now)
+		if got := fmt.Sprint(r.plan(v, now, lease, lease)); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -84,32 +84,32 @@ func TestLeaseCountsFromWhenItIsNeeded(t *testing.T) {
 	after(time.Hour, "{[] [] []}")
 	v.Apps = []fsm.App{{Name: "a", Node: "050", Control: []string{"h050:2"}}, {Name: "b", Node: "050", Control: []string{"x:2", "h070:2"}}}
 	after(time.Hour, "{[] [] []}")
-	if !r.next.Equal(now.Add(lease)) {
-		t.Errorf("the leader looks again after %v", r.next.Sub(now))
+	if !r.nextExpiry.Equal(now.Add(lease)) {
+		t.Errorf("the leader looks again after %v", r.nextExpiry.Sub(now))
 	}
 	after(lease, "{[] [] []}")
 	after(1, "{[001 002] [] []}")
 	after(withMargin(longerLease), "{[001 002 050] [] [{a 0 000} {b 0 070}]}")
 }
 
-// watchedGroup counts how often the manager looks at the state.
-type watchedGroup struct {
-	*group
-	looks atomic.Int64
+// watchedNode counts the calls of View.
+type watchedNode struct {
+	*fakeNode
+	views atomic.Int64
 }
 
-func (g *watchedGroup) View() *fsm.View { g.looks.Add(1); return g.group.View() }
+func (g *watchedNode) View() *fsm.View { g.views.Add(1); return g.fakeNode.View() }
 
 func TestUnusedManagerSleeps(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g := &watchedGroup{group: newGroup(t)}
+		g := &watchedNode{fakeNode: newFakeNode(t)}
 		m := New(Config{Group: g})
 		go m.Run(t.Context())
 		defer m.Shutdown(context.Background())
 		time.Sleep(time.Minute)
-		g.looks.Store(0)
-		if time.Sleep(10 * time.Minute); g.looks.Load() != 0 {
-			t.Errorf("%d looks at the state", g.looks.Load())
+		g.views.Store(0)
+		if time.Sleep(10 * time.Minute); g.views.Load() != 0 {
+			t.Errorf("%d looks at the state", g.views.Load())
 		}
 		g.load(t, "mse|100|-1|a:1")
 		if virtual.Wait(); !m.lease.valid() {

@@ -5,7 +5,7 @@ import (
 	"floe/transport/internal/brief"
 )
 
-// Problems describes why programs lack a route table.
+// Problems describes why apps lack a route table.
 func Problems(v *fsm.View) []string {
 	var all, waiting []string
 	if v.Routes.MapOnly && v.Routes.State().MEIDs.Len() > 0 {

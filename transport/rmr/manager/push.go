@@ -26,7 +26,7 @@ func (s *session) await(now time.Time) time.Duration {
 	case s.out == nil:
 	case s.overdrawn():
 		s.conn.abort()
-		s.broken(errMayNot.Error())
+		s.broken(errLeaseExpired.Error())
 	case !now.Before(s.out.due):
 		if s.busy(now) {
 			return s.out.wait
@@ -53,7 +53,7 @@ const readTime = time.Second
 
 // inTheWay tells whether another table waits for an answer that may never come.
 func (s *session) inTheWay() bool {
-	return (s.conn.mute || s.conn.stranger()) && (s.out.void || s.out.of != s.m.edition.Load()) && s.allowed()
+	return (s.conn.mute || s.conn.stranger()) && (s.out.void || s.out.edition != s.m.edition.Load()) && s.allowed()
 }
 
 // serve is step with no table under way.
@@ -65,7 +65,7 @@ func (s *session) serve(now time.Time) time.Duration {
 		return never
 	case s.conn == nil:
 		return min(s.reach(now), s.m.cfg.Expire)
-	case s.conn.over():
+	case s.conn.closed():
 		return never
 	case !s.owed && !s.allowed(), s.mirror():
 		return never
@@ -111,8 +111,8 @@ func (s *session) push(c *content) time.Duration {
 	if !s.conn.stranger() {
 		s.conn.patience(orphanTime - 5*time.Second) // see busy
 	}
-	s.last, s.base, s.owed = c.of, nil, false
-	s.unsure = append(s.unsure, c.of)
+	s.last, s.base, s.owed = c.edition, nil, false
+	s.unsure = append(s.unsure, c.edition)
 	s.foreign, s.dialled = s.foreign || s.serial == 0, s.dialled || !s.conn.accepted
 	err := s.send(c, asked)
 	if !asked && !s.m.lease.valid() {
@@ -126,15 +126,15 @@ func (s *session) push(c *content) time.Duration {
 		s.broken("not sent: " + err.Error())
 		return 0
 	}
-	s.m.counts.pushes.Add(1)
-	now, limit := time.Now(), forSize(s.m.cfg.AckTimeout, c.size)
-	s.out = &push{content: c, wait: limit, due: now.Add(limit), read: now.Add(min(limit, forSize(readTime, c.size))), asked: asked}
+	s.m.counters.pushes.Add(1)
+	now, limit := time.Now(), scaledBySize(s.m.cfg.AckTimeout, c.size)
+	s.out = &push{content: c, wait: limit, due: now.Add(limit), read: now.Add(min(limit, scaledBySize(readTime, c.size))), asked: asked}
 	s.out.taken = now.Add(delayedAck)
 	if s.conn.due.IsZero() {
 		s.conn.due = s.out.due
 	}
-	s.setStatus(func(st *status) { st.sent, st.sentAt = c.of.version, now })
-	s.conn.deltas.sent(c, now.Add(forSize(s.m.cfg.DeltaTimeout, c.size)))
+	s.setStatus(func(st *status) { st.sent, st.sentAt = c.edition.version, now })
+	s.conn.deltas.sent(c, now.Add(scaledBySize(s.m.cfg.DeltaTimeout, c.size)))
 	return min(limit, s.m.cfg.DeltaTimeout, s.untilOver())
 }
 
@@ -163,8 +163,8 @@ func (s *session) content(e *edition) *content {
 // addGone adds the MEIDs of an older edition that another one lacks, apart
 // from those that it has apps forget anyway.
 func (m *Manager) addGone(set map[string]struct{}, old, e *edition) map[string]struct{} {
-	for _, meid := range m.contents.get(step{old, e}).difference(old, e).meids {
-		if _, lives := e.state.MEIDs.Owner(meid); lives || e.gone.Has(meid) {
+	for _, meid := range m.cache.get(editionPair{old, e}).difference(old, e).meids {
+		if _, lives := e.state.MEIDs.Owner(meid); lives || e.tombstones.Has(meid) {
 			continue
 		}
 		if set == nil {
@@ -181,7 +181,7 @@ var errNotAllowed = errors.New("another node may serve the app by now")
 // before each.
 func (s *session) send(c *content, asked bool) error {
 	left := s.m.lease.left
-	if asked || !c.whole() {
+	if asked || !c.singleMessage() {
 		left = func() time.Duration { return never }
 	}
 	texts := c.texts
@@ -202,7 +202,7 @@ func (s *session) send(c *content, asked bool) error {
 		copy(msg.XID[:], c.id)
 		head, err := proto.AppendHead(nil, &msg)
 		if err == nil {
-			err = s.conn.write(head, text, forSize(s.m.cfg.WriteTimeout, len(text)), left)
+			err = s.conn.write(head, text, scaledBySize(s.m.cfg.WriteTimeout, len(text)), left)
 		}
 		if err != nil {
 			s.torn = s.torn || len(texts) > 1
@@ -226,7 +226,7 @@ func (s *session) holds(e *edition) {
 // noteAck has what the app holds committed.
 func (s *session) noteAck() {
 	if s.serial != 0 && s.base != nil {
-		s.m.acks.note(s.name, s.serial, s.base.version)
+		s.m.acks.add(s.name, s.serial, s.base.version)
 	}
 }
 
@@ -262,14 +262,14 @@ func (s *session) answered(a *answer) {
 	if out.void {
 		return
 	}
-	s.holds(out.of)
+	s.holds(out.edition)
 }
 
 // rejected: everything is sent, at once and then with pauses.
 func (s *session) rejected(out *push, a *answer) {
-	s.m.counts.refusals.Add(1)
-	s.m.complain.WarnOf(s.name, "app refused what it was sent", "app", s.name, "what", out.what(), "answer", a.Text)
-	s.setStatus(func(st *status) { st.err = out.what() + " refused: " + a.Text })
+	s.m.counters.refusals.Add(1)
+	s.m.warnings.WarnOf(s.name, "app refused what it was sent", "app", s.name, "what", out.describe(), "answer", a.Text)
+	s.setStatus(func(st *status) { st.err = out.describe() + " refused: " + a.Text })
 	s.retryAt = time.Now().Add(pauses(s.refused, maxRetry))
 	s.refused++
 }
@@ -284,7 +284,7 @@ const delayedAck = 60 * time.Millisecond
 // come after what that one sends. One in several messages is left: on a new
 // connection the same node would have its parts meet those that the app has not read yet.
 func (s *session) overdrawn() bool {
-	return !s.out.asked && s.out.whole() && !s.m.lease.valid() && time.Now().After(s.out.taken) && s.conn.untaken()
+	return !s.out.asked && s.out.singleMessage() && !s.m.lease.valid() && time.Now().After(s.out.taken) && s.conn.untaken()
 }
 
 // untilOver returns when a table under way is to be looked at, should the lease end.
@@ -315,7 +315,7 @@ func (s *session) busy(now time.Time) bool {
 		s.broken("the app's host is silent")
 		return false
 	}
-	s.setStatus(func(st *status) { st.err = s.out.what() + " is not being read" })
+	s.setStatus(func(st *status) { st.err = s.out.describe() + " is not being read" })
 	s.out.wait = min(2*s.out.wait, maxRepeat)
 	s.out.due = now.Add(s.out.wait)
 	return true
@@ -329,20 +329,20 @@ const muteHint = "changes are still sent; an app that once failed to acknowledge
 // never answered on, it may not be the app: the other addresses are tried
 // meanwhile, at once in the first two rounds, and who takes no more is given up.
 func (s *session) unanswered(now time.Time) {
-	s.m.counts.unanswered.Add(1)
+	s.m.counters.unanswered.Add(1)
 	out, c := s.out, s.conn
 	if c.stranger() && c.untaken() {
 		c.abort()
 		s.broken("given up at " + c.nc.RemoteAddr().String())
 		return
 	}
-	s.setStatus(func(st *status) { st.err = out.what() + " was not acknowledged: " + muteHint })
+	s.setStatus(func(st *status) { st.err = out.describe() + " was not acknowledged: " + muteHint })
 	s.out, s.base = nil, nil
 	if !out.void {
 		s.repeatAt = now.Add(pauses(s.silent, maxRepeat))
 	}
 	if !c.mute && s.silent >= 2*len(s.control) {
-		s.dialAt = now.Add(pauses(s.silent, forSize(s.m.cfg.Redial, out.size)))
+		s.dialAt = now.Add(pauses(s.silent, scaledBySize(s.m.cfg.Redial, out.size)))
 	}
 	s.silent++
 	c.mute, c.due = true, time.Time{}

@@ -16,12 +16,10 @@ import (
 	"floe/scripts/rmrapp"
 )
 
-// Case T01: the first thing an app gets is a complete table, while routes
-// change all the time.
 func TestFullTableFirst(t *testing.T) { memnet.Test(t, testFullTableFirst) }
 
 func testFullTableFirst(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
 	stop, stopped := make(chan struct{}), make(chan struct{})
@@ -60,11 +58,10 @@ func testFullTableFirst(t *testing.T) {
 	noFaults(t, apps...)
 }
 
-// What is acknowledged becomes known to the state, whole, and once.
 func TestChangesAreAcknowledged(t *testing.T) { memnet.Test(t, testChangesAreAcknowledged) }
 
 func testChangesAreAcknowledged(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1", "mse|101|-1|%meid", "mme_ar|o:1|m1 m2")
 	a := start(t, m.address)
@@ -93,14 +90,14 @@ func testChangesAreAcknowledged(t *testing.T) {
 	noFaults(t, a)
 }
 
-// A change that changes nothing for an app is not pushed, and counts as
-// acknowledged; what is for senders that are no app we know goes to all.
+// A change that does not affect an app counts as acknowledged without a push. Entries for unknown senders go to all
+// apps.
 func TestWhatConcernsOthersIsNotPushed(t *testing.T) {
 	memnet.Test(t, testWhatConcernsOthersIsNotPushed)
 }
 
 func testWhatConcernsOthersIsNotPushed(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	a := start(t, m.address, func(c *rmrapp.Config) { c.Name = "localhost" })
 	b := start(t, m.address, func(c *rmrapp.Config) { c.Name = "localhost" })
@@ -132,12 +129,11 @@ func testWhatConcernsOthersIsNotPushed(t *testing.T) {
 	noFaults(t, a, b)
 }
 
-// An entry that was left out because its sender was another app must come
-// when that app is forgotten.
+// An entry that was omitted because its sender was another app must be sent once that app is forgotten.
 func TestEntryOfAForgottenAppIsForAll(t *testing.T) { memnet.Test(t, testEntryOfAForgottenAppIsForAll) }
 
 func testEntryOfAForgottenAppIsForAll(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	a := start(t, m.address)
 	other := "other:4560"
@@ -152,11 +148,10 @@ func testEntryOfAForgottenAppIsForAll(t *testing.T) {
 	noFaults(t, a)
 }
 
-// Case T03: a refused table is resent in full, and shown.
 func TestRefusedTables(t *testing.T) { memnet.Test(t, testRefusedTables) }
 
 func testRefusedTables(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
 	a := start(t, m.address)
@@ -184,11 +179,10 @@ func testRefusedTables(t *testing.T) {
 	noFaults(t, a)
 }
 
-// Case M08: what is said of a map is told apart from what is said of routes.
 func TestRefusedMaps(t *testing.T) { memnet.Test(t, testRefusedMaps) }
 
 func testRefusedMaps(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
 	a := start(t, m.address)
@@ -204,26 +198,25 @@ func testRefusedMaps(t *testing.T) {
 	for _, test := range []struct {
 		text, want string
 	}{{"newrt|start|1\n", "table of version 5"}, {"updatert|start|1\n", "update to version 5"}, {"meid_map|start|1\n", "MEID map update to version 5"}} {
-		c := content{of: &edition{version: 5}, full: strings.HasPrefix(test.text, "newrt"), texts: [][]byte{[]byte(test.text)}}
-		if got := c.what(); got != test.want {
+		c := content{edition: &edition{version: 5}, full: strings.HasPrefix(test.text, "newrt"), texts: [][]byte{[]byte(test.text)}}
+		if got := c.describe(); got != test.want {
 			t.Errorf("got %q, want %q", got, test.want)
 		}
 	}
 	noFaults(t, a)
 }
 
-// A program that can't answer any more gets what changes all the same.
 func TestSilentApps(t *testing.T) { memnet.Test(t, testSilentApps) }
 
 func testSilentApps(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout = 100 * time.Millisecond })
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2 m3")
 	a := start(t, m.address)
 	routed(t, a, 100, "a:1")
 	eventually(t, "it is settled", func() bool { st := m.Apps(); return len(st) == 1 && st[0].VersionAcked > 0 })
 	a.SetAnswer(rmrapp.Silent)
-	for i := range 12 { // more than are kept apart
+	for i := range 12 { // more than maxUnacked
 		g.load(t, "updatert|start", fmt.Sprintf("mse|100|-1|b:%d", i+1), fmt.Sprintf("mme_ar|o:1|x%d", i), fmt.Sprintf("mme_del|x%d", i-1))
 		routed(t, a, 100, fmt.Sprintf("b:%d", i+1))
 	}
@@ -238,25 +231,24 @@ func testSilentApps(t *testing.T) {
 	a.SetAnswer(rmrapp.Refusing)
 	polls := 0
 	eventually(t, "the refusal is shown", func() bool {
-		if polls%500 == 0 { // after that silence, a table that is answered late is not sent again for minutes
+		if polls%500 == 0 { // the backoff for an unchanged table has reached minutes, so force a push
 			g.load(t, "updatert|start", fmt.Sprintf("mse|100|-1|c:%d", polls+1))
 		}
 		polls++
 		return strings.Contains(m.Apps()[0].Error, "refused")
 	})
 	a.SetAnswer(rmrapp.Honest)
-	eventually(t, "it answers again", func() bool { // the pauses of its silence are over
+	eventually(t, "it answers again", func() bool { // the refusal has reset that backoff
 		st := m.Apps()[0]
 		return st.Error == "" && st.VersionAcked == g.View().TableVersion()
 	})
 	noFaults(t, a)
 }
 
-// Case T05: large tables are cut at ends of records.
 func TestChunkedTables(t *testing.T) { memnet.Test(t, testChunkedTables) }
 
 func testChunkedTables(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g, func(c *Config) { c.Chunk = 4000 })
 	var lines []string
 	for i := range 5000 {
@@ -273,9 +265,9 @@ func testChunkedTables(t *testing.T) {
 	if err != nil || err2 != nil || got != want {
 		t.Errorf("%v, %v: the table is another one", err, err2)
 	}
-	settle(t, g, m, rmrapp.Fleet{a})
+	waitAcked(t, g, m, rmrapp.Fleet{a})
 	before := len(a.History())
-	a.DropConnections() // it is dialled, and gets everything again
+	a.DropConnections() // the manager dials it and resends the full table
 	wait(t, a, "has it again", func(a *rmrapp.App) bool { return len(a.History()) > before })
 	if e, _ := a.Last(); e.Asked || e.Kind != routing.FullTable || !e.Applied {
 		t.Errorf("%v", e)
@@ -283,12 +275,11 @@ func testChunkedTables(t *testing.T) {
 	noFaults(t, a)
 }
 
-// A table that was cut in two is finished by nobody: the next one makes a
-// fresh start that the program can answer.
+// After an incomplete table, the next table must start in a way that lets the app acknowledge both.
 func TestTableAfterATornOne(t *testing.T) { memnet.Test(t, testTableAfterATornOne) }
 
 func testTableAfterATornOne(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g, func(c *Config) { c.Chunk = 1 << 20 })
 	g.load(t, "mse|100|-1|a:1")
 	a := start(t, m.address)
@@ -313,15 +304,14 @@ func testTableAfterATornOne(t *testing.T) {
 	noFaults(t, a)
 }
 
-// What is sent in place of topics and relayed types, and without the dead.
 func TestWhatIsSentFollowsTheDistribution(t *testing.T) {
 	memnet.Test(t, testWhatIsSentFollowsTheDistribution)
 }
 
 func testWhatIsSentFollowsTheDistribution(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.must(t, member("n1", map[string][]string{"rmr": {"n1:4560"}, "rmr-topics": {"n1:4563"}}), member("n0", map[string][]string{"rmr": {"n0:4560"}, "rmr-topics": {"n0:4563"}}))
-	// Else the leader takes a node that it does not know for one that is back.
+	// Otherwise the leader would mark n0 as back in, as it does for any node outside the cluster.
 	g.StoreConfiguration(g.View().Index+1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}, {ID: "n0"}}})
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|topic:x;topic:y;a:1", "mse|101|-1|a:1,topic:x", "mse|102|-1|a:1,b:1", "mse|103|-1|a:1", "mse|104|-1|%meid")
@@ -332,7 +322,7 @@ func testWhatIsSentFollowsTheDistribution(t *testing.T) {
 	routed(t, a, 100, "n1:4563;a:1")
 	g.must(t, fsm.SetProbed{Dead: []string{"a:1"}})
 	routed(t, a, 102, "b:1")
-	routed(t, a, 103, "a:1") // never the last one
+	routed(t, a, 103, "a:1") // a group's last endpoint stays even if it is dead
 	routed(t, a, 101, "n1:4563")
 	mtype := int32(104)
 	g.must(t, fsm.SetRelay{On: true, MType: &mtype}, fsm.SetServing{In: []string{"n0"}}, fsm.SetProbed{Alive: []string{"a:1"}})
@@ -346,14 +336,12 @@ func testWhatIsSentFollowsTheDistribution(t *testing.T) {
 	noFaults(t, a)
 }
 
-// Nothing is pushed where nothing an app sees has changed, even if the
-// version is another.
 func TestVersionsWithoutAChangeForApps(t *testing.T) {
 	memnet.Test(t, testVersionsWithoutAChangeForApps)
 }
 
 func testVersionsWithoutAChangeForApps(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
 	a := start(t, m.address)
@@ -366,15 +354,14 @@ func testVersionsWithoutAChangeForApps(t *testing.T) {
 	noFaults(t, a)
 }
 
-// An app that was answered without a quorum may hold MEIDs that are deleted,
-// and no longer known as such, by the time it is registered.
+// An app that got its table without a quorum may hold MEIDs whose tombstones are gone by the time it is registered.
 func TestDeletionsBeforeTheRegistration(t *testing.T) {
 	memnet.Test(t, testDeletionsBeforeTheRegistration)
 }
 
 func testDeletionsBeforeTheRegistration(t *testing.T) {
-	g := newGroup(t)
-	m := serve(t, g, func(c *Config) { c.AckTimeout, c.Lease = 100*time.Millisecond, short })
+	g := newFakeNode(t)
+	m := serve(t, g, func(c *Config) { c.AckTimeout, c.Lease = 100*time.Millisecond, shortLease })
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2")
 	g.setCut(true)
 	eventually(t, "the lease ran out", func() bool { return !m.lease.valid() })
@@ -383,7 +370,7 @@ func testDeletionsBeforeTheRegistration(t *testing.T) {
 	wait(t, a, "has both", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 2 })
 	g.load(t, "updatert|start", "mme_del|m1")
 	g.others(20_000)
-	g.must(t, fsm.AckApps{}) // all apps known have been told, long ago
+	g.must(t, fsm.AckApps{}) // drops the tombstone, which is old and which no registered app needs
 	if g.View().Routes.Gone.Len() != 0 {
 		t.Fatal("the tombstone stays")
 	}

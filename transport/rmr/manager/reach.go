@@ -59,7 +59,7 @@ func (s *session) move() {
 }
 
 func (m *Manager) dial(ctx context.Context, address string) dialed {
-	if m.listensAt(address) {
+	if m.isManagerAddress(address) {
 		return dialed{nil, address, fmt.Errorf("%s is a listener of this cluster", address)}
 	}
 	if m.cfg.Group.View().Routes.Facts.IsDataPort(address) {
@@ -89,7 +89,7 @@ func (s *session) connected(d dialed) {
 	}
 	c := newConn(s.m, d.nc)
 	c.address = d.address
-	if s.conn != nil || s.m.ctx.Err() != nil || !s.m.take(c) {
+	if s.conn != nil || s.m.ctx.Err() != nil || !s.m.addConn(c) {
 		_ = d.nc.Close()
 		return
 	}

@@ -17,12 +17,11 @@ import (
 	"floe/scripts/rmrapp"
 )
 
-// Apps have a change at once while others are black holes, which take connections and read
-// nothing, so that what is written to them gets stuck, are slow, or dead.
+// One app reads nothing, so that writes to it block, one reads slowly, and one is dead.
 func TestSickAppsDelayNobody(t *testing.T) { memnet.Test(t, testSickAppsDelayNobody) }
 
 func testSickAppsDelayNobody(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.load(t, append(filler(2*memnet.BufferSize), "mse|100|-1|a:1")...)
 	sick := map[string]net.Conn{}
@@ -36,7 +35,7 @@ func testSickAppsDelayNobody(t *testing.T) {
 	defer trickling.Wait()
 	defer sick["slow:4560"].Close()
 	eventually(t, "they are registered", func() bool { return len(g.View().Apps) == len(sick) })
-	_ = sick["dead:4560"].Close() // nobody listens at its control port
+	_ = sick["dead:4560"].Close() // its control port is closed too
 	fleet, err := rmrapp.StartFleet(5, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: m.address, Network: memnet.Of(t)} })
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +58,7 @@ func testSickAppsDelayNobody(t *testing.T) {
 	noFaults(t, fleet...)
 }
 
-// trickle reads a byte now and then until the connection ends.
+// trickle reads one byte every 20 ms until the connection closes.
 func trickle(nc net.Conn) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -78,17 +77,16 @@ func within(t *testing.T, what string, began time.Time, limit time.Duration) {
 	}
 }
 
-// A program that is too busy to read a large table keeps its connection and is sent nothing
-// more until it has read it: it would have all the more to read, and who finds the
-// connection closed never answers again.
+// More tables would only add to the app's backlog, and an app that finds its connection closed never acknowledges
+// again.
 func TestAppThatReadsLate(t *testing.T) { memnet.Test(t, testAppThatReadsLate) }
 
 func testAppThatReadsLate(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
 	a := start(t, m.address)
-	settle(t, g, m, rmrapp.Fleet{a})
+	waitAcked(t, g, m, rmrapp.Fleet{a})
 	tables, before := len(a.History()), m.Stats()
 	a.StopReading(true)
 	g.load(t, append(filler(2*memnet.Window), "mse|100|-1|a:2")...)
@@ -96,7 +94,7 @@ func testAppThatReadsLate(t *testing.T) {
 	g.load(t, "updatert|start", "mse|100|-1|a:3")
 	a.StopReading(false)
 	routed(t, a, 100, "a:3")
-	settle(t, g, m, rmrapp.Fleet{a})
+	waitAcked(t, g, m, rmrapp.Fleet{a})
 	if got := m.Stats(); got.Pushes != before.Pushes+2 || got.Unanswered != before.Unanswered {
 		t.Errorf("%+v, before %+v", got, before)
 	}
@@ -108,7 +106,6 @@ func testAppThatReadsLate(t *testing.T) {
 	noFaults(t, a)
 }
 
-// Who takes what is written bit by bit gets all of it; who takes nothing is given up.
 func TestWriteGoesOnWhileItIsTaken(t *testing.T) { virtual.Test(t, writeGoesOnWhileItIsTaken) }
 
 func writeGoesOnWhileItIsTaken(t *testing.T) {
@@ -137,13 +134,13 @@ func writeGoesOnWhileItIsTaken(t *testing.T) {
 		t.Errorf("nobody reads: %v", err)
 	}
 	over := time.Now().Add(100 * time.Millisecond)
-	if err := c.write(make([]byte, 100), nil, time.Hour, func() time.Duration { return time.Until(over) }); !errors.Is(err, errMayNot) {
+	if err := c.write(make([]byte, 100), nil, time.Hour, func() time.Duration { return time.Until(over) }); !errors.Is(err, errLeaseExpired) {
 		t.Errorf("the lease is over: %v", err)
 	}
 }
 
-// settle waits until all apps are registered and at the newest table.
-func settle(t testing.TB, g *group, m *served, fleet rmrapp.Fleet) {
+// waitAcked waits until all apps are registered and have acknowledged the latest table.
+func waitAcked(t testing.TB, g *fakeNode, m *testManager, fleet rmrapp.Fleet) {
 	t.Helper()
 	eventually(t, "all are settled", func() bool {
 		list := m.Apps()
@@ -159,12 +156,10 @@ func settle(t testing.TB, g *group, m *served, fleet rmrapp.Fleet) {
 	})
 }
 
-// An app that can't be reached is tried again and again, at all its
-// addresses, and gets everything when it is there.
 func TestUnreachableApps(t *testing.T) { memnet.Test(t, testUnreachableApps) }
 
 func testUnreachableApps(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	g.load(t, "mse|100|-1|a:1")
 	l := memnet.Listen(t)
@@ -193,14 +188,12 @@ func testUnreachableApps(t *testing.T) {
 	noFaults(t, a)
 }
 
-// Who takes connections and never answers may not be the app: the other
-// addresses are tried.
 func TestWrongHostThatTakesConnections(t *testing.T) {
 	memnet.Test(t, testWrongHostThatTakesConnections)
 }
 
 func testWrongHostThatTakesConnections(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout = 50 * time.Millisecond })
 	g.load(t, "mse|100|-1|a:1")
 	l := memnet.Listen(t)
@@ -211,15 +204,15 @@ func testWrongHostThatTakesConnections(t *testing.T) {
 	noFaults(t, a)
 }
 
-// However long who takes connections and never answers was the only one to be
-// reached: the app is found soon after it is there, also where routes change all the time.
+// For a long time only a wrong host accepts connections. The app must be found soon after it starts to listen, also
+// while the routes keep changing.
 func TestWrongHostForLong(t *testing.T) {
 	for _, changing := range []bool{false, true} {
 		memnet.Run(t, fmt.Sprintf("changing=%v", changing), func(t *testing.T) {
-			g := newGroup(t)
+			g := newFakeNode(t)
 			m := serve(t, g, func(c *Config) { c.AckTimeout, c.Redial = 50*time.Millisecond, 300*time.Millisecond })
 			g.load(t, "mse|100|-1|a:1")
-			wrong := takesAll(t)
+			wrong := silentListener(t)
 			a := start(t, "")
 			if err := a.RefuseControl(true); err != nil {
 				t.Fatal(err)
@@ -240,14 +233,14 @@ func TestWrongHostForLong(t *testing.T) {
 			if err := a.RefuseControl(false); err != nil {
 				t.Fatal(err)
 			}
-			waits("the app has the table", func() bool { return goes(a, 100) == "a:1" })
+			waits("the app has the table", func() bool { return routeOf(a, 100) == "a:1" })
 			noFaults(t, a)
 		})
 	}
 }
 
-// takesAll takes connections, and says nothing.
-func takesAll(t *testing.T) (address string) {
+// silentListener accepts connections and never responds.
+func silentListener(t *testing.T) (address string) {
 	t.Helper()
 	l := memnet.Listen(t)
 	ended := make(chan struct{})
@@ -265,22 +258,21 @@ func takesAll(t *testing.T) (address string) {
 	return l.Addr().String()
 }
 
-// What was sent where nobody answered in time may have been read by the app after
-// what it was sent next: everything comes once more.
+// The app may read a table from an abandoned connection after a newer one, so the full table must be resent.
 func TestUnansweredElsewhereIsMadeGood(t *testing.T) {
 	memnet.Test(t, testUnansweredElsewhereIsMadeGood)
 }
 
 func testUnansweredElsewhereIsMadeGood(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout, c.Late = 200*time.Millisecond, 300*time.Millisecond })
 	g.load(t, "mse|100|-1|a:1")
 	a := start(t, "")
-	wrong := takesAll(t)
+	wrong := silentListener(t)
 	g.must(t, fsm.RegisterApp{Name: a.ID(), Node: "n1", Control: []string{wrong, a.ControlAddress()}})
-	settle(t, g, m, rmrapp.Fleet{a})
+	waitAcked(t, g, m, rmrapp.Fleet{a})
 	wait(t, a, "has everything once more where it answered", func(a *rmrapp.App) bool {
-		tables, newest := map[int]int{}, 0 // by connection: what it is late to read on older ones comes in between
+		tables, newest := map[int]int{}, 0 // by connection, because late tables from older ones are interleaved
 		for _, e := range a.History() {
 			newest = max(newest, e.Conn)
 			if e.Kind == routing.FullTable {

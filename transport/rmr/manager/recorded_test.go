@@ -15,7 +15,7 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// recording returns the frames that an unmodified program sent in a recording of package proto.
+// recording returns the frames that a real app sent in a capture in ../proto/testdata.
 func recording(t *testing.T, name string) (out [][]byte) {
 	t.Helper()
 	text, err := os.ReadFile("../proto/testdata/" + name + ".hex")
@@ -40,7 +40,7 @@ func recording(t *testing.T, name string) (out [][]byte) {
 	return out
 }
 
-// actor plays the part of a program in recordings.
+// actor replays the app's side of a capture.
 type actor struct {
 	t      *testing.T
 	nc     net.Conn
@@ -49,7 +49,7 @@ type actor struct {
 
 func newActor(t *testing.T, nc net.Conn) *actor { return &actor{t, nc, proto.NewReader(nc, 0)} }
 
-// next returns the next table message, and the id if it begins one.
+// next returns the next table message, and the table id if the message starts a table.
 func (a *actor) next() (m proto.Message, id string) {
 	a.t.Helper()
 	_ = a.nc.SetReadDeadline(time.Now().Add(patience))
@@ -68,7 +68,7 @@ func (a *actor) next() (m proto.Message, id string) {
 	return m, id
 }
 
-// begins returns the next table message, which has to begin with a word.
+// begins returns the next table message, which must start a table of the given record type.
 func (a *actor) begins(word string) (m proto.Message, id string) {
 	a.t.Helper()
 	m, id = a.next()
@@ -78,8 +78,8 @@ func (a *actor) begins(word string) (m proto.Message, id string) {
 	return m, id
 }
 
-// answer sends what was recorded as the answer to a message, with the table's
-// id in the place of the recorded one; was empty: as it is.
+// answer responds to a message with a captured frame, in which it replaces the table id was with id. If was is empty,
+// the frame is sent unchanged.
 func (a *actor) answer(to proto.Message, frame []byte, was, id string) {
 	a.t.Helper()
 	var m proto.Message
@@ -99,12 +99,11 @@ func (a *actor) answer(to proto.Message, frame []byte, was, id string) {
 	send(a.t, a.nc, m)
 }
 
-// An unmodified program's request, and all answers of it that were recorded:
-// floe does what they ask for.
+// The test replays a real app's request and each of its captured acknowledgements.
 func TestRecordedExchanges(t *testing.T) { memnet.Test(t, testRecordedExchanges) }
 
 func testRecordedExchanges(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
 	a := newActor(t, dial(t, m.address))
@@ -132,7 +131,7 @@ func testRecordedExchanges(t *testing.T) {
 		a.answer(table, recording(t, name)[0], was, id)
 		settled()
 	}
-	// refused is what comes in full after the answer.
+	// refused sends a refusal and returns the full table that must follow.
 	refused := func(table proto.Message, id, name, was, what string) (full proto.Message, fullID string) {
 		t.Helper()
 		a.answer(table, recording(t, name)[0], was, id)
@@ -164,7 +163,7 @@ func testRecordedExchanges(t *testing.T) {
 	g.load(t, "updatert|start", "mme_ar|o:1|meid002")
 	table, id = a.begins("meid_map")
 	table, id = refused(table, id, "meid-push-err", "mm-2", "MEID map update to")
-	// Two tables in one message are nothing that floe sends: the second answer is about one that it knows nothing of.
+	// floe never sends two tables in one message, so it must ignore the second acknowledgement.
 	both := recording(t, "two-tables-one-message")
 	a.answer(table, both[0], "rt-3", id)
 	a.answer(table, both[1], "", "")
@@ -176,13 +175,12 @@ func testRecordedExchanges(t *testing.T) {
 	}
 }
 
-// A program whose connection broke in the middle of a table refuses what it had of it when the next one
-// begins, and accepts that one in another message. The refusal is no word about the new table,
-// unless that is the same one: then it comes once more.
+// An app with an incomplete table refuses that table when the next one starts, and then accepts the new one. The
+// refusal counts only if both tables have the same id, in which case the table is sent again.
 func TestRecordedAnswersToATableAfterATornOne(t *testing.T) {
 	for _, same := range []bool{false, true} {
 		memnet.Run(t, fmt.Sprintf("same=%v", same), func(t *testing.T) {
-			g := newGroup(t)
+			g := newFakeNode(t)
 			var lines []string
 			for i := range 200 {
 				lines = append(lines, fmt.Sprintf("mse|%d|-1|a:1", 1000+i))
@@ -225,14 +223,14 @@ func TestRecordedAnswersToATableAfterATornOne(t *testing.T) {
 	}
 }
 
-// Who answers at last on a connection that was dialled is an app, if a slow one, whatever it says: the connection is kept.
+// Any late acknowledgement, even a refusal, proves that the peer is the app, so the connection is kept.
 func TestLateAnswersAreAnswers(t *testing.T) {
 	for _, name := range []string{"table-push-ok", "table-push-err"} {
 		memnet.Run(t, name, func(t *testing.T) {
-			g := newGroup(t)
+			g := newFakeNode(t)
 			g.load(t, "mse|100|-1|a:1")
 			l := memnet.Listen(t)
-			m := serve(t, g, func(c *Config) { c.AckTimeout = 2 * time.Second }) // the last answer is in time
+			m := serve(t, g, func(c *Config) { c.AckTimeout = 2 * time.Second }) // long enough for the last acknowledgement
 			g.must(t, fsm.RegisterApp{Name: "app0:43086", Node: "n1", Control: []string{l.Addr().String()}})
 			nc, err := l.Accept()
 			if err != nil {
@@ -241,7 +239,7 @@ func TestLateAnswersAreAnswers(t *testing.T) {
 			defer nc.Close()
 			a := newActor(t, nc)
 			a.begins("newrt")
-			table, id := a.begins("newrt") // after which there is a pause
+			table, id := a.begins("newrt") // the next repeat is delayed by the backoff
 			eventually(t, "nobody waits for the answer", func() bool { return m.Stats().Unanswered >= 2 })
 			a.answer(table, recording(t, name)[0], map[string]string{"table-push-ok": "rt-1", "table-push-err": "rt-2"}[name], id)
 			table, id = a.begins("newrt")

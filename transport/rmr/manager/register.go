@@ -58,7 +58,7 @@ func (s *session) register() {
 	})
 	if s.m.spawn(func() {
 		if wait := time.Duration(0); !s.m.cfg.Exempt(peer) {
-			wait = s.m.buckets.take(peer, time.Now())
+			wait = s.m.limiters.reserve(peer, time.Now())
 			waitFor(ctx, nil, wait)
 		}
 		s.m.register(ctx, op, from, r.done)
@@ -67,7 +67,7 @@ func (s *session) register() {
 	}
 }
 
-// register proposes until it is done or ctx ends; from is who asked.
+// register retries op until it is committed or ctx is done, and sends the new serial on done.
 func (m *Manager) register(ctx context.Context, op fsm.RegisterApp, from string, done chan<- uint64) {
 	for n := 0; ctx.Err() == nil; n++ {
 		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -78,16 +78,16 @@ func (m *Manager) register(ctx context.Context, op fsm.RegisterApp, from string,
 			return
 		}
 		if ctx.Err() == nil {
-			m.complain.Warn("app could not be registered, trying again", "app", op.Name, "error", err)
+			m.warnings.Warn("app could not be registered, trying again", "app", op.Name, "error", err)
 		}
 		waitFor(ctx, m.cfg.Group.LeaderChanged(), pauses(n+1, maxRetry))
 	}
 }
 
 // moves logs that an app asks from other addresses than before.
-func (m *Manager) moves(app string, a *ask) {
+func (m *Manager) moves(app string, a *tableRequest) {
 	if was, known := m.cfg.Group.View().App(app); known && !was.Dialed && !slices.Equal(was.Control, a.control) {
-		m.complain.WarnOf(app, "app asks from another address: an earlier process of this name is served while it stays connected", "app", app, "peer", a.conn.nc.RemoteAddr(), "address", a.control, "before", was.Control)
+		m.warnings.WarnOf(app, "app asks from another address: an earlier process of this name is served while it stays connected", "app", app, "peer", a.conn.nc.RemoteAddr(), "address", a.control, "before", was.Control)
 	}
 }
 

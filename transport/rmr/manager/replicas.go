@@ -7,17 +7,17 @@ import (
 	"floe/fsm"
 )
 
-// Replicas are processes that ask under one name from different addresses, like
-// the pods of a Deployment. The latest holds the plain name, so a program that
-// moves leaves no record behind. One that is still connected becomes NAME@ADDRESS.
+// Replicas are processes that request under one name from different addresses, like the pods of a Deployment. The
+// latest has the plain name, so an app that moves leaves no record behind. An earlier one that is still connected is
+// renamed to NAME@ADDRESS.
 
-// replicaGrace is how long a replica may be silent while another one is served.
+// replicaGrace is how long a replica may be unreachable, while another one is served, before it is forgotten.
 const replicaGrace = 15 * time.Second
 
 func endpointOf(name string) string { return fsm.App{Name: name}.Endpoint() }
 
-// asReplica returns the name and control addresses of an app that yields its
-// name. Addresses that it shares with the successor may lead to either.
+// asReplica returns the new name and control addresses of an app whose name a successor has taken. It omits the
+// addresses that both share, because those may lead to either process.
 func asReplica(name string, control, successor []string) (string, []string) {
 	own := slices.DeleteFunc(slices.Clone(control), func(a string) bool { return slices.Contains(successor, a) })
 	if len(own) == 0 {
@@ -41,14 +41,14 @@ func (m *Manager) sessionName(name string, control []string) string {
 // with the control addresses of successor, takes the name.
 func (s *session) yield(successor []string) {
 	c := s.conn
-	if c == nil || c.over() || s.listens || slices.Equal(s.control, successor) || s.m.cfg.Group.View().Version < fsm.Version4 {
+	if c == nil || c.closed() || s.listens || slices.Equal(s.control, successor) || s.m.cfg.Group.View().Version < fsm.Version4 {
 		return
 	}
 	if slices.Contains(successor, c.address) {
 		return // it was dialled, and leads to the successor
 	}
 	name, control := asReplica(s.name, s.control, successor)
-	if name != s.name && s.m.post(name, &ask{conn: c, control: control}) {
+	if name != s.name && s.m.post(name, &tableRequest{conn: c, control: control}) {
 		s.conn, s.out = nil, nil
 	}
 }

@@ -11,55 +11,54 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// ask is a table request.
-type ask struct {
+// tableRequest is an app's request for its table.
+type tableRequest struct {
 	conn    *conn
-	control []string // addresses of the control port, the best first
+	control []string // the addresses of the app's control port, most promising first
 }
 
 // maxRequest is the longest payload of a request.
 const maxRequest = 1024
 
-// arrived deals with one message of a client: requests and acknowledgements are
-// all that is taken here.
-func (m *Manager) arrived(c *conn, frame []byte, msg *proto.Message) {
+// handleMessage handles one incoming message. It accepts only requests and acknowledgements.
+func (m *Manager) handleMessage(c *conn, frame []byte, msg *proto.Message) {
 	var err error
 	switch msg.Type {
 	case proto.TypeRequest:
-		err = m.requested(c, frame, msg)
+		err = m.handleRequest(c, frame, msg)
 	case proto.TypeAck:
-		m.counts.acks.Add(1)
-		m.acknowledged(c, msg)
+		m.counters.acks.Add(1)
+		m.handleAck(c, msg)
 	case proto.TypeTable:
 		err = errors.New("table data: a route manager does not accept it")
 	default:
 		err = fmt.Errorf("message of type %d: only table requests (21) and acknowledgements (22) are taken here", msg.Type)
 	}
 	if err != nil {
-		m.counts.badInput.Add(1)
+		m.counters.badInput.Add(1)
 		m.gate.WarnOf(listen.IP(c.nc), "message refused", "peer", c.nc.RemoteAddr(), "source", string(msg.Src), "reason", err)
 	}
 }
 
-func (m *Manager) requested(c *conn, frame []byte, msg *proto.Message) error {
+func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error {
 	name, err := checkRequest(c, frame, msg)
 	if err != nil {
 		return err
 	}
 	if !m.cfg.Member() {
-		_ = c.nc.Close() // its name may lead to another node the next time
+		_ = c.nc.Close() // the app's next connection may resolve to another node
 		return fmt.Errorf("table request of %s: this node belongs to no cluster", name)
 	}
 	c.app = name
-	m.counts.requests.Add(1)
-	a := &ask{conn: c, control: m.controls(c, msg)}
+	m.counters.requests.Add(1)
+	a := &tableRequest{conn: c, control: m.controlAddresses(c, msg)}
 	if !m.post(m.sessionName(name, a.control), a) {
 		return fmt.Errorf("table request of %s: %d apps are served already", name, m.cfg.Apps)
 	}
 	return nil
 }
 
-// checkRequest returns the name of who asks.
+// checkRequest validates a request and returns the app's name.
 func checkRequest(c *conn, frame []byte, msg *proto.Message) (string, error) {
 	if !c.accepted {
 		return "", errors.New("table request on a connection that a table was sent on")
@@ -86,10 +85,9 @@ func checkRequest(c *conn, frame []byte, msg *proto.Message) (string, error) {
 	return r.Name, nil
 }
 
-// controls returns where the app that sent a message takes tables: the port
-// is in both of its sources, which may name a host that is not known here or an address
-// that can't be reached from here; the one it came from is the best guess.
-func (m *Manager) controls(c *conn, msg *proto.Message) []string {
+// controlAddresses returns the addresses at which the sender of msg may accept tables. Both source fields contain the
+// control port, but their hosts may be unknown or unreachable from here, so the connection's remote IP comes first.
+func (m *Manager) controlAddresses(c *conn, msg *proto.Message) []string {
 	var out []string
 	add := func(host, port string) {
 		address := net.JoinHostPort(host, port)
@@ -110,9 +108,9 @@ func (m *Manager) controls(c *conn, msg *proto.Message) []string {
 	return out
 }
 
-// listensAt tells whether an address is a listener for requests of a node,
-// which an app behind a translated address may seem to be.
-func (m *Manager) listensAt(address string) bool {
+// isManagerAddress reports whether address is the route manager listener of some node. An app behind NAT can appear to
+// have such an address.
+func (m *Manager) isManagerAddress(address string) bool {
 	for _, member := range m.cfg.Group.View().Members {
 		if slices.Contains(member.Addresses[Listener], address) {
 			return true

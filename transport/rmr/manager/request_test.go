@@ -40,12 +40,10 @@ func request(name, src string) proto.Message {
 	return proto.Message{Type: proto.TypeRequest, Src: []byte(src), SrcIP: []byte(src), Payload: proto.TableRequest{Name: name, Time: 1}.Append(nil)}
 }
 
-// Case P02 and others: what is no request and no acknowledgement is refused,
-// counted, and changes nothing.
 func TestRefusedMessages(t *testing.T) { memnet.Test(t, testRefusedMessages) }
 
 func testRefusedMessages(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
 	long := strings.Repeat("n", 60)
@@ -62,7 +60,7 @@ func testRefusedMessages(t *testing.T) {
 		before := m.Stats()
 		nc := dial(t, m.address)
 		send(t, nc, msg)
-		send(t, nc, proto.Message{Type: 7}) // what came before it was dealt with
+		send(t, nc, proto.Message{Type: 7}) // once this is counted, msg has been handled
 		want := uint64(2)
 		if msg.Type == proto.TypeAck {
 			want = 1
@@ -77,11 +75,10 @@ func testRefusedMessages(t *testing.T) {
 	}
 }
 
-// Case T21: a source of more than 63 bytes is refused.
 func TestSourcesThatAreTooLong(t *testing.T) { memnet.Test(t, testSourcesThatAreTooLong) }
 
 func testSourcesThatAreTooLong(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
 	msg := request("app:4560", "")
@@ -90,7 +87,7 @@ func testSourcesThatAreTooLong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b[50+76+63] = 's' // where the text should end
+	b[50+76+63] = 's' // overwrite the terminating NUL
 	if _, err := dial(t, m.address).Write(b); err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +102,7 @@ func TestRequestsOnOneConnectionAreOfOneApp(t *testing.T) {
 }
 
 func testRequestsOnOneConnectionAreOfOneApp(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	nc := dial(t, m.address)
 	send(t, nc, request("a:4560", "a:4561"))
@@ -125,11 +122,10 @@ func (n fromIPv6) DialContext(ctx context.Context, _, address string) (net.Conn,
 	return n.DialFrom(ctx, netip.IPv6Loopback(), address)
 }
 
-// Case T21: everything over IPv6.
 func TestIPv6(t *testing.T) { memnet.Test(t, testIPv6) }
 
 func testIPv6(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serveOn(t, g, "[::1]:0")
 	g.load(t, "mse|100|-1|[::1]:4560")
 	a := start(t, m.address, func(c *rmrapp.Config) {
@@ -143,12 +139,10 @@ func testIPv6(t *testing.T) {
 	noFaults(t, a)
 }
 
-// Case T26, and a cluster without routes: who asks goes on asking, and is
-// answered on its connection as soon as there is a table.
 func TestRequestsBeforeThereIsATable(t *testing.T) { memnet.Test(t, testRequestsBeforeThereIsATable) }
 
 func testRequestsBeforeThereIsATable(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	a := start(t, m.address, func(c *rmrapp.Config) { c.Every = 20 * time.Millisecond })
 	wait(t, a, "asked again", func(a *rmrapp.App) bool { return a.Stats().Asked > 3 })
@@ -164,13 +158,12 @@ func testRequestsBeforeThereIsATable(t *testing.T) {
 	noFaults(t, a)
 }
 
-// Without a quorum requests are answered from the local copy, nothing is
-// pushed unasked, and the app is registered once there is one again.
+// The app that requested without a quorum is registered once the quorum is back.
 func TestWithoutQuorum(t *testing.T) { memnet.Test(t, testWithoutQuorum) }
 
 func testWithoutQuorum(t *testing.T) {
-	g := newGroup(t)
-	m := serve(t, g, func(c *Config) { c.Lease = short })
+	g := newFakeNode(t)
+	m := serve(t, g, func(c *Config) { c.Lease = shortLease })
 	g.load(t, "mse|100|-1|a:1")
 	old := start(t, m.address)
 	routed(t, old, 100, "a:1")
@@ -178,7 +171,7 @@ func testWithoutQuorum(t *testing.T) {
 	eventually(t, "there is a lease", m.lease.valid)
 	g.setCut(true)
 	eventually(t, "the lease ran out", func() bool { return !m.lease.valid() })
-	g.load(t, "updatert|start", "mse|100|-1|a:2") // as if it were committed before
+	g.load(t, "updatert|start", "mse|100|-1|a:2") // as if it had been committed before the quorum was lost
 	m.caughtUp(t)
 	fresh := start(t, m.address)
 	routed(t, fresh, 100, "a:2")
@@ -194,12 +187,11 @@ func testWithoutQuorum(t *testing.T) {
 	noFaults(t, old, fresh)
 }
 
-// A node that was removed, or left, has a table that nobody changes any more: who
-// asks it gets none, and goes on asking.
+// The table of a removed node is no longer updated, so the app must keep requesting.
 func TestNodeOfNoCluster(t *testing.T) { memnet.Test(t, testNodeOfNoCluster) }
 
 func testNodeOfNoCluster(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|old:1")
 	var member atomic.Bool
 	m := serve(t, g, func(c *Config) { c.Member = member.Load })
@@ -213,7 +205,7 @@ func testNodeOfNoCluster(t *testing.T) {
 	routed(t, a, 100, "old:1")
 }
 
-// syncBuffer is a log that is read while it is written.
+// syncBuffer is a bytes.Buffer that is safe for concurrent use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -231,15 +223,14 @@ func (s *syncBuffer) String() string {
 	return s.b.String()
 }
 
-// A restarted program has nothing, and gets everything; so does one whose
-// connection was cut, which never asks again.
+// A restarted app requests the full table. An app that lost its connection does not, and must be dialed.
 func TestIncarnations(t *testing.T) {
 	t.Run("sockets", testIncarnations)
 	memnet.Run(t, "memory", testIncarnations)
 }
 
 func testIncarnations(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g, func(c *Config) {
 		c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			if !strings.HasPrefix(address, "127.0.0.2:") {
@@ -249,7 +240,7 @@ func testIncarnations(t *testing.T) {
 		}
 	})
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1")
-	a := start(t, m.address, apart, func(c *rmrapp.Config) { c.Every = time.Hour })
+	a := start(t, m.address, ownAddress, func(c *rmrapp.Config) { c.Every = time.Hour })
 	routed(t, a, 100, "a:1")
 	eventually(t, "it is registered", func() bool { _, ok := g.View().App(a.ID()); return ok })
 	one, _ := g.View().App(a.ID())
@@ -271,18 +262,18 @@ func testIncarnations(t *testing.T) {
 	noFaults(t, a)
 }
 
-// An app that had nothing to say for long, as nothing changed, is alive as long as its connection is.
+// An open connection counts as a sign of life.
 func TestAppsThatRestAreNotForgotten(t *testing.T) { memnet.Test(t, testAppsThatRestAreNotForgotten) }
 
 func testAppsThatRestAreNotForgotten(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	const expire = 2 * time.Second
 	m := serve(t, g, func(c *Config) { c.Expire = expire })
 	g.load(t, "mse|100|-1|a:1")
 	for what, happens := range map[string]func(a *rmrapp.App) error{
 		"its connection breaks": func(a *rmrapp.App) error { a.DropConnections(); return nil },
 		"another node pushed to it": func(a *rmrapp.App) error {
-			_, err := g.Call(t.Context(), "n1", againMethod, []byte(a.ID()))
+			_, err := g.Call(t.Context(), "n1", resendMethod, []byte(a.ID()))
 			return err
 		},
 	} {
@@ -302,12 +293,11 @@ func testAppsThatRestAreNotForgotten(t *testing.T) {
 	}
 }
 
-// Case T13: an app that comes back at other addresses has one destination,
-// and what is not there any more is forgotten in the end.
+// An app that returns at other addresses keeps a single record, and apps that are gone expire.
 func TestAppsThatGoAreForgotten(t *testing.T) { memnet.Test(t, testAppsThatGoAreForgotten) }
 
 func testAppsThatGoAreForgotten(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g, func(c *Config) {
 		c.Expire = 700 * time.Millisecond
 		c.Redial = 200 * time.Millisecond
@@ -342,7 +332,7 @@ func testAppsThatGoAreForgotten(t *testing.T) {
 func TestControlAddresses(t *testing.T) { memnet.Test(t, testControlAddresses) }
 
 func testControlAddresses(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	m := serve(t, g)
 	for _, test := range []struct{ src, srcIP, want string }{
 		{"app:4561", "10.0.0.1:4561", "127.0.0.1:4561 10.0.0.1:4561 app:4561"},
@@ -366,12 +356,12 @@ func testControlAddresses(t *testing.T) {
 func TestRegistrationsAreLimited(t *testing.T) { memnet.Test(t, testRegistrationsAreLimited) }
 
 func testRegistrationsAreLimited(t *testing.T) {
-	b := &buckets{rate: 50}
+	b := &rateLimiters{rate: 50}
 	now := time.Now()
 	a, other := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	var last time.Duration
 	for i := range 150 {
-		last = b.take(a, now)
+		last = b.reserve(a, now)
 		if free := i < 50; free != (last == 0) {
 			t.Fatalf("turn %d after %v", i, last)
 		}
@@ -379,11 +369,11 @@ func testRegistrationsAreLimited(t *testing.T) {
 	if last != 2*time.Second {
 		t.Errorf("the last turn is after %v", last)
 	}
-	if b.take(other, now) != 0 || b.take(a, now.Add(5*time.Second)) != 0 {
+	if b.reserve(other, now) != 0 || b.reserve(a, now.Add(5*time.Second)) != 0 {
 		t.Error("others have to wait, or for ever")
 	}
 
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g, func(c *Config) { c.Rate = 1; c.Exempt = func(netip.Addr) bool { return false } })
 	var apps []*rmrapp.App
@@ -392,7 +382,7 @@ func testRegistrationsAreLimited(t *testing.T) {
 		apps = append(apps, start(t, m.address))
 	}
 	for _, a := range apps {
-		routed(t, a, 100, "a:1") // at once
+		routed(t, a, 100, "a:1") // the response is not rate-limited
 	}
 	eventually(t, "all are registered", func() bool { return len(g.View().Apps) == 3 })
 	if took := time.Since(began); took < 2*time.Second || took > 2100*time.Millisecond {
@@ -403,7 +393,7 @@ func testRegistrationsAreLimited(t *testing.T) {
 func TestBounds(t *testing.T) { memnet.Test(t, testBounds) }
 
 func testBounds(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	var log syncBuffer
 	m := serve(t, g, func(c *Config) {
@@ -414,7 +404,7 @@ func testBounds(t *testing.T) {
 	routed(t, two, 100, "a:1")
 	nc := dial(t, m.address)
 	send(t, nc, request("a:4560", "a:4561"))
-	// The line comes a moment after the count.
+	// The log line follows shortly after the counter.
 	eventually(t, "an app too many is refused", func() bool {
 		return m.Stats().BadInput == 1 && strings.Contains(log.String(), "2 apps are served already")
 	})
@@ -430,11 +420,11 @@ func testBounds(t *testing.T) {
 	}
 }
 
-// Case M04: what an app gets first has all MEIDs, also after a restart.
+// The second round restarts the manager.
 func TestFirstTableHasTheWholeMap(t *testing.T) { memnet.Test(t, testFirstTableHasTheWholeMap) }
 
 func testFirstTableHasTheWholeMap(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	var lines []string
 	for i := range 200 {
 		lines = append(lines, fmt.Sprintf("mme_ar|o:%d|gnb_%d", 1+i%3, i))

@@ -13,21 +13,20 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// apart gives an app an address that no connections are made from: these could
-// take a port from one that is just being started anew.
-func apart(cfg *rmrapp.Config) { cfg.Listen, cfg.Control = "127.0.0.2:0", "127.0.0.2:0" }
+// ownAddress gives an app an IP address that no outgoing connection uses. Such a connection could take the app's port
+// during a restart.
+func ownAddress(cfg *rmrapp.Config) { cfg.Listen, cfg.Control = "127.0.0.2:0", "127.0.0.2:0" }
 
-// A program that is started anew and asks another node is pushed to by the
-// one that served it, until that one hears of it: what it is sent there is not
-// missing from what the other one thinks it holds.
+// A restarted app requests from another node, while its old node still pushes to it. The new node must not assume that
+// the app holds only what the new node sent.
 func TestAppThatAskedElsewhere(t *testing.T) { memnet.Test(t, testAppThatAskedElsewhere) }
 
 func testAppThatAskedElsewhere(t *testing.T) {
-	c := newThree(t, long) // the one that is asked is not out before it is back
+	c := newTestCluster(t, longLease) // the isolated node must not be marked out
 	c.load("mse|100|-1|a:1")
 	asked := c.Follower()
 	old := c.Leader()
-	before := start(t, c.managers[old.Name].address, apart)
+	before := start(t, c.managers[old.Name].address, ownAddress)
 	routed(t, before, 100, "a:1")
 	c.servedBy(old, before.ID())
 	c.Network.Isolate(asked.Name, c.Names()...)
@@ -42,14 +41,14 @@ func testAppThatAskedElsewhere(t *testing.T) {
 		}
 		return from[old.Name] && from[asked.Name]
 	})
-	a.SetAnswer(rmrapp.Silent) // so that the old one sends one table, and not the next
+	a.SetAnswer(rmrapp.Silent) // the old node then sends one table but not the next
 	c.load("updatert|start", "mse|100|-1|a:2")
 	routed(t, a, 100, "a:2")
-	c.load("updatert|start", "mse|100|-1|a:1") // as the other node thinks that it is
+	c.load("updatert|start", "mse|100|-1|a:1") // back to what the isolated node sent
 	a.SetAnswer(rmrapp.Honest)
 	c.Network.HealAll()
 	routed(t, a, 100, "a:1")
-	c.Wait("it is served by the node it asked", func() error { // the other one may have its acknowledgement before it hears of that
+	c.Wait("it is served by the node it asked", func() error { // the old node's acknowledgement may be committed first
 		if by := c.servedBy(asked, a.ID()); by != asked.Name {
 			return fmt.Errorf("by %s", by)
 		}
@@ -58,46 +57,44 @@ func testAppThatAskedElsewhere(t *testing.T) {
 	noFaults(t, a)
 }
 
-// A table that was on its way when its program asked is acknowledged on its
-// own connection, which must be there for it; and then nobody knows which of the
-// two tables came last.
+// The old connection must stay open for the acknowledgement. The order of the two tables is then unknown, so the full
+// table is resent.
 func TestAskedWhileATableIsOnItsWay(t *testing.T) { memnet.Test(t, testAskedWhileATableIsOnItsWay) }
 
 func testAskedWhileATableIsOnItsWay(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	g.load(t, "mse|100|-1|a:1")
 	m := serve(t, g)
-	before := start(t, m.address, apart)
+	before := start(t, m.address, ownAddress)
 	routed(t, before, 100, "a:1")
-	m.lease.refuse(true) // nothing is sent before the new program reads no more
+	m.lease.decline(true) // send nothing until the new process has stopped reading
 	before.Close()
 	eventually(t, "the old connections are gone", func() bool { return m.Stats().Connections == 0 && m.Stats().Pushes > 0 })
-	pushes := m.Stats().Pushes // more than one if the program asked twice
+	pushes := m.Stats().Pushes // more than one if the app requested twice
 	a := start(t, "", func(cfg *rmrapp.Config) {
 		cfg.Listen, cfg.Control = before.DataAddress(), before.ControlAddress()
 	})
 	a.StopReading(true)
-	m.Drain(soon(t), true)
-	eventually(t, "sent again", func() bool { return m.Stats().Pushes > pushes && m.Stats().Connections > 0 && m.allTaken() })
+	m.Drain(testContext(t), true)
+	eventually(t, "sent again", func() bool { return m.Stats().Pushes > pushes && m.Stats().Connections > 0 && m.sendQueuesEmpty() })
 	nc := dial(t, m.address)
 	send(t, nc, request(a.ID(), a.ControlAddress()))
 	tables := proto.NewReader(nc, maxFrame)
-	took(t, nc, tables)
+	ackFullTable(t, nc, tables)
 	a.StopReading(false)
 	routed(t, a, 100, "a:1")
 	if e, _ := a.Last(); e.Unsent != "" {
 		t.Errorf("the connection was closed on its answer: %v", e)
 	}
-	took(t, nc, tables)
+	ackFullTable(t, nc, tables)
 	noFaults(t, a)
 }
 
-// A program that is started anew is dialled and asks, both at once: tables in
-// several messages come one after the other all the same.
+// A restarted app is dialed and sends its request at the same time.
 func TestPartsOfTwoTablesNeverMeet(t *testing.T) { memnet.Test(t, testPartsOfTwoTablesNeverMeet) }
 
 func testPartsOfTwoTablesNeverMeet(t *testing.T) {
-	g := newGroup(t)
+	g := newFakeNode(t)
 	var table []string
 	routes, restarts := 300, 20
 	if needs.Soaking("long") {
@@ -108,7 +105,7 @@ func testPartsOfTwoTablesNeverMeet(t *testing.T) {
 	}
 	g.load(t, table...)
 	m := serve(t, g, func(c *Config) { c.Chunk = 4096 })
-	a := start(t, m.address, apart)
+	a := start(t, m.address, ownAddress)
 	for range restarts {
 		routed(t, a, int32(999+routes), "a-host-with-a-long-name:4560")
 		if err := a.Restart(); err != nil {
@@ -116,13 +113,13 @@ func testPartsOfTwoTablesNeverMeet(t *testing.T) {
 		}
 	}
 	noFaults(t, a)
-	a.DropConnections() // it does not ask again, and is pushed to all the same
+	a.DropConnections() // it does not request again, so the manager must dial it
 	g.load(t, "updatert|start", "mse|1000|-1|a:2")
 	routed(t, a, 1000, "a:2")
 }
 
-// took reads a whole table from a connection, and acknowledges it.
-func took(t *testing.T, nc net.Conn, tables *proto.Reader) {
+// ackFullTable reads a full table from a connection and acknowledges it.
+func ackFullTable(t *testing.T, nc net.Conn, tables *proto.Reader) {
 	t.Helper()
 	_ = nc.SetReadDeadline(time.Now().Add(patience))
 	frame, err := tables.Next()

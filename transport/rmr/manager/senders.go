@@ -9,16 +9,15 @@ import (
 	"floe/routing"
 )
 
-// senders are those that entries are limited to, and which of them are apps
-// we know: an entry for other apps alone is no use to an app. A sender that
-// is no app we know may be anybody's: programs know addresses of their own that we
-// don't.
+// senders lists the sender names that route entries are restricted to, and which of them are registered apps. An entry
+// restricted to other registered apps can be omitted from an app's table. An unknown sender could be any app, because
+// apps have local addresses that floe does not know.
 type senders struct {
 	table *routing.Table
 	apps  []fsm.App
-	keys  []routing.Key   // of entries limited to senders
-	all   map[string]bool // senders of entries
-	known map[string]bool // those that are name or address of an app
+	keys  []routing.Key   // keys that have sender-restricted entries
+	all   map[string]bool // every sender name in the table
+	known map[string]bool // the senders that are the name or an address of a registered app
 }
 
 func newSenders(table *routing.Table, apps []fsm.App) *senders {
@@ -34,27 +33,27 @@ func newSenders(table *routing.Table, apps []fsm.App) *senders {
 	}
 	slices.SortFunc(s.keys, routing.Key.Compare)
 	s.keys = slices.Compact(s.keys)
-	s.know(apps)
+	s.matchApps(apps)
 	return s
 }
 
-func (s *senders) know(apps []fsm.App) {
+func (s *senders) matchApps(apps []fsm.App) {
 	s.apps, s.known = apps, map[string]bool{}
 	if len(s.all) == 0 {
 		return
 	}
 	for _, a := range apps {
 		if a.Dialed {
-			continue // it may be another name of any app
+			continue // it may be an alias of any app
 		}
-		for _, name := range s.own(a.Name, a.Control) {
+		for _, name := range s.matching(a.Name, a.Control) {
 			s.known[name] = true
 		}
 	}
 }
 
-// after returns the senders of a later state, s itself if they are the same.
-func (s *senders) after(table *routing.Table, apps []fsm.App) *senders {
+// update returns the senders for a later state, or s if nothing changed.
+func (s *senders) update(table *routing.Table, apps []fsm.App) *senders {
 	if table != s.table {
 		return newSenders(table, apps)
 	}
@@ -62,15 +61,15 @@ func (s *senders) after(table *routing.Table, apps []fsm.App) *senders {
 		return s
 	}
 	next := &senders{table: table, keys: s.keys, all: s.all}
-	next.know(apps)
+	next.matchApps(apps)
 	if maps.Equal(next.known, s.known) {
 		return s
 	}
 	return next
 }
 
-// lacks tells whether an app of old is not known any more.
-func (s *senders) lacks(old *senders) bool {
+// lostAny reports whether a sender that was a registered app in old no longer is one.
+func (s *senders) lostAny(old *senders) bool {
 	for name := range old.known {
 		if !s.known[name] {
 			return true
@@ -79,9 +78,8 @@ func (s *senders) lacks(old *senders) bool {
 	return false
 }
 
-// own returns the senders that are an app: its name, and its addresses with
-// the port of its name.
-func (s *senders) own(name string, control []string) []string {
+// matching returns the senders that refer to an app: its name, and its control hosts with the port of its name.
+func (s *senders) matching(name string, control []string) []string {
 	if len(s.all) == 0 {
 		return nil
 	}
@@ -105,8 +103,8 @@ func (s *senders) own(name string, control []string) []string {
 	return out
 }
 
-// limits tells whether a key has entries limited to senders.
-func (s *senders) limits(key routing.Key) bool {
+// restricts reports whether key has sender-restricted entries.
+func (s *senders) restricts(key routing.Key) bool {
 	_, found := slices.BinarySearchFunc(s.keys, key, routing.Key.Compare)
 	return found
 }

@@ -14,10 +14,10 @@ import (
 type session struct {
 	m    *Manager
 	name string
-	asks chan *ask     // holds one
-	acks chan *answer  // what is too much is lost, as if the app had been silent
-	wake chan struct{} // state or lease changed
-	void chan struct{} // somebody else pushed to the app
+	asks chan *tableRequest // holds one
+	acks chan *answer       // what is too much is lost, as if the app had been silent
+	wake chan struct{}      // state or lease changed
+	void chan struct{}      // somebody else pushed to the app
 	done chan struct{}
 
 	serial  uint64 // the incarnation this node serves; 0: none that is committed
@@ -80,7 +80,7 @@ type source struct{ name, ip string }
 func newSession(m *Manager, name string) *session {
 	return &session{
 		m: m, name: name, heard: time.Now(),
-		asks: make(chan *ask, 1), acks: make(chan *answer, 16), wake: make(chan struct{}, 1), void: make(chan struct{}, 1), done: make(chan struct{}),
+		asks: make(chan *tableRequest, 1), acks: make(chan *answer, 16), wake: make(chan struct{}, 1), void: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 }
 
@@ -99,7 +99,7 @@ func (s *session) run() {
 	timer := time.NewTimer(never)
 	defer timer.Stop()
 	for s.m.ctx.Err() == nil {
-		if !s.adopt() && s.m.leave(s) {
+		if !s.adopt() && s.m.removeSession(s) {
 			break
 		}
 		timer.Reset(max(0, s.step(time.Now())))
@@ -200,7 +200,7 @@ func (s *session) forget() {
 
 // asked takes a request: the app has no table. On another connection it
 // may be another process.
-func (s *session) asked(a *ask) {
+func (s *session) asked(a *tableRequest) {
 	s.heard = time.Now()
 	if a.conn == s.conn {
 		return // it is owed a table still, or the two crossed
@@ -276,7 +276,7 @@ func (s *session) broken(why string) {
 // allowed tells whether something may be sent to the app unasked now.
 func (s *session) allowed() bool {
 	v := s.m.cfg.Group.View()
-	if s.serial == 0 || !s.m.lease.covers(v.Index, s.m.followed.Load()) {
+	if s.serial == 0 || !s.m.lease.covers(v.Index, s.m.editionIndex.Load()) {
 		return false
 	}
 	a, known := v.App(s.name)
@@ -291,7 +291,7 @@ func (s *session) part() {
 	case s.conn == nil:
 	case s.out == nil && !s.conn.mute:
 		_ = s.conn.nc.Close()
-	case s.out != nil && s.out.whole() && s.conn.untaken():
+	case s.out != nil && s.out.singleMessage() && s.conn.untaken():
 		s.conn.abort()
 	default:
 		s.conn.linger()
@@ -323,10 +323,10 @@ func (s *session) end() {
 		s.linger()
 	}
 	if s.listens && s.dialled && !known {
-		s.m.tell(s.m.appAt(s.control...)) // it may have asked under another name
+		s.m.requestResend(s.m.appAt(s.control...)) // it may have asked under another name
 	}
 	if s.foreign || s.replaced() {
-		s.m.tell(s.name)
+		s.m.requestResend(s.name)
 	}
 }
 
@@ -337,7 +337,7 @@ func (s *session) linger() {
 		s.part()
 		return
 	}
-	stop := time.NewTimer(resignTime)
+	stop := time.NewTimer(resignTimeout)
 	defer stop.Stop()
 	for s.out != nil {
 		select {

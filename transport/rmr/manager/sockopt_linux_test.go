@@ -24,7 +24,7 @@ func TestKernelQueueReportsAndDiscardsUnacknowledgedBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	c := &conn{m: &Manager{cfg: Config{}.filled()}, nc: nc}
+	c := &conn{m: &Manager{cfg: Config{}.withDefaults()}, nc: nc}
 
 	written := fillSendQueue(t, nc)
 	if stuck, lives := c.stuck(time.Hour); !stuck || !lives {

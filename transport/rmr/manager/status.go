@@ -13,28 +13,28 @@ import (
 	"floe/fsm"
 )
 
-// AppStatus is what an app was sent and acknowledged.
+// AppStatus describes the table delivery to one app.
 type AppStatus struct {
-	Name    string `json:"name"`    // HOST:PORT of its messages
-	Address string `json:"address"` // where it takes tables
-	Node    string `json:"node"`    // who serves it
-	// VersionSent and VersionAcked are table versions; 0: none.
+	Name    string `json:"name"`    // HOST:PORT at which it receives messages
+	Address string `json:"address"` // control address, at which it receives tables
+	Node    string `json:"node"`    // the node that serves it
+	// VersionSent and VersionAcked are table versions, or 0 if there is none.
 	VersionSent  uint64 `json:"version_sent"`
 	VersionAcked uint64 `json:"version_acked"`
-	// AgeSeconds is how long ago it acknowledged or, if it never did, asked.
+	// AgeSeconds is the time since its last acknowledgement or, if there is none, since its request.
 	AgeSeconds float64 `json:"age_seconds"`
-	// Error is what went wrong last, empty once it acknowledged again.
+	// Error is the last failure. The next acknowledgement clears it.
 	Error string `json:"error"`
-	// Connected tells whether there is a connection.
+	// Connected reports whether the serving node has a connection to it.
 	Connected bool `json:"connected"`
 	// State is "current", "behind", "no-table" or "unreachable". Only AllApps sets it.
 	State string `json:"state,omitempty"`
-	// SentAt and AckedAt are when, zero: never by this node.
+	// SentAt and AckedAt are the times of the last push and acknowledgement, or zero if this node has seen none.
 	SentAt  time.Time `json:"sent_at,omitzero"`
 	AckedAt time.Time `json:"acked_at,omitzero"`
 }
 
-// status is what a session knows.
+// status is a session's contribution to AppStatus.
 type status struct {
 	address         string
 	connected       bool
@@ -57,10 +57,10 @@ func (m *Manager) Apps() []AppStatus {
 		if a.Node != m.node {
 			continue
 		}
-		st := recorded(a, now)
+		st := replicatedStatus(a, now)
 		if s := m.session(a.Name); s != nil {
 			s.mu.Lock()
-			st.fill(s.status, now)
+			st.merge(s.status, now)
 			s.mu.Unlock()
 		}
 		out = append(out, st)
@@ -68,8 +68,8 @@ func (m *Manager) Apps() []AppStatus {
 	return out
 }
 
-// recorded is what the replicated state knows of an app.
-func recorded(a fsm.App, now time.Time) AppStatus {
+// replicatedStatus returns the part of an app's status that is in the replicated state.
+func replicatedStatus(a fsm.App, now time.Time) AppStatus {
 	st := AppStatus{Name: a.Name, Address: first(a.Control), Node: a.Node, VersionSent: a.Acked, VersionAcked: a.Acked}
 	if a.Asked > 0 {
 		st.AgeSeconds = max(0, now.Sub(time.Unix(0, a.Asked)).Seconds())
@@ -77,7 +77,7 @@ func recorded(a fsm.App, now time.Time) AppStatus {
 	return st
 }
 
-func (a *AppStatus) fill(s status, now time.Time) {
+func (a *AppStatus) merge(s status, now time.Time) {
 	a.VersionAcked = max(a.VersionAcked, s.acked)
 	a.VersionSent = max(s.sent, a.VersionAcked) // a version that changes nothing for the app needs no message
 	a.Connected, a.Error, a.SentAt, a.AckedAt = s.connected, s.err, s.sentAt, s.ackedAt
@@ -101,19 +101,18 @@ func (a *AppStatus) state(version uint64) string {
 	return "current"
 }
 
-// tellApps answers a node that gathers.
-func (m *Manager) tellApps(context.Context, string, []byte) ([]byte, error) {
+// handleApps handles appsMethod.
+func (m *Manager) handleApps(context.Context, string, []byte) ([]byte, error) {
 	return json.Marshal(m.Apps())
 }
 
-// gatherTime is how long a node may take to tell of its apps.
-const gatherTime = 2 * time.Second
+// gatherTimeout limits how long AllApps waits for other nodes.
+const gatherTimeout = 2 * time.Second
 
-// AllApps asks all nodes for the apps they serve, and returns all apps sorted
-// by name. What a node that does not answer would know is missing, and the
-// app's Error says so. It takes 2 s at most, and needs no leader.
+// AllApps collects the status of all apps from the nodes that serve them, sorted by name. If a node does not respond,
+// its apps show only the replicated state and an Error. AllApps takes at most 2 s and needs no leader.
 func (m *Manager) AllApps(ctx context.Context) []AppStatus {
-	ctx, cancel := context.WithTimeout(ctx, gatherTime)
+	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
 	v := m.cfg.Group.View()
 	out := []AppStatus{}
@@ -121,9 +120,9 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 	for _, a := range v.Apps {
 		st, ok := told[a.Name]
 		if a.Node == "" {
-			st = recorded(a, time.Now())
+			st = replicatedStatus(a, time.Now())
 		} else if !ok || st.Node != a.Node {
-			st = recorded(a, time.Now())
+			st = replicatedStatus(a, time.Now())
 			st.Error = fmt.Sprintf("node %s does not know of it yet", a.Node)
 			if err := failed[a.Node]; err != nil {
 				st.Error = fmt.Sprintf("node %s does not answer: %v", a.Node, err)
@@ -164,27 +163,26 @@ func (m *Manager) gather(ctx context.Context, v *fsm.View) (told map[string]AppS
 	return told, failed
 }
 
-// counts are what Stats returns.
-type counts struct {
+// counters backs Stats.
+type counters struct {
 	requests, pushes, acks, refusals, unanswered, badInput atomic.Uint64
 }
 
-// Stats counts what happened since the Manager was made.
+// Stats holds the counters since the Manager was created.
 type Stats struct {
-	// Requests are table requests that were taken; Pushes tables, updates
-	// included, that were sent; Acks acknowledgements that arrived; Refusals
-	// those that said no; Unanswered tables that were not acknowledged in time.
+	// These count accepted table requests, tables and updates sent, acknowledgements received, negative
+	// acknowledgements, and tables that were not acknowledged in time.
 	Requests, Pushes, Acks, Refusals, Unanswered uint64
-	// BadInput are messages that were refused and connections that were closed
-	// for what came on them; RefusedConns those that were one too many.
+	// BadInput counts refused messages and connections closed for bad input. RefusedConns counts connections over the
+	// limit.
 	BadInput, RefusedConns uint64
-	// Connections are open now, Sessions are apps that this node deals with.
+	// Connections and Sessions are the current numbers of open connections and of apps that this node handles.
 	Connections, Sessions int
 }
 
 // Stats returns the counters.
 func (m *Manager) Stats() Stats {
-	c := &m.counts
+	c := &m.counters
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return Stats{
