@@ -3,7 +3,7 @@ package manager
 import (
 	"context"
 	"fmt"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
@@ -56,11 +56,9 @@ func (m *Manager) commitAcks(ctx context.Context) {
 		if len(batch) == 0 || m.cfg.Group.LeaderID() == "" {
 			return m.acks.pending()
 		}
-		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
-		if _, err := m.cfg.Group.Propose(limited, fsm.AckApps{Acks: batch}, "route manager"); err != nil {
+		if _, err := m.propose(ctx, 5*time.Second, fsm.AckApps{Acks: batch}, origin); err != nil {
 			m.log.Debug("acknowledgements not committed, trying again", "error", err)
 		}
-		cancel()
 		return true
 	})
 }
@@ -87,17 +85,19 @@ func (a *ackQueue) nextBatch(v *fsm.View) []fsm.AppAck {
 // it, the source address identifies the session. If another node serves the app, that node is asked to resend, because
 // the app may have applied a table that it does not know about.
 func (m *Manager) handleAck(c *conn, msg *proto.Message) {
-	a := &answer{proto.ParseAck(msg.Payload), c, source{string(msg.Src), string(msg.SrcIP)}}
-	s, app := c.owner(), c.app
-	if s == nil && app == "" {
-		app = m.appAt(a.source.name, a.source.ip)
+	c.mu.Lock()
+	d, app := c.owner, c.app
+	a := ack{proto.ParseAck(msg.Payload), c, ackSource{string(msg.Src), string(msg.SrcIP)}, c.hadOwner}
+	c.mu.Unlock()
+	if d == nil && app == "" {
+		app = appAt(m.cfg.Group.View(), a.source.name, a.source.ip)
 	}
-	if s == nil {
-		s = m.session(app)
+	if d == nil {
+		d = m.driver(app)
 	}
-	if s != nil {
+	if d != nil {
 		select {
-		case s.acks <- a:
+		case d.acks <- a:
 		default:
 		}
 		return
@@ -106,13 +106,11 @@ func (m *Manager) handleAck(c *conn, msg *proto.Message) {
 }
 
 // appAt returns the name of the app that has one of sources as a control address, or "".
-func (m *Manager) appAt(sources ...string) string {
-	for _, a := range m.cfg.Group.View().Apps {
-		for _, control := range a.Control {
-			for _, source := range sources {
-				if source != "" && control == source {
-					return a.Name
-				}
+func appAt(v *fsm.View, sources ...string) string {
+	for _, a := range v.Apps {
+		for _, source := range sources {
+			if source != "" && slices.Contains(a.Control, source) {
+				return a.Name
 			}
 		}
 	}
@@ -126,21 +124,22 @@ const resendTimeout = time.Minute
 // flight, one more follows it.
 func (m *Manager) requestResend(app string) {
 	m.mu.Lock()
-	_, told := m.resending[app]
-	if app == "" || m.closed || !told && len(m.resending) >= m.cfg.Apps {
+	_, inFlight := m.resending[app]
+	if app == "" || m.closed || !inFlight && len(m.resending) >= m.cfg.Apps {
 		m.mu.Unlock()
 		return
 	}
-	m.resending[app] = told
+	m.resending[app] = inFlight
 	m.mu.Unlock()
-	if told {
+	if inFlight {
 		return
 	}
-	if !m.spawn(func() {
+	started := m.spawn(func() {
 		for more := true; more; more = m.finishResend(app) {
 			m.callResend(app)
 		}
-	}) {
+	})
+	if !started {
 		m.finishResend(app)
 	}
 }
@@ -149,7 +148,8 @@ func (m *Manager) requestResend(app string) {
 func (m *Manager) finishResend(app string) (more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if more = m.resending[app] && m.ctx.Err() == nil; more {
+	more = m.resending[app] && m.ctx.Err() == nil
+	if more {
 		m.resending[app] = false
 	} else {
 		delete(m.resending, app)
@@ -172,7 +172,7 @@ func (m *Manager) callResend(app string) {
 		limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 		_, err := m.cfg.Group.Call(limited, a.Node, resendMethod, []byte(app))
 		cancel()
-		waitFor(ctx, nil, time.Second) // also after a success, to limit the rate of requests
+		wake.After(ctx, time.Second) // also after a success, to limit the rate of requests
 		if err == nil {
 			return
 		}
@@ -184,10 +184,10 @@ func (m *Manager) handleResend(_ context.Context, _ string, app []byte) ([]byte,
 	if len(app) > proto.MaxSource {
 		return nil, fmt.Errorf("app name of %d bytes", len(app))
 	}
-	s := m.session(strings.Clone(string(app)))
-	if s == nil {
+	d := m.driver(string(app))
+	if d == nil {
 		return nil, fmt.Errorf("app %s is not served here", app)
 	}
-	s.poke(s.void)
+	d.overwritten.Notify()
 	return nil, nil
 }

@@ -2,6 +2,8 @@ package manager
 
 import (
 	"fmt"
+	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -9,29 +11,30 @@ import (
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/rmrapp"
+	"floe/transport/rmr/proto"
 )
 
 // sendLateTable simulates a table that a killed node's kernel still delivers. No node sees the acknowledgement.
 func sendLateTable(t *testing.T, a *rmrapp.App, from string) {
 	t.Helper()
-	m := &Manager{cfg: Config{sendQueue: memoryQueue{}}.withDefaults(), conns: map[*conn]struct{}{}}
-	c := newConn(m, dial(t, a.ControlAddress()))
-	s := newSession(m, a.ID())
-	s.conn = c
-	id := "1.1." + from
-	text := []byte("newrt|start|" + id + "\nmse|100|-1|late:1\nnewrt|end|1\nmeid_map|start\nmme_del|m1\nmeid_map|end|1\n")
-	if err := s.send(&content{id: id, texts: [][]byte{text}}, true); err != nil {
-		t.Fatal(err)
-	}
-	wait(t, a, "had the late table", func(a *rmrapp.App) bool {
-		for _, e := range a.History() {
-			if e.ID == id {
-				return true
-			}
-		}
-		return false
+	nc, id := dial(t, a.ControlAddress()), "1.1."+from
+	sendTable(t, nc, id, "newrt|start|"+id+"\nmse|100|-1|late:1\nnewrt|end|1\nmeid_map|start\nmme_del|m1\nmeid_map|end|1\n")
+	waitTable(t, a, id)
+	memoryQueue{}.abort(nc)
+}
+
+func sendTable(t *testing.T, nc net.Conn, id, text string) {
+	t.Helper()
+	msg := proto.Message{Type: proto.TypeTable, SubID: proto.NoSubID, Payload: []byte(text)}
+	copy(msg.XID[:], id)
+	send(t, nc, msg)
+}
+
+func waitTable(t *testing.T, a *rmrapp.App, id string) {
+	t.Helper()
+	wait(t, a, "has received table "+id, func(a *rmrapp.App) bool {
+		return slices.ContainsFunc(a.History(), func(e rmrapp.Event) bool { return e.ID == id })
 	})
-	c.abort()
 }
 
 // takenOver returns a cluster, an app that has failed over, and the killed node that served it before.

@@ -46,7 +46,7 @@ func BenchmarkFullTable(b *testing.B) {
 			e := newEdition(nil, g.View(), "n1")
 			b.ReportAllocs()
 			for b.Loop() {
-				c := m.encodeTable(e, audience{}, nil)
+				c := m.cache.encodeTable(e, audience{}, nil)
 				b.SetBytes(int64(c.size))
 			}
 		})
@@ -64,7 +64,7 @@ func BenchmarkOneMEID(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		d := diffEditions(e, next)
-		if c := m.encodeUpdate(e, next, &d, audience{}); len(c.texts) != 1 || c.size > 100 {
+		if c := m.cache.encodeUpdate(e, next, &d, audience{}); len(c.texts) != 1 || c.size > 100 {
 			b.Fatalf("%d bytes", c.size)
 		}
 	}

@@ -40,7 +40,7 @@ func newTestCluster(t *testing.T, lease time.Duration) *testCluster {
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // wait for memberlist's last probe
 	c := &testCluster{lease: lease, Cluster: clustertest.New(t, 3, func(c *cluster.Config) { c.Timing = cluster.Fast }, inMemory), t: t, managers: map[string]*testManager{}}
 	c.Wait("cluster version", func() error {
-		if v := c.Nodes[0].View().Version; v < servingVersion {
+		if v := c.Nodes[0].View().Version; v < fsm.Version3 {
 			return fmt.Errorf("at %d", v)
 		}
 		return nil
@@ -252,20 +252,9 @@ func testLateTableOfAnOldServer(t *testing.T) {
 	m := c.managers[old.Name]
 	late := newConn(m.Manager, dial(t, a.ControlAddress()))
 	m.addConn(late)
-	s := newSession(m.Manager, app.Name)
-	s.conn = late
-	text := []byte("newrt|start|1.1." + old.Name + "\nmse|100|-1|late:1\nnewrt|end|1\n")
-	if err := s.send(&content{id: "1.1." + old.Name, texts: [][]byte{text}}, true); err != nil {
-		t.Fatal(err)
-	}
-	wait(t, a, "had the late table", func(a *rmrapp.App) bool {
-		for _, e := range a.History() {
-			if strings.HasPrefix(e.ID, "1.1.") {
-				return true
-			}
-		}
-		return false
-	})
+	id := "1.1." + old.Name
+	sendTable(t, late.nc, id, "newrt|start|"+id+"\nmse|100|-1|late:1\nnewrt|end|1\n")
+	waitTable(t, a, id)
 	routed(t, a, 100, "a:2")
 	noFaults(t, a)
 }

@@ -57,7 +57,7 @@ func testTakenNamesAreTold(t *testing.T) {
 		asks(9, name)
 	}
 	for i, name := range names {
-		line := []string{"[WARN]", "asks from another address", "app=" + name, "peer=127.0.0.9:", fmt.Sprintf("before=[\"127.0.0.%d:", 2+i)}
+		line := []string{"[WARN]", "requests from another address", "app=" + name, "peer=127.0.0.9:", fmt.Sprintf("before=[\"127.0.0.%d:", 2+i)}
 		if n := linesWith(log.String(), line...); n != 1 {
 			t.Errorf("%d lines about %s:\n%s", n, name, log.String())
 		}

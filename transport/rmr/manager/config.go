@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -75,18 +76,17 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	orElse(&c.Lease, time.Second)
-	c.Lease = max(c.Lease, minLease)
-	orElse(&c.Expire, 24*time.Hour)
-	orElse(&c.Connections, 4096)
-	orElse(&c.Apps, fsm.MaxApps)
-	orElse(&c.Rate, 50)
-	orElse(&c.AckTimeout, 10*time.Second)
-	orElse(&c.WriteTimeout, 5*time.Second)
-	orElse(&c.DialTimeout, 3*time.Second)
-	orElse(&c.Redial, 10*time.Second)
-	orElse(&c.DeltaTimeout, 750*time.Millisecond)
-	orElse(&c.Late, 3*time.Second)
+	c.Lease = max(cmp.Or(c.Lease, time.Second), minLease)
+	c.Expire = cmp.Or(c.Expire, 24*time.Hour)
+	c.Connections = cmp.Or(c.Connections, 4096)
+	c.Apps = cmp.Or(c.Apps, fsm.MaxApps)
+	c.Rate = cmp.Or(c.Rate, 50)
+	c.AckTimeout = cmp.Or(c.AckTimeout, 10*time.Second)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, 5*time.Second)
+	c.DialTimeout = cmp.Or(c.DialTimeout, 3*time.Second)
+	c.Redial = cmp.Or(c.Redial, 10*time.Second)
+	c.DeltaTimeout = cmp.Or(c.DeltaTimeout, 750*time.Millisecond)
+	c.Late = cmp.Or(c.Late, 3*time.Second)
 	if c.Member == nil {
 		c.Member = func() bool { return true }
 	}
@@ -103,13 +103,6 @@ func (c Config) withDefaults() Config {
 		c.Log = hclog.NewNullLogger()
 	}
 	return c
-}
-
-func orElse[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 const minLease = 500 * time.Millisecond

@@ -5,10 +5,10 @@ import (
 	"net"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"floe/transport/internal/listen"
+	"floe/transport/internal/tcpinfo"
 	"floe/transport/rmr/proto"
 	"floe/transport/socket"
 )
@@ -23,69 +23,38 @@ const (
 	firstFrameTimeout = time.Minute
 	// deadAfter is how long the peer's host may be unresponsive before the kernel closes the connection.
 	deadAfter = 9 * time.Second
+	// lingerTime is how long a released connection stays open for an acknowledgement.
+	lingerTime = 30 * time.Second
 )
 
-// conn is a connection with an app, whoever opened it.
+// conn is an accepted or dialed connection to an app.
 type conn struct {
-	m        *Manager
-	nc       net.Conn
-	accepted bool
-	since    time.Time     // it was opened
-	done     chan struct{} // closed when it has ended
-	app      string        // the reader's: who asked here
-	proven   atomic.Bool   // something was acknowledged or refused here
+	connState
+	m    *Manager
+	nc   net.Conn
+	done chan struct{} // closed when the reader has stopped
+	app  string        // the app that requested on this connection; used only by the reader
 
-	// The session's:
-	address string    // that was dialled
-	due     time.Time // by when an answer is expected, to whichever table; zero: none is
-	mute    bool      // none came in time, and none since
-	source  source    // of the last answer
-	deltas  deltaTrial
-
-	mu      sync.Mutex
-	session *session // gets the acknowledgements
-	pushed  bool     // a session had it: tables were sent here
+	mu       sync.Mutex
+	owner    *driver // receives the acknowledgements
+	hadOwner bool
 }
 
 func newConn(m *Manager, nc net.Conn) *conn {
+	c := &conn{m: m, nc: nc, done: make(chan struct{})}
+	c.opened, c.remote = time.Now(), nc.RemoteAddr().String()
 	if tcp := socket.TCP(nc); tcp != nil {
-		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: deadAfter / 3, Interval: deadAfter / 3, Count: 2})
-		setUserTimeout(tcp, deadAfter)
+		const interval = deadAfter / 3
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: interval, Interval: interval, Count: 2})
 	}
-	return &conn{m: m, nc: nc, since: time.Now(), done: make(chan struct{})}
+	c.setUserTimeout(deadAfter)
+	return c
 }
 
-func (c *conn) belongsTo(s *session) {
+func (c *conn) setOwner(d *driver) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.session = s
-	c.pushed = true
-}
-
-func (c *conn) owner() *session {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.session
-}
-
-// strange tells whether no table was ever sent here.
-func (c *conn) strange() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return !c.pushed
-}
-
-// stranger tells whether the other end may be somebody else: it was dialled, and
-// never answered.
-func (c *conn) stranger() bool { return !c.accepted && !c.proven.Load() }
-
-// suspect tells whether a stranger has had its time to answer.
-func (c *conn) suspect() bool { return c.mute && c.stranger() }
-
-// answered notes that the other end is an app that is able to.
-func (c *conn) answered() {
-	c.proven.Store(true)
-	c.mute, c.due = false, time.Time{}
+	c.owner, c.hadOwner = d, true
 }
 
 // read handles messages until the connection closes. It must never block on anything else: an app that finds the socket
@@ -147,67 +116,80 @@ func (t *deadlineReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-var errLeaseExpired = errors.New("this node's lease to push tables has ended")
+var errLeaseExpired = errors.New("this node's lease to push tables has expired")
 
 // write sends one message without copying text. It fails if the peer accepts nothing for limit, or once left, the
 // remaining lease time, is used up. After an error the connection is unusable, because part of a frame may have been
 // sent.
 func (c *conn) write(head, text []byte, limit time.Duration, left func() time.Duration) error {
 	parts := net.Buffers{head, text}
-	for moved := time.Now(); ; {
-		now, may := time.Now(), left()
-		if may <= 0 {
+	for progressAt := time.Now(); ; {
+		now, remaining := time.Now(), left()
+		if remaining <= 0 {
 			return errLeaseExpired
 		}
-		_ = c.nc.SetWriteDeadline(now.Add(min(may, moved.Add(limit).Sub(now))))
+		_ = c.nc.SetWriteDeadline(now.Add(min(remaining, progressAt.Add(limit).Sub(now))))
 		n, err := socket.WriteBuffers(c.nc, &parts)
 		if n > 0 {
-			moved = time.Now()
+			progressAt = time.Now()
 		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(moved) >= limit {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(progressAt) >= limit {
 			return err
 		}
 	}
 }
 
-// patience bounds how long the system waits for its other end to take anything of
-// what was sent, also when this process has ended.
-func (c *conn) patience(d time.Duration) {
+// setUserTimeout limits how long the kernel retransmits without progress, also after this process has exited. Where
+// that is unsupported, the kernel's own limit applies.
+func (c *conn) setUserTimeout(d time.Duration) {
 	if tcp := socket.TCP(c.nc); tcp != nil {
-		setUserTimeout(tcp, d)
+		_ = tcpinfo.SetUserTimeout(tcp, d)
 	}
 }
 
-// stuck tells whether part of what was sent was not taken, and whether the
-// other end's system was heard of since.
-func (c *conn) stuck(since time.Duration) (stuck, lives bool) {
-	bytes, heard := c.m.cfg.sendQueue.untaken(c.nc)
-	return bytes > 0, heard < since
+// queued reports whether the send queue has data, and the time since the peer's TCP last acknowledged any.
+func (c *conn) queued() (queued bool, sinceAck time.Duration) {
+	bytes, sinceAck := c.m.cfg.sendQueue.unacked(c.nc)
+	return bytes > 0, sinceAck
 }
 
-// untaken tells whether the other end's system lacks part of what was sent.
-func (c *conn) untaken() bool {
-	stuck, _ := c.stuck(0)
-	return stuck
+// close closes the connection now or later. In the meantime an acknowledgement makes the app's current node resend.
+func (c *conn) close(mode closeMode) {
+	abort := func() { c.m.cfg.sendQueue.abort(c.nc) }
+	switch mode {
+	case closeNow:
+		_ = c.nc.Close()
+	case closeAbort:
+		abort()
+	case closeAbortIfQueued:
+		if queued, _ := c.queued(); queued {
+			abort()
+			return
+		}
+		fallthrough
+	case closeLater:
+		c.setOwner(nil)
+		time.AfterFunc(lingerTime, abort)
+	}
 }
-
-// abort closes the connection and discards its send queue, so that nothing arrives after a newer connection's data.
-func (c *conn) abort() { c.m.cfg.sendQueue.abort(c.nc) }
 
 // sendQueue gives access to the bytes that were written to a connection and that the peer's TCP has not acknowledged.
 type sendQueue interface {
 	// unacked returns their number, and the time since the peer's last acknowledgement.
-	untaken(nc net.Conn) (bytes int, heard time.Duration)
-	// abort discards them and closes the connection.
+	unacked(nc net.Conn) (bytes int, sinceAck time.Duration)
+	// abort discards them and closes the connection, so that nothing arrives after a newer connection's data.
 	abort(nc net.Conn)
 }
 
 // kernelQueue implements sendQueue for sockets.
 type kernelQueue struct{}
 
-func (kernelQueue) untaken(nc net.Conn) (bytes int, heard time.Duration) {
+func (kernelQueue) unacked(nc net.Conn) (bytes int, sinceAck time.Duration) {
 	if tcp := socket.TCP(nc); tcp != nil {
-		return untaken(tcp)
+		bytes, errQueue := tcpinfo.Of(tcp).Unacked()
+		if info, err := tcpinfo.Of(tcp).Info(); err == nil && errQueue == nil {
+			return bytes, info.SinceAck
+		}
 	}
 	return 0, 0
 }
@@ -217,16 +199,6 @@ func (kernelQueue) abort(nc net.Conn) {
 		_ = tcp.SetLinger(0)
 	}
 	_ = nc.Close()
-}
-
-// lingerTime is how long a connection is kept open for an acknowledgement.
-const lingerTime = 30 * time.Second
-
-// linger detaches the connection from its session and keeps it open for lingerTime. An acknowledgement that still
-// arrives makes the app's current node resend.
-func (c *conn) linger() {
-	c.belongsTo(nil)
-	time.AfterFunc(lingerTime, c.abort)
 }
 
 // closed reports whether the reader has stopped.

@@ -1,9 +1,12 @@
 package manager
 
 import (
+	"bytes"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"floe/routing"
@@ -22,6 +25,10 @@ type content struct {
 // singleMessage reports whether the content is one message, which an app receives completely or not at all.
 func (c *content) singleMessage() bool { return len(c.texts) == 1 }
 
+func (c *content) routeDelta() bool {
+	return len(c.texts) > 0 && bytes.HasPrefix(c.texts[0], []byte("updatert"))
+}
+
 // describe names the content in errors.
 func (c *content) describe() string {
 	switch {
@@ -35,8 +42,21 @@ func (c *content) describe() string {
 
 // contentCache encodes tables and updates. Most apps need the same text, so it is encoded on first use and cached.
 type contentCache struct {
+	node     string
+	chunk    int           // maximum text per message
+	encoders chan struct{} // semaphore for texts that are encoded for a single app
+	lastID   atomic.Uint64
+
 	mu      sync.Mutex
 	entries map[editionPair]*cacheEntry
+}
+
+func newContentCache(node string, chunk int) *contentCache {
+	if chunk <= 0 || chunk > maxMessage {
+		chunk = maxMessage
+	}
+	encoders := make(chan struct{}, runtime.GOMAXPROCS(0))
+	return &contentCache{node: node, chunk: chunk, encoders: encoders, entries: map[editionPair]*cacheEntry{}}
 }
 
 // editionPair identifies the update between two editions, or a full table if from is nil.
@@ -60,30 +80,19 @@ type audience struct {
 	allEntries bool     // the app's name is unknown, so it gets all entries and picks its own
 }
 
-func (s *session) audience(editions ...*edition) audience {
-	if s.listens {
-		return audience{allEntries: true}
-	}
-	var to audience
-	for _, e := range editions {
-		to.own = append(to.own, e.senders.matching(s.name, s.control)...)
-	}
-	return to
-}
-
 // content returns the shared text for an audience, and encodes it on first use.
-func (sh *cacheEntry) content(to audience, encode func() *content) *content {
-	e := &sh.filtered
+func (entry *cacheEntry) content(to audience, encode func() *content) *content {
+	e := &entry.filtered
 	if to.allEntries {
-		e = &sh.complete
+		e = &entry.complete
 	}
 	e.once.Do(func() { e.content = encode() })
 	return e.content
 }
 
-func (sh *cacheEntry) difference(from, to *edition) *difference {
-	sh.diffOnce.Do(func() { sh.diff = diffEditions(from, to) })
-	return &sh.diff
+func (entry *cacheEntry) difference(from, to *edition) *difference {
+	entry.diffOnce.Do(func() { entry.diff = diffEditions(from, to) })
+	return &entry.diff
 }
 
 // difference lists the routes and MEIDs that may differ between two editions.
@@ -96,53 +105,50 @@ type difference struct {
 // sweepEvery is how long unused cache entries are kept.
 const sweepEvery = 5 * time.Second
 
-func (cs *contentCache) get(s editionPair) *cacheEntry {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	if cs.entries == nil {
-		cs.entries = map[editionPair]*cacheEntry{}
+func (cc *contentCache) get(s editionPair) *cacheEntry {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	entry := cc.entries[s]
+	if entry == nil {
+		entry = &cacheEntry{}
+		cc.entries[s] = entry
 	}
-	sh := cs.entries[s]
-	if sh == nil {
-		sh = &cacheEntry{}
-		cs.entries[s] = sh
-	}
-	sh.used = time.Now()
-	return sh
+	entry.used = time.Now()
+	return entry
 }
 
 // sweep drops the entries for old editions and those not used recently. It reports whether any entry is left.
-func (cs *contentCache) sweep(now *edition, at time.Time) bool {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	for s, sh := range cs.entries {
-		if s.to != now || at.Sub(sh.used) > sweepEvery {
-			delete(cs.entries, s)
+func (cc *contentCache) sweep(current *edition, now time.Time) bool {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	for s, entry := range cc.entries {
+		if s.to != current || now.Sub(entry.used) > sweepEvery {
+			delete(cc.entries, s)
 		}
 	}
-	return len(cs.entries) > 0
+	return len(cc.entries) > 0
 }
 
 // table returns a full table. lost lists deleted MEIDs that the app may hold, in addition to the tombstones.
-func (m *Manager) table(e *edition, who audience, lost map[string]struct{}) *content {
+func (cc *contentCache) table(e *edition, who audience, lost map[string]struct{}) *content {
 	if len(who.own) > 0 || len(lost) > 0 {
-		m.encoders <- struct{}{} // at most one encoder per processor
-		defer func() { <-m.encoders }()
-		return m.encodeTable(e, who, lost)
+		cc.encoders <- struct{}{}
+		defer func() { <-cc.encoders }()
+		return cc.encodeTable(e, who, lost)
 	}
-	return m.cache.get(editionPair{nil, e}).content(who, func() *content { return m.encodeTable(e, who, nil) })
+	return cc.get(editionPair{nil, e}).content(who, func() *content { return cc.encodeTable(e, who, nil) })
 }
 
 // update returns the changes between two editions.
-func (m *Manager) update(from, to *edition, who audience) *content {
-	sh := m.cache.get(editionPair{from, to})
-	d := sh.difference(from, to)
+func (cc *contentCache) update(from, to *edition, who audience) *content {
+	entry := cc.get(editionPair{from, to})
+	d := entry.difference(from, to)
 	if d.restricted && len(who.own) > 0 {
-		m.encoders <- struct{}{}
-		defer func() { <-m.encoders }()
-		return m.encodeUpdate(from, to, d, who)
+		cc.encoders <- struct{}{}
+		defer func() { <-cc.encoders }()
+		return cc.encodeUpdate(from, to, d, who)
 	}
-	return sh.content(who, func() *content { return m.encodeUpdate(from, to, d, audience{allEntries: who.allEntries}) })
+	return entry.content(who, func() *content { return cc.encodeUpdate(from, to, d, audience{allEntries: who.allEntries}) })
 }
 
 func diffEditions(from, to *edition) difference {
@@ -158,18 +164,15 @@ const maxMessage = proto.DefaultLimit - 4096
 
 // encoder returns an encoder with a new table id. The id starts with the version, for human readers. The counter and
 // the node make it unique.
-func (m *Manager) encoder(e *edition, who audience) *routing.Encoder {
+func (cc *contentCache) encoder(e *edition, who audience) *routing.Encoder {
 	enc := e.encoder(who, nil)
-	enc.ID = fmt.Sprintf("%d.%d.%s", e.version, m.counter.Add(1), m.node)
-	enc.Chunk = maxMessage
-	if m.cfg.Chunk > 0 {
-		enc.Chunk = min(m.cfg.Chunk, maxMessage)
-	}
+	enc.ID = fmt.Sprintf("%d.%d.%s", e.version, cc.lastID.Add(1), cc.node)
+	enc.Chunk = cc.chunk
 	return enc
 }
 
-func (m *Manager) encodeTable(e *edition, who audience, lost map[string]struct{}) *content {
-	enc := m.encoder(e, who)
+func (cc *contentCache) encodeTable(e *edition, who audience, lost map[string]struct{}) *content {
+	enc := cc.encoder(e, who)
 	if e.mapOnly {
 		meids := deletedMEIDs(e, lost)
 		for meid := range e.state.MEIDs.All() {
@@ -180,8 +183,8 @@ func (m *Manager) encodeTable(e *edition, who audience, lost map[string]struct{}
 	return newContent(e, enc, true, enc.Full(e.state, deletedMEIDs(e, lost)))
 }
 
-func (m *Manager) encodeUpdate(from, to *edition, d *difference, who audience) *content {
-	enc := m.encoder(to, who)
+func (cc *contentCache) encodeUpdate(from, to *edition, d *difference, who audience) *content {
+	enc := cc.encoder(to, who)
 	routes := enc.Differing(to.state.Table, from.encoder(who, to), from.state.Table, d.routes)
 	return newContent(to, enc, false, enc.Delta(to.state, routing.Changes{Routes: routes, MEIDs: d.meids}))
 }
@@ -198,10 +201,24 @@ func newContent(e *edition, enc *routing.Encoder, full bool, texts [][]byte) *co
 func deletedMEIDs(e *edition, lost map[string]struct{}) []string {
 	out := e.tombstones.Since(0)
 	for meid := range lost {
-		if _, lives := e.state.MEIDs.Owner(meid); !lives {
+		if _, exists := e.state.MEIDs.Owner(meid); !exists {
 			out = append(out, meid)
 		}
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
+}
+
+// addLost adds to set the MEIDs that old has and that e has neither as entries nor as tombstones.
+func (cc *contentCache) addLost(set map[string]struct{}, old, e *edition) map[string]struct{} {
+	for _, meid := range cc.get(editionPair{old, e}).difference(old, e).meids {
+		if _, exists := e.state.MEIDs.Owner(meid); exists || e.tombstones.Has(meid) {
+			continue
+		}
+		if set == nil {
+			set = map[string]struct{}{}
+		}
+		set[meid] = struct{}{}
+	}
+	return set
 }

@@ -171,12 +171,12 @@ func testUncommittedRegistrationSurvivesARestart(t *testing.T) {
 	onDisk := func(c *Config) { c.PendingDir, c.Lease = dir, longLease }
 	files := func() int { entries, _ := os.ReadDir(dir); return len(entries) }
 	g, m := serveListeners(t, onDisk)
-	g.setCut(true)
+	g.setQuorum(false)
 	a := start(t, m.address, defaultPorts())
 	routed(t, a, 100, "a:1")
 	m.halt()
 	serve(t, g, onDisk)
-	g.setCut(false)
+	g.setQuorum(true)
 	g.load(t, "mse|100|-1|a:2")
 	routed(t, a, 100, "a:2")
 	eventually(t, "the file is removed", func() bool { return files() == 0 })

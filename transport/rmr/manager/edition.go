@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/routing"
 )
@@ -24,7 +25,10 @@ func newEdition(old *edition, v *fsm.View, node string) *edition {
 	if v.Routes.Version == 0 {
 		return nil
 	}
-	e := &edition{version: v.TableVersion(), state: v.Routes.State(), tombstones: v.Routes.Gone, rewriter: newRewriter(v, node), mapOnly: v.Routes.MapOnly}
+	e := &edition{
+		version: v.TableVersion(), state: v.Routes.State(), tombstones: v.Routes.Gone,
+		rewriter: newRewriter(v, node), mapOnly: v.Routes.MapOnly,
+	}
 	if old == nil {
 		e.senders = newSenders(e.state.Table, v.Apps)
 		return e
@@ -55,7 +59,8 @@ func (m *Manager) follow(ctx context.Context) {
 		old := m.edition.Load()
 		e := newEdition(old, v, m.node)
 		m.edition.Store(e)
-		switch before, from := m.editionIndex.Swap(v.Index), m.lease.start(); {
+		before, from := m.editionIndex.Swap(v.Index), m.lease.start()
+		switch {
 		case v.Index < before:
 			m.lease.drop() // the replica was reset and is replaying the log
 		case before < from && from <= v.Index:
@@ -67,12 +72,13 @@ func (m *Manager) follow(ctx context.Context) {
 		}
 		last = v
 		rest := never
-		if m.cache.sweep(e, began) || m.Stats().Sessions > 0 {
+		cached := m.cache.sweep(e, began)
+		if cached || m.Stats().Sessions > 0 {
 			rest = sweepEvery
 		}
 		// Wait twice as long as the work took, to limit the CPU that large tables use.
-		waitFor(ctx, nil, min(max(minEditionInterval, 2*time.Since(began)), maxEditionInterval))
-		waitFor(ctx, changed, rest)
+		wake.After(ctx, min(max(minEditionInterval, 2*time.Since(began)), maxEditionInterval))
+		wake.After(ctx, rest, changed)
 	}
 }
 
@@ -117,8 +123,8 @@ func (m *Manager) resendAfterReturn(v *fsm.View, out []string) {
 		if a.Node != m.node || v.Distribution.IsOut(a.Before) || !slices.Contains(out, a.Before) {
 			continue
 		}
-		if s := m.session(a.Name); s != nil {
-			s.poke(s.void)
+		if d := m.driver(a.Name); d != nil {
+			d.overwritten.Notify()
 		}
 	}
 }

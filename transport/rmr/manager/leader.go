@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -31,8 +32,8 @@ type leaseTracker struct {
 
 func newLeaseTracker() *leaseTracker {
 	return &leaseTracker{
-		renewedAt: map[string]time.Time{}, firstSeen: map[string]time.Time{}, resigned: map[string]bool{},
-		exempt: map[string]bool{}, neededSince: map[string]time.Time{},
+		renewedAt: map[string]time.Time{}, firstSeen: map[string]time.Time{},
+		resigned: map[string]bool{}, exempt: map[string]bool{}, neededSince: map[string]time.Time{},
 	}
 }
 
@@ -45,7 +46,7 @@ func (m *Manager) handleRenew(ctx context.Context, from string, _ []byte) ([]byt
 		return nil, errNotLeader
 	}
 	if !isServer(m.cfg.Group.View(), from) {
-		return nil, fmt.Errorf("node %s is not in the group", from)
+		return nil, fmt.Errorf("node %s is not in the cluster", from)
 	}
 	m.tracker.recordRenewal(from, time.Now())
 	if m.cfg.Group.View().Distribution.IsOut(from) {
@@ -75,17 +76,17 @@ func isServer(v *fsm.View, node string) bool {
 	return slices.ContainsFunc(v.Servers, func(s fsm.Server) bool { return s.ID == node })
 }
 
-func (r *leaseTracker) recordRenewal(node string, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.renewedAt[node] = now
-	delete(r.resigned, node)
+func (t *leaseTracker) recordRenewal(node string, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.renewedAt[node] = now
+	delete(t.resigned, node)
 }
 
-func (r *leaseTracker) recordResignation(node string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.resigned[node] = true
+func (t *leaseTracker) recordResignation(node string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.resigned[node] = true
 }
 
 // watchLeases reassigns the apps of dead nodes while this node is the leader.
@@ -99,10 +100,10 @@ func (m *Manager) watchLeases(ctx context.Context) {
 			m.warnings.Warn("cannot reassign the apps of dead nodes", "error", err)
 		}
 		if !leads && leader != m.node {
-			waitFor(ctx, changed, never)
+			wake.After(ctx, never, changed)
 			continue
 		}
-		waitFor(ctx, changed, m.cfg.Lease/12)
+		wake.After(ctx, m.cfg.Lease/12, changed)
 		select {
 		case <-time.After(m.tracker.untilNext()):
 		case <-m.trackerWake:
@@ -113,38 +114,38 @@ func (m *Manager) watchLeases(ctx context.Context) {
 }
 
 // untilNext returns the time until the earliest lease expires.
-func (r *leaseTracker) untilNext() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return time.Until(r.nextExpiry)
+func (t *leaseTracker) untilNext() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Until(t.nextExpiry)
 }
 
 // observeLeader records the current leader, which is "" during an election.
-func (r *leaseTracker) observeLeader(leader, self string, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (t *leaseTracker) observeLeader(leader, self string, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	switch {
-	case leader == r.lastLeader:
+	case leader == t.lastLeader:
 	case leader != "" && leader != self:
-		r.formerLeader, r.formerSince = leader, now
-	case r.lastLeader == self:
-		r.formerLeader = ""
+		t.formerLeader, t.formerSince = leader, now
+	case t.lastLeader == self:
+		t.formerLeader = ""
 	}
-	r.lastLeader = leader
+	t.lastLeader = leader
 }
 
-func (r *leaseTracker) setLeading(leads bool, now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (t *leaseTracker) setLeading(leads bool, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	switch {
 	case !leads:
-		if !r.leadingSince.IsZero() { // resigned nodes may return under the next leader
-			clear(r.resigned)
+		if !t.leadingSince.IsZero() { // resigned nodes may return under the next leader
+			clear(t.resigned)
 		}
-		r.leadingSince, r.nextExpiry = time.Time{}, time.Time{}
-		clear(r.exempt)
-	case r.leadingSince.IsZero():
-		r.leadingSince = now
+		t.leadingSince, t.nextExpiry = time.Time{}, time.Time{}
+		clear(t.exempt)
+	case t.leadingSince.IsZero():
+		t.leadingSince = now
 	}
 }
 
@@ -157,7 +158,7 @@ func (m *Manager) assign(ctx context.Context) error {
 	m.tracker.enterTerm(term, time.Now())
 	v := m.cfg.Group.View()
 	op := m.tracker.plan(v, time.Now(), withMargin(m.cfg.Lease), withMargin(m.cfg.ownLease()))
-	if v.Version < servingVersion || len(op.Out)+len(op.In)+len(op.Assign) == 0 {
+	if v.Version < fsm.Version3 || len(op.Out)+len(op.In)+len(op.Assign) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -169,27 +170,23 @@ func (m *Manager) assign(ctx context.Context) error {
 	return nil
 }
 
-// servingVersion is the cluster version from which on apps are part of the
-// state.
-const servingVersion = 3
-
 // plan returns the changes that are due. A lease expires after limit, or after own if a leader granted it to itself.
-func (r *leaseTracker) plan(v *fsm.View, now time.Time, limit, own time.Duration) fsm.SetServing {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (t *leaseTracker) plan(v *fsm.View, now time.Time, limit, own time.Duration) fsm.SetServing {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	var op fsm.SetServing
-	if r.leadingSince.IsZero() {
+	if t.leadingSince.IsZero() {
 		return op
 	}
-	r.updateNodes(v, now)
-	r.updateExempt(v, now)
-	r.nextExpiry = now.Add(never)
+	t.updateNodes(v, now)
+	t.updateExempt(v, now)
+	t.nextExpiry = now.Add(never)
 	alive := map[string]bool{}
-	for node := range r.firstSeen {
-		end := r.expiry(node, limit+extraWait(v, node), own)
-		alive[node] = !r.resigned[node] && (r.exempt[node] || !now.After(end))
-		if alive[node] && !r.exempt[node] && end.Before(r.nextExpiry) {
-			r.nextExpiry = end
+	for node := range t.firstSeen {
+		end := t.expiry(node, limit+extraWait(v, node), own)
+		alive[node] = !t.resigned[node] && (t.exempt[node] || !now.After(end))
+		if alive[node] && !t.exempt[node] && end.Before(t.nextExpiry) {
+			t.nextExpiry = end
 		}
 	}
 	dead := func(node string) bool { return !alive[node] }
@@ -199,59 +196,59 @@ func (r *leaseTracker) plan(v *fsm.View, now time.Time, limit, own time.Duration
 		}
 	}
 	for _, node := range v.Distribution.Out {
-		if r.firstSeen[node].IsZero() || !dead(node) && now.Sub(r.renewedAt[node]) <= limit {
+		if t.firstSeen[node].IsZero() || !dead(node) && now.Sub(t.renewedAt[node]) <= limit {
 			op.In = append(op.In, node)
 		}
 	}
 	op.Assign = assignments(v, dead)
 	if len(op.Out)+len(op.In)+len(op.Assign) > 0 {
-		r.nextExpiry = now // the commit may fail
+		t.nextExpiry = now // the commit may fail
 	}
 	return op
 }
 
 // expiry returns when a node's lease expires unless it is renewed.
-func (r *leaseTracker) expiry(node string, limit, own time.Duration) time.Time {
-	last := latest(r.renewedAt[node], r.neededSince[node])
-	if node == r.formerLeader {
-		return latest(r.leadingSince.Add(own), latest(r.formerSince, last).Add(limit))
+func (t *leaseTracker) expiry(node string, limit, own time.Duration) time.Time {
+	last := latest(t.renewedAt[node], t.neededSince[node])
+	if node == t.formerLeader {
+		return latest(t.leadingSince.Add(own), latest(t.formerSince, last).Add(limit))
 	}
-	return latest(r.leadingSince, r.firstSeen[node], last).Add(limit)
+	return latest(t.leadingSince, t.firstSeen[node], last).Add(limit)
 }
 
 // updateExempt records which nodes need no lease. A node that needs one again gets a full period to request it.
-func (r *leaseTracker) updateExempt(v *fsm.View, now time.Time) {
+func (t *leaseTracker) updateExempt(v *fsm.View, now time.Time) {
 	holders := leaseholders(v)
-	for node := range r.firstSeen {
-		if r.exempt[node] && holders[node] {
-			r.neededSince[node] = now
+	for node := range t.firstSeen {
+		if t.exempt[node] && holders[node] {
+			t.neededSince[node] = now
 		}
-		r.exempt[node] = !holders[node]
+		t.exempt[node] = !holders[node]
 	}
 }
 
 // updateNodes tracks the nodes that are in the cluster. A removed node stays tracked while it has apps, because it may
 // still be pushing until its lease expires.
-func (r *leaseTracker) updateNodes(v *fsm.View, now time.Time) {
-	here := map[string]bool{}
+func (t *leaseTracker) updateNodes(v *fsm.View, now time.Time) {
+	inCluster := map[string]bool{}
 	for _, s := range v.Servers {
-		here[s.ID] = true
-		if r.firstSeen[s.ID].IsZero() {
-			r.firstSeen[s.ID] = now
+		inCluster[s.ID] = true
+		if t.firstSeen[s.ID].IsZero() {
+			t.firstSeen[s.ID] = now
 		}
 	}
 	for _, a := range v.Apps {
-		if a.Node != "" && !here[a.Node] && r.firstSeen[a.Node].IsZero() {
-			r.firstSeen[a.Node] = now
+		if a.Node != "" && !inCluster[a.Node] && t.firstSeen[a.Node].IsZero() {
+			t.firstSeen[a.Node] = now
 		}
 	}
-	for node := range r.firstSeen {
-		if !here[node] && !slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Node == node }) {
-			delete(r.firstSeen, node)
-			delete(r.renewedAt, node)
-			delete(r.resigned, node)
-			delete(r.exempt, node)
-			delete(r.neededSince, node)
+	for node := range t.firstSeen {
+		if !inCluster[node] && !slices.ContainsFunc(v.Apps, func(a fsm.App) bool { return a.Node == node }) {
+			delete(t.firstSeen, node)
+			delete(t.renewedAt, node)
+			delete(t.resigned, node)
+			delete(t.exempt, node)
+			delete(t.neededSince, node)
 		}
 	}
 }
@@ -301,3 +298,37 @@ func candidates(v *fsm.View, dead func(string) bool) []string {
 }
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+// termProposer is a Group that can restrict a proposal to one Raft term. A leader knows only the renewals of its own
+// term. After a long pause it sees all leases as expired, and must not forward that decision to its successor.
+type termProposer interface {
+	Term() uint64
+	ProposeInTerm(ctx context.Context, term uint64, op fsm.Op, from string) (fsm.Result, error)
+}
+
+func (m *Manager) term() uint64 {
+	if g, ok := m.cfg.Group.(termProposer); ok {
+		return g.Term()
+	}
+	return 0
+}
+
+// proposeInTerm proposes op, which must only commit while this node is the leader of term.
+func (m *Manager) proposeInTerm(ctx context.Context, term uint64, op fsm.Op) (fsm.Result, error) {
+	if g, ok := m.cfg.Group.(termProposer); ok {
+		return g.ProposeInTerm(ctx, term, op, origin)
+	}
+	return m.cfg.Group.Propose(ctx, op, origin)
+}
+
+// enterTerm records the term in which this node leads. In a new term all leases count from now, because another leader
+// may have granted some in between.
+func (t *leaseTracker) enterTerm(term uint64, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if term != t.term && !t.leadingSince.IsZero() {
+		t.leadingSince = now
+		clear(t.resigned)
+	}
+	t.term = term
+}

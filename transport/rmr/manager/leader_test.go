@@ -131,11 +131,11 @@ func TestLeasesOfNoLeader(t *testing.T) { memnet.Test(t, testLeasesOfNoLeader) }
 func testLeasesOfNoLeader(t *testing.T) {
 	g := newFakeNode(t)
 	m := serve(t, g)
-	g.setCut(true)
+	g.setQuorum(false)
 	if _, err := m.handleRenew(context.Background(), "n1", nil); err == nil {
 		t.Error("a lease without leading")
 	}
-	g.setCut(false)
+	g.setQuorum(true)
 	if _, err := m.handleRenew(context.Background(), "stranger", nil); err == nil {
 		t.Error("a lease for who is not in the group")
 	}

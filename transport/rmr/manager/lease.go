@@ -5,16 +5,21 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
+
+	"floe/cluster/wake"
+	"floe/fsm"
 )
 
 // Methods that nodes call on each other.
 const (
-	renewMethod  = "rtg.renew"  // to the leader: renew my lease; returns the leader's applied index
-	resignMethod = "rtg.resign" // to the leader: I have stopped pushing
-	resendMethod = "rtg.again"  // to an app's node: send the app the full table
-	appsMethod   = "rtg.apps"   // to any node: return the status of your apps
+	renewMethod  = "rtg.renew"   // to the leader: renew my lease; returns the leader's applied index
+	resignMethod = "rtg.resign"  // to the leader: I have stopped pushing
+	resendMethod = "rtg.again"   // to an app's node: send the app the full table
+	batchMethod  = "apps.update" // to the leader: commit this batch with yours
+	appsMethod   = "rtg.apps"    // to any node: return the status of your apps
 )
 
 // lease is this node's permission to push unsolicited tables.
@@ -26,12 +31,6 @@ type lease struct {
 	declined     bool   // this node is draining or stopping
 }
 
-func (l *lease) valid() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return time.Now().Before(l.until)
-}
-
 // left returns the remaining time, which is zero or negative if the lease has expired.
 func (l *lease) left() time.Duration {
 	l.mu.Lock()
@@ -41,10 +40,10 @@ func (l *lease) left() time.Duration {
 
 // covers reports whether the lease is valid and both the local replica and the edition have caught up with it. They can
 // be behind on a node that was removed, has rejoined and is replaying the log.
-func (l *lease) covers(index, followed uint64) bool {
+func (l *lease) covers(index, editionIndex uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Now().Before(l.until) && index >= l.renewedIndex && followed >= l.startIndex
+	return time.Now().Before(l.until) && index >= l.renewedIndex && editionIndex >= l.startIndex
 }
 
 // drop invalidates the lease. The next renewal starts a new one.
@@ -81,7 +80,8 @@ func (l *lease) extend(until time.Time, index uint64) bool {
 func (l *lease) decline(yes bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.declined = yes; yes {
+	l.declined = yes
+	if yes {
 		l.until = time.Time{}
 	}
 }
@@ -98,19 +98,19 @@ var errNoLeader = errors.New("no leader is known")
 func (m *Manager) keepLease(ctx context.Context) {
 	for ctx.Err() == nil {
 		if !m.leased.Load() || !m.lease.wanted() {
-			waitFor(ctx, m.leaseWake, never)
+			wake.After(ctx, never, m.leaseWake)
 			continue
 		}
-		asked := time.Now()
+		requestedAt := time.Now()
 		changed := m.cfg.Group.LeaderChanged()
-		rest := m.leaseFrom(m.cfg.Group.LeaderID()) / 4
-		if err := m.renew(ctx, asked); err != nil {
+		interval := m.leaseFrom(m.cfg.Group.LeaderID()) / 4
+		if err := m.renew(ctx, requestedAt); err != nil {
 			m.log.Debug("lease not renewed", "error", err)
-			rest = max(m.cfg.Lease/6, rest/2)
+			interval = max(m.cfg.Lease/6, interval/2)
 		} else {
 			changed = nil
 		}
-		waitFor(ctx, changed, time.Until(asked.Add(rest)))
+		wake.After(ctx, time.Until(requestedAt.Add(interval)), changed)
 	}
 }
 
@@ -124,52 +124,65 @@ func (m *Manager) leaseFrom(leader string) time.Duration {
 
 // renew requests a lease from the leader. The lease counts from before the request. It takes effect only when the local
 // replica has caught up with the leader, so that this node never pushes to an app that was already reassigned.
-func (m *Manager) renew(ctx context.Context, asked time.Time) error {
+func (m *Manager) renew(ctx context.Context, requestedAt time.Time) error {
 	leader := m.cfg.Group.LeaderID()
 	if leader == "" {
 		return errNoLeader
 	}
-	ctx, cancel := context.WithDeadline(ctx, asked.Add(max(m.cfg.Lease, m.leaseFrom(leader))/2))
+	ctx, cancel := context.WithDeadline(ctx, requestedAt.Add(max(m.cfg.Lease, m.leaseFrom(leader))/2))
 	defer cancel()
 	reply, err := m.cfg.Group.Call(ctx, leader, renewMethod, nil)
 	if err != nil {
 		return err
 	}
 	if len(reply) != 8 {
-		return fmt.Errorf("lease of %d bytes", len(reply))
+		return fmt.Errorf("lease reply of %d bytes, want 8", len(reply))
 	}
 	index := binary.BigEndian.Uint64(reply)
-	if err := m.reach(ctx, index); err != nil {
+	if err := waitForIndex(ctx, m.cfg.Group, index); err != nil {
 		return err
 	}
-	if m.lease.extend(asked.Add(m.leaseFrom(leader)), index) {
+	acquired := m.lease.extend(requestedAt.Add(m.leaseFrom(leader)), index)
+	if acquired {
 		m.wakeAll()
 	}
 	return nil
 }
 
 // waitForIndex waits until the local replica has applied index.
-func (m *Manager) reach(ctx context.Context, index uint64) error {
+func waitForIndex(ctx context.Context, g Group, index uint64) error {
 	for {
-		changed := m.cfg.Group.Changed()
-		if m.cfg.Group.View().Index >= index {
+		changed := g.Changed()
+		if g.View().Index >= index {
 			return nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !wake.On(ctx, changed) {
 			return ctx.Err()
 		}
 	}
 }
 
-// waitFor waits until the channel is closed, for a time, or until ctx ends.
-func waitFor(ctx context.Context, ch <-chan struct{}, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ch:
-	case <-t.C:
-	case <-ctx.Done():
+// In a large cluster, non-voters have longer leases. Otherwise their renewals would be most of the leader's work, and
+// under load it would move the apps of nodes that are merely slow. The leader already waits for such leases in a
+// cluster of half that size, to cover leases that began before nodes were removed.
+const (
+	largeCluster = 32
+	longerLease  = 3 * time.Second
+)
+
+// extraLease returns how much longer than usual a node's next lease lasts.
+func extraLease(v *fsm.View, node string) time.Duration {
+	m, _ := v.Member(node)
+	if v.Version >= fsm.Version4 && len(v.Servers) > largeCluster && m.NonVoter && nonVoter(v, node) {
+		return longerLease
 	}
+	return 0
+}
+
+// extraWait returns how much longer than usual a node's current lease may last.
+func extraWait(v *fsm.View, node string) time.Duration {
+	if len(v.Servers) > largeCluster/2 && !slices.Contains(v.Servers, fsm.Server{ID: node, Voter: true}) {
+		return withMargin(longerLease)
+	}
+	return 0
 }

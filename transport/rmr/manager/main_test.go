@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -14,8 +15,10 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/leftover"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
@@ -29,121 +32,78 @@ const patience = 30 * time.Second
 
 // fakeNode implements Group as a one-node cluster without Raft.
 type fakeNode struct {
-	*fsm.State
-	mu      sync.Mutex
-	methods map[string]func(context.Context, string, []byte) ([]byte, error)
-	cut     bool   // there is no quorum
-	skip    uint64 // so many entries of others come before the next
-	leads   chan struct{}
-	ops     map[string]int // by type
+	*fakecluster.Cluster
+	methods       sync.Map
+	noQuorum      atomic.Bool
+	leaderChanged wake.Broadcast
 }
 
-func newFakeNode(t testing.TB) *fakeNode {
-	g := &fakeNode{State: fsm.New(fsm.Config{}), methods: map[string]func(context.Context, string, []byte) ([]byte, error){}, leads: make(chan struct{}), ops: map[string]int{}}
-	g.must(t, fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: fsm.ProgramVersion})
-	g.StoreConfiguration(g.View().Index+1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}}})
+func newFakeNode(t testing.TB) *fakeNode { return newFakeCluster(t, fsm.ProgramVersion, 1) }
+
+// newFakeCluster returns n1, the leader of a cluster whose other nodes do not run.
+func newFakeCluster(t testing.TB, version uint32, nodes int) *fakeNode {
+	g := &fakeNode{Cluster: fakecluster.New(fsm.New(fsm.Config{}))}
+	g.must(t, fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: version})
+	var servers []raft.Server
+	for i := range nodes {
+		servers = append(servers, raft.Server{ID: raft.ServerID(fmt.Sprint("n", i+1))})
+	}
+	g.StoreConfiguration(g.View().Index+1, raft.Configuration{Servers: servers})
 	return g
 }
 
-var errCut = errors.New("no quorum")
+var errNoQuorum = errors.New("no quorum")
 
-func (g *fakeNode) ID() string     { return "n1" }
-func (g *fakeNode) IsLeader() bool { return !g.isCut() }
-func (g *fakeNode) LeaderChanged() <-chan struct{} {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.leads
-}
+func (g *fakeNode) ID() string                     { return "n1" }
+func (g *fakeNode) IsLeader() bool                 { return !g.noQuorum.Load() }
+func (g *fakeNode) LeaderChanged() <-chan struct{} { return g.leaderChanged.Next() }
 
 func (g *fakeNode) LeaderID() string {
-	if g.isCut() {
+	if g.noQuorum.Load() {
 		return ""
 	}
 	return "n1"
 }
 
-func (g *fakeNode) isCut() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.cut
-}
-
-func (g *fakeNode) setCut(cut bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.cut = cut
-	close(g.leads)
-	g.leads = make(chan struct{})
-}
-
-func (g *fakeNode) Read(context.Context) (*fsm.View, error) {
-	if g.isCut() {
-		return nil, errCut
+func (g *fakeNode) setQuorum(has bool) {
+	if has {
+		g.Fail(nil)
+	} else {
+		g.Fail(errNoQuorum)
 	}
-	return g.View(), nil
-}
-
-func (g *fakeNode) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	if g.isCut() {
-		return fsm.Result{}, errCut
-	}
-	return g.apply(op)
-}
-
-// apply applies an op as if it came from elsewhere.
-func (g *fakeNode) apply(op fsm.Op) (fsm.Result, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.ops[fmt.Sprintf("%T", op)]++
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	index := g.View().Index + 1 + g.skip
-	g.skip = 0
-	r, ok := g.Apply(&raft.Log{Index: index, Data: b}).(fsm.Result)
-	if !ok {
-		return fsm.Result{}, errors.New("halted")
-	}
-	return r, r.Err()
-}
-
-// others has entries of others come before the next.
-func (g *fakeNode) others(n uint64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.skip = n
+	g.noQuorum.Store(!has)
+	g.leaderChanged.Fire()
 }
 
 func (g *fakeNode) must(t testing.TB, ops ...fsm.Op) {
 	t.Helper()
 	for _, op := range ops {
-		if _, err := g.apply(op); err != nil {
+		if _, err := g.Commit(op); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func (g *fakeNode) proposed(op fsm.Op) int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.ops[fmt.Sprintf("%T", op)]
+// registrations counts the proposals of fsm.RegisterApp.
+func (g *fakeNode) registrations() (n int) {
+	for _, p := range g.Proposals() {
+		if _, ok := p.Op.(fsm.RegisterApp); ok {
+			n++
+		}
+	}
+	return n
 }
 
-func (g *fakeNode) Handle(name string, h func(context.Context, string, []byte) ([]byte, error)) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.methods[name] = h
-}
+type handler = func(context.Context, string, []byte) ([]byte, error)
+
+func (g *fakeNode) Handle(name string, h handler) { g.methods.Store(name, h) }
 
 func (g *fakeNode) Call(ctx context.Context, node, name string, body []byte) ([]byte, error) {
-	g.mu.Lock()
-	h := g.methods[name]
-	g.mu.Unlock()
-	if node != "n1" || h == nil {
-		return nil, errCut
+	h, ok := g.methods.Load(name)
+	if node != "n1" || !ok {
+		return nil, errNoQuorum
 	}
-	return h(ctx, "n1", body)
+	return h.(handler)(ctx, "n1", body)
 }
 
 // load commits a route table or update; see change.
@@ -215,7 +175,7 @@ func serveOn(t testing.TB, g Group, address string, change ...func(*Config)) *te
 // memoryQueue implements sendQueue for connections of memnet, whose hosts always respond.
 type memoryQueue struct{}
 
-func (memoryQueue) untaken(nc net.Conn) (int, time.Duration) {
+func (memoryQueue) unacked(nc net.Conn) (int, time.Duration) {
 	return nc.(*memnet.Conn).Unacknowledged(), 0
 }
 func (memoryQueue) abort(nc net.Conn) { nc.(*memnet.Conn).Abort() }
@@ -251,7 +211,7 @@ func (s *testManager) sendQueuesEmpty() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		if c.untaken() {
+		if queued, _ := c.queued(); queued {
 			return false
 		}
 	}
@@ -326,3 +286,5 @@ func kindOf(a *rmrapp.App) routing.Kind {
 	e, _ := a.Last()
 	return e.Kind
 }
+
+func (l *lease) valid() bool { return l.left() > 0 }

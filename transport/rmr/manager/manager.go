@@ -1,9 +1,27 @@
+// Package manager implements the RMR route manager protocol. RMR applications ("apps") request their route table and
+// MEID map from it. It pushes both from the replicated state, and then every change, until each app has acknowledged
+// them.
+//
+// Any node responds to a request from its local replica, with or without a leader. Later changes come from the one node
+// that the replicated state assigns to the app, and only while that node holds a lease from the leader. If the node
+// dies, the leader assigns its apps to other nodes. These dial the apps, because an app stops requesting once it has a
+// table.
+//
+//	m := manager.New(manager.Config{Group: node, Lease: 1 * time.Second})
+//	go m.Serve(listener)
+//	go m.Run(ctx)
+//	...
+//	m.Shutdown(ctx)
+//
+// Start reading at session.go, the state machine for one app, and driver.go, which does its I/O. DESIGN.md explains the
+// invariants.
 package manager
 
 import (
 	"context"
+	"maps"
 	"net"
-	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +29,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"floe/cluster/wake"
+	"floe/fsm"
 	"floe/transport/internal/listen"
 )
 
@@ -25,11 +44,9 @@ type Manager struct {
 	lease        lease
 	tracker      *leaseTracker
 	acks         ackQueue
-	cache        contentCache
-	encoders     chan struct{}
+	cache        *contentCache
 	edition      atomic.Pointer[edition] // nil until there is a table
 	editionIndex atomic.Uint64           // log index of the view that edition was built from
-	counter      atomic.Uint64           // of encoded texts
 	counters     counters
 
 	leased      atomic.Bool // this node is one of the leaseholders
@@ -49,8 +66,8 @@ type Manager struct {
 	closed    bool
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}
-	sessions  map[string]*session
-	resending map[string]bool
+	sessions  map[string]*driver
+	resending map[string]bool // apps with a resend request in flight; true if another must follow
 }
 
 // New returns a Manager and registers its handlers for calls from other nodes. Start it with Run and Serve, and always
@@ -60,9 +77,10 @@ func New(cfg Config) *Manager {
 	m := &Manager{
 		cfg: cfg, node: cfg.Group.ID(), log: cfg.Log, warnings: &listen.Log[string]{Logger: cfg.Log},
 		gate:     listen.NewGate(cfg.Connections, listen.PerAddress, cfg.Log),
-		limiters: &rateLimiters{rate: cfg.Rate}, tracker: newLeaseTracker(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		limiters: &rateLimiters{rate: cfg.Rate}, tracker: newLeaseTracker(),
+		cache:     newContentCache(cfg.Group.ID(), cfg.Chunk),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{},
-		sessions: map[string]*session{}, resending: map[string]bool{},
+		sessions: map[string]*driver{}, resending: map[string]bool{},
 		storing:   make(chan struct{}, 1),
 		leaseWake: wake.NewSignal(), trackerWake: wake.NewSignal(), acks: ackQueue{added: wake.NewSignal()},
 	}
@@ -126,7 +144,7 @@ func (m *Manager) resign(ctx context.Context) {
 	defer cancel()
 	if leader := m.cfg.Group.LeaderID(); leader != "" {
 		if _, err := m.cfg.Group.Call(ctx, leader, resignMethod, nil); err != nil {
-			m.log.Debug("could not tell the leader that this node serves no apps any more", "error", err)
+			m.log.Debug("could not tell the leader that this node has stopped serving apps", "error", err)
 		}
 	}
 }
@@ -138,14 +156,11 @@ func (m *Manager) stop() {
 	for l := range m.listeners {
 		_ = l.Close()
 	}
-	var sessions []*session
-	for _, s := range m.sessions {
-		sessions = append(sessions, s)
-	}
+	drivers := slices.Collect(maps.Values(m.sessions))
 	m.mu.Unlock()
 	m.cancel()
-	for _, s := range sessions {
-		<-s.done
+	for _, d := range drivers {
+		<-d.done
 	}
 	m.lease.decline(true)
 	m.mu.Lock()
@@ -154,6 +169,15 @@ func (m *Manager) stop() {
 	}
 	m.mu.Unlock()
 	m.wg.Wait()
+}
+
+// origin identifies the manager's own proposals in the audit log and the change history.
+const origin = "route manager"
+
+func (m *Manager) propose(ctx context.Context, timeout time.Duration, op fsm.Op, from string) (fsm.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return m.cfg.Group.Propose(ctx, op, from)
 }
 
 // spawn runs f in a goroutine that stop waits for. It returns false if the manager has stopped.
@@ -169,53 +193,104 @@ func (m *Manager) spawn(f func()) bool {
 
 // post starts the app's session if there is none, and passes it the request unless that is nil. It returns false if
 // there are too many sessions or the manager has stopped.
-func (m *Manager) post(name string, a *tableRequest) bool {
+func (m *Manager) post(name string, r *tableRequest) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
 		return false
 	}
-	s := m.sessions[name]
-	if s == nil {
+	d := m.sessions[name]
+	if d == nil {
 		if len(m.sessions) >= m.cfg.Apps {
 			return false
 		}
-		s = newSession(m, name)
-		m.sessions[name] = s
-		m.wg.Go(s.run)
+		d = newDriver(m, name)
+		m.sessions[name] = d
+		m.wg.Go(d.run)
 	}
-	if a == nil {
+	if r == nil {
 		return true
 	}
 	select {
-	case <-s.asks: // the newer request replaces it
+	case <-d.requests: // the newer request replaces it
 	default:
 	}
-	s.asks <- a
+	d.requests <- r
 	return true
 }
 
 // removeSession removes a session, unless a request is waiting for it.
-func (m *Manager) removeSession(s *session) bool {
+func (m *Manager) removeSession(d *driver) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(s.asks) > 0 && !m.closed {
+	if len(d.requests) > 0 && !m.closed {
 		return false
 	}
-	delete(m.sessions, s.name)
+	delete(m.sessions, d.session.name)
 	return true
 }
 
 func (m *Manager) wakeAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, s := range m.sessions {
-		s.poke(s.wake)
+	for _, d := range m.sessions {
+		d.changed.Notify()
 	}
 }
 
-func (m *Manager) session(name string) *session {
+func (m *Manager) driver(name string) *driver {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.sessions[name]
+}
+
+// Serve accepts connections from apps until Shutdown closes l, and then returns nil. It may be called for several
+// listeners.
+func (m *Manager) Serve(l net.Listener) error {
+	if !m.addListener(l) {
+		return l.Close()
+	}
+	_ = m.gate.Serve(m.ctx.Done(), l.Accept, m.accept) // fails only once l is closed
+	return nil
+}
+
+func (m *Manager) addListener(l net.Listener) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
+		return false
+	}
+	m.listeners[l] = struct{}{}
+	return true
+}
+
+func (m *Manager) accept(nc net.Conn) {
+	c := newConn(m, nc)
+	c.accepted = true
+	if !m.addConn(c) {
+		m.gate.Release(nc)
+		_ = nc.Close()
+	}
+}
+
+// addConn starts to read from c. It returns false if the manager has stopped.
+func (m *Manager) addConn(c *conn) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
+		return false
+	}
+	m.conns[c] = struct{}{}
+	m.wg.Go(c.read)
+	return true
+}
+
+func (m *Manager) removeConn(c *conn) {
+	_ = c.nc.Close()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, ok := m.conns[c]; ok && c.accepted {
+		m.gate.Release(c.nc)
+	}
+	delete(m.conns, c)
 }

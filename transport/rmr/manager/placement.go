@@ -1,11 +1,11 @@
 package manager
 
 import (
-	"context"
 	"net"
 	"slices"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -17,7 +17,8 @@ func nonVoter(v *fsm.View, node string) bool { return slices.Contains(v.Servers,
 
 // preferVoters returns the voters among nodes, or all nodes if none votes.
 func preferVoters(v *fsm.View, nodes []string) []string {
-	if voters := slices.DeleteFunc(slices.Clone(nodes), func(id string) bool { return nonVoter(v, id) }); len(voters) > 0 {
+	voters := slices.DeleteFunc(slices.Clone(nodes), func(id string) bool { return nonVoter(v, id) })
+	if len(voters) > 0 {
 		return voters
 	}
 	return nodes
@@ -97,35 +98,18 @@ func (h homes) of(a fsm.App) string {
 	return ""
 }
 
-// sendHome hands an app that has failed over to this node back to its home. No
-// table may be under way. This node stops pushing first, so no lease has to expire.
-func (s *session) sendHome() {
-	a, _ := s.m.cfg.Group.View().App(s.name)
-	if a.Before == "" && !a.Dialed {
-		return // it chose this node
-	}
-	home := s.m.addresses.Load().homes.of(a)
-	if home == "" || home == s.m.node || a.Node != s.m.node || !s.allowed() {
-		return
-	}
-	s.released = a.Assigned
-	s.m.spawn(func() { s.m.handOver(a, home) })
-}
-
 // handOver keeps proposing to move an app until its assignment has changed, even if to a third node.
 func (m *Manager) handOver(a fsm.App, to string) {
 	op := fsm.SetServing{Assign: []fsm.Assignment{{Name: a.Name, Serial: a.Serial, Node: to}}}
-	for ; m.ctx.Err() == nil; waitFor(m.ctx, nil, m.cfg.Lease/4) {
+	for ; m.ctx.Err() == nil; wake.After(m.ctx, m.cfg.Lease/4) {
 		if now, _ := m.cfg.Group.View().App(a.Name); now.Assigned != a.Assigned {
 			return
 		}
 		// Once the lease has ended, the leader may give the app to a third node.
 		if left := m.lease.left(); left > 0 {
-			ctx, cancel := context.WithTimeout(m.ctx, min(left, 5*time.Second))
-			if _, err := m.cfg.Group.Propose(ctx, op, "route manager"); err != nil {
+			if _, err := m.propose(m.ctx, min(left, 5*time.Second), op, origin); err != nil {
 				m.log.Debug("app not handed over, trying again", "app", a.Name, "to", to, "error", err)
 			}
-			cancel()
 		}
 	}
 }

@@ -288,13 +288,8 @@ func testTableAfterATornOne(t *testing.T) {
 	// Another node serves it, and dies in the middle of a table.
 	app, _ := g.View().App(a.ID())
 	g.must(t, fsm.SetServing{Assign: []fsm.Assignment{{Name: app.Name, Serial: app.Serial, Node: "n9"}}})
-	eventually(t, "it is not served", func() bool { return m.session(a.ID()) == nil })
-	c := newConn(m.Manager, dial(t, a.ControlAddress()))
-	other := newSession(m.Manager, "")
-	other.conn = c
-	if err := other.send(&content{id: "1", texts: [][]byte{[]byte("newrt|start|1\nmse|7|-1|x:1\n")}}, true); err != nil {
-		t.Fatal(err)
-	}
+	eventually(t, "it is not served", func() bool { return m.driver(a.ID()) == nil })
+	sendTable(t, dial(t, a.ControlAddress()), "1", "newrt|start|1\nmse|7|-1|x:1\n")
 	wait(t, a, "has a table open", (*rmrapp.App).Open)
 	a.DropConnections()
 	g.must(t, fsm.SetServing{Assign: []fsm.Assignment{{Name: app.Name, Serial: app.Serial, Node: "n1"}}})
@@ -363,18 +358,18 @@ func testDeletionsBeforeTheRegistration(t *testing.T) {
 	g := newFakeNode(t)
 	m := serve(t, g, func(c *Config) { c.AckTimeout, c.Lease = 100*time.Millisecond, shortLease })
 	g.load(t, "mse|100|-1|a:1", "mme_ar|o:1|m1 m2")
-	g.setCut(true)
+	g.setQuorum(false)
 	eventually(t, "the lease ran out", func() bool { return !m.lease.valid() })
 	a := start(t, m.address)
 	a.SetAnswer(rmrapp.Silent)
 	wait(t, a, "has both", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 2 })
 	g.load(t, "updatert|start", "mme_del|m1")
-	g.others(20_000)
+	g.Skip(20_000)
 	g.must(t, fsm.AckApps{}) // drops the tombstone, which is old and which no registered app needs
 	if g.View().Routes.Gone.Len() != 0 {
 		t.Fatal("the tombstone stays")
 	}
-	g.setCut(false)
+	g.setQuorum(true)
 	wait(t, a, "has forgotten m1", func(a *rmrapp.App) bool { return len(a.MEIDs()) == 1 })
 	noFaults(t, a)
 }

@@ -2,126 +2,213 @@ package manager
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/internal/listen"
 )
 
-// registration is the attempt to have an app committed.
-type registration struct {
-	cancel context.CancelFunc
-	done   chan uint64 // gets the serial
-	since  uint64      // a registration after this one is a later one
-
-	stored   atomic.Bool // it is on disk
-	answerBy time.Time
+// registrationTask is a registration that is being stored and committed in the background. The zero value is none.
+type registrationTask struct {
+	cancel    context.CancelFunc
+	stored    wake.Signal
+	committed chan uint64 // receives the app's new serial
 }
 
-// delays reports whether the answer still waits for the registration to be durable.
-// It goes on waiting while the disk makes progress with other registrations.
-func (r *registration) delays(now time.Time, progress *time.Time) bool {
-	if r != nil && progress != nil {
-		r.answerBy = latest(r.answerBy, progress.Add(answerWait))
+func (t *registrationTask) stop() {
+	if t.cancel != nil {
+		t.cancel()
 	}
-	return r != nil && !r.stored.Load() && now.Before(r.answerBy)
+	*t = registrationTask{}
 }
 
-// result is nil while nothing is under way.
-func (r *registration) result() <-chan uint64 {
-	if r == nil {
-		return nil
-	}
-	return r.done
-}
-
-func (r *registration) stop() {
-	if r != nil {
-		r.cancel()
-	}
-}
-
-// register has the app committed as this node's, in the background: its
-// request is answered with or without a leader.
-func (s *session) register() {
-	s.reg.stop()
-	ctx, cancel := context.WithCancel(s.m.ctx)
-	v := s.m.cfg.Group.View()
-	r := &registration{cancel: cancel, done: make(chan uint64, 1), since: v.Index + v.Shift, answerBy: time.Now().Add(answerWait)}
-	peer, from := listen.IP(s.conn.nc), "rtg "+s.conn.nc.RemoteAddr().String()
-	op := fsm.RegisterApp{Name: s.name, Control: s.control, Node: s.m.node, Time: time.Now().UnixNano()}
-	p := pending{Cluster: v.ClusterID, Since: r.since, Name: op.Name, Control: op.Control, Time: op.Time}
-	s.m.spawn(func() {
-		s.m.keepPending(ctx, p, func() { r.stored.Store(true); s.poke(s.wake) })
-	})
-	if s.m.spawn(func() {
-		if wait := time.Duration(0); !s.m.cfg.Exempt(peer) {
-			wait = s.m.limiters.reserve(peer, time.Now())
-			waitFor(ctx, nil, wait)
+// startRegistration stores p, and retries to commit it until it succeeds or is stopped. The request came in on c.
+func (m *Manager) startRegistration(p pending, c *conn) registrationTask {
+	ctx, cancel := context.WithCancel(m.ctx)
+	t := registrationTask{cancel, wake.NewSignal(), make(chan uint64, 1)}
+	peer := listen.IP(c.nc)
+	m.spawn(func() { m.keepPending(ctx, p, t.stored.Notify) })
+	m.spawn(func() {
+		if !m.cfg.Exempt(peer) {
+			wake.After(ctx, m.limiters.reserve(peer, time.Now()))
 		}
-		s.m.register(ctx, op, from, r.done)
-	}) {
-		s.reg = r
+		backoff := wake.Backoff{Min: time.Second, Max: maxRetry}
+		for ctx.Err() == nil {
+			result, err := m.propose(ctx, 10*time.Second, p.op(m.node), "rtg "+c.remote)
+			if err == nil {
+				t.committed <- result.Serial
+				return
+			}
+			if ctx.Err() == nil {
+				m.warnings.Warn("app could not be registered, trying again", "app", p.Name, "error", err)
+			}
+			wake.After(ctx, backoff.Next(), m.cfg.Group.LeaderChanged())
+		}
+	})
+	return t
+}
+
+func (m *Manager) forget(app string, op fsm.ForgetApps) {
+	if _, err := m.propose(m.ctx, 10*time.Second, op, origin); err != nil {
+		m.log.Debug("app not forgotten", "app", app, "error", err)
+		return
+	}
+	m.log.Info("app forgotten", "app", app, "reason", op.Reason)
+}
+
+// rateLimiters limits the registrations per second of each client address.
+type rateLimiters struct {
+	rate int
+
+	mu     sync.Mutex
+	byAddr map[netip.Addr]*rate.Limiter
+}
+
+// reserve returns how long the next registration from a must wait. It allows a burst of one second's worth.
+func (b *rateLimiters) reserve(a netip.Addr, now time.Time) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.byAddr) > 1000 { // a full limiter is the same as none
+		maps.DeleteFunc(b.byAddr, func(_ netip.Addr, l *rate.Limiter) bool { return l.TokensAt(now) >= float64(b.rate) })
+	}
+	if b.byAddr == nil {
+		b.byAddr = map[netip.Addr]*rate.Limiter{}
+	}
+	if b.byAddr[a] == nil {
+		b.byAddr[a] = rate.NewLimiter(rate.Limit(b.rate), b.rate)
+	}
+	return b.byAddr[a].ReserveN(now, 1).DelayFrom(now)
+}
+
+// An app that has a table never requests again, so its registration must be durable before the response: either
+// committed, or stored in Config.PendingDir.
+const (
+	commitWait   = 500 * time.Millisecond // for the commit, before the disk is used
+	responseWait = 2 * time.Second        // for either; a failed disk must not keep apps from starting
+)
+
+// pending is a registration on disk.
+type pending struct {
+	Cluster string   `json:"cluster"`
+	Since   uint64   `json:"since"` // a registration with a higher serial supersedes this one
+	Name    string   `json:"name"`
+	Control []string `json:"control"`
+	Time    int64    `json:"time"`
+}
+
+func (p pending) op(node string) fsm.RegisterApp {
+	return fsm.RegisterApp{Name: p.Name, Control: p.Control, Node: node, Time: p.Time}
+}
+
+// keepPending stores a registration on disk unless it is committed soon, and then calls stored. It deletes the file
+// when ctx is done, unless the node is stopping.
+func (m *Manager) keepPending(ctx context.Context, p pending, stored func()) {
+	if m.cfg.Group.LeaderID() != "" {
+		wake.After(ctx, commitWait)
+	}
+	if ctx.Err() != nil || m.cfg.PendingDir == "" {
+		stored()
+		return
+	}
+	// One at a time: thousands of concurrent syncs would stall the Raft log on the same disk.
+	select {
+	case m.storing <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
+	path, err := p.write(m.cfg.PendingDir)
+	now := time.Now()
+	m.storedAt.Store(&now)
+	<-m.storing
+	if err != nil {
+		m.warnings.Warn("cannot store an uncommitted registration; a restart of this node would lose it",
+			"app", p.Name, "error", err)
+	}
+	stored()
+	<-ctx.Done()
+	if m.ctx.Err() == nil {
+		_ = os.Remove(path) // a leftover is dropped at the next start
 	}
 }
 
-// register retries op until it is committed or ctx is done, and sends the new serial on done.
-func (m *Manager) register(ctx context.Context, op fsm.RegisterApp, from string, done chan<- uint64) {
-	for n := 0; ctx.Err() == nil; n++ {
-		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
-		result, err := m.cfg.Group.Propose(limited, op, from)
-		cancel()
+func (p pending) write(dir string) (path string, err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	f, err := os.CreateTemp(dir, "*.json")
+	if err != nil {
+		return "", err
+	}
+	err = errors.Join(json.NewEncoder(f).Encode(p), f.Sync(), f.Close())
+	return f.Name(), errors.Join(err, syncDir(dir), syncDir(filepath.Dir(dir)))
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// listPending returns the files that an earlier process left.
+func (m *Manager) listPending() (paths []string) {
+	entries, err := os.ReadDir(m.cfg.PendingDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		m.log.Warn("cannot read stored registrations", "error", err)
+	}
+	for _, e := range entries {
+		paths = append(paths, filepath.Join(m.cfg.PendingDir, e.Name()))
+	}
+	return paths
+}
+
+// resumePending commits the registrations that an earlier process left.
+func (m *Manager) resumePending(ctx context.Context) {
+	for _, path := range m.leftPending {
+		var p pending
+		text, err := os.ReadFile(path)
 		if err == nil {
-			done <- result.Serial
-			return
+			err = json.Unmarshal(text, &p)
 		}
-		if ctx.Err() == nil {
-			m.warnings.Warn("app could not be registered, trying again", "app", op.Name, "error", err)
+		if err != nil {
+			m.log.Warn("dropping an unreadable registration", "file", path, "error", err)
 		}
-		waitFor(ctx, m.cfg.Group.LeaderChanged(), pauses(n+1, maxRetry))
+		for err == nil && m.commitPending(ctx, p) != nil {
+			wake.After(ctx, time.Second, m.cfg.Group.LeaderChanged())
+			if ctx.Err() != nil {
+				return
+			}
+		}
+		_ = os.Remove(path) // committing it again is harmless
 	}
 }
 
-// moves logs that an app asks from other addresses than before.
-func (m *Manager) moves(app string, a *tableRequest) {
-	if was, known := m.cfg.Group.View().App(app); known && !was.Dialed && !slices.Equal(was.Control, a.control) {
-		m.warnings.WarnOf(app, "app asks from another address: an earlier process of this name is served while it stays connected", "app", app, "peer", a.conn.nc.RemoteAddr(), "address", a.control, "before", was.Control)
+func (m *Manager) commitPending(ctx context.Context, p pending) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	v, err := m.cfg.Group.Read(ctx)
+	if err != nil || v.ClusterID != p.Cluster {
+		return err
 	}
-}
-
-// registered: from now on the app is served also unasked.
-func (s *session) registered(serial uint64) {
-	s.reg.stop()
-	s.reg = nil
-	s.serial, s.foreign = serial, false
-	s.noteAck()
-}
-
-// expire has an app forgotten that gave no sign of life for long. A connection
-// that stays open is one. A dialed app stays for as long as it is known.
-func (s *session) expire(now time.Time) {
-	if s.conn != nil || s.listens || now.Before(s.forgetAt) || !s.allowed() {
-		return
-	}
-	op := fsm.ForgetApps{Apps: []fsm.AppRef{{Name: s.name, Serial: s.serial}}}
-	switch {
-	case now.Sub(s.heard) >= s.m.cfg.Expire:
-		op.Reason = "no sign of life for " + s.m.cfg.Expire.String()
-	case s.dialWait > 0 && s.superseded(now): // all its addresses were tried
-		op.Reason = "unreachable, and another process has its name"
-	default:
-		return
-	}
-	s.forgetAt = now.Add(time.Minute)
-	s.m.spawn(func() {
-		ctx, cancel := context.WithTimeout(s.m.ctx, 10*time.Second)
-		defer cancel()
-		if _, err := s.m.cfg.Group.Propose(ctx, op, "route manager"); err != nil {
-			s.m.log.Debug("app not forgotten", "app", s.name, "error", err)
-			return
+	if a, known := v.App(p.Name); known && !a.Dialed && a.Serial > p.Since {
+		if slices.Equal(a.Control, p.Control) || v.Version < fsm.Version4 {
+			return nil
 		}
-		s.m.log.Info("app forgotten", "app", s.name, "reason", op.Reason)
-	})
+		p.Name, p.Control = asReplica(p.Name, p.Control, a.Control)
+	}
+	_, err = m.cfg.Group.Propose(ctx, p.op(m.node), origin)
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 
+	"floe/fsm"
 	"floe/routing"
 	"floe/transport/internal/listen"
 	"floe/transport/rmr/proto"
@@ -32,11 +33,12 @@ func (m *Manager) handleMessage(c *conn, frame []byte, msg *proto.Message) {
 	case proto.TypeTable:
 		err = errors.New("table data: a route manager does not accept it")
 	default:
-		err = fmt.Errorf("message of type %d: only table requests (21) and acknowledgements (22) are taken here", msg.Type)
+		err = fmt.Errorf("message of type %d: only table requests (21) and acknowledgements (22) are accepted", msg.Type)
 	}
 	if err != nil {
 		m.counters.badInput.Add(1)
-		m.gate.WarnOf(listen.IP(c.nc), "message refused", "peer", c.nc.RemoteAddr(), "source", string(msg.Src), "reason", err)
+		m.gate.WarnOf(listen.IP(c.nc), "message refused",
+			"peer", c.nc.RemoteAddr(), "source", string(msg.Src), "reason", err)
 	}
 }
 
@@ -47,13 +49,14 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 	}
 	if !m.cfg.Member() {
 		_ = c.nc.Close() // the app's next connection may resolve to another node
-		return fmt.Errorf("table request of %s: this node belongs to no cluster", name)
+		return fmt.Errorf("table request from %s: this node belongs to no cluster", name)
 	}
 	c.app = name
 	m.counters.requests.Add(1)
-	a := &tableRequest{conn: c, control: m.controlAddresses(c, msg)}
-	if !m.post(m.sessionName(name, a.control), a) {
-		return fmt.Errorf("table request of %s: %d apps are served already", name, m.cfg.Apps)
+	control := controlAddresses(c, msg)
+	posted := m.post(m.sessionName(name, control), &tableRequest{c, control})
+	if !posted {
+		return fmt.Errorf("table request from %s: %d apps are already served", name, m.cfg.Apps)
 	}
 	return nil
 }
@@ -61,7 +64,7 @@ func (m *Manager) handleRequest(c *conn, frame []byte, msg *proto.Message) error
 // checkRequest validates a request and returns the app's name.
 func checkRequest(c *conn, frame []byte, msg *proto.Message) (string, error) {
 	if !c.accepted {
-		return "", errors.New("table request on a connection that a table was sent on")
+		return "", errors.New("table request on a connection that the route manager dialed")
 	}
 	if proto.SourceTooLong(frame) {
 		return "", fmt.Errorf("table request whose source has more than %d bytes", proto.MaxSource)
@@ -74,20 +77,20 @@ func checkRequest(c *conn, frame []byte, msg *proto.Message) (string, error) {
 		return "", err
 	}
 	if len(r.Name) > proto.MaxSource {
-		return "", fmt.Errorf("table request of a name of %d bytes, at most %d", len(r.Name), proto.MaxSource)
+		return "", fmt.Errorf("table request with a name of %d bytes, at most %d", len(r.Name), proto.MaxSource)
 	}
 	if err := routing.CheckOwner(r.Name); err != nil {
-		return "", fmt.Errorf("table request of %q, which is no endpoint", r.Name)
+		return "", fmt.Errorf("table request from %q, which is not an endpoint", r.Name)
 	}
 	if c.app != "" && c.app != r.Name {
-		return "", fmt.Errorf("table request of %s on the connection of %s", r.Name, c.app)
+		return "", fmt.Errorf("table request from %s on the connection of %s", r.Name, c.app)
 	}
 	return r.Name, nil
 }
 
 // controlAddresses returns the addresses at which the sender of msg may accept tables. Both source fields contain the
 // control port, but their hosts may be unknown or unreachable from here, so the connection's remote IP comes first.
-func (m *Manager) controlAddresses(c *conn, msg *proto.Message) []string {
+func controlAddresses(c *conn, msg *proto.Message) []string {
 	var out []string
 	add := func(host, port string) {
 		address := net.JoinHostPort(host, port)
@@ -108,13 +111,29 @@ func (m *Manager) controlAddresses(c *conn, msg *proto.Message) []string {
 	return out
 }
 
-// isManagerAddress reports whether address is the route manager listener of some node. An app behind NAT can appear to
-// have such an address.
-func (m *Manager) isManagerAddress(address string) bool {
-	for _, member := range m.cfg.Group.View().Members {
-		if slices.Contains(member.Addresses[Listener], address) {
-			return true
+// Replicas are processes that request under one name from different addresses, like the pods of a Deployment. The
+// latest has the plain name, so an app that moves leaves no record behind. An earlier one that is still connected is
+// renamed to NAME@ADDRESS.
+
+func endpointOf(name string) string { return fsm.App{Name: name}.Endpoint() }
+
+// asReplica returns the new name and control addresses of an app whose name a successor has taken. It omits the
+// addresses that both share, because those may lead to either process.
+func asReplica(name string, control, successor []string) (string, []string) {
+	own := slices.DeleteFunc(slices.Clone(control), func(a string) bool { return slices.Contains(successor, a) })
+	if len(own) == 0 {
+		own = control
+	}
+	return fsm.ReplicaName(endpointOf(name), first(own)), own
+}
+
+// sessionName returns the name under which a request is served.
+func (m *Manager) sessionName(name string, control []string) string {
+	for _, address := range control {
+		replica := fsm.ReplicaName(name, address)
+		if _, known := m.cfg.Group.View().App(replica); known || m.driver(replica) != nil {
+			return replica
 		}
 	}
-	return false
+	return name
 }

@@ -110,8 +110,8 @@ func testRequestsOnOneConnectionAreOfOneApp(t *testing.T) {
 	send(t, nc, request("a:4560", "a:4561"))
 	eventually(t, "all are dealt with", func() bool { s := m.Stats(); return s.Requests == 2 && s.BadInput == 1 })
 	eventually(t, "a is registered", func() bool { _, ok := g.View().App("a:4560"); return ok })
-	if len(g.View().Apps) != 1 || g.proposed(fsm.RegisterApp{}) != 1 {
-		t.Errorf("%v, %d registrations", g.View().Apps, g.proposed(fsm.RegisterApp{}))
+	if len(g.View().Apps) != 1 || g.registrations() != 1 {
+		t.Errorf("%v, %d registrations", g.View().Apps, g.registrations())
 	}
 }
 
@@ -147,7 +147,7 @@ func testRequestsBeforeThereIsATable(t *testing.T) {
 	a := start(t, m.address, func(c *rmrapp.Config) { c.Every = 20 * time.Millisecond })
 	wait(t, a, "asked again", func(a *rmrapp.App) bool { return a.Stats().Asked > 3 })
 	eventually(t, "it is registered", func() bool { _, ok := g.View().App(a.ID()); return ok })
-	if got := g.proposed(fsm.RegisterApp{}); got != 1 {
+	if got := g.registrations(); got != 1 {
 		t.Errorf("%d registrations for requests on one connection", got)
 	}
 	if len(a.History()) != 0 || m.Stats().Pushes != 0 {
@@ -169,7 +169,7 @@ func testWithoutQuorum(t *testing.T) {
 	routed(t, old, 100, "a:1")
 	eventually(t, "it is settled", func() bool { st := m.Apps(); return len(st) == 1 && st[0].VersionAcked > 0 })
 	eventually(t, "there is a lease", m.lease.valid)
-	g.setCut(true)
+	g.setQuorum(false)
 	eventually(t, "the lease ran out", func() bool { return !m.lease.valid() })
 	g.load(t, "updatert|start", "mse|100|-1|a:2") // as if it had been committed before the quorum was lost
 	m.caughtUp(t)
@@ -178,7 +178,7 @@ func testWithoutQuorum(t *testing.T) {
 	if _, ok := g.View().App(fresh.ID()); ok || len(old.History()) != 1 {
 		t.Errorf("registered %v, %d tables pushed", ok, len(old.History()))
 	}
-	g.setCut(false)
+	g.setQuorum(true)
 	routed(t, old, 100, "a:2")
 	eventually(t, "it is registered", func() bool { app, ok := g.View().App(fresh.ID()); return ok && app.Acked == g.View().TableVersion() })
 	if len(fresh.History()) != 1 {
@@ -406,7 +406,7 @@ func testBounds(t *testing.T) {
 	send(t, nc, request("a:4560", "a:4561"))
 	// The log line follows shortly after the counter.
 	eventually(t, "an app too many is refused", func() bool {
-		return m.Stats().BadInput == 1 && strings.Contains(log.String(), "2 apps are served already")
+		return m.Stats().BadInput == 1 && strings.Contains(log.String(), "2 apps are already served")
 	})
 	extra := dial(t, m.address)
 	if _, err := extra.Read(make([]byte, 1)); err == nil {

@@ -2,352 +2,437 @@ package manager
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"floe/fsm"
 	"floe/transport/rmr/proto"
 )
 
-// session is one app with this node. Its goroutine owns all but the channels
-// and the status; it waits for nothing but its own socket.
+// session is the state machine that delivers tables to one app. It does no I/O and starts no goroutine: step takes an
+// event and the current inputs, and returns actions for the driver to perform. DESIGN.md has the diagram.
 type session struct {
-	m    *Manager
-	name string
-	asks chan *tableRequest // holds one
-	acks chan *answer       // what is too much is lost, as if the app had been silent
-	wake chan struct{}      // state or lease changed
-	void chan struct{}      // somebody else pushed to the app
-	done chan struct{}
+	name, node string
+	cfg        *Config
+	cache      *contentCache
 
-	serial  uint64 // the incarnation this node serves; 0: none that is committed
-	control []string
-	listens bool          // it never asked; see fsm.App.Dialed
-	reg     *registration // under way
-	heard   time.Time     // last sign of life
+	state    sessionState
+	conn     *conn // nil in stateDisconnected; the session uses only its connState
+	inflight *push // set in stateSending and stateAwaitingAck
+	progress progress
+	retry    retryState
+	dialer   dialState
 
-	conn    *conn
-	owed    bool                // it asked on conn, and was not answered yet
-	out     *push               // sent on conn, not acknowledged yet
-	base    *edition            // acknowledged on conn with nothing sent since; nil: nothing is known
-	last    *edition            // sent last to this incarnation
-	unsure  []*edition          // of which the app may hold parts: sent since base, base included
-	lost    map[string]struct{} // MEIDs of older ones that are gone
-	torn    bool                // a table that was cut may be open in the app
-	foreign bool                // something was sent when another node may have served the app
-	dialled bool                // something was sent on a connection that was opened here
-	astray  bool                // what was sent elsewhere may come yet, and nobody hear of it
-	again   []time.Time         // when everything is sent once more for that
+	serial     uint64        // identifies the app's process; 0 until its registration is committed
+	control    []string      // the app's control addresses
+	listenOnly bool          // the app never sent a request; see fsm.App.Dialed
+	reg        *registration // set while a registration is uncommitted
+	lastSeen   time.Time     // the last sign of life
+	forgetAt   time.Time     // the earliest time for another proposal to forget the app
+	released   uint64        // the fsm.App.Assigned value that this node has given up; see returnHome
 
-	dials    chan dialed // open while one is under way
-	dialNext int         // of control
-	dialWait time.Duration
-	dialAt   time.Time
-	silent   int       // tables in a row that were not answered
-	repeatAt time.Time // not before is the same sent again
-	refused  int       // tables in a row that were refused
-	retryAt  time.Time // not before is anything sent again
-	forgetAt time.Time
+	// These record pushes that the app's next node may not know about. See onStop.
+	pushedUnowned bool // a table was sent without a committed registration or a valid lease
+	pushedByDial  bool // a table was sent on a connection that this node dialed
 
-	released   uint64 // the assignment that this node has given up; see sendHome
-	portClosed bool   // its first address refused the last connection
-
-	mu     sync.Mutex
-	status status
+	status  status
+	actions []action // the output of the current step
 }
 
-// push is a table under way.
-type push struct {
-	*content
-	wait  time.Duration
-	due   time.Time // when wait is over; then it counts as not answered
-	read  time.Time // when an app that can't answer is taken to have read it
-	taken time.Time // when a healthy host has confirmed a small table
-	void  bool      // an answer says nothing about what the app holds
-	asked bool      // it answers a request
+type sessionState int
+
+const (
+	// stateDisconnected has no connection. The session dials the app whenever it may push.
+	stateDisconnected sessionState = iota
+	// stateRequested owes the app a response to its request. Sending it needs no lease.
+	stateRequested
+	// stateStale does not know what the app holds, so the next push is a full table.
+	stateStale
+	// stateSending waits for the result of a writeTable action, which is always the next event.
+	stateSending
+	// stateAwaitingAck has one table in flight.
+	stateAwaitingAck
+	// stateSynced knows that the app holds progress.base, so the next push is an update.
+	stateSynced
+)
+
+func (s *session) becomeDisconnected() {
+	s.state, s.conn, s.inflight, s.progress.base = stateDisconnected, nil, nil, nil
 }
 
-// answer is an acknowledgement.
-type answer struct {
-	proto.Ack
-	conn   *conn
-	source source
+func (s *session) becomeRequested(c *conn) {
+	s.state, s.conn, s.inflight, s.progress.base = stateRequested, c, nil, nil
 }
 
-// source is how a program names its control port.
-type source struct{ name, ip string }
+func (s *session) becomeStale() {
+	s.state, s.inflight, s.progress.base = stateStale, nil, nil
+}
 
-func newSession(m *Manager, name string) *session {
-	return &session{
-		m: m, name: name, heard: time.Now(),
-		asks: make(chan *tableRequest, 1), acks: make(chan *answer, 16), wake: make(chan struct{}, 1), void: make(chan struct{}, 1), done: make(chan struct{}),
+func (s *session) becomeSending(c *content) {
+	s.inflight = &push{content: c, requested: s.state == stateRequested}
+	s.state, s.progress.base = stateSending, nil
+}
+
+func (s *session) becomeAwaitingAck(now time.Time) {
+	s.state = stateAwaitingAck
+	p := s.inflight
+	p.timeout = scaledBySize(s.cfg.AckTimeout, p.size)
+	p.ackDue, p.deliveredBy = now.Add(p.timeout), now.Add(delayedAck)
+	p.readBy = now.Add(min(p.timeout, scaledBySize(readTime, p.size)))
+}
+
+// becomeSynced records that the app holds e. A request stays open if e had nothing to send in response.
+func (s *session) becomeSynced(e *edition) {
+	if s.state != stateRequested {
+		s.state = stateSynced
 	}
+	s.inflight, s.progress.base = nil, e
 }
 
-func (s *session) poke(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
+// inputs is the driver's snapshot of the world for one step.
+type inputs struct {
+	now        time.Time
+	view       *fsm.View
+	app        fsm.App // the app's record in view, if known is set
+	known      bool
+	edition    *edition // nil until there is a table
+	book       *addressBook
+	leaseLeft  time.Duration // zero or negative without a lease
+	covered    bool          // the lease covers view and edition
+	lastStored *time.Time    // when any registration was last stored on disk, or nil
+	connClosed bool          // the session's connection has closed, and connLost will follow
+}
+
+// An event is a *tableRequest or one of the following types.
+type (
+	event any
+
+	// reconcile makes the session compare itself with the replicated state.
+	reconcile struct{}
+	// tick makes the session do whatever is due. In stateAwaitingAck it carries the state of the kernel's send queue.
+	tick struct {
+		queued      bool          // the app's host has not acknowledged all bytes
+		sinceTCPAck time.Duration // the time since it acknowledged any
 	}
-}
+	// ack is an app's acknowledgement or refusal of a table.
+	ack struct {
+		proto.Ack
+		conn          *conn
+		source        ackSource
+		carriedTables bool // conn belongs or belonged to a session, so the app did not open it just for this message
+	}
+	// dialResult is the outcome of dialApp.
+	dialResult struct {
+		address string
+		conn    *conn
+		err     error
+	}
+	// writeResult is the outcome of writeTable, and the number of messages that were written completely.
+	writeResult struct {
+		written int
+		err     error
+	}
+	connLost              struct{}
+	overwritten           struct{} // another node may have pushed to the app
+	registrationStored    struct{}
+	registrationCommitted struct{ serial uint64 }
+	stopping              struct{} // always the last event
+)
 
-// never is longer than anybody waits: something wakes the session before.
+// An action is one of the following types. The driver performs actions in order.
+type (
+	action any
+
+	// setTimer requests a tick no later than at.
+	setTimer struct{ at time.Time }
+	// exit reports that this node no longer serves the app.
+	exit    struct{}
+	dialApp struct{ address string }
+	// attachConn directs a connection's acknowledgements to this session. A newly dialed one also needs a reader.
+	attachConn struct {
+		conn        *conn
+		startReader bool
+	}
+	closeConn struct {
+		conn *conn
+		mode closeMode
+	}
+	// yieldConn passes a connection to the session of a replica, or closes it if that session cannot be started.
+	yieldConn struct {
+		closeConn
+		replica string
+		control []string
+	}
+	setUserTimeout struct {
+		conn    *conn
+		timeout time.Duration
+	}
+	// writeTable writes one message per text. Unless requested is set, mayPush must hold before each message.
+	writeTable struct {
+		conn         *conn
+		id           string
+		texts        [][]byte
+		requested    bool
+		stopAtExpiry bool // interrupt the write when the lease expires
+	}
+	// startRegistration replaces any uncommitted registration.
+	startRegistration struct {
+		pending
+		conn *conn
+	}
+	cancelRegistration struct{}
+	commitAck          struct{ serial, version uint64 }
+	withdrawAck        struct{ serial uint64 }
+	forgetApp          struct{ op fsm.ForgetApps }
+	// requestResend asks the node that serves app to send it the full table.
+	requestResend struct{ app string }
+	handOver      struct {
+		app fsm.App
+		to  string
+	}
+	reportTimeout struct{}
+	reportRefusal struct{ what, text string }
+	// reportMove logs that the app has requested from other control addresses than before.
+	reportMove struct {
+		request *tableRequest
+		before  []string
+	}
+)
+
+type closeMode int
+
+const (
+	closeNow           closeMode = iota
+	closeAbort                   // discard the send queue
+	closeLater                   // stay open for an acknowledgement
+	closeAbortIfQueued           // closeAbort if the send queue has data, otherwise closeLater
+)
+
+// never is the delay for a session that has nothing to do until its next event.
 const never = time.Hour
 
-func (s *session) run() {
-	defer close(s.done)
-	timer := time.NewTimer(never)
-	defer timer.Stop()
-	for s.m.ctx.Err() == nil {
-		if !s.adopt() && s.m.removeSession(s) {
-			break
-		}
-		timer.Reset(max(0, s.step(time.Now())))
-		s.wait(timer.C)
+// step applies one event and returns the resulting actions.
+func (s *session) step(in *inputs, ev event) []action {
+	// An open connection is a sign of life. An unconfirmed one must last a while: a proxy may accept and then close it.
+	if c := s.conn; c != nil && (!c.unconfirmed() || in.now.Sub(c.opened) >= min(s.cfg.AckTimeout, s.cfg.Expire)) {
+		s.lastSeen = in.now
 	}
-	s.end()
+	s.actions = nil
+	switch ev := ev.(type) {
+	case reconcile:
+		s.onReconcile(in)
+	case tick:
+		s.onTick(in, ev)
+	case *tableRequest:
+		s.onRequest(in, ev)
+	case ack:
+		s.onAck(in, ev)
+	case dialResult:
+		s.onDialResult(in, ev)
+	case writeResult:
+		s.onWriteResult(in, ev)
+	case connLost:
+		s.disconnect(in, closeNow, "connection lost")
+	case overwritten:
+		s.invalidate()
+	case registrationStored:
+		s.reg.stored = true
+	case registrationCommitted:
+		s.endRegistration()
+		s.serial, s.pushedUnowned = ev.serial, false
+		s.commitAck()
+	case stopping:
+		s.onStop(in)
+	}
+	return s.actions
 }
 
-// wait waits for one thing to happen, and notes it.
-func (s *session) wait(timer <-chan time.Time) {
-	var ended <-chan struct{}
-	if s.conn != nil {
-		ended = s.conn.done
-	}
-	c := s.conn
-	select {
-	case <-s.m.ctx.Done():
-	case a := <-s.asks:
-		s.asked(a)
-	case a := <-s.acks:
-		s.answered(a)
-	case <-ended:
-		s.broken("connection lost")
-	case serial := <-s.reg.result():
-		s.registered(serial)
-	case d := <-s.dials:
-		s.connected(d)
-	case <-s.void:
-		s.doubt()
-	case <-s.wake:
-	case <-timer:
-	}
-	// The system at the other end answers for the app, unless it takes connections only to close them.
-	if c != nil && (!c.stranger() || time.Since(c.since) >= min(s.m.cfg.AckTimeout, s.m.cfg.Expire)) {
-		s.heard = time.Now()
-	}
+func (s *session) emit(a action) { s.actions = append(s.actions, a) }
+
+// mayPush reports whether this node may send the app an unsolicited table.
+func (s *session) mayPush(in *inputs) bool {
+	return s.serial != 0 && in.covered && in.known &&
+		in.app.Serial == s.serial && in.app.Node == s.node && in.app.Assigned != s.released
 }
 
-// adopt takes over what the state says of the app, and tells whether it is
-// this node's to serve, or may be soon.
-func (s *session) adopt() bool {
-	a, known := s.m.cfg.Group.View().App(s.name)
-	ours := known && a.Node == s.m.node
-	if s.reg != nil {
-		if known && !ours && !a.Dialed && a.Serial > s.reg.since {
-			s.reg.cancel() // it asked elsewhere since
-			s.reg = nil
-		}
-		return s.reg != nil
-	}
+func (s *session) onReconcile(in *inputs) {
+	a := in.app
+	ours := in.known && a.Node == s.node
 	switch {
+	case s.reg != nil:
+		if in.known && !ours && !a.Dialed && a.Serial > s.reg.since { // the app has since registered elsewhere
+			s.endRegistration()
+			s.emit(exit{})
+		}
 	case !ours:
-	case a.Serial == s.serial && s.released != 0 && s.released != a.Assigned:
-		s.released = 0 // it is back already
-		s.doubt()
+		s.emit(exit{})
+	case a.Serial == s.serial && s.released != 0 && s.released != a.Assigned: // handed over, and already back
+		s.released = 0
+		s.invalidate()
 	case a.Serial == s.serial:
 		if a.Dialed && a.Acked == 0 {
-			s.noteAck() // a withdrawal may have been committed late
+			s.commitAck() // a withdrawal may have been committed late
 		}
 	case s.conn != nil && s.conn.accepted:
-		s.rename(a)
-	default:
-		s.begin(a)
-	}
-	return ours
-}
-
-// rename: an earlier registration was committed after a later one. The app is
-// the one that is connected.
-func (s *session) rename(a fsm.App) {
-	s.serial = a.Serial
-	s.noteAck()
-	if !slices.Equal(a.Control, s.control) {
-		s.register()
-	}
-}
-
-// begin takes an incarnation of the app that is not known here.
-func (s *session) begin(a fsm.App) {
-	if s.conn != nil {
-		s.conn.abort()
-	}
-	s.serial, s.control, s.heard = a.Serial, a.Control, time.Now()
-	s.listens, s.portClosed = a.Dialed, false
-	s.forget()
-	s.foreign, s.dialled, s.torn = false, false, s.m.cfg.Chunk > 0 // who served it before may have been cut short
-	s.astray, s.again = a.Before != "", nil
-	s.dialAt, s.dialWait = time.Time{}, 0
-	s.setStatus(func(st *status) { *st = status{address: first(a.Control), acked: a.Acked} })
-}
-
-// forget drops all that is known of what the app holds.
-func (s *session) forget() {
-	s.conn, s.owed, s.out, s.base, s.last = nil, false, nil, nil, nil
-	s.unsure, s.lost = nil, nil
-	s.silent, s.refused, s.repeatAt, s.retryAt = 0, 0, time.Time{}, time.Time{}
-}
-
-// asked takes a request: the app has no table. On another connection it
-// may be another process.
-func (s *session) asked(a *tableRequest) {
-	s.heard = time.Now()
-	if a.conn == s.conn {
-		return // it is owed a table still, or the two crossed
-	}
-	s.yield(a.control)
-	s.part()
-	s.forget()
-	s.m.moves(s.name, a)
-	s.conn, s.control, s.owed, s.torn, s.dialled, s.astray, s.again = a.conn, a.control, true, false, false, false, nil
-	s.conn.belongsTo(s)
-	s.serial, s.listens, s.portClosed = 0, false, false
-	s.setStatus(func(st *status) { *st = status{address: first(a.control), connected: true} })
-	s.register()
-}
-
-// doubt: somebody else pushed to the app. What it holds is not known.
-func (s *session) doubt() {
-	s.base, s.torn = nil, s.torn || s.m.cfg.Chunk > 0
-	s.repeatAt = time.Time{}
-	if s.out != nil {
-		s.out.void = true
-	}
-}
-
-// orphanTime is how long a system tries to deliver what a process sent that ended.
-const orphanTime = 35 * time.Second
-
-// settle has everything sent once more when what went astray has come or never
-// will: soon for what the network held up, and again for what the system of a process
-// that was killed went on sending.
-func (s *session) settle(now time.Time) {
-	if s.astray {
-		s.astray, s.again = false, []time.Time{now.Add(s.m.cfg.Late), now.Add(s.m.cfg.Late + orphanTime)}
-	}
-}
-
-// repeat doubts what the app holds when it is time to, and returns when it is next.
-func (s *session) repeat(now time.Time) time.Duration {
-	for len(s.again) > 0 && !now.Before(s.again[0]) {
-		s.again = s.again[1:]
-		s.doubt()
-	}
-	if len(s.again) == 0 {
-		return never
-	}
-	return s.again[0].Sub(now)
-}
-
-// broken drops the connection.
-func (s *session) broken(why string) {
-	if s.conn != nil {
-		_ = s.conn.nc.Close()
-		if s.listens && s.conn.stranger() {
-			s.backOff() // a proxy without a backend accepts connections and closes them
+		// An earlier registration was committed after a later one. The connected process is still the app.
+		s.serial = a.Serial
+		s.commitAck()
+		if !slices.Equal(a.Control, s.control) {
+			s.register(in)
 		}
-	}
-	s.lostListener()
-	if s.out != nil || s.owed {
-		why += " before the table was acknowledged"
-	}
-	if s.out != nil {
-		s.torn, s.astray = s.torn || len(s.out.texts) > 1, true
-	}
-	s.conn, s.owed, s.out, s.base = nil, false, nil, nil
-	s.dialAt, s.repeatAt, s.silent = time.Now().Add(s.dialWait), time.Time{}, 0
-	s.setStatus(func(st *status) { st.connected, st.err = false, why })
-	if s.reg != nil && s.last == nil {
-		s.reg.cancel() // it will ask again
-		s.reg = nil
+	default:
+		s.takeOver(in)
 	}
 }
 
-// allowed tells whether something may be sent to the app unasked now.
-func (s *session) allowed() bool {
-	v := s.m.cfg.Group.View()
-	if s.serial == 0 || !s.m.lease.covers(v.Index, s.m.editionIndex.Load()) {
-		return false
+// takeOver starts to serve a process that has not sent its request to this session.
+func (s *session) takeOver(in *inputs) {
+	if s.conn != nil {
+		s.emit(closeConn{s.conn, closeAbort})
 	}
-	a, known := v.App(s.name)
-	return known && a.Serial == s.serial && a.Node == s.m.node && a.Assigned != s.released
+	a := in.app
+	s.becomeDisconnected()
+	s.serial, s.control, s.listenOnly, s.lastSeen = a.Serial, a.Control, a.Dialed, in.now
+	s.pushedUnowned, s.pushedByDial = false, false
+	s.progress = progress{partialTablePossible: s.cfg.Chunk > 0, lateTablePossible: a.Before != ""}
+	s.retry = retryState{}
+	s.dialer = dialState{inFlight: s.dialer.inFlight, next: s.dialer.next}
+	s.status = status{address: first(a.Control), acked: a.Acked}
 }
 
-// part leaves a connection for another one. A table under way may be the
-// app's own: its answer has to find the connection open. One of which the app has
-// only a part would come late, and is dropped.
-func (s *session) part() {
+// onRequest handles a table request. One on a new connection may come from a new process, which holds nothing.
+func (s *session) onRequest(in *inputs, r *tableRequest) {
+	s.lastSeen = in.now
+	if r.conn == s.conn {
+		return // the response is still due, or has crossed this request
+	}
+	s.yieldOrRelease(in, r.control)
+	if in.known && !in.app.Dialed && !slices.Equal(in.app.Control, r.control) {
+		s.emit(reportMove{r, in.app.Control})
+	}
+	s.becomeRequested(r.conn)
+	s.emit(attachConn{conn: r.conn})
+	s.serial, s.control, s.listenOnly = 0, r.control, false
+	s.pushedByDial, s.dialer.portClosed = false, false
+	s.progress, s.retry = progress{}, retryState{}
+	s.status = status{address: first(r.control), connected: true}
+	s.register(in)
+}
+
+// onStop releases the connection. If this session may have overwritten another node's table, it asks for a resend.
+func (s *session) onStop(in *inputs) {
+	replaced := in.known && in.app.Serial != s.serial
+	if replaced && !in.app.Dialed {
+		s.yieldOrRelease(in, in.app.Control)
+	} else {
+		s.release()
+	}
+	if s.listenOnly && s.pushedByDial && !in.known { // it may have registered under another name
+		s.emit(requestResend{appAt(in.view, s.control...)})
+	}
+	// A restarted app that requested from another node can only have received our tables on a dialed connection.
+	if s.pushedUnowned || s.pushedByDial && replaced && in.app.Node != s.node {
+		s.emit(requestResend{s.name})
+	}
+}
+
+// release gives up a working connection, if there is one.
+func (s *session) release() {
+	if s.conn != nil {
+		s.emit(closeConn{s.conn, s.releaseMode()})
+	}
+	s.becomeDisconnected()
+}
+
+// releaseMode keeps a connection open if an acknowledgement may still arrive on it. But a table that is still in the
+// send queue would arrive after newer ones, so it is discarded if it is a single message.
+func (s *session) releaseMode() closeMode {
 	switch {
-	case s.conn == nil:
-	case s.out == nil && !s.conn.mute:
-		_ = s.conn.nc.Close()
-	case s.out != nil && s.out.singleMessage() && s.conn.untaken():
-		s.conn.abort()
-	default:
-		s.conn.linger()
+	case s.state == stateAwaitingAck && s.inflight.singleMessage():
+		return closeAbortIfQueued
+	case s.state == stateAwaitingAck || s.conn.mute:
+		return closeLater
 	}
+	return closeNow
 }
 
-// replaced tells whether the app asked another node, which answered before
-// this one knew. Who asks has just started: what it was sent here was sent on
-// a connection that this node opened.
-func (s *session) replaced() bool {
-	a, known := s.m.cfg.Group.View().App(s.name)
-	return s.dialled && known && a.Node != s.m.node && a.Serial != s.serial
-}
-
-// end leaves a table under way to be acknowledged, and tells who serves the app
-// now if it may have been sent something that he does not know of.
-func (s *session) end() {
-	s.reg.stop()
-	if s.dials != nil {
-		if d := <-s.dials; d.err == nil {
-			_ = d.nc.Close()
-		}
-	}
-	a, known := s.m.cfg.Group.View().App(s.name)
-	if known && !a.Dialed && a.Serial != s.serial {
-		s.yield(a.Control)
-	}
-	if s.conn != nil {
-		s.linger()
-	}
-	if s.listens && s.dialled && !known {
-		s.m.requestResend(s.m.appAt(s.control...)) // it may have asked under another name
-	}
-	if s.foreign || s.replaced() {
-		s.m.requestResend(s.name)
-	}
-}
-
-// linger leaves the connection; where all ends, it waits for what is under way.
-func (s *session) linger() {
-	c := s.conn
-	if s.out == nil || s.m.ctx.Err() == nil {
-		s.part()
+// yieldOrRelease gives up the connection because a process with the control addresses of successor has taken the app's
+// name. If the connection leads to a different process that is still alive, that one continues as a replica.
+func (s *session) yieldOrRelease(in *inputs, successor []string) {
+	if s.conn == nil || in.connClosed || s.listenOnly || in.view.Version < fsm.Version4 ||
+		slices.Equal(s.control, successor) || slices.Contains(successor, s.conn.address) {
+		s.release()
 		return
 	}
-	stop := time.NewTimer(resignTimeout)
-	defer stop.Stop()
-	for s.out != nil {
-		select {
-		case a := <-s.acks:
-			s.answered(a)
-		case <-c.done:
-			return
-		case <-stop.C:
-			return
-		}
+	if name, control := asReplica(s.name, s.control, successor); name != s.name {
+		s.emit(yieldConn{closeConn{s.conn, s.releaseMode()}, name, control})
+		s.becomeDisconnected()
+	}
+	s.release()
+}
+
+// disconnect drops a connection that has failed.
+func (s *session) disconnect(in *inputs, mode closeMode, reason string) {
+	s.emit(closeConn{s.conn, mode})
+	if s.listenOnly && s.conn.unconfirmed() {
+		s.backOff() // a proxy without a backend accepts connections and closes them
+	}
+	s.withdrawAck()
+	if s.state == stateAwaitingAck || s.state == stateRequested {
+		reason += " before the table was acknowledged"
+	}
+	if s.state == stateAwaitingAck {
+		s.progress.partialTablePossible = s.progress.partialTablePossible || !s.inflight.singleMessage()
+		s.progress.lateTablePossible = true
+	}
+	s.becomeDisconnected()
+	s.dialer.at = in.now.Add(s.dialer.delay)
+	s.retry.timeouts, s.retry.repeatAt = 0, time.Time{}
+	s.status.connected, s.status.err = false, reason
+	if s.reg != nil && s.progress.lastSent == nil {
+		s.endRegistration() // the app has no table, so it will request again
+	}
+}
+
+// registration is a session's record of an uncommitted fsm.RegisterApp.
+type registration struct {
+	since     uint64    // a registration with a higher serial supersedes this one
+	stored    bool      // it is on disk, or need not be
+	respondBy time.Time // when the request gets its response even if the registration is not durable
+}
+
+// register starts to commit that this node serves the app. The response to the request does not need that commit.
+func (s *session) register(in *inputs) {
+	s.reg = &registration{since: in.view.Index + in.view.Shift, respondBy: in.now.Add(responseWait)}
+	p := pending{Cluster: in.view.ClusterID, Since: s.reg.since, Name: s.name, Control: s.control, Time: in.now.UnixNano()}
+	s.emit(startRegistration{p, s.conn})
+}
+
+func (s *session) endRegistration() {
+	s.reg = nil
+	s.emit(cancelRegistration{})
+}
+
+// responseDelay returns how long the response must still wait for the registration to become durable. The wait is
+// extended while the disk makes progress with other registrations.
+func (r *registration) responseDelay(in *inputs) time.Duration {
+	if r == nil || r.stored {
+		return 0
+	}
+	if in.lastStored != nil {
+		r.respondBy = latest(r.respondBy, in.lastStored.Add(responseWait))
+	}
+	return r.respondBy.Sub(in.now)
+}
+
+// returnHome hands an app that has failed over to this node back to its home node. No table may be in flight. This node
+// stops pushing first, so no lease has to expire.
+func (s *session) returnHome(in *inputs) {
+	if in.app.Before == "" && !in.app.Dialed {
+		return // the app chose this node
+	}
+	if home := in.book.homes.of(in.app); home != "" && home != s.node && s.mayPush(in) {
+		s.released = in.app.Assigned
+		s.emit(handOver{in.app, home})
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"floe/fsm"
+	"floe/transport/internal/brief"
 )
 
 // AppStatus describes the table delivery to one app.
@@ -43,12 +44,6 @@ type status struct {
 	err             string
 }
 
-func (s *session) setStatus(change func(*status)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	change(&s.status)
-}
-
 // Apps returns the apps that this node serves, sorted by name.
 func (m *Manager) Apps() []AppStatus {
 	out := []AppStatus{}
@@ -58,10 +53,8 @@ func (m *Manager) Apps() []AppStatus {
 			continue
 		}
 		st := replicatedStatus(a, now)
-		if s := m.session(a.Name); s != nil {
-			s.mu.Lock()
-			st.merge(s.status, now)
-			s.mu.Unlock()
+		if d := m.driver(a.Name); d != nil {
+			st.merge(*d.status.Load(), now)
 		}
 		out = append(out, st)
 	}
@@ -116,9 +109,9 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 	defer cancel()
 	v := m.cfg.Group.View()
 	out := []AppStatus{}
-	told, failed := m.gather(ctx, v)
+	reported, failed := m.gather(ctx, v)
 	for _, a := range v.Apps {
-		st, ok := told[a.Name]
+		st, ok := reported[a.Name]
 		if a.Node == "" {
 			st = replicatedStatus(a, time.Now())
 		} else if !ok || st.Node != a.Node {
@@ -135,16 +128,16 @@ func (m *Manager) AllApps(ctx context.Context) []AppStatus {
 	return out
 }
 
-func (m *Manager) gather(ctx context.Context, v *fsm.View) (told map[string]AppStatus, failed map[string]error) {
-	told, failed = map[string]AppStatus{}, map[string]error{}
-	asked := map[string]bool{}
+func (m *Manager) gather(ctx context.Context, v *fsm.View) (reported map[string]AppStatus, failed map[string]error) {
+	reported, failed = map[string]AppStatus{}, map[string]error{}
+	called := map[string]bool{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, a := range v.Apps {
-		if a.Node == "" || asked[a.Node] {
+		if a.Node == "" || called[a.Node] {
 			continue
 		}
-		asked[a.Node] = true
+		called[a.Node] = true
 		wg.Go(func() {
 			var list []AppStatus
 			b, err := m.cfg.Group.Call(ctx, a.Node, appsMethod, nil)
@@ -155,12 +148,12 @@ func (m *Manager) gather(ctx context.Context, v *fsm.View) (told map[string]AppS
 			defer mu.Unlock()
 			failed[a.Node] = err
 			for _, st := range list {
-				told[st.Name] = st
+				reported[st.Name] = st
 			}
 		})
 	}
 	wg.Wait()
-	return told, failed
+	return reported, failed
 }
 
 // counters backs Stats.
@@ -186,7 +179,25 @@ func (m *Manager) Stats() Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return Stats{
-		Requests: c.requests.Load(), Pushes: c.pushes.Load(), Acks: c.acks.Load(), Refusals: c.refusals.Load(), Unanswered: c.unanswered.Load(),
-		BadInput: c.badInput.Load(), RefusedConns: m.gate.Stats().Refused, Connections: len(m.conns), Sessions: len(m.sessions),
+		Requests: c.requests.Load(), Pushes: c.pushes.Load(), Acks: c.acks.Load(), Refusals: c.refusals.Load(),
+		Unanswered: c.unanswered.Load(), BadInput: c.badInput.Load(), RefusedConns: m.gate.Stats().Refused,
+		Connections: len(m.conns), Sessions: len(m.sessions),
 	}
+}
+
+// Problems describes why apps lack a route table.
+func Problems(v *fsm.View) []string {
+	var all, waiting []string
+	if v.Routes.MapOnly && v.Routes.State().MEIDs.Len() > 0 {
+		all = append(all, "there are RANs but no routes, so no table is sent: use --nbi-config, --routes-file or floe routes load")
+	}
+	for _, a := range v.Apps {
+		if a.Dialed && a.Acked == 0 {
+			waiting = append(waiting, a.Name)
+		}
+	}
+	if len(waiting) > 0 {
+		all = append(all, "RMR programs have not acknowledged a route table (see floe routes apps): "+brief.Join(waiting, ", "))
+	}
+	return all
 }

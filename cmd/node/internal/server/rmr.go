@@ -10,7 +10,6 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/logstore"
-	"floe/cmd/node/internal/appbatch"
 	"floe/cmd/node/internal/server/filesync"
 	"floe/cmd/node/internal/textfile"
 	"floe/routing"
@@ -48,9 +47,8 @@ func (n *Node) makeRMR() error {
 	if err != nil {
 		return err
 	}
-	batcher, batched := appbatch.New(n.cluster), n.audited()
-	batched.propose = batcher.Propose
-	n.cluster.Handle(appbatch.Method, batcher.Handle)
+	batched := n.audited()
+	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
 		Group: batched, Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire, Log: n.log.Named("rtg"),
 		PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),

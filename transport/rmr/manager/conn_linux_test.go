@@ -27,16 +27,16 @@ func TestKernelQueueReportsAndDiscardsUnacknowledgedBytes(t *testing.T) {
 	c := &conn{m: &Manager{cfg: Config{}.withDefaults()}, nc: nc}
 
 	written := fillSendQueue(t, nc)
-	if stuck, lives := c.stuck(time.Hour); !stuck || !lives {
-		t.Errorf("stuck, lives = %v, %v while the peer does not read, want true, true", stuck, lives)
+	if queued, sinceAck := c.queued(); !queued || sinceAck >= time.Hour {
+		t.Errorf("queued() = %v, %v while the peer does not read, want true and a recent time", queued, sinceAck)
 	}
 	if _, err := io.CopyN(io.Discard, peer, written); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the send queue is empty", func() bool { return !c.untaken() })
+	eventually(t, "the send queue is empty", func() bool { queued, _ := c.queued(); return !queued })
 
 	written = fillSendQueue(t, nc)
-	c.abort()
+	c.close(closeAbort)
 	if read, err := io.Copy(io.Discard, peer); read >= written || !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the peer read %d of %d bytes and then %v, want fewer and a reset", read, written, err)
 	}

@@ -48,62 +48,63 @@ func addresses(v *fsm.View, node, listener string) (all []string) {
 	return all
 }
 
-func (o *rewriter) equal(p *rewriter) bool {
-	return o.relay.Equal(p.relay) && slices.Equal(o.relays, p.relays) && slices.Equal(o.topics, p.topics) && slices.Equal(o.dead, p.dead)
+func (w *rewriter) equal(other *rewriter) bool {
+	return w.relay.Equal(other.relay) && slices.Equal(w.relays, other.relays) &&
+		slices.Equal(w.topics, other.topics) && slices.Equal(w.dead, other.dead)
 }
 
 // groups returns the groups to encode for e. Relaying is ignored if no node has a relay listener. Several groups of
 // topics become one, because one message to the topic listener reaches all the topics.
-func (o *rewriter) groups(e *routing.Entry) (groups [][]string, byMEID bool) {
-	if o.relay.On(e.Key.MType) && len(o.relays) > 0 {
-		return [][]string{o.relays}, false
+func (w *rewriter) groups(e *routing.Entry) (groups [][]string, byMEID bool) {
+	if w.relay.On(e.Key.MType) && len(w.relays) > 0 {
+		return [][]string{w.relays}, false
 	}
-	if e.ByMEID || len(o.dead) == 0 && !slices.ContainsFunc(e.Groups, hasTopic) {
+	if e.ByMEID || len(w.dead) == 0 && !slices.ContainsFunc(e.Groups, hasTopic) {
 		return e.Groups, e.ByMEID
 	}
 	topics := false
 	for _, g := range e.Groups {
 		switch {
 		case !hasTopic(g):
-			groups = append(groups, o.withoutDead(g))
+			groups = append(groups, w.withoutDead(g))
 		case slices.ContainsFunc(g, isEndpoint):
-			groups = append(groups, o.withoutDead(o.replaceTopics(g)))
+			groups = append(groups, w.withoutDead(w.replaceTopics(g)))
 		case !topics:
 			topics = true
-			groups = append(groups, o.topics) // the encoder omits an empty group
+			groups = append(groups, w.topics) // the encoder omits an empty group
 		}
 	}
 	return groups, false
 }
 
 // replaceTopics replaces each topic in group with the preferred topic listener, or removes it if there is none.
-func (o *rewriter) replaceTopics(group []string) []string {
+func (w *rewriter) replaceTopics(group []string) []string {
 	var out []string
 	for _, m := range group {
 		switch {
 		case isEndpoint(m):
 			out = append(out, m)
-		case len(o.topics) > 0:
-			out = append(out, o.topics[0])
+		case len(w.topics) > 0:
+			out = append(out, w.topics[0])
 		}
 	}
 	return out
 }
 
 // withoutDead removes the dead endpoints from group, unless all of them are dead.
-func (o *rewriter) withoutDead(group []string) []string {
-	if !slices.ContainsFunc(group, o.isDead) {
+func (w *rewriter) withoutDead(group []string) []string {
+	if !slices.ContainsFunc(group, w.isDead) {
 		return group
 	}
-	left := slices.DeleteFunc(slices.Clone(group), o.isDead)
+	left := slices.DeleteFunc(slices.Clone(group), w.isDead)
 	if len(left) == 0 {
 		return group
 	}
 	return left
 }
 
-func (o *rewriter) isDead(endpoint string) bool {
-	_, found := slices.BinarySearch(o.dead, endpoint)
+func (w *rewriter) isDead(endpoint string) bool {
+	_, found := slices.BinarySearch(w.dead, endpoint)
 	return found
 }
 

@@ -2,47 +2,13 @@ package manager
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"floe/fsm"
 )
-
-// listenerRedial is the longest pause between attempts to reach a program that
-// only listens. It is short because such a program cannot start without a table.
-const listenerRedial = 2 * time.Second
-
-// lostListener withdraws the acknowledgement of a program that only listens: it
-// may have restarted, and would not say so.
-func (s *session) lostListener() {
-	if s.listens {
-		s.m.acks.withdraw(s.name, s.serial)
-		s.setStatus(func(st *status) { st.acked = 0 })
-	}
-}
-
-// mirror reports whether the connection leads to a program that is served under
-// another name. If so, nothing is sent here and that app's progress counts.
-func (s *session) mirror() bool {
-	if !s.listens {
-		return false
-	}
-	other, found := s.m.addresses.Load().alias(s.conn)
-	if !found || other.Name == s.name {
-		return false
-	}
-	if s.last != nil { // what was sent here may have overtaken a newer table
-		s.base, s.last = nil, nil
-		s.m.requestResend(other.Name)
-	}
-	if other.Acked > 0 {
-		s.m.acks.add(s.name, s.serial, other.Acked)
-		s.setStatus(func(st *status) { st.acked, st.err = other.Acked, "" })
-	}
-	return true
-}
 
 // addressBook finds apps by control address. It builds its index on first use.
 type addressBook struct {
@@ -66,12 +32,11 @@ func (b *addressBook) at(address string) *fsm.App {
 
 // alias returns the app that a dialed connection leads to: the registered app whose control addresses are the sources
 // of the last acknowledgement, or else the app at the connection's remote address.
-func (b *addressBook) alias(c *conn) (*fsm.App, bool) {
+func (b *addressBook) alias(c *connState) *fsm.App {
 	if a := b.at(c.source.ip); a != nil && !a.Dialed && slices.Contains(a.Control, c.source.name) {
-		return a, true
+		return a
 	}
-	a := b.at(c.nc.RemoteAddr().String())
-	return a, a != nil
+	return b.at(c.remote)
 }
 
 // Reachable reports whether the app that receives messages at endpoint accepts connections on a control address.
@@ -86,8 +51,8 @@ func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 	var wg sync.WaitGroup
 	for _, address := range addresses {
 		wg.Go(func() {
-			if d := m.dial(ctx, address); d.err == nil {
-				_ = d.nc.Close()
+			if r := m.dial(ctx, address); r.err == nil {
+				_ = r.conn.nc.Close()
 				reached.Store(true)
 				cancel()
 			}
@@ -95,4 +60,35 @@ func (m *Manager) Reachable(ctx context.Context, endpoint string) bool {
 	}
 	wg.Wait()
 	return reached.Load()
+}
+
+// dial connects to a control address. It refuses addresses at which a table would do harm.
+func (m *Manager) dial(ctx context.Context, address string) dialResult {
+	if m.isManagerAddress(address) {
+		return dialResult{address, nil, fmt.Errorf("%s is a listener of this cluster", address)}
+	}
+	if m.cfg.Group.View().Routes.Facts.IsDataPort(address) {
+		const hint = "set RMR_CTL_PORT and RMR_RTG_SVC so that the app requests its table"
+		return dialResult{address, nil, fmt.Errorf("%s is a data port: %s", address, hint)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.DialTimeout)
+	defer cancel()
+	nc, err := m.cfg.Dial(ctx, "tcp", address)
+	if err != nil {
+		return dialResult{address, nil, err}
+	}
+	c := newConn(m, nc)
+	c.address = address
+	return dialResult{address, c, nil}
+}
+
+// isManagerAddress reports whether address is the route manager listener of some node. An app behind NAT can appear to
+// have such an address.
+func (m *Manager) isManagerAddress(address string) bool {
+	for _, member := range m.cfg.Group.View().Members {
+		if slices.Contains(member.Addresses[Listener], address) {
+			return true
+		}
+	}
+	return false
 }

@@ -1,4 +1,4 @@
-package appbatch
+package manager
 
 import (
 	"context"
@@ -8,70 +8,53 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"floe/fsm"
 	"floe/scripts/floetest/virtual"
 )
 
-// group is one state machine for all nodes. A commit takes 10 ms.
-type group struct {
-	*fsm.State
-	mu          sync.Mutex
-	nodes       []*Batcher
+// batchCluster is one state machine for all nodes. A commit takes 10 ms.
+type batchCluster struct {
+	*fakeNode
+	nodes       []func(context.Context, fsm.Op, string) (fsm.Result, error)
 	unreachable bool      // calls to the leader fail
-	elected     time.Time // no leader is known before
+	elected     time.Time // until then there is no leader
 }
 
-type node struct {
-	*group
+type batchNode struct {
+	*batchCluster
 	leads bool
 }
 
-func (n node) IsLeader() bool { return n.leads }
+func (n batchNode) IsLeader() bool { return n.leads }
 
-func (g *group) LeaderID() string {
-	if time.Now().Before(g.elected) {
+func (n batchNode) LeaderID() string {
+	if time.Now().Before(n.elected) {
 		return ""
 	}
-	return "0"
+	return "n1"
 }
 
-func (g *group) Call(ctx context.Context, _, _ string, body []byte) ([]byte, error) {
-	if g.unreachable {
+func (n batchNode) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
+	if n.unreachable {
 		<-ctx.Done()
 		return nil, unsent{ctx.Err()}
 	}
-	return g.nodes[0].Handle(ctx, "", body)
+	return n.fakeNode.Call(ctx, node, method, body)
 }
 
 type unsent struct{ error }
 
 func (unsent) NotSent() bool { return true }
 
-func (g *group) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	time.Sleep(max(0, time.Until(g.elected)) + 10*time.Millisecond)
-	data, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
+func newBatchCluster(t *testing.T, version uint32, nodes int) *batchCluster {
+	g := &batchCluster{fakeNode: newFakeCluster(t, version, nodes)}
+	g.Intercept(func(fsm.Op) error {
+		time.Sleep(max(0, time.Until(g.elected)) + 10*time.Millisecond)
+		return nil
+	})
+	for i := range nodes { // the last one leads, and its handler replaces the others
+		g.nodes = append(g.nodes, BatchProposals(batchNode{g, i == nodes-1}))
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	result := g.Apply(&raft.Log{Index: g.View().Index + 1, Data: data}).(fsm.Result)
-	return result, result.Err()
-}
-
-func newGroup(t *testing.T, version uint32, nodes int) *group {
-	g := &group{State: fsm.New(fsm.Config{})}
-	if _, err := g.Propose(t.Context(), fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: version}, ""); err != nil {
-		t.Fatal(err)
-	}
-	var servers []raft.Server
-	for i := range nodes {
-		servers = append(servers, raft.Server{ID: raft.ServerID(fmt.Sprint(i))})
-		g.nodes = append(g.nodes, New(node{g, i == 0}))
-	}
-	g.StoreConfiguration(2, raft.Configuration{Servers: servers})
 	return g
 }
 
@@ -91,7 +74,7 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 		"cluster version 3":                  {3, 10, false, false, 2 * apps},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			g := newGroup(t, test.version, test.nodes)
+			g := newBatchCluster(t, test.version, test.nodes)
 			g.unreachable = test.unreachable
 			if test.election {
 				g.elected = time.Now().Add(time.Second)
@@ -100,9 +83,9 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 			var wg sync.WaitGroup
 			for i := range apps {
 				wg.Go(func() {
-					b, app := g.nodes[i%test.nodes], fmt.Sprint("app:", i)
-					result, errRegister := b.Propose(t.Context(), fsm.RegisterApp{Name: app}, "")
-					_, errAck := b.Propose(t.Context(), fsm.AckApps{Acks: []fsm.AppAck{{Name: app, Serial: result.Serial, Version: 7}}}, "")
+					propose, app := g.nodes[i%test.nodes], fmt.Sprint("app:", i)
+					result, errRegister := propose(t.Context(), fsm.RegisterApp{Name: app}, "")
+					_, errAck := propose(t.Context(), fsm.AckApps{Acks: []fsm.AppAck{{Name: app, Serial: result.Serial, Version: 7}}}, "")
 					if got, _ := g.View().App(app); got.Acked != 7 || errRegister != nil || errAck != nil {
 						t.Errorf("%s: %+v, %v, %v", name, got, errRegister, errAck)
 					}
@@ -118,13 +101,13 @@ func TestConcurrentRequestsShareCommands(t *testing.T) {
 
 func TestRefusedOrWithdrawnRequestAffectsNoOther(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		g := newGroup(t, fsm.Version4, 10)
+		g := newBatchCluster(t, fsm.Version4, 10)
 		brief, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		var wg sync.WaitGroup
 		register := func(ctx context.Context, name string, want error) {
 			wg.Go(func() {
-				if _, err := g.nodes[1].Propose(ctx, fsm.RegisterApp{Name: name}, ""); !errors.Is(err, want) {
+				if _, err := g.nodes[1](ctx, fsm.RegisterApp{Name: name}, ""); !errors.Is(err, want) {
 					t.Errorf("%q: got %v, want %v", name, err, want)
 				}
 			})

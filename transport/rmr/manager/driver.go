@@ -1,0 +1,212 @@
+package manager
+
+import (
+	"sync/atomic"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/transport/rmr/proto"
+)
+
+// driver is the goroutine that runs one session. It turns its channels into events and performs the session's actions.
+// It blocks only on its own app's socket, so a slow app delays no other.
+type driver struct {
+	m       *Manager
+	session *session
+	status  atomic.Pointer[status] // published after each step
+
+	requests    chan *tableRequest // holds only the latest request
+	acks        chan ack           // on overflow acknowledgements are dropped, as if the app had not sent them
+	changed     wake.Signal        // the state or the lease has changed
+	overwritten wake.Signal
+	done        chan struct{}
+
+	dials  chan dialResult // nil unless a dial is in flight
+	reg    registrationTask
+	wakeAt time.Time
+	exited bool
+}
+
+func newDriver(m *Manager, name string) *driver {
+	d := &driver{
+		m: m, session: &session{name: name, node: m.node, cfg: &m.cfg, cache: m.cache, lastSeen: time.Now()},
+		requests: make(chan *tableRequest, 1), acks: make(chan ack, 16), done: make(chan struct{}),
+		changed: wake.NewSignal(), overwritten: wake.NewSignal(),
+	}
+	d.status.Store(&status{})
+	return d
+}
+
+func (d *driver) run() {
+	defer close(d.done)
+	defer d.stop()
+	timer := time.NewTimer(never)
+	defer timer.Stop()
+	for d.m.ctx.Err() == nil {
+		d.step(reconcile{})
+		if d.exited {
+			return
+		}
+		var t tick
+		if d.session.state == stateAwaitingAck {
+			t.queued, t.sinceTCPAck = d.session.conn.queued()
+		}
+		d.wakeAt = time.Now().Add(never)
+		d.step(t)
+		timer.Reset(time.Until(d.wakeAt))
+		d.wait(timer.C)
+	}
+}
+
+// wait blocks until something happens, and passes it to the session if it is an event.
+func (d *driver) wait(timer <-chan time.Time) {
+	var closed <-chan struct{}
+	if c := d.session.conn; c != nil {
+		closed = c.done
+	}
+	select {
+	case r := <-d.requests:
+		d.step(r)
+	case a := <-d.acks:
+		d.step(a)
+	case <-closed:
+		d.step(connLost{})
+	case r := <-d.dials:
+		d.dials = nil
+		d.step(r)
+	case <-d.reg.stored:
+		d.step(registrationStored{})
+	case serial := <-d.reg.committed:
+		d.step(registrationCommitted{serial})
+	case <-d.overwritten:
+		d.step(overwritten{})
+	case <-d.changed:
+	case <-timer:
+	case <-d.m.ctx.Done():
+	}
+}
+
+// stop ends the session. At shutdown the manager closes all connections next, so a table in flight first gets some
+// time to be acknowledged.
+func (d *driver) stop() {
+	d.reg.stop()
+	if d.dials != nil {
+		if r := <-d.dials; r.err == nil {
+			r.conn.close(closeNow)
+		}
+	}
+	if d.m.ctx.Err() == nil || d.session.state != stateAwaitingAck {
+		d.step(stopping{})
+		return
+	}
+	for timeout := time.After(resignTimeout); d.session.state == stateAwaitingAck; {
+		select {
+		case a := <-d.acks:
+			d.step(a)
+		case <-d.session.conn.done:
+			return
+		case <-timeout:
+			return
+		}
+	}
+}
+
+func (d *driver) step(ev event) {
+	actions := d.session.step(d.inputs(), ev)
+	if d.session.status != *d.status.Load() {
+		d.status.Store(new(d.session.status))
+	}
+	for _, a := range actions {
+		d.perform(a)
+	}
+}
+
+func (d *driver) inputs() *inputs {
+	m, s := d.m, d.session
+	editionIndex := m.editionIndex.Load() // before the edition, which is then at least this new
+	in := &inputs{
+		now: time.Now(), view: m.cfg.Group.View(), edition: m.edition.Load(), book: m.addresses.Load(),
+		leaseLeft: m.lease.left(), lastStored: m.storedAt.Load(), connClosed: s.conn != nil && s.conn.closed(),
+	}
+	in.app, in.known = in.view.App(s.name)
+	in.covered = m.lease.covers(in.view.Index, editionIndex)
+	return in
+}
+
+func (d *driver) perform(a action) {
+	m, name := d.m, d.session.name
+	switch a := a.(type) {
+	case setTimer:
+		if a.at.Before(d.wakeAt) {
+			d.wakeAt = a.at
+		}
+	case exit:
+		d.exited = m.removeSession(d)
+	case dialApp:
+		dials := make(chan dialResult, 1)
+		if m.spawn(func() { dials <- m.dial(m.ctx, a.address) }) {
+			d.dials = dials
+		}
+	case attachConn:
+		a.conn.setOwner(d)
+		if a.startReader && !m.addConn(a.conn) {
+			a.conn.close(closeNow)
+		}
+	case closeConn:
+		a.conn.close(a.mode)
+	case yieldConn:
+		if !m.post(a.replica, &tableRequest{conn: a.conn, control: a.control}) {
+			a.conn.close(a.mode)
+		}
+	case setUserTimeout:
+		a.conn.setUserTimeout(a.timeout)
+	case writeTable:
+		d.step(d.write(a))
+	case startRegistration:
+		d.reg.stop()
+		d.reg = m.startRegistration(a.pending, a.conn)
+	case cancelRegistration:
+		d.reg.stop()
+	case commitAck:
+		m.acks.add(name, a.serial, a.version)
+	case withdrawAck:
+		m.acks.withdraw(name, a.serial)
+	case forgetApp:
+		m.spawn(func() { m.forget(name, a.op) })
+	case requestResend:
+		m.requestResend(a.app)
+	case handOver:
+		m.spawn(func() { m.handOver(a.app, a.to) })
+	case reportTimeout:
+		m.counters.unanswered.Add(1)
+	case reportRefusal:
+		m.counters.refusals.Add(1)
+		m.warnings.WarnOf(name, "app refused a table", "app", name, "what", a.what, "answer", a.text)
+	case reportMove:
+		m.warnings.WarnOf(name, "app requests from another address: its earlier process is served while it stays connected",
+			"app", name, "peer", a.request.conn.remote, "address", a.request.control, "before", a.before)
+	}
+}
+
+func (d *driver) write(w writeTable) writeResult {
+	left := func() time.Duration { return never }
+	if w.stopAtExpiry {
+		left = d.m.lease.left
+	}
+	for i, text := range w.texts {
+		if !w.requested && !d.session.mayPush(d.inputs()) {
+			return writeResult{i, errNotAllowed}
+		}
+		msg := proto.Message{Type: proto.TypeTable, SubID: proto.NoSubID, Payload: text}
+		copy(msg.XID[:], w.id)
+		head, err := proto.AppendHead(nil, &msg)
+		if err == nil {
+			err = w.conn.write(head, text, scaledBySize(d.m.cfg.WriteTimeout, len(text)), left)
+		}
+		if err != nil {
+			return writeResult{i, err}
+		}
+	}
+	d.m.counters.pushes.Add(1)
+	return writeResult{written: len(w.texts)}
+}

@@ -1,0 +1,161 @@
+package manager
+
+import (
+	"errors"
+	"slices"
+	"syscall"
+	"time"
+
+	"floe/cluster/wake"
+	"floe/fsm"
+)
+
+const (
+	// firstRedial is the first delay between two rounds of dialing an app.
+	firstRedial = 100 * time.Millisecond
+	// listenOnlyRedial is the longest such delay for a listen-only app, which cannot start without a table.
+	listenOnlyRedial = 2 * time.Second
+	// replicaGrace is how long a replica may be unreachable, while another one is served, before it is forgotten.
+	replicaGrace = 15 * time.Second
+)
+
+// dialState schedules the attempts to reach an app. One round tries each control address once.
+type dialState struct {
+	inFlight   bool
+	next       int       // counts attempts, and so selects the next address
+	at         time.Time // the earliest time for the next attempt
+	backoff    wake.Backoff
+	delay      time.Duration // the last value of backoff; 0 if no round has failed since the last acknowledgement
+	portClosed bool          // the app's first address refused the last attempt
+}
+
+// connState is the part of a connection that belongs to its session.
+type connState struct {
+	accepted bool // the app opened the connection
+	opened   time.Time
+	remote   string // the peer's resolved address
+	address  string // the address that was dialed, if any
+
+	confirmed bool      // the peer has acknowledged or refused a table
+	mute      bool      // an acknowledgement was overdue, and none has arrived since
+	ackDue    time.Time // the deadline of the oldest unacknowledged table, or zero
+	source    ackSource // from the last acknowledgement
+	deltas    deltaTrial
+}
+
+// ackSource holds the two source fields of an acknowledgement, which name the app's control port.
+type ackSource struct{ name, ip string }
+
+// unconfirmed reports whether the peer might not be the app: it was dialed and has never responded.
+func (c *connState) unconfirmed() bool { return !c.accepted && !c.confirmed }
+
+// suspect reports whether an unconfirmed peer has also missed a deadline.
+func (c *connState) suspect() bool { return c.mute && c.unconfirmed() }
+
+func (c *connState) confirm() { c.confirmed, c.mute, c.ackDue = true, false, time.Time{} }
+
+// dial tries the app's next address if an attempt is due. It returns the time until the next check.
+func (s *session) dial(in *inputs) time.Duration {
+	d := &s.dialer
+	switch {
+	case d.inFlight || !s.mayPush(in) || len(s.control) == 0:
+		return never
+	case in.now.Before(d.at):
+		return d.at.Sub(in.now)
+	}
+	address := s.control[d.next%len(s.control)]
+	d.next++
+	if s.conn != nil && (s.conn.address == address || !slices.Contains(s.control, s.conn.address)) {
+		d.at = in.now.Add(s.cfg.Redial) // all other addresses have been tried
+		return s.cfg.Redial
+	}
+	d.inFlight = true
+	s.emit(dialApp{address})
+	return never
+}
+
+// onDialResult uses a new connection if there is none, or if the current one is suspect and leads to another peer.
+func (s *session) onDialResult(in *inputs, r dialResult) {
+	s.dialer.inFlight = false
+	if r.err == nil || r.address == first(s.control) {
+		s.dialer.portClosed = errors.Is(r.err, syscall.ECONNREFUSED)
+	}
+	if r.err != nil {
+		if s.state == stateDisconnected {
+			s.onUnreachable(in, r.err)
+		}
+		return
+	}
+	if s.conn != nil && s.conn.suspect() && s.conn.remote != r.conn.remote {
+		s.abandonSuspect()
+	}
+	if s.state != stateDisconnected {
+		s.emit(closeConn{r.conn, closeNow})
+		return
+	}
+	s.conn = r.conn
+	s.becomeStale()
+	s.emit(attachConn{conn: r.conn, startReader: true})
+	s.status.connected, s.status.address = true, r.address
+}
+
+// abandonSuspect releases a suspect connection. It may lead to the app after all, so the next table waits until the app
+// has had time to read the last one, and is repeated later in case the app was slower.
+func (s *session) abandonSuspect() {
+	if s.state == stateAwaitingAck {
+		s.retry.sendAt = s.inflight.readBy
+	}
+	s.release()
+	s.retry.repeatAt = time.Time{}
+	s.progress.lateTablePossible = true
+	s.progress.partialTablePossible = s.progress.partialTablePossible || s.cfg.Chunk > 0
+}
+
+// onUnreachable schedules the next address at once or, at the end of a round, after a backoff.
+func (s *session) onUnreachable(in *inputs, err error) {
+	s.status.connected, s.status.err = false, "unreachable: "+err.Error()
+	s.withdrawAck()
+	s.dialer.at = in.now
+	if len(s.control) == 0 || s.dialer.next%len(s.control) == 0 {
+		s.backOff()
+		s.dialer.at = in.now.Add(s.dialer.delay)
+	}
+}
+
+// backOff doubles the delay between rounds. The delay and the slowest possible round together stay within Redial.
+func (s *session) backOff() {
+	limit := max(firstRedial, s.cfg.Redial-time.Duration(len(s.control))*s.cfg.DialTimeout)
+	if s.listenOnly {
+		limit = min(limit, listenOnlyRedial)
+	}
+	s.dialer.backoff.Min, s.dialer.backoff.Max = firstRedial, limit
+	s.dialer.delay = s.dialer.backoff.Next()
+}
+
+// forgetIfGone proposes to forget an app that has been unreachable for too long. Listen-only apps never expire.
+func (s *session) forgetIfGone(in *inputs) {
+	if s.state != stateDisconnected || s.listenOnly || in.now.Before(s.forgetAt) || !s.mayPush(in) {
+		return
+	}
+	var reason string
+	switch {
+	case in.now.Sub(s.lastSeen) >= s.cfg.Expire:
+		reason = "no sign of life for " + s.cfg.Expire.String()
+	case s.dialer.delay > 0 && s.superseded(in): // all its addresses have been tried
+		reason = "unreachable, and another process has its name"
+	default:
+		return
+	}
+	s.forgetAt = in.now.Add(time.Minute)
+	s.emit(forgetApp{fsm.ForgetApps{Apps: []fsm.AppRef{{Name: s.name, Serial: s.serial}}, Reason: reason}})
+}
+
+// superseded reports whether the app is a replica that has gone while another replica remains.
+func (s *session) superseded(in *inputs) bool {
+	if !s.dialer.portClosed && in.now.Sub(s.lastSeen) < replicaGrace {
+		return false
+	}
+	return slices.ContainsFunc(in.view.Replicas(in.app.Endpoint()), func(a fsm.App) bool {
+		return a.Name != s.name && (s.dialer.portClosed || a.Acked > in.app.Acked)
+	})
+}

@@ -1,0 +1,156 @@
+package manager
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"floe/fsm"
+	"floe/transport/rmr/proto"
+)
+
+// harness runs a session without a driver, sockets or a clock. Its methods change the inputs of the next step.
+type harness struct {
+	*session
+	in inputs
+}
+
+func (h *harness) expireLease() { h.in.leaseLeft, h.in.covered = 0, false }
+func (h *harness) newEdition()  { h.in.edition = new(*h.in.edition) } // a change that does not affect the app
+func (h *harness) confirm()     { h.conn.confirm() }
+func (h *harness) overwrite()   { h.apply(overwritten{}) }
+func (h *harness) store()       { h.apply(registrationStored{}) }
+
+// verdict is an event that stands for the app's "OK" or "ERR" for the table in flight.
+type verdict string
+
+// apply steps the session, and returns the types of its actions other than timeouts and timers.
+func (h *harness) apply(ev event) string {
+	if v, ok := ev.(verdict); ok {
+		ev = ack{Ack: proto.ParseAck(fmt.Appendf(nil, "%s %s \n", v, h.inflight.id)), conn: h.conn}
+	}
+	var types []string
+	for _, a := range h.step(&h.in, ev) {
+		if name := strings.TrimPrefix(fmt.Sprintf("%T", a), "manager."); !strings.HasPrefix(name, "set") {
+			types = append(types, name)
+		}
+	}
+	return strings.Join(types, " ")
+}
+
+func dialed(remote string) dialResult {
+	return dialResult{address: remote, conn: &conn{connState: connState{address: remote, remote: remote}}}
+}
+
+func newRequest(control ...string) *tableRequest {
+	return &tableRequest{&conn{connState: connState{accepted: true}}, control}
+}
+
+// sessionIn returns a session that has taken over an app, and has followed the usual path up to state.
+func sessionIn(t *testing.T, state sessionState) *harness {
+	g := newFakeNode(t)
+	g.load(t, "mse|100|-1|a:1")
+	g.must(t, fsm.RegisterApp{Name: "app:1", Node: "n1", Control: []string{"x:2", "y:2"}})
+	v := g.View()
+	h := &harness{
+		&session{name: "app:1", node: "n1", cfg: new(Config{}.withDefaults()), cache: newContentCache("n1", 0)},
+		inputs{
+			now: time.Unix(1, 0), view: v, app: v.Apps[0], known: true, edition: newEdition(nil, v, "n1"),
+			book: &addressBook{}, leaseLeft: time.Minute, covered: true,
+		},
+	}
+	for _, ev := range []event{reconcile{}, dialed("x:2"), tick{}, writeResult{}, verdict("OK"), newRequest("x:2", "y:2")} {
+		if h.apply(ev); h.state == state {
+			return h
+		}
+	}
+	t.Fatalf("the usual path does not reach state %d", state)
+	return nil
+}
+
+func TestSessionTransitions(t *testing.T) {
+	type H = *harness
+	const overdue = time.Minute
+	failure, queued := errors.New("failure"), tick{queued: true}
+	timedOut := func(h H) { h.markMute(&h.in) }
+	moved := func(h H) { h.in.app.Node, h.in.app.Serial = "n2", 99 }
+	for from, tests := range map[sessionState][]struct {
+		name    string
+		prepare func(H)
+		elapsed time.Duration
+		event   event
+		want    sessionState
+		actions string
+	}{
+		stateDisconnected: {
+			{"dials", nil, 0, tick{}, stateDisconnected, "dialApp"},
+			{"does not dial without a lease", H.expireLease, 0, tick{}, stateDisconnected, ""},
+			{"dial fails", nil, 0, dialResult{err: failure}, stateDisconnected, ""},
+			{"dial succeeds", nil, 0, dialed("x:2"), stateStale, "attachConn"},
+			{"app requests", nil, 0, newRequest("x:2", "y:2"), stateRequested, "attachConn startRegistration"},
+			{"app expires", nil, 24 * time.Hour, tick{}, stateDisconnected, "forgetApp dialApp"},
+			{"app is reassigned", moved, 0, reconcile{}, stateDisconnected, "exit"},
+		},
+		stateRequested: {
+			{"waits for the registration", nil, 0, tick{}, stateRequested, ""},
+			{"responds once it is stored", H.store, 0, tick{}, stateSending, "writeTable"},
+			{"responds without disk or lease", H.expireLease, responseWait, tick{}, stateSending, "writeTable"},
+			{"registration commits", nil, 0, registrationCommitted{9}, stateRequested, "cancelRegistration"},
+			{"app registers elsewhere", moved, 0, reconcile{}, stateRequested, "cancelRegistration exit"},
+			{"connection is lost", nil, 0, connLost{}, stateDisconnected, "closeConn cancelRegistration"},
+		},
+		stateStale: {
+			{"pushes", nil, 0, tick{}, stateSending, "writeTable"},
+			{"does not push without a lease", H.expireLease, 0, tick{}, stateStale, ""},
+			{"process is replaced", func(h H) { h.in.app.Serial++ }, 0, reconcile{}, stateDisconnected, "closeConn"},
+		},
+		stateSending: {
+			{"write succeeds", nil, 0, writeResult{written: 1}, stateAwaitingAck, ""},
+			{"write is not allowed", nil, 0, writeResult{err: errNotAllowed}, stateStale, ""},
+			{"write fails", nil, 0, writeResult{err: failure}, stateDisconnected, "closeConn"},
+		},
+		stateAwaitingAck: {
+			{"app accepts", nil, 0, verdict("OK"), stateSynced, "commitAck"},
+			{"app refuses", nil, 0, verdict("ERR"), stateStale, "reportRefusal"},
+			{"app accepts an overwritten table", H.overwrite, 0, verdict("OK"), stateStale, ""},
+			{"app accepts another table", nil, 0, ack{}, stateAwaitingAck, ""},
+			{"timeout repeats the table", H.confirm, overdue, tick{}, stateSending, "reportTimeout writeTable"},
+			{"timeout tries another address", func(h H) { h.dialer.next = 1 }, overdue, tick{}, stateStale, "reportTimeout dialApp"},
+			{"app is not reading", H.confirm, overdue, queued, stateAwaitingAck, ""},
+			{"host is dead", H.confirm, overdue, tick{true, overdue}, stateDisconnected, "closeConn dialApp"},
+			{"unconfirmed peer is not reading", nil, overdue, queued, stateDisconnected, "reportTimeout closeConn dialApp"},
+			{"lease expires before delivery", H.expireLease, time.Second, queued, stateDisconnected, "closeConn"},
+			{"lease expires after delivery", H.expireLease, time.Second, tick{}, stateAwaitingAck, ""},
+			{"newer table waits for the read", H.newEdition, readTime / 2, tick{}, stateAwaitingAck, ""},
+			{"newer table does not wait for the ack", H.newEdition, readTime, tick{}, stateSending, "writeTable"},
+			{"other address replaces a suspect", timedOut, 0, dialed("y:2"), stateStale, "closeConn attachConn"},
+		},
+		stateSynced: {
+			{"is idle", nil, overdue, tick{}, stateSynced, ""},
+			{"change does not affect the app", H.newEdition, 0, tick{}, stateSynced, "commitAck"},
+			{"other node has pushed", nil, 0, overwritten{}, stateStale, ""},
+			{"ack on an old connection", nil, 0, ack{conn: &conn{}, carriedTables: true}, stateStale, ""},
+			{"second connection is surplus", nil, 0, dialed("y:2"), stateSynced, "closeConn"},
+			{"connection is lost", nil, 0, connLost{}, stateDisconnected, "closeConn"},
+			{"replica requests", nil, 0, newRequest("z:2"), stateRequested, "yieldConn reportMove attachConn startRegistration"},
+			{"app has requested elsewhere", moved, 0, stopping{}, stateDisconnected, "closeConn requestResend"},
+		},
+	} {
+		for _, test := range tests {
+			h := sessionIn(t, from)
+			if test.prepare != nil {
+				test.prepare(h)
+			}
+			h.in.now = h.in.now.Add(test.elapsed)
+			if got := h.apply(test.event); h.state != test.want || got != test.actions {
+				t.Errorf("state %d, %s: got state %d and %q, want %d and %q", from, test.name, h.state, got, test.want, test.actions)
+			}
+			if (h.conn == nil) != (h.state == stateDisconnected) || (h.progress.base != nil) != (h.state == stateSynced) ||
+				(h.inflight != nil) != (h.state == stateSending || h.state == stateAwaitingAck) {
+				t.Errorf("state %d, %s: the fields contradict the new state: %+v", from, test.name, h.session)
+			}
+		}
+	}
+}
