@@ -8,16 +8,16 @@ import (
 	"floe/routing"
 )
 
-// UpdateApps has the effect of several [RegisterApp], an [AckApps] and assignments, at the cost
-// of one: each of these commands copies the list of apps. All registrations get the
-// result's Serial; of two with one name the later counts.
+// UpdateApps combines several [RegisterApp] ops, an [AckApps] and assignments. Each of those would copy the list of
+// apps, whereas UpdateApps copies it once. All registrations get the result's Serial. If a name is registered twice,
+// the later registration wins.
 type UpdateApps struct {
 	Register []RegisterApp `codec:"r,omitempty"`
 	Acks     []AppAck      `codec:"a,omitempty"`
 	Assign   []Assignment  `codec:"as,omitempty"`
 }
 
-// Kind implements Op.
+// Kind implements [Op].
 func (UpdateApps) Kind() Kind { return KindUpdateApps }
 
 func (o UpdateApps) apply(d *draft) (Result, error) {

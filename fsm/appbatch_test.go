@@ -19,7 +19,7 @@ func TestUpdateApps(t *testing.T) {
 		Acks:     []fsm.AppAck{{Name: "b", Serial: first, Version: 7}},
 	})
 	if err := n.op(fsm.UpdateApps{Register: []fsm.RegisterApp{{Name: "e"}, {}}}).Err(); !errors.Is(err, fsm.ErrApp) {
-		t.Errorf("a registration without a name: %v", err)
+		t.Errorf("registration without a name: error = %v, want ErrApp", err)
 	}
 	for v, want := range map[*fsm.View]string{before: "b n1 0 0; d n1 0 0; ", n.View(): "a n2 2 0; b n2 2 0; c n3 2 0; d n4 0 7; "} {
 		got := ""

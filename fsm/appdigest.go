@@ -13,7 +13,7 @@ import (
 type Digester struct {
 	mu   sync.Mutex
 	apps []App
-	sum  topics.Digest // of apps
+	sum  topics.Digest // sum of the hashes of apps
 }
 
 // Digest returns the same as [View.Digest].
@@ -22,7 +22,7 @@ func (g *Digester) Digest(v *View) topics.Digest {
 	defer g.mu.Unlock()
 	for old, now := g.apps, v.Apps; len(old)+len(now) > 0; {
 		switch {
-		case len(old) > 0 && len(now) > 0 && hashAlike(&old[0], &now[0]):
+		case len(old) > 0 && len(now) > 0 && sameHashedFields(&old[0], &now[0]):
 			old, now = old[1:], now[1:]
 		case len(now) == 0 || len(old) > 0 && old[0].Name <= now[0].Name:
 			gone := hashApp(&old[0])
@@ -35,8 +35,8 @@ func (g *Digester) Digest(v *View) topics.Digest {
 	return g.sum.Add(v.digestWithoutApps())
 }
 
-// hashAlike compares the fields that hashApp reads.
-func hashAlike(a, b *App) bool {
+// sameHashedFields reports whether a and b agree in every field that hashApp reads.
+func sameHashedFields(a, b *App) bool {
 	return a.Name == b.Name && a.Node == b.Node && a.Before == b.Before &&
 		a.Serial == b.Serial && a.Assigned == b.Assigned && a.Acked == b.Acked && slices.Equal(a.Control, b.Control)
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestDigesterFollowsAnyChangeOfApps(t *testing.T) {
+func TestDigesterMatchesFullDigestAfterAppChanges(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var g Digester
 	v := *New(Config{}).View()

@@ -9,11 +9,10 @@ import (
 	"floe/routing"
 )
 
-// ControlPort is where the RMR library waits for route tables by default.
+// ControlPort is the default port on which the RMR library listens for route tables.
 const ControlPort = "4561"
 
-// ControlAddress returns the default control address of the program that
-// receives messages at endpoint.
+// ControlAddress returns the default control address of the RMR application that receives messages at endpoint.
 func ControlAddress(endpoint string) string {
 	host, _, err := net.SplitHostPort(endpoint)
 	if err != nil {
@@ -22,14 +21,13 @@ func ControlAddress(endpoint string) string {
 	return net.JoinHostPort(host, ControlPort)
 }
 
-// ChangeListeners edits [View.Listeners]. Adding an address twice changes
-// nothing; removing one that is not listed is refused.
+// ChangeListeners edits [View.Listeners]. Adding a listed address is a no-op, and removing an unlisted one is refused.
 type ChangeListeners struct {
 	Add    []string `codec:"a,omitempty"`
 	Remove []string `codec:"r,omitempty"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (ChangeListeners) Kind() Kind { return KindChangeListeners }
 
 func (o ChangeListeners) subject() string {
@@ -58,12 +56,12 @@ func (o ChangeListeners) apply(d *draft) (Result, error) {
 		}
 	}
 	for _, address := range o.Remove {
-		if !holds(d.Listeners, address) {
+		if !containsSorted(d.Listeners, address) {
 			return Result{}, &Refusal{Kind: ErrRoutes, Detail: fmt.Sprintf("%q is not in the list of listeners", address)}
 		}
 	}
 	removed := union(o.Remove, nil)
-	list := slices.DeleteFunc(union(d.Listeners, o.Add), func(address string) bool { return holds(removed, address) })
+	list := slices.DeleteFunc(union(d.Listeners, o.Add), func(address string) bool { return containsSorted(removed, address) })
 	if len(list) > MaxApps {
 		return Result{}, &Refusal{Kind: ErrRoutes, Detail: fmt.Sprintf("%d listeners exceed the limit of %d", len(list), MaxApps)}
 	}
@@ -72,9 +70,9 @@ func (o ChangeListeners) apply(d *draft) (Result, error) {
 	return Result{}, nil
 }
 
-// syncDialed keeps one dialed app for each control address of a known program or
-// listener, unless an app that asked has that name or address. It runs in the
-// command that makes a program known, so no view lacks the program's app.
+// syncDialed ensures that d.Apps has one dialed app for each application in the RIC inventory and for each listener
+// address, unless an app that registered itself has that name or address. It runs in the same command that adds the
+// application, so no view has the application without its app.
 func (d *draft) syncDialed() {
 	programs := d.Routes.Facts.Programs()
 	dialed := func(a App) bool { return a.Dialed }

@@ -23,7 +23,7 @@ func wantDialed(t *testing.T, n *node, want string) {
 	}
 }
 
-func TestDialedAppsFollowFactsAndListeners(t *testing.T) {
+func TestDialedAppsTrackInventoryAndListeners(t *testing.T) {
 	n := appNode()
 	n.op(facts(derive.Change{Kind: derive.PutE2T, E2T: "e:38000"}, derive.Change{Kind: derive.Subscribe, SubID: 1, Endpoint: "s:1"}))
 	wantDialed(t, n, "")
@@ -48,7 +48,7 @@ func TestDialedAppsFollowFactsAndListeners(t *testing.T) {
 }
 
 // Replicas must derive equal routes during an upgrade, and after any restore.
-func TestControlAnswersAreSharedFromVersion4(t *testing.T) {
+func TestControlResponsesAreSharedFromVersion4(t *testing.T) {
 	n := appNode()
 	n.op(facts(derive.Change{Kind: derive.SetXApps, XApps: []derive.XApp{
 		{Name: "a", Instances: []derive.Instance{{IP: "a", Port: 1, Tx: []string{"RIC_CONTROL_REQ"}}}},

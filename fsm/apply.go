@@ -8,12 +8,11 @@ import (
 	"floe/topics"
 )
 
-// draft is the state a command works on: a view of its own, thrown away
-// where the command is refused.
+// draft is the private copy of the view that a command modifies. It is discarded if the command is refused.
 type draft struct {
 	View
-	at    uint64 // index of the command, with View.Shift
-	trial bool   // its outcome alone is wanted; see View.Try
+	at     uint64 // Raft index of the command, plus View.Shift
+	dryRun bool   // set by View.Try, which needs only the result
 	touched
 }
 
@@ -32,11 +31,11 @@ func opVersion(op Op) uint32 {
 	return need
 }
 
-// ofUsers tells whether an op changes what users have a cluster for. A node
-// that joins by a token is a batch, and changes none of it.
-func ofUsers(op Op) bool {
+// changesUserData reports whether op changes user data, such as topics or routes. The batch with which a node joins by
+// token does not.
+func changesUserData(op Op) bool {
 	if b, ok := op.(Batch); ok && len(b.Ops) > 0 {
-		return slices.ContainsFunc(b.Ops, ofUsers)
+		return slices.ContainsFunc(b.Ops, changesUserData)
 	}
 	return op.Kind().spec().content
 }
@@ -111,7 +110,7 @@ func (o Reap) apply(d *draft) (Result, error) {
 	return Result{Count: removed}, nil
 }
 
-// reap removes what a verdict names; a verdict on what is gone is void.
+// reap removes the subscription or link that v names, and reports whether it still existed.
 func (d *draft) reap(v Verdict) bool {
 	t := d.Graph.ByID(v.Topic)
 	if t == nil {
@@ -154,8 +153,7 @@ func (o Batch) apply(d *draft) (Result, error) {
 	return all, nil
 }
 
-// A part of a load changes more than the draft, so it can't be taken back
-// with the others of a batch.
+// Staging or committing a load has effects outside the draft, so it cannot be rolled back with the rest of a batch.
 var errNotInBatch = &Refusal{Kind: ErrNoLoad, Detail: "a batch can't hold a part of it"}
 
 func (o SetMember) apply(d *draft) (Result, error) {
@@ -166,7 +164,7 @@ func (o SetMember) apply(d *draft) (Result, error) {
 	return Result{}, nil
 }
 
-// put returns a sorted list with e in it, in place of one with its key.
+// put returns a copy of the sorted list that contains e, replacing any element with the same key.
 func put[E any](list []E, e E, key func(E) string) []E {
 	i, found := slices.BinarySearchFunc(list, key(e), func(x E, k string) int { return strings.Compare(key(x), k) })
 	list = slices.Clone(list)

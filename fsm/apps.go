@@ -6,48 +6,45 @@ import (
 	"strings"
 )
 
-// MaxApps is how many apps may be registered.
+// MaxApps is the maximum number of registered apps.
 const MaxApps = 20_000
 
-// App is a program of the RMR library that asked for a route table, or that
-// is known to wait for one.
+// App is an RMR application that requested a route table, or that is known to be listening for one.
 type App struct {
-	// Name is what it calls itself: HOST:PORT, with the port of its messages.
+	// Name is the name that the app reports: HOST:PORT, with the port on which it receives messages.
 	Name string `codec:"n"`
-	// Control are addresses (host:port) at which it takes tables, the best first.
+	// Control lists the addresses (host:port) at which the app accepts route tables, in order of preference.
 	Control []string `codec:"c,omitempty"`
-	// Node is the id of the node that serves it.
+	// Node is the id of the node that sends route tables to the app.
 	Node string `codec:"o"`
-	// Before is the id of the node that served it before Node, "" if none did
-	// since Serial.
+	// Before is the id of the node that served the app before Node. It is empty if the app has not been reassigned
+	// since it registered.
 	Before string `codec:"b,omitempty"`
-	// Serial is the index of its registration: an app that started anew has
-	// another one, and holds nothing yet.
+	// Serial is the index of the app's registration. A restarted app has no route table and gets a new serial.
 	Serial uint64 `codec:"s"`
-	// Assigned is the index at which Node became the one to serve it.
+	// Assigned is the index at which the app was assigned to Node.
 	Assigned uint64 `codec:"as"`
-	// Acked is the latest table version it acknowledged, as far as that was
-	// committed; 0: none since Serial.
+	// Acked is the latest table version for which the app's acknowledgement was committed, or 0 if there is none since
+	// it registered.
 	Acked uint64 `codec:"a,omitempty"`
-	// Asked is when it asked, in nanoseconds since 1970 by the clock of the
-	// node it asked; for people.
+	// Asked is the time of the app's table request in Unix nanoseconds, by the clock of the node that received it. It
+	// is for display only.
 	Asked int64 `codec:"t,omitempty"`
-	// Dialed marks an app that never asked: it follows from the facts or from
-	// [View.Listeners]. Its Node is empty until the leader assigns one.
+	// Dialed marks an app that never requested a table but comes from the RIC inventory or from [View.Listeners]. Its
+	// Node is empty until the leader assigns one.
 	Dialed bool `codec:"d,omitempty"`
 }
 
-// ReplicaName names a further process that calls itself endpoint.
+// ReplicaName returns the app name of an additional process that reports the same endpoint as a registered app.
 func ReplicaName(endpoint, control string) string { return endpoint + "@" + control }
 
-// Endpoint returns what the app calls itself: its Name without the address that
-// [ReplicaName] adds.
+// Endpoint returns the name that the app reports: its Name without the suffix that [ReplicaName] adds.
 func (a App) Endpoint() string {
 	endpoint, _, _ := strings.Cut(a.Name, "@")
 	return endpoint
 }
 
-// Replicas returns all apps that call themselves endpoint.
+// Replicas returns all apps that report endpoint as their name.
 func (v *View) Replicas(endpoint string) []App {
 	var all []App
 	if a, known := v.App(endpoint); known {
@@ -59,14 +56,15 @@ func (v *View) Replicas(endpoint string) []App {
 	return all
 }
 
-// Equal tells whether two apps are alike in everything.
+// Equal reports whether all fields of the two apps are equal.
 func (a App) Equal(o App) bool {
-	return a.Name == o.Name && slices.Equal(a.Control, o.Control) && a.Node == o.Node && a.Before == o.Before && a.Serial == o.Serial &&
-		a.Assigned == o.Assigned && a.Acked == o.Acked && a.Asked == o.Asked && a.Dialed == o.Dialed
+	return a.Name == o.Name && slices.Equal(a.Control, o.Control) && a.Node == o.Node && a.Before == o.Before &&
+		a.Serial == o.Serial && a.Assigned == o.Assigned && a.Acked == o.Acked &&
+		a.Asked == o.Asked && a.Dialed == o.Dialed
 }
 
-// RegisterApp records an app that asked for a table; the result's Serial is
-// its new incarnation. One of that name that was there before is replaced.
+// RegisterApp records an app that requested a route table, replacing any app of the same name. The result's Serial
+// identifies the new registration.
 type RegisterApp struct {
 	Name    string   `codec:"n"`
 	Control []string `codec:"c,omitempty"`
@@ -74,59 +72,57 @@ type RegisterApp struct {
 	Time    int64    `codec:"t,omitempty"`
 }
 
-// ForgetApps removes apps that did not answer for long. The result's Count
-// says how many.
+// ForgetApps removes apps that have been unresponsive for a long time. The result's Count is the number removed.
 type ForgetApps struct {
 	Apps   []AppRef `codec:"a"`
 	Reason string   `codec:"r,omitempty"`
 }
 
-// AppRef names one incarnation of an app; what is said of it is void for any
-// other.
+// AppRef identifies one registration of an app. It no longer matches once the app has registered again.
 type AppRef struct {
 	Name   string `codec:"n"`
 	Serial uint64 `codec:"s"`
 }
 
-// AckApps notes what apps acknowledged, and lets go of deletions that every
-// app has been told of.
+// AckApps records the table versions that apps acknowledged, and prunes the MEID tombstones that every app has
+// received.
 type AckApps struct {
 	Acks []AppAck `codec:"a"`
 }
 
-// AppAck says that an incarnation of an app holds a table version. Version 0
-// withdraws what a dialed app acknowledged.
+// AppAck records that one registration of an app has a table version. For a dialed app, version 0 clears the earlier
+// acknowledgement.
 type AppAck struct {
 	Name    string `codec:"n"`
 	Serial  uint64 `codec:"s"`
 	Version uint64 `codec:"v"`
 }
 
-// SetServing says which nodes serve apps: those of Out were found dead, those
-// of In are back. It gives apps to other nodes in the same step.
+// SetServing changes which nodes serve apps. Out lists nodes that were detected as dead, In lists nodes that have
+// recovered, and Assign moves apps to other nodes in the same step.
 type SetServing struct {
 	Out    []string     `codec:"out,omitempty"`
 	In     []string     `codec:"in,omitempty"`
 	Assign []Assignment `codec:"as,omitempty"`
 }
 
-// Assignment gives an incarnation of an app to a node.
+// Assignment assigns one registration of an app to a node.
 type Assignment struct {
 	Name   string `codec:"n"`
 	Serial uint64 `codec:"s"`
 	Node   string `codec:"o"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (RegisterApp) Kind() Kind { return KindRegisterApp }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (ForgetApps) Kind() Kind { return KindForgetApps }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (AckApps) Kind() Kind { return KindAckApps }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (SetServing) Kind() Kind { return KindSetServing }
 
 // App returns the app of that name and whether it is registered.
@@ -142,7 +138,7 @@ func findApp(apps []App, name string) (int, bool) {
 	return slices.BinarySearchFunc(apps, name, func(a App, name string) int { return strings.Compare(a.Name, name) })
 }
 
-// app returns the place of one incarnation of an app.
+// app returns the position in d.Apps of the app with this name and serial, and whether it exists.
 func (d *draft) app(name string, serial uint64) (int, bool) {
 	i, found := findApp(d.Apps, name)
 	return i, found && d.Apps[i].Serial == serial
@@ -164,7 +160,7 @@ func (o ForgetApps) apply(d *draft) (Result, error) {
 	r := Result{Count: len(d.Apps) - len(left)}
 	d.Apps = left
 	d.syncDialed()
-	d.letGo()
+	d.pruneTombstones()
 	return r, nil
 }
 
@@ -174,7 +170,7 @@ func (o AckApps) apply(d *draft) (Result, error) {
 	return Result{}, nil
 }
 
-// acknowledge edits the list of apps, which the caller has copied.
+// acknowledge records acks in d.Apps, which the caller must have copied.
 func (d *draft) acknowledge(acks []AppAck) {
 	for _, a := range acks {
 		if i, same := d.app(a.Name, a.Serial); same {
@@ -184,24 +180,24 @@ func (d *draft) acknowledge(acks []AppAck) {
 			}
 		}
 	}
-	d.letGo()
+	d.pruneTombstones()
 }
 
-// lateTables is how many log entries a deletion is remembered for after every
-// app was told: a table that left a node before may still be on its way, held
-// up by the network, and bring the MEID back.
-const lateTables = 16_384
+// tombstoneGrace is the minimum number of log entries for which the tombstone of a deleted MEID is kept, even if every
+// app has acknowledged the deletion. An older table that was delayed in the network could still arrive and bring the
+// MEID back.
+const tombstoneGrace = 16_384
 
-// letGo drops the deletions that every app has been told of, a while ago.
-func (d *draft) letGo() {
-	if d.Routes.Gone.Len() == 0 || d.at <= lateTables {
+// pruneTombstones drops the tombstones that every app has acknowledged and that are older than tombstoneGrace.
+func (d *draft) pruneTombstones() {
+	if d.Routes.Gone.Len() == 0 || d.at <= tombstoneGrace {
 		return
 	}
-	told := d.at - lateTables
+	acked := d.at - tombstoneGrace
 	for _, a := range d.Apps {
-		told = min(told, a.Acked)
+		acked = min(acked, a.Acked)
 	}
-	d.Routes.Gone = d.Routes.Gone.Prune(told)
+	d.Routes.Gone = d.Routes.Gone.Prune(acked)
 }
 
 func (o SetServing) apply(d *draft) (Result, error) {
@@ -216,7 +212,7 @@ func (o SetServing) apply(d *draft) (Result, error) {
 	return Result{}, nil
 }
 
-// assign edits the list of apps, which the caller has copied.
+// assign records assignments in d.Apps, which the caller must have copied.
 func (d *draft) assign(list []Assignment) {
 	for _, a := range list {
 		if i, same := d.app(a.Name, a.Serial); same && d.Apps[i].Node != a.Node {
@@ -225,14 +221,14 @@ func (d *draft) assign(list []Assignment) {
 	}
 }
 
-// union returns what is in either list, sorted.
+// union returns the distinct elements of a and b, sorted.
 func union[E cmp.Ordered](a, b []E) []E {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// without returns what is in a and not in b.
+// without returns the elements of a that are not in b.
 func without[E cmp.Ordered](a, b []E) []E {
 	return slices.DeleteFunc(slices.Clone(a), func(e E) bool { return slices.Contains(b, e) })
 }

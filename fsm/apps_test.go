@@ -11,7 +11,7 @@ import (
 	"floe/fsm"
 )
 
-// appNode is a node of a cluster whose version knows apps.
+// appNode returns a node at cluster version 3, which supports apps.
 func appNode() *node {
 	n := newNode()
 	n.op(fsm.RaiseVersion{Version: 3})
@@ -38,7 +38,7 @@ func anyAppOp(t *rapid.T) fsm.Op {
 	return fsm.SetProbed{Dead: nodes.Draw(t, "dead"), Alive: nodes.Draw(t, "alive")}
 }
 
-func TestAppIsKnownByItsLatestRegistration(t *testing.T) {
+func TestAppOpsIgnoreOutdatedSerial(t *testing.T) {
 	n := appNode()
 	first := n.op(fsm.RegisterApp{Name: "a:1", Control: []string{"a:9"}, Node: "n1"})
 	second := n.op(fsm.RegisterApp{Name: "a:1", Control: []string{"b:9"}, Node: "n2", Time: 7})
@@ -48,23 +48,23 @@ func TestAppIsKnownByItsLatestRegistration(t *testing.T) {
 	n.op(fsm.SetServing{Assign: []fsm.Assignment{{Name: "a:1", Serial: first.Serial, Node: "n3"}}})
 	n.op(fsm.ForgetApps{Apps: []fsm.AppRef{stale}})
 	if got, _ := n.View().App("a:1"); !got.Equal(want) {
-		t.Errorf("after words about an older incarnation: %+v, want %+v", got, want)
+		t.Errorf("app after ops with an outdated serial = %+v, want %+v", got, want)
 	}
 	moved := n.op(fsm.SetServing{Out: []string{"n2"}, Assign: []fsm.Assignment{{Name: "a:1", Serial: second.Serial, Node: "n3"}}})
 	n.op(fsm.AckApps{Acks: []fsm.AppAck{{Name: "a:1", Serial: second.Serial, Version: 9}, {Name: "a:1", Serial: second.Serial, Version: 8}}})
 	want.Before, want.Node, want.Assigned, want.Acked = "n2", "n3", moved.Index, 9
 	if got, _ := n.View().App("a:1"); !got.Equal(want) {
-		t.Errorf("%+v, want %+v", got, want)
+		t.Errorf("app = %+v, want %+v", got, want)
 	}
 	if r := n.op(fsm.ForgetApps{Apps: []fsm.AppRef{{Name: "a:1", Serial: second.Serial}}}); r.Count != 1 || len(n.View().Apps) != 0 {
-		t.Errorf("forgot %d, %d are left", r.Count, len(n.View().Apps))
+		t.Errorf("removed %d apps and left %d, want 1 and 0", r.Count, len(n.View().Apps))
 	}
 	if r := n.op(fsm.RegisterApp{}); !errors.Is(r.Err(), fsm.ErrApp) {
-		t.Errorf("an app without a name: %v", r.Err())
+		t.Errorf("app without a name: error = %v, want ErrApp", r.Err())
 	}
 }
 
-func TestDeletionsAreKeptUntilEveryAppWasTold(t *testing.T) {
+func TestTombstonesAreKeptUntilAllAppsAcknowledge(t *testing.T) {
 	n := appNode()
 	n.op(fsm.ChangeRoutes{Blocks: blocks("meid_map|start\nmme_ar|e:1|g1 g2\nmeid_map|end|1\n")})
 	a := n.op(fsm.RegisterApp{Name: "a:1", Node: "n1"}).Serial
@@ -75,25 +75,25 @@ func TestDeletionsAreKeptUntilEveryAppWasTold(t *testing.T) {
 		return n.View().Routes.Gone.Has("g1")
 	}
 	if !ack("a:1", a, gone) || !ack("b:1", b, gone-1) {
-		t.Fatal("forgotten before b was told")
+		t.Fatal("tombstone was pruned before b acknowledged it")
 	}
 	if !ack("b:1", b, gone) {
-		t.Error("forgotten while a table from before may be on its way")
+		t.Error("tombstone was pruned within the grace period")
 	}
 	n.index += 20_000
 	if ack("b:1", b, gone) {
-		t.Error("remembered long after all were told")
+		t.Error("tombstone remains after all acknowledgements and the grace period")
 	}
 	again := n.op(fsm.ChangeRoutes{Blocks: blocks("meid_map|start\nmme_del|g2\nmeid_map|end|1\n")}).Version
 	ack("a:1", a, again)
 	n.index += 20_000
 	n.op(fsm.ForgetApps{Apps: []fsm.AppRef{{Name: "b:1", Serial: b}}})
 	if n.View().Routes.Gone.Len() != 0 {
-		t.Error("remembered for an app that is forgotten")
+		t.Error("tombstone remains for an app that was removed")
 	}
 }
 
-func TestRelay(t *testing.T) {
+func TestSetRelayTogglesTypesAndBumpsVersion(t *testing.T) {
 	n := appNode()
 	five, six := int32(5), int32(6)
 	state := func() string {
@@ -118,12 +118,13 @@ func TestRelay(t *testing.T) {
 		}
 	}
 	was := n.View().TableVersion()
-	if n.op(fsm.SetRelay{}); n.View().TableVersion() != was {
-		t.Error("a switch that changes nothing made a new version")
+	n.op(fsm.SetRelay{})
+	if n.View().TableVersion() != was {
+		t.Error("a no-op SetRelay changed the table version")
 	}
 }
 
-func TestServingAndProbed(t *testing.T) {
+func TestSetServingAndSetProbedUpdateDistribution(t *testing.T) {
 	n := appNode()
 	n.op(fsm.SetServing{Out: []string{"n2", "n1"}})
 	n.op(fsm.SetProbed{Dead: []string{"b:1", "a:1"}})
@@ -135,11 +136,11 @@ func TestServingAndProbed(t *testing.T) {
 		t.Errorf("(-got +want):\n%s", diff)
 	}
 	if !d.IsOut("n1") || d.IsOut("n2") || !d.IsDead("a:1") || d.IsDead("c:1") {
-		t.Error("looked up, they are not what they are")
+		t.Error("IsOut or IsDead disagrees with the lists")
 	}
 }
 
-func TestRoutesThatCantBeDistributed(t *testing.T) {
+func TestRoutesToOwnListenersAreRefused(t *testing.T) {
 	n := appNode()
 	n.op(fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1, Addresses: map[string][]string{"rmr": {"f1:4560"}, "rtg": {"f1:4561"}, "rmr-topics": {"f1:4563"}}}})
 	for _, text := range []string{
@@ -154,14 +155,14 @@ func TestRoutesThatCantBeDistributed(t *testing.T) {
 	}
 }
 
-func TestTopicOfARouteIsInUse(t *testing.T) {
+func TestDestroyRoutedTopicRequiresForce(t *testing.T) {
 	n := appNode()
 	n.op(fsm.CreateTopic{Name: "a"})
 	n.op(fsm.ChangeRoutes{Blocks: blocks("newrt|start\nmse|5|-1|x:1;topic:a\nnewrt|end|1\n")})
 	if r := n.op(fsm.DestroyTopic{Name: "a"}); !errors.Is(r.Err(), fsm.ErrInUse) {
-		t.Errorf("destroyed: %v", r.Err())
+		t.Errorf("destroy without Force: error = %v, want ErrInUse", r.Err())
 	}
 	if r := n.op(fsm.DestroyTopic{Name: "a", Force: true}); r.Err() != nil {
-		t.Errorf("forced: %v", r.Err())
+		t.Errorf("destroy with Force: error = %v, want nil", r.Err())
 	}
 }

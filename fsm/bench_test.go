@@ -14,10 +14,9 @@ import (
 	"floe/routing/derive"
 )
 
-// BenchmarkLoad applies a large load part by part. hold-ms is the longest
-// time one log entry takes, for which it holds up other commands, commit-ms
-// what the last one takes; try-ms the longest time a leader spends looking at
-// one first. In half of them some routes and MEIDs are derived.
+// BenchmarkLoad applies a large load part by part, with and without derived routes. hold-ms is the longest time that
+// one log entry blocks other commands, commit-ms is the time of the final entry, and try-ms is the longest time that
+// the leader spends in View.Try.
 func BenchmarkLoad(b *testing.B) {
 	for _, beside := range []string{"", "/beside facts"} {
 		b.Run("entries=100000"+beside, func(b *testing.B) { benchmarkLoad(b, manyRoutes(100_000, 0), beside != "") })
@@ -25,7 +24,7 @@ func BenchmarkLoad(b *testing.B) {
 	}
 }
 
-// someDerived are facts that make a thousand MEIDs and a hundred routes.
+// someDerived returns an op that derives a thousand MEIDs and a hundred routes.
 func someDerived() fsm.Op {
 	e2t := derive.Change{Kind: derive.PutE2T, E2T: "e:1"}
 	for i := range 1000 {
@@ -39,7 +38,7 @@ func someDerived() fsm.Op {
 }
 
 func benchmarkLoad(b *testing.B, text string, beside bool) {
-	update := warnless(text)
+	update := trimmedBlocks(text)
 	parts := fsm.RouteParts(update)
 	ops := make([]fsm.Op, 0, len(parts)+1)
 	for i, p := range parts {
@@ -57,7 +56,7 @@ func benchmarkLoad(b *testing.B, text string, beside bool) {
 	}
 	var hold, try, commit time.Duration
 	for b.Loop() {
-		n := routeNode()
+		n := nodeAt(3)
 		if beside {
 			n.op(someDerived())
 		}
@@ -83,8 +82,7 @@ func benchmarkLoad(b *testing.B, text string, beside bool) {
 	b.ReportMetric(float64(size)/1024, "largest-KiB")
 }
 
-// BenchmarkSnapshot writes and reads a million MEIDs; MB is what the state
-// takes in memory.
+// BenchmarkSnapshot writes and reads a million MEIDs. state-MB is the heap size of the state.
 func BenchmarkSnapshot(b *testing.B) {
 	before := heap()
 	n := largeNode()
@@ -108,8 +106,8 @@ func BenchmarkSnapshot(b *testing.B) {
 }
 
 func largeNode() *node {
-	n := routeNode()
-	parts := fsm.RouteParts(warnless(manyRoutes(100_000, 1_000_000)))
+	n := nodeAt(3)
+	parts := fsm.RouteParts(trimmedBlocks(manyRoutes(100_000, 1_000_000)))
 	n.stage(1, parts)
 	n.op(fsm.CommitRoutes{Load: 1, Parts: len(parts)})
 	return n

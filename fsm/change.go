@@ -8,21 +8,21 @@ import (
 	"floe/topics"
 )
 
-// Change is one command that made a difference, or a change of the group.
+// Change is one entry of the [History]: a command that had an effect, or a change of the Raft configuration.
 type Change struct {
 	// Index is the Raft index of the change.
 	Index uint64 `codec:"x"`
-	// Time is the clock of the node that was asked, in nanoseconds since 1970;
-	// 0 for a change of the group. From says who asked, a face and an address.
+	// Time is when the proposing node received the request, in Unix nanoseconds, or 0 for a change of the Raft
+	// configuration. From identifies the client by protocol adapter and address.
 	Time int64  `codec:"t,omitempty"`
 	From string `codec:"f,omitempty"`
-	// Kind is that of the op, 0 for a change of the group.
+	// Kind is the kind of the op, or 0 for a change of the Raft configuration.
 	Kind Kind `codec:"k,omitempty"`
-	// ByNode is true for what a node did by itself.
+	// ByNode is true if a node made the change without a client request.
 	ByNode bool `codec:"n,omitempty"`
-	// Name is what an op of neither graph nor routes is about.
+	// Name is the subject of an op that changes neither the graph nor the routes, such as a node id or token name.
 	Name string `codec:"a,omitempty"`
-	// Was is the index that graph and routes were brought back to, by a revert.
+	// Was is the target index of a revert, or 0 for any other change.
 	Was uint64 `codec:"w,omitempty"`
 
 	Topics        []TopicChange        `codec:"ct,omitempty"`
@@ -31,32 +31,30 @@ type Change struct {
 	Routes        []RouteChange        `codec:"cr,omitempty"`
 	MEIDs         []MEIDChange         `codec:"cm,omitempty"`
 	Servers       []ServerChange       `codec:"cv,omitempty"`
-	// Cut says that the details are too many to be kept and that those above
-	// are only some. NRoutes and NMEIDs are how many keys and MEIDs there
-	// were, perhaps counting some twice.
+	// Cut is true if the change was too large to record completely, so the lists above are truncated. NRoutes and
+	// NMEIDs are the total numbers of route keys and MEIDs that it touched, and may count some twice.
 	Cut     bool `codec:"c,omitempty"`
 	NRoutes int  `codec:"nr,omitempty"`
 	NMEIDs  int  `codec:"nm,omitempty"`
 }
 
-// TopicChange is a topic that was made, or destroyed.
+// TopicChange records that a topic was created (Made is true) or destroyed.
 type TopicChange struct {
 	Name string    `codec:"n"`
 	ID   topics.ID `codec:"i"`
 	Made bool      `codec:"m,omitempty"`
 }
 
-// LinkChange is a link that was made (Was nil), removed (Is nil), or given
-// another cost or address.
+// LinkChange records that a link was created (Was is nil), removed (Is is nil), or given a new cost or address.
 type LinkChange struct {
 	From string `codec:"f"`
-	// To is the name of the target inside the graph, empty for others.
+	// To is the name of the target topic, or empty for a remote target.
 	To  string       `codec:"t,omitempty"`
 	Was *topics.Link `codec:"w,omitempty"`
 	Is  *topics.Link `codec:"i,omitempty"`
 }
 
-// Target returns the link that says where it leads.
+// Target returns the link after the change or, if it was removed, before the change.
 func (c *LinkChange) Target() topics.Link {
 	if c.Is != nil {
 		return *c.Is
@@ -64,17 +62,17 @@ func (c *LinkChange) Target() topics.Link {
 	return *c.Was
 }
 
-// SubscriptionChange is a subscription that was made, or removed.
+// SubscriptionChange records that a subscription was added (Made is true) or removed.
 type SubscriptionChange struct {
 	Topic    string          `codec:"t"`
 	Identity topics.Identity `codec:"i"`
 	Made     bool            `codec:"m,omitempty"`
-	// Was is what it was where its topic was destroyed.
+	// Was is the complete subscription. It is set only if the subscription was removed along with its topic.
 	Was *topics.Subscription `codec:"w,omitempty"`
 }
 
-// RouteChange is a key of the route table with its entries before and after.
-// Derived ones follow from facts and were not loaded.
+// RouteChange holds the entries of one route key before and after a change. Derived is true for routes that were
+// derived from the RIC inventory rather than loaded.
 type RouteChange struct {
 	MType   int32         `codec:"m"`
 	SubID   int32         `codec:"s"`
@@ -83,11 +81,11 @@ type RouteChange struct {
 	Is      []RouteRecord `codec:"i,omitempty"`
 }
 
-// Key returns the key.
+// Key returns the route key that changed.
 func (c *RouteChange) Key() routing.Key { return routing.Key{MType: c.MType, SubID: c.SubID} }
 
-// MEIDChange is an MEID with its owner before and after, "" for none.
-// Derived as in [RouteChange].
+// MEIDChange holds the owner of an MEID before and after a change, or "" if it had none. Derived has the same meaning
+// as in [RouteChange].
 type MEIDChange struct {
 	MEID    string `codec:"m"`
 	Derived bool   `codec:"d,omitempty"`
@@ -95,28 +93,30 @@ type MEIDChange struct {
 	Is      string `codec:"i,omitempty"`
 }
 
-// ServerChange is a node of the group: "", "voter" or "non-voter", before and
-// after.
+// ServerChange holds a node's status in the Raft configuration before and after a change: "voter", "non-voter", or ""
+// if it was not a member.
 type ServerChange struct {
 	ID  string `codec:"n"`
 	Was string `codec:"w,omitempty"`
 	Is  string `codec:"i,omitempty"`
 }
 
-// OfContent tells whether the change was one of the graph or of the routes.
+// OfContent reports whether the change affected the graph or the routes.
 func (c *Change) OfContent() bool {
-	return c.Cut || c.Kind == KindCommitRestore || len(c.Topics)+len(c.Links)+len(c.Subscriptions)+len(c.Routes)+len(c.MEIDs) > 0
+	return c.Cut || c.Kind == KindCommitRestore ||
+		len(c.Topics)+len(c.Links)+len(c.Subscriptions)+len(c.Routes)+len(c.MEIDs) > 0
 }
 
-// Touches tells whether the change has to do with a topic. Of a cut change
-// not all is known.
+// Touches reports whether the change involves the topic. If Cut is set, it may miss some topics.
 func (c *Change) Touches(topic string) bool {
 	return slices.ContainsFunc(c.Topics, func(t TopicChange) bool { return t.Name == topic }) ||
-		slices.ContainsFunc(c.Links, func(l LinkChange) bool { return l.From == topic || l.To == topic && l.Target().Remote == nil }) ||
+		slices.ContainsFunc(c.Links, func(l LinkChange) bool {
+			return l.From == topic || l.To == topic && l.Target().Remote == nil
+		}) ||
 		slices.ContainsFunc(c.Subscriptions, func(s SubscriptionChange) bool { return s.Topic == topic })
 }
 
-// TopicNames returns the topics that the change has to do with, sorted.
+// TopicNames returns the sorted names of the topics that the change involves.
 func (c *Change) TopicNames() []string {
 	var names []string
 	for _, t := range c.Topics {
@@ -124,7 +124,8 @@ func (c *Change) TopicNames() []string {
 	}
 	for i := range c.Links {
 		l := &c.Links[i]
-		if names = append(names, l.From); l.Target().Remote == nil {
+		names = append(names, l.From)
+		if l.Target().Remote == nil {
 			names = append(names, l.To)
 		}
 	}
@@ -150,7 +151,7 @@ func (c *Change) Describe() (op, text string) {
 	return spec.name, spec.text
 }
 
-// size is about how many bytes the change takes.
+// size estimates the size of the change in bytes.
 func (c *Change) size() int {
 	n := 100 + len(c.From) + len(c.Name)
 	for i := range c.Topics {

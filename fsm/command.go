@@ -11,41 +11,38 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// RequestID tells one request from all others. A request that is proposed
-// again after an unknown outcome carries the same id and takes effect once.
-// The zero id is remembered by nobody.
+// RequestID identifies a request. A request that is proposed again after an unknown outcome has the same id and takes
+// effect only once. The zero id is not deduplicated.
 type RequestID [16]byte
 
-// Command is what one log entry carries: an op, and all that the proposer
-// has to say about it.
+// Command is the content of one log entry: an op and the proposer's metadata.
 type Command struct {
-	// Request is the request's id, drawn at random by whoever took it.
+	// Request is a random id chosen by the node that received the request.
 	Request RequestID
-	// Base is the proposer's applied index when it took the request. A
-	// command older than what the state remembers is refused as
-	// [ErrForgotten] if it is a repeat.
+	// Base is the proposer's applied index when it received the request. A repeated command whose Base precedes the
+	// oldest remembered request is refused with [ErrForgotten].
 	Base uint64
-	// Repeat says that the command was handed to Raft before.
+	// Repeat is true if the command was submitted to Raft before.
 	Repeat bool
-	// Time is the proposer's clock in nanoseconds since 1970, for people.
+	// Time is the proposer's clock in Unix nanoseconds. It is for display only.
 	Time int64
-	// From says who asked, for people: a face and an address.
+	// From identifies the client by protocol adapter and address. It is for display only.
 	From string
 	// Op is the change.
 	Op Op
 }
 
-// The first byte of a command says what follows.
+// The first byte of an encoded command is its format.
 const (
 	formatMsgpack = 1 // an envelope, the kind and the op, each in canonical msgpack
-	formatSnappy  = 2 // the same as one block of Snappy
+	formatSnappy  = 2 // the same, compressed as one Snappy block
 )
 
 // MaxCommand is the largest encoded command, in bytes.
 const MaxCommand = 8 << 20
 
 // ErrCommandSize is wrapped by the error for a command larger than [MaxCommand].
-var ErrCommandSize = fmt.Errorf("more than a log entry holds (%d); split the change", MaxCommand)
+var ErrCommandSize = fmt.Errorf("over the limit of %d bytes for a log entry; split the change", MaxCommand)
 
 type envelope struct {
 	Request []byte `codec:"q,omitempty"`
@@ -55,19 +52,20 @@ type envelope struct {
 	From    string `codec:"f,omitempty"`
 }
 
-// handle encodes maps in key order and bytes apart from text, so that equal
-// values have equal bytes.
+// handle sorts map keys and distinguishes byte slices from strings, so that equal values have equal encodings.
 var handle = func() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{WriteExt: true}
 	h.Canonical = true
 	h.RawToString = true
 	h.Raw = true
-	h.MaxInitLen = 1 << 16 // a byte string is read in pieces of this size and copied for each; a list gets so much room at once, whatever its length claims
+	// MaxInitLen caps the initial allocation for a list, whatever length the input claims. Byte strings are read in
+	// chunks of this size, with one copy per chunk.
+	h.MaxInitLen = 1 << 16
 	return h
 }()
 
-// Setting up a codec costs more than coding a small command. Only those that
-// succeeded are put back, detached from their bytes.
+// Encoders and decoders are pooled because creating one costs more than encoding a small command. One is returned to
+// its pool only after a success, and is first detached from its buffer.
 var (
 	encoders = sync.Pool{New: func() any { return codec.NewEncoder(nil, handle) }}
 	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nil, handle) }}
@@ -100,9 +98,8 @@ func (c Command) Encode() ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// EncodeFor is Encode for the log of a cluster of that version. Parts of a load
-// are compressed: they repeat few names many times, and the log's database
-// writes an entry again with each of the next two or three.
+// EncodeFor is like Encode, but compresses [StageRoutes] commands if the cluster version allows it. They repeat a few
+// names many times, and the log database rewrites each entry along with the next two or three.
 func (c Command) EncodeFor(version uint32) ([]byte, error) {
 	b, err := c.Encode()
 	if _, part := c.Op.(StageRoutes); err != nil || !part || version < Version3 {
@@ -114,21 +111,21 @@ func (c Command) EncodeFor(version uint32) ([]byte, error) {
 	return b, nil
 }
 
-// msgpackOf returns the msgpack of a command, whatever its format.
+// msgpackOf strips the format byte from an encoded command and decompresses the rest if necessary.
 func msgpackOf(b []byte) ([]byte, error) {
 	if len(b) == 0 || len(b) > MaxCommand {
-		return nil, fmt.Errorf("%d bytes", len(b))
+		return nil, fmt.Errorf("invalid size of %d bytes", len(b))
 	}
 	switch b[0] {
 	case formatMsgpack:
 		return b[1:], nil
 	case formatSnappy:
 		if n, err := snappy.DecodedLen(b[1:]); err == nil && n >= MaxCommand {
-			return nil, fmt.Errorf("%d bytes once decompressed", n)
+			return nil, fmt.Errorf("decompressed size of %d bytes is too large", n)
 		}
 		return snappy.Decode(nil, b[1:])
 	}
-	return nil, fmt.Errorf("format %d (this program reads up to %d)", b[0], formatSnappy)
+	return nil, fmt.Errorf("unknown format %d (this binary supports up to %d)", b[0], formatSnappy)
 }
 
 func encodeOp(enc *codec.Encoder, op Op) error {
@@ -144,7 +141,7 @@ func encodeOp(enc *codec.Encoder, op Op) error {
 	}
 	for _, part := range batch.Ops {
 		if part.Kind() == KindBatch {
-			return errors.New("a batch inside a batch")
+			return errors.New("batches cannot be nested")
 		}
 		if err := encodeOp(enc, part); err != nil {
 			return err
@@ -153,11 +150,10 @@ func encodeOp(enc *codec.Encoder, op Op) error {
 	return nil
 }
 
-// ErrCommand is the kind of error of bytes that are no command this program
-// can read.
-var ErrCommand = errors.New("not a command this program can read")
+// ErrCommand is wrapped by the error for bytes that this binary cannot decode as a command.
+var ErrCommand = errors.New("cannot decode command")
 
-// DecodeCommand reads a command. The error is an [ErrCommand] in each case.
+// DecodeCommand decodes a command. Every error wraps [ErrCommand].
 func DecodeCommand(b []byte) (Command, error) {
 	b, err := msgpackOf(b)
 	if err != nil {
@@ -177,7 +173,7 @@ func DecodeCommand(b []byte) (Command, error) {
 		return Command{}, fmt.Errorf("%w: %v", ErrCommand, err)
 	}
 	if dec.NumBytesRead() != len(b) {
-		return Command{}, fmt.Errorf("%w: bytes after its end", ErrCommand)
+		return Command{}, fmt.Errorf("%w: trailing bytes", ErrCommand)
 	}
 	dec.ResetBytes([]byte{})
 	decoders.Put(dec)
@@ -225,7 +221,7 @@ func decodeBatch(dec *codec.Decoder) (Op, error) {
 	return b, nil
 }
 
-// Encode returns the result's bytes, for its way between nodes.
+// Encode encodes the result for sending to another node.
 func (r Result) Encode() ([]byte, error) {
 	var b []byte
 	err := codec.NewEncoderBytes(&b, handle).Encode(r)

@@ -20,10 +20,10 @@ import (
 	"floe/topics"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
-// golden holds one command of every kind. Their bytes are on people's disks:
-// a golden file may be added, never changed.
+// golden returns one command of every kind. Their encodings are stored in users' Raft logs, so golden files may be
+// added but never changed.
 func golden() map[string]fsm.Command {
 	id := topics.Identity{Name: "sub", Category: "cat"}
 	mtype := int32(12050)
@@ -88,8 +88,8 @@ func golden() map[string]fsm.Command {
 	return commands
 }
 
-// goldenBytes returns what a golden file holds, and says so where got is not
-// that; with -update it is got from now on.
+// goldenBytes returns the content of a golden file and reports an error if got differs. With -update, it first writes
+// got to the file.
 func goldenBytes(t *testing.T, file string, got []byte) []byte {
 	t.Helper()
 	if *update {
@@ -106,7 +106,7 @@ func goldenBytes(t *testing.T, file string, got []byte) []byte {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("the bytes are\n%x, %s says\n%x", got, file, want)
+		t.Errorf("got\n%x\nwant, from %s,\n%x", got, file, want)
 	}
 	return want
 }
@@ -135,7 +135,7 @@ func TestGoldenCommands(t *testing.T) {
 	}
 }
 
-func TestUnreadableCommands(t *testing.T) {
+func TestDecodeCommandRejectsMalformedInput(t *testing.T) {
 	good, err := fsm.Command{Op: fsm.CreateTopic{Name: "a"}}.Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -160,18 +160,18 @@ func TestUnreadableCommands(t *testing.T) {
 	}
 }
 
-func TestPartsAreCompressedWhereAllReadThat(t *testing.T) {
-	c := fsm.Command{Op: fsm.StageRoutes{Load: 1, Blocks: warnless(manyRoutes(500, 500))}}
+func TestStageRoutesIsCompressedFromVersion3(t *testing.T) {
+	c := fsm.Command{Op: fsm.StageRoutes{Load: 1, Blocks: trimmedBlocks(manyRoutes(500, 500))}}
 	plain, err := c.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if older, err := c.EncodeFor(2); err != nil || !bytes.Equal(older, plain) {
-		t.Errorf("for version 2: %d bytes in the place of %d, %v", len(older), len(plain), err)
+		t.Errorf("version 2: got %d bytes, want the %d uncompressed ones (error %v)", len(older), len(plain), err)
 	}
 	small, err := c.EncodeFor(3)
 	if err != nil || len(small) > len(plain)/2 {
-		t.Fatalf("%d bytes of %d, %v", len(small), len(plain), err)
+		t.Fatalf("version 3: got %d bytes, want at most half of %d (error %v)", len(small), len(plain), err)
 	}
 	back, err := fsm.DecodeCommand(small)
 	if diff := cmp.Diff(back, c); err != nil || diff != "" {
@@ -179,7 +179,7 @@ func TestPartsAreCompressedWhereAllReadThat(t *testing.T) {
 	}
 }
 
-func TestResultTravels(t *testing.T) {
+func TestResultEncodingRoundTrip(t *testing.T) {
 	want := fsm.Result{Index: 4, Parts: []fsm.Result{{Topic: 3}, {Serial: 5, Count: 1}}, Refused: &fsm.Refusal{Kind: topics.ErrExists, Name: "a", Detail: "d", Part: 2}}
 	b, err := want.Encode()
 	if err != nil {

@@ -2,10 +2,9 @@ package fsm
 
 import "floe/topics"
 
-// Digest returns the digest of the content: topics, links, subscriptions,
-// routes, MEIDs, deletions to be told, apps, and how routes are distributed.
-// Of the facts of a RIC it has what follows from them. It costs what there
-// are apps and withdrawn endpoints.
+// Digest returns a digest of the topics, links, subscriptions, routes, MEIDs, tombstones, apps and distribution
+// settings. The RIC inventory contributes only through the routes derived from it. The cost is linear in the number of
+// apps and withdrawn endpoints.
 func (v *View) Digest() topics.Digest { return new(Digester).Digest(v) }
 
 func (v *View) digestWithoutApps() topics.Digest {

@@ -5,52 +5,52 @@ import (
 	"slices"
 )
 
-// MaxWithdrawn is how many endpoints may be withdrawn at a time.
+// MaxWithdrawn is the maximum number of endpoints that can be withdrawn from route tables at one time.
 const MaxWithdrawn = 100_000
 
-// Distribution is what decides, beside the routes, what apps are sent. The
-// zero value sends the routes as they stand.
+// Distribution holds the settings that transform the routes into the tables sent to apps. With the zero value, the
+// routes are sent unchanged.
 type Distribution struct {
-	// Version is the index of its last change, 0 where there was none.
+	// Version is the index of the last change to these settings, or 0 if there was none.
 	Version uint64 `codec:"v"`
-	// Relay says which messages go through floe.
+	// Relay selects the messages that are relayed through floe.
 	Relay Relay `codec:"r"`
-	// Out are the ids of nodes that were found dead, sorted: nothing is sent there.
+	// Out lists the sorted ids of the nodes that were detected as dead. No messages are routed to them.
 	Out []string `codec:"o,omitempty"`
-	// Dead are the endpoints that were found dead, sorted.
+	// Dead lists the endpoints that were detected as dead, sorted.
 	Dead []string `codec:"d,omitempty"`
 }
 
-// IsOut tells whether a node was found dead.
-func (d *Distribution) IsOut(node string) bool { return holds(d.Out, node) }
+// IsOut reports whether the node was detected as dead.
+func (d *Distribution) IsOut(node string) bool { return containsSorted(d.Out, node) }
 
-// IsDead tells whether an endpoint was found dead.
-func (d *Distribution) IsDead(endpoint string) bool { return holds(d.Dead, endpoint) }
+// IsDead reports whether the endpoint was detected as dead.
+func (d *Distribution) IsDead(endpoint string) bool { return containsSorted(d.Dead, endpoint) }
 
-func holds(sorted []string, s string) bool {
+func containsSorted(sorted []string, s string) bool {
 	_, found := slices.BinarySearch(sorted, s)
 	return found
 }
 
-// Relay says the messages of which types go through floe, while all others
-// go from app to app. The zero value is none.
+// Relay selects the message types that are relayed through floe. All other types go directly from app to app. The zero
+// value relays nothing.
 type Relay struct {
-	// All is what holds for types that are no exception.
+	// All is the default: whether a type that is not listed in Except is relayed.
 	All bool `codec:"a,omitempty"`
-	// Except are the types for which the opposite holds, sorted.
+	// Except lists the types for which All is inverted, sorted.
 	Except []int32 `codec:"x,omitempty"`
 }
 
-// On tells whether messages of a type go through floe.
+// On reports whether messages of the type are relayed through floe.
 func (r Relay) On(mtype int32) bool {
 	_, except := slices.BinarySearch(r.Except, mtype)
 	return r.All != except
 }
 
-// Equal tells whether two relays say the same.
+// Equal reports whether the two settings are identical.
 func (r Relay) Equal(o Relay) bool { return r.All == o.All && slices.Equal(r.Except, o.Except) }
 
-// with returns the relay after one type, or with nil all, was switched.
+// with returns r with relaying switched on or off for one type, or for all types if mtype is nil.
 func (r Relay) with(on bool, mtype *int32) Relay {
 	switch {
 	case mtype == nil:
@@ -62,27 +62,26 @@ func (r Relay) with(on bool, mtype *int32) Relay {
 	}
 }
 
-// TableVersion is the version of what apps are sent and acknowledge: the
-// index of the last change of the routes or of how they are distributed.
+// TableVersion returns the version of the table that apps receive and acknowledge: the index of the last change to the
+// routes or to the [Distribution].
 func (v *View) TableVersion() uint64 { return max(v.Routes.Version, v.Distribution.Version) }
 
-// SetRelay has messages of one type, or of all, go through floe or not.
+// SetRelay switches relaying through floe on or off for one message type, or for all types if MType is nil.
 type SetRelay struct {
 	On    bool   `codec:"on,omitempty"`
 	MType *int32 `codec:"m,omitempty"`
 }
 
-// SetProbed withdraws endpoints found dead, and takes back those that answer
-// again.
+// SetProbed withdraws the Dead endpoints from route tables and reinstates the Alive ones.
 type SetProbed struct {
 	Dead  []string `codec:"d,omitempty"`
 	Alive []string `codec:"a,omitempty"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (SetRelay) Kind() Kind { return KindSetRelay }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (SetProbed) Kind() Kind { return KindSetProbed }
 
 func (o SetRelay) subject() string {

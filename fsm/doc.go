@@ -1,17 +1,15 @@
-// Package fsm is floe's replicated state: the commands that change it, how a
-// command is applied, and the read-only [View] everybody reads.
+// Package fsm is floe's replicated state machine: the commands that change the state, the code that applies them, and
+// the read-only [View] that the other packages read.
 //
-// [State] is what Raft applies committed entries to. Applying a command is a
-// pure function of the command and the state: no clock, no randomness, no map
-// order; times, ids and random choices are taken by the proposer and travel
-// in the [Command]. After each batch of entries State publishes a new View.
-// A View never changes, so that forwarding reads it without a lock, a
-// snapshot costs nothing to take, and whoever waits for an index can do so
-// ([State.Wait]).
+// Raft applies committed entries to a [State]. Applying a command is a pure function of the command and the state: it
+// uses no clock, randomness or map iteration order. The proposer chooses times, ids and random values and puts them in
+// the [Command]. After each batch of entries, State publishes a new View. Views are immutable, so forwarding needs no
+// lock and taking a snapshot is cheap. [State.Wait] blocks until a given index is applied.
 //
-// A command is an envelope around an [Op]; every kind of op is one type here.
-// The state holds a cluster version: ops newer than it are not proposed, so a
-// group with old members never meets a kind it can't read. What can't be
-// decoded all the same is never skipped: the State halts at that index, goes
-// on serving its last View, and says so.
+// A command is an envelope around an [Op], and each kind of op has its own type. An op that is newer than the cluster
+// version is never proposed, so old members do not see kinds that they cannot decode. If a command still cannot be
+// decoded, it is never skipped: the State halts at that index, reports the [Halt], and keeps serving its last View.
+//
+// Start reading at state.go and view.go. table.go lists the ops, features.go lists the cluster versions, and DESIGN.md
+// has the invariants.
 package fsm

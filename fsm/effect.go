@@ -6,16 +6,15 @@ import (
 	"floe/topics"
 )
 
-// effect finds out what an op made different.
+// effect compares the views before and after an op and records the differences in a [Change].
 type effect struct {
 	change        *Change
 	before, after *View
-	room          int // bytes that are left for details
+	budget        int // bytes still available for the details of change
 }
 
-// idle tells of an op that left everything as it was and that nobody would
-// look for.
-func (e *effect) idle(op Op) bool {
+// isNoOp reports whether op changed nothing and should be left out of the history.
+func (e *effect) isNoOp(op Op) bool {
 	switch o := op.(type) {
 	case SetMember:
 		was, known := e.before.Member(o.Member.ID)
@@ -28,13 +27,13 @@ func (e *effect) idle(op Op) bool {
 	return false
 }
 
-// take tells whether there is room for one more detail.
-func (e *effect) take(size int) bool {
-	if e.change.Cut || size > e.room {
+// reserve takes size bytes from the budget. If they do not fit, it marks the change as truncated and returns false.
+func (e *effect) reserve(size int) bool {
+	if e.change.Cut || size > e.budget {
 		e.change.Cut = true
 		return false
 	}
-	e.room -= size
+	e.budget -= size
 	return true
 }
 
@@ -49,7 +48,7 @@ func (e *effect) graph(op Op) {
 	}
 }
 
-// names are the topics whose own records an op may have changed.
+// names returns the names of the topics whose records op may have changed.
 func (e *effect) names(op Op) []string {
 	switch o := op.(type) {
 	case CreateTopic:
@@ -88,7 +87,7 @@ func (e *effect) names(op Op) []string {
 	return nil
 }
 
-// topic compares a topic before and after; nil is none.
+// topic records the differences between two versions of a topic. Either is nil if the topic did not exist.
 func (e *effect) topic(name string, was, is *topics.Topic) {
 	if was == is {
 		return
@@ -99,24 +98,24 @@ func (e *effect) topic(name string, was, is *topics.Topic) {
 		return
 	}
 	if was != nil {
-		e.made(TopicChange{Name: name, ID: was.ID})
+		e.addTopic(TopicChange{Name: name, ID: was.ID})
 		e.links(name, was.Links, nil)
 		e.subscriptions(name, was.Subscriptions, nil, true)
 	}
 	if is != nil {
-		e.made(TopicChange{Name: name, ID: is.ID, Made: true})
+		e.addTopic(TopicChange{Name: name, ID: is.ID, Made: true})
 		e.links(name, nil, is.Links)
 		e.subscriptions(name, nil, is.Subscriptions, false)
 	}
 }
 
-func (e *effect) made(c TopicChange) {
-	if e.take(c.size()) {
+func (e *effect) addTopic(c TopicChange) {
+	if e.reserve(c.size()) {
 		e.change.Topics = append(e.change.Topics, c)
 	}
 }
 
-// links compares two lists in the order of their serials.
+// links records the differences between two lists of links, both sorted by serial.
 func (e *effect) links(from string, was, is []topics.Link) {
 	for len(was) > 0 || len(is) > 0 {
 		switch {
@@ -136,22 +135,23 @@ func (e *effect) links(from string, was, is []topics.Link) {
 }
 
 func sameLink(a, b *topics.Link) bool {
-	return a.Cost == b.Cost && (a.Remote == b.Remote || a.Remote != nil && b.Remote != nil && a.Remote.Identity == b.Remote.Identity &&
-		string(a.Remote.Proxy) == string(b.Remote.Proxy) && a.Remote.Cluster == b.Remote.Cluster && a.Remote.Topic == b.Remote.Topic)
+	x, y := a.Remote, b.Remote
+	return a.Cost == b.Cost && (x == y || x != nil && y != nil && x.Identity == y.Identity &&
+		string(x.Proxy) == string(y.Proxy) && x.Cluster == y.Cluster && x.Topic == y.Topic)
 }
 
-// link notes one link; v is the view that has it.
+// link records the change of one link. v is a view that contains the link.
 func (e *effect) link(from string, v *View, was, is *topics.Link) {
 	c := LinkChange{From: from, Was: copied(was), Is: copied(is)}
 	if target := c.Target(); target.Remote == nil {
 		c.To = v.Graph.ByID(target.To).Name
 	}
-	if e.take(c.size()) {
+	if e.reserve(c.size()) {
 		e.change.Links = append(e.change.Links, c)
 	}
 }
 
-// copied returns a copy that does not hold on to the list it was in.
+// copied returns a copy of *e, so that the history does not retain the slice that e points into.
 func copied[E any](e *E) *E {
 	if e == nil {
 		return nil
@@ -160,15 +160,15 @@ func copied[E any](e *E) *E {
 	return &c
 }
 
-// subscriptions compares two lists in the order of their serials. With keep
-// what is gone is noted whole.
+// subscriptions records the differences between two lists of subscriptions, both sorted by serial. If keep is set, it
+// records removed subscriptions in full.
 func (e *effect) subscriptions(topic string, was, is []topics.Subscription, keep bool) {
 	note := func(s *topics.Subscription, made bool) {
 		c := SubscriptionChange{Topic: topic, Identity: s.Identity, Made: made}
 		if keep {
 			c.Was = copied(s)
 		}
-		if e.take(c.size()) {
+		if e.reserve(c.size()) {
 			e.change.Subscriptions = append(e.change.Subscriptions, c)
 		}
 	}

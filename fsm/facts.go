@@ -9,13 +9,13 @@ import (
 	"floe/routing/derive"
 )
 
-// ChangeFacts changes what the managers of a RIC said, from which routes are
-// derived: all changes or none. The result is like that of [ChangeRoutes].
+// ChangeFacts atomically updates the RIC inventory, from which routes are derived. Its result has the same fields as
+// the result of [ChangeRoutes].
 type ChangeFacts struct {
 	Changes []derive.Change `codec:"c"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (ChangeFacts) Kind() Kind { return KindChangeFacts }
 
 func (o ChangeFacts) apply(d *draft) (Result, error) {
@@ -35,7 +35,7 @@ func (o ChangeFacts) apply(d *draft) (Result, error) {
 		d.syncDialed()
 	}
 	r := d.routesResult()
-	r.Count = len(changes.Routes) + distinct(changes.MEIDs)
+	r.Count = len(changes.Routes) + countDistinct(changes.MEIDs)
 	return r, nil
 }
 
@@ -47,7 +47,7 @@ func (d *draft) setFacts(next *derive.Facts, changes routing.Changes) {
 	}
 }
 
-// factsAt returns facts under the rules of a cluster version, and the routes that change by it.
+// factsAt returns f with the derivation rules of the cluster version, and the routes that change as a result.
 func factsAt(version uint32, f *derive.Facts) (*derive.Facts, routing.Changes, error) {
 	if version < Version4 {
 		return f, routing.Changes{}, nil
@@ -66,7 +66,7 @@ func (d *draft) upgradeFacts() error {
 	return nil
 }
 
-// checkDerived is checkBlocks for what follows from facts.
+// checkDerived applies the checks of checkBlocks to the derived routes and MEIDs in c.
 func (d *draft) checkDerived(s routing.State, c routing.Changes) error {
 	own := d.ownListeners()
 	for _, key := range c.Routes {
@@ -85,11 +85,11 @@ func (d *draft) checkDerived(s routing.State, c routing.Changes) error {
 	return nil
 }
 
-// derived returns what follows from the facts.
+// derived returns the routes and MEIDs that are derived from the RIC inventory.
 func (r Routes) derived() routing.State { return r.Facts.State() }
 
-// united returns the routes with the union of both halves made anew.
-func (r Routes) united() Routes {
+// withUnion returns r with the union of the loaded and derived routes recomputed from scratch.
+func (r Routes) withUnion() Routes {
 	derived := r.derived()
 	touched := routing.Changes{Routes: derived.Table.Keys()}
 	for meid := range derived.MEIDs.All() {

@@ -33,9 +33,8 @@ func anyFacts(t *rapid.T) fsm.Op {
 
 func facts(changes ...derive.Change) fsm.ChangeFacts { return fsm.ChangeFacts{Changes: changes} }
 
-// Loaded and derived routes are kept apart: each is replaced alone, and what
-// messages go by is their union.
-func TestDerivedRoutesStandBesideLoadedOnes(t *testing.T) {
+// Loaded and derived routes are replaced independently, and the effective routes are their union.
+func TestLoadedAndDerivedRoutesChangeIndependently(t *testing.T) {
 	n := appNode()
 	route := func(mtype, sub int32) string {
 		if e := n.View().Routes.State().Table.Lookup(mtype, sub, routing.Sender{}); e != nil && len(e.Groups) > 0 {
@@ -64,7 +63,7 @@ func TestDerivedRoutesStandBesideLoadedOnes(t *testing.T) {
 	}
 }
 
-func TestFactsThatCantBe(t *testing.T) {
+func TestChangeFactsRefusesInvalidChanges(t *testing.T) {
 	n := appNode()
 	n.op(fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1, Addresses: map[string][]string{"rmr": {"f1:4560"}}}})
 	before := n.View().Digest()
@@ -72,25 +71,25 @@ func TestFactsThatCantBe(t *testing.T) {
 		change derive.Change
 		want   error
 	}{
-		"no address":      {derive.Change{Kind: derive.PutE2T, E2T: "e"}, fsm.ErrRoutes},
-		"own listener":    {derive.Change{Kind: derive.PutE2T, E2T: "f1:4560", RANs: []string{"g"}}, fsm.ErrRoutes},
-		"moved meanwhile": {derive.Change{Kind: derive.SetE2Ts, Base: "x"}, fsm.ErrRoutesChanged},
+		"no address":    {derive.Change{Kind: derive.PutE2T, E2T: "e"}, fsm.ErrRoutes},
+		"own listener":  {derive.Change{Kind: derive.PutE2T, E2T: "f1:4560", RANs: []string{"g"}}, fsm.ErrRoutes},
+		"outdated base": {derive.Change{Kind: derive.SetE2Ts, Base: "x"}, fsm.ErrRoutesChanged},
 	} {
 		if r := n.op(facts(test.change)); !errors.Is(r.Err(), test.want) || n.View().Digest() != before {
 			t.Errorf("%s: %v, want %v", name, r.Err(), test.want)
 		}
 	}
 	if r := newNode().op(facts()); !errors.Is(r.Err(), fsm.ErrVersion) {
-		t.Errorf("in an older cluster: %v", r.Err())
+		t.Errorf("at version 1: error = %v, want ErrVersion", r.Err())
 	}
 }
 
-// A seed is for a cluster into which nothing was loaded, whatever is derived.
-func TestDerivedRoutesAreNoLoad(t *testing.T) {
+// A seed table is accepted as long as nothing was loaded, even if derived routes exist.
+func TestSeedIsAcceptedDespiteDerivedRoutes(t *testing.T) {
 	n := appNode()
 	n.op(facts(derive.Change{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"g2"}}))
 	late := restored(t, snapshotOf(t, n.State))
-	for name, n := range map[string]*node{"as it was": n, "restored": late} {
+	for name, n := range map[string]*node{"original": n, "restored": late} {
 		seed := fsm.ChangeRoutes{Blocks: blocks("newrt|start\nnewrt|end|0\n"), If: fsm.AtVersion(0)}
 		if r := n.op(seed); r.Err() != nil || n.View().Routes.LoadedAt == 0 {
 			t.Errorf("%s: %v", name, r.Err())

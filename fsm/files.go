@@ -5,14 +5,14 @@ import "slices"
 // maxFileVersions is how many applied versions of a file are remembered.
 const maxFileVersions = 64
 
-// File is the history of a configuration file of which each node has its own
-// copy. It lets a node tell an edit from an outdated copy.
+// File is the history of a configuration file of which each node has a local copy. It lets a node distinguish an edit
+// from an outdated copy.
 type File struct {
 	// Name is the flag that names the file.
 	Name string `codec:"n"`
-	// Applied are the checksums of the versions that took effect, the latest last.
+	// Applied lists the checksums of the versions that took effect, oldest first.
 	Applied []string `codec:"a,omitempty"`
-	// Copies are what each node read last, sorted by node.
+	// Copies lists the version that each node read last, sorted by node.
 	Copies []FileCopy `codec:"c,omitempty"`
 }
 
@@ -20,7 +20,7 @@ type File struct {
 type FileCopy struct {
 	Node string `codec:"o"`
 	Sum  string `codec:"s"`
-	// Modified is the file's modification time in nanoseconds since 1970.
+	// Modified is the file's modification time in Unix nanoseconds.
 	Modified int64 `codec:"t,omitempty"`
 }
 
@@ -32,7 +32,7 @@ func (v *View) File(name string) File {
 	return File{Name: name}
 }
 
-// Copy returns what a node read last, and whether it has read the file.
+// Copy returns the version that the node read last, and whether it has read the file.
 func (f File) Copy(node string) (FileCopy, bool) {
 	if i := slices.IndexFunc(f.Copies, func(c FileCopy) bool { return c.Node == node }); i >= 0 {
 		return f.Copies[i], true
@@ -47,7 +47,7 @@ type NoteFile struct {
 	Applied bool     `codec:"a,omitempty"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (NoteFile) Kind() Kind { return KindNoteFile }
 
 func (o NoteFile) apply(d *draft) (Result, error) {

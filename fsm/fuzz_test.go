@@ -10,7 +10,8 @@ import (
 	"floe/fsm"
 )
 
-// FuzzRestore reads what somebody sealed with a good checksum: a state, or an error that leaves the old one.
+// FuzzRestore restores arbitrary data with a valid checksum. The result must be a state that survives a round trip, or
+// an error that leaves the old state unchanged.
 func FuzzRestore(f *testing.F) {
 	for _, n := range goldenSnapshots() {
 		b := snapshotOf(f, n.State)
@@ -29,7 +30,7 @@ func FuzzRestore(f *testing.F) {
 		}
 		once := snapshotOf(t, s)
 		if again := snapshotOf(t, restored(t, once).State); !bytes.Equal(once, again) {
-			t.Fatal("written and read once more, it is another state")
+			t.Fatal("the snapshot changed in a second round trip")
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 	"floe/topics"
 )
 
-func TestReapNamesOneIncarnationOfALink(t *testing.T) {
+func TestReapRemovesLinkOnlyWithMatchingSerial(t *testing.T) {
 	n, remote := newNode(), topics.Identity{Name: "topic.b", Category: "Other"}
 	topic := n.op(fsm.CreateTopic{Name: "a"}).Topic
 	link := fsm.Link{From: "a", Remote: &topics.Remote{Identity: remote, Proxy: []byte{1}}}
@@ -37,7 +37,7 @@ func TestReapNamesOneIncarnationOfALink(t *testing.T) {
 	}
 }
 
-// must applies ops that have to be accepted.
+// must applies ops and fails the test if one is refused.
 func (n *node) must(t *testing.T, ops ...fsm.Op) {
 	t.Helper()
 	for _, op := range ops {
@@ -47,7 +47,7 @@ func (n *node) must(t *testing.T, ops ...fsm.Op) {
 	}
 }
 
-// voters makes these nodes the Raft configuration.
+// voters sets the Raft configuration to these voters.
 func (n *node) voters(ids ...raft.ServerID) {
 	var c raft.Configuration
 	for _, id := range ids {
@@ -58,19 +58,20 @@ func (n *node) voters(ids ...raft.ServerID) {
 }
 
 // A replica that applied a newer rule would diverge from one with an older binary.
-func TestVersion2HasNoneOfTheLaterRules(t *testing.T) {
+func TestVersion2SkipsRouteChecksAndHistory(t *testing.T) {
 	n := nodeAt(2)
 	n.must(t, fsm.CreateTopic{Name: "a"},
 		fsm.SetMember{Member: fsm.Member{ID: "n1", Addresses: map[string][]string{"rmr": {"n1:4560"}}}},
 		fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.FullTable, Records: []fsm.RouteRecord{
 			{Verb: routing.Route, MType: 1000, SubID: -1, Groups: [][]string{{"n1:4560"}, {"topic:a"}}}}}}},
 		fsm.DestroyTopic{Name: "a"})
-	if n.voters("n1"); n.View().History.Len() != 0 {
+	n.voters("n1")
+	if n.View().History.Len() != 0 {
 		t.Error("a configuration change started the history")
 	}
 }
 
-func TestOnlyItsOwnLinksKeepACluster(t *testing.T) {
+func TestDropClusterIgnoresLinksToOtherClusters(t *testing.T) {
 	newNode().must(t, fsm.CreateTopic{Name: "a"}, fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "e"}},
 		fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.b"}, Cluster: "w", Topic: 1}},
 		fsm.DropCluster{Name: "east"})
@@ -120,7 +121,7 @@ func TestPartsOfTwoRestoresDoNotMix(t *testing.T) {
 	n := nodeAt(fsm.ProgramVersion)
 	n.must(t, fsm.StageRestore{Restore: 1}, fsm.StageRestore{Restore: 2})
 	if err := n.op(fsm.StageRestore{Restore: 1, Part: 1}).Err(); !errors.Is(err, fsm.ErrNoLoad) {
-		t.Errorf("got %v", err)
+		t.Errorf("unexpected error = %v", err)
 	}
 }
 

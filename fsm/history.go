@@ -8,43 +8,39 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// Bounds of the history. All nodes forget alike, so they belong to the
-// cluster version and not to the program.
+// Limits of the history. All nodes must evict the same changes, so the limits can change only with the cluster version.
 const (
-	// MaxChanges is how many changes are remembered.
+	// MaxChanges is the maximum number of changes in the history.
 	MaxChanges = 10_000
-	// maxHistory is how many bytes they may count for.
+	// maxHistory is the maximum total size of the changes, in bytes.
 	maxHistory = 8 << 20
-	// maxChange is how many bytes the details of one change may count for.
+	// maxChange is the maximum size of the details of one change, in bytes.
 	maxChange = 512 << 10
 )
 
-// History is what became of the state, change by change: all that was made
-// different in the graph, in routes and MEIDs, and among the members, and all
-// else that somebody asked for. A History never changes; the zero value is
-// empty. It is no part of the digest and of no backup.
+// History lists the recent changes to the state: those to the graph, routes, MEIDs and membership, and any other change
+// that a client requested. A History is immutable, and the zero value is empty. It is not part of the digest or of
+// backups.
 type History struct {
 	changes []*Change
 	bytes   int
 	floor   uint64
 }
 
-// Floor is the index from which on the history is whole: it has every change
-// after it.
+// Floor returns the index after which the history is complete.
 func (h History) Floor() uint64 { return h.floor }
 
 // Len returns the number of changes.
 func (h History) Len() int { return len(h.changes) }
 
-// After returns the changes after an index, oldest first, and whether they
-// are all there were. Leave the slice unchanged.
-func (h History) After(index uint64) (changes []*Change, whole bool) {
+// After returns the changes after index, oldest first, and whether the list is complete. The caller must not modify the
+// slice.
+func (h History) After(index uint64) (changes []*Change, complete bool) {
 	i, _ := slices.BinarySearchFunc(h.changes, index+1, func(c *Change, x uint64) int { return cmp.Compare(c.Index, x) })
 	return h.changes[i:], index >= h.floor
 }
 
-// Last returns the index of the last change of graph or routes, the floor
-// where none is remembered.
+// Last returns the index of the last change to the graph or routes, or Floor if the history has none.
 func (h History) Last() uint64 {
 	for i := len(h.changes) - 1; i >= 0; i-- {
 		if h.changes[i].OfContent() {
@@ -54,9 +50,8 @@ func (h History) Last() uint64 {
 	return h.floor
 }
 
-// with returns the history after one more change. It appends to memory that
-// older histories share, which see nothing of it; so only the goroutine that
-// applies the log may call it.
+// with returns the history with c appended, evicting the oldest changes if necessary. It appends to an array that older
+// histories share beyond their length, so only the goroutine that applies the log may call it.
 func (h History) with(c *Change) History {
 	h.changes = append(h.changes, c)
 	h.bytes += c.size()
@@ -68,7 +63,7 @@ func (h History) with(c *Change) History {
 	return h
 }
 
-// decodeHistory reads that many changes.
+// decodeHistory decodes a history of count changes.
 func decodeHistory(dec *codec.Decoder, count int, floor uint64) (History, error) {
 	h := History{floor: floor}
 	last := floor

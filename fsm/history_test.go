@@ -19,21 +19,14 @@ import (
 	"floe/topics"
 )
 
-// historyNode is a node of a cluster that remembers changes.
-func historyNode() *node {
-	n := emptyNode()
-	n.op(fsm.Init{ClusterID: "c0", Instance: "IceStorm", Version: 3})
-	return n
-}
-
-// last is the newest change of a node's history.
+// last returns the newest change in the node's history.
 func (n *node) last() *fsm.Change {
 	all, _ := n.View().History.After(0)
 	return all[len(all)-1]
 }
 
-func TestEveryChangeThatWasAskedForIsRemembered(t *testing.T) {
-	n := historyNode()
+func TestHistoryRecordsClientChanges(t *testing.T) {
+	n := nodeAt(3)
 	n.do(fsm.Command{Op: fsm.CreateTopic{Name: "a"}, Time: 7, From: "http 127.0.0.1:5"})
 	want := &fsm.Change{Index: 2, Time: 7, From: "http 127.0.0.1:5", Kind: fsm.KindCreateTopic, Topics: []fsm.TopicChange{{Name: "a", ID: 1, Made: true}}}
 	if diff := cmp.Diff(n.last(), want); diff != "" {
@@ -79,13 +72,13 @@ func TestEveryChangeThatWasAskedForIsRemembered(t *testing.T) {
 		n.op(op)
 	}
 	if got := n.View().History.Len(); got != before {
-		t.Errorf("what changed nothing made %d changes; the last is %+v", got-before, n.last())
+		t.Errorf("no-ops added %d history entries, want 0; the last is %+v", got-before, n.last())
 	}
 }
 
-// Members and what nodes remove are there, too, for those who watch.
-func TestWhatNodesChangeIsMarked(t *testing.T) {
-	n := historyNode()
+// Watchers also need to see membership changes and reaped subscriptions.
+func TestHistoryMarksChangesMadeByNodes(t *testing.T) {
+	n := nodeAt(3)
 	n.op(fsm.CreateTopic{Name: "a"})
 	r := n.op(fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}})
 	n.op(fsm.Reap{Verdicts: []fsm.Verdict{{Topic: 1, Identity: topics.Identity{Name: "s"}, Serial: r.Serial}}})
@@ -104,29 +97,29 @@ func TestWhatNodesChangeIsMarked(t *testing.T) {
 	at := n.index
 	n.op(fsm.SetMember{Member: m})
 	if c := n.last(); c.Index != at || c.Name != "n1" {
-		t.Errorf("got %+v, want one of n1 at %d", c, at)
+		t.Errorf("last change = %+v, want a change of n1 at index %d", c, at)
 	}
 }
 
-// Programs that know no history would write other snapshots.
-func TestHistoryBeginsWithItsClusterVersion(t *testing.T) {
+// Before version 3, a history would make snapshots differ from those of older binaries.
+func TestHistoryStartsAtVersion3(t *testing.T) {
 	n := newNode()
 	n.op(fsm.CreateTopic{Name: "a"})
 	if n.View().History.Len() != 0 {
-		t.Error("a cluster of version 1 remembers changes")
+		t.Error("history is not empty at version 1")
 	}
 	n.op(fsm.RaiseVersion{Version: 3})
 	h := n.View().History
-	if _, whole := h.After(1); whole || h.Floor() != 2 || h.Len() != 1 {
+	if _, complete := h.After(1); complete || h.Floor() != 2 || h.Len() != 1 {
 		t.Errorf("the history begins after %d with %d changes, want 2 and 1", h.Floor(), h.Len())
 	}
-	if _, whole := h.After(2); !whole {
-		t.Error("it is not whole from where it begins")
+	if _, complete := h.After(2); !complete {
+		t.Error("history is incomplete after its floor")
 	}
 }
 
-func TestHistoryIsBounded(t *testing.T) {
-	n := historyNode()
+func TestHistoryEvictsBeyondMaxChanges(t *testing.T) {
+	n := nodeAt(3)
 	for i := range fsm.MaxChanges + 10 {
 		n.op(fsm.SetRelay{On: i%2 == 0})
 	}
@@ -134,11 +127,11 @@ func TestHistoryIsBounded(t *testing.T) {
 	if h.Len() != fsm.MaxChanges || h.Floor() != n.index-fsm.MaxChanges {
 		t.Errorf("%d changes after %d, want %d after %d", h.Len(), h.Floor(), fsm.MaxChanges, n.index-fsm.MaxChanges)
 	}
-	if all, whole := h.After(h.Floor()); !whole || all[0].Index != h.Floor()+1 {
-		t.Errorf("whole %t, first %d", whole, all[0].Index)
+	if all, complete := h.After(h.Floor()); !complete || all[0].Index != h.Floor()+1 {
+		t.Errorf("complete %t, first %d", complete, all[0].Index)
 	}
-	if some, whole := h.After(n.index - 2); !whole || len(some) != 2 {
-		t.Errorf("whole %t, %d changes, want 2", whole, len(some))
+	if some, complete := h.After(n.index - 2); !complete || len(some) != 2 {
+		t.Errorf("complete %t, %d changes, want 2", complete, len(some))
 	}
 	back := restored(t, snapshotOf(t, n.State))
 	if got := back.View().History; got.Len() != h.Len() || got.Floor() != h.Floor() {
@@ -146,7 +139,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-// largeTable is a table of n routes.
+// largeTable returns a full table with n routes.
 func largeTable(n int, endpoint string) []fsm.RouteBlock {
 	var b strings.Builder
 	b.WriteString("newrt|start\n")
@@ -157,8 +150,8 @@ func largeTable(n int, endpoint string) []fsm.RouteBlock {
 	return blocks(b.String())
 }
 
-func TestBytesOfTheHistoryAreBounded(t *testing.T) {
-	n := historyNode()
+func TestHistoryEnforcesSizeLimits(t *testing.T) {
+	n := nodeAt(3)
 	long := strings.Repeat("h", 200)
 	for i := range 30 {
 		n.op(fsm.ChangeRoutes{Blocks: largeTable(500, fmt.Sprint(long, i))})
@@ -179,27 +172,23 @@ func TestBytesOfTheHistoryAreBounded(t *testing.T) {
 }
 
 func TestBackupHasNoHistory(t *testing.T) {
-	n := historyNode()
+	n := nodeAt(3)
 	n.op(fsm.CreateTopic{Name: "a"})
-	var b bytes.Buffer
-	if err := n.View().WriteBackup(&b); err != nil {
-		t.Fatal(err)
-	}
-	fresh := historyNode()
-	fresh.op(fsm.StageRestore{Restore: 1, Data: b.Bytes()})
+	fresh := nodeAt(3)
+	fresh.op(fsm.StageRestore{Restore: 1, Data: backupOf(t, n.View())})
 	if r := fresh.op(fsm.CommitRestore{Restore: 1, Parts: 1}); r.Err() != nil {
 		t.Fatal(r.Err())
 	}
 	h := fresh.View().History
-	if _, whole := h.After(fresh.index - 2); whole || h.Len() != 1 || !fresh.last().Cut {
+	if _, complete := h.After(fresh.index - 2); complete || h.Len() != 1 || !fresh.last().Cut {
 		t.Errorf("%d changes after %d, want the restore alone", h.Len(), h.Floor())
 	}
 	if _, err := fresh.View().RevertTo(fresh.index - 1); !errors.Is(err, fsm.ErrNoRevert) || !strings.Contains(err.Error(), "a backup was restored at index") {
-		t.Errorf("back over the restore: %v", err)
+		t.Errorf("revert across a restore: error = %v, want ErrNoRevert", err)
 	}
 }
 
-// revert brings a node back to an index.
+// revert reverts the node's graph and routes to an index.
 func (n *node) revert(t interface{ Fatal(...any) }, to uint64) {
 	b, err := n.View().RevertTo(to)
 	if err != nil {
@@ -213,7 +202,7 @@ func (n *node) revert(t interface{ Fatal(...any) }, to uint64) {
 	}
 }
 
-// content is what a revert brings back, by name.
+// content returns everything that a revert restores, keyed by name.
 func content(v *fsm.View) map[string]string {
 	out := map[string]string{}
 	for top := range v.Graph.All() {
@@ -234,7 +223,7 @@ func content(v *fsm.View) map[string]string {
 }
 
 func TestRevert(t *testing.T) {
-	n := historyNode()
+	n := nodeAt(3)
 	n.op(fsm.CreateTopic{Name: "a"})
 	n.op(fsm.CreateTopic{Name: "b"})
 	n.op(fsm.Link{From: "a", To: "b", Cost: 5})
@@ -248,26 +237,25 @@ func TestRevert(t *testing.T) {
 	n.op(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.Subscribe, SubID: 9, Endpoint: "xapp:4560"}}})
 	n.revert(t, good)
 	if diff := cmp.Diff(content(n.View()), want); diff != "" {
-		t.Errorf("brought back (-got +want):\n%s", diff)
+		t.Errorf("after revert (-got +want):\n%s", diff)
 	}
 	if s := n.View().Graph.Topic("b").Subscriptions; len(s) != 1 || s[0].Identity.Name != "s" {
-		t.Errorf("the subscriptions of a topic that comes back are %v", s)
+		t.Errorf("subscriptions of the recreated topic = %v, want s", s)
 	}
 	if n.View().Routes.Facts.Empty() {
-		t.Error("facts are gone")
+		t.Error("the revert cleared the RIC inventory")
 	}
 	if c := n.last(); c.Was != good || c.Kind != fsm.KindBatch {
-		t.Errorf("the history says %+v", c)
+		t.Errorf("last change = %+v, want a revert batch", c)
 	}
 	if b, err := n.View().RevertTo(good); err != nil || len(b.Ops) != 0 {
-		t.Errorf("again: %v, %v", b, err)
+		t.Errorf("second revert = %v, %v, want an empty batch", b, err)
 	}
 }
 
-// A topic that one batch destroys and makes anew is another topic, and its
-// links are others.
-func TestRevertOfATopicMadeAnewInOneStep(t *testing.T) {
-	n := historyNode()
+// A topic that one batch destroys and recreates has a new id and new links.
+func TestRevertUndoesTopicRecreatedInOneBatch(t *testing.T) {
+	n := nodeAt(3)
 	for _, op := range []fsm.Op{fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}, fsm.Link{From: "a", To: "b", Cost: 5}} {
 		n.op(op)
 	}
@@ -275,12 +263,12 @@ func TestRevertOfATopicMadeAnewInOneStep(t *testing.T) {
 	n.op(fsm.Batch{Ops: []fsm.Op{fsm.DestroyTopic{Name: "b"}, fsm.CreateTopic{Name: "b"}, fsm.Link{From: "a", To: "b", Cost: 9}}})
 	n.revert(t, good)
 	if diff := cmp.Diff(content(n.View()), want); diff != "" {
-		t.Errorf("brought back (-got +want):\n%s", diff)
+		t.Errorf("after revert (-got +want):\n%s", diff)
 	}
 }
 
-func TestRevertIsRefused(t *testing.T) {
-	n := historyNode()
+func TestRevertIsRefusedIfStaleOrImpossible(t *testing.T) {
+	n := nodeAt(3)
 	n.op(fsm.CreateTopic{Name: "a"})
 	b, err := n.View().RevertTo(1)
 	if err != nil {
@@ -291,13 +279,13 @@ func TestRevertIsRefused(t *testing.T) {
 		t.Errorf("after a change: %v, want %v", r.Err(), fsm.ErrChanged)
 	}
 	if _, err := n.View().RevertTo(99); !errors.Is(err, fsm.ErrNoRevert) {
-		t.Errorf("to the future: %v", err)
+		t.Errorf("future index: error = %v, want ErrNoRevert", err)
 	}
 	old := newNode()
 	old.op(fsm.CreateTopic{Name: "a"})
 	old.op(fsm.RaiseVersion{Version: 3})
 	if _, err := old.View().RevertTo(1); !errors.Is(err, fsm.ErrNoRevert) {
-		t.Errorf("before the history begins: %v", err)
+		t.Errorf("index before the history: error = %v, want ErrNoRevert", err)
 	}
 	n.op(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "c9"}})
 	n.op(fsm.Link{From: "a", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.x", Category: "east"}, Cluster: "c9", Topic: 4}})
@@ -305,16 +293,16 @@ func TestRevertIsRefused(t *testing.T) {
 	n.op(fsm.Unlink{From: "a", Target: topics.Identity{Name: "topic.x", Category: "east"}})
 	n.op(fsm.DropCluster{Name: "east"})
 	if _, err := n.View().RevertTo(at); !errors.Is(err, fsm.ErrNoRevert) {
-		t.Errorf("to a link into an unknown cluster: %v", err)
+		t.Errorf("link to a removed cluster: error = %v, want ErrNoRevert", err)
 	}
 }
 
-// Whatever happened, every index that is remembered can be gone back to, and
-// snapshots keep it so.
+// After any sequence of changes, the state can be reverted to every index in the history, also after a snapshot and
+// restore.
 func TestRevertToAnyIndex(t *testing.T) {
 	needs.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
-		n := historyNode()
+		n := nodeAt(3)
 		was := map[uint64]map[string]string{n.index: content(n.View())}
 		name := rapid.SampledFrom([]string{"a", "b", "c"})
 		steps := rapid.IntRange(1, 25).Draw(t, "steps")
@@ -352,7 +340,7 @@ func TestRevertToAnyIndex(t *testing.T) {
 				t.Fatalf("back at %d (-got +want):\n%s", to, diff)
 			}
 			if again := restored(t, snapshotOf(t, n.State)); !bytes.Equal(snapshotOf(t, again.State), snapshotOf(t, n.State)) {
-				t.Fatal("restored, the snapshot is another one")
+				t.Fatal("the snapshot changed in a round trip")
 			}
 		}
 	})

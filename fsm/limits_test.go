@@ -10,7 +10,7 @@ import (
 	"floe/topics"
 )
 
-// refusal is what a view says to an op.
+// refusal returns the error with which v would refuse op, or nil.
 func refusal(v fsm.View, op fsm.Op) error {
 	r, err := v.Try(op)
 	if err != nil {
@@ -19,51 +19,51 @@ func refusal(v fsm.View, op fsm.Op) error {
 	return r.Err()
 }
 
-func TestAppsAreBounded(t *testing.T) {
+func TestRegisterAppIsRefusedBeyondMaxApps(t *testing.T) {
 	v := *appNode().View()
 	for i := range fsm.MaxApps {
 		v.Apps = append(v.Apps, fsm.App{Name: fmt.Sprintf("h:%05d", i+1), Node: "n1", Serial: 1})
 	}
 	if err := refusal(v, fsm.RegisterApp{Name: "one:1", Node: "n1"}); !errors.Is(err, fsm.ErrApp) || !strings.Contains(err.Error(), "20000") {
-		t.Errorf("one more: %v", err)
+		t.Errorf("beyond the limit: error = %v, want a refusal", err)
 	}
 	if err := refusal(v, fsm.RegisterApp{Name: "h:00007", Node: "n2"}); err != nil {
-		t.Errorf("one that is known: %v", err)
+		t.Errorf("re-registering at the limit: error = %v, want nil", err)
 	}
 	v.Apps = v.Apps[1:]
 	if err := refusal(v, fsm.RegisterApp{Name: "one:1", Node: "n1"}); err != nil {
-		t.Errorf("with room again: %v", err)
+		t.Errorf("below the limit: error = %v, want nil", err)
 	}
 }
 
-func TestWithdrawnEndpointsAreBounded(t *testing.T) {
+func TestSetProbedIsRefusedBeyondMaxWithdrawn(t *testing.T) {
 	v := *appNode().View()
 	for i := range fsm.MaxWithdrawn {
 		v.Distribution.Dead = append(v.Distribution.Dead, fmt.Sprintf("h:%06d", i))
 	}
 	if err := refusal(v, fsm.SetProbed{Dead: []string{"one:1"}}); !errors.Is(err, fsm.ErrRoutes) {
-		t.Errorf("one more: %v", err)
+		t.Errorf("beyond the limit: error = %v, want a refusal", err)
 	}
 	if err := refusal(v, fsm.SetProbed{Dead: []string{"one:1"}, Alive: []string{"h:000007"}}); err != nil {
-		t.Errorf("one for another: %v", err)
+		t.Errorf("swapping endpoints at the limit: error = %v, want nil", err)
 	}
 }
 
-// A change larger than a log entry is refused before it gets there, and says what to do.
-func TestLargestCommand(t *testing.T) {
+// A command that exceeds MaxCommand fails to encode, with advice to split it.
+func TestCommandBeyondMaxSizeIsRejected(t *testing.T) {
 	op := func(size int) fsm.Op { return fsm.StageRestore{Data: make([]byte, size)} }
 	if _, err := (fsm.Command{Op: op(fsm.MaxCommand - 1<<10)}).Encode(); err != nil {
 		t.Error(err)
 	}
 	if _, err := (fsm.Command{Op: op(fsm.MaxCommand)}).Encode(); err == nil || !strings.Contains(err.Error(), "split the change") {
-		t.Errorf("one that is larger: %v", err)
+		t.Errorf("encoding an oversized command: error = %v, want advice to split it", err)
 	}
 	if _, err := fsm.DecodeCommand(make([]byte, fsm.MaxCommand+1)); !errors.Is(err, fsm.ErrCommand) {
-		t.Errorf("bytes that are more: %v", err)
+		t.Errorf("decoding an oversized command: error = %v, want ErrCommand", err)
 	}
 }
 
-// A full graph refuses what would be too much by the kind that faces answer with, and a batch as a whole.
+// The refusal has the kind ErrLimit, which the protocol adapters map to a response, and identifies the batch part.
 func TestFullTopicRefusesABatch(t *testing.T) {
 	all := []topics.Topic{{ID: 1, Name: "A"}, {ID: 2, Name: "B"}}
 	for i := range topics.MaxFanout - 1 {
@@ -84,6 +84,6 @@ func TestFullTopicRefusesABatch(t *testing.T) {
 	err = refusal(v, fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "C"}, subscribe("last"), subscribe("one more")}})
 	var refused *fsm.Refusal
 	if !errors.As(err, &refused) || refused.Kind != topics.ErrLimit || refused.Part != 3 {
-		t.Errorf("got %v", err)
+		t.Errorf("unexpected error = %v", err)
 	}
 }

@@ -9,18 +9,16 @@ import (
 	"floe/routing"
 )
 
-// Bounds of loads under way.
+// Limits on uncommitted loads.
 const (
-	// loadLife is how many log entries may pass since the last part of a
-	// load before it is dropped: nobody will commit it any more.
-	loadLife = 4096
-	// maxLoads is how many loads may be under way; a further one drops that
-	// which has been idle for longest.
+	// loadTTL is the number of log entries after its last part at which a load is considered abandoned and dropped.
+	loadTTL = 4096
+	// maxLoads is the maximum number of uncommitted loads. One more evicts the load that has been idle longest.
 	maxLoads = 4
 )
 
-// load is a change too large for one log entry, on its way. It is made from
-// the routes as they stand: once those change, all loads are dropped.
+// load is an uncommitted route change that is too large for one log entry. It is based on the current routes, so all
+// loads are dropped when the routes change.
 type load struct {
 	id    uint64
 	last  uint64 // index of its last part
@@ -28,22 +26,22 @@ type load struct {
 	edit  *loadEdit
 }
 
-// part is what is kept of a part until its load is committed. Only a snapshot
-// needs its records, so they are bytes: less memory, and no work for the collector.
+// part is one staged part of a load. Only snapshots need its records, so they are kept encoded, which saves memory and
+// garbage collection work.
 type part struct {
 	blocks   []encodedBlock
-	table    bool     // a whole table begins in it
+	table    bool     // whether a full table starts in this part
 	released []string // the MEIDs that it deletes
 }
 
-// encodedBlock is written as the RouteBlock that it was made of.
+// encodedBlock is a RouteBlock with pre-encoded records. The two types have the same encoding.
 type encodedBlock struct {
 	Kind    routing.Kind `codec:"k"`
 	Records codec.Raw    `codec:"r,omitempty"`
 }
 
 func partOf(blocks []RouteBlock) part {
-	p := part{table: holdsTable(blocks)}
+	p := part{table: hasFullTable(blocks)}
 	for _, b := range blocks {
 		encoded := encodedBlock{Kind: b.Kind}
 		if len(b.Records) > 0 {
@@ -59,25 +57,24 @@ func partOf(blocks []RouteBlock) part {
 	return p
 }
 
-// pruned returns the loads that are still waited for at an index.
-func pruned(loads []load, at uint64) []load {
-	for len(loads) > 0 && loads[0].last+loadLife < at { // the first is the oldest
+// pruneLoads returns the loads that have not expired at index at.
+func pruneLoads(loads []load, at uint64) []load {
+	for len(loads) > 0 && loads[0].last+loadTTL < at { // the first is the oldest
 		loads = loads[1:]
 	}
 	return loads
 }
 
-// find returns the place of a load that has so many parts. Whether they can
-// be committed is known once the last of them is worked in: a trial does not
-// wait for that.
-func (r Routes) find(id uint64, parts int, trial bool) (int, error) {
+// findLoad returns the position of a load in r.loads, after checking its number of parts. Unless dryRun is set, it also
+// waits until the last part has been processed, and refuses a load that turned out to be invalid.
+func (r Routes) findLoad(id uint64, parts int, dryRun bool) (int, error) {
 	i := slices.IndexFunc(r.loads, func(l load) bool { return l.id == id })
 	switch {
 	case i < 0:
 		return 0, &Refusal{Kind: ErrNoLoad, Detail: "it was dropped, as the routes changed or others came in between"}
 	case len(r.loads[i].parts) != parts:
 		return 0, &Refusal{Kind: ErrNoLoad, Detail: fmt.Sprintf("it has %d parts, not %d", len(r.loads[i].parts), parts)}
-	case trial:
+	case dryRun:
 		return i, nil
 	}
 	if err := r.loads[i].edit.wait(); err != nil {
@@ -92,10 +89,10 @@ func (o StageRoutes) apply(d *draft) (Result, error) {
 	}
 	r := &d.Routes
 	if o.Part == 0 {
-		r.loads = append(slices.Clone(r.loads), r.begin(o.Load, o.MEIDs))
+		r.loads = append(slices.Clone(r.loads), r.beginLoad(o.Load, o.MEIDs))
 	}
-	i, err := r.find(o.Load, o.Part, d.trial)
-	if err != nil || d.trial { // what else can go wrong is found when it is applied
+	i, err := r.findLoad(o.Load, o.Part, d.dryRun)
+	if err != nil || d.dryRun { // a dry run leaves the remaining checks to the real apply
 		return Result{}, err
 	}
 	rest := slices.Delete(slices.Clone(r.loads), i, i+1)
@@ -106,14 +103,14 @@ func (o StageRoutes) apply(d *draft) (Result, error) {
 	return Result{Version: r.Version}, nil
 }
 
-// begin returns a load without parts. It is made from the routes as they are;
-// meids is how many it will name, 0 where that is unknown.
-func (r Routes) begin(id uint64, meids int) load {
-	e := &loadEdit{half: r.Loaded.Edit()}
-	e.union = e.half.Union(r.union, r.derived())
+// beginLoad returns an empty load based on the current routes. meids is the expected number of MEIDs, or 0 if it is
+// unknown.
+func (r Routes) beginLoad(id uint64, meids int) load {
+	e := &loadEdit{loaded: r.Loaded.Edit()}
+	e.union = e.loaded.Union(r.union, r.derived())
 	if meids > 0 {
 		e.do(func() error {
-			e.half.Expect(meids)
+			e.loaded.Expect(meids)
 			e.union.Expect(meids)
 			return nil
 		})
@@ -121,7 +118,7 @@ func (r Routes) begin(id uint64, meids int) load {
 	return load{id: id, edit: e}
 }
 
-// with returns the load after one more part.
+// with returns the load with one more part, and starts processing that part.
 func (l load) with(blocks []RouteBlock, derived routing.State, at uint64) load {
 	l.last = at
 	l.parts = append(slices.Clip(l.parts), partOf(blocks))
@@ -133,28 +130,28 @@ func (o CommitRoutes) apply(d *draft) (Result, error) {
 	if err := d.Routes.Check(o.If); err != nil {
 		return Result{}, err
 	}
-	i, err := d.Routes.find(o.Load, o.Parts, d.trial)
-	if err != nil || d.trial {
+	i, err := d.Routes.findLoad(o.Load, o.Parts, d.dryRun)
+	if err != nil || d.dryRun {
 		return Result{}, err
 	}
 	l := d.Routes.loads[i]
 	d.Routes.loads = slices.Delete(slices.Clone(d.Routes.loads), i, i+1)
 	next, union, changes := l.edit.commit(d.Routes)
-	touched := l.buriedOrRaised(d.Routes)
+	touched := l.tombstoneCandidates(d.Routes)
 	d.setLoaded(next, union, touched, changes, slices.ContainsFunc(l.parts, func(p part) bool { return p.table }))
 	r := d.routesResult()
 	r.Count = len(changes.Routes) + len(changes.MEIDs)
 	return r, nil
 }
 
-// buriedOrRaised returns the MEIDs that the load can have deleted, or given
-// an owner again. All that it touched would be too many to look at, at once.
-func (l load) buriedOrRaised(r Routes) []string {
+// tombstoneCandidates returns the MEIDs whose tombstone the load may add or remove: existing MEIDs that it deletes, and
+// MEIDs that already have a tombstone. Checking every MEID in the load would make the commit too slow.
+func (l load) tombstoneCandidates(r Routes) []string {
 	var meids []string
 	for _, p := range l.parts {
 		meids = append(meids, p.released...)
 	}
-	meids = slices.DeleteFunc(meids, func(m string) bool { _, lived := r.Loaded.MEIDs.Owner(m); return !lived })
+	meids = slices.DeleteFunc(meids, func(m string) bool { _, existed := r.Loaded.MEIDs.Owner(m); return !existed })
 	for meid := range r.Gone.All() {
 		meids = append(meids, meid)
 	}

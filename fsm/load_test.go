@@ -13,13 +13,13 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// Whatever is derived meanwhile, and wherever a snapshot was taken, a load in
-// parts leads to what the same load in one piece leads to.
-func TestLoadBesideFactsInParts(t *testing.T) {
+// A staged load has the same result as a single ChangeRoutes, even if the RIC inventory changes or a snapshot is
+// restored between its parts.
+func TestStagedLoadMatchesSingleChange(t *testing.T) {
 	needs.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
-		inParts, whole := appNode(), appNode()
-		both := func(op fsm.Op) { inParts.op(op); whole.op(op) }
+		inParts, single := appNode(), appNode()
+		both := func(op fsm.Op) { inParts.op(op); single.op(op) }
 		both(fsm.ChangeRoutes{Blocks: someBlocks(t)})
 		for range rapid.IntRange(0, 3).Draw(t, "facts before") {
 			both(anyFacts(t))
@@ -35,7 +35,7 @@ func TestLoadBesideFactsInParts(t *testing.T) {
 				stage.MEIDs = hint
 			}
 			inParts.op(stage)
-			whole.op(fsm.Barrier{}) // so that versions are equal
+			single.op(fsm.Barrier{}) // keep the indexes of the two nodes equal
 			for range rapid.IntRange(0, 2).Draw(t, "facts between") {
 				both(anyFacts(t))
 			}
@@ -44,35 +44,33 @@ func TestLoadBesideFactsInParts(t *testing.T) {
 			}
 		}
 		before := inParts.View().Digest()
-		got, want := inParts.op(fsm.CommitRoutes{Load: 1, Parts: parts}), whole.op(fsm.ChangeRoutes{Blocks: all})
-		if got.Version != want.Version || !sameRoutes(inParts, whole) {
-			t.Fatalf("in parts: %v\n%s\nwhole: %v\n%s", got.Err(), inParts.text(), want.Err(), whole.text())
+		got, want := inParts.op(fsm.CommitRoutes{Load: 1, Parts: parts}), single.op(fsm.ChangeRoutes{Blocks: all})
+		if got.Version != want.Version || !sameRoutes(inParts, single) {
+			t.Fatalf("in parts: %v\n%s\nsingle change: %v\n%s", got.Err(), inParts.text(), want.Err(), single.text())
 		}
 		if want.Err() != nil && (got.Err() == nil || inParts.View().Digest() != before) {
-			t.Fatalf("refused whole (%v), in parts %v", want.Err(), got.Err())
+			t.Fatalf("single change was refused (%v), staged load returned %v", want.Err(), got.Err())
 		}
-		both(anyFacts(t)) // the union is one to go on from
-		if !sameRoutes(inParts, whole) {
-			t.Fatalf("after more facts, in parts:\n%s\nwhole:\n%s", inParts.text(), whole.text())
+		both(anyFacts(t)) // the union must also be correct after later changes
+		if !sameRoutes(inParts, single) {
+			t.Fatalf("after more facts, in parts:\n%s\nsingle change:\n%s", inParts.text(), single.text())
 		}
 	})
 }
 
-// sameRoutes compares what messages go by, with its digest, and what was
-// loaded.
+// sameRoutes reports whether two nodes have the same effective and loaded routes.
 func sameRoutes(a, b *node) bool {
 	x, y := a.View().Routes, b.View().Routes
 	return a.text() == b.text() && x.State().Digest() == y.State().Digest() && x.Loaded.Digest() == y.Loaded.Digest()
 }
 
-// Who reads while a load is on its way has the routes as they were, and a
-// View kept from before it for good.
-func TestReadersSeeALoadWholeOrNotAtAll(t *testing.T) {
+// Readers see the old routes until the load is committed, and a View from before the load never changes.
+func TestReadersNeverSeePartialLoad(t *testing.T) {
 	n := appNode()
 	n.op(facts(derive.Change{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"gnb_001_001_00000007"}}))
 	n.op(fsm.ChangeRoutes{Blocks: blocks(twoRoutes)})
 	kept, before := n.View(), n.text()
-	parts := fsm.RouteParts(warnless(manyRoutes(9000, 25_000)))
+	parts := fsm.RouteParts(trimmedBlocks(manyRoutes(9000, 25_000)))
 	over, mixed := make(chan struct{}), make(chan string, 1)
 	go func() {
 		defer close(mixed)
@@ -104,16 +102,15 @@ func TestReadersSeeALoadWholeOrNotAtAll(t *testing.T) {
 	}
 }
 
-// A part that can't be carried out is found out of turn, and refuses all that
-// comes after it.
-func TestBadPartRefusesTheRest(t *testing.T) {
-	n := routeNode()
+// An invalid part is detected in the background, so it is the later parts and the commit that are refused.
+func TestInvalidPartFailsRestOfLoad(t *testing.T) {
+	n := nodeAt(3)
 	good := []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{{Verb: routing.Assign, Owner: "e1:1", MEIDs: []string{"g1"}}}}}
 	bad := []fsm.RouteBlock{{Kind: routing.TableDelta, Records: []fsm.RouteRecord{{Verb: 9}}}}
 	n.stage(1, [][]fsm.RouteBlock{good, bad})
 	n = restored(t, snapshotOf(t, n.State))
 	if r, err := n.View().Try(fsm.StageRoutes{Load: 1, Part: 2, Blocks: good}); err != nil || r.Err() != nil {
-		t.Errorf("a trial waits for a part: %v, %v", r.Err(), err)
+		t.Errorf("Try = %v, %v, want no error because it must not wait for earlier parts", r.Err(), err)
 	}
 	for _, op := range []fsm.Op{fsm.StageRoutes{Load: 1, Part: 2, Blocks: good}, fsm.CommitRoutes{Load: 1, Parts: 2}} {
 		if r := n.op(op); !errors.Is(r.Err(), fsm.ErrRoutes) {

@@ -2,23 +2,21 @@ package fsm
 
 import "floe/routing"
 
-// loadEdit is the routes that a load is making, part by part, beside the
-// goroutine that applies the log: while one part is worked in, what comes
-// after it is read and applied. It is the one thing in a View that changes:
-// only Apply touches it, in the order of the log, so that no part is carried
-// out twice. A snapshot holds the parts, and the edit is made anew from them.
+// loadEdit builds the routes of a load in the background, one part at a time, while Raft's goroutine goes on to decode
+// and apply later entries. It is the only mutable object in a View. Only Apply uses it, in log order, so no part is
+// processed twice. A snapshot stores the parts, from which the edit is rebuilt.
 type loadEdit struct {
-	half  *routing.Edit
-	union *routing.UnionEdit
-	room  []routing.Record // for those of one part at a time
+	loaded *routing.Edit
+	union  *routing.UnionEdit
+	buf    []routing.Record // scratch space for the records of one part
 
-	busy   chan struct{} // closed when the work under way is done; nil: there was none yet
-	err    error         // why the load can't be committed
-	caught any           // what the work panicked with
+	busy       chan struct{} // closed when the latest background task is done; nil before the first
+	err        error         // why the load cannot be committed
+	panicValue any           // recovered from the background task, if it panicked
 }
 
-// do begins some work once that before it is done. One piece at a time keeps
-// a node that is slower than its leader from gathering parts.
+// do waits for the previous task and then starts work in the background. Running one task at a time keeps parts from
+// piling up on a node that is slower than the leader.
 func (e *loadEdit) do(work func() error) {
 	if e.wait() != nil {
 		return
@@ -27,29 +25,29 @@ func (e *loadEdit) do(work func() error) {
 	e.busy = busy
 	go func() {
 		defer close(busy)
-		defer func() { e.caught = recover() }()
+		defer func() { e.panicValue = recover() }()
 		e.err = work()
 	}()
 }
 
-// wait returns once the work under way is done, with what went wrong. A panic
-// of the work goes on here, where the entry that comes next is given up for it.
+// wait blocks until the background task is done and returns its error. If the task panicked, wait panics too, which
+// halts the state at the entry that is being applied.
 func (e *loadEdit) wait() error {
 	if e.busy != nil {
 		<-e.busy
 	}
-	if e.caught != nil {
-		panic(e.caught)
+	if e.panicValue != nil {
+		panic(e.panicValue)
 	}
 	return e.err
 }
 
-// part carries out a part, after those before it.
+// part starts applying the blocks of a part, after all earlier parts.
 func (e *loadEdit) part(blocks []RouteBlock, derived routing.State) {
 	e.do(func() error {
 		var u routing.Update
-		u, e.room = routeUpdate(blocks, e.room)
-		if err := e.half.Do(u); err != nil {
+		u, e.buf = routeUpdate(blocks, e.buf)
+		if err := e.loaded.Do(u); err != nil {
 			return err
 		}
 		e.union.Follow(derived)
@@ -58,11 +56,11 @@ func (e *loadEdit) part(blocks []RouteBlock, derived routing.State) {
 	})
 }
 
-// commit ends the edit, all of whose work is done, and returns loaded routes,
-// union and changes.
+// commit finishes the edit and returns the new loaded routes, their union with the derived routes, and the changes. The
+// background task must be done.
 func (e *loadEdit) commit(r Routes) (next, union routing.State, changes routing.Changes) {
 	e.union.Follow(r.derived())
-	next, changes = e.half.Commit()
+	next, changes = e.loaded.Commit()
 	union, ok := e.union.Commit(next)
 	if !ok {
 		union = r.union.Merge(next, r.derived(), changes)

@@ -8,7 +8,7 @@ import (
 	"floe/topics"
 )
 
-// messagesNode is a node with links to messages.
+// messagesNode returns a node with links to RMR messages.
 func messagesNode() *node {
 	n := graphNode()
 	n.op(fsm.RaiseVersion{Version: 3})
@@ -22,9 +22,8 @@ func linkTo(m topics.Messages) fsm.Link {
 	return fsm.Link{From: "a", Remote: &to, Cost: -2}
 }
 
-// A program of an older cluster version would take such a link for one to an
-// IceStorm, so there is none before all know it.
-func TestLinksToMessagesWaitForTheClusterVersion(t *testing.T) {
+// An older binary would mistake such a link for a link to an IceStorm topic.
+func TestLinkToMessagesRequiresVersion3(t *testing.T) {
 	n := graphNode()
 	n.op(fsm.RaiseVersion{Version: 2})
 	link := linkTo(topics.Messages{MType: 7, SubID: -1})

@@ -2,47 +2,45 @@ package fsm
 
 import "floe/topics"
 
-// Op is one change of the state, as the body of a [Command]. The op types of
-// this package are the only ones.
+// Op is one change to the state, and the body of a [Command]. Only this package implements it.
 type Op interface {
-	// Kind returns the number the op travels under.
+	// Kind returns the number that identifies the op's type in the encoding.
 	Kind() Kind
-	// apply changes the draft or refuses and leaves it as it was.
+	// apply changes the draft, or returns a refusal. The caller discards the draft after a refusal.
 	apply(*draft) (Result, error)
 }
 
-// Init names the cluster. It is the first command of a new cluster's log and
-// is refused ever after.
+// Init sets the cluster's identity. It is the first command in a new cluster's log, and any later Init is refused.
 type Init struct {
 	// ClusterID is a UUID.
 	ClusterID string `codec:"id"`
 	// Instance is the category of the cluster's Ice identities.
 	Instance string `codec:"ice"`
-	// Version is the cluster version to begin with.
+	// Version is the initial cluster version.
 	Version uint32 `codec:"v"`
 	// ExpectedVoters is the number of voters that completes the bootstrap. It
 	// needs a Version of at least [Version4].
 	ExpectedVoters int `codec:"ev,omitempty"`
 }
 
-// Barrier changes nothing. A leader proposes it so that the commit of what
-// came before it reaches every disk.
+// Barrier changes nothing. A leader proposes it so that every node persists the fact that earlier entries are
+// committed.
 type Barrier struct{}
 
-// CreateTopic makes a topic; the result's Topic is its id.
+// CreateTopic creates a topic. The result's Topic is its id.
 type CreateTopic struct {
 	Name string `codec:"n"`
 }
 
-// DestroyTopic removes a topic with its links and subscriptions. One that a
-// route names is refused unless forced; the route stays.
+// DestroyTopic removes a topic with its links and subscriptions. If a route leads to the topic, the op is refused
+// unless Force is set. The route is never removed.
 type DestroyTopic struct {
 	Name  string `codec:"n"`
 	Force bool   `codec:"f,omitempty"`
 }
 
-// Link makes a link from a topic to another one of the graph (To) or to a
-// target outside of it (Remote). With Replace a link that exists gets the new cost.
+// Link links a topic to another local topic (To) or to a remote target (Remote). If Replace is set, an existing link
+// gets the new cost.
 type Link struct {
 	From    string         `codec:"f"`
 	To      string         `codec:"t,omitempty"`
@@ -51,7 +49,7 @@ type Link struct {
 	Replace bool           `codec:"x,omitempty"`
 }
 
-// Unlink removes the link of a topic to the target of that identity.
+// Unlink removes the link from a topic to the target with the given identity.
 type Unlink struct {
 	From   string          `codec:"f"`
 	Target topics.Identity `codec:"t"`
@@ -63,21 +61,19 @@ type Subscribe struct {
 	Subscription topics.Subscription `codec:"s"`
 }
 
-// Unsubscribe removes a subscription. Removing one that is not there is no
-// error; the result's Count says how many were removed.
+// Unsubscribe removes a subscription. It is not an error if there is none; the result's Count is the number removed.
 type Unsubscribe struct {
 	Topic    string          `codec:"t"`
 	Identity topics.Identity `codec:"i"`
 }
 
-// Reap removes subscriptions and links found dead. Each verdict names the
-// incarnation it is about and is void for any other.
+// Reap removes subscriptions and links whose targets were detected as dead. A verdict is ignored if the subscription or
+// link has been recreated since, and so has a different serial.
 type Reap struct {
 	Verdicts []Verdict `codec:"v"`
 }
 
-// Verdict says that one incarnation of a subscription or of a link outside
-// the graph is dead, and why, for the log.
+// Verdict declares one subscription or remote link dead. Reason is used for logging.
 type Verdict struct {
 	Topic    topics.ID       `codec:"t"`
 	Identity topics.Identity `codec:"i"`
@@ -85,14 +81,13 @@ type Verdict struct {
 	Reason   string          `codec:"r,omitempty"`
 }
 
-// Batch applies its ops in order, all or none, at one index. The result
-// carries one result for each op.
+// Batch applies its ops in order and atomically, at one index. The result has one part for each op.
 type Batch struct {
 	Ops []Op
 }
 
-// SetMember records a node: its addresses and what its program can do. A
-// Member whose incarnation is older than the recorded one is refused.
+// SetMember records a node's addresses and the version that it supports. It is refused if the member's incarnation is
+// older than the recorded one.
 type SetMember struct {
 	Member Member `codec:"m"`
 }
@@ -102,13 +97,13 @@ type DropMember struct {
 	ID string `codec:"id"`
 }
 
-// SetCluster records another floe cluster under a name of ours. A name that
-// stands for another cluster id is refused.
+// SetCluster records a remote floe cluster under a local name. It is refused if the name already refers to a different
+// cluster id.
 type SetCluster struct {
 	Cluster Peer `codec:"c"`
 }
 
-// DropCluster forgets another floe cluster. It is refused while a link leads there.
+// DropCluster removes a remote floe cluster. It is refused while a link leads to that cluster.
 type DropCluster struct {
 	Name string `codec:"n"`
 }
@@ -118,41 +113,37 @@ type RaiseVersion struct {
 	Version uint32 `codec:"v"`
 }
 
-// ChangeRoutes changes route table and MEID map, whole or not at all. A block
-// that is a whole table replaces the loaded one. The result's Version is that
-// of the routes after it, and its Count says how many keys and MEIDs changed;
-// one that changes nothing leaves the version.
+// ChangeRoutes atomically changes the route table and the MEID map. A full-table block replaces the loaded table. The
+// result's Version is the new version of the routes, and its Count is the number of keys and MEIDs that changed. If
+// nothing changes, the version stays the same.
 type ChangeRoutes struct {
 	Blocks []RouteBlock `codec:"b"`
 	If     Condition    `codec:"if"`
 }
 
-// StageRoutes is one part of a change that is too large for one log entry;
-// see [RouteParts]. Nobody sees it before [CommitRoutes]. A load that is not
-// committed is dropped after a number of further log entries, and refused
-// once the routes changed.
+// StageRoutes stages one part of a load, which is a change too large for one log entry; see [RouteParts]. The load is
+// invisible until [CommitRoutes]. An uncommitted load is dropped after a fixed number of log entries, or when the
+// routes change.
 type StageRoutes struct {
-	// Load tells loads apart. It is drawn at random.
+	// Load is a random id that all parts of one load share.
 	Load uint64 `codec:"l"`
-	// Part counts from 0, which begins the load.
+	// Part is the zero-based number of the part. Part 0 starts the load.
 	Part   int          `codec:"n,omitempty"`
 	Blocks []RouteBlock `codec:"b"`
-	// MEIDs is how many MEIDs the whole load names, said in its first part so
-	// that there is room for them; 0 if unknown. It changes no outcome, and
-	// programs that do not know it pass over it.
+	// MEIDs is the total number of MEIDs in the load, or 0 if unknown. It is a preallocation hint in part 0 and does
+	// not affect the result. Older binaries ignore it.
 	MEIDs int `codec:"m,omitempty"`
 }
 
-// CommitRoutes makes a load of that many parts the routes, all at once. The
-// result is like that of [ChangeRoutes]; an MEID that changed twice counts
-// twice.
+// CommitRoutes atomically applies a staged load of Parts parts. The result is the same as for [ChangeRoutes], except
+// that an MEID that changed twice counts twice.
 type CommitRoutes struct {
 	Load  uint64    `codec:"l"`
 	Parts int       `codec:"n"`
 	If    Condition `codec:"if"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (Init) Kind() Kind         { return KindInit }
 func (Barrier) Kind() Kind      { return KindBarrier }
 func (CreateTopic) Kind() Kind  { return KindCreateTopic }

@@ -9,7 +9,7 @@ import (
 
 const kindPanics = KindBarrier
 
-// panics changes the draft and panics then.
+// panics is an op that corrupts the draft and then panics.
 type panics struct{}
 
 func (panics) Kind() Kind { return kindPanics }
@@ -18,7 +18,7 @@ func (panics) apply(d *draft) (Result, error) {
 	panic("a mistake in the program")
 }
 
-// withPanics has commands of that kind read.
+// withPanics makes commands of kind kindPanics decode as panics for the duration of the test.
 func withPanics(t *testing.T) {
 	before := commands[kindPanics]
 	commands[kindPanics].decode = read[panics]
@@ -34,19 +34,18 @@ func logged(t *testing.T, index uint64, op Op) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: data}
 }
 
-// A panic in Apply, alone or in a batch, stops applying on this node: the halt
-// names index and cause, what came before stays, and nothing after is applied.
-func TestPanicStopsApplying(t *testing.T) {
+// The Halt has the index and the cause. Earlier entries stay applied, and no later entry is applied.
+func TestPanicInApplyHaltsState(t *testing.T) {
 	withPanics(t)
 	for name, op := range map[string]Op{"alone": panics{}, "in a batch": Batch{Ops: []Op{CreateTopic{Name: "b"}, panics{}}}} {
-		var told []*Halt
-		s := New(Config{OnHalt: func(h *Halt) { told = append(told, h) }})
+		var halts []*Halt
+		s := New(Config{OnHalt: func(h *Halt) { halts = append(halts, h) }})
 		answers := s.ApplyBatch([]*raft.Log{
 			logged(t, 1, Init{ClusterID: "c", Instance: "i", Version: ProgramVersion}), logged(t, 2, CreateTopic{Name: "a"}),
 			logged(t, 3, op), logged(t, 4, CreateTopic{Name: "later"}),
 		})
 		if r, ok := answers[1].(Result); !ok || r.Index != 2 {
-			t.Errorf("%s: before it: %v", name, answers[1])
+			t.Errorf("%s: response before the panic = %v, want a result at index 2", name, answers[1])
 		}
 		for i, answer := range append(answers[2:], s.Apply(logged(t, 5, CreateTopic{Name: "much later"}))) {
 			h, ok := answer.(*Halt)
@@ -56,23 +55,22 @@ func TestPanicStopsApplying(t *testing.T) {
 		}
 		v := s.View()
 		if v.Index != 2 || v.ClusterID != "c" || v.Graph == nil || v.Graph.Len() != 1 || v.Graph.Topic("a") == nil {
-			t.Errorf("%s: the view at %d is not that of before", name, v.Index)
+			t.Errorf("%s: the view at index %d differs from the view before the panic", name, v.Index)
 		}
-		if s.Halted() == nil || len(told) != 1 || told[0] != s.Halted() {
-			t.Errorf("%s: halted %v, told %v", name, s.Halted(), told)
+		if s.Halted() == nil || len(halts) != 1 || halts[0] != s.Halted() {
+			t.Errorf("%s: Halted() = %v, OnHalt calls = %v, want one matching call", name, s.Halted(), halts)
 		}
 	}
 }
 
-// Trying a command that panics is an error, and changes nothing.
-func TestPanicIsTriedWithoutHarm(t *testing.T) {
+func TestPanicInTryReturnsErrorAndChangesNothing(t *testing.T) {
 	s := New(Config{})
 	s.Apply(logged(t, 1, Init{ClusterID: "c", Instance: "i", Version: ProgramVersion}))
 	v := s.View()
 	if _, err := v.Try(panics{}); err == nil || !strings.Contains(err.Error(), "panic: a mistake in the program") {
-		t.Errorf("got %v", err)
+		t.Errorf("unexpected error = %v", err)
 	}
 	if v.ClusterID != "c" || v.Graph == nil || s.View() != v || s.Halted() != nil {
-		t.Error("something changed")
+		t.Error("Try changed the state")
 	}
 }

@@ -6,14 +6,13 @@ import (
 	"floe/routing"
 )
 
-// touched is what an op may have changed, as far as it goes by keys and
-// MEIDs; see draft.
+// touched lists the route keys and MEIDs that an op may have changed, in the loaded and in the derived routes.
 type touched struct {
 	loaded, derived routing.Changes
 }
 
 func (*touched) touch(to *routing.Changes, c routing.Changes) {
-	if to.Empty() { // mostly there is one, which may be large
+	if to.Empty() { // usually there is only one change, which may be too large to copy
 		*to = c
 		return
 	}
@@ -21,14 +20,13 @@ func (*touched) touch(to *routing.Changes, c routing.Changes) {
 	to.MEIDs = slices.Concat(to.MEIDs, c.MEIDs)
 }
 
-// recorded returns the view with a command that was applied to before noted
-// in its history.
-func (v View) recorded(before *View, c Command, index uint64, t touched) View {
+// withHistory returns v with the command added to its history. before is the view to which the command was applied.
+func (v View) withHistory(before *View, c Command, index uint64, t touched) View {
 	if v.Version < Version3 {
 		return v
 	}
 	if before.Version < Version3 || c.Op.Kind() == KindCommitRestore {
-		v.History = History{floor: index - 1} // nothing is known of what was before
+		v.History = History{floor: index - 1} // earlier changes are unknown
 	}
 	op := withoutToken(c.Op)
 	if spec := op.Kind().spec(); spec.origin != OriginClient && !spec.history {
@@ -36,11 +34,11 @@ func (v View) recorded(before *View, c Command, index uint64, t touched) View {
 	}
 	change := ChangeOf(op)
 	change.Index, change.Time, change.From = index, c.Time, c.From
-	e := effect{change: change, before: before, after: &v, room: maxChange}
+	e := effect{change: change, before: before, after: &v, budget: maxChange}
 	e.graph(op)
 	e.routes(before.Routes.Loaded, v.Routes.Loaded, t.loaded, false)
 	e.routes(before.Routes.derived(), v.Routes.derived(), t.derived, true)
-	if !e.idle(op) {
+	if !e.isNoOp(op) {
 		v.History = v.History.with(change)
 	}
 	return v
@@ -50,15 +48,15 @@ func (v View) recorded(before *View, c Command, index uint64, t touched) View {
 // the state: its kind and subject, but none of its effects.
 func ChangeOf(op Op) *Change {
 	spec := op.Kind().spec()
-	c := &Change{Kind: op.Kind(), ByNode: spec.origin != OriginClient, Was: revertedTo(op), Cut: op.Kind() == KindCommitRestore}
+	c := &Change{Kind: op.Kind(), ByNode: spec.origin != OriginClient, Was: revertedTo(op)}
+	c.Cut = op.Kind() == KindCommitRestore
 	if spec.subject != nil {
 		c.Name = spec.subject(op)
 	}
 	return c
 }
 
-// withoutToken returns what a token was spent on in the same step; other ops are
-// what they are.
+// withoutToken unwraps a batch that spends a join token and returns its other op. Any other op is returned unchanged.
 func withoutToken(op Op) Op {
 	if b, ok := op.(Batch); ok && len(b.Ops) == 2 && b.Ops[0].Kind() == KindSpendToken {
 		return b.Ops[1]
@@ -66,8 +64,8 @@ func withoutToken(op Op) Op {
 	return op
 }
 
-// regrouped returns the view with other servers, and that noted.
-func (v View) regrouped(now []Server, index uint64) View {
+// withServers returns v with a new Raft configuration, and adds the change to its history.
+func (v View) withServers(now []Server, index uint64) View {
 	change := &Change{Index: index, ByNode: true, Servers: serverChanges(v.Servers, now)}
 	v.Servers, v.Index = now, index
 	if v.Voters() >= v.ExpectedVoters {

@@ -1,20 +1,19 @@
 package fsm
 
-// remembered is how many requests the state remembers.
-const remembered = 8192
+// maxRequests is the number of results that a requestLog keeps.
+const maxRequests = 8192
 
-// requestLog remembers the results of the latest requests, so that a
-// repeated one takes effect once. It forgets by count and never by time, so
-// that all nodes forget alike.
+// requestLog keeps the results of the latest requests, so that a repeated request takes effect only once. It evicts by
+// count rather than by time, so that all nodes evict the same requests.
 type requestLog struct {
 	results map[RequestID]Result
-	order   []RequestID // a ring of the ids in the order they came
-	next    int         // where the ring goes on
-	floor   uint64      // highest index of what was forgotten
+	order   []RequestID // ring buffer of ids, in order of arrival
+	next    int         // position in order of the next id to evict
+	floor   uint64      // highest Raft index of any evicted request
 }
 
-// past is one remembered request, as a snapshot holds it.
-type past struct {
+// savedRequest is a request id and its result, as stored in a snapshot.
+type savedRequest struct {
 	Request []byte `codec:"q"`
 	Result  Result `codec:"r"`
 }
@@ -23,9 +22,8 @@ func newRequestLog() *requestLog {
 	return &requestLog{results: make(map[RequestID]Result)}
 }
 
-// answer returns the first result of a command that comes again. known is
-// false where the command is to be applied.
-func (l *requestLog) answer(c Command) (result Result, known bool) {
+// lookup returns the original result of a repeated command. If known is false, the command must be applied.
+func (l *requestLog) lookup(c Command) (result Result, known bool) {
 	if c.Request == (RequestID{}) {
 		return Result{}, false
 	}
@@ -43,7 +41,7 @@ func (l *requestLog) remember(id RequestID, r Result) {
 		return
 	}
 	l.results[id] = r
-	if len(l.order) < remembered {
+	if len(l.order) < maxRequests {
 		l.order = append(l.order, id)
 		return
 	}
@@ -51,15 +49,15 @@ func (l *requestLog) remember(id RequestID, r Result) {
 	l.floor = max(l.floor, l.results[old].Index)
 	delete(l.results, old)
 	l.order[l.next] = id
-	l.next = (l.next + 1) % remembered
+	l.next = (l.next + 1) % maxRequests
 }
 
-// list returns what is remembered, oldest first.
-func (l *requestLog) list() []past {
-	out := make([]past, 0, len(l.order))
+// list returns the remembered requests, oldest first.
+func (l *requestLog) list() []savedRequest {
+	out := make([]savedRequest, 0, len(l.order))
 	for i := range l.order {
 		id := l.order[(l.next+i)%len(l.order)]
-		out = append(out, past{Request: id[:], Result: l.results[id]})
+		out = append(out, savedRequest{Request: id[:], Result: l.results[id]})
 	}
 	return out
 }

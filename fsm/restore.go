@@ -9,52 +9,49 @@ import (
 	"floe/topics"
 )
 
-// MaxBackup is the largest backup a cluster takes, in bytes: its nodes hold
-// it in memory until it is whole.
+// MaxBackup is the maximum size of a backup in bytes. Every node keeps the backup in memory until it is complete.
 const MaxBackup = 512 << 20
 
-// Kinds of refusal of a restore.
+// Reasons for refusing a restore.
 const (
-	// ErrNotEmpty: a restore would replace what users made.
+	// ErrNotEmpty means that the restore would overwrite user data.
 	ErrNotEmpty topics.Kind = "the cluster is not empty"
-	// ErrBackup: the bytes are no backup, or none that this cluster can take.
+	// ErrBackup means that the data is not a backup, or that this cluster cannot restore it.
 	ErrBackup topics.Kind = "not a backup this cluster can take"
 )
 
-// StageRestore is one part of a backup that is being restored. Nobody sees
-// it before [CommitRestore]. Part 0 drops a restore that another began; one
-// that is not committed is dropped after a number of further log entries.
+// StageRestore stages one part of a backup. The data is invisible until [CommitRestore]. Part 0 discards any other
+// restore in progress. An uncommitted restore expires after a fixed number of log entries.
 type StageRestore struct {
-	// Restore tells restores apart. It is drawn at random.
+	// Restore is a random id that all parts of one restore share.
 	Restore uint64 `codec:"l"`
-	// Part counts from 0, which begins the restore.
+	// Part is the zero-based number of the part. Part 0 starts the restore.
 	Part int    `codec:"n,omitempty"`
 	Data []byte `codec:"d"`
 }
 
-// CommitRestore makes a backup of that many parts the state, all at once. The
-// cluster keeps its id, its version, its members and the requests it
-// remembers. It is refused once a user changed anything. The result's Count
-// says how many topics there are.
+// CommitRestore atomically replaces the state with a staged backup of Parts parts. The cluster keeps its id, version,
+// members and remembered requests. The op is refused if a user has changed anything. The result's Count is the number
+// of topics.
 type CommitRestore struct {
 	Restore uint64 `codec:"l"`
 	Parts   int    `codec:"n"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (StageRestore) Kind() Kind { return KindStageRestore }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (CommitRestore) Kind() Kind { return KindCommitRestore }
 
-// staged is a restore under way.
-type staged struct {
+// stagedRestore is an uncommitted restore.
+type stagedRestore struct {
 	ID    uint64   `codec:"id"`
 	Last  uint64   `codec:"x"` // index of its last part
 	Parts [][]byte `codec:"p"`
 }
 
-func (s *staged) size() int {
+func (s *stagedRestore) size() int {
 	n := 0
 	for _, p := range s.Parts {
 		n += len(p)
@@ -62,16 +59,16 @@ func (s *staged) size() int {
 	return n
 }
 
-// kept returns a restore under way that is still waited for at an index.
-func (s *staged) kept(at uint64) *staged {
-	if s != nil && s.Last+loadLife < at {
+// unexpired returns s, or nil if s has expired at index at.
+func (s *stagedRestore) unexpired(at uint64) *stagedRestore {
+	if s != nil && s.Last+loadTTL < at {
 		return nil
 	}
 	return s
 }
 
-// has returns a refusal unless so many parts of a restore are there.
-func (s *staged) has(id uint64, parts int) error {
+// checkParts returns a refusal unless s has this id and exactly this many parts.
+func (s *stagedRestore) checkParts(id uint64, parts int) error {
 	switch {
 	case s == nil || s.ID != id:
 		return &Refusal{Kind: ErrNoLoad, Detail: "the restore was dropped, as another began or it took too long"}
@@ -81,13 +78,13 @@ func (s *staged) has(id uint64, parts int) error {
 	return nil
 }
 
-// Restorable returns a refusal where a backup can't be restored into the
-// cluster of v: somebody has something to lose, or it can't hold it.
+// Restorable returns a refusal if backup cannot be restored into v's cluster, because that would overwrite user data or
+// because the backup is incompatible with the cluster.
 func (v *View) Restorable(backup *View) error {
 	if err := v.restorable(); err != nil {
 		return err
 	}
-	return backup.fits(v)
+	return backup.checkCompatible(v)
 }
 
 func (v *View) restorable() error {
@@ -102,16 +99,16 @@ func (o StageRestore) apply(d *draft) (Result, error) {
 		return Result{}, err
 	}
 	if o.Part == 0 {
-		d.restore = &staged{ID: o.Restore}
+		d.restore = &stagedRestore{ID: o.Restore}
 	}
 	s := d.restore
-	if err := s.has(o.Restore, o.Part); err != nil {
+	if err := s.checkParts(o.Restore, o.Part); err != nil {
 		return Result{}, err
 	}
 	if s.size()+len(o.Data) > MaxBackup {
 		return Result{}, &Refusal{Kind: ErrBackup, Detail: fmt.Sprintf("it has over %d bytes", MaxBackup)}
 	}
-	d.restore = &staged{ID: s.ID, Last: d.at, Parts: append(slices.Clip(s.Parts), o.Data)}
+	d.restore = &stagedRestore{ID: s.ID, Last: d.at, Parts: append(slices.Clip(s.Parts), o.Data)}
 	return Result{}, nil
 }
 
@@ -119,7 +116,8 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 	if err := d.restorable(); err != nil {
 		return Result{}, err
 	}
-	if err := d.restore.has(o.Restore, o.Parts); err != nil || d.trial { // it was read before it was staged
+	// A dry run need not decode the backup, because the proposer did so before staging it.
+	if err := d.restore.checkParts(o.Restore, o.Parts); err != nil || d.dryRun {
 		return Result{}, err
 	}
 	parts := make([]io.Reader, len(d.restore.Parts))
@@ -128,13 +126,13 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 	}
 	backup, err := ReadBackup(io.MultiReader(parts...))
 	if err == nil {
-		err = backup.fits(&d.View)
+		err = backup.checkCompatible(&d.View)
 	}
 	if err != nil {
 		return Result{}, err
 	}
 	index := d.at - d.Shift
-	d.View = backup.into(&d.View, d.at)
+	d.View = backup.restoreInto(&d.View, d.at)
 	d.at = index + d.Shift
 	if err := d.upgradeFacts(); err != nil {
 		return Result{}, err
@@ -142,8 +140,8 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 	return Result{Count: d.Graph.Len(), Version: d.TableVersion()}, nil
 }
 
-// fits returns a refusal where a cluster can't take what a backup holds.
-func (v *View) fits(cluster *View) error {
+// checkCompatible returns a refusal if the backup v cannot be restored into cluster.
+func (v *View) checkCompatible(cluster *View) error {
 	if v.Version > cluster.Version {
 		return &Refusal{Kind: ErrVersion, Detail: fmt.Sprintf("the backup is of cluster version %d, this cluster is at %d; run a newer program on all its nodes", v.Version, cluster.Version)}
 	}
@@ -155,14 +153,14 @@ func (v *View) fits(cluster *View) error {
 	return nil
 }
 
-// into returns what a backup makes of a cluster at a point of its logical
-// time, which then goes on above all that the backup notes.
-func (v *View) into(cluster *View, at uint64) View {
+// restoreInto returns the state of cluster after restoring the backup v at logical index at. It raises Shift so that
+// logical indexes continue above those in the backup.
+func (v *View) restoreInto(cluster *View, at uint64) View {
 	next := *v
 	next.Index, next.ClusterID, next.Version = cluster.Index, cluster.ClusterID, cluster.Version
 	next.Members, next.Servers, next.UserChanges = cluster.Members, cluster.Servers, cluster.UserChanges
 	next.Tokens, next.History, next.ExpectedVoters = cluster.Tokens, cluster.History, cluster.ExpectedVoters
-	for _, a := range cluster.Apps { // they are here, and would not ask again
+	for _, a := range cluster.Apps { // these apps are running and will not register again
 		next.Apps = put(next.Apps, a, func(a App) string { return a.Name })
 	}
 	next.Shift = cluster.Shift
@@ -172,18 +170,18 @@ func (v *View) into(cluster *View, at uint64) View {
 	return next
 }
 
-// WriteBackup writes the content of the view as a snapshot without members,
-// remembered requests and what is under way.
+// WriteBackup writes the view as a snapshot without members, tokens, history, remembered requests, or uncommitted loads
+// and restores.
 func (v *View) WriteBackup(to io.Writer) error {
 	content := *v
 	content.Members, content.Servers, content.restore = nil, nil, nil
-	content.Tokens, content.History = nil, History{} // rights and past are those of a cluster, and no content
+	content.Tokens, content.History = nil, History{} // these belong to the cluster, not to its data
 	content.Routes.loads = nil
 	return (&snapshot{view: &content}).write(to)
 }
 
-// ReadBackup reads what [View.WriteBackup] wrote, or any snapshot, to its
-// end. The error is a *[Refusal] of kind [ErrBackup].
+// ReadBackup reads a backup written by [View.WriteBackup], or any snapshot, until EOF. The error is a *[Refusal] of
+// kind [ErrBackup].
 func ReadBackup(from io.Reader) (*View, error) {
 	v, _, err := readSnapshot(from)
 	if err != nil {
@@ -193,9 +191,8 @@ func ReadBackup(from io.Reader) (*View, error) {
 	return v, nil
 }
 
-// Reformed holds the state still as it is to be after a recovery: with these
-// nodes, and only these, of which one votes. Members, sorted by id, replace the
-// records of all nodes.
+// Reformed returns a snapshot of the state for recovery from a lost quorum. members, which must be sorted by id,
+// replace all member records and the Raft configuration, and only voter has a vote.
 func (s *State) Reformed(members []Member, voter string) (*Reformed, error) {
 	if h := s.Halted(); h != nil {
 		return nil, h
@@ -208,5 +205,5 @@ func (s *State) Reformed(members []Member, voter string) (*Reformed, error) {
 	return &Reformed{snapshot{view: &view, requests: s.requests.list(), floor: s.requests.floor}}, nil
 }
 
-// Reformed is a state held still; see [State.Reformed].
+// Reformed is the snapshot that [State.Reformed] returns.
 type Reformed struct{ snapshot }

@@ -12,7 +12,7 @@ import (
 	"floe/topics"
 )
 
-// emptyCluster is a node of a cluster in which nobody changed anything.
+// emptyCluster returns a node of a cluster without user changes.
 func emptyCluster(id string) *node {
 	n := emptyNode()
 	n.op(fsm.Init{ClusterID: id, Instance: "IceStorm", Version: 3})
@@ -28,7 +28,7 @@ func backupOf(t interface{ Fatal(...any) }, v *fsm.View) []byte {
 	return b.Bytes()
 }
 
-// stage hands a node all parts of a backup, of at most size bytes each.
+// stage stages a backup in parts of at most size bytes.
 func stage(n *node, id uint64, backup []byte, size int) (parts int, refused *fsm.Refusal) {
 	for len(backup) > 0 {
 		part := backup[:min(size, len(backup))]
@@ -41,7 +41,7 @@ func stage(n *node, id uint64, backup []byte, size int) (parts int, refused *fsm
 	return parts, nil
 }
 
-// restoringNode is a node amid a restore.
+// restoringNode returns a node with an uncommitted restore.
 func restoringNode() *node {
 	n := emptyCluster("c1")
 	var b bytes.Buffer
@@ -59,9 +59,9 @@ func TestRestoreGivesTheSameContent(t *testing.T) {
 		t.Fatalf("%d parts, %v", parts, refused)
 	}
 	if v := n.View(); v.Graph.Len() != 0 || v.UserChanges != 0 {
-		t.Error("a staged restore is seen")
+		t.Error("a staged restore is visible before its commit")
 	}
-	// A node that takes a snapshot in the middle goes on alike.
+	// A node that restores a snapshot before the commit must reach the same state.
 	other := restored(t, snapshotOf(t, n.State))
 	other.index = n.index
 	for _, x := range []*node{n, other} {
@@ -77,7 +77,7 @@ func TestRestoreGivesTheSameContent(t *testing.T) {
 			t.Errorf("members: %+v", v.Members)
 		}
 		if got, want := v.Graph.Serial(), from.View().Graph.Serial(); got != want {
-			t.Errorf("serial %d, want %d: ids would come twice", got, want)
+			t.Errorf("serial %d, want %d, or ids would be reused", got, want)
 		}
 	}
 	if !bytes.Equal(snapshotOf(t, n.State), snapshotOf(t, other.State)) {
@@ -85,8 +85,7 @@ func TestRestoreGivesTheSameContent(t *testing.T) {
 	}
 }
 
-// A restored cluster is younger than what it holds: what is noted next still
-// comes after it.
+// A new cluster's Raft index is lower than the indexes in the backup, but new versions must still be higher.
 func TestVersionsGrowAfterRestore(t *testing.T) {
 	from := appsNode()
 	for range 50 {
@@ -113,7 +112,7 @@ func TestVersionsGrowAfterRestore(t *testing.T) {
 	}
 }
 
-func TestRequestsOutliveRestore(t *testing.T) {
+func TestRestoreKeepsOwnRequestLog(t *testing.T) {
 	n := emptyCluster("c1")
 	parts, _ := stage(n, 9, backupOf(t, graphNode().View()), 1<<20)
 	c := fsm.Command{Request: fsm.RequestID{5}, Op: fsm.CommitRestore{Restore: 9, Parts: parts}}
@@ -122,13 +121,13 @@ func TestRequestsOutliveRestore(t *testing.T) {
 	if again := n.do(c); !again.Equal(first) || first.Refused != nil {
 		t.Errorf("repeated: %+v, first %+v", again, first)
 	}
-	old := fsm.Command{Request: fsm.RequestID{3, 9}, Op: fsm.CreateTopic{Name: "a"}} // of the old cluster's
+	old := fsm.Command{Request: fsm.RequestID{3, 9}, Op: fsm.CreateTopic{Name: "a"}} // an id from the old cluster
 	if r := n.do(old); !errors.Is(r.Err(), topics.ErrExists) {
-		t.Errorf("a request that the other cluster remembered: %+v", r)
+		t.Errorf("request id from the old cluster: result = %+v, want ErrExists", r)
 	}
 }
 
-func TestRestoreIsRefused(t *testing.T) {
+func TestRestoreRefusesInvalidBackupOrNonEmptyCluster(t *testing.T) {
 	good := backupOf(t, graphNode().View())
 	torn := good[:len(good)-7]
 	flipped := bytes.Clone(good)
@@ -190,14 +189,14 @@ func TestAbandonedRestoreIsDropped(t *testing.T) {
 	}
 }
 
-func TestOlderClusterTakesNoRestore(t *testing.T) {
+func TestRestoreRequiresVersion3(t *testing.T) {
 	n := newNode() // at version 1
 	if r := n.op(fsm.StageRestore{Restore: 1, Data: []byte("x")}); !errors.Is(r.Err(), fsm.ErrVersion) {
 		t.Errorf("staged: %+v", r)
 	}
 }
 
-func TestAppsThatAreHereStayAfterRestore(t *testing.T) {
+func TestRestoreKeepsRegisteredApps(t *testing.T) {
 	n := emptyCluster("c1")
 	n.op(fsm.RegisterApp{Name: "app2:4560", Control: []string{"new:1"}, Node: "n7"})
 	n.op(fsm.RegisterApp{Name: "app9:4560", Control: []string{"new:2"}, Node: "n7"})
@@ -207,11 +206,11 @@ func TestAppsThatAreHereStayAfterRestore(t *testing.T) {
 		t.Errorf("apps: %+v", n.View().Apps)
 	}
 	if a, _ := n.View().App("app2:4560"); a.Node != "n7" {
-		t.Errorf("an app that is here: %+v", a)
+		t.Errorf("app registered before the restore = %+v, want node n7", a)
 	}
 }
 
-func TestReformedHasTheNodesNamed(t *testing.T) {
+func TestReformedReplacesMembersAndKeepsData(t *testing.T) {
 	n := appsNode()
 	formed, err := n.Reformed([]fsm.Member{{ID: "n1", Incarnation: 99, Addresses: map[string][]string{"peer": {"h:1"}}}, {ID: "n2"}}, "n1")
 	if err != nil {
@@ -227,12 +226,12 @@ func TestReformedHasTheNodesNamed(t *testing.T) {
 		t.Errorf("members %+v, servers %+v", v.Members, v.Servers)
 	}
 	if v.Digest() != n.View().Digest() || v.ClusterID != n.View().ClusterID || v.Index != n.View().Index {
-		t.Error("the content is another")
+		t.Error("Reformed changed the digest, cluster id or index")
 	}
 }
 
-func TestReadBackupReadsAllOfIt(t *testing.T) {
+func TestReadBackupRejectsEmptyInput(t *testing.T) {
 	if _, err := fsm.ReadBackup(io.LimitReader(bytes.NewReader(nil), 0)); !errors.Is(err, fsm.ErrBackup) {
-		t.Errorf("nothing at all: %v", err)
+		t.Errorf("error = %v, want ErrBackup", err)
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// The largest backup is made of one piece that stands there many times, so that it costs no memory.
-func TestBackupIsBounded(t *testing.T) {
+// The staged parts all share one buffer, so that the test needs little memory.
+func TestStageRestoreIsRefusedBeyondMaxBackup(t *testing.T) {
 	piece := make([]byte, 4<<20)
-	s := staged{ID: 9}
+	s := stagedRestore{ID: 9}
 	for s.size()+len(piece) < MaxBackup {
 		s.Parts = append(s.Parts, piece)
 	}

@@ -8,30 +8,29 @@ import (
 	"floe/topics"
 )
 
-// Result is what a command came to. It is kept for a while under the
-// command's request id, so that a repeated command gives the first result.
+// Result is the outcome of a command. It is remembered for a while under the request id, so that a repeated command
+// returns the original result.
 type Result struct {
 	// Index is the Raft index the command was applied at.
 	Index uint64 `codec:"x,omitempty"`
-	// Topic is the id of the topic made or touched.
+	// Topic is the id of the topic that was created or changed.
 	Topic topics.ID `codec:"t,omitempty"`
-	// Serial is the incarnation of the link or subscription made.
+	// Serial identifies the new link, subscription or app registration.
 	Serial uint64 `codec:"s,omitempty"`
-	// Count says how many records were removed, or how many keys and MEIDs
-	// a change of the routes touched.
+	// Count is the number of records removed or, for a route change, the number of keys and MEIDs changed.
 	Count int `codec:"c,omitempty"`
-	// Version is the version of the routes after a change of them, Routes
-	// and MEIDs say how many entries and MEIDs there are then.
+	// Version is the version of the routes after a route change. Routes and MEIDs are the numbers of loaded entries and
+	// MEIDs at that version.
 	Version uint64 `codec:"v,omitempty"`
 	Routes  int    `codec:"nr,omitempty"`
 	MEIDs   int    `codec:"nm,omitempty"`
 	// Parts are the results of a batch.
 	Parts []Result `codec:"p,omitempty"`
-	// Refused says why the command changed nothing; nil where it did.
+	// Refused is the reason why the command was refused, or nil if it was applied.
 	Refused *Refusal `codec:"r,omitempty"`
 }
 
-// Err returns the refusal as an error, nil where there is none.
+// Err returns the refusal as an error, or nil if there is none.
 func (r Result) Err() error {
 	if r.Refused == nil {
 		return nil
@@ -39,51 +38,51 @@ func (r Result) Err() error {
 	return r.Refused
 }
 
-// Refusal is a domain error that travels between nodes: a refused command is
-// normal, changes nothing, and is the same on every node.
+// Refusal is a domain error that can be sent between nodes. A refused command is a normal event: it changes nothing,
+// and every node refuses it in the same way. Snapshots store refusals, so their texts must not be reworded.
 type Refusal struct {
 	// Kind is one of the topics.Kind values or of the kinds below.
 	Kind topics.Kind `codec:"k"`
 	// Name is the topic, node or identity the refusal is about.
 	Name string `codec:"n,omitempty"`
-	// Detail says more; may be empty.
+	// Detail is an optional explanation.
 	Detail string `codec:"d,omitempty"`
-	// Part is the place (from 1) of the refused op in a batch, 0 outside of one.
+	// Part is the one-based position of the refused op in a batch, or 0 outside a batch.
 	Part int `codec:"p,omitempty"`
 }
 
-// Kinds of refusal beyond those of package topics.
+// Kinds of refusal, in addition to those of package topics.
 const (
-	// ErrInitialised: the cluster has its name already.
+	// ErrInitialised means that [Init] was already applied.
 	ErrInitialised topics.Kind = "the cluster has its name already"
-	// ErrUnnamed: nobody's change comes before the cluster's [Init].
+	// ErrUnnamed means that the op would change user data before [Init] is applied.
 	ErrUnnamed topics.Kind = "the cluster is being founded, it has no name yet"
-	// ErrVersion: the op is newer than the cluster version, or the version would fall.
+	// ErrVersion means that the op needs a higher cluster version, or would lower it.
 	ErrVersion topics.Kind = "not possible at this cluster version"
-	// ErrStale: an older incarnation of a node spoke.
+	// ErrStale means that the op comes from an outdated incarnation of a node.
 	ErrStale topics.Kind = "a newer incarnation of this node is known"
-	// ErrCluster: the name stands for another cluster.
+	// ErrCluster means that the name already refers to a different cluster.
 	ErrCluster topics.Kind = "the name stands for another cluster"
-	// ErrNoCluster: no cluster of that name is known.
+	// ErrNoCluster means that no remote cluster has that name.
 	ErrNoCluster topics.Kind = "no such cluster"
-	// ErrInUse: links lead to that cluster, or routes to that topic.
+	// ErrInUse means that a link still leads to the cluster, or a route to the topic.
 	ErrInUse topics.Kind = "still in use"
-	// ErrRoutes: a record that no table or map can hold.
+	// ErrRoutes means that a route or MEID record is invalid.
 	ErrRoutes topics.Kind = "routes can't hold this"
-	// ErrRoutesChanged: the routes are at another version than was asked for.
+	// ErrRoutesChanged means that the routes are not at the version that the op requires.
 	ErrRoutesChanged topics.Kind = "the routes have changed"
-	// ErrNoLoad: the load is not known any more, or a part of it is missing.
+	// ErrNoLoad means that a staged load was dropped or lacks a part.
 	ErrNoLoad topics.Kind = "the load is not whole"
-	// ErrApp: an app that can't be registered.
+	// ErrApp means that the app's name is invalid or there are too many apps.
 	ErrApp topics.Kind = "the app can't be registered"
-	// ErrToken: a token that can't be.
+	// ErrToken means that the token is invalid or there are too many tokens.
 	ErrToken topics.Kind = "not a token"
-	// ErrTokenExists: a token of that name exists.
+	// ErrTokenExists means that a token with the same name or secret exists.
 	ErrTokenExists topics.Kind = "a token of this name exists"
-	// ErrNoToken: no such token.
+	// ErrNoToken means that the token does not exist or has expired.
 	ErrNoToken topics.Kind = "no such token"
-	// ErrForgotten: a repeated command came so late that nobody knows any
-	// more whether it was applied; its outcome is unknown.
+	// ErrForgotten means that a command was repeated after its result may have been evicted. Whether it was applied is
+	// unknown.
 	ErrForgotten topics.Kind = "outcome unknown: repeated too late"
 )
 
@@ -91,7 +90,8 @@ const (
 func (r *Refusal) Error() string {
 	text := (&topics.Error{Kind: r.Kind, Name: r.Name, Detail: r.Detail}).Error()
 	switch r.Kind {
-	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged: // these are about no name
+	// These kinds have no Name.
+	case ErrRoutes, ErrRoutesChanged, ErrNoLoad, ErrNotEmpty, ErrBackup, ErrNoRevert, ErrChanged:
 		text = string(r.Kind) + ": " + r.Detail
 	}
 	if r.Part > 0 {
@@ -103,7 +103,7 @@ func (r *Refusal) Error() string {
 // Unwrap returns the kind, for errors.Is.
 func (r *Refusal) Unwrap() error { return r.Kind }
 
-// refusal turns a domain error into what travels.
+// refusal converts a domain error into a Refusal.
 func refusal(err error) *Refusal {
 	var r *Refusal
 	if errors.As(err, &r) {
@@ -118,7 +118,7 @@ func refusal(err error) *Refusal {
 
 func refuse(kind topics.Kind, name string) *Refusal { return &Refusal{Kind: kind, Name: name} }
 
-// Equal tells whether two results are alike in everything.
+// Equal reports whether all fields of the two results are equal.
 func (r Result) Equal(o Result) bool {
 	if (r.Refused == nil) != (o.Refused == nil) || r.Refused != nil && *r.Refused != *o.Refused {
 		return false

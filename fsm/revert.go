@@ -10,23 +10,22 @@ import (
 	"floe/topics"
 )
 
-// Kinds of refusal of a revert.
+// Reasons for refusing a revert.
 const (
-	// ErrNoRevert: what was there before is not known any more.
+	// ErrNoRevert means that the history is insufficient to reconstruct the earlier state.
 	ErrNoRevert topics.Kind = "can't be brought back"
-	// ErrChanged: graph or routes changed since they were looked at.
+	// ErrChanged means that the graph or routes changed after the revert was computed.
 	ErrChanged topics.Kind = "changed meanwhile"
 )
 
-// Revert heads the batch that brings graph and routes back to how they were
-// at an index. It changes nothing itself, and refuses the batch unless the
-// last change of graph or routes was at the index Seen.
+// Revert is the first op of a batch that reverts the graph and routes to index To. It changes nothing itself, but makes
+// the batch fail unless the last change to the graph or routes was at index Seen.
 type Revert struct {
 	To   uint64 `codec:"t"`
 	Seen uint64 `codec:"s"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (Revert) Kind() Kind { return KindRevert }
 
 func (o Revert) apply(d *draft) (Result, error) {
@@ -36,8 +35,7 @@ func (o Revert) apply(d *draft) (Result, error) {
 	return Result{}, nil
 }
 
-// revertedTo returns the index that a batch brings graph and routes back to,
-// 0 for all other ops.
+// revertedTo returns the target index of a revert batch, or 0 for any other op.
 func revertedTo(op Op) uint64 {
 	if b, ok := op.(Batch); ok && len(b.Ops) > 0 {
 		if r, ok := b.Ops[0].(Revert); ok {
@@ -47,27 +45,29 @@ func revertedTo(op Op) uint64 {
 	return 0
 }
 
-// RevertTo returns the batch that brings topics, links, costs, loaded routes
-// and MEIDs back to how they were at an index; one without ops where they are
-// so. Subscriptions stay, but those of a topic that comes back come with it.
-// The topic has another id. Facts, and what follows from them, stay. The
-// error is a *[Refusal] of kind [ErrNoRevert].
+// RevertTo returns a batch that reverts topics, links, costs, loaded routes and MEIDs to their state at index. The
+// batch is empty if nothing differs. A destroyed topic is recreated with its subscriptions and a new id. Other
+// subscriptions, the RIC inventory and derived routes are left unchanged. The error is a *[Refusal] of kind
+// [ErrNoRevert].
 func (v *View) RevertTo(index uint64) (Batch, error) {
 	if index > v.Index {
-		return Batch{}, noRevert("index %d is to come: this is index %d", index, v.Index)
+		return Batch{}, noRevert("index %d is in the future; the current index is %d", index, v.Index)
 	}
-	changes, whole := v.History.After(index)
-	if !whole {
-		return Batch{}, noRevert("the history begins after index %d, and what was at %d is forgotten", v.History.Floor(), index)
+	changes, complete := v.History.After(index)
+	if !complete {
+		return Batch{}, noRevert("the history begins after index %d and does not cover index %d",
+			v.History.Floor(), index)
 	}
-	p := former{view: v, topics: map[string]bool{}, links: map[linkKey]LinkChange{}, subscribers: map[string][]topics.Subscription{},
-		routes: map[routing.Key][]RouteRecord{}, meids: map[string]string{}}
+	p := revertPlan{view: v, topics: map[string]bool{}, links: map[linkKey]LinkChange{}, meids: map[string]string{},
+		subscribers: map[string][]topics.Subscription{}, routes: map[routing.Key][]RouteRecord{}}
 	for _, c := range slices.Backward(changes) {
 		if c.Kind == KindCommitRestore {
-			return Batch{}, noRevert("a backup was restored at index %d, and what was before that is not kept; a backup of that time brings it back", c.Index)
+			return Batch{}, noRevert("a backup was restored at index %d, which cleared the history; "+
+				"restore an earlier backup instead", c.Index)
 		}
 		if c.Cut {
-			return Batch{}, noRevert("the change at index %d was too large to be kept: floe history shows it; a backup, or the file of that time, brings it back", c.Index)
+			return Batch{}, noRevert("the change at index %d was too large to record (see floe history); "+
+				"restore a backup or load the earlier file instead", c.Index)
 		}
 		p.undo(c)
 	}
@@ -82,12 +82,12 @@ func noRevert(format string, args ...any) error {
 	return &Refusal{Kind: ErrNoRevert, Detail: fmt.Sprintf(format, args...)}
 }
 
-// former is how things were before the changes that were undone.
-type former struct {
+// revertPlan collects the earlier values of everything that the undone changes touched.
+type revertPlan struct {
 	view        *View
-	topics      map[string]bool // whether there was one
+	topics      map[string]bool // whether the topic existed
 	links       map[linkKey]LinkChange
-	subscribers map[string][]topics.Subscription // of topics destroyed
+	subscribers map[string][]topics.Subscription // subscriptions of destroyed topics
 	routes      map[routing.Key][]RouteRecord
 	meids       map[string]string
 }
@@ -97,10 +97,11 @@ type linkKey struct {
 	target topics.Identity
 }
 
-// undo goes back over one change.
-func (p *former) undo(c *Change) {
+// undo records the values from before c. Call it for the newest change first.
+func (p *revertPlan) undo(c *Change) {
 	for _, t := range slices.Backward(c.Topics) {
-		if p.topics[t.Name] = !t.Made; !t.Made {
+		p.topics[t.Name] = !t.Made
+		if !t.Made {
 			delete(p.subscribers, t.Name)
 		}
 	}
@@ -129,10 +130,9 @@ func (p *former) undo(c *Change) {
 	}
 }
 
-// ops lead from what is there now to what was: first routes, which may lead
-// to topics that go, then links before their topics, and the other way round
-// for what comes back.
-func (p *former) ops() ([]Op, error) {
+// ops returns the ops that turn the current state into the earlier one. Routes come first because they may lead to
+// topics that will be destroyed. Links are removed before topics are destroyed, and added after topics are created.
+func (p *revertPlan) ops() ([]Op, error) {
 	var ops []Op
 	if blocks := p.blocks(); len(blocks) > 0 {
 		ops = append(ops, ChangeRoutes{Blocks: blocks})
@@ -161,10 +161,11 @@ func (p *former) ops() ([]Op, error) {
 	return ops, nil
 }
 
-// linkOps returns those that unlink, then those that link.
-func (p *former) linkOps() (ops, made []Op, err error) {
+// linkOps returns the Unlink ops and the Link ops of the revert.
+func (p *revertPlan) linkOps() (ops, made []Op, err error) {
 	keys := slices.SortedFunc(maps.Keys(p.links), func(a, b linkKey) int {
-		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.target.Category, b.target.Category), cmp.Compare(a.target.Name, b.target.Name))
+		return cmp.Or(cmp.Compare(a.from, b.from),
+			cmp.Compare(a.target.Category, b.target.Category), cmp.Compare(a.target.Name, b.target.Name))
 	})
 	for _, key := range keys {
 		c, now := p.links[key], p.view.Graph.FindLink(key.from, key.target)
@@ -181,16 +182,16 @@ func (p *former) linkOps() (ops, made []Op, err error) {
 	return ops, made, nil
 }
 
-func (p *former) reachable(c LinkChange) error {
+func (p *revertPlan) reachable(c LinkChange) error {
 	r := c.Was.Remote
 	if r == nil || r.Cluster == "" || slices.ContainsFunc(p.view.Clusters, func(o Peer) bool { return o.ID == r.Cluster }) {
 		return nil
 	}
-	return noRevert("topic %q had a link to cluster %s, which is not known any more: floe clusters add makes it known", c.From, r.Cluster)
+	return noRevert("topic %q had a link to cluster %s, which was removed; add it again with floe clusters add", c.From, r.Cluster)
 }
 
-// blocks bring routes and MEIDs back.
-func (p *former) blocks() (blocks []RouteBlock) {
+// blocks returns the route blocks that revert the routes and MEIDs.
+func (p *revertPlan) blocks() (blocks []RouteBlock) {
 	table, owners := RouteBlock{Kind: routing.TableDelta}, RouteBlock{Kind: routing.MapUpdate}
 	loaded := p.view.Routes.Loaded
 	for _, key := range slices.SortedFunc(maps.Keys(p.routes), routing.Key.Compare) {
@@ -198,7 +199,8 @@ func (p *former) blocks() (blocks []RouteBlock) {
 		if slices.EqualFunc(was, is, RouteRecord.Equal) {
 			continue
 		}
-		table.Records = append(append(table.Records, RouteRecord{Verb: routing.Unroute, MType: key.MType, SubID: key.SubID}), was...)
+		table.Records = append(table.Records, RouteRecord{Verb: routing.Unroute, MType: key.MType, SubID: key.SubID})
+		table.Records = append(table.Records, was...)
 	}
 	for _, meid := range slices.Sorted(maps.Keys(p.meids)) {
 		is, _ := loaded.MEIDs.Owner(meid)

@@ -2,7 +2,7 @@ package fsm
 
 import "testing"
 
-func TestRolesIncludeThoseBefore(t *testing.T) {
+func TestRoleIncludesLowerRoles(t *testing.T) {
 	all := []Role{"", "root", RoleRead, RolePublish, RoleOperate, RoleCluster}
 	for have, r := range all {
 		for need, other := range all {
@@ -12,6 +12,6 @@ func TestRolesIncludeThoseBefore(t *testing.T) {
 		}
 	}
 	if _, err := ParseRole("admin"); err == nil {
-		t.Error("a role of another name was taken")
+		t.Error("ParseRole accepted an unknown role")
 	}
 }

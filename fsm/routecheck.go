@@ -6,12 +6,11 @@ import (
 	"floe/routing"
 )
 
-// listeners are those of a node that no route may lead to: floe puts them in
-// the place of topics and relays itself, and would send messages in a circle.
-var listeners = []string{"rmr", "rmr-topics", "rtg"}
+// rmrListeners names the listeners of a node that a route must not lead to. floe itself substitutes their addresses for
+// topics and relayed routes, so such a route would forward messages in a loop.
+var rmrListeners = []string{"rmr", "rmr-topics", "rtg"}
 
-// checkBlocks refuses routes that floe could not carry out. Older programs
-// would not, so it waits for the cluster version.
+// checkBlocks refuses routes that floe cannot serve. Older binaries accept them, so the check starts at Version3.
 func (d *draft) checkBlocks(blocks []RouteBlock) error {
 	if d.Version < Version3 {
 		return nil
@@ -27,11 +26,11 @@ func (d *draft) checkBlocks(blocks []RouteBlock) error {
 	return nil
 }
 
-// ownListeners maps the addresses of floe's listeners to their nodes.
+// ownListeners maps the addresses of the cluster's RMR listeners to node ids.
 func (v *View) ownListeners() map[string]string {
 	own := map[string]string{}
 	for _, m := range v.Members {
-		for _, l := range listeners {
+		for _, l := range rmrListeners {
 			for _, a := range m.Addresses[l] {
 				own[a] = m.ID
 			}

@@ -6,18 +6,18 @@ import (
 	"floe/routing"
 )
 
-// RouteBlock is a routing.Block as commands carry it.
+// RouteBlock is the form of a routing.Block in commands.
 type RouteBlock struct {
 	Kind    routing.Kind `codec:"k"`
 	Records RouteRecords `codec:"r,omitempty"`
 }
 
-// RouteRecord is a routing.Record as commands and snapshots carry it: an
-// array, so that large tables stay small. Fields may be added at its end.
+// RouteRecord is the form of a routing.Record in commands and snapshots. It is encoded as an array to keep large tables
+// small, so new fields must be added at the end.
 type RouteRecord struct {
-	//lint:ignore U1000 the codec looks for it
-	_struct bool         `codec:",toarray"`
-	Verb    routing.Verb // what it does
+	//lint:ignore U1000 the codec reads the tag of this field
+	_struct bool `codec:",toarray"`
+	Verb    routing.Verb
 	MType   int32
 	SubID   int32
 	Senders []string
@@ -27,7 +27,7 @@ type RouteRecord struct {
 	MEIDs   []string
 }
 
-// RouteBlocks turns what a text asks for into what a command carries.
+// RouteBlocks converts a parsed update to the form used in commands.
 func RouteBlocks(u routing.Update) []RouteBlock {
 	blocks := make([]RouteBlock, len(u.Blocks))
 	for i, b := range u.Blocks {
@@ -47,9 +47,10 @@ func recordOf(r *routing.Record) RouteRecord {
 	}
 }
 
-// recordOfEntry returns the record that makes an entry.
+// recordOfEntry returns the record that would create e.
 func recordOfEntry(e *routing.Entry) RouteRecord {
-	r := RouteRecord{Verb: routing.Route, MType: e.Key.MType, SubID: e.Key.SubID, Senders: e.Senders, ByMEID: e.ByMEID, Groups: e.Groups}
+	r := RouteRecord{Verb: routing.Route, MType: e.Key.MType, SubID: e.Key.SubID, Senders: e.Senders,
+		ByMEID: e.ByMEID, Groups: e.Groups}
 	if e.Hidden {
 		r.Verb = routing.Unroute
 	}
@@ -63,64 +64,63 @@ func (r *RouteRecord) record() routing.Record {
 	}
 }
 
-// Equal tells whether two records say the same.
+// Equal reports whether all fields of the two records are equal.
 func (r RouteRecord) Equal(o RouteRecord) bool {
 	return r.Verb == o.Verb && r.MType == o.MType && r.SubID == o.SubID && r.ByMEID == o.ByMEID && r.Owner == o.Owner &&
-		slices.Equal(r.Senders, o.Senders) && slices.Equal(r.MEIDs, o.MEIDs) && slices.EqualFunc(r.Groups, o.Groups, slices.Equal[[]string])
+		slices.Equal(r.Senders, o.Senders) && slices.Equal(r.MEIDs, o.MEIDs) &&
+		slices.EqualFunc(r.Groups, o.Groups, slices.Equal[[]string])
 }
 
-// RouteUpdate is the way back from [RouteBlocks].
+// RouteUpdate is the inverse of [RouteBlocks].
 func RouteUpdate(blocks []RouteBlock) routing.Update {
 	u, _ := routeUpdate(blocks, nil)
 	return u
 }
 
-// routeUpdate is RouteUpdate with its records in some room, which it returns for
-// the next one.
-func routeUpdate(blocks []RouteBlock, room []routing.Record) (routing.Update, []routing.Record) {
+// routeUpdate is like RouteUpdate, but stores the records in buf, which it returns for reuse.
+func routeUpdate(blocks []RouteBlock, buf []routing.Record) (routing.Update, []routing.Record) {
 	u := routing.Update{Blocks: make([]routing.Block, len(blocks))}
 	n := 0
 	for _, b := range blocks {
 		n += len(b.Records)
 	}
-	room = slices.Grow(room[:0], n)
+	buf = slices.Grow(buf[:0], n)
 	for i, b := range blocks {
-		from := len(room)
+		from := len(buf)
 		for j := range b.Records {
-			room = append(room, b.Records[j].record())
+			buf = append(buf, b.Records[j].record())
 		}
-		u.Blocks[i] = routing.Block{Kind: b.Kind, Records: room[from:]}
+		u.Blocks[i] = routing.Block{Kind: b.Kind, Records: buf[from:]}
 	}
-	return u, room
+	return u, buf
 }
 
-// holdsTable tells whether one of the blocks is a whole table.
-func holdsTable(blocks []RouteBlock) bool {
+// hasFullTable reports whether any block is a full table.
+func hasFullTable(blocks []RouteBlock) bool {
 	return slices.ContainsFunc(blocks, func(b RouteBlock) bool { return b.Kind == routing.FullTable })
 }
 
-// partSize is about how many bytes of records one log entry of a large load
-// holds. Another command may have to wait for two, on the disks, the network and
-// the processors of all nodes: with larger ones it waits longer, with smaller ones
-// the load takes longer. partMEIDs bounds one record.
+// partSize is the approximate number of record bytes in one log entry of a large load. Another command may have to wait
+// while all nodes store, send and apply two parts, so larger parts delay other commands, and smaller parts slow the
+// load. partMEIDs is the maximum number of MEIDs in one record.
 const (
 	partSize  = 96 << 10
 	partMEIDs = 1000
 )
 
-// RouteParts cuts what a command would carry into parts that each fit a log
-// entry of moderate size. The parts, one after the other, do what the blocks
-// do; only a single record may be larger. They share the records of the blocks.
+// RouteParts splits blocks into parts that each fit in a log entry of moderate size; only a part with a single record
+// can be larger. Applying the parts in order has the same effect as applying the blocks. The parts share their records
+// with blocks.
 func RouteParts(blocks []RouteBlock) [][]RouteBlock {
 	s := splitter{}
 	for _, b := range blocks {
-		s.block(b.Kind, short(b.Records))
+		s.block(b.Kind, splitLongRecords(b.Records))
 	}
 	return append(s.parts, s.part)
 }
 
-// short returns the records with those cut that name too many MEIDs.
-func short(records []RouteRecord) []RouteRecord {
+// splitLongRecords splits every record that has more than partMEIDs MEIDs.
+func splitLongRecords(records []RouteRecord) []RouteRecord {
 	if !slices.ContainsFunc(records, func(r RouteRecord) bool { return len(r.MEIDs) > partMEIDs }) {
 		return records
 	}
@@ -156,7 +156,7 @@ func (s *splitter) block(k routing.Kind, records []RouteRecord) {
 	s.part = append(s.part, RouteBlock{k, records[from:]})
 }
 
-// continued is the kind of block that goes on where one of kind k was cut.
+// continued returns the kind of the block that continues a split block of kind k.
 func continued(k routing.Kind) routing.Kind {
 	if k == routing.FullTable {
 		return routing.TableDelta
@@ -164,7 +164,7 @@ func continued(k routing.Kind) routing.Kind {
 	return k
 }
 
-// size is about how many bytes the record takes.
+// size estimates the encoded size of the record in bytes.
 func (r *RouteRecord) size() int {
 	n := 20 + len(r.Owner) + listSize(r.Senders) + listSize(r.MEIDs)
 	for _, g := range r.Groups {
@@ -181,7 +181,7 @@ func listSize(list []string) int {
 	return n
 }
 
-// sizeOf is about how many bytes the records of blocks take, mostly a few less.
+// sizeOf estimates the encoded size of the records in blocks. It usually overestimates slightly.
 func sizeOf(blocks []RouteBlock) int {
 	n := 0
 	for _, b := range blocks {
@@ -192,7 +192,7 @@ func sizeOf(blocks []RouteBlock) int {
 	return n
 }
 
-// MEIDsNamed returns how many MEIDs blocks name.
+// MEIDsNamed returns the number of MEIDs in blocks, counting duplicates.
 func MEIDsNamed(blocks []RouteBlock) int {
 	n := 0
 	for _, b := range blocks {
@@ -203,8 +203,9 @@ func MEIDsNamed(blocks []RouteBlock) int {
 	return n
 }
 
-// Text returns an entry's record as the text form has it.
+// Text formats a route record in the syntax of a route table file.
 func (r *RouteRecord) Text() string {
-	e := routing.Entry{Key: routing.Key{MType: r.MType, SubID: r.SubID}, Senders: r.Senders, ByMEID: r.ByMEID, Groups: r.Groups, Hidden: r.Verb == routing.Unroute}
+	e := routing.Entry{Key: routing.Key{MType: r.MType, SubID: r.SubID}, Senders: r.Senders,
+		ByMEID: r.ByMEID, Groups: r.Groups, Hidden: r.Verb == routing.Unroute}
 	return e.String()
 }

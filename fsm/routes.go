@@ -7,46 +7,42 @@ import (
 	"floe/routing/derive"
 )
 
-// Routes are the route table and the MEID map with what must be known of
-// their past. The zero value is empty.
+// Routes holds the route table and the MEID map, with their versions and tombstones. The zero value is empty.
 type Routes struct {
-	// Loaded is what people loaded and set.
+	// Loaded holds the routes and MEIDs that users loaded or set.
 	Loaded routing.State
-	// Facts are what the managers of a RIC said, and the routes that follow.
+	// Facts holds the RIC inventory and the routes derived from it.
 	Facts *derive.Facts
-	// Version is the Raft index of the last change, 0 where there was none;
-	// LoadedAt that of the last one of what people loaded.
+	// Version is the Raft index of the last change, or 0 if there was none. LoadedAt is the index of the last change to
+	// Loaded.
 	Version, LoadedAt uint64
-	// Gone are the MEIDs that were deleted, each with the index at which it
-	// was. Programs never forget an MEID unless they are told to.
+	// Gone holds each deleted MEID with the index of its deletion. An RMR application keeps an MEID until it receives
+	// an explicit deletion.
 	Gone *routing.Tombstones
-	// MapOnly says that MEIDs were set, but there never was a route or a loaded
-	// table. It is kept from cluster version 4 on.
+	// MapOnly is true if MEIDs were set but there has never been a route or a loaded table. It is maintained from
+	// cluster version 4.
 	MapOnly bool
 
 	union routing.State
-	loads []load // those under way, the longest idle first
+	loads []load // uncommitted loads, longest idle first
 }
 
-// State returns what messages go by: the union of what was loaded and what
-// is derived from facts, loaded first.
+// State returns the effective routes: the union of the loaded and derived routes, in which loaded ones take precedence.
 func (r Routes) State() routing.State { return r.union }
 
-// empty tells whether there is nothing that a snapshot must hold.
+// empty reports whether a snapshot can omit the routes.
 func (r Routes) empty() bool { return r.Version == 0 && r.Gone.Len() == 0 && len(r.loads) == 0 }
 
-// Condition limits a change of the routes to one version of them. The zero
-// value is no condition.
+// Condition makes a route change conditional on the current version of the routes. The zero value always holds.
 type Condition struct {
 	Given   bool   `codec:"g,omitempty"`
 	Version uint64 `codec:"v,omitempty"`
 }
 
-// AtVersion is the condition that the routes are at a version; 0: that
-// nothing was ever loaded.
+// AtVersion returns the condition that the routes are at version. Version 0 requires that nothing was ever loaded.
 func AtVersion(version uint64) Condition { return Condition{Given: true, Version: version} }
 
-// Check returns a refusal of kind [ErrRoutesChanged] unless a condition holds.
+// Check returns a refusal of kind [ErrRoutesChanged] unless c holds.
 func (r Routes) Check(c Condition) error {
 	switch {
 	case !c.Given, c.Version == r.Version, c.Version == 0 && r.LoadedAt == 0:
@@ -67,15 +63,14 @@ func (o ChangeRoutes) apply(d *draft) (Result, error) {
 		return Result{}, &Refusal{Kind: ErrRoutes, Detail: err.Error()}
 	}
 	union := d.Routes.union.Merge(next, d.Routes.derived(), changes)
-	d.setLoaded(next, union, changes.MEIDs, changes, holdsTable(o.Blocks))
+	d.setLoaded(next, union, changes.MEIDs, changes, hasFullTable(o.Blocks))
 	r := d.routesResult()
-	r.Count = len(changes.Routes) + distinct(changes.MEIDs)
+	r.Count = len(changes.Routes) + countDistinct(changes.MEIDs)
 	return r, nil
 }
 
-// setLoaded puts loaded routes, and the union with them, in the place of
-// others, and settles what of the MEIDs touched was deleted. The first whole
-// table is a change even if it is empty: a seed must not come after it.
+// setLoaded installs new loaded routes and their union with the derived ones, and updates the tombstones of the touched
+// MEIDs. The first full table counts as a change even if it is empty, so that a seed file cannot overwrite it later.
 func (d *draft) setLoaded(next, union routing.State, touched []string, c routing.Changes, table bool) {
 	r := &d.Routes
 	if c.Empty() && (r.LoadedAt != 0 && !r.MapOnly || !table) {
@@ -87,12 +82,12 @@ func (d *draft) setLoaded(next, union routing.State, touched []string, c routing
 	r.MapOnly = r.MapOnly && !table
 }
 
-// setUnion puts a union in the place of another.
+// setUnion installs new effective routes and updates the tombstones of the touched MEIDs.
 func (d *draft) setUnion(union routing.State, touched []string) {
 	r := &d.Routes
 	r.union = union
 	r.MapOnly = d.Version >= Version4 && (r.MapOnly || r.Version == 0) && union.Table.Len() == 0
-	r.Gone = buried(r.Gone, d.at, touched, union.MEIDs)
+	r.Gone = updateTombstones(r.Gone, d.at, touched, union.MEIDs)
 	r.Version = d.at
 }
 
@@ -101,22 +96,22 @@ func (d *draft) routesResult() Result {
 	return Result{Version: r.Version, Routes: r.Loaded.Table.Len(), MEIDs: r.Loaded.MEIDs.Len()}
 }
 
-// buried returns the tombstones after a change at an index. One that is there
-// already keeps the index of its deletion.
-func buried(gone *routing.Tombstones, at uint64, touched []string, now *routing.MEIDMap) *routing.Tombstones {
-	var news []string
+// updateTombstones adds a tombstone at index at for each touched MEID that is missing from now, and removes those of
+// MEIDs that exist again. An existing tombstone keeps its original index.
+func updateTombstones(gone *routing.Tombstones, at uint64, touched []string, now *routing.MEIDMap) *routing.Tombstones {
+	var changed []string
 	for _, meid := range touched {
-		if _, lives := now.Owner(meid); lives == gone.Has(meid) {
-			news = append(news, meid)
+		if _, exists := now.Owner(meid); exists == gone.Has(meid) {
+			changed = append(changed, meid)
 		}
 	}
-	if len(news) == 0 {
+	if len(changed) == 0 {
 		return gone
 	}
-	return gone.After(at, news, now)
+	return gone.After(at, changed, now)
 }
 
-func distinct(names []string) int {
+func countDistinct(names []string) int {
 	if len(names) < 2 {
 		return len(names)
 	}

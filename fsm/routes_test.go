@@ -17,17 +17,10 @@ import (
 	"floe/topics"
 )
 
-// routeNode is a node of a cluster that may have routes.
-func routeNode() *node {
-	n := emptyNode()
-	n.op(fsm.Init{ClusterID: "c0", Instance: "IceStorm", Version: 3})
-	return n
-}
-
-// text is the node's routes as people see them.
+// text returns the node's effective routes in the route table format.
 func (n *node) text() string { return string(n.View().Routes.State().AppendText(nil)) }
 
-// someBlocks draws blocks over few keys and MEIDs, some of them wrong.
+// someBlocks draws blocks over a few keys and MEIDs. Some of the records are invalid.
 func someBlocks(t *rapid.T) []fsm.RouteBlock {
 	endpoint := rapid.SampledFrom([]string{"a:1", "b:1", "c:1"})
 	list := func(label string, least int) []string {
@@ -47,7 +40,7 @@ func someBlocks(t *rapid.T) []fsm.RouteBlock {
 			r.Owner = endpoint.Draw(t, "owner")
 			r.MEIDs = rapid.SliceOfN(meid, 1, 3).Draw(t, "meids")
 		case routing.Release:
-			r.MEIDs = rapid.SliceOfN(meid, 0, 2).Draw(t, "meids") // none is refused
+			r.MEIDs = rapid.SliceOfN(meid, 0, 2).Draw(t, "meids") // an empty list is invalid
 		}
 		return r
 	})
@@ -57,7 +50,7 @@ func someBlocks(t *rapid.T) []fsm.RouteBlock {
 const twoRoutes = "newrt|start\nmse|20|-1|a:1\nmse|21|-1|b:1\nnewrt|end|2\nmeid_map|start\nmme_ar|e1:1|g1 g2\nmeid_map|end|1\n"
 
 func TestChangeRoutes(t *testing.T) {
-	n := routeNode()
+	n := nodeAt(3)
 	r := n.op(fsm.ChangeRoutes{Blocks: blocks(twoRoutes)})
 	want := fsm.Result{Index: 2, Version: 2, Routes: 2, MEIDs: 2, Count: 4}
 	if diff := cmp.Diff(r, want); diff != "" || n.text() != twoRoutes {
@@ -78,7 +71,7 @@ func TestChangeRoutes(t *testing.T) {
 		}
 	}
 	if r := n.op(fsm.ChangeRoutes{Blocks: blocks(twoRoutes)}); r.Version != 2 || r.Count != 0 {
-		t.Errorf("the same again: version %d with %d changes, want no change", r.Version, r.Count)
+		t.Errorf("identical load: version %d with %d changes, want no change", r.Version, r.Count)
 	}
 	if r := n.op(fsm.ChangeRoutes{If: fsm.AtVersion(2), Blocks: blocks("updatert|start\ndel|20|-1\nupdatert|end|1\n")}); r.Version != r.Index || r.Routes != 1 || r.Count != 1 {
 		t.Errorf("delta: %+v", r)
@@ -88,19 +81,17 @@ func TestChangeRoutes(t *testing.T) {
 	}
 }
 
-// A whole table that says nothing is a table all the same: a seed does not
-// come after it.
-func TestEmptyTableIsATable(t *testing.T) {
-	n := routeNode()
+// An empty full table counts as loaded, so a seed table must not replace it.
+func TestSeedIsRefusedAfterEmptyTable(t *testing.T) {
+	n := nodeAt(3)
 	n.op(fsm.ChangeRoutes{Blocks: blocks("newrt|start\nnewrt|end|0\n")})
 	if r := n.op(fsm.ChangeRoutes{Blocks: blocks(twoRoutes), If: fsm.AtVersion(0)}); !errors.Is(r.Err(), fsm.ErrRoutesChanged) {
 		t.Errorf("seed: %v", r.Err())
 	}
 }
 
-// M02: an MEID has one owner, the later.
-func TestMEIDHasOneOwner(t *testing.T) {
-	n := routeNode()
+func TestReassignedMEIDHasOnlyLatestOwner(t *testing.T) {
+	n := nodeAt(3)
 	for _, owner := range []string{"e1:1", "e2:1"} {
 		n.op(fsm.ChangeRoutes{Blocks: blocks("meid_map|start\nmme_ar|" + owner + "|g1\nmeid_map|end\n")})
 	}
@@ -109,8 +100,8 @@ func TestMEIDHasOneOwner(t *testing.T) {
 	}
 }
 
-func TestDeletedMEIDsAreRemembered(t *testing.T) {
-	n := routeNode()
+func TestDeletedMEIDHasTombstoneUntilReassigned(t *testing.T) {
+	n := nodeAt(3)
 	n.op(fsm.ChangeRoutes{Blocks: blocks(twoRoutes)})
 	r := n.op(fsm.ChangeRoutes{Blocks: blocks("meid_map|start\nmme_del|g1 g9\nmeid_map|end\n")})
 	if r.Count != 1 || !slices.Equal(n.View().Routes.Gone.Since(2), []string{"g1"}) {
@@ -122,7 +113,7 @@ func TestDeletedMEIDsAreRemembered(t *testing.T) {
 	}
 	n.op(fsm.ChangeRoutes{Blocks: blocks("meid_map|start\nmme_ar|e1:1|g1\nmeid_map|end\n")})
 	if n.View().Routes.Gone.Len() != 0 {
-		t.Error("an MEID that is back counts as deleted")
+		t.Error("a reassigned MEID still has a tombstone")
 	}
 }
 
@@ -135,7 +126,7 @@ func (n *node) stage(id uint64, parts [][]fsm.RouteBlock) {
 	}
 }
 
-// manyRoutes is a text that takes several parts.
+// manyRoutes returns a route table text with the given numbers of entries and MEIDs.
 func manyRoutes(entries, meids int) string {
 	var b strings.Builder
 	b.WriteString("newrt|start\n")
@@ -154,12 +145,14 @@ func manyRoutes(entries, meids int) string {
 	return b.String()
 }
 
-func warnless(text string) []fsm.RouteBlock { return blocks(strings.ReplaceAll(text, " \n", "\n")) }
+func trimmedBlocks(text string) []fsm.RouteBlock {
+	return blocks(strings.ReplaceAll(text, " \n", "\n"))
+}
 
-func TestLargeLoadIsSeenAtOnce(t *testing.T) {
+func TestStagedLoadIsInvisibleUntilCommit(t *testing.T) {
 	needs.Time(t)
-	whole := warnless(manyRoutes(9000, 25_000))
-	parts := fsm.RouteParts(whole)
+	all := trimmedBlocks(manyRoutes(9000, 25_000))
+	parts := fsm.RouteParts(all)
 	if len(parts) < 3 {
 		t.Fatalf("%d parts", len(parts))
 	}
@@ -168,30 +161,30 @@ func TestLargeLoadIsSeenAtOnce(t *testing.T) {
 			t.Errorf("part %d has %d bytes, %v", i, len(b), err)
 		}
 	}
-	n, once := routeNode(), routeNode()
+	n, once := nodeAt(3), nodeAt(3)
 	for _, m := range []*node{n, once} {
 		m.op(fsm.ChangeRoutes{Blocks: blocks(twoRoutes)})
 	}
 	n.stage(1, parts)
 	if n.text() != twoRoutes || n.View().Digest() != once.View().Digest() {
-		t.Fatal("a load shows before it is committed")
+		t.Fatal("a staged load is visible before its commit")
 	}
-	n = restored(t, snapshotOf(t, n.State)) // in the midst of it
+	n = restored(t, snapshotOf(t, n.State)) // before the commit
 	r := n.op(fsm.CommitRoutes{Load: 1, Parts: len(parts), If: fsm.AtVersion(2)})
 	if r.Err() != nil || r.Version != r.Index || r.Routes != 9000 || r.MEIDs != 25_002 {
 		t.Fatalf("commit: %+v, %v", r, r.Err())
 	}
 	once.op(fsm.ChangeRoutes{Blocks: whole})
 	if n.text() != once.text() || n.View().Digest() != once.View().Digest() {
-		t.Error("a load in parts gives other routes than one in one piece")
+		t.Error("a staged load and a single change give different routes")
 	}
 	n.stage(2, parts)
 	if again := n.op(fsm.CommitRoutes{Load: 2, Parts: len(parts)}); again.Version != r.Version {
-		t.Errorf("the same again is version %d, want still %d", again.Version, r.Version)
+		t.Errorf("version after an identical load = %d, want %d", again.Version, r.Version)
 	}
 }
 
-func TestLoadsThatCantBeCommitted(t *testing.T) {
+func TestCommitRoutesRefusesInvalidOrDroppedLoad(t *testing.T) {
 	part := []fsm.RouteBlock{{Kind: routing.TableDelta, Records: []fsm.RouteRecord{{Verb: routing.Route, MType: 1, SubID: -1, Groups: [][]string{{"a:1"}}}}}}
 	bad := []fsm.RouteBlock{{Kind: routing.TableDelta, Records: []fsm.RouteRecord{{Verb: 9}}}}
 	tests := []struct {
@@ -218,26 +211,26 @@ func TestLoadsThatCantBeCommitted(t *testing.T) {
 		}, 1, fsm.ErrNoLoad},
 	}
 	for _, tt := range tests {
-		n := routeNode()
+		n := nodeAt(3)
 		tt.do(n)
 		before := n.text()
 		if r := n.op(fsm.CommitRoutes{Load: 1, Parts: tt.parts}); !errors.Is(r.Err(), tt.kind) || n.text() != before {
 			t.Errorf("%s: %v, want %v", tt.name, r.Err(), tt.kind)
 		}
 	}
-	n := routeNode()
+	n := nodeAt(3)
 	n.stage(1, [][]fsm.RouteBlock{part})
 	if r := n.op(fsm.StageRoutes{Load: 1, Part: 2, Blocks: part}); !errors.Is(r.Err(), fsm.ErrNoLoad) {
-		t.Errorf("a part out of turn: %v", r.Err())
+		t.Errorf("out-of-order part: error = %v, want ErrNoLoad", r.Err())
 	}
 	n.index += 5000
 	n.op(fsm.Barrier{})
 	if n.View().Routes.Version != 0 || bytes.Contains(snapshotOf(t, n.State), []byte("a:1")) {
-		t.Error("a load nobody commits is kept")
+		t.Error("an abandoned load was not dropped")
 	}
 }
 
-func TestRoutesNeedTheirClusterVersion(t *testing.T) {
+func TestChangeRoutesRequiresVersion2(t *testing.T) {
 	n := newNode()
 	if r := n.op(fsm.ChangeRoutes{Blocks: blocks(twoRoutes)}); !errors.Is(r.Err(), fsm.ErrVersion) {
 		t.Errorf("at version 1: %v, want %v", r.Err(), fsm.ErrVersion)

@@ -11,16 +11,15 @@ import (
 	"floe/routing"
 )
 
-// RouteRecords are records in their order. Large loads are nearly nothing
-// else, so their bytes, which are those of the codec, are written and read
-// here, in a fraction of the time; strings that were read share the memory of
-// one.
+// RouteRecords is a list of records with a specialized msgpack encoder and decoder. Large loads consist almost entirely
+// of records, and this code produces the same bytes as the generic codec in a fraction of the time. All decoded strings
+// share one allocation.
 type RouteRecords []RouteRecord
 
-// CodecEncodeSelf writes the records.
+// CodecEncodeSelf implements codec.Selfer.
 func (l RouteRecords) CodecEncodeSelf(e *codec.Encoder) { e.MustEncode(codec.Raw(l.append(nil))) }
 
-// CodecDecodeSelf reads the records. It panics as the codec wants it to.
+// CodecDecodeSelf implements codec.Selfer, which reports errors by panicking.
 func (l *RouteRecords) CodecDecodeSelf(d *codec.Decoder) {
 	var raw codec.Raw
 	d.MustDecode(&raw)
@@ -47,7 +46,7 @@ func (l RouteRecords) append(b []byte) []byte {
 }
 
 func (r *RouteRecord) append(b []byte) []byte {
-	b = appendList(b, fields)
+	b = appendList(b, recordFields)
 	b = appendUint(b, uint8(r.Verb))
 	b = appendInt(b, r.MType)
 	b = appendInt(b, r.SubID)
@@ -122,7 +121,7 @@ func appendStrings(b []byte, list []string) []byte {
 	return b
 }
 
-// Tags of msgpack, https://github.com/msgpack/msgpack/blob/master/spec.md.
+// Type tags from https://github.com/msgpack/msgpack/blob/master/spec.md.
 const (
 	msgFixArray = 0x90
 	msgFixStr   = 0xa0
@@ -144,21 +143,17 @@ const (
 	msgArray32  = 0xdd
 )
 
-// fields is how many a record has, so that it takes as many bytes at least.
-const fields = 8
+// recordFields is the number of fields in a record, and therefore also its minimum size in bytes.
+const recordFields = 8
 
-var (
-	errShort = errors.New("records end too early")
-	errType  = errors.New("a record holds what it can't")
-)
+var errShort = errors.New("decode route record: unexpected end of data")
 
-// recordReader reads records in msgpack. After an error all that it returns
-// is empty.
+// recordReader decodes records from msgpack. After an error, its methods return zero values.
 type recordReader struct {
 	rest  string
 	err   error
-	names []string   // room for lists
-	lists [][]string // room for groups
+	names []string   // arena for lists of strings
+	lists [][]string // arena for lists of groups
 }
 
 func (r *recordReader) fail(err error) {
@@ -166,6 +161,10 @@ func (r *recordReader) fail(err error) {
 		r.err = err
 	}
 	r.rest = ""
+}
+
+func (r *recordReader) failType(tag byte) {
+	r.fail(fmt.Errorf("decode route record: unexpected msgpack type %#x", tag))
 }
 
 func (r *recordReader) take(n int) string {
@@ -178,7 +177,7 @@ func (r *recordReader) take(n int) string {
 	return b
 }
 
-// tag returns the byte that begins a value, nil's after an error.
+// tag reads the first byte of a value. After an error it returns msgNil.
 func (r *recordReader) tag() byte {
 	if b := r.take(1); b != "" {
 		return b[0]
@@ -186,14 +185,14 @@ func (r *recordReader) tag() byte {
 	return msgNil
 }
 
-// number reads the n bytes after a tag.
+// number reads a big-endian unsigned integer of n bytes.
 func (r *recordReader) number(n int) uint64 {
 	var b [8]byte
 	copy(b[8-n:], r.take(n))
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// int reads a number that lies between two others.
+// int reads an integer and checks that it is in the range [least, most].
 func (r *recordReader) int(least, most int64) int64 {
 	n, tag := int64(0), r.tag()
 	switch {
@@ -202,16 +201,16 @@ func (r *recordReader) int(least, most int64) int64 {
 	case tag >= msgUint8 && tag <= msgUint64:
 		u := r.number(1 << (tag - msgUint8))
 		if n = int64(u); n < 0 {
-			r.fail(errType)
+			r.fail(fmt.Errorf("decode route record: integer %d is too large", u))
 		}
 	case tag >= msgInt8 && tag <= msgInt64:
 		bytes := 1 << (tag - msgInt8)
 		n = int64(r.number(bytes)<<(64-8*bytes)) >> (64 - 8*bytes)
 	case tag != msgNil:
-		r.fail(errType)
+		r.failType(tag)
 	}
 	if n < least || n > most {
-		r.fail(fmt.Errorf("%w: %d, which is not between %d and %d", errType, n, least, most))
+		r.fail(fmt.Errorf("decode route record: %d is not between %d and %d", n, least, most))
 	}
 	return n
 }
@@ -219,12 +218,12 @@ func (r *recordReader) int(least, most int64) int64 {
 func (r *recordReader) int32() int32 { return int32(r.int(-1<<31, 1<<31-1)) }
 
 func (r *recordReader) bool() bool {
-	switch r.tag() {
+	switch tag := r.tag(); tag {
 	case msgTrue:
 		return true
 	case msgFalse, msgNil:
 	default:
-		r.fail(errType)
+		r.failType(tag)
 	}
 	return false
 }
@@ -238,12 +237,13 @@ func (r *recordReader) string() string {
 	case tag >= msgBin8 && tag <= msgBin32:
 		return r.take(int(r.number(1 << (tag - msgBin8))))
 	case tag != msgNil:
-		r.fail(errType)
+		r.failType(tag)
 	}
 	return ""
 }
 
-// list reads how many values follow, -1 for nil. Each takes a byte at least.
+// list reads an array header and returns the length, or -1 for nil. Every element takes at least one byte, so a length
+// beyond the remaining input is an error.
 func (r *recordReader) list() int {
 	n := 0
 	switch tag := r.tag(); {
@@ -256,7 +256,7 @@ func (r *recordReader) list() int {
 	case tag == msgNil:
 		return -1
 	default:
-		r.fail(errType)
+		r.failType(tag)
 	}
 	if n > len(r.rest) {
 		r.fail(errShort)
@@ -289,18 +289,18 @@ func (r *recordReader) groups() [][]string {
 	return groups
 }
 
-// carve cuts a list of n out of some room, which is made where there is too
-// little: most lists are of one or two.
-func carve[T any](room *[]T, n int) []T {
-	const roomy = 512
-	if n == 0 || n > roomy/8 {
+// carve returns a slice of n elements from arena, which it refills as needed. Most lists have only one or two elements,
+// so this saves many allocations.
+func carve[T any](arena *[]T, n int) []T {
+	const arenaSize = 512
+	if n == 0 || n > arenaSize/8 {
 		return make([]T, n)
 	}
-	if n > len(*room) {
-		*room = make([]T, roomy)
+	if n > len(*arena) {
+		*arena = make([]T, arenaSize)
 	}
-	list := (*room)[:n:n]
-	*room = (*room)[n:]
+	list := (*arena)[:n:n]
+	*arena = (*arena)[n:]
 	return list
 }
 
@@ -309,7 +309,7 @@ func (r *recordReader) records() RouteRecords {
 	if n < 0 {
 		return nil
 	}
-	records := make(RouteRecords, 0, min(n, len(r.rest)/fields+1))
+	records := make(RouteRecords, 0, min(n, len(r.rest)/recordFields+1))
 	for range n {
 		records = append(records, r.record())
 		if r.err != nil {
@@ -346,7 +346,7 @@ func (r *recordReader) record() (rec RouteRecord) {
 	return rec
 }
 
-// skip passes over a field that a later program has added.
+// skip discards a field that a newer binary added.
 func (r *recordReader) skip() {
 	if r.rest == "" {
 		r.fail(errShort)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +14,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// byCodec reads records as the codec does by itself.
+// byCodec decodes records with the generic codec.
 func byCodec(b []byte) (records []RouteRecord, err error) {
 	err = codec.NewDecoderBytes(b, handle).Decode(&records)
 	return records, err
@@ -49,7 +50,7 @@ func someRecord(t *rapid.T) RouteRecord {
 	return r
 }
 
-func TestRecordsReadAsByTheCodec(t *testing.T) {
+func TestRouteRecordsMatchGenericCodec(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		want := rapid.SliceOfN(rapid.Custom(someRecord), 0, 20).Draw(rt, "records")
 		b := encoded(t, RouteRecords(want))
@@ -63,8 +64,8 @@ func TestRecordsReadAsByTheCodec(t *testing.T) {
 	})
 }
 
-// TestRecordsOfAllSizes meets each way in which a number and a length are written.
-func TestRecordsOfAllSizes(t *testing.T) {
+// The sizes cover every msgpack encoding of an integer and of a length.
+func TestRouteRecordsRoundTripAtSizeBoundaries(t *testing.T) {
 	needs.Time(t)
 	for _, n := range []int{0, 1, 15, 16, 31, 32, 127, 128, 255, 256, 32767, 32768, 65535, 65536} {
 		names := slices.Repeat([]string{"a"}, n)
@@ -72,15 +73,15 @@ func TestRecordsOfAllSizes(t *testing.T) {
 		want = append(want, RouteRecord{MEIDs: names, Groups: [][]string{names, nil}, Owner: strings.Repeat("x", n)})
 		b := encoded(t, RouteRecords(want))
 		if plain := encoded(t, want); string(plain) != string(b) {
-			t.Errorf("%d: not the bytes of the codec", n)
+			t.Errorf("size %d: encoding differs from the generic codec's", n)
 		}
 		if got, err := byOwnReader(b); err != nil || !reflect.DeepEqual([]RouteRecord(got), want) {
-			t.Errorf("%d: read otherwise than written: %v", n, err)
+			t.Errorf("size %d: records changed in a round trip (error %v)", n, err)
 		}
 	}
 }
 
-func TestRecordsOfALaterProgram(t *testing.T) {
+func TestRouteRecordsSkipUnknownFields(t *testing.T) {
 	b := encoded(t, []any{[]any{1, 20, -1, nil, false, []any{[]any{"a:1"}}, "", nil, "new", -70000, true, []any{"x", []byte{1}, uint64(1 << 40)}}, []any{2, 21}})
 	got, err := byOwnReader(b)
 	want := RouteRecords{{Verb: 1, MType: 20, SubID: -1, Groups: [][]string{{"a:1"}}}, {Verb: 2, MType: 21}}
@@ -89,31 +90,31 @@ func TestRecordsOfALaterProgram(t *testing.T) {
 	}
 }
 
-func TestRecordsThatCantBe(t *testing.T) {
+func TestRouteRecordsRejectInvalidFields(t *testing.T) {
+	invalidField := regexp.MustCompile(`decode route record: (unexpected msgpack type|.* is not between|.* is too large)`)
 	for name, records := range map[string]any{
 		"a verb too large":   []any{[]any{256}},
 		"a type too large":   []any{[]any{1, int64(1) << 31}},
-		"a type beyond all":  []any{[]any{1, uint64(1) << 63}},
-		"a name of numbers":  []any{[]any{1, 20, -1, nil, false, nil, 7}},
-		"a flag of numbers":  []any{[]any{1, 20, -1, nil, 7}},
+		"type beyond int64":  []any{[]any{1, uint64(1) << 63}},
+		"number as owner":    []any{[]any{1, 20, -1, nil, false, nil, 7}},
+		"number as flag":     []any{[]any{1, 20, -1, nil, 7}},
 		"text for a type":    []any{[]any{1, "20"}},
 		"text for a record":  []any{"x"},
-		"a map in the place": []any{[]any{1, 20, -1, nil, false, nil, "", nil, map[string]int{"a": 1}}},
+		"map as extra field": []any{[]any{1, 20, -1, nil, false, nil, "", nil, map[string]int{"a": 1}}},
 	} {
 		b := encoded(t, map[string]any{"k": 1, "r": records})
 		var block RouteBlock
-		if err := codec.NewDecoderBytes(b, handle).Decode(&block); err == nil || !strings.Contains(err.Error(), errType.Error()) {
-			t.Errorf("%s: %v, want %v", name, err, errType)
+		if err := codec.NewDecoderBytes(b, handle).Decode(&block); err == nil || !invalidField.MatchString(err.Error()) {
+			t.Errorf("%s: error = %v, want a match of %v", name, err, invalidField)
 		}
 	}
 }
 
-// FuzzRecords looks for bytes that the reader takes for something else than
-// the codec does, or that it can't stand.
+// FuzzRecords looks for input on which recordReader panics or disagrees with the generic codec.
 func FuzzRecords(f *testing.F) {
 	f.Add(encoded(f, []RouteRecord{{Verb: routing.Route, MType: 20, SubID: -1, Groups: [][]string{{"a:1", "b:1"}, {"c:1"}}}, {Verb: routing.Assign, Owner: "e:1", MEIDs: []string{"g1"}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		(&recordReader{rest: string(b)}).records() // what the codec has not looked at
+		(&recordReader{rest: string(b)}).records() // also input that the codec has not validated
 		got, err := byOwnReader(b)
 		if err != nil {
 			return

@@ -16,12 +16,11 @@ import (
 	"floe/topics"
 )
 
-// A snapshot is eight bytes of magic, a format number, a header, the topics
-// sorted by name, the remembered requests oldest first, the routes, and a
-// SHA-256 of all before it. Two nodes at one index write equal bytes. A state
-// is written in the first format that has a place for all it holds, so that
-// older programs read what they can know: the second added routes, the third
-// apps, how routes are distributed, restored backups, tokens, and the history.
+// A snapshot consists of an eight-byte magic string, a format number, a header, the topics sorted by name, the
+// remembered requests (oldest first), the apps, the history, the routes, and a SHA-256 of all preceding bytes. Two
+// nodes at the same index write identical bytes. A snapshot uses the oldest format that can hold the state, so that
+// older binaries can read it if possible. Format 2 added routes. Format 3 added apps, distribution settings, restored
+// backups, tokens and the history.
 const (
 	snapshotMagic  = "floesnap"
 	formatGraph    = 1
@@ -30,7 +29,7 @@ const (
 	snapshotFormat = formatApps
 )
 
-// ErrSnapshot is the kind of error of a snapshot that can't be read.
+// ErrSnapshot is wrapped by the error for a snapshot that cannot be decoded.
 var ErrSnapshot = errors.New("not a snapshot this program can read")
 
 type snapshotHeader struct {
@@ -46,31 +45,31 @@ type snapshotHeader struct {
 	Topics      int      `codec:"nt"`
 	Requests    int      `codec:"nr"`
 	Floor       uint64   `codec:"fl"`
-	// These came with cluster version 4.
+	// Added in cluster version 4.
 	ExpectedVoters int      `codec:"ev,omitempty"`
 	Listeners      []string `codec:"ls,omitempty"`
 	Files          []File   `codec:"fs,omitempty"`
-	// Routes is nil in the first format.
+	// Routes is nil in format 1.
 	Routes *routesHeader `codec:"rt,omitempty"`
-	// These came with the third format.
+	// Added in format 3.
 	Distribution *Distribution  `codec:"d,omitempty"`
 	Apps         int            `codec:"na,omitempty"`
 	Facts        *derive.Export `codec:"f,omitempty"`
 	Shift        uint64         `codec:"sh,omitempty"`
-	Restore      *staged        `codec:"rs,omitempty"`
+	Restore      *stagedRestore `codec:"rs,omitempty"`
 	Tokens       []Token        `codec:"tk,omitempty"`
 	Changes      int            `codec:"nc,omitempty"`
 	Begin        uint64         `codec:"hf,omitempty"`
 }
 
-// snapshot is one state held still: the view never changes, the requests are a copy.
+// snapshot implements raft.FSMSnapshot. The view is immutable and the requests are a copy.
 type snapshot struct {
 	view     *View
-	requests []past
+	requests []savedRequest
 	floor    uint64
 }
 
-// Snapshot holds the state still for raft to write.
+// Snapshot captures the current state for Raft to persist.
 func (s *State) Snapshot() (raft.FSMSnapshot, error) {
 	if s.Halted() != nil {
 		return nil, errHalted
@@ -94,7 +93,8 @@ func (p *snapshot) write(to io.Writer) error {
 	buf := bufio.NewWriterSize(io.MultiWriter(to, sum), 1<<16)
 	buf.WriteString(snapshotMagic)
 	enc := &recordEncoder{to: codec.NewEncoder(buf, handle)}
-	if p.encode(enc); enc.err != nil {
+	p.encode(enc)
+	if enc.err != nil {
 		return enc.err
 	}
 	if err := buf.Flush(); err != nil {
@@ -174,7 +174,7 @@ func (h *snapshotHeader) format() uint16 {
 	return formatGraph
 }
 
-// Restore replaces the state by a snapshot. An error leaves the state as it was.
+// Restore replaces the state with a snapshot. On error, the state is unchanged.
 func (s *State) Restore(from io.ReadCloser) error {
 	defer from.Close()
 	view, requests, err := readSnapshot(from)
@@ -187,16 +187,15 @@ func (s *State) Restore(from io.ReadCloser) error {
 	return nil
 }
 
-// readSnapshot reads a snapshot as it comes, and checks its sum before it
-// says that it is good.
+// readSnapshot decodes a snapshot while streaming it, and verifies the checksum before returning it.
 func readSnapshot(from io.Reader) (*View, *requestLog, error) {
-	body := newSummed(from)
+	body := newChecksumReader(from)
 	in := bufio.NewReaderSize(body, 1<<16)
 	view, requests, err := readBody(in)
 	if _, drain := io.Copy(io.Discard, in); drain != nil {
 		return nil, nil, fmt.Errorf("read snapshot: %w", drain)
 	}
-	if !body.good() {
+	if !body.valid() {
 		return nil, nil, fmt.Errorf("%w: its checksum does not fit", ErrSnapshot)
 	}
 	return view, requests, err
@@ -235,7 +234,7 @@ func decodeSnapshot(dec *codec.Decoder) (*View, *requestLog, error) {
 	requests := newRequestLog()
 	requests.floor = head.Floor
 	for range head.Requests {
-		var p past
+		var p savedRequest
 		if err := dec.Decode(&p); err != nil {
 			return nil, nil, fmt.Errorf("%w: request: %v", ErrSnapshot, err)
 		}

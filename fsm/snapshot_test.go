@@ -11,7 +11,7 @@ import (
 	"floe/topics"
 )
 
-// graphNode is a node with one of everything that a graph holds.
+// graphNode returns a node whose graph has one record of each kind.
 func graphNode() *node {
 	n := newNode()
 	for _, op := range []fsm.Op{
@@ -28,13 +28,13 @@ func graphNode() *node {
 	return n
 }
 
-// goldenSnapshots are states whose snapshots are on people's disks: a golden
-// file may be added, never changed.
+// goldenSnapshots returns the states that have golden snapshots. Users have snapshots in these formats, so golden files
+// may be added but never changed.
 func goldenSnapshots() map[string]*node {
 	return map[string]*node{"graph": graphNode(), "routes": routesNode(), "apps": appsNode(), "facts": factsNode(), "restore": restoringNode(), "messages": messagesNode(), "tokens": tokensNode()}
 }
 
-// routesNode is a node with one of everything that routes can hold.
+// routesNode adds one route record of each kind, and an uncommitted load, to graphNode.
 func routesNode() *node {
 	n := graphNode()
 	n.op(fsm.RaiseVersion{Version: 2})
@@ -55,7 +55,7 @@ meid_map|end|3
 	return n
 }
 
-// appsNode is a node that has apps, too, and says how routes are distributed.
+// appsNode adds apps and distribution settings to routesNode.
 func appsNode() *node {
 	n := routesNode()
 	mtype := int32(20)
@@ -73,7 +73,7 @@ func appsNode() *node {
 	return n
 }
 
-// tokensNode is a node that knows tokens.
+// tokensNode adds tokens to graphNode.
 func tokensNode() *node {
 	n := graphNode()
 	n.op(fsm.RaiseVersion{Version: 3})
@@ -82,7 +82,7 @@ func tokensNode() *node {
 	return n
 }
 
-// factsNode is a node that derives routes and MEIDs, beside those loaded.
+// factsNode adds derived routes and MEIDs to routesNode.
 func factsNode() *node {
 	n := routesNode()
 	n.op(fsm.RaiseVersion{Version: 3})
@@ -95,7 +95,7 @@ func factsNode() *node {
 	return n
 }
 
-// blocks reads a text for a command.
+// blocks parses a route table text into the form used in commands.
 func blocks(text string) []fsm.RouteBlock {
 	p := routing.Parse(text, routing.Options{})
 	if err := p.Err(); err != nil {
@@ -104,13 +104,13 @@ func blocks(text string) []fsm.RouteBlock {
 	return fsm.RouteBlocks(p.Update)
 }
 
-func TestSnapshotsKeepTheirBytes(t *testing.T) {
+func TestSnapshotsMatchGoldenFiles(t *testing.T) {
 	for name, n := range goldenSnapshots() {
 		got := snapshotOf(t, n.State)
 		want := goldenBytes(t, filepath.Join("testdata", "snapshots", name+".hex"), got)
 		back := restored(t, want)
 		if again := snapshotOf(t, back.State); !bytes.Equal(again, want) || back.View().Digest() != n.View().Digest() {
-			t.Errorf("%s: restored, it is another state", name)
+			t.Errorf("%s: the restored state differs", name)
 		}
 	}
 }

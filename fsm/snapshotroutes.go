@@ -9,18 +9,17 @@ import (
 	"floe/routing/derive"
 )
 
-// routesHeader says how many records follow, and what has no record.
+// routesHeader holds the scalar fields of Routes and the number of uncommitted loads that follow the tables.
 type routesHeader struct {
 	Version uint64 `codec:"v"`
-	// LoadedAt is nil where it is Version, as it always was in the second format.
+	// LoadedAt is nil if it equals Version, as it always did in format 2.
 	LoadedAt *uint64 `codec:"la,omitempty"`
 	Loads    int     `codec:"nl,omitempty"`
 	MapOnly  bool    `codec:"mo,omitempty"`
 }
 
-// tablesHeader opens a table, a map and tombstones: entries ordered by key,
-// owners sorted, MEIDs and tombstones in the order of their maps, which
-// follows from what they hold.
+// tablesHeader counts the records that follow it: route entries sorted by key, sorted owners, MEIDs, and tombstones.
+// The last two are in the iteration order of their maps, which depends only on the contents.
 type tablesHeader struct {
 	Entries int `codec:"e,omitempty"`
 	Owners  int `codec:"o,omitempty"`
@@ -28,23 +27,23 @@ type tablesHeader struct {
 	Gone    int `codec:"g,omitempty"`
 }
 
-// pastLoad is a load under way, as a snapshot holds it.
-type pastLoad[Block RouteBlock | encodedBlock] struct {
+// savedLoad is an uncommitted load, as stored in a snapshot.
+type savedLoad[Block RouteBlock | encodedBlock] struct {
 	ID    uint64    `codec:"id"`
 	Last  uint64    `codec:"x"`
 	Parts [][]Block `codec:"p"`
 }
 
-// numbered is an MEID with the number of its owner, or with the index of its
+// meidRecord is an MEID with the position of its owner in the owner list or, for a tombstone, the index of its
 // deletion.
-type numbered struct {
-	//lint:ignore U1000 the codec looks for it
+type meidRecord struct {
+	//lint:ignore U1000 the codec reads the tag of this field
 	_struct bool `codec:",toarray"`
 	MEID    string
 	Number  uint64
 }
 
-// headerOf returns nil for routes that need no place in a snapshot.
+// headerOf returns the header for r, or nil if the snapshot can omit the routes.
 func headerOf(r Routes) *routesHeader {
 	if r.empty() {
 		return nil
@@ -59,7 +58,7 @@ func headerOf(r Routes) *routesHeader {
 func encodeRoutes(enc *recordEncoder, r Routes) {
 	encodeTables(enc, r.Loaded, r.Gone)
 	for _, l := range r.loads {
-		past := pastLoad[encodedBlock]{ID: l.id, Last: l.last}
+		past := savedLoad[encodedBlock]{ID: l.id, Last: l.last}
 		for _, p := range l.parts {
 			past.Parts = append(past.Parts, p.blocks)
 		}
@@ -84,7 +83,7 @@ func encodeMEIDs(enc *recordEncoder, m *routing.MEIDMap, owners []string, gone *
 		number[o] = uint64(i)
 		enc.put(o)
 	}
-	var n numbered
+	var n meidRecord
 	for meid, owner := range m.All() {
 		n.MEID, n.Number = meid, number[owner]
 		enc.put(&n)
@@ -95,10 +94,10 @@ func encodeMEIDs(enc *recordEncoder, m *routing.MEIDMap, owners []string, gone *
 	}
 }
 
-// decodeRoutes reads routes, which go with the facts.
+// decodeRoutes decodes the loaded routes and merges them with the routes derived from facts.
 func decodeRoutes(dec *codec.Decoder, head *routesHeader, facts *derive.Facts) (Routes, error) {
 	if head == nil {
-		return Routes{Facts: facts}.united(), nil
+		return Routes{Facts: facts}.withUnion(), nil
 	}
 	r := Routes{Version: head.Version, LoadedAt: head.Version, Facts: facts, MapOnly: head.MapOnly}
 	if head.LoadedAt != nil {
@@ -108,20 +107,20 @@ func decodeRoutes(dec *codec.Decoder, head *routesHeader, facts *derive.Facts) (
 	if r.Loaded, r.Gone, err = decodeTables(dec); err != nil {
 		return Routes{}, err
 	}
-	r = r.united()
+	r = r.withUnion()
 	for range head.Loads {
-		var p pastLoad[RouteBlock]
+		var p savedLoad[RouteBlock]
 		if err := dec.Decode(&p); err != nil {
 			return Routes{}, fmt.Errorf("load: %v", err)
 		}
-		r.loads = append(r.loads, r.again(p))
+		r.loads = append(r.loads, r.rebuildLoad(p))
 	}
 	return r, nil
 }
 
-// again makes the load from its parts.
-func (r Routes) again(p pastLoad[RouteBlock]) load {
-	l := r.begin(p.ID, 0)
+// rebuildLoad reconstructs an uncommitted load from its saved parts.
+func (r Routes) rebuildLoad(p savedLoad[RouteBlock]) load {
+	l := r.beginLoad(p.ID, 0)
 	for _, part := range p.Parts {
 		l = l.with(part, r.derived(), p.Last)
 	}
@@ -162,7 +161,7 @@ func decodeMEIDs(dec *codec.Decoder, head tablesHeader, edit *routing.Edit) erro
 		owners = append(owners, o)
 	}
 	for range head.MEIDs {
-		var n numbered
+		var n meidRecord
 		if err := dec.Decode(&n); err != nil {
 			return fmt.Errorf("MEID: %v", err)
 		}
@@ -184,7 +183,7 @@ func decodeGone(dec *codec.Decoder, count int) (*routing.Tombstones, error) {
 	}
 	gone := (*routing.Tombstones)(nil).Restore(func(yield func(string, uint64) bool) {
 		for range count {
-			var n numbered
+			var n meidRecord
 			if bad = dec.Decode(&n); bad != nil || !yield(n.MEID, n.Number) {
 				return
 			}

@@ -14,17 +14,16 @@ import (
 	"floe/topics"
 )
 
-// Config says what a [State] needs. The zero value works.
+// Config configures a [State]. The zero value is valid.
 type Config struct {
-	// Log gets what a person must know; nil is silence.
+	// Log receives errors that need an operator's attention. If it is nil, nothing is logged.
 	Log hclog.Logger
 	// OnHalt is called once, from Raft's goroutine, when the state halts.
 	OnHalt func(*Halt)
 }
 
-// State is the replicated state machine: raft.BatchingFSM and
-// raft.ConfigurationStore. Raft calls Apply, Snapshot and Restore from one
-// goroutine; all other methods are safe to call from anywhere.
+// State is the replicated state machine. It implements raft.BatchingFSM and raft.ConfigurationStore. Raft calls Apply,
+// Snapshot and Restore from one goroutine; all other methods are safe for concurrent use.
 type State struct {
 	config   Config
 	log      hclog.Logger
@@ -34,15 +33,15 @@ type State struct {
 	halt     atomic.Pointer[Halt]
 }
 
-// Halt says where and why a state stopped applying. It is an error.
+// Halt is the error that describes where and why a State stopped applying entries.
 type Halt struct {
 	// Index is the entry that could not be applied.
 	Index uint64
-	// Cause says why.
+	// Cause is the decoding error or the panic.
 	Cause error
 }
 
-// Error names the index, the cause and the way out.
+// Error returns the index, the cause and how to recover.
 func (h *Halt) Error() string {
 	return fmt.Sprintf("entry %d could not be applied: %v; this node serves the state before it. Upgrade floe, or: floe recover --skip %d",
 		h.Index, h.Cause, h.Index)
@@ -67,25 +66,24 @@ func (s *State) reset() {
 	s.publish(&View{Graph: topics.New("IceStorm")})
 }
 
-// Reset empties the state, for a node that enters another cluster. No Raft
-// instance may be running on it.
+// Reset empties the state so that the node can join another cluster. No Raft instance may be using it.
 func (s *State) Reset() {
 	s.halt.Store(nil)
 	s.reset()
 }
 
-// View returns the state as it stands.
+// View returns the current state.
 func (s *State) View() *View { return s.view.Load() }
 
-// Changed returns a channel that is closed at the next change of the view.
-// Take it before looking at the view, so that no change is missed.
+// Changed returns a channel that is closed when the view next changes. Call it before View, so that no change is
+// missed.
 func (s *State) Changed() <-chan struct{} { return *s.changed.Load() }
 
-// Halted says where applying stopped, nil if it did not.
+// Halted returns where and why the state stopped applying entries, or nil if it has not stopped.
 func (s *State) Halted() *Halt { return s.halt.Load() }
 
-// Wait returns the first view whose index is at least the given one, or the
-// error of ctx or the [Halt] that keeps it from getting there.
+// Wait blocks until the view has reached index, and returns it. It returns an error if ctx is done or the state halts
+// first.
 func (s *State) Wait(ctx context.Context, index uint64) (*View, error) {
 	for {
 		changed := s.Changed()
@@ -103,7 +101,7 @@ func (s *State) Wait(ctx context.Context, index uint64) (*View, error) {
 	}
 }
 
-// publish makes a view the one to read and wakes who waits.
+// publish makes v the current view and wakes all waiters.
 func (s *State) publish(v *View) {
 	s.view.Store(v)
 	next := make(chan struct{})
@@ -115,17 +113,17 @@ func (s *State) publish(v *View) {
 // Apply applies one entry; see [State.ApplyBatch].
 func (s *State) Apply(l *raft.Log) any { return s.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries in order and publishes one view for all of
-// them. Each answer is a [Result] or, once the state has halted, a *[Halt].
+// ApplyBatch applies entries in order and then publishes one view. Each response is a [Result] or, once the state has
+// halted, a *[Halt].
 func (s *State) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+	responses := make([]any, len(logs))
 	d := &draft{View: *s.View()}
 	for i, l := range logs {
-		answers[i] = s.applyEntry(d, l)
+		responses[i] = s.applyEntry(d, l)
 	}
 	v := d.View
 	s.publish(&v)
-	return answers
+	return responses
 }
 
 func (s *State) applyEntry(d *draft, l *raft.Log) any {
@@ -133,7 +131,7 @@ func (s *State) applyEntry(d *draft, l *raft.Log) any {
 		return h
 	}
 	if l.Type == raft.LogConfiguration {
-		d.View = d.regrouped(servers(raft.DecodeConfiguration(l.Data)), l.Index)
+		d.View = d.withServers(servers(raft.DecodeConfiguration(l.Data)), l.Index)
 		return nil
 	}
 	c, err := DecodeCommand(l.Data)
@@ -148,14 +146,13 @@ func (s *State) applyEntry(d *draft, l *raft.Log) any {
 	return result
 }
 
-// applyCommand applies one command to the draft. The error is for what must
-// not happen: a panic in an op.
+// applyCommand applies one command to the draft. It returns an error only if the op panics.
 func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, err error) {
-	if r, known := s.requests.answer(c); known {
+	if r, known := s.requests.lookup(c); known {
 		return r, nil
 	}
 	at := index + d.Shift
-	d.Routes.loads, d.restore = pruned(d.Routes.loads, at), d.restore.kept(at)
+	d.Routes.loads, d.restore = pruneLoads(d.Routes.loads, at), d.restore.unexpired(at)
 	work := &draft{View: d.View, at: at}
 	next, result, err := work.try(c.Op)
 	if err != nil {
@@ -164,17 +161,16 @@ func (s *State) applyCommand(d *draft, c Command, index uint64) (result Result, 
 	result.Index = index
 	if result.Refused == nil {
 		next.UserChanges = d.UserChanges
-		if ofUsers(c.Op) {
+		if changesUserData(c.Op) {
 			next.UserChanges++
 		}
-		d.View = next.recorded(&d.View, c, index, work.touched)
+		d.View = next.withHistory(&d.View, c, index, work.touched)
 	}
 	s.requests.remember(c.Request, result)
 	return result, nil
 }
 
-// try applies an op to a draft. A refusal is a result and leaves the view as
-// it was; a panic is the error.
+// try applies op to the draft. A refusal is returned in the result, with the original view. A panic is returned as err.
 func (d *draft) try(op Op) (next View, result Result, err error) {
 	v := d.View
 	defer func() {
@@ -183,9 +179,11 @@ func (d *draft) try(op Op) (next View, result Result, err error) {
 		}
 	}()
 	if need := opVersion(op); need > max(v.Version, 1) {
-		return v, Result{Refused: &Refusal{Kind: ErrVersion, Detail: fmt.Sprintf("needs cluster version %d, the cluster is at %d; it rises by itself once all voters run a program that knows it", need, v.Version)}}, nil
+		detail := fmt.Sprintf("needs cluster version %d, the cluster is at %d; "+
+			"it rises by itself once all voters run a program that knows it", need, v.Version)
+		return v, Result{Refused: &Refusal{Kind: ErrVersion, Detail: detail}}, nil
 	}
-	if v.ClusterID == "" && op.Kind().spec().content { // Init starts the graph anew
+	if v.ClusterID == "" && op.Kind().spec().content { // Init would discard the change when it replaces the graph
 		return v, Result{Refused: &Refusal{Kind: ErrUnnamed}}, nil
 	}
 	result, refused := op.apply(d)
@@ -195,12 +193,11 @@ func (d *draft) try(op Op) (next View, result Result, err error) {
 	return d.View, result, nil
 }
 
-// Try says what a command would come to on a view, without changing
-// anything. The leader tries each command before it is logged, so that one
-// that panics never reaches the log. Of a part of a load it only looks
-// whether it fits.
+// Try returns the result that op would have on v, without changing anything. The leader tries each command before
+// appending it, so that a command that panics never reaches the log. For a part of a load, Try checks that the part is
+// acceptable and in sequence, but does not process it.
 func (v *View) Try(op Op) (Result, error) {
-	_, result, err := (&draft{View: *v, at: v.Index + 1 + v.Shift, trial: true}).try(op)
+	_, result, err := (&draft{View: *v, at: v.Index + 1 + v.Shift, dryRun: true}).try(op)
 	return result, err
 }
 
@@ -215,10 +212,9 @@ func (s *State) stop(index uint64, cause error) *Halt {
 	return h
 }
 
-// StoreConfiguration notes the servers of the group. Raft calls it for
-// entries that it does not hand to ApplyBatch.
+// StoreConfiguration records a Raft configuration. Raft calls it for entries that it does not pass to ApplyBatch.
 func (s *State) StoreConfiguration(index uint64, c raft.Configuration) {
-	v := s.View().regrouped(servers(c), index)
+	v := s.View().withServers(servers(c), index)
 	s.publish(&v)
 }
 
@@ -231,4 +227,4 @@ func servers(c raft.Configuration) []Server {
 	return out
 }
 
-var errHalted = errors.New("no snapshot of a state that stopped applying")
+var errHalted = errors.New("cannot snapshot a halted state")

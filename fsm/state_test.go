@@ -19,7 +19,7 @@ import (
 	"floe/topics"
 )
 
-// node is a state with a log of its own making.
+// node drives a State without Raft, assigning log indexes itself.
 type node struct {
 	*fsm.State
 	index uint64
@@ -27,12 +27,8 @@ type node struct {
 
 func emptyNode() *node { return &node{State: fsm.New(fsm.Config{})} }
 
-// newNode is a node of a cluster that has its name.
-func newNode() *node {
-	n := emptyNode()
-	n.op(fsm.Init{ClusterID: "c0", Instance: "IceStorm", Version: 1})
-	return n
-}
+// newNode returns a node of an initialized cluster at version 1.
+func newNode() *node { return nodeAt(1) }
 
 func entry(index uint64, c fsm.Command) *raft.Log {
 	b, err := c.Encode()
@@ -122,7 +118,7 @@ func TestBatchIsAllOrNothing(t *testing.T) {
 	}
 }
 
-func TestReapHitsOnlyTheIncarnationItNames(t *testing.T) {
+func TestReapRemovesSubscriptionOnlyWithMatchingSerial(t *testing.T) {
 	n := newNode()
 	n.op(fsm.CreateTopic{Name: "a"})
 	sub := fsm.Subscribe{Topic: "a", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}}
@@ -153,7 +149,7 @@ func TestReapRemovesARemoteLink(t *testing.T) {
 func TestMembersAndClusters(t *testing.T) {
 	n := emptyNode()
 	if r := n.op(fsm.CreateTopic{Name: "early"}); !errors.Is(r.Err(), fsm.ErrUnnamed) {
-		t.Errorf("a change before the cluster has its name: %v, want %v", r.Err(), fsm.ErrUnnamed)
+		t.Errorf("change before Init: %v, want %v", r.Err(), fsm.ErrUnnamed)
 	}
 	n.op(fsm.Init{ClusterID: "c1", Instance: "Storm", Version: 1})
 	if r := n.op(fsm.Init{ClusterID: "c2"}); !errors.Is(r.Err(), fsm.ErrInitialised) {
@@ -173,7 +169,7 @@ func TestMembersAndClusters(t *testing.T) {
 	}
 	n.op(fsm.Batch{Ops: []fsm.Op{fsm.SetMember{Member: fsm.Member{ID: "n3", Incarnation: 1}}, fsm.DropMember{ID: "n3"}}})
 	if n.View().UserChanges != 0 {
-		t.Error("node-made changes count as a user's")
+		t.Error("member changes were counted in UserChanges")
 	}
 	n.op(fsm.CreateTopic{Name: "a"})
 	n.op(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "c9", Addresses: []string{"h:1"}}})
@@ -221,20 +217,20 @@ func TestUnreadableEntryHaltsAndKeepsServing(t *testing.T) {
 	if _, err := s.Snapshot(); err == nil {
 		t.Error("a halted state made a snapshot")
 	}
-	if _, err := s.Wait(context.Background(), 4); !errors.As(err, &halted) {
+	if _, err := s.Wait(t.Context(), 4); !errors.As(err, &halted) {
 		t.Errorf("wait: %v, want the halt", err)
 	}
 }
 
-func TestNewerOpIsRefused(t *testing.T) {
+func TestTryAcceptsOpOfCurrentVersion(t *testing.T) {
 	if r, err := (&fsm.View{ClusterID: "c0", Version: 1, Graph: topics.New("x")}).Try(fsm.CreateTopic{Name: "a"}); err != nil || r.Err() != nil {
 		t.Errorf("try: %v, %v", r.Err(), err)
 	}
 }
 
-func TestWait(t *testing.T) {
+func TestWaitReturnsAtIndexOrOnCancel(t *testing.T) {
 	n := newNode()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	got := make(chan uint64, 1)
 	go func() {
@@ -271,7 +267,7 @@ func TestConfigurationEntries(t *testing.T) {
 	}
 }
 
-// anyOp draws an op over few names, so that ops meet.
+// anyOp generates ops over a few names, so that they often conflict.
 func anyOp() *rapid.Generator[fsm.Op] {
 	name := rapid.SampledFrom([]string{"a", "b", "c", ""})
 	sub := rapid.SampledFrom([]string{"s", "t"})
@@ -312,14 +308,13 @@ func anyOp() *rapid.Generator[fsm.Op] {
 	})
 }
 
-// TestSnapshotAtAnyPointChangesNothing runs one log on three nodes: one that
-// runs through, one that is restored from a snapshot somewhere on the way,
-// and one that gets the entries in batches.
+// One log is applied to three nodes: entry by entry, with a snapshot and restore at a random point, and as one batch.
+// All three must reach the same state.
 func TestSnapshotAtAnyPointChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ops := rapid.SliceOfN(anyOp(), 1, 40).Draw(t, "ops")
 		cut := rapid.IntRange(0, len(ops)-1).Draw(t, "cut")
-		through, late, batched := routeNode(), routeNode(), routeNode()
+		through, late, batched := nodeAt(3), nodeAt(3), nodeAt(3)
 		var logs []*raft.Log
 		for i, op := range ops {
 			c := fsm.Command{Request: fsm.RequestID{byte(i % 7), 1}, Op: op}
@@ -343,11 +338,11 @@ func TestSnapshotAtAnyPointChangesNothing(t *testing.T) {
 	})
 }
 
-// R14: after 10 000 random changes a node that went by snapshots has the digest, and
-// prints the table, of one that applied the whole log.
+// After many random changes, a node that was repeatedly restored from snapshots has the same digest and routes as one
+// that applied the entire log.
 func TestLongLogAndSnapshotsAgree(t *testing.T) {
 	needs.Time(t)
-	through, late, ops := routeNode(), routeNode(), anyOp()
+	through, late, ops := nodeAt(3), nodeAt(3), anyOp()
 	changes := 1500
 	if needs.Soaking("long") {
 		changes = 10_000
@@ -366,7 +361,7 @@ func TestLongLogAndSnapshotsAgree(t *testing.T) {
 	}
 }
 
-func TestDamagedSnapshotIsRefusedAndChangesNothing(t *testing.T) {
+func TestCorruptSnapshotIsRefusedAndChangesNothing(t *testing.T) {
 	n := newNode()
 	for i := range 50 {
 		n.op(fsm.CreateTopic{Name: fmt.Sprint("t", i)})
@@ -385,7 +380,7 @@ func TestDamagedSnapshotIsRefusedAndChangesNothing(t *testing.T) {
 			t.Fatalf("got %v, want %v", err, fsm.ErrSnapshot)
 		}
 		if m.View().Graph.Topic("kept") == nil {
-			t.Fatal("the state is gone")
+			t.Fatal("the failed restore discarded the old state")
 		}
 	})
 }

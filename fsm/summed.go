@@ -7,22 +7,21 @@ import (
 	"io"
 )
 
-// summed reads what stands before a SHA-256 at the end of a stream, and sums
-// it up on the way.
-type summed struct {
+// checksumReader reads a stream that ends in a SHA-256 checksum. It returns and hashes the data before the checksum.
+type checksumReader struct {
 	from io.Reader
 	sum  hash.Hash
-	held []byte // what was read and may belong to the sum at the end
+	held []byte // bytes not yet returned, because they may be part of the checksum
 	buf  []byte
 	err  error
 }
 
-func newSummed(from io.Reader) *summed {
-	return &summed{from: from, sum: sha256.New(), buf: make([]byte, 1<<16)}
+func newChecksumReader(from io.Reader) *checksumReader {
+	return &checksumReader{from: from, sum: sha256.New(), buf: make([]byte, 1<<16)}
 }
 
-// Read hands out all but the last 32 bytes.
-func (s *summed) Read(p []byte) (int, error) {
+// Read implements io.Reader. It never returns the last 32 bytes of the stream.
+func (s *checksumReader) Read(p []byte) (int, error) {
 	for len(s.held) <= sha256.Size && s.err == nil {
 		var n int
 		n, s.err = s.from.Read(s.buf)
@@ -37,5 +36,5 @@ func (s *summed) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// good tells, at the end of the stream, whether the sum is right.
-func (s *summed) good() bool { return s.err == io.EOF && bytes.Equal(s.sum.Sum(nil), s.held) }
+// valid reports whether the stream was read to EOF and its checksum matches.
+func (s *checksumReader) valid() bool { return s.err == io.EOF && bytes.Equal(s.sum.Sum(nil), s.held) }

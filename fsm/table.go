@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// Kind tells ops apart in a command. Numbers are never reused.
+// Kind identifies the type of an op in an encoded command. Numbers are never reused.
 type Kind uint16
 
-// The kinds of op, in the order they came.
+// The kinds of op, in the order in which they were introduced.
 const (
 	KindInit Kind = iota + 1
 	KindBarrier
@@ -94,14 +94,14 @@ var commands = [...]spec{
 	KindAckApps:    {name: "apps_acked", decode: read[AckApps], since: Version3, origin: OriginNode},
 	KindSetServing: {name: "serving", decode: read[SetServing], since: Version3, origin: OriginNode},
 	KindSetProbed:  {name: "probed", decode: read[SetProbed], since: Version3, origin: OriginNode},
-	KindChangeListeners: {name: "listeners", decode: read[ChangeListeners], since: Version4, origin: OriginClient, content: true,
-		text: "RMR listeners: %s", subject: of(ChangeListeners.subject)},
+	KindChangeListeners: {name: "listeners", decode: read[ChangeListeners], since: Version4, origin: OriginClient,
+		content: true, text: "RMR listeners: %s", subject: of(ChangeListeners.subject)},
 	KindUpdateApps: {name: "apps", decode: read[UpdateApps], since: Version4, origin: OriginNode},
 	KindNoteFile:   {name: "file", decode: read[NoteFile], since: Version4, origin: OriginNode},
 
 	KindStageRestore: {name: "restore_part", decode: read[StageRestore], since: Version3, origin: OriginPart, alone: true},
-	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: Version3, origin: OriginClient, content: true, alone: true,
-		text: "restore a backup"},
+	KindCommitRestore: {name: "restore", decode: read[CommitRestore], since: Version3, origin: OriginClient,
+		content: true, alone: true, text: "restore a backup"},
 
 	KindSetToken: {name: "token", decode: read[SetToken], since: Version3, origin: OriginClient,
 		text: "add token %q", subject: of(func(o SetToken) string { return o.Token.Name })},
@@ -127,7 +127,7 @@ type spec struct {
 	subject func(Op) string
 }
 
-// Origin says who causes an op.
+// Origin identifies what caused an op.
 type Origin uint8
 
 // The origins.
@@ -138,7 +138,7 @@ const (
 	OriginNode                     // a node's own bookkeeping
 )
 
-// OriginOf returns the origin of an op. A batch is a client's if any part is.
+// OriginOf returns the origin of an op. A batch has OriginClient if any of its parts does, and OriginNode otherwise.
 func OriginOf(op Op) Origin {
 	if b, ok := op.(Batch); ok && !slices.ContainsFunc(b.Ops, func(part Op) bool { return OriginOf(part) == OriginClient }) {
 		return OriginNode
@@ -146,8 +146,7 @@ func OriginOf(op Op) Origin {
 	return op.Kind().spec().origin
 }
 
-// Asked returns the kinds of op that somebody asks for, in their order; all
-// others nodes make by themselves.
+// Asked returns the kinds of op that clients request, in ascending order. Nodes propose all other kinds on their own.
 func Asked() (asked []Kind) {
 	for kind := range commands {
 		if commands[kind].origin == OriginClient {

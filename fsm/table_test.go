@@ -78,7 +78,7 @@ func TestCommandTable(t *testing.T) {
 	}
 }
 
-func TestBookkeepingInTheHistory(t *testing.T) {
+func TestHistoryOmitsBookkeepingExceptMemberChanges(t *testing.T) {
 	recorded := []fsm.Kind{fsm.KindSetMember, fsm.KindDropMember}
 	for name, c := range golden() {
 		if fsm.OriginOf(c.Op) == fsm.OriginClient {
@@ -92,7 +92,7 @@ func TestBookkeepingInTheHistory(t *testing.T) {
 	}
 }
 
-func TestJoiningByTokenIsBookkeeping(t *testing.T) {
+func TestJoinByTokenHasNodeOrigin(t *testing.T) {
 	if got := fsm.OriginOf(fsm.Batch{Ops: []fsm.Op{fsm.SpendToken{}, fsm.SetMember{}}}); got != fsm.OriginNode {
 		t.Errorf("origin %d", got)
 	}

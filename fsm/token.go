@@ -11,38 +11,36 @@ import (
 	"time"
 )
 
-// MaxTokens is how many tokens a cluster has at most.
+// MaxTokens is the maximum number of tokens in a cluster.
 const MaxTokens = 1000
 
-// Token is a secret that somebody shows. The state holds what is left of it
-// after SHA-256: it is drawn at random and has 256 bits, so nobody guesses it
-// from there.
+// Token describes an access token or a join token. The state stores only the SHA-256 of the secret, which is safe
+// because a secret has 256 random bits.
 type Token struct {
-	// Name is whose it is, for people: as a node's id.
+	// Name identifies the holder for display. It has the same syntax as a node id.
 	Name string `codec:"n"`
-	// Role is what its holder may do; "" in a token that lets one node join.
+	// Role is the holder's role, or "" for a join token.
 	Role Role `codec:"r,omitempty"`
 	// Hash is the SHA-256 of the secret.
 	Hash []byte `codec:"h"`
-	// Made and Ends are nanoseconds since 1970; Ends 0: never.
+	// Made and Ends are the creation and expiry times in Unix nanoseconds. If Ends is 0, the token never expires.
 	Made int64 `codec:"m,omitempty"`
 	Ends int64 `codec:"e,omitempty"`
 }
 
-// Joins tells whether the token lets a node join, once.
+// Joins reports whether t is a join token, which lets one node join the cluster.
 func (t Token) Joins() bool { return t.Role == "" }
 
-// Ended tells whether the token is good no more at a time.
+// Ended reports whether the token has expired at the given time.
 func (t Token) Ended(now time.Time) bool { return t.Ends != 0 && now.UnixNano() >= t.Ends }
 
-// HashToken returns what the state holds of a secret.
+// HashToken returns the hash under which the state stores a secret.
 func HashToken(secret string) []byte {
 	sum := sha256.Sum256([]byte(secret))
 	return sum[:]
 }
 
-// Token finds the token of a secret. It takes the same time wherever two
-// secrets begin to differ.
+// Token returns the token with the given secret, if any. The comparison runs in constant time.
 func (v *View) Token(secret string) (Token, bool) { return v.tokenOf(HashToken(secret)) }
 
 func (v *View) tokenOf(hash []byte) (Token, bool) {
@@ -58,17 +56,17 @@ func (v *View) tokenOf(hash []byte) (Token, bool) {
 	return v.Tokens[found], true
 }
 
-// TakesTokens tells whether the cluster version has tokens.
+// TakesTokens reports whether the cluster version supports tokens.
 func (v *View) TakesTokens() bool { return v.Version >= Version3 }
 
-// HasRights tells whether there are tokens that give somebody a role, ended
-// ones included: from then on nobody has rights without.
+// HasRights reports whether any access token exists, even an expired one. If so, a client without a token has no
+// permissions.
 func (v *View) HasRights() bool {
 	return slices.ContainsFunc(v.Tokens, func(t Token) bool { return !t.Joins() })
 }
 
-// SetToken adds a token. One of a name that exists is refused. Tokens for
-// joining that ended before it was made are dropped.
+// SetToken adds a token, and is refused if the name is taken. It also drops the join tokens that had expired when the
+// new token was created.
 type SetToken struct {
 	Token Token `codec:"t"`
 }
@@ -78,14 +76,14 @@ type DropToken struct {
 	Name string `codec:"n"`
 }
 
-// SpendToken uses up a token for joining. It is refused where there is none
-// of that hash, or it ended at Now (nanoseconds since 1970).
+// SpendToken consumes a join token. It is refused if no join token has that hash, or if the token has expired at Now,
+// which is in Unix nanoseconds.
 type SpendToken struct {
 	Hash []byte `codec:"h"`
 	Now  int64  `codec:"t"`
 }
 
-// Kind returns the number the op travels under.
+// Kind implements [Op].
 func (SetToken) Kind() Kind   { return KindSetToken }
 func (DropToken) Kind() Kind  { return KindDropToken }
 func (SpendToken) Kind() Kind { return KindSpendToken }

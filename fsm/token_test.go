@@ -19,11 +19,11 @@ func TestTokensAreFoundByTheirSecret(t *testing.T) {
 	n.op(fsm.RaiseVersion{Version: 3})
 	before := n.View().Digest()
 	if n.View().HasRights() {
-		t.Error("rights before the first token")
+		t.Error("HasRights is true without tokens")
 	}
 	n.op(fsm.SetToken{Token: token("j", "", "join", 200)})
 	if n.View().HasRights() {
-		t.Error("a join token gives rights")
+		t.Error("HasRights is true with only a join token")
 	}
 	n.op(fsm.SetToken{Token: token("b", fsm.RolePublish, "two", 300)})
 	n.op(fsm.SetToken{Token: token("a", fsm.RoleCluster, "one", 0)})
@@ -34,7 +34,7 @@ func TestTokensAreFoundByTheirSecret(t *testing.T) {
 	}
 	b, _ := n.View().Token("two")
 	if b.Ended(time.Unix(0, 299)) || !b.Ended(time.Unix(0, 300)) {
-		t.Error("it ends at another time")
+		t.Error("the token does not expire exactly at Ends")
 	}
 	if n.View().Digest() != before {
 		t.Error("tokens are part of the digest")
@@ -43,11 +43,11 @@ func TestTokensAreFoundByTheirSecret(t *testing.T) {
 		t.Error(r)
 	}
 	if _, ok := n.View().Token("one"); ok || !n.View().HasRights() {
-		t.Error("the wrong token is gone")
+		t.Error("DropToken did not remove exactly the named token")
 	}
 }
 
-func TestRefusedTokens(t *testing.T) {
+func TestInvalidTokenOpsAreRefused(t *testing.T) {
 	n := newNode()
 	if r := n.op(fsm.SetToken{Token: token("a", fsm.RoleRead, "x", 0)}); !errors.Is(r.Err(), fsm.ErrVersion) {
 		t.Errorf("before version 3: %v", r.Err())
@@ -84,7 +84,7 @@ func TestRefusedTokens(t *testing.T) {
 	}
 }
 
-func TestTokensAreBounded(t *testing.T) {
+func TestSetTokenIsRefusedBeyondMaxTokens(t *testing.T) {
 	n := newNode()
 	n.op(fsm.RaiseVersion{Version: 3})
 	for i := range fsm.MaxTokens {
@@ -98,6 +98,6 @@ func TestTokensAreBounded(t *testing.T) {
 	late := token("more", fsm.RoleRead, "x", 0)
 	late.Made = 200
 	if r := n.op(fsm.SetToken{Token: late}); r.Err() != nil || len(n.View().Tokens) != 1 {
-		t.Errorf("join tokens that ended stay: %v, %d", r.Err(), len(n.View().Tokens))
+		t.Errorf("after join tokens expired: error = %v with %d tokens, want nil and 1", r.Err(), len(n.View().Tokens))
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"floe/topics"
 )
 
-// View is the whole state as it stands at one applied index. It never
-// changes and may be kept and shared freely.
+// View is the complete state at one applied index. It is immutable, so callers may keep and share it.
 type View struct {
 	// Index is the Raft index of the last entry applied, 0 at the start.
 	Index uint64
@@ -18,61 +17,56 @@ type View struct {
 	Version uint32
 	// Graph holds topics, links and subscriptions.
 	Graph *topics.Graph
-	// Members are the nodes that made themselves known, sorted by id.
+	// Members are the nodes that have registered their addresses, sorted by id.
 	Members []Member
-	// Clusters are the other floe clusters we know, sorted by name.
+	// Clusters are the known remote floe clusters, sorted by name.
 	Clusters []Peer
-	// Routes holds route table and MEID map.
+	// Routes holds the route table and the MEID map.
 	Routes Routes
-	// Apps are the programs that are sent route tables, sorted by name.
+	// Apps are the RMR applications that receive route tables, sorted by name.
 	Apps []App
-	// Listeners are the control addresses that users added for programs that
-	// never ask, sorted.
+	// Listeners are the sorted control addresses that users added for RMR applications that never request a table.
 	Listeners []string
 	// Files are the histories of configuration files, sorted by name.
 	Files []File
-	// Distribution decides with the routes what apps are sent.
+	// Distribution holds the settings that transform the routes into the tables sent to apps.
 	Distribution Distribution
-	// Tokens give rights, or let nodes join, sorted by name. They are no part of
-	// the digest, and of no backup.
+	// Tokens are the access tokens and join tokens, sorted by name. They are not part of the digest or of backups.
 	Tokens []Token
-	// History is how all this came about.
+	// History lists the recent changes.
 	History History
-	// Servers are the nodes of the Raft group, sorted by id.
+	// Servers are the nodes in the Raft configuration, sorted by id.
 	Servers []Server
 	// ExpectedVoters is the number of voters that a new cluster is waiting for. It
 	// is 0 from the first time that the cluster has that many.
 	ExpectedVoters int
-	// UserChanges counts the applied changes that somebody asked for, as
-	// opposed to those the nodes make by themselves.
+	// UserChanges counts the applied changes to user data. It excludes the nodes' own bookkeeping.
 	UserChanges uint64
-	// Shift is added to Raft's index wherever the state notes when something
-	// happened. It is not 0 in a cluster that was restored from a backup: what
-	// happens there comes after all that the backup notes.
+	// Shift is added to the Raft index to get the logical index that the state stores in versions and app serials. It
+	// is nonzero after a backup is restored, so that new indexes are higher than all those in the backup.
 	Shift uint64
 
-	restore *staged // under way; nil: none
+	restore *stagedRestore // the uncommitted restore, or nil
 }
 
-// Member is one node as the others know it.
+// Member is the replicated record of one node.
 type Member struct {
 	// ID is stable for the node's life.
 	ID string `codec:"id"`
-	// Incarnation grows each time an emptied or recovered node enters anew.
+	// Incarnation increases each time the node rejoins after being wiped or recovered.
 	Incarnation uint64 `codec:"inc"`
-	// Addresses maps a listener ("peer", "ice", "http", ...) to the
-	// addresses others reach it at: host:port for all but "ice", which has
-	// endpoint strings in Ice's own form.
+	// Addresses maps the name of a listener ("peer", "ice", "http", ...) to its advertised addresses. These are Ice
+	// endpoint strings for "ice", and host:port for all others.
 	Addresses map[string][]string `codec:"addr,omitempty"`
-	// Program is the program's version, for people.
+	// Program is the version of the node's binary. It is for display only.
 	Program string `codec:"prog,omitempty"`
-	// Supports is the newest cluster version the program can work with.
+	// Supports is the newest cluster version that the node's binary supports.
 	Supports uint32 `codec:"sup"`
-	// NonVoter says that the node is to stay without a vote.
+	// NonVoter is true if the node must never be promoted to voter.
 	NonVoter bool `codec:"nv,omitempty"`
 }
 
-// Address returns the first address of a listener, "" where it has none.
+// Address returns the first address of a listener, or "" if it has none.
 func (m Member) Address(listener string) string {
 	if a := m.Addresses[listener]; len(a) > 0 {
 		return a[0]
@@ -80,9 +74,10 @@ func (m Member) Address(listener string) string {
 	return ""
 }
 
-// Equal tells whether two members are alike in everything.
+// Equal reports whether all fields of the two members are equal.
 func (m Member) Equal(o Member) bool {
-	if m.ID != o.ID || m.Incarnation != o.Incarnation || m.Program != o.Program || m.Supports != o.Supports || m.NonVoter != o.NonVoter || len(m.Addresses) != len(o.Addresses) {
+	if m.ID != o.ID || m.Incarnation != o.Incarnation || m.Program != o.Program || m.Supports != o.Supports ||
+		m.NonVoter != o.NonVoter || len(m.Addresses) != len(o.Addresses) {
 		return false
 	}
 	for listener, addresses := range m.Addresses {
@@ -93,7 +88,7 @@ func (m Member) Equal(o Member) bool {
 	return true
 }
 
-// Server is one node of the Raft group.
+// Server is one node in the Raft configuration.
 type Server struct {
 	ID    string `codec:"id"`
 	Voter bool   `codec:"v,omitempty"`
@@ -101,14 +96,13 @@ type Server struct {
 
 // Peer is another floe cluster.
 type Peer struct {
-	// Name is what our users call it.
+	// Name is the local name for the remote cluster.
 	Name string `codec:"n"`
 	// ID is its cluster id.
 	ID string `codec:"id"`
 	// Instance is the category of its Ice identities.
 	Instance string `codec:"ice,omitempty"`
-	// Addresses are peer addresses (host:port) of any of its nodes; more
-	// are learnt from those.
+	// Addresses are the peer addresses (host:port) of some of its nodes, from which the others are discovered.
 	Addresses []string `codec:"addr,omitempty"`
 }
 
