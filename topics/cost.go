@@ -2,11 +2,9 @@ package topics
 
 import "math"
 
-// ParseCost returns the cost of an event whose context entry "cost" is text;
-// nil or empty text is 0. It is never refused: the value is that of C's atoi
-// on 64-bit Linux, which IceStorm uses. Leading white space and one sign are
-// skipped, digits are read up to the first other character (none: 0), values
-// beyond int64 saturate, and the low 32 bits of the result count.
+// ParseCost returns the cost of an event whose context entry "cost" is text. It never fails, and matches C's atoi on
+// 64-bit Linux, which IceStorm uses: it skips leading white space, accepts one sign, reads digits up to the first other
+// character, saturates at the limits of int64, and returns the low 32 bits. Text without digits is 0.
 func ParseCost(text []byte) int32 {
 	for len(text) > 0 && isSpace(text[0]) {
 		text = text[1:]
@@ -24,8 +22,8 @@ func isSpace(c byte) bool {
 	return c == ' ' || (c >= '\t' && c <= '\r')
 }
 
-// saturatingInt reads leading digits. It counts downwards, as the negative
-// numbers reach one further.
+// saturatingInt parses leading digits. It accumulates a negative value, because int64 has one more negative value than
+// positive ones.
 func saturatingInt(digits []byte, negative bool) int64 {
 	value := int64(0)
 	for _, c := range digits {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Values seen on IceStorm 3.7.8, and the limits of strtol.
+// The cases are values observed with IceStorm 3.7.8, and the limits of strtol.
 func TestParseCost(t *testing.T) {
 	tests := []struct {
 		text string

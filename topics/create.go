@@ -44,7 +44,7 @@ func (g *Graph) Destroy(name string) (*Graph, error) {
 	return next, nil
 }
 
-// unlinkAll removes every link from one topic of the graph to another.
+// unlinkAll removes every link between two local topics in one direction.
 func (g *Graph) unlinkAll(from, to ID) *Graph {
 	t := g.ByID(from)
 	for i := len(t.Links) - 1; i >= 0; i-- {
@@ -56,8 +56,8 @@ func (g *Graph) unlinkAll(from, to ID) *Graph {
 	return g
 }
 
-// dropLink forgets a link that goes away: the target's memory of
-// it and its share of the digest.
+// dropLink does the bookkeeping for a removed link: it removes t from the target's From list and subtracts the link
+// from the digest.
 func (g *Graph) dropLink(t *Topic, l Link) *Graph {
 	next := *g
 	if l.Remote == nil && l.To != t.ID {

@@ -7,9 +7,8 @@ import (
 	"sync"
 )
 
-// Digest is a sum of hashes over records. It depends on what the records
-// say and not on the order they came in, so a change costs what it touches,
-// and nodes with equal content have equal digests.
+// Digest is the sum of the hashes of a set of records. It does not depend on their order, so it can be updated
+// incrementally, and nodes with equal content have equal digests.
 type Digest [2]uint64
 
 // Add returns the sum of two digests.
@@ -55,8 +54,8 @@ func hashSubscription(t *Topic, s *Subscription) Digest {
 	})
 }
 
-// RecordWriter takes the fields of one record for [Hash]. Every field is
-// written with its length, so that no two records run into each other.
+// RecordWriter collects the fields of one record for [Hash]. Text is length-prefixed, so that field boundaries are
+// unambiguous.
 type RecordWriter struct{ record *[]byte } // a pointer keeps the type comparable
 
 var recordWriters = sync.Pool{New: func() any { return &RecordWriter{new([]byte)} }}
@@ -70,7 +69,7 @@ func (w *RecordWriter) Text(s string) {
 	*w.record = append(*w.record, s...)
 }
 
-// messages adds nothing where there are none: links without them keep their digests.
+// messages adds nothing if m is nil, so that links to topics have the same digest as in older releases.
 func (w *RecordWriter) messages(m *Messages) {
 	if m != nil {
 		w.Uint(uint64(uint32(m.MType)))

@@ -5,11 +5,11 @@ import (
 	"strconv"
 )
 
-// Kind says why the graph refused a change. It is an error itself, so that
-// errors.Is(err, topics.ErrExists) works on what the package returns.
+// Kind is the reason why the graph refused a change. It implements error, so that errors.Is(err, topics.ErrExists)
+// works.
 type Kind string
 
-// The kinds of refusal.
+// The kinds of refusal. Snapshots store these texts, so they must not be reworded.
 const (
 	ErrExists     Kind = "topic exists"
 	ErrNoTopic    Kind = "no such topic"
@@ -21,15 +21,15 @@ const (
 	ErrTarget     Kind = "no link can lead there"
 )
 
-// Error returns the kind in words.
+// Error returns the text of the kind.
 func (k Kind) Error() string { return string(k) }
 
-// Error is a refused change: what was refused and about which name.
+// Error describes a refused change.
 type Error struct {
 	Kind Kind
 	// Name is the topic (or the subscriber's identity) the refusal is about.
 	Name string
-	// Detail says more where the kind alone does not suffice; may be empty.
+	// Detail is an optional explanation.
 	Detail string
 }
 

@@ -5,18 +5,18 @@ import (
 	"unicode/utf8"
 )
 
-// Bounds of one graph.
+// Limits of a graph.
 const (
-	// MaxName is the longest topic name, in bytes.
+	// MaxName is the maximum length of a topic name, in bytes.
 	MaxName = 255
-	// MaxTopics is the most topics a graph holds.
+	// MaxTopics is the maximum number of topics.
 	MaxTopics = 100_000
-	// MaxFanout is the most links and the most subscriptions of one topic.
+	// MaxFanout is the maximum number of links, and also of subscriptions, of one topic.
 	MaxFanout = 10_000
 )
 
-// Graph is all topics with their links and subscriptions. The zero value is
-// of no use: start with [New]. A Graph never changes and may be shared freely.
+// Graph holds all topics with their links and subscriptions. It is immutable and safe to share. Create one with [New];
+// the zero value is not usable.
 type Graph struct {
 	instance string
 	byName   index[string]
@@ -37,13 +37,13 @@ func (g *Graph) Instance() string { return g.instance }
 // Len returns the number of topics.
 func (g *Graph) Len() int { return g.byName.tree.Len() }
 
-// Serial returns the last number handed out for a topic, link or subscription.
+// Serial returns the last number assigned to a topic, link or subscription.
 func (g *Graph) Serial() uint64 { return g.serial }
 
-// Topic returns the topic of that name, nil if there is none.
+// Topic returns the topic with that name, or nil.
 func (g *Graph) Topic(name string) *Topic { return g.byName.get(name) }
 
-// ByID returns the topic of that id, nil if there is none.
+// ByID returns the topic with that id, or nil.
 func (g *Graph) ByID(id ID) *Topic { return g.byID.get(id) }
 
 // All yields the topics sorted by name, bytewise.
@@ -67,8 +67,8 @@ func (g *Graph) TargetIdentity(l Link) Identity {
 	return g.Identity(g.ByID(l.To))
 }
 
-// CheckName returns an [Error] of kind ErrName if no topic can have that
-// name. Any UTF-8 text up to MaxName bytes is a name, the empty one too.
+// CheckName returns an [Error] of kind ErrName unless name is valid UTF-8 of at most MaxName bytes. The empty name is
+// valid.
 func CheckName(name string) error {
 	if len(name) > MaxName || !utf8.ValidString(name) {
 		return refuse(ErrName, name)
@@ -76,7 +76,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// put returns a graph in which the given topics replace those of equal id.
+// put returns a graph in which the given topics are added, or replace those with the same ids.
 func (g *Graph) put(changed ...*Topic) *Graph {
 	next := *g
 	for _, t := range changed {

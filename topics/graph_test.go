@@ -11,7 +11,7 @@ import (
 	"floe/topics"
 )
 
-// must returns a builder that ends the test on a refusal.
+// builder builds a graph and fails the test if a change is refused.
 type builder struct {
 	t *testing.T
 	g *topics.Graph
@@ -127,7 +127,7 @@ func TestPasses(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidGraphChangesAreRefused(t *testing.T) {
 	g := build(t).create("A", "B").link("A", "B", 1).subscribe("A", "s").g
 	try := func(_ *topics.Graph, err error) error { return err }
 	try3 := func(_ *topics.Graph, _ uint64, err error) error { return err }
@@ -172,11 +172,11 @@ func TestReplaceChangesOnlyTheCost(t *testing.T) {
 		t.Errorf("links after replace (-got +want), serial %d:\n%s", serial, diff)
 	}
 	if before[0].Cost != 1 {
-		t.Error("the former graph changed")
+		t.Error("the original graph changed")
 	}
 }
 
-func TestDestroyRemovesLinksBothWaysForGood(t *testing.T) {
+func TestDestroyRemovesIncomingAndOutgoingLinks(t *testing.T) {
 	b := build(t).create("A", "B", "C").link("A", "B", 0).link("B", "C", 0).link("C", "B", 0)
 	g, err := b.g.Destroy("B")
 	if err != nil {
@@ -196,8 +196,8 @@ func TestDestroyRemovesLinksBothWaysForGood(t *testing.T) {
 	}
 }
 
-// A graph never changes, its digest included: the leader tries each change on the graph that everybody reads.
-func TestNoChangeTouchesTheGraphItStartsFrom(t *testing.T) {
+// The leader tries each change on the graph that other goroutines are reading, so not even its digest may change.
+func TestChangesDoNotModifyOriginalGraph(t *testing.T) {
 	b := build(t).create("A", "B", "C").link("A", "B", 0).subscribe("C", "s").subscribe("A", "s")
 	g, before := b.g, b.g.Digest()
 	for name, change := range map[string]func() error{
@@ -225,7 +225,7 @@ func TestNoChangeTouchesTheGraphItStartsFrom(t *testing.T) {
 	}
 }
 
-func TestUnsubscribeByIncarnation(t *testing.T) {
+func TestUnsubscribeIgnoresOutdatedSerial(t *testing.T) {
 	b := build(t).create("A").subscribe("A", "s")
 	s := topics.Identity{Name: "s"}
 	old := b.g.Topic("A").Subscription(s).Serial
@@ -236,10 +236,10 @@ func TestUnsubscribeByIncarnation(t *testing.T) {
 	}
 	g, removed, _ := g.Unsubscribe("A", s, old)
 	if removed || g.Topic("A").Subscription(s) == nil {
-		t.Error("an old verdict removed the new subscription")
+		t.Error("an outdated serial removed the new subscription")
 	}
 	if _, removed, _ = g.Unsubscribe("A", s, g.Topic("A").Subscription(s).Serial); !removed {
-		t.Error("the right incarnation was not removed")
+		t.Error("the current serial did not remove the subscription")
 	}
 }
 
@@ -267,7 +267,7 @@ func TestAllIsSortedBytewise(t *testing.T) {
 	}
 }
 
-func TestPlanKnowsWhenItIsOutdated(t *testing.T) {
+func TestPlanCurrentDetectsRelevantChanges(t *testing.T) {
 	b := build(t).create("A", "B", "C").link("A", "B", 0)
 	p := b.g.Plan(b.g.Topic("A").ID)
 	steps := map[string]struct {

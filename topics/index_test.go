@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A leader tries commands on the graph that Raft is applying others to.
+// The leader tries commands on a graph while Raft applies other commands to it.
 func TestVersionsOfAnIndexAreIndependent(t *testing.T) {
 	type version struct {
 		index[ID]

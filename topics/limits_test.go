@@ -9,8 +9,8 @@ import (
 	"floe/topics"
 )
 
-// full is a graph with as many topics as there may be. Its first topic has as many links and its second as many
-// subscriptions as one may have.
+// full returns a graph with MaxTopics topics. The first topic has MaxFanout links, and the second has MaxFanout
+// subscriptions.
 func full(t *testing.T) *topics.Graph {
 	t.Helper()
 	all := make([]topics.Topic, topics.MaxTopics)
@@ -30,8 +30,8 @@ func full(t *testing.T) *topics.Graph {
 	return g
 }
 
-// A graph takes as much as its bounds say, nothing beyond them, and goes on once there is room again.
-func TestBoundsOfTheGraph(t *testing.T) {
+// A full graph refuses an addition, and accepts it once something has been removed.
+func TestGraphEnforcesLimits(t *testing.T) {
 	g := full(t)
 	create := func(g *topics.Graph) (*topics.Graph, error) {
 		next, _, err := g.Create("one more")
@@ -46,8 +46,8 @@ func TestBoundsOfTheGraph(t *testing.T) {
 		return next, err
 	}
 	for name, c := range map[string]struct {
-		add, room func(*topics.Graph) (*topics.Graph, error)
-		text      string
+		add, remove func(*topics.Graph) (*topics.Graph, error)
+		text        string
 	}{
 		"topics": {create, func(g *topics.Graph) (*topics.Graph, error) { return g.Destroy("t099999") }, "100000"},
 		"links": {link, func(g *topics.Graph) (*topics.Graph, error) {
@@ -60,20 +60,20 @@ func TestBoundsOfTheGraph(t *testing.T) {
 	} {
 		next, err := c.add(g)
 		if !errors.Is(err, topics.ErrLimit) || !strings.Contains(err.Error(), c.text) || next != g {
-			t.Errorf("%s: one more gives %v, want a refusal that says %s, and the graph as it was", name, err, c.text)
+			t.Errorf("%s: error at the limit = %v, want ErrLimit mentioning %s and an unchanged graph", name, err, c.text)
 		}
-		roomy, err := c.room(g)
-		if err != nil || roomy == g {
+		reduced, err := c.remove(g)
+		if err != nil || reduced == g {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if again, err := c.add(roomy); err != nil || again == roomy {
-			t.Errorf("%s: with room again: %v", name, err)
+		if again, err := c.add(reduced); err != nil || again == reduced {
+			t.Errorf("%s: error below the limit = %v, want nil", name, err)
 		}
 	}
 	if _, _, err := g.Link("t000002", "t050000", 0, false); err != nil {
-		t.Errorf("a link of another topic: %v", err)
+		t.Errorf("link from a topic below the limit: error = %v, want nil", err)
 	}
 	if _, _, err := g.Link("t000000", "t000007", 3, true); err != nil {
-		t.Errorf("another cost of a link that is there: %v", err)
+		t.Errorf("replacing a cost at the limit: error = %v, want nil", err)
 	}
 }

@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// Link adds a link between two topics of the graph. With replace, a link
-// that is there already gets the new cost in this one step. It returns the
-// link's serial. Errors: ErrNoTopic, ErrLinkExists, ErrLimit.
+// Link adds a link between two local topics and returns its serial. If replace is set, an existing link gets the new
+// cost. Errors: ErrNoTopic, ErrLinkExists, ErrLimit.
 func (g *Graph) Link(from, to string, cost int32, replace bool) (*Graph, uint64, error) {
 	target := g.Topic(to)
 	if target == nil {
@@ -19,8 +18,7 @@ func (g *Graph) Link(from, to string, cost int32, replace bool) (*Graph, uint64,
 	return g.link(from, to, Link{To: target.ID, Cost: cost}, g.Identity(target), replace)
 }
 
-// LinkRemote adds a link to a target outside the graph, as [Graph.Link] does.
-// Error beside those: ErrTarget.
+// LinkRemote is like [Graph.Link] for a target outside the graph. It can also fail with ErrTarget.
 func (g *Graph) LinkRemote(from string, to Remote, cost int32, replace bool) (*Graph, uint64, error) {
 	if err := to.check(); err != nil {
 		return g, 0, err
@@ -61,7 +59,7 @@ func (g *Graph) addLink(t *Topic, l Link) *Graph {
 	return next
 }
 
-// rememberSource notes at the target that source has a link to it.
+// rememberSource adds source to the From list of target.
 func (g *Graph) rememberSource(target, source ID) *Graph {
 	t := g.ByID(target)
 	i, found := slices.BinarySearch(t.From, source)
@@ -73,8 +71,7 @@ func (g *Graph) rememberSource(target, source ID) *Graph {
 	return g.put(t)
 }
 
-// relink gives link i of t the cost and the remote address of l. The link
-// keeps its serial and its place: it is the same link.
+// relink gives link i of t the cost and remote address of l. The link keeps its serial and position.
 func (g *Graph) relink(t *Topic, i int, l Link) *Graph {
 	old := t.Links[i]
 	l.Serial = old.Serial
@@ -86,8 +83,7 @@ func (g *Graph) relink(t *Topic, i int, l Link) *Graph {
 	return next
 }
 
-// Unlink removes the link of a topic to the target of that identity.
-// Errors: ErrNoTopic, ErrNoLink.
+// Unlink removes the link from a topic to the target with that identity. Errors: ErrNoTopic, ErrNoLink.
 func (g *Graph) Unlink(from string, target Identity) (*Graph, error) {
 	t := g.Topic(from)
 	if t == nil {
@@ -120,11 +116,10 @@ func (g *Graph) FindLink(from string, target Identity) *Link {
 	return nil
 }
 
-// findLink returns the place of the link to that identity, -1 if there is none.
+// findLink returns the position in t.Links of the link to target, or -1.
 func (g *Graph) findLink(t *Topic, target Identity) int {
 	return slices.IndexFunc(t.Links, func(l Link) bool { return g.TargetIdentity(l) == target })
 }
 
-// TopicName returns the topic's name from its Ice identity: IceStorm's rule
-// is to cut "topic." off.
+// TopicName returns the name of the topic with that Ice identity. Like IceStorm, it strips the prefix "topic.".
 func TopicName(id Identity) string { return strings.TrimPrefix(id.Name, "topic.") }

@@ -7,19 +7,18 @@ import (
 	"strings"
 )
 
-// MessageCategory is the category of the Ice identities that stand for
-// messages, beside those of topics.
+// MessageCategory is the Ice identity category of link targets that are RMR messages rather than topics.
 const MessageCategory = "rmr"
 
-// Messages is where a link leads whose events leave as RMR messages.
+// Messages is the target of a link that forwards events as RMR messages.
 type Messages struct {
-	// MType is their message type, 0 or above.
+	// MType is the RMR message type, which is not negative.
 	MType int32 `codec:"m"`
-	// SubID is their subscription id, -1 for none.
+	// SubID is the RMR subscription id, or -1 for none.
 	SubID int32 `codec:"s"`
 }
 
-// ParseMessages reads MTYPE or MTYPE/SUBID, whole numbers of 31 bits.
+// ParseMessages parses MTYPE or MTYPE/SUBID, where both are non-negative 31-bit integers.
 func ParseMessages(text string) (Messages, error) {
 	mtype, subid, limited := strings.Cut(text, "/")
 	m, err := parseNumber("message type", mtype)
@@ -41,7 +40,7 @@ func parseNumber(what, text string) (int32, error) {
 	return int32(n), nil
 }
 
-// String returns what [ParseMessages] reads.
+// String formats m in the syntax that [ParseMessages] accepts.
 func (m Messages) String() string {
 	text := strconv.FormatInt(int64(m.MType), 10)
 	if m.SubID == -1 {
@@ -50,16 +49,16 @@ func (m Messages) String() string {
 	return text + "/" + strconv.FormatInt(int64(m.SubID), 10)
 }
 
-// Identity is what Ice tools show for it.
+// Identity returns the identity that Ice tools show for this target.
 func (m Messages) Identity() Identity {
 	return Identity{Name: m.String(), Category: MessageCategory}
 }
 
-// ToMessages returns the target of a link to messages.
+// ToMessages returns the remote target for a link that forwards events as RMR messages.
 func ToMessages(m Messages) Remote { return Remote{Identity: m.Identity(), Messages: &m} }
 
-// check says what is wrong with a target outside the graph. That a message's
-// numbers and its identity agree lets either stand for the target.
+// check validates a remote target. For RMR messages, the identity must match the type and subscription id, so that
+// either can be used to identify the target.
 func (r *Remote) check() error {
 	m := r.Messages
 	if m == nil {

@@ -7,7 +7,7 @@ import (
 	"floe/topics"
 )
 
-func TestMessagesAreReadAsTheyArePrinted(t *testing.T) {
+func TestParseMessagesRoundTrip(t *testing.T) {
 	for text, want := range map[string]topics.Messages{
 		"0":                     {MType: 0, SubID: -1},
 		"12050":                 {MType: 12050, SubID: -1},
@@ -29,8 +29,8 @@ func TestMessagesAreReadAsTheyArePrinted(t *testing.T) {
 	}
 }
 
-// A link to messages is a link like others: one for each target, with a cost
-// that can be replaced, in the digest, and gone with its topic.
+// A link to RMR messages behaves like any other link: it is unique per target, its cost can be replaced, it is part of
+// the digest, and it is removed with its topic.
 func TestLinkToMessages(t *testing.T) {
 	b := build(t).create("A", "B")
 	empty := b.g.Digest()
@@ -52,7 +52,7 @@ func TestLinkToMessages(t *testing.T) {
 		t.Errorf("the same link again: %v", err)
 	}
 	if err := link("Z", "7", 0, false); !errors.Is(err, topics.ErrNoTopic) {
-		t.Errorf("from nowhere: %v", err)
+		t.Errorf("unknown source: error = %v, want ErrNoTopic", err)
 	}
 	p := b.g.Plan(b.g.Topic("A").ID)
 	if len(p.Hops) != 2 || p.Hops[0].Target != nil || *p.Hops[0].Link.Remote.Messages != (topics.Messages{MType: 7, SubID: -1}) || p.Hops[0].Link.Cost != -3 {
@@ -84,9 +84,8 @@ func TestLinkToMessages(t *testing.T) {
 	}
 }
 
-// A target that contradicts itself would be told from others by one half and
-// carried out by the other.
-func TestMessagesAndTheirIdentityAgree(t *testing.T) {
+// Links are looked up by Identity but delivered by Messages, so the two must agree.
+func TestInconsistentMessagesTargetIsRefused(t *testing.T) {
 	g := build(t).create("A").g
 	for name, r := range map[string]topics.Remote{
 		"other name":     {Identity: topics.Identity{Name: "8", Category: "rmr"}, Messages: &topics.Messages{MType: 7, SubID: -1}},

@@ -3,7 +3,6 @@ package topics_test
 import (
 	"fmt"
 	"slices"
-	"sort"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -11,8 +10,7 @@ import (
 	"floe/topics"
 )
 
-// model is the graph written down naively, with nothing shared with the
-// package but its types.
+// model is a naive implementation of the graph that shares no code with the package.
 type model struct {
 	topics map[string]bool
 	links  map[[2]string]int32
@@ -30,7 +28,7 @@ func (m *model) dump() []string {
 	for s := range m.subs {
 		out = append(out, fmt.Sprintf("sub %s on %s", s[1], s[0]))
 	}
-	sort.Strings(out)
+	slices.Sort(out)
 	return out
 }
 
@@ -45,11 +43,11 @@ func dump(g *topics.Graph) []string {
 			out = append(out, fmt.Sprintf("sub %s on %s", s.Identity.Name, t.Name))
 		}
 	}
-	sort.Strings(out)
+	slices.Sort(out)
 	return out
 }
 
-// reach says who gets an event, by the two rules alone.
+// reach returns the recipients of an event according to the one-hop rule and the cost rule.
 func (m *model) reach(topic string, cost int32) []string {
 	var out []string
 	for s := range m.subs {
@@ -60,11 +58,11 @@ func (m *model) reach(topic string, cost int32) []string {
 			out = append(out, s[0]+":"+s[1])
 		}
 	}
-	sort.Strings(out)
+	slices.Sort(out)
 	return out
 }
 
-func TestGraphIsTheModel(t *testing.T) {
+func TestGraphMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := topics.New("IceStorm")
 		m := &model{topics: map[string]bool{}, links: map[[2]string]int32{}, subs: map[[2]string]bool{}}
@@ -73,7 +71,7 @@ func TestGraphIsTheModel(t *testing.T) {
 		cost := rapid.Int32Range(-2, 2)
 		same := func(err error, want bool) {
 			if (err == nil) != want {
-				t.Fatalf("got %v, the model says %v", err, want)
+				t.Fatalf("error = %v, want success = %v", err, want)
 			}
 		}
 		t.Repeat(map[string]func(*rapid.T){
@@ -155,7 +153,7 @@ func check(t *rapid.T, g *topics.Graph, m *model) {
 	for n := range m.topics {
 		for c := int32(-2); c <= 2; c++ {
 			got := receivers(g, n, c)
-			sort.Strings(got)
+			slices.Sort(got)
 			if want := m.reach(n, c); !slices.Equal(got, want) {
 				t.Fatalf("event of cost %d on %q reaches %v, want %v", c, n, got, want)
 			}

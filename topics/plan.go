@@ -1,28 +1,27 @@
 package topics
 
-// Passes tells whether a link lets an event through: cost 0 carries all,
-// any other cost carries events whose cost is not higher. Both are signed.
+// Passes reports whether a link with the given cost carries an event with the given cost. A link with cost 0 carries
+// every event. Both costs are signed.
 func Passes(link, event int32) bool { return link == 0 || event <= link }
 
-// Plan says who gets an event published on one topic: the topic's own
-// subscriptions, and what lies one link away. It holds for as long as
-// [Plan.Current] says so.
+// Plan lists the possible recipients of events published on one topic: the topic's own subscriptions and everything one
+// link away. It is valid as long as [Plan.Current] returns true.
 type Plan struct {
 	// Topic is where the event is published.
 	Topic *Topic
-	// Hops are the topic's links in the order they were made.
+	// Hops are the topic's links in order of creation.
 	Hops []Hop
 }
 
 // Hop is one link out of the topic of a [Plan].
 type Hop struct {
 	Link Link
-	// Target is the topic at its end, nil where the link leaves the graph.
-	// Only its own subscriptions get the event, never its links.
+	// Target is the linked topic, or nil for a remote target. Only its subscriptions get the event; its links are not
+	// followed.
 	Target *Topic
 }
 
-// Plan compiles who gets the events of a topic, nil if there is no such topic.
+// Plan returns the delivery plan for a topic, or nil if the topic does not exist.
 func (g *Graph) Plan(id ID) *Plan {
 	t := g.ByID(id)
 	if t == nil {
@@ -38,8 +37,7 @@ func (g *Graph) Plan(id ID) *Plan {
 	return p
 }
 
-// Current tells whether g still gives this very plan. It costs one lookup
-// for the topic and one for each link, and allocates nothing beyond the keys.
+// Current reports whether the plan is still valid for g. It costs one lookup for the topic and one for each link.
 func (p *Plan) Current(g *Graph) bool {
 	if g.ByID(p.Topic.ID) != p.Topic {
 		return false

@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// Restore builds a graph from what [Graph.All] yielded and [Graph.Serial]
-// said, in one go. Topic.From is worked out anew. An error means that the
-// topics don't make a graph: an id or a name used twice, a link to nowhere.
+// Restore builds a graph from the saved results of [Graph.All] and [Graph.Serial], and recomputes Topic.From. It
+// returns an error if the topics are inconsistent, for example if an id or name is duplicated or a link has no target.
 func Restore(instance string, serial uint64, all []Topic) (*Graph, error) {
 	g := New(instance)
 	g.serial = serial
@@ -29,8 +28,7 @@ func Restore(instance string, serial uint64, all []Topic) (*Graph, error) {
 	return g, nil
 }
 
-// adopt adds a topic's share of the digest and makes it known to the targets
-// of its links.
+// adopt adds t to the digest and to the From lists of its link targets.
 func (g *Graph) adopt(t *Topic) error {
 	g.digest = g.digest.add(hashTopic(t))
 	for i := range t.Subscriptions {

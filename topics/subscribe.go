@@ -29,10 +29,9 @@ func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) 
 	return next, s.Serial, nil
 }
 
-// Unsubscribe removes the subscription of that identity from a topic and
-// says whether there was one. With serial not 0 only that incarnation is
-// removed, so that a verdict on an old subscription never hits a new one.
-// Error: ErrNoTopic.
+// Unsubscribe removes the subscription with that identity from a topic and reports whether it existed. If serial is not
+// 0, it must match as well, so that a late removal of a dead subscription cannot remove its successor. Error:
+// ErrNoTopic.
 func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, bool, error) {
 	t := g.Topic(topic)
 	if t == nil {
@@ -49,8 +48,7 @@ func (g *Graph) Unsubscribe(topic string, id Identity, serial uint64) (*Graph, b
 	return next, true, nil
 }
 
-// canonicalQoS sorts by key and keeps the first of equal keys, as Ice does
-// with a dictionary that names a key twice.
+// canonicalQoS sorts qos by key. Of duplicate keys it keeps the first, as Ice does when it decodes a dictionary.
 func canonicalQoS(qos []Setting) []Setting {
 	qos = slices.Clone(qos)
 	slices.SortStableFunc(qos, func(a, b Setting) int { return strings.Compare(a.Key, b.Key) })

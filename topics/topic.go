@@ -2,8 +2,7 @@ package topics
 
 import "slices"
 
-// ID names a topic for as long as it lives. It is never used for another
-// topic, also not for a later one of the same name. 0 is no topic.
+// ID identifies a topic. It is never reused, even for a later topic with the same name. 0 is not a valid ID.
 type ID uint64
 
 // Identity names an Ice object: a name and a category, either of which may
@@ -19,18 +18,16 @@ type Setting struct {
 	Value string `codec:"v"`
 }
 
-// Topic is one topic with all that hangs on it. It is immutable: a change of
-// the graph makes a new Topic, so that an unchanged pointer means an
-// unchanged topic.
+// Topic is a topic with its links and subscriptions. It is immutable: a change creates a new Topic, so an unchanged
+// pointer means an unchanged topic.
 type Topic struct {
 	ID   ID     `codec:"i"`
 	Name string `codec:"n"`
-	// Links leave this topic, in the order they were made.
+	// Links are the outgoing links in order of creation.
 	Links []Link `codec:"l,omitempty"`
-	// From lists the topics of this graph that have a link to this one,
-	// ascending, each once.
+	// From lists the ids of the local topics that link to this one, sorted and without duplicates.
 	From []ID `codec:"-"`
-	// Subscriptions stand in the order they were made.
+	// Subscriptions are in order of creation.
 	Subscriptions []Subscription `codec:"s,omitempty"`
 }
 
@@ -43,41 +40,39 @@ type Link struct {
 	Remote *Remote `codec:"r,omitempty"`
 	// Cost is the highest cost of an event that passes; 0 lets all pass.
 	Cost int32 `codec:"c,omitempty"`
-	// Serial is the link's incarnation: never used for another link or subscription.
+	// Serial identifies the link. It is never reused for another link or subscription.
 	Serial uint64 `codec:"s"`
 }
 
-// Remote is a target outside this graph: a topic of a foreign IceStorm or of
-// another floe cluster, or messages.
+// Remote is a link target outside this graph: a topic of an external IceStorm, a topic of another floe cluster, or RMR
+// messages.
 type Remote struct {
-	// Identity tells this target from others of the same source topic, and
-	// is what Ice tools show.
+	// Identity is unique among the targets of one source topic. Ice tools display it.
 	Identity Identity `codec:"i"`
-	// Proxy is the topic's proxy as it was handed in, in Ice encoding 1.1;
-	// empty for any other target.
+	// Proxy is the proxy of an IceStorm topic as the client supplied it, in Ice encoding 1.1. It is empty for other
+	// targets.
 	Proxy []byte `codec:"p,omitempty"`
 	// Cluster is the id of the other floe cluster, empty for any other target.
 	Cluster string `codec:"c,omitempty"`
 	// Topic is the topic's id in the other floe cluster.
 	Topic ID `codec:"t,omitempty"`
-	// Messages are what the events leave as, nil for a topic.
+	// Messages is set if events are forwarded as RMR messages, and nil for a topic.
 	Messages *Messages `codec:"m,omitempty"`
 }
 
 // Subscription is one receiver of a topic's events.
 type Subscription struct {
-	// Identity names the subscriber; a topic has it once.
+	// Identity identifies the subscriber, and is unique within the topic.
 	Identity Identity `codec:"i"`
-	// Proxy says how to reach the subscriber, in Ice encoding 1.1. The
-	// graph does not look inside.
+	// Proxy is the subscriber's Ice proxy in encoding 1.1. It is opaque to this package.
 	Proxy []byte `codec:"p,omitempty"`
-	// QoS is sorted by key, each key once.
+	// QoS is sorted by key, without duplicates.
 	QoS []Setting `codec:"q,omitempty"`
-	// Serial is the subscription's incarnation: never used for another.
+	// Serial identifies the subscription, and is never reused.
 	Serial uint64 `codec:"s"`
 }
 
-// Setting returns the value of a QoS key, "" where it is absent.
+// Setting returns the value of a QoS key, or "" if it is absent.
 func (s *Subscription) Setting(key string) string {
 	for _, q := range s.QoS {
 		if q.Key == key {
@@ -100,19 +95,19 @@ func (t *Topic) subscription(id Identity) int {
 	return slices.IndexFunc(t.Subscriptions, func(s Subscription) bool { return s.Identity == id })
 }
 
-// clone returns a copy whose slices may be replaced, not written to.
+// clone returns a shallow copy. Its slices may be replaced but not modified.
 func (t *Topic) clone() *Topic {
 	c := *t
 	return &c
 }
 
-// without returns s without element i, leaving s as it is.
+// without returns a copy of s without element i.
 func without[E any](s []E, i int) []E {
 	out := make([]E, 0, len(s)-1)
 	return append(append(out, s[:i]...), s[i+1:]...)
 }
 
-// with returns s and e after it, leaving s as it is.
+// with returns a copy of s with e appended.
 func with[E any](s []E, e E) []E {
 	out := make([]E, 0, len(s)+1)
 	return append(append(out, s...), e)
