@@ -6,17 +6,16 @@ import (
 	"floe/routing"
 )
 
-// controlAnswers are the answers to RIC_CONTROL_REQ.
+// controlAnswers are the responses to RIC_CONTROL_REQ.
 var controlAnswers = []string{"RIC_CONTROL_ACK", "RIC_CONTROL_FAILURE"}
 
-// WithSharedAnswers returns facts under which every xApp that sends control
-// requests or takes their answers gets a copy of those answers, and the routes
-// that change by it. It is a separate step because all replicas must switch
-// rules at the same log entry. An [Export] does not record it.
+// WithSharedAnswers returns facts under which every xApp that sends control requests or receives their responses gets a
+// copy of those responses. It also returns the routes that change as a result. This is a separate step because all
+// replicas must switch rules at the same log entry. An [Export] does not record it.
 func (f *Facts) WithSharedAnswers() (*Facts, routing.Changes, error) {
-	next := *f.or()
+	next := *f.orEmpty()
 	next.sharedAnswers = true
-	if _, err := next.deriveRules(f.or()); err != nil {
+	if _, err := next.deriveRules(f.orEmpty()); err != nil {
 		return nil, routing.Changes{}, err
 	}
 	changes := next.touched
@@ -24,8 +23,7 @@ func (f *Facts) WithSharedAnswers() (*Facts, routing.Changes, error) {
 	return &next, changes, nil
 }
 
-// IsControlAnswer reports whether key routes the answers to control requests
-// that carry no subscription id.
+// IsControlAnswer reports whether key routes control responses that have no subscription id.
 func (c Config) IsControlAnswer(key routing.Key) bool {
 	return slices.ContainsFunc(controlAnswers, func(message string) bool {
 		mtype, _ := c.number(message) // both are well known
@@ -33,17 +31,17 @@ func (c Config) IsControlAnswer(key routing.Key) bool {
 	})
 }
 
-// shareAnswers overrides the last xApp's claim to each answer that some xApp expects.
-func (r *ruling) shareAnswers(instances []Instance) {
+// shareAnswers routes each control response to all xApps that expect it, instead of only to the last xApp.
+func (r *ruleBuilder) shareAnswers(instances []Instance) {
 	for _, message := range controlAnswers {
-		var takers []string
+		var receivers []string
 		for _, in := range instances {
 			if slices.Contains(in.Tx, "RIC_CONTROL_REQ") || slices.Contains(in.Rx, message) {
-				takers = append(takers, in.Endpoint())
+				receivers = append(receivers, in.Endpoint())
 			}
 		}
-		if len(takers) > 0 {
-			r.add(message, routing.AnySubID, where{groups: each(sorted(takers))})
+		if len(receivers) > 0 {
+			r.add(message, routing.AnySubID, routeSpec{groups: each(sorted(receivers))})
 		}
 	}
 }

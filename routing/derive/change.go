@@ -2,48 +2,46 @@ package derive
 
 import "fmt"
 
-// Kind says what a change is about. Numbers are never reused.
+// Kind is the type of a [Change]. Numbers are never reused.
 type Kind uint8
 
 // The kinds of change, and which fields each uses.
 const (
-	// SetConfig: Config is what derivation goes by from now on.
+	// SetConfig replaces the configuration with Config.
 	SetConfig Kind = 1
-	// SetXApps: XApps are all there are.
+	// SetXApps replaces all xApps with XApps.
 	SetXApps Kind = 2
-	// Subscribe: the xApp at Endpoint takes part in subscription SubID.
+	// Subscribe adds the xApp at Endpoint to subscription SubID.
 	Subscribe Kind = 3
-	// Unsubscribe: the xApp at Endpoint does so no longer.
+	// Unsubscribe removes the xApp at Endpoint from subscription SubID.
 	Unsubscribe Kind = 4
-	// SetSubscription: Endpoints are all that take part in SubID; none ends it.
+	// SetSubscription replaces the subscribers of SubID with Endpoints. An empty list deletes the subscription.
 	SetSubscription Kind = 5
-	// SetSubscriptions: Subscriptions are all there are. With Base it holds
-	// only if they are still at that mark.
+	// SetSubscriptions replaces all subscriptions with Subscriptions. If Base is set, it must match [Facts.Mark].
 	SetSubscriptions Kind = 6
-	// PutE2T: there is an E2 termination at E2T, and it owns RANs, too.
+	// PutE2T adds the E2 termination at address E2T, and assigns RANs to it.
 	PutE2T Kind = 7
-	// DropE2T: there is none any more. What it owns has no owner then.
+	// DropE2T removes the E2 termination at address E2T, and deletes the RANs that it owns.
 	DropE2T Kind = 8
-	// Associate: E2T owns RANs, whoever owned them before.
+	// Associate assigns RANs to E2T, regardless of their previous owner.
 	Associate Kind = 9
-	// Dissociate: E2T owns RANs no longer, no RANs: it owns none. Those of
-	// another owner stay with it.
+	// Dissociate removes RANs from E2T, or all of its RANs if the list is empty. RANs that have a different owner are
+	// unaffected.
 	Dissociate Kind = 10
-	// SetE2Ts: E2Ts are all there are, and own what they list; Owners own
-	// what they list without being E2Ts that are known; nobody owns anything
-	// else. With Base it holds only if all is still at that mark.
+	// SetE2Ts replaces all E2 terminations with E2Ts, and all RAN assignments with those in E2Ts and Owners. Owners
+	// lists addresses that own RANs but are not known E2 terminations. If Base is set, it must match [Facts.Mark].
 	SetE2Ts Kind = 11
-	// AddRoute: Route holds, before all else of its key and senders.
+	// AddRoute adds a manual Route, which overrides all other entries with the same key and senders.
 	AddRoute Kind = 12
-	// DeleteRoute: Route, which was added in these words, is dropped.
+	// DeleteRoute removes the manual route that equals Route.
 	DeleteRoute Kind = 13
-	// PutXApps: XApps are there, each in the place of one of its name.
+	// PutXApps adds XApps, replacing existing xApps with the same names.
 	PutXApps Kind = 14
-	// DropXApps: the xApps with the names of XApps are gone.
+	// DropXApps removes the xApps that have the names of XApps.
 	DropXApps Kind = 15
 )
 
-// String returns the kind in words.
+// String returns a human-readable name for the subject of the change.
 func (k Kind) String() string {
 	switch k {
 	case SetConfig:
@@ -68,7 +66,7 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Change is one change of the facts.
+// Change is one change to the RIC inventory. Its Kind determines which fields are used.
 type Change struct {
 	Kind          Kind           `codec:"k"`
 	Config        *Config        `codec:"c,omitempty"`
@@ -82,12 +80,12 @@ type Change struct {
 	E2Ts          []E2T          `codec:"d,omitempty"`
 	Owners        []E2T          `codec:"o,omitempty"`
 	Route         *Route         `codec:"r,omitempty"`
-	// Base is the [Facts.Mark] that a whole set was compared with. Empty is
-	// no condition.
+	// Base is the [Facts.Mark] of the set that the change was computed against. If it is empty, the change is
+	// unconditional.
 	Base string `codec:"b,omitempty"`
 }
 
-// Subscription is who takes part in a subscription.
+// Subscription lists the xApps that share a subscription id.
 type Subscription struct {
 	SubID     int32    `codec:"i"`
 	Endpoints []string `codec:"e"` // host:port, sorted
@@ -99,11 +97,11 @@ type E2T struct {
 	RANs    []string `codec:"r,omitempty"` // MEIDs
 }
 
-// Route is a route made by hand.
+// Route is a route that a user added manually.
 type Route struct {
 	MType   int32      `codec:"m"`
 	SubID   int32      `codec:"i"`           // -1 for any
-	Senders []string   `codec:"s,omitempty"` // host:port each, none for everybody
-	ByMEID  bool       `codec:"x,omitempty"` // the owner of the message's MEID gets it
-	Groups  [][]string `codec:"g,omitempty"` // otherwise: each group gets a copy, its members take turns
+	Senders []string   `codec:"s,omitempty"` // host:port each; empty for all senders
+	ByMEID  bool       `codec:"x,omitempty"` // send to the owner of the message's MEID instead of to Groups
+	Groups  [][]string `codec:"g,omitempty"` // each group gets a copy, round-robin among its members
 }

@@ -8,9 +8,9 @@ import (
 	"floe/routing"
 )
 
-// deriveRules makes the records of configuration, E2Ts and xApps again.
+// deriveRules recomputes the routes that come from the configuration, the E2Ts and the xApps.
 func (f *Facts) deriveRules(was *Facts) (*Facts, error) {
-	r := ruling{config: f.config, records: map[routing.Key][]routing.Record{}}
+	r := ruleBuilder{config: f.config, records: map[routing.Key][]routing.Record{}}
 	for _, p := range f.config.Routes {
 		r.platform(p)
 	}
@@ -21,8 +21,7 @@ func (f *Facts) deriveRules(was *Facts) (*Facts, error) {
 	return f.derive(slices.AppendSeq(keys, maps.Keys(was.rules)))
 }
 
-// deriveAll makes everything again: the configuration, which says what the
-// numbers of messages are, changed.
+// deriveAll recomputes all routes. A configuration change requires this, because it can renumber message types.
 func (f *Facts) deriveAll(was *Facts) (*Facts, error) {
 	next, err := f.deriveRules(was)
 	if err != nil {
@@ -32,14 +31,13 @@ func (f *Facts) deriveAll(was *Facts) (*Facts, error) {
 	for _, s := range next.subs {
 		keys = append(keys, next.config.subscriptionKeys(s.SubID)...)
 	}
-	for i := range next.hand {
-		keys = append(keys, next.hand[i].key())
+	for i := range next.manual {
+		keys = append(keys, next.manual[i].key())
 	}
 	return next.derive(keys)
 }
 
-// derive makes the entries of keys again, which may be named more than once
-// and in any order, from all records of each in the order of the rules.
+// derive recomputes the entries of the given keys from their records. keys may be unsorted and contain duplicates.
 func (f *Facts) derive(keys []routing.Key) (*Facts, error) {
 	slices.SortFunc(keys, routing.Key.Compare)
 	e := f.state.Edit()
@@ -57,8 +55,8 @@ func (f *Facts) derive(keys []routing.Key) (*Facts, error) {
 	return f, nil
 }
 
-// commit ends an edit of the state. Table and map keep their identity unless
-// they changed, also where there are none yet.
+// commit finishes an edit of f.state. The table and the map keep their pointers unless they changed, even if those are
+// nil.
 func (f *Facts) commit(e *routing.Edit) {
 	next, changes := e.Commit()
 	if len(changes.Routes) > 0 {
@@ -71,13 +69,12 @@ func (f *Facts) commit(e *routing.Edit) {
 	f.touched.MEIDs = append(f.touched.MEIDs, changes.MEIDs...)
 }
 
-// records returns what the rules say about a key: platform, E2Ts and xApps,
-// then subscriptions, then what people added. Of records for the same sender
-// the last holds.
+// records returns the records for a key: first those from the platform, E2T and xApp rules, then those from
+// subscriptions, then the manual routes. For each sender, the last matching record wins.
 func (f *Facts) records(key routing.Key) []routing.Record {
 	records := slices.Clip(f.rules[key])
 	records = append(records, f.subscriptionRecords(key)...)
-	for _, h := range f.handOf(key) {
+	for _, h := range f.manualRoutes(key) {
 		records = append(records, h.record())
 	}
 	return records
@@ -86,7 +83,7 @@ func (f *Facts) records(key routing.Key) []routing.Record {
 // Omitted returns the records that were left out because a component or
 // message name is unknown or an endpoint is unusable, one line each.
 func (f *Facts) Omitted() []string {
-	f = f.or()
+	f = f.orEmpty()
 	return append(slices.Clip(f.omitted), f.omittedSubscriptions()...)
 }
 

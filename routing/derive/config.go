@@ -6,48 +6,45 @@ import (
 	"strings"
 )
 
-// Config is what the old route manager reads from its file and derivation
-// goes by. The zero value has no components and no platform routes, and the
-// well-known numbers of messages.
+// Config is the part of rtmgr's configuration file that determines routes. The zero value has no components or platform
+// routes, and uses the well-known message type numbers.
 type Config struct {
 	MessageTypes []MessageType   `codec:"m,omitempty"`
 	Components   []Component     `codec:"c,omitempty"`
 	Routes       []PlatformRoute `codec:"r,omitempty"`
 }
 
-// MessageType gives a message name its number, in the place of the
-// well-known one if there is one. Of two for one name the later holds.
+// MessageType assigns a number to a message name, overriding any well-known number. If a name appears twice, the later
+// one wins.
 type MessageType struct {
 	Name   string `codec:"n"`
 	Number int32  `codec:"t"`
 }
 
-// Component is a program of the platform, as SUBMAN, E2MAN, A1MEDIATOR. Of
-// two of one name the later holds.
+// Component is a platform application such as SUBMAN, E2MAN or A1MEDIATOR. If a name appears twice, the later one wins.
 type Component struct {
 	Name string `codec:"n" json:"name"`
 	FQDN string `codec:"h" json:"fqdn"` // host name or IP address
-	Port uint16 `codec:"p" json:"port"` // of its RMR listener
+	Port uint16 `codec:"p" json:"port"` // RMR data port
 }
 
-// Endpoint returns where the component takes messages, as host:port.
+// Endpoint returns the host:port at which the component receives messages.
 func (c Component) Endpoint() string { return Endpoint(c.FQDN, c.Port) }
 
 // PlatformRoute is a fixed route.
 type PlatformRoute struct {
 	Message  string `codec:"m"`           // name of the message
-	Sender   string `codec:"s,omitempty"` // name of a component, empty for everybody
+	Sender   string `codec:"s,omitempty"` // name of a component; empty for all senders
 	SubID    int32  `codec:"i"`           // -1 for any
 	Endpoint string `codec:"e,omitempty"` // name of a component, unless ByMEID
-	ByMEID   bool   `codec:"x,omitempty"` // the owner of the message's MEID gets it
+	ByMEID   bool   `codec:"x,omitempty"` // send to the owner of the message's MEID
 }
 
-// Empty says whether it is the zero value.
+// Empty reports whether the configuration has no content.
 func (c Config) Empty() bool { return len(c.MessageTypes)+len(c.Components)+len(c.Routes) == 0 }
 
-// Check returns an error if a component has no usable endpoint or a message
-// no name. Names that routes use and nothing explains are no error: such
-// routes are left out, see [Facts.Omitted].
+// Check returns an error if a component or message type has no name, or a component has an invalid endpoint. Routes
+// that use unknown names are not an error; they are omitted and listed by [Facts.Omitted].
 func (c Config) Check() error {
 	for _, m := range c.MessageTypes {
 		if m.Name == "" {
@@ -65,8 +62,8 @@ func (c Config) Check() error {
 	return nil
 }
 
-// own returns a copy that shares nothing with c: types and components sorted
-// by name, one of each, routes in their order.
+// own returns a canonical deep copy of c, with message types and components sorted by name and deduplicated. Routes
+// keep their order.
 func (c Config) own() Config {
 	return Config{
 		MessageTypes: lastOf(c.MessageTypes, func(m MessageType) string { return m.Name }),
@@ -97,10 +94,11 @@ func (c Config) component(name string) (string, bool) {
 func (c Config) Same(o Config) bool { return c.own().equal(o.own()) }
 
 func (c Config) equal(o Config) bool {
-	return slices.Equal(c.MessageTypes, o.MessageTypes) && slices.Equal(c.Components, o.Components) && slices.Equal(c.Routes, o.Routes)
+	return slices.Equal(c.MessageTypes, o.MessageTypes) && slices.Equal(c.Components, o.Components) &&
+		slices.Equal(c.Routes, o.Routes)
 }
 
-// find returns the place of a name in a list sorted by name.
+// find searches for name in a list that is sorted by name.
 func find[T any](list []T, name string, of func(T) string) (int, bool) {
 	return slices.BinarySearchFunc(list, name, func(t T, n string) int { return strings.Compare(of(t), n) })
 }

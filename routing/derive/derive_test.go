@@ -34,7 +34,7 @@ func xapp(name string, in ...derive.Instance) derive.XApp {
 	return derive.XApp{Name: name, Instances: in}
 }
 
-// facts applies changes to nothing.
+// facts applies changes to an empty inventory.
 func facts(t *testing.T, changes ...derive.Change) *derive.Facts {
 	t.Helper()
 	var f *derive.Facts
@@ -63,7 +63,7 @@ func wantState(t *testing.T, f *derive.Facts, want string) {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff(string(state.AppendText(nil)), string(f.State().AppendText(nil))); d != "" {
-		t.Errorf("other routes than the rules make (-want +got):\n%s", d)
+		t.Errorf("derived routes (-want +got):\n%s", d)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestPlatformRoutes(t *testing.T) {
 	}
 }
 
-func TestPlatformRouteThatCannotStand(t *testing.T) {
+func TestInvalidPlatformRoutesAreOmitted(t *testing.T) {
 	c := derive.Config{Routes: []derive.PlatformRoute{
 		{Message: "NO_SUCH_MESSAGE", SubID: -1, ByMEID: true}, {Message: "RIC_SUB_REQ", SubID: -1}, {Message: "RIC_SUB_REQ", Sender: "X", SubID: -1, ByMEID: true},
 	}}
@@ -104,7 +104,7 @@ func TestPlatformRouteThatCannotStand(t *testing.T) {
 		t.Errorf("omitted %q, want %q", got, want)
 	}
 	if f.State().Table.Len() != 0 {
-		t.Error("it made routes")
+		t.Error("the table is not empty")
 	}
 }
 
@@ -156,10 +156,10 @@ func TestMessagesBetweenXApps(t *testing.T) {
 		apps []derive.XApp
 		want []string
 	}{
-		{"nobody says it sends", []derive.XApp{one}, []string{"mse|30000|-1|r1:4560"}},
+		{"no declared sender", []derive.XApp{one}, []string{"mse|30000|-1|r1:4560"}},
 		{"one receiver", []derive.XApp{sender, sender2, one}, []string{"mse|30000,s:4560|-1|r1:4560", "mse|30000,t:4560|-1|r1:4560"}},
 		{"two receivers", []derive.XApp{sender, one, other}, []string{"mse|30000|-1|r1:4560;r2:4560"}},
-		{"nobody takes it", []derive.XApp{sender}, nil},
+		{"no receiver", []derive.XApp{sender}, nil},
 		{"to itself", []derive.XApp{xapp("x", derive.Instance{Tx: []string{"TS_UE_LIST"}, Rx: []string{"TS_UE_LIST"}})}, []string{"mse|30000|-1|x:4560"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -184,7 +184,7 @@ func lines(entries []*routing.Entry) []string {
 	return l
 }
 
-func TestXAppsComeAndGo(t *testing.T) {
+func TestPutAndDropXAppsUpdateRoutes(t *testing.T) {
 	one := func(name string, policy int32) derive.XApp {
 		return xapp(name, derive.Instance{Policies: []int32{policy}})
 	}
@@ -193,7 +193,7 @@ func TestXAppsComeAndGo(t *testing.T) {
 	wantState(t, f, table("mse|20010|3|b:4560", "mse|20010|4|c:4560"))
 }
 
-func TestXAppsThatCannotBeReached(t *testing.T) {
+func TestInvalidXAppRoutesAreOmitted(t *testing.T) {
 	f := facts(t, setConfig(), setXApps(derive.XApp{Name: "x", Instances: []derive.Instance{{Name: "x-1", Rx: []string{"TS_UE_LIST"}}}},
 		xapp("y", derive.Instance{Rx: []string{"NO_SUCH_MESSAGE"}})))
 	got := strings.Join(f.Omitted(), "\n")
@@ -204,7 +204,7 @@ func TestXAppsThatCannotBeReached(t *testing.T) {
 	}
 }
 
-// The second receiver of a message was once dropped.
+// Every xApp that shares a subscription gets a copy. With rtmgr, only the last one does.
 func TestSubscriptionSharedByXApps(t *testing.T) {
 	c := config
 	c.Routes = nil
@@ -223,7 +223,7 @@ func TestSubscriptionSharedByXApps(t *testing.T) {
 	}
 	wantState(t, f, table(append(want(7, "a:4560;b:4560"), want(8, "b:4560")...)...))
 	if f.State().Table.Lookup(12050, 8, routing.Sender{}) != before {
-		t.Error("an entry that had nothing to do with it was made again")
+		t.Error("an unrelated entry has a new pointer")
 	}
 	f = after(t, f, derive.Change{Kind: derive.SetSubscription, SubID: 7, Endpoints: []string{"c:1"}},
 		derive.Change{Kind: derive.Unsubscribe, SubID: 8, Endpoint: "b:4560"})
@@ -232,7 +232,7 @@ func TestSubscriptionSharedByXApps(t *testing.T) {
 	wantState(t, f, table())
 }
 
-func TestSubscriptionWithoutItsManager(t *testing.T) {
+func TestSubscriptionOmitsSubmgrRoutesUntilConfigured(t *testing.T) {
 	f := facts(t, derive.Change{Kind: derive.Subscribe, SubID: 7, Endpoint: "a:4560"})
 	wantState(t, f, table("mse|12050|7|a:4560", "mse|12041|7|a:4560", "mse|12042|7|a:4560"))
 	if n := len(f.Omitted()); n != 4 {
@@ -240,16 +240,15 @@ func TestSubscriptionWithoutItsManager(t *testing.T) {
 	}
 	f = after(t, f, setConfig())
 	if e := f.State().Table.Lookup(12011, 7, routing.Sender{Source: "submgr:4560"}); e == nil || e.Groups[0][0] != "a:4560" {
-		t.Errorf("once the manager is known its answer goes by %v", e)
+		t.Errorf("route for submgr's response = %v, want a:4560", e)
 	}
 }
 
-// One MEID once had two owners.
-func TestRANHasOneOwnerTheLater(t *testing.T) {
+func TestRANBelongsToLatestE2T(t *testing.T) {
 	f := facts(t, derive.Change{Kind: derive.PutE2T, E2T: "e1:1", RANs: []string{"g1", "g2"}}, derive.Change{Kind: derive.PutE2T, E2T: "e2:1"},
 		derive.Change{Kind: derive.Associate, E2T: "e2:1", RANs: []string{"g1"}})
 	wantState(t, f, meids("mme_ar|e1:1|g2", "mme_ar|e2:1|g1"))
-	// e1 lets go of what it lost: too late to matter.
+	// A late dissociation from e1 does not affect a RAN that has moved to e2.
 	f = after(t, f, derive.Change{Kind: derive.Dissociate, E2T: "e1:1", RANs: []string{"g1"}})
 	wantState(t, f, meids("mme_ar|e1:1|g2", "mme_ar|e2:1|g1"))
 	f = after(t, f, derive.Change{Kind: derive.Dissociate, E2T: "e2:1"})
@@ -266,7 +265,7 @@ func TestAssociationLeavesTheRoutesAlone(t *testing.T) {
 	}
 }
 
-func TestRoutesMadeByHand(t *testing.T) {
+func TestLatestManualRouteWins(t *testing.T) {
 	route := func(to string) *derive.Route {
 		return &derive.Route{MType: 12010, SubID: -1, Senders: []string{"submgr:4560"}, Groups: [][]string{{to}}}
 	}
@@ -293,16 +292,16 @@ func TestRoutesMadeByHand(t *testing.T) {
 	}
 }
 
-func TestOtherNumbers(t *testing.T) {
+func TestConfigOverridesMessageTypeNumbers(t *testing.T) {
 	c := derive.Config{MessageTypes: []derive.MessageType{{"RIC_INDICATION", 5000}, {"MINE", 6000}, {"RIC_INDICATION", 5001}}}
 	f := facts(t, derive.Change{Kind: derive.Subscribe, SubID: 7, Endpoint: "a:1"}, setXApps(xapp("x", derive.Instance{Rx: []string{"MINE"}})),
 		derive.Change{Kind: derive.SetConfig, Config: &c})
 	if s := f.State().Table; s.Lookup(5001, 7, routing.Sender{}) == nil || s.Lookup(12050, 7, routing.Sender{}) != nil || s.Lookup(6000, 9, routing.Sender{}) == nil {
-		t.Errorf("the routes go by other numbers:\n%s", f.State().AppendText(nil))
+		t.Errorf("the routes ignore the configured numbers:\n%s", f.State().AppendText(nil))
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestApplyRejectsInvalidChanges(t *testing.T) {
 	many := make([]string, 65)
 	for i := range many {
 		many[i] = fmt.Sprintf("h%d:1", i)
@@ -334,7 +333,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func TestMoreE2TsThanARecordHolds(t *testing.T) {
+func TestE2TsBeyondMaxGroupsAreOmitted(t *testing.T) {
 	f := facts(t, setConfig())
 	for i := range 65 {
 		f = after(t, f, derive.Change{Kind: derive.PutE2T, E2T: fmt.Sprintf("e2t%02d:1", i)})
@@ -347,7 +346,7 @@ func TestMoreE2TsThanARecordHolds(t *testing.T) {
 	}
 }
 
-func TestWholeSets(t *testing.T) {
+func TestReplacingSetsEqualsIncrementalChanges(t *testing.T) {
 	f := facts(t, setConfig(), derive.Change{Kind: derive.PutE2T, E2T: "e1:1", RANs: []string{"g1", "g2"}},
 		derive.Change{Kind: derive.Subscribe, SubID: 7, Endpoint: "a:1"}, derive.Change{Kind: derive.Subscribe, SubID: 8, Endpoint: "a:1"})
 	f = after(t, f,
@@ -367,16 +366,15 @@ func TestWholeSets(t *testing.T) {
 		t.Errorf("as a whole set:\n%sone by one:\n%s", got, want)
 	}
 	if g := after(t, f, derive.Change{Kind: derive.SetE2Ts, E2Ts: f.E2Ts()}, derive.Change{Kind: derive.SetSubscriptions, Subscriptions: f.Subscriptions()}); g != f {
-		t.Error("the sets that are there changed something")
+		t.Error("replacing the sets with themselves changed the facts")
 	}
 	if f.Mark(derive.SetE2Ts) != one.Mark(derive.SetE2Ts) || f.Mark(derive.SetSubscriptions) != one.Mark(derive.SetSubscriptions) {
 		t.Error("equal sets have different marks")
 	}
 }
 
-// Whatever the order of changes, the facts say what their export says, and a
-// table made change by change is the one made at once.
-func TestRandomChanges(t *testing.T) {
+// After random changes, the incrementally derived table must equal the one derived from scratch from an export.
+func TestIncrementalDerivationMatchesImport(t *testing.T) {
 	needs.Time(t)
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -410,18 +408,18 @@ func TestRandomChanges(t *testing.T) {
 	}
 }
 
-// checkTouched compares what a change says it touched with what differs.
+// checkTouched checks that got covers the differences between was and now.
 func checkTouched(t *testing.T, was, now routing.State, got routing.Changes) {
 	t.Helper()
 	want := routing.Diff(was, now)
 	for _, k := range want.Routes {
 		if !slices.Contains(got.Routes, k) {
-			t.Fatalf("key %v differs and is not named", k)
+			t.Fatalf("key %v changed but was not reported", k)
 		}
 	}
 	for _, m := range want.MEIDs {
 		if !slices.Contains(got.MEIDs, m) {
-			t.Fatalf("MEID %s differs and is not named", m)
+			t.Fatalf("MEID %s changed but was not reported", m)
 		}
 	}
 	if (was == now) != got.Empty() {
@@ -429,7 +427,7 @@ func checkTouched(t *testing.T, was, now routing.State, got routing.Changes) {
 	}
 }
 
-func TestChangesAllOrNone(t *testing.T) {
+func TestApplyAllIsAtomic(t *testing.T) {
 	f := facts(t, setConfig())
 	put := derive.Change{Kind: derive.PutE2T, E2T: "e1:1", RANs: []string{"g1"}}
 	if g, _, err := f.ApplyAll([]derive.Change{put, {Kind: derive.Associate, E2T: "e1"}}); g != nil || err == nil || !strings.HasPrefix(err.Error(), "change 2: association: owner") {

@@ -1,13 +1,11 @@
-// Package derive makes routes and MEIDs from what the managers of a RIC say:
-// which xApps run (appmgr), which E2 terminations there are and whose RANs
-// are whose (e2mgr), who subscribed to what (submgr), and which routes people
-// added by hand. The rules are those of the old route manager.
+// Package derive computes routes and MEIDs from the RIC inventory: the running xApps (reported by appmgr), the E2
+// terminations (E2Ts) and their RANs (e2mgr), the subscriptions (submgr), and routes that users added manually. It
+// implements the rules of rtmgr, the O-RAN route manager.
 //
-// [Facts] are immutable. A [Change] makes new ones, and [Facts.State] is what
-// follows from them: the same facts give the same table, byte by byte,
-// however they came about. A change costs the keys and MEIDs it touches, so
-// the RAN that connects among ten thousand others costs one MEID.
+// [Facts] holds the inventory and is immutable. Applying a [Change] produces new Facts, and [Facts.State] returns the
+// derived routes. Equal facts produce identical tables, regardless of the order of changes. Updates are incremental:
+// connecting one RAN among ten thousand changes only one MEID.
 //
-// The package is as pure as package routing: it knows no socket, disk or
-// clock, and imports nothing of floe but routing.
+// Like package routing, which is its only floe import, it uses no socket, disk or clock. Start reading at facts.go; the
+// rules are in rules.go.
 package derive

@@ -7,7 +7,7 @@ import (
 	"floe/routing"
 )
 
-// changeE2T makes an E2T known or forgets it.
+// changeE2T applies a PutE2T or DropE2T change.
 func (f *Facts) changeE2T(c *Change) (*Facts, error) {
 	if err := routing.CheckOwner(c.E2T); err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func (f *Facts) changeE2T(c *Change) (*Facts, error) {
 	return &next, nil
 }
 
-// associate changes whose RANs are whose and leaves the routes alone.
+// associate applies an Associate or Dissociate change. These affect only MEIDs, not routes.
 func (f *Facts) associate(c *Change) (*Facts, error) {
 	if err := routing.CheckOwner(c.E2T); err != nil {
 		return nil, err
@@ -58,8 +58,8 @@ func (f *Facts) associate(c *Change) (*Facts, error) {
 	return &next, nil
 }
 
-// dissociate takes RANs from an E2T, none named: all it has. A RAN that
-// belongs to another one by now is not taken from that one.
+// dissociate removes rans from an E2T, or all of its RANs if rans is empty. It skips RANs that have moved to another
+// E2T.
 func (f *Facts) dissociate(e2t string, rans []string) error {
 	if len(rans) == 0 {
 		return f.release(f.ransOf(e2t))
@@ -76,8 +76,7 @@ func (f *Facts) dissociate(e2t string, rans []string) error {
 	return f.release(its)
 }
 
-// setE2Ts puts E2Ts and owners in the place of all others. Of two E2Ts that
-// list a RAN the later holds.
+// setE2Ts replaces all E2Ts and RAN assignments. If two E2Ts list the same RAN, the later one wins.
 func (f *Facts) setE2Ts(c *Change) (*Facts, error) {
 	if c.Base != "" && c.Base != f.Mark(SetE2Ts) {
 		return nil, ErrMoved
@@ -109,7 +108,7 @@ func (f *Facts) setE2Ts(c *Change) (*Facts, error) {
 	return &next, nil
 }
 
-// setOwners makes owner all there is of RANs.
+// setOwners replaces all RAN assignments with owner, which maps RANs to E2T addresses.
 func (f *Facts) setOwners(owner map[string]string) error {
 	var gone []string
 	for ran := range f.state.MEIDs.All() {
@@ -159,7 +158,7 @@ func (f *Facts) edit(r *routing.Record) error {
 	return nil
 }
 
-// ransOf returns what an E2T owns, sorted. It looks through all RANs.
+// ransOf returns the sorted RANs of an E2T. It scans all RANs.
 func (f *Facts) ransOf(e2t string) []string {
 	var rans []string
 	for ran, owner := range f.state.MEIDs.All() {
@@ -171,10 +170,9 @@ func (f *Facts) ransOf(e2t string) []string {
 	return rans
 }
 
-// E2Ts returns all E2Ts that are known, sorted by address, each with the RANs
-// it owns, sorted. It looks through all RANs once.
+// E2Ts returns the known E2Ts sorted by address, each with its sorted RANs. It scans all RANs once.
 func (f *Facts) E2Ts() []E2T {
-	f = f.or()
+	f = f.orEmpty()
 	owned := map[string][]string{}
 	for ran, owner := range f.state.MEIDs.Sorted() {
 		owned[owner] = append(owned[owner], ran)
@@ -186,10 +184,10 @@ func (f *Facts) E2Ts() []E2T {
 	return list
 }
 
-// Mark tells versions of a whole set apart, for [Change.Base]: k is SetE2Ts
-// or SetSubscriptions. Equal content has equal marks.
+// Mark returns a hash of the set that a change of kind k replaces, for use as [Change.Base]. k must be SetE2Ts or
+// SetSubscriptions.
 func (f *Facts) Mark(k Kind) string {
-	f = f.or()
+	f = f.orEmpty()
 	h := newHash()
 	switch k {
 	case SetE2Ts:

@@ -7,28 +7,27 @@ import (
 	"floe/routing"
 )
 
-// Export is facts as a snapshot holds them. It is canonical: equal facts
-// give equal exports.
+// Export is the form of [Facts] in snapshots. It is canonical: equal facts have equal exports.
 type Export struct {
 	Config        Config         `codec:"c"`
 	XApps         []XApp         `codec:"x,omitempty"`
 	Subscriptions []Subscription `codec:"u,omitempty"`
 	E2Ts          []string       `codec:"t,omitempty"`
-	// Owners are who owns RANs, whether there is such an E2T or not, sorted.
+	// Owners lists every address that owns RANs, sorted, whether or not it is a known E2T.
 	Owners []E2T   `codec:"o,omitempty"`
 	Routes []Route `codec:"r,omitempty"`
 }
 
-// Empty says whether there are no facts at all.
+// Empty reports whether the inventory is empty.
 func (f *Facts) Empty() bool {
-	f = f.or()
-	return f.config.equal(Config{}) && len(f.xapps)+len(f.subs)+len(f.e2ts)+len(f.hand)+f.state.MEIDs.Len() == 0
+	f = f.orEmpty()
+	return f.config.equal(Config{}) && len(f.xapps)+len(f.subs)+len(f.e2ts)+len(f.manual)+f.state.MEIDs.Len() == 0
 }
 
-// Export returns the facts in full. Leave its lists unchanged.
+// Export returns the complete inventory. The caller must not modify its lists.
 func (f *Facts) Export() Export {
-	f = f.or()
-	x := Export{Config: f.config, XApps: f.xapps, Subscriptions: clone(f.subs), E2Ts: clone(f.e2ts), Routes: clone(f.hand)}
+	f = f.orEmpty()
+	x := Export{Config: f.config, XApps: f.xapps, Subscriptions: clone(f.subs), E2Ts: clone(f.e2ts), Routes: clone(f.manual)}
 	owned := map[string][]string{}
 	for ran, owner := range f.state.MEIDs.Sorted() {
 		owned[owner] = append(owned[owner], ran)
@@ -39,8 +38,7 @@ func (f *Facts) Export() Export {
 	return x
 }
 
-// Import returns the facts that an export was made of, or an error if it was
-// made of none.
+// Import rebuilds Facts from an export. It returns an error if the export is invalid.
 func Import(x Export) (*Facts, error) {
 	f := &Facts{config: x.Config.own(), xapps: ownXApps(x.XApps), e2ts: sorted(x.E2Ts)}
 	var err error
@@ -48,9 +46,9 @@ func Import(x Export) (*Facts, error) {
 		return nil, err
 	}
 	for _, r := range x.Routes {
-		f.hand = append(f.hand, r.own())
+		f.manual = append(f.manual, r.own())
 	}
-	slices.SortStableFunc(f.hand, func(a, b Route) int { return a.key().Compare(b.key()) })
+	slices.SortStableFunc(f.manual, func(a, b Route) int { return a.key().Compare(b.key()) })
 	if err := f.config.Check(); err != nil {
 		return nil, err
 	}
@@ -64,7 +62,7 @@ func Import(x Export) (*Facts, error) {
 			return nil, fmt.Errorf("RANs of %s: %w", o.Address, err)
 		}
 	}
-	f, err = f.deriveAll(none)
+	f, err = f.deriveAll(emptyFacts)
 	if err != nil {
 		return nil, err
 	}

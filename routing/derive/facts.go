@@ -8,33 +8,32 @@ import (
 	"floe/routing"
 )
 
-// ErrMoved is the kind of error of a whole set that was compared with facts
-// which are not there any more: compare again.
+// ErrMoved means that [Change.Base] no longer matches, because the set changed after it was read. The caller should
+// read it again and retry.
 var ErrMoved = errors.New("changed in the meantime")
 
-// Facts are what the managers said, and what follows from it. They never
-// change and may be shared freely; nil is no facts.
+// Facts holds the RIC inventory and the routes derived from it. It is immutable and safe to share. A nil Facts is
+// empty.
 type Facts struct {
 	config Config
 	xapps  []XApp         // sorted
 	subs   []Subscription // sorted by id, none empty
 	e2ts   []string       // sorted
-	hand   []Route        // sorted by key, those of one key in the order they came
-	// rules are the records of configuration, E2Ts and xApps, by key, in the
-	// order of the rules.
+	manual []Route        // sorted by key, and within a key in order of addition
+	// rules holds the records derived from the configuration, the E2Ts and the xApps. Each key's records are in rule
+	// order.
 	rules   map[routing.Key][]routing.Record
-	omitted []string // of rules
+	omitted []string // a description of each record left out of rules
 	state   routing.State
-	touched routing.Changes // of state, while a change is carried out
+	touched routing.Changes // changes to state made by the Change being applied
 
 	programs      []string // see Programs
 	sharedAnswers bool     // see WithSharedAnswers
 }
 
-var none = &Facts{}
+var emptyFacts = &Facts{}
 
-// State returns the routes and MEIDs that follow. What a change did not
-// touch is the same pointer before and after it.
+// State returns the derived routes and MEIDs. Parts that a change did not affect keep their pointers.
 func (f *Facts) State() routing.State {
 	if f == nil {
 		return routing.State{}
@@ -42,42 +41,39 @@ func (f *Facts) State() routing.State {
 	return f.state
 }
 
-// Config returns the configuration. Leave its lists unchanged.
-func (f *Facts) Config() Config { return f.or().config }
+// Config returns the configuration. The caller must not modify its lists.
+func (f *Facts) Config() Config { return f.orEmpty().config }
 
-// XApps returns all xApps, sorted by name. Leave the list unchanged.
-func (f *Facts) XApps() []XApp { return f.or().xapps }
+// XApps returns all xApps, sorted by name. The caller must not modify the list.
+func (f *Facts) XApps() []XApp { return f.orEmpty().xapps }
 
-// Subscriptions returns all subscriptions, sorted by id. Leave the list
-// unchanged.
-func (f *Facts) Subscriptions() []Subscription { return f.or().subs }
+// Subscriptions returns all subscriptions, sorted by id. The caller must not modify the list.
+func (f *Facts) Subscriptions() []Subscription { return f.orEmpty().subs }
 
-// Routes returns the routes made by hand, sorted by key, those of one key in
-// the order they came. Leave the list unchanged.
-func (f *Facts) Routes() []Route { return f.or().hand }
+// Routes returns the manual routes, sorted by key and then in order of addition. The caller must not modify the list.
+func (f *Facts) Routes() []Route { return f.orEmpty().manual }
 
-func (f *Facts) or() *Facts {
+func (f *Facts) orEmpty() *Facts {
 	if f == nil {
-		return none
+		return emptyFacts
 	}
 	return f
 }
 
-// Apply returns the facts after a change, or what is wrong with it, in words.
-// A change that changes nothing returns f itself. The result shares no list
-// with the change.
+// Apply returns the facts after a change, or an error if the change is invalid. If nothing changes, it returns f
+// itself. The result shares no slice with c.
 func (f *Facts) Apply(c Change) (*Facts, error) {
 	next, _, err := f.ApplyAll([]Change{c})
 	return next, err
 }
 
-// ApplyAll carries out changes one after the other, all or none, and also
-// returns what became different in the state, as [routing.Edit.Commit] does.
+// ApplyAll applies changes in order and atomically. It also returns the keys and MEIDs that changed, as
+// [routing.Edit.Commit] does.
 func (f *Facts) ApplyAll(list []Change) (*Facts, routing.Changes, error) {
 	now := f
 	var all routing.Changes
 	for i := range list {
-		next, err := now.or().apply(&list[i])
+		next, err := now.orEmpty().apply(&list[i])
 		if err != nil {
 			return nil, routing.Changes{}, changeError(list, i, err)
 		}
@@ -124,7 +120,7 @@ func (f *Facts) apply(c *Change) (*Facts, error) {
 	case SetE2Ts:
 		return f.setE2Ts(c)
 	case AddRoute, DeleteRoute:
-		return f.changeHand(c)
+		return f.changeManual(c)
 	}
 	return nil, errors.New("this program does not know it")
 }
@@ -137,13 +133,14 @@ func (f *Facts) setConfig(c *Config) (*Facts, error) {
 		return nil, err
 	}
 	next := *f
-	if next.config = c.own(); next.config.equal(f.config) {
+	next.config = c.own()
+	if next.config.equal(f.config) {
 		return nil, nil
 	}
 	return next.deriveAll(f)
 }
 
-// changeXApps puts some xApps in the place of those of their names.
+// changeXApps applies a PutXApps or DropXApps change.
 func (f *Facts) changeXApps(c *Change) (*Facts, error) {
 	named := map[string]bool{}
 	for _, x := range c.XApps {
@@ -158,7 +155,8 @@ func (f *Facts) changeXApps(c *Change) (*Facts, error) {
 
 func (f *Facts) setXApps(list []XApp) (*Facts, error) {
 	next := *f
-	if next.xapps = ownXApps(list); slices.EqualFunc(next.xapps, f.xapps, XApp.equal) {
+	next.xapps = ownXApps(list)
+	if slices.EqualFunc(next.xapps, f.xapps, XApp.equal) {
 		return nil, nil
 	}
 	return next.deriveRules(f)

@@ -7,9 +7,9 @@ import (
 	"floe/routing"
 )
 
-// changeHand adds a route or drops one. The latest is the last of its key:
-// one that is added again moves there.
-func (f *Facts) changeHand(c *Change) (*Facts, error) {
+// changeManual adds or deletes a manual route. An added route goes last among those of its key, even if it already
+// existed.
+func (f *Facts) changeManual(c *Change) (*Facts, error) {
 	if c.Route == nil {
 		return nil, errors.New("no route given")
 	}
@@ -18,18 +18,18 @@ func (f *Facts) changeHand(c *Change) (*Facts, error) {
 		return nil, err
 	}
 	next := *f
-	next.hand = slices.DeleteFunc(slices.Clone(f.hand), c.Route.equal)
+	next.manual = slices.DeleteFunc(slices.Clone(f.manual), c.Route.equal)
 	if c.Kind == AddRoute {
-		i, _ := slices.BinarySearchFunc(next.hand, c.Route.key(), afterKey)
-		next.hand = slices.Insert(next.hand, i, c.Route.own())
+		i, _ := slices.BinarySearchFunc(next.manual, c.Route.key(), afterKey)
+		next.manual = slices.Insert(next.manual, i, c.Route.own())
 	}
-	if slices.EqualFunc(next.hand, f.hand, Route.equal) {
+	if slices.EqualFunc(next.manual, f.manual, Route.equal) {
 		return nil, nil
 	}
 	return next.derive([]routing.Key{c.Route.key()})
 }
 
-// afterKey looks for the place behind all routes of a key.
+// afterKey is a comparison function that makes a binary search return the position after all routes of key.
 func afterKey(r Route, key routing.Key) int {
 	if r.key().Compare(key) <= 0 {
 		return -1
@@ -37,11 +37,11 @@ func afterKey(r Route, key routing.Key) int {
 	return 1
 }
 
-// handOf returns the routes of a key in the order they came.
-func (f *Facts) handOf(key routing.Key) []Route {
-	from, _ := slices.BinarySearchFunc(f.hand, key, func(r Route, key routing.Key) int { return r.key().Compare(key) })
-	to, _ := slices.BinarySearchFunc(f.hand, key, afterKey)
-	return f.hand[from:to]
+// manualRoutes returns the manual routes of a key in order of addition.
+func (f *Facts) manualRoutes(key routing.Key) []Route {
+	from, _ := slices.BinarySearchFunc(f.manual, key, func(r Route, key routing.Key) int { return r.key().Compare(key) })
+	to, _ := slices.BinarySearchFunc(f.manual, key, afterKey)
+	return f.manual[from:to]
 }
 
 func (r Route) key() routing.Key { return routing.Key{MType: r.MType, SubID: r.SubID} }

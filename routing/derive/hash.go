@@ -6,13 +6,13 @@ import (
 	"hash"
 )
 
-// texts is a hash over texts.
-type texts struct{ hash.Hash }
+// stringHash hashes a sequence of strings.
+type stringHash struct{ hash.Hash }
 
-func newHash() texts { return texts{sha256.New()} }
+func newHash() stringHash { return stringHash{sha256.New()} }
 
-// add takes in texts, none of which contains a NUL.
-func (t texts) add(list ...string) {
+// add hashes strings, which must not contain NUL.
+func (t stringHash) add(list ...string) {
 	for _, s := range list {
 		t.Write([]byte(s))
 		t.Write([]byte{0})
@@ -20,4 +20,4 @@ func (t texts) add(list ...string) {
 }
 
 // String returns the hash so far, as 32 hexadecimal digits.
-func (t texts) String() string { return hex.EncodeToString(t.Sum(nil)[:16]) }
+func (t stringHash) String() string { return hex.EncodeToString(t.Sum(nil)[:16]) }

@@ -1,7 +1,6 @@
 package derive
 
-// wellKnown are the message types that RMR's RIC_message_types.h names. A
-// configuration may give other numbers.
+// wellKnown holds the message types from RMR's RIC_message_types.h. A configuration can override their numbers.
 var wellKnown = map[string]int32{
 	"RMRRM_TABLE_DATA":                    20,
 	"RMRRM_REQ_TABLE":                     21,

@@ -2,14 +2,15 @@ package derive
 
 import "slices"
 
-// Programs returns the data endpoints of all platform components, E2Ts and xApp
-// instances, sorted. Leave the list unchanged.
-func (f *Facts) Programs() []string { return f.or().programs }
+// Programs returns the sorted data endpoints of all platform components, E2Ts and xApp instances. The caller must not
+// modify the list.
+func (f *Facts) Programs() []string { return f.orEmpty().programs }
 
-// IsDataPort reports whether a program or a subscriber receives messages at address.
+// IsDataPort reports whether a known application or a subscriber receives messages at address.
 func (f *Facts) IsDataPort(address string) bool {
 	_, found := slices.BinarySearch(f.Programs(), address)
-	return found || slices.ContainsFunc(f.Subscriptions(), func(s Subscription) bool { return slices.Contains(s.Endpoints, address) })
+	return found ||
+		slices.ContainsFunc(f.Subscriptions(), func(s Subscription) bool { return slices.Contains(s.Endpoints, address) })
 }
 
 func (f *Facts) listPrograms() []string {

@@ -7,7 +7,7 @@ import (
 	"floe/routing"
 )
 
-// Components that the rules name.
+// Platform components that the rules refer to.
 const (
 	submgr = "SUBMAN"
 	e2mgr  = "E2MAN"
@@ -20,36 +20,37 @@ var toE2Ts = []string{
 	"RIC_E2NODE_CONFIG_UPDATE_ACK", "RIC_E2NODE_CONFIG_UPDATE_FAILURE", "RIC_E2_RESET_RESP",
 }
 
-// fixed are the messages an xApp takes by other rules than for having asked.
-var fixed = map[string]bool{
+// specialMessages have their own rules, so an xApp does not receive them merely by listing them in rxMessages.
+var specialMessages = map[string]bool{
 	"RIC_SUB_RESP": true, "RIC_SUB_FAILURE": true, "RIC_SUB_DEL_RESP": true, "RIC_SUB_DEL_FAILURE": true,
 	"RIC_SUB_DEL_REQUIRED": true, "RIC_INDICATION": true, "RIC_CONTROL_ACK": true, "RIC_CONTROL_FAILURE": true,
 	"A1_POLICY_REQ": true,
 }
 
-// ruling makes the records of the rules, in their order.
-type ruling struct {
+// ruleBuilder applies rtmgr's rules in order and collects the resulting records.
+type ruleBuilder struct {
 	config  Config
 	records map[routing.Key][]routing.Record
 	omitted []string
 }
 
-// where is who gets a message, and from whom.
-type where struct {
-	sender string // component or endpoint, empty for everybody
+// routeSpec holds the sender and the destinations of a record.
+type routeSpec struct {
+	sender string // the sender's endpoint; empty for all senders
 	byMEID bool
 	groups [][]string
 }
 
-// add makes one record, or leaves it out and says why.
-func (r *ruling) add(message string, subID int32, w where) {
+// add adds one record or, if it is invalid, records why it was omitted.
+func (r *ruleBuilder) add(message string, subID int32, w routeSpec) {
 	mtype, ok := r.config.number(message)
 	if !ok {
 		r.omit(message, subID, "no message of that name is known")
 		return
 	}
 	if len(w.groups) > routing.MaxGroups {
-		r.omit(message, subID, fmt.Sprintf("only the first %d of %d receivers get it: a program reads no more", routing.MaxGroups, len(w.groups)))
+		r.omit(message, subID, fmt.Sprintf("only the first %d of %d receivers get it, which is RMR's limit",
+			routing.MaxGroups, len(w.groups)))
 		w.groups = w.groups[:routing.MaxGroups]
 	}
 	key := routing.Key{MType: mtype, SubID: subID}
@@ -64,7 +65,7 @@ func (r *ruling) add(message string, subID int32, w where) {
 	r.records[key] = append(r.records[key], record)
 }
 
-func (r *ruling) omit(message string, subID int32, why string) {
+func (r *ruleBuilder) omit(message string, subID int32, why string) {
 	r.omitted = append(r.omitted, omission(message, subID, why))
 }
 
@@ -74,8 +75,9 @@ func omission(message string, subID int32, why string) string {
 
 func unknownComponent(name string) string { return fmt.Sprintf("component %q is not known", name) }
 
-// component resolves a name, or leaves the record of the message out.
-func (r *ruling) component(name, message string, subID int32) (string, bool) {
+// component returns the endpoint of a component. If the name is unknown, it records that the message's route was
+// omitted.
+func (r *ruleBuilder) component(name, message string, subID int32) (string, bool) {
 	at, ok := r.config.component(name)
 	if !ok {
 		r.omit(message, subID, unknownComponent(name))
@@ -85,7 +87,7 @@ func (r *ruling) component(name, message string, subID int32) (string, bool) {
 
 func to(endpoint string) [][]string { return [][]string{{endpoint}} }
 
-// each returns a group for each endpoint: every one gets a copy.
+// each puts every endpoint in its own group, so that each gets a copy.
 func each(endpoints []string) [][]string {
 	groups := make([][]string, len(endpoints))
 	for i, e := range endpoints {
@@ -94,8 +96,8 @@ func each(endpoints []string) [][]string {
 	return groups
 }
 
-func (r *ruling) platform(p PlatformRoute) {
-	w := where{byMEID: p.ByMEID}
+func (r *ruleBuilder) platform(p PlatformRoute) {
+	w := routeSpec{byMEID: p.ByMEID}
 	var ok bool
 	if p.Sender != "" {
 		if w.sender, ok = r.component(p.Sender, p.Message, p.SubID); !ok {
@@ -116,24 +118,24 @@ func (r *ruling) platform(p PlatformRoute) {
 	r.add(p.Message, p.SubID, w)
 }
 
-func (r *ruling) e2ts(addresses []string) {
+func (r *ruleBuilder) e2ts(addresses []string) {
 	if len(addresses) == 0 {
 		return
 	}
 	for _, m := range toE2Ts {
 		if at, ok := r.component(e2mgr, m, routing.AnySubID); ok {
-			r.add(m, routing.AnySubID, where{sender: at, groups: each(addresses)})
+			r.add(m, routing.AnySubID, routeSpec{sender: at, groups: each(addresses)})
 		}
 	}
 	const reset = "RIC_E2_RESET_REQ"
 	if at, ok := r.component(e2mgr, reset, routing.AnySubID); ok {
-		r.add(reset, routing.AnySubID, where{groups: to(at)})
+		r.add(reset, routing.AnySubID, routeSpec{groups: to(at)})
 	}
 }
 
-// xapps makes the records of all xApps. Of the answers to control requests
-// the last xApp gets all that bear no subscription id, unless they are shared.
-func (r *ruling) xapps(list []XApp, sharedAnswers bool) {
+// xapps adds the records for all xApps. Unless sharedAnswers is set, only the last xApp receives control responses that
+// have no subscription id.
+func (r *ruleBuilder) xapps(list []XApp, sharedAnswers bool) {
 	instances := r.usable(list)
 	for _, in := range instances {
 		if len(in.Tx)+len(in.Rx) > 0 {
@@ -147,8 +149,8 @@ func (r *ruling) xapps(list []XApp, sharedAnswers bool) {
 	r.between(instances)
 }
 
-// usable returns the instances that have an endpoint.
-func (r *ruling) usable(list []XApp) []Instance {
+// usable returns the instances that have a valid endpoint.
+func (r *ruleBuilder) usable(list []XApp) []Instance {
 	var instances []Instance
 	for _, x := range list {
 		for _, in := range x.Instances {
@@ -162,53 +164,52 @@ func (r *ruling) usable(list []XApp) []Instance {
 	return instances
 }
 
-func (r *ruling) instance(at string) {
+func (r *ruleBuilder) instance(at string) {
 	for _, m := range []string{"RIC_SUB_REQ", "RIC_SUB_DEL_REQ"} {
 		if manager, ok := r.component(submgr, m, routing.AnySubID); ok {
-			r.add(m, routing.AnySubID, where{sender: at, groups: to(manager)})
+			r.add(m, routing.AnySubID, routeSpec{sender: at, groups: to(manager)})
 		}
 	}
-	r.add("RIC_CONTROL_REQ", routing.AnySubID, where{sender: at, byMEID: true})
-	r.add("RIC_CONTROL_ACK", routing.AnySubID, where{groups: to(at)})
-	r.add("RIC_CONTROL_FAILURE", routing.AnySubID, where{groups: to(at)})
+	r.add("RIC_CONTROL_REQ", routing.AnySubID, routeSpec{sender: at, byMEID: true})
+	r.add("RIC_CONTROL_ACK", routing.AnySubID, routeSpec{groups: to(at)})
+	r.add("RIC_CONTROL_FAILURE", routing.AnySubID, routeSpec{groups: to(at)})
 }
 
-// policies gives each policy type to every xApp that takes it.
-func (r *ruling) policies(instances []Instance) {
-	takers := map[int32][]string{}
+// policies routes each A1 policy type to every xApp that supports it.
+func (r *ruleBuilder) policies(instances []Instance) {
+	receivers := map[int32][]string{}
 	for _, in := range instances {
 		for _, p := range in.Policies {
-			takers[p] = append(takers[p], in.Endpoint())
+			receivers[p] = append(receivers[p], in.Endpoint())
 		}
 	}
-	for _, p := range keysOf(takers) {
-		r.add("A1_POLICY_REQ", p, where{groups: each(sorted(takers[p]))})
+	for _, p := range keysOf(receivers) {
+		r.add("A1_POLICY_REQ", p, routeSpec{groups: each(sorted(receivers[p]))})
 	}
 }
 
-// between makes the records of messages that xApps send each other. One
-// receiver gets them from the xApps that say they send them, or from
-// everybody if none says so; several get a copy each, from everybody.
-func (r *ruling) between(instances []Instance) {
+// between adds the records for messages between xApps. If a message has one receiver, its route is limited to the xApps
+// that declare that they send it, if there are any. If it has several receivers, each gets a copy, from any sender.
+func (r *ruleBuilder) between(instances []Instance) {
 	senders, receivers := map[string][]string{}, map[string][]string{}
 	for _, in := range instances {
 		for _, m := range in.Tx {
 			senders[m] = append(senders[m], in.Endpoint())
 		}
 		for _, m := range in.Rx {
-			if !fixed[m] {
+			if !specialMessages[m] {
 				receivers[m] = append(receivers[m], in.Endpoint())
 			}
 		}
 	}
 	for _, m := range keysOf(receivers) {
-		takers := sorted(receivers[m])
-		from := slices.DeleteFunc(sorted(senders[m]), func(s string) bool { return s == takers[0] })
-		if len(takers) > 1 || len(from) == 0 {
+		targets := sorted(receivers[m])
+		from := slices.DeleteFunc(sorted(senders[m]), func(s string) bool { return s == targets[0] })
+		if len(targets) > 1 || len(from) == 0 {
 			from = []string{""}
 		}
 		for _, s := range from {
-			r.add(m, routing.AnySubID, where{sender: s, groups: each(takers)})
+			r.add(m, routing.AnySubID, routeSpec{sender: s, groups: each(targets)})
 		}
 	}
 }

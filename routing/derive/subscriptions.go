@@ -8,13 +8,13 @@ import (
 	"floe/routing"
 )
 
-// fromSubmgr are the messages of a subscription that its manager sends.
+// fromSubmgr are the messages of a subscription that only the subscription manager sends.
 var fromSubmgr = []string{"RIC_SUB_RESP", "RIC_SUB_FAILURE", "RIC_SUB_DEL_RESP", "RIC_SUB_DEL_FAILURE"}
 
-// fromRAN are those that come from anyone.
+// fromRAN are the messages of a subscription that are routed from any sender.
 var fromRAN = []string{"RIC_INDICATION", "RIC_CONTROL_ACK", "RIC_CONTROL_FAILURE"}
 
-// subscribe adds an endpoint to a subscription or takes it away.
+// subscribe applies a Subscribe or Unsubscribe change.
 func (f *Facts) subscribe(c *Change) (*Facts, error) {
 	var endpoints []string
 	if i, ok := f.findSubscription(c.SubID); ok {
@@ -61,7 +61,7 @@ func (f *Facts) setSubscriptions(c *Change) (*Facts, error) {
 	}
 	var keys []routing.Key
 	for _, s := range f.subs {
-		if i, ok := find32(list, s.SubID); !ok || !slices.Equal(list[i].Endpoints, s.Endpoints) {
+		if i, ok := findSubID(list, s.SubID); !ok || !slices.Equal(list[i].Endpoints, s.Endpoints) {
 			keys = append(keys, f.config.subscriptionKeys(s.SubID)...)
 		}
 	}
@@ -78,8 +78,8 @@ func (f *Facts) setSubscriptions(c *Change) (*Facts, error) {
 	return next.derive(keys)
 }
 
-// ownSubscriptions returns a sorted copy, without empty ones; what is listed
-// twice is put together.
+// ownSubscriptions returns a validated and sorted copy of list. It drops empty subscriptions and merges those with the
+// same id.
 func ownSubscriptions(list []Subscription) ([]Subscription, error) {
 	list = clone(list)
 	slices.SortStableFunc(list, func(a, b Subscription) int { return cmp.Compare(a.SubID, b.SubID) })
@@ -115,13 +115,13 @@ func (s Subscription) check() error {
 	return nil
 }
 
-func (f *Facts) findSubscription(id int32) (int, bool) { return find32(f.subs, id) }
+func (f *Facts) findSubscription(id int32) (int, bool) { return findSubID(f.subs, id) }
 
-func find32(list []Subscription, id int32) (int, bool) {
+func findSubID(list []Subscription, id int32) (int, bool) {
 	return slices.BinarySearchFunc(list, id, func(s Subscription, id int32) int { return cmp.Compare(s.SubID, id) })
 }
 
-// subscriptionKeys returns the keys that a subscription makes records of.
+// subscriptionKeys returns the route keys that depend on a subscription.
 func (c Config) subscriptionKeys(id int32) []routing.Key {
 	keys := make([]routing.Key, 0, len(fromSubmgr)+len(fromRAN))
 	for _, list := range [][]string{fromSubmgr, fromRAN} {
@@ -133,26 +133,26 @@ func (c Config) subscriptionKeys(id int32) []routing.Key {
 	return keys
 }
 
-// subscriptionRecords returns the records of a key that its subscription
-// makes. Where several xApps share the subscription each gets a copy.
+// subscriptionRecords returns the records for key that come from its subscription. If several xApps share the
+// subscription, each gets a copy.
 func (f *Facts) subscriptionRecords(key routing.Key) []routing.Record {
 	i, ok := f.findSubscription(key.SubID)
 	if !ok {
 		return nil
 	}
-	r := ruling{config: f.config, records: map[routing.Key][]routing.Record{}}
+	r := ruleBuilder{config: f.config, records: map[routing.Key][]routing.Record{}}
 	groups := each(f.subs[i].Endpoints)
 	for _, m := range fromSubmgr {
 		if n, _ := f.config.number(m); n != key.MType {
 			continue
 		}
 		if at, known := f.config.component(submgr); known {
-			r.add(m, key.SubID, where{sender: at, groups: groups})
+			r.add(m, key.SubID, routeSpec{sender: at, groups: groups})
 		}
 	}
 	for _, m := range fromRAN {
 		if n, _ := f.config.number(m); n == key.MType {
-			r.add(m, key.SubID, where{groups: groups})
+			r.add(m, key.SubID, routeSpec{groups: groups})
 		}
 	}
 	return r.records[key]

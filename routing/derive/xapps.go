@@ -23,13 +23,13 @@ type Instance struct {
 	Name     string   `codec:"n,omitempty" json:"name"`
 	Status   string   `codec:"s,omitempty" json:"status"`
 	IP       string   `codec:"a,omitempty" json:"ip"`         // address or host name
-	Port     uint16   `codec:"p,omitempty" json:"port"`       // of its RMR listener
+	Port     uint16   `codec:"p,omitempty" json:"port"`       // RMR data port
 	Tx       []string `codec:"t,omitempty" json:"txMessages"` // names of messages it sends
-	Rx       []string `codec:"r,omitempty" json:"rxMessages"` // names of messages it takes
-	Policies []int32  `codec:"l,omitempty" json:"policies"`   // policy types it takes
+	Rx       []string `codec:"r,omitempty" json:"rxMessages"` // names of messages it receives
+	Policies []int32  `codec:"l,omitempty" json:"policies"`   // A1 policy types it supports
 }
 
-// Endpoint returns where the instance takes messages, as host:port.
+// Endpoint returns the host:port at which the instance receives messages.
 func (i Instance) Endpoint() string { return Endpoint(i.IP, i.Port) }
 
 func (i Instance) equal(o Instance) bool {
@@ -42,8 +42,8 @@ func (x XApp) equal(o XApp) bool {
 		slices.EqualFunc(x.Instances, o.Instances, Instance.equal)
 }
 
-// ownXApps returns a sorted copy. The order of the application manager's list
-// says nothing, and where the last record wins it must always be the same.
+// ownXApps returns a sorted deep copy of list. The application manager lists xApps in arbitrary order, and rules in
+// which the last record wins must be deterministic.
 func ownXApps(list []XApp) []XApp {
 	list = clone(list)
 	for i := range list {
@@ -60,14 +60,14 @@ func ownXApps(list []XApp) []XApp {
 	return list
 }
 
-// sorted returns a sorted copy with one of each, nil for an empty list.
+// sorted returns a sorted copy of list without duplicates, or nil if it is empty.
 func sorted[T cmp.Ordered](list []T) []T {
 	list = clone(list)
 	slices.Sort(list)
 	return slices.Compact(list)
 }
 
-// Endpoint returns host:port, an IPv6 address in brackets.
+// Endpoint returns host:port, with brackets around an IPv6 address.
 func Endpoint(host string, port uint16) string {
 	if strings.Contains(host, ":") && host[0] != '[' {
 		host = "[" + host + "]"
@@ -75,8 +75,7 @@ func Endpoint(host string, port uint16) string {
 	return host + ":" + strconv.Itoa(int(port))
 }
 
-// checkProgram returns an error unless a program can be at an endpoint: a
-// topic takes messages, but is none.
+// checkProgram returns an error unless endpoint is a valid address for an application. A topic is not.
 func checkProgram(endpoint string) error {
 	if _, topic := routing.Topic(endpoint); topic {
 		return errors.New("a topic is no program")
