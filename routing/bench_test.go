@@ -79,7 +79,7 @@ func BenchmarkLookupMEID(b *testing.B) {
 	}
 }
 
-// BenchmarkMEIDMemory says what a million MEIDs take.
+// BenchmarkMEIDMemory reports the heap size of a million MEIDs.
 func BenchmarkMEIDMemory(b *testing.B) {
 	text := mapText(1_000_000)
 	for b.Loop() {

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// Health says whether a member of a group may get a message.
+// Health determines whether a member of a round-robin group may receive a message.
 type Health uint8
 
 const (
@@ -14,29 +14,26 @@ const (
 	Alive Health = iota
 	// Dead members get a message only if no member is alive.
 	Dead
-	// Barred members never get it, as the sender's own endpoint.
+	// Barred members never get the message. An example is the sender's own endpoint.
 	Barred
 )
 
-// Chooser picks members of groups in turn. It keeps one counter per group
-// per entry, outside the tables, so that an entry which a change did not
-// touch keeps its turn. The zero value is ready; it may be used from many
-// goroutines at once.
+// Chooser picks group members in round-robin order. It keeps one counter for each group of each entry, outside the
+// tables, so an entry keeps its position when other entries change. The zero value is ready to use, and it is safe for
+// concurrent use.
 type Chooser struct {
 	turns sync.Map // *Entry to *turns
 }
 
-// turns is the number of messages that went to each group of an entry.
+// turns counts the messages sent to each group of an entry.
 type turns []atomic.Uint64
 
-// Pick returns the member of a group of e whose turn it is. health, if not
-// nil, is asked about each member; with all members alive the order is that
-// of the library: from the first on, one after the other. It returns
-// false if every member is barred. It does not allocate, except for the
-// first message of an entry.
+// Pick returns the next member of a group of e, or false if every member is barred. If health is not nil, it is called
+// for each member. When all members are alive, the order matches RMR's: sequential, starting with the first. Pick
+// allocates only for the first message of an entry.
 func (c *Chooser) Pick(e *Entry, group int, health func(endpoint string) Health) (string, bool) {
 	members := e.Groups[group]
-	alive, dead := survey(members, health)
+	alive, dead := classify(members, health)
 	if alive == 0 {
 		alive = dead
 	}
@@ -51,9 +48,8 @@ func (c *Chooser) Pick(e *Entry, group int, health func(endpoint string) Health)
 	}
 }
 
-// survey returns the members that are alive and those that are dead. No
-// group has more than 64 members.
-func survey(members []string, health func(string) Health) (alive, dead uint64) {
+// classify returns bit masks of the alive and the dead members. No group has more than 64 members.
+func classify(members []string, health func(string) Health) (alive, dead uint64) {
 	if health == nil {
 		return 1<<len(members) - 1, 0
 	}
@@ -68,7 +64,7 @@ func survey(members []string, health func(string) Health) (alive, dead uint64) {
 	return alive, dead
 }
 
-// nth returns the position of the n-th bit that is set, from 0.
+// nth returns the position of the n-th set bit, counting from 0.
 func nth(set uint64, n int) int {
 	for range n {
 		set &= set - 1
@@ -85,8 +81,8 @@ func (c *Chooser) next(e *Entry, group int) uint64 {
 	return (*v.(*turns))[group].Add(1) - 1
 }
 
-// Prune forgets the turns of entries that t does not hold. Call it when a
-// new table is published; it costs what there are entries with turns.
+// Prune drops the counters of entries that are not in t. Call it when a new table is published. Its cost is linear in
+// the number of entries that have counters.
 func (c *Chooser) Prune(t *Table) {
 	c.turns.Range(func(k, _ any) bool {
 		if e := k.(*Entry); !t.holds(e) {

@@ -2,8 +2,8 @@ package routing
 
 import "slices"
 
-// Diff names what differs between two states, sorted, each once. Between two
-// versions of one map it costs the shards that changed, not all MEIDs.
+// Diff returns the keys and MEIDs that differ between two states, sorted and without duplicates. For two versions of
+// the same map, it examines only the shards that changed.
 func Diff(a, b State) Changes {
 	return Changes{Routes: DiffTables(a.Table, b.Table), MEIDs: DiffMEIDs(a.MEIDs, b.MEIDs)}
 }
@@ -45,8 +45,7 @@ func diffShard(differ []uint64, a, b *tableShard) []uint64 {
 	return differ
 }
 
-// DiffMEIDs returns the MEIDs that two maps do not give the same owner,
-// sorted.
+// DiffMEIDs returns the sorted MEIDs whose owner differs between two maps.
 func DiffMEIDs(a, b *MEIDMap) []string {
 	if a == b {
 		return nil
@@ -60,8 +59,8 @@ func DiffMEIDs(a, b *MEIDMap) []string {
 	}
 	var differ []string
 	for i := range a.shards {
-		// A shard that both share was written by neither since they parted, so
-		// its numbers were in use all the time and name the same owners.
+		// A shared shard can be skipped. Neither map has modified it, so its owner ids have stayed in use and cannot
+		// have been reassigned to other owners.
 		if x, y := a.shards[i], b.shards[i]; x != y {
 			differ = diffSlots(differ, a, x, b, y)
 		}
@@ -84,7 +83,7 @@ func diffSlots(differ []string, a *MEIDMap, x *shard[uint32], b *MEIDMap, y *sha
 	return differ
 }
 
-// taken yields the slots in use; nil has none.
+// taken yields the occupied slots. s may be nil.
 func (s *shard[V]) taken() func(yield func(*slot[V]) bool) {
 	return func(yield func(*slot[V]) bool) {
 		if s == nil {

@@ -6,9 +6,8 @@ import (
 	"fmt"
 )
 
-// Digest is a sum of hashes over records. It depends on what they say and
-// not on the order they came in, so a change costs what it touches, and
-// nodes with equal content have equal digests.
+// Digest is the sum of the hashes of a set of records. It does not depend on their order, so it can be updated
+// incrementally, and nodes with equal content have equal digests.
 type Digest [2]uint64
 
 // Add returns the sum of two digests.
@@ -25,8 +24,7 @@ func sum(record []byte) Digest {
 	return Digest{binary.BigEndian.Uint64(h[:]), binary.BigEndian.Uint64(h[8:])}
 }
 
-// appendText writes a text with its length, so that no two records run into
-// each other.
+// appendText appends s with a length prefix, so that field boundaries are unambiguous.
 func appendText(b []byte, s string) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(s)))
 	return append(b, s...)
@@ -49,7 +47,7 @@ func hashEntry(e *Entry) Digest {
 	return sum(appendEntry(append(buf[:0], "route"...), e))
 }
 
-// digestOf is the digest of all entries of one key; their order counts.
+// digestOf returns the digest of the entries of one key. It depends on their order.
 func digestOf(entries []*Entry) Digest {
 	if len(entries) == 1 {
 		return entries[0].digest

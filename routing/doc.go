@@ -1,16 +1,13 @@
-// Package routing holds route tables and MEID maps as programs of the O-RAN
-// RMR library know them: what the text means, which endpoint gets a message,
-// and what must be sent to a program so that it holds the same.
+// Package routing implements the route tables and MEID maps of the O-RAN RMR library: it parses their text format,
+// looks up the endpoints for a message, and encodes updates for RMR applications.
 //
-// A [State] is a [Table] and a [MEIDMap], both immutable: a change makes a
-// new one ([State.Apply], whole or not at all) that shares with the old one
-// whatever it did not touch, so that a reader keeps what it holds without a
-// lock. The package knows no socket, disk, clock, randomness or Raft: the
-// same calls give the same state, the same text and the same [Digest] on
-// every node.
+// A [State] consists of a [Table] and a [MEIDMap], both immutable, so readers need no lock. [State.Apply] atomically
+// produces a new State that shares all unchanged parts with the old one. The package uses no socket, disk, clock,
+// randomness or Raft, so the same calls produce the same state, text and [Digest] on every node.
 //
-// The text has two faces over one grammar. [Parse] is strict and is what
-// people's files go through: it finds what the library would drop, misread
-// or die of, and says where. [Reader] does record by record what version
-// 4.9.4 of the library does with a text, as a program that got it would.
+// There are two parsers for the text format. [Parse] is strict and is used for users' files: it reports, with
+// positions, anything that RMR would drop, misread or crash on. [Reader] emulates how RMR 4.9.4 itself processes a
+// text, record by record.
+//
+// Start reading at state.go, table.go and lookup.go. DESIGN.md has the terms and invariants.
 package routing

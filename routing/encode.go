@@ -7,32 +7,26 @@ import (
 	"strings"
 )
 
-// Encoder writes what is sent to one program, or to several that see the
-// same. All it writes ends with a count and carries an id, and none of it is
-// what the library dies of or reads wrongly.
+// Encoder encodes route tables for one RMR application, or for several that get the same table. Every table has an id
+// and a record count, and contains nothing that RMR would crash on or misread.
 type Encoder struct {
-	// ID names what is sent; the program's answer repeats it. What is no
-	// letter, digit, dot, dash or underscore in it is written as a dash, and
-	// so is an empty one.
+	// ID is the table id, which the application repeats in its acknowledgement. Characters other than letters, digits,
+	// dots, dashes and underscores are replaced by dashes. An empty ID is written as one dash.
 	ID string
-	// Chunk is the size, in bytes, from which a text is cut into several
-	// messages, at ends of records only; 0 sends one message. A single
-	// record may be larger.
+	// Chunk is the size in bytes above which a table is split into several messages, or 0 for no limit. Splits occur
+	// only between records, so a message with a single record may be larger.
 	Chunk int
-	// Other says whether a sender is the registered name or address of
-	// another program than this one. An entry is left out if all of its
-	// senders are. Nil leaves out nothing.
+	// Other reports whether sender is the registered name or address of a different application. An entry is omitted if
+	// that is true of all its senders. If Other is nil, no entry is omitted.
 	Other func(sender string) bool
-	// Groups returns what to write as the groups of an entry: with topics
-	// and relays in place, dead members taken out. Nil writes the groups as
-	// they stand. Topics that are left are not written. An entry whose groups
-	// come back empty is left out, so that a program goes by the entry of the
-	// type alone, if there is one.
+	// Groups returns the groups to write for an entry, after substituting topics and relays and removing dead members.
+	// If it is nil, groups are written unchanged. Remaining topics are never written. An entry that is left without
+	// groups is omitted, so the application falls back to the type's entry for any subscription id.
 	Groups func(e *Entry) (groups [][]string, byMEID bool)
 }
 
-// Full returns the messages that make a program hold the state and forget
-// the MEIDs of gone, at once: a table with the map records inside.
+// Full returns the messages that atomically install s in an application and delete the MEIDs in gone. They form one
+// table that includes the MEID records.
 func (c *Encoder) Full(s State, gone []string) [][]byte {
 	w := c.begin(FullTable)
 	for _, key := range s.Table.Keys() {
@@ -45,17 +39,16 @@ func (c *Encoder) Full(s State, gone []string) [][]byte {
 	return w.end(FullTable, w.routes)
 }
 
-// Delta returns the messages that bring a program up to the state which
-// holds all but the changes, or something older in them; nil if there are no
-// changes. The program must hold a full table. MEIDs without an owner are
-// deleted, keys without entries as well.
+// Delta returns the messages that update an application to s, or nil if changes is empty. The application must have
+// received a full table, and may differ from s only in the keys and MEIDs in changes. MEIDs without an owner and keys
+// without entries are deleted.
 func (c *Encoder) Delta(s State, changes Changes) [][]byte {
 	if changes.Empty() {
 		return nil
 	}
 	kind := TableDelta
 	if len(changes.Routes) == 0 {
-		kind = MapUpdate // its end counts the map records
+		kind = MapUpdate // only the end record of a meid_map counts MEID records
 	}
 	w := c.begin(kind)
 	for _, key := range changes.Routes {
@@ -72,8 +65,7 @@ func (c *Encoder) Delta(s State, changes Changes) [][]byte {
 	return w.end(kind, w.routes)
 }
 
-// Differing returns those of the keys whose entries in t, as c writes them,
-// are not what old wrote of them in was, in the order given.
+// Differing returns the keys for which c's encoding of t differs from old's encoding of was, in the order given.
 func (c *Encoder) Differing(t *Table, old *Encoder, was *Table, keys []Key) []Key {
 	var differ []Key
 	var now, before messages
@@ -88,8 +80,8 @@ func (c *Encoder) Differing(t *Table, old *Encoder, was *Table, keys []Key) []Ke
 	return differ
 }
 
-// seen leaves out what can only concern other programs.
-func (c *Encoder) seen(entries []*Entry) []*Entry {
+// relevant returns the entries without those that apply only to other applications.
+func (c *Encoder) relevant(entries []*Entry) []*Entry {
 	if c.Other == nil {
 		return entries
 	}
@@ -98,10 +90,10 @@ func (c *Encoder) seen(entries []*Entry) []*Entry {
 	})
 }
 
-// replaces says whether what is written of a key's entries takes the place
-// of all that a program has: it begins with an entry for everybody.
+// replaces reports whether the encoded entries overwrite whatever the application has for their key. They do if the
+// first one applies to every sender.
 func (c *Encoder) replaces(entries []*Entry) bool {
-	entries = c.seen(entries)
+	entries = c.relevant(entries)
 	if len(entries) == 0 || !entries[0].General() {
 		return false
 	}
@@ -109,7 +101,7 @@ func (c *Encoder) replaces(entries []*Entry) bool {
 	return ok
 }
 
-// groups returns what to write of an entry, and false if it is left out.
+// groups returns the groups to write for an entry. ok is false if the entry is omitted.
 func (c *Encoder) groups(e *Entry) (groups [][]string, byMEID, ok bool) {
 	groups, byMEID = e.Groups, e.ByMEID
 	if c.Groups != nil && !e.Hidden {
@@ -122,18 +114,19 @@ func (c *Encoder) groups(e *Entry) (groups [][]string, byMEID, ok bool) {
 // entries writes the entries of one key, in order.
 func (c *Encoder) entries(w *messages, entries []*Entry) {
 	before := w.routes
-	for _, e := range c.seen(entries) {
+	for _, e := range c.relevant(entries) {
 		groups, byMEID, ok := c.groups(e)
 		switch {
 		case ok:
 			w.route(appendRecord(w.text, e, byMEID, groups))
 		case w.routes > before:
-			w.route(appendDel(w.text, e.Key, e.Senders)) // what it stood in front of must not come back
+			// Without this del, the senders of the omitted entry would use an earlier entry that it overrides.
+			w.route(appendDel(w.text, e.Key, e.Senders))
 		}
 	}
 }
 
-// sendable leaves out what a program would die of, drop or fail to reach.
+// sendable removes the members and groups that RMR would crash on, drop or fail to reach.
 func sendable(groups [][]string) [][]string {
 	if !slices.ContainsFunc(groups, unsendable) && len(groups) <= MaxGroups {
 		return groups
@@ -155,11 +148,11 @@ func unsendable(group []string) bool {
 
 func isNoAddress(member string) bool { return checkAddress(member, "endpoint") != nil }
 
-// messages is the text of one or more table messages.
+// messages accumulates the text of a table and splits it into RMR messages.
 type messages struct {
 	done   [][]byte
 	text   []byte
-	mark   int // end of the last whole record
+	mark   int // offset in text of the end of the last complete record
 	chunk  int
 	routes int
 }
@@ -178,7 +171,7 @@ func plain(r rune) rune {
 	return '-'
 }
 
-// record takes the text with one more record at its end.
+// record replaces w.text with text, which has one more record, and splits it if it is too large.
 func (w *messages) record(text []byte) {
 	w.text = text
 	if next := w.cut(text); next != nil {
@@ -186,8 +179,8 @@ func (w *messages) record(text []byte) {
 	}
 }
 
-// cut moves the whole records of a text that has grown too large into a
-// message, and returns the rest; nil if nothing was moved.
+// cut splits text if its last record made it exceed the chunk size. It moves the earlier records into a finished
+// message and returns the rest. Otherwise it returns nil.
 func (w *messages) cut(text []byte) []byte {
 	if w.chunk <= 0 || len(text) <= w.chunk || w.mark == 0 {
 		w.mark = len(text)
@@ -209,7 +202,7 @@ func (w *messages) end(k Kind, count int) [][]byte {
 	return append(w.done, w.text)
 }
 
-// meids writes what became of each MEID, and returns the number of records.
+// meids writes the current owner or the deletion of each MEID, and returns the number of records.
 func (w *messages) meids(m *MEIDMap, meids []string) int {
 	var gone []string
 	owned := map[string][]string{}

@@ -18,7 +18,7 @@ func join(messages [][]byte) string {
 	return b.String()
 }
 
-func TestEncodings(t *testing.T) {
+func TestEncoderWritesFullTablesAndDeltas(t *testing.T) {
 	s := state(t, table("mse|100|-1|a:1;b:1,b:2", "mse|101,x:1|-1|a:1", "mse|101,y:1|-1|b:1", "mse|102,y:1|-1|c:1", "mse|103|5|%meid", "mme_ar|o:2|m1", "mme_ar|o:1|m3 m2"))
 	keys := []routing.Key{{MType: 100, SubID: -1}, {MType: 101, SubID: -1}, {MType: 102, SubID: -1}, {MType: 999, SubID: 4}}
 	forX := &routing.Encoder{ID: "v 7|\n#", Other: func(s string) bool { return s == "y:1" }}
@@ -41,15 +41,14 @@ func TestEncodings(t *testing.T) {
 	}
 	for _, test := range tests {
 		got := join(test.got)
-		got = strings.NewReplacer("m2 m3", "M M", "m3 m2", "M M").Replace(got) // any order within a record of a full map
+		got = strings.NewReplacer("m2 m3", "M M", "m3 m2", "M M").Replace(got) // a full table does not sort the MEIDs in a record
 		if diff := cmp.Diff(got, test.want); diff != "" {
 			t.Errorf("%s (- got, + want):\n%s", test.name, diff)
 		}
 	}
 }
 
-// TestChunks is case T05: texts are cut at ends of records only.
-func TestChunks(t *testing.T) {
+func TestEncoderSplitsOnlyBetweenRecords(t *testing.T) {
 	var records []string
 	for i := range 300 {
 		records = append(records, "mse|"+strings.Repeat("1", 1+i%9)+"|"+strings.Repeat("2", 1+i/9%9)+"|some.host.of.a.long.name:4560")
@@ -61,7 +60,7 @@ func TestChunks(t *testing.T) {
 		enc := routing.Encoder{ID: "v", Chunk: size}
 		messages := enc.Full(s, strings.Fields(ids(900, 999)))
 		if got, want := join(messages), join(whole); got != want {
-			t.Errorf("cut at %d: together they are not the whole", size)
+			t.Errorf("chunk size %d: the joined messages differ from the unsplit table", size)
 		}
 		for _, m := range messages {
 			if m[len(m)-1] != '\n' || len(m) > size && strings.Count(string(m), "\n") > 1 {
@@ -71,7 +70,7 @@ func TestChunks(t *testing.T) {
 	}
 }
 
-func TestGroupsOfAPush(t *testing.T) {
+func TestEncoderSubstitutesAndFiltersGroups(t *testing.T) {
 	s := state(t, table("mse|100|-1|topic:alerts,a:1;b:1", "mse|101,x:1|-1|b:1", "mse|102|-1|b:1", "mse|102,x:1|-1|dead:1", "mse|103|-1|%meid"))
 	enc := routing.Encoder{ID: "v", Groups: func(e *routing.Entry) ([][]string, bool) {
 		if e.ByMEID {
@@ -97,11 +96,11 @@ func TestGroupsOfAPush(t *testing.T) {
 		t.Error(diff)
 	}
 	if e := s.Table.Entries(routing.Key{MType: 102, SubID: -1}); len(e) != 2 || len(e[0].Groups) != 1 {
-		t.Error("writing changed the table")
+		t.Error("encoding modified the table")
 	}
 }
 
-func TestDifferingForAProgram(t *testing.T) {
+func TestDifferingComparesEncodedEntries(t *testing.T) {
 	s := state(t, table("mse|100,x:1|-1|a:1", "mse|101|-1|a:1", "mse|102|-1|a:1"))
 	next, c := change(t, s, "updatert|start\nmse|100,x:1|-1|b:1\nmse|101|-1|b:1\nupdatert|end\n")
 	for name, want := range map[string]int{"x:1": 2, "y:1": 1} {
@@ -122,8 +121,8 @@ func TestDifferingForAProgram(t *testing.T) {
 	}
 }
 
-// What is left out of a delta must not stay as it was.
-func TestDeltaOfAnEntryThatIsLeftOut(t *testing.T) {
+// If the encoder omits a changed entry, the delta must delete the application's old entry.
+func TestDeltaDeletesOmittedEntry(t *testing.T) {
 	s := state(t, table("mse|100|-1|topic:a", "mse|101|-1|b:1"))
 	got := join((&routing.Encoder{ID: "v"}).Delta(s, routing.Changes{Routes: s.Table.Keys()}))
 	if diff := cmp.Diff(got, "updatert|start|v\ndel|100|-1\nmse|101|-1|b:1\nupdatert|end|2\n"); diff != "" {
@@ -144,8 +143,8 @@ func TestExplain(t *testing.T) {
 		{routing.Query{MType: 105, SubID: 10, Sender: self}, "", [][]string{{"a:1"}}, "", "entry for every sender"},
 		{routing.Query{MType: 105, SubID: 11, Sender: self}, "no_entry", nil, "", "type 105 has entries for sub id 10"},
 		{routing.Query{MType: 999, SubID: 11, Sender: self}, "no_entry", nil, "", "type 999 without sub id: no entry"},
-		{routing.Query{MType: 106, SubID: 3, Sender: self}, "", [][]string{{"a:1"}}, "", "sender itself is left out of self:1"}, // T06
-		{routing.Query{MType: 107, SubID: -1, Sender: self}, "dead_endpoint", nil, "", "nobody is left"},
+		{routing.Query{MType: 106, SubID: 3, Sender: self}, "", [][]string{{"a:1"}}, "", "sender itself is left out of self:1"},
+		{routing.Query{MType: 107, SubID: -1, Sender: self}, "dead_endpoint", nil, "", "no destination is left"},
 		{routing.Query{MType: 108, SubID: -1, Sender: self}, "no_entry", nil, "", "other:1 only, not this sender"},
 		{routing.Query{MType: 108, SubID: -1, Sender: routing.Sender{Source: "other"}}, "no_entry", nil, "", "not this sender: a sender is named HOST:PORT; did you mean other:1?"},
 		{routing.Query{MType: 111, SubID: 7, Sender: self}, "no_entry", nil, "", "type 111 without sub id: no entry"},
@@ -162,7 +161,7 @@ func TestExplain(t *testing.T) {
 			t.Errorf("%+v: got %q, owner %q\n%s", test.query, a.Reason, a.Owner, why)
 		}
 		if strings.Contains(why, "not this sender") && strings.Contains(why, "has entries for sub id") {
-			t.Errorf("%+v: the sub id is told as if it were wrong\n%s", test.query, why)
+			t.Errorf("%+v: the explanation blames the sub id although the sender is the cause\n%s", test.query, why)
 		}
 		if diff := cmp.Diff(a.Groups, test.groups); diff != "" {
 			t.Errorf("%+v: %s", test.query, diff)

@@ -9,11 +9,11 @@ import (
 	"unicode/utf8"
 )
 
-// TopicPrefix opens an endpoint that is a topic of the cluster.
+// TopicPrefix marks an endpoint that refers to a topic of the cluster.
 const TopicPrefix = "topic:"
 
-// marker stands in the place of the groups where the MEID decides.
-const marker = "%meid"
+// meidMarker replaces the groups of an entry that routes by MEID.
+const meidMarker = "%meid"
 
 var (
 	errEmptyMember    = errors.New("empty member: a program dies when it sends to it")
@@ -37,9 +37,8 @@ func Topic(endpoint string) (name string, ok bool) {
 	return strings.CutPrefix(endpoint, TopicPrefix)
 }
 
-// CheckTopics returns an error unless it can be told which topics a message
-// is for that a program sent to floe in their place: with topics in several
-// groups, none of these may name endpoints as well.
+// CheckTopics returns an error if topics appear in several groups and one of those groups also has endpoints. An
+// application sends messages for topics to floe, which could then not determine which topics a message is for.
 func CheckTopics(groups [][]string) error {
 	with, mixed := 0, false
 	for _, g := range groups {
@@ -73,9 +72,8 @@ func CheckEndpoint(s string) error {
 // [IPv6]:port.
 func CheckOwner(s string) error { return checkAddress(s, "owner") }
 
-// CheckSender returns an error unless an entry can be limited to s. A sender
-// is compared byte by byte and never dialled, so it needs no port to be a
-// sender, though without one it matches no program.
+// CheckSender returns an error unless s is a valid sender for an entry. Senders are compared byte by byte and never
+// dialed, so one without a port is valid, although it matches no application.
 func CheckSender(s string) error {
 	if s == "" {
 		return errEmptySender
@@ -130,7 +128,7 @@ func isPort(s string) bool {
 	return err == nil && n > 0
 }
 
-// checkWord refuses what the text form can't carry as one word.
+// checkWord returns an error unless s can be written as a single token in a route table.
 func checkWord(s, what string) error {
 	if len(s) > MaxEndpoint {
 		return fmt.Errorf("%s of %d bytes, at most %d", what, len(s), MaxEndpoint)
@@ -151,8 +149,7 @@ func checkWord(s, what string) error {
 	return nil
 }
 
-// checkTopic refuses names that can't stand in a table. Blanks inside one
-// are fine.
+// checkTopic returns an error unless the topic name can be written in a route table. Inner spaces are allowed.
 func checkTopic(name string) error {
 	switch {
 	case len(name) > 255 || !utf8.ValidString(name):
@@ -170,7 +167,7 @@ func checkTopic(name string) error {
 
 func isBlankRune(r rune) bool { return r < 0x80 && isBlank(byte(r)) }
 
-// quote returns s quoted, cut to what a line of output bears.
+// quote returns s quoted, and truncated to fit a line of output.
 func quote(s string) string {
 	if len(s) > 64 {
 		return strconv.Quote(s[:64]) + "..."

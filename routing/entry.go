@@ -2,32 +2,31 @@ package routing
 
 import "slices"
 
-// Entry says where messages of one key go, for everybody or for some
-// senders. An entry of a table never changes: share it, and keep it as long
-// as needed. Two entries of different versions of a table are the same
-// pointer if the change between them did not touch the entry.
+// Entry holds the destinations for the messages of one key, from all senders or from specific ones. An entry in a table
+// is immutable and safe to share. Successive versions of a table have the same pointer for an entry that did not
+// change.
 type Entry struct {
 	Key     Key
-	Senders []string   // whose messages it is for, none for everybody's
-	Groups  [][]string // each gets a copy, its members take turns
-	ByMEID  bool       // otherwise: the owner of the message's MEID gets it
-	// Hidden marks that Senders have no entry here, whatever stands before
-	// it: what is left of a del record limited to senders.
+	Senders []string   // senders that the entry applies to; empty for all
+	Groups  [][]string // each group gets a copy, round-robin among its members
+	ByMEID  bool       // send to the owner of the message's MEID instead of to Groups
+	// Hidden marks the result of a del record with senders: those senders have no route for the key, regardless of
+	// earlier entries.
 	Hidden bool
 
 	digest Digest
 }
 
-// sealed returns an entry with its digest, after which it does not change.
+// sealed returns e with its digest computed. The entry must not be modified afterwards.
 func sealed(e Entry) *Entry {
 	e.digest = hashEntry(&e)
 	return &e
 }
 
-// General says whether the entry is for every sender.
+// General reports whether the entry applies to every sender.
 func (e *Entry) General() bool { return len(e.Senders) == 0 }
 
-// For says whether the entry is for messages of that sender.
+// For reports whether the entry applies to messages from s.
 func (e *Entry) For(s Sender) bool {
 	if len(e.Senders) == 0 {
 		return true
@@ -40,7 +39,7 @@ func (e *Entry) For(s Sender) bool {
 	return false
 }
 
-// Equal says whether two entries say the same.
+// Equal reports whether two entries have the same content.
 func (e *Entry) Equal(o *Entry) bool {
 	return e == o || e.Key == o.Key && e.ByMEID == o.ByMEID && e.Hidden == o.Hidden &&
 		slices.Equal(e.Senders, o.Senders) && slices.EqualFunc(e.Groups, o.Groups, slices.Equal[[]string])
@@ -48,7 +47,7 @@ func (e *Entry) Equal(o *Entry) bool {
 
 func equalEntries(a, b []*Entry) bool { return slices.EqualFunc(a, b, (*Entry).Equal) }
 
-// sameSenders says whether two lists name the same senders in any order.
+// sameSenders reports whether two lists contain the same senders, in any order.
 func sameSenders(a, b []string) bool {
 	return slices.Equal(a, b) || contains(a, b) && contains(b, a)
 }
@@ -62,10 +61,9 @@ func contains(a, b []string) bool {
 	return true
 }
 
-// with returns the entries of one key after e was added. The last one that
-// is for a sender holds for it, as for a program that reads the records in
-// order; so a later entry for the same senders replaces the earlier one, and
-// one for everybody leaves nothing to hide.
+// with returns the entries of one key after adding e. As in RMR, the last entry that matches a sender wins. So e
+// replaces an earlier entry for the same senders, and if e applies to every sender, it also replaces all hidden
+// entries.
 func with(entries []*Entry, e *Entry) []*Entry {
 	next := make([]*Entry, 0, len(entries)+1)
 	for _, old := range entries {
@@ -77,9 +75,8 @@ func with(entries []*Entry, e *Entry) []*Entry {
 	return unhidden(append(next, e))
 }
 
-// without returns the entries of one key after a del record for senders.
-// For a sender it removes whatever entry that sender had, be it for
-// everybody or not (trash_entry in the library's rt_generic_static.c).
+// without returns the entries of one key after a del record. The listed senders lose their route even if it came from
+// an entry for every sender, as in trash_entry in RMR's rt_generic_static.c.
 func without(entries []*Entry, key Key, senders []string) []*Entry {
 	if len(senders) == 0 {
 		return nil
@@ -87,7 +84,7 @@ func without(entries []*Entry, key Key, senders []string) []*Entry {
 	return with(entries, sealed(Entry{Key: key, Senders: senders, Hidden: true}))
 }
 
-// unhidden drops the leading entries that hide nothing.
+// unhidden drops leading hidden entries, which have no earlier entry to hide.
 func unhidden(entries []*Entry) []*Entry {
 	for len(entries) > 0 && entries[0].Hidden {
 		entries = entries[1:]

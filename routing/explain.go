@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Query is a message as far as routes go.
+// Query holds the fields of a message that determine its route.
 type Query struct {
 	MType  int32
 	SubID  int32
@@ -14,8 +14,7 @@ type Query struct {
 	Sender Sender
 }
 
-// Reason says why a message can't be routed. It is the label under which
-// such messages are counted.
+// Reason is why a message cannot be routed. It is also the metric label for such messages.
 type Reason string
 
 // The reasons.
@@ -23,25 +22,25 @@ const (
 	Routed      Reason = ""
 	NoEntry     Reason = "no_entry"
 	UnknownMEID Reason = "unknown_meid"
-	NoEndpoint  Reason = "dead_endpoint" // nobody is left but the sender
+	NoEndpoint  Reason = "dead_endpoint" // the sender is the only destination
 )
 
-// Answer says where a message goes, or why it goes nowhere.
+// Answer describes where a message is routed, or why it cannot be.
 type Answer struct {
 	Reason Reason
-	Entry  *Entry     // by which it goes, nil if there is none
-	Groups [][]string // who takes turns, without the sender itself
-	Owner  string     // the owner of its MEID, where the MEID decides
-	Near   []string   // MEIDs spelled almost like an unknown one, the nearest first
-	Why    []string   // each step, in words
+	Entry  *Entry     // the matching entry, or nil
+	Groups [][]string // the entry's groups, without the sender
+	Owner  string     // the owner of the MEID, if the entry routes by MEID
+	Near   []string   // for an unknown MEID, similar known ones, closest first
+	Why    []string   // a human-readable line for each step
 }
 
-func (a *Answer) say(format string, args ...any) {
+func (a *Answer) addStep(format string, args ...any) {
 	a.Why = append(a.Why, fmt.Sprintf(format, args...))
 }
 
-// Explain answers a query step by step. It takes its time: for an unknown
-// MEID it looks through the whole map.
+// Explain routes a query and describes each step. It is meant for diagnostics and is slow: for an unknown MEID, it
+// searches for similar ones.
 func (s State) Explain(q Query) Answer {
 	a := Answer{}
 	a.Entry = s.Table.Lookup(q.MType, q.SubID, q.Sender)
@@ -61,7 +60,7 @@ func (s State) Explain(q Query) Answer {
 	return a
 }
 
-// step says what is there under one key.
+// step describes the lookup of one key.
 func (a *Answer) step(t *Table, key Key, s Sender) {
 	what := fmt.Sprintf("type %d, sub id %d", key.MType, key.SubID)
 	if key.SubID == AnySubID {
@@ -69,26 +68,26 @@ func (a *Answer) step(t *Table, key Key, s Sender) {
 	}
 	entries := t.Entries(key)
 	if len(entries) == 0 {
-		a.say("%s: no entry", what)
+		a.addStep("%s: no entry", what)
 		return
 	}
 	for _, e := range slices.Backward(entries) {
 		switch {
 		case !e.For(s):
-			a.say("%s: entry for %s only, not this sender%s", what, strings.Join(e.Senders, " and "), withPort(e.Senders, s))
+			a.addStep("%s: entry for %s only, not this sender%s", what, strings.Join(e.Senders, " and "), withPort(e.Senders, s))
 			continue
 		case e.Hidden:
-			a.say("%s: removed for %s", what, strings.Join(e.Senders, " and "))
+			a.addStep("%s: removed for %s", what, strings.Join(e.Senders, " and "))
 		case e.General():
-			a.say("%s: entry for every sender", what)
+			a.addStep("%s: entry for every sender", what)
 		default:
-			a.say("%s: entry for this sender", what)
+			a.addStep("%s: entry for this sender", what)
 		}
 		return
 	}
 }
 
-// withPort names the sender of an entry that is meant where only the host is asked for.
+// withPort returns a hint if s has no port but equals the host of one of the senders.
 func withPort(senders []string, s Sender) string {
 	for _, one := range senders {
 		if colon := strings.LastIndexByte(one, ':'); colon > 0 && one[:colon] == s.Source {
@@ -98,8 +97,8 @@ func withPort(senders []string, s Sender) string {
 	return ""
 }
 
-// others names the sub ids that a type has entries for, unless the message's
-// own is one: then its sender is what they are not for.
+// others lists the subscription ids for which the type has entries. It adds nothing if the message's own id has an
+// entry, because then the mismatch is in the sender.
 func (a *Answer) others(t *Table, q Query) {
 	if len(t.Entries(Key{q.MType, q.SubID})) > 0 {
 		return
@@ -111,46 +110,47 @@ func (a *Answer) others(t *Table, q Query) {
 		}
 	}
 	if len(ids) > 0 {
-		a.say("type %d has entries for sub id %s", q.MType, strings.Join(ids, ", "))
+		a.addStep("type %d has entries for sub id %s", q.MType, strings.Join(ids, ", "))
 	}
 }
 
 func (a *Answer) owner(m *MEIDMap, meid string) {
-	a.say("the MEID decides")
+	a.addStep("the MEID decides")
 	owner, ok := m.Owner(meid)
 	if ok {
 		a.Owner = owner
-		a.say("MEID %s belongs to %s", quote(meid), owner)
+		a.addStep("MEID %s belongs to %s", quote(meid), owner)
 		return
 	}
 	a.Reason = UnknownMEID
 	switch {
 	case meid == "":
-		a.say("the message has no MEID")
+		a.addStep("the message has no MEID")
 		return
 	case len(meid) > MaxMEID:
-		a.say("a message carries %d bytes of an MEID, this one has %d", MaxMEID, len(meid))
+		a.addStep("a message carries %d bytes of an MEID, this one has %d", MaxMEID, len(meid))
 	}
-	a.say("MEID %s is unknown", quote(meid))
-	if a.Near = m.Near(meid); len(a.Near) > 0 {
-		a.say("spelled almost like it: %s", strings.Join(a.Near, ", "))
+	a.addStep("MEID %s is unknown", quote(meid))
+	a.Near = m.Near(meid)
+	if len(a.Near) > 0 {
+		a.addStep("spelled almost like it: %s", strings.Join(a.Near, ", "))
 	}
 }
 
-// groups leaves out the sender, to which nothing is sent back.
+// groups describes the entry's groups. It removes the sender, because a message is never routed back to it.
 func (a *Answer) groups(s Sender) {
 	for _, g := range a.Entry.Groups {
 		rest := slices.DeleteFunc(slices.Clone(g), s.is)
 		if len(rest) < len(g) {
-			a.say("the sender itself is left out of %s", strings.Join(g, ","))
+			a.addStep("the sender itself is left out of %s", strings.Join(g, ","))
 		}
 		if len(rest) > 0 {
 			a.Groups = append(a.Groups, rest)
-			a.say("a copy to %s", strings.Join(rest, " or "))
+			a.addStep("a copy to %s", strings.Join(rest, " or "))
 		}
 	}
 	if len(a.Groups) == 0 {
 		a.Reason = NoEndpoint
-		a.say("nobody is left; the entry of the type alone is not tried instead")
+		a.addStep("no destination is left, and there is no fallback to the entry without sub id")
 	}
 }

@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// Severity says what a finding means for the text.
+// Severity determines whether a finding prevents a text from being loaded.
 type Severity uint8
 
 const (
-	// Warning lets the text be loaded.
+	// Warning does not prevent loading.
 	Warning Severity = iota
-	// Error refuses it, whole.
+	// Error rejects the entire text.
 	Error
 )
 
@@ -23,10 +23,10 @@ func (s Severity) String() string {
 	return "warning"
 }
 
-// MarshalText returns what String does.
+// MarshalText implements encoding.TextMarshaler.
 func (s Severity) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText implements encoding.TextUnmarshaler.
 func (s *Severity) UnmarshalText(b []byte) error {
 	switch string(b) {
 	case "error":
@@ -34,51 +34,51 @@ func (s *Severity) UnmarshalText(b []byte) error {
 	case "warning":
 		*s = Warning
 	default:
-		return fmt.Errorf("%s is no severity", quote(string(b)))
+		return fmt.Errorf("unknown severity %s", quote(string(b)))
 	}
 	return nil
 }
 
-// Code names a kind of finding, for programs.
+// Code is the machine-readable kind of a finding.
 type Code string
 
-// The kinds of finding. Where a kind can be both, the severity says which.
+// The kinds of finding. Some can be either a warning or an error; see [Finding.Severity].
 const (
-	BadCount       Code = "count"           // the end record does not say what was counted
-	BadStructure   Code = "structure"       // a record outside of a table, a table without an end
+	BadCount       Code = "count"           // the end record has the wrong record count
+	BadStructure   Code = "structure"       // a record outside a table, or a table without an end
 	ShortRecord    Code = "short-record"    // fields are missing
-	BareWord       Code = "bare-word"       // a word without fields, of which programs die
-	MisreadWord    Code = "misread-word"    // programs go by its first letter and take it for another
-	UnknownWord    Code = "unknown-word"    // programs ignore the record
-	TooMany        Code = "too-many"        // programs drop what goes beyond
-	BadNumber      Code = "number"          // not a whole 32-bit number
-	BadMEID        Code = "meid"            // empty, or more than a message can carry
-	BadEndpoint    Code = "endpoint"        // endpoint or owner that can't be reached
-	BadSender      Code = "sender"          // sender that matches no program
-	EmptyMember    Code = "empty-member"    // programs die when they send to it
-	GluedComment   Code = "glued-comment"   // # without a blank before it: programs keep it
-	CommentBar     Code = "comment-bar"     // programs read on behind a | in a comment
-	BadText        Code = "text"            // NUL, not UTF-8, nothing at all
-	StrayBlank     Code = "stray-blank"     // trimmed here, kept by programs
+	BareWord       Code = "bare-word"       // a keyword without fields, which crashes RMR
+	MisreadWord    Code = "misread-word"    // an unknown keyword that RMR mistakes for a known one
+	UnknownWord    Code = "unknown-word"    // an unknown keyword, for which RMR ignores the record
+	TooMany        Code = "too-many"        // a limit is exceeded, and RMR would drop the excess
+	BadNumber      Code = "number"          // not a 32-bit integer
+	BadMEID        Code = "meid"            // an empty, invalid or overlong MEID
+	BadEndpoint    Code = "endpoint"        // an invalid endpoint or owner
+	BadSender      Code = "sender"          // a sender that matches no application
+	EmptyMember    Code = "empty-member"    // an empty group member, which crashes RMR on send
+	GluedComment   Code = "glued-comment"   // # without a preceding space, which RMR treats as data
+	CommentBar     Code = "comment-bar"     // | in a comment, after which RMR resumes parsing
+	BadText        Code = "text"            // a NUL byte, invalid UTF-8, or empty input
+	StrayBlank     Code = "stray-blank"     // white space that floe trims but RMR would keep
 	Duplicate      Code = "duplicate"       // a later record replaces an earlier one
-	Shadowed       Code = "shadowed"        // an entry that no message goes by
+	Shadowed       Code = "shadowed"        // an entry that can never match
 	OldRecord      Code = "rte"             // the older form of mse
 	KeyZero        Code = "key-zero"        // type 0 with sub id 0
-	ReservedType   Code = "reserved-type"   // a type that RMR keeps for itself
-	ExtraField     Code = "extra-field"     // programs ignore it
-	ManyMEIDs      Code = "many-meids"      // more than a program reads from one record
-	SameProgram    Code = "same-program"    // a group names a program under two names
+	ReservedType   Code = "reserved-type"   // a message type that RMR reserves
+	ExtraField     Code = "extra-field"     // a surplus field, which RMR ignores
+	ManyMEIDs      Code = "many-meids"      // more MEIDs than RMR reads from one record
+	SameProgram    Code = "same-program"    // a group lists one application under two names
 	UnknownTopic   Code = "unknown-topic"   // there is no such topic
-	FurtherFinding Code = "further-finding" // too many to list
+	FurtherFinding Code = "further-finding" // more findings exist than are listed
 )
 
-// Finding is something a strict parser has to say about a text.
+// Finding is a warning or error from [Parse].
 type Finding struct {
-	Line     int      `json:"line"`   // from 1
-	Column   int      `json:"column"` // in bytes, from 1
+	Line     int      `json:"line"`   // one-based
+	Column   int      `json:"column"` // one-based, in bytes
 	Severity Severity `json:"severity"`
 	Code     Code     `json:"code"`
-	Text     string   `json:"text"` // without the place; names the other line of a duplicate
+	Text     string   `json:"text"` // the message, without the position
 }
 
 // String returns the finding as one line.
@@ -86,9 +86,9 @@ func (f Finding) String() string {
 	return fmt.Sprintf("line %d, column %d: %v: %s", f.Line, f.Column, f.Severity, f.Text)
 }
 
-// SyntaxError is a text that was refused.
+// SyntaxError is the error for a text that [Parse] rejected.
 type SyntaxError struct {
-	Findings []Finding // all of them, warnings too, in the order of the text
+	Findings []Finding // all findings, including warnings, in source order
 }
 
 // Error returns the first error and how many more there are.
@@ -108,11 +108,10 @@ func (e *SyntaxError) errors() []Finding {
 	return slices.DeleteFunc(slices.Clone(e.Findings), func(f Finding) bool { return f.Severity != Error })
 }
 
-// maxFindings of either severity are listed; then one says that there are
-// more.
+// maxFindings is the number of findings listed for each severity. One FurtherFinding stands for the rest.
 const maxFindings = 500
 
-// findings collects what a parser has to say.
+// findings collects the findings of a parser.
 type findings struct {
 	list  []Finding
 	count [2]int

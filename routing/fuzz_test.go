@@ -17,8 +17,8 @@ func seeds(f *testing.F) {
 	f.Add("updatert|start|u\ndel|1|1\nrte|5|a:1|7\nupdatert|end|2\rmeid_map|start\rmse|7|-1|%meid\nmeid_map|end|0|md5\r\n")
 }
 
-// FuzzReader: no text does harm, and a text in two messages is read as it is
-// in one if it is cut at the end of a record.
+// FuzzReader checks that Reader never panics, and that splitting a text into two messages at a record boundary does not
+// change the result.
 func FuzzReader(f *testing.F) {
 	seeds(f)
 	f.Fuzz(func(t *testing.T, text string) {
@@ -41,8 +41,8 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// FuzzParse: what the strict parser lets pass can be applied, survives
-// printing, and means to a program what it means to us.
+// FuzzParse checks that any text that Parse accepts can be applied, survives printing and parsing again, and gives the
+// same routes in Reader.
 func FuzzParse(f *testing.F) {
 	seeds(f)
 	f.Fuzz(func(t *testing.T, text string) {
@@ -91,7 +91,7 @@ func sameToProgram(t *testing.T, s routing.State, text string) {
 	}
 	for e := range s.Table.All() {
 		if ours := s.Table.Lookup(e.Key.MType, e.Key.SubID, me); ours != nil && ours.Key == e.Key && !held[e.Key] {
-			t.Fatalf("a program has no entry %v", e.Key)
+			t.Fatalf("the application lacks entry %v", e.Key)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 const mapShards = 4096
 
-// meidKey is an MEID in a fixed room: its bytes, zeros, its length. The
-// zero value is no MEID.
+// meidKey is an MEID in a fixed-size array: its bytes, zero padding, and its length in the last byte. The zero value
+// marks a free slot.
 type meidKey [MaxMEID + 1]byte
 
 func keyOf(meid string) (k meidKey) {
@@ -22,8 +22,8 @@ func keyOf(meid string) (k meidKey) {
 
 func (k *meidKey) String() string { return string(k[:k[MaxMEID]]) }
 
-// hash mixes the four words of a key. It is the same on every node and in
-// every run, since the order in which a map is walked follows from it.
+// hash mixes the four words of the key. It has no random seed, because the iteration order of a map depends on it and
+// must be the same on every node.
 func (k *meidKey) hash() uint64 {
 	a := mix(binary.LittleEndian.Uint64(k[0:])^0x2d358dccaa6c78a5, binary.LittleEndian.Uint64(k[8:])^0x8bb84b93962eacc9)
 	b := mix(binary.LittleEndian.Uint64(k[16:])^0x4b33a62ed433d4a3, binary.LittleEndian.Uint64(k[24:])^0x4d5a2da51de1aa47)
@@ -35,9 +35,8 @@ func mix(a, b uint64) uint64 {
 	return hi ^ lo
 }
 
-// hashed is a map from MEIDs to numbers: shards of open addressing without a
-// pointer in them, which a million MEIDs fit into 60 MB of and the garbage
-// collector does not look at.
+// hashed is a sharded hash map from MEIDs to integers, with open addressing. Its slots contain no pointers, so the
+// garbage collector does not scan them. A million MEIDs take about 60 MB.
 type hashed[V uint32 | uint64] struct {
 	shards [mapShards]*shard[V]
 	n      int
@@ -55,19 +54,20 @@ type slot[V uint32 | uint64] struct {
 
 func (s *slot[V]) free() bool { return s.key[MaxMEID] == 0 }
 
-// find returns the place of a key, or the free one where it would go.
+// find returns the index of the slot that holds k, or of the free slot where k would be inserted.
 func (s *shard[V]) find(k *meidKey, h uint64) int {
 	for i := s.home(h); ; {
 		if sl := &s.slots[i]; sl.free() || sl.key == *k {
 			return i
 		}
-		if i++; i == len(s.slots) {
+		i++
+		if i == len(s.slots) {
 			i = 0
 		}
 	}
 }
 
-// home returns where the search for a hash begins.
+// home returns the index at which probing for h starts.
 func (s *shard[V]) home(h uint64) int {
 	hi, _ := bits.Mul64(h<<12, uint64(len(s.slots)))
 	return int(hi)
@@ -83,8 +83,7 @@ func (m *hashed[V]) get(k *meidKey) (V, bool) {
 	return sl.value, !sl.free()
 }
 
-// all yields keys and values: shard by shard, sorted within each, so in an
-// order that follows from the content alone.
+// all yields the keys and values shard by shard, sorted within each shard, so the order depends only on the contents.
 func (m *hashed[V]) all() iter.Seq2[*meidKey, V] {
 	return func(yield func(*meidKey, V) bool) {
 		var sorted []*slot[V]
@@ -110,12 +109,11 @@ func (m *hashed[V]) all() iter.Seq2[*meidKey, V] {
 
 func (k *meidKey) compare(o *meidKey) int { return bytes.Compare(k[:], o[:]) }
 
-// hashEdit is a map being made from another. Shards are copied when they are
-// first written, and written in place from then on.
+// hashEdit is a copy-on-write edit of a map. It copies a shard on the first write, and then modifies the copy in place.
 type hashEdit[V uint32 | uint64] struct {
-	now   *hashed[V]
-	owned [mapShards]bool
-	room  int // slots that a shard is expected to need
+	now       *hashed[V]
+	owned     [mapShards]bool
+	wantSlots int // expected final number of slots per shard
 }
 
 func (m *hashed[V]) edit() *hashEdit[V] {
@@ -123,27 +121,26 @@ func (m *hashed[V]) edit() *hashEdit[V] {
 	return &hashEdit[V]{now: &now}
 }
 
-// expect has shards grow in two steps to what they need where the map comes to
-// hold n keys: as many as two standard deviations over the mean, at most
-// three quarters full. It is a hint.
+// expect hints that the map will grow to n keys, so that shards reach their final size in two steps. That size holds
+// two standard deviations more keys than the mean at a load factor of 3/4.
 func (e *hashEdit[V]) expect(n int) {
 	mean := float64(n) / mapShards
-	e.room = int((mean+2*math.Sqrt(mean))*4/3) + 1
+	e.wantSlots = int((mean+2*math.Sqrt(mean))*4/3) + 1
 }
 
-// roomFor returns how many slots a shard gets at least that is full with so many.
-// The first step differs from shard to shard, so that they take the second at
-// different times: all at once, they would take 50 MB within a few log entries.
-func (e *hashEdit[V]) roomFor(shard uint64, slots int) int {
-	if first := e.room * int(shard%16+1) / 64; slots < first {
+// nextSize returns the minimum new size of a full shard that has the given number of slots. The first step varies by
+// shard, so that shards take the second step at different times. Otherwise they would allocate 50 MB within a few log
+// entries.
+func (e *hashEdit[V]) nextSize(shard uint64, slots int) int {
+	if first := e.wantSlots * int(shard%16+1) / 64; slots < first {
 		return first
 	}
-	return e.room
+	return e.wantSlots
 }
 
-// warm reads the slots that a search for the hashes begins at, so that the
-// reads, most of which miss the processor's caches, go on side by side.
-func (e *hashEdit[V]) warm(hashes []uint64) (sum byte) {
+// prefetch reads the first slot for each hash. Most of these reads miss the CPU cache, and issuing them together lets
+// them overlap.
+func (e *hashEdit[V]) prefetch(hashes []uint64) (sum byte) {
 	for _, h := range hashes {
 		if s := e.now.shards[h>>52]; s != nil {
 			sum += s.slots[s.home(h)].key[MaxMEID]
@@ -152,8 +149,8 @@ func (e *hashEdit[V]) warm(hashes []uint64) (sum byte) {
 	return sum
 }
 
-// put sets a value and returns the one before. h is the key's hash. A value
-// that is there already is not written.
+// put sets the value of k, whose hash is h, and returns the previous value. It writes nothing if the value is
+// unchanged.
 func (e *hashEdit[V]) put(k *meidKey, h uint64, v V) (old V, had bool) {
 	s := e.now.shards[h>>52]
 	if s == nil {
@@ -161,14 +158,15 @@ func (e *hashEdit[V]) put(k *meidKey, h uint64, v V) (old V, had bool) {
 	}
 	i := s.find(k, h)
 	if sl := &s.slots[i]; !sl.free() {
-		if old = sl.value; old != v {
-			e.writable(h >> 52).slots[i].value = v // a copy has its slots at the same places
+		old = sl.value
+		if old != v {
+			e.writable(h >> 52).slots[i].value = v // copying a shard preserves slot indexes
 		}
 		return old, true
 	}
 	s = e.writable(h >> 52)
 	if s.used+1 > len(s.slots)*3/4 {
-		s.grow(e.roomFor(h>>52, len(s.slots)))
+		s.grow(e.nextSize(h>>52, len(s.slots)))
 		i = s.find(k, h)
 	}
 	s.slots[i] = slot[V]{*k, v}
@@ -203,9 +201,9 @@ func (e *hashEdit[V]) writable(i uint64) *shard[V] {
 	return s
 }
 
-func (s *shard[V]) grow(room int) {
+func (s *shard[V]) grow(minSlots int) {
 	old := s.slots
-	s.slots = emptySlots[slot[V]](max(len(old)*5/4+4, room))
+	s.slots = emptySlots[slot[V]](max(len(old)*5/4+4, minSlots))
 	for i := range old {
 		if !old[i].free() {
 			s.slots[s.find(&old[i].key, old[i].key.hash())] = old[i]
@@ -213,18 +211,17 @@ func (s *shard[V]) grow(room int) {
 	}
 }
 
-// emptySlots makes slots and writes each. A search reads a slot before it is
-// written, which on memory fresh from the system costs two page faults for one.
+// emptySlots allocates n slots and writes to all of them. Probing reads a slot before writing it, which on fresh memory
+// would cause two page faults instead of one.
 func emptySlots[S any](n int) []S {
 	slots := make([]S, n)
-	for some := range slices.Chunk(slots, 1024) { // the collector waits for one clear
+	for some := range slices.Chunk(slots, 1024) { // in chunks, because clear blocks the garbage collector
 		clear(some)
 	}
 	return slots
 }
 
-// drop frees a slot and moves up those behind it which a search would no
-// longer reach.
+// drop frees the slot of k, and shifts back any later entries that probing could otherwise no longer reach.
 func (s *shard[V]) drop(k *meidKey, h uint64) {
 	n := len(s.slots)
 	hole := s.home(h)

@@ -5,36 +5,34 @@ import (
 	"fmt"
 )
 
-// Bounds of what a state holds and of what one record may say. Those of the
-// record are what an unmodified program reads without loss.
+// Limits of a state and of a single record. The record limits are what unmodified RMR reads without loss.
 const (
-	// MaxEntries is the most entries a table holds.
+	// MaxEntries is the maximum number of entries in a table.
 	MaxEntries = 1_000_000
-	// MaxPerKey is the most entries of one key, that is, of sender lists.
+	// MaxPerKey is the maximum number of entries, each with different senders, for one key.
 	MaxPerKey = 4096
-	// MaxMEIDs is the most MEIDs a map holds.
+	// MaxMEIDs is the maximum number of MEIDs in a map.
 	MaxMEIDs = 4_000_000
-	// MaxGroups is the most round-robin groups of an entry.
+	// MaxGroups is the maximum number of round-robin groups in an entry.
 	MaxGroups = 64
-	// MaxMembers is the most endpoints of a group.
+	// MaxMembers is the maximum number of endpoints in a group.
 	MaxMembers = 32
-	// MaxSenders is the most senders an entry is limited to.
+	// MaxSenders is the maximum number of senders in an entry.
 	MaxSenders = 126
-	// MaxMEID is the longest MEID, in bytes: the header of a message has
-	// room for no more.
+	// MaxMEID is the maximum length of an MEID in bytes, set by the size of its field in the message header.
 	MaxMEID = 31
-	// MaxEndpoint is the longest endpoint, in bytes.
+	// MaxEndpoint is the maximum length of an endpoint in bytes.
 	MaxEndpoint = 511
-	// MaxRecordMEIDs is the most MEIDs that are written into one record. A
-	// program reads 127 and loses the rest without a word.
+	// MaxRecordMEIDs is the maximum number of MEIDs that floe writes in one record. RMR reads 127 and silently drops
+	// the rest.
 	MaxRecordMEIDs = 100
 )
 
-// AnySubID is the subscription id of messages without one, and of entries
-// that serve a type whatever the subscription id, where no entry names it.
+// AnySubID is the subscription id of a message that has none. An entry with AnySubID is the fallback for all
+// subscription ids of its type.
 const AnySubID int32 = -1
 
-// Key is what entries are found by.
+// Key is the lookup key of a route table.
 type Key struct {
 	MType int32 // message type
 	SubID int32 // subscription id, AnySubID for none
@@ -52,5 +50,5 @@ func (k Key) packed() uint64 { return uint64(uint32(k.MType))<<32 | uint64(uint3
 
 func unpack(p uint64) Key { return Key{MType: int32(p >> 32), SubID: int32(uint32(p))} }
 
-// reserved says whether a type is one of those RMR keeps for itself.
+// reserved reports whether RMR reserves the message type for its own use.
 func (k Key) reserved() bool { return k.MType >= 0 && k.MType <= 99 }

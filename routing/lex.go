@@ -5,20 +5,19 @@ import (
 	"strings"
 )
 
-// maxFields is how many fields the library splits a record into; the last
-// one keeps the rest.
+// maxFields is the maximum number of fields into which RMR splits a record. The last field holds the remainder.
 const maxFields = 128
 
-// line is one line of a text, without blanks around it.
+// line is one line of a text, without surrounding white space.
 type line struct {
 	field
-	number int // from 1
+	number int // one-based
 }
 
-// field is a part of a line and where it stands.
+// field is a substring of a line, with its position.
 type field struct {
 	text   string
-	column int // of the first byte, from 1, in bytes
+	column int // one-based byte offset in the line
 }
 
 // isBlank is C's isspace in the C locale.
@@ -35,19 +34,18 @@ func (f field) trim() field {
 	return field{f.text[i:j], f.column + i}
 }
 
-// hash says what the first # of a field does.
-type hash uint8
+// hashRole classifies the first # in a field.
+type hashRole uint8
 
 const (
-	noHash  hash = iota
-	comment      // it follows a blank: the field is cut there
-	glued        // it follows text, or opens the field: nothing is cut
+	noHash  hashRole = iota
+	comment          // # follows white space and starts a comment
+	glued            // # follows text or starts the field, and is kept as data
 )
 
-// clip takes off blanks and a comment, as clip in the library's
-// rt_generic_static.c does: only the first # of a field can open one, and a
-// field that begins with # keeps even the blanks at its end.
-func (f field) clip() (field, hash) {
+// clip removes surrounding white space and a comment, like clip in RMR's rt_generic_static.c: only the first # of a
+// field can start a comment, and a field that starts with # even keeps its trailing white space.
+func (f field) clip() (field, hashRole) {
 	t := f.trim()
 	i := strings.IndexByte(t.text, '#')
 	switch {
@@ -63,8 +61,8 @@ func (f field) clip() (field, hash) {
 	return f.trim(), comment
 }
 
-// split appends the parts of f between separators to dst, at most limit: the
-// last one keeps the rest. An empty field has no parts.
+// split splits f at sep and appends at most limit parts to dst. The last part holds the remainder. An empty field has
+// no parts.
 func (f field) split(dst []field, sep byte, limit int) []field {
 	if f.text == "" {
 		return dst
@@ -80,8 +78,7 @@ func (f field) split(dst []field, sep byte, limit int) []field {
 	return append(dst, f)
 }
 
-// lines yields the lines of a text up to its first NUL, trimmed. LF ends a
-// line; with cr, CR and CRLF do as well.
+// lines yields the trimmed lines of text up to its first NUL. Lines end with LF or, if cr is set, also with CR or CRLF.
 func lines(text string, cr bool) iter.Seq[line] {
 	if i := strings.IndexByte(text, 0); i >= 0 {
 		text = text[:i]
@@ -109,8 +106,8 @@ func lines(text string, cr bool) iter.Seq[line] {
 	}
 }
 
-// atoi is C's: blanks, a sign, digits; the rest is ignored and no digits are
-// 0. It saturates at 64 bits and keeps the low 32, as glibc's does.
+// atoi matches glibc's atoi: it reads optional white space, a sign and digits, and ignores the rest. The value
+// saturates at 64 bits and is then truncated to 32. Text without digits is 0.
 func atoi(s string) int32 {
 	s = field{text: s}.trim().text
 	negative := false
@@ -133,7 +130,7 @@ func atoi(s string) int32 {
 
 func saturated(negative bool) int32 {
 	if negative {
-		return 0 // the low half of the least 64-bit number
+		return 0 // the low 32 bits of math.MinInt64
 	}
-	return -1 // that of the greatest
+	return -1 // the low 32 bits of math.MaxInt64
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// The counts are set, not reached: a table of a million entries takes a while to make.
-func TestBoundsOfTheTables(t *testing.T) {
+// The test sets the counters directly, because building a table of a million entries is slow.
+func TestApplyEnforcesEntryAndMEIDLimits(t *testing.T) {
 	update := func(text string) Update {
 		p := Parse(text, Options{})
 		if err := p.Err(); err != nil {
@@ -35,17 +35,17 @@ func TestBoundsOfTheTables(t *testing.T) {
 	}
 }
 
-// What no program reads is refused by the parser, at its place.
-func TestBoundsOfARecord(t *testing.T) {
+// Parse rejects records that exceed RMR's limits.
+func TestParseEnforcesRecordLimits(t *testing.T) {
 	senders := func(n int) string { return strings.Repeat(",s:1", n) }
 	long := strings.Repeat("h", MaxEndpoint-len(":1"))
 	for name, c := range map[string]struct{ record, text string }{
-		"as many senders":   {"mse|100" + senders(MaxSenders) + "|-1|a:1", ""},
-		"a sender too many": {"mse|100" + senders(MaxSenders+1) + "|-1|a:1", "127 senders"},
-		"a long endpoint":   {"mse|100|-1|" + long + ":1", ""},
-		"too long a one":    {"mse|100|-1|" + long + "h:1", "512 bytes, at most 511"},
-		"too long an owner": {"mme_ar|" + long + "h:1|x", "512 bytes, at most 511"},
-		"too long a sender": {"mse|100," + long + "h:1|-1|a:1", "512 bytes, at most 511"},
+		"at the sender limit":  {"mse|100" + senders(MaxSenders) + "|-1|a:1", ""},
+		"a sender too many":    {"mse|100" + senders(MaxSenders+1) + "|-1|a:1", "127 senders"},
+		"a long endpoint":      {"mse|100|-1|" + long + ":1", ""},
+		"too long an endpoint": {"mse|100|-1|" + long + "h:1", "512 bytes, at most 511"},
+		"too long an owner":    {"mme_ar|" + long + "h:1|x", "512 bytes, at most 511"},
+		"too long a sender":    {"mse|100," + long + "h:1|-1|a:1", "512 bytes, at most 511"},
 	} {
 		err := Parse("newrt|start\n"+c.record+"\nnewrt|end|1\n", Options{}).Err()
 		if c.text == "" && err != nil || c.text != "" && (err == nil || !strings.Contains(err.Error(), c.text)) {

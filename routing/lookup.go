@@ -1,21 +1,19 @@
 package routing
 
-// Sender is who sent a message, under all the names an entry may be limited
-// to: each is compared whole and byte by byte, empty ones match nothing.
+// Sender holds the names by which an entry can refer to the sender of a message. Each must match exactly, and an empty
+// name matches nothing.
 type Sender struct {
-	Source  string // src of the header: host name or RMR_SRC_ID, and port
-	Address string // srcip of the header: address and port
-	Name    string // the name it is registered under, if it is another
+	Source  string // the header's src field: host name or RMR_SRC_ID, and port
+	Address string // the header's srcip field: IP address and port
+	Name    string // the registered name, if it differs from Source
 }
 
 func (s Sender) is(item string) bool {
 	return item != "" && (item == s.Source || item == s.Address || item == s.Name)
 }
 
-// Lookup returns the entry that a message goes by: that of its type and
-// subscription id, else that of its type alone, nil if there is neither. An
-// entry that is there but has no endpoint left for this sender is not passed
-// over for the one of the type alone (section 3.5 of the library's rules).
+// Lookup returns the entry for a message's type and subscription id, or else the type's entry for [AnySubID], or nil.
+// As in RMR, there is no fallback from an entry that exists but has no endpoint left for this sender.
 func (t *Table) Lookup(mtype, subID int32, s Sender) *Entry {
 	if t == nil {
 		return nil
@@ -26,7 +24,7 @@ func (t *Table) Lookup(mtype, subID int32, s Sender) *Entry {
 	return t.find(Key{mtype, AnySubID}, s)
 }
 
-// find returns the entry of exactly that key which holds for a sender.
+// find returns the entry with exactly this key that applies to s, or nil.
 func (t *Table) find(key Key, s Sender) *Entry {
 	r := t.route(key.packed())
 	if r == nil {

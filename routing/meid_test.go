@@ -35,14 +35,13 @@ func apply(t testing.TB, s routing.State, records ...routing.Record) routing.Sta
 	return next
 }
 
-// TestLatestOwnerHolds is case M02.
-func TestLatestOwnerHolds(t *testing.T) {
+func TestReassignedMEIDHasOnlyLatestOwner(t *testing.T) {
 	s := apply(t, routing.State{}, assign("e1:1", "g1"), assign("e2:1", "g1"))
 	if got, _ := s.MEIDs.Owner("g1"); got != "e2:1" {
 		t.Errorf("got %s", got)
 	}
 	if got := string((&routing.Encoder{ID: "1"}).Full(s, nil)[0]); strings.Count(got, "g1") != 1 {
-		t.Errorf("g1 is named more than once:\n%s", got)
+		t.Errorf("g1 appears more than once:\n%s", got)
 	}
 	names, counts := s.MEIDs.Owners()
 	if diff := cmp.Diff(names, []string{"e2:1"}); diff != "" || counts[0] != 1 {
@@ -50,8 +49,7 @@ func TestLatestOwnerHolds(t *testing.T) {
 	}
 }
 
-// TestUnknownMEID is case M05.
-func TestUnknownMEID(t *testing.T) {
+func TestUnknownMEIDHasNoOwner(t *testing.T) {
 	s := load(t, state(t, table("mse|100|-1|%meid")), "meid_map|start\nmme_del|never\nmeid_map|end|1\n")
 	for _, meid := range []string{"never", "", strings.Repeat("x", 200)} {
 		if a := s.Explain(routing.Query{MType: 100, SubID: -1, MEID: meid}); a.Reason != routing.UnknownMEID {
@@ -63,8 +61,8 @@ func TestUnknownMEID(t *testing.T) {
 	}
 }
 
-// TestManyMEIDs is case M09: 500 ids, double blanks and tabs.
-func TestManyMEIDs(t *testing.T) {
+// The input has 500 MEIDs in one record, with double spaces and tabs, none of which RMR can read.
+func TestLongMEIDListIsSplitIntoRecords(t *testing.T) {
 	list := strings.ReplaceAll(strings.ReplaceAll(ids(0, 500), "9 ", "9  "), "7 ", "7\t")
 	s := state(t, "meid_map|start\nmme_ar|o:1|"+list+"\nmeid_map|end|1\n")
 	for name, text := range map[string]string{
@@ -79,13 +77,12 @@ func TestManyMEIDs(t *testing.T) {
 		}
 		r := app0()
 		if _, err := r.Push(text); err != nil || len(r.MEIDs()) != 500 || r.MEIDs()["k499"] != "o:1" {
-			t.Errorf("%s: a program holds %d MEIDs, %v", name, len(r.MEIDs()), err)
+			t.Errorf("%s: the application has %d MEIDs, want 500 (error %v)", name, len(r.MEIDs()), err)
 		}
 	}
 }
 
-// TestLongMEID is case M11.
-func TestLongMEID(t *testing.T) {
+func TestParseRejectsMEIDOver31Bytes(t *testing.T) {
 	for n, fine := range map[int]bool{31: true, 32: false, 40: false} {
 		text := "meid_map|start\nmme_ar|o:1|" + strings.Repeat("m", n) + "\nmeid_map|end|1\n"
 		err := routing.Parse(text, routing.Options{}).Err()
@@ -95,8 +92,7 @@ func TestLongMEID(t *testing.T) {
 	}
 }
 
-// TestNearSpellings is case M10.
-func TestNearSpellings(t *testing.T) {
+func TestExplainSuggestsSimilarMEIDs(t *testing.T) {
 	s := state(t, table("mse|100|-1|%meid", "mme_ar|o:1|gnb_001_001_0000019b gnb_001_001_0000019c gnb_001_001_00000aaa GNB_1_1_19B other m000"))
 	tests := []struct {
 		meid string
@@ -116,9 +112,8 @@ func TestNearSpellings(t *testing.T) {
 	}
 }
 
-// TestMapIsTheModel compares large random maps with Go maps, old versions
-// with what they were.
-func TestMapIsTheModel(t *testing.T) {
+// Random edits must agree with a Go map, and must not affect earlier versions.
+func TestMEIDMapMatchesModel(t *testing.T) {
 	needs.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
 		type version struct {
@@ -139,7 +134,8 @@ func TestMapIsTheModel(t *testing.T) {
 				owner := fmt.Sprintf("o:%d", rapid.IntRange(1, 5).Draw(t, "owner"))
 				drop := rapid.Bool().Draw(t, "delete")
 				for _, m := range meids {
-					if want[m] = owner; drop {
+					want[m] = owner
+					if drop {
 						delete(want, m)
 					}
 				}
@@ -167,10 +163,10 @@ func TestMapIsTheModel(t *testing.T) {
 			}
 			again, _, err := routing.State{}.Apply(block(routing.MapUpdate, fresh...))
 			if err != nil || again.Digest() != v.s.Digest() {
-				t.Fatalf("digest %v, made anew %v", v.s.Digest(), again.Digest())
+				t.Fatalf("digest = %v, want %v as for a freshly built map", v.s.Digest(), again.Digest())
 			}
 			if !slices.Equal(keys(again.MEIDs), keys(v.s.MEIDs)) {
-				t.Fatal("the order of All depends on how the map came about")
+				t.Fatal("the order of All depends on the edit history")
 			}
 		}
 	})
@@ -232,9 +228,9 @@ func TestTombstones(t *testing.T) {
 		}
 	}
 	if none.Restore(two.All()).Digest() != two.Digest() || two.Digest() == one.Digest() {
-		t.Error("digests do not follow the content")
+		t.Error("digests do not match the contents")
 	}
 	if two.Prune(7).Digest() != none.Digest() || two.Prune(7).Len() != 0 || two.Prune(4) != two {
-		t.Error("pruned wrongly")
+		t.Error("Prune removed the wrong tombstones")
 	}
 }

@@ -8,19 +8,17 @@ import (
 	"strings"
 )
 
-// MEIDMap says which endpoint owns which MEID, at one version. A MEIDMap
-// never changes and may be shared freely; nil is the empty map.
+// MEIDMap maps each MEID to the endpoint that owns it. It is immutable and safe to share. A nil map is empty.
 type MEIDMap struct {
 	hashed[uint32]
 	owners owners
 	digest Digest
 }
 
-// owners are the owners' names, one copy of each. The number of one is its
-// place; places that nobody uses are given to the next new owner.
+// owners interns the names of the owners. An owner's id is its index in names. Unused ids are recycled.
 type owners struct {
 	names  []string
-	counts []int // MEIDs of each
+	counts []int // number of MEIDs for each owner id
 	index  map[string]uint32
 	free   []uint32
 }
@@ -69,8 +67,8 @@ func (m *MEIDMap) Owners() (names []string, counts []int) {
 	return names, counts
 }
 
-// All yields MEIDs and owners in an order that follows from the content
-// alone, though it is not sorted. It costs less than [MEIDMap.Sorted].
+// All yields MEIDs and owners in an unsorted order that depends only on the contents. It is cheaper than
+// [MEIDMap.Sorted].
 func (m *MEIDMap) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		if m == nil {
@@ -101,8 +99,7 @@ func (m *MEIDMap) sorted() []slot[uint32] {
 	return list
 }
 
-// slots returns all slots in use. Their order follows from how the map came
-// about.
+// slots returns a copy of the occupied slots. Their order depends on the map's edit history.
 func (m *MEIDMap) slots() []slot[uint32] {
 	if m == nil {
 		return nil
@@ -121,15 +118,15 @@ func (m *MEIDMap) slots() []slot[uint32] {
 	return list
 }
 
-// mapEdit is a map being made from another.
+// mapEdit is a copy-on-write edit of a MEIDMap.
 type mapEdit struct {
-	was      *MEIDMap
-	hash     *hashEdit[uint32]
-	owners   owners
-	ownIndex bool
-	digest   Digest
-	touched  []string
-	warmed   byte // keeps the reads of warm from being left out
+	was        *MEIDMap
+	hash       *hashEdit[uint32]
+	owners     owners
+	ownIndex   bool
+	digest     Digest
+	touched    []string
+	prefetched byte // keeps the compiler from eliminating the reads in prefetch
 }
 
 func (m *MEIDMap) edit() *mapEdit {
@@ -141,7 +138,7 @@ func (m *MEIDMap) edit() *mapEdit {
 	return &mapEdit{was: m, hash: m.hashed.edit(), owners: o, digest: m.digest}
 }
 
-// ownerOf returns the owner of an MEID as the edit has it.
+// ownerOf returns the owner of an MEID, including the edit's changes so far.
 func (e *mapEdit) ownerOf(meid string) (owner string, ok bool) {
 	k := keyOf(meid)
 	id, ok := e.hash.now.get(&k)
@@ -151,14 +148,14 @@ func (e *mapEdit) ownerOf(meid string) (owner string, ok bool) {
 	return e.owners.names[id], true
 }
 
-// expect makes room for an edit that names that many MEIDs in all.
+// expect preallocates for an edit of that many MEIDs.
 func (e *mapEdit) expect(meids int) {
 	meids = min(meids, MaxMEIDs)
 	e.hash.expect(max(e.hash.now.n, meids))
 	e.touched = slices.Grow(e.touched, meids)
 }
 
-// assignAll gives MEIDs to an owner.
+// assignAll assigns MEIDs to the owner with that id.
 func (e *mapEdit) assignAll(meids []string, id uint32) {
 	var keys [64]meidKey
 	var hashes [len(keys)]uint64
@@ -168,7 +165,7 @@ func (e *mapEdit) assignAll(meids []string, id uint32) {
 			keys[i] = keyOf(meid)
 			hashes[i] = keys[i].hash()
 		}
-		e.warmed += e.hash.warm(hashes[:n])
+		e.prefetched += e.hash.prefetch(hashes[:n])
 		for i, meid := range meids[:n] {
 			e.assign(&keys[i], hashes[i], meid, id)
 		}
@@ -190,8 +187,8 @@ func (e *mapEdit) assign(k *meidKey, h uint64, meid string, id uint32) {
 	e.touch(meid)
 }
 
-// touch notes an MEID. The list doubles, as append's growth would copy a long
-// one five times over.
+// touch records that an MEID changed. It doubles the capacity of the list, because append's slower growth would copy a
+// long list about five times.
 func (e *mapEdit) touch(meid string) {
 	if n := len(e.touched); n == cap(e.touched) {
 		e.touched = slices.Grow(e.touched, n+1)
@@ -199,7 +196,7 @@ func (e *mapEdit) touch(meid string) {
 	e.touched = append(e.touched, meid)
 }
 
-// add carries out an Assign or Release record.
+// add applies an Assign or Release record.
 func (e *mapEdit) add(r *Record) error {
 	if r.Verb == Release {
 		for _, meid := range r.MEIDs {
@@ -225,12 +222,12 @@ func (e *mapEdit) release(meid string) {
 	e.touch(meid)
 }
 
-// owner returns the number of an owner, a new one if need be.
+// owner returns the id of an owner, allocating one if necessary.
 func (e *mapEdit) owner(name string) uint32 {
 	if id, ok := e.owners.index[name]; ok {
 		return id
 	}
-	e.own()
+	e.unshareOwners()
 	name = strings.Clone(name)
 	var id uint32
 	if n := len(e.owners.free); n > 0 {
@@ -245,23 +242,24 @@ func (e *mapEdit) owner(name string) uint32 {
 	return id
 }
 
-// leave counts an MEID off an owner; one without MEIDs goes.
+// leave decrements an owner's MEID count, and removes the owner when it reaches zero.
 func (e *mapEdit) leave(id uint32) {
-	if e.owners.counts[id]--; e.owners.counts[id] == 0 {
+	e.owners.counts[id]--
+	if e.owners.counts[id] == 0 {
 		e.forget(id)
 	}
 }
 
 func (e *mapEdit) forget(id uint32) {
-	e.own()
+	e.unshareOwners()
 	delete(e.owners.index, e.owners.names[id])
 	e.owners.names[id] = ""
 	e.owners.free = append(e.owners.free, id)
 }
 
-// own makes the names ours to write: they are shared between versions as
-// long as no owner comes or goes.
-func (e *mapEdit) own() {
+// unshareOwners copies the owner table before its first modification. Versions of a map share it until an owner is
+// added or removed.
+func (e *mapEdit) unshareOwners() {
 	if e.ownIndex {
 		return
 	}
@@ -274,8 +272,7 @@ func (e *mapEdit) own() {
 	e.ownIndex = true
 }
 
-// commit ends the edit and returns the map and the MEIDs it touched, in the
-// order of the changes.
+// commit finishes the edit and returns the new map and the MEIDs that changed, in order of change.
 func (e *mapEdit) commit() (*MEIDMap, []string) {
 	if len(e.touched) == 0 {
 		return e.was, nil

@@ -41,7 +41,8 @@ func (m *hashed[V]) smallest(n int, matches func(*slot[V]) bool) []slot[V] {
 			if s.free() || trimmed && s.key.compare(&best[n-1].key) > 0 || !matches(s) {
 				continue
 			}
-			if best = append(best, *s); len(best) == 2*n {
+			best = append(best, *s)
+			if len(best) == 2*n {
 				trim()
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// names of programs; those of apps also limit entries.
+// apps are the names of the test applications, which are also used as senders.
 var apps = []string{"app0:1", "app1:1", "app2:1"}
 
 func drawSenders(t *rapid.T) string {
@@ -24,7 +24,7 @@ func drawSenders(t *rapid.T) string {
 	return "," + strings.Join(senders, ",")
 }
 
-// drawRecord draws one record of a text, over few keys and MEIDs.
+// drawRecord draws the text of one record over a few keys and MEIDs.
 func drawRecord(t *rapid.T) (text string, isMap bool) {
 	key := func() string {
 		return fmt.Sprintf("%d%s|%d", rapid.IntRange(100, 102).Draw(t, "mtype"), drawSenders(t), rapid.IntRange(-1, 1).Draw(t, "subid"))
@@ -59,17 +59,16 @@ func drawText(t *rapid.T) string {
 	return strings.Join(append(lines, fmt.Sprintf("%s|end|%d\n", word, n)), "\n")
 }
 
-// program is an app that floe serves.
+// program is an RMR application that receives tables from floe.
 type program struct {
 	*routing.Reader
 	acked routing.State
-	knows bool // acked is what it holds, with nothing sent since
+	knows bool // the application has exactly acked, and nothing was sent since
 }
 
-// TestProgramsHoldTheState changes a state by random texts and serves three
-// programs from it, each at its own pace, with answers that get lost. Each
-// must end with what a program holds that reads the texts themselves.
-func TestProgramsHoldTheState(t *testing.T) {
+// Random texts change a state, which is pushed to three applications at random times, with lost acknowledgements. Each
+// application must end up with the same table as one that read the texts directly.
+func TestPushedTablesConvergeToState(t *testing.T) {
 	needs.Time(t)
 	rapid.Check(t, func(t *rapid.T) {
 		var s routing.State
@@ -138,8 +137,7 @@ func TestProgramsHoldTheState(t *testing.T) {
 	})
 }
 
-// read pushes messages, of which the last one must be answered by OK and
-// the others by nothing.
+// read pushes messages and checks that only the last one gets a response, which must be OK.
 func (p *program) read(t *rapid.T, messages [][]byte, id string) {
 	for i, m := range messages {
 		answers, err := p.Push(string(m))
@@ -150,7 +148,7 @@ func (p *program) read(t *rapid.T, messages [][]byte, id string) {
 	}
 }
 
-// compare says whether a program holds what the state says for it.
+// compare checks that the application has the routes and MEIDs that s specifies for it.
 func compare(t *rapid.T, s routing.State, name string, r *routing.Reader) {
 	for mtype := int32(100); mtype <= 102; mtype++ {
 		for subID := int32(-1); subID <= 2; subID++ {
@@ -175,7 +173,7 @@ func compare(t *rapid.T, s routing.State, name string, r *routing.Reader) {
 	}
 }
 
-// checkChanges: what is said to have changed is what differs.
+// checkChanges checks that c covers the differences between a and b.
 func checkChanges(t *rapid.T, a, b routing.State, c routing.Changes) {
 	want := routing.Diff(a, b)
 	meids := slices.Compact(slices.Sorted(slices.Values(c.MEIDs)))
@@ -189,7 +187,7 @@ func contains(a, b []string) bool {
 	return !slices.ContainsFunc(b, func(s string) bool { return !slices.Contains(a, s) })
 }
 
-// checkText: printed, loaded and printed again is the same, digest included.
+// checkText checks that printing and parsing s preserves its text and digest.
 func checkText(t *rapid.T, s routing.State) {
 	text := string(s.AppendText(nil))
 	p := routing.Parse(text, routing.Options{})
@@ -205,9 +203,7 @@ func checkText(t *rapid.T, s routing.State) {
 	}
 }
 
-// TestUnionIsTheModel: a union is what a program holds that reads the one
-// table and then the other.
-func TestUnionIsTheModel(t *testing.T) {
+func TestUnionEqualsConcatenatedRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		body := func(label string) []string {
 			var list []string

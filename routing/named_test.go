@@ -8,9 +8,8 @@ import (
 	"floe/routing"
 )
 
-// However many MEIDs a text names, one that it names again is found, with the
-// line that named it last.
-func TestMEIDNamedAgainAmongMany(t *testing.T) {
+// Each warning must cite the line of the MEID's previous occurrence.
+func TestParseFindsDuplicateMEIDsInLargeBlock(t *testing.T) {
 	const lines, each = 300, 20
 	var b strings.Builder
 	b.WriteString("meid_map|start\n")
@@ -41,8 +40,7 @@ func TestMEIDNamedAgainAmongMany(t *testing.T) {
 	}
 }
 
-// What an edit is told to expect makes no difference but in memory and time.
-func TestExpectIsAHint(t *testing.T) {
+func TestExpectDoesNotChangeResult(t *testing.T) {
 	const n = 20_000
 	update := routing.Parse(mapText(n), routing.Options{}).Update
 	was := state(t, mapText(100))

@@ -8,13 +8,12 @@ import (
 )
 
 const (
-	maxNear     = 5 // spellings
-	maxDistance = 2 // letters added, left out, replaced or swapped with the next
+	maxNear     = 5 // maximum number of suggestions
+	maxDistance = 2 // maximum edit distance of a suggestion
 	maxSpelling = 255
 )
 
-// Near returns MEIDs of the map that are spelled almost like an unknown
-// one; see the function [Near] and [NearCandidates].
+// Near returns the MEIDs in the map that are spelled like meid; see [Near] and [NearCandidates].
 func (m *MEIDMap) Near(meid string) []string {
 	all := func(yield func(string) bool) {
 		for known := range m.All() {
@@ -29,10 +28,9 @@ func (m *MEIDMap) Near(meid string) []string {
 	}))
 }
 
-// Near returns those known names, five at most, that are spelled almost like
-// an unknown one, the nearest first: those that differ in case or in zeros
-// before a number alone (as 0000019b and 00019b do), then those up to two
-// letters away, and no more than half of the longer one's letters.
+// Near returns up to five known names that are spelled like word, closest first. Names that differ only in case or zero
+// padding (such as 0000019b and 00019b) come first. They are followed by names within an edit distance of two, provided
+// that this is at most half the length of the longer name.
 func Near(word string, known iter.Seq[string]) []string {
 	type candidate struct {
 		distance int
@@ -46,7 +44,8 @@ func Near(word string, known iter.Seq[string]) []string {
 	var buf []byte
 	for name := range known {
 		d := 0
-		if buf = unpadded(buf[:0], name); string(buf) != plain {
+		buf = unpadded(buf[:0], name)
+		if string(buf) != plain {
 			d = distance(word, name)
 		}
 		if d > min(maxDistance, max(len(word), len(name))/2) {
@@ -65,9 +64,9 @@ func Near(word string, known iter.Seq[string]) []string {
 	return list
 }
 
-// unpadded appends an MEID in lower case, its parts without leading zeros.
+// unpadded appends meid in lower case, without the leading zeros of each alphanumeric run.
 func unpadded(b []byte, meid string) []byte {
-	start := true // of a part
+	start := true // at the start of a run
 	for i := range len(meid) {
 		c := meid[i]
 		if 'A' <= c && c <= 'Z' {
@@ -87,9 +86,8 @@ func isAlnum(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 }
 
-// distance is the number of letters to add, leave out, replace or swap with
-// the next, or some number above maxDistance. One of the words is no longer
-// than maxSpelling.
+// distance returns the number of insertions, deletions, substitutions and adjacent swaps that turn a into b. Above
+// maxDistance the result is inexact. One of the words must be at most maxSpelling bytes long.
 func distance(a, b string) int {
 	if len(a)-len(b) > maxDistance || len(b)-len(a) > maxDistance {
 		return maxDistance + 1
@@ -103,8 +101,7 @@ func distance(a, b string) int {
 	return edits(a, b)
 }
 
-// edits fills the table of distances of all beginnings row by row, of which
-// the last three are kept.
+// edits computes the edit distance by dynamic programming, keeping only the last three rows.
 func edits(a, b string) int {
 	var rows [3][maxSpelling + maxDistance + 1]uint16
 	before, was, now := rows[0][:len(b)+1], rows[1][:len(b)+1], rows[2][:len(b)+1]

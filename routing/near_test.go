@@ -30,8 +30,8 @@ func TestNear(t *testing.T) {
 	}
 }
 
-// Words as long as topics may be have near ones, too, and longer ones none.
-func TestNearOfLongWords(t *testing.T) {
+// Words up to the maximum length of a topic name get suggestions, and longer words do not.
+func TestNearIgnoresOverlongWords(t *testing.T) {
 	long := strings.Repeat("x", maxSpelling)
 	known := slices.Values([]string{long[:254] + "y", long + "yy", "a" + long[:252]})
 	if got := Near(long, known); len(got) != 2 {
@@ -42,7 +42,7 @@ func TestNearOfLongWords(t *testing.T) {
 	}
 }
 
-// distance is what the plain definition says, up to its bound.
+// FuzzDistance compares distance with the textbook algorithm, up to maxDistance.
 func FuzzDistance(f *testing.F) {
 	f.Add("abc", "acb")
 	f.Add("link", "unlink")
@@ -57,7 +57,7 @@ func FuzzDistance(f *testing.F) {
 	})
 }
 
-// plainDistance is the whole table.
+// plainDistance computes the edit distance with the full matrix.
 func plainDistance(a, b string) int {
 	d := make([][]int, len(a)+1)
 	for i := range d {

@@ -1,6 +1,6 @@
 package routing
 
-// smallText is the size up to which no text can be over the limits below.
+// smallText is the size up to which a text cannot exceed the limits that oversize checks.
 const smallText = 2 * MaxMEIDs
 
 // oversize reports a block that adds or removes more than a table or a map can
@@ -13,7 +13,8 @@ func (p *parser) oversize(text string) bool {
 	var routes, unroutes, assigned, released int
 	for l := range lines(text, true) {
 		f := l.split(p.fields[:0], '|', 4)
-		if p.fields, p.line = f, l.number; len(f) < 2 {
+		p.fields, p.line = f, l.number
+		if len(f) < 2 {
 			continue
 		}
 		switch f[0].trim().text {

@@ -8,24 +8,23 @@ import (
 	"unicode/utf8"
 )
 
-// Options are what the strict parser lets pass.
+// Options configure [Parse].
 type Options struct {
 	RefuseReserved bool // message types 0 to 99 are errors, not warnings
 	// LeaveOut skips a route or map record with invalid fields, with a warning.
 	// Errors in the structure of the text remain errors.
 	LeaveOut bool
-	// Program returns the name of the program that is reached at an
-	// endpoint, "" where that is unknown; nil knows none. A group that names
-	// one program twice is warned of.
+	// Program returns the name of the application at an endpoint, or "" if it is unknown. If Program is set, Parse
+	// warns about groups that list one application twice.
 	Program func(endpoint string) string
-	// Topic tells whether there is a topic of that name; nil: all there are.
+	// Topic reports whether a topic exists. If it is nil, all topics are assumed to exist.
 	Topic func(name string) bool
 }
 
-// Parsed is what the strict parser found.
+// Parsed is the result of [Parse].
 type Parsed struct {
-	Update   Update    // what the text asks for; of no use if there are errors
-	Findings []Finding // in the order of the text
+	Update   Update    // the parsed blocks; invalid if there are errors
+	Findings []Finding // in source order
 }
 
 // Err returns a [SyntaxError] if the text has an error in it, else nil.
@@ -38,21 +37,20 @@ func (p *Parsed) Err() error {
 	return nil
 }
 
-// Parse reads a text as what a person wants programs to hold, and finds
-// what they would drop, misread or die of. CR, LF and CRLF end lines. The
-// update shares the memory of the text.
+// Parse strictly parses a route table text, and reports anything that RMR would drop, misread or crash on. Lines end
+// with CR, LF or CRLF. The strings in the update share memory with text.
 func Parse(text string, o Options) *Parsed {
 	p := &parser{options: o, out: &Parsed{}, lines: strings.Count(text, "\n")}
 	if p.oversize(text) {
 		return &Parsed{Findings: p.findings.list}
 	}
-	p.whole(text)
+	p.checkNUL(text)
 	for l := range lines(text, true) {
 		p.line = l.number
 		p.record(l.field)
 		p.skippable = false
 	}
-	p.last()
+	p.finish()
 	slices.SortStableFunc(p.findings.list, func(a, b Finding) int { return a.Line - b.Line })
 	p.out.Findings = p.findings.list
 	return p.out
@@ -63,32 +61,32 @@ type parser struct {
 	out      *Parsed
 	findings findings
 	line     int
-	lines    int     // about how many there are
-	fields   []field // of the present record, clipped
+	lines    int     // approximate number of lines in the text
+	fields   []field // the current record, without comments
 	parts    []field
 	items    []field
 	open     *openBlock
 	full     int // line of the last full table, 0 for none
 
-	skippable bool // an error drops the present record alone
-	firstRTE  line // place and message type of the first rte record
+	skippable bool // an error drops only the current record
+	firstRTE  line // position and message type of the first rte record
 	rtes      int
 }
 
-// openBlock is a block that was begun.
+// openBlock is a block whose end record has not been read yet.
 type openBlock struct {
 	Block
-	line    int
-	at      field
-	routes  int                 // rte, mse and del
-	maps    int                 // mme_ar and mme_del
-	general map[Key]int         // the line of the entry for every sender
-	limited map[Key][]seenEntry // those for some that came after it
-	named   named
+	line      int
+	at        field
+	routes    int                 // number of rte, mse and del records
+	maps      int                 // number of mme_ar and mme_del records
+	general   map[Key]int         // line of each key's entry for every sender
+	limited   map[Key][]seenEntry // each key's later entries for specific senders
+	seenMEIDs meidTracker
 }
 
-// add adds a record to a block. Room grows in large steps while many lines are
-// left: a large table is not copied again and again.
+// add appends a record to a block. While many lines remain, it grows the slice in large steps to avoid copying a large
+// table repeatedly.
 func (p *parser) add(b *openBlock, r Record) {
 	if n := len(b.Records); n == cap(b.Records) {
 		b.Records = slices.Grow(b.Records, max(n+8, min(11*n, p.lines-p.line)))
@@ -113,17 +111,17 @@ func (p *parser) warn(at field, code Code, format string, args ...any) {
 	p.findings.add(Warning, p.line, at, code, fmt.Sprintf(format, args...))
 }
 
-// whole looks at what no single record shows.
-func (p *parser) whole(text string) {
+// checkNUL reports a NUL byte anywhere in the text.
+func (p *parser) checkNUL(text string) {
 	if i := strings.IndexByte(text, 0); i >= 0 {
 		p.line = 1 + strings.Count(text[:i], "\n")
 		column := i - strings.LastIndexByte(text[:i], '\n')
-		p.fail(field{column: column}, BadText, "NUL byte: a program stops reading here")
+		p.fail(field{column: column}, BadText, "NUL byte: RMR stops reading here")
 	}
 }
 
-// last looks at what is left at the end of the text.
-func (p *parser) last() {
+// finish reports the findings that are known only at the end of the text.
+func (p *parser) finish() {
 	if p.rtes > 0 {
 		more := ""
 		if p.rtes > 1 {
@@ -142,7 +140,7 @@ func (p *parser) last() {
 	}
 }
 
-// record reads one line.
+// record parses one line.
 func (p *parser) record(l field) {
 	p.fields = l.split(p.fields[:0], '|', maxFields)
 	if len(p.fields) == 0 || l.text[0] == '#' {
@@ -163,8 +161,7 @@ func (p *parser) record(l field) {
 	p.dispatch(word)
 }
 
-// clip takes comments off the fields. It returns false if the record can't
-// be read any further.
+// clip removes comments from the fields. It returns false if the record is invalid.
 func (p *parser) clip() bool {
 	for i, f := range p.fields {
 		clipped, h := f.clip()
@@ -173,10 +170,10 @@ func (p *parser) clip() bool {
 		case h == glued:
 			at := strings.IndexByte(clipped.text, '#')
 			p.fail(field{column: clipped.column + at}, GluedComment,
-				"# glued to the text: a comment needs a blank before it, programs keep this one")
+				"# without a preceding space: RMR treats it as data, not as a comment")
 			return false
 		case h == comment && i < len(p.fields)-1:
-			p.fail(p.fields[i+1], CommentBar, "| inside a comment: programs read on behind it")
+			p.fail(p.fields[i+1], CommentBar, "| inside a comment: RMR treats the rest as another field")
 			return false
 		}
 	}
@@ -206,18 +203,19 @@ func (p *parser) dispatch(word field) {
 	}
 }
 
-// unknown is a word that programs ignore, or take for another one.
+// unknown reports an unknown keyword. RMR ignores it, unless it starts with the same letter as a known one.
 func (p *parser) unknown(word field) {
 	if word.text != "" {
 		if taken, ok := map[byte]string{'n': "newrt", 'u': "updatert", 'r': "rte", 'd': "del"}[word.text[0]]; ok {
-			p.fail(word, MisreadWord, "unknown word %s: programs go by the first letter and read it as %s", quote(word.text), taken)
+			p.fail(word, MisreadWord, "unknown word %s: RMR checks only the first letter and reads it as %s",
+				quote(word.text), taken)
 			return
 		}
 	}
-	p.warn(word, UnknownWord, "unknown word %s: programs ignore the record", quote(word.text))
+	p.warn(word, UnknownWord, "unknown word %s: RMR ignores the record", quote(word.text))
 }
 
-// boundary reads a start or end record.
+// boundary parses a start or end record.
 func (p *parser) boundary(k Kind) {
 	second := p.fields[1]
 	switch {
@@ -226,8 +224,8 @@ func (p *parser) boundary(k Kind) {
 	case second.text == "start", second.text == "begin" && k != MapUpdate:
 		p.start(k)
 	case second.text == "begin":
-		p.fail(second, BadStructure, `programs ignore a meid_map that begins with "begin": write start`)
-		p.start(k) // what follows is not at fault
+		p.fail(second, BadStructure, `RMR ignores a meid_map that begins with "begin": write start`)
+		p.start(k) // open the block anyway, to avoid follow-up errors
 	default:
 		p.fail(second, BadStructure, "%s is neither start nor end", quote(second.text))
 	}
@@ -235,9 +233,10 @@ func (p *parser) boundary(k Kind) {
 
 func (p *parser) start(k Kind) {
 	if b := p.open; b != nil {
-		p.fail(p.fields[0], BadStructure, "the %v of line %d has no end: programs drop it", b.Kind, b.line)
+		p.fail(p.fields[0], BadStructure, "the %v of line %d has no end: RMR drops it", b.Kind, b.line)
 	}
-	p.open = &openBlock{Block: Block{Kind: k}, line: p.line, at: p.fields[0], general: map[Key]int{}, limited: map[Key][]seenEntry{}}
+	p.open = &openBlock{Block: Block{Kind: k}, line: p.line, at: p.fields[0],
+		general: map[Key]int{}, limited: map[Key][]seenEntry{}}
 	if len(p.fields) > 2 {
 		p.open.ID = p.fields[2].text
 	}
@@ -269,7 +268,7 @@ func (p *parser) end(k Kind) {
 		p.count(p.fields[2], counted)
 	}
 	if k == MapUpdate {
-		p.extra(4) // the fourth is an md5 that programs don't look at
+		p.extra(4) // the fourth field is an MD5 sum, which RMR ignores
 	} else {
 		p.extra(3)
 	}
@@ -286,9 +285,9 @@ func (p *parser) count(f field, counted int) {
 	}
 }
 
-// extra warns of fields from the n-th on, from 0.
+// extra warns if the record has more than n fields.
 func (p *parser) extra(n int) {
 	if len(p.fields) > n {
-		p.warn(p.fields[n], ExtraField, "%d fields too many: programs ignore them", len(p.fields)-n)
+		p.warn(p.fields[n], ExtraField, "%d fields too many: RMR ignores them", len(p.fields)-n)
 	}
 }

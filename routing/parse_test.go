@@ -21,9 +21,8 @@ func seed(t testing.TB, name string) string {
 	return string(b)
 }
 
-// TestSeedDocument loads the example of the RMR page as it is printed: its
-// end record says 1 for three records.
-func TestSeedDocument(t *testing.T) {
+// The example table in RMR's documentation has three MEID records, but its end record counts one.
+func TestParseReportsWrongCountInRMRExample(t *testing.T) {
 	p := routing.Parse(seed(t, "seed-document"), routing.Options{})
 	err := p.Err()
 	var syntax *routing.SyntaxError
@@ -50,7 +49,7 @@ func TestSeedDocument(t *testing.T) {
 			t.Errorf("%s: %d routes, %d MEIDs", name, s.Table.Len(), s.MEIDs.Len())
 		}
 		if p := routing.Parse(seed(t, name), routing.Options{RefuseReserved: true}); p.Err() == nil {
-			t.Errorf("%s: reserved types pass", name)
+			t.Errorf("%s: reserved types were accepted despite RefuseReserved", name)
 		}
 	}
 }
@@ -80,7 +79,7 @@ func change(t testing.TB, s routing.State, text string) (routing.State, routing.
 	return next, c
 }
 
-// table puts records between a start and an end.
+// table wraps records in newrt start and end records.
 func table(records ...string) string {
 	return "newrt|start\n" + strings.Join(records, "\n") + "\nnewrt|end\n"
 }
@@ -197,24 +196,22 @@ func ids(from, to int) string {
 	return strings.Join(list, " ")
 }
 
-// TestCrashesAreRefused: what ends a program is an error to the strict
-// parser.
-func TestCrashesAreRefused(t *testing.T) {
+func TestParseRejectsTextsThatCrashRMR(t *testing.T) {
 	for name, text := range vectors(t) {
 		if strings.HasPrefix(name, "crash-") && routing.Parse(text, routing.Options{}).Err() == nil {
-			t.Errorf("%s passes", name)
+			t.Errorf("Parse accepted %s", name)
 		}
 	}
 }
 
-func TestFindingsAreBounded(t *testing.T) {
+func TestParseLimitsNumberOfFindings(t *testing.T) {
 	p := routing.Parse(strings.Repeat("x\n", 100_000), routing.Options{})
 	if got := len(p.Findings); got != 501 {
-		t.Errorf("%d findings", got)
+		t.Errorf("findings = %d, want 501", got)
 	}
 }
 
-func TestTopicsOfAnEntry(t *testing.T) {
+func TestParseRejectsAmbiguousTopicGroups(t *testing.T) {
 	for groups, fits := range map[string]bool{
 		"topic:a":                     true,
 		"x:1,topic:a":                 true,
@@ -226,13 +223,12 @@ func TestTopicsOfAnEntry(t *testing.T) {
 	} {
 		p := routing.Parse("newrt|start\nmse|7|-1|"+groups+"\nnewrt|end|1\n", routing.Options{})
 		if (p.Err() == nil) != fits {
-			t.Errorf("%s: %v, want it to fit: %t", groups, p.Err(), fits)
+			t.Errorf("%s: %v, want accepted = %t", groups, p.Err(), fits)
 		}
 	}
 }
 
-// T12: what is known of programs and topics is said.
-func TestWhatIsKnownOfEndpoints(t *testing.T) {
+func TestParseWarnsAboutAliasesAndUnknownTopics(t *testing.T) {
 	options := routing.Options{
 		Program: func(endpoint string) string {
 			return map[string]string{"app1:4560": "app1:4560", "10.0.0.5:4560": "app1:4560", "app2:4560": "app2:4560"}[endpoint]
@@ -240,9 +236,9 @@ func TestWhatIsKnownOfEndpoints(t *testing.T) {
 		Topic: func(name string) bool { return name == "known" },
 	}
 	for groups, want := range map[string]string{
-		"app1:4560,10.0.0.5:4560":     "warning: app1:4560 and 10.0.0.5:4560 are one program, app1:4560: it gets two turns",
+		"app1:4560,10.0.0.5:4560":     "warning: app1:4560 and 10.0.0.5:4560 are the same application, app1:4560, which gets a double share",
 		"app1:4560;10.0.0.5:4560":     "",
-		"app1:4560,app1:4560":         "", // twice on purpose: a weight
+		"app1:4560,app1:4560":         "", // repeated on purpose, as a weight
 		"app1:4560,app2:4560,x:1,y:1": "",
 		"topic:known":                 "",
 		"topic:other":                 `warning: there is no topic "other": what is meant for it is dropped`,

@@ -6,13 +6,12 @@ import (
 	"strings"
 )
 
-// inside returns the block that a record belongs to, nil if there is none
-// or the record is too short. A short record counts: that it is short is
-// said once.
+// inside returns the open block, or nil if there is none or the record has too few fields. A short record is still
+// counted, so that it does not cause a second error at the end record.
 func (p *parser) inside(verb Verb, fields int) *openBlock {
 	b := p.open
 	if b == nil {
-		p.fail(p.fields[0], BadStructure, "%s outside of a table: programs ignore it", p.fields[0].text)
+		p.fail(p.fields[0], BadStructure, "%s outside of a table: RMR ignores it", p.fields[0].text)
 		return nil
 	}
 	if verb == Route || verb == Unroute {
@@ -40,7 +39,8 @@ func (p *parser) rte() {
 	if b == nil {
 		return
 	}
-	if p.rtes++; p.rtes == 1 {
+	p.rtes++
+	if p.rtes == 1 {
 		p.firstRTE = line{field{p.fields[1].text, p.fields[0].column}, p.line}
 	}
 	p.extra(4)
@@ -56,7 +56,7 @@ func (p *parser) route(b *openBlock, subID, groups field) {
 	if !p.key(&r, subID) || !p.groups(&r, groups) {
 		return
 	}
-	p.types(r.Key)
+	p.checkKey(r.Key)
 	if p.skippable && p.options.RefuseReserved && r.Key.reserved() {
 		return
 	}
@@ -79,7 +79,7 @@ func (p *parser) del() {
 	p.add(b, r)
 }
 
-// key reads the type field with its senders, and the sub id.
+// key parses the message type, the senders and the subscription id.
 func (p *parser) key(r *Record, subID field) bool {
 	p.parts = p.fields[1].split(p.parts[:0], ',', MaxSenders+2)
 	if len(p.parts) == 0 {
@@ -87,10 +87,12 @@ func (p *parser) key(r *Record, subID field) bool {
 		return false
 	}
 	var ok bool
-	if r.Key.MType, ok = p.number(p.tidy(p.parts[0]), "message type"); !ok {
+	r.Key.MType, ok = p.number(p.tidy(p.parts[0]), "message type")
+	if !ok {
 		return false
 	}
-	if r.Key.SubID, ok = p.number(subID, "subscription id"); !ok {
+	r.Key.SubID, ok = p.number(subID, "subscription id")
+	if !ok {
 		return false
 	}
 	return p.senders(r, p.parts[1:])
@@ -98,7 +100,7 @@ func (p *parser) key(r *Record, subID field) bool {
 
 func (p *parser) senders(r *Record, parts []field) bool {
 	if len(parts) > MaxSenders {
-		p.fail(parts[MaxSenders], TooMany, "%d senders: a program reads %d", strings.Count(p.fields[1].text, ","), MaxSenders)
+		p.fail(parts[MaxSenders], TooMany, "%d senders: RMR reads only %d", strings.Count(p.fields[1].text, ","), MaxSenders)
 		return false
 	}
 	for _, s := range parts {
@@ -108,7 +110,7 @@ func (p *parser) senders(r *Record, parts []field) bool {
 			return false
 		}
 		if CheckOwner(s.text) != nil {
-			p.warn(s, BadSender, "sender %s matches no program: it takes host:port", quote(s.text))
+			p.warn(s, BadSender, "sender %s matches no application: use host:port", quote(s.text))
 		}
 		r.Senders = append(r.Senders, s.text)
 	}
@@ -118,22 +120,22 @@ func (p *parser) senders(r *Record, parts []field) bool {
 func (p *parser) number(f field, what string) (int32, bool) {
 	n, err := strconv.ParseInt(f.text, 10, 32)
 	if err != nil {
-		p.fail(f, BadNumber, "%s %s is no whole 32-bit number", what, quote(f.text))
+		p.fail(f, BadNumber, "%s %s is not a 32-bit integer", what, quote(f.text))
 	}
 	return int32(n), err == nil
 }
 
-// tidy takes off blanks that programs would keep.
+// tidy trims white space, with a warning because RMR would keep it.
 func (p *parser) tidy(f field) field {
 	t := f.trim()
 	if t.text != f.text {
-		p.warn(f, StrayBlank, "blank around %s: programs keep it", quote(t.text))
+		p.warn(f, StrayBlank, "white space around %s: RMR does not trim it", quote(t.text))
 	}
 	return t
 }
 
 func (p *parser) groups(r *Record, f field) bool {
-	if f.text == marker {
+	if f.text == meidMarker {
 		r.ByMEID = true
 		return true
 	}
@@ -145,7 +147,7 @@ func (p *parser) groups(r *Record, f field) bool {
 	case len(p.parts) > MaxGroups:
 		p.fail(p.parts[MaxGroups], TooMany, "%v", tooManyGroups(strings.Count(f.text, ";")+1))
 		return false
-	case p.parts[0].trim().text == marker:
+	case p.parts[0].trim().text == meidMarker:
 		p.fail(f, BadEndpoint, "%v", errMarkerNotAlone)
 		return false
 	}
@@ -185,13 +187,13 @@ func (p *parser) group(r *Record, g field) bool {
 		}
 		group = append(group, m.text)
 	}
-	p.known(g, group)
+	p.checkAgainstCluster(g, group)
 	r.Groups = append(r.Groups, group)
 	return true
 }
 
-// known warns of what those who run the table can know about a group.
-func (p *parser) known(at field, group []string) {
+// checkAgainstCluster warns about unknown topics, and about applications that a group lists twice.
+func (p *parser) checkAgainstCluster(at field, group []string) {
 	names := map[string]string{}
 	for _, m := range group {
 		if topic, is := Topic(m); is {
@@ -205,17 +207,18 @@ func (p *parser) known(at field, group []string) {
 		}
 		name := p.options.Program(m)
 		if other, twice := names[name]; twice && name != "" && other != m {
-			p.warn(at, SameProgram, "%s and %s are one program, %s: it gets two turns", other, m, name)
+			p.warn(at, SameProgram, "%s and %s are the same application, %s, which gets a double share", other, m, name)
 		}
 		names[name] = m
 	}
 }
 
-// types warns of keys that do harm.
-func (p *parser) types(k Key) {
+// checkKey reports keys that are harmful or reserved in RMR.
+func (p *parser) checkKey(k Key) {
 	at := p.fields[1]
 	if k == (Key{}) {
-		p.warn(at, KeyZero, "type 0 with sub id 0: in programs it shares its place with MEIDs, which can lose their owner by it")
+		p.warn(at, KeyZero,
+			"type 0 with sub id 0 collides with MEIDs in RMR's table, which can make them lose their owner")
 	}
 	switch {
 	case !k.reserved():
@@ -226,7 +229,7 @@ func (p *parser) types(k Key) {
 	}
 }
 
-// duplicates warns of entries that this one replaces.
+// duplicates warns about earlier entries that r replaces.
 func (p *parser) duplicates(b *openBlock, r *Record) {
 	const replaces = "replaces the entry of line %d, which has the same type and sub id (%v)"
 	limited := b.limited[r.Key]
@@ -235,7 +238,7 @@ func (p *parser) duplicates(b *openBlock, r *Record) {
 			p.warn(p.fields[0], Duplicate, replaces, line, r.Key)
 		}
 		for _, s := range limited {
-			p.warn(p.fields[0], Shadowed, "is for every sender: the entry of line %d for some (%v) is never used", s.line, r.Key)
+			p.warn(p.fields[0], Shadowed, "applies to every sender, so the entry of line %d (%v) is never used", s.line, r.Key)
 		}
 		b.general[r.Key] = p.line
 		delete(b.limited, r.Key)
@@ -272,14 +275,14 @@ func (p *parser) release() {
 	}
 }
 
-// meids reads a list of MEIDs and adds the record.
+// meids parses a list of MEIDs and adds the record.
 func (p *parser) meids(b *openBlock, r *Record, f field) {
 	if f.text == "" {
 		p.fail(f, BadMEID, "%v", errEmptyMEID)
 		return
 	}
 	r.MEIDs = make([]string, 0, min(strings.Count(f.text, " ")+1, MaxMEIDs))
-	b.named.begin(r.Owner, p.line)
+	b.seenMEIDs.begin(r.Owner, p.line)
 	stray := false
 	for at, meid := range words(f, &stray) {
 		if err := CheckMEID(meid); err != nil {
@@ -287,21 +290,20 @@ func (p *parser) meids(b *openBlock, r *Record, f field) {
 			return
 		}
 		r.MEIDs = append(r.MEIDs, meid)
-		if before := b.named.again(r.MEIDs); before != nil {
+		if before := b.seenMEIDs.add(r.MEIDs); before != nil {
 			p.reassigned(at, meid, r.Owner, before)
 		}
 	}
 	if stray {
-		p.warn(f, StrayBlank, "more than one blank, or a tab, between MEIDs: programs lose MEIDs by it")
+		p.warn(f, StrayBlank, "MEIDs are not separated by single spaces, so RMR loses some of them")
 	}
 	if n := len(r.MEIDs); n >= readMEIDs {
-		p.warn(f, ManyMEIDs, "%d MEIDs in one record: a program reads %d and loses the rest", n, readMEIDs-1)
+		p.warn(f, ManyMEIDs, "%d MEIDs in one record: RMR reads %d and drops the rest", n, readMEIDs-1)
 	}
 	p.add(b, *r)
 }
 
-// words yields the words of a field. It sets stray if they are not set apart
-// by one blank each.
+// words yields the words of a field. It sets *stray unless they are separated by single spaces.
 func words(f field, stray *bool) func(func(field, string) bool) {
 	return func(yield func(field, string) bool) {
 		for f.text != "" {
@@ -321,8 +323,8 @@ func words(f field, stray *bool) func(func(field, string) bool) {
 	}
 }
 
-// reassigned warns of an MEID that a record of the block named before.
-func (p *parser) reassigned(at field, meid, owner string, before *namedList) {
+// reassigned warns about an MEID that already appeared in the block.
+func (p *parser) reassigned(at field, meid, owner string, before *trackedRecord) {
 	switch {
 	case before.owner == owner:
 		p.warn(at, Duplicate, "MEID %s is in line %d as well", quote(meid), before.line)

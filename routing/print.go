@@ -6,10 +6,9 @@ import (
 	"strconv"
 )
 
-// AppendText appends the state as text that loads as it stands. The text is
-// canonical: equal states give equal bytes, however they came about. Entries
-// are ordered by key, those of a key in the order they hold; MEIDs are
-// ordered by owner, then by name. It contains no id, version or time.
+// AppendText appends the state in the route table format. The text is canonical: equal states produce equal bytes.
+// Entries are sorted by key, and within a key by increasing precedence. MEIDs are sorted by owner and then by name. The
+// text contains no id, version or time.
 func (s State) AppendText(b []byte) []byte {
 	b = append(b, "newrt|start\n"...)
 	for e := range s.Table.All() {
@@ -21,7 +20,7 @@ func (s State) AppendText(b []byte) []byte {
 	return appendEnd(b, MapUpdate, n)
 }
 
-// String returns the entry as the record that makes it.
+// String formats the entry as a route table record.
 func (e *Entry) String() string {
 	b := appendRecord(nil, e, e.ByMEID, e.Groups)
 	return string(b[:len(b)-1])
@@ -37,7 +36,7 @@ func appendEnd(b []byte, k Kind, count int) []byte {
 	return append(strconv.AppendInt(b, int64(count), 10), '\n')
 }
 
-// appendRecord writes an entry with the groups given in place of its own.
+// appendRecord appends the record for e, using the given groups instead of its own.
 func appendRecord(b []byte, e *Entry, byMEID bool, groups [][]string) []byte {
 	if e.Hidden {
 		return appendDel(b, e.Key, e.Senders)
@@ -45,7 +44,7 @@ func appendRecord(b []byte, e *Entry, byMEID bool, groups [][]string) []byte {
 	b = appendKey(append(b, "mse|"...), e.Key, e.Senders)
 	b = append(b, '|')
 	if byMEID {
-		return append(b, marker+"\n"...)
+		return append(b, meidMarker+"\n"...)
 	}
 	for i, g := range groups {
 		if i > 0 {
@@ -73,9 +72,8 @@ func appendKey(b []byte, k Key, senders []string) []byte {
 	return strconv.AppendInt(append(b, '|'), int64(k.SubID), 10)
 }
 
-// appendMap writes the MEIDs of slots, owner by owner, and returns the
-// number of records. cut is called after each record with all that was
-// written; if it returns something, writing goes on there.
+// appendMap appends mme_ar records for slots, grouped by owner, and returns the number of records. After each record it
+// calls cut with the buffer. If cut returns a non-nil slice, writing continues in that slice.
 func appendMap(b []byte, m *MEIDMap, slots []slot[uint32], cut func([]byte) []byte) ([]byte, int) {
 	if len(slots) == 0 {
 		return b, 0

@@ -6,69 +6,66 @@ import (
 	"strings"
 )
 
-// Reader holds the tables of a program and reads texts as version 4.9.4 of
-// the library does in that program, with all that the library drops or
-// misreads on the way. Where the library would end the process, a Reader
-// refuses the text. The zero value is a program without a name that has no
-// table. Only one goroutine may use it.
+// Reader emulates the route table handling of an application that uses RMR 4.9.4, including the input that RMR drops or
+// misreads. If RMR would crash, Reader returns a [CrashError]. The zero value is an unnamed application without a
+// table. A Reader is not safe for concurrent use.
 type Reader struct {
-	Name      string   // the program's own host:port; it sends nothing to it
-	Addresses []string // ip:port of each of its interfaces but loopback
+	Name      string   // the application's own host:port, to which it never sends
+	Addresses []string // ip:port of each of its non-loopback interfaces
 
 	ready   bool
-	full    bool // a full table came: from now on it takes deltas
+	full    bool // a full table was received, so deltas are accepted
 	id      *string
-	active  *reading
-	old     *reading // the one before, whose counters the next one inherits
-	open    *reading
+	active  *rmrTable
+	old     *rmrTable // the previous table, whose counters the next one inherits
+	open    *rmrTable
 	answers []string
 }
 
-// reading is a table as the library holds it.
-type reading struct {
+// rmrTable models RMR's in-memory route table.
+type rmrTable struct {
 	routes  map[Key]*Entry
 	meids   map[string]string
-	updates int32 // route records since the start
-	mapped  int32 // map records since the start
+	updates int32 // route records since the start record
+	mapped  int32 // MEID records since the start record
 }
 
-// CrashError is a text that ends every program which reads it.
+// CrashError is the error for a text that would crash an RMR application.
 type CrashError struct {
 	Line int
 	Text string // what was wrong
 }
 
-// Error returns the refusal as one line.
+// Error implements error.
 func (e *CrashError) Error() string {
-	return fmt.Sprintf("line %d: %s: a program dies of it", e.Line, e.Text)
+	return fmt.Sprintf("line %d: %s: this crashes RMR", e.Line, e.Text)
 }
 
-// Push reads the text of one table message, which may be a part of a table,
-// and returns what the program answers: one text for each table that ended
-// or was dropped, with the final NUL.
+// Push processes one table message, which may hold part of a table. It returns the application's responses: one
+// NUL-terminated text for each table that was completed or dropped.
 func (r *Reader) Push(text string) ([]string, error) { return r.read(text, false) }
 
-// File reads a static file as a program without a route manager does.
+// File processes a static route file, as an application without a route manager does.
 func (r *Reader) File(text string) error {
 	_, err := r.read(text, true)
 	return err
 }
 
-// Seed reads a static file as a program does that then asks a route manager:
-// the file counts as no full table.
+// Seed processes a static route file, as an application does before it contacts a route manager. The file does not
+// count as a full table, so deltas are still ignored.
 func (r *Reader) Seed(text string) error {
 	err := r.File(text)
 	r.full = false
 	return err
 }
 
-// Ready says whether the program can send: a table was applied.
+// Ready reports whether a table was applied, so that the application can send.
 func (r *Reader) Ready() bool { return r.ready }
 
-// Open says whether a table was begun and not ended.
+// Open reports whether a table was started but has not ended.
 func (r *Reader) Open() bool { return r.open != nil }
 
-// ID returns the id of the last table that was begun.
+// ID returns the id of the most recently started table.
 func (r *Reader) ID() (id string, given bool) {
 	if r.id == nil {
 		return "", false
@@ -76,8 +73,8 @@ func (r *Reader) ID() (id string, given bool) {
 	return *r.id, true
 }
 
-// Routes returns the entries of the active table, sorted by key. An empty
-// endpoint is one whose use ends the process.
+// Routes returns the entries of the active table, sorted by key. They may contain empty endpoints, which crash RMR when
+// it sends to them.
 func (r *Reader) Routes() []*Entry {
 	if r.active == nil {
 		return nil
@@ -90,7 +87,7 @@ func (r *Reader) Routes() []*Entry {
 	return list
 }
 
-// MEIDs returns the active map. Leave it unchanged.
+// MEIDs returns the active map, which the caller must not modify.
 func (r *Reader) MEIDs() map[string]string {
 	if r.active == nil {
 		return nil
@@ -98,7 +95,7 @@ func (r *Reader) MEIDs() map[string]string {
 	return r.active.meids
 }
 
-// Lookup returns the entry that the program sends a message by, nil if none.
+// Lookup returns the entry that the application would use for a message, or nil.
 func (r *Reader) Lookup(mtype, subID int32) *Entry {
 	if r.active == nil {
 		return nil
@@ -124,9 +121,9 @@ func (r *Reader) read(text string, file bool) ([]string, error) {
 	return r.answers, nil
 }
 
-// record reads one record by the first letter of its word, as parse_rt_rec
-// in rt_generic_static.c does. It returns what the process would die of.
-func (r *Reader) record(fields []field) (death string) {
+// record dispatches on the first letter of the keyword, like parse_rt_rec in rt_generic_static.c. It returns the reason
+// why RMR would crash, or "".
+func (r *Reader) record(fields []field) (crash string) {
 	word := clipped(fields[0])
 	if word == "" {
 		return ""
@@ -192,7 +189,7 @@ func (r *Reader) updatert(fields []field) string {
 		return ""
 	}
 	if len(fields) > 2 && r.open.updates != atoi(fields[2].text) {
-		r.refuse("") // the library sends rubbish from its stack here
+		r.refuse("") // RMR sends uninitialized stack memory as the reason
 		return ""
 	}
 	r.roll()
@@ -228,7 +225,7 @@ func (r *Reader) meidMap(fields []field) string {
 	case second == "end" && r.open == nil:
 		return endWithoutStart(fields)
 	case second == "end" && len(fields) > 2 && r.open.mapped != atoi(fields[2].text):
-		r.refuse(missing(fields[2].text, r.open.updates)) // the wrong counter, as in the library
+		r.refuse(missing(fields[2].text, r.open.updates)) // RMR reports the wrong counter too
 	case second == "end":
 		r.roll()
 	}
@@ -246,8 +243,8 @@ func missing(expected string, got int32) string {
 	return fmt.Sprintf("missing table records: expected %s got %d\n", expected, got)
 }
 
-// begin opens a table: a copy of the active map, and of the routes as well
-// if all is set. A delta without an id keeps the one before.
+// begin opens a table with a copy of the active MEIDs and, if all is set, of the active routes. A delta without an id
+// keeps the previous id.
 func (r *Reader) begin(fields []field, all bool) {
 	if r.open != nil {
 		r.refuse("table not complete")
@@ -259,7 +256,7 @@ func (r *Reader) begin(fields []field, all bool) {
 	case fields[0].text == "" || clipped(fields[0])[0] != 'u':
 		r.id = nil
 	}
-	next := &reading{routes: map[Key]*Entry{}, meids: map[string]string{}}
+	next := &rmrTable{routes: map[Key]*Entry{}, meids: map[string]string{}}
 	if r.old != nil {
 		next.updates, next.mapped = r.old.updates, r.old.mapped
 		r.old = nil
@@ -277,7 +274,7 @@ func (r *Reader) begin(fields []field, all bool) {
 	r.open = next
 }
 
-// roll puts the open table in the place of the active one.
+// roll makes the open table the active one.
 func (r *Reader) roll() {
 	if r.active != nil {
 		r.old = r.active

@@ -10,9 +10,8 @@ import (
 	"floe/routing"
 )
 
-// TestReaderAgainstTheLibrary holds what texts that were made up at random
-// showed, played to version 4.9.4 and to a Reader.
-func TestReaderAgainstTheLibrary(t *testing.T) {
+// This case was found by comparing Reader with RMR 4.9.4 on random texts.
+func TestReaderClipsOwnerCommentsLikeRMR(t *testing.T) {
 	r := app0()
 	if _, err := r.Push("meid_map|start|m1\nmme_ar| #o:1 |a\nmme_ar|o:2 # x |b\nmeid_map|end\n"); err != nil {
 		t.Fatal(err)
@@ -23,9 +22,8 @@ func TestReaderAgainstTheLibrary(t *testing.T) {
 	}
 }
 
-// TestReaderOverMessages: a table may come in several messages, and a record
-// that is cut between them is read as two.
-func TestReaderOverMessages(t *testing.T) {
+// A table may span several messages, but a record that is split between two is read as two records.
+func TestReaderAcceptsTableInSeveralMessages(t *testing.T) {
 	r := app0()
 	for _, m := range []struct{ text, answer string }{
 		{"newrt|start|t1\nmse|100|-1|a:74", ""},
@@ -38,13 +36,12 @@ func TestReaderOverMessages(t *testing.T) {
 		}
 	}
 	if got := r.Lookup(100, -1).Groups[0][0]; got != "a:74" {
-		t.Errorf("got %s: the cut record is installed as it is", got)
+		t.Errorf("endpoint = %s, want the truncated a:74", got)
 	}
 }
 
-// TestSeedIsNoFullTable: after a seed file a program waits for a full table
-// before it takes deltas, and keeps the file's MEIDs.
-func TestSeedIsNoFullTable(t *testing.T) {
+// After a seed file, an application ignores deltas until it gets a full table, and it keeps the file's MEIDs.
+func TestReaderIgnoresDeltasAfterSeed(t *testing.T) {
 	r := app0()
 	if err := r.Seed(seed(t, "seed-count-3")); err != nil || !r.Ready() {
 		t.Fatal(err)
@@ -65,10 +62,9 @@ func TestSeedIsNoFullTable(t *testing.T) {
 	}
 }
 
-// TestEmptyReader: the zero value answers.
-func TestEmptyReader(t *testing.T) {
+func TestZeroReaderHasNoTable(t *testing.T) {
 	var r routing.Reader
 	if r.Lookup(1, 1) != nil || r.Routes() != nil || r.MEIDs() != nil || r.Ready() || r.Open() {
-		t.Error("a program without a table has one")
+		t.Error("the zero Reader reports a table")
 	}
 }

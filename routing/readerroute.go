@@ -5,12 +5,11 @@ import (
 	"strings"
 )
 
-// Limits of the library: what goes beyond stays in the last item, or is
-// dropped.
+// RMR's tokenizer limits. Anything beyond them stays in the last token or is dropped.
 const (
-	readSenders = 127 // items of the sender field, the type being the first
+	readSenders = 127 // tokens in the type field, including the type itself
 	readGroups  = 64
-	readItems   = 64 // items of a group before those that are the program's own are taken out
+	readItems   = 64 // members of a group, before the application's own addresses are removed
 	readMEIDs   = 128
 )
 
@@ -48,7 +47,7 @@ func (r *Reader) del(fields []field) {
 	}
 }
 
-// mine says whether a type field, with its senders, is for this program.
+// mine reports whether a type field, with its optional senders, applies to this application.
 func (r *Reader) mine(who string) bool {
 	if !strings.Contains(who, ",") {
 		return true
@@ -58,16 +57,16 @@ func (r *Reader) mine(who string) bool {
 	})
 }
 
-// route adds an entry as build_entry in rt_generic_static.c does: the
-// program's own endpoints are left out, groups without members close up,
-// and a key that is there is replaced.
+// route adds an entry like build_entry in rt_generic_static.c: it removes the application's own endpoints and any empty
+// groups, and replaces an existing entry with the same key.
 func (r *Reader) route(who string, subID int32, groups string) {
 	if !r.mine(who) || groups == "" {
 		return
 	}
 	e := &Entry{Key: Key{atoi(who), subID}}
 	split := strings.SplitN(groups, ";", readGroups)
-	if e.ByMEID = split[0] == marker; !e.ByMEID {
+	e.ByMEID = split[0] == meidMarker
+	if !e.ByMEID {
 		for _, g := range split {
 			if members := r.members(g); len(members) > 0 {
 				e.Groups = append(e.Groups, members)

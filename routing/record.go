@@ -2,21 +2,20 @@ package routing
 
 import "fmt"
 
-// Kind says what a block of records starts from.
+// Kind is the type of a block, which determines the state that its records are applied to.
 type Kind uint8
 
-// The kinds of block. What is sent to programs and stored uses the numbers.
+// The kinds of block. The numbers are part of the stored format.
 const (
 	// FullTable (newrt) drops all routes first. The MEID map stays.
 	FullTable Kind = 1
-	// TableDelta (updatert) starts from the present routes.
+	// TableDelta (updatert) modifies the current routes.
 	TableDelta Kind = 2
-	// MapUpdate (meid_map) starts from the present routes and map, as a
-	// TableDelta does; the two differ in which records their end counts.
+	// MapUpdate (meid_map) is like TableDelta, except that its end record counts MEID records instead of route records.
 	MapUpdate Kind = 3
 )
 
-// String returns the word that opens such a block.
+// String returns the keyword that starts a block of this kind.
 func (k Kind) String() string {
 	switch k {
 	case FullTable:
@@ -29,10 +28,10 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// Verb says what a record does.
+// Verb is the type of a record.
 type Verb uint8
 
-// The verbs. What is stored uses the numbers.
+// The verbs, with their keywords and the Record fields that they use. The numbers are part of the stored format.
 const (
 	Route   Verb = 1 // mse, rte: Key, Senders, and ByMEID or Groups
 	Unroute Verb = 2 // del: Key, Senders
@@ -40,7 +39,7 @@ const (
 	Release Verb = 4 // mme_del: MEIDs
 )
 
-// String returns the word of the record.
+// String returns the keyword of the record.
 func (v Verb) String() string {
 	switch v {
 	case Route:
@@ -59,27 +58,26 @@ func (v Verb) String() string {
 type Record struct {
 	Verb    Verb
 	Key     Key
-	Senders []string   // who it is for, none for everybody
-	ByMEID  bool       // %meid: the owner of the message's MEID gets it
-	Groups  [][]string // each group gets a copy, its members take turns
+	Senders []string   // senders that the record applies to; empty for all
+	ByMEID  bool       // %meid: send to the owner of the message's MEID
+	Groups  [][]string // each group gets a copy, round-robin among its members
 	Owner   string
 	MEIDs   []string
 }
 
-// Block is records that take effect together.
+// Block is a list of records that take effect together.
 type Block struct {
 	Kind    Kind
-	ID      string // table id of the text, of no effect
+	ID      string // table id from the start record; informational only
 	Records []Record
 }
 
-// Update is what one text asks for: its blocks one after the other.
+// Update is the parsed content of one text. Its blocks are applied in order.
 type Update struct {
 	Blocks []Block
 }
 
-// Check returns an error if no text could carry the record, or a program
-// would lose part of it or come to harm.
+// Check returns an error if the record cannot be written in the text format, or if RMR would truncate it or crash.
 func (r *Record) Check() error {
 	switch r.Verb {
 	case Route:

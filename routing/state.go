@@ -2,30 +2,26 @@ package routing
 
 import "fmt"
 
-// State is routes and MEIDs at one version. The zero value is empty. A State
-// never changes and may be shared freely.
+// State is one version of the routes and MEIDs. It is immutable and safe to share. The zero value is empty.
 type State struct {
 	Table *Table
 	MEIDs *MEIDMap
 }
 
-// Changes names what a change made different: every key with other entries
-// than before, and every MEID with another owner, a new one or none any more.
-// What an edit returns is in no order that means something, and MEIDs may be
-// there more than once.
+// Changes lists the keys whose entries changed, and the MEIDs that were added, reassigned or deleted. The lists that an
+// edit returns are unordered, and MEIDs may contain duplicates.
 type Changes struct {
 	Routes []Key
 	MEIDs  []string
 }
 
-// Empty says whether nothing changed.
+// Empty reports whether nothing changed.
 func (c Changes) Empty() bool { return len(c.Routes) == 0 && len(c.MEIDs) == 0 }
 
 // Digest returns the digest of routes and map.
 func (s State) Digest() Digest { return s.Table.Digest().Add(s.MEIDs.Digest()) }
 
-// Apply returns the state after an update and what became different, or an
-// error and no state at all.
+// Apply atomically applies an update, and returns the new state and the changes.
 func (s State) Apply(u Update) (State, Changes, error) {
 	e := s.Edit()
 	if err := e.Do(u); err != nil {
@@ -35,7 +31,7 @@ func (s State) Apply(u Update) (State, Changes, error) {
 	return next, changes, nil
 }
 
-// Do carries out all blocks of an update.
+// Do applies all blocks of an update.
 func (e *Edit) Do(u Update) error {
 	for i := range u.Blocks {
 		if err := e.block(&u.Blocks[i]); err != nil {
@@ -58,22 +54,20 @@ func (e *Edit) block(b *Block) error {
 	return nil
 }
 
-// Edit is a state being made from another, record by record, for changes
-// too large to be made in one go. Readers see nothing of it before Commit.
-// Only one goroutine may use it; after an error it must be dropped.
+// Edit builds a new state incrementally, for changes that are too large to apply at once. Nothing is visible before
+// Commit. An Edit is not safe for concurrent use, and must be discarded after an error.
 type Edit struct {
 	table *tableEdit
 	meids *mapEdit
 }
 
-// Edit begins a change of s. It costs little until something is added.
+// Edit starts an edit of s. It is cheap until records are added.
 func (s State) Edit() *Edit { return &Edit{table: s.Table.edit(), meids: s.MEIDs.edit()} }
 
-// Expect makes room for an edit that names that many MEIDs in all. It is a
-// hint, and cheaper given early.
+// Expect preallocates for an edit of that many MEIDs. It is only a hint, and is most effective when given early.
 func (e *Edit) Expect(meids int) { e.meids.expect(meids) }
 
-// Begin begins a block: a FullTable drops all routes.
+// Begin starts a block. A FullTable drops all routes.
 func (e *Edit) Begin(k Kind) error {
 	switch k {
 	case FullTable:
@@ -85,8 +79,7 @@ func (e *Edit) Begin(k Kind) error {
 	return nil
 }
 
-// Add carries out a record. It copies what it keeps of routes; MEIDs are
-// held until Commit returns them.
+// Add applies a record. It copies the strings of routes, but retains those of MEIDs, which Commit returns.
 func (e *Edit) Add(r *Record) error {
 	if r.Verb == Route || r.Verb == Unroute {
 		return e.table.add(r)
@@ -97,8 +90,8 @@ func (e *Edit) Add(r *Record) error {
 	return e.meids.add(r)
 }
 
-// Commit ends the edit. What a change left as it was keeps its identity:
-// where nothing changed, Table and MEIDs are the pointers they were.
+// Commit finishes the edit. Unchanged parts keep their identity: if the table or the map did not change, the new state
+// has the same pointer.
 func (e *Edit) Commit() (State, Changes) {
 	var s State
 	var c Changes

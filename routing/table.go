@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// Table is the routes at one version. A Table never changes and may be
-// shared freely; nil is the empty table.
+// Table is one version of a route table. It is immutable and safe to share. A nil table is empty.
 type Table struct {
 	shards  [tableShards]*tableShard
 	keys    int
@@ -14,15 +13,15 @@ type Table struct {
 	digest  Digest
 }
 
-// route is all entries of one key, in the order they hold.
+// route holds the entries of one key, in order of increasing precedence.
 type route struct {
 	entries []*Entry
-	one     [1]*Entry // room for a single one, so that a lookup reads no further memory for it
+	one     [1]*Entry // inline storage for a single entry, which saves lookups a cache miss
 	digest  Digest
-	fresh   bool // an edit made it and has not given it its digest yet
+	fresh   bool // created by an edit that has not computed its digest yet
 }
 
-// newRoute returns the route of some entries, nil for none. The slice is kept.
+// newRoute returns a route that retains entries, or nil if there are none.
 func newRoute(entries []*Entry) *route {
 	switch len(entries) {
 	case 0:
@@ -33,22 +32,22 @@ func newRoute(entries []*Entry) *route {
 	return &route{entries: entries, fresh: true}
 }
 
-// of makes a new route that of a single entry.
+// of initializes r with a single entry.
 func (r *route) of(single *Entry) *route {
 	r.one[0] = single
 	r.entries, r.fresh = r.one[:], true
 	return r
 }
 
-// newLone returns the route of a single entry, and the entry, in one piece of
-// memory: nearly all routes are such, and there may be a million.
-func newLone(e Entry) *route {
-	lone := &struct {
+// newSingleRoute allocates a route and its only entry together. Nearly all routes have one entry, and a table may have
+// a million.
+func newSingleRoute(e Entry) *route {
+	single := &struct {
 		route
 		entry Entry
 	}{entry: e}
-	lone.entry.digest = hashEntry(&e)
-	return lone.of(&lone.entry)
+	single.entry.digest = hashEntry(&e)
+	return single.of(&single.entry)
 }
 
 // Len returns the number of entries.
@@ -67,8 +66,8 @@ func (t *Table) Digest() Digest {
 	return t.digest
 }
 
-// Entries returns the entries of a key in the order they hold: the last one
-// that is for a sender is the one that counts. Leave the slice unchanged.
+// Entries returns the entries of a key. The last one that matches a sender applies. The caller must not modify the
+// slice.
 func (t *Table) Entries(key Key) []*Entry {
 	if t == nil {
 		return nil
@@ -98,9 +97,9 @@ func (t *Table) Keys() []Key {
 	return unpackSorted(packed)
 }
 
-// unpackSorted returns packed keys in order. The numbers are lost.
+// unpackSorted sorts packed in place and returns the unpacked keys.
 func unpackSorted(packed []uint64) []Key {
-	const signs = 1<<63 | 1<<31 // with them turned round numbers sort as keys do
+	const signs = 1<<63 | 1<<31 // flipping both sign bits makes unsigned order match Key.Compare
 	for i := range packed {
 		packed[i] ^= signs
 	}
@@ -111,8 +110,7 @@ func unpackSorted(packed []uint64) []Key {
 	return unpackAll(packed)
 }
 
-// All yields the entries ordered by key, those of a key in the order they
-// hold.
+// All yields the entries sorted by key, and within a key by increasing precedence.
 func (t *Table) All() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
 		for _, key := range t.Keys() {
@@ -125,8 +123,7 @@ func (t *Table) All() iter.Seq[*Entry] {
 	}
 }
 
-// Unsorted yields the entries in no order that means something. It costs less
-// than [Table.All].
+// Unsorted yields the entries in unspecified order. It is cheaper than [Table.All].
 func (t *Table) Unsorted() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
 		if t == nil {
@@ -144,7 +141,7 @@ func (t *Table) Unsorted() iter.Seq[*Entry] {
 	}
 }
 
-// Endpoints returns every endpoint that a group names, sorted.
+// Endpoints returns the distinct members of all groups, sorted.
 func (t *Table) Endpoints() []string {
 	seen := map[string]bool{}
 	for e := range t.Unsorted() {

@@ -13,7 +13,7 @@ import (
 
 var anyone = routing.Sender{Source: "anyone:1"}
 
-// target is where messages go by the table, in the form of its text.
+// target returns the destinations of a message in the route table syntax, or "none".
 func target(s routing.State, mtype, subID int32, from routing.Sender) string {
 	e := s.Table.Lookup(mtype, subID, from)
 	switch {
@@ -29,8 +29,7 @@ func target(s routing.State, mtype, subID int32, from routing.Sender) string {
 	return strings.Join(groups, ";")
 }
 
-// TestFallback is case T08.
-func TestFallback(t *testing.T) {
+func TestLookupFallsBackToAnySubID(t *testing.T) {
 	s := state(t, table("mse|105|-1|a:1", "mse|106|10|b:1"))
 	tests := []struct {
 		mtype, subID int32
@@ -43,7 +42,7 @@ func TestFallback(t *testing.T) {
 	}
 }
 
-func TestSenders(t *testing.T) {
+func TestLookupMatchesSenderNames(t *testing.T) {
 	s := state(t, table("mse|100|-1|all:1", "mse|100,app0:1,10.0.0.1:1|-1|some:1", "mse|101,app0:1|5|x:1", "mse|101|-1|y:1",
 		"mse|102,app0:1|-1|x:1", "mse|102|-1|y:1"))
 	tests := []struct {
@@ -58,7 +57,7 @@ func TestSenders(t *testing.T) {
 		{100, -1, routing.Sender{Source: "other:1", Name: "app0:1"}, "some:1"},
 		{100, -1, routing.Sender{Source: "app0"}, "all:1"},
 		{101, 5, routing.Sender{Source: "app0:1"}, "x:1"},
-		{101, 5, anyone, "y:1"}, // the entry is not there for this sender
+		{101, 5, anyone, "y:1"}, // the entry for subscription id 5 is limited to another sender
 		{102, -1, routing.Sender{Source: "app0:1"}, "y:1"},
 	}
 	for _, test := range tests {
@@ -68,8 +67,8 @@ func TestSenders(t *testing.T) {
 	}
 }
 
-// TestDelForSenders: for a sender, del removes what that sender had.
-func TestDelForSenders(t *testing.T) {
+// A del record with senders removes their routes, even those from an entry for every sender.
+func TestDelWithSendersRemovesOnlyTheirRoutes(t *testing.T) {
 	s := state(t, table("mse|100|-1|a:1", "mse|101,app0:1|-1|a:1"))
 	s, changes := change(t, s, "updatert|start\ndel|100,app0:1|-1\ndel|101,other:1|-1\ndel|102,app0:1|-1\nupdatert|end|3\n")
 	if diff := cmp.Diff(changes.Routes, []routing.Key{{MType: 100, SubID: -1}, {MType: 101, SubID: -1}}); diff != "" {
@@ -105,8 +104,7 @@ func TestTextIsCanonical(t *testing.T) {
 	}
 }
 
-// TestWholeOrNotAtAll: an update with one bad record changes nothing.
-func TestWholeOrNotAtAll(t *testing.T) {
+func TestApplyWithInvalidRecordChangesNothing(t *testing.T) {
 	s := state(t, table("mse|100|-1|a:1", "mme_ar|o:1|m1"))
 	before := string(s.AppendText(nil))
 	bad := []routing.Record{
@@ -129,18 +127,18 @@ func TestWholeOrNotAtAll(t *testing.T) {
 		good := routing.Record{Verb: routing.Assign, Owner: "o:2", MEIDs: []string{"m1"}}
 		u := routing.Update{Blocks: []routing.Block{{Kind: routing.FullTable, Records: []routing.Record{good, r}}}}
 		if _, _, err := s.Apply(u); err == nil {
-			t.Errorf("%+v passes", r)
+			t.Errorf("Apply accepted %+v", r)
 		}
 	}
 	if _, _, err := s.Apply(routing.Update{Blocks: []routing.Block{{}}}); err == nil {
-		t.Error("a block of no kind passes")
+		t.Error("Apply accepted a block without a kind")
 	}
 	if got := string(s.AppendText(nil)); got != before {
 		t.Errorf("got %s\nwant %s", got, before)
 	}
 }
 
-func TestSameStateIsTheSamePointer(t *testing.T) {
+func TestApplyWithoutChangeKeepsPointers(t *testing.T) {
 	text := table("mse|100|-1|a:1", "mse|101,x:1|-1|b:1") + "meid_map|start\nmme_ar|o:1|m1\nmeid_map|end\n"
 	s := state(t, text)
 	again, changes := change(t, s, text)
@@ -157,12 +155,12 @@ func TestSameStateIsTheSamePointer(t *testing.T) {
 	}
 	for _, key := range []routing.Key{{MType: 100, SubID: -1}, {MType: 101, SubID: -1}} {
 		if s.Table.Entries(key)[0] != next.Table.Entries(key)[0] {
-			t.Errorf("%v: an untouched entry is another one", key)
+			t.Errorf("%v: an unchanged entry has a new pointer", key)
 		}
 	}
 }
 
-// TestUnion: loaded routes come first, derived ones after them.
+// Derived entries are applied after loaded ones, so they take precedence.
 func TestUnion(t *testing.T) {
 	loaded := state(t, table("mse|100|-1|load:1", "mse|101|-1|load:1", "mse|102,x:1|-1|load:1")).Table
 	derived := state(t, table("mse|100,x:1|-1|der:1", "mse|101|-1|der:1", "mse|103|-1|der:1")).Table
@@ -181,17 +179,17 @@ func TestUnion(t *testing.T) {
 	keys := routing.DiffTables(loaded, less)
 	merged, changed := u.Table.Merge(less, derived, keys)
 	if merged.Digest() != routing.Union(less, derived).Digest() {
-		t.Error("merged step by step and at once differ")
+		t.Error("Merge and Union give different tables")
 	}
 	if diff := cmp.Diff(changed, []routing.Key{{MType: 102, SubID: -1}}); diff != "" {
 		t.Error(diff)
 	}
 	if got := string(routing.State{Table: u.Table}.AppendText(nil)); !strings.Contains(got, "mse|102,x:1") {
-		t.Errorf("merging changed the former union:\n%s", got)
+		t.Errorf("merging changed the previous union:\n%s", got)
 	}
 }
 
-// TestRoundRobin follows the rules of the library with all members alive.
+// With all members alive, the order is the same as in RMR.
 func TestRoundRobin(t *testing.T) {
 	s := state(t, table("mse|100|-1|a:1,a:2,a:3;b:1,b:2", "mse|101|-1|a:1,a:2,a:3", "mse|102|-1|a:1,a:1,a:2"))
 	var c routing.Chooser
@@ -229,27 +227,27 @@ func TestRoundRobin(t *testing.T) {
 	}
 	check(turns(100, 0, 4, nil), "a:1 a:2 a:3 a:1")
 	check(turns(100, 1, 3, nil), "b:1 b:2 b:1")
-	check(turns(101, 0, 1, nil), "a:1") // its own counter
+	check(turns(101, 0, 1, nil), "a:1") // each entry has its own counter
 	check(turns(102, 0, 4, nil), "a:1 a:1 a:2 a:1")
 	check(turns(101, 0, 4, dead("a:2")), "a:3 a:1 a:3 a:1")
-	check(turns(101, 0, 1, dead("a:1", "a:2", "a:3")), "a:3") // better than nobody
+	check(turns(101, 0, 1, dead("a:1", "a:2", "a:3")), "a:3") // all are dead, so one is picked anyway
 	check(turns(101, 0, 2, barred), "a:2 a:3")
 	check(turns(101, 0, 1, func(string) routing.Health { return routing.Barred }), "none")
 
 	s = load(t, s, "updatert|start\nmse|101|-1|a:1,a:2\nupdatert|end|1\n")
 	c.Prune(s.Table)
-	check(turns(100, 0, 1, nil), "a:2") // untouched: goes on
-	check(turns(101, 0, 1, nil), "a:1") // touched: begins again
+	check(turns(100, 0, 1, nil), "a:2") // an unchanged entry keeps its position
+	check(turns(101, 0, 1, nil), "a:1") // a changed entry starts over
 }
 
-func TestChooserForgets(t *testing.T) {
+func TestChooserPruneDropsCounters(t *testing.T) {
 	s := state(t, table("mse|100|-1|a:1,a:2"))
 	e := s.Table.Lookup(100, -1, anyone)
 	var c routing.Chooser
 	c.Pick(e, 0, nil)
 	c.Prune(nil)
 	if got, _ := c.Pick(e, 0, nil); got != "a:1" {
-		t.Errorf("got %s: the counter of an entry that is gone was kept", got)
+		t.Errorf("Pick after Prune = %s, want a:1", got)
 	}
 }
 
@@ -269,7 +267,7 @@ func TestLookupDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestLimitOfSendersPerKey(t *testing.T) {
+func TestApplyEnforcesMaxPerKey(t *testing.T) {
 	needs.Time(t)
 	var records []string
 	for range routing.MaxPerKey + 1 {
@@ -284,14 +282,13 @@ func TestLimitOfSendersPerKey(t *testing.T) {
 	}
 }
 
-// TestEntriesKeepTheirIdentity: one entry of a key changes, the other does
-// not, and the tables that a union is made of are left as they are.
-func TestEntriesKeepTheirIdentity(t *testing.T) {
+// An unchanged entry keeps its pointer when another entry of its key changes, and Merge does not modify its inputs.
+func TestUnchangedEntriesKeepPointers(t *testing.T) {
 	key := routing.Key{MType: 101, SubID: -1}
 	s := state(t, table("mse|101,x:1|-1|b:1", "mse|101,y:1|-1|c:1"))
 	next := load(t, s, table("mse|101,x:1|-1|z:1", "mse|101,y:1|-1|c:1"))
 	if s.Table.Entries(key)[1] != next.Table.Entries(key)[1] {
-		t.Error("an untouched entry is another one")
+		t.Error("an unchanged entry has a new pointer")
 	}
 	twin := state(t, table("mse|101|-1|b:1")).Table
 	union := routing.Union(twin, nil)
@@ -299,14 +296,14 @@ func TestEntriesKeepTheirIdentity(t *testing.T) {
 	before := loaded.Entries(key)[0]
 	merged, _ := union.Merge(loaded, nil, loaded.Keys())
 	if merged.Entries(key)[0] != twin.Entries(key)[0] {
-		t.Error("an entry of the union that did not change is another one")
+		t.Error("an unchanged entry of the union has a new pointer")
 	}
 	if loaded.Entries(key)[0] != before {
 		t.Error("a merge changed the table it read")
 	}
 }
 
-func TestNothingIsLeftToHide(t *testing.T) {
+func TestGeneralEntryReplacesHiddenEntries(t *testing.T) {
 	s := state(t, table("mse|100,x:1|-1|a:1", "del|100,y:1|-1", "mse|100|-1|b:1"))
 	want := "newrt|start\nmse|100,x:1|-1|a:1\nmse|100|-1|b:1\nnewrt|end|2\nmeid_map|start\nmeid_map|end|0\n"
 	if diff := cmp.Diff(string(s.AppendText(nil)), want); diff != "" {

@@ -5,17 +5,16 @@ import (
 	"slices"
 )
 
-// tableEdit is a table being made from another. Shards are copied when they
-// are first written.
+// tableEdit is a copy-on-write edit of a table. It copies a shard on the first write.
 type tableEdit struct {
-	was     *Table
-	now     *Table // its digest is without the fresh routes
-	owned   [tableShards]bool
-	touched []uint64 // keys that were set to other than they were, or than none if full
-	loose   bool     // some of touched were set back, or are there twice
-	fresh   []*route // routes without a digest, and some that have gone again
-	full    bool     // everything was dropped: what is missing now is not in touched
-	copies  copies
+	was      *Table
+	now      *Table // its digest excludes the fresh routes
+	owned    [tableShards]bool
+	touched  []uint64 // keys that were changed from their route in was or, if full, from nil
+	loose    bool     // touched may contain duplicates, or keys that were changed back
+	fresh    []*route // routes that need a digest; some may have been replaced since
+	full     bool     // the table was cleared, so touched omits the keys that were not added again
+	interner interner
 }
 
 func (t *Table) edit() *tableEdit {
@@ -23,7 +22,7 @@ func (t *Table) edit() *tableEdit {
 		t = new(Table)
 	}
 	now := *t
-	return &tableEdit{was: t, now: &now, copies: newCopies()}
+	return &tableEdit{was: t, now: &now, interner: newInterner()}
 }
 
 // clear drops all routes.
@@ -38,11 +37,11 @@ func (e *tableEdit) clear() {
 
 func (e *tableEdit) entries(key Key) []*Entry { return e.place(key).entries() }
 
-// place is where the route of a key is, or would go.
+// place is the slot that holds a key's route, or in which it would be inserted.
 type place struct {
 	key, hash uint64
-	slot      int    // in its shard; as long as that is not written
-	route     *route // nil: there is none
+	slot      int    // index in the shard; valid until the shard is modified
+	route     *route // nil if the key has no route
 }
 
 func (e *tableEdit) place(key Key) place {
@@ -62,11 +61,11 @@ func (p place) entries() []*Entry {
 	return p.route.entries
 }
 
-// put sets the entries of a key; none removes it. The slice is kept. Entries
-// that are as they were before the edit keep their identity.
+// put sets the entries of a key and retains the slice. An empty slice removes the key. Entries that equal those before
+// the edit keep their identity.
 func (e *tableEdit) put(key Key, entries []*Entry) { e.putAt(e.place(key), newRoute(entries)) }
 
-// putAt sets a route that nobody else has, nil removes the one that is there.
+// putAt stores r, which must not be shared, or removes the route if r is nil.
 func (e *tableEdit) putAt(at place, r *route) {
 	if at.route == nil && r == nil {
 		return
@@ -83,7 +82,7 @@ func (e *tableEdit) putAt(at place, r *route) {
 		at.slot = s.home(at.hash)
 		e.now.shards[i], e.owned[i] = s, true
 	case !e.owned[i]:
-		s = s.clone() // slots stay where they are
+		s = s.clone() // cloning preserves slot indexes
 		e.now.shards[i], e.owned[i] = s, true
 	}
 	if at.route != nil {
@@ -99,7 +98,7 @@ func (e *tableEdit) putAt(at place, r *route) {
 	s.set(at, now)
 }
 
-// start is the route with which the edit began at a key that had one.
+// start returns the route that a key had at the start of the edit: was, or nil if the table was cleared.
 func (e *tableEdit) start(was *route) *route {
 	if e.full {
 		return nil
@@ -107,24 +106,24 @@ func (e *tableEdit) start(was *route) *route {
 	return was
 }
 
-// leave takes a route out of the counts.
+// leave subtracts a route from the counts and the digest.
 func (e *tableEdit) leave(r *route) {
 	e.now.keys--
 	e.now.entries -= len(r.entries)
 	if r.fresh {
-		r.fresh = false // settle passes it over
+		r.fresh = false // so that settle skips it
 		return
 	}
 	e.now.digest = e.now.digest.Sub(r.digest)
 }
 
-// enter counts a new route and returns it, or the one from before the edit, if
-// there was one and it has the same entries.
+// enter adds r to the counts and returns it. If was, the route from before the edit, has equal entries, enter returns
+// was instead.
 func (e *tableEdit) enter(was, r *route) *route {
 	e.now.keys++
 	e.now.entries += len(r.entries)
 	if was != nil {
-		was.adopt(&r.entries[len(r.entries)-1]) // those before it went through here
+		was.adopt(&r.entries[len(r.entries)-1]) // earlier entries were adopted when they were added
 		if equalEntries(was.entries, r.entries) {
 			e.now.digest = e.now.digest.Add(was.digest)
 			return was
@@ -134,14 +133,14 @@ func (e *tableEdit) enter(was, r *route) *route {
 	return r
 }
 
-// adopt puts the equal entry of the route in the place of another.
+// adopt replaces *e with an equal entry of r, if there is one.
 func (r *route) adopt(e **Entry) {
 	if i := slices.IndexFunc(r.entries, (*e).Equal); i >= 0 {
 		*e = r.entries[i]
 	}
 }
 
-// add carries out a Route or Unroute record, if it is valid.
+// add validates and applies a Route or Unroute record.
 func (e *tableEdit) add(r *Record) error {
 	at := e.place(r.Key)
 	next, err := e.next(at.entries(), r)
@@ -158,9 +157,9 @@ func (e *tableEdit) add(r *Record) error {
 	return nil
 }
 
-// next returns the route that a record makes of the entries of its key.
+// next returns the route that results from applying r to the entries of its key.
 func (e *tableEdit) next(entries []*Entry, r *Record) (*route, error) {
-	senders, err := e.copies.senders(r.Senders)
+	senders, err := e.interner.senders(r.Senders)
 	if err != nil {
 		return nil, err
 	}
@@ -170,19 +169,18 @@ func (e *tableEdit) next(entries []*Entry, r *Record) (*route, error) {
 		}
 		return newRoute(without(entries, r.Key, senders)), nil
 	}
-	groups, err := e.copies.groups(r.ByMEID, r.Groups)
+	groups, err := e.interner.groups(r.ByMEID, r.Groups)
 	if err != nil {
 		return nil, err
 	}
 	entry := Entry{Key: r.Key, Senders: senders, ByMEID: r.ByMEID, Groups: groups}
 	if len(entries) == 0 {
-		return newLone(entry), nil
+		return newSingleRoute(entry), nil
 	}
 	return newRoute(with(entries, sealed(entry))), nil
 }
 
-// settle gives the routes of the records so far their digests. Done from time
-// to time it keeps the work of commit small.
+// settle computes the digests of the fresh routes. Calling it periodically keeps commit fast.
 func (e *tableEdit) settle() {
 	for _, r := range e.fresh {
 		if r.fresh {
@@ -193,7 +191,7 @@ func (e *tableEdit) settle() {
 	e.fresh = e.fresh[:0]
 }
 
-// end ends the edit and returns the table. It does less than commit.
+// end is like commit, but cheaper because it does not list the changed keys.
 func (e *tableEdit) end() *Table {
 	e.settle()
 	if !e.full && !slices.ContainsFunc(e.touched, e.differs) {
@@ -202,11 +200,10 @@ func (e *tableEdit) end() *Table {
 	return e.now
 }
 
-// differs says whether a key has other entries than before the edit.
+// differs reports whether the edit changed the entries of a packed key.
 func (e *tableEdit) differs(p uint64) bool { return e.now.route(p) != e.was.route(p) }
 
-// commit ends the edit and returns the table and the keys whose entries are
-// not what they were, in no order that means something.
+// commit finishes the edit and returns the new table and the changed keys, in unspecified order.
 func (e *tableEdit) commit() (*Table, []Key) {
 	e.settle()
 	changed := e.touched
@@ -224,7 +221,7 @@ func (e *tableEdit) commit() (*Table, []Key) {
 	return e.now, unpackAll(changed)
 }
 
-// missing returns the keys that had entries and have none.
+// missing returns the keys that the edit removed.
 func (e *tableEdit) missing() []uint64 {
 	var packed []uint64
 	for i, s := range e.was.shards {

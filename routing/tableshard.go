@@ -8,9 +8,8 @@ import (
 
 const tableShards = 1024
 
-// tableShard is the routes of some keys: open addressing, at most half full, so
-// that a lookup which finds nothing is short too: it is the first one of every
-// message whose subscription id no entry names.
+// tableShard is a hash table of routes with open addressing. It is at most half full, so that misses are fast too:
+// every message whose subscription id has no entry starts with a miss.
 type tableShard struct {
 	slots []tableSlot
 	used  int
@@ -18,22 +17,21 @@ type tableShard struct {
 
 type tableSlot struct {
 	key   uint64
-	route *route // nil: free
+	route *route // nil if the slot is free
 }
 
-// hashKey spreads packed keys, most of which differ in few bits. The high bits
-// choose the shard.
+// hashKey hashes a packed key; most keys differ in only a few bits. The high bits of the hash select the shard.
 func hashKey(key uint64) uint64 { return mix(key^0x2d358dccaa6c78a5, 0x9e3779b97f4a7c15) }
 
 func shardOf(hash uint64) int { return int(hash >> 54) }
 
-// home returns where the search for a hash begins.
+// home returns the index at which probing for hash starts.
 func (s *tableShard) home(hash uint64) int {
 	hi, _ := bits.Mul64(hash<<10, uint64(len(s.slots)))
 	return int(hi)
 }
 
-// find returns the place of a key, or the free one where it would go.
+// find returns the index of the slot that holds key, or of the free slot where it would be inserted.
 func (s *tableShard) find(key, hash uint64) int {
 	i := s.home(hash)
 	for s.slots[i].route != nil && s.slots[i].key != key {
@@ -43,13 +41,14 @@ func (s *tableShard) find(key, hash uint64) int {
 }
 
 func (s *tableShard) after(i int) int {
-	if i++; i < len(s.slots) {
+	i++
+	if i < len(s.slots) {
 		return i
 	}
 	return 0
 }
 
-// get returns the route of a key, nil if there is none; nil is an empty shard.
+// get returns the route of a key, or nil. s may be nil.
 func (s *tableShard) get(key, hash uint64) *route {
 	if s == nil {
 		return nil
@@ -57,7 +56,7 @@ func (s *tableShard) get(key, hash uint64) *route {
 	return s.slots[s.find(key, hash)].route
 }
 
-// all yields the slots in use, in no order that means something.
+// all yields the packed keys and their routes in unspecified order.
 func (s *tableShard) all() iter.Seq2[uint64, *route] {
 	return func(yield func(uint64, *route) bool) {
 		if s == nil {
@@ -79,7 +78,8 @@ func (s *tableShard) clone() *tableShard {
 // set sets the route at a place.
 func (s *tableShard) set(at place, r *route) {
 	if s.slots[at.slot].route == nil {
-		if s.used++; s.used > len(s.slots)/2 {
+		s.used++
+		if s.used > len(s.slots)/2 {
 			s.grow()
 			at.slot = s.find(at.key, at.hash)
 		}
@@ -97,8 +97,8 @@ func (s *tableShard) grow() {
 	}
 }
 
-// drop empties a slot in use. What stands behind it is placed anew, up to the
-// next free slot: a search would end at the hole.
+// drop frees an occupied slot. It reinserts the following entries up to the next free slot, because probing would
+// otherwise stop at the hole.
 func (s *tableShard) drop(i int) {
 	s.slots[i] = tableSlot{}
 	s.used--

@@ -5,16 +5,15 @@ import (
 	"slices"
 )
 
-// Tombstones are the MEIDs that were deleted, each with the index at which it
-// was. A program never forgets an MEID unless it is told to, so a deletion
-// is remembered until every program that may know the MEID has been told.
-// Tombstones never change and may be shared freely; nil is none.
+// Tombstones is a set of deleted MEIDs, each with the index of its deletion. An RMR application keeps an MEID until it
+// receives an explicit deletion, so a tombstone is kept until every application that may have the MEID has received
+// one. The set is immutable and safe to share. A nil set is empty.
 type Tombstones struct {
 	hashed[uint64]
 	digest Digest
 }
 
-// Len returns how many there are.
+// Len returns the number of tombstones.
 func (t *Tombstones) Len() int {
 	if t == nil {
 		return 0
@@ -22,7 +21,7 @@ func (t *Tombstones) Len() int {
 	return t.n
 }
 
-// Has says whether an MEID is among them.
+// Has reports whether meid has a tombstone.
 func (t *Tombstones) Has(meid string) bool {
 	if t == nil || len(meid) > MaxMEID {
 		return false
@@ -40,16 +39,15 @@ func (t *Tombstones) Digest() Digest {
 	return t.digest
 }
 
-// After returns the tombstones after a change at index that touched meids
-// and led to now: what has no owner any more is buried, what has one again
-// is not.
+// After returns the tombstones after a change at index that touched meids and produced the map now. Each of those MEIDs
+// gets a tombstone if it is missing from now, and loses its tombstone otherwise.
 func (t *Tombstones) After(index uint64, meids []string, now *MEIDMap) *Tombstones {
 	e := t.edit()
 	for _, meid := range meids {
-		if _, lives := now.Owner(meid); lives {
-			e.raise(meid)
+		if _, exists := now.Owner(meid); exists {
+			e.remove(meid)
 		} else {
-			e.bury(meid, index)
+			e.add(meid, index)
 		}
 	}
 	return e.commit()
@@ -59,28 +57,27 @@ func (t *Tombstones) After(index uint64, meids []string, now *MEIDMap) *Tombston
 func (t *Tombstones) Restore(all iter.Seq2[string, uint64]) *Tombstones {
 	e := t.edit()
 	for meid, index := range all {
-		e.bury(meid, index)
+		e.add(meid, index)
 	}
 	return e.commit()
 }
 
-// Prune returns t without what was buried at index or before: every program
-// has been told.
+// Prune returns t without the tombstones from index or earlier, which every application must have received.
 func (t *Tombstones) Prune(index uint64) *Tombstones {
 	e := t.edit()
-	for meid, buried := range t.All() {
-		if buried <= index {
-			e.raise(meid)
+	for meid, deleted := range t.All() {
+		if deleted <= index {
+			e.remove(meid)
 		}
 	}
 	return e.commit()
 }
 
-// Since returns the MEIDs that were buried after index, sorted.
+// Since returns the MEIDs that were deleted after index, sorted.
 func (t *Tombstones) Since(index uint64) []string {
 	var meids []string
-	for meid, buried := range t.All() {
-		if buried > index {
+	for meid, deleted := range t.All() {
+		if deleted > index {
 			meids = append(meids, meid)
 		}
 	}
@@ -88,7 +85,7 @@ func (t *Tombstones) Since(index uint64) []string {
 	return meids
 }
 
-// All yields MEIDs and indexes in an order that follows from the content.
+// All yields MEIDs and deletion indexes in an order that depends only on the contents.
 func (t *Tombstones) All() iter.Seq2[string, uint64] {
 	return func(yield func(string, uint64) bool) {
 		if t == nil {
@@ -116,9 +113,9 @@ func (t *Tombstones) edit() *tombstoneEdit {
 	return &tombstoneEdit{was: t, hash: t.hashed.edit(), digest: t.digest}
 }
 
-func (e *tombstoneEdit) bury(meid string, index uint64) {
+func (e *tombstoneEdit) add(meid string, index uint64) {
 	if CheckMEID(meid) != nil {
-		return // no map ever held it
+		return // an invalid MEID cannot have been in a map
 	}
 	k := keyOf(meid)
 	if old, had := e.hash.put(&k, k.hash(), index); had {
@@ -128,7 +125,7 @@ func (e *tombstoneEdit) bury(meid string, index uint64) {
 	e.changed = true
 }
 
-func (e *tombstoneEdit) raise(meid string) {
+func (e *tombstoneEdit) remove(meid string) {
 	if len(meid) > MaxMEID {
 		return
 	}

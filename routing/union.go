@@ -2,17 +2,15 @@ package routing
 
 import "slices"
 
-// Union returns the routes of both tables as if the records of first were
-// read before those of second: for a key and sender that both serve, second
-// holds.
+// Union returns the table that results from reading the records of first and then those of second. If both have an
+// entry for a key and sender, second wins.
 func Union(first, second *Table) *Table {
 	u, _ := (*Table)(nil).Merge(first, second, append(first.Keys(), second.Keys()...))
 	return u
 }
 
-// Merge returns s, the union of earlier versions of first and second,
-// brought up to theirs, given what either change touched. Where second is
-// empty the union is first itself.
+// Merge incrementally updates s, the union of earlier versions of first and second. touched lists what has changed in
+// either since then. If second is empty, the union is first itself.
 func (s State) Merge(first, second State, touched Changes) State {
 	u := first
 	if second.Table.Len() > 0 {
@@ -24,9 +22,8 @@ func (s State) Merge(first, second State, touched Changes) State {
 	return u
 }
 
-// Merge returns t, the union of earlier versions of first and second,
-// brought up to theirs, given the keys that either change touched. It also
-// returns the keys whose entries are not what they were.
+// Merge incrementally updates t, the union of earlier versions of first and second. keys lists the keys that have
+// changed in either since then. Merge also returns the keys that changed in the union.
 func (t *Table) Merge(first, second *Table, keys []Key) (*Table, []Key) {
 	e := t.edit()
 	for _, key := range keys {
@@ -35,8 +32,7 @@ func (t *Table) Merge(first, second *Table, keys []Key) (*Table, []Key) {
 	return e.commit()
 }
 
-// merged returns the entries of one key in the union. The slice is the
-// caller's: an edit may put other entries into it.
+// merged returns the entries of one key in the union, in a new slice that an edit may modify.
 func merged(first, second []*Entry) []*Entry {
 	entries := first
 	for _, later := range second {
@@ -45,7 +41,7 @@ func merged(first, second []*Entry) []*Entry {
 	return append([]*Entry(nil), entries...)
 }
 
-// merge does for a map what [Table.Merge] does for a table.
+// merge is the equivalent of [Table.Merge] for MEID maps.
 func (m *MEIDMap) merge(first, second *MEIDMap, meids []string) *MEIDMap {
 	e := m.edit()
 	for _, meid := range meids {
@@ -55,7 +51,7 @@ func (m *MEIDMap) merge(first, second *MEIDMap, meids []string) *MEIDMap {
 	return merged
 }
 
-// follow gives an MEID the owner that second names, else that of first.
+// follow sets the owner of meid from second or, failing that, from first. If neither has it, the MEID is deleted.
 func (e *mapEdit) follow(meid string, second, first func(string) (string, bool)) {
 	owner, ok := second(meid)
 	if !ok {
@@ -68,21 +64,19 @@ func (e *mapEdit) follow(meid string, second, first func(string) (string, bool))
 	e.assignAll([]string{meid}, e.owner(owner))
 }
 
-// UnionEdit brings a union up to an [Edit] of its first half while that is
-// made, so that little is left to do in the end. What the edit of the half is
-// told, it is told after it. Only one goroutine may use either.
+// UnionEdit updates the union of two states in step with an [Edit] of the first one, so that little work remains for
+// the commit. Apply each update to the Edit first and then to the UnionEdit. The two must not be used concurrently.
 type UnionEdit struct {
-	half   *Edit
+	first  *Edit
 	second State
-	table  *tableEdit // nil: second has no routes, so that the union has those of the half
-	meids  *mapEdit   // likewise
+	table  *tableEdit // nil if second has no routes, in which case the union uses those of first
+	meids  *mapEdit   // nil if second has no MEIDs
 	failed bool
 }
 
-// Union begins to edit union, which is that of the state before e, and of
-// second.
+// Union starts an edit of union, which must be the union of the state before e and of second.
 func (e *Edit) Union(union, second State) *UnionEdit {
-	u := &UnionEdit{half: e, second: second}
+	u := &UnionEdit{first: e, second: second}
 	if second.Table.Len() > 0 {
 		u.table = union.Table.edit()
 	}
@@ -92,15 +86,15 @@ func (e *Edit) Union(union, second State) *UnionEdit {
 	return u
 }
 
-// Expect is [Edit.Expect].
+// Expect is like [Edit.Expect].
 func (u *UnionEdit) Expect(meids int) {
 	if u.meids != nil {
 		u.meids.expect(meids)
 	}
 }
 
-// Follow brings the union up to another second half. Where that has routes,
-// or MEIDs, for the first time, the union has to be merged in the end.
+// Follow updates the union for a new version of the second state. If that state gains its first routes or MEIDs, the
+// edit is abandoned and Commit returns false.
 func (u *UnionEdit) Follow(second State) {
 	if u.second == second {
 		return
@@ -123,8 +117,7 @@ func (u *UnionEdit) Follow(second State) {
 	}
 }
 
-// Do brings the union up to an update that the edit of the half has carried
-// out.
+// Do updates the union for an update that was just applied to the Edit.
 func (u *UnionEdit) Do(done Update) {
 	if u.table != nil {
 		u.routes(done)
@@ -162,11 +155,10 @@ func (u *UnionEdit) routes(done Update) {
 }
 
 func (u *UnionEdit) route(key Key) {
-	u.table.put(key, merged(u.half.table.entries(key), u.second.Table.Entries(key)))
+	u.table.put(key, merged(u.first.table.entries(key), u.second.Table.Entries(key)))
 }
 
-// add carries out a record for the MEIDs that the second half leaves to the
-// first.
+// add applies an MEID record, except for the MEIDs that the second state overrides.
 func (u *UnionEdit) add(r *Record) {
 	first := r.MEIDs
 	if slices.ContainsFunc(first, u.second.owns) {
@@ -190,11 +182,11 @@ func (s State) owns(meid string) bool {
 }
 
 func (u *UnionEdit) meid(meid string) {
-	u.meids.follow(meid, u.second.MEIDs.Owner, u.half.meids.ownerOf)
+	u.meids.follow(meid, u.second.MEIDs.Owner, u.first.meids.ownerOf)
 }
 
-// Commit returns the union of next, which the edit of the half has led to,
-// and of the second half; ok is false where it has to be merged.
+// Commit returns the union of next, which is the result of the Edit, and the second state. If ok is false, the caller
+// must compute the union with [State.Merge].
 func (u *UnionEdit) Commit(next State) (union State, ok bool) {
 	if u.failed {
 		return State{}, false

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// maxScan is the most names that are all compared with an unknown one.
+	// maxScan is the size of the largest set in which every name is compared with the unknown word.
 	maxScan = 2000
-	// maxEdited is how many bytes at the end of a name are tried with a typo.
+	// maxEdited is the number of trailing bytes of a word in which typos are tried.
 	maxEdited = 32
 	// maxZeros is the longest zero padding that is tried.
 	maxZeros = 8

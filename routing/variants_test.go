@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestLargeSetsAreNotScanned(t *testing.T) {
+func TestNearCandidatesDoesNotScanLargeSets(t *testing.T) {
 	const known = "gnb_208_0000019b"
 	all := func(func(string) bool) { t.Error("the set is scanned") }
 	for _, word := range []string{"GNB_208_19B", "gnb_208_0000019", "gbn_208_0000019b", "xgnb_208_0000019b", "gnb-208_0000019b"} {

@@ -17,9 +17,8 @@ import (
 	"floe/routing"
 )
 
-// The .rt files of testdata are texts, the .expect files what version 4.9.4
-// of the library made of them in the program app0:43086 with the address
-// 10.99.0.1: once as a static file, once as a pushed table.
+// vectors returns the route table texts in testdata/*.rt by name. Each .expect file records what RMR 4.9.4 did with the
+// text in the application app0:43086 at address 10.99.0.1, once as a static file and once as a pushed table.
 
 func vectors(t testing.TB) map[string]string {
 	files, err := filepath.Glob("testdata/*.rt")
@@ -37,7 +36,7 @@ func vectors(t testing.TB) map[string]string {
 	return texts
 }
 
-// expectations returns the lines of an expect file for the file and the push.
+// expectations returns the [file] and [push] sections of an expect file.
 func expectations(t *testing.T, name string) (file, push []string) {
 	b, err := os.ReadFile("testdata/" + name + ".expect")
 	if err != nil {
@@ -62,18 +61,18 @@ func app0() *routing.Reader {
 	return &routing.Reader{Name: "app0:43086", Addresses: []string{"10.99.0.1:43086"}}
 }
 
-func TestReaderDoesWhatTheLibraryDoes(t *testing.T) {
+func TestReaderMatchesRMRVectors(t *testing.T) {
 	for name, text := range vectors(t) {
 		t.Run(name, func(t *testing.T) {
 			file, push := expectations(t, name)
 			r := app0()
 			err := r.File(text)
-			if diff := cmp.Diff(story(r, nil, err, file), file); diff != "" {
+			if diff := cmp.Diff(describe(r, nil, err, file), file); diff != "" {
 				t.Errorf("as a file (- got, + want):\n%s", diff)
 			}
 			r = app0()
 			answers, err := r.Push(text)
-			got := story(r, acks(answers), err, push)
+			got := describe(r, acks(answers), err, push)
 			if diff := cmp.Diff(got, push); diff != "" {
 				t.Errorf("pushed (- got, + want):\n%s", diff)
 			}
@@ -81,9 +80,8 @@ func TestReaderDoesWhatTheLibraryDoes(t *testing.T) {
 	}
 }
 
-// story tells what a reader holds in the words of the expect files. The
-// questions of its lookup lines are taken from want.
-func story(r *routing.Reader, acks []string, err error, want []string) []string {
+// describe formats the state of a Reader like an expect file. It takes the lookups to perform from want.
+func describe(r *routing.Reader, acks []string, err error, want []string) []string {
 	var out []string
 	if acks != nil {
 		out = append(out, acks...)
@@ -118,7 +116,7 @@ func acks(answers []string) []string {
 	}
 	var out []string
 	for _, a := range answers {
-		// What the library leaves uninitialised we leave out.
+		// RMR sends uninitialized memory here, whereas Reader sends an empty reason.
 		a = regexp.MustCompile("^ERR (u[0-9]*) \n").ReplaceAllString(a, "ERR $1 <uninitialised bytes of the sender stack>\n")
 		out = append(out, "ack: "+strings.NewReplacer("\n", `\n`, "\x00", `\0`).Replace(a))
 	}
