@@ -1,3 +1,13 @@
+// Package derive computes routes and MEIDs from the RIC inventory: the running xApps (reported by appmgr), the E2
+// terminations (E2Ts) and their RANs (e2mgr), the subscriptions (submgr), and routes that users added manually. It
+// implements the rules of rtmgr, the O-RAN route manager.
+//
+// [Facts] holds the inventory and is immutable. Applying a [Change] produces new Facts, and [Facts.State] returns the
+// derived routes. Equal facts produce identical tables, regardless of the order of changes. Updates are incremental:
+// connecting one RAN among ten thousand changes only one MEID.
+//
+// Like package routing, which is its only floe import, it uses no socket, disk or clock. Start reading at facts.go; the
+// rules are in rules.go.
 package derive
 
 import (
@@ -160,4 +170,30 @@ func (f *Facts) setXApps(list []XApp) (*Facts, error) {
 		return nil, nil
 	}
 	return next.deriveRules(f)
+}
+
+// Programs returns the sorted data endpoints of all platform components, E2Ts and xApp instances. The caller must not
+// modify the list.
+func (f *Facts) Programs() []string { return f.orEmpty().programs }
+
+// IsDataPort reports whether a known application or a subscriber receives messages at address.
+func (f *Facts) IsDataPort(address string) bool {
+	_, found := slices.BinarySearch(f.Programs(), address)
+	return found ||
+		slices.ContainsFunc(f.Subscriptions(), func(s Subscription) bool { return slices.Contains(s.Endpoints, address) })
+}
+
+func (f *Facts) listPrograms() []string {
+	all := slices.Clone(f.e2ts)
+	for _, c := range f.config.Components {
+		all = append(all, c.Endpoint())
+	}
+	for _, x := range f.xapps {
+		for _, in := range x.Instances {
+			if checkProgram(in.Endpoint()) == nil {
+				all = append(all, in.Endpoint())
+			}
+		}
+	}
+	return sorted(all)
 }

@@ -5,6 +5,23 @@ import (
 	"testing"
 )
 
+// LastKind is the highest kind in the command table.
+const LastKind = Kind(len(commands) - 1)
+
+func TestRoleIncludesLowerRoles(t *testing.T) {
+	all := []Role{"", "root", RoleRead, RolePublish, RoleOperate, RoleCluster}
+	for have, r := range all {
+		for need, other := range all {
+			if got, want := r.Includes(other), need >= 2 && have >= need; got != want {
+				t.Errorf("%q includes %q: got %v, want %v", r, other, got, want)
+			}
+		}
+	}
+	if _, err := ParseRole("admin"); err == nil {
+		t.Error("ParseRole accepted an unknown role")
+	}
+}
+
 // The staged parts all share one buffer, so that the test needs little memory.
 func TestStageRestoreIsRefusedBeyondMaxBackup(t *testing.T) {
 	piece := make([]byte, 4<<20)

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"math/bits"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -85,18 +86,9 @@ func (c *Chooser) next(e *Entry, group int) uint64 {
 // the number of entries that have counters.
 func (c *Chooser) Prune(t *Table) {
 	c.turns.Range(func(k, _ any) bool {
-		if e := k.(*Entry); !t.holds(e) {
+		if e := k.(*Entry); !slices.Contains(t.Entries(e.Key), e) {
 			c.turns.Delete(e)
 		}
 		return true
 	})
-}
-
-func (t *Table) holds(e *Entry) bool {
-	for _, held := range t.Entries(e.Key) {
-		if held == e {
-			return true
-		}
-	}
-	return false
 }
