@@ -54,9 +54,8 @@ func (d *Distribution) digest() topics.Digest {
 	return sum
 }
 
-// Digester computes the digests of one view after another. It hashes only the apps
-// that differ from those of the last call. The zero value is ready for use, and it
-// is safe for concurrent use.
+// Digester computes the digests of one view after another. It hashes only the apps that differ from those of the last
+// call. The zero value is ready for use, and it is safe for concurrent use.
 type Digester struct {
 	mu   sync.Mutex
 	apps []App

@@ -18,8 +18,7 @@ type Init struct {
 	Instance string `codec:"ice"`
 	// Version is the initial cluster version.
 	Version uint32 `codec:"v"`
-	// ExpectedVoters is the number of voters that completes the bootstrap. It
-	// needs a Version of at least [Version4].
+	// ExpectedVoters is the number of voters that completes the bootstrap. It needs a Version of at least [Version4].
 	ExpectedVoters int `codec:"ev,omitempty"`
 }
 
@@ -55,7 +54,7 @@ type Unlink struct {
 	Target topics.Identity `codec:"t"`
 }
 
-// Subscribe adds a subscription; the result's Serial is its incarnation.
+// Subscribe adds a subscription; the result's Serial identifies it.
 type Subscribe struct {
 	Topic        string              `codec:"t"`
 	Subscription topics.Subscription `codec:"s"`

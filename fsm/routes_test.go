@@ -151,8 +151,8 @@ func trimmedBlocks(text string) []fsm.RouteBlock {
 
 func TestStagedLoadIsInvisibleUntilCommit(t *testing.T) {
 	needs.Time(t)
-	all := trimmedBlocks(manyRoutes(9000, 25_000))
-	parts := fsm.RouteParts(all)
+	single := trimmedBlocks(manyRoutes(9000, 25_000))
+	parts := fsm.RouteParts(single)
 	if len(parts) < 3 {
 		t.Fatalf("%d parts", len(parts))
 	}
@@ -174,7 +174,7 @@ func TestStagedLoadIsInvisibleUntilCommit(t *testing.T) {
 	if r.Err() != nil || r.Version != r.Index || r.Routes != 9000 || r.MEIDs != 25_002 {
 		t.Fatalf("commit: %+v, %v", r, r.Err())
 	}
-	once.op(fsm.ChangeRoutes{Blocks: whole})
+	once.op(fsm.ChangeRoutes{Blocks: single})
 	if n.text() != once.text() || n.View().Digest() != once.View().Digest() {
 		t.Error("a staged load and a single change give different routes")
 	}

@@ -120,9 +120,8 @@ type spec struct {
 	content bool // it changes user data, so the cluster no longer counts as empty; tokens are not user data
 	history bool // the history records it although no client requested it
 	alone   bool // it cannot be part of a batch
-	// text describes the op in the history and the audit log, before the list of topics,
-	// links and routes that it changed. With a subject, it is a format for that one
-	// argument. Neither may contain a secret.
+	// text describes the op in the history and the audit log, before the list of topics, links and routes that it
+	// changed. With a subject, it is a format for that one argument. Neither may contain a secret.
 	text    string
 	subject func(Op) string
 }

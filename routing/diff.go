@@ -8,8 +8,7 @@ func Diff(a, b State) Changes {
 	return Changes{Routes: DiffTables(a.Table, b.Table), MEIDs: DiffMEIDs(a.MEIDs, b.MEIDs)}
 }
 
-// DiffTables returns the keys whose entries differ between two tables,
-// sorted.
+// DiffTables returns the keys whose entries differ between two tables, sorted.
 func DiffTables(a, b *Table) []Key {
 	if a == b {
 		return nil

@@ -59,8 +59,7 @@ func CheckTopics(groups [][]string) error {
 	return nil
 }
 
-// CheckEndpoint returns an error unless s can be a member of a group:
-// host:port, [IPv6]:port or topic:NAME.
+// CheckEndpoint returns an error unless s can be a member of a group: host:port, [IPv6]:port or topic:NAME.
 func CheckEndpoint(s string) error {
 	if name, ok := Topic(s); ok {
 		return checkTopic(name)
@@ -68,8 +67,7 @@ func CheckEndpoint(s string) error {
 	return checkAddress(s, "endpoint")
 }
 
-// CheckOwner returns an error unless s can own MEIDs: host:port or
-// [IPv6]:port.
+// CheckOwner returns an error unless s can own MEIDs: host:port or [IPv6]:port.
 func CheckOwner(s string) error { return checkAddress(s, "owner") }
 
 // CheckSender returns an error unless s is a valid sender for an entry. Senders are compared byte by byte and never

@@ -281,9 +281,8 @@ func (e *mapEdit) commit() (*MEIDMap, []string) {
 	return &MEIDMap{hashed: *e.hash.now, owners: e.owners, digest: e.digest}, e.touched
 }
 
-// First yields, in the order of [MEIDMap.Sorted], up to limit MEIDs that have
-// the prefix and, unless it is nil, the owner. It scans the map once, but
-// copies and sorts at most twice limit entries at a time.
+// First yields, in the order of [MEIDMap.Sorted], up to limit MEIDs that have the prefix and, unless it is nil, the
+// owner. It scans the map once, but copies and sorts at most twice limit entries at a time.
 func (m *MEIDMap) First(limit int, prefix string, owner *string) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		if m == nil || limit <= 0 {

@@ -142,10 +142,9 @@ const (
 	typoLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./"
 )
 
-// NearCandidates returns the names that [Near] should compare with an unknown
-// word, at a cost that does not grow with the size of the set. For a small set
-// these are all names. In a large one it looks up likely spellings of the word:
-// in lower or upper case, with one part padded differently, or with one typo.
+// NearCandidates returns the names that [Near] should compare with an unknown word, at a cost that does not grow with
+// the size of the set. For a small set these are all names. In a large one it looks up likely spellings of the word: in
+// lower or upper case, with one part padded differently, or with one typo.
 func NearCandidates(word string, size int, all iter.Seq[string], has func(string) bool) iter.Seq[string] {
 	if size <= maxScan || len(word) > maxSpelling { // Near ignores such a word
 		return all

@@ -34,7 +34,7 @@ type rmrTable struct {
 // CrashError is the error for a text that would crash an RMR application.
 type CrashError struct {
 	Line int
-	Text string // what was wrong
+	Text string // the cause of the crash
 }
 
 // Error implements error.

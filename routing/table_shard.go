@@ -75,7 +75,7 @@ func (s *tableShard) clone() *tableShard {
 	return &tableShard{slots: slices.Clone(s.slots), used: s.used}
 }
 
-// set sets the route at a place.
+// set stores r in the slot at, growing the shard if necessary.
 func (s *tableShard) set(at place, r *route) {
 	if s.slots[at.slot].route == nil {
 		s.used++

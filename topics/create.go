@@ -20,8 +20,7 @@ func (g *Graph) Create(name string) (*Graph, ID, error) {
 	return next, t.ID, nil
 }
 
-// Destroy removes a topic, its subscriptions and its links in both
-// directions. Error: ErrNoTopic.
+// Destroy removes a topic, its subscriptions and its links in both directions. Error: ErrNoTopic.
 func (g *Graph) Destroy(name string) (*Graph, error) {
 	t := g.Topic(name)
 	if t == nil {

@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// Subscribe adds a subscription to a topic and returns its serial; s.Serial
-// is ignored. Errors: ErrNoTopic, ErrSubscribed (the identity subscribes to
-// the topic already, or the topic has a link to it), ErrLimit.
+// Subscribe adds a subscription to a topic and returns its serial; s.Serial is ignored. Errors: ErrNoTopic,
+// ErrSubscribed (the identity subscribes to the topic already, or the topic has a link to it), ErrLimit.
 func (g *Graph) Subscribe(topic string, s Subscription) (*Graph, uint64, error) {
 	t := g.Topic(topic)
 	if t == nil {

@@ -5,8 +5,7 @@ import "slices"
 // ID identifies a topic. It is never reused, even for a later topic with the same name. 0 is not a valid ID.
 type ID uint64
 
-// Identity names an Ice object: a name and a category, either of which may
-// hold any text.
+// Identity names an Ice object: a name and a category, either of which may hold any text.
 type Identity struct {
 	Name     string `codec:"n,omitempty"`
 	Category string `codec:"c,omitempty"`
@@ -31,8 +30,7 @@ type Topic struct {
 	Subscriptions []Subscription `codec:"s,omitempty"`
 }
 
-// Link leads from the topic that holds it to a topic of this graph (To) or
-// to one outside of it (Remote).
+// Link leads from the topic that holds it to a topic of this graph (To) or to one outside of it (Remote).
 type Link struct {
 	// To is the target inside this graph, 0 if Remote is set.
 	To ID `codec:"t,omitempty"`
