@@ -49,21 +49,21 @@ func (o ChangeListeners) apply(d *draft) (Result, error) {
 	own := d.ownListeners()
 	for _, address := range o.Add {
 		if err := routing.CheckOwner(address); err != nil {
-			return Result{}, &Refusal{Kind: ErrRoutes, Detail: fmt.Sprintf("invalid listener address: %v", err)}
+			return Result{}, refusef(ErrRoutes, "invalid listener address: %v", err)
 		}
 		if node, is := own[address]; is {
-			return Result{}, &Refusal{Kind: ErrRoutes, Detail: fmt.Sprintf("%s belongs to node %s of this cluster", address, node)}
+			return Result{}, refusef(ErrRoutes, "%s belongs to node %s of this cluster", address, node)
 		}
 	}
 	for _, address := range o.Remove {
 		if !containsSorted(d.Listeners, address) {
-			return Result{}, &Refusal{Kind: ErrRoutes, Detail: fmt.Sprintf("%q is not in the list of listeners", address)}
+			return Result{}, refusef(ErrRoutes, "%q is not in the list of listeners", address)
 		}
 	}
 	removed := union(o.Remove, nil)
 	list := slices.DeleteFunc(union(d.Listeners, o.Add), func(address string) bool { return containsSorted(removed, address) })
 	if len(list) > MaxApps {
-		return Result{}, &Refusal{Kind: ErrRoutes, Detail: fmt.Sprintf("%d listeners exceed the limit of %d", len(list), MaxApps)}
+		return Result{}, refusef(ErrRoutes, "%d listeners exceed the limit of %d", len(list), MaxApps)
 	}
 	d.Listeners = list
 	d.syncDialed()

@@ -63,7 +63,8 @@ func (o CreateTopic) apply(d *draft) (Result, error) {
 func (o DestroyTopic) apply(d *draft) (Result, error) {
 	if !o.Force && d.Version >= Version3 && d.Graph.Topic(o.Name) != nil {
 		if key, used := d.Routes.usesTopic(o.Name); used {
-			return Result{}, &Refusal{Kind: ErrInUse, Name: o.Name, Detail: fmt.Sprintf("route %v leads to it; change the route first, or force it", key)}
+			return Result{}, &Refusal{Kind: ErrInUse, Name: o.Name,
+				Detail: fmt.Sprintf("route %v leads to it; change the route first, or force it", key)}
 		}
 	}
 	g, err := d.Graph.Destroy(o.Name)

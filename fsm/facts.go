@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"floe/routing"
@@ -79,7 +78,7 @@ func (d *draft) checkDerived(s routing.State, c routing.Changes) error {
 	}
 	for _, meid := range c.MEIDs {
 		if owner, ok := s.MEIDs.Owner(meid); ok && own[owner] != "" {
-			return &Refusal{Kind: ErrRoutes, Detail: fmt.Sprintf("owner %s is a listener of node %s of this cluster", owner, own[owner])}
+			return refusef(ErrRoutes, "owner %s is a listener of node %s of this cluster", owner, own[owner])
 		}
 	}
 	return nil

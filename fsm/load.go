@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -71,9 +70,10 @@ func (r Routes) findLoad(id uint64, parts int, dryRun bool) (int, error) {
 	i := slices.IndexFunc(r.loads, func(l load) bool { return l.id == id })
 	switch {
 	case i < 0:
-		return 0, &Refusal{Kind: ErrNoLoad, Detail: "it was dropped, as the routes changed or others came in between"}
+		return 0, &Refusal{Kind: ErrNoLoad,
+			Detail: "it was dropped, as the routes changed or others came in between"}
 	case len(r.loads[i].parts) != parts:
-		return 0, &Refusal{Kind: ErrNoLoad, Detail: fmt.Sprintf("it has %d parts, not %d", len(r.loads[i].parts), parts)}
+		return 0, refusef(ErrNoLoad, "it has %d parts, not %d", len(r.loads[i].parts), parts)
 	case dryRun:
 		return i, nil
 	}

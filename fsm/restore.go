@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"slices"
 
@@ -73,7 +72,7 @@ func (s *stagedRestore) checkParts(id uint64, parts int) error {
 	case s == nil || s.ID != id:
 		return &Refusal{Kind: ErrNoLoad, Detail: "the restore was dropped, as another began or it took too long"}
 	case len(s.Parts) != parts:
-		return &Refusal{Kind: ErrNoLoad, Detail: fmt.Sprintf("the restore has %d parts, not %d", len(s.Parts), parts)}
+		return refusef(ErrNoLoad, "the restore has %d parts, not %d", len(s.Parts), parts)
 	}
 	return nil
 }
@@ -91,7 +90,8 @@ func (v *View) restorable() error {
 	if v.UserChanges == 0 {
 		return nil
 	}
-	return &Refusal{Kind: ErrNotEmpty, Detail: "something was changed in it, and a restore would undo that; found a new cluster and restore into it"}
+	return &Refusal{Kind: ErrNotEmpty,
+		Detail: "something was changed in it, and a restore would undo that; found a new cluster and restore into it"}
 }
 
 func (o StageRestore) apply(d *draft) (Result, error) {
@@ -106,7 +106,7 @@ func (o StageRestore) apply(d *draft) (Result, error) {
 		return Result{}, err
 	}
 	if s.size()+len(o.Data) > MaxBackup {
-		return Result{}, &Refusal{Kind: ErrBackup, Detail: fmt.Sprintf("it has over %d bytes", MaxBackup)}
+		return Result{}, refusef(ErrBackup, "it has over %d bytes", MaxBackup)
 	}
 	d.restore = &stagedRestore{ID: s.ID, Last: d.at, Parts: append(slices.Clip(s.Parts), o.Data)}
 	return Result{}, nil
@@ -143,7 +143,8 @@ func (o CommitRestore) apply(d *draft) (Result, error) {
 // checkCompatible returns a refusal if the backup v cannot be restored into cluster.
 func (v *View) checkCompatible(cluster *View) error {
 	if v.Version > cluster.Version {
-		return &Refusal{Kind: ErrVersion, Detail: fmt.Sprintf("the backup is of cluster version %d, this cluster is at %d; run a newer program on all its nodes", v.Version, cluster.Version)}
+		return refusef(ErrVersion, "the backup is of cluster version %d, this cluster is at %d; "+
+			"run a newer program on all its nodes", v.Version, cluster.Version)
 	}
 	for _, p := range v.Clusters {
 		if p.ID == cluster.ClusterID {

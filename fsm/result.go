@@ -118,6 +118,10 @@ func refusal(err error) *Refusal {
 
 func refuse(kind topics.Kind, name string) *Refusal { return &Refusal{Kind: kind, Name: name} }
 
+func refusef(kind topics.Kind, format string, args ...any) *Refusal {
+	return &Refusal{Kind: kind, Detail: fmt.Sprintf(format, args...)}
+}
+
 // Equal reports whether all fields of the two results are equal.
 func (r Result) Equal(o Result) bool {
 	if (r.Refused == nil) != (o.Refused == nil) || r.Refused != nil && *r.Refused != *o.Refused {

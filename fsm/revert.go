@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -30,7 +29,7 @@ func (Revert) Kind() Kind { return KindRevert }
 
 func (o Revert) apply(d *draft) (Result, error) {
 	if last := d.History.Last(); last != o.Seen {
-		return Result{}, &Refusal{Kind: ErrChanged, Detail: fmt.Sprintf("graph or routes changed at index %d, after this was worked out", last)}
+		return Result{}, refusef(ErrChanged, "graph or routes changed at index %d, after this was worked out", last)
 	}
 	return Result{}, nil
 }
@@ -51,22 +50,22 @@ func revertedTo(op Op) uint64 {
 // [ErrNoRevert].
 func (v *View) RevertTo(index uint64) (Batch, error) {
 	if index > v.Index {
-		return Batch{}, noRevert("index %d is in the future; the current index is %d", index, v.Index)
+		return Batch{}, refusef(ErrNoRevert, "index %d is in the future; the current index is %d", index, v.Index)
 	}
 	changes, complete := v.History.After(index)
 	if !complete {
-		return Batch{}, noRevert("the history begins after index %d and does not cover index %d",
+		return Batch{}, refusef(ErrNoRevert, "the history begins after index %d and does not cover index %d",
 			v.History.Floor(), index)
 	}
 	p := revertPlan{view: v, topics: map[string]bool{}, links: map[linkKey]LinkChange{}, meids: map[string]string{},
 		subscribers: map[string][]topics.Subscription{}, routes: map[routing.Key][]RouteRecord{}}
 	for _, c := range slices.Backward(changes) {
 		if c.Kind == KindCommitRestore {
-			return Batch{}, noRevert("a backup was restored at index %d, which cleared the history; "+
+			return Batch{}, refusef(ErrNoRevert, "a backup was restored at index %d, which cleared the history; "+
 				"restore an earlier backup instead", c.Index)
 		}
 		if c.Cut {
-			return Batch{}, noRevert("the change at index %d was too large to record (see floe history); "+
+			return Batch{}, refusef(ErrNoRevert, "the change at index %d was too large to record (see floe history); "+
 				"restore a backup or load the earlier file instead", c.Index)
 		}
 		p.undo(c)
@@ -76,10 +75,6 @@ func (v *View) RevertTo(index uint64) (Batch, error) {
 		return Batch{}, err
 	}
 	return Batch{Ops: append([]Op{Revert{To: index, Seen: v.History.Last()}}, ops...)}, nil
-}
-
-func noRevert(format string, args ...any) error {
-	return &Refusal{Kind: ErrNoRevert, Detail: fmt.Sprintf(format, args...)}
 }
 
 // revertPlan collects the earlier values of everything that the undone changes touched.
@@ -187,7 +182,8 @@ func (p *revertPlan) reachable(c LinkChange) error {
 	if r == nil || r.Cluster == "" || slices.ContainsFunc(p.view.Clusters, func(o Peer) bool { return o.ID == r.Cluster }) {
 		return nil
 	}
-	return noRevert("topic %q had a link to cluster %s, which was removed; add it again with floe clusters add", c.From, r.Cluster)
+	return refusef(ErrNoRevert, "topic %q had a link to cluster %s, which was removed; "+
+		"add it again with floe clusters add", c.From, r.Cluster)
 }
 
 // blocks returns the route blocks that revert the routes and MEIDs.

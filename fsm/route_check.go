@@ -49,7 +49,8 @@ func checkRecord(r *RouteRecord, own map[string]string) error {
 	for _, g := range r.Groups {
 		for _, member := range g {
 			if node, is := own[member]; is {
-				return fmt.Errorf("route %v: endpoint %s is a listener of node %s of this cluster; name the program that is to get the messages",
+				return fmt.Errorf("route %v: endpoint %s is a listener of node %s of this cluster; "+
+					"name the program that is to get the messages",
 					routing.Key{MType: r.MType, SubID: r.SubID}, member, node)
 			}
 		}

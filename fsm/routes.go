@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	"floe/routing"
 	"floe/routing/derive"
 )
@@ -48,7 +46,7 @@ func (r Routes) Check(c Condition) error {
 	case !c.Given, c.Version == r.Version, c.Version == 0 && r.LoadedAt == 0:
 		return nil
 	}
-	return &Refusal{Kind: ErrRoutesChanged, Detail: fmt.Sprintf("they are at version %d, not %d", r.Version, c.Version)}
+	return refusef(ErrRoutesChanged, "they are at version %d, not %d", r.Version, c.Version)
 }
 
 func (o ChangeRoutes) apply(d *draft) (Result, error) {

@@ -89,7 +89,9 @@ var commands = [...]spec{
 	KindSetRelay: {name: "relay", decode: read[SetRelay], since: Version3, origin: OriginClient, content: true,
 		text: "relay %s", subject: of(SetRelay.subject)},
 	KindRegisterApp: {name: "app", decode: read[RegisterApp], since: Version3, origin: OriginApp,
-		text: "register app %s", subject: of(func(o RegisterApp) string { return fmt.Sprintf("%q at %s", o.Name, strings.Join(o.Control, ", ")) })},
+		text: "register app %s", subject: of(func(o RegisterApp) string {
+			return fmt.Sprintf("%q at %s", o.Name, strings.Join(o.Control, ", "))
+		})},
 	KindForgetApps: {name: "apps_expired", decode: read[ForgetApps], since: Version3, origin: OriginNode},
 	KindAckApps:    {name: "apps_acked", decode: read[AckApps], since: Version3, origin: OriginNode},
 	KindSetServing: {name: "serving", decode: read[SetServing], since: Version3, origin: OriginNode},

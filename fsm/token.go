@@ -136,7 +136,8 @@ func (o SpendToken) apply(d *draft) (Result, error) {
 	t, known := d.tokenOf(o.Hash)
 	switch {
 	case !known || !t.Joins():
-		return Result{}, &Refusal{Kind: ErrNoToken, Detail: "a join token is good for one node, once; `floe token join` makes another"}
+		return Result{}, &Refusal{Kind: ErrNoToken,
+			Detail: "a join token is good for one node, once; `floe token join` makes another"}
 	case t.Ended(time.Unix(0, o.Now)):
 		return Result{}, &Refusal{Kind: ErrNoToken, Name: t.Name, Detail: "this join token ended; `floe token join` makes another"}
 	}

@@ -15,8 +15,7 @@ func token(name string, role fsm.Role, secret string, ends int64) fsm.Token {
 }
 
 func TestTokensAreFoundByTheirSecret(t *testing.T) {
-	n := newNode()
-	n.op(fsm.RaiseVersion{Version: 3})
+	n := appNode()
 	before := n.View().Digest()
 	if n.View().HasRights() {
 		t.Error("HasRights is true without tokens")
@@ -85,8 +84,7 @@ func TestInvalidTokenOpsAreRefused(t *testing.T) {
 }
 
 func TestSetTokenIsRefusedBeyondMaxTokens(t *testing.T) {
-	n := newNode()
-	n.op(fsm.RaiseVersion{Version: 3})
+	n := appNode()
 	for i := range fsm.MaxTokens {
 		if r := n.op(fsm.SetToken{Token: token(fmt.Sprint("j", i), "", fmt.Sprint(i), 200)}); r.Err() != nil {
 			t.Fatal(r.Err())

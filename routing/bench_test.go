@@ -100,8 +100,8 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-func BenchmarkLoadTable(b *testing.B) {
-	text := routesText(100_000)
+// benchmarkLoad measures each step of loading text and applying delta to it, and returns the loaded state.
+func benchmarkLoad(b *testing.B, text string, delta routing.Update) routing.State {
 	p := routing.Parse(text, routing.Options{})
 	s := state(b, text)
 	b.Run("parse", func(b *testing.B) {
@@ -128,7 +128,6 @@ func BenchmarkLoadTable(b *testing.B) {
 			(&routing.Encoder{ID: "v"}).Full(s, nil)
 		}
 	})
-	delta := routing.Parse("updatert|start\nmse|100|-1|z:1\nupdatert|end|1\n", routing.Options{}).Update
 	b.Run("delta", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -137,43 +136,16 @@ func BenchmarkLoadTable(b *testing.B) {
 			}
 		}
 	})
+	return s
+}
+
+func BenchmarkLoadTable(b *testing.B) {
+	delta := routing.Parse("updatert|start\nmse|100|-1|z:1\nupdatert|end|1\n", routing.Options{}).Update
+	benchmarkLoad(b, routesText(100_000), delta)
 }
 
 func BenchmarkLoadMap(b *testing.B) {
-	text := mapText(1_000_000)
-	p := routing.Parse(text, routing.Options{})
-	s := state(b, text)
-	b.Run("parse", func(b *testing.B) {
-		for b.Loop() {
-			routing.Parse(text, routing.Options{})
-		}
-	})
-	b.Run("apply", func(b *testing.B) {
-		for b.Loop() {
-			if _, _, err := (routing.State{}).Apply(p.Update); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
-	b.Run("print", func(b *testing.B) {
-		for b.Loop() {
-			s.AppendText(nil)
-		}
-	})
-	b.Run("push", func(b *testing.B) {
-		for b.Loop() {
-			(&routing.Encoder{ID: "v"}).Full(s, nil)
-		}
-	})
-	delta := block(routing.MapUpdate, assign("new:1", "gnb_001_001_00000007", "another"))
-	b.Run("delta", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			if _, _, err := s.Apply(delta); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
+	s := benchmarkLoad(b, mapText(1_000_000), block(routing.MapUpdate, assign("new:1", "gnb_001_001_00000007", "another")))
 	b.Run("near", func(b *testing.B) {
 		for b.Loop() {
 			s.MEIDs.Near("gnb_001_001_00001")

@@ -241,11 +241,7 @@ func numberedMEIDs(t testing.TB, n int) *routing.MEIDMap {
 	for i := range names {
 		names[i] = fmt.Sprint("g", i)
 	}
-	s, _, err := routing.State{}.Apply(block(routing.MapUpdate, assign("a:1", names[:n/2]...), assign("b:1", names[n/2:]...)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s.MEIDs
+	return apply(t, routing.State{}, assign("a:1", names[:n/2]...), assign("b:1", names[n/2:]...)).MEIDs
 }
 
 func TestFirstAgreesWithSorted(t *testing.T) {

@@ -82,10 +82,7 @@ func TestReaderMatchesRMRVectors(t *testing.T) {
 
 // describe formats the state of a Reader like an expect file. It takes the lookups to perform from want.
 func describe(r *routing.Reader, acks []string, err error, want []string) []string {
-	var out []string
-	if acks != nil {
-		out = append(out, acks...)
-	}
+	out := slices.Clone(acks)
 	if errors.As(err, new(*routing.CrashError)) {
 		return append(out, "process died: signal 11")
 	}

@@ -37,8 +37,7 @@ func xapp(name string, in ...derive.Instance) derive.XApp {
 // facts applies changes to an empty inventory.
 func facts(t *testing.T, changes ...derive.Change) *derive.Facts {
 	t.Helper()
-	var f *derive.Facts
-	return after(t, f, changes...)
+	return after(t, nil, changes...)
 }
 
 func after(t *testing.T, f *derive.Facts, changes ...derive.Change) *derive.Facts {
@@ -77,6 +76,11 @@ func meids(records ...string) string {
 
 func setConfig() derive.Change { return derive.Change{Kind: derive.SetConfig, Config: &config} }
 
+// setComponents sets the configuration without its platform routes.
+func setComponents() derive.Change {
+	return derive.Change{Kind: derive.SetConfig, Config: &derive.Config{Components: config.Components}}
+}
+
 func setXApps(list ...derive.XApp) derive.Change {
 	return derive.Change{Kind: derive.SetXApps, XApps: list}
 }
@@ -109,9 +113,7 @@ func TestInvalidPlatformRoutesAreOmitted(t *testing.T) {
 }
 
 func TestEveryE2TGetsACopy(t *testing.T) {
-	c := config
-	c.Routes = nil
-	f := facts(t, derive.Change{Kind: derive.SetConfig, Config: &c},
+	f := facts(t, setComponents(),
 		derive.Change{Kind: derive.PutE2T, E2T: "e2t2:38000", RANs: []string{"gnb1"}}, derive.Change{Kind: derive.PutE2T, E2T: "e2t1:38000"})
 	var want []string
 	for _, m := range []int{1090, 1101, 12002, 12003, 12031, 12032, 12071, 12072, 12005} {
@@ -132,9 +134,7 @@ func TestE2TsWithoutE2Manager(t *testing.T) {
 }
 
 func TestXAppRules(t *testing.T) {
-	c := config
-	c.Routes = nil
-	f := facts(t, derive.Change{Kind: derive.SetConfig, Config: &c}, setXApps(
+	f := facts(t, setComponents(), setXApps(
 		xapp("b", derive.Instance{Rx: []string{"RIC_INDICATION"}}),
 		xapp("a", derive.Instance{Tx: []string{"RIC_SUB_REQ"}, Policies: []int32{20001, 20002}}),
 		xapp("silent", derive.Instance{Policies: []int32{20001}}),
@@ -206,9 +206,7 @@ func TestInvalidXAppRoutesAreOmitted(t *testing.T) {
 
 // Every xApp that shares a subscription gets a copy. With rtmgr, only the last one does.
 func TestSubscriptionSharedByXApps(t *testing.T) {
-	c := config
-	c.Routes = nil
-	f := facts(t, derive.Change{Kind: derive.SetConfig, Config: &c},
+	f := facts(t, setComponents(),
 		derive.Change{Kind: derive.Subscribe, SubID: 7, Endpoint: "b:4560"}, derive.Change{Kind: derive.Subscribe, SubID: 8, Endpoint: "b:4560"})
 	before := f.State().Table.Lookup(12050, 8, routing.Sender{})
 	f = after(t, f, derive.Change{Kind: derive.Subscribe, SubID: 7, Endpoint: "a:4560"})
@@ -466,9 +464,7 @@ func randomChange(r *rand.Rand) derive.Change {
 		for i := range r.IntN(4) {
 			c.Subscriptions = append(c.Subscriptions, derive.Subscription{SubID: int32(i), Endpoints: some("a:4560", "b:4560")})
 		}
-	case derive.PutE2T, derive.Associate:
-		c.RANs = some("g1", "g2", "g3", "g4")
-	case derive.Dissociate:
+	case derive.PutE2T, derive.Associate, derive.Dissociate:
 		c.RANs = some("g1", "g2", "g3", "g4")
 	case derive.SetE2Ts:
 		c.Owners = []derive.E2T{{Address: "e4:1", RANs: some("g4", "g5")}}
