@@ -72,7 +72,7 @@ const (
 	FurtherFinding Code = "further-finding" // more findings exist than are listed
 )
 
-// Finding is a warning or error from [Parse].
+// Finding is a warning or error about a route table text.
 type Finding struct {
 	Line     int      `json:"line"`   // one-based
 	Column   int      `json:"column"` // one-based, in bytes
