@@ -19,7 +19,7 @@ import (
 )
 
 // After any single bit flip in a stored entry, decoding either fails or returns the original entry.
-func TestFlippedBitInEntry(t *testing.T) {
+func TestFlippedBitInEntryIsDetectedOrHarmless(t *testing.T) {
 	want := entries(3, 1)[0]
 	var raw []byte
 	mem := &oneEntry{}

@@ -169,9 +169,11 @@ func (id Identity) mismatch(h History) string {
 	case id.State == Member && lastIndex == 0:
 		return "it is a member of a cluster, but its raft log and snapshots are empty"
 	case lastIndex < id.CommitIndex:
-		return fmt.Sprintf("its raft log and snapshots end at index %d, but index %d was committed", lastIndex, id.CommitIndex)
+		return fmt.Sprintf("its raft log and snapshots end at index %d, but index %d was committed",
+			lastIndex, id.CommitIndex)
 	case h.VoteTerm < id.VoteTerm:
-		return fmt.Sprintf("its raft data knows of no vote after term %d, but it voted in term %d", h.VoteTerm, id.VoteTerm)
+		return fmt.Sprintf("its raft data knows of no vote after term %d, but it voted in term %d",
+			h.VoteTerm, id.VoteTerm)
 	}
 	return ""
 }

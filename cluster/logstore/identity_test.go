@@ -127,7 +127,7 @@ func TestCheckHistory(t *testing.T) {
 	}
 }
 
-func TestHistoryOfAStore(t *testing.T) {
+func TestHistoryReportsLastIndexVoteAndOwner(t *testing.T) {
 	s := open(t, t.TempDir(), Config{})
 	got, err := s.History(0)
 	diff(t, "empty", got, History{})

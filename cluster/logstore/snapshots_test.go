@@ -179,7 +179,7 @@ func TestCorruptSnapshotAtRuntimeFailsStorage(t *testing.T) {
 }
 
 // A flipped bit is either detected or does not change the metadata that Raft sees.
-func TestFlippedBitInSnapshot(t *testing.T) {
+func TestFlippedBitInSnapshotIsDetectedOrHarmless(t *testing.T) {
 	dir := t.TempDir()
 	snap := take(t, openSnapshots(t, dir), 20, strings.Repeat("state", 40))
 	want, err := openSnapshots(t, dir).List()

@@ -143,7 +143,8 @@ func (t *tree) walk(id uint64, depth int, low, high []byte, rule leafRule) error
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
-	if least := (used + t.pageSize - 1) / t.pageSize; 1+p.overflow != max(least, 1) && 1+p.overflow != used/t.pageSize+1 {
+	least := (used + t.pageSize - 1) / t.pageSize
+	if 1+p.overflow != max(least, 1) && 1+p.overflow != used/t.pageSize+1 {
 		return fmt.Errorf("page %d has %d overflow pages for %d bytes", id, p.overflow, used)
 	}
 	if err := checkOrder(elements, low, high); err != nil {
@@ -222,7 +223,8 @@ func elementsOf(p page, size uint64, read func([]byte, uint64) error) (elements 
 		case start != used:
 			return nil, 0, fmt.Errorf("element %d lies at %d, and the one before it ends at %d", i, start, used)
 		case key == 0 || key > maxKey || value > maxValue || used+uint64(key)+uint64(value) > size:
-			return nil, 0, fmt.Errorf("element %d has a key of %d bytes and a value of %d, which do not fit", i, key, value)
+			return nil, 0, fmt.Errorf("element %d has a key of %d bytes and a value of %d, which do not fit",
+				i, key, value)
 		}
 		e.key = make([]byte, key)
 		if err := read(e.key, used); err != nil {
@@ -276,7 +278,8 @@ func checkInline(t *tree, b []byte, rule leafRule) error {
 	if p.kind != leafPage || p.overflow != 0 || p.id != 0 {
 		return fmt.Errorf("page %d of kind %#x with %d overflow pages", p.id, p.kind, p.overflow)
 	}
-	elements, used, err := elementsOf(p, uint64(len(b)), func(to []byte, at uint64) error { copy(to, b[at:]); return nil })
+	read := func(to []byte, at uint64) error { copy(to, b[at:]); return nil }
+	elements, used, err := elementsOf(p, uint64(len(b)), read)
 	if err != nil {
 		return err
 	}

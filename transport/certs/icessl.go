@@ -52,12 +52,13 @@ func OpenIceSSL(settings IceSSL, log hclog.Logger) (*IceSSLSource, error) {
 }
 
 func (c *IceSSL) config() *tls.Config {
-	return &tls.Config{MinVersion: max(c.MinVersion, tls.VersionTLS12), MaxVersion: c.MaxVersion, SessionTicketsDisabled: true}
+	return &tls.Config{MinVersion: max(c.MinVersion, tls.VersionTLS12), MaxVersion: c.MaxVersion,
+		SessionTicketsDisabled: true}
 }
 
 // Incoming returns the settings of a listener that serves the named adapters. A
-// client must satisfy the trust rules of each. With ask, clients are asked for a
-// certificate even if VerifyPeer is 0.
+// client must satisfy the trust rules of each. If ask is set, a client certificate
+// is requested even if VerifyPeer is 0.
 func (s *IceSSLSource) Incoming(ask bool, adapters ...string) *tls.Config {
 	c := s.icessl
 	base := c.config()
@@ -111,7 +112,8 @@ func (c *IceSSL) verifyServer(sent []*x509.Certificate, roots *x509.CertPool, ho
 	for _, cert := range sent[1:] {
 		options.Intermediates.AddCert(cert)
 	}
-	byCommonName := len(leaf.DNSNames) == 0 && net.ParseIP(host) == nil && strings.EqualFold(leaf.Subject.CommonName, host)
+	byCommonName := len(leaf.DNSNames) == 0 && net.ParseIP(host) == nil &&
+		strings.EqualFold(leaf.Subject.CommonName, host)
 	if c.CheckName && !byCommonName {
 		options.DNSName = host
 	}

@@ -266,6 +266,7 @@ func verify(roots *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUs
 	for _, cert := range chain[1:] {
 		intermediates.AddCert(cert)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
+	options := x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}}
+	_, err := chain[0].Verify(options)
 	return err
 }

@@ -50,7 +50,8 @@ func ParseTrustRules(text string) (TrustRules, error) {
 			rules = append(rules, trustRule{reject: m[1] != ""})
 		}
 		rule := &rules[len(rules)-1]
-		rule.attributes = append(rule.attributes, attribute{oid, trustEscape.ReplaceAllStringFunc(m[3]+m[4], unescapePair)})
+		value := trustEscape.ReplaceAllStringFunc(m[3]+m[4], unescapePair)
+		rule.attributes = append(rule.attributes, attribute{oid, value})
 		text, first = text[len(m[0]):], m[5] == ";"
 	}
 	return rules, nil

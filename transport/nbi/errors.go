@@ -24,7 +24,9 @@ func statusErrorf(status int, format string, args ...any) error {
 }
 
 // retryable lists the state machine's refusals that are not caused by the request's content.
-var retryable = map[topics.Kind]bool{fsm.ErrVersion: true, fsm.ErrUnnamed: true, fsm.ErrForgotten: true, fsm.ErrRoutesChanged: true}
+var retryable = map[topics.Kind]bool{
+	fsm.ErrVersion: true, fsm.ErrUnnamed: true, fsm.ErrForgotten: true, fsm.ErrRoutesChanged: true,
+}
 
 // wireError maps an error to an HTTP status. It uses 503 if a retry may succeed.
 func wireError(err error) *statusError {

@@ -255,7 +255,8 @@ func reaches(e *routing.Entry, r *routing.Record) bool {
 		return false
 	}
 	all := slices.Concat(e.Groups...)
-	return !slices.ContainsFunc(slices.Concat(r.Groups...), func(endpoint string) bool { return !slices.Contains(all, endpoint) })
+	missed := func(endpoint string) bool { return !slices.Contains(all, endpoint) }
+	return !slices.ContainsFunc(slices.Concat(r.Groups...), missed)
 }
 
 func recordText(r *routing.Record) string {

@@ -52,7 +52,10 @@ func (f *Found) explained(facts *derive.Facts, r *routing.Record, sender string)
 // isRandomControlRoute reports whether a record routes control responses to a single xApp, which rtmgr picks at random.
 func isRandomControlRoute(facts *derive.Facts, r *routing.Record) bool {
 	to := slices.Concat(r.Groups...)
-	return facts.Config().IsControlAnswer(r.Key) && len(to) == 1 && slices.ContainsFunc(facts.XApps(), func(x derive.XApp) bool {
+	if !facts.Config().IsControlAnswer(r.Key) || len(to) != 1 {
+		return false
+	}
+	return slices.ContainsFunc(facts.XApps(), func(x derive.XApp) bool {
 		return slices.ContainsFunc(x.Instances, func(in derive.Instance) bool { return in.Endpoint() == to[0] })
 	})
 }
@@ -66,7 +69,8 @@ func effective(records []routing.Record) []routing.Record {
 	taken := map[slot]bool{}
 	var out []routing.Record
 	for _, r := range slices.Backward(records) {
-		senders := slices.DeleteFunc(sendersOf(&r), func(s string) bool { return taken[slot{r.Key, s}] || taken[slot{r.Key, ""}] })
+		overridden := func(s string) bool { return taken[slot{r.Key, s}] || taken[slot{r.Key, ""}] }
+		senders := slices.DeleteFunc(sendersOf(&r), overridden)
 		for _, s := range senders {
 			taken[slot{r.Key, s}] = true
 		}

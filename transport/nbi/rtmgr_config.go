@@ -109,7 +109,8 @@ func describeJSONError(err error) error {
 	if !errors.As(err, &typeErr) {
 		return err
 	}
-	value, plain := map[string]string{"array": "a list", "object": "an object", "string": "text", "bool": "true or false"}[typeErr.Value]
+	names := map[string]string{"array": "a list", "object": "an object", "string": "text", "bool": "true or false"}
+	value, plain := names[typeErr.Value]
 	if !plain {
 		value = typeErr.Value // a number
 	}
@@ -163,7 +164,8 @@ var submgrService = regexp.MustCompile(`^service-([a-z0-9-]+)-submgr-rmr(\.|$)`)
 func (f File) SubmgrURL(namespace string) string {
 	for _, c := range slices.Backward(f.Config.Components) {
 		if m := submgrService.FindStringSubmatch(c.FQDN); m != nil && c.Name == "SUBMAN" && f.URLs.Subscriptions == "" {
-			return fmt.Sprintf("http://service-%[1]s-submgr-http.%[1]s:8088%s/subscriptions", cmp.Or(namespace, m[1]), base)
+			return fmt.Sprintf("http://service-%[1]s-submgr-http.%[1]s:8088%s/subscriptions",
+				cmp.Or(namespace, m[1]), base)
 		}
 	}
 	return f.URLs.Subscriptions

@@ -230,7 +230,8 @@ func (p *Peers) promote() {
 	if free == 0 || len(p.byAddress) == p.tracked {
 		return
 	}
-	others := slices.DeleteFunc(slices.Collect(maps.Values(p.byAddress)), func(q *peer) bool { return q.tracked || !q.address.IsValid() })
+	others := slices.Collect(maps.Values(p.byAddress))
+	others = slices.DeleteFunc(others, func(q *peer) bool { return q.tracked || !q.address.IsValid() })
 	slices.SortFunc(others, func(a, b *peer) int {
 		return cmp.Or(cmp.Compare(len(b.conns), len(a.conns)), a.address.Compare(b.address))
 	})
