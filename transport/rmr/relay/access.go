@@ -12,31 +12,29 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Access says from which addresses messages of which types may come. What no
-// rule is for may come from everywhere; so it is with the zero value. It never
-// changes.
+// Access restricts which addresses may send which message types. A type without a rule is allowed from anywhere, so the
+// zero value allows everything. An Access is immutable.
 type Access struct {
 	text  string
-	rules []rule  // by type; no two are for the same one
-	rest  *places // where all other types may come from; nil: from everywhere
+	rules []rule  // sorted by type, without overlaps
+	rest  *places // the rule for *; nil allows every address
 }
 
-// rule is for types, both ends included.
+// rule allows a range of message types from a set of addresses.
 type rule struct {
 	types span
 	from  *places
 }
 
-// places are those that a rule lets in.
+// addressSet holds the addresses that a rule allows.
 type places struct {
 	everywhere bool
 	ranges     []netip.Prefix
 }
 
-// ParseAccess reads rules, each TYPES=WHO[,WHO], with semicolons between.
-// TYPES are message types and ranges of them such as 12010-12099, with commas
-// between, or * for all that no rule names. WHO is any, none, an address or
-// a range of them such as 10.0.0.0/8. No type may be in two rules.
+// ParseAccess parses rules of the form TYPES=WHO[,WHO], separated by semicolons. TYPES is a comma-separated list of
+// message types and ranges such as 12010-12099, or * for all types without another rule. WHO is any, none, an address
+// or a prefix such as 10.0.0.0/8. No type may appear in two rules.
 func ParseAccess(text string) (Access, error) {
 	if strings.TrimSpace(text) == "" {
 		return Access{}, nil
@@ -102,8 +100,8 @@ func parsePlaces(text string) (*places, error) {
 	return &p, nil
 }
 
-// parseRange reads a range of addresses, or one. One that no connection's
-// address is ever in, as those have no zones and IPv4 is IPv4, is an error.
+// parseRange parses a prefix or a single address. It rejects zones and IPv4-mapped addresses, which could never match:
+// the addresses of connections are normalized.
 func parseRange(text string) (netip.Prefix, error) {
 	r, err := netip.ParsePrefix(text)
 	if err != nil {
@@ -119,16 +117,15 @@ func parseRange(text string) (netip.Prefix, error) {
 	return r.Masked(), nil
 }
 
-// String is the rules as they were written.
+// String returns the text that the rules were parsed from.
 func (a Access) String() string { return a.text }
 
 func (p *places) let(from netip.Addr) bool {
 	return p.everywhere || slices.ContainsFunc(p.ranges, func(r netip.Prefix) bool { return r.Contains(from) })
 }
 
-// keptOut are the types that may not come from an address; none where there
-// are no rules. It is made once for a connection, so that a message costs one
-// search, and nothing where all may come.
+// deniedTypes returns the message types that an address may not send. It is called once per connection, so that each
+// message costs one binary search, or nothing if all types are allowed.
 func (a *Access) keptOut(from netip.Addr) (out spans) {
 	rest := a.rest != nil && !a.rest.let(from)
 	next := int64(math.MinInt32)
@@ -141,7 +138,7 @@ func (a *Access) keptOut(from netip.Addr) (out spans) {
 	return out
 }
 
-// span is a range of message types, both ends included.
+// span is an inclusive range of message types.
 type span struct{ first, last int32 }
 
 func parseSpan(text string) (span, error) {
@@ -160,7 +157,7 @@ func parseSpan(text string) (span, error) {
 	return span{int32(first), int32(last)}, nil
 }
 
-// String is the range as rules have it.
+// String formats the range as it is written in rules.
 func (s span) String() string {
 	if s.first == s.last {
 		return strconv.Itoa(int(s.first))
@@ -168,11 +165,10 @@ func (s span) String() string {
 	return fmt.Sprintf("%d-%d", s.first, s.last)
 }
 
-// spans are ranges in order; none touches another.
+// spans is a sorted list of ranges that neither overlap nor touch.
 type spans []span
 
-// add appends types if they are meant; they follow all that there are, and may
-// be none.
+// addIf appends a range if cond is true and the range is not empty. The range must come after all existing ones.
 func (s *spans) add(meant bool, first, last int64) {
 	switch n := len(*s); {
 	case !meant || first > last:
@@ -183,7 +179,7 @@ func (s *spans) add(meant bool, first, last int64) {
 	}
 }
 
-// has tells whether a type is among them. It is asked for every message.
+// has reports whether mtype is in one of the ranges. It runs for every message.
 func (s spans) has(mtype int32) bool {
 	from, to := 0, len(s)
 	for from < to {
@@ -196,8 +192,7 @@ func (s spans) has(mtype int32) bool {
 	return from < len(s) && s[from].first <= mtype
 }
 
-// refuse counts a message that may not come from its sender's address, and
-// says so.
+// refuse counts, traces and logs a message that Config.Access denies.
 func (c *inlet) refuse(m *proto.Message) {
 	c.relay.dropped[NotAllowed].Add(1)
 	c.router.refused(m, c)

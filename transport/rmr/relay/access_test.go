@@ -60,8 +60,7 @@ func access(t testing.TB, text string) relay.Access {
 	return a
 }
 
-// What may not come from an address is dropped and counted, on both listeners,
-// whatever source the message names; the rest of the connection goes on.
+// On both listeners, a denied message is dropped and counted whatever source it claims, and its connection stays open.
 func TestTypesFromAddresses(t *testing.T) { memnet.Test(t, testTypesFromAddresses) }
 
 func testTypesFromAddresses(t *testing.T) {
@@ -83,7 +82,7 @@ func testTypesFromAddresses(t *testing.T) {
 		messages, topics := dialFrom(t, from, n.rmr), dialFrom(t, from, n.rmrTopics)
 		for _, mtype := range types {
 			m := text(mtype, from)
-			m.Src = []byte("app1:4560") // anybody can say so
+			m.Src = []byte("app1:4560") // the source field is not trusted
 			write(t, messages, frame(t, m))
 			write(t, topics, frame(t, m))
 		}
@@ -95,9 +94,9 @@ func testTypesFromAddresses(t *testing.T) {
 		published += 2 * len(want)
 		eventually(t, "the topic gets them", func() bool { return n.topics.count("news") == published })
 	}
-	// Each listener: 30, the other's types, and from 127.0.0.2 all that no rule names.
+	// Each listener refuses type 30, the other address's types, and the types without a rule from 127.0.0.2.
 	refused = 2 * (3 + 5)
-	// -5 may come from 127.0.0.1, and is for nobody.
+	// Type -5 is allowed from 127.0.0.1, but has no route.
 	eventually(t, "the others are counted", func() bool {
 		s := n.Stats().Total.Dropped
 		return s[relay.NotAllowed] == refused && s[relay.NoEntry] == 2 && listener(n).Received == 2*uint64(len(types))
@@ -106,15 +105,15 @@ func testTypesFromAddresses(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	balanced(t, n.Stats())
-	// One line for an address at a listener, the first, until 10 s have gone.
+	// Only the first refusal in 10 s is logged for each address and listener.
 	if said := log.String(); strings.Count(said, "message refused by --rmr-allow") != 4 || strings.Count(said, "type=12010 peer=127.0.0.1:") != 2 ||
 		strings.Count(said, "type=10 peer=127.0.0.2:") != 2 || strings.Count(said, "source=app1:4560") != 6 || strings.Count(said, "no route for its type: type=-5 ") != 2 {
 		t.Error(said)
 	}
 }
 
-// An answer comes back from who may send nothing, for a connection to an
-// endpoint is one that we opened; a message that it sends by itself does not.
+// A reply on an outbound connection passes even if its sender may send nothing. A message on a connection that the same
+// sender opens is refused.
 func TestAnswersNeedNoRule(t *testing.T) {
 	l := memnet.ListenAt(t, "127.0.0.2:0")
 	server := appOn(t, rmr.Config{Listener: l})
@@ -139,8 +138,7 @@ func TestAnswersNeedNoRule(t *testing.T) {
 	}
 }
 
-// What is for the node itself is under the rules as well: health checks,
-// alarms, and table data, which is refused in any case.
+// The rules also apply to health checks, alarms and table data, which the node handles itself.
 func TestMessagesForTheNodeItselfNeedARule(t *testing.T) {
 	memnet.Test(t, testMessagesForTheNodeItselfNeedARule)
 }

@@ -11,7 +11,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-// What a connection goes by says of each type what the rules say.
 func TestKeptOutIsWhatTheRulesSay(t *testing.T) {
 	places := []string{"any", "none", "10.0.0.0/8", "10.0.0.1", "10.0.0.2,fd00::/8"}
 	addresses := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("fd00::1"), netip.MustParseAddr("127.0.0.1"), {}}
@@ -71,7 +70,7 @@ func TestKeptOutIsWhatTheRulesSay(t *testing.T) {
 	})
 }
 
-// BenchmarkKeptOut looks up a type among a thousand ranges.
+// BenchmarkDeniedTypes looks up a type among a thousand ranges.
 func BenchmarkKeptOut(b *testing.B) {
 	var rules []string
 	for i := range 1000 {

@@ -11,40 +11,38 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// typeAlarm is the message by which the library says that it drops messages,
-// as its application does not take them (RIC_ALARM in
-// src/rmr/common/include/RIC_message_types.h). It goes to the alarm manager that
-// the application's environment names, with or without a route.
+// typeAlarm is the message type with which the RMR library reports that it is dropping messages because its application
+// is too slow (RIC_ALARM in src/rmr/common/include/RIC_message_types.h). The library sends it to the alarm manager
+// named in its environment, with or without a route.
 const typeAlarm = 110
 
-// maxAlarms is how many applications' alarms are remembered, maxAlarmText how
-// many bytes of what one says.
+// maxAlarms limits the applications whose alarms are stored, and maxAlarmText the bytes of each alarm's text.
 const (
 	maxAlarms    = 1000
 	maxAlarmText = 200
 )
 
-// Alarm is what an application said last about messages that it drops.
+// Alarm is an RMR application's latest report about dropping messages.
 type Alarm struct {
-	// Source is who said so, HOST:PORT; the port is not that of its messages.
+	// Source is the HOST:PORT of the alarm's sender. The port is not the application's data port.
 	Source string
-	// Text is what it said, in its words.
+	// Text is the application's description of the problem.
 	Text string
-	// Raised is false once it said that the trouble is over.
+	// Raised is false once the application has cleared the alarm.
 	Raised bool
-	// Times is how often it raised an alarm.
+	// Times counts how often the alarm was raised.
 	Times uint64
-	// At is when it was heard last.
+	// At is when the last alarm message arrived.
 	At time.Time
 }
 
-// alarms are the latest of each application.
+// alarms holds the latest alarm of each application.
 type alarms struct {
 	mu sync.Mutex
 	by map[string]*Alarm
 }
 
-// note takes an alarm message. What is none is left alone.
+// record stores an alarm message. It ignores a malformed one.
 func (a *alarms) note(m *proto.Message, now time.Time) {
 	var body struct {
 		Text   string `json:"identifyingInfo"`
@@ -74,7 +72,7 @@ func (a *alarms) note(m *proto.Message, now time.Time) {
 	}
 }
 
-// list returns all of them, sorted by source.
+// list returns the alarms, sorted by source.
 func (a *alarms) list() []Alarm {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// S06: an application whose queue is full says so to an alarm manager, which
-// floe is to it: the alarm is there to be seen until it is over.
+// An application whose queue is full sends an alarm to floe as its alarm manager. The alarm shows as raised until the
+// application clears it.
 func TestAlarmOfAnApplicationThatDropsMessages(t *testing.T) {
 	memnet.Test(t, testAlarmOfAnApplicationThatDropsMessages)
 }
@@ -55,7 +55,7 @@ func testAlarmOfAnApplicationThatDropsMessages(t *testing.T) {
 	}
 }
 
-// S06: what the library sent when its queue overflowed is an alarm.
+// The input is a capture of the alarm that the RMR library sent when its queue overflowed.
 func TestRecordedAlarm(t *testing.T) { memnet.Test(t, testRecordedAlarm) }
 
 func testRecordedAlarm(t *testing.T) {
@@ -67,7 +67,7 @@ func testRecordedAlarm(t *testing.T) {
 	}
 }
 
-// The alarms of so many applications are told of; those of others are not, and theirs go on.
+// Alarms from applications beyond the limit are ignored. Those of known applications are still updated.
 func TestAlarmsOfTooManyApplications(t *testing.T) { memnet.Test(t, testAlarmsOfTooManyApplications) }
 
 func testAlarmsOfTooManyApplications(t *testing.T) {

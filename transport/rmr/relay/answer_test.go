@@ -15,7 +15,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// Answers reach callers that can be reached by name, and those that can't.
+// Replies reach the caller whether or not its source address is reachable.
 func TestCallsThroughTheRelay(t *testing.T) {
 	server, to := app(t)
 	answerAll(t, server)
@@ -45,8 +45,7 @@ func TestCallsThroughTheRelay(t *testing.T) {
 	balanced(t, s)
 }
 
-// Answers that come on the endpoint's connection find the one who asked, by
-// transaction id and call id, byte by byte.
+// A reply on the endpoint's connection is matched by transaction id and call id, and passed back unchanged.
 func TestAnswersFindTheirAsker(t *testing.T) { memnet.Test(t, testAnswersFindTheirAsker) }
 
 func testAnswersFindTheirAsker(t *testing.T) {
@@ -73,7 +72,7 @@ func testAnswersFindTheirAsker(t *testing.T) {
 		write(t, conns[i], frame(t, m))
 		server.next(t)
 	}
-	for round := range 2 { // there may be several answers to one message
+	for round := range 2 { // one request may get several replies
 		for i, m := range asks {
 			reply := m.Reply(601, fmt.Appendf(nil, "%d/%d", i, round), []byte("server:1"), []byte("10.0.0.1:1"))
 			f := frame(t, reply)
@@ -83,18 +82,18 @@ func testAnswersFindTheirAsker(t *testing.T) {
 			}
 		}
 	}
-	// Those that answer nothing are dropped, whatever the table says of them.
+	// A reply that matches no request is dropped, even if its type has a route.
 	n.load(t, "mse | 600 | -1 | "+server.name, "mse | 601 | -1 | "+server.name)
 	for _, m := range []proto.Message{ask("", "unknown", 0), ask("", "rts-2", 3)} {
 		write(t, server.last(), frame(t, m.Reply(601, nil, nil, nil)))
 	}
-	write(t, server.last(), frame(t, asks[1])) // no answer: it asks
+	write(t, server.last(), frame(t, asks[1])) // a call, not a reply
 	eventually(t, "they are dropped", func() bool { return n.Stats().Total.Dropped[relay.NoSender] == 3 })
 	balanced(t, n.Stats())
 }
 
-// A message that nothing tells from others, of a sender with a name, gets
-// no answer here: it might be somebody else's.
+// A request with a source but no transaction or call id is not remembered, since a reply could belong to another
+// sender.
 func TestAnswersWithoutAnything(t *testing.T) { memnet.Test(t, testAnswersWithoutAnything) }
 
 func testAnswersWithoutAnything(t *testing.T) {
@@ -114,7 +113,6 @@ func testAnswersWithoutAnything(t *testing.T) {
 	}
 }
 
-// An asker that has gone is dropped for, and nothing else happens.
 func TestAskerHasGone(t *testing.T) { memnet.Test(t, testAskerHasGone) }
 
 func testAskerHasGone(t *testing.T) {
@@ -131,7 +129,6 @@ func testAskerHasGone(t *testing.T) {
 	eventually(t, "the answer is dropped", func() bool { return n.Stats().Total.Dropped[relay.NoSender] == 1 })
 }
 
-// What is no frame ends the connection to an endpoint, which is made anew.
 func TestEndpointSendsRubbish(t *testing.T) { memnet.Test(t, testEndpointSendsRubbish) }
 
 func testEndpointSendsRubbish(t *testing.T) {
@@ -152,8 +149,7 @@ func testEndpointSendsRubbish(t *testing.T) {
 	server.next(t)
 }
 
-// A health check that no route is for is answered, by name or on its
-// connection, also before there is a table.
+// A health check without a route gets a response at its source or on its connection, even before a table is loaded.
 func TestHealthCheck(t *testing.T) {
 	n := start(t, relay.Config{})
 	listening, _ := app(t)
@@ -176,7 +172,7 @@ func TestHealthCheck(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 
-	// It comes to the address of its source, on a connection of its own.
+	// The response goes to the source over a new connection.
 	named := rawApp(t)
 	m := text(100, "well?")
 	m.Src = []byte(named.name)
@@ -193,7 +189,7 @@ func TestHealthCheck(t *testing.T) {
 	}
 }
 
-// Who asks and does not read costs a bounded queue, and is still drained.
+// A client that never reads its responses fills only a bounded queue, and the relay keeps reading from it.
 func TestAskerThatReadsNothing(t *testing.T) { memnet.Test(t, testAskerThatReadsNothing) }
 
 func testAskerThatReadsNothing(t *testing.T) {

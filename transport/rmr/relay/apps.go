@@ -10,22 +10,22 @@ import (
 	"floe/routing"
 )
 
-// apps tells under which other names a sender is known, from the
-// registrations. It is indexed at its first use.
+// apps maps a sender to its other names and addresses, using the applications' registrations. The maps are built on
+// first use.
 type apps struct {
-	version uint64 // grows with each change
+	version uint64 // incremented when the registrations change
 	from    []fsm.App
 	once    sync.Once
-	// by leads from a name or address to the app that has it; nil: several have.
+	// by maps a name or address to its application, or to nil if several share it.
 	by map[string]*app
-	// byHost leads from an IP address to the only app there; nil: several are.
+	// byHost maps an IP address to its application, or to nil if several run there.
 	byHost map[netip.Addr]*app
 }
 
 // app is one registered application.
 type app struct {
 	name      string
-	endpoints []string // at which it may take messages, its name among them
+	endpoints []string // where it may receive messages; includes name
 }
 
 // compileApps returns old if the same apps are registered.
@@ -39,7 +39,7 @@ func compileApps(from []fsm.App, old *apps) *apps {
 	return &apps{version: old.version + 1, from: from}
 }
 
-// indexed returns a with its maps filled.
+// indexed builds the maps if necessary, and returns a.
 func (a *apps) indexed() *apps {
 	a.once.Do(func() { a.index(a.from) })
 	return a
@@ -54,7 +54,7 @@ func (a *apps) index(from []fsm.App) {
 		}
 		one := newApp(&from[i])
 		all = append(all, one)
-		// Messages of its own, such as alarms, bear the control address.
+		// Messages that the library itself sends, such as alarms, carry the control address.
 		for _, known := range slices.Concat(one.endpoints, from[i].Control) {
 			claim(a.by, known, one)
 		}
@@ -63,12 +63,12 @@ func (a *apps) index(from []fsm.App) {
 		}
 	}
 	for _, one := range all {
-		a.by[one.name] = one // a name overrides whatever else leads there
+		a.by[one.name] = one // an application's name takes precedence over other matches
 	}
 }
 
-// claim has a name or address lead to an app, or to nobody if another has it
-// too: apps behind one address translator, or on one host with one control port.
+// claim maps a name or address to an application. If another one already has it, the entry becomes nil. That happens
+// with applications behind one NAT, or on one host with the same control port.
 func claim[K comparable](by map[K]*app, known K, one *app) {
 	if other, taken := by[known]; taken && other != one {
 		one = nil
@@ -91,14 +91,14 @@ func newApp(from *fsm.App) *app {
 	return one
 }
 
-// origin is a sender as its messages name it.
+// origin describes the sender that a message's header names.
 type origin struct {
 	routing.Sender
-	own   []string     // endpoints that are its own
-	hosts []netip.Addr // where it may run
+	own   []string     // endpoints that belong to the sender
+	hosts []netip.Addr // addresses of the hosts where it may run
 }
 
-// origin returns the sender of messages with a source and a source address.
+// origin returns the sender for a message's source and source IP fields.
 func (a *apps) origin(src, srcIP string) *origin {
 	o := &origin{Sender: routing.Sender{Source: src, Address: srcIP}, own: []string{src, srcIP}}
 	o.hosts = hostsOf(o.own)
@@ -118,5 +118,5 @@ func (a *apps) origin(src, srcIP string) *origin {
 	return o
 }
 
-// has tells whether an endpoint is the sender's own.
+// has reports whether an endpoint belongs to the sender.
 func (o *origin) has(endpoint string) bool { return slices.Contains(o.own, endpoint) }

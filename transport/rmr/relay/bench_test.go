@@ -16,7 +16,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// sinks are applications that only count what they get, in bytes.
+// sinks is a set of fake applications that only count the bytes they receive.
 type sinks struct {
 	bytes atomic.Int64
 	names []string
@@ -54,11 +54,10 @@ func (s *sinks) read(nc net.Conn) {
 	}
 }
 
-// window is how many messages of a size may be under way: fewer than a queue
-// holds, so that none is dropped.
+// window returns how many messages of a size may be in flight. That is fewer than a queue holds, so none is dropped.
 func window(size int64) int64 { return min(8000, 12<<20/size) }
 
-// forward sends b.N messages through the relay, as fast as they arrive.
+// forward sends b.N messages through the relay, as fast as the sinks receive them.
 func (s *sinks) forward(b *testing.B, n *node, frames [][]byte) {
 	nc := dial(b, n.rmr)
 	size := len(frames[0])
@@ -81,7 +80,7 @@ func (s *sinks) forward(b *testing.B, n *node, frames [][]byte) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "msg/s")
 }
 
-// wait waits until so many bytes arrived.
+// wait waits until the sinks have received the given number of bytes.
 func (s *sinks) wait(b *testing.B, n *node, bytes int64) {
 	deadline := time.Now().Add(20 * time.Second)
 	for s.bytes.Load() < bytes {
@@ -107,7 +106,7 @@ func BenchmarkForward(b *testing.B) {
 	}
 }
 
-// BenchmarkRules sends what a thousand rules let through, and what they refuse.
+// BenchmarkRules measures an allowed and a refused message type under a thousand access rules.
 func BenchmarkRules(b *testing.B) {
 	var rules []string
 	for i := range 1000 {
@@ -133,8 +132,7 @@ func BenchmarkRules(b *testing.B) {
 	})
 }
 
-// BenchmarkForwardXID sends messages with a transaction id each, so that
-// each is remembered for its answer.
+// BenchmarkForwardXID gives each message a transaction id, so that each is stored in the reply table.
 func BenchmarkForwardXID(b *testing.B) {
 	s := newSinks(b, 1)
 	n := start(b, relay.Config{})
@@ -162,8 +160,7 @@ func BenchmarkForwardMEID(b *testing.B) {
 	s.forward(b, n, frames)
 }
 
-// BenchmarkCall calls an application through the relay, one call at a time,
-// answered to the caller's own address.
+// BenchmarkCall makes one call at a time through the relay. Replies go directly to the caller.
 func BenchmarkCall(b *testing.B) {
 	n := start(b, relay.Config{})
 	server, to := app(b)
@@ -184,7 +181,7 @@ func BenchmarkCall(b *testing.B) {
 	b.ReportMetric(float64(took[len(took)*99/100].Nanoseconds()), "p99-ns")
 }
 
-// answerAll answers every message with its type plus one.
+// answerAll replies to every message with its type plus one.
 func answerAll(t testing.TB, a *rmr.App) {
 	var wg sync.WaitGroup
 	wg.Go(func() {

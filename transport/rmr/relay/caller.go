@@ -5,20 +5,20 @@ import (
 	"slices"
 )
 
-// The library does not rewrite the source of a buffer that rmr_mt_call returned,
-// so a program that reuses it sends under the name of the program that replied.
-// Such a message must be routed as that of the program on the connection.
+// The RMR library does not rewrite the source of a buffer that rmr_mt_call returned. An application that reuses the
+// buffer therefore sends under the name of the application that replied. This file detects such messages, so that they
+// are routed as coming from the application on the connection.
 
-// nobody is the origin of a message whose sender is unknown.
+// unknownOrigin stands for a sender that cannot be identified.
 var nobody = &origin{}
 
-// speaker is what is known of the program at the other end of a connection.
+// peerIdentity is what a router has learned about the application at the other end of its connection.
 type speaker struct {
-	own   *origin // the source that it has shown to be its own
-	calls bool    // it has made a call here
+	own   *origin // the application's real source; nil until known
+	calls bool    // it has made a call on this connection
 }
 
-// actual returns who sent the current message, whose header names claimed.
+// actualOrigin returns the real sender of the current message, whose header names claimed.
 func (t *router) actual(claimed *origin) *origin {
 	if t.from == nil {
 		return claimed
@@ -41,8 +41,8 @@ func (t *router) actual(claimed *origin) *origin {
 	return claimed
 }
 
-// byCaller routes the current message, whose header names claimed. A
-// connection's first call that is for its source alone bears a borrowed name.
+// learnAndRoute updates the peer's identity and routes the current message, whose header names claimed. If the first
+// call on a connection would go only to its own source, that source must come from a reused buffer.
 func (t *router) byCaller(claimed *origin) (Reason, bool) {
 	if t.origin == claimed && t.speaker.own != claimed && t.from != nil {
 		if t.speaker.own == nil && t.msg.IsCall() && t.onlyFor(claimed) {

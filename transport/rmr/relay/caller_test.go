@@ -9,7 +9,8 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// A program that reuses the buffer of a reply sends under the name of who replied.
+// An application that reuses a reply's buffer sends under the replier's name. Its messages must still be routed as its
+// own.
 func TestBorrowedSource(t *testing.T) {
 	for name, c := range map[string]struct {
 		own, sources, route string

@@ -5,22 +5,20 @@ import (
 	"sync"
 )
 
-// chunkSize is what is gathered for one piece of a write, in bytes. A longer
-// frame has a chunk of its own.
+// chunkSize is the capacity of a pooled chunk. A larger frame gets a chunk of its own.
 const chunkSize = 64 << 10
 
-// chunk is whole frames, one after the other. The length of each stands in
-// its first four bytes, little endian.
+// chunk is a write buffer of consecutive frames. Each frame starts with its length, as four little-endian bytes.
 type chunk struct {
 	buf  []byte
-	msgs int // frames that are not wholly written
-	from int // where the first of those begins
-	sent int // how many bytes are written
+	msgs int // frames not yet completely written
+	from int // offset of the first such frame
+	sent int // bytes written
 }
 
 var chunks = sync.Pool{New: func() any { return &chunk{buf: make([]byte, 0, chunkSize)} }}
 
-// newChunk returns an empty chunk with room for n bytes at least.
+// newChunk returns an empty chunk with a capacity of at least n bytes.
 func newChunk(n int) *chunk {
 	if n > chunkSize {
 		return &chunk{buf: make([]byte, 0, n)}
@@ -36,7 +34,7 @@ func (c *chunk) free() {
 	chunks.Put(c)
 }
 
-// rest is what is to be written.
+// rest returns the bytes not yet written.
 func (c *chunk) rest() []byte { return c.buf[c.sent:] }
 
 func (c *chunk) room() int { return cap(c.buf) - len(c.buf) }
@@ -46,8 +44,7 @@ func (c *chunk) add(frame []byte) {
 	c.msgs++
 }
 
-// wrote notes that n more bytes are written, and returns how many frames
-// are complete with those, and their bytes.
+// wrote records that n more bytes were written. It returns the number and total size of the frames that this completed.
 func (c *chunk) wrote(n int) (msgs, bytes int) {
 	c.sent += n
 	was := c.from
@@ -66,6 +63,6 @@ func (c *chunk) wrote(n int) (msgs, bytes int) {
 	}
 }
 
-// restart has frames written from the beginning of which only a part is: who
-// got the part drops it when its connection ends.
+// restart rewinds to the start of a partly written frame. The peer discards the partial frame when its connection
+// closes.
 func (c *chunk) restart() { c.sent = c.from }

@@ -10,21 +10,21 @@ import (
 	"floe/fsm"
 )
 
-// Listeners of nodes for messages, as fsm.Member.Addresses has them.
+// listeners are the keys in fsm.Member.Addresses under which nodes list their RMR listeners.
 var listeners = []string{"rmr", "rmr-topics", BoundListener}
 
-// BoundListener is the key in fsm.Member.Addresses of where a node's
-// listeners for messages are bound, as far as that is not what programs are told.
+// BoundListener is the key in fsm.Member.Addresses for the bind addresses of a node's RMR listeners, if they differ
+// from the advertised ones.
 const BoundListener = "rmr-bound"
 
-// nodes tells where this cluster's nodes take messages. It never changes.
+// nodes holds the RMR listener addresses of this cluster's nodes. It is immutable.
 type nodes struct {
 	members []fsm.Member
-	names   map[string]struct{} // as they are published
+	names   map[string]struct{} // the addresses as text
 	spots   func() []spot       // computed at the first call
 }
 
-// spot is where a node listens for messages.
+// listenAddr is the address of one node's RMR listener.
 type spot struct {
 	node string
 	at   netip.AddrPort
@@ -63,9 +63,9 @@ func spotsOf(members []fsm.Member) (spots []spot) {
 	return spots
 }
 
-// machine returns this machine's addresses.
+// localAddrs returns this machine's IP addresses.
 func machine() (own []netip.Addr) {
-	all, _ := net.InterfaceAddrs() // none: loopback ones are known anyhow
+	all, _ := net.InterfaceAddrs() // if this fails, loopback addresses are still recognized
 	for _, a := range all {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
 			own = append(own, p.Addr().Unmap().WithZone(""))
@@ -74,8 +74,8 @@ func machine() (own []netip.Addr) {
 	return own
 }
 
-// isHere tells whether a node is on this machine. Its address for other nodes
-// says so: those of containers' networks may be the same on several machines.
+// isHere reports whether a node runs on this machine. It goes by the node's peer address, because the addresses of
+// container networks may be the same on several machines.
 func isHere(m fsm.Member, own []netip.Addr) bool {
 	at, err := netip.ParseAddrPort(m.Address("peer"))
 	if err != nil {
@@ -85,7 +85,7 @@ func isHere(m fsm.Member, own []netip.Addr) bool {
 	return ip.IsLoopback() || slices.Contains(own, ip)
 }
 
-// plain makes equal what is the same address.
+// normalize removes the IPv4 mapping and the zone, so that addresses can be compared.
 func plain(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port())
 }
@@ -97,8 +97,8 @@ func addressOf(a net.Addr) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// meets tells whether who connects to an address meets this listener. An
-// address of this machine means nothing of listeners elsewhere.
+// accepts reports whether a connection to the address would reach this listener. local means that the address belongs
+// to this machine, which rules out listeners on other machines.
 func (s spot) meets(to netip.AddrPort, local bool) bool {
 	switch {
 	case to.Port() != s.at.Port() || local && !s.here:
@@ -109,13 +109,12 @@ func (s spot) meets(to netip.AddrPort, local bool) bool {
 	return to == s.at
 }
 
-// circleError says that an endpoint is a listener of this cluster.
+// loopError reports that an endpoint is a listener of this cluster.
 type circleError struct {
-	node string // "": this one
+	node string // empty for this node
 	at   netip.AddrPort
 }
 
-// Error names the node.
 func (e *circleError) Error() string {
 	node := "node " + e.node
 	if e.node == "" {
@@ -124,10 +123,9 @@ func (e *circleError) Error() string {
 	return fmt.Sprintf("%s is a listener of %s itself, so messages would loop: name the receiving application", e.at, node)
 }
 
-// circle returns a circleError if a connection that we opened leads to a
-// listener for messages of this cluster, whatever name it was opened by: frames
-// count no hops, so what is forwarded there may go round for ever. The lock is
-// held, at least for reading.
+// checkLoop returns a loopError if an outbound connection leads to an RMR listener of this cluster, under whatever
+// name. Frames have no hop count, so a message forwarded there could loop forever. r.mu must be held, at least for
+// reading.
 func (r *Relay) circle(nc net.Conn) error {
 	to := addressOf(nc.RemoteAddr())
 	local := to.Addr().IsLoopback() || to.Addr() == addressOf(nc.LocalAddr()).Addr()

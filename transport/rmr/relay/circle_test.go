@@ -13,7 +13,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// ownNames are names of a port of this machine: those of the loopback interface and of every other.
+// ownNames returns a host:port for every address and loopback name of this machine.
 func ownNames(t testing.TB, port string, ipv6 bool) (names []string) {
 	t.Helper()
 	all, err := net.InterfaceAddrs()
@@ -34,7 +34,7 @@ func ownNames(t testing.TB, port string, ipv6 bool) (names []string) {
 
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
 
-// A node forwards nothing to itself, whatever name a route has for it.
+// A node never forwards to itself, whatever name the route uses for it.
 func TestNothingGoesBackToTheNodeItself(t *testing.T) {
 	loopback := func(port string) []string {
 		return []string{"localhost:" + port, "[::ffff:127.0.0.1]:" + port, "127.0.0.1:0" + port}
@@ -55,7 +55,7 @@ func TestNothingGoesBackToTheNodeItself(t *testing.T) {
 			sent, lost := uint64(0), uint64(0)
 			for _, name := range append(tt.names(portOf(n.rmr)), tt.names(portOf(n.rmrTopics))...) {
 				n.load(t, "mse | 1 | -1 | "+name, "mse | 2 | -1 | %meid", "mse | 3 | -1 | "+name+","+to, "mse | 4 | -1 | "+name+";"+to+";topic:news", "mme_ar | "+name+" | gnb_1")
-				for _, mtype := range []int32{1, 1, 2} { // the first finds out
+				for _, mtype := range []int32{1, 1, 2} { // the first message detects the loop
 					m := text(mtype, "")
 					m.MEID = []byte("gnb_1")
 					write(t, nc, frame(t, m))
@@ -63,12 +63,12 @@ func TestNothingGoesBackToTheNodeItself(t *testing.T) {
 					lost++
 					eventually(t, name+": it is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == lost })
 				}
-				for _, mtype := range []int32{3, 3, 4} { // the others in it get it
+				for _, mtype := range []int32{3, 3, 4} { // the route's other destinations still get the message
 					write(t, nc, frame(t, text(mtype, "")))
 					sent++
 					receive(t, a)
 				}
-				lost++ // one copy of the last
+				lost++ // the looping copy of type 4
 				eventually(t, name+": so is a copy", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == lost })
 				if said := log.String(); strings.Count(said, "leads back to floe, nothing is sent there: endpoint="+name+" ") != 1 || !strings.Contains(said, "a listener of this node itself") {
 					t.Errorf("%s: the log says\n%s", name, said)
@@ -89,15 +89,14 @@ func TestNothingGoesBackToTheNodeItself(t *testing.T) {
 	}
 }
 
-// member is a node as the others know it: what programs are told is a name that leads nowhere here.
+// member returns the op that adds a node. The node's advertised RMR address does not resolve.
 func member(id, peer string, bound ...string) fsm.Op {
 	return fsm.SetMember{Member: fsm.Member{ID: id, Addresses: map[string][]string{
 		"peer": {peer}, "rmr": {id + ".invalid:4560"}, relay.BoundListener: bound,
 	}}}
 }
 
-// Two nodes don't send a message to and fro, though routes have other names
-// for them than programs are told.
+// Two nodes do not bounce a message between them, even if the routes use names other than the advertised ones.
 func TestNothingGoesRoundBetweenNodes(t *testing.T) { memnet.Test(t, testNothingGoesRoundBetweenNodes) }
 
 func testNothingGoesRoundBetweenNodes(t *testing.T) {
@@ -123,8 +122,8 @@ func testNothingGoesRoundBetweenNodes(t *testing.T) {
 	}
 }
 
-// A program at an address that a node has on another machine gets its messages; so does one whose address
-// was a node's, and none any more once it is one.
+// An application gets messages even if a node on another machine has the same address. It gets none while a node on
+// this machine has that address, and gets them again once that node is removed.
 func TestAddressesOfNodesElsewhere(t *testing.T) { memnet.Test(t, testAddressesOfNodesElsewhere) }
 
 func testAddressesOfNodesElsewhere(t *testing.T) {

@@ -10,63 +10,52 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Group is the cluster's state as this node has it.
+// Group gives the relay access to the local replica of the cluster's state.
 type Group interface {
-	// View returns the state as it stands.
+	// View returns the current state.
 	View() *fsm.View
-	// Changed returns a channel that is closed at the next change of it.
+	// Changed returns a channel that is closed at the state's next change.
 	Changed() <-chan struct{}
 }
 
-// Config is what a Relay is made of. Group is needed; zero values of the
-// others have the meaning given.
+// Config configures a [Relay]. Only Group is required.
 type Config struct {
 	Group Group
-	// Publish takes a message for a topic that a group of its entry names. It
-	// must not block, and copy what it keeps of m. It returns false, and NoTopic
-	// or TooLarge, where the message became no event. Nil: there are no topics.
+	// Publish turns a message into an event on a topic that its route names. It must not block, and must copy anything
+	// that it keeps of m. On failure it returns false with NoTopic or TooLarge. If Publish is nil, no topic exists.
 	Publish func(topic string, m *proto.Message) (Reason, bool)
-	// Source is the host:port at which others reach this node's listener for
-	// messages: the sender of the messages it makes itself. At most
-	// proto.MaxSource bytes.
+	// Source is the host:port at which applications reach this node's RMR listener, in at most proto.MaxSource bytes.
+	// It is the source of the messages that the node creates.
 	Source string
-	// Access says from which addresses messages of which types may come; zero:
-	// all from everywhere. Answers on connections to endpoints are no concern
-	// of it.
+	// Access restricts which addresses may send which message types. It does not apply to replies on outbound
+	// connections.
 	Access Access
-	// Queue is how many messages may wait for an endpoint, 10000 if zero;
-	// QueueBytes how many bytes of them, 16 MiB if zero. One message always
-	// finds room in an empty queue. What comes when it is full is dropped.
+	// Queue and QueueBytes limit the messages that wait for one endpoint. The defaults are 10,000 and 16 MiB. A full
+	// queue drops new messages, and an empty one accepts a message of any size.
 	Queue      int
 	QueueBytes int64
-	// QueueMemory limits the bytes in all queues together; if zero 64 MiB, or twice QueueBytes.
-	// No queue may hold more than is left of it, so stalled endpoints always leave
-	// some for the others.
+	// QueueMemory limits the bytes in all queues together. The default is 64 MiB, or twice QueueBytes if that is more.
+	// No queue may hold more than remains free, so stalled endpoints always leave some for the others.
 	QueueMemory int64
-	// Limit is the longest frame that is taken, in bytes;
-	// proto.DefaultLimit if zero.
+	// Limit is the maximum frame size in bytes. The default is proto.DefaultLimit.
 	Limit int
-	// Conns is how many connections a listener holds at a time, 4096 if
-	// zero; PerAddress how many from one address other than a loopback one, 256
-	// if zero. Others are closed at once.
+	// Conns limits a listener's open connections, and PerAddress those from one non-loopback address. The defaults are
+	// 4096 and 256. Further connections are closed at once.
 	Conns, PerAddress int
-	// FrameTimeout is how long a frame may take from its first byte to its
-	// last, 30 s if zero. Between frames a connection may be silent for ever.
+	// FrameTimeout limits the time from a frame's first byte to its last. The default is 30 s. Between frames, a
+	// connection may stay idle indefinitely.
 	FrameTimeout time.Duration
-	// ConnectTimeout limits one attempt to connect to an endpoint, name
-	// look-up included; 3 s if zero.
+	// ConnectTimeout limits one attempt to connect to an endpoint, including the DNS lookup. The default is 3 s.
 	ConnectTimeout time.Duration
-	// Backoff is the pause after an attempt that failed, 1 s if zero; it
-	// doubles each time up to MaxBackoff, 10 s if zero.
+	// The delay after a failed connection attempt starts at Backoff and doubles up to MaxBackoff. The defaults are 1 s
+	// and 10 s.
 	Backoff, MaxBackoff time.Duration
-	// IdleTimeout is after how long without a message the connection to an
-	// endpoint closes that no route names; 1 minute if zero.
+	// IdleTimeout is how long an unused connection stays open if no route names its endpoint. The default is 1 minute.
 	IdleTimeout time.Duration
-	// Replies is how many of the latest calls are remembered, and how many
-	// of the latest other messages, for answers that come back through us:
-	// 65536 of each if zero. One takes 64 bytes.
+	// Replies is how many recent calls, and how many other recent messages, are remembered so that replies can be
+	// passed back. The default is 65,536 of each, at 64 bytes apiece.
 	Replies int
-	// Log is where the Relay logs to; nil: nowhere.
+	// Log may be nil.
 	Log hclog.Logger
 }
 

@@ -6,68 +6,67 @@ import (
 	"floe/routing"
 )
 
-// Fate is what became of one copy of a message.
+// Fate is the outcome of one copy of a traced message.
 type Fate int
 
 const (
-	// Waiting in the queue still, or being written.
+	// Waiting means that the copy is queued or being written.
 	Waiting Fate = iota
-	// Delivered: wholly handed to the system for sending, or published.
+	// Delivered means completely written to the socket, or published on a topic.
 	Delivered
-	// Dropped, for sure.
+	// Dropped means that the copy was certainly dropped.
 	Dropped
-	// Unsure: it is in the queue no longer, and since it came messages were
-	// delivered and others dropped.
+	// Unsure means that the copy has left the queue, and that some messages were delivered and others dropped in the
+	// meantime.
 	Unsure
-	// Nobody in the group was to get it.
+	// Nobody means that no member of the group was eligible.
 	Nobody
 )
 
 var fateNames = [...]string{"waiting", "delivered", "dropped", "delivered_or_dropped", "nobody"}
 
-// String names it as traces do.
+// String returns the name used in traces.
 func (f Fate) String() string { return fateNames[f] }
 
-// Copy is one copy of a message.
+// Copy is the trace record of one copy of a message.
 type Copy struct {
-	// Group are those of whom one gets it; nil where the MEID's owner does, or
-	// who asked for an answer.
+	// Group lists the endpoint group, one member of which gets the copy. It is nil for a reply, and for a message
+	// routed by MEID.
 	Group []string
-	// To is the one, as routes name it; "" for nobody.
+	// To is the chosen member as the route names it, or empty if there is none.
 	To string
-	// Passed are the others of the group, as far as it was not just another
-	// one's turn, and To itself where it was chosen for want of a better one.
+	// Passed lists the members that were skipped for a reason other than round-robin order. It includes To if that was
+	// chosen only as a last resort.
 	Passed []Passed
-	// Before is how many messages were in the queue before it.
+	// Before is the number of messages ahead of the copy in its queue.
 	Before uint64
 	Fate   Fate
-	// Delivered and Dropped count what left the queue since the message came,
-	// up to when it was known what became of it; what the queue refused is none
-	// of that.
+	// Delivered and Dropped count the messages that left the queue between the copy's arrival and the time its outcome
+	// was known. They exclude later messages that a full queue rejected.
 	Delivered uint64
 	Dropped   [reasons]uint64
-	// Connected tells whether there was a connection when it was looked at
-	// last, and LastError why there was none, if that is known.
+	// Connected reports whether the endpoint was connected at the last check. If not, LastError has the reason, when
+	// known.
 	Connected bool
 	LastError string
 
 	out  *outbox
-	e    *endpoint // nil: it goes back to who asked
-	was  Counts    // with the message in it, without what was refused
+	e    *endpoint // nil for a reply
+	was  Counts    // the outbox's acceptedCounts just after the copy was queued
 	done bool
 }
 
-// Passed is a member of a group that was passed over, and why.
+// Passed is a skipped group member, with a human-readable reason.
 type Passed struct{ Member, Why string }
 
-// group begins the record of the copy for a group.
+// group starts the record of the copy for one endpoint group.
 func (t *Traced) group(members []string) {
 	if t != nil {
 		t.Copies = append(t.Copies, &Copy{Group: members, Fate: Nobody, done: true})
 	}
 }
 
-// to notes who gets the copy whose group was noted last.
+// to sets the destination of the latest copy, and returns that copy.
 func (t *Traced) to(name string) *Copy {
 	if t == nil {
 		return nil
@@ -77,7 +76,7 @@ func (t *Traced) to(name string) *Copy {
 	return c
 }
 
-// published notes that the copy became an event of a topic, or why it did not.
+// published records the result of publishing the latest copy on a topic.
 func (t *Traced) published(topic string, reason Reason, ok bool) {
 	switch c := t.to(routing.TopicPrefix + topic); {
 	case !ok:
@@ -87,8 +86,7 @@ func (t *Traced) published(topic string, reason Reason, ok bool) {
 	}
 }
 
-// back notes that who was to get the copy turned out to be a listener of this
-// cluster.
+// markLoop records that the latest copy's destination turned out to be a listener of this cluster.
 func (t *Traced) back(name string) {
 	if c := t.to(""); c != nil {
 		c.Passed = append(c.Passed, Passed{name, isListener})
@@ -97,7 +95,7 @@ func (t *Traced) back(name string) {
 
 const isListener = "it is a listener of this cluster"
 
-// drop notes that the copy was dropped before it came to a queue.
+// drop records that the copy was dropped before it was queued.
 func (c *Copy) drop(why Reason) {
 	if c != nil {
 		c.Fate, c.done = Dropped, true
@@ -105,7 +103,7 @@ func (c *Copy) drop(why Reason) {
 	}
 }
 
-// put notes that the copy is in the queue. The outbox's lock is held.
+// put records that the copy was queued. o.mu must be held.
 func (c *Copy) put(o *outbox) {
 	if c != nil {
 		c.Fate, c.done = Waiting, false
@@ -113,7 +111,7 @@ func (c *Copy) put(o *outbox) {
 	}
 }
 
-// look looks what became of the copy, and reports whether that is known.
+// poll updates the copy's outcome, and reports whether it is final.
 func (c *Copy) look() bool {
 	if c.done {
 		return true
@@ -122,7 +120,7 @@ func (c *Copy) look() bool {
 	defer c.out.mu.Unlock()
 	now := c.out.taken()
 	if c.Fate = fateOf(c.was, now); c.Fate != Delivered && c.out.busy {
-		c.Fate = Waiting // it may be what is being written
+		c.Fate = Waiting // the write in progress may include it
 	}
 	c.done = c.Fate != Waiting
 	c.Delivered = now.Delivered - c.was.Delivered
@@ -136,8 +134,7 @@ func (c *Copy) look() bool {
 	return c.done
 }
 
-// taken are the counts of what was in the queue: all but what it refused. The
-// lock is held.
+// acceptedCounts returns the counts without the messages that the full queue rejected. o.mu must be held.
 func (o *outbox) taken() Counts {
 	c := o.counts
 	for i, n := range o.refused {
@@ -147,8 +144,8 @@ func (o *outbox) taken() Counts {
 	return c
 }
 
-// fateOf says what is sure of the last message of the queue as it was, by
-// what was counted since: messages leave in their order.
+// fateOf infers the outcome of the message that was last in the queue when the counts were was. It relies on messages
+// leaving in order.
 func fateOf(was, now Counts) Fate {
 	delivered := now.Delivered - was.Delivered
 	lost := now.Lost() - was.Lost()
@@ -163,8 +160,8 @@ func fateOf(was, now Counts) Fate {
 	return Unsure
 }
 
-// noting is what judge says, and notes whom it passes over. The relay's lock
-// is held, at least for reading.
+// tracedHealth is like memberHealth, and also records skipped members in the trace. Relay.mu must be held, at least for
+// reading.
 func (t *router) noting(member string) routing.Health {
 	h := t.judge(member)
 	if h != routing.Alive {
@@ -174,8 +171,8 @@ func (t *router) noting(member string) routing.Health {
 	return h
 }
 
-// noteOwner notes who has the message's MEID, and what there is against it:
-// nobody else can get the message.
+// traceOwner records the owner of the message's MEID, which is its only possible receiver, and any problem with that
+// owner.
 func (t *router) noteOwner(owner string) {
 	t.seen.Owner = owner
 	t.seen.group(nil)
@@ -184,8 +181,7 @@ func (t *router) noteOwner(owner string) {
 	t.noting(owner)
 }
 
-// why says in words why judge has something against a member. The relay's
-// lock is held, at least for reading.
+// skipReason explains why memberHealth does not rate a member as alive. Relay.mu must be held, at least for reading.
 func (t *router) why(member string) string {
 	if _, is := routing.Topic(member); is {
 		return "the message was made of a topic's event"
@@ -200,11 +196,11 @@ func (t *router) why(member string) string {
 	case t.snap.isDead(member):
 		return "the nodes that probe found it dead"
 	}
-	return cmp.Or(e.against(), "it can't be reached") // it may answer again by now
+	return cmp.Or(e.against(), "it can't be reached") // it may have recovered since memberHealth ran
 }
 
-// against says in words why groups pass the endpoint over, "" where they do
-// not; nil: it was never tried.
+// skipReason explains why groups skip the endpoint, or returns "" if they do not. e is nil for an endpoint that was
+// never used.
 func (e *endpoint) against() string {
 	switch {
 	case e == nil:
@@ -216,8 +212,8 @@ func (e *endpoint) against() string {
 	return ""
 }
 
-// PassedOver says what this node knows against an endpoint from what it sent
-// there, for which groups pass it over; "" where that is nothing.
+// PassedOver explains why this node skips an endpoint in groups, based on its own attempts to send there. It returns ""
+// if the node does not skip it.
 func (r *Relay) PassedOver(name string) (why string) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

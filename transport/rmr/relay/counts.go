@@ -9,21 +9,19 @@ import (
 	"floe/routing"
 )
 
-// RouteStats is how many messages went by the entries of one type and
-// subscription id.
+// RouteStats counts the messages routed by the entries for one message type and subscription id.
 type RouteStats struct {
 	MType, SubID int32
-	// Messages counts each message once, however many copies it became, since
-	// there are such entries.
+	// Messages counts each message once, however many copies were made. The count lasts as long as the table has such
+	// an entry.
 	Messages uint64
 }
 
-// routeCounts count messages by entry. As entries are replaced by others of
-// the same key, what those that are gone counted is kept by key.
+// routeCounts counts messages per route entry. When a new table replaces an entry, its count is kept under its key.
 type routeCounts struct {
 	entries sync.Map // *routing.Entry to *atomic.Uint64
 
-	mu   sync.Mutex // of pruning and listing
+	mu   sync.Mutex // serializes prune and list
 	past map[routing.Key]uint64
 }
 
@@ -35,8 +33,7 @@ func (c *routeCounts) add(e *routing.Entry) {
 	n.(*atomic.Uint64).Add(1)
 }
 
-// prune moves the counts of entries that the table does not hold to their
-// keys, and forgets keys without entries.
+// prune moves the counts of entries that are no longer in the table to past, and deletes the keys that have no entries.
 func (c *routeCounts) prune(t *routing.Table) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +56,7 @@ func (c *routeCounts) prune(t *routing.Table) {
 	}
 }
 
-// list returns those that counted something, sorted by type and subscription.
+// list returns the counts of the routes that were used, sorted by type and subscription id.
 func (c *routeCounts) list() []RouteStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,22 +1,18 @@
-// Package relay takes messages of RMR applications, routes them by the
-// node's own copy of the route table and forwards them.
+// Package relay receives messages from RMR applications, routes them by the local replica of the route table, and
+// forwards them. It needs neither a leader nor quorum. Start with [Relay] and router.go; DESIGN.md has the invariants.
 //
-// [Relay.Serve] takes messages that are for whatever the table says,
-// [Relay.ServeTopics] those that are for topics only, and [Relay.Send] those
-// that the node makes itself. It needs neither leader nor quorum.
+// [Relay.Serve] accepts messages for any destination, and [Relay.ServeTopics] for topics only. [Relay.Send] sends
+// messages that this node creates.
 //
 //	r := relay.New(relay.Config{Group: group, Publish: publish, Source: "floe1:4560"})
 //	go r.Serve(listener)
 //	...
 //	err := r.Shutdown(ctx)
 //
-// The bytes of a message are forwarded as they came, its source, transaction
-// id, call id, trace and flags among them. So whoever answers one returns the
-// answer to its origin, as if it had come from there; and where the origin
-// can't be reached by name, the library answers on the connection that the
-// message came on, which is ours, and the relay passes the answer on.
+// Messages are forwarded unchanged, including their source, transaction id, call id, trace data and flags, so replies
+// go straight to the original sender. If that sender is unreachable, the RMR library replies on the connection that the
+// message came in on, and the relay passes the reply back.
 //
-// A message is routed by one version of the table, whole. What waits for an
-// endpoint is bounded; what can't be routed or finds its queue full is counted by
-// [Reason] and gone, as with the library: nobody is told. See DESIGN.md.
+// Each message is routed by a single version of the table. Every endpoint has a bounded queue. A message that has no
+// route, or finds its queue full, is dropped and counted by [Reason]. As with the library, its sender is not notified.
 package relay

@@ -9,7 +9,7 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// lostTo are the lines about messages that go nowhere, by reason.
+// dropMessages holds the log message for each drop reason that is logged.
 var lostTo = map[Reason]string{
 	NoEntry:      "message dropped, no route for its type",
 	UnknownMEID:  "message dropped, its MEID has no owner",
@@ -18,8 +18,7 @@ var lostTo = map[Reason]string{
 	TooLarge:     "message dropped, it is too large for an event",
 }
 
-// lost tells of a message that goes nowhere. One line stands for all that an
-// address lost for the same reason meanwhile.
+// logDrop logs an unroutable message, rate-limited per sender address and reason.
 func (ln *listener) lost(from netip.Addr, why Reason, m *proto.Message, peer net.Addr, more ...any) {
 	message, known := lostTo[why]
 	if !known {
@@ -32,8 +31,7 @@ func (ln *listener) lost(from netip.Addr, why Reason, m *proto.Message, peer net
 	ln.gate.Write(withheld, message, slices.Concat(about(m), more, []any{"peer", peer})...)
 }
 
-// cutOff tells of a message that was dropped as its endpoint can't be reached. One line stands
-// for all that were for that endpoint meanwhile.
+// logUnreachable logs a message that was dropped because its endpoint is unreachable, rate-limited per endpoint.
 func (r *Relay) cutOff(endpoint string, m *proto.Message) {
 	const message = "message dropped, its endpoint can't be reached"
 	if withheld, ok := r.log.May(message, endpoint, time.Now()); ok {

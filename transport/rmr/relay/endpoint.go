@@ -10,28 +10,26 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// slowConnect is after how long an endpoint to which we are connecting counts
-// as dead, for groups that have others.
+// slowConnect is how long a connection attempt may take before groups skip the endpoint.
 const slowConnect = 250 * time.Millisecond
 
-// endpoint is where messages go: one connection for each text that a route or map
-// names, made when there is a message for it and kept.
+// endpoint is the outbound connection and queue for one host:port text in the route table or MEID map. The first
+// message opens the connection, which then stays open.
 //
-// What waits while there is no connection waits for the next attempt to make
-// one, and is dropped if that fails.
+// Without a connection, messages wait for the next connection attempt, and are dropped if it fails.
 type endpoint struct {
 	outbox
 	id   uint64
 	name string
-	dead atomic.Bool // groups pass it over
-	ours atomic.Bool // it leads to a listener of this cluster: nothing is sent there
+	dead atomic.Bool // groups skip it
+	ours atomic.Bool // it is a listener of this cluster, so nothing is sent there
 
-	// What follows is under the outbox's lock.
+	// Guarded by outbox.mu.
 	connecting bool
 	failures   int
 	lastErr    error
-	lost       time.Time     // when messages were last dropped for want of a connection; zero once there was one again
-	stop       chan struct{} // closed with the outbox
+	lost       time.Time     // time of the last drop for lack of a connection; zeroed on connect
+	stop       chan struct{} // closed by retire
 }
 
 func newEndpoint(r *Relay, id uint64, name string) *endpoint {
@@ -40,7 +38,7 @@ func newEndpoint(r *Relay, id uint64, name string) *endpoint {
 	return e
 }
 
-// connect begins to connect unless that is under way.
+// connect starts to connect, unless the endpoint is already connected or connecting.
 func (e *endpoint) connect() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -54,7 +52,7 @@ func (e *endpoint) connectLocked() {
 	e.connecting = e.relay.spawn(e.dialling)
 }
 
-// dialling tries to connect until it works or nobody wants it any more.
+// dialLoop retries until it connects, or the endpoint is closed or idle.
 func (e *endpoint) dialling() {
 	for e.relay.sleep(e.pause(), e.stop) {
 		slow := time.AfterFunc(slowConnect, e.slow)
@@ -70,16 +68,16 @@ func (e *endpoint) dialling() {
 	}
 }
 
-// slow has groups pass the endpoint over while an attempt takes long.
+// markSlow makes groups skip the endpoint during a slow connection attempt.
 func (e *endpoint) slow() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.connecting && e.link == nil { // the attempt may just have ended
+	if e.connecting && e.link == nil { // the attempt may have just finished
 		e.dead.Store(true)
 	}
 }
 
-// pause is how long to wait before the next attempt.
+// retryDelay returns the delay before the next connection attempt.
 func (e *endpoint) pause() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -107,7 +105,7 @@ func (e *endpoint) dial() (net.Conn, error) {
 	return nc, nil
 }
 
-// linked begins to use a connection.
+// attach starts to use a new connection.
 func (e *endpoint) linked(l *link) {
 	e.mu.Lock()
 	e.connecting = false
@@ -127,7 +125,7 @@ func (e *endpoint) linked(l *link) {
 	e.flush()
 }
 
-// failed drops what waited for the attempt, and tells whether to go on trying.
+// dialFailed drops the queued messages after a failed connection attempt, and reports whether to try again.
 func (e *endpoint) failed(err error) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -154,12 +152,12 @@ func (e *endpoint) failed(err error) bool {
 	return true
 }
 
-// idle tells whether no message came for long.
+// idle reports whether no message has been offered within IdleTimeout.
 func (e *endpoint) idle() bool {
 	return e.relay.clock.Load()-e.used > int64(e.relay.cfg.IdleTimeout)
 }
 
-// forget makes the endpoint as if it had never been tried.
+// reset clears the endpoint's failure state.
 func (e *endpoint) forget() {
 	e.connecting = false
 	e.failures = 0
@@ -167,9 +165,8 @@ func (e *endpoint) forget() {
 	e.ours.Store(false)
 }
 
-// broken ends a connection, and makes another if the endpoint is in use. One
-// that did not last is followed by a pause, as something in between may
-// take connections for nobody.
+// broken closes a failed connection, and reconnects if the endpoint is in use. A short-lived connection counts as a
+// failed attempt, because a proxy may accept connections although its backend is down.
 func (e *endpoint) broken(l *link, err error) {
 	l.close()
 	e.mu.Lock()
@@ -192,7 +189,7 @@ func (e *endpoint) broken(l *link, err error) {
 	}
 }
 
-// read takes answers for who sent messages to the endpoint.
+// read passes on the replies that arrive on l, until it fails.
 func (e *endpoint) read(l *link) {
 	err := l.each(func(frame []byte, m *proto.Message) { e.answer(l, frame, m) })
 	if errors.Is(err, proto.ErrFrame) {
@@ -202,9 +199,9 @@ func (e *endpoint) read(l *link) {
 	e.broken(l, err)
 }
 
-// answer passes a message on to who asked for it. One that answers nothing is dropped: by
-// the library's rules nothing else comes on a connection that others opened,
-// and routing it would bring one sender's answers to another.
+// forwardReply passes a reply back to the sender of its request. A message that matches no request is dropped: the RMR
+// library sends only replies on a connection that it accepted, and routing them would deliver one sender's replies to
+// another.
 func (e *endpoint) answer(l *link, frame []byte, m *proto.Message) {
 	c := e.relay.asked(e.id, m)
 	seen := e.lookAt(m)
@@ -224,7 +221,7 @@ func (e *endpoint) answer(l *link, frame []byte, m *proto.Message) {
 	seen.end(NoSender, v != gone)
 }
 
-// lookAt begins the record of an answer, if somebody looks for it.
+// traceReply starts the trace record of a reply, or returns nil if no trace wants it.
 func (e *endpoint) lookAt(m *proto.Message) *Traced {
 	if e.relay.watches.All() == nil {
 		return nil
@@ -236,13 +233,12 @@ func (e *endpoint) lookAt(m *proto.Message) *Traced {
 	return seen
 }
 
-// retire closes the endpoint for good, and returns its final counts.
+// retire closes the endpoint permanently, and returns its final counts.
 func (e *endpoint) retire(reason Reason) Counts {
 	close(e.stop)
 	return e.close(reason)
 }
 
-// connected tells whether there is a connection.
 func (e *endpoint) connected() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -21,7 +21,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// quick are times that a test can wait for.
+// quick returns a configuration with a short backoff.
 func quick() relay.Config {
 	return relay.Config{Backoff: 40 * time.Millisecond, MaxBackoff: 80 * time.Millisecond}
 }
@@ -35,8 +35,7 @@ func endpoint(n *node, name string) relay.EndpointStats {
 	return relay.EndpointStats{}
 }
 
-// A dead member costs the messages that were on their way to it; the others
-// take its turns, and it takes them again once it is back.
+// Only the messages already queued for a dead member are lost. The other members take its share until it returns.
 func TestDeadMemberIsPassedOver(t *testing.T) { memnet.Test(t, testDeadMemberIsPassedOver) }
 
 func testDeadMemberIsPassedOver(t *testing.T) {
@@ -72,8 +71,7 @@ func testDeadMemberIsPassedOver(t *testing.T) {
 	balanced(t, s)
 }
 
-// What is lost at a dead endpoint is a problem until that is back, or nothing
-// was lost for a while.
+// Problem reports a dead endpoint until it returns, or until nothing has been dropped for IdleTimeout.
 func TestLossIsAProblemThatEnds(t *testing.T) { memnet.Test(t, testLossIsAProblemThatEnds) }
 
 func testLossIsAProblemThatEnds(t *testing.T) {
@@ -104,7 +102,7 @@ func testLossIsAProblemThatEnds(t *testing.T) {
 	}
 }
 
-// What the probe withdrew gets nothing while others are left.
+// A member that the probes found dead gets no messages while its group has other members.
 func TestWithdrawnMemberIsPassedOver(t *testing.T) { memnet.Test(t, testWithdrawnMemberIsPassedOver) }
 
 func testWithdrawnMemberIsPassedOver(t *testing.T) {
@@ -126,7 +124,7 @@ func testWithdrawnMemberIsPassedOver(t *testing.T) {
 	receive(t, b)
 }
 
-// A message for an endpoint that is away waits for the next attempt to reach it.
+// A message for an unreachable endpoint waits for the next connection attempt.
 func TestMessagesWaitForTheNextAttempt(t *testing.T) {
 	memnet.Test(t, testMessagesWaitForTheNextAttempt)
 }
@@ -150,8 +148,7 @@ func testMessagesWaitForTheNextAttempt(t *testing.T) {
 	}
 }
 
-// An application that starts anew is connected to again, and gets whole
-// frames only.
+// The relay reconnects to a restarted application, which receives only complete frames.
 func TestReconnects(t *testing.T) { memnet.Test(t, testReconnects) }
 
 func testReconnects(t *testing.T) {
@@ -173,9 +170,8 @@ func testReconnects(t *testing.T) {
 	}
 }
 
-// An endpoint that reads nothing fills its queue and nothing else: its sender
-// is drained all the same, others get theirs, and what it reads in the
-// end is whole and in order. Nothing is missing of what the queue had room for.
+// An endpoint that does not read fills only its own queue. The sender is not blocked, and other endpoints get their
+// messages. Every message that the queue accepted eventually arrives complete and in order.
 func TestSlowEndpoint(t *testing.T) {
 	t.Run("sockets", testSlowEndpoint)
 	memnet.Run(t, "memory", testSlowEndpoint)
@@ -200,7 +196,7 @@ func testSlowEndpoint(t *testing.T) {
 		m.Payload = append(m.Payload, make([]byte, 64<<10)...)
 		send(t, sender, n.rmr, m)
 		balanced(t, n.Stats())
-		if i == 0 { // what comes before there is a connection fills the queue, and what comes after it is taken again
+		if i == 0 { // otherwise early messages could fill the queue before the connection exists
 			eventually(t, "connected", func() bool { return endpoint(n, slow).Connected })
 		}
 	}
@@ -226,7 +222,7 @@ func testSlowEndpoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		digits, _, _ := bytes.Cut(parse(t, f).Payload, []byte{0})
-		// Who writes may have been late to find that the system takes more: then later ones found room again.
+		// Past the first queueful, gaps are allowed: the writer may have freed space while messages were being dropped.
 		number, err := strconv.Atoi(string(digits))
 		if err != nil || number <= last || i < queue && number != i {
 			t.Fatalf("message %d is %q, after %d", i, digits, last)
@@ -236,15 +232,14 @@ func testSlowEndpoint(t *testing.T) {
 	eventually(t, "all is delivered", func() bool { e := endpoint(n, slow); return e.Queued == 0 && !e.Dead })
 }
 
-// The last frame of a broken connection, of which a part was written, is
-// written again as a whole.
+// A frame that was partly written when its connection broke is written again from its start.
 func TestBrokenInTheMiddleOfAFrame(t *testing.T) {
 	t.Run("sockets", testBrokenInTheMiddleOfAFrame)
 	memnet.Run(t, "memory", testBrokenInTheMiddleOfAFrame)
 }
 
 func testBrokenInTheMiddleOfAFrame(t *testing.T) {
-	l := listenAt(t, "tcp", "127.0.0.2:0") // no outgoing connection takes a port of this address while it is closed
+	l := listenAt(t, "tcp", "127.0.0.2:0") // outbound connections use 127.0.0.1, so none can take this port
 	n := start(t, quick())
 	n.load(t, "mse | 1 | -1 | "+l.Addr().String())
 	size := 8 << 20 // more than the kernel buffers
@@ -268,8 +263,7 @@ func testBrokenInTheMiddleOfAFrame(t *testing.T) {
 	nc.Close()
 	l.Close()
 	again := rawAppAt(t, l.Addr().String())
-	// The queue is kept if the connection comes back at once; else its
-	// messages are counted.
+	// The queued messages are delivered if the first reconnect succeeds, and otherwise counted as dropped.
 	eventually(t, "each message arrives whole or is counted", func() bool {
 		e := endpoint(n, again.name)
 		return e.Queued == 0 && e.Delivered+e.Lost() == 2
@@ -281,7 +275,7 @@ func testBrokenInTheMiddleOfAFrame(t *testing.T) {
 	}
 }
 
-// A dead address holds up nobody, and a large message always fits an empty queue.
+// A dead endpoint delays no other, and a message of any size fits in an empty queue.
 func TestLargeMessages(t *testing.T) {
 	to, toTo := app(t)
 	n := start(t, relay.Config{QueueBytes: 1 << 20})
@@ -298,7 +292,7 @@ func TestLargeMessages(t *testing.T) {
 	}
 }
 
-// What no route names, and nobody uses, is closed; what a route names stays.
+// An idle endpoint is closed only if no route names it.
 func TestIdleEndpointsClose(t *testing.T) { memnet.Test(t, testIdleEndpointsClose) }
 
 func testIdleEndpointsClose(t *testing.T) {
@@ -321,7 +315,7 @@ func testIdleEndpointsClose(t *testing.T) {
 	eventually(t, "all are counted", func() bool { got := n.Stats().Total; return got.Delivered == 3 && got.Offered == 3 })
 }
 
-// Shutdown forwards what was sent before it, and counts what it can't.
+// Shutdown forwards the messages sent before it, and counts those that it cannot deliver.
 func TestShutdownDrains(t *testing.T) {
 	to, name := app(t)
 	l := listen(t)
@@ -385,7 +379,7 @@ func unacknowledged(t *testing.T, nc net.Conn) (n int) {
 	return n
 }
 
-// A member that reads nothing is passed over once its queue is full.
+// A member that does not read is skipped once its queue is full.
 func TestStoppedMemberIsPassedOver(t *testing.T) { memnet.Test(t, testStoppedMemberIsPassedOver) }
 
 func testStoppedMemberIsPassedOver(t *testing.T) {
@@ -400,7 +394,7 @@ func testStoppedMemberIsPassedOver(t *testing.T) {
 		if err := n.Send(&m); err != nil {
 			t.Fatal(err)
 		}
-		if i == 0 { // what is slow to connect is passed over, too
+		if i == 0 { // a member that is slow to connect would be skipped too
 			eventually(t, "connected", func() bool { return endpoint(n, l.Addr().String()).Connected })
 		}
 		for endpoint(n, to).Offered > uint64(got) {
@@ -416,8 +410,7 @@ func testStoppedMemberIsPassedOver(t *testing.T) {
 	}
 }
 
-// What takes connections and ends them at once, as a proxy for nobody does,
-// is passed over as well.
+// An endpoint that accepts connections and closes them at once, like a proxy without a backend, is skipped.
 func TestConnectionsThatDoNotLast(t *testing.T) { memnet.Test(t, testConnectionsThatDoNotLast) }
 
 func testConnectionsThatDoNotLast(t *testing.T) {

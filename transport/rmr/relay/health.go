@@ -8,26 +8,25 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Messages by which applications ask each other whether they are well
-// (RIC_HEALTH_CHECK_REQ and _RESP in src/rmr/common/include/RIC_message_types.h).
+// The message types of RMR health checks (RIC_HEALTH_CHECK_REQ and _RESP in
+// src/rmr/common/include/RIC_message_types.h).
 const (
 	typeHealth   = 100
 	typeHealthOK = 101
 )
 
-// maxAnswering is how many answers may be under way to addresses that
-// messages name; further ones go back on the connection at once.
+// maxAnswering limits the concurrent attempts to send a health response to the request's source. Further responses use
+// the request's own connection.
 const maxAnswering = 32
 
-// answerHealth answers a health check that no route is for, as the library
-// returns a message to its sender: to its source, else on its own
-// connection, else to its source address.
+// answerHealth responds to a health check that has no route. Like the library's return-to-sender, it tries the
+// request's source, then its connection, then its source IP.
 func (c *inlet) answerHealth(m *proto.Message) {
 	r := c.relay
 	reply := m.Reply(typeHealthOK, []byte("OK\n"), r.source, r.source)
 	frame, err := proto.Append(nil, &reply)
 	if err != nil {
-		return // the source is too long: the wiring checks that
+		return // Config.Source is too long, which the server checks at startup
 	}
 	r.healthChecks.Add(1)
 	src, srcIP := string(m.Src), string(m.SrcIP)
@@ -48,8 +47,7 @@ func (c *inlet) answerHealth(m *proto.Message) {
 	})
 }
 
-// answer writes a frame on the connection itself, and returns false if that
-// is closed.
+// answer queues a frame on the inbound connection. It returns false if that is closed.
 func (c *inlet) answer(frame []byte) bool {
 	switch c.put(frame, nil) {
 	case gone:
@@ -60,8 +58,8 @@ func (c *inlet) answer(frame []byte) bool {
 	return true
 }
 
-// sendTo sends one frame to an address that a message named: on the
-// connection there is if it is an endpoint, else on one of its own.
+// sendTo sends one frame to an address. It uses the endpoint's connection if there is one, and otherwise a temporary
+// connection.
 func (r *Relay) sendTo(address string, frame []byte) error {
 	r.mu.RLock()
 	e := r.endpoints[address]

@@ -15,8 +15,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// patched is a frame of 345 bytes with another number in it, big endian from
-// byte 50 on, else little.
+// patched returns a 345-byte frame with n written at an offset: little endian before byte 50, big endian from there.
 func patched(t testing.TB, at int, n uint32) []byte {
 	b := frame(t, text(7, "hello-world"))
 	if at < 50 {
@@ -33,24 +32,22 @@ func bothLengths(t testing.TB, n uint32) []byte {
 	return b
 }
 
-// unmarked is a frame of a release before 3.7.1: one length, no '$'.
+// unmarked returns a frame as RMR wrote it before 3.7.1, with one length and no '$'.
 func unmarked(t testing.TB) []byte {
 	b := frame(t, text(7, "hello-world"))
 	clear(b[4:9])
 	return b
 }
 
-// swapped has its length in big endian twice, which makes the library wait
-// for 1.5 GB.
+// swapped returns a frame with both lengths in big endian, which makes the library wait for 1.5 GB.
 func swapped(t testing.TB) []byte {
 	b := frame(t, text(7, "hello-world"))
 	copy(b[:4], b[4:8])
 	return b
 }
 
-// Frames that kill, hang or deafen the library end their own connection, and
-// are counted; nothing of them is passed on. T27: a frame of an old release, without a '$', passes;
-// one with a header under 280 bytes does not.
+// A frame that would crash or hang the RMR library closes its own connection, is counted, and is not forwarded. A frame
+// from an old RMR release, without a '$', is forwarded. One with a header under 280 bytes is not.
 func TestHostileFrames(t *testing.T) {
 	const plenAt, len0At, len2At, versionAt = 50 + 4, 50 + 196, 50 + 204, 50 + 8
 	tests := []struct {
@@ -111,8 +108,8 @@ func expectEnd(t testing.TB, nc net.Conn) {
 	}
 }
 
-// A frame that does not end is given up; a connection that is silent between
-// frames is not, and one that dribbles frames in time neither.
+// A connection that stalls within a frame is closed. One that is idle between frames stays open, and so does one that
+// sends slowly but completes each frame in time.
 func TestStalledFrames(t *testing.T) { memnet.Test(t, testStalledFrames) }
 
 func testStalledFrames(t *testing.T) {
@@ -133,7 +130,7 @@ func testStalledFrames(t *testing.T) {
 			t.Errorf("the stalled connection was closed after %v, want 30s", took)
 		}
 	}()
-	// Each frame is cut in the middle by the end of a write.
+	// Every write ends in the middle of a frame.
 	rest := whole
 	for done := false; !done; {
 		write(t, busy, append(append([]byte(nil), rest...), whole[:50]...))
@@ -158,7 +155,7 @@ func testTooManyConnections(t *testing.T) {
 	to := rawApp(t)
 	n := start(t, relay.Config{Conns: 2, PerAddress: 1})
 	n.load(t, "mse | 7 | -1 | "+to.name)
-	first, second := dial(t, n.rmr), dial(t, n.rmr) // loopback addresses count only for the listener
+	first, second := dial(t, n.rmr), dial(t, n.rmr) // loopback addresses are exempt from PerAddress
 	for _, nc := range []net.Conn{first, second} {
 		write(t, nc, frame(t, text(7, "")))
 		to.next(t)
@@ -173,8 +170,7 @@ func testTooManyConnections(t *testing.T) {
 	eventually(t, "all are counted", func() bool { got := listener(n); return got.Refused == 1 && got.Received == 3 })
 }
 
-// Table data is a message as any other, and changes nothing. Each address that sends some is
-// told of, whatever others do.
+// Table data sent to the relay does not change the routes. It is logged once for each sending address.
 func TestTableDataFromPeers(t *testing.T) { memnet.Test(t, testTableDataFromPeers) }
 
 func testTableDataFromPeers(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// frames are frames of the given lengths, one after the other.
+// frames returns consecutive frames of the given lengths.
 func frames(lengths ...int) (all []byte) {
 	for _, n := range lengths {
 		f := make([]byte, n)
@@ -90,7 +90,6 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// A message for endpoints costs no allocation, whatever it is routed by.
 func TestRoutingAllocatesNothing(t *testing.T) {
 	g := fsm.New(fsm.Config{})
 	update := routing.Parse("newrt | start\nmse | 1 | -1 | a:1,b:1;c:1,d:1\nmse | 2 | 5 | %meid\nmme_ar | e:1 | gnb_001_001_00019b\nnewrt | end\n", routing.Options{})
@@ -110,13 +109,13 @@ func TestRoutingAllocatesNothing(t *testing.T) {
 	r := New(Config{Group: g, Queue: 1})
 	defer func() {
 		ctx, cancel := context.WithCancel(t.Context())
-		cancel() // what is queued goes nowhere
+		cancel() // do not wait for the queues to drain
 		_ = r.Shutdown(ctx)
 	}()
 	for _, name := range []string{"a:1", "b:1", "c:1", "d:1", "e:1"} {
 		e := r.endpoint(name)
 		e.mu.Lock()
-		e.connecting = true // no, but nobody shall
+		e.connecting = true // prevents a real connection attempt
 		e.mu.Unlock()
 	}
 	d := &debts{}
@@ -189,8 +188,7 @@ func TestAppsOfOneAddress(t *testing.T) {
 	}
 }
 
-// What a broken connection leaves is written by who ended it, where there is
-// another connection already.
+// If a new link exists when a write fails, the failed writer flushes the unwritten frames to it.
 func TestOutboxGoesOnWithAnotherLink(t *testing.T) {
 	r := New(Config{Group: fsm.New(fsm.Config{})})
 	defer func() { _ = r.Shutdown(t.Context()) }()
@@ -212,7 +210,7 @@ func TestOutboxGoesOnWithAnotherLink(t *testing.T) {
 	o.mu.Unlock()
 	o.put(frames(500), nil)
 	o.mu.Lock()
-	o.owed = false // it was flushed while somebody wrote
+	o.owed = false // simulate a flush during the write
 	o.mu.Unlock()
 	if next := o.settle(broken, 100, net.ErrClosed); next != nil {
 		t.Error("it goes on writing")

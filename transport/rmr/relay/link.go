@@ -10,24 +10,24 @@ import (
 	"floe/transport/socket"
 )
 
-// link is one connection. One goroutine reads its frames; what these are put
-// into is flushed before the next read, as that may wait.
+// link is one TCP connection, read by one goroutine. Before each read, which may block, that goroutine flushes the
+// outboxes that it has added frames to.
 type link struct {
 	relay  *Relay
 	nc     net.Conn
-	direct *socket.Conn // nil: nothing can be written without waiting
-	since  int64        // when it was opened, by the relay's clock
-	pieces [][]byte     // of who writes
+	direct *socket.Conn // nil if non-blocking writes are not available
+	since  int64        // when it was opened, on Relay.clock
+	pieces [][]byte     // the writer's scratch buffer
 
-	// What follows is the reader's.
+	// Owned by the reading goroutine.
 	frames *proto.Reader
-	got    uint64 // frames
-	seen   uint64 // got at the last read
+	got    uint64 // frames read
+	seen   uint64 // the value of received at the last Read
 	debts  debts
-	tally  *atomic.Uint64 // of all frames; nil: not counted
+	tally  *atomic.Uint64 // the listener's frame counter; may be nil
 
-	began atomic.Int64 // when the frame under way began, by the relay's clock; 0: none is
-	late  atomic.Bool  // it did not end in time
+	began atomic.Int64 // when the current partial frame began, on Relay.clock; 0 if there is none
+	late  atomic.Bool  // the connection was closed for exceeding FrameTimeout
 }
 
 func newLink(r *Relay, nc net.Conn) *link {
@@ -40,8 +40,7 @@ func newLink(r *Relay, nc net.Conn) *link {
 	return l
 }
 
-// keepAlive has the system find out about a peer that is gone, as fast as
-// the library does (SIconnect in src/rmr/si/src/si95).
+// keepAlive makes the kernel detect a dead peer as quickly as the RMR library does (SIconnect in src/rmr/si/src/si95).
 func keepAlive(nc net.Conn) {
 	if tcp := socket.TCP(nc); tcp != nil {
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5})
@@ -50,7 +49,7 @@ func keepAlive(nc net.Conn) {
 
 func (l *link) close() { _ = l.nc.Close() }
 
-// Read reads as the connection does, for the frames' reader.
+// Read implements io.Reader for l.frames. It first flushes pending outboxes and updates the frame timer and counter.
 func (l *link) Read(b []byte) (int, error) {
 	l.debts.settle()
 	switch fresh := l.got != l.seen; {
@@ -66,8 +65,8 @@ func (l *link) Read(b []byte) (int, error) {
 	return l.nc.Read(b)
 }
 
-// each calls f for each message until the connection ends. The error is why
-// it ended; where it wraps proto.ErrFrame, that is the peer's fault.
+// each calls f for every message until the connection fails, and returns the error. An error that wraps proto.ErrFrame
+// means that the peer sent bad input.
 func (l *link) each(f func(frame []byte, m *proto.Message)) error {
 	var m proto.Message
 	for {
@@ -88,7 +87,7 @@ func (l *link) each(f func(frame []byte, m *proto.Message)) error {
 	}
 }
 
-// overdue closes the connection if a frame takes too long.
+// closeIfOverdue closes the connection if the current frame has exceeded FrameTimeout.
 func (l *link) overdue(now int64) {
 	if began := l.began.Load(); began != 0 && now-began > int64(l.relay.cfg.FrameTimeout) {
 		l.late.Store(true)
@@ -96,8 +95,8 @@ func (l *link) overdue(now int64) {
 	}
 }
 
-// unheard closes the connection if the other host is gone: it acknowledged
-// nothing for about 6 s. The system would try on for a quarter of an hour.
+// closeIfUnresponsive closes the connection if the peer's host has acknowledged nothing for about 6 s. The kernel would
+// keep retransmitting for 15 minutes.
 func (l *link) unheard() {
 	if l.direct != nil && l.direct.Silent() {
 		l.close()

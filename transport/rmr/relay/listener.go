@@ -12,7 +12,7 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// listener is one listener with its connections.
+// listener is one listening socket with its connection limits and counters.
 type listener struct {
 	relay    *Relay
 	mode     mode
@@ -21,27 +21,26 @@ type listener struct {
 	received atomic.Uint64
 }
 
-// maxAnswers and maxAnswerBytes bound what waits to go back to a sender. It
-// takes a connection to make us keep that, so it is little.
+// maxAnswers and maxAnswerBytes limit the replies queued on one inbound connection. They are small because any client
+// can fill this queue.
 const (
 	maxAnswers     = 1000
 	maxAnswerBytes = 1 << 20
 )
 
-// inlet is a connection that was accepted. Its outbox has the answers for
-// who opened it.
+// inbound is an accepted connection. Its outbox holds the replies for the application that opened it.
 type inlet struct {
 	outbox
 	id       uint64
 	listener *listener
 	addr     netip.Addr
-	keptOut  spans // types that may not come from addr
+	keptOut  spans // message types that addr may not send
 	in       *link
 	router   *router
 }
 
-// serve accepts connections until the listener closes. Errors such as a lack
-// of file descriptors pass.
+// serve accepts connections until the listener closes. It survives temporary errors, such as a lack of file
+// descriptors.
 func (ln *listener) serve() error {
 	err := ln.gate.Serve(ln.relay.ctx.Done(), ln.socket.Accept, ln.accept)
 	if ln.relay.ctx.Err() != nil || ln.relay.stopping.Load() {
@@ -64,8 +63,8 @@ func (ln *listener) accept(nc net.Conn) {
 	}
 }
 
-// run takes messages until the connection ends. It never waits for anybody else: a
-// sender whose write blocks stands still.
+// run routes messages until the connection closes. It never waits for a receiver, because an RMR application stalls
+// while its write blocks.
 func (c *inlet) run() {
 	err := c.in.each(c.take)
 	if errors.Is(err, proto.ErrFrame) {
@@ -85,7 +84,7 @@ func (c *inlet) take(frame []byte, m *proto.Message) {
 	}
 	switch reason, ok := c.router.route(frame, m, c); {
 	case ok:
-	case reason == NoEntry && m.Type == typeAlarm: // it was for us
+	case reason == NoEntry && m.Type == typeAlarm: // the alarm was addressed to floe
 	case reason == NoEntry && m.Type == typeHealth:
 		c.answerHealth(m)
 	default:
@@ -99,7 +98,7 @@ func (c *inlet) take(frame []byte, m *proto.Message) {
 	}
 }
 
-// broken ends the connection: its reader does the rest.
+// broken closes the connection. Its reading goroutine then cleans up.
 func (c *inlet) broken(l *link, _ error) {
 	l.close()
 	c.mu.Lock()

@@ -11,8 +11,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// A message that goes nowhere leaves a line with its type, MEID and source,
-// one for each reason, or dead endpoint, until 10 s have gone.
+// A dropped message is logged with its type, MEID and source, at most once in 10 s per reason or dead endpoint.
 func TestLostMessagesAreLogged(t *testing.T) { memnet.Test(t, testLostMessagesAreLogged) }
 
 func testLostMessagesAreLogged(t *testing.T) {

@@ -27,10 +27,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what has to happen.
+// patience is the timeout for events that must happen.
 const patience = time.Minute
 
-// group is a state without Raft.
+// group is a fake cluster whose changes must succeed.
 type group struct {
 	*fsm.State
 	t     testing.TB
@@ -59,7 +59,7 @@ func (g *group) apply(op fsm.Op) {
 	}
 }
 
-// load replaces the table by records, one a line, without their start and end.
+// load replaces the route table. It adds the start and end records.
 func (g *group) load(records ...string) {
 	g.t.Helper()
 	g.apply(fsm.ChangeRoutes{Blocks: blocks(g.t, records...)})
@@ -99,7 +99,7 @@ func startOn(t testing.TB, cfg relay.Config, messages, topics net.Listener) *nod
 	cfg.Group, cfg.Publish, cfg.Source = n.group, n.topics.publish, n.rmr
 	n.Relay = newRelay(t, cfg)
 	var wg sync.WaitGroup
-	var counts socket.Peers // as in a node
+	var counts socket.Peers // wrap the listeners as a real node does
 	wg.Go(func() { report(t, n.Serve(counts.Listener(messages))) })
 	wg.Go(func() { report(t, n.ServeTopics(counts.Listener(topics))) })
 	t.Cleanup(func() {
@@ -123,12 +123,12 @@ func newRelay(t testing.TB, cfg relay.Config) *relay.Relay {
 }
 
 func report(t testing.TB, err error) {
-	if err != nil && !errors.Is(err, relay.ErrStopped) { // a short test may end before Serve begins
+	if err != nil && !errors.Is(err, relay.ErrStopped) { // a short test may finish before Serve starts
 		t.Error(err)
 	}
 }
 
-// load loads a table and waits until the relay goes by it.
+// load loads a route table and waits until the relay uses it.
 func (n *node) load(t testing.TB, records ...string) {
 	t.Helper()
 	n.group.load(records...)
@@ -144,7 +144,7 @@ func (n *node) current(t testing.TB) {
 	eventually(t, "the relay goes by the latest table", func() bool { return n.Stats().Version == want })
 }
 
-// topics keeps what was published on any but "gone", which there is not.
+// topics records published messages. Every topic exists except "gone".
 type topics struct {
 	mu  sync.Mutex
 	got map[string][]proto.Message
@@ -184,7 +184,7 @@ func listenAt(t testing.TB, network, address string) net.Listener {
 	return l
 }
 
-// app returns an application that listens, and its endpoint.
+// app starts a listening RMR application, and returns it with its address.
 func app(t testing.TB) (*rmr.App, string) {
 	t.Helper()
 	l := listen(t)
@@ -199,7 +199,7 @@ func appOn(t testing.TB, cfg rmr.Config) *rmr.App {
 	return a
 }
 
-// freePort returns an endpoint where nobody listens.
+// freePort returns an address that refuses connections.
 func freePort(t testing.TB) string {
 	t.Helper()
 	if memnet.Active(t) {
@@ -280,7 +280,7 @@ func write(t testing.TB, nc net.Conn, b []byte) {
 
 var eventually = poll.Until
 
-// balanced fails the test unless the figures add up.
+// balanced fails the test unless offered = delivered + dropped + queued.
 func balanced(t testing.TB, s relay.Stats) {
 	t.Helper()
 	check := func(what string, c relay.Counts) {
@@ -294,7 +294,7 @@ func balanced(t testing.TB, s relay.Stats) {
 	}
 }
 
-// loadMEIDs gives MEIDs to owners in turn, and has type 1000 go by MEID.
+// loadMEIDs distributes MEIDs among the owners, and routes type 1000 by MEID.
 func (n *node) loadMEIDs(t testing.TB, owners []string, meids int) {
 	t.Helper()
 	n.group.load("mse | 1000 | -1 | %meid")
@@ -313,7 +313,7 @@ func (n *node) loadMEIDs(t testing.TB, owners []string, meids int) {
 	n.current(t)
 }
 
-// listener is the figures of the one that is not for topics alone.
+// listener returns the stats of the main RMR listener.
 func listener(n *node) relay.ListenerStats {
 	for _, l := range n.Stats().Listeners {
 		if !l.Topics {
@@ -323,7 +323,7 @@ func listener(n *node) relay.ListenerStats {
 	return relay.ListenerStats{}
 }
 
-// syncBuffer is what was logged.
+// syncBuffer collects log output. It is safe for concurrent use.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  strings.Builder

@@ -8,14 +8,13 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// memory remembers from which connection messages came that went to an
-// endpoint, so that an answer on the endpoint's connection can be passed on.
-// It holds a fixed number of the latest; within a shard and bucket the oldest makes room.
+// replyTable maps a forwarded request to the inbound connection that it came from, so that a reply on the endpoint's
+// connection can be passed back. It is a fixed-size hash table. A full bucket evicts its oldest entry.
 type memory struct {
 	seed   maphash.Seed
 	shards [memoryShards]memoryShard
-	size   uint64 // buckets of a shard
-	age    int64  // after which an asker is forgotten, in nanoseconds
+	size   uint64 // buckets per shard
+	age    int64  // lifetime of an entry, in nanoseconds
 }
 
 const (
@@ -25,16 +24,16 @@ const (
 
 type memoryShard struct {
 	mu      sync.Mutex
-	buckets [][bucketSlots]asker // made at the first message
+	buckets [][bucketSlots]asker // allocated on first use
 }
 
-// asker is who waits for an answer. It holds no pointer, so that the garbage
-// collector has nothing to do with it and no connection outlives its end.
+// request identifies a forwarded message that may get a reply. It holds ids instead of pointers, so that the garbage
+// collector need not scan it and it keeps no closed connection alive.
 type asker struct {
 	xid      [32]byte
-	endpoint uint64 // by its id
-	inlet    uint64 // by its id; 0: the slot is free
-	at       int64  // by the relay's clock
+	endpoint uint64 // endpoint id
+	inlet    uint64 // connection id; 0 marks a free slot
+	at       int64  // on Relay.clock
 	call     byte
 }
 
@@ -56,7 +55,7 @@ func (a *asker) is(k *asker) bool {
 	return a.inlet != 0 && a.endpoint == k.endpoint && a.call == k.call && a.xid == k.xid
 }
 
-// put remembers an asker. The latest of equal ones counts.
+// put stores a request, replacing an earlier one with the same key.
 func (m *memory) put(k *asker) {
 	s, at := m.place(k)
 	s.mu.Lock()
@@ -78,8 +77,8 @@ func (m *memory) put(k *asker) {
 	*slot = *k
 }
 
-// find returns the id of the connection an answer is for, 0 if it is unknown.
-// The asker stays: it may get several answers.
+// find returns the id of the connection that a request came from, or 0 if it is unknown. The entry stays, since a
+// request may get several replies.
 func (m *memory) find(k *asker, now int64) (inlet uint64) {
 	s, at := m.place(k)
 	s.mu.Lock()
@@ -95,10 +94,9 @@ func (m *memory) find(k *asker, now int64) (inlet uint64) {
 	return 0
 }
 
-// remember notes that an answer to m may come on the connection to an
-// endpoint. Calls, and messages without a source, whose answer must come
-// there, are kept apart from the many others, whose answers mostly go
-// straight to the source.
+// remember records that a reply to m may arrive on the endpoint's connection. Calls and messages without a source have
+// their own table, so that they are not evicted by the many other messages, whose replies usually go straight to the
+// source.
 func (r *Relay) remember(endpoint, inlet uint64, m *proto.Message) {
 	k := asker{xid: m.XID, endpoint: endpoint, inlet: inlet, at: r.clock.Load(), call: m.CallID()}
 	switch {
@@ -107,11 +105,10 @@ func (r *Relay) remember(endpoint, inlet uint64, m *proto.Message) {
 	case k.call != 0 || k.xid != [32]byte{}:
 		r.others.put(&k)
 	}
-	// Else nothing tells its answer from others.
+	// Any other message has no id that a reply could be matched by.
 }
 
-// asked returns the connection that an answer from an endpoint is for, nil if
-// it is unknown or gone.
+// requester returns the connection that a reply from an endpoint belongs to, or nil if it is unknown or closed.
 func (r *Relay) asked(endpoint uint64, m *proto.Message) *inlet {
 	k := asker{xid: m.XID, endpoint: endpoint, call: m.CallID()}
 	now := r.clock.Load()

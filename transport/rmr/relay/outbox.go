@@ -9,58 +9,55 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// outbox holds the frames that are to go out on one connection, or on one
-// after the other to one endpoint. Whoever puts something in may owe it a
-// flush, so that what comes at once goes out in one write.
+// outbox queues the frames for one inbound connection, or for the successive connections to one endpoint. put does not
+// write. It tells its caller to flush later, so that frames that arrive together share one write.
 //
-// One at a time writes, with busy set: a goroutine that reads messages, as
-// far as the connection takes them without waiting, or drain, which waits.
+// Only one goroutine writes at a time, with busy set: either the caller of flush, which never blocks, or drain, which
+// may.
 type outbox struct {
 	relay    *Relay
-	messages uint64 // how many may be queued
-	size     int64  // how many bytes may be queued
-	// disconnected is called when the connection of a link is broken,
-	// perhaps more than once, and unlinked when something waits and there is
-	// no link; both without the lock.
+	messages uint64 // limit on queued messages
+	size     int64  // limit on queued bytes
+	// disconnected is called when a write on a link fails, possibly more than once. unlinked is called when frames are
+	// waiting and there is no link. Both are called without the lock.
 	disconnected func(*link, error)
 	unlinked     func()
-	// full: a message was dropped, and the queue is still more than half full.
+	// full is set when a message is dropped, and cleared once the queue is half empty.
 	full atomic.Bool
 
-	to string // the other end, for the log
+	to string // the peer's address, for the log
 
 	mu       sync.Mutex
-	link     *link // nil: not connected
+	link     *link // nil if not connected
 	busy     bool
-	owed     bool // somebody will flush
+	owed     bool // a caller of put is going to flush
 	closed   bool
-	overflow Reason   // why messages are dropped when the queue is full
-	waiting  []*chunk // in the order they came
+	overflow Reason   // the drop reason to count when the queue is full
+	waiting  []*chunk // oldest first
 	flight   []*chunk // being written
 	next     int      // flight[:next] is written
 	counts   Counts
-	refused  [reasons]uint64 // of what counts has as dropped, what never was in the queue
-	bytes    int64           // of what is queued
-	used     int64           // when the last message came, by the relay's clock
+	refused  [reasons]uint64 // the part of counts.Dropped that was never queued
+	bytes    int64           // size of the queued frames
+	used     int64           // time of the last put, on Relay.clock
 }
 
 func newOutbox(r *Relay, messages int, size int64) outbox {
 	return outbox{relay: r, messages: uint64(messages), size: size, overflow: QueueFull}
 }
 
-// verdict is what became of a frame that was put into an outbox.
+// putResult is the result of outbox.put.
 type verdict int
 
 const (
-	taken     verdict = iota // it is in the queue
-	owing                    // it is in the queue, and the caller must flush
-	refused                  // it was counted and dropped
-	unreached                // it was, as nobody can be reached there
-	gone                     // the outbox is closed; nothing was counted
+	taken     verdict = iota // queued; a flush is already pending
+	owing                    // queued; the caller must flush
+	refused                  // dropped and counted, because the queue is full
+	unreached                // likewise, and the endpoint is unreachable
+	gone                     // not queued and not counted
 )
 
-// oldest reads the oldest message that waits, nil where none does. It may be
-// used as long as the lock is held.
+// oldest returns the oldest waiting message, or nil if there is none. The result is valid only while o.mu is held.
 func (o *outbox) oldest() *proto.Message {
 	if len(o.waiting) == 0 {
 		return nil
@@ -69,13 +66,12 @@ func (o *outbox) oldest() *proto.Message {
 	frame := c.buf[c.from:]
 	var m proto.Message
 	if err := proto.Parse(frame[:binary.LittleEndian.Uint32(frame)], &m); err != nil {
-		return nil // never: it was parsed when it came
+		return nil // unreachable: it was parsed on arrival
 	}
 	return &m
 }
 
-// put copies a frame to the end of the queue. seen, which may be nil, notes
-// what becomes of it.
+// put copies a frame to the end of the queue. It records the result in traced, which may be nil.
 func (o *outbox) put(frame []byte, seen *Copy) verdict {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -108,7 +104,7 @@ func (o *outbox) put(frame []byte, seen *Copy) verdict {
 	return owing
 }
 
-// room returns how many bytes may be queued now; see Config.QueueMemory.
+// byteLimit returns the queue's current size limit; see Config.QueueMemory.
 func (o *outbox) room() int64 {
 	return max(0, min(o.size, o.relay.cfg.QueueMemory-o.relay.queued.Load()))
 }
@@ -122,8 +118,7 @@ func (o *outbox) append(frame []byte) {
 	o.waiting[n-1].add(frame)
 }
 
-// flush writes what the connection takes at once and leaves the rest to a
-// goroutine that waits. It never blocks.
+// flush writes as much as the socket accepts without blocking, and starts a goroutine to write the rest.
 func (o *outbox) flush() {
 	o.mu.Lock()
 	o.owed = false
@@ -142,7 +137,7 @@ func (o *outbox) flush() {
 	}
 }
 
-// push writes what the connection takes at once, and returns what settle does.
+// push makes one non-blocking write, and returns the result of finishWrite.
 func (o *outbox) push(l *link) *link {
 	pieces := l.pieces[:0]
 	for _, c := range o.flight {
@@ -154,7 +149,7 @@ func (o *outbox) push(l *link) *link {
 	return o.settle(l, n, err)
 }
 
-// drain writes until nothing is left.
+// drain writes until the queue is empty or the connection fails.
 func (o *outbox) drain(l *link) {
 	for l != nil {
 		n, err := l.nc.Write(o.flight[o.next].rest())
@@ -162,8 +157,8 @@ func (o *outbox) drain(l *link) {
 	}
 }
 
-// begin makes the caller the one to write what waits. It returns nil if there
-// is nothing to do, or nowhere to write to. The lock is held.
+// beginWrite makes the caller the writer of the waiting frames, and returns the link to write to. It returns nil if
+// there is another writer, no link or no frame. o.mu must be held.
 func (o *outbox) begin() *link {
 	if o.busy || o.link == nil || len(o.waiting) == 0 {
 		return nil
@@ -173,9 +168,8 @@ func (o *outbox) begin() *link {
 	return o.link
 }
 
-// settle accounts for n more bytes that are written on l, and perhaps an
-// error, which ends it. It returns where the caller goes on to write, nil if
-// it does not.
+// finishWrite accounts for a write of n bytes on l. An error closes l. It returns the link on which the caller must
+// continue writing, or nil.
 func (o *outbox) settle(l *link, n int, err error) *link {
 	o.mu.Lock()
 	more := o.advance(n)
@@ -185,7 +179,7 @@ func (o *outbox) settle(l *link, n int, err error) *link {
 	}
 	o.busy = false
 	o.restore()
-	// What came meanwhile is written by who owes a flush, if anybody does.
+	// If a flush is pending, that flush writes the frames that arrived in the meantime.
 	var next *link
 	if err == nil && !o.owed {
 		next = o.begin()
@@ -193,12 +187,12 @@ func (o *outbox) settle(l *link, n int, err error) *link {
 	o.mu.Unlock()
 	if err != nil {
 		o.disconnected(l, err)
-		o.flush() // on another connection, if there is one already
+		o.flush() // a new connection may exist already
 	}
 	return next
 }
 
-// advance counts what is written of flight, and returns whether a part is not.
+// advance consumes n written bytes of flight, and reports whether any remain.
 func (o *outbox) advance(n int) (more bool) {
 	for o.next < len(o.flight) {
 		c := o.flight[o.next]
@@ -219,7 +213,7 @@ func (o *outbox) advance(n int) (more bool) {
 	return false
 }
 
-// leave counts messages that leave the queue.
+// release subtracts messages that have left the queue from the totals.
 func (o *outbox) leave(msgs, bytes int) {
 	o.counts.Queued -= uint64(msgs)
 	o.bytes -= int64(bytes)
@@ -229,7 +223,7 @@ func (o *outbox) leave(msgs, bytes int) {
 	}
 }
 
-// restore puts what was not written back to the front.
+// restore moves the unwritten part of flight back to the front of the queue.
 func (o *outbox) restore() {
 	rest := o.flight[o.next:]
 	if len(rest) > 0 && !o.closed {
@@ -241,7 +235,7 @@ func (o *outbox) restore() {
 	o.next = 0
 }
 
-// drop drops what waits. The lock is held.
+// drop drops the waiting frames. o.mu must be held.
 func (o *outbox) drop(reason Reason) {
 	for i, c := range o.waiting {
 		o.counts.Dropped[reason] += uint64(c.msgs)
@@ -252,9 +246,8 @@ func (o *outbox) drop(reason Reason) {
 	o.waiting = o.waiting[:0]
 }
 
-// close ends the outbox: nothing more is taken, and all that is queued is
-// dropped, also what is just being written. It returns the final counts; a
-// second call returns none.
+// close drops all queued frames, including those being written, and rejects new ones. It returns the final counts, or
+// zero counts if the outbox was already closed.
 func (o *outbox) close(reason Reason) (final Counts) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -272,7 +265,7 @@ func (o *outbox) close(reason Reason) (final Counts) {
 	return o.counts
 }
 
-// look returns the counts and the bytes that are queued.
+// loadCounts returns the current counts.
 func (o *outbox) look() (Counts, int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

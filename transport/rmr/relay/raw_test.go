@@ -10,8 +10,7 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// rawPeer is an application that shows the bytes it gets, and answers on the
-// connection they came on.
+// rawPeer is a fake application that exposes the raw frames it receives and the connections they arrive on.
 type rawPeer struct {
 	name   string
 	l      net.Listener
@@ -76,7 +75,7 @@ func (p *rawPeer) next(t testing.TB) []byte {
 	}
 }
 
-// last is the connection that was made last.
+// last returns the most recently accepted connection.
 func (p *rawPeer) last() net.Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()

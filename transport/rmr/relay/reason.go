@@ -1,31 +1,29 @@
 package relay
 
-// Reason says why a message, or one of its copies, was dropped.
+// Reason is the reason why a message, or one of its copies, was dropped.
 type Reason int
 
-// The reasons, in the order of [Counts.Dropped].
+// The reasons, in the order of Counts.Dropped.
 const (
-	// NoEntry: the table has no entry for it; on a listener for topics, none that
-	// names a topic.
+	// NoEntry means that the table has no entry for the message or, on a listener for topics, none that names a topic.
 	NoEntry Reason = iota
-	// UnknownMEID: its MEID has no owner.
+	// UnknownMEID means that the message's MEID has no owner.
 	UnknownMEID
-	// DeadEndpoint: its endpoint can't be reached, or nobody is left to get it
-	// but its own sender and this cluster's own listeners.
+	// DeadEndpoint means that the endpoint is unreachable, or that the only destinations are the sender itself and this
+	// cluster's listeners.
 	DeadEndpoint
-	// QueueFull: the queue of its endpoint was at its bound.
+	// QueueFull means that the endpoint's queue was at its limit.
 	QueueFull
-	// NoSender: it came on a connection that we opened, and answers nothing
-	// we remember, or its asker has gone.
+	// NoSender means that the message arrived on an outbound connection and matches no remembered request, or that the
+	// requester has disconnected.
 	NoSender
-	// NotAllowed: Config.Access does not let its type come from its sender's
-	// address.
+	// NotAllowed means that Config.Access denies the message's type from the sender's address.
 	NotAllowed
-	// NoTopic: there is no topic of the name that its entry has.
+	// NoTopic means that the route names a topic that does not exist.
 	NoTopic
-	// TooLarge for an event.
+	// TooLarge means that the message is too large for an event.
 	TooLarge
-	// Stopped: this node stopped with the message still in a queue.
+	// Stopped means that this node stopped while the message was queued.
 	Stopped
 
 	reasons
@@ -33,7 +31,7 @@ const (
 
 var reasonNames = [reasons]string{"no_entry", "unknown_meid", "dead_endpoint", "queue_full", "no_sender", "not_allowed", "no_topic", "too_large", "stopped"}
 
-// String returns the reason as metrics name it.
+// String returns the label used in metrics.
 func (r Reason) String() string { return reasonNames[r] }
 
 // Reasons returns all reasons.

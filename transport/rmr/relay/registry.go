@@ -4,11 +4,10 @@ import (
 	"time"
 )
 
-// replyAge is for how long an asker is remembered.
+// replyAge is how long a request is remembered for its replies.
 const replyAge = time.Minute
 
-// endpoint returns the endpoint of that name, made if need be; nil once the
-// Relay is closed.
+// endpoint returns the named endpoint, and creates it if necessary. It returns nil once the relay is closed.
 func (r *Relay) endpoint(name string) *endpoint {
 	r.mu.RLock()
 	e := r.endpoints[name]
@@ -29,7 +28,7 @@ func (r *Relay) endpoint(name string) *endpoint {
 	return e
 }
 
-// enter begins to read an accepted connection.
+// addInbound registers an accepted connection and starts to read it. It returns false if the relay is stopping.
 func (r *Relay) enter(c *inlet) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -47,7 +46,7 @@ func (r *Relay) enter(c *inlet) bool {
 	return true
 }
 
-// leave closes an accepted connection.
+// removeInbound closes and unregisters an accepted connection.
 func (r *Relay) leave(c *inlet) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,19 +54,18 @@ func (r *Relay) leave(c *inlet) {
 	delete(r.inlets, c.id)
 }
 
-// tickEvery is how often connections are looked at.
+// tickEvery returns the interval at which maintain runs.
 func (r *Relay) tickEvery() time.Duration {
 	return min(time.Second, r.cfg.FrameTimeout/4, r.cfg.Backoff/4)
 }
 
 func (r *Relay) tick() int64 {
-	now := int64(time.Since(r.begun)) + 1 // 0 is never
+	now := int64(time.Since(r.begun)) + 1 // 0 is reserved for "never"
 	r.clock.Store(now)
 	return now
 }
 
-// maintain moves the clock, ends connections that stand still in the middle
-// of a frame or whose host is gone, and closes what is not used any more.
+// maintain advances the clock, closes stalled and dead connections, and removes unused endpoints.
 func (r *Relay) maintain() {
 	looked := int64(0)
 	r.used.Repeat(r.ctx.Done(), r.tickEvery(), func(time.Time) bool {
@@ -81,7 +79,7 @@ func (r *Relay) maintain() {
 	})
 }
 
-// inUse reports whether there is an inlet or an endpoint.
+// inUse reports whether there is an inbound connection or an endpoint.
 func (r *Relay) inUse() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -103,8 +101,8 @@ func (r *Relay) overdue(now int64) {
 	}
 }
 
-// sweep ends connections to hosts that are gone or turned out to be of this
-// cluster, and endpoints that are idle and that no route names.
+// sweep closes connections to unresponsive hosts and to this cluster's own listeners. It also removes idle endpoints
+// that no route names.
 func (r *Relay) sweep() {
 	var idle []*endpoint
 	r.mu.RLock()
@@ -112,7 +110,7 @@ func (r *Relay) sweep() {
 		e.mu.Lock()
 		if e.link != nil {
 			e.link.unheard()
-			if r.circle(e.link.nc) != nil { // a node came to that address
+			if r.circle(e.link.nc) != nil { // a node now has that address
 				e.link.close()
 			}
 		}
@@ -138,7 +136,7 @@ func (r *Relay) sweep() {
 	}
 }
 
-// named are the endpoints that table and map name.
+// named returns the endpoints that appear in the route table or the MEID map.
 func (r *Relay) named() map[string]bool {
 	s := r.current.Load()
 	named := map[string]bool{}
@@ -152,7 +150,7 @@ func (r *Relay) named() map[string]bool {
 	return named
 }
 
-// retire closes an endpoint if it is idle still.
+// retire removes an endpoint if it is still idle.
 func (r *Relay) retire(e *endpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

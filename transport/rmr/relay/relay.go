@@ -19,32 +19,32 @@ import (
 // ErrStopped is returned once the Relay is shut down.
 var ErrStopped = errors.New("RMR relay stopped")
 
-// Relay forwards messages. Its methods may be called by several goroutines at
-// once.
+// Relay forwards RMR messages. It is safe for concurrent use.
 type Relay struct {
 	queued atomic.Int64 // bytes in all outboxes
 
 	cfg    Config
 	source []byte             // cfg.Source
-	log    listen.Log[string] // by endpoint
-	ctx    context.Context    // ends with the Relay
+	log    listen.Log[string] // rate-limited per endpoint
+	ctx    context.Context    // canceled by Shutdown
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	// dial opens connections. Tests replace it with an in-memory network.
 	dial func(d *net.Dialer, ctx context.Context, network, address string) (net.Conn, error)
 
-	current           atomic.Pointer[snapshot]
-	updating          sync.Mutex   // held while current is made anew
-	clock             atomic.Int64 // nanoseconds since the Relay began, up to a tick old; it stands still while the Relay is unused
-	used              wake.Signal  // an inlet or endpoint was added
+	current  atomic.Pointer[snapshot]
+	updating sync.Mutex // held while current is rebuilt
+	// clock holds the nanoseconds since begun, and is up to one tick behind. It stops while the relay is unused.
+	clock             atomic.Int64
+	used              wake.Signal // notified when an inbound connection or an endpoint is added
 	begun             time.Time
 	turns, topicTurns routing.Chooser
 	calls, others     *memory
-	senders           sync.Pool // of routers for messages of our own
+	senders           sync.Pool // *sender values for Send
 	answering         chan struct{}
 	stopping          atomic.Bool
 
-	dropped      [reasons]atomic.Uint64 // what no outbox counted
+	dropped      [reasons]atomic.Uint64 // drops that no outbox counted
 	published    atomic.Uint64
 	healthChecks atomic.Uint64
 	tables       atomic.Uint64
@@ -53,7 +53,7 @@ type Relay struct {
 	routes       routeCounts
 	watches      trace.Watches[Filter, *Traced]
 
-	// life keeps goroutines from being started once the Relay waits for them.
+	// life guards dead, which stops spawn from starting goroutines once Shutdown waits for them.
 	life sync.Mutex
 	dead bool
 
@@ -63,10 +63,10 @@ type Relay struct {
 	endpoints map[string]*endpoint
 	inlets    map[uint64]*inlet
 	listeners []*listener
-	past      Counts // of outboxes that are gone
+	past      Counts // total counts of closed outboxes
 }
 
-// New returns a Relay that goes by the group's routes. Shut it down after use.
+// New returns a Relay that follows the route table of cfg.Group. Call [Relay.Shutdown] when done.
 func New(cfg Config) *Relay {
 	cfg = cfg.filled()
 	r := &Relay{
@@ -89,13 +89,12 @@ func New(cfg Config) *Relay {
 	return r
 }
 
-// Serve takes messages on a listener, for whatever the table says, until
-// [Relay.Shutdown], with nil, or the listener fails. It closes the listener.
+// Serve accepts connections on l and routes their messages. It returns nil after [Relay.Shutdown], or an error if the
+// listener fails. It closes l.
 func (r *Relay) Serve(l net.Listener) error { return r.serve(l, everybody) }
 
-// ServeTopics takes messages on a listener whose senders have served all but
-// the topics of their entries: those alone get them, and nobody
-// else. It returns as Serve does.
+// ServeTopics is like [Relay.Serve], but delivers messages only to the topics in their routes. It is for applications
+// that send to the other destinations directly.
 func (r *Relay) ServeTopics(l net.Listener) error { return r.serve(l, topicsOnly) }
 
 func (r *Relay) serve(l net.Listener, m mode) error {
@@ -113,7 +112,7 @@ func (r *Relay) serve(l net.Listener, m mode) error {
 	return ln.serve()
 }
 
-// Undelivered says why a message of our own went nowhere.
+// Undelivered is the error of [Relay.Send] for a message that has no destination.
 type Undelivered struct {
 	Reason      Reason
 	Type, SubID int32
@@ -125,7 +124,7 @@ func (e *Undelivered) Error() string {
 	return fmt.Sprintf("message of type %d, subscription id %d, MEID %q went nowhere: %s", e.Type, e.SubID, e.MEID, e.Reason)
 }
 
-// sender is what one Send needs.
+// sender holds the reusable state of one call of Send.
 type sender struct {
 	router *router
 	debts  debts
@@ -133,11 +132,11 @@ type sender struct {
 	frame  []byte
 }
 
-// Send sends a message that this node makes itself, such as from an event of
-// a topic: by the table, but to no topic. Its source is set to Config.Source. It does not
-// block, and keeps nothing of m. Errors: *[Undelivered] if nobody is to get
-// it, which is counted; *proto.SizeError, *proto.TextError; [ErrStopped].
-// What becomes of it in queues is counted only.
+// Send routes a message that this node creates, such as one made from an event. It skips the topics in the route, and
+// sets the source to Config.Source. It does not block and does not keep m.
+//
+// The error is an *[Undelivered] (which is also counted as a drop), a *proto.SizeError, a *proto.TextError or
+// [ErrStopped]. Drops in the endpoints' queues are counted but not returned.
 func (r *Relay) Send(m *proto.Message) error {
 	if r.stopping.Load() {
 		return ErrStopped
@@ -166,8 +165,7 @@ func (r *Relay) Send(m *proto.Message) error {
 	return nil
 }
 
-// spawn runs f in a goroutine that Shutdown waits for, or returns false when
-// it is too late for that.
+// spawn runs f in a goroutine that Shutdown waits for. It returns false if Shutdown is already waiting.
 func (r *Relay) spawn(f func()) bool {
 	r.life.Lock()
 	defer r.life.Unlock()
@@ -178,8 +176,7 @@ func (r *Relay) spawn(f func()) bool {
 	return true
 }
 
-// sleep waits and returns true, or false if the Relay or whatever stop stands
-// for ended before.
+// sleep waits for d. It returns false if the relay shuts down or stop is closed first.
 func (r *Relay) sleep(d time.Duration, stop <-chan struct{}) bool {
 	if d <= 0 {
 		return r.ctx.Err() == nil

@@ -20,7 +20,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// vectors returns the frames that the library, or its peer, wrote.
+// vectors returns the frames of a capture of the RMR library.
 func vectors(t testing.TB, name string) (frames [][]byte) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../proto/testdata", name+".hex"))
@@ -45,7 +45,7 @@ func vectors(t testing.TB, name string) (frames [][]byte) {
 	return frames
 }
 
-// All that the library writes passes through byte by byte.
+// Every captured frame is forwarded byte for byte.
 func TestFramesPassAsTheyCame(t *testing.T) {
 	to := rawApp(t)
 	n := start(t, relay.Config{})
@@ -118,8 +118,8 @@ func testRoutes(t *testing.T) {
 	}
 	balanced(t, s)
 
-	// Messages are counted by route: once, however many copies there are, and
-	// over a table that replaces an entry or takes one away.
+	// Each message counts once for its route, however many copies it has. The count survives a table that replaces the
+	// entry, and is deleted with the entry.
 	want := []relay.RouteStats{{MType: 1, SubID: -1, Messages: 2}, {MType: 1, SubID: 7, Messages: 1}, {MType: 2, SubID: -1, Messages: 3},
 		{MType: 3, SubID: -1, Messages: 3}, {MType: 4, SubID: -1, Messages: 1}}
 	if d := cmp.Diff(want, s.Routes); d != "" {
@@ -135,7 +135,7 @@ func testRoutes(t *testing.T) {
 	}
 }
 
-// Nobody gets its own messages back, whatever name the route has for it.
+// A sender never gets its own messages, whatever name the route uses for it.
 func TestOwnEndpointIsBarred(t *testing.T) { memnet.Test(t, testOwnEndpointIsBarred) }
 
 func testOwnEndpointIsBarred(t *testing.T) {
@@ -164,7 +164,8 @@ func testOwnEndpointIsBarred(t *testing.T) {
 	}
 }
 
-// T06: a group that is the sender alone is none, as with the library; the others get their copies, and nothing is lost.
+// As in the RMR library, a group with only the sender is ignored. The other groups get their copies, and no drop is
+// counted.
 func TestGroupOfTheSenderAlone(t *testing.T) { memnet.Test(t, testGroupOfTheSenderAlone) }
 
 func testGroupOfTheSenderAlone(t *testing.T) {
@@ -189,13 +190,13 @@ func testGroupOfTheSenderAlone(t *testing.T) {
 	balanced(t, n.Stats())
 }
 
-// A route to a node of the cluster would go round for ever.
+// A route to a node of the cluster would loop forever.
 func TestNodesAreBarred(t *testing.T) { memnet.Test(t, testNodesAreBarred) }
 
 func testNodesAreBarred(t *testing.T) {
 	a, to := app(t)
 	n := start(t, relay.Config{})
-	n.load(t, "mse | 1 | -1 | "+to+","+n.rmr+","+n.rmrTopics) // before it is one
+	n.load(t, "mse | 1 | -1 | "+to+","+n.rmr+","+n.rmrTopics) // loaded before the node is a member
 	n.group.apply(fsm.SetMember{Member: fsm.Member{ID: "n1", Addresses: map[string][]string{"rmr": {n.rmr}, "rmr-topics": {n.rmrTopics}}}})
 	n.group.apply(fsm.SetRelay{On: true})
 	n.current(t)
@@ -209,7 +210,7 @@ func testNodesAreBarred(t *testing.T) {
 
 func ptr(m proto.Message) *proto.Message { return &m }
 
-// A message for topics goes to one topic of each group, and to nobody else.
+// A message on the topics listener goes to one topic of each group, and to no endpoint.
 func TestTopics(t *testing.T) { memnet.Test(t, testTopics) }
 
 func testTopics(t *testing.T) {
@@ -224,7 +225,7 @@ func testTopics(t *testing.T) {
 		send(t, sender, n.rmrTopics, m)
 	}
 	for mtype := range int32(5) {
-		if mtype != 1 && mtype != 3 { // no entry, and those without a topic
+		if mtype != 1 && mtype != 3 { // types without an entry, or without a topic
 			send(t, sender, n.rmrTopics, proto.Message{Type: mtype, SubID: -1, MEID: []byte("gnb_1")})
 		}
 	}
@@ -239,7 +240,7 @@ func testTopics(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 
-	// Those for everybody go to topics and endpoints alike.
+	// Messages on the main listener go to both topics and endpoints.
 	for range 3 {
 		send(t, sender, n.rmr, m)
 	}
@@ -249,14 +250,14 @@ func testTopics(t *testing.T) {
 	eventually(t, "both kinds are served", func() bool {
 		return n.topics.count("news") == 7 && n.topics.count("left") == 4 && n.topics.count("right") == 3
 	})
-	send(t, sender, n.rmrTopics, text(5, "")) // counts no turn here
+	send(t, sender, n.rmrTopics, text(5, "")) // does not advance the main listener's round robin
 	for range 2 {
 		send(t, sender, n.rmr, text(5, ""))
 	}
 	receive(t, a)
 	eventually(t, "topic and endpoint take turns", func() bool { return n.topics.count("mixed") == 2 })
 
-	// Those made from events go to endpoints alone.
+	// Messages made from events go only to endpoints.
 	for range 3 {
 		if err := n.Send(&m); err != nil {
 			t.Fatal(err)
@@ -281,7 +282,6 @@ func testTopics(t *testing.T) {
 	balanced(t, n.Stats())
 }
 
-// Reasons have names of their own.
 func TestReasons(t *testing.T) {
 	var names []string
 	for _, r := range relay.Reasons() {

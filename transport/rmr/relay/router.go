@@ -7,41 +7,40 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// mode says which members of groups messages are for.
+// mode selects which kinds of destination a router delivers to.
 type mode int
 
 const (
 	everybody  mode = iota
-	topicsOnly      // messages whose sender has served the rest
+	topicsOnly      // the sender delivers to the endpoints itself
 	noTopics        // messages made from a topic's events
 )
 
-// maxOrigins is how many senders a connection's router remembers; after that
-// it begins anew.
+// maxOrigins limits a router's cache of senders. A full cache is cleared.
 const maxOrigins = 1024
 
-// router routes the messages of one goroutine, without memory of its own for each.
+// router routes the messages of one goroutine. It does not allocate per message.
 type router struct {
 	relay  *Relay
 	mode   mode
 	health func(endpoint string) routing.Health
 
 	origins map[originKey]*origin
-	of      uint64 // the version of apps that origins were made with
+	of      uint64 // the version of apps that origins was built from
 	last    *origin
 	speaker speaker
 
-	// What follows is about the message that is being routed.
+	// State of the message being routed.
 	snap   *snapshot
 	origin *origin
 	frame  []byte
 	msg    *proto.Message
-	from   *inlet  // nil: it is our own
-	seen   *Traced // nil: nobody looks for it
+	from   *inlet  // nil if this node created the message
+	seen   *Traced // nil unless a trace wants the message
 	debts  *debts
 }
 
-// debts are the outboxes that one goroutine owes a flush.
+// flushList holds the outboxes that one goroutine must flush.
 type debts struct{ list []*outbox }
 
 func (d *debts) add(o *outbox) { d.list = append(d.list, o) }
@@ -62,9 +61,8 @@ func newRouter(r *Relay, m mode, d *debts) *router {
 	return t
 }
 
-// route gives a message to all it is for; from is where its answers go, nil:
-// it is our own. It returns false, and why, if it is for nobody; then nothing
-// was counted.
+// route forwards m to each of its destinations. Replies go to from, which is nil if this node created m. If m has no
+// destination, route returns the reason and false, and the caller must count the drop.
 func (t *router) route(frame []byte, m *proto.Message, from *inlet) (Reason, bool) {
 	t.frame, t.msg, t.from = frame, m, from
 	t.snap = t.relay.newest()
@@ -73,11 +71,11 @@ func (t *router) route(frame []byte, m *proto.Message, from *inlet) (Reason, boo
 	t.seen = t.look()
 	reason, ok := t.byCaller(claimed)
 	t.seen.end(reason, ok)
-	t.frame, t.msg, t.snap, t.seen = nil, nil, nil, nil // a silent connection keeps no old table
+	t.frame, t.msg, t.snap, t.seen = nil, nil, nil, nil // an idle connection must not keep an old table alive
 	return reason, ok
 }
 
-// look begins the record of the message, if somebody looks for it.
+// beginRecord starts the trace record of the current message, or returns nil if no trace wants it.
 func (t *router) look() *Traced {
 	if t.relay.watches.All() == nil {
 		return nil
@@ -93,8 +91,7 @@ func (t *router) look() *Traced {
 	return seen
 }
 
-// refused tells those who look for it of a message that may not come from its
-// sender's address.
+// traceRefused traces a message that Config.Access denies.
 func (t *router) refused(m *proto.Message, from *inlet) {
 	if t.relay.watches.All() == nil {
 		return
@@ -105,7 +102,7 @@ func (t *router) refused(m *proto.Message, from *inlet) {
 	t.msg, t.snap = nil, nil
 }
 
-// sender returns the origin of a message, without allocating if it is known.
+// sender returns the origin that a message's header names. It does not allocate for a cached origin.
 func (t *router) sender(m *proto.Message) *origin {
 	if t.of != t.snap.apps.version {
 		t.of, t.last, t.origins = t.snap.apps.version, nil, nil
@@ -178,17 +175,17 @@ func (t *router) byMEID() (Reason, bool) {
 	return DeadEndpoint, !t.barred(owner) && t.send(owner)
 }
 
-// fate is what became of one group's copy.
+// groupResult is the result of sending a copy to one endpoint group.
 type fate int
 
 const (
-	given    fate = iota // to a topic or into a queue, or counted there
-	notMeant             // the group is not for this kind of message
-	ownGroup             // the group is the sender alone, which leaves itself out as the library does
-	circular             // all others in the group are listeners of this cluster
+	given    fate = iota // published, queued, or counted as dropped
+	notMeant             // the group has only topics, and the message was made from an event
+	ownGroup             // the group has only the sender, which the RMR library also skips
+	circular             // all other members are listeners of this cluster
 )
 
-// serve gives a copy to one group.
+// serve sends a copy to one member of a group.
 func (t *router) serve(e *routing.Entry, group int) fate {
 	if t.mode == noTopics && allTopics(e.Groups[group]) {
 		return notMeant
@@ -212,7 +209,7 @@ func (t *router) serve(e *routing.Entry, group int) fate {
 	return given
 }
 
-// barredGroup tells why nobody in a group may get the message.
+// barredGroup returns the reason why no member of a group may get the message.
 func (t *router) barredGroup(group []string) fate {
 	for _, member := range group {
 		if _, topic := routing.Topic(member); !topic && !t.origin.has(member) {
@@ -222,7 +219,7 @@ func (t *router) barredGroup(group []string) fate {
 	return ownGroup
 }
 
-// publishAll gives a copy to one topic of each group that has any.
+// publishAll publishes a copy on one topic of each group that has topics.
 func (t *router) publishAll(e *routing.Entry) (served bool) {
 	for group := range e.Groups {
 		member, ok := t.relay.topicTurns.Pick(e, group, onlyTopics)
@@ -264,8 +261,8 @@ func allTopics(group []string) bool {
 	return true
 }
 
-// judge says whether a member may get the message. The relay's lock is held,
-// at least for reading.
+// memberHealth rates a group member as a destination for the current message. Relay.mu must be held, at least for
+// reading.
 func (t *router) judge(member string) routing.Health {
 	if _, is := routing.Topic(member); is {
 		if t.mode == noTopics {
@@ -290,15 +287,14 @@ func (t *router) judge(member string) routing.Health {
 	return routing.Alive
 }
 
-// barred tells whether an endpoint is the sender's own, or a listener of this
-// cluster, where the message would go round.
+// barred reports whether an endpoint belongs to the sender, or is a listener of this cluster and would cause a loop.
 func (t *router) barred(endpoint string) bool {
 	_, ours := t.snap.nodes.names[endpoint]
 	return ours || t.origin.has(endpoint)
 }
 
-// send puts the frame into an endpoint's queue. It returns false, and counts
-// nothing, if that turned out to be a listener of this cluster.
+// send queues the frame for an endpoint. If the endpoint turns out to be a listener of this cluster, it returns false
+// and counts nothing.
 func (t *router) send(name string) bool {
 	for {
 		e := t.relay.endpoint(name)
@@ -328,12 +324,12 @@ func (t *router) send(name string) bool {
 		case taken, refused:
 			return true
 		}
-		// It was closed for being idle just now: there will be another one.
+		// The endpoint was just retired as idle. The next iteration creates a new one.
 	}
 }
 
-// setLength has a frame begin with its length in little endian, by which the
-// library goes: it waits for ever for the rest of one that has it otherwise.
+// setLength makes sure that a frame starts with its length in little endian. The RMR library reads it that way, and
+// would otherwise wait forever for the rest of the frame.
 func setLength(frame []byte) {
 	if n := uint32(len(frame)); binary.LittleEndian.Uint32(frame) != n {
 		binary.LittleEndian.PutUint32(frame, n)

@@ -5,13 +5,12 @@ import (
 	"time"
 )
 
-// drainPoll is how often Shutdown looks whether the queues are empty.
+// drainPoll is how often Shutdown checks whether the queues are empty.
 const drainPoll = 5 * time.Millisecond
 
-// Shutdown stops to accept connections, forwards what this host has
-// received so far, waits until the queues are empty or ctx ends, and closes
-// everything. What is left in queues then is counted as dropped, and the
-// error is that of ctx.
+// Shutdown stops accepting connections, forwards the messages that this host has already received, waits until the
+// queues are empty, and closes all connections. If ctx is done first, the queued messages are counted as dropped and it
+// returns ctx's error.
 func (r *Relay) Shutdown(ctx context.Context) error {
 	r.stopListening()
 	err := r.drained(ctx)
@@ -24,8 +23,8 @@ func (r *Relay) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// stopListening closes the listeners, and has the readers of connections end
-// once they have read what is there.
+// stopListening closes the listeners, and makes the readers of inbound connections stop once they have read the
+// buffered data.
 func (r *Relay) stopListening() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +52,7 @@ func (r *Relay) drained(ctx context.Context) error {
 	return nil
 }
 
-// empty tells whether nothing is read any more and nothing queued.
+// empty reports whether all inbound connections are closed and all queues are empty.
 func (r *Relay) empty() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -75,6 +74,6 @@ func (r *Relay) close() {
 		delete(r.endpoints, name)
 	}
 	for _, c := range r.inlets {
-		c.in.close() // its reader does the rest
+		c.in.close() // its reading goroutine cleans up
 	}
 }

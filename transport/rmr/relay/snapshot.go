@@ -7,19 +7,19 @@ import (
 	"floe/routing"
 )
 
-// snapshot is all that routing one message needs, at one version of it. A
-// message goes by one snapshot, from its look-up to its last copy.
+// snapshot holds one version of all the state that routing needs. A message uses a single snapshot, from the lookup to
+// its last copy.
 type snapshot struct {
 	version uint64
 	table   *routing.Table
 	meids   *routing.MEIDMap
 	apps    *apps
-	listed  []fsm.App // the view's; apps may stem from an equivalent list
+	listed  []fsm.App // the view's list; apps may be built from an earlier, equivalent one
 	dead    []string  // endpoints found dead by the probe, sorted
 	nodes   *nodes
 }
 
-// compile makes the snapshot of a view from that of the view before.
+// compile builds the snapshot for a view, reusing the unchanged parts of old.
 func compile(v *fsm.View, old *snapshot) *snapshot {
 	state := v.Routes.State()
 	known := old.apps
@@ -35,14 +35,14 @@ func compile(v *fsm.View, old *snapshot) *snapshot {
 // sameSlice reports whether two views share a list, which then has not changed.
 func sameSlice[E any](a, b []E) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-// isDead tells whether the probe found an endpoint dead.
+// isDead reports whether the cluster's probes found an endpoint dead.
 func (s *snapshot) isDead(endpoint string) bool {
 	_, found := slices.BinarySearch(s.dead, endpoint)
 	return found
 }
 
-// newest returns the snapshot of the View as it stands: what comes after the
-// node has a change never goes by the table or map before it.
+// newest returns the snapshot for the current view. A message that arrives after the node has applied a change is never
+// routed by the older table or MEID map.
 func (r *Relay) newest() *snapshot {
 	s := r.current.Load()
 	if s.version == r.cfg.Group.View().TableVersion() {
@@ -52,7 +52,7 @@ func (r *Relay) newest() *snapshot {
 	return r.current.Load()
 }
 
-// watch keeps the snapshot up to date also where no message comes.
+// watch keeps the snapshot current even while no messages arrive.
 func (r *Relay) watch() {
 	for {
 		changed := r.cfg.Group.Changed()
@@ -65,14 +65,14 @@ func (r *Relay) watch() {
 	}
 }
 
-// update makes the snapshot anew; one at a time, so that versions never step back.
+// update rebuilds the snapshot. Calls are serialized, so that the version never decreases.
 func (r *Relay) update() {
 	r.updating.Lock()
 	defer r.updating.Unlock()
 	old := r.current.Load()
 	s := compile(r.cfg.Group.View(), old)
 	if s.apps != old.apps && r.inUse() {
-		s.apps.indexed() // so that no message waits for it
+		s.apps.indexed() // build the index here instead of on the data path
 	}
 	r.current.Store(s)
 	if s.table != old.table {

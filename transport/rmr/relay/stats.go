@@ -8,65 +8,62 @@ import (
 	"time"
 )
 
-// Stats are the figures of a Relay since it was made.
+// Stats holds a Relay's counters since it was created.
 type Stats struct {
-	// Version is the table version that messages are routed by.
+	// Version is the version of the route table in use.
 	Version uint64
-	// Total are all messages, with those of endpoints and connections that
-	// are gone, those published and those that could not be routed.
+	// Total counts all messages, including those of closed endpoints and connections, published ones and unroutable
+	// ones.
 	Total Counts
-	// Endpoints are those there are, sorted by name.
+	// Endpoints lists the current endpoints, sorted by name.
 	Endpoints []EndpointStats
-	// Routes are those that messages went by, sorted by type and subscription id.
+	// Routes lists the routes that were used, sorted by type and subscription id.
 	Routes []RouteStats
-	// Listeners are in the order in which they were served.
+	// Listeners lists the listeners in the order in which they were started.
 	Listeners []ListenerStats
 	// Published counts the copies that went to topics.
 	Published uint64
-	// Answers are what went back to senders on the connections they opened,
-	// as far as those are open still.
+	// Answers counts the replies passed back on the inbound connections that are still open.
 	Answers Counts
-	// BadAnswers counts connections to endpoints that were closed for what
-	// came on them.
+	// BadAnswers counts the outbound connections that were closed for bad input.
 	BadAnswers uint64
-	// HealthChecks counts those that were answered, as no route was for them;
-	// Tables the messages with table data, that no route was for either.
+	// HealthChecks counts the health checks without a route, which the relay responded to itself. Tables counts the
+	// route table messages without a route.
 	HealthChecks, Tables uint64
-	// Alarms are those of applications that drop messages, sorted by source.
+	// Alarms lists the alarms of applications that drop messages, sorted by source.
 	Alarms []Alarm
 }
 
-// EndpointStats are the figures of one endpoint.
+// EndpointStats holds the counters and state of one endpoint.
 type EndpointStats struct {
 	Name string
 	Counts
-	// QueuedBytes is what is queued, in bytes.
+	// QueuedBytes is the size of the queued messages.
 	QueuedBytes int64
-	// Connected: there is a connection. Dead: groups pass it over.
+	// Connected is true if there is a connection. Dead is true if groups skip the endpoint.
 	Connected, Dead bool
-	// Losing: messages were dropped within [Config.IdleTimeout] as it could not
-	// be reached, and it was not reached since.
+	// Losing is true if messages were dropped within [Config.IdleTimeout] because the endpoint was unreachable, and it
+	// has not been reached since.
 	Losing bool
-	// LastError is why it was last disconnected or not reached, in words.
+	// LastError is the text of the last connection failure.
 	LastError string
 }
 
-// ListenerStats are the figures of one listener.
+// ListenerStats holds the counters of one listener.
 type ListenerStats struct {
-	// Address is where it listens; Topics tells that it is for topics only.
+	// Address is the listening address. Topics is true for a listener of [Relay.ServeTopics].
 	Address string
 	Topics  bool
-	// Connections are open now.
+	// Connections is the number of open connections.
 	Connections int
 	// Received counts messages.
 	Received uint64
-	// Refused counts connections beyond a limit, BadInput those closed for
-	// bytes that are no frame, or for a frame that did not end in time.
+	// Refused counts the connections rejected by a limit. BadInput counts those closed for a malformed frame or a frame
+	// timeout.
 	Refused, BadInput uint64
 }
 
-// Stats returns the figures. Total and those of each endpoint are consistent
-// in themselves.
+// Stats returns the relay's counters. Total and each endpoint's counts satisfy the invariant of [Counts].
 func (r *Relay) Stats() Stats {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -97,10 +94,10 @@ func (r *Relay) Stats() Stats {
 	return s
 }
 
-// mostNamed is how many endpoints a problem names.
+// maxNamed limits the endpoints that Problem names.
 const mostNamed = 3
 
-// Problem says in words for which endpoints messages are lost, "" for none.
+// Problem returns a human-readable warning about the endpoints that are losing messages, or "" if there are none.
 func (s Stats) Problem() string {
 	var names []string
 	for _, e := range s.Endpoints {

@@ -14,10 +14,10 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// trace is what became of one message: the table versions of its copies.
+// copyLog records which table routed each copy of each message.
 type trace struct {
 	mu     sync.Mutex
-	tables [][]string // by message: the tables its copies went by
+	tables [][]string // indexed by message number
 	copies int
 }
 
@@ -29,9 +29,8 @@ func (r *trace) note(m *proto.Message, table string) {
 	r.tables[seq] = append(r.tables[seq], table)
 }
 
-// A writer swaps between two tables with equal keys as fast as it can: every
-// copy of a message goes by the same table, and the versions of tables, which stand
-// in a topic's name, never step back.
+// A writer alternates between two tables as fast as it can. All copies of a message must use the same table. The
+// table's version, which is encoded in a topic name, must never decrease.
 func TestNoMessageGoesByAMixture(t *testing.T) {
 	messages := 2000
 	if needs.Soaking("long") {
@@ -143,13 +142,12 @@ func TestNoMessageGoesByAMixture(t *testing.T) {
 	t.Logf("%d swaps, %v", swaps, both)
 }
 
-// deaf is a group whose changes nobody is told of.
+// unnotifiedGroup is a group that never signals a change.
 type deaf struct{ *group }
 
 func (deaf) Changed() <-chan struct{} { return nil }
 
-// A message goes by the table that the node has when it comes, whether or not
-// the relay was told of it already.
+// A message uses the node's newest table, even if the relay has not been notified of it yet.
 func TestMessageGoesByTheNewestTable(t *testing.T) { memnet.Test(t, testMessageGoesByTheNewestTable) }
 
 func testMessageGoesByTheNewestTable(t *testing.T) {

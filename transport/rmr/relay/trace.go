@@ -9,14 +9,14 @@ import (
 	"floe/transport/trace"
 )
 
-// Filter says which messages a trace is for. The zero value is for all.
+// Filter selects the messages to trace. The zero value selects all.
 type Filter struct {
-	// MType and SubID are as the message has them; nil: any.
+	// MType and SubID match the message's fields. Nil matches any value.
 	MType, SubID *int32
-	// MEID is the message's; "": any.
+	// MEID matches the message's MEID. Empty matches any value.
 	MEID string
-	// Sender is the source, the source's address, or the application that has
-	// one of them; "": any.
+	// Sender matches the message's source, its source IP, or the name of the application that has either. Empty matches
+	// any sender.
 	Sender string
 }
 
@@ -25,58 +25,56 @@ func (f *Filter) lets(m *proto.Message, from *origin) bool {
 		(f.Sender == "" || f.Sender == from.Source || f.Sender == from.Address || f.Sender == from.Name)
 }
 
-// Came says how a message came to the relay.
+// Came is the way in which a message reached the relay.
 type Came int
 
 const (
-	// Sent by a program, on a connection that it opened.
+	// Sent means that an application sent it on an inbound connection.
 	Sent Came = iota
-	// FromEvent: this node made it of a topic's event.
+	// FromEvent means that this node made it from an event.
 	FromEvent
-	// AsAnswer on a connection to an endpoint.
+	// AsAnswer means that it arrived as a reply on an outbound connection.
 	AsAnswer
 )
 
 var cameNames = [...]string{"sent", "event", "answer"}
 
-// String names it as traces do.
+// String returns the name used in traces.
 func (c Came) String() string { return cameNames[c] }
 
-// Traced is one message that came to the relay, and what became of it.
+// Traced is the trace record of one message.
 type Traced struct {
 	At          time.Time
 	Came        Came
 	Type, SubID int32
 	MEID        string
-	// Source is what the message names, App the application that has it, as
-	// far as one asked for a table, and Peer the other end of its connection.
+	// Source is the message's source field. App is the registered application with that source, if any. Peer is the
+	// remote address of the connection.
 	Source, App, Peer string
-	// Size is that of the frame, in bytes.
+	// Size is the frame's size in bytes.
 	Size int
-	// Record is the entry by which it went, "" where there is none, and Owner
-	// the owner of its MEID, where that decides.
+	// Record is the route entry that matched, or empty if none did. Owner is the owner of the MEID, if the entry routes
+	// by MEID.
 	Record, Owner string
-	// Lost says that nobody was to get it, or that all it was for were topics
-	// and it became an event of none, and Reason why.
+	// Lost is true if the message had no destination, or if all its destinations were topics and none accepted it.
+	// Reason is then the cause.
 	Lost   bool
 	Reason Reason
-	// Ours says that no route is for it, and that floe itself took it: an
-	// alarm, or a health check.
+	// Ours is true for an alarm or health check without a route, which floe handled itself.
 	Ours bool
-	// Copies are what it became, one for each group.
+	// Copies has one record for each endpoint group.
 	Copies []*Copy
 
 	watches []*trace.Watch[Filter, *Traced]
 }
 
-// Trace begins to look on at the next count messages that f is for; End it
-// after use.
+// Trace starts to trace the next count messages that match f. Call End on the result when done.
 func (r *Relay) Trace(f Filter, count int) *Trace { return r.watches.Begin(f, count) }
 
-// Trace tells of messages that come to the relay.
+// Trace yields a record for each matching message that reaches the relay.
 type Trace = trace.Watch[Filter, *Traced]
 
-// seenBy begins the record of a message; nil: nobody looks for it.
+// newRecord starts the trace record of a message, or returns nil if no trace wants it.
 func (r *Relay) seenBy(m *proto.Message, came Came, sender *origin) *Traced {
 	var wanted []*Trace
 	for _, w := range r.watches.All() {
@@ -93,8 +91,7 @@ func (r *Relay) seenBy(m *proto.Message, came Came, sender *origin) *Traced {
 	}
 }
 
-// end hands the record to those who look on; a reason says that nobody was to
-// get the message.
+// end passes the record to the traces that wanted it. Its arguments are the results of router.route.
 func (t *Traced) end(reason Reason, ok bool) {
 	if t == nil {
 		return
@@ -112,15 +109,15 @@ func (t *Traced) end(reason Reason, ok bool) {
 	}
 	for i, w := range t.watches {
 		record := t
-		if i+1 < len(t.watches) { // each settles its own
+		if i+1 < len(t.watches) { // Settle modifies the record, so each trace needs its own
 			record = t.clone()
 		}
 		w.Tell(record, size)
 	}
 }
 
-// eventless tells whether each copy was to be an event and became none, and
-// why the first did not.
+// publishFailure reports whether all copies were for topics and none was published, and returns the first copy's
+// reason.
 func (t *Traced) eventless() (Reason, bool) {
 	for _, c := range t.Copies {
 		if _, topic := routing.Topic(c.To); !topic || c.Fate != Dropped {
@@ -145,15 +142,15 @@ func (t *Traced) clone() *Traced {
 	return &c
 }
 
-// byEntry notes the entry that a message goes by.
+// byEntry records the route entry that matched.
 func (t *Traced) byEntry(e *routing.Entry) {
 	if t != nil {
 		t.Record = e.String()
 	}
 }
 
-// Settle waits until it is known what became of all copies, for two seconds
-// at most from when the message came, or until ctx ends.
+// Settle waits until the outcome of every copy is known, until two seconds after the message arrived, or until ctx is
+// done.
 func (t *Traced) Settle(ctx context.Context) { trace.Settle(ctx, t.At, t.settled) }
 
 func (t *Traced) settled() bool {

@@ -22,7 +22,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// record is the next one.
+// record returns the next trace record.
 func record(t *testing.T, trace *relay.Trace) *relay.Traced {
 	t.Helper()
 	seen, err := trace.Next(within(t))
@@ -32,7 +32,7 @@ func record(t *testing.T, trace *relay.Trace) *relay.Traced {
 	return seen
 }
 
-// settled is the next record, once all is known of it.
+// settled returns the next trace record, once all its outcomes are known.
 func settled(t *testing.T, trace *relay.Trace) *relay.Traced {
 	t.Helper()
 	seen := record(t, trace)
@@ -40,7 +40,7 @@ func settled(t *testing.T, trace *relay.Trace) *relay.Traced {
 	return seen
 }
 
-// settle waits until all is known of a record, also where that takes longer than who looks on waits.
+// settle waits until all outcomes of a record are known, even beyond the two seconds that Settle allows.
 func settle(t *testing.T, seen *relay.Traced) {
 	t.Helper()
 	eventually(t, "all is known of it", func() bool {
@@ -49,7 +49,7 @@ func settle(t *testing.T, seen *relay.Traced) {
 	})
 }
 
-// next is the record of the next message, as a line for it and one for each copy.
+// next formats the next settled record: one line for the message and one for each copy.
 func next(t *testing.T, trace *relay.Trace) []string {
 	t.Helper()
 	return lines(settled(t, trace))
@@ -141,14 +141,13 @@ func testTraceTellsWhereAMessageWent(t *testing.T) {
 
 	send(t, sender, n.rmrTopics, text(1, ""))
 	same(t, next(t, trace), "sent 1/-1 from s:1 by mse|1|-1|"+a+";topic:news", `[topic:news] to "topic:news" delivered`)
-	// This is the first that leads back, and the relay finds out by connecting.
+	// The relay detects the loop only when this first message makes it connect.
 	if got := say(text(4, "")); len(got) != 2 || !strings.Contains(got[1], "dropped, 1 dead_endpoint") {
 		t.Errorf("a circle: %q", got)
 	}
 	same(t, say(text(4, "")), "sent 4/-1 from s:1 by mse|4|-1|"+n.rmr+", lost: dead_endpoint", "["+n.rmr+"] to \"\" nobody, not "+n.rmr+": it is a listener of this cluster")
 }
 
-// An answer on the connection to an endpoint goes back to who asked.
 func TestTraceTellsWhereAnAnswerWent(t *testing.T) {
 	server, to := app(t)
 	answerAll(t, server)
@@ -193,11 +192,11 @@ func testTraceTakesWhatItIsFor(t *testing.T) {
 	}
 }
 
-// A queue that is full refuses the message, and one that nobody empties keeps it.
+// A trace shows the drop at a full queue, and that groups then skip that endpoint.
 func TestTraceOfFullQueues(t *testing.T) { memnet.Test(t, testTraceOfFullQueues) }
 
 func testTraceOfFullQueues(t *testing.T) {
-	stuck := listen(t) // it accepts nothing, and the system takes little
+	stuck := listen(t) // never accepts, so little can be written
 	defer stuck.Close()
 	to := stuck.Addr().String()
 	_, other := app(t)
@@ -231,7 +230,7 @@ func testTraceOfWhatWaits(t *testing.T) {
 	n.load(t, "mse | 1 | -1 | "+dead)
 	sender := newClient("s:1")
 	send(t, sender, n.rmr, text(1, ""))
-	// That it is slow to connect makes it dead as well, and what comes before it fails is dropped.
+	// Wait for LastError too: a slow attempt also sets Dead, and its failure would drop the traced messages.
 	eventually(t, "it is found dead", func() bool { e := endpoint(n, dead); return e.Dead && e.LastError != "" })
 	trace := n.Trace(relay.Filter{}, 2)
 	defer trace.End()
@@ -250,7 +249,7 @@ func testTraceOfWhatWaits(t *testing.T) {
 	}
 }
 
-// Who looks on comes and goes while messages are forwarded.
+// Traces start and stop while messages are forwarded.
 func TestTracesDuringForwarding(t *testing.T) {
 	l := listen(t)
 	to := l.Addr().String()
@@ -259,7 +258,7 @@ func TestTracesDuringForwarding(t *testing.T) {
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 1 | -1 | "+to)
 	ctx, stop := context.WithCancel(t.Context())
-	taking.Go(func() { // all there is
+	taking.Go(func() { // discards everything
 		defer l.Close()
 		nc, err := l.Accept()
 		if err != nil {
