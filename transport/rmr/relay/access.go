@@ -16,18 +16,18 @@ import (
 // zero value allows everything. An Access is immutable.
 type Access struct {
 	text  string
-	rules []rule  // sorted by type, without overlaps
-	rest  *places // the rule for *; nil allows every address
+	rules []rule      // sorted by type, without overlaps
+	rest  *addressSet // the rule for *; nil allows every address
 }
 
 // rule allows a range of message types from a set of addresses.
 type rule struct {
 	types span
-	from  *places
+	from  *addressSet
 }
 
 // addressSet holds the addresses that a rule allows.
-type places struct {
+type addressSet struct {
 	everywhere bool
 	ranges     []netip.Prefix
 }
@@ -47,9 +47,10 @@ func ParseAccess(text string) (Access, error) {
 	}
 	slices.SortFunc(a.rules, func(a, b rule) int { return cmp.Compare(a.types.first, b.types.first) })
 	for i := 1; i < len(a.rules); i++ {
-		before, this := a.rules[i-1].types, a.rules[i].types
-		if this.first <= before.last {
-			return Access{}, fmt.Errorf("%s is named twice, in %s and in %s", span{this.first, min(before.last, this.last)}, before, this)
+		prev, this := a.rules[i-1].types, a.rules[i].types
+		if this.first <= prev.last {
+			overlap := span{this.first, min(prev.last, this.last)}
+			return Access{}, fmt.Errorf("%s is named twice, in %s and in %s", overlap, prev, this)
 		}
 	}
 	return a, nil
@@ -60,7 +61,7 @@ func (a *Access) parseRule(text string) error {
 	if !ok {
 		return fmt.Errorf("expected TYPES=WHO")
 	}
-	from, err := parsePlaces(who)
+	from, err := parseAddressSet(who)
 	if err != nil {
 		return err
 	}
@@ -82,8 +83,8 @@ func (a *Access) parseRule(text string) error {
 	return nil
 }
 
-func parsePlaces(text string) (*places, error) {
-	var p places
+func parseAddressSet(text string) (*addressSet, error) {
+	var p addressSet
 	for who := range strings.SplitSeq(text, ",") {
 		switch who = strings.TrimSpace(who); who {
 		case "any":
@@ -105,14 +106,14 @@ func parsePlaces(text string) (*places, error) {
 func parseRange(text string) (netip.Prefix, error) {
 	r, err := netip.ParsePrefix(text)
 	if err != nil {
-		ip, notOne := netip.ParseAddr(text)
-		if notOne != nil || ip.Zone() != "" {
+		ip, addrErr := netip.ParseAddr(text)
+		if addrErr != nil || ip.Zone() != "" {
 			return r, err
 		}
 		r = netip.PrefixFrom(ip, ip.BitLen())
 	}
 	if r.Addr().Is4In6() {
-		return r, fmt.Errorf("%q is never an address of a connection", text)
+		return r, fmt.Errorf("%q is an IPv4-mapped address", text)
 	}
 	return r.Masked(), nil
 }
@@ -120,21 +121,21 @@ func parseRange(text string) (netip.Prefix, error) {
 // String returns the text that the rules were parsed from.
 func (a Access) String() string { return a.text }
 
-func (p *places) let(from netip.Addr) bool {
+func (p *addressSet) contains(from netip.Addr) bool {
 	return p.everywhere || slices.ContainsFunc(p.ranges, func(r netip.Prefix) bool { return r.Contains(from) })
 }
 
 // deniedTypes returns the message types that an address may not send. It is called once per connection, so that each
 // message costs one binary search, or nothing if all types are allowed.
-func (a *Access) keptOut(from netip.Addr) (out spans) {
-	rest := a.rest != nil && !a.rest.let(from)
+func (a *Access) deniedTypes(from netip.Addr) (out spans) {
+	rest := a.rest != nil && !a.rest.contains(from)
 	next := int64(math.MinInt32)
 	for _, r := range a.rules {
-		out.add(rest, next, int64(r.types.first)-1)
-		out.add(!r.from.let(from), int64(r.types.first), int64(r.types.last))
+		out.addIf(rest, next, int64(r.types.first)-1)
+		out.addIf(!r.from.contains(from), int64(r.types.first), int64(r.types.last))
 		next = int64(r.types.last) + 1
 	}
-	out.add(rest, next, math.MaxInt32)
+	out.addIf(rest, next, math.MaxInt32)
 	return out
 }
 
@@ -169,9 +170,9 @@ func (s span) String() string {
 type spans []span
 
 // addIf appends a range if cond is true and the range is not empty. The range must come after all existing ones.
-func (s *spans) add(meant bool, first, last int64) {
+func (s *spans) addIf(cond bool, first, last int64) {
 	switch n := len(*s); {
-	case !meant || first > last:
+	case !cond || first > last:
 	case n > 0 && int64((*s)[n-1].last)+1 == first:
 		(*s)[n-1].last = int32(last)
 	default:
@@ -193,8 +194,9 @@ func (s spans) has(mtype int32) bool {
 }
 
 // refuse counts, traces and logs a message that Config.Access denies.
-func (c *inlet) refuse(m *proto.Message) {
+func (c *inbound) refuse(m *proto.Message) {
 	c.relay.dropped[NotAllowed].Add(1)
-	c.router.refused(m, c)
-	c.listener.gate.WarnOf(c.addr, "message refused by --rmr-allow", "type", m.Type, "peer", c.in.nc.RemoteAddr(), "source", string(m.Src))
+	c.router.traceRefused(m, c)
+	c.listener.gate.WarnOf(c.addr, "message refused by --rmr-allow",
+		"type", m.Type, "peer", c.in.nc.RemoteAddr(), "source", string(m.Src))
 }

@@ -1,6 +1,7 @@
 package relay_test
 
 import (
+	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -12,7 +13,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-func TestAccessRulesAreChecked(t *testing.T) {
+func TestParseAccessValidatesRules(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "",
 		"12010-12099=10.0.0.0/24; 20000=none; *=any":  "",
@@ -46,7 +47,7 @@ func TestAccessRulesAreChecked(t *testing.T) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 		if err == nil && a.String() != text {
-			t.Errorf("%q is shown as %q", text, a)
+			t.Errorf("ParseAccess(%q).String() = %q", text, a)
 		}
 	}
 }
@@ -61,9 +62,11 @@ func access(t testing.TB, text string) relay.Access {
 }
 
 // On both listeners, a denied message is dropped and counted whatever source it claims, and its connection stays open.
-func TestTypesFromAddresses(t *testing.T) { memnet.Test(t, testTypesFromAddresses) }
+func TestAccessRulesFilterByTypeAndAddress(t *testing.T) {
+	memnet.Test(t, testAccessRulesFilterByTypeAndAddress)
+}
 
-func testTypesFromAddresses(t *testing.T) {
+func testAccessRulesFilterByTypeAndAddress(t *testing.T) {
 	log := &syncBuffer{}
 	to, topic := rawApp(t), "topic:news"
 	n := start(t, relay.Config{
@@ -71,8 +74,11 @@ func testTypesFromAddresses(t *testing.T) {
 		Log:    hclog.New(&hclog.LoggerOptions{Output: log}),
 	})
 	types := []int32{10, 12009, 12010, 12099, 12100, 30, 40, -5}
-	n.load(t, "mse | 10 | -1 | "+to.name+";"+topic, "mse | 12009 | -1 | "+to.name+";"+topic, "mse | 12010 | -1 | "+to.name+";"+topic, "mse | 12099 | -1 | "+to.name+";"+topic,
-		"mse | 12100 | -1 | "+to.name+";"+topic, "mse | 30 | -1 | "+to.name+";"+topic, "mse | 40 | -1 | "+to.name+";"+topic)
+	var routes []string
+	for _, mtype := range types[:len(types)-1] {
+		routes = append(routes, fmt.Sprintf("mse | %d | -1 | %s;%s", mtype, to.name, topic))
+	}
+	n.load(t, routes...)
 	passes := map[string][]int32{
 		"127.0.0.1": {10, 12009, 12100, 40},
 		"127.0.0.2": {12010, 12099, 40},
@@ -102,26 +108,26 @@ func testTypesFromAddresses(t *testing.T) {
 		return s[relay.NotAllowed] == refused && s[relay.NoEntry] == 2 && listener(n).Received == 2*uint64(len(types))
 	})
 	if s := n.Stats(); s.Total.Lost() != refused+2 {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected stats: %+v", s)
 	}
 	balanced(t, n.Stats())
 	// Only the first refusal in 10 s is logged for each address and listener.
-	if said := log.String(); strings.Count(said, "message refused by --rmr-allow") != 4 || strings.Count(said, "type=12010 peer=127.0.0.1:") != 2 ||
-		strings.Count(said, "type=10 peer=127.0.0.2:") != 2 || strings.Count(said, "source=app1:4560") != 6 || strings.Count(said, "no route for its type: type=-5 ") != 2 {
-		t.Error(said)
+	if logged := log.String(); strings.Count(logged, "message refused by --rmr-allow") != 4 || strings.Count(logged, "type=12010 peer=127.0.0.1:") != 2 ||
+		strings.Count(logged, "type=10 peer=127.0.0.2:") != 2 || strings.Count(logged, "source=app1:4560") != 6 || strings.Count(logged, "no route for its type: type=-5 ") != 2 {
+		t.Error(logged)
 	}
 }
 
 // A reply on an outbound connection passes even if its sender may send nothing. A message on a connection that the same
 // sender opens is refused.
-func TestAnswersNeedNoRule(t *testing.T) {
+func TestRepliesBypassAccessRules(t *testing.T) {
 	l := memnet.ListenAt(t, "127.0.0.2:0")
 	server := appOn(t, rmr.Config{Listener: l})
 	answerAll(t, server)
 	n := start(t, relay.Config{Access: access(t, "10=127.0.0.1; *=none")})
 	n.load(t, "mse | 10 | -1 | "+l.Addr().String(), "mse | 11 | -1 | "+l.Addr().String())
 	listening, _ := app(t)
-	for name, caller := range map[string]*rmr.App{"reachable": listening, "behind a wall": appOn(t, rmr.Config{Source: freePort(t)})} {
+	for name, caller := range map[string]*rmr.App{"reachable": listening, "unreachable source": appOn(t, rmr.Config{Source: freePort(t)})} {
 		if r, err := caller.Call(within(t), n.rmr, text(10, "?")); err != nil || r.Type != 11 {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
@@ -132,18 +138,18 @@ func TestAnswersNeedNoRule(t *testing.T) {
 	}
 	defer nc.Close()
 	write(t, nc, frame(t, text(11, "by itself")))
-	eventually(t, "it is refused", func() bool { return n.Stats().Total.Dropped[relay.NotAllowed] == 1 })
+	eventually(t, "the message is refused", func() bool { return n.Stats().Total.Dropped[relay.NotAllowed] == 1 })
 	if s := n.Stats(); s.Total.Lost() != 1 {
-		t.Errorf("%+v", s.Total)
+		t.Errorf("unexpected stats: %+v", s.Total)
 	}
 }
 
 // The rules also apply to health checks, alarms and table data, which the node handles itself.
-func TestMessagesForTheNodeItselfNeedARule(t *testing.T) {
-	memnet.Test(t, testMessagesForTheNodeItselfNeedARule)
+func TestAccessRulesCoverNodeMessages(t *testing.T) {
+	memnet.Test(t, testAccessRulesCoverNodeMessages)
 }
 
-func testMessagesForTheNodeItselfNeedARule(t *testing.T) {
+func testAccessRulesCoverNodeMessages(t *testing.T) {
 	n := start(t, relay.Config{Access: access(t, "100,110=127.0.0.1; *=none")})
 	alarm := text(110, `{"identifyingInfo": "drops", "AlarmAction": "RAISE"}`)
 	alarm.Src = []byte("app1:4560")
@@ -154,12 +160,12 @@ func testMessagesForTheNodeItselfNeedARule(t *testing.T) {
 		}
 		if from == "127.0.0.1" {
 			if got := parse(t, nextFrame(t, nc)); got.Type != 101 {
-				t.Errorf("%+v", got)
+				t.Errorf("unexpected result: %+v", got)
 			}
 		}
 	}
 	eventually(t, "the others are refused", func() bool { return n.Stats().Total.Dropped[relay.NotAllowed] == 4 })
 	if s := n.Stats(); s.HealthChecks != 1 || s.Tables != 0 || len(s.Alarms) != 1 || s.Alarms[0].Times != 1 || s.Total.Lost() != 4 {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected stats: %+v", s)
 	}
 }

@@ -43,7 +43,7 @@ type alarms struct {
 }
 
 // record stores an alarm message. It ignores a malformed one.
-func (a *alarms) note(m *proto.Message, now time.Time) {
+func (a *alarms) record(m *proto.Message, now time.Time) {
 	var body struct {
 		Text   string `json:"identifyingInfo"`
 		Action string `json:"AlarmAction"`
@@ -54,21 +54,21 @@ func (a *alarms) note(m *proto.Message, now time.Time) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	was := a.by[source]
-	if was == nil {
+	alarm := a.by[source]
+	if alarm == nil {
 		if len(a.by) >= maxAlarms {
 			return
 		}
-		was = &Alarm{Source: source}
+		alarm = &Alarm{Source: source}
 		if a.by == nil {
 			a.by = map[string]*Alarm{}
 		}
-		a.by[source] = was
+		a.by[source] = alarm
 	}
-	was.Raised, was.At = body.Action != "CLEAR", now
-	if was.Raised {
-		was.Times++
-		was.Text = strings.ToValidUTF8(body.Text[:min(len(body.Text), maxAlarmText)], "")
+	alarm.Raised, alarm.At = body.Action != "CLEAR", now
+	if alarm.Raised {
+		alarm.Times++
+		alarm.Text = strings.ToValidUTF8(body.Text[:min(len(body.Text), maxAlarmText)], "")
 	}
 }
 

@@ -84,7 +84,8 @@ func newApp(from *fsm.App) *app {
 	}
 	for _, control := range from.Control {
 		host, _, err := net.SplitHostPort(control)
-		if endpoint := net.JoinHostPort(host, port); err == nil && !slices.Contains(one.endpoints, endpoint) {
+		endpoint := net.JoinHostPort(host, port)
+		if err == nil && !slices.Contains(one.endpoints, endpoint) {
 			one.endpoints = append(one.endpoints, endpoint)
 		}
 	}

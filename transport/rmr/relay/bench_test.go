@@ -113,7 +113,7 @@ func BenchmarkRules(b *testing.B) {
 		rules = append(rules, fmt.Sprintf("%d-%d=none", 10_000+10*i, 10_005+10*i))
 	}
 	m := proto.Message{Type: 15_006, SubID: proto.NoSubID, Src: []byte("app1:4560"), SrcIP: []byte("10.0.0.1:4560"), Payload: make([]byte, 16)}
-	b.Run("let", func(b *testing.B) {
+	b.Run("allowed", func(b *testing.B) {
 		s := newSinks(b, 1)
 		n := start(b, relay.Config{Access: access(b, strings.Join(rules, ";"))})
 		n.load(b, "mse | 15006 | -1 | "+s.names[0])

@@ -37,7 +37,7 @@ func (c *chunk) free() {
 // rest returns the bytes not yet written.
 func (c *chunk) rest() []byte { return c.buf[c.sent:] }
 
-func (c *chunk) room() int { return cap(c.buf) - len(c.buf) }
+func (c *chunk) available() int { return cap(c.buf) - len(c.buf) }
 
 func (c *chunk) add(frame []byte) {
 	c.buf = append(c.buf, frame...)

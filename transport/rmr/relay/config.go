@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -59,19 +60,19 @@ type Config struct {
 	Log hclog.Logger
 }
 
-func (c Config) filled() Config {
-	orElse(&c.Queue, 10_000)
-	orElse(&c.QueueBytes, 16<<20)
-	orElse(&c.QueueMemory, max(64<<20, 2*c.QueueBytes))
-	orElse(&c.Limit, proto.DefaultLimit)
-	orElse(&c.Conns, listen.MaxConns)
-	orElse(&c.PerAddress, listen.PerAddress)
-	orElse(&c.FrameTimeout, 30*time.Second)
-	orElse(&c.ConnectTimeout, 3*time.Second)
-	orElse(&c.Backoff, time.Second)
-	orElse(&c.MaxBackoff, 10*time.Second)
-	orElse(&c.IdleTimeout, time.Minute)
-	orElse(&c.Replies, 65536)
+func (c Config) withDefaults() Config {
+	c.Queue = cmp.Or(c.Queue, 10_000)
+	c.QueueBytes = cmp.Or(c.QueueBytes, 16<<20)
+	c.QueueMemory = cmp.Or(c.QueueMemory, max(64<<20, 2*c.QueueBytes))
+	c.Limit = cmp.Or(c.Limit, proto.DefaultLimit)
+	c.Conns = cmp.Or(c.Conns, listen.MaxConns)
+	c.PerAddress = cmp.Or(c.PerAddress, listen.PerAddress)
+	c.FrameTimeout = cmp.Or(c.FrameTimeout, 30*time.Second)
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, 3*time.Second)
+	c.Backoff = cmp.Or(c.Backoff, time.Second)
+	c.MaxBackoff = cmp.Or(c.MaxBackoff, 10*time.Second)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, time.Minute)
+	c.Replies = cmp.Or(c.Replies, 65536)
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
 	}
@@ -79,11 +80,4 @@ func (c Config) filled() Config {
 		c.Publish = func(string, *proto.Message) (Reason, bool) { return NoTopic, false }
 	}
 	return c
-}
-
-func orElse[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }

@@ -1,79 +1,55 @@
 package relay
 
-import (
-	"cmp"
-	"slices"
-	"sync"
-	"sync/atomic"
+import "floe/transport/internal/tally"
 
-	"floe/routing"
+// Reason is the reason why a message, or one of its copies, was dropped.
+type Reason int
+
+// The reasons, in the order of Counts.Dropped.
+const (
+	// NoEntry means that the table has no entry for the message or, on a listener for topics, none that names a topic.
+	NoEntry Reason = iota
+	// UnknownMEID means that the message's MEID has no owner.
+	UnknownMEID
+	// DeadEndpoint means that the endpoint is unreachable, or that the only destinations are the sender itself and this
+	// cluster's listeners.
+	DeadEndpoint
+	// QueueFull means that the endpoint's queue was at its limit.
+	QueueFull
+	// NoSender means that the message arrived on an outbound connection and matches no remembered request, or that the
+	// requester has disconnected.
+	NoSender
+	// NotAllowed means that Config.Access denies the message's type from the sender's address.
+	NotAllowed
+	// NoTopic means that the route names a topic that does not exist.
+	NoTopic
+	// TooLarge means that the message is too large for an event.
+	TooLarge
+	// Stopped means that this node stopped while the message was queued.
+	Stopped
+
+	reasons
 )
 
-// RouteStats counts the messages routed by the entries for one message type and subscription id.
-type RouteStats struct {
-	MType, SubID int32
-	// Messages counts each message once, however many copies were made. The count lasts as long as the table has such
-	// an entry.
-	Messages uint64
+var reasonNames = [reasons]string{
+	"no_entry", "unknown_meid", "dead_endpoint", "queue_full", "no_sender", "not_allowed", "no_topic", "too_large",
+	"stopped",
 }
 
-// routeCounts counts messages per route entry. When a new table replaces an entry, its count is kept under its key.
-type routeCounts struct {
-	entries sync.Map // *routing.Entry to *atomic.Uint64
+// String returns the label used in metrics.
+func (r Reason) String() string { return reasonNames[r] }
 
-	mu   sync.Mutex // serializes prune and list
-	past map[routing.Key]uint64
-}
+// Reasons returns all reasons.
+func Reasons() []Reason { return tally.Reasons(reasons) }
 
-func (c *routeCounts) add(e *routing.Entry) {
-	n, known := c.entries.Load(e)
-	if !known {
-		n, _ = c.entries.LoadOrStore(e, new(atomic.Uint64))
-	}
-	n.(*atomic.Uint64).Add(1)
-}
+// Counts holds message counters, in which each copy counts separately: Offered, Delivered (completely written to the
+// socket, or published), Dropped (indexed by [Reason]) and Queued (waiting or being written).
+// Offered = Delivered + Lost() + Queued always holds.
+type Counts tally.Counts[[reasons]uint64]
 
-// prune moves the counts of entries that are no longer in the table to past, and deletes the keys that have no entries.
-func (c *routeCounts) prune(t *routing.Table) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.entries.Range(func(k, v any) bool {
-		e := k.(*routing.Entry)
-		if slices.Contains(t.Entries(e.Key), e) {
-			return true
-		}
-		c.entries.Delete(k)
-		if c.past == nil {
-			c.past = map[routing.Key]uint64{}
-		}
-		c.past[e.Key] += v.(*atomic.Uint64).Load()
-		return true
-	})
-	for key := range c.past {
-		if len(t.Entries(key)) == 0 {
-			delete(c.past, key)
-		}
-	}
-}
+type sharedCounts = tally.Counts[[reasons]uint64]
 
-// list returns the counts of the routes that were used, sorted by type and subscription id.
-func (c *routeCounts) list() []RouteStats {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	by := map[routing.Key]uint64{}
-	for key, n := range c.past {
-		by[key] = n
-	}
-	c.entries.Range(func(k, v any) bool {
-		by[k.(*routing.Entry).Key] += v.(*atomic.Uint64).Load()
-		return true
-	})
-	out := make([]RouteStats, 0, len(by))
-	for key, n := range by {
-		out = append(out, RouteStats{key.MType, key.SubID, n})
-	}
-	slices.SortFunc(out, func(a, b RouteStats) int {
-		return cmp.Or(cmp.Compare(a.MType, b.MType), cmp.Compare(a.SubID, b.SubID))
-	})
-	return out
-}
+// Lost returns the sum of Dropped.
+func (c Counts) Lost() uint64 { return sharedCounts(c).Lost() }
+
+func (c *Counts) add(other Counts) { (*sharedCounts)(c).Add(sharedCounts(other)) }

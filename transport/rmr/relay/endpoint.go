@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/transport/rmr/proto"
 )
 
@@ -26,7 +27,8 @@ type endpoint struct {
 
 	// Guarded by outbox.mu.
 	connecting bool
-	failures   int
+	backoff    wake.Backoff
+	retryDelay time.Duration // before the next connection attempt; 0 unless the last one failed
 	lastErr    error
 	lost       time.Time     // time of the last drop for lack of a connection; zeroed on connect
 	stop       chan struct{} // closed by retire
@@ -34,6 +36,7 @@ type endpoint struct {
 
 func newEndpoint(r *Relay, id uint64, name string) *endpoint {
 	e := &endpoint{outbox: newOutbox(r, r.cfg.Queue, r.cfg.QueueBytes), id: id, name: name, stop: make(chan struct{})}
+	e.backoff = wake.Backoff{Min: r.cfg.Backoff, Max: r.cfg.MaxBackoff}
 	e.to, e.disconnected, e.unlinked = name, e.broken, e.connect
 	return e
 }
@@ -49,27 +52,27 @@ func (e *endpoint) connectLocked() {
 	if e.connecting || e.closed || e.link != nil {
 		return
 	}
-	e.connecting = e.relay.spawn(e.dialling)
+	e.connecting = e.relay.spawn(e.dialLoop)
 }
 
 // dialLoop retries until it connects, or the endpoint is closed or idle.
-func (e *endpoint) dialling() {
-	for e.relay.sleep(e.pause(), e.stop) {
-		slow := time.AfterFunc(slowConnect, e.slow)
+func (e *endpoint) dialLoop() {
+	for e.awaitRetry() {
+		slow := time.AfterFunc(slowConnect, e.markSlow)
 		nc, err := e.dial()
 		slow.Stop()
 		if err == nil {
-			e.linked(newLink(e.relay, nc))
+			e.attach(newLink(e.relay, nc))
 			return
 		}
-		if !e.failed(err) {
+		if !e.dialFailed(err) {
 			return
 		}
 	}
 }
 
 // markSlow makes groups skip the endpoint during a slow connection attempt.
-func (e *endpoint) slow() {
+func (e *endpoint) markSlow() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.connecting && e.link == nil { // the attempt may have just finished
@@ -77,15 +80,20 @@ func (e *endpoint) slow() {
 	}
 }
 
-// retryDelay returns the delay before the next connection attempt.
-func (e *endpoint) pause() time.Duration {
+// awaitRetry waits until the next connection attempt is due. It returns false if the endpoint or the relay closes.
+func (e *endpoint) awaitRetry() bool {
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.failures == 0 {
-		return 0
+	delay := e.retryDelay
+	e.mu.Unlock()
+	if delay > 0 {
+		wake.After(e.relay.ctx, delay, e.stop)
 	}
-	cfg := &e.relay.cfg
-	return min(cfg.Backoff<<min(e.failures-1, 16), cfg.MaxBackoff)
+	select {
+	case <-e.stop:
+		return false
+	default:
+		return e.relay.ctx.Err() == nil
+	}
 }
 
 func (e *endpoint) dial() (net.Conn, error) {
@@ -96,7 +104,7 @@ func (e *endpoint) dial() (net.Conn, error) {
 		return nil, err
 	}
 	e.relay.mu.RLock()
-	err = e.relay.circle(nc)
+	err = e.relay.checkLoop(nc)
 	e.relay.mu.RUnlock()
 	if err != nil {
 		_ = nc.Close() // never used
@@ -106,7 +114,7 @@ func (e *endpoint) dial() (net.Conn, error) {
 }
 
 // attach starts to use a new connection.
-func (e *endpoint) linked(l *link) {
+func (e *endpoint) attach(l *link) {
 	e.mu.Lock()
 	e.connecting = false
 	ok := !e.closed && e.relay.spawn(func() { e.read(l) })
@@ -126,27 +134,29 @@ func (e *endpoint) linked(l *link) {
 }
 
 // dialFailed drops the queued messages after a failed connection attempt, and reports whether to try again.
-func (e *endpoint) failed(err error) bool {
+func (e *endpoint) dialFailed(err error) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.failures++
-	var circle *circleError
-	switch ours := errors.As(err, &circle); {
-	case e.ours.Swap(ours) != ours && ours:
+	first := e.retryDelay == 0
+	e.retryDelay = e.backoff.Next()
+	ours := errors.As(err, new(*loopError))
+	wasOurs := e.ours.Swap(ours)
+	switch {
+	case ours && !wasOurs:
 		e.relay.cfg.Log.Warn("RMR endpoint leads back to floe, nothing is sent there", "endpoint", e.name, "error", err)
-	case e.failures == 1:
+	case first:
 		e.relay.cfg.Log.Info("RMR endpoint can't be reached", "endpoint", e.name, "error", err)
 	}
 	e.lastErr = err
 	e.overflow = DeadEndpoint
 	e.dead.Store(true)
 	if m := e.oldest(); m != nil {
-		e.relay.cutOff(e.name, m)
+		e.relay.logUnreachable(e.name, m)
 		e.lost = time.Now()
 	}
 	e.drop(DeadEndpoint)
 	if e.closed || e.idle() {
-		e.forget()
+		e.reset()
 		return false
 	}
 	return true
@@ -158,11 +168,16 @@ func (e *endpoint) idle() bool {
 }
 
 // reset clears the endpoint's failure state.
-func (e *endpoint) forget() {
+func (e *endpoint) reset() {
 	e.connecting = false
-	e.failures = 0
+	e.resetBackoff()
 	e.dead.Store(false)
 	e.ours.Store(false)
+}
+
+func (e *endpoint) resetBackoff() {
+	e.backoff.Reset()
+	e.retryDelay = 0
 }
 
 // broken closes a failed connection, and reconnects if the endpoint is in use. A short-lived connection counts as a
@@ -177,21 +192,21 @@ func (e *endpoint) broken(l *link, err error) {
 	e.link = nil
 	e.lastErr = err
 	if e.relay.clock.Load()-l.since >= int64(e.relay.cfg.Backoff) {
-		e.failures = 0
+		e.resetBackoff()
 	} else {
-		e.failures++
+		e.retryDelay = e.backoff.Next()
 		e.dead.Store(true)
 	}
 	if e.counts.Queued > 0 || !e.idle() {
 		e.connectLocked()
 	} else {
-		e.forget()
+		e.reset()
 	}
 }
 
 // read passes on the replies that arrive on l, until it fails.
 func (e *endpoint) read(l *link) {
-	err := l.each(func(frame []byte, m *proto.Message) { e.answer(l, frame, m) })
+	err := l.each(func(frame []byte, m *proto.Message) { e.forwardReply(l, frame, m) })
 	if errors.Is(err, proto.ErrFrame) {
 		e.relay.badAnswers.Add(1)
 		e.relay.log.Warn("connection to an endpoint closed for bad input", "endpoint", e.name, "error", err)
@@ -202,35 +217,35 @@ func (e *endpoint) read(l *link) {
 // forwardReply passes a reply back to the sender of its request. A message that matches no request is dropped: the RMR
 // library sends only replies on a connection that it accepted, and routing them would deliver one sender's replies to
 // another.
-func (e *endpoint) answer(l *link, frame []byte, m *proto.Message) {
-	c := e.relay.asked(e.id, m)
-	seen := e.lookAt(m)
+func (e *endpoint) forwardReply(l *link, frame []byte, m *proto.Message) {
+	c := e.relay.requester(e.id, m)
+	record := e.traceReply(m)
 	if c == nil {
 		e.relay.dropped[NoSender].Add(1)
-		seen.end(NoSender, false)
+		record.end(NoSender, false)
 		return
 	}
-	seen.group(nil)
-	v := c.put(frame, seen.to(c.to))
+	record.group(nil)
+	v := c.put(frame, record.to(c.to))
 	switch v {
-	case owing:
-		l.debts.add(&c.outbox)
-	case gone:
+	case putMustFlush:
+		l.flushes.add(&c.outbox)
+	case putClosed:
 		e.relay.dropped[NoSender].Add(1)
 	}
-	seen.end(NoSender, v != gone)
+	record.end(NoSender, v != putClosed)
 }
 
 // traceReply starts the trace record of a reply, or returns nil if no trace wants it.
-func (e *endpoint) lookAt(m *proto.Message) *Traced {
+func (e *endpoint) traceReply(m *proto.Message) *Traced {
 	if e.relay.watches.All() == nil {
 		return nil
 	}
-	seen := e.relay.seenBy(m, AsAnswer, e.relay.current.Load().apps.origin(string(m.Src), string(m.SrcIP)))
-	if seen != nil {
-		seen.Peer = e.name
+	record := e.relay.newRecord(m, AsAnswer, e.relay.current.Load().apps.origin(string(m.Src), string(m.SrcIP)))
+	if record != nil {
+		record.Peer = e.name
 	}
-	return seen
+	return record
 }
 
 // retire closes the endpoint permanently, and returns its final counts.

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sys/unix"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/needs"
+	"floe/transport/internal/tcpinfo"
 	"floe/transport/rmr/proto"
 	"floe/transport/rmr/relay"
 )
@@ -36,9 +36,9 @@ func endpoint(n *node, name string) relay.EndpointStats {
 }
 
 // Only the messages already queued for a dead member are lost. The other members take its share until it returns.
-func TestDeadMemberIsPassedOver(t *testing.T) { memnet.Test(t, testDeadMemberIsPassedOver) }
+func TestDeadMemberIsSkipped(t *testing.T) { memnet.Test(t, testDeadMemberIsSkipped) }
 
-func testDeadMemberIsPassedOver(t *testing.T) {
+func testDeadMemberIsSkipped(t *testing.T) {
 	a, toA := app(t)
 	b, toB := app(t)
 	dead := freePort(t)
@@ -50,7 +50,7 @@ func testDeadMemberIsPassedOver(t *testing.T) {
 	}
 	receive(t, a)
 	receive(t, b)
-	eventually(t, "it is found dead", func() bool { return endpoint(n, dead).Dead })
+	eventually(t, "the endpoint is marked dead", func() bool { return endpoint(n, dead).Dead })
 	for range 20 {
 		send(t, sender, n.rmr, text(1, ""))
 	}
@@ -59,53 +59,53 @@ func testDeadMemberIsPassedOver(t *testing.T) {
 		receive(t, b)
 	}
 	back := rawAppAt(t, dead)
-	eventually(t, "it is back", func() bool { return !endpoint(n, dead).Dead })
+	eventually(t, "the endpoint has recovered", func() bool { return !endpoint(n, dead).Dead })
 	for range 3 {
 		send(t, sender, n.rmr, text(1, ""))
 	}
 	back.next(t)
 	s := n.Stats()
 	if e := endpoint(n, dead); e.Dropped[relay.DeadEndpoint] != 1 || s.Total.Lost() != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected stats: %+v", s)
 	}
 	balanced(t, s)
 }
 
 // Problem reports a dead endpoint until it returns, or until nothing has been dropped for IdleTimeout.
-func TestLossIsAProblemThatEnds(t *testing.T) { memnet.Test(t, testLossIsAProblemThatEnds) }
+func TestProblemClearsAfterLossStops(t *testing.T) { memnet.Test(t, testProblemClearsAfterLossStops) }
 
-func testLossIsAProblemThatEnds(t *testing.T) {
+func testProblemClearsAfterLossStops(t *testing.T) {
 	lose := func(idle time.Duration) (*node, string) {
 		cfg, dead := quick(), freePort(t)
 		cfg.IdleTimeout = idle
 		n := start(t, cfg)
 		n.load(t, "mse | 1 | -1 | "+dead)
 		send(t, newClient("s:1"), n.rmr, text(1, ""))
-		eventually(t, "it is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == 1 })
+		eventually(t, "the message is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == 1 })
 		return n, dead
 	}
 	n, dead := lose(time.Hour)
-	if got := n.Stats().Problem(); !strings.Contains(got, "as "+dead+" can't be reached") {
+	if got := n.Stats().Problem(); !strings.Contains(got, "because "+dead+" can't be reached") {
 		t.Errorf("got %q", got)
 	}
 	rawAppAt(t, dead)
-	eventually(t, "it is back", func() bool { return n.Stats().Problem() == "" })
+	eventually(t, "the endpoint has recovered", func() bool { return n.Stats().Problem() == "" })
 	n, _ = lose(50 * time.Millisecond)
-	eventually(t, "it is long ago", func() bool { return n.Stats().Problem() == "" })
+	eventually(t, "the problem has expired", func() bool { return n.Stats().Problem() == "" })
 
 	var many relay.Stats
 	for i := range 100 {
 		many.Endpoints = append(many.Endpoints, relay.EndpointStats{Name: "a:" + strconv.Itoa(i), Losing: i > 0})
 	}
-	if got := many.Problem(); !strings.Contains(got, "as a:1, a:2, a:3 and 96 more can't") {
+	if got := many.Problem(); !strings.Contains(got, "because a:1, a:2, a:3 and 96 more can't") {
 		t.Errorf("got %q", got)
 	}
 }
 
 // A member that the probes found dead gets no messages while its group has other members.
-func TestWithdrawnMemberIsPassedOver(t *testing.T) { memnet.Test(t, testWithdrawnMemberIsPassedOver) }
+func TestWithdrawnMemberIsSkipped(t *testing.T) { memnet.Test(t, testWithdrawnMemberIsSkipped) }
 
-func testWithdrawnMemberIsPassedOver(t *testing.T) {
+func testWithdrawnMemberIsSkipped(t *testing.T) {
 	a, toA := app(t)
 	b, toB := app(t)
 	n := start(t, relay.Config{})
@@ -113,60 +113,62 @@ func testWithdrawnMemberIsPassedOver(t *testing.T) {
 	n.group.apply(fsm.SetProbed{Dead: []string{toA}})
 	n.current(t)
 	for range 4 {
-		_ = n.Send(ptr(text(1, "")))
+		_ = n.Send(new(text(1, "")))
 		receive(t, b)
 	}
 	n.group.apply(fsm.SetProbed{Dead: []string{toB}})
 	n.current(t)
-	_ = n.Send(ptr(text(1, "")))
-	_ = n.Send(ptr(text(1, "")))
+	_ = n.Send(new(text(1, "")))
+	_ = n.Send(new(text(1, "")))
 	receive(t, a)
 	receive(t, b)
 }
 
 // A message for an unreachable endpoint waits for the next connection attempt.
-func TestMessagesWaitForTheNextAttempt(t *testing.T) {
-	memnet.Test(t, testMessagesWaitForTheNextAttempt)
+func TestMessagesWaitForReconnect(t *testing.T) {
+	memnet.Test(t, testMessagesWaitForReconnect)
 }
 
-func testMessagesWaitForTheNextAttempt(t *testing.T) {
+func testMessagesWaitForReconnect(t *testing.T) {
 	to := freePort(t)
 	cfg := quick()
 	cfg.Backoff, cfg.MaxBackoff = 300*time.Millisecond, 300*time.Millisecond
 	n := start(t, cfg)
 	n.load(t, "mse | 1 | -1 | "+to)
 	began := time.Now()
-	_ = n.Send(ptr(text(1, "lost")))
-	eventually(t, "it is dropped", func() bool { return endpoint(n, to).Dropped[relay.DeadEndpoint] == 1 })
+	_ = n.Send(new(text(1, "lost")))
+	eventually(t, "the message is dropped", func() bool { return endpoint(n, to).Dropped[relay.DeadEndpoint] == 1 })
 	back := rawAppAt(t, to)
-	_ = n.Send(ptr(text(1, "waits")))
+	_ = n.Send(new(text(1, "waits")))
 	if m := parse(t, back.next(t)); string(m.Payload) != "waits" || time.Since(began) != cfg.Backoff {
 		t.Errorf("got %q after %v, want the second message after %v", m.Payload, time.Since(began), cfg.Backoff)
 	}
 	if e := endpoint(n, to); !e.Connected || e.LastError == "" {
-		t.Errorf("%+v", e)
+		t.Errorf("unexpected stats: %+v", e)
 	}
 }
 
 // The relay reconnects to a restarted application, which receives only complete frames.
-func TestReconnects(t *testing.T) { memnet.Test(t, testReconnects) }
+func TestReconnectsToRestartedEndpoint(t *testing.T) {
+	memnet.Test(t, testReconnectsToRestartedEndpoint)
+}
 
-func testReconnects(t *testing.T) {
+func testReconnectsToRestartedEndpoint(t *testing.T) {
 	first := rawApp(t)
 	n := start(t, quick())
 	n.load(t, "mse | 1 | -1 | "+first.name)
-	_ = n.Send(ptr(text(1, "one")))
+	_ = n.Send(new(text(1, "one")))
 	first.next(t)
 	first.stop()
-	eventually(t, "it is noticed without a message", func() bool { return !endpoint(n, first.name).Connected })
+	eventually(t, "the idle relay notices the closed connection", func() bool { return !endpoint(n, first.name).Connected })
 	second := rawAppAt(t, first.name)
 	eventually(t, "there is a connection again", func() bool { return endpoint(n, first.name).Connected })
-	_ = n.Send(ptr(text(1, "two")))
+	_ = n.Send(new(text(1, "two")))
 	if m := parse(t, second.next(t)); string(m.Payload) != "two" {
-		t.Errorf("%q", m.Payload)
+		t.Errorf("payload = %q, want two", m.Payload)
 	}
 	if second.connections() != 1 {
-		t.Errorf("%d connections", second.connections())
+		t.Errorf("connections = %d, want 1", second.connections())
 	}
 }
 
@@ -204,10 +206,10 @@ func testSlowEndpoint(t *testing.T) {
 	receive(t, fast)
 	e := endpoint(n, slow)
 	if e.Offered != all || e.Dropped[relay.QueueFull] == 0 || e.Queued > queue {
-		t.Errorf("%+v", e)
+		t.Errorf("unexpected stats: %+v", e)
 	}
 	if got := out.String(); !strings.Contains(got, "queue full, messages are dropped") || !strings.Contains(got, "to="+slow) {
-		t.Errorf("no line tells of it: %s", got)
+		t.Errorf("log = %q, want a warning about the full queue", got)
 	}
 	nc, err := l.Accept()
 	if err != nil {
@@ -233,12 +235,12 @@ func testSlowEndpoint(t *testing.T) {
 }
 
 // A frame that was partly written when its connection broke is written again from its start.
-func TestBrokenInTheMiddleOfAFrame(t *testing.T) {
-	t.Run("sockets", testBrokenInTheMiddleOfAFrame)
-	memnet.Run(t, "memory", testBrokenInTheMiddleOfAFrame)
+func TestPartlyWrittenFrameIsResent(t *testing.T) {
+	t.Run("sockets", testPartlyWrittenFrameIsResent)
+	memnet.Run(t, "memory", testPartlyWrittenFrameIsResent)
 }
 
-func testBrokenInTheMiddleOfAFrame(t *testing.T) {
+func testPartlyWrittenFrameIsResent(t *testing.T) {
 	l := listenAt(t, "tcp", "127.0.0.2:0") // outbound connections use 127.0.0.1, so none can take this port
 	n := start(t, quick())
 	n.load(t, "mse | 1 | -1 | "+l.Addr().String())
@@ -264,13 +266,13 @@ func testBrokenInTheMiddleOfAFrame(t *testing.T) {
 	l.Close()
 	again := rawAppAt(t, l.Addr().String())
 	// The queued messages are delivered if the first reconnect succeeds, and otherwise counted as dropped.
-	eventually(t, "each message arrives whole or is counted", func() bool {
+	eventually(t, "each message is delivered or counted as dropped", func() bool {
 		e := endpoint(n, again.name)
 		return e.Queued == 0 && e.Delivered+e.Lost() == 2
 	})
 	for range endpoint(n, again.name).Delivered {
 		if m := parse(t, again.next(t)); len(m.Payload) != size {
-			t.Errorf("%d bytes", len(m.Payload))
+			t.Errorf("payload length = %d, want %d", len(m.Payload), size)
 		}
 	}
 }
@@ -286,7 +288,7 @@ func TestLargeMessages(t *testing.T) {
 		payload := bytes.Repeat([]byte("0123456789abcdef"), size/16)
 		send(t, sender, n.rmr, proto.Message{Type: 1, SubID: -1, Payload: payload})
 		if r := receive(t, to); !bytes.Equal(r.Payload, payload) {
-			t.Errorf("%d bytes: %d arrived, or other ones", size, len(r.Payload))
+			t.Errorf("payload of %d bytes arrived changed, with %d bytes", size, len(r.Payload))
 		}
 		eventually(t, "the queue is empty", func() bool { return endpoint(n, toTo).Queued == 0 })
 	}
@@ -301,16 +303,16 @@ func testIdleEndpointsClose(t *testing.T) {
 	cfg.IdleTimeout = 50 * time.Millisecond
 	n := start(t, cfg)
 	n.load(t, "mse | 1 | -1 | "+a.name+";"+b.name)
-	_ = n.Send(ptr(text(1, "")))
+	_ = n.Send(new(text(1, "")))
 	a.next(t)
 	b.next(t)
 	n.load(t, "mse | 1 | -1 | "+a.name)
 	eventually(t, "the idle one is closed", func() bool { return len(n.Stats().Endpoints) == 1 && n.Stats().Total.Delivered == 2 })
 	if s := n.Stats(); s.Endpoints[0].Name != a.name || !s.Endpoints[0].Connected {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected stats: %+v", s)
 	}
 	n.load(t, "mse | 1 | -1 | "+b.name)
-	_ = n.Send(ptr(text(1, "again")))
+	_ = n.Send(new(text(1, "again")))
 	b.next(t)
 	eventually(t, "all are counted", func() bool { got := n.Stats().Total; return got.Delivered == 3 && got.Offered == 3 })
 }
@@ -336,7 +338,7 @@ func TestShutdownDrains(t *testing.T) {
 	eventually(t, "TCP has acknowledged all", func() bool { return unacknowledged(t, sender.conns[n.rmr]) == 0 })
 	stopped := make(chan error, 1)
 	go func() { stopped <- n.Shutdown(within(t)) }()
-	eventually(t, "Shutdown has begun", func() bool { return errors.Is(n.Send(ptr(text(3, ""))), relay.ErrStopped) })
+	eventually(t, "Shutdown has begun", func() bool { return errors.Is(n.Send(new(text(3, ""))), relay.ErrStopped) })
 	unblock()
 	if err := <-stopped; err != nil {
 		t.Error(err)
@@ -344,14 +346,14 @@ func TestShutdownDrains(t *testing.T) {
 	for range messages {
 		receive(t, to)
 	}
-	if err := n.Send(ptr(text(1, ""))); !errors.Is(err, relay.ErrStopped) {
+	if err := n.Send(new(text(1, ""))); !errors.Is(err, relay.ErrStopped) {
 		t.Error(err)
 	}
 
 	n = start(t, relay.Config{})
 	n.load(t, "mse | 2 | -1 | "+l.Addr().String())
 	for range 3 {
-		_ = n.Send(ptr(proto.Message{Type: 2, SubID: -1, Payload: make([]byte, 5<<20)}))
+		_ = n.Send(new(proto.Message{Type: 2, SubID: -1, Payload: make([]byte, 5<<20)}))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -360,19 +362,15 @@ func TestShutdownDrains(t *testing.T) {
 	}
 	s := n.Stats()
 	if s.Total.Dropped[relay.Stopped] == 0 || s.Total.Queued != 0 {
-		t.Errorf("%+v", s.Total)
+		t.Errorf("unexpected stats: %+v", s.Total)
 	}
 	balanced(t, s)
 }
 
 // unacknowledged returns the number of bytes in a socket's send queue.
-func unacknowledged(t *testing.T, nc net.Conn) (n int) {
+func unacknowledged(t *testing.T, nc net.Conn) int {
 	t.Helper()
-	raw, err := nc.(*net.TCPConn).SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = raw.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.TIOCOUTQ) })
+	n, err := tcpinfo.Of(nc).Unacked()
 	if err != nil {
 		needs.Missing(t, "a kernel that reports a socket's send queue")
 	}
@@ -380,9 +378,9 @@ func unacknowledged(t *testing.T, nc net.Conn) (n int) {
 }
 
 // A member that does not read is skipped once its queue is full.
-func TestStoppedMemberIsPassedOver(t *testing.T) { memnet.Test(t, testStoppedMemberIsPassedOver) }
+func TestMemberWithFullQueueIsSkipped(t *testing.T) { memnet.Test(t, testMemberWithFullQueueIsSkipped) }
 
-func testStoppedMemberIsPassedOver(t *testing.T) {
+func testMemberWithFullQueueIsSkipped(t *testing.T) {
 	l := listen(t)
 	defer l.Close()
 	fast, to := app(t)
@@ -403,7 +401,7 @@ func testStoppedMemberIsPassedOver(t *testing.T) {
 		}
 	}
 	if lost := endpoint(n, l.Addr().String()).Lost(); lost == 0 || lost > 2 {
-		t.Errorf("%d lost", lost)
+		t.Errorf("lost = %d, want 1 or 2", lost)
 	}
 	if got < 40 {
 		t.Errorf("the other member got %d of 60", got)
@@ -411,9 +409,11 @@ func testStoppedMemberIsPassedOver(t *testing.T) {
 }
 
 // An endpoint that accepts connections and closes them at once, like a proxy without a backend, is skipped.
-func TestConnectionsThatDoNotLast(t *testing.T) { memnet.Test(t, testConnectionsThatDoNotLast) }
+func TestEndpointThatClosesAtOnceIsSkipped(t *testing.T) {
+	memnet.Test(t, testEndpointThatClosesAtOnceIsSkipped)
+}
 
-func testConnectionsThatDoNotLast(t *testing.T) {
+func testEndpointThatClosesAtOnceIsSkipped(t *testing.T) {
 	l := listen(t)
 	defer l.Close()
 	accepted := make(chan struct{})
@@ -432,12 +432,12 @@ func testConnectionsThatDoNotLast(t *testing.T) {
 	cfg.Backoff, cfg.MaxBackoff = 10*time.Second, 10*time.Second
 	n := start(t, cfg)
 	n.load(t, "mse | 1 | -1 | "+l.Addr().String())
-	_ = n.Send(ptr(text(1, "")))
-	eventually(t, "it is passed over", func() bool { e := endpoint(n, l.Addr().String()); return e.Dead && !e.Connected && e.LastError != "" })
+	_ = n.Send(new(text(1, "")))
+	eventually(t, "the endpoint is skipped", func() bool { e := endpoint(n, l.Addr().String()); return e.Dead && !e.Connected && e.LastError != "" })
 	if why := n.PassedOver(l.Addr().String()); why != "it can't be reached" {
-		t.Errorf("it is passed over as %q", why)
+		t.Errorf("PassedOver() = %q, want it to be unreachable", why)
 	}
 	if why := n.PassedOver(freePort(t)); why != "" {
-		t.Errorf("what was never tried is passed over as %q", why)
+		t.Errorf("PassedOver(unused endpoint) = %q, want no reason", why)
 	}
 }

@@ -9,10 +9,9 @@ import (
 	"net"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/fakecluster"
 	"floe/transport/rmr/proto"
 )
 
@@ -26,7 +25,7 @@ func frames(lengths ...int) (all []byte) {
 	return all
 }
 
-func TestChunkCountsWholeFrames(t *testing.T) {
+func TestChunkCountsCompleteFrames(t *testing.T) {
 	c := newChunk(chunkSize)
 	for _, n := range []int{400, 500, 600} {
 		c.add(frames(n))
@@ -44,26 +43,27 @@ func TestChunkCountsWholeFrames(t *testing.T) {
 	c.add(frames(700))
 	c.add(frames(800))
 	c.wrote(1000)
-	if c.restart(); len(c.rest()) != 800 || c.msgs != 1 {
+	c.restart()
+	if len(c.rest()) != 800 || c.msgs != 1 {
 		t.Errorf("after a restart: %d bytes, %d messages", len(c.rest()), c.msgs)
 	}
 }
 
-func key(xid string, endpoint uint64, call byte) asker {
-	k := asker{endpoint: endpoint, call: call}
+func key(xid string, endpoint uint64, call byte) request {
+	k := request{endpoint: endpoint, call: call}
 	copy(k.xid[:], xid)
 	return k
 }
 
-func TestMemoryIsBounded(t *testing.T) {
+func TestReplyTableIsBounded(t *testing.T) {
 	const size, age = 256, 1000
-	m := newMemory(size, age)
+	m := newReplyTable(size, age)
 	for i := range 100 * size {
 		k := key(fmt.Sprint(i), 1, 0)
-		k.inlet, k.at = uint64(i+1), int64(i)
+		k.inbound, k.at = uint64(i+1), int64(i)
 		m.put(&k)
-		if got := m.find(&k, int64(i)); got != k.inlet {
-			t.Fatalf("message %d is of %d", i, got)
+		if got := m.find(&k, int64(i)); got != k.inbound {
+			t.Fatalf("find(message %d) = %d, want %d", i, got, i+1)
 		}
 	}
 	known := 0
@@ -72,38 +72,34 @@ func TestMemoryIsBounded(t *testing.T) {
 		if got := m.find(&k, 100*size); got != 0 {
 			known++
 			if got != uint64(i+1) || 100*size-i > age {
-				t.Errorf("message %d is of %d", i, got)
+				t.Errorf("find(message %d) = %d, want %d", i, got, i+1)
 			}
 		}
 	}
 	if known < size/2 || known > size {
-		t.Errorf("%d of the latest %d are known", known, size)
+		t.Errorf("remembered requests = %d, want %d to %d", known, size/2, size)
 	}
 	newest := key(fmt.Sprint(100*size-1), 1, 0)
-	for name, other := range map[string]asker{"endpoint": {xid: newest.xid, endpoint: 2}, "call": {xid: newest.xid, endpoint: 1, call: 1}} {
+	for name, other := range map[string]request{"endpoint": {xid: newest.xid, endpoint: 2}, "call": {xid: newest.xid, endpoint: 1, call: 1}} {
 		if m.find(&other, 100*size) != 0 {
-			t.Errorf("another %s makes no difference", name)
+			t.Errorf("find matched a request with another %s", name)
 		}
 	}
 	if m.find(&newest, 100*size+age) != 0 {
-		t.Error("an old one is not forgotten")
+		t.Error("find matched an expired request")
 	}
 }
 
 func TestRoutingAllocatesNothing(t *testing.T) {
-	g := fsm.New(fsm.Config{})
+	g := fakecluster.New(fsm.New(fsm.Config{}))
 	update := routing.Parse("newrt | start\nmse | 1 | -1 | a:1,b:1;c:1,d:1\nmse | 2 | 5 | %meid\nmme_ar | e:1 | gnb_001_001_00019b\nnewrt | end\n", routing.Options{})
-	for i, op := range []fsm.Op{
+	for _, op := range []fsm.Op{
 		fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: 3},
 		fsm.RegisterApp{Name: "a:1", Control: []string{"10.0.0.1:4561"}},
 		fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(update.Update)},
 	} {
-		b, err := fsm.Command{Op: op}.Encode()
-		if err != nil {
+		if _, err := g.Commit(op); err != nil {
 			t.Fatal(err)
-		}
-		if a, ok := g.Apply(&raft.Log{Index: uint64(i + 1), Data: b}).(fsm.Result); !ok || a.Err() != nil {
-			t.Fatal(a.Err())
 		}
 	}
 	r := New(Config{Group: g, Queue: 1})
@@ -118,8 +114,8 @@ func TestRoutingAllocatesNothing(t *testing.T) {
 		e.connecting = true // prevents a real connection attempt
 		e.mu.Unlock()
 	}
-	d := &debts{}
-	router, from := newRouter(r, everybody, d), &inlet{id: 1}
+	d := &flushList{}
+	router, from := newRouter(r, allDestinations, d), &inbound{id: 1}
 	for name, m := range map[string]proto.Message{
 		"groups": {Type: 1, SubID: 9, Src: []byte("a:1"), SrcIP: []byte("10.0.0.1:1"), XID: [32]byte{1}},
 		"MEID":   {Type: 2, SubID: 5, Src: []byte("x:1"), MEID: []byte("gnb_001_001_00019b"), XID: [32]byte{2}},
@@ -144,7 +140,7 @@ func TestRoutingAllocatesNothing(t *testing.T) {
 	}
 }
 
-func TestAppsOfOneAddress(t *testing.T) {
+func TestOriginOfAppsThatShareAnAddress(t *testing.T) {
 	both := []fsm.App{
 		{Name: "a:4560", Serial: 1, Control: []string{"a:4561", "10.0.0.1:4561"}},
 		{Name: "b:4560", Serial: 2, Control: []string{"b:4561", "10.0.0.1:4561"}},
@@ -164,7 +160,7 @@ func TestAppsOfOneAddress(t *testing.T) {
 	} {
 		o := a.origin(tt.src, tt.srcIP)
 		if o.Name != tt.name {
-			t.Errorf("%s %s is %q", tt.src, tt.srcIP, o.Name)
+			t.Errorf("origin(%q, %q).Name = %q, want %q", tt.src, tt.srcIP, o.Name, tt.name)
 		}
 		for _, e := range tt.own {
 			if !o.has(e) {
@@ -180,16 +176,16 @@ func TestAppsOfOneAddress(t *testing.T) {
 	acked := append([]fsm.App(nil), both...)
 	acked[0].Acked = 9
 	if compileApps(acked, a) != a {
-		t.Error("an acknowledgement made other apps of them")
+		t.Error("compileApps rebuilt the index after an acknowledgement")
 	}
 	acked[0].Serial = 9
 	if compileApps(acked, a) == a {
-		t.Error("a new registration made no difference")
+		t.Error("compileApps kept the index after a new registration")
 	}
 }
 
 // If a new link exists when a write fails, the failed writer flushes the unwritten frames to it.
-func TestOutboxGoesOnWithAnotherLink(t *testing.T) {
+func TestOutboxResumesOnNewLinkAfterWriteError(t *testing.T) {
 	r := New(Config{Group: fsm.New(fsm.Config{})})
 	defer func() { _ = r.Shutdown(t.Context()) }()
 	o := newOutbox(r, 10, 1<<20)
@@ -204,20 +200,20 @@ func TestOutboxGoesOnWithAnotherLink(t *testing.T) {
 	o.link = broken
 	o.put(frames(400), nil)
 	o.mu.Lock()
-	o.owed = false
-	o.begin()
+	o.flushPending = false
+	o.beginWrite()
 	o.link = other
 	o.mu.Unlock()
 	o.put(frames(500), nil)
 	o.mu.Lock()
-	o.owed = false // simulate a flush during the write
+	o.flushPending = false // simulate a flush during the write
 	o.mu.Unlock()
-	if next := o.settle(broken, 100, net.ErrClosed); next != nil {
-		t.Error("it goes on writing")
+	if next := o.finishWrite(broken, 100, net.ErrClosed); next != nil {
+		t.Error("finishWrite returned a link after an error, want nil")
 	}
 	got := make([]byte, 900)
 	if _, err := io.ReadFull(peers[1], got); err != nil || !bytes.Equal(got, frames(400, 500)) {
-		t.Errorf("%v, or other bytes", err)
+		t.Errorf("read from the new link: error = %v, want nil and both frames", err)
 	}
 }
 
@@ -236,7 +232,7 @@ func TestQueuesShareOneLimit(t *testing.T) {
 		}
 	}
 	for range 20 {
-		if v := boxes[0].put(frame, nil); v > owing {
+		if v := boxes[0].put(frame, nil); v > putMustFlush {
 			t.Fatal("stalled endpoints leave no memory for another")
 		}
 	}
@@ -245,6 +241,6 @@ func TestQueuesShareOneLimit(t *testing.T) {
 		boxes[i].close(Stopped)
 	}
 	if total > limit || total < limit*9/10 || r.queued.Load() != 0 {
-		t.Errorf("%d bytes were queued, and %d count after all queues closed", total, r.queued.Load())
+		t.Errorf("queued bytes = %d, then %d after closing, want about %d, then 0", total, r.queued.Load(), limit)
 	}
 }

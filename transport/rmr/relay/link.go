@@ -20,11 +20,11 @@ type link struct {
 	pieces [][]byte     // the writer's scratch buffer
 
 	// Owned by the reading goroutine.
-	frames *proto.Reader
-	got    uint64 // frames read
-	seen   uint64 // the value of received at the last Read
-	debts  debts
-	tally  *atomic.Uint64 // the listener's frame counter; may be nil
+	frames   *proto.Reader
+	received uint64 // frames read
+	counted  uint64 // the value of received at the last Read
+	flushes  flushList
+	counter  *atomic.Uint64 // the listener's frame counter; may be nil
 
 	began atomic.Int64 // when the current partial frame began, on Relay.clock; 0 if there is none
 	late  atomic.Bool  // the connection was closed for exceeding FrameTimeout
@@ -51,17 +51,17 @@ func (l *link) close() { _ = l.nc.Close() }
 
 // Read implements io.Reader for l.frames. It first flushes pending outboxes and updates the frame timer and counter.
 func (l *link) Read(b []byte) (int, error) {
-	l.debts.settle()
-	switch fresh := l.got != l.seen; {
+	l.flushes.flush()
+	switch fresh := l.received != l.counted; {
 	case l.frames.Buffered() == 0:
 		l.began.Store(0)
 	case fresh || l.began.Load() == 0:
 		l.began.Store(l.relay.clock.Load())
 	}
-	if l.tally != nil {
-		l.tally.Add(l.got - l.seen)
+	if l.counter != nil {
+		l.counter.Add(l.received - l.counted)
 	}
-	l.seen = l.got
+	l.counted = l.received
 	return l.nc.Read(b)
 }
 
@@ -75,20 +75,20 @@ func (l *link) each(f func(frame []byte, m *proto.Message)) error {
 			err = proto.Parse(frame, &m)
 		}
 		if err != nil {
-			l.debts.settle()
+			l.flushes.flush()
 			if l.late.Load() {
-				return fmt.Errorf("%w: it did not end within %s", proto.ErrFrame, l.relay.cfg.FrameTimeout)
+				return fmt.Errorf("%w: incomplete after %s", proto.ErrFrame, l.relay.cfg.FrameTimeout)
 			}
 			return err
 		}
-		l.got++
+		l.received++
 		setLength(frame)
 		f(frame, &m)
 	}
 }
 
 // closeIfOverdue closes the connection if the current frame has exceeded FrameTimeout.
-func (l *link) overdue(now int64) {
+func (l *link) closeIfOverdue(now int64) {
 	if began := l.began.Load(); began != 0 && now-began > int64(l.relay.cfg.FrameTimeout) {
 		l.late.Store(true)
 		l.close()
@@ -97,7 +97,7 @@ func (l *link) overdue(now int64) {
 
 // closeIfUnresponsive closes the connection if the peer's host has acknowledged nothing for about 6 s. The kernel would
 // keep retransmitting for 15 minutes.
-func (l *link) unheard() {
+func (l *link) closeIfUnresponsive() {
 	if l.direct != nil && l.direct.Silent() {
 		l.close()
 	}

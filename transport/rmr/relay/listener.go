@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -29,12 +30,12 @@ const (
 )
 
 // inbound is an accepted connection. Its outbox holds the replies for the application that opened it.
-type inlet struct {
+type inbound struct {
 	outbox
 	id       uint64
 	listener *listener
 	addr     netip.Addr
-	keptOut  spans // message types that addr may not send
+	denied   spans // message types that addr may not send
 	in       *link
 	router   *router
 }
@@ -52,12 +53,13 @@ func (ln *listener) serve() error {
 func (ln *listener) accept(nc net.Conn) {
 	addr := addressOf(nc.RemoteAddr()).Addr()
 	l := newLink(ln.relay, nc)
-	l.tally = &ln.received
-	c := &inlet{outbox: newOutbox(ln.relay, maxAnswers, maxAnswerBytes), listener: ln, addr: addr, keptOut: ln.relay.cfg.Access.keptOut(addr), in: l}
+	l.counter = &ln.received
+	c := &inbound{outbox: newOutbox(ln.relay, maxAnswers, maxAnswerBytes), listener: ln, addr: addr, in: l}
+	c.denied = ln.relay.cfg.Access.deniedTypes(addr)
 	c.to = nc.RemoteAddr().String()
 	c.link, c.disconnected, c.unlinked = l, c.broken, func() {}
-	c.router = newRouter(ln.relay, ln.mode, &l.debts)
-	if !ln.relay.enter(c) {
+	c.router = newRouter(ln.relay, ln.mode, &l.flushes)
+	if !ln.relay.addInbound(c) {
 		l.close()
 		ln.gate.Release(nc)
 	}
@@ -65,22 +67,22 @@ func (ln *listener) accept(nc net.Conn) {
 
 // run routes messages until the connection closes. It never waits for a receiver, because an RMR application stalls
 // while its write blocks.
-func (c *inlet) run() {
-	err := c.in.each(c.take)
+func (c *inbound) run() {
+	err := c.in.each(c.handle)
 	if errors.Is(err, proto.ErrFrame) {
 		c.listener.gate.BadInput(c.in.nc.RemoteAddr(), err)
 	}
-	c.relay.leave(c)
+	c.relay.removeInbound(c)
 	c.listener.gate.Release(c.in.nc)
 }
 
-func (c *inlet) take(frame []byte, m *proto.Message) {
-	if len(c.keptOut) > 0 && c.keptOut.has(m.Type) {
+func (c *inbound) handle(frame []byte, m *proto.Message) {
+	if len(c.denied) > 0 && c.denied.has(m.Type) {
 		c.refuse(m)
 		return
 	}
 	if m.Type == typeAlarm {
-		c.relay.alarms.note(m, time.Now())
+		c.relay.alarms.record(m, time.Now())
 	}
 	switch reason, ok := c.router.route(frame, m, c); {
 	case ok:
@@ -90,18 +92,53 @@ func (c *inlet) take(frame []byte, m *proto.Message) {
 	default:
 		if m.Type == proto.TypeTable {
 			c.relay.tables.Add(1)
-			c.listener.gate.WarnOf(c.addr, "table data from a peer, ignored", "peer", c.in.nc.RemoteAddr(), "source", string(m.Src))
+			c.listener.gate.WarnOf(c.addr, "table data from a peer, ignored",
+				"peer", c.in.nc.RemoteAddr(), "source", string(m.Src))
 		} else {
-			c.listener.lost(c.addr, reason, m, c.in.nc.RemoteAddr())
+			c.listener.logDrop(c.addr, reason, m, c.in.nc.RemoteAddr())
 		}
 		c.relay.dropped[reason].Add(1)
 	}
 }
 
 // broken closes the connection. Its reading goroutine then cleans up.
-func (c *inlet) broken(l *link, _ error) {
+func (c *inbound) broken(l *link, _ error) {
 	l.close()
 	c.mu.Lock()
 	c.link = nil
 	c.mu.Unlock()
+}
+
+// dropMessages holds the log message for each drop reason that is logged.
+var dropMessages = map[Reason]string{
+	NoEntry:      "message dropped, no route for its type",
+	UnknownMEID:  "message dropped, its MEID has no owner",
+	DeadEndpoint: "message dropped, no endpoint is reachable",
+	NoTopic:      "message dropped, there is no such topic",
+	TooLarge:     "message dropped, it is too large for an event",
+}
+
+// logDrop logs an unroutable message, rate-limited per sender address and reason.
+func (ln *listener) logDrop(from netip.Addr, why Reason, m *proto.Message, peer net.Addr, more ...any) {
+	message, known := dropMessages[why]
+	if !known {
+		return
+	}
+	withheld, ok := ln.gate.May(message, from, time.Now())
+	if !ok {
+		return
+	}
+	ln.gate.Write(withheld, message, slices.Concat(logFields(m), more, []any{"peer", peer})...)
+}
+
+// logUnreachable logs a message that was dropped because its endpoint is unreachable, rate-limited per endpoint.
+func (r *Relay) logUnreachable(endpoint string, m *proto.Message) {
+	const message = "message dropped, its endpoint can't be reached"
+	if withheld, ok := r.log.May(message, endpoint, time.Now()); ok {
+		r.log.Write(withheld, message, append(logFields(m), "endpoint", endpoint)...)
+	}
+}
+
+func logFields(m *proto.Message) []any {
+	return []any{"type", m.Type, "subid", m.SubID, "meid", string(m.MEID), "source", string(m.Src)}
 }

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/scripts/floetest/virtual"
@@ -32,30 +32,20 @@ const patience = time.Minute
 
 // group is a fake cluster whose changes must succeed.
 type group struct {
-	*fsm.State
-	t     testing.TB
-	mu    sync.Mutex
-	index uint64
+	*fakecluster.Cluster
+	t testing.TB
 }
 
 func newGroup(t testing.TB) *group {
-	g := &group{State: fsm.New(fsm.Config{}), t: t}
+	g := &group{Cluster: fakecluster.New(fsm.New(fsm.Config{})), t: t}
 	g.apply(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000000", Instance: "IceStorm", Version: 3})
 	return g
 }
 
 func (g *group) apply(op fsm.Op) {
 	g.t.Helper()
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.index++
-	r, ok := g.Apply(&raft.Log{Index: g.index, Data: b}).(fsm.Result)
-	if !ok || r.Err() != nil {
-		g.t.Fatalf("%T: %v", op, r.Err())
+	if _, err := g.Commit(op); err != nil {
+		g.t.Fatalf("%T: %v", op, err)
 	}
 }
 
@@ -141,14 +131,13 @@ func (n *node) current(t testing.TB) {
 		virtual.Wait() // covers changes that keep the table's version, such as a registration
 	}
 	want := n.group.View().TableVersion()
-	eventually(t, "the relay goes by the latest table", func() bool { return n.Stats().Version == want })
+	eventually(t, "the relay uses the latest table", func() bool { return n.Stats().Version == want })
 }
 
 // topics records published messages. Every topic exists except "gone".
 type topics struct {
 	mu  sync.Mutex
 	got map[string][]proto.Message
-	all int
 }
 
 func newTopics() *topics { return &topics{got: map[string][]proto.Message{}} }
@@ -160,7 +149,6 @@ func (p *topics) publish(topic string, m *proto.Message) (relay.Reason, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.got[topic] = append(p.got[topic], m.Clone())
-	p.all++
 	return 0, true
 }
 
@@ -339,4 +327,102 @@ func (s *syncBuffer) String() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.b.String()
+}
+
+// rawPeer is a fake application that exposes the raw frames it receives and the connections they arrive on.
+type rawPeer struct {
+	name   string
+	l      net.Listener
+	frames chan []byte
+
+	mu    sync.Mutex
+	conns []net.Conn
+}
+
+func rawApp(t testing.TB) *rawPeer { return rawAppAt(t, "127.0.0.1:0") }
+
+func rawAppAt(t testing.TB, address string) *rawPeer {
+	t.Helper()
+	l := memnet.ListenAt(t, address)
+	p := &rawPeer{name: l.Addr().String(), l: l, frames: make(chan []byte, 10000)}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for {
+			nc, err := l.Accept()
+			if err != nil {
+				return
+			}
+			p.mu.Lock()
+			p.conns = append(p.conns, nc)
+			p.mu.Unlock()
+			wg.Go(func() { p.read(nc) })
+		}
+	})
+	t.Cleanup(func() { p.stop(); wg.Wait() })
+	return p
+}
+
+// stop closes the listener and all connections.
+func (p *rawPeer) stop() {
+	_ = p.l.Close()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, nc := range p.conns {
+		_ = nc.Close()
+	}
+}
+
+func (p *rawPeer) read(nc net.Conn) {
+	r := proto.NewReader(nc, 0)
+	for {
+		f, err := r.Next()
+		if err != nil {
+			return
+		}
+		p.frames <- append([]byte(nil), f...)
+	}
+}
+
+func (p *rawPeer) next(t testing.TB) []byte {
+	t.Helper()
+	select {
+	case f := <-p.frames:
+		return f
+	case <-time.After(patience):
+		t.Fatal("nothing arrived")
+		return nil
+	}
+}
+
+// last returns the most recently accepted connection.
+func (p *rawPeer) last() net.Conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.conns[len(p.conns)-1]
+}
+
+func (p *rawPeer) connections() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.conns)
+}
+
+// nextFrame reads a frame from a bare connection.
+func nextFrame(t testing.TB, nc net.Conn) []byte {
+	t.Helper()
+	_ = nc.SetReadDeadline(time.Now().Add(patience))
+	f, err := proto.NewReader(nc, 0).Next()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// parse returns the message of a frame.
+func parse(t testing.TB, f []byte) (m proto.Message) {
+	t.Helper()
+	if err := proto.Parse(f, &m); err != nil {
+		t.Fatal(err)
+	}
+	return m
 }

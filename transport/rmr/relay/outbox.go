@@ -27,19 +27,19 @@ type outbox struct {
 
 	to string // the peer's address, for the log
 
-	mu       sync.Mutex
-	link     *link // nil if not connected
-	busy     bool
-	owed     bool // a caller of put is going to flush
-	closed   bool
-	overflow Reason   // the drop reason to count when the queue is full
-	waiting  []*chunk // oldest first
-	flight   []*chunk // being written
-	next     int      // flight[:next] is written
-	counts   Counts
-	refused  [reasons]uint64 // the part of counts.Dropped that was never queued
-	bytes    int64           // size of the queued frames
-	used     int64           // time of the last put, on Relay.clock
+	mu           sync.Mutex
+	link         *link // nil if not connected
+	busy         bool
+	flushPending bool // a caller of put is going to flush
+	closed       bool
+	overflow     Reason   // the drop reason to count when the queue is full
+	waiting      []*chunk // oldest first
+	flight       []*chunk // being written
+	next         int      // flight[:next] is written
+	counts       Counts
+	refused      [reasons]uint64 // the part of counts.Dropped that was never queued
+	bytes        int64           // size of the queued frames
+	used         int64           // time of the last put, on Relay.clock
 }
 
 func newOutbox(r *Relay, messages int, size int64) outbox {
@@ -47,14 +47,14 @@ func newOutbox(r *Relay, messages int, size int64) outbox {
 }
 
 // putResult is the result of outbox.put.
-type verdict int
+type putResult int
 
 const (
-	taken     verdict = iota // queued; a flush is already pending
-	owing                    // queued; the caller must flush
-	refused                  // dropped and counted, because the queue is full
-	unreached                // likewise, and the endpoint is unreachable
-	gone                     // not queued and not counted
+	putQueued      putResult = iota // queued; a flush is already pending
+	putMustFlush                    // queued; the caller must flush
+	putDropped                      // dropped and counted, because the queue is full
+	putUnreachable                  // likewise, and the endpoint is unreachable
+	putClosed                       // not queued and not counted
 )
 
 // oldest returns the oldest waiting message, or nil if there is none. The result is valid only while o.mu is held.
@@ -72,46 +72,47 @@ func (o *outbox) oldest() *proto.Message {
 }
 
 // put copies a frame to the end of the queue. It records the result in traced, which may be nil.
-func (o *outbox) put(frame []byte, seen *Copy) verdict {
+func (o *outbox) put(frame []byte, traced *Copy) putResult {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
-		return gone
+		return putClosed
 	}
 	o.counts.Offered++
 	o.used = o.relay.clock.Load()
-	if q := o.counts.Queued; q > 0 && (q >= o.messages || o.bytes+int64(len(frame)) > o.room()) {
+	if q := o.counts.Queued; q > 0 && (q >= o.messages || o.bytes+int64(len(frame)) > o.byteLimit()) {
 		o.counts.Dropped[o.overflow]++
 		o.refused[o.overflow]++
-		seen.drop(o.overflow)
-		if !o.full.Swap(true) && o.overflow == QueueFull {
+		traced.drop(o.overflow)
+		wasFull := o.full.Swap(true)
+		if !wasFull && o.overflow == QueueFull {
 			o.relay.log.Warn("queue full, messages are dropped", "to", o.to)
 		}
 		if o.overflow == DeadEndpoint {
-			return unreached
+			return putUnreachable
 		}
-		return refused
+		return putDropped
 	}
 	o.counts.Queued++
 	o.bytes += int64(len(frame))
 	o.relay.queued.Add(int64(len(frame)))
 	o.append(frame)
-	seen.put(o)
-	if o.owed {
-		return taken
+	traced.put(o)
+	if o.flushPending {
+		return putQueued
 	}
-	o.owed = true
-	return owing
+	o.flushPending = true
+	return putMustFlush
 }
 
 // byteLimit returns the queue's current size limit; see Config.QueueMemory.
-func (o *outbox) room() int64 {
+func (o *outbox) byteLimit() int64 {
 	return max(0, min(o.size, o.relay.cfg.QueueMemory-o.relay.queued.Load()))
 }
 
 func (o *outbox) append(frame []byte) {
 	n := len(o.waiting)
-	if n == 0 || o.waiting[n-1].room() < len(frame) {
+	if n == 0 || o.waiting[n-1].available() < len(frame) {
 		o.waiting = append(o.waiting, newChunk(len(frame)))
 		n++
 	}
@@ -121,11 +122,11 @@ func (o *outbox) append(frame []byte) {
 // flush writes as much as the socket accepts without blocking, and starts a goroutine to write the rest.
 func (o *outbox) flush() {
 	o.mu.Lock()
-	o.owed = false
-	l := o.begin()
-	lost := l == nil && o.link == nil && len(o.waiting) > 0 && !o.closed
+	o.flushPending = false
+	l := o.beginWrite()
+	needsLink := l == nil && o.link == nil && len(o.waiting) > 0 && !o.closed
 	o.mu.Unlock()
-	if lost {
+	if needsLink {
 		o.unlinked()
 		return
 	}
@@ -146,20 +147,20 @@ func (o *outbox) push(l *link) *link {
 	n, err := l.direct.Push(net.Buffers(pieces))
 	clear(pieces)
 	l.pieces = pieces
-	return o.settle(l, n, err)
+	return o.finishWrite(l, n, err)
 }
 
 // drain writes until the queue is empty or the connection fails.
 func (o *outbox) drain(l *link) {
 	for l != nil {
 		n, err := l.nc.Write(o.flight[o.next].rest())
-		l = o.settle(l, n, err)
+		l = o.finishWrite(l, n, err)
 	}
 }
 
 // beginWrite makes the caller the writer of the waiting frames, and returns the link to write to. It returns nil if
 // there is another writer, no link or no frame. o.mu must be held.
-func (o *outbox) begin() *link {
+func (o *outbox) beginWrite() *link {
 	if o.busy || o.link == nil || len(o.waiting) == 0 {
 		return nil
 	}
@@ -170,7 +171,7 @@ func (o *outbox) begin() *link {
 
 // finishWrite accounts for a write of n bytes on l. An error closes l. It returns the link on which the caller must
 // continue writing, or nil.
-func (o *outbox) settle(l *link, n int, err error) *link {
+func (o *outbox) finishWrite(l *link, n int, err error) *link {
 	o.mu.Lock()
 	more := o.advance(n)
 	if err == nil && more {
@@ -181,8 +182,8 @@ func (o *outbox) settle(l *link, n int, err error) *link {
 	o.restore()
 	// If a flush is pending, that flush writes the frames that arrived in the meantime.
 	var next *link
-	if err == nil && !o.owed {
-		next = o.begin()
+	if err == nil && !o.flushPending {
+		next = o.beginWrite()
 	}
 	o.mu.Unlock()
 	if err != nil {
@@ -201,7 +202,7 @@ func (o *outbox) advance(n int) (more bool) {
 		msgs, bytes := c.wrote(part)
 		if !o.closed {
 			o.counts.Delivered += uint64(msgs)
-			o.leave(msgs, bytes)
+			o.release(msgs, bytes)
 		}
 		if c.msgs > 0 {
 			return true
@@ -214,11 +215,11 @@ func (o *outbox) advance(n int) (more bool) {
 }
 
 // release subtracts messages that have left the queue from the totals.
-func (o *outbox) leave(msgs, bytes int) {
+func (o *outbox) release(msgs, bytes int) {
 	o.counts.Queued -= uint64(msgs)
 	o.bytes -= int64(bytes)
 	o.relay.queued.Add(-int64(bytes))
-	if o.counts.Queued <= o.messages/2 && o.bytes <= o.room()/2 {
+	if o.counts.Queued <= o.messages/2 && o.bytes <= o.byteLimit()/2 {
 		o.full.Store(false)
 	}
 }
@@ -239,7 +240,7 @@ func (o *outbox) restore() {
 func (o *outbox) drop(reason Reason) {
 	for i, c := range o.waiting {
 		o.counts.Dropped[reason] += uint64(c.msgs)
-		o.leave(c.msgs, len(c.buf)-c.from)
+		o.release(c.msgs, len(c.buf)-c.from)
 		o.waiting[i] = nil
 		c.free()
 	}
@@ -256,7 +257,7 @@ func (o *outbox) close(reason Reason) (final Counts) {
 	}
 	o.drop(reason)
 	o.counts.Dropped[reason] += o.counts.Queued
-	o.leave(int(o.counts.Queued), int(o.bytes))
+	o.release(int(o.counts.Queued), int(o.bytes))
 	o.closed = true
 	if o.link != nil {
 		o.link.close()
@@ -265,9 +266,8 @@ func (o *outbox) close(reason Reason) (final Counts) {
 	return o.counts
 }
 
-// loadCounts returns the current counts.
-func (o *outbox) look() (Counts, int64) {
+func (o *outbox) loadCounts() Counts {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.counts, o.bytes
+	return o.counts
 }

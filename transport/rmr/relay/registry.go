@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"slices"
 	"time"
 )
 
@@ -29,7 +30,7 @@ func (r *Relay) endpoint(name string) *endpoint {
 }
 
 // addInbound registers an accepted connection and starts to read it. It returns false if the relay is stopping.
-func (r *Relay) enter(c *inlet) bool {
+func (r *Relay) addInbound(c *inbound) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed || r.stopping.Load() {
@@ -42,16 +43,16 @@ func (r *Relay) enter(c *inlet) bool {
 	if !r.spawn(c.run) {
 		return false
 	}
-	r.inlets[c.id] = c
+	r.inbound[c.id] = c
 	return true
 }
 
 // removeInbound closes and unregisters an accepted connection.
-func (r *Relay) leave(c *inlet) {
+func (r *Relay) removeInbound(c *inbound) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.past.add(c.close(NoSender))
-	delete(r.inlets, c.id)
+	delete(r.inbound, c.id)
 }
 
 // tickEvery returns the interval at which maintain runs.
@@ -67,12 +68,12 @@ func (r *Relay) tick() int64 {
 
 // maintain advances the clock, closes stalled and dead connections, and removes unused endpoints.
 func (r *Relay) maintain() {
-	looked := int64(0)
+	swept := int64(0)
 	r.used.Repeat(r.ctx.Done(), r.tickEvery(), func(time.Time) bool {
 		now := r.tick()
-		r.overdue(now)
-		if now-looked >= int64(min(time.Second, r.cfg.IdleTimeout)) {
-			looked = now
+		r.closeOverdue(now)
+		if now-swept >= int64(min(time.Second, r.cfg.IdleTimeout)) {
+			swept = now
 			r.sweep()
 		}
 		return r.inUse()
@@ -83,19 +84,19 @@ func (r *Relay) maintain() {
 func (r *Relay) inUse() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return len(r.inlets)+len(r.endpoints) > 0
+	return len(r.inbound)+len(r.endpoints) > 0
 }
 
-func (r *Relay) overdue(now int64) {
+func (r *Relay) closeOverdue(now int64) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	for _, c := range r.inlets {
-		c.in.overdue(now)
+	for _, c := range r.inbound {
+		c.in.closeIfOverdue(now)
 	}
 	for _, e := range r.endpoints {
 		e.mu.Lock()
 		if e.link != nil {
-			e.link.overdue(now)
+			e.link.closeIfOverdue(now)
 		}
 		e.mu.Unlock()
 	}
@@ -109,8 +110,8 @@ func (r *Relay) sweep() {
 	for _, e := range r.endpoints {
 		e.mu.Lock()
 		if e.link != nil {
-			e.link.unheard()
-			if r.circle(e.link.nc) != nil { // a node now has that address
+			e.link.closeIfUnresponsive()
+			if r.checkLoop(e.link.nc) != nil { // a node now has that address
 				e.link.close()
 			}
 		}
@@ -119,9 +120,9 @@ func (r *Relay) sweep() {
 		}
 		e.mu.Unlock()
 	}
-	for _, c := range r.inlets {
-		if counts, _ := c.look(); counts.Queued > 0 {
-			c.in.unheard()
+	for _, c := range r.inbound {
+		if c.loadCounts().Queued > 0 {
+			c.in.closeIfUnresponsive()
 		}
 	}
 	r.mu.RUnlock()
@@ -140,11 +141,8 @@ func (r *Relay) sweep() {
 func (r *Relay) named() map[string]bool {
 	s := r.current.Load()
 	named := map[string]bool{}
-	for _, name := range s.table.Endpoints() {
-		named[name] = true
-	}
 	owners, _ := s.meids.Owners()
-	for _, name := range owners {
+	for _, name := range slices.Concat(s.table.Endpoints(), owners) {
 		named[name] = true
 	}
 	return named

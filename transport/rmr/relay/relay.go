@@ -39,7 +39,7 @@ type Relay struct {
 	used              wake.Signal // notified when an inbound connection or an endpoint is added
 	begun             time.Time
 	turns, topicTurns routing.Chooser
-	calls, others     *memory
+	calls, others     *replyTable
 	senders           sync.Pool // *sender values for Send
 	answering         chan struct{}
 	stopping          atomic.Bool
@@ -61,23 +61,23 @@ type Relay struct {
 	closed    bool
 	ids       uint64
 	endpoints map[string]*endpoint
-	inlets    map[uint64]*inlet
+	inbound   map[uint64]*inbound
 	listeners []*listener
 	past      Counts // total counts of closed outboxes
 }
 
 // New returns a Relay that follows the route table of cfg.Group. Call [Relay.Shutdown] when done.
 func New(cfg Config) *Relay {
-	cfg = cfg.filled()
+	cfg = cfg.withDefaults()
 	r := &Relay{
 		cfg: cfg, source: []byte(cfg.Source), log: listen.Log[string]{Logger: cfg.Log}, begun: time.Now(),
-		calls: newMemory(cfg.Replies, int64(replyAge)), others: newMemory(cfg.Replies, int64(replyAge)),
+		calls: newReplyTable(cfg.Replies, int64(replyAge)), others: newReplyTable(cfg.Replies, int64(replyAge)),
 		answering: make(chan struct{}, maxAnswering), used: wake.NewSignal(), dial: (*net.Dialer).DialContext,
-		endpoints: map[string]*endpoint{}, inlets: map[uint64]*inlet{},
+		endpoints: map[string]*endpoint{}, inbound: map[uint64]*inbound{},
 	}
 	r.senders.New = func() any {
 		s := &sender{}
-		s.router = newRouter(r, noTopics, &s.debts)
+		s.router = newRouter(r, noTopics, &s.flushes)
 		return s
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
@@ -91,7 +91,7 @@ func New(cfg Config) *Relay {
 
 // Serve accepts connections on l and routes their messages. It returns nil after [Relay.Shutdown], or an error if the
 // listener fails. It closes l.
-func (r *Relay) Serve(l net.Listener) error { return r.serve(l, everybody) }
+func (r *Relay) Serve(l net.Listener) error { return r.serve(l, allDestinations) }
 
 // ServeTopics is like [Relay.Serve], but delivers messages only to the topics in their routes. It is for applications
 // that send to the other destinations directly.
@@ -99,7 +99,8 @@ func (r *Relay) ServeTopics(l net.Listener) error { return r.serve(l, topicsOnly
 
 func (r *Relay) serve(l net.Listener, m mode) error {
 	defer l.Close()
-	ln := &listener{relay: r, mode: m, socket: l, gate: listen.NewGate(r.cfg.Conns, r.cfg.PerAddress, r.cfg.Log, "listener", l.Addr())}
+	gate := listen.NewGate(r.cfg.Conns, r.cfg.PerAddress, r.cfg.Log, "listener", l.Addr())
+	ln := &listener{relay: r, mode: m, socket: l, gate: gate}
 	r.mu.Lock()
 	stopped := r.closed || r.stopping.Load()
 	if !stopped {
@@ -121,15 +122,16 @@ type Undelivered struct {
 
 // Error names the message and the reason.
 func (e *Undelivered) Error() string {
-	return fmt.Sprintf("message of type %d, subscription id %d, MEID %q went nowhere: %s", e.Type, e.SubID, e.MEID, e.Reason)
+	return fmt.Sprintf("message of type %d, subscription id %d, MEID %q has no destination: %s",
+		e.Type, e.SubID, e.MEID, e.Reason)
 }
 
 // sender holds the reusable state of one call of Send.
 type sender struct {
-	router *router
-	debts  debts
-	msg    proto.Message
-	frame  []byte
+	router  *router
+	flushes flushList
+	msg     proto.Message
+	frame   []byte
 }
 
 // Send routes a message that this node creates, such as one made from an event. It skips the topics in the route, and
@@ -152,11 +154,12 @@ func (r *Relay) Send(m *proto.Message) error {
 	if err != nil {
 		return err
 	}
-	if s.frame = frame; cap(frame) > chunkSize {
+	s.frame = frame
+	if cap(frame) > chunkSize {
 		s.frame = nil
 	}
 	reason, ok := s.router.route(frame, &s.msg, nil)
-	s.debts.settle()
+	s.flushes.flush()
 	s.msg = proto.Message{}
 	if !ok {
 		r.dropped[reason].Add(1)
@@ -174,20 +177,4 @@ func (r *Relay) spawn(f func()) bool {
 	}
 	r.wg.Go(f)
 	return true
-}
-
-// sleep waits for d. It returns false if the relay shuts down or stop is closed first.
-func (r *Relay) sleep(d time.Duration, stop <-chan struct{}) bool {
-	if d <= 0 {
-		return r.ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-stop:
-	case <-r.ctx.Done():
-	}
-	return false
 }

@@ -10,8 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/go-hclog"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
@@ -46,7 +48,7 @@ func vectors(t testing.TB, name string) (frames [][]byte) {
 }
 
 // Every captured frame is forwarded byte for byte.
-func TestFramesPassAsTheyCame(t *testing.T) {
+func TestFramesAreForwardedUnchanged(t *testing.T) {
 	to := rawApp(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 100 | -1 | "+to.name, "mse | 101 | -1 | "+to.name, "mse | 110 | -1 | "+to.name, "mse | 200 | -1 | "+to.name,
@@ -62,7 +64,7 @@ func TestFramesPassAsTheyCame(t *testing.T) {
 			copy(f[13:50], "undefined bytes are left alone, too")
 			write(t, nc, f)
 			if got := to.next(t); !bytes.Equal(got, f) {
-				t.Errorf("%s %d (type %d, MEID %q): other bytes", name, i, m.Type, m.MEID)
+				t.Errorf("%s %d (type %d, MEID %q): frame was changed", name, i, m.Type, m.MEID)
 			}
 		}
 	}
@@ -136,9 +138,9 @@ func testRoutes(t *testing.T) {
 }
 
 // A sender never gets its own messages, whatever name the route uses for it.
-func TestOwnEndpointIsBarred(t *testing.T) { memnet.Test(t, testOwnEndpointIsBarred) }
+func TestSenderNeverGetsItsOwnMessage(t *testing.T) { memnet.Test(t, testSenderNeverGetsItsOwnMessage) }
 
-func testOwnEndpointIsBarred(t *testing.T) {
+func testSenderNeverGetsItsOwnMessage(t *testing.T) {
 	other, to := app(t)
 	n := start(t, relay.Config{})
 	n.group.apply(fsm.RegisterApp{Name: "app1:4560", Control: []string{"app1:4561", "10.0.0.1:4561", "10.0.0.9:4561"}})
@@ -166,9 +168,9 @@ func testOwnEndpointIsBarred(t *testing.T) {
 
 // As in the RMR library, a group with only the sender is ignored. The other groups get their copies, and no drop is
 // counted.
-func TestGroupOfTheSenderAlone(t *testing.T) { memnet.Test(t, testGroupOfTheSenderAlone) }
+func TestGroupWithOnlySenderIsIgnored(t *testing.T) { memnet.Test(t, testGroupWithOnlySenderIsIgnored) }
 
-func testGroupOfTheSenderAlone(t *testing.T) {
+func testGroupWithOnlySenderIsIgnored(t *testing.T) {
 	one, toOne := app(t)
 	two, toTwo := app(t)
 	n := start(t, relay.Config{})
@@ -191,9 +193,11 @@ func testGroupOfTheSenderAlone(t *testing.T) {
 }
 
 // A route to a node of the cluster would loop forever.
-func TestNodesAreBarred(t *testing.T) { memnet.Test(t, testNodesAreBarred) }
+func TestClusterNodesAreSkippedInGroups(t *testing.T) {
+	memnet.Test(t, testClusterNodesAreSkippedInGroups)
+}
 
-func testNodesAreBarred(t *testing.T) {
+func testClusterNodesAreSkippedInGroups(t *testing.T) {
 	a, to := app(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 1 | -1 | "+to+","+n.rmr+","+n.rmrTopics) // loaded before the node is a member
@@ -201,14 +205,12 @@ func testNodesAreBarred(t *testing.T) {
 	n.group.apply(fsm.SetRelay{On: true})
 	n.current(t)
 	for range 6 {
-		if err := n.Send(ptr(text(1, ""))); err != nil {
+		if err := n.Send(new(text(1, ""))); err != nil {
 			t.Fatal(err)
 		}
 		receive(t, a)
 	}
 }
-
-func ptr(m proto.Message) *proto.Message { return &m }
 
 // A message on the topics listener goes to one topic of each group, and to no endpoint.
 func TestTopics(t *testing.T) { memnet.Test(t, testTopics) }
@@ -231,13 +233,13 @@ func testTopics(t *testing.T) {
 	}
 	eventually(t, "all are published", func() bool { return n.topics.count("news") == 4 && n.Stats().Total.Lost() == 3 })
 	if l, r := n.topics.count("left"), n.topics.count("right"); l != 2 || r != 2 {
-		t.Errorf("left %d, right %d", l, r)
+		t.Errorf("left, right = %d, %d, want 2, 2", l, r)
 	}
 	if got := n.topics.got["news"][0]; string(got.Payload) != "hello" || string(got.Src) != "sender:1" || string(got.MEID) != "gnb_1" || got.Type != 1 {
 		t.Errorf("published %+v", got)
 	}
 	if s := n.Stats(); len(s.Endpoints) != 0 || s.Published != 8 {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected stats: %+v", s)
 	}
 
 	// Messages on the main listener go to both topics and endpoints.
@@ -268,21 +270,21 @@ func testTopics(t *testing.T) {
 	}
 	for mtype, want := range map[int32]relay.Reason{3: relay.NoEntry, 9: relay.NoEntry, 4: relay.UnknownMEID} {
 		var lost *relay.Undelivered
-		if err := n.Send(ptr(text(mtype, ""))); !errors.As(err, &lost) || lost.Reason != want {
+		if err := n.Send(new(text(mtype, ""))); !errors.As(err, &lost) || lost.Reason != want {
 			t.Errorf("type %d: %v", mtype, err)
 		}
 	}
 	var big *proto.SizeError
-	if err := n.Send(ptr(proto.Message{Payload: make([]byte, 17<<20)})); !errors.As(err, &big) {
+	if err := n.Send(new(proto.Message{Payload: make([]byte, 17<<20)})); !errors.As(err, &big) {
 		t.Errorf("too large: %v", err)
 	}
 	if got := n.topics.count("news"); got != 7 {
-		t.Errorf("%d published", got)
+		t.Errorf("published = %d, want 7", got)
 	}
 	balanced(t, n.Stats())
 }
 
-func TestReasons(t *testing.T) {
+func TestReasonNamesAreDistinct(t *testing.T) {
 	var names []string
 	for _, r := range relay.Reasons() {
 		names = append(names, r.String())
@@ -290,5 +292,75 @@ func TestReasons(t *testing.T) {
 	slices.Sort(names)
 	if got := strings.Join(slices.Compact(names), " "); got != "dead_endpoint no_entry no_sender no_topic not_allowed queue_full stopped too_large unknown_meid" {
 		t.Error(got)
+	}
+}
+
+// An application that reuses a reply's buffer sends under the replier's name. Its messages must still be routed as its
+// own.
+func TestReusedReplyBufferIsRoutedByRealSender(t *testing.T) {
+	for name, c := range map[string]struct {
+		own, sources, route string
+		calls, registered   bool
+	}{
+		"calls":                   {own: "a:1", sources: "ABAB", route: "1,a:1", calls: true},
+		"first on its connection": {own: "a:1", sources: "BABA", route: "1", calls: true},
+		"known by its address":    {own: "127.0.0.1:1", sources: "ABB", route: "1,127.0.0.1:1"},
+		"known by registration":   {own: "a:1", sources: "BB", route: "1,a:1", registered: true},
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			b := rawAppAt(t, "127.0.0.2:0")
+			n := start(t, relay.Config{})
+			if c.registered {
+				n.group.apply(fsm.RegisterApp{Name: c.own, Control: []string{"127.0.0.1:2"}})
+				n.group.apply(fsm.RegisterApp{Name: b.name})
+			}
+			n.load(t, "mse|"+c.route+"|-1|"+b.name)
+			nc := dial(t, n.rmr)
+			for _, source := range c.sources {
+				m := text(1, "")
+				m.Src = []byte(map[rune]string{'A': c.own, 'B': b.name}[source])
+				if c.calls {
+					m.Flags = proto.FlagCall
+				}
+				write(t, nc, frame(t, m))
+				b.next(t)
+			}
+		})
+	}
+}
+
+// A dropped message is logged with its type, MEID and source, at most once in 10 s per reason or dead endpoint.
+func TestLostMessagesAreLogged(t *testing.T) { memnet.Test(t, testLostMessagesAreLogged) }
+
+func testLostMessagesAreLogged(t *testing.T) {
+	log := &syncBuffer{}
+	n := start(t, relay.Config{Backoff: time.Millisecond, Log: hclog.New(&hclog.LoggerOptions{Output: log})})
+	dead := freePort(t)
+	n.load(t, "mse | 4 | -1 | %meid", "mse | 5 | -1 | topic:gone", "mse | 6 | -1 | "+dead)
+	nc := dialFrom(t, "127.0.0.2", n.rmr)
+	for range 3 {
+		m := text(3, "?")
+		m.Src = []byte("app1:4560")
+		write(t, nc, frame(t, m))
+		m.Type, m.MEID = 4, []byte("gnb1")
+		write(t, nc, frame(t, m))
+		for m.Type = 5; m.Type <= 6; m.Type++ {
+			write(t, nc, frame(t, m))
+		}
+	}
+	eventually(t, "all are counted", func() bool {
+		s := n.Stats().Total.Dropped
+		return s[relay.NoEntry] == 3 && s[relay.UnknownMEID] == 3 && s[relay.NoTopic] == 3 && s[relay.DeadEndpoint] == 3
+	})
+	logged := log.String()
+	for _, want := range []string{
+		"message dropped, no route for its type: type=3 subid=-1 meid=\"\" source=app1:4560 peer=127.0.0.2:",
+		"message dropped, its MEID has no owner: type=4 subid=-1 meid=gnb1 source=app1:4560 peer=127.0.0.2:",
+		"message dropped, there is no such topic: type=5 subid=-1 meid=gnb1 source=app1:4560 topic=gone peer=127.0.0.2:",
+		"message dropped, its endpoint can't be reached: type=6 subid=-1 meid=gnb1 source=app1:4560 endpoint=" + dead + " suppressed=0",
+	} {
+		if strings.Count(logged, want) != 1 {
+			t.Errorf("log has %q %d times, want once:\n%s", want, strings.Count(logged, want), logged)
+		}
 	}
 }

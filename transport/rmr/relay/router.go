@@ -11,9 +11,9 @@ import (
 type mode int
 
 const (
-	everybody  mode = iota
-	topicsOnly      // the sender delivers to the endpoints itself
-	noTopics        // messages made from a topic's events
+	allDestinations mode = iota
+	topicsOnly           // the sender delivers to the endpoints itself
+	noTopics             // messages made from a topic's events
 )
 
 // maxOrigins limits a router's cache of senders. A full cache is cleared.
@@ -25,27 +25,27 @@ type router struct {
 	mode   mode
 	health func(endpoint string) routing.Health
 
-	origins map[originKey]*origin
-	of      uint64 // the version of apps that origins was built from
-	last    *origin
-	speaker speaker
+	origins     map[originKey]*origin
+	appsVersion uint64 // the version of apps that origins was built from
+	last        *origin
+	peer        peerIdentity
 
 	// State of the message being routed.
-	snap   *snapshot
-	origin *origin
-	frame  []byte
-	msg    *proto.Message
-	from   *inlet  // nil if this node created the message
-	seen   *Traced // nil unless a trace wants the message
-	debts  *debts
+	snap    *snapshot
+	origin  *origin
+	frame   []byte
+	msg     *proto.Message
+	from    *inbound // nil if this node created the message
+	record  *Traced  // nil unless a trace wants the message
+	flushes *flushList
 }
 
 // flushList holds the outboxes that one goroutine must flush.
-type debts struct{ list []*outbox }
+type flushList struct{ list []*outbox }
 
-func (d *debts) add(o *outbox) { d.list = append(d.list, o) }
+func (d *flushList) add(o *outbox) { d.list = append(d.list, o) }
 
-func (d *debts) settle() {
+func (d *flushList) flush() {
 	for i, o := range d.list {
 		o.flush()
 		d.list[i] = nil
@@ -55,28 +55,28 @@ func (d *debts) settle() {
 
 type originKey struct{ src, srcIP string }
 
-func newRouter(r *Relay, m mode, d *debts) *router {
-	t := &router{relay: r, mode: m, debts: d}
-	t.health = t.judge
+func newRouter(r *Relay, m mode, d *flushList) *router {
+	t := &router{relay: r, mode: m, flushes: d}
+	t.health = t.memberHealth
 	return t
 }
 
 // route forwards m to each of its destinations. Replies go to from, which is nil if this node created m. If m has no
 // destination, route returns the reason and false, and the caller must count the drop.
-func (t *router) route(frame []byte, m *proto.Message, from *inlet) (Reason, bool) {
+func (t *router) route(frame []byte, m *proto.Message, from *inbound) (Reason, bool) {
 	t.frame, t.msg, t.from = frame, m, from
 	t.snap = t.relay.newest()
 	claimed := t.sender(m)
-	t.origin = t.actual(claimed)
-	t.seen = t.look()
-	reason, ok := t.byCaller(claimed)
-	t.seen.end(reason, ok)
-	t.frame, t.msg, t.snap, t.seen = nil, nil, nil, nil // an idle connection must not keep an old table alive
+	t.origin = t.actualOrigin(claimed)
+	t.record = t.beginRecord()
+	reason, ok := t.learnAndRoute(claimed)
+	t.record.end(reason, ok)
+	t.frame, t.msg, t.snap, t.record = nil, nil, nil, nil // an idle connection must not keep an old table alive
 	return reason, ok
 }
 
 // beginRecord starts the trace record of the current message, or returns nil if no trace wants it.
-func (t *router) look() *Traced {
+func (t *router) beginRecord() *Traced {
 	if t.relay.watches.All() == nil {
 		return nil
 	}
@@ -84,30 +84,30 @@ func (t *router) look() *Traced {
 	if t.from != nil {
 		came = Sent
 	}
-	seen := t.relay.seenBy(t.msg, came, t.origin)
-	if seen != nil && t.from != nil {
-		seen.Peer = t.from.to
+	record := t.relay.newRecord(t.msg, came, t.origin)
+	if record != nil && t.from != nil {
+		record.Peer = t.from.to
 	}
-	return seen
+	return record
 }
 
 // traceRefused traces a message that Config.Access denies.
-func (t *router) refused(m *proto.Message, from *inlet) {
+func (t *router) traceRefused(m *proto.Message, from *inbound) {
 	if t.relay.watches.All() == nil {
 		return
 	}
 	t.msg, t.from, t.snap = m, from, t.relay.newest()
 	t.origin = t.sender(m)
-	t.look().end(NotAllowed, false)
+	t.beginRecord().end(NotAllowed, false)
 	t.msg, t.snap = nil, nil
 }
 
 // sender returns the origin that a message's header names. It does not allocate for a cached origin.
 func (t *router) sender(m *proto.Message) *origin {
-	if t.of != t.snap.apps.version {
-		t.of, t.last, t.origins = t.snap.apps.version, nil, nil
-		if own := t.speaker.own; own != nil {
-			t.speaker.own = t.originOf(originKey{own.Source, own.Address})
+	if t.appsVersion != t.snap.apps.version {
+		t.appsVersion, t.last, t.origins = t.snap.apps.version, nil, nil
+		if own := t.peer.own; own != nil {
+			t.peer.own = t.originOf(originKey{own.Source, own.Address})
 		}
 	}
 	if o := t.last; o != nil && o.Source == string(m.Src) && o.Address == string(m.SrcIP) {
@@ -139,7 +139,7 @@ func (t *router) byEntry() (Reason, bool) {
 		return NoEntry, false
 	}
 	t.relay.routes.add(e)
-	t.seen.byEntry(e)
+	t.record.byEntry(e)
 	switch {
 	case t.mode == topicsOnly:
 		return NoEntry, t.publishAll(e)
@@ -149,11 +149,11 @@ func (t *router) byEntry() (Reason, bool) {
 	reason, served, barred := NoEntry, false, uint64(0)
 	for group := range e.Groups {
 		switch t.serve(e, group) {
-		case given:
+		case groupServed:
 			served = true
-		case ownGroup:
+		case groupIsSender:
 			reason = DeadEndpoint
-		case circular:
+		case groupLoops:
 			reason = DeadEndpoint
 			barred++
 		}
@@ -169,31 +169,31 @@ func (t *router) byMEID() (Reason, bool) {
 	if !ok {
 		return UnknownMEID, false
 	}
-	if t.seen != nil {
-		t.noteOwner(owner)
+	if t.record != nil {
+		t.traceOwner(owner)
 	}
 	return DeadEndpoint, !t.barred(owner) && t.send(owner)
 }
 
 // groupResult is the result of sending a copy to one endpoint group.
-type fate int
+type groupResult int
 
 const (
-	given    fate = iota // published, queued, or counted as dropped
-	notMeant             // the group has only topics, and the message was made from an event
-	ownGroup             // the group has only the sender, which the RMR library also skips
-	circular             // all other members are listeners of this cluster
+	groupServed   groupResult = iota // published, queued, or counted as dropped
+	groupSkipped                     // the group has only topics, and the message was made from an event
+	groupIsSender                    // the group has only the sender, which the RMR library also skips
+	groupLoops                       // all other members are listeners of this cluster
 )
 
 // serve sends a copy to one member of a group.
-func (t *router) serve(e *routing.Entry, group int) fate {
+func (t *router) serve(e *routing.Entry, group int) groupResult {
 	if t.mode == noTopics && allTopics(e.Groups[group]) {
-		return notMeant
+		return groupSkipped
 	}
 	health := t.health
-	if t.seen != nil {
-		t.seen.group(e.Groups[group])
-		health = t.noting
+	if t.record != nil {
+		t.record.group(e.Groups[group])
+		health = t.tracedHealth
 	}
 	t.relay.mu.RLock()
 	member, ok := t.relay.turns.Pick(e, group, health)
@@ -204,19 +204,19 @@ func (t *router) serve(e *routing.Entry, group int) fate {
 	if topic, is := routing.Topic(member); is {
 		t.publish(topic)
 	} else if !t.send(member) {
-		return circular
+		return groupLoops
 	}
-	return given
+	return groupServed
 }
 
 // barredGroup returns the reason why no member of a group may get the message.
-func (t *router) barredGroup(group []string) fate {
+func (t *router) barredGroup(group []string) groupResult {
 	for _, member := range group {
 		if _, topic := routing.Topic(member); !topic && !t.origin.has(member) {
-			return circular
+			return groupLoops
 		}
 	}
-	return ownGroup
+	return groupIsSender
 }
 
 // publishAll publishes a copy on one topic of each group that has topics.
@@ -227,7 +227,7 @@ func (t *router) publishAll(e *routing.Entry) (served bool) {
 			continue
 		}
 		topic, _ := routing.Topic(member)
-		t.seen.group(e.Groups[group])
+		t.record.group(e.Groups[group])
 		t.publish(topic)
 		served = true
 	}
@@ -236,11 +236,11 @@ func (t *router) publishAll(e *routing.Entry) (served bool) {
 
 func (t *router) publish(topic string) {
 	reason, ok := t.relay.cfg.Publish(topic, t.msg)
-	t.seen.published(topic, reason, ok)
+	t.record.published(topic, reason, ok)
 	if ok {
 		t.relay.published.Add(1)
 	} else {
-		t.from.listener.lost(t.from.addr, reason, t.msg, t.from.in.nc.RemoteAddr(), "topic", topic)
+		t.from.listener.logDrop(t.from.addr, reason, t.msg, t.from.in.nc.RemoteAddr(), "topic", topic)
 		t.relay.dropped[reason].Add(1)
 	}
 }
@@ -263,7 +263,7 @@ func allTopics(group []string) bool {
 
 // memberHealth rates a group member as a destination for the current message. Relay.mu must be held, at least for
 // reading.
-func (t *router) judge(member string) routing.Health {
+func (t *router) memberHealth(member string) routing.Health {
 	if _, is := routing.Topic(member); is {
 		if t.mode == noTopics {
 			return routing.Barred
@@ -301,27 +301,27 @@ func (t *router) send(name string) bool {
 		switch {
 		case e == nil:
 			t.relay.dropped[Stopped].Add(1)
-			t.seen.to(name).drop(Stopped)
+			t.record.to(name).drop(Stopped)
 			return true
 		case e.ours.Load():
-			t.seen.back(name)
+			t.record.markLoop(name)
 			return false
 		}
 		if t.from != nil {
 			t.relay.remember(e.id, t.from.id, t.msg)
 		}
-		seen := t.seen.to(name)
-		if seen != nil {
-			seen.e = e
+		record := t.record.to(name)
+		if record != nil {
+			record.e = e
 		}
-		switch e.put(t.frame, seen) {
-		case owing:
-			t.debts.add(&e.outbox)
+		switch e.put(t.frame, record) {
+		case putMustFlush:
+			t.flushes.add(&e.outbox)
 			return true
-		case unreached:
-			t.relay.cutOff(name, t.msg)
+		case putUnreachable:
+			t.relay.logUnreachable(name, t.msg)
 			return true
-		case taken, refused:
+		case putQueued, putDropped:
 			return true
 		}
 		// The endpoint was just retired as idle. The next iteration creates a new one.

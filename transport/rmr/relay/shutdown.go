@@ -3,6 +3,8 @@ package relay
 import (
 	"context"
 	"time"
+
+	"floe/cluster/wake"
 )
 
 // drainPoll is how often Shutdown checks whether the queues are empty.
@@ -32,7 +34,7 @@ func (r *Relay) stopListening() {
 	for _, ln := range r.listeners {
 		_ = ln.socket.Close()
 	}
-	for _, c := range r.inlets {
+	for _, c := range r.inbound {
 		if tcp, ok := c.in.nc.(interface{ CloseRead() error }); ok {
 			_ = tcp.CloseRead()
 		}
@@ -40,12 +42,8 @@ func (r *Relay) stopListening() {
 }
 
 func (r *Relay) drained(ctx context.Context) error {
-	ticker := time.NewTicker(drainPoll)
-	defer ticker.Stop()
 	for !r.empty() {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !wake.After(ctx, drainPoll) {
 			return ctx.Err()
 		}
 	}
@@ -57,11 +55,11 @@ func (r *Relay) empty() bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, e := range r.endpoints {
-		if counts, _ := e.look(); counts.Queued > 0 {
+		if e.loadCounts().Queued > 0 {
 			return false
 		}
 	}
-	return len(r.inlets) == 0
+	return len(r.inbound) == 0
 }
 
 // close closes all connections.
@@ -73,7 +71,7 @@ func (r *Relay) close() {
 		r.past.add(e.retire(Stopped))
 		delete(r.endpoints, name)
 	}
-	for _, c := range r.inlets {
+	for _, c := range r.inbound {
 		c.in.close() // its reading goroutine cleans up
 	}
 }

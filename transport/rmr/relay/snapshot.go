@@ -3,6 +3,7 @@ package relay
 import (
 	"slices"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/routing"
 )
@@ -57,9 +58,7 @@ func (r *Relay) watch() {
 	for {
 		changed := r.cfg.Group.Changed()
 		r.update()
-		select {
-		case <-changed:
-		case <-r.ctx.Done():
+		if !wake.On(r.ctx, changed) {
 			return
 		}
 	}

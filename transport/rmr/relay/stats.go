@@ -69,7 +69,8 @@ func (r *Relay) Stats() Stats {
 	defer r.mu.RUnlock()
 	s := Stats{
 		Version: r.current.Load().version, Total: r.past, Published: r.published.Load(),
-		BadAnswers: r.badAnswers.Load(), HealthChecks: r.healthChecks.Load(), Tables: r.tables.Load(), Alarms: r.alarms.list(), Routes: r.routes.list(),
+		BadAnswers: r.badAnswers.Load(), HealthChecks: r.healthChecks.Load(), Tables: r.tables.Load(),
+		Alarms: r.alarms.list(), Routes: r.routes.list(),
 	}
 	for _, e := range r.endpoints {
 		one := e.stats()
@@ -77,9 +78,8 @@ func (r *Relay) Stats() Stats {
 		s.Endpoints = append(s.Endpoints, one)
 	}
 	slices.SortFunc(s.Endpoints, func(a, b EndpointStats) int { return cmp.Compare(a.Name, b.Name) })
-	for _, c := range r.inlets {
-		counts, _ := c.look()
-		s.Answers.add(counts)
+	for _, c := range r.inbound {
+		s.Answers.add(c.loadCounts())
 	}
 	s.Total.add(s.Answers)
 	s.Total.add(Counts{Offered: s.Published, Delivered: s.Published})
@@ -95,7 +95,7 @@ func (r *Relay) Stats() Stats {
 }
 
 // maxNamed limits the endpoints that Problem names.
-const mostNamed = 3
+const maxNamed = 3
 
 // Problem returns a human-readable warning about the endpoints that are losing messages, or "" if there are none.
 func (s Stats) Problem() string {
@@ -108,17 +108,19 @@ func (s Stats) Problem() string {
 	if len(names) == 0 {
 		return ""
 	}
-	who := strings.Join(names[:min(len(names), mostNamed)], ", ")
-	if more := len(names) - mostNamed; more > 0 {
+	who := strings.Join(names[:min(len(names), maxNamed)], ", ")
+	if more := len(names) - maxNamed; more > 0 {
 		who += fmt.Sprintf(" and %d more", more)
 	}
-	return "RMR messages were dropped just now, as " + who + " can't be reached: start the application, or change the routes"
+	return "RMR messages were dropped recently because " + who +
+		" can't be reached: start the application, or change the routes"
 }
 
 func (e *endpoint) stats() EndpointStats {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	s := EndpointStats{Name: e.name, Counts: e.counts, QueuedBytes: e.bytes, Connected: e.link != nil, Dead: e.dead.Load() || e.full.Load()}
+	s := EndpointStats{Name: e.name, Counts: e.counts, QueuedBytes: e.bytes, Connected: e.link != nil}
+	s.Dead = e.dead.Load() || e.full.Load()
 	s.Losing = time.Since(e.lost) < e.relay.cfg.IdleTimeout
 	if e.lastErr != nil {
 		s.LastError = e.lastErr.Error()

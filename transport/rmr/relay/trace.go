@@ -20,8 +20,9 @@ type Filter struct {
 	Sender string
 }
 
-func (f *Filter) lets(m *proto.Message, from *origin) bool {
-	return (f.MType == nil || *f.MType == m.Type) && (f.SubID == nil || *f.SubID == m.SubID) && (f.MEID == "" || f.MEID == string(m.MEID)) &&
+func (f *Filter) matches(m *proto.Message, from *origin) bool {
+	return (f.MType == nil || *f.MType == m.Type) && (f.SubID == nil || *f.SubID == m.SubID) &&
+		(f.MEID == "" || f.MEID == string(m.MEID)) &&
 		(f.Sender == "" || f.Sender == from.Source || f.Sender == from.Address || f.Sender == from.Name)
 }
 
@@ -75,10 +76,10 @@ func (r *Relay) Trace(f Filter, count int) *Trace { return r.watches.Begin(f, co
 type Trace = trace.Watch[Filter, *Traced]
 
 // newRecord starts the trace record of a message, or returns nil if no trace wants it.
-func (r *Relay) seenBy(m *proto.Message, came Came, sender *origin) *Traced {
+func (r *Relay) newRecord(m *proto.Message, came Came, sender *origin) *Traced {
 	var wanted []*Trace
 	for _, w := range r.watches.All() {
-		if w.Filter.lets(m, sender) && w.Wants() {
+		if w.Filter.matches(m, sender) && w.Wants() {
 			wanted = append(wanted, w)
 		}
 	}
@@ -86,8 +87,8 @@ func (r *Relay) seenBy(m *proto.Message, came Came, sender *origin) *Traced {
 		return nil
 	}
 	return &Traced{
-		At: time.Now(), Came: came, Type: m.Type, SubID: m.SubID, MEID: string(m.MEID), Source: string(m.Src), App: sender.Name,
-		Size: int(m.Size()), watches: wanted,
+		At: time.Now(), Came: came, Type: m.Type, SubID: m.SubID, MEID: string(m.MEID),
+		Source: string(m.Src), App: sender.Name, Size: int(m.Size()), watches: wanted,
 	}
 }
 
@@ -101,7 +102,7 @@ func (t *Traced) end(reason Reason, ok bool) {
 		t.Lost, t.Ours = false, true
 	}
 	if ok {
-		t.Reason, t.Lost = t.eventless()
+		t.Reason, t.Lost = t.publishFailure()
 	}
 	size := 1
 	for _, c := range t.Copies {
@@ -118,7 +119,7 @@ func (t *Traced) end(reason Reason, ok bool) {
 
 // publishFailure reports whether all copies were for topics and none was published, and returns the first copy's
 // reason.
-func (t *Traced) eventless() (Reason, bool) {
+func (t *Traced) publishFailure() (Reason, bool) {
 	for _, c := range t.Copies {
 		if _, topic := routing.Topic(c.To); !topic || c.Fate != Dropped {
 			return 0, false
@@ -136,8 +137,7 @@ func (t *Traced) clone() *Traced {
 	c := *t
 	c.Copies = make([]*Copy, len(t.Copies))
 	for i, one := range t.Copies {
-		again := *one
-		c.Copies[i] = &again
+		c.Copies[i] = new(*one)
 	}
 	return &c
 }
@@ -156,7 +156,7 @@ func (t *Traced) Settle(ctx context.Context) { trace.Settle(ctx, t.At, t.settled
 func (t *Traced) settled() bool {
 	all := true
 	for _, c := range t.Copies {
-		all = c.look() && all
+		all = c.poll() && all
 	}
 	return all
 }

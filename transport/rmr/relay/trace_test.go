@@ -43,7 +43,7 @@ func settled(t *testing.T, trace *relay.Trace) *relay.Traced {
 // settle waits until all outcomes of a record are known, even beyond the two seconds that Settle allows.
 func settle(t *testing.T, seen *relay.Traced) {
 	t.Helper()
-	eventually(t, "all is known of it", func() bool {
+	eventually(t, "all outcomes are known", func() bool {
 		seen.Settle(t.Context())
 		return !slices.ContainsFunc(seen.Copies, func(c *relay.Copy) bool { return c.Fate == relay.Waiting })
 	})
@@ -95,9 +95,11 @@ func same(t *testing.T, got []string, want ...string) {
 	}
 }
 
-func TestTraceTellsWhereAMessageWent(t *testing.T) { memnet.Test(t, testTraceTellsWhereAMessageWent) }
+func TestTraceListsDestinationsAndOutcomes(t *testing.T) {
+	memnet.Test(t, testTraceListsDestinationsAndOutcomes)
+}
 
-func testTraceTellsWhereAMessageWent(t *testing.T) {
+func testTraceListsDestinationsAndOutcomes(t *testing.T) {
 	_, a := app(t)
 	_, b := app(t)
 	dead, ours := freePort(t), listen(t)
@@ -128,11 +130,11 @@ func testTraceTellsWhereAMessageWent(t *testing.T) {
 		t.Errorf("%d published, dropped %v", s.Published, s.Total.Dropped)
 	}
 
-	if err := n.Send(ptr(text(5, ""))); err == nil {
+	if err := n.Send(new(text(5, ""))); err == nil {
 		t.Error("a message made of an event went to a topic")
 	}
 	same(t, next(t, trace), "event 5/-1 from "+n.rmr+" by mse|5|-1|topic:news, lost: no_entry")
-	if err := n.Send(ptr(text(6, ""))); err != nil {
+	if err := n.Send(new(text(6, ""))); err != nil {
 		t.Error(err)
 	}
 	if got := next(t, trace)[0]; !strings.HasPrefix(got, "event 6/-1 from "+n.rmr) {
@@ -143,12 +145,12 @@ func testTraceTellsWhereAMessageWent(t *testing.T) {
 	same(t, next(t, trace), "sent 1/-1 from s:1 by mse|1|-1|"+a+";topic:news", `[topic:news] to "topic:news" delivered`)
 	// The relay detects the loop only when this first message makes it connect.
 	if got := say(text(4, "")); len(got) != 2 || !strings.Contains(got[1], "dropped, 1 dead_endpoint") {
-		t.Errorf("a circle: %q", got)
+		t.Errorf("trace of a loop = %q, want one dropped copy", got)
 	}
 	same(t, say(text(4, "")), "sent 4/-1 from s:1 by mse|4|-1|"+n.rmr+", lost: dead_endpoint", "["+n.rmr+"] to \"\" nobody, not "+n.rmr+": it is a listener of this cluster")
 }
 
-func TestTraceTellsWhereAnAnswerWent(t *testing.T) {
+func TestTraceRecordsForwardedReply(t *testing.T) {
 	server, to := app(t)
 	answerAll(t, server)
 	n := start(t, relay.Config{})
@@ -165,17 +167,16 @@ func TestTraceTellsWhereAnAnswerWent(t *testing.T) {
 	}
 }
 
-func TestTraceTakesWhatItIsFor(t *testing.T) { memnet.Test(t, testTraceTakesWhatItIsFor) }
+func TestTraceFilterSelectsMessages(t *testing.T) { memnet.Test(t, testTraceFilterSelectsMessages) }
 
-func testTraceTakesWhatItIsFor(t *testing.T) {
+func testTraceFilterSelectsMessages(t *testing.T) {
 	_, to := app(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 1 | -1 | "+to, "mse | 2 | -1 | "+to)
 	n.group.apply(fsm.RegisterApp{Name: "app:1", Control: []string{"10.0.0.1:2"}, Node: "n1"})
 	n.current(t)
-	number := func(i int32) *int32 { return &i }
 	for want, f := range map[string]relay.Filter{
-		"2/-1": {MType: number(2)}, "1/7": {SubID: number(7)}, "1/-1": {Sender: "10.0.0.9:1"}, "2/9": {Sender: "app:1"}, "1/5": {MEID: "g"},
+		"2/-1": {MType: new(int32(2))}, "1/7": {SubID: new(int32(7))}, "1/-1": {Sender: "10.0.0.9:1"}, "2/9": {Sender: "app:1"}, "1/5": {MEID: "g"},
 	} {
 		trace, nc := n.Trace(f, 1), dial(t, n.rmr)
 		for _, m := range []proto.Message{
@@ -193,9 +194,9 @@ func testTraceTakesWhatItIsFor(t *testing.T) {
 }
 
 // A trace shows the drop at a full queue, and that groups then skip that endpoint.
-func TestTraceOfFullQueues(t *testing.T) { memnet.Test(t, testTraceOfFullQueues) }
+func TestTraceReportsFullQueue(t *testing.T) { memnet.Test(t, testTraceReportsFullQueue) }
 
-func testTraceOfFullQueues(t *testing.T) {
+func testTraceReportsFullQueue(t *testing.T) {
 	stuck := listen(t) // never accepts, so little can be written
 	defer stuck.Close()
 	to := stuck.Addr().String()
@@ -222,16 +223,16 @@ func testTraceOfFullQueues(t *testing.T) {
 	}
 }
 
-func TestTraceOfWhatWaits(t *testing.T) { memnet.Test(t, testTraceOfWhatWaits) }
+func TestTraceReportsWaitingCopies(t *testing.T) { memnet.Test(t, testTraceReportsWaitingCopies) }
 
-func testTraceOfWhatWaits(t *testing.T) {
+func testTraceReportsWaitingCopies(t *testing.T) {
 	n := start(t, relay.Config{Backoff: time.Hour, MaxBackoff: time.Hour})
 	dead := freePort(t)
 	n.load(t, "mse | 1 | -1 | "+dead)
 	sender := newClient("s:1")
 	send(t, sender, n.rmr, text(1, ""))
 	// Wait for LastError too: a slow attempt also sets Dead, and its failure would drop the traced messages.
-	eventually(t, "it is found dead", func() bool { e := endpoint(n, dead); return e.Dead && e.LastError != "" })
+	eventually(t, "the endpoint is marked dead", func() bool { e := endpoint(n, dead); return e.Dead && e.LastError != "" })
 	trace := n.Trace(relay.Filter{}, 2)
 	defer trace.End()
 	now, cancel := context.WithCancel(t.Context())
@@ -239,11 +240,9 @@ func testTraceOfWhatWaits(t *testing.T) {
 	send(t, sender, n.rmr, text(1, ""))
 	send(t, sender, n.rmr, text(1, ""))
 	for before := range uint64(2) {
-		seen, err := trace.Next(within(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if seen.Settle(now); seen.Copies[0].Fate != relay.Waiting || seen.Copies[0].Before != before || seen.Copies[0].Connected || !strings.Contains(seen.Copies[0].LastError, "refused") {
+		seen := record(t, trace)
+		seen.Settle(now)
+		if seen.Copies[0].Fate != relay.Waiting || seen.Copies[0].Before != before || seen.Copies[0].Connected || !strings.Contains(seen.Copies[0].LastError, "refused") {
 			t.Errorf("got %q: %+v", lines(seen), seen.Copies[0])
 		}
 	}
@@ -253,7 +252,7 @@ func testTraceOfWhatWaits(t *testing.T) {
 func TestTracesDuringForwarding(t *testing.T) {
 	l := listen(t)
 	to := l.Addr().String()
-	var taking, all, lookers sync.WaitGroup
+	var taking, all, tracers sync.WaitGroup
 	t.Cleanup(taking.Wait)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 1 | -1 | "+to)
@@ -284,7 +283,7 @@ func TestTracesDuringForwarding(t *testing.T) {
 		})
 	}
 	for range 3 {
-		lookers.Go(func() {
+		tracers.Go(func() {
 			for range 20 {
 				trace := n.Trace(relay.Filter{}, 5)
 				for range 5 {
@@ -293,7 +292,8 @@ func TestTracesDuringForwarding(t *testing.T) {
 						t.Error(err)
 						continue
 					}
-					if seen.Settle(t.Context()); len(seen.Copies) != 1 || seen.Copies[0].To != to {
+					seen.Settle(t.Context())
+					if len(seen.Copies) != 1 || seen.Copies[0].To != to {
 						t.Errorf("got %q", lines(seen))
 					}
 				}
@@ -301,7 +301,7 @@ func TestTracesDuringForwarding(t *testing.T) {
 			}
 		})
 	}
-	lookers.Wait()
+	tracers.Wait()
 	stop()
 	all.Wait()
 	balanced(t, n.Stats())

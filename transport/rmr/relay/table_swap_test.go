@@ -15,13 +15,13 @@ import (
 )
 
 // copyLog records which table routed each copy of each message.
-type trace struct {
+type copyLog struct {
 	mu     sync.Mutex
 	tables [][]string // indexed by message number
 	copies int
 }
 
-func (r *trace) note(m *proto.Message, table string) {
+func (r *copyLog) add(m *proto.Message, table string) {
 	seq := binary.BigEndian.Uint32(m.Payload)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -31,17 +31,17 @@ func (r *trace) note(m *proto.Message, table string) {
 
 // A writer alternates between two tables as fast as it can. All copies of a message must use the same table. The
 // table's version, which is encoded in a topic name, must never decrease.
-func TestNoMessageGoesByAMixture(t *testing.T) {
+func TestAllCopiesOfMessageUseOneTableVersion(t *testing.T) {
 	messages := 2000
 	if needs.Soaking("long") {
 		messages = 20_000
 	}
-	seen := &trace{tables: make([][]string, messages)}
+	seen := &copyLog{tables: make([][]string, messages)}
 	versions := make([]int, 0, messages)
 	publish := func(topic string, m *proto.Message) (relay.Reason, bool) {
 		version, _ := strconv.Atoi(strings.TrimPrefix(topic, "v"))
 		versions = append(versions, version)
-		seen.note(m, string("ab"[version%2]))
+		seen.add(m, string("ab"[version%2]))
 		return 0, true
 	}
 	g := newGroup(t)
@@ -61,7 +61,7 @@ func TestNoMessageGoesByAMixture(t *testing.T) {
 					select {
 					case f := <-p.frames:
 						m := parse(t, f)
-						seen.note(&m, table)
+						seen.add(&m, table)
 					case <-stop:
 						return
 					}
@@ -127,32 +127,32 @@ func TestNoMessageGoesByAMixture(t *testing.T) {
 	both := map[string]int{}
 	for seq, tables := range seen.tables {
 		if len(tables) != 3 || tables[0] != tables[1] || tables[1] != tables[2] {
-			t.Fatalf("message %d went by %q", seq, tables)
+			t.Fatalf("tables of message %d = %q, want the same one three times", seq, tables)
 		}
 		both[tables[0]]++
 	}
 	for i := 1; i < len(versions); i++ {
 		if versions[i] < versions[i-1] {
-			t.Fatalf("message %d went by version %d after %d", i, versions[i], versions[i-1])
+			t.Fatalf("message %d used version %d after %d", i, versions[i], versions[i-1])
 		}
 	}
 	if both["a"] == 0 || both["b"] == 0 {
-		t.Errorf("%v with %d swaps: not both tables were met", both, swaps)
+		t.Errorf("messages per table = %v after %d swaps, want both tables used", both, swaps)
 	}
 	t.Logf("%d swaps, %v", swaps, both)
 }
 
 // unnotifiedGroup is a group that never signals a change.
-type deaf struct{ *group }
+type unnotifiedGroup struct{ *group }
 
-func (deaf) Changed() <-chan struct{} { return nil }
+func (unnotifiedGroup) Changed() <-chan struct{} { return nil }
 
 // A message uses the node's newest table, even if the relay has not been notified of it yet.
-func TestMessageGoesByTheNewestTable(t *testing.T) { memnet.Test(t, testMessageGoesByTheNewestTable) }
+func TestMessageUsesNewestTable(t *testing.T) { memnet.Test(t, testMessageUsesNewestTable) }
 
-func testMessageGoesByTheNewestTable(t *testing.T) {
+func testMessageUsesNewestTable(t *testing.T) {
 	g := newGroup(t)
-	r := newRelay(t, relay.Config{Group: deaf{g}, Source: "127.0.0.1:1"})
+	r := newRelay(t, relay.Config{Group: unnotifiedGroup{g}, Source: "127.0.0.1:1"})
 	defer func() { _ = r.Shutdown(within(t)) }()
 	m := proto.Message{Type: 7, SubID: proto.NoSubID}
 	if err := r.Send(&m); err == nil {
@@ -160,6 +160,6 @@ func testMessageGoesByTheNewestTable(t *testing.T) {
 	}
 	g.load("mse|7|-1|" + rawApp(t).name)
 	if err := r.Send(&m); err != nil {
-		t.Errorf("the message went by the table before: %v", err)
+		t.Errorf("Send() = %v, want nil: it must use the new table", err)
 	}
 }

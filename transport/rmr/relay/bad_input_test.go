@@ -63,7 +63,7 @@ func TestHostileFrames(t *testing.T) {
 		{"negative frame length", bothLengths(t, 0xffffff00), false},
 		{"payload longer than the frame", patched(t, plenAt, 1000), false},
 		{"negative payload", patched(t, plenAt, 0xfffffff0), false},
-		{"something else", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), false},
+		{"HTTP request", []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), false},
 		{"old framing without a mark", unmarked(t), true},
 		{"length in big endian", swapped(t), true},
 		{"no data 1", patched(t, len2At, 0), true},
@@ -84,21 +84,21 @@ func TestHostileFrames(t *testing.T) {
 				}
 			} else {
 				bad++
-				expectEnd(t, nc)
+				expectClosed(t, nc)
 			}
-			if err := n.Send(ptr(text(7, "still there"))); err != nil {
+			if err := n.Send(new(text(7, "still there"))); err != nil {
 				t.Fatal(err)
 			}
 			if m := parse(t, to.next(t)); string(m.Payload) != "still there" {
-				t.Errorf("%q", m.Payload)
+				t.Errorf("payload = %q, want the next message", m.Payload)
 			}
-			eventually(t, "it is counted", func() bool { return listener(n).BadInput == bad })
+			eventually(t, "the bad input is counted", func() bool { return listener(n).BadInput == bad })
 		})
 	}
 }
 
-// expectEnd waits until the other side closes the connection.
-func expectEnd(t testing.TB, nc net.Conn) {
+// expectClosed waits until the other side closes the connection.
+func expectClosed(t testing.TB, nc net.Conn) {
 	t.Helper()
 	_ = nc.SetReadDeadline(time.Now().Add(patience))
 	_, err := nc.Read(make([]byte, 1))
@@ -125,7 +125,7 @@ func testStalledFrames(t *testing.T) {
 	go func() {
 		defer close(ended)
 		began := time.Now()
-		expectEnd(t, stalled)
+		expectClosed(t, stalled)
 		if took := time.Since(began); took < 30*time.Second || took > 31*time.Second {
 			t.Errorf("the stalled connection was closed after %v, want 30s", took)
 		}
@@ -164,16 +164,16 @@ func testTooManyConnections(t *testing.T) {
 		t.Errorf("third: %v, want EOF", err)
 	}
 	first.Close()
-	eventually(t, "there is room again", func() bool { return listener(n).Connections == 1 })
+	eventually(t, "the first connection is released", func() bool { return listener(n).Connections == 1 })
 	write(t, dial(t, n.rmr), frame(t, text(7, "")))
 	to.next(t)
 	eventually(t, "all are counted", func() bool { got := listener(n); return got.Refused == 1 && got.Received == 3 })
 }
 
 // Table data sent to the relay does not change the routes. It is logged once for each sending address.
-func TestTableDataFromPeers(t *testing.T) { memnet.Test(t, testTableDataFromPeers) }
+func TestTableDataFromPeersIsIgnored(t *testing.T) { memnet.Test(t, testTableDataFromPeersIsIgnored) }
 
-func testTableDataFromPeers(t *testing.T) {
+func testTableDataFromPeersIsIgnored(t *testing.T) {
 	log := &syncBuffer{}
 	n := start(t, relay.Config{Log: hclog.New(&hclog.LoggerOptions{Output: log})})
 	before := n.group.View().Index
@@ -186,11 +186,11 @@ func testTableDataFromPeers(t *testing.T) {
 	}
 	eventually(t, "all are refused", func() bool { s := n.Stats(); return s.Tables == 9 && s.Total.Dropped[relay.NoEntry] == 12 })
 	if n.group.View().Index != before {
-		t.Error("it had an effect")
+		t.Error("table data changed the replicated state")
 	}
 	for _, peer := range peers {
-		if said := log.String(); strings.Count(said, "table data from a peer, ignored: peer="+peer+":") != 1 {
-			t.Errorf("%s: the log says\n%s", peer, said)
+		if logged := log.String(); strings.Count(logged, "table data from a peer, ignored: peer="+peer+":") != 1 {
+			t.Errorf("%s: unexpected log:\n%s", peer, logged)
 		}
 	}
 }

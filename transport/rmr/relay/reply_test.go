@@ -23,9 +23,9 @@ func TestCallsThroughTheRelay(t *testing.T) {
 	n.load(t, "mse | 10 | -1 | "+to)
 	listening, _ := app(t)
 	for name, caller := range map[string]*rmr.App{
-		"reachable":      listening,
-		"without a name": appOn(t, rmr.Config{}),
-		"behind a wall":  appOn(t, rmr.Config{Source: freePort(t)}),
+		"reachable":          listening,
+		"no source":          appOn(t, rmr.Config{}),
+		"unreachable source": appOn(t, rmr.Config{Source: freePort(t)}),
 	} {
 		for i := range 20 {
 			r, err := caller.Call(within(t), n.rmr, text(10, fmt.Sprint(i)))
@@ -40,15 +40,15 @@ func TestCallsThroughTheRelay(t *testing.T) {
 	eventually(t, "all are counted", func() bool { return n.Stats().Answers.Delivered == 40 })
 	s := n.Stats()
 	if s.Total.Lost() != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected stats: %+v", s)
 	}
 	balanced(t, s)
 }
 
 // A reply on the endpoint's connection is matched by transaction id and call id, and passed back unchanged.
-func TestAnswersFindTheirAsker(t *testing.T) { memnet.Test(t, testAnswersFindTheirAsker) }
+func TestRepliesReturnToRequester(t *testing.T) { memnet.Test(t, testRepliesReturnToRequester) }
 
-func testAnswersFindTheirAsker(t *testing.T) {
+func testRepliesReturnToRequester(t *testing.T) {
 	server := rawApp(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 600 | -1 | "+server.name)
@@ -62,23 +62,23 @@ func testAnswersFindTheirAsker(t *testing.T) {
 		copy(m.XID[:], xid)
 		return m
 	}
-	asks := []proto.Message{
+	requests := []proto.Message{
 		ask("", "rts-2", 0), ask("away1:1", "rts-2", 1), ask("away2:1", "rts-2", 2), ask("away1:1", "other", 1),
 		ask("away1:1", "plain", 0), ask("", "", 0),
 	}
-	conns := make([]net.Conn, len(asks))
-	for i, m := range asks {
+	conns := make([]net.Conn, len(requests))
+	for i, m := range requests {
 		conns[i] = dial(t, n.rmr)
 		write(t, conns[i], frame(t, m))
 		server.next(t)
 	}
 	for round := range 2 { // one request may get several replies
-		for i, m := range asks {
+		for i, m := range requests {
 			reply := m.Reply(601, fmt.Appendf(nil, "%d/%d", i, round), []byte("server:1"), []byte("10.0.0.1:1"))
 			f := frame(t, reply)
 			write(t, server.last(), f)
 			if got := nextFrame(t, conns[i]); !bytes.Equal(got, f) {
-				t.Errorf("asker %d got %q", i, parse(t, got).Payload)
+				t.Errorf("requester %d got the wrong reply: %q", i, parse(t, got).Payload)
 			}
 		}
 	}
@@ -87,16 +87,18 @@ func testAnswersFindTheirAsker(t *testing.T) {
 	for _, m := range []proto.Message{ask("", "unknown", 0), ask("", "rts-2", 3)} {
 		write(t, server.last(), frame(t, m.Reply(601, nil, nil, nil)))
 	}
-	write(t, server.last(), frame(t, asks[1])) // a call, not a reply
+	write(t, server.last(), frame(t, requests[1])) // a call, not a reply
 	eventually(t, "they are dropped", func() bool { return n.Stats().Total.Dropped[relay.NoSender] == 3 })
 	balanced(t, n.Stats())
 }
 
 // A request with a source but no transaction or call id is not remembered, since a reply could belong to another
 // sender.
-func TestAnswersWithoutAnything(t *testing.T) { memnet.Test(t, testAnswersWithoutAnything) }
+func TestReplyWithoutIDGoesToAnonymousSender(t *testing.T) {
+	memnet.Test(t, testReplyWithoutIDGoesToAnonymousSender)
+}
 
-func testAnswersWithoutAnything(t *testing.T) {
+func testReplyWithoutIDGoesToAnonymousSender(t *testing.T) {
 	server := rawApp(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 600 | -1 | "+server.name)
@@ -109,13 +111,15 @@ func testAnswersWithoutAnything(t *testing.T) {
 	server.next(t)
 	write(t, server.last(), frame(t, m.Reply(601, []byte("!"), nil, nil)))
 	if got := parse(t, nextFrame(t, unnamed)); string(got.Payload) != "!" {
-		t.Errorf("%+v", got)
+		t.Errorf("unexpected result: %+v", got)
 	}
 }
 
-func TestAskerHasGone(t *testing.T) { memnet.Test(t, testAskerHasGone) }
+func TestReplyToClosedConnectionIsDropped(t *testing.T) {
+	memnet.Test(t, testReplyToClosedConnectionIsDropped)
+}
 
-func testAskerHasGone(t *testing.T) {
+func testReplyToClosedConnectionIsDropped(t *testing.T) {
 	server := rawApp(t)
 	n := start(t, relay.Config{})
 	n.load(t, "mse | 600 | -1 | "+server.name)
@@ -124,28 +128,30 @@ func testAskerHasGone(t *testing.T) {
 	write(t, nc, frame(t, m))
 	server.next(t)
 	nc.Close()
-	eventually(t, "it has gone", func() bool { return listener(n).Connections == 0 })
+	eventually(t, "the connection is closed", func() bool { return listener(n).Connections == 0 })
 	write(t, server.last(), frame(t, m.Reply(601, nil, nil, nil)))
 	eventually(t, "the answer is dropped", func() bool { return n.Stats().Total.Dropped[relay.NoSender] == 1 })
 }
 
-func TestEndpointSendsRubbish(t *testing.T) { memnet.Test(t, testEndpointSendsRubbish) }
+func TestBadInputFromEndpointCausesReconnect(t *testing.T) {
+	memnet.Test(t, testBadInputFromEndpointCausesReconnect)
+}
 
-func testEndpointSendsRubbish(t *testing.T) {
+func testBadInputFromEndpointCausesReconnect(t *testing.T) {
 	server := rawApp(t)
 	log := &syncBuffer{}
 	cfg := quick()
 	cfg.Log = hclog.New(&hclog.LoggerOptions{Output: log})
 	n := start(t, cfg)
 	n.load(t, "mse | 600 | -1 | "+server.name)
-	_ = n.Send(ptr(text(600, "")))
+	_ = n.Send(new(text(600, "")))
 	server.next(t)
 	write(t, server.last(), []byte("GET / HTTP/1.1\r\n\r\n"))
-	eventually(t, "it is connected to again", func() bool { return n.Stats().BadAnswers == 1 && server.connections() == 2 })
+	eventually(t, "the relay has reconnected", func() bool { return n.Stats().BadAnswers == 1 && server.connections() == 2 })
 	if want := "closed for bad input: endpoint=" + server.name + " "; !strings.Contains(log.String(), want) {
 		t.Errorf("the log does not say %q:\n%s", want, log.String())
 	}
-	_ = n.Send(ptr(text(600, "")))
+	_ = n.Send(new(text(600, "")))
 	server.next(t)
 }
 
@@ -154,9 +160,9 @@ func TestHealthCheck(t *testing.T) {
 	n := start(t, relay.Config{})
 	listening, _ := app(t)
 	for name, caller := range map[string]*rmr.App{
-		"reachable":      listening,
-		"without a name": appOn(t, rmr.Config{}),
-		"behind a wall":  appOn(t, rmr.Config{Source: freePort(t)}),
+		"reachable":          listening,
+		"no source":          appOn(t, rmr.Config{}),
+		"unreachable source": appOn(t, rmr.Config{Source: freePort(t)}),
 	} {
 		for _, to := range []string{n.rmr, n.rmrTopics} {
 			r, err := caller.Call(within(t), to, text(100, "well?"))
@@ -169,7 +175,7 @@ func TestHealthCheck(t *testing.T) {
 		}
 	}
 	if s := n.Stats(); s.HealthChecks != 6 || s.Total.Lost() != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected stats: %+v", s)
 	}
 
 	// The response goes to the source over a new connection.
@@ -178,21 +184,21 @@ func TestHealthCheck(t *testing.T) {
 	m.Src = []byte(named.name)
 	write(t, dial(t, n.rmr), frame(t, m))
 	if got := parse(t, named.next(t)); got.Type != 101 {
-		t.Errorf("%+v", got)
+		t.Errorf("unexpected result: %+v", got)
 	}
 
 	server, to := app(t)
 	n.load(t, "mse | 100 | -1 | "+to)
 	send(t, newClient("s:1"), n.rmr, text(100, "yours"))
 	if r := receive(t, server); string(r.Payload) != "yours" {
-		t.Errorf("%+v", r.Message)
+		t.Errorf("unexpected result: %+v", r.Message)
 	}
 }
 
 // A client that never reads its responses fills only a bounded queue, and the relay keeps reading from it.
-func TestAskerThatReadsNothing(t *testing.T) { memnet.Test(t, testAskerThatReadsNothing) }
+func TestReplyQueueIsBounded(t *testing.T) { memnet.Test(t, testReplyQueueIsBounded) }
 
-func testAskerThatReadsNothing(t *testing.T) {
+func testReplyQueueIsBounded(t *testing.T) {
 	n := start(t, relay.Config{})
 	nc := dial(t, n.rmr)
 	f := frame(t, text(100, string(make([]byte, 1000))))
@@ -206,7 +212,7 @@ func testAskerThatReadsNothing(t *testing.T) {
 	})
 	s := n.Stats()
 	if s.Answers.Queued > 1000 {
-		t.Errorf("%+v", s.Answers)
+		t.Errorf("unexpected stats: %+v", s.Answers)
 	}
 	balanced(t, s)
 }

@@ -21,11 +21,11 @@ const BoundListener = "rmr-bound"
 type nodes struct {
 	members []fsm.Member
 	names   map[string]struct{} // the addresses as text
-	spots   func() []spot       // computed at the first call
+	addrs   func() []listenAddr // computed at the first call
 }
 
 // listenAddr is the address of one node's RMR listener.
-type spot struct {
+type listenAddr struct {
 	node string
 	at   netip.AddrPort
 	here bool // the node is on this machine
@@ -37,7 +37,7 @@ func compileNodes(members []fsm.Member, old *nodes) *nodes {
 		return old
 	}
 	n := &nodes{members: members, names: map[string]struct{}{}}
-	n.spots = sync.OnceValue(func() []spot { return spotsOf(members) })
+	n.addrs = sync.OnceValue(func() []listenAddr { return listenAddrsOf(members) })
 	for _, m := range members {
 		for _, listener := range listeners {
 			for _, address := range m.Addresses[listener] {
@@ -48,14 +48,14 @@ func compileNodes(members []fsm.Member, old *nodes) *nodes {
 	return n
 }
 
-func spotsOf(members []fsm.Member) (spots []spot) {
-	own := machine()
+func listenAddrsOf(members []fsm.Member) (spots []listenAddr) {
+	own := localAddrs()
 	for _, m := range members {
 		here := isHere(m, own)
 		for _, listener := range listeners {
 			for _, address := range m.Addresses[listener] {
 				if at, err := netip.ParseAddrPort(address); err == nil {
-					spots = append(spots, spot{m.ID, plain(at), here})
+					spots = append(spots, listenAddr{m.ID, normalize(at), here})
 				}
 			}
 		}
@@ -64,7 +64,7 @@ func spotsOf(members []fsm.Member) (spots []spot) {
 }
 
 // localAddrs returns this machine's IP addresses.
-func machine() (own []netip.Addr) {
+func localAddrs() (own []netip.Addr) {
 	all, _ := net.InterfaceAddrs() // if this fails, loopback addresses are still recognized
 	for _, a := range all {
 		if p, err := netip.ParsePrefix(a.String()); err == nil {
@@ -81,25 +81,25 @@ func isHere(m fsm.Member, own []netip.Addr) bool {
 	if err != nil {
 		return false
 	}
-	ip := plain(at).Addr()
+	ip := normalize(at).Addr()
 	return ip.IsLoopback() || slices.Contains(own, ip)
 }
 
 // normalize removes the IPv4 mapping and the zone, so that addresses can be compared.
-func plain(a netip.AddrPort) netip.AddrPort {
+func normalize(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port())
 }
 
 func addressOf(a net.Addr) netip.AddrPort {
 	if tcp, ok := a.(*net.TCPAddr); ok {
-		return plain(tcp.AddrPort())
+		return normalize(tcp.AddrPort())
 	}
 	return netip.AddrPort{}
 }
 
 // accepts reports whether a connection to the address would reach this listener. local means that the address belongs
 // to this machine, which rules out listeners on other machines.
-func (s spot) meets(to netip.AddrPort, local bool) bool {
+func (s listenAddr) accepts(to netip.AddrPort, local bool) bool {
 	switch {
 	case to.Port() != s.at.Port() || local && !s.here:
 		return false
@@ -110,12 +110,12 @@ func (s spot) meets(to netip.AddrPort, local bool) bool {
 }
 
 // loopError reports that an endpoint is a listener of this cluster.
-type circleError struct {
+type loopError struct {
 	node string // empty for this node
 	at   netip.AddrPort
 }
 
-func (e *circleError) Error() string {
+func (e *loopError) Error() string {
 	node := "node " + e.node
 	if e.node == "" {
 		node = "this node"
@@ -126,17 +126,17 @@ func (e *circleError) Error() string {
 // checkLoop returns a loopError if an outbound connection leads to an RMR listener of this cluster, under whatever
 // name. Frames have no hop count, so a message forwarded there could loop forever. r.mu must be held, at least for
 // reading.
-func (r *Relay) circle(nc net.Conn) error {
+func (r *Relay) checkLoop(nc net.Conn) error {
 	to := addressOf(nc.RemoteAddr())
 	local := to.Addr().IsLoopback() || to.Addr() == addressOf(nc.LocalAddr()).Addr()
 	for _, ln := range r.listeners {
-		if (spot{at: addressOf(ln.socket.Addr()), here: true}).meets(to, local) {
-			return &circleError{at: to}
+		if (listenAddr{at: addressOf(ln.socket.Addr()), here: true}).accepts(to, local) {
+			return &loopError{at: to}
 		}
 	}
-	for _, s := range r.current.Load().nodes.spots() {
-		if s.meets(to, local) {
-			return &circleError{node: s.node, at: to}
+	for _, s := range r.current.Load().nodes.addrs() {
+		if s.accepts(to, local) {
+			return &loopError{node: s.node, at: to}
 		}
 	}
 	return nil

@@ -10,67 +10,67 @@ import (
 
 // replyTable maps a forwarded request to the inbound connection that it came from, so that a reply on the endpoint's
 // connection can be passed back. It is a fixed-size hash table. A full bucket evicts its oldest entry.
-type memory struct {
+type replyTable struct {
 	seed   maphash.Seed
-	shards [memoryShards]memoryShard
+	shards [replyShards]replyShard
 	size   uint64 // buckets per shard
 	age    int64  // lifetime of an entry, in nanoseconds
 }
 
 const (
-	memoryShards = 16
-	bucketSlots  = 4
+	replyShards = 16
+	bucketSlots = 4
 )
 
-type memoryShard struct {
+type replyShard struct {
 	mu      sync.Mutex
-	buckets [][bucketSlots]asker // allocated on first use
+	buckets [][bucketSlots]request // allocated on first use
 }
 
 // request identifies a forwarded message that may get a reply. It holds ids instead of pointers, so that the garbage
 // collector need not scan it and it keeps no closed connection alive.
-type asker struct {
+type request struct {
 	xid      [32]byte
 	endpoint uint64 // endpoint id
-	inlet    uint64 // connection id; 0 marks a free slot
+	inbound  uint64 // connection id; 0 marks a free slot
 	at       int64  // on Relay.clock
 	call     byte
 }
 
-func newMemory(messages int, age int64) *memory {
-	n := (messages + memoryShards*bucketSlots - 1) / (memoryShards * bucketSlots)
-	return &memory{seed: maphash.MakeSeed(), size: uint64(max(1, n)), age: age}
+func newReplyTable(messages int, age int64) *replyTable {
+	n := (messages + replyShards*bucketSlots - 1) / (replyShards * bucketSlots)
+	return &replyTable{seed: maphash.MakeSeed(), size: uint64(max(1, n)), age: age}
 }
 
-func (m *memory) place(k *asker) (*memoryShard, uint64) {
+func (m *replyTable) bucketOf(k *request) (*replyShard, uint64) {
 	var key [41]byte
 	copy(key[:], k.xid[:])
 	binary.LittleEndian.PutUint64(key[32:], k.endpoint)
 	key[40] = k.call
 	sum := maphash.Bytes(m.seed, key[:])
-	return &m.shards[sum%memoryShards], sum / memoryShards % m.size
+	return &m.shards[sum%replyShards], sum / replyShards % m.size
 }
 
-func (a *asker) is(k *asker) bool {
-	return a.inlet != 0 && a.endpoint == k.endpoint && a.call == k.call && a.xid == k.xid
+func (a *request) matches(k *request) bool {
+	return a.inbound != 0 && a.endpoint == k.endpoint && a.call == k.call && a.xid == k.xid
 }
 
 // put stores a request, replacing an earlier one with the same key.
-func (m *memory) put(k *asker) {
-	s, at := m.place(k)
+func (m *replyTable) put(k *request) {
+	s, at := m.bucketOf(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.buckets == nil {
-		s.buckets = make([][bucketSlots]asker, m.size)
+		s.buckets = make([][bucketSlots]request, m.size)
 	}
 	b := &s.buckets[at]
 	slot := &b[0]
 	for i := range b {
-		if b[i].is(k) {
+		if b[i].matches(k) {
 			slot = &b[i]
 			break
 		}
-		if b[i].inlet == 0 || slot.inlet != 0 && b[i].at < slot.at {
+		if b[i].inbound == 0 || slot.inbound != 0 && b[i].at < slot.at {
 			slot = &b[i]
 		}
 	}
@@ -79,16 +79,16 @@ func (m *memory) put(k *asker) {
 
 // find returns the id of the connection that a request came from, or 0 if it is unknown. The entry stays, since a
 // request may get several replies.
-func (m *memory) find(k *asker, now int64) (inlet uint64) {
-	s, at := m.place(k)
+func (m *replyTable) find(k *request, now int64) (inbound uint64) {
+	s, at := m.bucketOf(k)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.buckets == nil {
 		return 0
 	}
 	for i := range s.buckets[at] {
-		if a := &s.buckets[at][i]; a.is(k) && now-a.at <= m.age {
-			return a.inlet
+		if a := &s.buckets[at][i]; a.matches(k) && now-a.at <= m.age {
+			return a.inbound
 		}
 	}
 	return 0
@@ -97,8 +97,8 @@ func (m *memory) find(k *asker, now int64) (inlet uint64) {
 // remember records that a reply to m may arrive on the endpoint's connection. Calls and messages without a source have
 // their own table, so that they are not evicted by the many other messages, whose replies usually go straight to the
 // source.
-func (r *Relay) remember(endpoint, inlet uint64, m *proto.Message) {
-	k := asker{xid: m.XID, endpoint: endpoint, inlet: inlet, at: r.clock.Load(), call: m.CallID()}
+func (r *Relay) remember(endpoint, inbound uint64, m *proto.Message) {
+	k := request{xid: m.XID, endpoint: endpoint, inbound: inbound, at: r.clock.Load(), call: m.CallID()}
 	switch {
 	case m.IsCall() || len(m.Src) == 0:
 		r.calls.put(&k)
@@ -109,8 +109,8 @@ func (r *Relay) remember(endpoint, inlet uint64, m *proto.Message) {
 }
 
 // requester returns the connection that a reply from an endpoint belongs to, or nil if it is unknown or closed.
-func (r *Relay) asked(endpoint uint64, m *proto.Message) *inlet {
-	k := asker{xid: m.XID, endpoint: endpoint, call: m.CallID()}
+func (r *Relay) requester(endpoint uint64, m *proto.Message) *inbound {
+	k := request{xid: m.XID, endpoint: endpoint, call: m.CallID()}
 	now := r.clock.Load()
 	id := r.calls.find(&k, now)
 	if id == 0 {
@@ -121,5 +121,5 @@ func (r *Relay) asked(endpoint uint64, m *proto.Message) *inlet {
 	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.inlets[id]
+	return r.inbound[id]
 }

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestKeptOutIsWhatTheRulesSay(t *testing.T) {
+func TestDeniedTypesMatchAccessRules(t *testing.T) {
 	places := []string{"any", "none", "10.0.0.0/8", "10.0.0.1", "10.0.0.2,fd00::/8"}
 	addresses := []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("fd00::1"), netip.MustParseAddr("127.0.0.1"), {}}
 	rapid.Check(t, func(t *rapid.T) {
@@ -38,21 +38,21 @@ func TestKeptOutIsWhatTheRulesSay(t *testing.T) {
 			t.Fatal(err)
 		}
 		let := func(who string, from netip.Addr) bool {
-			p, err := parsePlaces(who)
+			p, err := parseAddressSet(who)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return p.let(from)
+			return p.contains(from)
 		}
 		types := []int64{math.MinInt32, -1, 31, 1 << 20, math.MaxInt32 - 3}
 		for mtype := range int64(31) {
 			types = append(types, mtype, math.MaxInt32-mtype/10)
 		}
 		for _, from := range addresses {
-			out := a.keptOut(from)
+			out := a.deniedTypes(from)
 			for i := 1; i < len(out); i++ {
 				if int64(out[i-1].last)+1 >= int64(out[i].first) {
-					t.Fatalf("%v is not in order, or not as short as can be", out)
+					t.Fatalf("deniedTypes() = %v, want sorted and merged ranges", out)
 				}
 			}
 			for _, mtype := range types {
@@ -71,7 +71,7 @@ func TestKeptOutIsWhatTheRulesSay(t *testing.T) {
 }
 
 // BenchmarkDeniedTypes looks up a type among a thousand ranges.
-func BenchmarkKeptOut(b *testing.B) {
+func BenchmarkDeniedTypes(b *testing.B) {
 	var rules []string
 	for i := range 1000 {
 		rules = append(rules, fmt.Sprintf("%d-%d=none", 10*i, 10*i+5))
@@ -80,11 +80,11 @@ func BenchmarkKeptOut(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	out := a.keptOut(netip.MustParseAddr("10.0.0.1"))
+	out := a.deniedTypes(netip.MustParseAddr("10.0.0.1"))
 	b.ReportAllocs()
 	for b.Loop() {
 		if !out.has(5003) || out.has(5008) {
-			b.Fatal("not so")
+			b.Fatal("has() returned the wrong result")
 		}
 	}
 }

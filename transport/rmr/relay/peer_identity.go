@@ -10,20 +10,20 @@ import (
 // are routed as coming from the application on the connection.
 
 // unknownOrigin stands for a sender that cannot be identified.
-var nobody = &origin{}
+var unknownOrigin = &origin{}
 
 // peerIdentity is what a router has learned about the application at the other end of its connection.
-type speaker struct {
+type peerIdentity struct {
 	own   *origin // the application's real source; nil until known
 	calls bool    // it has made a call on this connection
 }
 
 // actualOrigin returns the real sender of the current message, whose header names claimed.
-func (t *router) actual(claimed *origin) *origin {
+func (t *router) actualOrigin(claimed *origin) *origin {
 	if t.from == nil {
 		return claimed
 	}
-	s, peer := &t.speaker, t.from.addr
+	s, peer := &t.peer, t.from.addr
 	s.calls = s.calls || t.msg.IsCall()
 	switch {
 	case s.own == claimed:
@@ -43,12 +43,12 @@ func (t *router) actual(claimed *origin) *origin {
 
 // learnAndRoute updates the peer's identity and routes the current message, whose header names claimed. If the first
 // call on a connection would go only to its own source, that source must come from a reused buffer.
-func (t *router) byCaller(claimed *origin) (Reason, bool) {
-	if t.origin == claimed && t.speaker.own != claimed && t.from != nil {
-		if t.speaker.own == nil && t.msg.IsCall() && t.onlyFor(claimed) {
-			t.origin = nobody
+func (t *router) learnAndRoute(claimed *origin) (Reason, bool) {
+	if t.origin == claimed && t.peer.own != claimed && t.from != nil {
+		if t.peer.own == nil && t.msg.IsCall() && t.onlyFor(claimed) {
+			t.origin = unknownOrigin
 		} else {
-			t.speaker.own = claimed
+			t.peer.own = claimed
 		}
 	}
 	return t.byEntry()
@@ -56,7 +56,7 @@ func (t *router) byCaller(claimed *origin) (Reason, bool) {
 
 // onlyFor reports whether o is the only receiver of the current message.
 func (t *router) onlyFor(o *origin) bool {
-	e := t.snap.table.Lookup(t.msg.Type, t.msg.SubID, nobody.Sender)
+	e := t.snap.table.Lookup(t.msg.Type, t.msg.SubID, unknownOrigin.Sender)
 	if e == nil {
 		return false
 	}

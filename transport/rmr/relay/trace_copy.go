@@ -87,7 +87,7 @@ func (t *Traced) published(topic string, reason Reason, ok bool) {
 }
 
 // markLoop records that the latest copy's destination turned out to be a listener of this cluster.
-func (t *Traced) back(name string) {
+func (t *Traced) markLoop(name string) {
 	if c := t.to(""); c != nil {
 		c.Passed = append(c.Passed, Passed{name, isListener})
 	}
@@ -107,19 +107,20 @@ func (c *Copy) drop(why Reason) {
 func (c *Copy) put(o *outbox) {
 	if c != nil {
 		c.Fate, c.done = Waiting, false
-		c.out, c.was, c.Before = o, o.taken(), o.counts.Queued-1
+		c.out, c.was, c.Before = o, o.acceptedCounts(), o.counts.Queued-1
 	}
 }
 
 // poll updates the copy's outcome, and reports whether it is final.
-func (c *Copy) look() bool {
+func (c *Copy) poll() bool {
 	if c.done {
 		return true
 	}
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
-	now := c.out.taken()
-	if c.Fate = fateOf(c.was, now); c.Fate != Delivered && c.out.busy {
+	now := c.out.acceptedCounts()
+	c.Fate = fateOf(c.was, now)
+	if c.Fate != Delivered && c.out.busy {
 		c.Fate = Waiting // the write in progress may include it
 	}
 	c.done = c.Fate != Waiting
@@ -128,14 +129,15 @@ func (c *Copy) look() bool {
 		c.Dropped[i] = now.Dropped[i] - c.was.Dropped[i]
 	}
 	c.Connected = c.out.link != nil
-	if c.LastError = ""; !c.Connected && c.e != nil && c.e.lastErr != nil {
+	c.LastError = ""
+	if !c.Connected && c.e != nil && c.e.lastErr != nil {
 		c.LastError = c.e.lastErr.Error()
 	}
 	return c.done
 }
 
 // acceptedCounts returns the counts without the messages that the full queue rejected. o.mu must be held.
-func (o *outbox) taken() Counts {
+func (o *outbox) acceptedCounts() Counts {
 	c := o.counts
 	for i, n := range o.refused {
 		c.Offered -= n
@@ -162,27 +164,27 @@ func fateOf(was, now Counts) Fate {
 
 // tracedHealth is like memberHealth, and also records skipped members in the trace. Relay.mu must be held, at least for
 // reading.
-func (t *router) noting(member string) routing.Health {
-	h := t.judge(member)
+func (t *router) tracedHealth(member string) routing.Health {
+	h := t.memberHealth(member)
 	if h != routing.Alive {
-		c := t.seen.Copies[len(t.seen.Copies)-1]
-		c.Passed = append(c.Passed, Passed{member, t.why(member)})
+		c := t.record.Copies[len(t.record.Copies)-1]
+		c.Passed = append(c.Passed, Passed{member, t.skipReason(member)})
 	}
 	return h
 }
 
 // traceOwner records the owner of the message's MEID, which is its only possible receiver, and any problem with that
 // owner.
-func (t *router) noteOwner(owner string) {
-	t.seen.Owner = owner
-	t.seen.group(nil)
+func (t *router) traceOwner(owner string) {
+	t.record.Owner = owner
+	t.record.group(nil)
 	t.relay.mu.RLock()
 	defer t.relay.mu.RUnlock()
-	t.noting(owner)
+	t.tracedHealth(owner)
 }
 
 // skipReason explains why memberHealth does not rate a member as alive. Relay.mu must be held, at least for reading.
-func (t *router) why(member string) string {
+func (t *router) skipReason(member string) string {
 	if _, is := routing.Topic(member); is {
 		return "the message was made of a topic's event"
 	}
@@ -196,12 +198,12 @@ func (t *router) why(member string) string {
 	case t.snap.isDead(member):
 		return "the nodes that probe found it dead"
 	}
-	return cmp.Or(e.against(), "it can't be reached") // it may have recovered since memberHealth ran
+	return cmp.Or(e.skipReason(), "it can't be reached") // it may have recovered since memberHealth ran
 }
 
 // skipReason explains why groups skip the endpoint, or returns "" if they do not. e is nil for an endpoint that was
 // never used.
-func (e *endpoint) against() string {
+func (e *endpoint) skipReason() string {
 	switch {
 	case e == nil:
 	case e.full.Load():
@@ -217,5 +219,5 @@ func (e *endpoint) against() string {
 func (r *Relay) PassedOver(name string) (why string) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.endpoints[name].against()
+	return r.endpoints[name].skipReason()
 }

@@ -35,7 +35,7 @@ func ownNames(t testing.TB, port string, ipv6 bool) (names []string) {
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
 
 // A node never forwards to itself, whatever name the route uses for it.
-func TestNothingGoesBackToTheNodeItself(t *testing.T) {
+func TestNodeNeverForwardsToItself(t *testing.T) {
 	loopback := func(port string) []string {
 		return []string{"localhost:" + port, "[::ffff:127.0.0.1]:" + port, "127.0.0.1:0" + port}
 	}
@@ -61,7 +61,7 @@ func TestNothingGoesBackToTheNodeItself(t *testing.T) {
 					write(t, nc, frame(t, m))
 					sent++
 					lost++
-					eventually(t, name+": it is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == lost })
+					eventually(t, name+": the message is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == lost })
 				}
 				for _, mtype := range []int32{3, 3, 4} { // the route's other destinations still get the message
 					write(t, nc, frame(t, text(mtype, "")))
@@ -69,12 +69,12 @@ func TestNothingGoesBackToTheNodeItself(t *testing.T) {
 					receive(t, a)
 				}
 				lost++ // the looping copy of type 4
-				eventually(t, name+": so is a copy", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == lost })
-				if said := log.String(); strings.Count(said, "leads back to floe, nothing is sent there: endpoint="+name+" ") != 1 || !strings.Contains(said, "a listener of this node itself") {
-					t.Errorf("%s: the log says\n%s", name, said)
+				eventually(t, name+": the looping copy is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == lost })
+				if logged := log.String(); strings.Count(logged, "leads back to floe, nothing is sent there: endpoint="+name+" ") != 1 || !strings.Contains(logged, "a listener of this node itself") {
+					t.Errorf("%s: unexpected log:\n%s", name, logged)
 				}
 			}
-			eventually(t, "all are counted where they came", func() bool { return listener(n).Received == sent })
+			eventually(t, "the listener has counted all messages", func() bool { return listener(n).Received == sent })
 			s := n.Stats()
 			for _, l := range s.Listeners {
 				if !l.Topics && l.Received != sent || l.Topics && l.Received != 0 {
@@ -97,9 +97,11 @@ func member(id, peer string, bound ...string) fsm.Op {
 }
 
 // Two nodes do not bounce a message between them, even if the routes use names other than the advertised ones.
-func TestNothingGoesRoundBetweenNodes(t *testing.T) { memnet.Test(t, testNothingGoesRoundBetweenNodes) }
+func TestMessagesDoNotLoopBetweenNodes(t *testing.T) {
+	memnet.Test(t, testMessagesDoNotLoopBetweenNodes)
+}
 
-func testNothingGoesRoundBetweenNodes(t *testing.T) {
+func testMessagesDoNotLoopBetweenNodes(t *testing.T) {
 	one, two := start(t, relay.Config{}), startOn(t, relay.Config{}, listenAt(t, "tcp4", "0.0.0.0:0"), listen(t))
 	for _, n := range []*node{one, two} {
 		n.group.apply(member("n1", "127.0.0.1:7400", one.rmr, one.rmrTopics))
@@ -111,7 +113,7 @@ func testNothingGoesRoundBetweenNodes(t *testing.T) {
 	for i := range uint64(each) {
 		for j, mtype := range []int32{1, 2} {
 			write(t, nc, frame(t, text(mtype, "")))
-			eventually(t, "it is dropped", func() bool { return one.Stats().Total.Dropped[relay.DeadEndpoint] == 2*i+uint64(j)+1 })
+			eventually(t, "the message is dropped", func() bool { return one.Stats().Total.Dropped[relay.DeadEndpoint] == 2*i+uint64(j)+1 })
 		}
 	}
 	eventually(t, "n1 got all", func() bool { return listener(one).Received == 2*each })
@@ -124,9 +126,9 @@ func testNothingGoesRoundBetweenNodes(t *testing.T) {
 
 // An application gets messages even if a node on another machine has the same address. It gets none while a node on
 // this machine has that address, and gets them again once that node is removed.
-func TestAddressesOfNodesElsewhere(t *testing.T) { memnet.Test(t, testAddressesOfNodesElsewhere) }
+func TestRemoteNodeAddressIsNotALoop(t *testing.T) { memnet.Test(t, testRemoteNodeAddressIsNotALoop) }
 
-func testAddressesOfNodesElsewhere(t *testing.T) {
+func testRemoteNodeAddressIsNotALoop(t *testing.T) {
 	a, to := app(t)
 	n := start(t, relay.Config{Backoff: 40 * time.Millisecond})
 	n.group.apply(member("n2", "198.51.100.1:7400", to, "[::]:"+portOf(to)))
@@ -134,7 +136,7 @@ func testAddressesOfNodesElsewhere(t *testing.T) {
 	arrives := func(payload string) {
 		t.Helper()
 		eventually(t, "the endpoint is in use", func() bool { return n.PassedOver("localhost:"+portOf(to)) == "" })
-		if err := n.Send(ptr(text(1, payload))); err != nil {
+		if err := n.Send(new(text(1, payload))); err != nil {
 			t.Fatal(err)
 		}
 		if r := receive(t, a); string(r.Payload) != payload {
@@ -147,7 +149,7 @@ func testAddressesOfNodesElsewhere(t *testing.T) {
 	}
 	arrives("elsewhere")
 	n.group.apply(member("n3", "127.0.0.1:7400", to))
-	eventually(t, "the connection to a node is given up", dead)
+	eventually(t, "the connection to the node is closed", dead)
 	n.group.apply(fsm.DropMember{ID: "n3"})
 	arrives("a node no more")
 }

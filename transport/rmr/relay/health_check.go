@@ -21,7 +21,7 @@ const maxAnswering = 32
 
 // answerHealth responds to a health check that has no route. Like the library's return-to-sender, it tries the
 // request's source, then its connection, then its source IP.
-func (c *inlet) answerHealth(m *proto.Message) {
+func (c *inbound) answerHealth(m *proto.Message) {
 	r := c.relay
 	reply := m.Reply(typeHealthOK, []byte("OK\n"), r.source, r.source)
 	frame, err := proto.Append(nil, &reply)
@@ -48,11 +48,11 @@ func (c *inlet) answerHealth(m *proto.Message) {
 }
 
 // answer queues a frame on the inbound connection. It returns false if that is closed.
-func (c *inlet) answer(frame []byte) bool {
+func (c *inbound) answer(frame []byte) bool {
 	switch c.put(frame, nil) {
-	case gone:
+	case putClosed:
 		return false
-	case owing:
+	case putMustFlush:
 		c.flush()
 	}
 	return true
@@ -65,7 +65,7 @@ func (r *Relay) sendTo(address string, frame []byte) error {
 	e := r.endpoints[address]
 	r.mu.RUnlock()
 	if e != nil && e.connected() {
-		if e.put(frame, nil) == owing {
+		if e.put(frame, nil) == putMustFlush {
 			e.flush()
 		}
 		return nil
