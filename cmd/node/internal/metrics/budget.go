@@ -13,15 +13,14 @@ var (
 	streamOldest = gauge("floe_stream_oldest_seconds", "Age of the oldest event that waits for an event stream or for another node.", "kind", "receiver")
 )
 
-// budget adds the use of memory and spool, and the backlogs that are neither
-// of a subscriber nor of a link.
+// budget exports memory and spool usage, and the backlogs of event streams and of other nodes.
 func (s samples) budget(stats delivery.BudgetStats) {
 	s.put(queueMemoryUsed, float64(stats.Memory))
 	s.put(queueMemoryLimit, float64(stats.MemoryLimit))
 	s.put(spoolUsed, float64(stats.Spool))
 	s.put(spoolLimit, float64(stats.SpoolLimit))
 	s.put(spoolErrors, float64(stats.SpoolErrors))
-	seen := map[[2]string]bool{} // a node that reconnects has two queues for a moment
+	seen := map[[2]string]bool{} // a reconnecting node briefly has two queues
 	for _, b := range stats.Backlogs {
 		if name := [2]string{b.Kind, b.Name}; (b.Kind == "stream" || b.Kind == "node") && !seen[name] && len(seen) < mostReceivers {
 			seen[name] = true

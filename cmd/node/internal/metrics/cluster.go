@@ -53,10 +53,10 @@ var (
 	stateDiffers = gauge("floe_state_differs", "1 once this node's state was found to differ from that of the others, else 0.")
 )
 
-// Standing is how a node stands to its leader.
+// LeaderStatus describes a node's relation to the leader.
 type Standing struct {
 	Leads, Ready bool
-	// Contact is how long ago the leader was heard, if it ever was.
+	// Contact is the time since the last contact with the leader. It is valid only if Ever is true.
 	Contact time.Duration
 	Ever    bool
 	Changes uint64
@@ -94,10 +94,10 @@ func (s samples) raft(f cluster.Figures, at Standing) {
 	s.put(gossipHealth, float64(f.GossipHealth))
 }
 
-// mostNodes is the cluster size up to which a non-voter reports on every node.
+// maxNodes is the cluster size up to which a non-voter exports a series for every node.
 const mostNodes = 32
 
-// nodes reports which nodes are down. Gossip stands in for the lease of a node that holds none.
+// nodes exports which nodes are down. A node without a route manager lease counts as out if gossip considers it dead.
 func (s samples) nodes(v *fsm.View, alive map[string]bool, self string) {
 	votes := func(id string) bool { return slices.Contains(v.Servers, fsm.Server{ID: id, Voter: true}) }
 	all, out := len(v.Members) <= mostNodes || votes(self), len(v.Distribution.Out)

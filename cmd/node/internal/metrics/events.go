@@ -7,8 +7,7 @@ import (
 	"floe/transport/native"
 )
 
-// MostTopics and MostLinks bound the topics and links that have figures of
-// their own; those beyond are summed up under empty names.
+// MaxTopics and MaxLinks limit the topics and links that get their own series. The rest are summed under empty labels.
 const (
 	MostTopics = 1000
 	MostLinks  = 1000
@@ -32,8 +31,8 @@ var (
 	nativeBetween     = counter("floe_native_dropped_between_nodes_total", "Events dropped on the way to event streams and NATS clients on other nodes, counted per event and node.")
 )
 
-// events adds the sums over all receivers, those that are gone included. At
-// each scrape offered = delivered + dropped + queued.
+// events exports the totals over all receivers, including closed ones. In every scrape, offered = delivered + dropped +
+// queued.
 func (s samples) events(stats delivery.Stats) {
 	total := stats.Total
 	s.put(eventsOffered, float64(total.Offered), "ice")
@@ -44,8 +43,8 @@ func (s samples) events(stats delivery.Stats) {
 	}
 }
 
-// native adds those of native subscribers. Their counters are read one after
-// the other, so what is queued is what the others leave.
+// native exports the totals of native (connection-scoped) subscribers. Their counters are not read atomically, so the
+// queued count is derived from the others.
 func (s samples) native(stats native.Stats) {
 	past := stats.Delivered + stats.Dropped
 	offered := max(stats.Offered, past)
@@ -59,8 +58,8 @@ func (s samples) native(stats native.Stats) {
 	s.put(nativeBetween, float64(stats.DroppedBetween))
 }
 
-// exists tells whether a topic is still in the view: the hub keeps those
-// destroyed for a while, and another of the name may be there already.
+// exists reports whether a topic is still in the view. The hub keeps destroyed topics for a while, and a new topic may
+// already have the same name.
 func exists(v *fsm.View, t *delivery.TopicStats) bool {
 	now := v.Graph.ByID(t.ID)
 	return now != nil && now.Name == t.Name
@@ -99,10 +98,10 @@ func (s samples) topic(t *delivery.TopicStats) {
 	s.put(topicFailing, float64(failing), t.Name)
 }
 
-// failed tells whether a receiver can't be reached now.
+// failed reports whether a receiver is in an outage.
 func failed(r *delivery.ReceiverStats) bool { return r.State == "retrying" || r.State == "removing" }
 
-// links adds what each link let pass, by topic.
+// links exports the number of events that crossed each link.
 func (s samples) links(stats delivery.Stats, v *fsm.View) {
 	sums := map[receiverName]uint64{}
 	for i := range stats.Topics {

@@ -1,4 +1,5 @@
-// Package metrics turns a snapshot of a node's counters into Prometheus metrics.
+// Package metrics turns a snapshot of a node's counters into Prometheus metrics. Start with [NewCollector].
+// docs/metrics.md is generated from the help texts in this package.
 package metrics
 
 import (
@@ -18,16 +19,16 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// family is one metric: its name, help and labels, and whether it counts.
+// family is the descriptor and type of one metric.
 type family struct {
 	desc *prometheus.Desc
 	kind prometheus.ValueType
 }
 
-// families are all of them.
+// families lists every metric, for Describe.
 var families []family
 
-// counter and gauge make a family. A counter's name ends in _total.
+// counter and gauge register a metric. A counter's name must end in _total.
 func counter(name, help string, labels ...string) family {
 	return newFamily(prometheus.CounterValue, name, help, labels)
 }
@@ -42,8 +43,7 @@ func newFamily(kind prometheus.ValueType, name, help string, labels []string) fa
 	return f
 }
 
-// Figures are what one scrape looks at. Each part is taken once, so that the
-// sums hold in every scrape.
+// Snapshot holds the input of one scrape. Each component is read once, so that its counters add up in every scrape.
 type Figures struct {
 	Node, Version string
 	Events        delivery.Stats
@@ -62,25 +62,24 @@ type Figures struct {
 	Secrets       Certificates
 }
 
-// gatherer turns a node's figures into metrics at each scrape; it keeps none.
-// Safe for concurrent use.
+// gatherer converts a fresh Snapshot to metrics at each scrape. It is safe for concurrent use.
 type gatherer struct {
 	look func() Figures
-	// sizes remembers how large the graph of the last scrape was.
+	// sizes caches the counts for the graph of the last scrape.
 	sizes atomic.Pointer[graphSizes]
 }
 
-// NewCollector returns a collector that calls look once for each scrape.
+// NewCollector returns a collector that calls snapshot once per scrape.
 func NewCollector(look func() Figures) prometheus.Collector { return &gatherer{look: look} }
 
-// Describe names all families.
+// Describe implements prometheus.Collector.
 func (g *gatherer) Describe(out chan<- *prometheus.Desc) {
 	for _, f := range families {
 		out <- f.desc
 	}
 }
 
-// Collect takes the figures as they are now.
+// Collect implements prometheus.Collector.
 func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s, now := samples{out}, g.look()
 	s.events(now.Events)
@@ -100,18 +99,17 @@ func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s.certificates(now.Secrets)
 }
 
-// samples is where the metrics of one scrape go.
+// samples receives the metrics of one scrape.
 type samples struct{ out chan<- prometheus.Metric }
 
-// put adds a sample. What is no UTF-8 in a label is replaced: identities may
-// hold any bytes, the format may not.
+// put exports one sample. It replaces invalid UTF-8 in labels, which Ice identities allow and Prometheus does not.
 func (s samples) put(f family, value float64, labels ...string) {
 	for i, l := range labels {
 		labels[i] = strings.ToValidUTF8(l, "\uFFFD")
 	}
 	m, err := prometheus.NewConstMetric(f.desc, f.kind, value, labels...)
 	if err != nil {
-		m = prometheus.NewInvalidMetric(f.desc, err) // the scrape says so
+		m = prometheus.NewInvalidMetric(f.desc, err) // makes the scrape report the error
 	}
 	s.out <- m
 }
@@ -123,13 +121,13 @@ func yesNo(yes bool) float64 {
 	return 0
 }
 
-// graphSizes are how many links and subscriptions a graph has.
+// graphSizes holds the numbers of links and subscriptions in a graph.
 type graphSizes struct {
 	graph                *topics.Graph
 	links, subscriptions int
 }
 
-// measure counts anew only where the graph has changed.
+// measure returns the graph's sizes, and recounts only if the graph has changed.
 func (g *gatherer) measure(graph *topics.Graph) graphSizes {
 	if last := g.sizes.Load(); last != nil && last.graph == graph {
 		return *last

@@ -20,8 +20,8 @@ import (
 	"floe/transport/socket"
 )
 
-// A scrape stays bounded: 1000 topics, links and receivers have figures of
-// their own, the most troubled receivers first, and nothing is lost in the sums.
+// At most 1000 topics, links and receivers get their own series, and receivers with drops are preferred. The sums still
+// include the rest.
 func TestScrapesAreBounded(t *testing.T) {
 	needs.Time(t)
 	const n = 10_000
@@ -33,7 +33,7 @@ func TestScrapesAreBounded(t *testing.T) {
 			t.Errorf("%s has %d samples, want %d at most", family.GetName(), len(family.GetMetric()), most)
 		}
 	}
-	if samples > 15_000 { // as monitoring.md says, less what endpoints, routes and peers would have
+	if samples > 15_000 { // the limit in monitoring.md, without endpoints, routes and peers
 		t.Errorf("%d samples for %d topics", samples, n)
 	}
 	got.CheckSums(t)
@@ -59,15 +59,15 @@ func TestScrapesAreBounded(t *testing.T) {
 	}
 }
 
-// A scrape stays bounded with more endpoints, routes and apps than have figures of their own: of endpoints the most
-// troubled have them, of routes the busiest, and nothing is lost in the sums.
+// The series of endpoints, routes and applications are limited. Endpoints with drops and the busiest routes are
+// preferred, and the sums include the rest.
 func TestMessageFiguresAreBounded(t *testing.T) {
 	const more = 25
 	f := Figures{View: fsm.New(fsm.Config{}).View()}
 	for i := range MostEndpoints + more {
 		e := relay.EndpointStats{Name: fmt.Sprintf("e%05d:1", i), QueuedBytes: 2}
 		e.Offered, e.Delivered, e.Queued = 5, 4, 1
-		if i >= MostEndpoints { // the last by name are in trouble
+		if i >= MostEndpoints { // the endpoints that sort last have drops
 			e.Offered, e.Dropped[relay.QueueFull] = 7, 2
 		}
 		f.Messages.Endpoints = append(f.Messages.Endpoints, e)
@@ -118,7 +118,7 @@ func TestMessageFiguresAreBounded(t *testing.T) {
 	}
 }
 
-// gathered is what a scrape makes of the figures.
+// gathered returns the result of scraping a snapshot.
 func gathered(t *testing.T, f Figures) scrape.Families {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
@@ -134,8 +134,8 @@ func gathered(t *testing.T, f Figures) scrape.Families {
 	return got
 }
 
-// manyTopics makes a chain of n topics with one subscriber each, which all
-// counted something; 500 subscribers, named in lost, lost an event.
+// manyTopics returns a snapshot of a chain of n topics, each with one active subscriber. The subscribers of the 500
+// topics in lost each dropped an event.
 func manyTopics(t *testing.T, n int) (f Figures, lost []string) {
 	t.Helper()
 	state := fsm.New(fsm.Config{})
@@ -178,7 +178,7 @@ func manyTopics(t *testing.T, n int) (f Figures, lost []string) {
 	return f, lost
 }
 
-// A status has the peers with most connections, and none without any.
+// A status lists the peers with the most connections, and omits those with none.
 func TestPeersOfAStatusAreBounded(t *testing.T) {
 	var peers []socket.PeerTraffic
 	for i := range 2 * mostPeers {

@@ -24,24 +24,23 @@ var (
 	acceptErrors   = counter("floe_peer_accept_errors_total", "Accept errors on the peer port, such as running out of file descriptors.")
 )
 
-// Listener are the figures of the listeners of one name.
+// Listener holds the summed counters of all listeners with one name.
 type Listener struct {
 	Name              string
 	BadInput, Refused uint64
 	Connections       int
 	// Received counts RMR messages.
 	Received uint64
-	// Peers are its connections by who is at the other end.
+	// Peers holds the connection counters per remote address.
 	Peers []socket.PeerTraffic
-	// Peer has what only the peer port counts; nil for others.
+	// Peer is set only for the peer port.
 	Peer *PeerPort
 }
 
 // PeerPort has the counters that only the peer port keeps.
 type PeerPort struct{ DroppedPackets, AcceptErrors, RefusedCalls uint64 }
 
-// calls are those over HTTP that had errors, and those at the port of the old
-// route manager.
+// calls exports the counts of HTTP errors, and of requests to the rtmgr REST API.
 func (s samples) calls(errors map[api.Kind]uint64, old nbi.Stats) {
 	for kind, n := range errors {
 		s.put(httpErrors, float64(n), string(kind))
@@ -51,8 +50,7 @@ func (s samples) calls(errors map[api.Kind]uint64, old nbi.Stats) {
 	}
 }
 
-// listeners are the connections of each, with what --ice-allow and
-// --allow-from kept out.
+// listeners exports each listener's connection counters, and the refusals by --ice-allow and --allow-from.
 func (s samples) listeners(all []Listener, kept, notAllowed map[string]uint64) {
 	for what, n := range kept {
 		s.put(iceRefused, float64(n), what)
@@ -83,14 +81,13 @@ var (
 	peerSent     = counter("floe_connections_sent_bytes_total", "Bytes sent on a listener's connections, including TLS overhead.", "listener", "peer")
 )
 
-// otherPeers stands for the peers of a listener that have no figures of their
-// own.
+// otherPeers is the label for the remote addresses that have no series of their own.
 const otherPeers = "others"
 
-// mostPeers is how many peers of a node a status has.
+// maxPeers limits the remote addresses in a node's status.
 const mostPeers = 100
 
-// peers are the connections of a listener by who is at the other end.
+// peers exports a listener's connection counters per remote address.
 func (s samples) peers(listener string, all []socket.PeerTraffic) {
 	for _, p := range all {
 		name := peerName(p)
@@ -108,7 +105,7 @@ func peerName(p socket.PeerTraffic) string {
 	return p.Peer.String()
 }
 
-// BusiestPeers are those with most open connections, in a listener each.
+// BusiestPeers returns the pairs of listener and remote address that have the most open connections.
 func BusiestPeers(all []Listener) []api.PeerConnections {
 	out := []api.PeerConnections{}
 	for _, l := range all {

@@ -10,9 +10,8 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// MostEndpoints, MostRoutes and mostApps bound the endpoints, routes and apps
-// that have figures of their own; endpoints and routes beyond are summed up
-// under empty names.
+// MaxEndpoints, MaxRoutes and maxApps limit the endpoints, routes and applications that get their own series. Further
+// endpoints and routes are summed under empty labels.
 const (
 	MostEndpoints = 1000
 	MostRoutes    = 1000
@@ -52,7 +51,7 @@ var (
 	nodesOut     = gauge("floe_nodes_out", "Nodes that serve no RMR applications because they are unreachable.")
 )
 
-// messages adds them. At each scrape offered = delivered + dropped + queued.
+// messages exports the relay's counters. In every scrape, offered = delivered + dropped + queued.
 func (s samples) messages(stats relay.Stats) {
 	s.put(messagesOffered, float64(stats.Total.Offered))
 	s.put(messagesDelivered, float64(stats.Total.Delivered))
@@ -87,7 +86,7 @@ func (s samples) messages(stats relay.Stats) {
 	}
 }
 
-// routes adds what went by routes, the busiest first.
+// routes exports the message counts of the busiest routes.
 func (s samples) routes(all []relay.RouteStats) {
 	slices.SortStableFunc(all, func(a, b relay.RouteStats) int { return cmp.Compare(b.Messages, a.Messages) })
 	var rest uint64
@@ -109,14 +108,13 @@ func (s samples) endpoint(e *relay.EndpointStats) {
 	s.put(endpointDropped, float64(e.Lost()), e.Name)
 	s.put(endpointQueued, float64(e.Queued), e.Name)
 	s.put(endpointBytes, float64(e.QueuedBytes), e.Name)
-	if e.Name != "" { // the sum of the others has no state
+	if e.Name != "" { // the sum of the remaining endpoints has no state
 		s.put(endpointDead, yesNo(e.Dead), e.Name)
 		s.put(endpointConnected, yesNo(e.Connected), e.Name)
 	}
 }
 
-// apps adds what the state knows of apps, and what this node knows of those
-// it serves.
+// apps exports the replicated state of all RMR applications, and the local state of those that this node serves.
 func (s samples) apps(v *fsm.View, served []manager.AppStatus) {
 	for _, a := range served[:min(len(served), mostApps)] {
 		s.put(appSent, float64(a.VersionSent), a.Name)

@@ -12,12 +12,11 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// mostReceivers bounds the subscribers and links that have figures of their
-// own: those with the most events queued or dropped. The others are summed
-// up under empty names.
+// maxReceivers limits the subscribers and links that get their own series. Those with the most queued or dropped events
+// are chosen, and the rest are summed under empty labels.
 const mostReceivers = 1000
 
-// receiverFamilies are the figures of one kind of receiver.
+// receiverFamilies holds the metrics of one kind of receiver.
 type receiverFamilies struct {
 	offered, delivered, dropped, queued, bytes, oldest, state family
 }
@@ -40,7 +39,7 @@ func newReceiverFamilies(kind, what, label string) receiverFamilies {
 	}
 }
 
-// receiverName is a receiver as labels name it.
+// receiverName holds the label values of a receiver.
 type receiverName struct{ topic, receiver string }
 
 // receiver is one receiver with the topic it belongs to.
@@ -49,15 +48,15 @@ type receiver struct {
 	stats *delivery.ReceiverStats
 }
 
-// trouble is how many of its events are late or lost.
+// trouble returns the number of the receiver's queued or dropped events.
 func (r receiver) trouble() uint64 { return r.stats.Queued + r.stats.Lost() }
 
-// byTrouble sorts the most troubled first, and else by age.
+// byTrouble sorts by descending trouble, and then oldest first.
 func byTrouble(a, b receiver) int {
 	return cmp.Or(cmp.Compare(b.trouble(), a.trouble()), cmp.Compare(a.stats.Serial, b.stats.Serial))
 }
 
-// sums are the figures of receivers of one name.
+// sums holds the summed counters of the receivers that have the same labels.
 type sums struct {
 	offered, delivered, dropped, queued uint64
 	bytes                               int
@@ -75,8 +74,8 @@ func (a *sums) add(r *delivery.ReceiverStats) {
 	a.states[r.State]++
 }
 
-// receivers adds the figures of subscribers and of links that leave the
-// graph. For each of them offered = delivered + dropped + queued.
+// receivers exports the counters of subscribers and of links that leave the cluster. For each, offered = delivered +
+// dropped + queued.
 func (s samples) receivers(stats delivery.Stats, v *fsm.View) {
 	all := receiversOf(stats, v)
 	slices.SortFunc(all, byTrouble)
@@ -89,7 +88,7 @@ func (s samples) receivers(stats delivery.Stats, v *fsm.View) {
 		if i < mostReceivers {
 			name = receiverName{r.topic.Name, r.name(v)}
 		}
-		if by[name] == nil { // names are not always unique: see put, and a subscriber that came anew
+		if by[name] == nil { // labels may repeat: an empty name sums the rest, and a subscriber may have resubscribed
 			by[name] = &sums{states: map[string]int{}}
 		}
 		by[name].add(r.stats)
@@ -112,8 +111,7 @@ func receiversOf(stats delivery.Stats, v *fsm.View) []receiver {
 	return all
 }
 
-// name is the subscriber's identity, or the link's target as `floe links`
-// names it.
+// name returns the subscriber's identity, or the link's target as `floe links` shows it.
 func (r receiver) name(v *fsm.View) string {
 	if r.stats.Link {
 		links := v.Graph.ByID(r.topic.ID).Links

@@ -4,7 +4,7 @@ import "time"
 
 var tlsExpiry = gauge("floe_tls_expiry_seconds", "Time until a certificate expires, negative afterwards: node, authority (the earliest CA), and ice and ice_authority if they differ.", "of")
 
-// Certificates are when certificates end; zero without any.
+// Certificates holds the expiry times of the certificates. A time is zero if there is no such certificate.
 type Certificates struct{ Cert, Authority, Ice, IceAuthority time.Time }
 
 func (s samples) certificates(c Certificates) {

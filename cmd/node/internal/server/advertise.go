@@ -8,10 +8,11 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// dnsName wants a letter in the last label, so that a mistyped IP is not a name.
+// dnsName requires a letter in the last label, so that a mistyped IP address does not pass as a name.
 var dnsName = regexp.MustCompile(`^(\w[\w-]{0,62}\.)*(\w[\w-]*)?[A-Za-z][\w-]*\.?$`)
 
-// checkAdvertise does not resolve a name: a container's may appear only after it starts.
+// checkAdvertise validates --advertise. It does not resolve the name, which for a container may appear only after
+// startup.
 func (o *options) checkAdvertise() error {
 	if ip, err := netip.ParseAddr(o.Advertise); o.Advertise == "" || err == nil && !ip.IsUnspecified() {
 		return nil
@@ -22,7 +23,7 @@ func (o *options) checkAdvertise() error {
 	if len(o.at["rmr"]) == 0 || o.RMRPublished != "" {
 		return nil
 	}
-	_, port, _ := net.SplitHostPort(o.at["rmr"][0]) // listenAt built it
+	_, port, _ := net.SplitHostPort(o.at["rmr"][0]) // cannot fail: listenAt built the address
 	if source := net.JoinHostPort(o.Advertise, port); len(source) > proto.MaxSource {
 		return usagef("--advertise: %s exceeds RMR's limit of %d bytes; set --rmr-published to a shorter name or an IP, or use --rmr off", source, proto.MaxSource)
 	}

@@ -13,24 +13,23 @@ import (
 	"floe/transport/seldom"
 )
 
-// gate lets in those from this machine and from the ranges of --allow-from.
-// Others are counted, and told of in the log. It is safe for concurrent use.
+// gate enforces --allow-from. It admits clients on this machine and in the allowed ranges, and counts and logs the
+// rest. It is safe for concurrent use.
 type gate struct {
 	log    hclog.Logger
 	ranges []netip.Prefix
 
-	told seldom.Lines[netip.Addr] // for each listener
+	told seldom.Lines[netip.Addr] // rate-limits the log per listener and address
 
 	mu      sync.Mutex
-	refused map[string]uint64 // by listener, as the metrics name it
+	refused map[string]uint64 // keyed by the listener's metric label
 }
 
 func newGate(ranges []netip.Prefix, log hclog.Logger) *gate {
 	return &gate{log: log, ranges: ranges, refused: map[string]uint64{}}
 }
 
-// listener filters the connections of one. Without ranges it listens on this
-// machine alone, and nobody is refused.
+// listener wraps l to reject disallowed clients. Without ranges it returns l, which is then bound to loopback.
 func (g *gate) listener(name string, l net.Listener) net.Listener {
 	g.watch(name)
 	if len(g.ranges) == 0 {
@@ -39,7 +38,7 @@ func (g *gate) listener(name string, l net.Listener) net.Listener {
 	return &allowed{l, g, name}
 }
 
-// packets does the same for datagrams.
+// packets is like listener, for datagrams.
 func (g *gate) packets(name string, p net.PacketConn) net.PacketConn {
 	g.watch(name)
 	if len(g.ranges) == 0 {
@@ -48,22 +47,22 @@ func (g *gate) packets(name string, p net.PacketConn) net.PacketConn {
 	return &allowedPackets{p, g, name}
 }
 
-// watch has a listener counted, from 0 on; it is not served yet.
+// register creates a listener's counter, so that its metric exists before the first refusal.
 func (g *gate) watch(listener string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refused[listener] = 0
 }
 
-// counts returns how many were refused at each listener.
+// counts returns the number of refusals per listener.
 func (g *gate) counts() map[string]uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return maps.Clone(g.refused)
 }
 
-// lets tells whether one who comes to a listener may in. what is a
-// connection or a datagram.
+// admits reports whether a client may use a listener, and counts and logs a refusal. what is "connection" or
+// "datagram".
 func (g *gate) lets(listener, what string, at, from net.Addr) bool {
 	ip := ipOf(from)
 	if mayIn(ip, g.ranges) {
@@ -82,14 +81,14 @@ func (g *gate) count(listener string) {
 	g.refused[listener]++
 }
 
-// allowed is a listener with a gate.
+// gatedListener is a net.Listener filtered by a gate.
 type allowed struct {
 	net.Listener
 	gate *gate
 	name string
 }
 
-// Accept returns the next connection that is allowed; others are closed.
+// Accept returns the next allowed connection, and closes the others.
 func (a *allowed) Accept() (net.Conn, error) {
 	for {
 		c, err := a.Listener.Accept()
@@ -103,14 +102,14 @@ func (a *allowed) Accept() (net.Conn, error) {
 	}
 }
 
-// allowedPackets does the same for datagrams.
+// gatedPacketConn is a net.PacketConn filtered by a gate.
 type allowedPackets struct {
 	net.PacketConn
 	gate *gate
 	name string
 }
 
-// ReadFrom returns the next datagram that is allowed.
+// ReadFrom returns the next allowed datagram.
 func (a *allowedPackets) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := a.PacketConn.ReadFrom(b)
@@ -120,7 +119,7 @@ func (a *allowedPackets) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// ipOf is the address of one who comes, as ranges have it.
+// ipOf returns a client's IP address, normalized for comparison with prefixes.
 func ipOf(from net.Addr) netip.Addr {
 	ap, err := netip.ParseAddrPort(from.String())
 	if err != nil {

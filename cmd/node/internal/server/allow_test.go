@@ -25,7 +25,7 @@ func TestMayIn(t *testing.T) {
 
 func netAddress(text string) net.Addr { return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(text)) }
 
-// visits are what comes to a socket: somebody from each address, then its end.
+// fakeSocket yields one connection or datagram from each address, and then net.ErrClosed.
 type visits struct {
 	net.Listener
 	net.PacketConn
@@ -65,8 +65,8 @@ type visit struct {
 func (c *visit) RemoteAddr() net.Addr { return c.from }
 func (c *visit) Close() error         { c.to.closed++; return nil }
 
-// Who is not of --allow-from is refused, counted by listener, and told of in
-// the log: with listener and address, and not once for each try.
+// A client outside --allow-from is refused and counted per listener. It is logged once per listener and address, not
+// for every attempt.
 func TestOutsidersAreCountedAndToldOf(t *testing.T) {
 	ranges := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
 	said := &strings.Builder{}

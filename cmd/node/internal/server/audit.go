@@ -14,8 +14,8 @@ import (
 	floehttp "floe/transport/http"
 )
 
-// audited is the cluster for the faces: each change that somebody asked for
-// leaves a line that says who, what, where in the log, and what came of it.
+// audited wraps the cluster for the protocol adapters. It times every change that a client requests, and writes an
+// audit line with the client, the change, its Raft index and its outcome.
 type audited struct {
 	*cluster.Node
 	log     hclog.Logger
@@ -25,21 +25,21 @@ type audited struct {
 
 func (n *Node) audited() audited { return audited{n.cluster, n.audit, n.changes, n.cluster.Propose} }
 
-// newChanges makes the figures of changes, from 1 ms, which a fast disk takes,
-// to 16 s, longer than anybody waits.
+// newChanges returns the histogram of change latencies. Its buckets range from 1 ms (a fast disk) to 16 s (longer than
+// any client waits).
 func newChanges() *prometheus.HistogramVec {
 	changes := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name: "floe_change_seconds", Help: "How long changes asked of this node took until they were answered, by outcome: done, refused, unknown or failed.",
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 15),
 	}, []string{"outcome"})
 	for _, outcome := range []string{"done", "refused", "unknown", "failed"} {
-		changes.WithLabelValues(outcome) // there from the first scrape on, so that rates see the first one
+		changes.WithLabelValues(outcome) // export the series from the start, so that rate() sees the first change
 	}
 	return changes
 }
 
-// Propose makes a change. Parts of one leave no line before the last, and what
-// the route manager does by itself leaves none.
+// Propose makes a change. A change in several parts is logged only with its last part, and changes that the node makes
+// on its own are not logged.
 func (a audited) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error) {
 	origin := fsm.OriginOf(op)
 	if origin == fsm.OriginNode {
@@ -66,7 +66,7 @@ func (a audited) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resul
 	return result, err
 }
 
-// outcome is one of done, refused, unknown and failed.
+// outcome classifies the result of a change as done, refused, unknown or failed.
 func outcome(err error) string {
 	var unknown *cluster.Unknown
 	var refused *fsm.Refusal

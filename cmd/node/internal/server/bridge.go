@@ -15,19 +15,18 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// bridge is where events and RMR messages meet: events of links to messages
-// leave as messages, messages for topics come as events. Its fields are set
-// before the first of either.
+// bridge converts between events and RMR messages. An event on a link to a message type is sent as a message, and a
+// message routed to a topic is published as an event. Its fields are set before traffic starts.
 type bridge struct {
-	// send takes a message that this node makes; *relay.Relay has it.
+	// send is Relay.Send.
 	send func(*rmr.Message) error
-	// deliver takes an event that was a message; *delivery.Hub has it.
+	// deliver is Hub.DeliverMessage.
 	deliver func(topic string, ev *delivery.Event) error
-	// limit is the largest event, in bytes.
+	// limit is the maximum size of an event, in bytes.
 	limit int
 }
 
-// The entries of an event's context that say what its message is, or was.
+// The keys in an event's context that carry the header fields of an RMR message.
 const (
 	contextMType  = "mtype"
 	contextSubID  = "subid"
@@ -35,7 +34,7 @@ const (
 	contextSource = "source"
 )
 
-// leave sends an event as a message: delivery.Config.Messages.
+// sendAsMessage implements delivery.Config.Messages.
 func (b *bridge) leave(to topics.Messages, ev *delivery.Event) error {
 	parts := ev.Parts()
 	meid, _ := parts.Context.Lookup(contextMEID)
@@ -55,13 +54,13 @@ func (b *bridge) leave(to topics.Messages, ev *delivery.Event) error {
 	return err
 }
 
-// messagePayload is what a message carries of an event. Of the operation that
-// floe pub and messages themselves use it is the payload, of any other all
-// parameters as Ice encodes them, without the head of their encapsulation.
+// messagePayload returns the RMR payload for an event. For the operation that floe pub and converted messages use, that
+// is the single byte-sequence parameter. For any other, it is all Ice-encoded parameters without their encapsulation
+// header.
 func messagePayload(ev *proto.Event) []byte {
 	d, err := proto.OpenEncapsulation(ev.Encaps)
 	if err != nil {
-		return ev.Encaps[min(len(ev.Encaps), encapsHead):] // of an encoding that only the two ends know
+		return ev.Encaps[min(len(ev.Encaps), encapsHead):] // an encoding that floe does not know
 	}
 	parameters := d
 	if string(ev.Operation) == native.DefaultOperation {
@@ -75,8 +74,7 @@ func messagePayload(ev *proto.Event) []byte {
 // encapsHead is the length of an encapsulation's size and version, in bytes.
 const encapsHead = 6
 
-// arrive publishes a message on a topic: relay.Config.Publish. Nothing of m
-// is kept.
+// publishAsEvent implements relay.Config.Publish. It does not keep m.
 func (b *bridge) arrive(topic string, m *rmr.Message) (relay.Reason, bool) {
 	if len(m.Payload) > b.limit {
 		return relay.TooLarge, false
@@ -84,8 +82,7 @@ func (b *bridge) arrive(topic string, m *rmr.Message) (relay.Reason, bool) {
 	return relay.NoTopic, b.deliver(topic, eventOf(m)) == nil
 }
 
-// eventOf makes an event of a message. It costs nothing, and links don't
-// count for it.
+// eventOf converts a message to an event. The event's cost is 0, which does not matter since it crosses no link.
 func eventOf(m *rmr.Message) *delivery.Event {
 	tail := make([]byte, 0, len(m.Payload)+len(m.MEID)+len(m.Src)+128)
 	tail = proto.AppendString(tail, native.DefaultOperation)
@@ -102,7 +99,7 @@ func appendEntry(dst []byte, key string, value []byte) []byte {
 	return proto.AppendString(proto.AppendString(dst, key), value)
 }
 
-// validText is a field of a message as text: RMR does not say that it is any.
+// validText replaces invalid UTF-8, which RMR allows in its header fields.
 func validText(b []byte) []byte {
 	if utf8.Valid(b) {
 		return b

@@ -20,7 +20,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// iceEvent is an event as an Ice program publishes it.
+// iceEvent returns an event as an Ice application would publish it.
 func iceEvent(t *testing.T, operation string, encoding proto.Version, parameters []byte, entries map[string]string) *delivery.Event {
 	t.Helper()
 	encaps, start := proto.BeginEncapsulation(nil, encoding)
@@ -89,8 +89,7 @@ func TestEventsThatCanNotBeMessages(t *testing.T) {
 	}
 }
 
-// What is published comes out of the message as it was, and a message out of
-// the event, for Ice and native subscribers alike.
+// A message's payload survives conversion to an event and back, for Ice and native subscribers alike.
 func TestPayloadsStayWhatTheyWere(t *testing.T) {
 	for _, payload := range [][]byte{nil, {0}, []byte("hello"), bytes.Repeat([]byte{0xff, 0}, 4000)} {
 		ev := eventOf(&rmr.Message{Type: 20, SubID: rmr.NoSubID, MEID: []byte("gnb1"), Src: []byte("app:4560"), Payload: payload})
@@ -119,7 +118,6 @@ func TestPayloadsStayWhatTheyWere(t *testing.T) {
 	}
 }
 
-// soloGroup is a state that nobody changes any more.
 type soloGroup struct{ *fsm.State }
 
 func (soloGroup) Propose(context.Context, fsm.Op, string) (fsm.Result, error) {
@@ -142,7 +140,7 @@ func newSoloGroup(t *testing.T, ops ...fsm.Op) soloGroup {
 	return g
 }
 
-// listener is a tap that notes what comes to topics.
+// recordingTap records the topic and payload of each event.
 type listener struct{ got []string }
 
 func (l *listener) Wants(topics.ID) bool { return true }
@@ -151,8 +149,7 @@ func (l *listener) Push(id topics.ID, ev *delivery.Event) {
 	l.got = append(l.got, string(rune('a'+id-1))+" "+string(messagePayload(&parts)))
 }
 
-// An event becomes a message by the rules of links; a message becomes an
-// event that crosses none.
+// An event becomes a message subject to the cost and one-hop rules. An event made from a message crosses no link.
 func TestBridgeBetweenHubAndMessages(t *testing.T) {
 	seven := topics.ToMessages(topics.Messages{MType: 7, SubID: -1})
 	g := newSoloGroup(t, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}, fsm.Link{From: "a", To: "b"},

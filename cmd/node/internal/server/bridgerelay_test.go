@@ -28,8 +28,8 @@ func listenLocal(t *testing.T) net.Listener {
 	return l
 }
 
-// An event goes to an application by the route table, and one that it sends to
-// topics comes as an event, through a real relay.
+// Through a real relay, an event reaches an application by the route table, and the application's message reaches a
+// topic as an event.
 func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -54,7 +54,7 @@ func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 		}
 	})
 	defer func() {
-		_ = r.Shutdown(ctx) // nothing is left to be sent
+		_ = r.Shutdown(ctx) // nothing is queued
 		served.Wait()
 	}()
 
@@ -89,7 +89,7 @@ func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 	}
 }
 
-// tapTo is a tap that hands on what comes to topics.
+// channelTap sends the topic and payload of each event to a channel.
 type tapTo chan<- string
 
 func (tapTo) Wants(topics.ID) bool { return true }

@@ -33,19 +33,20 @@ func (n *Node) openBudget() error {
 	return nil
 }
 
-// queueMemory returns the given budget, or for 0 the default.
+// queueMemory returns the configured budget. If that is 0, it returns the default, capped at a quarter of the cgroup
+// limit.
 func queueMemory(given int, cgroupLimit func() (uint64, error)) int64 {
 	if given > 0 {
 		return int64(given)
 	}
-	if limit, err := cgroupLimit(); err == nil { // fails where there is no limit
+	if limit, err := cgroupLimit(); err == nil { // fails if there is no limit
 		return int64(min(delivery.DefaultMemory, limit/4))
 	}
 	return delivery.DefaultMemory
 }
 
-// spoolDir returns the node's own directory under parent, which several nodes
-// may share, or under its data directory.
+// spoolDir returns the node's spool directory. It is under parent, which several nodes may share, or else under the
+// data directory.
 func spoolDir(parent, data, id string) (string, error) {
 	if parent == "" || filepath.Clean(parent) == filepath.Clean(data) {
 		return filepath.Join(data, "spool"), nil
@@ -60,7 +61,7 @@ func spoolDir(parent, data, id string) (string, error) {
 	return dir, nil
 }
 
-// listedBacklogs is how many backlogs a node reports one by one.
+// listedBacklogs limits the backlogs that a node lists in its status.
 const listedBacklogs = 100
 
 func (n *Node) queues() *api.Queues {
@@ -79,14 +80,13 @@ func (n *Node) queues() *api.Queues {
 	return out
 }
 
-// Undelivered counts the events that a stop left behind, and those of them
-// that the next start will deliver.
+// Undelivered counts the events that were not delivered before a stop. Saved is how many of them the next start will
+// deliver.
 type Undelivered struct{ Events, Saved int }
 
-// finishDelivery delivers queued events for a part of the time until ctx's
-// deadline, closes the connections, and saves the rest. Publishing has ended. Events
-// for other nodes cannot be saved, so they are sent until the peer port closes, and
-// are not counted here.
+// finishDelivery delivers queued events for part of the time until ctx's deadline, closes the connections, and saves
+// the remaining events. Publishing must have stopped. Events for other nodes cannot be saved, so they are sent until
+// the peer port closes and are not counted here.
 func (n *Node) finishDelivery(ctx context.Context) Undelivered {
 	deadline, _ := ctx.Deadline()
 	left := time.Until(deadline)

@@ -2,8 +2,7 @@ package server
 
 import "floe/transport/socket"
 
-// byPeer counts the connections of each listener by who is at the other end, by
-// the name that the figures of listeners have for it.
+// peerCounters holds each listener's connection counters per remote address. The key is the listener's metric label.
 type byPeer map[string]*socket.Peers
 
 func newByPeer() byPeer {
@@ -14,11 +13,11 @@ func newByPeer() byPeer {
 	for _, name := range plainKinds {
 		b[name] = &socket.Peers{}
 	}
-	b["metrics"] = b["http"] // one server, whose figures have one name
+	b["metrics"] = b["http"] // one server handles both, under one label
 	return b
 }
 
-// figures are those of a listener; one for datagrams has none.
+// traffic returns a listener's counters, or nil for a datagram listener.
 func (b byPeer) figures(listener string) []socket.PeerTraffic {
 	if p := b[listener]; p != nil {
 		return p.Figures()

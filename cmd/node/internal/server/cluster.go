@@ -23,7 +23,7 @@ type ClusterConfig struct {
 	AutoRemove        time.Duration
 	AutoRemoveMin     int
 	GossipKey         []byte
-	// JoinToken, if set, is called only while the node is in no cluster.
+	// JoinToken, if set, is called only while the node is not a member of a cluster.
 	JoinToken func() (string, error)
 }
 
@@ -102,7 +102,7 @@ func (n *Node) openCluster() error {
 		Program:           n.options.Version,
 		Log:               n.log,
 	})
-	if err != nil || o.JoinToken == nil || n.isMember() { // a member that starts again shows no token
+	if err != nil || o.JoinToken == nil || n.isMember() { // a restarting member needs no token
 		return err
 	}
 	token, err := o.JoinToken()

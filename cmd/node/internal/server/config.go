@@ -1,5 +1,5 @@
-// Package server assembles a node from the cluster, the delivery engine and the
-// protocol adapters, and starts and stops them in order.
+// Package server assembles a node from the cluster, the delivery engine and the protocol adapters, and starts and stops
+// them in order. Start with [New] in node.go and [Node.Run] in run.go.
 package server
 
 import (
@@ -16,8 +16,8 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// Config configures a node. A field means what the flag of floe start with the
-// same name means; zero stands for off or auto.
+// Config configures a node. Each field corresponds to the flag of floe start with the same name. A zero value means off
+// or auto.
 type Config struct {
 	DataDir     string
 	Bind        string
@@ -29,8 +29,7 @@ type Config struct {
 	LogFormat   string
 	StopTimeout time.Duration
 	TLS         certs.Files
-	// Listen maps one of ListenerNames to HOST:PORT or :PORT, separated by
-	// commas. A listener that is missing is off.
+	// Listen maps a name in ListenerNames to a comma-separated list of HOST:PORT or :PORT. A missing listener is off.
 	Listen map[string]string
 
 	ClusterConfig
@@ -44,7 +43,7 @@ type Config struct {
 	Settings http.Settings
 }
 
-// ListenerNames are the listeners in the order they are shown.
+// ListenerNames lists the listeners in display order.
 var ListenerNames = []string{"peer", "ice", "ice-ssl", "ice-ws", "ice-wss", "nats", "rmr", "rmr-topics", "rtg", "nbi", "http", "metrics"}
 
 // ConfigError reports settings that are invalid or contradict each other.
@@ -52,15 +51,15 @@ type ConfigError struct{ error }
 
 func usagef(format string, args ...any) error { return ConfigError{fmt.Errorf(format, args...)} }
 
-// options are a Config that was checked, with what was parsed from it.
+// options is a validated Config with its parsed values.
 type options struct {
 	Config
-	at       map[string][]string // the addresses of each listener; none: off
+	at       map[string][]string // each listener's addresses; empty if it is off
 	access   ice.Access
 	messages relay.Access
 }
 
-// readOptions checks what one flag alone can't tell.
+// readOptions parses c, and checks that its settings are consistent with each other.
 func readOptions(c Config) (*options, error) {
 	o := &options{Config: c}
 	bind, err := netip.ParseAddr(o.Bind)

@@ -14,13 +14,11 @@ import (
 	"floe/transport/native"
 )
 
-// nodesFace is membership as the HTTP face wants it.
+// nodesAPI implements http.Nodes, the membership operations of the HTTP API.
 type nodesFace struct{ *Node }
 
-// ID returns the node's id.
 func (f nodesFace) ID() string { return f.cluster.ID() }
 
-// Members lists the nodes.
 func (f nodesFace) Members(ctx context.Context) []api.Member {
 	view := f.cluster.View()
 	out := []api.Member{}
@@ -37,7 +35,7 @@ func memberValue(v *fsm.View, m cluster.MemberInfo) api.Member {
 	}
 }
 
-// Status looks at this node and the others.
+// Status combines this node's status with the reports of the other nodes.
 func (f nodesFace) Status(ctx context.Context) api.Status {
 	var by map[string]api.NodeReport
 	var failed map[string]error
@@ -68,10 +66,10 @@ func (f nodesFace) Status(ctx context.Context) api.Status {
 	return out
 }
 
-// Ready says why this node has not caught up with a leader, nil if it has.
+// Ready returns nil if this node has caught up with a leader, and otherwise the reason.
 func (f nodesFace) Ready() error { return f.cluster.Ready() }
 
-// ContactAge is how long ago the leader was heard; negative: never.
+// ContactAge returns the time since the last contact with the leader, or -1 if there was none.
 func (f nodesFace) ContactAge() time.Duration {
 	age, ever := f.cluster.LastContact()
 	if !ever {
@@ -80,7 +78,7 @@ func (f nodesFace) ContactAge() time.Duration {
 	return age
 }
 
-// Join enters another cluster through the first address that takes it.
+// Join joins another cluster through the first address that accepts the request.
 func (f nodesFace) Join(ctx context.Context, addresses []string, token, from string) error {
 	if token != "" {
 		f.cluster.UseJoinToken(token)
@@ -100,7 +98,7 @@ func (f nodesFace) Join(ctx context.Context, addresses []string, token, from str
 	return failed
 }
 
-// Leave leaves the cluster and ends the process.
+// Leave leaves the cluster and stops the node.
 func (f nodesFace) Leave(ctx context.Context, from string) error {
 	err := f.cluster.Leave(ctx, from)
 	if err == nil {
@@ -109,7 +107,7 @@ func (f nodesFace) Leave(ctx context.Context, from string) error {
 	return err
 }
 
-// Remove removes a node.
+// Remove removes a node from the cluster. If that is this node, it also stops.
 func (f nodesFace) Remove(ctx context.Context, id string, force bool, from string) error {
 	_, err := f.cluster.Remove(ctx, id, force, from)
 	if err == nil && id == f.cluster.ID() {
@@ -118,12 +116,12 @@ func (f nodesFace) Remove(ctx context.Context, id string, force bool, from strin
 	return err
 }
 
-// Transfer hands leadership over.
+// Transfer transfers leadership.
 func (f nodesFace) Transfer(ctx context.Context, id, from string) error {
 	return f.cluster.Transfer(ctx, id, from)
 }
 
-// Drain lets go of leadership, connections and queues, or takes part again.
+// Drain gives up leadership, sends clients away and empties the queues. With undo, it returns the node to service.
 func (f nodesFace) Drain(ctx context.Context, undo bool, from string) error {
 	f.face.Drain(!undo)
 	f.nats.Drain(!undo)
@@ -140,11 +138,11 @@ func (f nodesFace) Drain(ctx context.Context, undo bool, from string) error {
 	return nil
 }
 
-// eventsFace is native publishing as the HTTP face wants it.
+// eventsAPI implements http.Events, which publishes and subscribes for HTTP clients.
 type eventsFace struct{ *Node }
 
-// Publish publishes one event, once events are taken. Outside of a cluster no
-// topic is known, so that the leader is asked for it, which says what is wrong.
+// Publish publishes one event, waiting until the node has caught up. Outside a cluster it does not wait: the topic
+// lookup then goes to the leader, and fails with an error that explains the situation.
 func (f eventsFace) Publish(ctx context.Context, p api.Publish) error {
 	if f.isRemoved() {
 		return f.errRemoved()
@@ -168,7 +166,6 @@ func (f eventsFace) Publish(ctx context.Context, p api.Publish) error {
 	return err
 }
 
-// Subscribe subscribes to topics.
 func (f eventsFace) Subscribe(ctx context.Context, topics []string) (http.Stream, error) {
 	if f.isRemoved() {
 		return nil, f.errRemoved()
@@ -182,7 +179,7 @@ func (f eventsFace) Subscribe(ctx context.Context, topics []string) (http.Stream
 
 type stream struct{ *native.Subscriber }
 
-// Next returns the next line.
+// Next returns the next event, or a notice of missed events.
 func (s stream) Next(ctx context.Context) (api.Event, error) {
 	line, err := s.Subscriber.Next(ctx)
 	if err != nil {
@@ -195,7 +192,7 @@ func (s stream) Next(ctx context.Context) (api.Event, error) {
 	return ev, nil
 }
 
-// Keys asks all nodes for the secrets of the gossip.
+// Keys collects the gossip encryption keys of all nodes.
 func (f nodesFace) Keys(ctx context.Context) api.Keys {
 	all, silent := f.cluster.Keys(ctx)
 	out := api.Keys{Keys: []api.Key{}, Silent: append([]string{}, silent...)}
@@ -205,7 +202,7 @@ func (f nodesFace) Keys(ctx context.Context) api.Keys {
 	return out
 }
 
-// ChangeKeys changes them.
+// ChangeKeys adds, activates or removes a gossip encryption key.
 func (f nodesFace) ChangeKeys(ctx context.Context, c api.KeyChange) error {
 	switch c.Do {
 	case "add":

@@ -12,7 +12,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// figures takes them from a running node.
+// metricsSnapshot collects the counters of all components for one scrape.
 func (n *Node) figures() metrics.Figures {
 	return metrics.Figures{
 		Node: n.cluster.ID(), Version: n.options.Version,
@@ -28,7 +28,7 @@ func (n *Node) standing() metrics.Standing {
 	return s
 }
 
-// countLeaders counts, until ctx ends, how often a leader comes.
+// countLeaders counts leader changes until ctx is done.
 func (n *Node) countLeaders(ctx context.Context) error {
 	last := ""
 	for ctx.Err() == nil {
@@ -46,7 +46,7 @@ func (n *Node) countLeaders(ctx context.Context) error {
 	return nil
 }
 
-// listenerFigures returns them for every listener, by name.
+// listenerStats returns the counters of all listeners, summed by name.
 func (n *Node) listenerFigures() []metrics.Listener {
 	peer, api, rtg, nbi := n.port.Stats(), n.http.Stats(), n.manager.Stats(), n.nbi.Stats()
 	all := []metrics.Listener{
@@ -63,7 +63,7 @@ func (n *Node) listenerFigures() []metrics.Listener {
 	return all
 }
 
-// messageListeners sums up those of the relay by name.
+// messageListeners sums the counters of the relay's listeners by name.
 func messageListeners(stats []relay.ListenerStats) []metrics.Listener {
 	sums := []metrics.Listener{{Name: "rmr"}, {Name: "rmr-topics"}}
 	for _, l := range stats {
@@ -79,7 +79,7 @@ func messageListeners(stats []relay.ListenerStats) []metrics.Listener {
 	return sums
 }
 
-// sumByName sums up listeners of one name.
+// sumByName sums the counters of the Ice listeners by name.
 func sumByName(stats []server.Stats) []metrics.Listener {
 	by := map[string]metrics.Listener{}
 	for _, s := range stats {

@@ -8,8 +8,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// allowedHosts lists the names that loopback HTTP listeners answer to: the
-// machine's own, and those in the node's settings.
+// allowedHosts returns the Host header values that loopback HTTP listeners accept: the machine's hostname, and the
+// names in the node's settings.
 func (o *options) allowedHosts() []string {
 	var names []string
 	if own, err := os.Hostname(); err == nil {
@@ -24,7 +24,7 @@ func (o *options) allowedHosts() []string {
 			names = append(names, name)
 		}
 	}
-	endpoints, _ := proto.ParseEndpoints(o.IcePublished) // none if it is HOST[:PORT]
+	endpoints, _ := proto.ParseEndpoints(o.IcePublished) // empty if the flag is HOST[:PORT]
 	for _, e := range endpoints {
 		names = append(names, e.Host)
 	}

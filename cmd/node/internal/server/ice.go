@@ -31,10 +31,10 @@ type IceConfig struct {
 	// IceService and IceAdmin come from an Ice configuration, and are zero without one.
 	IceService iceconfig.Service
 	IceAdmin   *iceconfig.Admin
-	// IcePeerAdapter, if set, names the adapter whose IceSSL rules protect the
-	// peer port when the node has no certificate of its own.
+	// IcePeerAdapter, if set, names the adapter whose IceSSL rules protect the peer port when the node has no
+	// certificate of its own.
 	IcePeerAdapter string
-	// IceImport, if set, reads the database that a cluster without topics takes over.
+	// IceImport, if set, reads the IceStorm database that a new cluster imports.
 	IceImport func(context.Context, hclog.Logger) (*api.ImportIceStorm, error)
 }
 
@@ -57,7 +57,7 @@ func (o *options) checkAdapter() error {
 	return errors.Join(o.checkIceSSL(s.Communicator, adapters...), o.checkPublished(), o.checkAdmin())
 }
 
-// makeIce makes the Ice face.
+// makeIce creates the Ice protocol adapter.
 func (n *Node) makeIce() error {
 	o := n.options
 	adapter, err := adapterOf(o)

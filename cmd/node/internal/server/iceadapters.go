@@ -17,17 +17,17 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// adapterTLS returns the TLS settings of a listener of the named object adapters.
+// adapterTLS returns the TLS settings for a listener that serves the named object adapters.
 type adapterTLS func(adapters ...string) *tls.Config
 
-// IceListener returns the flag for listeners of a type; udp goes with tcp.
+// IceListener returns the name of the listener flag for an endpoint type. UDP shares the flag of TCP.
 func IceListener(t proto.EndpointType) string { return iceKindOf(t).name }
 
 func iceKindOf(t proto.EndpointType) iceKind {
 	return iceKinds[max(0, slices.IndexFunc(iceKinds, func(k iceKind) bool { return k.kind == t }))]
 }
 
-// addressOf returns where to listen for an endpoint.
+// addressOf returns the bind address for an endpoint.
 func (o *options) addressOf(e iceconfig.Endpoint) string {
 	host := o.Bind
 	if e.IP.IsValid() {
@@ -36,7 +36,7 @@ func (o *options) addressOf(e iceconfig.Endpoint) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(e.Port)))
 }
 
-// addresses returns those of a listener flag and of the endpoints of its type.
+// addresses returns the bind addresses of a listener flag, and of the adapters' endpoints of the same type.
 func (o *options) addresses(name string) []string {
 	all := slices.Clone(o.at[name])
 	for _, e := range slices.Concat(o.IceService.Manager.Endpoints, o.IceService.Publish.Endpoints) {
@@ -47,8 +47,8 @@ func (o *options) addresses(name string) []string {
 	return all
 }
 
-// openAdapters opens the endpoints of the two object adapters, after the
-// listeners of the flags, which serve both.
+// openAdapters opens the endpoints of the two object adapters. Call it after opening the listeners from flags, which
+// serve both adapters.
 func (s *sockets) openAdapters(o *options, host string, secure adapterTLS) error {
 	manager, publish := &o.IceService.Manager, &o.IceService.Publish
 	told := map[*iceconfig.Adapter][]string{manager: slices.Clone(s.published["ice"]), publish: slices.Clone(s.published["ice"])}
@@ -97,8 +97,8 @@ type adapterListener struct {
 	adapters []*iceconfig.Adapter
 }
 
-// adapterListeners lists the sockets of the adapters. They share an endpoint
-// that both name, and all endpoints if only one of them is configured.
+// adapterListeners lists the sockets of the two adapters. They share any endpoint that both name, and all endpoints if
+// only one adapter is configured.
 func adapterListeners(o *options, manager, publish *iceconfig.Adapter) []adapterListener {
 	var all []adapterListener
 	both := []*iceconfig.Adapter{manager, publish}
@@ -148,8 +148,8 @@ func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, 
 	return l.Addr(), nil
 }
 
-// publishedEndpoints returns what proxies say of a bound endpoint. For one that
-// listens everywhere that is peerHost, or else every interface, as in Ice.
+// publishedEndpoints returns the endpoints to put in proxies for a bound endpoint. For a wildcard address it uses
+// peerHost or, if that is a loopback address, every interface, as Ice does.
 func (o *options) publishedEndpoints(a *iceconfig.Adapter, e iceconfig.Endpoint, bound net.Addr, peerHost string) []proto.Endpoint {
 	name := e.Host
 	if _, err := netip.ParseAddr(name); err == nil {
@@ -165,14 +165,14 @@ func (o *options) publishedEndpoints(a *iceconfig.Adapter, e iceconfig.Endpoint,
 	}
 	var all []proto.Endpoint
 	for _, address := range addresses {
-		at, _ := netip.ParseAddrPort(address) // a socket's own
+		at, _ := netip.ParseAddrPort(address) // cannot fail: it is a socket's address
 		e.Host, e.Port = cmp.Or(a.PublishedHost, name, o.Advertise, at.Addr().Unmap().String()), int32(at.Port())
 		all = append(all, e.Endpoint)
 	}
 	return slices.CompactFunc(all, func(a, b proto.Endpoint) bool { return a.Host == b.Host })
 }
 
-// checkPublished refuses one published address for adapters on different ports.
+// checkPublished rejects an --ice-published with ports if the adapters listen on different ports.
 func (o *options) checkPublished() error {
 	_, _, err := net.SplitHostPort(o.IcePublished)
 	separate := slices.ContainsFunc(adapterListeners(o, &o.IceService.Manager, &o.IceService.Publish), func(l adapterListener) bool {
@@ -185,9 +185,8 @@ func (o *options) checkPublished() error {
 	return nil
 }
 
-// hadSharedAdapters reports whether this node ran before its adapters were
-// separate. Proxies of that time name the topic manager's port too, and oneway
-// events sent there would vanish without an error.
+// hadSharedAdapters reports whether this node has run with both adapters on the same ports. Publisher proxies from that
+// time also name the topic manager's port, where oneway events would otherwise be lost without an error.
 func (n *Node) hadSharedAdapters() (bool, error) {
 	marker := filepath.Join(n.options.DataDir, "separate-adapters")
 	if _, err := os.Stat(marker); err == nil || len(n.sockets.published[ice.PublishListener]) == 0 {

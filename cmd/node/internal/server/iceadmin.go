@@ -40,7 +40,7 @@ func (o *options) checkAdmin() error {
 
 // Admin serves the administrative objects of a process.
 type Admin struct {
-	node    *Node // whose settings apply
+	node    *Node // supplies the settings
 	log     hclog.Logger
 	comm    communicator
 	caller  *client.Client
@@ -79,8 +79,8 @@ func StartAdmin(nodes []*Node, process iceadmin.Process) (*Admin, error) {
 	}
 	if plan.ServerID != "" {
 		a.running.Go(func() {
-			// IceGrid takes the process for the end of the activation, and fails the
-			// lookups that still wait for an adapter.
+			// IceGrid treats the registration of the process as the end of activation, and fails any lookups that still
+			// wait for an adapter.
 			for _, n := range nodes {
 				n.AwaitRegistration()
 			}
@@ -100,7 +100,7 @@ func (a *Admin) serve(adapter *iceconfig.Adapter, objects server.Objects) (told 
 			s.close()
 			return nil, fmt.Errorf("%s.Endpoints: %w", adapter.Name, err)
 		}
-		if e.IP.IsLoopback() { // --advertise does not lead there
+		if e.IP.IsLoopback() { // not reachable at the --advertise address
 			e.Port = int32(bound.(*net.TCPAddr).Port)
 			told = append(told, e.Endpoint)
 		} else {
@@ -144,7 +144,7 @@ func (a *Admin) register(ctx context.Context, plan *iceconfig.Admin, endpoints [
 	}
 }
 
-// Close answers the calls in progress and stops serving.
+// Close finishes the calls in progress and stops serving.
 func (a *Admin) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()

@@ -12,14 +12,13 @@ import (
 	"floe/transport/http"
 )
 
-// The history names these as the authors of an import's last and earlier parts.
+// These prefixes mark the last and the earlier parts of an import, in the From field of the change history.
 const (
 	lastImportPart  = "import of "
 	earlyImportPart = "partial import of "
 )
 
-// needsImport reports whether the cluster never had a topic, or an import of
-// several parts was interrupted.
+// needsImport reports whether the cluster has never had a topic, or a multi-part import was interrupted.
 func needsImport(v *fsm.View) bool {
 	changes, _ := v.History.After(v.History.Floor())
 	for _, c := range slices.Backward(changes) {
@@ -30,8 +29,8 @@ func needsImport(v *fsm.View) bool {
 	return v.Graph.Serial() == 0
 }
 
-// importDatabase takes over IceStorm's database if the cluster needs it.
-// It runs before clients are served, so none of them sees a topic missing.
+// importDatabase imports IceStorm's database if the cluster needs it. It runs before clients are served, so that none
+// of them finds a topic missing.
 func (n *Node) importDatabase(ctx context.Context) error {
 	if n.options.IceImport == nil || !needsImport(n.cluster.View()) {
 		return nil

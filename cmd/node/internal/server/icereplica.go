@@ -17,8 +17,8 @@ import (
 	"floe/transport/wire"
 )
 
-// adapterSuffix makes an entry of the join list, which must be HOST:PORT, from
-// the id of a Node adapter. The locator resolves it, never DNS.
+// adapterSuffix turns the id of a Node adapter into an entry of the join list, which must look like HOST:PORT. The Ice
+// locator resolves such entries, never DNS.
 const adapterSuffix = "@locator:1"
 
 // FindReplicas fills in the join list of a replicated service. Like IceStorm, it
@@ -82,7 +82,7 @@ func (n *Node) registerPeerPort() error {
 	return err
 }
 
-// replicaCaller finds replicas at the locator, so their ports may change.
+// replicaCaller resolves replicas through the Ice locator, so that their ports may change.
 type replicaCaller struct {
 	*wire.Client
 	node *Node
@@ -99,7 +99,7 @@ func (c replicaCaller) Resolve(ctx context.Context, address string) ([]string, e
 		return nil, err
 	}
 	own := c.node.options.IceService.Replica.Node.Registration
-	if id == own.ID { // a lookup during shutdown would have IceGrid start this server again
+	if id == own.ID { // a lookup during shutdown would make IceGrid restart this server
 		return []string{c.node.port.Advertised()}, nil
 	}
 	if c.node.stopping.Load() {
@@ -115,8 +115,8 @@ func (c replicaCaller) Resolve(ctx context.Context, address string) ([]string, e
 	return []string{net.JoinHostPort(endpoints[0].Host, strconv.Itoa(int(endpoints[0].Port)))}, nil
 }
 
-// holdWhileForming delays a new replica's first clients until the cluster has
-// formed. They may have caused its activation, and would not try again.
+// holdWhileForming delays a new replica's first clients until the cluster has formed. They may have triggered its
+// activation by IceGrid, and would not retry.
 func (n *Node) holdWhileForming() {
 	if n.options.IceService.Replica != nil && n.cluster.Outside() {
 		select {

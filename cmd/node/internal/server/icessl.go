@@ -14,8 +14,8 @@ import (
 	"floe/transport/wire"
 )
 
-// iceFiles returns the certificate files of a communicator: those of the
-// --ice-tls flags, else of its IceSSL properties, else the node's.
+// iceFiles returns a communicator's certificate files. The --ice-tls flags take precedence over its IceSSL properties,
+// and those over the node's own files.
 func (o *options) iceFiles(c iceconfig.Communicator) certs.Files {
 	var files certs.Files
 	ssl := cmp.Or(c.SSL, &certs.IceSSL{})
@@ -50,8 +50,8 @@ func (o *options) checkIceSSL(c iceconfig.Communicator, adapters ...iceconfig.Ad
 	return nil
 }
 
-// communicator makes the TLS settings of a service or of the admin object. With
-// IceSSL properties it checks peers as Ice does, and otherwise as floe's flags say.
+// communicator provides the TLS settings of a service or of the admin object. With IceSSL properties it verifies peers
+// as Ice does, and otherwise according to floe's flags.
 type communicator struct {
 	iceconfig.Communicator
 	options *options
@@ -93,8 +93,7 @@ func (n *Node) communicator() communicator {
 
 func (c communicator) iceSSL() *certs.IceSSLSource { return &certs.IceSSLSource{Source: c.source} }
 
-// incoming is an adapterTLS. Clients are asked for a certificate if a rule of
-// --ice-allow looks at it.
+// incoming implements adapterTLS. It requests a client certificate if a rule of --ice-allow needs one.
 func (c communicator) incoming(adapters ...string) *tls.Config {
 	switch ask := c.options.access.Certificates(); {
 	case c.source == nil:
@@ -106,7 +105,7 @@ func (c communicator) incoming(adapters ...string) *tls.Config {
 	}
 }
 
-// newClient returns a client that connects as the communicator says.
+// newClient returns an Ice client with the communicator's TLS and endpoint selection settings.
 func (c communicator) newClient(config client.Config) *client.Client {
 	if config.Selection = c.Selection; c.SSL != nil {
 		config.TLSFor = c.iceSSL().Outgoing
@@ -132,7 +131,7 @@ func (c communicator) peerOptions(adapter string) wire.Options {
 	return wire.Options{
 		WrapAccepted: func(conn net.Conn) net.Conn { return tls.Server(conn, incoming) },
 		WrapDialled: func(conn net.Conn, address string) net.Conn {
-			host, _, _ := net.SplitHostPort(address) // it was dialled
+			host, _, _ := net.SplitHostPort(address) // cannot fail: the address was just dialed
 			return tls.Client(conn, c.iceSSL().Outgoing(host))
 		},
 	}

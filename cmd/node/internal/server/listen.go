@@ -12,7 +12,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// listenAt gives listeners without a host that of --bind.
+// listenAt parses a listener flag into addresses. An address without a host gets that of --bind.
 func listenAt(text string, bind netip.Addr) ([]string, error) {
 	if text == "off" || text == "" {
 		return nil, nil
@@ -34,7 +34,7 @@ func listenAt(text string, bind netip.Addr) ([]string, error) {
 	return out, nil
 }
 
-// checkReach refuses listeners beyond this machine that nobody allowed.
+// checkReach rejects listeners that other machines can reach without TLS, --insecure or --allow-from.
 func (o *options) checkReach() error {
 	var errs []error
 	insecure := o.Insecure
@@ -52,8 +52,7 @@ func (o *options) checkReach() error {
 	return errors.Join(errs...)
 }
 
-// plainRanges are the listeners in the clear, with who beyond this machine
-// may use them.
+// plainRanges maps each plaintext listener to the remote networks that may use it.
 func (o *options) plainRanges() map[string][]string {
 	plain := map[string][]string{}
 	for _, name := range ListenerNames {
@@ -74,7 +73,7 @@ func (o *options) plainRanges() map[string][]string {
 	return plain
 }
 
-// beyond returns the first address that is not of this machine alone.
+// firstExternal returns the first address that is not a loopback address, or "".
 func beyond(at []string) string {
 	for _, a := range at {
 		ap, err := netip.ParseAddrPort(a)
@@ -85,8 +84,7 @@ func beyond(at []string) string {
 	return ""
 }
 
-// network keeps a listener of an IPv4 address to IPv4: asked for 0.0.0.0,
-// package net would listen on [::] as well.
+// network restricts a listener on an IPv4 address to IPv4. Given 0.0.0.0, package net would also listen on [::].
 func network(kind, at string) string {
 	if ap, err := netip.ParseAddrPort(at); err == nil && ap.Addr().Is4() {
 		return kind + "4"
@@ -114,14 +112,14 @@ func listenBoth(flag, at string) (net.Listener, net.PacketConn, error) {
 		if err == nil {
 			return l, p, nil
 		}
-		_ = l.Close() // err is the one to tell
+		_ = l.Close() // keep the first error
 		if _, port, _ := net.SplitHostPort(at); port != "0" || tries > 20 {
 			return nil, nil, fmt.Errorf("--%s %s: %w; another process may be using that address", flag, at, err)
 		}
 	}
 }
 
-// endpoint is what Ice clients are told about a listener.
+// endpoint formats a listener as an Ice endpoint.
 func endpoint(kind proto.EndpointType, host string, port int) string {
 	e := proto.Endpoint{Type: kind, Host: host, Port: int32(port), Timeout: proto.DefaultTimeout}
 	if kind == proto.EndpointWS || kind == proto.EndpointWSS {
@@ -130,8 +128,8 @@ func endpoint(kind proto.EndpointType, host string, port int) string {
 	return e.String()
 }
 
-// published returns host and port others are told for a bound address; flag
-// names where the override comes from.
+// published returns the host and port to advertise for a bound address. flag is the source of override, for error
+// messages.
 func published(bound net.Addr, advertised, flag, override string) (host string, port int, err error) {
 	ap, err := netip.ParseAddrPort(bound.String())
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// optionsOf checks a configuration with a peer port and the given listeners.
+// optionsOf returns the options for c with a peer port and the given pairs of listener name and address.
 func optionsOf(t *testing.T, c Config, listeners ...string) *options {
 	t.Helper()
 	c.Listen = map[string]string{"peer": ":0"}
@@ -84,7 +84,7 @@ func TestPublished(t *testing.T) {
 	}
 }
 
-// What is said is what is listened on: 0.0.0.0 is no [::].
+// In particular, 0.0.0.0 must not also listen on [::].
 func TestListensOnWhatWasSaid(t *testing.T) {
 	for at, want := range map[string]string{"0.0.0.0:0": "0.0.0.0", "127.0.0.1:0": "127.0.0.1", "[::]:0": "::"} {
 		l, p, err := listenBoth("ice", at)
@@ -101,11 +101,11 @@ func TestListensOnWhatWasSaid(t *testing.T) {
 	}
 }
 
-// Other nodes are told where listeners for messages are bound, where programs are told something else.
+// The bind addresses of RMR listeners are published to other nodes if they differ from the advertised ones.
 func TestBoundAddressesAreTold(t *testing.T) {
 	for _, tt := range []struct {
 		topics, rmr, published string
-		want                   string // in it, with PORT for that of --rmr
+		want                   string // a substring of the result; PORT stands for the port of --rmr
 		never                  string
 	}{
 		{"off", "127.0.0.1:0", "", "", "127.0.0.1"},
@@ -134,7 +134,7 @@ func TestBoundAddressesAreTold(t *testing.T) {
 	}
 }
 
-// otherAddresses are those by which other machines reach this one.
+// otherAddresses returns the addresses at which other machines can reach this one.
 func otherAddresses(t *testing.T) (out []net.IP) {
 	t.Helper()
 	all, err := net.InterfaceAddrs()

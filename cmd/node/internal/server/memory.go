@@ -13,43 +13,39 @@ import (
 )
 
 const (
-	// heapSlack is how much garbage may gather before it is collected, where the
-	// live heap is smaller than that. A small node that forwards events would
-	// else collect every few megabytes, which cost a third of its time.
+	// heapSlack is how much garbage may accumulate on a small heap before it is collected. Without it, a small node
+	// that forwards events collects every few megabytes, which takes a third of its CPU time.
 	heapSlack = 16 << 20
-	// quietFor is how long no cycle of the collector must have run for the node to
-	// count as quiet, and quietRate how many bytes a second it may allocate then.
+	// The node counts as quiet after quietFor without a GC cycle, if it allocated at most quietRate bytes per second.
 	quietFor  = 2 * time.Second
 	quietRate = 4 << 20
-	// worthFreeing is by how many bytes the heap must have grown over what was
-	// left of it when the system was given memory back last. For a small heap,
-	// twice its live bytes are enough.
+	// worthFreeing is how much the heap must have grown since memory was last returned to the OS before that is done
+	// again. For a small heap, twice its live bytes are enough.
 	worthFreeing = 32 << 20
 )
 
-// pacer keeps the garbage collector at one cycle for each heapSlack bytes or
-// doubling of the heap, whichever is more. And it gives memory back when a
-// large load is over: the collector only runs when the heap grows, so that what
-// the load left behind would stay for minutes, twice the size of what lives.
+// pacer tunes GOGC so that a cycle runs once per heapSlack bytes or per doubling of the heap, whichever is larger. It
+// also returns memory to the OS when the node goes quiet. The collector runs only when the heap grows, so the garbage
+// of a large load, twice the live heap, would otherwise stay for minutes.
 //
-// While backlogs fill much of their budget it collects more often, so that the
-// process stays within 1.5 times the budget plus its size without them.
+// While backlogs fill much of their budget, it collects more often, so that the process stays within 1.5 times the
+// budget plus its size without backlogs.
 type pacer struct {
 	budget atomic.Pointer[delivery.Budget]
 
 	mu      sync.Mutex
 	timer   *time.Timer
 	percent int    // GOGC, as last set
-	seen    uint64 // bytes allocated ever, when the timer was set
-	kept    uint64 // bytes of the heap when memory was given back last
-	base    uint64 // live bytes beside the backlogs; it rises only while they are small
+	seen    uint64 // total bytes allocated when the timer was set
+	kept    uint64 // heap size after memory was last returned to the OS
+	base    uint64 // live bytes apart from backlogs; rises only while those are small
 }
 
-// processPacer is shared by all nodes of a process, as the collector is. It
-// follows the budget of the node that was started last.
+// processPacer is shared by all nodes of a process, like the collector itself. It follows the budget of the node that
+// was started last.
 var processPacer = sync.OnceValue(func() *pacer { return paceCollector(os.Getenv) })
 
-// paceCollector starts the pacer. GOGC in the environment rules where it is set.
+// paceCollector starts the pacer, unless GOGC is set in the environment.
 func paceCollector(environ func(string) string) *pacer {
 	p := &pacer{}
 	if environ("GOGC") == "" {
@@ -58,8 +54,7 @@ func paceCollector(environ func(string) string) *pacer {
 	return p
 }
 
-// cycle adjusts the pace to the live heap, now and after each cycle of the
-// collector.
+// cycle adjusts GOGC to the live heap, and schedules itself to run again after the next GC cycle.
 func (p *pacer) cycle() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,9 +76,9 @@ func (p *pacer) setPercent(percent int) {
 	debug.SetGCPercent(percent)
 }
 
-// backlogPercent is the highest GOGC that keeps the heap within 1.2 times the
-// budget, beside twice the rest; the runtime's overhead takes up to 0.3 more.
-// It is 10 at least, which limits the collector's share of the CPU.
+// backlogPercent returns the highest GOGC that keeps the heap within 1.2 times the budget plus twice the other live
+// data. The runtime's overhead adds up to 0.3 times the budget. The result is at least 10, which limits the collector's
+// share of the CPU.
 func (p *pacer) backlogPercent(live, used, limit uint64) int {
 	if rest := live - min(live, used); used < limit/16 || rest < p.base {
 		p.base = rest
@@ -92,7 +87,7 @@ func (p *pacer) backlogPercent(live, used, limit uint64) int {
 	return max(10, int(100*goal/max(live, 1))-100)
 }
 
-// watch has quiet called after a while; the caller holds mu.
+// watch schedules a call of quiet. p.mu must be held.
 func (p *pacer) watch() {
 	p.seen = readHeap().allocated
 	if p.timer == nil {
@@ -102,8 +97,8 @@ func (p *pacer) watch() {
 	}
 }
 
-// quiet ends the slack if no cycle ran lately and little is allocated, and gives
-// memory back if that is worth while. The next cycle restores the slack.
+// quiet runs after quietFor without a GC cycle. If little was allocated, it lowers GOGC to 100 and, if worthwhile,
+// returns memory to the OS. The next cycle raises GOGC again.
 func (p *pacer) quiet() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,17 +116,17 @@ func (p *pacer) quiet() {
 	}
 }
 
-// gcPercent is the value of GOGC that allows heapSlack of garbage on so much
-// live heap; never less than Go's own 100, never more than 400.
+// gcPercent returns the GOGC that allows heapSlack bytes of garbage for a live heap size, limited to between 100 and
+// 400.
 func gcPercent(live uint64) int {
 	return int(min(max(100, 100*heapSlack/max(live, 1)), 400))
 }
 
-// heap says how large the heap is, in bytes.
+// heap holds heap sizes in bytes.
 type heap struct {
-	live      uint64 // what the last cycle left
-	allocated uint64 // ever
-	taken     uint64 // of the system: objects, dead or alive, and room for more
+	live      uint64 // survived the last cycle
+	allocated uint64 // cumulative
+	taken     uint64 // held from the OS: live and dead objects, and free space
 }
 
 func readHeap() heap {
@@ -142,7 +137,7 @@ func readHeap() heap {
 	metrics.Read(s)
 	for _, m := range s {
 		if m.Value.Kind() != metrics.KindUint64 {
-			return heap{live: heapSlack} // a later Go without one of them: its own pace
+			return heap{live: heapSlack} // a future Go lacks the metric: this yields the default GOGC
 		}
 	}
 	return heap{live: s[0].Value.Uint64(), allocated: s[1].Value.Uint64(), taken: s[2].Value.Uint64() + s[3].Value.Uint64() + s[4].Value.Uint64()}

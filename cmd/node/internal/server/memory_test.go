@@ -41,10 +41,10 @@ func TestGOGCRules(t *testing.T) {
 	}
 }
 
-// After a large load the memory goes back to the system by itself, once.
+// After a large load, memory is returned to the OS once.
 func TestQuietNodeGivesMemoryBack(t *testing.T) {
 	needs.Time(t)
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // nothing is collected in between
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // prevent a collection during the test
 	debug.FreeOSMemory()
 	p := &pacer{seen: readHeap().allocated}
 	burst()
@@ -66,15 +66,15 @@ func TestQuietNodeGivesMemoryBack(t *testing.T) {
 
 func TestQuietNodeKeepsNoSlack(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
-	for before, want := range map[int]int{400: 100, 30: 30} { // a low one protects the backlog budget
+	for before, want := range map[int]int{400: 100, 30: 30} { // a low GOGC protects the backlog budget and must stay
 		p := &pacer{seen: readHeap().allocated, percent: before}
-		if p.quiet(); p.percent != want { // the pacers of other tests also set the runtime's value
+		if p.quiet(); p.percent != want { // check the field: the pacers of other tests also set the runtime's value
 			t.Errorf("GOGC went from %d to %d, want %d", before, p.percent, want)
 		}
 	}
 }
 
-// burst makes garbage of more than is worth freeing.
+// burst allocates twice worthFreeing of garbage.
 func burst() {
 	var all [][]byte
 	for range 2 * worthFreeing / (1 << 20) {

@@ -8,17 +8,16 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// messageTraces looks on at messages as the HTTP face wants it.
+// messageTraces implements http.MessageTraces on top of the relay.
 type messageTraces struct{ relay *relay.Relay }
 
-// Trace begins to look on at the next count messages that f is for.
 func (m messageTraces) Trace(f api.MessageFilter, count int) http.MessageTrace {
 	return messageTrace{m.relay.Trace(relay.Filter{MType: f.MType, SubID: f.SubID, MEID: f.MEID, Sender: f.Sender}, count)}
 }
 
 type messageTrace struct{ *relay.Trace }
 
-// Next returns the next message.
+// Next waits for the next traced message. The returned function waits for its outcome and converts it.
 func (m messageTrace) Next(ctx context.Context) (settle func(context.Context) api.MessageTrace, err error) {
 	seen, err := m.Trace.Next(ctx)
 	return func(ctx context.Context) api.MessageTrace {
@@ -27,7 +26,6 @@ func (m messageTrace) Next(ctx context.Context) (settle func(context.Context) ap
 	}, err
 }
 
-// End ends the trace.
 func (m messageTrace) End() { m.Trace.End() }
 
 func messageTraced(seen *relay.Traced) api.MessageTrace {

@@ -29,8 +29,8 @@ func (o *options) encryptedNATS(listener string) bool {
 	return listener == nats.Listener && o.encrypted(listener)
 }
 
-// awaitSubscriptions learns the NATS subscriptions of other nodes, so that the
-// first events published here reach them.
+// awaitSubscriptions fetches the NATS subscriptions of the other nodes, so that the first events published here reach
+// them.
 func (n *Node) awaitSubscriptions(ctx context.Context) {
 	v := n.cluster.View()
 	if v.Version < fsm.Version4 {

@@ -27,16 +27,16 @@ import (
 	"floe/transport/wire"
 )
 
-// Node is one running node: every part, in the order they are built. Each
-// part knows those above it, none below.
+// Node is one running node. Its components are listed in the order in which they are built, and each depends only on
+// earlier ones.
 type Node struct {
 	options *options
 	log     hclog.InterceptLogger
 	audit   hclog.Logger
 	started time.Time
 
-	tls        *certs.Source // nil: no certificates
-	iceTLS     *certs.Source // of Ice over ssl; nil: none
+	tls        *certs.Source // nil without certificates
+	iceTLS     *certs.Source // for Ice over ssl; nil without certificates
 	byPeer     byPeer
 	port       *wire.Port
 	sockets    *sockets
@@ -56,24 +56,24 @@ type Node struct {
 	sources    *nbi.Sources
 	files      routeFiles
 	http       *http.Server
-	starting   *http.Starting // serves the listeners of http from before the data is loaded
-	httpEnds   []chan error   // what serving each of them ends with
+	starting   *http.Starting // serves the HTTP listeners, even before the data is loaded
+	httpEnds   []chan error   // the result of serving each HTTP listener
 
-	// listening is where each listener is, for people.
+	// listening maps each listener's name to its addresses, for display.
 	listening map[string]string
-	// leave is closed when the node left its cluster and has to end.
+	// leave is closed when the node has left its cluster and must stop.
 	leave     chan struct{}
 	leaveOnce sync.Once
-	stopping  atomic.Bool   // the faces are being stopped
-	whole     chan struct{} // closed once events and messages are taken; see awaitState
-	leaders   atomic.Uint64 // how many this node saw come
-	// seedProblem says why the seed of routes can't be loaded; nil: it can.
+	stopping  atomic.Bool   // the protocol adapters are shutting down
+	whole     chan struct{} // closed once the node accepts events and messages; see awaitState
+	leaders   atomic.Uint64 // number of leader changes seen
+	// seedProblem holds the reason why the seed routes cannot be loaded, or nil.
 	seedProblem atomic.Pointer[string]
 	changes     *prometheus.HistogramVec
 }
 
-// New makes a node that listens and has its data, and only answers probes. On
-// error nothing is left open.
+// New opens a node's listeners and loads its data. Until [Node.Run], the node responds only to health probes. On error
+// nothing is left open.
 func New(c Config) (*Node, error) {
 	o, err := readOptions(c)
 	if err != nil {
@@ -89,7 +89,7 @@ func New(c Config) (*Node, error) {
 		}
 	}
 	pacer.budget.Store(n.budget)
-	n.serveReports() // of all parts, so not before they are there
+	n.serveReports() // reports read all components, so this comes last
 	n.announce()
 	return n, nil
 }
@@ -97,11 +97,11 @@ func New(c Config) (*Node, error) {
 // Log returns the node's logger.
 func (n *Node) Log() hclog.Logger { return n.log }
 
-// Info says where a node can be reached.
+// Info describes where a node can be reached.
 type Info struct {
 	ID string
-	// Listeners maps a name to its addresses, and Plain a plaintext listener to
-	// the networks beyond this machine that may use it.
+	// Listeners maps each listener's name to its addresses. Plain maps each plaintext listener to the remote networks
+	// that may use it.
 	Listeners map[string]string
 	Plain     map[string][]string
 	// HTTP is the published address of the API, "" if it is off.
@@ -127,7 +127,7 @@ func (n *Node) Reconfigure(c Config) error {
 	return n.cluster.SetSnapshotThreshold(uint64(c.SnapshotThreshold))
 }
 
-// newLoggers returns the log, and that of audit lines, which no level turns off.
+// newLoggers returns the main logger and the audit logger, which ignores the log level.
 func newLoggers(o *options) (log hclog.InterceptLogger, audit hclog.Logger) {
 	writing := new(sync.Mutex)
 	named := func(name string, level hclog.Level) *hclog.LoggerOptions {
@@ -136,12 +136,12 @@ func newLoggers(o *options) (log hclog.InterceptLogger, audit hclog.Logger) {
 	return hclog.NewInterceptLogger(named("floe", hclog.LevelFromString(o.LogLevel))), hclog.New(named("floe.audit", hclog.Info))
 }
 
-// abandon closes what was opened by a build that failed.
+// abandon closes the components of a node that will not run. Some may not exist yet.
 func (n *Node) abandon() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if n.face != nil {
-		_ = n.face.Shutdown(ctx) // the build's error is the one to tell
+		_ = n.face.Shutdown(ctx) // the caller reports the original error
 	}
 	if n.manager != nil {
 		n.manager.Shutdown(ctx)
@@ -253,7 +253,7 @@ func (n *Node) makeNative() error {
 	return nil
 }
 
-// announce tells the others where this node's listeners are.
+// announce publishes this node's listener addresses to the cluster.
 func (n *Node) announce() {
 	if n.face != nil {
 		n.sockets.published["ice"] = n.face.PublishedEndpoints()

@@ -12,30 +12,30 @@ import (
 	"floe/transport/rmr/manager"
 )
 
-// readOldManager is nbi.Read as the HTTP face wants it.
+// readRtmgr adapts nbi.Read, which parses rtmgr's state, to http.Config.OldManager.
 func readOldManager(now *derive.Facts, texts []string) (http.OldManager, error) {
 	found, err := nbi.Read(now, texts)
 	return http.OldManager{Changes: found.Changes, Facts: found.Facts, Notes: found.Notes}, err
 }
 
-// routeFiles are the files whose edits change the routes.
+// routeFiles holds the watchers of the local files that define routes.
 type routeFiles struct {
 	platform *filesync.Platform
 	routes   *filesync.Routes
 }
 
-// runSources follows the route files and polls the managers of the RIC.
+// runSources watches the route files and polls the RIC's managers for its inventory.
 func (n *Node) runSources(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { n.files.routes.Run(ctx) })
-	// Routes derived before the configuration would be a table without the platform's.
+	// Apply the configuration first. Routes derived without it would lack the platform's routes.
 	n.files.platform.Apply(ctx)
 	wg.Go(func() { n.files.platform.Record(ctx) })
 	return n.sources.Run(ctx)
 }
 
-// routeProblems describes routes that are not in force or not delivered.
+// routeProblems describes routes that are not in force or have not reached their applications.
 func (n *Node) routeProblems() []string {
 	v := n.cluster.View()
 	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(), nbi.Problems(v.Routes.Facts), manager.Problems(v))

@@ -23,7 +23,7 @@ func (n *Node) serving() error {
 	}
 	select {
 	case <-n.whole:
-		return n.cluster.Impaired() // only while other nodes have a leader
+		return n.cluster.Impaired() // fails only while the other nodes have a leader
 	default:
 		return errors.New("starting: catching up with the cluster")
 	}
@@ -47,8 +47,8 @@ func toleranceProblems(members []cluster.MemberInfo) []string {
 	return []string{fmt.Sprintf("no further failure can be tolerated: %d of %d voters are available; restart the others, or use `floe remove ID` if they are permanently gone", up, voters)}
 }
 
-// isRemoved reports whether this node left its cluster or was removed from it. Other nodes
-// take no events from it, so it must send its clients to them.
+// isRemoved reports whether this node left its cluster or was removed from it. Other nodes then reject its events, so
+// it must send its clients to them.
 func (n *Node) isRemoved() bool {
 	state := n.cluster.Identity().State
 	return state == logstore.Left || state == logstore.Removed

@@ -19,17 +19,16 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// What nodes ask each other for a look at the whole cluster.
+// The peer calls that collect cluster-wide status.
 const (
 	reportMethod  = "node.report"
 	trafficMethod = "node.traffic"
-	// askTime is how long the others have to answer.
-	askTime = time.Second
-	// queuesSince is the cluster version from which a report lists backlogs.
+	// askTime is how long the other nodes have to respond.
+	askTime     = time.Second
 	queuesSince = 4
 )
 
-// serveReports answers other nodes.
+// serveReports registers the handlers for the other nodes' status requests.
 func (n *Node) serveReports() {
 	n.cluster.Handle(reportMethod, func(context.Context, string, []byte) ([]byte, error) {
 		r := n.report()
@@ -41,8 +40,7 @@ func (n *Node) serveReports() {
 	n.cluster.Handle(trafficMethod, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.nodeTraffic()) })
 }
 
-// report is what this node says of itself. What the group knows of it is
-// filled in by who asks.
+// report returns this node's own status. The requesting node adds the fields that come from cluster membership.
 func (n *Node) report() api.NodeReport {
 	r := api.NodeReport{ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1, Connections: map[string]int{},
 		UptimeSeconds: time.Since(n.started).Seconds(), Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...)}
@@ -61,8 +59,8 @@ func (n *Node) report() api.NodeReport {
 	return r
 }
 
-// eventCounts sums up the receivers of both kinds; see samples.native for
-// what is queued there.
+// eventCounts sums the counters of Ice and native (connection-scoped) subscribers. The latter are not read atomically,
+// so their queued count is derived from the others.
 func eventCounts(ice delivery.Stats, own native.Stats) api.Counts {
 	past := own.Delivered + own.Dropped
 	offered := max(own.Offered, past)
@@ -74,7 +72,7 @@ func messageCounts(s relay.Stats) api.Counts {
 	return api.Counts{Offered: s.Total.Offered, Delivered: s.Total.Delivered, Dropped: s.Total.Lost(), Queued: s.Total.Queued}
 }
 
-// nodeTraffic is what this node counted of its busiest topics, endpoints and routes.
+// nodeTraffic returns this node's counters for its busiest topics, endpoints and routes.
 func (n *Node) nodeTraffic() http.NodeTraffic {
 	events, messages := n.hub.Stats(), n.relay.Stats()
 	t := http.NodeTraffic{Events: eventCounts(events, n.native.Stats()), Messages: messageCounts(messages),
@@ -97,10 +95,10 @@ func (n *Node) nodeTraffic() http.NodeTraffic {
 	return t
 }
 
-// clusterFace asks all nodes, as the HTTP face wants it.
+// trafficAPI implements http.Cluster.
 type clusterFace struct{ *Node }
 
-// Traffic returns what each node counted.
+// Traffic returns the counters of each node, and the ids of the nodes that did not respond.
 func (f clusterFace) Traffic(ctx context.Context) (by map[string]http.NodeTraffic, missing []string) {
 	by, failed := askOthers[http.NodeTraffic](ctx, f.Node, trafficMethod)
 	by[f.cluster.ID()] = f.nodeTraffic()
@@ -111,7 +109,7 @@ func (f clusterFace) Traffic(ctx context.Context) (by map[string]http.NodeTraffi
 	return by, missing
 }
 
-// askOthers asks all other nodes at once.
+// askOthers calls a method on all other nodes concurrently.
 func askOthers[Reply any](ctx context.Context, n *Node, method string) (by map[string]Reply, failed map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -138,7 +136,7 @@ func askOthers[Reply any](ctx context.Context, n *Node, method string) (by map[s
 	return by, failed
 }
 
-// others are the ids of the other nodes that are known.
+// others returns the ids of all other known nodes.
 func (n *Node) others() []string {
 	var ids []string
 	v := n.cluster.View()
@@ -152,8 +150,7 @@ func (n *Node) others() []string {
 	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == n.cluster.ID() })
 }
 
-// addReports fills in what each node says of itself, and adds the problems of
-// the others to those of the one that answers.
+// addReports adds each node's report to out, and the other nodes' problems to out.Problems.
 func (f nodesFace) addReports(out *api.Status, members []cluster.MemberInfo, by map[string]api.NodeReport, failed map[string]error) {
 	by[out.Node] = f.report()
 	foremost := uint64(0)
@@ -184,7 +181,7 @@ func (f nodesFace) addReports(out *api.Status, members []cluster.MemberInfo, by 
 	}
 }
 
-// whySilent says in words why a node that is there gave no report.
+// reportFailure explains why a reachable node sent no report.
 func whySilent(err error) string {
 	var refused *cluster.Refused
 	if errors.As(err, &refused) && refused.Code == cluster.CodeUnknownMethod {

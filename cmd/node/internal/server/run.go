@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// part is one thing that runs until its context ends.
+// part is a component's goroutine, which runs until it is canceled.
 type part struct {
 	name string
 	run  func(ctx context.Context) error
@@ -16,8 +16,8 @@ type part struct {
 	done chan struct{}
 }
 
-// Run runs the node until ctx ends, the node leaves, or a part fails. It
-// returns how many events were left undelivered.
+// Run runs the node until ctx is done, the node leaves its cluster, or a component fails. It returns the number of
+// events left undelivered.
 func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	failed := make(chan error, 16)
 	core := n.startPart(failed, "cluster", n.cluster.Run)
@@ -39,11 +39,10 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	case <-n.leave:
 		n.log.Info("stopping because the node left its cluster")
 	case err = <-failed:
-		n.log.Error("stopping because a component failed") // how is said at the end, once
+		n.log.Error("stopping because a component failed") // the caller prints the error
 	}
 
-	// The reverse of the start: nothing new comes in, what is queued goes
-	// out, and only then the group is left and the data closed.
+	// Stop in reverse order: close the listeners, deliver what is queued, and only then stop Raft and close the data.
 	timeout := n.options.StopTimeout
 	limit, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -67,7 +66,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	if shut := n.port.Shutdown(limit); shut != nil {
 		n.log.Warn("peer port shutdown timed out", "error", shut)
 	}
-	// Closing the port drops what other nodes have not taken. Drain waits until that is counted.
+	// Closing the port drops the events that other nodes have not accepted. Drain waits until they are counted.
 	left.Events += n.native.Drain(limit) + int(n.native.Stats().DroppedBetween-before.DroppedBetween)
 	return left, errors.Join(err, firstError(failed, err))
 }
@@ -75,7 +74,7 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 // Close releases a node that will not be run.
 func (n *Node) Close() { n.abandon() }
 
-// firstError is what a part said while it was being stopped.
+// firstError returns an error that a component reported during shutdown, unless there already is one.
 func firstError(failed chan error, already error) error {
 	select {
 	case err := <-failed:
@@ -105,8 +104,8 @@ func (p *part) end() {
 	<-p.done
 }
 
-// awaitState has events and messages taken once this node's state is whole. Before
-// that they would miss the latest subscribers and routes.
+// awaitState makes the node accept events and messages once its replica has caught up. Before that, they would miss the
+// latest subscribers and routes.
 func (n *Node) awaitState(ctx context.Context) error {
 	defer close(n.whole)
 	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
@@ -126,8 +125,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 	return err
 }
 
-// serveFaces serves every listener; those for events, messages and tables once the
-// state is whole (see awaited).
+// serveListeners serves all listeners. Those for events, messages and route tables wait until the node has caught up.
 func (n *Node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
 	serve := func(f func() error) {
 		wg.Go(func() {
@@ -158,15 +156,13 @@ func (n *Node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
 	}
 }
 
-// awaited is a listener whose connections wait until the node's state is whole.
-// For as long as it is outside of a cluster they are closed at once, so that
-// their clients go on to the endpoints of other nodes.
+// waitingListener holds back accepted connections until the node has caught up. While the node is outside a cluster, it
+// closes them at once, so that clients move on to other nodes.
 type awaited struct {
 	net.Listener
 	node *Node
 }
 
-// Accept is that of net.Listener.
 func (a *awaited) Accept() (net.Conn, error) {
 	for {
 		c, err := a.Listener.Accept()
@@ -182,10 +178,10 @@ func (a *awaited) Accept() (net.Conn, error) {
 	}
 }
 
-// stopFaces ends all listeners, within half of the time there is: a client
-// that stands still must not take it from those that are owed events.
+// stopListeners shuts down all protocol adapters within half of the remaining time. A stalled client must not use up
+// the time needed to deliver queued events.
 func (n *Node) stopFaces(ctx context.Context) {
-	n.stopping.Store(true) // a face that is asked to serve only now refuses, which is no failure
+	n.stopping.Store(true) // from now on an error from Serve is expected
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
@@ -205,5 +201,5 @@ func (n *Node) stopFaces(ctx context.Context) {
 	all.Wait()
 }
 
-// left has the node end after it left its cluster.
+// leftCluster makes Run stop the node.
 func (n *Node) leftCluster() { n.leaveOnce.Do(func() { close(n.leave) }) }

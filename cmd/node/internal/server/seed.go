@@ -17,22 +17,22 @@ import (
 )
 
 const (
-	// RoutesLimit is the size of the largest route file, in bytes.
+	// RoutesLimit is the maximum size of a route file, in bytes.
 	RoutesLimit = 128 << 20
-	// seedTimeout bounds one try to load the seed.
+	// seedTimeout limits one attempt to load the seed.
 	seedTimeout = time.Minute
-	// seedPause is how long to wait, at most, before the next.
+	// seedPause is the maximum delay between attempts.
 	seedPause = time.Second
 )
 
-// seedGroup is the cluster as the seed needs it.
+// seedGroup is the part of the cluster that seed uses.
 type seedGroup interface {
 	routeload.Group
 	Changed() <-chan struct{}
 }
 
-// seed loads the routes that a cluster begins with, into one that never had
-// any. Every node may have one: the first that gets to it counts.
+// seed loads the initial routes into a cluster that has never had any. Every node may have a seed file, and the first
+// to load it wins.
 type seed struct {
 	path    string
 	options routing.Options
@@ -41,8 +41,7 @@ type seed struct {
 	problem func(string)
 }
 
-// run loads the seed once that is possible, or says why it never will be.
-// It is no reason for a node not to work.
+// run loads the seed as soon as possible, or reports why it cannot be loaded. A bad seed does not stop the node.
 func (s *seed) run(ctx context.Context) error {
 	if s.path == "" {
 		return nil
@@ -87,7 +86,7 @@ func (s *seed) read() (routing.Update, error) {
 	return p.Update, p.Err()
 }
 
-// reason is an error of a file without the file's name, which is said already.
+// withoutPath removes the file name from an error, for messages that already contain it.
 func reason(err error) error {
 	var at *os.PathError
 	if errors.As(err, &at) {
@@ -96,7 +95,7 @@ func reason(err error) error {
 	return err
 }
 
-// try tells whether there is nothing left to do.
+// try makes one attempt, and reports whether seeding is finished.
 func (s *seed) try(ctx context.Context, u routing.Update) bool {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
@@ -117,14 +116,14 @@ func (s *seed) try(ctx context.Context, u routing.Update) bool {
 		s.fail(err)
 		return true
 	}
-	return false // it is too early, or somebody was quicker: the next look tells
+	return false // too early, or another node was first; the next attempt finds out
 }
 
 func (s *seed) tooLate(version uint64) {
 	s.log.Info("seed routes skipped: the cluster has routes", "file", s.path, "version", version)
 }
 
-// seedRoutes is the node's seed.
+// seedRoutes loads --seed-routes.
 func (n *Node) seedRoutes(ctx context.Context) error {
 	s := &seed{
 		path: n.options.SeedRoutes, options: routing.Options{RefuseReserved: n.options.RefuseReserved},
@@ -133,8 +132,8 @@ func (n *Node) seedRoutes(ctx context.Context) error {
 	return s.run(ctx)
 }
 
-// problems are those of a node that its parts don't tell of. A seed that
-// can't be loaded is none any more once there are routes.
+// problems returns the node's problems apart from those of the cluster and the hub. A failed seed counts only until
+// routes are loaded.
 func (n *Node) problems() []string {
 	all := append(n.tlsProblems(), n.routeProblems()...)
 	if text := n.seedProblem.Load(); text != nil && n.cluster.View().Routes.LoadedAt == 0 {

@@ -13,16 +13,16 @@ import (
 	"floe/transport/rmr/relay"
 )
 
-// sockets are the listeners of the faces.
+// sockets holds the listeners of the protocol adapters.
 type sockets struct {
 	gate    *gate
 	byPeer  byPeer
 	ice     []iceSocket
 	packets []icePackets
-	// plain maps the name of a listener that carries no Ice to its sockets.
+	// plain maps the name of each non-Ice listener to its sockets.
 	plain map[string][]net.Listener
-	// listening maps a listener's name to where it is, for people, and
-	// published to what others are told.
+	// listening maps a listener's name to its bound addresses, for display. published maps it to its advertised
+	// addresses.
 	listening map[string]string
 	published map[string][]string
 }
@@ -53,9 +53,8 @@ var iceKinds = []iceKind{
 	{"ice-wss", proto.EndpointWSS, server.Transport{Name: "wss", WebSocket: true}, true},
 }
 
-// openSockets opens all listeners. host is what others are told of those
-// that listen everywhere, secure how ssl is spoken, gate who may use those in
-// the clear, and byPeer counts who does.
+// openSockets opens all listeners. host is advertised for those with a wildcard address. secure supplies the TLS
+// settings for Ice, gate restricts the plaintext listeners, and byPeer counts connections.
 func openSockets(o *options, host string, secure adapterTLS, gate *gate, byPeer byPeer) (*sockets, error) {
 	s := &sockets{gate: gate, byPeer: byPeer, plain: map[string][]net.Listener{}, listening: map[string]string{}, published: map[string][]string{}}
 	if err := s.openAll(o, host, secure); err != nil {
@@ -90,10 +89,10 @@ func (s *sockets) openAll(o *options, host string, secure adapterTLS) error {
 	return s.override(o)
 }
 
-// plainKinds are the listeners that carry no Ice.
+// plainKinds lists the non-Ice listeners.
 var plainKinds = []string{"http", "metrics", "rmr", "rmr-topics", "rtg", "nbi", "nats"}
 
-// openPlain opens one of them.
+// openPlain opens one non-Ice listener.
 func (s *sockets) openPlain(o *options, name, at, host string) error {
 	l, err := listen(name, at)
 	if err != nil {
@@ -116,8 +115,8 @@ func (s *sockets) openPlain(o *options, name, at, host string) error {
 	return nil
 }
 
-// publishBound tells other nodes where a listener for messages is, beside what
-// programs are told: they must not forward there, whatever a route calls it.
+// publishBound publishes the bind addresses of an RMR listener that differ from its advertised ones. Other nodes need
+// them to detect a route that leads to this listener.
 func (s *sockets) publishBound(name string, at net.Addr) {
 	for _, address := range boundAt(at) {
 		if !slices.Contains(s.published[name], address) {
@@ -126,15 +125,15 @@ func (s *sockets) publishBound(name string, at net.Addr) {
 	}
 }
 
-// boundAt returns the address of a listener and, if it listens everywhere, those
-// by which other machines reach it.
+// boundAt returns a listener's address. For a wildcard address, it adds the addresses at which other machines can reach
+// it.
 func boundAt(at net.Addr) []string {
 	bound, err := netip.ParseAddrPort(at.String())
 	if err != nil || !bound.Addr().IsUnspecified() {
 		return []string{at.String()}
 	}
 	out := []string{at.String()}
-	all, _ := net.InterfaceAddrs() // none: it is known here at least
+	all, _ := net.InterfaceAddrs() // if this fails, the wildcard address alone is returned
 	for _, a := range all {
 		p, err := netip.ParsePrefix(a.String())
 		if err != nil {
@@ -148,13 +147,12 @@ func boundAt(at net.Addr) []string {
 	return out
 }
 
-// publishedAs returns what a person wants others to be told of a listener,
-// and the flag that says so.
+// publishedAs returns the flag that overrides a listener's advertised address, and its value.
 func publishedAs(o *options, name string) (flag, text string) {
 	switch name {
 	case "rmr":
 		return "rmr-published", o.RMRPublished
-	case "rmr-topics": // the same host, but the port is that of --rmr
+	case "rmr-topics": // use only the host: the port belongs to --rmr
 		text = o.RMRPublished
 		if host, _, err := net.SplitHostPort(text); err == nil {
 			text = host
@@ -194,7 +192,7 @@ func (s *sockets) openIce(o *options, name, at, host string, kind proto.Endpoint
 	return nil
 }
 
-// override takes Ice endpoints from --ice-published where it holds some.
+// override replaces the advertised Ice endpoints if --ice-published is a list of endpoints.
 func (s *sockets) override(o *options) error {
 	text := o.IcePublished
 	if !strings.Contains(text, " -") {
@@ -216,8 +214,7 @@ func plainHost(text string) string {
 	return text
 }
 
-// advertisedFor is the host others are told in place of the bound one, "" to
-// tell them the bound one.
+// advertisedFor returns the host to advertise instead of the bound one, or "" to advertise the bound one.
 func advertisedFor(bound net.Addr, host string, o *options) string {
 	if o.Advertise != "" {
 		return o.Advertise
@@ -232,10 +229,10 @@ func (s *sockets) note(name, at string) {
 	s.listening[name] = strings.TrimSpace(s.listening[name] + " " + at)
 }
 
-// close closes what nobody serves.
+// close closes the sockets of a node that will not serve them.
 func (s *sockets) close() {
 	for _, l := range s.ice {
-		_ = l.Close() // never used
+		_ = l.Close()
 	}
 	for _, p := range s.packets {
 		_ = p.Close()

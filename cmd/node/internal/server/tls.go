@@ -17,7 +17,7 @@ import (
 	"floe/transport/wire"
 )
 
-// checkTLS checks what belongs together.
+// checkTLS checks that the TLS flags are given in valid combinations.
 func (o *options) checkTLS() error {
 	for kind, files := range map[string]certs.Files{"tls": o.TLS, "ice-tls": o.IceTLS} {
 		if (files.Cert == "") != (files.Key == "") {
@@ -40,16 +40,16 @@ func (o *options) checkTLS() error {
 	return nil
 }
 
-// iceTLSFiles are the certificate files of the IceStorm service.
+// iceTLSFiles returns the certificate files of the IceStorm service.
 func (o *options) iceTLSFiles() certs.Files { return o.iceFiles(o.IceService.Communicator) }
 
-// encrypted tells whether a listener speaks TLS: with certificates both do,
-// unless one is to stay in the clear.
+// encrypted reports whether a listener uses the node's certificate: it does if there is one, unless --insecure names
+// the listener.
 func (o *options) encrypted(listener string) bool {
 	return o.TLS.Cert != "" && !slices.Contains(o.Insecure, listener)
 }
 
-// openTLS reads the certificate files, where there are any.
+// openTLS reads the certificate files, if any are configured.
 func (n *Node) openTLS() error {
 	o := n.options
 	if o.TLS.Cert == "" {
@@ -76,7 +76,7 @@ func (n *Node) openIceTLS() error {
 	return err
 }
 
-// nodeID is the id that flags or certificate give the node, "" where neither does.
+// nodeID returns the id from the node's certificate or else from --id. It may be empty.
 func (n *Node) nodeID() string {
 	if n.tls != nil {
 		return n.tls.Name().Node
@@ -84,7 +84,7 @@ func (n *Node) nodeID() string {
 	return n.options.ID
 }
 
-// peerTLS puts TLS on the connections between nodes.
+// peerTLS returns the TLS settings for connections between nodes.
 func (n *Node) peerTLS() wire.Options {
 	if n.options.peerIceSSL() {
 		return n.communicator().peerOptions(n.options.IcePeerAdapter)
@@ -95,7 +95,7 @@ func (n *Node) peerTLS() wire.Options {
 	return wire.Options{WrapDialled: n.tls.Dialled, WrapAccepted: n.tls.Accepted, Abroad: federation.Asks}
 }
 
-// httpTLS is how the HTTP listener speaks TLS, nil where it does not.
+// httpTLS returns the TLS settings of the HTTP listener, or nil for plaintext.
 func (n *Node) httpTLS() *tls.Config {
 	if n.tls == nil || !n.options.encrypted("http") {
 		return nil
@@ -103,7 +103,7 @@ func (n *Node) httpTLS() *tls.Config {
 	return n.tls.Server()
 }
 
-// runTLS takes new certificate files as they come.
+// runTLS reloads the certificate files when they change, and on SIGHUP.
 func (n *Node) runTLS(ctx context.Context) error {
 	var all sync.WaitGroup
 	for _, source := range []*certs.Source{n.tls, n.iceTLS} {
@@ -121,7 +121,7 @@ func (n *Node) runTLS(ctx context.Context) error {
 	return nil
 }
 
-// tlsProblems says what is wrong with the certificates.
+// tlsProblems describes any problems with the certificates.
 func (n *Node) tlsProblems() []string {
 	var out []string
 	for _, source := range []*certs.Source{n.tls, n.iceTLS} {
@@ -129,7 +129,7 @@ func (n *Node) tlsProblems() []string {
 			continue
 		}
 		for _, p := range source.Problems(time.Now()) {
-			if !slices.Contains(out, p) { // the files may be the same
+			if !slices.Contains(out, p) { // both sources may use the same files
 				out = append(out, p)
 			}
 		}
@@ -137,7 +137,7 @@ func (n *Node) tlsProblems() []string {
 	return out
 }
 
-// certificate is the node's certificate as status tells it, nil without one.
+// certificate describes the node's certificate for the status, or returns nil if there is none.
 func (n *Node) certificate() *api.Certificate {
 	if n.tls == nil {
 		return nil
@@ -147,7 +147,7 @@ func (n *Node) certificate() *api.Certificate {
 	return &api.Certificate{Cluster: name.Cluster, Node: name.Node, Ends: cert.UTC(), AuthorityEnds: authority.UTC()}
 }
 
-// claims checks that the other end of a connection is the node it says it is.
+// verifyNodeID checks that the id a peer claims matches its certificate, if it has one.
 func claims(s *wire.Stream, id string) error {
 	if from, known := s.RemoteAddr().(interface{ NodeID() string }); known && from.NodeID() != id {
 		return fmt.Errorf("node %s says that it is node %s", from.NodeID(), id)

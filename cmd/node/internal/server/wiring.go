@@ -32,7 +32,7 @@ type DeliveryConfig struct {
 	MessageSizeMax  int
 }
 
-// makeDelivery makes the hub and the client that sends for it.
+// makeDelivery creates the hub and the Ice client that sends its events.
 func (n *Node) makeDelivery() error {
 	o := n.options
 	locator, err := locatorProxy(o)
@@ -66,10 +66,10 @@ func queueLimits(events, bytes int, policy string) delivery.Limits {
 	return l
 }
 
-// reachMethod asks another node whether it can reach what a proxy names.
+// reachMethod is the peer call that makes another node probe an Ice proxy.
 const reachMethod = "delivery.reach"
 
-// confirm asks the other voters, all at once; the first answer counts.
+// confirm implements delivery.Confirm. It calls all other voters concurrently and uses the first response.
 func (n *Node) confirm(ctx context.Context, proxy []byte) (reachable, asked bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -85,13 +85,13 @@ func (n *Node) confirm(ctx context.Context, proxy []byte) (reachable, asked bool
 	for ; waiting > 0; waiting-- {
 		if answer := <-answers; answer != nil && !asked {
 			reachable, asked = *answer, true
-			cancel() // the others end, and are waited for
+			cancel() // the loop still waits for the canceled calls
 		}
 	}
 	return reachable, asked
 }
 
-// askReach asks one node, nil where it gives no answer.
+// askReach makes one node probe a proxy. It returns nil if the node does not respond.
 func (n *Node) askReach(ctx context.Context, id string, proxy []byte) *bool {
 	answer, err := n.cluster.Call(ctx, id, reachMethod, proxy)
 	var reachable bool
@@ -101,10 +101,10 @@ func (n *Node) askReach(ctx context.Context, id string, proxy []byte) *bool {
 	return &reachable
 }
 
-// farTopics finds the link proxies of topics of other floe clusters.
+// remoteTopics resolves the link proxies of topics in other floe clusters.
 type farTopics struct{ *federation.Federation }
 
-// LinkProxy asks the other cluster.
+// LinkProxy requests a topic's link proxy from its cluster.
 func (f farTopics) LinkProxy(ctx context.Context, clusterID string, id topics.ID) (proto.Proxy, error) {
 	b, err := f.Federation.LinkProxy(ctx, clusterID, id)
 	if errors.Is(err, federation.ErrNoTopic) {
@@ -118,8 +118,8 @@ func (f farTopics) LinkProxy(ctx context.Context, clusterID string, id topics.ID
 	return p, d.Err()
 }
 
-// linkProxy is the proxy that takes events for one of our topics: its link
-// object on each gateway.
+// linkProxy returns the encoded proxy through which other clusters send events to a topic. It names the topic's link
+// object on each gateway node.
 func (n *Node) linkProxy(t *topics.Topic) []byte {
 	v := n.cluster.View()
 	p := proto.NewProxy(proto.Identity{Name: t.Name + ".link", Category: v.Graph.Instance()})
@@ -127,7 +127,7 @@ func (n *Node) linkProxy(t *topics.Topic) []byte {
 		for _, text := range ice.EventEndpoints(m) {
 			endpoints, err := proto.ParseEndpoints(text)
 			if err != nil {
-				continue // of a newer program
+				continue // written by a newer release
 			}
 			for _, e := range endpoints {
 				if e.Type != proto.EndpointUDP {
@@ -139,10 +139,10 @@ func (n *Node) linkProxy(t *topics.Topic) []byte {
 	return proto.AppendProxy(nil, &p, proto.Encoding11)
 }
 
-// eventStream is the name of the streams of native events.
+// eventStream names the peer streams that carry events for native (connection-scoped) subscribers.
 const eventStream = "native.events"
 
-// hello says who opens a stream, and to whom; older programs leave that out.
+// hello is the first message of an event stream. Older releases omit To.
 type hello struct {
 	Node    string `json:"node"`
 	Cluster string `json:"cluster"`
@@ -152,12 +152,12 @@ type hello struct {
 func helloBytes(node, clusterID, to string) []byte {
 	b, err := json.Marshal(hello{node, clusterID, to})
 	if err != nil {
-		return nil // never: strings
+		return nil // unreachable: strings always encode
 	}
 	return b
 }
 
-// serveStream takes the streams other nodes open.
+// serveStream handles a stream that another node opened.
 func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
 	var h hello
 	err := json.Unmarshal(s.Hello(), &h)
@@ -166,7 +166,7 @@ func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
 		err = fmt.Errorf("no streams of name %q here", s.Name())
 	case claims(s, h.Node) != nil:
 		err = claims(s, h.Node)
-	case h.To != "" && h.To != n.cluster.ID(): // this one has its address now
+	case h.To != "" && h.To != n.cluster.ID(): // this node has taken over the intended node's address
 		err = fmt.Errorf("this is node %s, not %s", n.cluster.ID(), h.To)
 	case h.Cluster != n.cluster.Identity().ClusterID:
 		err = fmt.Errorf("this is cluster %s, not %s", n.cluster.Identity().ClusterID, h.Cluster)
@@ -174,7 +174,7 @@ func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
 		err = n.native.Serve(ctx, h.Node, s)
 	}
 	n.log.Debug("event stream ended", "node", h.Node, "error", err)
-	_ = s.CloseWithError(err) // the stream is over either way
+	_ = s.CloseWithError(err) // the stream is finished either way
 }
 
 var errNoAddress = errors.New("the node's address is unknown")

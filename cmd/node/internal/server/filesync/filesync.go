@@ -1,6 +1,6 @@
-// Package filesync makes edits of a local file take effect in the cluster. Each
-// node has its own copy of the file and the copies change at different times, so
-// a replicated history (fsm.File) tells an edit from an outdated copy.
+// Package filesync applies edits of a local file to the cluster. Each node has its own copy of the file, and the copies
+// change at different times, so a replicated history (fsm.File) distinguishes an edit from an outdated copy. Start with
+// isEdit; [Routes] and [Platform] apply it to --routes-file and --nbi-config.
 package filesync
 
 import (
@@ -18,7 +18,7 @@ const (
 	syncTimeout  = time.Minute
 )
 
-// Group is the replicated state; *cluster.Node is one.
+// Group gives access to the replicated state. *cluster.Node implements it.
 type Group interface {
 	ID() string
 	View() *fsm.View
@@ -28,10 +28,11 @@ type Group interface {
 
 func checksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
 
-// isEdit reports whether a node's copy should take effect. A version that was
-// applied before is outdated, unless the node had the latest version and its file
-// was rewritten since: that is a rollback. An unknown version is an edit, unless
-// the node missed the latest version and its file is older than every copy of that.
+// isEdit reports whether a node's copy of the file should be applied.
+//
+// Content that was applied before is outdated, unless the node had the latest content and its file was rewritten since,
+// which is a rollback. New content is an edit, unless the node missed the latest content and its file is older than
+// every copy of that.
 func isEdit(history fsm.File, now fsm.FileCopy) bool {
 	before, _ := history.Copy(now.Node)
 	if before.Sum == now.Sum || len(history.Applied) == 0 {
@@ -50,8 +51,8 @@ func isEdit(history fsm.File, now fsm.FileCopy) bool {
 	return before.Sum == latest || len(written) == 0 || now.Modified >= slices.Min(written)
 }
 
-// record adds a node's copy to the history. It follows the change itself, so a
-// crash in between only repeats the change.
+// record adds a node's copy to the history. Call it after applying the change, so that a crash in between only repeats
+// the change.
 func record(ctx context.Context, g Group, history fsm.File, now fsm.FileCopy, applied bool) error {
 	if before, _ := history.Copy(now.Node); before.Sum == now.Sum {
 		return nil
@@ -60,7 +61,7 @@ func record(ctx context.Context, g Group, history fsm.File, now fsm.FileCopy, ap
 	return err
 }
 
-// poll calls step until it reports that it is done, or ctx ends.
+// poll calls step until it returns true or ctx is done.
 func poll(ctx context.Context, step func(context.Context) (done bool)) {
 	for ctx.Err() == nil {
 		limited, cancel := context.WithTimeout(ctx, syncTimeout)

@@ -17,7 +17,7 @@ import (
 	"floe/routing/derive"
 )
 
-// member is one node's access to a shared state without Raft.
+// member is one node's access to a shared fake cluster.
 type member struct {
 	*fsm.State
 	id string
@@ -44,7 +44,7 @@ func newState(t *testing.T) *fsm.State {
 	return s
 }
 
-// restarts are nodes that start with a version of a file, and the version in force afterwards.
+// restarts is a sequence of nodes that start with some content of the file, with the content in force afterwards.
 var restarts = []struct {
 	why, node, file string
 	modified        int64
@@ -83,7 +83,7 @@ func newRoutes(t *testing.T, g Group) *Routes {
 
 func tableTo(host string) string { return "newrt|start\nmse|100|-1|" + host + ":1\nnewrt|end\n" }
 
-// edit rewrites the file, polls, and returns the host that the route leads to.
+// edit rewrites the file, polls, and returns the host of the route in force.
 func edit(t *testing.T, r *Routes, text string, modified int64, polls int) string {
 	t.Helper()
 	if err := os.WriteFile(r.Path, []byte(text), 0o600); err != nil {
@@ -127,7 +127,7 @@ func TestBadRoutesChangeNothing(t *testing.T) {
 	}
 }
 
-// slow is a member that others overtake after each read.
+// slow is a member whose reads are outdated by the time they return.
 type slow struct {
 	member
 	meanwhile func()

@@ -18,17 +18,17 @@ const platformFile = "nbi-config"
 
 // Platform applies the rtmgr configuration that a node read at its start.
 type Platform struct {
-	Path     string // empty: there is none
+	Path     string // empty if there is no file
 	Modified time.Time
 	Config   derive.Config
 	Group    Group
 	Log      hclog.Logger
 
 	compared atomic.Bool
-	done     bool // the file is recorded or refused
+	done     bool // the file was recorded or refused
 }
 
-// Apply returns once the file is applied, refused or found outdated, or ctx ends.
+// Apply returns once the file is applied, refused or found to be outdated, or ctx is done.
 func (p *Platform) Apply(ctx context.Context) {
 	poll(ctx, func(ctx context.Context) bool {
 		p.done = p.Path == "" || p.step(ctx)
@@ -36,8 +36,8 @@ func (p *Platform) Apply(ctx context.Context) {
 	})
 }
 
-// Record follows Apply. In a cluster that is being upgraded, it waits until the
-// file can be recorded.
+// Record adds the file to the history if Apply could not, because the cluster was still being upgraded. It waits for
+// the upgrade.
 func (p *Platform) Record(ctx context.Context) {
 	poll(ctx, func(ctx context.Context) bool {
 		return p.done || p.Group.View().Version >= fsm.Version4 && p.step(ctx)
@@ -49,10 +49,10 @@ func (p *Platform) step(ctx context.Context) (done bool) {
 	if err != nil {
 		return false
 	}
-	content, _ := json.Marshal(p.Config) // strings and numbers
+	content, _ := json.Marshal(p.Config) // cannot fail: only strings and numbers
 	now := fsm.FileCopy{Node: p.Group.ID(), Sum: checksum(content), Modified: p.Modified.UnixNano()}
 	history := v.File(platformFile)
-	// A node's first file is no edit: it may be older than what was imported.
+	// A node's first file is not an edit, because it may be older than an imported configuration.
 	_, readBefore := history.Copy(now.Node)
 	apply := v.Routes.Facts.Config().Empty() || readBefore && isEdit(history, now)
 	if apply {
@@ -78,7 +78,7 @@ func (p *Platform) step(ctx context.Context) (done bool) {
 	return v.Version >= fsm.Version4
 }
 
-// Problems reports a file that is not the configuration in force, or lacks routes.
+// Problems reports a file that differs from the configuration in force, or lacks routes.
 func (p *Platform) Problems() []string {
 	if len(p.Config.Components) > 0 && len(p.Config.Routes) == 0 {
 		return []string{fmt.Sprintf("--nbi-config %s has PlatformComponents but no PlatformRoutes: check the spelling", p.Path)}

@@ -32,13 +32,13 @@ var (
 // Routes loads a route file whenever it is edited. It polls, which also follows
 // the symbolic links that Kubernetes swaps.
 type Routes struct {
-	Path    string // empty: there is none
+	Path    string // empty if there is no file
 	Limit   int64  // bytes
 	Options routing.Options
 	Group   Group
 	Log     hclog.Logger
 
-	file    *routeText // what was read last
+	file    *routeText // the version that was read last
 	problem atomic.Value
 }
 
@@ -47,22 +47,22 @@ type routeText struct {
 	info    os.FileInfo
 	sum     string
 	update  routing.Update
-	err     error // why it cannot be loaded
-	skipped error // a record of it that is left out
+	err     error // why the file cannot be loaded
+	skipped error // the first record that is ignored
 
-	settled    bool   // two polls have read it, so it is not being written
-	comparedAt uint64 // the version of the loaded routes that differs is about
+	settled    bool   // two polls read the same content, so the file is not being written
+	comparedAt uint64 // the version of the loaded routes that differs was computed for
 	differs    bool
 }
 
-// Run watches the file until ctx ends.
+// Run watches the file until ctx is done.
 func (r *Routes) Run(ctx context.Context) {
 	if r.Path != "" {
 		poll(ctx, func(ctx context.Context) bool { r.step(ctx); return false })
 	}
 }
 
-// Problems says why the file is not in force.
+// Problems explains why the file is not in force, if it is not.
 func (r *Routes) Problems() []string {
 	if text, _ := r.problem.Load().(string); text != "" {
 		return []string{text}
@@ -171,8 +171,8 @@ func (r *Routes) load(ctx context.Context) error {
 	return record(ctx, r.Group, history, now, edited)
 }
 
-// loadOver loads the file unless others have loaded routes since was: a slow node
-// must not overwrite the next edit. Derived routes may change at any rate.
+// loadOver loads the file unless other routes were loaded after the state was, so that a slow node does not overwrite a
+// later edit. Changes of derived routes do not count, as they may be frequent.
 func (r *Routes) loadOver(ctx context.Context, was fsm.Routes) (fsm.Result, error) {
 	loader, from := routeload.New(r.Group), routesFile+" "+r.Path
 	result, err := loader.Load(ctx, r.file.update, fsm.AtVersion(was.Version), from)
