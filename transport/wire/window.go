@@ -277,7 +277,15 @@ type pathDelay struct {
 // observe records an acknowledgement whose delay was between least and most. size and assumed are the window's size and
 // round-trip time at that moment.
 func (p *pathDelay) observe(least, most, assumed time.Duration, size int) {
-	p.rtt = min(p.rtt, most)
+	// A writer that is not blocked checks for acknowledgements only when it writes, so least and most can be far apart.
+	// An estimate between the real round-trip time and zero is the dangerous one: it doubles the margin below, and so
+	// would never be corrected. Hence a refuted estimate drops to the lower bound, and only precise samples raise it.
+	if most < p.rtt {
+		p.rtt = least
+	}
+	if most-least > targetDelay/5 {
+		return
+	}
 	margin := targetDelay
 	if p.rtt > targetDelay/2 {
 		margin *= 2 // otherwise connections on one link would mistake each other's queues for path delay

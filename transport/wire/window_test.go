@@ -123,6 +123,32 @@ func TestWindowAdaptsToLongerRoundTrip(t *testing.T) {
 	}
 }
 
+// A writer that the window does not limit sees acknowledgements only when it writes, so it knows their times only
+// roughly. A round-trip time learned from those would be too short, and keep the window at its minimum.
+func TestWindowGrowsOnALongPathAfterSparseWrites(t *testing.T) {
+	const size, kernelRTT = 200, time.Millisecond
+	long := path{500_000, 100 * time.Millisecond}
+	for _, sparseRTT := range []time.Duration{long.rtt, kernelRTT} {
+		for interval := 5 * time.Millisecond; interval < long.rtt; interval += 10 * time.Millisecond {
+			w, now := &window{}, time.Unix(0, 0)
+			if sparseRTT != long.rtt { // the path was long, and is short for a while
+				w.delay.rtt = long.rtt
+			}
+			for i := range 100 {
+				w.available(size*min(i, int(sparseRTT/interval)), now, func() time.Duration { return kernelRTT })
+				w.sent(size, now)
+				now = now.Add(interval)
+			}
+			before := w.total
+			acked, _ := long.driveAssuming(kernelRTT, w, now, 10*time.Second)
+			if got, want := acked-before, int64(long.rate)*7; got < want {
+				t.Errorf("writes %v apart at a round trip of %v: %d bytes in the next 10 s, want at least %d",
+					interval, sparseRTT, got, want)
+			}
+		}
+	}
+}
+
 // A frame that TakesAtOnce admits never blocks, even if the peer has stopped reading.
 func TestTakesAtOnceAdmitsOnlyNonBlockingWrites(t *testing.T) {
 	server, caller := openPort(t, Config{}), openPort(t, Config{})
