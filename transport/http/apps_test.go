@@ -61,7 +61,7 @@ func TestAppCalls(t *testing.T) {
 		{"GET", "/v1/trace/message", nil, 400, "bad_request"},
 		{"POST", "/v1/routes/check", "newrt|start\nmse|1000|-1|s:1,10.0.0.1:1;topic:none\nnewrt|end|1", 200,
 			`{"ok":true,"routes":1,"meids":0,"findings":[` +
-				`{"line":2,"column":13,"severity":"warning","code":"same-program","text":"s:1 and 10.0.0.1:1 are one program, s:1: it gets two turns"},` +
+				`{"line":2,"column":13,"severity":"warning","code":"same-program","text":"s:1 and 10.0.0.1:1 are the same application, s:1, which gets a double share"},` +
 				`{"line":2,"column":28,"severity":"warning","code":"unknown-topic","text":"there is no topic \"none\": what is meant for it is dropped"}]}`},
 	} {
 		status, body, _ := w.do(t, s.method, s.path, s.body)
