@@ -1,3 +1,12 @@
+// Package federation supports links between topics of different floe clusters. Start with [Federation].
+//
+// A link stores the other cluster's id and the topic's id, never an address. Before each new connection,
+// [Federation.LinkProxy] requests the current address from any node of the other cluster, so links survive when nodes
+// move. The replicated state (fsm.Peer) lists the nodes to contact. The addresses in their responses are cached too, so
+// one node that is still at its old address is enough to find the others.
+//
+// Three RPCs on the peer port exchange small JSON documents: "federation.hello" returns the cluster's id and addresses,
+// "federation.topic" the id of a named topic, and "federation.link" the Ice proxy that receives events for a topic id.
 package federation
 
 import (
@@ -14,31 +23,30 @@ import (
 	"floe/topics"
 )
 
-// askTimeout bounds one question to one address.
-const askTimeout = 2 * time.Second
+// rpcTimeout limits one request to one address.
+const rpcTimeout = 2 * time.Second
 
-// Group is what federation needs of this node's cluster.
+// Group gives access to the local cluster.
 type Group interface {
 	View() *fsm.View
-	// Read returns a view that is as new as every change acknowledged before.
+	// Read returns a view that reflects every change acknowledged before the call.
 	Read(ctx context.Context) (*fsm.View, error)
-	// Ask puts a question to a peer address, also one of another cluster.
+	// Ask sends a request to a peer address, which may belong to another cluster.
 	Ask(ctx context.Context, addr, method string, body []byte) ([]byte, error)
 }
 
-// Config says what a [Federation] works on.
+// Config holds the dependencies of a [Federation].
 type Config struct {
 	Group Group
-	// LinkProxy returns the marshalled Ice proxy (encoding 1.1) that takes
-	// events for one of our own topics.
+	// LinkProxy returns the marshalled Ice proxy (encoding 1.1) that receives events for a local topic.
 	LinkProxy func(t *topics.Topic) []byte
 }
 
-// Federation asks other clusters and answers them. It is safe for concurrent use.
+// Federation queries other clusters and responds to their queries. It is safe for concurrent use.
 type Federation struct {
 	config  Config
 	mu      sync.Mutex
-	learned map[string][]string // cluster id to the addresses its nodes told
+	learned map[string][]string // the addresses that each cluster last reported, by cluster id
 }
 
 // New returns a federation.
@@ -46,31 +54,31 @@ func New(config Config) *Federation {
 	return &Federation{config: config, learned: make(map[string][]string)}
 }
 
-// Errors of questions to other clusters.
+// The errors of requests to other clusters.
 var (
-	// ErrNoTopic: the other cluster has no such topic.
+	// ErrNoTopic means that the other cluster has no such topic.
 	ErrNoTopic = errors.New("the other cluster has no such topic")
-	// ErrUnreachable: no known address of the other cluster answered.
-	ErrUnreachable = errors.New("no node of the other cluster answers")
-	// ErrOtherCluster: the addresses lead to a cluster with another id.
+	// ErrUnreachable means that no known address of the other cluster responded.
+	ErrUnreachable = errors.New("no node of the other cluster responds")
+	// ErrOtherCluster means that the addresses lead to a cluster with a different id.
 	ErrOtherCluster = errors.New("the addresses lead to another cluster")
 )
 
-// hello is the answer to "federation.hello".
+// hello is the response to "federation.hello".
 type hello struct {
 	ClusterID string   `json:"cluster_id"`
 	Instance  string   `json:"instance"`
 	Addresses []string `json:"addresses"`
 }
 
-// topicQuestion asks about a topic by name or by id.
-type topicQuestion struct {
+// topicRequest selects a topic by name or by id.
+type topicRequest struct {
 	ClusterID string    `json:"cluster_id"`
 	Name      string    `json:"name,omitempty"`
 	ID        topics.ID `json:"id,omitempty"`
 }
 
-type topicAnswer struct {
+type topicResponse struct {
 	hello
 	Found bool      `json:"found"`
 	Name  string    `json:"name,omitempty"`
@@ -78,25 +86,24 @@ type topicAnswer struct {
 	Proxy []byte    `json:"proxy,omitempty"`
 }
 
-// Discover asks peer addresses who they belong to and returns the cluster
-// under the given name, with the addresses of its gateways. Nothing is
-// changed: propose fsm.SetCluster with what it returns.
+// Discover contacts peer addresses to learn which cluster they belong to. It returns that cluster under the given name,
+// with its gateways' addresses added. It changes nothing: to register the cluster, propose fsm.SetCluster.
 func (f *Federation) Discover(ctx context.Context, name string, addresses []string) (fsm.Peer, error) {
 	var h hello
-	if err := f.askAny(ctx, addresses, methods+"hello", struct{}{}, &h); err != nil {
+	if err := f.callAny(ctx, addresses, methodPrefix+"hello", struct{}{}, &h); err != nil {
 		return fsm.Peer{}, fmt.Errorf("cluster %q: %w", name, err)
 	}
 	return fsm.Peer{Name: name, ID: h.ClusterID, Instance: h.Instance, Addresses: merge(addresses, h.Addresses)}, nil
 }
 
-// Topic returns the link target for a topic of a cluster we know by name.
-// Errors: fsm.ErrNoCluster, ErrNoTopic, ErrUnreachable, ErrOtherCluster.
+// Topic returns the link target for a topic of a registered cluster. It fails with fsm.ErrNoCluster, ErrNoTopic,
+// ErrUnreachable or ErrOtherCluster.
 func (f *Federation) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
 	peer, known := f.config.Group.View().Cluster(cluster)
 	if !known {
 		return topics.Remote{}, &fsm.Refusal{Kind: fsm.ErrNoCluster, Name: cluster, Detail: "floe clusters add " + cluster + " HOST:PORT registers it"}
 	}
-	a, err := f.ask(ctx, peer, methods+"topic", topicQuestion{ClusterID: peer.ID, Name: topic})
+	a, err := f.queryTopic(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: peer.ID, Name: topic})
 	if err != nil {
 		return topics.Remote{}, fmt.Errorf("topic %q of cluster %q: %w", topic, cluster, err)
 	}
@@ -108,24 +115,23 @@ func Identity(cluster, topic string) topics.Identity {
 	return topics.Identity{Name: "topic." + topic, Category: cluster}
 }
 
-// LinkProxy returns the marshalled Ice proxy that takes events for a topic
-// of another cluster, freshly asked for. ErrNoTopic says that the topic is
-// gone for good: its id is never used again.
+// LinkProxy requests the marshalled Ice proxy that receives events for a topic of another cluster. The result is not
+// cached. ErrNoTopic means that the topic is gone permanently, because topic ids are never reused.
 func (f *Federation) LinkProxy(ctx context.Context, clusterID string, topic topics.ID) ([]byte, error) {
 	for _, peer := range f.config.Group.View().Clusters {
 		if peer.ID != clusterID {
 			continue
 		}
-		a, err := f.ask(ctx, peer, methods+"link", topicQuestion{ClusterID: clusterID, ID: topic})
+		a, err := f.queryTopic(ctx, peer, methodPrefix+"link", topicRequest{ClusterID: clusterID, ID: topic})
 		return a.Proxy, err
 	}
 	return nil, fmt.Errorf("cluster id %s: %w", clusterID, fsm.ErrNoCluster)
 }
 
-// ask puts a question about a topic to any node of a cluster.
-func (f *Federation) ask(ctx context.Context, peer fsm.Peer, method string, q topicQuestion) (topicAnswer, error) {
-	var a topicAnswer
-	if err := f.askAny(ctx, f.addresses(peer), method, q, &a); err != nil {
+// queryTopic sends a topic request to any node of a cluster.
+func (f *Federation) queryTopic(ctx context.Context, peer fsm.Peer, method string, q topicRequest) (topicResponse, error) {
+	var a topicResponse
+	if err := f.callAny(ctx, f.addresses(peer), method, q, &a); err != nil {
 		return a, err
 	}
 	if a.ClusterID != peer.ID {
@@ -138,19 +144,19 @@ func (f *Federation) ask(ctx context.Context, peer fsm.Peer, method string, q to
 	return a, nil
 }
 
-// askAny tries the addresses in turn until one answers.
-func (f *Federation) askAny(ctx context.Context, addresses []string, method string, question, answer any) error {
-	body, err := json.Marshal(question)
+// callAny tries the addresses in order until one responds.
+func (f *Federation) callAny(ctx context.Context, addresses []string, method string, request, response any) error {
+	body, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
 	failed := make([]error, 0, len(addresses))
 	for _, addr := range addresses {
-		one, cancel := context.WithTimeout(ctx, askTimeout)
-		reply, err := f.config.Group.Ask(one, addr, method, body)
+		rpcCtx, cancel := context.WithTimeout(ctx, rpcTimeout)
+		reply, err := f.config.Group.Ask(rpcCtx, addr, method, body)
 		cancel()
 		if err == nil {
-			err = json.Unmarshal(reply, answer)
+			err = json.Unmarshal(reply, response)
 		}
 		if err == nil {
 			return nil
@@ -166,7 +172,7 @@ func (f *Federation) addresses(peer fsm.Peer) []string {
 	return merge(f.learned[peer.ID], peer.Addresses)
 }
 
-// learn notes where a cluster's nodes say they are.
+// learn caches the addresses that a cluster reported.
 func (f *Federation) learn(clusterID string, addresses []string) {
 	if len(addresses) == 0 {
 		return
@@ -176,7 +182,7 @@ func (f *Federation) learn(clusterID string, addresses []string) {
 	f.learned[clusterID] = addresses
 }
 
-// merge returns a and what b has beside it, in that order.
+// merge returns a, followed by the elements of b that are not in a.
 func merge(a, b []string) []string {
 	out := slices.Clone(a)
 	for _, s := range b {
@@ -187,18 +193,17 @@ func merge(a, b []string) []string {
 	return out
 }
 
-// Asks tells whether a method of the peer port is one by which clusters ask
-// each other.
-func Asks(method string) bool { return strings.HasPrefix(method, methods) }
+// Asks reports whether method is one of the RPCs that clusters send to each other.
+func Asks(method string) bool { return strings.HasPrefix(method, methodPrefix) }
 
-// methods is how the names of all of them begin.
-const methods = "federation."
+// methodPrefix starts the name of every federation RPC.
+const methodPrefix = "federation."
 
-// Register hooks the answers to other clusters' questions into the peer port.
-func (f *Federation) Register(handle func(method string, answer func(ctx context.Context, from string, body []byte) ([]byte, error))) {
-	handle(methods+"hello", func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(f.hello()) })
-	handle(methods+"topic", f.answerTopic)
-	handle(methods+"link", f.answerTopic)
+// Register installs the handlers of the federation RPCs on the peer port.
+func (f *Federation) Register(handle func(method string, serve func(ctx context.Context, from string, body []byte) ([]byte, error))) {
+	handle(methodPrefix+"hello", func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(f.hello()) })
+	handle(methodPrefix+"topic", f.serveTopic)
+	handle(methodPrefix+"link", f.serveTopic)
 }
 
 func (f *Federation) hello() hello {
@@ -210,14 +215,14 @@ func (f *Federation) hello() hello {
 	return h
 }
 
-// answerTopic says whether a topic lives here and how to reach it. A no is
-// first confirmed with the leader where there is one.
-func (f *Federation) answerTopic(ctx context.Context, _ string, body []byte) ([]byte, error) {
-	var q topicQuestion
+// serveTopic reports whether a topic exists here, and how to reach it. Before it reports a topic as missing, it
+// confirms that with a linearizable read.
+func (f *Federation) serveTopic(ctx context.Context, _ string, body []byte) ([]byte, error) {
+	var q topicRequest
 	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, fmt.Errorf("federation question: %w", err)
+		return nil, fmt.Errorf("decode federation request: %w", err)
 	}
-	a := topicAnswer{hello: f.hello()}
+	a := topicResponse{hello: f.hello()}
 	if q.ClusterID != "" && q.ClusterID != a.ClusterID {
 		return json.Marshal(a)
 	}
@@ -235,9 +240,28 @@ func (f *Federation) answerTopic(ctx context.Context, _ string, body []byte) ([]
 	return json.Marshal(a)
 }
 
-func find(v *fsm.View, q topicQuestion) *topics.Topic {
+func find(v *fsm.View, q topicRequest) *topics.Topic {
 	if q.ID != 0 {
 		return v.Graph.ByID(q.ID)
 	}
 	return v.Graph.Topic(q.Name)
+}
+
+// enoughGateways is the number of gateways up to which non-voters are added to the voters.
+const enoughGateways = 7
+
+// Gateways returns the members whose addresses are advertised to other clusters: all eligible voters, plus eligible
+// non-voters up to a total of seven.
+func Gateways(v *fsm.View, eligible func(fsm.Member) bool) []fsm.Member {
+	var voters, others []fsm.Member
+	for _, m := range v.Members {
+		switch {
+		case !eligible(m):
+		case slices.Contains(v.Servers, fsm.Server{ID: m.ID, Voter: true}):
+			voters = append(voters, m)
+		default:
+			others = append(others, m)
+		}
+	}
+	return append(voters, others[:min(len(others), max(0, enoughGateways-len(voters)))]...)
 }

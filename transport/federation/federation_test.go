@@ -3,88 +3,72 @@ package federation_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/topics"
 	"floe/transport/federation"
 )
 
-// world is a network of clusters: an address leads to a node's answers.
-type world struct {
-	answers map[string]map[string]func(context.Context, string, []byte) ([]byte, error)
+// network connects test clusters. It maps each address to the RPC handlers of the node there.
+type network struct {
+	handlers map[string]map[string]func(context.Context, string, []byte) ([]byte, error)
 }
 
-// member is one cluster of one node, without Raft.
+// member is a single-node cluster without Raft.
 type member struct {
-	*fsm.State
+	*fakecluster.Cluster
 	*federation.Federation
-	world *world
-	index uint64
-	cut   bool
-}
-
-func (m *member) Read(context.Context) (*fsm.View, error) {
-	if m.cut {
-		return nil, errors.New("no quorum")
-	}
-	return m.View(), nil
+	network *network
 }
 
 func (m *member) Ask(ctx context.Context, addr, method string, body []byte) ([]byte, error) {
-	answer := m.world.answers[addr][method]
-	if answer == nil {
+	handler := m.network.handlers[addr][method]
+	if handler == nil {
 		return nil, errors.New("connection refused")
 	}
-	return answer(ctx, "", body)
+	return handler(ctx, "", body)
 }
 
-func (m *member) do(t *testing.T, op fsm.Op) fsm.Result {
+func (m *member) do(t *testing.T, op fsm.Op) {
 	t.Helper()
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
+	if _, err := m.Commit(op); err != nil {
 		t.Fatal(err)
 	}
-	m.index++
-	r := m.Apply(&raft.Log{Index: m.index, Data: b}).(fsm.Result)
-	if r.Err() != nil {
-		t.Fatal(r.Err())
-	}
-	return r
 }
 
-// move makes the node answer at an address, and nowhere else.
+// move makes the node reachable only at addr.
 func (m *member) move(t *testing.T, addr string) {
-	for old, answers := range m.world.answers {
-		if answers["owner:"+m.View().ClusterID] != nil {
-			delete(m.world.answers, old)
+	for old, handlers := range m.network.handlers {
+		if handlers["owner:"+m.View().ClusterID] != nil {
+			delete(m.network.handlers, old)
 		}
 	}
-	answers := map[string]func(context.Context, string, []byte) ([]byte, error){}
-	answers["owner:"+m.View().ClusterID] = func(context.Context, string, []byte) ([]byte, error) { return nil, nil }
-	m.Register(func(method string, f func(context.Context, string, []byte) ([]byte, error)) { answers[method] = f })
-	m.world.answers[addr] = answers
+	handlers := map[string]func(context.Context, string, []byte) ([]byte, error){}
+	handlers["owner:"+m.View().ClusterID] = func(context.Context, string, []byte) ([]byte, error) { return nil, nil }
+	m.Register(func(method string, f func(context.Context, string, []byte) ([]byte, error)) { handlers[method] = f })
+	m.network.handlers[addr] = handlers
 	m.do(t, fsm.SetMember{Member: fsm.Member{ID: "n1", Addresses: map[string][]string{"peer": {addr}}}})
 }
 
-func (w *world) cluster(t *testing.T, id, addr string) *member {
-	m := &member{State: fsm.New(fsm.Config{}), world: w}
+func (w *network) cluster(t *testing.T, id, addr string) *member {
+	m := &member{Cluster: fakecluster.New(fsm.New(fsm.Config{})), network: w}
 	m.Federation = federation.New(federation.Config{Group: m, LinkProxy: func(t *topics.Topic) []byte { return []byte("link of " + t.Name) }})
 	m.do(t, fsm.Init{ClusterID: id, Instance: "IceStorm", Version: 1})
 	m.move(t, addr)
 	return m
 }
 
-func newWorld() *world {
-	return &world{answers: map[string]map[string]func(context.Context, string, []byte) ([]byte, error){}}
+func newNetwork() *network {
+	return &network{handlers: map[string]map[string]func(context.Context, string, []byte) ([]byte, error){}}
 }
 
 func TestLinkIsFoundAgainAfterTheOtherClusterMoved(t *testing.T) {
 	ctx := t.Context()
-	w := newWorld()
+	w := newNetwork()
 	west, east := w.cluster(t, "west-id", "w:1"), w.cluster(t, "east-id", "e:1")
 	east.do(t, fsm.CreateTopic{Name: "b"})
 	peer, err := west.Discover(ctx, "east", []string{"dead:1", "e:1"})
@@ -118,9 +102,9 @@ func TestLinkIsFoundAgainAfterTheOtherClusterMoved(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestLookupFailuresReturnTypedErrors(t *testing.T) {
 	ctx := t.Context()
-	w := newWorld()
+	w := newNetwork()
 	west, east := w.cluster(t, "west-id", "w:1"), w.cluster(t, "east-id", "e:1")
 	if _, err := west.Topic(ctx, "east", "b"); !errors.Is(err, fsm.ErrNoCluster) {
 		t.Errorf("unknown cluster: %v", err)
@@ -129,11 +113,11 @@ func TestRefusals(t *testing.T) {
 	if _, err := west.Topic(ctx, "east", "b"); !errors.Is(err, federation.ErrNoTopic) {
 		t.Errorf("unknown topic: %v", err)
 	}
-	east.cut = true
+	east.Fail(errors.New("no quorum"))
 	if _, err := west.Topic(ctx, "east", "b"); !errors.Is(err, federation.ErrUnreachable) {
-		t.Errorf("a node without quorum must not say no: %v", err)
+		t.Errorf("remote node without quorum: error = %v, want ErrUnreachable", err)
 	}
-	w.answers["e:1"] = w.answers["w:1"]
+	w.handlers["e:1"] = w.handlers["w:1"]
 	if _, err := west.Topic(ctx, "east", "b"); !errors.Is(err, federation.ErrOtherCluster) {
 		t.Errorf("another cluster at the address: %v", err)
 	}
@@ -142,5 +126,20 @@ func TestRefusals(t *testing.T) {
 	}
 	if _, err := west.LinkProxy(ctx, "no-id", 1); !errors.Is(err, fsm.ErrNoCluster) {
 		t.Errorf("link to an unknown cluster id: %v", err)
+	}
+}
+
+func TestGatewaysPreferVotersAndStopAtSeven(t *testing.T) {
+	v := &fsm.View{}
+	for i := range 103 {
+		v.Members = append(v.Members, fsm.Member{ID: fmt.Sprint(i)})
+		v.Servers = append(v.Servers, fsm.Server{ID: fmt.Sprint(i), Voter: i >= 100})
+	}
+	var ids []string
+	for _, m := range federation.Gateways(v, func(m fsm.Member) bool { return m.ID != "1" && m.ID != "101" }) {
+		ids = append(ids, m.ID)
+	}
+	if got, want := fmt.Sprint(ids), "[100 102 0 2 3 4 5]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

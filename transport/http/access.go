@@ -57,24 +57,24 @@ func (a *accessControl) identify(r *http.Request) (caller, error) {
 	if !a.tls && !v.HasRights() {
 		return caller{role: fsm.RoleCluster}, nil
 	}
-	if secret, shown := bearer(r); shown {
+	if secret, presented := bearer(r); presented {
 		t, known := v.Token(secret)
 		if !known || t.Joins() {
-			return caller{}, refuse(api.Unauthorized, "the token is not known here")
+			return caller{}, errorf(api.Unauthorized, "unknown token")
 		}
 		if t.Ended(time.Now()) {
-			return caller{}, refuse(api.Unauthorized, fmt.Sprintf("the token %s expired %s", t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339)))
+			return caller{}, errorf(api.Unauthorized, "the token %s expired %s", t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
 		}
 		return caller{"token:" + t.Name, t.Role}, nil
 	}
 	if r.TLS != nil && len(r.TLS.PeerCertificates) > 0 { // the handshake verified it, but it may have expired since
-		shown := r.TLS.PeerCertificates[0]
-		if time.Now().After(shown.NotAfter) {
-			return caller{}, refuse(api.Unauthorized, "the certificate expired "+shown.NotAfter.UTC().Format(time.RFC3339))
+		cert := r.TLS.PeerCertificates[0]
+		if time.Now().After(cert.NotAfter) {
+			return caller{}, errorf(api.Unauthorized, "the certificate expired %s", cert.NotAfter.UTC().Format(time.RFC3339))
 		}
-		name, err := certs.NameOf(shown)
+		name, err := certs.NameOf(cert)
 		if err != nil {
-			return caller{}, refuse(api.Unauthorized, err.Error())
+			return caller{}, errorf(api.Unauthorized, "%v", err)
 		}
 		return caller{"cert:" + strings.ReplaceAll(cmp.Or(name.Person, name.String()), " ", "-"), name.Rights()}, nil
 	}
@@ -82,7 +82,7 @@ func (a *accessControl) identify(r *http.Request) (caller, error) {
 }
 
 // bearer returns a request's bearer token, if it has one.
-func bearer(r *http.Request) (secret string, shown bool) {
+func bearer(r *http.Request) (secret string, presented bool) {
 	kind, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(kind, "Bearer") {
 		return "", false
@@ -93,13 +93,13 @@ func bearer(r *http.Request) (secret string, shown bool) {
 // permissionError returns the error for a caller whose role does not include need.
 func permissionError(who caller, need fsm.Role, tls bool) error {
 	if who.who != "" {
-		return refuse(api.Forbidden, fmt.Sprintf("this needs the role %s, and %s has %s", need, who.who, who.role))
+		return errorf(api.Forbidden, "this needs the role %s, and %s has %s", need, who.who, who.role)
 	}
-	how := "show a token (--token-file, FLOE_TOKEN)"
+	how := "provide a token (--token-file, FLOE_TOKEN)"
 	if tls {
 		how += " or a certificate (--tls-cert, --tls-key)"
 	}
-	return refuse(api.Unauthorized, fmt.Sprintf("this needs the role %s: %s", need, how))
+	return errorf(api.Unauthorized, "this needs the role %s: %s", need, how)
 }
 
 // requestInfo is stored in the context of an authorized request.

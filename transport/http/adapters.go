@@ -101,7 +101,7 @@ func (h handler) withResponse(contentType string, answers ...any) handler {
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		status, b = http.StatusInternalServerError, []byte(`{"error":{"kind":"internal","message":"the answer can't be encoded"}}`)
+		status, b = http.StatusInternalServerError, []byte(`{"error":{"kind":"internal","message":"cannot encode the response"}}`)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)

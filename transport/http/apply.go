@@ -25,40 +25,40 @@ type applyService struct {
 }
 
 // apply changes the graph to match a script, atomically.
-func (s *applyService) apply(ctx context.Context, r *http.Request, ask api.Apply) (api.Applied, error) {
-	if len(ask.Script) > smallBytes {
+func (s *applyService) apply(ctx context.Context, r *http.Request, req api.Apply) (api.Applied, error) {
+	if len(req.Script) > smallBytes {
 		v, err := s.replica.Read(ctx)
 		if err == nil {
-			err = checkScriptSize(ask.Script, v.Graph)
+			err = checkScriptSize(req.Script, v.Graph)
 		}
 		if err != nil {
 			return api.Applied{}, err
 		}
 	}
-	wanted, err := parseGraph(ask.Script)
+	desired, err := parseGraph(req.Script)
 	if err != nil {
 		return api.Applied{}, err
 	}
 	for range applyAttempts {
-		applied, err := s.applyOnce(ctx, r, wanted, ask)
+		applied, err := s.applyOnce(ctx, r, desired, req)
 		if !isConflict(err) {
 			return applied, err
 		}
 	}
-	return api.Applied{}, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
+	return api.Applied{}, errorf(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
-func (s *applyService) applyOnce(ctx context.Context, r *http.Request, wanted *desiredGraph, ask api.Apply) (api.Applied, error) {
+func (s *applyService) applyOnce(ctx context.Context, r *http.Request, desired *desiredGraph, req api.Apply) (api.Applied, error) {
 	v, err := s.replica.Read(ctx)
 	if err != nil {
 		return api.Applied{}, err
 	}
 	plan := &graphPlan{view: v, changes: []api.Change{}, remote: func(cluster, name string) (topics.Remote, error) { return s.clusters.Topic(ctx, cluster, name) }}
-	if err := plan.compare(wanted, ask.Prune); err != nil {
+	if err := plan.compare(desired, req.Prune); err != nil {
 		return api.Applied{}, err
 	}
-	applied := api.Applied{Changes: plan.changes, Index: v.Index, Applied: !ask.Check}
-	if ask.Check || len(plan.ops) == 0 {
+	applied := api.Applied{Changes: plan.changes, Index: v.Index, Applied: !req.Check}
+	if req.Check || len(plan.ops) == 0 {
 		return applied, nil
 	}
 	result, err := s.replica.propose(ctx, r, fsm.Batch{Ops: plan.ops})
@@ -143,7 +143,7 @@ func (g *desiredGraph) addTopics(line int, words []string) error {
 	for _, w := range words {
 		instance, name, err := script.TopicWord(w)
 		if err == nil && instance != "" {
-			err = fmt.Errorf("a script makes topics of this cluster only, not %q", w)
+			err = fmt.Errorf("a script can only create topics in this cluster, not %q", w)
 		}
 		if err == nil {
 			err = topics.CheckName(name)
@@ -163,20 +163,20 @@ func (g *desiredGraph) addTopics(line int, words []string) error {
 }
 
 func (g *desiredGraph) addLink(line int, words []script.Word) error {
-	ask, err := parseLink(words)
+	req, err := parseLink(words)
 	if err != nil {
 		return lineError(line, err.Error())
 	}
-	key := ask
+	key := req
 	key.Cost = 0
 	if i, twice := g.linkIndex[key]; twice {
-		if g.links[i].req.Cost != ask.Cost {
-			return lineError(line, fmt.Sprintf("the link from %q to %q has cost %d in line %d", ask.From, ask.To, g.links[i].req.Cost, g.links[i].line))
+		if g.links[i].req.Cost != req.Cost {
+			return lineError(line, fmt.Sprintf("the link from %q to %q already has cost %d on line %d", req.From, req.To, g.links[i].req.Cost, g.links[i].line))
 		}
 		return nil
 	}
 	g.linkIndex[key] = len(g.links)
-	g.links = append(g.links, desiredLink{req: ask, line: line})
+	g.links = append(g.links, desiredLink{req: req, line: line})
 	return nil
 }
 
@@ -195,21 +195,21 @@ func parseLink(words []script.Word) (api.NewLink, error) {
 	}
 	instance, from, err := script.TopicWord(texts[0])
 	if err == nil && instance != "" {
-		err = fmt.Errorf("a link begins at a topic of this cluster, not at %q", texts[0])
+		err = fmt.Errorf("a link's source must be a topic of this cluster, not %q", texts[0])
 	}
-	ask := api.NewLink{From: from, Messages: messages != nil}
+	req := api.NewLink{From: from, Messages: messages != nil}
 	switch {
 	case err != nil:
-		return ask, err
-	case ask.Messages:
-		ask.To = messages.String()
+		return req, err
+	case req.Messages:
+		req.To = messages.String()
 	default:
-		ask.Cluster, ask.To, err = script.TopicWord(texts[1])
+		req.Cluster, req.To, err = script.TopicWord(texts[1])
 	}
 	if cost := texts[1+targets:]; err == nil && len(cost) == 1 {
-		ask.Cost, err = api.ParseCost(cost[0])
+		req.Cost, err = api.ParseCost(cost[0])
 	}
-	return ask, err
+	return req, err
 }
 
 // cutMessages removes the option --to-messages MTYPE[/SUBID] from a link command's arguments. to is nil if the option
@@ -228,7 +228,7 @@ func cutMessages(words []script.Word) (to *topics.Messages, rest []string, err e
 		}
 		m, err := topics.ParseMessages(text)
 		if err == nil && to != nil {
-			err = errors.New(name + " is there twice")
+			err = errors.New(name + " is given twice")
 		}
 		if err != nil {
 			return nil, nil, err

@@ -10,7 +10,7 @@ import (
 	"floe/transport/http/script"
 )
 
-var errTooManyTopics = refuse(api.Limit, fmt.Sprintf("limit reached: a cluster holds at most %d topics; nothing was changed", topics.MaxTopics))
+var errTooManyTopics = errorf(api.Limit, "limit reached: a cluster holds at most %d topics; nothing was changed", topics.MaxTopics)
 
 // minLinkOp is the minimum encoded size of a link op in bytes, not counting the topic names.
 const minLinkOp = 7
@@ -41,7 +41,8 @@ func checkScriptSize(text string, graph *topics.Graph) error {
 }
 
 func (s *scriptSize) add(link api.NewLink) error {
-	if link.Cost = 0; link.Cluster == s.graph.Instance() {
+	link.Cost = 0
+	if link.Cluster == s.graph.Instance() {
 		link.Cluster = ""
 	}
 	hash := maphash.Comparable(s.seed, link)
@@ -57,7 +58,7 @@ func (s *scriptSize) add(link api.NewLink) error {
 	case len(s.fanout) > topics.MaxTopics:
 		return errTooManyTopics
 	case s.fanout[link.From] > topics.MaxFanout:
-		return refuse(api.Limit, fmt.Sprintf("limit reached: topic %.255q would have more than %d links; nothing was changed", link.From, topics.MaxFanout))
+		return errorf(api.Limit, "limit reached: topic %.255q would have more than %d links; nothing was changed", link.From, topics.MaxFanout)
 	case s.bytes > fsm.MaxCommand:
 		return fmt.Errorf("the script's new links are %w", fsm.ErrCommandSize)
 	}

@@ -21,22 +21,22 @@ type shownLink struct{ from, to, remote string }
 
 // compare plans the changes: it adds missing topics and links, updates costs that differ and, with prune, removes
 // everything that the script does not mention.
-func (p *graphPlan) compare(wanted *desiredGraph, prune bool) error {
-	for _, name := range wanted.topics {
+func (p *graphPlan) compare(desired *desiredGraph, prune bool) error {
+	for _, name := range desired.topics {
 		if p.view.Graph.Topic(name) == nil {
 			p.step(api.Change{Op: "create", From: name}, fsm.CreateTopic{Name: name})
 		}
 	}
 	kept := map[shownLink]bool{}
-	for _, l := range wanted.links {
-		shown, err := p.link(l, wanted.named)
+	for _, l := range desired.links {
+		shown, err := p.link(l, desired.named)
 		if err != nil {
 			return err
 		}
 		kept[shown] = true
 	}
 	if prune {
-		p.prune(wanted, kept)
+		p.prune(desired, kept)
 	}
 	return nil
 }
@@ -47,55 +47,55 @@ func (p *graphPlan) step(c api.Change, op fsm.Op) {
 }
 
 // link plans the creation of a link or a change of its cost, unless it already matches. It returns the link's names.
-func (p *graphPlan) link(l desiredLink, made map[string]bool) (shownLink, error) {
-	ask := l.req
-	if ask.Cluster == p.view.Graph.Instance() {
-		ask.Cluster = ""
+func (p *graphPlan) link(l desiredLink, declared map[string]bool) (shownLink, error) {
+	req := l.req
+	if req.Cluster == p.view.Graph.Instance() {
+		req.Cluster = ""
 	}
-	for _, name := range localTopics(ask) {
-		if p.view.Graph.Topic(name) == nil && !made[name] {
+	for _, name := range localTopics(req) {
+		if p.view.Graph.Topic(name) == nil && !declared[name] {
 			return shownLink{}, lineError(l.line, (&topics.Error{Kind: topics.ErrNoTopic, Name: name}).Error())
 		}
 	}
-	shown := shownAs(ask)
+	shown := shownAs(req)
 	old, exists := p.existing(shown)
-	if exists && old.Cost == ask.Cost {
+	if exists && old.Cost == req.Cost {
 		return shown, nil
 	}
-	op, err := p.linkOp(ask, old, exists)
+	op, err := p.linkOp(req, old, exists)
 	if err != nil {
 		return shown, lineError(l.line, err.Error())
 	}
 	if exists {
-		p.step(api.Change{Op: "cost", From: ask.From, To: shown.to, Cost: ask.Cost, Was: old.Cost}, op)
+		p.step(api.Change{Op: "cost", From: req.From, To: shown.to, Cost: req.Cost, Was: old.Cost}, op)
 	} else {
-		p.step(api.Change{Op: "link", From: ask.From, To: shown.to, Cost: ask.Cost}, op)
+		p.step(api.Change{Op: "link", From: req.From, To: shown.to, Cost: req.Cost}, op)
 	}
 	return shown, nil
 }
 
 // localTopics returns the ends of a link that are topics of this cluster.
-func localTopics(ask api.NewLink) []string {
-	if ask.Cluster != "" || ask.Messages {
-		return []string{ask.From}
+func localTopics(req api.NewLink) []string {
+	if req.Cluster != "" || req.Messages {
+		return []string{req.From}
 	}
-	return []string{ask.From, ask.To}
+	return []string{req.From, req.To}
 }
 
 // shownAs returns the names that a requested link will have once it exists.
-func shownAs(ask api.NewLink) shownLink {
+func shownAs(req api.NewLink) shownLink {
 	switch {
-	case ask.Messages:
-		return shownLink{ask.From, api.ToMessages + ":" + ask.To, api.ToMessages}
-	case ask.Cluster != "":
-		return shownLink{ask.From, ask.Cluster + "/" + ask.To, "floe " + ask.Cluster}
+	case req.Messages:
+		return shownLink{req.From, api.ToMessages + ":" + req.To, api.ToMessages}
+	case req.Cluster != "":
+		return shownLink{req.From, req.Cluster + "/" + req.To, "floe " + req.Cluster}
 	}
-	return shownLink{from: ask.From, to: ask.To}
+	return shownLink{from: req.From, to: req.To}
 }
 
-func (p *graphPlan) linkOp(ask api.NewLink, old topics.Link, exists bool) (fsm.Op, error) {
-	op := fsm.Link{From: ask.From, To: ask.To, Cost: ask.Cost, Replace: exists}
-	if ask.Cluster == "" && !ask.Messages {
+func (p *graphPlan) linkOp(req api.NewLink, old topics.Link, exists bool) (fsm.Op, error) {
+	op := fsm.Link{From: req.From, To: req.To, Cost: req.Cost, Replace: exists}
+	if req.Cluster == "" && !req.Messages {
 		return op, nil
 	}
 	op.To = ""
@@ -105,10 +105,10 @@ func (p *graphPlan) linkOp(ask api.NewLink, old topics.Link, exists bool) (fsm.O
 	}
 	var err error
 	var remote topics.Remote
-	if ask.Messages {
-		remote, err = toMessages(ask)
+	if req.Messages {
+		remote, err = toMessages(req)
 	} else {
-		remote, err = p.remote(ask.Cluster, ask.To)
+		remote, err = p.remote(req.Cluster, req.To)
 	}
 	op.Remote = &remote
 	return op, err
@@ -129,14 +129,14 @@ func (p *graphPlan) existing(shown shownLink) (topics.Link, bool) {
 
 // prune plans the removal of links and topics that the script does not mention. A link to an external IceStorm is kept
 // as long as its topic is, because scripts cannot express such links.
-func (p *graphPlan) prune(wanted *desiredGraph, kept map[shownLink]bool) {
-	named := maps.Clone(wanted.named)
-	for _, l := range wanted.links {
-		ask := l.req
-		if ask.Cluster == p.view.Graph.Instance() {
-			ask.Cluster = ""
+func (p *graphPlan) prune(desired *desiredGraph, kept map[shownLink]bool) {
+	named := maps.Clone(desired.named)
+	for _, l := range desired.links {
+		req := l.req
+		if req.Cluster == p.view.Graph.Instance() {
+			req.Cluster = ""
 		}
-		for _, name := range localTopics(ask) {
+		for _, name := range localTopics(req) {
 			named[name] = true
 		}
 	}

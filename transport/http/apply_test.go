@@ -16,7 +16,7 @@ import (
 	"floe/transport/http/draw"
 )
 
-func (w *world) apply(t *testing.T, a api.Apply) (api.Applied, api.Kind, string) {
+func (w *fixture) apply(t *testing.T, a api.Apply) (api.Applied, api.Kind, string) {
 	t.Helper()
 	status, body, _ := w.do(t, "POST", "/v1/apply", a)
 	if status != 200 {
@@ -37,49 +37,49 @@ func steps(a api.Applied) string {
 	return strings.Join(out, "; ")
 }
 
-func TestApply(t *testing.T) {
+func TestApplyPlansAndPrunesChanges(t *testing.T) {
 	const manual = "create A B C\nlink A B 0\nlink A C 1\n"
-	w := newWorld(t)
-	stories := []struct {
+	w := newFixture(t)
+	tests := []struct {
 		name  string
-		ask   api.Apply
+		req   api.Apply
 		steps string
 	}{
 		{"check first", api.Apply{Script: manual, Check: true}, "create A  0 0; create B  0 0; create C  0 0; link A B 0 0; link A C 1 0"},
 		{"a new graph", api.Apply{Script: manual}, "create A  0 0; create B  0 0; create C  0 0; link A B 0 0; link A C 1 0"},
 		{"once more", api.Apply{Script: manual}, ""},
 		{"a new cost", api.Apply{Script: "create A\nlink A C -2"}, "cost A C -2 1"},
-		{"nothing goes", api.Apply{Script: "create A"}, ""},
-		{"what would go", api.Apply{Script: "create A B\nlink A B", Prune: true, Check: true}, "unlink A C 0 0; destroy C  0 0"},
+		{"nothing is removed without prune", api.Apply{Script: "create A"}, ""},
+		{"prune as a dry run", api.Apply{Script: "create A B\nlink A B", Prune: true, Check: true}, "unlink A C 0 0; destroy C  0 0"},
 		{"prune", api.Apply{Script: "create A B\nlink A B", Prune: true}, "unlink A C 0 0; destroy C  0 0"},
 		{"a link names its topics", api.Apply{Script: "link A B", Prune: true}, ""},
-		{"the own instance", api.Apply{Script: "link A IceStorm/B 0"}, ""},
+		{"this cluster's instance name", api.Apply{Script: "link A IceStorm/B 0"}, ""},
 		{"to another cluster", api.Apply{Script: "link A east/X 3"}, "link A east/X 3 0"},
 		{"again", api.Apply{Script: "link A east/X 3"}, ""},
 		{"its cost", api.Apply{Script: "link A east/X 4"}, "cost A east/X 4 3"},
 		{"to messages", api.Apply{Script: "create rmr:7; link A rmr:7; link A --to-messages 7 3; link A --to-messages=7/1"}, "create rmr:7  0 0; link A rmr:7 0 0; link A rmr:7 3 0; link A rmr:7/1 0 0"},
 		{"their costs", api.Apply{Script: "link A 4 --to-messages 007\nlink A --to-messages 7/1 -2"}, "cost A rmr:7 4 3; cost A rmr:7/1 -2 0"},
 		{"once more", api.Apply{Script: "link A --to-messages 7 4; link A rmr:7"}, ""},
-		{"pruned alone", api.Apply{Script: "create A B; link A B; link A rmr:7; link A east/X 4", Prune: true}, "unlink A rmr:7 0 0; unlink A rmr:7/1 0 0"},
+		{"prune only the links to messages", api.Apply{Script: "create A B; link A B; link A rmr:7; link A east/X 4", Prune: true}, "unlink A rmr:7 0 0; unlink A rmr:7/1 0 0"},
 		{"to messages again", api.Apply{Script: "link A --to-messages 7 4"}, "link A rmr:7 4 0"},
-		{"the topic alone", api.Apply{Script: "create A B; link A B; link A --to-messages 7 4; link A east/X 4", Prune: true}, "unlink A rmr:7 0 0; destroy rmr:7  0 0"},
+		{"prune only the topic rmr:7", api.Apply{Script: "create A B; link A B; link A --to-messages 7 4; link A east/X 4", Prune: true}, "unlink A rmr:7 0 0; destroy rmr:7  0 0"},
 		{"prune all", api.Apply{Prune: true}, "unlink A B 0 0; unlink A east/X 0 0; unlink A rmr:7 0 0; destroy A  0 0; destroy B  0 0"},
 	}
 	w.group.must(fsm.SetCluster{Cluster: fsm.Peer{Name: "east", ID: "22222222-0000-0000-0000-000000000000"}})
-	for _, s := range stories {
-		applied, _, body := w.apply(t, s.ask)
-		if got := steps(applied); got != s.steps || applied.Applied == s.ask.Check {
+	for _, s := range tests {
+		applied, _, body := w.apply(t, s.req)
+		if got := steps(applied); got != s.steps || applied.Applied == s.req.Check {
 			t.Errorf("%s: got %q, want %q; %s", s.name, got, s.steps, body)
 		}
 	}
 	if w.group.View().Graph.Len() != 0 {
-		t.Error("topics are left")
+		t.Error("topics remain after pruning, want none")
 	}
 }
 
-// A script with one bad line changes nothing and the line is named.
-func TestApplyRefuses(t *testing.T) {
-	w := newWorld(t)
+// A script with one bad line changes nothing, and the error names that line.
+func TestApplyRejectsBadScriptAndNamesLine(t *testing.T) {
+	w := newFixture(t)
 	w.group.must(fsm.CreateTopic{Name: "A"})
 	tests := []struct {
 		script string
@@ -128,25 +128,23 @@ func TestApplyRefuses(t *testing.T) {
 	}
 }
 
-// A change by somebody else between the look and the change is looked at anew.
-func TestApplyCrossed(t *testing.T) {
-	w := newWorld(t)
-	w.group.before = func() { w.group.must(fsm.CreateTopic{Name: "B"}) }
+func TestApplyReplansAfterConcurrentChange(t *testing.T) {
+	w := newFixture(t)
+	w.group.interleave(fsm.CreateTopic{Name: "B"})
 	applied, _, body := w.apply(t, api.Apply{Script: "create A B"})
 	if got := steps(applied); got != "create A  0 0" {
 		t.Errorf("got %q, %s", got, body)
 	}
 	if w.group.View().Graph.Len() != 2 {
-		t.Error("want both topics")
+		t.Error("the graph lacks a topic, want both A and B")
 	}
 }
 
-// What the graph is printed as makes the same graph, and printing it again
-// gives the same text.
+// Applying a graph's script to an empty cluster yields a graph with the same script.
 func TestGraphRoundTrip(t *testing.T) {
 	needs.Time(t)
 	rapid.Check(t, func(rt *rapid.T) {
-		a, b := newWorld(t), newWorld(t)
+		a, b := newFixture(t), newFixture(t)
 		names := rapid.SliceOfNDistinct(rapid.StringOfN(rapid.SampledFrom([]rune("aB/\\\"' \n;-*#é")), 0, 8, -1), 1, 6, rapid.ID[string]).Draw(rt, "names")
 		for _, n := range names {
 			a.group.must(fsm.CreateTopic{Name: n})
@@ -159,22 +157,12 @@ func TestGraphRoundTrip(t *testing.T) {
 			m := topics.ToMessages(topics.Messages{MType: rapid.Int32Range(0, 2).Draw(rt, "mtype"), SubID: rapid.Int32Range(-1, 1).Draw(rt, "subid")})
 			a.group.must(fsm.Link{From: rapid.SampledFrom(names).Draw(rt, "from"), Remote: &m, Cost: rapid.Int32().Draw(rt, "cost"), Replace: true})
 		}
-		text := draw.Script(a.graph(t))
+		text := draw.Script(mustCall[api.Graph](t, a, "GET", "/v1/graph", nil))
 		if _, _, body := b.apply(t, api.Apply{Script: text}); strings.Contains(body, `"error"`) {
 			rt.Fatalf("%s: %s", text, body)
 		}
-		if d := cmp.Diff(text, draw.Script(b.graph(t))); d != "" {
+		if d := cmp.Diff(text, draw.Script(mustCall[api.Graph](t, b, "GET", "/v1/graph", nil))); d != "" {
 			rt.Fatal(d)
 		}
 	})
-}
-
-func (w *world) graph(t *testing.T) api.Graph {
-	t.Helper()
-	_, body, _ := w.do(t, "GET", "/v1/graph", nil)
-	var g api.Graph
-	if err := json.Unmarshal([]byte(body), &g); err != nil {
-		t.Fatal(err)
-	}
-	return g
 }

@@ -56,8 +56,8 @@ func relayOf(v *fsm.View) api.Relay {
 }
 
 // setRelay returns the relay settings after the change.
-func (s *appService) setRelay(ctx context.Context, r *http.Request, ask api.SetRelay) (api.Relay, error) {
-	if _, err := s.replica.propose(ctx, r, fsm.SetRelay{On: ask.On, MType: ask.MType}); err != nil {
+func (s *appService) setRelay(ctx context.Context, r *http.Request, req api.SetRelay) (api.Relay, error) {
+	if _, err := s.replica.propose(ctx, r, fsm.SetRelay{On: req.On, MType: req.MType}); err != nil {
 		return api.Relay{}, err
 	}
 	return relayOf(s.replica.View()), nil
@@ -67,12 +67,12 @@ func (s *appService) listListeners(v *fsm.View, _ query) (api.Listeners, error) 
 	return api.Listeners{Addresses: nonNil(v.Listeners)}, nil
 }
 
-func (s *appService) addListeners(ctx context.Context, r *http.Request, ask api.Listeners) (api.Listeners, error) {
-	return s.changeListeners(ctx, r, fsm.ChangeListeners{Add: withControlPort(ask.Addresses)})
+func (s *appService) addListeners(ctx context.Context, r *http.Request, req api.Listeners) (api.Listeners, error) {
+	return s.changeListeners(ctx, r, fsm.ChangeListeners{Add: withControlPort(req.Addresses)})
 }
 
-func (s *appService) removeListeners(ctx context.Context, r *http.Request, ask api.Listeners) (api.Listeners, error) {
-	return s.changeListeners(ctx, r, fsm.ChangeListeners{Remove: withControlPort(ask.Addresses)})
+func (s *appService) removeListeners(ctx context.Context, r *http.Request, req api.Listeners) (api.Listeners, error) {
+	return s.changeListeners(ctx, r, fsm.ChangeListeners{Remove: withControlPort(req.Addresses)})
 }
 
 func (s *appService) changeListeners(ctx context.Context, r *http.Request, op fsm.ChangeListeners) (api.Listeners, error) {

@@ -9,15 +9,14 @@ import (
 	"floe/transport/http/api"
 )
 
-// endpoints are those that the node has something against.
-type endpoints map[string]string
+// avoidedEndpoints maps each endpoint that the node avoids to the reason.
+type avoidedEndpoints map[string]string
 
-func (e endpoints) PassedOver(endpoint string) string { return e[endpoint] }
+func (e avoidedEndpoints) PassedOver(endpoint string) string { return e[endpoint] }
 
-// Apps, the relay, and what is said of a message on its way.
-func TestAppCalls(t *testing.T) {
-	w := newWorld(t, func(c *floehttp.Config) {
-		c.Natives, c.Endpoints = natives{}, endpoints{"a:1": "it can't be reached", "e:1": "its queue was full a moment ago"}
+func TestAppRelayAndMessageTraceEndpoints(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) {
+		c.Natives, c.Endpoints = natives{}, avoidedEndpoints{"a:1": "it can't be reached", "e:1": "its queue was full a moment ago"}
 	})
 	w.group.must(fsm.CreateTopic{Name: "alarms"})
 	status, _, _ := w.do(t, "POST", "/v1/routes", "newrt|start\nmse|1000|-1|a:1,b:1;topic:alarms;topic:none\nmse|1001|-1|%meid\nmse|1002|-1|topic:none;topic:nosuch\nmse|1003|-1|topic:alarms\nnewrt|end|4\nmeid_map|start\nmme_ar|e:1|g\nmeid_map|end|1")
@@ -25,68 +24,54 @@ func TestAppCalls(t *testing.T) {
 		t.Fatal(status)
 	}
 	table := w.group.View().TableVersion()
-	app := w.group.index + 1
+	app := w.group.View().Index + 1
 	w.group.must(
 		fsm.RegisterApp{Name: "s:1", Control: []string{"s:2", "10.0.0.1:2"}, Node: "n1"},
 		fsm.AckApps{Acks: []fsm.AppAck{{Name: "s:1", Serial: app, Version: table}}},
 	)
-	const direct = `"programs send it straight to the endpoint, by the table they were given"`
+	const direct = `"applications send it directly to the endpoint, using their own route table"`
 	const nosuch = `"type 1002 without sub id: entry for every sender","a copy to topic:none","a copy to topic:nosuch","there is no topic \"none\": what is meant for it is dropped","there is no topic \"nosuch\": what is meant for it is dropped"`
-	const alarms = `"topic \"alarms\" has no subscribers but those that follow; a message crosses none of its links","2 programs listen to alarms at this node, with floe sub or over HTTP","programs listen to alarms at node n2, with floe sub or over HTTP; that node gets one copy"`
-	for _, s := range []struct {
-		method, path string
-		body         any
-		status       int
-		want         string
-	}{
+	const alarms = `"topic \"alarms\" has only the following subscribers; a message crosses none of its links","2 clients subscribe to alarms at this node, with floe sub or over HTTP","clients subscribe to alarms at node n2, with floe sub or over HTTP; that node gets one copy"`
+	w.run(t, []step{
 		{"GET", "/v1/apps", nil, 200, `[{"name":"s:1","address":"s:2","node":"n1","version_sent":0,"version_acked":3,"age_seconds":0,"error":""}]`},
 		{"GET", "/v1/routes/relay", nil, 200, `{"all":false,"except":[],"version":3}`},
 		{"GET", "/v1/trace/message?mtype=1001&meid=g&sender=s:1", nil, 200,
-			`{"mtype":1001,"subid":-1,"owner":"e:1","record":"mse|1001|-1|%meid","why":["type 1001 without sub id: entry for every sender","the MEID decides","MEID \"g\" belongs to e:1","s:1 has this table, version 3",` + direct + `,"e:1 would be tried by node n1 although its queue was full a moment ago: there is no other one"]}`},
+			`{"mtype":1001,"subid":-1,"owner":"e:1","record":"mse|1001|-1|%meid","why":["type 1001 without sub id: entry for every sender","the MEID decides","MEID \"g\" belongs to e:1","s:1 has this table, version 3",` + direct + `,"e:1 would be tried by node n1 although its queue was full a moment ago: it is the only endpoint"]}`},
 		{"GET", "/v1/trace/message?mtype=1002", nil, 200, `{"mtype":1002,"subid":-1,"groups":[["topic:none"],["topic:nosuch"]],"record":"mse|1002|-1|topic:none;topic:nosuch","reason":"no_topic","why":[` + nosuch + `]}`},
 		{"GET", "/v1/routes/lookup?mtype=1002", nil, 200, `{"mtype":1002,"subid":-1,"groups":[["topic:none"],["topic:nosuch"]],"record":"mse|1002|-1|topic:none;topic:nosuch","reason":"no_topic","why":[` + nosuch + `]}`},
 		{"GET", "/v1/trace/message?mtype=1003", nil, 200,
 			`{"mtype":1003,"subid":-1,"groups":[["topic:alarms"]],"record":"mse|1003|-1|topic:alarms","why":["type 1003 without sub id: entry for every sender","a copy to topic:alarms",` +
-				`"what is for a topic programs send to a node's --rmr-topics listener, which their table names in its place",` + alarms + `]}`},
+				`"applications send copies for topics to a node's --rmr-topics listener, which replaces the topic in their route table",` + alarms + `]}`},
 		{"POST", "/v1/routes/relay", api.SetRelay{On: true}, 200, `{"all":true,"except":[],"version":6}`},
 		{"POST", "/v1/routes/relay", map[string]any{"on": false, "mtype": 1001}, 200, `{"all":true,"except":[1001],"version":7}`},
 		{"POST", "/v1/routes/relay", "on", 400, "bad_request"},
 		{"GET", "/v1/trace/message?mtype=1000&sender=x:1", nil, 200,
 			`{"mtype":1000,"subid":-1,"groups":[["a:1","b:1"],["topic:alarms"],["topic:none"]],"record":"mse|1000|-1|a:1,b:1;topic:alarms;topic:none","why":[` +
 				`"type 1000 without sub id: entry for every sender","a copy to a:1 or b:1","a copy to topic:alarms","a copy to topic:none","there is no topic \"none\": what is meant for it is dropped",` +
-				`"no program named x:1 asked for a table: floe routes apps lists those that did; did you mean \"s:1\"?","the relay is on for type 1000: programs send it to floe, which sends it on",` +
-				`"a:1 is passed over by node n1 while there is a better one: it can't be reached",` + alarms + `]}`},
+				`"no application named x:1 has requested a table; floe routes apps lists those that have; did you mean \"s:1\"?","the relay is on for type 1000: applications send it to floe, which forwards it",` +
+				`"a:1 is skipped by node n1 while a better endpoint is available: it can't be reached",` + alarms + `]}`},
 		{"GET", "/v1/trace/message?mtype=1001&meid=gg&sender=s:1", nil, 200,
-			`{"mtype":1001,"subid":-1,"record":"mse|1001|-1|%meid","reason":"unknown_meid","near":["g"],"why":["type 1001 without sub id: entry for every sender","the MEID decides","MEID \"gg\" is unknown","spelled almost like it: g","s:1 acknowledged version 3, the table is at 7: it may go by an older one"]}`},
+			`{"mtype":1001,"subid":-1,"record":"mse|1001|-1|%meid","reason":"unknown_meid","near":["g"],"why":["type 1001 without sub id: entry for every sender","the MEID decides","MEID \"gg\" is unknown","spelled almost like it: g","s:1 acknowledged version 3, the table is at 7: it may be using an outdated table"]}`},
 		{"GET", "/v1/trace/message", nil, 400, "bad_request"},
 		{"POST", "/v1/routes/check", "newrt|start\nmse|1000|-1|s:1,10.0.0.1:1;topic:none\nnewrt|end|1", 200,
 			`{"ok":true,"routes":1,"meids":0,"findings":[` +
 				`{"line":2,"column":13,"severity":"warning","code":"same-program","text":"s:1 and 10.0.0.1:1 are the same application, s:1, which gets a double share"},` +
 				`{"line":2,"column":28,"severity":"warning","code":"unknown-topic","text":"there is no topic \"none\": what is meant for it is dropped"}]}`},
-	} {
-		status, body, _ := w.do(t, s.method, s.path, s.body)
-		got := body
-		if k := kind(body); k != "" {
-			got = string(k)
-		}
-		if status != s.status || got != s.want {
-			t.Errorf("%s %s: %d\n%s\nwant %d\n%s", s.method, s.path, status, got, s.status, s.want)
-		}
-	}
+	})
 	w.group.must(fsm.SetProbed{Dead: []string{"a:1"}})
 	_, body, _ := w.do(t, "GET", "/v1/trace/message?mtype=1000", nil)
-	if want := "a:1 found dead and passed over"; !strings.Contains(body, want) {
-		t.Errorf("%s\nsays nothing of %q", body, want)
+	if want := "a:1 skipped: found dead by probing"; !strings.Contains(body, want) {
+		t.Errorf("%s\nwant it to contain %q", body, want)
 	}
 }
 
-// Who names a sender without its port is told which one is meant, by entry and by app.
-func TestSenderWithoutItsPort(t *testing.T) {
-	w := newWorld(t)
+// If a sender is given without its port, both the route lookup and the application check suggest the full name.
+func TestSenderWithoutPortGetsSuggestion(t *testing.T) {
+	w := newFixture(t)
 	w.upgrade()
 	w.do(t, "POST", "/v1/routes", "newrt|start\nmse|7,10.0.3.1:4560|-1|a:1\nnewrt|end|1\n")
 	w.group.must(fsm.RegisterApp{Name: "10.0.3.1:4560", Control: []string{"10.0.3.1:4561"}, Node: "n1"})
-	const entry, app = `not this sender: a sender is named HOST:PORT; did you mean 10.0.3.1:4560?"`, `no program named 10.0.3.1 asked for a table: floe routes apps lists those that did; did you mean \"10.0.3.1:4560\"?"`
+	const entry, app = `not this sender: a sender is named HOST:PORT; did you mean 10.0.3.1:4560?"`, `no application named 10.0.3.1 has requested a table; floe routes apps lists those that have; did you mean \"10.0.3.1:4560\"?"`
 	for path, want := range map[string][]string{
 		"/v1/routes/lookup?mtype=7&sender=10.0.3.1":  {entry},
 		"/v1/trace/message?mtype=7&sender=10.0.3.1":  {entry, app},
@@ -101,12 +86,13 @@ func TestSenderWithoutItsPort(t *testing.T) {
 	}
 }
 
-// Nobody is passed over where all are dead, and a sender is unknown where all are.
-func TestTraceWhereNobodyIsThere(t *testing.T) {
-	w := newWorld(t, func(c *floehttp.Config) { c.Endpoints = endpoints{"a:1": "it is gone", "b:1": "it is gone"} })
+// If every endpoint of a group is unhealthy, none is skipped. A sender is reported as unknown even if no application is
+// registered at all.
+func TestTraceTriesAllEndpointsWhenNoneIsHealthy(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Endpoints = avoidedEndpoints{"a:1": "it is gone", "b:1": "it is gone"} })
 	w.do(t, "POST", "/v1/routes", "newrt|start\nmse|7|-1|a:1,b:1\nnewrt|end|1\n")
 	_, body, _ := w.do(t, "GET", "/v1/trace/message?mtype=7&sender=x:1", nil)
-	if strings.Count(body, "there is no better one") != 2 || !strings.Contains(body, "no program named x:1 asked for a table") {
+	if strings.Count(body, "there is no better endpoint") != 2 || !strings.Contains(body, "no application named x:1 has requested a table") {
 		t.Error(body)
 	}
 }

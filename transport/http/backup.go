@@ -46,12 +46,12 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if v.ClusterID == "" { // an empty backup could overwrite a good one
-		return refuse(api.NotReady, fmt.Sprintf("node %s is in no cluster, so it has nothing to back up", s.replica.node.ID()))
+		return errorf(api.NotReady, "node %s is in no cluster, so it has nothing to back up", s.replica.node.ID())
 	}
 	header := s.header(v)
 	size, err := backup.Size(ctx, header, v.WriteBackup)
 	if err != nil {
-		return fmt.Errorf("the size of the backup: %w", err)
+		return fmt.Errorf("compute backup size: %w", err)
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout(r))) // httptest's recorder has no deadlines
 	w.Header().Set("Content-Type", bytesType)
@@ -79,7 +79,7 @@ func (s *backupService) header(v *fsm.View) backup.Header {
 // restore loads a backup into a cluster that no user has changed yet.
 func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Restored, error) {
 	if !s.restoring.TryLock() {
-		return api.Restored{}, refuse(api.Changed, "this node is restoring another backup; nothing was changed")
+		return api.Restored{}, errorf(api.Changed, "this node is restoring another backup; nothing was changed")
 	}
 	defer s.restoring.Unlock()
 	header, content, err := readBackup(r)
@@ -104,21 +104,22 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 
 // readBackup validates a backup as it arrives, so that a file of another type is rejected after its first bytes.
 func readBackup(r *http.Request) (header backup.Header, content []byte, err error) {
-	var whole bytes.Buffer
-	pieces := &httpguard.Collector{Into: &whole, Length: r.ContentLength}
-	defer pieces.Close()
+	var file bytes.Buffer
+	collector := &httpguard.Collector{Into: &file, Length: r.ContentLength}
+	defer collector.Close()
 	body, err := httpguard.Limit(r, int64(fsm.MaxBackup+backup.Overhead))
 	if err == nil {
-		_, _, err = backup.Copy(pieces, body)
+		_, _, err = backup.Copy(collector, body)
 	}
 	if err == nil {
-		err = pieces.Flush()
+		err = collector.Flush()
 	}
 	if err == nil {
-		header, content, err = backup.Content(whole.Bytes())
+		header, content, err = backup.Content(file.Bytes())
 	}
-	if err = bodyError(err); err != nil && !errors.As(err, new(*api.Error)) {
-		err = refuse(api.BadRequest, err.Error()+"; nothing was changed")
+	err = bodyError(err)
+	if err != nil && !errors.As(err, new(*api.Error)) {
+		err = errorf(api.BadRequest, "%v; nothing was changed", err)
 	}
 	return header, content, err
 }
@@ -133,11 +134,11 @@ func (s *backupService) restorable(ctx context.Context, header backup.Header, co
 	if v.Digest().String() != header.Digest {
 		return nil, &fsm.Refusal{Kind: fsm.ErrBackup, Detail: "its content does not match the digest in its header"}
 	}
-	here, err := s.replica.Read(ctx)
+	current, err := s.replica.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return v, here.Restorable(v)
+	return v, current.Restorable(v)
 }
 
 func (s *backupService) restoreParts(ctx context.Context, content []byte, from string) (fsm.Result, error) {

@@ -23,10 +23,10 @@ import (
 	"floe/transport/http/backup"
 )
 
-func (w *world) upgrade() { w.group.must(fsm.RaiseVersion{Version: fsm.ProgramVersion}) }
+func (w *fixture) upgrade() { w.group.must(fsm.RaiseVersion{Version: fsm.ProgramVersion}) }
 
-// fill gives a cluster something of everything, more than one part of it.
-func (w *world) fill() {
+// fill adds every type of item to the cluster, and enough MEIDs that a restore needs several parts.
+func (w *fixture) fill() {
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B", Cost: -3},
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}, Proxy: []byte{3}}})
 	for owner := range 10 {
@@ -38,17 +38,17 @@ func (w *world) fill() {
 	}
 }
 
-// backup is do for an answer that is no text.
-func (w *world) backup(t *testing.T, query string) (int, string, http.Header) {
+// backup is like do, but does not trim the binary response.
+func (w *fixture) backup(t *testing.T, query string) (int, string, http.Header) {
 	t.Helper()
 	recorder := httptest.NewRecorder()
-	w.calls.ServeHTTP(recorder, patientRequest(t, "GET", "/v1/backup"+query, nil))
+	w.calls.ServeHTTP(recorder, slowRequest(t, "GET", "/v1/backup"+query, nil))
 	return recorder.Code, recorder.Body.String(), recorder.Header()
 }
 
-func TestBackupIsRestored(t *testing.T) {
+func TestBackupRestoreRoundTrip(t *testing.T) {
 	needs.Time(t)
-	from, to := newWorld(t), newWorld(t)
+	from, to := newFixture(t), newFixture(t)
 	from.upgrade()
 	to.upgrade()
 	from.fill()
@@ -67,7 +67,7 @@ func TestBackupIsRestored(t *testing.T) {
 	if r.Topics != 2 || r.Links != 1 || r.Subscribers != 1 || r.MEIDs != 14_000 || r.FromIndex != from.group.View().Index {
 		t.Errorf("%+v", r)
 	}
-	// What is restored is backed up alike.
+	// A backup of the restored cluster has the same digest.
 	_, again, _ := to.backup(t, "?stale=1")
 	h, _, err := backup.Content([]byte(again))
 	if err != nil || h.Digest != r.Digest || h.Program != "" {
@@ -75,9 +75,9 @@ func TestBackupIsRestored(t *testing.T) {
 	}
 	code, body, _ = to.do(t, "POST", "/v1/restore", file)
 	if code != 409 || kind(body) != api.InUse {
-		t.Errorf("restored twice: %d %s", code, body)
+		t.Errorf("second restore = %d %s, want 409 in_use", code, body)
 	}
-	// The version of the routes is known by what the backup says, and grows.
+	// The routes' version continues above the backup's index.
 	_, body, _ = to.do(t, "POST", "/v1/routes", "meid_map|start\nmme_ar|e0:1|other\nmeid_map|end|1\n")
 	var l api.Loaded
 	if json.Unmarshal([]byte(body), &l) != nil || !l.Changed || l.Version <= from.group.View().Index {
@@ -85,13 +85,9 @@ func TestBackupIsRestored(t *testing.T) {
 	}
 }
 
-// A view of which a backup is made may be old before it is sent: size and bytes are of one.
-func TestBackupIsOfOneView(t *testing.T) {
-	var g *restless
-	w := newWorld(t, func(c *floehttp.Config) {
-		g = &restless{group: c.Group.(*group)}
-		c.Group = g
-	})
+// The state may change while a backup is sent. Its size and its bytes must still come from the same view.
+func TestBackupIsConsistentDuringChanges(t *testing.T) {
+	w := newFixture(t, changeOnEveryView)
 	w.upgrade()
 	for range 3 {
 		code, file, headers := w.backup(t, "?stale=1")
@@ -102,17 +98,16 @@ func TestBackupIsOfOneView(t *testing.T) {
 	}
 }
 
-// A node in no cluster has no copy: an empty backup would be taken for a good one.
-func TestNoBackupWithoutACluster(t *testing.T) {
-	w := newWorld(t, func(c *floehttp.Config) { c.Group = &group{State: fsm.New(fsm.Config{})} })
+// A node in no cluster has no data, and its empty backup could be mistaken for a valid one.
+func TestBackupFailsOnNodeWithoutCluster(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Group = emptyGroup() })
 	if code, body, _ := w.backup(t, "?stale=1"); code != 503 || kind(body) != api.NotReady || !strings.Contains(body, "node n1 is in no cluster") {
 		t.Errorf("%d %.200q", code, body)
 	}
 }
 
-// A backup is made for as long as somebody waits for it.
-func TestBackupWhoseCallerLeft(t *testing.T) {
-	w := newWorld(t)
+func TestBackupStopsWhenClientDisconnects(t *testing.T) {
+	w := newFixture(t)
 	w.upgrade()
 	w.fill()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -124,8 +119,8 @@ func TestBackupWhoseCallerLeft(t *testing.T) {
 	}
 }
 
-func TestBadBackupsAreRefused(t *testing.T) {
-	from := newWorld(t)
+func TestRestoreRejectsInvalidBackups(t *testing.T) {
+	from := newFixture(t)
 	from.upgrade()
 	from.group.must(fsm.CreateTopic{Name: "A"})
 	_, good, _ := from.backup(t, "")
@@ -136,10 +131,10 @@ func TestBadBackupsAreRefused(t *testing.T) {
 	var empty bytes.Buffer
 	_ = backup.Write(&empty, header, func(w io.Writer) error { return nil })
 	for name, file := range map[string]string{
-		"nothing": "", "a script": "create A\n", "torn": good[:len(good)-1], "flipped": good[:80] + "x" + good[81:],
+		"nothing": "", "a script": "create A\n", "truncated": good[:len(good)-1], "flipped": good[:80] + "x" + good[81:],
 		"does not match the digest": wrong.String(), "without content": empty.String(),
 	} {
-		w := newWorld(t)
+		w := newFixture(t)
 		w.upgrade()
 		before := w.group.View().Index
 		code, body, _ := w.do(t, "POST", "/v1/restore", file)
@@ -147,20 +142,20 @@ func TestBadBackupsAreRefused(t *testing.T) {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
 	}
-	older := &group{State: fsm.New(fsm.Config{})}
+	older := emptyGroup()
 	older.must(fsm.Init{ClusterID: "11111111-0000-0000-0000-000000000002", Instance: "IceStorm", Version: 2})
-	w := newWorld(t, func(c *floehttp.Config) { c.Group = older })
+	w := newFixture(t, func(c *floehttp.Config) { c.Group = older })
 	code, body, _ := w.do(t, "POST", "/v1/restore", good)
 	if code != 409 || kind(body) != api.Version {
-		t.Errorf("into an older cluster: %d %s", code, body)
+		t.Errorf("restore into an older cluster = %d %s, want 409 cluster_version", code, body)
 	}
 }
 
-func TestBackupNeedsALeaderOrStale(t *testing.T) {
-	w := newWorld(t)
+func TestBackupWithoutQuorumRequiresStale(t *testing.T) {
+	w := newFixture(t)
 	w.upgrade()
 	w.fill()
-	w.group.fail = &api.Error{Kind: api.NoQuorum, Message: "no quorum: 1 of 3 voters reachable"}
+	w.group.Fail(&api.Error{Kind: api.NoQuorum, Message: "no quorum: 1 of 3 voters reachable"})
 	if code, body, _ := w.do(t, "GET", "/v1/backup", nil); code != 503 || kind(body) != api.NoQuorum {
 		t.Errorf("%d %s", code, body)
 	}
@@ -170,21 +165,19 @@ func TestBackupNeedsALeaderOrStale(t *testing.T) {
 	}
 }
 
-// A part that is lost on its way restores nothing, and that is what is said.
-func TestRestoreCutInTheMiddle(t *testing.T) {
-	from, to := newWorld(t), newWorld(t)
+// If the outcome of one part is unknown, nothing is restored, and the error says so.
+func TestInterruptedRestoreChangesNothing(t *testing.T) {
+	from, to := newFixture(t), newFixture(t)
 	from.upgrade()
 	to.upgrade()
 	from.fill()
 	_, file, _ := from.backup(t, "")
-	to.group.before = func() {
-		to.group.before = func() { to.group.fail = &cluster.Unknown{Cause: errors.New("cut off")} }
-	}
+	to.group.failAfterNext(&cluster.Unknown{Cause: errors.New("cut off")})
 	code, body, _ := to.do(t, "POST", "/v1/restore", file)
 	if kind(body) != api.Timeout || !strings.Contains(body, "nothing was changed") {
 		t.Errorf("%d %s", code, body)
 	}
 	if to.group.View().Graph.Len() != 0 {
-		t.Error("half of it was restored")
+		t.Error("the graph has topics, want none restored")
 	}
 }

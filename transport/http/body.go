@@ -49,7 +49,7 @@ func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error)
 	}
 	shape := httpguard.ShapeOf(body.Bytes())
 	if shape.Items > limit.items {
-		return nil, shape, refuse(api.TooLarge, fmt.Sprintf("an array or object in the request body has %d items, over the limit of %d", shape.Items, limit.items))
+		return nil, shape, errorf(api.TooLarge, "an array or object in the request body has %d items, over the limit of %d", shape.Items, limit.items)
 	}
 	if shape.Fields > maxFields {
 		return nil, shape, fmt.Errorf("it has more than %d fields", maxFields)
@@ -61,10 +61,10 @@ func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error)
 func bodyError(err error) error {
 	var large *http.MaxBytesError
 	if errors.As(err, &large) {
-		return refuse(api.TooLarge, fmt.Sprintf("the request body is over the limit of %d bytes", large.Limit))
+		return errorf(api.TooLarge, "the request body is over the limit of %d bytes", large.Limit)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return refuse(api.Timeout, "timed out reading the request body")
+		return errorf(api.Timeout, "timed out reading the request body")
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error 
 		err = errors.New("it is not UTF-8")
 	}
 	if err == nil && hasLoneSurrogate(body) {
-		err = errors.New(`a \u escape is half a character`)
+		err = errors.New(`a \u escape is an unpaired surrogate`)
 	}
 	if err == nil {
 		err = decodeBody(body, shape, into)
@@ -120,7 +120,7 @@ func decode(r *http.Request, limit jsonLimit, into any, needed ...string) error 
 		err = requireFields(body, needed)
 	}
 	if err != nil {
-		return refuse(api.BadRequest, "invalid request body: "+err.Error())
+		return errorf(api.BadRequest, "invalid request body: %v", err)
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func typeError(err error) error {
 		return fmt.Errorf("field %q is a %s but must be of type %s", wrong.Field, wrong.Value, wrong.Type)
 	}
 	if wrong != nil {
-		return fmt.Errorf("it is %s and should be an object", wrong.Value)
+		return fmt.Errorf("got %s, want an object", wrong.Value)
 	}
 	return err
 }

@@ -25,16 +25,16 @@ func (s *clusterService) list(v *fsm.View, _ query) ([]api.Cluster, error) {
 }
 
 // add contacts the given addresses to learn the other cluster's id, and then registers that cluster.
-func (s *clusterService) add(ctx context.Context, r *http.Request, ask api.Cluster) (api.Cluster, error) {
-	if ask.Name == "" || len(ask.Addresses) == 0 {
-		return api.Cluster{}, refuse(api.BadRequest, "another cluster needs a name and at least one peer address")
+func (s *clusterService) add(ctx context.Context, r *http.Request, req api.Cluster) (api.Cluster, error) {
+	if req.Name == "" || len(req.Addresses) == 0 {
+		return api.Cluster{}, errorf(api.BadRequest, "another cluster needs a name and at least one peer address")
 	}
-	peer, err := s.clusters.Discover(ctx, ask.Name, ask.Addresses)
+	peer, err := s.clusters.Discover(ctx, req.Name, req.Addresses)
 	if err != nil {
 		return api.Cluster{}, err
 	}
-	if ask.ID != "" && ask.ID != peer.ID {
-		return api.Cluster{}, &fsm.Refusal{Kind: fsm.ErrCluster, Name: ask.Name, Detail: fmt.Sprintf("the addresses lead to cluster %s, not to %s", peer.ID, ask.ID)}
+	if req.ID != "" && req.ID != peer.ID {
+		return api.Cluster{}, &fsm.Refusal{Kind: fsm.ErrCluster, Name: req.Name, Detail: fmt.Sprintf("the addresses lead to cluster %s, not to %s", peer.ID, req.ID)}
 	}
 	if _, err := s.replica.propose(ctx, r, fsm.SetCluster{Cluster: peer}); err != nil {
 		return api.Cluster{}, err
@@ -49,7 +49,7 @@ func clusterValue(p fsm.Peer) api.Cluster {
 // noClusters replaces a nil Config.Clusters.
 type noClusters struct{}
 
-var errNoFederation = refuse(api.NotBuilt, "this node does not support federation")
+var errNoFederation = errorf(api.NotBuilt, "this node does not support federation")
 
 func (noClusters) Discover(context.Context, string, []string) (fsm.Peer, error) {
 	return fsm.Peer{}, errNoFederation

@@ -121,7 +121,7 @@ type Config struct {
 	EventSizeMax int
 	// Program is floe's release version, which is recorded in backups.
 	Program string
-	// TLS, if set, makes Serve use TLS. It must verify client certificates: the server trusts any that pass the
+	// TLS, if set, makes Serve use TLS. It must verify any client certificates: the server trusts all that pass the
 	// handshake.
 	TLS *tls.Config
 	// Log receives messages for operators. If nil, they are discarded.

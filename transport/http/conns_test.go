@@ -1,7 +1,6 @@
 package http_test
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -16,25 +15,23 @@ import (
 	"floe/scripts/floetest/memnet"
 )
 
-// Connections that never make a request are counted, those that do are not.
+// Only connections that send data but no valid request count as bad input.
 func TestBadInputIsCounted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := floehttp.New(floehttp.Config{Group: newGroup(), Nodes: &nodes{}})
-		l := memnet.Listen(t)
-		served := make(chan error, 1)
-		go func() { served <- s.Serve(l) }()
+		address, stop := listen(t, s)
 
 		web := memnet.HTTPClient(t)
-		resp, err := web.Get("http://" + l.Addr().String() + "/healthz")
+		resp, err := web.Get("http://" + address + "/healthz")
 		if err != nil {
 			t.Fatal(err)
 		}
 		resp.Body.Close()
 		web.CloseIdleConnections()
-		silent := memnet.Dial(t, l.Addr().String()) // looks in and goes
+		silent := memnet.Dial(t, address) // connects and closes without sending anything
 		silent.Close()
 		for _, garbage := range []string{"IceP\x01\x00\x01\x00\x03\x00\x0e\x00\x00\x00", "GET / HT", "\r\n\r\n\x00\xff\xff\xff\r\n\r\n"} {
-			c := memnet.Dial(t, l.Addr().String())
+			c := memnet.Dial(t, address)
 			if _, err := c.Write([]byte(garbage)); err != nil {
 				t.Fatal(err)
 			}
@@ -44,33 +41,19 @@ func TestBadInputIsCounted(t *testing.T) {
 			c.Close()
 		}
 
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
-		if err := s.Shutdown(ctx); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-		tick := time.NewTicker(time.Millisecond)
-		defer tick.Stop()
-		for got := s.Stats(); (got.Connections > 0 || got.BadInput < 3) && ctx.Err() == nil; got = s.Stats() { // the end of a connection is counted a moment after it
-			<-tick.C
-		}
+		stop()
 		if got := s.Stats(); got.BadInput != 3 || got.Connections != 0 {
-			t.Errorf("got %+v, want 3 bad ones and none open", got)
+			t.Errorf("got %+v, want BadInput 3 and Connections 0", got)
 		}
 	})
 }
 
-// A client of another protocol may wait for an answer of that, so that its
-// connection ends at once; a slow one of ours is not taken for such.
-func TestOtherProtocolsEndAtOnce(t *testing.T) {
+// A client of another protocol may be waiting for a response, so it is disconnected at once. An HTTP client that sends
+// its request in pieces must not be mistaken for one.
+func TestNonHTTPClientIsDisconnectedImmediately(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := floehttp.New(floehttp.Config{Group: newGroup(), Nodes: &nodes{}})
-		l := memnet.Listen(t)
-		served := make(chan error, 1)
-		go func() { served <- s.Serve(l) }()
+		address, stop := listen(t, s)
 		for _, tt := range []struct {
 			parts []string
 			want  string
@@ -80,31 +63,25 @@ func TestOtherProtocolsEndAtOnce(t *testing.T) {
 			{[]string{"get / HTTP/1.0"}, ""},
 			{[]string{"GE", "T /healthz HTTP/1.0\r\n\r\n"}, "HTTP/1.0 200 OK"},
 		} {
-			c := memnet.Dial(t, l.Addr().String())
+			c := memnet.Dial(t, address)
 			for _, part := range tt.parts {
 				if _, err := c.Write([]byte(part)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			c.SetReadDeadline(time.Now().Add(4 * time.Second)) // the time-out for headers is longer
+			c.SetReadDeadline(time.Now().Add(4 * time.Second)) // shorter than the server's header timeout
 			got, err := io.ReadAll(c)
 			if line, _, _ := strings.Cut(string(got), "\r\n"); line != tt.want || err != nil {
 				t.Errorf("%q: got %q, %v, want %q", tt.parts, line, err, tt.want)
 			}
 			c.Close()
 		}
-		if err := s.Shutdown(t.Context()); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
+		stop()
 	})
 }
 
-// A client that leaves, or is not content with the node's certificate, is not
-// called slow in the log.
-func TestWhyAConnectionEnded(t *testing.T) {
+// A client that disconnects, or whose TLS handshake fails, must not be logged as having timed out.
+func TestLogGivesReasonForClosedConnection(t *testing.T) {
 	for name, c := range map[string]struct {
 		tls  bool
 		want string
@@ -119,12 +96,10 @@ func TestWhyAConnectionEnded(t *testing.T) {
 				config.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, errors.New("none") }}
 			}
 			s := floehttp.New(config)
-			l := memnet.Listen(t)
-			served := make(chan error, 1)
-			go func() { served <- s.Serve(l) }()
-			nc := memnet.Dial(t, l.Addr().String())
+			address, stop := listen(t, s)
+			nc := memnet.Dial(t, address)
 			if c.tls {
-				_ = tls.Client(nc, &tls.Config{InsecureSkipVerify: true}).Handshake() // is to go wrong
+				_ = tls.Client(nc, &tls.Config{InsecureSkipVerify: true}).Handshake() // expected to fail
 			} else if _, err := nc.Write([]byte("GET / HT")); err != nil {
 				t.Fatal(err)
 			}
@@ -139,23 +114,16 @@ func TestWhyAConnectionEnded(t *testing.T) {
 						t.Errorf("got %s", line)
 					}
 				case <-deadline:
-					t.Error("no line")
+					t.Error("no \"connection closed\" line was logged")
 				}
 				break
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-			defer cancel()
-			if err := s.Shutdown(ctx); err != nil {
-				t.Error(err)
-			}
-			if err := <-served; err != nil {
-				t.Error(err)
-			}
+			stop()
 		})
 	}
 }
 
-// lineWriter hands on what is written.
+// lineWriter sends each write to a channel.
 type lineWriter chan<- string
 
 func (w lineWriter) Write(b []byte) (int, error) {

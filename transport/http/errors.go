@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"sync"
@@ -80,9 +81,9 @@ var codes = map[string]api.Kind{
 
 // wireError converts any error to the form that is sent to the client.
 func wireError(err error) *api.Error {
-	var ready *api.Error
-	if errors.As(err, &ready) {
-		return ready
+	var apiErr *api.Error
+	if errors.As(err, &apiErr) {
+		return apiErr
 	}
 	var syntax *routing.SyntaxError
 	if errors.As(err, &syntax) {
@@ -99,7 +100,7 @@ func kindOf(err error) api.Kind {
 	var refused *cluster.Refused
 	var other *cluster.OtherCluster
 	var quorum *cluster.NoQuorum
-	var nobody *cluster.Unreachable
+	var unreachable *cluster.Unreachable
 	var unknown *cluster.Unknown
 	var notMade *routeload.NotMade
 	switch {
@@ -116,7 +117,7 @@ func kindOf(err error) api.Kind {
 		return api.OtherCluster
 	case errors.As(err, &refused):
 		return cmp.Or(codes[refused.Code], api.Membership)
-	case errors.As(err, &nobody), errors.Is(err, federation.ErrUnreachable):
+	case errors.As(err, &unreachable), errors.Is(err, federation.ErrUnreachable):
 		return api.Unreachable
 	case errors.Is(err, federation.ErrNoTopic):
 		return api.NoSuchTopic
@@ -134,8 +135,9 @@ func kindOf(err error) api.Kind {
 	return api.Internal
 }
 
-func refuse(kind api.Kind, message string) error {
-	return &api.Error{Kind: kind, Message: message}
+// errorf returns an API error of the given kind.
+func errorf(kind api.Kind, format string, args ...any) error {
+	return &api.Error{Kind: kind, Message: fmt.Sprintf(format, args...)}
 }
 
 // errorCounter counts error responses by kind, and logs those caused by a limit. The log is rate-limited.
@@ -157,7 +159,7 @@ func (f *errorCounter) record(r *http.Request, e *api.Error) {
 	if e.Kind != api.Limit && e.Kind != api.TooLarge {
 		return
 	}
-	const message = "call refused, it is over a limit"
+	const message = "request rejected: limit exceeded"
 	if withheld, ok := f.limiter.May(message, "", time.Now()); ok {
 		f.log.Warn(message, "method", r.Method, "path", r.URL.Path, "peer", r.RemoteAddr, "kind", e.Kind, "reason", e.Message, "unreported_before", withheld)
 	}

@@ -33,11 +33,11 @@ func (s *eventService) batchLimit() jsonLimit {
 	return limit
 }
 
-func (s *eventService) publish(ctx context.Context, r *http.Request, ask api.Publish) (api.Done, error) {
+func (s *eventService) publish(ctx context.Context, r *http.Request, req api.Publish) (api.Done, error) {
 	if s.events == nil {
-		return api.Done{}, refuse(api.NotBuilt, "this node carries no events")
+		return api.Done{}, errorf(api.NotBuilt, "this node does not handle events")
 	}
-	if err := s.events.Publish(ctx, ask); err != nil {
+	if err := s.events.Publish(ctx, req); err != nil {
 		return api.Done{}, err
 	}
 	return api.Done{Message: "published"}, nil
@@ -72,7 +72,7 @@ func (s *eventService) publishBatch(ctx context.Context, r *http.Request, batch 
 // subscribe streams events as JSON lines, each an api.Event.
 func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
 	if s.events == nil {
-		return refuse(api.NotBuilt, "this node carries no events")
+		return errorf(api.NotBuilt, "this node does not handle events")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	stream, err := s.events.Subscribe(ctx, r.URL.Query()["topic"])
@@ -88,13 +88,13 @@ func (s *eventService) subscribe(w http.ResponseWriter, r *http.Request) error {
 // copyLines copies events to the client until it disconnects, the subscription fails or the server shuts down. On
 // shutdown, queued events are still written if the client reads them quickly enough.
 func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *lineWriter, stream Stream) {
-	if lines.write(api.Event{Subscribed: true}) != nil {
+	if err := lines.write(api.Event{Subscribed: true}); err != nil {
 		return
 	}
 	for {
 		ev, err := nextLine(ctx, stream)
 		if s.streams.stopping.Err() != nil && (err != nil || lines.graceNearlyOver()) {
-			err = refuse(api.NotReady, "this node stops")
+			err = errorf(api.NotReady, "this node is shutting down")
 		}
 		if err == nil {
 			err = s.streams.access.recheck(r)
@@ -103,7 +103,7 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 			_ = lines.write(api.Event{Error: wireError(err)}) // best effort: the client may be gone
 			return
 		}
-		if lines.write(ev) != nil {
+		if err := lines.write(ev); err != nil {
 			return
 		}
 	}
@@ -111,9 +111,9 @@ func (s *eventService) copyLines(ctx context.Context, r *http.Request, lines *li
 
 // nextLine returns the stream's next line, or an empty line if none arrives within the heartbeat interval.
 func nextLine(ctx context.Context, stream Stream) (api.Event, error) {
-	quiet, cancel := context.WithTimeout(ctx, heartbeat)
+	idle, cancel := context.WithTimeout(ctx, heartbeat)
 	defer cancel()
-	ev, err := stream.Next(quiet)
+	ev, err := stream.Next(idle)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return api.Event{}, nil
 	}

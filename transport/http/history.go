@@ -1,7 +1,6 @@
 package http
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -46,7 +45,7 @@ func requireHistory(v *fsm.View) error {
 	if v.Version >= fsm.HistoryVersion {
 		return nil
 	}
-	return refuse(api.Version, fmt.Sprintf("history is kept from cluster version %d on, the cluster is at %d; it rises once all nodes are upgraded", fsm.HistoryVersion, v.Version))
+	return errorf(api.Version, "history needs cluster version %d, but the cluster is at %d; upgrade all nodes first", fsm.HistoryVersion, v.Version)
 }
 
 // mayTouch reports whether a change affects a topic. A truncated change that is not about routes might, so it counts.

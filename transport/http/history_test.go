@@ -22,8 +22,8 @@ import (
 	"floe/transport/http/client"
 )
 
-// answer makes a call that has to be good, and decodes its answer.
-func answer[T any](t *testing.T, w *world, method, path string, body any) T {
+// mustCall sends a request that must succeed, and decodes the response.
+func mustCall[T any](t *testing.T, w *fixture, method, path string, body any) T {
 	t.Helper()
 	var out T
 	status, text, _ := w.do(t, method, path, body)
@@ -33,21 +33,20 @@ func answer[T any](t *testing.T, w *world, method, path string, body any) T {
 	return out
 }
 
-func routeBlocks(t *testing.T, w *world, text string) {
+func loadRoutes(t *testing.T, w *fixture, text string) {
 	t.Helper()
 	if status, body, _ := w.do(t, "POST", "/v1/routes", text); status != 200 {
 		t.Fatalf("got %d %s", status, body)
 	}
 }
 
-// The first of the routes and MEIDs that changed are named.
 func TestHistoryNamesRoutesAndMEIDs(t *testing.T) {
-	w := newWorld(t)
-	routeBlocks(t, w, "meid_map|start\nmme_ar|o:1|m1 m2\nmeid_map|end|1\n")
-	routeBlocks(t, w, "meid_map|start\nmme_ar|o:2|m2\nmme_del|m1\nmeid_map|end|2\n")
-	routeBlocks(t, w, "newrt|start\nmse|1|-1|x:1\nmse|2|7|x:1\nmse|3|-1|x:1\nmse|4|-1|x:1\nnewrt|end|4\n")
+	w := newFixture(t)
+	loadRoutes(t, w, "meid_map|start\nmme_ar|o:1|m1 m2\nmeid_map|end|1\n")
+	loadRoutes(t, w, "meid_map|start\nmme_ar|o:2|m2\nmme_del|m1\nmeid_map|end|2\n")
+	loadRoutes(t, w, "newrt|start\nmse|1|-1|x:1\nmse|2|7|x:1\nmse|3|-1|x:1\nmse|4|-1|x:1\nnewrt|end|4\n")
 	got := []string{}
-	for _, r := range answer[api.History](t, w, "GET", "/v1/history", nil).Changes {
+	for _, r := range mustCall[api.History](t, w, "GET", "/v1/history", nil).Changes {
 		got = append(got, r.Text)
 	}
 	want := []string{
@@ -59,20 +58,20 @@ func TestHistoryNamesRoutesAndMEIDs(t *testing.T) {
 	}
 }
 
-func TestHistory(t *testing.T) {
-	w := newWorld(t)
+func TestHistoryListsAndFiltersChanges(t *testing.T) {
+	w := newFixture(t)
 	for _, name := range []string{"A", "B", "C D"} {
 		w.do(t, "POST", "/v1/topics", api.NewTopic{Name: name})
 	}
 	w.do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "B", Cost: 5})
 	w.do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "B", Cost: 3, Replace: true})
 	w.do(t, "POST", "/v1/links", api.NewLink{From: "A", To: "7/1", Messages: true})
-	routeBlocks(t, w, "newrt|start\nmse|100|-1|x:1\nnewrt|end|1\nmeid_map|start\nmme_ar|o:1|m1\nmeid_map|end|1\n")
+	loadRoutes(t, w, "newrt|start\nmse|100|-1|x:1\nnewrt|end|1\nmeid_map|start\nmme_ar|o:1|m1\nmeid_map|end|1\n")
 	w.do(t, "DELETE", "/v1/topics?name=A", nil)
 	w.group.must(fsm.SetMember{Member: fsm.Member{ID: "n1", Incarnation: 1}})
 
 	got := []string{}
-	all := answer[api.History](t, w, "GET", "/v1/history", nil)
+	all := mustCall[api.History](t, w, "GET", "/v1/history", nil)
 	for _, r := range all.Changes {
 		got = append(got, fmt.Sprintf("%d %s: %s", r.Index, r.Op, r.Text))
 	}
@@ -89,7 +88,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("removed %v, added (-got +want):\n%s", routes.Removed, diff)
 	}
 	for path, want := range map[string]int{"?topic=B": 4, "?topic=C+D": 1, "?limit=2": 2, "?all=true": 10, "?topic=none": 0, "?topic=B&limit=1&stale=1": 1} {
-		if got := answer[api.History](t, w, "GET", "/v1/history"+path, nil); len(got.Changes) != want {
+		if got := mustCall[api.History](t, w, "GET", "/v1/history"+path, nil); len(got.Changes) != want {
 			t.Errorf("%s: got %d changes, want %d", path, len(got.Changes), want)
 		}
 	}
@@ -100,15 +99,15 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-func TestRevert(t *testing.T) {
-	w := newWorld(t)
+func TestRevertRestoresGraphAndRoutes(t *testing.T) {
+	w := newFixture(t)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B", Cost: 5})
-	routeBlocks(t, w, "newrt|start\nmse|100|-1|x:1\nnewrt|end|1\n")
+	loadRoutes(t, w, "newrt|start\nmse|100|-1|x:1\nnewrt|end|1\n")
 	good := w.group.View().Index
 	w.group.must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "C"}, fsm.Link{From: "A", To: "C"})
-	routeBlocks(t, w, "newrt|start\nmse|100|-1|y:1\nnewrt|end|1\n")
+	loadRoutes(t, w, "newrt|start\nmse|100|-1|y:1\nnewrt|end|1\n")
 
-	diff := answer[api.Reverted](t, w, "POST", "/v1/revert", api.Revert{To: good, Check: true})
+	diff := mustCall[api.Reverted](t, w, "POST", "/v1/revert", api.Revert{To: good, Check: true})
 	want := api.Reverted{To: good, Seen: w.group.View().Index, Index: w.group.View().Index, Graph: []api.Change{
 		{Op: "unlink", From: "A", To: "C"}, {Op: "create", From: "B"}, {Op: "destroy", From: "C"}, {Op: "link", From: "A", To: "B", Cost: 5},
 	}, Removed: []string{"mse|100|-1|y:1"}, Added: []string{"mse|100|-1|x:1"}}
@@ -116,17 +115,17 @@ func TestRevert(t *testing.T) {
 		t.Errorf("the difference (-got +want):\n%s", d)
 	}
 	if w.group.View().Graph.Topic("C") == nil {
-		t.Error("a check changed something")
+		t.Error("the dry run destroyed topic C")
 	}
 	w.group.must(fsm.CreateTopic{Name: "D"})
 	if status, body, _ := w.do(t, "POST", "/v1/revert", api.Revert{To: good, Seen: diff.Seen}); kind(body) != api.Changed {
-		t.Errorf("after a change: got %d %s", status, body)
+		t.Errorf("revert with outdated Seen = %d %s, want changed_meanwhile", status, body)
 	}
-	w.group.before = func() { w.group.must(fsm.CreateTopic{Name: "E"}) }
+	w.group.interleave(fsm.CreateTopic{Name: "E"})
 	if status, body, _ := w.do(t, "POST", "/v1/revert", api.Revert{To: good}); kind(body) != api.Changed {
-		t.Errorf("with a change in between: got %d %s", status, body)
+		t.Errorf("revert during a concurrent change = %d %s, want changed_meanwhile", status, body)
 	}
-	done := answer[api.Reverted](t, w, "POST", "/v1/revert", api.Revert{To: good})
+	done := mustCall[api.Reverted](t, w, "POST", "/v1/revert", api.Revert{To: good})
 	v := w.group.View()
 	if !done.Applied || v.Graph.Len() != 2 || v.Graph.Topic("B") == nil || len(v.Graph.Topic("A").Links) != 1 {
 		t.Errorf("got %+v and %d topics", done, v.Graph.Len())
@@ -135,19 +134,19 @@ func TestRevert(t *testing.T) {
 		t.Errorf("the routes are %s", body)
 	}
 	if status, body, _ := w.do(t, "POST", "/v1/revert", api.Revert{To: 9999}); kind(body) != api.BadRequest {
-		t.Errorf("to the future: got %d %s", status, body)
+		t.Errorf("revert to a future index = %d %s, want bad_request", status, body)
 	}
 	if status, body, _ := w.do(t, "POST", "/v1/revert", `{}`); kind(body) != api.BadRequest {
-		t.Errorf("to nowhere: got %d %s", status, body)
+		t.Errorf("revert without an index = %d %s, want bad_request", status, body)
 	}
 }
 
-// served is a world behind a real listener.
-func served(t *testing.T, w *world) (address string) {
+// serveTCP serves w on a real listener and returns its address.
+func serveTCP(t *testing.T, w *fixture) (address string) {
 	t.Helper()
 	s := httptest.NewServer(w.calls)
 	t.Cleanup(func() {
-		if err := w.server.Shutdown(context.Background()); err != nil { // ends streams
+		if err := w.server.Shutdown(context.Background()); err != nil { // closes the streams
 			t.Error(err)
 		}
 		s.Close()
@@ -155,13 +154,13 @@ func served(t *testing.T, w *world) (address string) {
 	return s.Listener.Addr().String()
 }
 
-func patient(t *testing.T) context.Context {
+func longContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// indexes returns those of the next n changes.
+// indexes returns the indexes of the watch's next n changes.
 func indexes(t *testing.T, watch *client.Watch, n int) []uint64 {
 	t.Helper()
 	var got []uint64
@@ -180,16 +179,16 @@ func indexes(t *testing.T, watch *client.Watch, n int) []uint64 {
 	return got
 }
 
-func TestWatch(t *testing.T) {
-	w := newWorld(t)
-	c := client.New(client.Config{Addresses: []string{served(t, w)}, Timeout: time.Minute})
+func TestWatchSendsPastAndLiveChanges(t *testing.T) {
+	w := newFixture(t)
+	c := client.New(client.Config{Addresses: []string{serveTCP(t, w)}, Timeout: time.Minute})
 	t.Cleanup(c.Close)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 	from := uint64(1)
-	watch := c.Watch(patient(t), &from)
+	watch := c.Watch(longContext(t), &from)
 	t.Cleanup(watch.Close)
 	if got := indexes(t, watch, 2); !cmp.Equal(got, []uint64{2, 3}) {
-		t.Errorf("from what was: got %v", got)
+		t.Errorf("indexes of past changes = %v, want [2 3]", got)
 	}
 	w.group.must(fsm.Barrier{}, fsm.Batch{Ops: []fsm.Op{fsm.CreateTopic{Name: "C"}, fsm.Link{From: "A", To: "C"}}})
 	ev, err := watch.Next()
@@ -202,7 +201,7 @@ func TestWatch(t *testing.T) {
 }
 
 // watchProgress opens a watch in virtual time, and returns a function that waits for its next progress event.
-func watchProgress(t *testing.T, w *world) (next func() api.Progress) {
+func watchProgress(t *testing.T, w *fixture) (next func() api.Progress) {
 	t.Helper()
 	resp, err := memnet.HTTPClient(t).Get(memnet.ServeHTTP(t, w.calls).URL + "/v1/watch")
 	if err != nil {
@@ -228,9 +227,9 @@ func watchProgress(t *testing.T, w *world) (next func() api.Progress) {
 	}
 }
 
-func TestQuietWatchReportsItsIndex(t *testing.T) {
+func TestIdleWatchReportsItsIndex(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		next := watchProgress(t, w)
 		virtual.Wait()
 		w.group.must(fsm.Barrier{})
@@ -245,11 +244,10 @@ func TestQuietWatchReportsItsIndex(t *testing.T) {
 	})
 }
 
-// A quiet stream shows that it lives also where entries come that change
-// nothing to be told.
-func TestWatchShowsProgressBetweenEntriesOfNoChange(t *testing.T) {
+// A watch must keep sending progress events while log entries arrive that are not reported as changes.
+func TestWatchReportsProgressDuringNoOpEntries(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		next := watchProgress(t, w)
 		stop := make(chan struct{})
 		done := make(chan struct{})
@@ -277,15 +275,15 @@ func TestWatchShowsProgressBetweenEntriesOfNoChange(t *testing.T) {
 	})
 }
 
-func TestWatchSaysWhereItHasGaps(t *testing.T) {
-	w := newWorld(t)
-	c := client.New(client.Config{Addresses: []string{served(t, w)}, Timeout: time.Minute})
+func TestWatchReportsGapWhenHistoryIsTrimmed(t *testing.T) {
+	w := newFixture(t)
+	c := client.New(client.Config{Addresses: []string{serveTCP(t, w)}, Timeout: time.Minute})
 	t.Cleanup(c.Close)
 	for i := range fsm.MaxChanges + 5 {
 		w.group.must(fsm.SetRelay{On: i%2 == 0})
 	}
 	from := uint64(1)
-	watch := c.Watch(patient(t), &from)
+	watch := c.Watch(longContext(t), &from)
 	t.Cleanup(watch.Close)
 	for {
 		ev, err := watch.Next()
@@ -301,12 +299,12 @@ func TestWatchSaysWhereItHasGaps(t *testing.T) {
 	}
 	w.group.must(fsm.CreateTopic{Name: "A"})
 	if got := indexes(t, watch, 1); got[0] != w.group.View().Index {
-		t.Errorf("it goes on with %v", got)
+		t.Errorf("change after the gap = %v, want the latest index", got)
 	}
 }
 
-func TestWatchIsRefused(t *testing.T) {
-	w := newWorld(t)
+func TestWatchRejectsInvalidStartIndex(t *testing.T) {
+	w := newFixture(t)
 	for _, path := range []string{"/v1/watch?from=x", "/v1/watch?from=", "/v1/watch?from=99"} {
 		if status, body, _ := w.do(t, "GET", path, nil); status != 400 || kind(body) != api.BadRequest {
 			t.Errorf("%s: got %d %s", path, status, body)
@@ -314,16 +312,15 @@ func TestWatchIsRefused(t *testing.T) {
 	}
 }
 
-// The stream is one that browsers read.
-func TestWatchIsAStreamOfServerSentEvents(t *testing.T) {
+func TestWatchUsesServerSentEventFormat(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
-		ctx, cancel := context.WithCancel(patient(t))
+		ctx, cancel := context.WithCancel(longContext(t))
 		r := httptest.NewRequestWithContext(ctx, "GET", "/v1/watch?from=1", nil)
-		r.Header.Set("Last-Event-ID", "2") // what a browser saw counts more than its first address
+		r.Header.Set("Last-Event-ID", "2") // overrides the from parameter, as when a browser reconnects
 		recorder := httptest.NewRecorder()
-		time.AfterFunc(3*time.Second, cancel) // both events are there at once
+		time.AfterFunc(3*time.Second, cancel) // both events are written immediately
 		w.calls.ServeHTTP(recorder, r)
 		lines := []string{}
 		for s := bufio.NewScanner(recorder.Body); s.Scan(); {
@@ -344,35 +341,35 @@ func (natives) ByTopic() map[topics.ID]delivery.Counts {
 	return map[topics.ID]delivery.Counts{1: {Offered: 3, Delivered: 2, Queued: 1}, 2: {Offered: 4, Delivered: 4}}
 }
 
-// someFigures are those of one subscriber that had losses.
-type someFigures struct{ topic topics.ID }
+// lossyFigures reports one subscriber that has dropped events.
+type lossyFigures struct{ topic topics.ID }
 
-func (f someFigures) Stats() delivery.Stats {
+func (f lossyFigures) Stats() delivery.Stats {
 	counts := delivery.Counts{Offered: 5, Delivered: 1, Queued: 1}
 	counts.Dropped[delivery.QueueFull] = 3
 	return delivery.Stats{Topics: []delivery.TopicStats{{ID: f.topic, Name: "A", Receivers: []delivery.ReceiverStats{
 		{Serial: 6, Counts: counts, State: "retrying", LastError: "connection refused"}}}}}
 }
 
-func TestTraceTopic(t *testing.T) {
-	w := newWorld(t, func(c *floehttp.Config) { c.Natives, c.Figures = natives{}, someFigures{1} })
+func TestTraceTopicExplainsLinksAndReceivers(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) { c.Natives, c.Figures = natives{}, lossyFigures{1} })
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.CreateTopic{Name: "C"},
 		fsm.Link{From: "A", To: "B", Cost: 5}, fsm.Link{From: "A", To: "C", Cost: 3},
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: "s"}}},
 		fsm.Link{From: "B", To: "C"},
 		fsm.Subscribe{Topic: "B", Subscription: topics.Subscription{Identity: topics.Identity{Name: "t"}}})
-	got := answer[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost=5", nil)
+	got := mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost=5", nil)
 	want := []string{
 		"the event costs 5",
-		"subscriber s of A gets it once it can be reached: it is retrying, and connection refused; 1 queued before it; 3 dropped so far: queue_full",
-		"2 programs listen to A at this node, with floe sub or over HTTP",
-		"programs listen to A at node n2, with floe sub or over HTTP; that node gets one copy",
-		"the link to B lets it pass: its cost 5 is not lower",
+		"subscriber s of A gets it once it is reachable (retrying: connection refused); 1 queued before it; 3 dropped so far: queue_full",
+		"2 clients subscribe to A at this node, with floe sub or over HTTP",
+		"clients subscribe to A at node n2, with floe sub or over HTTP; that node gets one copy",
+		"A -> B: forwarded, event cost 5 <= link cost 5",
 		"  subscriber t of B gets it",
-		"  2 programs listen to B at this node, with floe sub or over HTTP",
-		"  programs listen to B at node n2, with floe sub or over HTTP; that node gets one copy",
-		"  it crosses none of the 1 link of B: an event crosses one link at most",
-		"the link to C holds it: its cost 3 is lower",
+		"  2 clients subscribe to B at this node, with floe sub or over HTTP",
+		"  clients subscribe to B at node n2, with floe sub or over HTTP; that node gets one copy",
+		"  not forwarded over the 1 link of B: an event crosses at most one link",
+		"A -> C: filtered, event cost 5 > link cost 3",
 	}
 	if diff := cmp.Diff(got.Why, want); diff != "" {
 		t.Errorf("why (-got +want):\n%s", diff)
@@ -380,11 +377,11 @@ func TestTraceTopic(t *testing.T) {
 	if diff := cmp.Diff(got.Links, []api.TraceLink{{To: "B", Cost: 5, Passes: true}, {To: "C", Cost: 3}}); diff != "" || len(got.Receivers) != 2 || len(got.Native) != 4 {
 		t.Errorf("links (-got +want):\n%s%d receivers, %d native", diff, len(got.Receivers), len(got.Native))
 	}
-	if got := answer[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost=7x", nil); got.Cost != 7 || !strings.Contains(got.Why[0], `"7x"`) {
-		t.Errorf("an odd cost: %+v", got.Why)
+	if got := mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=A&context=cost=7x", nil); got.Cost != 7 || !strings.Contains(got.Why[0], `"7x"`) {
+		t.Errorf("trace with cost \"7x\" = %+v, want cost 7 and a note", got.Why)
 	}
-	listen := []string{"the event costs 0, as its context has no cost", "2 programs listen to C at this node, with floe sub or over HTTP", "programs listen to C at node n2, with floe sub or over HTTP; that node gets one copy"}
-	if diff := cmp.Diff(answer[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=C", nil).Why, listen); diff != "" {
+	listen := []string{"the event costs 0, as its context has no cost", "2 clients subscribe to C at this node, with floe sub or over HTTP", "clients subscribe to C at node n2, with floe sub or over HTTP; that node gets one copy"}
+	if diff := cmp.Diff(mustCall[api.TopicTrace](t, w, "GET", "/v1/trace/topic?topic=C", nil).Why, listen); diff != "" {
 		t.Errorf("a topic without Ice subscribers (-got +want):\n%s", diff)
 	}
 	for path, want := range map[string]int{"topic=none": 404, "topic=A&cost=x": 400, "topic=A&context=x": 400, "": 400} {
@@ -400,8 +397,8 @@ func (t trafficOf) Traffic(context.Context) (map[string]floehttp.NodeTraffic, []
 	return t, []string{"n3"}
 }
 
-func TestTop(t *testing.T) {
-	w := newWorld(t, func(c *floehttp.Config) {
+func TestTopSumsCountersOfAllNodes(t *testing.T) {
+	w := newFixture(t, func(c *floehttp.Config) {
 		c.Cluster = trafficOf{
 			"n1": {Events: api.Counts{Offered: 2}, Topics: []api.TopicTraffic{{Name: "A", Published: 2, Links: []api.LinkTraffic{{To: "B", Forwarded: 1}}}},
 				Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Delivered: 4}}}, Routes: []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 3}}},
@@ -410,7 +407,7 @@ func TestTop(t *testing.T) {
 				Routes:    []api.RouteTraffic{{MType: 7, SubID: 2, Messages: 1}, {MType: 7, SubID: -1, Messages: 4}, {MType: 6, SubID: 5, Messages: 9}}},
 		}
 	})
-	got := answer[api.Top](t, w, "GET", "/v1/top", nil)
+	got := mustCall[api.Top](t, w, "GET", "/v1/top", nil)
 	want := api.Top{Node: "n1", Nodes: []string{"n1", "n2"}, Missing: []string{"n3"}, Events: api.Counts{Offered: 5, Dropped: 1},
 		Topics:    []api.TopicTraffic{{Name: "0"}, {Name: "A", Published: 7, Links: []api.LinkTraffic{{To: "B", Forwarded: 3}, {To: "C", Forwarded: 9}}}},
 		Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Delivered: 5}, Dead: true}},

@@ -16,11 +16,11 @@ import (
 func Describe(v *fsm.View, op fsm.Op, index uint64) string {
 	c, note := fsm.ChangeOf(op), ""
 	if index != 0 && index <= v.Index && v.Version >= fsm.HistoryVersion && !c.ByNode {
-		changes, whole := v.History.After(index - 1)
+		changes, complete := v.History.After(index - 1)
 		if len(changes) > 0 && changes[0].Index == index {
 			return changeText(changes[0], graphChanges(v, changes[0]))
 		}
-		if whole {
+		if complete {
 			note = " (no effect)"
 		}
 	}
@@ -93,11 +93,11 @@ func stepText(g api.Change) string {
 func memberText(m fsm.ServerChange) string {
 	switch {
 	case m.Is == "":
-		return fmt.Sprintf("node %s is no member any more", m.ID)
+		return fmt.Sprintf("node %s is no longer a member", m.ID)
 	case m.Was == "":
-		return fmt.Sprintf("node %s enters as %s", m.ID, m.Is)
+		return fmt.Sprintf("node %s joined as %s", m.ID, m.Is)
 	}
-	return fmt.Sprintf("node %s is %s, and was %s", m.ID, m.Is, m.Was)
+	return fmt.Sprintf("node %s is now %s (was %s)", m.ID, m.Is, m.Was)
 }
 
 // routesText returns the number of changed routes and MEIDs, and names the first few.

@@ -2,7 +2,6 @@ package http_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http/httptest"
@@ -24,15 +23,10 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, leftover.Options()...)
 }
 
-// Every call in turn, on one graph.
-func TestCalls(t *testing.T) {
-	w := newWorld(t)
-	steps := []struct {
-		method, path string
-		body         any
-		status       int
-		want         string // the body, or the kind of error
-	}{
+// The steps run in order and share one graph.
+func TestGraphAndMembershipEndpoints(t *testing.T) {
+	w := newFixture(t)
+	w.run(t, []step{
 		{"GET", "/v1/topics", nil, 200, `[]`},
 		{"POST", "/v1/topics", api.NewTopic{Name: "A"}, 200, `{"name":"A","id":1}`},
 		{"POST", "/v1/topics", api.NewTopic{Name: "A"}, 409, "topic_exists"},
@@ -57,7 +51,7 @@ func TestCalls(t *testing.T) {
 		{"GET", "/v1/topics?name=", nil, 200, `{"name":"","id":2}`},
 		{"GET", "/v1/topics?name=zz", nil, 404, "no_such_topic"},
 		{"GET", "/v1/topics", nil, 200, `[{"name":"","id":2},{"name":"A","id":1},{"name":"a/b\n","id":3}]`},
-		{"GET", "/v1/topics?limit=1", nil, 200, `[{"name":"","id":2}]`}, // W14
+		{"GET", "/v1/topics?limit=1", nil, 200, `[{"name":"","id":2}]`},
 		{"GET", "/v1/topics?limit=1&after=", nil, 200, `[{"name":"A","id":1}]`},
 		{"GET", "/v1/topics?limit=5&after=B", nil, 200, `[{"name":"a/b\n","id":3}]`},
 		{"GET", "/v1/topics?after=b", nil, 200, `[]`},
@@ -112,7 +106,7 @@ func TestCalls(t *testing.T) {
 		{"POST", "/v1/leave", nil, 200, `{"message":"left"}`},
 		{"POST", "/v1/remove", api.Remove{ID: "n2", Force: true}, 200, `{"message":"removed n2"}`},
 		{"POST", "/v1/transfer", api.Transfer{}, 200, `{"message":"leadership handed over"}`},
-		{"POST", "/v1/drain", api.Drain{Undo: true}, 200, `{"message":"takes part again"}`},
+		{"POST", "/v1/drain", api.Drain{Undo: true}, 200, `{"message":"returned to service"}`},
 		{"POST", "/v1/events", api.Publish{Topic: "A"}, 501, "later_version"},
 		{"GET", "/v1/events", nil, 400, "bad_request"},
 		{"GET", "/v1/events?topic=A", nil, 501, "later_version"},
@@ -120,24 +114,14 @@ func TestCalls(t *testing.T) {
 		{"POST", "/v1/settings", api.Setting{Name: "log-level", Value: "debug"}, 501, "later_version"},
 		{"GET", "/v1/nothing", nil, 404, "not_found"},
 		{"PUT", "/v1/topics", nil, 405, "method_not_allowed"},
-	}
-	for _, s := range steps {
-		status, body, _ := w.do(t, s.method, s.path, s.body)
-		got := body
-		if k := kind(body); k != "" {
-			got = string(k)
-		}
-		if status != s.status || got != s.want {
-			t.Errorf("%s %s: got %d %s, want %d %s", s.method, s.path, status, body, s.status, s.want)
-		}
-	}
+	})
 	if d := cmp.Diff([]string{"join h:1", "leave", "remove n2 force", "transfer ", "drain undo"}, w.nodes.asked); d != "" {
 		t.Error(d)
 	}
 }
 
-func TestSubscribers(t *testing.T) {
-	w := newWorld(t)
+func TestSubscribersAreListedAndRemoved(t *testing.T) {
+	w := newFixture(t)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
 		fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{
 			Identity: topics.Identity{Name: "s/1", Category: "cat"}, QoS: []topics.Setting{{Key: "retryCount", Value: "2"}}}})
@@ -151,11 +135,11 @@ func TestSubscribers(t *testing.T) {
 	}
 }
 
-// Reads ask the leader unless they may be stale, and then say how old they are.
-func TestStaleReads(t *testing.T) {
-	w := newWorld(t)
+// Without quorum, reads fail unless they are stale. Stale responses report the replica's age.
+func TestOnlyStaleReadsWorkWithoutQuorum(t *testing.T) {
+	w := newFixture(t)
 	w.group.must(fsm.CreateTopic{Name: "A"})
-	w.group.fail = &cluster.NoQuorum{Voters: 3, Reachable: 1}
+	w.group.Fail(&cluster.NoQuorum{Voters: 3, Reachable: 1})
 	for _, path := range []string{"/v1/topics", "/v1/links", "/v1/subscribers", "/v1/graph", "/v1/clusters"} {
 		status, body, _ := w.do(t, "GET", path, nil)
 		if status != 503 || kind(body) != api.NoQuorum || !strings.Contains(body, "1 of 3 voters reachable") {
@@ -173,8 +157,8 @@ func TestStaleReads(t *testing.T) {
 	}
 }
 
-func TestHealth(t *testing.T) {
-	w := newWorld(t)
+func TestProbesReportLivenessAndReadiness(t *testing.T) {
+	w := newFixture(t)
 	if status, body, _ := w.do(t, "GET", "/readyz", nil); status != 200 || body != "ready" {
 		t.Errorf("got %d %s", status, body)
 	}
@@ -187,8 +171,8 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-func TestPagesElsewhereAreRefused(t *testing.T) {
-	w := newWorld(t)
+func TestCrossOriginRequestIsRejected(t *testing.T) {
+	w := newFixture(t)
 	req := httptest.NewRequestWithContext(t.Context(), "POST", "/v1/topics", strings.NewReader(`{"name":"A"}`))
 	req.Header.Set("Origin", "http://evil.example")
 	req.Header.Set("Sec-Fetch-Site", "cross-site")
@@ -199,10 +183,10 @@ func TestPagesElsewhereAreRefused(t *testing.T) {
 	}
 }
 
-// lines is a stream of two lines that then ends with an error.
-type lines struct{ all []api.Event }
+// fakeStream returns the given lines and then an error.
+type fakeStream struct{ all []api.Event }
 
-func (l *lines) Next(ctx context.Context) (api.Event, error) {
+func (l *fakeStream) Next(ctx context.Context) (api.Event, error) {
 	if len(l.all) == 0 {
 		return api.Event{}, &api.Error{Kind: api.Internal, Message: "over"}
 	}
@@ -210,7 +194,7 @@ func (l *lines) Next(ctx context.Context) (api.Event, error) {
 	l.all = l.all[1:]
 	return ev, nil
 }
-func (l *lines) Close() {}
+func (l *fakeStream) Close() {}
 
 type events struct{ published []api.Publish }
 
@@ -223,12 +207,12 @@ func (e *events) Subscribe(_ context.Context, names []string) (floehttp.Stream, 
 	if names[0] == "zz" {
 		return nil, &fsm.Refusal{Kind: topics.ErrNoTopic, Name: "zz"}
 	}
-	return &lines{all: []api.Event{{Missed: 2}, {Received: &api.Received{Topic: names[0], Operation: "message", Context: map[string]string{}, Data: []byte("hi")}}}}, nil
+	return &fakeStream{all: []api.Event{{Missed: 2}, {Received: &api.Received{Topic: names[0], Operation: "message", Context: map[string]string{}, Data: []byte("hi")}}}}, nil
 }
 
-func TestEvents(t *testing.T) {
+func TestEventsArePublishedAndStreamed(t *testing.T) {
 	fake := &events{}
-	w := newWorld(t, func(c *floehttp.Config) { c.Events = fake })
+	w := newFixture(t, func(c *floehttp.Config) { c.Events = fake })
 	if status, body, _ := w.do(t, "POST", "/v1/events", api.Publish{Topic: "A", Data: []byte{0, 255}}); status != 200 || len(fake.published) != 1 || string(fake.published[0].Data) != "\x00\xff" {
 		t.Errorf("got %d %s, %v", status, body, fake.published)
 	}
@@ -245,7 +229,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-func TestErrorKinds(t *testing.T) {
+func TestErrorsMapToKindStatusAndExitCode(t *testing.T) {
 	tests := []struct {
 		err    error
 		kind   api.Kind
@@ -264,8 +248,8 @@ func TestErrorKinds(t *testing.T) {
 		{errors.New("something"), api.Internal, 500, 1},
 	}
 	for _, tt := range tests {
-		w := newWorld(t)
-		w.group.fail = tt.err
+		w := newFixture(t)
+		w.group.Fail(tt.err)
 		status, body, _ := w.do(t, "POST", "/v1/topics", api.NewTopic{Name: "A"})
 		if got := kind(body); got != tt.kind || status != tt.status || got.Exit() != tt.exit {
 			t.Errorf("%v: got %s (%d, exit %d), want %s (%d, exit %d)", tt.err, got, status, got.Exit(), tt.kind, tt.status, tt.exit)
@@ -273,9 +257,8 @@ func TestErrorKinds(t *testing.T) {
 	}
 }
 
-// A refusal of an unknown name ends with the known ones spelled almost alike.
-func TestRefusalsNameWhatIsNear(t *testing.T) {
-	w := newWorld(t)
+func TestUnknownNameErrorSuggestsSimilarNames(t *testing.T) {
+	w := newFixture(t)
 	w.group.must(fsm.CreateTopic{Name: "News"}, fsm.CreateTopic{Name: "Weather"})
 	w.nodes.fail = &cluster.Refused{Code: cluster.CodeUnknownNode, Text: "node n2 is not in the cluster"}
 	for _, c := range []struct {
@@ -295,16 +278,11 @@ func TestRefusalsNameWhatIsNear(t *testing.T) {
 	}
 }
 
-// A list of MEIDs may be cut to those that begin so, and to so many.
-func TestSomeMEIDs(t *testing.T) {
-	w := newWorld(t)
+func TestMEIDListHonorsPrefixAndLimit(t *testing.T) {
+	w := newFixture(t)
 	w.do(t, "POST", "/v1/meids", api.SetMEIDs{Owner: "h:1", MEIDs: []string{"a1", "a2", "a3", "b1"}})
 	for query, want := range map[string]string{"prefix=a&limit=2": "a1 a2", "prefix=b": "b1", "limit=1": "a1", "prefix=c": "", "prefix=": "a1 a2 a3 b1"} {
-		_, body, _ := w.do(t, "GET", "/v1/meids?"+query, nil)
-		var all []api.MEID
-		if err := json.Unmarshal([]byte(body), &all); err != nil {
-			t.Fatal(err)
-		}
+		all := mustCall[[]api.MEID](t, w, "GET", "/v1/meids?"+query, nil)
 		var got []string
 		for _, m := range all {
 			got = append(got, m.MEID)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"floe/fsm"
@@ -25,23 +26,23 @@ type importService struct {
 }
 
 // iceStorm adds an IceStorm's topics, links and subscribers to the graph.
-func (s *importService) iceStorm(ctx context.Context, r *http.Request, ask api.ImportIceStorm) (api.Imported, error) {
+func (s *importService) iceStorm(ctx context.Context, r *http.Request, req api.ImportIceStorm) (api.Imported, error) {
 	for range applyAttempts {
-		imported, err := s.iceStormOnce(ctx, r, &ask)
+		imported, err := s.iceStormOnce(ctx, r, &req)
 		if !isConflict(err) || imported.Index > 0 { // no retry once a part has been applied
 			return imported, err
 		}
 	}
-	return api.Imported{}, refuse(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
+	return api.Imported{}, errorf(api.Changed, "the graph kept changing concurrently; nothing was changed, try again")
 }
 
-func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, ask *api.ImportIceStorm) (api.Imported, error) {
+func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, req *api.ImportIceStorm) (api.Imported, error) {
 	v, err := s.replica.Read(ctx)
 	if err != nil {
 		return api.Imported{}, err
 	}
-	p := &importPlan{view: v, created: map[string]bool{}, result: api.Imported{Kept: []string{}, Applied: !ask.Check}}
-	if err := p.compare(ask); err != nil {
+	p := &importPlan{view: v, created: map[string]bool{}, result: api.Imported{Kept: []string{}, Applied: !req.Check}}
+	if err := p.compare(req); err != nil {
 		return api.Imported{}, err
 	}
 	parts, err := p.parts()
@@ -49,17 +50,17 @@ func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, ask *
 		return api.Imported{}, err
 	}
 	p.result.Changes, p.result.Parts = requestedSteps(v, p.ops...), len(parts)
-	if ask.Check {
+	if req.Check {
 		p.result.Index = v.Index
 		return p.result, nil
 	}
-	if len(parts) > 1 && !ask.Parts {
-		return api.Imported{}, refuse(api.TooLarge, fmt.Sprintf("the import takes %d log entries and would not be atomic: nothing was changed. --parts allows it; repeat the import if it is interrupted", len(parts)))
+	if len(parts) > 1 && !req.Parts {
+		return api.Imported{}, errorf(api.TooLarge, "the import takes %d log entries and would not be atomic: nothing was changed. --parts allows it; repeat the import if it is interrupted", len(parts))
 	}
 	for i, part := range parts {
 		result, err := s.replica.propose(ctx, r, part)
 		if err != nil && i > 0 {
-			return p.result, fmt.Errorf("part %d of %d, those before it were made: %w", i+1, len(parts), err)
+			return p.result, fmt.Errorf("part %d of %d, after the earlier parts were applied: %w", i+1, len(parts), err)
 		}
 		if err != nil {
 			return api.Imported{}, err
@@ -78,17 +79,17 @@ type OldManager struct {
 }
 
 // routeManager imports rtmgr's state.
-func (s *importService) routeManager(ctx context.Context, r *http.Request, ask api.ImportRouteManager) (api.RoutesImported, error) {
+func (s *importService) routeManager(ctx context.Context, r *http.Request, req api.ImportRouteManager) (api.RoutesImported, error) {
 	if s.readOldManager == nil {
-		return api.RoutesImported{}, refuse(api.BadRequest, "this node cannot import from rtmgr")
+		return api.RoutesImported{}, errorf(api.BadRequest, "this node cannot import from rtmgr")
 	}
 	v, err := s.replica.Read(ctx)
 	if err != nil {
 		return api.RoutesImported{}, err
 	}
-	found, err := s.readOldManager(v.Routes.Facts, ask.Texts)
+	found, err := s.readOldManager(v.Routes.Facts, req.Texts)
 	if err != nil {
-		return api.RoutesImported{}, refuse(api.BadRequest, err.Error())
+		return api.RoutesImported{}, errorf(api.BadRequest, "%v", err)
 	}
 	was := v.Routes.Facts.State()
 	facts, changes, err := v.Routes.Facts.ApplyAll(found.Changes)
@@ -99,9 +100,9 @@ func (s *importService) routeManager(ctx context.Context, r *http.Request, ask a
 	imported := api.RoutesImported{
 		Facts: nonNil(found.Facts), Notes: nonNil(found.Notes),
 		Removed: diffRecords(was, next, changes), Added: diffRecords(next, was, changes),
-		Changed: facts != v.Routes.Facts, Version: v.Routes.Version, Applied: !ask.Check,
+		Changed: facts != v.Routes.Facts, Version: v.Routes.Version, Applied: !req.Check,
 	}
-	if ask.Check || !imported.Changed {
+	if req.Check || !imported.Changed {
 		return imported, nil
 	}
 	result, err := s.replica.propose(ctx, r, fsm.ChangeFacts{Changes: found.Changes})
@@ -126,11 +127,11 @@ type importPlan struct {
 	result  api.Imported
 }
 
-func (p *importPlan) compare(ask *api.ImportIceStorm) error {
-	if own := p.view.Graph.Instance(); ask.Instance != own {
-		return refuse(api.BadRequest, fmt.Sprintf("the IceStorm's instance is %q, this cluster's is %q, and clients use that name: import into a cluster bootstrapped with --ice-instance %s", ask.Instance, own, ask.Instance))
+func (p *importPlan) compare(req *api.ImportIceStorm) error {
+	if own := p.view.Graph.Instance(); req.Instance != own {
+		return errorf(api.BadRequest, "the IceStorm's instance is %q, this cluster's is %q, and clients use that name: import into a cluster bootstrapped with --ice-instance %s", req.Instance, own, req.Instance)
 	}
-	for _, name := range ask.Topics {
+	for _, name := range req.Topics {
 		if err := topics.CheckName(name); err != nil {
 			return err
 		}
@@ -143,8 +144,8 @@ func (p *importPlan) compare(ask *api.ImportIceStorm) error {
 		}
 	}
 	seen := map[string]bool{}
-	for i := range ask.Receivers {
-		if err := p.receiver(&ask.Receivers[i], seen); err != nil {
+	for i := range req.Receivers {
+		if err := p.receiver(&req.Receivers[i], seen); err != nil {
 			return err
 		}
 	}
@@ -160,15 +161,15 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 	d := proto.NewDecoder(r.Proxy, proto.Encoding11)
 	proxy := d.Proxy()
 	if d.Err() != nil || d.Left() > 0 || proxy.IsNull() {
-		return refuse(api.BadRequest, "a receiver of topic "+quote(r.Topic)+" has no proxy in encoding 1.1")
+		return errorf(api.BadRequest, "a receiver of topic %q has no valid proxy in encoding 1.1", r.Topic)
 	}
 	t := p.view.Graph.Topic(r.Topic)
 	if t == nil && !p.created[r.Topic] {
 		return noTopic(r.Topic)
 	}
-	key := quote(r.Topic) + proxy.Identity.String()
+	key := strconv.Quote(r.Topic) + proxy.Identity.String()
 	if seen[key] {
-		return refuse(api.BadRequest, "topic "+quote(r.Topic)+" is to have "+quote(proxy.Identity.String())+" twice")
+		return errorf(api.BadRequest, "topic %q lists receiver %q twice", r.Topic, proxy.Identity.String())
 	}
 	seen[key] = true
 	if t != nil && p.alreadyPresent(t, r, &proxy) {
@@ -195,14 +196,14 @@ func qosSettings(qos map[string]string) []topics.Setting {
 // the imported one, the difference is added to the result.
 func (p *importPlan) alreadyPresent(t *topics.Topic, r *api.ImportReceiver, proxy *proto.Proxy) bool {
 	id := topics.Identity(proxy.Identity)
-	text := quote(proxy.Identity.String())
+	text := proxy.Identity.String()
 	if l := p.view.Graph.FindLink(t.Name, id); l != nil {
 		switch {
 		case !r.Link:
-			p.keep("topic %s has a link to %s, which subscribes in the IceStorm", quote(t.Name), text)
+			p.keep("topic %q has a link to %q, which subscribes in the IceStorm", t.Name, text)
 		case l.Cost != r.Cost:
 			to, _ := LinkName(p.view, *l)
-			p.keep("the link from %s to %s has cost %d here and %d in the IceStorm", quote(t.Name), quote(to), l.Cost, r.Cost)
+			p.keep("the link from %q to %q has cost %d here and %d in the IceStorm", t.Name, to, l.Cost, r.Cost)
 		}
 		return true
 	}
@@ -212,11 +213,11 @@ func (p *importPlan) alreadyPresent(t *topics.Topic, r *api.ImportReceiver, prox
 	}
 	switch {
 	case r.Link:
-		p.keep("%s subscribes to topic %s, which has a link to it in the IceStorm", text, quote(t.Name))
+		p.keep("%q subscribes to topic %q, which has a link to it in the IceStorm", text, t.Name)
 	case string(s.Proxy) != string(r.Proxy):
-		p.keep("subscriber %s of topic %s is at %q here and at %q in the IceStorm", text, quote(t.Name), proxyText(s.Proxy), proxy.String())
+		p.keep("subscriber %q of topic %q is at %q here and at %q in the IceStorm", text, t.Name, proxyText(s.Proxy), proxy.String())
 	case !slices.Equal(s.QoS, qosSettings(r.QoS)):
-		p.keep("subscriber %s of topic %s has other quality of service here", text, quote(t.Name))
+		p.keep("subscriber %q of topic %q has different QoS settings here", text, t.Name)
 	}
 	return true
 }
@@ -247,7 +248,8 @@ func (p *importPlan) parts() ([]fsm.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		if size += len(b); size > partLimit {
+		size += len(b)
+		if size > partLimit {
 			parts, size = append(parts, fsm.Batch{}), len(b)
 		}
 		last := &parts[len(parts)-1]

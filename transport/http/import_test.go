@@ -28,9 +28,9 @@ func proxyBytes(t *testing.T, text string) []byte {
 	return proto.AppendProxy(nil, &p, proto.Encoding11)
 }
 
-func (w *world) importing(t *testing.T, ask api.ImportIceStorm) (api.Imported, api.Kind, string) {
+func (w *fixture) importIceStorm(t *testing.T, req api.ImportIceStorm) (api.Imported, api.Kind, string) {
 	t.Helper()
-	status, body, _ := w.do(t, "POST", "/v1/import/icestorm", ask)
+	status, body, _ := w.do(t, "POST", "/v1/import/icestorm", req)
 	var out api.Imported
 	if status != 200 {
 		return out, kind(body), body
@@ -41,8 +41,8 @@ func (w *world) importing(t *testing.T, ask api.ImportIceStorm) (api.Imported, a
 	return out, "", body
 }
 
-// whole is an import with one of everything.
-func whole(t *testing.T) api.ImportIceStorm {
+// fullImport returns an import with every type of link and subscriber.
+func fullImport(t *testing.T) api.ImportIceStorm {
 	return api.ImportIceStorm{
 		Instance: "IceStorm",
 		Topics:   []string{"", "a/b", "new\nline", strings.Repeat("x", 255)},
@@ -56,10 +56,10 @@ func whole(t *testing.T) api.ImportIceStorm {
 }
 
 func TestImportIceStorm(t *testing.T) {
-	w := newWorld(t)
-	ask := whole(t)
-	ask.Check = true
-	checked, _, body := w.importing(t, ask)
+	w := newFixture(t)
+	req := fullImport(t)
+	req.Check = true
+	checked, _, body := w.importIceStorm(t, req)
 	if checked.Applied || len(checked.Changes) != 8 || w.group.View().Graph.Len() != 0 {
 		t.Fatalf("check: %s", body)
 	}
@@ -69,11 +69,11 @@ func TestImportIceStorm(t *testing.T) {
 			links = append(links, c.To)
 		}
 	}
-	if want := []string{"a/b", "Other/X"}; !slices.Equal(links, want) { // as floe links names them
+	if want := []string{"a/b", "Other/X"}; !slices.Equal(links, want) { // named as in floe links
 		t.Errorf("links to %q, want %q", links, want)
 	}
-	ask.Check = false
-	done, _, body := w.importing(t, ask)
+	req.Check = false
+	done, _, body := w.importIceStorm(t, req)
 	if !done.Applied || len(done.Changes) != 8 || done.Parts != 1 || len(done.Kept) != 0 || done.Index == 0 {
 		t.Fatalf("import: %s", body)
 	}
@@ -83,29 +83,29 @@ func TestImportIceStorm(t *testing.T) {
 		t.Errorf("links: %+v", topic.Links)
 	}
 	want := topics.Subscription{
-		Identity: topics.Identity{Name: "s", Category: "cat"}, Proxy: ask.Receivers[2].Proxy,
+		Identity: topics.Identity{Name: "s", Category: "cat"}, Proxy: req.Receivers[2].Proxy,
 		QoS: []topics.Setting{{Key: "a", Value: "b"}, {Key: "retryCount", Value: "3"}}, Serial: topic.Subscriptions[0].Serial,
 	}
 	if diff := cmp.Diff(topic.Subscriptions, []topics.Subscription{want}); diff != "" {
 		t.Errorf("subscriptions (-got +want):\n%s", diff)
 	}
-	again, _, body := w.importing(t, ask)
+	again, _, body := w.importIceStorm(t, req)
 	if !again.Applied || len(again.Changes)+len(again.Kept) != 0 || w.group.View().Graph.Digest() != g.Digest() {
-		t.Errorf("a second time: %s", body)
+		t.Errorf("repeated import = %s, want no changes", body)
 	}
 }
 
-// What is here and differs stays, and is named.
-func TestImportKeepsWhatIsHere(t *testing.T) {
-	w := newWorld(t)
-	ask := whole(t)
-	w.importing(t, ask)
+// An existing link or subscriber that differs from the imported one is left unchanged, and reported.
+func TestImportKeepsExistingReceivers(t *testing.T) {
+	w := newFixture(t)
+	req := fullImport(t)
+	w.importIceStorm(t, req)
 	before := w.group.View().Graph.Digest()
-	ask.Receivers[0].Cost = 1
-	ask.Receivers[2].QoS = nil
-	ask.Receivers[3].Proxy = proxyBytes(t, "cat/s:tcp -h 10.0.0.4 -p 1")
-	done, _, body := w.importing(t, ask)
-	want := []string{`to "a/b" has cost -5 here and 1`, "other quality of service", "10.0.0.4"}
+	req.Receivers[0].Cost = 1
+	req.Receivers[2].QoS = nil
+	req.Receivers[3].Proxy = proxyBytes(t, "cat/s:tcp -h 10.0.0.4 -p 1")
+	done, _, body := w.importIceStorm(t, req)
+	want := []string{`to "a/b" has cost -5 here and 1`, "different QoS", "10.0.0.4"}
 	for i, k := range done.Kept {
 		if i >= len(want) || !strings.Contains(k, want[i]) {
 			t.Errorf("kept: %q", done.Kept)
@@ -116,9 +116,8 @@ func TestImportKeepsWhatIsHere(t *testing.T) {
 	}
 }
 
-// A refused import changes nothing.
-func TestImportIsWholeOrNothing(t *testing.T) {
-	for name, spoil := range map[string]func(*api.ImportIceStorm){
+func TestRejectedImportChangesNothing(t *testing.T) {
+	for name, corrupt := range map[string]func(*api.ImportIceStorm){
 		"another instance": func(a *api.ImportIceStorm) { a.Instance = "Other" },
 		"a long name":      func(a *api.ImportIceStorm) { a.Topics = append(a.Topics, strings.Repeat("x", 256)) },
 		"no such topic":    func(a *api.ImportIceStorm) { a.Receivers[3].Topic = "missing" },
@@ -127,44 +126,50 @@ func TestImportIsWholeOrNothing(t *testing.T) {
 		"half a proxy":     func(a *api.ImportIceStorm) { a.Receivers[3].Proxy = a.Receivers[3].Proxy[:9] },
 		"twice":            func(a *api.ImportIceStorm) { a.Receivers = append(a.Receivers, a.Receivers[0]) },
 	} {
-		w := newWorld(t)
-		ask := whole(t)
-		spoil(&ask)
-		if _, kind, body := w.importing(t, ask); kind == "" || w.group.View().Graph.Len() != 0 {
+		w := newFixture(t)
+		req := fullImport(t)
+		corrupt(&req)
+		if _, kind, body := w.importIceStorm(t, req); kind == "" || w.group.View().Graph.Len() != 0 {
 			t.Errorf("%s: %s", name, body)
 		}
 		if name == "another instance" {
-			if _, _, body := w.importing(t, ask); !strings.Contains(body, "--ice-instance Other") {
-				t.Errorf("no word of the flag: %s", body)
+			if _, _, body := w.importIceStorm(t, req); !strings.Contains(body, "--ice-instance Other") {
+				t.Errorf("error = %s, want a mention of --ice-instance", body)
 			}
 		}
 	}
 }
 
-func TestImportMeetsOthersChanges(t *testing.T) {
-	w := newWorld(t)
-	w.group.before = func() { w.group.must(fsm.CreateTopic{Name: "a/b"}) }
-	if done, _, body := w.importing(t, whole(t)); len(done.Changes) != 7 || w.group.View().Graph.Len() != 4 {
+func TestImportReplansAfterConcurrentChange(t *testing.T) {
+	w := newFixture(t)
+	w.group.interleave(fsm.CreateTopic{Name: "a/b"})
+	if done, _, body := w.importIceStorm(t, fullImport(t)); len(done.Changes) != 7 || w.group.View().Graph.Len() != 4 {
 		t.Errorf("got %s", body)
 	}
 }
 
-// What no log entry holds is made in parts where that is asked for.
-func TestImportInParts(t *testing.T) {
-	needs.Time(t)
-	w := newWorld(t)
-	ask := api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"A"}}
+// largeImport returns an import that needs two log entries.
+func largeImport(t *testing.T) api.ImportIceStorm {
+	req := api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"A"}}
 	for i := range 5 {
-		ask.Receivers = append(ask.Receivers, api.ImportReceiver{
-			Topic: "A", Proxy: proxyBytes(t, fmt.Sprintf("s%d:tcp -h 10.0.0.1 -p 1", i)), QoS: map[string]string{"long": strings.Repeat("x", 1<<20)},
-		})
+		proxy := proxyBytes(t, fmt.Sprintf("s%d:tcp -h 10.0.0.1 -p 1", i))
+		qos := map[string]string{"long": strings.Repeat("x", 1<<20)}
+		req.Receivers = append(req.Receivers, api.ImportReceiver{Topic: "A", Proxy: proxy, QoS: qos})
 	}
-	if _, kind, body := w.importing(t, ask); kind != api.TooLarge || !strings.Contains(body, "--parts") || w.group.View().Graph.Len() != 0 {
-		t.Errorf("in one: %.200s", body)
+	return req
+}
+
+// An import that is too large for one log entry is split, but only on request.
+func TestLargeImportIsSplitOnRequest(t *testing.T) {
+	needs.Time(t)
+	w := newFixture(t)
+	req := largeImport(t)
+	if _, kind, body := w.importIceStorm(t, req); kind != api.TooLarge || !strings.Contains(body, "--parts") || w.group.View().Graph.Len() != 0 {
+		t.Errorf("import without Parts = %.200s, want too_large", body)
 	}
-	ask.Parts = true
-	if done, _, body := w.importing(t, ask); done.Parts != 2 || len(w.group.View().Graph.Topic("A").Subscriptions) != 5 {
-		t.Errorf("in parts: %.200s", body)
+	req.Parts = true
+	if done, _, body := w.importIceStorm(t, req); done.Parts != 2 || len(w.group.View().Graph.Topic("A").Subscriptions) != 5 {
+		t.Errorf("import with Parts = %.200s, want 2 parts", body)
 	}
 }
 
@@ -178,50 +183,36 @@ func TestImportRouteManager(t *testing.T) {
 			{Kind: derive.AddRoute, Route: &derive.Route{MType: 30000, SubID: -1, Groups: [][]string{{"app:4560"}}}},
 		}}, nil
 	}
-	w := newWorld(t, func(c *floehttp.Config) { c.OldManager = old })
-	ask := api.ImportRouteManager{Texts: []string{"good"}, Check: true}
-	do := func() (out api.RoutesImported) {
-		t.Helper()
-		status, body, _ := w.do(t, "POST", "/v1/import/rtmgr", ask)
-		if err := json.Unmarshal([]byte(body), &out); status != 200 || err != nil {
-			t.Fatalf("%d %s", status, body)
-		}
-		return out
-	}
+	w := newFixture(t, func(c *floehttp.Config) { c.OldManager = old })
+	req := api.ImportRouteManager{Texts: []string{"good"}, Check: true}
+	do := func() api.RoutesImported { return mustCall[api.RoutesImported](t, w, "POST", "/v1/import/rtmgr", req) }
 	checked := do()
 	want := []string{"mse|30000|-1|app:4560", "mme_ar|e2t:38000|gnb1"}
 	if !slices.Equal(checked.Added, want) || !checked.Changed || checked.Applied || !w.group.View().Routes.Facts.Empty() {
 		t.Errorf("check: %+v", checked)
 	}
-	ask.Check = false
+	req.Check = false
 	if done := do(); !done.Changed || !done.Applied || done.Version == 0 || w.group.View().Routes.Facts.Empty() {
 		t.Errorf("import: %+v", done)
 	}
 	if again := do(); again.Changed || len(again.Added)+len(again.Removed) != 0 {
 		t.Errorf("again: %+v", again)
 	}
-	ask.Texts = []string{"bad"}
-	if status, body, _ := w.do(t, "POST", "/v1/import/rtmgr", ask); status != 400 || !strings.Contains(body, "no such file") {
+	req.Texts = []string{"bad"}
+	if status, body, _ := w.do(t, "POST", "/v1/import/rtmgr", req); status != 400 || !strings.Contains(body, "no such file") {
 		t.Errorf("bad: %d %s", status, body)
 	}
-	if status, _, _ := newWorld(t).do(t, "POST", "/v1/import/rtmgr", ask); status != 400 {
-		t.Errorf("without a reader: %d", status)
+	if status, _, _ := newFixture(t).do(t, "POST", "/v1/import/rtmgr", req); status != 400 {
+		t.Errorf("status without Config.OldManager = %d, want 400", status)
 	}
 }
 
-// An error between the parts says how many were made.
-func TestImportEndsBetweenParts(t *testing.T) {
-	w := newWorld(t)
-	ask := api.ImportIceStorm{Instance: "IceStorm", Topics: []string{"A"}, Parts: true}
-	for i := range 5 {
-		ask.Receivers = append(ask.Receivers, api.ImportReceiver{
-			Topic: "A", Proxy: proxyBytes(t, fmt.Sprintf("s%d:tcp -h 10.0.0.1 -p 1", i)), QoS: map[string]string{"long": strings.Repeat("x", 1<<20)},
-		})
-	}
-	w.group.before = func() {
-		w.group.before = func() { w.group.fail = errors.New("the disk is full") }
-	}
-	if _, kind, body := w.importing(t, ask); kind == "" || !strings.Contains(body, "part 2 of 2") || len(w.group.View().Graph.Topic("A").Subscriptions) != 3 {
+func TestInterruptedImportReportsFailedPart(t *testing.T) {
+	w := newFixture(t)
+	req := largeImport(t)
+	req.Parts = true
+	w.group.failAfterNext(errors.New("the disk is full"))
+	if _, kind, body := w.importIceStorm(t, req); kind == "" || !strings.Contains(body, "part 2 of 2") || len(w.group.View().Graph.Topic("A").Subscriptions) != 3 {
 		t.Errorf("got %.300s", body)
 	}
 }

@@ -33,22 +33,22 @@ func (s *linkService) list(v *fsm.View, q query) ([]api.Link, error) {
 	return linkValues(v, newStatsLookup(s.figures)), nil
 }
 
-func (s *linkService) link(ctx context.Context, r *http.Request, ask api.NewLink) (api.Link, error) {
-	op, err := s.linkOp(ctx, s.replica.View(), ask)
+func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink) (api.Link, error) {
+	op, err := s.linkOp(ctx, s.replica.View(), req)
 	if err != nil {
 		return api.Link{}, err
 	}
 	if _, err := s.replica.propose(ctx, r, op); err != nil {
 		return api.Link{}, hintUnknownCluster(op.To, err)
 	}
-	if ask.Messages {
-		return api.Link{From: ask.From, To: messagesName(op.Remote.Messages), Cost: ask.Cost, Remote: api.ToMessages}, nil
+	if req.Messages {
+		return api.Link{From: req.From, To: messagesName(op.Remote.Messages), Cost: req.Cost, Remote: api.ToMessages}, nil
 	}
-	to := ask.To
-	if ask.Cluster != "" {
-		to = ask.Cluster + "/" + ask.To
+	to := req.To
+	if req.Cluster != "" {
+		to = req.Cluster + "/" + req.To
 	}
-	return api.Link{From: ask.From, To: to, Cost: ask.Cost}, nil
+	return api.Link{From: req.From, To: to, Cost: req.Cost}, nil
 }
 
 // hintUnknownCluster extends a "no such topic" error for a target of the form CLUSTER/NAME: it adds that no cluster has
@@ -59,21 +59,21 @@ func hintUnknownCluster(to string, err error) error {
 	if !other || !errors.As(err, &refusal) || refusal.Kind != topics.ErrNoTopic || refusal.Name != to {
 		return err
 	}
-	told := *refusal
-	told.Detail = fmt.Sprintf("nor is a cluster %q known; register it with floe clusters add", cluster)
-	return &told
+	annotated := *refusal
+	annotated.Detail = fmt.Sprintf("no cluster %q is known either; register it with floe clusters add", cluster)
+	return &annotated
 }
 
 // linkOp resolves the target of a requested link: an RMR message type, a local topic or, if no local topic has the
 // name, a topic of another cluster.
-func (s *linkService) linkOp(ctx context.Context, v *fsm.View, ask api.NewLink) (fsm.Link, error) {
-	op := fsm.Link{From: ask.From, To: ask.To, Cost: ask.Cost, Replace: ask.Replace}
-	if ask.Messages {
-		remote, err := toMessages(ask)
+func (s *linkService) linkOp(ctx context.Context, v *fsm.View, req api.NewLink) (fsm.Link, error) {
+	op := fsm.Link{From: req.From, To: req.To, Cost: req.Cost, Replace: req.Replace}
+	if req.Messages {
+		remote, err := toMessages(req)
 		op.To, op.Remote = "", &remote
 		return op, err
 	}
-	cluster, name, other := remoteTarget(v, ask)
+	cluster, name, other := remoteTarget(v, req)
 	if !other {
 		return op, nil
 	}
@@ -86,13 +86,13 @@ func (s *linkService) linkOp(ctx context.Context, v *fsm.View, ask api.NewLink) 
 }
 
 // toMessages parses a link target that is an RMR message type.
-func toMessages(ask api.NewLink) (topics.Remote, error) {
-	if ask.Cluster != "" {
-		return topics.Remote{}, refuse(api.BadRequest, "a link leads to messages or to another cluster, not to both")
+func toMessages(req api.NewLink) (topics.Remote, error) {
+	if req.Cluster != "" {
+		return topics.Remote{}, errorf(api.BadRequest, "a link leads to messages or to another cluster, not to both")
 	}
-	m, err := topics.ParseMessages(ask.To)
+	m, err := topics.ParseMessages(req.To)
 	if err != nil {
-		return topics.Remote{}, refuse(api.BadRequest, err.Error())
+		return topics.Remote{}, errorf(api.BadRequest, "%v", err)
 	}
 	return topics.ToMessages(m), nil
 }
@@ -102,14 +102,15 @@ func messagesName(m *topics.Messages) string { return api.ToMessages + ":" + m.S
 
 // remoteTarget reports whether the target is in another floe cluster, and if so returns that cluster and the topic
 // name.
-func remoteTarget(v *fsm.View, ask api.NewLink) (cluster, name string, other bool) {
-	if ask.Cluster != "" {
-		return ask.Cluster, ask.To, true
+func remoteTarget(v *fsm.View, req api.NewLink) (cluster, name string, other bool) {
+	if req.Cluster != "" {
+		return req.Cluster, req.To, true
 	}
-	if v.Graph.Topic(ask.To) != nil {
+	if v.Graph.Topic(req.To) != nil {
 		return "", "", false
 	}
-	if cluster, name, other = strings.Cut(ask.To, "/"); !other {
+	cluster, name, other = strings.Cut(req.To, "/")
+	if !other {
 		return "", "", false
 	}
 	_, known := v.Cluster(cluster)

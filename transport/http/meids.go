@@ -42,30 +42,30 @@ func oneMEID(meids *routing.MEIDMap, meid string) (any, error) {
 // RAN does.
 func unknownMEID(meids *routing.MEIDMap, meid string) error {
 	if err := routing.CheckMEID(meid); err != nil {
-		return refuse(api.NoSuchMEID, err.Error())
+		return errorf(api.NoSuchMEID, "%v", err)
 	}
 	message := "MEID " + strconv.Quote(meid) + " has no owner"
 	if near := meids.Near(meid); len(near) > 0 {
 		message += "; spelled almost like it: " + strings.Join(near, ", ")
 	}
-	return refuse(api.NoSuchMEID, message)
+	return errorf(api.NoSuchMEID, "%s", message)
 }
 
-func (s *routeService) setMEIDs(ctx context.Context, r *http.Request, ask api.SetMEIDs) (api.MEIDsChanged, error) {
-	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Assign, Owner: ask.Owner, MEIDs: ask.MEIDs})
+func (s *routeService) setMEIDs(ctx context.Context, r *http.Request, req api.SetMEIDs) (api.MEIDsChanged, error) {
+	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Assign, Owner: req.Owner, MEIDs: req.MEIDs})
 }
 
 // deleteMEIDs ignores unknown MEIDs.
-func (s *routeService) deleteMEIDs(ctx context.Context, r *http.Request, ask api.DeleteMEIDs) (api.MEIDsChanged, error) {
-	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Release, MEIDs: ask.MEIDs})
+func (s *routeService) deleteMEIDs(ctx context.Context, r *http.Request, req api.DeleteMEIDs) (api.MEIDsChanged, error) {
+	return s.changeMEIDs(ctx, r, routing.Record{Verb: routing.Release, MEIDs: req.MEIDs})
 }
 
 func (s *routeService) changeMEIDs(ctx context.Context, r *http.Request, record routing.Record) (api.MEIDsChanged, error) {
 	if len(record.MEIDs) == 0 {
-		return api.MEIDsChanged{}, refuse(api.BadRequest, "the field \"meids\" names no MEID")
+		return api.MEIDsChanged{}, errorf(api.BadRequest, "the field \"meids\" names no MEID")
 	}
 	if err := record.Check(); err != nil {
-		return api.MEIDsChanged{}, refuse(api.BadRequest, err.Error())
+		return api.MEIDsChanged{}, errorf(api.BadRequest, "%v", err)
 	}
 	u := routing.Update{Blocks: []routing.Block{{Kind: routing.MapUpdate, Records: []routing.Record{record}}}}
 	result, err := s.loader.Load(ctx, u, condition(r), source(r))

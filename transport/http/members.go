@@ -34,12 +34,12 @@ func (s *memberService) catchUp(ctx context.Context, r *http.Request) {
 	}
 }
 
-func (s *memberService) join(ctx context.Context, r *http.Request, ask api.Join) (api.Done, error) {
-	if len(ask.Addresses) == 0 {
-		return api.Done{}, refuse(api.BadRequest, "join needs the peer address of a member")
+func (s *memberService) join(ctx context.Context, r *http.Request, req api.Join) (api.Done, error) {
+	if len(req.Addresses) == 0 {
+		return api.Done{}, errorf(api.BadRequest, "join needs the peer address of a member")
 	}
-	setAuditDetail(r, "join through %q", strings.Join(ask.Addresses, ","))
-	return api.Done{Message: "joined"}, s.nodes.Join(ctx, ask.Addresses, ask.Token, source(r))
+	setAuditDetail(r, "join through %q", strings.Join(req.Addresses, ","))
+	return api.Done{Message: "joined"}, s.nodes.Join(ctx, req.Addresses, req.Token, source(r))
 }
 
 func (s *memberService) leave(ctx context.Context, r *http.Request) (api.Done, error) {
@@ -47,28 +47,28 @@ func (s *memberService) leave(ctx context.Context, r *http.Request) (api.Done, e
 	return api.Done{Message: "left"}, s.nodes.Leave(ctx, source(r))
 }
 
-func (s *memberService) remove(ctx context.Context, r *http.Request, ask api.Remove) (api.Done, error) {
-	if ask.ID == "" {
-		return api.Done{}, refuse(api.BadRequest, "the field \"id\" names no node; floe members lists those of the cluster")
+func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Remove) (api.Done, error) {
+	if req.ID == "" {
+		return api.Done{}, errorf(api.BadRequest, "the field \"id\" is empty; floe members lists the node ids")
 	}
-	how := map[bool]string{true: " by force"}[ask.Force]
-	setAuditDetail(r, "remove node %q%s", ask.ID, how)
-	return api.Done{Message: "removed " + ask.ID}, s.suggestNode(ctx, s.nodes.Remove(ctx, ask.ID, ask.Force, source(r)), ask.ID)
+	how := map[bool]string{true: " by force"}[req.Force]
+	setAuditDetail(r, "remove node %q%s", req.ID, how)
+	return api.Done{Message: "removed " + req.ID}, s.suggestNode(ctx, s.nodes.Remove(ctx, req.ID, req.Force, source(r)), req.ID)
 }
 
-func (s *memberService) transfer(ctx context.Context, r *http.Request, ask api.Transfer) (api.Done, error) {
-	setAuditDetail(r, "hand leadership over to %q", ask.ID)
-	return api.Done{Message: "leadership handed over"}, s.suggestNode(ctx, s.nodes.Transfer(ctx, ask.ID, source(r)), ask.ID)
+func (s *memberService) transfer(ctx context.Context, r *http.Request, req api.Transfer) (api.Done, error) {
+	setAuditDetail(r, "transfer leadership to %q", req.ID)
+	return api.Done{Message: "leadership handed over"}, s.suggestNode(ctx, s.nodes.Transfer(ctx, req.ID, source(r)), req.ID)
 }
 
-func (s *memberService) drain(ctx context.Context, r *http.Request, ask api.Drain) (api.Done, error) {
+func (s *memberService) drain(ctx context.Context, r *http.Request, req api.Drain) (api.Done, error) {
 	message := "drained"
 	setAuditDetail(r, "drain this node")
-	if ask.Undo {
-		message = "takes part again"
+	if req.Undo {
+		message = "returned to service"
 		setAuditDetail(r, "return the node to service")
 	}
-	return api.Done{Message: message}, s.nodes.Drain(ctx, ask.Undo, source(r))
+	return api.Done{Message: message}, s.nodes.Drain(ctx, req.Undo, source(r))
 }
 
 // suggestNode adds "did you mean" suggestions to an error about an unknown node.
@@ -84,17 +84,41 @@ func (s *memberService) listKeys(ctx context.Context, _ *http.Request) (api.Keys
 }
 
 // changeKeys changes the gossip encryption keys on all nodes.
-func (s *memberService) changeKeys(ctx context.Context, r *http.Request, ask api.KeyChange) (api.Keys, error) {
+func (s *memberService) changeKeys(ctx context.Context, r *http.Request, req api.KeyChange) (api.Keys, error) {
 	switch {
-	case ask.Do == "add" && len(ask.Key) > 0 && ask.ID == "":
-		setAuditDetail(r, "add the gossip secret %s", cluster.KeyID(ask.Key))
-	case (ask.Do == "use" || ask.Do == "remove") && ask.ID != "" && ask.Key == nil:
-		setAuditDetail(r, "%s the gossip secret %q", ask.Do, ask.ID)
+	case req.Do == "add" && len(req.Key) > 0 && req.ID == "":
+		setAuditDetail(r, "add the gossip key %s", cluster.KeyID(req.Key))
+	case (req.Do == "use" || req.Do == "remove") && req.ID != "" && req.Key == nil:
+		setAuditDetail(r, "%s the gossip key %q", req.Do, req.ID)
 	default:
-		return api.Keys{}, refuse(api.BadRequest, `do is "add" with a key, or "use" or "remove" with an id`)
+		return api.Keys{}, errorf(api.BadRequest, `do is "add" with a key, or "use" or "remove" with an id`)
 	}
-	if err := s.nodes.ChangeKeys(ctx, ask); err != nil {
+	if err := s.nodes.ChangeKeys(ctx, req); err != nil {
 		return api.Keys{}, err
 	}
 	return s.nodes.Keys(ctx), nil
+}
+
+// settingService serves this node's runtime settings.
+type settingService struct {
+	settings Settings // may be nil
+}
+
+func (s *settingService) list(context.Context, *http.Request) ([]api.Setting, error) {
+	if s.settings == nil {
+		return []api.Setting{}, nil
+	}
+	return s.settings.List(), nil
+}
+
+// change sets one runtime setting. The new value lasts until this node stops.
+func (s *settingService) change(_ context.Context, r *http.Request, req api.Setting) (api.Setting, error) {
+	setAuditDetail(r, "set %q to %q", req.Name, req.Value)
+	if s.settings == nil {
+		return api.Setting{}, errorf(api.NotBuilt, "this node has no settings to change")
+	}
+	if err := s.settings.Set(req); err != nil {
+		return api.Setting{}, errorf(api.BadRequest, "%v", err)
+	}
+	return req, nil
 }

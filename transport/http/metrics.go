@@ -38,7 +38,7 @@ func newMetrics(extra []prometheus.Collector, failures *errorCounter, log hclog.
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		default:
-			e := &api.Error{Kind: api.Limit, Message: fmt.Sprintf("%d scrapes are under way, which is the limit", maxScrapes)}
+			e := &api.Error{Kind: api.Limit, Message: fmt.Sprintf("%d scrapes are in flight, which is the limit", maxScrapes)}
 			failures.record(r, e)
 			http.Error(w, e.Message, http.StatusServiceUnavailable)
 			return
@@ -59,5 +59,5 @@ func (l scrapeLog) Println(v ...any) {
 			return
 		}
 	}
-	l.log.Warn("a scrape is not complete", "error", v)
+	l.log.Warn("metrics scrape is incomplete", "error", v)
 }

@@ -21,24 +21,24 @@ import (
 	"floe/transport/http/api"
 )
 
-// oneGauge is a collector of one figure with an odd label, and one that can't be given.
+// oneGauge collects one metric whose label needs escaping, and one invalid metric.
 type oneGauge struct{ good, bad *prometheus.Desc }
 
 func (c oneGauge) Describe(out chan<- *prometheus.Desc) { out <- c.good; out <- c.bad }
 func (c oneGauge) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(c.good, prometheus.GaugeValue, 1e9, "a\"\\\n}")
-	out <- prometheus.NewInvalidMetric(c.bad, errNoFigure)
+	out <- prometheus.NewInvalidMetric(c.bad, errNoValue)
 }
 
-var errNoFigure = &api.Error{Kind: api.Internal, Message: "no figure"}
+var errNoValue = &api.Error{Kind: api.Internal, Message: "no value"}
 
-// A scrape has the collectors' figures beside those of runtime and process;
-// what can't be given is left out. Several servers in one process don't clash.
-func TestMetrics(t *testing.T) {
+// A scrape includes the configured collectors and the runtime and process metrics, and omits invalid metrics. Several
+// servers in one process do not conflict.
+func TestMetricsIncludeCollectorsAndSkipInvalidOnes(t *testing.T) {
 	figures := oneGauge{prometheus.NewDesc("floe_x", "X.", []string{"topic"}, nil), prometheus.NewDesc("floe_y", "Y.", nil, nil)}
 	use := func(c *floehttp.Config) { c.Collectors = []prometheus.Collector{figures} }
-	newWorld(t, use)
-	w := newWorld(t, use)
+	newFixture(t, use)
+	w := newFixture(t, use)
 	status, body, header := w.do(t, "GET", "/metrics", nil)
 	if status != 200 || !strings.HasPrefix(header.Get("Content-Type"), "text/plain; version=0.0.4") {
 		t.Errorf("got %d %v %s", status, header, body)
@@ -57,24 +57,24 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	if families["floe_y"] != nil {
-		t.Error("floe_y is there, without a figure")
+		t.Error("the invalid metric floe_y is present, want it omitted")
 	}
 }
 
-// slow is a collector whose scrapes last until the gate is open.
-type slow struct {
+// blockingCollector blocks each scrape until gate is closed.
+type blockingCollector struct {
 	figure      *prometheus.Desc
 	begun, gate chan struct{}
 }
 
-func (c slow) Describe(out chan<- *prometheus.Desc) { out <- c.figure }
-func (c slow) Collect(chan<- prometheus.Metric)     { c.begun <- struct{}{}; <-c.gate }
+func (c blockingCollector) Describe(out chan<- *prometheus.Desc) { out <- c.figure }
+func (c blockingCollector) Collect(chan<- prometheus.Metric)     { c.begun <- struct{}{}; <-c.gate }
 
-// Four scrapes go on at a time. One more is answered with 503, counted and told of; there is room again after them.
-func TestScrapesAtATime(t *testing.T) {
+// Four scrapes can run concurrently. A fifth gets a 503, and is counted and logged. Scrapes succeed again afterwards.
+func TestConcurrentScrapesAreLimited(t *testing.T) {
 	var out bytes.Buffer
-	figures := slow{prometheus.NewDesc("floe_x", "X.", nil, nil), make(chan struct{}, 8), make(chan struct{})}
-	w := newWorld(t, func(c *floehttp.Config) {
+	figures := blockingCollector{prometheus.NewDesc("floe_x", "X.", nil, nil), make(chan struct{}, 8), make(chan struct{})}
+	w := newFixture(t, func(c *floehttp.Config) {
 		c.Collectors, c.Log = []prometheus.Collector{figures}, hclog.New(&hclog.LoggerOptions{Output: &out})
 	})
 	scrape := func() int {
@@ -86,7 +86,7 @@ func TestScrapesAtATime(t *testing.T) {
 	for range 4 {
 		all.Go(func() {
 			if got := scrape(); got != 200 {
-				t.Errorf("one of four: %d", got)
+				t.Errorf("status of a scrape within the limit = %d, want 200", got)
 			}
 		})
 	}
@@ -98,29 +98,28 @@ func TestScrapesAtATime(t *testing.T) {
 	select {
 	case got := <-more:
 		if got != 503 {
-			t.Errorf("a fifth: %d", got)
+			t.Errorf("status of the fifth scrape = %d, want 503", got)
 		}
 	case <-figures.begun:
-		t.Error("a fifth goes on beside them")
+		t.Error("a fifth scrape runs concurrently, want it rejected")
 		defer func() { <-more }()
 	}
 	close(figures.gate)
 	all.Wait()
 	if got := scrape(); got != 200 {
-		t.Errorf("after them: %d", got)
+		t.Errorf("status of a later scrape = %d, want 200", got)
 	}
-	if got := w.server.Stats().Errors[api.Limit]; got != 1 || !strings.Contains(out.String(), "call refused, it is over a limit") {
+	if got := w.server.Stats().Errors[api.Limit]; got != 1 || !strings.Contains(out.String(), "request rejected: limit exceeded") {
 		t.Errorf("%d counted, logged %q", got, out.String())
 	}
 }
 
-// counted is a hub that counted what it is told.
-type counted delivery.Stats
+// fixedStats is a Figures that returns constant stats.
+type fixedStats delivery.Stats
 
-func (c counted) Stats() delivery.Stats { return delivery.Stats(c) }
+func (c fixedStats) Stats() delivery.Stats { return delivery.Stats(c) }
 
-// The list of subscribers says how each one is doing on the node that answers.
-func TestSubscriberFigures(t *testing.T) {
+func TestSubscriberListIncludesDeliveryStats(t *testing.T) {
 	failed := time.Date(2026, 1, 2, 3, 4, 5, 0, time.FixedZone("", 3600))
 	stats := delivery.Stats{Topics: []delivery.TopicStats{{
 		ID: 1, Name: "A", Passed: map[uint64]uint64{5: 7},
@@ -129,7 +128,7 @@ func TestSubscriberFigures(t *testing.T) {
 			QueuedBytes: 300, Oldest: 1500 * time.Millisecond, State: "retrying", Address: "tcp 127.0.0.1:1", LastError: "connection refused", LastFailure: failed,
 		}},
 	}}}
-	w := newWorld(t, func(c *floehttp.Config) { c.Figures = counted(stats) })
+	w := newFixture(t, func(c *floehttp.Config) { c.Figures = fixedStats(stats) })
 	subscribe := func(name string) fsm.Op {
 		return fsm.Subscribe{Topic: "A", Subscription: topics.Subscription{Identity: topics.Identity{Name: name}}}
 	}
@@ -144,13 +143,12 @@ func TestSubscriberFigures(t *testing.T) {
 	}
 }
 
-// A link that leaves the cluster tells in lists how it is; others have
-// nothing to tell.
-func TestLinkFigures(t *testing.T) {
+// Link lists include stats only for links that leave the cluster.
+func TestLinkListIncludesStatsOfRemoteLinks(t *testing.T) {
 	stats := delivery.Stats{Topics: []delivery.TopicStats{{
 		ID: 1, Name: "A", Receivers: []delivery.ReceiverStats{{Serial: 4, Link: true, State: "retrying", LastError: "refused"}},
 	}}}
-	w := newWorld(t, func(c *floehttp.Config) { c.Figures = counted(stats) })
+	w := newFixture(t, func(c *floehttp.Config) { c.Figures = fixedStats(stats) })
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
 		fsm.Link{From: "A", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.T", Category: "Storm"}}})
 	for _, path := range []string{"/v1/links", "/v1/links?topic=A"} {

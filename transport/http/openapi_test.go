@@ -152,8 +152,7 @@ func TestGeneratedFiles(t *testing.T) {
 	}
 }
 
-// A node serves it, without rights.
-func TestOpenAPIIsServed(t *testing.T) {
+func TestOpenAPIIsServedWithoutAuthentication(t *testing.T) {
 	recorder := httptest.NewRecorder()
 	authenticatedHandler(Config{}).ServeHTTP(recorder, httptest.NewRequest("GET", "/openapi.json", nil))
 	var doc struct {
@@ -164,6 +163,6 @@ func TestOpenAPIIsServed(t *testing.T) {
 		t.Errorf("got %d paths of version %q: %v", len(doc.Paths), doc.OpenAPI, err)
 	}
 	if got := recorder.Header().Get("Content-Type"); got != "application/json" {
-		t.Errorf("it is %s", got)
+		t.Errorf("Content-Type = %s, want application/json", got)
 	}
 }

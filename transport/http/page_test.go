@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// The page is at /, each file it names below it, all of them with a policy that lets nothing from elsewhere in.
-func TestPage(t *testing.T) {
-	w := newWorld(t)
+// The page is served at / and its files under /web/, with a policy that allows no external content.
+func TestWebPageIsServedWithStrictPolicy(t *testing.T) {
+	w := newFixture(t)
 	status, page, h := w.do(t, "GET", "/", nil)
 	if status != 200 || !strings.HasPrefix(h.Get("Content-Type"), "text/html") {
 		t.Fatalf("/ answers %d, %s", status, h.Get("Content-Type"))
@@ -40,15 +40,15 @@ func TestPage(t *testing.T) {
 	}
 }
 
-func TestPageIsAskedForAgain(t *testing.T) {
-	w := newWorld(t)
+func TestWebPageIsRevalidatedByETag(t *testing.T) {
+	w := newFixture(t)
 	_, _, h := w.do(t, "GET", "/", nil)
 	again := httptest.NewRequestWithContext(t.Context(), "GET", "/", nil)
 	again.Header.Set("If-None-Match", h.Get("ETag"))
 	recorder := httptest.NewRecorder()
 	w.calls.ServeHTTP(recorder, again)
 	if recorder.Code != 304 || recorder.Body.Len() > 0 || h.Get("Cache-Control") != "no-cache" {
-		t.Errorf("the same page again: %d with %d bytes, %q", recorder.Code, recorder.Body.Len(), h.Get("Cache-Control"))
+		t.Errorf("revalidation = %d with %d bytes and Cache-Control %q, want 304, 0 and no-cache", recorder.Code, recorder.Body.Len(), h.Get("Cache-Control"))
 	}
 	for _, path := range []string{"/web/", "/web/nothing.js", "/web/web.go", "/index.html"} {
 		if status, body, _ := w.do(t, "GET", path, nil); status != 404 || !strings.Contains(body, `"not_found"`) {

@@ -105,7 +105,7 @@ func (q query) number(name string) *int32 {
 func checkQuery(known []param, query string) error {
 	q, err := url.ParseQuery(query)
 	if err != nil {
-		return refuse(api.BadRequest, "the query can't be read: "+err.Error())
+		return errorf(api.BadRequest, "malformed query: %v", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
 		if !slices.ContainsFunc(known, func(p param) bool { return p.name == name }) {
@@ -116,25 +116,25 @@ func checkQuery(known []param, query string) error {
 		values := q[p.name]
 		switch bad := slices.IndexFunc(values, func(s string) bool { return !p.valid(s) }); {
 		case len(values) == 0 && p.required:
-			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q is missing", p.name))
+			return errorf(api.BadRequest, "the parameter %q is missing", p.name)
 		case len(values) > 1 && !p.repeated:
-			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q is given %d times, but allowed once", p.name, len(values)))
+			return errorf(api.BadRequest, "the parameter %q is given %d times, but allowed once", p.name, len(values))
 		case bad >= 0:
-			return refuse(api.BadRequest, fmt.Sprintf("the parameter %q must be %s, not %q", p.name, p.expected, values[bad]))
+			return errorf(api.BadRequest, "the parameter %q must be %s, not %q", p.name, p.expected, values[bad])
 		}
 	}
 	return nil
 }
 
 func noParameter(name string, known []string) error {
-	text := fmt.Sprintf("this call has no parameter %q", name)
+	text := fmt.Sprintf("this endpoint has no parameter %q", name)
 	if near := nearNames(name, slices.Values(known)); near != "" {
-		return refuse(api.BadRequest, text+"; did you mean "+near+"?")
+		return errorf(api.BadRequest, "%s; did you mean %s?", text, near)
 	}
 	if len(known) == 0 {
-		return refuse(api.BadRequest, text+", and no other")
+		return errorf(api.BadRequest, "%s; it takes no parameters", text)
 	}
-	return refuse(api.BadRequest, text+"; it has "+strings.Join(known, ", "))
+	return errorf(api.BadRequest, "%s; it has %s", text, strings.Join(known, ", "))
 }
 
 // checkHeaders rejects invalid values of Floe-Timeout and Floe-Index.
@@ -142,12 +142,12 @@ func checkHeaders(h http.Header) error {
 	if all := h.Values(timeoutHeader); len(all) > 0 {
 		ms, err := strconv.ParseInt(all[0], 10, 64)
 		if most := api.LongestTimeout.Milliseconds(); err != nil || ms < 1 || ms > most {
-			return refuse(api.BadRequest, fmt.Sprintf("%s is %q, not a whole number of milliseconds from 1 to %d", timeoutHeader, all[0], most))
+			return errorf(api.BadRequest, "%s is %q, not a whole number of milliseconds from 1 to %d", timeoutHeader, all[0], most)
 		}
 	}
 	if all := h.Values(indexHeader); len(all) > 0 {
 		if _, err := strconv.ParseUint(all[0], 10, 64); err != nil {
-			return refuse(api.BadRequest, fmt.Sprintf("%s is %q, not an index", indexHeader, all[0]))
+			return errorf(api.BadRequest, "%s is %q, not an index", indexHeader, all[0])
 		}
 	}
 	return nil

@@ -2,7 +2,6 @@ package http
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -97,7 +96,7 @@ func (p *replica) pinStaleView(ctx context.Context, w http.ResponseWriter, r *ht
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, refuse(api.Timeout, fmt.Sprintf("the local replica of node %s is at index %d, but the request needs %d", p.node.ID(), v.Index, index))
+			return nil, errorf(api.Timeout, "the local replica of node %s is at index %d, but the request needs %d", p.node.ID(), v.Index, index)
 		}
 	}
 }

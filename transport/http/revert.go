@@ -2,7 +2,6 @@ package http
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 
@@ -12,7 +11,7 @@ import (
 )
 
 // revert restores the graph and the routes to their state at an earlier index. With Check it only reports the changes.
-func (s *historyService) revert(ctx context.Context, r *http.Request, ask api.Revert) (api.Reverted, error) {
+func (s *historyService) revert(ctx context.Context, r *http.Request, req api.Revert) (api.Reverted, error) {
 	v, err := s.replica.Read(ctx)
 	if err == nil {
 		err = requireHistory(v)
@@ -21,22 +20,22 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, ask api.Re
 		return api.Reverted{}, err
 	}
 	seen := v.History.Last()
-	if ask.Seen != 0 && ask.Seen != seen {
-		return api.Reverted{}, refuse(api.Changed, fmt.Sprintf("graph or routes changed at index %d, after the revert was planned; review the difference again", seen))
+	if req.Seen != 0 && req.Seen != seen {
+		return api.Reverted{}, errorf(api.Changed, "graph or routes changed at index %d, after the revert was planned; review the difference again", seen)
 	}
-	if ask.To > v.Index {
-		return api.Reverted{}, refuse(api.BadRequest, fmt.Sprintf("index %d is to come: this is index %d", ask.To, v.Index))
+	if req.To > v.Index {
+		return api.Reverted{}, errorf(api.BadRequest, "index %d is in the future: the current index is %d", req.To, v.Index)
 	}
-	batch, err := v.RevertTo(ask.To)
-	if err != nil && beforeHistory(v, ask.To) { // report this as a bad index rather than as an exceeded limit
-		return api.Reverted{}, refuse(api.BadRequest, err.Error())
+	batch, err := v.RevertTo(req.To)
+	if err != nil && beforeHistory(v, req.To) { // report this as a bad index rather than as an exceeded limit
+		return api.Reverted{}, errorf(api.BadRequest, "%v", err)
 	}
 	if err != nil {
 		return api.Reverted{}, err
 	}
 	out := describeRevert(v, batch)
-	out.To, out.Seen, out.Index, out.Applied = ask.To, seen, v.Index, !ask.Check
-	if ask.Check || len(batch.Ops) == 0 {
+	out.To, out.Seen, out.Index, out.Applied = req.To, seen, v.Index, !req.Check
+	if req.Check || len(batch.Ops) == 0 {
 		return out, nil
 	}
 	result, err := s.replica.propose(ctx, r, batch)
@@ -49,8 +48,8 @@ func (s *historyService) revert(ctx context.Context, r *http.Request, ask api.Re
 
 // beforeHistory reports whether index precedes the oldest retained change, or a restore, which restarts the history.
 func beforeHistory(v *fsm.View, index uint64) bool {
-	changes, whole := v.History.After(index)
-	return !whole || slices.ContainsFunc(changes, func(c *fsm.Change) bool { return c.Kind == fsm.KindCommitRestore })
+	changes, complete := v.History.After(index)
+	return !complete || slices.ContainsFunc(changes, func(c *fsm.Change) bool { return c.Kind == fsm.KindCommitRestore })
 }
 
 // describeRevert lists the changes that a revert batch would make.

@@ -3,7 +3,6 @@ package http
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func (rt *router) apiHandler() http.Handler {
 	mux.HandleFunc("/", rt.notFound)
 	guard := http.NewCrossOriginProtection() // keeps other web sites from using a browser to control this node
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		rt.fail(w, r, refuse(api.Forbidden, "refused: the request comes from a web page of another origin"))
+		rt.fail(w, r, errorf(api.Forbidden, "refused: cross-origin request from a web page"))
 	}))
 	calls := guard.Handler(mux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -71,7 +70,7 @@ func (rt *router) knownHosts(next http.Handler, authenticated func() bool) http.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := httpguard.CheckHost(r, rt.hosts); err != nil && !authenticated() {
 			httpguard.Served(r)
-			rt.fail(w, r, refuse(api.Forbidden, err.Error()))
+			rt.fail(w, r, errorf(api.Forbidden, "%v", err))
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -140,5 +139,5 @@ func (rt *router) notFound(w http.ResponseWriter, r *http.Request) {
 	if slices.ContainsFunc(rt.endpoints, hasPath) {
 		kind = api.MethodUnknown
 	}
-	rt.fail(w, r, refuse(kind, fmt.Sprintf("no call %s %s", r.Method, r.URL.Path)))
+	rt.fail(w, r, errorf(kind, "no endpoint %s %s", r.Method, r.URL.Path))
 }

@@ -157,9 +157,9 @@ func (s *routeService) lookup(v *fsm.View, q query) (api.RouteFound, error) {
 
 func routeQuery(q query) routing.Query {
 	sender := q.Get("sender")
-	ask := routing.Query{MType: *q.number("mtype"), SubID: routing.AnySubID, MEID: q.Get("meid"), Sender: routing.Sender{Source: sender, Address: sender, Name: sender}}
+	req := routing.Query{MType: *q.number("mtype"), SubID: routing.AnySubID, MEID: q.Get("meid"), Sender: routing.Sender{Source: sender, Address: sender, Name: sender}}
 	if subid := q.number("subid"); subid != nil {
-		ask.SubID = *subid
+		req.SubID = *subid
 	}
-	return ask
+	return req
 }

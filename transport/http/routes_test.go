@@ -20,16 +20,11 @@ const (
 	someText  = "newrt|start\nmse|1000|-1|a:1,b:1;c:1\nmse|1001|7|%meid\nnewrt|end|2\nmeid_map|start\nmme_ar|e1:1|g2 gnb_001_001_0000019b\nmeid_map|end|1"
 )
 
-// Every call about routes in turn, on one state.
-func TestRouteCalls(t *testing.T) {
-	w := newWorld(t)
+// The steps run in order and share one state.
+func TestRouteAndMEIDEndpoints(t *testing.T) {
+	w := newFixture(t)
 	long := strings.Repeat("x", 32)
-	steps := []struct {
-		method, path string
-		body         any
-		status       int
-		want         string // the body, or the kind of error
-	}{
+	w.run(t, []step{
 		{"GET", "/v1/routes", nil, 200, emptyText},
 		{"GET", "/v1/meids", nil, 200, `[]`},
 		{"POST", "/v1/routes/check", someText, 200, `{"ok":true,"routes":2,"meids":2,"findings":[]}`},
@@ -75,23 +70,12 @@ func TestRouteCalls(t *testing.T) {
 		{"GET", "/v1/meids", nil, 200, `[{"meid":"g2","owner":"e2:1"},{"meid":"gnb_001_001_0000019b","owner":"e1:1"}]`},
 		{"GET", "/v1/meids?owner=e1:1", nil, 200, `[{"meid":"gnb_001_001_0000019b","owner":"e1:1"}]`},
 		{"PUT", "/v1/routes", nil, 405, "method_not_allowed"},
-	}
-	for _, s := range steps {
-		status, body, _ := w.do(t, s.method, s.path, s.body)
-		got := body
-		if k := kind(body); k != "" {
-			got = string(k)
-		}
-		if status != s.status || got != s.want {
-			t.Errorf("%s %s: got %d %s, want %d %s", s.method, s.path, status, body, s.status, s.want)
-		}
-	}
+	})
 }
 
-// M10, M11: what is said about an MEID that is not there names those that are
-// spelled almost alike, or the limit.
-func TestUnknownMEIDs(t *testing.T) {
-	w := newWorld(t)
+// The error for an unknown MEID suggests similar ones, or names the length limit.
+func TestUnknownMEIDErrorGivesHint(t *testing.T) {
+	w := newFixture(t)
 	w.do(t, "POST", "/v1/routes", someText)
 	for meid, want := range map[string]string{
 		"gnb_001_001_00019b":    "spelled almost like it: gnb_001_001_0000019b",
@@ -103,8 +87,8 @@ func TestUnknownMEIDs(t *testing.T) {
 	}
 }
 
-func TestLoadedRoutesAreShownApart(t *testing.T) {
-	w := newWorld(t)
+func TestLoadedParameterOmitsDerivedRoutes(t *testing.T) {
+	w := newFixture(t)
 	w.do(t, "POST", "/v1/routes", someText)
 	_, loaded, _ := w.do(t, "GET", "/v1/routes", nil)
 	w.group.must(fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.PutE2T, E2T: "e:1", RANs: []string{"derived"}}}})
@@ -116,8 +100,8 @@ func TestLoadedRoutesAreShownApart(t *testing.T) {
 	}
 }
 
-func TestRoutesSayTheirVersion(t *testing.T) {
-	w := newWorld(t)
+func TestRoutesResponseHasVersionHeader(t *testing.T) {
+	w := newFixture(t)
 	w.do(t, "POST", "/v1/routes", someText)
 	_, _, h := w.do(t, "GET", "/v1/routes?stale=1", nil)
 	if h.Get("Floe-Routes-Version") != "2" || h.Get("Floe-Index") != "2" || h.Get("Content-Type") != "text/plain; charset=utf-8" {
@@ -125,9 +109,9 @@ func TestRoutesSayTheirVersion(t *testing.T) {
 	}
 }
 
-// An error names the line, for programs too; warnings come with the answer.
-func TestFindingsOfALoad(t *testing.T) {
-	w := newWorld(t)
+// A syntax error gives its line in a JSON field too. Warnings are returned with a successful load.
+func TestRouteLoadReportsErrorsAndWarningsByLine(t *testing.T) {
+	w := newFixture(t)
 	_, body, _ := w.do(t, "POST", "/v1/routes", "newrt|start\nmse|1000|-1|a:1\nnewrt|end|2")
 	want := `{"error":{"kind":"bad_request","message":"line 3, column 11: counted 1, end record says 2","line":3}}`
 	if body != want {
@@ -138,22 +122,22 @@ func TestFindingsOfALoad(t *testing.T) {
 	if _, body, _ := w.do(t, "POST", "/v1/routes", twice); json.Unmarshal([]byte(body), &loaded) != nil || loaded.Routes != 1 {
 		t.Fatal(body)
 	}
-	said := ""
+	findings := ""
 	for _, f := range loaded.Findings {
-		said += f.String() + "\n"
+		findings += f.String() + "\n"
 	}
-	if !strings.Contains(said, "line 3") || !strings.Contains(said, "line 2") {
-		t.Errorf("T18: findings do not name both lines: %s", said)
+	if !strings.Contains(findings, "line 3") || !strings.Contains(findings, "line 2") {
+		t.Errorf("findings = %s, want lines 2 and 3", findings)
 	}
-	w = newWorld(t, func(c *floehttp.Config) { c.RefuseReserved = true })
+	w = newFixture(t, func(c *floehttp.Config) { c.RefuseReserved = true })
 	if status, body, _ := w.do(t, "POST", "/v1/routes", twice); status != 400 || kind(body) != api.BadRequest {
-		t.Errorf("a reserved type passes: %s", body)
+		t.Errorf("load with a reserved type = %s, want bad_request", body)
 	}
 }
 
-// A large load that failed on the way certainly changed nothing.
-func TestLoadsAreNeverHalfDone(t *testing.T) {
-	w := newWorld(t)
+// A large load succeeds in parts. If a load fails, its error kind is never unknown_outcome.
+func TestLargeRouteLoadSucceedsOrFailsDefinitely(t *testing.T) {
+	w := newFixture(t)
 	var b strings.Builder
 	b.WriteString("newrt|start\n")
 	for i := range 20_000 {
@@ -166,11 +150,11 @@ func TestLoadsAreNeverHalfDone(t *testing.T) {
 	if d := cmp.Diff(w.group.View().Routes.Loaded.Table.Len(), 20_000); d != "" {
 		t.Error(d)
 	}
-	w.group.fail = &routeload.NotMade{}
+	w.group.Fail(&routeload.NotMade{})
 	if status, body, _ := w.do(t, "POST", "/v1/routes", someText); status != 500 || kind(body) != api.Internal {
 		t.Errorf("%d %s", status, body)
 	}
-	w.group.fail = &fsm.Refusal{Kind: fsm.ErrNoLoad}
+	w.group.Fail(&fsm.Refusal{Kind: fsm.ErrNoLoad})
 	if status, body, _ := w.do(t, "POST", "/v1/routes", someText); status != 409 || kind(body) != api.Changed {
 		t.Errorf("%d %s", status, body)
 	}

@@ -87,7 +87,7 @@ func TestSingleItemCallsDoNotCopyTheGraph(t *testing.T) {
 
 func BenchmarkSingleItemCalls(b *testing.B) {
 	for _, n := range []int{10_000, topics.MaxTopics} {
-		h := chain(n - 1) // one more is created
+		h := chain(n - 1) // leaves capacity for the topic that the benchmark creates
 		for _, c := range singleItemCalls {
 			b.Run(fmt.Sprintf("%s/topics=%d", c.name, n), func(b *testing.B) {
 				b.ReportAllocs()

@@ -74,7 +74,7 @@ func (s *schemas) body(v any, required []string) *jsonschema.Schema {
 	return ref
 }
 
-// special returns the schemas that reflection cannot derive, and notes each type by name.
+// special returns the schemas that reflection cannot derive, and records each type by name.
 func (s *schemas) special(t reflect.Type) *jsonschema.Schema {
 	s.types[t.Name()] = t
 	switch {

@@ -54,9 +54,9 @@ func suggest(err error, word string, known iter.Seq[string]) error {
 	if near == "" {
 		return err
 	}
-	told := *wireError(err)
-	told.Message += "; did you mean " + near + "?"
-	return &told
+	annotated := *wireError(err)
+	annotated.Message += "; did you mean " + near + "?"
+	return &annotated
 }
 
 // nearNames returns up to three known names that resemble word, quoted and joined with "or".

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -34,8 +33,8 @@ func (s *tokenService) list(v *fsm.View, _ query) ([]api.Token, error) {
 
 // add creates a token with a random secret. Only the hash is stored, so this response is the only place where the
 // secret appears.
-func (s *tokenService) add(ctx context.Context, r *http.Request, ask api.NewToken) (api.Token, error) {
-	t, err := s.newToken(ask, time.Now())
+func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToken) (api.Token, error) {
+	t, err := s.newToken(req, time.Now())
 	if err != nil {
 		return api.Token{}, err
 	}
@@ -49,54 +48,54 @@ func (s *tokenService) add(ctx context.Context, r *http.Request, ask api.NewToke
 	return value, nil
 }
 
-func (s *tokenService) newToken(ask api.NewToken, now time.Time) (fsm.Token, error) {
-	t := fsm.Token{Name: ask.Name, Made: now.UnixNano()}
-	life := time.Duration(ask.TTLSeconds * float64(time.Second))
-	if ask.TTLSeconds < 0 || ask.TTLSeconds > 1e9 {
-		return t, refuse(api.BadRequest, "ttl_seconds must be between 0 and 30 years")
+func (s *tokenService) newToken(req api.NewToken, now time.Time) (fsm.Token, error) {
+	t := fsm.Token{Name: req.Name, Made: now.UnixNano()}
+	ttl := time.Duration(req.TTLSeconds * float64(time.Second))
+	if req.TTLSeconds < 0 || req.TTLSeconds > 1e9 {
+		return t, errorf(api.BadRequest, "ttl_seconds must be between 0 and 30 years")
 	}
-	if ask.Join {
-		if ask.Role != "" {
-			return t, refuse(api.BadRequest, "a join token has no role")
+	if req.Join {
+		if req.Role != "" {
+			return t, errorf(api.BadRequest, "a join token has no role")
 		}
-		if life == 0 {
-			life = defaultJoinTTL
+		if ttl == 0 {
+			ttl = defaultJoinTTL
 		}
-		if life > maxJoinTTL {
-			return t, refuse(api.BadRequest, fmt.Sprintf("a join token is valid for %s at most", maxJoinTTL))
+		if ttl > maxJoinTTL {
+			return t, errorf(api.BadRequest, "a join token is valid for %s at most", maxJoinTTL)
 		}
 		if t.Name == "" {
 			t.Name = "join-" + rand.Text()[:8]
 		}
 	} else {
-		if ask.Name == "" {
-			return t, refuse(api.BadRequest, `the field "name" is missing: only a token for joining needs none`)
+		if req.Name == "" {
+			return t, errorf(api.BadRequest, `the field "name" is missing: only a join token may be unnamed`)
 		}
-		if ask.Role == "" {
-			return t, refuse(api.BadRequest, `the field "role" is missing: it is read, publish, operate or cluster; a token for joining has "join":true in its place`)
+		if req.Role == "" {
+			return t, errorf(api.BadRequest, `the field "role" is missing: give read, publish, operate or cluster, or "join":true for a join token`)
 		}
-		role, err := fsm.ParseRole(ask.Role)
+		role, err := fsm.ParseRole(req.Role)
 		if err != nil {
-			return t, refuse(api.BadRequest, err.Error())
+			return t, errorf(api.BadRequest, "%v", err)
 		}
 		t.Role = role
-		if err := s.checkLockout(t, life); err != nil {
+		if err := s.checkLockout(t, ttl); err != nil {
 			return t, err
 		}
 	}
-	if life > 0 {
-		t.Ends = now.Add(life).UnixNano()
+	if ttl > 0 {
+		t.Ends = now.Add(ttl).UnixNano()
 	}
 	return t, nil
 }
 
 // checkLockout rejects a first access token unless it has the cluster role and never expires. Without TLS, any other
 // first token would leave no way to administer the cluster.
-func (s *tokenService) checkLockout(t fsm.Token, life time.Duration) error {
-	if s.tls || s.replica.View().HasRights() || t.Role == fsm.RoleCluster && life == 0 {
+func (s *tokenService) checkLockout(t fsm.Token, ttl time.Duration) error {
+	if s.tls || s.replica.View().HasRights() || t.Role == fsm.RoleCluster && ttl == 0 {
 		return nil
 	}
-	return refuse(api.BadRequest, "the first token turns on authentication: create it with --role cluster and without --ttl; nothing was changed")
+	return errorf(api.BadRequest, "the first token turns on authentication: create it with --role cluster and without --ttl; nothing was changed")
 }
 
 // remove deletes a token, unless that would leave authentication on with no permanent token that can create others.
@@ -107,7 +106,7 @@ func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed
 		return api.Removed{}, err
 	}
 	if !s.tls && locksOut(v, name) {
-		return api.Removed{}, refuse(api.InUse, fmt.Sprintf("%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name))
+		return api.Removed{}, errorf(api.InUse, "%s is the last token of role cluster that does not expire, and other tokens exist; remove those first", name)
 	}
 	if _, err := s.replica.propose(ctx, r, fsm.DropToken{Name: name}); err != nil {
 		return api.Removed{}, err
@@ -116,18 +115,18 @@ func (s *tokenService) remove(ctx context.Context, r *http.Request) (api.Removed
 }
 
 func locksOut(v *fsm.View, name string) bool {
-	rights, ways, last := 0, 0, false
+	accessTokens, admins, last := 0, 0, false
 	for _, t := range v.Tokens {
-		way := t.Role == fsm.RoleCluster && t.Ends == 0
-		if way {
-			ways++
+		isAdmin := t.Role == fsm.RoleCluster && t.Ends == 0
+		if isAdmin {
+			admins++
 		}
 		if !t.Joins() {
-			rights++
+			accessTokens++
 		}
-		last = last || way && t.Name == name
+		last = last || isAdmin && t.Name == name
 	}
-	return last && ways == 1 && rights > 1
+	return last && admins == 1 && accessTokens > 1
 }
 
 // newSecret returns 256 random bits, with a prefix that identifies the kind of token.

@@ -3,7 +3,6 @@ package http
 import (
 	"context"
 	"net/http"
-	"strconv"
 
 	"floe/fsm"
 	"floe/topics"
@@ -41,12 +40,12 @@ func (s *topicService) list(v *fsm.View, q query) (any, error) {
 	return page, nil
 }
 
-func (s *topicService) create(ctx context.Context, r *http.Request, ask api.NewTopic) (api.Topic, error) {
-	result, err := s.replica.propose(ctx, r, fsm.CreateTopic{Name: ask.Name})
+func (s *topicService) create(ctx context.Context, r *http.Request, req api.NewTopic) (api.Topic, error) {
+	result, err := s.replica.propose(ctx, r, fsm.CreateTopic{Name: req.Name})
 	if err != nil {
 		return api.Topic{}, err
 	}
-	return api.Topic{Name: ask.Name, ID: uint64(result.Topic)}, nil
+	return api.Topic{Name: req.Name, ID: uint64(result.Topic)}, nil
 }
 
 func noTopic(name string) error { return &fsm.Refusal{Kind: topics.ErrNoTopic, Name: name} }
@@ -65,8 +64,6 @@ func topicValues(g *topics.Graph) []api.Topic {
 func (s *topicService) graph(v *fsm.View, _ query) (api.Graph, error) {
 	return api.Graph{Topics: topicValues(v.Graph), Links: linkValues(v, nil)}, nil
 }
-
-func quote(s string) string { return strconv.Quote(s) }
 
 // listSubscribers returns the subscribers and links of the named topics, or of all topics, with this node's stats.
 func (s *topicService) listSubscribers(v *fsm.View, q query) ([]api.Subscriber, error) {
@@ -141,14 +138,14 @@ func (s *topicService) unsubscribe(ctx context.Context, r *http.Request) (api.Re
 	text := queryOf(r).Get("identity")
 	id, err := proto.ParseIdentity(text)
 	if err != nil {
-		return api.Removed{}, refuse(api.BadRequest, err.Error())
+		return api.Removed{}, errorf(api.BadRequest, "%v", err)
 	}
 	result, err := s.replica.propose(ctx, r, fsm.Unsubscribe{Topic: topic, Identity: topics.Identity(id)})
 	if err != nil {
 		return api.Removed{}, err
 	}
 	if result.Count == 0 {
-		return api.Removed{}, refuse(api.NoSubscriber, "topic "+quote(topic)+" has no subscriber "+quote(text))
+		return api.Removed{}, errorf(api.NoSubscriber, "topic %q has no subscriber %q", topic, text)
 	}
 	return api.Removed{Removed: result.Count}, nil
 }

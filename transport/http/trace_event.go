@@ -24,7 +24,7 @@ func (s *traceService) explainEvent(topic *delivery.Topic, seen *delivery.Traced
 	t.why("%s %s at node %s: operation %q, %s", seen.At.Format(clockFormat), arrivalText(seen.Came, script.QuoteTopic(topic.Name())), t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
 	t.why("the event costs %d%s", seen.Cost, costNote(seen.Cost, seen.CostText))
 	if seen.Plan == nil {
-		t.why("the topic was destroyed: nobody got it")
+		t.why("the topic was destroyed, so the event was not delivered")
 		return t.out
 	}
 	t.topic(seen.Plan.Topic, -1, "")
@@ -34,10 +34,10 @@ func (s *traceService) explainEvent(topic *delivery.Topic, seen *delivery.Traced
 		}
 	}
 	if seen.More > 0 {
-		t.why("not told of one by one: %s more", api.Plural(seen.More, "receiver"))
+		t.why("%s not listed", api.Plural(seen.More, "receiver"))
 	}
 	if len(t.out.Receivers)+len(t.out.Native) == 0 {
-		t.why("nobody got it")
+		t.why("the event had no receivers")
 	}
 	return t.out
 }
@@ -45,9 +45,9 @@ func (s *traceService) explainEvent(topic *delivery.Topic, seen *delivery.Traced
 func arrivalText(c delivery.Came, topic string) string {
 	switch c {
 	case delivery.OverLink:
-		return "came over a link from outside to " + topic
+		return "arrived over an external link on " + topic
 	case delivery.AsMessage:
-		return "came as a message to " + topic
+		return "arrived as an RMR message on " + topic
 	case delivery.ToOne:
 		return "published to one subscriber of " + topic
 	}
@@ -72,15 +72,9 @@ func (t *eventTrace) hop(i int) {
 	to, remote := LinkName(t.seen.View, h.Link)
 	link := api.TraceLink{To: to, Remote: remote, Cost: h.Link.Cost, Passes: topics.Passes(h.Link.Cost, t.seen.Cost)}
 	t.out.Links = append(t.out.Links, link)
-	shown := targetText(to, remote)
-	switch {
-	case !link.Passes:
-		t.why("the link to %s held it: its cost %d is lower", shown, link.Cost)
+	t.why("%s", linkText(t.out.Topic, link, t.seen.Cost))
+	if !link.Passes {
 		return
-	case link.Cost == 0:
-		t.why("the link to %s let it pass: its cost 0 lets all pass", shown)
-	default:
-		t.why("the link to %s let it pass: its cost %d is not lower", shown, link.Cost)
 	}
 	if h.Target == nil {
 		t.offers(i, to, remoteReceiver(h.Link.Remote))
@@ -109,17 +103,17 @@ func (t *eventTrace) offers(hop int, to, name string) {
 }
 
 // topic adds the subscribers of the topic that hop leads to, or of the event's own topic if hop is -1.
-func (t *eventTrace) topic(of *topics.Topic, hop int, indent string) {
-	name := script.QuoteTopic(of.Name)
-	natives, listen := t.service.nativeSubscribers(of)
+func (t *eventTrace) topic(topic *topics.Topic, hop int, indent string) {
+	name := script.QuoteTopic(topic.Name)
+	natives, nativeLines := t.service.nativeSubscribers(topic)
 	if t.seen.Came == delivery.ToOne {
-		natives, listen = nil, nil
-	} else if len(of.Subscriptions)+len(listen) == 0 {
+		natives, nativeLines = nil, nil
+	} else if len(topic.Subscriptions)+len(nativeLines) == 0 {
 		t.why("%s%s has no subscribers", indent, name)
 	}
 	t.offers(hop, "", name)
 	t.out.Native = append(t.out.Native, natives...)
-	for _, line := range listen {
+	for _, line := range nativeLines {
 		t.why("%s%s", indent, line)
 	}
 }
@@ -145,19 +139,19 @@ func outcomeText(o *api.Outcome) string {
 	case "dropped":
 		text = "did not get it: dropped, " + reasonsText(o.Dropped)
 	case "delivered_or_dropped":
-		text = fmt.Sprintf("got it or not: of what was under way by then %d were delivered and %s", o.Delivered, droppedText(o.Dropped))
+		text = fmt.Sprintf("may have received it: of those in flight with it, %d were delivered and %s", o.Delivered, droppedText(o.Dropped))
 	case "gone":
 		return "did not get it: it was removed"
 	case "sent":
-		text = "had it under way after 2s"
+		text = "had not confirmed it after 2s: in flight"
 	default:
-		text = "did not get it within 2s: it waits"
+		text = "did not get it within 2s: still queued"
 	}
 	if o.QueuedBefore > 0 {
-		text += fmt.Sprintf("; %d before it", o.QueuedBefore)
+		text += fmt.Sprintf("; %d queued before it", o.QueuedBefore)
 	}
 	if o.MadeRoom > 0 {
-		text += fmt.Sprintf("; %d older dropped for it: queue_full", o.MadeRoom)
+		text += fmt.Sprintf("; %d older dropped to make space: queue_full", o.MadeRoom)
 	}
 	switch {
 	case o.LastError != "" && (o.State == "retrying" || o.State == "removing"):

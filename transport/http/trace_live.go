@@ -3,7 +3,6 @@ package http
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -67,7 +66,7 @@ type liveTraceService struct {
 func (s *liveTraceService) events(r *http.Request, count int) (*liveTrace, error) {
 	name := queryOf(r).Get("topic")
 	if s.eventTraces == nil {
-		return nil, refuse(api.NotBuilt, "this node carries no events")
+		return nil, errorf(api.NotBuilt, "this node does not handle events")
 	}
 	if err := s.awaitTopic(r, name); err != nil {
 		return nil, err
@@ -105,7 +104,7 @@ func (s *liveTraceService) traceTopic(topic *delivery.Topic, count int) *liveTra
 			if trace.Alive() {
 				return nil
 			}
-			return refuse(api.NoSuchTopic, fmt.Sprintf("topic %q was destroyed while it was traced", topic.Name()))
+			return errorf(api.NoSuchTopic, "topic %q was destroyed while it was traced", topic.Name())
 		},
 		end: trace.End,
 	}
@@ -116,7 +115,7 @@ func (s *liveTraceService) messages(r *http.Request, count int) (*liveTrace, err
 	q := queryOf(r)
 	f := api.MessageFilter{MType: q.number("mtype"), SubID: q.number("subid"), MEID: q.Get("meid"), Sender: q.Get("sender")}
 	if s.messageTraces == nil {
-		return nil, refuse(api.NotBuilt, "this node carries no messages")
+		return nil, errorf(api.NotBuilt, "this node does not handle RMR messages")
 	}
 	trace := s.messageTraces.Trace(f, count)
 	return &liveTrace{
@@ -144,16 +143,16 @@ func (s *liveTraceService) serve(begin func(r *http.Request, count int) (*liveTr
 		case s.slots <- struct{}{}:
 			defer func() { <-s.slots }()
 		default:
-			return refuse(api.Limit, fmt.Sprintf("node %s runs %d traces of live events and messages, which is the limit: end one of them, or try again later", s.replica.node.ID(), maxTraces))
+			return errorf(api.Limit, "node %s runs %d live traces, which is the limit: stop one of them, or try again later", s.replica.node.ID(), maxTraces)
 		}
-		look, err := begin(r, count)
+		trace, err := begin(r, count)
 		if err != nil {
 			return err
 		}
-		defer look.end()
+		defer trace.end()
 		s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
-			if lines.write(api.TraceLine{Tracing: s.replica.node.ID()}) == nil {
-				_ = lines.write(s.streamTrace(ctx, r, lines, look, count, cmp.Or(wait, defaultTraceWait))) // best effort: the client may be gone
+			if err := lines.write(api.TraceLine{Tracing: s.replica.node.ID()}); err == nil {
+				_ = lines.write(s.streamTrace(ctx, r, lines, trace, count, cmp.Or(wait, defaultTraceWait))) // best effort: the client may be gone
 			}
 		})
 		return nil
@@ -162,30 +161,30 @@ func (s *liveTraceService) serve(begin func(r *http.Request, count int) (*liveTr
 
 // streamTrace writes the lines of a trace, and an empty line at each heartbeat. It returns the final line, which the
 // caller writes.
-func (s *liveTraceService) streamTrace(ctx context.Context, r *http.Request, lines *lineWriter, look *liveTrace, count int, wait time.Duration) api.TraceLine {
+func (s *liveTraceService) streamTrace(ctx context.Context, r *http.Request, lines *lineWriter, trace *liveTrace, count int, wait time.Duration) api.TraceLine {
 	ctx, cancel := context.WithCancel(ctx)
 	seen := make(chan api.TraceLine)
-	var looking sync.WaitGroup
-	defer looking.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer cancel()
-	looking.Go(func() { look.run(ctx, count, wait, seen) })
-	quiet := time.NewTicker(heartbeat)
-	defer quiet.Stop()
-	for over := false; ; {
+	wg.Go(func() { trace.run(ctx, count, wait, seen) })
+	ticker := time.NewTicker(heartbeat)
+	defer ticker.Stop()
+	for dead := false; ; {
 		var line api.TraceLine
 		select {
 		case line = <-seen:
 			if line.Ended != "" {
 				return line
 			}
-		case <-quiet.C:
-			err := look.alive()
-			if err != nil && over { // earlier events have had one heartbeat to be reported
+		case <-ticker.C:
+			err := trace.alive()
+			if err != nil && dead { // earlier events have had one heartbeat to be reported
 				return api.TraceLine{Error: wireError(err)}
 			}
-			over = err != nil
+			dead = err != nil
 		case <-ctx.Done():
-			return api.TraceLine{Error: wireError(refuse(api.NotReady, "this node stops"))}
+			return api.TraceLine{Error: wireError(errorf(api.NotReady, "this node is shutting down"))}
 		}
 		if err := s.streams.access.recheck(r); err != nil {
 			return api.TraceLine{Error: wireError(err)}
@@ -198,28 +197,28 @@ func (s *liveTraceService) streamTrace(ctx context.Context, r *http.Request, lin
 
 // run sends a line for each of up to count items that arrive within wait, and then a final line.
 func (l *liveTrace) run(ctx context.Context, count int, wait time.Duration, to chan<- api.TraceLine) {
-	inTime, cancel := context.WithTimeout(ctx, wait)
+	waitCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for range count {
-		settle, err := l.next(inTime)
+		settle, err := l.next(waitCtx)
 		if err != nil {
-			sendLine(ctx, to, api.TraceLine{Missed: l.missed(), Ended: "time"})
+			_ = sendLine(ctx, to, api.TraceLine{Missed: l.missed(), Ended: "time"})
 			return
 		}
 		line := settle(ctx)
 		line.Missed = l.missed()
-		if !sendLine(ctx, to, line) {
+		if err := sendLine(ctx, to, line); err != nil {
 			return
 		}
 	}
-	sendLine(ctx, to, api.TraceLine{Ended: "count"})
+	_ = sendLine(ctx, to, api.TraceLine{Ended: "count"})
 }
 
-func sendLine(ctx context.Context, to chan<- api.TraceLine, line api.TraceLine) bool {
+func sendLine(ctx context.Context, to chan<- api.TraceLine, line api.TraceLine) error {
 	select {
 	case to <- line:
-		return true
+		return nil
 	case <-ctx.Done():
-		return false
+		return ctx.Err()
 	}
 }

@@ -12,23 +12,23 @@ import (
 // explainMessage returns a human-readable explanation of a real message's outcome.
 func (s *traceService) explainMessage(v *fsm.View, m *api.MessageTrace) []string {
 	why := []string{fmt.Sprintf("%s %s at node %s: %s", m.Time.Local().Format(clockFormat), describeMessage(m), m.Node, api.Plural(m.Size, "byte"))}
-	say := func(format string, args ...any) { why = append(why, fmt.Sprintf(format, args...)) }
+	add := func(format string, args ...any) { why = append(why, fmt.Sprintf(format, args...)) }
 	switch {
 	case m.Record != "":
-		say("it went by the entry %s", m.Record)
+		add("matched the entry %s", m.Record)
 	case m.Ours:
-		say("no route is for it, and floe took it: it is an alarm or a health check")
+		add("no route matched; floe handled it as an alarm or a health check")
 	case m.Came == "answer":
-		say("it went back to who asked, whatever the routes are")
+		add("replies go to the requester, regardless of routes")
 	}
 	if m.Owner != "" {
-		say("MEID %q belongs to %s", m.MEID, m.Owner)
+		add("MEID %q belongs to %s", m.MEID, m.Owner)
 	}
 	for i := range m.Copies {
 		why = append(why, s.explainCopy(v, m, &m.Copies[i])...)
 	}
 	if m.Reason != "" {
-		say("it went nowhere: %s", m.Reason)
+		add("not delivered: %s", m.Reason)
 	}
 	return why
 }
@@ -44,9 +44,9 @@ func describeMessage(m *api.MessageTrace) string {
 	}
 	switch m.Came {
 	case "event":
-		return text + ", made of a topic's event,"
+		return text + ", converted from a topic's event,"
 	case "answer":
-		return text + fmt.Sprintf(", an answer from %s", m.Peer)
+		return text + fmt.Sprintf(", a reply from %s", m.Peer)
 	}
 	switch {
 	case m.Source == "":
@@ -61,11 +61,11 @@ func describeMessage(m *api.MessageTrace) string {
 func (s *traceService) explainTopicCopy(v *fsm.View, topic string, c *api.MessageCopy) []string {
 	switch {
 	case c.Dropped["no_topic"] > 0:
-		return []string{fmt.Sprintf("  it became no event: there was no topic %q", topic)}
+		return []string{fmt.Sprintf("  not published: there was no topic %q", topic)}
 	case c.Outcome.Outcome == "dropped":
-		return []string{fmt.Sprintf("  it became no event of topic %q: dropped, %s", topic, reasonsText(c.Dropped))}
+		return []string{fmt.Sprintf("  not published on topic %q: dropped, %s", topic, reasonsText(c.Dropped))}
 	}
-	why := []string{fmt.Sprintf("  it became an event of topic %q", topic)}
+	why := []string{fmt.Sprintf("  published on topic %q", topic)}
 	return append(why, s.explainTopic(v, topic)...) // adds nothing if the topic has since been destroyed
 }
 
@@ -75,20 +75,20 @@ func (s *traceService) explainCopy(v *fsm.View, m *api.MessageTrace, c *api.Mess
 		why = append(why, "a copy to "+strings.Join(c.Group, " or "))
 	}
 	for _, p := range c.PassedOver {
-		text := fmt.Sprintf("  %s was passed over: %s", p.Endpoint, p.Why)
+		text := fmt.Sprintf("  %s was skipped: %s", p.Endpoint, p.Why)
 		if p.Endpoint == c.To {
-			text = fmt.Sprintf("  %s was taken although %s: there was no better one", p.Endpoint, p.Why)
+			text = fmt.Sprintf("  %s was chosen although %s: there was no better endpoint", p.Endpoint, p.Why)
 		}
 		why = append(why, text)
 	}
 	topic, isTopic := routing.Topic(c.To)
 	switch {
 	case c.To == "":
-		return append(why, "  nobody was to get it")
+		return append(why, "  no endpoint was eligible")
 	case isTopic:
 		return append(why, s.explainTopicCopy(v, topic, c)...)
 	case m.Came == "answer" && c.To != "":
-		return append(why, fmt.Sprintf("  %s, who asked, %s", c.To, outcomeText(&c.Outcome)))
+		return append(why, fmt.Sprintf("  %s (the requester) %s", c.To, outcomeText(&c.Outcome)))
 	}
 	return append(why, fmt.Sprintf("  %s %s", c.To, outcomeText(&c.Outcome)))
 }

@@ -21,17 +21,17 @@ type Endpoints interface {
 // traceMessage predicts the path of a message: the route lookup, plus the known state of the sender and of each
 // endpoint.
 func (s *traceService) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
-	ask := routeQuery(q)
-	found := findSent(v, ask)
-	found.Why = append(found.Why, s.explainPath(v, ask, &found)...)
+	req := routeQuery(q)
+	found := findSent(v, req)
+	found.Why = append(found.Why, s.explainPath(v, req, &found)...)
 	return found, nil
 }
 
 // find looks up a message in the route table.
-func find(v *fsm.View, ask routing.Query) api.RouteFound {
-	a := v.Routes.State().Explain(ask)
+func find(v *fsm.View, req routing.Query) api.RouteFound {
+	a := v.Routes.State().Explain(req)
 	found := api.RouteFound{
-		MType: ask.MType, SubID: ask.SubID, Groups: a.Groups, Owner: a.Owner,
+		MType: req.MType, SubID: req.SubID, Groups: a.Groups, Owner: a.Owner,
 		Reason: string(a.Reason), Near: a.Near, Why: nonNil(a.Why),
 	}
 	if a.Entry != nil {
@@ -42,8 +42,8 @@ func find(v *fsm.View, ask routing.Query) api.RouteFound {
 
 // findSent is find for a message that an RMR application sends, which can also be routed to topics. If all of its
 // destinations are missing topics, the reason is no_topic.
-func findSent(v *fsm.View, ask routing.Query) api.RouteFound {
-	found := find(v, ask)
+func findSent(v *fsm.View, req routing.Query) api.RouteFound {
+	found := find(v, req)
 	missing := missingTopics(v, found.Groups)
 	for _, name := range missing {
 		found.Why = append(found.Why, fmt.Sprintf("there is no topic %q: what is meant for it is dropped", name))
@@ -58,7 +58,7 @@ func findSent(v *fsm.View, ask routing.Query) api.RouteFound {
 func missingTopics(v *fsm.View, groups [][]string) []string {
 	var missing []string
 	for _, member := range slices.Concat(groups...) {
-		if name, is := routing.Topic(member); is && v.Graph.Topic(name) == nil {
+		if name, isTopic := routing.Topic(member); isTopic && v.Graph.Topic(name) == nil {
 			missing = append(missing, name)
 		}
 	}
@@ -66,26 +66,26 @@ func missingTopics(v *fsm.View, groups [][]string) []string {
 }
 
 // explainPath describes how a message gets from its sender to the endpoints that the lookup found.
-func (s *traceService) explainPath(v *fsm.View, ask routing.Query, found *api.RouteFound) []string {
-	why := explainSender(v, ask.Sender.Name)
+func (s *traceService) explainPath(v *fsm.View, req routing.Query, found *api.RouteFound) []string {
+	why := explainSender(v, req.Sender.Name)
 	if found.Reason != "" {
 		return why
 	}
 	topics := 0
 	members := slices.Concat(found.Groups...)
 	for _, member := range members {
-		if _, is := routing.Topic(member); is {
+		if _, isTopic := routing.Topic(member); isTopic {
 			topics++
 		}
 	}
-	if v.Distribution.Relay.On(ask.MType) {
-		why = append(why, fmt.Sprintf("the relay is on for type %d: programs send it to floe, which sends it on", ask.MType))
+	if v.Distribution.Relay.On(req.MType) {
+		why = append(why, fmt.Sprintf("the relay is on for type %d: applications send it to floe, which forwards it", req.MType))
 	} else {
 		if topics == 0 || topics < len(members) {
-			why = append(why, "programs send it straight to the endpoint, by the table they were given")
+			why = append(why, "applications send it directly to the endpoint, using their own route table")
 		}
 		if topics > 0 {
-			why = append(why, "what is for a topic programs send to a node's --rmr-topics listener, which their table names in its place")
+			why = append(why, "applications send copies for topics to a node's --rmr-topics listener, which replaces the topic in their route table")
 		}
 	}
 	if found.Owner != "" {
@@ -93,12 +93,12 @@ func (s *traceService) explainPath(v *fsm.View, ask routing.Query, found *api.Ro
 	}
 	for _, g := range found.Groups {
 		for _, member := range g {
-			if name, is := routing.Topic(member); is {
+			if name, isTopic := routing.Topic(member); isTopic {
 				why = append(why, s.explainTopic(v, name)...)
 			}
 		}
 		if dead := deadEndpoints(v, g); len(dead) > 0 && len(dead) < len(g) {
-			why = append(why, fmt.Sprintf("%s found dead and passed over", strings.Join(dead, " and ")))
+			why = append(why, fmt.Sprintf("%s skipped: found dead by probing", strings.Join(dead, " and ")))
 		}
 		why = append(why, s.explainSkipped(v, g)...)
 	}
@@ -111,7 +111,7 @@ func explainSender(v *fsm.View, sender string) []string {
 	}
 	a, known := v.App(sender)
 	if !known {
-		why := fmt.Sprintf("no program named %s asked for a table: floe routes apps lists those that did", sender)
+		why := fmt.Sprintf("no application named %s has requested a table; floe routes apps lists those that have", sender)
 		near := nearNames(sender, names(slices.Values(v.Apps), func(a fsm.App) string { return a.Name }))
 		for _, a := range v.Apps {
 			if host, _, err := net.SplitHostPort(a.Name); err == nil && host == strings.Trim(sender, "[]") {
@@ -125,7 +125,7 @@ func explainSender(v *fsm.View, sender string) []string {
 		return []string{why}
 	}
 	if a.Acked < v.TableVersion() {
-		return []string{fmt.Sprintf("%s acknowledged version %d, the table is at %d: it may go by an older one", a.Name, a.Acked, v.TableVersion())}
+		return []string{fmt.Sprintf("%s acknowledged version %d, the table is at %d: it may be using an outdated table", a.Name, a.Acked, v.TableVersion())}
 	}
 	return []string{fmt.Sprintf("%s has this table, version %d", a.Name, a.Acked)}
 }
@@ -137,12 +137,12 @@ func (s *traceService) explainTopic(v *fsm.View, name string) []string {
 	if t == nil {
 		return nil
 	}
-	_, listen := s.nativeSubscribers(t)
+	_, nativeLines := s.nativeSubscribers(t)
 	who := api.Plural(len(t.Subscriptions), "subscriber") + " in this cluster"
-	if len(t.Subscriptions) == 0 && len(listen) > 0 {
-		who = "no subscribers but those that follow"
+	if len(t.Subscriptions) == 0 && len(nativeLines) > 0 {
+		who = "only the following subscribers"
 	}
-	return append([]string{fmt.Sprintf("topic %q has %s; a message crosses none of its links", name, who)}, listen...)
+	return append([]string{fmt.Sprintf("topic %q has %s; a message crosses none of its links", name, who)}, nativeLines...)
 }
 
 // explainSkipped describes which endpoints of a round-robin group this node avoids, and why.
@@ -150,17 +150,17 @@ func (s *traceService) explainSkipped(v *fsm.View, group []string) (why []string
 	if s.endpoints == nil {
 		return nil
 	}
-	better := slices.ContainsFunc(group, func(m string) bool { return !v.Distribution.IsDead(m) && s.endpoints.PassedOver(m) == "" })
+	hasHealthy := slices.ContainsFunc(group, func(m string) bool { return !v.Distribution.IsDead(m) && s.endpoints.PassedOver(m) == "" })
 	for _, member := range group {
-		against := s.endpoints.PassedOver(member)
+		reason := s.endpoints.PassedOver(member)
 		switch {
-		case against == "":
+		case reason == "":
 		case len(group) == 1:
-			why = append(why, fmt.Sprintf("%s would be tried by node %s although %s: there is no other one", member, s.replica.node.ID(), against))
-		case !better:
-			why = append(why, fmt.Sprintf("%s would be tried in its turn by node %s although %s: there is no better one", member, s.replica.node.ID(), against))
+			why = append(why, fmt.Sprintf("%s would be tried by node %s although %s: it is the only endpoint", member, s.replica.node.ID(), reason))
+		case !hasHealthy:
+			why = append(why, fmt.Sprintf("%s would be tried in turn by node %s although %s: there is no better endpoint", member, s.replica.node.ID(), reason))
 		default:
-			why = append(why, fmt.Sprintf("%s is passed over by node %s while there is a better one: %s", member, s.replica.node.ID(), against))
+			why = append(why, fmt.Sprintf("%s is skipped by node %s while a better endpoint is available: %s", member, s.replica.node.ID(), reason))
 		}
 	}
 	return why

@@ -49,7 +49,7 @@ func (s *traceService) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) 
 		trace.hop(t, hop)
 	}
 	if len(trace.out.Receivers)+len(trace.out.Native) == 0 {
-		trace.why("nobody gets it")
+		trace.why("the event has no receivers")
 	}
 	return trace.out, nil
 }
@@ -73,7 +73,7 @@ func costNote(cost int32, text string) string {
 	case text == "":
 		return ", as its context has no cost"
 	case text != fmt.Sprint(cost):
-		return fmt.Sprintf(": so %q is read", text)
+		return fmt.Sprintf(", parsed from %q", text)
 	}
 	return ""
 }
@@ -95,20 +95,14 @@ func (t *topicTrace) hop(from *topics.Topic, h topics.Hop) {
 	to, remote := LinkName(t.view, h.Link)
 	link := api.TraceLink{To: to, Remote: remote, Cost: h.Link.Cost, Passes: topics.Passes(h.Link.Cost, t.out.Cost)}
 	t.out.Links = append(t.out.Links, link)
-	shown := targetText(to, remote)
-	switch {
-	case !link.Passes:
-		t.why("the link to %s holds it: its cost %d is lower", shown, link.Cost)
+	t.why("%s", linkText(from.Name, link, t.out.Cost))
+	if !link.Passes {
 		return
-	case link.Cost == 0:
-		t.why("the link to %s lets it pass: its cost 0 lets all pass", shown)
-	default:
-		t.why("the link to %s lets it pass: its cost %d is not lower", shown, link.Cost)
 	}
 	if h.Target != nil {
 		t.topic(h.Target, "  ")
 		if n := len(h.Target.Links); n > 0 {
-			t.why("  it crosses none of the %s of %s: an event crosses one link at most", api.Plural(n, "link"), shown)
+			t.why("  not forwarded over the %s of %s: an event crosses at most one link", api.Plural(n, "link"), targetText(to, remote))
 		}
 		return
 	}
@@ -123,15 +117,27 @@ func (t *topicTrace) hop(from *topics.Topic, h topics.Hop) {
 func (t *topicTrace) message(to topics.Messages) {
 	found := find(t.view, routing.Query{MType: to.MType, SubID: to.SubID})
 	if found.Reason == string(routing.UnknownMEID) {
-		t.why("  the message goes to the owner of the MEID that the context entry meid names")
+		t.why("  the message goes to the owner of the MEID in the context entry meid")
 		return
 	}
 	for _, line := range found.Why {
 		t.why("  %s", line)
 	}
 	if found.Reason != "" {
-		t.why("  the message goes nowhere: %s", found.Reason)
+		t.why("  the message is not delivered: %s", found.Reason)
 	}
+}
+
+// linkText states whether a link forwards an event of the given cost, and why.
+func linkText(from string, link api.TraceLink, cost int32) string {
+	name := script.QuoteTopic(from) + " -> " + targetText(link.To, link.Remote)
+	switch {
+	case !link.Passes:
+		return fmt.Sprintf("%s: filtered, event cost %d > link cost %d", name, cost, link.Cost)
+	case link.Cost == 0:
+		return name + ": forwarded, link cost 0 carries every event"
+	}
+	return fmt.Sprintf("%s: forwarded, event cost %d <= link cost %d", name, cost, link.Cost)
 }
 
 func targetText(to, remote string) string {
@@ -146,49 +152,49 @@ func remoteReceiver(r *topics.Remote) string {
 	if r != nil && r.Messages != nil {
 		return "the relay of this node"
 	}
-	return "the other end"
+	return "the remote topic"
 }
 
 // topic adds the subscribers of a topic that the event reaches.
-func (t *topicTrace) topic(of *topics.Topic, indent string) {
-	name := script.QuoteTopic(of.Name)
-	natives, listen := t.service.nativeSubscribers(of)
-	if len(of.Subscriptions)+len(listen) == 0 {
+func (t *topicTrace) topic(topic *topics.Topic, indent string) {
+	name := script.QuoteTopic(topic.Name)
+	natives, nativeLines := t.service.nativeSubscribers(topic)
+	if len(topic.Subscriptions)+len(nativeLines) == 0 {
 		t.why("%s%s has no subscribers", indent, name)
 	}
-	for i := range of.Subscriptions {
-		sub := &of.Subscriptions[i]
+	for i := range topic.Subscriptions {
+		sub := &topic.Subscriptions[i]
 		id := identityText(sub.Identity)
-		t.receiver(indent, "subscriber "+id+" of "+name, api.TraceReceiver{Topic: of.Name, Identity: id, Figures: t.figures.receiver(of, sub.Serial)})
+		t.receiver(indent, "subscriber "+id+" of "+name, api.TraceReceiver{Topic: topic.Name, Identity: id, Figures: t.figures.receiver(topic, sub.Serial)})
 	}
 	t.out.Native = append(t.out.Native, natives...)
-	for _, line := range listen {
+	for _, line := range nativeLines {
 		t.why("%s%s", indent, line)
 	}
 }
 
 // nativeSubscribers returns a topic's connection-scoped subscribers, with one entry and one line of explanation for
 // each node.
-func (s *traceService) nativeSubscribers(of *topics.Topic) (all []api.TraceNative, why []string) {
+func (s *traceService) nativeSubscribers(topic *topics.Topic) (all []api.TraceNative, why []string) {
 	if s.natives == nil {
 		return nil, nil
 	}
-	name := script.QuoteTopic(of.Name)
-	here, nodes := s.natives.Interest(of.ID)
+	name := script.QuoteTopic(topic.Name)
+	here, nodes := s.natives.Interest(topic.ID)
 	how := "with floe sub or over HTTP"
 	if slices.ContainsFunc(s.replica.View().Members, func(m fsm.Member) bool { return m.Address("nats") != "" }) {
 		how = "with floe sub, over HTTP or over NATS"
 	}
 	if here > 0 {
-		all = append(all, api.TraceNative{Topic: of.Name, Node: s.replica.node.ID(), Subscribers: here})
-		why = append(why, fmt.Sprintf("%s listen to %s at this node, %s", api.Plural(here, "program"), name, how))
+		all = append(all, api.TraceNative{Topic: topic.Name, Node: s.replica.node.ID(), Subscribers: here})
+		why = append(why, fmt.Sprintf("%s subscribe to %s at this node, %s", api.Plural(here, "client"), name, how))
 		if here == 1 {
-			why[0] = fmt.Sprintf("1 program listens to %s at this node, %s", name, how)
+			why[0] = fmt.Sprintf("1 client subscribes to %s at this node, %s", name, how)
 		}
 	}
 	for _, node := range nodes {
-		all = append(all, api.TraceNative{Topic: of.Name, Node: node})
-		why = append(why, fmt.Sprintf("programs listen to %s at node %s, %s; that node gets one copy", name, node, how))
+		all = append(all, api.TraceNative{Topic: topic.Name, Node: node})
+		why = append(why, fmt.Sprintf("clients subscribe to %s at node %s, %s; that node gets one copy", name, node, how))
 	}
 	return all, why
 }
@@ -206,7 +212,7 @@ func receiverStatus(f *api.Figures) string {
 	}
 	text := ""
 	if f.State == "retrying" || f.State == "removing" {
-		text = fmt.Sprintf(" once it can be reached: it is %s, and %s", f.State, cmp.Or(f.LastError, "waits"))
+		text = fmt.Sprintf(" once it is reachable (%s: %s)", f.State, cmp.Or(f.LastError, "waiting"))
 	}
 	if f.Queued > 0 {
 		text += fmt.Sprintf("; %d queued before it", f.Queued)

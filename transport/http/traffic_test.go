@@ -13,8 +13,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// The counters of topics and links are those of the node that answers; topics that are gone have none.
-func TestTraffic(t *testing.T) {
+// Traffic reports the responding node's counters, and omits topics that no longer exist.
+func TestTrafficReportsLocalCounters(t *testing.T) {
 	stats := delivery.Stats{Topics: []delivery.TopicStats{
 		{
 			ID: 1, Name: "A", Published: 9, Arrived: 2, Passed: map[uint64]uint64{3: 7},
@@ -26,13 +26,13 @@ func TestTraffic(t *testing.T) {
 		{ID: 2, Name: "B", Published: 1},
 		{ID: 99, Name: "gone", Published: 5},
 	}}
-	w := newWorld(t, func(c *floehttp.Config) { c.Figures = counted(stats) })
+	w := newFixture(t, func(c *floehttp.Config) { c.Figures = fixedStats(stats) })
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.Link{From: "A", To: "B"},
 		fsm.Link{From: "A", Remote: &topics.Remote{Identity: topics.Identity{Name: "topic.T", Category: "Storm"}}})
 	a := `{"name":"A","published":9,"arrived":2,"offered":10,"delivered":3,"dropped":4,"queued":3,"failing":1,"links":[{"to":"B","forwarded":7}]}`
 	b := `{"name":"B","published":1,"arrived":0,"offered":0,"delivered":0,"dropped":0,"queued":0,"failing":0}`
 	if status, body, _ := w.do(t, "GET", "/v1/traffic?topic=B&topic=AA", nil); status != 404 || !strings.Contains(body, `did you mean \"A\"?`) {
-		t.Errorf("a topic that there is not: %d %s", status, body)
+		t.Errorf("unknown topic = %d %s, want 404 with a suggestion", status, body)
 	}
 	for path, want := range map[string]string{
 		"/v1/traffic":                 `{"node":"n1","topics":[` + a + `,` + b + `]}`,
@@ -44,18 +44,18 @@ func TestTraffic(t *testing.T) {
 			t.Errorf("%s: got %d:\n%s", path, status, d)
 		}
 	}
-	if _, body, _ := newWorld(t).do(t, "GET", "/v1/traffic", nil); body != `{"node":"n1","topics":[]}` {
-		t.Errorf("without figures: %s", body)
+	if _, body, _ := newFixture(t).do(t, "GET", "/v1/traffic", nil); body != `{"node":"n1","topics":[]}` {
+		t.Errorf("traffic without Config.Figures = %s, want no topics", body)
 	}
 }
 
-// Native subscribers count for their topics, also where all events come from other nodes.
-func TestTrafficOfNativeSubscribers(t *testing.T) {
+// Connection-scoped subscribers count toward their topic, even if all its events come from other nodes.
+func TestTrafficIncludesStreamSubscribers(t *testing.T) {
 	stats := delivery.Stats{Topics: []delivery.TopicStats{{ID: 2, Name: "B", Published: 4}}}
-	w := newWorld(t, func(c *floehttp.Config) { c.Figures, c.Natives = counted(stats), natives{} })
+	w := newFixture(t, func(c *floehttp.Config) { c.Figures, c.Natives = fixedStats(stats), natives{} })
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 	want := []api.TopicTraffic{{Name: "A", Offered: 3, Delivered: 2, Queued: 1}, {Name: "B", Published: 4, Offered: 4, Delivered: 4}}
-	if d := cmp.Diff(want, answer[api.Traffic](t, w, "GET", "/v1/traffic", nil).Topics); d != "" {
+	if d := cmp.Diff(want, mustCall[api.Traffic](t, w, "GET", "/v1/traffic", nil).Topics); d != "" {
 		t.Error(d)
 	}
 }

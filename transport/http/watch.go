@@ -49,7 +49,7 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 	}
 	from, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return 0, refuse(api.BadRequest, fmt.Sprintf("cannot watch from %q, which is not an index", text))
+		return 0, errorf(api.BadRequest, "cannot watch from %q, which is not an index", text)
 	}
 	if from == 0 {
 		return v.History.Floor(), nil // start at the oldest retained change
@@ -60,7 +60,7 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 		}
 	}
 	if from > v.Index {
-		return 0, refuse(api.BadRequest, fmt.Sprintf("cannot watch from index %d, as this is index %d of cluster %s", from, v.Index, v.ClusterID))
+		return 0, errorf(api.BadRequest, "cannot watch from index %d: the current index is %d in cluster %s", from, v.Index, v.ClusterID)
 	}
 	return from, nil
 }
@@ -69,16 +69,16 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 // cluster, or the server shuts down.
 func (s *historyService) follow(ctx context.Context, r *http.Request, out *eventWriter, at uint64) {
 	clusterID := s.replica.View().ClusterID
-	if out.progress(s.replica.node.ID(), at) != nil {
+	if err := out.progress(s.replica.node.ID(), at); err != nil {
 		return
 	}
-	quiet := time.NewTimer(heartbeat)
-	defer quiet.Stop()
+	idle := time.NewTimer(heartbeat)
+	defer idle.Stop()
 	for {
 		changed := s.replica.Changed()
 		v := s.replica.View()
 		if v.ClusterID != clusterID {
-			_ = out.event("error", at, refuse(api.NotReady, "this node joined another cluster")) // best effort: the stream ends anyway
+			_ = out.event("error", at, errorf(api.NotReady, "this node joined another cluster")) // best effort: the stream ends anyway
 			return
 		}
 		if err := s.streams.access.recheck(r); err != nil {
@@ -90,19 +90,19 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 			return
 		}
 		if next != at {
-			quiet.Reset(heartbeat)
+			idle.Reset(heartbeat)
 		}
 		at = next
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return
-		case <-quiet.C: // all changes up to v.Index were sent; later ones follow in the next iteration
+		case <-idle.C: // all changes up to v.Index were sent; later ones follow in the next iteration
 			at = max(at, v.Index)
-			if out.progress(s.replica.node.ID(), at) != nil {
+			if err := out.progress(s.replica.node.ID(), at); err != nil {
 				return
 			}
-			quiet.Reset(heartbeat)
+			idle.Reset(heartbeat)
 		}
 	}
 }
@@ -118,10 +118,10 @@ func (w *eventWriter) changes(v *fsm.View, at uint64) (uint64, error) {
 	if v.Index <= at {
 		return at, nil
 	}
-	changes, whole := v.History.After(at)
-	if !whole {
+	changes, complete := v.History.After(at)
+	if !complete {
 		gap := api.Gap{From: at, Floor: v.History.Floor(), Index: v.Index,
-			Message: fmt.Sprintf("changes after index %d are no longer kept, up to %d: read graph and routes again, as of index %d or later", at, v.History.Floor(), v.Index)}
+			Message: fmt.Sprintf("the history no longer has the changes after index %d up to %d: read graph and routes again, as of index %d or later", at, v.History.Floor(), v.Index)}
 		return v.Index, w.event("gap", v.Index, gap)
 	}
 	for _, c := range changes {

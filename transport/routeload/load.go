@@ -1,3 +1,6 @@
+// Package routeload loads route tables and MEID maps of any size into a cluster. An update that fits in one log entry
+// is proposed as one command. A larger one is staged in parts and then committed by a final command, so other changes
+// can run in between while readers still see it atomically. Start with [Loader.Load].
 package routeload
 
 import (
@@ -11,30 +14,27 @@ import (
 	"floe/routing"
 )
 
-// tries is how often a large load is begun anew because others changed the
-// routes meanwhile.
-const tries = 5
+// maxAttempts limits how often a large load is attempted when concurrent route changes invalidate it.
+const maxAttempts = 5
 
-// Group is the replicated state; *cluster.Node is one.
+// Group gives access to the replicated state. *cluster.Node implements it.
 type Group interface {
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
 	Read(ctx context.Context) (*fsm.View, error)
 }
 
-// Loader loads into one group. It is safe for concurrent use; large loads
-// take turns.
+// Loader loads routes into one cluster. It is safe for concurrent use. Large loads run one at a time.
 type Loader struct {
 	group Group
-	turn  chan struct{}
+	slot  chan struct{}
 }
 
 // New returns a loader.
-func New(group Group) *Loader { return &Loader{group: group, turn: make(chan struct{}, 1)} }
+func New(group Group) *Loader { return &Loader{group: group, slot: make(chan struct{}, 1)} }
 
-// Load carries out an update, whole or not at all, if the condition holds.
-// from says who asked, for people. Errors are those of Propose and Read; a
-// *fsm.Refusal of kind [fsm.ErrRoutesChanged] says that the condition does not
-// hold, one of kind [fsm.ErrNoLoad] that others kept changing the routes.
+// Load applies an update atomically, if the condition holds. from identifies the requester for the history. Load
+// returns the errors of Propose and Read. A *fsm.Refusal of kind [fsm.ErrRoutesChanged] means that the condition does
+// not hold, and one of kind [fsm.ErrNoLoad] that concurrent route changes invalidated every attempt.
 func (l *Loader) Load(ctx context.Context, u routing.Update, c fsm.Condition, from string) (fsm.Result, error) {
 	if r, err := l.confirmUnchanged(ctx, u, c, from); !errors.Is(err, errDiffers) {
 		return r, err
@@ -45,8 +45,8 @@ func (l *Loader) Load(ctx context.Context, u routing.Update, c fsm.Condition, fr
 		return l.group.Propose(ctx, fsm.ChangeRoutes{Blocks: parts[0], If: c}, from)
 	}
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.slot <- struct{}{}:
+		defer func() { <-l.slot }()
 	case <-ctx.Done():
 		return fsm.Result{}, ctx.Err()
 	}
@@ -56,32 +56,31 @@ func (l *Loader) Load(ctx context.Context, u routing.Update, c fsm.Condition, fr
 	}
 	stages[0].MEIDs = fsm.MEIDsNamed(blocks)
 	var err error
-	for range tries {
+	for range maxAttempts {
 		var r fsm.Result
-		if r, err = l.once(ctx, stages, c, from); !errors.Is(err, fsm.ErrNoLoad) {
+		if r, err = l.stageAndCommit(ctx, stages, c, from); !errors.Is(err, fsm.ErrNoLoad) {
 			return r, err
 		}
 	}
 	return fsm.Result{}, err
 }
 
-func (l *Loader) once(ctx context.Context, stages []fsm.StageRoutes, c fsm.Condition, from string) (fsm.Result, error) {
-	if err := l.holds(ctx, c); err != nil {
+func (l *Loader) stageAndCommit(ctx context.Context, stages []fsm.StageRoutes, c fsm.Condition, from string) (fsm.Result, error) {
+	if err := l.checkCondition(ctx, c); err != nil {
 		return fsm.Result{}, err
 	}
 	id := newID()
 	for _, stage := range stages {
 		stage.Load = id
 		if _, err := l.group.Propose(ctx, stage, from); err != nil {
-			return fsm.Result{}, notMade(err)
+			return fsm.Result{}, stagingError(err)
 		}
 	}
 	return l.group.Propose(ctx, fsm.CommitRoutes{Load: id, Parts: len(stages), If: c}, from)
 }
 
-// holds looks at the condition before all the work, as well as the commit
-// does after it.
-func (l *Loader) holds(ctx context.Context, c fsm.Condition) error {
+// checkCondition tests the condition before staging, to avoid wasted work. The commit tests it again.
+func (l *Loader) checkCondition(ctx context.Context, c fsm.Condition) error {
 	v, err := l.group.Read(ctx)
 	if err != nil {
 		return err
@@ -89,9 +88,9 @@ func (l *Loader) holds(ctx context.Context, c fsm.Condition) error {
 	return v.Routes.Check(c)
 }
 
-// notMade is the error of a part. Whatever became of it, the routes are as
-// they were: the load was not committed.
-func notMade(err error) error {
+// stagingError wraps an error from proposing one part. Even if that part's outcome is unknown, the routes are
+// unchanged, because the commit was never proposed.
+func stagingError(err error) error {
 	var refused *fsm.Refusal
 	if errors.As(err, &refused) {
 		return err
@@ -99,11 +98,10 @@ func notMade(err error) error {
 	return &NotMade{Cause: err}
 }
 
-// NotMade says that a load was given up before its last command was sent: it
-// changed nothing and never will.
+// NotMade means that a load was abandoned before its commit was proposed. It changed nothing and never will.
 type NotMade struct{ Cause error }
 
-// Error says so, and why.
+// Error implements error.
 func (e *NotMade) Error() string { return fmt.Sprintf("nothing was changed: %v", e.Cause) }
 
 // Unwrap returns the cause.

@@ -1,58 +1,34 @@
 package routeload_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/needs"
 	"floe/transport/routeload"
 )
 
-// group is a state without Raft that notes what it is sent.
-type group struct {
-	*fsm.State
-	mu     sync.Mutex
-	index  uint64
-	ops    []fsm.Op
-	before func(op fsm.Op) error // runs before each op
-}
-
-func newGroup() *group {
-	g := &group{State: fsm.New(fsm.Config{})}
-	_, _ = g.Propose(context.Background(), fsm.Init{ClusterID: "c", Version: 2}, "")
+func newGroup() *fakecluster.Cluster {
+	g := fakecluster.New(fsm.New(fsm.Config{}))
+	_, _ = g.Commit(fsm.Init{ClusterID: "c", Version: 2})
 	return g
 }
 
-func (g *group) Propose(ctx context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	if g.before != nil {
-		if err := g.before(op); err != nil {
-			return fsm.Result{}, err
+// beforeSecondPart calls f whenever the second part of a load is proposed. An error from f fails that proposal.
+func beforeSecondPart(g *fakecluster.Cluster, f func() error) {
+	g.Intercept(func(op fsm.Op) error {
+		if s, ok := op.(fsm.StageRoutes); ok && s.Part == 1 {
+			return f()
 		}
-	}
-	if err := ctx.Err(); err != nil {
-		return fsm.Result{}, err
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	g.index++
-	g.ops = append(g.ops, op)
-	r := g.Apply(&raft.Log{Index: g.index, Data: b}).(fsm.Result)
-	return r, r.Err()
+		return nil
+	})
 }
-
-func (g *group) Read(context.Context) (*fsm.View, error) { return g.View(), nil }
 
 func update(t *testing.T, text string) routing.Update {
 	t.Helper()
@@ -73,9 +49,14 @@ func table(entries int) string {
 	return b.String()
 }
 
-var setOne = fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{{Verb: routing.Assign, Owner: "e1:1", MEIDs: []string{"g1"}}}}}}
+// assign gives the MEID g1 to owner, as a concurrent client would.
+func assign(g *fakecluster.Cluster, owner string) error {
+	record := fsm.RouteRecord{Verb: routing.Assign, Owner: owner, MEIDs: []string{"g1"}}
+	_, err := g.Commit(fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{record}}}})
+	return err
+}
 
-func TestSmallAndLarge(t *testing.T) {
+func TestLoadAppliesSmallAndLargeTables(t *testing.T) {
 	needs.Time(t)
 	g := newGroup()
 	l := routeload.New(g)
@@ -85,60 +66,83 @@ func TestSmallAndLarge(t *testing.T) {
 			t.Errorf("%d entries: %+v, %v", entries, r, err)
 		}
 	}
-	if n := len(g.ops); n < 5 {
-		t.Errorf("%d commands, want the large one in parts", n)
+	if n := len(g.Proposals()); n < 4 {
+		t.Errorf("%d commands, want the large table in several parts", n)
 	}
 	_, err := l.Load(t.Context(), update(t, table(30_000)), fsm.AtVersion(1), "")
 	if !errors.Is(err, fsm.ErrRoutesChanged) {
-		t.Errorf("at another version: %v", err)
+		t.Errorf("load at another version: error = %v, want ErrRoutesChanged", err)
 	}
 }
 
-// Others may change the routes while a large load is under way: it begins anew.
-func TestLargeLoadBeginsAnew(t *testing.T) {
+func TestLargeLoadRestartsAfterConcurrentChange(t *testing.T) {
 	g := newGroup()
-	once := sync.Once{}
-	g.before = func(op fsm.Op) error {
-		if s, ok := op.(fsm.StageRoutes); ok && s.Part == 1 {
-			once.Do(func() { _, _ = g.Propose(t.Context(), setOne, "") })
-		}
-		return nil
-	}
+	beforeSecondPart(g, sync.OnceValue(func() error { return assign(g, "e1:1") }))
 	r, err := routeload.New(g).Load(t.Context(), update(t, table(30_000)), fsm.Condition{}, "")
 	if err != nil || r.Routes != 30_000 || r.MEIDs != 1 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
 
-func TestLargeLoadIsGivenUp(t *testing.T) {
+func TestAbandonedLargeLoadChangesNothing(t *testing.T) {
 	needs.Time(t)
 	g := newGroup()
 	n := 0
-	g.before = func(op fsm.Op) error { // somebody is quicker, again and again
-		if s, ok := op.(fsm.StageRoutes); ok && s.Part == 1 {
-			n++
-			other := setOne
-			other.Blocks = []fsm.RouteBlock{{Kind: routing.MapUpdate, Records: []fsm.RouteRecord{{Verb: routing.Assign, Owner: fmt.Sprintf("e%d:1", n), MEIDs: []string{"g1"}}}}}
-			_, err := g.Propose(t.Context(), other, "")
-			return err
-		}
-		return nil
-	}
+	beforeSecondPart(g, func() error { // a concurrent change invalidates every attempt
+		n++
+		return assign(g, fmt.Sprintf("e%d:1", n))
+	})
 	_, err := routeload.New(g).Load(t.Context(), update(t, table(30_000)), fsm.Condition{}, "")
 	if !errors.Is(err, fsm.ErrNoLoad) || n != 5 || g.View().Routes.Loaded.Table.Len() != 0 {
 		t.Errorf("after %d tries: %v", n, err)
 	}
 
 	down := errors.New("no quorum")
-	g.before = func(op fsm.Op) error {
-		if s, ok := op.(fsm.StageRoutes); ok && s.Part == 1 {
-			return down
-		}
-		return nil
-	}
+	beforeSecondPart(g, func() error { return down })
 	var notMade *routeload.NotMade
 	_, err = routeload.New(g).Load(t.Context(), update(t, table(30_000)), fsm.Condition{}, "")
 	if !errors.As(err, &notMade) || !errors.Is(err, down) || g.View().Routes.Loaded.Table.Len() != 0 {
-		t.Errorf("given up: %v", err)
+		t.Errorf("load without quorum: error = %v, want NotMade", err)
+	}
+}
+
+func mustLoad(t *testing.T, g *fakecluster.Cluster, text string) fsm.Result {
+	t.Helper()
+	r, err := routeload.New(g).Load(t.Context(), update(t, text), fsm.Condition{}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestUnchangedLoadAppendsOneEmptyCommand(t *testing.T) {
+	for _, entries := range []int{100, 5000} {
+		g := newGroup()
+		first := mustLoad(t, g, table(entries))
+		before := len(g.Proposals())
+		again := mustLoad(t, g, table(entries))
+		if again.Count != 0 || again.Version != first.Version || again.Routes != entries {
+			t.Errorf("result %+v after %+v", again, first)
+		}
+		sent := g.Proposals()[before:]
+		if op, ok := sent[0].Op.(fsm.ChangeRoutes); !ok || len(op.Blocks) > 0 || len(sent) > 1 {
+			t.Errorf("%d routes were sent again, in %d commands", entries, len(sent))
+		}
+		if r := mustLoad(t, g, strings.Replace(table(entries), ":4560", ":4561", 1)); r.Count != 1 {
+			t.Errorf("one changed route: %+v", r)
+		}
+	}
+}
+
+func TestUnchangedLoadIsAppliedAfterConcurrentChange(t *testing.T) {
+	g := newGroup()
+	mustLoad(t, g, table(100))
+	g.Intercept(func(fsm.Op) error {
+		g.Intercept(nil)
+		mustLoad(t, g, table(3))
+		return nil
+	})
+	if r := mustLoad(t, g, table(100)); r.Routes != 100 || r.Count != 97 {
+		t.Errorf("%+v", r)
 	}
 }

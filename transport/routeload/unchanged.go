@@ -8,16 +8,15 @@ import (
 	"floe/routing"
 )
 
-// worthComparing is the number of records and MEIDs from which an update is
-// compared with the routes first. A smaller one costs less than the read.
+// worthComparing is the minimum number of records and MEIDs for which an update is first compared with the current
+// routes. Proposing a smaller update is cheaper than the read.
 const worthComparing = 32
 
-// errDiffers says that an update has to be loaded.
+// errDiffers means that an update changes the routes and must be loaded.
 var errDiffers = errors.New("the update changes the routes")
 
-// confirmUnchanged replaces an update that changes nothing by an empty command,
-// which is audited and answered as the update would be. Otherwise it returns
-// errDiffers.
+// confirmUnchanged proposes an empty command in place of an update that would change nothing. That command produces the
+// same audit line and result as the update would. If the update changes something, it returns errDiffers.
 func (l *Loader) confirmUnchanged(ctx context.Context, u routing.Update, c fsm.Condition, from string) (fsm.Result, error) {
 	if !large(u) {
 		return fsm.Result{}, errDiffers
@@ -27,7 +26,7 @@ func (l *Loader) confirmUnchanged(ctx context.Context, u routing.Update, c fsm.C
 		return fsm.Result{}, err
 	}
 	routes := v.Routes
-	// The last record shows most real changes without the work of applying all.
+	// Checking the last record first detects most real changes without applying the entire update.
 	if routes.LoadedAt == 0 || routes.Check(c) != nil || changes(routes.Loaded, lastRecord(u)) || changes(routes.Loaded, u) {
 		return fsm.Result{}, errDiffers
 	}
@@ -42,7 +41,8 @@ func large(u routing.Update) bool {
 	n := 0
 	for _, b := range u.Blocks {
 		for i := range b.Records {
-			if n += 1 + len(b.Records[i].MEIDs); n >= worthComparing {
+			n += 1 + len(b.Records[i].MEIDs)
+			if n >= worthComparing {
 				return true
 			}
 		}
@@ -50,7 +50,7 @@ func large(u routing.Update) bool {
 	return false
 }
 
-// lastRecord returns an update of the one record that no other overrides.
+// lastRecord returns an update that holds only u's last record, which no other record can override.
 func lastRecord(u routing.Update) routing.Update {
 	b := u.Blocks[len(u.Blocks)-1]
 	if b.Kind == routing.FullTable {
@@ -60,7 +60,7 @@ func lastRecord(u routing.Update) routing.Update {
 	return routing.Update{Blocks: []routing.Block{b}}
 }
 
-// changes counts an invalid update as a change, so that loading it reports why.
+// changes reports whether u changes s. An invalid update counts as a change, so that loading it reports the error.
 func changes(s routing.State, u routing.Update) bool {
 	_, changed, err := s.Apply(u)
 	return err != nil || !changed.Empty()

@@ -1,3 +1,7 @@
+// Package api defines the JSON types of floe's HTTP API: the requests, the responses, and the error kinds with their
+// HTTP statuses and exit codes. The server, the Go client and the command line share it.
+//
+// Start with [Error] and [Kind], or with the method of package client that you want to call.
 package api
 
 import (
@@ -5,10 +9,13 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 )
 
-// Kind says what an error is about, in a word that programs can act on. The
-// words never change.
+// LongestTimeout is the largest request timeout that the server accepts.
+const LongestTimeout = 10 * time.Minute
+
+// Kind classifies an error for programs. Its values are stable across releases.
 type Kind string
 
 // The kinds of error.
@@ -51,7 +58,7 @@ const (
 	Unreachable    Kind = "unreachable"
 )
 
-// Exit codes of the program floe.
+// The exit codes of the floe command.
 const (
 	ExitDone        = 0
 	ExitRefused     = 1
@@ -59,11 +66,11 @@ const (
 	ExitUnknown     = 3
 	ExitUnreachable = 4
 	ExitNoSpace     = 5
-	// ExitStorage is that of a node with --on-storage-error=exit.
+	// ExitStorage is used by a node that stops because of --on-storage-error=exit.
 	ExitStorage = 6
 )
 
-// meaning is what a kind stands for on the wire and in a shell.
+// meaning holds the HTTP status and the exit code of a kind.
 type meaning struct{ status, exit int }
 
 var meanings = map[Kind]meaning{
@@ -95,7 +102,7 @@ var meanings = map[Kind]meaning{
 	QuorumAtRisk:   {http.StatusConflict, ExitRefused},
 	Changed:        {http.StatusConflict, ExitRefused},
 	NotBuilt:       {http.StatusNotImplemented, ExitRefused},
-	Cancelled:      {499, ExitRefused}, // the client went away; nobody reads the answer
+	Cancelled:      {499, ExitRefused}, // the client disconnected, so it never sees this status
 	Internal:       {http.StatusInternalServerError, ExitRefused},
 	UnknownOutcome: {http.StatusGatewayTimeout, ExitUnknown},
 	NoQuorum:       {http.StatusServiceUnavailable, ExitUnreachable},
@@ -105,34 +112,34 @@ var meanings = map[Kind]meaning{
 	Unreachable:    {http.StatusBadGateway, ExitUnreachable},
 }
 
-// Status returns the HTTP status of a kind; 500 for one this program does not know.
+// Status returns the kind's HTTP status, or 500 if the kind is unknown.
 func (k Kind) Status() int { return cmp.Or(meanings[k].status, http.StatusInternalServerError) }
 
-// Exit returns the exit code of a kind; 1 for one this program does not know.
+// Exit returns the kind's exit code, or 1 if the kind is unknown.
 func (k Kind) Exit() int { return cmp.Or(meanings[k].exit, ExitRefused) }
 
-// Error is an error as it travels.
+// Error is an error returned by the API.
 type Error struct {
-	// Kind is for programs.
+	// Kind is the machine-readable class of the error.
 	Kind Kind `json:"kind"`
-	// Message is for people: one line.
+	// Message is a human-readable description, on one line.
 	Message string `json:"message"`
-	// Line is the line of a script the error is about, 0 where there is none.
+	// Line is the line of the script or file that caused the error, or 0 if there is none.
 	Line int `json:"line,omitempty"`
-	// Elsewhere says that the node asked refused for itself alone, before it
-	// did anything: another node may do it.
+	// Elsewhere is true if this node rejected the request for a local reason and changed nothing, so that another node
+	// may accept it.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 }
 
 // Error returns the message.
 func (e *Error) Error() string { return e.Message }
 
-// ErrorBody is the body of every answer that is not 2xx.
+// ErrorBody is the body of every response other than 2xx.
 type ErrorBody struct {
 	Error *Error `json:"error"`
 }
 
-// Known tells whether this program knows the kind.
+// Known reports whether this release defines the kind.
 func (k Kind) Known() bool { _, known := meanings[k]; return known }
 
 // Kinds returns all kinds of error, sorted.

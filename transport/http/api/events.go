@@ -1,43 +1,52 @@
 package api
 
-// Publish asks for one event to be published.
+// Publish is a request to publish one event.
 type Publish struct {
 	Topic string `json:"topic"`
-	// Operation is the operation's name, "message" where empty.
+	// Operation is the Ice operation name. It defaults to "message".
 	Operation string `json:"operation,omitempty"`
-	// Context goes along unchanged; its entry "cost" is the event's cost.
+	// Context reaches subscribers unchanged. Its entry "cost" is the event's cost.
 	Context map[string]string `json:"context,omitempty"`
-	// Data is the payload. It reaches Ice subscribers as one sequence<byte>,
-	// or as one string where AsString is set.
+	// Data is the payload. Ice subscribers receive it as one sequence<byte>, or as one string if AsString is set.
 	Data     []byte `json:"data,omitempty"`
 	AsString bool   `json:"as_string,omitempty"`
 }
 
-// Event is one line of the event stream: the first says that the
-// subscription stands, the others carry events, count missed ones, or are
-// empty and only show that the node is alive.
+// Event is one line of an event stream. The first line confirms the subscription. Each later line carries an event,
+// reports lost events, or is an empty heartbeat.
 type Event struct {
 	// Subscribed is true in the first line.
 	Subscribed bool `json:"subscribed,omitempty"`
-	// Missed is how many events were dropped since the line before.
+	// Missed is the number of events dropped since the previous line.
 	Missed uint64 `json:"missed,omitempty"`
-	// Gap says in words why an unknown number of events may be missing.
+	// Gap explains why an unknown number of events may be missing.
 	Gap string `json:"gap,omitempty"`
-	// Received is the event, nil in other lines.
+	// Received is the event, if the line carries one.
 	Received *Received `json:"event,omitempty"`
-	// Error ends the stream.
+	// Error is set in the last line if the stream fails.
 	Error *Error `json:"error,omitempty"`
 }
 
-// Received is one event as a native subscriber gets it.
+// Received is an event as delivered on an event stream.
 type Received struct {
 	Topic     string            `json:"topic"`
 	Operation string            `json:"operation"`
 	Cost      int32             `json:"cost"`
 	Context   map[string]string `json:"context"`
-	// Data is the payload where it is one sequence<byte> in encoding 1.1,
-	// else the whole Ice encapsulation.
+	// Data is the payload, if that is a single sequence<byte> in Ice encoding 1.1. Otherwise it is the complete Ice
+	// encapsulation.
 	Data []byte `json:"data"`
-	// Encapsulation is true where Data is a whole Ice encapsulation.
+	// Encapsulation is true if Data is a complete Ice encapsulation.
 	Encapsulation bool `json:"encapsulation,omitempty"`
+}
+
+// PublishBatch is a request to publish one event per payload, in order. The other fields are as in [Publish]. If a
+// payload is rejected, [Error.Line] is its position, counted from 1, and exactly the payloads before it were published.
+type PublishBatch struct {
+	Topic     string            `json:"topic"`
+	Operation string            `json:"operation,omitempty"`
+	Context   map[string]string `json:"context,omitempty"`
+	// Payloads may be empty, in which case the request only checks that the topic exists.
+	Payloads [][]byte `json:"payloads,omitempty"`
+	AsString bool     `json:"as_string,omitempty"`
 }

@@ -1,95 +1,110 @@
 package api
 
-import "time"
+import (
+	"time"
+)
 
-// History is the latest changes.
+// History lists the latest changes.
 type History struct {
-	// Index is the Raft index the answer holds at.
+	// Index is the Raft index at which the history was read.
 	Index uint64 `json:"index"`
-	// Floor is the index after which every change is remembered.
+	// Floor is the index after which all changes are retained.
 	Floor uint64 `json:"floor"`
 	// Changes are sorted by index.
 	Changes []Record `json:"changes"`
 }
 
-// Record is one change: what was made different at one index, all at once.
+// Record describes the atomic change that was applied at one Raft index.
 type Record struct {
 	Index uint64 `json:"index"`
-	// Time is by the clock of the node that was asked; missing for a change
-	// of the group.
+	// Time is from the clock of the node that received the request. It is omitted for membership changes.
 	Time time.Time `json:"time,omitzero"`
-	// From says who asked: a face and an address.
+	// From identifies the requester by protocol and address.
 	From string `json:"from,omitempty"`
-	// ByNode is true for what a node did by itself.
+	// ByNode is true for a change that a node made on its own.
 	ByNode bool `json:"by_node,omitempty"`
-	// Op says in a word what was asked for, Text in words what came of it.
+	// Op is a one-word name for the request, and Text is a human-readable summary of its effect.
 	Op   string `json:"op"`
 	Text string `json:"text"`
-	// Topics are those it has to do with, sorted.
+	// Topics lists the affected topics, sorted.
 	Topics []string `json:"topics"`
-	// Graph are the changes of topics, links and subscriptions.
+	// Graph lists the changes to topics, links and subscriptions.
 	Graph []Change `json:"graph"`
-	// Removed and Added are records of the text form of routes and MEIDs, all
-	// entries of each key that changed.
+	// Removed and Added hold route and MEID records in route file syntax. They include all entries of each changed key.
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
-	// Members are the nodes whose part in the group changed.
+	// Members lists the nodes whose membership changed.
 	Members []MemberChange `json:"members,omitempty"`
-	// Cut says that the change was too large to be kept whole, or that a backup
-	// was restored: Graph, Removed and Added are only part of it, or none.
+	// Cut is true if the change was too large to record completely, or if it restored a backup. Graph, Removed and
+	// Added are then incomplete or empty.
 	Cut bool `json:"cut,omitempty"`
 }
 
-// MemberChange is a node of the group: "", voter or non-voter, before and
-// after.
+// MemberChange gives a node's membership before and after a change: voter, non-voter, or "" if it is not a member.
 type MemberChange struct {
 	ID  string `json:"id"`
 	Was string `json:"was"`
 	Is  string `json:"is"`
 }
 
-// Gap says that changes are not known any more: whoever follows them reads
-// the state anew, at Index or later, and goes on from there.
+// Gap reports that a watch missed changes which are no longer retained. The client must read the state again, at Index
+// or later, and continue from there.
 type Gap struct {
-	// From is the index that was asked for, Floor the one after which every
-	// change is remembered.
+	// From is the requested index, and Floor is the index after which all changes are retained.
 	From    uint64 `json:"from"`
 	Floor   uint64 `json:"floor"`
 	Index   uint64 `json:"index"`
 	Message string `json:"message"`
 }
 
-// Progress says that there is no change up to an index that was not told.
+// Progress reports that a watch has sent all changes up to Index.
 type Progress struct {
 	Index uint64 `json:"index"`
 	Node  string `json:"node"`
 }
 
-// Revert asks for graph and routes to be brought back to how they were.
+// Revert is a request to restore the graph and the routes to their state at index To.
 type Revert struct {
 	To uint64 `json:"to"`
-	// Seen, if not 0, is the Seen of an answer that was looked at: anything
-	// that changed since refuses the call.
+	// Seen, if not 0, is the value from an earlier dry run. The request fails if the graph or the routes have changed
+	// since.
 	Seen uint64 `json:"seen,omitempty"`
-	// Check changes nothing; the answer says what would change.
+	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
 }
 
-// Reverted is the answer to Revert.
+// Reverted is the response to [Revert].
 type Reverted struct {
 	To uint64 `json:"to"`
-	// Seen is the index of the last change of graph or routes.
+	// Seen is the index of the latest change to the graph or the routes.
 	Seen uint64 `json:"seen"`
-	// Graph are the changes of topics and links, and the subscriptions that
-	// come back with their topics.
+	// Graph lists the changes to topics and links, and the subscriptions that are restored with their topics.
 	Graph   []Change `json:"graph"`
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
-	// Applied is true where the changes were made, or none were needed.
+	// Applied is true if the changes were made, or if none were needed.
 	Applied bool `json:"applied"`
-	// Index is the Raft index the answer holds at.
+	// Index is the Raft index that the response reflects.
 	Index uint64 `json:"index"`
 }
 
-// ShownSteps is how many steps of a change the text of a [Record] says one by one.
+// ShownSteps is the number of steps that the text of a [Record] lists before it abbreviates.
 const ShownSteps = 3
+
+// Restored is the result of restoring a backup.
+type Restored struct {
+	// ClusterID is this cluster's id, which a restore does not change. From and FromIndex are the cluster id and the
+	// Raft index in the backup.
+	ClusterID string `json:"cluster_id"`
+	From      string `json:"from_cluster_id"`
+	FromIndex uint64 `json:"from_index"`
+	// Index is the Raft index at which the restore was applied, and Digest is the digest of the restored state.
+	Index  uint64 `json:"index"`
+	Digest string `json:"digest"`
+	// The number of restored items of each type.
+	Topics      int `json:"topics"`
+	Links       int `json:"links"`
+	Subscribers int `json:"subscribers"`
+	Routes      int `json:"routes"`
+	MEIDs       int `json:"meids"`
+}

@@ -1,18 +1,15 @@
 package api
 
-// ImportIceStorm asks for what an IceStorm holds to be made here, too. What
-// is there already stays as it is.
+// ImportIceStorm is a request to add an IceStorm's topics, links and subscribers. Existing ones are left unchanged.
 type ImportIceStorm struct {
-	// Instance is that of the IceStorm. Another one than the cluster's is
-	// refused: programs would not find their topics.
+	// Instance is the IceStorm's instance name. It must match the cluster's, or clients would not find their topics.
 	Instance string   `json:"instance"`
 	Topics   []string `json:"topics"`
-	// Receivers are links and subscribers, in the order they are to be made.
+	// Receivers are the links and subscribers, in the order in which to create them.
 	Receivers []ImportReceiver `json:"receivers"`
-	// Check changes nothing; the answer says what would be done.
+	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
-	// Parts lets an import that is too large for one log entry be made in
-	// several, which are not one change.
+	// Parts allows an import that is too large for one log entry to be split into several. It is then not atomic.
 	Parts bool `json:"parts,omitempty"`
 }
 
@@ -20,52 +17,49 @@ type ImportIceStorm struct {
 type ImportReceiver struct {
 	Topic string `json:"topic"`
 	Link  bool   `json:"link,omitempty"`
-	// Cost is that of a link.
+	// Cost applies only to a link.
 	Cost int32 `json:"cost,omitempty"`
-	// Proxy is the subscriber, or the topic a link leads to, in Ice encoding
-	// 1.1; base64 in JSON.
+	// Proxy is the proxy of the subscriber or of the link's target, in Ice encoding 1.1. It is base64 in JSON.
 	Proxy []byte            `json:"proxy"`
 	QoS   map[string]string `json:"qos,omitempty"`
 }
 
-// Imported is the answer to ImportIceStorm.
+// Imported is the response to [ImportIceStorm].
 type Imported struct {
-	// Changes are the changes in the order they were, or would be, made. Op
-	// is create, link or subscribe; To is the target's or the subscriber's
-	// identity.
+	// Changes lists the changes in the order in which they were, or would be, made. Op is create, link or subscribe,
+	// and To names the link's target or the subscriber.
 	Changes []Change `json:"changes"`
-	// Kept says in words what is here already and differs.
+	// Kept describes existing links and subscribers that differ from the imported ones and were left unchanged.
 	Kept []string `json:"kept"`
-	// Parts is how many log entries the changes take.
+	// Parts is the number of log entries that the changes need.
 	Parts int `json:"parts"`
-	// Applied is true where the changes were made, or none were needed.
+	// Applied is true if the changes were made, or if none were needed.
 	Applied bool `json:"applied"`
-	// Index is the Raft index the answer holds at.
+	// Index is the Raft index that the response reflects.
 	Index uint64 `json:"index"`
 }
 
-// ImportRouteManager asks for what an old route manager knows.
+// ImportRouteManager is a request to import the state of rtmgr, the O-RAN route manager.
 type ImportRouteManager struct {
-	// Texts are its configuration file, its answer to getdebuginfo, or both.
+	// Texts holds rtmgr's configuration file, its getdebuginfo response, or both.
 	Texts []string `json:"texts"`
-	// Check changes nothing; the answer says what would be done.
+	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
 }
 
-// RoutesImported is the answer to ImportRouteManager.
+// RoutesImported is the response to [ImportRouteManager].
 type RoutesImported struct {
-	// Facts say in words what was found.
+	// Facts is a human-readable list of what was found.
 	Facts []string `json:"facts"`
-	// Notes say in words what can't be carried over as it is.
+	// Notes is a human-readable list of what cannot be imported unchanged.
 	Notes []string `json:"notes"`
-	// Removed and Added are the records that went and came, or would, as in
-	// [RoutesDiff].
+	// Removed and Added are the records that were, or would be, removed and added, as in [RoutesDiff].
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
-	// Changed is true where there is something to change.
+	// Changed is true if the import differs from the current state.
 	Changed bool `json:"changed"`
-	// Version is that of the routes.
+	// Version is the version of the routes.
 	Version uint64 `json:"version"`
-	// Applied is true where the changes were made, or none were needed.
+	// Applied is true if the changes were made, or if none were needed.
 	Applied bool `json:"applied"`
 }

@@ -1,42 +1,42 @@
 package api
 
-import "floe/routing"
+import (
+	"floe/routing"
+)
 
-// Loaded is the answer to a route text that was loaded.
+// Loaded is the result of loading a route file.
 type Loaded struct {
-	// Version is the version of the routes after it: the Raft index of their
-	// last change.
+	// Version is the version of the routes after the load: the Raft index of their latest change.
 	Version uint64 `json:"version"`
-	// Routes and MEIDs are how many there are now.
+	// Routes and MEIDs are the totals after the load.
 	Routes int `json:"routes"`
 	MEIDs  int `json:"meids"`
-	// Changed is false where the routes said all of it before.
+	// Changed is false if the routes already matched the file.
 	Changed bool `json:"changed"`
 	// Findings are the warnings.
 	Findings []routing.Finding `json:"findings"`
 }
 
-// Checked is the answer to a route text that was checked.
+// Checked is the result of validating a route file.
 type Checked struct {
-	// OK says whether it could be loaded.
+	// OK is true if the file can be loaded.
 	OK bool `json:"ok"`
-	// Routes and MEIDs are how many the text makes, 0 where it has an error.
+	// Routes and MEIDs are the numbers that the file defines, or 0 if it has an error.
 	Routes   int               `json:"routes"`
 	MEIDs    int               `json:"meids"`
 	Findings []routing.Finding `json:"findings"`
 }
 
-// RoutesDiff is what a route text would change.
+// RoutesDiff lists the changes that loading a route file would make.
 type RoutesDiff struct {
-	// Version is the version of the routes it was compared with.
+	// Version is the version of the routes that the file was compared with.
 	Version uint64 `json:"version"`
-	// Removed and Added are records of the text form, each MEID in a record
-	// of its own.
+	// Removed and Added are records in route file syntax, with a separate record for each MEID.
 	Removed []string `json:"removed"`
 	Added   []string `json:"added"`
 }
 
-// RouteQuery is a message as far as its route goes.
+// RouteQuery holds the fields of a message that determine its route.
 type RouteQuery struct {
 	MType int32
 	// SubID is -1 for a message without a subscription id.
@@ -45,24 +45,23 @@ type RouteQuery struct {
 	Sender string
 }
 
-// RouteFound says where a message goes, or why it goes nowhere.
+// RouteFound reports where a message would go, or why it has no destination.
 type RouteFound struct {
 	MType int32 `json:"mtype"`
 	SubID int32 `json:"subid"`
-	// Groups each get a copy; the members of one take turns. They are
-	// missing where the MEID decides.
+	// Groups each receive one copy, sent round-robin to one of the group's endpoints. It is omitted if the message is
+	// routed by MEID.
 	Groups [][]string `json:"groups,omitempty"`
-	// Owner is the owner of the MEID, where that decides.
+	// Owner is the MEID's owner, if the message is routed by MEID.
 	Owner string `json:"owner,omitempty"`
-	// Record is the record of the table that decides, if there is one.
+	// Record is the route table record that matched, if any.
 	Record string `json:"record,omitempty"`
-	// Reason is empty where the message goes somewhere, else no_entry,
-	// unknown_meid, dead_endpoint, or no_topic: there is none of the topics that are
-	// all it is for.
+	// Reason is set if the message has no destination: no_entry, unknown_meid, dead_endpoint, or no_topic if all of its
+	// destinations are topics that do not exist.
 	Reason string `json:"reason,omitempty"`
-	// Near are MEIDs spelled almost like an unknown one.
+	// Near lists known MEIDs that resemble an unknown one.
 	Near []string `json:"near,omitempty"`
-	// Why says each step in words.
+	// Why is a human-readable explanation, one step per line.
 	Why []string `json:"why"`
 }
 
@@ -72,21 +71,63 @@ type MEID struct {
 	Owner string `json:"owner"`
 }
 
-// SetMEIDs asks for MEIDs to be given to an owner.
+// SetMEIDs is a request to assign MEIDs to an owner.
 type SetMEIDs struct {
 	Owner string   `json:"owner"`
 	MEIDs []string `json:"meids"`
 }
 
-// DeleteMEIDs asks for MEIDs to be deleted.
+// DeleteMEIDs is a request to delete MEIDs.
 type DeleteMEIDs struct {
 	MEIDs []string `json:"meids"`
 }
 
-// MEIDsChanged is the answer to a change of the MEID map.
+// MEIDsChanged is the response to a change of the MEID map.
 type MEIDsChanged struct {
-	// Version is the version of the routes after it.
+	// Version is the version of the routes after the change.
 	Version uint64 `json:"version"`
-	// Changed is how many MEIDs have another owner than before, or none.
+	// Changed is the number of MEIDs that were added, reassigned or deleted.
 	Changed int `json:"changed"`
+}
+
+// App is an RMR application that requested a route table or listens for one.
+type App struct {
+	// Name is the application's own name: HOST:PORT, with the port on which it receives messages.
+	Name string `json:"name"`
+	// Address is the HOST:PORT at which it receives route tables.
+	Address string `json:"address"`
+	// Node is the id of the node that serves it.
+	Node string `json:"node"`
+	// VersionSent is the table version last sent to it, and VersionAcked the version it last acknowledged; 0 if none.
+	VersionSent  uint64 `json:"version_sent"`
+	VersionAcked uint64 `json:"version_acked"`
+	// AgeSeconds is the time since its last acknowledgement or, if there was none, since its request.
+	AgeSeconds float64 `json:"age_seconds"`
+	// Error is the latest failure, or empty if it has since recovered.
+	Error string `json:"error"`
+	// State is current, behind, no-table or unreachable.
+	State string `json:"state,omitempty"`
+}
+
+// Relay specifies which message types are relayed through floe.
+type Relay struct {
+	// All is true if types are relayed by default.
+	All bool `json:"all"`
+	// Except lists the types for which the default is inverted, sorted.
+	Except []int32 `json:"except"`
+	// Version is the version of the table that applications receive.
+	Version uint64 `json:"version"`
+}
+
+// SetRelay turns relaying on or off, for one message type or for all.
+type SetRelay struct {
+	On bool `json:"on"`
+	// MType is the message type. If it is omitted, the change applies to all types.
+	MType *int32 `json:"mtype,omitempty"`
+}
+
+// Listeners lists RMR applications that wait for the route manager to connect to them.
+type Listeners struct {
+	// Addresses are control addresses, HOST:PORT. In a request the port defaults to 4561.
+	Addresses []string `json:"addresses"`
 }

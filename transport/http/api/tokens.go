@@ -1,27 +1,53 @@
 package api
 
-import "time"
+import (
+	"time"
+)
 
-// NewToken asks for a token.
+// NewToken is a request to create a token.
 type NewToken struct {
-	// Name is whose it is, for people; one for joining may have none.
+	// Name identifies the token's holder. It is optional for a join token.
 	Name string `json:"name"`
-	// Role is read, publish, operate or cluster; none for joining.
+	// Role is read, publish, operate or cluster. A join token has no role.
 	Role string `json:"role,omitempty"`
-	// Join asks for a token with which one node may join, once.
+	// Join requests a single-use token that lets one node join the cluster.
 	Join bool `json:"join,omitempty"`
-	// TTLSeconds is how long it is good; 0: for ever, or an hour for joining.
+	// TTLSeconds is the token's lifetime. If it is 0, an access token never expires and a join token lasts an hour.
 	TTLSeconds float64 `json:"ttl_seconds,omitempty"`
 }
 
-// Token is a token. The secret is in the answer to [NewToken] alone.
+// Token describes an access token or a join token. Secret is set only in the response to [NewToken].
 type Token struct {
 	Name string `json:"name"`
 	Role string `json:"role,omitempty"`
 	Join bool   `json:"join,omitempty"`
-	// Made and Ends are when; no Ends: it does not end.
+	// Made is the creation time. Ends is the expiry time, omitted if the token never expires.
 	Made   time.Time  `json:"made"`
 	Ends   *time.Time `json:"ends,omitempty"`
 	Ended  bool       `json:"ended,omitempty"`
 	Secret string     `json:"secret,omitempty"`
+}
+
+// Keys lists the gossip encryption keys by id. An id reveals nothing about its key.
+type Keys struct {
+	Keys []Key `json:"keys"`
+	// Silent lists the nodes that did not respond.
+	Silent []string `json:"silent"`
+}
+
+// Key is one gossip encryption key. Nodes lists the nodes that have it, and Senders those that encrypt with it.
+type Key struct {
+	ID      string   `json:"id"`
+	Nodes   []string `json:"nodes"`
+	Senders []string `json:"senders"`
+}
+
+// KeyChange is a request to change the gossip encryption keys on all nodes.
+type KeyChange struct {
+	// Do is add, use or remove.
+	Do string `json:"do"`
+	// Key is the key to add: 16, 24 or 32 bytes.
+	Key []byte `json:"key,omitempty"`
+	// ID identifies the key to use or remove.
+	ID string `json:"id,omitempty"`
 }

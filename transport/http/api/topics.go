@@ -1,114 +1,112 @@
 package api
 
-// Topic is one topic.
+import (
+	"fmt"
+	"strconv"
+)
+
+// Topic identifies a topic. Its ID is never reused.
 type Topic struct {
 	Name string `json:"name"`
 	ID   uint64 `json:"id"`
 }
 
-// NewTopic asks for a topic.
+// NewTopic is a request to create a topic.
 type NewTopic struct {
 	Name string `json:"name"`
 }
 
-// Link is one link.
+// Link forwards the events of a topic to a target, subject to its cost.
 type Link struct {
 	From string `json:"from"`
-	// To is the target's name; CLUSTER/NAME for a topic of another floe
-	// cluster, the proxy's identity for one of a foreign IceStorm, and
-	// rmr:MTYPE or rmr:MTYPE/SUBID for messages.
+	// To is the target's display name: NAME for a local topic, CLUSTER/NAME for a topic of another floe cluster,
+	// INSTANCE/NAME for a topic of an external IceStorm, and rmr:MTYPE or rmr:MTYPE/SUBID for RMR messages.
 	To   string `json:"to"`
 	Cost int32  `json:"cost"`
-	// Remote says what a target that is no topic of this cluster is: "floe
-	// NAME" or "icestorm" for where it lives, [ToMessages] for messages.
+	// Remote is the type of the target: empty for a local topic, "floe CLUSTER", "icestorm", or [ToMessages].
 	Remote string `json:"remote,omitempty"`
-	// Figures are those of the node that answers, of a link that leaves this
-	// cluster or leads to messages: its state says whether the target can be
-	// reached. Only lists of links have them.
+	// Figures holds the responding node's stats for a link that leaves the cluster or leads to RMR messages. Its state
+	// shows whether the target is reachable. It is set only when links are listed.
 	*Figures
 }
 
-// ToMessages is what Link.Remote says of a link whose events leave as RMR
-// messages.
+// ToMessages is the value of Link.Remote for a link that converts events to RMR messages.
 const ToMessages = "rmr"
 
-// NewLink asks for a link.
+// NewLink is a request to create a link.
 type NewLink struct {
 	From string `json:"from"`
-	// To is the name of the target. Where no topic has that name and it
-	// reads CLUSTER/NAME, it means a topic of another floe cluster.
+	// To names the target topic. If no local topic has that name and it has the form CLUSTER/NAME, it names a topic of
+	// another floe cluster.
 	To string `json:"to"`
 	// Cluster names the other cluster explicitly; To is then the bare name.
 	Cluster string `json:"cluster,omitempty"`
-	// Messages says that the topic's events leave as RMR messages; To is then
-	// MTYPE or MTYPE/SUBID.
+	// Messages makes the link convert events to RMR messages. To is then MTYPE or MTYPE/SUBID.
 	Messages bool  `json:"messages,omitempty"`
 	Cost     int32 `json:"cost"`
-	// Replace gives a link that exists the new cost.
+	// Replace changes the cost if the link already exists.
 	Replace bool `json:"replace,omitempty"`
 }
 
-// Subscriber is one subscription of a topic, or a link as IceStorm's tools
-// show it among them.
+// Subscriber is a subscription or a link of a topic. IceStorm's tools also list links among the subscribers.
 type Subscriber struct {
 	Topic string `json:"topic"`
 	// Identity is the subscriber's Ice identity as a string.
 	Identity string `json:"identity"`
-	// Link is true where the entry is a link's target and not a subscriber.
+	// Link is true if the entry is a link's target rather than a subscriber.
 	Link bool `json:"link"`
-	// Proxy is where the subscriber lives, in Ice's own form.
+	// Proxy is the subscriber's Ice proxy, in string form.
 	Proxy string            `json:"proxy,omitempty"`
 	QoS   map[string]string `json:"qos,omitempty"`
-	// Serial is the subscription's incarnation.
+	// Serial distinguishes this subscription from earlier ones with the same identity.
 	Serial uint64 `json:"serial"`
-	// Forwarded counts, for a link, the events it let pass on the node that
-	// answers.
+	// Forwarded counts the events that a link forwarded on the responding node.
 	Forwarded uint64 `json:"forwarded,omitempty"`
-	// Figures are nil for a link inside the graph: it hands events straight
-	// to the target's subscribers, and has no queue.
+	// Figures is nil for a link to a local topic, which passes events directly to that topic's subscribers and has no
+	// queue.
 	*Figures
 }
 
-// Removed says how many records a call removed.
+// Removed reports the number of items that a request removed.
 type Removed struct {
 	Removed int `json:"removed"`
 }
 
-// Graph is the whole topic graph.
+// Graph holds all topics and links.
 type Graph struct {
 	Topics []Topic `json:"topics"`
 	Links  []Link  `json:"links"`
 }
 
-// Apply asks for a graph script to be applied.
+// Apply is a request to apply a graph script.
 type Apply struct {
-	// Script holds create and link commands as icestormadmin reads them.
+	// Script holds create and link commands in icestormadmin's syntax.
 	Script string `json:"script"`
 	// Prune removes topics and links that the script does not name.
 	Prune bool `json:"prune,omitempty"`
-	// Check changes nothing; the answer says what would change.
+	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`
 }
 
-// Applied is the answer to Apply.
+// Applied is the response to [Apply].
 type Applied struct {
-	// Changes are the changes in the order they were, or would be, made.
+	// Changes lists the changes in the order in which they were, or would be, made.
 	Changes []Change `json:"changes"`
-	// Applied is true where the changes were made, or none were needed.
+	// Applied is true if the changes were made, or if none were needed.
 	Applied bool `json:"applied"`
-	// Index is the Raft index the answer holds at.
+	// Index is the Raft index that the response reflects.
 	Index uint64 `json:"index"`
 }
 
-// Change is one step from the graph as it is to the one that is asked for.
+// Change is a single change to the graph.
 type Change struct {
-	// Op is create, destroy, link, cost or unlink; in a history also subscribe
-	// and unsubscribe, where To is the subscriber's identity.
+	// Op is create, destroy, link, cost or unlink. In the history it can also be subscribe or unsubscribe, and To is
+	// then the subscriber's identity.
 	Op   string `json:"op"`
 	From string `json:"from"`
 	To   string `json:"to,omitempty"`
 	Cost int32  `json:"cost,omitempty"`
-	// Was is the cost before, for op cost.
+	// Was is the previous cost, if Op is cost.
 	Was int32 `json:"was,omitempty"`
 }
 
@@ -117,4 +115,13 @@ type Cluster struct {
 	Name      string   `json:"name"`
 	ID        string   `json:"id"`
 	Addresses []string `json:"addresses"`
+}
+
+// ParseCost parses a link cost, which is a signed 32-bit decimal integer.
+func ParseCost(text string) (int32, error) {
+	n, err := strconv.ParseInt(text, 10, 32)
+	if err != nil {
+		return 0, fmt.Errorf("cost %q is not a whole number from -2147483648 to 2147483647", text)
+	}
+	return int32(n), nil
 }

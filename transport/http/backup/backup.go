@@ -1,7 +1,6 @@
-// Package backup is the file that floe backup writes and floe restore reads:
-// a line about where it comes from, the content of a cluster, and a checksum
-// over all of it. Whoever copies one reads it to its end and so knows that it
-// is whole.
+// Package backup implements the file format that floe backup writes and floe restore reads: a header that describes the
+// origin, the cluster's state, and a checksum over both. Start with [Write], and with [Copy], which verifies a backup
+// while it copies it.
 package backup
 
 import (
@@ -16,9 +15,8 @@ import (
 	"io"
 )
 
-// A backup is eight bytes of magic, the format and the length of the header
-// (4 bytes each, big endian), the header as JSON, the content as
-// fsm.View.WriteBackup writes it, and a SHA-256 of all before it.
+// A backup consists of 8 bytes of magic, the format number and the header length (4 bytes each, big-endian), the header
+// as JSON, the content from fsm.View.WriteBackup, and a SHA-256 of everything before it.
 const (
 	magic     = "floeback"
 	format    = 1
@@ -26,30 +24,30 @@ const (
 	maxHeader = 64 << 10
 )
 
-// Overhead bounds what a backup has beside its content, in bytes.
+// Overhead is the maximum size in bytes of a backup without its content.
 const Overhead = prefix + maxHeader + sha256.Size
 
-// The kinds of error of a file that is no good backup.
+// The errors for a file that is not a valid backup.
 var (
 	ErrForeign = errors.New("not a floe backup")
 	ErrNewer   = errors.New("the backup has an unknown format; upgrade floe")
 	ErrDamaged = errors.New("the backup is truncated or corrupt")
 )
 
-// Header says what a backup holds and where it comes from.
+// Header describes a backup's origin and content.
 type Header struct {
-	// Program is the version of the program that made it, Node the id of the node.
+	// Program is the release of floe that created the backup, and Node is the id of the node.
 	Program string `json:"program"`
 	Node    string `json:"node"`
-	// ClusterID is that of the cluster, ClusterVersion its version.
+	// ClusterID and ClusterVersion identify the source cluster and its feature version.
 	ClusterID      string `json:"cluster_id"`
 	ClusterVersion uint32 `json:"cluster_version"`
-	// Index is the Raft index the content stands at, Digest its digest.
+	// Index is the Raft index of the content, and Digest is its digest.
 	Index  uint64 `json:"index"`
 	Digest string `json:"digest"`
-	// Time is when it was made, by the node's clock, as RFC 3339 in UTC.
+	// Time is the creation time by the node's clock, as RFC 3339 in UTC.
 	Time string `json:"time"`
-	// How much of each it holds.
+	// The number of items of each type.
 	Topics      int `json:"topics"`
 	Links       int `json:"links"`
 	Subscribers int `json:"subscribers"`
@@ -57,7 +55,7 @@ type Header struct {
 	MEIDs       int `json:"meids"`
 }
 
-// Write writes a backup whose content is what the function writes.
+// Write writes a backup with header h. It calls content to write the content.
 func Write(to io.Writer, h Header, content func(io.Writer) error) error {
 	text, err := json.Marshal(h)
 	if err != nil {
@@ -77,18 +75,17 @@ func Write(to io.Writer, h Header, content func(io.Writer) error) error {
 	return err
 }
 
-// Size returns how many bytes [Write] writes of such a header and content: it
-// writes once to nowhere, which takes time and no memory. It ends with the
-// context's error once that is over.
+// Size returns the number of bytes that [Write] would write. It encodes the backup and discards the output, which takes
+// time but no memory. It returns ctx's error if ctx is done first.
 func Size(ctx context.Context, h Header, content func(io.Writer) error) (int64, error) {
 	c := counter{ctx: ctx}
 	err := Write(&c, h, content)
 	return c.n, err
 }
 
-// counter counts what is written, while a call goes on.
+// counter is a writer that counts and discards bytes, and fails once ctx is done.
 type counter struct {
-	ctx context.Context // of that one call
+	ctx context.Context
 	n   int64
 }
 
@@ -100,10 +97,8 @@ func (c *counter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Copy copies a backup as it is, and returns its header and length in bytes
-// once it is known to be whole. Errors: [ErrForeign], [ErrNewer],
-// [ErrDamaged], and those of reading and writing. What was written before an
-// error is of no use.
+// Copy copies a backup unchanged and verifies it. It returns the header and the length in bytes. The error is
+// [ErrForeign], [ErrNewer], [ErrDamaged], or one from reading or writing. After an error, discard what was written.
 func Copy(to io.Writer, from io.Reader) (Header, int64, error) {
 	c := &copier{to: to, sum: sha256.New()}
 	in := io.TeeReader(from, c)
@@ -116,14 +111,13 @@ func Copy(to io.Writer, from io.Reader) (Header, int64, error) {
 		return Header{}, c.n, c.err
 	case err != nil:
 		return Header{}, c.n, err
-	case !c.good():
-		return Header{}, c.n, fmt.Errorf("%w: its checksum does not fit", ErrDamaged)
+	case !c.checksumMatches():
+		return Header{}, c.n, fmt.Errorf("%w: checksum mismatch", ErrDamaged)
 	}
 	return h, c.n, nil
 }
 
-// Content returns header and content of a backup that is in memory. Errors
-// are those of [Copy].
+// Content verifies a backup in memory, and returns its header and content. It returns the same errors as [Copy].
 func Content(b []byte) (Header, []byte, error) {
 	h, _, err := Copy(io.Discard, bytes.NewReader(b))
 	if err != nil {
@@ -137,11 +131,11 @@ func readHeader(in io.Reader) (Header, error) {
 	var h Header
 	start := make([]byte, prefix)
 	n, err := io.ReadFull(in, start)
-	if string(start[:min(n, len(magic))]) != magic[:min(n, len(magic))] || n == 0 && ended(err) {
+	if string(start[:min(n, len(magic))]) != magic[:min(n, len(magic))] || n == 0 && isEOF(err) {
 		return h, ErrForeign
 	}
 	if err != nil {
-		return h, torn(err)
+		return h, headerError(err)
 	}
 	if f := binary.BigEndian.Uint32(start[len(magic):]); f != format {
 		return h, fmt.Errorf("%w (format %d, known is %d)", ErrNewer, f, format)
@@ -152,24 +146,24 @@ func readHeader(in io.Reader) (Header, error) {
 	}
 	text := make([]byte, size)
 	if _, err := io.ReadFull(in, text); err != nil {
-		return h, torn(err)
+		return h, headerError(err)
 	}
 	if err := json.Unmarshal(text, &h); err != nil {
-		return h, fmt.Errorf("%w: its header can't be read", ErrDamaged)
+		return h, fmt.Errorf("%w: the header is not valid JSON", ErrDamaged)
 	}
 	return h, nil
 }
 
-func ended(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
+func isEOF(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
 
-func torn(err error) error {
-	if ended(err) {
-		return fmt.Errorf("%w: it ends in its header", ErrDamaged)
+func headerError(err error) error {
+	if isEOF(err) {
+		return fmt.Errorf("%w: the header is incomplete", ErrDamaged)
 	}
 	return err
 }
 
-// copier passes on what it is given, and sums up all but the last 32 bytes.
+// copier forwards writes to another writer, and hashes everything but the last 32 bytes, which are the checksum.
 type copier struct {
 	to   io.Writer
 	sum  hash.Hash
@@ -180,7 +174,8 @@ type copier struct {
 
 func (c *copier) Write(b []byte) (int, error) {
 	c.n += int64(len(b))
-	if _, c.err = c.to.Write(b); c.err != nil {
+	_, c.err = c.to.Write(b)
+	if c.err != nil {
 		return 0, c.err
 	}
 	c.tail = append(c.tail, b...)
@@ -191,4 +186,4 @@ func (c *copier) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (c *copier) good() bool { return bytes.Equal(c.sum.Sum(nil), c.tail) }
+func (c *copier) checksumMatches() bool { return bytes.Equal(c.sum.Sum(nil), c.tail) }

@@ -13,7 +13,7 @@ import (
 
 var header = backup.Header{Program: "devel", Node: "n1", ClusterID: "c0", ClusterVersion: 3, Index: 12, Digest: "d", Time: "2026-01-02T03:04:05Z", Topics: 3}
 
-func make1(t *testing.T, content []byte) []byte {
+func encode(t *testing.T, content []byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	err := backup.Write(&b, header, func(w io.Writer) error { _, err := w.Write(content); return err })
@@ -23,10 +23,10 @@ func make1(t *testing.T, content []byte) []byte {
 	return b.Bytes()
 }
 
-func TestCopyIsWhole(t *testing.T) {
+func TestCopyPreservesBackup(t *testing.T) {
 	for _, size := range []int{0, 1, 31, 32, 33, 1 << 20} {
 		content := bytes.Repeat([]byte("x"), size)
-		b := make1(t, content)
+		b := encode(t, content)
 		for name, from := range map[string]io.Reader{"at once": bytes.NewReader(b), "in halves": iotest.HalfReader(bytes.NewReader(b))} {
 			var to bytes.Buffer
 			h, n, err := backup.Copy(&to, from)
@@ -41,12 +41,12 @@ func TestCopyIsWhole(t *testing.T) {
 	}
 }
 
-func TestSizeIsWhatIsWritten(t *testing.T) {
+func TestSizeMatchesWrite(t *testing.T) {
 	for _, size := range []int{0, 1, 31, 32, 33, 1 << 20} {
 		content := bytes.Repeat([]byte("x"), size)
 		write := func(w io.Writer) error { _, err := w.Write(content); return err }
-		if got, err := backup.Size(t.Context(), header, write); err != nil || got != int64(len(make1(t, content))) {
-			t.Errorf("%d bytes of content: %d, %v, written are %d", size, got, err, len(make1(t, content)))
+		if got, err := backup.Size(t.Context(), header, write); err != nil || got != int64(len(encode(t, content))) {
+			t.Errorf("%d bytes of content: %d, %v, written are %d", size, got, err, len(encode(t, content)))
 		}
 	}
 	broken := errors.New("no content")
@@ -66,12 +66,12 @@ func TestSizeIsWhatIsWritten(t *testing.T) {
 		}
 	})
 	if !errors.Is(err, context.Canceled) || parts != 3 {
-		t.Errorf("whose caller left: %v after %d parts", err, parts)
+		t.Errorf("Size with a canceled context = %v after %d parts, want Canceled after 3", err, parts)
 	}
 }
 
-func TestEveryCutIsNoticed(t *testing.T) {
-	b := make1(t, []byte("some content"))
+func TestEveryTruncationIsDetected(t *testing.T) {
+	b := encode(t, []byte("some content"))
 	for n := range b {
 		_, _, err := backup.Copy(io.Discard, bytes.NewReader(b[:n]))
 		want := backup.ErrDamaged
@@ -83,23 +83,23 @@ func TestEveryCutIsNoticed(t *testing.T) {
 		}
 	}
 	if _, _, err := backup.Copy(io.Discard, bytes.NewReader(append(bytes.Clone(b), 0))); !errors.Is(err, backup.ErrDamaged) {
-		t.Errorf("a byte more: %v", err)
+		t.Errorf("extra trailing byte: error = %v, want ErrDamaged", err)
 	}
 }
 
-func TestEveryFlipIsNoticed(t *testing.T) {
-	b := make1(t, []byte("some content"))
+func TestCorruptionOfAnyByteIsDetected(t *testing.T) {
+	b := encode(t, []byte("some content"))
 	for i := range b {
 		bad := bytes.Clone(b)
 		bad[i] ^= 0x10
 		if _, _, err := backup.Content(bad); err == nil {
-			t.Errorf("byte %d flipped and not noticed", i)
+			t.Errorf("corrupt byte %d was not detected", i)
 		}
 	}
 }
 
-func TestKindsOfError(t *testing.T) {
-	newer := bytes.Clone(make1(t, nil))
+func TestCopyRejectsForeignAndNewerFiles(t *testing.T) {
+	newer := bytes.Clone(encode(t, nil))
 	newer[11] = 2
 	for name, c := range map[string]struct {
 		b    []byte
@@ -115,22 +115,22 @@ func TestKindsOfError(t *testing.T) {
 	}
 }
 
-type full struct{ left int }
+type limitedWriter struct{ left int }
 
 var errFull = errors.New("no space left on device")
 
-func (f *full) Write(b []byte) (int, error) {
+func (f *limitedWriter) Write(b []byte) (int, error) {
 	if f.left -= len(b); f.left < 0 {
 		return 0, errFull
 	}
 	return len(b), nil
 }
 
-func TestErrorsOfTheEndsArePassedOn(t *testing.T) {
-	b := make1(t, bytes.Repeat([]byte("x"), 1000))
-	for _, room := range []int{0, 10, 500} {
-		if _, _, err := backup.Copy(&full{room}, bytes.NewReader(b)); !errors.Is(err, errFull) {
-			t.Errorf("room for %d: %v", room, err)
+func TestCopyReturnsReadAndWriteErrors(t *testing.T) {
+	b := encode(t, bytes.Repeat([]byte("x"), 1000))
+	for _, space := range []int{0, 10, 500} {
+		if _, _, err := backup.Copy(&limitedWriter{space}, bytes.NewReader(b)); !errors.Is(err, errFull) {
+			t.Errorf("writer with %d bytes free: error = %v, want errFull", space, err)
 		}
 	}
 	broken := errors.New("connection lost")

@@ -11,10 +11,9 @@ import (
 	"floe/transport/http/backup"
 )
 
-// Backup writes all that the cluster holds as one file, and returns what its
-// header says and its length in bytes. After an error what was written is of
-// no use. Errors of kind unreachable and those of package backup say that it
-// did not come whole.
+// Backup writes a backup of the cluster to to, and returns its header and its length in bytes. After an error, discard
+// what was written. An error of kind [api.Unreachable], or one from package backup, means that the download is
+// incomplete.
 func (c *Client) Backup(ctx context.Context, to io.Writer) (backup.Header, int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
@@ -22,9 +21,10 @@ func (c *Client) Backup(ctx context.Context, to io.Writer) (backup.Header, int64
 	var response *http.Response
 	var from string
 	err := c.failover(ctx, func(address string, left int) error {
-		// The download may take all the time there is, so find a live node first.
+		// The download may need the entire timeout, so find a live node first.
+		from = address
 		err := c.try(ctx, address, request{method: http.MethodGet, path: "/healthz"}, left, nil)
-		if from = address; err == nil {
+		if err == nil {
 			response, err = c.start(ctx, address, r)
 		}
 		return err
@@ -33,10 +33,10 @@ func (c *Client) Backup(ctx context.Context, to io.Writer) (backup.Header, int64
 		return backup.Header{}, 0, err
 	}
 	defer response.Body.Close()
-	return backup.Copy(to, c.receiving(response, arriving{response.Body, from, r}))
+	return backup.Copy(to, c.receiving(response, downloadReader{response.Body, from, r}))
 }
 
-// receiving lets somebody look on at what comes.
+// receiving wraps a download with Config.Receiving, if that is set.
 func (c *Client) receiving(response *http.Response, body io.Reader) io.Reader {
 	if c.config.Receiving == nil {
 		return body
@@ -44,36 +44,34 @@ func (c *Client) receiving(response *http.Response, body io.Reader) io.Reader {
 	return c.config.Receiving(body, response.ContentLength)
 }
 
-// arriving gives errors of the network their kind.
-type arriving struct {
+// downloadReader converts the network errors of a download to API errors.
+type downloadReader struct {
 	from    io.Reader
 	address string
 	r       request
 }
 
-// Read reads on.
-func (a arriving) Read(b []byte) (int, error) {
+func (a downloadReader) Read(b []byte) (int, error) {
 	n, err := a.from.Read(b)
 	switch {
 	case err == nil, errors.Is(err, io.EOF):
 	case errors.Is(err, context.Canceled):
-		err = broken(a.address, a.r, err)
+		err = transportError(a.address, a.r, err)
 	default:
 		err = &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("the backup from %s is incomplete: %v", a.address, err)}
 	}
 	return n, err
 }
 
-// upload is a request's body that is read from where it is.
+// upload is a request body that is streamed from its source rather than buffered.
 type upload struct {
 	open func() io.Reader
 	size int64
 }
 
-// Restore makes a backup of that size in bytes the content of a cluster in
-// which no user changed anything. open returns it from its start; it is called
-// once for each node that is tried. Error kinds: bad_request for what is no
-// good backup, in_use where the cluster is not empty; both change nothing.
+// Restore loads a backup of size bytes into a cluster that no user has changed yet. open must return a reader at the
+// start of the backup; it is called once for each node that is tried. Restore fails with [api.BadRequest] if the backup
+// is invalid, and with [api.InUse] if the cluster is not empty. In both cases nothing is changed.
 func (c *Client) Restore(ctx context.Context, open func() io.Reader, size int64) (api.Restored, error) {
 	return change[api.Restored](ctx, c, http.MethodPost, "/v1/restore", nil, upload{open, size})
 }

@@ -14,8 +14,8 @@ import (
 	"floe/transport/http/client"
 )
 
-// aBackup is one of some size, with its header.
-func aBackup(t *testing.T) (backup.Header, []byte) {
+// testBackup returns a backup of about 1 MiB, and its header.
+func testBackup(t *testing.T) (backup.Header, []byte) {
 	t.Helper()
 	var b bytes.Buffer
 	h := backup.Header{Node: "n1", Index: 7}
@@ -25,11 +25,11 @@ func aBackup(t *testing.T) (backup.Header, []byte) {
 	return h, b.Bytes()
 }
 
-// chunked is the size that a node does not name.
+// chunked stands for a response without Content-Length.
 const chunked = -1
 
-// sends answers with a length, the beginning of a body, and then maybe the end of the connection.
-func sends(length int, body []byte, cut bool) http.HandlerFunc {
+// sendBody returns a handler that declares length and sends body. If cut is set, it then aborts the connection.
+func sendBody(length int, body []byte, cut bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		if length != chunked {
 			w.Header().Set("Content-Length", strconv.Itoa(length))
@@ -42,33 +42,31 @@ func sends(length int, body []byte, cut bool) http.HandlerFunc {
 	}
 }
 
-// Who looks on is told the size that the node names, and sees all that comes.
-func TestBackupIsWatched(t *testing.T) {
+func TestBackupPassesDownloadToReceivingHook(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		want, whole := aBackup(t)
-		for _, size := range []int{len(whole), chunked} {
-			var told int64
+		want, file := testBackup(t)
+		for _, size := range []int{len(file), chunked} {
+			var reported int64
 			var seen, to bytes.Buffer
-			c := clientFor(t, client.Config{Addresses: []string{refused(t), serve(t, sends(size, whole, false))}, Receiving: func(body io.Reader, size int64) io.Reader {
-				told = size
+			c := clientFor(t, client.Config{Addresses: []string{refused(t), serve(t, sendBody(size, file, false))}, Receiving: func(body io.Reader, size int64) io.Reader {
+				reported = size
 				return io.TeeReader(body, &seen)
 			}})
 			h, n, err := c.Backup(t.Context(), &to)
 			c.Close()
-			if err != nil || h != want || n != int64(len(whole)) || !bytes.Equal(to.Bytes(), whole) || !bytes.Equal(seen.Bytes(), whole) || told != int64(size) {
-				t.Errorf("size %d: told %d, %d of %d bytes, %d seen, %+v, %v", size, told, n, len(whole), seen.Len(), h, err)
+			if err != nil || h != want || n != int64(len(file)) || !bytes.Equal(to.Bytes(), file) || !bytes.Equal(seen.Bytes(), file) || reported != int64(size) {
+				t.Errorf("size %d: reported %d, %d of %d bytes, %d seen, %+v, %v", size, reported, n, len(file), seen.Len(), h, err)
 			}
 		}
 	})
 }
 
-// A backup that ends before its end is none, wherever that is and whether or not its size was named.
-func TestBackupThatIsCut(t *testing.T) {
+func TestTruncatedBackupDownloadFails(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		_, whole := aBackup(t)
-		for _, size := range []int{len(whole), chunked} {
-			for _, came := range []int{0, 5, 100, len(whole) / 2, len(whole) - 1} {
-				_, _, err := newClient(t, 5*time.Second, serve(t, sends(size, whole[:came], true))).Backup(t.Context(), io.Discard)
+		_, file := testBackup(t)
+		for _, size := range []int{len(file), chunked} {
+			for _, received := range []int{0, 5, 100, len(file) / 2, len(file) - 1} {
+				_, _, err := newClient(t, 5*time.Second, serve(t, sendBody(size, file[:received], true))).Backup(t.Context(), io.Discard)
 				wantKind(t, err, api.Unreachable, "is incomplete")
 			}
 		}

@@ -2,9 +2,15 @@ package client
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
+	"unicode/utf8"
 
 	"floe/transport/http/api"
 )
@@ -26,12 +32,12 @@ func (c *Client) Topics(ctx context.Context) ([]api.Topic, error) {
 	return get[[]api.Topic](ctx, c, "/v1/topics", nil)
 }
 
-// Topic returns one topic. Error kind: no_such_topic.
+// Topic returns one topic. It fails with [api.NoSuchTopic] if there is none of that name.
 func (c *Client) Topic(ctx context.Context, name string) (api.Topic, error) {
 	return get[api.Topic](ctx, c, "/v1/topics", url.Values{"name": {name}})
 }
 
-// Create makes a topic.
+// Create creates a topic.
 func (c *Client) Create(ctx context.Context, name string) (api.Topic, error) {
 	if err := checkText(name); err != nil {
 		return api.Topic{}, err
@@ -39,8 +45,8 @@ func (c *Client) Create(ctx context.Context, name string) (api.Topic, error) {
 	return change[api.Topic](ctx, c, http.MethodPost, "/v1/topics", nil, api.NewTopic{Name: name})
 }
 
-// Destroy removes a topic with its links and subscriptions. One that a route
-// leads to is refused (in_use) unless forced.
+// Destroy deletes a topic with its links and subscriptions. If a route leads to the topic, it fails with [api.InUse]
+// unless force is set.
 func (c *Client) Destroy(ctx context.Context, name string, force bool) error {
 	query := url.Values{"name": {name}}
 	if force {
@@ -55,12 +61,12 @@ func (c *Client) Links(ctx context.Context) ([]api.Link, error) {
 	return get[[]api.Link](ctx, c, "/v1/links", nil)
 }
 
-// TopicLinks returns the links of one topic in the order they were made.
+// TopicLinks returns the links of one topic in order of creation.
 func (c *Client) TopicLinks(ctx context.Context, topic string) ([]api.Link, error) {
 	return get[[]api.Link](ctx, c, "/v1/links", url.Values{"topic": {topic}})
 }
 
-// Link makes a link, or gives it a new cost where Replace is set.
+// Link creates a link. If l.Replace is set, it changes the cost of an existing link.
 func (c *Client) Link(ctx context.Context, l api.NewLink) (api.Link, error) {
 	if err := checkText(l.From, l.To, l.Cluster); err != nil {
 		return api.Link{}, err
@@ -68,12 +74,12 @@ func (c *Client) Link(ctx context.Context, l api.NewLink) (api.Link, error) {
 	return change[api.Link](ctx, c, http.MethodPost, "/v1/links", nil, l)
 }
 
-// Unlink removes a link. to names its target as lists of links do.
+// Unlink removes a link. to is the target's name as in [api.Link].
 func (c *Client) Unlink(ctx context.Context, from, to string) error {
 	return c.unlink(ctx, url.Values{"from": {from}, "to": {to}})
 }
 
-// UnlinkMessages removes a link to messages, named as MTYPE or MTYPE/SUBID.
+// UnlinkMessages removes a link to an RMR message type, given as MTYPE or MTYPE/SUBID.
 func (c *Client) UnlinkMessages(ctx context.Context, from, messages string) error {
 	return c.unlink(ctx, url.Values{"from": {from}, "to": {messages}, "messages": {"true"}})
 }
@@ -83,8 +89,7 @@ func (c *Client) unlink(ctx context.Context, query url.Values) error {
 	return err
 }
 
-// Subscribers returns the subscribers and links of the topics, of all
-// topics where none is named.
+// Subscribers returns the subscribers and links of the given topics, or of all topics if none is given.
 func (c *Client) Subscribers(ctx context.Context, topics ...string) ([]api.Subscriber, error) {
 	query := url.Values{}
 	if len(topics) > 0 {
@@ -99,12 +104,12 @@ func (c *Client) Unsubscribe(ctx context.Context, topic, identity string) error 
 	return err
 }
 
-// Graph returns all topics and links as they stand at one moment.
+// Graph returns a consistent snapshot of all topics and links.
 func (c *Client) Graph(ctx context.Context) (api.Graph, error) {
 	return get[api.Graph](ctx, c, "/v1/graph", nil)
 }
 
-// Apply brings the graph to what a script says, whole or not at all.
+// Apply changes the graph to match a script, atomically.
 func (c *Client) Apply(ctx context.Context, a api.Apply) (api.Applied, error) {
 	if err := checkScript(a.Script); err != nil {
 		return api.Applied{}, err
@@ -112,12 +117,12 @@ func (c *Client) Apply(ctx context.Context, a api.Apply) (api.Applied, error) {
 	return change[api.Applied](ctx, c, http.MethodPost, "/v1/apply", nil, a)
 }
 
-// Clusters returns the other floe clusters that are known.
+// Clusters returns the registered floe clusters that links can lead to.
 func (c *Client) Clusters(ctx context.Context) ([]api.Cluster, error) {
 	return get[[]api.Cluster](ctx, c, "/v1/clusters", nil)
 }
 
-// AddCluster makes another floe cluster known.
+// AddCluster registers another floe cluster, or updates its addresses.
 func (c *Client) AddCluster(ctx context.Context, cluster api.Cluster) (api.Cluster, error) {
 	if err := checkText(cluster.Name); err != nil {
 		return api.Cluster{}, err
@@ -125,28 +130,28 @@ func (c *Client) AddCluster(ctx context.Context, cluster api.Cluster) (api.Clust
 	return change[api.Cluster](ctx, c, http.MethodPost, "/v1/clusters", nil, cluster)
 }
 
-// RemoveCluster forgets another floe cluster.
+// RemoveCluster unregisters another floe cluster.
 func (c *Client) RemoveCluster(ctx context.Context, name string) error {
 	_, err := change[api.Removed](ctx, c, http.MethodDelete, "/v1/clusters", url.Values{"name": {name}}, nil)
 	return err
 }
 
-// Members returns the nodes as the asked one sees them.
+// Members returns the cluster's nodes, as seen by the responding node.
 func (c *Client) Members(ctx context.Context) ([]api.Member, error) {
 	return get[[]api.Member](ctx, c, "/v1/members", nil)
 }
 
-// Status returns the state of the cluster as the asked node sees it.
+// Status returns the state of the cluster, as seen by the responding node.
 func (c *Client) Status(ctx context.Context) (api.Status, error) {
 	return get[api.Status](ctx, c, "/v1/status", nil)
 }
 
-// Join has the asked node enter the cluster found at one of the peer addresses.
+// Join makes the responding node join the cluster at one of the given peer addresses.
 func (c *Client) Join(ctx context.Context, addresses []string, token string) (api.Done, error) {
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/join", nil, api.Join{Addresses: addresses, Token: token})
 }
 
-// Leave has the asked node leave its cluster.
+// Leave makes the responding node leave its cluster.
 func (c *Client) Leave(ctx context.Context) (api.Done, error) {
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/leave", nil, nil)
 }
@@ -156,12 +161,12 @@ func (c *Client) Remove(ctx context.Context, id string, force bool) (api.Done, e
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/remove", nil, api.Remove{ID: id, Force: force})
 }
 
-// Transfer hands leadership over, to the node of that id if it is not empty.
+// Transfer transfers leadership to the node with the given id. If id is empty, the leader chooses.
 func (c *Client) Transfer(ctx context.Context, id string) (api.Done, error) {
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/transfer", nil, api.Transfer{ID: id})
 }
 
-// Drain has the asked node let go of its work, or take part again.
+// Drain makes the responding node hand off its work. With undo, it returns the node to service.
 func (c *Client) Drain(ctx context.Context, undo bool) (api.Done, error) {
 	return change[api.Done](ctx, c, http.MethodPost, "/v1/drain", nil, api.Drain{Undo: undo})
 }
@@ -175,22 +180,104 @@ func (c *Client) Publish(ctx context.Context, p api.Publish) error {
 	return err
 }
 
-// Settings returns what can be changed while the asked node runs.
+// Settings returns the responding node's runtime settings.
 func (c *Client) Settings(ctx context.Context) ([]api.Setting, error) {
 	return get[[]api.Setting](ctx, c, "/v1/settings", nil)
 }
 
-// Set changes a value of the asked node until it stops.
+// Set changes a runtime setting of the responding node. The change lasts until that node stops.
 func (c *Client) Set(ctx context.Context, s api.Setting) error {
 	_, err := change[api.Setting](ctx, c, http.MethodPost, "/v1/settings", nil, s)
 	return err
 }
 
-// String says how old the copy is, for people.
+// String returns a human-readable description of how current the replica is.
 func (c Copy) String() string {
 	age := "has not heard a leader since it started"
 	if c.Age >= 0 {
 		age = "heard the leader " + strconv.FormatFloat(c.Age.Seconds(), 'f', 1, 64) + "s ago"
 	}
 	return "answered by node " + c.Node + " at applied index " + strconv.FormatUint(c.Index, 10) + ", which " + age
+}
+
+// ImportIceStorm adds an IceStorm's topics, links and subscribers. The import is atomic unless req.Parts lets it be
+// split.
+func (c *Client) ImportIceStorm(ctx context.Context, req api.ImportIceStorm) (api.Imported, error) {
+	texts := append([]string{req.Instance}, req.Topics...)
+	for _, r := range req.Receivers {
+		texts = slices.AppendSeq(slices.AppendSeq(append(texts, r.Topic), maps.Keys(r.QoS)), maps.Values(r.QoS))
+	}
+	if err := checkText(texts...); err != nil {
+		return api.Imported{}, err
+	}
+	return change[api.Imported](ctx, c, http.MethodPost, "/v1/import/icestorm", nil, req)
+}
+
+// ImportRouteManager imports the state of rtmgr, the O-RAN route manager.
+func (c *Client) ImportRouteManager(ctx context.Context, req api.ImportRouteManager) (api.RoutesImported, error) {
+	if err := checkText(req.Texts...); err != nil {
+		return api.RoutesImported{}, err
+	}
+	return change[api.RoutesImported](ctx, c, http.MethodPost, "/v1/import/rtmgr", nil, req)
+}
+
+// Ready returns nil if the node at the first address has caught up with a leader, and otherwise the reason.
+func (c *Client) Ready(ctx context.Context) error { return c.probe(ctx, "/readyz") }
+
+// ReadyForTraffic returns nil if the node at the first address accepts events and messages, and otherwise the reason.
+func (c *Client) ReadyForTraffic(ctx context.Context) error { return c.probe(ctx, "/readyz/traffic") }
+
+// probe queries a health endpoint, which responds in plain text.
+func (c *Client) probe(ctx context.Context, path string) error {
+	if len(c.config.Addresses) == 0 {
+		return combineErrors(nil)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
+	defer cancel()
+	address, r := c.config.Addresses[0], request{method: http.MethodGet, path: path}
+	req, err := c.build(ctx, address, r)
+	if err != nil {
+		return err
+	}
+	response, err := c.http.Do(req)
+	if err != nil {
+		return transportError(address, r, err)
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+		return nil
+	case http.StatusServiceUnavailable:
+		reason, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // a partial reason will do
+		return &api.Error{Kind: api.NotReady, Message: "not ready: " + strings.TrimSpace(string(reason))}
+	}
+	return responseError(address, response)
+}
+
+// checkText rejects text that is not valid UTF-8, because JSON encoding would silently replace the invalid bytes.
+func checkText(texts ...string) error {
+	for _, t := range texts {
+		if !utf8.ValidString(t) {
+			return &api.Error{Kind: api.InvalidName, Message: strconv.Quote(t[:min(len(t), 64)]) + ": not UTF-8 text"}
+		}
+	}
+	return nil
+}
+
+// checkScript is checkText for a script; the error names the line.
+func checkScript(text string) error {
+	line := 1
+	for l := range strings.Lines(text) {
+		if err := checkText(l); err != nil {
+			return &api.Error{Kind: api.InvalidName, Line: line, Message: fmt.Sprintf("line %d: %v", line, err)}
+		}
+		line++
+	}
+	return nil
+}
+
+// checkEvent is checkText for every field of an event except its data, which may be any bytes.
+func checkEvent(p api.Publish) error {
+	texts := slices.Concat([]string{p.Topic, p.Operation}, slices.Collect(maps.Keys(p.Context)), slices.Collect(maps.Values(p.Context)))
+	return checkText(texts...)
 }

@@ -1,3 +1,11 @@
+// Package client is the Go client of floe's HTTP API. Start with [New] and [Config].
+//
+// A client tries the configured nodes in order. It skips a node that refuses the connection immediately, and an
+// unresponsive one after its share of the timeout. Before it sends a change, it checks that the node responds, so that
+// a dead node is reported as unreachable rather than as an unknown outcome.
+//
+// Use errors.As to get the *[api.Error] from an error, and act on its Kind. An error of kind [api.Unreachable] also
+// wraps the *net.OpError that caused it, if there is one.
 package client
 
 import (
@@ -22,45 +30,40 @@ import (
 )
 
 const (
-	// DefaultTimeout bounds a call.
+	// DefaultTimeout is the timeout of a call if Config.Timeout is 0.
 	DefaultTimeout = 5 * time.Second
-	// answerLimit is the largest answer taken, lineLimit the longest line of a
-	// stream, in bytes.
+	// answerLimit and lineLimit are the maximum sizes in bytes of a response and of one line of a stream.
 	answerLimit = 256 << 20
 	lineLimit   = 64 << 20
 )
 
-// Config says whom a [Client] talks to.
+// Config configures a [Client].
 type Config struct {
-	// Addresses are host:port of the HTTP listeners of some nodes, or
-	// http://host:port or https://host:port.
+	// Addresses lists the HTTP listeners of one or more nodes, as host:port, http://host:port or https://host:port.
 	Addresses []string
-	// TLS is how https is spoken, which then is meant where an address does
-	// not say. nil: http is meant, and https trusts what the system trusts.
+	// TLS configures HTTPS and makes it the default for addresses without a scheme. If it is nil, the default is HTTP,
+	// and https:// addresses are verified with the system's root CAs.
 	TLS *tls.Config
-	// Token is shown with each call; "": none.
+	// Token, if not empty, is sent as a bearer token with each request.
 	Token string
-	// Timeout bounds each call; 0 is DefaultTimeout.
+	// Timeout limits each call, including failover. If it is 0, DefaultTimeout is used.
 	Timeout time.Duration
-	// Stale has reads answered from the asked node's own copy.
+	// Stale makes reads use the responding node's local replica, which works without quorum.
 	Stale bool
-	// OnStale is told, once for each such answer, how good the copy is; may be nil.
+	// OnStale, if not nil, is called for each stale response with a description of the replica that served it.
 	OnStale func(Copy)
-	// Sending, if not nil, is given each text or file that goes to a node,
-	// with its size in bytes, and returns what is sent in its place: it may
-	// look on.
+	// Sending, if not nil, wraps each route file or backup that is uploaded, for example to show progress. size is in
+	// bytes.
 	Sending func(body io.Reader, size int64) io.Reader
-	// Receiving, if not nil, is given each backup that comes from a node, with
-	// its size in bytes, negative where the node does not say, and returns what
-	// is read in its place: it may look on.
+	// Receiving, if not nil, wraps each backup that is downloaded. size is in bytes, or negative if it is unknown.
 	Receiving func(body io.Reader, size int64) io.Reader
 }
 
-// Copy describes the copy a stale read was answered from.
+// Copy describes the local replica that served a stale read.
 type Copy struct {
 	Node  string
 	Index uint64
-	// Age is how long ago that node heard the leader; negative: never.
+	// Age is the time since the node last heard from the leader, or negative if it never has.
 	Age time.Duration
 }
 
@@ -71,7 +74,7 @@ type Client struct {
 	answerLimit, lineLimit int
 }
 
-// New returns a client; Close lets go of its connections.
+// New returns a client. Call Close to release its connections.
 func New(config Config) *Client {
 	if config.Timeout <= 0 {
 		config.Timeout = DefaultTimeout
@@ -92,11 +95,11 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 type request struct {
 	method, path string
 	query        url.Values
-	body         any // nil: none; a string or an upload goes as it is, all else as JSON
+	body         any // may be nil; a string or an upload is sent unchanged, anything else as JSON
 	change       bool
 }
 
-// call tries the addresses in turn and decodes the answer into out.
+// call sends r, with failover, and decodes the response into out.
 func (c *Client) call(ctx context.Context, r request, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
@@ -113,14 +116,15 @@ func (c *Client) failover(ctx context.Context, try func(address string, left int
 			return nil
 		}
 		failed = append(failed, err)
-		if !elsewhere(err) || ctx.Err() != nil {
+		if !canFailOver(err) || ctx.Err() != nil {
 			break
 		}
 	}
-	return worst(failed)
+	return combineErrors(failed)
 }
 
-// try puts the call to one node, of which so many are left to be tried.
+// try sends r to one node, with an equal share of the remaining time among the left untried nodes. A change is preceded
+// by a health check within that share, and may then use all the remaining time.
 func (c *Client) try(ctx context.Context, address string, r request, left int, out any) error {
 	share, cancel := context.WithTimeout(ctx, c.share(ctx, left))
 	defer cancel()
@@ -133,7 +137,7 @@ func (c *Client) try(ctx context.Context, address string, r request, left int, o
 	return c.send(ctx, address, r, out)
 }
 
-// share is the part of the time left that one of several nodes gets.
+// share returns one node's share of the time until ctx's deadline.
 func (c *Client) share(ctx context.Context, left int) time.Duration {
 	deadline, _ := ctx.Deadline()
 	return max(time.Until(deadline)/time.Duration(left), time.Millisecond)
@@ -147,10 +151,10 @@ func (c *Client) send(ctx context.Context, address string, r request, out any) e
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, int64(c.answerLimit)+1))
 	if err != nil {
-		return broken(address, r, err)
+		return transportError(address, r, err)
 	}
 	if len(body) > c.answerLimit {
-		return &api.Error{Kind: api.TooLarge, Message: fmt.Sprintf("%s: the answer is over the limit of %d bytes", address, c.answerLimit)}
+		return &api.Error{Kind: api.TooLarge, Message: fmt.Sprintf("%s: the response is over the limit of %d bytes", address, c.answerLimit)}
 	}
 	if out == nil {
 		return nil
@@ -165,7 +169,7 @@ func (c *Client) send(ctx context.Context, address string, r request, out any) e
 	return nil
 }
 
-// start sends a request and returns the answer if it is a good one.
+// start sends a request and returns the response if its status is 2xx.
 func (c *Client) start(ctx context.Context, address string, r request) (*http.Response, error) {
 	req, err := c.build(ctx, address, r)
 	if err != nil {
@@ -177,14 +181,14 @@ func (c *Client) start(ctx context.Context, address string, r request) (*http.Re
 		if req.URL.Scheme == "https" {
 			why = noTLS
 		}
-		return nil, unreached(address, why+"; "+whatPort)
+		return nil, unreachable(address, why+"; "+wrongPortHint)
 	}
 	if err != nil {
-		return nil, broken(address, r, err)
+		return nil, transportError(address, r, err)
 	}
 	if response.StatusCode/100 != 2 {
 		defer response.Body.Close()
-		return nil, refusal(address, response)
+		return nil, responseError(address, response)
 	}
 	c.reportStale(response.Header)
 	return response, nil
@@ -223,7 +227,7 @@ func (c *Client) build(ctx context.Context, address string, r request) (*http.Re
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", kind)
-		req.GetBody = nil // never sent twice by net/http
+		req.GetBody = nil // keeps net/http from resending the request
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		req.Header.Set("Floe-Timeout", strconv.FormatInt(max(1, min(time.Until(deadline), api.LongestTimeout).Milliseconds()), 10))
@@ -231,8 +235,7 @@ func (c *Client) build(ctx context.Context, address string, r request) (*http.Re
 	return req, nil
 }
 
-// SplitAddress takes an address apart; scheme is http, https, or "" where it
-// does not say.
+// SplitAddress splits an address into scheme and host. scheme is empty if the address has none.
 func SplitAddress(address string) (scheme, host string) {
 	if before, after, found := strings.Cut(address, "://"); found {
 		return before, after
@@ -240,7 +243,7 @@ func SplitAddress(address string) (scheme, host string) {
 	return "", address
 }
 
-// sizeOf is how many bytes a text or file has; 0 for other bodies.
+// sizeOf returns the size in bytes of a text or upload body, and 0 for other bodies.
 func sizeOf(body any) int64 {
 	switch b := body.(type) {
 	case string:
@@ -251,7 +254,7 @@ func sizeOf(body any) int64 {
 	return 0
 }
 
-// encode returns a request's body and what kind it is; nil for none.
+// encode returns a request body and its content type, or nil if there is no body.
 func encode(body any) (io.Reader, string, error) {
 	switch b := body.(type) {
 	case nil:
@@ -265,39 +268,39 @@ func encode(body any) (io.Reader, string, error) {
 	return bytes.NewReader(b), "application/json", err
 }
 
-// reportStale tells how good the copy is that a stale read came from.
+// reportStale calls Config.OnStale if the headers are those of a stale read.
 func (c *Client) reportStale(h http.Header) {
 	if c.config.OnStale == nil || h.Get("Floe-Node") == "" {
 		return
 	}
-	index, _ := strconv.ParseUint(h.Get("Floe-Index"), 10, 64) // 0 where it is no number
+	index, _ := strconv.ParseUint(h.Get("Floe-Index"), 10, 64) // 0 if malformed
 	age, _ := strconv.ParseFloat(h.Get("Floe-Age"), 64)
 	c.config.OnStale(Copy{Node: h.Get("Floe-Node"), Index: index, Age: time.Duration(age * float64(time.Second))})
 }
 
-// refusal reads an error answer.
-func refusal(address string, response *http.Response) error {
-	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // what came is enough
+// responseError converts a response other than 2xx to an error.
+func responseError(address string, response *http.Response) error {
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // a partial body is good enough
 	var e api.ErrorBody
 	if json.Unmarshal(body, &e) == nil && e.Error != nil && e.Error.Kind != "" {
 		return e.Error
 	}
 	text := strings.TrimSpace(string(body[:min(len(body), 200)]))
 	if strings.Contains(text, "HTTP request to an HTTPS server") {
-		return unreached(address, "it speaks TLS; give --tls-ca with the cluster's CA")
+		return unreachable(address, "it speaks TLS; give --tls-ca with the cluster's CA")
 	}
 	return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s answered %s: %s", address, response.Status, text)}
 }
 
-// noTLS is what there is to say about a listener that does not answer TLS.
+// noTLS is the hint for a listener that does not respond to a TLS handshake.
 const noTLS = "it does not seem to speak TLS; for plaintext, put http:// before the address"
 
-// whatPort is what to ask who asked something that answers nothing of ours.
-const whatPort = "is it the HTTP port of a node (7480 unless --http says otherwise)?"
+// wrongPortHint is the hint for a listener that does not behave like floe's HTTP API.
+const wrongPortHint = "is it the HTTP port of a node (7480 unless --http says otherwise)?"
 
-// broken says what a failed exchange means: unreachable, or for a change
-// that may have arrived, an unknown outcome.
-func broken(address string, r request, err error) error {
+// transportError converts a failed HTTP exchange to an API error. The kind is UnknownOutcome for a change that may have
+// reached the node, Cancelled if the caller canceled, and otherwise Unreachable.
+func transportError(address string, r request, err error) error {
 	var op *net.OpError
 	dialling := errors.As(err, &op) && op.Op == "dial"
 	var urlError *url.Error
@@ -305,26 +308,26 @@ func broken(address string, r request, err error) error {
 		err = urlError.Err
 	}
 	if errors.Is(err, context.Canceled) {
-		return &api.Error{Kind: api.Cancelled, Message: "given up"}
+		return &api.Error{Kind: api.Cancelled, Message: "canceled"}
 	}
 	text := err.Error()
 	if strings.Contains(text, "malformed HTTP response") {
-		text = "the server does not speak HTTP; " + whatPort
+		text = "the server does not speak HTTP; " + wrongPortHint
 	}
 	if strings.Contains(text, "server gave HTTP response to HTTPS client") {
 		text = noTLS
 	}
-	var untrusted *tls.CertificateVerificationError // what the system does not trust
-	var authority x509.UnknownAuthorityError        // nor --tls-ca
+	var untrusted *tls.CertificateVerificationError // rejected by the system's root CAs
+	var authority x509.UnknownAuthorityError        // rejected by --tls-ca
 	switch {
 	case dialling:
 		text = op.Err.Error()
 	case errors.As(err, &untrusted), errors.As(err, &authority):
 		text = "its certificate is not trusted here; give --tls-ca with the cluster's CA (" + text + ")"
-	case op != nil && op.Op == "remote error" && strings.Contains(text, "certificate"): // an alert; its type is not exported
+	case op != nil && op.Op == "remote error" && strings.Contains(text, "certificate"): // a TLS alert, whose type is not exported
 		text = "it rejects the client certificate (--tls-cert): " + op.Err.Error()
-		if strings.Contains(text, "certificate required") { // the HTTP port takes who shows none
-			text += "; " + whatPort
+		if strings.Contains(text, "certificate required") { // the HTTP port never requires one, but the peer port does
+			text += "; " + wrongPortHint
 		}
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
@@ -336,7 +339,7 @@ func broken(address string, r request, err error) error {
 	if r.change && !dialling {
 		return &api.Error{Kind: api.UnknownOutcome, Message: fmt.Sprintf("outcome unknown: the change was sent to %s, then: %s", address, text)}
 	}
-	failed := unreached(address, text)
+	failed := unreachable(address, text)
 	if op != nil {
 		failed.causes = []error{op}
 	}
@@ -354,13 +357,13 @@ type noResponseError struct {
 func (e *noResponseError) Error() string   { return e.err.Error() }
 func (e *noResponseError) Unwrap() []error { return append([]error{e.err}, e.causes...) }
 
-func unreached(address, why string) *noResponseError {
+func unreachable(address, why string) *noResponseError {
 	message := fmt.Sprintf("can't reach floe at %s: %s", address, why)
 	return &noResponseError{err: &api.Error{Kind: api.Unreachable, Message: message}}
 }
 
-// elsewhere tells whether another node may do better. Nothing was changed.
-func elsewhere(err error) bool {
+// canFailOver reports whether err means that nothing was changed and that another node may succeed.
+func canFailOver(err error) bool {
 	var e *api.Error
 	if !errors.As(err, &e) {
 		return false
@@ -372,10 +375,10 @@ func elsewhere(err error) bool {
 	return e.Elsewhere
 }
 
-// worst joins the errors of several nodes: what no other node was asked after
-// counts most, and an answer of a node more than nodes that can't be reached.
-func worst(failed []error) error {
-	if n := len(failed); n > 0 && !elsewhere(failed[n-1]) {
+// combineErrors reduces the errors of the nodes that were tried to one. It prefers an error that stopped the failover,
+// then the first error response of a node, and otherwise joins the messages of the unreachable nodes.
+func combineErrors(failed []error) error {
+	if n := len(failed); n > 0 && !canFailOver(failed[n-1]) {
 		return failed[n-1]
 	}
 	var texts []string

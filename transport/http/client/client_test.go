@@ -26,7 +26,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// refused returns an address nobody listens on.
+// refused returns an address that refuses connections.
 func refused(t *testing.T) string {
 	t.Helper()
 	l := memnet.Listen(t)
@@ -34,16 +34,14 @@ func refused(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// silent returns an address that takes connections and never answers, as a
-// stopped process does.
+// silent returns an address that accepts connections but never responds, like a stopped process.
 func silent(t *testing.T) string {
 	t.Helper()
 	l := memnet.Listen(t)
 	return l.Addr().String()
 }
 
-// serve returns the address of a server that answers /healthz, and hands all
-// else to f.
+// serve starts a server that handles /healthz itself and passes other requests to f, and returns its address.
 func serve(t *testing.T, f http.HandlerFunc) string {
 	t.Helper()
 	s := memnet.ServeHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -56,7 +54,7 @@ func serve(t *testing.T, f http.HandlerFunc) string {
 	return s.Listener.Addr().String()
 }
 
-func answer(status int, v any) http.HandlerFunc {
+func respond(status int, v any) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		json.NewEncoder(w).Encode(v)
@@ -64,7 +62,7 @@ func answer(status int, v any) http.HandlerFunc {
 }
 
 func failure(kind api.Kind, text string) http.HandlerFunc {
-	return answer(kind.Status(), api.ErrorBody{Error: &api.Error{Kind: kind, Message: text}})
+	return respond(kind.Status(), api.ErrorBody{Error: &api.Error{Kind: kind, Message: text}})
 }
 
 // clientFor returns a client on the test's network.
@@ -92,14 +90,14 @@ func wantKind(t *testing.T, err error, kind api.Kind, text string) {
 func TestAddressesAreTriedInTurn(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		topics := []api.Topic{{Name: "A", ID: 1}}
-		good := serve(t, answer(200, topics))
+		good := serve(t, respond(200, topics))
 		for name, addresses := range map[string][]string{
 			"refused":   {refused(t), good},
 			"silent":    {silent(t), good},
 			"no quorum": {serve(t, failure(api.NoQuorum, "no quorum")), good},
-			"full":      {serve(t, full), good},
+			"full":      {serve(t, diskFull), good},
 		} {
-			got, err := newClient(t, 4*time.Second, addresses...).Topics(t.Context()) // a silent one has half of it
+			got, err := newClient(t, 4*time.Second, addresses...).Topics(t.Context()) // an unresponsive node uses half of the timeout
 			if err != nil || len(got) != 1 || got[0] != topics[0] {
 				t.Errorf("%s: got %v, %v", name, got, err)
 			}
@@ -107,29 +105,29 @@ func TestAddressesAreTriedInTurn(t *testing.T) {
 	})
 }
 
-// full answers as a node does that alone has no room for changes.
-func full(w http.ResponseWriter, r *http.Request) {
-	answer(507, api.ErrorBody{Error: &api.Error{Kind: api.NoSpace, Message: "node n3: no space", Elsewhere: true}})(w, r)
+// diskFull responds like a node whose own disk is full.
+func diskFull(w http.ResponseWriter, r *http.Request) {
+	respond(507, api.ErrorBody{Error: &api.Error{Kind: api.NoSpace, Message: "node n3: no space", Elsewhere: true}})(w, r)
 }
 
-// A node that alone has no room did nothing, so that a change goes on to the
-// next; where the cluster has none, that is all there is to say.
-func TestChangesGoOnFromAFullNode(t *testing.T) {
+// A node whose own disk is full has changed nothing, so the client tries the next node. If the cluster as a whole is
+// out of space, the error is final.
+func TestChangeFailsOverFromNodeWithFullDisk(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		made := serve(t, answer(200, api.Topic{Name: "A", ID: 1}))
-		if got, err := newClient(t, 10*time.Second, serve(t, full), made).Create(t.Context(), "A"); err != nil || got.Name != "A" {
+		made := serve(t, respond(200, api.Topic{Name: "A", ID: 1}))
+		if got, err := newClient(t, 10*time.Second, serve(t, diskFull), made).Create(t.Context(), "A"); err != nil || got.Name != "A" {
 			t.Errorf("got %v, %v", got, err)
 		}
 		_, err := newClient(t, 10*time.Second, serve(t, failure(api.NoSpace, "2 of 3 voters")), made).Create(t.Context(), "A")
 		wantKind(t, err, api.NoSpace, "2 of 3 voters")
-		_, err = newClient(t, 10*time.Second, serve(t, full), refused(t)).Create(t.Context(), "A")
+		_, err = newClient(t, 10*time.Second, serve(t, diskFull), refused(t)).Create(t.Context(), "A")
 		wantKind(t, err, api.NoSpace, "node n3")
 	})
 }
 
-func TestNoNodeAnswers(t *testing.T) {
+func TestUnreachableErrorNamesEveryNode(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		down, mute := refused(t), silent(t)
+		down, unresponsive := refused(t), silent(t)
 		start := time.Now()
 		_, err := newClient(t, 10*time.Second, down).Topics(t.Context())
 		wantKind(t, err, api.Unreachable, down)
@@ -141,16 +139,16 @@ func TestNoNodeAnswers(t *testing.T) {
 		}
 		for _, change := range []bool{false, true} {
 			start = time.Now()
-			c := newClient(t, 2*time.Second, mute, down)
+			c := newClient(t, 2*time.Second, unresponsive, down)
 			if change {
 				_, err = c.Create(t.Context(), "A")
 			} else {
 				_, err = c.Topics(t.Context())
 			}
-			wantKind(t, err, api.Unreachable, mute)
+			wantKind(t, err, api.Unreachable, unresponsive)
 			wantKind(t, err, api.Unreachable, down)
 			if d := time.Since(start); d > 2*time.Second {
-				t.Errorf("a silent host took %s", d)
+				t.Errorf("an unresponsive node took %s, want at most 2s", d)
 			}
 		}
 		_, err = newClient(t, 10*time.Second).Topics(t.Context())
@@ -158,9 +156,9 @@ func TestNoNodeAnswers(t *testing.T) {
 	})
 }
 
-// Where a connection ends without an answer, as at a peer port, it is asked
-// whether that is the HTTP port; also in the first call of a change.
-func TestWhatAnswersNothing(t *testing.T) {
+// If a connection closes without a response, as on a peer port, the error suggests checking the port. This also applies
+// to the health check before a change.
+func TestClosedConnectionErrorSuggestsWrongPort(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		ends := func(end func(*memnet.Conn)) string {
 			l := memnet.Listen(t)
@@ -170,7 +168,7 @@ func TestWhatAnswersNothing(t *testing.T) {
 					if err != nil {
 						return
 					}
-					_, _ = conn.Read(make([]byte, 4096)) // what is left unread would reset it
+					_, _ = conn.Read(make([]byte, 4096)) // closing with unread data would reset the connection
 					end(conn.(*memnet.Conn))
 					conn.Close()
 				}
@@ -191,7 +189,7 @@ func TestWhatAnswersNothing(t *testing.T) {
 			}
 		}
 		secured := &httptest.Server{Listener: memnet.Listen(t), Config: new(http.Server)}
-		secured.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert} // as a peer port
+		secured.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert} // like a peer port
 		secured.Config.ErrorLog = log.New(io.Discard, "", 0)
 		secured.StartTLS()
 		defer secured.Close()
@@ -202,44 +200,41 @@ func TestWhatAnswersNothing(t *testing.T) {
 	})
 }
 
-// What a node says counts more than that others can't be reached.
-func TestAnswersCountMost(t *testing.T) {
+func TestErrorResponseOutranksUnreachableNode(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		_, err := newClient(t, 10*time.Second, serve(t, failure(api.NoQuorum, "1 of 3 voters reachable")), refused(t)).Create(t.Context(), "A")
 		wantKind(t, err, api.NoQuorum, "1 of 3 voters reachable")
-		for _, kind := range []api.Kind{api.UnknownOutcome, api.TopicExists} { // what the next one says ends it
-			_, err = newClient(t, 10*time.Second, serve(t, full), serve(t, failure(kind, "the last word"))).Create(t.Context(), "A")
+		for _, kind := range []api.Kind{api.UnknownOutcome, api.TopicExists} { // a final error from the second node wins
+			_, err = newClient(t, 10*time.Second, serve(t, diskFull), serve(t, failure(kind, "the last word"))).Create(t.Context(), "A")
 			wantKind(t, err, kind, "the last word")
 		}
 	})
 }
 
-// A refusal is final: no other node is asked.
-func TestRefusalsAreFinal(t *testing.T) {
+func TestRejectedRequestDoesNotFailOver(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		var asked atomic.Int32
-		other := serve(t, func(http.ResponseWriter, *http.Request) { asked.Add(1) })
+		var requests atomic.Int32
+		other := serve(t, func(http.ResponseWriter, *http.Request) { requests.Add(1) })
 		_, err := newClient(t, 10*time.Second, serve(t, failure(api.TopicExists, "exists")), other).Create(t.Context(), "A")
 		wantKind(t, err, api.TopicExists, "exists")
-		if asked.Load() != 0 {
-			t.Error("another node was asked")
+		if requests.Load() != 0 {
+			t.Error("the request was sent to a second node, want one only")
 		}
 	})
 }
 
-// A change whose answer never comes has an unknown outcome and is not sent again.
-func TestUnknownOutcome(t *testing.T) {
+func TestChangeWithoutResponseHasUnknownOutcomeAndIsNotResent(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		var asked atomic.Int32
+		var requests atomic.Int32
 		release := make(chan struct{})
-		hang := func(w http.ResponseWriter, r *http.Request) { asked.Add(1); <-release }
+		hang := func(w http.ResponseWriter, r *http.Request) { requests.Add(1); <-release }
 		a, b := serve(t, hang), serve(t, hang)
 		t.Cleanup(func() { close(release) }) // before the servers are closed
 		c := newClient(t, 2*time.Second, a, b)
 		_, err := c.Create(t.Context(), "A")
 		wantKind(t, err, api.UnknownOutcome, a)
-		if asked.Load() != 1 {
-			t.Errorf("sent %d times, want once", asked.Load())
+		if requests.Load() != 1 {
+			t.Errorf("sent %d times, want once", requests.Load())
 		}
 
 		cut := serve(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -253,7 +248,7 @@ func TestUnknownOutcome(t *testing.T) {
 	})
 }
 
-func TestWhatIsSent(t *testing.T) {
+func TestGraphRequestEncoding(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		type sent struct{ method, target, body string }
 		var got sent
@@ -261,7 +256,7 @@ func TestWhatIsSent(t *testing.T) {
 			b := make([]byte, 4096)
 			n, _ := r.Body.Read(b)
 			got = sent{r.Method, r.URL.RequestURI(), string(b[:n])}
-			if got := r.Header.Get("Floe-Timeout"); got != "600000" { // longer ones are refused
+			if got := r.Header.Get("Floe-Timeout"); got != "600000" { // the maximum that a server accepts
 				t.Errorf("Floe-Timeout is %q", got)
 			}
 			w.Write([]byte(`{}`))
@@ -288,7 +283,7 @@ func TestWhatIsSent(t *testing.T) {
 	})
 }
 
-func TestStale(t *testing.T) {
+func TestStaleReadReportsReplica(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		var copies []client.Copy
 		address := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -312,7 +307,7 @@ func TestStale(t *testing.T) {
 	})
 }
 
-func TestAnswersThatAreNone(t *testing.T) {
+func TestMalformedResponseIsInternalError(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		_, err := newClient(t, 10*time.Second, serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("<html>")) })).Topics(t.Context())
 		wantKind(t, err, api.Internal, "cannot decode the response")
@@ -321,19 +316,19 @@ func TestAnswersThatAreNone(t *testing.T) {
 	})
 }
 
-// An answer over the limit is an error and never a part of one, also where it is text; so is a line of a stream,
-// which no other node is asked for.
-func TestAnswersOverTheLimit(t *testing.T) {
+// An oversized response is an error and is never returned truncated, even if it is plain text. An oversized stream line
+// is an error too, and causes no failover.
+func TestOversizedResponseIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const limit = 1 << 20
-		var asked atomic.Int32
+		var requests atomic.Int32
 		address := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			asked.Add(1)
-			size, _ := strconv.Atoi(r.URL.Query().Get("topic")) // 0 where it is none
+			requests.Add(1)
+			size, _ := strconv.Atoi(r.URL.Query().Get("topic")) // 0 if it is not a number
 			switch r.URL.Path {
 			case "/v1/routes":
 				w.Write(bytes.Repeat([]byte("# a comment    \n"), limit/16))
-				if asked.Load() > 1 {
+				if requests.Load() > 1 {
 					w.Write([]byte("#"))
 				}
 			case "/v1/topics":
@@ -345,14 +340,14 @@ func TestAnswersOverTheLimit(t *testing.T) {
 			}
 		})
 		c := newClient(t, time.Minute, address, address)
-		if answer, line := c.SetLimits(limit, limit); answer != 256<<20 || line != 64<<20 {
-			t.Errorf("as they come the limits are %d and %d", answer, line)
+		if size, line := c.SetLimits(limit, limit); size != 256<<20 || line != 64<<20 {
+			t.Errorf("default limits = %d and %d, want 256 MiB and 64 MiB", size, line)
 		}
 		if text, err := c.Routes(t.Context()); err != nil || len(text) != limit {
 			t.Errorf("a text within the limit: %d bytes, %v", len(text), err)
 		}
 		_, err := c.Routes(t.Context())
-		wantKind(t, err, api.TooLarge, "the answer is over the limit of 1048576 bytes")
+		wantKind(t, err, api.TooLarge, "the response is over the limit of 1048576 bytes")
 		_, err = c.Topics(t.Context())
 		wantKind(t, err, api.TooLarge, "over the limit")
 
@@ -369,18 +364,18 @@ func TestAnswersOverTheLimit(t *testing.T) {
 			}
 			s.Close()
 		}
-		asked.Store(0)
+		requests.Store(0)
 		watch := c.Watch(t.Context(), nil)
 		defer watch.Close()
 		_, err = watch.Next()
 		wantKind(t, err, api.TooLarge, "has a line that is too long")
-		if got := asked.Load(); got != 1 {
-			t.Errorf("%d nodes were asked", got)
+		if got := requests.Load(); got != 1 {
+			t.Errorf("requests = %d, want 1", got)
 		}
 	})
 }
 
-func TestStream(t *testing.T) {
+func TestStreamDeliversEventsAndReportsGaps(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		address := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query()["topic"][0] == "zz" {
@@ -403,7 +398,7 @@ func TestStream(t *testing.T) {
 		if ev, err := s.Next(); err != nil || ev.Received == nil || string(ev.Received.Data) != "hi" {
 			t.Errorf("got %v, %v", ev, err)
 		}
-		if ev, err := s.Next(); err != nil || ev.Gap != address+": this node stops; "+address+" goes on" {
+		if ev, err := s.Next(); err != nil || ev.Gap != address+": this node stops; resumed on "+address {
 			t.Errorf("got %v, %v, want a gap", ev, err)
 		}
 		if ev, err := s.Next(); err != nil || ev.Missed != 3 {
@@ -415,13 +410,12 @@ func TestStream(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := c.Subscribe(ctx, []string{"A"}); err == nil {
-			t.Error("no error though the caller gave up")
+			t.Error("Subscribe with a canceled context succeeded, want an error")
 		}
 	})
 }
 
-// A trace ends with its node, and says so.
-func TestTraceEndsWithItsNode(t *testing.T) {
+func TestTraceFailsWhenConnectionIsLost(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		ends := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(`{"tracing":"n7"}` + "\n")) })
 		trace, err := newClient(t, 10*time.Second, ends).TraceEvents(t.Context(), "A", 1, time.Minute)
@@ -434,9 +428,9 @@ func TestTraceEndsWithItsNode(t *testing.T) {
 	})
 }
 
-// An event stream outlives its node where another one is named: one that
-// ends, that says that it stops, that is silent. What a node refuses ends it.
-func TestStreamGoesOnElsewhere(t *testing.T) {
+// A stream fails over if its node closes the connection, shuts down or is unresponsive. It stops if a node rejects the
+// subscription.
+func TestStreamFailsOverToNextNode(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		const event = `{"event":{"topic":"A","operation":"message","cost":0,"context":{},"data":"aGk="}}` + "\n"
 		begins := func(rest string, hang bool) http.HandlerFunc {
@@ -450,15 +444,15 @@ func TestStreamGoesOnElsewhere(t *testing.T) {
 		}
 		ends := serve(t, begins("", false))
 		stops := serve(t, begins(`{"error":{"kind":"not_ready","message":"this node stops"}}`+"\n", false))
-		goes := serve(t, begins(event, true))
-		mute := serve(t, begins("", true))
+		healthy := serve(t, begins(event, true))
+		unresponsive := serve(t, begins("", true))
 		for name, c := range map[string]struct{ first, gap string }{
-			"ends":   {ends, "the event stream from " + ends + " ended: unexpected EOF; " + goes + " goes on"},
-			"stops":  {stops, stops + ": this node stops; " + goes + " goes on"},
-			"silent": {mute, "the event stream from " + mute + " is silent for 8s; " + goes + " goes on"},
+			"ends":   {ends, "the event stream from " + ends + " ended: unexpected EOF; resumed on " + healthy},
+			"stops":  {stops, stops + ": this node stops; resumed on " + healthy},
+			"silent": {unresponsive, "the event stream from " + unresponsive + " sent nothing for 8s; resumed on " + healthy},
 		} {
 			t.Log(name)
-			s, err := newClient(t, 2*time.Second, c.first, refused(t), goes).Subscribe(t.Context(), []string{"A"})
+			s, err := newClient(t, 2*time.Second, c.first, refused(t), healthy).Subscribe(t.Context(), []string{"A"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -470,7 +464,7 @@ func TestStreamGoesOnElsewhere(t *testing.T) {
 				t.Errorf("got %+v, %v, want the event of the other node", ev, err)
 			}
 		}
-		{ // The next node refuses the subscription.
+		{ // The next node rejects the subscription.
 			s, err := newClient(t, 2*time.Second, ends, serve(t, failure(api.NoSuchTopic, `"A": no such topic`))).Subscribe(t.Context(), []string{"A"})
 			if err != nil {
 				t.Fatal(err)
@@ -478,8 +472,8 @@ func TestStreamGoesOnElsewhere(t *testing.T) {
 			_, err = s.Next()
 			wantKind(t, err, api.NoSuchTopic, "no such topic")
 		}
-		{ // Close ends a waiting Next.
-			s, err := newClient(t, 30*time.Second, mute, goes).Subscribe(t.Context(), []string{"A"})
+		{ // Close interrupts a blocked Next.
+			s, err := newClient(t, 30*time.Second, unresponsive, healthy).Subscribe(t.Context(), []string{"A"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -495,13 +489,13 @@ func TestStreamGoesOnElsewhere(t *testing.T) {
 			select {
 			case <-ended:
 			case <-time.After(5 * time.Second):
-				t.Error("Next waits on")
+				t.Error("Next is still blocked after Close")
 			}
 		}
-		{ // No node takes the subscription in time.
-			var asked atomic.Int32
+		{ // No node accepts the subscription in time.
+			var requests atomic.Int32
 			only := serve(t, func(w http.ResponseWriter, r *http.Request) {
-				if asked.Add(1) > 1 {
+				if requests.Add(1) > 1 {
 					failure(api.NotReady, "not ready")(w, r)
 					return
 				}
@@ -514,33 +508,33 @@ func TestStreamGoesOnElsewhere(t *testing.T) {
 			began := time.Now()
 			_, err = s.Next()
 			wantKind(t, err, api.NotReady, "not ready")
-			if d := time.Since(began); d < 2*time.Second || d > 2100*time.Millisecond || asked.Load() < 2 {
-				t.Errorf("gave up after %v and %d calls", d, asked.Load())
+			if d := time.Since(began); d < 2*time.Second || d > 2100*time.Millisecond || requests.Load() < 2 {
+				t.Errorf("gave up after %v and %d calls", d, requests.Load())
 			}
 		}
 	})
 }
 
-// A watch goes on elsewhere also where its node was silent for longer than a call may take.
-func TestWatchOutlivesASilentNode(t *testing.T) {
+// A watch must fail over even if its node was unresponsive for longer than the client's timeout.
+func TestWatchFailsOverFromUnresponsiveNode(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		mute := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		unresponsive := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.(http.Flusher).Flush()
 			<-r.Context().Done()
 		})
-		goes := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		healthy := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Write([]byte("id: 7\nevent: progress\ndata: {\"index\":7,\"node\":\"n2\"}\n\n"))
 		})
-		w := newClient(t, 3*time.Second, mute, goes).Watch(t.Context(), nil)
+		w := newClient(t, 3*time.Second, unresponsive, healthy).Watch(t.Context(), nil)
 		defer w.Close()
 		if ev, err := w.Next(); err != nil || ev.Index != 7 {
-			t.Errorf("got %+v, %v, want what the other node tells", ev, err)
+			t.Errorf("got %+v, %v, want index 7 from the second node", ev, err)
 		}
 	})
 }
 
-// Text that is no UTF-8 is refused before it is sent; data may be any bytes.
-func TestTextThatIsNone(t *testing.T) {
+// Invalid UTF-8 is rejected in all text fields, but event data may be any bytes.
+func TestInvalidUTF8IsRejectedExceptInEventData(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := newClient(t, 10*time.Second, serve(t, func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("{}")) }))
 		const bad = "a\xff"
@@ -555,5 +549,18 @@ func TestTextThatIsNone(t *testing.T) {
 		if err := c.Publish(t.Context(), api.Publish{Topic: "A", Data: []byte(bad)}); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestTextThatIsNotUTF8IsNotSent(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		at := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
+		c := newClient(t, time.Second, at)
+		_, err := c.Create(t.Context(), "a\xff")
+		wantKind(t, err, api.InvalidName, "not UTF-8")
+		_, err = c.Apply(t.Context(), api.Apply{Script: "create A\ncreate \xc3\n"})
+		wantKind(t, err, api.InvalidName, "line 2: ")
+		err = c.Publish(t.Context(), api.Publish{Topic: "T", Context: map[string]string{"k": "\xff"}})
+		wantKind(t, err, api.InvalidName, "not UTF-8")
 	})
 }

@@ -6,8 +6,7 @@ import (
 	"net/http"
 )
 
-// SetLimits changes what a client takes, in bytes: of an answer, and in one line of a stream. It returns what
-// that was.
+// SetLimits sets the maximum sizes in bytes of a response and of a stream line, and returns the previous values.
 func (c *Client) SetLimits(answer, line int) (wasAnswer, wasLine int) {
 	wasAnswer, wasLine = c.answerLimit, c.lineLimit
 	c.answerLimit, c.lineLimit = answer, line

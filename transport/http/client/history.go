@@ -13,9 +13,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// History returns the latest changes, at most limit (0: 100). topic, if not
-// nil, limits it to one topic. With all there are also those that nodes made
-// by themselves.
+// History returns the latest changes, up to limit (100 if limit is 0). If topic is not nil, it returns only that
+// topic's changes. With all, it includes the changes that nodes made on their own.
 func (c *Client) History(ctx context.Context, topic *string, limit int, all bool) (api.History, error) {
 	query := url.Values{}
 	if topic != nil {
@@ -30,14 +29,14 @@ func (c *Client) History(ctx context.Context, topic *string, limit int, all bool
 	return get[api.History](ctx, c, "/v1/history", query)
 }
 
-// Revert brings graph and routes back to how they were, or says what that
-// would change. Error kinds: limit_reached where that is not known any more,
-// changed_meanwhile.
+// Revert restores the graph and the routes to their state at an earlier index. With r.Check it only reports the
+// changes. It fails with [api.Limit] if the history lacks the details to do so, and with [api.Changed] if the state
+// changed concurrently.
 func (c *Client) Revert(ctx context.Context, r api.Revert) (api.Reverted, error) {
 	return change[api.Reverted](ctx, c, http.MethodPost, "/v1/revert", nil, r)
 }
 
-// TraceTopic says what would become of an event with that context.
+// TraceTopic predicts how an event with the given context entries would be delivered.
 func (c *Client) TraceTopic(ctx context.Context, topic string, values map[string]string) (api.TopicTrace, error) {
 	query := url.Values{"topic": {topic}}
 	for k, v := range values {
@@ -46,32 +45,32 @@ func (c *Client) TraceTopic(ctx context.Context, topic string, values map[string
 	return get[api.TopicTrace](ctx, c, "/v1/trace/topic", query)
 }
 
-// Top returns what all nodes counted.
+// Top returns the traffic counters, summed over all nodes.
 func (c *Client) Top(ctx context.Context) (api.Top, error) {
 	return get[api.Top](ctx, c, "/v1/top", nil)
 }
 
-// WatchEvent is one event of a watch: one of Change, Gap and Progress is set.
+// WatchEvent is one event of a watch. Exactly one of Change, Gap and Progress is set.
 type WatchEvent struct {
-	// Index is up to where everything was told.
+	// Index is the index up to which all changes have been reported.
 	Index    uint64
 	Change   *api.Record
 	Gap      *api.Gap
 	Progress *api.Progress
 }
 
-// Watch follows the changes of the cluster in order, each once, over the loss
-// of nodes. It is not safe for concurrent use.
+// Watch streams the cluster's changes in order, each exactly once, and fails over between nodes. It is not safe for
+// concurrent use.
 type Watch struct {
-	client *Client
-	ctx    context.Context // of Watch, whose life this is
-	from   string          // index after which to go on, "" for now
-	turn   rota
-	open   *watchStream // nil: none
+	client   *Client
+	ctx      context.Context // the context passed to Client.Watch
+	from     string          // the index after which to resume; "" means the current index
+	rotation rotation
+	open     *watchStream // nil while disconnected
 }
 
-// Watch follows what comes after an index, or from now on where it is nil. It
-// ends with ctx or Close.
+// Watch starts a watch of the changes after index from, or after the current index if from is nil. It runs until ctx is
+// done or Close is called.
 func (c *Client) Watch(ctx context.Context, from *uint64) *Watch {
 	w := &Watch{client: c, ctx: ctx}
 	if from != nil {
@@ -80,19 +79,18 @@ func (c *Client) Watch(ctx context.Context, from *uint64) *Watch {
 	return w
 }
 
-// Next returns the next event. Where the node is gone, another one goes on.
-// It fails once no node could be asked within the client's timeout, or with
-// what a node said.
+// Next returns the next event. If the node fails, the watch resumes on another one. Next returns an error if a node
+// rejects the watch, or if no node serves it within the client's timeout.
 func (w *Watch) Next() (WatchEvent, error) {
 	for {
 		ev, err := w.once()
 		if err == nil {
-			w.turn.served()
+			w.rotation.succeeded()
 			w.from = strconv.FormatUint(ev.Index, 10)
 			return ev, nil
 		}
 		w.Close()
-		if !w.client.passOn(w.ctx, &w.turn, err) {
+		if retry := w.client.advance(w.ctx, &w.rotation, err); !retry {
 			return WatchEvent{}, err
 		}
 	}
@@ -101,14 +99,14 @@ func (w *Watch) Next() (WatchEvent, error) {
 func (w *Watch) once() (WatchEvent, error) {
 	if w.open == nil {
 		var err error
-		if w.open, err = w.client.watch(w.ctx, w.client.whose(&w.turn), w.from); err != nil {
+		if w.open, err = w.client.watch(w.ctx, w.client.currentAddress(&w.rotation), w.from); err != nil {
 			return WatchEvent{}, err
 		}
 	}
 	return w.open.event()
 }
 
-// Close ends the watch.
+// Close stops the watch.
 func (w *Watch) Close() {
 	if w.open != nil {
 		w.open.close()
@@ -116,7 +114,7 @@ func (w *Watch) Close() {
 	}
 }
 
-// watchStream is a watch at one node.
+// watchStream is a watch's connection to one node.
 type watchStream struct{ *lineStream }
 
 func (c *Client) watch(ctx context.Context, address, from string) (*watchStream, error) {
@@ -124,7 +122,7 @@ func (c *Client) watch(ctx context.Context, address, from string) (*watchStream,
 	if from != "" {
 		r.query = url.Values{"from": {from}}
 	}
-	lines, err := c.openLines(ctx, address, "the watch at ", r, min(silence, c.turnTime()))
+	lines, err := c.openLines(ctx, address, "the watch at ", r, min(streamIdleTimeout, c.attemptTimeout()))
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +131,7 @@ func (c *Client) watch(ctx context.Context, address, from string) (*watchStream,
 
 // event reads one server-sent event.
 func (s *watchStream) event() (WatchEvent, error) {
-	s.timer.Reset(silence)
+	s.timer.Reset(streamIdleTimeout)
 	var name, data string
 	var ev WatchEvent
 	for s.lines.Scan() {
@@ -142,14 +140,14 @@ func (s *watchStream) event() (WatchEvent, error) {
 		case "event":
 			name = value
 		case "id":
-			ev.Index, _ = strconv.ParseUint(value, 10, 64) // it is this program's own
+			ev.Index, _ = strconv.ParseUint(value, 10, 64) // the server always sends a valid index
 		case "data":
 			data = value
 		case "":
 			return ev, s.fill(&ev, name, data)
 		}
 	}
-	return ev, ended(s.what, s.lines.Err())
+	return ev, streamEndError(s.what, s.lines.Err())
 }
 
 func (s *watchStream) fill(ev *WatchEvent, name, data string) error {
@@ -162,12 +160,12 @@ func (s *watchStream) fill(ev *WatchEvent, name, data string) error {
 	case "progress":
 		err = json.Unmarshal([]byte(data), &ev.Progress)
 	case "error":
-		var said api.Error
-		if err = json.Unmarshal([]byte(data), &said); err == nil {
-			return &said
+		var apiErr api.Error
+		if err = json.Unmarshal([]byte(data), &apiErr); err == nil {
+			return &apiErr
 		}
 	default:
-		err = errors.New("an event of kind " + strconv.Quote(name))
+		err = errors.New("unknown event type " + strconv.Quote(name))
 	}
 	if err != nil {
 		return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s: %v", s.what, err)}

@@ -8,7 +8,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// The limits of a batch, which every node accepts. A larger event is sent alone.
+// The limits of a batch. Every node accepts a batch of this size. A larger event is sent alone.
 const (
 	batchEvents = 4096
 	batchBytes  = 256 << 10
@@ -18,10 +18,10 @@ const (
 // one node, which keeps their order, until that node fails. It is not safe for
 // concurrent use.
 type Publisher struct {
-	client *Client
-	batch  api.PublishBatch // without payloads
-	shared int              // bytes that every event has besides its payload
-	rota   rota
+	client   *Client
+	batch    api.PublishBatch // without payloads
+	shared   int              // bytes that every event has besides its payload
+	rotation rotation
 }
 
 // NewPublisher returns a publisher of events that differ from like only in their
@@ -36,7 +36,7 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 		p.shared += len(key) + len(value)
 	}
 	err := c.failover(ctx, func(_ string, left int) error {
-		p.rota.next = len(c.config.Addresses) - left
+		p.rotation.next = len(c.config.Addresses) - left
 		return p.send(ctx, nil)
 	})
 	if err != nil {
@@ -51,12 +51,12 @@ func (c *Client) NewPublisher(ctx context.Context, like api.Publish) (*Publisher
 func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error) {
 	// An empty batch goes first, so that no event is sent to a node that has already failed.
 	for err := p.send(ctx, nil); err != nil; err = p.send(ctx, nil) {
-		if !p.client.passOn(ctx, &p.rota, err) {
+		if retry := p.client.advance(ctx, &p.rotation, err); !retry {
 			return 0, err
 		}
 	}
-	p.rota.served()
-	n := p.fitting(payloads)
+	p.rotation.succeeded()
+	n := p.batchLen(payloads)
 	err := p.send(ctx, payloads[:n])
 	var refused *api.Error
 	switch {
@@ -65,7 +65,7 @@ func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error)
 	case !errors.As(err, &refused):
 		return 0, err
 	case refused.Kind == api.UnknownOutcome:
-		p.rota.next++
+		p.rotation.next++
 		return n, err
 	case errors.As(err, new(*noResponseError)): // the node failed just now and received nothing
 		return p.Publish(ctx, payloads)
@@ -73,10 +73,11 @@ func (p *Publisher) Publish(ctx context.Context, payloads [][]byte) (int, error)
 	return min(max(refused.Line-1, 0), n), err
 }
 
-func (p *Publisher) fitting(payloads [][]byte) int {
+func (p *Publisher) batchLen(payloads [][]byte) int {
 	size := 0
 	for i, payload := range payloads {
-		if size += p.shared + len(payload); i == batchEvents || i > 0 && size > batchBytes {
+		size += p.shared + len(payload)
+		if i == batchEvents || i > 0 && size > batchBytes {
 			return i
 		}
 	}
@@ -86,9 +87,9 @@ func (p *Publisher) fitting(payloads [][]byte) int {
 func (p *Publisher) send(ctx context.Context, payloads [][]byte) error {
 	c, batch := p.client, p.batch
 	batch.Payloads = payloads
-	address, limit := c.whose(&p.rota), c.config.Timeout
+	address, limit := c.currentAddress(&p.rotation), c.config.Timeout
 	if len(payloads) == 0 {
-		limit = c.turnTime()
+		limit = c.attemptTimeout()
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

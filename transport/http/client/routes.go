@@ -10,41 +10,40 @@ import (
 	"floe/transport/http/api"
 )
 
-// post asks with a body for something that changes nothing.
+// post sends a POST request that changes nothing.
 func post[T any](ctx context.Context, c *Client, path string, body any) (T, error) {
 	var out T
 	err := c.call(ctx, request{method: http.MethodPost, path: path, body: body}, &out)
 	return out, err
 }
 
-// Routes returns route table and MEID map as text that loads as it stands.
+// Routes returns the route table and the MEID map as a route file that can be loaded again.
 func (c *Client) Routes(ctx context.Context) ([]byte, error) {
 	return get[[]byte](ctx, c, "/v1/routes", nil)
 }
 
-// LoadedRoutes is Routes without what is derived from the calls of managers.
+// LoadedRoutes is like Routes, but omits the routes that are derived from the RIC inventory.
 func (c *Client) LoadedRoutes(ctx context.Context) ([]byte, error) {
 	return get[[]byte](ctx, c, "/v1/routes", url.Values{"loaded": {"true"}})
 }
 
-// CheckRoutes returns all there is to say about a route text.
+// CheckRoutes validates a route file and returns its errors and warnings.
 func (c *Client) CheckRoutes(ctx context.Context, text string) (api.Checked, error) {
 	return post[api.Checked](ctx, c, "/v1/routes/check", text)
 }
 
-// DiffRoutes returns what a route text would change.
+// DiffRoutes returns the changes that loading a route file would make.
 func (c *Client) DiffRoutes(ctx context.Context, text string) (api.RoutesDiff, error) {
 	return post[api.RoutesDiff](ctx, c, "/v1/routes/diff", text)
 }
 
-// LoadRoutes carries out a route text, whole or not at all; with ifVersion
-// only if the routes are at that version. Error kind: changed_meanwhile.
+// LoadRoutes loads a route file atomically. If ifVersion is not nil and the routes are at another version, it fails
+// with [api.Changed].
 func (c *Client) LoadRoutes(ctx context.Context, text string, ifVersion *uint64) (api.Loaded, error) {
 	return change[api.Loaded](ctx, c, http.MethodPost, "/v1/routes", atVersion(ifVersion), text)
 }
 
-// LoadValidRoutes is LoadRoutes that skips records with invalid fields, and names
-// each in a finding.
+// LoadValidRoutes is like LoadRoutes, but skips records with invalid fields and reports each as a finding.
 func (c *Client) LoadValidRoutes(ctx context.Context, text string, ifVersion *uint64) (api.Loaded, error) {
 	query := url.Values{"leave_out": {"true"}}
 	maps.Copy(query, atVersion(ifVersion))
@@ -58,12 +57,12 @@ func atVersion(version *uint64) url.Values {
 	return url.Values{"if_version": {strconv.FormatUint(*version, 10)}}
 }
 
-// LookupRoute returns where a message goes.
+// LookupRoute returns where a message would go.
 func (c *Client) LookupRoute(ctx context.Context, q api.RouteQuery) (api.RouteFound, error) {
 	return get[api.RouteFound](ctx, c, "/v1/routes/lookup", routeValues(q))
 }
 
-// TraceMessage returns where a message goes and what floe knows of its way.
+// TraceMessage is like LookupRoute, and also explains the state of the sender and of the endpoints.
 func (c *Client) TraceMessage(ctx context.Context, q api.RouteQuery) (api.RouteFound, error) {
 	return get[api.RouteFound](ctx, c, "/v1/trace/message", routeValues(q))
 }
@@ -79,17 +78,17 @@ func routeValues(q api.RouteQuery) url.Values {
 	return values
 }
 
-// Apps returns the programs that asked for a route table, sorted by name.
+// Apps returns the RMR applications that requested a route table, sorted by name.
 func (c *Client) Apps(ctx context.Context) ([]api.App, error) {
 	return get[[]api.App](ctx, c, "/v1/apps", nil)
 }
 
-// Relay returns the messages of which types go through floe.
+// Relay returns which message types are relayed through floe.
 func (c *Client) Relay(ctx context.Context) (api.Relay, error) {
 	return get[api.Relay](ctx, c, "/v1/routes/relay", nil)
 }
 
-// SetRelay has messages of one type, or of all, go through floe or not.
+// SetRelay turns relaying on or off, for one message type or for all.
 func (c *Client) SetRelay(ctx context.Context, r api.SetRelay) (api.Relay, error) {
 	return change[api.Relay](ctx, c, http.MethodPost, "/v1/routes/relay", nil, r)
 }
@@ -99,17 +98,17 @@ func (c *Client) MEIDs(ctx context.Context) ([]api.MEID, error) {
 	return get[[]api.MEID](ctx, c, "/v1/meids", nil)
 }
 
-// MEID returns one MEID with its owner. Error kind: no_such_meid.
+// MEID returns one MEID with its owner. It fails with [api.NoSuchMEID] if the MEID is unknown.
 func (c *Client) MEID(ctx context.Context, meid string) (api.MEID, error) {
 	return get[api.MEID](ctx, c, "/v1/meids", url.Values{"meid": {meid}})
 }
 
-// MEIDsLike returns so many MEIDs that begin with a prefix, sorted.
+// MEIDsLike returns up to limit MEIDs that start with prefix, sorted.
 func (c *Client) MEIDsLike(ctx context.Context, prefix string, limit int) ([]api.MEID, error) {
 	return get[[]api.MEID](ctx, c, "/v1/meids", url.Values{"prefix": {prefix}, "limit": {strconv.Itoa(limit)}})
 }
 
-// SetMEIDs gives MEIDs to an owner.
+// SetMEIDs assigns MEIDs to an owner.
 func (c *Client) SetMEIDs(ctx context.Context, owner string, meids []string) (api.MEIDsChanged, error) {
 	if err := checkText(append([]string{owner}, meids...)...); err != nil {
 		return api.MEIDsChanged{}, err
@@ -117,10 +116,34 @@ func (c *Client) SetMEIDs(ctx context.Context, owner string, meids []string) (ap
 	return change[api.MEIDsChanged](ctx, c, http.MethodPost, "/v1/meids", nil, api.SetMEIDs{Owner: owner, MEIDs: meids})
 }
 
-// DeleteMEIDs deletes MEIDs; those that are not there are passed.
+// DeleteMEIDs deletes MEIDs. It ignores unknown ones.
 func (c *Client) DeleteMEIDs(ctx context.Context, meids []string) (api.MEIDsChanged, error) {
 	if err := checkText(meids...); err != nil {
 		return api.MEIDsChanged{}, err
 	}
 	return change[api.MEIDsChanged](ctx, c, http.MethodDelete, "/v1/meids", nil, api.DeleteMEIDs{MEIDs: meids})
+}
+
+const listenersPath = "/v1/routes/listeners"
+
+// Listeners returns the addresses that were added with AddListeners, sorted.
+func (c *Client) Listeners(ctx context.Context) (api.Listeners, error) {
+	return get[api.Listeners](ctx, c, listenersPath, nil)
+}
+
+// AddListeners makes floe send route tables to the given control addresses, and returns the new list.
+func (c *Client) AddListeners(ctx context.Context, addresses []string) (api.Listeners, error) {
+	return c.changeListeners(ctx, http.MethodPost, addresses)
+}
+
+// RemoveListeners removes addresses, which must all be listed, and returns the new list.
+func (c *Client) RemoveListeners(ctx context.Context, addresses []string) (api.Listeners, error) {
+	return c.changeListeners(ctx, http.MethodDelete, addresses)
+}
+
+func (c *Client) changeListeners(ctx context.Context, method string, addresses []string) (api.Listeners, error) {
+	if err := checkText(addresses...); err != nil {
+		return api.Listeners{}, err
+	}
+	return change[api.Listeners](ctx, c, method, listenersPath, nil, api.Listeners{Addresses: addresses})
 }

@@ -11,8 +11,8 @@ import (
 	"floe/transport/http/client"
 )
 
-// A route text goes and comes as it is; all else is JSON.
-func TestWhatIsSentAboutRoutes(t *testing.T) {
+// Route files are sent and received verbatim. All other bodies are JSON.
+func TestRouteRequestEncoding(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		type sent struct{ method, target, kind, body string }
 		var got sent
@@ -51,7 +51,7 @@ func TestWhatIsSentAboutRoutes(t *testing.T) {
 			t.Errorf("got %q, %v", text, err)
 		}
 		if _, err := c.SetMEIDs(t.Context(), "e1:1", []string{"\xff"}); err == nil {
-			t.Error("text that is no UTF-8 is sent")
+			t.Error("SetMEIDs with invalid UTF-8 succeeded, want an error")
 		}
 	})
 }

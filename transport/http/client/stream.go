@@ -16,45 +16,45 @@ import (
 	"floe/transport/http/api"
 )
 
-// silence is how long an event stream may be quiet before its node counts as
-// gone: several of the server's heartbeats.
-const silence = 8 * time.Second
+// streamIdleTimeout is how long a stream may send nothing before its node is considered dead. It spans several of the
+// server's heartbeats.
+const streamIdleTimeout = 8 * time.Second
 
-// Stream is a stream of events that outlives the node it comes from. Close may
-// be called while Next waits; otherwise it is not safe for concurrent use.
+// Stream is a subscription to events that fails over between nodes. Close may be called while Next is blocked;
+// otherwise a Stream is not safe for concurrent use.
 type Stream struct {
-	client *Client
-	ctx    context.Context // ends with that of Subscribe, or Close
-	end    context.CancelFunc
-	topics []string
-	turn   rota
+	client   *Client
+	ctx      context.Context // canceled by Close, or with the context passed to Subscribe
+	end      context.CancelFunc
+	topics   []string
+	rotation rotation
 
-	mu   sync.Mutex // of changing open, and of closing what is open
+	mu   sync.Mutex // held while open is replaced or closed
 	open *eventStream
 }
 
-// eventStream is an event stream at one node.
+// eventStream is a Stream's connection to one node.
 type eventStream struct{ *lineStream }
 
-// lineStream is an answer that one node gives line by line.
+// lineStream is a streaming response from one node, read line by line.
 type lineStream struct {
-	what    string // for errors
+	what    string // describes the stream in errors
 	address string
 	body    io.ReadCloser
 	lines   *bufio.Scanner
 	cancel  context.CancelFunc
-	timer   *time.Timer // ends it where the node is silent
+	timer   *time.Timer // cancels the request if the node is unresponsive
 }
 
-// openLines opens one at a node that grants it within a time. It ends with
-// ctx or close.
+// openLines opens a stream on a node, which must respond within the given time. The stream runs until ctx is done or
+// close is called.
 func (c *Client) openLines(ctx context.Context, address, what string, r request, within time.Duration) (*lineStream, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	timer := time.AfterFunc(within, cancel)
 	response, err := c.start(ctx, address, r)
 	if err != nil {
 		if !timer.Stop() {
-			err = unreached(address, "no answer in time")
+			err = unreachable(address, "no answer in time")
 		}
 		cancel()
 		return nil, err
@@ -64,10 +64,10 @@ func (c *Client) openLines(ctx context.Context, address, what string, r request,
 	return s, nil
 }
 
-// read reads the next line as JSON, within the time that is running.
+// read decodes the next line as JSON. It does not reset the timer.
 func (s *lineStream) read(into any) error {
 	if !s.lines.Scan() {
-		return ended(s.what, s.lines.Err())
+		return streamEndError(s.what, s.lines.Err())
 	}
 	if err := json.Unmarshal(s.lines.Bytes(), into); err != nil {
 		return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s: %v", s.what, err)}
@@ -75,12 +75,12 @@ func (s *lineStream) read(into any) error {
 	return nil
 }
 
-// readAwake reads the next line, for which a node has the time between some heartbeats.
-func (s *lineStream) readAwake(into any) error {
-	s.timer.Reset(silence)
+// readWithTimeout is like read, but fails if no line arrives within streamIdleTimeout.
+func (s *lineStream) readWithTimeout(into any) error {
+	s.timer.Reset(streamIdleTimeout)
 	err := s.read(into)
 	if err != nil && !s.timer.Stop() {
-		err = &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("%s is silent for %v", s.what, silence)}
+		err = &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("%s sent nothing for %v", s.what, streamIdleTimeout)}
 	}
 	return err
 }
@@ -88,16 +88,16 @@ func (s *lineStream) readAwake(into any) error {
 func (s *lineStream) close() {
 	s.timer.Stop()
 	s.cancel()
-	_ = s.body.Close() // of no more use
+	_ = s.body.Close() // the stream is abandoned, so the error does not matter
 }
 
-// Subscribe opens an event stream of the topics at the first node that
-// grants one. It ends with ctx or Close.
+// Subscribe opens a stream of the topics' events on the first node that accepts it. The stream runs until ctx is done
+// or Close is called.
 func (c *Client) Subscribe(ctx context.Context, topics []string) (*Stream, error) {
 	deadline := time.Now().Add(c.config.Timeout)
 	s := &Stream{client: c, topics: topics}
 	err := c.failover(ctx, func(address string, left int) (err error) {
-		s.turn.next = len(c.config.Addresses) - left
+		s.rotation.next = len(c.config.Addresses) - left
 		s.open, err = c.subscribe(ctx, address, topics, max(time.Until(deadline)/time.Duration(left), time.Millisecond))
 		return err
 	})
@@ -128,10 +128,9 @@ func (c *Client) subscribe(ctx context.Context, address string, topics []string,
 	return nil, err
 }
 
-// Next returns the next event, count of missed ones or gap. Where the node is
-// gone, another one goes on, which is a gap: what was published meanwhile is
-// missing. It fails once no node could be asked within the client's timeout,
-// or with what a node said.
+// Next returns the next event, count of missed events, or gap. If the node fails, the stream resumes on another one and
+// reports a gap, because events published in between are lost. Next returns an error if a node rejects the
+// subscription, or if no node serves it within the client's timeout.
 func (s *Stream) Next() (api.Event, error) {
 	ev, err := s.open.next()
 	if err == nil {
@@ -139,24 +138,24 @@ func (s *Stream) Next() (api.Event, error) {
 	}
 	s.open.close()
 	lost := err
-	var said *api.Error
-	if errors.As(err, &said) && said.Kind != api.Unreachable {
+	var apiErr *api.Error
+	if errors.As(err, &apiErr) && apiErr.Kind != api.Unreachable {
 		lost = fmt.Errorf("%s: %w", s.open.address, err)
 	}
-	for s.client.passOn(s.ctx, &s.turn, err) {
+	for s.client.advance(s.ctx, &s.rotation, err) {
 		var open *eventStream
-		if open, err = s.client.subscribe(s.ctx, s.client.whose(&s.turn), s.topics, s.client.turnTime()); err == nil {
-			s.turn.served()
-			if !s.replace(open) {
+		if open, err = s.client.subscribe(s.ctx, s.client.currentAddress(&s.rotation), s.topics, s.client.attemptTimeout()); err == nil {
+			s.rotation.succeeded()
+			if ok := s.replace(open); !ok {
 				return api.Event{}, s.ctx.Err()
 			}
-			return api.Event{Gap: fmt.Sprintf("%v; %s goes on", lost, open.address)}, nil
+			return api.Event{Gap: fmt.Sprintf("%v; resumed on %s", lost, open.address)}, nil
 		}
 	}
 	return api.Event{}, err
 }
 
-// replace makes open the stream that is read, unless Close was called.
+// replace switches to a new connection. If Close was already called, it closes that connection and reports false.
 func (s *Stream) replace(open *eventStream) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +167,7 @@ func (s *Stream) replace(open *eventStream) bool {
 	return true
 }
 
-// Close ends the stream; a Next that waits fails.
+// Close stops the stream. A blocked Next returns an error.
 func (s *Stream) Close() {
 	s.end()
 	s.mu.Lock()
@@ -176,11 +175,11 @@ func (s *Stream) Close() {
 	s.open.close()
 }
 
-// next reads on to a line that says something.
+// next returns the next line that is not a heartbeat.
 func (s *eventStream) next() (api.Event, error) {
 	for {
 		var ev api.Event
-		if err := s.readAwake(&ev); err != nil {
+		if err := s.readWithTimeout(&ev); err != nil {
 			return api.Event{}, err
 		}
 		if ev.Error != nil {
@@ -192,9 +191,9 @@ func (s *eventStream) next() (api.Event, error) {
 	}
 }
 
-// ended is the error of a stream without a further line. One with a line over
-// the limit is of no more use at another node.
-func ended(stream string, err error) error {
+// streamEndError returns the error for a stream that has no further line. An oversized line does not cause failover,
+// because another node would send it too.
+func streamEndError(stream string, err error) error {
 	if errors.Is(err, bufio.ErrTooLong) {
 		return &api.Error{Kind: api.TooLarge, Message: stream + " has a line that is too long"}
 	}

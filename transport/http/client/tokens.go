@@ -8,12 +8,12 @@ import (
 	"floe/transport/http/api"
 )
 
-// AddToken makes a token. Its secret is in the answer, and nowhere else.
-func (c *Client) AddToken(ctx context.Context, ask api.NewToken) (api.Token, error) {
-	if err := checkText(ask.Name); err != nil {
+// AddToken creates a token. Its secret is available only in this response.
+func (c *Client) AddToken(ctx context.Context, req api.NewToken) (api.Token, error) {
+	if err := checkText(req.Name); err != nil {
 		return api.Token{}, err
 	}
-	return change[api.Token](ctx, c, http.MethodPost, "/v1/tokens", nil, ask)
+	return change[api.Token](ctx, c, http.MethodPost, "/v1/tokens", nil, req)
 }
 
 // Tokens lists the tokens, without their secrets.
@@ -21,7 +21,17 @@ func (c *Client) Tokens(ctx context.Context) ([]api.Token, error) {
 	return get[[]api.Token](ctx, c, "/v1/tokens", nil)
 }
 
-// RemoveToken removes one.
+// RemoveToken deletes a token.
 func (c *Client) RemoveToken(ctx context.Context, name string) (api.Removed, error) {
 	return change[api.Removed](ctx, c, http.MethodDelete, "/v1/tokens", url.Values{"name": {name}}, nil)
+}
+
+// Keys lists the gossip encryption keys of all nodes.
+func (c *Client) Keys(ctx context.Context) (api.Keys, error) {
+	return get[api.Keys](ctx, c, "/v1/keys", nil)
+}
+
+// ChangeKeys adds, activates or removes a gossip encryption key on all nodes, and returns the resulting keys.
+func (c *Client) ChangeKeys(ctx context.Context, req api.KeyChange) (api.Keys, error) {
+	return change[api.Keys](ctx, c, http.MethodPost, "/v1/keys", nil, req)
 }

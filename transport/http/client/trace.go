@@ -12,23 +12,21 @@ import (
 	"floe/transport/http/api"
 )
 
-// Trace is a trace of real events or messages, which come to one node. It is
-// not safe for concurrent use.
+// Trace is a live trace of the events or messages that arrive at one node. It is not safe for concurrent use.
 type Trace struct {
 	// Node is the id of the node.
 	Node  string
 	lines *lineStream
 }
 
-// TraceEvents begins to look on at the next count events of a topic, at the
-// first node that grants it. It waits for them for a time at most. It ends
-// with ctx or Close. Error kinds: no_such_topic; limit_reached where too many
-// run there.
+// TraceEvents starts a trace of a topic's next count events on the first node that accepts it. The trace also stops
+// after wait, when ctx is done, or on Close. It fails with [api.NoSuchTopic], or with [api.Limit] if the node is
+// running too many traces.
 func (c *Client) TraceEvents(ctx context.Context, topic string, count int, wait time.Duration) (*Trace, error) {
 	return c.trace(ctx, "/v1/trace/topic/next", url.Values{"topic": {topic}}, count, wait)
 }
 
-// TraceMessages does so for the next messages that f is for.
+// TraceMessages is like TraceEvents, for the next RMR messages that match f.
 func (c *Client) TraceMessages(ctx context.Context, f api.MessageFilter, count int, wait time.Duration) (*Trace, error) {
 	query := url.Values{}
 	for name, n := range map[string]*int32{"mtype": f.MType, "subid": f.SubID} {
@@ -56,7 +54,7 @@ func (c *Client) trace(ctx context.Context, path string, query url.Values, count
 }
 
 func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace, error) {
-	lines, err := c.openLines(ctx, address, "the trace at ", r, c.turnTime())
+	lines, err := c.openLines(ctx, address, "the trace at ", r, c.attemptTimeout())
 	if err != nil {
 		return nil, err
 	}
@@ -71,13 +69,12 @@ func (c *Client) traceAt(ctx context.Context, address string, r request) (*Trace
 	return nil, err
 }
 
-// Next returns the next line that says something. After one with Ended there
-// is none. No other node goes on where this one is gone: something else comes
-// there.
+// Next returns the next line that is not a heartbeat. A line with Ended set is the last. A trace does not fail over,
+// because another node would see different traffic.
 func (t *Trace) Next() (api.TraceLine, error) {
 	for {
 		var line api.TraceLine
-		err := t.lines.readAwake(&line)
+		err := t.lines.readWithTimeout(&line)
 		if err == nil && line.Error != nil {
 			err = line.Error
 		}
@@ -91,5 +88,5 @@ func (t *Trace) Next() (api.TraceLine, error) {
 	}
 }
 
-// Close ends the trace.
+// Close stops the trace.
 func (t *Trace) Close() { t.lines.close() }

@@ -1,4 +1,4 @@
-// Package draw writes the topic graph as text for people and programs.
+// Package draw renders the topic graph as a script ([Script]), for Graphviz ([Dot]) and for Mermaid ([Mermaid]).
 package draw
 
 import (
@@ -10,8 +10,8 @@ import (
 	"floe/transport/http/script"
 )
 
-// Script returns the graph as a script that makes it. Links to a foreign
-// IceStorm can't be made by a script and stand in it as comments.
+// Script returns a graph script that recreates g. Scripts cannot express links to an external IceStorm, so those appear
+// as comments.
 func Script(g api.Graph) string {
 	var b strings.Builder
 	for _, t := range g.Topics {
@@ -29,7 +29,7 @@ func Script(g api.Graph) string {
 
 func comment(s string) string { return strings.ReplaceAll(s, "*/", "* /") }
 
-// target is a link's target as words of a script.
+// target returns a link's target in script syntax.
 func target(l api.Link) string {
 	if l.Remote == api.ToMessages {
 		return "--to-messages " + strings.TrimPrefix(l.To, api.ToMessages+":")
@@ -41,7 +41,7 @@ func target(l api.Link) string {
 	return script.QuoteFar(cluster, strings.TrimPrefix(l.To, cluster+"/"))
 }
 
-// Dot returns the graph for Graphviz.
+// Dot returns the graph in Graphviz's DOT language.
 func Dot(g api.Graph) string {
 	var b strings.Builder
 	b.WriteString("digraph topics {\n  rankdir=LR;\n  node [shape=box, style=rounded];\n")
@@ -62,7 +62,7 @@ func Dot(g api.Graph) string {
 	return b.String()
 }
 
-// Mermaid returns the graph for Mermaid, as Markdown pages draw it.
+// Mermaid returns the graph as a Mermaid flowchart, for use in Markdown.
 func Mermaid(g api.Graph) string {
 	var b strings.Builder
 	b.WriteString("flowchart LR\n")

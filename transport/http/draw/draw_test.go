@@ -11,9 +11,10 @@ import (
 	"floe/transport/http/api"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
-// The manual's federation with odd names, a foreign and a far link, and links to messages.
+// sample is the manual's example graph, extended with unusual names and with links to an external IceStorm, another
+// cluster and RMR messages.
 var sample = api.Graph{
 	Topics: []api.Topic{{Name: "", ID: 5}, {Name: "A", ID: 1}, {Name: "B", ID: 2}, {Name: "C", ID: 3}, {Name: "a/b \"c\"\\\n<#>", ID: 4}},
 	Links: []api.Link{
@@ -26,7 +27,7 @@ var sample = api.Graph{
 	},
 }
 
-func TestGolden(t *testing.T) {
+func TestOutputMatchesGoldenFiles(t *testing.T) {
 	for name, got := range map[string]string{
 		"graph.txt": Script(sample), "graph.dot": Dot(sample), "graph.mermaid": Mermaid(sample),
 		"empty.txt": Script(api.Graph{}), "empty.dot": Dot(api.Graph{}), "empty.mermaid": Mermaid(api.Graph{}),

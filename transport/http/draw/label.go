@@ -10,10 +10,10 @@ import (
 	"floe/transport/http/api"
 )
 
-// hiddenSpaces are those that a picture would drop.
+// hiddenSpaces matches the spaces that a renderer would drop or collapse.
 var hiddenSpaces = regexp.MustCompile(`^\p{Zs}+|\p{Zs}+$| {2,}`)
 
-// label is what a picture shows for a name.
+// label returns the text that a diagram shows for a name.
 func label(name string) string {
 	return hiddenSpaces.ReplaceAllStringFunc(cmp.Or(api.Printable(name), "(empty)"), func(spaces string) string {
 		return strings.Repeat("␣", len([]rune(spaces)))
@@ -22,11 +22,11 @@ func label(name string) string {
 
 var dotEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-// dotText is a quoted string that differs for different texts.
+// dotText quotes s for DOT. Distinct inputs yield distinct results, so they can serve as node ids.
 func dotText(s string) string { return `"` + api.Printable(dotEscapes.Replace(s)) + `"` }
 
-// dotLabel is the attribute that a node needs if Graphviz would not show its id
-// as it is: it decodes entities, and renames nodes that begin with %.
+// dotLabel returns a label attribute if Graphviz would not display the node's id verbatim, and otherwise "". Graphviz
+// decodes entities, and renames nodes that begin with %.
 func dotLabel(name string) string {
 	if label(name) == name && !strings.ContainsAny(name, `&%\`) {
 		return ""

@@ -13,7 +13,7 @@ import (
 	"floe/transport/http/script"
 )
 
-// oddNames maps names to what a picture shows for them.
+// oddNames maps unusual topic names to the labels that a diagram must show.
 func oddNames() map[string]string {
 	names := map[string]string{
 		"": "(empty)", " ": "␣", " a  b": "␣a␣␣b", "x\nB": `x\nB`, "\x00": `\u0000`, "e\x1b[31m": `e\u001b[31m`,

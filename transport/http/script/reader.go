@@ -1,3 +1,10 @@
+// Package script parses the command language of icestormadmin 3.7, which graph scripts and the floe admin shell use.
+// Start with [Reader].
+//
+// A command is a list of words that ends at a newline or a semicolon. A word is bare, and ends at white space or a
+// semicolon; or double-quoted, with the escapes \" and \\; or single-quoted, without escapes. Quoted words may contain
+// newlines and semicolons. A backslash at the end of a line continues the command. /* */ and // start comments, but #
+// does not. A // comment consumes its newline, so the next line belongs to the same command.
 package script
 
 import (
@@ -8,11 +15,11 @@ import (
 	"strings"
 )
 
-// Bounds of one command.
+// The limits of one command.
 const (
-	// MaxWord is the longest word, in bytes.
+	// MaxWord is the maximum length of a word, in bytes.
 	MaxWord = 1 << 20
-	// MaxWords is the most words of one command.
+	// MaxWords is the maximum number of words in a command.
 	MaxWords = 100_000
 )
 
@@ -20,15 +27,15 @@ const (
 type Word struct {
 	// Text is the word without its quotes.
 	Text string
-	// Quoted tells a word in quotes from a bare one.
+	// Quoted is true if the word was in quotes.
 	Quoted bool
 }
 
 // Command is one command of a script.
 type Command struct {
-	// Line is where its first word stands, from 1.
+	// Line is the line of the first word, counted from 1.
 	Line int
-	// Words are its words, at least one.
+	// Words holds at least one word.
 	Words []Word
 }
 
@@ -41,27 +48,27 @@ func (c Command) Texts() []string {
 	return out
 }
 
-// Error is a command that can't be read.
+// Error is a syntax error.
 type Error struct {
-	// Line is where the trouble begins, from 1.
+	// Line is the line on which the error begins, counted from 1.
 	Line int
-	// Text says what is wrong.
+	// Text describes the error.
 	Text string
 }
 
-// Error names the line and the reason.
+// Error returns the line number and the description.
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Text) }
 
 // Reader reads commands one by one. It is not safe for concurrent use.
 type Reader struct {
 	src   io.ByteReader
-	back  []byte // read too far, to be read again, last one first
+	back  []byte // stack of unread bytes
 	line  int
-	words int // of the command under way
+	words int // number of words in the current command so far
 }
 
-// NewReader returns a reader of the commands in r. It takes no more from r
-// than it needs to find the end of a command if r is an io.ByteReader.
+// NewReader returns a Reader for r. If r is an io.ByteReader, it reads no further than it must to find the end of each
+// command.
 func NewReader(r io.Reader) *Reader {
 	src, ok := r.(io.ByteReader)
 	if !ok {
@@ -70,16 +77,14 @@ func NewReader(r io.Reader) *Reader {
 	return &Reader{src: src, line: 1}
 }
 
-// Line is the line the reader stands in, from 1.
+// Line returns the current line, counted from 1.
 func (r *Reader) Line() int { return r.line }
 
-// Pending tells whether a command has begun and is not yet complete, so that
-// a terminal can prompt for its continuation.
+// Pending reports whether a command is partly read, so that a terminal can show a continuation prompt.
 func (r *Reader) Pending() bool { return r.words > 0 }
 
-// Next returns the next command. Errors: io.EOF at the end, an [Error] for a
-// command that can't be read (the next call goes on behind it), or the
-// source's own.
+// Next returns the next command. It returns io.EOF at the end of the input, an *[Error] for a syntax error, or the
+// source's error. After a syntax error, the next call resumes past it.
 func (r *Reader) Next() (Command, error) {
 	defer func() { r.words = 0 }()
 	var c Command
@@ -112,7 +117,7 @@ func (r *Reader) Next() (Command, error) {
 	}
 }
 
-// All reads every command of a script up to the first error.
+// All parses all commands of a script. It stops at the first error.
 func All(text string) ([]Command, error) {
 	r := NewReader(strings.NewReader(text))
 	var out []Command
@@ -128,8 +133,8 @@ func All(text string) ([]Command, error) {
 	}
 }
 
-// Begun takes a text apart that is still being written: the words of its last
-// command before the one it ends in, and where that one begins.
+// Begun parses incomplete input, for tab completion. It returns the offset of the word at the end of text, and the
+// preceding words of the same command.
 func Begun(text string) (before []string, start int) {
 	src := strings.NewReader(text)
 	r := &Reader{src: src, line: 1}
@@ -176,27 +181,26 @@ func (r *Reader) unread(c byte) {
 	r.back = append(r.back, c)
 }
 
-// skip passes blanks and comments and stands before a word, or behind the
-// end of a command.
+// skip skips blanks and comments. It stops before a word, or after a command terminator, in which case end is true.
 func (r *Reader) skip() (end bool, err error) {
 	for {
 		c, err := r.read()
 		if err != nil {
 			return false, err
 		}
-		passed := blank(c)
+		skipped := blank(c)
 		switch c {
 		case '\n', ';':
 			return true, nil
 		case '/':
-			passed, err = r.comment()
+			skipped, err = r.comment()
 		case '\\':
-			passed, err = r.continued()
+			skipped, err = r.continued()
 		}
 		if err != nil {
 			return false, err
 		}
-		if !passed {
+		if !skipped {
 			r.unread(c)
 			return false, nil
 		}

@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
 )
 
-// The rows are the sentences of icestormadmin's grammar: separators, comments
-// and last lines as reported for 3.7.8.
-func TestCommands(t *testing.T) {
+// The cases cover icestormadmin's grammar. Separators, comments and unterminated last lines behave as reported for
+// version 3.7.8.
+func TestAllSplitsScriptIntoCommands(t *testing.T) {
 	tests := []struct {
 		name, text string
 		want       [][]string
@@ -22,7 +23,7 @@ func TestCommands(t *testing.T) {
 		{"block comment", "create /* one\ntwo */ A", [][]string{{"create", "A"}}},
 		{"line comment takes its newline", "topics // x\nlinks\ncreate A", [][]string{{"topics", "links"}, {"create", "A"}}},
 		{"comment on a line of its own", "// first\ncreate A\n// last", [][]string{{"create", "A"}}},
-		{"hash is no comment", "# create A", [][]string{{"#", "create", "A"}}},
+		{"hash does not start a comment", "# create A", [][]string{{"#", "create", "A"}}},
 		{"slashes inside a word", "create http://a/b /x a/*b", [][]string{{"create", "http://a/b", "/x", "a/*b"}}},
 		{"double quotes", `create "a b" "q\"\\\n;" ""`, [][]string{{"create", "a b", `q"\\n;`, ""}}},
 		{"single quotes", `create 'a\b' '"'`, [][]string{{"create", `a\b`, `"`}}},
@@ -32,7 +33,7 @@ func TestCommands(t *testing.T) {
 		{"escaped backslash at the end of a line", "create a\\\\\ncreate b", [][]string{{"create", `a\\`}, {"create", "b"}}},
 		{"backslash inside a word", `create a\/b \x`, [][]string{{"create", `a\/b`, `\x`}}},
 		{"empty commands", "\n;;\n \t\r\n", nil},
-		{"bytes that are no text", "create \xff", [][]string{{"create", "\xff"}}},
+		{"invalid UTF-8", "create \xff", [][]string{{"create", "\xff"}}},
 		{"lone slash and backslash", "create / \\", [][]string{{"create", "/", "\\"}}},
 	}
 	for _, tt := range tests {
@@ -52,8 +53,8 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// What is still being written ends in a word, which may be empty or in quotes.
-func TestBegun(t *testing.T) {
+// The last word of incomplete input may be empty, or inside quotes.
+func TestBegunFindsLastWordOfIncompleteInput(t *testing.T) {
 	for _, tt := range []struct {
 		text, word string
 		before     []string
@@ -71,7 +72,7 @@ func TestBegun(t *testing.T) {
 	} {
 		before, start := Begun(tt.text)
 		if d := cmp.Diff(tt.before, before); d != "" || tt.text[start:] != tt.word {
-			t.Errorf("%q: in %q behind %q", tt.text, tt.text[start:], before)
+			t.Errorf("Begun(%q) = word %q after %q", tt.text, tt.text[start:], before)
 		}
 	}
 }
@@ -110,7 +111,7 @@ func TestLinesAreCounted(t *testing.T) {
 	}
 }
 
-func TestGoesOnBehindAnError(t *testing.T) {
+func TestReaderResumesAfterSyntaxError(t *testing.T) {
 	r := NewReader(strings.NewReader("create " + strings.Repeat("x", MaxWord+2) + "\ntopics\n"))
 	if _, err := r.Next(); err == nil {
 		t.Fatal("no error for an over-long word")
@@ -142,6 +143,46 @@ func FuzzReader(f *testing.F) {
 			if err == nil && (len(c.Words) == 0 || c.Line < 1 || c.Line > strings.Count(text, "\n")+1) {
 				t.Fatalf("%+v", c)
 			}
+		}
+	})
+}
+
+func TestTopicWordParsesIceIdentity(t *testing.T) {
+	tests := []struct {
+		word, instance, name string
+		bad                  bool
+	}{
+		{word: "A", name: "A"},
+		{word: "", name: ""},
+		{word: "IceStorm/A", instance: "IceStorm", name: "A"},
+		{word: `a\/b`, name: "a/b"},
+		{word: `I\/x/a\\b`, instance: "I/x", name: `a\b`},
+		{word: `a\nb\tc`, name: "a\nb\tc"},
+		{word: `\u00e9\U0001F600`, name: "é😀"},
+		{word: `\101`, name: "A"},
+		{word: "a/b/c", bad: true},
+		{word: `a\`, name: `a\`},
+		{word: `\u12`, bad: true},
+		{word: `\777`, bad: true},
+	}
+	for _, tt := range tests {
+		instance, name, err := TopicWord(tt.word)
+		if (err != nil) != tt.bad || instance != tt.instance || name != tt.name {
+			t.Errorf("%q: got %q, %q, %v", tt.word, instance, name, err)
+		}
+	}
+}
+
+func TestQuoteTopicRoundTrips(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		name := rapid.OneOf(rapid.String(), rapid.StringOf(rapid.SampledFrom([]rune("a/\\\"' ;\n-*#")))).Draw(t, "name")
+		all, err := All("create " + QuoteTopic(name) + " end\n")
+		if err != nil || len(all) != 1 || len(all[0].Words) != 3 {
+			t.Fatalf("%q as %s: %v, %v", name, QuoteTopic(name), all, err)
+		}
+		instance, got, err := TopicWord(all[0].Words[1].Text)
+		if err != nil || instance != "" || got != name {
+			t.Fatalf("got %q, %q, %v, want %q", instance, got, err, name)
 		}
 	})
 }

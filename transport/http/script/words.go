@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
+
+	"floe/transport/ice/proto"
 )
 
-// word reads one word; the reader stands before it.
+// word reads the word that starts at the current position.
 func (r *Reader) word() (Word, error) {
 	c, err := r.read()
 	if err != nil {
@@ -51,13 +54,13 @@ func (r *Reader) bare() (string, error) {
 	return "", r.recover(r.tooLong(r.line))
 }
 
-// escaped tells whether an odd number of backslashes ends b.
+// escaped reports whether b ends in an odd number of backslashes.
 func escaped(b []byte) bool {
 	return (len(b)-len(bytes.TrimRight(b, `\`)))%2 == 1
 }
 
-// continued is called behind a backslash and tells whether the line ends
-// there; if so, the end of the line is passed.
+// continued is called after a backslash. It reports whether only blanks remain on the line, and if so consumes the
+// line's end.
 func (r *Reader) continued() (bool, error) {
 	var seen []byte
 	for {
@@ -105,8 +108,8 @@ func (r *Reader) quoted(quote byte) (string, error) {
 	return "", r.recover(r.tooLong(start))
 }
 
-// escaped returns what a backslash in double quotes stands for: itself,
-// unless a quote or another backslash follows.
+// escaped is called after a backslash in double quotes. It returns the following quote or backslash, or else the
+// backslash itself.
 func (r *Reader) escaped() byte {
 	c, err := r.read()
 	if err == nil && (c == '"' || c == '\\') {
@@ -118,8 +121,7 @@ func (r *Reader) escaped() byte {
 	return '\\'
 }
 
-// comment is called behind a slash and tells whether it opened a comment; if
-// so, the comment is passed.
+// comment is called after a slash. It reports whether the slash starts a comment, and if so consumes the comment.
 func (r *Reader) comment() (bool, error) {
 	start := r.line
 	c, err := r.read()
@@ -173,4 +175,27 @@ func (r *Reader) recover(err error) error {
 		return end
 	}
 	return err
+}
+
+// TopicWord parses a topic argument as icestormadmin does: as an Ice identity, "NAME" or "INSTANCE/NAME", in which a
+// literal slash is written "\/". instance is empty if the word has none.
+func TopicWord(word string) (instance, name string, err error) {
+	id, err := proto.ParseIdentity(word)
+	return id.Category, id.Name, err
+}
+
+// QuoteTopic returns a topic name in script syntax.
+func QuoteTopic(name string) string { return quoteIdentity(proto.Identity{Name: name}) }
+
+// QuoteFar returns the name of another cluster's topic in script syntax.
+func QuoteFar(cluster, name string) string {
+	return quoteIdentity(proto.Identity{Name: name, Category: cluster})
+}
+
+func quoteIdentity(id proto.Identity) string {
+	word := id.String()
+	if word != "" && !strings.ContainsAny(word, " ;'\"") && word[0] != '-' && word[0] != '/' && word[len(word)-1] != '\\' {
+		return word
+	}
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(word) + `"`
 }

@@ -1,6 +1,5 @@
-// Package web is the page that a node shows to browsers: files in the
-// program, plain JavaScript modules that ask the JSON API of the node they
-// came from and nobody else.
+// Package web serves floe's web page: embedded, plain JavaScript modules that call only the JSON API of the node that
+// served them. Start with [Handle] and DESIGN.md.
 package web
 
 import (
@@ -15,13 +14,12 @@ import (
 //go:embed *.html *.css *.svg *.js
 var files embed.FS
 
-// policy lets the page use what came with it and nothing else. Names of
-// topics and programs may hold anything; with it even a mistake in the page
-// could not make a script of one.
+// policy is the Content-Security-Policy. It limits the page to its own files. Topic and application names can contain
+// anything, and the policy ensures that even a bug in the page cannot execute one as a script.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// types are those of the files; what the machine thinks of them does not count.
+// types maps file extensions to content types, so that the host's MIME tables do not matter.
 var types = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
@@ -29,19 +27,18 @@ var types = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// file is one file as it is sent.
+// file is an embedded file with its ETag.
 type file struct {
 	name string
 	body []byte
 	tag  string
 }
 
-// Handle gives the page and its files to the handler that add makes known
-// under a pattern of [http.ServeMux]. The page is at /, the files at /web/.
+// Handle registers the page at / and its files under /web/. It calls add with an [http.ServeMux] pattern for each.
 func Handle(add func(pattern string, h http.Handler)) {
 	entries, err := files.ReadDir(".")
 	if err != nil {
-		panic(err) // they are part of the program
+		panic(err) // cannot happen: the files are embedded
 	}
 	for _, e := range entries {
 		body, err := files.ReadFile(e.Name())
@@ -58,7 +55,7 @@ func Handle(add func(pattern string, h http.Handler)) {
 	}
 }
 
-// ServeHTTP sends the file. Browsers keep it, and ask whether it is still the same.
+// ServeHTTP sends the file. Browsers may cache it, but must revalidate it with the ETag.
 func (f file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", policy)
@@ -72,5 +69,5 @@ func (f file) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.Set("Content-Type", types[path.Ext(f.name)])
-	_, _ = w.Write(f.body) // the client is gone if this fails
+	_, _ = w.Write(f.body) // fails only if the client is gone
 }

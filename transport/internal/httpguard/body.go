@@ -23,9 +23,8 @@ type Buffer interface {
 	Grow(n int)
 }
 
-// Collector gathers a body in a Buffer that grows only once, since a buffer
-// that keeps growing costs several times its size. Until the size is known it
-// holds the body in pieces, or in a temporary file. It must be closed.
+// Collector gathers a body in a Buffer that it grows only once, because repeated growth allocates several times the
+// final size. Until the size is known, it holds the body in pieces or in a temporary file. It must be closed.
 type Collector struct {
 	Into Buffer
 	// Length is the declared length, 0 or less if there is none. It is trusted
@@ -39,25 +38,23 @@ type Collector struct {
 }
 
 const (
-	// maxPiece is the size up to which pieces double.
+	// maxPiece is the maximum capacity of a piece. Capacities double until they reach it.
 	maxPiece = 256 << 10
-	// largeBody is the size from which a body matters to a small node.
+	// largeBody is the size above which a body's memory use matters on a small node.
 	largeBody = 8 << 20
 )
 
 // Write implements io.Writer.
 func (c *Collector) Write(p []byte) (int, error) {
-	if c.size += len(p); c.Length > 0 && int64(c.size) >= c.Length/8 {
+	c.size += len(p)
+	if c.Length > 0 && int64(c.size) >= c.Length/8 {
 		if err := c.Flush(); err != nil {
 			return 0, err
 		}
 		return c.Into.Write(p)
 	}
 	if c.Length <= 0 && c.size > largeBody {
-		for len(c.pieces) > 0 && c.head.store(c.pieces[0]) {
-			c.pieces = slices.Delete(c.pieces, 0, 1)
-		}
-		if len(c.pieces) == 0 && c.head.store(p) {
+		if stored := c.spill(p); stored {
 			return len(p), nil
 		}
 	}
@@ -69,7 +66,18 @@ func (c *Collector) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Flush moves what is held to the Buffer. Call it once the body is complete.
+// spill moves the held pieces and then p to the temporary file. It reports whether p was stored.
+func (c *Collector) spill(p []byte) bool {
+	for len(c.pieces) > 0 {
+		if stored := c.head.store(c.pieces[0]); !stored {
+			return false
+		}
+		c.pieces = slices.Delete(c.pieces, 0, 1)
+	}
+	return c.head.store(p)
+}
+
+// Flush moves the held pieces to the Buffer. Call it once the body is complete.
 func (c *Collector) Flush() error {
 	if c.grown {
 		return nil
@@ -79,7 +87,7 @@ func (c *Collector) Flush() error {
 	c.Into.Grow(size)
 	err := c.head.copyTo(c.Into)
 	for _, p := range c.pieces {
-		_, _ = c.Into.Write(p) // a Buffer takes everything
+		_, _ = c.Into.Write(p) // writing to a Buffer cannot fail
 	}
 	c.pieces, c.grown = nil, true
 	return err
@@ -88,8 +96,8 @@ func (c *Collector) Flush() error {
 // Close removes the temporary file, if there is one.
 func (c *Collector) Close() { c.head.close() }
 
-// Reclaim collects garbage if a body of that size is large. Otherwise the heap
-// would grow to twice the size of the previous body and its copies.
+// Reclaim runs the garbage collector if size is that of a large body. Otherwise the heap would grow to twice the size
+// of the previous body and its copies.
 func Reclaim(size int) {
 	if size > largeBody {
 		runtime.GC()

@@ -15,8 +15,8 @@ import (
 	"floe/transport/internal/listen"
 )
 
-// Listener applies a gate to the listener of a server that Track has set up.
-// net/http backs off after accept errors by itself.
+// Listener admits connections through a gate. Use it with a server that [Track] has set up. It needs no backoff after
+// accept errors, because net/http has its own.
 type Listener struct {
 	net.Listener
 	Gate *listen.Gate
@@ -36,16 +36,16 @@ func (l Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Track has a server release the connections of a Listener, and count as bad
-// input those that sent something but were never Served. The messages of
-// net/http concern single connections and go to the debug log.
+// Track sets up a server to release the connections of a [Listener] when they close. A connection that sent data but
+// was never marked as [Served] counts as bad input. net/http's own messages concern single connections, so they go to
+// the debug log.
 func Track(s *http.Server, log hclog.Logger) *http.Server {
 	s.BaseContext = ListenerContext
 	s.ErrorLog = log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug})
 	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
 	s.ConnState = func(nc net.Conn, state http.ConnState) {
 		if c, ok := connOf(nc); ok && (state == http.StateClosed || state == http.StateHijacked) {
-			if c.got.Load() && !c.served.Load() {
+			if c.gotData.Load() && !c.served.Load() {
 				c.gate.BadInput(c.RemoteAddr(), c.fault())
 			}
 			c.gate.Release(c)
@@ -57,28 +57,27 @@ func Track(s *http.Server, log hclog.Logger) *http.Server {
 // conn is one accepted connection.
 type conn struct {
 	net.Conn
-	gate                 *listen.Gate
-	tls                  bool // what comes is no HTTP, but TLS
-	got, served, foreign atomic.Bool
-	late                 atomic.Bool // its time to send a request ran out
+	gate                     *listen.Gate
+	tls                      bool // the bytes are TLS records rather than HTTP
+	gotData, served, notHTTP atomic.Bool
+	timedOut                 atomic.Bool // the read deadline expired
 }
 
-// Read notes that the client has sent something. What can't be the beginning
-// of a request ends the connection at once, as its client may wait for
-// another protocol's answer.
+// Read records that the client has sent data. If the first bytes cannot start an HTTP request, it reports EOF at once,
+// because the client may be waiting for a response in another protocol.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 0 && !c.got.Swap(true) && !c.tls && !beginsRequest(b[:n]) {
-		c.foreign.Store(true)
+	if n > 0 && !c.gotData.Swap(true) && !c.tls && !beginsRequest(b[:n]) {
+		c.notHTTP.Store(true)
 		return 0, io.EOF
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		c.late.Store(true)
+		c.timedOut.Store(true)
 	}
 	return n, err
 }
 
-// Write tells of a client that does not read what it asked for.
+// Write logs a warning if the client does not read its response in time.
 func (c *conn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -87,8 +86,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// beginsRequest tells whether a request may begin so: with a method in
-// capital letters.
+// beginsRequest reports whether b can be the start of an HTTP request, which begins with an upper-case method.
 func beginsRequest(b []byte) bool {
 	for _, c := range b {
 		if c == ' ' {
@@ -101,12 +99,12 @@ func beginsRequest(b []byte) bool {
 	return true
 }
 
-// fault is what was wrong with a connection that never had a request.
+// fault returns the reason why a connection never delivered a request.
 func (c *conn) fault() string {
 	switch {
-	case c.foreign.Load():
+	case c.notHTTP.Load():
 		return "not HTTP"
-	case c.late.Load():
+	case c.timedOut.Load():
 		return "no HTTP request in time"
 	case c.tls:
 		return "TLS handshake failed, or the client left: a certificate may have been rejected, or the client does not use TLS"
@@ -116,7 +114,7 @@ func (c *conn) fault() string {
 
 type connKey struct{}
 
-// connOf finds what the listener accepted, perhaps below TLS.
+// connOf returns the Listener's connection behind nc, unwrapping TLS if necessary.
 func connOf(nc any) (*conn, bool) {
 	if over, ok := nc.(*tls.Conn); ok {
 		nc = over.NetConn()

@@ -1,5 +1,5 @@
-// Package httpguard holds the checks that floe's HTTP listeners make before
-// they act on a request: its Host, and the size and shape of its body.
+// Package httpguard protects floe's HTTP listeners from bad requests. It limits connections ([Listener]), checks the
+// Host header ([CheckHost]), and limits the size and shape of bodies ([Read], [ShapeOf]).
 package httpguard
 
 import (

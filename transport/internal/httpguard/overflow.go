@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// overflowing is held by the one body that may use a file, which limits the
-// disk space that requests can take.
+// overflowing is held while a body uses a temporary file. Allowing only one such file limits the disk space that
+// requests can use.
 var overflowing sync.Mutex
 
 // overflow is a temporary file for the beginning of a large body of unknown
@@ -20,35 +20,39 @@ type overflow struct {
 
 // store appends a piece. If it reports false, the piece has to stay in memory.
 func (o *overflow) store(piece []byte) bool {
-	if o.failed || o.file == nil && !o.open() {
+	if o.file == nil && !o.failed {
+		o.open()
+	}
+	if o.file == nil || o.failed {
 		return false
 	}
-	_, err := o.file.Write(piece)
-	if o.failed = err != nil; !o.failed {
-		o.size += int64(len(piece))
+	if _, err := o.file.Write(piece); err != nil {
+		o.failed = true
+		return false
 	}
-	return !o.failed
+	o.size += int64(len(piece))
+	return true
 }
 
-func (o *overflow) open() bool {
+func (o *overflow) open() {
 	if !overflowing.TryLock() {
-		return false
+		return
 	}
 	f, err := os.CreateTemp("", "floe-body-")
-	if o.failed = err != nil; o.failed {
+	if err != nil {
+		o.failed = true
 		overflowing.Unlock()
-		return false
+		return
 	}
 	o.file = f
-	_ = os.Remove(f.Name()) // it lives on until it is closed
-	return true
+	_ = os.Remove(f.Name()) // the open file stays usable until it is closed
 }
 
 func (o *overflow) copyTo(w io.Writer) error {
 	if o.file == nil {
 		return nil
 	}
-	// Hide ReadFrom, with which a bytes.Buffer grows beyond what it needs.
+	// Hide ReadFrom, which would grow a bytes.Buffer beyond the size needed.
 	_, err := io.Copy(struct{ io.Writer }{w}, io.NewSectionReader(o.file, 0, o.size))
 	return err
 }

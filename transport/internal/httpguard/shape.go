@@ -1,22 +1,22 @@
 package httpguard
 
-// Shape says how much structure a JSON text has. Decoded, an item takes many
-// times the few bytes that it needs in the text.
+// Shape measures the structure of a JSON text. It matters because a decoded item uses many times more memory than its
+// few bytes of text.
 type Shape struct {
 	// Items is the size of the largest array or object; an empty one counts as 1.
 	Items int
-	// Fields is the same for the outermost value.
+	// Fields is the number of items in the outermost value.
 	Fields int
-	// Depth is how deep arrays and objects are nested.
+	// Depth is the maximum nesting of arrays and objects.
 	Depth int
 }
 
-// maxDepth is the nesting beyond which encoding/json refuses a text.
+// maxDepth is encoding/json's nesting limit.
 const maxDepth = 10_000
 
 // ShapeOf measures a JSON text without decoding or validating it.
 func ShapeOf[T string | []byte](text T) (s Shape) {
-	var open []int // items so far, in each array or object that has not ended
+	var open []int // item count of each array or object that is still open
 	for i := 0; i < len(text) && len(open) <= maxDepth; i++ {
 		switch c := text[i]; {
 		case c == '"':

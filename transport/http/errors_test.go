@@ -1,23 +1,26 @@
 package http
 
 import (
+	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/cluster"
 	"floe/topics"
 	"floe/transport/http/api"
 )
 
-// constants returns the string constants declared in a package whose names
-// have the prefix, by name.
+// constants returns a package's string constants whose lower-cased names start with prefix, keyed by name.
 func constants(t *testing.T, dir, prefix string) map[string]string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
@@ -58,8 +61,7 @@ func constants(t *testing.T, dir, prefix string) map[string]string {
 	return out
 }
 
-// Each kind of refusal the program knows has a kind on the wire.
-func TestEveryRefusalHasAKind(t *testing.T) {
+func TestEveryDomainErrorMapsToAPIKind(t *testing.T) {
 	for _, dir := range []string{"../../topics", "../../fsm"} {
 		for name, text := range constants(t, dir, "err") {
 			if kinds[topics.Kind(text)] == "" {
@@ -74,8 +76,8 @@ func TestEveryRefusalHasAKind(t *testing.T) {
 	}
 }
 
-// That a node has no room for itself alone travels, so that another one is asked; also where the call came in parts.
-func TestRefusedForOneNodeAlone(t *testing.T) {
+// If only this node is out of space, the API error must say so, even when wrapped, so that the client fails over.
+func TestLocalNoSpaceErrorAllowsFailover(t *testing.T) {
 	full := &cluster.Refused{Code: cluster.CodeNoSpace, Text: "node n3: no space", Elsewhere: true}
 	for err, want := range map[error]bool{
 		full: true, fmt.Errorf("part 2: %w", full): true, &cluster.Refused{Code: cluster.CodeNoSpace}: false, &cluster.Unknown{Cause: full}: false,
@@ -86,8 +88,7 @@ func TestRefusedForOneNodeAlone(t *testing.T) {
 	}
 }
 
-// Each kind on the wire has a status and an exit code.
-func TestEveryKindHasAMeaning(t *testing.T) {
+func TestEveryKindHasStatusAndExitCode(t *testing.T) {
 	src, err := os.ReadFile("api/errors.go")
 	if err != nil {
 		t.Fatal(err)
@@ -111,11 +112,29 @@ func TestEveryKindHasAMeaning(t *testing.T) {
 		}
 		n++
 		if !api.Kind(text).Known() {
-			t.Errorf("kind %s has no meaning", spec.Names[0].Name)
+			t.Errorf("kind %s has no status and exit code", spec.Names[0].Name)
 		}
 		return true
 	})
 	if n < 20 {
-		t.Errorf("found %d kinds only", n)
+		t.Errorf("found %d kinds, want at least 20", n)
+	}
+}
+
+func TestLimitErrorsAreAllCountedButLoggedOnce(t *testing.T) {
+	var text bytes.Buffer
+	f := newErrorCounter(hclog.New(&hclog.LoggerOptions{Output: &text}))
+	r := httptest.NewRequest("POST", "/v1/topics", nil)
+	for range 3 {
+		f.record(r, &api.Error{Kind: api.TooLarge, Message: "over it"})
+		f.record(r, &api.Error{Kind: api.Limit, Message: "no more"})
+		f.record(r, &api.Error{Kind: api.NoSuchTopic, Message: "none"})
+	}
+	got := f.counts()
+	if got[api.TooLarge] != 3 || got[api.Limit] != 3 || got[api.NoSuchTopic] != 3 {
+		t.Errorf("counted %v", got)
+	}
+	if lines := text.String(); strings.Count(lines, "\n") != 1 || !strings.Contains(lines, "[WARN]") || !strings.Contains(lines, "/v1/topics") || !strings.Contains(lines, "over it") {
+		t.Errorf("logged %q", lines)
 	}
 }

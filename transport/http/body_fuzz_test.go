@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// A text with a half character is one that the decoder changes.
-func FuzzHalfCharacter(f *testing.F) {
+// hasLoneSurrogate must be true exactly if the decoder substitutes U+FFFD.
+func FuzzHasLoneSurrogate(f *testing.F) {
 	for _, s := range []string{`\ud800`, `\ud83d\ude00`, `\udc00\ud800`, `\\ud800`, `\\\ud800`, `\u00e9\n`, `\ud800\ud83d\ude00`, `\uFFFD`, `\`, `\u12`} {
 		f.Add(s)
 	}

@@ -20,8 +20,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// timed is a server in a bubble of time of its own.
-type timed struct {
+// timedServer is a server that runs in virtual time.
+type timedServer struct {
 	*floehttp.Server
 	t      *testing.T
 	group  *group
@@ -44,16 +44,16 @@ func (l pipeListener) Accept() (net.Conn, error) {
 func (l pipeListener) Close() error   { close(l); return nil }
 func (l pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "unix"} }
 
-// inTime tells a story in virtual time.
-func inTime(t *testing.T, story func(s *timed)) {
+// withTimedServer runs test against a new server in virtual time.
+func withTimedServer(t *testing.T, test func(s *timedServer)) {
 	t.Helper()
 	virtual.Test(t, func(t *testing.T) {
-		s := &timed{t: t, group: newGroup(), stream: &endless{}, log: &bytes.Buffer{}, port: make(pipeListener)}
+		s := &timedServer{t: t, group: newGroup(), stream: &endless{}, log: &bytes.Buffer{}, port: make(pipeListener)}
 		s.group.must(fsm.CreateTopic{Name: "A"})
 		s.Server = floehttp.New(floehttp.Config{Group: s.group, Nodes: &nodes{}, Events: s.stream, Log: hclog.New(&hclog.LoggerOptions{Output: s.log})})
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(s.port) }()
-		t.Cleanup(func() { // after the connections are closed
+		t.Cleanup(func() { // runs after the connections are closed
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			if err := s.Shutdown(ctx); err != nil {
@@ -63,12 +63,12 @@ func inTime(t *testing.T, story func(s *timed)) {
 				t.Error(err)
 			}
 		})
-		story(s)
+		test(s)
 	})
 }
 
-// ask sends what is the beginning of a request, or a whole one.
-func (s *timed) ask(text string) net.Conn {
+// send opens a connection and writes text, which is a partial or complete request.
+func (s *timedServer) send(text string) net.Conn {
 	s.t.Helper()
 	near, far := net.Pipe()
 	s.port <- far
@@ -82,17 +82,17 @@ func (s *timed) ask(text string) net.Conn {
 	return near
 }
 
-// want looks how many connections are open after a time.
-func (s *timed) want(after time.Duration, open int) {
+// wantOpen sleeps for after, and then checks the number of open connections.
+func (s *timedServer) wantOpen(after time.Duration, open int) {
 	s.t.Helper()
 	time.Sleep(after)
 	virtual.Wait()
 	if got := s.Stats().Connections; got != open {
-		s.t.Errorf("%v later %d connections are open, want %d", after, got, open)
+		s.t.Errorf("after %v: open connections = %d, want %d", after, got, open)
 	}
 }
 
-// endless is a native subscription whose events have no end.
+// endless is an event stream that never ends.
 type endless struct{ closed atomic.Bool }
 
 func (e *endless) Publish(context.Context, api.Publish) error { return nil }
@@ -102,91 +102,90 @@ func (e *endless) Subscribe(context.Context, []string) (floehttp.Stream, error) 
 func (e *endless) Next(context.Context) (api.Event, error) { return api.Event{Missed: 1}, nil }
 func (e *endless) Close()                                  { e.closed.Store(true) }
 
-// A body that stands still is refused when its time is over, and the connection closed.
-func TestBodyThatStandsStill(t *testing.T) {
-	inTime(t, func(s *timed) {
-		begun := time.Now()
-		c := s.ask("POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 12\r\n\r\n{")
-		s.want(59*time.Second, 1)
+func TestStalledRequestBodyTimesOut(t *testing.T) {
+	withTimedServer(t, func(s *timedServer) {
+		start := time.Now()
+		c := s.send("POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 12\r\n\r\n{")
+		s.wantOpen(59*time.Second, 1)
 		got, err := http.ReadResponse(bufio.NewReader(c), nil)
 		if err != nil {
 			s.t.Fatal(err)
 		}
 		body, err := io.ReadAll(got.Body)
 		if got.StatusCode != 503 || kind(string(body)) != api.Timeout || err != nil {
-			s.t.Errorf("answered %d %s, %v", got.StatusCode, body, err)
+			s.t.Errorf("response = %d %s, %v, want 503 timeout", got.StatusCode, body, err)
 		}
-		if took := time.Since(begun); took > time.Minute+time.Second {
-			s.t.Errorf("answered after %v", took)
+		if took := time.Since(start); took > time.Minute+time.Second {
+			s.t.Errorf("response took %v, want at most 61s", took)
 		}
-		s.want(time.Second, 0)
+		s.wantOpen(time.Second, 0)
 		if n := s.Stats().Errors[api.Timeout]; n != 1 {
-			s.t.Errorf("%d counted", n)
+			s.t.Errorf("timeout errors = %d, want 1", n)
 		}
 	})
 }
 
-// A client that does not take its answer loses its connection, and a line tells of it.
-func TestAnswerThatIsNotTaken(t *testing.T) {
+// A client that does not read its response is disconnected, and a warning is logged.
+func TestUnreadResponseClosesConnection(t *testing.T) {
 	for _, path := range []string{"/v1/topics", "/metrics"} {
 		t.Run(path, func(t *testing.T) {
-			inTime(t, func(s *timed) {
-				s.ask("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
-				s.want(59*time.Second, 1)
-				s.want(7*time.Second, 0) // the time for the call is beside it
+			withTimedServer(t, func(s *timedServer) {
+				s.send("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
+				s.wantOpen(59*time.Second, 1)
+				s.wantOpen(7*time.Second, 0) // the request timeout is added to the write timeout
 				s.wantLine("did not read the response in time")
 			})
 		})
 	}
 }
 
-// So does one that does not take a backup, once the time of its call is over.
-func TestBackupThatIsNotTaken(t *testing.T) {
-	inTime(t, func(s *timed) {
-		s.ask("GET /v1/backup HTTP/1.1\r\nHost: localhost\r\nFloe-Timeout: 30000\r\n\r\n")
-		s.want(29*time.Second, 1)
-		s.want(2*time.Second, 0)
+// A client that does not read a backup is disconnected when its request times out.
+func TestUnreadBackupClosesConnection(t *testing.T) {
+	withTimedServer(t, func(s *timedServer) {
+		s.send("GET /v1/backup HTTP/1.1\r\nHost: localhost\r\nFloe-Timeout: 30000\r\n\r\n")
+		s.wantOpen(29*time.Second, 1)
+		s.wantOpen(2*time.Second, 0)
 		s.wantLine("did not read the response in time")
 	})
 }
 
-func (s *timed) wantLine(text string) {
+func (s *timedServer) wantLine(text string) {
 	s.t.Helper()
 	if got := s.log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "[WARN]") || !strings.Contains(got, "connection closed") || !strings.Contains(got, text) {
 		s.t.Errorf("logged %q", got)
 	}
 }
 
-// A stream goes on for as long as its reader takes what comes, and ends with one that takes nothing.
-func TestStreamWhoseReaderTakesNothing(t *testing.T) {
+// A stream stays open as long as its client keeps reading, and is closed once the client stops.
+func TestUnreadStreamClosesConnection(t *testing.T) {
 	for path, line := range map[string]string{"/v1/events?topic=A": `{"missed":1}`, "/v1/watch": "event: progress"} {
 		t.Run(path, func(t *testing.T) {
-			inTime(t, func(s *timed) {
-				c := s.ask("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			withTimedServer(t, func(s *timedServer) {
+				c := s.send("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")
 				lines := bufio.NewScanner(c)
-				for begun := time.Now(); time.Since(begun) < 3*time.Minute; {
+				for start := time.Now(); time.Since(start) < 3*time.Minute; {
 					if !lines.Scan() {
-						s.t.Fatalf("it ends: %v", lines.Err())
+						s.t.Fatalf("the stream ended early: %v", lines.Err())
 					}
 					if strings.Contains(lines.Text(), line) {
 						time.Sleep(time.Second)
 					}
 				}
-				s.want(58*time.Second, 1)
-				s.want(5*time.Second, 0) // something is written every 2 s
+				s.wantOpen(58*time.Second, 1)
+				s.wantOpen(5*time.Second, 0) // the server writes at least every 2 s
 				s.wantLine("did not read the response in time")
 				if strings.Contains(path, "events") && !s.stream.closed.Load() {
-					s.t.Error("its subscription goes on")
+					s.t.Error("the subscription is still open, want it closed")
 				}
 			})
 		})
 	}
 }
 
-// A connection may be without requests for a while, and is closed then, which is nothing to tell of.
+// An idle connection is closed after the idle timeout, without a log message.
 func TestIdleConnectionsAreClosed(t *testing.T) {
-	inTime(t, func(s *timed) {
-		c := s.ask("GET /v1/topics HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	withTimedServer(t, func(s *timedServer) {
+		c := s.send("GET /v1/topics HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		from := bufio.NewReader(c)
 		for range 3 {
 			got, err := http.ReadResponse(from, nil)
@@ -194,9 +193,9 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 				s.t.Fatal(err)
 			}
 			if _, err := io.Copy(io.Discard, got.Body); err != nil || got.StatusCode != 200 {
-				s.t.Errorf("answered %d, %v", got.StatusCode, err)
+				s.t.Errorf("status = %d, %v, want 200", got.StatusCode, err)
 			}
-			s.want(2*time.Minute-time.Second, 1)
+			s.wantOpen(2*time.Minute-time.Second, 1)
 			if _, err := io.WriteString(c, "GET /v1/topics HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
 				s.t.Fatal(err)
 			}
@@ -204,7 +203,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 		if _, err := http.ReadResponse(from, nil); err != nil {
 			s.t.Fatal(err)
 		}
-		s.want(2*time.Minute+time.Second, 0)
+		s.wantOpen(2*time.Minute+time.Second, 0)
 		if got := s.Stats(); got.BadInput != 0 || s.log.Len() > 0 {
 			s.t.Errorf("%+v, logged %q", got, s.log.String())
 		}

@@ -13,44 +13,40 @@ import (
 	floehttp "floe/transport/http"
 )
 
-// restless is a group in which a topic is created after each look.
-type restless struct {
+// changingGroup creates a topic after each call of View.
+type changingGroup struct {
 	*group
-	looks int
+	views int
 }
 
-func (g *restless) View() *fsm.View {
+func changeOnEveryView(c *floehttp.Config) { c.Group = &changingGroup{group: c.Group.(*group)} }
+
+func (g *changingGroup) View() *fsm.View {
 	v := g.group.View()
-	g.looks++
-	g.must(fsm.CreateTopic{Name: fmt.Sprintf("t%d", g.looks)})
+	g.views++
+	g.must(fsm.CreateTopic{Name: fmt.Sprintf("t%d", g.views)})
 	return v
 }
 
-// A stale answer is the state at exactly the index that its headers name.
-func TestStaleAnswerIsOfItsIndex(t *testing.T) {
-	var g *restless
-	w := newWorld(t, func(c *floehttp.Config) {
-		g = &restless{group: c.Group.(*group)}
-		c.Group = g
-	})
+func TestStaleResponseMatchesIndexHeader(t *testing.T) {
+	w := newFixture(t, changeOnEveryView)
 	for range 5 {
 		_, body, header := w.do(t, "GET", "/v1/topics?stale=1", nil)
-		want := fmt.Sprint(1 + strings.Count(body, `"name"`)) // the first entry names the cluster
+		want := fmt.Sprint(1 + strings.Count(body, `"name"`)) // index 1 is the cluster's Init command
 		if header.Get("Floe-Index") != want {
 			t.Errorf("%s at index %s, want index %s", body, header.Get("Floe-Index"), want)
 		}
 	}
 }
 
-// The answer to a change names an index; a stale read that passes it shows the
-// change or fails, and never shows less.
-func TestStaleReadThatWaitsForAnIndex(t *testing.T) {
+// A stale read that passes the index from a change's response either reflects that change or fails.
+func TestStaleReadWaitsForRequestedIndex(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newFixture(t)
 		_, _, header := w.do(t, "POST", "/v1/topics", map[string]any{"name": "a"})
 		index, err := strconv.ParseUint(header.Get("Floe-Index"), 10, 64)
 		if err != nil || index != w.group.View().Index {
-			t.Fatalf("a change was answered at index %q, and the copy is at %d", header.Get("Floe-Index"), w.group.View().Index)
+			t.Fatalf("Floe-Index of a change = %q, want %d", header.Get("Floe-Index"), w.group.View().Index)
 		}
 		read := func(at string) (int, string, http.Header) {
 			request := httptest.NewRequestWithContext(t.Context(), "GET", "/v1/topics?stale=1", nil)
@@ -66,10 +62,10 @@ func TestStaleReadThatWaitsForAnIndex(t *testing.T) {
 			}
 		}
 		if status, body, _ := read(fmt.Sprint(index + 1)); status != 503 || !strings.Contains(body, `"timeout"`) || !strings.Contains(body, fmt.Sprintf("at index %d, but the request needs %d", index, index+1)) {
-			t.Errorf("at an index to come: %d %s", status, body)
+			t.Errorf("read at a future index = %d %s, want 503 timeout", status, body)
 		}
 		if status, body, _ := read("soon"); status != 400 || !strings.Contains(body, `"bad_request"`) {
-			t.Errorf("at no index: %d %s", status, body)
+			t.Errorf("read at a malformed index = %d %s, want 400", status, body)
 		}
 		done := make(chan string, 1)
 		go func() {
@@ -78,7 +74,7 @@ func TestStaleReadThatWaitsForAnIndex(t *testing.T) {
 		}()
 		w.group.must(fsm.CreateTopic{Name: "b"})
 		if got := <-done; !strings.HasPrefix(got, fmt.Sprint(index+1)+" ") || !strings.Contains(got, `"b"`) {
-			t.Errorf("an index that came while it was waited for: %s", got)
+			t.Errorf("read that waited for its index = %s, want topic b at that index", got)
 		}
 	})
 }

@@ -9,9 +9,9 @@ import (
 	"floe/transport/http/api"
 )
 
-// A topic that a route leads to is destroyed by force alone, whoever asks.
-func TestTopicsOfRoutes(t *testing.T) {
-	w := newWorld(t)
+// A topic that a route leads to can be destroyed only with force, and not by a pruning apply.
+func TestDestroyingRoutedTopicRequiresForce(t *testing.T) {
+	w := newFixture(t)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"}, fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.FullTable,
 		Records: []fsm.RouteRecord{{Verb: routing.Route, MType: 20, SubID: -1, Groups: [][]string{{"topic:A"}}}}}}})
 	refused := func(what, body string) {
@@ -32,9 +32,9 @@ func TestTopicsOfRoutes(t *testing.T) {
 	}
 }
 
-// A topic may be called like messages are shown: both can be named.
-func TestTopicCalledLikeMessages(t *testing.T) {
-	w := newWorld(t)
+// A topic named "rmr:7" has the same display name as message type 7. Both must be usable as link targets.
+func TestUnlinkPrefersTopicOverMessageTypeOfSameName(t *testing.T) {
+	w := newFixture(t)
 	w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "rmr:7"})
 	links := func(want string) {
 		t.Helper()
@@ -42,9 +42,9 @@ func TestTopicCalledLikeMessages(t *testing.T) {
 			t.Errorf("got %s, want %s", body, want)
 		}
 	}
-	for _, ask := range []api.NewLink{{From: "A", To: "7", Messages: true}, {From: "A", To: "rmr:7"}} {
-		if status, body, _ := w.do(t, "POST", "/v1/links", ask); status != 200 {
-			t.Fatalf("%+v: %d %s", ask, status, body)
+	for _, req := range []api.NewLink{{From: "A", To: "7", Messages: true}, {From: "A", To: "rmr:7"}} {
+		if status, body, _ := w.do(t, "POST", "/v1/links", req); status != 200 {
+			t.Fatalf("%+v: %d %s", req, status, body)
 		}
 	}
 	links(`[{"from":"A","to":"rmr:7","cost":0,"remote":"rmr"},{"from":"A","to":"rmr:7","cost":0}]`)

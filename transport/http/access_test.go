@@ -15,23 +15,20 @@ import (
 
 	"floe/cluster"
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/virtual"
 	"floe/transport/http/api"
 )
 
-// readOnlyGroup is a group that only has a View.
-type readOnlyGroup struct{ v *fsm.View }
-
-func (s readOnlyGroup) View() *fsm.View          { return s.v }
-func (s readOnlyGroup) Changed() <-chan struct{} { return nil }
-func (s readOnlyGroup) Propose(context.Context, fsm.Op, string) (fsm.Result, error) {
-	return fsm.Result{}, refuse(api.NotReady, "it stands still")
-}
-func (s readOnlyGroup) Read(context.Context) (*fsm.View, error) {
-	return nil, refuse(api.NotReady, "it stands still")
+// readOnlyGroup returns a group with the given tokens that fails every proposal and linearizable read.
+func readOnlyGroup(tokens ...fsm.Token) Group {
+	g := fakecluster.New(fsm.New(fsm.Config{}))
+	g.View().Tokens = tokens
+	g.Fail(errorf(api.NotReady, "read-only test group"))
+	return g
 }
 
-// stubNodes is a node that does nothing.
+// stubNodes implements Nodes with methods that do nothing.
 type stubNodes struct{ Nodes }
 
 func (stubNodes) ID() string                                           { return "n1" }
@@ -51,7 +48,7 @@ func (stubNodes) ChangeKeys(context.Context, api.KeyChange) error { return nil }
 // allEndpoints returns the endpoint table.
 func allEndpoints() []endpoint { return New(Config{}).router.endpoints }
 
-func TestEveryCallNeedsSomething(t *testing.T) {
+func TestEveryEndpointHasRoleIDAndSummary(t *testing.T) {
 	ids := map[string]bool{"": true}
 	for _, e := range allEndpoints() {
 		if e.role != public && !e.role.Includes(fsm.RoleRead) || e.role == public && strings.Contains(e.pattern, " /v1/") {
@@ -62,24 +59,24 @@ func TestEveryCallNeedsSomething(t *testing.T) {
 		}
 		ids[e.id] = true
 	}
-	s := New(Config{Group: readOnlyGroup{fsm.New(fsm.Config{}).View()}})
+	s := New(Config{Group: readOnlyGroup()})
 	if code := statusOf(s.router.serving(&endpoint{handler: raw(healthz, textType)}), "GET /v1/new", ""); code != http.StatusUnauthorized {
-		t.Errorf("an endpoint without a role answers %d", code)
+		t.Errorf("status of an endpoint without a role = %d, want 401", code)
 	}
 }
 
-// authenticatedHandler returns a handler with a token for each role.
+// authenticatedHandler returns a handler whose cluster has a token for each role, an expired token and a join token.
 func authenticatedHandler(config Config) http.Handler {
-	v := fsm.New(fsm.Config{}).View()
+	var tokens []fsm.Token
 	add := func(name string, role fsm.Role, ends int64) {
-		v.Tokens = append(v.Tokens, fsm.Token{Name: name, Role: role, Hash: fsm.HashToken("secret of " + name), Ends: ends})
+		tokens = append(tokens, fsm.Token{Name: name, Role: role, Hash: fsm.HashToken("secret of " + name), Ends: ends})
 	}
 	for _, role := range []fsm.Role{fsm.RoleRead, fsm.RolePublish, fsm.RoleOperate, fsm.RoleCluster} {
 		add(string(role), role, 0)
 	}
 	add("old", fsm.RoleCluster, 1)
 	add("join", "", time.Now().Add(time.Hour).UnixNano())
-	config.Group, config.Nodes = readOnlyGroup{v}, stubNodes{}
+	config.Group, config.Nodes = readOnlyGroup(tokens...), stubNodes{}
 	return New(config).Handler()
 }
 
@@ -99,8 +96,8 @@ func statusOf(h http.Handler, pattern, secret string, with ...func(*http.Request
 	return w.Code
 }
 
-// Each call with each role, and with nothing good: refused before anything is done.
-func TestRolesAndCalls(t *testing.T) {
+// Every endpoint is called with each role, and with missing, wrong, expired and join tokens.
+func TestEveryEndpointEnforcesItsRole(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		h := authenticatedHandler(Config{})
 		cells := 0
@@ -121,20 +118,18 @@ func TestRolesAndCalls(t *testing.T) {
 				cells++
 			}
 		}
-		t.Logf("%d cells", cells)
+		t.Logf("%d combinations", cells)
 	})
 }
 
-// Until the first token, and without TLS, whoever reaches the port may do everything.
-func TestNothingBindsBeforeTheFirstToken(t *testing.T) {
-	v := fsm.New(fsm.Config{}).View()
-	v.Tokens = []fsm.Token{{Name: "join", Hash: fsm.HashToken("x"), Ends: 1}}
-	open := New(Config{Group: readOnlyGroup{v}, Nodes: stubNodes{}}).Handler()
-	overTLS := New(Config{Group: readOnlyGroup{v}, Nodes: stubNodes{}, TLS: &tls.Config{}}).Handler()
+func TestAuthenticationIsOffWithoutTokensOrTLS(t *testing.T) {
+	g := readOnlyGroup(fsm.Token{Name: "join", Hash: fsm.HashToken("x"), Ends: 1})
+	open := New(Config{Group: g, Nodes: stubNodes{}}).Handler()
+	overTLS := New(Config{Group: g, Nodes: stubNodes{}, TLS: &tls.Config{}}).Handler()
 	for _, e := range allEndpoints() {
 		p := e.pattern
 		if code := statusOf(open, p, ""); code == http.StatusUnauthorized || code == http.StatusForbidden {
-			t.Errorf("%s in the clear: %d", p, code)
+			t.Errorf("%s without TLS: status = %d, want no 401 or 403", p, code)
 		}
 		if code := statusOf(overTLS, p, ""); (code == http.StatusUnauthorized) != (e.role != public) {
 			t.Errorf("%s over TLS: %d", p, code)
@@ -142,8 +137,8 @@ func TestNothingBindsBeforeTheFirstToken(t *testing.T) {
 	}
 }
 
-// A verified certificate gives the rights of the role in it; a node has all.
-func TestRightsOfCertificates(t *testing.T) {
+// A verified certificate grants the role in its URI. A node's certificate grants every role.
+func TestCertificateGrantsItsRole(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		h := authenticatedHandler(Config{TLS: &tls.Config{}})
 		for uri, want := range map[string]int{
@@ -161,14 +156,14 @@ func TestRightsOfCertificates(t *testing.T) {
 				t.Errorf("%s: %d, want %d", uri, code, want)
 			}
 			if code := statusOf(h, "POST /v1/leave", "secret of read", shown); code != http.StatusForbidden {
-				t.Errorf("%s with a token that has less: %d", uri, code)
+				t.Errorf("%s with a read token: status = %d, want 403", uri, code)
 			}
 		}
 	})
 }
 
-// Refusals, and what changes the cluster outside of its log, leave a line.
-func TestAuditLines(t *testing.T) {
+// Denied requests, and changes made outside the Raft log, are written to the audit log.
+func TestDeniedAndAuditedRequestsAreLogged(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		h := authenticatedHandler(Config{Audit: hclog.New(&hclog.LoggerOptions{Output: &log})})
@@ -188,7 +183,7 @@ func TestAuditLines(t *testing.T) {
 	})
 }
 
-// rejectingNodes is a node that refuses what it is asked, in words of its own.
+// rejectingNodes fails Remove, and records who requested it.
 type rejectingNodes struct {
 	stubNodes
 	from *string
@@ -196,20 +191,19 @@ type rejectingNodes struct {
 
 func (n rejectingNodes) Remove(_ context.Context, _ string, _ bool, from string) error {
 	*n.from = from
-	return refuse(api.NoSuchNode, "node n9 is not in the cluster")
+	return errorf(api.NoSuchNode, "node n9 is not in the cluster")
 }
 
-// S14: a call that is no change of the state leaves a line as well: who, what was
-// asked, and what came of it. No line holds a secret.
-func TestCallsOutsideTheLogSayWhatWasAsked(t *testing.T) {
+// The audit line of a change made outside the Raft log names the caller, the action and the outcome, but no secret.
+func TestAuditLineNamesCallerActionAndOutcome(t *testing.T) {
 	calls := map[string]struct{ body, what, outcome string }{
 		"POST /v1/join":     {`{"addresses":["h:1","h:2"],"token":"a secret"}`, `join through \"h:1,h:2\"`, "done"},
 		"POST /v1/leave":    {``, `leave the cluster`, "done"},
 		"POST /v1/remove":   {`{"id":"n9","force":true}`, `remove node \"n9\" by force`, `refused reason="node n9 is not in the cluster"`},
-		"POST /v1/transfer": {`{"id":"n2"}`, `hand leadership over to \"n2\"`, "done"},
+		"POST /v1/transfer": {`{"id":"n2"}`, `transfer leadership to \"n2\"`, "done"},
 		"POST /v1/drain":    {`{"undo":true}`, `return the node to service`, "done"},
 		"POST /v1/settings": {`{"name":"log-level","value":"debug"}`, `set \"log-level\" to \"debug\"`, `failed reason="this node has no settings to change"`},
-		"POST /v1/keys":     {`{"do":"add","key":"YSBzZWNyZXQ="}`, `add the gossip secret ` + cluster.KeyID([]byte("a secret")), "done"},
+		"POST /v1/keys":     {`{"do":"add","key":"YSBzZWNyZXQ="}`, `add the gossip key ` + cluster.KeyID([]byte("a secret")), "done"},
 	}
 	for _, e := range allEndpoints() {
 		pattern := e.pattern
@@ -222,9 +216,8 @@ func TestCallsOutsideTheLogSayWhatWasAsked(t *testing.T) {
 		}
 		var log strings.Builder
 		var from string
-		v := fsm.New(fsm.Config{}).View()
-		v.Tokens = []fsm.Token{{Name: "ada", Role: fsm.RoleCluster, Hash: fsm.HashToken("secret of ada")}}
-		h := New(Config{Group: readOnlyGroup{v}, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
+		g := readOnlyGroup(fsm.Token{Name: "ada", Role: fsm.RoleCluster, Hash: fsm.HashToken("secret of ada")})
+		h := New(Config{Group: g, Nodes: rejectingNodes{from: &from}, Audit: hclog.New(&hclog.LoggerOptions{Output: &log})}).Handler()
 		method, path, _ := strings.Cut(pattern, " ")
 		r := httptest.NewRequest(method, path, strings.NewReader(c.body))
 		r.Header.Set("Authorization", "Bearer secret of ada")
@@ -235,12 +228,12 @@ func TestCallsOutsideTheLogSayWhatWasAsked(t *testing.T) {
 			t.Errorf("%s: got %s want %s", pattern, got, want)
 		}
 		if pattern == "POST /v1/remove" && from != asker {
-			t.Errorf("handed down as asked by %q", from)
+			t.Errorf("requester passed to Remove = %q, want %q", from, asker)
 		}
 	}
 }
 
-func TestCertificateEndsOnAnOpenConnection(t *testing.T) {
+func TestCertificateThatExpiredAfterHandshakeIsRejected(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		r, w := httptest.NewRequest("GET", "/v1/status", nil), httptest.NewRecorder()
 		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{NotAfter: time.Now().Add(-time.Second)}}}

@@ -2,7 +2,6 @@ package http_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,7 +18,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// blanks are as many as are read, and take no memory.
+// blanks is an endless reader of spaces.
 type blanks struct{}
 
 func (blanks) Read(b []byte) (int, error) {
@@ -29,17 +28,16 @@ func (blanks) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Bodies over the limit of their call are refused, counted, and told of.
-func TestBodiesOverTheLimit(t *testing.T) {
+func TestOversizedBodyIsRejectedCountedAndLogged(t *testing.T) {
 	needs.Time(t)
 	var out bytes.Buffer
-	w := newWorld(t, func(c *floehttp.Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &out}) })
+	w := newFixture(t, func(c *floehttp.Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &out}) })
 	for i, c := range []struct {
 		path  string
 		limit int64 // MiB
 	}{{"/v1/topics", 1}, {"/v1/apply", 32}, {"/v1/routes", 128}} {
 		recorder := httptest.NewRecorder()
-		w.calls.ServeHTTP(recorder, patientRequest(t, "POST", c.path, io.LimitReader(blanks{}, c.limit<<20+1)))
+		w.calls.ServeHTTP(recorder, slowRequest(t, "POST", c.path, io.LimitReader(blanks{}, c.limit<<20+1)))
 		if text := recorder.Body.String(); recorder.Code != 413 || !strings.Contains(text, fmt.Sprintf("the limit of %d bytes", c.limit<<20)) {
 			t.Errorf("%s: %d %s", c.path, recorder.Code, text)
 		}
@@ -47,20 +45,19 @@ func TestBodiesOverTheLimit(t *testing.T) {
 			t.Errorf("%s: %d calls counted, want %d", c.path, got, i+1)
 		}
 	}
-	if !strings.Contains(out.String(), "call refused, it is over a limit") {
-		t.Errorf("no line tells of them: %s", out.String())
+	if !strings.Contains(out.String(), "request rejected: limit exceeded") {
+		t.Errorf("log = %s, want a line about the limit", out.String())
 	}
 }
 
-// A body without a field that its call needs is refused, and nothing is changed; the answer names the field.
-func TestMissingFieldsAreNamed(t *testing.T) {
-	w := newWorld(t)
+func TestMissingFieldIsRejectedAndNamed(t *testing.T) {
+	w := newFixture(t)
 	w.upgrade()
 	for _, c := range []struct{ call, body, want string }{
 		{"POST /v1/routes/relay", `{}`, `the field \"on\" is missing`},
 		{"POST /v1/routes/relay", `{"mtype":1000}`, `the field \"on\" is missing`},
 		{"POST /v1/remove", `{}`, `the field \"id\" is missing`},
-		{"POST /v1/remove", `{"id":""}`, `the field \"id\" names no node`},
+		{"POST /v1/remove", `{"id":""}`, `the field \"id\" is empty`},
 		{"POST /v1/join", `{}`, `the field \"addresses\" is missing`},
 		{"POST /v1/clusters", `{"addresses":["h:1"]}`, `the field \"name\" is missing`},
 		{"POST /v1/clusters", `{"name":"east"}`, `the field \"addresses\" is missing`},
@@ -91,14 +88,12 @@ func TestMissingFieldsAreNamed(t *testing.T) {
 	}
 }
 
-// A request whose header has no end is answered, closed and counted as bad input.
-func TestHeadersAreBounded(t *testing.T) {
+// A request with an oversized header gets a 431, is disconnected, and counts as bad input.
+func TestOversizedHeaderIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := floehttp.New(floehttp.Config{Group: newGroup(), Nodes: &nodes{}})
-		l := memnet.Listen(t)
-		served := make(chan error, 1)
-		go func() { served <- s.Serve(l) }()
-		c := memnet.Dial(t, l.Addr().String())
+		address, stop := listen(t, s)
+		c := memnet.Dial(t, address)
 		defer c.Close()
 		if err := c.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
 			t.Fatal(err)
@@ -108,30 +103,18 @@ func TestHeadersAreBounded(t *testing.T) {
 		}
 		answer := make([]byte, 12)
 		if _, err := io.ReadFull(c, answer); err != nil || string(answer) != "HTTP/1.1 431" {
-			t.Errorf("answered %q, %v", answer, err)
+			t.Errorf("status line = %q, %v, want HTTP/1.1 431", answer, err)
 		}
 		_ = c.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
-		if err := s.Shutdown(ctx); err != nil {
-			t.Error(err)
-		}
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-		tick := time.NewTicker(time.Millisecond)
-		defer tick.Stop()
-		for got := s.Stats(); (got.Connections > 0 || got.BadInput == 0) && ctx.Err() == nil; got = s.Stats() { // the end of a connection is counted a moment after it
-			<-tick.C
-		}
+		stop()
 		if got := s.Stats(); got.BadInput != 1 || got.Connections != 0 {
 			t.Errorf("%+v", got)
 		}
 	})
 }
 
-func TestJoinTokensEnd(t *testing.T) {
-	w := newWorld(t)
+func TestJoinTokenLifetimeIsLimitedTo30Days(t *testing.T) {
+	w := newFixture(t)
 	w.upgrade()
 	for hours, want := range map[int]int{720: http.StatusOK, 721: http.StatusBadRequest} {
 		code, body, _ := w.do(t, "POST", "/v1/tokens", map[string]any{"name": fmt.Sprint("t", hours), "join": true, "ttl_seconds": hours * 3600})

@@ -24,40 +24,40 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// senders take all events at once, but for those of "slow".
+// senders opens senders that deliver events immediately, except for the subscriber "slow", which receives none.
 type senders struct{}
 
 func (senders) Subscriber(r *delivery.Receiver, _ *topics.Topic, s *topics.Subscription) delivery.Sender {
-	return &taker{r, s.Identity.Name == "slow"}
+	return &sender{r, s.Identity.Name == "slow"}
 }
 
 func (senders) Link(r *delivery.Receiver, _ *topics.Topic, _ *topics.Link) delivery.Sender {
-	return &taker{r, false}
+	return &sender{r, false}
 }
 
-type taker struct {
+type sender struct {
 	r    *delivery.Receiver
 	slow bool
 }
 
-func (t *taker) Ready(*delivery.Burst) {
+func (t *sender) Ready(*delivery.Burst) {
 	for !t.slow && !t.r.Rest() {
 		t.r.Done(len(t.r.Take(nil, 10, 1<<20)))
 	}
 }
-func (t *taker) Urge()  {}
-func (t *taker) Close() {}
+func (t *sender) Urge()  {}
+func (t *sender) Close() {}
 
-// tracing is a world whose node has a hub, and a server for streams.
+// tracing is a fixture with a delivery hub, and an HTTP server for streaming responses.
 type tracing struct {
-	*world
+	*fixture
 	hub    *delivery.Hub
 	server *httptest.Server
 }
 
 func newTracing(t *testing.T, change ...func(*floehttp.Config)) *tracing {
 	tr := &tracing{}
-	tr.world = newWorld(t, append(change, func(c *floehttp.Config) {
+	tr.fixture = newFixture(t, append(change, func(c *floehttp.Config) {
 		tr.hub = delivery.New(delivery.Config{Group: c.Group.(*group), Opener: senders{}, Queue: delivery.Limits{Events: 2}})
 		c.EventTraces = tr.hub
 	})...)
@@ -65,13 +65,13 @@ func newTracing(t *testing.T, change ...func(*floehttp.Config)) *tracing {
 	return tr
 }
 
-// stream is an answer that comes line by line.
+// stream reads a streaming response line by line.
 type stream struct {
 	*bufio.Scanner
 	end func()
 }
 
-// open begins a call and reads its first line.
+// open starts a trace and checks its first line.
 func (tr *tracing) open(t *testing.T, path string) *stream {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -86,12 +86,12 @@ func (tr *tracing) open(t *testing.T, path string) *stream {
 	s := &stream{bufio.NewScanner(resp.Body), func() { cancel(); _ = resp.Body.Close() }}
 	t.Cleanup(s.end)
 	if first := s.next(t); first.Tracing != "n1" {
-		t.Fatalf("%s: it begins with %s", path, s.Bytes())
+		t.Fatalf("%s: first line = %s, want tracing n1", path, s.Bytes())
 	}
 	return s
 }
 
-// next is the next line that says something.
+// next returns the next line that is not a heartbeat.
 func (s *stream) next(t *testing.T) api.TraceLine {
 	t.Helper()
 	for s.Scan() {
@@ -117,7 +117,7 @@ func eventOf(cost string) *delivery.Event {
 
 var when = regexp.MustCompile(`^\d\d:\d\d:\d\d\.\d{3} `)
 
-func TestTraceNextEvents(t *testing.T) {
+func TestLiveTraceReportsEventOutcomes(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newTracing(t, func(c *floehttp.Config) { c.Natives = natives{} })
 		sub := func(topic, name string) fsm.Op {
@@ -135,18 +135,18 @@ func TestTraceNextEvents(t *testing.T) {
 		}
 		got := s.next(t).Event
 		natively := func(topic string) []string {
-			return []string{"2 programs listen to " + topic + " at this node, with floe sub or over HTTP", "programs listen to " + topic + " at node n2, with floe sub or over HTTP; that node gets one copy"}
+			return []string{"2 clients subscribe to " + topic + " at this node, with floe sub or over HTTP", "clients subscribe to " + topic + " at node n2, with floe sub or over HTTP; that node gets one copy"}
 		}
 		want := []string{
 			`published on A at node n1: operation "tick", 20 bytes`,
 			"the event costs 5",
 			"subscriber s of A got it",
-			"subscriber slow of A did not get it within 2s: it waits; 2 before it; 1 older dropped for it: queue_full",
+			"subscriber slow of A did not get it within 2s: still queued; 2 queued before it; 1 older dropped to make space: queue_full",
 			natively("A")[0], natively("A")[1],
-			"the link to B let it pass: its cost 5 is not lower",
+			"A -> B: forwarded, event cost 5 <= link cost 5",
 			"  subscriber t of B got it",
 			"  " + natively("B")[0], "  " + natively("B")[1],
-			"the link to C held it: its cost 3 is lower",
+			"A -> C: filtered, event cost 5 > link cost 3",
 		}
 		if !when.MatchString(got.Why[0]) {
 			t.Errorf("no time in %s", got.Why[0])
@@ -162,40 +162,40 @@ func TestTraceNextEvents(t *testing.T) {
 			t.Errorf("links (-got +want):\n%s", diff)
 		}
 		if r := got.Receivers[1]; r.Topic != "A" || r.Identity != "slow" || r.Outcome.Outcome != "waiting" || r.QueuedBefore != 2 || r.MadeRoom != 1 || r.State != "active" {
-			t.Errorf("the slow one: %+v", r)
+			t.Errorf("slow subscriber = %+v, want waiting behind 2 events", r)
 		}
-		if got := s.next(t).Event; got.Came != "message" || len(got.Links) != 0 || !strings.Contains(got.Why[0], "came as a message to A at node n1") || got.Why[1] != `the event costs 4: so "4x" is read` {
-			t.Errorf("the second: %+v", got)
+		if got := s.next(t).Event; got.Came != "message" || len(got.Links) != 0 || !strings.Contains(got.Why[0], "arrived as an RMR message on A at node n1") || got.Why[1] != `the event costs 4, parsed from "4x"` {
+			t.Errorf("second event = %+v, want an RMR message with cost 4", got)
 		}
 		if last := s.next(t); last.Ended != "count" || s.Scan() {
-			t.Errorf("the last line: %+v", last)
+			t.Errorf("last line = %+v, want ended by count", last)
 		}
 	})
 }
 
-func TestTraceNextEnds(t *testing.T) {
+func TestLiveTraceEndsOnTimeoutDestroyOrShutdown(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newTracing(t)
 		w.group.must(fsm.CreateTopic{Name: "A"}, fsm.CreateTopic{Name: "B"})
 		if last := w.open(t, "/v1/trace/topic/next?topic=A&for=10ms").next(t); last.Ended != "time" {
-			t.Errorf("out of time: %+v", last)
+			t.Errorf("last line = %+v, want ended by time", last)
 		}
 		s := w.open(t, "/v1/trace/topic/next?topic=B")
-		w.group.must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "B"}) // another one, of the same name
+		w.group.must(fsm.DestroyTopic{Name: "B"}, fsm.CreateTopic{Name: "B"}) // a different topic with the same name
 		if last := s.next(t); last.Error == nil || last.Error.Kind != api.NoSuchTopic || last.Error.Message != `topic "B" was destroyed while it was traced` || s.Scan() {
-			t.Errorf("the topic is gone: %+v", last)
+			t.Errorf("last line after destroy = %+v, want no_such_topic", last)
 		}
 		s = w.open(t, "/v1/trace/topic/next?topic=A")
-		if err := w.world.server.Shutdown(t.Context()); err != nil {
+		if err := w.fixture.server.Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if last := s.next(t); last.Error == nil || last.Error.Kind != api.NotReady || s.Scan() {
-			t.Errorf("the node stops: %+v", last)
+			t.Errorf("last line after shutdown = %+v, want not_ready", last)
 		}
 	})
 }
 
-func TestTraceNextIsRefused(t *testing.T) {
+func TestLiveTraceRejectsInvalidRequests(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newTracing(t)
 		w.group.must(fsm.CreateTopic{Name: "News"})
@@ -215,8 +215,8 @@ func TestTraceNextIsRefused(t *testing.T) {
 	})
 }
 
-// Only so many run at a time, and one that was given up makes room.
-func TestTracesAtATime(t *testing.T) {
+// The number of concurrent traces is limited, and a canceled trace frees its slot.
+func TestConcurrentLiveTracesAreLimited(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		w := newTracing(t)
 		w.group.must(fsm.CreateTopic{Name: "A"})
@@ -224,8 +224,8 @@ func TestTracesAtATime(t *testing.T) {
 		for range 16 {
 			all = append(all, w.open(t, "/v1/trace/topic/next?topic=A"))
 		}
-		if status, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A", nil); kind(body) != api.Limit || !strings.Contains(body, "node n1 runs 16 traces") {
-			t.Errorf("one more: %d %s", status, body)
+		if status, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A", nil); kind(body) != api.Limit || !strings.Contains(body, "node n1 runs 16 live traces") {
+			t.Errorf("17th trace = %d %s, want limit_reached", status, body)
 		}
 		all[0].end()
 		tick, late := time.NewTicker(time.Millisecond), time.After(20*time.Second)
@@ -234,7 +234,7 @@ func TestTracesAtATime(t *testing.T) {
 			select {
 			case <-tick.C:
 			case <-late:
-				t.Fatal("there is no room once one was given up")
+				t.Fatal("canceling a trace did not free its slot")
 			}
 			_, body, _ := w.do(t, "GET", "/v1/trace/topic/next?topic=A&for=1ms", nil)
 			kind = kindOf(body)
@@ -242,23 +242,23 @@ func TestTracesAtATime(t *testing.T) {
 	})
 }
 
-// kindOf is the kind of an error in a body, and "" for a stream.
+// kindOf returns the error kind in the first line of a body, or "" for a successful stream.
 func kindOf(body string) api.Kind {
 	first, _, _ := strings.Cut(body, "\n")
 	return kind(first)
 }
 
-// messages are a trace of messages that have all come.
-type messages struct {
+// fakeMessages is a message trace that returns the given messages and then blocks.
+type fakeMessages struct {
 	asked api.MessageFilter
 	all   []api.MessageTrace
 	ended bool
 }
 
-func (m *messages) Trace(f api.MessageFilter, _ int) floehttp.MessageTrace { m.asked = f; return m }
-func (m *messages) Missed() uint64                                         { return 7 }
-func (m *messages) End()                                                   { m.ended = true }
-func (m *messages) Next(ctx context.Context) (func(context.Context) api.MessageTrace, error) {
+func (m *fakeMessages) Trace(f api.MessageFilter, _ int) floehttp.MessageTrace { m.asked = f; return m }
+func (m *fakeMessages) Missed() uint64                                         { return 7 }
+func (m *fakeMessages) End()                                                   { m.ended = true }
+func (m *fakeMessages) Next(ctx context.Context) (func(context.Context) api.MessageTrace, error) {
 	if len(m.all) == 0 {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -268,7 +268,7 @@ func (m *messages) Next(ctx context.Context) (func(context.Context) api.MessageT
 	return func(context.Context) api.MessageTrace { return first }, nil
 }
 
-func TestTraceNextMessages(t *testing.T) {
+func TestLiveTraceExplainsMessageOutcomes(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		to := func(name, outcome string) api.MessageCopy {
 			return api.MessageCopy{To: name, Outcome: api.Outcome{Outcome: outcome}}
@@ -289,25 +289,25 @@ func TestTraceNextMessages(t *testing.T) {
 			want []string
 		}{
 			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "10.0.0.1:9", Size: 40, Record: "mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", Copies: []api.MessageCopy{group, to("topic:News", "delivered"), to("topic:since", "delivered"), lost}},
-				[]string{"message of type 1 from s:1 at 10.0.0.1:9 at node n1: 40 bytes", "it went by the entry mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", "a copy to a:1 or b:1", "  a:1 was passed over: it can't be reached", "  b:1 got it",
-					`  it became an event of topic "News"`, `topic "News" has 0 subscribers in this cluster; a message crosses none of its links`, `  it became an event of topic "since"`, `  it became no event: there was no topic "none"`}},
+				[]string{"message of type 1 from s:1 at 10.0.0.1:9 at node n1: 40 bytes", "matched the entry mse|1|-1|a:1,b:1;topic:News;topic:since;topic:none", "a copy to a:1 or b:1", "  a:1 was skipped: it can't be reached", "  b:1 got it",
+					`  published on topic "News"`, `topic "News" has 0 subscribers in this cluster; a message crosses none of its links`, `  published on topic "since"`, `  not published: there was no topic "none"`}},
 			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Reason: "no_topic", Copies: []api.MessageCopy{lost, large}},
-				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", `  it became no event: there was no topic "none"`,
-					`  it became no event of topic "News": dropped, too_large`, "it went nowhere: no_topic"}},
+				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "matched the entry r", `  not published: there was no topic "none"`,
+					`  not published on topic "News": dropped, too_large`, "not delivered: no_topic"}},
 			{api.MessageTrace{Came: "sent", MType: 1, SubID: 7, MEID: "g", Source: "x:1", App: "s:1", Peer: "p:1", Size: 1, Record: "mse|1|7|%meid", Owner: "c:1", Copies: []api.MessageCopy{unsure}},
-				[]string{`message of type 1, sub id 7, MEID "g" from s:1 (x:1) at p:1 at node n1: 1 byte`, "it went by the entry mse|1|7|%meid", `MEID "g" belongs to c:1`,
-					"  c:1 got it or not: of what was under way by then 2 were delivered and 3 dropped: dead_endpoint; 4 before it"}},
+				[]string{`message of type 1, sub id 7, MEID "g" from s:1 (x:1) at p:1 at node n1: 1 byte`, "matched the entry mse|1|7|%meid", `MEID "g" belongs to c:1`,
+					"  c:1 may have received it: of those in flight with it, 2 were delivered and 3 dropped: dead_endpoint; 4 queued before it"}},
 			{api.MessageTrace{Came: "sent", MType: 1, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Copies: []api.MessageCopy{dead}},
-				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", "  a:1 was taken although it can't be reached: there was no better one", "  a:1 did not get it: dropped, dead_endpoint; connection refused"}},
-			{api.MessageTrace{Came: "event", MType: 2, SubID: -1, Reason: "no_entry"}, []string{"message of type 2, made of a topic's event, at node n1: 0 bytes", "it went nowhere: no_entry"}},
+				[]string{"message of type 1 from s:1 at p:1 at node n1: 0 bytes", "matched the entry r", "  a:1 was chosen although it can't be reached: there was no better endpoint", "  a:1 did not get it: dropped, dead_endpoint; connection refused"}},
+			{api.MessageTrace{Came: "event", MType: 2, SubID: -1, Reason: "no_entry"}, []string{"message of type 2, converted from a topic's event, at node n1: 0 bytes", "not delivered: no_entry"}},
 			{api.MessageTrace{Came: "sent", MType: 3, SubID: -1, Source: "s:1", Peer: "p:1", Record: "r", Reason: "dead_endpoint", Copies: []api.MessageCopy{none}},
-				[]string{"message of type 3 from s:1 at p:1 at node n1: 0 bytes", "it went by the entry r", "  s:1 was passed over: it is the sender itself", "  nobody was to get it", "it went nowhere: dead_endpoint"}},
+				[]string{"message of type 3 from s:1 at p:1 at node n1: 0 bytes", "matched the entry r", "  s:1 was skipped: it is the sender itself", "  no endpoint was eligible", "not delivered: dead_endpoint"}},
 			{api.MessageTrace{Came: "sent", MType: 110, SubID: -1, Source: "s:1", Peer: "p:1", Ours: true},
-				[]string{"message of type 110 from s:1 at p:1 at node n1: 0 bytes", "no route is for it, and floe took it: it is an alarm or a health check"}},
+				[]string{"message of type 110 from s:1 at p:1 at node n1: 0 bytes", "no route matched; floe handled it as an alarm or a health check"}},
 			{api.MessageTrace{Came: "answer", MType: 4, SubID: -1, Peer: "a:1", Copies: []api.MessageCopy{to("10.0.0.1:9", "delivered")}},
-				[]string{"message of type 4, an answer from a:1 at node n1: 0 bytes", "it went back to who asked, whatever the routes are", "  10.0.0.1:9, who asked, got it"}},
+				[]string{"message of type 4, a reply from a:1 at node n1: 0 bytes", "replies go to the requester, regardless of routes", "  10.0.0.1:9 (the requester) got it"}},
 		}
-		given := &messages{}
+		given := &fakeMessages{}
 		for _, one := range all {
 			one.m.Time = at
 			given.all = append(given.all, one.m)
@@ -329,13 +329,14 @@ func TestTraceNextMessages(t *testing.T) {
 			t.Errorf("the last line: %+v, ended %t", last, given.ended)
 		}
 		if f := given.asked; *f.MType != 1 || *f.SubID != -1 || f.MEID != "g" || f.Sender != "s:1" {
-			t.Errorf("asked for %+v", f)
+			t.Errorf("filter = %+v, want the query parameters", f)
 		}
 	})
 }
 
-// TestStreamsEndWithTheirRights: who began when anybody could hears nothing once there are tokens.
-func TestStreamsEndWithTheirRights(t *testing.T) {
+// A stream that was opened without authentication ends when the first token is created, and does not reveal that
+// change.
+func TestStreamEndsWhenAccessIsRevoked(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		for _, path := range []string{"/v1/watch", "/v1/trace/topic/next?topic=A"} {
 			tr := newTracing(t)

@@ -1,7 +1,6 @@
 package http_test
 
 import (
-	"encoding/json"
 	"testing"
 
 	"floe/fsm"
@@ -11,12 +10,12 @@ import (
 	"floe/transport/http/api"
 )
 
-// A change reads the same as a request, once applied, and in the history.
-func TestOneDescription(t *testing.T) {
+// A change has the same description before it is applied, after it is applied, and in the history.
+func TestDescribeMatchesHistoryText(t *testing.T) {
 	routes := func(kind routing.Kind, r fsm.RouteRecord) fsm.Op {
 		return fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: kind, Records: []fsm.RouteRecord{r}}}}
 	}
-	w, id := newWorld(t), topics.Identity{Name: "s", Category: "c"}
+	w, id := newFixture(t), topics.Identity{Name: "s", Category: "c"}
 	for _, c := range []struct {
 		op   fsm.Op
 		want string
@@ -37,12 +36,8 @@ func TestOneDescription(t *testing.T) {
 	} {
 		requested := floehttp.Describe(w.group.View(), c.op, 0)
 		w.group.must(c.op)
-		applied := floehttp.Describe(w.group.View(), c.op, w.group.index)
-		var h api.History
-		_, body, _ := w.do(t, "GET", "/v1/history?limit=1", nil)
-		if err := json.Unmarshal([]byte(body), &h); err != nil {
-			t.Fatal(err)
-		}
+		applied := floehttp.Describe(w.group.View(), c.op, w.group.View().Index)
+		h := mustCall[api.History](t, w, "GET", "/v1/history?limit=1", nil)
 		if requested != c.want || applied != c.want || h.Changes[0].Text != c.want {
 			t.Errorf("requested %q, applied %q, history %q; want %q", requested, applied, h.Changes[0].Text, c.want)
 		}
@@ -50,8 +45,8 @@ func TestOneDescription(t *testing.T) {
 	idle := fsm.Unsubscribe{Topic: "A", Identity: id}
 	w.group.must(idle, fsm.CreateTopic{Name: "later"})
 	for index, want := range map[uint64]string{
-		w.group.index - 1: "unsubscribe c/s from A (no effect)",
-		w.group.index + 1: "unsubscribe c/s from A", // the local replica is behind
+		w.group.View().Index - 1: "unsubscribe c/s from A (no effect)",
+		w.group.View().Index + 1: "unsubscribe c/s from A", // the local replica is behind
 	} {
 		if got := floehttp.Describe(w.group.View(), idle, index); got != want {
 			t.Errorf("at index %d: got %q, want %q", index, got, want)
@@ -66,7 +61,7 @@ func TestDestroyIsNamedDespiteManyLinks(t *testing.T) {
 	}
 	op := fsm.DestroyTopic{Name: "A"}
 	g.must(op)
-	if got, want := floehttp.Describe(g.View(), op, g.index), "destroy A, unlink A from A, cost 0, unlink A from B, cost 0, and 1 more"; got != want {
+	if got, want := floehttp.Describe(g.View(), op, g.View().Index), "destroy A, unlink A from A, cost 0, unlink A from B, cost 0, and 1 more"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

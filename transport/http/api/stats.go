@@ -1,0 +1,187 @@
+package api
+
+import (
+	"time"
+)
+
+// Figures holds the responding node's delivery stats for one receiver, counted from the node's first event for it. Each
+// node delivers and counts only the events published on that node. At all times, Offered = Delivered + the sum of
+// Dropped + Queued.
+type Figures struct {
+	// State is idle, active, retrying (currently unreachable) or removing.
+	State     string `json:"state"`
+	Offered   uint64 `json:"offered"`
+	Delivered uint64 `json:"delivered"`
+	// Dropped counts dropped events by reason. Reasons with a count of 0 are omitted.
+	Dropped map[string]uint64 `json:"dropped"`
+	// Queued counts the events that are waiting or in flight.
+	Queued uint64 `json:"queued"`
+	// QueuedBytes is the size of the waiting events, as counted against the queue limit.
+	QueuedBytes int `json:"queued_bytes"`
+	// SpooledBytes is the part of QueuedBytes that is on disk.
+	SpooledBytes int `json:"spooled_bytes,omitempty"`
+	// OldestSeconds is the age of the oldest waiting event, or 0 if none is waiting.
+	OldestSeconds float64 `json:"oldest_seconds"`
+	// Address is the address of the latest connection or connection attempt.
+	Address string `json:"address,omitempty"`
+	// LastError describes the latest failure, and LastFailure is its time.
+	LastError   string    `json:"last_error,omitempty"`
+	LastFailure time.Time `json:"last_failure,omitzero"`
+}
+
+// Queues reports the memory and disk space that a node's event backlogs use.
+type Queues struct {
+	// MemoryBytes counts an event once, however many receivers wait for it.
+	MemoryBytes int64 `json:"memory_bytes"`
+	MemoryLimit int64 `json:"memory_limit_bytes"`
+	SpoolBytes  int64 `json:"spool_bytes"`
+	// SpoolLimit is --spool-bytes, or less if free disk space is short.
+	SpoolLimit int64 `json:"spool_limit_bytes"`
+	// Backlogs are the 100 largest, largest first.
+	Backlogs []Backlog `json:"backlogs"`
+	// More is the number of backlogs that are not listed.
+	More int `json:"more_backlogs,omitempty"`
+}
+
+// Backlog describes the events queued for one receiver on one node.
+type Backlog struct {
+	Node string `json:"node"`
+	// Kind is subscriber, link, stream (floe sub or HTTP) or node (events for
+	// the streams of another node).
+	Kind string `json:"kind"`
+	// Topic is the receiver's topic. It is the first topic for a stream, and empty for a node.
+	Topic string `json:"topic"`
+	// Receiver is a subscriber's identity, a link's target, a stream's number or a node's id.
+	Receiver string `json:"receiver"`
+	Events   int    `json:"events"`
+	// Bytes is the size of the events, with 64 added for each.
+	Bytes int `json:"bytes"`
+	// SpooledBytes is the part of Bytes that is on disk.
+	SpooledBytes int `json:"spooled_bytes"`
+	// OldestSeconds is how long the oldest event has been waiting.
+	OldestSeconds float64 `json:"oldest_seconds"`
+}
+
+// Traffic holds the responding node's event counters by topic and link, since it started. Compute rates from two
+// successive responses.
+type Traffic struct {
+	// Node is the id of the responding node.
+	Node string `json:"node"`
+	// Topics lists the topics that have received an event, sorted by name.
+	Topics []TopicTraffic `json:"topics"`
+}
+
+// TopicTraffic holds the counters of one topic.
+type TopicTraffic struct {
+	Name string `json:"name"`
+	// Published counts the events published on the topic at this node. Arrived counts those that came over links from
+	// outside the cluster, or as RMR messages.
+	Published uint64 `json:"published"`
+	Arrived   uint64 `json:"arrived"`
+	// Offered, Delivered, Dropped and Queued are totals over the topic's current subscribers and its links that leave
+	// the cluster.
+	Offered   uint64 `json:"offered"`
+	Delivered uint64 `json:"delivered"`
+	Dropped   uint64 `json:"dropped"`
+	Queued    uint64 `json:"queued"`
+	// Failing is the number of those receivers that are currently unreachable.
+	Failing int `json:"failing"`
+	// Links lists the links that have forwarded an event.
+	Links []LinkTraffic `json:"links,omitempty"`
+}
+
+// LinkTraffic holds the counter of one link.
+type LinkTraffic struct {
+	// To and Remote name the target as [Link] does.
+	To     string `json:"to"`
+	Remote string `json:"remote,omitempty"`
+	// Forwarded counts the events that the link forwarded.
+	Forwarded uint64 `json:"forwarded"`
+}
+
+// Top sums the counters of all nodes since they started. Compute rates from two successive responses.
+type Top struct {
+	// Node is the id of the responding node.
+	Node string `json:"node"`
+	// Nodes lists the nodes included in the sums, and Missing those that did not respond.
+	Nodes   []string `json:"nodes"`
+	Missing []string `json:"missing"`
+	// Events and Messages are totals over all receivers, including removed ones.
+	Events   Counts `json:"events"`
+	Messages Counts `json:"messages"`
+	// Topics holds the busiest topics of each node, sorted by name. Endpoints holds the destinations of RMR messages.
+	// Routes holds the busiest routes of each node, sorted by message type and subscription id.
+	Topics    []TopicTraffic    `json:"topics"`
+	Endpoints []EndpointTraffic `json:"endpoints"`
+	Routes    []RouteTraffic    `json:"routes"`
+}
+
+// RouteTraffic counts the messages that nodes forwarded by the routes of one message type and subscription id. Messages
+// that applications send to each other directly are not counted.
+type RouteTraffic struct {
+	MType int32 `json:"mtype"`
+	// SubID is -1 for entries without a subscription id.
+	SubID int32 `json:"subid"`
+	// Messages counts each message once, regardless of the number of copies.
+	Messages uint64 `json:"messages"`
+}
+
+// Counts holds delivery counters. An event or message counts once for each receiver.
+type Counts struct {
+	Offered   uint64 `json:"offered"`
+	Delivered uint64 `json:"delivered"`
+	Dropped   uint64 `json:"dropped"`
+	Queued    uint64 `json:"queued"`
+}
+
+// EndpointTraffic holds the counters of one endpoint of the route table.
+type EndpointTraffic struct {
+	Name string `json:"name"`
+	Counts
+	// Dead is true if at least one node skips this endpoint when it chooses from a group.
+	Dead bool `json:"dead,omitempty"`
+}
+
+// PeerConnections counts the connections from one IP address to one listener.
+type PeerConnections struct {
+	Listener string `json:"listener"`
+	// Peer is the remote IP address, or "others" for the sum of all addresses that are not tracked individually.
+	Peer string `json:"peer"`
+	Open int    `json:"open"`
+	// Accepted, Received and Sent count connections and bytes since the node started, or since it last began to track
+	// the address.
+	Accepted uint64 `json:"accepted"`
+	Received uint64 `json:"received_bytes"`
+	Sent     uint64 `json:"sent_bytes"`
+}
+
+// NodeReport is one node's contribution to [Status].
+type NodeReport struct {
+	ID string `json:"id"`
+	// Answers is false if the node did not respond. The other fields then hold only what other nodes know about it.
+	Answers bool   `json:"answers"`
+	Role    string `json:"role"`
+	Address string `json:"address"`
+	Version string `json:"version"`
+	// AppliedIndex is the last Raft index that the node applied. Lag is the number of entries by which it trails the
+	// most advanced responding node.
+	AppliedIndex uint64 `json:"applied_index"`
+	Lag          uint64 `json:"lag"`
+	// ContactAge is the number of seconds since the last contact with the leader, or -1 if there was none.
+	ContactAge float64 `json:"contact_age_seconds"`
+	// DiskFree and DiskReserve are in bytes. The node rejects changes while its free space is below the reserve.
+	DiskFree    uint64 `json:"disk_free_bytes"`
+	DiskReserve uint64 `json:"disk_reserve_bytes"`
+	// Connections counts open connections by listener.
+	Connections map[string]int `json:"connections"`
+	// Peers breaks the open connections down by listener and remote address, limited to the 100 largest entries.
+	Peers         []PeerConnections `json:"connections_by_peer,omitempty"`
+	Events        Counts            `json:"events"`
+	Messages      Counts            `json:"messages"`
+	UptimeSeconds float64           `json:"uptime_seconds"`
+	Draining      bool              `json:"draining,omitempty"`
+	// Queues reports the node's event backlogs. Below cluster version 4, only the responding node has it.
+	Queues *Queues `json:"queues,omitempty"`
+	// Problems lists the node's problems in human-readable form.
+	Problems []string `json:"problems"`
+}
