@@ -76,7 +76,7 @@ func matches(patterns, pkg string) bool {
 	})
 }
 
-// mayImport takes a directory of this module and an import path.
+// mayImport reports whether the package in the directory from may import the path imported.
 func mayImport(from, imported string) bool {
 	target, ours := strings.CutPrefix(imported, "floe/")
 	if !ours {
@@ -113,7 +113,7 @@ type listed struct {
 	Imports, TestImports, XTestImports []string
 }
 
-// virtual is where tests get virtual time.
+// virtual is the only package that may import testing/synctest.
 const virtual = "floe/scripts/floetest/virtual"
 
 func TestImportsPointOneWay(t *testing.T) {
@@ -132,7 +132,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		from := strings.TrimPrefix(p.ImportPath, "floe/")
 		seen = append(seen, from)
 		if all := slices.Concat(p.Imports, p.TestImports, p.XTestImports); p.ImportPath != virtual && slices.Contains(all, "testing/synctest") {
-			t.Errorf("%s imports testing/synctest: %s does so with care for the race detector", p.ImportPath, virtual)
+			t.Errorf("%s imports testing/synctest: use %s, which works with the race detector", p.ImportPath, virtual)
 		}
 		for _, imported := range p.Imports {
 			if !matches("scripts/...", from) && !mayImport(from, imported) {

@@ -16,15 +16,15 @@ import (
 
 func backupCommands() []*command {
 	return []*command{
-		{name: "backup", args: "FILE", min: 1, max: 1, prints: true, reads: true, slow: true,
+		{name: "backup", args: "FILE", min: 1, max: 1, hasJSON: true, hasStale: true, slow: true,
 			short: "save the cluster state to a file",
 			long: `Save a consistent, checksummed copy of the cluster state: topics, links,
 subscribers, other clusters, routes, MEIDs and RMR applications. The cluster stays
 available. FILE is written atomically. With --stale, back up the node's local
 replica, for a cluster that has lost quorum.`,
 			example: "floe backup floe-$(date +%F).backup",
-			run:     runBackup},
-		{name: "restore", args: "FILE", min: 1, max: 1, prints: true, slow: true,
+			run:     runBackup, staleHint: "--stale backs up the node's local replica"},
+		{name: "restore", args: "FILE", min: 1, max: 1, hasJSON: true, slow: true,
 			short: "restore a backup into an empty cluster",
 			long: `Restore a backup atomically into a cluster that has had no changes yet. The
 cluster keeps its id and its nodes; topics keep their ids, names and subscribers.
@@ -34,8 +34,8 @@ A truncated or corrupt file changes nothing.`,
 	}
 }
 
-// saved is what floe backup says it wrote.
-type saved struct {
+// backupResult is the JSON output of floe backup.
+type backupResult struct {
 	File  string `json:"file"`
 	Bytes int64  `json:"bytes"`
 	backup.Header
@@ -51,29 +51,25 @@ func runBackup(ctx context.Context, s *session, c *call) error {
 	}
 	var header backup.Header
 	var size int64
-	err := writeWhole(path, func(f io.Writer) (err error) {
+	err := writeAtomically(path, func(f io.Writer) (err error) {
 		header, size, err = s.client.Backup(ctx, f)
 		return err
 	})
-	var known *api.Error
-	if errors.As(err, &known) && known.Kind == api.NoQuorum {
-		return &api.Error{Kind: known.Kind, Message: known.Message + "; --stale backs up the node's local replica"}
-	}
 	if err != nil {
 		return err
 	}
-	return s.print(saved{path, size, header}, func() {
-		s.say("%s: %s", path, sizeText(size))
-		s.say("cluster %s at index %d, digest %s", header.ClusterID, header.Index, header.Digest)
-		s.say("%s", contentText(header.Topics, header.Links, header.Subscribers, header.Routes, header.MEIDs))
+	return s.print(backupResult{path, size, header}, func() {
+		s.linef("%s: %s", path, sizeText(size))
+		s.linef("cluster %s at index %d, digest %s", header.ClusterID, header.Index, header.Digest)
+		s.linef("%s", contentText(header.Topics, header.Links, header.Subscribers, header.Routes, header.MEIDs))
 	})
 }
 
-// writeWhole makes or replaces a file, once all of it is on the disk.
-func writeWhole(path string, write func(io.Writer) error) error {
+// writeAtomically creates or replaces a file by writing and syncing a temporary file, then renaming it.
+func writeAtomically(path string, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.tmp") // mode 0600
 	if err != nil {
-		return aboutFile(path, err)
+		return withPath(path, err)
 	}
 	err = write(f)
 	if err == nil {
@@ -86,8 +82,8 @@ func writeWhole(path string, write func(io.Writer) error) error {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // err is the one to tell
-		return aboutFile(path, err)
+		_ = os.Remove(f.Name()) // best effort
+		return withPath(path, err)
 	}
 	d, err := os.Open(filepath.Dir(path))
 	if err != nil {
@@ -97,8 +93,8 @@ func writeWhole(path string, write func(io.Writer) error) error {
 	return d.Sync()
 }
 
-// aboutFile has an error about the file that is to become another name that one.
-func aboutFile(path string, err error) error {
+// withPath replaces the temporary file's name in err with path, the name that the user knows.
+func withPath(path string, err error) error {
 	var file *fs.PathError
 	var link *os.LinkError
 	switch {
@@ -127,14 +123,16 @@ func runRestore(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	return s.print(restored, func() {
-		s.say("restored from cluster %s at index %d into cluster %s", restored.From, restored.FromIndex, restored.ClusterID)
-		s.say("%s", contentText(restored.Topics, restored.Links, restored.Subscribers, restored.Routes, restored.MEIDs))
-		s.say("digest %s", restored.Digest)
+		s.linef("restored from cluster %s at index %d into cluster %s",
+			restored.From, restored.FromIndex, restored.ClusterID)
+		s.linef("%s", contentText(restored.Topics, restored.Links, restored.Subscribers, restored.Routes, restored.MEIDs))
+		s.linef("digest %s", restored.Digest)
 	})
 }
 
 func contentText(topics, links, subscribers, routes, meids int) string {
-	return strings.Join([]string{api.Plural(topics, "topic"), api.Plural(links, "link"), api.Plural(subscribers, "subscriber"),
+	return strings.Join([]string{api.Plural(topics, "topic"), api.Plural(links, "link"),
+		api.Plural(subscribers, "subscriber"),
 		api.Plural(routes, "route"), api.Plural(meids, "MEID")}, ", ")
 }
 

@@ -26,7 +26,7 @@ func certCommands() []*command {
 	}
 	return []*command{
 		{name: "cert", short: "create and inspect certificates", example: "floe cert ca --dir certs --cluster demo"},
-		{name: "ca", parent: "cert", max: 0, local: true,
+		{name: "ca", parent: "cert", local: true,
 			short: "create a cluster's CA",
 			long: `Create a certificate authority (CA) for one cluster: ca.crt, which every node and
 client needs, and ca.key, which signs certificates. Anyone with ca.key can
@@ -37,19 +37,20 @@ impersonate any node: keep it off the nodes.`,
 			}),
 			example: "floe cert ca --dir certs --cluster demo",
 			run:     runCertCA},
-		{name: "node", parent: "cert", max: 0, local: true,
+		{name: "node", parent: "cert", local: true,
 			short: "create a node certificate",
 			long: `Create a node's certificate and key: ID.crt and ID.key. Nodes authenticate each
 other by the id, not by address. --host is for browsers, Ice clients and NATS
 clients, which verify the host name.`,
 			flags: shared(func(f *pflag.FlagSet) {
 				f.Var(newText(""), "id", "the node's `ID` (required)")
-				f.Var(&list{kind: "host"}, "host", "a `NAME` or address of the node; repeat the flag or separate with commas")
+				f.Var(&list{kind: "host"}, "host",
+					"a `NAME` or address of the node; repeat the flag or separate with commas")
 				f.Var(newDuration(certs.CertificateLife), "valid", "validity period")
 			}),
 			example: "floe cert node --dir certs --id n1 --host 10.0.0.1 --host n1.example.net",
 			run:     runCertNode},
-		{name: "client", parent: "cert", max: 0, local: true,
+		{name: "client", parent: "cert", local: true,
 			short: "create a client certificate",
 			long: `Create a client's certificate and key: NAME.crt and NAME.key. It carries a role:
 read, publish, operate (topics, links, routes, MEIDs) or cluster (members, keys,
@@ -61,7 +62,7 @@ tokens, restore). Each role includes those before it.`,
 			}),
 			example: "floe cert client --dir certs --name alice --role operate",
 			run:     runCertClient},
-		{name: "show", parent: "cert", args: "FILE", min: 1, max: 1, prints: true, local: true,
+		{name: "show", parent: "cert", args: "FILE", min: 1, max: 1, hasJSON: true, local: true,
 			short:   "show the subject and validity of certificates",
 			example: "floe cert show certs/n1.crt",
 			run:     runCertShow},
@@ -79,7 +80,8 @@ func runCertCA(_ context.Context, s *session, c *call) error {
 	if err := a.Save(c.text("dir"), c.bool("force")); err != nil {
 		return err
 	}
-	s.say("give %s to every node and client, and keep %s secret", filepath.Join(c.text("dir"), certs.AuthorityCert), filepath.Join(c.text("dir"), certs.AuthorityKey))
+	s.linef("give %s to every node and client, and keep %s secret",
+		filepath.Join(c.text("dir"), certs.AuthorityCert), filepath.Join(c.text("dir"), certs.AuthorityKey))
 	return nil
 }
 
@@ -90,7 +92,8 @@ func runCertNode(_ context.Context, s *session, c *call) error {
 	if err := cluster.CheckID(c.text("id")); err != nil {
 		return err
 	}
-	return issue(s, c, certs.Name{Node: c.text("id")}, c.text("id"), strings.FieldsFunc(strings.Join(c.list("host"), ","), func(r rune) bool { return r == ',' || r == ' ' }))
+	hosts := strings.FieldsFunc(c.text("host"), func(r rune) bool { return r == ',' || r == ' ' })
+	return issue(s, c, certs.Name{Node: c.text("id")}, c.text("id"), hosts)
 }
 
 func runCertClient(_ context.Context, s *session, c *call) error {
@@ -103,7 +106,7 @@ func runCertClient(_ context.Context, s *session, c *call) error {
 	return issue(s, c, certs.Name{Role: fsm.Role(c.text("role")), Person: c.text("name")}, c.text("name"), nil)
 }
 
-// issue makes a certificate and writes its files.
+// issue creates a certificate and writes it and its key to FILE.crt and FILE.key.
 func issue(s *session, c *call, name certs.Name, file string, hosts []string) error {
 	dir := c.text("dir")
 	if file == "ca" {
@@ -121,11 +124,11 @@ func issue(s *session, c *call, name certs.Name, file string, hosts []string) er
 	if err := pair.Save(certFile, keyFile, c.bool("force")); err != nil {
 		return err
 	}
-	s.say("%s, %s: %s, until %s", certFile, keyFile, name, pair.Cert.NotAfter.UTC().Format(time.DateOnly))
+	s.linef("%s, %s: %s, until %s", certFile, keyFile, name, pair.Cert.NotAfter.UTC().Format(time.DateOnly))
 	return nil
 }
 
-// shownCert is a certificate as `cert show` prints it.
+// shownCert is the JSON output of floe cert show.
 type shownCert struct {
 	Subject string    `json:"subject"`
 	Issuer  string    `json:"issuer"`
@@ -149,15 +152,14 @@ func runCertShow(_ context.Context, s *session, c *call) error {
 	}
 	return s.print(shown, func() {
 		for _, x := range shown {
-			s.say("%s, by %s, good %s to %s", x.Subject, x.Issuer, x.Begins.Format(time.DateOnly), x.Ends.Format(time.DateOnly))
+			s.linef("%s, by %s, good %s to %s",
+				x.Subject, x.Issuer, x.Begins.Format(time.DateOnly), x.Ends.Format(time.DateOnly))
 			for _, line := range [][2]string{{"cluster", x.Cluster}, {"node", x.Node}, {"role", x.Role}, {"problem", x.Problem}} {
 				if line[1] != "" {
-					s.say("  %s %s", line[0], line[1])
+					s.linef("  %s %s", line[0], line[1])
 				}
 			}
-			for _, h := range x.Hosts {
-				s.say("  host %s", h)
-			}
+			s.printEach("  host %s", x.Hosts)
 		}
 	})
 }

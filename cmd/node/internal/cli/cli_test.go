@@ -17,15 +17,15 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// runFloe runs one command line in this process.
+// runFloe runs one command line in this process, with a cancelled context so that it cannot block.
 func runFloe(t *testing.T, env map[string]string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // nothing here may wait
+	cancel()
 	return runIn(ctx, env, args...)
 }
 
-// runFloeAt is runFloe for what asks a node.
+// runFloeAt is like runFloe, for commands that contact a node.
 func runFloeAt(t *testing.T, env map[string]string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	patient := map[string]string{"FLOE_TIMEOUT": floetest.Patience.String()}
@@ -47,7 +47,7 @@ func runIn(ctx context.Context, env map[string]string, args ...string) (code int
 	return code, out.String(), errs.String()
 }
 
-// words are the words a command is called by.
+// words returns the command's name as command-line arguments.
 func (c *command) words() []string {
 	if c.parent != "" {
 		return []string{c.parent, c.name}
@@ -55,8 +55,7 @@ func (c *command) words() []string {
 	return []string{c.name}
 }
 
-// The help of every command goes to stdout and ends with an example, which
-// the command line itself understands.
+// The help of every command goes to stdout, and ends with an example that uses that command.
 func TestHelpEndsWithAnExample(t *testing.T) {
 	for _, c := range commandTable() {
 		code, out, errs := runFloe(t, nil, append(c.words(), "--help")...)
@@ -73,7 +72,7 @@ func TestHelpEndsWithAnExample(t *testing.T) {
 // An empty value is a usage error for each flag of each command, never a crash.
 func TestEmptyValuesAreUsageErrors(t *testing.T) {
 	needs.Time(t)
-	// Many commands share a flag. Outside the soak run, each definition is tried with one of them.
+	// Many commands share a flag. Outside the soak run, each definition is tested with only one of them.
 	tried := map[[2]string]bool{}
 	for _, c := range commandTable() {
 		flags := pflag.NewFlagSet(c.name, pflag.ContinueOnError)
@@ -102,8 +101,7 @@ func TestEmptyValuesAreUsageErrors(t *testing.T) {
 	}
 }
 
-// A flag counts more than the environment, and that more than the file.
-func TestWhereSettingsComeFrom(t *testing.T) {
+func TestFlagOverridesEnvironmentOverridesFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "floe.toml")
 	write := func(text string) {
 		t.Helper()
@@ -116,8 +114,8 @@ func TestWhereSettingsComeFrom(t *testing.T) {
 		file string
 		env  map[string]string
 		args []string
-		want string // of --queue-bytes
-		bad  string // what stderr says
+		want string // expected value of --queue-bytes
+		bad  string // expected part of the error
 	}{
 		{name: "default", want: "off"},
 		{name: "file", file: `queue-bytes = "1MiB"`, want: "1MiB"},
@@ -160,14 +158,14 @@ func TestWhereSettingsComeFrom(t *testing.T) {
 	}
 }
 
-// A variable that looks like a setting and is none is told of, unless what begins with FLOE_ is another's.
-func TestStrays(t *testing.T) {
+// Unknown FLOE_ variables are reported, except for those that Kubernetes sets.
+func TestUnknownEnvironmentVariablesAreReported(t *testing.T) {
 	environ := []string{"FLOE_ADDR=x", "FLOE_CONFIG=x", "FLOE_TOKEN=x", "FLOE_GOSSIP_KEY=x", "FLOE_SEED_RT=x", "FLOE_QUEUE_EVENTS=1", "FLOE_TLS_CA=x", "FLOEX=1", "PATH=x",
 		"FLOE_SERVICE_HOST=h", "FLOE_SERVICE_PORT=1", "FLOE_SERVICE_PORT_HTTP=1", "FLOE_PORT=tcp://h:1", "FLOE_PORT_7480_TCP=x", "FLOE_PORT_7480_TCP_ADDR=h", "FLOE_DATA_SERVICE_HOST=h"}
-	if names, _ := strays(environ); len(names) > 0 {
-		t.Errorf("told of %q", names)
+	if names, _ := unknownEnv(environ); len(names) > 0 {
+		t.Errorf("unknownEnv = %q, want none", names)
 	}
-	names, near := strays([]string{"FLOE_SOMETHING_ELSE=1", "FLOE_QUEUE_EVENT=5", "FLOE_ADR=x"})
+	names, near := unknownEnv([]string{"FLOE_SOMETHING_ELSE=1", "FLOE_QUEUE_EVENT=5", "FLOE_ADR=x"})
 	if want := []string{"FLOE_ADR", "FLOE_QUEUE_EVENT", "FLOE_SOMETHING_ELSE"}; !slices.Equal(names, want) || near[0] != "; did you mean FLOE_ADDR?" || near[1] != "; did you mean FLOE_QUEUE_EVENTS?" || near[2] != "" {
 		t.Errorf("got %q, %q", names, near)
 	}
@@ -182,8 +180,7 @@ func TestStrays(t *testing.T) {
 	}
 }
 
-// A list in the file is a list with commas; other names in the environment work.
-func TestListsAndOtherNames(t *testing.T) {
+func TestConfigListsAndEnvironmentAliasesSetFlags(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "floe.toml")
 	if err := os.WriteFile(file, []byte("join = [\"a:1\", \"b:2\"]\nnon-voter = true\ninsecure = [\"peer\", \"http\"]\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -224,15 +221,14 @@ func TestNegativeNumbersAreArguments(t *testing.T) {
 		{"-3", "-3"},
 	}
 	for _, tt := range tests {
-		got := strings.Join(settleNumbers(newRoot(stdio{}), strings.Fields(tt.in)), " ")
+		got := strings.Join(protectNegativeNumbers(newRoot(stdio{}), strings.Fields(tt.in)), " ")
 		if got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.in, got, tt.want)
 		}
 	}
 }
 
-// All flags of the design are there.
-func TestFlagsOfTheDesign(t *testing.T) {
+func TestStartHasAllDocumentedFlags(t *testing.T) {
 	const all = `data id bind advertise peer ice ice-ssl ice-ws ice-wss nats rmr rmr-topics rtg nbi http ice-published rmr-published
 		rtg-published nbi-config allow-from insecure non-voter join join-token join-token-file bootstrap-expect flush-interval discard-interval send-timeout queue-events
 		queue-memory spool-dir spool-bytes queue-bytes queue-policy message-size-max timing disk-stall snapshot-threshold snapshot-interval auto-remove auto-remove-min
@@ -247,7 +243,7 @@ func TestFlagsOfTheDesign(t *testing.T) {
 	}
 	for _, bad := range []string{"--auto-remove=59s", "--auto-remove=on", "--auto-remove-min=0"} {
 		if err := flags.Parse([]string{bad}); err == nil {
-			t.Errorf("%s is taken", bad)
+			t.Errorf("%s was accepted, want an error", bad)
 		}
 	}
 	if err := flags.Parse([]string{"--auto-remove=off"}); err != nil {

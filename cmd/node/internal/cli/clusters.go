@@ -14,11 +14,11 @@ func clusterCommands() []*command {
 theirs. If all nodes of a cluster change address at once, add it again; links are
 kept.`,
 			example: "floe clusters add east 10.1.0.1:7400,10.1.0.2:7400\nfloe link A east/B 5"},
-		{parent: "clusters", shell: true, name: "add", args: "NAME HOST:PORT[,...]", min: 2, max: 2, prints: true,
+		{parent: "clusters", shell: true, name: "add", args: "NAME HOST:PORT[,...]", min: 2, max: 2, hasJSON: true,
 			short:   "register a cluster by the peer addresses of some of its nodes",
 			example: "floe clusters add east 10.1.0.1:7400,10.1.0.2:7400",
 			run:     runAddCluster},
-		{parent: "clusters", shell: true, name: "list", args: "", min: 0, max: 0, prints: true, reads: true,
+		{parent: "clusters", shell: true, name: "list", hasJSON: true, hasStale: true,
 			short:   "list the registered clusters",
 			example: "floe clusters list",
 			run:     runListClusters},
@@ -41,7 +41,7 @@ func runAddCluster(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	return s.print(added, func() { s.say("%s is cluster %s", added.Name, added.ID) })
+	return s.print(added, func() { s.linef("%s is cluster %s", added.Name, added.ID) })
 }
 
 func runListClusters(ctx context.Context, s *session, _ *call) error {
@@ -50,9 +50,9 @@ func runListClusters(ctx context.Context, s *session, _ *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		s.none(len(all), "no other clusters are known; add one with floe clusters add NAME HOST:PORT")
+		s.hintIfEmpty(len(all), "no other clusters are known; add one with floe clusters add NAME HOST:PORT")
 		for _, c := range all {
-			s.say("%s %s %s", c.Name, c.ID, strings.Join(c.Addresses, ","))
+			s.linef("%s %s %s", c.Name, c.ID, strings.Join(c.Addresses, ","))
 		}
 	})
 }

@@ -12,11 +12,11 @@ import (
 	"floe/transport/http/api"
 )
 
-// offered is how many MEIDs are offered at most: there may be a million.
-const offered = 100
+// maxMEIDCompletions limits the MEIDs offered for completion, as a cluster may have a million.
+const maxMEIDCompletions = 100
 
-// argKinds are the kinds of what may stand for argument i, as the help has
-// them: FILE and - of FILE|-. The last of a list goes on.
+// argKinds returns the alternatives for argument i in the usage text, such as FILE and - for "FILE|-". A final argument
+// with "..." also covers all later positions.
 func (c *command) argKinds(i int) []string {
 	words := strings.Fields(c.args)
 	if last := len(words) - 1; i > last && last >= 0 && strings.Contains(words[last], "...") {
@@ -28,13 +28,12 @@ func (c *command) argKinds(i int) []string {
 	return strings.Split(strings.Trim(words[i], "[]."), "|")
 }
 
-// isFile tells whether one of the kinds is a file or a directory.
+// isFile reports whether the kinds include a file or a directory.
 func isFile(kinds []string) bool {
 	return slices.Contains(kinds, "FILE") || slices.Contains(kinds, "DIR")
 }
 
-// argWords are the words that may stand behind some arguments, where the
-// program knows them all.
+// argWords returns the fixed keywords that may follow args, if any.
 func (c *command) argWords(args []string) []string {
 	if c.choices != nil {
 		return c.choices(args)
@@ -43,139 +42,144 @@ func (c *command) argWords(args []string) []string {
 	return slices.DeleteFunc(kinds, func(kind string) bool { return strings.Trim(kind, "abcdefghijklmnopqrstuvwxyz") != "" })
 }
 
-// argNames are what may stand behind some arguments: words, topics, nodes or
-// MEIDs. Of MEIDs they are those that begin with what is there already.
-func (s *session) argNames(ctx context.Context, c *command, args []string, begun string) []string {
+// argNames returns the completions for the argument after args: keywords, topics, nodes or MEIDs. Only MEIDs are
+// filtered by prefix here.
+func (s *session) argNames(ctx context.Context, c *command, args []string, prefix string) []string {
 	is := func(kind func(int) bool) bool { return kind != nil && kind(len(args)) }
 	if words := c.argWords(args); len(words) > 0 {
 		return words
 	}
 	switch {
-	case c.makes: // it is about none that is there
+	case c.createsTopics: // existing topics are no use to a command that creates them
 		return nil
 	case is(c.topic):
-		return s.topicNames(ctx, begun)
+		return s.topicNames(ctx, prefix)
 	case is(c.node):
-		return namesOf(s.client.Members, func(m api.Member) string { return m.ID })(ctx)
+		return namesOf(ctx, s.client.Members, func(m api.Member) string { return m.ID })
 	case is(c.meid):
-		return s.meidNames(ctx, begun)
+		return s.meidNames(ctx, prefix)
 	}
 	return nil
 }
 
-// namesByFlag find what may stand behind the flags that take a name.
+// namesByFlag has the completion function of each flag that takes a name.
 var namesByFlag = map[string]func(*session, context.Context, string) []string{
 	"--topic": (*session).topicNames, "--meid": (*session).meidNames, "--sender": (*session).appNames,
 }
 
-// completing is a session that reads the asked node's own copy and says nothing
-// of that: names are offered without a majority, too. It has to be closed.
-func (s *session) completing() *session {
+// completionSession returns a session that reads the node's local replica without printing a staleness notice, so that
+// completion works without quorum. The caller must close it.
+func (s *session) completionSession() *session {
 	quiet := &session{config: s.config}
 	quiet.config.Stale, quiet.config.OnStale = true, nil
 	quiet.connect()
 	return quiet
 }
 
-// namesOf makes a call that lists things one of their names; what can't be
-// had has none.
-func namesOf[T any](list func(context.Context) ([]T, error), name func(T) string) func(context.Context) []string {
-	return func(ctx context.Context) []string {
-		all, err := list(ctx)
-		if err != nil {
-			return nil
-		}
-		names := make([]string, len(all))
-		for i, one := range all {
-			names[i] = name(one)
-		}
-		return names
+// namesOf calls list and returns the name of each item, or nil if the call fails.
+func namesOf[T any](ctx context.Context, list func(context.Context) ([]T, error), name func(T) string) []string {
+	all, err := list(ctx)
+	if err != nil {
+		return nil
 	}
+	names := make([]string, len(all))
+	for i, one := range all {
+		names[i] = name(one)
+	}
+	return names
 }
 
 func (s *session) topicNames(ctx context.Context, _ string) []string {
-	return namesOf(s.client.Topics, func(t api.Topic) string { return t.Name })(ctx)
+	return namesOf(ctx, s.client.Topics, func(t api.Topic) string { return t.Name })
 }
 
 func (s *session) appNames(ctx context.Context, _ string) []string {
-	return namesOf(s.client.Apps, func(a api.App) string { return a.Name })(ctx)
+	return namesOf(ctx, s.client.Apps, func(a api.App) string { return a.Name })
 }
 
-func (s *session) meidNames(ctx context.Context, begun string) []string {
-	like := func(ctx context.Context) ([]api.MEID, error) { return s.client.MEIDsLike(ctx, begun, offered) }
-	return namesOf(like, func(m api.MEID) string { return m.MEID })(ctx)
+func (s *session) meidNames(ctx context.Context, prefix string) []string {
+	like := func(ctx context.Context) ([]api.MEID, error) {
+		return s.client.MEIDsLike(ctx, prefix, maxMEIDCompletions)
+	}
+	return namesOf(ctx, like, func(m api.MEID) string { return m.MEID })
 }
 
-// completer offers what may stand for an argument.
+// completer returns cobra's completion function for the command's arguments.
 func (c *command) completer(std stdio) cobra.CompletionFunc {
-	names := c.offering(std, func(ctx context.Context, s *session, args []string, begun string) []string {
-		return s.argNames(ctx, c, args, begun)
+	names := c.completeFromNode(std, func(ctx context.Context, s *session, args []string, prefix string) []string {
+		return s.argNames(ctx, c, args, prefix)
 	})
-	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if isFile(c.argKinds(len(args))) {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
 		if words := c.argWords(args); len(words) > 0 {
-			return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)(cmd, args, begun)
+			return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)(cmd, args, prefix)
 		}
-		return names(cmd, args, begun)
+		return names(cmd, args, prefix)
 	}
 }
 
-// offering makes a completion of names that nodes know.
-func (c *command) offering(std stdio, names func(ctx context.Context, s *session, args []string, begun string) []string) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-		if c.local || fillIn(cmd, std) != nil {
+type nameLister func(ctx context.Context, s *session, args []string, prefix string) []string
+
+// completeFromNode returns a completion function that gets its candidates from a node by calling names.
+func (c *command) completeFromNode(std stdio, names nameLister) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if c.local {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		s, err := newSession(stdio{in: strings.NewReader(""), out: io.Discard, err: io.Discard, env: std.env}, c, cmd.Flags())
+		if err := loadSettings(cmd, std); err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		s, err := newSession(stdio{in: strings.NewReader(""), out: io.Discard, err: io.Discard, env: std.env}, c,
+			cmd.Flags())
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer s.close()
-		quiet := s.completing()
+		quiet := s.completionSession()
 		defer quiet.close()
-		fits := slices.DeleteFunc(names(cmd.Context(), quiet, args, begun), func(name string) bool { return unfit(name) || !strings.HasPrefix(name, begun) })
-		return fits, cobra.ShellCompDirectiveNoFileComp
+		unwanted := func(name string) bool { return uncompletable(name) || !strings.HasPrefix(name, prefix) }
+		return slices.DeleteFunc(names(cmd.Context(), quiet, args, prefix), unwanted), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
-// unfit tells whether a name can't be offered: completion has one a line.
-func unfit(name string) bool { return name == "" || api.Printable(name) != name }
+// uncompletable reports whether a name cannot be offered: the completion protocol needs one printable name per line.
+func uncompletable(name string) bool { return name == "" || api.Printable(name) != name }
 
-// completeFlags offers values of flags: names, files, and those
-// of which there are few.
+// completeFlags registers completions for flag values: names, files and fixed choices.
 func (c *command) completeFlags(cmd *cobra.Command, std stdio) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		var by cobra.CompletionFunc
+		var complete cobra.CompletionFunc
 		if names := namesByFlag["--"+f.Name]; names != nil {
-			by = c.offering(std, func(ctx context.Context, s *session, _ []string, begun string) []string { return names(s, ctx, begun) })
+			complete = c.completeFromNode(std, func(ctx context.Context, s *session, _ []string, prefix string) []string {
+				return names(s, ctx, prefix)
+			})
 		}
 		switch choices, kind := choicesOf(f.Value), kindOf(f); {
 		case len(choices) > 1:
-			by = cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)
+			complete = cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp)
 		case kind == "DIR":
-			by = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
-		case by == nil && kind != "FILE":
-			by = cobra.NoFileCompletions
+			complete = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
+		case complete == nil && kind != "FILE":
+			complete = cobra.NoFileCompletions
 		}
-		if by != nil { // else the shell offers files
-			_ = cmd.RegisterFlagCompletionFunc(f.Name, by) // the flag is there
+		if complete != nil { // by default, the shell completes file names
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, complete) // cannot fail: the flag exists
 		}
 	})
 }
 
-// choicesOf are the values of a flag that takes one of some; one or none for others.
+// choicesOf returns the values of a flag created by newChoice. For other flags it returns at most one element.
 func choicesOf(v pflag.Value) []string { return strings.Split(v.Type(), "|") }
 
-// kindOf is how the help names a flag's value.
+// kindOf returns the placeholder for a flag's value in the help, such as FILE.
 func kindOf(f *pflag.Flag) string {
 	kind, _ := pflag.UnquoteUsage(f)
 	return kind
 }
 
-// plainUsage takes out of the help of flags the marks of their values' kinds,
-// which cobra would show where it completes flags.
+// plainUsage removes the backquotes around placeholders in flag help, which cobra would show in completions.
 func plainUsage(cmd *cobra.Command) {
 	plain := func(f *pflag.Flag) { f.Usage = strings.ReplaceAll(f.Usage, "`", "") }
 	cmd.Flags().VisitAll(plain)

@@ -9,15 +9,14 @@ import (
 	"floe/transport/http/api"
 )
 
-// verbatim is text that sprintf must not escape: floe's own layout or colours,
-// or data for another program.
+// verbatim is text that sprintf must not escape: floe's own layout or colours, or data for another program.
 type verbatim string
 
-// sprintf is fmt.Sprintf for command output. Arguments may hold what users wrote,
-// so their text is escaped; line breaks and tabs belong in the format.
+// sprintf is fmt.Sprintf for command output. Arguments may contain user-supplied text, so their control characters are
+// escaped. Line breaks and tabs therefore belong in the format.
 func sprintf(format string, args ...any) string {
 	if false {
-		return fmt.Sprintf(format, args...) // has go vet check the callers
+		return fmt.Sprintf(format, args...) // makes go vet check the callers' format strings
 	}
 	safe := make([]any, len(args))
 	for i, arg := range args {
@@ -30,7 +29,7 @@ func sprintf(format string, args ...any) string {
 	return fmt.Sprintf(format, safe...)
 }
 
-// fprintf writes what sprintf returns.
+// fprintf is fmt.Fprintf with the escaping of sprintf.
 func fprintf(w io.Writer, format string, args ...any) (int, error) {
 	return io.WriteString(w, sprintf(format, args...))
 }
@@ -52,7 +51,7 @@ func printableLines(text string) verbatim {
 	return verbatim(strings.Join(lines, "\n"))
 }
 
-// errorText escapes an error. Only local errors may have several lines.
+// errorText escapes an error message. Line breaks are kept only in local errors, not in those from a node.
 func errorText(err error) verbatim {
 	if errors.As(err, new(*api.Error)) {
 		return verbatim(api.Printable(err.Error()))
@@ -60,10 +59,10 @@ func errorText(err error) verbatim {
 	return printableLines(err.Error())
 }
 
-// data is a payload, a route table or JSON: exact for a pipe or file, and escaped
-// for a terminal. The escapes do not change the value of JSON.
+// data prepares a payload, a route table or JSON for stdout: unchanged for a pipe or file, and escaped for a terminal.
+// Escaping does not change the value of JSON.
 func (s *session) data(text string) verbatim {
-	if safe := printableLines(text); string(safe) == text || showsTerminal(s.out) {
+	if safe := printableLines(text); string(safe) == text || writesToTerminal(s.out) {
 		return safe
 	}
 	return verbatim(text)

@@ -48,11 +48,11 @@ func TestPayloadIsEscapedOnlyForATerminal(t *testing.T) {
 	if err := (&session{stdio: stdio{out: &pipe}}).printEvent(ev); err != nil || pipe.String() != fields+"\t\u009b\n" {
 		t.Errorf("pipe: %q, %v", pipe.String(), err)
 	}
-	near, far := openTerminal(t)
-	if err := (&session{stdio: stdio{out: far}}).printEvent(ev); err != nil {
+	master, slave := openTerminal(t)
+	if err := (&session{stdio: stdio{out: slave}}).printEvent(ev); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := bufio.NewReader(near).ReadString('\r'); got != fields+`\t\u009b`+"\r" {
+	if got, err := bufio.NewReader(master).ReadString('\r'); got != fields+`\t\u009b`+"\r" {
 		t.Errorf("terminal: %q, %v", got, err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -15,7 +14,7 @@ import (
 	"floe/transport/http/client"
 )
 
-// payloadLimit is the most floe pub reads, in bytes.
+// payloadLimit is the size limit of a payload read from stdin, in bytes.
 const payloadLimit = 16 << 20
 
 func eventCommands() []*command {
@@ -34,7 +33,8 @@ If the node fails, the command continues with the next one in --addr. Lines
 that were in flight are named on stderr and not sent again; the exit code is
 then 3.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost", "the event's cost; links with a lower cost do not carry it")
+				f.Var(newNumber(0, math.MinInt32, math.MaxInt32), "cost",
+					"the event's cost; links with a lower cost do not carry it")
 				f.Var(&list{kind: "pair"}, "context", "`KEY=VALUE` of the event's context; may be repeated")
 				f.Var(newText("message"), "op", "the operation's `NAME`")
 				f.Bool("ice-string", false, "send DATA as one string")
@@ -42,7 +42,7 @@ then 3.`,
 			},
 			example: "floe pub A hello --cost 2\ndate | floe pub A -\nseq 1000 | floe pub A --lines",
 			run:     runPub},
-		{name: "sub", args: "TOPIC...", min: 1, max: -1, topic: everyArg, prints: true, shell: true,
+		{name: "sub", args: "TOPIC...", min: 1, max: -1, topic: everyArg, hasJSON: true, shell: true,
 			short: "subscribe to topics and print their events",
 			long: `Print events as they arrive: topic, operation, cost, context and payload,
 separated by tabs, or with --json one object per line. Missed events are counted
@@ -80,7 +80,7 @@ func runPub(ctx context.Context, s *session, c *call) error {
 	return s.client.Publish(ctx, p)
 }
 
-// contextOf puts --context and --cost together.
+// contextOf builds an event's context from --context and --cost.
 func contextOf(c *call) (map[string]string, error) {
 	out := map[string]string{}
 	for _, pair := range c.list("context") {
@@ -115,7 +115,7 @@ func (s *session) payload(arg string) ([]byte, error) {
 }
 
 func runSub(ctx context.Context, s *session, c *call) error {
-	limit, _ := strconv.Atoi(c.text("count")) // checked when it was set
+	limit := int(c.number("count"))
 	if s.shell && limit == 0 {
 		return usagef("in the shell `sub' needs --count, as it would never end")
 	}
@@ -162,13 +162,14 @@ func (s *session) printEvents(ctx context.Context, stream *client.Stream, limit 
 
 func (s *session) printEvent(ev *api.Received) error {
 	if s.json {
-		return s.printLine(ev)
+		return s.printJSONLine(ev)
 	}
-	_, err := fprintf(s.out, "%s\t%s\t%d\t%s\t%s\n", ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), s.data(payloadText(ev)))
+	_, err := fprintf(s.out, "%s\t%s\t%d\t%s\t%s\n",
+		ev.Topic, ev.Operation, ev.Cost, contextText(ev.Context), s.data(payloadText(ev)))
 	return err
 }
 
-// payloadText is an event's payload as one line.
+// payloadText formats an event's payload as one line.
 func payloadText(ev *api.Received) string {
 	if ev.Encapsulation {
 		return fmt.Sprintf("encapsulation:%x", ev.Data)
@@ -176,7 +177,7 @@ func payloadText(ev *api.Received) string {
 	return lineText(ev.Data)
 }
 
-// lineText is bytes as one line: text as it is, else hexadecimal.
+// lineText returns b unchanged if it is a single line of text, and in hexadecimal otherwise.
 func lineText(b []byte) string {
 	if !utf8.Valid(b) || strings.ContainsFunc(string(b), func(r rune) bool { return r < ' ' && r != '\t' }) {
 		return fmt.Sprintf("hex:%x", b)

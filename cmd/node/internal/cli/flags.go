@@ -10,16 +10,18 @@ import (
 	"github.com/spf13/pflag"
 
 	"floe/cmd/node/internal/server"
+	"floe/cmd/node/internal/textfile"
+	iceconfig "floe/transport/ice/config"
 )
 
 // setting is one flag of floe start.
 type setting struct {
 	name, help string
 	value      pflag.Value
-	// to points at the field of server.Config that takes the value. Listeners
-	// and flags that the command line handles itself have none.
+	// to points to the field of server.Config that receives the value. It is nil for listeners and for flags that this
+	// package handles itself.
 	to any
-	// bare is the value of a flag without one; "": it needs one.
+	// bare is the value used if the flag is given without one. If it is empty, a value is required.
 	bare string
 }
 
@@ -35,10 +37,9 @@ func startSettings(c *server.Config) []setting {
 	return slices.Concat(nodeSettings(c), clusterSettings(c), deliverySettings(c), iceSettings(c), rmrSettings(c))
 }
 
-// configOf converts the flags, each of which was checked when it was set. Words
-// such as off and auto become zero.
+// configOf converts the flags, which were validated when set, to a Config. Words such as off and auto become zero.
 func configOf(flags *pflag.FlagSet) server.Config {
-	c := server.Config{Listen: map[string]string{}, Version: programVersion()}
+	c := server.Config{Listen: map[string]string{}, Version: binaryVersion()}
 	for _, s := range startSettings(&c) {
 		text := flags.Lookup(s.name).Value.String()
 		switch to := s.to.(type) {
@@ -70,34 +71,175 @@ func nodeSettings(c *server.Config) []setting {
 	return []setting{
 		{name: "data", to: &c.DataDir, value: newText("./floe-data"), help: "data `DIR`; created if missing"},
 		{name: "bind", to: &c.Bind, value: newText("127.0.0.1"), help: "default `IP` of all listeners"},
-		{name: "advertise", to: &c.Advertise, value: newText(""), help: "`HOST` (IP or DNS name) to advertise to nodes and clients, if not the bind address"},
+		{name: "advertise", to: &c.Advertise, value: newText(""),
+			help: "`HOST` (IP or DNS name) to advertise to nodes and clients, if not the bind address"},
 		{name: "http", value: newListener("7480"), help: "listener for the API, /metrics, /healthz and /readyz"},
 		{name: "metrics", value: newListener("off"), help: "plaintext listener for /metrics, /healthz and /readyz only"},
 		{name: "nats", value: newListener("off"), help: "listener for NATS clients, usually :4222"},
-		{name: "allow-from", to: &c.AllowFrom, value: newPrefixes(""), help: "remote `CIDR[,...]` allowed to use plaintext Ice, NATS, RMR, --nbi and --metrics"},
-		{name: "allow-host", to: &c.AllowHosts, value: newHostNames(), help: "`NAME[,...]` that --http, --nbi and --metrics on loopback accept as Host, besides this machine's; * for any"},
-		{name: "insecure", to: &c.Insecure, value: newNames("", "peer", "http", "nats"), bare: "peer,http", help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; nats keeps --nats in plaintext"},
-		{name: "log-level", to: &c.LogLevel, value: newChoice("info", "trace", "debug", "info", "warn", "error"), help: "trace, debug, info, warn or error"},
+		{name: "allow-from", to: &c.AllowFrom, value: newPrefixes(""),
+			help: "remote `CIDR[,...]` allowed to use plaintext Ice, NATS, RMR, --nbi and --metrics"},
+		{name: "allow-host", to: &c.AllowHosts, value: newHostNames(),
+			help: "`NAME[,...]` that --http, --nbi and --metrics on loopback accept as Host, " +
+				"besides this machine's; * for any"},
+		{name: "insecure", to: &c.Insecure, value: newNames("", "peer", "http", "nats"), bare: "peer,http",
+			help: "allow peer, http or both (without a value) to listen beyond loopback without TLS; " +
+				"nats keeps --nats in plaintext"},
+		{name: "log-level", to: &c.LogLevel, value: newChoice("info", "trace", "debug", "info", "warn", "error"),
+			help: "trace, debug, info, warn or error"},
 		{name: "log-format", to: &c.LogFormat, value: newChoice("text", "text", "json"), help: "text or json"},
-		{name: "stop-timeout", to: &c.StopTimeout, value: newDuration(10 * time.Second), help: "time limit of a graceful shutdown"},
-		{name: "tls-cert", to: &c.TLS.Cert, value: newText(""), help: "node certificate `FILE`, which names its cluster and id; turns on TLS for --peer, --http and --nats"},
+		{name: "stop-timeout", to: &c.StopTimeout, value: newDuration(10 * time.Second),
+			help: "time limit of a graceful shutdown"},
+		{name: "tls-cert", to: &c.TLS.Cert, value: newText(""),
+			help: "node certificate `FILE`, which names its cluster and id; turns on TLS for --peer, " +
+				"--http and --nats"},
 		{name: "tls-key", to: &c.TLS.Key, value: newText(""), help: "private key `FILE` for --tls-cert"},
 		{name: "tls-ca", to: &c.TLS.CA, value: newText(""), help: "`FILE` with the cluster's CA certificates"},
-		{name: "clusters-ca", to: &c.TLS.Clusters, value: newText(""), help: "`FILE` with the CA certificates of federated clusters"},
+		{name: "clusters-ca", to: &c.TLS.Clusters, value: newText(""),
+			help: "`FILE` with the CA certificates of federated clusters"},
 	}
 }
 
 func deliverySettings(c *server.Config) []setting {
 	return []setting{
-		{name: "flush-interval", to: &c.FlushInterval, value: newDuration(time.Second), help: "flush period for batch subscribers"},
-		{name: "discard-interval", to: &c.DiscardInterval, value: newDuration(time.Minute), help: "failures of a subscriber within this time count as one retry"},
-		{name: "send-timeout", to: &c.SendTimeout, value: newDuration(time.Minute), help: "how long a send to a subscriber may stall"},
-		{name: "queue-memory", to: &c.QueueMemory, value: orWord(newSize("auto", 1<<20), "auto"), help: "memory for the backlogs of all subscribers, links and streams; auto is 256MiB, or a quarter of the cgroup memory limit if that is less"},
-		{name: "spool-dir", to: &c.SpoolDir, value: newText(""), help: "`DIR` for backlogs that do not fit in --queue-memory, if not the data directory"},
-		{name: "spool-bytes", to: &c.SpoolBytes, value: orWord(newSize("4GiB", 1<<20), "0", "off"), help: "disk space for backlogs, at most half of what is free; 0 turns the spool off"},
-		{name: "queue-events", to: &c.QueueEvents, value: offByDefault(newNumber(0, 1, 100_000_000)), help: "limit of each subscriber's backlog in events, to prefer fresh events to all events"},
-		{name: "queue-bytes", to: &c.QueueBytes, value: offByDefault(newSize("", 1)), help: "limit of each subscriber's backlog in bytes"},
-		{name: "queue-policy", to: &c.QueuePolicy, value: newChoice("drop-oldest", "drop-oldest", "remove-subscriber"), help: "what happens to a backlog at its limit, and to the largest when memory and spool are full"},
-		{name: "message-size-max", to: &c.MessageSizeMax, value: newSize("1MiB", 1<<10), help: "largest Ice message or NATS payload"},
+		{name: "flush-interval", to: &c.FlushInterval, value: newDuration(time.Second),
+			help: "flush period for batch subscribers"},
+		{name: "discard-interval", to: &c.DiscardInterval, value: newDuration(time.Minute),
+			help: "failures of a subscriber within this time count as one retry"},
+		{name: "send-timeout", to: &c.SendTimeout, value: newDuration(time.Minute),
+			help: "how long a send to a subscriber may stall"},
+		{name: "queue-memory", to: &c.QueueMemory, value: orWord(newSize("auto", 1<<20), "auto"),
+			help: "memory for the backlogs of all subscribers, links and streams; auto is 256MiB, " +
+				"or a quarter of the cgroup memory limit if that is less"},
+		{name: "spool-dir", to: &c.SpoolDir, value: newText(""),
+			help: "`DIR` for backlogs that do not fit in --queue-memory, if not the data directory"},
+		{name: "spool-bytes", to: &c.SpoolBytes, value: orWord(newSize("4GiB", 1<<20), "0", "off"),
+			help: "disk space for backlogs, at most half of what is free; 0 turns the spool off"},
+		{name: "queue-events", to: &c.QueueEvents, value: offByDefault(newNumber(0, 1, 100_000_000)),
+			help: "limit of each subscriber's backlog in events, to prefer fresh events to all events"},
+		{name: "queue-bytes", to: &c.QueueBytes, value: offByDefault(newSize("", 1)),
+			help: "limit of each subscriber's backlog in bytes"},
+		{name: "queue-policy", to: &c.QueuePolicy, value: newChoice("drop-oldest", "drop-oldest", "remove-subscriber"),
+			help: "what happens to a backlog at its limit, and to the largest when memory and spool are full"},
+		{name: "message-size-max", to: &c.MessageSizeMax, value: newSize("1MiB", 1<<10),
+			help: "largest Ice message or NATS payload"},
+	}
+}
+
+func clusterSettings(c *server.Config) []setting {
+	return []setting{
+		{name: "id", to: &c.ID, value: newText(""), help: "permanent node `ID`; generated at the first start if not given"},
+		{name: "peer", value: newListener("7400"), help: "listener for other nodes, tcp and udp"},
+		{name: "non-voter", to: &c.NonVoter, value: newBool(), bare: "true",
+			help: "replicate and forward, but do not vote (when the node joins)"},
+		{name: "join", to: &c.Join, value: newAddresses(""), help: "peer addresses `HOST:PORT[,...]` of the cluster to join"},
+		{name: "join-token", value: newText(""), help: "`TOKEN` from floe token join, if the cluster requires one (first start)"},
+		{name: "join-token-file", value: newText(""),
+			help: "`FILE` with the join token, which keeps it out of the process list; read only before joining"},
+		{name: "bootstrap-expect", to: &c.BootstrapExpect, value: newNumber(0, 0, 99),
+			help: "with --join: number of new nodes that bootstrap the cluster (first start)"},
+		{name: "rejoin", to: &c.Rejoin, value: newBool(), bare: "true",
+			help: "with --join: join again at start after a removal or a lost data directory, " +
+				"replacing the old member with this ID"},
+		{name: "timing", to: &c.Timing, value: newChoice("lan", "lan", "fast", "wan"),
+			help: "preset for heartbeat and election timeouts"},
+		{name: "disk-stall", to: &c.DiskStall, value: newDuration(5 * time.Second),
+			help: "how long a disk operation may hang before the node withdraws from Raft"},
+		{name: "on-storage-error", to: &c.OnStorageError, value: newChoice("stay", "stay", "exit"),
+			help: "after a disk error: stay to keep delivering from memory, or exit with code 6"},
+		{name: "snapshot-threshold", to: &c.SnapshotThreshold, value: newNumber(8192, 1, 1<<40),
+			help: "number of log entries that triggers a snapshot"},
+		{name: "snapshot-interval", to: &c.SnapshotInterval, value: newDuration(2 * time.Minute),
+			help: "how often --snapshot-threshold is checked"},
+		{name: "auto-remove", to: &c.AutoRemove, value: newOffOrLonger(time.Minute),
+			help: "remove a node that is unreachable for this long (1m at least), or off"},
+		{name: "auto-remove-min", to: &c.AutoRemoveMin, value: newNumber(3, 1, 99),
+			help: "minimum number of voters that --auto-remove leaves"},
+		{name: "gossip-key-file", value: newText(""),
+			help: "`FILE` with the gossip encryption key in base64; or set FLOE_GOSSIP_KEY"},
+	}
+}
+
+// gossipKey returns the gossip encryption key from file or FLOE_GOSSIP_KEY, or nil if neither is set.
+func gossipKey(file string, std stdio) ([]byte, error) {
+	text, _ := std.env("FLOE_GOSSIP_KEY")
+	from := "FLOE_GOSSIP_KEY"
+	if file != "" {
+		b, err := textfile.Read(file)
+		if err != nil {
+			return nil, fmt.Errorf("--gossip-key-file: %w", err)
+		}
+		from, text = "--gossip-key-file "+file, string(b)
+	}
+	if text = strings.TrimSpace(text); text == "" {
+		return nil, nil
+	}
+	key, err := decodeGossipKey(text)
+	if err != nil {
+		return nil, usagef("%s: %v", from, err)
+	}
+	return key, nil
+}
+
+func iceSettings(c *server.Config) []setting {
+	return []setting{
+		{name: "ice", value: newListener("10000"), help: "listeners for Ice, tcp and udp; a list may be given"},
+		{name: "ice-ssl", value: newListener("off"), help: "listener for Ice over ssl"},
+		{name: "ice-ws", value: newListener("off"), help: "listener for Ice over WebSocket"},
+		{name: "ice-wss", value: newListener("off"), help: "listener for Ice over WebSocket and ssl"},
+		{name: "ice-published", to: &c.IcePublished, value: newText(""),
+			help: "`HOST[:PORT]` or Ice endpoints to publish in proxies"},
+		{name: "ice-allow", to: &c.IceAllow, value: newText(""),
+			help: "access `RULES` for Ice: read, publish, subscribe or change=any, none, CIDR, cert or cert:NAME; ..."},
+		{name: "ice-instance", to: &c.IceInstance, value: newText("IceStorm"),
+			help: "category of the Ice identities (first start of a cluster)"},
+		{name: "ice-heartbeat", to: &c.IceHeartbeat, value: newDuration(iceconfig.DefaultHeartbeat),
+			help: "heartbeat period on quiet Ice connections; at most half of the clients' idle timeout"},
+		{name: "ice-read-timeout", to: &c.IceReadTimeout, value: newDuration(iceconfig.DefaultReadTimeout),
+			help: "how long an Ice client may stall in a message or handshake"},
+		{name: "ice-locator", to: &c.IceLocator, value: newText(""), help: "`PROXY` of a locator that resolves indirect proxies"},
+		{name: "ice-adapter-id", to: &c.IceAdapterID, value: newText(""),
+			help: "`ID[/REPLICAGROUP]` to register at the locator's registry"},
+		{name: "ice-config", value: newText(""),
+			help: "`FILE` with the properties of an IceBox or an IceStorm service, or several separated by commas; " +
+				"flags, environment and --config override it"},
+		{name: "ice-property", value: &list{},
+			help: "`NAME=VALUE` of an Ice property, which overrides the files; repeatable; also written --NAME=VALUE"},
+		{name: "icebox", value: newBool(), bare: "true",
+			help: "run in place of icebox: start every IceStorm service, import its database once, " +
+				"keep the data beside it, and open no default port"},
+		{name: "ice-tls-cert", to: &c.IceTLS.Cert, value: newText(""), help: "certificate `FILE` for Ice, instead of --tls-cert"},
+		{name: "ice-tls-key", to: &c.IceTLS.Key, value: newText(""), help: "private key `FILE` for --ice-tls-cert"},
+		{name: "ice-tls-ca", to: &c.IceTLS.CA, value: newText(""),
+			help: "`FILE` with the CA certificates of ssl subscribers, instead of --tls-ca"},
+	}
+}
+
+func rmrSettings(c *server.Config) []setting {
+	return []setting{
+		{name: "rmr", value: newListener("4560"), help: "listener for RMR messages to relay"},
+		{name: "rmr-topics", value: newListener("4563"), help: "listener for RMR messages to topics"},
+		{name: "rmr-allow", to: &c.RMRAllow, value: newText(""),
+			help: "access `RULES` by message type for --rmr and --rmr-topics: 12010-12099,20000 or *=any, none, " +
+				"address or CIDR; ..."},
+		{name: "rtg", value: newListener("4561"),
+			help: "route manager listener, where RMR applications request tables (RMR_RTG_SVC)"},
+		{name: "nbi", value: newListener("off"), help: "listener for rtmgr's REST API; rtmgr uses port 3800"},
+		{name: "nbi-config", to: &c.NBIConfig, value: newText(""),
+			help: "rtmgr configuration `FILE`: message types, platform routes, components and manager URLs"},
+		{name: "rmr-published", to: &c.RMRPublished, value: newText(""),
+			help: "`HOST[:PORT]` of --rmr in route tables; the host also applies to --rmr-topics"},
+		{name: "rtg-published", to: &c.RTGPublished, value: newText(""), help: "`HOST[:PORT]` to display for --rtg"},
+		{name: "seed-routes", to: &c.SeedRoutes, value: newText(""),
+			help: "`FILE` with initial routes, loaded once; also FLOE_SEED_RT"},
+		{name: "routes-file", to: &c.RoutesFile, value: newText(""),
+			help: "`FILE` with routes, reloaded atomically whenever it changes"},
+		{name: "probe", to: &c.Probe, value: newBool(), bare: "true",
+			help: "health-check the members of route groups, and withdraw those that two nodes cannot reach"},
+		{name: "refuse-reserved", to: &c.RefuseReserved, value: newBool(), bare: "true",
+			help: "refuse routes for message types 0 to 99, which RMR reserves"},
+		{name: "rtg-chunk", to: &c.RTGChunk, value: newSize("16MiB", 1<<10),
+			help: "largest route table message; use 4KiB for RMR older than 3.8"},
+		{name: "app-expire", to: &c.AppExpire, value: newDuration(24 * time.Hour),
+			help: "forget an RMR application that is unreachable for this long"},
 	}
 }

@@ -19,12 +19,12 @@ import (
 	"floe/transport/http/script"
 )
 
-// scriptLimit is the largest script floe apply takes, in bytes.
+// scriptLimit is the size limit of a graph script, in bytes.
 const scriptLimit = 16 << 20
 
 func graphCommands() []*command {
 	return []*command{
-		{name: "graph", args: "", min: 0, max: 0, prints: true, reads: true, shell: true,
+		{name: "graph", hasJSON: true, hasStale: true, shell: true,
 			short: "print the topic graph",
 			long: `Print the topic graph as a script for floe apply (icestormadmin accepts it too,
 except for links to messages), as a Graphviz (dot) or Mermaid diagram, or as JSON.`,
@@ -33,7 +33,7 @@ except for links to messages), as a Graphviz (dot) or Mermaid diagram, or as JSO
 			},
 			example: "floe graph > graph.txt\nfloe graph --format dot > graph.dot",
 			run:     runGraph},
-		{name: "apply", args: "FILE|-", min: 1, max: 1, prints: true, slow: true,
+		{name: "apply", args: "FILE|-", min: 1, max: 1, hasJSON: true, slow: true,
 			short: "apply a graph script or a route file",
 			long: `Apply a script of create and link commands atomically. Topics, links and costs are
 added or updated; only --prune removes what the script does not name. A file that
@@ -91,26 +91,30 @@ func runApply(ctx context.Context, s *session, c *call) error {
 func (s *session) applyGraph(ctx context.Context, c *call, text string) error {
 	check, diff := c.bool("check"), c.bool("diff")
 	commands, invalid := script.All(text) // the node reports an invalid script
-	if !slices.ContainsFunc(commands, func(c script.Command) bool { return !utf8.ValidString(strings.Join(c.Texts(), " ")) }) {
-		text = strings.ToValidUTF8(text, "?") // stray bytes are only in comments
+	notUTF8 := func(c script.Command) bool { return !utf8.ValidString(strings.Join(c.Texts(), " ")) }
+	if !slices.ContainsFunc(commands, notUTF8) {
+		text = strings.ToValidUTF8(text, "?") // the invalid bytes are only in comments
 	}
 	wipes := c.bool("prune") && !check && !diff && invalid == nil && len(commands) == 0
-	if wipes && isTerminal(s.in) && !s.agrees(c.args[0]+" is empty or has only comments; destroy every topic?") {
-		return errors.New("nothing was changed")
+	if wipes && isTerminal(s.in) {
+		if yes := s.confirm(c.args[0] + " is empty or has only comments; destroy every topic?"); !yes {
+			return errors.New("nothing was changed")
+		}
 	}
 	applied, err := s.client.Apply(ctx, api.Apply{Script: text, Prune: c.bool("prune"), Check: check || diff})
 	if err != nil {
 		return err
 	}
 	if wipes && len(applied.Changes) > 0 {
-		fprintf(s.err, "warning: %s is empty or has only comments, so --prune destroyed every topic; to undo: floe revert --to %d\n", c.args[0], applied.Index-1)
+		fprintf(s.err, "warning: %s is empty or has only comments, so --prune destroyed every topic; "+
+			"to undo: floe revert --to %d\n", c.args[0], applied.Index-1)
 	} else if invalid == nil && len(commands) == 0 {
 		fprintf(s.err, "warning: %s is empty or has only comments\n", c.args[0])
 	}
-	return s.print(applied, func() { s.sayChanges(applied, check && !diff) })
+	return s.print(applied, func() { s.printApplied(applied, check && !diff) })
 }
 
-// isRouteText tells a route text from a graph script by its first record.
+// isRouteText reports whether text is a route file rather than a graph script, judging by its first record.
 func isRouteText(text string) bool {
 	for line := range strings.Lines(strings.ReplaceAll(text, "\r", "\n")) {
 		line = strings.TrimSpace(line)
@@ -127,7 +131,7 @@ func isRouteText(text string) bool {
 	return false
 }
 
-// file returns what a file, or for - stdin, holds, up to so many bytes.
+// file returns the normalized contents of a file, or of stdin if path is "-". It fails beyond limit bytes.
 func (s *session) file(path string, limit int64) (string, error) {
 	var text strings.Builder
 	in := s.in
@@ -141,7 +145,7 @@ func (s *session) file(path string, limit int64) (string, error) {
 		}
 		defer f.Close()
 		in = f
-		if info, err := f.Stat(); err == nil { // there is room for it at once
+		if info, err := f.Stat(); err == nil {
 			text.Grow(int(min(info.Size(), limit)))
 		}
 	}
@@ -152,16 +156,16 @@ func (s *session) file(path string, limit int64) (string, error) {
 	return textfile.Normalize(text.String()), err
 }
 
-func (s *session) sayChanges(a api.Applied, count bool) {
+func (s *session) printApplied(a api.Applied, count bool) {
 	if count {
-		s.say("the script is good; it would make %s", api.Plural(len(a.Changes), "change"))
+		s.linef("the script is valid; it would make %s", api.Plural(len(a.Changes), "change"))
 		return
 	}
 	if len(a.Changes) == 0 {
-		s.say("no change")
+		s.linef("no change")
 	}
 	for _, c := range a.Changes {
-		s.say("%s", changeText(c))
+		s.linef("%s", changeText(c))
 	}
 }
 

@@ -21,8 +21,7 @@ import (
 	iceconfig "floe/transport/ice/config"
 )
 
-// iceBoxArgs turns the command line of icebox into that of floe start, and
-// properties among the arguments into --ice-property.
+// iceBoxArgs rewrites an icebox command line to floe start --icebox, and Ice property arguments to --ice-property.
 func iceBoxArgs(root *cobra.Command, args []string, std stdio) ([]string, error) {
 	files, _ := std.env("ICE_CONFIG")
 	rewritten := slices.Clone(args)
@@ -43,12 +42,13 @@ func iceBoxArgs(root *cobra.Command, args []string, std stdio) ([]string, error)
 	case slices.Equal(args, rewritten) && (files == "" || hasAny("-h", "--help", "-v", "--version")):
 		return args, nil
 	case hasAny("--daemon", "--pidfile", "--noclose", "--nochdir"):
-		return nil, usagef("floe runs in the foreground: remove --daemon, --pidfile, --noclose and --nochdir, and let the service manager supervise it")
+		return nil, usagef("floe runs in the foreground: remove --daemon, --pidfile, --noclose and --nochdir, " +
+			"and let the service manager supervise it")
 	}
 	return append([]string{"start", "--icebox"}, rewritten...), nil
 }
 
-// loadIceConfig reads the Ice configuration of a call. Without one the plan is empty.
+// loadIceConfig reads the Ice configuration of a call. If there is none, the plan is empty.
 func loadIceConfig(ctx context.Context, std stdio, c *call, files string) (*iceconfig.Plan, error) {
 	in := iceconfig.Input{Files: files, Decode: textfile.Normalize, LookUp: func(host string) ([]netip.Addr, error) {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -57,7 +57,8 @@ func loadIceConfig(ctx context.Context, std stdio, c *call, files string) (*icec
 		in.Files, _ = std.env("ICE_CONFIG")
 	}
 	for _, p := range c.list("ice-property") {
-		if in.Args = append(in.Args, "--"+p); !iceconfig.IsProperty("--" + p) {
+		in.Args = append(in.Args, "--"+p)
+		if !iceconfig.IsProperty("--" + p) {
 			return nil, errors.New("--ice-property takes PREFIX.NAME=VALUE")
 		}
 	}
@@ -70,8 +71,7 @@ func loadIceConfig(ctx context.Context, std stdio, c *call, files string) (*icec
 	return &iceconfig.Plan{}, nil
 }
 
-// planLaunches returns the nodes to run, and records in the plan's entries what
-// the flags change about them.
+// planLaunches returns the nodes to run. It updates the verdicts of the plan's entries that flags override.
 func planLaunches(c *call, plan *iceconfig.Plan) []*launch {
 	if len(plan.Services) == 0 {
 		return []*launch{{flags: c.flags}}
@@ -81,7 +81,8 @@ func planLaunches(c *call, plan *iceconfig.Plan) []*launch {
 		limitToOneNode(plan)
 	}
 	for _, e := range plan.Others {
-		e.Mark(iceconfig.Refused, "floe runs only IceStorm; move this service to another IceBox, or leave it out with --%s=", e.Name)
+		e.Mark(iceconfig.Refused,
+			"floe runs only IceStorm; move this service to another IceBox, or leave it out with --%s=", e.Name)
 	}
 	var all []*launch
 	for _, service := range plan.Services {
@@ -89,7 +90,8 @@ func planLaunches(c *call, plan *iceconfig.Plan) []*launch {
 	}
 	if a := plan.Admin; a != nil && all[0].moved && !icebox {
 		for _, e := range []*iceconfig.Entry{a.Object.From, a.Manager.From} {
-			e.Mark(iceconfig.Unsupported, "not opened: flags replace the service's endpoints, so IceBox may still be running")
+			e.Mark(iceconfig.Unsupported,
+				"not opened: flags replace the service's endpoints, so IceBox may still be running")
 		}
 		plan.Admin = nil
 	}
@@ -97,13 +99,14 @@ func planLaunches(c *call, plan *iceconfig.Plan) []*launch {
 	return all
 }
 
-// limitToOneNode drops what only applies in place of icebox.
+// limitToOneNode reduces the plan to its first IceStorm service, and drops the settings that need --icebox.
 func limitToOneNode(plan *iceconfig.Plan) {
 	for _, e := range plan.Others {
 		e.Mark(iceconfig.Unsupported, "floe runs only IceStorm; this service is not started")
 	}
 	for _, s := range plan.Services[1:] {
-		s.From.Mark(iceconfig.Unsupported, "service %s is not started; floe --Ice.Config=FILE runs every IceStorm service", s.Name)
+		s.From.Mark(iceconfig.Unsupported,
+			"service %s is not started; floe --Ice.Config=FILE runs every IceStorm service", s.Name)
 	}
 	for _, e := range []*iceconfig.Entry{plan.Stdout, plan.Log} {
 		e.Mark(iceconfig.Unsupported, "applies only to floe --Ice.Config=FILE")
@@ -127,12 +130,12 @@ func (s *session) prepareProcess(plan *iceconfig.Plan) error {
 		*w = f
 	}
 	if plan.PrintPID {
-		s.say("%d", os.Getpid())
+		s.linef("%d", os.Getpid())
 	}
 	return nil
 }
 
-// propertyHint says how to set flags where the command line cannot be changed.
+// propertyHint is for users who cannot change the command line, only the Ice configuration.
 const propertyHint = "a property can set any flag: Floe.AllowFrom=10.0.0.0/8 is --allow-from 10.0.0.0/8"
 
 func withPropertyHint(err error, plan *iceconfig.Plan) error {
@@ -150,6 +153,7 @@ func logVerdicts(log hclog.Logger, plan *iceconfig.Plan) {
 		} else if e.Verdict == iceconfig.Irrelevant {
 			level = hclog.Info
 		}
-		log.Log(level, "Ice configuration: "+e.Reason, "property", e.Name, "file", e.File, "line", e.Line, "verdict", string(e.Verdict))
+		log.Log(level, "Ice configuration: "+e.Reason, "property", e.Name, "file", e.File, "line", e.Line, "verdict",
+			string(e.Verdict))
 	}
 }

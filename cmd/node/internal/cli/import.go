@@ -22,7 +22,7 @@ func importCommands() []*command {
 		{name: "import", short: "migrate state from IceStorm or rtmgr",
 			long:    "Migrate state from IceStorm or rtmgr. With --check nothing is changed.",
 			example: "floe import icestorm --check /var/lib/icestorm\nfloe import rtmgr http://rtmgr:3800"},
-		{parent: "import", name: "icestorm", args: "[DIR|FILE]", min: 0, max: 1, prints: true, slow: true,
+		{parent: "import", name: "icestorm", args: "[DIR|FILE]", max: 1, hasJSON: true, slow: true,
 			short: "import IceStorm's topics, links and subscribers",
 			long: `Import IceStorm's topics, links with costs, and subscribers with their QoS
 atomically. Existing state is kept, and a repeated import changes nothing. DIR is
@@ -38,19 +38,21 @@ proxies. The cluster must have IceStorm's instance name: bootstrap it with
 				f.Bool("leave-out", false, "skip what cannot be imported")
 				f.Bool("parts", false, "allow several changes if the import exceeds one log entry")
 			},
-			example: "floe import icestorm --check /etc/icestorm/config\nfloe import icestorm --from 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000' --leave-out",
-			run:     runImportIceStorm},
-		{parent: "import", name: "bridge", args: "PROXY [TOPIC...]", min: 1, max: -1, prints: true, slow: true,
+			example: "floe import icestorm --check /etc/icestorm/config\n" +
+				"floe import icestorm --from 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000' --leave-out",
+			run: runImportIceStorm},
+		{parent: "import", name: "bridge", args: "PROXY [TOPIC...]", min: 1, max: -1, hasJSON: true, slow: true,
 			short: "link topics both ways with a running IceStorm during a migration",
 			long: `Link topics both ways with those of the same name in the IceStorm whose topic
 manager is PROXY: all common topics, or those named. Events then reach the
 subscribers of both services. --undo removes the links; if IceStorm is down, only
 floe's are removed. An event crosses at most one link, so other links are not
 followed across the bridge.`,
-			flags:   func(f *pflag.FlagSet) { f.Bool("undo", false, "remove the links") },
-			example: "floe import bridge 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000'\nfloe import bridge --undo 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000'",
-			run:     runBothWays},
-		{parent: "import", name: "rtmgr", args: "FILE|URL...", min: 1, max: 2, prints: true, slow: true,
+			flags: func(f *pflag.FlagSet) { f.Bool("undo", false, "remove the links") },
+			example: "floe import bridge 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000'\n" +
+				"floe import bridge --undo 'IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000'",
+			run: runBridge},
+		{parent: "import", name: "rtmgr", args: "FILE|URL...", min: 1, max: 2, hasJSON: true, slow: true,
 			short: "import rtmgr's configuration and state",
 			long: `Import from rtmgr's configuration file, from a running rtmgr (URL; its
 getdebuginfo is called), from a FILE with that response, or from both
@@ -60,24 +62,25 @@ added as manual routes.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Bool("check", false, "only report what would be done")
 			},
-			example: "floe import rtmgr --check rtmgr-config.yaml http://rtmgr:3800\nfloe import rtmgr rtmgr-config.yaml http://rtmgr:3800",
-			run:     runImportRouteManager},
+			example: "floe import rtmgr --check rtmgr-config.yaml http://rtmgr:3800\n" +
+				"floe import rtmgr rtmgr-config.yaml http://rtmgr:3800",
+			run: runImportRouteManager},
 	}
 }
 
 func runImportRouteManager(ctx context.Context, s *session, c *call) error {
-	ask := api.ImportRouteManager{Check: c.bool("check")}
+	req := api.ImportRouteManager{Check: c.bool("check")}
 	for _, from := range c.args {
-		text, err := s.oldManagerText(ctx, from)
+		text, err := s.readRtmgr(ctx, from)
 		if err != nil {
 			return err
 		}
 		if err := nbi.Recognize(text); err != nil {
 			return fmt.Errorf("%s is %w", from, err)
 		}
-		ask.Texts = append(ask.Texts, text)
+		req.Texts = append(req.Texts, text)
 	}
-	done, err := s.client.ImportRouteManager(ctx, ask)
+	done, err := s.client.ImportRouteManager(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -85,28 +88,21 @@ func runImportRouteManager(ctx context.Context, s *session, c *call) error {
 		fprintf(s.err, "note: %s\n", n)
 	}
 	return s.print(done, func() {
-		for _, f := range done.Facts {
-			s.say("found %s", f)
-		}
-		for _, r := range done.Removed {
-			s.say("- %s", r)
-		}
-		for _, r := range done.Added {
-			s.say("+ %s", r)
-		}
+		s.printEach("found %s", done.Facts)
+		s.printRouteDiff(done.Removed, done.Added, "")
 		switch {
 		case !done.Changed:
-			s.say("no change")
+			s.linef("no change")
 		case !done.Applied:
-			s.say("nothing was changed")
+			s.linef("nothing was changed")
 		default:
-			s.say("imported, version %d", done.Version)
+			s.linef("imported, version %d", done.Version)
 		}
 	})
 }
 
-// oldManagerText returns a file's text, or what a running manager answers.
-func (s *session) oldManagerText(ctx context.Context, from string) (string, error) {
+// readRtmgr returns the contents of a file or, for a URL, the getdebuginfo response of a running rtmgr.
+func (s *session) readRtmgr(ctx context.Context, from string) (string, error) {
 	if !strings.HasPrefix(from, "http://") && !strings.HasPrefix(from, "https://") {
 		text, err := s.file(from, importLimit)
 		return string(textfile.Printable([]byte(text))), err
@@ -134,14 +130,14 @@ func (s *session) oldManagerText(ctx context.Context, from string) (string, erro
 	case err != nil:
 		return "", fmt.Errorf("%s: %w", at, err)
 	case response.StatusCode != http.StatusOK:
-		return "", fmt.Errorf("%s answers %s", at, response.Status)
+		return "", fmt.Errorf("%s responded with %s", at, response.Status)
 	case len(b) > importLimit:
 		return "", fmt.Errorf("%s: more than %d bytes", at, importLimit)
 	}
 	return string(b), nil
 }
 
-// importLimit is the largest text of an old route manager, in bytes.
+// importLimit is the size limit of an rtmgr configuration or response, in bytes.
 const importLimit = 16 << 20
 
-var errLeft = errors.New("nothing was imported, because some items cannot be; --leave-out imports the rest")
+var errNotImportable = errors.New("nothing was imported, because some items cannot be; --leave-out imports the rest")

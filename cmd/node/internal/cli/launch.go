@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -18,8 +19,7 @@ import (
 	iceconfig "floe/transport/ice/config"
 )
 
-// launch is one node of the process: its flags, and the parts of an IceStorm
-// service that no flag can express.
+// launch describes one node to run: its flags, and the parts of an IceStorm service that flags cannot express.
 type launch struct {
 	flags       *pflag.FlagSet
 	service     iceconfig.Service
@@ -32,7 +32,7 @@ type launch struct {
 	temporary string // the data directory of a transient service
 }
 
-// configure makes and checks the node's Config.
+// configure builds and validates the node's Config.
 func (l *launch) configure(std stdio) (err error) {
 	l.config, err = startConfig(l.flags, std, func(c *server.Config) {
 		c.IceService, c.IceAdmin, c.IcePeerAdapter = l.service, l.admin, l.peerAdapter
@@ -44,18 +44,18 @@ func (l *launch) configure(std stdio) (err error) {
 }
 
 func (l *launch) readDatabase(ctx context.Context, log hclog.Logger) (*api.ImportIceStorm, error) {
-	held, err := readDatabase(ctx, l.service.Database, l.config.IceInstance)
+	contents, err := readDatabase(ctx, l.service.Database, l.config.IceInstance)
 	if err != nil {
 		return nil, err
 	}
-	for _, what := range held.Left {
+	for _, what := range contents.Left {
 		log.Warn("not imported from IceStorm's database", "what", what)
 	}
-	ask := importRequest(held)
-	return &ask, nil
+	req := importRequest(contents)
+	return &req, nil
 }
 
-// open makes the node, which listens but does not serve yet.
+// open creates the node, which listens but does not serve yet.
 func (l *launch) open(ctx context.Context) (*server.Node, error) {
 	if err := l.config.FindReplicas(ctx); err != nil {
 		return nil, err
@@ -103,8 +103,7 @@ func (l *launch) prepareData() (err error) {
 	return err
 }
 
-// runLaunches runs the nodes until ctx ends, one of them stops, or the admin
-// object is told to shut down.
+// runLaunches runs the nodes until ctx is done, one of them stops, or the Ice admin object requests a shutdown.
 func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launches []*launch) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -121,7 +120,7 @@ func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launche
 		if l.temporary != "" {
 			defer os.RemoveAll(l.temporary)
 		}
-		if errors.Is(err, context.Canceled) { // stopped while it was starting
+		if errors.Is(err, context.Canceled) { // interrupted during startup
 			return abandon(nil)
 		}
 		if err != nil {
@@ -140,22 +139,19 @@ func (s *session) runLaunches(ctx context.Context, plan *iceconfig.Plan, launche
 		return abandon(err)
 	}
 	left, err := runNodes(ctx, nodes)
-	if said := s.sayStopped(left); err == nil {
-		err = said
-	}
-	return err
+	return cmp.Or(err, s.printStopped(left))
 }
 
 func (s *session) announce(plan *iceconfig.Plan, launches []*launch, nodes []*server.Node) error {
-	names, near := strays(s.environ)
+	names, hints := unknownEnv(s.environ)
 	for i, name := range names {
-		nodes[0].Log().Warn(noSetting+near[i], "name", name)
+		nodes[0].Log().Warn(unknownEnvMessage+hints[i], "name", name)
 	}
 	logVerdicts(nodes[0].Log(), plan)
 	s.json = launches[0].config.LogFormat == "json"
 	for i, n := range nodes {
 		logListeners(n.Log(), n.Info())
-		if err := s.sayStarted(startedOf(launches[i].config, n.Info())); err != nil {
+		if err := s.printStarted(startedOf(launches[i].config, n.Info())); err != nil {
 			return err
 		}
 		if len(plan.Ready) > 0 {

@@ -30,7 +30,7 @@ instead of TO, events are routed as RMR messages of that type and subscription i
 			flags:   addToMessages,
 			example: "floe unlink A B\nfloe unlink A --to-messages 12050/3",
 			run:     runUnlink},
-		{name: "links", args: "[TOPIC]", min: 0, max: 1, prints: true, reads: true, shell: true, topic: firstArg,
+		{name: "links", args: "[TOPIC]", max: 1, hasJSON: true, hasStale: true, shell: true, topic: firstArg,
 			short:   "list the links, of one topic or of all",
 			example: "floe links\nfloe links A --json",
 			run:     runLinks},
@@ -38,70 +38,68 @@ instead of TO, events are routed as RMR messages of that type and subscription i
 }
 
 func runLink(ctx context.Context, s *session, c *call) error {
-	ask, rest, err := linkEnds("link", c)
+	req, rest, err := linkEnds("link", c)
 	if err != nil {
 		return err
 	}
-	ask.Replace = c.bool("replace")
+	req.Replace = c.bool("replace")
 	switch len(rest) {
 	case 0:
 	case 1:
-		if ask.Cost, err = api.ParseCost(rest[0]); err != nil {
+		if req.Cost, err = api.ParseCost(rest[0]); err != nil {
 			return usagef("%v", err)
 		}
 	default:
 		return usagef("`link' takes TO or --to-messages, not both")
 	}
-	_, err = s.client.Link(ctx, ask)
-	var refused *api.Error
-	if errors.As(err, &refused) && refused.Kind == api.LinkExists {
+	_, err = s.client.Link(ctx, req)
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Kind == api.LinkExists {
 		return &api.Error{Kind: refused.Kind, Message: refused.Message + "; --replace changes its cost"}
 	}
 	return err
 }
 
 func runUnlink(ctx context.Context, s *session, c *call) error {
-	ask, rest, err := linkEnds("unlink", c)
+	req, rest, err := linkEnds("unlink", c)
 	switch {
 	case err != nil:
 		return err
 	case len(rest) > 0:
 		return usagef("`unlink' takes TO or --to-messages, not both")
-	case ask.Messages:
-		return s.client.UnlinkMessages(ctx, ask.From, ask.To)
-	case ask.Cluster != "":
-		return s.client.Unlink(ctx, ask.From, ask.Cluster+"/"+ask.To)
+	case req.Messages:
+		return s.client.UnlinkMessages(ctx, req.From, req.To)
+	case req.Cluster != "":
+		return s.client.Unlink(ctx, req.From, req.Cluster+"/"+req.To)
 	}
-	return s.client.Unlink(ctx, ask.From, ask.To)
+	return s.client.Unlink(ctx, req.From, req.To)
 }
 
 func addToMessages(f *pflag.FlagSet) {
 	f.Var(newText(""), "to-messages", "send events as RMR messages of this `MTYPE[/SUBID]`")
 }
 
-// linkEnds reads where a link begins and ends, and returns the arguments
-// that are left.
-func linkEnds(name string, c *call) (ask api.NewLink, rest []string, err error) {
-	ask.From = c.args[0]
+// linkEnds parses the source and target of a link, and returns the remaining arguments.
+func linkEnds(name string, c *call) (req api.NewLink, rest []string, err error) {
+	req.From = c.args[0]
 	if text := c.text("to-messages"); text != "" {
 		m, err := topics.ParseMessages(text)
 		if err != nil {
-			return ask, nil, usagef("--to-messages: %v", err)
+			return req, nil, usagef("--to-messages: %v", err)
 		}
 		if len(c.instances) > 1 && c.instances[1] != "" {
-			return ask, nil, usagef("`%s' takes TO or --to-messages, not both", name)
+			return req, nil, usagef("`%s' takes TO or --to-messages, not both", name)
 		}
-		ask.To, ask.Messages = m.String(), true
-		return ask, c.args[1:], nil
+		req.To, req.Messages = m.String(), true
+		return req, c.args[1:], nil
 	}
 	if len(c.args) < 2 {
-		return ask, nil, usagef("`%s' takes a topic, and a second one or --to-messages", name)
+		return req, nil, usagef("`%s' takes a topic, and a second one or --to-messages", name)
 	}
-	ask.To = c.args[1]
+	req.To = c.args[1]
 	if len(c.instances) > 1 {
-		ask.Cluster = c.instances[1]
+		req.Cluster = c.instances[1]
 	}
-	return ask, c.args[2:], nil
+	return req, c.args[2:], nil
 }
 
 func runLinks(ctx context.Context, s *session, c *call) error {
@@ -110,9 +108,9 @@ func runLinks(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		s.none(len(all), "no links; floe link FROM TO [COST] makes one")
+		s.hintIfEmpty(len(all), "no links; floe link FROM TO [COST] creates one")
 		for _, l := range all {
-			s.say("%s to %s with cost %d", l.From, l.To, l.Cost)
+			s.linef("%s to %s with cost %d", l.From, l.To, l.Cost)
 		}
 	})
 }

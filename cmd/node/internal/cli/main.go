@@ -1,36 +1,43 @@
-// Package cli is the command line: flags and configuration files, the table of
-// commands, and the admin shell.
+// Package cli implements the floe command line and the floe admin shell.
+//
+// Start reading at command.go: one table of commands drives the cobra tree (root.go), the shell (admin.go), completion
+// and the generated reference. A command runs in a session (session.go), which holds the HTTP client and prints
+// results. Most other files each hold one family of commands.
 package cli
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
+	"floe/cluster/logstore"
+	"floe/cmd/node/internal/server"
 	"floe/transport/http/api"
 )
 
-// Main runs the command line of the process and exits. release is the version
-// that the linker set, if any.
+// Main runs the command line of the process and exits. release is the version set by the linker, if any.
 func Main(release string) {
 	version = release
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	context.AfterFunc(ctx, stop) // a second signal kills the process
 	code := run(ctx, os.Args[1:], stdio{os.Stdin, os.Stdout, os.Stderr, os.LookupEnv, os.Environ()})
 	stop()
 	os.Exit(code)
 }
 
-// stdio is what a command reads and writes, and its environment.
+// stdio holds a command's standard streams and environment.
 type stdio struct {
 	in  io.Reader
 	out io.Writer
 	err io.Writer
 	env func(name string) (value string, found bool)
-	// environ is the whole environment, NAME=VALUE each.
+	// environ is the complete environment, as in os.Environ.
 	environ []string
 }
 
@@ -38,12 +45,12 @@ type stdio struct {
 func run(ctx context.Context, args []string, std stdio) int {
 	root := newRoot(std)
 	args, err := iceBoxArgs(root, args, std)
-	root.SetArgs(settleNumbers(root, settleBare(args)))
-	if completes(args) {
+	root.SetArgs(protectNegativeNumbers(root, joinOptionalValues(args)))
+	if isCompletionRequest(args) {
 		plainUsage(root)
 	}
 	if err == nil {
-		err = helpOfNothing(root, args)
+		err = checkHelpTopic(root, args)
 	}
 	if err == nil {
 		err = root.ExecuteContext(ctx)
@@ -51,9 +58,8 @@ func run(ctx context.Context, args []string, std stdio) int {
 	if err == nil {
 		return api.ExitDone
 	}
-	var silent *exitError
-	if errors.As(err, &silent) {
-		return silent.code
+	if exit, ok := errors.AsType[*exitError](err); ok {
+		return exit.code
 	}
 	fprintf(std.err, "error: %v\n", errorText(err))
 	code := exitCode(err)
@@ -61,4 +67,51 @@ func run(ctx context.Context, args []string, std stdio) int {
 		fprintf(std.err, "type `%s --help` for more\n", usedCommand(root, args))
 	}
 	return code
+}
+
+// failure wraps the error of a command that ran. Any other error from cobra is a usage error.
+type failure struct{ error }
+
+func (f failure) Unwrap() error { return f.error }
+
+// usageError reports an invalid command line.
+type usageError struct{ text string }
+
+func (e *usageError) Error() string { return e.text }
+
+func usagef(format string, args ...any) error {
+	return &usageError{fmt.Sprintf(format, args...)}
+}
+
+// exitError sets the exit code of a command that has already printed its error.
+type exitError struct{ code int }
+
+func (e *exitError) Error() string { return fmt.Sprintf("exit status %d", e.code) }
+
+// exitCode maps an error to the exit code. API errors have the code of their kind, other failures of a command have 1,
+// and errors from before the command ran have 2.
+func exitCode(err error) int {
+	var kind *api.Error
+	switch {
+	case errors.As(err, new(*usageError)), errors.As(err, new(server.ConfigError)):
+		return api.ExitUsage
+	case errors.As(err, &kind):
+		return kind.Kind.Exit()
+	case errors.As(err, new(*logstore.FailedError)):
+		return api.ExitStorage
+	case errors.As(err, new(failure)):
+		return api.ExitRefused
+	}
+	return api.ExitUsage
+}
+
+// usedCommand returns the path of the command named by args, or that of the root if there is none.
+func usedCommand(root *cobra.Command, args []string) string {
+	if len(args) > 0 && args[0] == "help" {
+		args = args[1:]
+	}
+	if cmd, _, err := root.Find(args); err == nil {
+		return cmd.CommandPath()
+	}
+	return root.CommandPath()
 }

@@ -9,11 +9,10 @@ import (
 	"strings"
 )
 
-// manPage is one page of section 1 of the system's manual, as man(7) text.
+// manPage is a manual page of section 1, in man(7) format.
 type manPage struct{ name, text string }
 
-// writeManPages writes the manual into a directory, made if missing: floe.1, and
-// floe-COMMAND.1 for each command.
+// writeManPages writes floe.1, and floe-COMMAND.1 for each command, into dir, which it creates if necessary.
 func writeManPages(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -26,18 +25,17 @@ func writeManPages(dir string) error {
 	return nil
 }
 
-// manPages makes the pages of the program and of all commands.
 func manPages() []manPage {
 	all := manuals()
-	pages := []manPage{programPage(all)}
+	pages := []manPage{rootPage(all)}
 	for _, m := range all {
 		pages = append(pages, m.page())
 	}
 	return pages
 }
 
-// programPage is floe(1): what all commands share, and which there are.
-func programPage(all []manual) manPage {
+// rootPage returns floe(1), which lists the commands and their shared flags.
+func rootPage(all []manual) manPage {
 	r := newRoff("floe", newRoot(stdio{}).Short)
 	r.section("SYNOPSIS")
 	r.lines(`\fBfloe\fR \fICOMMAND\fR [\fIFLAGS\fR] [\fIARGUMENTS\fR]`)
@@ -65,10 +63,9 @@ func programPage(all []manual) manPage {
 	return r.page()
 }
 
-// pageName is the name of a command's page, "floe-meid-list" for one.
+// pageName returns the name of a command's page, such as "floe-meid-list".
 func (m *manual) pageName() string { return strings.ReplaceAll(m.path, " ", "-") }
 
-// page is a command's own page.
 func (m *manual) page() manPage {
 	r := newRoff(m.pageName(), m.short)
 	r.section("SYNOPSIS")
@@ -85,7 +82,7 @@ func (m *manual) page() manPage {
 	return r.page()
 }
 
-// roff gathers one page.
+// roff builds one manual page.
 type roff struct {
 	name string
 	b    strings.Builder
@@ -93,7 +90,7 @@ type roff struct {
 
 func newRoff(name, short string) *roff {
 	r := &roff{name: name}
-	fmt.Fprintf(&r.b, ".TH %s 1 \"\" \"floe %s\" \"floe\"\n", escape(strings.ToUpper(name)), escape(programVersion()))
+	fmt.Fprintf(&r.b, ".TH %s 1 \"\" \"floe %s\" \"floe\"\n", escape(strings.ToUpper(name)), escape(binaryVersion()))
 	r.section("NAME")
 	r.lines(escape(name) + ` \- ` + escape(short))
 	return r
@@ -103,10 +100,10 @@ func (r *roff) page() manPage { return manPage{r.name, r.b.String()} }
 
 func (r *roff) section(title string) { fmt.Fprintf(&r.b, ".SH %s\n", title) }
 
-// lines adds what is roff already.
+// lines adds text that is already in roff format.
 func (r *roff) lines(text string) { r.b.WriteString(text + "\n") }
 
-// text adds paragraphs; one with indented lines keeps its lines.
+// text adds paragraphs. A paragraph with indented lines is not refilled.
 func (r *roff) text(text string) {
 	for i, paragraph := range strings.Split(text, "\n\n") {
 		if i > 0 {
@@ -120,13 +117,13 @@ func (r *roff) text(text string) {
 	}
 }
 
-// verbatim adds lines that stay as they are.
+// verbatim adds text without refilling its lines.
 func (r *roff) verbatim(text string) { r.lines(".nf\n" + escape(text) + "\n.fi") }
 
-// item adds what stands under a word.
+// item adds a tagged paragraph: word, with text indented below it.
 func (r *roff) item(word, text string) { r.lines(".TP\n" + word + "\n" + escape(text)) }
 
-// options adds a command's own flags, or the shared ones, if there are any.
+// options adds a section with either the command's own flags or the shared ones. It omits an empty section.
 func (r *roff) options(title string, flags []manualFlag, shared bool) {
 	for _, f := range flags {
 		if f.shared != shared {
@@ -146,8 +143,8 @@ func (r *roff) flag(f manualFlag) {
 		word = bold("-"+f.letter) + ", " + word
 	}
 	help := f.help
-	if f.unset != "" {
-		help += " (default " + f.unset + ")"
+	if f.defaultText != "" {
+		help += " (default " + f.defaultText + ")"
 	}
 	r.item(word+italic(f.value), help)
 }
@@ -156,7 +153,7 @@ func reference(page string) string { return bold(page) + "(1)" }
 
 func bold(text string) string { return `\fB` + escape(text) + `\fR` }
 
-// italic is "" for a blank text.
+// italic returns text in italics after a space, or "" if text is blank.
 func italic(text string) string {
 	if strings.TrimSpace(text) == "" {
 		return ""
@@ -169,7 +166,7 @@ var (
 	controlLine = regexp.MustCompile(`(?m)^[.']`)
 )
 
-// escape is a text as man(7) text: a dash stays one that can be copied, and no line is a request.
+// escape escapes text for man(7), so that dashes can be copied as ASCII and no line is taken for a roff request.
 func escape(text string) string {
 	return controlLine.ReplaceAllString(roffSpecial.Replace(text), `\&$0`)
 }

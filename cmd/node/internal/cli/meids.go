@@ -10,21 +10,22 @@ func meidCommands() []*command {
 	return []*command{
 		{name: "meid", shell: true, short: "manage MEIDs, the names of RAN nodes in RMR messages",
 			example: "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b\nfloe meid owner gnb_001_001_0000019b"},
-		{parent: "meid", shell: true, name: "list", min: 0, max: 0, prints: true, reads: true, slow: true,
+		{parent: "meid", shell: true, name: "list", hasJSON: true, hasStale: true, slow: true,
 			short:   "list the MEIDs with their owners, sorted",
 			example: "floe meid list",
 			run:     runListMEIDs},
-		{parent: "meid", shell: true, name: "owner", args: "MEID", meid: firstArg, min: 1, max: 1, prints: true, reads: true,
-			short:   "print the owner of an MEID",
-			long:    "Print the owner of an MEID. If it has none, suggest similar names and exit 1.",
-			example: "floe meid owner gnb_001_001_0000019b",
-			run:     runOwner},
-		{parent: "meid", shell: true, name: "set", args: "ENDPOINT MEID...", meid: laterArg, min: 2, max: -1, prints: true,
+		{parent: "meid", shell: true, name: "owner", args: "MEID", meid: firstArg, min: 1, max: 1, hasJSON: true,
+			hasStale: true,
+			short:    "print the owner of an MEID",
+			long:     "Print the owner of an MEID. If it has none, suggest similar names and exit 1.",
+			example:  "floe meid owner gnb_001_001_0000019b",
+			run:      runOwner},
+		{parent: "meid", shell: true, name: "set", args: "ENDPOINT MEID...", meid: laterArg, min: 2, max: -1, hasJSON: true,
 			short:   "assign MEIDs to an owner",
 			long:    "Assign MEIDs to an owner, HOST:PORT, replacing any previous owner.",
 			example: "floe meid set 10.0.2.1:38000 gnb_001_001_0000019b",
 			run:     runSetMEIDs},
-		{parent: "meid", shell: true, name: "del", args: "MEID...", meid: everyArg, min: 1, max: -1, prints: true,
+		{parent: "meid", shell: true, name: "del", args: "MEID...", meid: everyArg, min: 1, max: -1, hasJSON: true,
 			short:   "delete MEIDs",
 			long:    "Delete MEIDs and print how many existed. Unknown ones are ignored.",
 			example: "floe meid del gnb_001_001_0000019b",
@@ -38,9 +39,9 @@ func runListMEIDs(ctx context.Context, s *session, _ *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		s.none(len(all), "no MEIDs yet; floe meid set ENDPOINT MEID assigns one")
+		s.hintIfEmpty(len(all), "no MEIDs yet; floe meid set ENDPOINT MEID assigns one")
 		for _, m := range all {
-			s.say("%s %s", m.MEID, m.Owner)
+			s.linef("%s %s", m.MEID, m.Owner)
 		}
 	})
 }
@@ -50,7 +51,7 @@ func runOwner(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	return s.print(m, func() { s.say("%s %s", m.MEID, m.Owner) })
+	return s.print(m, func() { s.linef("%s %s", m.MEID, m.Owner) })
 }
 
 func runSetMEIDs(ctx context.Context, s *session, c *call) error {
@@ -70,5 +71,5 @@ func runDeleteMEIDs(ctx context.Context, s *session, c *call) error {
 }
 
 func (s *session) printChanged(m api.MEIDsChanged, what string) error {
-	return s.print(m, func() { s.say("%s %s, version %d", api.Plural(m.Changed, "MEID"), what, m.Version) })
+	return s.print(m, func() { s.linef("%s %s, version %d", api.Plural(m.Changed, "MEID"), what, m.Version) })
 }

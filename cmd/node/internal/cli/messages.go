@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"strconv"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -20,33 +19,36 @@ import (
 
 func messageCommands() []*command {
 	return []*command{
-		{name: "send", args: "[DATA|-]", min: 0, max: 1, prints: true, local: true,
+		{name: "send", args: "[DATA|-]", max: 1, hasJSON: true, local: true,
 			short: "send an RMR message to an endpoint",
 			long: `Send an RMR message directly to the endpoint in --to, without a node or a route
 table. DATA (- for stdin) is the payload, empty by default. With --call, wait for
 the reply and print it as floe recv does. RMR has no acknowledgements, so a sent
 message may not have been received.`,
 			flags: func(f *pflag.FlagSet) {
-				only(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "message type (required)")
+				addWithoutDefault(f, newNumber(0, math.MinInt32, math.MaxInt32), "mtype", "message type (required)")
 				f.Var(newEndpoint(), "to", "`HOST:PORT` of the endpoint (required); routes are not looked up")
 				f.Var(newNumber(proto.NoSubID, math.MinInt32, math.MaxInt32), "subid", "subscription id, -1 for none")
 				f.Var(newMEID(), "meid", "the message's `MEID`")
 				f.Bool("call", false, "wait for a reply and print it")
 				f.Var(newDuration(5*time.Second), "timeout", "connection timeout; with --call, reply timeout (default 1s)")
 			},
-			example: "floe send --mtype 1000 --to 10.0.1.1:4560 hello\nfloe send --mtype 1002 --meid gnb_001_001_0000019b --call --to 10.0.2.1:38000 -",
-			run:     runSend},
-		{name: "recv", args: "", min: 0, max: 0, prints: true, local: true,
+			example: "floe send --mtype 1000 --to 10.0.1.1:4560 hello\n" +
+				"floe send --mtype 1002 --meid gnb_001_001_0000019b --call --to 10.0.2.1:38000 -",
+			run: runSend},
+		{name: "recv", hasJSON: true, local: true,
 			short: "receive and print RMR messages",
 			long: `Listen as an RMR application and print each message: type, subscription id, MEID,
 source and payload, separated by tabs, or with --json one object per line. --reply
 replies to every message. On exit, dropped messages and connections closed for bad
 input are counted on stderr.`,
 			flags: func(f *pflag.FlagSet) {
-				f.Var(newOwnListener(), "listen", "`HOST:PORT` or :PORT to listen on (required); port 0 picks a free port and prints it on stderr")
+				f.Var(newOwnListener(), "listen",
+					"`HOST:PORT` or :PORT to listen on (required); port 0 picks a free port and prints it on stderr")
 				f.Var(newNumber(0, 0, math.MaxInt32), "count", "exit after this many messages; 0: never")
 				f.Var(newText(""), "reply", "reply to each message with `DATA`")
-				only(f, newNumber(0, math.MinInt32, math.MaxInt32), "reply-mtype", "message type of the replies, if not that of the request")
+				addWithoutDefault(f, newNumber(0, math.MinInt32, math.MaxInt32), "reply-mtype",
+					"message type of the replies, if not that of the request")
 			},
 			example: "floe recv --listen :4560\nfloe recv --listen 127.0.0.1:4570 --count 1 --reply pong",
 			run:     runRecv},
@@ -61,24 +63,14 @@ func newMEID() *value {
 	return &value{kind: "MEID", check: func(s string) (string, error) { return s, routing.CheckMEID(s) }}
 }
 
-// newOwnListener takes what newListener does, but for off.
+// newOwnListener returns a flag value that accepts a single listen address, and not "off".
 func newOwnListener() *value {
 	return &value{kind: "listener", check: func(s string) (string, error) {
 		if s == "off" || checkListener(s) != nil {
-			return "", fmt.Errorf("%q is not HOST:PORT or :PORT, with an IP address of this machine for the host", s)
+			return "", fmt.Errorf("%q is not HOST:PORT or :PORT, where HOST is an IP address of this machine", s)
 		}
 		return s, nil
 	}}
-}
-
-// needFlags returns a usage error unless all the flags were given.
-func (c *call) needFlags(command string, names ...string) error {
-	for _, name := range names {
-		if !c.flags.Changed(name) {
-			return usagef("`%s' needs --%s", command, name)
-		}
-	}
-	return nil
 }
 
 func runSend(ctx context.Context, s *session, c *call) error {
@@ -92,7 +84,7 @@ func runSend(ctx context.Context, s *session, c *call) error {
 			return err
 		}
 	}
-	wait, _ := time.ParseDuration(c.text("timeout")) // checked when it was set
+	wait := c.duration("timeout")
 	if c.bool("call") && !c.flags.Changed("timeout") {
 		wait = rmr.CallTimeout
 	}
@@ -107,25 +99,21 @@ func (s *session) sendMessage(ctx context.Context, to string, m proto.Message, i
 	if !isCall {
 		return app.Send(ctx, to, m)
 	}
-	answer, err := app.Call(ctx, to, m)
+	reply, err := app.Call(ctx, to, m)
 	if err != nil {
 		return err
 	}
-	return s.printMessage(answer)
+	return s.printMessage(reply)
 }
 
-// messageError gives errors of package rmr their kind.
+// messageError converts errors of package rmr to API errors, which determine the exit code.
 func messageError(err error) error {
-	var out *rmr.Unreachable
-	var silent *rmr.NoAnswer
 	switch {
-	case err == nil:
-		return nil
 	case errors.Is(err, context.Canceled):
-		return &api.Error{Kind: api.Cancelled, Message: "given up"}
-	case errors.As(err, &out):
+		return &api.Error{Kind: api.Cancelled, Message: "cancelled"}
+	case errors.As(err, new(*rmr.Unreachable)):
 		return &api.Error{Kind: api.Unreachable, Message: err.Error()}
-	case errors.As(err, &silent):
+	case errors.As(err, new(*rmr.NoAnswer)):
 		return &api.Error{Kind: api.Timeout, Message: err.Error()}
 	}
 	return err
@@ -143,10 +131,10 @@ func runRecv(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	app := rmr.New(rmr.Config{Listener: l})
-	defer s.sayMissed(app)
+	defer s.printDrops(app)
 	defer app.Close()
 	fprintf(s.err, "listening on %s\n", l.Addr())
-	limit, _ := strconv.Atoi(c.text("count")) // checked when it was set
+	limit := int(c.number("count"))
 	for n := 0; limit == 0 || n < limit; n++ {
 		r, err := app.Receive(ctx)
 		if err != nil {
@@ -162,7 +150,7 @@ func runRecv(ctx context.Context, s *session, c *call) error {
 	return nil
 }
 
-// reply answers a message; that it can't stops nothing.
+// reply replies to a message. A failure is only a warning.
 func (s *session) reply(ctx context.Context, app *rmr.App, r *rmr.Received, c *call) {
 	mtype := r.Type
 	if c.flags.Changed("reply-mtype") {
@@ -173,17 +161,17 @@ func (s *session) reply(ctx context.Context, app *rmr.App, r *rmr.Received, c *c
 	}
 }
 
-func (s *session) sayMissed(app *rmr.App) {
+func (s *session) printDrops(app *rmr.App) {
 	got := app.Stats()
 	if got.Dropped > 0 {
-		fprintf(s.err, "dropped %d messages: they came faster than they were printed\n", got.Dropped)
+		fprintf(s.err, "dropped %d messages: they arrived faster than they could be printed\n", got.Dropped)
 	}
 	if got.Refused > 0 {
 		fprintf(s.err, "closed %d connections for bad input\n", got.Refused)
 	}
 }
 
-// message is an RMR message as JSON.
+// message is the JSON form of an RMR message.
 type message struct {
 	MType         int32  `json:"mtype"`
 	SubID         int32  `json:"subid"`
@@ -198,11 +186,12 @@ type message struct {
 
 func (s *session) printMessage(r *rmr.Received) error {
 	if s.json {
-		return s.printLine(message{
+		return s.printJSONLine(message{
 			MType: r.Type, SubID: r.SubID, MEID: string(r.MEID), Source: string(r.Src), SourceAddress: string(r.SrcIP),
 			XID: hex.EncodeToString(r.XID[:]), Call: r.IsCall(), Data: r.Payload,
 		})
 	}
-	_, err := fprintf(s.out, "%d\t%d\t%s\t%s\t%s\n", r.Type, r.SubID, lineText(r.MEID), lineText(r.Src), s.data(lineText(r.Payload)))
+	_, err := fprintf(s.out, "%d\t%d\t%s\t%s\t%s\n",
+		r.Type, r.SubID, lineText(r.MEID), lineText(r.Src), s.data(lineText(r.Payload)))
 	return err
 }

@@ -23,8 +23,7 @@ import (
 	rmr "floe/transport/rmr/proto"
 )
 
-// scrapeNode scrapes a node with Prometheus' own parser, and checks what
-// holds in every scrape.
+// scrapeNode parses a node's metrics with Prometheus' own parser, and checks the invariants of every scrape.
 func scrapeNode(t *testing.T, address string) scrape.Families {
 	t.Helper()
 	resp, err := http.Get("http://" + address + "/metrics")
@@ -51,32 +50,25 @@ func scrapeNode(t *testing.T, address string) scrape.Families {
 	return all
 }
 
-// U03: what a link forwards is counted per event, not per call, and the
-// figures of each subscriber add up in every scrape.
-func TestForwardedCountsEvents(t *testing.T) {
+// A link counts forwarded events, not batch requests, and each subscriber's counters add up in every scrape.
+func TestLinkMetricCountsEventsNotBatches(t *testing.T) {
 	r, address := start(t)
 	at, ok := r.out.await(`listening for ice +(\S+)`, nil)
 	if !ok {
 		t.Fatal(r.out.String())
 	}
 	odd := "o\"d\\d\n{x=\"1\"} ä"
-	if code, _, errs := runLive(address, "create", "A", "B", "C", odd); code != 0 {
-		t.Fatal(errs)
-	}
-	if code, _, errs := runLive(address, "link", "A", "B"); code != 0 {
-		t.Fatal(errs)
-	}
-	if code, _, errs := runLive(address, "pub", odd, "x"); code != 0 {
-		t.Fatal(errs)
-	}
+	mustRun(t, address, "create", "A", "B", "C", odd)
+	mustRun(t, address, "link", "A", "B")
+	mustRun(t, address, "pub", odd, "x")
 	c, err := ice.Dial(at, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	// One subscriber is the publisher of C, the other is not there.
+	// B has two subscribers: the publisher object of C, and an unreachable one.
 	subscribe(t, c, "B", publisher(t, c, "C"))
-	subscribe(t, c, "B", nobody(t))
+	subscribe(t, c, "B", unreachableSubscriber(t))
 	publishBatch(t, at, publisher(t, c, "A").Identity, 100)
 
 	var now scrape.Families
@@ -117,7 +109,7 @@ func TestForwardedCountsEvents(t *testing.T) {
 		}
 	}
 	if now.Of("floe_subscriber_oldest_seconds", "topic", "B", "subscriber", "nobody") <= 0 {
-		t.Error("the oldest event has no age")
+		t.Error("floe_subscriber_oldest_seconds <= 0, want > 0")
 	}
 	_, list, _ := runLive(address, "subscribers", "--json", "B")
 	if !strings.Contains(list, `"last_error": "`) || !strings.Contains(list, `"queued": 100`) || !strings.Contains(list, `"delivered": 100`) {
@@ -125,17 +117,15 @@ func TestForwardedCountsEvents(t *testing.T) {
 	}
 }
 
+// waitFor polls until cond is true or the test has failed. A timeout fails the test but does not stop it.
 func waitFor(t *testing.T, cond func() bool) {
 	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if cond() || t.Failed() {
 			return
 		}
-		<-tick.C
 	}
-	t.Error("it never came to that")
+	t.Error("timed out waiting for the condition")
 }
 
 func publisher(t *testing.T, c *ice.Conn, topic string) proto.Proxy {
@@ -155,8 +145,8 @@ func subscribe(t *testing.T, c *ice.Conn, topic string, subscriber proto.Proxy) 
 	}
 }
 
-// nobody is a subscriber at a port where nothing listens.
-func nobody(t *testing.T) proto.Proxy {
+// unreachableSubscriber returns a proxy with the identity "nobody", at a port on which nothing listens.
+func unreachableSubscriber(t *testing.T) proto.Proxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -190,9 +180,8 @@ func publishBatch(t *testing.T, address string, target proto.Identity, n int) {
 	_, _ = io.Copy(io.Discard, conn) // until the server has read it all
 }
 
-// What was offered is delivered, dropped or queued, at every scrape, also
-// while events and messages come by the thousand and queues overflow: to Ice
-// and native subscribers, over a link to another cluster, and to endpoints.
+// Offered equals delivered plus dropped plus queued in every scrape, even under load that overflows the queues of Ice
+// subscribers, native subscribers, a link to another cluster, and RMR endpoints.
 func TestSumsHoldUnderLoad(t *testing.T) {
 	needs.Time(t)
 	r, address := start(t, "--queue-events", "50")
@@ -203,35 +192,29 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 	if !ok || !too || !there {
 		t.Fatal(r.out.String(), east.out.String())
 	}
-	if code, _, errs := runLive(eastAddress, "create", "D"); code != 0 {
-		t.Fatal(errs)
-	}
+	mustRun(t, eastAddress, "create", "D")
 	for _, args := range [][]string{{"create", "A", "B", "C"}, {"link", "A", "B"}, {"routes", "relay", "on"}, {"clusters", "add", "east", eastAt}, {"link", "A", "east/D"}} {
-		if code, _, errs := runLive(address, args...); code != 0 {
-			t.Fatal(args, errs)
-		}
+		mustRun(t, address, args...)
 	}
-	gone := nobody(t).Endpoints[0]
+	gone := unreachableSubscriber(t).Endpoints[0]
 	routes := filepath.Join(t.TempDir(), "routes.rt")
 	if err := os.WriteFile(routes, fmt.Appendf(nil, "newrt|start\nmse|1|-1|%s:%d\nmse|2|-1|topic:A\nnewrt|end\n", gone.Host, gone.Port), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := runLive(address, "routes", "load", routes); code != 0 {
-		t.Fatal(errs)
-	}
+	mustRun(t, address, "routes", "load", routes)
 	c, err := ice.Dial(iceAt, floetest.Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	subscribe(t, c, "B", publisher(t, c, "C"))
-	subscribe(t, c, "B", nobody(t))
+	subscribe(t, c, "B", unreachableSubscriber(t))
 	stream, err := http.Get("http://" + address + "/v1/events?topic=B")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var reader sync.WaitGroup
-	reader.Go(func() { _, _ = io.Copy(io.Discard, stream.Body) }) // ends with the stream
+	reader.Go(func() { _, _ = io.Copy(io.Discard, stream.Body) }) // returns when the stream closes
 	defer reader.Wait()
 	defer stream.Body.Close()
 
@@ -251,7 +234,7 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 	defer stopLoad()
 
 	var now scrape.Families
-	scrapes, enough, toIce := 0, 20, 100.0 // with so short a queue, an Ice subscriber gets few events at a time
+	scrapes, enough, toIce := 0, 20, 100.0 // the short queue limits the Ice subscriber's rate
 	if needs.Soaking("long") {
 		enough, toIce = 100, 1000
 	}
@@ -276,11 +259,11 @@ func TestSumsHoldUnderLoad(t *testing.T) {
 		return went > 1000 && came >= 3*went-300
 	})
 	if t.Failed() {
-		t.Errorf("%v messages by the route to a topic, %v came for three types", went, came)
+		t.Errorf("messages routed to the topic = %v, want more than 1000 and about a third of the %v received", went, came)
 	}
 }
 
-// flood writes the same bytes again and again, and throws away what is answered.
+// flood writes b repeatedly until stop is closed, and discards the responses.
 func flood(t *testing.T, at string, b []byte, stop <-chan struct{}) {
 	conn, err := net.Dial("tcp", at)
 	if err != nil {
@@ -288,7 +271,7 @@ func flood(t *testing.T, at string, b []byte, stop <-chan struct{}) {
 		return
 	}
 	var answers sync.WaitGroup
-	answers.Go(func() { _, _ = io.Copy(io.Discard, conn) }) // ends with the connection
+	answers.Go(func() { _, _ = io.Copy(io.Discard, conn) }) // returns when the connection closes
 	defer answers.Wait()
 	defer conn.Close()
 	for {
@@ -304,7 +287,7 @@ func flood(t *testing.T, at string, b []byte, stop <-chan struct{}) {
 	}
 }
 
-// eventBatch is a batch request of n events.
+// eventBatch returns an Ice batch request of n events.
 func eventBatch(target proto.Identity, n int) []byte {
 	b, at := proto.BeginBatch(nil)
 	for range n {
@@ -313,9 +296,8 @@ func eventBatch(target proto.Identity, n int) []byte {
 	return proto.EndBatch(b, at, n, 0)
 }
 
-// The listeners of a node that are in the clear are counted from its start,
-// those with certificates are not.
-func TestOutsidersOfANode(t *testing.T) {
+// Each plaintext listener has a counter of rejected connections from the start.
+func TestPlaintextListenersExportRejectionCounters(t *testing.T) {
 	_, address := start(t, "--allow-from", "10.1.0.0/16", "--ice-ws", "127.0.0.1:0", "--nbi", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
 	now := scrapeNode(t, address)
 	for _, name := range []string{"tcp", "udp", "ws", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {

@@ -20,7 +20,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// start starts a node in this process and stops it at the test's end.
+// start starts a node in this process, and stops it when the test ends.
 func start(t *testing.T, flags ...string) (r *running, address string) {
 	t.Helper()
 	r, address, ok := startNode(append(append([]string{"--data", t.TempDir()}, freePorts...), flags...)...)
@@ -31,11 +31,11 @@ func start(t *testing.T, flags ...string) (r *running, address string) {
 	return r, address
 }
 
-// A node leaves nothing behind, clients that are still connected included.
-func TestStopLeavesNothing(t *testing.T) {
+// Stopping a node leaks no goroutine, even if clients are still connected.
+func TestStopLeaksNoGoroutines(t *testing.T) {
 	needs.Time(t)
 	ignore := goleak.IgnoreCurrent()
-	r, address := start(t, "--stop-timeout", "1h") // a stop that waits for the idle client takes this long
+	r, address := start(t, "--stop-timeout", "1h") // a stop that waited for the idle client would take this long
 	idle, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
@@ -55,16 +55,14 @@ func TestStopLeavesNothing(t *testing.T) {
 		t.Errorf("the stop took %s", d)
 	}
 	http.DefaultClient.CloseIdleConnections()
-	const pacer = "floe/cmd/node/internal/server.(*pacer)." // belongs to the process
+	const pacer = "floe/cmd/node/internal/server.(*pacer)." // these goroutines belong to the process, not the node
 	goleak.VerifyNone(t, leftover.Options(ignore, goleak.IgnoreAnyFunction(pacer+"quiet"), goleak.IgnoreAnyFunction(pacer+"cycle"))...)
 }
 
-// A running event stream does not hold up a stop, and is told why it ends.
-func TestStopEndsStreams(t *testing.T) {
+// An open event stream does not delay a stop, and its client receives the reason.
+func TestStopClosesEventStreams(t *testing.T) {
 	r, address := start(t)
-	if code, _, errs := runLive(address, "create", "A"); code != 0 {
-		t.Fatal(errs)
-	}
+	mustRun(t, address, "create", "A")
 	resp, err := http.Get("http://" + address + "/v1/events?topic=A")
 	if err != nil {
 		t.Fatal(err)
@@ -77,15 +75,10 @@ func TestStopEndsStreams(t *testing.T) {
 	}
 }
 
-// Figures of the node are there, under the names that are promised.
-func TestMetricsOfANode(t *testing.T) {
+func TestNodeExportsDocumentedMetrics(t *testing.T) {
 	_, address := start(t)
-	if code, _, errs := runLive(address, "create", "A"); code != 0 {
-		t.Fatal(errs)
-	}
-	if code, _, errs := runLive(address, "pub", "A", "x"); code != 0 {
-		t.Fatal(errs)
-	}
+	mustRun(t, address, "create", "A")
+	mustRun(t, address, "pub", "A", "x")
 	resp, err := http.Get("http://" + address + "/metrics")
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +101,7 @@ func TestMetricsOfANode(t *testing.T) {
 	}
 }
 
-// Levels and bounds change while the node runs, and wrong values are refused.
+// The log level and queue limits can be changed while the node runs, and invalid values are refused.
 func TestSettingsChangeLive(t *testing.T) {
 	r, address := start(t, "--log-level", "warn")
 	set := func(body string) (int, string) {
@@ -143,8 +136,18 @@ func runLive(address string, args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), errs.String()
 }
 
+// mustRun is like runLive, but fails the test unless the command succeeds.
+func mustRun(t *testing.T, address string, args ...string) (stdout, stderr string) {
+	t.Helper()
+	code, stdout, stderr := runLive(address, args...)
+	if code != 0 {
+		t.Fatalf("floe %q: exit code = %d, want 0: %s", args, code, stderr)
+	}
+	return stdout, stderr
+}
+
 // A stop does not wait for a start that hangs, here on reading a named pipe.
-func TestStopDuringASlowStart(t *testing.T) {
+func TestStopDoesNotWaitForSlowStart(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "ca.crt")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
@@ -165,4 +168,29 @@ func TestStopDuringASlowStart(t *testing.T) {
 	if code, _, errs := runIn(ctx, nil, append([]string{"start", "--data", t.TempDir(), "--ice-tls-ca", pipe, "--stop-timeout", "10ms"}, freePorts...)...); code != 0 {
 		t.Errorf("exit %d: %s", code, errs)
 	}
+}
+
+func TestCommandsAcceptBOMAndAnyLineEnding(t *testing.T) {
+	_, address := start(t)
+	checkLinks := func() {
+		t.Helper()
+		settings := writeTemp(t, "floe.toml", "\ufeff# S\xfcd\x1a\rjson = true\r")
+		if out, _ := mustRun(t, address, "links", "--config", settings); !strings.Contains(out, `"cost": 2`) {
+			t.Fatalf("links: %s", out)
+		}
+	}
+	var warning string
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		for _, command := range []string{"admin", "apply"} {
+			mustRun(t, address, command, writeTemp(t, "graph", strings.ReplaceAll("\ufeffcreate A B\n// S\xfcd\nlink A B 2\n", "\n", end)))
+			checkLinks()
+			_, warning = mustRun(t, address, "apply", "--prune", writeTemp(t, "empty", ""))
+		}
+	}
+	_, undo, found := strings.Cut(warning, "to undo: floe ")
+	if !found {
+		t.Fatalf("warning = %q, want an undo command", warning)
+	}
+	mustRun(t, address, append(strings.Fields(undo), "--yes")...)
+	checkLinks()
 }

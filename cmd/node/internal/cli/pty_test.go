@@ -26,79 +26,78 @@ import (
 	"floe/transport/http/backup"
 )
 
-// openTerminal returns a terminal for a test: what is written to far comes out
-// of near.
-func openTerminal(t *testing.T) (near, far *os.File) {
+// openTerminal opens a pseudo-terminal. Output written to the slave can be read from the master.
+func openTerminal(t *testing.T) (master, slave *os.File) {
 	t.Helper()
-	near, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	number, err := unix.IoctlGetInt(int(near.Fd()), unix.TIOCGPTN)
+	number, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
 	if err == nil {
-		err = unix.IoctlSetPointerInt(int(near.Fd()), unix.TIOCSPTLCK, 0)
+		err = unix.IoctlSetPointerInt(int(master.Fd()), unix.TIOCSPTLCK, 0)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	far, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	slave, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		far.Close()
-		near.Close()
+		slave.Close()
+		master.Close()
 	})
-	return near, far
+	return master, slave
 }
 
-// seat is where somebody sits at a terminal with a program of its own.
-type seat struct {
+// ptyProcess is a process that runs on a pseudo-terminal.
+type ptyProcess struct {
 	t      *testing.T
 	keys   *os.File
 	screen safeBuffer
-	seen   int // how much of the screen was looked at
+	seen   int // bytes of screen already consumed by expect
 	cmd    *exec.Cmd
 	ended  chan struct{}
 }
 
-// sit starts a program on a terminal.
-func sit(t *testing.T, env []string, program string, args ...string) *seat {
+// startOnPTY starts a program on a new pseudo-terminal.
+func startOnPTY(t *testing.T, env []string, program string, args ...string) *ptyProcess {
 	t.Helper()
-	near, far := openTerminal(t)
-	s := &seat{t: t, keys: near, cmd: exec.Command(program, args...), ended: make(chan struct{})}
+	master, slave := openTerminal(t)
+	s := &ptyProcess{t: t, keys: master, cmd: exec.Command(program, args...), ended: make(chan struct{})}
 	s.cmd.Env = append(os.Environ(), env...)
-	s.cmd.Stdin, s.cmd.Stdout, s.cmd.Stderr = far, far, far
+	s.cmd.Stdin, s.cmd.Stdout, s.cmd.Stderr = slave, slave, slave
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	err := unix.IoctlSetWinsize(int(far.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 40, Col: 120})
+	err := unix.IoctlSetWinsize(int(slave.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 40, Col: 120})
 	if err == nil {
 		err = s.cmd.Start()
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { _, _ = io.Copy(&s.screen, near) }() // until the terminal is closed
+	go func() { _, _ = io.Copy(&s.screen, master) }() // until the terminal is closed
 	go func() {
-		_ = s.cmd.Wait() // the exit code is asked of cmd
+		_ = s.cmd.Wait() // tests read the exit code from cmd.ProcessState
 		close(s.ended)
 	}()
 	t.Cleanup(func() {
-		_ = s.cmd.Process.Kill() // os.ErrProcessDone is the only error there can be
+		_ = s.cmd.Process.Kill() // fails only if the process has already exited
 		<-s.ended
 	})
 	return s
 }
 
-// types sends keys; Enter is \r, as a keyboard has it.
-func (s *seat) types(keys string) {
+// send types keys. Enter is "\r".
+func (s *ptyProcess) send(keys string) {
 	s.t.Helper()
 	if _, err := s.keys.WriteString(keys); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-// sees waits until what came since it last looked matches.
-func (s *seat) sees(pattern string) {
+// expect waits until the output since the last match matches pattern.
+func (s *ptyProcess) expect(pattern string) {
 	s.t.Helper()
 	re := regexp.MustCompile(pattern)
 	floetest.Eventually(s.t, floetest.Patience, func() error {
@@ -112,24 +111,24 @@ func (s *seat) sees(pattern string) {
 	})
 }
 
-// leaves waits until the program ended with 0, and has the terminal as it was.
-func (s *seat) leaves(before *unix.Termios) {
+// expectExit waits until the process exits with code 0, and checks that it restored the terminal's mode.
+func (s *ptyProcess) expectExit(before *unix.Termios) {
 	s.t.Helper()
 	select {
 	case <-s.ended:
 	case <-time.After(floetest.Patience):
-		s.t.Fatalf("it does not end: %q", s.screen.String()[s.seen:])
+		s.t.Fatalf("the process did not exit; output: %q", s.screen.String()[s.seen:])
 	}
 	if code := s.cmd.ProcessState.ExitCode(); code != 0 {
 		s.t.Errorf("exit %d", code)
 	}
 	if d := cmp.Diff(before, s.mode()); d != "" {
-		s.t.Errorf("the terminal is not as it was:\n%s", d)
+		s.t.Errorf("the terminal mode was not restored:\n%s", d)
 	}
 }
 
-// mode is how the terminal treats keys.
-func (s *seat) mode() *unix.Termios {
+// mode returns the terminal's settings.
+func (s *ptyProcess) mode() *unix.Termios {
 	s.t.Helper()
 	mode, err := unix.IoctlGetTermios(int(s.keys.Fd()), unix.TCGETS)
 	if err != nil {
@@ -138,12 +137,11 @@ func (s *seat) mode() *unix.Termios {
 	return mode
 }
 
-// onTerminal runs one command line as somebody sees it who sits at a terminal.
-// ended, if not nil, tells from what came so far that the command is to be
-// stopped.
-func onTerminal(t *testing.T, env map[string]string, ended func(screen string) bool, args ...string) (code int, screen string) {
+// onTerminal runs one command line in this process, with its output on a pseudo-terminal. If shouldStop is not nil, it
+// is called with the output so far, and cancels the command by returning true.
+func onTerminal(t *testing.T, env map[string]string, shouldStop func(screen string) bool, args ...string) (code int, screen string) {
 	t.Helper()
-	near, far := openTerminal(t)
+	master, slave := openTerminal(t)
 	lookup := func(name string) (string, bool) {
 		if v, found := env[name]; found {
 			return v, true
@@ -154,29 +152,27 @@ func onTerminal(t *testing.T, env map[string]string, ended func(screen string) b
 	defer cancel()
 	done := make(chan int, 1)
 	go func() {
-		code := run(ctx, args, stdio{strings.NewReader(""), far, far, lookup, nil})
-		fmt.Fprint(far, "\x04end\x04")
+		code := run(ctx, args, stdio{strings.NewReader(""), slave, slave, lookup, nil})
+		fmt.Fprint(slave, "\x04end\x04")
 		done <- code
 	}()
 	var all bytes.Buffer
 	buf := make([]byte, 4096)
 	for !strings.HasSuffix(all.String(), "\x04end\x04") {
-		n, err := near.Read(buf)
+		n, err := master.Read(buf)
 		if err != nil {
 			t.Fatal(err)
 		}
 		all.Write(buf[:n])
-		if ended != nil && ended(all.String()) {
+		if shouldStop != nil && shouldStop(all.String()) {
 			cancel()
 		}
 	}
 	return <-done, strings.ReplaceAll(strings.TrimSuffix(all.String(), "\x04end\x04"), "\r\n", "\n")
 }
 
-// A node says in colour what it listens on, where its data is, how to stop it
-// and what to do next; without colour where that is asked for, and as JSON
-// where the log is.
-func TestStartOnATerminal(t *testing.T) {
+// The start summary is in colour on a terminal, plain if colour is disabled, and JSON if the log format is JSON.
+func TestStartSummaryUsesColourOnTerminal(t *testing.T) {
 	start := func(env map[string]string, more ...string) string {
 		args := append(append([]string{"start", "--data", t.TempDir(), "--id", "n1", "--log-level", "error"}, freePorts...), more...)
 		_, screen := onTerminal(t, env, func(screen string) bool { return strings.Contains(screen, "SIGTERM") }, args...)
@@ -184,7 +180,7 @@ func TestStartOnATerminal(t *testing.T) {
 	}
 	for _, want := range []string{"node \x1b[1mn1\x1b[0m", "listening for http       \x1b[36m127.0.0.1:", "\x1b[32mfloe status --addr 127.0.0.1:", "\x1b[0m  plain, this machine only\n", "stop with \x1b[1mCtrl-C or SIGTERM\x1b[0m"} {
 		if got := start(nil); !strings.Contains(got, want) {
-			t.Errorf("got %q, without %q", got, want)
+			t.Errorf("got %q, want it to contain %q", got, want)
 		}
 	}
 	for _, env := range []map[string]string{{"NO_COLOR": "1"}, {"TERM": "dumb"}} {
@@ -197,14 +193,8 @@ func TestStartOnATerminal(t *testing.T) {
 	}
 }
 
-// Who looks at an empty list is told what fills it; whoever reads it as a
-// program is not.
-func TestEmptyListsSayWhatFillsThem(t *testing.T) {
-	r, address, ok := startNode(append([]string{"--data", t.TempDir()}, freePorts...)...)
-	defer r.end()
-	if !ok {
-		t.Fatal(r.err.String())
-	}
+func TestEmptyListPrintsHintOnlyOnTerminal(t *testing.T) {
+	_, address := start(t)
 	env := map[string]string{"FLOE_ADDR": address}
 	for _, c := range []struct{ command, want string }{
 		{"topics", "floe create A"}, {"links", "floe link FROM TO"}, {"subscribers", "floe sub TOPIC"}, {"meid list", "floe meid set"}, {"routes show", "floe routes load"},
@@ -218,28 +208,27 @@ func TestEmptyListsSayWhatFillsThem(t *testing.T) {
 			t.Errorf("%s --json: exit %d, %q", c.command, code, screen)
 		}
 		if code, _, errs := runFloeAt(t, env, words...); code != 0 || errs != "" {
-			t.Errorf("%s, read by a program: exit %d, stderr %q", c.command, code, errs)
+			t.Errorf("%s, without a terminal: exit %d, stderr %q", c.command, code, errs)
 		}
 	}
 	if _, screen := onTerminal(t, env, nil, "admin", "-e", "topics"); !strings.Contains(screen, "no topics yet; create A") {
 		t.Errorf("in the shell: %q", screen)
 	}
-	if _, screen := onTerminal(t, env, func(screen string) bool { return strings.Count(screen, home) == 2 }, "top", "--interval", "20ms"); strings.Count(screen, home) < 2 {
+	if _, screen := onTerminal(t, env, func(screen string) bool { return strings.Count(screen, clearScreen) == 2 }, "top", "--interval", "20ms"); strings.Count(screen, clearScreen) < 2 {
 		t.Errorf("top on a terminal: %q", screen)
 	}
 }
 
-// A long load shows on a terminal how far it is, then that the cluster takes
-// it over, and leaves nothing of that where its answer stands; so it does in
-// the shell, and so do a restore and a route text that is applied.
-func TestProgressOnATerminal(t *testing.T) {
+// A large upload shows a progress bar, then a waiting message, and erases both before it prints the result. This
+// applies to routes load (also in the shell), apply and restore.
+func TestUploadShowsProgressOnTerminal(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	const size = 32 << 20 // more than sockets hold
+	const size = 32 << 20 // more than the socket buffers hold
 	dir := t.TempDir()
 	routes, saved := filepath.Join(dir, "routes.txt"), filepath.Join(dir, "floe.backup")
 	text := append([]byte("newrt|start\n"), bytes.Repeat([]byte(strings.Repeat("#", 1023)+"\n"), size/1024)...)
-	if err := errors.Join(os.WriteFile(routes, text, 0o600), os.WriteFile(saved, aBackup(t, size), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(routes, text, 0o600), os.WriteFile(saved, fakeBackup(t, size), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	const loaded = "loaded: 2 routes, 0 MEIDs, version 7\n"
@@ -252,18 +241,19 @@ func TestProgressOnATerminal(t *testing.T) {
 		{loaded, []string{"admin", "-e", "routes load " + routes}},
 		{"restored from cluster c1 at index 5 into cluster c2\n", []string{"restore", saved}},
 	} {
-		progressOf(t, c.want, c.args...)
+		checkUploadProgress(t, c.want, c.args...)
 	}
 }
 
-// progressOf runs a command that sends 32 MiB, to a node that takes half of it, and answers, once that was to be seen.
-func progressOf(t *testing.T, want string, args ...string) {
+// checkUploadProgress runs a command that uploads 32 MiB to a fake node. The node delays reading the body until the bar
+// is on screen, and delays its response until the waiting message is.
+func checkUploadProgress(t *testing.T, want string, args ...string) {
 	t.Helper()
 	halfway, whole := make(chan struct{}), make(chan struct{})
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			<-halfway
-			_, _ = io.Copy(io.Discard, r.Body) // the client sees what went wrong
+			_, _ = io.Copy(io.Discard, r.Body) // the client reports any failure
 			<-whole
 		}
 		_, _ = io.WriteString(w, `{"version": 7, "routes": 2, "changed": true, "findings": [], "from_cluster_id": "c1", "from_index": 5, "cluster_id": "c2"}`)
@@ -281,7 +271,7 @@ func progressOf(t *testing.T, want string, args ...string) {
 	}
 	code, screen := onTerminal(t, map[string]string{"FLOE_ADDR": node.Listener.Addr().String()}, see, args...)
 	for _, reached := range at {
-		if reached != nil { // by a command that did not show it
+		if reached != nil { // the command never showed this text
 			close(reached)
 		}
 	}
@@ -289,17 +279,16 @@ func progressOf(t *testing.T, want string, args ...string) {
 		t.Errorf("%v: exit %d, no bar in %q", args, code, screen)
 	}
 	if want = "\r\x1b[K" + want; !strings.Contains(screen, want) {
-		t.Errorf("%v: got %q, without %q", args, screen, want)
+		t.Errorf("%v: got %q, want it to contain %q", args, screen, want)
 	}
 }
 
-// A backup shows on a terminal how far it is, or how much of it came from a node that does not
-// name its size, and nothing of that beside its answer.
-func TestBackupOnATerminal(t *testing.T) {
+// A backup shows a progress bar, or a byte count if the node sends no size, and erases it before it prints the result.
+func TestBackupShowsProgressOnTerminal(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	file := aBackup(t, 32<<20)
-	for seen, length := range map[string]int{`\r\x1b\[K\[#+\.+\] \d+ %, \S+ MiB of 32.0 MiB`: len(file), `\r\x1b\[K\S+ MiB came, \d+s`: -1} {
+	file := fakeBackup(t, 32<<20)
+	for seen, length := range map[string]int{`\r\x1b\[K\[#+\.+\] \d+ %, \S+ MiB of 32.0 MiB`: len(file), `\r\x1b\[K\S+ MiB received, \d+s`: -1} {
 		halfway := make(chan struct{})
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/v1/backup" {
@@ -308,7 +297,7 @@ func TestBackupOnATerminal(t *testing.T) {
 			if length >= 0 {
 				w.Header().Set("Content-Length", fmt.Sprint(length))
 			}
-			_, _ = w.Write(file[:len(file)/2]) // the client sees what went wrong
+			_, _ = w.Write(file[:len(file)/2]) // the client reports any failure
 			w.(http.Flusher).Flush()
 			<-halfway
 			_, _ = w.Write(file[len(file)/2:])
@@ -323,7 +312,7 @@ func TestBackupOnATerminal(t *testing.T) {
 		}
 		path := filepath.Join(t.TempDir(), "floe.backup")
 		code, screen := onTerminal(t, map[string]string{"FLOE_ADDR": node.Listener.Addr().String()}, see, "backup", path)
-		if open { // by a command that did not show it
+		if open { // the command never showed its progress
 			close(halfway)
 		}
 		node.Close()
@@ -331,14 +320,14 @@ func TestBackupOnATerminal(t *testing.T) {
 			t.Errorf("exit %d, no %s in %q", code, seen, screen)
 		}
 		if want := "\r\x1b[K" + path + ": 32.0 MiB\n"; !strings.Contains(screen, want) {
-			t.Errorf("got %q, without %q", screen, want)
+			t.Errorf("got %q, want it to contain %q", screen, want)
 		}
 	}
 }
 
-// A backup whose connection ends in its middle is an error, and leaves what was there before, and nothing else.
-func TestBackupThatIsCutLeavesNothing(t *testing.T) {
-	file := aBackup(t, 1<<20)
+// If the connection breaks during a backup, the command fails, keeps an existing file, and leaves no temporary file.
+func TestInterruptedBackupLeavesNoFile(t *testing.T) {
+	file := fakeBackup(t, 1<<20)
 	for _, length := range []int{len(file), -1} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/v1/backup" {
@@ -347,7 +336,7 @@ func TestBackupThatIsCutLeavesNothing(t *testing.T) {
 			if length >= 0 {
 				w.Header().Set("Content-Length", fmt.Sprint(length))
 			}
-			_, _ = w.Write(file[:len(file)/2]) // the client sees what went wrong
+			_, _ = w.Write(file[:len(file)/2]) // the client reports any failure
 			w.(http.Flusher).Flush()
 			panic(http.ErrAbortHandler)
 		}))
@@ -373,8 +362,8 @@ func TestBackupThatIsCutLeavesNothing(t *testing.T) {
 	}
 }
 
-// aBackup is one with some bytes of content.
-func aBackup(t *testing.T, size int) []byte {
+// fakeBackup returns a valid backup file with size bytes of content.
+func fakeBackup(t *testing.T, size int) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := backup.Write(&b, backup.Header{Node: "n1"}, func(w io.Writer) error { _, err := w.Write(make([]byte, size)); return err }); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 
 func recoverCommands() []*command {
 	return []*command{
-		{name: "recover", args: "", min: 0, max: 0, prints: true, local: true,
+		{name: "recover", hasJSON: true, local: true,
 			short: "recover a cluster from a stopped node's data",
 			long: `Repair the data directory of a stopped node.
 
@@ -36,11 +35,13 @@ With --skip: permanently skip a log entry that no node can apply; floe status
 names it. Run this on every node before starting any of them.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newText(""), "data", "the node's data directory (required)")
-				f.Var(newText(""), "members", "surviving nodes with their peer addresses, `ID=HOST:PORT[,...]`; the data of the first is kept")
+				f.Var(newText(""), "members",
+					"surviving nodes with their peer addresses, `ID=HOST:PORT[,...]`; the data of the first is kept")
 				f.Bool("yes", false, "do not ask for confirmation")
-				only(f, newNumber(0, 1, math.MaxInt64), "skip", "`INDEX` of an entry that can't be applied")
+				addWithoutDefault(f, newNumber(0, 1, math.MaxInt64), "skip", "`INDEX` of an entry that cannot be applied")
 			},
-			example: "floe recover --data floe-data --members n1=10.0.0.1:7400\nfloe recover --data floe-data --skip 4711", runBy: "TestSkip",
+			example: "floe recover --data floe-data --members n1=10.0.0.1:7400\n" +
+				"floe recover --data floe-data --skip 4711", runBy: "TestSkip",
 			run: runRecover},
 	}
 }
@@ -61,11 +62,11 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 	}
 	r, err := cluster.OpenRecovery(c.text("data"), members, nil)
 	if err != nil {
-		return fmt.Errorf("%w; nothing was changed", stillRuns(err))
+		return fmt.Errorf("%w; nothing was changed", withStopHint(err))
 	}
 	defer r.Close()
 	if !s.json {
-		s.sayRecovery(r)
+		s.printRecovery(r)
 	}
 	if err := s.consent(ctx, c); err != nil {
 		return err
@@ -76,43 +77,44 @@ func runRecover(ctx context.Context, s *session, c *call) error {
 	}
 	done := recoveryDone{r, saved}
 	return s.print(done, func() {
-		s.say("recovered; the files as they were are in %s", saved)
+		s.linef("recovered; the original files are in %s", saved)
 		if !r.Counts() {
-			s.say("start the node as usual; it waits for %s", members[0].ID)
+			s.linef("start the node as usual; it waits for %s", members[0].ID)
 			return
 		}
-		s.say("start the node as usual; new nodes join through it with an empty data directory and --join %s", members[0].Address)
+		s.linef("start the node as usual; new nodes join through it with an empty data directory and --join %s",
+			members[0].Address)
 	})
 }
 
-// stillRuns says of a node that has its data what to do first.
-func stillRuns(err error) error {
-	var locked *logstore.LockedError
-	if errors.As(err, &locked) {
+// withStopHint tells the user to stop the node if err is about a locked data directory.
+func withStopHint(err error) error {
+	if locked, ok := errors.AsType[*logstore.LockedError](err); ok {
 		return fmt.Errorf("%s; stop that one first", locked.InUse())
 	}
 	return err
 }
 
-// recoveryDone is what floe recover --json prints.
+// recoveryDone is the JSON output of floe recover --members.
 type recoveryDone struct {
 	*cluster.Recovery
 	Saved string `json:"saved"`
 }
 
-// sayRecovery says what there is, and what may be lost.
-func (s *session) sayRecovery(r *cluster.Recovery) {
-	s.say("node      %s, data in %s", r.Node, r.Dir)
-	s.say("cluster   %s, voters %s", r.ClusterID, strings.Join(r.Voters, ", "))
+// printRecovery prints the state of the data directory, what may be lost, and the new membership.
+func (s *session) printRecovery(r *cluster.Recovery) {
+	s.linef("node      %s, data in %s", r.Node, r.Dir)
+	s.linef("cluster   %s, voters %s", r.ClusterID, strings.Join(r.Voters, ", "))
 	made := ""
 	if r.LastTime != "" {
 		made = ", made " + r.LastTime
 	}
-	s.say("last      entry %d in term %d%s", r.Last, r.Term, made)
-	s.say("content   %s, %s, %s, digest %s", api.Plural(r.Topics, "topic"), api.Plural(r.Routes, "route"), api.Plural(r.MEIDs, "MEID"), r.Digest)
-	s.say("")
-	s.sayLoss(r)
-	s.say("")
+	s.linef("last      entry %d in term %d%s", r.Last, r.Term, made)
+	s.linef("content   %s, %s, %s, digest %s",
+		api.Plural(r.Topics, "topic"), api.Plural(r.Routes, "route"), api.Plural(r.MEIDs, "MEID"), r.Digest)
+	s.linef("")
+	s.printLoss(r)
+	s.linef("")
 	var list, others []string
 	for _, m := range r.Members {
 		list = append(list, m.ID+" at "+m.Address)
@@ -120,33 +122,37 @@ func (s *session) sayRecovery(r *cluster.Recovery) {
 			others = append(others, m.ID)
 		}
 	}
-	s.say("voters will be %s", strings.Join(list, ", "))
+	s.linef("voters will be %s", strings.Join(list, ", "))
 	if len(others) > 0 {
-		s.say("only the data of %s is kept, as it is listed first; it leads alone until the others have replicated it", r.Members[0].ID)
-		s.say("name first the node whose last entry has the highest term, and of those the highest index: look at each without --yes")
-		s.say("run the same command on %s, too, with the members in the same order", strings.Join(others, ", "))
+		s.linef("only the data of %s is kept, as it is listed first; "+
+			"it leads alone until the others have replicated it", r.Members[0].ID)
+		s.linef("list first the node whose last entry has the highest term, and then the highest index;" +
+			" to compare, run this on each without --yes")
+		s.linef("run the same command on %s, too, with the members in the same order", strings.Join(others, ", "))
 	}
 	if len(r.Gone) > 0 {
-		s.say("%s will no longer be members, whatever their disks hold", strings.Join(r.Gone, ", "))
+		s.linef("%s will no longer be members, regardless of their data", strings.Join(r.Gone, ", "))
 	}
 }
 
-// sayLoss says what becomes of this node's entries.
-func (s *session) sayLoss(r *cluster.Recovery) {
+// printLoss prints which of this node's log entries are kept and which changes are lost.
+func (s *session) printLoss(r *cluster.Recovery) {
 	if !r.Counts() {
-		s.say("this node will be emptied, and a copy of its files kept; anything that %s does not have is lost", r.Members[0].ID)
+		s.linef("this node will be emptied, and a copy of its files kept; anything that %s does not have is lost",
+			r.Members[0].ID)
 		return
 	}
-	s.say("entries up to %d are known to be committed", r.Committed)
+	s.linef("entries up to %d are known to be committed", r.Committed)
 	if more := r.Last - min(r.Committed, r.Last); more > 0 {
-		s.say("the %d after that are kept; they may be changes that were never acknowledged", more)
+		s.linef("the %d after that are kept; they may be changes that were never acknowledged", more)
 	}
-	s.say("changes that the others acknowledged after entry %d without this node are lost, and cannot be listed from here", r.Last)
+	s.linef("changes that the others acknowledged after entry %d without this node are lost, "+
+		"and cannot be listed from here", r.Last)
 }
 
-var errNoConsent = errors.New("nothing was changed; add --yes to go on")
+var errNoConsent = errors.New("nothing was changed; add --yes to continue")
 
-// consent asks on a terminal, and elsewhere takes --yes only.
+// consent returns nil if --yes was given or the user confirms on a terminal.
 func (s *session) consent(ctx context.Context, c *call) error {
 	if c.bool("yes") {
 		return nil
@@ -154,7 +160,7 @@ func (s *session) consent(ctx context.Context, c *call) error {
 	if s.json || !isTerminal(s.in) {
 		return errNoConsent
 	}
-	fmt.Fprint(s.err, "type yes to go on: ")
+	fmt.Fprint(s.err, "type yes to continue: ")
 	line, err := bufio.NewReader(s.in).ReadString('\n')
 	if ctx.Err() != nil || err != nil || strings.TrimSpace(line) != "yes" {
 		return errors.New("nothing was changed")
@@ -162,7 +168,7 @@ func (s *session) consent(ctx context.Context, c *call) error {
 	return nil
 }
 
-// skipped is what floe recover --skip --json prints.
+// skipped is the JSON output of floe recover --skip.
 type skipped struct {
 	Node  string `json:"node"`
 	Index uint64 `json:"index"`
@@ -170,17 +176,16 @@ type skipped struct {
 }
 
 func runSkip(s *session, c *call) error {
-	index, _ := strconv.ParseUint(c.text("skip"), 10, 64) // checked when it was set
-	done, err := cluster.Skip(c.text("data"), index)
+	done, err := cluster.Skip(c.text("data"), uint64(c.number("skip")))
 	if err != nil {
-		return stillRuns(err)
+		return withStopHint(err)
 	}
 	return s.print(skipped{done.Node, done.Index, done.Copy}, func() {
 		if done.Copy == "" {
-			s.say("node %s passes over entry %d already", done.Node, done.Index)
+			s.linef("node %s already skips entry %d", done.Node, done.Index)
 			return
 		}
-		s.say("node %s passes over entry %d from now on; what it said is in %s", done.Node, done.Index, done.Copy)
-		s.say("do the same on every other node before any of them is started")
+		s.linef("node %s skips entry %d from now on; a copy of the entry is in %s", done.Node, done.Index, done.Copy)
+		s.linef("run the same command on every other node before you start any of them")
 	})
 }

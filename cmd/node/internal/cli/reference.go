@@ -12,31 +12,27 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// manual is what the program says of one command: all there is to know for a
-// page of a reference.
+// manual is the documentation of one command, from which its reference section and its manual page are generated.
 type manual struct {
-	// path is how it is called, such as "floe meid list"; usage has its
-	// arguments, too.
+	// path is the full command, such as "floe meid list", and usage adds its arguments.
 	path, usage string
-	// short is half a sentence, long whole ones; example is command lines.
-	// runBy: see command.
+	// These have the same meaning as in command.
 	short, long, example, runBy string
 	flags                       []manualFlag
-	// shell: floe admin has it, too.
+	// shell is true if floe admin also has the command.
 	shell bool
 }
 
-// manualFlag is one flag of a command.
+// manualFlag documents one flag of a command.
 type manualFlag struct {
-	// name is without dashes, letter its short form or ""; value names what it
-	// takes, "" where it takes nothing; unset is what holds where it is not
-	// given, "" for nothing.
-	name, letter, value, unset, help string
-	// shared: every command that talks to nodes has it.
+	// name is the flag without dashes. letter is its shorthand, value the placeholder for its value and defaultText its
+	// default; each of those may be empty.
+	name, letter, value, defaultText, help string
+	// shared is true for the connection flags of every command that contacts a node.
 	shared bool
 }
 
-// manuals describes all commands that do something, by name.
+// manuals returns the documentation of all runnable commands, sorted by path.
 func manuals() []manual {
 	var all []manual
 	for _, c := range commandTable() {
@@ -51,7 +47,7 @@ func manuals() []manual {
 	return all
 }
 
-// manualFlags are a command's own flags as it has them, then the shared ones.
+// manualFlags returns a command's own flags in the order of their definition, followed by the shared ones.
 func (c *command) manualFlags() []manualFlag {
 	flags, own := pflag.NewFlagSet(c.name, pflag.ContinueOnError), pflag.NewFlagSet(c.name, pflag.ContinueOnError)
 	flags.SortFlags = false
@@ -66,9 +62,10 @@ func (c *command) manualFlags() []manualFlag {
 		if f.Value.Type() == "bool" {
 			value = ""
 		}
-		m := manualFlag{name: f.Name, letter: f.Shorthand, value: value, unset: f.DefValue, help: help, shared: own.Lookup(f.Name) == nil}
-		if m.unset == "false" || strings.Contains(help, "(required)") {
-			m.unset = ""
+		m := manualFlag{name: f.Name, letter: f.Shorthand, value: value, defaultText: f.DefValue,
+			help: help, shared: own.Lookup(f.Name) == nil}
+		if m.defaultText == "false" || strings.Contains(help, "(required)") {
+			m.defaultText = ""
 		}
 		all = append(all, m)
 	})
@@ -100,7 +97,7 @@ Flags may appear anywhere. Put arguments that begin with a dash after ` + "`--`"
 %s
 `
 
-// writeReference writes the page of all commands, as Markdown.
+// writeReference writes the reference of all commands, as Markdown.
 func writeReference(to io.Writer) error {
 	all := manuals()
 	var shared strings.Builder
@@ -123,7 +120,7 @@ func writeReference(to io.Writer) error {
 	return err
 }
 
-// notes writes a command's own flags, and in which way it is special.
+// notes writes a command's own flags, followed by the remarks from m.about.
 func (m *manual) notes(b *strings.Builder) {
 	about, empty := m.about(), true
 	for _, f := range m.flags {
@@ -140,7 +137,7 @@ func (m *manual) notes(b *strings.Builder) {
 	}
 }
 
-// about says where a command works and how long it waits.
+// about returns remarks on whether the command works in the shell, which nodes it contacts, and its timeout.
 func (m *manual) about() string {
 	var parts []string
 	if m.shell {
@@ -150,8 +147,8 @@ func (m *manual) about() string {
 	switch {
 	case i < 0:
 		parts = append(parts, "Does not contact a node.")
-	case m.flags[i].unset != "5s":
-		parts = append(parts, "Waits "+m.flags[i].unset+" unless `--timeout` is given.")
+	case m.flags[i].defaultText != "5s":
+		parts = append(parts, "Waits "+m.flags[i].defaultText+" unless `--timeout` is given.")
 	}
 	if slices.ContainsFunc(m.flags, func(f manualFlag) bool { return f.help == oneNodeHelp() }) {
 		parts = append(parts, "Acts on one node: `--addr` must be a single address.")
@@ -164,17 +161,17 @@ func oneNodeHelp() string {
 	return help
 }
 
-// markdown writes a flag as an item of a list.
+// markdown writes a flag as a list item.
 func (f *manualFlag) markdown(b *strings.Builder) {
-	unset := ""
-	if f.unset != "" {
-		unset = " (default `" + f.unset + "`)"
+	defaultText := ""
+	if f.defaultText != "" {
+		defaultText = " (default `" + f.defaultText + "`)"
 	}
 	letter := ""
 	if f.letter != "" {
 		letter = "-" + f.letter + ", "
 	}
-	fmt.Fprintf(b, "* `%s`: %s%s\n", strings.TrimSpace(letter+"--"+f.name+" "+f.value), prose(f.help), unset)
+	fmt.Fprintf(b, "* `%s`: %s%s\n", strings.TrimSpace(letter+"--"+f.name+" "+f.value), prose(f.help), defaultText)
 }
 
 var (
@@ -182,5 +179,5 @@ var (
 	special  = strings.NewReplacer("<", `\<`, "*", `\*`)
 )
 
-// prose is a help's text as Markdown.
+// prose converts help text to Markdown.
 func prose(text string) string { return flagWord.ReplaceAllString(special.Replace(text), "`$0`") }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,10 +13,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var update = flag.Bool("update", false, "write docs/commands.md anew")
+var update = flag.Bool("update", false, "regenerate docs/commands.md")
 
-// docs/commands.md is what the program says of its commands.
-func TestReferenceIsThePrograms(t *testing.T) {
+func TestReferencePageIsUpToDate(t *testing.T) {
 	const page = "../../../../docs/commands.md"
 	var b bytes.Buffer
 	if err := writeReference(&b); err != nil {
@@ -31,11 +31,10 @@ func TestReferenceIsThePrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(got), b.String()); diff != "" {
-		t.Errorf("docs/commands.md (-) and the program (+) differ; go test ./cmd/node/internal/cli -run TestReference -update writes it anew:\n%s", diff)
+		t.Errorf("docs/commands.md is outdated; run go test ./cmd/node/internal/cli -run TestReference -update:\n%s", diff)
 	}
 }
 
-// Every command that does something has a page with all of its flags.
 func TestManualsHaveAllFlags(t *testing.T) {
 	pages := map[string]manual{}
 	for _, m := range manuals() {
@@ -68,7 +67,7 @@ func TestManualsHaveAllFlags(t *testing.T) {
 	}
 }
 
-func TestShortDuration(t *testing.T) {
+func TestShortDurationOmitsZeroUnits(t *testing.T) {
 	for d, want := range map[time.Duration]string{time.Minute: "1m", 24 * time.Hour: "24h", 90 * time.Second: "1m30s", 5 * time.Second: "5s",
 		90 * time.Minute: "1h30m", time.Hour + 10*time.Second: "1h0m10s", 10 * time.Minute: "10m", 500 * time.Millisecond: "500ms", 0: "0s"} {
 		if got := shortDuration(d); got != want {
@@ -76,6 +75,50 @@ func TestShortDuration(t *testing.T) {
 		}
 		if back, err := time.ParseDuration(shortDuration(d)); err != nil || back != d {
 			t.Errorf("%v comes back as %v, %v", d, back, err)
+		}
+	}
+}
+
+// Every command has a page with its flags and its example, and floe(1) refers to that page.
+func TestManPagesCoverAllCommands(t *testing.T) {
+	dir := t.TempDir()
+	if err := writeManPages(dir); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range manuals() {
+		text := readPage(t, dir, m.pageName())
+		for _, f := range m.flags {
+			if !strings.Contains(text, bold("--"+f.name)) {
+				t.Errorf("%s(1) has no --%s", m.pageName(), f.name)
+			}
+		}
+		if !strings.Contains(text, escape(m.example)) {
+			t.Errorf("%s(1) has no example", m.pageName())
+		}
+		if !strings.Contains(readPage(t, dir, "floe"), reference(m.pageName())) {
+			t.Errorf("floe(1) does not name %s(1)", m.pageName())
+		}
+	}
+}
+
+func readPage(t *testing.T, dir, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, name+".1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestEscapeProtectsRoffSyntax(t *testing.T) {
+	for text, want := range map[string]string{
+		"a-b":           `a\-b`,
+		"x\n.TH\n'y.\n": "x\n\\&.TH\n\\&'y.\n",
+		`'\n'`:          `\&'\en'`,
+		"~ ^ `":         `\(ti \(ha \(ga`,
+	} {
+		if got := escape(text); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}
 }

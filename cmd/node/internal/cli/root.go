@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -21,7 +22,7 @@ Exit codes: 0 done, 1 refused or failed, 2 usage, 3 outcome unknown, 4 no quorum
 node not ready, no node reachable, or timeout, 5 no disk space, 6 disk failure
 with --on-storage-error=exit.`
 
-// newRoot makes the command line of the whole program.
+// newRoot builds the cobra command tree.
 func newRoot(std stdio) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "floe",
@@ -34,7 +35,7 @@ func newRoot(std stdio) *cobra.Command {
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.Version = versionsNow().String()
+	root.Version = currentVersions().String()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetIn(std.in)
 	root.SetOut(std.out)
@@ -49,7 +50,7 @@ func newRoot(std stdio) *cobra.Command {
 	return root
 }
 
-// helpTemplate ends with the example: it is what people look for.
+// helpTemplate puts the example last, where it stays on screen, because that is what most readers want.
 const helpTemplate = `{{with (or .Long .Short)}}{{. | trimTrailingWhitespaces}}
 
 {{end}}Usage:
@@ -69,7 +70,7 @@ Example:
 {{.Example}}
 {{end}}`
 
-// add makes the cobra command of one row of the table.
+// add creates the cobra command for c and adds it to its parent.
 func add(parents map[string]*cobra.Command, c *command, std stdio) {
 	cmd := &cobra.Command{
 		Use:     strings.TrimSpace(c.name + " " + c.args),
@@ -93,17 +94,17 @@ func add(parents map[string]*cobra.Command, c *command, std stdio) {
 	cmd.ValidArgsFunction = c.completer(std)
 	c.completeFlags(cmd, std)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if c.name != "start" { // whose log has it
-			warnOfStrays(std)
+		if c.name != "start" { // floe start logs these warnings instead
+			warnUnknownEnv(std)
 		}
-		return fillIn(cmd, std)
+		return loadSettings(cmd, std)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return c.runOnce(cmd.Context(), std, cmd.Flags(), args)
 	}
 }
 
-// runOnce runs a command as the program's only one.
+// runOnce runs a command outside the shell, in a session of its own.
 func (c *command) runOnce(ctx context.Context, std stdio, flags *pflag.FlagSet, args []string) error {
 	s, err := newSession(std, c, flags)
 	if err != nil {
@@ -111,7 +112,7 @@ func (c *command) runOnce(ctx context.Context, std stdio, flags *pflag.FlagSet, 
 	}
 	defer s.close()
 	if err := c.run(ctx, s, &call{args: args, flags: flags}); err != nil {
-		return failure{c.withWayOut(s, err)}
+		return failure{c.withHint(s, err)}
 	}
 	return nil
 }
@@ -120,9 +121,9 @@ func indent(text string) string {
 	return "  " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  ")
 }
 
-// settleNumbers lets negative numbers stand among the arguments: pflag takes
-// -3 for a flag. Where there is one, flags come first, then --, then the rest.
-func settleNumbers(root *cobra.Command, args []string) []string {
+// protectNegativeNumbers keeps pflag from parsing an argument such as -3 as a flag. If there is one, it reorders the
+// command line to the flags, then "--", then the arguments.
+func protectNegativeNumbers(root *cobra.Command, args []string) []string {
 	cmd, rest, err := root.Find(args)
 	if err != nil || cmd == root {
 		return args
@@ -157,15 +158,15 @@ func splitArgs(cmd *cobra.Command, args []string) (flags, names []string, moved 
 	return flags, names, moved
 }
 
-// settleBare lets the values of flags that may stand bare follow with a
-// blank: pflag would take them for arguments.
-func settleBare(args []string) []string {
+// joinOptionalValues rewrites "--flag value" to "--flag=value" for flags whose value is optional. pflag would otherwise
+// treat the value as an argument.
+func joinOptionalValues(args []string) []string {
 	out := make([]string, 0, len(args))
 	for i := 0; i < len(args); i++ {
 		if args[i] == "--" {
 			return append(out, args[i:]...)
 		}
-		if i+1 < len(args) && mayFollow(args[i], args[i+1]) {
+		if i+1 < len(args) && isOptionalValue(args[i], args[i+1]) {
 			out = append(out, args[i]+"="+args[i+1])
 			i++
 			continue
@@ -175,12 +176,12 @@ func settleBare(args []string) []string {
 	return out
 }
 
-// mayFollow tells whether a flag that may stand bare takes a word for its value.
-func mayFollow(flag, word string) bool {
+// isOptionalValue reports whether word is a value for flag, and flag is one whose value is optional.
+func isOptionalValue(flag, word string) bool {
 	switch flag {
 	case "--insecure":
 		return newNames("", "peer", "http", "nats").Set(word) == nil
-	case "--next": // one that is no number is refused as such
+	case "--next": // anything that starts like a number, so that "5x" is reported as an invalid value
 		digits := strings.TrimPrefix(word, "-")
 		return digits != "" && digits[0] >= '0' && digits[0] <= '9'
 	}
@@ -191,7 +192,7 @@ func isNegative(a string) bool {
 	return len(a) > 1 && a[0] == '-' && strings.Trim(a[1:], "0123456789") == ""
 }
 
-// takesNext tells whether a flag takes the next argument for its value.
+// takesNext reports whether the flag a consumes the next argument as its value.
 func takesNext(cmd *cobra.Command, a string) bool {
 	if strings.Contains(a, "=") {
 		return false
@@ -207,7 +208,7 @@ func takesNext(cmd *cobra.Command, a string) bool {
 	return f != nil && f.NoOptDefVal == ""
 }
 
-// timeoutFor is how long a command waits unless told otherwise.
+// timeoutFor returns a command's default timeout.
 func timeoutFor(c *command) time.Duration {
 	if c.slow {
 		return 60 * time.Second
@@ -224,17 +225,17 @@ func (c *command) help() string {
 
 func (c *command) checkArgs(flags *pflag.FlagSet, args []string) error {
 	if f := flags.Lookup("next"); f != nil && f.Changed && len(args) > c.max {
-		return usagef("--next takes a number from 1 to %d, got %q", mostNext, args[len(args)-1])
+		return usagef("--next takes a number from 1 to %d, got %q", maxNext, args[len(args)-1])
 	}
 	if c.max == 0 && len(args) > 0 {
 		return usagef("`%s' takes no arguments, got %q", c.path(), args[0])
 	}
 	if len(args) < c.min || c.max >= 0 && len(args) > c.max {
-		plural := "s"
+		count := fmt.Sprintf("%d arguments", len(args))
 		if len(args) == 1 {
-			plural = ""
+			count = "1 argument"
 		}
-		return usagef("`%s' takes `%s', not %d argument%s", c.path(), c.args, len(args), plural)
+		return usagef("`%s' takes `%s', not %s", c.path(), c.args, count)
 	}
 	return nil
 }

@@ -27,12 +27,12 @@ func TestMain(m *testing.M) {
 	testscript.Main(virtual.TempInMemory{M: m}, map[string]func(){"floe-bin": func() { Main("") }})
 }
 
-// The scripts are what a person types and sees. "floe" runs inside this
-// process, "exec floe-bin" as a process of its own. "node" starts a node on free
-// ports and waits until it is ready; "halt" stops it as SIGTERM does, as "stop" would end the script.
+// TestScripts runs the sessions in testdata. "floe" runs a command in this process, and "exec floe-bin" in a new one.
+// "node" starts a node on free ports and waits until it is ready. "halt" stops it as SIGTERM would; the name "stop" is
+// taken by testscript.
 func TestScripts(t *testing.T) {
 	needs.Time(t)
-	_, _ = x509.SystemCertPool() // loaded once, and slowly: not within a command's timeout
+	_, _ = x509.SystemCertPool() // slow on first use, so load it before any command's timeout starts
 	here, err := filepath.Abs(".")
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,12 @@ func TestScripts(t *testing.T) {
 			e.Values[nodesKey] = map[string]*running{}
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"floe": cmdFloe, "code": cmdCode, "node": cmdNode, "halt": cmdHalt, "waitfor": cmdWaitFor, "voters": cmdVoters, "leaderless": cmdLeaderless, "ended": cmdEnded, "routes": cmdRoutes, "logged": cmdLogged, "recv": cmdRecv, "trace": cmdTrace, "sub": cmdSub, "heard": cmdHeard, "index": cmdIndex, "jointoken": cmdJoinToken, "keyid": cmdKeyID},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"floe": cmdFloe, "code": cmdCode, "node": cmdNode, "halt": cmdHalt, "waitfor": cmdWaitFor,
+			"voters": cmdVoters, "leaderless": cmdLeaderless, "ended": cmdEnded, "routes": cmdRoutes,
+			"logged": cmdLogged, "recv": cmdRecv, "trace": cmdTrace, "sub": cmdSub, "heard": cmdHeard,
+			"index": cmdIndex, "jointoken": cmdJoinToken, "keyid": cmdKeyID,
+		},
 	})
 }
 
@@ -54,7 +59,7 @@ type key string
 
 const nodesKey key = "nodes"
 
-// running is a node that runs inside the test.
+// running is a node or another command that runs in the background, in this process.
 type running struct {
 	out, err safeBuffer
 	cancel   context.CancelFunc
@@ -62,7 +67,7 @@ type running struct {
 	code     int
 }
 
-// safeBuffer is a buffer that is written and read by different goroutines.
+// safeBuffer is a buffer that is safe for concurrent use.
 type safeBuffer struct {
 	mu      sync.Mutex
 	b       bytes.Buffer
@@ -109,8 +114,7 @@ func (s *safeBuffer) await(pattern string, ended <-chan int) (string, bool) {
 	}
 }
 
-// startNode runs floe start in this process. It returns nil where the node
-// ends at once; code and output are in the running then.
+// startNode runs floe start in this process. If the node does not become ready, ok is false and r has its output.
 func startNode(args ...string) (r *running, http string, ok bool) {
 	r = &running{done: make(chan int, 1)}
 	var ctx context.Context
@@ -128,18 +132,16 @@ func startNode(args ...string) (r *running, http string, ok bool) {
 	if !ok {
 		return r, http, false
 	}
-	inTheClear := http
-	if slices.Contains(args, "--metrics") { // --http speaks TLS, perhaps
-		inTheClear, _ = r.out.await(`listening for metrics +(\S+)`, ended)
+	plaintext := http
+	if slices.Contains(args, "--metrics") { // --http may require TLS
+		plaintext, _ = r.out.await(`listening for metrics +(\S+)`, ended)
 	}
-	return r, http, awaitReady(inTheClear)
+	return r, http, awaitReady(plaintext)
 }
 
-// awaitReady asks until a node is ready.
+// awaitReady polls /readyz until the node is ready, and returns false on timeout.
 func awaitReady(address string) bool {
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		resp, err := http.Get("http://" + address + "/readyz")
 		if err == nil {
 			resp.Body.Close()
@@ -147,7 +149,6 @@ func awaitReady(address string) bool {
 				return true
 			}
 		}
-		<-tick.C
 	}
 	return false
 }
@@ -160,7 +161,7 @@ func (r *running) end() int {
 
 func noEnv(string) (string, bool) { return "", false }
 
-// patientEnv is an environment that replaces a command's default timeout with one that a busy machine meets.
+// patientEnv is an environment that raises the commands' timeout, so that they succeed on a busy machine.
 func patientEnv(name string) (string, bool) {
 	if name == "FLOE_TIMEOUT" {
 		return floetest.Patience.String(), true
@@ -168,25 +169,29 @@ func patientEnv(name string) (string, bool) {
 	return "", false
 }
 
-// cmdFloe: floe [<FILE] ARGS... runs one command line inside this process,
-// which is much faster than a process of its own; FILE is its stdin.
+// scriptEnv looks up the script's environment, in which an empty variable counts as unset.
+func scriptEnv(ts *testscript.TestScript) func(string) (string, bool) {
+	return func(name string) (string, bool) {
+		v := ts.Getenv(name)
+		return v, v != ""
+	}
+}
+
+// cmdFloe implements "floe [<FILE] ARGS...". It runs the command in this process, which is much faster than exec. FILE
+// is its stdin.
 func cmdFloe(ts *testscript.TestScript, neg bool, args []string) {
 	in := ""
 	if len(args) > 0 && strings.HasPrefix(args[0], "<") {
 		in, args = ts.ReadFile(args[0][1:]), args[1:]
 	}
-	env := func(name string) (string, bool) {
-		v := ts.Getenv(name)
-		return v, v != ""
-	}
-	code := run(context.Background(), args, stdio{strings.NewReader(in), ts.Stdout(), ts.Stderr(), env, nil})
+	code := run(context.Background(), args, stdio{strings.NewReader(in), ts.Stdout(), ts.Stderr(), scriptEnv(ts), nil})
 	ts.Value(nodesKey).(map[string]*running)["code"] = &running{code: code}
 	if (code != 0) != neg {
 		ts.Fatalf("floe %q ended with %d", args, code)
 	}
 }
 
-// cmdCode: code N compares with what the last floe ended with.
+// cmdCode implements "code N", which checks the exit code of the last floe command.
 func cmdCode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: code N")
@@ -196,12 +201,11 @@ func cmdCode(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// freePorts are listeners on ports that the system chooses.
+// freePorts are flags that put all default listeners on ports chosen by the system.
 var freePorts = []string{"--peer", "127.0.0.1:0", "--ice", "127.0.0.1:0", "--http", "127.0.0.1:0", "--rmr", "127.0.0.1:0", "--rmr-topics", "127.0.0.1:0", "--rtg", "127.0.0.1:0"}
 
-// cmdNode: node NAME [FLAGS...] starts a node with its data in $WORK/NAME and
-// sets FLOE_ADDR, and addresses as $NAME_HTTP, $NAME_PEER, $NAME_RMR and $NAME_METRICS. Where
-// --http speaks TLS, --metrics has to be among the flags.
+// cmdNode implements "node NAME [FLAGS...]". It starts a node with its data in $WORK/NAME, and sets FLOE_ADDR,
+// $NAME_HTTP, $NAME_PEER, $NAME_RMR and $NAME_METRICS. If --http uses TLS, FLAGS must include --metrics.
 func cmdNode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: node NAME [FLAGS...]")
@@ -234,8 +238,7 @@ func cmdNode(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// cmdRecv: recv NAME FLAGS... starts floe recv on a free port, whose endpoint
-// becomes $NAME. "ended NAME" waits until it ends, "halt NAME" keeps its output.
+// cmdRecv implements "recv NAME FLAGS...". It starts floe recv on a free port, and sets $NAME to its endpoint.
 func cmdRecv(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: recv NAME [FLAGS...]")
@@ -244,8 +247,8 @@ func cmdRecv(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Setenv(args[0], endpoint)
 }
 
-// cmdTrace: trace NAME FLAGS... starts floe trace with --next and waits until it looks on. "ended NAME" waits until
-// it ends, "halt NAME" ends it as Ctrl-C does and keeps its output. "trace NAME admin -e COMMANDS" has the shell do so.
+// cmdTrace implements "trace NAME ARGS...". It starts floe trace, which ARGS must give --next, and waits until tracing
+// has begun. "trace NAME admin -e COMMANDS" runs the trace in the shell instead.
 func cmdTrace(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: trace NAME LINE...")
@@ -257,8 +260,7 @@ func cmdTrace(ts *testscript.TestScript, neg bool, args []string) {
 	background(ts, args[0], `waiting for .* at node (\S+)`, line)
 }
 
-// cmdSub: sub NAME FLAGS... starts floe sub and waits until it is subscribed. "heard" waits until another node knows, "ended
-// NAME" until it ends, "halt NAME" keeps its output.
+// cmdSub implements "sub NAME ARGS...". It starts floe sub and waits until it has subscribed.
 func cmdSub(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: sub NAME TOPIC... [FLAGS...]")
@@ -266,7 +268,8 @@ func cmdSub(ts *testscript.TestScript, neg bool, args []string) {
 	background(ts, args[0], `subscribed to (.+)\n`, append([]string{"sub"}, args[1:]...))
 }
 
-// background runs a command line until it ends or is halted, and returns what a pattern finds in what it says.
+// background starts a command, waits until its stderr matches pattern, and returns the first submatch. In a script,
+// "ended NAME" waits for the command to exit, and "halt NAME" interrupts it and saves its output.
 func background(ts *testscript.TestScript, name, pattern string, line []string) string {
 	r := &running{done: make(chan int, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -283,36 +286,31 @@ func background(ts *testscript.TestScript, name, pattern string, line []string) 
 	})
 	found, ok := r.err.await(pattern, nil)
 	if !ok {
-		ts.Fatalf("floe %q does not begin\n%s", line, r.err.String())
+		ts.Fatalf("floe %q did not start\n%s", line, r.err.String())
 	}
 	ts.Value(nodesKey).(map[string]*running)[name] = r
 	return found
 }
 
-// cmdJoinToken: jointoken NAME [FLAGS...] makes a token for joining, which becomes $NAME.
+// cmdJoinToken implements "jointoken NAME [FLAGS...]". It creates a join token and stores it in $NAME.
 func cmdJoinToken(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: jointoken NAME [FLAGS...]")
 	}
 	var out, errs bytes.Buffer
-	env := func(name string) (string, bool) {
-		v := ts.Getenv(name)
-		return v, v != ""
-	}
-	if code := run(context.Background(), append([]string{"token", "join"}, args[1:]...), stdio{strings.NewReader(""), &out, &errs, env, nil}); code != 0 {
+	if code := run(context.Background(), append([]string{"token", "join"}, args[1:]...), stdio{strings.NewReader(""), &out, &errs, scriptEnv(ts), nil}); code != 0 {
 		ts.Fatalf("no token: %s", errs.String())
 	}
 	ts.Setenv(args[0], strings.TrimSpace(out.String()))
 }
 
-// cmdKeyID: keyid NAME [NOT] makes $NAME the id of a secret of the gossip, other than NOT.
+// cmdKeyID implements "keyid NAME [NOT]". It sets $NAME to the id of a gossip key other than NOT.
 func cmdKeyID(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: keyid NAME [NOT]")
 	}
 	var out bytes.Buffer
-	addr := func(name string) (string, bool) { v := ts.Getenv(name); return v, v != "" }
-	run(context.Background(), []string{"keys", "list"}, stdio{strings.NewReader(""), &out, io.Discard, addr, nil})
+	run(context.Background(), []string{"keys", "list"}, stdio{strings.NewReader(""), &out, io.Discard, scriptEnv(ts), nil})
 	for _, id := range regexp.MustCompile(`(?m)^[0-9a-f]{8}`).FindAllString(out.String(), -1) {
 		if len(args) < 2 || id != args[1] {
 			ts.Setenv(args[0], id)
@@ -322,7 +320,8 @@ func cmdKeyID(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Fatalf("no id in %s", out.String())
 }
 
-// cmdHalt: halt NAME stops a node and leaves its output in $WORK/NAME.out; ! halt NAME where it then fails.
+// cmdHalt implements "halt NAME". It stops a node or background command, and saves its output in $WORK/NAME.out and
+// NAME.err. "! halt NAME" expects a non-zero exit code.
 func cmdHalt(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 1 {
 		ts.Fatalf("usage: halt NAME")
@@ -337,8 +336,7 @@ func cmdHalt(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// cmdWaitFor: waitfor NAME N waits until a node wants the events of N topics
-// for native subscribers.
+// cmdWaitFor implements "waitfor NAME N". It waits until a node has native subscribers of N topics.
 func cmdWaitFor(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: waitfor NAME N")
@@ -346,7 +344,8 @@ func cmdWaitFor(ts *testscript.TestScript, neg bool, args []string) {
 	await(ts, func() bool { return strings.Contains(metricsText(ts, args[0]), "\nfloe_native_topics "+args[1]+"\n") })
 }
 
-// cmdHeard: heard AT NAME TOPIC waits until node AT knows that programs listen to a topic at node NAME.
+// cmdHeard implements "heard AT NAME TOPIC". It waits until node AT knows that node NAME has native subscribers of
+// TOPIC.
 func cmdHeard(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 3 {
 		ts.Fatalf("usage: heard AT NAME TOPIC")
@@ -355,7 +354,7 @@ func cmdHeard(ts *testscript.TestScript, neg bool, args []string) {
 	await(ts, func() bool { return strings.Contains(body(ts, at), want) })
 }
 
-// cmdVoters: voters NAME N waits until a node's cluster has N voters.
+// cmdVoters implements "voters NAME N". It waits until a node's cluster has N voters.
 func cmdVoters(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: voters NAME N")
@@ -363,7 +362,7 @@ func cmdVoters(ts *testscript.TestScript, neg bool, args []string) {
 	await(ts, func() bool { return strings.Contains(metricsText(ts, args[0]), "\nfloe_voters "+args[1]+"\n") })
 }
 
-// cmdLeaderless: leaderless NAME waits until a node knows of no leader.
+// cmdLeaderless implements "leaderless NAME". It waits until a node has no leader.
 func cmdLeaderless(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: leaderless NAME")
@@ -372,7 +371,7 @@ func cmdLeaderless(ts *testscript.TestScript, neg bool, args []string) {
 	await(ts, func() bool { return strings.Contains(body(ts, at), `"leader":""`) })
 }
 
-// cmdRoutes: routes NAME N waits until a node's copy has N routes.
+// cmdRoutes implements "routes NAME N". It waits until a node's local replica has N routes.
 func cmdRoutes(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: routes NAME N")
@@ -380,7 +379,7 @@ func cmdRoutes(ts *testscript.TestScript, neg bool, args []string) {
 	await(ts, func() bool { return strings.Contains(metricsText(ts, args[0]), "\nfloe_routes "+args[1]+"\n") })
 }
 
-// cmdIndex: index NAME VAR sets VAR to the index a node's copy stands at.
+// cmdIndex implements "index NAME VAR". It sets $VAR to a node's applied index.
 func cmdIndex(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: index NAME VAR")
@@ -392,7 +391,7 @@ func cmdIndex(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Setenv(args[1], m[1])
 }
 
-// cmdLogged: logged NAME TEXT waits until a node's log, or what a command in the background prints, holds a text.
+// cmdLogged implements "logged NAME TEXT". It waits until the output of a node or background command contains TEXT.
 func cmdLogged(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 2 {
 		ts.Fatalf("usage: logged NAME TEXT")
@@ -403,7 +402,7 @@ func cmdLogged(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-// cmdEnded: ended NAME waits until a node's process ended by itself, with 0.
+// cmdEnded implements "ended NAME". It waits until a node or background command exits by itself with code 0.
 func cmdEnded(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: ended NAME")
@@ -420,7 +419,6 @@ func cmdEnded(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// metricsText returns a node's metrics.
 func metricsText(ts *testscript.TestScript, name string) string {
 	return body(ts, "http://"+ts.Getenv(name+"_METRICS")+"/metrics")
 }
@@ -435,15 +433,12 @@ func body(ts *testscript.TestScript, at string) string {
 	return b.String()
 }
 
-// await looks again and again until cond holds.
+// await polls until cond is true.
 func await(ts *testscript.TestScript, cond func() bool) {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(floetest.Patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if cond() {
 			return
 		}
-		<-tick.C
 	}
-	ts.Fatalf("it never came to that")
+	ts.Fatalf("timed out waiting for the condition")
 }

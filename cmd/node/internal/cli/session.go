@@ -1,42 +1,43 @@
 package cli
 
 import (
+	"bufio"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
+	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 
 	"floe/transport/certs"
+	"floe/transport/http/api"
 	"floe/transport/http/client"
 )
 
-// session is what a command works with: the program's streams, a client, and
-// how to print.
+// session is the environment of a running command: its streams, its HTTP client and its output format.
 type session struct {
 	stdio
 	client *client.Client
 	json   bool
-	// shell is true inside floe admin, where line is the line of the
-	// command, 0 on a terminal.
+	// shell is true inside floe admin. line is then the command's line in the script, or 0 on a terminal.
 	shell bool
 	line  int
-	// config is what the client was made of.
+	// config is the configuration of client.
 	config client.Config
-	// meter shows how far a slow command is; nil where nobody looks.
+	// meter shows the progress of a slow command. It is nil unless stderr is a terminal.
 	meter *meter
 }
 
-// newSession makes a session from a command's flags.
+// newSession creates a session from a command's flags.
 func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
-	s := &session{stdio: std}
-	if f := flags.Lookup("json"); f != nil {
-		s.json = f.Value.String() == "true"
-	}
+	s := &session{stdio: std, json: flagBool(flags, "json", false)}
 	if c.local {
 		return s, nil
 	}
@@ -45,22 +46,21 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 		return nil, usagef("--timeout: %v", err)
 	}
 	addresses := strings.Split(flags.Lookup("addr").Value.String(), ",")
-	if c.one && len(addresses) > 1 { // whichever answers first must not do what is meant for one
-		return nil, usagef("`%s' acts on one node, but --addr (or FLOE_ADDR) names %d: choose one, such as --addr %s", c.path(), len(addresses), addresses[0])
+	if c.singleNode && len(addresses) > 1 { // with failover, the command could act on the wrong node
+		return nil, usagef("`%s' acts on one node, but --addr (or FLOE_ADDR) names %d: choose one, such as --addr %s",
+			c.path(), len(addresses), addresses[0])
 	}
 	s.config = client.Config{
 		Addresses: addresses,
 		Timeout:   timeout,
+		Stale:     flagBool(flags, "stale", false),
 		OnStale:   func(c client.Copy) { fprintf(std.err, "stale: %s\n", c) },
 	}
-	if s.config.TLS, err = clientFiles(flags); err != nil {
+	if s.config.TLS, err = clientTLS(flags); err != nil {
 		return nil, err
 	}
-	if s.config.Token, err = secretOf(flags, std); err != nil {
+	if s.config.Token, err = accessToken(flags, std); err != nil {
 		return nil, err
-	}
-	if f := flags.Lookup("stale"); f != nil {
-		s.config.Stale = f.Value.String() == "true"
 	}
 	if c.slow {
 		s.startMeter()
@@ -69,8 +69,8 @@ func newSession(std stdio, c *command, flags *pflag.FlagSet) (*session, error) {
 	return s, nil
 }
 
-// clientFiles are how a command speaks TLS; nil: by its flags it does not.
-func clientFiles(flags *pflag.FlagSet) (*tls.Config, error) {
+// clientTLS returns the TLS configuration from the --tls-* flags, or nil if they are not set.
+func clientTLS(flags *pflag.FlagSet) (*tls.Config, error) {
 	text := func(name string) string { return flags.Lookup(name).Value.String() }
 	files := certs.Files{Cert: text("tls-cert"), Key: text("tls-key"), CA: text("tls-ca")}
 	switch {
@@ -88,7 +88,7 @@ func clientFiles(flags *pflag.FlagSet) (*tls.Config, error) {
 	return config, nil
 }
 
-// connect makes the client of the config.
+// connect creates the client from s.config.
 func (s *session) connect() {
 	s.config.Sending, s.config.Receiving = nil, nil
 	if s.meter != nil {
@@ -104,7 +104,7 @@ func (s *session) close() {
 	}
 }
 
-// print writes a value as JSON, or as text by the function.
+// print writes v as JSON if --json is set, and otherwise calls text.
 func (s *session) print(v any, text func()) error {
 	s.meter.stop()
 	if !s.json {
@@ -119,10 +119,10 @@ func (s *session) print(v any, text func()) error {
 	return err
 }
 
-// none tells a person who looks at an empty list what fills it, and whether
-// it did; where a program reads stdout it says nothing.
-func (s *session) none(found int, text string) bool {
-	if found > 0 || s.json || !showsTerminal(s.out) {
+// hintIfEmpty prints a hint to stderr if a list has no items, and reports whether it did. It prints nothing with --json
+// or if stdout is not a terminal.
+func (s *session) hintIfEmpty(found int, text string) bool {
+	if found > 0 || s.json || !writesToTerminal(s.out) {
 		return false
 	}
 	if s.shell {
@@ -132,15 +132,29 @@ func (s *session) none(found int, text string) bool {
 	return true
 }
 
-// errShellInput is the answer to - for stdin inside the shell.
+// errShellInput is the error for the argument "-" (stdin) inside the shell.
 var errShellInput = usagef("- is not available in the shell: stdin holds the commands")
 
-// say prints a line of text that no program needs.
-func (s *session) say(format string, args ...any) {
+// linef prints one line of human-readable output.
+func (s *session) linef(format string, args ...any) {
 	fprintf(s.out, format+"\n", args...)
 }
 
-// warn writes a line to stderr; in a script it names the line.
+// printEach prints one line for each item.
+func (s *session) printEach(format string, items []string) {
+	for _, item := range items {
+		s.linef(format, item)
+	}
+}
+
+// columns starts a left-aligned table on stdout. The caller writes the rows and flushes it.
+func (s *session) columns(head string) *tabwriter.Writer {
+	w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
+	fmt.Fprintln(w, head)
+	return w
+}
+
+// warn prints err to stderr. In a script, it adds the line number.
 func (s *session) warn(kind string, err error) {
 	where := ""
 	if s.line > 0 {
@@ -149,8 +163,8 @@ func (s *session) warn(kind string, err error) {
 	fprintf(s.err, "%s%s: %v\n", where, kind, errorText(err))
 }
 
-// printLine writes a value as one line of JSON.
-func (s *session) printLine(v any) error {
+// printJSONLine writes a value as one line of JSON.
+func (s *session) printJSONLine(v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -159,11 +173,53 @@ func (s *session) printLine(v any) error {
 	return err
 }
 
-// contextText is an event's context as key=value, sorted by key.
+// contextText formats an event's context as key=value pairs, sorted by key.
 func contextText(c map[string]string) string {
 	parts := make([]string, 0, len(c))
 	for _, k := range slices.Sorted(maps.Keys(c)) {
 		parts = append(parts, k+"="+c[k])
 	}
 	return strings.Join(parts, ",")
+}
+
+// confirm asks a yes/no question. It returns false without asking if stdin is not a terminal.
+func (s *session) confirm(question string) bool {
+	if !isTerminal(s.in) {
+		return false
+	}
+	fprintf(s.err, "%s [y/N] ", question)
+	answer, err := bufio.NewReader(s.in).ReadString('\n')
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	return err == nil && (answer == "y" || answer == "yes")
+}
+
+// writesToTerminal reports whether out is a terminal.
+func writesToTerminal(out io.Writer) bool {
+	f, ok := out.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+func isTerminal(in io.Reader) bool {
+	f, ok := in.(*os.File)
+	if !ok {
+		return false
+	}
+	return f == os.Stdin && term.IsTerminal(int(f.Fd()))
+}
+
+// paint returns a function that styles text with an ANSI SGR code, if colour is enabled (see no-color.org).
+func (s *session) paint(code string) func(string) verbatim {
+	if !s.inColour() {
+		return func(text string) verbatim { return verbatim(api.Printable(text)) }
+	}
+	return func(text string) verbatim { return verbatim(sprintf("\x1b[%sm%s\x1b[0m", code, text)) }
+}
+
+func (s *session) inColour() bool {
+	if s.env == nil || !writesToTerminal(s.out) {
+		return false
+	}
+	without, _ := s.env("NO_COLOR")
+	kind, _ := s.env("TERM")
+	return without == "" && kind != "dumb"
 }

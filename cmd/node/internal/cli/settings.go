@@ -15,7 +15,7 @@ import (
 
 func settingCommands() []*command {
 	return []*command{
-		{name: "settings", args: "[NAME VALUE]", min: 0, max: 2, prints: true, one: true, shell: true,
+		{name: "settings", args: "[NAME VALUE]", max: 2, hasJSON: true, singleNode: true, shell: true,
 			short: "list or change the runtime settings of the node at --addr",
 			long: `List the runtime settings of the node at --addr, or change one: log-level (trace,
 debug, info, warn, error), queue-events, queue-bytes, queue-policy,
@@ -26,13 +26,14 @@ snapshot-threshold. A change lasts until the node stops.`,
 	}
 }
 
-// settingWords are the names of settings, and the values of one that has few.
+// settingWords completes the name of a runtime setting, or its value if it has fixed choices.
 func settingWords(args []string) []string {
 	if len(args) == 0 {
-		return live
+		return runtimeSettings
 	}
 	for _, s := range startSettings(new(server.Config)) {
-		if choices := choicesOf(s.value); s.name == args[0] && len(args) == 1 && slices.Contains(live, s.name) && len(choices) > 1 {
+		if choices := choicesOf(s.value); s.name == args[0] && len(args) == 1 &&
+			slices.Contains(runtimeSettings, s.name) && len(choices) > 1 {
 			return choices
 		}
 	}
@@ -41,14 +42,14 @@ func settingWords(args []string) []string {
 
 func runSettings(ctx context.Context, s *session, c *call) error {
 	if len(c.args) == 1 {
-		return usagef("`settings' takes a name and a value, or nothing")
+		return usagef("`settings' takes either NAME VALUE or no arguments")
 	}
 	if len(c.args) == 2 {
 		set := api.Setting{Name: c.args[0], Value: c.args[1]}
 		if err := s.client.Set(ctx, set); err != nil {
 			return err
 		}
-		return s.print(set, func() { s.say("%s is %s until the node stops", set.Name, set.Value) })
+		return s.print(set, func() { s.linef("%s is %s until the node stops", set.Name, set.Value) })
 	}
 	all, err := s.client.Settings(ctx)
 	if err != nil {
@@ -56,13 +57,13 @@ func runSettings(ctx context.Context, s *session, c *call) error {
 	}
 	return s.print(all, func() {
 		for _, one := range all {
-			s.say("%s %s", one.Name, one.Value)
+			s.linef("%s %s", one.Name, one.Value)
 		}
 	})
 }
 
-// live are the settings that can be changed.
-var live = []string{"log-level", "queue-events", "queue-bytes", "queue-policy", "snapshot-threshold"}
+// runtimeSettings lists the flags that can be changed while a node runs.
+var runtimeSettings = []string{"log-level", "queue-events", "queue-bytes", "queue-policy", "snapshot-threshold"}
 
 // liveSettings lists and changes the flags of a running node.
 type liveSettings struct {
@@ -75,18 +76,19 @@ type liveSettings struct {
 func (l *liveSettings) List() (all []api.Setting) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, name := range live {
+	for _, name := range runtimeSettings {
 		all = append(all, api.Setting{Name: name, Value: l.flags.Lookup(name).Value.String()})
 	}
 	return all
 }
 
-// Set changes one.
+// Set changes one setting and applies it to the node.
 func (l *liveSettings) Set(s api.Setting) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !slices.Contains(live, s.Name) {
-		return fmt.Errorf("%q is not one of the settings that can be changed while a node runs: %s%s", s.Name, strings.Join(live, ", "), didYouMean(s.Name, slices.Values(live)))
+	if !slices.Contains(runtimeSettings, s.Name) {
+		return fmt.Errorf("%q is not one of the settings that can be changed while a node runs: %s%s",
+			s.Name, strings.Join(runtimeSettings, ", "), didYouMean(s.Name, slices.Values(runtimeSettings)))
 	}
 	err := l.flags.Lookup(s.Name).Value.Set(s.Value)
 	if err == nil {

@@ -31,7 +31,7 @@ and saves the rest for the next start.`
 
 func startCommands() []*command {
 	return []*command{
-		{name: "start", args: "", min: 0, max: 0, local: true,
+		{name: "start", local: true,
 			short:   "start a node",
 			long:    startHelp,
 			flags:   startFlags,
@@ -40,7 +40,7 @@ func startCommands() []*command {
 	}
 }
 
-// runStart runs a node until ctx ends.
+// runStart runs the configured nodes until ctx is done.
 func runStart(ctx context.Context, s *session, c *call) error {
 	plan, err := loadIceConfig(ctx, s.stdio, c, c.text("ice-config"))
 	if err != nil && c.text("ice-config") != "" {
@@ -63,7 +63,7 @@ func runStart(ctx context.Context, s *session, c *call) error {
 	return s.runLaunches(ctx, plan, launches)
 }
 
-// startConfig adds the secrets and the log's output to what the flags say.
+// startConfig builds and validates a node's Config from the flags, adding the secrets and the log output.
 func startConfig(flags *pflag.FlagSet, std stdio, changes ...func(*server.Config)) (c server.Config, err error) {
 	if flags.Changed("join-token") && flags.Changed("join-token-file") {
 		return c, errTwoJoinTokens
@@ -80,31 +80,29 @@ func startConfig(flags *pflag.FlagSet, std stdio, changes ...func(*server.Config
 	return c, err
 }
 
-// started is what a person, or a program that reads the log, wants to know
-// first.
+// started is the summary that a node prints when it starts.
 type started struct {
 	Version   string            `json:"version"`
 	Node      string            `json:"node"`
 	Data      string            `json:"data"`
 	Listeners map[string]string `json:"listeners"`
-	// Plain are the listeners in the clear, with who beyond this machine may
-	// use them.
+	// Plain maps each plaintext listener to the remote address ranges that may use it.
 	Plain map[string][]string `json:"plain"`
-	// Status is the command that says how the node is; "" where its HTTP
-	// listener is off.
+	// Status is the floe status command line for this node. It is empty if the HTTP listener is off.
 	Status string `json:"status,omitempty"`
-	// Page is the address of the web page, "" likewise.
+	// Page is the URL of the web page. It is empty if the HTTP listener is off.
 	Page string `json:"page,omitempty"`
 	Stop string `json:"stop"`
 }
 
 func startedOf(c server.Config, n server.Info) started {
-	st := started{Version: c.Version, Node: n.ID, Data: c.DataDir, Listeners: n.Listeners, Plain: n.Plain, Stop: "Ctrl-C or SIGTERM"}
+	st := started{Version: c.Version, Node: n.ID, Data: c.DataDir, Listeners: n.Listeners, Plain: n.Plain,
+		Stop: "Ctrl-C or SIGTERM"}
 	if n.HTTP != "" {
 		st.Status, st.Page = "floe status --addr "+n.HTTP, "http://"+n.HTTP+"/"
 		if n.HTTPS {
 			st.Page = "https://" + n.HTTP + "/"
-			// It takes a role, and the node's certificate is the one that is sure to be here.
+			// floe status needs a role. The node's certificate has one, and is certain to exist on this host.
 			st.Status += " --tls-ca " + c.TLS.CA + " --tls-cert " + c.TLS.Cert + " --tls-key " + c.TLS.Key
 		}
 	}
@@ -122,46 +120,45 @@ func logListeners(log hclog.Logger, n server.Info) {
 	log.Info("listening", all...)
 }
 
-// sayStarted says it: in colour on a terminal, as one line of JSON where the
-// log is JSON, else in plain lines.
-func (s *session) sayStarted(st started) error {
+// printStarted prints the summary: as one line of JSON if the log format is JSON, and in colour on a terminal.
+func (s *session) printStarted(st started) error {
 	if s.json {
-		return s.printLine(st)
+		return s.printJSONLine(st)
 	}
 	bold, blue, green := s.paint("1"), s.paint("36"), s.paint("32")
-	s.say("floe %s, node %s", st.Version, bold(st.Node))
-	s.say("data in %s", blue(st.Data))
+	s.linef("floe %s, node %s", st.Version, bold(st.Node))
+	s.linef("data in %s", blue(st.Data))
 	for _, name := range server.ListenerNames {
 		if at := st.Listeners[name]; at != "" {
-			s.say("listening for %-10s %s%s", name, blue(at), plainText(st.Plain, name))
+			s.linef("listening for %-10s %s%s", name, blue(at), plainText(st.Plain, name))
 		}
 	}
 	if st.Status != "" {
-		s.say("%s shows its state", green(st.Status))
-		s.say("its web page is %s", blue(st.Page))
+		s.linef("%s shows its state", green(st.Status))
+		s.linef("its web page is %s", blue(st.Page))
 	}
-	s.say("stop with %s", bold(st.Stop))
+	s.linef("stop with %s", bold(st.Stop))
 	return nil
 }
 
-// sayStopped says how much was left undelivered.
-func (s *session) sayStopped(left server.Undelivered) error {
+// printStopped prints how many events were left undelivered.
+func (s *session) printStopped(left server.Undelivered) error {
 	switch {
 	case s.json:
-		return s.printLine(struct {
+		return s.printJSONLine(struct {
 			Stopped     bool `json:"stopped"`
 			Undelivered int  `json:"undelivered"`
 			Saved       int  `json:"saved,omitempty"`
 		}{true, left.Events, left.Saved})
 	case left.Events == 0:
-		s.say("stopped; no event was left undelivered")
+		s.linef("stopped; no event was left undelivered")
 	case left.Events == 1:
-		s.say("stopped; 1 event was left undelivered")
+		s.linef("stopped; 1 event was left undelivered")
 	default:
-		s.say("stopped; %d events were left undelivered", left.Events)
+		s.linef("stopped; %d events were left undelivered", left.Events)
 	}
 	if left.Saved > 0 {
-		s.say("saved for delivery after the next start: %d", left.Saved)
+		s.linef("saved for delivery after the next start: %d", left.Saved)
 	}
 	return nil
 }

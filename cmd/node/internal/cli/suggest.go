@@ -12,8 +12,7 @@ import (
 	"floe/routing"
 )
 
-// didYouMean ends a refusal of an unknown word with the known ones that are
-// spelled almost like it; "" where there are none.
+// didYouMean returns a suffix for an error message that suggests known words similar to word, or "" if there are none.
 func didYouMean(word string, known iter.Seq[string]) string {
 	near := routing.Near(word, known)
 	if len(near) == 0 {
@@ -22,7 +21,7 @@ func didYouMean(word string, known iter.Seq[string]) string {
 	return "; did you mean " + strings.Join(near[:min(len(near), 3)], " or ") + "?"
 }
 
-// knownCommand refuses what stands where one of the commands below should.
+// knownCommand validates the arguments of a command that only has subcommands: any argument is an unknown subcommand.
 func knownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -36,16 +35,16 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	return usagef("unknown command %q for %q%s", args[0], cmd.CommandPath(), didYouMean(args[0], slices.Values(names)))
 }
 
-// helpOfNothing refuses to help with a command that is not there: cobra would
-// show the help of the commands above as if nothing were wrong.
-func helpOfNothing(root *cobra.Command, args []string) error {
+// checkHelpTopic returns an error if args request help for an unknown command. cobra would silently show the help of
+// its parent instead.
+func checkHelpTopic(root *cobra.Command, args []string) error {
 	root.InitDefaultHelpCmd()
 	asked := len(args) > 0 && args[0] == "help"
 	if asked {
 		args = args[1:]
 	}
 	cmd, rest, err := root.Find(args)
-	if err != nil || !cmd.HasSubCommands() || completes(args) {
+	if err != nil || !cmd.HasSubCommands() || isCompletionRequest(args) {
 		return nil
 	}
 	cmd.InitDefaultHelpFlag()
@@ -58,12 +57,12 @@ func helpOfNothing(root *cobra.Command, args []string) error {
 	return knownCommand(cmd, cmd.Flags().Args())
 }
 
-// completes tells whether a shell asks what may stand in a command line.
-func completes(args []string) bool {
+// isCompletionRequest reports whether args come from a shell's completion script.
+func isCompletionRequest(args []string) bool {
 	return len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd)
 }
 
-// flagError is the refusal of a flag.
+// flagError converts a flag parsing error to a usage error, and suggests similar flags for an unknown one.
 func flagError(flags *pflag.FlagSet, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) || len(unknown.GetSpecifiedName()) < 2 {
@@ -74,7 +73,7 @@ func flagError(flags *pflag.FlagSet, err error) error {
 	return usagef("%v%s", err, didYouMean("--"+unknown.GetSpecifiedName(), slices.Values(names)))
 }
 
-// flagError also says where what was given as a flag is one of the arguments.
+// flagError is like the function flagError, but also detects a positional argument that was given as a flag.
 func (c *command) flagError(flags *pflag.FlagSet, err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) {

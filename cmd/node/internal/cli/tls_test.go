@@ -14,11 +14,15 @@ import (
 	"floe/transport/wire"
 )
 
-// madeCerts makes an authority and certificates of nodes, and a secret for gossip.
-func madeCerts(t *testing.T, ids ...string) (dir string) {
+// makeCerts creates a CA, a certificate for each node id, and a gossip key in the file "secret".
+func makeCerts(t *testing.T, ids ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	for _, args := range append([][]string{{"ca", "--cluster", "demo"}}, each(ids, func(id string) []string { return []string{"node", "--id", id} })...) {
+	commands := [][]string{{"ca", "--cluster", "demo"}}
+	for _, id := range ids {
+		commands = append(commands, []string{"node", "--id", id})
+	}
+	for _, args := range commands {
 		if code, _, errs := runFloe(t, nil, append([]string{"cert", "--dir", dir}, args...)...); code != 0 {
 			t.Fatal(errs)
 		}
@@ -29,22 +33,14 @@ func madeCerts(t *testing.T, ids ...string) (dir string) {
 	return dir
 }
 
-func each[A, B any](list []A, f func(A) B) []B {
-	var out []B
-	for _, a := range list {
-		out = append(out, f(a))
-	}
-	return out
-}
-
-// tlsFlags are those of a node with certificates.
+// tlsFlags returns the flags that start node id with the files from makeCerts.
 func tlsFlags(dir, id string) []string {
 	return []string{"--metrics", "127.0.0.1:0", "--tls-ca", dir + "/ca.crt", "--tls-cert", dir + "/" + id + ".crt", "--tls-key", dir + "/" + id + ".key", "--gossip-key-file", dir + "/secret"}
 }
 
-// A stream of events is refused where its node claims another id than its certificate.
-func TestStreamsAreBoundToCertificates(t *testing.T) {
-	dir := madeCerts(t, "n1", "n2")
+// An event stream is refused if its node claims a different id than its certificate has.
+func TestEventStreamNodeIDMustMatchCertificate(t *testing.T) {
+	dir := makeCerts(t, "n1", "n2")
 	r, _ := start(t, append(tlsFlags(dir, "n1"), "--id", "n1")...)
 	peer, _ := r.out.await(`listening for peer +(\S+)`, nil)
 	n2, err := certs.Open(certs.Files{Cert: dir + "/n2.crt", Key: dir + "/n2.key", CA: dir + "/ca.crt"}, nil)
@@ -66,8 +62,8 @@ func TestStreamsAreBoundToCertificates(t *testing.T) {
 	}
 }
 
-// expired makes the files of a holder whose certificate ended an hour ago.
-func expired(t *testing.T, dir string, name certs.Name, file string) {
+// writeExpiredCert writes a certificate that expired an hour ago, and its key.
+func writeExpiredCert(t *testing.T, dir string, name certs.Name, file string) {
 	t.Helper()
 	a, err := certs.LoadAuthority(dir)
 	if err != nil {
@@ -82,12 +78,11 @@ func expired(t *testing.T, dir string, name certs.Name, file string) {
 	}
 }
 
-// P05: that a certificate ended is said on the command line, whichever side
-// it is of, and not that the node can't be reached for some other reason.
-func TestExpiredCertificatesOnTheCommandLine(t *testing.T) {
-	dir := madeCerts(t, "n1", "n2")
-	expired(t, dir, certs.Name{Role: fsm.RoleCluster, Person: "late"}, "late")
-	expired(t, dir, certs.Name{Node: "n2"}, "n2")
+// The error names the expired certificate as the cause, whether it is the client's or the node's.
+func TestErrorNamesExpiredCertificate(t *testing.T) {
+	dir := makeCerts(t, "n1", "n2")
+	writeExpiredCert(t, dir, certs.Name{Role: fsm.RoleCluster, Person: "late"}, "late")
+	writeExpiredCert(t, dir, certs.Name{Node: "n2"}, "n2")
 	_, good := start(t, tlsFlags(dir, "n1")...)
 	_, ended := start(t, tlsFlags(dir, "n2")...)
 	late := []string{"--tls-cert", dir + "/late.crt", "--tls-key", dir + "/late.key"}

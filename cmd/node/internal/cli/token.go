@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -20,29 +19,30 @@ func tokenCommands() []*command {
 HTTP port has full access. The first token turns on authentication: every request
 then needs a token or a certificate with a sufficient role.`,
 			example: "floe token add root --role cluster"},
-		{name: "add", parent: "token", args: "NAME", min: 1, max: 1, prints: true,
+		{name: "add", parent: "token", args: "NAME", min: 1, max: 1, hasJSON: true,
 			short: "create a token and print it once",
 			long: `Create a token and print it. It cannot be shown again: nodes store only its hash.
 Roles are read, publish, operate (topics, links, routes, MEIDs) and cluster
 (members, keys, tokens, restore); each includes those before it.`,
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newChoice("read", "read", "publish", "operate", "cluster"), "role", "the token's role")
-				only(f, newDuration(time.Hour), "ttl", "validity period; unlimited by default")
+				addWithoutDefault(f, newDuration(time.Hour), "ttl", "validity period; unlimited by default")
 			},
-			example: "floe token add root --role cluster > root.token\nfloe token add ci --role operate --ttl 24h --token-file root.token",
-			run:     runTokenAdd},
-		{name: "join", parent: "token", max: 0, prints: true,
+			example: "floe token add root --role cluster > root.token\n" +
+				"floe token add ci --role operate --ttl 24h --token-file root.token",
+			run: runTokenAdd},
+		{name: "join", parent: "token", hasJSON: true,
 			short: "create a single-use token for joining a node",
 			flags: func(f *pflag.FlagSet) {
 				f.Var(newDuration(time.Hour), "ttl", "validity period, at most 720h")
 			},
 			example: "floe token join --ttl 10m",
 			run:     runTokenJoin},
-		{name: "list", parent: "token", max: 0, prints: true, reads: true,
+		{name: "list", parent: "token", hasJSON: true, hasStale: true,
 			short:   "list the tokens, without their secrets",
 			example: "floe token list",
 			run:     runTokenList},
-		{name: "remove", parent: "token", args: "NAME", min: 1, max: 1, prints: true,
+		{name: "remove", parent: "token", args: "NAME", min: 1, max: 1, hasJSON: true,
 			short:   "revoke a token",
 			example: "floe token remove ci",
 			run:     runTokenRemove},
@@ -50,23 +50,23 @@ Roles are read, publish, operate (topics, links, routes, MEIDs) and cluster
 }
 
 func runTokenAdd(ctx context.Context, s *session, c *call) error {
-	ask := api.NewToken{Name: c.args[0], Role: c.text("role")}
+	req := api.NewToken{Name: c.args[0], Role: c.text("role")}
 	if c.flags.Changed("ttl") {
-		ask.TTLSeconds = c.duration("ttl").Seconds()
+		req.TTLSeconds = c.duration("ttl").Seconds()
 	}
-	return s.newToken(ctx, ask)
+	return s.newToken(ctx, req)
 }
 
 func runTokenJoin(ctx context.Context, s *session, c *call) error {
 	return s.newToken(ctx, api.NewToken{Join: true, TTLSeconds: c.duration("ttl").Seconds()})
 }
 
-func (s *session) newToken(ctx context.Context, ask api.NewToken) error {
-	t, err := s.client.AddToken(ctx, ask)
+func (s *session) newToken(ctx context.Context, req api.NewToken) error {
+	t, err := s.client.AddToken(ctx, req)
 	if err != nil {
 		return err
 	}
-	return s.print(t, func() { s.say("%s", t.Secret) })
+	return s.print(t, func() { s.linef("%s", t.Secret) })
 }
 
 func runTokenList(ctx context.Context, s *session, _ *call) error {
@@ -75,15 +75,15 @@ func runTokenList(ctx context.Context, s *session, _ *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		if s.none(len(all), "no tokens: anyone who reaches a node has full access; floe token add NAME --role cluster turns on authentication") {
+		if hinted := s.hintIfEmpty(len(all), "no tokens: anyone who reaches a node has full access; "+
+			"floe token add NAME --role cluster turns on authentication"); hinted {
 			return
 		}
-		w := tabwriter.NewWriter(s.out, 0, 8, 2, ' ', 0)
-		fmt.Fprintln(w, "NAME\tROLE\tMADE\tENDS")
+		w := s.columns("NAME\tROLE\tMADE\tENDS")
 		for _, t := range all {
 			fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, tokenRole(t), t.Made.Format(time.RFC3339), tokenEnd(t))
 		}
-		_ = w.Flush() // stdout is gone if this fails
+		_ = w.Flush()
 	})
 }
 
@@ -112,9 +112,8 @@ func runTokenRemove(ctx context.Context, s *session, c *call) error {
 	return s.print(removed, func() {})
 }
 
-// secretOf returns the token that a command shows: that of --token-file, or
-// FLOE_TOKEN itself.
-func secretOf(flags *pflag.FlagSet, std stdio) (string, error) {
+// accessToken returns the token from the file in --token-file, or else from FLOE_TOKEN.
+func accessToken(flags *pflag.FlagSet, std stdio) (string, error) {
 	file := flags.Lookup("token-file").Value.String()
 	if file == "" {
 		if std.env == nil {
@@ -128,8 +127,7 @@ func secretOf(flags *pflag.FlagSet, std stdio) (string, error) {
 
 var errTwoJoinTokens = usagef("--join-token and --join-token-file are mutually exclusive")
 
-// joinToken returns the token that a node shows where it asks to join: that of
-// --join-token, or of --join-token-file; "" where there is none.
+// joinToken returns the token from --join-token or --join-token-file, or "" if neither is set.
 func joinToken(flags *pflag.FlagSet) (string, error) {
 	token, file := flags.Lookup("join-token").Value.String(), flags.Lookup("join-token-file").Value.String()
 	switch {
@@ -141,7 +139,7 @@ func joinToken(flags *pflag.FlagSet) (string, error) {
 	return tokenIn("join-token-file", file)
 }
 
-// tokenIn reads the file that a flag names.
+// tokenIn reads a token from file. flag is used in error messages.
 func tokenIn(flag, file string) (string, error) {
 	b, err := textfile.Read(file)
 	if err != nil {

@@ -22,14 +22,14 @@ import (
 
 func topCommands() []*command {
 	return []*command{
-		{name: "top", min: 0, max: 0, prints: true, shell: true,
+		{name: "top", hasJSON: true, shell: true,
 			short: "show events and messages per second, by topic, link, endpoint and route",
 			long: `Show the cluster's events and messages per second by topic, link, endpoint and
 route, busiest first, with the leader and any problems. On a terminal the screen
 refreshes until Ctrl-C. Elsewhere, and in the shell, one sample is printed unless
 --count is given.
 
-PUBLISHED counts events published on a topic, and ARRIVED those that came over
+PUBLISHED counts events published on a topic, and ARRIVED those that arrived over
 links or as messages. OFFERED counts each event once per receiver: a subscriber, a
 floe sub, a link to another cluster, or an endpoint. Of those, DELIVERED were sent
 and DROPPED are lost. FORWARDED counts events that crossed a link, and MESSAGES
@@ -47,7 +47,7 @@ second are listed with their size and age.`,
 	}
 }
 
-// topRates are what came about between two looks, per second.
+// topRates holds the rates per second between two samples. It is the JSON output of floe top.
 type topRates struct {
 	Seconds   float64        `json:"seconds"`
 	Nodes     []string       `json:"nodes"`
@@ -63,7 +63,7 @@ type topRates struct {
 	Backlogs  []api.Backlog  `json:"backlogs"`
 }
 
-// rates are per second; what is queued is as it stands.
+// rates holds rates per second, except for Queued, which is the current backlog.
 type rates struct {
 	Offered   float64 `json:"offered"`
 	Delivered float64 `json:"delivered"`
@@ -91,7 +91,7 @@ type endpointRate struct {
 	Dead bool `json:"dead"`
 }
 
-// routeRate is of the entries of one type and subscription id, -1 for none.
+// routeRate is the rate of the routes for one message type and subscription id (-1 for none).
 type routeRate struct {
 	MType    int32   `json:"mtype"`
 	SubID    int32   `json:"subid"`
@@ -105,14 +105,14 @@ func runTop(ctx context.Context, s *session, c *call) error {
 		return usagef("--once and --count are mutually exclusive")
 	case s.shell && c.flags.Changed("count") && limit == 0:
 		return usagef("in the shell `top' needs a --count above 0")
-	case c.bool("once"), !c.flags.Changed("count") && (s.shell || !showsTerminal(s.out)):
+	case c.bool("once"), !c.flags.Changed("count") && (s.shell || !writesToTerminal(s.out)):
 		limit = 1
 	}
 	interval := c.duration("interval")
 	if interval <= 0 {
-		return usagef("--interval: a time above 0, such as 1s")
+		return usagef("--interval must be above 0, such as 1s")
 	}
-	was, err := s.look(ctx)
+	prev, err := s.takeSample(ctx)
 	if err != nil {
 		return err
 	}
@@ -122,70 +122,74 @@ func runTop(ctx context.Context, s *session, c *call) error {
 		case <-ctx.Done():
 			return nil // stopped by the user
 		}
-		now, err := s.look(ctx)
+		now, err := s.takeSample(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		r := ratesOf(was.top, now.top, now.at.Sub(was.at))
+		r := ratesOf(prev.top, now.top, now.at.Sub(prev.at))
 		r.Leader, r.Problems, r.Backlogs = now.status.Leader, now.status.Problems, backlogsOf(now.status)
 		if err := s.showRates(r, int(c.number("rows")), limit != 1); err != nil {
 			return err
 		}
-		was = now
+		prev = now
 	}
 	return nil
 }
 
-// sight is the cluster at one look.
-type sight struct {
+// topSample is one sample of the cluster's counters and status.
+type topSample struct {
 	top    api.Top
-	at     time.Time // of top
+	at     time.Time // when top was received
 	status api.Status
 }
 
-// look asks for figures and status at once, as each may wait for a silent node.
-func (s *session) look(ctx context.Context) (seen sight, err error) {
-	var asking sync.WaitGroup
-	var failed error
-	asking.Go(func() { seen.status, failed = s.client.Status(ctx) })
-	seen.top, err = s.client.Top(ctx)
-	seen.at = time.Now()
-	asking.Wait()
-	return seen, cmp.Or(err, failed)
+// takeSample requests the counters and the status concurrently, as each request may wait for an unresponsive node.
+func (s *session) takeSample(ctx context.Context) (sample topSample, err error) {
+	var wg sync.WaitGroup
+	var statusErr error
+	wg.Go(func() { sample.status, statusErr = s.client.Status(ctx) })
+	sample.top, err = s.client.Top(ctx)
+	sample.at = time.Now()
+	wg.Wait()
+	return sample, cmp.Or(err, statusErr)
 }
 
-// ratesOf compares two looks. A counter that fell is of a node that came anew
-// or does not answer: nothing is known of it.
-func ratesOf(was, now api.Top, passed time.Duration) topRates {
+// ratesOf computes the rates between two samples. A counter that decreased, because a node restarted or did not
+// respond, yields 0.
+func ratesOf(prev, now api.Top, elapsed time.Duration) topRates {
 	per := func(a, b uint64) float64 {
-		if b < a || passed <= 0 {
+		if b < a || elapsed <= 0 {
 			return 0
 		}
-		return float64(b-a) / passed.Seconds()
+		return float64(b-a) / elapsed.Seconds()
 	}
 	counts := func(a, b api.Counts) rates {
-		return rates{Offered: per(a.Offered, b.Offered), Delivered: per(a.Delivered, b.Delivered), Dropped: per(a.Dropped, b.Dropped), Queued: b.Queued}
+		return rates{Offered: per(a.Offered, b.Offered), Delivered: per(a.Delivered, b.Delivered),
+			Dropped: per(a.Dropped, b.Dropped), Queued: b.Queued}
 	}
-	out := topRates{Seconds: passed.Seconds(), Nodes: now.Nodes, Missing: now.Missing, Events: counts(was.Events, now.Events), Messages: counts(was.Messages, now.Messages),
+	out := topRates{Seconds: elapsed.Seconds(), Nodes: now.Nodes, Missing: now.Missing,
+		Events: counts(prev.Events, now.Events), Messages: counts(prev.Messages, now.Messages),
 		Topics: []topicRate{}, Links: []linkRate{}, Endpoints: []endpointRate{}, Routes: []routeRate{}}
 	topics, links, endpoints := map[string]api.TopicTraffic{}, map[[2]string]uint64{}, map[string]api.Counts{}
-	for _, t := range was.Topics {
+	for _, t := range prev.Topics {
 		topics[t.Name] = t
 		for _, l := range t.Links {
 			links[[2]string{t.Name, l.To}] = l.Forwarded
 		}
 	}
-	for _, e := range was.Endpoints {
+	for _, e := range prev.Endpoints {
 		endpoints[e.Name] = e.Counts
 	}
-	linked := map[string]float64{} // what comes over links inside the cluster
+	linked := map[string]float64{} // per target topic, the rate of events arriving over links within the cluster
 	for _, t := range now.Topics {
 		o := topics[t.Name]
-		out.Topics = append(out.Topics, topicRate{Name: t.Name, Published: per(o.Published, t.Published), Arrived: per(o.Arrived, t.Arrived), Failing: t.Failing,
-			rates: counts(api.Counts{Offered: o.Offered, Delivered: o.Delivered, Dropped: o.Dropped}, api.Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued})})
+		out.Topics = append(out.Topics, topicRate{
+			Name: t.Name, Published: per(o.Published, t.Published), Arrived: per(o.Arrived, t.Arrived),
+			Failing: t.Failing, rates: counts(topicCounts(o), topicCounts(t)),
+		})
 		for _, l := range t.Links {
 			forwarded := per(links[[2]string{t.Name, l.To}], l.Forwarded)
 			out.Links = append(out.Links, linkRate{From: t.Name, To: l.To, Forwarded: forwarded})
@@ -198,23 +202,30 @@ func ratesOf(was, now api.Top, passed time.Duration) topRates {
 		out.Topics[i].Arrived += linked[t.Name]
 	}
 	for _, e := range now.Endpoints {
-		out.Endpoints = append(out.Endpoints, endpointRate{Name: e.Name, rates: counts(endpoints[e.Name], e.Counts), Dead: e.Dead})
+		out.Endpoints = append(out.Endpoints,
+			endpointRate{Name: e.Name, rates: counts(endpoints[e.Name], e.Counts), Dead: e.Dead})
 	}
 	routes := map[[2]int32]uint64{}
-	for _, r := range was.Routes {
+	for _, r := range prev.Routes {
 		routes[[2]int32{r.MType, r.SubID}] = r.Messages
 	}
 	for _, r := range now.Routes {
-		out.Routes = append(out.Routes, routeRate{MType: r.MType, SubID: r.SubID, Messages: per(routes[[2]int32{r.MType, r.SubID}], r.Messages)})
+		out.Routes = append(out.Routes,
+			routeRate{MType: r.MType, SubID: r.SubID, Messages: per(routes[[2]int32{r.MType, r.SubID}], r.Messages)})
 	}
 	out.sort()
 	return out
 }
 
-// sort puts the busiest first, and among the quiet those that fail.
+func topicCounts(t api.TopicTraffic) api.Counts {
+	return api.Counts{Offered: t.Offered, Delivered: t.Delivered, Dropped: t.Dropped, Queued: t.Queued}
+}
+
+// sort orders each kind of row by rate, highest first, and then by backlog and failures.
 func (r *topRates) sort() {
 	slices.SortStableFunc(r.Topics, func(a, b topicRate) int {
-		return cmp.Or(cmp.Compare(b.Published+b.Arrived+b.Offered, a.Published+a.Arrived+a.Offered), cmp.Compare(b.Queued, a.Queued), cmp.Compare(b.Failing, a.Failing))
+		return cmp.Or(cmp.Compare(b.Published+b.Arrived+b.Offered, a.Published+a.Arrived+a.Offered),
+			cmp.Compare(b.Queued, a.Queued), cmp.Compare(b.Failing, a.Failing))
 	})
 	slices.SortStableFunc(r.Links, func(a, b linkRate) int { return cmp.Compare(b.Forwarded, a.Forwarded) })
 	slices.SortStableFunc(r.Endpoints, func(a, b endpointRate) int {
@@ -223,7 +234,7 @@ func (r *topRates) sort() {
 	slices.SortStableFunc(r.Routes, func(a, b routeRate) int { return cmp.Compare(b.Messages, a.Messages) })
 }
 
-// cut leaves the first rows of each kind.
+// cut keeps only the first rows of each kind.
 func (r *topRates) cut(rows int) {
 	r.Topics = r.Topics[:min(rows, len(r.Topics))]
 	r.Links = r.Links[:min(rows, len(r.Links))]
@@ -232,27 +243,27 @@ func (r *topRates) cut(rows int) {
 	r.Routes = r.Routes[:min(rows, len(r.Routes))]
 }
 
-// home goes to the first line of a terminal and wipes what is below.
-const home = "\x1b[H\x1b[J"
+// clearScreen moves the cursor to the top left and erases the screen.
+const clearScreen = "\x1b[H\x1b[J"
 
-// showRates prints a picture; a live one has to fit the terminal as it is now.
+// showRates prints one sample. If live is true, it fits the output to the terminal's current size.
 func (s *session) showRates(r topRates, rows int, live bool) error {
 	r.cut(rows)
 	if s.json {
-		return s.printLine(r)
+		return s.printJSONLine(r)
 	}
 	text := r.text() + "\n"
 	if width, height := screenSize(s.out); live && width > 0 && height > 1 {
-		text = r.fitted(width, height-1) // the last line has the cursor
+		text = r.fitted(width, height-1) // leave the last line for the cursor
 	}
-	if showsTerminal(s.out) {
-		text = home + text
+	if writesToTerminal(s.out) {
+		text = clearScreen + text
 	}
-	_, err := io.WriteString(s.out, text) // at once, so that nothing flickers
+	_, err := io.WriteString(s.out, text) // a single write avoids flicker
 	return err
 }
 
-// screenSize is that of a terminal in characters, 0 where it is not known.
+// screenSize returns the size of a terminal in characters, or zeros if it is unknown.
 func screenSize(out io.Writer) (width, height int) {
 	if f, ok := out.(*os.File); ok {
 		width, height, _ = term.GetSize(int(f.Fd()))
@@ -260,14 +271,14 @@ func screenSize(out io.Writer) (width, height int) {
 	return width, height
 }
 
-// fitted is the picture with as many rows of each kind as a screen takes, or
-// its beginning where one of each is too much.
+// fitted returns the text with as many rows of each kind as fit on the screen. If even one row of each does not fit, it
+// truncates the text.
 func (r *topRates) fitted(width, height int) string {
 	for rows := height; ; rows-- {
 		r.cut(rows)
 		text, end, used := r.text(), 0, 0
 		for line := range strings.Lines(text) {
-			// Long lines wrap; no character is wider than it has bytes.
+			// Count wrapped lines. The length in bytes is an upper limit of the display width.
 			if used += 1 + max(0, len(line)-2)/width; used <= height {
 				end += len(line)
 			}
@@ -284,7 +295,7 @@ func (r *topRates) text() string {
 	return b.String()
 }
 
-// shownProblems is how many problems a picture has room for.
+// shownProblems limits the number of problems that floe top prints.
 const shownProblems = 3
 
 func (r *topRates) write(to io.Writer) {
@@ -292,7 +303,8 @@ func (r *topRates) write(to io.Writer) {
 	if len(r.Missing) > 0 {
 		missing = "; no answer from " + strings.Join(r.Missing, ", ")
 	}
-	fprintf(to, "%s  leader %s  nodes %s%s\n", time.Now().Format(time.TimeOnly), cmp.Or(r.Leader, "none"), strings.Join(r.Nodes, ", "), missing)
+	fprintf(to, "%s  leader %s  nodes %s%s\n",
+		time.Now().Format(time.TimeOnly), cmp.Or(r.Leader, "none"), strings.Join(r.Nodes, ", "), missing)
 	for _, p := range r.Problems[:min(len(r.Problems), shownProblems)] {
 		fprintf(to, "problem: %s\n", p)
 	}
@@ -304,10 +316,11 @@ func (r *topRates) write(to io.Writer) {
 	fmt.Fprintln(w, "PER SECOND\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\t")
 	fprintf(w, "events\t%s\n", r.Events.cells())
 	fprintf(w, "messages\t%s\n", r.Messages.cells())
-	_ = w.Flush() // it is memory
-	table(to, "\nPUBLISHED\tARRIVED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\tFAILING\t  TOPIC", r.Topics, func(t topicRate) string {
-		return sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
-	})
+	_ = w.Flush() // writes to memory, so it cannot fail
+	table(to, "\nPUBLISHED\tARRIVED\tOFFERED\tDELIVERED\tDROPPED\tQUEUED\tFAILING\t  TOPIC", r.Topics,
+		func(t topicRate) string {
+			return sprintf("%.1f\t%.1f\t%s%d\t  %s", t.Published, t.Arrived, t.cells(), t.Failing, script.QuoteTopic(t.Name))
+		})
 	writeBacklogs(to, r.Backlogs)
 	table(to, "\nFORWARDED\t  LINK", r.Links, func(l linkRate) string {
 		return sprintf("%.1f\t  %s to %s", l.Forwarded, script.QuoteTopic(l.From), l.To)
@@ -315,7 +328,7 @@ func (r *topRates) write(to io.Writer) {
 	table(to, "\nOFFERED\tDELIVERED\tDROPPED\tQUEUED\t  ENDPOINT", r.Endpoints, func(e endpointRate) string {
 		dead := ""
 		if e.Dead {
-			dead = ", passed over as dead"
+			dead = ", skipped as unreachable"
 		}
 		return sprintf("%s  %s%s", e.cells(), e.Name, dead)
 	})
@@ -331,7 +344,7 @@ func (r rates) cells() verbatim {
 	return verbatim(sprintf("%.1f\t%.1f\t%.1f\t%d\t", r.Offered, r.Delivered, r.Dropped, r.Queued))
 }
 
-// table writes rows under a head, nothing where there are none.
+// table writes a right-aligned table, or nothing if there are no rows.
 func table[E any](to io.Writer, head string, all []E, row func(E) string) {
 	if len(all) == 0 {
 		return
@@ -341,5 +354,5 @@ func table[E any](to io.Writer, head string, all []E, row func(E) string) {
 	for _, e := range all {
 		fmt.Fprintln(w, row(e))
 	}
-	_ = w.Flush() // it is memory
+	_ = w.Flush()
 }

@@ -11,7 +11,7 @@ import (
 	"floe/transport/http/api"
 )
 
-func TestRates(t *testing.T) {
+func TestRatesOfComputesAndSortsRates(t *testing.T) {
 	was := api.Top{Events: api.Counts{Offered: 10, Delivered: 10}, Messages: api.Counts{Offered: 50},
 		Topics:    []api.TopicTraffic{{Name: "A", Published: 4, Links: []api.LinkTraffic{{To: "B", Forwarded: 4}}}},
 		Endpoints: []api.EndpointTraffic{{Name: "x:1", Counts: api.Counts{Offered: 7}}}, Routes: []api.RouteTraffic{{MType: 7, SubID: -1, Messages: 10}}}
@@ -34,13 +34,13 @@ func TestRates(t *testing.T) {
 	}
 }
 
-// A picture fits the screen, with its head, and with each kind while there is room.
+// The output fits the screen, keeps its header, and shows every kind of row if there is space.
 func TestTopFitsTheScreen(t *testing.T) {
 	for height, last := range map[int]string{8: "and 2 more", 23: "ROUTE", 50: "ROUTE"} {
 		r := topRates{Leader: "n2", Problems: []string{strings.Repeat("x", 100), "b", "c", "d", "e"},
 			Topics: make([]topicRate, 30), Links: make([]linkRate, 30), Endpoints: make([]endpointRate, 30), Routes: make([]routeRate, 30)}
 		got := r.fitted(80, height)
-		lines := strings.Count(got, "\n") + 1 // one wraps
+		lines := strings.Count(got, "\n") + 1 // the long problem line wraps
 		if lines > height || lines <= height-4 || !strings.Contains(got, "leader n2") || !strings.Contains(got, last) {
 			t.Errorf("in %d lines:\n%s", height, got)
 		}

@@ -11,24 +11,30 @@ import (
 
 func topicCommands() []*command {
 	return []*command{
-		{name: "create", args: "TOPIC...", min: 1, max: -1, topic: everyArg, makes: true, shell: true,
+		{name: "create", args: "TOPIC...", min: 1, max: -1, topic: everyArg, createsTopics: true, shell: true,
 			short:   "create topics",
 			long:    "Create topics. If several are given, existing ones are skipped with a warning.",
 			example: "floe create A B C\nfloe create -- -dashed",
 			run:     runCreate},
 		{name: "destroy", args: "TOPIC...", min: 1, max: -1, topic: everyArg, shell: true,
-			short:   "remove topics with their links and subscriptions",
-			long:    "Remove topics with their incoming and outgoing links and their subscriptions. If several are given, missing ones are skipped with a warning.\nA topic that a route points to (topic:NAME) needs --force; the route stays.",
+			short: "remove topics with their links and subscriptions",
+			long: `Remove topics with their incoming and outgoing links and their subscriptions. If
+several are given, missing ones are skipped with a warning. A topic that a route
+points to (topic:NAME) needs --force; the route stays.`,
 			flags:   func(f *pflag.FlagSet) { f.Bool("force", false, "even if a route points to the topic") },
 			example: "floe destroy A\nfloe destroy B --force",
 			run:     runDestroy},
-		{name: "topics", args: "", min: 0, max: 0, prints: true, reads: true, shell: true,
+		{name: "topics", hasJSON: true, hasStale: true, shell: true,
 			short:   "list the topics",
 			example: "floe topics --json",
 			run:     runTopics},
-		{name: "subscribers", args: "[TOPIC...]", min: 0, max: -1, prints: true, reads: true, shell: true, topic: everyArg,
-			short:   "list the subscribers and links of topics",
-			long:    "List the subscribers of the given topics, or of all. As in IceStorm, link targets are listed too, marked as links.\nfloe sub and HTTP streams are not listed; floe trace topic shows them.\nThe size and age of each backlog on the queried node go to stderr.\n--json adds that node's counters: state, events queued, delivered and dropped, age of the oldest, last error.",
+		{name: "subscribers", args: "[TOPIC...]", max: -1, hasJSON: true, hasStale: true, shell: true, topic: everyArg,
+			short: "list the subscribers and links of topics",
+			long: `List the subscribers of the given topics, or of all. As in IceStorm, link targets
+are listed too, marked as links. floe sub and HTTP streams are not listed; floe
+trace topic shows them. The size and age of each backlog on the queried node go to
+stderr. --json adds that node's counters: state, events queued, delivered and
+dropped, age of the oldest, last error.`,
 			example: "floe subscribers A",
 			run:     runSubscribers},
 		{name: "unsubscribe", args: "TOPIC IDENTITY", min: 2, max: 2, shell: true, topic: firstArg,
@@ -49,8 +55,8 @@ func runDestroy(ctx context.Context, s *session, c *call) error {
 	return s.each(c.args, func(name string) error { return s.client.Destroy(ctx, name, c.bool("force")) })
 }
 
-// each does something for every name. Of several names, a refused one is
-// passed with a warning, as icestormadmin does; anything else ends it.
+// each calls do for every name. If there are several names, a refusal is only a warning, as in icestormadmin. Any other
+// error stops the loop.
 func (s *session) each(names []string, do func(string) error) error {
 	for _, name := range names {
 		err := do(name)
@@ -72,9 +78,9 @@ func runTopics(ctx context.Context, s *session, _ *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		s.none(len(all), "no topics yet; floe create A makes one")
+		s.hintIfEmpty(len(all), "no topics yet; floe create A creates one")
 		for _, t := range all {
-			s.say("%s", t.Name)
+			s.linef("%s", t.Name)
 		}
 	})
 }
@@ -85,31 +91,30 @@ func runSubscribers(ctx context.Context, s *session, c *call) error {
 		return err
 	}
 	return s.print(all, func() {
-		s.none(len(all), "no subscribers; programs subscribe over Ice, and floe sub TOPIC prints events here")
-		s.sayByTopic(c.args, all)
+		s.hintIfEmpty(len(all), "no Ice subscribers; to see a topic's events, run floe sub TOPIC")
+		s.printByTopic(c.args, all)
 	})
 }
 
-// sayByTopic prints subscribers in the form of icestormadmin, which has a
-// line for every topic that was asked for.
-func (s *session) sayByTopic(asked []string, all []api.Subscriber) {
+// printByTopic prints subscribers in the format of icestormadmin, with a heading for every requested topic.
+func (s *session) printByTopic(requested []string, all []api.Subscriber) {
 	by := map[string][]api.Subscriber{}
 	for _, sub := range all {
 		by[sub.Topic] = append(by[sub.Topic], sub)
 	}
-	order := asked
-	if len(asked) == 0 {
+	order := requested
+	if len(requested) == 0 {
 		order = topicOrder(all)
 	}
 	for _, topic := range order {
-		s.say("%s: subscribers:", topic)
+		s.linef("%s: subscribers:", topic)
 		for _, sub := range by[topic] {
 			mark := ""
 			if sub.Link {
 				mark = " (link)"
 			}
-			s.say("\t%s%s", sub.Identity, mark)
-			s.sayBacklog(sub)
+			s.linef("\t%s%s", sub.Identity, mark)
+			s.printBacklog(sub)
 		}
 	}
 }

@@ -2,16 +2,22 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"time"
 
 	"github.com/spf13/pflag"
+
+	"floe/transport/http/api"
+	"floe/transport/http/client"
 )
 
 func traceCommands() []*command {
 	return []*command{
 		{name: "trace", shell: true, short: "trace an event or a message",
 			example: "floe trace topic A --cost 3\nfloe trace message --mtype 12050 --subid 7"},
-		{parent: "trace", shell: true, name: "topic", args: "TOPIC", min: 1, max: 1, prints: true, reads: true, topic: firstArg,
+		{parent: "trace", shell: true, name: "topic", args: "TOPIC", min: 1, max: 1, hasJSON: true, hasStale: true,
+			topic: firstArg,
 			short: "explain who would receive an event, or trace live events",
 			long: `Explain what would happen to an event published on a topic at the queried node:
 its cost, the subscribers, which links forward it, the floe sub and HTTP streams
@@ -28,23 +34,24 @@ Exits 1 if no event arrives before the timeout or Ctrl-C.`,
 			},
 			example: "floe trace topic A\nfloe trace topic A --cost 3\nfloe trace topic A --next 5 --for 10m",
 			run:     runTraceTopic},
-		{parent: "trace", shell: true, name: "message", min: 0, max: 0, prints: true, reads: true,
+		{parent: "trace", shell: true, name: "message", hasJSON: true, hasStale: true,
 			short: "explain how an RMR message is routed, or trace live messages",
 			long: `Explain how an RMR message is routed: the route, the owner of its MEID, whether it
 is relayed, which endpoints are skipped, and whether the sender has the current
 table. Exits 1 if the message has no destination.
 
 With --next, trace live messages that reach the queried node; the other flags are
-then optional filters. Messages sent directly between applications are not seen.
-Each report covers the two seconds after the message. --json prints one object per
-line. Exits 1 if no message arrives before the timeout or Ctrl-C.`,
+then optional filters. Messages sent directly between RMR applications are not
+seen. Each report covers the two seconds after the message. --json prints one
+object per line. Exits 1 if no message arrives before the timeout or Ctrl-C.`,
 			flags: func(f *pflag.FlagSet) {
 				queryFlags(f)
 				f.Lookup("mtype").Usage = "message type (required without --next)"
 				nextFlags(f, "messages")
 			},
-			example: "floe trace message --mtype 12040 --meid gnb_001_001_0000019b --sender app1:4560\nfloe trace message --next --mtype 12040 --for 10m",
-			run:     runTraceMessage},
+			example: "floe trace message --mtype 12040 --meid gnb_001_001_0000019b --sender app1:4560\n" +
+				"floe trace message --next --mtype 12040 --for 10m",
+			run: runTraceMessage},
 	}
 }
 
@@ -63,11 +70,7 @@ func runTraceTopic(ctx context.Context, s *session, c *call) error {
 	if err != nil {
 		return err
 	}
-	return s.print(trace, func() {
-		for _, line := range trace.Why {
-			s.say("%s", line)
-		}
-	})
+	return s.print(trace, func() { s.printEach("%s", trace.Why) })
 }
 
 func runTraceMessage(ctx context.Context, s *session, c *call) error {
@@ -77,5 +80,134 @@ func runTraceMessage(ctx context.Context, s *session, c *call) error {
 	if err := c.needNext(); err != nil {
 		return err
 	}
-	return s.find(ctx, c, "trace message", s.client.TraceMessage)
+	return s.explainRoute(ctx, c, "trace message", s.client.TraceMessage)
+}
+
+const (
+	// maxNext is the largest value of --next.
+	maxNext = 1000
+	// maxNextWait is the largest value of --for.
+	maxNextWait = time.Hour
+)
+
+func nextFlags(f *pflag.FlagSet, what string) {
+	f.Var(newNumber(1, 1, maxNext), "next",
+		fmt.Sprintf("trace the next `N` live %s, 1 to %d; one without a value", what, maxNext))
+	f.Lookup("next").NoOptDefVal = "1"
+	f.Var(newDuration(time.Minute), "for", "timeout of --next, at most 1h")
+}
+
+// needNext rejects flags that require --next.
+func (c *call) needNext() error {
+	if c.flags.Changed("for") {
+		return usagef("--for needs --next")
+	}
+	return nil
+}
+
+// waitFor returns the validated value of --for.
+func (c *call) waitFor() (time.Duration, error) {
+	wait := c.duration("for")
+	if wait > maxNextWait {
+		return 0, usagef("--for %s is longer than %s", c.text("for"), shortDuration(maxNextWait))
+	}
+	return wait, nil
+}
+
+func (s *session) traceEvents(ctx context.Context, c *call) error {
+	for _, name := range []string{"cost", "context"} {
+		if c.flags.Changed(name) {
+			return usagef("--next traces live events: --%s describes a hypothetical one", name)
+		}
+	}
+	wait, err := c.waitFor()
+	if err != nil {
+		return err
+	}
+	trace, err := s.client.TraceEvents(ctx, c.args[0], int(c.number("next")), wait)
+	if err != nil {
+		return err
+	}
+	return s.printTrace(ctx, c, trace, "event",
+		fmt.Sprintf("no event was published on topic %q at node %s", c.args[0], trace.Node),
+		"; trace events at the node where they are published (--addr), and linked events at their source topic")
+}
+
+func (s *session) traceMessages(ctx context.Context, c *call) error {
+	wait, err := c.waitFor()
+	if err != nil {
+		return err
+	}
+	f := api.MessageFilter{MEID: c.text("meid"), Sender: c.text("sender")}
+	for name, into := range map[string]**int32{"mtype": &f.MType, "subid": &f.SubID} {
+		if c.flags.Changed(name) {
+			*into = new(c.int32(name))
+		}
+	}
+	trace, err := s.client.TraceMessages(ctx, f, int(c.number("next")), wait)
+	if err != nil {
+		return err
+	}
+	return s.printTrace(ctx, c, trace, "message", "no matching message arrived at node "+trace.Node, "")
+}
+
+// printTrace prints live traces until the requested number has been seen or the time is up. what is "event" or
+// "message". If nothing was traced, it returns an error built from none and hint.
+func (s *session) printTrace(ctx context.Context, c *call, trace *client.Trace, what, none, hint string) error {
+	defer trace.Close()
+	fprintf(s.err, "waiting for %s at node %s\n", api.Plural(int(c.number("next")), what), trace.Node)
+	for n := 0; ; {
+		line, err := trace.Next()
+		if ctx.Err() != nil && n == 0 { // stopped by the user
+			return fmt.Errorf("stopped: %s, except possibly in the last 2s", none)
+		}
+		if ctx.Err() != nil {
+			fprintf(s.err, "stopped after %d of %s; those of the last 2s may be missing\n",
+				n, api.Plural(int(c.number("next")), what))
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if line.Event != nil || line.Message != nil {
+			n++
+			if err := s.printTraced(line); err != nil {
+				return err
+			}
+		}
+		if line.Missed > 0 {
+			fprintf(s.err, "%s more arrived than could be traced\n", api.Plural(int(line.Missed), what))
+		}
+		switch {
+		case line.Ended == "":
+		case n == 0:
+			return fmt.Errorf("%s within %s%s", none, c.text("for"), hint)
+		case line.Ended == "time":
+			fprintf(s.err, "%d of %s arrived within %s\n", n, api.Plural(int(c.number("next")), what), c.text("for"))
+			return nil
+		default:
+			return nil
+		}
+	}
+}
+
+// printTraced prints the outcome of one event or message.
+func (s *session) printTraced(line api.TraceLine) error {
+	var why []string
+	switch {
+	case line.Event != nil && s.json:
+		return s.printJSONLine(line.Event)
+	case s.json:
+		return s.printJSONLine(line.Message)
+	case line.Event != nil:
+		why = line.Event.Why
+	default:
+		why = line.Message.Why
+	}
+	for _, text := range why {
+		if _, err := fprintf(s.out, "%s\n", text); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,8 +1,14 @@
 package cli
 
 import (
+	"context"
+	"fmt"
+	"io"
+	"runtime"
 	"runtime/debug"
 	"strings"
+
+	"floe/fsm"
 )
 
 const (
@@ -12,8 +18,8 @@ const (
 	archivedCommit = "$Format:%H$"
 )
 
-// programVersion returns the version of this binary, such as v0.3.0+g0123abc.
-func programVersion() string {
+// binaryVersion returns the version of this binary, such as v0.3.0+g0123abc.
+func binaryVersion() string {
 	var settings []debug.BuildSetting
 	if info, ok := debug.ReadBuildInfo(); ok {
 		settings = info.Settings
@@ -44,4 +50,83 @@ func formatVersion(linked string, settings []debug.BuildSetting, archived string
 		return lastRelease + "+unknown"
 	}
 	return lastRelease + "+g" + commit[:min(7, len(commit))] + dirty
+}
+
+// version is the release that was passed to Main.
+var version = ""
+
+func binaryCommands() []*command {
+	return []*command{
+		{name: "version", hasJSON: true, local: true,
+			short:   "print the version",
+			example: "floe version --json",
+			run:     runVersion},
+		{name: "completion", args: "bash|zsh|fish|powershell", min: 1, max: 1, local: true,
+			short: "print a shell completion script",
+			long: `Print a script that completes commands, flags, topics, nodes, MEIDs and files in
+a shell. The bash script needs the package bash-completion.`,
+			example: "source <(floe completion bash)",
+			run:     runCompletion},
+		{name: "reference", local: true,
+			short: "print the reference of all commands, as Markdown or manual pages",
+			long: `Print the reference of all commands and their flags, as in docs/commands.md.
+With --man, write manual pages instead: floe.1, and one for each command.`,
+			flags:   referenceFlags,
+			example: "floe reference > commands.md\nfloe reference --man man1",
+			run:     runReference},
+	}
+}
+
+func runVersion(_ context.Context, s *session, _ *call) error {
+	v := currentVersions()
+	return s.print(v, func() { s.linef("%s", v) })
+}
+
+// versions is the JSON output of floe version.
+type versions struct {
+	Version        string `json:"version"`
+	ClusterVersion int    `json:"cluster_version"`
+	Go             string `json:"go"`
+}
+
+func currentVersions() versions {
+	return versions{binaryVersion(), fsm.ProgramVersion, runtime.Version()}
+}
+
+func (v versions) String() string {
+	return fmt.Sprintf("floe %s, cluster version %d, %s", v.Version, v.ClusterVersion, v.Go)
+}
+
+// If several names match, cobra's bash script inserts their common prefix unquoted. A space in it would end the word,
+// and $(...) would run at the next Tab. quotedPrefix replaces that part of the script, to quote the names unless bash
+// is only listing them (COMP_TYPE 63 is '?').
+const (
+	unquotedPrefix = `        if (( ${#COMPREPLY[@]} == 1 )); then
+            COMPREPLY[0]=$(printf "%q" "${COMPREPLY[0]}")
+        fi
+`
+	quotedPrefix = `        if (( ${#COMPREPLY[@]} == 1 || ${#COMPREPLY[@]} && COMP_TYPE != 63 )); then
+            IFS=$'\n' read -ra COMPREPLY -d '' < <(printf "%q\n" "${COMPREPLY[@]}")
+        fi
+`
+)
+
+func runCompletion(_ context.Context, s *session, c *call) error {
+	root := newRoot(s.stdio)
+	switch c.args[0] {
+	case "bash":
+		var script strings.Builder
+		if err := root.GenBashCompletionV2(&script, true); err != nil {
+			return err
+		}
+		_, err := io.WriteString(s.out, strings.Replace(script.String(), unquotedPrefix, quotedPrefix, 1))
+		return err
+	case "zsh":
+		return root.GenZshCompletion(s.out)
+	case "fish":
+		return root.GenFishCompletion(s.out, true)
+	case "powershell":
+		return root.GenPowerShellCompletionWithDesc(s.out)
+	}
+	return usagef("`completion' supports bash, zsh, fish and powershell, not %q", c.args[0])
 }

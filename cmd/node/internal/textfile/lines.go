@@ -9,10 +9,9 @@ import (
 	"iter"
 )
 
-// Lines yields the lines of a stream as soon as they are complete, several at a time
-// if they arrived together. It treats a byte order mark as [NewReader] does. A line
-// ends with LF, CRLF or the stream; any other CR is data. A line that does not fit in
-// limit bytes with its end is an error, and so is one that a read error cuts short.
+// Lines yields the lines of a stream as soon as they are complete, in batches if they arrived together. It handles a
+// byte order mark as [NewReader] does. A line ends with LF, CRLF or the end of the stream; any other CR is data. It is
+// an error if a line, including its line ending, exceeds limit bytes, or if a read error cuts it short.
 func Lines(r io.Reader, limit int) iter.Seq2[[][]byte, error] {
 	return func(yield func([][]byte, error) bool) {
 		in := bufio.NewScanner(decode(r))

@@ -21,7 +21,7 @@ func allLines(r io.Reader, limit int) (all []string, err error) {
 	return all, nil
 }
 
-func TestLines(t *testing.T) {
+func TestLinesSplitsAndDecodes(t *testing.T) {
 	for text, want := range map[string][]string{
 		"":                                  nil,
 		"\ufeff":                            nil,
@@ -40,7 +40,7 @@ func TestLines(t *testing.T) {
 	}
 }
 
-func TestLinesYieldsNoPartOfALine(t *testing.T) {
+func TestLinesYieldsNoPartialLineOnError(t *testing.T) {
 	for want, r := range map[string]io.Reader{
 		"limit of 8 bytes": strings.NewReader("a\n12345678\nb\n"),
 		"broken":           io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(errors.New("broken"))),

@@ -1,5 +1,5 @@
-// Package textfile reads text as editors save it: with or without a byte order
-// mark, in UTF-8 or UTF-16, with LF, CRLF or CR line ends.
+// Package textfile reads text as editors save it: with or without a byte order mark, in UTF-8 or UTF-16, with LF, CRLF
+// or CR line endings. Start reading at [NewReader].
 package textfile
 
 import (
@@ -29,8 +29,7 @@ func Normalize(text string) string {
 	return b.String()
 }
 
-// Printable replaces invalid UTF-8 and control characters with U+FFFD, for
-// parsers that reject them even in comments.
+// Printable replaces invalid UTF-8 and control characters with U+FFFD, for parsers that reject them even in comments.
 func Printable(text []byte) []byte {
 	return []byte(strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && !strings.ContainsRune("\t\r\n", r) {
@@ -40,9 +39,9 @@ func Printable(text []byte) []byte {
 	}, string(text)))
 }
 
-// NewReader drops a byte order mark, converts UTF-16 that has one to UTF-8, and
-// converts line ends to LF. If the first line ends with LF, every CR stays: it
-// may be part of a quoted name. NewReader waits for the first byte of r.
+// NewReader drops a byte order mark, converts UTF-16 that has one to UTF-8, and converts line endings to LF. If the
+// first line ends with LF, every CR is kept, as it may be part of a quoted name. NewReader blocks on the first byte of
+// r.
 func NewReader(r io.Reader) io.Reader { return &lineEnds{in: decode(r)} }
 
 func startsMark(b byte) bool { return b == 0xef || b >= 0xfe }
@@ -52,10 +51,10 @@ func decode(r io.Reader) io.Reader {
 	if first, err := in.Peek(1); err != nil || !startsMark(first[0]) {
 		return in
 	}
-	head, _ := in.Peek(3) // a shorter text has fewer
+	head, _ := in.Peek(3) // returns fewer bytes if the text is shorter
 	switch mark := string(head); {
 	case mark == "\ufeff":
-		_, _ = in.Discard(len(mark)) // they are buffered
+		_, _ = in.Discard(len(mark)) // cannot fail: the bytes are buffered
 	case strings.HasPrefix(mark, "\xff\xfe"), strings.HasPrefix(mark, "\xfe\xff"):
 		return utf.UTF16(utf.LittleEndian, utf.ExpectBOM).NewDecoder().Reader(in)
 	}
@@ -64,9 +63,9 @@ func decode(r io.Reader) io.Reader {
 
 type lineEnds struct {
 	in   io.Reader
-	end  byte // that ended the first line; 0 within it
+	end  byte // the byte that ended the first line, or 0 until then
 	last byte
-	// The state of the first line.
+	// Lexer state within the first line, where a quoted CR or LF is not a line ending.
 	quoted, escaped, comment bool
 }
 

@@ -18,7 +18,7 @@ var normalized = map[string]string{
 	"create \"a\\\"\rb\"\nx \"c\r\nd\"\n": "create \"a\\\"\rb\"\nx \"c\r\nd\"\n",
 }
 
-func TestNormalize(t *testing.T) {
+func TestNormalizeConvertsEncodingAndLineEndings(t *testing.T) {
 	for text, want := range normalized {
 		if got := Normalize(text); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)

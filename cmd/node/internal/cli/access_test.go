@@ -1,0 +1,180 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"floe/fsm"
+	"floe/scripts/floetest"
+	"floe/transport/certs"
+	"floe/transport/http/api"
+	"floe/transport/wire"
+)
+
+// forged returns an AppendEntries request that creates a topic, as a leader of a later term would send it.
+func forged(t *testing.T, st api.Status) *raft.AppendEntriesRequest {
+	t.Helper()
+	data, err := fsm.Command{Time: 1, From: "a stranger", Op: fsm.CreateTopic{Name: "forged"}}.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	next, term := st.AppliedIndex+1, st.Term+10
+	return &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n2"), Addr: []byte("127.0.0.1:1")},
+		Term:      term, PrevLogEntry: st.AppliedIndex, PrevLogTerm: st.Term, LeaderCommitIndex: next,
+		Entries: []*raft.Log{{Index: next, Term: term, Type: raft.LogCommand, Data: data}},
+	}
+}
+
+// appendTo sends entries to a peer port.
+func appendTo(t *testing.T, opts wire.Options, peer string, entries *raft.AppendEntriesRequest) error {
+	t.Helper()
+	port, err := wire.Listen(wire.Config{Options: opts, Bind: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	transport := raft.NewNetworkTransport(port.RaftLayer(), 1, floetest.Patience, io.Discard)
+	defer func() { _, _ = transport.Close(), port.Shutdown(t.Context()) }()
+	return transport.AppendEntries("n1", raft.ServerAddress(peer), entries, new(raft.AppendEntriesResponse))
+}
+
+func statusOf(t *testing.T, address string) (st api.Status) {
+	t.Helper()
+	code, out, errs := runLive(address, "status", "--json")
+	if err := json.Unmarshal([]byte(out), &st); code != 0 || err != nil {
+		t.Fatalf("status: %d, %s, %v", code, errs, err)
+	}
+	return st
+}
+
+// wantSame fails the test if the node's term or role, or the number of topics or members, has changed.
+func wantSame(t *testing.T, before, now api.Status) {
+	t.Helper()
+	if now.Term != before.Term || now.Role != before.Role || now.Topics != before.Topics || len(now.Members) != len(before.Members) {
+		t.Errorf("status = %+v, want it unchanged from %+v", now, before)
+	}
+}
+
+// Without a node certificate of this cluster, forged Raft entries change nothing, and the log names their source
+// address. With such a certificate they are accepted, as docs/security.md states.
+func TestRaftEntriesNeedNodeCertificate(t *testing.T) {
+	dir, other := makeCerts(t, "n1", "n2"), makeCerts(t, "n2")
+	if code, _, errs := runFloe(t, nil, "cert", "client", "--dir", dir, "--name", "root", "--role", "cluster"); code != 0 {
+		t.Fatal(errs)
+	}
+	with := func(cert ...string) wire.Options {
+		config := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}
+		for _, file := range cert {
+			pair, err := tls.LoadX509KeyPair(file+".crt", file+".key")
+			if err != nil {
+				t.Fatal(err)
+			}
+			config.Certificates = append(config.Certificates, pair)
+		}
+		return wire.Options{WrapDialled: func(nc net.Conn, _ string) net.Conn { return tls.Client(nc, config) }}
+	}
+	for name, c := range map[string]struct {
+		as     wire.Options
+		reason string // expected in the log; "" if the entries are accepted
+	}{
+		"plaintext":            {wire.Options{}, "not look like a TLS handshake"},
+		"no certificate":       {with(), "didn't provide a certificate"},
+		"node of another CA":   {with(other + "/n2"), "unknown authority"},
+		"client of this CA":    {with(dir + "/root"), "only nodes may connect"},
+		"node of this cluster": {with(dir + "/n2"), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, address := start(t, append(tlsFlags(dir, "n1"), "--insecure=http")...)
+			peer, _ := r.out.await(`listening for peer +(\S+)`, nil)
+			before := statusOf(t, address)
+			err := appendTo(t, c.as, peer, forged(t, before))
+			if c.reason == "" {
+				if err != nil {
+					t.Errorf("the entries were refused: %v", err)
+				}
+				return
+			}
+			if err == nil {
+				t.Error("the forged entries were accepted")
+			}
+			if _, reported := r.err.await(`(?m)^.*WARN.*peer=127\.0\.0\.1:\d+.*(`+c.reason+`)`, nil); !reported {
+				t.Errorf("no line with the peer and %q: %s", c.reason, r.err.String())
+			}
+			wantSame(t, before, statusOf(t, address))
+		})
+	}
+}
+
+// Without TLS, a node with a missing or wrong gossip key cannot join. Its start fails, the cluster is unchanged, and
+// the log names its address.
+func TestJoinWithWrongGossipKeyFails(t *testing.T) {
+	dir := makeCerts(t)
+	if err := os.WriteFile(dir+"/wrong", []byte(strings.Repeat("A", 43)+"="), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r, address := start(t, "--id", "n1", "--gossip-key-file", dir+"/secret")
+	peer, _ := r.out.await(`listening for peer +(\S+)`, nil)
+	before := statusOf(t, address)
+	for id, flags := range map[string][]string{"none": nil, "wrong": {"--gossip-key-file", dir + "/wrong"}} {
+		limit, cancel := context.WithTimeout(t.Context(), floetest.Patience)
+		code, out, errs := runIn(limit, nil, append(append([]string{"start", "--data", t.TempDir(), "--id", id, "--join", peer}, freePorts...), flags...)...)
+		cancel()
+		if code == 0 || !strings.Contains(errs, "gossip") {
+			t.Errorf("%s: code %d, %s", id, code, errs)
+		}
+		at := regexp.MustCompile(`listening for peer +(\S+)`).FindStringSubmatch(out)
+		if len(at) < 2 || !strings.Contains(r.err.String(), "node="+id+" address="+at[1]) {
+			t.Errorf("%s at %v: no line with both: %s", id, at, r.err.String())
+		}
+	}
+	wantSame(t, before, statusOf(t, address))
+}
+
+// Health checks and metrics need no client certificate, on --metrics and on --http. The rest of the API does.
+func TestMonitorsNeedNoCertificate(t *testing.T) {
+	dir := makeCerts(t, "n1")
+	r, address := start(t, tlsFlags(dir, "n1")...)
+	metrics, _ := r.out.await(`listening for metrics +(\S+)`, nil)
+	trusted, err := certs.Client(certs.Files{CA: dir + "/ca.crt"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	get := func(url string) (code int, body string) {
+		t.Helper()
+		calls := &http.Client{Timeout: floetest.Patience, Transport: &http.Transport{TLSClientConfig: trusted, DisableKeepAlives: true}}
+		answer, err := calls.Get(url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		b, err := io.ReadAll(answer.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return answer.StatusCode, string(b)
+	}
+	for _, at := range []string{"http://" + metrics, "https://" + address} {
+		for path, want := range map[string]string{"/healthz": "ok", "/readyz": "ready", "/metrics": "floe_"} {
+			if code, body := get(at + path); code != 200 || !strings.Contains(body, want) {
+				t.Errorf("%s%s: %d %q", at, path, code, body)
+			}
+		}
+	}
+	if code, _ := get("http://" + metrics + "/v1/topics"); code < 400 {
+		t.Errorf("topics at --metrics: %d", code)
+	}
+	if code, _ := get("https://" + address + "/v1/topics"); code != 401 {
+		t.Errorf("topics without a certificate: %d", code)
+	}
+}

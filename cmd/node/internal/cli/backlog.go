@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"floe/transport/http/api"
+	"floe/transport/http/script"
+)
+
+const (
+	// backlogAge is the minimum age, in seconds, of a backlog in text output. Younger backlogs are normal.
+	backlogAge = 1
+	// statusBacklogs limits the number of backlogs that floe status prints.
+	statusBacklogs = 20
+)
+
+// backlogsOf returns the backlogs of all nodes, largest first.
+func backlogsOf(st api.Status) []api.Backlog {
+	all := []api.Backlog{}
+	for _, n := range st.Nodes {
+		if n.Queues != nil {
+			all = append(all, n.Queues.Backlogs...)
+		}
+	}
+	all = slices.DeleteFunc(all, func(b api.Backlog) bool { return b.OldestSeconds < backlogAge && b.SpooledBytes == 0 })
+	slices.SortStableFunc(all, func(a, b api.Backlog) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	return all
+}
+
+// printBacklogs prints the largest backlogs and their nodes' budgets, if there are any.
+func (s *session) printBacklogs(st api.Status) {
+	all := backlogsOf(st)
+	if len(all) == 0 {
+		return
+	}
+	s.linef("\nbacklogs:")
+	more := max(0, len(all)-statusBacklogs)
+	for _, n := range st.Nodes {
+		if q := n.Queues; q != nil && len(q.Backlogs) > 0 {
+			more += q.More
+			s.linef("  node %s uses %s of %s queue memory and %s of %s spool", n.ID, humanize.IBytes(uint64(q.MemoryBytes)),
+				humanize.IBytes(uint64(q.MemoryLimit)), humanize.IBytes(uint64(q.SpoolBytes)), humanize.IBytes(uint64(q.SpoolLimit)))
+		}
+	}
+	writeBacklogs(s.out, all[:min(len(all), statusBacklogs)])
+	if more > 0 {
+		s.linef("  and %d more; see floe subscribers", more)
+	}
+}
+
+func writeBacklogs(to io.Writer, all []api.Backlog) {
+	table(to, "\nEVENTS\tSIZE\tON DISK\tAGE\tNODE\t  BACKLOG", all, func(b api.Backlog) string {
+		whose := b.Kind + " " + script.QuoteTopic(b.Receiver)
+		if b.Kind != "node" && (b.Kind != "stream" || b.Topic != "") {
+			whose += " of " + script.QuoteTopic(b.Topic)
+		}
+		return sprintf("%d\t%s\t%s\t%s\t%s\t  %s",
+			b.Events, humanize.IBytes(uint64(b.Bytes)), humanize.IBytes(uint64(b.SpooledBytes)),
+			backlogAgeText(b.OldestSeconds), b.Node, whose)
+	})
+}
+
+func backlogAgeText(seconds float64) string { return (time.Duration(seconds) * time.Second).String() }
+
+// printBacklog prints a subscriber's backlog, if any, to stderr, so that stdout keeps the format of icestormadmin.
+func (s *session) printBacklog(sub api.Subscriber) {
+	if f := sub.Figures; f != nil && (f.OldestSeconds >= backlogAge || f.SpooledBytes > 0) {
+		fprintf(s.err, "\t  backlog of %s: %d queued, %s (%s on disk), oldest %s\n", script.QuoteTopic(sub.Identity),
+			f.Queued, humanize.IBytes(uint64(f.QueuedBytes)), humanize.IBytes(uint64(f.SpooledBytes)), backlogAgeText(f.OldestSeconds))
+	}
+}

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+)
+
+const (
+	twoAdapters = "IceStorm.TopicManager.Endpoints=default -p 1\nIceStorm.Publish.Endpoints=default -p 2\n"
+	replicaOne  = twoAdapters + "IceStorm.NodeId=1\nIceStorm.Node.Endpoints=tcp -p 4\nIceStorm.LMDB.Path=db\n" +
+		"IceStorm.Nodes.0=n:tcp -p 3\nIceStorm.Nodes.1=n:tcp -h 127.0.0.2 -p 4\nIceStorm.Nodes.2=n:tcp -p 5\n"
+)
+
+func writeTemp(t *testing.T, name, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestIcePropertiesSetStartFlags(t *testing.T) {
+	t.Chdir(t.TempDir()) // an existing ./floe-data changes the result
+	existing := filepath.Dir(writeTemp(t, "identity.json", "{}"))
+	for _, tt := range []struct{ text, args, want string }{
+		{"Ice.Connection.Client.IdleTimeout=10\nIce.Connection.Server.IdleTimeout=0\nIceStorm.Publish.Connection.IdleTimeout=20\nIce.Default.Timeout=1000", "", "ice-heartbeat=5s ice-read-timeout=1m ice=:10000"},
+		{"Ice.Connection.Client.IdleTimeout=600\nIceStorm.Publish.Endpoints=tcp -p 9 -t 90000", "", "ice-heartbeat=25s ice-read-timeout=1m30s"},
+		{"IceStorm.Discard.Interval=5\nIceStorm.Send.Timeout=1500\nIceStorm.Send.QueueSizeMax=7\nIce.MessageSizeMax=2048", "",
+			"discard-interval=5s send-timeout=1.5s queue-events=7 queue-policy=remove-subscriber message-size-max=2048KiB"},
+		{"IceStorm.Send.QueueSizeMax=7\nIceStorm.Send.QueueSizeMaxPolicy=DropEvents", "", "queue-events=7 queue-policy=drop-oldest"},
+		{"IceStorm.Send.Timeout=-1\nIceStorm.Send.QueueSizeMax=-1\nIceStorm.Flush.Timeout=soon", "", "send-timeout=1m queue-events=off flush-interval=1s"},
+		{"IceStorm.Flush.Timeout=50\nIceStorm.InstanceName=X", "--flush-interval=3s", "flush-interval=3s ice-instance=X"},
+		{"IceStorm.Flush.Timeout=50\nFloe.FlushInterval=2s\nFloe.log-level=warn\nFloe.Insecure=1", "", "flush-interval=2s log-level=warn insecure=peer,http"},
+		{twoAdapters, "", "ice=off peer=:7400 http=:7480 rtg=:4561 data=./floe-data"},
+		{twoAdapters, "--icebox", "ice=off peer=127.0.0.1:0 http=127.0.0.1:0 rmr=off rmr-topics=off rtg=off data=IceStorm/floe"},
+		{twoAdapters + "Ice.Default.Protocol=ssl", "--icebox", "http=off"},
+		{twoAdapters + "IceStorm.Publish.Endpoints=ssl -p 2", "--icebox", "http=off"},
+		{replicaOne, "", "peer=127.0.0.2:4 id=node1 data=db/floe-1 http=127.0.0.1:0"},
+		{replicaOne, "--join=127.0.0.1:7400", "peer=:7400 id= data=./floe-data"},
+		{replicaOne, "--data=" + existing, "peer=:7400 id= http=:7480"},
+	} {
+		c := &call{flags: pflag.NewFlagSet("start", pflag.ContinueOnError)}
+		startFlags(c.flags)
+		if err := c.flags.Parse(strings.Fields(tt.args)); err != nil {
+			t.Fatal(err)
+		}
+		plan, err := loadIceConfig(t.Context(), stdio{}, c, writeTemp(t, "config", tt.text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := planLaunches(c, plan)[0]
+		for want := range strings.FieldsSeq(tt.want) {
+			if flag, value, _ := strings.Cut(want, "="); l.text(flag) != value || plan.Err() != nil {
+				t.Errorf("%q %s: --%s is %q, want %q; %v", tt.text, tt.args, flag, l.text(flag), value, plan.Err())
+			}
+		}
+	}
+}
+
+// floe config check and floe start give the same reason.
+func TestUnsupportedIceConfigIsRefused(t *testing.T) {
+	for more, want := range map[string]string{
+		"IceSSL.Ciphers=HIGH":                 "line 3: IceSSL.Ciphers",
+		"Ice.Default.Protocol=ssl":            "set IceSSL.CertFile",
+		"Ice.Default.Host=192.0.2.1":          "--allow-from",
+		"Ice.Admin.Endpoints=ws -h 192.0.2.1": "--allow-from",
+		"Floe.AlowFrom=10.0.0.0/8":            "Floe.AlowFrom",
+		"Floe.IcePublished=nat:1":             "PublishedEndpoints",
+		"IceBox.Service.Other=Other:create":   "IceBox.Service.Other",
+		"IceStorm.NodeId=0":                   "--join and --bootstrap-expect",
+		"IceStorm.TopicManager.Endpoints=":    "Endpoints is missing",
+	} {
+		file := writeTemp(t, "config", twoAdapters+more)
+		if code, out, _ := runFloe(t, nil, "config", "check", file); code != 1 || !strings.Contains(out, want) {
+			t.Fatalf("check %s: exit %d: %s", more, code, out)
+		}
+		if code, _, errs := runFloe(t, map[string]string{"ICE_CONFIG": file}); code != 2 || !strings.Contains(errs, want) {
+			t.Errorf("start %s: exit %d: %s", more, code, errs)
+		}
+	}
+	file := writeTemp(t, "config", twoAdapters+"Ice.Default.Host=192.0.2.1")
+	if code, out, errs := runFloe(t, nil, "config", "check", file, "--Floe.AllowFrom=192.0.2.0/24"); code != 0 {
+		t.Errorf("exit %d: %s%s", code, out, errs)
+	}
+}
+
+func TestConfigCheckFindsMistakes(t *testing.T) {
+	corrupt := writeTemp(t, "data.mdb", "not a database")
+	for line, want := range map[string]string{
+		"IceStorm.LMDB.Path=" + corrupt + ".missing":  "not an existing directory",
+		"IceStorm.LMDB.Path=" + corrupt:               "would not start",
+		"IceStorm.LMDB.Path=" + filepath.Dir(corrupt): "would not start",
+		"IceSSL.TrustOnly.Server.Typo.Publish=CN=a":   "restricts nothing",
+	} {
+		if _, out, errs := runIn(t.Context(), nil, "config", "check", writeTemp(t, "config", twoAdapters+line)); !strings.Contains(out, want) {
+			t.Errorf("%s: no %q in %s%s", line, want, out, errs)
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package cli
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"floe/cmd/node/internal/server"
+	iceconfig "floe/transport/ice/config"
+	"floe/transport/ice/proto"
+)
+
+// newLaunch merges a service with the given flags, which override it.
+func newLaunch(given *pflag.FlagSet, service *iceconfig.Service, icebox bool) *launch {
+	l := &launch{flags: pflag.NewFlagSet("start", pflag.ContinueOnError), service: *service, icebox: icebox}
+	startFlags(l.flags)
+	l.flags.VisitAll(func(f *pflag.Flag) {
+		if from := given.Lookup(f.Name); from.Changed {
+			f.Changed, _ = true, f.Value.Set(from.Value.String()) // already validated
+		}
+	})
+	for _, f := range service.Flags {
+		l.applyProperty(f)
+	}
+	l.planListeners()
+	l.planRegistration()
+	l.planReplica()
+	l.planData()
+	if icebox || l.service.Replica != nil && !l.flags.Changed("bind") {
+		l.avoidDefaultPorts()
+	}
+	return l
+}
+
+func (l *launch) text(flag string) string { return l.flags.Lookup(flag).Value.String() }
+
+// setDefault sets a flag unless it is already set. value must be valid.
+func (l *launch) setDefault(flag, value string) {
+	if !l.flags.Changed(flag) {
+		_ = l.flags.Set(flag, value)
+	}
+}
+
+var withoutPunctuation = strings.NewReplacer("-", "", "_", "", ".", "")
+
+func (l *launch) applyProperty(p iceconfig.Flag) {
+	var flag *pflag.Flag
+	l.flags.VisitAll(func(f *pflag.Flag) {
+		if strings.EqualFold(withoutPunctuation.Replace(f.Name), withoutPunctuation.Replace(p.Name)) {
+			flag = f
+		}
+	})
+	switch {
+	case flag == nil || slices.Contains([]string{"icebox", "ice-config", "ice-property"}, flag.Name):
+		p.From.Mark(iceconfig.Refused, "no flag of floe start can be set by this name")
+	case flag.Changed:
+		if flag.Value.String() != p.Value {
+			p.From.Mark(iceconfig.Irrelevant, "overridden by --%s", flag.Name)
+		}
+	default:
+		if p.Value == "1" && flag.NoOptDefVal != "" {
+			p.Value = flag.NoOptDefVal
+		}
+		if err := flag.Value.Set(p.Value); err != nil {
+			p.From.Mark(iceconfig.Refused, "%v", err)
+		}
+		flag.Changed = true
+	}
+}
+
+// planListeners removes the service's endpoints of each transport for which a listener flag is given.
+func (l *launch) planListeners() {
+	s := &l.service
+	for _, a := range []*iceconfig.Adapter{&s.Manager, &s.Publish} {
+		if s.Manager.From == nil || s.Publish.From == nil {
+			a.From.Caution(iceconfig.Honoured, "the other adapter has no endpoints, so these serve both")
+		}
+		a.Endpoints = slices.DeleteFunc(a.Endpoints, func(e iceconfig.Endpoint) bool {
+			flag := server.IceListener(e.Type)
+			if l.flags.Changed(flag) {
+				l.moved = true
+				a.From.Caution(iceconfig.Irrelevant, "overridden by --%s, whose listeners serve both adapters", flag)
+			} else if !e.IP.IsValid() && !l.flags.Changed("bind") {
+				a.From.Caution(iceconfig.Honoured, "no host, so floe listens on %s only; "+
+					"for other hosts set Floe.Bind and Floe.AllowFrom (--bind, --allow-from)", l.text("bind"))
+			}
+			return l.flags.Changed(flag)
+		})
+	}
+	byFlag := slices.ContainsFunc([]string{"ice", "ice-ssl", "ice-ws", "ice-wss"}, l.flags.Changed)
+	switch {
+	case s.Manager.From == nil && !byFlag && l.icebox:
+		s.From.Mark(iceconfig.Refused, "%s.Endpoints is missing", s.Manager.Name)
+	case s.Manager.From != nil || s.Publish.From != nil || l.icebox:
+		l.setDefault("ice", "off")
+	}
+}
+
+// planRegistration decides with which locator, if any, each adapter registers its adapter id.
+func (l *launch) planRegistration() {
+	s := &l.service
+	locator, _ := proto.ParseProxy(l.text("ice-locator")) // the server reports an invalid one
+	adapters := []*iceconfig.Adapter{&s.Manager, &s.Publish}
+	if s.Replica != nil {
+		adapters = append(adapters, &s.Replica.Node)
+	}
+	for i, a := range adapters {
+		r := &a.Registration
+		if r.Locator.IsNull() {
+			r.Locator = locator
+		}
+		switch {
+		case r.Locator.IsNull():
+			a.IDFrom.Mark(iceconfig.Unsupported,
+				"without Ice.Default.Locator the adapter is not registered, and its proxies are direct")
+			r.ID = ""
+		case l.flags.Changed("ice-adapter-id") && i < 2:
+			a.IDFrom.Caution(iceconfig.Irrelevant, "overridden by --ice-adapter-id")
+			r.ID = ""
+		}
+	}
+}
+
+// replicaMarker is a file in the data directory of a node whose cluster was bootstrapped from IceStorm's replica
+// properties. A node that has data but no marker ignores those properties and keeps its peer port.
+const replicaMarker = "ice-replica"
+
+func exists(path ...string) bool {
+	_, err := os.Stat(filepath.Join(path...))
+	return err == nil
+}
+
+func (l *launch) hasState() bool { return exists(l.text("data"), "identity.json") }
+
+func (l *launch) planReplica() {
+	s := &l.service
+	r := s.Replica
+	if r == nil {
+		return
+	}
+	const remedy = "; or form the cluster with --join and --bootstrap-expect"
+	ownData := !l.icebox || l.flags.Changed("data")
+	switch {
+	case l.flags.Changed("join") || ownData && l.hasState() && !exists(l.text("data"), replicaMarker):
+		for _, e := range r.From {
+			e.Caution(iceconfig.Irrelevant, "--join or the existing data directory decides this node's cluster")
+		}
+		s.Replica, s.Manager.Replicated, s.Publish.Replicated = nil, nil, nil
+	case r.Problem != "":
+		r.From[0].Mark(iceconfig.Refused, "%s", r.Problem+remedy)
+	case (len(r.Peers) == 0 || len(r.PeerAdapters) > 0) && r.Node.Registration.Locator.IsNull():
+		r.From[0].Mark(iceconfig.Refused, "set Ice.Default.Locator to find the other replicas"+remedy)
+	case len(r.Peers) > 0 && l.flags.Changed("peer") &&
+		!strings.HasSuffix(l.text("peer"), ":"+strconv.Itoa(int(r.Node.Endpoints[0].Port))):
+		r.From[0].Mark(iceconfig.Refused,
+			"--peer is not the port at which the other replicas expect this one: remove it"+remedy)
+	default:
+		l.listenAsReplica(r)
+	}
+}
+
+func (l *launch) listenAsReplica(r *iceconfig.Replica) {
+	e, host := r.Node.Endpoints[0], ""
+	if e.IP.IsValid() {
+		host = e.IP.String()
+	} else if r.ListedIP.IsValid() && !l.flags.Changed("bind") {
+		host = r.ListedIP.String()
+	}
+	l.setDefault("peer", net.JoinHostPort(host, strconv.Itoa(int(e.Port))))
+	if e.Secure() {
+		l.peerAdapter = r.Node.Name
+	}
+	if l.text("tls-cert") == "" { // with TLS, the id comes from the node's certificate
+		l.setDefault("id", "node"+strconv.Itoa(r.ID))
+	}
+}
+
+func (l *launch) planData() {
+	s := &l.service
+	if s.Replica != nil {
+		l.setDefault("data", filepath.Join(s.Database, "floe-"+strconv.Itoa(s.Replica.ID)))
+	} else if l.icebox {
+		l.setDefault("data", filepath.Join(s.Database, "floe"))
+	}
+	if l.hasState() {
+		s.Transient.Mark(iceconfig.Unsupported, "%s already holds persistent state, which is served and kept",
+			l.text("data"))
+		s.Transient = nil
+	} else if l.flags.Changed("join") {
+		s.Transient.Mark(iceconfig.Unsupported, "a node that joins a cluster keeps its state on disk")
+		s.Transient = nil
+	}
+}
+
+// avoidDefaultPorts moves listeners off their default ports, so that several services can share a host. If an adapter
+// requires TLS, no plaintext listener may offer a way around it.
+func (l *launch) avoidDefaultPorts() {
+	for _, a := range []*iceconfig.Adapter{&l.service.Publish, &l.service.Manager} { // the last one wins
+		if len(a.Endpoints) == 0 || slices.ContainsFunc(a.Endpoints, func(e iceconfig.Endpoint) bool { return !e.Secure() }) {
+			continue
+		}
+		l.setDefault("http", "off")
+		if !l.flags.Changed("peer") && !l.flags.Changed("join") && l.service.SSL != nil {
+			l.peerAdapter = a.Name
+		}
+	}
+	if !l.flags.Changed("join") { // with --join, other nodes expect the default port
+		l.setDefault("peer", "127.0.0.1:0")
+	}
+	l.setDefault("http", "127.0.0.1:0")
+	for _, name := range []string{"rmr", "rmr-topics", "rtg"} {
+		l.setDefault(name, "off")
+	}
+}

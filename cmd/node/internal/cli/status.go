@@ -1,0 +1,180 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"floe/cmd/node/internal/server"
+	"floe/transport/http/api"
+)
+
+// printNodes prints one row per node. If the status has no node reports, as from older releases, it prints the members.
+func (s *session) printNodes(st api.Status) {
+	if len(st.Nodes) == 0 {
+		s.printMembers(st.Members)
+		return
+	}
+	voters := map[string]bool{}
+	for _, m := range st.Members {
+		voters[m.ID] = m.Voter
+	}
+	w := s.columns("ID\tADDRESS\tROLE\tVOTER\tVERSION\tAPPLIED\tLAG\tCONTACT\tDISK FREE\tCONNS\tQUEUED\tDROPPED")
+	for _, n := range st.Nodes {
+		fprintf(w, "%s\t%s\t%s\t%t\t%s\t%s\n",
+			n.ID, n.Address, roleText(n.Role, n.Draining), voters[n.ID], n.Version, verbatim(statsText(n)))
+	}
+	_ = w.Flush()
+}
+
+// statsText formats the columns that are known only if the node responded.
+func statsText(n api.NodeReport) string {
+	if !n.Answers {
+		return "-\t-\t-\t-\t-\t-\t-"
+	}
+	contact := "never"
+	if n.ContactAge >= 0 {
+		contact = time.Duration(n.ContactAge * float64(time.Second)).Round(100 * time.Millisecond).String()
+	}
+	connections := 0
+	for _, c := range n.Connections {
+		connections += c
+	}
+	return fmt.Sprintf("%d\t%d\t%s\t%s\t%d\t%d\t%d",
+		n.AppliedIndex, n.Lag, contact, humanize.IBytes(n.DiskFree), connections,
+		n.Events.Queued+n.Messages.Queued, n.Events.Dropped+n.Messages.Dropped)
+}
+
+const (
+	// largeCluster is the number of nodes above which status summarizes.
+	largeCluster = 50
+	// briefLines limits the number of non-voters, and of problems, in a summarized status.
+	briefLines = 10
+)
+
+// briefStatus shortens the status of a large cluster to the voters, the queried node and the non-voters that need
+// attention. rest summarizes the omitted nodes.
+func briefStatus(st api.Status) (brief api.Status, rest string) {
+	if len(st.Nodes) <= largeCluster {
+		return st, ""
+	}
+	brief = st
+	brief.Nodes = nil
+	var healthy, unhealthy int
+	var lag, queued, dropped uint64
+	versions := map[string]bool{}
+	for _, n := range st.Nodes {
+		switch {
+		case n.ID == st.Node || slices.ContainsFunc(st.Members, func(m api.Member) bool { return m.ID == n.ID && m.Voter }):
+			brief.Nodes = append(brief.Nodes, n)
+		case n.Role != "non-voter" || !n.Answers || n.Draining || len(n.Problems) > 0:
+			if unhealthy++; unhealthy <= briefLines {
+				brief.Nodes = append(brief.Nodes, n)
+			}
+		default:
+			healthy++
+			lag, versions[n.Version] = max(lag, n.Lag), true
+			queued += n.Events.Queued + n.Messages.Queued
+			dropped += n.Events.Dropped + n.Messages.Dropped
+		}
+	}
+	if more := len(st.Problems) - briefLines; more > 1 {
+		brief.Problems = append(slices.Clone(st.Problems[:briefLines]), fmt.Sprintf("and %d more", more))
+	}
+	var parts []string
+	if unhealthy > briefLines {
+		parts = append(parts, fmt.Sprintf("%d with problems", unhealthy-briefLines))
+	}
+	if healthy > 0 {
+		parts = append(parts, fmt.Sprintf("%d healthy (%s; lag up to %d, %d queued, %d dropped)",
+			healthy, strings.Join(slices.Sorted(maps.Keys(versions)), ", "), lag, queued, dropped))
+	}
+	return brief, strings.Join(parts, ", ")
+}
+
+func runStatus(ctx context.Context, s *session, c *call) error {
+	st, err := s.client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	return s.print(st, func() { s.printStatus(st, c.bool("all")) })
+}
+
+func (s *session) printStatus(st api.Status, all bool) {
+	s.linef("cluster    %s", st.ClusterID)
+	s.linef("node       %s (%s)", st.Node, roleText(st.Role, draining(st)))
+	s.linef("leader     %s in term %d", cmp.Or(st.Leader, "none"), st.Term)
+	s.linef("applied    %d, digest %s", st.AppliedIndex, st.Digest)
+	s.linef("topics     %d", st.Topics)
+	s.linef("data       %s", st.Data)
+	if c := st.Certificate; c != nil {
+		s.linef("tls        node %s of %s until %s, authority until %s",
+			c.Node, c.Cluster, c.Ends.Format(time.DateOnly), c.AuthorityEnds.Format(time.DateOnly))
+	}
+	for _, name := range server.ListenerNames {
+		if at := st.Listeners[name]; at != "" {
+			s.linef("%-10s %s%s", name, at, plainText(st.Plain, name))
+		}
+	}
+	if st.IceAllow != "" {
+		s.linef("%-10s %s", "ice-allow", st.IceAllow)
+	}
+	if st.RMRAllow != "" {
+		s.linef("%-10s %s", "rmr-allow", st.RMRAllow)
+	}
+	s.linef("")
+	shown, rest := st, ""
+	if !all {
+		shown, rest = briefStatus(st)
+	}
+	s.printNodes(shown)
+	if rest != "" {
+		s.linef("other non-voters: %s; see floe status --all", rest)
+	}
+	s.printBacklogs(st)
+	if len(st.Problems) == 0 {
+		return
+	}
+	s.linef("\nproblems:")
+	s.printEach("  %s", shown.Problems)
+}
+
+// plainText describes who may connect to a plaintext listener. It returns "" for other listeners.
+func plainText(plain map[string][]string, name string) string {
+	ranges, is := plain[name]
+	switch {
+	case !is:
+		return ""
+	case len(ranges) == 0:
+		return "  plain, this machine only"
+	case slices.Contains(ranges, "0.0.0.0/0"):
+		return "  plain, anybody"
+	}
+	return "  plain, loopback and " + strings.Join(ranges, ", ")
+}
+
+func (s *session) printMembers(all []api.Member) {
+	w := s.columns("ID\tADDRESS\tROLE\tVOTER\tVERSION")
+	for _, m := range all {
+		fprintf(w, "%s\t%s\t%s\t%t\t%s\n", m.ID, m.Address, roleText(m.Role, m.Draining), m.Voter, m.Version)
+	}
+	_ = w.Flush()
+}
+
+func roleText(role string, draining bool) string {
+	if draining {
+		return role + ", draining"
+	}
+	return role
+}
+
+// draining reports whether the node that returned st is draining.
+func draining(st api.Status) bool {
+	return slices.ContainsFunc(st.Members, func(m api.Member) bool { return m.ID == st.Node && m.Draining })
+}
