@@ -9,50 +9,50 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// batch is what goes out with one write.
+// batch holds the messages of one write to a connection.
 type batch struct {
 	conn     *conn
-	limit    int // largest message
-	room     int // size at which it is time to write
+	limit    int // maximum message size
+	room     int // size at which the batch is full
 	buf      []byte
 	segments []segment
-	size     int // bytes of buf and the large tails
+	size     int // total size of buf and of the tails that were not copied
 	entries  []entry
 	parts    []part
-	events   []*delivery.Event // scratch
-	vector   net.Buffers       // scratch
-	forward  []proto.Event     // scratch
+	events   []*delivery.Event // scratch space
+	vector   net.Buffers       // scratch space
+	forward  []proto.Event     // scratch space
 }
 
-// segment is a piece of what is written: a tail of its own, or buf up to to.
+// segment is one piece of a vectored write: an event tail that was not copied or, if tail is nil, buf up to offset to.
 type segment struct {
 	tail []byte
 	to   int
 }
 
-// entry is one event, or one call, and where its message ends.
+// entry is one event or call in a batch. end is the offset at which its message ends.
 type entry struct {
 	event *delivery.Event
-	id    int32 // request id, 0: none
+	id    int32 // request id, or 0 for a oneway message
 	end   int
 }
 
-// part is the entries of one source.
+// part is a range of entries that come from the same source.
 type part struct {
 	source   source
 	from, to int
 }
 
 const (
-	// One write gathers from minWrite to maxWrite bytes: its share of allWrites.
-	// A stalled connection holds on to that, outside the budget of the queues.
+	// The size of one write is allWrites divided by the number of connections, clamped to [minWrite, maxWrite]. A
+	// stalled connection holds that much memory outside the queues' budget.
 	minWrite  = 4 << 10
 	maxWrite  = 128 << 10
 	allWrites = 8 << 20
-	// shareEvents and shareBytes are what one sender may add in its turn.
+	// shareEvents and shareBytes limit what one sender may add to a batch per turn.
 	shareEvents = 256
 	shareBytes  = 32 << 10
-	// largeTail is from where on a tail is not copied.
+	// largeTail is the size from which an event tail is written in place instead of being copied.
 	largeTail = 1 << 10
 	// keepBuffer is the largest buffer kept for the next write.
 	keepBuffer = 512 << 10
@@ -60,14 +60,13 @@ const (
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
 
-// newBatch returns an empty batch for a connection.
 func newBatch(c *conn, limit int) *batch {
 	b := batches.Get().(*batch)
 	b.conn, b.limit, b.room = c, limit, maxWrite
 	return b
 }
 
-// release gives the batch's memory back.
+// release returns the batch to the pool.
 func (b *batch) release() {
 	b.reset()
 	b.conn = nil
@@ -86,13 +85,12 @@ func (b *batch) reset() {
 	b.events, b.forward = b.events[:0], b.forward[:0]
 }
 
-// full tells whether it is time to write.
 func (b *batch) full() bool { return b.size >= b.room }
 
-// grew counts what was appended to buf since it was n long.
+// addGrowth adds to size the bytes that were appended to buf since its length was n.
 func (b *batch) grew(n int) { b.size += len(b.buf) - n }
 
-// tail appends the tail of an event.
+// tail appends an event's tail: its operation, mode, context and parameters.
 func (b *batch) tail(tail []byte) {
 	b.size += len(tail)
 	if len(tail) < largeTail {
@@ -116,7 +114,7 @@ func requestSize(target []byte, ev *delivery.Event) int {
 	return proto.HeaderSize + 4 + len(target) + len(ev.Tail)
 }
 
-// from notes that the entries since n are those of a source.
+// assign records that the entries from index n on belong to s.
 func (b *batch) from(s source, n int) {
 	if last := len(b.parts) - 1; last >= 0 && b.parts[last].source == s {
 		b.parts[last].to = len(b.entries)
@@ -125,7 +123,7 @@ func (b *batch) from(s source, n int) {
 	}
 }
 
-// slices returns what is to be written.
+// slices returns the buffers for a vectored write.
 func (b *batch) slices() net.Buffers {
 	v, at := b.vector[:0], 0
 	for _, s := range b.segments {
@@ -145,11 +143,10 @@ func (b *batch) slices() net.Buffers {
 	return v
 }
 
-// settle tells the sources what became of their entries when n bytes were
-// written. The last ones go back first, as each goes before all that wait: a
-// source may have several parts.
+// report tells each source which of its entries fit in the n bytes that were written. A source may have several parts,
+// and it puts unwritten events back at the front of its queue, so those parts are reported in reverse order.
 func (b *batch) settle(n int) {
-	sent := 0 // entries
+	sent := 0 // number of entries that were written completely
 	for sent < len(b.entries) && b.entries[sent].end <= n {
 		sent++
 	}

@@ -11,12 +11,10 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Call makes one twoway call and returns the answer, whatever its status:
-// see [proto.Reply.Err]. params is the whole parameter encapsulation, nil for
-// no parameters. Endpoints are tried in random order. A call that was surely
-// not executed is made once more; an error that wraps [ErrDoubtful] says that
-// it may have been. ctx bounds it all; without a deadline it is the send
-// timeout.
+// Call makes one twoway call and returns the reply, whatever its status; see [proto.Reply.Err]. params is the complete
+// parameter encapsulation, or nil if there are no parameters. Endpoints are tried in the order of [Config.Selection]. A
+// call that was certainly not executed is retried once. An error that wraps [ErrDoubtful] means that it may have been
+// executed. The call is limited by both ctx and the send timeout.
 func (c *Client) Call(ctx context.Context, p *proto.Proxy, operation string, mode byte, requestContext proto.Context, params []byte) (proto.Reply, error) {
 	if params == nil {
 		params = proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
@@ -35,8 +33,7 @@ func (c *Client) invoke(ctx context.Context, p *proto.Proxy, tail []byte, wait p
 	}
 }
 
-// errNotExecuted marks a request that was surely not executed although a
-// connection was there.
+// errNotExecuted marks a request that had a connection but was certainly not executed.
 var errNotExecuted = errors.New("not executed")
 
 func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait patience) (proto.Reply, error) {
@@ -65,7 +62,7 @@ func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait pati
 	}
 }
 
-// call is one plain call on a connection.
+// call is the source for a single twoway call.
 type call struct {
 	spot         place
 	target, tail []byte
@@ -123,11 +120,11 @@ func (c *call) lost(conn *conn, cause error) {
 	}
 	select {
 	case c.answer <- answer{err: fmt.Errorf("%s: %w: %w", conn.address.hostPort(), kind, cause)}:
-	default: // answered already
+	default: // the reply has already arrived
 	}
 }
 
-// abandon gives up waiting.
+// abandon stops waiting for the reply.
 func (c *call) abandon(conn *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,9 +136,8 @@ func (c *call) abandon(conn *conn) {
 
 const probeGrace = 2 * time.Second
 
-// Probe reports whether what a proxy (in encoding 1.1) names can be reached:
-// something at one of its endpoints answers, within two seconds more than the
-// connect timeout. Datagrams reach everybody.
+// Probe reports whether any endpoint of proxy (in encoding 1.1) responds within the connect timeout plus two seconds. A
+// datagram proxy always counts as reachable.
 func (c *Client) Probe(ctx context.Context, proxy []byte) bool {
 	d := proto.NewDecoder(proxy, proto.Encoding11)
 	p := d.Proxy()

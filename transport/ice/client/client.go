@@ -1,3 +1,15 @@
+// Package client is the outgoing side of the Ice protocol: it delivers events to subscribers, forwards them over links,
+// and makes twoway calls. Start with [Client], which is a [delivery.Opener].
+//
+// A Client keeps one connection per endpoint, shared by all senders. Each connection has a reader for replies, and a
+// writer that collects messages from its senders in turn and writes them with one system call.
+//
+// A message is resent only if it was certainly not executed: it was not completely handed to the kernel, or the peer
+// closed the connection gracefully without replying. The exception is a batch for another floe cluster, which detects
+// duplicates with [Dedupe]. A oneway event counts as delivered once the peer's host has acknowledged it, and as dropped
+// if its connection closes before that.
+//
+// The connection lifecycle follows the chapter "The Ice Protocol" of the Ice 3.7 manual.
 package client
 
 import (
@@ -18,11 +30,11 @@ type Client struct {
 
 	config  Config
 	log     hclog.Logger
-	ctx     context.Context // ends with Close
+	ctx     context.Context // canceled by Close
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 	locator *locator
-	opened  wake.Signal // a connection was added
+	opened  wake.Signal // notified when a connection is added
 
 	// dialContext opens a connection, and unackedBytes is the function of that name. Tests replace both.
 	dialContext  func(ctx context.Context, network, address string) (net.Conn, error)
@@ -34,7 +46,7 @@ type Client struct {
 	closed bool
 }
 
-// slot is one place of the connection cache: a connection, or the attempt.
+// slot is an entry of the connection cache: a connection, or a dial in progress.
 type slot struct {
 	done  chan struct{} // closed once conn or err is set
 	conn  *conn
@@ -42,7 +54,7 @@ type slot struct {
 	began time.Time
 }
 
-// New returns a client. [Client.Close] ends it.
+// New returns a client. The caller must call [Client.Close].
 func New(config Config) *Client {
 	config = config.withDefaults()
 	ctx, stop := context.WithCancel(context.Background())
@@ -54,10 +66,9 @@ func New(config Config) *Client {
 	return c
 }
 
-// Close waits until outstanding requests are answered or ctx ends, closes
-// all connections gracefully and returns when everything has ended: within
-// [FarewellTime], and soon after ctx's deadline. Senders should be closed, or
-// their hub suspended, before.
+// Close waits until outstanding requests have their replies or ctx is done, and then closes all connections gracefully.
+// Closing takes at most [FarewellTime], and ends soon after ctx's deadline. Close the senders, or suspend their hub,
+// first.
 func (c *Client) Close(ctx context.Context) {
 	c.mu.Lock()
 	c.closed = true
@@ -76,14 +87,14 @@ func (c *Client) Close(ctx context.Context) {
 	c.wg.Wait()
 }
 
-// cut ends what does not end gracefully: a write that stands still.
+// closeSockets closes all sockets, which unblocks stalled writes.
 func (c *Client) cut() {
 	for _, conn := range c.open() {
 		conn.closeSocket()
 	}
 }
 
-// settle waits until no connection has anything to do.
+// awaitDrained waits until no connection has data to send or replies outstanding.
 func (c *Client) settle(ctx context.Context) {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
@@ -129,7 +140,7 @@ func (c *Client) slot(a address) (*slot, error) {
 	return s, nil
 }
 
-// fill makes the connection of a slot and then runs it to its end.
+// dialAndRun dials the connection for s and runs it until it closes.
 func (c *Client) fill(a address, s *slot) {
 	conn, err := c.dial(a)
 	c.mu.Lock()
@@ -149,8 +160,7 @@ func (c *Client) fill(a address, s *slot) {
 	}
 }
 
-// start runs f in a goroutine that Close waits for. It reports false once
-// the client is closed.
+// start runs f in a goroutine that Close waits for. It reports false if the client is closed.
 func (c *Client) start(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,7 +170,7 @@ func (c *Client) start(f func()) bool {
 	return !c.closed
 }
 
-// forget takes a connection out of the cache: it takes no new senders.
+// forget removes conn from the cache, so that no new sender uses it.
 func (c *Client) forget(conn *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,7 +179,7 @@ func (c *Client) forget(conn *conn) {
 	}
 }
 
-// ended notes that a connection has ended.
+// remove unregisters a closed connection.
 func (c *Client) ended(conn *conn) {
 	c.forget(conn)
 	c.mu.Lock()
@@ -177,7 +187,7 @@ func (c *Client) ended(conn *conn) {
 	c.mu.Unlock()
 }
 
-// housekeep looks after idle and silent connections.
+// housekeep periodically checks all connections for timeouts and idleness.
 func (c *Client) housekeep() {
 	every := min(c.config.IdleTimeout, c.config.SendTimeout, c.config.Heartbeat) / 8
 	c.opened.Repeat(c.ctx.Done(), min(max(every, time.Millisecond), time.Second), func(now time.Time) bool {

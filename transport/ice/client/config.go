@@ -11,48 +11,43 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Clusters knows where topics of other floe clusters are.
+// Clusters resolves the topics of other floe clusters.
 type Clusters interface {
-	// LinkProxy returns the link proxy of a topic of another cluster, with
-	// endpoints of as many of its nodes as are known. It is asked at each
-	// reconnect. An error that wraps [ErrGone] says that the cluster
-	// answered, and has no such topic any more.
+	// LinkProxy returns the link proxy of a topic in another cluster, with the endpoints of all known nodes. It is
+	// called on each reconnect. An error that wraps [ErrGone] means that the cluster responded and no longer has the
+	// topic.
 	LinkProxy(ctx context.Context, cluster string, id topics.ID) (proto.Proxy, error)
 }
 
-// Config says how a [Client] works. The zero value has a default for each.
+// Config configures a [Client]. Zero values select the defaults.
 type Config struct {
-	// Log gets what a person must know; nil is silence.
+	// Log may be nil.
 	Log hclog.Logger
-	// TLS returns what to use for the next connection to an ssl or wss endpoint;
-	// nil: there can be none.
+	// TLS returns the configuration for the next ssl or wss connection. Without TLS or TLSFor, those connections fail.
 	TLS func() *tls.Config
-	// TLSFor, if set, is used instead of TLS and is told the endpoint's host.
+	// TLSFor, if set, replaces TLS and receives the endpoint's host.
 	TLSFor func(host string) *tls.Config
-	// Selection says which endpoints of a proxy are tried, and in what order.
+	// Selection determines which endpoints of a proxy are tried, and in what order.
 	Selection Selection
-	// Locator resolves proxies without endpoints; the null proxy: none.
+	// Locator, unless it is the null proxy, resolves proxies that have no endpoints.
 	Locator proto.Proxy
-	// Clusters resolves links to other floe clusters; nil: none.
+	// Clusters, if set, resolves links to other floe clusters.
 	Clusters Clusters
 	// Origin names this node in events it forwards to other floe clusters.
 	Origin string
-	// ConnectTimeout is how long an endpoint may take to answer a new connection
-	// before the next one is tried. A call or link fails after the last; 5 s.
+	// ConnectTimeout is how long to wait for an endpoint before trying the next. A call or link fails after the last
+	// endpoint. The default is 5s.
 	ConnectTimeout time.Duration
-	// SendTimeout is how long a subscriber may take to answer a new connection,
-	// and how long a peer may take or acknowledge nothing of what is written to
-	// it, or be silent while an answer is due; 60 s.
+	// SendTimeout limits how long a subscriber may take to accept a connection, and how long a peer may go without
+	// reading, without acknowledging data, or without sending a reply that is due. The default is 60s.
 	SendTimeout time.Duration
-	// IdleTimeout is after how long an idle connection is closed; 60 s.
+	// IdleTimeout is the time after which an idle connection is closed. The default is 60s.
 	IdleTimeout time.Duration
-	// FlushInterval is for how long events of batch subscribers are
-	// gathered; 1 s.
+	// FlushInterval is how long events for batch subscribers are buffered. The default is 1s.
 	FlushInterval time.Duration
-	// MessageSizeMax bounds each message, in bytes; 1 MiB.
+	// MessageSizeMax is the maximum size of a message in bytes. The default is 1 MiB.
 	MessageSizeMax int
-	// Heartbeat is how long a connection may be silent on our side; half of
-	// IdleTimeout.
+	// Heartbeat is the time without a write after which a heartbeat is sent. The default is half of IdleTimeout.
 	Heartbeat time.Duration
 }
 

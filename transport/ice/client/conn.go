@@ -13,46 +13,46 @@ import (
 	"floe/transport/socket"
 )
 
-// conn is one connection, or one datagram socket.
+// conn is one outgoing connection or datagram socket.
 //
-// Lock order: role, a source's lock, mu, answers.
+// Lock order: writeMu, a source's lock, mu, pendingMu.
 type conn struct {
 	client  *Client
 	address address
-	raw     net.Conn // what was dialled
-	nc      net.Conn // what carries Ice: raw, TLS or WebSocket on it
+	raw     net.Conn // the dialed socket
+	nc      net.Conn // the Ice stream: raw itself, or TLS or WebSocket on top of it
 	limit   int
 	wake    chan struct{}
 
-	// role is held by whoever writes: the connection's own goroutine, which
-	// may wait for the peer, or one that flushes and never waits.
+	// writeMu is held by the current writer: either the connection's own goroutine, which may block, or a caller of
+	// Flush, which never blocks.
 	role   sync.Mutex
-	direct *socket.Conn // nil: only the connection's own goroutine can write
-	carry  *batch       // what a flush could not write wholly, nil: nothing
-	sent   int          // bytes of carry that are written
+	direct *socket.Conn // for non-blocking writes; if nil, only the connection's goroutine writes
+	carry  *batch       // the batch that Flush could not write completely, or nil
+	sent   int          // number of bytes of partial that are already written
 
-	writing atomic.Bool // a batch is being written, under the write's own timeout
+	writing atomic.Bool // set during a batch write, which has its own timeout
 	unacked unacked
 
-	// Only check uses these.
+	// These fields are only used by check.
 	silence silence
-	eager   bool // the pause between retransmissions is limited
+	eager   bool // whether the retransmission interval is currently capped
 
 	mu       sync.Mutex
 	state    connState
-	cause    error // why it is lost
+	cause    error // why the connection was closed
 	ready    []source
-	head     int // of ready
+	head     int // index of the next source in ready
 	attached map[source]struct{}
-	beat     bool // a heartbeat is to be sent
+	beat     bool // whether the writer should send a heartbeat
 
 	answers sync.Mutex
 	pending map[int32]source
 	nextID  int32
-	due     time.Time // since when an answer is due
+	due     time.Time // when pending last became non-empty
 
-	// When something was read, written, and sent or answered, see moment.
-	// Heartbeats are no use.
+	// The times (see monotime) of the last read, the last write, and the last request or reply. Heartbeats do not
+	// update lastUse.
 	lastRead, lastWrite, lastUse atomic.Int64
 }
 
@@ -85,8 +85,7 @@ func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	return conn
 }
 
-// attach adds a source. It reports false where the connection is no longer
-// open.
+// attach adds a source. It reports false if the connection is no longer open.
 func (c *conn) attach(s source) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,7 +97,7 @@ func (c *conn) attach(s source) bool {
 	return true
 }
 
-// detach removes a source: it will not hear of the connection's end.
+// detach removes a source, which will then not be notified when the connection closes.
 func (c *conn) detach(s source) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,10 +108,9 @@ func (c *conn) detach(s source) {
 	}
 }
 
-// enqueue has an attached source filled: at the end of b, or soon where b is
-// nil. It reports false where the connection is being closed and the source
-// should use another one. On a lost connection nothing happens: the source
-// is about to hear of it.
+// enqueue schedules a call of s.fill: when b is flushed, or as soon as possible if b is nil. It reports false if the
+// connection is closing and s should use another one. On a lost connection it does nothing, because s.lost is about to
+// be called.
 func (c *conn) enqueue(s source, b *delivery.Burst) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,7 +122,7 @@ func (c *conn) enqueue(s source, b *delivery.Burst) bool {
 		return true
 	}
 	p.listed = true
-	if c.head > 64 && 2*c.head > len(c.ready) { // one that always has more would have it grow for ever
+	if c.head > 64 && 2*c.head > len(c.ready) { // compact the queue, which may never run empty
 		n := copy(c.ready, c.ready[c.head:])
 		clear(c.ready[n:])
 		c.ready, c.head = c.ready[:n], 0
@@ -143,7 +141,7 @@ func (c *conn) signal() {
 	}
 }
 
-// next returns the next source that is ready, nil if there is none.
+// next dequeues the next ready source, or returns nil.
 func (c *conn) next() source {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,7 +152,7 @@ func (c *conn) next() source {
 		s := c.ready[c.head]
 		c.ready[c.head] = nil
 		c.head++
-		if s != nil { // nil: it left
+		if s != nil { // nil marks a detached source
 			s.place().listed = false
 			return s
 		}
@@ -163,8 +161,7 @@ func (c *conn) next() source {
 	return nil
 }
 
-// expect returns an id for a request and notes who gets the answer. Whoever
-// has the role calls it.
+// addPending allocates a request id and records that s receives the reply. The caller holds writeMu.
 func (c *conn) expect(s source) int32 {
 	c.answers.Lock()
 	defer c.answers.Unlock()
@@ -178,7 +175,7 @@ func (c *conn) expect(s source) int32 {
 	return c.nextID
 }
 
-// answered returns who waits for the answer to a request, nil if nobody.
+// takePending removes and returns the source that waits for reply id, or nil.
 func (c *conn) answered(id int32) source {
 	c.answers.Lock()
 	defer c.answers.Unlock()
@@ -187,7 +184,7 @@ func (c *conn) answered(id int32) source {
 	return s
 }
 
-// quiet tells whether there is nothing to send and no answer due.
+// drained reports whether there is nothing to send and no reply is outstanding.
 func (c *conn) quiet() bool {
 	if !c.role.TryLock() {
 		return false
@@ -205,9 +202,8 @@ func (c *conn) quiet() bool {
 	return idle && len(c.pending) == 0
 }
 
-// fail ends the connection; the first cause counts. What the network has not
-// delivered yet is thrown away: it must not arrive after what is sent on the
-// next connection.
+// fail closes the connection and records the first cause. Data that is still in the kernel is discarded, because it
+// must not arrive after data that is sent on the next connection.
 func (c *conn) fail(cause error) {
 	c.mu.Lock()
 	if c.state != connLost {
@@ -225,14 +221,13 @@ func (c *conn) fail(cause error) {
 	c.signal()
 }
 
-// closeSocket closes the connection without waiting, which closing TLS would.
+// closeSocket closes the raw socket. Closing the TLS connection instead could block.
 func (c *conn) closeSocket() {
 	c.unacked.refresh()
 	c.raw.Close()
 }
 
-// retire closes the connection gracefully, provided that nothing is
-// outstanding.
+// closeGracefully starts a graceful close. No request may be outstanding.
 func (c *conn) retire() {
 	c.client.forget(c)
 	c.mu.Lock()
@@ -249,7 +244,7 @@ func (c *conn) stateNow() connState {
 	return c.state
 }
 
-// check looks after idleness, silence and heartbeats.
+// check enforces the timeouts, closes an idle connection and schedules heartbeats.
 func (c *conn) check(now time.Time) {
 	config := &c.client.config
 	c.answers.Lock()
@@ -268,7 +263,7 @@ func (c *conn) check(now time.Time) {
 	}
 	c.unacked.refresh()
 	idle := since(&c.lastUse)
-	if c.unacked.used() { // Ice sends heartbeats while it works through oneway events
+	if c.unacked.used() { // Ice sends heartbeats while it is still processing oneway events
 		idle = inactive
 	}
 	if idle > config.IdleTimeout && c.quiet() && c.unacked.empty() {
@@ -280,8 +275,7 @@ func (c *conn) check(now time.Time) {
 	}
 }
 
-// heartbeat has a ValidateConnection sent: Ice 3.8 drops connections that
-// are silent for a minute.
+// heartbeat schedules a ValidateConnection message, because Ice 3.8 drops connections that are silent for a minute.
 func (c *conn) heartbeat() {
 	c.mu.Lock()
 	c.beat = c.state == connOpen
@@ -297,7 +291,7 @@ func (c *conn) takeBeat() bool {
 	return beat
 }
 
-// end tells all sources that the connection is gone.
+// notifyLost tells all attached sources that the connection has closed.
 func (c *conn) end() {
 	c.mu.Lock()
 	c.state = connLost

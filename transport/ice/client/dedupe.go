@@ -8,8 +8,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Keys of the context of a forward between floe clusters: who sends, and its
-// number. A forward that is repeated has both as before.
+// Context keys of a forward request between floe clusters. They identify the sender and the request's sequence number,
+// and stay the same when the request is retried.
 const (
 	KeyOrigin   = "floe.origin"
 	KeySequence = "floe.seq"
@@ -19,26 +19,25 @@ func repeatContext(origin string, seq uint64) proto.Context {
 	return proto.NewContext(map[string]string{KeyOrigin: origin, KeySequence: strconv.FormatUint(seq, 10)})
 }
 
-// dedupeWindow is how many sequences below the highest one are told apart.
+// dedupeWindow is the number of recent sequence numbers that are tracked for each origin.
 const dedupeWindow = 64
 
-// Dedupe knows which forwards came already. It remembers the last 64
-// sequences of each of a bounded number of origins; the origin that was
-// silent for longest is forgotten first. It is safe for concurrent use.
+// Dedupe detects duplicate forward requests. It tracks the last 64 sequence numbers for each of a limited number of
+// origins, and evicts the least recently used origin. It is safe for concurrent use.
 type Dedupe struct {
 	mu      sync.Mutex
 	max     int
 	origins map[string]*list.Element
-	recent  *list.List // of *window, the latest in front
+	recent  *list.List // *window values, most recently used first
 }
 
 type window struct {
 	origin  string
 	highest uint64
-	seen    uint64 // bit n: highest-n was seen
+	seen    uint64 // bit n is set if highest-n was seen
 }
 
-// NewDedupe returns a Dedupe for at most that many origins; 0 is 4096.
+// NewDedupe returns a Dedupe that tracks up to the given number of origins, or 4096 if that is 0.
 func NewDedupe(origins int) *Dedupe {
 	if origins <= 0 {
 		origins = 4096
@@ -46,8 +45,8 @@ func NewDedupe(origins int) *Dedupe {
 	return &Dedupe{max: origins, origins: make(map[string]*list.Element), recent: list.New()}
 }
 
-// Repeated reports whether a forward with that request context came before,
-// and remembers it. One without origin and sequence is never a repeat.
+// Repeated records a forward request by its context and reports whether it is a duplicate. A request without an origin
+// and a sequence number is never a duplicate.
 func (d *Dedupe) Repeated(context proto.Context) bool {
 	origin, found := context.Lookup(KeyOrigin)
 	if !found || len(origin) == 0 || len(origin) > maxOrigin {
@@ -58,11 +57,10 @@ func (d *Dedupe) Repeated(context proto.Context) bool {
 	return err == nil && d.Seen(string(origin), seq)
 }
 
-// maxOrigin is the longest origin remembered, in bytes.
+// maxOrigin is the maximum length in bytes of a tracked origin.
 const maxOrigin = 512
 
-// Seen reports whether a sequence of an origin was seen before, and
-// remembers it. What lies below the window counts as seen.
+// Seen records seq for origin and reports whether it was seen before. Numbers older than the window count as seen.
 func (d *Dedupe) Seen(origin string, seq uint64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -27,7 +27,7 @@ func (c *Client) dial(a address) (*conn, error) {
 	if a.kind != proto.EndpointTCP {
 		nc = steadyConn{raw, c.config.SendTimeout}
 	}
-	// An adapter that is not active yet accepts connections and says nothing.
+	// An Ice adapter that is not yet active accepts connections but does not validate them.
 	raw.SetDeadline(time.Now().Add(c.config.SendTimeout))
 	release := context.AfterFunc(c.ctx, func() { raw.Close() })
 	nc, err = c.handshake(a, nc)
@@ -55,8 +55,7 @@ func (c *Client) dialRaw(a address) (net.Conn, error) {
 	return c.dialContext(ctx, "tcp", a.hostPort())
 }
 
-// handshake brings a TCP connection to the point where requests may be sent.
-// It returns the connection to go on with, also beside an error.
+// handshake performs the TLS, WebSocket and Ice handshakes. It returns the outermost connection, even with an error.
 func (c *Client) handshake(a address, nc net.Conn) (net.Conn, error) {
 	if a.secure() {
 		secured, err := c.secure(a, nc)

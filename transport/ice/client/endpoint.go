@@ -10,7 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// address is an endpoint as connections are kept by.
+// address is the part of an endpoint by which connections are cached.
 type address struct {
 	kind     proto.EndpointType
 	host     string
@@ -32,8 +32,7 @@ func (a address) datagram() bool { return a.kind == proto.EndpointUDP }
 
 func (a address) secure() bool { return a.kind == proto.EndpointSSL || a.kind == proto.EndpointWSS }
 
-// Selection holds Ice's settings for choosing endpoints. The zero value tries
-// all of them in random order.
+// Selection holds Ice's settings for choosing endpoints. The zero value tries all of them in random order.
 type Selection struct {
 	// SecureOnly uses only ssl and wss endpoints; PreferSecure tries them first.
 	SecureOnly, PreferSecure bool

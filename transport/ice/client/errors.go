@@ -3,26 +3,24 @@ package client
 import "errors"
 
 var (
-	// ErrDoubtful is wrapped where a connection broke, or the time was up,
-	// after a request was written: it may have been executed or not.
+	// ErrDoubtful means that the connection broke or timed out after a request was written, so its outcome is unknown.
 	ErrDoubtful = errors.New("no answer; the request may have been executed")
-	// ErrGone is what a [Clusters] wraps for a topic that no longer exists.
+	// ErrGone is wrapped by [Clusters] when a topic no longer exists.
 	ErrGone = errors.New("the topic no longer exists")
-	// ErrNotRegistered is wrapped where the locator does not know an adapter
-	// or object.
+	// ErrNotRegistered means that the locator does not know an adapter or object.
 	ErrNotRegistered = errors.New("not registered at the locator")
-	// ErrNoEndpoint is wrapped where a proxy has no endpoint we can use.
+	// ErrNoEndpoint means that a proxy has no usable endpoint.
 	ErrNoEndpoint = errors.New("no endpoint that can be used")
-	// ErrClosed is wrapped once the client was closed.
+	// ErrClosed means that the client has been closed.
 	ErrClosed = errors.New("client is closed")
 )
 
 var (
-	// errPeerClosed: the peer sent CloseConnection.
+	// errPeerClosed means that the peer sent CloseConnection.
 	errPeerClosed = errors.New("closed by the peer")
-	// errIdle: we closed the connection, with nothing outstanding.
+	// errIdle means that the client closed a connection that had no outstanding requests.
 	errIdle    = errors.New("closed after being idle")
 	errTimeout = errors.New("timed out")
-	// errUnheard: the peer's host acknowledges nothing any more.
+	// errHostUnresponsive means that the peer's host has stopped acknowledging TCP segments.
 	errUnheard = errors.New("the other host is silent")
 )

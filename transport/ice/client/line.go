@@ -9,17 +9,15 @@ import (
 	"floe/transport/delivery"
 )
 
-// line is what all senders of events have in common: how they come by a
-// connection, and leave it. mu guards the sender as a whole.
+// sender is embedded in subscriber and link, and manages their connection. mu also guards the embedding type.
 type line struct {
 	client   *Client
 	receiver *delivery.Receiver
 	self     source
-	// resolve works out where to send, when a connection is needed. It may
-	// block.
+	// resolve looks up the destination when a connection is needed. It may block.
 	resolve func(ctx context.Context) (route, error)
 	wait    patience
-	// awaitsAcks says that events are delivered when TCP has acknowledged them.
+	// awaitsAcks is set if an event counts as delivered only once TCP has acknowledged it.
 	awaitsAcks bool
 
 	mu         sync.Mutex
@@ -29,10 +27,10 @@ type line struct {
 	orphan     orphan
 	connecting bool
 	closed     bool
-	losses     int // connections lost since anything was sent
+	losses     int // number of connections lost since the last successful send
 }
 
-// route is where to send.
+// route is a destination: an encoded identity and facet, and the addresses to try.
 type route struct {
 	target    []byte
 	addresses []address
@@ -40,8 +38,7 @@ type route struct {
 
 func (l *line) place() *place { return &l.spot }
 
-// wanted sees to it that the sender is filled soon: on its connection, or on
-// a new one. mu is held.
+// schedule arranges a call of fill, and first connects if necessary. The caller holds mu.
 func (l *line) wanted(b *delivery.Burst) {
 	if l.closed || l.connecting {
 		return
@@ -55,7 +52,7 @@ func (l *line) wanted(b *delivery.Burst) {
 	l.connecting = l.client.start(l.connect)
 }
 
-// leave lets go of the connection. mu is held.
+// detach releases the connection. The caller holds mu.
 func (l *line) leave() {
 	if l.conn != nil {
 		l.conn.detach(l.self)
@@ -63,7 +60,7 @@ func (l *line) leave() {
 	}
 }
 
-// connect finds a connection and joins it; it runs in its own goroutine.
+// connect obtains a connection and attaches to it. It runs in its own goroutine.
 func (l *line) connect() {
 	l.awaitOrphan()
 	conn, target, err := l.find()
@@ -99,12 +96,12 @@ func (l *line) find() (*conn, []byte, error) {
 	return conn, r.target, err
 }
 
-// unwilling marks errors that the other side answered.
+// rejectedError marks an error that the peer returned, as opposed to a network failure.
 type unwilling struct{ error }
 
 func (u unwilling) Unwrap() error { return u.error }
 
-// classOf says what an error that kept us from sending means.
+// classOf maps a send error to its failure class.
 func classOf(err error) delivery.Class {
 	if errors.Is(err, ErrNotRegistered) || errors.Is(err, ErrGone) {
 		return delivery.Hard
@@ -115,8 +112,8 @@ func classOf(err error) delivery.Class {
 	return delivery.Unreachable
 }
 
-// broke deals with a lost connection on which nothing is in doubt: a new one
-// is made at once, for the first time. mu is held.
+// reconnect handles the loss of a connection that had no event with an unknown outcome. The first loss reconnects
+// immediately, and further ones are reported as failures. The caller holds mu.
 func (l *line) broke(cause error) {
 	if errors.Is(cause, errIdle) {
 		l.wanted(nil)
@@ -129,7 +126,7 @@ func (l *line) broke(cause error) {
 	l.wanted(nil)
 }
 
-// shut ends the sender. mu is held.
+// closeLocked stops the sender. The caller holds mu.
 func (l *line) shut() {
 	l.closed = true
 	l.leave()

@@ -15,36 +15,35 @@ import (
 )
 
 const (
-	// forwardEvents and forwardBytes bound one forward.
+	// forwardEvents and forwardBytes limit the size of one forward request.
 	forwardEvents = 1000
 	forwardBytes  = 128 << 10
-	// loyalty is for how long a batch in doubt is repeated to the node that
-	// may have it, before another node gets it.
+	// stickyRetry is how long a batch with an unknown outcome is retried at the node that may already have it, before
+	// other nodes are tried.
 	loyalty = 3 * time.Second
 )
 
-// link forwards events to a topic of another server: twoway, one message
-// unanswered.
+// link forwards events to a topic on another server. It uses twoway requests, with at most one in flight.
 type link struct {
 	line
 	remote topics.Remote
-	origin string // names this sender to another floe cluster; "" for an IceStorm
+	origin string // identifies this sender to another floe cluster; empty if the peer is an IceStorm
 
-	flight []*delivery.Event // what the message under way holds
-	id     int32             // its request id, 0: nothing is under way
+	flight []*delivery.Event // the events of the current request
+	id     int32             // id of the request in flight, or 0
 	wrote  bool
-	repeat bool // flight is to be sent once more, under the same sequence
+	repeat bool // whether inFlight must be resent with the same sequence number
 	seq    uint64
-	last   address // where flight was sent last
+	last   address // where inFlight was last sent
 	since  time.Time
-	// preferred is host and port of the node that flight was sent to before a restart.
+	// preferred is the host and port of the node that inFlight was sent to before a restart.
 	preferred string
-	// unregistered is since when the locator has not known the topic.
+	// unregistered is when the locator first reported the topic as not registered, or zero.
 	unregistered time.Time
-	missing      int // how often in a row the peer said that there is no such object
+	missing      int // number of consecutive ObjectNotExist replies
 }
 
-// Link makes the sending end of a link that leaves the cluster.
+// Link returns the sender for a link that leaves the cluster.
 func (c *Client) Link(r *delivery.Receiver, _ *topics.Topic, l *topics.Link) delivery.Sender {
 	s := &link{remote: *l.Remote}
 	s.line = line{client: c, receiver: r, self: s}
@@ -73,8 +72,8 @@ func (s *link) Close() {
 	s.shut()
 }
 
-// locateTopic is askLinkProxy, but believes only after the send timeout that the
-// topic is not registered: a locator also says so of a server that is restarting.
+// locateTopic wraps resolveIceStorm. It passes on ErrNotRegistered only after that has lasted for the send timeout,
+// because a locator also returns it for a server that is restarting.
 func (s *link) locateTopic(ctx context.Context) (route, error) {
 	r, err := s.askLinkProxy(ctx)
 	s.mu.Lock()
@@ -92,7 +91,7 @@ func (s *link) locateTopic(ctx context.Context) (route, error) {
 	return r, err
 }
 
-// askLinkProxy asks a topic of an IceStorm for its link proxy.
+// resolveIceStorm calls getLinkProxy on a topic of an IceStorm.
 func (s *link) askLinkProxy(ctx context.Context) (route, error) {
 	d := proto.NewDecoder(s.remote.Proxy, proto.Encoding11)
 	topic := d.Proxy()
@@ -106,7 +105,7 @@ func (s *link) askLinkProxy(ctx context.Context) (route, error) {
 	return s.client.route(ctx, &p, 0, briefly)
 }
 
-// notLinked gives the error of getLinkProxy its class.
+// classifyLookup wraps an error from getLinkProxy so that classOf can classify it.
 func (s *link) notLinked(err error) error {
 	var answer *proto.NotExistError
 	if errors.As(err, &answer) && answer.Status == proto.StatusObjectNotExist {
@@ -120,8 +119,8 @@ func (s *link) notLinked(err error) error {
 	return err
 }
 
-// absent counts that there is no such object: a service that is just
-// starting may say so as well, hence the second time counts. mu is held.
+// countMissing counts an ObjectNotExist reply. Only the second in a row is treated as permanent, because a service that
+// is starting may also send one. The caller holds mu.
 func (s *link) absent(err error) error {
 	if s.missing++; s.missing > 1 {
 		return fmt.Errorf("%w: %w", ErrGone, err)
@@ -129,7 +128,7 @@ func (s *link) absent(err error) error {
 	return unwilling{err}
 }
 
-// askCluster asks where a topic of another floe cluster is now.
+// resolveCluster looks up the current addresses of a topic in another floe cluster.
 func (s *link) askCluster(ctx context.Context) (route, error) {
 	if s.client.config.Clusters == nil {
 		return route{}, errors.New("no other clusters are known")
@@ -150,7 +149,7 @@ func (s *link) askCluster(ctx context.Context) (route, error) {
 	return r, err
 }
 
-// LinkProxy asks a topic for its link proxy. A null one is an error.
+// LinkProxy calls getLinkProxy on topic. A null result is an error.
 func (c *Client) LinkProxy(ctx context.Context, topic *proto.Proxy) (proto.Proxy, error) {
 	r, err := c.Call(ctx, topic, "getLinkProxy", proto.ModeIdempotent, nil, nil)
 	if err == nil {
@@ -200,7 +199,7 @@ func (s *link) fill(b *batch) (more bool) {
 	return false
 }
 
-// takeNext takes the next events to be forwarded, if there are any.
+// takeNext moves the next events from the queue to inFlight, and reports whether there were any.
 func (s *link) takeNext(limit int) bool {
 	clear(s.flight)
 	s.flight = s.receiver.Take(s.flight[:0], forwardEvents, min(forwardBytes, limit/2))
@@ -219,8 +218,7 @@ func (s *link) takeNext(limit int) bool {
 	return len(s.flight) > 0
 }
 
-// context is the context of the forward itself: for another floe cluster it
-// says whether it saw this before.
+// context returns the request context, by which another floe cluster detects duplicates.
 func (s *link) context() proto.Context {
 	if s.origin == "" {
 		return nil
@@ -260,8 +258,8 @@ func (s *link) reply(r *proto.Reply, b *delivery.Burst) {
 	}
 }
 
-// refused deals with an answer that says that the peer has no such link
-// object: nothing was executed, and where to send is asked for anew.
+// handleNotExist handles a reply that says that the link object does not exist. Nothing was executed, so the events are
+// requeued and the destination is resolved again.
 func (s *link) refused(r *proto.Reply) {
 	s.back()
 	s.leave()
@@ -272,8 +270,8 @@ func (s *link) refused(r *proto.Reply) {
 	s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
 }
 
-// back puts the events under way back. Those for another floe cluster keep
-// their sequence and are repeated.
+// requeue returns the in-flight events to the queue. For another floe cluster it keeps them instead, to resend them
+// with the same sequence number.
 func (s *link) back() {
 	s.id = 0
 	if s.origin != "" {
@@ -307,8 +305,8 @@ func (s *link) lost(c *conn, cause error) {
 	}
 }
 
-// doubt deals with a connection that broke before the answer came: an
-// IceStorm gets nothing twice, another floe cluster knows repeats.
+// handleUnknownOutcome handles a connection that broke before the reply arrived. Another floe cluster detects
+// duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped.
 func (s *link) doubt(cause error) {
 	s.id = 0
 	if s.origin != "" {

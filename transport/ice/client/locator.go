@@ -10,8 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// locator turns proxies without endpoints into addresses, by asking an Ice
-// locator such as IceGrid's. What it learnt it keeps.
+// locator resolves proxies without endpoints through an Ice locator, such as IceGrid's, and caches the results.
 type locator struct {
 	client *Client
 	mu     sync.Mutex
@@ -23,16 +22,15 @@ type located struct {
 	at        time.Time
 }
 
-// maxLocated bounds the cache; beyond it all is forgotten.
+// maxLocated limits the cache, which is cleared when it is full.
 const maxLocated = 10_000
 
 func newLocator(c *Client) *locator {
 	return &locator{client: c, known: make(map[string]located)}
 }
 
-// addresses returns where to send to a proxy's object, in random order. ttl
-// is for how long an answer of the locator may be used again; negative is for
-// ever, but it is asked again as soon as nothing can be reached there.
+// addresses returns the addresses of p in the order in which to try them. A cached result is used for ttl, or
+// indefinitely if ttl is negative, but only while one of its endpoints is reachable.
 func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait patience) ([]address, error) {
 	if len(p.Endpoints) > 0 {
 		return l.client.config.Selection.usable(p)
@@ -77,8 +75,7 @@ func (l *locator) remember(key string, endpoints []proto.Endpoint) {
 	l.known[key] = located{endpoints: endpoints, at: time.Now()}
 }
 
-// works tells whether one of the endpoints remembered can still be reached.
-// The connection made stays in the cache for the caller.
+// reachable reports whether any of the endpoints accepts a connection. The connection stays cached for the caller.
 func (l *locator) works(ctx context.Context, p *proto.Proxy, endpoints []proto.Endpoint) bool {
 	list, err := l.client.config.Selection.usable(with(p, endpoints))
 	if err != nil {
@@ -88,14 +85,13 @@ func (l *locator) works(ctx context.Context, p *proto.Proxy, endpoints []proto.E
 	return err == nil
 }
 
-// ask asks the locator. Its answer for an object may be a proxy with an
-// adapter, which is asked for then.
+// query resolves p at the locator. An object may resolve to an adapter id, which takes a second lookup.
 func (l *locator) ask(ctx context.Context, p *proto.Proxy, wait patience) ([]proto.Endpoint, error) {
 	if l.client.config.Locator.IsNull() {
 		return nil, fmt.Errorf("%w: it has none, and no locator is configured", ErrNoEndpoint)
 	}
 	found := *p
-	for step := 0; step < 2 && !found.IsNull() && len(found.Endpoints) == 0; step++ { // null: the adapter is inactive
+	for step := 0; step < 2 && !found.IsNull() && len(found.Endpoints) == 0; step++ { // null means inactive
 		operation, params := "findObjectById", identityParams(found.Identity)
 		if found.AdapterID != "" {
 			operation, params = "findAdapterById", stringParams(found.AdapterID)

@@ -5,19 +5,18 @@ import (
 	"time"
 )
 
-// orphan is a connection that the last stop closed while the subscriber may
-// have had events left to read. The kernel goes on delivering those, and events
-// on a new connection would overtake them.
+// orphan identifies a connection that was closed at the last shutdown, when the subscriber may not have read all of its
+// events. The kernel keeps delivering those, and events on a new connection would overtake them.
 type orphan struct{ Local, Remote netip.AddrPort }
 
 func orphanOf(c *conn) (o orphan) {
-	o.Local, _ = netip.ParseAddrPort(c.raw.LocalAddr().String()) // the zero value never lingers
+	o.Local, _ = netip.ParseAddrPort(c.raw.LocalAddr().String()) // awaitOrphan ignores the zero value
 	o.Remote, _ = netip.ParseAddrPort(c.raw.RemoteAddr().String())
 	return o
 }
 
-// awaitOrphan waits until the subscriber has read the orphan to its end and
-// closed it, or the kernel has given it up, which it does within minutes.
+// awaitOrphan waits until the subscriber has drained and closed the orphaned connection, or until the kernel times it
+// out, which takes a few minutes at most.
 func (l *line) awaitOrphan() {
 	l.mu.Lock()
 	o := l.orphan

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxUnsent limits what waits in the kernel for a slow subscriber. There it is
-// outside the memory budget, and cannot be saved at a stop.
+// maxUnsent limits the data that the kernel buffers for a slow subscriber. That data is outside the memory budget and
+// cannot be saved at shutdown.
 const maxUnsent = 256 << 10
 
 func limitUnsent(nc net.Conn) {

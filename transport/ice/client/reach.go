@@ -8,21 +8,18 @@ import (
 	"time"
 )
 
-// patience says how long to wait for endpoints that neither answer nor refuse.
+// waitPolicy determines how long to wait for endpoints that neither accept nor refuse a connection.
 type patience bool
 
 const (
-	// briefly gives each endpoint the connect timeout. It suits those who lose
-	// nothing by a failure.
+	// failFast waits for the connect timeout at each endpoint. Calls and links use it, because a failure is cheap.
 	briefly patience = false
-	// patiently waits until the context ends. It suits subscribers, which a
-	// single failure may remove.
+	// keepWaiting waits until the context is done. Subscribers use it, because a single failure may remove them.
 	patiently patience = true
 )
 
-// reach returns a connection to one of the addresses. It tries them in order,
-// and moves on when one fails or has not answered within the connect timeout.
-// All who ask for the same address at a time share the attempt.
+// reach returns a connection to one of the addresses. It tries them in order, and moves on when one fails or exceeds
+// the connect timeout. Concurrent callers share one dial per address.
 func (c *Client) reach(ctx context.Context, list []address, wait patience) (conn *conn, err error) {
 	var slow []address
 	turn := min(c.config.ConnectTimeout, c.config.SendTimeout/time.Duration(max(1, len(list))))
@@ -32,7 +29,7 @@ func (c *Client) reach(ctx context.Context, list []address, wait patience) (conn
 			return nil, closed
 		}
 		from := time.Now()
-		if wait == patiently { // it is tried again below, so skip one that is known to be slow
+		if wait == patiently { // slow addresses are retried below, so do not wait for them twice
 			from = s.began
 		}
 		limit, cancel := context.WithDeadline(ctx, from.Add(turn))
@@ -77,8 +74,7 @@ func (c *Client) reachFirst(ctx context.Context, list []address) (first *conn, e
 	return first, err
 }
 
-// connect returns the connection to an address. It repeats attempts that time
-// out until ctx ends.
+// connect returns the connection to an address. It retries after timeouts until ctx is done.
 func (c *Client) connect(ctx context.Context, a address) (*conn, error) {
 	for {
 		s, err := c.slot(a)
@@ -91,7 +87,7 @@ func (c *Client) connect(ctx context.Context, a address) (*conn, error) {
 	}
 }
 
-// await returns the result of the attempt, even if ctx has ended since.
+// await waits for the dial. If both have finished, the dial's result takes precedence over ctx.
 func (s *slot) await(ctx context.Context, a address) (*conn, error) {
 	select {
 	case <-s.done:

@@ -11,13 +11,13 @@ import (
 	"floe/transport/internal/monotime"
 )
 
-// read is the reader: it hands out replies until the connection ends.
+// read dispatches replies until the connection closes.
 func (c *conn) read() {
 	r := bufio.NewReaderSize(c.nc, 2<<10)
 	var body []byte
 	var burst delivery.Burst
 	for {
-		if r.Buffered() < proto.HeaderSize { // the next read may wait
+		if r.Buffered() < proto.HeaderSize { // the next read may block
 			burst.Flush()
 		}
 		var err error
@@ -28,7 +28,7 @@ func (c *conn) read() {
 	}
 }
 
-// readMessage reads and handles one message. buf is memory to be used again.
+// readMessage reads and handles one message. It reuses buf if possible.
 func (c *conn) readMessage(r *bufio.Reader, buf []byte, b *delivery.Burst) ([]byte, error) {
 	head, err := r.Peek(proto.HeaderSize)
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *conn) readMessage(r *bufio.Reader, buf []byte, b *delivery.Burst) ([]by
 	return buf, c.handle(h, buf, b)
 }
 
-// keepBody is the largest body whose memory is kept for the next one.
+// keepBody is the largest read buffer that is reused.
 const keepBody = 16 << 10
 
 func readBody(r io.Reader, buf []byte, n int) ([]byte, error) {
@@ -66,7 +66,7 @@ func (c *conn) handle(h proto.Header, body []byte, b *delivery.Burst) error {
 	case proto.MessageCloseConnection:
 		return errPeerClosed
 	}
-	return nil // a heartbeat, or a request: nothing is served here
+	return nil // ignore heartbeats, and requests: the client serves no objects
 }
 
 func (c *conn) handleReply(h proto.Header, body []byte, b *delivery.Burst) error {

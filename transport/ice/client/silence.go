@@ -2,34 +2,32 @@ package client
 
 import "time"
 
-// tcpState is what the kernel knows about the peer's host.
 type tcpState struct {
-	retransmits, probes int // unanswered, in a row
+	retransmits, probes int
 	sinceAck            time.Duration
 }
 
 const (
-	// eagerPause is the longest pause between retransmissions during a network
-	// cut, so that delivery resumes soon after it. defaultPause is the kernel's.
+	// fastMaxRTO caps the retransmission interval during a network partition, so that delivery resumes soon after it
+	// heals. defaultMaxRTO is the kernel's default.
 	eagerPause   = 2 * time.Second
 	defaultPause = 2 * time.Minute
-	// ackWithin is how long the last attempt may take to be acknowledged.
+	// ackWithin is how long a retransmission may take to be acknowledged.
 	ackWithin = 500 * time.Millisecond
-	// failOverAfter is how long a node of another floe cluster may be silent.
+	// failOverAfter is how long a node of another floe cluster may be unresponsive.
 	failOverAfter = 4 * time.Second
 )
 
-// silence measures for how long the peer's host has acknowledged nothing. The
-// host of a slow or paused program still answers, and is not silent.
+// ackMonitor measures how long the peer's host has failed to acknowledge TCP segments. A process that is merely slow or
+// paused does not count, because its kernel still acknowledges them.
 type silence struct {
 	since, lastTry time.Time
 	tries          int
 	proven         time.Duration
 }
 
-// observe returns the time from the first unanswered attempt to the latest.
-// The time after that does not count: the network may be back already, with
-// TCP still backing off.
+// observe returns the time between the first and the latest unacknowledged retransmission. The time since then does not
+// count, because the network may have recovered while TCP is still backing off.
 func (s *silence) observe(now time.Time, state tcpState) time.Duration {
 	tries := state.retransmits + state.probes
 	if tries == 0 || s.tries == 0 || state.sinceAck < now.Sub(s.since) {
@@ -44,8 +42,8 @@ func (s *silence) observe(now time.Time, state tcpState) time.Duration {
 	return s.proven
 }
 
-// unheard reports whether the peer's host has been silent for too long. Until
-// then TCP bridges a cut, and nothing is lost.
+// hostUnresponsive reports whether the peer's host has acknowledged nothing for too long. TCP rides out shorter
+// partitions without losing data.
 func (c *conn) unheard(now time.Time) bool {
 	state, timeout := readTCPState(c.raw), c.client.config.SendTimeout
 	if eager := state.retransmits > 1; eager != c.eager {
@@ -59,8 +57,8 @@ func (c *conn) unheard(now time.Time) bool {
 	return silent >= timeout || silent >= failOverAfter && c.repeatable()
 }
 
-// repeatable reports whether giving up the connection loses no event: it
-// carries only calls, and links to floe clusters, which recognize repeats.
+// canRetryAll reports whether the connection can be dropped without losing events. That is so if it carries only
+// fail-fast calls and links to floe clusters, which detect duplicates.
 func (c *conn) repeatable() bool {
 	if c.unacked.used() {
 		return false

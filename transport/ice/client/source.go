@@ -5,27 +5,23 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// source is what sends over a connection: a sender of events or a call.
+// source produces messages for a connection. It is a subscriber, a link or a call.
 type source interface {
-	// place returns where the connection keeps what it knows of the source.
+	// queueState returns the state that the connection keeps for this source.
 	place() *place
-	// fill appends what is to be sent now and reports whether there is more.
-	// It is called by the connection's writer.
+	// fill appends the pending messages to b and reports whether more remain. The connection's writer calls it.
 	fill(b *batch) (more bool)
-	// written says that the entries were handed to the kernel.
+	// written is called with the entries that were handed to the kernel.
 	written(entries []entry)
-	// unwritten says that the entries were not, or not wholly. The
-	// connection is lost, see lost.
+	// unwritten is called with the entries that were not written completely. A call of lost follows.
 	unwritten(entries []entry)
-	// reply hands over the answer to the request of that id. What it gives to
-	// send is gathered in b.
+	// reply delivers the reply to one of the source's requests. Any sends that it triggers are deferred to b.
 	reply(r *proto.Reply, b *delivery.Burst)
-	// lost says that the connection ended, and why. It is called once for
-	// each source attached, after all else.
+	// lost is called once for each attached source when the connection has closed, after all other calls.
 	lost(c *conn, cause error)
 }
 
-// place is guarded by the lock of the connection the source is attached to.
+// queueState is guarded by the mutex of the connection that the source is attached to.
 type place struct {
-	listed bool // stands among those that are ready
+	listed bool // whether the source is in conn.ready
 }

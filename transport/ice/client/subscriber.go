@@ -14,33 +14,33 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// twowayWindow is how many events may be unanswered by a twoway subscriber.
+// twowayWindow is the maximum number of events in flight to a twoway subscriber.
 const twowayWindow = 5
 
 // subscriber sends one subscription's events.
 type subscriber struct {
 	line
 	proxy    proto.Proxy
-	window   int  // most events unanswered; 0: no answers are asked for
-	batch    bool // events are gathered for the flush interval
-	uncached bool // each message may use another endpoint
+	window   int  // maximum number of events that await a reply; 0 unless the subscriber is twoway
+	batch    bool // whether events are buffered for the flush interval
+	uncached bool // whether each message may use a different endpoint
 
 	outstanding []unanswered
-	blocked     bool // the window is full
+	blocked     bool // whether the window is full
 
-	timer *time.Timer // of the flush; nil: not armed
-	due   int         // events to be flushed
-	urged bool        // a flush was asked for early since the timer was last armed
+	timer *time.Timer // the flush timer, or nil if no flush is scheduled
+	due   int         // number of events that remain to be sent in the current flush
+	urged bool        // whether an early flush was requested since the timer was last armed
 }
 
-// unanswered is an event sent and not yet answered.
+// unanswered is an event that awaits its reply.
 type unanswered struct {
 	id      int32
 	event   *delivery.Event
 	written bool
 }
 
-// Subscriber makes the sending end of a subscription.
+// Subscriber returns the sender for a subscription.
 func (c *Client) Subscriber(r *delivery.Receiver, _ *topics.Topic, sub *topics.Subscription) delivery.Sender {
 	s := c.newSubscriber(r, sub)
 	if !s.uncached || s.window <= 1 {
@@ -85,7 +85,7 @@ func (s *subscriber) configure(p *proto.Proxy, sub *topics.Subscription) {
 	}
 }
 
-// cacheTime reads the QoS locatorCacheTimeout, in seconds; -1 is for ever.
+// cacheTime parses the QoS locatorCacheTimeout, which is in seconds. A result of -1 means no expiry.
 func cacheTime(text string) time.Duration {
 	n, err := strconv.Atoi(strings.TrimSpace(text))
 	if err != nil || n < 0 {
@@ -94,7 +94,7 @@ func cacheTime(text string) time.Duration {
 	return time.Duration(n) * time.Second
 }
 
-// route works out where a proxy's object is.
+// route resolves a proxy to its destination.
 func (c *Client) route(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait patience) (route, error) {
 	addresses, err := c.locator.addresses(ctx, p, ttl, wait)
 	return route{target: proto.AppendTarget(nil, p.Identity, p.Facet), addresses: addresses}, err
@@ -114,11 +114,11 @@ func (s *subscriber) Ready(b *delivery.Burst) {
 	s.wanted(b)
 }
 
-// burstTail is the flush interval after an early flush, so that the end of a
-// burst does not arrive a whole interval after the rest.
+// burstTail is the flush interval after an early flush, so that the end of a burst does not arrive a full interval
+// after the rest.
 const burstTail = 20 * time.Millisecond
 
-// arm starts the flush interval.
+// arm starts the flush timer, unless it is already running.
 func (s *subscriber) arm() {
 	if s.timer != nil || s.closed {
 		return
@@ -130,7 +130,7 @@ func (s *subscriber) arm() {
 	s.timer = time.AfterFunc(interval, func() { s.flush(false) })
 }
 
-// flush ends the flush interval: what was gathered is sent.
+// flush stops the timer and sends the buffered events.
 func (s *subscriber) flush(early bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,7 +144,7 @@ func (s *subscriber) flush(early bool) {
 	s.wanted(nil)
 }
 
-// Window implements [delivery.Windowed] with IceStorm's numbers.
+// Window implements [delivery.Windowed] with the same window sizes as IceStorm.
 func (s *subscriber) Window() int {
 	if s.window > 0 || s.batch {
 		return s.window
@@ -222,7 +222,7 @@ func (s *subscriber) fillOneway(b *batch) (more bool) {
 	return !s.receiver.Rest()
 }
 
-// fits tells whether a message can hold the event; else it is lost.
+// fits reports whether ev fits in a message. If not, it counts ev as dropped.
 func (s *subscriber) fits(b *batch, ev *delivery.Event) bool {
 	if requestSize(s.target, ev) <= b.limit {
 		return true
@@ -249,10 +249,10 @@ func (s *subscriber) fillTwoway(b *batch) (more bool) {
 	return !s.receiver.Rest()
 }
 
-// batchHead is what a batch needs beyond targets and tails.
+// batchHead is the size of a BatchRequest without its entries.
 const batchHead = proto.HeaderSize + 4
 
-// fillBatch makes one message of what is due, or as much as fits.
+// fillBatch appends one BatchRequest with as many of the due events as fit.
 func (s *subscriber) fillBatch(b *batch) (more bool) {
 	if s.due <= 0 {
 		s.due = s.receiver.Waiting()
@@ -261,7 +261,7 @@ func (s *subscriber) fillBatch(b *batch) (more bool) {
 	half = min(half, b.room)
 	b.events = s.receiver.Take(b.events[:0], max(1, min(s.due, half/len(s.target))), half)
 	s.due -= len(b.events)
-	if len(b.events) == 0 { // less waits than did: some were dropped meanwhile
+	if len(b.events) == 0 { // the remaining events were dropped from the queue in the meantime
 		s.due = 0
 	}
 	b.events = slices.DeleteFunc(b.events, func(ev *delivery.Event) bool { return !s.fits(b, ev) })
@@ -277,7 +277,7 @@ func (s *subscriber) fillBatch(b *batch) (more bool) {
 	return false
 }
 
-// batchRequest makes one BatchRequest of the events of the scratch list.
+// batchRequest appends one BatchRequest that contains b.events.
 func (b *batch) batchRequest(target []byte) {
 	n := len(b.buf)
 	var start int
@@ -328,7 +328,7 @@ func (s *subscriber) find(id int32) int {
 
 func (s *subscriber) unwritten(entries []entry) {
 	if s.window > 0 {
-		return // lost will find them
+		return // lost requeues the events from s.outstanding
 	}
 	events := make([]*delivery.Event, len(entries))
 	for i, e := range entries {
@@ -345,7 +345,7 @@ func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
 		return
 	}
 	if u := s.outstanding[i]; !u.written {
-		u.event.Keep() // the peer answers what is still being written
+		u.event.Keep() // the reply arrived while the writer still uses the event
 	}
 	s.outstanding = slices.Delete(s.outstanding, i, i+1)
 	s.losses = 0
@@ -358,8 +358,7 @@ func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
 	}
 }
 
-// judge says what a reply means; a user exception is a success, as in
-// IceStorm.
+// recordOutcome reports a reply to the receiver. As in IceStorm, a user exception counts as a success.
 func (s *subscriber) judge(r *proto.Reply) {
 	if r.Status <= proto.StatusUserException {
 		s.receiver.Done(1)
@@ -398,8 +397,7 @@ func (s *subscriber) lost(c *conn, cause error) {
 	}
 }
 
-// sortOut returns the unanswered events that were surely not executed to the
-// queue, and counts the others.
+// requeueUnexecuted requeues the outstanding events that were certainly not executed, and counts the others.
 func (s *subscriber) sortOut(graceful bool) (doubtful int) {
 	var back []*delivery.Event
 	for _, u := range s.outstanding {

@@ -6,8 +6,8 @@ import (
 	"floe/transport/delivery"
 )
 
-// linkNote is what a link to another floe cluster keeps across a restart, so
-// that the other side recognizes a batch that it has received already.
+// linkNote is the state that a link to another floe cluster saves across a restart, so that the peer can still detect a
+// duplicate batch.
 type linkNote struct {
 	Origin   string
 	Sequence uint64
@@ -26,7 +26,7 @@ func (s *link) Suspend() (held []*delivery.Event, note []byte) {
 	if s.wrote {
 		n.Address = s.last.hostPort()
 	}
-	note, _ = json.Marshal(n) // text and a number cannot fail
+	note, _ = json.Marshal(n) // cannot fail for strings and a number
 	return s.flight, note
 }
 
@@ -44,7 +44,7 @@ func (s *link) Resume(held []*delivery.Event, note []byte) {
 func (s *subscriber) Suspend() (held []*delivery.Event, note []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	note, _ = json.Marshal(s.orphan) // addresses cannot fail
+	note, _ = json.Marshal(s.orphan) // cannot fail for addresses
 	return nil, note
 }
 
@@ -52,5 +52,5 @@ func (s *subscriber) Suspend() (held []*delivery.Event, note []byte) {
 func (s *subscriber) Resume(_ []*delivery.Event, note []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = json.Unmarshal(note, &s.orphan) // without one, nothing is waited for
+	_ = json.Unmarshal(note, &s.orphan) // without a valid note there is no orphan to wait for
 }

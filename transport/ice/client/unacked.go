@@ -8,12 +8,10 @@ import (
 	"floe/transport/delivery"
 )
 
-// unacked tracks the oneway events that were written to a connection until the
-// peer's host acknowledges them.
+// unacked tracks the oneway events that were written to a connection until the peer's host acknowledges them.
 //
-// Offsets count the bytes of batches only. Heartbeats, TLS and WebSocket add to
-// what the kernel reports as unacknowledged, so an event may be confirmed late,
-// but never early.
+// Offsets count only the bytes of batches. Heartbeats, TLS and WebSocket add to what the kernel reports as
+// unacknowledged, so an event may be confirmed late, but never early.
 type unacked struct {
 	socket net.Conn
 	// pending returns how many bytes written to the socket are not acknowledged.
@@ -25,7 +23,7 @@ type unacked struct {
 	trimAt  int   // the number of runs at which they are trimmed
 }
 
-// run is a number of events for one receiver, and the offset where they end.
+// run is a group of events for one receiver. end is the stream offset just after the last of them.
 type run struct {
 	receiver *delivery.Receiver
 	events   int
@@ -57,7 +55,7 @@ func (u *unacked) add(b *batch, n int) {
 	}
 }
 
-// trim limits the memory that a busy or stalled connection needs.
+// trim merges the newer runs by receiver, which limits the memory of a busy or stalled connection.
 func (u *unacked) trim() {
 	u.confirm()
 	if len(u.runs) > exactRuns {
@@ -78,7 +76,7 @@ func byReceiver(runs []run) map[*delivery.Receiver]int {
 	return events
 }
 
-// refresh tells the receivers what has been acknowledged.
+// refresh reports newly acknowledged events to their receivers.
 func (u *unacked) refresh() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -111,7 +109,7 @@ func (u *unacked) used() bool {
 	return u.trimAt > 0
 }
 
-// abandon counts what is left as dropped. The connection is closed.
+// abandon counts the remaining events as dropped. It is called after the connection has closed.
 func (u *unacked) abandon(cause error) {
 	u.mu.Lock()
 	left := u.runs

@@ -2,11 +2,10 @@ package client
 
 import "floe/transport/delivery"
 
-// With the QoS connectionCached=0 the endpoint is chosen for each message. Such
-// a subscriber sends one message, and leaves the connection when that is
-// written or, if it is twoway, answered.
+// With the QoS connectionCached=0, an endpoint is chosen for each message. Such a subscriber sends one message, and
+// detaches from the connection once that is written or, for twoway, once the reply has arrived.
 
-// fillOne appends one message, unless one is under way. mu is held.
+// fillOne appends one message, unless one is in flight. The caller holds mu.
 func (s *subscriber) fillOne(b *batch) (more bool) {
 	if s.blocked {
 		return false
@@ -17,7 +16,7 @@ func (s *subscriber) fillOne(b *batch) (more bool) {
 	return more && !s.blocked
 }
 
-// hop leaves the connection, and finds one for the next message. mu is held.
+// switchConn detaches from the connection and picks one for the next message. The caller holds mu.
 func (s *subscriber) hop() {
 	s.blocked = false
 	s.leave()
@@ -26,8 +25,8 @@ func (s *subscriber) hop() {
 	}
 }
 
-// lanes is the window of an uncached twoway subscriber: senders that share one
-// queue, and have one event under way each.
+// lanes implements the window of an uncached twoway subscriber. Its senders share one queue, and each has at most one
+// event in flight.
 type lanes []*subscriber
 
 // Ready implements [delivery.Sender].

@@ -12,7 +12,7 @@ import (
 	"floe/transport/socket"
 )
 
-// run works the connection until it ends.
+// run serves the connection until it closes.
 func (c *conn) run() {
 	var reader sync.WaitGroup
 	if !c.address.datagram() {
@@ -27,7 +27,7 @@ func (c *conn) run() {
 	c.end()
 }
 
-// write works until the connection is no longer open.
+// write is the writer's loop. It returns when the connection is no longer open.
 func (c *conn) write() {
 	defer c.forsake()
 	for c.stateNow() == connOpen {
@@ -40,7 +40,7 @@ func (c *conn) write() {
 	}
 }
 
-// work gathers and writes until nothing is ready.
+// writeReady writes batches until no source is ready.
 func (c *conn) work() {
 	c.role.Lock()
 	defer c.role.Unlock()
@@ -60,8 +60,7 @@ func (c *conn) work() {
 	}
 }
 
-// flushTurns is how often a flush writes before it leaves what is ready, and
-// what comes meanwhile, to the connection's own goroutine.
+// flushTurns is the number of batches that Flush writes before it hands the rest to the connection's goroutine.
 const flushTurns = 4
 
 // Flush implements [delivery.Flusher].
@@ -84,7 +83,7 @@ func (c *conn) Flush() {
 	c.signal()
 }
 
-// push writes what the peer takes at once; the rest is carried.
+// push writes as much of b as possible without blocking, and leaves the rest in c.partial.
 func (c *conn) push(b *batch) {
 	n, err := c.direct.Push(b.slices())
 	if err == nil && n < b.size {
@@ -94,7 +93,7 @@ func (c *conn) push(b *batch) {
 	c.done(b, n, err)
 }
 
-// forsake settles what is carried when the connection ends.
+// abandonPartial reports the outcome of a partly written batch when the connection closes.
 func (c *conn) forsake() {
 	c.role.Lock()
 	defer c.role.Unlock()
@@ -106,7 +105,7 @@ func (c *conn) forsake() {
 	}
 }
 
-// gather makes a batch of what all that are ready have, s first.
+// gather fills a batch from the ready sources, starting with s.
 func (c *conn) gather(s source) *batch {
 	b := newBatch(c, c.limit)
 	b.room = min(max(allWrites/max(1, int(c.client.connected.Load())), minWrite), maxWrite)
@@ -124,7 +123,7 @@ func (c *conn) gather(s source) *batch {
 	return b
 }
 
-// flush writes a batch, of which the first bytes are sent already.
+// flush writes b, skipping the first sent bytes. It may block.
 func (c *conn) flush(b *batch, sent int) {
 	var n int
 	var err error
@@ -141,7 +140,7 @@ func (c *conn) flush(b *batch, sent int) {
 	c.done(b, sent+n, err)
 }
 
-// done tells the sources what became of a batch of which n bytes are sent.
+// finishWrite records that n bytes of b were written and releases b. An error closes the connection.
 func (c *conn) done(b *batch, n int, err error) {
 	now := monotime.Of(time.Now())
 	c.lastWrite.Store(now)
@@ -154,8 +153,7 @@ func (c *conn) done(b *batch, n int, err error) {
 	}
 }
 
-// writeAll writes everything, as long as the peer takes something within the
-// timeout.
+// writeAll writes all of v. It times out only if the peer accepts no data at all for the given time.
 func writeAll(tcp net.Conn, v net.Buffers, timeout time.Duration) (n int, err error) {
 	defer tcp.SetWriteDeadline(time.Time{})
 	for {
@@ -168,8 +166,8 @@ func writeAll(tcp net.Conn, v net.Buffers, timeout time.Duration) (n int, err er
 	}
 }
 
-// steadyConn is a TCP connection that writes with writeAll. It goes beneath TLS
-// and WebSocket, which cannot continue a write after its deadline.
+// progressConn is a TCP connection that writes with writeAll. It sits below TLS and WebSocket, which cannot resume a
+// write after a deadline has expired.
 type steadyConn struct {
 	net.Conn
 	timeout time.Duration
@@ -189,7 +187,7 @@ func (c *conn) writeBeat() {
 // FarewellTime is how long [Client.Close] waits for peers to close their connections.
 const FarewellTime = 2 * time.Second
 
-// farewell closes gracefully: CloseConnection, then the peer closes.
+// sendClose sends CloseConnection and waits for the peer to close its side.
 func (c *conn) farewell(reader *sync.WaitGroup) {
 	if c.address.datagram() {
 		return
@@ -200,14 +198,13 @@ func (c *conn) farewell(reader *sync.WaitGroup) {
 	}
 }
 
-// sendDatagrams sends each message by itself. What the network makes of it
-// is nobody's business: an error is not the receiver's.
+// sendDatagrams sends each message as one datagram. Delivery is best effort, so network errors are ignored.
 func (c *conn) sendDatagrams(b *batch) (int, error) {
 	whole := b.whole()
 	from := 0
 	for _, e := range b.entries {
 		if e.end == from {
-			continue // in the same message as the one before
+			continue // the entry is part of the previous message
 		}
 		if _, err := c.nc.Write(whole[from:e.end]); errors.Is(err, net.ErrClosed) {
 			return from, err
@@ -217,7 +214,7 @@ func (c *conn) sendDatagrams(b *batch) (int, error) {
 	return b.size, nil
 }
 
-// whole returns the batch as one slice.
+// flatten returns the batch as one slice.
 func (b *batch) whole() []byte {
 	if len(b.segments) == 0 {
 		return b.buf
