@@ -63,8 +63,7 @@ func (s *scope) endpoints(name string) []proto.Endpoint {
 	return list
 }
 
-// parseEndpoints applies the default protocol, host and timeout. The host * is
-// returned as no host.
+// parseEndpoints parses endpoints and applies the default protocol, host and timeout. The host * becomes empty.
 func (s *scope) parseEndpoints(text string) ([]proto.Endpoint, error) {
 	var list []proto.Endpoint
 	for _, one := range oneEndpoint.FindAllString(text, -1) {
@@ -94,7 +93,7 @@ func (s *scope) parseEndpoints(text string) ([]proto.Endpoint, error) {
 	return list, nil
 }
 
-// proxy reads a property that holds a proxy; the null proxy if it is not set.
+// proxy parses a property that holds a proxy. It returns the null proxy if the property is not set.
 func (s *scope) proxy(name string) proto.Proxy {
 	text := s.text(name)
 	if text == "" {

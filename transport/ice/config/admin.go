@@ -34,7 +34,7 @@ func (l *loader) planAdmin() {
 	a.Communicator = box.communicator()
 	a.Heartbeat, _ = box.heartbeat(a.Object.Name, a.Manager.Name)
 	a.Config = iceadmin.Config{
-		// Without an instance name, only those who are given the proxy can guess it.
+		// Without an instance name the category is random, so that a client cannot guess the proxy.
 		Identity:        proto.Identity{Name: "admin", Category: cmp.Or(box.text("Ice.Admin.InstanceName"), rand.Text())},
 		ManagerIdentity: proto.Identity{Name: "ServiceManager", Category: cmp.Or(box.text("IceBox.InstanceName"), "IceBox")},
 		Box:             box.facets(),
@@ -62,7 +62,7 @@ var (
 func (s *scope) facets() iceadmin.Facets {
 	f := iceadmin.Facets{Only: s.list("Ice.Admin.Facets"), Properties: map[string]string{}, Views: s.views()}
 	for name, e := range s.properties {
-		if strings.HasPrefix(name, servicePrefix) { // its arguments are properties too
+		if strings.HasPrefix(name, servicePrefix) { // the arguments may contain secret properties
 			entryPoint, _, _ := strings.Cut(e.Value, "--")
 			f.Properties[name] = strings.TrimRight(entryPoint, " \t\"'")
 		} else if !secretName.MatchString(name) && !secretValue.MatchString(e.Value) {

@@ -8,13 +8,13 @@ import (
 
 var (
 	iceNamespace = regexp.MustCompile(`(?i)^\W*(Ice|IceSSL|IceBox|IceMX|IceStorm|Floe)\.`)
-	// processProperty matches what only IceBox's own communicator can set.
+	// processProperty matches the properties that only IceBox's own communicator can set.
 	processProperty = regexp.MustCompile(`^(IceBox\.|Ice\.(Admin\.|PrintProcessId|Nohup))`)
-	// boxProperty matches what also has an effect there without inheritance.
+	// boxProperty matches other properties that take effect in IceBox's configuration without being inherited.
 	boxProperty = regexp.MustCompile(`^Ice\.(Std|LogFile|PrintAdapterReady|ChangeUser)`)
 )
 
-// classify gives every entry the verdict of the table.
+// classify assigns each entry its verdict from the property table.
 func (l *loader) classify() {
 	for _, e := range l.plan.Entries {
 		verdict, reason, warn := l.judge(e)

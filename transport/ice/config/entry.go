@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Verdict says what floe does with a property.
+// Verdict describes how floe treats a property.
 type Verdict string
 
 // The verdicts.
@@ -19,14 +19,13 @@ const (
 	Irrelevant Verdict = "irrelevant"
 	// Unsupported properties are ignored with a warning.
 	Unsupported Verdict = "unsupported"
-	// Refused properties keep floe from starting: they are invalid, or they
-	// restrict access in a way that floe cannot enforce.
+	// Refused properties prevent floe from starting: they are invalid, or restrict access in a way it cannot enforce.
 	Refused Verdict = "refused"
 )
 
 var bySeverity = []Verdict{Honoured, Irrelevant, Unsupported, Refused}
 
-// Entry is one line of a file, or one argument.
+// Entry is one property setting: a line of a file, or a command-line argument.
 type Entry struct {
 	// File is empty for the command line.
 	File    string  `json:"file"`
@@ -35,11 +34,11 @@ type Entry struct {
 	Value   string  `json:"-"`
 	Verdict Verdict `json:"verdict"`
 	Reason  string  `json:"reason"`
-	// Warn says that the operator should read Reason.
+	// Warn is set if Reason should be shown to the operator as a warning.
 	Warn bool `json:"warning"`
 }
 
-// Where names the entry's place.
+// Where returns the entry's file and line, or "command line".
 func (e *Entry) Where() string {
 	if e.File == "" {
 		return "command line"
@@ -47,14 +46,14 @@ func (e *Entry) Where() string {
 	return fmt.Sprintf("%s: line %d", e.File, e.Line)
 }
 
-// Mark gives the entry a verdict, unless it has a worse one. e may be nil.
+// Mark sets the entry's verdict and reason, unless it is refused or has a more severe verdict. e may be nil.
 func (e *Entry) Mark(v Verdict, format string, args ...any) {
 	if e != nil && e.Verdict != Refused && slices.Index(bySeverity, v) >= slices.Index(bySeverity, e.Verdict) {
 		e.Verdict, e.Reason, e.Warn = v, fmt.Sprintf(format, args...), v == Unsupported || v == Refused
 	}
 }
 
-// Caution is Mark with a warning whatever the verdict.
+// Caution is like Mark, but always sets Warn.
 func (e *Entry) Caution(v Verdict, format string, args ...any) {
 	if e != nil {
 		e.Mark(v, format, args...)
@@ -79,7 +78,7 @@ func (p properties) text(name string) string {
 	return ""
 }
 
-// number follows Ice: a value that is no integer gets a warning and the default.
+// number parses an integer property. As in Ice, an invalid value yields a warning and the fallback.
 func (p properties) number(name string, fallback int) int {
 	n, err := strconv.ParseInt(p.text(name), 10, 32)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// Input says where a configuration comes from.
+// Input specifies the sources of a configuration.
 type Input struct {
-	// Args are properties as arguments, such as --Ice.Config=FILE.
+	// Args are command-line properties, such as --Ice.Config=FILE.
 	Args []string
 	// Files lists the files to read if Args name none, as ICE_CONFIG does.
 	Files string
@@ -38,14 +38,14 @@ type loader struct {
 // scope is the configuration of one communicator.
 type scope struct {
 	properties
-	// name is the service's. prefix begins its own properties, with the dot.
+	// name is the service's name, and prefix is the prefix of its own properties, including the dot.
 	name, prefix string
 	from         *Entry // see Service.From
 	lookUp       func(string) ([]netip.Addr, error)
 }
 
-// Load reads a configuration. It fails if a file cannot be read or there is no
-// IceStorm service; [Plan.Err] reports problems of single properties.
+// Load reads a configuration. It fails if a file cannot be read or there is no IceStorm service. [Plan.Err] reports
+// problems with individual properties.
 func Load(in Input) (*Plan, error) {
 	l := &loader{Input: in, files: map[string][]*Entry{}, box: scope{properties: properties{}, lookUp: in.LookUp}}
 	var err error
@@ -71,7 +71,8 @@ func Load(in Input) (*Plan, error) {
 	return &l.plan, nil
 }
 
-// read returns the entries of the files that args or else list name, then args.
+// read returns the entries of the configuration files, followed by args. The files are those that Ice.Config names in
+// args, or else those in list.
 func (l *loader) read(args []*Entry, list string) ([]*Entry, error) {
 	from := &Entry{}
 	for _, e := range args {
@@ -101,7 +102,7 @@ func (l *loader) read(args []*Entry, list string) ([]*Entry, error) {
 	return append(entries, args...), nil
 }
 
-// blame adds the entry's place to an error, if it stands in a file.
+// wrapError prefixes err with the entry's location, if the entry comes from a file.
 func (e *Entry) blame(err error) error {
 	if e.File == "" {
 		return err
@@ -121,7 +122,7 @@ func (l *loader) findServices() error {
 			return err
 		}
 	}
-	if len(l.services) == 0 { // a service's own file
+	if len(l.services) == 0 { // this may be a service's own file, which has no IceBox entry
 		for _, name := range l.box.serviceNames() {
 			l.services = append(l.services, &scope{l.box.properties, name, name + ".", l.box.under(name + ".")[0], l.LookUp})
 		}
@@ -136,8 +137,8 @@ func (l *loader) findServices() error {
 	return fmt.Errorf("%s: no IceStorm service: expected IceBox.Service.NAME=...:createIceStorm or NAME.TopicManager.Endpoints", source)
 }
 
-// loadService follows IceBox: inherited properties, then the service's files,
-// the arguments of its entry, and those of the process that begin with its name.
+// loadService applies a service's properties in IceBox's order: inherited properties, the service's files, the
+// arguments of its entry, and finally the process's arguments that begin with the service's name.
 func (l *loader) loadService(entry *Entry, words []string) error {
 	name := strings.TrimPrefix(entry.Name, servicePrefix)
 	args, err := parseArgs(entry.File, entry.Line, words)

@@ -24,8 +24,7 @@ var matchers = sync.OnceValue(func() []matcher {
 	return all
 })
 
-// lookUpRow returns the row of a property, or nil. prefix begins the service's
-// own properties.
+// lookUpRow returns the table row of a property, or nil. prefix is the prefix of the service's own properties.
 func lookUpRow(name, prefix string) *row {
 	if r := serviceRow(name, prefix); r != nil {
 		return r

@@ -34,7 +34,7 @@ func readFile(path string, decode func(string) string) ([]*Entry, error) {
 }
 
 func parseFile(path, text string) ([]*Entry, error) {
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text) // also if they are mixed
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text) // line endings may be mixed
 	if strings.HasPrefix(strings.TrimSpace(text), "<") {
 		return nil, fmt.Errorf("%s: XML, not a properties file; deploy an IceGrid descriptor with icegridadmin", path)
 	}
@@ -74,7 +74,7 @@ func IsProperty(arg string) bool {
 	return strings.HasPrefix(name, "--") && strings.Contains(name, ".")
 }
 
-// parseArgs reads the properties among args, which stand at a line of a file.
+// parseArgs parses the properties among args. file and line give their location.
 func parseArgs(file string, line int, args []string) ([]*Entry, error) {
 	var entries []*Entry
 	for _, arg := range args {
@@ -93,8 +93,8 @@ func parseArgs(file string, line int, args []string) ([]*Entry, error) {
 	return entries, nil
 }
 
-// splitWords splits text at separators outside quotes. Outside single quotes, a
-// backslash escapes a quote or a separator.
+// splitWords splits text at separators outside quotes. Outside single quotes, a backslash escapes a quote or a
+// separator.
 func splitWords(text, separators string) ([]string, error) {
 	var words []string
 	var word []byte
@@ -121,8 +121,8 @@ func splitWords(text, separators string) ([]string, error) {
 	return words, nil
 }
 
-// locate resolves a path in the entry. As in Ice it is relative to the working
-// directory; if nothing is there, it is also looked for beside the entry's file.
+// locate resolves a path from the entry. As in Ice, it is relative to the working directory. If no such file exists,
+// the directory of the entry's file is tried.
 func (e *Entry) locate(path string) string {
 	if _, err := os.Stat(path); err == nil || filepath.IsAbs(path) {
 		return path

@@ -1,8 +1,8 @@
-// Package config reads the configuration of an IceBox server as Ice does, and
-// turns it into a plan for running floe in its place.
+// Package config reads the configuration of an IceBox server as Ice does, and turns it into a [Plan] for running floe
+// in its place. Start with [Load].
 //
-// One table (table.go) gives every property of Ice 3.7 and 3.8 a verdict. Building
-// the plan refines the verdict of each line by its value and context.
+// One table (table.go) gives every property of Ice 3.7 and 3.8 a verdict. Building the plan refines the verdict of each
+// line by its value and context.
 package config
 
 import (
@@ -18,7 +18,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Plan is what a configuration asks of one process.
+// Plan describes how one floe process implements an IceBox configuration.
 type Plan struct {
 	// Entries are all properties, in the order in which they were read.
 	Entries []*Entry
@@ -30,15 +30,15 @@ type Plan struct {
 	Admin *Admin
 	// Ready are the names to print as "NAME ready" once all services listen.
 	Ready []string
-	// PrintPID asks for the process id on standard output.
+	// PrintPID is set if the process id should be printed on standard output.
 	PrintPID bool
-	// IgnoreHangup keeps SIGHUP from ending the process.
+	// IgnoreHangup is set if SIGHUP should not stop the process.
 	IgnoreHangup bool
 	// Stdout and Log name files to append to; each may be nil.
 	Stdout, Log *Entry
 }
 
-// Err lists the entries that keep floe from starting.
+// Err returns an error for every refused entry, or nil if floe can start.
 func (p *Plan) Err() error {
 	var errs []error
 	for _, e := range p.Entries {
@@ -52,11 +52,11 @@ func (p *Plan) Err() error {
 // Service is one IceStorm service, which becomes one node.
 type Service struct {
 	Name, Instance string
-	// From is the entry that declares it, or one of its properties.
+	// From is the entry that declares the service, or else one of its properties.
 	From *Entry
 	// Database is IceStorm's database directory.
 	Database string
-	// Flags are values for flags of floe start. The first for a flag wins.
+	// Flags are values for the flags of "floe start". If a flag is repeated, the first value wins.
 	Flags []Flag
 	// Manager and Publish are the two object adapters.
 	Manager, Publish Adapter
@@ -76,26 +76,25 @@ type Communicator struct {
 	Selection client.Selection
 }
 
-// Flag is the value that a property gives to a flag. Name may differ from the
-// flag's in case and punctuation.
+// Flag is a flag value that comes from a property. Name may differ from the flag's name in case and punctuation.
 type Flag struct {
 	Name, Value string
 	From        *Entry
 }
 
-// Adapter is an object adapter.
+// Adapter is the configuration of an Ice object adapter.
 type Adapter struct {
 	Name string
-	// From and IDFrom are the entries of its endpoints and its id, or nil.
+	// From and IDFrom are the entries that set the adapter's endpoints and its id. Each may be nil.
 	From, IDFrom *Entry
 	Endpoints    []Endpoint
-	// Published replaces the endpoints in proxies, PublishedHost only their host.
+	// Published replaces the endpoints in proxies. PublishedHost replaces only their host.
 	Published     []proto.Endpoint
 	PublishedHost string
 	ice.AdapterOptions
 }
 
-// Endpoint is where an adapter listens.
+// Endpoint is an address at which an adapter listens.
 type Endpoint struct {
 	proto.Endpoint
 	// IP is the address of Host. It is the zero value if there is no host.
@@ -110,14 +109,14 @@ type Replica struct {
 	ID int
 	// From are the entries that set up replication, beginning with NodeId.
 	From []*Entry
-	// Node is the adapter between replicas. It has one endpoint.
+	// Node is the adapter that replicas use to talk to each other. It has one endpoint.
 	Node Adapter
 	// Peers and PeerAdapters list all replicas, by address or by the id of their
 	// Node adapter. Both are empty if IceGrid has the list.
 	Peers, PeerAdapters []string
 	// ListedIP is the address that Nodes.N gives for this replica, if any.
 	ListedIP netip.Addr
-	// Problem says why the properties alone cannot form a cluster, or is empty.
+	// Problem, unless empty, explains why the properties alone cannot form a cluster.
 	Problem string
 }
 

@@ -47,7 +47,8 @@ func (l *loader) everywhere(name string) []*Entry {
 	return found
 }
 
-// outputFile returns the first entry of the properties, or nil.
+// outputFile returns the first entry that sets one of the named properties, or nil. Entries with a different value are
+// marked as unsupported.
 func (l *loader) outputFile(names ...string) (first *Entry) {
 	for _, name := range names {
 		for _, e := range l.everywhere(name) {

@@ -29,7 +29,7 @@ func (s *scope) planReplica(out *Service) {
 	r.Problem = s.findPeers(r, nodes, out.Manager.Registration.ID)
 }
 
-// findPeers completes r, or says why the replicas cannot form a cluster.
+// findPeers fills in the peers of r, or returns the reason why the replicas cannot form a cluster.
 func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem string) {
 	listeners := slices.DeleteFunc(r.Node.Endpoints, func(e Endpoint) bool { return e.Type == proto.EndpointUDP })
 	if len(listeners) == 0 {
@@ -54,7 +54,7 @@ func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem
 			return e.Name + " needs an endpoint with a port and the protocol of " + r.Node.From.Name
 		default:
 			if e == s.own("Nodes."+strconv.Itoa(r.ID)) && !listeners[0].IP.IsValid() {
-				r.ListedIP, _ = s.resolve(p.Endpoints[i].Host) // without it, --bind applies
+				r.ListedIP, _ = s.resolve(p.Endpoints[i].Host) // on failure, --bind applies
 			}
 			r.Peers = append(r.Peers, net.JoinHostPort(cmp.Or(p.Endpoints[i].Host, "127.0.0.1"), strconv.Itoa(int(p.Endpoints[i].Port))))
 		}
@@ -71,8 +71,7 @@ func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem
 // MinReplicas is the size of the smallest replicated service, as in IceStorm.
 const MinReplicas = 3
 
-// NodeAdapterID returns the id of a replica's Node adapter under IceGrid, given
-// that of its TopicManager adapter.
+// NodeAdapterID derives the IceGrid id of a replica's Node adapter from the id of its TopicManager adapter.
 func NodeAdapterID(managerID string) string {
 	return strings.Replace(managerID, ".TopicManager", ".Node", 1)
 }

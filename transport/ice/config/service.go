@@ -13,7 +13,8 @@ import (
 
 const floePrefix = "Floe."
 
-// Defaults of the flags that Ice's timeouts can only lower or raise.
+// Defaults of --ice-heartbeat, which Ice's timeouts can only lower, and of --ice-read-timeout, which they can only
+// raise.
 const (
 	DefaultHeartbeat   = 25 * time.Second
 	DefaultReadTimeout = time.Minute
@@ -58,7 +59,7 @@ func (s *scope) service() *Service {
 // own returns one of the service's own properties, or nil.
 func (s *scope) own(name string) *Entry { return s.properties[s.prefix+name] }
 
-// set gives a flag a value if the property that it comes from is set.
+// set records a flag value, unless from is nil because the property is not set.
 func (s *Service) set(flag, value string, from *Entry) {
 	if from != nil {
 		s.Flags = append(s.Flags, Flag{flag, value, from})
@@ -102,7 +103,7 @@ func (s *scope) planQueue(out *Service) {
 	}
 }
 
-// messageSize reads a limit in KiB and returns it in bytes, 0 if it is not set.
+// messageSize parses a limit in KiB and returns it in bytes, or 0 if it is not set.
 func (s *scope) messageSize(name string) int {
 	const unlimited = math.MaxInt32 >> 10
 	n, err := strconv.ParseInt(s.text(name), 10, 32)
@@ -116,7 +117,7 @@ func (s *scope) messageSize(name string) int {
 	return int(n) << 10
 }
 
-// planMessageSize lets the node send the largest event that it accepts.
+// planMessageSize sets --message-size-max high enough for the node to send the largest event that it accepts.
 func (s *scope) planMessageSize(out *Service) {
 	size, from := cmp.Or(s.messageSize("Ice.MessageSizeMax"), proto.DefaultMaxSize), s.properties["Ice.MessageSizeMax"]
 	if out.Publish.MessageSizeMax > size {
@@ -127,8 +128,7 @@ func (s *scope) planMessageSize(out *Service) {
 	out.set("message-size-max", strconv.Itoa(size>>10)+"KiB", from)
 }
 
-// heartbeat returns half of the shortest idle timeout and its entry, or the
-// default and nil if that is shorter.
+// heartbeat returns half of the shortest idle timeout and its entry, or the default and nil if that is shorter.
 func (s *scope) heartbeat(adapters ...string) (period time.Duration, from *Entry) {
 	names := []string{"Ice.Connection.Client.IdleTimeout", "Ice.Connection.Server.IdleTimeout", "Ice.ACM.Timeout", "Ice.ACM.Client.Timeout", "Ice.ACM.Server.Timeout"}
 	for _, a := range adapters {
@@ -143,7 +143,7 @@ func (s *scope) heartbeat(adapters ...string) (period time.Duration, from *Entry
 	return period, from
 }
 
-// planReadTimeout takes the longest timeout of publishers' connections.
+// planReadTimeout raises --ice-read-timeout to the longest timeout that applies to publishers' connections.
 func (s *scope) planReadTimeout(out *Service) {
 	longest, from := DefaultReadTimeout, (*Entry)(nil)
 	raise := func(milliseconds int, e *Entry) {

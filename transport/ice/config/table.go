@@ -1,8 +1,7 @@
 package config
 
-// row gives a verdict to the properties that its patterns match. In a pattern, *
-// is any text, {A,B} is A or B, SERVICE is the service's name, and ADAPTER is one
-// of its object adapters or of IceBox's. The first matching row counts.
+// row gives a verdict to the properties that its patterns match. In a pattern, * is any text, {A,B} is A or B, SERVICE
+// is the service's name, and ADAPTER is an object adapter of the service or of IceBox. The first match wins.
 type row struct {
 	verdict  Verdict
 	patterns string
