@@ -1,6 +1,5 @@
-// Package admin implements the administrative objects of an IceBox server:
-// the admin object with its Process, Properties, Metrics and ServiceManager
-// facets, through which IceGrid and iceboxadmin manage floe.
+// Package admin implements the administrative objects through which IceGrid and iceboxadmin manage an IceBox server:
+// the admin object with its Process, Properties, Metrics and ServiceManager facets. Start with [Objects].
 package admin
 
 import (
@@ -50,18 +49,18 @@ type Service struct {
 	Facets
 }
 
-// Process is what the objects act on.
+// Process connects the administrative objects to the running process.
 type Process struct {
-	// Shutdown asks the process to stop and does not wait.
+	// Shutdown initiates the shutdown of the process. It must not block.
 	Shutdown       func()
 	Stdout, Stderr io.Writer
-	// Caller notifies service observers.
+	// Caller is used to notify service observers.
 	Caller ice.Caller
-	// Services are the running services by name.
+	// Services holds the running services by name.
 	Services map[string]Source
 }
 
-// Objects returns the objects of the adapters Ice.Admin and IceBox.ServiceManager.
+// Objects returns the objects of the adapters Ice.Admin and IceBox.ServiceManager. Package config produces c.
 func Objects(c *Config, p *Process) (admin, manager server.Objects) {
 	all := c.Box.servants("", nil)
 	all["Process"], all["IceBox.ServiceManager"] = processType.Bind(p), managerType.Bind(p)

@@ -8,8 +8,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// appendView encodes an IceMX::MetricsView. Its values are class instances, which
-// encoding 1.1 writes in place and encoding 1.0 after the results.
+// appendView encodes an IceMX::MetricsView. Its values are class instances, which encoding 1.1 writes in place and
+// encoding 1.0 writes after the results.
 func appendView(dst []byte, view map[string][]*group, encoding proto.Version) []byte {
 	w := classWriter{old: encoding == proto.Encoding10}
 	var pending []byte
@@ -35,11 +35,11 @@ func appendView(dst []byte, view map[string][]*group, encoding proto.Version) []
 	return dst
 }
 
-// classWriter writes instances in the sliced format, which lets a client that
-// does not know IceStorm's classes read their base class.
+// classWriter writes instances in the sliced format, so that a client without IceStorm's classes can read the base
+// class.
 type classWriter struct {
-	old     bool     // encoding 1.0
-	typeIDs []string // written so far; a repeated one is sent as its index
+	old     bool     // whether the encoding is 1.0
+	typeIDs []string // the type ids written so far; a repeated id is sent as its index
 }
 
 func (w *classWriter) instance(dst []byte, kind string, g *group) []byte {

@@ -45,7 +45,7 @@ func (m *metrics) names(_ context.Context, c *server.Call) error {
 	return c.In.Finish()
 }
 
-// view reads parameters that are the name of a view and so many more strings.
+// view decodes a view's name, skips the given number of further string parameters, and looks the view up.
 func (m *metrics) view(c *server.Call, more int) (string, View, error) {
 	name := c.In.String()
 	for range more {
@@ -89,7 +89,7 @@ func (m *metrics) get(_ context.Context, c *server.Call) error {
 	return nil
 }
 
-// mapFailures returns none: IceStorm records no failures in its two maps.
+// mapFailures returns an empty list, because IceStorm records no failures in its two maps.
 func (m *metrics) mapFailures(_ context.Context, c *server.Call) error {
 	_, _, err := m.view(c, 1)
 	c.Out = proto.AppendSize(c.Out, 0)

@@ -69,7 +69,7 @@ func (p *Process) isServiceRunning(_ context.Context, c *server.Call) error {
 	return p.ifRunning(c, nil)
 }
 
-// addObserver notifies the observer once: services run as long as the process.
+// addObserver notifies the observer only once, because services run for as long as the process does.
 func (p *Process) addObserver(ctx context.Context, c *server.Call) error {
 	observer := c.In.Proxy()
 	if err := c.In.Finish(); err != nil || observer.IsNull() {
@@ -79,7 +79,8 @@ func (p *Process) addObserver(ctx context.Context, c *server.Call) error {
 	defer cancel()
 	params, start := proto.BeginEncapsulation(nil, proto.Encoding11)
 	params = proto.EndEncapsulation(proto.AppendStrings(params, slices.Sorted(maps.Keys(p.Services))), start)
-	_, _ = p.Caller.Call(ctx, &observer, "servicesStarted", proto.ModeNormal, nil, params) // IceBox also drops a failed observer silently
+	// Like IceBox, ignore an observer that fails.
+	_, _ = p.Caller.Call(ctx, &observer, "servicesStarted", proto.ModeNormal, nil, params)
 	return nil
 }
 

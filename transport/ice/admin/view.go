@@ -27,10 +27,10 @@ type Map struct {
 	Accept, Reject map[string]*regexp.Regexp
 }
 
-// Source returns a service's topics and the counters of its node.
+// Source returns a service's topics and the delivery statistics of its node.
 type Source func() (*topics.Graph, delivery.Stats)
 
-// counters are those of a topic (the first two) or of a subscriber.
+// counters holds published and forwarded for a topic, or queued and delivered for a subscriber.
 type counters struct{ published, forwarded, queued, delivered uint64 }
 
 // sample is one topic or subscriber.
@@ -39,14 +39,14 @@ type sample struct {
 	counters
 }
 
-// group is the sum of the samples that a map gives the same id.
+// group is the sum of the samples that have the same id in a metrics map.
 type group struct {
 	id      string
 	members int
 	counters
 }
 
-// collect returns the samples of each map.
+// collect returns the samples by the name of their metrics map.
 func collect(service string, source Source) map[string][]sample {
 	graph, stats := source()
 	byID, forwarded := map[topics.ID]delivery.TopicStats{}, map[topics.ID]uint64{}
@@ -124,8 +124,8 @@ func (s *sample) attribute(name string) (value string, known bool) {
 
 var attributeName = regexp.MustCompile(`[A-Za-z0-9.]+`)
 
-// id returns the sample's group. As in Ice, a filter on an attribute that the
-// sample lacks is ignored, and grouping by one leaves the sample out.
+// groupID returns the id of the sample's group. As in Ice, a filter on an attribute that the sample lacks is ignored,
+// and grouping by such an attribute excludes the sample.
 func (m *Map) id(s *sample) (id string, included bool) {
 	for wanted, filters := range map[bool]map[string]*regexp.Regexp{true: m.Accept, false: m.Reject} {
 		for name, re := range filters {
