@@ -7,14 +7,14 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// closeGracefully ends a connection by Ice's rules: everything begun is
-// finished and answered, then CloseConnection, then the client closes.
+// closeGracefully follows Ice's close sequence: it completes the requests in flight, sends CloseConnection, and waits
+// for the client to close.
 func (c *conn) closeGracefully(ctx context.Context) {
 	c.tasks.Wait()
 	if c.write(proto.AppendClose(nil)) != nil {
 		return
 	}
-	// Events may still be on their way, for long on a slow line.
+	// Events may still be in transit, which can take long on a slow network.
 	for end := time.Now().Add(max(c.config.FrameTimeout, c.config.CloseTimeout)); ; {
 		deadline := time.Now().Add(c.config.CloseTimeout)
 		if c.partway() || deadline.After(end) {
@@ -28,11 +28,9 @@ func (c *conn) closeGracefully(ctx context.Context) {
 	}
 }
 
-// takeLate goes through what the client sent before it read our
-// CloseConnection. Requests that want a reply are dropped: the client repeats
-// them elsewhere. Oneway ones, once sent, are repeated by no client (Ice 3.7,
-// ConnectionI::finish), so those that need not wait are executed: an event
-// that reached us is not lost because we stop.
+// handleLate processes the messages that the client sent before it read CloseConnection. Twoway requests are dropped,
+// because the client retries them elsewhere. Clients never resend oneway requests (Ice 3.7, ConnectionI::finish), so
+// those that can run inline are executed, and no event that reached this server is lost.
 func (c *conn) takeLate(ctx context.Context) error {
 	for {
 		h, body, err := c.in.next(c.config.MessageSizeMax)

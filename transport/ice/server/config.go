@@ -11,70 +11,59 @@ import (
 	"floe/transport/internal/listen"
 )
 
-// Config says what a [Server] serves and within which bounds. Zero values
-// stand for the defaults named with each field.
+// Config configures a [Server]. Zero values select the defaults, which are given in parentheses.
 type Config struct {
-	// Objects finds the servants; required.
+	// Objects locates servants. It is required.
 	Objects Objects
-	// Allow says why a request to a servant may not be made, which is answered as
-	// [AppendError] says; nil: every request may.
+	// Allow, if set, authorizes each request. Its error is sent to the client as described at [AppendError].
 	Allow func(r *Request, s Servant) error
-	// NewSession makes what the inline requests of one connection share; see
-	// [Session]. nil: nothing.
+	// NewSession, if set, creates the [Session] of each connection.
 	NewSession func() Session
-	// Log gets what a person must know; nil is silence.
+	// Log may be nil.
 	Log hclog.Logger
-	// MessageSizeMax is the largest message in bytes, header included, also
-	// after decompression (1 MiB, as in Ice).
+	// MessageSizeMax limits a message with its header, in bytes, before and after decompression (1 MiB, as in Ice).
 	MessageSizeMax int
-	// Heartbeat is how long a connection may be silent on our side (25s).
+	// Heartbeat is the time without a write after which a heartbeat is sent (25s).
 	Heartbeat time.Duration
-	// FrameTimeout is how long a message may stand still, and how long the TLS
-	// and WebSocket handshakes may take (60s, as in Ice).
+	// FrameTimeout limits a stall in the middle of a message, and the TLS and WebSocket handshakes (60s, as in Ice).
 	FrameTimeout time.Duration
-	// WriteTimeout bounds one write to a client that does not read (60s).
+	// WriteTimeout limits one write to a client (60s).
 	WriteTimeout time.Duration
-	// BatchTimeout bounds all requests of one batch together, which run one after
-	// the other while nothing else is read from the connection (60s).
+	// BatchTimeout limits the total time for the requests of one batch, which run sequentially and block the connection
+	// (60s).
 	BatchTimeout time.Duration
-	// CloseTimeout is how long a closed client may be silent between messages
-	// without closing its side (2s).
+	// CloseTimeout is how long to wait, after CloseConnection, for the client's next message or its close (2s).
 	CloseTimeout time.Duration
-	// Connections is the most connections of one listener (4096).
+	// Connections limits the connections of one listener (4096).
 	Connections int
-	// PerAddress is the most connections from one address on one listener;
-	// loopback is exempt (256).
+	// PerAddress limits the connections from one non-loopback address to one listener (256).
 	PerAddress int
-	// InFlight is the most requests of one connection being worked on at
-	// once; beyond, nothing more is read from it (1024).
+	// InFlight limits the concurrent requests of one connection. At the limit, the server stops reading it (1024).
 	InFlight int
-	// Dispatches is the most requests being worked on at once (8192).
+	// Dispatches limits the concurrent requests of the server (8192).
 	Dispatches int
 }
 
-// Objects finds the objects a server serves. Safe for concurrent use.
+// Objects locates the objects that a server serves. It must be safe for concurrent use.
 type Objects interface {
-	// Locate returns the servant of an identity, nil if there is no such
-	// object here. It must not wait.
+	// Locate returns the servant for id, or nil if there is no such object. It must not block.
 	Locate(id proto.Identity) Servant
-	// Refresh is called where Locate found nothing, before the client is told
-	// so. It waits, within bounds of its own, until Locate knows what was made
-	// before the call, and reports whether looking again is worthwhile.
+	// Refresh is called when Locate has found nothing, before the client is told so. It waits for a limited time until
+	// Locate knows all objects that were created before the call, and reports whether to call Locate again.
 	Refresh(ctx context.Context, id proto.Identity) bool
 }
 
-// Session is what the inline requests of one connection share. It is used by
-// the connection's goroutine alone, which calls Flush when the requests read
-// together are done, and before it waits for anything.
+// Session is state that the inline requests of one connection share. Only the connection's goroutine uses it. That
+// goroutine calls Flush after the requests from one read, and before it blocks.
 type Session interface{ Flush() }
 
-// Transport says what stands between a listener and the Ice protocol.
+// Transport describes the layers between a listener and the Ice protocol.
 type Transport struct {
 	// Name names the listener in logs and counters ("tcp", "wss", ...).
 	Name string
-	// TLS makes it ssl (or wss); nil is plain.
+	// TLS, if set, selects ssl or wss.
 	TLS *tls.Config
-	// WebSocket makes it ws (or wss), with any path.
+	// WebSocket selects ws or wss. Any request path is accepted.
 	WebSocket bool
 }
 

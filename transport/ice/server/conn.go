@@ -19,39 +19,39 @@ import (
 	"floe/transport/socket"
 )
 
-// conn is one connection. Its goroutine reads; replies come from there and
-// from the goroutines of slow requests.
+// conn is one accepted connection. Its goroutine reads requests and replies to the inline ones. Other requests reply
+// from their own goroutines.
 type conn struct {
 	listener *listener
 	config   *Config
-	socket   net.Conn        // what was accepted
-	stream   net.Conn        // what carries Ice: the socket, TLS or WebSocket on it
-	ws       *websocket.Conn // the stream as a WebSocket; nil where it is none
+	socket   net.Conn        // the accepted socket
+	stream   net.Conn        // the Ice stream: socket itself, or TLS or WebSocket on top of it
+	ws       *websocket.Conn // stream if it is a WebSocket, otherwise nil
 	peer     string
 	addr     netip.Addr
 	closing  atomic.Bool
 
 	in      input
 	request Request
-	replies []byte // of the requests read together, not yet written
+	replies []byte // buffered replies to the requests from the current read
 	kept    kept
-	fresh   bool // Refresh was called since the last read
+	fresh   bool // whether Refresh was called since the last read
 
-	slots chan struct{} // one for each request in a goroutine of its own
+	slots chan struct{} // semaphore for the requests that run in their own goroutine
 	tasks sync.WaitGroup
 
 	mu    sync.Mutex   // held while writing
-	wrote atomic.Int64 // when the last write ended, see moment
-	ready atomic.Bool  // the stream carries Ice, heartbeats may be sent
+	wrote atomic.Int64 // when the last write ended; see monotime
+	ready atomic.Bool  // set after the handshakes, when heartbeats may be sent
 }
 
-// errClosing ends the reading of a connection that we close.
+// errClosing stops the read loop when the server closes the connection.
 var errClosing = errors.New("closing")
 
-// errDraining: new connections are not taken now.
+// errDraining rejects a new connection while the server is draining.
 var errDraining = errors.New("draining")
 
-// errClosed ends the reading of a connection that the client closes.
+// errClosed stops the read loop when the client sends CloseConnection.
 var errClosed = errors.New("closed by the client")
 
 func newConn(ln *listener, socket net.Conn) *conn {
@@ -73,7 +73,7 @@ func newConn(ln *listener, socket net.Conn) *conn {
 	return c
 }
 
-// run serves the connection to its end.
+// run serves the connection until it closes.
 func (c *conn) run() {
 	defer c.tasks.Wait()
 	defer c.socket.Close()
@@ -93,7 +93,7 @@ func (c *conn) run() {
 	c.complain(err)
 }
 
-// recoverPanic keeps a defect that one request meets from ending the node.
+// recoverPanic confines a panic in a request to its connection.
 func (c *conn) recoverPanic() {
 	if p := recover(); p != nil {
 		c.config.Log.Error("panic, connection closed", "peer", c.peer, "panic", p, "stack", string(debug.Stack()))
@@ -101,7 +101,7 @@ func (c *conn) recoverPanic() {
 	}
 }
 
-// complain counts and logs the end of a connection that was not a clean one.
+// reportBadInput counts and logs err, unless it is a normal close or a network failure.
 func (c *conn) complain(err error) {
 	if err == nil || c.closing.Load() || errors.Is(err, errClosed) || errors.Is(err, errDraining) || errors.Is(err, io.EOF) || isLost(err) {
 		return
@@ -109,13 +109,13 @@ func (c *conn) complain(err error) {
 	c.listener.gate.BadInput(c.peer, err)
 }
 
-// isLost tells a broken connection from bad bytes.
+// isLost reports whether err is a network failure, as opposed to invalid input.
 func isLost(err error) bool {
 	var op *net.OpError
 	return errors.Is(err, net.ErrClosed) || errors.As(err, &op) && !op.Timeout()
 }
 
-// open shakes hands and sends ValidateConnection.
+// open performs the TLS and WebSocket handshakes and sends ValidateConnection.
 func (c *conn) open() error {
 	t := c.listener.transport
 	c.stream.SetDeadline(time.Now().Add(c.config.FrameTimeout))
@@ -141,21 +141,21 @@ func (c *conn) open() error {
 		c.stream = plain
 	}
 	if c.listener.server.draining.Load() {
-		// A client whose connection ends before it is validated goes to its next
-		// endpoint; one that is closed afterwards spends one of its few tries.
+		// If a connection closes before it is validated, an Ice client moves on to its next endpoint. A later close
+		// would use up one of the client's few retries.
 		return errDraining
 	}
 	c.ready.Store(true)
 	return c.write(proto.AppendValidate(nil))
 }
 
-// close makes the connection end gracefully. It does not wait.
+// close starts a graceful close and returns immediately.
 func (c *conn) close() {
 	c.closing.Store(true)
 	c.socket.SetReadDeadline(time.Unix(1, 0))
 }
 
-// read takes messages until the connection ends.
+// read handles messages until the connection closes.
 func (c *conn) read(ctx context.Context) error {
 	for {
 		if err := c.fill(); err != nil {
@@ -180,14 +180,13 @@ func (c *conn) read(ctx context.Context) error {
 	}
 }
 
-// shrinkAfter is after how much silence a large buffer is given back.
+// shrinkAfter is the idle time after which a large read buffer is released.
 const shrinkAfter = 5 * time.Second
 
 // magic begins every Ice message.
 const magic = "IceP"
 
-// fill reads once. A message that has begun may stand still for FrameTimeout;
-// between messages a client may be silent for ever.
+// fill reads once. A client may stall for FrameTimeout within a message, and indefinitely between messages.
 func (c *conn) fill() error {
 	if n := min(c.in.len(), len(magic)); string(c.in.buf[c.in.r:][:n]) != magic[:n] {
 		return fmt.Errorf("%w: bad magic number", proto.ErrProtocol)
@@ -227,8 +226,8 @@ func (c *conn) fill() error {
 // partway reports whether a message or a WebSocket frame is incomplete.
 func (c *conn) partway() bool { return !c.in.empty() || c.ws != nil && c.ws.Partway() }
 
-// deadline says when to look at a silent connection again. A WebSocket frame
-// can begin and stall without the read returning.
+// deadline returns when to check an idle connection again, or zero for never. WebSockets are always checked, because a
+// frame can begin and stall without the read returning.
 func (c *conn) deadline(step time.Duration) time.Time {
 	if !c.in.empty() || c.in.large() || c.ws != nil {
 		return time.Now().Add(step)

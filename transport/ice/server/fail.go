@@ -6,10 +6,9 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// AppendError appends the reply that an error stands for: a
-// *proto.UserException is status 1; a *proto.NotExistError and a
-// *proto.UnknownError the status they name; a broken parameter or an encoding
-// we can't read is UnknownLocalException; all else UnknownException.
+// AppendError appends the reply for err. A *proto.UserException, *proto.NotExistError or *proto.UnknownError is sent as
+// such. A malformed parameter or an unsupported encoding becomes UnknownLocalException, and any other error becomes
+// UnknownException.
 func AppendError(dst []byte, r *Request, err error) []byte {
 	var user *proto.UserException
 	if errors.As(err, &user) {

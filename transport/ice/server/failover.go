@@ -8,22 +8,21 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// divertFor is how long new connections from a client's address are refused
-// after it was told to fail over. Ice retries at once, and may pick this server
-// again; a connection that ends before validation sends it to its next endpoint.
+// divertFor is how long new connections from a client's address are refused after the client was made to fail over. Ice
+// retries immediately and may pick this server again. Closing that connection before validation sends the client to its
+// next endpoint.
 const divertFor = time.Second
 
 // Replicated is implemented by Objects that other servers serve too.
 type Replicated interface {
-	// Outdated says why an object that is missing here may exist on another
-	// server, or nil. The client then fails over.
+	// Outdated returns the reason why a missing object may exist on another server, or nil. If there is a reason, the
+	// client is made to fail over.
 	Outdated(id proto.Identity) error
 }
 
-// FailOver makes the client repeat the request at another endpoint, if reason is
-// not nil: the reply is dropped and the connection closes gracefully. The request
-// must have had no effect and must not run inline. FailOver reports whether the
-// client will repeat it, which no client does for a oneway request.
+// FailOver, unless reason is nil, makes the client retry the request at another endpoint: the reply is dropped and the
+// connection closes gracefully. The request must have had no effect and must not run inline. FailOver reports whether
+// the client will retry, which it never does for a oneway request.
 func (r *Request) FailOver(reason error) bool {
 	if reason == nil || r.Oneway() {
 		return false
@@ -32,7 +31,7 @@ func (r *Request) FailOver(reason error) bool {
 	return true
 }
 
-// outdated says why the missing object of the current request may exist elsewhere.
+// outdated returns the reason why the current request's missing object may exist elsewhere, or nil.
 func (c *conn) outdated() error {
 	if objects, ok := c.config.Objects.(Replicated); ok && !c.request.Oneway() {
 		return objects.Outdated(c.request.Identity)
@@ -47,10 +46,10 @@ func (c *conn) failOver(reason error) {
 	c.close()
 }
 
-// diverted holds the connections that were told to fail over.
+// diverted tracks the connections whose clients were made to fail over.
 type diverted struct {
 	mu    sync.Mutex
-	ended map[*conn]time.Time // zero while it is open
+	ended map[*conn]time.Time // when each connection closed, or zero while it is open
 }
 
 func (d *diverted) add(c *conn) {
@@ -62,7 +61,7 @@ func (d *diverted) add(c *conn) {
 	d.ended[c] = time.Time{}
 }
 
-// end notes that a connection, diverted or not, has ended.
+// end records that c has closed. It ignores a connection that was not diverted.
 func (d *diverted) end(c *conn) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -71,7 +70,7 @@ func (d *diverted) end(c *conn) {
 	}
 }
 
-// refuses tells whether a client at addr may be looking for another endpoint.
+// refuses reports whether a client at addr was recently made to fail over.
 func (d *diverted) refuses(addr netip.Addr) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

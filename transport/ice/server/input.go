@@ -7,26 +7,26 @@ import (
 )
 
 const (
-	inputSmall = 4 << 10  // of an idle connection, bytes
-	inputBusy  = 64 << 10 // grown to where much is read at once
+	inputSmall = 4 << 10  // buffer size of an idle connection
+	inputBusy  = 64 << 10 // size up to which the buffer grows under load
 )
 
-// input is the read buffer of a connection. Messages are taken from it in
-// place. It grows with the bytes that came, never with a size announced.
+// input is the read buffer of a connection. Messages are parsed in place. It grows only as data arrives, never because
+// a header announces a large size.
 type input struct {
 	buf  []byte
-	r, w int // buf[r:w] is read but not taken
-	want int // size of the message cut short at r, 0 where unknown
+	r, w int // buf[r:w] is the data that has not been consumed
+	want int // size of the incomplete message at r, or 0 if unknown
 }
 
 func (in *input) empty() bool { return in.r == in.w }
 func (in *input) len() int    { return in.w - in.r }
 func (in *input) large() bool { return len(in.buf) > inputSmall }
 
-// shrink gives back the memory of an empty buffer.
+// shrink releases the memory of an empty buffer.
 func (in *input) shrink() { in.buf, in.r, in.w = nil, 0, 0 }
 
-// read reads once into the free part, making room before.
+// read reads once into the free part of the buffer.
 func (in *input) read(from io.Reader) error {
 	in.makeRoom()
 	n, err := from.Read(in.buf[in.w:])
@@ -40,8 +40,8 @@ func (in *input) read(from io.Reader) error {
 	return err
 }
 
-// makeRoom moves what is left to the front and doubles a buffer that was
-// filled to its end, either by one message or by many small ones.
+// makeSpace moves the unconsumed data to the front. It doubles a full buffer that is smaller than inputBusy or than the
+// current message.
 func (in *input) makeRoom() {
 	if in.buf == nil {
 		in.buf = make([]byte, inputSmall)
@@ -59,9 +59,8 @@ func (in *input) makeRoom() {
 	}
 }
 
-// next takes the next whole message. Its body aliases the buffer up to the
-// next read; nil where the message is not complete yet. Errors wrap
-// proto.ErrProtocol.
+// next consumes one message. The body is nil if the message is incomplete, and is valid only until the next read.
+// Errors wrap proto.ErrProtocol.
 func (in *input) next(max int) (proto.Header, []byte, error) {
 	in.want = 0
 	if in.len() < proto.HeaderSize {

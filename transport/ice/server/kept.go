@@ -2,18 +2,17 @@ package server
 
 import "floe/transport/ice/proto"
 
-// keptMax is how many servants a connection keeps. One beyond throws all of
-// them away, which only a client of very many objects sees.
+// maxCachedServants limits a connection's servant cache, which is cleared when it is full.
 const keptMax = 64
 
-// kept are the lasting servants a connection met.
+// servantCache holds the [Lasting] servants that a connection has used.
 type kept struct {
 	last   Lasting
 	lastID proto.Identity
 	all    map[proto.Identity]Lasting
 }
 
-// find returns the servant of an identity if it is kept and alive.
+// find returns the cached servant for id if it is still alive, or nil.
 func (k *kept) find(id proto.Identity) Servant {
 	if k.last != nil && k.lastID == id && k.last.Alive() {
 		return k.last

@@ -9,13 +9,13 @@ import (
 	"floe/transport/internal/listen"
 )
 
-// listener is one listener with its connections.
+// listener is a listening socket and its connections.
 type listener struct {
 	server    *Server
 	transport Transport
 	socket    interface{ Close() error }
 	gate      *listen.Gate
-	wg        sync.WaitGroup // serve, connections, heartbeats
+	wg        sync.WaitGroup // counts serve, the connections and the heartbeat writes
 
 	mu    sync.Mutex
 	conns map[*conn]struct{}
@@ -33,8 +33,8 @@ func newListener(s *Server, t Transport, socket interface{ Close() error }) *lis
 
 func (ln *listener) close() { ln.socket.Close() }
 
-// serve accepts until the server is shut down. Errors such as a lack of file
-// descriptors pass: it tries again, after a growing pause.
+// serve accepts connections until the server shuts down. It retries with backoff after temporary errors, such as a lack
+// of file descriptors.
 func (ln *listener) serve(l net.Listener) error {
 	defer ln.close()
 	if err := ln.gate.Serve(ln.server.closed, l.Accept, ln.accept); !ln.server.isClosed() {
@@ -94,8 +94,8 @@ func (ln *listener) closeConnections() { ln.each((*conn).close) }
 
 func (ln *listener) cut() { ln.each(func(c *conn) { c.socket.Close() }) }
 
-// heartbeat has every silent connection send one. Each write has a goroutine
-// of its own, since a client that does not read must not delay others.
+// heartbeat sends a heartbeat on every connection that needs one. Each write has its own goroutine, so that a client
+// that does not read cannot delay the others.
 func (ln *listener) heartbeat(now time.Time) {
 	ln.each(func(c *conn) {
 		if c.silent(now) {

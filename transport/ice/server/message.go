@@ -9,16 +9,16 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// flushAt is how many bytes of replies are gathered at most.
+// flushAt is the number of bytes of buffered replies that triggers a write.
 const flushAt = 64 << 10
 
-// message acts on one message. An error ends the connection.
+// message handles one message. An error closes the connection.
 func (c *conn) message(ctx context.Context, h proto.Header, body []byte) error {
 	switch h.Type {
 	case proto.MessageCloseConnection:
 		return errClosed
 	case proto.MessageRequest, proto.MessageBatchRequest:
-	default: // a heartbeat, or a reply to nothing we asked
+	default: // a heartbeat or an unsolicited reply
 		return nil
 	}
 	body, err := plain(h, body, c.config.MessageSizeMax)
@@ -31,7 +31,7 @@ func (c *conn) message(ctx context.Context, h proto.Header, body []byte) error {
 	return c.single(ctx, body)
 }
 
-// plain undoes the compression of a body.
+// decompress returns the uncompressed body of a message.
 func plain(h proto.Header, body []byte, max int) ([]byte, error) {
 	if !h.Compressed() {
 		return body, nil
@@ -39,7 +39,7 @@ func plain(h proto.Header, body []byte, max int) ([]byte, error) {
 	return proto.Decompress(body, max)
 }
 
-// single runs one request, here or in a goroutine.
+// single runs one request, inline or in a new goroutine.
 func (c *conn) single(ctx context.Context, body []byte) error {
 	r := &c.request
 	if err := proto.ParseRequest(body, &r.Request); err != nil && !errors.Is(err, proto.ErrEncapsulation) {
@@ -61,8 +61,7 @@ func (c *conn) single(ctx context.Context, body []byte) error {
 	return nil
 }
 
-// batch runs the requests of a batch in order. One that fails does not keep
-// the next from running. Once their time is over, those that have to wait fail.
+// batch runs the requests of a batch in order, even if some fail. After BatchTimeout, requests that would block fail.
 func (c *conn) batch(ctx context.Context, body []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, c.config.BatchTimeout)
 	defer cancel()
@@ -79,13 +78,12 @@ func (c *conn) batch(ctx context.Context, body []byte) error {
 	return b.Err()
 }
 
-// dispatch runs the request at hand; s nil is an object that does not exist.
+// dispatch runs the current request and buffers its reply. s is nil if the object does not exist.
 func (c *conn) dispatch(ctx context.Context, s Servant) {
 	c.replies = c.listener.server.answer(ctx, s, &c.request, c.replies)
 }
 
-// answer appends the reply to r, if r wants one; to is nil for an object that
-// does not exist.
+// execute runs r and appends its reply, unless r is oneway. to is nil if the object does not exist.
 func (s *Server) answer(ctx context.Context, to Servant, r *Request, dst []byte) []byte {
 	before := len(dst)
 	switch err := s.refusal(to, r); {
@@ -102,7 +100,7 @@ func (s *Server) answer(ctx context.Context, to Servant, r *Request, dst []byte)
 	return dst
 }
 
-// refusal says why a request may not be made.
+// authorize returns the error from Config.Allow, if any.
 func (s *Server) refusal(to Servant, r *Request) error {
 	if to == nil || s.config.Allow == nil {
 		return nil
@@ -110,8 +108,8 @@ func (s *Server) refusal(to Servant, r *Request) error {
 	return s.config.Allow(r, to)
 }
 
-// locate finds the servant of the request at hand, nil if there is none.
-// All requests read together came before one Refresh, so one will do.
+// locate returns the servant for the current request, or nil. One Refresh covers all requests from the same read,
+// because they had all arrived before it began.
 func (c *conn) locate(ctx context.Context) Servant {
 	id := c.request.Identity
 	if s := c.kept.find(id); s != nil {
@@ -132,8 +130,8 @@ func (c *conn) locate(ctx context.Context) Servant {
 	return s
 }
 
-// spawn runs a slow request in a goroutine, on a copy of its bytes. Where too
-// many are running already it waits, and so does what the client sends.
+// spawn runs a blocking request in a goroutine, on a copy of its bytes. At the concurrency limit it waits, which
+// applies backpressure to the client.
 func (c *conn) spawn(ctx context.Context, s Servant, body []byte) error {
 	if err := c.flush(); err != nil {
 		return err
@@ -150,7 +148,7 @@ func (c *conn) spawn(ctx context.Context, s Servant, body []byte) error {
 		defer func() { <-c.slots; <-c.listener.server.slots }()
 		defer c.recoverPanic()
 		r := Request{peer: c.peer, client: who}
-		proto.ParseRequest(body, &r.Request) // was parsed before
+		proto.ParseRequest(body, &r.Request) // cannot fail in a new way: single has parsed it
 		if reply := c.listener.server.answer(ctx, s, &r, nil); r.failOver != nil {
 			c.failOver(r.failOver)
 		} else if len(reply) > 0 {

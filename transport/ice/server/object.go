@@ -8,41 +8,38 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Interface describes objects of one Slice interface, served by an S.
+// Interface describes a Slice interface whose objects are implemented by values of type S.
 type Interface[S any] struct {
 	// IDs are the type ids of the interface and its bases, sorted.
 	IDs []string
 	// ID is the most derived of them.
 	ID string
-	// Operations are the operations beyond those of every object, by name.
+	// Operations holds the operations by name, except the built-in ones such as ice_ping.
 	Operations map[string]Operation[S]
 }
 
 // Operation is one operation of an interface.
 type Operation[S any] struct {
-	// Mode is ModeNormal or ModeIdempotent. A request has to come with it;
-	// for an idempotent operation nonmutating, sent by older clients, does too.
+	// Mode is ModeNormal or ModeIdempotent, and a request's mode must match it. An idempotent operation also accepts
+	// ModeNonmutating, which older clients send.
 	Mode byte
-	// Inline says that Do never waits.
+	// Inline is set if Do never blocks.
 	Inline bool
-	// Do reads the parameters from c.In, acts, and appends the results to
-	// c.Out. Its error is answered as [AppendError] says. The servant comes
-	// first so that a method expression of S fits.
+	// Do reads the parameters from c.In, performs the operation and appends the results to c.Out. Its error is sent as
+	// described at [AppendError]. The servant comes first so that Do can be a method expression.
 	Do func(s S, ctx context.Context, c *Call) error
 }
 
 // Call is one request to a typed operation.
 type Call struct {
 	*Request
-	// In is at the first parameter. The operation calls In.Finish after the
-	// last one, before it acts.
+	// In is positioned at the first parameter. The operation must call In.Finish before it has any effect.
 	In proto.Decoder
-	// Out gets the results, in In's encoding: out parameters first.
+	// Out receives the results in the encoding of In, with out parameters before the return value.
 	Out []byte
 }
 
-// Bind returns the servant of one object. With an S of pointer size it does
-// not keep more than that.
+// Bind returns the servant for one object. It holds only i and s, so it is cheap if S is a pointer.
 func (i *Interface[S]) Bind(s S) Servant { return object[S]{i, s} }
 
 type object[S any] struct {
@@ -50,7 +47,7 @@ type object[S any] struct {
 	servant S
 }
 
-// Inline tells whether the operation asked for never waits.
+// Inline reports whether the requested operation never blocks.
 func (o object[S]) Inline(r *Request) bool {
 	op, known := o.of.Operations[string(r.Operation)]
 	return op.Inline || !known
@@ -88,8 +85,7 @@ func (o object[S]) run(ctx context.Context, do func(S, context.Context, *Call) e
 	return proto.EndResult(call.Out, result), nil
 }
 
-// checkMode refuses a request whose mode does not fit; the operations of
-// every object take any.
+// checkMode rejects a request with the wrong mode. The built-in operations accept any mode.
 func (o object[S]) checkMode(r *Request) error {
 	op, typed := o.of.Operations[string(r.Operation)]
 	if !typed || r.Mode == op.Mode || op.Mode == proto.ModeIdempotent && r.Mode == proto.ModeNonmutating {
@@ -101,7 +97,7 @@ func (o object[S]) checkMode(r *Request) error {
 	}
 }
 
-// find returns what runs the operation of r, nil if the object has none of that name.
+// find returns the handler for the operation of r, or nil.
 func (o object[S]) find(r *Request) func(S, context.Context, *Call) error {
 	switch string(r.Operation) {
 	case "ice_ping":

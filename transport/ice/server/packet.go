@@ -14,20 +14,18 @@ import (
 // maxDatagram is the largest UDP payload, in bytes.
 const maxDatagram = 65507
 
-// refreshEvery is how often datagrams may have Objects refreshed: anybody can
-// send them under any name.
+// refreshEvery is the minimum interval between calls of Objects.Refresh for datagrams, which are easy to forge.
 const refreshEvery = 100 * time.Millisecond
 
-// packets is one UDP socket. Datagrams are requests that are never answered;
-// only those that need not wait are taken.
+// packets serves one UDP socket. Requests get no reply, and only inline operations are executed.
 type packets struct {
 	*listener
 	request   Request
 	refreshed time.Time
 }
 
-// ServePacket takes datagrams until Shutdown, then returns nil. It closes p.
-// What is no Ice request is dropped and counted.
+// ServePacket receives datagrams until Shutdown, then returns nil. It closes p. Datagrams that are not Ice requests are
+// dropped and counted.
 func (s *Server) ServePacket(p net.PacketConn, name string) error {
 	ln := newListener(s, Transport{Name: name}, p)
 	if !s.add(ln) {
@@ -51,7 +49,7 @@ func (p *packets) serve(socket net.PacketConn) error {
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("listener %s: %w", p.transport.Name, err)
 		}
-		if err != nil { // such as an ICMP answer to another socket's datagram
+		if err != nil { // for example, an ICMP error
 			continue
 		}
 		if err := p.datagram(p.server.ctx, buf[:n], from); err != nil {
@@ -60,8 +58,7 @@ func (p *packets) serve(socket net.PacketConn) error {
 	}
 }
 
-// receiver returns how to read a datagram, without an allocation where the
-// socket is one of UDP.
+// receiver returns a function that reads one datagram. For a *net.UDPConn, that function does not allocate.
 func receiver(socket net.PacketConn) func([]byte) (int, netip.AddrPort, error) {
 	if udp, ok := socket.(*net.UDPConn); ok {
 		return udp.ReadFromUDPAddrPort

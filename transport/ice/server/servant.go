@@ -7,46 +7,42 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Servant answers the requests to one object. Safe for concurrent use.
-// [Interface.Bind] makes one with typed operations.
+// Servant handles the requests to one object. It must be safe for concurrent use. [Interface.Bind] creates one.
 type Servant interface {
-	// Inline tells whether Dispatch of r never waits, so that the
-	// connection's own goroutine may run it.
+	// Inline reports whether Dispatch never blocks for r, so that the connection's goroutine may run it.
 	Inline(r *Request) bool
-	// Dispatch executes r and appends its reply, a whole message, to dst.
-	// What is appended for a oneway request is thrown away. Neither r nor
-	// what it points to may be kept.
+	// Dispatch executes r and appends a complete reply message to dst. The reply to a oneway request is discarded.
+	// Dispatch must not retain r or any of its slices.
 	Dispatch(ctx context.Context, r *Request, dst []byte) []byte
 }
 
-// Lasting is a servant that a connection may keep and use again without
-// asking Objects, for as long as it is alive.
+// Lasting is a servant that a connection may cache for as long as it is alive.
 type Lasting interface {
 	Servant
-	// Alive tells whether the object still exists.
+	// Alive reports whether the object still exists.
 	Alive() bool
 }
 
-// Request is a request on its way to a servant.
+// Request is a decoded request together with information about its client.
 type Request struct {
 	proto.Request
 	peer    string
 	session Session
-	addr    netip.AddrPort // of a datagram
-	client  client         // of a connection
+	addr    netip.AddrPort // set for a datagram
+	client  client         // set for a connection
 
 	failOver error // see FailOver
 }
 
-// client is who is at the other end of a connection.
+// client identifies the remote end of a connection.
 type client struct {
 	addr netip.Addr
-	// certified: it showed a certificate that was checked, with this common name.
+	// certified is set if the client presented a verified certificate, and name is then its common name.
 	certified bool
 	name      string
 }
 
-// From returns the client's address; the zero value where it has none.
+// From returns the client's IP address, or the zero value if it has none.
 func (r *Request) From() netip.Addr {
 	if r.addr.IsValid() {
 		return r.addr.Addr().Unmap().WithZone("")
@@ -54,15 +50,15 @@ func (r *Request) From() netip.Addr {
 	return r.client.addr.WithZone("")
 }
 
-// Certificate returns the common name in the client's certificate, and whether
-// it showed one. Only a Transport whose TLS asks for it gets any.
+// Certificate returns the common name in the client's certificate, and whether the client presented one. Clients do so
+// only if Transport.TLS requests it.
 func (r *Request) Certificate() (name string, shown bool) { return r.client.name, r.client.certified }
 
-// Session returns what Config.NewSession made for the connection; nil where
-// there is none, as for requests that are not run inline.
+// Session returns the connection's Session. It is nil without Config.NewSession, and for requests in their own
+// goroutine.
 func (r *Request) Session() Session { return r.session }
 
-// Peer returns the client's address, for people.
+// Peer returns the client's address for logs and messages.
 func (r *Request) Peer() string {
 	if r.peer == "" && r.addr.IsValid() {
 		return r.addr.String()

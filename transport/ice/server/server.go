@@ -1,3 +1,21 @@
+// Package server is a generic server for the Ice protocol 1.0 over tcp, ssl, ws, wss and udp. It manages connections
+// and dispatches requests to servants, and is independent of IceStorm. Start with [Server] and [Servant].
+//
+// # Connections
+//
+// The server sends ValidateConnection and then reads. An invalid frame, or one that stalls for Config.FrameTimeout,
+// aborts the connection and is counted and logged at a limited rate. After Config.Heartbeat without a write, the server
+// sends a heartbeat even if no request is running: after 60s of silence, Ice 3.7 clients abandon a call and Ice 3.8
+// clients close any connection.
+//
+// Shutdown stops reading, completes the requests in flight, sends CloseConnection and briefly waits for the client to
+// close. Ice then allows the client to retry its remaining requests elsewhere.
+//
+// # Dispatch
+//
+// The connection's goroutine parses requests in place, runs the non-blocking ones (Servant.Inline) itself, and sends
+// their replies with one write per read. Every other request is copied and runs in its own goroutine, up to
+// Config.InFlight per connection. A request with id 0 never gets a reply.
 package server
 
 import (
@@ -11,18 +29,17 @@ import (
 	"floe/cluster/wake"
 )
 
-// Server serves the objects of its Config on any number of listeners. All
-// methods are safe for concurrent use.
+// Server serves Ice objects on any number of listeners. All methods are safe for concurrent use.
 type Server struct {
 	config Config
-	ctx    context.Context // ends where Shutdown gives up waiting
+	ctx    context.Context // canceled when Shutdown stops waiting
 	cancel context.CancelFunc
-	slots  chan struct{} // one for each request in a goroutine of its own
+	slots  chan struct{} // semaphore for the requests that run in their own goroutine
 
-	wg       sync.WaitGroup // connections, heartbeats
+	wg       sync.WaitGroup // counts the heartbeat goroutine
 	draining atomic.Bool
 	diverted diverted
-	accepted wake.Signal // a connection was added
+	accepted wake.Signal // notified when a connection is added
 
 	mu        sync.Mutex
 	closed    chan struct{} // closed at Shutdown
@@ -30,10 +47,10 @@ type Server struct {
 	beating   bool
 }
 
-// ErrClosed is returned by Serve and ServePacket on a server that was shut down before.
+// ErrClosed is returned by Serve and ServePacket after Shutdown.
 var ErrClosed = errors.New("the ice server is shut down")
 
-// New returns a server that listens nowhere yet.
+// New returns a server without listeners.
 func New(config Config) *Server {
 	config = config.withDefaults()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -48,8 +65,7 @@ func New(config Config) *Server {
 	}
 }
 
-// Serve accepts connections until Shutdown, then returns nil. It closes l. A
-// listener that fails for another reason gives its error.
+// Serve accepts connections until Shutdown, then returns nil. It returns an error if l fails first. It closes l.
 func (s *Server) Serve(l net.Listener, t Transport) error {
 	ln := newListener(s, t, l)
 	if !s.add(ln) {
@@ -84,7 +100,7 @@ func (s *Server) isClosed() bool {
 	}
 }
 
-// remove forgets a listener once its connections are gone.
+// remove unregisters a listener once its connections have closed.
 func (s *Server) remove(ln *listener) {
 	ln.wg.Done()
 	ln.wg.Wait()
@@ -103,9 +119,8 @@ func (s *Server) all() []*listener {
 	return out
 }
 
-// Shutdown closes the listeners, lets every connection end gracefully, and
-// returns once all goroutines are gone. Where ctx ends first the rest is cut
-// off, and its error is returned.
+// Shutdown closes the listeners, closes every connection gracefully and waits for all goroutines. If ctx is done first,
+// it aborts the remaining connections and returns ctx's error.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	if !s.isClosed() {
@@ -139,9 +154,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Drain with on closes all connections gracefully and refuses new ones in a
-// way that sends clients to their other endpoints; without, it takes new
-// ones again.
+// Drain(true) closes all connections gracefully, and refuses new ones in a way that sends clients to their other
+// endpoints. Drain(false) accepts them again.
 func (s *Server) Drain(on bool) {
 	s.draining.Store(on)
 	if !on {
@@ -152,7 +166,7 @@ func (s *Server) Drain(on bool) {
 	}
 }
 
-// heartbeats wakes every connection that was silent for too long.
+// heartbeats sends heartbeats until the server shuts down.
 func (s *Server) heartbeats() {
 	s.accepted.Repeat(s.closed, max(s.config.Heartbeat/5, time.Millisecond), func(now time.Time) (more bool) {
 		for _, ln := range s.all() {
@@ -163,21 +177,21 @@ func (s *Server) heartbeats() {
 	})
 }
 
-// Stats are the figures of one listener.
+// Stats holds the statistics of one listener.
 type Stats struct {
-	// Listener is its Transport's name.
+	// Listener is the name of the listener's Transport.
 	Listener string
-	// Connections are open now.
+	// Connections is the number of open connections.
 	Connections int
-	// Accepted counts all connections ever taken.
+	// Accepted counts all accepted connections.
 	Accepted uint64
-	// Refused counts those beyond the limits.
+	// Refused counts the connections that exceeded a limit.
 	Refused uint64
-	// BadInput counts connections and datagrams that were no good Ice.
+	// BadInput counts the connections and datagrams that violated the protocol.
 	BadInput uint64
 }
 
-// Stats returns the figures of every listener being served.
+// Stats returns the statistics of every active listener.
 func (s *Server) Stats() []Stats {
 	var out []Stats
 	for _, ln := range s.all() {

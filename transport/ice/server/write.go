@@ -7,10 +7,10 @@ import (
 	"floe/transport/internal/monotime"
 )
 
-// keepReplies is the most memory kept for gathering replies, in bytes.
+// keepReplies is the largest reply buffer that is reused, in bytes.
 const keepReplies = 16 << 10
 
-// flush flushes the session and writes the replies gathered.
+// flush flushes the session and writes the buffered replies.
 func (c *conn) flush() error {
 	if s := c.request.session; s != nil {
 		s.Flush()
@@ -26,8 +26,7 @@ func (c *conn) flush() error {
 	return err
 }
 
-// write writes whole messages. A client that takes nothing for WriteTimeout
-// loses its connection.
+// write sends complete messages. It closes the connection if that takes longer than WriteTimeout.
 func (c *conn) write(b []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,13 +43,12 @@ func (c *conn) writeLocked(b []byte) error {
 	return err
 }
 
-// silent tells whether a heartbeat is due.
+// heartbeatDue reports whether nothing has been written for the heartbeat interval.
 func (c *conn) silent(now time.Time) bool {
 	return c.ready.Load() && !c.closing.Load() && monotime.Of(now)-c.wrote.Load() >= int64(c.config.Heartbeat)
 }
 
-// heartbeat sends ValidateConnection, unless a write is under way: that is
-// sign of life enough.
+// heartbeat sends ValidateConnection, unless a write in progress makes that unnecessary.
 func (c *conn) heartbeat() {
 	if !c.mu.TryLock() {
 		return
