@@ -17,9 +17,8 @@ type Batch struct {
 	err  error
 }
 
-// ParseBatch prepares the reading of the body of a BatchRequest message. An
-// error wraps ErrProtocol. The count isn't compared with the length: the
-// entries present count, even when some are missing.
+// ParseBatch returns an iterator over the body of a BatchRequest message. Errors wrap ErrProtocol. The count is not
+// checked against the length, so the entries that are present can be read even if others are missing.
 func ParseBatch(body []byte) (Batch, error) {
 	d := Decoder{buf: body, encoding: Encoding10}
 	count := d.Int32()
@@ -32,8 +31,7 @@ func ParseBatch(body []byte) (Batch, error) {
 	return Batch{d: d, left: int(count)}, nil
 }
 
-// Next decodes the next entry into r, whose ID becomes 0, and reports whether
-// there was one. It stops at the first broken entry: Err tells.
+// Next decodes the next entry into r, with ID 0, and reports whether there was one. It stops at a malformed entry.
 func (b *Batch) Next(r *Request) bool {
 	if b.left == 0 || b.err != nil {
 		return false
@@ -48,23 +46,20 @@ func (b *Batch) Next(r *Request) bool {
 	return true
 }
 
-// Err returns nil when all entries announced were there. Otherwise it wraps
-// ErrProtocol: where an entry ends can't be known once it is broken, so the
-// connection has to be closed, after the entries before it were executed.
+// Err returns nil if all announced entries were decoded. Otherwise it wraps ErrProtocol: the end of a malformed entry
+// cannot be found, so the caller must close the connection after executing the preceding entries.
 func (b *Batch) Err() error { return b.err }
 
-// BeginBatch appends the header of a BatchRequest message and room for its
-// count. It returns dst and where the message begins, for EndBatch.
+// BeginBatch appends the header of a BatchRequest message and a placeholder for its count. It also returns the offset
+// of the message, for EndBatch.
 func BeginBatch(dst []byte) ([]byte, int) {
 	start := len(dst)
 	dst = AppendHeader(dst, Header{Type: MessageBatchRequest, Size: HeaderSize + 4})
 	return append(dst, 0, 0, 0, 0), start
 }
 
-// EndBatch sets count and size of the batch begun at start, once its entries
-// are appended, each a target (see AppendTarget) and the tail of a request.
-// extra is how many bytes of the entries are sent from elsewhere. It returns
-// dst.
+// EndBatch fills in the count and size of the batch at start, and returns dst. Each entry is a target (see
+// AppendTarget) followed by a request tail. extra is the number of entry bytes that are sent from other buffers.
 func EndBatch(dst []byte, start, count, extra int) []byte {
 	binary.LittleEndian.PutUint32(dst[start+HeaderSize:], uint32(count))
 	return PatchSize(dst, start, extra)

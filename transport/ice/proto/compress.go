@@ -7,11 +7,9 @@ import (
 	"io"
 )
 
-// Decompress returns the plain body of a message whose header says
-// CompressionBzip2. body is what follows the header: the int32 size of the
-// plain message, its header included, and one bzip2 stream. A plain message of
-// more than max bytes is refused before anything is unpacked, and unpacking
-// stops at the size announced. Errors wrap ErrProtocol.
+// Decompress decompresses the body of a message with CompressionBzip2. body consists of the int32 size of the
+// uncompressed message, including its header, and a bzip2 stream. A size above max is rejected up front, and
+// decompression stops at the announced size. Errors wrap ErrProtocol.
 func Decompress(body []byte, max int) ([]byte, error) {
 	if len(body) < 4 {
 		return nil, protocolError("compressed body of %d bytes", len(body))
@@ -26,8 +24,7 @@ func Decompress(body []byte, max int) ([]byte, error) {
 	return unpack(body[4:], int(size)-HeaderSize)
 }
 
-// unpack grows its buffer with the data: a small body that announces a large
-// size and then fails shall not cost that size.
+// unpack grows its buffer as data is produced, so that a small invalid body cannot force a large allocation.
 func unpack(packed []byte, want int) ([]byte, error) {
 	var plain bytes.Buffer
 	plain.Grow(min(want, 8*len(packed)) + bytes.MinRead)

@@ -2,9 +2,8 @@ package proto
 
 import "iter"
 
-// Context is the context of a request in its encoded form: a count and as
-// many pairs of key and value. nil is the empty context. A Context made by
-// this package is well formed; it aliases the buffer of its request.
+// Context is an encoded request context: a count followed by key-value pairs. nil is the empty context. A Context from
+// this package is well formed, and aliases the buffer of its request.
 type Context []byte
 
 // NewContext encodes a map.
@@ -21,8 +20,7 @@ func (c Context) Len() int {
 	return d.SeqSize(2)
 }
 
-// Lookup returns the value of key without allocating; it aliases the context.
-// Of a repeated key the first value counts, as in Ice.
+// Lookup returns the value of key, which aliases the context. As in Ice, the first value of a repeated key wins.
 func (c Context) Lookup(key string) (value []byte, ok bool) {
 	d := Decoder{buf: c}
 	for range c.skipCount(&d) {

@@ -5,9 +5,8 @@ import (
 	"math"
 )
 
-// Decoder is a cursor over encoded data. The first error sticks: from then
-// on every method returns a zero value, so a caller checks Err once, at the
-// end. It never reads past its slice. Not safe for concurrent use.
+// Decoder is a cursor over encoded data. Errors are sticky: after the first, every method returns a zero value, so the
+// caller checks Err once at the end. It never reads past its slice, and is not safe for concurrent use.
 type Decoder struct {
 	buf      []byte
 	off      int
@@ -32,12 +31,10 @@ func (d *Decoder) Left() int { return len(d.buf) - d.off }
 // Offset returns the number of bytes read.
 func (d *Decoder) Offset() int { return d.off }
 
-// Since returns the bytes read since Offset returned start. It aliases the
-// input.
+// Since returns the bytes read since Offset returned start. They alias the input.
 func (d *Decoder) Since(start int) []byte { return d.buf[start:d.off:d.off] }
 
-// fail records the first error and moves to the end, so that loops over the
-// rest end too.
+// fail records the first error and skips to the end of the data, which terminates any decoding loop.
 func (d *Decoder) fail(reason string) {
 	if d.err == nil {
 		d.err = &DecodeError{Offset: d.off, Reason: reason}
@@ -45,7 +42,7 @@ func (d *Decoder) fail(reason string) {
 	d.off = len(d.buf)
 }
 
-// Next returns the next n bytes, aliasing the input; nil when there are fewer.
+// Next returns the next n bytes, which alias the input. It fails and returns nil if fewer remain.
 func (d *Decoder) Next(n int) []byte {
 	if n < 0 || n > len(d.buf)-d.off {
 		d.fail("data ends too early")
@@ -100,8 +97,7 @@ func (d *Decoder) Float32() float32 { return math.Float32frombits(uint32(d.Int32
 // Float64 reads a double.
 func (d *Decoder) Float64() float64 { return math.Float64frombits(uint64(d.Int64())) }
 
-// Size reads a size: one byte, or 255 and an int. It isn't yet compared with
-// the bytes left, see SeqSize.
+// Size reads a size: one byte, or 255 followed by an int. Unlike SeqSize, it does not check the remaining length.
 func (d *Decoder) Size() int {
 	b := d.Byte()
 	if b < 255 {
@@ -115,9 +111,8 @@ func (d *Decoder) Size() int {
 	return int(n)
 }
 
-// SeqSize reads the element count of a sequence or dictionary whose elements
-// take at least minElement bytes each, and fails when the bytes left can't
-// hold that many. Allocating for the result is safe.
+// SeqSize reads the element count of a sequence or dictionary whose elements take at least minElement bytes each. It
+// fails if the remaining data is too short for that many, so the result is safe to use as an allocation size.
 func (d *Decoder) SeqSize(minElement int) int {
 	n := d.Size()
 	if int64(n)*int64(minElement) > int64(d.Left()) {
@@ -130,11 +125,10 @@ func (d *Decoder) SeqSize(minElement int) int {
 // Bytes reads a string or byte sequence. The result aliases the input.
 func (d *Decoder) Bytes() []byte { return d.Next(d.Size()) }
 
-// String reads a string. Its bytes are not checked for being UTF-8, as Ice
-// doesn't either.
+// String reads a string. Like Ice, it does not validate UTF-8.
 func (d *Decoder) String() string { return string(d.Bytes()) }
 
-// Enum reads an enumerator between 0 and max, the highest of its type.
+// Enum reads an enumerator of a type whose values range from 0 to max.
 func (d *Decoder) Enum(max int) int {
 	var v int
 	switch {
@@ -154,8 +148,7 @@ func (d *Decoder) Enum(max int) int {
 	return v
 }
 
-// StringDict reads a dictionary of strings. Of a repeated key the first value
-// counts, as in Ice.
+// StringDict reads a dictionary of strings. As in Ice, the first value of a repeated key wins.
 func (d *Decoder) StringDict() map[string]string {
 	n := d.SeqSize(2)
 	dict := make(map[string]string, min(n, growLimit))

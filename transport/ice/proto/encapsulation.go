@@ -5,8 +5,7 @@ import "encoding/binary"
 // encapsHeader is the length of the size and version before the data.
 const encapsHeader = 6
 
-// Encapsulation reads a whole encapsulation, of any version, with its
-// six-byte header. The result aliases the input.
+// Encapsulation reads an encapsulation of any version, including its six-byte header. The result aliases the input.
 func (d *Decoder) Encapsulation() []byte {
 	if d.Left() < encapsHeader {
 		d.fail("data ends too early for an encapsulation")
@@ -20,8 +19,7 @@ func (d *Decoder) Encapsulation() []byte {
 	return d.Next(int(size))
 }
 
-// EncapsulationVersion returns the encoding version of an encapsulation, as
-// returned by Decoder.Encapsulation or found in a Request.
+// EncapsulationVersion returns the encoding version in the header of an encapsulation.
 func EncapsulationVersion(encaps []byte) Version {
 	if len(encaps) < encapsHeader {
 		return Version{}
@@ -29,9 +27,8 @@ func EncapsulationVersion(encaps []byte) Version {
 	return Version{encaps[4], encaps[5]}
 }
 
-// OpenEncapsulation returns a Decoder over the data of an encapsulation: the
-// parameters of a request or the results of a reply. The caller ends with
-// Decoder.Finish. Errors: *DecodeError, *UnsupportedEncodingError.
+// OpenEncapsulation returns a Decoder for the parameters or results in an encapsulation. The caller must call
+// Decoder.Finish after the last value. An error is a *DecodeError or an *UnsupportedEncodingError.
 func OpenEncapsulation(encaps []byte) (Decoder, error) {
 	d := Decoder{buf: encaps, encoding: Encoding10}
 	whole := d.Encapsulation()
@@ -45,8 +42,7 @@ func OpenEncapsulation(encaps []byte) (Decoder, error) {
 	return Decoder{buf: whole, off: encapsHeader, encoding: version}, nil
 }
 
-// CheckEmpty returns nil when encaps holds no parameters, which is what an
-// operation without any expects.
+// CheckEmpty returns an error unless encaps is valid for an operation without parameters.
 func CheckEmpty(encaps []byte) error {
 	d, err := OpenEncapsulation(encaps)
 	if err != nil {
@@ -59,10 +55,9 @@ func CheckEmpty(encaps []byte) error {
 	return d.Finish()
 }
 
-// Finish ends the reading of an encapsulation and returns the first error.
-// What follows in encoding 1.1 is skipped where it is a well-formed list of
-// optionals. In 1.0 nothing may follow but one byte, which Ice tolerates since
-// its versions before 3.3 could leave one.
+// Finish checks the rest of an encapsulation and returns the first error. In encoding 1.1, well-formed optional values
+// may follow, and are skipped. In 1.0, one extra byte may follow, which Ice tolerates because versions before 3.3 could
+// write it.
 func (d *Decoder) Finish() error {
 	if d.encoding == Encoding10 {
 		if d.Left() == 1 {
@@ -98,9 +93,9 @@ func (d *Decoder) skipOptional(format byte) {
 		d.Next(1 << format)
 	case 4: // a size
 		d.Size()
-	case 5: // a size and as many bytes
+	case 5: // a size followed by that many bytes
 		d.Next(d.Size())
-	case 6: // an int and as many bytes
+	case 6: // an int followed by that many bytes
 		d.Next(int(d.Int32()))
 	default: // a class instance; only null can be skipped without its definition
 		if d.Size() != 0 {
@@ -109,14 +104,12 @@ func (d *Decoder) skipOptional(format byte) {
 	}
 }
 
-// BeginEncapsulation appends the header of an encapsulation. The int it
-// returns goes to EndEncapsulation once the data has been appended.
+// BeginEncapsulation appends the header of an encapsulation. It also returns its offset, for EndEncapsulation.
 func BeginEncapsulation(dst []byte, encoding Version) ([]byte, int) {
 	return append(dst, encapsHeader, 0, 0, 0, encoding.Major, encoding.Minor), len(dst)
 }
 
-// EndEncapsulation sets the size of the encapsulation begun at start, which
-// reaches to the end of dst, and returns dst.
+// EndEncapsulation fills in the size of the encapsulation that extends from start to the end of dst, and returns dst.
 func EndEncapsulation(dst []byte, start int) []byte {
 	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start))
 	return dst

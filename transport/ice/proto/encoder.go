@@ -40,8 +40,7 @@ func AppendFloat64(dst []byte, v float64) []byte {
 	return AppendInt64(dst, int64(math.Float64bits(v)))
 }
 
-// AppendSize appends a size or count, 0 ≤ n < 2^31, in its short form where
-// that is possible.
+// AppendSize appends a size or count, 0 ≤ n < 2^31, using the one-byte form if possible.
 func AppendSize(dst []byte, n int) []byte {
 	if n < 255 {
 		return append(dst, byte(n))
@@ -63,7 +62,7 @@ func AppendStrings(dst []byte, list []string) []byte {
 	return dst
 }
 
-// AppendEnum appends enumerator v of a type whose highest one is max.
+// AppendEnum appends enumerator v of a type whose values range from 0 to max.
 func AppendEnum(dst []byte, v, max int, encoding Version) []byte {
 	switch {
 	case encoding != Encoding10:
@@ -76,8 +75,7 @@ func AppendEnum(dst []byte, v, max int, encoding Version) []byte {
 	return AppendInt32(dst, int32(v))
 }
 
-// AppendStringDict appends a dictionary of strings, sorted by key bytewise as
-// Ice for C++ does.
+// AppendStringDict appends a dictionary of strings, sorted bytewise by key as in Ice for C++.
 func AppendStringDict(dst []byte, dict map[string]string) []byte {
 	dst = AppendSize(dst, len(dict))
 	for _, key := range slices.Sorted(maps.Keys(dict)) {
@@ -101,8 +99,7 @@ func AppendIdentities(dst []byte, ids []Identity) []byte {
 	return dst
 }
 
-// AppendTarget appends what addresses an object inside a request: its
-// identity and facet path. An empty facet is the default one.
+// AppendTarget appends the target of a request: an identity and a facet path. The empty facet is the default facet.
 func AppendTarget(dst []byte, id Identity, facet string) []byte {
 	dst = AppendIdentity(dst, id)
 	return appendFacetPath(dst, facet)

@@ -15,12 +15,10 @@ const (
 // Infinite is the timeout of an endpoint that never times out.
 const Infinite int32 = -1
 
-// DefaultTimeout is the timeout of an endpoint string without one, in
-// milliseconds.
+// DefaultTimeout is the timeout, in milliseconds, of an endpoint string that has no -t option.
 const DefaultTimeout int32 = 60000
 
-// Endpoint is one address of a proxy. Raw is nil for an endpoint that is
-// understood.
+// Endpoint is one address of a proxy.
 type Endpoint struct {
 	Type     EndpointType
 	Host     string // name or address; may be empty
@@ -29,25 +27,24 @@ type Endpoint struct {
 	Compress bool
 	Resource string // ws and wss only
 
-	// Local hints of endpoint strings; never sent.
+	// These options exist only in endpoint strings, and are never encoded.
 	SourceAddress string
-	Interface     string // udp
-	TTL           int32  // udp; 0: not given
-	Connect       bool   // udp
+	Interface     string // udp only
+	TTL           int32  // udp only; 0 if not set
+	Connect       bool   // udp only
 
-	// Raw is the body of an opaque endpoint, whose type or encoding isn't
-	// understood, and RawEncoding the version it is encoded in. Both are
-	// written back as they came.
+	// Raw is the body of an endpoint with an unknown type or encoding, and nil for all others. RawEncoding is its
+	// encoding version. Both are re-encoded unchanged.
 	Raw         []byte
 	RawEncoding Version
 }
 
-// Opaque reports whether the endpoint can only be passed on.
+// Opaque reports whether the endpoint has an unknown type or encoding, so that it can only be passed on.
 func (e *Endpoint) Opaque() bool { return e.Raw != nil }
 
 func (t EndpointType) known() bool { return t >= EndpointTCP && t <= EndpointWSS }
 
-// websocket says whether an endpoint of type t has a resource.
+// websocket reports whether t is ws or wss.
 func (t EndpointType) websocket() bool { return t == EndpointWS || t == EndpointWSS }
 
 // Endpoint reads an endpoint.
@@ -78,7 +75,7 @@ func (e *Endpoint) decode(encaps []byte) error {
 	if e.Type != EndpointUDP {
 		e.Timeout = d.Int32()
 	} else if version == Encoding10 {
-		d.Next(4) // protocol and encoding version, of no use
+		d.Next(4) // skip the protocol and encoding versions
 	}
 	e.Compress = d.Bool()
 	if e.Type.websocket() {
@@ -87,8 +84,7 @@ func (e *Endpoint) decode(encaps []byte) error {
 	return d.Finish()
 }
 
-// AppendEndpoint appends e in an encapsulation of the given version, or of
-// its own one when it is opaque.
+// AppendEndpoint appends e in the given encoding. An opaque endpoint keeps its own encoding.
 func AppendEndpoint(dst []byte, e *Endpoint, encoding Version) []byte {
 	dst = AppendInt16(dst, int16(e.Type))
 	if e.Opaque() {

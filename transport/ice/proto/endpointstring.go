@@ -16,9 +16,8 @@ var protocolNames = map[EndpointType]string{
 	EndpointWSS: "wss",
 }
 
-// ParseEndpoints reads endpoint strings separated by colons, such as
-// "tcp -h host -p 10000:udp -p 10000". Those of unknown protocols are
-// dropped, unless none is left.
+// ParseEndpoints parses colon-separated endpoints, such as "tcp -h host -p 10000:udp -p 10000". Endpoints with unknown
+// protocols are dropped, and it is an error if no others remain.
 func ParseEndpoints(s string) ([]Endpoint, error) {
 	list, err := parseEndpoints(s)
 	if err != nil {
@@ -49,8 +48,7 @@ func parseEndpoints(s string) ([]Endpoint, error) {
 	return list, nil
 }
 
-// cutEndpoint splits at the first colon outside double quotes. As in Ice,
-// single quotes don't protect a colon.
+// cutEndpoint splits at the first colon outside double quotes. As in Ice, single quotes do not protect a colon.
 func cutEndpoint(s string) (one, rest string, more bool) {
 	quoted := false
 	for i := range len(s) {
@@ -64,7 +62,7 @@ func cutEndpoint(s string) (one, rest string, more bool) {
 	return s, "", false
 }
 
-// parseEndpoint reads one endpoint; known is false for a foreign protocol.
+// parseEndpoint parses one endpoint. known is false for an unknown protocol.
 func parseEndpoint(s string) (e Endpoint, known bool, err error) {
 	words, err := splitWords(s)
 	if err != nil {
@@ -104,8 +102,7 @@ func newEndpoint(protocol string) (Endpoint, bool) {
 	return Endpoint{}, false
 }
 
-// eachOption calls set for each option with its argument, "" where there is
-// none. An argument never begins with '-'.
+// eachOption calls set for each option and its argument, which may be empty and never begins with '-'.
 func eachOption(words []string, set func(option, argument string) error) error {
 	for len(words) > 0 {
 		option, argument := words[0], ""
@@ -202,8 +199,7 @@ func parseRange(s string, low, high int64) (int32, error) {
 	return int32(v), nil
 }
 
-// parseOpaque reads the options of an opaque endpoint. One whose type is
-// known becomes a proper endpoint, as in Ice.
+// parseOpaque parses the options of an opaque endpoint. As in Ice, a known type is decoded to a regular endpoint.
 func parseOpaque(words []string) (Endpoint, error) {
 	seen := map[string]bool{}
 	e := Endpoint{RawEncoding: Encoding10}
@@ -281,8 +277,7 @@ func appendWord(words []string, word []byte) []string {
 	return append(words, string(word))
 }
 
-// closes says whether c, after a backslash, is a quote that would mean
-// something: the open one, or any where none is open.
+// isActiveQuote reports whether c would close the open quote or, if none is open, would open one.
 func closes(c, open byte) bool {
 	return c == open || (open == 0 && (c == '"' || c == '\''))
 }
@@ -329,8 +324,8 @@ func writeTimeout(b *strings.Builder, timeout int32) {
 	b.WriteString(" -t " + strconv.Itoa(int(timeout)))
 }
 
-// writeOption writes an option unless its argument is empty. Ice quotes only
-// arguments with a colon and prints others that can't be read back.
+// writeOption writes an option unless its argument is empty. It quotes any argument that contains a separator. Ice
+// quotes only for a colon, and so prints some endpoints that it cannot parse.
 func writeOption(b *strings.Builder, option, argument string) {
 	if argument == "" {
 		return

@@ -6,24 +6,21 @@ import (
 )
 
 var (
-	// ErrProtocol is wrapped by errors after which the connection has to be
-	// closed abruptly, without reply or CloseConnection.
+	// ErrProtocol is wrapped by errors that require closing the connection without a reply or CloseConnection.
 	ErrProtocol = errors.New("ice protocol error")
 
-	// ErrEncapsulation is wrapped by ParseRequest when everything before the
-	// parameter encapsulation is fine, but the encapsulation doesn't fit in
-	// the message. The request can be answered, the connection goes on.
+	// ErrEncapsulation is wrapped by ParseRequest if the parameter encapsulation does not fit in an otherwise valid
+	// message. The server can reply to the request and keep the connection.
 	ErrEncapsulation = errors.New("parameter encapsulation does not fit in the message")
 
-	// ErrTooLarge is wrapped, beside ErrProtocol, where a message passes the
-	// size limit, compressed or not.
+	// ErrTooLarge is wrapped, together with ErrProtocol, if a message exceeds the limit before or after decompression.
 	ErrTooLarge = errors.New("message larger than the limit")
 )
 
-// DecodeError says what was wrong in encoded data, and where.
+// DecodeError describes malformed encoded data.
 type DecodeError struct {
 	Offset int    // byte offset from the start of the decoded slice
-	Reason string // what was wrong there
+	Reason string // what is wrong at that offset
 }
 
 // Error returns the reason and the offset.
@@ -31,13 +28,12 @@ func (e *DecodeError) Error() string {
 	return fmt.Sprintf("%s at byte %d", e.Reason, e.Offset)
 }
 
-// UnsupportedEncodingError reports an encapsulation of an encoding version
-// other than 1.0 and 1.1 where its contents have to be understood.
+// UnsupportedEncodingError reports an attempt to decode an encapsulation whose encoding is neither 1.0 nor 1.1.
 type UnsupportedEncodingError struct {
-	Version Version // the version met
+	Version Version // the unsupported version
 }
 
-// Error words it as Ice does.
+// Error returns the same text as Ice.
 func (e *UnsupportedEncodingError) Error() string {
 	return fmt.Sprintf("unsupported encoding version %v: can only support encodings compatible with version 1.1", e.Version)
 }

@@ -30,7 +30,7 @@ func needsEscape(c, special byte) bool {
 	return c < 32 || c == 127 || c == '\\' || c == '\'' || c == '"' || (special != 0 && c == special)
 }
 
-// controls pairs the letters of short escapes with their characters.
+// The letters of the short escape sequences, and the characters that they stand for.
 const (
 	controlLetters = "abfnrtv"
 	controlChars   = "\a\b\f\n\r\t\v"
@@ -54,9 +54,8 @@ func escapeByte(b *strings.Builder, c, special byte) {
 	b.WriteByte(c)
 }
 
-// unescape undoes escape; it reads the escapes of all of Ice's modes. A
-// backslash before a character without meaning stays. Source:
-// IceUtilInternal::unescapeString.
+// unescape reverses escape, and accepts the escapes of all of Ice's string modes. A backslash that starts no known
+// escape is kept. Source: IceUtilInternal::unescapeString.
 func unescape(s string, special byte) (string, error) {
 	if strings.IndexFunc(s, func(r rune) bool { return r == '\\' || r < 32 || r == 127 }) < 0 {
 		return s, nil
@@ -84,8 +83,7 @@ func plainByte(out []byte, s string, i int) ([]byte, error) {
 	return append(out, s[i]), nil
 }
 
-// unescapeOne decodes the escape whose backslash is before s[i] and returns
-// the position after it.
+// unescapeOne decodes the escape whose backslash is before s[i], and returns the position after it.
 func unescapeOne(out []byte, s string, i int, special byte) ([]byte, int, error) {
 	c := s[i]
 	if j := strings.IndexByte(controlLetters, c); j >= 0 {
@@ -129,8 +127,7 @@ func unescapeRune(out []byte, s string, i, length int) ([]byte, int, error) {
 	return utf8.AppendRune(out, rune(v)), i + n, nil
 }
 
-// digits reads up to limit digits of the given base and returns their value
-// and number.
+// digits parses up to limit digits in the given base, and returns their value and count.
 func digits(s string, base uint64, limit int) (v uint64, n int) {
 	for n < limit && n < len(s) {
 		d := strings.IndexByte("0123456789abcdef", s[n]|0x20)

@@ -12,17 +12,15 @@ const (
 	TypeReapWouldBlock    = "::IceStorm::ReapWouldBlock"
 )
 
-// UserException is a user exception without base exceptions and with at most
-// one member, a string: that covers IceStorm. Compare TypeID to tell which.
+// UserException is a user exception with no base and at most one string member, which covers all of IceStorm's.
 type UserException struct {
 	TypeID string
 	Detail string // the name or reason, for the exceptions of IceStorm
-	// Members holds the encoded members of the first slice of an exception
-	// met in a reply. It aliases the message.
+	// Members holds the encoded members of a decoded exception's first slice. It aliases the message.
 	Members []byte
 }
 
-// TopicExists is thrown by create for the name of a topic.
+// TopicExists is thrown by create if the topic already exists.
 func TopicExists(name string) *UserException { return newException(TypeTopicExists, name) }
 
 // NoSuchTopic is thrown by retrieve.
@@ -60,7 +58,7 @@ func (e *UserException) Error() string {
 	return e.TypeID + ": " + e.Detail
 }
 
-// hasDetail says whether the exception has its one member.
+// hasDetail reports whether exceptions of this type have a string member.
 func hasDetail(typeID string) bool {
 	switch typeID {
 	case TypeTopicExists, TypeNoSuchTopic, TypeLinkExists, TypeNoSuchLink, TypeInvalidSubscriber, TypeBadQoS:
@@ -75,9 +73,8 @@ const (
 	flagLastSlice = 0x20
 )
 
-// AppendUserException appends a whole Reply message that carries one of
-// IceStorm's exceptions, in the encoding of the request's parameters. In 1.1
-// it has the compact form, like those of a server with default settings.
+// AppendUserException appends a Reply message with one of IceStorm's exceptions. encoding is the encoding of the
+// request's parameters. In 1.1 it uses the compact format, like a server with default settings.
 func AppendUserException(dst []byte, id int32, encoding Version, e *UserException) []byte {
 	dst, start := BeginReply(dst, id, StatusUserException)
 	dst, encaps := BeginEncapsulation(dst, writable(encoding))
@@ -96,7 +93,7 @@ func appendException10(dst []byte, e *UserException) []byte {
 	dst = AppendString(dst, e.TypeID)
 	slice := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
-	return EndEncapsulation(appendDetail(dst, e), slice) // the same kind of size
+	return EndEncapsulation(appendDetail(dst, e), slice) // a slice size has the same format
 }
 
 func appendDetail(dst []byte, e *UserException) []byte {
@@ -106,9 +103,8 @@ func appendDetail(dst []byte, e *UserException) []byte {
 	return dst
 }
 
-// ParseUserException decodes the encapsulation of a reply of status
-// UserException: compact, sliced, or of encoding 1.0. Of an exception with
-// bases the first, most derived slice is returned.
+// ParseUserException decodes the encapsulation of a UserException reply, in the compact or sliced format or in encoding
+// 1.0. If the exception has base types, only the most derived slice is returned.
 func ParseUserException(encaps []byte) (UserException, error) {
 	d, err := OpenEncapsulation(encaps)
 	if err != nil {
@@ -116,7 +112,7 @@ func ParseUserException(encaps []byte) (UserException, error) {
 	}
 	flags := d.Byte()
 	if d.encoding == Encoding10 {
-		flags = flagHasSize // the byte says whether classes are used
+		flags = flagHasSize // in 1.0, the first byte only says whether classes are used
 	}
 	e := UserException{TypeID: d.String()}
 	e.Members = d.sliceMembers(flags)
@@ -130,7 +126,7 @@ func ParseUserException(encaps []byte) (UserException, error) {
 	return e, d.err
 }
 
-// sliceMembers returns the members of a slice: counted, or up to the end.
+// sliceMembers returns the encoded members of a slice. Without a size field, they extend to the end of the data.
 func (d *Decoder) sliceMembers(flags byte) []byte {
 	if flags&flagHasSize == 0 {
 		return d.Next(d.Left())

@@ -1,11 +1,10 @@
 package proto
 
-// Event is one element of the sequence that TopicLink.forward carries. Its
-// byte slices alias the message.
+// Event is one element of the sequence that TopicLink.forward carries. Its byte slices alias the message.
 type Event struct {
 	Operation []byte
 	Mode      byte
-	Encaps    []byte // whole parameter encapsulation; empty: no parameters
+	Encaps    []byte // the parameter encapsulation, or empty if there are no parameters
 	Context   Context
 }
 
@@ -49,9 +48,8 @@ func (d *Decoder) Event() Event {
 	return e
 }
 
-// ForEachEvent decodes the parameters of forward and calls f for each event,
-// in order. The whole sequence is checked before the first call, so that a
-// broken message delivers nothing.
+// ForEachEvent decodes the parameters of forward and calls f for each event in order. It validates the entire sequence
+// first, so that a malformed message delivers nothing.
 func ForEachEvent(encaps []byte, f func(Event)) error {
 	d, err := OpenEncapsulation(encaps)
 	if err != nil {
@@ -70,8 +68,8 @@ func ForEachEvent(encaps []byte, f func(Event)) error {
 	return nil
 }
 
-// AppendEvent appends one event. A mode that is no enumerator is written as
-// normal: the receiver would refuse the whole sequence otherwise.
+// AppendEvent appends one event. An invalid mode is written as ModeNormal, because the receiver would otherwise reject
+// the entire sequence.
 func AppendEvent(dst []byte, e *Event) []byte {
 	dst = AppendString(dst, e.Operation)
 	dst = append(dst, wireMode(e.Mode))
@@ -99,9 +97,8 @@ func sizeLen(n int) int {
 	return 5
 }
 
-// AppendForward appends a whole Request message that calls forward on target
-// (see AppendTarget) with the given events and request context. The length of
-// the result is the caller's concern, see EventSize.
+// AppendForward appends a Request message that calls forward on target (see AppendTarget) with the given events and
+// request context. The caller must keep it within the size limit; see EventSize.
 func AppendForward(dst []byte, id int32, target []byte, context Context, events []Event) []byte {
 	start := len(dst)
 	dst = AppendRequestPrefix(dst, id, target, 0)

@@ -1,3 +1,25 @@
+// Package proto encodes and decodes the Ice protocol 1.0: frames, requests, replies, identities, proxies and IceStorm's
+// data types, in the encodings 1.0 and 1.1. Start with [ParseHeader], [ParseRequest] and [Decoder].
+//
+// It does no I/O. Parse functions return slices that alias their input, so a caller must copy any that outlive the
+// buffer. Append functions work like append. Every length is checked against the available bytes before allocating, so
+// memory use is limited by the size of the input or, for Decompress, by the given limit.
+//
+// # Errors
+//
+// An error that wraps ErrProtocol closes the connection without a reply. An error that wraps ErrEncapsulation, a
+// *DecodeError or an *UnsupportedEncodingError gets a StatusUnknownLocalException reply, and the connection stays open.
+//
+// # Sending one event to many subscribers
+//
+// Request.Tail holds the bytes from the operation through the end of the parameters. They are the same for every
+// subscriber, so only the prefix has to be encoded:
+//
+//	target := proto.AppendTarget(nil, subscriber, facet) // once per subscriber
+//	head := proto.AppendRequestPrefix(buf[:0], id, target, len(req.Tail))
+//	buffers := net.Buffers{head, req.Tail}
+//
+// The formats follow the Ice 3.7 manual ("The Ice Protocol") and the captures of Ice 3.7.8 in testdata.
 package proto
 
 import (
@@ -8,8 +30,7 @@ import (
 // HeaderSize is the length of the header of every message, in bytes.
 const HeaderSize = 14
 
-// DefaultMaxSize is Ice's default limit for a message, header included, in
-// bytes (Ice.MessageSizeMax = 1024 KiB).
+// DefaultMaxSize is Ice's default limit for a message with its header, in bytes (Ice.MessageSizeMax = 1024 KiB).
 const DefaultMaxSize = 1 << 20
 
 // MessageType is the kind of a message, byte 8 of its header.
@@ -33,10 +54,10 @@ func (t MessageType) String() string {
 	return fmt.Sprintf("MessageType(%d)", byte(t))
 }
 
-// Values of byte 9 of a header. Any other value is a plain body as well.
+// Values of byte 9 of a header. Any other value also means an uncompressed body.
 const (
-	CompressionNone     byte = 0 // plain body
-	CompressionAccepted byte = 1 // plain body, a compressed reply is welcome
+	CompressionNone     byte = 0 // uncompressed
+	CompressionAccepted byte = 1 // uncompressed, but the sender accepts a compressed reply
 	CompressionBzip2    byte = 2 // bzip2 body, see Decompress
 )
 
@@ -44,16 +65,14 @@ const (
 type Header struct {
 	Type        MessageType
 	Compression byte
-	Size        int // whole message in bytes, header included
+	Size        int // message size in bytes, including the header
 }
 
 // Compressed reports whether the body has to go through Decompress.
 func (h Header) Compressed() bool { return h.Compression == CompressionBzip2 }
 
-// ParseHeader decodes the first HeaderSize bytes of b. A message of more than
-// max bytes is refused. Every error wraps ErrProtocol. Messages without a
-// body may claim a larger size: the receiver reads it and ignores it, as Ice
-// does for a heartbeat.
+// ParseHeader decodes the first HeaderSize bytes of b, and rejects a message larger than max. Errors wrap ErrProtocol.
+// A message type that has no body may still announce one, which the receiver skips, as Ice does for heartbeats.
 func ParseHeader(b []byte, max int) (Header, error) {
 	if len(b) < HeaderSize {
 		return Header{}, protocolError("header of %d bytes, want %d", len(b), HeaderSize)
@@ -86,21 +105,18 @@ func AppendHeader(dst []byte, h Header) []byte {
 	return binary.LittleEndian.AppendUint32(dst, uint32(h.Size))
 }
 
-// AppendValidate appends a ValidateConnection message, which is also the
-// heartbeat.
+// AppendValidate appends a ValidateConnection message, which also serves as the heartbeat.
 func AppendValidate(dst []byte) []byte {
 	return append(dst, "IceP\x01\x00\x01\x00\x03\x00\x0e\x00\x00\x00"...)
 }
 
-// AppendClose appends a CloseConnection message. Its compression byte is 1,
-// as real Ice sends it.
+// AppendClose appends a CloseConnection message. As in Ice, its compression byte is 1.
 func AppendClose(dst []byte) []byte {
 	return append(dst, "IceP\x01\x00\x01\x00\x04\x01\x0e\x00\x00\x00"...)
 }
 
-// PatchSize sets the size in the header of the message that begins at
-// dst[start] and goes to the end of dst plus extra bytes which are sent from
-// elsewhere. It returns dst.
+// PatchSize fills in the size of the message that extends from start to the end of dst, and returns dst. extra is the
+// number of further bytes that are sent from other buffers.
 func PatchSize(dst []byte, start, extra int) []byte {
 	binary.LittleEndian.PutUint32(dst[start+10:], uint32(len(dst)-start+extra))
 	return dst

@@ -5,13 +5,12 @@ import (
 	"strings"
 )
 
-// Identity names an object. The zero Identity is that of a null proxy.
+// Identity names an object. A null proxy has the zero Identity.
 type Identity struct {
 	Name, Category string
 }
 
-// String returns "category/name", or "name" without category, with Ice's
-// escapes. ParseIdentity reads it.
+// String returns "category/name", or "name" if there is no category, with Ice's escapes.
 func (id Identity) String() string {
 	if id.Category == "" {
 		return escape(id.Name, '/')
@@ -19,9 +18,8 @@ func (id Identity) String() string {
 	return escape(id.Category, '/') + "/" + escape(id.Name, '/')
 }
 
-// ParseIdentity reads a stringified identity. It refuses a second '/' that
-// isn't escaped, control characters and broken escapes. The name may come out
-// empty, even beside a category; ParseProxy refuses that.
+// ParseIdentity reverses Identity.String. It rejects a second unescaped '/', control characters and malformed escapes.
+// It accepts a category with an empty name, which ParseProxy does not.
 func ParseIdentity(s string) (Identity, error) {
 	slash := -1
 	for i := range len(s) {
@@ -50,7 +48,7 @@ func unescapeIdentity(whole, category, name string) (id Identity, err error) {
 	return id, nil
 }
 
-// escaped says whether an odd number of backslashes stands before s[i].
+// escaped reports whether an odd number of backslashes precedes s[i].
 func escaped(s string, i int) bool {
 	return (i-len(strings.TrimRight(s[:i], `\`)))%2 == 1
 }

@@ -1,6 +1,6 @@
 package proto
 
-// ProxyMode says how requests are sent through a proxy.
+// ProxyMode determines how requests are sent through a proxy.
 type ProxyMode byte
 
 // The modes of a proxy.
@@ -12,18 +12,16 @@ const (
 	BatchDatagram ProxyMode = 4
 )
 
-// Proxy is a reference to an object. The zero value is the null proxy. It
-// shares no memory with the message it was read from.
+// Proxy is a reference to an object. The zero value is the null proxy. A decoded Proxy does not alias its message.
 type Proxy struct {
 	Identity  Identity
-	Facet     string // empty: the default facet
+	Facet     string // empty for the default facet
 	Mode      ProxyMode
 	Secure    bool // only ssl and wss endpoints may be used
 	Protocol  Version
-	Encoding  Version // of parameters sent through the proxy
+	Encoding  Version // encoding of the parameters sent through the proxy
 	Endpoints []Endpoint
-	// AdapterID is used where there are no endpoints; a proxy with neither is
-	// a well-known one, resolved by its identity.
+	// AdapterID is used if there are no endpoints. A proxy with neither is "well-known", and resolved by its identity.
 	AdapterID string
 }
 
@@ -35,7 +33,7 @@ func NewProxy(id Identity, endpoints ...Endpoint) Proxy {
 	return Proxy{Identity: id, Protocol: Protocol10, Encoding: Encoding11, Endpoints: endpoints}
 }
 
-// Proxy reads a proxy. Endpoints of types unknown here are kept as they are.
+// Proxy reads a proxy. Endpoints of unknown types are kept as opaque endpoints.
 func (d *Decoder) Proxy() Proxy {
 	p := Proxy{Identity: d.Identity()}
 	if d.err != nil || p.IsNull() {
@@ -62,8 +60,8 @@ func (d *Decoder) Proxy() Proxy {
 	return p
 }
 
-// growLimit bounds what is allocated for a sequence before its elements were
-// seen: an element in memory is larger than its shortest encoding.
+// growLimit caps the initial capacity for a decoded sequence, because an element takes more memory than its shortest
+// encoding.
 const growLimit = 64
 
 func (d *Decoder) endpoints() []Endpoint {

@@ -10,8 +10,7 @@ import (
 // The letters of the mode options, in the order of ProxyMode.
 const modeLetters = "toOdD"
 
-// String returns the stringified proxy as Ice prints it; "" for the null
-// proxy. ParseProxy reads it.
+// String returns the proxy as Ice prints it, or "" for the null proxy.
 func (p *Proxy) String() string {
 	if p.IsNull() {
 		return ""
@@ -40,8 +39,7 @@ func (p *Proxy) String() string {
 	return b.String()
 }
 
-// quoteToken quotes what the parser would take apart. s is escaped, so its
-// quotes need nothing more.
+// quoteToken quotes s if the parser would otherwise split it or take it for an option. s must already be escaped.
 func quoteToken(s string) string {
 	if strings.ContainsAny(s, " :@") || strings.HasPrefix(s, "-") {
 		return `"` + s + `"`
@@ -49,10 +47,9 @@ func quoteToken(s string) string {
 	return s
 }
 
-// ParseProxy reads a stringified proxy with the rules of Ice 3.7. An empty
-// string, or "", is the null proxy. Defaults: twoway, encoding 1.1, endpoint
-// timeout 60 s; a missing host stays empty. Endpoints of unknown protocols are
-// dropped, unless none is left.
+// ParseProxy parses a stringified proxy by the rules of Ice 3.7. An empty string or a pair of quotes is the null proxy.
+// The defaults are twoway, encoding 1.1, an endpoint timeout of 60s and an empty host. Endpoints are parsed as by
+// ParseEndpoints.
 func ParseProxy(s string) (Proxy, error) {
 	p, err := parseProxy(s)
 	if err != nil {
@@ -99,12 +96,12 @@ const (
 	separators = space + ":@"
 )
 
-// proxyScanner takes a proxy string apart.
+// proxyScanner tokenizes a proxy string.
 type proxyScanner struct {
 	rest string
 }
 
-// skipSpace returns the next byte that isn't white space, 0 at the end.
+// skipSpace skips white space and returns the next byte, or 0 at the end.
 func (sc *proxyScanner) skipSpace() byte {
 	sc.rest = strings.TrimLeft(sc.rest, space)
 	if sc.rest == "" {
@@ -113,7 +110,7 @@ func (sc *proxyScanner) skipSpace() byte {
 	return sc.rest[0]
 }
 
-// token reads a word up to one of the delimiters, or in quotes.
+// token reads a quoted string, or a word up to one of the delimiters.
 func (sc *proxyScanner) token(delimiters string) (string, error) {
 	if quote := sc.rest[0]; quote == '"' || quote == '\'' {
 		return sc.quoted(quote)
@@ -177,7 +174,7 @@ func (sc *proxyScanner) until(delimiters string) string {
 	return word
 }
 
-// argument reads the argument of an option; "" where there is none.
+// argument reads the argument of an option, or returns "" if there is none.
 func (sc *proxyScanner) argument() (string, error) {
 	switch sc.skipSpace() {
 	case 0, ':', '@', '-':
@@ -226,8 +223,7 @@ func parseVersion(s string) (Version, error) {
 	return Version{byte(ma), byte(mi)}, nil
 }
 
-// adapterID reads what follows the '@'; nothing but white space may come
-// after it.
+// adapterID reads the adapter id after '@'. Only white space may follow it.
 func (sc *proxyScanner) adapterID() (string, error) {
 	if sc.skipSpace() == 0 {
 		return "", errors.New("missing adapter id")

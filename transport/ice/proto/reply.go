@@ -27,19 +27,18 @@ func (s Status) String() string {
 	return fmt.Sprintf("Status(%d)", byte(s))
 }
 
-// Reply is a decoded reply. Which fields are set depends on Status. Byte
-// slices alias the message.
+// Reply is a decoded reply. Which fields are set depends on Status. Byte slices alias the message.
 type Reply struct {
 	ID     int32
 	Status Status
 
-	Encaps []byte // statuses 0 and 1: the whole encapsulation
+	Encaps []byte // set for StatusOK and StatusUserException
 
-	Identity  Identity // statuses 2 to 4
+	Identity  Identity // set, like Facet and Operation, for the three NotExist statuses
 	Facet     string
 	Operation string
 
-	Text string // statuses from 5 on
+	Text string // set for all other statuses
 }
 
 // ParseReply decodes the body of a Reply message. Errors wrap ErrProtocol.
@@ -53,7 +52,7 @@ func ParseReply(body []byte, r *Reply) error {
 		r.Identity = d.Identity()
 		r.Facet = string(d.facetPath())
 		r.Operation = d.String()
-	default: // since Ice 3.8 every other status is valid, and has a text
+	default: // since Ice 3.8, every other status is valid and carries a text
 		r.Text = d.String()
 	}
 	if d.err != nil {
@@ -62,9 +61,8 @@ func ParseReply(body []byte, r *Reply) error {
 	return nil
 }
 
-// Err returns nil for status 0, else what went wrong at the other side:
-// *UserException, *NotExistError or *UnknownError; *DecodeError where a user
-// exception can't be decoded.
+// Err returns nil for StatusOK, and otherwise the peer's exception as a *UserException, *NotExistError or
+// *UnknownError. If a user exception cannot be decoded, the error wraps a *DecodeError.
 func (r *Reply) Err() error {
 	switch r.Status {
 	case StatusOK:
@@ -81,8 +79,7 @@ func (r *Reply) Err() error {
 	return &UnknownError{Status: r.Status, Text: r.Text}
 }
 
-// NotExistError is a reply of status ObjectNotExist, FacetNotExist or
-// OperationNotExist.
+// NotExistError is a reply of status ObjectNotExist, FacetNotExist or OperationNotExist.
 type NotExistError struct {
 	Status    Status
 	Identity  Identity
@@ -99,17 +96,16 @@ func (e *NotExistError) Error() string {
 	return fmt.Sprintf("%v: object %q%s operation %q", e.Status, e.Identity.String(), facet, e.Operation)
 }
 
-// UnknownError is a reply of status UnknownLocalException,
-// UnknownUserException or UnknownException, or of a later one.
+// UnknownError is a reply of status UnknownLocalException, UnknownUserException, UnknownException or higher.
 type UnknownError struct {
 	Status Status
-	Text   string // words of the other side
+	Text   string // the peer's description of the error
 }
 
 // Error returns status and text.
 func (e *UnknownError) Error() string { return fmt.Sprintf("%v: %s", e.Status, e.Text) }
 
-// AppendReply appends a whole Reply message, the counterpart of ParseReply.
+// AppendReply appends a complete Reply message. It is the inverse of ParseReply.
 func AppendReply(dst []byte, r *Reply) []byte {
 	dst, start := BeginReply(dst, r.ID, r.Status)
 	switch r.Status {
@@ -133,15 +129,14 @@ func BeginReply(dst []byte, id int32, status Status) ([]byte, int) {
 	return append(dst, byte(status)), start
 }
 
-// Result is a place in a reply under construction, see BeginResult.
+// Result holds the offsets of a reply under construction; see BeginResult.
 type Result struct {
 	message, encaps int
 }
 
-// BeginResult appends a successful Reply message up to its results, which are
-// encoded in the version of the request's parameters; versions this package
-// can't write become 1.1. The caller appends the results (out parameters
-// first, return value last) and then calls EndResult.
+// BeginResult appends the start of a successful Reply message. encoding is the encoding of the request's parameters,
+// and falls back to 1.1 if it is unsupported. The caller appends the out parameters and the return value, and then
+// calls EndResult.
 func BeginResult(dst []byte, id int32, encoding Version) ([]byte, Result) {
 	dst, start := BeginReply(dst, id, StatusOK)
 	dst, encaps := BeginEncapsulation(dst, writable(encoding))
@@ -167,15 +162,14 @@ func AppendNotExist(dst []byte, status Status, r *Request) []byte {
 	return PatchSize(AppendString(dst, r.Operation), start, 0)
 }
 
-// AppendUnknown appends a Reply message of status UnknownLocalException,
-// UnknownUserException or UnknownException. The text is shown to users of
-// the client: short and clear.
+// AppendUnknown appends a Reply message of status UnknownLocalException, UnknownUserException or UnknownException.
+// Clients show the text to their users.
 func AppendUnknown(dst []byte, id int32, status Status, text string) []byte {
 	dst, start := BeginReply(dst, id, status)
 	return PatchSize(AppendString(dst, text), start, 0)
 }
 
-// writable returns the version itself, or 1.1 where it isn't supported.
+// writable returns encoding if it is supported, and otherwise 1.1.
 func writable(encoding Version) Version {
 	if encoding.supported() {
 		return encoding

@@ -15,32 +15,30 @@ const (
 // Request is one decoded request. All byte slices alias the message it was
 // parsed from. The zero value is ready for ParseRequest.
 type Request struct {
-	ID        int32 // 0: oneway, never answered
+	ID        int32 // 0 for a oneway request, which gets no reply
 	Identity  Identity
-	Facet     string // empty: the default facet
+	Facet     string // empty for the default facet
 	Operation []byte
-	Mode      byte // not checked, any value may come
+	Mode      byte // not validated
 	Context   Context
 
 	// Target holds the encoded identity and facet path.
 	Target []byte
-	// Encaps is the whole parameter encapsulation, its six-byte header
-	// included. It may be of any encoding version. nil after ErrEncapsulation.
+	// Encaps is the parameter encapsulation with its header, in any encoding. It is nil after ErrEncapsulation.
 	Encaps []byte
-	// Tail holds the bytes from the operation through the end of Encaps, to
-	// be sent to others unchanged. nil after ErrEncapsulation.
+	// Tail holds the bytes from the operation through the end of Encaps, which can be forwarded unchanged. It is nil
+	// after ErrEncapsulation.
 	Tail []byte
 }
 
 // Oneway reports whether the sender expects no reply.
 func (r *Request) Oneway() bool { return r.ID == 0 }
 
-// ParseRequest decodes the body of a Request message into r, which may be used
-// again and again: names equal to those of the previous request cost no
-// allocation. Bytes after the encapsulation are ignored.
+// ParseRequest decodes the body of a Request message into r. Reusing r avoids allocations if the identity and facet
+// match the previous request's. Bytes after the encapsulation are ignored.
 //
-// An error that wraps ErrEncapsulation leaves r filled up to the context, so
-// that the request can be answered; any other one wraps ErrProtocol.
+// After an error that wraps ErrEncapsulation, r is valid up to Context, so the caller can send a reply. All other
+// errors wrap ErrProtocol.
 func ParseRequest(body []byte, r *Request) error {
 	d := Decoder{buf: body, encoding: Encoding10}
 	r.ID = d.Int32()
@@ -71,18 +69,15 @@ func (r *Request) parse(d *Decoder) error {
 	return nil
 }
 
-// reuse sets *s to b. Most requests of a connection go to the same object, so
-// the string of the last one is usually the right one.
+// reuse sets *s to b, and allocates only if they differ. Most requests on a connection go to the same object.
 func reuse(s *string, b []byte) {
 	if *s != string(b) {
 		*s = string(b)
 	}
 }
 
-// AppendRequestPrefix appends the beginning of a Request message up to the
-// operation: header, id and target (see AppendTarget). The header's size
-// counts tailLen further bytes, which the caller sends after it; they are
-// operation, mode, context and encapsulation, such as Request.Tail.
+// AppendRequestPrefix appends the header, id and target (see AppendTarget) of a Request message. The size in the header
+// includes tailLen further bytes, which the caller sends next, in the form of Request.Tail.
 func AppendRequestPrefix(dst []byte, id int32, target []byte, tailLen int) []byte {
 	size := HeaderSize + 4 + len(target) + tailLen
 	dst = append(dst, 'I', 'c', 'e', 'P', 1, 0, 1, 0, byte(MessageRequest), CompressionNone)
@@ -91,8 +86,7 @@ func AppendRequestPrefix(dst []byte, id int32, target []byte, tailLen int) []byt
 	return append(dst, target...)
 }
 
-// AppendTail appends operation, mode, context and a whole parameter
-// encapsulation: the form of Request.Tail.
+// AppendTail appends an operation, mode, context and parameter encapsulation, in the form of Request.Tail.
 func AppendTail[T string | []byte](dst []byte, operation T, mode byte, context Context, encaps []byte) []byte {
 	dst = AppendString(dst, operation)
 	dst = append(dst, mode)
@@ -100,8 +94,7 @@ func AppendTail[T string | []byte](dst []byte, operation T, mode byte, context C
 	return append(dst, encaps...)
 }
 
-// AppendRequest appends a whole Request message. encaps nil stands for no
-// parameters in encoding 1.1.
+// AppendRequest appends a complete Request message. A nil r.Encaps is written as empty parameters in encoding 1.1.
 func AppendRequest(dst []byte, r *Request) []byte {
 	start := len(dst)
 	dst = AppendHeader(dst, Header{Type: MessageRequest})

@@ -8,7 +8,7 @@ type Version struct {
 }
 
 var (
-	// Protocol10 is the only version of the protocol there is.
+	// Protocol10 is the only version of the protocol.
 	Protocol10 = Version{1, 0}
 	// Encoding10 is the encoding of message headers and of old clients.
 	Encoding10 = Version{1, 0}
@@ -21,7 +21,7 @@ func (v Version) String() string {
 	return strconv.Itoa(int(v.Major)) + "." + strconv.Itoa(int(v.Minor))
 }
 
-// supported says whether v is an encoding this package can decode.
+// supported reports whether this package can decode encoding v.
 func (v Version) supported() bool {
 	return v.Major == 1 && v.Minor <= 1
 }
