@@ -11,13 +11,12 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Caller makes calls; *client.Client is one.
+// Caller makes twoway Ice calls. *client.Client implements it.
 type Caller interface {
 	Call(ctx context.Context, p *proto.Proxy, operation string, mode byte, context proto.Context, params []byte) (proto.Reply, error)
 }
 
-// Topics asks a running service, whose topic manager is given, for its topics
-// by name.
+// Topics calls retrieveAll on a topic manager and returns the topics by name.
 func Topics(ctx context.Context, caller Caller, manager proto.Proxy) (map[string]proto.Proxy, error) {
 	all := map[string]proto.Proxy{}
 	err := ask(ctx, caller, &manager, "retrieveAll", proto.ModeIdempotent, func(d *proto.Decoder) {
@@ -33,15 +32,15 @@ func Topics(ctx context.Context, caller Caller, manager proto.Proxy) (map[string
 	return all, err
 }
 
-// NoManagerError says that what answers has no topic manager of an identity.
+// NoManagerError reports that the server responded but has no topic manager with the requested identity.
 type NoManagerError struct {
 	Manager proto.Identity
-	// Found is the one it has, null where that can't be told.
+	// Found is the identity of the server's actual topic manager, or zero if that is unknown.
 	Found proto.Identity
 	cause error
 }
 
-// Error says which to try.
+// Error suggests which identity to try instead.
 func (e *NoManagerError) Error() string {
 	text := fmt.Sprintf("no topic manager of the identity %q is there", e.Manager.String())
 	switch usual := (proto.Identity{Name: managerName, Category: "IceStorm"}); {
@@ -54,13 +53,13 @@ func (e *NoManagerError) Error() string {
 	}
 }
 
-// Unwrap returns what the other side answered.
+// Unwrap returns the server's exception.
 func (e *NoManagerError) Unwrap() error { return e.cause }
 
 const managerName = "TopicManager"
 
-// found asks IceStorm/Finder, which most services have where their topic
-// manager is, for that one's identity.
+// findManager gets the topic manager's identity from IceStorm/Finder, which most services offer at the same endpoints.
+// It returns the zero value on failure.
 func found(ctx context.Context, caller Caller, manager proto.Proxy) proto.Identity {
 	manager.Identity, manager.Facet = proto.Identity{Name: "Finder", Category: "IceStorm"}, ""
 	var got proto.Proxy
@@ -70,16 +69,15 @@ func found(ctx context.Context, caller Caller, manager proto.Proxy) proto.Identi
 	return got.Identity
 }
 
-// Links asks for the links of a topic. One that has failed is hidden.
+// Links returns the links of a topic. IceStorm omits links that are in an error state.
 func Links(ctx context.Context, caller Caller, topic proto.Proxy) ([]proto.LinkInfo, error) {
 	var links []proto.LinkInfo
 	err := ask(ctx, caller, &topic, "getLinkInfoSeq", proto.ModeIdempotent, func(d *proto.Decoder) { links = d.LinkInfos() })
 	return links, err
 }
 
-// Ask asks a running IceStorm, whose topic manager is given, for its topics
-// and links. Of subscribers a service tells the identities alone: they are
-// among what can't be carried over. A link that has failed is hidden by it.
+// Ask reads the topics and links of a running IceStorm through its topic manager. IceStorm reveals only the identities
+// of subscribers, so they are listed in Contents.Left. It omits links that are in an error state.
 func Ask(ctx context.Context, caller Caller, manager proto.Proxy) (*Contents, error) {
 	all, err := Topics(ctx, caller, manager)
 	if err != nil {
@@ -118,7 +116,7 @@ func (c *Contents) askTopic(ctx context.Context, caller Caller, name string, top
 	})
 }
 
-// ask makes a call without parameters.
+// invoke calls an operation without parameters and decodes the result with read.
 func ask(ctx context.Context, caller Caller, p *proto.Proxy, operation string, mode byte, read func(*proto.Decoder)) error {
 	reply, err := caller.Call(ctx, p, operation, mode, nil, nil)
 	if err == nil {

@@ -1,3 +1,6 @@
+// Package icestorm reads the state of a real IceStorm, so that floe can import it. Start with [Contents], which
+// [ParseExport] reads from a database export and [Ask] from a running service. [ParseProperties] reads the service's
+// properties file.
 package icestorm
 
 import (
@@ -11,15 +14,15 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Contents are the topics of one IceStorm, and who gets their events.
+// Contents holds the topics, links and subscribers of one IceStorm.
 type Contents struct {
 	// Instance is the category of the topics' identities.
 	Instance string
-	// Topics are names, in the order IceStorm has them.
+	// Topics lists the topic names in IceStorm's order.
 	Topics []string
-	// Receivers are links and subscribers, in the order IceStorm has them.
+	// Receivers lists the links and subscribers in IceStorm's order.
 	Receivers []Receiver
-	// Left says in words what can't be carried over, one line each.
+	// Left has one human-readable line for each item that cannot be imported.
 	Left []string
 }
 
@@ -27,15 +30,15 @@ type Contents struct {
 type Receiver struct {
 	Topic string
 	Link  bool
-	Cost  int32 // of a link
+	Cost  int32 // set for a link
 	// Proxy is the subscriber, or the topic a link leads to.
 	Proxy proto.Proxy
-	QoS   map[string]string // of a subscriber
+	QoS   map[string]string // set for a subscriber
 }
 
 const topicPrefix = "topic."
 
-// settle leaves out what no floe cluster can hold, and says so.
+// dropUnsupported removes the items that floe cannot import, and describes them in Left.
 func (c *Contents) settle() {
 	kept := map[string]bool{}
 	c.Topics = slices.DeleteFunc(c.Topics, func(name string) bool {
@@ -53,7 +56,7 @@ func (c *Contents) settle() {
 		}
 		return reason != ""
 	})
-	said := map[string]bool{} // a topic has a record for each of its receivers, too
+	said := map[string]bool{} // a skipped topic is reported once for each of its records
 	c.Left = slices.DeleteFunc(c.Left, func(line string) bool {
 		before := said[line]
 		said[line] = true
@@ -65,10 +68,10 @@ func (c *Contents) leave(format string, args ...any) {
 	c.Left = append(c.Left, fmt.Sprintf(format, args...))
 }
 
-// ToItself tells a link of a topic to one of its own name.
+// ToItself reports whether r is a link to a topic with the same name as its source.
 func (r *Receiver) ToItself() bool { return r.Link && r.Proxy.Identity.Name == topicPrefix+r.Topic }
 
-// name is the receiver in words.
+// name describes the receiver for messages.
 func (r *Receiver) name() string {
 	if r.Link {
 		return "link of topic " + quoted(r.Topic) + " to " + quoted(r.Proxy.Identity.String())
@@ -76,7 +79,7 @@ func (r *Receiver) name() string {
 	return "subscriber " + quoted(r.Proxy.Identity.String()) + " of topic " + quoted(r.Topic)
 }
 
-// unfit says why a receiver can't be carried over, "" if it can.
+// skipReason returns the reason why r cannot be imported, or "".
 func (r *Receiver) unfit(instance string, kept map[string]bool) string {
 	if !kept[r.Topic] {
 		return "its topic can't be carried over"
@@ -96,7 +99,7 @@ func (r *Receiver) unfit(instance string, kept map[string]bool) string {
 	return ""
 }
 
-// quoted is a name for people, cut where it is long.
+// quoted quotes a name for messages, and truncates a long one.
 func quoted(name string) string {
 	const most = 64
 	if len(name) > most {

@@ -16,21 +16,19 @@ const maxExport = 256 << 20
 // magic begins every export: the text "IceStorm" with its length.
 const magic = "\x08IceStorm"
 
-// IsExport tells an export of a database from other files.
+// IsExport reports whether b begins like a database export.
 func IsExport(b []byte) bool { return strings.HasPrefix(string(b[:min(len(b), len(magic))]), magic) }
 
-// ParseExport reads what icestormdb --export of Ice 3.7 wrote. instance is
-// the one whose topics are wanted; "": the one there is.
+// ParseExport parses the output of "icestormdb --export" from Ice 3.7. instance selects the topics to read, and may be
+// empty if the database holds only one instance.
 //
-// The format was found out from exports of 3.7.8; all of it is in encoding
-// 1.1. It begins with the text "IceStorm", an int version (30708) and a
-// dictionary of a text and two longs (the service's place in its history).
-// What follows is a dictionary. The key is two identities: a topic, and
-// empty for the topic itself, or who gets its events. The value is text
-// topic name, identity, bool link, proxy receiver, dictionary QoS, int cost,
-// proxy topic; of these a topic itself has none, a subscriber the receiver
-// and QoS, and a link its link object as the receiver, the cost and the topic
-// as it was passed to link. The key's second identity is the one of the proxy.
+// The format was inferred from exports of 3.7.8. It uses encoding 1.1 and consists of the string "IceStorm", an int
+// version (30708), a dictionary from a string to two longs (the replication log position), and a dictionary of records.
+//
+// A record's key is two identities: the topic's, and that of the receiver's proxy, which is empty in the topic's own
+// record. Its value is: string topic name, identity, bool link, proxy receiver, dictionary QoS, int cost, proxy topic.
+// A topic sets none of these. A subscriber sets receiver and QoS. A link sets receiver to its link object, cost, and
+// topic to the proxy that was passed to link.
 func ParseExport(b []byte, instance string) (*Contents, error) {
 	if len(b) > maxExport {
 		return nil, fmt.Errorf("the export has %d bytes, at most %d", len(b), maxExport)
@@ -40,7 +38,7 @@ func ParseExport(b []byte, instance string) (*Contents, error) {
 	}
 	d := proto.NewDecoder(b, proto.Encoding11)
 	_, version := d.Next(len(magic)), d.Int32()
-	const update, smallest = 1 + 16, 2 + 2 + 13 // bytes
+	const update, smallest = 1 + 16, 2 + 2 + 13 // minimum sizes of a log position and of a record
 	for range d.SeqSize(update) {
 		_, _, _ = d.Bytes(), d.Int64(), d.Int64()
 	}
@@ -72,7 +70,7 @@ type record struct {
 
 func readRecord(d *proto.Decoder) record {
 	r := record{topic: d.Identity(), id: d.Identity()}
-	_, _ = d.Bytes(), d.Identity() // topic name and identity once more
+	_, _ = d.Bytes(), d.Identity() // skip the repeated topic name and identity
 	r.link, r.receiver, r.qos, r.cost, r.target = d.Bool(), d.Proxy(), d.StringDict(), d.Int32(), d.Proxy()
 	return r
 }

@@ -11,22 +11,18 @@ import (
 // maxProperties is the largest properties file, in bytes.
 const maxProperties = 1 << 20
 
-// Properties are what a properties file of IceBox or of an IceStorm service
-// says.
+// Properties holds the contents of a properties file for IceBox or for an IceStorm service.
 type Properties struct {
-	// Service is the name before the service's own properties, IceStorm
-	// unless the file says otherwise.
+	// Service is the prefix of the service's own properties. The default is IceStorm.
 	Service string
-	// Elsewhere is the file that holds the service's own properties, where
-	// this one names another for them.
+	// Elsewhere is the file that the service's entry names with --Ice.Config, if any.
 	Elsewhere string
 	values    map[string]string
 }
 
-// ParseProperties reads a properties file in Ice's form: NAME=VALUE lines, #
-// begins a comment, a backslash takes the meaning from #, =, blanks and
-// itself. A later line counts more. Properties that the entry
-// IceBox.Service.NAME hands to the service count as well.
+// ParseProperties parses an Ice properties file. Lines have the form NAME=VALUE, # begins a comment, and a backslash
+// escapes #, =, white space and itself. Later lines override earlier ones. The arguments in the IceBox.Service.NAME
+// entry are applied as properties too.
 func ParseProperties(text []byte) (Properties, error) {
 	if len(text) > maxProperties {
 		return Properties{}, fmt.Errorf("it has %d bytes, at most %d", len(text), maxProperties)
@@ -50,11 +46,11 @@ func ParseProperties(text []byte) (Properties, error) {
 	return p, nil
 }
 
-// ParseProperty reads one line of a properties file. name is empty for a blank
-// line or a comment, and assigned says whether an = follows it.
+// ParseProperty parses one line of a properties file. name is empty for a blank line or a comment. assigned reports
+// whether the line contains an unescaped =.
 func ParseProperty(line string) (name, value string, assigned bool, err error) {
 	var parts [2]strings.Builder
-	part, kept := 0, [2]int{} // bytes of each part that are no blanks at its end
+	part, kept := 0, [2]int{} // kept is each part's length without trailing white space
 	for i := 0; i < len(line); i++ {
 		b := line[i]
 		escaped := b == '\\' && i+1 < len(line) && strings.IndexByte("\\#= \t", line[i+1]) >= 0
@@ -86,7 +82,7 @@ func ParseProperty(line string) (name, value string, assigned bool, err error) {
 
 const serviceEntry, creates = "IceBox.Service.", ":createIceStorm"
 
-// findService finds the name of the service, and what its entry hands to it.
+// findService determines the service's name and applies the arguments of its IceBox entry.
 func (p *Properties) findService() {
 	p.Service = "IceStorm"
 	for _, name := range p.names() {
@@ -121,8 +117,7 @@ func (p *Properties) hand(key, value string) {
 
 func (p *Properties) names() []string { return slices.Sorted(maps.Keys(p.values)) }
 
-// Own returns the names of the service's own properties, without the
-// service's name, sorted.
+// Own returns the sorted names of the service's own properties, without their prefix.
 func (p *Properties) Own() []string {
 	var own []string
 	for _, name := range p.names() {
@@ -133,11 +128,10 @@ func (p *Properties) Own() []string {
 	return own
 }
 
-// Get returns one of the service's own properties, "" where it is not set: as
-// in Ice, an empty one is as good as none.
+// Get returns one of the service's own properties, or "". As in Ice, an empty property counts as not set.
 func (p *Properties) Get(name string) string { return p.values[p.Service+"."+name] }
 
-// Global returns a property by its whole name, "" where it is not set.
+// Global returns a property by its full name, or "" if it is not set.
 func (p *Properties) Global(name string) string { return p.values[name] }
 
 // Instance returns the category of the service's identities.
