@@ -1,5 +1,5 @@
-// Package websocket carries Ice messages over WebSocket (RFC 6455), for both
-// ends of a connection. Handshakes and frames are those of github.com/gobwas/ws.
+// Package websocket carries Ice messages over WebSocket (RFC 6455), using github.com/gobwas/ws for handshakes and
+// frames. Start with [Accept] for a server and [Open] for a client.
 package websocket
 
 import (
@@ -24,9 +24,9 @@ type Conn struct {
 	in     *bufio.Reader
 	ahead  lookahead
 	frame  ws.Header // the data frame being read
-	offset int64     // in its payload
+	offset int64     // read position in the payload of frame
 
-	writing sync.Mutex // the reader writes too, to answer control frames
+	writing sync.Mutex // also taken by the reader, which responds to control frames
 }
 
 func newConn(nc net.Conn, side ws.State) *Conn {
@@ -34,8 +34,7 @@ func newConn(nc net.Conn, side ws.State) *Conn {
 	return &Conn{Conn: nc, side: side, in: in, ahead: lookahead{in: in}}
 }
 
-// Read returns the payload of binary frames as a stream. After a deadline has
-// expired it can be called again, and continues where it was.
+// Read returns the payload of binary frames as a stream. It can be resumed after a deadline has expired.
 func (c *Conn) Read(p []byte) (n int, err error) {
 	for err == nil && n < len(p) && (n == 0 || c.in.Buffered() >= maxControlFrame) {
 		if c.offset == c.frame.Length {
@@ -53,14 +52,13 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// maxControlFrame is the most that nextFrame needs to return without waiting.
+// maxControlFrame is the number of buffered bytes that guarantees that nextFrame does not block.
 const maxControlFrame = ws.MaxHeaderSize + ws.MaxControlFramePayloadSize
 
 // Partway reports whether a frame has begun and is not yet read to its end.
 func (c *Conn) Partway() bool { return c.offset < c.frame.Length || c.in.Buffered() > 0 }
 
-// nextFrame reads the header of a data frame, or a whole control frame. It
-// consumes nothing if it fails.
+// nextFrame reads the header of a data frame, or an entire control frame. It consumes nothing if it fails.
 func (c *Conn) nextFrame() error {
 	c.ahead.n = 0
 	h, err := ws.ReadHeaderBuffer(&c.ahead, c.ahead.scratch[:])
@@ -87,7 +85,7 @@ func (c *Conn) nextFrame() error {
 	return err
 }
 
-// control answers a ping or a close.
+// control responds to a ping or close frame.
 func (c *Conn) control(h ws.Header) error {
 	payload := make([]byte, h.Length)
 	if _, err := io.ReadFull(&c.ahead, payload); err != nil {
@@ -124,9 +122,8 @@ func (l *lookahead) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Write sends whole Ice messages with one write, each in a frame of its own:
-// Ice for C++ unmasks only the first message of a frame correctly. On an error
-// it returns the size of the messages that were written in full, and the
+// Write sends complete Ice messages with one write. Each gets its own frame, because Ice for C++ unmasks only the first
+// message of a frame correctly. After an error, the count covers the messages that were written in full, and the
 // connection must be closed.
 func (c *Conn) Write(messages []byte) (int, error) {
 	out := outputs.Get().(*output)
@@ -162,7 +159,7 @@ type output struct {
 	scratch [ws.MaxHeaderSize]byte
 }
 
-// extent says where a frame ends, and how large its payload is.
+// extent holds a frame's end offset and payload size.
 type extent struct{ end, payload int }
 
 var outputs = sync.Pool{New: func() any { return new(output) }}
@@ -175,7 +172,7 @@ func (o *output) add(side ws.State, op ws.OpCode, payload []byte) {
 	if h.Masked {
 		h.Mask = ws.NewMask()
 	}
-	_ = ws.WriteHeaderBuffer(&o.buf, h, o.scratch[:]) // a buffer takes everything
+	_ = ws.WriteHeaderBuffer(&o.buf, h, o.scratch[:]) // writing to a bytes.Buffer cannot fail
 	start := o.buf.Len()
 	o.buf.Write(payload)
 	if h.Masked {

@@ -59,9 +59,8 @@ func Open(nc net.Conn, host, resource string) (*Conn, error) {
 	return c, nil
 }
 
-// handshake is the connection as the library's handshakes see it. They have no
-// size limit and read ahead, so it gives them one byte at a time: frames that
-// follow the header stay in the connection's buffer.
+// handshake wraps the connection for the library's handshake code, which has no size limit and reads ahead. It returns
+// one byte per read, so that frames after the HTTP header stay in the connection's buffer.
 type handshake struct {
 	conn *Conn
 	read int
