@@ -13,10 +13,10 @@ import (
 	"floe/transport/seldom"
 )
 
-// publishing is what rules call events: they come as operations of any name.
+// publishing is the name by which rules refer to events, whose actual operation names are arbitrary.
 const publishing = "publish"
 
-// words are the words that stand for several operations.
+// categories maps each category that a rule may name to its operations.
 var words = map[string][]string{
 	"read": {"getName", "getPublisher", "getNonReplicatedPublisher", "getLinkInfoSeq", "getSubscribers", "getLinkProxy", "retrieve", "retrieveAll",
 		"getSliceChecksums", "getReplicaNode", "reap"},
@@ -25,10 +25,10 @@ var words = map[string][]string{
 	"change":    {"create", "createOrRetrieve", "destroy", "link", "unlink"},
 }
 
-// wordNames are these words in the order people are told.
+// categoryNames lists the categories in the order used in messages.
 var wordNames = []string{"read", publishing, "subscribe", "change"}
 
-// wordOf is the word that stands for an operation.
+// categoryOf maps an operation to its category.
 var wordOf = func() map[string]string {
 	of := map[string]string{}
 	for word, operations := range words {
@@ -39,28 +39,25 @@ var wordOf = func() map[string]string {
 	return of
 }()
 
-// Access says who may call which operation over Ice. Where no rule is for an
-// operation, everybody may who reaches the listener; so it is with the zero
-// value. It never changes.
+// Access is an immutable set of rules about which clients may call which Ice operations. An operation without a rule is
+// open to every client, so the zero value allows everything.
 type Access struct {
 	text  string
 	rules map[string]callers // by operation
 }
 
-// callers are those that a rule lets in.
+// callers is the set of clients that a rule admits.
 type callers struct {
 	anybody     bool
-	certificate bool     // whoever shows one
-	names       []string // of certificates
+	certificate bool     // any client with a verified certificate
+	names       []string // common names of certificates
 	ranges      []netip.Prefix
 }
 
-// ParseAccess reads rules, each WHAT[,WHAT]=WHO[,WHO], with semicolons
-// between. WHAT is an operation of IceStorm, or one of the words read,
-// publish, subscribe and change, which stand for several; a rule for an
-// operation counts more than one for its word. WHO is any, none, a range of
-// addresses, cert for whoever shows a certificate, or cert:NAME for the
-// certificate with that common name.
+// ParseAccess parses rules of the form WHAT[,WHAT]=WHO[,WHO], separated by semicolons. WHAT is an IceStorm operation or
+// one of the categories read, publish, subscribe and change. A rule for an operation overrides the rule for its
+// category. WHO is any, none, a CIDR range, cert for any client with a certificate, or cert:NAME for the certificate
+// with that common name.
 func ParseAccess(text string) (Access, error) {
 	a := Access{text: text, rules: map[string]callers{}}
 	if strings.TrimSpace(text) == "" {
@@ -123,10 +120,10 @@ func parseCallers(text string) (callers, error) {
 	return c, nil
 }
 
-// String is the rules as they were written.
+// String returns the rules as they were written.
 func (a Access) String() string { return a.text }
 
-// Certificates tells whether a rule looks at certificates.
+// Certificates reports whether any rule depends on client certificates.
 func (a Access) Certificates() bool {
 	for _, c := range a.rules {
 		if c.certificate || len(c.names) > 0 {
@@ -136,7 +133,7 @@ func (a Access) Certificates() bool {
 	return false
 }
 
-// let tells whether a rule lets the caller in.
+// admits reports whether the client of r is in the set.
 func (c *callers) let(r *server.Request) bool {
 	if c.anybody {
 		return true
@@ -148,7 +145,7 @@ func (c *callers) let(r *server.Request) bool {
 	return slices.ContainsFunc(c.ranges, func(p netip.Prefix) bool { return p.Contains(from) })
 }
 
-// allow says why a request may not be made, nil: it may.
+// allow returns an error if the access rules forbid r.
 func (f *Face) allow(r *server.Request, s server.Servant) error {
 	operation := string(r.Operation)
 	switch s.(type) {
@@ -163,7 +160,7 @@ func (f *Face) allow(r *server.Request, s server.Servant) error {
 	return &proto.UnknownError{Status: proto.StatusUnknownException, Text: fmt.Sprintf("%s is not allowed for %s: see this node's --ice-allow", operation, caller(r))}
 }
 
-// caller names who made a request, for audit lines and refusals.
+// caller identifies the client of r in audit logs and error messages.
 func caller(r *server.Request) string {
 	if name, shown := r.Certificate(); shown {
 		return r.Peer() + " cert:" + strings.ReplaceAll(name, " ", "-")
@@ -171,9 +168,9 @@ func caller(r *server.Request) string {
 	return r.Peer()
 }
 
-// refusals counts requests that were refused, by word, and logs some.
+// refusals counts refused requests by category, and logs them at a limited rate.
 type refusals struct {
-	counts [4]atomic.Uint64 // as wordNames
+	counts [4]atomic.Uint64 // indexed like categoryNames
 	said   seldom.Lines[string]
 }
 
@@ -185,8 +182,7 @@ func (x *refusals) add(f *Face, operation, peer string) {
 	}
 }
 
-// Refused returns how many requests Config.Access kept out, by the words that
-// stand for several operations in its rules.
+// Refused returns the number of requests that Config.Access has rejected, by category of operation.
 func (f *Face) Refused() map[string]uint64 {
 	by := map[string]uint64{}
 	for i, word := range wordNames {

@@ -12,16 +12,15 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Adapter says how this node is registered at an IceGrid registry. The zero
-// value is not at all.
+// Adapter describes how this node registers at an IceGrid registry. The zero value disables registration.
 type Adapter struct {
 	// ID is the adapter id this node's endpoints are registered under.
 	ID string
-	// ReplicaGroup makes the adapter one of that group; may be empty.
+	// ReplicaGroup, if set, is the replica group that the adapter joins.
 	ReplicaGroup string
 	// Locator is the registry's locator.
 	Locator proto.Proxy
-	// Every is how often the registration is checked (10s).
+	// Every is the interval between checks of the registration. The default is 10s.
 	Every time.Duration
 }
 
@@ -30,7 +29,7 @@ const (
 	withdrawTimeout = 2 * time.Second
 )
 
-// names reports whether id is the adapter's own or that of its replica group.
+// hasID reports whether id names the adapter or its replica group.
 func (a *Adapter) names(id string) bool { return id != "" && (id == a.ID || id == a.ReplicaGroup) }
 
 // Register keeps an adapter's endpoints registered at its locator until
@@ -61,8 +60,8 @@ type registration struct {
 	registry Registry
 	proxy    proto.Proxy
 	log      hclog.Logger
-	accepted bool   // the registry accepted the proxy at least once
-	failure  string // of the last attempt
+	accepted bool   // whether the registry has accepted the proxy at least once
+	failure  string // error text of the last attempt, or empty
 }
 
 func (r *registration) keep(ctx context.Context) {
@@ -81,7 +80,7 @@ func (r *registration) keep(ctx context.Context) {
 	}
 }
 
-// renew registers the adapter if need be, and logs changes of the outcome.
+// renew registers the adapter if necessary, and logs when the outcome changes.
 func (r *registration) renew(ctx context.Context) {
 	switch err := r.register(ctx); {
 	case ctx.Err() != nil:
@@ -97,7 +96,7 @@ func (r *registration) renew(ctx context.Context) {
 func (r *registration) register(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	if !r.accepted { // IceGrid would not answer a lookup before the adapter is registered
+	if !r.accepted { // IceGrid blocks lookups until the adapter is registered
 		return r.registry.setAdapter(ctx, &r.adapter, &r.proxy)
 	}
 	found, err := r.registry.FindAdapter(ctx, r.adapter.ID)
@@ -115,10 +114,9 @@ func sameEndpoint(a, b proto.Endpoint) bool {
 	return a.Type == b.Type && a.Host == b.Host && a.Port == b.Port
 }
 
-// withdraw tells the registry that the adapter is gone. The registry may be
-// gone too, so this is tried once.
+// withdraw unregisters the adapter. It tries only once, because the registry may be shutting down too.
 func (r *registration) withdraw() {
-	if !r.accepted && r.failure != "" { // the entry may be another server's
+	if !r.accepted && r.failure != "" { // the entry may belong to another server
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), withdrawTimeout)

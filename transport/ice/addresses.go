@@ -8,19 +8,20 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// maxNodes is how many nodes a proxy names at most.
+// maxNodes is the maximum number of nodes whose endpoints a proxy lists.
 const maxNodes = 5
 
-// addresses are the endpoints of the cluster's nodes as one view has them.
+// addresses caches the endpoints of the cluster's nodes, as computed from one view.
 type addresses struct {
-	members *fsm.Member // first of the view's, tells an older list from this
+	// members, servers and count identify the view's lists by first element and length, to detect a stale cache.
+	members *fsm.Member
 	servers *fsm.Server
 	count   [2]int
 
-	// stream are the endpoints for calls, all those for events:
-	// this node's first, then those of other voters.
+	// stream holds the endpoints for calls, and all holds those for events. This node's come first, followed by those
+	// of other voters.
 	stream, all []proto.Endpoint
-	// voters and members hold the stream endpoints by node id.
+	// voters holds each voter's stream endpoints, and ofNodes the address of every endpoint in the cluster.
 	voters  []nodeEndpoints
 	ofNodes map[hostPort]bool
 }
@@ -30,14 +31,13 @@ type nodeEndpoints struct {
 	endpoints []proto.Endpoint
 }
 
-// hostPort tells whether an endpoint leads to one of our nodes.
+// hostPort is the key by which an endpoint is recognized as belonging to this cluster.
 type hostPort struct {
 	host string
 	port int32
 }
 
-// addressesIn returns the addresses in a view. They are worked out once for
-// each change of members or servers.
+// addressesIn returns the addresses in v. They are recomputed only when the members or servers change.
 func (f *Face) addressesIn(v *fsm.View) *addresses {
 	if a := f.addresses.Load(); a != nil && a.current(v) {
 		return a
@@ -91,9 +91,8 @@ func (a *addresses) note(endpoints []proto.Endpoint) {
 	}
 }
 
-// ring returns the voters from this node on, in the order of their ids, so
-// that the nodes of a large cluster name different ones. This node is the
-// first, whether it is a voter or not.
+// ring returns this node, whether it is a voter or not, followed by the other voters in cyclic order of their ids. The
+// nodes of a large cluster therefore advertise different subsets.
 func (f *Face) ring(v *fsm.View) []string {
 	ids := []string{f.config.Node}
 	var before []string
@@ -109,8 +108,8 @@ func (f *Face) ring(v *fsm.View) []string {
 	return append(ids, before...)
 }
 
-// endpointsOf returns a node's endpoints. Another node's that can't be read
-// are left out: its program may be newer.
+// endpointsOf returns a node's endpoints. It returns nil if they cannot be parsed, which can happen when that node runs
+// a newer release.
 func (f *Face) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
 	if id == f.config.Node {
 		return f.own
@@ -119,7 +118,7 @@ func (f *Face) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
 	return f.recorded(id, m.Addresses["ice"])
 }
 
-// eventEndpointsOf is endpointsOf for the objects that take events.
+// eventEndpointsOf is like endpointsOf, but for the objects that receive events.
 func (f *Face) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
 	if id == f.config.Node {
 		return f.ownEvents
@@ -149,7 +148,7 @@ func parseEndpoints(list []string) ([]proto.Endpoint, error) {
 	return out, nil
 }
 
-// streams returns the endpoints that calls can use.
+// streams returns the endpoints other than UDP, which twoway calls cannot use.
 func streams(endpoints []proto.Endpoint) []proto.Endpoint {
 	var out []proto.Endpoint
 	for _, e := range endpoints {
@@ -160,7 +159,7 @@ func streams(endpoints []proto.Endpoint) []proto.Endpoint {
 	return out
 }
 
-// ours tells whether any of the endpoints leads to a node of this cluster.
+// ours reports whether any of the endpoints belongs to a node of this cluster.
 func (a *addresses) ours(endpoints []proto.Endpoint) bool {
 	return slices.ContainsFunc(endpoints, func(e proto.Endpoint) bool {
 		return !e.Opaque() && a.ofNodes[hostPort{e.Host, e.Port}]

@@ -9,9 +9,8 @@ import (
 
 var errNoCaller = errors.New("this node calls no other Ice servers")
 
-// call calls an object of another Ice server and returns the encapsulation of
-// its result. What the other side answers beyond success comes as the errors
-// of proto.Reply.Err; any other error means that it was not reached.
+// call invokes an operation on another Ice server and returns the result's encapsulation. An exception is returned as
+// by proto.Reply.Err. Any other error means that no reply was received.
 func call(ctx context.Context, caller Caller, target *proto.Proxy, operation string, mode byte, params []byte) ([]byte, error) {
 	if caller == nil {
 		return nil, errNoCaller

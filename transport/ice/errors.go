@@ -10,9 +10,8 @@ import (
 	"floe/transport/ice/server"
 )
 
-// answers is what a client is told for each kind of refusal. What is not
-// IceStorm's to know becomes status 7 with the refusal's text, which
-// icestormadmin shows as it is.
+// wireErrors maps each kind of refusal to the exception that the client receives. A kind without an IceStorm equivalent
+// becomes UnknownException with the refusal's text, which icestormadmin prints verbatim.
 var answers = map[topics.Kind]func(*server.Request, *fsm.Refusal) error{
 	topics.ErrExists:     func(_ *server.Request, f *fsm.Refusal) error { return proto.TopicExists(f.Name) },
 	topics.ErrNoTopic:    func(r *server.Request, _ *fsm.Refusal) error { return gone(r) },
@@ -41,18 +40,18 @@ var answers = map[topics.Kind]func(*server.Request, *fsm.Refusal) error{
 
 func inWords(_ *server.Request, f *fsm.Refusal) error { return inText(f.Error()) }
 
-// inText is status 7, whose text people see.
+// unknownException returns an UnknownException, whose text clients show to the user.
 func inText(text string) error {
 	return &proto.UnknownError{Status: proto.StatusUnknownException, Text: text}
 }
 
-// gone is the answer where the object asked vanished under the request.
+// objectNotExist is the exception for an object that was destroyed while r was running.
 func gone(r *server.Request) error {
 	return &proto.NotExistError{Status: proto.StatusObjectNotExist, Identity: r.Identity, Facet: r.Facet, Operation: string(r.Operation)}
 }
 
-// wireError turns what Group.Propose gave into what the client of r is told.
-// No quorum and an unknown outcome say so in their own words.
+// wireError converts an error from Group.Propose to the exception for the client of r. Errors for a lost quorum or an
+// unknown outcome keep their text.
 func wireError(r *server.Request, err error) error {
 	var refusal *fsm.Refusal
 	switch {
@@ -63,16 +62,15 @@ func wireError(r *server.Request, err error) error {
 			return answer(r, refusal)
 		}
 		return inText(refusal.Error())
-	case err == context.DeadlineExceeded, err == context.Canceled: // not one that wraps them: it says more
+	case err == context.DeadlineExceeded, err == context.Canceled: // not errors.Is: wrappers have better texts
 		return inText("outcome unknown: the cluster did not answer in time")
 	}
 	return inText(err.Error())
 }
 
-// nestedError turns what calling a link's target gave into what the client is
-// told, as Ice does with an exception that passes through a servant: object,
-// facet and operation that don't exist and unknown exceptions as they are, a
-// user exception as an unknown one, a failed connection as a local one.
+// nestedError converts an error from calling a link's target, as Ice does when an exception propagates through a
+// servant. NotExist and Unknown exceptions pass unchanged, a user exception becomes UnknownUserException, and a
+// connection failure becomes UnknownLocalException.
 func nestedError(err error) error {
 	var missing *proto.NotExistError
 	var unknown *proto.UnknownError

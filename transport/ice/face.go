@@ -1,3 +1,21 @@
+// Package ice implements the objects of an IceStorm service, so that unmodified Ice applications and icestormadmin can
+// use a floe cluster. Start with [Face] and [Face.Locate]; DESIGN.md has the invariants.
+//
+// The objects run on package server: the TopicManager, topics, publishers, link objects, the Finder, the Node object
+// behind "icestormadmin replica", and a locator. They make changes through [Group], read from its local replica, and
+// pass events to [Hub].
+//
+// # Consistency
+//
+// Successful lookups are served from the local replica, with or without a quorum. A "not found" response is first
+// confirmed with the leader, if one is reachable, so that a topic created through one node is visible through all
+// others.
+//
+// # Addresses
+//
+// Proxies carry the endpoints of this node, followed by those of up to four other voters. Objects are identified by
+// name alone, and a listener's [Role] determines which of them it serves. The topic "x.publish" has the same identity
+// as the publisher of the topic "topic.x"; in that case the topic wins.
 package ice
 
 import (
@@ -17,47 +35,43 @@ import (
 	"floe/transport/ice/server"
 )
 
-// Config says what a [Face] needs. Group, Hub, Node and Endpoints are
-// required.
+// Config configures a [Face]. Group, Hub, Node and Endpoints are required.
 type Config struct {
-	// Node is this node's id in the Raft group.
+	// Node is this node's id in the cluster.
 	Node string
 	// Group is the replicated state.
 	Group Group
-	// Hub takes the events.
+	// Hub receives the published events.
 	Hub Hub
-	// Endpoints are what others reach this node at, in Ice's string form,
-	// such as "tcp -h 10.0.0.1 -p 10000 -t 60000".
+	// Endpoints are this node's advertised endpoints in Ice's string form, such as "tcp -h 10.0.0.1 -p 10000".
 	Endpoints []string
-	// PublishEndpoints, if set, are those of a separate Publish adapter.
-	// Endpoints are then those of the TopicManager adapter.
+	// PublishEndpoints, if set, belong to a separate Publish adapter, and Endpoints to the TopicManager adapter.
 	PublishEndpoints []string
 	// Manager and Publish configure the two object adapters.
 	Manager, Publish AdapterOptions
-	// ManagerTakesEvents has listeners of RoleManager serve publishers and links too.
+	// ManagerTakesEvents makes listeners with RoleManager also serve publishers and links.
 	ManagerTakesEvents bool
-	// Caller reaches other Ice servers; nil: none can be linked to.
+	// Caller calls other Ice servers. If it is nil, links to them cannot be created.
 	Caller Caller
-	// Dedupe recognises repeated forwards; nil: none is.
+	// Dedupe, if set, detects duplicate forward requests.
 	Dedupe Dedupe
-	// Leader returns the leader's id, "" where unknown, and the Raft term;
-	// nil: unknown.
+	// Leader, if set, returns the leader's id ("" if unknown) and the Raft term.
 	Leader func() (id string, term uint64)
-	// Live tells whether a node can be reached; nil: all can.
+	// Live reports whether a node is reachable. If it is nil, all nodes count as reachable.
 	Live func(id string) bool
-	// Access says who may do what; its zero value keeps nobody out.
+	// Access restricts operations to certain clients. The zero value allows everything.
 	Access Access
-	// Adapter is what to register at an IceGrid registry.
+	// Adapter configures registration at an IceGrid registry.
 	Adapter Adapter
-	// Server bounds connections and messages; its Objects and Log are ours.
+	// Server sets the limits of connections and messages. New overwrites its Objects and Log.
 	Server server.Config
-	// ConfirmTimeout bounds asking the leader before a negative answer (1s).
+	// ConfirmTimeout limits the read from the leader that precedes a "not found" response. The default is 1s.
 	ConfirmTimeout time.Duration
-	// Log gets what a person must know; nil is silence.
+	// Log may be nil.
 	Log hclog.Logger
 }
 
-// Face serves the objects of IceStorm. All methods are safe for concurrent use.
+// Face is the Ice protocol adapter: it serves IceStorm's objects. All methods are safe for concurrent use.
 type Face struct {
 	config    Config
 	log       hclog.Logger
@@ -74,15 +88,14 @@ type Face struct {
 	topicType *server.Interface[*topic]
 	refusals  refusals
 
-	running     context.Context // ends at Shutdown
+	running     context.Context // canceled by Shutdown
 	registering sync.WaitGroup
 	stop        context.CancelFunc
 	background  sync.WaitGroup
 }
 
-// New returns a Face that listens nowhere yet. It starts to register the
-// adapter where one is configured; Shutdown ends that. The error names an
-// endpoint that can't be read.
+// New returns a Face without listeners. It keeps any configured adapters registered until Shutdown. It fails if an
+// endpoint cannot be parsed.
 func New(config Config) (*Face, error) {
 	f := &Face{config: config, log: config.Log, group: config.Group, hub: config.Hub}
 	if f.log == nil {
@@ -124,20 +137,18 @@ func New(config Config) (*Face, error) {
 // Serve accepts connections until Shutdown. It closes l.
 func (f *Face) Serve(l net.Listener, t server.Transport) error { return f.ServeRole(l, t, RoleAll) }
 
-// ServePacket takes events as datagrams until Shutdown. It closes p.
+// ServePacket receives events as datagrams until Shutdown. It closes p.
 func (f *Face) ServePacket(p net.PacketConn) error { return f.ServePacketRole(p, RoleAll) }
 
-// Drain with on closes all connections gracefully and sends new clients to
-// other nodes; without, it takes new ones again.
+// Drain(true) closes all connections gracefully and sends new clients to other nodes. Drain(false) accepts them again.
 func (f *Face) Drain(on bool) {
 	for _, s := range f.servers {
 		s.Drain(on)
 	}
 }
 
-// Shutdown withdraws the adapter's registration, finishes what was begun,
-// tells the clients to go elsewhere, and waits for all goroutines. Where ctx
-// ends first the rest is cut off.
+// Shutdown unregisters the adapters, completes the requests in flight, closes all connections gracefully and waits for
+// all goroutines. If ctx is done first, the remaining connections are aborted.
 func (f *Face) Shutdown(ctx context.Context) error {
 	f.stop()
 	f.background.Wait()
@@ -150,7 +161,7 @@ func (f *Face) Shutdown(ctx context.Context) error {
 	return cmp.Or(errs[:]...)
 }
 
-// Stats returns the figures of every listener.
+// Stats returns the statistics of every listener.
 func (f *Face) Stats() []server.Stats {
 	var all []server.Stats
 	for _, s := range f.servers {
@@ -159,8 +170,7 @@ func (f *Face) Stats() []server.Stats {
 	return all
 }
 
-// PublishedEndpoints returns this node's endpoints as strings, to be recorded
-// as its addresses of the listener "ice".
+// PublishedEndpoints returns this node's endpoints as strings, for the "ice" entry of its member addresses.
 func (f *Face) PublishedEndpoints() []string {
 	out := make([]string, len(f.own))
 	for i := range f.own {
@@ -169,15 +179,14 @@ func (f *Face) PublishedEndpoints() []string {
 	return out
 }
 
-// propose has an op applied and turns what goes wrong into what the client
-// of r is to be told.
+// propose applies op and converts any error to the exception for the client of r.
 func (f *Face) propose(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
 	result, err := f.change(ctx, r, op)
 	return result, wireError(r, err)
 }
 
-// fresh returns a view in which every change acknowledged before the call is
-// found, or the local copy where no leader answers in time.
+// fresh returns a view that contains every change acknowledged before the call. It falls back to the local replica if
+// no leader responds in time.
 func (f *Face) fresh(ctx context.Context) *fsm.View {
 	if f.impaired() != nil {
 		return f.group.View()

@@ -10,9 +10,8 @@ import (
 	"floe/transport/ice/server"
 )
 
-// impairable is a Group that knows when this node cannot follow the leader while
-// another node can. Ice clients fail over only when they lose their connection,
-// so such a node closes it instead of answering with an exception.
+// impairable is a Group that can detect that this node cannot follow the leader while another node can. Ice clients
+// fail over only when they lose their connection, so such a node closes it instead of returning an exception.
 type impairable interface {
 	Impaired() error
 	AwaitImpaired(ctx context.Context) error
@@ -20,7 +19,7 @@ type impairable interface {
 
 var _ impairable = (*cluster.Node)(nil)
 
-// impaired says why clients should use another node, or nil.
+// impaired returns the reason why clients should use another node, or nil.
 func (f *Face) impaired() error {
 	if g, ok := f.group.(impairable); ok {
 		return g.Impaired()
@@ -28,9 +27,8 @@ func (f *Face) impaired() error {
 	return nil
 }
 
-// change proposes op for the client of r. An impaired node makes the client fail
-// over instead of forwarding the change, because the client's next events would
-// be routed here by a replica that lacks it.
+// change proposes op for the client of r. An impaired node makes the client fail over instead of forwarding the change,
+// because this node's replica would lack the change when it routes the client's next events.
 func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
 	if err := f.impaired(); r.FailOver(err) {
 		return fsm.Result{}, err
@@ -42,7 +40,7 @@ func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Re
 	return result, err
 }
 
-// neverApplied tells the failures after which a client may repeat a change.
+// neverApplied reports whether err guarantees that a change was not applied, so that the client may retry it.
 func neverApplied(err error) bool {
 	return errors.As(err, new(*cluster.NoQuorum)) || errors.Is(err, &cluster.Refused{Code: cluster.CodeNoSpace})
 }

@@ -7,8 +7,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// finderType is IceStorm/Finder, where icestormadmin with nothing but a host
-// and port learns of the topic manager.
+// finderType implements IceStorm/Finder, through which icestormadmin finds the topic manager from just a host and port.
 var finderType = &server.Interface[*Face]{
 	IDs: []string{"::Ice::Object", "::IceStorm::Finder"},
 	ID:  "::IceStorm::Finder",

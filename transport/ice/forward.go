@@ -8,14 +8,13 @@ import (
 	"floe/transport/ice/server"
 )
 
-// linkObject takes the events that links of other servers lead here.
+// linkObject receives the events that other servers forward to a topic over their links.
 type linkObject struct {
 	face  *Face
 	topic Topic
 }
 
-// linkType is TopicLink. forward runs inline, so that the batches of one
-// connection are delivered in order.
+// linkType implements TopicLink. forward runs inline, so that the batches of one connection are delivered in order.
 var linkType = &server.Interface[*linkObject]{
 	IDs: []string{"::Ice::Object", "::IceStorm::TopicLink"},
 	ID:  "::IceStorm::TopicLink",
@@ -24,8 +23,7 @@ var linkType = &server.Interface[*linkObject]{
 	},
 }
 
-// forward delivers the events to the topic's own subscribers. Nothing is
-// delivered of a sequence that is broken anywhere.
+// forward delivers the events to the topic's own subscribers. If any event is malformed, none is delivered.
 func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 	var failed error
 	decided, wanted := false, false
@@ -52,8 +50,7 @@ func (l *linkObject) deliver(e *proto.Event, b *delivery.Burst) error {
 	return nil
 }
 
-// first is false for what was delivered before: another floe cluster repeats
-// a forward whose answer it did not hear.
+// isNew reports false for a duplicate, which another floe cluster sends if it missed the reply to a forward request.
 func (l *linkObject) first(c *server.Call) bool {
 	d := l.face.config.Dedupe
 	return d == nil || !d.Repeated(c.Context)

@@ -9,62 +9,58 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Group is the replicated state, as a *cluster.Node gives it.
+// Group is the replicated state. *cluster.Node implements it.
 type Group interface {
-	// View returns the local copy.
+	// View returns the local replica.
 	View() *fsm.View
-	// Changed returns a channel closed at the next change of the local copy.
+	// Changed returns a channel that is closed at the next change of the local replica.
 	Changed() <-chan struct{}
-	// Propose has an op applied and returns once the local copy has it. from
-	// says who asked, for people.
+	// Propose applies op and returns once the local replica has it. from identifies the client in the audit log.
 	Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
-	// Read returns a view at least as new as every change acknowledged before
-	// the call, or an error where no leader is reached.
+	// Read returns a view that contains every change acknowledged before the call. It fails without a leader.
 	Read(ctx context.Context) (*fsm.View, error)
 }
 
-// Hub takes events. Its lookups know every topic that Group's View has.
+// Hub routes events. It must know every topic in the Group's View.
 type Hub interface {
-	// Topic returns the topic of that name, nil if there is none.
+	// Topic returns the named topic, or nil.
 	Topic(name string) Topic
 }
 
-// Topic is where the events of one topic go. No method waits.
+// Topic receives the events of one topic. Its methods never block.
 type Topic interface {
 	// ID returns the topic's id.
 	ID() topics.ID
 	// Alive is false once the topic is destroyed.
 	Alive() bool
-	// Publish takes an event published on the topic. What it gives to send is
-	// gathered in b, which may be nil.
+	// Publish routes an event that was published on the topic. Sends are deferred to b, which may be nil.
 	Publish(ev *delivery.Event, b *delivery.Burst)
-	// Deliver takes an event that came over a link.
+	// Deliver routes an event that arrived over a link.
 	Deliver(ev *delivery.Event, b *delivery.Burst)
-	// PublishTo takes an event for one subscriber; false: there is none such.
+	// PublishTo sends an event to one subscriber. It reports false if there is no such subscriber.
 	PublishTo(id topics.Identity, ev *delivery.Event, b *delivery.Burst) bool
 }
 
-// Caller calls objects of other Ice servers, as a *client.Client does.
+// Caller calls objects on other Ice servers. *client.Client implements it.
 type Caller interface {
-	// Call makes one twoway call and returns the answer, whatever its status.
-	// requestContext and params (a whole encapsulation) may be nil.
+	// Call makes one twoway call and returns the reply, whatever its status. requestContext and params (a complete
+	// encapsulation) may be nil.
 	Call(ctx context.Context, target *proto.Proxy, operation string, mode byte, requestContext proto.Context, params []byte) (proto.Reply, error)
 }
 
-// Dedupe recognises a forward that another floe cluster repeats because it
-// did not hear the answer to the first, as a *client.Dedupe does.
+// Dedupe detects a forward request that another floe cluster resent because it missed the reply. *client.Dedupe
+// implements it.
 type Dedupe interface {
-	// Repeated tells whether a forward with that request context came
-	// before, and remembers it.
+	// Repeated records a forward request by its context and reports whether it is a duplicate.
 	Repeated(requestContext proto.Context) bool
 }
 
-// FromHub makes a Hub of the delivery engine.
+// FromHub adapts a *delivery.Hub to the Hub interface.
 func FromHub(h *delivery.Hub) Hub { return engine{h} }
 
 type engine struct{ *delivery.Hub }
 
-// Topic returns the engine's topic, nil if there is none.
+// Topic implements [Hub].
 func (e engine) Topic(name string) Topic {
 	if t := e.Hub.Topic(name); t != nil {
 		return t

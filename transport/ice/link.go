@@ -14,9 +14,8 @@ import (
 
 const getLinkProxy = "getLinkProxy"
 
-// link makes a link to a topic of this cluster or of another Ice server. As
-// in IceStorm the target is asked for its link object first, so that a link
-// to nothing is never made.
+// link creates a link to a topic in this cluster or on another Ice server. Like IceStorm, it first fetches the target's
+// link object, so that a link to a nonexistent topic is never created.
 func (t *topic) link(ctx context.Context, c *server.Call) error {
 	target := c.In.Proxy()
 	cost := c.In.Int32()
@@ -51,13 +50,13 @@ func isMissing(err error, name string) bool {
 	return errors.As(err, &refusal) && refusal.Kind == topics.ErrNoTopic && refusal.Name == name
 }
 
-// missingTarget is what asking the target for its link object gave.
+// missingTarget returns the exception that getLinkProxy on target would raise.
 func missingTarget(target *proto.Proxy, status proto.Status) error {
 	return &proto.NotExistError{Status: status, Identity: target.Identity, Facet: target.Facet, Operation: getLinkProxy}
 }
 
-// isLocal tells a topic of this cluster from one of another server. The
-// error is what the client is told where there is no such topic.
+// isLocal reports whether target is a topic of this cluster. If there is no such topic, it returns the exception for
+// the client.
 func (f *Face) isLocal(ctx context.Context, target *proto.Proxy) (bool, error) {
 	v := f.group.View()
 	if f.ours(v, target) {
@@ -67,15 +66,14 @@ func (f *Face) isLocal(ctx context.Context, target *proto.Proxy) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	// A name or address of ours that we don't know as such led back to us.
+	// The target may be this cluster under a host name or address that it does not advertise.
 	name, isLink := strings.CutSuffix(link.Identity.Name, linkSuffix)
 	back := isLink && link.Identity.Category == v.Graph.Instance() && (f.addressesIn(v).ours(link.Endpoints) || f.ownAdapter(link.AdapterID))
 	return back && target.Identity.Name == topicPrefix+name && target.Identity.Category == v.Graph.Instance(), nil
 }
 
-// ours tells whether a proxy leads to an object of this cluster: by one of
-// our addresses, by an adapter id that stands for us, or, having neither, by
-// the name of a topic that lives here.
+// ours reports whether p refers to an object of this cluster. It decides by the endpoints, by the adapter id or, if p
+// has neither, by whether the topic exists here.
 func (f *Face) ours(v *fsm.View, p *proto.Proxy) bool {
 	if p.Identity.Category != v.Graph.Instance() {
 		return false
@@ -90,7 +88,7 @@ func (f *Face) ours(v *fsm.View, p *proto.Proxy) bool {
 	return ok && v.Graph.Topic(name) != nil
 }
 
-// checkLocal gives the error that getLinkProxy on an object of ours would give.
+// checkLocal returns the error that getLinkProxy on a local object would return.
 func (f *Face) checkLocal(ctx context.Context, target *proto.Proxy) error {
 	s := f.Locate(target.Identity)
 	if s == nil && f.Refresh(ctx, target.Identity) {
@@ -108,7 +106,7 @@ func (f *Face) checkLocal(ctx context.Context, target *proto.Proxy) error {
 	return nil
 }
 
-// askLinkProxy calls getLinkProxy on a topic of another server.
+// fetchLinkProxy calls getLinkProxy on a topic of another server.
 func (f *Face) askLinkProxy(ctx context.Context, target *proto.Proxy) (proto.Proxy, error) {
 	result, err := call(ctx, f.config.Caller, target, getLinkProxy, proto.ModeIdempotent, nil)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// clusterAdapter is the adapter id that stands for whichever nodes live now:
+// clusterAdapter is the adapter id that resolves to the nodes that are currently reachable, as in
 // "IceStorm/TopicManager @ floe" with Ice.Default.Locator=floe/Locator:...
 const clusterAdapter = "floe"
 
@@ -19,8 +19,7 @@ const (
 	typeObjectNotFound  = "::Ice::ObjectNotFoundException"
 )
 
-// locatorType is Ice::Locator. Its queries are idempotent, sent as
-// nonmutating by Ice 3.7.
+// locatorType implements Ice::Locator. Its operations are idempotent, but Ice 3.7 sends them as nonmutating.
 var locatorType = &server.Interface[*Face]{
 	IDs: []string{"::Ice::Locator", "::Ice::Object"},
 	ID:  "::Ice::Locator",
@@ -31,8 +30,7 @@ var locatorType = &server.Interface[*Face]{
 	},
 }
 
-// findAdapterByID answers with a proxy whose endpoints matter and whose
-// identity does not, as IceGrid does.
+// findAdapterByID returns the adapter's endpoints in a proxy with a dummy identity, as IceGrid does.
 func (f *Face) findAdapterByID(_ context.Context, c *server.Call) error {
 	id, err := oneString(c)
 	if err != nil {
@@ -54,13 +52,12 @@ func (f *Face) findAdapterByID(_ context.Context, c *server.Call) error {
 	return nil
 }
 
-// ownAdapter tells whether an adapter id stands for this cluster or this node.
+// ownAdapter reports whether an adapter id refers to this cluster or this node.
 func (f *Face) ownAdapter(id string) bool {
 	return id == clusterAdapter || f.config.Adapter.names(id) || f.config.Manager.Registration.names(id) || f.config.Publish.Registration.names(id)
 }
 
-// liveEndpoints returns the endpoints of the voters that live, this node's
-// first. This node lives: it answers.
+// liveEndpoints returns the endpoints of the reachable voters, starting with this node.
 func (f *Face) liveEndpoints(of func(*fsm.View, string) []proto.Endpoint) []proto.Endpoint {
 	v := f.group.View()
 	var out []proto.Endpoint
@@ -91,7 +88,7 @@ func (f *Face) findObjectByID(ctx context.Context, c *server.Call) error {
 	return nil
 }
 
-// endpointsFor leaves the ones for datagrams out where an object takes no events.
+// endpointsFor returns an object's endpoints. UDP endpoints are included only if the object receives events.
 func (f *Face) endpointsFor(id proto.Identity, s server.Servant) []proto.Endpoint {
 	switch {
 	case roleOf(s) == RolePublish:
@@ -102,7 +99,7 @@ func (f *Face) endpointsFor(id proto.Identity, s server.Servant) []proto.Endpoin
 	return streams(f.liveEndpoints(f.endpointsOf))
 }
 
-// getRegistry returns null: servers can't register here.
+// getRegistry returns a null proxy, because servers cannot register at this locator.
 func (f *Face) getRegistry(_ context.Context, c *server.Call) error {
 	return returnProxy(c, proto.Proxy{})
 }

@@ -11,7 +11,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// managerType is the TopicManager. createOrRetrieve came with Ice 3.8.
+// managerType implements TopicManager. createOrRetrieve was added in Ice 3.8.
 var managerType = &server.Interface[*Face]{
 	IDs: []string{"::Ice::Object", "::IceStorm::TopicManager", "::IceStorm::TopicManagerInternal"},
 	ID:  "::IceStorm::TopicManagerInternal",
@@ -70,14 +70,12 @@ func (f *Face) returnTopic(c *server.Call, name string) {
 	c.Out = proto.AppendProxy(c.Out, &p, c.In.Encoding())
 }
 
-// resultOverhead is what a reply has around its results: header, id, status,
-// and the encapsulation's size and version.
+// resultOverhead is the size of a reply without its results: header, id, status and encapsulation header.
 const resultOverhead = proto.HeaderSize + 4 + 1 + 6
 
-// retrieveAll returns all topics with their proxies. The proxies carry as
-// many endpoints as still fit in a message of 1 MiB, since that is all clients
-// take unless they are told. Only what does not fit in it with one endpoint
-// goes up to the limit we were given.
+// retrieveAll returns all topics with their proxies. Clients accept 1 MiB by default, so the proxies carry only as many
+// endpoints as fit in that size. If even one endpoint per proxy is too much, the reply may grow to the configured
+// maximum message size.
 func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 	if err := c.In.Finish(); err != nil {
 		return err
@@ -97,8 +95,8 @@ func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 	return nil
 }
 
-// fitting returns with how many endpoints in each proxy the dictionary of all
-// topics takes at most room bytes, -1 where it does not fit with one.
+// maxEndpoints returns how many endpoints each proxy can carry if the dictionary of all topics is limited to room
+// bytes. It returns -1 if not even one fits.
 func fitting(v *fsm.View, endpoints []proto.Endpoint, room int, encoding proto.Version) int {
 	size := dictSize(v, encoding)
 	fit := -1
@@ -115,8 +113,8 @@ func fitting(v *fsm.View, endpoints []proto.Endpoint, room int, encoding proto.V
 	return fit
 }
 
-// dictSize returns the size of the dictionary of all topics, endpoints aside,
-// counting five bytes for each size and one more for what is empty.
+// dictSize returns an upper estimate of the size of the dictionary of all topics, excluding endpoints. It allows five
+// bytes for each long size field and one spare byte per topic.
 func dictSize(v *fsm.View, encoding proto.Version) int {
 	empty := proto.NewProxy(proto.Identity{Name: topicPrefix, Category: v.Graph.Instance()})
 	fixed := len(proto.AppendProxy(nil, &empty, encoding)) + 1

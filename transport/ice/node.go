@@ -10,8 +10,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// replica is this node as "icestormadmin replica" asks for it. Its number is
-// its place among the nodes of the Raft group, sorted by id.
+// replica is this node as "icestormadmin replica" sees it. index is its position among the Raft servers, sorted by id.
 type replica struct {
 	face  *Face
 	view  *fsm.View
@@ -41,8 +40,7 @@ func (f *Face) locateNode(v *fsm.View, name string) server.Servant {
 	return nodeType.Bind(&replica{face: f, view: v, index: i})
 }
 
-// getReplicaNode returns null on a cluster of one node, which icestormadmin
-// calls not replicated.
+// getReplicaNode returns a null proxy on a single-node cluster, which icestormadmin reports as not replicated.
 func (f *Face) getReplicaNode(_ context.Context, c *server.Call) error {
 	v := f.group.View()
 	i := indexOf(v, f.config.Node)
@@ -52,7 +50,7 @@ func (f *Face) getReplicaNode(_ context.Context, c *server.Call) error {
 	return returnProxy(c, f.nodeProxy(v, i))
 }
 
-// nodeProxy returns the Node proxy of one node, at that node alone.
+// nodeProxy returns a node's Node proxy, with only that node's endpoints.
 func (f *Face) nodeProxy(v *fsm.View, index int) proto.Proxy {
 	id := proto.Identity{Name: nodeName(index), Category: v.Graph.Instance()}
 	return proto.NewProxy(id, streams(f.endpointsOf(v, v.Servers[index].ID))...)
@@ -67,9 +65,8 @@ func (r *replica) nodes(_ context.Context, c *server.Call) error {
 	return c.In.Finish()
 }
 
-// query maps Raft to what a replica of IceStorm tells about its election. No
-// leader is an election, and no coordinator. max is the size of the group, as
-// the capture ha-node-query shows.
+// query reports the Raft state as an IceStorm election state. Without a leader, the state is "election" and there is no
+// coordinator. Max is the size of the cluster, as in the capture ha-node-query.
 func (r *replica) query(_ context.Context, c *server.Call) error {
 	manager := proto.NewProxy(proto.Identity{Name: managerName, Category: r.view.Graph.Instance()}, streams(r.face.own)...)
 	q := proto.QueryInfo{ID: int32(r.index), Coord: -1, Replica: manager, State: proto.NodeElection, Max: int32(len(r.view.Servers))}
@@ -85,7 +82,7 @@ func (r *replica) query(_ context.Context, c *server.Call) error {
 	return c.In.Finish()
 }
 
-// up lists the other nodes that live; only the leader does.
+// up lists the other reachable nodes. Only the leader reports them.
 func (r *replica) up() []proto.GroupInfo {
 	var out []proto.GroupInfo
 	for i, s := range r.view.Servers {

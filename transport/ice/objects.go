@@ -10,7 +10,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// Names of the objects; those of topics are made of these and the topic's name.
+// Parts of object names. A topic's objects combine these with the topic's name.
 const (
 	managerName   = "TopicManager"
 	topicPrefix   = "topic."
@@ -20,12 +20,12 @@ const (
 )
 
 var (
-	// finderID is the same whatever the instance is called.
+	// finderID does not depend on the instance name.
 	finderID  = proto.Identity{Name: "Finder", Category: "IceStorm"}
 	locatorID = proto.Identity{Name: "Locator", Category: "floe"}
 )
 
-// Locate returns the servant of an identity, nil if there is no such object.
+// Locate returns the servant for id, or nil if there is no such object.
 func (f *Face) Locate(id proto.Identity) server.Servant {
 	switch id {
 	case finderID:
@@ -69,8 +69,8 @@ func (f *Face) locateTopic(v *fsm.View, rest string) server.Servant {
 	return nil
 }
 
-// splitPrivate takes NAME.publish.SUBSCRIBER apart. Either may hold the infix
-// too, so the split is the one that gives a topic and its subscriber.
+// splitPrivate parses TOPIC.publish.SUBSCRIBER. Both parts may themselves contain ".publish.", so it tries each split
+// until one names an existing topic and one of its subscribers.
 func splitPrivate(g *topics.Graph, rest string) (*topics.Topic, topics.Identity) {
 	for at := 0; ; {
 		i := strings.Index(rest[at:], privateInfix)
@@ -100,8 +100,8 @@ func (f *Face) locateLink(name string) server.Servant {
 	return nil
 }
 
-// Refresh asks the leader before a client is told that an object of a topic
-// does not exist, since another node may have made it.
+// Refresh catches up with the leader before a client is told that a topic's object does not exist, because the topic
+// may just have been created through another node.
 func (f *Face) Refresh(ctx context.Context, id proto.Identity) bool {
 	if id.Category != f.group.View().Graph.Instance() || !ofTopic(id.Name) {
 		return false

@@ -6,12 +6,12 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// callProxy returns the proxy of an object that is called, at every node.
+// callProxy returns a proxy with the cluster's endpoints for an object of the TopicManager adapter.
 func (f *Face) callProxy(v *fsm.View, name string) proto.Proxy {
 	return f.config.Manager.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).stream)
 }
 
-// eventProxy returns the proxy of an object that takes events, at every node.
+// eventProxy returns a proxy with the cluster's endpoints for an object that receives events.
 func (f *Face) eventProxy(v *fsm.View, name string) proto.Proxy {
 	return f.config.Publish.proxy(proto.Identity{Name: name, Category: v.Graph.Instance()}, f.addressesIn(v).all)
 }
@@ -32,10 +32,10 @@ func (f *Face) privateProxy(v *fsm.View, name string, subscriber topics.Identity
 	return f.eventProxy(v, topicPrefix+name+privateInfix+proto.Identity(subscriber).String())
 }
 
-// marshal returns a proxy's bytes as the state keeps them.
+// marshal encodes a proxy for the replicated state.
 func marshal(p *proto.Proxy) []byte { return proto.AppendProxy(nil, p, proto.Encoding11) }
 
-// unmarshal reads what marshal wrote; the null proxy where it can't.
+// unmarshal reverses marshal. It returns the null proxy for invalid input.
 func unmarshal(b []byte) proto.Proxy {
 	d := proto.NewDecoder(b, proto.Encoding11)
 	return d.Proxy()

@@ -9,11 +9,10 @@ import (
 	"floe/transport/ice/server"
 )
 
-// publisher is the object that takes a topic's events: every operation, also
-// ice_ping, is one.
+// publisher receives a topic's events. Every operation is treated as an event, even ice_ping.
 type publisher struct{ topic Topic }
 
-// Inline is true: publishing never waits.
+// Inline returns true, because publishing never blocks.
 func (p *publisher) Inline(*server.Request) bool { return true }
 
 // Alive is false once the topic is destroyed.
@@ -26,20 +25,20 @@ func (p *publisher) Dispatch(_ context.Context, r *server.Request, dst []byte) [
 	}
 	ev := delivery.BorrowEvent(&r.Request)
 	if _, ours := p.topic.(*delivery.Topic); !ours {
-		ev.Keep() // another implementation may hold on to it
+		ev.Keep() // other implementations of Topic may retain the event
 	}
 	p.topic.Publish(ev, burst(r))
 	ev.Release()
 	return appendTaken(dst, r)
 }
 
-// privatePublisher takes events for one subscriber. They cross no link.
+// privatePublisher receives events for a single subscriber. They are not forwarded over links.
 type privatePublisher struct {
 	topic      Topic
 	subscriber topics.Identity
 }
 
-// Inline is true: publishing never waits.
+// Inline returns true, because publishing never blocks.
 func (p *privatePublisher) Inline(*server.Request) bool { return true }
 
 // Dispatch hands the request to the subscriber as an event.
@@ -57,14 +56,13 @@ func (p *privatePublisher) Dispatch(_ context.Context, r *server.Request, dst []
 	return appendTaken(dst, r)
 }
 
-// burst returns what the events read together from one connection share, nil
-// where there is no such thing.
+// burst returns the connection's Burst, which coalesces the sends for events from one read. It may be nil.
 func burst(r *server.Request) *delivery.Burst {
 	b, _ := r.Session().(*delivery.Burst)
 	return b
 }
 
-// refuseEvent returns the reply to a request that is no event, nil to one that is.
+// refuseEvent appends an error reply if r is not a valid event, and otherwise returns nil.
 func refuseEvent(r *server.Request, dst []byte) []byte {
 	switch {
 	case r.Facet != "":
@@ -79,9 +77,8 @@ func badEvent(err error) error {
 	return &proto.UnknownError{Status: proto.StatusUnknownLocalException, Text: err.Error()}
 }
 
-// appendTaken appends the reply to an event that was taken. An encoding that
-// can't be written in a reply gets an error, as from IceStorm, though its
-// event is on its way.
+// appendAccepted appends the reply to an accepted event. As in IceStorm, an unsupported encoding gets an error reply
+// even though the event is delivered.
 func appendTaken(dst []byte, r *server.Request) []byte {
 	if r.Oneway() {
 		return dst

@@ -9,7 +9,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// Role says which of IceStorm's object adapters a listener belongs to.
+// Role specifies which of IceStorm's object adapters a listener belongs to.
 type Role int
 
 // The roles of a listener.
@@ -18,26 +18,24 @@ const (
 	RoleAll Role = iota
 	// RoleManager serves the topic manager, the topics, the finder and the locator.
 	RoleManager
-	// RolePublish serves the objects that take events: publishers and links.
+	// RolePublish serves the objects that receive events: publishers and links.
 	RolePublish
 	roles
 )
 
-// PublishListener names the endpoints of a separate Publish adapter among a
-// member's addresses. A member without it takes events at those of "ice".
+// PublishListener is the key of a separate Publish adapter's endpoints in a member's addresses. A member without it
+// receives events at its "ice" endpoints.
 const PublishListener = "ice-publish"
 
 // AdapterOptions configure the TopicManager or the Publish object adapter.
 type AdapterOptions struct {
-	// Registration, if it has an ID, is kept registered at its locator, and
-	// makes the adapter's proxies indirect.
+	// Registration, if it has an ID, is kept registered at its locator and makes the adapter's proxies indirect.
 	Registration Adapter
 	// Replicated, if set, replaces the voters' endpoints in direct proxies.
 	Replicated []proto.Endpoint
 	// Template, unless null, gives proxies their mode, security and encoding.
 	Template proto.Proxy
-	// MessageSizeMax and Connections, unless 0, override those of Config.Server
-	// on the adapter's own listeners.
+	// MessageSizeMax and Connections, unless 0, override Config.Server on the adapter's own listeners.
 	MessageSizeMax, Connections int
 }
 
@@ -97,8 +95,8 @@ func (o roleObjects) Locate(id proto.Identity) server.Servant {
 	return nil
 }
 
-// upgrading reports whether other members may run a release that hands out all
-// of this node's endpoints for every object.
+// upgrading reports whether other members may run a release that advertises all of this node's endpoints for every
+// object.
 func (f *Face) upgrading() bool {
 	v := f.group.View()
 	return v.Version < fsm.Version4 && len(v.Servers) > 1
@@ -115,7 +113,7 @@ func roleOf(s server.Servant) Role {
 	return RoleManager
 }
 
-// EventEndpoints returns the endpoints at which a member takes events.
+// EventEndpoints returns the endpoints at which a member receives events.
 func EventEndpoints(m fsm.Member) []string {
 	if separate := m.Addresses[PublishListener]; len(separate) > 0 {
 		return separate

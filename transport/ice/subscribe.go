@@ -12,7 +12,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// subscribe is subscribeAndGetPublisher.
+// subscribe implements subscribeAndGetPublisher.
 func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 	qos := c.In.StringDict()
 	subscriber, err := oneProxy(c)
@@ -23,7 +23,7 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 		return proto.InvalidSubscriber("subscriber is a null proxy")
 	}
 	id := topics.Identity(subscriber.Identity)
-	if t.Subscription(id) == nil { // else the answer is AlreadySubscribed, whatever the QoS
+	if t.Subscription(id) == nil { // AlreadySubscribed takes precedence over BadQoS
 		if err := checkQoS(qos, subscriber.Mode); err != nil {
 			return err
 		}
@@ -43,9 +43,8 @@ func settings(qos map[string]string) []topics.Setting {
 	return out
 }
 
-// checkQoS refuses what IceStorm 3.7 refuses, with its words
-// (Subscriber::create in IceStorm/Subscriber.cpp). retryCount is never
-// refused: what is no number counts as 0.
+// checkQoS rejects the same settings as IceStorm 3.7, with the same texts (Subscriber::create in
+// IceStorm/Subscriber.cpp). It never rejects retryCount: a value that is not a number counts as 0.
 func checkQoS(qos map[string]string, mode proto.ProxyMode) error {
 	reliability := qos["reliability"]
 	if reliability != "" && reliability != "ordered" {
@@ -84,10 +83,8 @@ func wholeNumber(s string) (int64, error) {
 	return strconv.ParseInt(strings.TrimSpace(s), 10, 32)
 }
 
-// unsubscribe of somebody who does not subscribe succeeds. IceStorm throws
-// InvalidSubscriber at a null proxy, though the operation does not declare it:
-// the capture unsubscribe-null has it as status 1, which clients then report
-// as an unknown user exception.
+// unsubscribe succeeds even if there is no such subscriber. For a null proxy, IceStorm throws InvalidSubscriber (see
+// the capture unsubscribe-null). The operation does not declare it, so clients report an unknown user exception.
 func (t *topic) unsubscribe(ctx context.Context, c *server.Call) error {
 	subscriber, err := oneProxy(c)
 	if err != nil {

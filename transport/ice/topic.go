@@ -11,15 +11,15 @@ import (
 	"floe/transport/ice/server"
 )
 
-// topic is a topic as one request finds it.
+// topic is the servant of a topic, bound to the view that was current when the request arrived.
 type topic struct {
 	face *Face
 	view *fsm.View
 	*topics.Topic
 }
 
-// newTopicType describes topics. It is no package variable, since linking
-// locates objects and locating a topic needs it.
+// newTopicType describes the Topic interface. A package variable would form an initialization cycle, because link
+// locates objects and locating a topic needs this value.
 func newTopicType() *server.Interface[*topic] {
 	return &server.Interface[*topic]{
 		IDs:        []string{"::Ice::Object", "::IceStorm::Topic", "::IceStorm::TopicInternal"},
@@ -54,7 +54,7 @@ func (t *topic) getPublisher(_ context.Context, c *server.Call) error {
 	return returnProxy(c, t.face.publisherProxy(t.view, t.Name))
 }
 
-// getNonReplicatedPublisher returns the publisher at this node alone.
+// getNonReplicatedPublisher returns a publisher proxy with only this node's endpoints.
 func (t *topic) getNonReplicatedPublisher(_ context.Context, c *server.Call) error {
 	id := proto.Identity{Name: t.Name + publishSuffix, Category: t.view.Graph.Instance()}
 	return returnProxy(c, t.face.config.Publish.localProxy(id, t.face.ownEvents))
@@ -77,15 +77,14 @@ func (t *topic) destroy(ctx context.Context, c *server.Call) error {
 	return err
 }
 
-// reap is what the replicas of an IceStorm tell each other. Nobody here needs
-// it; who calls it gets a polite answer.
+// reap is an operation between IceStorm replicas. floe accepts it and does nothing.
 func (t *topic) reap(_ context.Context, c *server.Call) error {
 	c.In.Identities()
 	return c.In.Finish()
 }
 
-// getLinkInfoSeq lists the links in the order they were made. Those inside
-// the cluster are given with today's addresses, others as they were made.
+// getLinkInfoSeq lists the links in creation order. Targets in this cluster get its current endpoints, and others keep
+// the proxy that they were linked with.
 func (t *topic) getLinkInfoSeq(_ context.Context, c *server.Call) error {
 	infos := make([]proto.LinkInfo, len(t.Links))
 	for i, l := range t.Links {
@@ -96,8 +95,8 @@ func (t *topic) getLinkInfoSeq(_ context.Context, c *server.Call) error {
 	return c.In.Finish()
 }
 
-// linkName is what people are shown: the target topic's name, or the messages
-// as floe's own tools show them.
+// linkName returns a link's display name: the target topic's name or, for a link to RMR messages, the form that floe's
+// own tools print.
 func linkName(l topics.Link, target topics.Identity) string {
 	if l.Remote != nil && l.Remote.Messages != nil {
 		return target.Category + ":" + target.Name
@@ -105,8 +104,8 @@ func linkName(l topics.Link, target topics.Identity) string {
 	return topics.TopicName(target)
 }
 
-// linkTarget is the target's proxy. That of messages names an object that does
-// not exist, and this cluster's endpoints, so that who calls it is told so.
+// linkTarget returns the proxy of a link's target. For a link to RMR messages it names a nonexistent object at this
+// cluster's endpoints, so that a call on it gets ObjectNotExist.
 func (t *topic) linkTarget(l topics.Link) proto.Proxy {
 	if l.Remote == nil {
 		return t.face.topicProxy(t.view, t.view.Graph.ByID(l.To).Name)
@@ -120,8 +119,7 @@ func (t *topic) linkTarget(l topics.Link) proto.Proxy {
 	return proto.NewProxy(proto.Identity(l.Remote.Identity))
 }
 
-// getSubscribers lists subscribers and, as IceStorm does, link targets in the
-// order they came.
+// getSubscribers lists the subscribers and, as IceStorm does, the link targets, in creation order.
 func (t *topic) getSubscribers(_ context.Context, c *server.Call) error {
 	type entry struct {
 		serial uint64
