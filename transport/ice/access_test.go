@@ -39,7 +39,6 @@ func TestAccessRulesAreChecked(t *testing.T) {
 	}
 }
 
-// No operation is forgotten: rules can name each one, and a word stands for it.
 func TestEveryOperationHasARule(t *testing.T) {
 	all := []string{publishing}
 	for o := range managerType.Operations {
@@ -61,8 +60,8 @@ func TestEveryOperationHasARule(t *testing.T) {
 	}
 }
 
-// What a rule keeps out is refused in words, over connections and datagrams, and
-// the rest goes on; events are told from operations by the object, not by name.
+// Forbidden requests get an explanatory exception or, as datagrams, are dropped. Other requests still work. Events are
+// recognized by their target object, not by their operation name.
 func TestAccess(t *testing.T) {
 	events := func(f *testFace) int {
 		f.hub.mu.Lock()

@@ -43,7 +43,7 @@ func TestFinderNamesAllVoters(t *testing.T) {
 		if got := hosts(d.Proxy()); !slices.Equal(got, []string{"tcp h5", "udp h5"}) {
 			t.Errorf("not replicated: %v", got)
 		}
-		// A node that comes back elsewhere is named by its new address at once.
+		// A node's new address appears in proxies immediately.
 		g.must(t, fsm.SetMember{Member: fsm.Member{ID: "n6", Addresses: map[string][]string{"ice": {"tcp -h new -p 1"}}}})
 		d = c.result(finderID, "getTopicManager", proto.ModeNormal, nil)
 		if got := hosts(d.Proxy()); got[1] != "tcp new" {

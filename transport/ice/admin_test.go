@@ -10,7 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// adminAt is the topic manager as icestormadmin is told of it.
+// managerProxy returns the topic manager's proxy string for icestormadmin.
 func (f *testFace) adminAt() string {
 	return "IceStorm/TopicManager:" + f.own[0].String()
 }
@@ -55,7 +55,7 @@ func TestAdminCommands(t *testing.T) {
 	}
 }
 
-// A06: separators and comments; a # is no comment but an unknown command.
+// icestormadmin accepts semicolons and C-style comments, but treats # as an unknown command.
 func TestAdminScriptWithComments(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm"), nil)
 	script := "create H;create I; // one // still one\n;\n/* not\nthis */ create J\n# nor this\ncreate K"
@@ -80,7 +80,7 @@ func TestAdminShowsNoQuorum(t *testing.T) {
 	}
 }
 
-// A04: one node is not replicated; three show a table with one coordinator.
+// One node is reported as not replicated. Three nodes are reported as replicas with one coordinator.
 func TestAdminReplica(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm"), nil)
 	f.group.servers("n1")
@@ -110,8 +110,7 @@ func TestAdminReplica(t *testing.T) {
 	}
 }
 
-// Ten thousand topics on three nodes pass the client's limit of 1 MiB with
-// three endpoints in each proxy, so the proxies carry fewer.
+// With three endpoints per proxy, 10,000 topics exceed the client's limit of 1 MiB, so the proxies carry fewer.
 func TestAdminListsTenThousandTopics(t *testing.T) {
 	g := newGroup(t, "IceStorm")
 	g.servers("n1", "n2", "n3")

@@ -23,9 +23,8 @@ func (t countingTopic) Publish(*delivery.Event, *delivery.Burst)                
 func (t countingTopic) Deliver(*delivery.Event, *delivery.Burst)                       { t.events.Add(1) }
 func (countingTopic) PublishTo(topics.Identity, *delivery.Event, *delivery.Burst) bool { return true }
 
-// BenchmarkPublish sends oneway events with a cost through a loopback
-// connection into a hub that counts them: all that a publish costs this face,
-// the making of the event included.
+// BenchmarkPublish sends oneway events over loopback to a hub that only counts them. It measures the Face's cost per
+// event, including creating the event.
 func BenchmarkPublish(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) { benchmarkPublish(b, size) })

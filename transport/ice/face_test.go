@@ -14,8 +14,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// A program that creates a topic on one node and goes on at another must not
-// be told that there is none, though that node's copy lags behind.
+// A topic that was created through another node must be found even if this node's replica lags behind.
 func TestNegativeAnswersAreConfirmed(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -44,7 +43,7 @@ func TestNegativeAnswersAreConfirmed(t *testing.T) {
 	}
 }
 
-// Oneway events that came before the topic is known here arrive in order.
+// Oneway events for a topic that the local replica does not have yet arrive in order.
 func TestOnewayEventsWaitForTheTopic(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm")
@@ -66,8 +65,7 @@ func TestOnewayEventsWaitForTheTopic(t *testing.T) {
 	})
 }
 
-// Without a leader the local copy answers, and one question is asked for all
-// requests that came together.
+// Without a leader the local replica decides, and requests from the same read share one Group.Read.
 func TestUnknownObjectsAskOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm"), nil)
@@ -108,7 +106,7 @@ func TestDestroyedTopicTakesNoMoreEvents(t *testing.T) {
 	})
 }
 
-// Names that hold the words objects are named with.
+// Topic names may contain the prefixes and suffixes of object names.
 func TestNamesLikeObjects(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		names := []string{"", "a", "a.publish", "topic.a", "a.publish.b", "node0", "TopicManager", "a.link", "ü/ \n"}

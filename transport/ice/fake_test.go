@@ -14,15 +14,14 @@ import (
 	"floe/transport/delivery"
 )
 
-// fakeGroup is a group of one node on a real state, without raft. With ahead
-// set it is a node whose local copy lags behind: Read catches up.
+// fakeGroup is a fake cluster whose local replica can lag behind.
 type fakeGroup struct {
 	*fsm.State
 
 	mu     sync.Mutex
 	index  uint64
-	refuse error    // what Propose and Read answer instead
-	ahead  []fsm.Op // committed elsewhere, not here yet
+	refuse error
+	ahead  []fsm.Op // changes that are committed elsewhere, and that the next Read applies
 	reads  int
 	froms  []string
 }
@@ -100,17 +99,17 @@ func (g *fakeGroup) setRefuse(err error) {
 	g.refuse = err
 }
 
-// fakeHub records the events it is given.
+// fakeHub records the events that it receives.
 type fakeHub struct {
 	group *fakeGroup
 
 	mu     sync.Mutex
 	events []hubEvent
-	news   chan struct{} // gets one at each event, if there is room
+	news   chan struct{} // signaled after each event
 }
 
 type hubEvent struct {
-	topic, how, op string // how: publish, deliver, or the subscriber's identity
+	topic, how, op string // how is "publish", "deliver" or the subscriber's identity
 	cost           int32
 	params         string
 }
@@ -152,7 +151,7 @@ func (t fakeTopic) record(how string, ev *delivery.Event) {
 	}
 }
 
-// wait returns the events once there are n of them, or those after a minute.
+// wait returns the events once there are n of them, or after a minute.
 func (h *fakeHub) wait(n int) []hubEvent {
 	timeout := time.After(patience)
 	for {

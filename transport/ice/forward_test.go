@@ -43,7 +43,7 @@ func TestForwardToDestroyedTopic(t *testing.T) {
 	})
 }
 
-// A forward that says it holds 2^30 events is refused without room for them.
+// A forward request that announces 2^30 events is rejected without allocating memory for them.
 func TestForwardOfAnAbsurdCount(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)

@@ -11,8 +11,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// FuzzConversation sends a whole connection's bytes to a face, seeded with
-// what real clients sent.
+// FuzzConversation sends arbitrary bytes over one connection to a Face. The seeds are captures of real clients.
 func FuzzConversation(f *testing.F) {
 	files, _ := filepath.Glob("proto/testdata/*.txt")
 	for _, file := range files {

@@ -15,10 +15,10 @@ import (
 	"floe/transport/ice/server"
 )
 
-// patience is how long a test waits for what has to happen.
+// testTimeout is how long a test waits for an expected event.
 const patience = time.Minute
 
-// testFace is a face on the test's network over a fake group and hub.
+// testFace is a Face with a fake cluster and hub, on the test's network.
 type testFace struct {
 	*Face
 	group *fakeGroup
@@ -27,14 +27,13 @@ type testFace struct {
 	udp   string
 }
 
-// startFace serves a face until the test ends. Endpoints default to where it
-// really listens.
+// startFace serves a Face until the test ends. Its endpoints default to its listeners' addresses.
 func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	t.Helper()
 	hub := &fakeHub{group: g, news: make(chan struct{}, 1)}
 	l := memnet.Listen(t)
 	config := Config{Node: "n1", Group: g, Hub: hub, Caller: dialer{memnet.For(t)}}
-	// In virtual time, the face advertises a UDP endpoint but has no socket for it.
+	// In virtual time, the Face advertises a UDP endpoint but has no socket for it.
 	var packets net.PacketConn
 	udp := l.Addr().String()
 	if !memnet.Active(t) {
@@ -77,7 +76,7 @@ func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	return &testFace{Face: f, group: g, hub: hub, addr: l.Addr().String(), udp: udp}
 }
 
-// peer is a hand-made Ice client.
+// peer is a minimal Ice client.
 type peer struct {
 	t    testing.TB
 	conn net.Conn
@@ -94,7 +93,7 @@ func (f *testFace) dial(t testing.TB) *peer {
 	return c
 }
 
-// message reads one whole message.
+// message reads one message.
 func (c *peer) message() ([]byte, error) {
 	c.conn.SetReadDeadline(time.Now().Add(patience))
 	return readMessage(c.conn)
@@ -121,7 +120,7 @@ func (c *peer) send(b []byte) {
 	}
 }
 
-// request returns a request message; params is appended to in encoding 1.1.
+// request returns a Request message. params, if not nil, appends the parameters in encoding 1.1.
 func request(id int32, target proto.Identity, op string, mode byte, params func([]byte) []byte) []byte {
 	r := proto.Request{ID: id, Identity: target, Operation: []byte(op), Mode: mode}
 	if params != nil {
@@ -154,7 +153,7 @@ func (c *peer) call(target proto.Identity, op string, mode byte, params func([]b
 	}
 }
 
-// result calls and decodes a successful reply.
+// result is like call, but requires success and returns a decoder for the results.
 func (c *peer) result(target proto.Identity, op string, mode byte, params func([]byte) []byte) proto.Decoder {
 	c.t.Helper()
 	r := c.call(target, op, mode, params)

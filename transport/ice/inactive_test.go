@@ -13,7 +13,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// inactiveLocator answers as IceGrid does for a deployed server that is down.
+// inactiveLocator responds as IceGrid does for a deployed server that is down.
 type inactiveLocator struct{ server.Objects }
 
 func (inactiveLocator) Locate(proto.Identity) server.Servant {
@@ -28,7 +28,7 @@ func (inactiveLocator) Locate(proto.Identity) server.Servant {
 	}}).Bind(nil)
 }
 
-// A receiver that is not registered is removed; one without endpoints is retried.
+// The error must not be ErrNotRegistered, which would remove a subscriber instead of retrying it.
 func TestAnInactiveAdapterIsStillRegistered(t *testing.T) {
 	l := memnet.Listen(t)
 	s := server.New(server.Config{Objects: inactiveLocator{}})

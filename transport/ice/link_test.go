@@ -20,7 +20,7 @@ func linkParams(p proto.Proxy, cost int32) func([]byte) []byte {
 	}
 }
 
-// answering is a Caller that answers every call alike.
+// stubCaller is a Caller that returns the same result for every call.
 type answering struct {
 	reply proto.Reply
 	err   error
@@ -36,7 +36,6 @@ func proxyResult(p proto.Proxy) []byte {
 	return encapsulate(func(dst []byte) []byte { return proto.AppendProxy(dst, &p, proto.Encoding11) })
 }
 
-// G12 and the other ends of linking to a topic of another server.
 func TestLinkElsewhere(t *testing.T) {
 	far := proto.Endpoint{Type: proto.EndpointTCP, Host: "far", Port: 9}
 	link := proto.NewProxy(obj("Foreign", "b.link"), far)
@@ -83,7 +82,7 @@ func TestLinkElsewhere(t *testing.T) {
 	}
 }
 
-// A topic of ours stays inside the cluster, by whatever way it is named.
+// A link to a topic of this cluster is stored as a local link, however the proxy addresses the topic.
 func TestLinkInside(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -121,7 +120,7 @@ func TestLinkInside(t *testing.T) {
 	}
 }
 
-// G10, X09: what races with destroy leaves nothing that revives the topic.
+// A subscribe or link that races with destroy must leave no trace of the topic.
 func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm", makeTopics("u")...), nil)
 	want := f.group.View().Digest()
@@ -148,7 +147,6 @@ func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 	}
 }
 
-// What linking to an object of ours gives where it is no topic.
 func TestLinkInsideRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
@@ -170,12 +168,12 @@ func TestLinkInsideRefused(t *testing.T) {
 				t.Errorf("%s: got %v %v %q", x.target.String(), r.Status, r.Identity, r.Operation)
 			}
 		}
-		// The target goes while the change is on its way.
+		// The target is destroyed while the change is in flight.
 		f.group.setRefuse(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "b"})
 		if r := link(f.topicProxy(f.group.View(), "b")); r.Status != proto.StatusObjectNotExist || r.Identity.Name != "topic.b" {
 			t.Errorf("got %v %v", r.Status, r.Identity)
 		}
-		// The source does.
+		// The source is destroyed while the change is in flight.
 		f.group.setRefuse(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "a"})
 		if r := link(f.topicProxy(f.group.View(), "b")); r.Status != proto.StatusObjectNotExist || r.Identity.Name != "topic.a" {
 			t.Errorf("got %v %v", r.Status, r.Identity)

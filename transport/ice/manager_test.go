@@ -40,7 +40,7 @@ func TestRetrieveAllThatNeverFits(t *testing.T) {
 		if r.Status != proto.StatusUnknownException || !strings.Contains(r.Text, "3000 topics do not fit") {
 			t.Errorf("got %v %q", r.Status, r.Text)
 		}
-		// An operator who raised the limit raised it for clients too.
+		// If the operator has raised the limit, clients are assumed to accept it too.
 		f = startFace(t, g, func(c *Config) { c.Server.MessageSizeMax = 4 << 20 })
 		d := f.dial(t).result(manager, "retrieveAll", proto.ModeIdempotent, nil)
 		if n := d.SeqSize(2); n != 3000 {
@@ -49,7 +49,7 @@ func TestRetrieveAllThatNeverFits(t *testing.T) {
 	})
 }
 
-// The estimate that fitting goes by is never too low, and close.
+// The size estimate of maxEndpoints is never too low, and at most 3 bytes per topic too high.
 func TestFittingEstimate(t *testing.T) {
 	g := newGroup(t, "IceStorm")
 	var endpoints []proto.Endpoint

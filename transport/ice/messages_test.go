@@ -14,7 +14,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// messagesGroup has a topic with links to a topic and to messages.
+// messagesGroup returns a cluster whose topic "a" has links to a topic and to RMR messages.
 func messagesGroup(t *testing.T) *fakeGroup {
 	g := newGroup(t, "IceStorm", append(makeTopics("a", "b"), fsm.RaiseVersion{Version: 3}, fsm.Link{From: "a", To: "b", Cost: 1})...)
 	for _, m := range []topics.Messages{{MType: 12050, SubID: -1}, {MType: 12050, SubID: 3}} {
@@ -24,8 +24,8 @@ func messagesGroup(t *testing.T) *fakeGroup {
 	return g
 }
 
-// Ice tools see a link to messages under the category rmr, may remove it, and
-// are told that there is no such object if they call it.
+// Ice clients see a link to RMR messages under the category rmr. They can remove it, but calls on its target get
+// ObjectNotExist.
 func TestLinksToMessages(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, messagesGroup(t), nil)
@@ -47,7 +47,7 @@ func TestLinksToMessages(t *testing.T) {
 				t.Errorf("%s: %v, want %v", op, r.Status, proto.StatusObjectNotExist)
 			}
 		}
-		// A link to messages can't be made over Ice: the target has no link object.
+		// Such a link cannot be created over Ice, because the target has no link object.
 		if r := cl.call(obj("IceStorm", "topic.b"), "link", 0, linkParams(target, 0)); r.Status != proto.StatusObjectNotExist {
 			t.Errorf("link: %v, want %v", r.Status, proto.StatusObjectNotExist)
 		}
@@ -77,7 +77,7 @@ func TestAdminShowsLinksToMessages(t *testing.T) {
 	}
 }
 
-// Ice has no word for force, so a topic that a route leads to stays.
+// Ice's destroy has no force option, so a topic that a route refers to cannot be destroyed.
 func TestAdminIsToldWhatUsesATopic(t *testing.T) {
 	f := startFace(t, messagesGroup(t), nil)
 	f.group.must(t, fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.FullTable, Records: []fsm.RouteRecord{

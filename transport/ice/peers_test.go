@@ -14,7 +14,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-// startWhole serves a face over a real hub and client: all of a node but raft.
+// startWithDelivery serves a Face with a real hub and client, which is a complete node except for Raft.
 func startWhole(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	t.Helper()
 	calls := client.New(client.Config{ConnectTimeout: patience, FlushInterval: 50 * time.Millisecond})
@@ -48,8 +48,7 @@ func TestManualExampleWithRealPeers(t *testing.T) {
 	peers.CheckManualOutcome(t, peers.Python, peers.Python, f.service())
 }
 
-// JavaScript from the npm package ice publishes over ws, which shows that our
-// WebSocket is one.
+// The JavaScript client from the npm package ice checks that the WebSocket transport interoperates.
 func TestJavaScriptOverWebSocket(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -82,8 +81,7 @@ func (f *testFace) shutdownNow(t *testing.T) {
 	}
 }
 
-// Links in both directions between a real IceStorm and us, made by the stock
-// icestormadmin.
+// icestormadmin creates links in both directions between a real IceStorm and floe.
 func TestFederationWithIceStorm(t *testing.T) {
 	storm := peers.IceStorm(t)
 	f := startWhole(t, newGroup(t, "Floe"), nil)
@@ -125,12 +123,12 @@ func TestAdapterAtRealRegistry(t *testing.T) {
 		c.Adapter = Adapter{ID: "floe-n1", ReplicaGroup: "floes", Locator: locator, Every: 50 * time.Millisecond}
 	})
 	waitRegistered(t, registry, "floe-n1", true)
-	// By the registry an unmodified program finds us without an address.
+	// An unmodified client finds the node through the registry.
 	stdout, stderr, _ := peers.Admin(t, "IceStorm/TopicManager @ floe-n1", "--Ice.Default.Locator="+registry.Locator, "topics")
 	if stdout != "a\n" {
 		t.Errorf("topics by the registry: %q %q", stdout, stderr)
 	}
-	// One that comes back with nothing in its database learns it again.
+	// The node registers again at a registry that restarts with an empty database.
 	registry.Stop()
 	port := strings.Fields(registry.Locator[strings.Index(registry.Locator, "-p "):])[1]
 	registry = peers.IceGridRegistry(t, "--port", port, "--dir", dir)
@@ -142,7 +140,7 @@ func TestAdapterAtRealRegistry(t *testing.T) {
 func waitRegistered(t *testing.T, r *peers.Registry, adapter string, want bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; {
-		endpoints := r.AdapterEndpoints(t, adapter) // starts a program: no busy loop
+		endpoints := r.AdapterEndpoints(t, adapter) // starts a process, so this is no busy loop
 		if strings.Contains(endpoints, "127.0.0.1") == want {
 			return
 		}
@@ -152,8 +150,7 @@ func waitRegistered(t *testing.T, r *peers.Registry, adapter string, want bool) 
 	}
 }
 
-// An unmodified program that is told of our locator finds the cluster
-// without any other address.
+// An unmodified client needs only the address of floe's locator to find the cluster.
 func TestAdminByOurLocator(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 	stdout, stderr, exit := peers.Admin(t, "IceStorm/TopicManager @ floe", "--Ice.Default.Locator=floe/Locator:"+f.own[0].String(), "topics", "create b", "link a b")

@@ -17,8 +17,7 @@ func subscribeParams(qos map[string]string, p proto.Proxy) func([]byte) []byte {
 	}
 }
 
-// W01 and W11: a retryCount is never refused, whatever it says and whatever
-// the proxy's mode; afterwards the identity is free again.
+// Any retryCount is accepted in any proxy mode, and the identity can be reused after unsubscribing.
 func TestRetryCountIsNeverRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
@@ -33,7 +32,7 @@ func TestRetryCountIsNeverRefused(t *testing.T) {
 				if kept := unmarshal(got.Proxy); got.Setting("retryCount") != count || kept.Mode != mode {
 					t.Errorf("kept %+v", got)
 				}
-				// W03: the same identity is refused until it unsubscribes.
+				// The same identity is rejected until it unsubscribes.
 				r := c.call(topic, "subscribeAndGetPublisher", 0, subscribeParams(nil, p))
 				if ex, err := proto.ParseUserException(r.Encaps); err != nil || ex.TypeID != proto.TypeAlreadySubscribed {
 					t.Errorf("again: %v %v", ex, err)
@@ -44,7 +43,6 @@ func TestRetryCountIsNeverRefused(t *testing.T) {
 	})
 }
 
-// X10: a subscribe that fails for want of a quorum leaves nothing behind.
 func TestSubscribeWithoutQuorumLeavesNothing(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
@@ -62,7 +60,7 @@ func TestSubscribeWithoutQuorumLeavesNothing(t *testing.T) {
 	})
 }
 
-// Ten thousand silly proxies: each is refused or kept, none harms.
+// Each of 10,000 corrupted proxies is either rejected or stored, and the server keeps working.
 func TestSillyProxies(t *testing.T) {
 	needs.Time(t)
 	memnet.Test(t, func(t *testing.T) {

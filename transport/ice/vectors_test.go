@@ -19,8 +19,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// notReplayed are the captures, by pattern, that are not replayed against this
-// face, each with its reason.
+// notReplayed maps the patterns of the captures that are not replayed to the reason.
 var notReplayed = map[string]string{
 	"deliver-*":        "the service is the client there: TestDeliveriesEqualIceStorms, TestDatagramsEqualIceStorms of package client",
 	"foreign-link":     "the service is the client there: TestForwardEqualsIceStorms of package client",
@@ -28,22 +27,21 @@ var notReplayed = map[string]string{
 	"sliced-exception": "not to be copied: the original with Ice.Default.SlicedFormat; we always answer in the compact format",
 }
 
-// What is not compared byte by byte, each with its reason: see comparable and
-// apart.
+// These parts of a reply are not compared byte by byte; see comparable and stripVolatile.
 //
-//   - texts of statuses 5 and 7: dumps of C++ exceptions
-//   - the size of compressed replies: we send none; their content is compared
-//   - ports and the order of a cluster's endpoints: configuration
-//   - endpoints of ha-finder: the original's Finder names one replica, ours all
-//   - group name and log positions of ha-node-query: those of another election
+//   - texts of statuses 5 and 7, which are dumps of C++ exceptions
+//   - compression, which floe does not use; the content is compared
+//   - ports and the order of a cluster's endpoints, which depend on the configuration
+//   - further endpoints in ha-finder: IceStorm's Finder lists one replica, and floe's lists all
+//   - the group name and log positions in ha-node-query, which depend on the election
 
-// scene is what a capture needs to be there, and what it must bring about.
+// scenario holds the initial state for a capture and the expected effects of replaying it.
 type scene struct {
-	instance string // "IceStorm" where empty
-	node     string // of three that the capture talks to, and the leader; "n1" where empty
+	instance string // defaults to "IceStorm"
+	node     string // the one of three nodes that is the server and the leader; defaults to "n1"
 	setup    []fsm.Op
 	events   []hubEvent
-	topics   []string // that must exist afterwards
+	topics   []string // topics that must exist afterwards
 }
 
 func published(topic, op string, costs ...int32) []hubEvent {
@@ -60,12 +58,12 @@ func subscription(topic, category, name string) fsm.Op {
 
 func ops(list ...[]fsm.Op) []fsm.Op { return slices.Concat(list...) }
 
-// common is what most captures find: the topics, and clock's links.
+// common creates the topics that most captures expect.
 var common = makeTopics("clock", "other", "dest", "t2", "t3", "t4", "t5")
 
 var linked = ops(common, []fsm.Op{fsm.Link{From: "clock", To: "other", Cost: 5}, fsm.Link{From: "clock", To: "dest"}})
 
-// scenes names the captures that need something else than common.
+// scenarios lists the captures that need another setup than common, or have effects to check.
 var scenes = map[string]scene{
 	"create":                 {topics: []string{"clock"}},
 	"create-more":            {topics: []string{"dest", "other"}},
@@ -161,8 +159,7 @@ func isLeftOut(name string) bool {
 	return false
 }
 
-// TestVectorsAreAllThere guards the list above: what it names is there, and no
-// capture of the collection got lost.
+// Every pattern in notReplayed matches a capture, and no capture is missing.
 func TestVectorsAreAllThere(t *testing.T) {
 	for pattern := range notReplayed {
 		if files, _ := filepath.Glob("proto/testdata/" + pattern + ".txt"); len(files) == 0 {
@@ -185,7 +182,7 @@ func replay(t *testing.T, name string, lines []line) {
 		s.setup = listedSubscribers(t, common, lines)
 	case "retrieve-all", "raw-compress-flag-1", "compressed-reply":
 		s.setup = listedTopics(t, lines)
-	case "raw-size-too-big": // the capture lacks what its heading says the client sent
+	case "raw-size-too-big": // the capture lacks the oversized header that its title describes
 		lines = append(lines, line{true, proto.AppendHeader(nil, proto.Header{Size: proto.DefaultMaxSize + 1})})
 	}
 	f := sceneFace(t, s)
@@ -197,7 +194,7 @@ func replay(t *testing.T, name string, lines []line) {
 	checkScene(t, f, s)
 }
 
-// sceneFace starts a face that publishes the addresses seen in the captures.
+// scenarioFace starts a Face that advertises the addresses in the captures.
 func sceneFace(t *testing.T, s scene) *testFace {
 	if s.instance == "" {
 		g := newGroup(t, "IceStorm", s.setup...)
@@ -221,7 +218,7 @@ func sceneFace(t *testing.T, s scene) *testFace {
 	})
 }
 
-// listedSubscribers makes the subscriptions that the capture's reply lists.
+// listedSubscribers adds the subscriptions that the capture's reply lists to setup.
 func listedSubscribers(t *testing.T, setup []fsm.Op, lines []line) []fsm.Op {
 	for _, id := range replyDecoder(t, lines).Identities() {
 		setup = append(slices.Clip(setup), subscription("dest", id.Category, id.Name))
@@ -229,7 +226,7 @@ func listedSubscribers(t *testing.T, setup []fsm.Op, lines []line) []fsm.Op {
 	return setup
 }
 
-// listedTopics makes the topics that the capture's reply lists.
+// listedTopics returns commands that create the topics in the capture's reply.
 func listedTopics(t *testing.T, lines []line) []fsm.Op {
 	d := replyDecoder(t, lines)
 	var names []string
@@ -271,13 +268,13 @@ func replayDatagrams(t *testing.T, f *testFace, lines []line) {
 	}
 }
 
-// replayStream sends what the client sent and compares what comes back. A
-// capture that ends with the client's words ended with the server closing.
+// replayStream sends the client's messages and compares the replies. If a capture ends with a client message, the
+// server must close the connection.
 func replayStream(t *testing.T, f *testFace, name string, lines []line) {
 	c := f.dial(t)
 	for _, l := range lines {
 		if l.fromClient {
-			c.conn.Write(l.bytes) // may fail where the server has closed
+			c.conn.Write(l.bytes) // may fail if the server has closed
 			continue
 		}
 		got, err := c.message()
@@ -297,7 +294,7 @@ func replayStream(t *testing.T, f *testFace, name string, lines []line) {
 	}
 }
 
-// plain undoes compression.
+// decompressed returns the uncompressed form of a message.
 func plain(t *testing.T, b []byte) []byte {
 	t.Helper()
 	if b[9] != proto.CompressionBzip2 {
@@ -311,7 +308,7 @@ func plain(t *testing.T, b []byte) []byte {
 	return append(out, body...)
 }
 
-// apart takes out of a reply what the capture of that name has of its own.
+// stripVolatile removes the parts of a reply that are specific to the named capture.
 func apart(t *testing.T, name string, b []byte) []byte {
 	if (name != "ha-finder" && name != "ha-node-query") || b[8] != byte(proto.MessageReply) {
 		return b
@@ -320,7 +317,7 @@ func apart(t *testing.T, name string, b []byte) []byte {
 	out, at := proto.BeginEncapsulation(bytes.Clone(b[:proto.HeaderSize+5]), d.Encoding())
 	if name == "ha-finder" {
 		p := d.Proxy()
-		p.Endpoints = p.Endpoints[:1] // ours come first
+		p.Endpoints = p.Endpoints[:1] // the replying node comes first
 		out = proto.AppendProxy(out, &p, d.Encoding())
 	} else {
 		q := queryOf(t, d)
@@ -330,12 +327,11 @@ func apart(t *testing.T, name string, b []byte) []byte {
 		}
 		out = proto.AppendQueryInfo(out, &q, d.Encoding())
 	}
-	copy(out[10:14], make([]byte, 4)) // the size
+	copy(out[10:14], make([]byte, 4)) // zero the message size
 	return proto.EndEncapsulation(out, at)
 }
 
-// comparable maps what depends on the installation: ports, the order of a
-// cluster's endpoints, compression, and the words of statuses 5 and 7.
+// comparable normalizes ports, the order of a cluster's endpoints, compression and the texts of statuses 5 and 7.
 func comparable(t *testing.T, b []byte) string {
 	b = bytes.Clone(plain(t, b))
 	b[9] = 0
@@ -359,7 +355,7 @@ func stream(port int) []byte {
 	return proto.AppendEndpoint(nil, &e, proto.Encoding11)
 }
 
-// checkScene waits for what oneway requests brought about.
+// checkScenario waits for the expected events, and checks them and the expected topics.
 func checkScene(t *testing.T, f *testFace, s scene) {
 	t.Helper()
 	got := f.hub.wait(len(s.events))

@@ -10,7 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// noter notes what becomes of its entries.
+// countingSource counts its written and unwritten entries.
 type noter struct {
 	source
 	sent, unsent int
@@ -19,7 +19,7 @@ type noter struct {
 func (n *noter) written(e []entry)   { n.sent += len(e) }
 func (n *noter) unwritten(e []entry) { n.unsent += len(e) }
 
-// standing is a source that only stands in line.
+// idleSource is a source that can be queued but sends nothing.
 type standing struct {
 	source
 	at place
@@ -27,7 +27,7 @@ type standing struct {
 
 func (s *standing) place() *place { return &s.at }
 
-// The line of those that are ready stays short though it never runs dry, and in order.
+// The queue of ready sources stays short and in order, even if it never runs empty.
 func TestLineStaysShort(t *testing.T) {
 	c := &conn{wake: make(chan struct{}, 1), attached: map[source]struct{}{}}
 	all := make([]*standing, 100)
@@ -48,11 +48,11 @@ func TestLineStaysShort(t *testing.T) {
 	}
 }
 
-// TestSettle: a message counts as written when its last byte was.
+// A message counts as written only if its last byte was written.
 func TestSettle(t *testing.T) {
 	tests := []struct {
 		wrote int
-		want  [4]int // sent and unsent of the first source, then of the second
+		want  [4]int // written and unwritten entries of the first source, then of the second
 	}{
 		{0, [4]int{0, 2, 0, 1}}, {99, [4]int{0, 2, 0, 1}}, {100, [4]int{1, 1, 0, 1}}, {199, [4]int{1, 1, 0, 1}},
 		{200, [4]int{2, 0, 0, 1}}, {299, [4]int{2, 0, 0, 1}}, {300, [4]int{2, 0, 1, 0}},
@@ -70,8 +70,7 @@ func TestSettle(t *testing.T) {
 	}
 }
 
-// TestBatchBytes: whether tails are copied or written from where they are,
-// the same bytes leave.
+// A batch contains the same bytes whether tails are copied or written in place.
 func TestBatchBytes(t *testing.T) {
 	target := proto.AppendTarget(nil, proto.Identity{Name: "s"}, "")
 	b := &batch{}

@@ -17,8 +17,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// sinkEnv makes the test program a process that throws away what comes in,
-// so that its CPU time is not that of the benchmark.
+// sinkEnv makes the test binary discard incoming data in a separate process, whose CPU time is not measured.
 const sinkEnv = "FLOE_TEST_SINKS"
 
 func runSinks(n int) {
@@ -42,7 +41,7 @@ func runSinks(n int) {
 	io.Copy(io.Discard, os.Stdin)
 }
 
-// sinks starts that process and returns its endpoints.
+// sinks starts the sink process with n listeners and returns their endpoints.
 func sinks(b *testing.B, n int) []proto.Endpoint {
 	b.Helper()
 	cmd := exec.Command(os.Args[0])
@@ -67,9 +66,8 @@ func cpuTime() float64 {
 	return float64(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkOneway publishes events to subscribers in another process and
-// waits until they are written. cpu-ns/event is the CPU time of this process,
-// kernel included.
+// BenchmarkOneway publishes events to subscribers in another process and waits until they are written. cpu-ns/event is
+// the user and system CPU time of this process.
 func BenchmarkOneway(b *testing.B) {
 	for _, receivers := range []int{1, 8} {
 		for _, size := range []int{16, 256, 4096} {
@@ -90,7 +88,7 @@ func benchmarkOneway(b *testing.B, receivers, size int) {
 	topic := st.Topic("a")
 	b.ReportAllocs()
 	start := cpuTime()
-	const together = 256 // what one read of a publisher's connection brings
+	const together = 256 // events per read from a publisher's connection
 	var burst delivery.Burst
 	for n := 0; b.Loop(); n++ {
 		ev, err := delivery.NewEvent(tail)
@@ -112,8 +110,7 @@ func benchmarkOneway(b *testing.B, receivers, size int) {
 	}
 }
 
-// pace waits while the queues are rather full: a publisher's program would
-// be no faster than the network.
+// pace waits while a queue is long, as a real publisher is limited by the network.
 func (s *stand) pace() {
 	for s.queued() > 1500 {
 		syscall.Select(0, nil, nil, nil, &syscall.Timeval{Usec: 50})
@@ -129,8 +126,7 @@ func (s *stand) queued() (most uint64) {
 	return most
 }
 
-// BenchmarkLink forwards events over a link to a topic in this process, so
-// its CPU time holds that of a receiver that only answers.
+// BenchmarkLink forwards events over a link to a minimal receiver in this process, whose CPU time is included.
 func BenchmarkLink(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) {
@@ -161,7 +157,7 @@ func BenchmarkLink(b *testing.B) {
 	}
 }
 
-// answerer is a topic and its link: it answers all it is asked.
+// startLinkTarget serves a topic and its link object, which reply to every request with success.
 func answerer(b *testing.B) (e proto.Endpoint) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

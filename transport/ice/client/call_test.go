@@ -21,7 +21,7 @@ func newClient(t *testing.T, config Config) *Client {
 }
 
 func (c *Client) ping(ctx context.Context, endpoints ...proto.Endpoint) (proto.Reply, error) {
-	p := proxyTo(proto.Oneway, endpoints...) // calls are twoway all the same
+	p := proxyTo(proto.Oneway, endpoints...) // Call ignores the proxy's mode
 	return c.Call(ctx, &p, "ice_ping", proto.ModeNonmutating, nil, nil)
 }
 
@@ -70,7 +70,7 @@ func TestCallEndsWithItsContext(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
 		c := newClient(t, Config{})
-		if _, err := c.ping(t.Context(), s.endpoint()); err != nil { // from here on there is a connection
+		if _, err := c.ping(t.Context(), s.endpoint()); err != nil { // establish the connection
 			t.Fatal(err)
 		}
 		s.set(always(answerNothing))
@@ -125,7 +125,7 @@ func TestSecureProxiesUseOnlySSL(t *testing.T) {
 	})
 }
 
-// locate makes a server a locator that knows one adapter and one object.
+// locate turns s into a locator that resolves every object to one adapter, and that adapter to *at.
 func locate(s *server, at *proto.Endpoint) {
 	s.result = func(r *proto.Request) []byte {
 		p := proxyTo(proto.Twoway, *at)
@@ -157,7 +157,7 @@ func TestIndirectSubscribers(t *testing.T) {
 	}
 }
 
-// What a locator said is kept for so many proxies; with one more all is forgotten, and asked for again.
+// When the locator cache is full, it is cleared and the locator is queried again.
 func TestLocatedAddressesAreBounded(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, l := newServer(t), newServer(t)

@@ -12,9 +12,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// TestNothingTwiceAndInOrder publishes while servers die, close and are cut:
-// no event may be executed twice, the order is kept, and what is counted as
-// delivered was executed.
+// While servers crash, close and reset connections, no event may be executed twice or out of order, and every event
+// that counts as delivered must have been executed.
 func TestNothingTwiceAndInOrder(t *testing.T) {
 	const n = 2000
 	ordered := topics.Setting{Key: "reliability", Value: "ordered"}
@@ -57,7 +56,7 @@ func TestNothingTwiceAndInOrder(t *testing.T) {
 	}
 }
 
-// checkSequence checks that e0, e1, ... come in order, each once at most.
+// checkSequence checks that the events e0, e1, ... are in order and not repeated.
 func checkSequence(t *testing.T, who string, got []string) {
 	t.Helper()
 	numbers := make([]int, len(got))

@@ -15,7 +15,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// sized is an event of that name with so many bytes of parameters.
+// sized returns an event with n bytes of parameters.
 func sized(name string, n int) *delivery.Event {
 	encaps, at := proto.BeginEncapsulation(nil, proto.Encoding11)
 	encaps = proto.EndEncapsulation(proto.AppendString(encaps, make([]byte, n)), at)
@@ -26,8 +26,7 @@ func sized(name string, n int) *delivery.Event {
 	return ev
 }
 
-// TestBurstOvertakesNothing publishes bursts to a subscriber that reads
-// nothing for a while: what a flush can't write is carried, in order, whole.
+// The subscriber stops reading for a while. Data that Flush cannot write must be sent later, complete and in order.
 func TestBurstOvertakesNothing(t *testing.T) {
 	for name, size := range map[string]int{"copied": 4 << 10, "gathered": 2 * largeTail} {
 		t.Run(name, func(t *testing.T) {
@@ -39,7 +38,7 @@ func TestBurstOvertakesNothing(t *testing.T) {
 			eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
 			var b delivery.Burst
 			want := []string{"first"}
-			for i := range (4 << 20) / size / 50 * 50 { // far more than the sockets hold
+			for i := range (4 << 20) / size / 50 * 50 { // far more than the socket buffers hold
 				want = append(want, fmt.Sprint("e", i))
 				st.Topic("a").Publish(sized(want[i+1], size), &b)
 				if i%50 == 49 {
@@ -55,8 +54,7 @@ func TestBurstOvertakesNothing(t *testing.T) {
 	}
 }
 
-// TestBurstNeedsNoWriter sees that a flush sends by itself: the connection's
-// own goroutine is kept from writing.
+// Flush writes on the caller's goroutine. The test never starts the connection's own goroutine.
 func TestBurstNeedsNoWriter(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has direct writes")
@@ -68,7 +66,7 @@ func TestBurstNeedsNoWriter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := st.client.dial(addresses[0]) // its goroutine is never started
+	conn, err := st.client.dial(addresses[0]) // does not start the writer
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,8 +110,7 @@ func TestSilenceIsAFailureInTheEnd(t *testing.T) {
 	})
 }
 
-// TestGivenUpConnectionIsAborted sees to it that nothing sent on a connection
-// that was given up can arrive after what is sent on the next one.
+// A failed connection is reset, so that its data cannot arrive after data sent on the next connection.
 func TestGivenUpConnectionIsAborted(t *testing.T) {
 	l := memnet.Listen(t)
 	defer l.Close()

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// verdict is what a fake server does with one request.
+// action is what the fake server does with one request.
 type verdict int
 
 const (
@@ -40,11 +40,11 @@ const (
 	answerUserException
 	answerObjectNotExist
 	answerUnknown
-	closeGracefully // before the request is executed
-	die             // after the request is executed
+	closeGracefully // send CloseConnection instead of executing the request
+	die             // reset the connection after executing the request
 )
 
-// server is a subscriber, or any other Ice object, on the test's network.
+// server is a fake Ice server, such as a subscriber, on the test's network.
 type server struct {
 	t        *testing.T
 	listener net.Listener
@@ -52,19 +52,19 @@ type server struct {
 
 	mu       sync.Mutex
 	judge    func(*proto.Request) verdict
-	result   func(*proto.Request) []byte // encapsulation of a successful answer
-	mute     bool                        // sends no ValidateConnection
-	deaf     bool                        // reads nothing
-	got      []string                    // operations executed
-	raw      [][]byte                    // messages, in order
-	requests []proto.Request             // with copied memory
-	batches  []int                       // sizes of the BatchRequests
-	waiting  int                         // requests not answered
+	result   func(*proto.Request) []byte // returns the encapsulation of a successful reply
+	mute     bool                        // if set, no ValidateConnection is sent
+	deaf     bool                        // if set, nothing is read
+	got      []string                    // names of the executed operations
+	raw      [][]byte                    // received messages, in order
+	requests []proto.Request             // executed requests
+	batches  []int                       // sizes of the received BatchRequests
+	waiting  int                         // number of requests that await a reply
 	peak     int
 	held     []func()
 	conns    map[net.Conn]bool
 	accepted int
-	closes   int // CloseConnection messages
+	closes   int // number of CloseConnection messages received
 	beat     func()
 }
 
@@ -79,7 +79,7 @@ func serverAt(t *testing.T, address string) *server {
 	return serve(t, l)
 }
 
-// serverOn makes a server whose connections go through what wrap does.
+// serverOn starts a server on a listener that is wrapped by wrap.
 func serverOn(t *testing.T, wrap func(net.Listener) net.Listener) *server {
 	t.Helper()
 	l := memnet.Listen(t)
@@ -106,8 +106,8 @@ func (s *server) stop() {
 	s.wg.Wait()
 }
 
-// cut breaks all connections. What was read of them is not executed any more:
-// it would mix with what comes on the next ones.
+// cut resets all connections. Their buffered requests are discarded, so that they do not interleave with requests on
+// new connections.
 func (s *server) cut() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -279,7 +279,7 @@ func (s *server) answer(r *proto.Request, v verdict) []byte {
 	return proto.AppendEmptyReply(nil, r.ID, proto.Encoding11)
 }
 
-// release answers all that was held back.
+// release sends all held replies.
 func (s *server) release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -301,7 +301,7 @@ func always(v verdict) func(s *server) {
 	return func(s *server) { s.judge = func(*proto.Request) verdict { return v } }
 }
 
-// once gives a verdict to the first request with that operation alone.
+// once applies v to the first request for operation, and replies with success to all others.
 func once(operation string, v verdict) func(s *server) {
 	return func(s *server) {
 		s.judge = func(r *proto.Request) verdict {
@@ -372,7 +372,7 @@ func (g *group) linkTo(r topics.Remote) {
 // clientFor returns a client on the test's network.
 func clientFor(t testing.TB, config Config) *Client {
 	if !memnet.Active(t) {
-		setDefault(&config.ConnectTimeout, time.Minute) // a busy machine must not reach it
+		setDefault(&config.ConnectTimeout, time.Minute) // generous, for a busy machine
 	}
 	c := New(config)
 	if memnet.Active(t) {
@@ -382,7 +382,7 @@ func clientFor(t testing.TB, config Config) *Client {
 	return c
 }
 
-// bench is a hub with a client, both with short times.
+// fixture is a delivery hub and a client, both with short intervals.
 type stand struct {
 	*delivery.Hub
 	group  *group
@@ -467,8 +467,7 @@ func retry(n string) topics.Setting { return topics.Setting{Key: "retryCount", V
 
 var eventually = poll.Until
 
-// becomesTrue checks that a condition is false until just before from, and true at to. Both count from now, in virtual
-// time.
+// becomesTrue checks that ok is false just before from and true at to. Both are relative to now, in virtual time.
 func becomesTrue(t *testing.T, what string, from, to time.Duration, ok func() bool) {
 	t.Helper()
 	time.Sleep(from - 1)

@@ -17,8 +17,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// topicServer makes a server answer as a linked topic does. It notes the
-// events forwarded in order.
+// topicServer is a fake link target that records the forwarded events in order.
 type topicServer struct {
 	*server
 	dedupe    *Dedupe
@@ -42,7 +41,7 @@ func (ts *topicServer) answer(r *proto.Request) []byte {
 	return proto.EndEncapsulation(proto.AppendProxy(b, &p, proto.Encoding11), at)
 }
 
-// events returns what the executed forwards hold, repeats apart.
+// events returns the names of the forwarded events, without duplicates.
 func (ts *topicServer) events() []string {
 	ts.server.mu.Lock()
 	requests := ts.requests
@@ -141,7 +140,7 @@ func TestLinkSurvivesARestartAtTheSamePort(t *testing.T) {
 		})
 		s = asTopic(serverAt(t, address))
 		eventually(t, "all arrive", func() bool { return st.receiver().Queued == 0 })
-		// Nothing else may be lost than what was under way.
+		// Only events that were in flight may be lost.
 		if got := len(s.events()) + int(st.receiver().Dropped[delivery.Doubtful]); got != 2 {
 			t.Errorf("got %d of 2 events", got)
 		}
@@ -180,7 +179,7 @@ func TestLinkProxyIsAskedForAgain(t *testing.T) {
 	})
 }
 
-// clusters knows the nodes of another floe cluster.
+// clusters is a fake [Clusters] with one remote cluster.
 type clusters struct {
 	mu    sync.Mutex
 	nodes []proto.Endpoint
@@ -267,7 +266,7 @@ func TestDedupe(t *testing.T) {
 	}{
 		{"a", 1, false}, {"a", 1, true}, {"a", 3, false}, {"a", 2, false}, {"a", 2, true}, {"a", 3, true},
 		{"b", 1, false}, {"a", 100, false}, {"a", 3, true}, {"a", 99, false}, {"a", 99, true}, {"a", 100, true},
-		{"c", 1, false}, {"a", 100, true}, {"b", 1, false}, // b was forgotten for c
+		{"c", 1, false}, {"a", 100, true}, {"b", 1, false}, // c evicts b
 		{"a", 1 << 63, false}, {"a", 1 << 63, true}, {"a", 1<<63 - 63, false}, {"a", 1<<63 - 64, true},
 	}
 	for i, step := range steps {

@@ -25,7 +25,7 @@ func (s *server) send(message []byte) {
 
 func TestFailedReplyHurtsOnlyItsSubscriber(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		// A text is malformed after status 2, and valid after the others.
+		// A text body is malformed for status 2, and valid for the other statuses.
 		for _, status := range []proto.Status{2, 8, 9, 255} {
 			s := newServer(t)
 			s.set(always(answerNothing))
@@ -109,7 +109,7 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
 	var b delivery.Burst
 	u := &st.client.open()[0].unacked
-	// Fill the peer's socket slowly, so that whole events get stuck in ours.
+	// Fill the peer's receive buffer slowly, so that complete events get stuck in the local send buffer.
 	eventually(t, "the peer's window is closed", func() bool {
 		for range 20 {
 			st.Topic("a").Publish(sized("e", 1000), &b)
@@ -136,7 +136,7 @@ func TestUnacknowledgedRunsAreMerged(t *testing.T) {
 		{&subscriber{line: line{receiver: second, awaitsAcks: true}}, 2, 4},
 	}}
 	for range 1000 {
-		u.add(b, 35) // the last event is cut short
+		u.add(b, 35) // the last event is only partly written
 	}
 	if got := byReceiver(u.runs); got[first] != 2000 || got[second] != 1000 || len(u.runs) > 3*exactRuns {
 		t.Errorf("%d and %d events in %d runs", got[first], got[second], len(u.runs))
@@ -150,9 +150,9 @@ func TestSilenceCountsUnansweredAttempts(t *testing.T) {
 		{1, 2, 31, 0},
 		{52, 8, 82, 0},
 		{100, 8, 130, 51}, // TCP is backing off
-		{103, 9, 133, 51}, // this attempt may still be answered
+		{103, 9, 133, 51}, // this retransmission may still be acknowledged
 		{104, 9, 134, 102},
-		{105, 1, 0, 0}, // it was, and another segment is lost
+		{105, 1, 0, 0}, // it was acknowledged, and then another segment was lost
 	} {
 		got := s.observe(time.Time{}.Add(step.at*time.Second), tcpState{retransmits: int(step.tries), sinceAck: step.sinceAck * time.Second})
 		if got != step.want*time.Second {

@@ -13,11 +13,10 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// multicastEnv tells the test binary that it runs in a network of its own.
+// multicastEnv is set when the test binary runs in its own network namespace.
 const multicastEnv = "FLOE_TEST_MULTICAST"
 
-// TestMulticastSubscribers runs in a network namespace whose loopback carries
-// multicast, which the machine's own need not do.
+// The test runs in a network namespace, because the host's loopback interface may not carry multicast.
 func TestMulticastSubscribers(t *testing.T) {
 	if os.Getenv(multicastEnv) != "" {
 		multicastSubscribers(t)
@@ -41,8 +40,8 @@ func TestMulticastSubscribers(t *testing.T) {
 	}
 }
 
-// multicastSubscribers has two programs listen to one group, one subscription
-// for single datagrams and one for batches.
+// multicastSubscribers joins a multicast group with two sockets, and subscribes the group for single and for batched
+// datagrams.
 func multicastSubscribers(t *testing.T) {
 	lo, err := net.InterfaceByName("lo")
 	if err != nil {
@@ -69,8 +68,7 @@ func multicastSubscribers(t *testing.T) {
 	}
 }
 
-// datagrams reads until n events have come, and returns them sorted, as
-// subscriber/operation.
+// datagrams reads n events and returns them sorted, in the form subscriber/operation.
 func datagrams(t *testing.T, from *net.UDPConn, n int) []string {
 	t.Helper()
 	from.SetReadDeadline(time.Now().Add(time.Minute))

@@ -13,7 +13,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// retrieve asks a topic manager for a topic's proxy.
+// retrieve calls retrieve on a topic manager and returns the topic's proxy.
 func retrieve(t *testing.T, c *Client, manager, topic string) proto.Proxy {
 	t.Helper()
 	m, err := proto.ParseProxy(manager)
@@ -42,8 +42,7 @@ func operations(events []peers.Event) []string {
 	return list
 }
 
-// TestLinkToARealIceStorm forwards to a stock IceStorm, kills it and brings
-// it back at the same ports: events flow again without anybody's help.
+// The link recovers by itself when a real IceStorm is killed and restarted on the same ports.
 func TestLinkToARealIceStorm(t *testing.T) {
 	data := t.TempDir()
 	storm := peers.IceStorm(t, "--dir", data)
@@ -70,8 +69,7 @@ func TestLinkToARealIceStorm(t *testing.T) {
 	}
 }
 
-// TestRealSubscribers delivers to C++ programs in each mode. They have their
-// addresses from subscribing to a stock IceStorm.
+// The C++ subscribers also subscribe to a real IceStorm, but only so that they start and report their endpoints.
 func TestRealSubscribers(t *testing.T) {
 	storm := peers.IceStorm(t)
 	modes := map[string]proto.ProxyMode{"oneway": proto.Oneway, "batch": proto.BatchOneway, "twoway": proto.Twoway}
@@ -94,8 +92,7 @@ func TestRealSubscribers(t *testing.T) {
 	}
 }
 
-// anyOrder compares what a twoway subscriber got: several of its threads may
-// take events at a time.
+// anyOrder ignores the order for a twoway subscriber, which may process events on several threads.
 func anyOrder(mode proto.ProxyMode) cmp.Option {
 	if mode != proto.Twoway {
 		return cmp.Options{}
@@ -103,8 +100,7 @@ func anyOrder(mode proto.ProxyMode) cmp.Option {
 	return cmp.Transformer("sorted", func(list []string) string { return fmt.Sprint(slices.Sorted(slices.Values(list))) })
 }
 
-// TestRealRegistry finds a subscriber through a stock IceGrid registry, also
-// after it came back at another port.
+// The client finds a subscriber through a real IceGrid registry, also after the subscriber has moved to another port.
 func TestRealRegistry(t *testing.T) {
 	registry, storm := peers.IceGridRegistry(t), peers.IceStorm(t)
 	locator, err := proto.ParseProxy(registry.Locator)

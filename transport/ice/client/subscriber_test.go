@@ -21,7 +21,7 @@ func TestAllModesDeliverInOrder(t *testing.T) {
 		name string
 		mode proto.ProxyMode
 		qos  []topics.Setting
-		peak int // most requests unanswered
+		peak int // maximum number of requests that await a reply
 	}{
 		{"oneway", proto.Oneway, nil, 0},
 		{"twoway", proto.Twoway, nil, 5},
@@ -87,7 +87,7 @@ func TestBatchesAreBoundedInBytes(t *testing.T) {
 	})
 }
 
-// Some of what a batch was to hold is dropped before the connection is there.
+// Some events that are due for a batch are dropped before the connection is established.
 func TestBatchOfWhichSomeWasDropped(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
@@ -127,7 +127,7 @@ func TestVerdictsOnTwowaySubscribers(t *testing.T) {
 		name    string
 		verdict verdict
 		retry   string
-		got     []string // executed
+		got     []string // the executed operations
 		lost    map[delivery.Reason]uint64
 		removed bool
 	}{
@@ -229,7 +229,7 @@ func TestBacklogAfterOutage(t *testing.T) {
 				time.Sleep(2 * time.Millisecond)
 			}
 			s = serverAt(t, address)
-			// Written is not yet executed: the last one tells that all are.
+			// Wait for the last event, because written does not yet mean executed.
 			eventually(t, "the backlog arrives", func() bool {
 				got := s.executed()
 				return len(got) > 0 && got[len(got)-1] == "e19"

@@ -19,7 +19,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// wrapped is a listener whose connections are made something else.
+// wrapped is a listener that passes each accepted connection through wrap.
 type wrapped struct {
 	net.Listener
 	wrap func(net.Conn) (net.Conn, error)
@@ -41,7 +41,7 @@ func (w wrapped) Accept() (net.Conn, error) {
 // acceptWebSocket is the server's side of the upgrade.
 func acceptWebSocket(nc net.Conn) (net.Conn, error) { return websocket.Accept(nc) }
 
-// certificate makes one for 127.0.0.1, signed by itself.
+// certificate returns a self-signed certificate for 127.0.0.1.
 func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

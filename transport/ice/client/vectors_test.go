@@ -15,8 +15,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// opener returns what the opener of a captured connection (IceStorm) sent:
-// requests and batches. The captures are those of package proto.
+// capturedRequests returns the requests and batches that IceStorm sent as the client in one of package proto's
+// captures.
 func opener(t *testing.T, name string) [][]byte {
 	t.Helper()
 	text, err := os.ReadFile("../proto/testdata/" + name + ".txt")
@@ -40,7 +40,7 @@ func opener(t *testing.T, name string) [][]byte {
 	return messages
 }
 
-// plain undoes compression.
+// decompressed returns the uncompressed form of a message.
 func plain(t *testing.T, b []byte) []byte {
 	t.Helper()
 	if b[9] != proto.CompressionBzip2 {
@@ -87,7 +87,7 @@ func TestDeliveriesEqualIceStorms(t *testing.T) {
 		{"deliver-twoway", proto.Twoway, nil},
 		{"deliver-ordered", proto.Twoway, []topics.Setting{ordered}},
 		{"deliver-batch", proto.BatchOneway, nil},
-		{"deliver-compressed", proto.Oneway, nil}, // we send plain what IceStorm compresses
+		{"deliver-compressed", proto.Oneway, nil}, // floe does not compress
 	}
 	for _, test := range tests {
 		memnet.Run(t, test.vector, func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestDeliveriesEqualIceStorms(t *testing.T) {
 	}
 }
 
-// replay subscribes what the messages went to and publishes what they carry.
+// replay subscribes the target of the messages and publishes their events.
 func (s *stand) replay(t *testing.T, messages [][]byte, p proto.Proxy, qos ...topics.Setting) {
 	t.Helper()
 	for i, message := range messages {
@@ -162,8 +162,7 @@ func TestDatagramsEqualIceStorms(t *testing.T) {
 	}
 }
 
-// TestForwardEqualsIceStorms replays what IceStorm published over a link to
-// a foreign topic: both the question for the link proxy and the forward.
+// The getLinkProxy and forward requests must match those that IceStorm sent over a link to another server.
 func TestForwardEqualsIceStorms(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		want := opener(t, "foreign-link")

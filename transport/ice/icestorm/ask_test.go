@@ -8,13 +8,13 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// oneManager is a service with a topic manager, and with IceStorm/Finder or without.
+// oneManager is a fake service with a topic manager and, optionally, IceStorm/Finder.
 type oneManager struct {
 	manager proto.Identity
 	finder  bool
 }
 
-// Call answers as a service without topics does.
+// Call responds like a service without topics.
 func (m oneManager) Call(_ context.Context, p *proto.Proxy, operation string, _ byte, _ proto.Context, _ []byte) (proto.Reply, error) {
 	var body []byte
 	switch id := p.Identity; {
@@ -30,7 +30,6 @@ func (m oneManager) Call(_ context.Context, p *proto.Proxy, operation string, _ 
 	return proto.Reply{Status: proto.StatusOK, Encaps: proto.EndEncapsulation(append(encaps, body...), start)}, nil
 }
 
-// Who names a topic manager that is not there is told which one to try.
 func TestTopicManagerThatIsNotThere(t *testing.T) {
 	storm, other := proto.Identity{Name: "TopicManager", Category: "IceStorm"}, proto.Identity{Name: "TopicManager", Category: "Other"}
 	for _, test := range []struct {

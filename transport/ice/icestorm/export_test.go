@@ -72,7 +72,7 @@ func TestExportOfAnotherInstance(t *testing.T) {
 	}
 }
 
-// Of a topic that can't be carried over one line tells, however many receivers it has.
+// A skipped topic is reported once, however many receivers it has.
 func TestTopicOfAnotherInstanceIsToldOfOnce(t *testing.T) {
 	topic := func(instance string) proto.Identity { return proto.Identity{Name: "topic.A", Category: instance} }
 	one := proto.Identity{Name: "one"}
@@ -118,7 +118,6 @@ func FuzzParseExport(f *testing.F) {
 	})
 }
 
-// A link to a topic that is gone is left out, and said.
 func TestLinkToADestroyedTopic(t *testing.T) {
 	c := Contents{Instance: "I", Topics: []string{"A"}, Receivers: []Receiver{
 		{Topic: "A", Link: true, Proxy: proto.NewProxy(proto.Identity{Name: "topic.gone", Category: "I"})},

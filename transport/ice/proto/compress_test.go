@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// bomb is bzip2 -9 of 45,000,000 zero bytes.
+// bombHex is 45,000,000 zero bytes, compressed with bzip2 -9.
 const bombHex = "425a6839314159265359c901b6c80158ab4020c00010000008200030cc0529a65248526c5492149e2ee48a70a12192036d90"
 
 func compressed(size int32, stream []byte) []byte {

@@ -51,7 +51,7 @@ func TestEventTail(t *testing.T) {
 			t.Errorf("a tail of %d of %d bytes is accepted", n, len(r.Tail))
 		}
 	}
-	// Over a link and on to a subscriber the tail stays the same.
+	// The tail is unchanged after it has been forwarded over a link.
 	message := AppendForward(nil, 1, r.Target, nil, []Event{e})
 	var forward Request
 	if err := ParseRequest(message[HeaderSize:], &forward); err != nil {

@@ -90,7 +90,7 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// checkRequest encodes r and compares what is read back.
+// checkRequest checks that r survives encoding and decoding.
 func checkRequest(t *testing.T, r *Request) {
 	t.Helper()
 	entries := 0
@@ -259,7 +259,7 @@ func FuzzProxyString(f *testing.F) {
 	})
 }
 
-// printable is false for arguments that no endpoint string can hold.
+// printable reports whether all of p's endpoints can be represented as strings.
 func printable(p *Proxy) bool {
 	for _, e := range p.Endpoints {
 		for _, s := range []string{e.Host, e.Resource, e.SourceAddress, e.Interface} {
@@ -271,7 +271,7 @@ func printable(p *Proxy) bool {
 			return false
 		}
 		if !e.Opaque() && (e.Port < 0 || e.Port > 65535 || e.Timeout < 1 && e.Timeout != Infinite && e.Type != EndpointUDP) {
-			return false // out of an opaque endpoint, not checked
+			return false // values decoded from an opaque endpoint are not validated
 		}
 	}
 	return true

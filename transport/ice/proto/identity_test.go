@@ -33,7 +33,7 @@ func TestIdentityString(t *testing.T) {
 	}
 }
 
-// Values and refusals of Ice 3.7.8.
+// The expected results and errors match Ice 3.7.8.
 func TestParseIdentity(t *testing.T) {
 	tests := []struct{ text, category, name string }{
 		{`a\/b/c`, "a/b", "c"}, {`/a`, "", "a"}, {`a/`, "a", ""}, {``, "", ""}, {`/`, "", ""}, {`\/`, "", "/"},

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What Ice 3.7.8 prints for a string it has parsed.
+// proxyStrings pairs proxy strings with what Ice 3.7.8 prints after parsing them.
 var proxyStrings = []struct{ text, want string }{
 	{`a`, `a -t -e 1.1`},
 	{`a -t`, `a -t -e 1.1`},
@@ -86,13 +86,13 @@ var proxyStrings = []struct{ text, want string }{
 	{``, ``},
 	{`""`, ``},
 	{`"" `, ``},
-	// Needs a plug-in in Ice, and is understood here.
+	// Ice needs a plug-in for these.
 	{`a:ssl -h h -p 1 -z -t 5`, `a -t -e 1.1:ssl -h h -p 1 -t 5 -z`},
 	{`a:wss -h h -p 1 -r /`, `a -t -e 1.1:wss -h h -p 1 -t 60000 -r /`},
-	// Printed without quotes by Ice, which then can't read it back.
+	// Ice prints these without quotes, and then cannot parse them.
 	{`a:ws -h h -p 1 -r "/a b"`, `a -t -e 1.1:ws -h h -p 1 -t 60000 -r "/a b"`},
 	{`a -f "-x"`, `a -f "-x" -t -e 1.1`},
-	// Refused by Ice, which looks at one backslash only.
+	// Ice rejects this one, because it only looks at one preceding backslash.
 	{`"a b\\" -t`, `"a b\\" -t -e 1.1`},
 }
 
@@ -114,7 +114,7 @@ func TestProxyString(t *testing.T) {
 	}
 }
 
-// Strings that Ice 3.7.8 refuses as well, and a word of the reason.
+// badProxyStrings pairs strings that Ice 3.7.8 also rejects with a fragment of the expected error.
 var badProxyStrings = []struct{ text, reason string }{
 	{` `, "white space"},
 	{`:tcp`, "identity"},

@@ -70,7 +70,7 @@ func TestResults(t *testing.T) {
 	if !bytes.Equal(reply[1:], want) {
 		t.Errorf("\n got %x\nwant %x", reply[1:], want)
 	}
-	// A version that can't be written is answered in 1.1.
+	// An unsupported encoding falls back to 1.1.
 	for version, want := range map[Version]byte{Encoding10: 0, Encoding11: 1, {2, 2}: 1, {1, 2}: 1} {
 		if got := AppendEmptyReply(nil, 1, version); got[len(got)-1] != want || len(got) != 25 {
 			t.Errorf("%v: %x", version, got)
@@ -95,7 +95,7 @@ func TestUserExceptionText(t *testing.T) {
 }
 
 func TestForeignSlicedException(t *testing.T) {
-	// Two slices with sizes: the first one counts.
+	// The exception has two slices with sizes, and only the first is returned.
 	encaps := []byte("\x00\x00\x00\x00\x01\x01\x10\x04::AB\x05\x00\x00\x00x\x30\x03::C\x04\x00\x00\x00")
 	got, err := ParseUserException(EndEncapsulation(encaps, 0))
 	want := UserException{TypeID: "::AB", Members: []byte("x")}

@@ -33,8 +33,7 @@ func TestRequestRoundTrip(t *testing.T) {
 	}
 }
 
-// A request cut before its encapsulation is a broken header, which ends the
-// connection; a cut inside can be answered.
+// Truncation before the encapsulation is a protocol error. Truncation inside it still allows a reply.
 func TestRequestCuts(t *testing.T) {
 	r := testRequest()
 	body := AppendRequest(nil, &r)[HeaderSize:]

@@ -55,26 +55,25 @@ func readVector(t testing.TB, file string) (list []message) {
 	return list
 }
 
-// headerErrors names the captures with a message whose header has to be
-// refused, and a word of the reason.
+// headerErrors maps the captures with an invalid header to a fragment of the expected error.
 var headerErrors = map[string]string{
 	"raw-bad-magic":    "magic",
 	"raw-proto-1-1":    "protocol version",
 	"raw-proto-2-0":    "protocol version",
 	"raw-protoenc-1-1": "encoding version",
-	"raw-size-13":      "header of", // the capture cut the 14 bytes into 13 and 1
+	"raw-size-13":      "header of", // the capture splits the 14 bytes into 13 and 1
 	"raw-type-9":       "type 9",
 }
 
-// bodyErrors names those whose header is fine and body is not.
+// bodyErrors maps the captures with a valid header and an invalid body to the expected error.
 var bodyErrors = map[string]error{
 	"raw-batch-short":     ErrProtocol,
 	"raw-compress-bogus":  ErrProtocol,
 	"raw-short-request":   ErrProtocol,
 	"raw-two-facets":      ErrProtocol,
 	"raw-encaps-too-long": ErrEncapsulation,
-	// The encapsulations of these were made two bytes too long by hand; Ice
-	// saw the wrong mode first, and either gives status 5.
+	// These encapsulations were deliberately made two bytes too long. Ice noticed the wrong mode first, but both errors
+	// give status 5.
 	"wrong-mode":  ErrEncapsulation,
 	"wrong-mode2": ErrEncapsulation,
 }
@@ -112,7 +111,7 @@ func checkVectorError(t *testing.T, name string, line int, err error) {
 	}
 }
 
-// roundTrip decodes a message and compares it with its encoding.
+// roundTrip checks that decoding and re-encoding a message reproduces it.
 func roundTrip(t *testing.T, name string, data []byte) error {
 	t.Helper()
 	h, err := ParseHeader(data, DefaultMaxSize)
@@ -239,7 +238,7 @@ func typedPart(kind MessageType, body []byte, operations map[int32]string) (stri
 			return "", nil
 		}
 		if strings.HasSuffix(r.Identity.Name, ".publish") || strings.Contains(r.Identity.Name, ".publish.") {
-			return "", nil // an event, whatever its name
+			return "", nil // an event, whatever its operation name
 		}
 		operations[r.ID] = string(r.Operation)
 		return string(r.Operation), r.Encaps

@@ -10,8 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// BenchmarkServerOneway sends oneway events through a loopback connection
-// into a sink that counts them: what the server costs for each event.
+// BenchmarkServerOneway measures the server's cost per event, with oneway events over loopback to a counting sink.
 func BenchmarkServerOneway(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) { benchmarkOneway(b, Transport{}, size) })
@@ -44,7 +43,7 @@ func benchmarkOneway(b *testing.B, tr Transport, size int) {
 
 func BenchmarkTwoway(b *testing.B) { benchmarkTwoway(b, Transport{}) }
 
-// BenchmarkTLS is what TLS costs on an Ice port: events of 256 bytes, calls one after the other, and new connections.
+// BenchmarkTLS compares tcp and ssl for 256-byte events, sequential calls and new connections.
 func BenchmarkTLS(b *testing.B) {
 	for _, tr := range []Transport{{Name: "tcp"}, {Name: "ssl", TLS: certificate(b)}} {
 		b.Run("events/"+tr.Name, func(b *testing.B) { benchmarkOneway(b, tr, 256) })
@@ -66,7 +65,7 @@ func benchmarkConnect(b *testing.B, tr Transport) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "connections/s")
 }
 
-// connect opens a connection, which leaves no port busy once it is closed.
+// connect opens a connection that skips TIME_WAIT when it is closed, so that ports do not run out.
 func (h *harness) connect(b *testing.B, tr Transport) net.Conn {
 	b.Helper()
 	conn, err := net.Dial("tcp", h.addr)

@@ -12,7 +12,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// What is begun at Shutdown is answered, then the client is told to go.
+// Requests that are running at Shutdown get their replies before CloseConnection.
 func TestShutdownFinishesWhatWasBegun(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
@@ -26,7 +26,7 @@ func TestShutdownFinishesWhatWasBegun(t *testing.T) {
 		close(h.objects.gate)
 		p.wantReply(1)
 		p.want(proto.MessageCloseConnection)
-		// What crossed it: a client repeats the first elsewhere, the others never.
+		// These requests cross CloseConnection. A client would retry the twoway request elsewhere, but not the others.
 		p.send(call(2, "sink", "late", 0, nil))
 		p.send(call(0, "sink", "late", 0, nil))
 		batch, at := proto.BeginBatch(nil)
@@ -42,7 +42,7 @@ func TestShutdownFinishesWhatWasBegun(t *testing.T) {
 	})
 }
 
-// Whatever a client sent oneway before it hears that we close is executed.
+// Every oneway request that a client sends before it reads CloseConnection is executed.
 func TestNoOnewayIsLostAtDrain(t *testing.T) {
 	h := start(t, Config{}, Transport{})
 	p := h.dial(t)
@@ -108,7 +108,7 @@ func TestDrain(t *testing.T) {
 		p.want(proto.MessageCloseConnection)
 		p.Close()
 
-		// A new one ends before it is validated: its client tries another endpoint.
+		// A new connection is closed before validation, so that its client tries another endpoint.
 		q := memnet.Dial(t, h.addr)
 		defer q.Close()
 		if err := q.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {

@@ -9,8 +9,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Idle or busy, no connection is silent. No client of Ice 3.8, which closes a
-// connection after 60 s of silence, is at hand: this reads the frames by hand.
+// Ice 3.8 clients close a connection after 60s of silence. No such client is available, so the test reads the heartbeat
+// frames itself.
 func TestHeartbeats(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})

@@ -11,7 +11,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// outdatedObjects has one object, "known", which sends its clients elsewhere.
+// outdatedObjects has one object, "known", which makes its clients fail over.
 type outdatedObjects struct{}
 
 var errOutdated = errors.New("outdated")

@@ -19,12 +19,12 @@ import (
 	"floe/transport/socket"
 )
 
-// objects has a sink that takes everything, and a typed object.
+// objects holds a sink that accepts every request, and a typed object.
 type objects struct {
 	sink  sink
 	typed Servant
-	gate  chan struct{} // "wait" ends when it is closed
-	begun chan struct{} // gets one as a "wait" begins
+	gate  chan struct{} // the operation "wait" returns when this is closed
+	begun chan struct{} // receives a value when a "wait" starts
 
 	refreshes atomic.Int64
 }
@@ -63,7 +63,7 @@ func (s *sink) Dispatch(_ context.Context, r *Request, dst []byte) []byte {
 	if !r.Oneway() {
 		s.twoway.Add(1)
 	}
-	return proto.AppendEmptyReply(dst, r.ID, proto.Encoding11) // also where nobody wants it
+	return proto.AppendEmptyReply(dst, r.ID, proto.Encoding11) // even for oneway, which the server must discard
 }
 
 var testType = &Interface[*objects]{
@@ -127,10 +127,10 @@ func start(t testing.TB, config Config, tr Transport) *harness {
 		tr.Name = "tcp"
 	}
 	if !memnet.Active(t) && config.CloseTimeout == 0 {
-		config.CloseTimeout = patience // a busy machine must not reach it
+		config.CloseTimeout = patience // generous, for a busy machine
 	}
 	h.Server = New(config)
-	var counts socket.Peers // as in a node
+	var counts socket.Peers // wrap the listener as a node does
 	go func() { h.done <- h.Serve(counts.Listener(l), tr) }()
 	t.Cleanup(func() { h.shutdown(t) })
 	eventually(t, "Serve has begun, or has refused to", func() bool { return len(h.Stats()) > 0 || len(h.done) > 0 })
@@ -155,7 +155,7 @@ func (h *harness) shutdown(t testing.TB) {
 	}
 }
 
-// patience is how long a test waits for what has to happen.
+// testTimeout is how long a test waits for an expected event.
 const patience = time.Minute
 
 var eventually = poll.Until
@@ -203,7 +203,7 @@ func (p *peer) read() ([]byte, error) {
 	return b, err
 }
 
-// want reads a message of a type and returns its body.
+// want reads a message, checks its type and returns its body.
 func (p *peer) want(typ proto.MessageType) []byte {
 	p.t.Helper()
 	b, err := p.read()

@@ -52,7 +52,7 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 	})
 }
 
-// Coming and going without a word is no bad input.
+// A client that connects and disconnects without a request is not counted as bad input.
 func TestHealthCheckIsNoBadInput(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
@@ -81,7 +81,7 @@ func TestOversizedMessage(t *testing.T) {
 	p.wantClosed()
 }
 
-// A frame that is announced large and does not come costs what came.
+// The buffer grows with the bytes received, not with the size in the header.
 func TestAnnouncedSizeCostsNothing(t *testing.T) {
 	var in input
 	head := proto.AppendHeader(nil, proto.Header{Type: 0, Size: 1 << 20})
@@ -98,7 +98,7 @@ func TestAnnouncedSizeCostsNothing(t *testing.T) {
 	}
 }
 
-// Whatever the cuts between reads, the messages come out whole and in order.
+// Messages are returned complete and in order, however the stream is split into reads.
 func TestInputInPieces(t *testing.T) {
 	var stream []byte
 	var want []int

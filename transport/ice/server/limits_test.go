@@ -43,7 +43,7 @@ func TestConnectionLimits(t *testing.T) {
 	})
 }
 
-// Beyond InFlight nothing more is read, and all goes on once there is room.
+// At the InFlight limit the server stops reading, and it resumes when requests complete.
 func TestRequestsInFlight(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{InFlight: 2}, Transport{})
@@ -69,8 +69,7 @@ func TestRequestsInFlight(t *testing.T) {
 	})
 }
 
-// A client that sends and never reads is stopped by its own replies, and
-// others don't notice.
+// A client that never reads its replies is disconnected, and other clients are unaffected.
 func TestClientThatDoesNotRead(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{WriteTimeout: 200 * time.Millisecond}, Transport{})
@@ -87,8 +86,8 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	})
 }
 
-// The requests of a batch have one time together: what is left of it then fails, is told of, and keeps the
-// connection from nothing more. A batch in time is not told of.
+// The requests of a batch share one timeout. When it expires, the remaining blocking requests fail, a warning is
+// logged, and the connection stays usable. A batch that finishes in time logs nothing.
 func TestBatchThatTakesTooLong(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{BatchTimeout: time.Second}, Transport{})
@@ -96,7 +95,7 @@ func TestBatchThatTakesTooLong(t *testing.T) {
 		send := func(requests ...[]byte) {
 			b, at := proto.BeginBatch(nil)
 			for _, r := range requests {
-				b = append(b, r[18:]...) // after the header and the request's id
+				b = append(b, r[18:]...) // skip the header and the request id
 			}
 			p.send(proto.EndBatch(b, at, len(requests), 0))
 		}

@@ -39,7 +39,7 @@ func TestDispatchStatuses(t *testing.T) {
 	}
 }
 
-// A request with id 0 gets no reply, whatever becomes of it.
+// A request with id 0 gets no reply, whether it succeeds or fails.
 func TestOnewayIsNeverAnswered(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
@@ -57,7 +57,7 @@ func TestOnewayIsNeverAnswered(t *testing.T) {
 	})
 }
 
-// A slow request does not keep later ones from being answered.
+// A slow request does not delay the replies to later ones.
 func TestRepliesComeInAnyOrder(t *testing.T) {
 	h := start(t, Config{}, Transport{})
 	p := h.dial(t)
@@ -98,7 +98,7 @@ func TestRefreshOncePerRead(t *testing.T) {
 	})
 }
 
-// What was made since the last time is asked for anew.
+// Each new read needs its own Refresh, because objects may have been created in between.
 func TestRefreshAgainLater(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})

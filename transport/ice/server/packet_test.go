@@ -27,9 +27,9 @@ func TestDatagrams(t *testing.T) {
 	batch = proto.EndBatch(append(append(batch, entry...), entry...), at, 2, 0)
 	for _, b := range [][]byte{
 		call(0, "sink", "x", 0, nil),
-		call(9, "sink", "x", 0, nil), // with an id: no reply all the same
+		call(9, "sink", "x", 0, nil), // has an id, but still gets no reply
 		batch,
-		call(0, "typed", "wait", 0, nil), // may wait: not taken
+		call(0, "typed", "wait", 0, nil), // not inline, so it is dropped
 		[]byte("garbage that is long enough"),
 		call(0, "sink", "x", 0, nil)[:20],
 		proto.AppendValidate(nil),

@@ -45,14 +45,13 @@ const (
 	wsFinal        = 0x80
 )
 
-// wsClient is the client's end of a WebSocket, as a stream. It cuts what it
-// sends into frames of at most piece bytes.
+// wsClient is the client's end of a WebSocket, as a stream. It splits writes into frames of at most piece bytes.
 type wsClient struct {
 	net.Conn
 	in    *bufio.Reader
 	left  int
 	piece int
-	ops   []byte // of the control frames that came
+	ops   []byte // opcodes of the received control frames
 }
 
 const opening = "GET /any/path HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: keep-alive, Upgrade\r\n" +
@@ -66,7 +65,7 @@ func upgrade(t testing.TB, conn net.Conn, piece int) *wsClient {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The key and its answer are those of RFC 6455, section 1.3.
+	// The key and the accept value are the example from RFC 6455, section 1.3.
 	if r.StatusCode != http.StatusSwitchingProtocols || r.Header.Get("Sec-WebSocket-Accept") != "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=" ||
 		r.Header.Get("Sec-WebSocket-Protocol") != "ice.zeroc.com" {
 		t.Fatalf("got %v %v", r.Status, r.Header)
@@ -197,7 +196,7 @@ func TestBadWebSockets(t *testing.T) {
 			opening + "\xf2\x81\x00\x00\x00x", // reserved bits
 			opening + "\x81\x81\x00\x00\x00\x00x",
 			opening + "\x89\xfe\x01\x00\x00\x00\x00\x00", // ping too long
-			opening + "\x82\x83\x00\x00\x00\x00GET",      // no Ice, and stands still
+			opening + "\x82\x83\x00\x00\x00\x00GET",      // not Ice, and then stalls
 		}
 		for i, sent := range cases {
 			conn := memnet.Dial(t, h.addr)
@@ -222,7 +221,7 @@ func TestPlainClientOnTLS(t *testing.T) {
 	})
 }
 
-// A frame of a WebSocket that stands still closes its connection, as one of Ice does, wherever in it that is.
+// A WebSocket frame that stalls at any point closes its connection, as a stalled Ice message does.
 func TestWebSocketFrameThatStandsStill(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{FrameTimeout: 2 * time.Second}, Transport{WebSocket: true})

@@ -16,7 +16,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// wire is a connection that reads from in, and takes up to room bytes.
+// wire is a fake connection that reads from in, and accepts up to room bytes per write.
 type wire struct {
 	net.Conn
 	in   io.Reader
@@ -46,7 +46,7 @@ func (w *wire) nextFrame(t *testing.T) ws.Frame {
 	return ws.Frame{Header: h, Payload: payload}
 }
 
-// halting lets a deadline expire before every byte.
+// timeoutReader returns a deadline error before every byte.
 type halting struct {
 	io.Reader
 	expired bool
