@@ -36,9 +36,8 @@ type Client struct {
 	locator *locator
 	opened  wake.Signal // notified when a connection is added
 
-	// dialContext opens a connection, and unackedBytes is the function of that name. Tests replace both.
-	dialContext  func(ctx context.Context, network, address string) (net.Conn, error)
-	unackedBytes func(net.Conn) (n int, known bool)
+	// dialContext opens a connection. Tests replace it.
+	dialContext func(ctx context.Context, network, address string) (net.Conn, error)
 
 	mu     sync.Mutex
 	slots  map[address]*slot
@@ -61,7 +60,7 @@ func New(config Config) *Client {
 	c := &Client{config: config, log: config.Log, ctx: ctx, stop: stop, slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
 	c.locator, c.opened = newLocator(c), wake.NewSignal()
 	dialer := &net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
-	c.dialContext, c.unackedBytes = dialer.DialContext, unackedBytes
+	c.dialContext = dialer.DialContext
 	c.wg.Go(c.housekeep)
 	return c
 }

@@ -10,6 +10,7 @@ import (
 
 	"floe/transport/delivery"
 	"floe/transport/internal/monotime"
+	"floe/transport/internal/tcpinfo"
 	"floe/transport/socket"
 )
 
@@ -70,7 +71,7 @@ const maxDatagram = 65507
 func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	conn := &conn{
 		client: c, address: a, raw: raw, nc: nc, limit: c.config.MessageSizeMax, wake: make(chan struct{}, 1),
-		attached: make(map[source]struct{}), pending: make(map[int32]source), unacked: unacked{socket: raw, pending: c.unackedBytes},
+		attached: make(map[source]struct{}), pending: make(map[int32]source), unacked: unacked{socket: tcpinfo.Of(raw)},
 	}
 	if a.datagram() {
 		conn.limit = min(conn.limit, maxDatagram)

@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -21,6 +22,7 @@ import (
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/tcpinfo"
 )
 
 func TestMain(m *testing.M) {
@@ -376,11 +378,22 @@ func clientFor(t testing.TB, config Config) *Client {
 	}
 	c := New(config)
 	if memnet.Active(t) {
-		c.dialContext = memnet.For(t).DialContext
-		c.unackedBytes = func(net.Conn) (int, bool) { return 0, true } // a write puts its bytes in the peer's buffer
+		c.dialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			nc, err := memnet.For(t).DialContext(ctx, network, address)
+			return noTCPInfo{nc, errors.ErrUnsupported}, err
+		}
 	}
 	return c
 }
+
+// noTCPInfo is a connection whose kernel state cannot be read. With errors.ErrUnsupported, written means delivered.
+type noTCPInfo struct {
+	net.Conn
+	err error
+}
+
+func (c noTCPInfo) Unacked() (int, error)       { return 0, c.err }
+func (c noTCPInfo) Info() (tcpinfo.Info, error) { return tcpinfo.Info{}, c.err }
 
 // fixture is a delivery hub and a client, both with short intervals.
 type stand struct {

@@ -6,10 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"net"
+
 	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
+	"floe/transport/internal/tcpinfo"
 )
 
 var uncached = topics.Setting{Key: "connectionCached", Value: "0"}
@@ -126,10 +129,7 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 }
 
 func TestUnacknowledgedRunsAreMerged(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux reports acknowledgements")
-	}
-	u := unacked{pending: unackedBytes} // without a socket, nothing is acknowledged
+	u := unacked{socket: noTCPInfo{err: net.ErrClosed}} // nothing is ever acknowledged
 	first, second := new(delivery.Receiver), new(delivery.Receiver)
 	b := &batch{entries: []entry{{end: 10}, {end: 20}, {end: 30}, {end: 40}}, parts: []part{
 		{&subscriber{line: line{receiver: first, awaitsAcks: true}}, 0, 2},
@@ -154,7 +154,7 @@ func TestSilenceCountsUnansweredAttempts(t *testing.T) {
 		{104, 9, 134, 102},
 		{105, 1, 0, 0}, // it was acknowledged, and then another segment was lost
 	} {
-		got := s.observe(time.Time{}.Add(step.at*time.Second), tcpState{retransmits: int(step.tries), sinceAck: step.sinceAck * time.Second})
+		got := s.observe(time.Time{}.Add(step.at*time.Second), tcpinfo.Info{Retransmits: int(step.tries), SinceAck: step.sinceAck * time.Second})
 		if got != step.want*time.Second {
 			t.Errorf("at %d s: got %v, want %d s", step.at, got, step.want)
 		}

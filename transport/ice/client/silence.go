@@ -1,11 +1,10 @@
 package client
 
-import "time"
+import (
+	"time"
 
-type tcpState struct {
-	retransmits, probes int
-	sinceAck            time.Duration
-}
+	"floe/transport/internal/tcpinfo"
+)
 
 const (
 	// fastMaxRTO caps the retransmission interval during a network partition, so that delivery resumes soon after it
@@ -28,9 +27,9 @@ type silence struct {
 
 // observe returns the time between the first and the latest unacknowledged retransmission. The time since then does not
 // count, because the network may have recovered while TCP is still backing off.
-func (s *silence) observe(now time.Time, state tcpState) time.Duration {
-	tries := state.retransmits + state.probes
-	if tries == 0 || s.tries == 0 || state.sinceAck < now.Sub(s.since) {
+func (s *silence) observe(now time.Time, state tcpinfo.Info) time.Duration {
+	tries := state.Retransmits + state.Probes
+	if tries == 0 || s.tries == 0 || state.SinceAck < now.Sub(s.since) {
 		*s = silence{since: now, lastTry: now, tries: tries}
 	}
 	if now.Sub(s.lastTry) >= ackWithin {
@@ -45,12 +44,17 @@ func (s *silence) observe(now time.Time, state tcpState) time.Duration {
 // hostUnresponsive reports whether the peer's host has acknowledged nothing for too long. TCP rides out shorter
 // partitions without losing data.
 func (c *conn) unheard(now time.Time) bool {
-	state, timeout := readTCPState(c.raw), c.client.config.SendTimeout
-	if eager := state.retransmits > 1; eager != c.eager {
-		if c.eager = eager; eager {
-			setRetransmission(c.raw, eagerPause, timeout+2*defaultPause)
-		} else {
-			setRetransmission(c.raw, defaultPause, 0)
+	state, _ := c.unacked.socket.Info() // zero if unavailable, which counts as responsive
+	timeout := c.client.config.SendTimeout
+	if eager := state.Retransmits > 1; eager != c.eager {
+		c.eager = eager
+		maxRTO, userTimeout := defaultPause, time.Duration(0)
+		if eager {
+			maxRTO, userTimeout = eagerPause, timeout+2*defaultPause
+		}
+		// Without a user timeout the kernel counts retransmissions, and faster ones would make it give up early.
+		if err := tcpinfo.SetUserTimeout(c.raw, userTimeout); err == nil {
+			_ = tcpinfo.SetMaxRTO(c.raw, maxRTO) // older kernels lack it
 		}
 	}
 	silent := c.silence.observe(now, state)

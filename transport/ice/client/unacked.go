@@ -1,11 +1,12 @@
 package client
 
 import (
-	"net"
+	"errors"
 	"slices"
 	"sync"
 
 	"floe/transport/delivery"
+	"floe/transport/internal/tcpinfo"
 )
 
 // unacked tracks the oneway events that were written to a connection until the peer's host acknowledges them.
@@ -13,9 +14,7 @@ import (
 // Offsets count only the bytes of batches. Heartbeats, TLS and WebSocket add to what the kernel reports as
 // unacknowledged, so an event may be confirmed late, but never early.
 type unacked struct {
-	socket net.Conn
-	// pending returns how many bytes written to the socket are not acknowledged.
-	pending func(net.Conn) (n int, known bool)
+	socket tcpinfo.Socket
 
 	mu      sync.Mutex
 	written int64
@@ -87,9 +86,14 @@ func (u *unacked) confirm() {
 	if len(u.runs) == 0 {
 		return
 	}
-	pending, known := u.pending(u.socket)
+	pending, err := u.socket.Unacked()
+	if errors.Is(err, errors.ErrUnsupported) {
+		pending = 0 // without kernel support, written means delivered
+	} else if err != nil {
+		return
+	}
 	n := 0
-	for ; known && n < len(u.runs) && u.runs[n].end <= u.written-int64(pending); n++ {
+	for ; n < len(u.runs) && u.runs[n].end <= u.written-int64(pending); n++ {
 		u.runs[n].receiver.Acked(u.runs[n].events)
 	}
 	u.runs = slices.Delete(u.runs, 0, n)
