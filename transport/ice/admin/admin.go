@@ -9,44 +9,19 @@ import (
 	"slices"
 
 	"floe/transport/ice"
+	"floe/transport/ice/internal/adminconfig"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )
 
-// Config says which objects and facets exist.
-type Config struct {
-	// Identity is the admin object's. ManagerIdentity is the service manager's on
-	// an adapter of its own.
-	Identity, ManagerIdentity proto.Identity
-	// Box describes the facets of IceBox itself. Its filter covers all facets.
-	Box      Facets
-	Services []Service
-}
-
-// Facets describes the facets of one communicator.
-type Facets struct {
-	// Only, unless empty, lists the enabled facets.
-	Only       []string
-	Properties map[string]string
-	Views      map[string]View
-}
-
-func (f *Facets) filter(all facets) facets {
+// filter removes the facets that f does not enable.
+func filter(f *adminconfig.Facets, all facets) facets {
 	maps.DeleteFunc(all, func(name string, _ server.Servant) bool { return len(f.Only) > 0 && !slices.Contains(f.Only, name) })
 	return all
 }
 
-func (f *Facets) servants(service string, source Source) facets {
+func servants(f *adminconfig.Facets, service string, source Source) facets {
 	return facets{"Properties": propertiesType.Bind(f.Properties), "Metrics": metricsType.Bind(newMetrics(f.Views, service, source))}
-}
-
-// Service describes one service.
-type Service struct {
-	Name string
-	// Shared says that it uses IceBox's shared communicator, and Hidden that it
-	// has no facets.
-	Shared, Hidden bool
-	Facets
 }
 
 // Process connects the administrative objects to the running process.
@@ -61,8 +36,8 @@ type Process struct {
 }
 
 // Objects returns the objects of the adapters Ice.Admin and IceBox.ServiceManager. Package config produces c.
-func Objects(c *Config, p *Process) (admin, manager server.Objects) {
-	all := c.Box.servants("", nil)
+func Objects(c *adminconfig.Config, p *Process) (admin, manager server.Objects) {
+	all := servants(&c.Box, "", nil)
 	all["Process"], all["IceBox.ServiceManager"] = processType.Bind(p), managerType.Bind(p)
 	for _, s := range c.Services {
 		if s.Hidden || p.Services[s.Name] == nil {
@@ -72,11 +47,11 @@ func Objects(c *Config, p *Process) (admin, manager server.Objects) {
 		if s.Shared {
 			prefix = "IceBox.SharedCommunicator."
 		}
-		for name, servant := range s.filter(s.servants(s.Name, p.Services[s.Name])) {
+		for name, servant := range filter(&s.Facets, servants(&s.Facets, s.Name, p.Services[s.Name])) {
 			all[prefix+name] = servant
 		}
 	}
-	return objects{c.Identity: c.Box.filter(all)}, objects{c.ManagerIdentity: managerType.Bind(p)}
+	return objects{c.Identity: filter(&c.Box, all)}, objects{c.ManagerIdentity: managerType.Bind(p)}
 }
 
 type objects map[proto.Identity]server.Servant

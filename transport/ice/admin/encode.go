@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"floe/transport/ice/internal/adminconfig"
 	"floe/transport/ice/proto"
 )
 
@@ -44,7 +45,7 @@ type classWriter struct {
 
 func (w *classWriter) instance(dst []byte, kind string, g *group) []byte {
 	derived := proto.AppendInt64(proto.AppendInt64(nil, int64(g.published)), int64(g.forwarded))
-	if kind == SubscriberMap {
+	if kind == adminconfig.SubscriberMap {
 		derived = proto.AppendInt32(nil, int32(min(g.queued, math.MaxInt32)))
 		derived = proto.AppendInt32(derived, 0) // outstanding events count as queued
 		derived = proto.AppendInt64(derived, int64(g.delivered))

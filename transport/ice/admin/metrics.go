@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"floe/transport/ice/internal/adminconfig"
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 )
@@ -17,10 +18,10 @@ type metrics struct {
 	source  Source
 
 	mu    sync.Mutex
-	views map[string]View
+	views map[string]adminconfig.View
 }
 
-func newMetrics(views map[string]View, service string, source Source) *metrics {
+func newMetrics(views map[string]adminconfig.View, service string, source Source) *metrics {
 	return &metrics{service: service, source: source, views: maps.Clone(views)}
 }
 
@@ -46,7 +47,7 @@ func (m *metrics) names(_ context.Context, c *server.Call) error {
 }
 
 // view decodes a view's name, skips the given number of further string parameters, and looks the view up.
-func (m *metrics) view(c *server.Call, more int) (string, View, error) {
+func (m *metrics) view(c *server.Call, more int) (string, adminconfig.View, error) {
 	name := c.In.String()
 	for range more {
 		c.In.Bytes()
@@ -82,7 +83,7 @@ func (m *metrics) get(_ context.Context, c *server.Call) error {
 	if !view.Disabled && m.source != nil {
 		samples := collect(m.service, m.source)
 		for kind, config := range view.Maps {
-			result[kind] = config.groups(samples[kind])
+			result[kind] = groupSamples(&config, samples[kind])
 		}
 	}
 	c.Out = appendView(proto.AppendInt64(c.Out, time.Now().UnixMilli()), result, c.In.Encoding())

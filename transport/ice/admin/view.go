@@ -6,26 +6,9 @@ import (
 
 	"floe/topics"
 	"floe/transport/delivery"
+	"floe/transport/ice/internal/adminconfig"
 	"floe/transport/ice/proto"
 )
-
-// The maps of a view.
-const (
-	TopicMap      = "Topic"
-	SubscriberMap = "Subscriber"
-)
-
-// View is an IceMX metrics view.
-type View struct {
-	Disabled bool
-	Maps     map[string]Map
-}
-
-// Map says how a view filters and groups topics or subscribers by attribute.
-type Map struct {
-	GroupBy        string
-	Accept, Reject map[string]*regexp.Regexp
-}
 
 // Source returns a service's topics and the delivery statistics of its node.
 type Source func() (*topics.Graph, delivery.Stats)
@@ -63,13 +46,13 @@ func collect(service string, source Source) map[string][]sample {
 	samples := map[string][]sample{}
 	for t := range graph.All() {
 		counts := byID[t.ID]
-		samples[TopicMap] = append(samples[TopicMap], sample{
+		samples[adminconfig.TopicMap] = append(samples[adminconfig.TopicMap], sample{
 			map[string]string{"id": t.Name, "topic": t.Name, "parent": service, "service": service},
 			counters{published: counts.Published, forwarded: counts.Arrived + forwarded[t.ID]},
 		})
 		for _, s := range subscribers(graph, t, counts) {
 			s.attributes["topic"], s.attributes["parent"], s.attributes["service"] = t.Name, t.Name, service
-			samples[SubscriberMap] = append(samples[SubscriberMap], s)
+			samples[adminconfig.SubscriberMap] = append(samples[adminconfig.SubscriberMap], s)
 		}
 	}
 	return samples
@@ -126,7 +109,7 @@ var attributeName = regexp.MustCompile(`[A-Za-z0-9.]+`)
 
 // groupID returns the id of the sample's group. As in Ice, a filter on an attribute that the sample lacks is ignored,
 // and grouping by such an attribute excludes the sample.
-func (m *Map) id(s *sample) (id string, included bool) {
+func groupID(m *adminconfig.Map, s *sample) (id string, included bool) {
 	for wanted, filters := range map[bool]map[string]*regexp.Regexp{true: m.Accept, false: m.Reject} {
 		for name, re := range filters {
 			if value, known := s.attribute(name); known && re.MatchString(value) != wanted {
@@ -143,11 +126,11 @@ func (m *Map) id(s *sample) (id string, included bool) {
 	return id, included
 }
 
-func (m *Map) groups(samples []sample) []*group {
+func groupSamples(m *adminconfig.Map, samples []sample) []*group {
 	var all []*group
 	byID := map[string]*group{}
 	for _, s := range samples {
-		id, included := m.id(&s)
+		id, included := groupID(m, &s)
 		if !included {
 			continue
 		}

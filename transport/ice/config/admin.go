@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	iceadmin "floe/transport/ice/admin"
+	"floe/transport/ice/internal/adminconfig"
 	"floe/transport/ice/proto"
 )
 
@@ -33,14 +33,14 @@ func (l *loader) planAdmin() {
 	}
 	a.Communicator = box.communicator()
 	a.Heartbeat, _ = box.heartbeat(a.Object.Name, a.Manager.Name)
-	a.Config = iceadmin.Config{
+	a.Config = adminconfig.Config{
 		// Without an instance name the category is random, so that a client cannot guess the proxy.
 		Identity:        proto.Identity{Name: "admin", Category: cmp.Or(box.text("Ice.Admin.InstanceName"), rand.Text())},
 		ManagerIdentity: proto.Identity{Name: "ServiceManager", Category: cmp.Or(box.text("IceBox.InstanceName"), "IceBox")},
 		Box:             box.facets(),
 	}
 	for _, s := range l.services {
-		service := iceadmin.Service{Name: s.name, Facets: s.facets(), Shared: box.number(sharedPrefix+s.name, 0) > 0, Hidden: !s.adminEnabled()}
+		service := adminconfig.Service{Name: s.name, Facets: s.facets(), Shared: box.number(sharedPrefix+s.name, 0) > 0, Hidden: !s.adminEnabled()}
 		if s.properties["Ice.Admin.Facets"] == box.properties["Ice.Admin.Facets"] {
 			service.Only = nil
 		}
@@ -59,8 +59,8 @@ var (
 	secretValue = regexp.MustCompile(`(?i)(pass|pwd|secret|token)\w*\s*=|://[^/]*:[^/]*@`)
 )
 
-func (s *scope) facets() iceadmin.Facets {
-	f := iceadmin.Facets{Only: s.list("Ice.Admin.Facets"), Properties: map[string]string{}, Views: s.views()}
+func (s *scope) facets() adminconfig.Facets {
+	f := adminconfig.Facets{Only: s.list("Ice.Admin.Facets"), Properties: map[string]string{}, Views: s.views()}
 	for name, e := range s.properties {
 		if strings.HasPrefix(name, servicePrefix) { // the arguments may contain secret properties
 			entryPoint, _, _ := strings.Cut(e.Value, "--")
@@ -73,17 +73,17 @@ func (s *scope) facets() iceadmin.Facets {
 }
 
 // views reads IceMX.Metrics. A view that configures any map has only those maps.
-func (s *scope) views() map[string]iceadmin.View {
+func (s *scope) views() map[string]adminconfig.View {
 	const metrics = "IceMX.Metrics."
-	views := map[string]iceadmin.View{}
+	views := map[string]adminconfig.View{}
 	for _, e := range s.under(metrics) {
 		name, _, _ := strings.Cut(e.Name[len(metrics):], ".")
 		if _, seen := views[name]; seen {
 			continue
 		}
 		prefix := metrics + name + "."
-		view := iceadmin.View{Disabled: s.number(prefix+"Disabled", 0) > 0, Maps: map[string]iceadmin.Map{}}
-		for _, kind := range []string{iceadmin.TopicMap, iceadmin.SubscriberMap} {
+		view := adminconfig.View{Disabled: s.number(prefix+"Disabled", 0) > 0, Maps: map[string]adminconfig.Map{}}
+		for _, kind := range []string{adminconfig.TopicMap, adminconfig.SubscriberMap} {
 			own := prefix + "Map." + kind + "."
 			if len(s.under(prefix+"Map.")) == 0 {
 				view.Maps[kind] = s.metricsMap(prefix)
@@ -96,8 +96,8 @@ func (s *scope) views() map[string]iceadmin.View {
 	return views
 }
 
-func (s *scope) metricsMap(prefix string) iceadmin.Map {
-	return iceadmin.Map{GroupBy: cmp.Or(s.text(prefix+"GroupBy"), "id"), Accept: s.filters(prefix + "Accept."), Reject: s.filters(prefix + "Reject.")}
+func (s *scope) metricsMap(prefix string) adminconfig.Map {
+	return adminconfig.Map{GroupBy: cmp.Or(s.text(prefix+"GroupBy"), "id"), Accept: s.filters(prefix + "Accept."), Reject: s.filters(prefix + "Reject.")}
 }
 
 func (s *scope) filters(prefix string) map[string]*regexp.Regexp {

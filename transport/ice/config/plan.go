@@ -13,8 +13,8 @@ import (
 
 	"floe/transport/certs"
 	"floe/transport/ice"
-	iceadmin "floe/transport/ice/admin"
 	"floe/transport/ice/client"
+	"floe/transport/ice/internal/adminconfig"
 	"floe/transport/ice/proto"
 )
 
@@ -126,8 +126,10 @@ type Admin struct {
 	// of them may have no endpoints.
 	Object, Manager Adapter
 	// ServerID is the id under which to register the Process facet, or "".
-	ServerID  string
+	ServerID string
+	// Heartbeat is the heartbeat interval of both adapters.
 	Heartbeat time.Duration
-	Config    iceadmin.Config
+	// Config is the argument for admin.Objects.
+	Config adminconfig.Config
 	Communicator
 }
