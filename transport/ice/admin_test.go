@@ -70,7 +70,7 @@ func TestAdminScriptWithComments(t *testing.T) {
 
 func TestAdminShowsNoQuorum(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm", makeTopics("A")...), nil)
-	f.group.setRefuse(errNoQuorum)
+	f.group.Fail(errNoQuorum)
 	_, stderr, exit := peers.Admin(t, f.adminAt(), "create B")
 	if !strings.Contains(stderr, "no quorum: 1 of 3 voters reachable") || exit != 1 {
 		t.Errorf("create: %q, %d", stderr, exit)

@@ -69,7 +69,7 @@ func TestOnewayEventsWaitForTheTopic(t *testing.T) {
 func TestUnknownObjectsAskOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm"), nil)
-		f.group.setRefuse(errNoQuorum)
+		f.group.Fail(errNoQuorum)
 		c := f.dial(t)
 		var b []byte
 		for range 50 {
@@ -136,10 +136,8 @@ func TestRequestsNameWhoAsked(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm"), nil)
 		c := f.dial(t)
 		c.result(manager, "create", 0, str("a"))
-		f.group.mu.Lock()
-		defer f.group.mu.Unlock()
-		if want := "ice " + c.conn.LocalAddr().String(); f.group.froms[0] != want {
-			t.Errorf("got %q, want %q", f.group.froms[0], want)
+		if got, want := f.group.Proposals()[0].From, "ice "+c.conn.LocalAddr().String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	})
 }

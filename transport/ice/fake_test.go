@@ -10,25 +10,23 @@ import (
 	"github.com/hashicorp/raft"
 
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/topics"
 	"floe/transport/delivery"
 )
 
 // fakeGroup is a fake cluster whose local replica can lag behind.
 type fakeGroup struct {
-	*fsm.State
+	*fakecluster.Cluster
 
-	mu     sync.Mutex
-	index  uint64
-	refuse error
-	ahead  []fsm.Op // changes that are committed elsewhere, and that the next Read applies
-	reads  int
-	froms  []string
+	mu    sync.Mutex
+	ahead []fsm.Op // changes that are committed elsewhere, and that the next Read applies
+	reads int
 }
 
 func newGroup(t testing.TB, instance string, ops ...fsm.Op) *fakeGroup {
 	t.Helper()
-	g := &fakeGroup{State: fsm.New(fsm.Config{})}
+	g := &fakeGroup{Cluster: fakecluster.New(fsm.New(fsm.Config{}))}
 	g.must(t, append([]fsm.Op{fsm.Init{ClusterID: "c", Instance: instance, Version: 1}}, ops...)...)
 	return g
 }
@@ -36,22 +34,10 @@ func newGroup(t testing.TB, instance string, ops ...fsm.Op) *fakeGroup {
 func (g *fakeGroup) must(t testing.TB, ops ...fsm.Op) {
 	t.Helper()
 	for _, op := range ops {
-		if _, err := g.apply(op); err != nil {
+		if _, err := g.Commit(op); err != nil {
 			t.Fatalf("%T: %v", op, err)
 		}
 	}
-}
-
-func (g *fakeGroup) apply(op fsm.Op) (fsm.Result, error) {
-	data, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.index++
-	result := g.Apply(&raft.Log{Index: g.index, Type: raft.LogCommand, Data: data}).(fsm.Result)
-	return result, result.Err()
 }
 
 func (g *fakeGroup) servers(ids ...string) {
@@ -59,44 +45,21 @@ func (g *fakeGroup) servers(ids ...string) {
 	for _, id := range ids {
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.index++
-	g.StoreConfiguration(g.index, c)
+	g.StoreConfiguration(g.View().Index+1, c)
 }
 
-func (g *fakeGroup) Propose(_ context.Context, op fsm.Op, from string) (fsm.Result, error) {
-	g.mu.Lock()
-	refuse := g.refuse
-	g.froms = append(g.froms, from)
-	g.mu.Unlock()
-	if refuse != nil {
-		return fsm.Result{}, refuse
-	}
-	return g.apply(op)
-}
-
-func (g *fakeGroup) Read(context.Context) (*fsm.View, error) {
+func (g *fakeGroup) Read(ctx context.Context) (*fsm.View, error) {
 	g.mu.Lock()
 	g.reads++
-	refuse, ahead := g.refuse, g.ahead
+	ahead := g.ahead
 	g.ahead = nil
 	g.mu.Unlock()
-	if refuse != nil {
-		return nil, refuse
-	}
 	for _, op := range ahead {
-		if _, err := g.apply(op); err != nil {
+		if _, err := g.Commit(op); err != nil {
 			return nil, err
 		}
 	}
-	return g.View(), nil
-}
-
-func (g *fakeGroup) setRefuse(err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.refuse = err
+	return g.Cluster.Read(ctx)
 }
 
 // fakeHub records the events that it receives.

@@ -169,12 +169,12 @@ func TestLinkInsideRefused(t *testing.T) {
 			}
 		}
 		// The target is destroyed while the change is in flight.
-		f.group.setRefuse(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "b"})
+		f.group.Fail(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "b"})
 		if r := link(f.topicProxy(f.group.View(), "b")); r.Status != proto.StatusObjectNotExist || r.Identity.Name != "topic.b" {
 			t.Errorf("got %v %v", r.Status, r.Identity)
 		}
 		// The source is destroyed while the change is in flight.
-		f.group.setRefuse(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "a"})
+		f.group.Fail(&fsm.Refusal{Kind: topics.ErrNoTopic, Name: "a"})
 		if r := link(f.topicProxy(f.group.View(), "b")); r.Status != proto.StatusObjectNotExist || r.Identity.Name != "topic.a" {
 			t.Errorf("got %v %v", r.Status, r.Identity)
 		}

@@ -20,7 +20,7 @@ func TestCreateOrRetrieve(t *testing.T) {
 				t.Errorf("got %v", p.String())
 			}
 		}
-		f.group.setRefuse(errNoQuorum)
+		f.group.Fail(errNoQuorum)
 		c.result(manager, "createOrRetrieve", proto.ModeNormal, str("x"))
 		r := c.call(manager, "createOrRetrieve", proto.ModeNormal, str("y"))
 		if r.Status != proto.StatusUnknownException || r.Text != errNoQuorum.Error() {

@@ -48,11 +48,11 @@ func TestSubscribeWithoutQuorumLeavesNothing(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
 		topic, params := obj("IceStorm", "topic.a"), subscribeParams(nil, proto.NewProxy(obj("s", "x")))
-		f.group.setRefuse(errNoQuorum)
+		f.group.Fail(errNoQuorum)
 		if r := c.call(topic, "subscribeAndGetPublisher", 0, params); r.Text != errNoQuorum.Error() {
 			t.Fatalf("got %v %q", r.Status, r.Text)
 		}
-		f.group.setRefuse(nil)
+		f.group.Fail(nil)
 		c.result(topic, "subscribeAndGetPublisher", 0, params)
 		if n := len(f.group.View().Graph.Topic("a").Subscriptions); n != 1 {
 			t.Errorf("%d subscriptions", n)

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 	"floe/scripts/floetest/virtual"
@@ -316,41 +317,23 @@ func once(operation string, v verdict) func(s *server) {
 	}
 }
 
-// group is a replicated state without replication.
+// group is a fake cluster with one topic, "a".
 type group struct {
-	mu      sync.Mutex
-	view    *fsm.View
-	changed chan struct{}
+	*fakecluster.Cluster
+	t testing.TB
 }
 
-func newGroup() *group {
-	g := &group{changed: make(chan struct{}), view: &fsm.View{Graph: topics.New("IceStorm")}}
-	g.apply(func(old *topics.Graph) *topics.Graph { next, _, _ := old.Create("a"); return next })
+func newGroup(t testing.TB) *group {
+	g := &group{fakecluster.New(fsm.New(fsm.Config{})), t}
+	g.must(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: 1})
+	g.must(fsm.CreateTopic{Name: "a"})
 	return g
 }
 
-func (g *group) View() *fsm.View          { g.mu.Lock(); defer g.mu.Unlock(); return g.view }
-func (g *group) Changed() <-chan struct{} { g.mu.Lock(); defer g.mu.Unlock(); return g.changed }
-
-func (g *group) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	for _, v := range op.(fsm.Reap).Verdicts {
-		g.apply(func(old *topics.Graph) *topics.Graph {
-			next, removed, _ := old.Unsubscribe("a", v.Identity, v.Serial)
-			if !removed {
-				next, _ = old.Unlink("a", v.Identity)
-			}
-			return next
-		})
+func (g *group) must(op fsm.Op) {
+	if _, err := g.Commit(op); err != nil {
+		g.t.Fatalf("%T: %v", op, err)
 	}
-	return fsm.Result{}, nil
-}
-
-func (g *group) apply(f func(*topics.Graph) *topics.Graph) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.view = &fsm.View{Index: g.view.Index + 1, Graph: f(g.view.Graph)}
-	close(g.changed)
-	g.changed = make(chan struct{})
 }
 
 func (g *group) subscribe(id string, p proto.Proxy, qos ...topics.Setting) {
@@ -360,7 +343,7 @@ func (g *group) subscribe(id string, p proto.Proxy, qos ...topics.Setting) {
 
 func (g *group) subscribeAs(id topics.Identity, p proto.Proxy, qos ...topics.Setting) {
 	s := topics.Subscription{Identity: id, QoS: qos, Proxy: proto.AppendProxy(nil, &p, proto.Encoding11)}
-	g.apply(func(old *topics.Graph) *topics.Graph { next, _, _ := old.Subscribe("a", s); return next })
+	g.must(fsm.Subscribe{Topic: "a", Subscription: s})
 }
 
 func (g *group) subscribed(id string) bool {
@@ -368,7 +351,7 @@ func (g *group) subscribed(id string) bool {
 }
 
 func (g *group) linkTo(r topics.Remote) {
-	g.apply(func(old *topics.Graph) *topics.Graph { next, _, _ := old.LinkRemote("a", r, 0, false); return next })
+	g.must(fsm.Link{From: "a", Remote: &r})
 }
 
 // clientFor returns a client on the test's network.
@@ -407,7 +390,7 @@ func newStand(t testing.TB, config Config, hub delivery.Config) *stand {
 	t.Helper()
 	setDefault(&config.FlushInterval, 50*time.Millisecond)
 	c := clientFor(t, config)
-	g := newGroup()
+	g := newGroup(t)
 	hub.Group, hub.Opener = g, c
 	setDefault(&hub.ReapEvery, time.Millisecond)
 	setDefault(&hub.Interval, 400*time.Millisecond)
