@@ -1,14 +1,20 @@
 package ice
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
+	"floe/transport/ice/client"
 	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
 )
 
 func TestFinderNamesAllVoters(t *testing.T) {
@@ -92,5 +98,62 @@ func TestLocator(t *testing.T) {
 func TestBadEndpointIsRefused(t *testing.T) {
 	if _, err := New(Config{Group: newGroup(t, "IceStorm"), Endpoints: []string{"tcp -q"}}); err == nil {
 		t.Error("no error")
+	}
+}
+
+// inactiveLocator responds as IceGrid does for a deployed server that is down.
+type inactiveLocator struct{ server.Objects }
+
+func (inactiveLocator) Locate(proto.Identity) server.Servant {
+	return (&server.Interface[any]{Operations: map[string]server.Operation[any]{
+		"findAdapterById": {Mode: proto.ModeIdempotent, Do: func(_ any, _ context.Context, c *server.Call) error {
+			c.In.Bytes()
+			return returnProxy(c, proto.Proxy{})
+		}},
+		"findObjectById": {Mode: proto.ModeIdempotent, Do: func(any, context.Context, *server.Call) error {
+			return &proto.UserException{TypeID: typeObjectNotFound}
+		}},
+	}}).Bind(nil)
+}
+
+// The error must not be ErrNotRegistered, which would remove a subscriber instead of retrying it.
+func TestAnInactiveAdapterIsStillRegistered(t *testing.T) {
+	l := memnet.Listen(t)
+	s := server.New(server.Config{Objects: inactiveLocator{}})
+	var serving sync.WaitGroup
+	serving.Go(func() { s.Serve(l, server.Transport{Name: "tcp"}) })
+	defer serving.Wait()
+	defer s.Shutdown(t.Context())
+	at := proto.Endpoint{Type: proto.EndpointTCP, Host: "127.0.0.1", Port: int32(l.Addr().(*net.TCPAddr).Port)}
+	c := client.New(client.Config{ConnectTimeout: patience, Locator: proto.NewProxy(locatorID, at)})
+	defer c.Close(t.Context())
+	target := proto.NewProxy(obj("", "subscriber"))
+	target.AdapterID = "down"
+	if _, err := c.Call(t.Context(), &target, "ice_ping", proto.ModeIdempotent, nil, nil); !errors.Is(err, client.ErrNoEndpoint) {
+		t.Errorf("got %v, want %v", err, client.ErrNoEndpoint)
+	}
+}
+
+type fixedGroup struct {
+	Group
+	view *fsm.View
+}
+
+func (g fixedGroup) View() *fsm.View { return g.view }
+
+// Members that run the previous release hand out every endpoint for every object.
+func TestAdaptersAreSharedDuringARollingUpgrade(t *testing.T) {
+	for _, tt := range []struct {
+		version uint32
+		nodes   int
+		shared  bool
+	}{{fsm.Version4 - 1, 3, true}, {fsm.Version4 - 1, 1, false}, {fsm.Version4, 3, false}} {
+		f, err := New(Config{Group: fixedGroup{view: &fsm.View{Version: tt.version, Servers: make([]fsm.Server, tt.nodes)}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if served := (roleObjects{f, RolePublish}).Locate(finderID) != nil; served != tt.shared {
+			t.Errorf("%+v: the Publish adapter serves the finder: %v", tt, served)
+		}
 	}
 }

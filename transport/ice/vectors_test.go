@@ -2,14 +2,17 @@ package ice
 
 import (
 	"bytes"
+	"context"
 	"encoding/hex"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -17,6 +20,7 @@ import (
 	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/ice/proto"
+	"floe/transport/ice/server"
 )
 
 // notReplayed maps the patterns of the captures that are not replayed to the reason.
@@ -369,5 +373,74 @@ func checkScene(t *testing.T, f *testFace, s scene) {
 		if f.group.View().Graph.Topic(name) == nil {
 			t.Errorf("no topic %q", name)
 		}
+	}
+}
+
+func TestReplicaQuery(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		want := queryOf(t, replyDecoder(t, readVector(t, "proto/testdata/ha-node-query.txt")))
+		g := newGroup(t, "HA")
+		g.servers("n0", "n1", "n2")
+		f := startFace(t, g, func(c *Config) {
+			c.Node, c.Endpoints = "n2", []string{"tcp -h 127.0.0.1 -p 10030"}
+			c.Leader = func() (string, uint64) { return "n2", 4 }
+		})
+		d := f.dial(t).result(obj("HA", "node2"), "query", proto.ModeIdempotent, nil)
+		got := queryOf(t, &d)
+		want.Group, want.Replica.Endpoints[0].Port = "c:4", 10030
+		for i := range want.Up {
+			want.Up[i].Generation, want.Up[i].Iteration = 0, 0
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("query (-captured +ours):\n%s", diff)
+		}
+	})
+}
+
+func queryOf(t *testing.T, d *proto.Decoder) proto.QueryInfo {
+	t.Helper()
+	q := d.QueryInfo()
+	if err := d.Finish(); err != nil {
+		t.Fatal(err)
+	}
+	return q
+}
+
+// FuzzConversation sends arbitrary bytes over one connection to a Face. The seeds are captures of real clients.
+func FuzzConversation(f *testing.F) {
+	files, _ := filepath.Glob("proto/testdata/*.txt")
+	for _, file := range files {
+		var sent []byte
+		for _, l := range readVector(f, file) {
+			if l.fromClient {
+				sent = append(sent, l.bytes...)
+			}
+		}
+		f.Add(sent)
+	}
+	f.Fuzz(func(t *testing.T, sent []byte) { memnet.Test(t, func(t *testing.T) { converse(t, sent) }) })
+}
+
+func converse(t *testing.T, sent []byte) {
+	g := newGroup(t, "IceStorm", linked...)
+	hub := &fakeHub{group: g, news: make(chan struct{}, 1)}
+	face, err := New(Config{Node: "n1", Group: g, Hub: hub, Endpoints: []string{"tcp -h 127.0.0.1 -p 10000"},
+		Server: server.Config{MessageSizeMax: 1 << 16, FrameTimeout: time.Second, CloseTimeout: time.Millisecond}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := memnet.Listen(t)
+	served := make(chan error, 1)
+	go func() { served <- face.Serve(l, server.Transport{Name: "pipe"}) }()
+	ours := memnet.Dial(t, l.Addr().String())
+	go func() { ours.Write(sent); ours.(*memnet.Conn).CloseWrite() }()
+	io.Copy(io.Discard, ours)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	if err := face.Shutdown(ctx); err != nil {
+		t.Errorf("shutdown: %v", err)
+	}
+	if err := <-served; err != nil {
+		t.Errorf("serve: %v", err)
 	}
 }

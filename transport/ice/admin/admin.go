@@ -4,9 +4,11 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"floe/transport/ice"
 	"floe/transport/ice/internal/adminconfig"
@@ -81,4 +83,28 @@ func (f facets) Dispatch(ctx context.Context, r *server.Request, dst []byte) []b
 
 func newInterface[S any](id string, operations map[string]server.Operation[S]) *server.Interface[S] {
 	return &server.Interface[S]{ID: id, IDs: slices.Sorted(slices.Values([]string{id, "::Ice::Object"})), Operations: operations}
+}
+
+type properties map[string]string
+
+var propertiesType = newInterface("::Ice::PropertiesAdmin", map[string]server.Operation[properties]{
+	"getProperty":            {Do: properties.get},
+	"getPropertiesForPrefix": {Do: properties.getForPrefix},
+	"setProperties":          {Do: properties.set},
+})
+
+func (p properties) get(_ context.Context, c *server.Call) error {
+	c.Out = proto.AppendString(c.Out, p[c.In.String()])
+	return c.In.Finish()
+}
+
+func (p properties) getForPrefix(_ context.Context, c *server.Call) error {
+	prefix, found := c.In.String(), maps.Clone(p)
+	maps.DeleteFunc(found, func(name, _ string) bool { return !strings.HasPrefix(name, prefix) })
+	c.Out = proto.AppendStringDict(c.Out, found)
+	return c.In.Finish()
+}
+
+func (properties) set(context.Context, *server.Call) error {
+	return errors.New("floe's properties are read-only; change the configuration and restart the server")
 }

@@ -2,6 +2,8 @@ package client
 
 import (
 	"encoding/json"
+	"net/netip"
+	"time"
 
 	"floe/transport/delivery"
 )
@@ -53,4 +55,29 @@ func (s *subscriber) Resume(_ []*delivery.Event, note []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_ = json.Unmarshal(note, &s.orphan) // without a valid note there is no orphan to wait for
+}
+
+// orphan identifies a connection that was closed at the last shutdown, when the subscriber may not have read all of its
+// events. The kernel keeps delivering those, and events on a new connection would overtake them.
+type orphan struct{ Local, Remote netip.AddrPort }
+
+func orphanOf(c *conn) (o orphan) {
+	o.Local, _ = netip.ParseAddrPort(c.raw.LocalAddr().String()) // awaitOrphan ignores the zero value
+	o.Remote, _ = netip.ParseAddrPort(c.raw.RemoteAddr().String())
+	return o
+}
+
+// awaitOrphan waits until the subscriber has drained and closed the orphaned connection, or until the kernel times it
+// out, which takes a few minutes at most.
+func (l *line) awaitOrphan() {
+	l.mu.Lock()
+	o := l.orphan
+	l.mu.Unlock()
+	for o.Local.IsValid() && o.lingers() {
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-l.client.ctx.Done():
+			return
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"go.uber.org/goleak"
 
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
@@ -261,3 +262,5 @@ func call(id int32, name, op string, mode byte, params func([]byte) []byte) []by
 func str(s string) func([]byte) []byte {
 	return func(dst []byte) []byte { return proto.AppendString(dst, s) }
 }
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

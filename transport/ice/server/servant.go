@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 
 	"floe/transport/ice/proto"
@@ -68,3 +69,63 @@ func (r *Request) Peer() string {
 
 // Encoding returns the encoding version of the parameters.
 func (r *Request) Encoding() proto.Version { return proto.EncapsulationVersion(r.Encaps) }
+
+// AppendError appends the reply for err. A *proto.UserException, *proto.NotExistError or *proto.UnknownError is sent as
+// such. A malformed parameter or an unsupported encoding becomes UnknownLocalException, and any other error becomes
+// UnknownException.
+func AppendError(dst []byte, r *Request, err error) []byte {
+	var user *proto.UserException
+	if errors.As(err, &user) {
+		return proto.AppendUserException(dst, r.ID, r.Encoding(), user)
+	}
+	var missing *proto.NotExistError
+	if errors.As(err, &missing) {
+		return proto.AppendReply(dst, &proto.Reply{ID: r.ID, Status: missing.Status,
+			Identity: missing.Identity, Facet: missing.Facet, Operation: missing.Operation})
+	}
+	var unknown *proto.UnknownError
+	if errors.As(err, &unknown) {
+		return proto.AppendUnknown(dst, r.ID, unknown.Status, unknown.Text)
+	}
+	if badParameters(err) {
+		return proto.AppendUnknown(dst, r.ID, proto.StatusUnknownLocalException, err.Error())
+	}
+	return proto.AppendUnknown(dst, r.ID, proto.StatusUnknownException, err.Error())
+}
+
+func badParameters(err error) bool {
+	var decode *proto.DecodeError
+	var encoding *proto.UnsupportedEncodingError
+	return errors.As(err, &decode) || errors.As(err, &encoding) || errors.Is(err, proto.ErrEncapsulation)
+}
+
+// maxCachedServants limits a connection's servant cache, which is cleared when it is full.
+const keptMax = 64
+
+// servantCache holds the [Lasting] servants that a connection has used.
+type kept struct {
+	last   Lasting
+	lastID proto.Identity
+	all    map[proto.Identity]Lasting
+}
+
+// find returns the cached servant for id if it is still alive, or nil.
+func (k *kept) find(id proto.Identity) Servant {
+	if k.last != nil && k.lastID == id && k.last.Alive() {
+		return k.last
+	}
+	s := k.all[id]
+	if s == nil || !s.Alive() {
+		return nil
+	}
+	k.last, k.lastID = s, id
+	return s
+}
+
+func (k *kept) add(id proto.Identity, s Lasting) {
+	if k.all == nil || len(k.all) >= keptMax {
+		k.all = make(map[proto.Identity]Lasting)
+	}
+	k.all[id] = s
+	k.last, k.lastID = s, id
+}
