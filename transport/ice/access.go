@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"maps"
+
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 	"floe/transport/seldom"
@@ -90,9 +92,7 @@ func ParseAccess(text string) (Access, error) {
 			}
 		}
 	}
-	for o, c := range exact {
-		a.rules[o] = c
-	}
+	maps.Copy(a.rules, exact)
 	return a, nil
 }
 

@@ -77,8 +77,7 @@ func nestedError(err error) error {
 	if errors.As(err, &missing) || errors.As(err, &unknown) {
 		return err
 	}
-	var user *proto.UserException
-	if errors.As(err, &user) {
+	if user, ok := errors.AsType[*proto.UserException](err); ok {
 		return &proto.UnknownError{Status: proto.StatusUnknownUserException, Text: user.TypeID}
 	}
 	return &proto.UnknownError{Status: proto.StatusUnknownLocalException, Text: err.Error()}

@@ -101,9 +101,7 @@ func New(config Config) (*Face, error) {
 	if f.log == nil {
 		f.log = hclog.NewNullLogger()
 	}
-	if f.config.ConfirmTimeout == 0 {
-		f.config.ConfirmTimeout = time.Second
-	}
+	f.config.ConfirmTimeout = cmp.Or(config.ConfirmTimeout, time.Second)
 	own, err := parseEndpoints(config.Endpoints)
 	if err != nil {
 		return nil, fmt.Errorf("published endpoints: %w", err)
@@ -114,9 +112,7 @@ func New(config Config) (*Face, error) {
 			return nil, fmt.Errorf("published endpoints: %w", err)
 		}
 	}
-	if f.sizeMax = config.Server.MessageSizeMax; f.sizeMax == 0 {
-		f.sizeMax = proto.DefaultMaxSize
-	}
+	f.sizeMax = cmp.Or(config.Server.MessageSizeMax, proto.DefaultMaxSize)
 	f.manager, f.finder, f.locator = managerType.Bind(f), finderType.Bind(f), locatorType.Bind(f)
 	f.topicType = newTopicType()
 	config.Server.Objects, config.Server.Log = f, f.log

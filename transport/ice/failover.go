@@ -30,8 +30,9 @@ func (f *Face) impaired() error {
 // change proposes op for the client of r. An impaired node makes the client fail over instead of forwarding the change,
 // because this node's replica would lack the change when it routes the client's next events.
 func (f *Face) change(ctx context.Context, r *server.Request, op fsm.Op) (fsm.Result, error) {
-	if err := f.impaired(); r.FailOver(err) {
-		return fsm.Result{}, err
+	reason := f.impaired()
+	if retries := r.FailOver(reason); retries {
+		return fsm.Result{}, reason
 	}
 	result, err := f.group.Propose(ctx, op, "ice "+caller(r))
 	if g, ok := f.group.(impairable); ok && neverApplied(err) {

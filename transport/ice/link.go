@@ -25,8 +25,9 @@ func (t *topic) link(ctx context.Context, c *server.Call) error {
 	if target.IsNull() {
 		return errors.New("link: the target is a null proxy")
 	}
-	if err := t.face.impaired(); c.Request.FailOver(err) { // the target may be newer than the local replica
-		return err
+	reason := t.face.impaired() // the target may be newer than the local replica
+	if retries := c.Request.FailOver(reason); retries {
+		return reason
 	}
 	op := fsm.Link{From: t.Name, Cost: cost}
 	local, err := t.face.isLocal(ctx, &target)
@@ -90,10 +91,7 @@ func (f *Face) ours(v *fsm.View, p *proto.Proxy) bool {
 
 // checkLocal returns the error that getLinkProxy on a local object would return.
 func (f *Face) checkLocal(ctx context.Context, target *proto.Proxy) error {
-	s := f.Locate(target.Identity)
-	if s == nil && f.Refresh(ctx, target.Identity) {
-		s = f.Locate(target.Identity)
-	}
+	s := f.locateFresh(ctx, target.Identity)
 	name, named := strings.CutPrefix(target.Identity.Name, topicPrefix)
 	switch {
 	case s == nil:

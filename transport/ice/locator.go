@@ -76,10 +76,7 @@ func (f *Face) findObjectByID(ctx context.Context, c *server.Call) error {
 	if err := c.In.Finish(); err != nil {
 		return err
 	}
-	s := f.Locate(id)
-	if s == nil && f.Refresh(ctx, id) {
-		s = f.Locate(id)
-	}
+	s := f.locateFresh(ctx, id)
 	if s == nil {
 		return &proto.UserException{TypeID: typeObjectNotFound}
 	}

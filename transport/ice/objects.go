@@ -110,6 +110,17 @@ func (f *Face) Refresh(ctx context.Context, id proto.Identity) bool {
 	return true
 }
 
+// locateFresh is like Locate, but refreshes and tries again if the object is missing.
+func (f *Face) locateFresh(ctx context.Context, id proto.Identity) server.Servant {
+	if s := f.Locate(id); s != nil {
+		return s
+	}
+	if refreshed := f.Refresh(ctx, id); !refreshed {
+		return nil
+	}
+	return f.Locate(id)
+}
+
 func ofTopic(name string) bool {
 	return strings.HasPrefix(name, topicPrefix) || strings.HasSuffix(name, publishSuffix) || strings.HasSuffix(name, linkSuffix)
 }

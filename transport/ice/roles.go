@@ -57,7 +57,8 @@ func (o *AdapterOptions) localProxy(id proto.Identity, endpoints []proto.Endpoin
 	if !o.Template.IsNull() {
 		p.Mode, p.Secure, p.Encoding = o.Template.Mode, o.Template.Secure, o.Template.Encoding
 	}
-	if p.AdapterID = o.Registration.ID; p.AdapterID == "" {
+	p.AdapterID = o.Registration.ID
+	if p.AdapterID == "" {
 		p.Endpoints = endpoints
 	}
 	return p

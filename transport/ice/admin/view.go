@@ -75,7 +75,8 @@ func subscribers(graph *topics.Graph, t *topics.Topic, stats delivery.TopicStats
 	}
 	for _, l := range t.Links {
 		s := subscriber(proto.NewProxy(proto.Identity(graph.TargetIdentity(l))), receivers[l.Serial])
-		if s.attributes["link"] = s.attributes["id"]; l.Remote == nil {
+		s.attributes["link"] = s.attributes["id"]
+		if l.Remote == nil {
 			s.delivered = stats.Passed[l.Serial]
 		}
 		all = append(all, s)

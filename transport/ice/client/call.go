@@ -48,7 +48,8 @@ func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait pati
 		return proto.Reply{}, err
 	}
 	one := &call{target: r.target, tail: tail, wait: wait, answer: make(chan answer, 1)}
-	if !conn.attach(one) || !conn.enqueue(one, nil) {
+	queued := conn.attach(one) && conn.enqueue(one, nil)
+	if !queued {
 		conn.detach(one)
 		return proto.Reply{}, fmt.Errorf("%s: %w: connection is being closed", conn.address.hostPort(), errNotExecuted)
 	}

@@ -22,6 +22,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"maps"
+	"slices"
+
 	"floe/cluster/wake"
 )
 
@@ -107,22 +110,13 @@ func (c *Client) settle(ctx context.Context) {
 }
 
 func (c *Client) busy() bool {
-	for _, conn := range c.open() {
-		if !conn.quiet() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.open(), func(conn *conn) bool { return !conn.quiet() })
 }
 
 func (c *Client) open() []*conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list := make([]*conn, 0, len(c.conns))
-	for conn := range c.conns {
-		list = append(list, conn)
-	}
-	return list
+	return slices.Collect(maps.Keys(c.conns))
 }
 
 func (c *Client) slot(a address) (*slot, error) {

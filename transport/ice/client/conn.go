@@ -76,7 +76,8 @@ func newConn(c *Client, a address, raw, nc net.Conn) *conn {
 	if a.datagram() {
 		conn.limit = min(conn.limit, maxDatagram)
 	}
-	if conn.direct = socket.Wrap(nc); conn.direct != nil {
+	conn.direct = socket.Wrap(nc)
+	if conn.direct != nil {
 		conn.nc = conn.direct
 	}
 	now := monotime.Of(time.Now())
@@ -166,7 +167,8 @@ func (c *conn) next() source {
 func (c *conn) expect(s source) int32 {
 	c.answers.Lock()
 	defer c.answers.Unlock()
-	if c.nextID++; c.nextID <= 0 {
+	c.nextID++
+	if c.nextID <= 0 {
 		c.nextID = 1
 	}
 	if len(c.pending) == 0 {

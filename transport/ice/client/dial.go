@@ -9,6 +9,8 @@ import (
 	"net"
 	"time"
 
+	"cmp"
+
 	"floe/transport/ice/internal/websocket"
 	"floe/transport/ice/proto"
 )
@@ -31,19 +33,13 @@ func (c *Client) dial(a address) (*conn, error) {
 	raw.SetDeadline(time.Now().Add(c.config.SendTimeout))
 	release := context.AfterFunc(c.ctx, func() { raw.Close() })
 	nc, err = c.handshake(a, nc)
-	if !release() || err != nil {
+	canceled := !release()
+	if canceled || err != nil {
 		raw.Close()
-		return nil, fmt.Errorf("connect to %s: %w", a.hostPort(), orClosed(err))
+		return nil, fmt.Errorf("connect to %s: %w", a.hostPort(), cmp.Or(err, ErrClosed))
 	}
 	nc.SetDeadline(time.Time{})
 	return newConn(c, a, raw, nc), nil
-}
-
-func orClosed(err error) error {
-	if err == nil {
-		return ErrClosed
-	}
-	return err
 }
 
 func (c *Client) dialRaw(a address) (net.Conn, error) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"cmp"
+
 	"floe/transport/ice/proto"
 )
 
@@ -19,11 +21,7 @@ type address struct {
 }
 
 func addressOf(e *proto.Endpoint) address {
-	host := e.Host
-	if host == "" {
-		host = "127.0.0.1"
-	}
-	return address{kind: e.Type, host: host, port: e.Port, resource: e.Resource}
+	return address{kind: e.Type, host: cmp.Or(e.Host, "127.0.0.1"), port: e.Port, resource: e.Resource}
 }
 
 func (a address) hostPort() string { return net.JoinHostPort(a.host, strconv.Itoa(int(a.port))) }

@@ -122,7 +122,8 @@ func (s *link) notLinked(err error) error {
 // countMissing counts an ObjectNotExist reply. Only the second in a row is treated as permanent, because a service that
 // is starting may also send one. The caller holds mu.
 func (s *link) absent(err error) error {
-	if s.missing++; s.missing > 1 {
+	s.missing++
+	if s.missing > 1 {
 		return fmt.Errorf("%w: %w", ErrGone, err)
 	}
 	return unwilling{err}
@@ -184,8 +185,10 @@ func (s *link) fill(b *batch) (more bool) {
 	if s.closed || s.conn != b.conn || s.id != 0 {
 		return false
 	}
-	if !s.repeat && !s.takeNext(b.limit) {
-		return !s.receiver.Rest()
+	if !s.repeat {
+		if took := s.takeNext(b.limit); !took {
+			return !s.receiver.Rest()
+		}
 	}
 	s.id, s.wrote, s.last = b.conn.expect(s), false, b.conn.address
 	n := len(b.buf)
@@ -300,7 +303,8 @@ func (s *link) lost(c *conn, cause error) {
 		s.wrote = false
 		s.back()
 	}
-	if s.repeat || !s.receiver.Rest() {
+	hasWork := s.repeat || !s.receiver.Rest()
+	if hasWork {
 		s.broke(cause)
 	}
 }

@@ -70,8 +70,10 @@ func (l *line) connect() {
 	if l.closed {
 		return
 	}
-	if err == nil && !conn.attach(l.self) {
-		err = fmt.Errorf("connection to %s ended at once", conn.address.hostPort())
+	if err == nil {
+		if attached := conn.attach(l.self); !attached {
+			err = fmt.Errorf("connection to %s ended at once", conn.address.hostPort())
+		}
 	}
 	if err != nil {
 		l.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
@@ -119,7 +121,8 @@ func (l *line) broke(cause error) {
 		l.wanted(nil)
 		return
 	}
-	if l.losses++; l.losses > 1 {
+	l.losses++
+	if l.losses > 1 {
 		l.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: cause})
 		return
 	}

@@ -392,7 +392,8 @@ func (s *subscriber) lost(c *conn, cause error) {
 		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
 		return
 	}
-	if s.timer == nil && !s.receiver.Rest() {
+	hasWork := s.timer == nil && !s.receiver.Rest()
+	if hasWork {
 		s.broke(cause)
 	}
 }

@@ -20,7 +20,8 @@ func (s *subscriber) fillOne(b *batch) (more bool) {
 func (s *subscriber) hop() {
 	s.blocked = false
 	s.leave()
-	if s.batch && s.due > 0 || !s.batch && !s.receiver.Rest() {
+	hasWork := s.batch && s.due > 0 || !s.batch && !s.receiver.Rest()
+	if hasWork {
 		s.wanted(nil)
 	}
 }

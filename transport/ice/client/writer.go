@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"slices"
+
 	"floe/transport/ice/proto"
 	"floe/transport/internal/monotime"
 	"floe/transport/socket"
@@ -219,9 +221,5 @@ func (b *batch) whole() []byte {
 	if len(b.segments) == 0 {
 		return b.buf
 	}
-	whole := make([]byte, 0, b.size)
-	for _, s := range b.slices() {
-		whole = append(whole, s...)
-	}
-	return whole
+	return slices.Concat(b.slices()...)
 }

@@ -126,7 +126,8 @@ func (s *scope) resolve(host string) (netip.Addr, error) {
 	prefer6 := s.number("Ice.PreferIPv6Address", 0) > 0
 	for _, want6 := range []bool{prefer6, !prefer6} {
 		for _, ip := range candidates {
-			if ip = ip.Unmap(); ip.Is6() == want6 && enabled[want6] {
+			ip = ip.Unmap()
+			if ip.Is6() == want6 && enabled[want6] {
 				return ip, nil
 			}
 		}

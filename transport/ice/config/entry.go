@@ -66,7 +66,8 @@ type properties map[string]*Entry
 
 // add applies an entry. As in Ice, an empty value clears the property.
 func (p properties) add(e *Entry) {
-	if p[e.Name] = e; e.Value == "" {
+	p[e.Name] = e
+	if e.Value == "" {
 		delete(p, e.Name)
 	}
 }

@@ -78,7 +78,8 @@ func (l *loader) read(args []*Entry, list string) ([]*Entry, error) {
 	for _, e := range args {
 		if e.Name == "Ice.Config" {
 			e.Mark(Honoured, "names the files to read")
-			if from, list = e, e.Value; list == "" || list == "1" {
+			from, list = e, e.Value
+			if list == "" || list == "1" {
 				list = l.Files
 			}
 		}

@@ -52,7 +52,8 @@ func (l *loader) everywhere(name string) []*Entry {
 func (l *loader) outputFile(names ...string) (first *Entry) {
 	for _, name := range names {
 		for _, e := range l.everywhere(name) {
-			if first = cmp.Or(first, e); e.Value != first.Value {
+			first = cmp.Or(first, e)
+			if e.Value != first.Value {
 				e.Mark(Unsupported, "this output goes to %s", first.Value)
 			}
 		}

@@ -35,7 +35,8 @@ func (s *scope) findPeers(r *Replica, nodes []*Entry, managerID string) (problem
 	if len(listeners) == 0 {
 		return s.prefix + "Node.Endpoints is missing"
 	}
-	if r.Node.Endpoints = listeners[:1]; len(listeners) > 1 {
+	r.Node.Endpoints = listeners[:1]
+	if len(listeners) > 1 {
 		r.Node.From.Caution(Honoured, "only the first endpoint is used")
 	}
 	if len(nodes) == 0 {

@@ -62,7 +62,8 @@ func (s *scope) sslFile(name string) string {
 		e.Caution(Honoured, "only the first file is used")
 		path = first
 	}
-	if path = strings.Trim(path, `"`); !filepath.IsAbs(path) {
+	path = strings.Trim(path, `"`)
+	if !filepath.IsAbs(path) {
 		path = filepath.Join(s.text("IceSSL.DefaultDir"), path)
 	}
 	return e.locate(path)

@@ -1,6 +1,7 @@
 package icestorm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -136,8 +137,5 @@ func (p *Properties) Global(name string) string { return p.values[name] }
 
 // Instance returns the category of the service's identities.
 func (p *Properties) Instance() string {
-	if name := p.Get("InstanceName"); name != "" {
-		return name
-	}
-	return "IceStorm"
+	return cmp.Or(p.Get("InstanceName"), "IceStorm")
 }

@@ -63,7 +63,8 @@ const managerName = "TopicManager"
 func found(ctx context.Context, caller Caller, manager proto.Proxy) proto.Identity {
 	manager.Identity, manager.Facet = proto.Identity{Name: "Finder", Category: "IceStorm"}, ""
 	var got proto.Proxy
-	if ask(ctx, caller, &manager, "getTopicManager", proto.ModeNormal, func(d *proto.Decoder) { got = d.Proxy() }) != nil {
+	err := ask(ctx, caller, &manager, "getTopicManager", proto.ModeNormal, func(d *proto.Decoder) { got = d.Proxy() })
+	if err != nil {
 		return proto.Identity{}
 	}
 	return got.Identity

@@ -14,10 +14,7 @@ func NewContext(values map[string]string) Context {
 // Len returns the number of entries, repeated keys included.
 func (c Context) Len() int {
 	d := Decoder{buf: c}
-	if len(c) == 0 {
-		return 0
-	}
-	return d.SeqSize(2)
+	return c.skipCount(&d)
 }
 
 // Lookup returns the value of key, which aliases the context. As in Ice, the first value of a repeated key wins.

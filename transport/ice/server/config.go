@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cmp"
+
 	"floe/transport/ice/proto"
 	"floe/transport/internal/listen"
 )
@@ -71,22 +73,15 @@ func (c Config) withDefaults() Config {
 	if c.Log == nil {
 		c.Log = hclog.NewNullLogger()
 	}
-	orDefault(&c.MessageSizeMax, proto.DefaultMaxSize)
-	orDefault(&c.Heartbeat, 25*time.Second)
-	orDefault(&c.FrameTimeout, 60*time.Second)
-	orDefault(&c.WriteTimeout, 60*time.Second)
-	orDefault(&c.BatchTimeout, 60*time.Second)
-	orDefault(&c.CloseTimeout, 2*time.Second)
-	orDefault(&c.Connections, listen.MaxConns)
-	orDefault(&c.PerAddress, listen.PerAddress)
-	orDefault(&c.InFlight, 1024)
-	orDefault(&c.Dispatches, 8192)
+	c.MessageSizeMax = cmp.Or(c.MessageSizeMax, proto.DefaultMaxSize)
+	c.Heartbeat = cmp.Or(c.Heartbeat, 25*time.Second)
+	c.FrameTimeout = cmp.Or(c.FrameTimeout, 60*time.Second)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, 60*time.Second)
+	c.BatchTimeout = cmp.Or(c.BatchTimeout, 60*time.Second)
+	c.CloseTimeout = cmp.Or(c.CloseTimeout, 2*time.Second)
+	c.Connections = cmp.Or(c.Connections, listen.MaxConns)
+	c.PerAddress = cmp.Or(c.PerAddress, listen.PerAddress)
+	c.InFlight = cmp.Or(c.InFlight, 1024)
+	c.Dispatches = cmp.Or(c.Dispatches, 8192)
 	return c
-}
-
-func orDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }

@@ -212,7 +212,8 @@ func (c *conn) fill() error {
 				c.in.shrink()
 			}
 		case timeout:
-			if still += step; still >= c.config.FrameTimeout {
+			still += step
+			if still >= c.config.FrameTimeout {
 				return fmt.Errorf("%d bytes of a frame, then nothing for %v", c.in.len(), c.config.FrameTimeout)
 			}
 		case errors.Is(err, io.EOF) && !c.in.empty():

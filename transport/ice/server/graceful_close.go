@@ -11,7 +11,7 @@ import (
 // for the client to close.
 func (c *conn) closeGracefully(ctx context.Context) {
 	c.tasks.Wait()
-	if c.write(proto.AppendClose(nil)) != nil {
+	if err := c.write(proto.AppendClose(nil)); err != nil {
 		return
 	}
 	// Events may still be in transit, which can take long on a slow network.
@@ -22,7 +22,13 @@ func (c *conn) closeGracefully(ctx context.Context) {
 		}
 		c.stream.SetReadDeadline(deadline)
 		c.fresh = false
-		if c.in.read(c.stream) != nil || c.takeLate(ctx) != nil || c.flush() != nil {
+		if err := c.in.read(c.stream); err != nil {
+			return
+		}
+		if err := c.takeLate(ctx); err != nil {
+			return
+		}
+		if err := c.flush(); err != nil {
 			return
 		}
 	}

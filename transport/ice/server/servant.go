@@ -74,17 +74,14 @@ func (r *Request) Encoding() proto.Version { return proto.EncapsulationVersion(r
 // such. A malformed parameter or an unsupported encoding becomes UnknownLocalException, and any other error becomes
 // UnknownException.
 func AppendError(dst []byte, r *Request, err error) []byte {
-	var user *proto.UserException
-	if errors.As(err, &user) {
+	if user, ok := errors.AsType[*proto.UserException](err); ok {
 		return proto.AppendUserException(dst, r.ID, r.Encoding(), user)
 	}
-	var missing *proto.NotExistError
-	if errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*proto.NotExistError](err); ok {
 		return proto.AppendReply(dst, &proto.Reply{ID: r.ID, Status: missing.Status,
 			Identity: missing.Identity, Facet: missing.Facet, Operation: missing.Operation})
 	}
-	var unknown *proto.UnknownError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*proto.UnknownError](err); ok {
 		return proto.AppendUnknown(dst, r.ID, unknown.Status, unknown.Text)
 	}
 	if badParameters(err) {

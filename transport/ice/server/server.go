@@ -26,6 +26,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"maps"
+	"slices"
+
 	"floe/cluster/wake"
 )
 
@@ -112,11 +115,7 @@ func (s *Server) remove(ln *listener) {
 func (s *Server) all() []*listener {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := make([]*listener, 0, len(s.listeners))
-	for ln := range s.listeners {
-		out = append(out, ln)
-	}
-	return out
+	return slices.Collect(maps.Keys(s.listeners))
 }
 
 // Shutdown closes the listeners, closes every connection gracefully and waits for all goroutines. If ctx is done first,

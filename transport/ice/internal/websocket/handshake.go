@@ -67,7 +67,8 @@ type handshake struct {
 }
 
 func (h *handshake) Read(p []byte) (int, error) {
-	if h.read++; h.read > maxHandshake {
+	h.read++
+	if h.read > maxHandshake {
 		return 0, fmt.Errorf("header is larger than %d bytes", maxHandshake)
 	}
 	return h.conn.in.Read(p[:min(len(p), 1)])
