@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"maps"
+	"slices"
+
 	"floe/fsm"
 	"floe/scripts/floetest/poll"
 	"floe/transport/ice/proto"
@@ -41,15 +44,9 @@ func TestAccessRulesAreChecked(t *testing.T) {
 
 func TestEveryOperationHasARule(t *testing.T) {
 	all := []string{publishing}
-	for o := range managerType.Operations {
-		all = append(all, o)
-	}
-	for o := range topicOperations() {
-		all = append(all, o)
-	}
-	for o := range linkType.Operations {
-		all = append(all, o)
-	}
+	all = slices.AppendSeq(all, maps.Keys(managerType.Operations))
+	all = slices.AppendSeq(all, maps.Keys(topicOperations()))
+	all = slices.AppendSeq(all, maps.Keys(linkType.Operations))
 	for _, o := range all {
 		if wordOf[o] == "" {
 			t.Errorf("no word stands for %s", o)
@@ -63,11 +60,6 @@ func TestEveryOperationHasARule(t *testing.T) {
 // Forbidden requests get an explanatory exception or, as datagrams, are dropped. Other requests still work. Events are
 // recognized by their target object, not by their operation name.
 func TestAccess(t *testing.T) {
-	events := func(f *testFace) int {
-		f.hub.mu.Lock()
-		defer f.hub.mu.Unlock()
-		return len(f.hub.events)
-	}
 	for _, tt := range []struct {
 		rules                   string
 		create, list, publishes bool
@@ -110,7 +102,7 @@ func TestAccess(t *testing.T) {
 			check("retrieveAll", tt.list, r.Err())
 			r = c.call(obj("IceStorm", "A.publish"), "create", proto.ModeNormal, str("x"))
 			check("publish", tt.publishes, r.Err())
-			if got := events(f); (got == 1) != tt.publishes {
+			if got := len(f.hub.list()); (got == 1) != tt.publishes {
 				t.Errorf("%d events", got)
 			}
 			ping := c.call(obj("IceStorm", "topic.A"), "ice_ping", proto.ModeNormal, func(b []byte) []byte { return b })
@@ -127,8 +119,8 @@ func TestAccess(t *testing.T) {
 			if _, err := udp.Write(request(0, obj("IceStorm", "A.publish"), "tick", proto.ModeNormal, str("x"))); err != nil {
 				t.Fatal(err)
 			}
-			waitUntil(t, "the datagram is taken or refused", func() bool {
-				return tt.publishes && events(f) == 2 || !tt.publishes && f.Refused()["publish"] == before+1
+			poll.Until(t, "the datagram is taken or refused", func() bool {
+				return tt.publishes && len(f.hub.list()) == 2 || !tt.publishes && f.Refused()["publish"] == before+1
 			})
 			want := map[bool]uint64{false: 1}
 			if got := fmt.Sprint(f.Refused()["change"], f.Refused()["read"]); got != fmt.Sprint(want[tt.create], want[tt.list]) {
@@ -137,5 +129,3 @@ func TestAccess(t *testing.T) {
 		})
 	}
 }
-
-var waitUntil = poll.Until

@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"bytes"
+
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -39,10 +41,7 @@ func benchmarkPublish(b *testing.B, size int) {
 		Encaps: encapsulate(func(dst []byte) []byte { return append(dst, make([]byte, size)...) })}
 	event := proto.AppendRequest(nil, &r)
 	n := max(1, 60_000/len(event))
-	var batch []byte
-	for range n {
-		batch = append(batch, event...)
-	}
+	batch := bytes.Repeat(event, n)
 	b.ReportAllocs()
 	b.SetBytes(int64(len(event)))
 	b.ResetTimer()

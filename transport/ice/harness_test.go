@@ -70,11 +70,7 @@ func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 		served <- nil
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		if err := f.Shutdown(ctx); err != nil {
-			t.Errorf("shutdown: %v", err)
-		}
+		shutDown(t, f)
 		for range 2 {
 			if err := <-served; err != nil && !errors.Is(err, server.ErrClosed) {
 				t.Errorf("serve: %v", err)
@@ -82,6 +78,15 @@ func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 		}
 	})
 	return &testFace{Face: f, group: g, hub: hub, addr: l.Addr().String(), udp: udp}
+}
+
+func shutDown(t testing.TB, f *Face) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if err := f.Shutdown(ctx); err != nil {
+		t.Errorf("Shutdown: %v", err)
+	}
 }
 
 // peer is a minimal Ice client.

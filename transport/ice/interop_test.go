@@ -66,17 +66,8 @@ func TestJavaScriptOverWebSocket(t *testing.T) {
 	peers.Publish(t, s, peers.JavaScript, "A", "--count", "3")
 	sub.WaitEvents(3)
 	sub.Stop()
-	f.shutdownNow(t)
+	shutDown(t, f.Face)
 	if err := <-served; err != nil {
-		t.Error(err)
-	}
-}
-
-func (f *testFace) shutdownNow(t *testing.T) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	if err := f.Shutdown(ctx); err != nil {
 		t.Error(err)
 	}
 }
@@ -133,7 +124,7 @@ func TestAdapterAtRealRegistry(t *testing.T) {
 	port := strings.Fields(registry.Locator[strings.Index(registry.Locator, "-p "):])[1]
 	registry = peers.IceGridRegistry(t, "--port", port, "--dir", dir)
 	waitRegistered(t, registry, "floe-n1", true)
-	f.shutdownNow(t)
+	shutDown(t, f.Face)
 	waitRegistered(t, registry, "floe-n1", false)
 }
 

@@ -2,6 +2,7 @@ package ice
 
 import (
 	"bytes"
+	stdcmp "cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -212,10 +213,7 @@ func sceneFace(t *testing.T, s scene) *testFace {
 		g.must(t, fsm.SetMember{Member: fsm.Member{ID: id, Addresses: map[string][]string{"ice": {"tcp -h 127.0.0.1 -t 60000 -p " + port}}}})
 	}
 	g.servers("n0", "n1", "n2")
-	node := s.node
-	if node == "" {
-		node = "n1"
-	}
+	node := stdcmp.Or(s.node, "n1")
 	return startFace(t, g, func(c *Config) {
 		c.Node, c.Endpoints = node, []string{"tcp -h 127.0.0.1 -p " + ports[node] + " -t 60000"}
 		c.Leader = func() (string, uint64) { return node, 4 }

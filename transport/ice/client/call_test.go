@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"floe/scripts/floetest/memnet"
-	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
 )
@@ -53,8 +52,7 @@ func TestCallIsRepeatedOnlyWhenSurelyNotExecuted(t *testing.T) {
 			doubtful bool
 		}{{closeGracefully, false}, {die, true}}
 		for _, test := range tests {
-			s := newServer(t)
-			s.set(once("ice_ping", test.verdict))
+			s := newServer(t, once("ice_ping", test.verdict))
 			_, err := newClient(t, Config{}).ping(t.Context(), s.endpoint())
 			if got := errors.Is(err, ErrDoubtful); got != test.doubtful || !test.doubtful && err != nil {
 				t.Errorf("verdict %v: got error %v", test.verdict, err)
@@ -132,8 +130,7 @@ func locate(s *server, at *proto.Endpoint) {
 		if string(r.Operation) == "findObjectById" {
 			p.Endpoints, p.AdapterID = nil, "adapter"
 		}
-		b, start := proto.BeginEncapsulation(nil, proto.Encoding11)
-		return proto.EndEncapsulation(proto.AppendProxy(b, &p, proto.Encoding11), start)
+		return proxyEncaps(p)
 	}
 }
 
@@ -197,8 +194,7 @@ func TestLocatedAddressesAreBounded(t *testing.T) {
 
 func TestUnregisteredSubscriberIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		l := newServer(t)
-		l.set(always(answerUserException))
+		l := newServer(t, always(answerUserException))
 		st := newStand(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())}, delivery.Config{})
 		p := proxyTo(proto.Oneway)
 		p.AdapterID = "adapter"
@@ -221,7 +217,7 @@ func TestUncachedConnectionsUseAllEndpoints(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		first, second := newServer(t), newServer(t)
 		st := newStand(t, Config{}, delivery.Config{})
-		st.group.subscribe("s", proxyTo(proto.Oneway, first.endpoint(), second.endpoint()), topics.Setting{Key: "connectionCached", Value: "0"})
+		st.group.subscribe("s", proxyTo(proto.Oneway, first.endpoint(), second.endpoint()), uncached)
 		eventually(t, "both were used", func() bool {
 			st.publish("a")
 			return len(first.executed()) > 0 && len(second.executed()) > 0
@@ -231,8 +227,7 @@ func TestUncachedConnectionsUseAllEndpoints(t *testing.T) {
 
 func TestHeartbeatsOnAQuietConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t)
-		s.set(always(answerNothing))
+		s := newServer(t, always(answerNothing))
 		c := newClient(t, Config{IdleTimeout: 20 * time.Second})
 		beats := 0
 		s.set(func(s *server) { s.beat = func() { beats++ } })

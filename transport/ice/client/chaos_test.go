@@ -16,7 +16,6 @@ import (
 // that counts as delivered must have been executed.
 func TestNothingTwiceAndInOrder(t *testing.T) {
 	const n = 2000
-	ordered := topics.Setting{Key: "reliability", Value: "ordered"}
 	st := newStand(t, Config{FlushInterval: 2 * time.Millisecond}, delivery.Config{FirstDelay: time.Millisecond, MaxDelay: time.Millisecond})
 	servers := map[string]*server{}
 	for id, mode := range map[string]proto.ProxyMode{"ordered": proto.Twoway, "oneway": proto.Oneway, "batch": proto.BatchOneway} {

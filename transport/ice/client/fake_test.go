@@ -15,6 +15,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/google/go-cmp/cmp"
+
 	"floe/fsm"
 	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
@@ -71,7 +73,13 @@ type server struct {
 	beat     func()
 }
 
-func newServer(t *testing.T) *server { return serverAt(t, "127.0.0.1:0") }
+func newServer(t *testing.T, options ...func(*server)) *server {
+	s := serverAt(t, "127.0.0.1:0")
+	for _, option := range options {
+		s.set(option)
+	}
+	return s
+}
 
 func serverAt(t *testing.T, address string) *server {
 	t.Helper()
@@ -460,6 +468,21 @@ func proxyTo(mode proto.ProxyMode, endpoints ...proto.Endpoint) proto.Proxy {
 }
 
 func retry(n string) topics.Setting { return topics.Setting{Key: "retryCount", Value: n} }
+
+var ordered = topics.Setting{Key: "reliability", Value: "ordered"}
+
+// proxyEncaps returns an encapsulation that holds p.
+func proxyEncaps(p proto.Proxy) []byte {
+	b, start := proto.BeginEncapsulation(nil, proto.Encoding11)
+	return proto.EndEncapsulation(proto.AppendProxy(b, &p, proto.Encoding11), start)
+}
+
+func wantEqual(t *testing.T, got, want any, options ...cmp.Option) {
+	t.Helper()
+	if diff := cmp.Diff(want, got, options...); diff != "" {
+		t.Errorf("mismatch (-want +got):\n%s", diff)
+	}
+}
 
 var eventually = poll.Until
 

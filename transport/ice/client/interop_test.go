@@ -84,9 +84,7 @@ func TestRealSubscribers(t *testing.T) {
 			st := newStand(t, Config{}, delivery.Config{})
 			st.group.subscribe(name, p)
 			st.publish(names(200)...)
-			if diff := cmp.Diff(operations(sub.WaitEvents(200)), names(200), anyOrder(mode)); diff != "" {
-				t.Errorf("got (-) want (+):\n%s", diff)
-			}
+			wantEqual(t, operations(sub.WaitEvents(200)), names(200), anyOrder(mode))
 			eventually(t, "all are counted", func() bool { return st.delivered() == 200 })
 		})
 	}

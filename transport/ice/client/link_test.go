@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"floe/scripts/floetest/memnet"
 	"floe/topics"
 	"floe/transport/delivery"
@@ -37,8 +35,7 @@ func (ts *topicServer) answer(r *proto.Request) []byte {
 		return proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
 	}
 	p := proto.NewProxy(proto.Identity{Name: "b.link", Category: "IceStorm"}, ts.endpoint())
-	b, at := proto.BeginEncapsulation(nil, proto.Encoding11)
-	return proto.EndEncapsulation(proto.AppendProxy(b, &p, proto.Encoding11), at)
+	return proxyEncaps(p)
 }
 
 // events returns the names of the forwarded events, without duplicates.
@@ -75,9 +72,7 @@ func TestLinkForwardsAllInOrder(t *testing.T) {
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish(names(5000)...)
 		eventually(t, "5000 arrive", func() bool { return len(s.events()) == 5000 })
-		if diff := cmp.Diff(s.events(), names(5000)); diff != "" {
-			t.Errorf("got (-) want (+):\n%s", diff)
-		}
+		wantEqual(t, s.events(), names(5000))
 		s.set(func(s *server) {
 			if s.peak != 1 {
 				t.Errorf("got %d unanswered at most, want 1", s.peak)
@@ -89,8 +84,7 @@ func TestLinkForwardsAllInOrder(t *testing.T) {
 func TestLinkMessagesAreBounded(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		for _, c := range []struct{ limit, event, most int }{{0, 4 << 10, 256 << 10}, {20_000, 100, 20_000}, {20_000, 9_000, 20_000}} {
-			s := asTopic(newServer(t))
-			s.set(always(answerNothing))
+			s := asTopic(newServer(t, always(answerNothing)))
 			st := newStand(t, Config{MessageSizeMax: c.limit}, delivery.Config{})
 			st.group.linkTo(remoteTopic(s.server))
 			for range 500 {
@@ -110,17 +104,14 @@ func TestLinkMessagesAreBounded(t *testing.T) {
 
 func TestLinkToIceStormIsAtMostOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := asTopic(newServer(t))
-		s.set(once("forward", die))
+		s := asTopic(newServer(t, once("forward", die)))
 		st := newStand(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
 		eventually(t, "the first is in doubt", func() bool { return st.receiver().Dropped[delivery.Doubtful] == 1 })
 		st.publish("b")
 		eventually(t, "the second arrives", func() bool { return slices.Contains(s.events(), "b") })
-		if diff := cmp.Diff(s.events(), []string{"a", "b"}); diff != "" {
-			t.Errorf("got (-) want (+):\n%s", diff)
-		}
+		wantEqual(t, s.events(), []string{"a", "b"})
 	})
 }
 
@@ -152,8 +143,7 @@ func TestLinkSurvivesARestartAtTheSamePort(t *testing.T) {
 
 func TestLinkToAVanishedTopicIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := asTopic(newServer(t))
-		s.set(always(answerObjectNotExist))
+		s := asTopic(newServer(t, always(answerObjectNotExist)))
 		st := newStand(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
@@ -163,8 +153,7 @@ func TestLinkToAVanishedTopicIsRemoved(t *testing.T) {
 
 func TestLinkProxyIsAskedForAgain(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := asTopic(newServer(t))
-		s.set(once("forward", answerObjectNotExist))
+		s := asTopic(newServer(t, once("forward", answerObjectNotExist)))
 		st := newStand(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
@@ -218,9 +207,7 @@ func TestLinkToAnotherClusterIsExactlyOnce(t *testing.T) {
 				return answerOK
 			}
 		})
-		var all []string
 		for i, name := range names(n) {
-			all = append(all, name)
 			st.publish(name)
 			if i%100 == 0 {
 				eventually(t, "it goes on", func() bool { return len(s.events()) > i-200 })
@@ -228,9 +215,7 @@ func TestLinkToAnotherClusterIsExactlyOnce(t *testing.T) {
 		}
 		eventually(t, "all arrive", func() bool { return len(s.events()) >= n })
 		eventually(t, "all are counted", func() bool { return st.receiver().Delivered == n })
-		if diff := cmp.Diff(s.events(), all); diff != "" {
-			t.Errorf("got (-) want (+):\n%s", diff)
-		}
+		wantEqual(t, s.events(), names(n))
 		if s.repeats == 0 {
 			t.Error("nothing was repeated: the test shows nothing")
 		}

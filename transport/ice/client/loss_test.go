@@ -30,8 +30,7 @@ func TestFailedReplyHurtsOnlyItsSubscriber(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		// A text body is malformed for status 2, and valid for the other statuses.
 		for _, status := range []proto.Status{2, 8, 9, 255} {
-			s := newServer(t)
-			s.set(always(answerNothing))
+			s := newServer(t, always(answerNothing))
 			st := newStand(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 			st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
@@ -104,8 +103,7 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports acknowledgements")
 	}
-	s := newServer(t)
-	s.set(func(s *server) { s.deaf = true })
+	s := newServer(t, func(s *server) { s.deaf = true })
 	st := newStand(t, Config{}, delivery.Config{})
 	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
 	st.publish("first")

@@ -78,35 +78,13 @@ func datagrams(t *testing.T, from *net.UDPConn, n int) []string {
 		if err != nil {
 			t.Fatalf("after %v: %v", got, err)
 		}
-		got = append(got, eventsIn(t, buf[:size])...)
-	}
-	slices.Sort(got)
-	return got
-}
-
-func eventsIn(t *testing.T, message []byte) []string {
-	t.Helper()
-	h, err := proto.ParseHeader(message, maxDatagram)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var r proto.Request
-	var got []string
-	add := func() { got = append(got, r.Identity.Name+"/"+string(r.Operation)) }
-	body := message[proto.HeaderSize:]
-	if h.Type == proto.MessageRequest {
-		if err := proto.ParseRequest(body, &r); err != nil {
+		if _, err := proto.ParseHeader(buf[:size], maxDatagram); err != nil {
 			t.Fatal(err)
 		}
-		add()
-		return got
+		for _, r := range parts(t, buf[:size]) {
+			got = append(got, r.Identity.Name+"/"+string(r.Operation))
+		}
 	}
-	b, err := proto.ParseBatch(body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for b.Next(&r) {
-		add()
-	}
+	slices.Sort(got)
 	return got
 }

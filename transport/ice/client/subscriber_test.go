@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/virtual"
 	"floe/topics"
@@ -16,7 +14,6 @@ import (
 )
 
 func TestAllModesDeliverInOrder(t *testing.T) {
-	ordered := topics.Setting{Key: "reliability", Value: "ordered"}
 	tests := []struct {
 		name string
 		mode proto.ProxyMode
@@ -41,9 +38,7 @@ func TestAllModesDeliverInOrder(t *testing.T) {
 				s.release()
 				time.Sleep(time.Millisecond)
 			}
-			if diff := cmp.Diff(s.executed(), names(50)); diff != "" {
-				t.Errorf("got (-) want (+):\n%s", diff)
-			}
+			wantEqual(t, s.executed(), names(50))
 			s.set(func(s *server) {
 				if s.peak != test.peak {
 					t.Errorf("got %d unanswered at most, want %d", s.peak, test.peak)
@@ -63,9 +58,7 @@ func TestBatchIsCoalesced(t *testing.T) {
 		st.publish(names(50)...)
 		becomesTrue(t, "50 have arrived", time.Second, time.Second, func() bool { return len(s.executed()) == 50 })
 		s.set(func(s *server) {
-			if diff := cmp.Diff(s.batches, []int{50}); diff != "" {
-				t.Errorf("got (-) want (+):\n%s", diff)
-			}
+			wantEqual(t, s.batches, []int{50})
 		})
 	})
 }
@@ -90,8 +83,7 @@ func TestBatchesAreBoundedInBytes(t *testing.T) {
 // Some events that are due for a batch are dropped before the connection is established.
 func TestBatchOfWhichSomeWasDropped(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t)
-		s.set(func(s *server) { s.mute = true })
+		s := newServer(t, func(s *server) { s.mute = true })
 		st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 10}})
 		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
 		st.publish(names(300)...)
@@ -100,11 +92,7 @@ func TestBatchOfWhichSomeWasDropped(t *testing.T) {
 		for i := range 6 {
 			st.Topic("a").Publish(sized(fmt.Sprint("large", i), 20<<10), nil)
 		}
-		s.set(func(s *server) {
-			for nc := range s.conns {
-				nc.Write(proto.AppendValidate(nil))
-			}
-		})
+		s.send(proto.AppendValidate(nil))
 		for _, last := range []string{"large5", "next"} {
 			eventually(t, last+" arrives", func() bool { return slices.Contains(s.executed(), last) })
 			st.publish("next")
@@ -139,11 +127,9 @@ func TestVerdictsOnTwowaySubscribers(t *testing.T) {
 		{"dies after executing, retries", die, "1", []string{"a", "b", "c"}, map[delivery.Reason]uint64{delivery.Doubtful: 1}, false},
 		{"dies after executing, no retries", die, "0", []string{"a", "b"}, nil, true},
 	}
-	ordered := topics.Setting{Key: "reliability", Value: "ordered"}
 	for _, test := range tests {
 		memnet.Run(t, test.name, func(t *testing.T) {
-			s := newServer(t)
-			s.set(once("b", test.verdict))
+			s := newServer(t, once("b", test.verdict))
 			st := newStand(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()), ordered, retry(test.retry))
 			st.publish("a", "b", "c")
@@ -154,9 +140,7 @@ func TestVerdictsOnTwowaySubscribers(t *testing.T) {
 				eventually(t, "all are counted", func() bool { return st.receiver().Queued == 0 })
 				checkLost(t, st.receiver().Counts, test.lost)
 			}
-			if diff := cmp.Diff(s.executed(), test.got); diff != "" {
-				t.Errorf("got (-) want (+):\n%s", diff)
-			}
+			wantEqual(t, s.executed(), test.got)
 		})
 	}
 }
@@ -189,8 +173,7 @@ func TestRefusedConnectionRemoves(t *testing.T) {
 
 func TestNoValidateConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t)
-		s.set(func(s *server) { s.mute = true })
+		s := newServer(t, func(s *server) { s.mute = true })
 		st := newStand(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.publish("a")
@@ -217,7 +200,7 @@ func TestBacklogAfterOutage(t *testing.T) {
 			st := newStand(t, Config{}, delivery.Config{Interval: time.Second})
 			qos := []topics.Setting{retry("-1")}
 			if mode == proto.Twoway {
-				qos = append(qos, topics.Setting{Key: "reliability", Value: "ordered"})
+				qos = append(qos, ordered)
 			}
 			st.group.subscribe("s", proxyTo(mode, s.endpoint()), qos...)
 			st.publish("first")
@@ -250,10 +233,7 @@ func TestStalledSubscriberHurtsOnlyItself(t *testing.T) {
 		st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Events: 100}})
 		st.group.subscribe("stalled", proxyTo(proto.Oneway, stalled.endpoint()), retry("-1"))
 		st.group.subscribe("healthy", proxyTo(proto.Oneway, healthy.endpoint()), retry("-1"))
-		big := make([]byte, 16<<10)
-		encaps, at := proto.BeginEncapsulation(nil, proto.Encoding11)
-		encaps = proto.EndEncapsulation(proto.AppendString(encaps, big), at)
-		ev, _ := delivery.NewEvent(proto.AppendTail(nil, "big", 0, nil, encaps))
+		ev := sized("big", 16<<10)
 		for i := range 200 {
 			st.Topic("a").Publish(ev, nil)
 			eventually(t, "the healthy one has it", func() bool { return len(healthy.executed()) == i+1 })
@@ -273,8 +253,7 @@ func TestStalledSubscriberHurtsOnlyItself(t *testing.T) {
 
 func TestSilentSubscriberTimesOut(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t)
-		s.set(always(answerNothing))
+		s := newServer(t, always(answerNothing))
 		st := newStand(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 		st.publish("a")
@@ -321,9 +300,7 @@ func TestStopDoesNotWaitForAStalledSubscriber(t *testing.T) {
 		st := newStand(t, Config{}, delivery.Config{})
 		st.group.subscribe("stalled", proxyTo(proto.Oneway, stalled.endpoint()))
 		st.group.subscribe("silent", proxyTo(proto.Twoway, silent.endpoint()))
-		encaps, at := proto.BeginEncapsulation(nil, proto.Encoding11)
-		encaps = proto.EndEncapsulation(proto.AppendString(encaps, make([]byte, 256<<10)), at)
-		ev, _ := delivery.NewEvent(proto.AppendTail(nil, "big", 0, nil, encaps))
+		ev := sized("big", 256<<10)
 		for range 60 {
 			st.Topic("a").Publish(ev, nil)
 		}

@@ -93,11 +93,7 @@ func TestOtherTransports(t *testing.T) {
 			st := newStand(t, Config{TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(proto.Twoway, endpoint))
 			st.publish(names(100)...)
-			ev, err := delivery.NewEvent(proto.AppendTail(nil, strings.Repeat("x", 100_000), 0, nil, proto.AppendEmptyEncapsulation(nil, proto.Encoding11)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			st.Topic("a").Publish(ev, nil)
+			st.publish(strings.Repeat("x", 100_000))
 			eventually(t, "101 arrive", func() bool { return st.receiver().Delivered == 101 })
 		})
 	}

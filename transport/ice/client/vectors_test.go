@@ -77,7 +77,6 @@ func parts(t *testing.T, message []byte) []proto.Request {
 }
 
 func TestDeliveriesEqualIceStorms(t *testing.T) {
-	ordered := topics.Setting{Key: "reliability", Value: "ordered"}
 	tests := []struct {
 		vector string
 		mode   proto.ProxyMode
@@ -174,8 +173,7 @@ func TestForwardEqualsIceStorms(t *testing.T) {
 					return proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
 				}
 				p := proto.NewProxy(forwarded.Identity, s.endpoint())
-				b, at := proto.BeginEncapsulation(nil, proto.Encoding11)
-				return proto.EndEncapsulation(proto.AppendProxy(b, &p, proto.Encoding11), at)
+				return proxyEncaps(p)
 			}
 		})
 		st := newStand(t, Config{}, delivery.Config{})

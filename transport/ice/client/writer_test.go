@@ -30,8 +30,7 @@ func sized(name string, n int) *delivery.Event {
 func TestBurstOvertakesNothing(t *testing.T) {
 	for name, size := range map[string]int{"copied": 4 << 10, "gathered": 2 * largeTail} {
 		t.Run(name, func(t *testing.T) {
-			s := newServer(t)
-			s.set(func(s *server) { s.deaf = true })
+			s := newServer(t, func(s *server) { s.deaf = true })
 			st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 20}})
 			st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
 			st.publish("first")

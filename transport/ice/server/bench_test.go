@@ -7,6 +7,8 @@ import (
 	"net"
 	"testing"
 
+	"bytes"
+
 	"floe/transport/ice/proto"
 )
 
@@ -21,11 +23,8 @@ func benchmarkOneway(b *testing.B, tr Transport, size int) {
 	h := start(b, Config{}, tr)
 	p := validated(b, h.connect(b, tr))
 	event := call(0, "sink", "tick", 0, func(dst []byte) []byte { return append(dst, make([]byte, size)...) })
-	var batch []byte
 	n := max(1, 60_000/len(event))
-	for range n {
-		batch = append(batch, event...)
-	}
+	batch := bytes.Repeat(event, n)
 	b.ReportAllocs()
 	b.SetBytes(int64(len(event)))
 	b.ResetTimer()

@@ -169,8 +169,7 @@ type peer struct {
 
 func (h *harness) dial(t testing.TB) *peer {
 	t.Helper()
-	conn := memnet.Dial(t, h.addr)
-	return validated(t, conn)
+	return validated(t, memnet.Dial(t, h.addr))
 }
 
 // validated reads the server's first message.

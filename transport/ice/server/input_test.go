@@ -70,8 +70,7 @@ func TestHealthCheckIsNoBadInput(t *testing.T) {
 func TestOversizedMessage(t *testing.T) {
 	h := start(t, Config{}, Transport{})
 	large := func(n int) []byte {
-		b := call(1, "sink", "x", 0, func(dst []byte) []byte { return append(dst, make([]byte, n)...) })
-		return b
+		return call(1, "sink", "x", 0, func(dst []byte) []byte { return append(dst, make([]byte, n)...) })
 	}
 	p := h.dial(t)
 	exact := large(proto.DefaultMaxSize - len(large(0)))

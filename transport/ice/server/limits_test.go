@@ -16,8 +16,7 @@ func TestManyIdleConnections(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		var all []net.Conn
 		for range 1000 {
-			c := memnet.Dial(t, h.addr)
-			all = append(all, c)
+			all = append(all, memnet.Dial(t, h.addr))
 		}
 		h.dial(t).ping(1)
 		for _, c := range all {
