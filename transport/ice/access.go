@@ -19,7 +19,7 @@ import (
 const publishing = "publish"
 
 // categories maps each category that a rule may name to its operations.
-var words = map[string][]string{
+var categories = map[string][]string{
 	"read": {"getName", "getPublisher", "getNonReplicatedPublisher", "getLinkInfoSeq", "getSubscribers", "getLinkProxy", "retrieve", "retrieveAll",
 		"getSliceChecksums", "getReplicaNode", "reap"},
 	publishing:  {publishing, "forward"},
@@ -28,12 +28,12 @@ var words = map[string][]string{
 }
 
 // categoryNames lists the categories in the order used in messages.
-var wordNames = []string{"read", publishing, "subscribe", "change"}
+var categoryNames = []string{"read", publishing, "subscribe", "change"}
 
 // categoryOf maps an operation to its category.
-var wordOf = func() map[string]string {
+var categoryOf = func() map[string]string {
 	of := map[string]string{}
-	for word, operations := range words {
+	for word, operations := range categories {
 		for _, o := range operations {
 			of[o] = word
 		}
@@ -50,7 +50,7 @@ type Access struct {
 
 // callers is the set of clients that a rule admits.
 type callers struct {
-	anybody     bool
+	anyClient   bool
 	certificate bool     // any client with a verified certificate
 	names       []string // common names of certificates
 	ranges      []netip.Prefix
@@ -77,7 +77,7 @@ func ParseAccess(text string) (Access, error) {
 		}
 		for word := range strings.SplitSeq(what, ",") {
 			word = strings.TrimSpace(word)
-			into, operations := a.rules, words[word]
+			into, operations := a.rules, categories[word]
 			if operations == nil {
 				into, operations = exact, []string{word}
 			}
@@ -85,8 +85,8 @@ func ParseAccess(text string) (Access, error) {
 				if _, twice := into[o]; twice {
 					return Access{}, fmt.Errorf("two rules are for %s", word)
 				}
-				if wordOf[o] == "" {
-					return Access{}, fmt.Errorf("rule %q: %q is neither an operation of IceStorm nor one of %s", strings.TrimSpace(rule), o, strings.Join(wordNames, ", "))
+				if categoryOf[o] == "" {
+					return Access{}, fmt.Errorf("rule %q: %q is neither an operation of IceStorm nor one of %s", strings.TrimSpace(rule), o, strings.Join(categoryNames, ", "))
 				}
 				into[o] = c
 			}
@@ -103,7 +103,7 @@ func parseCallers(text string) (callers, error) {
 		name, named := strings.CutPrefix(who, "cert:")
 		switch {
 		case who == "any":
-			c.anybody = true
+			c.anyClient = true
 		case who == "none":
 		case who == "cert":
 			c.certificate = true
@@ -134,8 +134,8 @@ func (a Access) Certificates() bool {
 }
 
 // admits reports whether the client of r is in the set.
-func (c *callers) let(r *server.Request) bool {
-	if c.anybody {
+func (c *callers) admits(r *server.Request) bool {
+	if c.anyClient {
 		return true
 	}
 	if name, shown := r.Certificate(); shown && (c.certificate || slices.Contains(c.names, name)) {
@@ -153,7 +153,7 @@ func (f *Face) allow(r *server.Request, s server.Servant) error {
 		operation = publishing
 	}
 	c, ruled := f.config.Access.rules[operation]
-	if !ruled || c.let(r) {
+	if !ruled || c.admits(r) {
 		return nil
 	}
 	f.refusals.add(f, operation, r.Peer())
@@ -171,13 +171,13 @@ func caller(r *server.Request) string {
 // refusals counts refused requests by category, and logs them at a limited rate.
 type refusals struct {
 	counts [4]atomic.Uint64 // indexed like categoryNames
-	said   seldom.Lines[string]
+	logged seldom.Lines[string]
 }
 
 func (x *refusals) add(f *Face, operation, peer string) {
-	x.counts[slices.Index(wordNames, wordOf[operation])].Add(1)
+	x.counts[slices.Index(categoryNames, categoryOf[operation])].Add(1)
 	const message = "request refused by --ice-allow"
-	if withheld, ok := x.said.May(message, "", time.Now()); ok {
+	if withheld, ok := x.logged.May(message, "", time.Now()); ok {
 		f.log.Warn(message, "operation", operation, "peer", peer, "unreported_before", withheld)
 	}
 }
@@ -185,7 +185,7 @@ func (x *refusals) add(f *Face, operation, peer string) {
 // Refused returns the number of requests that Config.Access has rejected, by category of operation.
 func (f *Face) Refused() map[string]uint64 {
 	by := map[string]uint64{}
-	for i, word := range wordNames {
+	for i, word := range categoryNames {
 		by[word] = f.refusals.counts[i].Load()
 	}
 	return by

@@ -14,7 +14,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-func TestAccessRulesAreChecked(t *testing.T) {
+func TestParseAccessValidatesRules(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                    "",
 		"change=cert; publish = any":          "",
@@ -42,24 +42,24 @@ func TestAccessRulesAreChecked(t *testing.T) {
 	}
 }
 
-func TestEveryOperationHasARule(t *testing.T) {
+func TestEveryOperationHasAnAccessCategory(t *testing.T) {
 	all := []string{publishing}
 	all = slices.AppendSeq(all, maps.Keys(managerType.Operations))
 	all = slices.AppendSeq(all, maps.Keys(topicOperations()))
 	all = slices.AppendSeq(all, maps.Keys(linkType.Operations))
 	for _, o := range all {
-		if wordOf[o] == "" {
+		if categoryOf[o] == "" {
 			t.Errorf("no word stands for %s", o)
 		}
 	}
-	if len(all) != len(wordOf) {
-		t.Errorf("%d operations, and words for %d", len(all), len(wordOf))
+	if len(all) != len(categoryOf) {
+		t.Errorf("%d operations, and words for %d", len(all), len(categoryOf))
 	}
 }
 
 // Forbidden requests get an explanatory exception or, as datagrams, are dropped. Other requests still work. Events are
 // recognized by their target object, not by their operation name.
-func TestAccess(t *testing.T) {
+func TestAccessRulesRejectForbiddenRequests(t *testing.T) {
 	for _, tt := range []struct {
 		rules                   string
 		create, list, publishes bool

@@ -68,11 +68,11 @@ func (f *Face) compile(v *fsm.View) *addresses {
 		all:     slices.Clone(f.ownEvents),
 		ofNodes: make(map[hostPort]bool),
 	}
-	a.note(slices.Concat(f.own, f.ownEvents, f.config.Manager.Replicated, f.config.Publish.Replicated))
+	a.addOwn(slices.Concat(f.own, f.ownEvents, f.config.Manager.Replicated, f.config.Publish.Replicated))
 	nodes := 1
 	for _, m := range v.Members {
-		a.note(f.endpointsOf(v, m.ID))
-		a.note(f.eventEndpointsOf(v, m.ID))
+		a.addOwn(f.endpointsOf(v, m.ID))
+		a.addOwn(f.eventEndpointsOf(v, m.ID))
 	}
 	for _, id := range f.ring(v) {
 		endpoints := f.endpointsOf(v, id)
@@ -86,7 +86,7 @@ func (f *Face) compile(v *fsm.View) *addresses {
 	return a
 }
 
-func (a *addresses) note(endpoints []proto.Endpoint) {
+func (a *addresses) addOwn(endpoints []proto.Endpoint) {
 	for _, e := range endpoints {
 		a.ofNodes[hostPort{e.Host, e.Port}] = true
 	}
@@ -116,7 +116,7 @@ func (f *Face) endpointsOf(v *fsm.View, id string) []proto.Endpoint {
 		return f.own
 	}
 	m, _ := v.Member(id)
-	return f.recorded(id, m.Addresses["ice"])
+	return f.parseRecorded(id, m.Addresses["ice"])
 }
 
 // eventEndpointsOf is like endpointsOf, but for the objects that receive events.
@@ -125,10 +125,10 @@ func (f *Face) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
 		return f.ownEvents
 	}
 	m, _ := v.Member(id)
-	return f.recorded(id, EventEndpoints(m))
+	return f.parseRecorded(id, EventEndpoints(m))
 }
 
-func (f *Face) recorded(id string, list []string) []proto.Endpoint {
+func (f *Face) parseRecorded(id string, list []string) []proto.Endpoint {
 	endpoints, err := parseEndpoints(list)
 	if err != nil {
 		f.log.Debug("endpoints of another node can't be read", "node", id, "error", err)

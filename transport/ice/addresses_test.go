@@ -17,7 +17,7 @@ import (
 	"floe/transport/ice/server"
 )
 
-func TestFinderNamesAllVoters(t *testing.T) {
+func TestProxiesListThisNodeThenOtherVoters(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "Storm")
 		var ids []string
@@ -58,7 +58,7 @@ func TestFinderNamesAllVoters(t *testing.T) {
 	})
 }
 
-func TestLocator(t *testing.T) {
+func TestLocatorResolvesAdaptersAndObjects(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm", makeTopics("a")...)
 		g.must(t, fsm.SetMember{Member: fsm.Member{ID: "n2", Addresses: map[string][]string{"ice": {"tcp -h two -p 2"}}}})
@@ -117,7 +117,7 @@ func (inactiveLocator) Locate(proto.Identity) server.Servant {
 }
 
 // The error must not be ErrNotRegistered, which would remove a subscriber instead of retrying it.
-func TestAnInactiveAdapterIsStillRegistered(t *testing.T) {
+func TestCallToInactiveAdapterReturnsErrNoEndpoint(t *testing.T) {
 	l := memnet.Listen(t)
 	s := server.New(server.Config{Objects: inactiveLocator{}})
 	var serving sync.WaitGroup
@@ -125,7 +125,7 @@ func TestAnInactiveAdapterIsStillRegistered(t *testing.T) {
 	defer serving.Wait()
 	defer s.Shutdown(t.Context())
 	at := proto.Endpoint{Type: proto.EndpointTCP, Host: "127.0.0.1", Port: int32(l.Addr().(*net.TCPAddr).Port)}
-	c := client.New(client.Config{ConnectTimeout: patience, Locator: proto.NewProxy(locatorID, at)})
+	c := client.New(client.Config{ConnectTimeout: testTimeout, Locator: proto.NewProxy(locatorID, at)})
 	defer c.Close(t.Context())
 	target := proto.NewProxy(obj("", "subscriber"))
 	target.AdapterID = "down"

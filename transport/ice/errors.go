@@ -12,41 +12,41 @@ import (
 
 // wireErrors maps each kind of refusal to the exception that the client receives. A kind without an IceStorm equivalent
 // becomes UnknownException with the refusal's text, which icestormadmin prints verbatim.
-var answers = map[topics.Kind]func(*server.Request, *fsm.Refusal) error{
+var wireErrors = map[topics.Kind]func(*server.Request, *fsm.Refusal) error{
 	topics.ErrExists:     func(_ *server.Request, f *fsm.Refusal) error { return proto.TopicExists(f.Name) },
-	topics.ErrNoTopic:    func(r *server.Request, _ *fsm.Refusal) error { return gone(r) },
+	topics.ErrNoTopic:    func(r *server.Request, _ *fsm.Refusal) error { return objectNotExist(r) },
 	topics.ErrLinkExists: func(_ *server.Request, f *fsm.Refusal) error { return proto.LinkExists(f.Name) },
 	topics.ErrNoLink:     func(_ *server.Request, f *fsm.Refusal) error { return proto.NoSuchLink(f.Name) },
 	topics.ErrSubscribed: func(*server.Request, *fsm.Refusal) error { return proto.AlreadySubscribed() },
-	topics.ErrName:       inWords,
-	topics.ErrLimit:      inWords,
-	topics.ErrTarget:     inWords,
-	fsm.ErrInitialised:   inWords,
-	fsm.ErrUnnamed:       inWords,
-	fsm.ErrVersion:       inWords,
-	fsm.ErrStale:         inWords,
-	fsm.ErrCluster:       inWords,
-	fsm.ErrNoCluster:     inWords,
-	fsm.ErrToken:         inWords,
-	fsm.ErrTokenExists:   inWords,
-	fsm.ErrNoToken:       inWords,
-	fsm.ErrInUse:         inWords,
-	fsm.ErrRoutes:        inWords,
-	fsm.ErrRoutesChanged: inWords,
-	fsm.ErrNoLoad:        inWords,
-	fsm.ErrApp:           inWords,
-	fsm.ErrForgotten:     inWords,
+	topics.ErrName:       refusalText,
+	topics.ErrLimit:      refusalText,
+	topics.ErrTarget:     refusalText,
+	fsm.ErrInitialised:   refusalText,
+	fsm.ErrUnnamed:       refusalText,
+	fsm.ErrVersion:       refusalText,
+	fsm.ErrStale:         refusalText,
+	fsm.ErrCluster:       refusalText,
+	fsm.ErrNoCluster:     refusalText,
+	fsm.ErrToken:         refusalText,
+	fsm.ErrTokenExists:   refusalText,
+	fsm.ErrNoToken:       refusalText,
+	fsm.ErrInUse:         refusalText,
+	fsm.ErrRoutes:        refusalText,
+	fsm.ErrRoutesChanged: refusalText,
+	fsm.ErrNoLoad:        refusalText,
+	fsm.ErrApp:           refusalText,
+	fsm.ErrForgotten:     refusalText,
 }
 
-func inWords(_ *server.Request, f *fsm.Refusal) error { return inText(f.Error()) }
+func refusalText(_ *server.Request, f *fsm.Refusal) error { return unknownException(f.Error()) }
 
 // unknownException returns an UnknownException, whose text clients show to the user.
-func inText(text string) error {
+func unknownException(text string) error {
 	return &proto.UnknownError{Status: proto.StatusUnknownException, Text: text}
 }
 
 // objectNotExist is the exception for an object that was destroyed while r was running.
-func gone(r *server.Request) error {
+func objectNotExist(r *server.Request) error {
 	return &proto.NotExistError{Status: proto.StatusObjectNotExist, Identity: r.Identity, Facet: r.Facet, Operation: string(r.Operation)}
 }
 
@@ -58,14 +58,14 @@ func wireError(r *server.Request, err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &refusal):
-		if answer := answers[refusal.Kind]; answer != nil {
+		if answer := wireErrors[refusal.Kind]; answer != nil {
 			return answer(r, refusal)
 		}
-		return inText(refusal.Error())
+		return unknownException(refusal.Error())
 	case err == context.DeadlineExceeded, err == context.Canceled: // not errors.Is: wrappers have better texts
-		return inText("outcome unknown: the cluster did not answer in time")
+		return unknownException("outcome unknown: the cluster did not answer in time")
 	}
-	return inText(err.Error())
+	return unknownException(err.Error())
 }
 
 // nestedError converts an error from calling a link's target, as Ice does when an exception propagates through a

@@ -41,22 +41,22 @@ func kinds(t *testing.T, file string) []topics.Kind {
 	return out
 }
 
-func TestEveryRefusalHasAnAnswer(t *testing.T) {
+func TestEveryRefusalKindMapsToAnException(t *testing.T) {
 	all := append(kinds(t, "../../topics/errors.go"), kinds(t, "../../fsm/result.go")...)
 	if len(all) < 14 {
 		t.Fatalf("found %d kinds", len(all))
 	}
 	for _, k := range all {
-		if answers[k] == nil {
+		if wireErrors[k] == nil {
 			t.Errorf("%q has no answer", k)
 		}
 	}
-	if len(answers) != len(all) {
-		t.Errorf("%d answers to %d kinds", len(answers), len(all))
+	if len(wireErrors) != len(all) {
+		t.Errorf("%d answers to %d kinds", len(wireErrors), len(all))
 	}
 }
 
-func TestWireErrors(t *testing.T) {
+func TestWireErrorMapsErrorsToExceptions(t *testing.T) {
 	r := &server.Request{Request: proto.Request{Identity: obj("IceStorm", "topic.a"), Operation: []byte("op")}}
 	for _, c := range []struct {
 		err  error
@@ -80,7 +80,7 @@ func TestWireErrors(t *testing.T) {
 	}
 }
 
-func TestNestedErrors(t *testing.T) {
+func TestNestedErrorConvertsTargetErrorsLikeIce(t *testing.T) {
 	missing := &proto.NotExistError{Status: proto.StatusObjectNotExist}
 	unknown := &proto.UnknownError{Status: proto.StatusUnknownLocalException, Text: "x"}
 	for _, c := range []struct{ err, want error }{

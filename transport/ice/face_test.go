@@ -15,7 +15,7 @@ import (
 )
 
 // A topic that was created through another node must be found even if this node's replica lags behind.
-func TestNegativeAnswersAreConfirmed(t *testing.T) {
+func TestMissingTopicIsCheckedWithLeader(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		target proto.Identity
@@ -66,7 +66,7 @@ func TestOnewayEventsWaitForTheTopic(t *testing.T) {
 }
 
 // Without a leader the local replica decides, and requests from the same read share one Group.Read.
-func TestUnknownObjectsAskOnce(t *testing.T) {
+func TestPipelinedMissesShareOneLeaderRead(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm"), nil)
 		f.group.Fail(errNoQuorum)
@@ -87,7 +87,7 @@ func TestUnknownObjectsAskOnce(t *testing.T) {
 	})
 }
 
-func TestDestroyedTopicTakesNoMoreEvents(t *testing.T) {
+func TestDestroyedTopicRejectsEvents(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
@@ -107,7 +107,7 @@ func TestDestroyedTopicTakesNoMoreEvents(t *testing.T) {
 }
 
 // Topic names may contain the prefixes and suffixes of object names.
-func TestNamesLikeObjects(t *testing.T) {
+func TestTopicNamesMayResembleObjectNames(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		names := []string{"", "a", "a.publish", "topic.a", "a.publish.b", "node0", "TopicManager", "a.link", "ü/ \n"}
 		g := newGroup(t, "IceStorm", makeTopics(names...)...)
@@ -131,7 +131,7 @@ func TestNamesLikeObjects(t *testing.T) {
 	})
 }
 
-func TestRequestsNameWhoAsked(t *testing.T) {
+func TestProposalRecordsClientAddress(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm"), nil)
 		c := f.dial(t)
@@ -142,7 +142,7 @@ func TestRequestsNameWhoAsked(t *testing.T) {
 	})
 }
 
-func TestServeAfterShutdown(t *testing.T) {
+func TestServeAfterShutdownReturnsErrClosed(t *testing.T) {
 	f, err := New(Config{Group: newGroup(t, "IceStorm")})
 	if err != nil {
 		t.Fatal(err)

@@ -48,7 +48,7 @@ func neverApplied(err error) bool {
 
 // Outdated implements [server.Replicated].
 func (f *Face) Outdated(id proto.Identity) error {
-	if id.Category != f.group.View().Graph.Instance() || !ofTopic(id.Name) {
+	if id.Category != f.group.View().Graph.Instance() || !isTopicObject(id.Name) {
 		return nil
 	}
 	return f.impaired()

@@ -29,7 +29,7 @@ func (l *linkObject) forward(_ context.Context, c *server.Call) error {
 	decided, wanted := false, false
 	err := proto.ForEachEvent(c.Encaps, func(e proto.Event) {
 		if !decided {
-			decided, wanted = true, l.first(c)
+			decided, wanted = true, l.isNew(c)
 		}
 		if wanted && failed == nil {
 			failed = l.deliver(&e, burst(c.Request))
@@ -51,7 +51,7 @@ func (l *linkObject) deliver(e *proto.Event, b *delivery.Burst) error {
 }
 
 // isNew reports false for a duplicate, which another floe cluster sends if it missed the reply to a forward request.
-func (l *linkObject) first(c *server.Call) bool {
+func (l *linkObject) isNew(c *server.Call) bool {
 	d := l.face.config.Dedupe
 	return d == nil || !d.Repeated(c.Context)
 }

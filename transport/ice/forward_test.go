@@ -9,7 +9,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-func TestRepeatedForwardIsDroppedOnce(t *testing.T) {
+func TestDuplicateForwardIsDeliveredOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) { c.Dedupe = client.NewDedupe(0) })
 		c := f.dial(t)
@@ -27,7 +27,7 @@ func TestRepeatedForwardIsDroppedOnce(t *testing.T) {
 	})
 }
 
-func TestForwardToDestroyedTopic(t *testing.T) {
+func TestForwardToDestroyedTopicGetsObjectNotExist(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
@@ -44,7 +44,7 @@ func TestForwardToDestroyedTopic(t *testing.T) {
 }
 
 // A forward request that announces 2^30 events is rejected without allocating memory for them.
-func TestForwardOfAnAbsurdCount(t *testing.T) {
+func TestForwardWithHugeCountIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)

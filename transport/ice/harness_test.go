@@ -24,7 +24,7 @@ import (
 )
 
 // testTimeout is how long a test waits for an expected event.
-const patience = time.Minute
+const testTimeout = time.Minute
 
 // testFace is a Face with a fake cluster and hub, on the test's network.
 type testFace struct {
@@ -38,7 +38,7 @@ type testFace struct {
 // startFace serves a Face until the test ends. Its endpoints default to its listeners' addresses.
 func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	t.Helper()
-	hub := &fakeHub{group: g, news: make(chan struct{}, 1)}
+	hub := &fakeHub{group: g, added: make(chan struct{}, 1)}
 	l := memnet.Listen(t)
 	config := Config{Node: "n1", Group: g, Hub: hub, Caller: dialer{memnet.For(t)}}
 	// In virtual time, the Face advertises a UDP endpoint but has no socket for it.
@@ -50,7 +50,7 @@ func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 			t.Fatal(err)
 		}
 		udp = packets.LocalAddr().String()
-		config.ConfirmTimeout = patience
+		config.ConfirmTimeout = testTimeout
 	}
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	_, udpPort, _ := net.SplitHostPort(udp)
@@ -82,7 +82,7 @@ func startFace(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 
 func shutDown(t testing.TB, f *Face) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := f.Shutdown(ctx); err != nil {
 		t.Errorf("Shutdown: %v", err)
@@ -108,7 +108,7 @@ func (f *testFace) dial(t testing.TB) *peer {
 
 // message reads one message.
 func (c *peer) message() ([]byte, error) {
-	c.conn.SetReadDeadline(time.Now().Add(patience))
+	c.conn.SetReadDeadline(time.Now().Add(testTimeout))
 	return readMessage(c.conn)
 }
 
@@ -203,7 +203,7 @@ func (d dialer) Call(ctx context.Context, target *proto.Proxy, op string, mode b
 		return reply, err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(testTimeout))
 	if _, err := readMessage(conn); err != nil {
 		return reply, err
 	}
@@ -281,7 +281,7 @@ type fakeHub struct {
 
 	mu     sync.Mutex
 	events []hubEvent
-	news   chan struct{} // signaled after each event
+	added  chan struct{} // signaled after each event
 }
 
 type hubEvent struct {
@@ -322,20 +322,20 @@ func (t fakeTopic) record(how string, ev *delivery.Event) {
 	name := t.hub.group.View().Graph.ByID(t.id).Name
 	t.hub.events = append(t.hub.events, hubEvent{name, how, string(ev.Parts().Operation), ev.Cost, string(ev.Parts().Encaps)})
 	select {
-	case t.hub.news <- struct{}{}:
+	case t.hub.added <- struct{}{}:
 	default:
 	}
 }
 
 // wait returns the events once there are n of them, or after a minute.
 func (h *fakeHub) wait(n int) []hubEvent {
-	timeout := time.After(patience)
+	timeout := time.After(testTimeout)
 	for {
 		if events := h.list(); len(events) >= n {
 			return events
 		}
 		select {
-		case <-h.news:
+		case <-h.added:
 		case <-timeout:
 			return h.list()
 		}

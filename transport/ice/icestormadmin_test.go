@@ -11,13 +11,13 @@ import (
 )
 
 // managerProxy returns the topic manager's proxy string for icestormadmin.
-func (f *testFace) adminAt() string {
+func (f *testFace) managerProxy() string {
 	return "IceStorm/TopicManager:" + f.own[0].String()
 }
 
-func TestAdminRunsTheManualsScript(t *testing.T) {
+func TestAdminBuildsTopicGraphFromIceManual(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm"), nil)
-	s := peers.Service{Manager: f.adminAt()}
+	s := peers.Service{Manager: f.managerProxy()}
 	peers.MakeManualGraph(t, s)
 	g := f.group.View().Graph
 	a := g.Topic("A")
@@ -29,7 +29,7 @@ func TestAdminRunsTheManualsScript(t *testing.T) {
 	}
 }
 
-func TestAdminCommands(t *testing.T) {
+func TestAdminCommandsPrintExpectedOutput(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm", makeTopics("A", "B")...), nil)
 	for _, c := range []struct {
 		command, stdout, stderr string
@@ -48,7 +48,7 @@ func TestAdminCommands(t *testing.T) {
 		{"links; topics", "A\nB\n", "", 0},
 		{"create \"replica\" 'a b'; destroy \"replica\"; topics", "A\nB\na b\n", "", 0},
 	} {
-		stdout, stderr, exit := peers.Admin(t, f.adminAt(), c.command)
+		stdout, stderr, exit := peers.Admin(t, f.managerProxy(), c.command)
 		if stdout != c.stdout || stderr != c.stderr || exit != c.exit {
 			t.Errorf("%s: got %q, %q, %d; want %q, %q, %d", c.command, stdout, stderr, exit, c.stdout, c.stderr, c.exit)
 		}
@@ -59,8 +59,8 @@ func TestAdminCommands(t *testing.T) {
 func TestAdminScriptWithComments(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm"), nil)
 	script := "create H;create I; // one // still one\n;\n/* not\nthis */ create J\n# nor this\ncreate K"
-	_, stderr, _ := peers.AdminScript(t, f.adminAt(), script)
-	if stdout, _, _ := peers.Admin(t, f.adminAt(), "topics"); stdout != "H\nI\nJ\nK\n" {
+	_, stderr, _ := peers.AdminScript(t, f.managerProxy(), script)
+	if stdout, _, _ := peers.Admin(t, f.managerProxy(), "topics"); stdout != "H\nI\nJ\nK\n" {
 		t.Errorf("topics %q; %s", stdout, stderr)
 	}
 	if !strings.Contains(stderr, "unknown command `#'") {
@@ -68,23 +68,23 @@ func TestAdminScriptWithComments(t *testing.T) {
 	}
 }
 
-func TestAdminShowsNoQuorum(t *testing.T) {
+func TestAdminReportsLostQuorum(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm", makeTopics("A")...), nil)
 	f.group.Fail(errNoQuorum)
-	_, stderr, exit := peers.Admin(t, f.adminAt(), "create B")
+	_, stderr, exit := peers.Admin(t, f.managerProxy(), "create B")
 	if !strings.Contains(stderr, "no quorum: 1 of 3 voters reachable") || exit != 1 {
 		t.Errorf("create: %q, %d", stderr, exit)
 	}
-	if stdout, stderr, exit := peers.Admin(t, f.adminAt(), "topics"); stdout != "A\n" || exit != 0 {
+	if stdout, stderr, exit := peers.Admin(t, f.managerProxy(), "topics"); stdout != "A\n" || exit != 0 {
 		t.Errorf("topics: %q, %q, %d", stdout, stderr, exit)
 	}
 }
 
 // One node is reported as not replicated. Three nodes are reported as replicas with one coordinator.
-func TestAdminReplica(t *testing.T) {
+func TestAdminReplicaShowsRaftState(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm"), nil)
 	f.group.servers("n1")
-	if _, stderr, exit := peers.Admin(t, f.adminAt(), "replica"); !strings.Contains(stderr, "not replicated") || exit != 1 {
+	if _, stderr, exit := peers.Admin(t, f.managerProxy(), "replica"); !strings.Contains(stderr, "not replicated") || exit != 1 {
 		t.Errorf("one node: %q, %d", stderr, exit)
 	}
 	g := newGroup(t, "IceStorm")
@@ -98,7 +98,7 @@ func TestAdminReplica(t *testing.T) {
 		}))
 		g.must(t, fsm.SetMember{Member: fsm.Member{ID: id, Addresses: map[string][]string{"ice": faces[i].PublishedEndpoints()}}})
 	}
-	stdout, stderr, exit := peers.Admin(t, faces[0].adminAt(), "replica")
+	stdout, stderr, exit := peers.Admin(t, faces[0].managerProxy(), "replica")
 	for _, want := range []string{"replica count: 3\n", "0: id:         0\n", "2: id:         2\n", "0: coord:      1\n", "2: coord:      1\n",
 		"1: group name: c:7\n", "1: state:      normal\n", "1: group:      0,2\n", "1: max:        3\n"} {
 		if !strings.Contains(stdout, want) {
@@ -124,7 +124,7 @@ func TestAdminListsTenThousandTopics(t *testing.T) {
 		fmt.Fprintln(&want, name)
 	}
 	f := startFace(t, g, nil)
-	if stdout, stderr, exit := peers.Admin(t, f.adminAt(), "topics"); stdout != want.String() || exit != 0 {
+	if stdout, stderr, exit := peers.Admin(t, f.managerProxy(), "topics"); stdout != want.String() || exit != 0 {
 		t.Errorf("%d bytes, want %d; %q, %d", len(stdout), want.Len(), stderr, exit)
 	}
 	d := f.dial(t).result(manager, "retrieveAll", proto.ModeIdempotent, nil)

@@ -15,9 +15,9 @@ import (
 )
 
 // startWithDelivery serves a Face with a real hub and client, which is a complete node except for Raft.
-func startWhole(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
+func startWithDelivery(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	t.Helper()
-	calls := client.New(client.Config{ConnectTimeout: patience, FlushInterval: 50 * time.Millisecond})
+	calls := client.New(client.Config{ConnectTimeout: testTimeout, FlushInterval: 50 * time.Millisecond})
 	hub := delivery.New(delivery.Config{Group: g, Opener: calls})
 	ctx, stop := context.WithCancel(context.Background())
 	ran := make(chan error, 1)
@@ -39,10 +39,10 @@ func startWhole(t testing.TB, g *fakeGroup, change func(*Config)) *testFace {
 	})
 }
 
-func (f *testFace) service() peers.Service { return peers.Service{Manager: f.adminAt()} }
+func (f *testFace) service() peers.Service { return peers.Service{Manager: f.managerProxy()} }
 
 func TestManualExampleWithRealPeers(t *testing.T) {
-	f := startWhole(t, newGroup(t, "IceStorm"), nil)
+	f := startWithDelivery(t, newGroup(t, "IceStorm"), nil)
 	peers.MakeManualGraph(t, f.service())
 	peers.CheckManualOutcome(t, peers.CPP, peers.CPP, f.service())
 	peers.CheckManualOutcome(t, peers.Python, peers.Python, f.service())
@@ -55,7 +55,7 @@ func TestJavaScriptOverWebSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	f := startWhole(t, newGroup(t, "IceStorm", makeTopics("A")...), func(c *Config) {
+	f := startWithDelivery(t, newGroup(t, "IceStorm", makeTopics("A")...), func(c *Config) {
 		c.Endpoints = append(c.Endpoints, "ws -h 127.0.0.1 -p "+port)
 	})
 	served := make(chan error, 1)
@@ -75,7 +75,7 @@ func TestJavaScriptOverWebSocket(t *testing.T) {
 // icestormadmin creates links in both directions between a real IceStorm and floe.
 func TestFederationWithIceStorm(t *testing.T) {
 	storm := peers.IceStorm(t)
-	f := startWhole(t, newGroup(t, "Floe"), nil)
+	f := startWithDelivery(t, newGroup(t, "Floe"), nil)
 	ours := peers.Service{Manager: "Floe/TopicManager:" + f.own[0].String()}
 	both := []string{"--IceStormAdmin.TopicManager.Ours=" + ours.Manager, "--IceStormAdmin.TopicManager.Theirs=" + storm.Manager}
 	admin := func(command string) {
@@ -103,14 +103,14 @@ func TestFederationWithIceStorm(t *testing.T) {
 	}
 }
 
-func TestAdapterAtRealRegistry(t *testing.T) {
+func TestAdapterStaysRegisteredAtRealIceGrid(t *testing.T) {
 	dir := t.TempDir()
 	registry := peers.IceGridRegistry(t)
 	locator, err := proto.ParseProxy(registry.Locator)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := startWhole(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) {
+	f := startWithDelivery(t, newGroup(t, "IceStorm", makeTopics("a")...), func(c *Config) {
 		c.Adapter = Adapter{ID: "floe-n1", ReplicaGroup: "floes", Locator: locator, Every: 50 * time.Millisecond}
 	})
 	waitRegistered(t, registry, "floe-n1", true)
@@ -130,7 +130,7 @@ func TestAdapterAtRealRegistry(t *testing.T) {
 
 func waitRegistered(t *testing.T, r *peers.Registry, adapter string, want bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(testTimeout); ; {
 		endpoints := r.AdapterEndpoints(t, adapter) // starts a process, so this is no busy loop
 		if strings.Contains(endpoints, "127.0.0.1") == want {
 			return
@@ -142,7 +142,7 @@ func waitRegistered(t *testing.T, r *peers.Registry, adapter string, want bool) 
 }
 
 // An unmodified client needs only the address of floe's locator to find the cluster.
-func TestAdminByOurLocator(t *testing.T) {
+func TestAdminFindsClusterThroughBuiltInLocator(t *testing.T) {
 	f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 	stdout, stderr, exit := peers.Admin(t, "IceStorm/TopicManager @ floe", "--Ice.Default.Locator=floe/Locator:"+f.own[0].String(), "topics", "create b", "link a b")
 	if stdout != "a\n" || exit != 0 {

@@ -63,7 +63,7 @@ func (f *Face) isLocal(ctx context.Context, target *proto.Proxy) (bool, error) {
 	if f.ours(v, target) {
 		return true, f.checkLocal(ctx, target)
 	}
-	link, err := f.askLinkProxy(ctx, target)
+	link, err := f.fetchLinkProxy(ctx, target)
 	if err != nil {
 		return false, err
 	}
@@ -105,12 +105,12 @@ func (f *Face) checkLocal(ctx context.Context, target *proto.Proxy) error {
 }
 
 // fetchLinkProxy calls getLinkProxy on a topic of another server.
-func (f *Face) askLinkProxy(ctx context.Context, target *proto.Proxy) (proto.Proxy, error) {
+func (f *Face) fetchLinkProxy(ctx context.Context, target *proto.Proxy) (proto.Proxy, error) {
 	result, err := call(ctx, f.config.Caller, target, getLinkProxy, proto.ModeIdempotent, nil)
 	if err != nil {
 		return proto.Proxy{}, nestedError(err)
 	}
-	link, err := proxyIn(result)
+	link, err := decodeProxy(result)
 	if err != nil {
 		return proto.Proxy{}, fmt.Errorf("link: answer of %s: %w", target.Identity, err)
 	}

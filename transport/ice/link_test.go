@@ -21,22 +21,22 @@ func linkParams(p proto.Proxy, cost int32) func([]byte) []byte {
 }
 
 // stubCaller is a Caller that returns the same result for every call.
-type answering struct {
+type stubCaller struct {
 	reply proto.Reply
 	err   error
 }
 
-func (a answering) Call(context.Context, *proto.Proxy, string, byte, proto.Context, []byte) (proto.Reply, error) {
+func (a stubCaller) Call(context.Context, *proto.Proxy, string, byte, proto.Context, []byte) (proto.Reply, error) {
 	return a.reply, a.err
 }
 
-func result(encaps []byte) answering { return answering{reply: proto.Reply{Encaps: encaps}} }
+func result(encaps []byte) stubCaller { return stubCaller{reply: proto.Reply{Encaps: encaps}} }
 
 func proxyResult(p proto.Proxy) []byte {
 	return encapsulate(func(dst []byte) []byte { return proto.AppendProxy(dst, &p, proto.Encoding11) })
 }
 
-func TestLinkElsewhere(t *testing.T) {
+func TestLinkToOtherServerDependsOnGetLinkProxy(t *testing.T) {
 	far := proto.Endpoint{Type: proto.EndpointTCP, Host: "far", Port: 9}
 	link := proto.NewProxy(obj("Foreign", "b.link"), far)
 	for _, c := range []struct {
@@ -50,9 +50,9 @@ func TestLinkElsewhere(t *testing.T) {
 		{"foreign, our instance name", result(proxyResult(proto.NewProxy(obj("IceStorm", "b.link"), far))), obj("IceStorm", "topic.b"), proto.StatusOK, 1},
 		{"null link proxy", result(proxyResult(proto.Proxy{})), obj("Foreign", "topic.b"), proto.StatusUnknownException, 0},
 		{"no result", result(encapsulate(func(b []byte) []byte { return b })), obj("Foreign", "topic.b"), proto.StatusUnknownLocalException, 0},
-		{"unreachable", answering{err: errors.New("connection refused")}, obj("Foreign", "topic.b"), proto.StatusUnknownLocalException, 0},
-		{"missing", answering{reply: proto.Reply{Status: proto.StatusObjectNotExist}}, obj("Foreign", "topic.b"), proto.StatusObjectNotExist, 0},
-		{"no topic", answering{reply: proto.Reply{Status: proto.StatusOperationNotExist}}, obj("Foreign", "x"), proto.StatusOperationNotExist, 0},
+		{"unreachable", stubCaller{err: errors.New("connection refused")}, obj("Foreign", "topic.b"), proto.StatusUnknownLocalException, 0},
+		{"missing", stubCaller{reply: proto.Reply{Status: proto.StatusObjectNotExist}}, obj("Foreign", "topic.b"), proto.StatusObjectNotExist, 0},
+		{"no topic", stubCaller{reply: proto.Reply{Status: proto.StatusOperationNotExist}}, obj("Foreign", "x"), proto.StatusOperationNotExist, 0},
 		{"no caller", nil, obj("Foreign", "topic.b"), proto.StatusUnknownLocalException, 0},
 	} {
 		memnet.Run(t, c.name, func(t *testing.T) {
@@ -83,7 +83,7 @@ func TestLinkElsewhere(t *testing.T) {
 }
 
 // A link to a topic of this cluster is stored as a local link, however the proxy addresses the topic.
-func TestLinkInside(t *testing.T) {
+func TestLinkToOwnTopicIsStoredAsLocal(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		target   func(f *testFace) proto.Proxy
@@ -147,7 +147,7 @@ func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 	}
 }
 
-func TestLinkInsideRefused(t *testing.T) {
+func TestLinkToLocalNonTopicIsRejected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a", "b")...), nil)
 		c := f.dial(t)

@@ -83,9 +83,9 @@ func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 	v := f.group.View()
 	p := f.topicProxy(v, "")
 	endpoints, overhead := p.Endpoints, resultOverhead+v.Graph.Len()*len(p.AdapterID)
-	n := fitting(v, endpoints, min(f.sizeMax, proto.DefaultMaxSize)-overhead, c.In.Encoding())
+	n := maxEndpoints(v, endpoints, min(f.sizeMax, proto.DefaultMaxSize)-overhead, c.In.Encoding())
 	if n < 0 {
-		n = min(1, fitting(v, endpoints, f.sizeMax-overhead, c.In.Encoding()))
+		n = min(1, maxEndpoints(v, endpoints, f.sizeMax-overhead, c.In.Encoding()))
 	}
 	if n < 0 {
 		return fmt.Errorf("retrieveAll: %d topics do not fit in a message of %d bytes; retrieve them by name, or list them with: floe topics", v.Graph.Len(), f.sizeMax)
@@ -97,7 +97,7 @@ func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 
 // maxEndpoints returns how many endpoints each proxy can carry if the dictionary of all topics is limited to room
 // bytes. It returns -1 if not even one fits.
-func fitting(v *fsm.View, endpoints []proto.Endpoint, room int, encoding proto.Version) int {
+func maxEndpoints(v *fsm.View, endpoints []proto.Endpoint, room int, encoding proto.Version) int {
 	size := dictSize(v, encoding)
 	fit := -1
 	if size <= room && len(endpoints) == 0 {

@@ -10,7 +10,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-func TestCreateOrRetrieve(t *testing.T) {
+func TestCreateOrRetrieveIsIdempotent(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm"), nil)
 		c := f.dial(t)
@@ -29,7 +29,7 @@ func TestCreateOrRetrieve(t *testing.T) {
 	})
 }
 
-func TestRetrieveAllThatNeverFits(t *testing.T) {
+func TestRetrieveAllFailsIfReplyExceedsLimit(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		g := newGroup(t, "IceStorm")
 		for i := range 3000 {
@@ -50,7 +50,7 @@ func TestRetrieveAllThatNeverFits(t *testing.T) {
 }
 
 // The size estimate of maxEndpoints is never too low, and at most 3 bytes per topic too high.
-func TestFittingEstimate(t *testing.T) {
+func TestMaxEndpointsEstimateIsTight(t *testing.T) {
 	g := newGroup(t, "IceStorm")
 	var endpoints []proto.Endpoint
 	for i := range 256 {
@@ -63,17 +63,17 @@ func TestFittingEstimate(t *testing.T) {
 	for _, encoding := range []proto.Version{proto.Encoding10, proto.Encoding11} {
 		for n := 1; n <= len(endpoints); n++ {
 			size := len(appendTopics(nil, v, proto.NewProxy(proto.Identity{Category: v.Graph.Instance()}, endpoints[:n]...), encoding))
-			if got := fitting(v, endpoints, size-1, encoding); got >= n {
+			if got := maxEndpoints(v, endpoints, size-1, encoding); got >= n {
 				t.Errorf("%d endpoints take %d bytes, but fit in less", n, size)
 			}
-			if got := fitting(v, endpoints, size+3*v.Graph.Len(), encoding); got < n {
+			if got := maxEndpoints(v, endpoints, size+3*v.Graph.Len(), encoding); got < n {
 				t.Errorf("%d endpoints take %d bytes, but %d fit in a little more", n, size, got)
 			}
 		}
 	}
 }
 
-func TestNameThatIsNone(t *testing.T) {
+func TestCreateRejectsInvalidTopicName(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm"), nil)
 		c := f.dial(t)

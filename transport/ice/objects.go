@@ -103,7 +103,7 @@ func (f *Face) locateLink(name string) server.Servant {
 // Refresh catches up with the leader before a client is told that a topic's object does not exist, because the topic
 // may just have been created through another node.
 func (f *Face) Refresh(ctx context.Context, id proto.Identity) bool {
-	if id.Category != f.group.View().Graph.Instance() || !ofTopic(id.Name) {
+	if id.Category != f.group.View().Graph.Instance() || !isTopicObject(id.Name) {
 		return false
 	}
 	f.fresh(ctx)
@@ -121,6 +121,6 @@ func (f *Face) locateFresh(ctx context.Context, id proto.Identity) server.Servan
 	return f.Locate(id)
 }
 
-func ofTopic(name string) bool {
+func isTopicObject(name string) bool {
 	return strings.HasPrefix(name, topicPrefix) || strings.HasSuffix(name, publishSuffix) || strings.HasSuffix(name, linkSuffix)
 }

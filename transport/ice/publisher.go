@@ -29,7 +29,7 @@ func (p *publisher) Dispatch(_ context.Context, r *server.Request, dst []byte) [
 	}
 	p.topic.Publish(ev, burst(r))
 	ev.Release()
-	return appendTaken(dst, r)
+	return appendAccepted(dst, r)
 }
 
 // privatePublisher receives events for a single subscriber. They are not forwarded over links.
@@ -53,7 +53,7 @@ func (p *privatePublisher) Dispatch(_ context.Context, r *server.Request, dst []
 	if !p.topic.PublishTo(p.subscriber, ev, burst(r)) {
 		return proto.AppendNotExist(dst, proto.StatusObjectNotExist, &r.Request)
 	}
-	return appendTaken(dst, r)
+	return appendAccepted(dst, r)
 }
 
 // burst returns the connection's Burst, which coalesces the sends for events from one read. It may be nil.
@@ -79,7 +79,7 @@ func badEvent(err error) error {
 
 // appendAccepted appends the reply to an accepted event. As in IceStorm, an unsupported encoding gets an error reply
 // even though the event is delivered.
-func appendTaken(dst []byte, r *server.Request) []byte {
+func appendAccepted(dst []byte, r *server.Request) []byte {
 	if r.Oneway() {
 		return dst
 	}

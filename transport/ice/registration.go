@@ -30,7 +30,7 @@ const (
 )
 
 // hasID reports whether id names the adapter or its replica group.
-func (a *Adapter) names(id string) bool { return id != "" && (id == a.ID || id == a.ReplicaGroup) }
+func (a *Adapter) hasID(id string) bool { return id != "" && (id == a.ID || id == a.ReplicaGroup) }
 
 // Register keeps an adapter's endpoints registered at its locator until
 // Shutdown withdraws them. It ignores an adapter without an ID.

@@ -80,7 +80,7 @@ func (r *Registry) lookUp(ctx context.Context, operation string, params []byte) 
 	if err != nil {
 		return proto.Proxy{}, fmt.Errorf("%s: %w", operation, err)
 	}
-	return proxyIn(result)
+	return decodeProxy(result)
 }
 
 var errNoCaller = errors.New("this node calls no other Ice servers")
@@ -98,8 +98,8 @@ func call(ctx context.Context, caller Caller, target *proto.Proxy, operation str
 	return reply.Encaps, reply.Err()
 }
 
-// proxyIn decodes a result that is a proxy.
-func proxyIn(result []byte) (proto.Proxy, error) {
+// decodeProxy decodes a result that is a proxy.
+func decodeProxy(result []byte) (proto.Proxy, error) {
 	d, err := proto.OpenEncapsulation(result)
 	if err != nil {
 		return proto.Proxy{}, err

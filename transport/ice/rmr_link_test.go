@@ -26,7 +26,7 @@ func messagesGroup(t *testing.T) *fakeGroup {
 
 // Ice clients see a link to RMR messages under the category rmr. They can remove it, but calls on its target get
 // ObjectNotExist.
-func TestLinksToMessages(t *testing.T) {
+func TestRMRLinksCanBeListedAndRemovedOverIce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, messagesGroup(t), nil)
 		cl, a := f.dial(t), obj("IceStorm", "topic.a")
@@ -64,25 +64,25 @@ func TestLinksToMessages(t *testing.T) {
 	})
 }
 
-func TestAdminShowsLinksToMessages(t *testing.T) {
+func TestAdminShowsRMRLinks(t *testing.T) {
 	f := startFace(t, messagesGroup(t), nil)
-	stdout, stderr, exit := peers.Admin(t, f.adminAt(), "links; subscribers a")
+	stdout, stderr, exit := peers.Admin(t, f.managerProxy(), "links; subscribers a")
 	want := "a to b with cost 1\na to rmr:12050 with cost -5\na to rmr:12050/3 with cost -5\n" +
 		"a: subscribers:\n\tIceStorm/topic.b\n\trmr/12050\n\trmr/12050\\/3\n"
 	if stdout != want || exit != 0 {
 		t.Errorf("got %q, %q, %d; want %q", stdout, stderr, exit, want)
 	}
-	if _, stderr, exit := peers.Admin(t, f.adminAt(), "destroy a"); exit != 0 {
+	if _, stderr, exit := peers.Admin(t, f.managerProxy(), "destroy a"); exit != 0 {
 		t.Errorf("destroy: %s", stderr)
 	}
 }
 
 // Ice's destroy has no force option, so a topic that a route refers to cannot be destroyed.
-func TestAdminIsToldWhatUsesATopic(t *testing.T) {
+func TestAdminCannotDestroyTopicUsedByRoute(t *testing.T) {
 	f := startFace(t, messagesGroup(t), nil)
 	f.group.must(t, fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.FullTable, Records: []fsm.RouteRecord{
 		{Verb: routing.Route, MType: 20, SubID: -1, Groups: [][]string{{"topic:a"}}}}}}})
-	_, stderr, exit := peers.Admin(t, f.adminAt(), "destroy a")
+	_, stderr, exit := peers.Admin(t, f.managerProxy(), "destroy a")
 	if !strings.Contains(stderr, "still in use: route") || exit != 1 || f.group.View().Graph.Topic("a") == nil {
 		t.Errorf("got %q, %d", stderr, exit)
 	}

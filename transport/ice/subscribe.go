@@ -54,7 +54,7 @@ func checkQoS(qos map[string]string, mode proto.ProxyMode) error {
 		return err
 	}
 	if v, ok := qos["connectionCached"]; ok {
-		if _, err := wholeNumber(v); err != nil {
+		if _, err := parseInt32(v); err != nil {
 			return proto.BadQoS("invalid connection cached setting (numeric value required): " + v)
 		}
 	}
@@ -69,7 +69,7 @@ func checkLocatorCache(qos map[string]string) error {
 	if !ok {
 		return nil
 	}
-	n, err := wholeNumber(v)
+	n, err := parseInt32(v)
 	if err != nil {
 		return proto.BadQoS("invalid locator cache timeout (numeric value required): " + v)
 	}
@@ -79,7 +79,7 @@ func checkLocatorCache(qos map[string]string) error {
 	return nil
 }
 
-func wholeNumber(s string) (int64, error) {
+func parseInt32(s string) (int64, error) {
 	return strconv.ParseInt(strings.TrimSpace(s), 10, 32)
 }
 

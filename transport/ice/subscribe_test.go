@@ -43,7 +43,7 @@ func TestRetryCountIsNeverRefused(t *testing.T) {
 	})
 }
 
-func TestSubscribeWithoutQuorumLeavesNothing(t *testing.T) {
+func TestSubscribeWithoutQuorumHasNoEffect(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)
 		c := f.dial(t)
@@ -61,7 +61,7 @@ func TestSubscribeWithoutQuorumLeavesNothing(t *testing.T) {
 }
 
 // Each of 10,000 corrupted proxies is either rejected or stored, and the server keeps working.
-func TestSillyProxies(t *testing.T) {
+func TestSubscribeSurvivesCorruptProxies(t *testing.T) {
 	needs.Time(t)
 	memnet.Test(t, func(t *testing.T) {
 		f := startFace(t, newGroup(t, "IceStorm", makeTopics("a")...), nil)

@@ -26,8 +26,8 @@ import (
 
 // notReplayed maps the patterns of the captures that are not replayed to the reason.
 var notReplayed = map[string]string{
-	"deliver-*":        "the service is the client there: TestDeliveriesEqualIceStorms, TestDatagramsEqualIceStorms of package client",
-	"foreign-link":     "the service is the client there: TestForwardEqualsIceStorms of package client",
+	"deliver-*":        "the service is the client there: TestDeliveriesMatchIceStormCaptures, TestDatagramsMatchIceStormCaptures of package client",
+	"foreign-link":     "the service is the client there: TestForwardMatchesIceStormCapture of package client",
 	"transient-*":      "not to be copied: a defect of the original, destroyed topics stay and the Finder is missing",
 	"sliced-exception": "not to be copied: the original with Ice.Default.SlicedFormat; we always answer in the compact format",
 }
@@ -41,7 +41,7 @@ var notReplayed = map[string]string{
 //   - the group name and log positions in ha-node-query, which depend on the election
 
 // scenario holds the initial state for a capture and the expected effects of replaying it.
-type scene struct {
+type scenario struct {
 	instance string // defaults to "IceStorm"
 	node     string // the one of three nodes that is the server and the leader; defaults to "n1"
 	setup    []fsm.Op
@@ -69,7 +69,7 @@ var common = makeTopics("clock", "other", "dest", "t2", "t3", "t4", "t5")
 var linked = ops(common, []fsm.Op{fsm.Link{From: "clock", To: "other", Cost: 5}, fsm.Link{From: "clock", To: "dest"}})
 
 // scenarios lists the captures that need another setup than common, or have effects to check.
-var scenes = map[string]scene{
+var scenarios = map[string]scenario{
 	"create":                 {topics: []string{"clock"}},
 	"create-more":            {topics: []string{"dest", "other"}},
 	"create-oddnames":        {topics: []string{"", "a/b c", "hé"}},
@@ -138,11 +138,11 @@ func readVector(t testing.TB, file string) []line {
 	return out
 }
 
-func TestVectors(t *testing.T) {
+func TestRepliesMatchIceStormCaptures(t *testing.T) {
 	files, _ := filepath.Glob("proto/testdata/*.txt")
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")
-		if isLeftOut(name) {
+		if isSkipped(name) {
 			continue
 		}
 		lines := readVector(t, file)
@@ -155,7 +155,7 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-func isLeftOut(name string) bool {
+func isSkipped(name string) bool {
 	for pattern := range notReplayed {
 		if match, _ := filepath.Match(pattern, name); match {
 			return true
@@ -165,7 +165,7 @@ func isLeftOut(name string) bool {
 }
 
 // Every pattern in notReplayed matches a capture, and no capture is missing.
-func TestVectorsAreAllThere(t *testing.T) {
+func TestCaptureSetIsComplete(t *testing.T) {
 	for pattern := range notReplayed {
 		if files, _ := filepath.Glob("proto/testdata/" + pattern + ".txt"); len(files) == 0 {
 			t.Errorf("%s: no such capture", pattern)
@@ -178,7 +178,7 @@ func TestVectorsAreAllThere(t *testing.T) {
 }
 
 func replay(t *testing.T, name string, lines []line) {
-	s, special := scenes[name]
+	s, special := scenarios[name]
 	if !special {
 		s.setup = common
 	}
@@ -190,17 +190,17 @@ func replay(t *testing.T, name string, lines []line) {
 	case "raw-size-too-big": // the capture lacks the oversized header that its title describes
 		lines = append(lines, line{true, proto.AppendHeader(nil, proto.Header{Size: proto.DefaultMaxSize + 1})})
 	}
-	f := sceneFace(t, s)
+	f := scenarioFace(t, s)
 	if lines[0].fromClient {
 		replayDatagrams(t, f, lines)
 	} else {
 		replayStream(t, f, name, lines[1:])
 	}
-	checkScene(t, f, s)
+	checkScenario(t, f, s)
 }
 
 // scenarioFace starts a Face that advertises the addresses in the captures.
-func sceneFace(t *testing.T, s scene) *testFace {
+func scenarioFace(t *testing.T, s scenario) *testFace {
 	if s.instance == "" {
 		g := newGroup(t, "IceStorm", s.setup...)
 		return startFace(t, g, func(c *Config) {
@@ -246,7 +246,7 @@ func replyDecoder(t *testing.T, lines []line) *proto.Decoder {
 			continue
 		}
 		var r proto.Reply
-		if err := proto.ParseReply(plain(t, l.bytes)[proto.HeaderSize:], &r); err != nil {
+		if err := proto.ParseReply(decompressed(t, l.bytes)[proto.HeaderSize:], &r); err != nil {
 			t.Fatal(err)
 		}
 		d, err := proto.OpenEncapsulation(r.Encaps)
@@ -283,7 +283,7 @@ func replayStream(t *testing.T, f *testFace, name string, lines []line) {
 		if err != nil {
 			t.Fatalf("got %v, want % x", err, l.bytes)
 		}
-		if diff := cmp.Diff(comparable(t, apart(t, name, l.bytes)), comparable(t, apart(t, name, got))); diff != "" {
+		if diff := cmp.Diff(comparable(t, stripVolatile(t, name, l.bytes)), comparable(t, stripVolatile(t, name, got))); diff != "" {
 			t.Errorf("reply (-captured +ours):\n%s", diff)
 		}
 	}
@@ -297,7 +297,7 @@ func replayStream(t *testing.T, f *testFace, name string, lines []line) {
 }
 
 // decompressed returns the uncompressed form of a message.
-func plain(t *testing.T, b []byte) []byte {
+func decompressed(t *testing.T, b []byte) []byte {
 	t.Helper()
 	if b[9] != proto.CompressionBzip2 {
 		return b
@@ -311,7 +311,7 @@ func plain(t *testing.T, b []byte) []byte {
 }
 
 // stripVolatile removes the parts of a reply that are specific to the named capture.
-func apart(t *testing.T, name string, b []byte) []byte {
+func stripVolatile(t *testing.T, name string, b []byte) []byte {
 	if (name != "ha-finder" && name != "ha-node-query") || b[8] != byte(proto.MessageReply) {
 		return b
 	}
@@ -335,7 +335,7 @@ func apart(t *testing.T, name string, b []byte) []byte {
 
 // comparable normalizes ports, the order of a cluster's endpoints, compression and the texts of statuses 5 and 7.
 func comparable(t *testing.T, b []byte) string {
-	b = bytes.Clone(plain(t, b))
+	b = bytes.Clone(decompressed(t, b))
 	b[9] = 0
 	if len(b) > 18 && b[8] == byte(proto.MessageReply) && (b[18] == 5 || b[18] == 7) {
 		return hex.Dump(b[14:19])
@@ -358,7 +358,7 @@ func stream(port int) []byte {
 }
 
 // checkScenario waits for the expected events, and checks them and the expected topics.
-func checkScene(t *testing.T, f *testFace, s scene) {
+func checkScenario(t *testing.T, f *testFace, s scenario) {
 	t.Helper()
 	got := f.hub.wait(len(s.events))
 	for i := range got {
@@ -374,7 +374,7 @@ func checkScene(t *testing.T, f *testFace, s scene) {
 	}
 }
 
-func TestReplicaQuery(t *testing.T) {
+func TestReplicaQueryMatchesCapture(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		want := queryOf(t, replyDecoder(t, readVector(t, "proto/testdata/ha-node-query.txt")))
 		g := newGroup(t, "HA")
@@ -421,7 +421,7 @@ func FuzzConversation(f *testing.F) {
 
 func converse(t *testing.T, sent []byte) {
 	g := newGroup(t, "IceStorm", linked...)
-	hub := &fakeHub{group: g, news: make(chan struct{}, 1)}
+	hub := &fakeHub{group: g, added: make(chan struct{}, 1)}
 	face, err := New(Config{Node: "n1", Group: g, Hub: hub, Endpoints: []string{"tcp -h 127.0.0.1 -p 10000"},
 		Server: server.Config{MessageSizeMax: 1 << 16, FrameTimeout: time.Second, CloseTimeout: time.Millisecond}})
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 const (
 	// fastMaxRTO caps the retransmission interval during a network partition, so that delivery resumes soon after it
 	// heals. defaultMaxRTO is the kernel's default.
-	eagerPause   = 2 * time.Second
-	defaultPause = 2 * time.Minute
+	fastMaxRTO    = 2 * time.Second
+	defaultMaxRTO = 2 * time.Minute
 	// ackWithin is how long a retransmission may take to be acknowledged.
 	ackWithin = 500 * time.Millisecond
 	// failOverAfter is how long a node of another floe cluster may be unresponsive.
@@ -19,51 +19,51 @@ const (
 
 // ackMonitor measures how long the peer's host has failed to acknowledge TCP segments. A process that is merely slow or
 // paused does not count, because its kernel still acknowledges them.
-type silence struct {
+type ackMonitor struct {
 	since, lastTry time.Time
 	tries          int
-	proven         time.Duration
+	unackedFor     time.Duration
 }
 
 // observe returns the time between the first and the latest unacknowledged retransmission. The time since then does not
 // count, because the network may have recovered while TCP is still backing off.
-func (s *silence) observe(now time.Time, state tcpinfo.Info) time.Duration {
+func (s *ackMonitor) observe(now time.Time, state tcpinfo.Info) time.Duration {
 	tries := state.Retransmits + state.Probes
 	if tries == 0 || s.tries == 0 || state.SinceAck < now.Sub(s.since) {
-		*s = silence{since: now, lastTry: now, tries: tries}
+		*s = ackMonitor{since: now, lastTry: now, tries: tries}
 	}
 	if now.Sub(s.lastTry) >= ackWithin {
-		s.proven = s.lastTry.Sub(s.since)
+		s.unackedFor = s.lastTry.Sub(s.since)
 	}
 	if tries != s.tries {
 		s.tries, s.lastTry = tries, now
 	}
-	return s.proven
+	return s.unackedFor
 }
 
 // hostUnresponsive reports whether the peer's host has acknowledged nothing for too long. TCP rides out shorter
 // partitions without losing data.
-func (c *conn) unheard(now time.Time) bool {
+func (c *conn) hostUnresponsive(now time.Time) bool {
 	state, _ := c.unacked.socket.Info() // zero if unavailable, which counts as responsive
 	timeout := c.client.config.SendTimeout
-	if eager := state.Retransmits > 1; eager != c.eager {
-		c.eager = eager
-		maxRTO, userTimeout := defaultPause, time.Duration(0)
+	if eager := state.Retransmits > 1; eager != c.fastRetransmit {
+		c.fastRetransmit = eager
+		maxRTO, userTimeout := defaultMaxRTO, time.Duration(0)
 		if eager {
-			maxRTO, userTimeout = eagerPause, timeout+2*defaultPause
+			maxRTO, userTimeout = fastMaxRTO, timeout+2*defaultMaxRTO
 		}
 		// Without a user timeout the kernel counts retransmissions, and faster ones would make it give up early.
 		if err := tcpinfo.SetUserTimeout(c.raw, userTimeout); err == nil {
 			_ = tcpinfo.SetMaxRTO(c.raw, maxRTO) // older kernels lack it
 		}
 	}
-	silent := c.silence.observe(now, state)
-	return silent >= timeout || silent >= failOverAfter && c.repeatable()
+	silent := c.acks.observe(now, state)
+	return silent >= timeout || silent >= failOverAfter && c.canRetryAll()
 }
 
 // canRetryAll reports whether the connection can be dropped without losing events. That is so if it carries only
 // fail-fast calls and links to floe clusters, which detect duplicates.
-func (c *conn) repeatable() bool {
+func (c *conn) canRetryAll() bool {
 	if c.unacked.used() {
 		return false
 	}
@@ -76,7 +76,7 @@ func (c *conn) repeatable() bool {
 				return false
 			}
 		case *call:
-			if s.wait == patiently {
+			if s.wait == keepWaiting {
 				return false
 			}
 		default:

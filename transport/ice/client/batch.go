@@ -13,7 +13,7 @@ import (
 type batch struct {
 	conn     *conn
 	limit    int // maximum message size
-	room     int // size at which the batch is full
+	fullAt   int // size at which the batch is full
 	buf      []byte
 	segments []segment
 	size     int // total size of buf and of the tails that were not copied
@@ -62,7 +62,7 @@ var batches = sync.Pool{New: func() any { return new(batch) }}
 
 func newBatch(c *conn, limit int) *batch {
 	b := batches.Get().(*batch)
-	b.conn, b.limit, b.room = c, limit, maxWrite
+	b.conn, b.limit, b.fullAt = c, limit, maxWrite
 	return b
 }
 
@@ -85,10 +85,10 @@ func (b *batch) reset() {
 	b.events, b.forward = b.events[:0], b.forward[:0]
 }
 
-func (b *batch) full() bool { return b.size >= b.room }
+func (b *batch) full() bool { return b.size >= b.fullAt }
 
 // addGrowth adds to size the bytes that were appended to buf since its length was n.
-func (b *batch) grew(n int) { b.size += len(b.buf) - n }
+func (b *batch) addGrowth(n int) { b.size += len(b.buf) - n }
 
 // tail appends an event's tail: its operation, mode, context and parameters.
 func (b *batch) tail(tail []byte) {
@@ -104,7 +104,7 @@ func (b *batch) tail(tail []byte) {
 func (b *batch) request(id int32, target []byte, ev *delivery.Event) {
 	n := len(b.buf)
 	b.buf = proto.AppendRequestPrefix(b.buf, id, target, len(ev.Tail))
-	b.grew(n)
+	b.addGrowth(n)
 	b.tail(ev.Tail)
 	b.entries = append(b.entries, entry{event: ev, id: id, end: b.size})
 }
@@ -115,7 +115,7 @@ func requestSize(target []byte, ev *delivery.Event) int {
 }
 
 // assign records that the entries from index n on belong to s.
-func (b *batch) from(s source, n int) {
+func (b *batch) assign(s source, n int) {
 	if last := len(b.parts) - 1; last >= 0 && b.parts[last].source == s {
 		b.parts[last].to = len(b.entries)
 	} else if len(b.entries) > n {
@@ -145,7 +145,7 @@ func (b *batch) slices() net.Buffers {
 
 // report tells each source which of its entries fit in the n bytes that were written. A source may have several parts,
 // and it puts unwritten events back at the front of its queue, so those parts are reported in reverse order.
-func (b *batch) settle(n int) {
+func (b *batch) report(n int) {
 	sent := 0 // number of entries that were written completely
 	for sent < len(b.entries) && b.entries[sent].end <= n {
 		sent++
@@ -165,7 +165,7 @@ func (b *batch) settle(n int) {
 // source produces messages for a connection. It is a subscriber, a link or a call.
 type source interface {
 	// queueState returns the state that the connection keeps for this source.
-	place() *place
+	queueState() *queueState
 	// fill appends the pending messages to b and reports whether more remain. The connection's writer calls it.
 	fill(b *batch) (more bool)
 	// written is called with the entries that were handed to the kernel.
@@ -179,6 +179,6 @@ type source interface {
 }
 
 // queueState is guarded by the mutex of the connection that the source is attached to.
-type place struct {
-	listed bool // whether the source is in conn.ready
+type queueState struct {
+	queued bool // whether the source is in conn.ready
 }

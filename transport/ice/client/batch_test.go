@@ -11,28 +11,28 @@ import (
 )
 
 // countingSource counts its written and unwritten entries.
-type noter struct {
+type countingSource struct {
 	source
 	sent, unsent int
 }
 
-func (n *noter) written(e []entry)   { n.sent += len(e) }
-func (n *noter) unwritten(e []entry) { n.unsent += len(e) }
+func (n *countingSource) written(e []entry)   { n.sent += len(e) }
+func (n *countingSource) unwritten(e []entry) { n.unsent += len(e) }
 
 // idleSource is a source that can be queued but sends nothing.
-type standing struct {
+type idleSource struct {
 	source
-	at place
+	at queueState
 }
 
-func (s *standing) place() *place { return &s.at }
+func (s *idleSource) queueState() *queueState { return &s.at }
 
 // The queue of ready sources stays short and in order, even if it never runs empty.
-func TestLineStaysShort(t *testing.T) {
+func TestReadyQueueStaysShortAndOrdered(t *testing.T) {
 	c := &conn{wake: make(chan struct{}, 1), attached: map[source]struct{}{}}
-	all := make([]*standing, 100)
+	all := make([]*idleSource, 100)
 	for i := range all {
-		all[i] = new(standing)
+		all[i] = new(idleSource)
 		c.attach(all[i])
 		c.enqueue(all[i], nil)
 	}
@@ -49,7 +49,7 @@ func TestLineStaysShort(t *testing.T) {
 }
 
 // A message counts as written only if its last byte was written.
-func TestSettle(t *testing.T) {
+func TestBatchReportCountsOnlyCompleteMessages(t *testing.T) {
 	tests := []struct {
 		wrote int
 		want  [4]int // written and unwritten entries of the first source, then of the second
@@ -58,12 +58,12 @@ func TestSettle(t *testing.T) {
 		{200, [4]int{2, 0, 0, 1}}, {299, [4]int{2, 0, 0, 1}}, {300, [4]int{2, 0, 1, 0}},
 	}
 	for _, test := range tests {
-		first, second := new(noter), new(noter)
+		first, second := new(countingSource), new(countingSource)
 		b := &batch{
 			entries: []entry{{end: 100}, {end: 200}, {end: 300}},
 			parts:   []part{{source: first, from: 0, to: 2}, {source: second, from: 2, to: 3}},
 		}
-		b.settle(test.wrote)
+		b.report(test.wrote)
 		if diff := cmp.Diff([4]int{first.sent, first.unsent, second.sent, second.unsent}, test.want); diff != "" {
 			t.Errorf("%d bytes written: got (-) want (+):\n%s", test.wrote, diff)
 		}
@@ -71,7 +71,7 @@ func TestSettle(t *testing.T) {
 }
 
 // A batch contains the same bytes whether tails are copied or written in place.
-func TestBatchBytes(t *testing.T) {
+func TestBatchEncodesCopiedAndLargeTailsAlike(t *testing.T) {
 	target := proto.AppendTarget(nil, proto.Identity{Name: "s"}, "")
 	b := &batch{}
 	var want []byte
@@ -99,7 +99,7 @@ func TestBatchBytes(t *testing.T) {
 	for _, piece := range b.slices() {
 		got = append(got, piece...)
 	}
-	if !bytes.Equal(got, want) || !bytes.Equal(b.whole(), want) {
+	if !bytes.Equal(got, want) || !bytes.Equal(b.flatten(), want) {
 		t.Error("other bytes than wanted")
 	}
 }

@@ -78,7 +78,7 @@ func BenchmarkOneway(b *testing.B) {
 
 func benchmarkOneway(b *testing.B, receivers, size int) {
 	endpoints := sinks(b, receivers)
-	st := newStand(b, Config{}, delivery.Config{})
+	st := newFixture(b, Config{}, delivery.Config{})
 	for i := range endpoints {
 		st.group.subscribe(strconv.Itoa(i), proxyTo(proto.Oneway, endpoints[i]))
 	}
@@ -111,13 +111,13 @@ func benchmarkOneway(b *testing.B, receivers, size int) {
 }
 
 // pace waits while a queue is long, as a real publisher is limited by the network.
-func (s *stand) pace() {
+func (s *fixture) pace() {
 	for s.queued() > 1500 {
 		syscall.Select(0, nil, nil, nil, &syscall.Timeval{Usec: 50})
 	}
 }
 
-func (s *stand) queued() (most uint64) {
+func (s *fixture) queued() (most uint64) {
 	for _, topic := range s.Stats().Topics {
 		for _, r := range topic.Receivers {
 			most = max(most, r.Queued)
@@ -130,8 +130,8 @@ func (s *stand) queued() (most uint64) {
 func BenchmarkLink(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) {
-			endpoint := answerer(b)
-			st := newStand(b, Config{}, delivery.Config{})
+			endpoint := startLinkTarget(b)
+			st := newFixture(b, Config{}, delivery.Config{})
 			p := proto.NewProxy(proto.Identity{Name: "topic.b", Category: "IceStorm"}, endpoint)
 			st.group.linkTo(topics.Remote{Identity: topics.Identity(p.Identity), Proxy: proto.AppendProxy(nil, &p, proto.Encoding11)})
 			encaps, at := proto.BeginEncapsulation(nil, proto.Encoding11)
@@ -158,7 +158,7 @@ func BenchmarkLink(b *testing.B) {
 }
 
 // startLinkTarget serves a topic and its link object, which reply to every request with success.
-func answerer(b *testing.B) (e proto.Endpoint) {
+func startLinkTarget(b *testing.B) (e proto.Endpoint) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
@@ -176,7 +176,7 @@ func answerer(b *testing.B) (e proto.Endpoint) {
 		defer nc.Close()
 		nc.Write(proto.AppendValidate(nil))
 		for r := bufio.NewReader(nc); ; {
-			message, h, err := readWhole(r)
+			message, h, err := readFullMessage(r)
 			var q proto.Request
 			if err != nil || h.Type != proto.MessageRequest || proto.ParseRequest(message[proto.HeaderSize:], &q) != nil {
 				return

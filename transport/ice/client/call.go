@@ -19,10 +19,10 @@ func (c *Client) Call(ctx context.Context, p *proto.Proxy, operation string, mod
 	if params == nil {
 		params = proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
 	}
-	return c.invoke(ctx, p, proto.AppendTail(nil, operation, mode, requestContext, params), briefly)
+	return c.invoke(ctx, p, proto.AppendTail(nil, operation, mode, requestContext, params), failFast)
 }
 
-func (c *Client) invoke(ctx context.Context, p *proto.Proxy, tail []byte, wait patience) (proto.Reply, error) {
+func (c *Client) invoke(ctx context.Context, p *proto.Proxy, tail []byte, wait waitPolicy) (proto.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.SendTimeout)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
@@ -36,7 +36,7 @@ func (c *Client) invoke(ctx context.Context, p *proto.Proxy, tail []byte, wait p
 // errNotExecuted marks a request that had a connection but was certainly not executed.
 var errNotExecuted = errors.New("not executed")
 
-func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait patience) (proto.Reply, error) {
+func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait waitPolicy) (proto.Reply, error) {
 	twoway := *p
 	twoway.Mode = proto.Twoway
 	r, err := c.route(ctx, &twoway, -1, wait)
@@ -47,7 +47,7 @@ func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait pati
 	if err != nil {
 		return proto.Reply{}, err
 	}
-	one := &call{target: r.target, tail: tail, wait: wait, answer: make(chan answer, 1)}
+	one := &call{target: r.target, tail: tail, wait: wait, result: make(chan callResult, 1)}
 	queued := conn.attach(one) && conn.enqueue(one, nil)
 	if !queued {
 		conn.detach(one)
@@ -55,7 +55,7 @@ func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait pati
 	}
 	defer conn.detach(one)
 	select {
-	case a := <-one.answer:
+	case a := <-one.result:
 		return a.reply, a.err
 	case <-ctx.Done():
 		one.abandon(conn)
@@ -65,10 +65,10 @@ func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait pati
 
 // call is the source for a single twoway call.
 type call struct {
-	spot         place
+	queue        queueState
 	target, tail []byte
-	wait         patience
-	answer       chan answer
+	wait         waitPolicy
+	result       chan callResult
 
 	mu        sync.Mutex
 	id        int32
@@ -76,12 +76,12 @@ type call struct {
 	abandoned bool
 }
 
-type answer struct {
+type callResult struct {
 	reply proto.Reply
 	err   error
 }
 
-func (c *call) place() *place { return &c.spot }
+func (c *call) queueState() *queueState { return &c.queue }
 
 func (c *call) fill(b *batch) (more bool) {
 	c.mu.Lock()
@@ -89,11 +89,11 @@ func (c *call) fill(b *batch) (more bool) {
 	if c.abandoned || c.id != 0 {
 		return false
 	}
-	c.id = b.conn.expect(c)
+	c.id = b.conn.addPending(c)
 	n := len(b.buf)
 	b.buf = proto.AppendRequestPrefix(b.buf, c.id, c.target, len(c.tail))
 	b.buf = append(b.buf, c.tail...)
-	b.grew(n)
+	b.addGrowth(n)
 	b.entries = append(b.entries, entry{id: c.id, end: b.size})
 	return false
 }
@@ -109,7 +109,7 @@ func (c *call) unwritten([]entry) {}
 func (c *call) reply(r *proto.Reply, _ *delivery.Burst) {
 	own := *r
 	own.Encaps = append([]byte(nil), r.Encaps...)
-	c.answer <- answer{reply: own}
+	c.result <- callResult{reply: own}
 }
 
 func (c *call) lost(conn *conn, cause error) {
@@ -120,7 +120,7 @@ func (c *call) lost(conn *conn, cause error) {
 		kind = errNotExecuted
 	}
 	select {
-	case c.answer <- answer{err: fmt.Errorf("%s: %w: %w", conn.address.hostPort(), kind, cause)}:
+	case c.result <- callResult{err: fmt.Errorf("%s: %w: %w", conn.address.hostPort(), kind, cause)}:
 	default: // the reply has already arrived
 	}
 }
@@ -131,7 +131,7 @@ func (c *call) abandon(conn *conn) {
 	defer c.mu.Unlock()
 	c.abandoned = true
 	if c.id != 0 {
-		conn.answered(c.id)
+		conn.takePending(c.id)
 	}
 }
 

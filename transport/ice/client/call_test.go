@@ -27,11 +27,11 @@ func (c *Client) ping(ctx context.Context, endpoints ...proto.Endpoint) (proto.R
 func TestCallReturnsEveryStatus(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		tests := []struct {
-			verdict verdict
+			verdict action
 			status  proto.Status
 		}{
-			{answerOK, proto.StatusOK}, {answerUserException, proto.StatusUserException},
-			{answerObjectNotExist, proto.StatusObjectNotExist}, {answerUnknown, proto.StatusUnknownException},
+			{replyOK, proto.StatusOK}, {replyUserException, proto.StatusUserException},
+			{replyObjectNotExist, proto.StatusObjectNotExist}, {replyUnknown, proto.StatusUnknownException},
 		}
 		s := newServer(t)
 		c := newClient(t, Config{})
@@ -45,12 +45,12 @@ func TestCallReturnsEveryStatus(t *testing.T) {
 	})
 }
 
-func TestCallIsRepeatedOnlyWhenSurelyNotExecuted(t *testing.T) {
+func TestCallRetriesOnlyIfNotExecuted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		tests := []struct {
-			verdict  verdict
+			verdict  action
 			doubtful bool
-		}{{closeGracefully, false}, {die, true}}
+		}{{closeGracefully, false}, {crash, true}}
 		for _, test := range tests {
 			s := newServer(t, once("ice_ping", test.verdict))
 			_, err := newClient(t, Config{}).ping(t.Context(), s.endpoint())
@@ -64,33 +64,33 @@ func TestCallIsRepeatedOnlyWhenSurelyNotExecuted(t *testing.T) {
 	})
 }
 
-func TestCallEndsWithItsContext(t *testing.T) {
+func TestCallReturnsErrDoubtfulAtDeadline(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
 		c := newClient(t, Config{})
 		if _, err := c.ping(t.Context(), s.endpoint()); err != nil { // establish the connection
 			t.Fatal(err)
 		}
-		s.set(always(answerNothing))
+		s.set(always(holdReply))
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		if _, err := c.ping(ctx, s.endpoint()); !errors.Is(err, ErrDoubtful) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want a doubtful end by the deadline", err)
 		}
 		s.release()
-		s.set(always(answerOK))
+		s.set(always(replyOK))
 		if _, err := c.ping(t.Context(), s.endpoint()); err != nil {
 			t.Errorf("the connection is of no use afterwards: %v", err)
 		}
 	})
 }
 
-func TestProbe(t *testing.T) {
+func TestProbeReportsReachability(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		alive, dead, mute := newServer(t), newServer(t), newServer(t)
-		alive.set(always(answerObjectNotExist))
+		alive.set(always(replyObjectNotExist))
 		dead.stop()
-		mute.set(func(s *server) { s.mute = true })
+		mute.set(func(s *server) { s.skipValidate = true })
 		c := newClient(t, Config{})
 		tests := []struct {
 			name  string
@@ -134,13 +134,13 @@ func locate(s *server, at *proto.Endpoint) {
 	}
 }
 
-func TestIndirectSubscribers(t *testing.T) {
+func TestIndirectSubscriberIsResolvedAgainAfterMoving(t *testing.T) {
 	for _, adapter := range []string{"adapter", ""} {
 		memnet.Run(t, fmt.Sprintf("adapter %q", adapter), func(t *testing.T) {
 			s, l := newServer(t), newServer(t)
 			at := s.endpoint()
 			l.set(func(s *server) { locate(s, &at) })
-			st := newStand(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())}, delivery.Config{})
+			st := newFixture(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())}, delivery.Config{})
 			p := proxyTo(proto.Oneway)
 			p.AdapterID = adapter
 			st.group.subscribe("s", p, retry("-1"))
@@ -155,7 +155,7 @@ func TestIndirectSubscribers(t *testing.T) {
 }
 
 // When the locator cache is full, it is cleared and the locator is queried again.
-func TestLocatedAddressesAreBounded(t *testing.T) {
+func TestLocatorCacheIsClearedWhenFull(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s, l := newServer(t), newServer(t)
 		at, asked := s.endpoint(), 0
@@ -169,7 +169,7 @@ func TestLocatedAddressesAreBounded(t *testing.T) {
 		p.AdapterID = "adapter"
 		find := func(want int) {
 			t.Helper()
-			got, err := c.locator.addresses(t.Context(), &p, -1, briefly)
+			got, err := c.locator.addresses(t.Context(), &p, -1, failFast)
 			if err != nil || len(got) != 1 {
 				t.Errorf("got %v, %v", got, err)
 			}
@@ -181,12 +181,12 @@ func TestLocatedAddressesAreBounded(t *testing.T) {
 		}
 		find(1)
 		for i := range 10_000 - 1 {
-			c.locator.remember(fmt.Sprint("other", i), []proto.Endpoint{at})
+			c.locator.store(fmt.Sprint("other", i), []proto.Endpoint{at})
 		}
 		find(1)
-		c.locator.remember("one more", []proto.Endpoint{at})
+		c.locator.store("one more", []proto.Endpoint{at})
 		find(2)
-		if got := len(c.locator.known); got != 2 {
+		if got := len(c.locator.cache); got != 2 {
 			t.Errorf("%d are known after all were forgotten", got)
 		}
 	})
@@ -194,8 +194,8 @@ func TestLocatedAddressesAreBounded(t *testing.T) {
 
 func TestUnregisteredSubscriberIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		l := newServer(t, always(answerUserException))
-		st := newStand(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())}, delivery.Config{})
+		l := newServer(t, always(replyUserException))
+		st := newFixture(t, Config{Locator: proxyTo(proto.Twoway, l.endpoint())}, delivery.Config{})
 		p := proxyTo(proto.Oneway)
 		p.AdapterID = "adapter"
 		st.group.subscribe("s", p, retry("-1"))
@@ -204,9 +204,9 @@ func TestUnregisteredSubscriberIsRemoved(t *testing.T) {
 	})
 }
 
-func TestNoLocator(t *testing.T) {
+func TestIndirectSubscriberWithoutLocatorIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway), retry("0"))
 		st.publish("a")
 		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
@@ -216,7 +216,7 @@ func TestNoLocator(t *testing.T) {
 func TestUncachedConnectionsUseAllEndpoints(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		first, second := newServer(t), newServer(t)
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, first.endpoint(), second.endpoint()), uncached)
 		eventually(t, "both were used", func() bool {
 			st.publish("a")
@@ -225,9 +225,9 @@ func TestUncachedConnectionsUseAllEndpoints(t *testing.T) {
 	})
 }
 
-func TestHeartbeatsOnAQuietConnection(t *testing.T) {
+func TestClientSendsHeartbeatsWhileAwaitingReply(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t, always(answerNothing))
+		s := newServer(t, always(holdReply))
 		c := newClient(t, Config{IdleTimeout: 20 * time.Second})
 		beats := 0
 		s.set(func(s *server) { s.beat = func() { beats++ } })
@@ -241,7 +241,7 @@ func TestHeartbeatsOnAQuietConnection(t *testing.T) {
 	})
 }
 
-func TestEndpointSelection(t *testing.T) {
+func TestSelectionFiltersAndOrdersEndpoints(t *testing.T) {
 	p, err := proto.ParseProxy("x:tcp -p 1:ssl -p 2:ws -p 3:wss -p 4")
 	if err != nil {
 		t.Fatal(err)

@@ -14,16 +14,16 @@ import (
 
 // While servers crash, close and reset connections, no event may be executed twice or out of order, and every event
 // that counts as delivered must have been executed.
-func TestNothingTwiceAndInOrder(t *testing.T) {
+func TestConnectionFailuresCauseNoDuplicatesOrReordering(t *testing.T) {
 	const n = 2000
-	st := newStand(t, Config{FlushInterval: 2 * time.Millisecond}, delivery.Config{FirstDelay: time.Millisecond, MaxDelay: time.Millisecond})
+	st := newFixture(t, Config{FlushInterval: 2 * time.Millisecond}, delivery.Config{FirstDelay: time.Millisecond, MaxDelay: time.Millisecond})
 	servers := map[string]*server{}
 	for id, mode := range map[string]proto.ProxyMode{"ordered": proto.Twoway, "oneway": proto.Oneway, "batch": proto.BatchOneway} {
 		s := newServer(t)
 		random := rand.New(rand.NewPCG(1, uint64(len(id))))
 		s.set(func(s *server) {
-			s.judge = func(*proto.Request) verdict {
-				return []verdict{answerOK, die, closeGracefully, answerUnknown}[max(0, random.IntN(100)-96)]
+			s.decide = func(*proto.Request) action {
+				return []action{replyOK, crash, closeGracefully, replyUnknown}[max(0, random.IntN(100)-96)]
 			}
 		})
 		qos := []topics.Setting{retry("-1")}

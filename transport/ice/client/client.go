@@ -76,29 +76,29 @@ func (c *Client) Close(ctx context.Context) {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	c.settle(ctx)
-	for _, conn := range c.open() {
-		conn.retire()
+	c.awaitDrained(ctx)
+	for _, conn := range c.connections() {
+		conn.closeGracefully()
 	}
 	c.stop()
 	grace := FarewellTime
 	if deadline, ok := ctx.Deadline(); ok {
 		grace = min(grace, max(time.Until(deadline), 100*time.Millisecond))
 	}
-	force := time.AfterFunc(grace, c.cut)
+	force := time.AfterFunc(grace, c.closeSockets)
 	defer force.Stop()
 	c.wg.Wait()
 }
 
 // closeSockets closes all sockets, which unblocks stalled writes.
-func (c *Client) cut() {
-	for _, conn := range c.open() {
+func (c *Client) closeSockets() {
+	for _, conn := range c.connections() {
 		conn.closeSocket()
 	}
 }
 
 // awaitDrained waits until no connection has data to send or replies outstanding.
-func (c *Client) settle(ctx context.Context) {
+func (c *Client) awaitDrained(ctx context.Context) {
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
 	for ctx.Err() == nil && c.busy() {
@@ -110,10 +110,10 @@ func (c *Client) settle(ctx context.Context) {
 }
 
 func (c *Client) busy() bool {
-	return slices.ContainsFunc(c.open(), func(conn *conn) bool { return !conn.quiet() })
+	return slices.ContainsFunc(c.connections(), func(conn *conn) bool { return !conn.drained() })
 }
 
-func (c *Client) open() []*conn {
+func (c *Client) connections() []*conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Keys(c.conns))
@@ -130,12 +130,12 @@ func (c *Client) slot(a address) (*slot, error) {
 	}
 	s := &slot{done: make(chan struct{}), began: time.Now()}
 	c.slots[a] = s
-	c.wg.Go(func() { c.fill(a, s) })
+	c.wg.Go(func() { c.dialAndRun(a, s) })
 	return s, nil
 }
 
 // dialAndRun dials the connection for s and runs it until it closes.
-func (c *Client) fill(a address, s *slot) {
+func (c *Client) dialAndRun(a address, s *slot) {
 	conn, err := c.dial(a)
 	c.mu.Lock()
 	if err != nil {
@@ -174,7 +174,7 @@ func (c *Client) forget(conn *conn) {
 }
 
 // remove unregisters a closed connection.
-func (c *Client) ended(conn *conn) {
+func (c *Client) remove(conn *conn) {
 	c.forget(conn)
 	c.mu.Lock()
 	delete(c.conns, conn)
@@ -185,7 +185,7 @@ func (c *Client) ended(conn *conn) {
 func (c *Client) housekeep() {
 	every := min(c.config.IdleTimeout, c.config.SendTimeout, c.config.Heartbeat) / 8
 	c.opened.Repeat(c.ctx.Done(), min(max(every, time.Millisecond), time.Second), func(now time.Time) bool {
-		open := c.open()
+		open := c.connections()
 		for _, conn := range open {
 			conn.check(now)
 		}
@@ -213,5 +213,5 @@ var (
 	errIdle    = errors.New("closed after being idle")
 	errTimeout = errors.New("timed out")
 	// errHostUnresponsive means that the peer's host has stopped acknowledging TCP segments.
-	errUnheard = errors.New("the other host is silent")
+	errHostUnresponsive = errors.New("the other host is silent")
 )

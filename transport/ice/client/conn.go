@@ -27,30 +27,30 @@ type conn struct {
 
 	// writeMu is held by the current writer: either the connection's own goroutine, which may block, or a caller of
 	// Flush, which never blocks.
-	role   sync.Mutex
-	direct *socket.Conn // for non-blocking writes; if nil, only the connection's goroutine writes
-	carry  *batch       // the batch that Flush could not write completely, or nil
-	sent   int          // number of bytes of partial that are already written
+	writeMu     sync.Mutex
+	direct      *socket.Conn // for non-blocking writes; if nil, only the connection's goroutine writes
+	partial     *batch       // the batch that Flush could not write completely, or nil
+	partialSent int          // number of bytes of partial that are already written
 
 	writing atomic.Bool // set during a batch write, which has its own timeout
 	unacked unacked
 
 	// These fields are only used by check.
-	silence silence
-	eager   bool // whether the retransmission interval is currently capped
+	acks           ackMonitor
+	fastRetransmit bool // whether the retransmission interval is currently capped
 
-	mu       sync.Mutex
-	state    connState
-	cause    error // why the connection was closed
-	ready    []source
-	head     int // index of the next source in ready
-	attached map[source]struct{}
-	beat     bool // whether the writer should send a heartbeat
+	mu           sync.Mutex
+	state        connState
+	cause        error // why the connection was closed
+	ready        []source
+	head         int // index of the next source in ready
+	attached     map[source]struct{}
+	heartbeatDue bool // whether the writer should send a heartbeat
 
-	answers sync.Mutex
-	pending map[int32]source
-	nextID  int32
-	due     time.Time // when pending last became non-empty
+	pendingMu    sync.Mutex
+	pending      map[int32]source
+	nextID       int32
+	pendingSince time.Time // when pending last became non-empty
 
 	// The times (see monotime) of the last read, the last write, and the last request or reply. Heartbeats do not
 	// update lastUse.
@@ -94,7 +94,7 @@ func (c *conn) attach(s source) bool {
 	if c.state != connOpen {
 		return false
 	}
-	s.place().listed = false
+	s.queueState().queued = false
 	c.attached[s] = struct{}{}
 	return true
 }
@@ -104,8 +104,8 @@ func (c *conn) detach(s source) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.attached, s)
-	if p := s.place(); p.listed {
-		p.listed = false
+	if p := s.queueState(); p.queued {
+		p.queued = false
 		c.ready[slices.Index(c.ready, s)] = nil
 	}
 }
@@ -119,11 +119,11 @@ func (c *conn) enqueue(s source, b *delivery.Burst) bool {
 	if c.state != connOpen {
 		return c.state == connLost
 	}
-	p := s.place()
-	if _, ours := c.attached[s]; !ours || p.listed {
+	p := s.queueState()
+	if _, ours := c.attached[s]; !ours || p.queued {
 		return true
 	}
-	p.listed = true
+	p.queued = true
 	if c.head > 64 && 2*c.head > len(c.ready) { // compact the queue, which may never run empty
 		n := copy(c.ready, c.ready[c.head:])
 		clear(c.ready[n:])
@@ -155,7 +155,7 @@ func (c *conn) next() source {
 		c.ready[c.head] = nil
 		c.head++
 		if s != nil { // nil marks a detached source
-			s.place().listed = false
+			s.queueState().queued = false
 			return s
 		}
 	}
@@ -164,44 +164,44 @@ func (c *conn) next() source {
 }
 
 // addPending allocates a request id and records that s receives the reply. The caller holds writeMu.
-func (c *conn) expect(s source) int32 {
-	c.answers.Lock()
-	defer c.answers.Unlock()
+func (c *conn) addPending(s source) int32 {
+	c.pendingMu.Lock()
+	defer c.pendingMu.Unlock()
 	c.nextID++
 	if c.nextID <= 0 {
 		c.nextID = 1
 	}
 	if len(c.pending) == 0 {
-		c.due = time.Now()
+		c.pendingSince = time.Now()
 	}
 	c.pending[c.nextID] = s
 	return c.nextID
 }
 
 // takePending removes and returns the source that waits for reply id, or nil.
-func (c *conn) answered(id int32) source {
-	c.answers.Lock()
-	defer c.answers.Unlock()
+func (c *conn) takePending(id int32) source {
+	c.pendingMu.Lock()
+	defer c.pendingMu.Unlock()
 	s := c.pending[id]
 	delete(c.pending, id)
 	return s
 }
 
 // drained reports whether there is nothing to send and no reply is outstanding.
-func (c *conn) quiet() bool {
-	if !c.role.TryLock() {
+func (c *conn) drained() bool {
+	if !c.writeMu.TryLock() {
 		return false
 	}
-	carries := c.carry != nil
-	c.role.Unlock()
+	carries := c.partial != nil
+	c.writeMu.Unlock()
 	if carries {
 		return false
 	}
 	c.mu.Lock()
 	idle := c.head == len(c.ready) || c.state == connLost
 	c.mu.Unlock()
-	c.answers.Lock()
-	defer c.answers.Unlock()
+	c.pendingMu.Lock()
+	defer c.pendingMu.Unlock()
 	return idle && len(c.pending) == 0
 }
 
@@ -231,7 +231,7 @@ func (c *conn) closeSocket() {
 }
 
 // closeGracefully starts a graceful close. No request may be outstanding.
-func (c *conn) retire() {
+func (c *conn) closeGracefully() {
 	c.client.forget(c)
 	c.mu.Lock()
 	if c.state == connOpen {
@@ -241,7 +241,7 @@ func (c *conn) retire() {
 	c.signal()
 }
 
-func (c *conn) stateNow() connState {
+func (c *conn) currentState() connState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state
@@ -250,9 +250,9 @@ func (c *conn) stateNow() connState {
 // check enforces the timeouts, closes an idle connection and schedules heartbeats.
 func (c *conn) check(now time.Time) {
 	config := &c.client.config
-	c.answers.Lock()
-	outstanding, due := len(c.pending) > 0, c.due
-	c.answers.Unlock()
+	c.pendingMu.Lock()
+	outstanding, due := len(c.pending) > 0, c.pendingSince
+	c.pendingMu.Unlock()
 	since := func(at *atomic.Int64) time.Duration { return time.Duration(monotime.Of(now) - at.Load()) }
 	writing := c.writing.Load()
 	inactive := min(since(&c.lastRead), since(&c.lastUse))
@@ -260,8 +260,8 @@ func (c *conn) check(now time.Time) {
 		c.fail(errTimeout)
 		return
 	}
-	if c.unheard(now) {
-		c.fail(errUnheard)
+	if c.hostUnresponsive(now) {
+		c.fail(errHostUnresponsive)
 		return
 	}
 	c.unacked.refresh()
@@ -269,8 +269,8 @@ func (c *conn) check(now time.Time) {
 	if c.unacked.used() { // Ice sends heartbeats while it is still processing oneway events
 		idle = inactive
 	}
-	if idle > config.IdleTimeout && c.quiet() && c.unacked.empty() {
-		c.retire()
+	if idle > config.IdleTimeout && c.drained() && c.unacked.empty() {
+		c.closeGracefully()
 		return
 	}
 	if since(&c.lastWrite) > config.Heartbeat && !c.address.datagram() {
@@ -281,21 +281,21 @@ func (c *conn) check(now time.Time) {
 // heartbeat schedules a ValidateConnection message, because Ice 3.8 drops connections that are silent for a minute.
 func (c *conn) heartbeat() {
 	c.mu.Lock()
-	c.beat = c.state == connOpen
+	c.heartbeatDue = c.state == connOpen
 	c.mu.Unlock()
 	c.signal()
 }
 
-func (c *conn) takeBeat() bool {
+func (c *conn) takeHeartbeat() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	beat := c.beat
-	c.beat = false
+	beat := c.heartbeatDue
+	c.heartbeatDue = false
 	return beat
 }
 
 // notifyLost tells all attached sources that the connection has closed.
-func (c *conn) end() {
+func (c *conn) notifyLost() {
 	c.mu.Lock()
 	c.state = connLost
 	cause := c.cause
@@ -304,13 +304,13 @@ func (c *conn) end() {
 	}
 	left := make([]source, 0, len(c.attached))
 	for s := range c.attached {
-		s.place().listed = false
+		s.queueState().queued = false
 		left = append(left, s)
 	}
 	clear(c.attached)
 	c.ready, c.head = nil, 0
 	c.mu.Unlock()
-	c.client.ended(c)
+	c.client.remove(c)
 	c.unacked.abandon(cause)
 	for _, s := range left {
 		s.lost(c, cause)

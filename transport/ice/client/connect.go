@@ -9,18 +9,18 @@ import (
 )
 
 // waitPolicy determines how long to wait for endpoints that neither accept nor refuse a connection.
-type patience bool
+type waitPolicy bool
 
 const (
 	// failFast waits for the connect timeout at each endpoint. Calls and links use it, because a failure is cheap.
-	briefly patience = false
+	failFast waitPolicy = false
 	// keepWaiting waits until the context is done. Subscribers use it, because a single failure may remove them.
-	patiently patience = true
+	keepWaiting waitPolicy = true
 )
 
 // reach returns a connection to one of the addresses. It tries them in order, and moves on when one fails or exceeds
 // the connect timeout. Concurrent callers share one dial per address.
-func (c *Client) reach(ctx context.Context, list []address, wait patience) (conn *conn, err error) {
+func (c *Client) reach(ctx context.Context, list []address, wait waitPolicy) (conn *conn, err error) {
 	var slow []address
 	turn := min(c.config.ConnectTimeout, c.config.SendTimeout/time.Duration(max(1, len(list))))
 	for _, a := range list {
@@ -29,7 +29,7 @@ func (c *Client) reach(ctx context.Context, list []address, wait patience) (conn
 			return nil, closed
 		}
 		from := time.Now()
-		if wait == patiently { // slow addresses are retried below, so do not wait for them twice
+		if wait == keepWaiting { // slow addresses are retried below, so do not wait for them twice
 			from = s.began
 		}
 		limit, cancel := context.WithDeadline(ctx, from.Add(turn))
@@ -38,7 +38,7 @@ func (c *Client) reach(ctx context.Context, list []address, wait patience) (conn
 		if err == nil || ctx.Err() != nil {
 			return conn, err
 		}
-		if wait == patiently && isTimeout(err) {
+		if wait == keepWaiting && isTimeout(err) {
 			slow = append(slow, a)
 		}
 	}

@@ -15,7 +15,7 @@ const (
 	KeySequence = "floe.seq"
 )
 
-func repeatContext(origin string, seq uint64) proto.Context {
+func dedupeContext(origin string, seq uint64) proto.Context {
 	return proto.NewContext(map[string]string{KeyOrigin: origin, KeySequence: strconv.FormatUint(seq, 10)})
 }
 
@@ -70,7 +70,7 @@ func (d *Dedupe) Seen(origin string, seq uint64) bool {
 		return false
 	}
 	d.recent.MoveToFront(e)
-	return e.Value.(*window).note(seq)
+	return e.Value.(*window).record(seq)
 }
 
 func (d *Dedupe) add(w *window) {
@@ -81,7 +81,7 @@ func (d *Dedupe) add(w *window) {
 	}
 }
 
-func (w *window) note(seq uint64) (seen bool) {
+func (w *window) record(seq uint64) (seen bool) {
 	if seq > w.highest {
 		w.seen = w.seen<<min(seq-w.highest, dedupeWindow) | 1
 		w.highest = seq

@@ -27,7 +27,7 @@ func (c *Client) dial(a address) (*conn, error) {
 	limitUnsent(raw)
 	nc := raw
 	if a.kind != proto.EndpointTCP {
-		nc = steadyConn{raw, c.config.SendTimeout}
+		nc = progressConn{raw, c.config.SendTimeout}
 	}
 	// An Ice adapter that is not yet active accepts connections but does not validate them.
 	raw.SetDeadline(time.Now().Add(c.config.SendTimeout))

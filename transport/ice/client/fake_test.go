@@ -37,16 +37,16 @@ func TestMain(m *testing.M) {
 }
 
 // action is what the fake server does with one request.
-type verdict int
+type action int
 
 const (
-	answerOK verdict = iota
-	answerNothing
-	answerUserException
-	answerObjectNotExist
-	answerUnknown
+	replyOK action = iota
+	holdReply
+	replyUserException
+	replyObjectNotExist
+	replyUnknown
 	closeGracefully // send CloseConnection instead of executing the request
-	die             // reset the connection after executing the request
+	crash           // reset the connection after executing the request
 )
 
 // server is a fake Ice server, such as a subscriber, on the test's network.
@@ -55,22 +55,22 @@ type server struct {
 	listener net.Listener
 	wg       sync.WaitGroup
 
-	mu       sync.Mutex
-	judge    func(*proto.Request) verdict
-	result   func(*proto.Request) []byte // returns the encapsulation of a successful reply
-	mute     bool                        // if set, no ValidateConnection is sent
-	deaf     bool                        // if set, nothing is read
-	got      []string                    // names of the executed operations
-	raw      [][]byte                    // received messages, in order
-	requests []proto.Request             // executed requests
-	batches  []int                       // sizes of the received BatchRequests
-	waiting  int                         // number of requests that await a reply
-	peak     int
-	held     []func()
-	conns    map[net.Conn]bool
-	accepted int
-	closes   int // number of CloseConnection messages received
-	beat     func()
+	mu           sync.Mutex
+	decide       func(*proto.Request) action
+	result       func(*proto.Request) []byte // returns the encapsulation of a successful reply
+	skipValidate bool                        // if set, no ValidateConnection is sent
+	stalled      bool                        // if set, nothing is read
+	got          []string                    // names of the executed operations
+	raw          [][]byte                    // received messages, in order
+	requests     []proto.Request             // executed requests
+	batches      []int                       // sizes of the received BatchRequests
+	waiting      int                         // number of requests that await a reply
+	peak         int
+	held         []func()
+	conns        map[net.Conn]bool
+	accepted     int
+	closes       int // number of CloseConnection messages received
+	beat         func()
 }
 
 func newServer(t *testing.T, options ...func(*server)) *server {
@@ -98,7 +98,7 @@ func serverOn(t *testing.T, wrap func(net.Listener) net.Listener) *server {
 }
 
 func serve(t *testing.T, l net.Listener) *server {
-	s := &server{t: t, listener: l, conns: make(map[net.Conn]bool), judge: func(*proto.Request) verdict { return answerOK }}
+	s := &server{t: t, listener: l, conns: make(map[net.Conn]bool), decide: func(*proto.Request) action { return replyOK }}
 	s.wg.Go(s.accept)
 	t.Cleanup(s.stop)
 	return s
@@ -148,7 +148,7 @@ func (s *server) accept() {
 		s.mu.Lock()
 		s.conns[nc] = true
 		s.accepted++
-		mute, deaf := s.mute, s.deaf
+		mute, deaf := s.skipValidate, s.stalled
 		s.mu.Unlock()
 		s.wg.Go(func() { s.serve(nc, mute, deaf) })
 	}
@@ -163,7 +163,7 @@ func (s *server) serve(nc net.Conn, mute, deaf bool) {
 		if tcp, ok := nc.(*net.TCPConn); ok {
 			tcp.SetReadBuffer(64 << 10)
 		}
-		for s.isDeaf() {
+		for s.isStalled() {
 			time.Sleep(time.Millisecond)
 			if _, err := nc.Write(nil); err != nil {
 				return
@@ -172,20 +172,20 @@ func (s *server) serve(nc net.Conn, mute, deaf bool) {
 	}
 	r := bufio.NewReader(nc)
 	for {
-		message, h, err := readWhole(r)
+		message, h, err := readFullMessage(r)
 		if err != nil || !s.handle(nc, message, h) {
 			return
 		}
 	}
 }
 
-func (s *server) isDeaf() bool {
+func (s *server) isStalled() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.deaf && len(s.conns) > 0
+	return s.stalled && len(s.conns) > 0
 }
 
-func readWhole(r io.Reader) ([]byte, proto.Header, error) {
+func readFullMessage(r io.Reader) ([]byte, proto.Header, error) {
 	head := make([]byte, proto.HeaderSize)
 	if _, err := io.ReadFull(r, head); err != nil {
 		return nil, proto.Header{}, err
@@ -245,7 +245,7 @@ func (s *server) batch(body []byte) bool {
 }
 
 func (s *server) request(nc net.Conn, r proto.Request) bool {
-	v := s.judge(&r)
+	v := s.decide(&r)
 	if v == closeGracefully {
 		nc.Write(proto.AppendClose(nil))
 		io.Copy(io.Discard, nc)
@@ -253,7 +253,7 @@ func (s *server) request(nc net.Conn, r proto.Request) bool {
 	}
 	s.got = append(s.got, string(r.Operation))
 	s.requests = append(s.requests, r)
-	if v == die {
+	if v == crash {
 		abort(nc)
 		return false
 	}
@@ -266,7 +266,7 @@ func (s *server) request(nc net.Conn, r proto.Request) bool {
 		s.waiting--
 		nc.Write(s.answer(&r, v))
 	}
-	if v == answerNothing {
+	if v == holdReply {
 		s.held = append(s.held, answer)
 		return true
 	}
@@ -274,13 +274,13 @@ func (s *server) request(nc net.Conn, r proto.Request) bool {
 	return true
 }
 
-func (s *server) answer(r *proto.Request, v verdict) []byte {
+func (s *server) answer(r *proto.Request, v action) []byte {
 	switch v {
-	case answerUserException:
+	case replyUserException:
 		return proto.AppendUserException(nil, r.ID, proto.Encoding11, proto.NoSuchTopic("x"))
-	case answerObjectNotExist:
+	case replyObjectNotExist:
 		return proto.AppendNotExist(nil, proto.StatusObjectNotExist, r)
-	case answerUnknown:
+	case replyUnknown:
 		return proto.AppendUnknown(nil, r.ID, proto.StatusUnknownException, "servant threw")
 	}
 	if s.result != nil {
@@ -308,19 +308,19 @@ func (s *server) executed() []string {
 	return append([]string(nil), s.got...)
 }
 
-func always(v verdict) func(s *server) {
-	return func(s *server) { s.judge = func(*proto.Request) verdict { return v } }
+func always(v action) func(s *server) {
+	return func(s *server) { s.decide = func(*proto.Request) action { return v } }
 }
 
 // once applies v to the first request for operation, and replies with success to all others.
-func once(operation string, v verdict) func(s *server) {
+func once(operation string, v action) func(s *server) {
 	return func(s *server) {
-		s.judge = func(r *proto.Request) verdict {
+		s.decide = func(r *proto.Request) action {
 			if string(r.Operation) == operation {
 				operation = "\x00"
 				return v
 			}
-			return answerOK
+			return replyOK
 		}
 	}
 }
@@ -387,14 +387,14 @@ func (c noTCPInfo) Unacked() (int, error)       { return 0, c.err }
 func (c noTCPInfo) Info() (tcpinfo.Info, error) { return tcpinfo.Info{}, c.err }
 
 // fixture is a delivery hub and a client, both with short intervals.
-type stand struct {
+type fixture struct {
 	*delivery.Hub
 	group  *group
 	client *Client
 	stop   func()
 }
 
-func newStand(t testing.TB, config Config, hub delivery.Config) *stand {
+func newFixture(t testing.TB, config Config, hub delivery.Config) *fixture {
 	t.Helper()
 	setDefault(&config.FlushInterval, 50*time.Millisecond)
 	c := clientFor(t, config)
@@ -415,16 +415,16 @@ func newStand(t testing.TB, config Config, hub delivery.Config) *stand {
 		c.Close(limit)
 	})
 	t.Cleanup(stop)
-	return &stand{Hub: h, group: g, client: c, stop: stop}
+	return &fixture{Hub: h, group: g, client: c, stop: stop}
 }
 
-func (s *stand) publish(names ...string) {
+func (s *fixture) publish(names ...string) {
 	for _, name := range names {
 		s.Topic("a").Publish(event(name), nil)
 	}
 }
 
-func (s *stand) receiver() delivery.ReceiverStats {
+func (s *fixture) receiver() delivery.ReceiverStats {
 	for _, topic := range s.Stats().Topics {
 		for _, r := range topic.Receivers {
 			return r
@@ -434,13 +434,13 @@ func (s *stand) receiver() delivery.ReceiverStats {
 }
 
 // checkAcks counts acknowledged events as delivered, which the client otherwise does once a second.
-func (s *stand) checkAcks() {
-	for _, conn := range s.client.open() {
+func (s *fixture) checkAcks() {
+	for _, conn := range s.client.connections() {
 		conn.unacked.refresh()
 	}
 }
 
-func (s *stand) delivered() uint64 {
+func (s *fixture) delivered() uint64 {
 	s.checkAcks()
 	return s.receiver().Delivered
 }

@@ -47,7 +47,7 @@ func TestLinkToARealIceStorm(t *testing.T) {
 	data := t.TempDir()
 	storm := peers.IceStorm(t, "--dir", data)
 	sub := peers.Subscribe(t, storm.Service, peers.CPP, "b", "--create", "--any", "--mode", "oneway", "--identity", "s1")
-	st := newStand(t, Config{}, delivery.Config{})
+	st := newFixture(t, Config{}, delivery.Config{})
 	topic := retrieve(t, st.client, storm.Manager, "b")
 	st.group.linkTo(topics.Remote{Identity: topics.Identity(topic.Identity), Proxy: proto.AppendProxy(nil, &topic, proto.Encoding11)})
 	const n = 3000
@@ -70,7 +70,7 @@ func TestLinkToARealIceStorm(t *testing.T) {
 }
 
 // The C++ subscribers also subscribe to a real IceStorm, but only so that they start and report their endpoints.
-func TestRealSubscribers(t *testing.T) {
+func TestDeliveryToCPPSubscribersInEachMode(t *testing.T) {
 	storm := peers.IceStorm(t)
 	modes := map[string]proto.ProxyMode{"oneway": proto.Oneway, "batch": proto.BatchOneway, "twoway": proto.Twoway}
 	for name, mode := range modes {
@@ -81,7 +81,7 @@ func TestRealSubscribers(t *testing.T) {
 				t.Fatal(err)
 			}
 			p.Mode = mode
-			st := newStand(t, Config{}, delivery.Config{})
+			st := newFixture(t, Config{}, delivery.Config{})
 			st.group.subscribe(name, p)
 			st.publish(names(200)...)
 			wantEqual(t, operations(sub.WaitEvents(200)), names(200), anyOrder(mode))
@@ -99,7 +99,7 @@ func anyOrder(mode proto.ProxyMode) cmp.Option {
 }
 
 // The client finds a subscriber through a real IceGrid registry, also after the subscriber has moved to another port.
-func TestRealRegistry(t *testing.T) {
+func TestSubscriberIsResolvedThroughRealIceGrid(t *testing.T) {
 	registry, storm := peers.IceGridRegistry(t), peers.IceStorm(t)
 	locator, err := proto.ParseProxy(registry.Locator)
 	if err != nil {
@@ -110,7 +110,7 @@ func TestRealRegistry(t *testing.T) {
 		return peers.Subscribe(t, storm.Service, peers.CPP, topic, "--create", "--any", "--identity", "s1", "--adapter", "subs")
 	}
 	sub := subscribe("first")
-	st := newStand(t, Config{Locator: locator}, delivery.Config{})
+	st := newFixture(t, Config{Locator: locator}, delivery.Config{})
 	p := proto.Proxy{Identity: proto.Identity{Name: "s1"}, Protocol: proto.Protocol10, Encoding: proto.Encoding11, AdapterID: "subs"}
 	st.group.subscribe("s1", p, retry("-1"))
 	st.publish("a")

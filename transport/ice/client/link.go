@@ -20,22 +20,22 @@ const (
 	forwardBytes  = 128 << 10
 	// stickyRetry is how long a batch with an unknown outcome is retried at the node that may already have it, before
 	// other nodes are tried.
-	loyalty = 3 * time.Second
+	stickyRetry = 3 * time.Second
 )
 
 // link forwards events to a topic on another server. It uses twoway requests, with at most one in flight.
 type link struct {
-	line
+	sender
 	remote topics.Remote
 	origin string // identifies this sender to another floe cluster; empty if the peer is an IceStorm
 
-	flight []*delivery.Event // the events of the current request
-	id     int32             // id of the request in flight, or 0
-	wrote  bool
-	repeat bool // whether inFlight must be resent with the same sequence number
-	seq    uint64
-	last   address // where inFlight was last sent
-	since  time.Time
+	inFlight     []*delivery.Event // the events of the current request
+	id           int32             // id of the request in flight, or 0
+	wrote        bool
+	resend       bool // whether inFlight must be resent with the same sequence number
+	seq          uint64
+	last         address // where inFlight was last sent
+	unknownSince time.Time
 	// preferred is the host and port of the node that inFlight was sent to before a restart.
 	preferred string
 	// unregistered is when the locator first reported the topic as not registered, or zero.
@@ -46,11 +46,11 @@ type link struct {
 // Link returns the sender for a link that leaves the cluster.
 func (c *Client) Link(r *delivery.Receiver, _ *topics.Topic, l *topics.Link) delivery.Sender {
 	s := &link{remote: *l.Remote}
-	s.line = line{client: c, receiver: r, self: s}
+	s.sender = sender{client: c, receiver: r, self: s}
 	s.resolve = s.locateTopic
 	if s.remote.Cluster != "" {
 		s.origin = c.config.Origin + "/" + strconv.FormatUint(l.Serial, 10) + "/" + rand.Text()
-		s.resolve = s.askCluster
+		s.resolve = s.resolveCluster
 	}
 	return s
 }
@@ -59,7 +59,7 @@ func (c *Client) Link(r *delivery.Receiver, _ *topics.Topic, l *topics.Link) del
 func (s *link) Ready(b *delivery.Burst) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wanted(b)
+	s.schedule(b)
 }
 
 // Urge implements [delivery.Sender].
@@ -69,13 +69,13 @@ func (s *link) Urge() {}
 func (s *link) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.shut()
+	s.closeLocked()
 }
 
 // locateTopic wraps resolveIceStorm. It passes on ErrNotRegistered only after that has lasted for the send timeout,
 // because a locator also returns it for a server that is restarting.
 func (s *link) locateTopic(ctx context.Context) (route, error) {
-	r, err := s.askLinkProxy(ctx)
+	r, err := s.resolveIceStorm(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !errors.Is(err, ErrNotRegistered) {
@@ -86,13 +86,13 @@ func (s *link) locateTopic(ctx context.Context) (route, error) {
 		s.unregistered = time.Now()
 	}
 	if time.Since(s.unregistered) < s.client.config.SendTimeout {
-		err = unwilling{errors.New(err.Error())}
+		err = rejectedError{errors.New(err.Error())}
 	}
 	return r, err
 }
 
 // resolveIceStorm calls getLinkProxy on a topic of an IceStorm.
-func (s *link) askLinkProxy(ctx context.Context) (route, error) {
+func (s *link) resolveIceStorm(ctx context.Context) (route, error) {
 	d := proto.NewDecoder(s.remote.Proxy, proto.Encoding11)
 	topic := d.Proxy()
 	if err := d.Err(); err != nil {
@@ -100,37 +100,37 @@ func (s *link) askLinkProxy(ctx context.Context) (route, error) {
 	}
 	p, err := s.client.LinkProxy(ctx, &topic)
 	if err != nil {
-		return route{}, s.notLinked(err)
+		return route{}, s.classifyLookup(err)
 	}
-	return s.client.route(ctx, &p, 0, briefly)
+	return s.client.route(ctx, &p, 0, failFast)
 }
 
 // classifyLookup wraps an error from getLinkProxy so that classOf can classify it.
-func (s *link) notLinked(err error) error {
+func (s *link) classifyLookup(err error) error {
 	var answer *proto.NotExistError
 	if errors.As(err, &answer) && answer.Status == proto.StatusObjectNotExist {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return s.absent(err)
+		return s.countMissing(err)
 	}
 	if errors.As(err, &answer) || errors.As(err, new(*proto.UnknownError)) {
-		return unwilling{err}
+		return rejectedError{err}
 	}
 	return err
 }
 
 // countMissing counts an ObjectNotExist reply. Only the second in a row is treated as permanent, because a service that
 // is starting may also send one. The caller holds mu.
-func (s *link) absent(err error) error {
+func (s *link) countMissing(err error) error {
 	s.missing++
 	if s.missing > 1 {
 		return fmt.Errorf("%w: %w", ErrGone, err)
 	}
-	return unwilling{err}
+	return rejectedError{err}
 }
 
 // resolveCluster looks up the current addresses of a topic in another floe cluster.
-func (s *link) askCluster(ctx context.Context) (route, error) {
+func (s *link) resolveCluster(ctx context.Context) (route, error) {
 	if s.client.config.Clusters == nil {
 		return route{}, errors.New("no other clusters are known")
 	}
@@ -138,13 +138,13 @@ func (s *link) askCluster(ctx context.Context) (route, error) {
 	if err != nil {
 		return route{}, err
 	}
-	r, err := s.client.route(ctx, &p, 0, briefly)
+	r, err := s.client.route(ctx, &p, 0, failFast)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i := slices.IndexFunc(r.addresses, func(a address) bool { return a.hostPort() == s.preferred }); i > 0 {
 		r.addresses[0], r.addresses[i] = r.addresses[i], r.addresses[0]
 	}
-	if s.repeat && s.wrote && time.Since(s.since) < loyalty {
+	if s.resend && s.wrote && time.Since(s.unknownSince) < stickyRetry {
 		r.addresses, err = []address{s.last}, nil
 	}
 	return r, err
@@ -185,29 +185,29 @@ func (s *link) fill(b *batch) (more bool) {
 	if s.closed || s.conn != b.conn || s.id != 0 {
 		return false
 	}
-	if !s.repeat {
+	if !s.resend {
 		if took := s.takeNext(b.limit); !took {
 			return !s.receiver.Rest()
 		}
 	}
-	s.id, s.wrote, s.last = b.conn.expect(s), false, b.conn.address
+	s.id, s.wrote, s.last = b.conn.addPending(s), false, b.conn.address
 	n := len(b.buf)
 	b.forward = b.forward[:0]
-	for _, ev := range s.flight {
+	for _, ev := range s.inFlight {
 		b.forward = append(b.forward, ev.Parts())
 	}
 	b.buf = proto.AppendForward(b.buf, s.id, s.target, s.context(), b.forward)
-	b.grew(n)
+	b.addGrowth(n)
 	b.entries = append(b.entries, entry{id: s.id, end: b.size})
 	return false
 }
 
 // takeNext moves the next events from the queue to inFlight, and reports whether there were any.
 func (s *link) takeNext(limit int) bool {
-	clear(s.flight)
-	s.flight = s.receiver.Take(s.flight[:0], forwardEvents, min(forwardBytes, limit/2))
+	clear(s.inFlight)
+	s.inFlight = s.receiver.Take(s.inFlight[:0], forwardEvents, min(forwardBytes, limit/2))
 	overhead := proto.HeaderSize + 4 + len(s.target) + len(s.context()) + 64
-	s.flight = slices.DeleteFunc(s.flight, func(ev *delivery.Event) bool {
+	s.inFlight = slices.DeleteFunc(s.inFlight, func(ev *delivery.Event) bool {
 		e := ev.Parts()
 		if proto.EventSize(&e)+overhead <= limit {
 			return false
@@ -215,10 +215,10 @@ func (s *link) takeNext(limit int) bool {
 		s.receiver.Lose(1, delivery.TooLarge)
 		return true
 	})
-	if len(s.flight) > 0 {
+	if len(s.inFlight) > 0 {
 		s.seq++
 	}
-	return len(s.flight) > 0
+	return len(s.inFlight) > 0
 }
 
 // context returns the request context, by which another floe cluster detects duplicates.
@@ -226,7 +226,7 @@ func (s *link) context() proto.Context {
 	if s.origin == "" {
 		return nil
 	}
-	return repeatContext(s.origin, s.seq)
+	return dedupeContext(s.origin, s.seq)
 }
 
 func (s *link) written([]entry) {
@@ -246,42 +246,42 @@ func (s *link) reply(r *proto.Reply, b *delivery.Burst) {
 	s.id, s.losses = 0, 0
 	switch {
 	case r.Status <= proto.StatusUserException:
-		s.repeat, s.missing = false, 0
-		s.receiver.Done(len(s.flight))
+		s.resend, s.missing = false, 0
+		s.receiver.Done(len(s.inFlight))
 	case r.Status <= proto.StatusOperationNotExist:
-		s.refused(r)
+		s.handleNotExist(r)
 		return
 	default:
-		s.repeat = false
-		s.receiver.Lose(len(s.flight), delivery.Refused)
+		s.resend = false
+		s.receiver.Lose(len(s.inFlight), delivery.Refused)
 		s.receiver.Fail(delivery.Failure{Class: delivery.Unwilling, Err: r.Err()})
 	}
 	if !s.receiver.Rest() {
-		s.wanted(b)
+		s.schedule(b)
 	}
 }
 
 // handleNotExist handles a reply that says that the link object does not exist. Nothing was executed, so the events are
 // requeued and the destination is resolved again.
-func (s *link) refused(r *proto.Reply) {
-	s.back()
-	s.leave()
-	err := error(unwilling{r.Err()})
+func (s *link) handleNotExist(r *proto.Reply) {
+	s.requeue()
+	s.detach()
+	err := error(rejectedError{r.Err()})
 	if r.Status == proto.StatusObjectNotExist && s.origin == "" {
-		err = s.absent(r.Err())
+		err = s.countMissing(r.Err())
 	}
 	s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
 }
 
 // requeue returns the in-flight events to the queue. For another floe cluster it keeps them instead, to resend them
 // with the same sequence number.
-func (s *link) back() {
+func (s *link) requeue() {
 	s.id = 0
 	if s.origin != "" {
-		s.repeat = true
+		s.resend = true
 		return
 	}
-	s.receiver.Return(s.flight)
+	s.receiver.Return(s.inFlight)
 }
 
 func (s *link) lost(c *conn, cause error) {
@@ -297,27 +297,27 @@ func (s *link) lost(c *conn, cause error) {
 	case s.closed:
 		return
 	case doubtful:
-		s.doubt(cause)
+		s.handleUnknownOutcome(cause)
 		return
 	case underWay:
 		s.wrote = false
-		s.back()
+		s.requeue()
 	}
-	hasWork := s.repeat || !s.receiver.Rest()
+	hasWork := s.resend || !s.receiver.Rest()
 	if hasWork {
-		s.broke(cause)
+		s.reconnect(cause)
 	}
 }
 
 // handleUnknownOutcome handles a connection that broke before the reply arrived. Another floe cluster detects
 // duplicates, so the events are resent. An IceStorm does not, so they are counted as dropped.
-func (s *link) doubt(cause error) {
+func (s *link) handleUnknownOutcome(cause error) {
 	s.id = 0
 	if s.origin != "" {
-		s.repeat, s.since = true, time.Now()
+		s.resend, s.unknownSince = true, time.Now()
 	} else {
-		s.receiver.Lose(len(s.flight), delivery.Doubtful)
-		s.receiver.LogDoubtful(len(s.flight), cause)
+		s.receiver.Lose(len(s.inFlight), delivery.Doubtful)
+		s.receiver.LogDoubtful(len(s.inFlight), cause)
 	}
 	s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: fmt.Errorf("%w: %w", ErrDoubtful, cause)})
 }

@@ -68,7 +68,7 @@ func remoteTopic(s *server) topics.Remote {
 func TestLinkForwardsAllInOrder(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := asTopic(newServer(t))
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish(names(5000)...)
 		eventually(t, "5000 arrive", func() bool { return len(s.events()) == 5000 })
@@ -81,11 +81,11 @@ func TestLinkForwardsAllInOrder(t *testing.T) {
 	})
 }
 
-func TestLinkMessagesAreBounded(t *testing.T) {
+func TestLinkRespectsMessageSizeLimit(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		for _, c := range []struct{ limit, event, most int }{{0, 4 << 10, 256 << 10}, {20_000, 100, 20_000}, {20_000, 9_000, 20_000}} {
-			s := asTopic(newServer(t, always(answerNothing)))
-			st := newStand(t, Config{MessageSizeMax: c.limit}, delivery.Config{})
+			s := asTopic(newServer(t, always(holdReply)))
+			st := newFixture(t, Config{MessageSizeMax: c.limit}, delivery.Config{})
 			st.group.linkTo(remoteTopic(s.server))
 			for range 500 {
 				st.Topic("a").Publish(sized("one", c.event), nil)
@@ -104,8 +104,8 @@ func TestLinkMessagesAreBounded(t *testing.T) {
 
 func TestLinkToIceStormIsAtMostOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := asTopic(newServer(t, once("forward", die)))
-		st := newStand(t, Config{}, delivery.Config{})
+		s := asTopic(newServer(t, once("forward", crash)))
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
 		eventually(t, "the first is in doubt", func() bool { return st.receiver().Dropped[delivery.Doubtful] == 1 })
@@ -119,7 +119,7 @@ func TestLinkSurvivesARestartAtTheSamePort(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := asTopic(newServer(t))
 		address := s.address()
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
 		eventually(t, "it arrives", func() bool { return st.receiver().Delivered == 1 })
@@ -141,20 +141,20 @@ func TestLinkSurvivesARestartAtTheSamePort(t *testing.T) {
 	})
 }
 
-func TestLinkToAVanishedTopicIsRemoved(t *testing.T) {
+func TestLinkToDestroyedTopicIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := asTopic(newServer(t, always(answerObjectNotExist)))
-		st := newStand(t, Config{}, delivery.Config{})
+		s := asTopic(newServer(t, always(replyObjectNotExist)))
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
 		eventually(t, "the link is removed", func() bool { return len(st.group.View().Graph.Topic("a").Links) == 0 })
 	})
 }
 
-func TestLinkProxyIsAskedForAgain(t *testing.T) {
+func TestLinkResolvesProxyAgainAfterObjectNotExist(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := asTopic(newServer(t, once("forward", answerObjectNotExist)))
-		st := newStand(t, Config{}, delivery.Config{})
+		s := asTopic(newServer(t, once("forward", replyObjectNotExist)))
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
 		eventually(t, "it is delivered", func() bool { return st.receiver().Delivered == 1 })
@@ -195,16 +195,16 @@ func TestLinkToAnotherClusterIsExactlyOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := asTopic(newServer(t))
 		known := &clusters{nodes: []proto.Endpoint{s.endpoint()}}
-		st := newStand(t, Config{Clusters: known, Origin: "n1"}, delivery.Config{FirstDelay: time.Millisecond, MaxDelay: time.Millisecond})
+		st := newFixture(t, Config{Clusters: known, Origin: "n1"}, delivery.Config{FirstDelay: time.Millisecond, MaxDelay: time.Millisecond})
 		st.group.linkTo(otherCluster)
 		const n = 3000
 		n2 := 0
 		s.set(func(s *server) {
-			s.judge = func(*proto.Request) verdict {
+			s.decide = func(*proto.Request) action {
 				if n2++; n2%5 == 3 {
-					return die
+					return crash
 				}
-				return answerOK
+				return replyOK
 			}
 		})
 		for i, name := range names(n) {
@@ -226,7 +226,7 @@ func TestLinkToAnotherClusterFollowsItsAddresses(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := asTopic(newServer(t))
 		known := &clusters{nodes: []proto.Endpoint{s.endpoint()}}
-		st := newStand(t, Config{Clusters: known}, delivery.Config{})
+		st := newFixture(t, Config{Clusters: known}, delivery.Config{})
 		st.group.linkTo(otherCluster)
 		st.publish("a")
 		eventually(t, "it is delivered", func() bool { return st.receiver().Delivered == 1 })
@@ -242,7 +242,7 @@ func TestLinkToAnotherClusterFollowsItsAddresses(t *testing.T) {
 	})
 }
 
-func TestDedupe(t *testing.T) {
+func TestDedupeDetectsRepeatsWithinWindow(t *testing.T) {
 	d := NewDedupe(2)
 	steps := []struct {
 		origin string
@@ -264,7 +264,7 @@ func TestDedupe(t *testing.T) {
 			t.Error("a forward without origin is a repeat")
 		}
 	}
-	if context := repeatContext("n/1", 5); d.Repeated(context) || !d.Repeated(context) {
+	if context := dedupeContext("n/1", 5); d.Repeated(context) || !d.Repeated(context) {
 		t.Error("a repeat was not known by its context")
 	}
 }

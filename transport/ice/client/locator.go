@@ -14,7 +14,7 @@ import (
 type locator struct {
 	client *Client
 	mu     sync.Mutex
-	known  map[string]located
+	cache  map[string]located
 }
 
 type located struct {
@@ -26,12 +26,12 @@ type located struct {
 const maxLocated = 10_000
 
 func newLocator(c *Client) *locator {
-	return &locator{client: c, known: make(map[string]located)}
+	return &locator{client: c, cache: make(map[string]located)}
 }
 
 // addresses returns the addresses of p in the order in which to try them. A cached result is used for ttl, or
 // indefinitely if ttl is negative, but only while one of its endpoints is reachable.
-func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait patience) ([]address, error) {
+func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait waitPolicy) ([]address, error) {
 	if len(p.Endpoints) > 0 {
 		return l.client.config.Selection.usable(p)
 	}
@@ -39,54 +39,54 @@ func (l *locator) addresses(ctx context.Context, p *proto.Proxy, ttl time.Durati
 	if key == "" {
 		key = "\x00" + p.Identity.String()
 	}
-	if endpoints, found := l.recall(key, ttl); found && l.works(ctx, p, endpoints) {
-		return l.client.config.Selection.usable(with(p, endpoints))
+	if endpoints, found := l.cached(key, ttl); found && l.reachable(ctx, p, endpoints) {
+		return l.client.config.Selection.usable(withEndpoints(p, endpoints))
 	}
-	endpoints, err := l.ask(ctx, p, wait)
+	endpoints, err := l.query(ctx, p, wait)
 	if err != nil {
 		return nil, fmt.Errorf("locate %s: %w", p.String(), err)
 	}
-	l.remember(key, endpoints)
-	return l.client.config.Selection.usable(with(p, endpoints))
+	l.store(key, endpoints)
+	return l.client.config.Selection.usable(withEndpoints(p, endpoints))
 }
 
-func with(p *proto.Proxy, endpoints []proto.Endpoint) *proto.Proxy {
+func withEndpoints(p *proto.Proxy, endpoints []proto.Endpoint) *proto.Proxy {
 	direct := *p
 	direct.Endpoints = endpoints
 	return &direct
 }
 
-func (l *locator) recall(key string, ttl time.Duration) ([]proto.Endpoint, bool) {
+func (l *locator) cached(key string, ttl time.Duration) ([]proto.Endpoint, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	k, found := l.known[key]
+	k, found := l.cache[key]
 	if !found || ttl >= 0 && time.Since(k.at) >= ttl {
 		return nil, false
 	}
 	return k.endpoints, true
 }
 
-func (l *locator) remember(key string, endpoints []proto.Endpoint) {
+func (l *locator) store(key string, endpoints []proto.Endpoint) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.known) >= maxLocated {
-		clear(l.known)
+	if len(l.cache) >= maxLocated {
+		clear(l.cache)
 	}
-	l.known[key] = located{endpoints: endpoints, at: time.Now()}
+	l.cache[key] = located{endpoints: endpoints, at: time.Now()}
 }
 
 // reachable reports whether any of the endpoints accepts a connection. The connection stays cached for the caller.
-func (l *locator) works(ctx context.Context, p *proto.Proxy, endpoints []proto.Endpoint) bool {
-	list, err := l.client.config.Selection.usable(with(p, endpoints))
+func (l *locator) reachable(ctx context.Context, p *proto.Proxy, endpoints []proto.Endpoint) bool {
+	list, err := l.client.config.Selection.usable(withEndpoints(p, endpoints))
 	if err != nil {
 		return false
 	}
-	_, err = l.client.reach(ctx, list, briefly)
+	_, err = l.client.reach(ctx, list, failFast)
 	return err == nil
 }
 
 // query resolves p at the locator. An object may resolve to an adapter id, which takes a second lookup.
-func (l *locator) ask(ctx context.Context, p *proto.Proxy, wait patience) ([]proto.Endpoint, error) {
+func (l *locator) query(ctx context.Context, p *proto.Proxy, wait waitPolicy) ([]proto.Endpoint, error) {
 	if l.client.config.Locator.IsNull() {
 		return nil, fmt.Errorf("%w: it has none, and no locator is configured", ErrNoEndpoint)
 	}
@@ -108,7 +108,7 @@ func (l *locator) ask(ctx context.Context, p *proto.Proxy, wait patience) ([]pro
 	return found.Endpoints, nil
 }
 
-func (l *locator) find(ctx context.Context, operation string, params []byte, wait patience) (proto.Proxy, error) {
+func (l *locator) find(ctx context.Context, operation string, params []byte, wait waitPolicy) (proto.Proxy, error) {
 	r, err := l.client.invoke(ctx, &l.client.config.Locator, proto.AppendTail(nil, operation, proto.ModeIdempotent, nil, params), wait)
 	if err == nil {
 		err = r.Err()

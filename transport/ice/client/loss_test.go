@@ -26,12 +26,12 @@ func (s *server) send(message []byte) {
 	})
 }
 
-func TestFailedReplyHurtsOnlyItsSubscriber(t *testing.T) {
+func TestErrorReplyAffectsOnlyItsSubscriber(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		// A text body is malformed for status 2, and valid for the other statuses.
 		for _, status := range []proto.Status{2, 8, 9, 255} {
-			s := newServer(t, always(answerNothing))
-			st := newStand(t, Config{}, delivery.Config{})
+			s := newServer(t, always(holdReply))
+			st := newFixture(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 			st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
 			st.publish("a")
@@ -47,14 +47,14 @@ func TestFailedReplyHurtsOnlyItsSubscriber(t *testing.T) {
 	})
 }
 
-func TestSlowEndpointsAreAllAwaited(t *testing.T) {
+func TestSubscriberWaitsForAllSlowEndpoints(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		never, late := newServer(t), newServer(t)
 		for _, s := range []*server{never, late} {
-			s.set(func(s *server) { s.mute = true })
+			s.set(func(s *server) { s.skipValidate = true })
 		}
 		const turn = 20 * time.Millisecond
-		st := newStand(t, Config{ConnectTimeout: turn}, delivery.Config{})
+		st := newFixture(t, Config{ConnectTimeout: turn}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, never.endpoint(), late.endpoint()))
 		st.publish("a")
 		time.Sleep(5 * turn)
@@ -69,7 +69,7 @@ func TestUncachedSubscriberGetsEachEventOnce(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
 			first, second := newServer(t), newServer(t)
-			st := newStand(t, Config{MessageSizeMax: 100}, delivery.Config{}) // many small batches
+			st := newFixture(t, Config{MessageSizeMax: 100}, delivery.Config{}) // many small batches
 			st.group.subscribe("s", proxyTo(mode, first.endpoint(), second.endpoint()), uncached)
 			want := names(400)
 			st.publish(want...)
@@ -88,9 +88,9 @@ func TestUncachedSubscriberGetsEachEventOnce(t *testing.T) {
 func TestUncachedTwowayKeepsItsWindow(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		first, second := newServer(t), newServer(t)
-		first.set(always(answerNothing))
-		second.set(always(answerNothing))
-		st := newStand(t, Config{}, delivery.Config{})
+		first.set(always(holdReply))
+		second.set(always(holdReply))
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Twoway, first.endpoint(), second.endpoint()), uncached)
 		for i, name := range names(twowayWindow) {
 			st.publish(name)
@@ -103,13 +103,13 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports acknowledgements")
 	}
-	s := newServer(t, func(s *server) { s.deaf = true })
-	st := newStand(t, Config{}, delivery.Config{})
+	s := newServer(t, func(s *server) { s.stalled = true })
+	st := newFixture(t, Config{}, delivery.Config{})
 	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
 	st.publish("first")
 	eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
 	var b delivery.Burst
-	u := &st.client.open()[0].unacked
+	u := &st.client.connections()[0].unacked
 	// Fill the peer's receive buffer slowly, so that complete events get stuck in the local send buffer.
 	eventually(t, "the peer's window is closed", func() bool {
 		for range 20 {
@@ -130,8 +130,8 @@ func TestUnacknowledgedRunsAreMerged(t *testing.T) {
 	u := unacked{socket: noTCPInfo{err: net.ErrClosed}} // nothing is ever acknowledged
 	first, second := new(delivery.Receiver), new(delivery.Receiver)
 	b := &batch{entries: []entry{{end: 10}, {end: 20}, {end: 30}, {end: 40}}, parts: []part{
-		{&subscriber{line: line{receiver: first, awaitsAcks: true}}, 0, 2},
-		{&subscriber{line: line{receiver: second, awaitsAcks: true}}, 2, 4},
+		{&subscriber{sender: sender{receiver: first, awaitsAcks: true}}, 0, 2},
+		{&subscriber{sender: sender{receiver: second, awaitsAcks: true}}, 2, 4},
 	}}
 	for range 1000 {
 		u.add(b, 35) // the last event is only partly written
@@ -141,8 +141,8 @@ func TestUnacknowledgedRunsAreMerged(t *testing.T) {
 	}
 }
 
-func TestSilenceCountsUnansweredAttempts(t *testing.T) {
-	var s silence
+func TestAckMonitorMeasuresUnacknowledgedRetransmissions(t *testing.T) {
+	var s ackMonitor
 	for _, step := range []struct{ at, tries, sinceAck, want time.Duration }{
 		{0, 0, 30, 0},
 		{1, 2, 31, 0},

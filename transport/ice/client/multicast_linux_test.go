@@ -55,7 +55,7 @@ func multicastSubscribers(t *testing.T) {
 		}
 		defer members[i].Close()
 	}
-	st := newStand(t, Config{FlushInterval: 10 * time.Millisecond}, delivery.Config{})
+	st := newFixture(t, Config{FlushInterval: 10 * time.Millisecond}, delivery.Config{})
 	endpoint := proto.Endpoint{Type: proto.EndpointUDP, Host: group.IP.String(), Port: int32(group.Port)}
 	st.group.subscribe("single", proxyTo(proto.Datagram, endpoint))
 	st.group.subscribe("batch", proxyTo(proto.BatchDatagram, endpoint))

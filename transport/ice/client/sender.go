@@ -10,18 +10,18 @@ import (
 )
 
 // sender is embedded in subscriber and link, and manages their connection. mu also guards the embedding type.
-type line struct {
+type sender struct {
 	client   *Client
 	receiver *delivery.Receiver
 	self     source
 	// resolve looks up the destination when a connection is needed. It may block.
 	resolve func(ctx context.Context) (route, error)
-	wait    patience
+	wait    waitPolicy
 	// awaitsAcks is set if an event counts as delivered only once TCP has acknowledged it.
 	awaitsAcks bool
 
 	mu         sync.Mutex
-	spot       place
+	queue      queueState
 	conn       *conn
 	target     []byte // identity and facet, encoded
 	orphan     orphan
@@ -36,10 +36,10 @@ type route struct {
 	addresses []address
 }
 
-func (l *line) place() *place { return &l.spot }
+func (l *sender) queueState() *queueState { return &l.queue }
 
 // schedule arranges a call of fill, and first connects if necessary. The caller holds mu.
-func (l *line) wanted(b *delivery.Burst) {
+func (l *sender) schedule(b *delivery.Burst) {
 	if l.closed || l.connecting {
 		return
 	}
@@ -47,13 +47,13 @@ func (l *line) wanted(b *delivery.Burst) {
 		if l.conn.enqueue(l.self, b) {
 			return
 		}
-		l.leave()
+		l.detach()
 	}
 	l.connecting = l.client.start(l.connect)
 }
 
 // detach releases the connection. The caller holds mu.
-func (l *line) leave() {
+func (l *sender) detach() {
 	if l.conn != nil {
 		l.conn.detach(l.self)
 		l.conn = nil
@@ -61,7 +61,7 @@ func (l *line) leave() {
 }
 
 // connect obtains a connection and attaches to it. It runs in its own goroutine.
-func (l *line) connect() {
+func (l *sender) connect() {
 	l.awaitOrphan()
 	conn, target, err := l.find()
 	l.mu.Lock()
@@ -87,7 +87,7 @@ func (l *line) connect() {
 	conn.enqueue(l.self, nil)
 }
 
-func (l *line) find() (*conn, []byte, error) {
+func (l *sender) find() (*conn, []byte, error) {
 	ctx, cancel := context.WithTimeout(l.client.ctx, l.client.config.SendTimeout)
 	defer cancel()
 	r, err := l.resolve(ctx)
@@ -99,16 +99,16 @@ func (l *line) find() (*conn, []byte, error) {
 }
 
 // rejectedError marks an error that the peer returned, as opposed to a network failure.
-type unwilling struct{ error }
+type rejectedError struct{ error }
 
-func (u unwilling) Unwrap() error { return u.error }
+func (u rejectedError) Unwrap() error { return u.error }
 
 // classOf maps a send error to its failure class.
 func classOf(err error) delivery.Class {
 	if errors.Is(err, ErrNotRegistered) || errors.Is(err, ErrGone) {
 		return delivery.Hard
 	}
-	if errors.As(err, new(unwilling)) {
+	if errors.As(err, new(rejectedError)) {
 		return delivery.Unwilling
 	}
 	return delivery.Unreachable
@@ -116,9 +116,9 @@ func classOf(err error) delivery.Class {
 
 // reconnect handles the loss of a connection that had no event with an unknown outcome. The first loss reconnects
 // immediately, and further ones are reported as failures. The caller holds mu.
-func (l *line) broke(cause error) {
+func (l *sender) reconnect(cause error) {
 	if errors.Is(cause, errIdle) {
-		l.wanted(nil)
+		l.schedule(nil)
 		return
 	}
 	l.losses++
@@ -126,11 +126,11 @@ func (l *line) broke(cause error) {
 		l.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: cause})
 		return
 	}
-	l.wanted(nil)
+	l.schedule(nil)
 }
 
 // closeLocked stops the sender. The caller holds mu.
-func (l *line) shut() {
+func (l *sender) closeLocked() {
 	l.closed = true
-	l.leave()
+	l.detach()
 }

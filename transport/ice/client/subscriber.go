@@ -19,7 +19,7 @@ const twowayWindow = 5
 
 // subscriber sends one subscription's events.
 type subscriber struct {
-	line
+	sender
 	proxy    proto.Proxy
 	window   int  // maximum number of events that await a reply; 0 unless the subscriber is twoway
 	batch    bool // whether events are buffered for the flush interval
@@ -28,9 +28,9 @@ type subscriber struct {
 	outstanding []unanswered
 	blocked     bool // whether the window is full
 
-	timer *time.Timer // the flush timer, or nil if no flush is scheduled
-	due   int         // number of events that remain to be sent in the current flush
-	urged bool        // whether an early flush was requested since the timer was last armed
+	timer        *time.Timer // the flush timer, or nil if no flush is scheduled
+	due          int         // number of events that remain to be sent in the current flush
+	flushedEarly bool        // whether an early flush was requested since the timer was last armed
 }
 
 // unanswered is an event that awaits its reply.
@@ -56,7 +56,7 @@ func (c *Client) Subscriber(r *delivery.Receiver, _ *topics.Topic, sub *topics.S
 
 func (c *Client) newSubscriber(r *delivery.Receiver, sub *topics.Subscription) *subscriber {
 	s := &subscriber{}
-	s.line = line{client: c, receiver: r, self: s, wait: patiently}
+	s.sender = sender{client: c, receiver: r, self: s, wait: keepWaiting}
 	d := proto.NewDecoder(sub.Proxy, proto.Encoding11)
 	p := d.Proxy()
 	if err := d.Err(); err != nil {
@@ -66,7 +66,7 @@ func (c *Client) newSubscriber(r *delivery.Receiver, sub *topics.Subscription) *
 	s.proxy = p
 	s.configure(&p, sub)
 	ttl := cacheTime(sub.Setting("locatorCacheTimeout"))
-	s.resolve = func(ctx context.Context) (route, error) { return c.route(ctx, &p, ttl, patiently) }
+	s.resolve = func(ctx context.Context) (route, error) { return c.route(ctx, &p, ttl, keepWaiting) }
 	return s
 }
 
@@ -95,7 +95,7 @@ func cacheTime(text string) time.Duration {
 }
 
 // route resolves a proxy to its destination.
-func (c *Client) route(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait patience) (route, error) {
+func (c *Client) route(ctx context.Context, p *proto.Proxy, ttl time.Duration, wait waitPolicy) (route, error) {
 	addresses, err := c.locator.addresses(ctx, p, ttl, wait)
 	return route{target: proto.AppendTarget(nil, p.Identity, p.Facet), addresses: addresses}, err
 }
@@ -109,9 +109,9 @@ func (s *subscriber) Ready(b *delivery.Burst) {
 		return
 	}
 	if s.uncached && !s.blocked {
-		s.leave()
+		s.detach()
 	}
-	s.wanted(b)
+	s.schedule(b)
 }
 
 // burstTail is the flush interval after an early flush, so that the end of a burst does not arrive a full interval
@@ -124,8 +124,8 @@ func (s *subscriber) arm() {
 		return
 	}
 	interval := s.client.config.FlushInterval
-	if s.urged {
-		interval, s.urged = min(interval, burstTail), false
+	if s.flushedEarly {
+		interval, s.flushedEarly = min(interval, burstTail), false
 	}
 	s.timer = time.AfterFunc(interval, func() { s.flush(false) })
 }
@@ -134,14 +134,14 @@ func (s *subscriber) arm() {
 func (s *subscriber) flush(early bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.urged = s.urged || early
+	s.flushedEarly = s.flushedEarly || early
 	if s.timer == nil {
 		return
 	}
 	s.timer.Stop()
 	s.timer = nil
 	s.due = s.receiver.Waiting()
-	s.wanted(nil)
+	s.schedule(nil)
 }
 
 // Window implements [delivery.Windowed] with the same window sizes as IceStorm.
@@ -168,7 +168,7 @@ func (s *subscriber) Finish(tails [][]byte) {
 		ctx, cancel := context.WithTimeout(s.client.ctx, s.client.config.SendTimeout)
 		defer cancel()
 		for _, tail := range tails {
-			if _, err := s.client.invoke(ctx, &s.proxy, tail, patiently); err != nil {
+			if _, err := s.client.invoke(ctx, &s.proxy, tail, keepWaiting); err != nil {
 				return
 			}
 		}
@@ -183,7 +183,7 @@ func (s *subscriber) Close() {
 		s.timer.Stop()
 		s.timer = nil
 	}
-	s.shut()
+	s.closeLocked()
 }
 
 func (s *subscriber) fill(b *batch) (more bool) {
@@ -213,7 +213,7 @@ func (s *subscriber) fillOneway(b *batch) (more bool) {
 	if s.uncached {
 		share = 1
 	}
-	b.events = s.receiver.Take(b.events[:0], share, min(shareBytes, b.room))
+	b.events = s.receiver.Take(b.events[:0], share, min(shareBytes, b.fullAt))
 	for _, ev := range b.events {
 		if s.fits(b, ev) {
 			b.request(0, s.target, ev)
@@ -233,12 +233,12 @@ func (s *subscriber) fits(b *batch, ev *delivery.Event) bool {
 
 func (s *subscriber) fillTwoway(b *batch) (more bool) {
 	room := s.window - len(s.outstanding)
-	b.events = s.receiver.Take(b.events[:0], room, min(shareBytes, b.room))
+	b.events = s.receiver.Take(b.events[:0], room, min(shareBytes, b.fullAt))
 	for _, ev := range b.events {
 		if !s.fits(b, ev) {
 			continue
 		}
-		id := b.conn.expect(s)
+		id := b.conn.addPending(s)
 		s.outstanding = append(s.outstanding, unanswered{id: id, event: ev})
 		b.request(id, s.target, ev)
 	}
@@ -258,7 +258,7 @@ func (s *subscriber) fillBatch(b *batch) (more bool) {
 		s.due = s.receiver.Waiting()
 	}
 	half := (b.limit - batchHead) / 2
-	half = min(half, b.room)
+	half = min(half, b.fullAt)
 	b.events = s.receiver.Take(b.events[:0], max(1, min(s.due, half/len(s.target))), half)
 	s.due -= len(b.events)
 	if len(b.events) == 0 { // the remaining events were dropped from the queue in the meantime
@@ -282,7 +282,7 @@ func (b *batch) batchRequest(target []byte) {
 	n := len(b.buf)
 	var start int
 	b.buf, start = proto.BeginBatch(b.buf)
-	b.grew(n)
+	b.addGrowth(n)
 	apart := 0 // bytes of the message that are not in buf
 	for _, ev := range b.events {
 		b.buf = append(b.buf, target...)
@@ -303,7 +303,7 @@ func (s *subscriber) written(entries []entry) {
 	s.losses = 0
 	s.markWritten(entries)
 	if s.uncached && s.window == 0 {
-		s.hop()
+		s.switchConn()
 	}
 	s.mu.Unlock()
 	if s.window == 0 {
@@ -349,17 +349,17 @@ func (s *subscriber) reply(r *proto.Reply, b *delivery.Burst) {
 	}
 	s.outstanding = slices.Delete(s.outstanding, i, i+1)
 	s.losses = 0
-	s.judge(r)
+	s.recordOutcome(r)
 	if s.uncached {
-		s.hop()
+		s.switchConn()
 	} else if s.blocked {
 		s.blocked = false
-		s.wanted(b)
+		s.schedule(b)
 	}
 }
 
 // recordOutcome reports a reply to the receiver. As in IceStorm, a user exception counts as a success.
-func (s *subscriber) judge(r *proto.Reply) {
+func (s *subscriber) recordOutcome(r *proto.Reply) {
 	if r.Status <= proto.StatusUserException {
 		s.receiver.Done(1)
 		return
@@ -382,7 +382,7 @@ func (s *subscriber) lost(c *conn, cause error) {
 	if errors.Is(cause, ErrClosed) {
 		s.orphan = orphanOf(c)
 	}
-	doubtful := s.sortOut(errors.Is(cause, errPeerClosed))
+	doubtful := s.requeueUnexecuted(errors.Is(cause, errPeerClosed))
 	if s.closed {
 		return
 	}
@@ -394,12 +394,12 @@ func (s *subscriber) lost(c *conn, cause error) {
 	}
 	hasWork := s.timer == nil && !s.receiver.Rest()
 	if hasWork {
-		s.broke(cause)
+		s.reconnect(cause)
 	}
 }
 
 // requeueUnexecuted requeues the outstanding events that were certainly not executed, and counts the others.
-func (s *subscriber) sortOut(graceful bool) (doubtful int) {
+func (s *subscriber) requeueUnexecuted(graceful bool) (doubtful int) {
 	var back []*delivery.Event
 	for _, u := range s.outstanding {
 		if graceful || !u.written {

@@ -28,9 +28,9 @@ func TestAllModesDeliverInOrder(t *testing.T) {
 	for _, test := range tests {
 		memnet.Run(t, test.name, func(t *testing.T) {
 			s := newServer(t)
-			st := newStand(t, Config{}, delivery.Config{})
+			st := newFixture(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(test.mode, s.endpoint()), test.qos...)
-			s.set(always(answerNothing))
+			s.set(always(holdReply))
 			st.publish(names(50)...)
 			eventually(t, "as many are under way as may be", func() bool { return len(s.executed()) >= test.peak })
 			deadline := time.Now().Add(time.Minute)
@@ -53,7 +53,7 @@ func TestAllModesDeliverInOrder(t *testing.T) {
 func TestBatchIsCoalesced(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		st := newStand(t, Config{FlushInterval: time.Second}, delivery.Config{})
+		st := newFixture(t, Config{FlushInterval: time.Second}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
 		st.publish(names(50)...)
 		becomesTrue(t, "50 have arrived", time.Second, time.Second, func() bool { return len(s.executed()) == 50 })
@@ -63,10 +63,10 @@ func TestBatchIsCoalesced(t *testing.T) {
 	})
 }
 
-func TestBatchesAreBoundedInBytes(t *testing.T) {
+func TestBatchesRespectMessageSizeLimit(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		st := newStand(t, Config{MessageSizeMax: 1000}, delivery.Config{})
+		st := newFixture(t, Config{MessageSizeMax: 1000}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
 		st.publish(names(200)...)
 		eventually(t, "200 arrive", func() bool { return len(s.executed()) == 200 })
@@ -81,10 +81,10 @@ func TestBatchesAreBoundedInBytes(t *testing.T) {
 }
 
 // Some events that are due for a batch are dropped before the connection is established.
-func TestBatchOfWhichSomeWasDropped(t *testing.T) {
+func TestBatchIsSentAfterDueEventsWereDropped(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t, func(s *server) { s.mute = true })
-		st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 10}})
+		s := newServer(t, func(s *server) { s.skipValidate = true })
+		st := newFixture(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 10}})
 		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
 		st.publish(names(300)...)
 		accepted := func() (n int) { s.set(func(s *server) { n = len(s.conns) }); return n }
@@ -103,34 +103,34 @@ func TestBatchOfWhichSomeWasDropped(t *testing.T) {
 func TestBatchIsSentEarlyBeforeTheQueueIsFull(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		st := newStand(t, Config{FlushInterval: time.Hour}, delivery.Config{Queue: delivery.Limits{Events: 100}})
+		st := newFixture(t, Config{FlushInterval: time.Hour}, delivery.Config{Queue: delivery.Limits{Events: 100}})
 		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
 		st.publish(names(50)...)
 		eventually(t, "50 arrive", func() bool { return len(s.executed()) == 50 })
 	})
 }
 
-func TestVerdictsOnTwowaySubscribers(t *testing.T) {
+func TestTwowayReplyDecidesRetryOrRemoval(t *testing.T) {
 	tests := []struct {
 		name    string
-		verdict verdict
+		verdict action
 		retry   string
 		got     []string // the executed operations
 		lost    map[delivery.Reason]uint64
 		removed bool
 	}{
-		{"user exception", answerUserException, "0", []string{"a", "b", "c"}, nil, false},
-		{"object does not exist", answerObjectNotExist, "-1", []string{"a", "b"}, nil, true},
-		{"servant exception, no retries", answerUnknown, "0", []string{"a", "b"}, nil, true},
-		{"servant exception, retries", answerUnknown, "1", []string{"a", "b", "c"}, map[delivery.Reason]uint64{delivery.Refused: 1}, false},
+		{"user exception", replyUserException, "0", []string{"a", "b", "c"}, nil, false},
+		{"object does not exist", replyObjectNotExist, "-1", []string{"a", "b"}, nil, true},
+		{"servant exception, no retries", replyUnknown, "0", []string{"a", "b"}, nil, true},
+		{"servant exception, retries", replyUnknown, "1", []string{"a", "b", "c"}, map[delivery.Reason]uint64{delivery.Refused: 1}, false},
 		{"graceful close", closeGracefully, "0", []string{"a", "b", "c"}, nil, false},
-		{"dies after executing, retries", die, "1", []string{"a", "b", "c"}, map[delivery.Reason]uint64{delivery.Doubtful: 1}, false},
-		{"dies after executing, no retries", die, "0", []string{"a", "b"}, nil, true},
+		{"dies after executing, retries", crash, "1", []string{"a", "b", "c"}, map[delivery.Reason]uint64{delivery.Doubtful: 1}, false},
+		{"dies after executing, no retries", crash, "0", []string{"a", "b"}, nil, true},
 	}
 	for _, test := range tests {
 		memnet.Run(t, test.name, func(t *testing.T) {
 			s := newServer(t, once("b", test.verdict))
-			st := newStand(t, Config{}, delivery.Config{})
+			st := newFixture(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()), ordered, retry(test.retry))
 			st.publish("a", "b", "c")
 			if test.removed {
@@ -157,13 +157,13 @@ func checkLost(t *testing.T, got delivery.Counts, want map[delivery.Reason]uint6
 	}
 }
 
-func TestRefusedConnectionRemoves(t *testing.T) {
+func TestRefusedConnectionRemovesSubscriber(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
 			s := newServer(t)
 			endpoint := s.endpoint()
 			s.stop()
-			st := newStand(t, Config{}, delivery.Config{})
+			st := newFixture(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(mode, endpoint))
 			st.publish("a")
 			eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
@@ -171,33 +171,33 @@ func TestRefusedConnectionRemoves(t *testing.T) {
 	})
 }
 
-func TestNoValidateConnection(t *testing.T) {
+func TestSubscriberThatNeverValidatesIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t, func(s *server) { s.mute = true })
-		st := newStand(t, Config{}, delivery.Config{})
+		s := newServer(t, func(s *server) { s.skipValidate = true })
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.publish("a")
 		becomesTrue(t, "it is removed", time.Minute, 62*time.Second, func() bool { return !st.group.subscribed("s") })
 	})
 }
 
-func TestNextEndpointOnFailure(t *testing.T) {
+func TestSubscriberFailsOverToNextEndpoint(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		dead, alive := newServer(t), newServer(t)
 		dead.stop()
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, dead.endpoint(), alive.endpoint()))
 		st.publish("a")
 		eventually(t, "it arrives", func() bool { return len(alive.executed()) == 1 })
 	})
 }
 
-func TestBacklogAfterOutage(t *testing.T) {
+func TestBacklogIsDeliveredInOrderAfterOutage(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		for _, mode := range []proto.ProxyMode{proto.Oneway, proto.Twoway, proto.BatchOneway} {
 			s := newServer(t)
 			address := s.address()
-			st := newStand(t, Config{}, delivery.Config{Interval: time.Second})
+			st := newFixture(t, Config{}, delivery.Config{Interval: time.Second})
 			qos := []topics.Setting{retry("-1")}
 			if mode == proto.Twoway {
 				qos = append(qos, ordered)
@@ -226,11 +226,11 @@ func TestBacklogAfterOutage(t *testing.T) {
 	})
 }
 
-func TestStalledSubscriberHurtsOnlyItself(t *testing.T) {
+func TestStalledSubscriberDoesNotDelayOthers(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		stalled, healthy := newServer(t), newServer(t)
-		stalled.set(func(s *server) { s.deaf = true })
-		st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Events: 100}})
+		stalled.set(func(s *server) { s.stalled = true })
+		st := newFixture(t, Config{}, delivery.Config{Queue: delivery.Limits{Events: 100}})
 		st.group.subscribe("stalled", proxyTo(proto.Oneway, stalled.endpoint()), retry("-1"))
 		st.group.subscribe("healthy", proxyTo(proto.Oneway, healthy.endpoint()), retry("-1"))
 		ev := sized("big", 16<<10)
@@ -242,7 +242,7 @@ func TestStalledSubscriberHurtsOnlyItself(t *testing.T) {
 		if r.Queued > 100+shareEvents || r.Dropped[delivery.QueueFull] == 0 {
 			t.Errorf("got %d queued and %d dropped of 200", r.Queued, r.Dropped[delivery.QueueFull])
 		}
-		stalled.set(func(s *server) { s.deaf = false })
+		stalled.set(func(s *server) { s.stalled = false })
 		eventually(t, "the rest is delivered", func() bool { return st.receiver().Queued == 0 })
 		r = st.receiver()
 		if r.Offered != 200 || r.Delivered+r.Lost() != 200 {
@@ -251,10 +251,10 @@ func TestStalledSubscriberHurtsOnlyItself(t *testing.T) {
 	})
 }
 
-func TestSilentSubscriberTimesOut(t *testing.T) {
+func TestSubscriberThatNeverRepliesIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		s := newServer(t, always(answerNothing))
-		st := newStand(t, Config{}, delivery.Config{})
+		s := newServer(t, always(holdReply))
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 		st.publish("a")
 		becomesTrue(t, "it is removed", time.Minute, 62*time.Second, func() bool { return !st.group.subscribed("s") })
@@ -264,7 +264,7 @@ func TestSilentSubscriberTimesOut(t *testing.T) {
 func TestConnectionIsSharedAndClosedWhenIdle(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
 		st.publish("a")
@@ -283,7 +283,7 @@ func TestConnectionIsSharedAndClosedWhenIdle(t *testing.T) {
 func TestStopClosesGracefully(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.publish("a")
 		eventually(t, "it arrives", func() bool { return len(s.executed()) == 1 })
@@ -295,9 +295,9 @@ func TestStopClosesGracefully(t *testing.T) {
 func TestStopDoesNotWaitForAStalledSubscriber(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		stalled, silent := newServer(t), newServer(t)
-		stalled.set(func(s *server) { s.deaf = true })
-		silent.set(always(answerNothing))
-		st := newStand(t, Config{}, delivery.Config{})
+		stalled.set(func(s *server) { s.stalled = true })
+		silent.set(always(holdReply))
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("stalled", proxyTo(proto.Oneway, stalled.endpoint()))
 		st.group.subscribe("silent", proxyTo(proto.Twoway, silent.endpoint()))
 		ev := sized("big", 256<<10)
@@ -316,7 +316,7 @@ func TestStopDoesNotWaitForAStalledSubscriber(t *testing.T) {
 func TestDrainFlushesBatches(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		st := newStand(t, Config{FlushInterval: time.Hour}, delivery.Config{})
+		st := newFixture(t, Config{FlushInterval: time.Hour}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
 		st.publish(names(10)...)
 		if left := st.Drain(t.Context()); left != 0 {

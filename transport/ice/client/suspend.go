@@ -21,7 +21,7 @@ type linkNote struct {
 func (s *link) Suspend() (held []*delivery.Event, note []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.repeat {
+	if !s.resend {
 		return nil, nil
 	}
 	n := linkNote{Origin: s.origin, Sequence: s.seq, Address: s.preferred}
@@ -29,7 +29,7 @@ func (s *link) Suspend() (held []*delivery.Event, note []byte) {
 		n.Address = s.last.hostPort()
 	}
 	note, _ = json.Marshal(n) // cannot fail for strings and a number
-	return s.flight, note
+	return s.inFlight, note
 }
 
 // Resume implements [delivery.Resumable].
@@ -39,7 +39,7 @@ func (s *link) Resume(held []*delivery.Event, note []byte) {
 	if n := (linkNote{}); json.Unmarshal(note, &n) == nil {
 		s.origin, s.seq, s.preferred = n.Origin, n.Sequence, n.Address
 	}
-	s.flight, s.repeat = held, len(held) > 0
+	s.inFlight, s.resend = held, len(held) > 0
 }
 
 // Suspend implements [delivery.Resumable].
@@ -69,7 +69,7 @@ func orphanOf(c *conn) (o orphan) {
 
 // awaitOrphan waits until the subscriber has drained and closed the orphaned connection, or until the kernel times it
 // out, which takes a few minutes at most.
-func (l *line) awaitOrphan() {
+func (l *sender) awaitOrphan() {
 	l.mu.Lock()
 	o := l.orphan
 	l.mu.Unlock()

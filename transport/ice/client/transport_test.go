@@ -65,7 +65,7 @@ func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
-func TestOtherTransports(t *testing.T) {
+func TestDeliveryOverTLSAndWebSocket(t *testing.T) {
 	cert, pool := certificate(t)
 	secure := func(nc net.Conn) (net.Conn, error) {
 		nc = tls.Server(nc, &tls.Config{Certificates: []tls.Certificate{cert}})
@@ -90,7 +90,7 @@ func TestOtherTransports(t *testing.T) {
 			s := serverOn(t, func(l net.Listener) net.Listener { return wrapped{l, test.wrap} })
 			endpoint := s.endpoint()
 			endpoint.Type, endpoint.Resource = test.kind, "/chat"
-			st := newStand(t, Config{TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }}, delivery.Config{})
+			st := newFixture(t, Config{TLS: func() *tls.Config { return &tls.Config{RootCAs: pool} }}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(proto.Twoway, endpoint))
 			st.publish(names(100)...)
 			st.publish(strings.Repeat("x", 100_000))
@@ -99,7 +99,7 @@ func TestOtherTransports(t *testing.T) {
 	}
 }
 
-func TestSSLWithoutCertificates(t *testing.T) {
+func TestSSLEndpointFailsWithoutCertificates(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
 		endpoint := s.endpoint()

@@ -17,12 +17,12 @@ func (s *subscriber) fillOne(b *batch) (more bool) {
 }
 
 // switchConn detaches from the connection and picks one for the next message. The caller holds mu.
-func (s *subscriber) hop() {
+func (s *subscriber) switchConn() {
 	s.blocked = false
-	s.leave()
+	s.detach()
 	hasWork := s.batch && s.due > 0 || !s.batch && !s.receiver.Rest()
 	if hasWork {
-		s.wanted(nil)
+		s.schedule(nil)
 	}
 }
 

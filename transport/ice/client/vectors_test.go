@@ -17,7 +17,7 @@ import (
 
 // capturedRequests returns the requests and batches that IceStorm sent as the client in one of package proto's
 // captures.
-func opener(t *testing.T, name string) [][]byte {
+func capturedRequests(t *testing.T, name string) [][]byte {
 	t.Helper()
 	text, err := os.ReadFile("../proto/testdata/" + name + ".txt")
 	if err != nil {
@@ -34,14 +34,14 @@ func opener(t *testing.T, name string) [][]byte {
 			t.Fatal(err)
 		}
 		if b[8] <= byte(proto.MessageBatchRequest) {
-			messages = append(messages, plain(t, b))
+			messages = append(messages, decompressed(t, b))
 		}
 	}
 	return messages
 }
 
 // decompressed returns the uncompressed form of a message.
-func plain(t *testing.T, b []byte) []byte {
+func decompressed(t *testing.T, b []byte) []byte {
 	t.Helper()
 	if b[9] != proto.CompressionBzip2 {
 		return b
@@ -76,7 +76,7 @@ func parts(t *testing.T, message []byte) []proto.Request {
 	return list
 }
 
-func TestDeliveriesEqualIceStorms(t *testing.T) {
+func TestDeliveriesMatchIceStormCaptures(t *testing.T) {
 	tests := []struct {
 		vector string
 		mode   proto.ProxyMode
@@ -90,9 +90,9 @@ func TestDeliveriesEqualIceStorms(t *testing.T) {
 	}
 	for _, test := range tests {
 		memnet.Run(t, test.vector, func(t *testing.T) {
-			want := opener(t, test.vector)
+			want := capturedRequests(t, test.vector)
 			s := newServer(t)
-			st := newStand(t, Config{}, delivery.Config{})
+			st := newFixture(t, Config{}, delivery.Config{})
 			endpoint := s.endpoint()
 			endpoint.Compress = test.vector == "deliver-compressed"
 			st.replay(t, want, proxyTo(test.mode, endpoint), test.qos...)
@@ -103,7 +103,7 @@ func TestDeliveriesEqualIceStorms(t *testing.T) {
 }
 
 // replay subscribes the target of the messages and publishes their events.
-func (s *stand) replay(t *testing.T, messages [][]byte, p proto.Proxy, qos ...topics.Setting) {
+func (s *fixture) replay(t *testing.T, messages [][]byte, p proto.Proxy, qos ...topics.Setting) {
 	t.Helper()
 	for i, message := range messages {
 		for j, r := range parts(t, message) {
@@ -129,21 +129,21 @@ func compare(t *testing.T, got, want [][]byte) {
 	}
 }
 
-func TestDatagramsEqualIceStorms(t *testing.T) {
+func TestDatagramsMatchIceStormCaptures(t *testing.T) {
 	tests := []struct {
 		vector string
 		mode   proto.ProxyMode
 	}{{"deliver-datagram", proto.Datagram}, {"deliver-batch-datagram", proto.BatchDatagram}}
 	for _, test := range tests {
 		t.Run(test.vector, func(t *testing.T) {
-			want := opener(t, test.vector)
+			want := capturedRequests(t, test.vector)
 			socket, err := net.ListenPacket("udp", "127.0.0.1:0")
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer socket.Close()
 			endpoint := proto.Endpoint{Type: proto.EndpointUDP, Host: "127.0.0.1", Port: int32(socket.LocalAddr().(*net.UDPAddr).Port)}
-			st := newStand(t, Config{FlushInterval: time.Hour}, delivery.Config{})
+			st := newFixture(t, Config{FlushInterval: time.Hour}, delivery.Config{})
 			st.replay(t, want, proxyTo(test.mode, endpoint))
 			st.Drain(t.Context()) // sends the batch
 			socket.SetReadDeadline(time.Now().Add(time.Minute))
@@ -162,9 +162,9 @@ func TestDatagramsEqualIceStorms(t *testing.T) {
 }
 
 // The getLinkProxy and forward requests must match those that IceStorm sent over a link to another server.
-func TestForwardEqualsIceStorms(t *testing.T) {
+func TestForwardMatchesIceStormCapture(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
-		want := opener(t, "foreign-link")
+		want := capturedRequests(t, "foreign-link")
 		asked, forwarded := parts(t, want[0])[0], parts(t, want[1])[0]
 		s := newServer(t)
 		s.set(func(s *server) {
@@ -176,7 +176,7 @@ func TestForwardEqualsIceStorms(t *testing.T) {
 				return proxyEncaps(p)
 			}
 		})
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		p := proto.NewProxy(asked.Identity, s.endpoint())
 		st.group.linkTo(topics.Remote{Identity: topics.Identity(asked.Identity), Proxy: proto.AppendProxy(nil, &p, proto.Encoding11)})
 		err := proto.ForEachEvent(forwarded.Encaps, func(e proto.Event) {

@@ -21,19 +21,19 @@ func (c *conn) run() {
 		reader.Go(c.read)
 	}
 	c.write()
-	if c.stateNow() == connClosing {
-		c.farewell(&reader)
+	if c.currentState() == connClosing {
+		c.sendClose(&reader)
 	}
 	c.closeSocket()
 	reader.Wait()
-	c.end()
+	c.notifyLost()
 }
 
 // write is the writer's loop. It returns when the connection is no longer open.
 func (c *conn) write() {
-	defer c.forsake()
-	for c.stateNow() == connOpen {
-		c.work()
+	defer c.abandonPartial()
+	for c.currentState() == connOpen {
+		c.writeReady()
 		select {
 		case <-c.wake:
 		case <-c.client.ctx.Done():
@@ -43,15 +43,15 @@ func (c *conn) write() {
 }
 
 // writeReady writes batches until no source is ready.
-func (c *conn) work() {
-	c.role.Lock()
-	defer c.role.Unlock()
-	if b := c.carry; b != nil {
-		c.carry = nil
-		c.flush(b, c.sent)
+func (c *conn) writeReady() {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	if b := c.partial; b != nil {
+		c.partial = nil
+		c.flush(b, c.partialSent)
 	}
-	if c.takeBeat() {
-		c.writeBeat()
+	if c.takeHeartbeat() {
+		c.writeHeartbeat()
 	}
 	for s := c.next(); s != nil; s = c.next() {
 		if b := c.gather(s); b.size > 0 {
@@ -67,13 +67,13 @@ const flushTurns = 4
 
 // Flush implements [delivery.Flusher].
 func (c *conn) Flush() {
-	if c.direct == nil || !c.role.TryLock() {
+	if c.direct == nil || !c.writeMu.TryLock() {
 		c.signal()
 		return
 	}
-	defer c.role.Unlock()
+	defer c.writeMu.Unlock()
 	for range flushTurns {
-		if c.carry != nil {
+		if c.partial != nil {
 			break
 		}
 		s := c.next()
@@ -89,20 +89,20 @@ func (c *conn) Flush() {
 func (c *conn) push(b *batch) {
 	n, err := c.direct.Push(b.slices())
 	if err == nil && n < b.size {
-		c.carry, c.sent = b, n
+		c.partial, c.partialSent = b, n
 		return
 	}
-	c.done(b, n, err)
+	c.finishWrite(b, n, err)
 }
 
 // abandonPartial reports the outcome of a partly written batch when the connection closes.
-func (c *conn) forsake() {
-	c.role.Lock()
-	defer c.role.Unlock()
-	if b := c.carry; b != nil {
-		c.carry = nil
-		b.settle(c.sent)
-		c.unacked.add(b, c.sent)
+func (c *conn) abandonPartial() {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	if b := c.partial; b != nil {
+		c.partial = nil
+		b.report(c.partialSent)
+		c.unacked.add(b, c.partialSent)
 		b.release()
 	}
 }
@@ -110,11 +110,11 @@ func (c *conn) forsake() {
 // gather fills a batch from the ready sources, starting with s.
 func (c *conn) gather(s source) *batch {
 	b := newBatch(c, c.limit)
-	b.room = min(max(allWrites/max(1, int(c.client.connected.Load())), minWrite), maxWrite)
+	b.fullAt = min(max(allWrites/max(1, int(c.client.connected.Load())), minWrite), maxWrite)
 	for ; s != nil; s = c.next() {
 		n := len(b.entries)
 		more := s.fill(b)
-		b.from(s, n)
+		b.assign(s, n)
 		if more {
 			c.enqueue(s, nil)
 		}
@@ -137,17 +137,17 @@ func (c *conn) flush(b *batch, sent int) {
 	case proto.EndpointTCP:
 		n, err = writeAll(c.raw, socket.Rest(b.slices(), sent), c.client.config.SendTimeout)
 	default:
-		n, err = c.nc.Write(b.whole())
+		n, err = c.nc.Write(b.flatten())
 	}
-	c.done(b, sent+n, err)
+	c.finishWrite(b, sent+n, err)
 }
 
 // finishWrite records that n bytes of b were written and releases b. An error closes the connection.
-func (c *conn) done(b *batch, n int, err error) {
+func (c *conn) finishWrite(b *batch, n int, err error) {
 	now := monotime.Of(time.Now())
 	c.lastWrite.Store(now)
 	c.lastUse.Store(now)
-	b.settle(n)
+	b.report(n)
 	c.unacked.add(b, n)
 	b.release()
 	if err != nil {
@@ -170,14 +170,16 @@ func writeAll(tcp net.Conn, v net.Buffers, timeout time.Duration) (n int, err er
 
 // progressConn is a TCP connection that writes with writeAll. It sits below TLS and WebSocket, which cannot resume a
 // write after a deadline has expired.
-type steadyConn struct {
+type progressConn struct {
 	net.Conn
 	timeout time.Duration
 }
 
-func (s steadyConn) Write(p []byte) (int, error) { return writeAll(s.Conn, net.Buffers{p}, s.timeout) }
+func (s progressConn) Write(p []byte) (int, error) {
+	return writeAll(s.Conn, net.Buffers{p}, s.timeout)
+}
 
-func (c *conn) writeBeat() {
+func (c *conn) writeHeartbeat() {
 	c.nc.SetWriteDeadline(time.Now().Add(c.client.config.SendTimeout))
 	defer c.nc.SetWriteDeadline(time.Time{})
 	if _, err := c.nc.Write(proto.AppendValidate(nil)); err != nil {
@@ -190,7 +192,7 @@ func (c *conn) writeBeat() {
 const FarewellTime = 2 * time.Second
 
 // sendClose sends CloseConnection and waits for the peer to close its side.
-func (c *conn) farewell(reader *sync.WaitGroup) {
+func (c *conn) sendClose(reader *sync.WaitGroup) {
 	if c.address.datagram() {
 		return
 	}
@@ -202,7 +204,7 @@ func (c *conn) farewell(reader *sync.WaitGroup) {
 
 // sendDatagrams sends each message as one datagram. Delivery is best effort, so network errors are ignored.
 func (c *conn) sendDatagrams(b *batch) (int, error) {
-	whole := b.whole()
+	whole := b.flatten()
 	from := 0
 	for _, e := range b.entries {
 		if e.end == from {
@@ -217,7 +219,7 @@ func (c *conn) sendDatagrams(b *batch) (int, error) {
 }
 
 // flatten returns the batch as one slice.
-func (b *batch) whole() []byte {
+func (b *batch) flatten() []byte {
 	if len(b.segments) == 0 {
 		return b.buf
 	}

@@ -27,11 +27,11 @@ func sized(name string, n int) *delivery.Event {
 }
 
 // The subscriber stops reading for a while. Data that Flush cannot write must be sent later, complete and in order.
-func TestBurstOvertakesNothing(t *testing.T) {
+func TestFlushKeepsOrderWhenSubscriberStalls(t *testing.T) {
 	for name, size := range map[string]int{"copied": 4 << 10, "gathered": 2 * largeTail} {
 		t.Run(name, func(t *testing.T) {
-			s := newServer(t, func(s *server) { s.deaf = true })
-			st := newStand(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 20}})
+			s := newServer(t, func(s *server) { s.stalled = true })
+			st := newFixture(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 20}})
 			st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
 			st.publish("first")
 			eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
@@ -44,7 +44,7 @@ func TestBurstOvertakesNothing(t *testing.T) {
 					b.Flush()
 				}
 			}
-			s.set(func(s *server) { s.deaf = false })
+			s.set(func(s *server) { s.stalled = false })
 			eventually(t, "all have arrived", func() bool { return len(s.executed()) == len(want) })
 			if got := s.executed(); !slices.Equal(got, want) {
 				t.Error("out of order")
@@ -54,12 +54,12 @@ func TestBurstOvertakesNothing(t *testing.T) {
 }
 
 // Flush writes on the caller's goroutine. The test never starts the connection's own goroutine.
-func TestBurstNeedsNoWriter(t *testing.T) {
+func TestFlushWritesWithoutWriterGoroutine(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has direct writes")
 	}
 	s := newServer(t)
-	st := newStand(t, Config{}, delivery.Config{})
+	st := newFixture(t, Config{}, delivery.Config{})
 	p := proxyTo(proto.Oneway, s.endpoint())
 	addresses, err := Selection{}.usable(&p)
 	if err != nil {
@@ -69,7 +69,7 @@ func TestBurstNeedsNoWriter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.end()
+	defer conn.notifyLost()
 	defer conn.closeSocket()
 	cached := &slot{done: make(chan struct{}), conn: conn}
 	close(cached.done)
@@ -80,7 +80,7 @@ func TestBurstNeedsNoWriter(t *testing.T) {
 	st.publish("first")
 	eventually(t, "the writer is woken", func() bool { return len(conn.wake) == 1 })
 	<-conn.wake
-	conn.work()
+	conn.writeReady()
 
 	var b delivery.Burst
 	st.Topic("a").Publish(event("second"), &b)
@@ -94,23 +94,23 @@ func TestBurstNeedsNoWriter(t *testing.T) {
 	eventually(t, "both arrive", func() bool { return len(s.executed()) == 2 })
 }
 
-func TestSilenceIsAFailureInTheEnd(t *testing.T) {
+func TestSubscriberOnUnresponsiveHostIsRemoved(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		s := newServer(t)
-		st := newStand(t, Config{}, delivery.Config{})
+		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.publish("first")
 		eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
-		conn := st.client.open()[0]
+		conn := st.client.connections()[0]
 		s.listener.Close()
-		conn.fail(errUnheard)
+		conn.fail(errHostUnresponsive)
 		st.publish("second")
 		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
 	})
 }
 
 // A failed connection is reset, so that its data cannot arrive after data sent on the next connection.
-func TestGivenUpConnectionIsAborted(t *testing.T) {
+func TestFailedConnectionIsReset(t *testing.T) {
 	l := memnet.Listen(t)
 	defer l.Close()
 	accepted := make(chan net.Conn, 1)
@@ -121,7 +121,7 @@ func TestGivenUpConnectionIsAborted(t *testing.T) {
 		}
 		accepted <- nc
 	}()
-	st := newStand(t, Config{}, delivery.Config{})
+	st := newFixture(t, Config{}, delivery.Config{})
 	port := l.Addr().(*net.TCPAddr).Port
 	st.group.subscribe("s", proxyTo(proto.Oneway, proto.Endpoint{Type: proto.EndpointTCP, Host: "127.0.0.1", Port: int32(port), Timeout: 60000}), retry("-1"))
 	st.publish("first")
@@ -129,7 +129,7 @@ func TestGivenUpConnectionIsAborted(t *testing.T) {
 	defer nc.Close()
 	eventually(t, "it is written", func() bool { return st.delivered() == 1 })
 	l.Close()
-	st.client.open()[0].fail(errUnheard)
+	st.client.connections()[0].fail(errHostUnresponsive)
 	if _, err := io.ReadAll(nc); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the old connection ended with %v, want a reset", err)
 	}

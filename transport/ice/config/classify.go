@@ -17,7 +17,7 @@ var (
 // classify assigns each entry its verdict from the property table.
 func (l *loader) classify() {
 	for _, e := range l.plan.Entries {
-		verdict, reason, warn := l.judge(e)
+		verdict, reason, warn := l.verdictFor(e)
 		if e.Verdict == "" || e.Warn && e.Value != "" && verdict != Honoured {
 			e.Mark(verdict, "%s", reason)
 			e.Warn = e.Warn || warn
@@ -25,7 +25,7 @@ func (l *loader) classify() {
 	}
 }
 
-func (l *loader) judge(e *Entry) (v Verdict, reason string, warn bool) {
+func (l *loader) verdictFor(e *Entry) (v Verdict, reason string, warn bool) {
 	inBox, inService := l.box.properties[e.Name] == e, false
 	var r *row
 	for _, s := range l.services {
@@ -40,7 +40,7 @@ func (l *loader) judge(e *Entry) (v Verdict, reason string, warn bool) {
 	case !inBox && !inService:
 		return Irrelevant, "overridden by a later setting", false
 	case r == nil:
-		return l.judgeUnknown(e)
+		return l.verdictForUnknown(e)
 	case e.Name == "Ice.Config":
 		return Irrelevant, "ignored inside a file, as in Ice", true
 	case slices.Contains(r.harmless, e.Value):
@@ -57,7 +57,7 @@ func (l *loader) judge(e *Entry) (v Verdict, reason string, warn bool) {
 	return r.verdict, r.reason, false
 }
 
-func (l *loader) judgeUnknown(e *Entry) (v Verdict, reason string, warn bool) {
+func (l *loader) verdictForUnknown(e *Entry) (v Verdict, reason string, warn bool) {
 	ours := slices.ContainsFunc(l.services, func(s *scope) bool { return strings.HasPrefix(e.Name, s.prefix) })
 	switch {
 	case !ours && (serviceProperty.MatchString(e.Name) || lookUpRow(e.Name, "IceStorm.") != nil):

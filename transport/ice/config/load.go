@@ -93,7 +93,7 @@ func (l *loader) read(args []*Entry, list string) ([]*Entry, error) {
 		path = from.locate(strings.TrimSpace(path))
 		if _, seen := l.files[path]; !seen {
 			if l.files[path], err = readFile(path, l.Decode); err != nil {
-				return nil, from.blame(err)
+				return nil, from.wrapError(err)
 			}
 			l.plan.Entries = append(l.plan.Entries, l.files[path]...)
 		}
@@ -104,7 +104,7 @@ func (l *loader) read(args []*Entry, list string) ([]*Entry, error) {
 }
 
 // wrapError prefixes err with the entry's location, if the entry comes from a file.
-func (e *Entry) blame(err error) error {
+func (e *Entry) wrapError(err error) error {
 	if e.File == "" {
 		return err
 	}
@@ -115,7 +115,7 @@ func (l *loader) findServices() error {
 	for _, e := range l.box.under(servicePrefix) {
 		words, err := splitWords(e.Value, " \t")
 		if err != nil {
-			return e.blame(err)
+			return e.wrapError(err)
 		}
 		if len(words) == 0 || !strings.HasSuffix(words[0], ":createIceStorm") {
 			l.plan.Others = append(l.plan.Others, e)

@@ -25,7 +25,7 @@ func load(t *testing.T, args []string, files ...string) (*Plan, error) {
 	return Load(Input{Args: args, Files: filepath.Join(dir, "f0")})
 }
 
-func TestWhichValueWins(t *testing.T) {
+func TestLoadFollowsIcePrecedence(t *testing.T) {
 	const no, yes = "IceStorm.InstanceName=no\n", "IceStorm.InstanceName=yes\n"
 	for name, tt := range map[string]struct{ args, files []string }{
 		"later line":        {nil, []string{no + yes}},
@@ -54,7 +54,7 @@ func TestPropertiesThatAreNotInheritedGetAWarning(t *testing.T) {
 	}
 }
 
-func TestWrongFiles(t *testing.T) {
+func TestLoadRejectsInvalidFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                              "empty",
 		"\ufeff# nothing\r\n":           "empty",
@@ -83,7 +83,7 @@ var verdicts = map[Verdict][]string{
 	},
 }
 
-func TestVerdicts(t *testing.T) {
+func TestLoadAssignsExpectedVerdicts(t *testing.T) {
 	for want, lines := range verdicts {
 		for _, line := range lines {
 			plan, err := load(t, nil, listeners+line)

@@ -48,7 +48,7 @@ func (r *row) names() (all []string) {
 	return all
 }
 
-func TestNoRowIsShadowed(t *testing.T) {
+func TestNoTableRowIsShadowedByAnEarlierRow(t *testing.T) {
 	example := strings.NewReplacer("SERVICE", "Bus", "ADAPTER", "Bus.Publish", "*", "X")
 	for _, m := range matchers() {
 		for _, name := range m.row.names() {

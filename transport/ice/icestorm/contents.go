@@ -39,20 +39,20 @@ type Receiver struct {
 const topicPrefix = "topic."
 
 // dropUnsupported removes the items that floe cannot import, and describes them in Left.
-func (c *Contents) settle() {
+func (c *Contents) dropUnsupported() {
 	kept := map[string]bool{}
 	c.Topics = slices.DeleteFunc(c.Topics, func(name string) bool {
 		if err := topics.CheckName(name); err != nil {
-			c.leave("topic %s: %v", quoted(name), err)
+			c.skip("topic %s: %v", quoted(name), err)
 			return true
 		}
 		kept[name] = true
 		return false
 	})
 	c.Receivers = slices.DeleteFunc(c.Receivers, func(r Receiver) bool {
-		reason := r.unfit(c.Instance, kept)
+		reason := r.skipReason(c.Instance, kept)
 		if reason != "" {
-			c.leave("%s: %s", r.name(), reason)
+			c.skip("%s: %s", r.name(), reason)
 		}
 		return reason != ""
 	})
@@ -64,7 +64,7 @@ func (c *Contents) settle() {
 	})
 }
 
-func (c *Contents) leave(format string, args ...any) {
+func (c *Contents) skip(format string, args ...any) {
 	c.Left = append(c.Left, fmt.Sprintf(format, args...))
 }
 
@@ -80,7 +80,7 @@ func (r *Receiver) name() string {
 }
 
 // skipReason returns the reason why r cannot be imported, or "".
-func (r *Receiver) unfit(instance string, kept map[string]bool) string {
+func (r *Receiver) skipReason(instance string, kept map[string]bool) string {
 	if !kept[r.Topic] {
 		return "its topic can't be carried over"
 	}

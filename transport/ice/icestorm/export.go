@@ -96,7 +96,7 @@ func contents(records []record, instance string) (*Contents, error) {
 	for _, r := range records {
 		c.add(&r)
 	}
-	c.settle()
+	c.dropUnsupported()
 	return c, nil
 }
 
@@ -104,7 +104,7 @@ func (c *Contents) add(r *record) {
 	name, isTopic := strings.CutPrefix(r.topic.Name, topicPrefix)
 	switch {
 	case r.topic.Category != c.Instance || !isTopic:
-		c.leave("record of %s: it is not a topic of instance %q", quoted(r.topic.String()), c.Instance)
+		c.skip("record of %s: it is not a topic of instance %q", quoted(r.topic.String()), c.Instance)
 	case r.id == proto.Identity{}:
 		c.Topics = append(c.Topics, name)
 	case r.link:

@@ -21,7 +21,7 @@ func odd(t testing.TB) []byte {
 	return b
 }
 
-func TestExportOfARealDatabase(t *testing.T) {
+func TestParseExportReadsRealDatabase(t *testing.T) {
 	c, err := ParseExport(odd(t), "")
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestExportOfARealDatabase(t *testing.T) {
 	}
 }
 
-func TestExportOfAnotherInstance(t *testing.T) {
+func TestParseExportRejectsUnknownInstance(t *testing.T) {
 	c, err := ParseExport(odd(t), "Other")
 	if want := `no topic of the instance "Other" is in the database, which has ["IceStorm"]: choose one with --instance`; err == nil || err.Error() != want {
 		t.Errorf("got %+v, %v", c, err)
@@ -73,7 +73,7 @@ func TestExportOfAnotherInstance(t *testing.T) {
 }
 
 // A skipped topic is reported once, however many receivers it has.
-func TestTopicOfAnotherInstanceIsToldOfOnce(t *testing.T) {
+func TestTopicOfAnotherInstanceIsReportedOnce(t *testing.T) {
 	topic := func(instance string) proto.Identity { return proto.Identity{Name: "topic.A", Category: instance} }
 	one := proto.Identity{Name: "one"}
 	c, err := contents([]record{{topic: topic("I")}, {topic: topic("J")}, {topic: topic("I"), id: one, receiver: proto.NewProxy(one)}, {topic: topic("J"), id: one, receiver: proto.NewProxy(one)}}, "I")
@@ -85,7 +85,7 @@ func TestTopicOfAnotherInstanceIsToldOfOnce(t *testing.T) {
 	}
 }
 
-func TestBrokenExports(t *testing.T) {
+func TestParseExportRejectsCorruptInput(t *testing.T) {
 	whole := odd(t)
 	for n := range whole {
 		if c, err := ParseExport(whole[:n], ""); err == nil {
@@ -118,7 +118,7 @@ func FuzzParseExport(f *testing.F) {
 	})
 }
 
-func TestLinkToADestroyedTopic(t *testing.T) {
+func TestInvalidReceiversAreSkippedAndReported(t *testing.T) {
 	c := Contents{Instance: "I", Topics: []string{"A"}, Receivers: []Receiver{
 		{Topic: "A", Link: true, Proxy: proto.NewProxy(proto.Identity{Name: "topic.gone", Category: "I"})},
 		{Topic: "A", Link: true, Proxy: proto.NewProxy(proto.Identity{Name: "topic.gone", Category: "Other"})},
@@ -126,7 +126,7 @@ func TestLinkToADestroyedTopic(t *testing.T) {
 		{Topic: "A", Proxy: proto.NewProxy(proto.Identity{Name: "s"}), QoS: map[string]string{"k": "\xff"}},
 		{Topic: "A"},
 	}}
-	c.settle()
+	c.dropUnsupported()
 	if len(c.Receivers) != 1 || len(c.Left) != 4 {
 		t.Errorf("got %+v, left %q", c.Receivers, c.Left)
 	}

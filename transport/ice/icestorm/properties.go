@@ -81,7 +81,7 @@ func ParseProperty(line string) (name, value string, assigned bool, err error) {
 	return name, value, part == 1, nil
 }
 
-const serviceEntry, creates = "IceBox.Service.", ":createIceStorm"
+const serviceEntry, entryPointSuffix = "IceBox.Service.", ":createIceStorm"
 
 // findService determines the service's name and applies the arguments of its IceBox entry.
 func (p *Properties) findService() {
@@ -95,20 +95,20 @@ func (p *Properties) findService() {
 	for _, name := range p.names() {
 		service, ok := strings.CutPrefix(name, serviceEntry)
 		entry := strings.Fields(p.values[name])
-		if !ok || len(entry) == 0 || !strings.HasSuffix(entry[0], creates) {
+		if !ok || len(entry) == 0 || !strings.HasSuffix(entry[0], entryPointSuffix) {
 			continue
 		}
 		p.Service = service
 		for _, arg := range entry[1:] {
 			if key, value, ok := strings.Cut(strings.TrimPrefix(arg, "--"), "="); ok && strings.HasPrefix(arg, "--") {
-				p.hand(key, value)
+				p.applyArg(key, value)
 			}
 		}
 		return
 	}
 }
 
-func (p *Properties) hand(key, value string) {
+func (p *Properties) applyArg(key, value string) {
 	if key == "Ice.Config" {
 		p.Elsewhere = value
 		return

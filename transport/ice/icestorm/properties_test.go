@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestProperties(t *testing.T) {
+func TestParsePropertiesHandlesEscapesAndServiceEntry(t *testing.T) {
 	p, err := ParseProperties([]byte("\ufeff# a comment\r\n" +
 		"IceBox.Service.Storm=IceStormService,37:createIceStorm --Ice.Config=storm.conf --Storm.Flush.Timeout=50\n" +
 		"  Storm.InstanceName =  Demo  # theirs\n" +
@@ -28,7 +28,7 @@ func TestProperties(t *testing.T) {
 	}
 }
 
-func TestPropertiesOfAServiceAlone(t *testing.T) {
+func TestParsePropertiesInfersServiceName(t *testing.T) {
 	p, err := ParseProperties([]byte("Weather.TopicManager.Endpoints=tcp -p 10000\n"))
 	if err != nil || p.Service != "Weather" || p.Instance() != "IceStorm" {
 		t.Errorf("got %+v, %v", p, err)
@@ -39,7 +39,7 @@ func TestPropertiesOfAServiceAlone(t *testing.T) {
 	}
 }
 
-func TestBrokenProperties(t *testing.T) {
+func TestParsePropertiesRejectsInvalidInput(t *testing.T) {
 	for _, text := range []string{"=x\n", "a=b\n # fine\n = y", "a=\xff", strings.Repeat("#", maxProperties+1)} {
 		if p, err := ParseProperties([]byte(text)); err == nil {
 			t.Errorf("%.20q: got %+v", text, p)

@@ -19,7 +19,7 @@ type Caller interface {
 // Topics calls retrieveAll on a topic manager and returns the topics by name.
 func Topics(ctx context.Context, caller Caller, manager proto.Proxy) (map[string]proto.Proxy, error) {
 	all := map[string]proto.Proxy{}
-	err := ask(ctx, caller, &manager, "retrieveAll", proto.ModeIdempotent, func(d *proto.Decoder) {
+	err := invoke(ctx, caller, &manager, "retrieveAll", proto.ModeIdempotent, func(d *proto.Decoder) {
 		for range d.SeqSize(3) {
 			name := d.String()
 			all[name] = d.Proxy()
@@ -27,7 +27,7 @@ func Topics(ctx context.Context, caller Caller, manager proto.Proxy) (map[string
 	})
 	var missing *proto.NotExistError
 	if errors.As(err, &missing) && missing.Status != proto.StatusOperationNotExist {
-		return nil, &NoManagerError{Manager: manager.Identity, Found: found(ctx, caller, manager), cause: missing}
+		return nil, &NoManagerError{Manager: manager.Identity, Found: findManager(ctx, caller, manager), cause: missing}
 	}
 	return all, err
 }
@@ -60,10 +60,10 @@ const managerName = "TopicManager"
 
 // findManager gets the topic manager's identity from IceStorm/Finder, which most services offer at the same endpoints.
 // It returns the zero value on failure.
-func found(ctx context.Context, caller Caller, manager proto.Proxy) proto.Identity {
+func findManager(ctx context.Context, caller Caller, manager proto.Proxy) proto.Identity {
 	manager.Identity, manager.Facet = proto.Identity{Name: "Finder", Category: "IceStorm"}, ""
 	var got proto.Proxy
-	err := ask(ctx, caller, &manager, "getTopicManager", proto.ModeNormal, func(d *proto.Decoder) { got = d.Proxy() })
+	err := invoke(ctx, caller, &manager, "getTopicManager", proto.ModeNormal, func(d *proto.Decoder) { got = d.Proxy() })
 	if err != nil {
 		return proto.Identity{}
 	}
@@ -73,7 +73,7 @@ func found(ctx context.Context, caller Caller, manager proto.Proxy) proto.Identi
 // Links returns the links of a topic. IceStorm omits links that are in an error state.
 func Links(ctx context.Context, caller Caller, topic proto.Proxy) ([]proto.LinkInfo, error) {
 	var links []proto.LinkInfo
-	err := ask(ctx, caller, &topic, "getLinkInfoSeq", proto.ModeIdempotent, func(d *proto.Decoder) { links = d.LinkInfos() })
+	err := invoke(ctx, caller, &topic, "getLinkInfoSeq", proto.ModeIdempotent, func(d *proto.Decoder) { links = d.LinkInfos() })
 	return links, err
 }
 
@@ -87,15 +87,15 @@ func Ask(ctx context.Context, caller Caller, manager proto.Proxy) (*Contents, er
 	c := &Contents{Instance: manager.Identity.Category}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		c.Topics = append(c.Topics, name)
-		if err := c.askTopic(ctx, caller, name, all[name]); err != nil {
+		if err := c.readTopic(ctx, caller, name, all[name]); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", quoted(name), err)
 		}
 	}
-	c.settle()
+	c.dropUnsupported()
 	return c, nil
 }
 
-func (c *Contents) askTopic(ctx context.Context, caller Caller, name string, topic proto.Proxy) error {
+func (c *Contents) readTopic(ctx context.Context, caller Caller, name string, topic proto.Proxy) error {
 	if topic.Identity.Category != c.Instance || !strings.HasPrefix(topic.Identity.Name, topicPrefix) {
 		return fmt.Errorf("its identity %s does not belong to instance %q", topic.Identity, c.Instance)
 	}
@@ -108,17 +108,17 @@ func (c *Contents) askTopic(ctx context.Context, caller Caller, name string, top
 		linked[l.Topic.Identity] = true
 		c.Receivers = append(c.Receivers, Receiver{Topic: name, Link: true, Cost: l.Cost, Proxy: l.Topic})
 	}
-	return ask(ctx, caller, &topic, "getSubscribers", proto.ModeNormal, func(d *proto.Decoder) {
+	return invoke(ctx, caller, &topic, "getSubscribers", proto.ModeNormal, func(d *proto.Decoder) {
 		for _, id := range d.Identities() {
 			if !linked[id] {
-				c.leave("subscriber %s of topic %s: a running service does not tell its proxy; the database has it", quoted(id.String()), quoted(name))
+				c.skip("subscriber %s of topic %s: a running service does not tell its proxy; the database has it", quoted(id.String()), quoted(name))
 			}
 		}
 	})
 }
 
 // invoke calls an operation without parameters and decodes the result with read.
-func ask(ctx context.Context, caller Caller, p *proto.Proxy, operation string, mode byte, read func(*proto.Decoder)) error {
+func invoke(ctx context.Context, caller Caller, p *proto.Proxy, operation string, mode byte, read func(*proto.Decoder)) error {
 	reply, err := caller.Call(ctx, p, operation, mode, nil, nil)
 	if err == nil {
 		err = reply.Err()

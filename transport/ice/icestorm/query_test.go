@@ -30,7 +30,7 @@ func (m oneManager) Call(_ context.Context, p *proto.Proxy, operation string, _ 
 	return proto.Reply{Status: proto.StatusOK, Encaps: proto.EndEncapsulation(append(encaps, body...), start)}, nil
 }
 
-func TestTopicManagerThatIsNotThere(t *testing.T) {
+func TestAskSuggestsIdentityIfManagerIsMissing(t *testing.T) {
 	storm, other := proto.Identity{Name: "TopicManager", Category: "IceStorm"}, proto.Identity{Name: "TopicManager", Category: "Other"}
 	for _, test := range []struct {
 		asked proto.Identity

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestPrimitives(t *testing.T) {
+func TestPrimitivesRoundTrip(t *testing.T) {
 	b := AppendBool(AppendBool(nil, true), false)
 	b = AppendInt16(b, -2)
 	b = AppendInt32(b, math.MinInt32)
@@ -31,7 +31,7 @@ func TestPrimitives(t *testing.T) {
 	}
 }
 
-func TestEveryCutIsNoticed(t *testing.T) {
+func TestDecoderRejectsEveryTruncation(t *testing.T) {
 	q := QueryInfo{Group: "g", Replica: NewProxy(Identity{"n", ""}, Endpoint{Type: EndpointTCP}), State: NodeNormal, Up: []GroupInfo{{ID: 1}}}
 	whole := AppendQueryInfo(nil, &q, Encoding11)
 	for n := range whole {
@@ -43,7 +43,7 @@ func TestEveryCutIsNoticed(t *testing.T) {
 	}
 }
 
-func TestSizesOutOfRange(t *testing.T) {
+func TestDecoderRejectsSizesOutOfRange(t *testing.T) {
 	tests := []struct {
 		name, bytes string
 		read        func(*Decoder)
@@ -95,7 +95,7 @@ func TestEnumWidths(t *testing.T) {
 	}
 }
 
-func TestFinish(t *testing.T) {
+func TestFinishAcceptsOnlyValidTrailingData(t *testing.T) {
 	for _, tt := range []struct {
 		name, rest string
 		encoding   Version
@@ -142,7 +142,7 @@ func TestCheckEmpty(t *testing.T) {
 	}
 }
 
-func TestDictIsSortedAndFirstValueCounts(t *testing.T) {
+func TestStringDictIsSortedAndFirstValueWins(t *testing.T) {
 	got := AppendStringDict(nil, map[string]string{"b": "2", "a": "1", "": "0"})
 	if want := "\x03\x00\x010\x01a\x011\x01b\x012"; string(got) != want {
 		t.Errorf("%q, want %q", got, want)

@@ -250,7 +250,7 @@ func splitWords(s string) ([]string, error) {
 	for i := 0; i < len(s); i++ {
 		c := s[i]
 		switch {
-		case c == '\\' && i+1 < len(s) && closes(s[i+1], quote):
+		case c == '\\' && i+1 < len(s) && isActiveQuote(s[i+1], quote):
 			i++
 			word = append(word, s[i])
 		case quote != 0 && c == quote:
@@ -278,7 +278,7 @@ func appendWord(words []string, word []byte) []string {
 }
 
 // isActiveQuote reports whether c would close the open quote or, if none is open, would open one.
-func closes(c, open byte) bool {
+func isActiveQuote(c, open byte) bool {
 	return c == open || (open == 0 && (c == '"' || c == '\''))
 }
 

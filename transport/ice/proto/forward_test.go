@@ -16,7 +16,7 @@ func events(t *testing.T, encaps []byte) (list []Event) {
 	return list
 }
 
-func TestForwardVector(t *testing.T) {
+func TestForwardMatchesCaptures(t *testing.T) {
 	for _, name := range []string{"forward-link", "forward-inbound"} {
 		r := request(t, name, 0)
 		for n := 1; string(r.Operation) != "forward"; n++ {
@@ -69,7 +69,7 @@ func TestEventWithoutDataHasEmptyParameters(t *testing.T) {
 	}
 }
 
-func TestForwardRefusals(t *testing.T) {
+func TestForEachEventRejectsMalformedSequences(t *testing.T) {
 	const good = "\x01o\x00\x06\x06\x00\x00\x00\x01\x01\x00"
 	for name, text := range map[string]string{
 		"2^30 events":          "\xff\x00\x00\x00\x40" + good,

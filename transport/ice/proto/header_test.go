@@ -53,7 +53,7 @@ func TestPatchSizeCountsExtraBytes(t *testing.T) {
 	}
 }
 
-func TestNames(t *testing.T) {
+func TestMessageTypeAndStatusStrings(t *testing.T) {
 	if got := MessageBatchRequest.String() + " " + MessageType(9).String(); got != "BatchRequest MessageType(9)" {
 		t.Error(got)
 	}

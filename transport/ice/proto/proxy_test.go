@@ -68,7 +68,7 @@ func TestUDPEndpointBytes(t *testing.T) {
 	}
 }
 
-func TestSubscribeVectorProxy(t *testing.T) {
+func TestCapturedSubscriberProxyRoundTrips(t *testing.T) {
 	r := request(t, "subscribe-tz", 0)
 	d, err := OpenEncapsulation(r.Encaps)
 	if err != nil {
@@ -100,7 +100,7 @@ func TestProxyErrors(t *testing.T) {
 	}
 }
 
-func TestDecodedProxySharesNothing(t *testing.T) {
+func TestDecodedProxyDoesNotAliasInput(t *testing.T) {
 	want := testProxy()
 	b := AppendProxy(nil, &want, Encoding11)
 	d := NewDecoder(b, Encoding11)

@@ -63,7 +63,7 @@ func TestReplyErr(t *testing.T) {
 	}
 }
 
-func TestResults(t *testing.T) {
+func TestResultRepliesUseRequestEncoding(t *testing.T) {
 	reply, r := BeginResult([]byte("x"), 3, Encoding10)
 	reply = EndResult(AppendString(reply, "name"), r)
 	want := AppendReply(nil, &Reply{ID: 3, Encaps: []byte("\x0b\x00\x00\x00\x01\x00\x04name")})
@@ -94,7 +94,7 @@ func TestUserExceptionText(t *testing.T) {
 	}
 }
 
-func TestForeignSlicedException(t *testing.T) {
+func TestParseUserExceptionReturnsFirstSlice(t *testing.T) {
 	// The exception has two slices with sizes, and only the first is returned.
 	encaps := []byte("\x00\x00\x00\x00\x01\x01\x10\x04::AB\x05\x00\x00\x00x\x30\x03::C\x04\x00\x00\x00")
 	got, err := ParseUserException(EndEncapsulation(encaps, 0))

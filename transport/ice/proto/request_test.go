@@ -34,7 +34,7 @@ func TestRequestRoundTrip(t *testing.T) {
 }
 
 // Truncation before the encapsulation is a protocol error. Truncation inside it still allows a reply.
-func TestRequestCuts(t *testing.T) {
+func TestParseRequestClassifiesTruncation(t *testing.T) {
 	r := testRequest()
 	body := AppendRequest(nil, &r)[HeaderSize:]
 	for n := range body {
@@ -79,7 +79,7 @@ func TestParseRequestReusesNames(t *testing.T) {
 	}
 }
 
-func TestContext(t *testing.T) {
+func TestContextLookupAndIteration(t *testing.T) {
 	r := request(t, "raw-bigctx", 0)
 	if v, ok := r.Context.Lookup("a"); !ok || string(v) != "1" {
 		t.Errorf("a is %q, want the first of two values", v)
@@ -109,7 +109,7 @@ func TestContext(t *testing.T) {
 	}
 }
 
-func TestBatch(t *testing.T) {
+func TestBatchYieldsEntriesUntilMalformed(t *testing.T) {
 	r := testRequest()
 	target := AppendTarget(nil, r.Identity, "")
 	tail := AppendTail(nil, "op", ModeNormal, nil, AppendEmptyEncapsulation(nil, Encoding11))

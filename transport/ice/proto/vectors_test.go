@@ -78,7 +78,7 @@ var bodyErrors = map[string]error{
 	"wrong-mode2": ErrEncapsulation,
 }
 
-func TestVectors(t *testing.T) {
+func TestCapturedMessagesRoundTrip(t *testing.T) {
 	all := vectors(t)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
@@ -181,7 +181,7 @@ func recodeBatch(body []byte) ([]byte, error) {
 	return EndBatch(out, start, count, 0), b.Err()
 }
 
-func TestReadyMadeFrames(t *testing.T) {
+func TestValidateAndCloseFramesMatchCapture(t *testing.T) {
 	all := vectors(t)
 	validate := all["validate"]
 	if got, want := AppendValidate(nil), validate[0].bytes; !bytes.Equal(got, want) {
@@ -195,9 +195,9 @@ func TestReadyMadeFrames(t *testing.T) {
 // badParams names captures whose parameters are broken on purpose.
 var badParams = []string{"bad-params", "enc12-params", "enc20-params", "extra-params", "raw-encaps-too-long", "wrong-mode", "wrong-mode2"}
 
-// TestVectorParameters decodes parameters and results as the types of their
+// TestCapturedParametersRoundTrip decodes parameters and results as the types of their
 // operations and compares them with their encoding.
-func TestVectorParameters(t *testing.T) {
+func TestCapturedParametersRoundTrip(t *testing.T) {
 	tested := map[string]int{}
 	for name, messages := range vectors(t) {
 		if slices.Contains(badParams, name) {
@@ -384,7 +384,7 @@ func request(t *testing.T, name string, n int) Request {
 	return Request{}
 }
 
-func TestBadParameters(t *testing.T) {
+func TestCapturedBadParametersAreDetected(t *testing.T) {
 	open := func(name string) (Decoder, error) { r := request(t, name, 0); return OpenEncapsulation(r.Encaps) }
 	var unsupported *UnsupportedEncodingError
 	for name, want := range map[string]Version{"enc12-params": {1, 2}, "enc20-params": {2, 0}} {
@@ -414,7 +414,7 @@ func TestBadParameters(t *testing.T) {
 	}
 }
 
-func TestVectorExceptions(t *testing.T) {
+func TestUserExceptionsMatchCaptures(t *testing.T) {
 	tests := []struct {
 		name string
 		ex   *UserException
@@ -472,7 +472,7 @@ func TestSlicedException(t *testing.T) {
 	}
 }
 
-func TestVectorNotExist(t *testing.T) {
+func TestNotExistRepliesMatchCaptures(t *testing.T) {
 	for name, status := range map[string]Status{
 		"unknown-id": StatusObjectNotExist, "raw-empty-identity": StatusObjectNotExist,
 		"unknown-facet": StatusFacetNotExist, "publisher-facet": StatusFacetNotExist,

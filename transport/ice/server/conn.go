@@ -31,11 +31,11 @@ type conn struct {
 	addr     netip.Addr
 	closing  atomic.Bool
 
-	in      input
-	request Request
-	replies []byte // buffered replies to the requests from the current read
-	kept    kept
-	fresh   bool // whether Refresh was called since the last read
+	in        input
+	request   Request
+	replies   []byte // buffered replies to the requests from the current read
+	servants  servantCache
+	refreshed bool // whether Refresh was called since the last read
 
 	slots chan struct{} // semaphore for the requests that run in their own goroutine
 	tasks sync.WaitGroup
@@ -79,7 +79,7 @@ func (c *conn) run() {
 	defer c.socket.Close()
 	defer c.recoverPanic()
 	if err := c.open(); err != nil {
-		c.complain(err)
+		c.reportBadInput(err)
 		return
 	}
 	ctx := c.listener.server.ctx
@@ -90,7 +90,7 @@ func (c *conn) run() {
 		c.closeGracefully(ctx)
 		return
 	}
-	c.complain(err)
+	c.reportBadInput(err)
 }
 
 // recoverPanic confines a panic in a request to its connection.
@@ -102,7 +102,7 @@ func (c *conn) recoverPanic() {
 }
 
 // reportBadInput counts and logs err, unless it is a normal close or a network failure.
-func (c *conn) complain(err error) {
+func (c *conn) reportBadInput(err error) {
 	if err == nil || c.closing.Load() || errors.Is(err, errClosed) || errors.Is(err, errDraining) || errors.Is(err, io.EOF) || isLost(err) {
 		return
 	}
@@ -161,7 +161,7 @@ func (c *conn) read(ctx context.Context) error {
 		if err := c.fill(); err != nil {
 			return err
 		}
-		c.fresh = false
+		c.refreshed = false
 		for {
 			h, body, err := c.in.next(c.config.MessageSizeMax)
 			if err != nil {

@@ -11,7 +11,7 @@ import (
 
 // Ice 3.8 clients close a connection after 60s of silence. No such client is available, so the test reads the heartbeat
 // frames itself.
-func TestHeartbeats(t *testing.T) {
+func TestHeartbeatsAreSentOnIdleAndBusyConnections(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		idle := h.dial(t)

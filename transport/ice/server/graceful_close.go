@@ -21,11 +21,11 @@ func (c *conn) closeGracefully(ctx context.Context) {
 			deadline = end
 		}
 		c.stream.SetReadDeadline(deadline)
-		c.fresh = false
+		c.refreshed = false
 		if err := c.in.read(c.stream); err != nil {
 			return
 		}
-		if err := c.takeLate(ctx); err != nil {
+		if err := c.handleLate(ctx); err != nil {
 			return
 		}
 		if err := c.flush(); err != nil {
@@ -37,20 +37,20 @@ func (c *conn) closeGracefully(ctx context.Context) {
 // handleLate processes the messages that the client sent before it read CloseConnection. Twoway requests are dropped,
 // because the client retries them elsewhere. Clients never resend oneway requests (Ice 3.7, ConnectionI::finish), so
 // those that can run inline are executed, and no event that reached this server is lost.
-func (c *conn) takeLate(ctx context.Context) error {
+func (c *conn) handleLate(ctx context.Context) error {
 	for {
 		h, body, err := c.in.next(c.config.MessageSizeMax)
 		if err != nil || body == nil {
 			return err
 		}
-		if err := c.late(ctx, h, body); err != nil {
+		if err := c.handleLateMessage(ctx, h, body); err != nil {
 			return err
 		}
 	}
 }
 
-func (c *conn) late(ctx context.Context, h proto.Header, body []byte) error {
-	body, err := plain(h, body, c.config.MessageSizeMax)
+func (c *conn) handleLateMessage(ctx context.Context, h proto.Header, body []byte) error {
+	body, err := decompress(h, body, c.config.MessageSizeMax)
 	if err != nil {
 		return err
 	}
@@ -79,6 +79,6 @@ func (c *conn) dispatchLate(ctx context.Context) {
 		return
 	}
 	if s := c.locate(ctx); s != nil && s.Inline(&c.request) {
-		c.listener.server.answer(ctx, s, &c.request, nil)
+		c.listener.server.execute(ctx, s, &c.request, nil)
 	}
 }

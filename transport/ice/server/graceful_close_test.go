@@ -13,7 +13,7 @@ import (
 )
 
 // Requests that are running at Shutdown get their replies before CloseConnection.
-func TestShutdownFinishesWhatWasBegun(t *testing.T) {
+func TestShutdownCompletesRequestsInFlight(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		p, idle := h.dial(t), h.dial(t)
@@ -73,7 +73,7 @@ func TestNoOnewayIsLostAtDrain(t *testing.T) {
 	}
 }
 
-func TestShutdownCutsOffWhatHangs(t *testing.T) {
+func TestShutdownAbortsRequestsAtDeadline(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		p := h.dial(t)
@@ -87,7 +87,7 @@ func TestShutdownCutsOffWhatHangs(t *testing.T) {
 	})
 }
 
-func TestClientThatStaysIsLeftAfterAWhile(t *testing.T) {
+func TestShutdownWaitsCloseTimeoutForClient(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		p := h.dial(t)
@@ -100,7 +100,7 @@ func TestClientThatStaysIsLeftAfterAWhile(t *testing.T) {
 	})
 }
 
-func TestDrain(t *testing.T) {
+func TestDrainClosesConnectionsAndRefusesNewOnes(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		p := h.dial(t)

@@ -128,7 +128,7 @@ func start(t testing.TB, config Config, tr Transport) *harness {
 		tr.Name = "tcp"
 	}
 	if !memnet.Active(t) && config.CloseTimeout == 0 {
-		config.CloseTimeout = patience // generous, for a busy machine
+		config.CloseTimeout = testTimeout // generous, for a busy machine
 	}
 	h.Server = New(config)
 	var counts socket.Peers // wrap the listener as a node does
@@ -140,7 +140,7 @@ func start(t testing.TB, config Config, tr Transport) *harness {
 
 func (h *harness) shutdown(t testing.TB) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if err := h.Shutdown(ctx); err != nil {
 		t.Errorf("shutdown: %v", err)
@@ -157,7 +157,7 @@ func (h *harness) shutdown(t testing.TB) {
 }
 
 // testTimeout is how long a test waits for an expected event.
-const patience = time.Minute
+const testTimeout = time.Minute
 
 var eventually = poll.Until
 
@@ -189,7 +189,7 @@ func (p *peer) send(b []byte) {
 }
 
 func (p *peer) read() ([]byte, error) {
-	p.SetReadDeadline(time.Now().Add(patience))
+	p.SetReadDeadline(time.Now().Add(testTimeout))
 	b := make([]byte, proto.HeaderSize)
 	if _, err := io.ReadFull(p, b); err != nil {
 		return nil, err

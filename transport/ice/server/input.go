@@ -28,7 +28,7 @@ func (in *input) shrink() { in.buf, in.r, in.w = nil, 0, 0 }
 
 // read reads once into the free part of the buffer.
 func (in *input) read(from io.Reader) error {
-	in.makeRoom()
+	in.makeSpace()
 	n, err := from.Read(in.buf[in.w:])
 	in.w += n
 	if n > 0 {
@@ -42,7 +42,7 @@ func (in *input) read(from io.Reader) error {
 
 // makeSpace moves the unconsumed data to the front. It doubles a full buffer that is smaller than inputBusy or than the
 // current message.
-func (in *input) makeRoom() {
+func (in *input) makeSpace() {
 	if in.buf == nil {
 		in.buf = make([]byte, inputSmall)
 	}

@@ -53,7 +53,7 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 }
 
 // A client that connects and disconnects without a request is not counted as bad input.
-func TestHealthCheckIsNoBadInput(t *testing.T) {
+func TestDisconnectWithoutRequestIsNotBadInput(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		h.dial(t).Close()
@@ -67,7 +67,7 @@ func TestHealthCheckIsNoBadInput(t *testing.T) {
 	})
 }
 
-func TestOversizedMessage(t *testing.T) {
+func TestOversizedMessageClosesConnection(t *testing.T) {
 	h := start(t, Config{}, Transport{})
 	large := func(n int) []byte {
 		return call(1, "sink", "x", 0, func(dst []byte) []byte { return append(dst, make([]byte, n)...) })
@@ -81,7 +81,7 @@ func TestOversizedMessage(t *testing.T) {
 }
 
 // The buffer grows with the bytes received, not with the size in the header.
-func TestAnnouncedSizeCostsNothing(t *testing.T) {
+func TestInputDoesNotAllocateAnnouncedSize(t *testing.T) {
 	var in input
 	head := proto.AppendHeader(nil, proto.Header{Type: 0, Size: 1 << 20})
 	for range 3 {
@@ -98,7 +98,7 @@ func TestAnnouncedSizeCostsNothing(t *testing.T) {
 }
 
 // Messages are returned complete and in order, however the stream is split into reads.
-func TestInputInPieces(t *testing.T) {
+func TestInputReassemblesSplitMessages(t *testing.T) {
 	var stream []byte
 	var want []int
 	for i := range 200 {

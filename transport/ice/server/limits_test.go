@@ -11,7 +11,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-func TestManyIdleConnections(t *testing.T) {
+func TestServerRespondsWithManyIdleConnections(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		var all []net.Conn
@@ -26,7 +26,7 @@ func TestManyIdleConnections(t *testing.T) {
 	})
 }
 
-func TestConnectionLimits(t *testing.T) {
+func TestConnectionsBeyondLimitAreRefused(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{Connections: 3}, Transport{})
 		first := []*peer{h.dial(t), h.dial(t), h.dial(t)}
@@ -43,7 +43,7 @@ func TestConnectionLimits(t *testing.T) {
 }
 
 // At the InFlight limit the server stops reading, and it resumes when requests complete.
-func TestRequestsInFlight(t *testing.T) {
+func TestInFlightLimitPausesReading(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{InFlight: 2}, Transport{})
 		p := h.dial(t)
@@ -69,7 +69,7 @@ func TestRequestsInFlight(t *testing.T) {
 }
 
 // A client that never reads its replies is disconnected, and other clients are unaffected.
-func TestClientThatDoesNotRead(t *testing.T) {
+func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{WriteTimeout: 200 * time.Millisecond}, Transport{})
 		p, good := h.dial(t), h.dial(t)
@@ -87,7 +87,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 
 // The requests of a batch share one timeout. When it expires, the remaining blocking requests fail, a warning is
 // logged, and the connection stays usable. A batch that finishes in time logs nothing.
-func TestBatchThatTakesTooLong(t *testing.T) {
+func TestBatchTimeoutFailsRemainingRequests(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{BatchTimeout: time.Second}, Transport{})
 		p := h.dial(t)

@@ -92,13 +92,13 @@ func (ln *listener) each(f func(*conn)) {
 
 func (ln *listener) closeConnections() { ln.each((*conn).close) }
 
-func (ln *listener) cut() { ln.each(func(c *conn) { c.socket.Close() }) }
+func (ln *listener) closeSockets() { ln.each(func(c *conn) { c.socket.Close() }) }
 
 // heartbeat sends a heartbeat on every connection that needs one. Each write has its own goroutine, so that a client
 // that does not read cannot delay the others.
 func (ln *listener) heartbeat(now time.Time) {
 	ln.each(func(c *conn) {
-		if c.silent(now) {
+		if c.heartbeatDue(now) {
 			ln.wg.Go(c.heartbeat)
 		}
 	})

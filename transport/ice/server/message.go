@@ -21,7 +21,7 @@ func (c *conn) message(ctx context.Context, h proto.Header, body []byte) error {
 	default: // a heartbeat or an unsolicited reply
 		return nil
 	}
-	body, err := plain(h, body, c.config.MessageSizeMax)
+	body, err := decompress(h, body, c.config.MessageSizeMax)
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (c *conn) message(ctx context.Context, h proto.Header, body []byte) error {
 }
 
 // decompress returns the uncompressed body of a message.
-func plain(h proto.Header, body []byte, max int) ([]byte, error) {
+func decompress(h proto.Header, body []byte, max int) ([]byte, error) {
 	if !h.Compressed() {
 		return body, nil
 	}
@@ -80,13 +80,13 @@ func (c *conn) batch(ctx context.Context, body []byte) error {
 
 // dispatch runs the current request and buffers its reply. s is nil if the object does not exist.
 func (c *conn) dispatch(ctx context.Context, s Servant) {
-	c.replies = c.listener.server.answer(ctx, s, &c.request, c.replies)
+	c.replies = c.listener.server.execute(ctx, s, &c.request, c.replies)
 }
 
 // execute runs r and appends its reply, unless r is oneway. to is nil if the object does not exist.
-func (s *Server) answer(ctx context.Context, to Servant, r *Request, dst []byte) []byte {
+func (s *Server) execute(ctx context.Context, to Servant, r *Request, dst []byte) []byte {
 	before := len(dst)
-	switch err := s.refusal(to, r); {
+	switch err := s.authorize(to, r); {
 	case to == nil:
 		dst = proto.AppendNotExist(dst, proto.StatusObjectNotExist, &r.Request)
 	case err != nil:
@@ -101,7 +101,7 @@ func (s *Server) answer(ctx context.Context, to Servant, r *Request, dst []byte)
 }
 
 // authorize returns the error from Config.Allow, if any.
-func (s *Server) refusal(to Servant, r *Request) error {
+func (s *Server) authorize(to Servant, r *Request) error {
 	if to == nil || s.config.Allow == nil {
 		return nil
 	}
@@ -112,20 +112,20 @@ func (s *Server) refusal(to Servant, r *Request) error {
 // because they had all arrived before it began.
 func (c *conn) locate(ctx context.Context) Servant {
 	id := c.request.Identity
-	if s := c.kept.find(id); s != nil {
+	if s := c.servants.find(id); s != nil {
 		return s
 	}
 	objects := c.config.Objects
 	s := objects.Locate(id)
-	if s == nil && !c.fresh {
+	if s == nil && !c.refreshed {
 		c.flush()
 		if objects.Refresh(ctx, id) {
-			c.fresh = true
+			c.refreshed = true
 			s = objects.Locate(id)
 		}
 	}
 	if lasting, ok := s.(Lasting); ok {
-		c.kept.add(id, lasting)
+		c.servants.add(id, lasting)
 	}
 	return s
 }
@@ -149,7 +149,7 @@ func (c *conn) spawn(ctx context.Context, s Servant, body []byte) error {
 		defer c.recoverPanic()
 		r := Request{peer: c.peer, client: who}
 		proto.ParseRequest(body, &r.Request) // cannot fail in a new way: single has parsed it
-		if reply := c.listener.server.answer(ctx, s, &r, nil); r.failOver != nil {
+		if reply := c.listener.server.execute(ctx, s, &r, nil); r.failOver != nil {
 			c.failOver(r.failOver)
 		} else if len(reply) > 0 {
 			c.write(reply)

@@ -9,7 +9,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-func TestDispatchStatuses(t *testing.T) {
+func TestDispatchReturnsExpectedStatus(t *testing.T) {
 	h := start(t, Config{}, Transport{})
 	facet := proto.AppendRequest(nil, &proto.Request{ID: 1, Identity: proto.Identity{Name: "typed"}, Facet: "f", Operation: []byte("echo")})
 	for _, c := range []struct {
@@ -40,7 +40,7 @@ func TestDispatchStatuses(t *testing.T) {
 }
 
 // A request with id 0 gets no reply, whether it succeeds or fails.
-func TestOnewayIsNeverAnswered(t *testing.T) {
+func TestOnewayRequestGetsNoReply(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		close(h.objects.gate)
@@ -58,7 +58,7 @@ func TestOnewayIsNeverAnswered(t *testing.T) {
 }
 
 // A slow request does not delay the replies to later ones.
-func TestRepliesComeInAnyOrder(t *testing.T) {
+func TestSlowRequestDoesNotDelayLaterReplies(t *testing.T) {
 	h := start(t, Config{}, Transport{})
 	p := h.dial(t)
 	p.send(append(call(1, "typed", "wait", 0, nil), call(2, "typed", "ice_ping", 1, nil)...))
@@ -67,7 +67,7 @@ func TestRepliesComeInAnyOrder(t *testing.T) {
 	p.wantReply(1)
 }
 
-func TestPanicEndsTheConnectionOnly(t *testing.T) {
+func TestPanicClosesOnlyItsConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		good, p := h.dial(t), h.dial(t)
@@ -80,7 +80,7 @@ func TestPanicEndsTheConnectionOnly(t *testing.T) {
 	})
 }
 
-func TestRefreshOncePerRead(t *testing.T) {
+func TestPipelinedMissesShareOneRefresh(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		p := h.dial(t)
@@ -99,7 +99,7 @@ func TestRefreshOncePerRead(t *testing.T) {
 }
 
 // Each new read needs its own Refresh, because objects may have been created in between.
-func TestRefreshAgainLater(t *testing.T) {
+func TestSequentialMissesEachRefresh(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{}, Transport{})
 		p := h.dial(t)
@@ -113,16 +113,16 @@ func TestRefreshAgainLater(t *testing.T) {
 	})
 }
 
-type mortal struct {
+type fakeLasting struct {
 	Servant
 	dead bool
 }
 
-func (m *mortal) Alive() bool { return !m.dead }
+func (m *fakeLasting) Alive() bool { return !m.dead }
 
-func TestKeptServants(t *testing.T) {
-	var k kept
-	a, b := &mortal{}, &mortal{}
+func TestServantCacheIsLimitedAndSkipsDeadServants(t *testing.T) {
+	var k servantCache
+	a, b := &fakeLasting{}, &fakeLasting{}
 	idA, idB := proto.Identity{Name: "a"}, proto.Identity{Name: "b"}
 	k.add(idA, a)
 	k.add(idB, b)
@@ -136,7 +136,7 @@ func TestKeptServants(t *testing.T) {
 	for i := range 1000 {
 		k.add(proto.Identity{Name: fmt.Sprint(i)}, a)
 	}
-	if len(k.all) > keptMax {
+	if len(k.all) > maxCachedServants {
 		t.Errorf("%d kept", len(k.all))
 	}
 }

@@ -82,7 +82,7 @@ func (p *packets) datagram(ctx context.Context, b []byte, from netip.AddrPort) e
 	if h.Size > len(b) {
 		return fmt.Errorf("%w: datagram of %d bytes says %d", proto.ErrProtocol, len(b), h.Size)
 	}
-	body, err := plain(h, b[proto.HeaderSize:h.Size], p.server.config.MessageSizeMax)
+	body, err := decompress(h, b[proto.HeaderSize:h.Size], p.server.config.MessageSizeMax)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (p *packets) batch(ctx context.Context, body []byte) error {
 
 func (p *packets) dispatch(ctx context.Context) {
 	if s := p.locate(ctx); s != nil && s.Inline(&p.request) {
-		p.server.answer(ctx, s, &p.request, nil)
+		p.server.execute(ctx, s, &p.request, nil)
 	}
 }
 

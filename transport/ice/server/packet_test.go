@@ -8,7 +8,7 @@ import (
 	"floe/transport/ice/proto"
 )
 
-func TestDatagrams(t *testing.T) {
+func TestDatagramsRunOnlyValidInlineRequests(t *testing.T) {
 	o := newObjects()
 	s := New(Config{Objects: o})
 	socket, err := net.ListenPacket("udp", "127.0.0.1:0")

@@ -97,17 +97,17 @@ func badParameters(err error) bool {
 }
 
 // maxCachedServants limits a connection's servant cache, which is cleared when it is full.
-const keptMax = 64
+const maxCachedServants = 64
 
 // servantCache holds the [Lasting] servants that a connection has used.
-type kept struct {
+type servantCache struct {
 	last   Lasting
 	lastID proto.Identity
 	all    map[proto.Identity]Lasting
 }
 
 // find returns the cached servant for id if it is still alive, or nil.
-func (k *kept) find(id proto.Identity) Servant {
+func (k *servantCache) find(id proto.Identity) Servant {
 	if k.last != nil && k.lastID == id && k.last.Alive() {
 		return k.last
 	}
@@ -119,8 +119,8 @@ func (k *kept) find(id proto.Identity) Servant {
 	return s
 }
 
-func (k *kept) add(id proto.Identity, s Lasting) {
-	if k.all == nil || len(k.all) >= keptMax {
+func (k *servantCache) add(id proto.Identity, s Lasting) {
+	if k.all == nil || len(k.all) >= maxCachedServants {
 		k.all = make(map[proto.Identity]Lasting)
 	}
 	k.all[id] = s

@@ -44,10 +44,10 @@ type Server struct {
 	diverted diverted
 	accepted wake.Signal // notified when a connection is added
 
-	mu        sync.Mutex
-	closed    chan struct{} // closed at Shutdown
-	listeners map[*listener]struct{}
-	beating   bool
+	mu                sync.Mutex
+	closed            chan struct{} // closed at Shutdown
+	listeners         map[*listener]struct{}
+	heartbeatsStarted bool
 }
 
 // ErrClosed is returned by Serve and ServePacket after Shutdown.
@@ -87,8 +87,8 @@ func (s *Server) add(ln *listener) bool {
 	}
 	s.listeners[ln] = struct{}{}
 	ln.wg.Add(1)
-	if !s.beating {
-		s.beating = true
+	if !s.heartbeatsStarted {
+		s.heartbeatsStarted = true
 		s.wg.Go(s.heartbeats)
 	}
 	return true
@@ -147,7 +147,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.cancel()
 	for _, ln := range listeners {
-		ln.cut()
+		ln.closeSockets()
 	}
 	<-gone
 	return ctx.Err()

@@ -125,7 +125,7 @@ func (w *wsClient) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func TestTransports(t *testing.T) {
+func TestEchoOverTLSAndWebSocket(t *testing.T) {
 	cert := certificate(t)
 	big := strings.Repeat("0123456789", 20_000)
 	for _, tr := range []Transport{{Name: "ssl", TLS: cert}, {Name: "ws", WebSocket: true}, {Name: "wss", TLS: cert, WebSocket: true}} {
@@ -180,7 +180,7 @@ func TestWebSocketControlFrames(t *testing.T) {
 	})
 }
 
-func TestBadWebSockets(t *testing.T) {
+func TestInvalidWebSocketInputClosesConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{FrameTimeout: 50 * time.Millisecond}, Transport{Name: "ws", WebSocket: true})
 		replace := func(old, with string) string { return strings.Replace(opening, old, with, 1) }
@@ -211,7 +211,7 @@ func TestBadWebSockets(t *testing.T) {
 	})
 }
 
-func TestPlainClientOnTLS(t *testing.T) {
+func TestPlaintextOnTLSListenerIsBadInput(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{FrameTimeout: 50 * time.Millisecond}, Transport{Name: "ssl", TLS: certificate(t)})
 		conn := memnet.Dial(t, h.addr)
@@ -222,7 +222,7 @@ func TestPlainClientOnTLS(t *testing.T) {
 }
 
 // A WebSocket frame that stalls at any point closes its connection, as a stalled Ice message does.
-func TestWebSocketFrameThatStandsStill(t *testing.T) {
+func TestStalledWebSocketFrameClosesConnection(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		h := start(t, Config{FrameTimeout: 2 * time.Second}, Transport{WebSocket: true})
 		cases := []string{"\x82", "\x82\xfe\x00", "\x82\x8e\x01\x02\x03\x04", "\x89\x81\x01\x02\x03\x04"}
@@ -232,7 +232,7 @@ func TestWebSocketFrameThatStandsStill(t *testing.T) {
 			defer conn.Close()
 			w := upgrade(t, conn, 100)
 			io.WriteString(conn, sent)
-			conn.SetReadDeadline(time.Now().Add(patience))
+			conn.SetReadDeadline(time.Now().Add(testTimeout))
 			open = append(open, w.in)
 		}
 		for i, in := range open {

@@ -44,7 +44,7 @@ func (c *conn) writeLocked(b []byte) error {
 }
 
 // heartbeatDue reports whether nothing has been written for the heartbeat interval.
-func (c *conn) silent(now time.Time) bool {
+func (c *conn) heartbeatDue(now time.Time) bool {
 	return c.ready.Load() && !c.closing.Load() && monotime.Of(now)-c.wrote.Load() >= int64(c.config.Heartbeat)
 }
 

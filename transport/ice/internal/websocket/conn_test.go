@@ -47,12 +47,12 @@ func (w *wire) nextFrame(t *testing.T) ws.Frame {
 }
 
 // timeoutReader returns a deadline error before every byte.
-type halting struct {
+type timeoutReader struct {
 	io.Reader
 	expired bool
 }
 
-func (h *halting) Read(p []byte) (int, error) {
+func (h *timeoutReader) Read(p []byte) (int, error) {
 	if h.expired = !h.expired; h.expired {
 		return 0, os.ErrDeadlineExceeded
 	}
@@ -78,7 +78,7 @@ func TestEachMessageHasItsOwnFrame(t *testing.T) {
 	}
 }
 
-func TestFailedWriteCountsWholeMessages(t *testing.T) {
+func TestFailedWriteCountsOnlyCompleteMessages(t *testing.T) {
 	two := proto.AppendValidate(proto.AppendValidate(nil))
 	for room, want := range map[int]int{0: 0, 19: 0, 20: 14, 39: 14, 40: 28} {
 		if got, _ := newConn(&wire{room: room}, ws.StateClientSide).Write(two); got != want {
@@ -99,7 +99,7 @@ func TestPingBetweenFragments(t *testing.T) {
 	}
 }
 
-func TestRefusedUpgrade(t *testing.T) {
+func TestOpenRejectsInvalidUpgradeResponse(t *testing.T) {
 	for _, answer := range []string{
 		"HTTP/1.1 404 Not Found\r\n\r\n",
 		"HTTP/1.1 101 Switching Protocols\r\nSec-WebSocket-Accept: wrong\r\n\r\n",
@@ -124,7 +124,7 @@ func FuzzFrames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, frames string) {
 		for _, side := range []ws.State{ws.StateClientSide, ws.StateServerSide} {
 			want, _ := io.ReadAll(newConn(reading(frames), side))
-			c := newConn(&wire{in: &halting{Reader: strings.NewReader(frames)}, room: math.MaxInt}, side)
+			c := newConn(&wire{in: &timeoutReader{Reader: strings.NewReader(frames)}, room: math.MaxInt}, side)
 			var got bytes.Buffer
 			for err := os.ErrDeadlineExceeded; errors.Is(err, os.ErrDeadlineExceeded); {
 				_, err = got.ReadFrom(c)
