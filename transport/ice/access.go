@@ -83,7 +83,7 @@ func ParseAccess(text string) (Access, error) {
 			}
 			for _, o := range operations {
 				if _, twice := into[o]; twice {
-					return Access{}, fmt.Errorf("two rules are for %s", word)
+					return Access{}, fmt.Errorf("duplicate rule for %s", word)
 				}
 				if categoryOf[o] == "" {
 					return Access{}, fmt.Errorf("rule %q: %q is neither an operation of IceStorm nor one of %s", strings.TrimSpace(rule), o, strings.Join(categoryNames, ", "))

@@ -25,8 +25,8 @@ func TestParseAccessValidatesRules(t *testing.T) {
 		"change=10.0.0.1":                     `"10.0.0.1" must be any, none, cert`,
 		"change=":                             `"" must be any`,
 		"change=cert:":                        `"cert:" must be any`,
-		"create=any;create=none":              "two rules are for create",
-		"read=any;read=none":                  "two rules are for read",
+		"create=any;create=none":              "duplicate rule for create",
+		"read=any;read=none":                  "duplicate rule for read",
 		"change=any;":                         "WHAT=WHO",
 	} {
 		a, err := ParseAccess(text)
@@ -34,10 +34,10 @@ func TestParseAccessValidatesRules(t *testing.T) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 		if err == nil && a.String() != text {
-			t.Errorf("%q is shown as %q", text, a)
+			t.Errorf("ParseAccess(%q).String() = %q", text, a)
 		}
 		if cert := strings.Contains(text, "cert"); err == nil && a.Certificates() != cert {
-			t.Errorf("%q looks at certificates: %v", text, !cert)
+			t.Errorf("%q: Certificates() = %v, want %v", text, !cert, cert)
 		}
 	}
 }
@@ -49,11 +49,11 @@ func TestEveryOperationHasAnAccessCategory(t *testing.T) {
 	all = slices.AppendSeq(all, maps.Keys(linkType.Operations))
 	for _, o := range all {
 		if categoryOf[o] == "" {
-			t.Errorf("no word stands for %s", o)
+			t.Errorf("operation %s has no category", o)
 		}
 	}
 	if len(all) != len(categoryOf) {
-		t.Errorf("%d operations, and words for %d", len(all), len(categoryOf))
+		t.Errorf("operations with a category = %d, want %d", len(categoryOf), len(all))
 	}
 }
 
@@ -96,7 +96,7 @@ func TestAccessRulesRejectForbiddenRequests(t *testing.T) {
 			r := c.call(manager, "create", proto.ModeNormal, str("B"))
 			check("create", tt.create, r.Err())
 			if there := f.group.View().Graph.Topic("B") != nil; there != tt.create {
-				t.Errorf("topic B is there: %v", there)
+				t.Errorf("topic B exists = %v, want %v", there, tt.create)
 			}
 			r = c.call(manager, "retrieveAll", proto.ModeIdempotent, func(b []byte) []byte { return b })
 			check("retrieveAll", tt.list, r.Err())

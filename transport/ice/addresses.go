@@ -131,7 +131,7 @@ func (f *Face) eventEndpointsOf(v *fsm.View, id string) []proto.Endpoint {
 func (f *Face) parseRecorded(id string, list []string) []proto.Endpoint {
 	endpoints, err := parseEndpoints(list)
 	if err != nil {
-		f.log.Debug("endpoints of another node can't be read", "node", id, "error", err)
+		f.log.Debug("cannot parse another node's endpoints", "node", id, "error", err)
 		return nil
 	}
 	return endpoints

@@ -97,7 +97,7 @@ func TestLocatorResolvesAdaptersAndObjects(t *testing.T) {
 
 func TestBadEndpointIsRefused(t *testing.T) {
 	if _, err := New(Config{Group: newGroup(t, "IceStorm"), Endpoints: []string{"tcp -q"}}); err == nil {
-		t.Error("no error")
+		t.Error("New accepted an invalid endpoint")
 	}
 }
 

@@ -48,11 +48,11 @@ func TestEveryRefusalKindMapsToAnException(t *testing.T) {
 	}
 	for _, k := range all {
 		if wireErrors[k] == nil {
-			t.Errorf("%q has no answer", k)
+			t.Errorf("refusal kind %q is missing from wireErrors", k)
 		}
 	}
 	if len(wireErrors) != len(all) {
-		t.Errorf("%d answers to %d kinds", len(wireErrors), len(all))
+		t.Errorf("len(wireErrors) = %d, want %d", len(wireErrors), len(all))
 	}
 }
 

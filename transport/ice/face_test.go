@@ -82,7 +82,7 @@ func TestPipelinedMissesShareOneLeaderRead(t *testing.T) {
 		f.group.mu.Lock()
 		defer f.group.mu.Unlock()
 		if f.group.reads > 3 {
-			t.Errorf("%d reads for 50 events in one write", f.group.reads)
+			t.Errorf("reads for 50 events in one write = %d, want at most 3", f.group.reads)
 		}
 	})
 }

@@ -112,10 +112,10 @@ func (f *Face) fetchLinkProxy(ctx context.Context, target *proto.Proxy) (proto.P
 	}
 	link, err := decodeProxy(result)
 	if err != nil {
-		return proto.Proxy{}, fmt.Errorf("link: answer of %s: %w", target.Identity, err)
+		return proto.Proxy{}, fmt.Errorf("link: decode the reply of %s: %w", target.Identity, err)
 	}
 	if link.IsNull() {
-		return proto.Proxy{}, fmt.Errorf("link: %s has no link object (it answered with a null proxy)", target.Identity)
+		return proto.Proxy{}, fmt.Errorf("link: %s has no link object (getLinkProxy returned a null proxy)", target.Identity)
 	}
 	return link, nil
 }

@@ -70,7 +70,7 @@ func TestLinkToOtherServerDependsOnGetLinkProxy(t *testing.T) {
 				return
 			}
 			if links[0].Remote == nil {
-				t.Fatal("the link stays inside")
+				t.Fatal("the link is local, want remote")
 			}
 			d := cl.result(obj("IceStorm", "topic.a"), "getLinkInfoSeq", proto.ModeIdempotent, nil)
 			info := d.LinkInfos()
@@ -143,7 +143,7 @@ func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 		}
 	}
 	if got := f.group.View().Digest(); got != want {
-		t.Errorf("something of the destroyed topics is left")
+		t.Errorf("state digest after destroy = %v, want %v", got, want)
 	}
 }
 

@@ -44,7 +44,7 @@ func TestRetrieveAllFailsIfReplyExceedsLimit(t *testing.T) {
 		f = startFace(t, g, func(c *Config) { c.Server.MessageSizeMax = 4 << 20 })
 		d := f.dial(t).result(manager, "retrieveAll", proto.ModeIdempotent, nil)
 		if n := d.SeqSize(2); n != 3000 {
-			t.Errorf("%d topics", n)
+			t.Errorf("topics = %d, want 3000", n)
 		}
 	})
 }
@@ -64,10 +64,10 @@ func TestMaxEndpointsEstimateIsTight(t *testing.T) {
 		for n := 1; n <= len(endpoints); n++ {
 			size := len(appendTopics(nil, v, proto.NewProxy(proto.Identity{Category: v.Graph.Instance()}, endpoints[:n]...), encoding))
 			if got := maxEndpoints(v, endpoints, size-1, encoding); got >= n {
-				t.Errorf("%d endpoints take %d bytes, but fit in less", n, size)
+				t.Errorf("maxEndpoints(room %d) = %d, want less than %d", size-1, got, n)
 			}
 			if got := maxEndpoints(v, endpoints, size+3*v.Graph.Len(), encoding); got < n {
-				t.Errorf("%d endpoints take %d bytes, but %d fit in a little more", n, size, got)
+				t.Errorf("maxEndpoints(room just above %d) = %d, want at least %d", size, got, n)
 			}
 		}
 	}

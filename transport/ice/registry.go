@@ -83,7 +83,7 @@ func (r *Registry) lookUp(ctx context.Context, operation string, params []byte) 
 	return decodeProxy(result)
 }
 
-var errNoCaller = errors.New("this node calls no other Ice servers")
+var errNoCaller = errors.New("this node is not configured to call other Ice servers")
 
 // call invokes an operation on another Ice server and returns the result's encapsulation. An exception is returned as
 // by proto.Reply.Err. Any other error means that no reply was received.

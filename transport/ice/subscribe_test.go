@@ -55,7 +55,7 @@ func TestSubscribeWithoutQuorumHasNoEffect(t *testing.T) {
 		f.group.Fail(nil)
 		c.result(topic, "subscribeAndGetPublisher", 0, params)
 		if n := len(f.group.View().Graph.Topic("a").Subscriptions); n != 1 {
-			t.Errorf("%d subscriptions", n)
+			t.Errorf("subscriptions = %d, want 1", n)
 		}
 	})
 }
@@ -69,11 +69,11 @@ func TestSubscribeSurvivesCorruptProxies(t *testing.T) {
 		topic := obj("IceStorm", "topic.a")
 		good := marshal(&proto.Proxy{Identity: obj("s", "x"), Encoding: proto.Encoding11, Endpoints: f.own})
 		for i := range 10_000 {
-			silly := slices.Clone(good)
-			silly[i%len(silly)] ^= byte(1 + i/len(silly))
-			r := c.call(topic, "subscribeAndGetPublisher", 0, func(dst []byte) []byte { return append(append(dst, 0), silly...) })
+			corrupt := slices.Clone(good)
+			corrupt[i%len(corrupt)] ^= byte(1 + i/len(corrupt))
+			r := c.call(topic, "subscribeAndGetPublisher", 0, func(dst []byte) []byte { return append(append(dst, 0), corrupt...) })
 			if r.Status == proto.StatusUnknownException && !strings.Contains(r.Text, "limit") {
-				t.Fatalf("%x: %q", silly, r.Text)
+				t.Fatalf("%x: %q", corrupt, r.Text)
 			}
 		}
 		c.result(manager, "ice_ping", 0, nil)

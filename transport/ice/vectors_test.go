@@ -26,10 +26,10 @@ import (
 
 // notReplayed maps the patterns of the captures that are not replayed to the reason.
 var notReplayed = map[string]string{
-	"deliver-*":        "the service is the client there: TestDeliveriesMatchIceStormCaptures, TestDatagramsMatchIceStormCaptures of package client",
-	"foreign-link":     "the service is the client there: TestForwardMatchesIceStormCapture of package client",
-	"transient-*":      "not to be copied: a defect of the original, destroyed topics stay and the Finder is missing",
-	"sliced-exception": "not to be copied: the original with Ice.Default.SlicedFormat; we always answer in the compact format",
+	"deliver-*":        "IceStorm is the client; see TestDeliveriesMatchIceStormCaptures, TestDatagramsMatchIceStormCaptures of package client",
+	"foreign-link":     "IceStorm is the client; see TestForwardMatchesIceStormCapture of package client",
+	"transient-*":      "an IceStorm bug that floe does not copy: destroyed topics remain and the Finder is missing",
+	"sliced-exception": "captured with Ice.Default.SlicedFormat; floe always uses the compact format",
 }
 
 // These parts of a reply are not compared byte by byte; see comparable and stripVolatile.

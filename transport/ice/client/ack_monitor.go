@@ -46,10 +46,10 @@ func (s *ackMonitor) observe(now time.Time, state tcpinfo.Info) time.Duration {
 func (c *conn) hostUnresponsive(now time.Time) bool {
 	state, _ := c.unacked.socket.Info() // zero if unavailable, which counts as responsive
 	timeout := c.client.config.SendTimeout
-	if eager := state.Retransmits > 1; eager != c.fastRetransmit {
-		c.fastRetransmit = eager
+	if fast := state.Retransmits > 1; fast != c.fastRetransmit {
+		c.fastRetransmit = fast
 		maxRTO, userTimeout := defaultMaxRTO, time.Duration(0)
-		if eager {
+		if fast {
 			maxRTO, userTimeout = fastMaxRTO, timeout+2*defaultMaxRTO
 		}
 		// Without a user timeout the kernel counts retransmissions, and faster ones would make it give up early.
@@ -57,8 +57,8 @@ func (c *conn) hostUnresponsive(now time.Time) bool {
 			_ = tcpinfo.SetMaxRTO(c.raw, maxRTO) // older kernels lack it
 		}
 	}
-	silent := c.acks.observe(now, state)
-	return silent >= timeout || silent >= failOverAfter && c.canRetryAll()
+	unackedFor := c.acks.observe(now, state)
+	return unackedFor >= timeout || unackedFor >= failOverAfter && c.canRetryAll()
 }
 
 // canRetryAll reports whether the connection can be dropped without losing events. That is so if it carries only

@@ -39,12 +39,12 @@ func TestReadyQueueStaysShortAndOrdered(t *testing.T) {
 	for i := range 10_000 {
 		s := c.next()
 		if s != source(all[i%len(all)]) {
-			t.Fatalf("turn %d: another one's", i)
+			t.Fatalf("turn %d: next returned the wrong source", i)
 		}
 		c.enqueue(s, nil)
 	}
 	if len(c.ready) > 300 {
-		t.Errorf("the line has %d places for %d", len(c.ready), len(all))
+		t.Errorf("len(ready) = %d for %d sources, want at most 300", len(c.ready), len(all))
 	}
 }
 
@@ -100,6 +100,6 @@ func TestBatchEncodesCopiedAndLargeTailsAlike(t *testing.T) {
 		got = append(got, piece...)
 	}
 	if !bytes.Equal(got, want) || !bytes.Equal(b.flatten(), want) {
-		t.Error("other bytes than wanted")
+		t.Error("the batch's bytes differ from the expected encoding")
 	}
 }

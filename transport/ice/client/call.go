@@ -47,18 +47,18 @@ func (c *Client) try(ctx context.Context, p *proto.Proxy, tail []byte, wait wait
 	if err != nil {
 		return proto.Reply{}, err
 	}
-	one := &call{target: r.target, tail: tail, wait: wait, result: make(chan callResult, 1)}
-	queued := conn.attach(one) && conn.enqueue(one, nil)
+	req := &call{target: r.target, tail: tail, wait: wait, result: make(chan callResult, 1)}
+	queued := conn.attach(req) && conn.enqueue(req, nil)
 	if !queued {
-		conn.detach(one)
+		conn.detach(req)
 		return proto.Reply{}, fmt.Errorf("%s: %w: connection is being closed", conn.address.hostPort(), errNotExecuted)
 	}
-	defer conn.detach(one)
+	defer conn.detach(req)
 	select {
-	case a := <-one.result:
+	case a := <-req.result:
 		return a.reply, a.err
 	case <-ctx.Done():
-		one.abandon(conn)
+		req.abandon(conn)
 		return proto.Reply{}, fmt.Errorf("%s: %w: %w", conn.address.hostPort(), ErrDoubtful, context.Cause(ctx))
 	}
 }

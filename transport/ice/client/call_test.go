@@ -27,8 +27,8 @@ func (c *Client) ping(ctx context.Context, endpoints ...proto.Endpoint) (proto.R
 func TestCallReturnsEveryStatus(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		tests := []struct {
-			verdict action
-			status  proto.Status
+			action action
+			status proto.Status
 		}{
 			{replyOK, proto.StatusOK}, {replyUserException, proto.StatusUserException},
 			{replyObjectNotExist, proto.StatusObjectNotExist}, {replyUnknown, proto.StatusUnknownException},
@@ -36,7 +36,7 @@ func TestCallReturnsEveryStatus(t *testing.T) {
 		s := newServer(t)
 		c := newClient(t, Config{})
 		for _, test := range tests {
-			s.set(always(test.verdict))
+			s.set(always(test.action))
 			r, err := c.ping(t.Context(), s.endpoint())
 			if err != nil || r.Status != test.status {
 				t.Errorf("got %v, %v, want %v", r.Status, err, test.status)
@@ -48,17 +48,17 @@ func TestCallReturnsEveryStatus(t *testing.T) {
 func TestCallRetriesOnlyIfNotExecuted(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		tests := []struct {
-			verdict  action
+			action   action
 			doubtful bool
 		}{{closeGracefully, false}, {crash, true}}
 		for _, test := range tests {
-			s := newServer(t, once("ice_ping", test.verdict))
+			s := newServer(t, once("ice_ping", test.action))
 			_, err := newClient(t, Config{}).ping(t.Context(), s.endpoint())
 			if got := errors.Is(err, ErrDoubtful); got != test.doubtful || !test.doubtful && err != nil {
-				t.Errorf("verdict %v: got error %v", test.verdict, err)
+				t.Errorf("action %v: got error %v", test.action, err)
 			}
 			if got := len(s.executed()); got != 1 {
-				t.Errorf("verdict %v: executed %d times, want once", test.verdict, got)
+				t.Errorf("action %v: executed %d times, want once", test.action, got)
 			}
 		}
 	})
@@ -75,12 +75,12 @@ func TestCallReturnsErrDoubtfulAtDeadline(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		if _, err := c.ping(ctx, s.endpoint()); !errors.Is(err, ErrDoubtful) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v, want a doubtful end by the deadline", err)
+			t.Errorf("got %v, want ErrDoubtful and DeadlineExceeded", err)
 		}
 		s.release()
 		s.set(always(replyOK))
 		if _, err := c.ping(t.Context(), s.endpoint()); err != nil {
-			t.Errorf("the connection is of no use afterwards: %v", err)
+			t.Errorf("ping after the abandoned call: %v", err)
 		}
 	})
 }
@@ -145,7 +145,7 @@ func TestIndirectSubscriberIsResolvedAgainAfterMoving(t *testing.T) {
 			p.AdapterID = adapter
 			st.group.subscribe("s", p, retry("-1"))
 			st.publish("a")
-			eventually(t, "it arrives", func() bool { return len(s.executed()) == 1 })
+			eventually(t, "the event arrives", func() bool { return len(s.executed()) == 1 })
 			s.stop()
 			moved := newServer(t)
 			l.set(func(*server) { at = moved.endpoint() })
@@ -175,7 +175,7 @@ func TestLocatorCacheIsClearedWhenFull(t *testing.T) {
 			}
 			l.set(func(*server) {
 				if asked != want {
-					t.Errorf("the locator was asked %d times, want %d", asked, want)
+					t.Errorf("locator queries = %d, want %d", asked, want)
 				}
 			})
 		}
@@ -187,7 +187,7 @@ func TestLocatorCacheIsClearedWhenFull(t *testing.T) {
 		c.locator.store("one more", []proto.Endpoint{at})
 		find(2)
 		if got := len(c.locator.cache); got != 2 {
-			t.Errorf("%d are known after all were forgotten", got)
+			t.Errorf("cache size after clearing = %d, want 2", got)
 		}
 	})
 }
@@ -200,7 +200,7 @@ func TestUnregisteredSubscriberIsRemoved(t *testing.T) {
 		p.AdapterID = "adapter"
 		st.group.subscribe("s", p, retry("-1"))
 		st.publish("a")
-		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+		eventually(t, "the subscriber is removed", func() bool { return !st.group.subscribed("s") })
 	})
 }
 
@@ -209,7 +209,7 @@ func TestIndirectSubscriberWithoutLocatorIsRemoved(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway), retry("0"))
 		st.publish("a")
-		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+		eventually(t, "the subscriber is removed", func() bool { return !st.group.subscribed("s") })
 	})
 }
 

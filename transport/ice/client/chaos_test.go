@@ -39,7 +39,7 @@ func TestConnectionFailuresCauseNoDuplicatesOrReordering(t *testing.T) {
 		if i%100 == 99 {
 			servers["batch"].cut()
 			servers["oneway"].cut()
-			eventually(t, "not too much waits", func() bool { return queued() < 1000 })
+			eventually(t, "fewer than 1000 events are queued", func() bool { return queued() < 1000 })
 		}
 	}
 	eventually(t, "all is sent", func() bool { return queued() == 0 })

@@ -201,7 +201,7 @@ var (
 	// ErrNotRegistered means that the locator does not know an adapter or object.
 	ErrNotRegistered = errors.New("not registered at the locator")
 	// ErrNoEndpoint means that a proxy has no usable endpoint.
-	ErrNoEndpoint = errors.New("no endpoint that can be used")
+	ErrNoEndpoint = errors.New("no usable endpoint")
 	// ErrClosed means that the client has been closed.
 	ErrClosed = errors.New("client is closed")
 )
@@ -213,5 +213,5 @@ var (
 	errIdle    = errors.New("closed after being idle")
 	errTimeout = errors.New("timed out")
 	// errHostUnresponsive means that the peer's host has stopped acknowledging TCP segments.
-	errHostUnresponsive = errors.New("the other host is silent")
+	errHostUnresponsive = errors.New("the peer's host stopped acknowledging data")
 )

@@ -192,9 +192,9 @@ func (c *conn) drained() bool {
 	if !c.writeMu.TryLock() {
 		return false
 	}
-	carries := c.partial != nil
+	hasPartial := c.partial != nil
 	c.writeMu.Unlock()
-	if carries {
+	if hasPartial {
 		return false
 	}
 	c.mu.Lock()

@@ -22,7 +22,7 @@ const (
 // the connect timeout. Concurrent callers share one dial per address.
 func (c *Client) reach(ctx context.Context, list []address, wait waitPolicy) (conn *conn, err error) {
 	var slow []address
-	turn := min(c.config.ConnectTimeout, c.config.SendTimeout/time.Duration(max(1, len(list))))
+	perAddress := min(c.config.ConnectTimeout, c.config.SendTimeout/time.Duration(max(1, len(list))))
 	for _, a := range list {
 		s, closed := c.slot(a)
 		if closed != nil {
@@ -32,7 +32,7 @@ func (c *Client) reach(ctx context.Context, list []address, wait waitPolicy) (co
 		if wait == keepWaiting { // slow addresses are retried below, so do not wait for them twice
 			from = s.began
 		}
-		limit, cancel := context.WithDeadline(ctx, from.Add(turn))
+		limit, cancel := context.WithDeadline(ctx, from.Add(perAddress))
 		conn, err = s.await(limit, a)
 		cancel()
 		if err == nil || ctx.Err() != nil {

@@ -63,7 +63,7 @@ func TestLinkToARealIceStorm(t *testing.T) {
 	sub = peers.Subscribe(t, back.Service, peers.CPP, "b", "--any", "--identity", "s2")
 	st.publish("after")
 	eventually(t, "the event arrives", func() bool { return slices.Contains(operations(sub.Events()), "after") })
-	eventually(t, "it is answered", func() bool { return st.receiver().State == "idle" })
+	eventually(t, "the forward request has its reply", func() bool { return st.receiver().State == "idle" })
 	if r := st.receiver(); r.Lost() > 1 {
 		t.Errorf("got %+v", r)
 	}

@@ -291,15 +291,15 @@ func (s *link) lost(c *conn, cause error) {
 		return
 	}
 	s.conn = nil
-	underWay := s.id != 0
-	doubtful := underWay && s.wrote && !errors.Is(cause, errPeerClosed)
+	pending := s.id != 0
+	doubtful := pending && s.wrote && !errors.Is(cause, errPeerClosed)
 	switch {
 	case s.closed:
 		return
 	case doubtful:
 		s.handleUnknownOutcome(cause)
 		return
-	case underWay:
+	case pending:
 		s.wrote = false
 		s.requeue()
 	}

@@ -75,7 +75,7 @@ func TestLinkForwardsAllInOrder(t *testing.T) {
 		wantEqual(t, s.events(), names(5000))
 		s.set(func(s *server) {
 			if s.peak != 1 {
-				t.Errorf("got %d unanswered at most, want 1", s.peak)
+				t.Errorf("peak requests in flight = %d, want 1", s.peak)
 			}
 		})
 	})
@@ -94,7 +94,7 @@ func TestLinkRespectsMessageSizeLimit(t *testing.T) {
 			s.set(func(s *server) {
 				for _, m := range s.raw {
 					if len(m) > c.most {
-						t.Errorf("events of %d bytes, with a limit of %d: a message of %d", c.event, c.limit, len(m))
+						t.Errorf("event size %d, limit %d: message size = %d, want at most %d", c.event, c.limit, len(m), c.most)
 					}
 				}
 			})
@@ -108,7 +108,7 @@ func TestLinkToIceStormIsAtMostOnce(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
-		eventually(t, "the first is in doubt", func() bool { return st.receiver().Dropped[delivery.Doubtful] == 1 })
+		eventually(t, "the first event is dropped with an unknown outcome", func() bool { return st.receiver().Dropped[delivery.Doubtful] == 1 })
 		st.publish("b")
 		eventually(t, "the second arrives", func() bool { return slices.Contains(s.events(), "b") })
 		wantEqual(t, s.events(), []string{"a", "b"})
@@ -122,10 +122,10 @@ func TestLinkSurvivesARestartAtTheSamePort(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
-		eventually(t, "it arrives", func() bool { return st.receiver().Delivered == 1 })
+		eventually(t, "the event arrives", func() bool { return st.receiver().Delivered == 1 })
 		s.stop()
 		st.publish("b", "c")
-		eventually(t, "it is marked down", func() bool {
+		eventually(t, "the link is marked down", func() bool {
 			r := st.receiver()
 			return r.State == "retrying" && r.LastError != "" && len(st.Problems()) == 1
 		})
@@ -157,13 +157,13 @@ func TestLinkResolvesProxyAgainAfterObjectNotExist(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.linkTo(remoteTopic(s.server))
 		st.publish("a")
-		eventually(t, "it is delivered", func() bool { return st.receiver().Delivered == 1 })
+		eventually(t, "the event is delivered", func() bool { return st.receiver().Delivered == 1 })
 		asked := 0
 		for _, operation := range s.executed() {
 			asked += strings.Count(operation, "getLinkProxy")
 		}
 		if asked != 2 {
-			t.Errorf("asked %d times, want 2", asked)
+			t.Errorf("getLinkProxy calls = %d, want 2", asked)
 		}
 	})
 }
@@ -210,14 +210,14 @@ func TestLinkToAnotherClusterIsExactlyOnce(t *testing.T) {
 		for i, name := range names(n) {
 			st.publish(name)
 			if i%100 == 0 {
-				eventually(t, "it goes on", func() bool { return len(s.events()) > i-200 })
+				eventually(t, "forwarding makes progress", func() bool { return len(s.events()) > i-200 })
 			}
 		}
 		eventually(t, "all arrive", func() bool { return len(s.events()) >= n })
 		eventually(t, "all are counted", func() bool { return st.receiver().Delivered == n })
 		wantEqual(t, s.events(), names(n))
 		if s.repeats == 0 {
-			t.Error("nothing was repeated: the test shows nothing")
+			t.Error("duplicates = 0, want some")
 		}
 	})
 }
@@ -229,7 +229,7 @@ func TestLinkToAnotherClusterFollowsItsAddresses(t *testing.T) {
 		st := newFixture(t, Config{Clusters: known}, delivery.Config{})
 		st.group.linkTo(otherCluster)
 		st.publish("a")
-		eventually(t, "it is delivered", func() bool { return st.receiver().Delivered == 1 })
+		eventually(t, "the event is delivered", func() bool { return st.receiver().Delivered == 1 })
 		s.stop()
 		moved := asTopic(newServer(t))
 		known.set(nil, moved.endpoint())
@@ -261,10 +261,10 @@ func TestDedupeDetectsRepeatsWithinWindow(t *testing.T) {
 	}
 	for range 2 {
 		if d.Repeated(nil) {
-			t.Error("a forward without origin is a repeat")
+			t.Error("Repeated(nil) = true, want false")
 		}
 	}
 	if context := dedupeContext("n/1", 5); d.Repeated(context) || !d.Repeated(context) {
-		t.Error("a repeat was not known by its context")
+		t.Error("Repeated did not return false and then true for the same context")
 	}
 }

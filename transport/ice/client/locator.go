@@ -88,7 +88,7 @@ func (l *locator) reachable(ctx context.Context, p *proto.Proxy, endpoints []pro
 // query resolves p at the locator. An object may resolve to an adapter id, which takes a second lookup.
 func (l *locator) query(ctx context.Context, p *proto.Proxy, wait waitPolicy) ([]proto.Endpoint, error) {
 	if l.client.config.Locator.IsNull() {
-		return nil, fmt.Errorf("%w: it has none, and no locator is configured", ErrNoEndpoint)
+		return nil, fmt.Errorf("%w: the proxy has none, and no locator is configured", ErrNoEndpoint)
 	}
 	found := *p
 	for step := 0; step < 2 && !found.IsNull() && len(found.Endpoints) == 0; step++ { // null means inactive
@@ -103,7 +103,7 @@ func (l *locator) query(ctx context.Context, p *proto.Proxy, wait waitPolicy) ([
 		found = next
 	}
 	if len(found.Endpoints) == 0 {
-		return nil, fmt.Errorf("%w: the locator knows none at the moment", ErrNoEndpoint)
+		return nil, fmt.Errorf("%w: the locator returned none", ErrNoEndpoint)
 	}
 	return found.Endpoints, nil
 }
@@ -117,7 +117,7 @@ func (l *locator) find(ctx context.Context, operation string, params []byte, wai
 		return proto.Proxy{}, fmt.Errorf("%w: %w", ErrNotRegistered, err)
 	}
 	if err != nil {
-		return proto.Proxy{}, fmt.Errorf("ask the locator: %w", err)
+		return proto.Proxy{}, fmt.Errorf("query the locator: %w", err)
 	}
 	return proxyResult(&r)
 }

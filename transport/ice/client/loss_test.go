@@ -35,7 +35,7 @@ func TestErrorReplyAffectsOnlyItsSubscriber(t *testing.T) {
 			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 			st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
 			st.publish("a")
-			eventually(t, "both have it", func() bool { return len(s.executed()) == 2 })
+			eventually(t, "both subscribers have the event", func() bool { return len(s.executed()) == 2 })
 			refused, other := s.requests[0], s.requests[1]
 			s.send(proto.AppendEmptyReply(proto.AppendUnknown(nil, refused.ID, status, "no"), other.ID, proto.Encoding11))
 			eventually(t, "one is removed", func() bool { return !st.group.subscribed(refused.Identity.Name) })
@@ -58,7 +58,7 @@ func TestSubscriberWaitsForAllSlowEndpoints(t *testing.T) {
 		st.group.subscribe("s", proxyTo(proto.Oneway, never.endpoint(), late.endpoint()))
 		st.publish("a")
 		time.Sleep(5 * turn)
-		eventually(t, "it arrives", func() bool {
+		eventually(t, "the event arrives", func() bool {
 			late.send(proto.AppendValidate(nil))
 			return len(late.executed()) == 1
 		})
@@ -94,7 +94,7 @@ func TestUncachedTwowayKeepsItsWindow(t *testing.T) {
 		st.group.subscribe("s", proxyTo(proto.Twoway, first.endpoint(), second.endpoint()), uncached)
 		for i, name := range names(twowayWindow) {
 			st.publish(name)
-			eventually(t, name+" is under way", func() bool { return len(first.executed())+len(second.executed()) == i+1 })
+			eventually(t, name+" is in flight", func() bool { return len(first.executed())+len(second.executed()) == i+1 })
 		}
 	})
 }
@@ -107,7 +107,7 @@ func TestResetDropsUnacknowledgedEvents(t *testing.T) {
 	st := newFixture(t, Config{}, delivery.Config{})
 	st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
 	st.publish("first")
-	eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
+	eventually(t, "the subscriber is connected", func() bool { return st.delivered() == 1 })
 	var b delivery.Burst
 	u := &st.client.connections()[0].unacked
 	// Fill the peer's receive buffer slowly, so that complete events get stuck in the local send buffer.

@@ -36,65 +36,65 @@ type route struct {
 	addresses []address
 }
 
-func (l *sender) queueState() *queueState { return &l.queue }
+func (s *sender) queueState() *queueState { return &s.queue }
 
 // schedule arranges a call of fill, and first connects if necessary. The caller holds mu.
-func (l *sender) schedule(b *delivery.Burst) {
-	if l.closed || l.connecting {
+func (s *sender) schedule(b *delivery.Burst) {
+	if s.closed || s.connecting {
 		return
 	}
-	if l.conn != nil {
-		if l.conn.enqueue(l.self, b) {
+	if s.conn != nil {
+		if s.conn.enqueue(s.self, b) {
 			return
 		}
-		l.detach()
+		s.detach()
 	}
-	l.connecting = l.client.start(l.connect)
+	s.connecting = s.client.start(s.connect)
 }
 
 // detach releases the connection. The caller holds mu.
-func (l *sender) detach() {
-	if l.conn != nil {
-		l.conn.detach(l.self)
-		l.conn = nil
+func (s *sender) detach() {
+	if s.conn != nil {
+		s.conn.detach(s.self)
+		s.conn = nil
 	}
 }
 
 // connect obtains a connection and attaches to it. It runs in its own goroutine.
-func (l *sender) connect() {
-	l.awaitOrphan()
-	conn, target, err := l.find()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.connecting = false
-	if l.closed {
+func (s *sender) connect() {
+	s.awaitOrphan()
+	conn, target, err := s.find()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.connecting = false
+	if s.closed {
 		return
 	}
 	if err == nil {
-		if attached := conn.attach(l.self); !attached {
-			err = fmt.Errorf("connection to %s ended at once", conn.address.hostPort())
+		if attached := conn.attach(s.self); !attached {
+			err = fmt.Errorf("connection to %s closed immediately", conn.address.hostPort())
 		}
 	}
 	if err != nil {
-		l.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
+		s.receiver.Fail(delivery.Failure{Class: classOf(err), Err: err})
 		return
 	}
-	l.conn, l.target, l.orphan = conn, target, orphan{}
-	if l.awaitsAcks {
-		l.receiver.AwaitAcks(conn.unacked.refresh)
+	s.conn, s.target, s.orphan = conn, target, orphan{}
+	if s.awaitsAcks {
+		s.receiver.AwaitAcks(conn.unacked.refresh)
 	}
-	l.receiver.Address(conn.address.hostPort())
-	conn.enqueue(l.self, nil)
+	s.receiver.Address(conn.address.hostPort())
+	conn.enqueue(s.self, nil)
 }
 
-func (l *sender) find() (*conn, []byte, error) {
-	ctx, cancel := context.WithTimeout(l.client.ctx, l.client.config.SendTimeout)
+func (s *sender) find() (*conn, []byte, error) {
+	ctx, cancel := context.WithTimeout(s.client.ctx, s.client.config.SendTimeout)
 	defer cancel()
-	r, err := l.resolve(ctx)
+	r, err := s.resolve(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	conn, err := l.client.reach(ctx, r.addresses, l.wait)
+	conn, err := s.client.reach(ctx, r.addresses, s.wait)
 	return conn, r.target, err
 }
 
@@ -116,21 +116,21 @@ func classOf(err error) delivery.Class {
 
 // reconnect handles the loss of a connection that had no event with an unknown outcome. The first loss reconnects
 // immediately, and further ones are reported as failures. The caller holds mu.
-func (l *sender) reconnect(cause error) {
+func (s *sender) reconnect(cause error) {
 	if errors.Is(cause, errIdle) {
-		l.schedule(nil)
+		s.schedule(nil)
 		return
 	}
-	l.losses++
-	if l.losses > 1 {
-		l.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: cause})
+	s.losses++
+	if s.losses > 1 {
+		s.receiver.Fail(delivery.Failure{Class: delivery.Unreachable, Err: cause})
 		return
 	}
-	l.schedule(nil)
+	s.schedule(nil)
 }
 
 // closeLocked stops the sender. The caller holds mu.
-func (l *sender) closeLocked() {
-	l.closed = true
-	l.detach()
+func (s *sender) closeLocked() {
+	s.closed = true
+	s.detach()
 }

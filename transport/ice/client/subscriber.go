@@ -283,16 +283,16 @@ func (b *batch) batchRequest(target []byte) {
 	var start int
 	b.buf, start = proto.BeginBatch(b.buf)
 	b.addGrowth(n)
-	apart := 0 // bytes of the message that are not in buf
+	notCopied := 0 // bytes of the message that are not in buf
 	for _, ev := range b.events {
 		b.buf = append(b.buf, target...)
 		b.size += len(target)
 		b.tail(ev.Tail)
 		if len(ev.Tail) >= largeTail {
-			apart += len(ev.Tail)
+			notCopied += len(ev.Tail)
 		}
 	}
-	b.buf = proto.EndBatch(b.buf, start, len(b.events), apart)
+	b.buf = proto.EndBatch(b.buf, start, len(b.events), notCopied)
 	for _, ev := range b.events {
 		b.entries = append(b.entries, entry{event: ev, end: b.size})
 	}

@@ -32,7 +32,7 @@ func TestAllModesDeliverInOrder(t *testing.T) {
 			st.group.subscribe("s", proxyTo(test.mode, s.endpoint()), test.qos...)
 			s.set(always(holdReply))
 			st.publish(names(50)...)
-			eventually(t, "as many are under way as may be", func() bool { return len(s.executed()) >= test.peak })
+			eventually(t, "the window is full", func() bool { return len(s.executed()) >= test.peak })
 			deadline := time.Now().Add(time.Minute)
 			for len(s.executed()) < 50 && time.Now().Before(deadline) {
 				s.release()
@@ -41,7 +41,7 @@ func TestAllModesDeliverInOrder(t *testing.T) {
 			wantEqual(t, s.executed(), names(50))
 			s.set(func(s *server) {
 				if s.peak != test.peak {
-					t.Errorf("got %d unanswered at most, want %d", s.peak, test.peak)
+					t.Errorf("peak requests in flight = %d, want %d", s.peak, test.peak)
 				}
 			})
 			s.release()
@@ -73,7 +73,7 @@ func TestBatchesRespectMessageSizeLimit(t *testing.T) {
 		s.set(func(s *server) {
 			for _, m := range s.raw {
 				if len(m) > 1000 {
-					t.Errorf("a message of %d bytes", len(m))
+					t.Errorf("message size = %d, want at most 1000", len(m))
 				}
 			}
 		})
@@ -88,7 +88,7 @@ func TestBatchIsSentAfterDueEventsWereDropped(t *testing.T) {
 		st.group.subscribe("s", proxyTo(proto.BatchOneway, s.endpoint()))
 		st.publish(names(300)...)
 		accepted := func() (n int) { s.set(func(s *server) { n = len(s.conns) }); return n }
-		eventually(t, "it is dialled, for all that wait", func() bool { return accepted() == 1 })
+		eventually(t, "the flush has dialed the subscriber", func() bool { return accepted() == 1 })
 		for i := range 6 {
 			st.Topic("a").Publish(sized(fmt.Sprint("large", i), 20<<10), nil)
 		}
@@ -113,7 +113,7 @@ func TestBatchIsSentEarlyBeforeTheQueueIsFull(t *testing.T) {
 func TestTwowayReplyDecidesRetryOrRemoval(t *testing.T) {
 	tests := []struct {
 		name    string
-		verdict action
+		action  action
 		retry   string
 		got     []string // the executed operations
 		lost    map[delivery.Reason]uint64
@@ -129,12 +129,12 @@ func TestTwowayReplyDecidesRetryOrRemoval(t *testing.T) {
 	}
 	for _, test := range tests {
 		memnet.Run(t, test.name, func(t *testing.T) {
-			s := newServer(t, once("b", test.verdict))
+			s := newServer(t, once("b", test.action))
 			st := newFixture(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()), ordered, retry(test.retry))
 			st.publish("a", "b", "c")
 			if test.removed {
-				eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+				eventually(t, "the subscriber is removed", func() bool { return !st.group.subscribed("s") })
 			} else {
 				eventually(t, "the last arrives", func() bool { return slices.Contains(s.executed(), "c") })
 				eventually(t, "all are counted", func() bool { return st.receiver().Queued == 0 })
@@ -166,7 +166,7 @@ func TestRefusedConnectionRemovesSubscriber(t *testing.T) {
 			st := newFixture(t, Config{}, delivery.Config{})
 			st.group.subscribe("s", proxyTo(mode, endpoint))
 			st.publish("a")
-			eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+			eventually(t, "the subscriber is removed", func() bool { return !st.group.subscribed("s") })
 		}
 	})
 }
@@ -177,7 +177,7 @@ func TestSubscriberThatNeverValidatesIsRemoved(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.publish("a")
-		becomesTrue(t, "it is removed", time.Minute, 62*time.Second, func() bool { return !st.group.subscribed("s") })
+		becomesTrue(t, "the subscriber is removed", time.Minute, 62*time.Second, func() bool { return !st.group.subscribed("s") })
 	})
 }
 
@@ -188,7 +188,7 @@ func TestSubscriberFailsOverToNextEndpoint(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, dead.endpoint(), alive.endpoint()))
 		st.publish("a")
-		eventually(t, "it arrives", func() bool { return len(alive.executed()) == 1 })
+		eventually(t, "the event arrives", func() bool { return len(alive.executed()) == 1 })
 	})
 }
 
@@ -236,7 +236,7 @@ func TestStalledSubscriberDoesNotDelayOthers(t *testing.T) {
 		ev := sized("big", 16<<10)
 		for i := range 200 {
 			st.Topic("a").Publish(ev, nil)
-			eventually(t, "the healthy one has it", func() bool { return len(healthy.executed()) == i+1 })
+			eventually(t, "the healthy subscriber has the event", func() bool { return len(healthy.executed()) == i+1 })
 		}
 		r := st.receiver()
 		if r.Queued > 100+shareEvents || r.Dropped[delivery.QueueFull] == 0 {
@@ -257,7 +257,7 @@ func TestSubscriberThatNeverRepliesIsRemoved(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Twoway, s.endpoint()))
 		st.publish("a")
-		becomesTrue(t, "it is removed", time.Minute, 62*time.Second, func() bool { return !st.group.subscribed("s") })
+		becomesTrue(t, "the subscriber is removed", time.Minute, 62*time.Second, func() bool { return !st.group.subscribed("s") })
 	})
 }
 
@@ -268,10 +268,10 @@ func TestConnectionIsSharedAndClosedWhenIdle(t *testing.T) {
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.group.subscribe("u", proxyTo(proto.Twoway, s.endpoint()))
 		st.publish("a")
-		eventually(t, "both have it", func() bool { return len(s.executed()) == 2 })
-		becomesTrue(t, "it is closed", 59*time.Second, 62*time.Second, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
+		eventually(t, "both subscribers have the event", func() bool { return len(s.executed()) == 2 })
+		becomesTrue(t, "the connection is closed", 59*time.Second, 62*time.Second, func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
 		st.publish("b")
-		eventually(t, "both have it", func() bool { return len(s.executed()) == 4 })
+		eventually(t, "both subscribers have the event", func() bool { return len(s.executed()) == 4 })
 		s.set(func(s *server) {
 			if s.accepted != 2 {
 				t.Errorf("got %d connections, want 2, one after the other", s.accepted)
@@ -286,7 +286,7 @@ func TestStopClosesGracefully(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.publish("a")
-		eventually(t, "it arrives", func() bool { return len(s.executed()) == 1 })
+		eventually(t, "the event arrives", func() bool { return len(s.executed()) == 1 })
 		st.stop()
 		eventually(t, "a CloseConnection message comes", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.closes == 1 })
 	})
@@ -304,7 +304,7 @@ func TestStopDoesNotWaitForAStalledSubscriber(t *testing.T) {
 		for range 60 {
 			st.Topic("a").Publish(ev, nil)
 		}
-		eventually(t, "the silent one has some", func() bool { return len(silent.executed()) == 5 })
+		eventually(t, "the unresponsive subscriber's window is full", func() bool { return len(silent.executed()) == 5 })
 		began := time.Now()
 		st.stop()
 		if took := time.Since(began); took > 200*time.Millisecond {

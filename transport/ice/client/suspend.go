@@ -69,14 +69,14 @@ func orphanOf(c *conn) (o orphan) {
 
 // awaitOrphan waits until the subscriber has drained and closed the orphaned connection, or until the kernel times it
 // out, which takes a few minutes at most.
-func (l *sender) awaitOrphan() {
-	l.mu.Lock()
-	o := l.orphan
-	l.mu.Unlock()
+func (s *sender) awaitOrphan() {
+	s.mu.Lock()
+	o := s.orphan
+	s.mu.Unlock()
 	for o.Local.IsValid() && o.lingers() {
 		select {
 		case <-time.After(100 * time.Millisecond):
-		case <-l.client.ctx.Done():
+		case <-s.client.ctx.Done():
 			return
 		}
 	}

@@ -34,7 +34,7 @@ func TestFlushKeepsOrderWhenSubscriberStalls(t *testing.T) {
 			st := newFixture(t, Config{}, delivery.Config{Queue: delivery.Limits{Bytes: 64 << 20}})
 			st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()), retry("-1"))
 			st.publish("first")
-			eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
+			eventually(t, "the subscriber is connected", func() bool { return st.delivered() == 1 })
 			var b delivery.Burst
 			want := []string{"first"}
 			for i := range (4 << 20) / size / 50 * 50 { // far more than the socket buffers hold
@@ -85,7 +85,7 @@ func TestFlushWritesWithoutWriterGoroutine(t *testing.T) {
 	var b delivery.Burst
 	st.Topic("a").Publish(event("second"), &b)
 	if st.receiver().QueuedBytes == 0 || len(conn.wake) != 0 {
-		t.Error("it did not wait for the flush")
+		t.Error("the event was sent before Flush")
 	}
 	b.Flush()
 	if got := st.receiver(); got.Offered != 2 || got.QueuedBytes != 0 {
@@ -100,12 +100,12 @@ func TestSubscriberOnUnresponsiveHostIsRemoved(t *testing.T) {
 		st := newFixture(t, Config{}, delivery.Config{})
 		st.group.subscribe("s", proxyTo(proto.Oneway, s.endpoint()))
 		st.publish("first")
-		eventually(t, "it is connected", func() bool { return st.delivered() == 1 })
+		eventually(t, "the subscriber is connected", func() bool { return st.delivered() == 1 })
 		conn := st.client.connections()[0]
 		s.listener.Close()
 		conn.fail(errHostUnresponsive)
 		st.publish("second")
-		eventually(t, "it is removed", func() bool { return !st.group.subscribed("s") })
+		eventually(t, "the subscriber is removed", func() bool { return !st.group.subscribed("s") })
 	})
 }
 
@@ -127,7 +127,7 @@ func TestFailedConnectionIsReset(t *testing.T) {
 	st.publish("first")
 	nc := <-accepted
 	defer nc.Close()
-	eventually(t, "it is written", func() bool { return st.delivered() == 1 })
+	eventually(t, "the event is written", func() bool { return st.delivered() == 1 })
 	l.Close()
 	st.client.connections()[0].fail(errHostUnresponsive)
 	if _, err := io.ReadAll(nc); !errors.Is(err, syscall.ECONNRESET) {

@@ -31,7 +31,7 @@ func IsExport(b []byte) bool { return strings.HasPrefix(string(b[:min(len(b), le
 // topic to the proxy that was passed to link.
 func ParseExport(b []byte, instance string) (*Contents, error) {
 	if len(b) > maxExport {
-		return nil, fmt.Errorf("the export has %d bytes, at most %d", len(b), maxExport)
+		return nil, fmt.Errorf("the export has %d bytes, but the limit is %d", len(b), maxExport)
 	}
 	if !IsExport(b) {
 		return nil, errors.New("not an icestormdb export: it does not begin with the text IceStorm")
@@ -50,10 +50,10 @@ func ParseExport(b []byte, instance string) (*Contents, error) {
 		records = append(records, readRecord(&d))
 	}
 	if d.Err() == nil && d.Left() > 0 {
-		return nil, fmt.Errorf("the export (version %d) has %d bytes more than it should: not an export of Ice 3.7", version, d.Left())
+		return nil, fmt.Errorf("the export (version %d) has %d trailing bytes: not from Ice 3.7", version, d.Left())
 	}
 	if err := d.Err(); err != nil {
-		return nil, fmt.Errorf("the export (version %d) can't be read: %w", version, err)
+		return nil, fmt.Errorf("decode the export (version %d): %w", version, err)
 	}
 	return contents(records, instance)
 }

@@ -89,11 +89,11 @@ func TestParseExportRejectsCorruptInput(t *testing.T) {
 	whole := odd(t)
 	for n := range whole {
 		if c, err := ParseExport(whole[:n], ""); err == nil {
-			t.Fatalf("the first %d bytes are taken for a whole export: %+v", n, c)
+			t.Fatalf("an export truncated to %d bytes was accepted: %+v", n, c)
 		}
 	}
 	if _, err := ParseExport(append(slices.Clone(whole), 0), ""); err == nil {
-		t.Error("a byte more is not noticed")
+		t.Error("a trailing byte was accepted")
 	}
 	two := slices.Clone(whole)
 	two[strings.Index(string(two), "\x08IceStorm\x03odd")+1] = 'X'

@@ -26,10 +26,10 @@ type Properties struct {
 // entry are applied as properties too.
 func ParseProperties(text []byte) (Properties, error) {
 	if len(text) > maxProperties {
-		return Properties{}, fmt.Errorf("it has %d bytes, at most %d", len(text), maxProperties)
+		return Properties{}, fmt.Errorf("the file has %d bytes, but the limit is %d", len(text), maxProperties)
 	}
 	if !utf8.Valid(text) {
-		return Properties{}, fmt.Errorf("it is no UTF-8 text")
+		return Properties{}, fmt.Errorf("the file is not valid UTF-8")
 	}
 	p := Properties{values: map[string]string{}}
 	number := 0

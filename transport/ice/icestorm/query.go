@@ -42,14 +42,14 @@ type NoManagerError struct {
 
 // Error suggests which identity to try instead.
 func (e *NoManagerError) Error() string {
-	text := fmt.Sprintf("no topic manager of the identity %q is there", e.Manager.String())
+	text := fmt.Sprintf("the server has no topic manager %q", e.Manager.String())
 	switch usual := (proto.Identity{Name: managerName, Category: "IceStorm"}); {
 	case e.Found != proto.Identity{}:
-		return fmt.Sprintf("%s: it is %q", text, e.Found.String())
+		return fmt.Sprintf("%s: use %q", text, e.Found.String())
 	case e.Manager == usual:
-		return text + ": it is INSTANCE/TopicManager where the service's properties have another InstanceName"
+		return text + ": if the service sets InstanceName, use INSTANCE/TopicManager"
 	default:
-		return fmt.Sprintf("%s: try %q, or INSTANCE/TopicManager with the InstanceName of the service's properties", text, usual.String())
+		return fmt.Sprintf("%s: try %q, or INSTANCE/TopicManager with the service's InstanceName", text, usual.String())
 	}
 }
 
@@ -132,7 +132,7 @@ func invoke(ctx context.Context, caller Caller, p *proto.Proxy, operation string
 		err = d.Finish()
 	}
 	if err != nil {
-		return fmt.Errorf("%s: the answer can't be read: %w", operation, err)
+		return fmt.Errorf("%s: decode the reply: %w", operation, err)
 	}
 	return nil
 }

@@ -38,9 +38,9 @@ func TestAskSuggestsIdentityIfManagerIsMissing(t *testing.T) {
 		want  string
 	}{
 		{storm, oneManager{manager: storm}, ""},
-		{other, oneManager{manager: storm, finder: true}, `no topic manager of the identity "Other/TopicManager" is there: it is "IceStorm/TopicManager"`},
-		{other, oneManager{manager: storm}, `no topic manager of the identity "Other/TopicManager" is there: try "IceStorm/TopicManager", or INSTANCE/TopicManager with the InstanceName of the service's properties`},
-		{storm, oneManager{manager: other}, `no topic manager of the identity "IceStorm/TopicManager" is there: it is INSTANCE/TopicManager where the service's properties have another InstanceName`},
+		{other, oneManager{manager: storm, finder: true}, `the server has no topic manager "Other/TopicManager": use "IceStorm/TopicManager"`},
+		{other, oneManager{manager: storm}, `the server has no topic manager "Other/TopicManager": try "IceStorm/TopicManager", or INSTANCE/TopicManager with the service's InstanceName`},
+		{storm, oneManager{manager: other}, `the server has no topic manager "IceStorm/TopicManager": if the service sets InstanceName, use INSTANCE/TopicManager`},
 	} {
 		_, err := Ask(t.Context(), test.of, proto.NewProxy(test.asked))
 		var missing *proto.NotExistError

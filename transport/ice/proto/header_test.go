@@ -40,7 +40,7 @@ func TestParseHeader(t *testing.T) {
 			t.Errorf("%s: %v, want a protocol error with %q", tt.name, err, tt.reason)
 		}
 		if got := errors.Is(err, ErrTooLarge); got != (tt.name == "over the limit") {
-			t.Errorf("%s: too large is %v", tt.name, got)
+			t.Errorf("%s: errors.Is(err, ErrTooLarge) = %v", tt.name, got)
 		}
 	}
 }
@@ -100,7 +100,7 @@ func TestDecompress(t *testing.T) {
 			t.Errorf("%s: %v, want a protocol error with %q", tt.name, err, tt.reason)
 		}
 		if got := errors.Is(err, ErrTooLarge); got != (tt.name == "over the limit") {
-			t.Errorf("%s: too large is %v", tt.name, got)
+			t.Errorf("%s: errors.Is(err, ErrTooLarge) = %v", tt.name, got)
 		}
 	}
 	if _, err := Decompress(body, int(size)); err != nil {

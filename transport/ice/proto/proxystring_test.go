@@ -200,7 +200,7 @@ func TestProxyStringErrors(t *testing.T) {
 			continue
 		}
 		if !strings.Contains(err.Error(), tt.reason) {
-			t.Errorf("%q: %v, want a word of %q", tt.text, err, tt.reason)
+			t.Errorf("%q: %v, want an error containing %q", tt.text, err, tt.reason)
 		}
 	}
 }

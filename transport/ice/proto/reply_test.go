@@ -59,7 +59,7 @@ func TestReplyErr(t *testing.T) {
 	}
 	var not *NotExistError
 	if !errors.As((&Reply{Status: StatusOperationNotExist}).Err(), &not) || not.Status != StatusOperationNotExist {
-		t.Error("OperationNotExist is no NotExistError")
+		t.Error("Err() for OperationNotExist is not a *NotExistError")
 	}
 }
 

@@ -192,7 +192,7 @@ func (c *conn) fill() error {
 		return fmt.Errorf("%w: bad magic number", proto.ErrProtocol)
 	}
 	step := min(shrinkAfter, c.config.FrameTimeout/4)
-	for still := time.Duration(0); ; {
+	for stalled := time.Duration(0); ; {
 		c.stream.SetReadDeadline(c.deadline(step))
 		if c.closing.Load() {
 			return errClosing
@@ -207,17 +207,17 @@ func (c *conn) fill() error {
 		timeout := errors.Is(err, os.ErrDeadlineExceeded)
 		switch {
 		case timeout && !c.partway():
-			still = 0
+			stalled = 0
 			if c.in.large() {
 				c.in.shrink()
 			}
 		case timeout:
-			still += step
-			if still >= c.config.FrameTimeout {
-				return fmt.Errorf("%d bytes of a frame, then nothing for %v", c.in.len(), c.config.FrameTimeout)
+			stalled += step
+			if stalled >= c.config.FrameTimeout {
+				return fmt.Errorf("frame stalled after %d bytes for %v", c.in.len(), c.config.FrameTimeout)
 			}
 		case errors.Is(err, io.EOF) && !c.in.empty():
-			return fmt.Errorf("ended inside a frame, after %d bytes", c.in.len())
+			return fmt.Errorf("connection closed after %d bytes of a frame", c.in.len())
 		default:
 			return err
 		}

@@ -67,7 +67,7 @@ func TestNoOnewayIsLostAtDrain(t *testing.T) {
 	p.want(proto.MessageCloseConnection)
 	close(closing)
 	want := <-sent
-	eventually(t, "the end", func() bool { return h.Stats()[0].Connections == 0 })
+	eventually(t, "the connection is closed", func() bool { return h.Stats()[0].Connections == 0 })
 	if got := h.objects.sink.events.Load(); got != want {
 		t.Errorf("%d events executed of %d sent", got, want)
 	}

@@ -134,7 +134,7 @@ func start(t testing.TB, config Config, tr Transport) *harness {
 	var counts socket.Peers // wrap the listener as a node does
 	go func() { h.done <- h.Serve(counts.Listener(l), tr) }()
 	t.Cleanup(func() { h.shutdown(t) })
-	eventually(t, "Serve has begun, or has refused to", func() bool { return len(h.Stats()) > 0 || len(h.done) > 0 })
+	eventually(t, "Serve has started or failed", func() bool { return len(h.Stats()) > 0 || len(h.done) > 0 })
 	return h
 }
 

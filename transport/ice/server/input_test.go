@@ -29,18 +29,18 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 			{"type", change(8, 9)},
 			{"size too small", change(10, 13)},
 			{"size too large", change(12, 0x11)},
-			{"stands still in the header", ping[:7]},
-			{"stands still in the body", ping[:20]},
+			{"stalls in the header", ping[:7]},
+			{"stalls in the body", ping[:20]},
 			{"bzip2", change(9, 2)},
-			{"cut inside", proto.PatchSize(bytes.Clone(ping[:22]), 0, 0)},
-			{"batch of less than nothing", append(proto.AppendHeader(nil, proto.Header{Type: 1, Size: 18}), 255, 255, 255, 255)},
+			{"truncated request", proto.PatchSize(bytes.Clone(ping[:22]), 0, 0)},
+			{"negative batch count", append(proto.AppendHeader(nil, proto.Header{Type: 1, Size: 18}), 255, 255, 255, 255)},
 		}
 		for i, c := range cases {
 			t.Log(c.name)
 			p := h.dial(t)
 			p.send(c.sent)
 			p.wantClosed()
-			eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == uint64(i+1) })
+			eventually(t, "the bad input is counted", func() bool { return h.Stats()[0].BadInput == uint64(i+1) })
 			good.ping(int32(i + 1))
 		}
 		if n := strings.Count(h.log.String(), "bad input"); n != 1 {
@@ -60,7 +60,7 @@ func TestDisconnectWithoutRequestIsNotBadInput(t *testing.T) {
 		p := h.dial(t)
 		p.send(proto.AppendClose(nil))
 		p.wantClosed()
-		eventually(t, "both to end", func() bool { return h.Stats()[0].Connections == 0 })
+		eventually(t, "both connections are closed", func() bool { return h.Stats()[0].Connections == 0 })
 		if s := h.Stats()[0]; s.BadInput != 0 || s.Accepted != 2 {
 			t.Errorf("got %+v", s)
 		}
@@ -93,7 +93,7 @@ func TestInputDoesNotAllocateAnnouncedSize(t *testing.T) {
 		}
 	}
 	if len(in.buf) > inputSmall {
-		t.Errorf("buffer of %d bytes", len(in.buf))
+		t.Errorf("buffer size = %d, want at most %d", len(in.buf), inputSmall)
 	}
 }
 

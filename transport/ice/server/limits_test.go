@@ -22,7 +22,7 @@ func TestServerRespondsWithManyIdleConnections(t *testing.T) {
 		for _, c := range all {
 			c.Close()
 		}
-		eventually(t, "their end", func() bool { return h.Stats()[0].Connections == 1 })
+		eventually(t, "the idle connections are closed", func() bool { return h.Stats()[0].Connections == 1 })
 	})
 }
 
@@ -37,7 +37,7 @@ func TestConnectionsBeyondLimitAreRefused(t *testing.T) {
 			t.Errorf("got %+v", s)
 		}
 		first[0].Close()
-		eventually(t, "room", func() bool { return h.Stats()[0].Connections == 2 })
+		eventually(t, "a connection slot is free", func() bool { return h.Stats()[0].Connections == 2 })
 		h.dial(t).ping(1)
 	})
 }
@@ -53,7 +53,7 @@ func TestInFlightLimitPausesReading(t *testing.T) {
 		<-h.objects.begun
 		<-h.objects.begun
 		if virtual.Wait(); len(h.objects.begun) > 0 {
-			t.Fatal("a third request was begun")
+			t.Fatal("a third request started despite InFlight = 2")
 		}
 		close(h.objects.gate)
 		got := map[int32]bool{}
@@ -81,7 +81,7 @@ func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 			}
 		}
 		good.ping(1)
-		eventually(t, "its end", func() bool { return h.Stats()[0].Connections == 1 })
+		eventually(t, "the connection is closed", func() bool { return h.Stats()[0].Connections == 1 })
 	})
 }
 
@@ -111,13 +111,13 @@ func TestBatchTimeoutFailsRemainingRequests(t *testing.T) {
 			t.Errorf("the batch took %v, want 1s", d)
 		}
 		if begun := len(h.objects.begun); begun != 2 || h.objects.sink.events.Load() != 3 {
-			t.Errorf("%d requests were begun, %d events", begun, h.objects.sink.events.Load())
+			t.Errorf("started requests = %d, events = %d; want 2 and 3", begun, h.objects.sink.events.Load())
 		}
 		if got := h.log.String(); !strings.Contains(got, "[WARN]") || !strings.Contains(got, "a request batch timed out") {
 			t.Errorf("logged %q", got)
 		}
 		if got := New(Config{}).config.BatchTimeout; got != time.Minute {
-			t.Errorf("as it comes a batch has %v", got)
+			t.Errorf("default BatchTimeout = %v, want 1m", got)
 		}
 	})
 }

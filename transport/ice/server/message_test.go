@@ -75,7 +75,7 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 		p.wantClosed()
 		good.ping(1)
 		if !strings.Contains(h.log.String(), "on purpose") {
-			t.Error("not logged")
+			t.Error("the panic was not logged")
 		}
 	})
 }
@@ -93,7 +93,7 @@ func TestPipelinedMissesShareOneRefresh(t *testing.T) {
 			p.wantReply(int32(i + 1))
 		}
 		if n := h.objects.refreshes.Load(); n > 3 {
-			t.Errorf("%d refreshes for requests in one write", n)
+			t.Errorf("refreshes for one write = %d, want at most 3", n)
 		}
 	})
 }
@@ -108,7 +108,7 @@ func TestSequentialMissesEachRefresh(t *testing.T) {
 			p.wantReply(int32(i + 1))
 		}
 		if n := h.objects.refreshes.Load(); n != 3 {
-			t.Errorf("%d refreshes for 3 requests one after the other", n)
+			t.Errorf("refreshes for sequential requests = %d, want 3", n)
 		}
 	})
 }
@@ -127,16 +127,16 @@ func TestServantCacheIsLimitedAndSkipsDeadServants(t *testing.T) {
 	k.add(idA, a)
 	k.add(idB, b)
 	if k.find(idA) != Servant(a) || k.find(idB) != Servant(b) || k.find(idB) != Servant(b) {
-		t.Error("not kept")
+		t.Error("find missed a cached servant")
 	}
 	b.dead = true
 	if k.find(idB) != nil || k.find(idA) != Servant(a) {
-		t.Error("the dead is kept, or the living is not")
+		t.Error("find returned a dead servant, or missed a live one")
 	}
 	for i := range 1000 {
 		k.add(proto.Identity{Name: fmt.Sprint(i)}, a)
 	}
 	if len(k.all) > maxCachedServants {
-		t.Errorf("%d kept", len(k.all))
+		t.Errorf("cache size = %d, want at most %d", len(k.all), maxCachedServants)
 	}
 }

@@ -80,7 +80,7 @@ func (p *packets) datagram(ctx context.Context, b []byte, from netip.AddrPort) e
 		return err
 	}
 	if h.Size > len(b) {
-		return fmt.Errorf("%w: datagram of %d bytes says %d", proto.ErrProtocol, len(b), h.Size)
+		return fmt.Errorf("%w: datagram of %d bytes announces a size of %d", proto.ErrProtocol, len(b), h.Size)
 	}
 	body, err := decompress(h, b[proto.HeaderSize:h.Size], p.server.config.MessageSizeMax)
 	if err != nil {

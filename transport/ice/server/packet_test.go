@@ -43,7 +43,7 @@ func TestDatagramsRunOnlyValidInlineRequests(t *testing.T) {
 		t.Errorf("got %+v", st)
 	}
 	if n := o.sink.twoway.Load(); n != 0 {
-		t.Errorf("%d datagrams that want a reply", n)
+		t.Errorf("twoway requests = %d, want 0", n)
 	}
 	if len(o.begun) != 0 {
 		t.Error("a datagram ran an operation that may wait")

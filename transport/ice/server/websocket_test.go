@@ -175,7 +175,7 @@ func TestWebSocketControlFrames(t *testing.T) {
 			t.Errorf("control frames %v", w.ops)
 		}
 		if n := h.Stats()[0].BadInput; n != 0 {
-			t.Errorf("%d bad", n)
+			t.Errorf("BadInput = %d, want 0", n)
 		}
 	})
 }
@@ -206,7 +206,7 @@ func TestInvalidWebSocketInputClosesConnection(t *testing.T) {
 				t.Errorf("case %d: stays open", i)
 			}
 			conn.Close()
-			eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == uint64(i+1) })
+			eventually(t, "the bad input is counted", func() bool { return h.Stats()[0].BadInput == uint64(i+1) })
 		}
 	})
 }
@@ -217,7 +217,7 @@ func TestPlaintextOnTLSListenerIsBadInput(t *testing.T) {
 		conn := memnet.Dial(t, h.addr)
 		defer conn.Close()
 		conn.Write(call(1, "sink", "x", 0, nil))
-		eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == 1 })
+		eventually(t, "the bad input is counted", func() bool { return h.Stats()[0].BadInput == 1 })
 	})
 }
 
@@ -240,6 +240,6 @@ func TestStalledWebSocketFrameClosesConnection(t *testing.T) {
 				t.Errorf("%q: %v, want the end of the connection", cases[i], err)
 			}
 		}
-		eventually(t, "the count", func() bool { return h.Stats()[0].BadInput == uint64(len(cases)) })
+		eventually(t, "the bad input is counted", func() bool { return h.Stats()[0].BadInput == uint64(len(cases)) })
 	})
 }
