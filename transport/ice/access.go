@@ -10,7 +10,6 @@ import (
 
 	"maps"
 
-	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 	"floe/transport/seldom"
 )
@@ -20,8 +19,8 @@ const publishing = "publish"
 
 // categories maps each category that a rule may name to its operations.
 var categories = map[string][]string{
-	"read": {"getName", "getPublisher", "getNonReplicatedPublisher", "getLinkInfoSeq", "getSubscribers", "getLinkProxy", "retrieve", "retrieveAll",
-		"getSliceChecksums", "getReplicaNode", "reap"},
+	"read": {"getName", "getPublisher", "getNonReplicatedPublisher", "getLinkInfoSeq", "getSubscribers",
+		"getLinkProxy", "retrieve", "retrieveAll", "getSliceChecksums", "getReplicaNode", "reap"},
 	publishing:  {publishing, "forward"},
 	"subscribe": {"subscribeAndGetPublisher", "unsubscribe"},
 	"change":    {"create", "createOrRetrieve", "destroy", "link", "unlink"},
@@ -86,7 +85,8 @@ func ParseAccess(text string) (Access, error) {
 					return Access{}, fmt.Errorf("duplicate rule for %s", word)
 				}
 				if categoryOf[o] == "" {
-					return Access{}, fmt.Errorf("rule %q: %q is neither an operation of IceStorm nor one of %s", strings.TrimSpace(rule), o, strings.Join(categoryNames, ", "))
+					return Access{}, fmt.Errorf("rule %q: %q is neither an operation of IceStorm nor one of %s",
+						strings.TrimSpace(rule), o, strings.Join(categoryNames, ", "))
 				}
 				into[o] = c
 			}
@@ -157,7 +157,8 @@ func (f *Face) allow(r *server.Request, s server.Servant) error {
 		return nil
 	}
 	f.refusals.add(f, operation, r.Peer())
-	return &proto.UnknownError{Status: proto.StatusUnknownException, Text: fmt.Sprintf("%s is not allowed for %s: see this node's --ice-allow", operation, caller(r))}
+	text := fmt.Sprintf("%s is not allowed for %s: see this node's --ice-allow", operation, caller(r))
+	return unknownException(text)
 }
 
 // caller identifies the client of r in audit logs and error messages.

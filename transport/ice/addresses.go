@@ -49,7 +49,8 @@ func (f *Face) addressesIn(v *fsm.View) *addresses {
 }
 
 func (a *addresses) current(v *fsm.View) bool {
-	return a.members == first(v.Members) && a.servers == first(v.Servers) && a.count == [2]int{len(v.Members), len(v.Servers)}
+	return a.members == first(v.Members) && a.servers == first(v.Servers) &&
+		a.count == [2]int{len(v.Members), len(v.Servers)}
 }
 
 func first[E any](s []E) *E {

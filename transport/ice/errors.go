@@ -47,7 +47,8 @@ func unknownException(text string) error {
 
 // objectNotExist is the exception for an object that was destroyed while r was running.
 func objectNotExist(r *server.Request) error {
-	return &proto.NotExistError{Status: proto.StatusObjectNotExist, Identity: r.Identity, Facet: r.Facet, Operation: string(r.Operation)}
+	return &proto.NotExistError{Status: proto.StatusObjectNotExist, Identity: r.Identity,
+		Facet: r.Facet, Operation: string(r.Operation)}
 }
 
 // wireError converts an error from Group.Propose to the exception for the client of r. Errors for a lost quorum or an

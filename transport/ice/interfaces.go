@@ -45,7 +45,8 @@ type Topic interface {
 type Caller interface {
 	// Call makes one twoway call and returns the reply, whatever its status. requestContext and params (a complete
 	// encapsulation) may be nil.
-	Call(ctx context.Context, target *proto.Proxy, operation string, mode byte, requestContext proto.Context, params []byte) (proto.Reply, error)
+	Call(ctx context.Context, target *proto.Proxy, operation string, mode byte,
+		requestContext proto.Context, params []byte) (proto.Reply, error)
 }
 
 // Dedupe detects a forward request that another floe cluster resent because it missed the reply. *client.Dedupe

@@ -69,7 +69,8 @@ func (f *Face) isLocal(ctx context.Context, target *proto.Proxy) (bool, error) {
 	}
 	// The target may be this cluster under a host name or address that it does not advertise.
 	name, isLink := strings.CutSuffix(link.Identity.Name, linkSuffix)
-	back := isLink && link.Identity.Category == v.Graph.Instance() && (f.addressesIn(v).ours(link.Endpoints) || f.ownAdapter(link.AdapterID))
+	back := isLink && link.Identity.Category == v.Graph.Instance() &&
+		(f.addressesIn(v).ours(link.Endpoints) || f.ownAdapter(link.AdapterID))
 	return back && target.Identity.Name == topicPrefix+name && target.Identity.Category == v.Graph.Instance(), nil
 }
 

@@ -54,7 +54,8 @@ func (f *Face) findAdapterByID(_ context.Context, c *server.Call) error {
 
 // ownAdapter reports whether an adapter id refers to this cluster or this node.
 func (f *Face) ownAdapter(id string) bool {
-	return id == clusterAdapter || f.config.Adapter.hasID(id) || f.config.Manager.Registration.hasID(id) || f.config.Publish.Registration.hasID(id)
+	return id == clusterAdapter || f.config.Adapter.hasID(id) ||
+		f.config.Manager.Registration.hasID(id) || f.config.Publish.Registration.hasID(id)
 }
 
 // liveEndpoints returns the endpoints of the reachable voters, starting with this node.

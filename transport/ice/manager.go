@@ -88,7 +88,8 @@ func (f *Face) retrieveAll(_ context.Context, c *server.Call) error {
 		n = min(1, maxEndpoints(v, endpoints, f.sizeMax-overhead, c.In.Encoding()))
 	}
 	if n < 0 {
-		return fmt.Errorf("retrieveAll: %d topics do not fit in a message of %d bytes; retrieve them by name, or list them with: floe topics", v.Graph.Len(), f.sizeMax)
+		return fmt.Errorf("retrieveAll: %d topics do not fit in a message of %d bytes; "+
+			"retrieve them by name, or list them with: floe topics", v.Graph.Len(), f.sizeMax)
 	}
 	p.Endpoints = endpoints[:n]
 	c.Out = appendTopics(c.Out, v, p, c.In.Encoding())

@@ -122,5 +122,6 @@ func (f *Face) locateFresh(ctx context.Context, id proto.Identity) server.Servan
 }
 
 func isTopicObject(name string) bool {
-	return strings.HasPrefix(name, topicPrefix) || strings.HasSuffix(name, publishSuffix) || strings.HasSuffix(name, linkSuffix)
+	return strings.HasPrefix(name, topicPrefix) || strings.HasSuffix(name, publishSuffix) ||
+		strings.HasSuffix(name, linkSuffix)
 }

@@ -69,7 +69,8 @@ func (r *replica) nodes(_ context.Context, c *server.Call) error {
 // coordinator. Max is the size of the cluster, as in the capture ha-node-query.
 func (r *replica) query(_ context.Context, c *server.Call) error {
 	manager := proto.NewProxy(proto.Identity{Name: managerName, Category: r.view.Graph.Instance()}, streams(r.face.own)...)
-	q := proto.QueryInfo{ID: int32(r.index), Coord: -1, Replica: manager, State: proto.NodeElection, Max: int32(len(r.view.Servers))}
+	q := proto.QueryInfo{ID: int32(r.index), Coord: -1, Replica: manager,
+		State: proto.NodeElection, Max: int32(len(r.view.Servers))}
 	leader, term := r.face.leader()
 	q.Group = fmt.Sprintf("%s:%d", r.view.ClusterID, term)
 	if i := indexOf(r.view, leader); i >= 0 {

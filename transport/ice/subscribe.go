@@ -28,7 +28,8 @@ func (t *topic) subscribe(ctx context.Context, c *server.Call) error {
 			return err
 		}
 	}
-	op := fsm.Subscribe{Topic: t.Name, Subscription: topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}}
+	sub := topics.Subscription{Identity: id, Proxy: marshal(&subscriber), QoS: settings(qos)}
+	op := fsm.Subscribe{Topic: t.Name, Subscription: sub}
 	if _, err := t.face.propose(ctx, c.Request, op); err != nil {
 		return err
 	}
@@ -93,6 +94,7 @@ func (t *topic) unsubscribe(ctx context.Context, c *server.Call) error {
 	if subscriber.IsNull() {
 		return proto.InvalidSubscriber("subscriber is a null proxy")
 	}
-	_, err = t.face.propose(ctx, c.Request, fsm.Unsubscribe{Topic: t.Name, Identity: topics.Identity(subscriber.Identity)})
+	op := fsm.Unsubscribe{Topic: t.Name, Identity: topics.Identity(subscriber.Identity)}
+	_, err = t.face.propose(ctx, c.Request, op)
 	return err
 }

@@ -93,8 +93,10 @@ func subscriber(p proto.Proxy, r delivery.ReceiverStats) sample {
 		state = "error"
 	}
 	return sample{map[string]string{
-		"id": p.String(), "proxy": p.String(), "identity": p.Identity.String(), "facet": p.Facet, "encoding": p.Encoding.String(),
-		"mode": []string{"twoway", "oneway", "batch-oneway", "datagram", "batch-datagram"}[p.Mode], "link": "", "state": state,
+		"id": p.String(), "proxy": p.String(), "identity": p.Identity.String(),
+		"facet": p.Facet, "encoding": p.Encoding.String(),
+		"mode": []string{"twoway", "oneway", "batch-oneway", "datagram", "batch-datagram"}[p.Mode],
+		"link": "", "state": state,
 	}, counters{queued: r.Queued, delivered: r.Delivered}}
 }
 
@@ -141,7 +143,8 @@ func groupSamples(m *adminconfig.Map, samples []sample) []*group {
 		}
 		g := byID[id]
 		g.members++
-		g.counters = counters{g.published + s.published, g.forwarded + s.forwarded, g.queued + s.queued, g.delivered + s.delivered}
+		g.counters = counters{g.published + s.published, g.forwarded + s.forwarded,
+			g.queued + s.queued, g.delivered + s.delivered}
 	}
 	return all
 }

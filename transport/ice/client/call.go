@@ -15,7 +15,8 @@ import (
 // parameter encapsulation, or nil if there are no parameters. Endpoints are tried in the order of [Config.Selection]. A
 // call that was certainly not executed is retried once. An error that wraps [ErrDoubtful] means that it may have been
 // executed. The call is limited by both ctx and the send timeout.
-func (c *Client) Call(ctx context.Context, p *proto.Proxy, operation string, mode byte, requestContext proto.Context, params []byte) (proto.Reply, error) {
+func (c *Client) Call(ctx context.Context, p *proto.Proxy, operation string, mode byte,
+	requestContext proto.Context, params []byte) (proto.Reply, error) {
 	if params == nil {
 		params = proto.AppendEmptyEncapsulation(nil, proto.Encoding11)
 	}

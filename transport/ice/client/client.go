@@ -61,7 +61,8 @@ type slot struct {
 func New(config Config) *Client {
 	config = config.withDefaults()
 	ctx, stop := context.WithCancel(context.Background())
-	c := &Client{config: config, log: config.Log, ctx: ctx, stop: stop, slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
+	c := &Client{config: config, log: config.Log, ctx: ctx, stop: stop,
+		slots: make(map[address]*slot), conns: make(map[*conn]struct{})}
 	c.locator, c.opened = newLocator(c), wake.NewSignal()
 	dialer := &net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
 	c.dialContext = dialer.DialContext

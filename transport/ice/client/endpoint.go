@@ -47,7 +47,8 @@ func (s Selection) usable(p *proto.Proxy) ([]address, error) {
 		if e.Opaque() {
 			continue
 		}
-		if a := addressOf(e); a.datagram() == datagram && (a.secure() || !p.Secure && !s.SecureOnly) && !slices.Contains(list, a) {
+		a := addressOf(e)
+		if a.datagram() == datagram && (a.secure() || !p.Secure && !s.SecureOnly) && !slices.Contains(list, a) {
 			list = append(list, a)
 		}
 	}

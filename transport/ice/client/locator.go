@@ -109,7 +109,8 @@ func (l *locator) query(ctx context.Context, p *proto.Proxy, wait waitPolicy) ([
 }
 
 func (l *locator) find(ctx context.Context, operation string, params []byte, wait waitPolicy) (proto.Proxy, error) {
-	r, err := l.client.invoke(ctx, &l.client.config.Locator, proto.AppendTail(nil, operation, proto.ModeIdempotent, nil, params), wait)
+	r, err := l.client.invoke(ctx, &l.client.config.Locator,
+		proto.AppendTail(nil, operation, proto.ModeIdempotent, nil, params), wait)
 	if err == nil {
 		err = r.Err()
 	}

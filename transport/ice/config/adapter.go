@@ -26,7 +26,8 @@ func (s *scope) adapter(name string) Adapter {
 		}
 		a.Endpoints = append(a.Endpoints, Endpoint{e, ip})
 	}
-	a.Registration = ice.Adapter{ID: s.text(name + ".AdapterId"), ReplicaGroup: s.text(name + ".ReplicaGroupId"), Locator: s.proxy(name + ".Locator")}
+	a.Registration = ice.Adapter{ID: s.text(name + ".AdapterId"), ReplicaGroup: s.text(name + ".ReplicaGroupId"),
+		Locator: s.proxy(name + ".Locator")}
 	a.IDFrom = s.properties[name+".AdapterId"]
 	a.MessageSizeMax, a.Connections = s.messageSize(name+".MessageSizeMax"), max(0, s.number(name+".MaxConnections", 0))
 	a.Template = s.template(name + ".ProxyOptions")
@@ -85,7 +86,8 @@ func (s *scope) parseEndpoints(text string) ([]proto.Endpoint, error) {
 		if !slices.Contains(words, "-h") && s.text("Ice.Default.Host") != "*" {
 			e.Host = cmp.Or(e.Host, s.text("Ice.Default.Host"))
 		}
-		if t := s.number("Ice.Default.Timeout", 0); (t > 0 || t == -1) && e.Type != proto.EndpointUDP && !slices.Contains(words, "-t") {
+		t := s.number("Ice.Default.Timeout", 0)
+		if (t > 0 || t == -1) && e.Type != proto.EndpointUDP && !slices.Contains(words, "-t") {
 			e.Timeout = int32(t)
 		}
 		list = append(list, e)

@@ -40,7 +40,8 @@ func (l *loader) planAdmin() {
 		Box:             box.facets(),
 	}
 	for _, s := range l.services {
-		service := adminconfig.Service{Name: s.name, Facets: s.facets(), Shared: box.number(sharedPrefix+s.name, 0) > 0, Hidden: !s.adminEnabled()}
+		service := adminconfig.Service{Name: s.name, Facets: s.facets(),
+			Shared: box.number(sharedPrefix+s.name, 0) > 0, Hidden: !s.adminEnabled()}
 		if s.properties["Ice.Admin.Facets"] == box.properties["Ice.Admin.Facets"] {
 			service.Only = nil
 		}
@@ -97,7 +98,8 @@ func (s *scope) views() map[string]adminconfig.View {
 }
 
 func (s *scope) metricsMap(prefix string) adminconfig.Map {
-	return adminconfig.Map{GroupBy: cmp.Or(s.text(prefix+"GroupBy"), "id"), Accept: s.filters(prefix + "Accept."), Reject: s.filters(prefix + "Reject.")}
+	return adminconfig.Map{GroupBy: cmp.Or(s.text(prefix+"GroupBy"), "id"),
+		Accept: s.filters(prefix + "Accept."), Reject: s.filters(prefix + "Reject.")}
 }
 
 func (s *scope) filters(prefix string) map[string]*regexp.Regexp {

@@ -22,8 +22,9 @@ const (
 
 func (s *scope) service() *Service {
 	out := &Service{
-		Name: s.name, Instance: cmp.Or(s.text(s.prefix+"InstanceName"), "IceStorm"), Database: strings.TrimSuffix(s.prefix, "."),
-		Manager: s.adapter(s.prefix + "TopicManager"), Publish: s.adapter(s.prefix + "Publish"),
+		Name: s.name, Instance: cmp.Or(s.text(s.prefix+"InstanceName"), "IceStorm"),
+		Database: strings.TrimSuffix(s.prefix, "."),
+		Manager:  s.adapter(s.prefix + "TopicManager"), Publish: s.adapter(s.prefix + "Publish"),
 		UDPBuffer: s.number("Ice.UDP.RcvSize", 0), Communicator: s.communicator(),
 	}
 	out.From = s.from
@@ -130,7 +131,8 @@ func (s *scope) planMessageSize(out *Service) {
 
 // heartbeat returns half of the shortest idle timeout and its entry, or the default and nil if that is shorter.
 func (s *scope) heartbeat(adapters ...string) (period time.Duration, from *Entry) {
-	names := []string{"Ice.Connection.Client.IdleTimeout", "Ice.Connection.Server.IdleTimeout", "Ice.ACM.Timeout", "Ice.ACM.Client.Timeout", "Ice.ACM.Server.Timeout"}
+	names := []string{"Ice.Connection.Client.IdleTimeout", "Ice.Connection.Server.IdleTimeout",
+		"Ice.ACM.Timeout", "Ice.ACM.Client.Timeout", "Ice.ACM.Server.Timeout"}
 	for _, a := range adapters {
 		names = append(names, a+".Connection.IdleTimeout", a+".ACM.Timeout")
 	}

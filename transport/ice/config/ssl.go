@@ -17,7 +17,8 @@ func (s *scope) communicator() Communicator {
 		s.properties["Ice.Default.EndpointSelection"].Mark(Refused, "expected Random or Ordered")
 	}
 	return Communicator{SSL: s.ssl(), Selection: client.Selection{
-		SecureOnly: s.number("Ice.Override.Secure", 0) > 0, PreferSecure: s.number("Ice.Default.PreferSecure", 0) > 0, Ordered: order == "Ordered",
+		SecureOnly: s.number("Ice.Override.Secure", 0) > 0, PreferSecure: s.number("Ice.Default.PreferSecure", 0) > 0,
+		Ordered: order == "Ordered",
 	}}
 }
 

@@ -90,7 +90,8 @@ func contents(records []record, instance string) (*Contents, error) {
 		}
 	}
 	if len(found) > 0 && !found[instance] {
-		return nil, fmt.Errorf("no topic of the instance %q is in the database, which has %q: choose one with --instance", instance, slices.Sorted(maps.Keys(found)))
+		return nil, fmt.Errorf("no topic of the instance %q is in the database, which has %q: choose one with --instance",
+			instance, slices.Sorted(maps.Keys(found)))
 	}
 	c := &Contents{Instance: instance}
 	for _, r := range records {

@@ -13,7 +13,8 @@ import (
 
 // Caller makes twoway Ice calls. *client.Client implements it.
 type Caller interface {
-	Call(ctx context.Context, p *proto.Proxy, operation string, mode byte, context proto.Context, params []byte) (proto.Reply, error)
+	Call(ctx context.Context, p *proto.Proxy, operation string, mode byte,
+		context proto.Context, params []byte) (proto.Reply, error)
 }
 
 // Topics calls retrieveAll on a topic manager and returns the topics by name.
@@ -111,7 +112,8 @@ func (c *Contents) readTopic(ctx context.Context, caller Caller, name string, to
 	return invoke(ctx, caller, &topic, "getSubscribers", proto.ModeNormal, func(d *proto.Decoder) {
 		for _, id := range d.Identities() {
 			if !linked[id] {
-				c.skip("subscriber %s of topic %s: a running service does not tell its proxy; the database has it", quoted(id.String()), quoted(name))
+				c.skip("subscriber %s of topic %s: a running service does not tell its proxy; the database has it",
+					quoted(id.String()), quoted(name))
 			}
 		}
 	})

@@ -103,7 +103,8 @@ func (c *conn) recoverPanic() {
 
 // reportBadInput counts and logs err, unless it is a normal close or a network failure.
 func (c *conn) reportBadInput(err error) {
-	if err == nil || c.closing.Load() || errors.Is(err, errClosed) || errors.Is(err, errDraining) || errors.Is(err, io.EOF) || isLost(err) {
+	if err == nil || c.closing.Load() || errors.Is(err, errClosed) || errors.Is(err, errDraining) ||
+		errors.Is(err, io.EOF) || isLost(err) {
 		return
 	}
 	c.listener.gate.BadInput(c.peer, err)

@@ -106,5 +106,6 @@ func (ln *listener) heartbeat(now time.Time) {
 
 func (ln *listener) stats() Stats {
 	s := ln.gate.Stats()
-	return Stats{Listener: ln.transport.Name, Connections: s.Open, Accepted: s.Accepted, Refused: s.Refused, BadInput: s.BadInput}
+	return Stats{Listener: ln.transport.Name, Connections: s.Open,
+		Accepted: s.Accepted, Refused: s.Refused, BadInput: s.BadInput}
 }

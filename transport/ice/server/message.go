@@ -73,7 +73,8 @@ func (c *conn) batch(ctx context.Context, body []byte) error {
 		c.dispatch(ctx, c.locate(ctx))
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		c.listener.gate.Warn("a request batch timed out; its remaining requests fail", "peer", c.peer, "reason", fmt.Errorf("more than %v", c.config.BatchTimeout))
+		c.listener.gate.Warn("a request batch timed out; its remaining requests fail",
+			"peer", c.peer, "reason", fmt.Errorf("more than %v", c.config.BatchTimeout))
 	}
 	return b.Err()
 }

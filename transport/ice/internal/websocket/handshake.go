@@ -28,7 +28,8 @@ func Accept(nc net.Conn) (*Conn, error) {
 		},
 		OnBeforeUpgrade: func() (ws.HandshakeHeader, error) {
 			if offered && !found {
-				return nil, ws.RejectConnectionError(ws.RejectionStatus(http.StatusBadRequest), ws.RejectionReason("WebSocket protocol is not "+subprotocol))
+				return nil, ws.RejectConnectionError(ws.RejectionStatus(http.StatusBadRequest),
+					ws.RejectionReason("WebSocket protocol is not "+subprotocol))
 			}
 			return nil, nil
 		},
