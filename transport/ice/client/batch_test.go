@@ -83,7 +83,7 @@ func TestBatchEncodesCopiedAndLargeTailsAlike(t *testing.T) {
 			t.Errorf("event %d: size %d, end %d, want %d", i, b.size, b.entries[i].end, len(want))
 		}
 	}
-	// The same events as one BatchRequest.
+	// Append the same events again as one BatchRequest.
 	var start int
 	want, start = proto.BeginBatch(want)
 	for _, e := range b.entries {

@@ -13,7 +13,7 @@ import (
 type linkNote struct {
 	Origin   string
 	Sequence uint64
-	// Address is the node that may have the batch; empty if it was never written.
+	// Address names the node that may already have the batch. It is empty if the batch was never written.
 	Address string
 }
 

@@ -19,7 +19,7 @@ type unacked struct {
 	mu      sync.Mutex
 	written int64
 	runs    []run // oldest first
-	trimAt  int   // the number of runs at which they are trimmed
+	trimAt  int   // len(runs) above which trim is called
 }
 
 // run is a group of events for one receiver. end is the stream offset just after the last of them.

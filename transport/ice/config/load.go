@@ -150,7 +150,7 @@ func (l *loader) loadService(entry *Entry, words []string) error {
 	if err != nil {
 		return err
 	}
-	// Without a file of its own, the service's properties can only be in IceBox's.
+	// A service without its own file always inherits, because its properties can only be in IceBox's file.
 	inherit := l.box.number("IceBox.InheritProperties", 0) > 0 || len(own) == len(args)
 	s := &scope{properties{}, name, name + ".", entry, l.LookUp}
 	for _, e := range l.box.properties {
@@ -166,7 +166,7 @@ func (l *loader) loadService(entry *Entry, words []string) error {
 			s.add(e)
 		}
 	}
-	if !s.configures(name) && s.configures("IceStorm") { // Ice 3.8 has one prefix for every service
+	if !s.configures(name) && s.configures("IceStorm") { // in Ice 3.8, every service uses this prefix
 		s.prefix = "IceStorm."
 	}
 	l.services = append(l.services, s)

@@ -9,7 +9,7 @@ type Event struct {
 }
 
 const (
-	eventMinSize = 4 // four sizes of one byte
+	eventMinSize = 4 // one byte for each of the four fields
 	modeMax      = int(ModeIdempotent)
 )
 

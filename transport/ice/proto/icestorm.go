@@ -9,7 +9,7 @@ type LinkInfo struct {
 
 // LinkInfos reads a sequence of LinkInfo.
 func (d *Decoder) LinkInfos() []LinkInfo {
-	const minSize = 7 // null proxy, empty name, int
+	const minSize = 7 // bytes for a null proxy, an empty name and an int
 	n := d.SeqSize(minSize)
 	list := make([]LinkInfo, 0, min(n, growLimit))
 	for range n {
@@ -70,7 +70,7 @@ const (
 // GroupInfo describes another replica, in QueryInfo.
 type GroupInfo struct {
 	ID                    int32
-	Generation, Iteration int64 // its last log entry
+	Generation, Iteration int64 // position of its last log entry
 }
 
 // QueryInfo is the result of the operation query of a replica.

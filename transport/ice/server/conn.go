@@ -83,7 +83,7 @@ func (c *conn) run() {
 		return
 	}
 	ctx := c.listener.server.ctx
-	defer c.flush() // also after a panic
+	defer c.flush() // send buffered replies even after a panic
 	err := c.read(ctx)
 	c.flush()
 	if errors.Is(err, errClosing) {

@@ -12,7 +12,7 @@ import (
 type Interface[S any] struct {
 	// IDs are the type ids of the interface and its bases, sorted.
 	IDs []string
-	// ID is the most derived of them.
+	// ID is the most derived type id in IDs.
 	ID string
 	// Operations holds the operations by name, except the built-in ones such as ice_ping.
 	Operations map[string]Operation[S]

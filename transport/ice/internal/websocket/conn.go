@@ -100,7 +100,7 @@ func (c *Conn) control(h ws.Header) error {
 		return err
 	case ws.OpClose:
 		answer.add(c.side, ws.OpClose, payload[:min(2, len(payload))])
-		_, _ = c.send(&answer) // the connection is over either way
+		_, _ = c.send(&answer) // the connection is closing anyway
 		return io.EOF
 	}
 	return nil
