@@ -107,7 +107,7 @@ func (e *endpoint) dial() (net.Conn, error) {
 	err = e.relay.checkLoop(nc)
 	e.relay.mu.RUnlock()
 	if err != nil {
-		_ = nc.Close() // never used
+		_ = nc.Close()
 		return nil, err
 	}
 	return nc, nil

@@ -186,7 +186,7 @@ func testGroupWithOnlySenderIsIgnored(t *testing.T) {
 		if lost := n.Stats().Total.Lost(); lost != i {
 			t.Errorf("%d messages lost, want %d", lost, i)
 		}
-		send(t, self, n.rmr, text(12, "")) // nobody else is in it
+		send(t, self, n.rmr, text(12, "")) // the route has no other destination
 		eventually(t, "it is dropped", func() bool { return n.Stats().Total.Dropped[relay.DeadEndpoint] == i+1 })
 	}
 	balanced(t, n.Stats())

@@ -54,7 +54,7 @@ var (
 )
 
 // LeaderStatus describes a node's relation to the leader.
-type Standing struct {
+type LeaderStatus struct {
 	Leads, Ready bool
 	// Contact is the time since the last contact with the leader. It is valid only if Ever is true.
 	Contact time.Duration
@@ -73,17 +73,17 @@ func (s samples) graph(v *fsm.View, sizes graphSizes, id, version string) {
 	s.put(routesVersion, float64(v.Routes.Version))
 	s.put(membersCount, float64(len(v.Members)))
 	s.put(votersCount, float64(v.Voters()))
-	s.put(voterFlag, yesNo(slices.Contains(v.Servers, fsm.Server{ID: id, Voter: true})))
+	s.put(voterFlag, boolValue(slices.Contains(v.Servers, fsm.Server{ID: id, Voter: true})))
 	s.put(clusterVersion, float64(v.Version))
 }
 
-func (s samples) raft(f cluster.Figures, at Standing) {
-	s.put(leaderFlag, yesNo(at.Leads))
-	s.put(readyFlag, yesNo(at.Ready))
-	if at.Ever {
-		s.put(leaderContact, at.Contact.Seconds())
+func (s samples) raft(f cluster.Figures, leader LeaderStatus) {
+	s.put(leaderFlag, boolValue(leader.Leads))
+	s.put(readyFlag, boolValue(leader.Ready))
+	if leader.Ever {
+		s.put(leaderContact, leader.Contact.Seconds())
 	}
-	s.put(leaderChanges, float64(at.Changes))
+	s.put(leaderChanges, float64(leader.Changes))
 	s.put(raftState, 1, f.State)
 	s.put(raftTerm, float64(f.Term))
 	s.put(raftLast, float64(f.LastIndex))
@@ -95,15 +95,15 @@ func (s samples) raft(f cluster.Figures, at Standing) {
 }
 
 // maxNodes is the cluster size up to which a non-voter exports a series for every node.
-const mostNodes = 32
+const maxNodes = 32
 
 // nodes exports which nodes are down. A node without a route manager lease counts as out if gossip considers it dead.
 func (s samples) nodes(v *fsm.View, alive map[string]bool, self string) {
 	votes := func(id string) bool { return slices.Contains(v.Servers, fsm.Server{ID: id, Voter: true}) }
-	all, out := len(v.Members) <= mostNodes || votes(self), len(v.Distribution.Out)
+	all, out := len(v.Members) <= maxNodes || votes(self), len(v.Distribution.Out)
 	for id, lives := range alive {
 		if all || id == self || votes(id) {
-			s.put(nodeAlive, yesNo(lives), id)
+			s.put(nodeAlive, boolValue(lives), id)
 		}
 		if _, member := v.Member(id); member && !lives && !v.Distribution.IsOut(id) {
 			out++
@@ -121,9 +121,9 @@ func (s samples) store(f cluster.Figures) {
 	s.put(storeWrites, float64(f.Writes))
 	s.put(storeWriteTime, f.WriteTime.Seconds())
 	s.put(storeStalled, f.Stalled.Seconds())
-	s.put(storeFailed, yesNo(f.Failed))
+	s.put(storeFailed, boolValue(f.Failed))
 	s.put(diskFree, float64(f.Free))
 	s.put(diskReserve, float64(f.Reserve))
-	s.put(diskFull, yesNo(f.Full))
-	s.put(stateDiffers, yesNo(f.Differs))
+	s.put(diskFull, boolValue(f.Full))
+	s.put(stateDiffers, boolValue(f.Differs))
 }

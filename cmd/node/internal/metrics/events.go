@@ -9,8 +9,8 @@ import (
 
 // MaxTopics and MaxLinks limit the topics and links that get their own series. The rest are summed under empty labels.
 const (
-	MostTopics = 1000
-	MostLinks  = 1000
+	MaxTopics = 1000
+	MaxLinks  = 1000
 )
 
 var (
@@ -73,7 +73,8 @@ func (s samples) topics(stats delivery.Stats, v *fsm.View) {
 		if !exists(v, t) {
 			continue
 		}
-		if shown++; shown <= MostTopics {
+		shown++
+		if shown <= MaxTopics {
 			s.topic(t)
 			continue
 		}
@@ -81,7 +82,7 @@ func (s samples) topics(stats delivery.Stats, v *fsm.View) {
 		rest.Arrived += t.Arrived
 		rest.Receivers = append(rest.Receivers, t.Receivers...)
 	}
-	if shown > MostTopics {
+	if shown > MaxTopics {
 		s.topic(&rest)
 	}
 }
@@ -115,7 +116,7 @@ func (s samples) links(stats delivery.Stats, v *fsm.View) {
 				continue
 			}
 			name := receiverName{}
-			if len(sums) < MostLinks {
+			if len(sums) < MaxLinks {
 				target, _ := http.LinkName(v, l)
 				name = receiverName{t.Name, target}
 			}
@@ -124,5 +125,34 @@ func (s samples) links(stats delivery.Stats, v *fsm.View) {
 	}
 	for name, passed := range sums {
 		s.put(linkForwarded, float64(passed), name.topic, name.receiver)
+	}
+}
+
+var (
+	queueMemoryUsed  = gauge("floe_queue_memory_bytes", "Memory that queued events take; each event counts once.")
+	queueMemoryLimit = gauge("floe_queue_memory_limit_bytes", "The memory budget of all event queues.")
+	spoolUsed        = gauge("floe_spool_bytes", "Disk space that spooled events take.")
+	spoolLimit       = gauge("floe_spool_limit_bytes", "The most that the spool may take, given the free disk space.")
+	spoolErrors      = counter("floe_spool_errors_total", "Failed or hung disk operations of the spool, and corrupt records.")
+
+	streamBytes  = gauge("floe_stream_queued_bytes", "Bytes of the events that wait for an event stream or for another node.", "kind", "receiver")
+	streamOldest = gauge("floe_stream_oldest_seconds", "Age of the oldest event that waits for an event stream or for another node.", "kind", "receiver")
+)
+
+// budget exports memory and spool usage, and the backlogs of event streams and of other nodes.
+func (s samples) budget(stats delivery.BudgetStats) {
+	s.put(queueMemoryUsed, float64(stats.Memory))
+	s.put(queueMemoryLimit, float64(stats.MemoryLimit))
+	s.put(spoolUsed, float64(stats.Spool))
+	s.put(spoolLimit, float64(stats.SpoolLimit))
+	s.put(spoolErrors, float64(stats.SpoolErrors))
+	seen := map[[2]string]bool{} // a reconnecting node briefly has two queues
+	for _, b := range stats.Backlogs {
+		name := [2]string{b.Kind, b.Name}
+		if (b.Kind == "stream" || b.Kind == "node") && !seen[name] && len(seen) < maxReceivers {
+			seen[name] = true
+			s.put(streamBytes, float64(b.Bytes), b.Kind, b.Name)
+			s.put(streamOldest, b.Age.Seconds(), b.Kind, b.Name)
+		}
 	}
 }

@@ -44,7 +44,7 @@ func newFamily(kind prometheus.ValueType, name, help string, labels []string) fa
 }
 
 // Snapshot holds the input of one scrape. Each component is read once, so that its counters add up in every scrape.
-type Figures struct {
+type Snapshot struct {
 	Node, Version string
 	Events        delivery.Stats
 	Budget        delivery.BudgetStats
@@ -53,24 +53,26 @@ type Figures struct {
 	Apps          []manager.AppStatus
 	View          *fsm.View
 	Cluster       cluster.Figures
-	Standing      Standing
+	LeaderStatus  LeaderStatus
 	Listeners     []Listener
-	Refused       map[string]uint64
-	Outsiders     map[string]uint64
+	Refused       map[string]uint64 // by --ice-allow, per kind of request
+	NotAllowed    map[string]uint64 // by --allow-from, per listener
 	Errors        map[api.Kind]uint64
-	OldCalls      nbi.Stats
-	Secrets       Certificates
+	NBI           nbi.Stats
+	Certificates  Certificates
 }
 
 // gatherer converts a fresh Snapshot to metrics at each scrape. It is safe for concurrent use.
 type gatherer struct {
-	look func() Figures
+	snapshot func() Snapshot
 	// sizes caches the counts for the graph of the last scrape.
 	sizes atomic.Pointer[graphSizes]
 }
 
 // NewCollector returns a collector that calls snapshot once per scrape.
-func NewCollector(look func() Figures) prometheus.Collector { return &gatherer{look: look} }
+func NewCollector(snapshot func() Snapshot) prometheus.Collector {
+	return &gatherer{snapshot: snapshot}
+}
 
 // Describe implements prometheus.Collector.
 func (g *gatherer) Describe(out chan<- *prometheus.Desc) {
@@ -81,7 +83,7 @@ func (g *gatherer) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (g *gatherer) Collect(out chan<- prometheus.Metric) {
-	s, now := samples{out}, g.look()
+	s, now := samples{out}, g.snapshot()
 	s.events(now.Events)
 	s.topics(now.Events, now.View)
 	s.receivers(now.Events, now.View)
@@ -91,12 +93,12 @@ func (g *gatherer) Collect(out chan<- prometheus.Metric) {
 	s.messages(now.Messages)
 	s.apps(now.View, now.Apps)
 	s.graph(now.View, g.measure(now.View.Graph), now.Node, now.Version)
-	s.raft(now.Cluster, now.Standing)
+	s.raft(now.Cluster, now.LeaderStatus)
 	s.nodes(now.View, now.Cluster.Nodes, now.Node)
 	s.store(now.Cluster)
-	s.listeners(now.Listeners, now.Refused, now.Outsiders)
-	s.calls(now.Errors, now.OldCalls)
-	s.certificates(now.Secrets)
+	s.listeners(now.Listeners, now.Refused, now.NotAllowed)
+	s.calls(now.Errors, now.NBI)
+	s.certificates(now.Certificates)
 }
 
 // samples receives the metrics of one scrape.
@@ -114,8 +116,8 @@ func (s samples) put(f family, value float64, labels ...string) {
 	s.out <- m
 }
 
-func yesNo(yes bool) float64 {
-	if yes {
+func boolValue(b bool) float64 {
+	if b {
 		return 1
 	}
 	return 0

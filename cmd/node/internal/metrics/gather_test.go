@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/needs"
 	"floe/scripts/floetest/scrape"
 	"floe/topics"
@@ -34,7 +34,7 @@ func TestScrapesAreBounded(t *testing.T) {
 		}
 	}
 	if samples > 15_000 { // the limit in monitoring.md, without endpoints, routes and peers
-		t.Errorf("%d samples for %d topics", samples, n)
+		t.Errorf("samples for %d topics = %d, want at most 15000", n, samples)
 	}
 	got.CheckSums(t)
 	for name, want := range map[string]float64{
@@ -50,7 +50,7 @@ func TestScrapesAreBounded(t *testing.T) {
 	}
 	for _, name := range lost {
 		if v := got.Of("floe_subscriber_dropped_total", "topic", name, "subscriber", proto.Identity{Name: "\uFFFD" + name}.String()); v != 1 {
-			t.Errorf("the subscriber of %s, which lost an event, has no figures of its own: %v", name, v)
+			t.Errorf("dropped events of the subscriber of %s = %v, want 1 in its own series", name, v)
 			break
 		}
 	}
@@ -61,13 +61,13 @@ func TestScrapesAreBounded(t *testing.T) {
 
 // The series of endpoints, routes and applications are limited. Endpoints with drops and the busiest routes are
 // preferred, and the sums include the rest.
-func TestMessageFiguresAreBounded(t *testing.T) {
+func TestMessageSeriesAreBounded(t *testing.T) {
 	const more = 25
-	f := Figures{View: fsm.New(fsm.Config{}).View()}
-	for i := range MostEndpoints + more {
+	f := Snapshot{View: fsm.New(fsm.Config{}).View()}
+	for i := range MaxEndpoints + more {
 		e := relay.EndpointStats{Name: fmt.Sprintf("e%05d:1", i), QueuedBytes: 2}
 		e.Offered, e.Delivered, e.Queued = 5, 4, 1
-		if i >= MostEndpoints { // the endpoints that sort last have drops
+		if i >= MaxEndpoints { // the endpoints that sort last have drops
 			e.Offered, e.Dropped[relay.QueueFull] = 7, 2
 		}
 		f.Messages.Endpoints = append(f.Messages.Endpoints, e)
@@ -76,11 +76,11 @@ func TestMessageFiguresAreBounded(t *testing.T) {
 		f.Messages.Total.Queued += e.Queued
 		f.Messages.Total.Dropped[relay.QueueFull] += e.Lost()
 	}
-	for i := range MostRoutes + more {
+	for i := range MaxRoutes + more {
 		f.Messages.Routes = append(f.Messages.Routes, relay.RouteStats{MType: int32(i), SubID: -1, Messages: uint64(i + 1)})
 	}
 	view := *f.View
-	for i := range mostApps + more {
+	for i := range maxApps + more {
 		name := fmt.Sprintf("app%05d:1", i)
 		f.Apps = append(f.Apps, manager.AppStatus{Name: name})
 		view.Apps = append(view.Apps, fsm.App{Name: name})
@@ -89,9 +89,9 @@ func TestMessageFiguresAreBounded(t *testing.T) {
 	got := gathered(t, f)
 	got.CheckSums(t)
 	for name, most := range map[string]int{
-		"floe_endpoint_offered_total": MostEndpoints + 1, "floe_endpoint_queued_bytes": MostEndpoints + 1, "floe_endpoint_dead": MostEndpoints, "floe_endpoint_connected": MostEndpoints,
-		"floe_route_messages_total": MostRoutes + 1,
-		"floe_app_version_sent":     mostApps, "floe_app_age_seconds": mostApps, "floe_app_failing": mostApps, "floe_app_version_acked": mostApps,
+		"floe_endpoint_offered_total": MaxEndpoints + 1, "floe_endpoint_queued_bytes": MaxEndpoints + 1, "floe_endpoint_dead": MaxEndpoints, "floe_endpoint_connected": MaxEndpoints,
+		"floe_route_messages_total": MaxRoutes + 1,
+		"floe_app_version_sent":     maxApps, "floe_app_age_seconds": maxApps, "floe_app_failing": maxApps, "floe_app_version_acked": maxApps,
 	} {
 		if n := len(got[name].GetMetric()); n != most {
 			t.Errorf("%s has %d samples, want %d", name, n, most)
@@ -102,15 +102,15 @@ func TestMessageFiguresAreBounded(t *testing.T) {
 		name   string
 		labels []string
 	}{
-		{2, "floe_endpoint_dropped_total", []string{"endpoint", fmt.Sprintf("e%05d:1", MostEndpoints)}},
+		{2, "floe_endpoint_dropped_total", []string{"endpoint", fmt.Sprintf("e%05d:1", MaxEndpoints)}},
 		{5 * more, "floe_endpoint_offered_total", []string{"endpoint", ""}},
 		{4 * more, "floe_endpoint_delivered_total", []string{"endpoint", ""}},
 		{0, "floe_endpoint_dropped_total", []string{"endpoint", ""}},
 		{more, "floe_endpoint_queued", []string{"endpoint", ""}},
 		{2 * more, "floe_endpoint_queued_bytes", []string{"endpoint", ""}},
-		{MostRoutes + more, "floe_route_messages_total", []string{"mtype", fmt.Sprint(MostRoutes + more - 1), "subid", "-1"}},
+		{MaxRoutes + more, "floe_route_messages_total", []string{"mtype", fmt.Sprint(MaxRoutes + more - 1), "subid", "-1"}},
 		{more * (more + 1) / 2, "floe_route_messages_total", []string{"mtype", "", "subid", ""}},
-		{mostApps + more, "floe_apps", nil},
+		{maxApps + more, "floe_apps", nil},
 	} {
 		if v := got.Of(want.name, want.labels...); v != want.value {
 			t.Errorf("%s%v: got %v, want %v", want.name, want.labels, v, want.value)
@@ -119,10 +119,10 @@ func TestMessageFiguresAreBounded(t *testing.T) {
 }
 
 // gathered returns the result of scraping a snapshot.
-func gathered(t *testing.T, f Figures) scrape.Families {
+func gathered(t *testing.T, f Snapshot) scrape.Families {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(&gatherer{look: func() Figures { return f }})
+	registry.MustRegister(&gatherer{snapshot: func() Snapshot { return f }})
 	all, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -136,18 +136,12 @@ func gathered(t *testing.T, f Figures) scrape.Families {
 
 // manyTopics returns a snapshot of a chain of n topics, each with one active subscriber. The subscribers of the 500
 // topics in lost each dropped an event.
-func manyTopics(t *testing.T, n int) (f Figures, lost []string) {
+func manyTopics(t *testing.T, n int) (f Snapshot, lost []string) {
 	t.Helper()
-	state := fsm.New(fsm.Config{})
-	index := uint64(0)
+	state := fakecluster.New(fsm.New(fsm.Config{}))
 	apply := func(op fsm.Op) {
-		b, err := fsm.Command{Op: op}.Encode()
-		if err != nil {
+		if _, err := state.Commit(op); err != nil {
 			t.Fatal(err)
-		}
-		index++
-		if r, ok := state.Apply(&raft.Log{Index: index, Data: b}).(fsm.Result); !ok || r.Err() != nil {
-			t.Fatal(r)
 		}
 	}
 	apply(fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: 1})
@@ -181,15 +175,34 @@ func manyTopics(t *testing.T, n int) (f Figures, lost []string) {
 // A status lists the peers with the most connections, and omits those with none.
 func TestPeersOfAStatusAreBounded(t *testing.T) {
 	var peers []socket.PeerTraffic
-	for i := range 2 * mostPeers {
+	for i := range 2 * maxPeers {
 		peers = append(peers, socket.PeerTraffic{Peer: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), Traffic: socket.Traffic{Open: i % 150}})
 	}
 	peers = append(peers, socket.PeerTraffic{Traffic: socket.Traffic{Open: 500}})
 	got := BusiestPeers([]Listener{{Name: "tcp", Peers: peers[:100]}, {Name: "rmr", Peers: peers[100:]}})
-	if len(got) != mostPeers || got[0] != (api.PeerConnections{Listener: "rmr", Peer: "others", Open: 500}) || got[1].Open != 149 || got[1].Peer != "10.0.0.149" {
+	if len(got) != maxPeers || got[0] != (api.PeerConnections{Listener: "rmr", Peer: "others", Open: 500}) || got[1].Open != 149 || got[1].Peer != "10.0.0.149" {
 		t.Errorf("%d peers, the first are %+v", len(got), got[:2])
 	}
 	if got := BusiestPeers([]Listener{{Name: "tcp", Peers: []socket.PeerTraffic{{Traffic: socket.Traffic{Accepted: 1}}}}}); len(got) != 0 {
-		t.Errorf("one without connections is in: %+v", got)
+		t.Errorf("BusiestPeers() = %+v, want no peer without connections", got)
+	}
+}
+
+func TestNodeMetricsOfALargeCluster(t *testing.T) {
+	v := *fsm.New(fsm.Config{}).View()
+	f := Snapshot{View: &v}
+	f.Cluster.Nodes = map[string]bool{}
+	for i := range 103 {
+		id := fmt.Sprintf("%03d", i)
+		v.Members, v.Servers = append(v.Members, fsm.Member{ID: id}), append(v.Servers, fsm.Server{ID: id, Voter: i < 3})
+		f.Cluster.Nodes[id] = i < 101
+	}
+	v.Distribution.Out = []string{"100", "101"}
+	for node, want := range map[string]int{"000": 103, "050": 4} {
+		f.Node = node
+		got := gathered(t, f)
+		if series, out := len(got["floe_node_alive"].GetMetric()), got.Of("floe_nodes_out"); series != want || out != 3 {
+			t.Errorf("node %s reports on %d nodes with %v out, want %d and 3", node, series, out, want)
+		}
 	}
 }

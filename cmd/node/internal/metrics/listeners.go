@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"floe/transport/http/api"
 	"floe/transport/nbi"
@@ -11,13 +12,13 @@ import (
 )
 
 var (
-	badInput    = counter("floe_bad_input_total", "Connections closed and datagrams dropped for bad input.", "listener")
-	connections = gauge("floe_connections", "Connections that are open.", "listener")
-	iceRefused  = counter("floe_ice_requests_refused_total", "Ice requests refused by --ice-allow: read, publish, subscribe or change.", "what")
-	httpErrors  = counter("floe_http_errors_total", "HTTP error responses, by error kind.", "kind")
-	nbiCalls    = counter("floe_nbi_calls_total", "Requests to the rtmgr REST API, by outcome: done, refused or failed.", "outcome")
-	refused     = counter("floe_connections_refused_total", "Connections refused at a connection limit.", "listener")
-	outsiders   = counter("floe_connections_not_allowed_total", "Connections and datagrams refused by --allow-from.", "listener")
+	badInput        = counter("floe_bad_input_total", "Connections closed and datagrams dropped for bad input.", "listener")
+	connections     = gauge("floe_connections", "Connections that are open.", "listener")
+	iceRefused      = counter("floe_ice_requests_refused_total", "Ice requests refused by --ice-allow: read, publish, subscribe or change.", "what")
+	httpErrors      = counter("floe_http_errors_total", "HTTP error responses, by error kind.", "kind")
+	nbiCalls        = counter("floe_nbi_calls_total", "Requests to the rtmgr REST API, by outcome: done, refused or failed.", "outcome")
+	refused         = counter("floe_connections_refused_total", "Connections refused at a connection limit.", "listener")
+	notAllowedConns = counter("floe_connections_not_allowed_total", "Connections and datagrams refused by --allow-from.", "listener")
 
 	packetsDropped = counter("floe_peer_packets_dropped_total", "Gossip packets dropped because this node was too slow.")
 	callsRefused   = counter("floe_peer_calls_refused_total", "Peer calls refused at the concurrency limit.")
@@ -41,22 +42,22 @@ type Listener struct {
 type PeerPort struct{ DroppedPackets, AcceptErrors, RefusedCalls uint64 }
 
 // calls exports the counts of HTTP errors, and of requests to the rtmgr REST API.
-func (s samples) calls(errors map[api.Kind]uint64, old nbi.Stats) {
+func (s samples) calls(errors map[api.Kind]uint64, rtmgr nbi.Stats) {
 	for kind, n := range errors {
 		s.put(httpErrors, float64(n), string(kind))
 	}
-	for outcome, n := range map[string]uint64{"done": old.Accepted, "refused": old.BadInput, "failed": old.Failed} {
+	for outcome, n := range map[string]uint64{"done": rtmgr.Accepted, "refused": rtmgr.BadInput, "failed": rtmgr.Failed} {
 		s.put(nbiCalls, float64(n), outcome)
 	}
 }
 
 // listeners exports each listener's connection counters, and the refusals by --ice-allow and --allow-from.
-func (s samples) listeners(all []Listener, kept, notAllowed map[string]uint64) {
-	for what, n := range kept {
+func (s samples) listeners(all []Listener, iceDenied, notAllowed map[string]uint64) {
+	for what, n := range iceDenied {
 		s.put(iceRefused, float64(n), what)
 	}
 	for name, n := range notAllowed {
-		s.put(outsiders, float64(n), name)
+		s.put(notAllowedConns, float64(n), name)
 	}
 	for _, l := range all {
 		s.put(badInput, float64(l.BadInput), l.Name)
@@ -85,7 +86,7 @@ var (
 const otherPeers = "others"
 
 // maxPeers limits the remote addresses in a node's status.
-const mostPeers = 100
+const maxPeers = 100
 
 // peers exports a listener's connection counters per remote address.
 func (s samples) peers(listener string, all []socket.PeerTraffic) {
@@ -111,10 +112,29 @@ func BusiestPeers(all []Listener) []api.PeerConnections {
 	for _, l := range all {
 		for _, p := range l.Peers {
 			if p.Open > 0 {
-				out = append(out, api.PeerConnections{Listener: l.Name, Peer: peerName(p), Open: p.Open, Accepted: p.Accepted, Received: p.Received, Sent: p.Sent})
+				out = append(out, api.PeerConnections{
+					Listener: l.Name, Peer: peerName(p),
+					Open: p.Open, Accepted: p.Accepted, Received: p.Received, Sent: p.Sent,
+				})
 			}
 		}
 	}
 	slices.SortStableFunc(out, func(a, b api.PeerConnections) int { return cmp.Compare(b.Open, a.Open) })
-	return out[:min(len(out), mostPeers)]
+	return out[:min(len(out), maxPeers)]
+}
+
+var tlsExpiry = gauge("floe_tls_expiry_seconds", "Time until a certificate expires, negative afterwards: node, authority (the earliest CA), and ice and ice_authority if they differ.", "of")
+
+// Certificates holds the expiry times of the certificates. A time is zero if there is no such certificate.
+type Certificates struct{ Cert, Authority, Ice, IceAuthority time.Time }
+
+func (s samples) certificates(c Certificates) {
+	for _, one := range []struct {
+		of  string
+		end time.Time
+	}{{"node", c.Cert}, {"authority", c.Authority}, {"ice", c.Ice}, {"ice_authority", c.IceAuthority}} {
+		if !one.end.IsZero() {
+			s.put(tlsExpiry, time.Until(one.end).Seconds(), one.of)
+		}
+	}
 }

@@ -13,9 +13,9 @@ import (
 // MaxEndpoints, MaxRoutes and maxApps limit the endpoints, routes and applications that get their own series. Further
 // endpoints and routes are summed under empty labels.
 const (
-	MostEndpoints = 1000
-	MostRoutes    = 1000
-	mostApps      = 10_000
+	MaxEndpoints = 1000
+	MaxRoutes    = 1000
+	maxApps      = 10_000
 )
 
 var (
@@ -38,7 +38,7 @@ var (
 	endpointDead      = gauge("floe_endpoint_dead", "1 while route groups skip an endpoint.", "endpoint")
 
 	alarmsRaised = counter("floe_app_alarms_total", "Alarms in which an RMR application reported dropping messages.", "app")
-	alarmStands  = gauge("floe_app_alarm", "1 while an RMR application reports dropping messages.", "app")
+	alarmActive  = gauge("floe_app_alarm", "1 while an RMR application reports dropping messages.", "app")
 
 	tableVersion = gauge("floe_table_version", "Raft index of the last change to the tables sent to RMR applications.")
 	appsCount    = gauge("floe_apps", "Registered RMR applications.")
@@ -64,14 +64,14 @@ func (s samples) messages(stats relay.Stats) {
 	}
 	for _, a := range stats.Alarms {
 		s.put(alarmsRaised, float64(a.Times), a.Source)
-		s.put(alarmStands, yesNo(a.Raised), a.Source)
+		s.put(alarmActive, boolValue(a.Raised), a.Source)
 	}
 	slices.SortFunc(stats.Endpoints, func(a, b relay.EndpointStats) int {
 		return cmp.Or(cmp.Compare(b.Queued+b.Lost(), a.Queued+a.Lost()), cmp.Compare(a.Name, b.Name))
 	})
 	var rest relay.EndpointStats
 	for i, e := range stats.Endpoints {
-		if i < MostEndpoints {
+		if i < MaxEndpoints {
 			s.endpoint(&e)
 			continue
 		}
@@ -81,7 +81,7 @@ func (s samples) messages(stats relay.Stats) {
 		rest.Queued += e.Queued
 		rest.QueuedBytes += e.QueuedBytes
 	}
-	if len(stats.Endpoints) > MostEndpoints {
+	if len(stats.Endpoints) > MaxEndpoints {
 		s.endpoint(&rest)
 	}
 }
@@ -91,13 +91,13 @@ func (s samples) routes(all []relay.RouteStats) {
 	slices.SortStableFunc(all, func(a, b relay.RouteStats) int { return cmp.Compare(b.Messages, a.Messages) })
 	var rest uint64
 	for i, r := range all {
-		if i < MostRoutes {
+		if i < MaxRoutes {
 			s.put(routeMessages, float64(r.Messages), strconv.Itoa(int(r.MType)), strconv.Itoa(int(r.SubID)))
 			continue
 		}
 		rest += r.Messages
 	}
-	if len(all) > MostRoutes {
+	if len(all) > MaxRoutes {
 		s.put(routeMessages, float64(rest), "", "")
 	}
 }
@@ -109,23 +109,23 @@ func (s samples) endpoint(e *relay.EndpointStats) {
 	s.put(endpointQueued, float64(e.Queued), e.Name)
 	s.put(endpointBytes, float64(e.QueuedBytes), e.Name)
 	if e.Name != "" { // the sum of the remaining endpoints has no state
-		s.put(endpointDead, yesNo(e.Dead), e.Name)
-		s.put(endpointConnected, yesNo(e.Connected), e.Name)
+		s.put(endpointDead, boolValue(e.Dead), e.Name)
+		s.put(endpointConnected, boolValue(e.Connected), e.Name)
 	}
 }
 
 // apps exports the replicated state of all RMR applications, and the local state of those that this node serves.
 func (s samples) apps(v *fsm.View, served []manager.AppStatus) {
-	for _, a := range served[:min(len(served), mostApps)] {
+	for _, a := range served[:min(len(served), maxApps)] {
 		s.put(appSent, float64(a.VersionSent), a.Name)
 		s.put(appAnswered, float64(a.VersionAcked), a.Name)
 		s.put(appAge, a.AgeSeconds, a.Name)
-		s.put(appFailing, yesNo(a.Error != ""), a.Name)
+		s.put(appFailing, boolValue(a.Error != ""), a.Name)
 	}
 	s.put(tableVersion, float64(v.TableVersion()))
 	s.put(appsCount, float64(len(v.Apps)))
 	s.put(withdrawn, float64(len(v.Distribution.Dead)))
-	for i := range min(len(v.Apps), mostApps) {
+	for i := range min(len(v.Apps), maxApps) {
 		s.put(appAcked, float64(v.Apps[i].Acked), v.Apps[i].Name)
 	}
 }

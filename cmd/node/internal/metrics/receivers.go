@@ -14,7 +14,7 @@ import (
 
 // maxReceivers limits the subscribers and links that get their own series. Those with the most queued or dropped events
 // are chosen, and the rest are summed under empty labels.
-const mostReceivers = 1000
+const maxReceivers = 1000
 
 // receiverFamilies holds the metrics of one kind of receiver.
 type receiverFamilies struct {
@@ -85,7 +85,7 @@ func (s samples) receivers(stats delivery.Stats, v *fsm.View) {
 		if r.stats.Link {
 			by = links
 		}
-		if i < mostReceivers {
+		if i < maxReceivers {
 			name = receiverName{r.topic.Name, r.name(v)}
 		}
 		if by[name] == nil { // labels may repeat: an empty name sums the rest, and a subscriber may have resubscribed

@@ -29,7 +29,8 @@ func (n *Node) audited() audited { return audited{n.cluster, n.audit, n.changes,
 // any client waits).
 func newChanges() *prometheus.HistogramVec {
 	changes := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "floe_change_seconds", Help: "How long changes asked of this node took until they were answered, by outcome: done, refused, unknown or failed.",
+		Name:    "floe_change_seconds",
+		Help:    "Latency of the changes requested through this node, by outcome: done, refused, unknown or failed.",
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 15),
 	}, []string{"outcome"})
 	for _, outcome := range []string{"done", "refused", "unknown", "failed"} {
@@ -48,14 +49,16 @@ func (a audited) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Resul
 	begun := time.Now()
 	result, err := a.propose(ctx, op, from)
 	a.changes.WithLabelValues(outcome(err)).Observe(time.Since(begun).Seconds())
-	if origin == fsm.OriginPart || origin == fsm.OriginApp && err != nil { // the route manager logs and retries a failed registration
+	// The route manager itself logs and retries a failed registration.
+	if origin == fsm.OriginPart || origin == fsm.OriginApp && err != nil {
 		return result, err
 	}
 	applied := result.Index
 	if err != nil {
 		applied = 0
 	}
-	pairs := []any{"from", from, "what", floehttp.Describe(a.View(), op, applied), "index", result.Index, "outcome", outcome(err)}
+	what := floehttp.Describe(a.View(), op, applied)
+	pairs := []any{"from", from, "what", what, "index", result.Index, "outcome", outcome(err)}
 	if o, ok := op.(fsm.SetToken); ok { // the history does not store the role
 		pairs = append(pairs, "role", cmp.Or(string(o.Token.Role), "join"))
 	}

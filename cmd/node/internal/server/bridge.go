@@ -35,14 +35,15 @@ const (
 )
 
 // sendAsMessage implements delivery.Config.Messages.
-func (b *bridge) leave(to topics.Messages, ev *delivery.Event) error {
+func (b *bridge) sendAsMessage(to topics.Messages, ev *delivery.Event) error {
 	parts := ev.Parts()
 	meid, _ := parts.Context.Lookup(contextMEID)
 	switch {
 	case b.send == nil:
 		return &delivery.Unsent{Reason: delivery.Refused, Text: "this node sends no messages"}
 	case len(meid) > rmr.MaxMEID:
-		return &delivery.Unsent{Reason: delivery.BadMEID, Text: fmt.Sprintf("MEID of %d bytes: a message carries at most %d", len(meid), rmr.MaxMEID)}
+		text := fmt.Sprintf("MEID of %d bytes: a message carries at most %d", len(meid), rmr.MaxMEID)
+		return &delivery.Unsent{Reason: delivery.BadMEID, Text: text}
 	case bytes.IndexByte(meid, 0) >= 0:
 		return &delivery.Unsent{Reason: delivery.BadMEID, Text: fmt.Sprintf("MEID %q must not contain a zero byte", meid)}
 	}
@@ -74,7 +75,7 @@ func messagePayload(ev *proto.Event) []byte {
 // encapsHead is the length of an encapsulation's size and version, in bytes.
 const encapsHead = 6
 
-// publishAsEvent implements relay.Config.Publish. It does not keep m.
+// arrive implements relay.Config.Publish. It does not keep m.
 func (b *bridge) arrive(topic string, m *rmr.Message) (relay.Reason, bool) {
 	if len(m.Payload) > b.limit {
 		return relay.TooLarge, false

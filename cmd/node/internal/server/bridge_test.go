@@ -2,16 +2,15 @@ package server
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/hashicorp/raft"
 
 	"floe/fsm"
+	"floe/scripts/floetest/fakecluster"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice/proto"
@@ -32,26 +31,26 @@ func iceEvent(t *testing.T, operation string, encoding proto.Version, parameters
 	return ev
 }
 
-func TestEventsLeaveAsMessages(t *testing.T) {
+func TestBridgeConvertsEventsToMessages(t *testing.T) {
 	long := bytes.Repeat([]byte("x"), 300)
 	for name, c := range map[string]struct {
 		ev   *delivery.Event
 		meid string
 		want []byte
 	}{
-		"a payload":                {iceEvent(t, "message", proto.Encoding11, proto.AppendString(nil, "hello"), map[string]string{"meid": "gnb1", "cost": "4"}), "gnb1", []byte("hello")},
-		"in the old encoding":      {iceEvent(t, "message", proto.Encoding10, proto.AppendString(nil, "hello"), nil), "", []byte("hello")},
-		"a long one":               {iceEvent(t, "message", proto.Encoding11, proto.AppendString(nil, long), nil), "", long},
-		"an empty one":             {iceEvent(t, "message", proto.Encoding11, proto.AppendString(nil, ""), map[string]string{"meid": ""}), "", nil},
-		"no parameters":            {iceEvent(t, "message", proto.Encoding11, nil, nil), "", nil},
-		"two parameters":           {iceEvent(t, "message", proto.Encoding11, []byte{1, 'a', 7}, nil), "", []byte{1, 'a', 7}},
-		"cut":                      {iceEvent(t, "message", proto.Encoding11, []byte{9, 'a'}, nil), "", []byte{9, 'a'}},
-		"another operation":        {iceEvent(t, "tick", proto.Encoding11, []byte{1, 'a'}, map[string]string{"meid": strings.Repeat("m", 31)}), strings.Repeat("m", 31), []byte{1, 'a'}},
-		"an encoding of some else": {iceEvent(t, "tick", proto.Version{Major: 9}, []byte{1, 'a'}, nil), "", []byte{1, 'a'}},
+		"a payload":           {iceEvent(t, "message", proto.Encoding11, proto.AppendString(nil, "hello"), map[string]string{"meid": "gnb1", "cost": "4"}), "gnb1", []byte("hello")},
+		"in the old encoding": {iceEvent(t, "message", proto.Encoding10, proto.AppendString(nil, "hello"), nil), "", []byte("hello")},
+		"a long one":          {iceEvent(t, "message", proto.Encoding11, proto.AppendString(nil, long), nil), "", long},
+		"an empty one":        {iceEvent(t, "message", proto.Encoding11, proto.AppendString(nil, ""), map[string]string{"meid": ""}), "", nil},
+		"no parameters":       {iceEvent(t, "message", proto.Encoding11, nil, nil), "", nil},
+		"two parameters":      {iceEvent(t, "message", proto.Encoding11, []byte{1, 'a', 7}, nil), "", []byte{1, 'a', 7}},
+		"truncated":           {iceEvent(t, "message", proto.Encoding11, []byte{9, 'a'}, nil), "", []byte{9, 'a'}},
+		"another operation":   {iceEvent(t, "tick", proto.Encoding11, []byte{1, 'a'}, map[string]string{"meid": strings.Repeat("m", 31)}), strings.Repeat("m", 31), []byte{1, 'a'}},
+		"unknown encoding":    {iceEvent(t, "tick", proto.Version{Major: 9}, []byte{1, 'a'}, nil), "", []byte{1, 'a'}},
 	} {
 		var sent []rmr.Message
 		b := &bridge{send: func(m *rmr.Message) error { sent = append(sent, m.Clone()); return nil }}
-		if err := b.leave(topics.Messages{MType: 12050, SubID: 3}, c.ev); err != nil || len(sent) != 1 {
+		if err := b.sendAsMessage(topics.Messages{MType: 12050, SubID: 3}, c.ev); err != nil || len(sent) != 1 {
 			t.Errorf("%s: %v, %d messages", name, err, len(sent))
 			continue
 		}
@@ -62,7 +61,7 @@ func TestEventsLeaveAsMessages(t *testing.T) {
 	}
 }
 
-func TestEventsThatCanNotBeMessages(t *testing.T) {
+func TestBridgeRejectsUnsendableEvents(t *testing.T) {
 	to := topics.Messages{MType: 7, SubID: -1}
 	plain := iceEvent(t, "message", proto.Encoding11, nil, nil)
 	failing := func(err error) func(*rmr.Message) error { return func(*rmr.Message) error { return err } }
@@ -77,20 +76,20 @@ func TestEventsThatCanNotBeMessages(t *testing.T) {
 		"too large":        {failing(&rmr.SizeError{Size: 9, Limit: 8}), plain, delivery.TooLarge, ""},
 		"no relay":         {nil, plain, delivery.Refused, "sends no messages"},
 	} {
-		err := (&bridge{send: c.send}).leave(to, c.ev)
+		err := (&bridge{send: c.send}).sendAsMessage(to, c.ev)
 		var unsent *delivery.Unsent
 		if !errors.As(err, &unsent) || unsent.Reason != c.reason || !strings.Contains(unsent.Text, c.text) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
-	nowhere := errors.New("message went nowhere")
-	if err := (&bridge{send: failing(nowhere)}).leave(to, plain); !errors.Is(err, nowhere) {
-		t.Errorf("got %v, want %v", err, nowhere)
+	unroutable := errors.New("no destination")
+	if err := (&bridge{send: failing(unroutable)}).sendAsMessage(to, plain); !errors.Is(err, unroutable) {
+		t.Errorf("got %v, want %v", err, unroutable)
 	}
 }
 
 // A message's payload survives conversion to an event and back, for Ice and native subscribers alike.
-func TestPayloadsStayWhatTheyWere(t *testing.T) {
+func TestPayloadSurvivesRoundTrip(t *testing.T) {
 	for _, payload := range [][]byte{nil, {0}, []byte("hello"), bytes.Repeat([]byte{0xff, 0}, 4000)} {
 		ev := eventOf(&rmr.Message{Type: 20, SubID: rmr.NoSubID, MEID: []byte("gnb1"), Src: []byte("app:4560"), Payload: payload})
 		parts, err := proto.ParseTail(ev.Tail)
@@ -114,37 +113,28 @@ func TestPayloadsStayWhatTheyWere(t *testing.T) {
 	}
 	parts := eventOf(&rmr.Message{MEID: []byte("g\xff"), Src: []byte("\xc3:1")}).Parts()
 	if meid, _ := parts.Context.Lookup("meid"); string(meid) != "g\uFFFD" {
-		t.Errorf("MEID %q is no text", meid)
+		t.Errorf("MEID = %q, want valid UTF-8", meid)
 	}
 }
 
-type soloGroup struct{ *fsm.State }
-
-func (soloGroup) Propose(context.Context, fsm.Op, string) (fsm.Result, error) {
-	return fsm.Result{}, errors.New("nothing is changed here")
-}
-
-func newSoloGroup(t *testing.T, ops ...fsm.Op) soloGroup {
+// newCluster returns a fake cluster that has applied ops.
+func newCluster(t *testing.T, ops ...fsm.Op) *fakecluster.Cluster {
 	t.Helper()
-	g := soloGroup{fsm.New(fsm.Config{})}
+	c := fakecluster.New(fsm.New(fsm.Config{}))
 	ops = append([]fsm.Op{fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}}, ops...)
-	for i, op := range ops {
-		b, err := fsm.Command{Op: op}.Encode()
-		if err != nil {
+	for _, op := range ops {
+		if _, err := c.Commit(op); err != nil {
 			t.Fatal(err)
 		}
-		if r := g.Apply(&raft.Log{Index: uint64(i + 1), Data: b}).(fsm.Result); r.Err() != nil {
-			t.Fatal(r.Err())
-		}
 	}
-	return g
+	return c
 }
 
 // recordingTap records the topic and payload of each event.
-type listener struct{ got []string }
+type recordingTap struct{ got []string }
 
-func (l *listener) Wants(topics.ID) bool { return true }
-func (l *listener) Push(id topics.ID, ev *delivery.Event) {
+func (l *recordingTap) Wants(topics.ID) bool { return true }
+func (l *recordingTap) Push(id topics.ID, ev *delivery.Event) {
 	parts := ev.Parts()
 	l.got = append(l.got, string(rune('a'+id-1))+" "+string(messagePayload(&parts)))
 }
@@ -152,22 +142,22 @@ func (l *listener) Push(id topics.ID, ev *delivery.Event) {
 // An event becomes a message subject to the cost and one-hop rules. An event made from a message crosses no link.
 func TestBridgeBetweenHubAndMessages(t *testing.T) {
 	seven := topics.ToMessages(topics.Messages{MType: 7, SubID: -1})
-	g := newSoloGroup(t, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}, fsm.Link{From: "a", To: "b"},
+	g := newCluster(t, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}, fsm.Link{From: "a", To: "b"},
 		fsm.Link{From: "a", Remote: &seven, Cost: 2}, fsm.Link{From: "b", Remote: &seven})
 	var sent []string
 	b := &bridge{limit: 100, send: func(m *rmr.Message) error { sent = append(sent, string(m.Payload)); return nil }}
-	hub := delivery.New(delivery.Config{Group: g, Messages: b.leave})
+	hub := delivery.New(delivery.Config{Group: g, Messages: b.sendAsMessage})
 	b.deliver = hub.DeliverMessage
-	tap := &listener{}
+	tap := &recordingTap{}
 	hub.Tap(tap)
 	publish := func(payload, cost string) {
 		hub.Topic("a").Publish(iceEvent(t, "message", proto.Encoding11, proto.AppendString(nil, payload), map[string]string{"cost": cost}), nil)
 	}
 	publish("cheap", "2")
-	publish("dear", "3")
+	publish("expensive", "3")
 	m := rmr.Message{Type: 7, SubID: rmr.NoSubID, Payload: []byte("message")}
 	if _, ok := b.arrive("a", &m); !ok {
-		t.Error("a message became no event")
+		t.Error("arrive() failed for an existing topic")
 	}
 	copy(m.Payload, "changed")
 	if reason, ok := b.arrive("nothing", &m); ok || reason != relay.NoTopic {
@@ -180,12 +170,12 @@ func TestBridgeBetweenHubAndMessages(t *testing.T) {
 	if want := []string{"cheap"}; !slices.Equal(sent, want) {
 		t.Errorf("sent %q, want %q", sent, want)
 	}
-	if want := []string{"a cheap", "b cheap", "a dear", "b dear", "a message"}; !slices.Equal(tap.got, want) {
+	if want := []string{"a cheap", "b cheap", "a expensive", "b expensive", "a message"}; !slices.Equal(tap.got, want) {
 		t.Errorf("got %q, want %q", tap.got, want)
 	}
 }
 
-func BenchmarkMessageArrives(b *testing.B) {
+func BenchmarkMessageToEvent(b *testing.B) {
 	br := &bridge{limit: 1 << 20, deliver: func(string, *delivery.Event) error { return nil }}
 	m := &rmr.Message{Type: 20, SubID: rmr.NoSubID, MEID: []byte("gnb1"), Src: []byte("app:4560"), Payload: make([]byte, 256)}
 	b.ReportAllocs()
@@ -194,12 +184,12 @@ func BenchmarkMessageArrives(b *testing.B) {
 	}
 }
 
-func BenchmarkEventLeaves(b *testing.B) {
+func BenchmarkEventToMessage(b *testing.B) {
 	br := &bridge{send: func(*rmr.Message) error { return nil }}
 	ev := eventOf(&rmr.Message{Payload: make([]byte, 256)})
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := br.leave(topics.Messages{MType: 7, SubID: -1}, ev); err != nil {
+		if err := br.sendAsMessage(topics.Messages{MType: 7, SubID: -1}, ev); err != nil {
 			b.Fatal(err)
 		}
 	}

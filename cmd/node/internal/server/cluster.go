@@ -32,7 +32,7 @@ func (o *options) checkPeer() error {
 		return usagef("--peer: a node needs exactly one listener for other nodes, and it can't be off")
 	}
 	if o.BootstrapExpect > 0 && len(o.Join) == 0 {
-		return usagef("--bootstrap-expect needs --join, which says where the other nodes are")
+		return usagef("--bootstrap-expect needs --join with the addresses of the other nodes")
 	}
 	if o.Rejoin && len(o.Join) == 0 {
 		return usagef("--rejoin requires --join")
@@ -54,7 +54,10 @@ func (n *Node) openPort() error {
 	}
 	options := n.peerTLS()
 	options.BulkCall = 32 << 10 // 130 ms at 2 Mbit/s
-	port, err := wire.Listen(wire.Config{Options: options, Bind: o.at["peer"][0], Advertise: advertise, Count: n.byPeer["peer"].Count, Log: n.log.Named("peer")})
+	port, err := wire.Listen(wire.Config{
+		Options: options, Bind: o.at["peer"][0], Advertise: advertise, Count: n.byPeer["peer"].Count,
+		Log: n.log.Named("peer"),
+	})
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ type IceConfig struct {
 
 func (o *options) checkAdapter() error {
 	if o.IceAdapterID != "" && o.IceLocator == "" {
-		return usagef("--ice-adapter-id needs --ice-locator, which says where the registry is")
+		return usagef("--ice-adapter-id needs --ice-locator with the proxy of the registry")
 	}
 	if text := o.IceLocator; text != "" {
 		if _, err := proto.ParseProxy(text); err != nil {
@@ -68,10 +68,11 @@ func (n *Node) makeIce() error {
 	if err != nil {
 		return err
 	}
-	n.face, err = ice.New(ice.Config{
+	n.ice, err = ice.New(ice.Config{
 		Node: n.cluster.ID(), Group: n.audited(), Hub: ice.FromHub(n.hub), Endpoints: n.sockets.published["ice"],
 		Caller: n.sender, Dedupe: client.NewDedupe(0), Adapter: adapter,
-		PublishEndpoints: n.sockets.published[ice.PublishListener], Manager: o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
+		PublishEndpoints: n.sockets.published[ice.PublishListener],
+		Manager:          o.IceService.Manager.AdapterOptions, Publish: o.IceService.Publish.AdapterOptions,
 		Access: o.access, ManagerTakesEvents: shared,
 		Leader: n.cluster.Reign,
 		Live:   n.cluster.Alive,
@@ -103,4 +104,4 @@ func adapterOf(o *options) (ice.Adapter, error) {
 func (n *Node) iceServerTLS() adapterTLS { return n.communicator().incoming }
 
 // AwaitRegistration waits for the first attempt to register the node's adapters.
-func (n *Node) AwaitRegistration() { n.face.AwaitRegistration() }
+func (n *Node) AwaitRegistration() { n.ice.AwaitRegistration() }

@@ -5,11 +5,15 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"net/url"
+	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"floe/transport/ice/proto"
+	rmrproto "floe/transport/rmr/proto"
 )
 
 // listenAt parses a listener flag into addresses. An address without a host gets that of --bind.
@@ -39,12 +43,12 @@ func (o *options) checkReach() error {
 	var errs []error
 	insecure := o.Insecure
 	for _, name := range []string{"peer", "http"} {
-		if at := beyond(o.at[name]); at != "" && !o.protected(name) && !slices.Contains(insecure, name) {
+		if at := firstExternal(o.at[name]); at != "" && !o.protected(name) && !slices.Contains(insecure, name) {
 			errs = append(errs, usagef("--%s %s can be reached from other machines: give --tls-cert, --tls-key and --tls-ca (floe cert makes them), or --insecure=%s to allow plaintext", name, at, name))
 		}
 	}
 	for _, name := range []string{"ice", "ice-ws", "nats", "rmr", "rmr-topics", "rtg", "nbi", "metrics"} {
-		if at := beyond(o.addresses(name)); at != "" && len(o.AllowFrom) == 0 && !o.encryptedNATS(name) {
+		if at := firstExternal(o.addresses(name)); at != "" && len(o.AllowFrom) == 0 && !o.encryptedNATS(name) {
 			errs = append(errs, usagef("--%s %s can be reached from other machines: list the allowed clients with --allow-from CIDR[,...]", name, at))
 			break
 		}
@@ -56,12 +60,13 @@ func (o *options) checkReach() error {
 func (o *options) plainRanges() map[string][]string {
 	plain := map[string][]string{}
 	for _, name := range ListenerNames {
-		if len(o.addresses(name)) == 0 || name == "ice-ssl" || name == "ice-wss" || name == "peer" && o.protected(name) || name == "http" && o.encrypted(name) || o.encryptedNATS(name) {
+		if len(o.addresses(name)) == 0 || name == "ice-ssl" || name == "ice-wss" ||
+			name == "peer" && o.protected(name) || name == "http" && o.encrypted(name) || o.encryptedNATS(name) {
 			continue
 		}
 		plain[name] = []string{}
 		switch {
-		case beyond(o.addresses(name)) == "":
+		case firstExternal(o.addresses(name)) == "":
 		case name == "peer", name == "http":
 			plain[name] = []string{"0.0.0.0/0", "::/0"}
 		default:
@@ -74,7 +79,7 @@ func (o *options) plainRanges() map[string][]string {
 }
 
 // firstExternal returns the first address that is not a loopback address, or "".
-func beyond(at []string) string {
+func firstExternal(at []string) string {
 	for _, a := range at {
 		ap, err := netip.ParseAddrPort(a)
 		if err != nil || !ap.Addr().IsLoopback() {
@@ -151,4 +156,49 @@ func published(bound net.Addr, advertised, flag, override string) (host string, 
 		return "", 0, usagef("--%s %q: the port must be a number from 1 to 65535", flag, override)
 	}
 	return h, int(n), nil
+}
+
+// dnsName requires a letter in the last label, so that a mistyped IP address does not pass as a name.
+var dnsName = regexp.MustCompile(`^(\w[\w-]{0,62}\.)*(\w[\w-]*)?[A-Za-z][\w-]*\.?$`)
+
+// checkAdvertise validates --advertise. It does not resolve the name, which for a container may appear only after
+// startup.
+func (o *options) checkAdvertise() error {
+	if ip, err := netip.ParseAddr(o.Advertise); o.Advertise == "" || err == nil && !ip.IsUnspecified() {
+		return nil
+	}
+	if len(o.Advertise) > 253 || !dnsName.MatchString(o.Advertise) {
+		return usagef("--advertise %q must be an IP address or DNS name that others can reach, without a port", o.Advertise)
+	}
+	if len(o.at["rmr"]) == 0 || o.RMRPublished != "" {
+		return nil
+	}
+	_, port, _ := net.SplitHostPort(o.at["rmr"][0]) // cannot fail: listenAt built the address
+	if source := net.JoinHostPort(o.Advertise, port); len(source) > rmrproto.MaxSource {
+		return usagef("--advertise: %s exceeds RMR's limit of %d bytes; set --rmr-published to a shorter name or an IP, or use --rmr off", source, rmrproto.MaxSource)
+	}
+	return nil
+}
+
+// allowedHosts returns the Host header values that loopback HTTP listeners accept: the machine's hostname, and the
+// names in the node's settings.
+func (o *options) allowedHosts() []string {
+	var names []string
+	if own, err := os.Hostname(); err == nil {
+		short, _, _ := strings.Cut(own, ".")
+		names = append(names, own, short)
+	}
+	for _, name := range o.AllowHosts {
+		names = append(names, strings.TrimSpace(name))
+	}
+	for _, address := range append([]string{o.Advertise, o.IcePublished, o.RMRPublished, o.RTGPublished}, o.Join...) {
+		if name := (&url.URL{Host: strings.TrimSpace(address)}).Hostname(); name != "*" {
+			names = append(names, name)
+		}
+	}
+	endpoints, _ := proto.ParseEndpoints(o.IcePublished) // empty if the flag is HOST[:PORT]
+	for _, e := range endpoints {
+		names = append(names, e.Host)
+	}
+	return names
 }

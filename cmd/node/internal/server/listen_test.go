@@ -30,7 +30,7 @@ func optionsOf(t *testing.T, c Config, listeners ...string) *options {
 	return o
 }
 
-func TestListeners(t *testing.T) {
+func TestListenerFlagsDefaultToBindAddress(t *testing.T) {
 	for _, tt := range []struct{ bind, ice, want string }{
 		{"127.0.0.2", ":11", "127.0.0.2:11"},
 		{"::1", ":11", "[::1]:11"},
@@ -60,7 +60,7 @@ func TestPlainListenersAreListed(t *testing.T) {
 	}
 }
 
-func TestPublished(t *testing.T) {
+func TestPublishedAddressPrefersOverride(t *testing.T) {
 	tests := []struct {
 		bound, advertised, override string
 		want                        string
@@ -85,7 +85,7 @@ func TestPublished(t *testing.T) {
 }
 
 // In particular, 0.0.0.0 must not also listen on [::].
-func TestListensOnWhatWasSaid(t *testing.T) {
+func TestListenBindsExactlyTheGivenAddress(t *testing.T) {
 	for at, want := range map[string]string{"0.0.0.0:0": "0.0.0.0", "127.0.0.1:0": "127.0.0.1", "[::]:0": "::"} {
 		l, p, err := listenBoth("ice", at)
 		if err != nil {
@@ -102,7 +102,7 @@ func TestListensOnWhatWasSaid(t *testing.T) {
 }
 
 // The bind addresses of RMR listeners are published to other nodes if they differ from the advertised ones.
-func TestBoundAddressesAreTold(t *testing.T) {
+func TestRMRBindAddressesArePublished(t *testing.T) {
 	for _, tt := range []struct {
 		topics, rmr, published string
 		want                   string // a substring of the result; PORT stands for the port of --rmr
@@ -116,18 +116,18 @@ func TestBoundAddressesAreTold(t *testing.T) {
 	} {
 		c := Config{Bind: "127.0.0.1", AllowFrom: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, RMRConfig: RMRConfig{RMRPublished: tt.published}}
 		o := optionsOf(t, c, "rmr", tt.rmr, "rmr-topics", tt.topics)
-		s, err := openSockets(o, "10.0.0.1", nil, newGate(o.AllowFrom, hclog.NewNullLogger()), newByPeer())
+		s, err := openSockets(o, "10.0.0.1", nil, newGate(o.AllowFrom, hclog.NewNullLogger()), newPeerCounters())
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, port, _ := net.SplitHostPort(s.plain["rmr"][0].Addr().String())
 		got := strings.Join(s.published[relay.BoundListener], " ")
 		if !strings.Contains(got, strings.ReplaceAll(tt.want, "PORT", port)) || tt.never != "" && strings.Contains(got, tt.never) {
-			t.Errorf("%s: told is %q", tt, got)
+			t.Errorf("%s: bound addresses = %q", tt, got)
 		}
 		for _, ip := range otherAddresses(t) {
 			if all := strings.Contains(tt.want, "[::]") || strings.Contains(tt.want, "0.0.0.0") && ip.To4() != nil; all != strings.Contains(" "+got+" ", " "+net.JoinHostPort(ip.String(), port)+" ") {
-				t.Errorf("%s: %s: told is %q", tt, ip, got)
+				t.Errorf("%s: %s: bound addresses = %q", tt, ip, got)
 			}
 		}
 		s.close()
@@ -147,4 +147,22 @@ func otherAddresses(t *testing.T) (out []net.IP) {
 		}
 	}
 	return out
+}
+
+func TestAdvertiseIsValidated(t *testing.T) {
+	long := strings.Repeat("floe.", 11) + "test"
+	for host, valid := range map[string]bool{
+		"": true, "10.0.0.1": true, "fd00::1": true, "floe1": true, "rtmgr_sim": true, "floe-0.floe.test.": true, "3f2a9c": true, long[1:]: true,
+		"0.0.0.0": false, "::": false, "10.0.0.256": false, "10.0.1": false, "floe:7400": false, "a..b": false, "a b": false, "-a": false,
+		"$(POD_IP)": false, long: false,
+	} {
+		c := Config{Bind: "127.0.0.1", Advertise: host, Listen: map[string]string{"peer": ":7400", "rmr": ":4560"}}
+		if err := c.Check(); (err == nil) != valid {
+			t.Errorf("--advertise %q: got %v, want valid: %t", host, err, valid)
+		}
+		c.RMRPublished = "floe"
+		if host == long && c.Check() != nil {
+			t.Errorf("a long name with --rmr-published: %v", c.Check())
+		}
+	}
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"maps"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -35,29 +36,29 @@ type Node struct {
 	audit   hclog.Logger
 	started time.Time
 
-	tls        *certs.Source // nil without certificates
-	iceTLS     *certs.Source // for Ice over ssl; nil without certificates
-	byPeer     byPeer
-	port       *wire.Port
-	sockets    *sockets
-	cluster    *cluster.Node
-	federation *federation.Federation
-	sender     *client.Client
-	budget     *delivery.Budget
-	hub        *delivery.Hub
-	face       *ice.Face
-	native     *native.Native
-	nats       *nats.Server
-	bridge     bridge
-	relay      *relay.Relay
-	manager    *manager.Manager
-	prober     *probe.Prober
-	nbi        *nbi.Server
-	sources    *nbi.Sources
-	files      routeFiles
-	http       *http.Server
-	starting   *http.Starting // serves the HTTP listeners, even before the data is loaded
-	httpEnds   []chan error   // the result of serving each HTTP listener
+	tls         *certs.Source // nil without certificates
+	iceTLS      *certs.Source // for Ice over ssl; nil without certificates
+	byPeer      peerCounters
+	port        *wire.Port
+	sockets     *sockets
+	cluster     *cluster.Node
+	federation  *federation.Federation
+	sender      *client.Client
+	budget      *delivery.Budget
+	hub         *delivery.Hub
+	ice         *ice.Face
+	native      *native.Native
+	nats        *nats.Server
+	bridge      bridge
+	relay       *relay.Relay
+	manager     *manager.Manager
+	prober      *probe.Prober
+	nbi         *nbi.Server
+	sources     *nbi.Sources
+	files       routeFiles
+	http        *http.Server
+	starting    *http.Starting // serves the HTTP listeners, even before the data is loaded
+	httpResults []chan error   // the result of serving each HTTP listener
 
 	// listening maps each listener's name to its addresses, for display.
 	listening map[string]string
@@ -65,7 +66,7 @@ type Node struct {
 	leave     chan struct{}
 	leaveOnce sync.Once
 	stopping  atomic.Bool   // the protocol adapters are shutting down
-	whole     chan struct{} // closed once the node accepts events and messages; see awaitState
+	caughtUp  chan struct{} // closed once the node accepts events and messages; see awaitState
 	leaders   atomic.Uint64 // number of leader changes seen
 	// seedProblem holds the reason why the seed routes cannot be loaded, or nil.
 	seedProblem atomic.Pointer[string]
@@ -80,9 +81,15 @@ func New(c Config) (*Node, error) {
 		return nil, err
 	}
 	pacer := processPacer()
-	n := &Node{options: o, started: time.Now(), byPeer: newByPeer(), changes: newChanges(), leave: make(chan struct{}), whole: make(chan struct{}), listening: map[string]string{}}
+	n := &Node{
+		options: o, started: time.Now(), byPeer: newPeerCounters(), changes: newChanges(),
+		leave: make(chan struct{}), caughtUp: make(chan struct{}), listening: map[string]string{},
+	}
 	n.log, n.audit = newLoggers(o)
-	for _, step := range []func() error{n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget, n.makeDelivery, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeHTTP} {
+	for _, step := range []func() error{
+		n.openTLS, n.openPort, n.openSockets, n.serveProbes, n.openCluster, n.makeFederation, n.openBudget,
+		n.makeDelivery, n.makeIce, n.makeNative, n.makeNATS, n.makeRMR, n.makeNBI, n.makeHTTP,
+	} {
 		if err := step(); err != nil {
 			n.abandon()
 			return nil, err
@@ -111,7 +118,8 @@ type Info struct {
 
 // Info describes the node's listeners.
 func (n *Node) Info() Info {
-	return Info{n.cluster.ID(), n.listening, n.options.plainRanges(), firstOrNone(n.sockets.published["http"]), n.options.encrypted("http")}
+	address := firstOrNone(n.sockets.published["http"])
+	return Info{n.cluster.ID(), n.listening, n.options.plainRanges(), address, n.options.encrypted("http")}
 }
 
 // Reconfigure applies the log level, the queue limits and the snapshot threshold
@@ -140,8 +148,8 @@ func newLoggers(o *options) (log hclog.InterceptLogger, audit hclog.Logger) {
 func (n *Node) abandon() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	if n.face != nil {
-		_ = n.face.Shutdown(ctx) // the caller reports the original error
+	if n.ice != nil {
+		_ = n.ice.Shutdown(ctx) // the caller reports the original error
 	}
 	if n.manager != nil {
 		n.manager.Shutdown(ctx)
@@ -174,13 +182,12 @@ func (n *Node) openSockets() error {
 	if err != nil {
 		return err
 	}
-	n.sockets, err = openSockets(n.options, host, n.iceServerTLS(), newGate(n.options.AllowFrom, n.log.Named("access")), n.byPeer)
+	gate := newGate(n.options.AllowFrom, n.log.Named("access"))
+	n.sockets, err = openSockets(n.options, host, n.iceServerTLS(), gate, n.byPeer)
 	if err != nil {
 		return err
 	}
-	for name, at := range n.sockets.listening {
-		n.listening[name] = at
-	}
+	maps.Copy(n.listening, n.sockets.listening)
 	return nil
 }
 
@@ -191,7 +198,7 @@ func (n *Node) serveProbes() error {
 	for name, serve := range map[string]func(net.Listener) error{"http": n.starting.Serve, "metrics": n.starting.ServeHealth} {
 		for _, l := range n.sockets.plain[name] {
 			end := make(chan error, 1)
-			n.httpEnds = append(n.httpEnds, end)
+			n.httpResults = append(n.httpResults, end)
 			go func() { end <- serve(l) }()
 		}
 	}
@@ -209,28 +216,28 @@ func (n *Node) makeHTTP() error {
 		TLS:      n.httpTLS(),
 		Group:    n.audited(),
 		Audit:    n.audit,
-		Nodes:    nodesFace{n},
+		Nodes:    nodesAPI{n},
 		Serving:  n.serving,
-		Events:   eventsFace{n},
+		Events:   eventsAPI{n},
 		Clusters: n.federation,
 		Settings: n.options.Settings,
 		Figures:  n.hub,
 		Natives:  n.native,
-		Cluster:  clusterFace{n},
+		Cluster:  trafficAPI{n},
 		Apps:     appsFace{n.manager},
 		Log:      n.log.Named("http"),
 
 		EventTraces:   n.hub,
 		MessageTraces: messageTraces{n.relay}, Endpoints: n.relay,
 
-		OldManager: readOldManager,
+		OldManager: readRtmgr,
 
 		Hosts: n.options.allowedHosts(), EventSizeMax: n.options.MessageSizeMax,
 
 		RefuseReserved: n.options.RefuseReserved,
 		Program:        n.options.Version,
 
-		Collectors: []prometheus.Collector{metrics.NewCollector(n.figures), n.changes},
+		Collectors: []prometheus.Collector{metrics.NewCollector(n.metricsSnapshot), n.changes},
 	})
 	n.starting.Attach(n.http)
 	return nil
@@ -255,8 +262,8 @@ func (n *Node) makeNative() error {
 
 // announce publishes this node's listener addresses to the cluster.
 func (n *Node) announce() {
-	if n.face != nil {
-		n.sockets.published["ice"] = n.face.PublishedEndpoints()
+	if n.ice != nil {
+		n.sockets.published["ice"] = n.ice.PublishedEndpoints()
 	}
 	n.cluster.SetAddresses(n.sockets.published)
 }

@@ -22,7 +22,7 @@ func (n *Node) serving() error {
 		return errors.New("the cluster is bootstrapping")
 	}
 	select {
-	case <-n.whole:
+	case <-n.caughtUp:
 		return n.cluster.Impaired() // fails only while the other nodes have a leader
 	default:
 		return errors.New("starting: catching up with the cluster")

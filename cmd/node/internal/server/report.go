@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"floe/cluster"
 	"floe/cmd/node/internal/metrics"
+	"floe/fsm"
 	"floe/transport/delivery"
 	"floe/transport/http"
 	"floe/transport/http/api"
@@ -24,38 +26,42 @@ const (
 	reportMethod  = "node.report"
 	trafficMethod = "node.traffic"
 	// askTime is how long the other nodes have to respond.
-	askTime     = time.Second
-	queuesSince = 4
+	askTime = time.Second
 )
 
 // serveReports registers the handlers for the other nodes' status requests.
 func (n *Node) serveReports() {
 	n.cluster.Handle(reportMethod, func(context.Context, string, []byte) ([]byte, error) {
 		r := n.report()
-		if n.cluster.View().Version < queuesSince {
+		if n.cluster.View().Version < fsm.Version4 { // older releases do not list backlogs
 			r.Queues = nil
 		}
 		return json.Marshal(r)
 	})
-	n.cluster.Handle(trafficMethod, func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.nodeTraffic()) })
+	n.cluster.Handle(trafficMethod, func(context.Context, string, []byte) ([]byte, error) {
+		return json.Marshal(n.nodeTraffic())
+	})
 }
 
 // report returns this node's own status. The requesting node adds the fields that come from cluster membership.
 func (n *Node) report() api.NodeReport {
-	r := api.NodeReport{ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1, Connections: map[string]int{},
-		UptimeSeconds: time.Since(n.started).Seconds(), Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...)}
+	r := api.NodeReport{
+		ID: n.cluster.ID(), Answers: true, AppliedIndex: n.cluster.View().Index, ContactAge: -1,
+		Connections: map[string]int{}, UptimeSeconds: time.Since(n.started).Seconds(),
+		Problems: append(append(n.cluster.Problems(), n.hub.Problems()...), n.problems()...),
+	}
 	if age, ever := n.cluster.LastContact(); ever {
 		r.ContactAge = age.Seconds()
 	}
-	figures := n.cluster.Figures()
-	r.DiskFree, r.DiskReserve = figures.Free, figures.Reserve
-	listeners := n.listenerFigures()
+	disk := n.cluster.Figures()
+	r.DiskFree, r.DiskReserve = disk.Free, disk.Reserve
+	listeners := n.listenerStats()
 	for _, l := range listeners {
 		r.Connections[l.Name] = l.Connections
 	}
 	r.Queues = n.queues()
 	r.Peers = metrics.BusiestPeers(listeners)
-	r.Events, r.Messages = eventCounts(n.hub.Stats(), n.native.Stats()), messageCounts(n.relay.Stats())
+	r.Events, r.Messages = eventCounts(n.hub.Stats(), n.native.Stats()), messageCounts(n.relay.Stats().Total)
 	return r
 }
 
@@ -68,45 +74,40 @@ func eventCounts(ice delivery.Stats, own native.Stats) api.Counts {
 		Dropped: ice.Total.Lost() + own.Dropped, Queued: ice.Total.Queued + offered - past}
 }
 
-func messageCounts(s relay.Stats) api.Counts {
-	return api.Counts{Offered: s.Total.Offered, Delivered: s.Total.Delivered, Dropped: s.Total.Lost(), Queued: s.Total.Queued}
+func messageCounts(c relay.Counts) api.Counts {
+	return api.Counts{Offered: c.Offered, Delivered: c.Delivered, Dropped: c.Lost(), Queued: c.Queued}
 }
 
 // nodeTraffic returns this node's counters for its busiest topics, endpoints and routes.
 func (n *Node) nodeTraffic() http.NodeTraffic {
 	events, messages := n.hub.Stats(), n.relay.Stats()
-	t := http.NodeTraffic{Events: eventCounts(events, n.native.Stats()), Messages: messageCounts(messages),
-		Topics: http.TopicFigures(n.cluster.View(), events, n.native, metrics.MostTopics)}
+	t := http.NodeTraffic{Events: eventCounts(events, n.native.Stats()), Messages: messageCounts(messages.Total),
+		Topics: http.TopicFigures(n.cluster.View(), events, n.native, metrics.MaxTopics)}
 	links := 0
 	for i := range t.Topics {
 		of := &t.Topics[i]
-		of.Links = of.Links[:min(len(of.Links), max(0, metrics.MostLinks-links))]
+		of.Links = of.Links[:min(len(of.Links), max(0, metrics.MaxLinks-links))]
 		links += len(of.Links)
 	}
 	slices.SortStableFunc(messages.Endpoints, func(a, b relay.EndpointStats) int { return cmp.Compare(b.Offered, a.Offered) })
-	for _, e := range messages.Endpoints[:min(len(messages.Endpoints), metrics.MostEndpoints)] {
-		t.Endpoints = append(t.Endpoints, api.EndpointTraffic{Name: e.Name, Dead: e.Dead,
-			Counts: api.Counts{Offered: e.Offered, Delivered: e.Delivered, Dropped: e.Lost(), Queued: e.Queued}})
+	for _, e := range messages.Endpoints[:min(len(messages.Endpoints), metrics.MaxEndpoints)] {
+		t.Endpoints = append(t.Endpoints, api.EndpointTraffic{Name: e.Name, Dead: e.Dead, Counts: messageCounts(e.Counts)})
 	}
 	slices.SortStableFunc(messages.Routes, func(a, b relay.RouteStats) int { return cmp.Compare(b.Messages, a.Messages) })
-	for _, r := range messages.Routes[:min(len(messages.Routes), metrics.MostRoutes)] {
+	for _, r := range messages.Routes[:min(len(messages.Routes), metrics.MaxRoutes)] {
 		t.Routes = append(t.Routes, api.RouteTraffic{MType: r.MType, SubID: r.SubID, Messages: r.Messages})
 	}
 	return t
 }
 
 // trafficAPI implements http.Cluster.
-type clusterFace struct{ *Node }
+type trafficAPI struct{ *Node }
 
 // Traffic returns the counters of each node, and the ids of the nodes that did not respond.
-func (f clusterFace) Traffic(ctx context.Context) (by map[string]http.NodeTraffic, missing []string) {
+func (f trafficAPI) Traffic(ctx context.Context) (by map[string]http.NodeTraffic, missing []string) {
 	by, failed := askOthers[http.NodeTraffic](ctx, f.Node, trafficMethod)
 	by[f.cluster.ID()] = f.nodeTraffic()
-	for id := range failed {
-		missing = append(missing, id)
-	}
-	slices.Sort(missing)
-	return by, missing
+	return by, slices.Sorted(maps.Keys(failed))
 }
 
 // askOthers calls a method on all other nodes concurrently.
@@ -151,20 +152,21 @@ func (n *Node) others() []string {
 }
 
 // addReports adds each node's report to out, and the other nodes' problems to out.Problems.
-func (f nodesFace) addReports(out *api.Status, members []cluster.MemberInfo, by map[string]api.NodeReport, failed map[string]error) {
+func (f nodesAPI) addReports(out *api.Status, members []cluster.MemberInfo, by map[string]api.NodeReport,
+	failed map[string]error) {
 	by[out.Node] = f.report()
-	foremost := uint64(0)
+	highest := uint64(0)
 	for _, r := range by {
-		foremost = max(foremost, r.AppliedIndex)
+		highest = max(highest, r.AppliedIndex)
 	}
 	for _, m := range members {
-		r, answers := by[m.ID]
-		if !answers {
+		r, responded := by[m.ID]
+		if !responded {
 			r = api.NodeReport{ContactAge: -1, Connections: map[string]int{}, Problems: []string{}, AppliedIndex: m.Applied}
 		}
 		r.ID, r.Role, r.Address, r.Version, r.Draining = m.ID, m.Role, m.Address, m.Version, m.Draining
-		if answers {
-			r.Lag = foremost - r.AppliedIndex
+		if responded {
+			r.Lag = highest - r.AppliedIndex
 		}
 		out.Nodes = append(out.Nodes, r)
 		if m.ID == out.Node {
@@ -175,14 +177,15 @@ func (f nodesFace) addReports(out *api.Status, members []cluster.MemberInfo, by 
 				out.Problems = append(out.Problems, "node "+m.ID+": "+p)
 			}
 		}
-		if err := failed[m.ID]; !answers && err != nil && m.Role != "unreachable" && m.Applied > 0 {
-			out.Problems = append(out.Problems, fmt.Sprintf("node %s does not report its status: %s", m.ID, whySilent(err)))
+		if err := failed[m.ID]; !responded && err != nil && m.Role != "unreachable" && m.Applied > 0 {
+			problem := fmt.Sprintf("node %s does not report its status: %s", m.ID, reportFailure(err))
+			out.Problems = append(out.Problems, problem)
 		}
 	}
 }
 
 // reportFailure explains why a reachable node sent no report.
-func whySilent(err error) string {
+func reportFailure(err error) string {
 	var refused *cluster.Refused
 	if errors.As(err, &refused) && refused.Code == cluster.CodeUnknownMethod {
 		return "it runs an older version"

@@ -10,8 +10,6 @@ import (
 
 // part is a component's goroutine, which runs until it is canceled.
 type part struct {
-	name string
-	run  func(ctx context.Context) error
 	stop context.CancelFunc
 	done chan struct{}
 }
@@ -20,18 +18,18 @@ type part struct {
 // events left undelivered.
 func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	failed := make(chan error, 16)
-	core := n.startPart(failed, "cluster", n.cluster.Run)
-	secrets := n.startPart(failed, "tls", n.runTLS)
-	hub := n.startPart(failed, "delivery", n.hub.Run)
-	exchange := n.startPart(failed, "native", n.native.Run)
-	leaders := n.startPart(failed, "leaders", n.countLeaders)
-	seed := n.startPart(failed, "seed", n.seedRoutes)
-	manager := n.startPart(failed, "rtg", n.runManager)
-	prober := n.startPart(failed, "probe", n.prober.Run)
-	sources := n.startPart(failed, "nbi", n.runSources)
-	state := n.startPart(failed, "state", n.awaitState)
-	var faces sync.WaitGroup
-	n.serveFaces(&faces, failed)
+	core := startPart(failed, n.cluster.Run)
+	certs := startPart(failed, n.runTLS)
+	hub := startPart(failed, n.hub.Run)
+	native := startPart(failed, n.native.Run)
+	leaders := startPart(failed, n.countLeaders)
+	seed := startPart(failed, n.seedRoutes)
+	manager := startPart(failed, n.runManager)
+	prober := startPart(failed, n.prober.Run)
+	sources := startPart(failed, n.runSources)
+	state := startPart(failed, n.awaitState)
+	var listeners sync.WaitGroup
+	n.serveListeners(&listeners, failed)
 
 	select {
 	case <-ctx.Done():
@@ -48,23 +46,23 @@ func (n *Node) Run(ctx context.Context) (left Undelivered, err error) {
 	defer cancel()
 	before := n.native.Stats()
 	state.end()
-	n.stopFaces(limit)
-	faces.Wait()
+	n.stopListeners(limit)
+	listeners.Wait()
 	left = n.finishDelivery(limit)
 	left.Events += int(n.native.Stats().Dropped - before.Dropped)
 	sources.end()
 	prober.end()
 	manager.end()
-	exchange.end()
+	native.end()
 	hub.end()
 	seed.end()
 	leaders.end()
-	secrets.end()
+	certs.end()
 	deadline, _ := limit.Deadline()
 	n.cluster.StopBy(deadline)
 	core.end()
-	if shut := n.port.Shutdown(limit); shut != nil {
-		n.log.Warn("peer port shutdown timed out", "error", shut)
+	if portErr := n.port.Shutdown(limit); portErr != nil {
+		n.log.Warn("peer port shutdown timed out", "error", portErr)
 	}
 	// Closing the port drops the events that other nodes have not accepted. Drain waits until they are counted.
 	left.Events += n.native.Drain(limit) + int(n.native.Stats().DroppedBetween-before.DroppedBetween)
@@ -86,10 +84,9 @@ func firstError(failed chan error, already error) error {
 	return nil
 }
 
-func (n *Node) startPart(failed chan<- error, name string, run func(context.Context) error) *part {
-	p := &part{name: name, run: run, done: make(chan struct{})}
+func startPart(failed chan<- error, run func(context.Context) error) *part {
 	ctx, cancel := context.WithCancel(context.Background())
-	p.stop = cancel
+	p := &part{stop: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		if err := run(ctx); err != nil {
@@ -107,7 +104,7 @@ func (p *part) end() {
 // awaitState makes the node accept events and messages once its replica has caught up. Before that, they would miss the
 // latest subscribers and routes.
 func (n *Node) awaitState(ctx context.Context) error {
-	defer close(n.whole)
+	defer close(n.caughtUp)
 	if err := n.cluster.AwaitCurrent(ctx); err != nil && ctx.Err() == nil {
 		n.log.Warn("forwarding by the local replica, which may lack the latest changes", "why", err)
 	}
@@ -115,7 +112,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 	n.awaitSubscriptions(ctx)
 	err := n.importDatabase(ctx)
 	if err != nil || ctx.Err() != nil {
-		n.face.Drain(true) // waiting clients must not be told that their topics are gone
+		n.ice.Drain(true) // waiting clients must not be told that their topics are gone
 	} else {
 		n.hub.Resume()
 	}
@@ -126,7 +123,7 @@ func (n *Node) awaitState(ctx context.Context) error {
 }
 
 // serveListeners serves all listeners. Those for events, messages and route tables wait until the node has caught up.
-func (n *Node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
+func (n *Node) serveListeners(wg *sync.WaitGroup, failed chan<- error) {
 	serve := func(f func() error) {
 		wg.Go(func() {
 			if err := f(); err != nil && !n.stopping.Load() {
@@ -135,16 +132,16 @@ func (n *Node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
 		})
 	}
 	for _, l := range n.sockets.ice {
-		serve(func() error { return n.face.ServeRole(&awaited{l.Listener, n}, l.transport, l.role) })
+		serve(func() error { return n.ice.ServeRole(&awaited{l.Listener, n}, l.transport, l.role) })
 	}
 	for _, p := range n.sockets.packets {
 		serve(func() error {
-			<-n.whole
-			return n.face.ServePacketRole(p.PacketConn, p.role)
+			<-n.caughtUp
+			return n.ice.ServePacketRole(p.PacketConn, p.role)
 		})
 	}
 	n.starting.Release()
-	for _, end := range n.httpEnds {
+	for _, end := range n.httpResults {
 		serve(func() error { return <-end })
 	}
 	n.serveRMR(serve)
@@ -156,8 +153,8 @@ func (n *Node) serveFaces(wg *sync.WaitGroup, failed chan<- error) {
 	}
 }
 
-// waitingListener holds back accepted connections until the node has caught up. While the node is outside a cluster, it
-// closes them at once, so that clients move on to other nodes.
+// awaited is a listener that holds back accepted connections until the node has caught up. While the node is outside a
+// cluster, it closes them at once, so that clients move on to other nodes.
 type awaited struct {
 	net.Listener
 	node *Node
@@ -171,16 +168,16 @@ func (a *awaited) Accept() (net.Conn, error) {
 		}
 		a.node.holdWhileForming()
 		if !a.node.cluster.Outside() && !a.node.isRemoved() {
-			<-a.node.whole
+			<-a.node.caughtUp
 			return c, nil
 		}
-		_ = c.Close() // never used
+		_ = c.Close()
 	}
 }
 
 // stopListeners shuts down all protocol adapters within half of the remaining time. A stalled client must not use up
 // the time needed to deliver queued events.
-func (n *Node) stopFaces(ctx context.Context) {
+func (n *Node) stopListeners(ctx context.Context) {
 	n.stopping.Store(true) // from now on an error from Serve is expected
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
@@ -194,7 +191,7 @@ func (n *Node) stopFaces(ctx context.Context) {
 		}
 	})
 	all.Go(func() {
-		if err := n.face.Shutdown(ctx); err != nil {
+		if err := n.ice.Shutdown(ctx); err != nil {
 			n.log.Warn("ice shutdown timed out", "error", err)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/wake"
 	"floe/cmd/node/internal/textfile"
 	"floe/fsm"
 	"floe/routing"
@@ -56,11 +57,7 @@ func (s *seed) run(ctx context.Context) error {
 		if s.try(ctx, u) {
 			return nil
 		}
-		select {
-		case <-changed:
-		case <-time.After(seedPause):
-		case <-ctx.Done():
-		}
+		wake.After(ctx, seedPause, changed)
 	}
 	return nil
 }
@@ -73,21 +70,21 @@ func (s *seed) fail(err error) {
 func (s *seed) read() (routing.Update, error) {
 	info, err := os.Stat(s.path)
 	if err != nil {
-		return routing.Update{}, reason(err)
+		return routing.Update{}, withoutPath(err)
 	}
 	if info.Size() > RoutesLimit {
 		return routing.Update{}, fmt.Errorf("more than %d bytes", RoutesLimit)
 	}
 	text, err := textfile.Read(s.path)
 	if err != nil {
-		return routing.Update{}, reason(err)
+		return routing.Update{}, withoutPath(err)
 	}
 	p := routing.Parse(string(text), s.options)
 	return p.Update, p.Err()
 }
 
 // withoutPath removes the file name from an error, for messages that already contain it.
-func reason(err error) error {
+func withoutPath(err error) error {
 	var at *os.PathError
 	if errors.As(err, &at) {
 		return at.Err
@@ -104,7 +101,7 @@ func (s *seed) try(ctx context.Context, u routing.Update) bool {
 		return false
 	}
 	if v.Routes.LoadedAt != 0 {
-		s.tooLate(v.Routes.LoadedAt)
+		s.log.Info("seed routes skipped: the cluster has routes", "file", s.path, "version", v.Routes.LoadedAt)
 		return true
 	}
 	r, err := routeload.New(s.group).Load(ctx, u, fsm.AtVersion(0), "seed "+s.path)
@@ -117,10 +114,6 @@ func (s *seed) try(ctx context.Context, u routing.Update) bool {
 		return true
 	}
 	return false // too early, or another node was first; the next attempt finds out
-}
-
-func (s *seed) tooLate(version uint64) {
-	s.log.Info("seed routes skipped: the cluster has routes", "file", s.path, "version", version)
 }
 
 // seedRoutes loads --seed-routes.
@@ -148,7 +141,8 @@ func (n *Node) problems() []string {
 	}
 	for _, a := range messages.Alarms {
 		if a.Raised {
-			all = append(all, fmt.Sprintf("RMR application %s says: %s (since %s)", a.Source, strconv.QuoteToGraphic(a.Text), a.At.UTC().Format(time.RFC3339)))
+			all = append(all, fmt.Sprintf("RMR application %s says: %s (since %s)",
+				a.Source, strconv.QuoteToGraphic(a.Text), a.At.UTC().Format(time.RFC3339)))
 		}
 	}
 	return all

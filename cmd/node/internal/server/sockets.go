@@ -11,12 +11,13 @@ import (
 	"floe/transport/ice/proto"
 	"floe/transport/ice/server"
 	"floe/transport/rmr/relay"
+	"floe/transport/socket"
 )
 
 // sockets holds the listeners of the protocol adapters.
 type sockets struct {
 	gate    *gate
-	byPeer  byPeer
+	byPeer  peerCounters
 	ice     []iceSocket
 	packets []icePackets
 	// plain maps the name of each non-Ice listener to its sockets.
@@ -55,8 +56,11 @@ var iceKinds = []iceKind{
 
 // openSockets opens all listeners. host is advertised for those with a wildcard address. secure supplies the TLS
 // settings for Ice, gate restricts the plaintext listeners, and byPeer counts connections.
-func openSockets(o *options, host string, secure adapterTLS, gate *gate, byPeer byPeer) (*sockets, error) {
-	s := &sockets{gate: gate, byPeer: byPeer, plain: map[string][]net.Listener{}, listening: map[string]string{}, published: map[string][]string{}}
+func openSockets(o *options, host string, secure adapterTLS, gate *gate, byPeer peerCounters) (*sockets, error) {
+	s := &sockets{
+		gate: gate, byPeer: byPeer, plain: map[string][]net.Listener{},
+		listening: map[string]string{}, published: map[string][]string{},
+	}
 	if err := s.openAll(o, host, secure); err != nil {
 		s.close()
 		return nil, err
@@ -98,13 +102,13 @@ func (s *sockets) openPlain(o *options, name, at, host string) error {
 	if err != nil {
 		return err
 	}
-	s.note(name, l.Addr().String())
+	s.addListening(name, l.Addr().String())
 	flag, override := publishedAs(o, name)
-	told, port, err := published(l.Addr(), advertisedFor(l.Addr(), host, o), flag, override)
+	advertised, port, err := published(l.Addr(), advertisedFor(l.Addr(), host, o), flag, override)
 	if err != nil {
 		return err
 	}
-	s.published[name] = append(s.published[name], net.JoinHostPort(told, strconv.Itoa(port)))
+	s.published[name] = append(s.published[name], net.JoinHostPort(advertised, strconv.Itoa(port)))
 	if name == "rmr" || name == "rmr-topics" {
 		s.publishBound(name, l.Addr())
 	}
@@ -175,19 +179,19 @@ func (s *sockets) openIce(o *options, name, at, host string, kind proto.Endpoint
 	if err != nil {
 		return err
 	}
-	s.note(name, l.Addr().String())
-	told, port, err := published(l.Addr(), advertisedFor(l.Addr(), host, o), "ice-published", plainHost(o.IcePublished))
+	s.addListening(name, l.Addr().String())
+	advertised, port, err := published(l.Addr(), advertisedFor(l.Addr(), host, o), "ice-published", plainHost(o.IcePublished))
 	if err != nil {
 		return err
 	}
-	s.published["ice"] = append(s.published["ice"], endpoint(kind, told, port))
+	s.published["ice"] = append(s.published["ice"], endpoint(kind, advertised, port))
 	if kind != proto.EndpointSSL && kind != proto.EndpointWSS {
 		l = s.gate.listener(t.Name, l)
 	}
 	s.ice = append(s.ice, iceSocket{s.byPeer[t.Name].Listener(l), t, ice.RoleAll})
 	if packets != nil {
 		s.packets = append(s.packets, icePackets{s.gate.packets("udp", packets), ice.RoleAll})
-		s.published["ice"] = append(s.published["ice"], endpoint(proto.EndpointUDP, told, port))
+		s.published["ice"] = append(s.published["ice"], endpoint(proto.EndpointUDP, advertised, port))
 	}
 	return nil
 }
@@ -225,7 +229,7 @@ func advertisedFor(bound net.Addr, host string, o *options) string {
 	return ""
 }
 
-func (s *sockets) note(name, at string) {
+func (s *sockets) addListening(name, at string) {
 	s.listening[name] = strings.TrimSpace(s.listening[name] + " " + at)
 }
 
@@ -242,4 +246,27 @@ func (s *sockets) close() {
 			_ = l.Close()
 		}
 	}
+}
+
+// peerCounters holds each listener's connection counters per remote address. The key is the listener's metric label.
+type peerCounters map[string]*socket.Peers
+
+func newPeerCounters() peerCounters {
+	b := peerCounters{"peer": {}}
+	for _, k := range iceKinds {
+		b[k.transport.Name] = &socket.Peers{}
+	}
+	for _, name := range plainKinds {
+		b[name] = &socket.Peers{}
+	}
+	b["metrics"] = b["http"] // one server handles both, under one label
+	return b
+}
+
+// traffic returns a listener's counters, or nil for a datagram listener.
+func (b peerCounters) traffic(listener string) []socket.PeerTraffic {
+	if p := b[listener]; p != nil {
+		return p.Figures()
+	}
+	return nil
 }

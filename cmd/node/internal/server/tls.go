@@ -148,7 +148,7 @@ func (n *Node) certificate() *api.Certificate {
 }
 
 // verifyNodeID checks that the id a peer claims matches its certificate, if it has one.
-func claims(s *wire.Stream, id string) error {
+func verifyNodeID(s *wire.Stream, id string) error {
 	if from, known := s.RemoteAddr().(interface{ NodeID() string }); known && from.NodeID() != id {
 		return fmt.Errorf("node %s says that it is node %s", from.NodeID(), id)
 	}

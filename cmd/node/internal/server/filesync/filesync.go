@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -70,9 +71,6 @@ func poll(ctx context.Context, step func(context.Context) (done bool)) {
 		if done {
 			return
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
-		}
+		wake.After(ctx, pollInterval)
 	}
 }

@@ -15,30 +15,21 @@ import (
 
 	"floe/fsm"
 	"floe/routing/derive"
+	"floe/scripts/floetest/fakecluster"
 )
 
 // member is one node's access to a shared fake cluster.
 type member struct {
-	*fsm.State
+	*fakecluster.Cluster
 	id string
 }
 
-func (m member) ID() string                              { return m.id }
-func (m member) Read(context.Context) (*fsm.View, error) { return m.View(), nil }
+func (m member) ID() string { return m.id }
 
-func (m member) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	r := m.Apply(&raft.Log{Index: m.View().Index + 1, Data: b}).(fsm.Result)
-	return r, r.Err()
-}
-
-func newState(t *testing.T) *fsm.State {
-	s := fsm.New(fsm.Config{})
+func newState(t *testing.T) *fakecluster.Cluster {
+	s := fakecluster.New(fsm.New(fsm.Config{}))
 	s.StoreConfiguration(1, raft.Configuration{Servers: []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
-	if _, err := (member{State: s}).Propose(t.Context(), fsm.Init{ClusterID: "c", Version: fsm.Version4}, ""); err != nil {
+	if _, err := s.Commit(fsm.Init{ClusterID: "c", Version: fsm.Version4}); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -110,8 +101,9 @@ func TestOnlyEditsOfTheRoutesApply(t *testing.T) {
 
 func TestBadRoutesChangeNothing(t *testing.T) {
 	r := newRoutes(t, member{newState(t), "n1"})
-	if r.step(t.Context()); len(r.Problems()) != 1 {
-		t.Error("a missing file is no problem")
+	r.step(t.Context())
+	if len(r.Problems()) != 1 {
+		t.Error("a missing file was not reported as a problem")
 	}
 	edit(t, r, tableTo("a"), 1, 2)
 	for _, bad := range []string{"", "newrt|start\nmse|100|-1|b:1\n", tableTo("no host"), strings.Repeat(tableTo("b"), 100)} {
@@ -138,7 +130,7 @@ func (s slow) Read(ctx context.Context) (*fsm.View, error) {
 	return s.member.Read(ctx)
 }
 
-func TestSlowNodeKeepsTheNextEdit(t *testing.T) {
+func TestSlowNodeDoesNotOverwriteLaterEdit(t *testing.T) {
 	s := newState(t)
 	quick := newRoutes(t, member{s, "n1"})
 	late := newRoutes(t, slow{member{s, "n2"}, sync.OnceFunc(func() {
@@ -146,7 +138,7 @@ func TestSlowNodeKeepsTheNextEdit(t *testing.T) {
 		edit(t, quick, tableTo("b"), 2, 2)
 	})})
 	if got := edit(t, late, tableTo("a"), 1, 3); got != "b" {
-		t.Errorf("%s is in force", got)
+		t.Errorf("route in force leads to %s, want b", got)
 	}
 }
 

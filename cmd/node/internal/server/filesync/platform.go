@@ -56,7 +56,8 @@ func (p *Platform) step(ctx context.Context) (done bool) {
 	_, readBefore := history.Copy(now.Node)
 	apply := v.Routes.Facts.Config().Empty() || readBefore && isEdit(history, now)
 	if apply {
-		_, err := p.Group.Propose(ctx, fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetConfig, Config: &p.Config}}}, platformFile)
+		op := fsm.ChangeFacts{Changes: []derive.Change{{Kind: derive.SetConfig, Config: &p.Config}}}
+		_, err := p.Group.Propose(ctx, op, platformFile)
 		if errors.Is(err, fsm.ErrRoutes) {
 			p.Log.Warn("--nbi-config was refused", "error", err)
 			p.compared.Store(true)
@@ -70,7 +71,8 @@ func (p *Platform) step(ctx context.Context) (done bool) {
 	if v.Version >= fsm.Version4 && record(ctx, p.Group, history, now, inForce) != nil {
 		return false
 	}
-	if p.compared.Store(true); inForce {
+	p.compared.Store(true)
+	if inForce {
 		p.Log.Info("routes are derived by what --nbi-config says", "file", p.Path)
 	} else {
 		p.Log.Warn("--nbi-config differs from the configuration in force and is not applied", "file", p.Path)

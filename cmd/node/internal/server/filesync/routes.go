@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -97,7 +96,8 @@ func (r *Routes) read() error {
 		return errors.New("not a regular file")
 	case info.Size() > r.Limit:
 		return fmt.Errorf("larger than %d bytes", r.Limit)
-	case f != nil && info.Size() > smallFile && os.SameFile(info, f.info) && info.Size() == f.info.Size() && info.ModTime().Equal(f.info.ModTime()):
+	case f != nil && info.Size() > smallFile && os.SameFile(info, f.info) &&
+		info.Size() == f.info.Size() && info.ModTime().Equal(f.info.ModTime()):
 		f.settled = true
 		return nil
 	}
@@ -113,12 +113,13 @@ func (r *Routes) read() error {
 	p := routing.Parse(string(text), r.Options)
 	r.file = &routeText{info: info, sum: sum, update: p.Update, err: p.Err()}
 	for _, finding := range slices.Backward(p.Findings) {
-		if text := fmt.Sprint(finding); strings.Contains(text, "unknown word") || strings.Contains(text, "outside of a") {
-			r.file.skipped = errors.New(text)
+		if finding.Code == routing.UnknownWord {
+			r.file.skipped = errors.New(finding.String())
 		}
 	}
 	if r.file.err == nil && len(p.Findings) > 0 {
-		r.Log.Warn("--routes-file has warnings; floe routes check lists all", "file", r.Path, "count", len(p.Findings), "first", p.Findings[0])
+		r.Log.Warn("--routes-file has warnings; floe routes check lists all",
+			"file", r.Path, "count", len(p.Findings), "first", p.Findings[0])
 	}
 	return nil
 }
@@ -166,7 +167,8 @@ func (r *Routes) load(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.Log.Info("loaded --routes-file", "file", r.Path, "routes", result.Routes, "meids", result.MEIDs, "version", result.Version)
+		r.Log.Info("loaded --routes-file", "file", r.Path,
+			"routes", result.Routes, "meids", result.MEIDs, "version", result.Version)
 	}
 	return record(ctx, r.Group, history, now, edited)
 }

@@ -15,11 +15,11 @@ import (
 )
 
 // nodesAPI implements http.Nodes, the membership operations of the HTTP API.
-type nodesFace struct{ *Node }
+type nodesAPI struct{ *Node }
 
-func (f nodesFace) ID() string { return f.cluster.ID() }
+func (f nodesAPI) ID() string { return f.cluster.ID() }
 
-func (f nodesFace) Members(ctx context.Context) []api.Member {
+func (f nodesAPI) Members(ctx context.Context) []api.Member {
 	view := f.cluster.View()
 	out := []api.Member{}
 	for _, m := range f.cluster.Members(ctx) {
@@ -31,12 +31,13 @@ func (f nodesFace) Members(ctx context.Context) []api.Member {
 func memberValue(v *fsm.View, m cluster.MemberInfo) api.Member {
 	recorded, _ := v.Member(m.ID)
 	return api.Member{
-		ID: m.ID, Address: m.Address, Role: m.Role, Voter: m.Voter, Version: m.Version, Draining: m.Draining, Addresses: recorded.Addresses,
+		ID: m.ID, Address: m.Address, Role: m.Role, Voter: m.Voter, Version: m.Version, Draining: m.Draining,
+		Addresses: recorded.Addresses,
 	}
 }
 
 // Status combines this node's status with the reports of the other nodes.
-func (f nodesFace) Status(ctx context.Context) api.Status {
+func (f nodesAPI) Status(ctx context.Context) api.Status {
 	var by map[string]api.NodeReport
 	var failed map[string]error
 	var asking sync.WaitGroup
@@ -45,9 +46,11 @@ func (f nodesFace) Status(ctx context.Context) api.Status {
 	asking.Wait()
 	view := f.cluster.View()
 	out := api.Status{
-		ClusterID: st.ClusterID, Node: st.Node, Leader: st.Leader, Term: st.Term, AppliedIndex: st.AppliedIndex, Digest: st.Digest,
-		Members: []api.Member{}, Problems: []string{}, ContactAge: -1, Version: f.options.Version, ClusterVersion: st.Version,
-		Instance: view.Graph.Instance(), Topics: view.Graph.Len(), Listeners: f.listening, Plain: f.options.plainRanges(), IceAllow: f.options.access.String(), RMRAllow: f.options.messages.String(), Data: f.options.DataDir,
+		ClusterID: st.ClusterID, Node: st.Node, Leader: st.Leader, Term: st.Term, AppliedIndex: st.AppliedIndex,
+		Digest: st.Digest, Members: []api.Member{}, Problems: []string{}, ContactAge: -1,
+		Version: f.options.Version, ClusterVersion: st.Version, Instance: view.Graph.Instance(),
+		Topics: view.Graph.Len(), Listeners: f.listening, Plain: f.options.plainRanges(),
+		IceAllow: f.options.access.String(), RMRAllow: f.options.messages.String(), Data: f.options.DataDir,
 		UptimeSeconds: time.Since(f.started).Seconds(), Certificate: f.certificate(),
 	}
 	for _, m := range st.Members {
@@ -67,10 +70,10 @@ func (f nodesFace) Status(ctx context.Context) api.Status {
 }
 
 // Ready returns nil if this node has caught up with a leader, and otherwise the reason.
-func (f nodesFace) Ready() error { return f.cluster.Ready() }
+func (f nodesAPI) Ready() error { return f.cluster.Ready() }
 
 // ContactAge returns the time since the last contact with the leader, or -1 if there was none.
-func (f nodesFace) ContactAge() time.Duration {
+func (f nodesAPI) ContactAge() time.Duration {
 	age, ever := f.cluster.LastContact()
 	if !ever {
 		return -1
@@ -79,7 +82,7 @@ func (f nodesFace) ContactAge() time.Duration {
 }
 
 // Join joins another cluster through the first address that accepts the request.
-func (f nodesFace) Join(ctx context.Context, addresses []string, token, from string) error {
+func (f nodesAPI) Join(ctx context.Context, addresses []string, token, from string) error {
 	if token != "" {
 		f.cluster.UseJoinToken(token)
 	}
@@ -99,7 +102,7 @@ func (f nodesFace) Join(ctx context.Context, addresses []string, token, from str
 }
 
 // Leave leaves the cluster and stops the node.
-func (f nodesFace) Leave(ctx context.Context, from string) error {
+func (f nodesAPI) Leave(ctx context.Context, from string) error {
 	err := f.cluster.Leave(ctx, from)
 	if err == nil {
 		f.leftCluster()
@@ -108,7 +111,7 @@ func (f nodesFace) Leave(ctx context.Context, from string) error {
 }
 
 // Remove removes a node from the cluster. If that is this node, it also stops.
-func (f nodesFace) Remove(ctx context.Context, id string, force bool, from string) error {
+func (f nodesAPI) Remove(ctx context.Context, id string, force bool, from string) error {
 	_, err := f.cluster.Remove(ctx, id, force, from)
 	if err == nil && id == f.cluster.ID() {
 		f.leftCluster()
@@ -117,13 +120,13 @@ func (f nodesFace) Remove(ctx context.Context, id string, force bool, from strin
 }
 
 // Transfer transfers leadership.
-func (f nodesFace) Transfer(ctx context.Context, id, from string) error {
+func (f nodesAPI) Transfer(ctx context.Context, id, from string) error {
 	return f.cluster.Transfer(ctx, id, from)
 }
 
 // Drain gives up leadership, sends clients away and empties the queues. With undo, it returns the node to service.
-func (f nodesFace) Drain(ctx context.Context, undo bool, from string) error {
-	f.face.Drain(!undo)
+func (f nodesAPI) Drain(ctx context.Context, undo bool, from string) error {
+	f.ice.Drain(!undo)
 	f.nats.Drain(!undo)
 	f.manager.Drain(ctx, undo)
 	if err := f.cluster.Drain(ctx, undo, from); err != nil || undo {
@@ -133,28 +136,30 @@ func (f nodesFace) Drain(ctx context.Context, undo bool, from string) error {
 		return &api.Error{Kind: api.Timeout, Message: "drained except for " + api.Plural(left, "slow NATS client")}
 	}
 	if left := f.hub.Drain(ctx); left > 0 {
-		return &api.Error{Kind: api.Timeout, Message: fmt.Sprintf("drained except for %d events of unreachable subscribers", left)}
+		text := fmt.Sprintf("drained except for %d events of unreachable subscribers", left)
+		return &api.Error{Kind: api.Timeout, Message: text}
 	}
 	return nil
 }
 
 // eventsAPI implements http.Events, which publishes and subscribes for HTTP clients.
-type eventsFace struct{ *Node }
+type eventsAPI struct{ *Node }
 
 // Publish publishes one event, waiting until the node has caught up. Outside a cluster it does not wait: the topic
 // lookup then goes to the leader, and fails with an error that explains the situation.
-func (f eventsFace) Publish(ctx context.Context, p api.Publish) error {
+func (f eventsAPI) Publish(ctx context.Context, p api.Publish) error {
 	if f.isRemoved() {
 		return f.errRemoved()
 	}
 	if !f.cluster.Outside() {
 		select {
-		case <-f.whole:
+		case <-f.caughtUp:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	err := f.native.Publish(ctx, p.Topic, native.Message{Operation: p.Operation, Context: p.Context, Data: p.Data, Text: p.AsString})
+	m := native.Message{Operation: p.Operation, Context: p.Context, Data: p.Data, Text: p.AsString}
+	err := f.native.Publish(ctx, p.Topic, m)
 	var large *native.TooLarge
 	var invalid *native.Invalid
 	switch {
@@ -166,7 +171,7 @@ func (f eventsFace) Publish(ctx context.Context, p api.Publish) error {
 	return err
 }
 
-func (f eventsFace) Subscribe(ctx context.Context, topics []string) (http.Stream, error) {
+func (f eventsAPI) Subscribe(ctx context.Context, topics []string) (http.Stream, error) {
 	if f.isRemoved() {
 		return nil, f.errRemoved()
 	}
@@ -187,13 +192,14 @@ func (s stream) Next(ctx context.Context) (api.Event, error) {
 	}
 	ev := api.Event{Missed: line.Missed, Gap: line.Gap}
 	if r := line.Event; r != nil {
-		ev.Received = &api.Received{Topic: r.Topic, Operation: r.Operation, Cost: r.Cost, Context: r.Context, Data: r.Data, Encapsulation: r.Encapsulation}
+		ev.Received = &api.Received{Topic: r.Topic, Operation: r.Operation, Cost: r.Cost, Context: r.Context,
+			Data: r.Data, Encapsulation: r.Encapsulation}
 	}
 	return ev, nil
 }
 
 // Keys collects the gossip encryption keys of all nodes.
-func (f nodesFace) Keys(ctx context.Context) api.Keys {
+func (f nodesAPI) Keys(ctx context.Context) api.Keys {
 	all, silent := f.cluster.Keys(ctx)
 	out := api.Keys{Keys: []api.Key{}, Silent: append([]string{}, silent...)}
 	for _, k := range all {
@@ -203,7 +209,7 @@ func (f nodesFace) Keys(ctx context.Context) api.Keys {
 }
 
 // ChangeKeys adds, activates or removes a gossip encryption key.
-func (f nodesFace) ChangeKeys(ctx context.Context, c api.KeyChange) error {
+func (f nodesAPI) ChangeKeys(ctx context.Context, c api.KeyChange) error {
 	switch c.Do {
 	case "add":
 		return f.cluster.AddKey(ctx, c.Key)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 	"floe/transport/http"
 )
@@ -35,18 +36,18 @@ func (n *Node) importDatabase(ctx context.Context) error {
 	if n.options.IceImport == nil || !needsImport(n.cluster.View()) {
 		return nil
 	}
-	held, err := n.options.IceImport(ctx, n.log)
+	db, err := n.options.IceImport(ctx, n.log)
 	if err != nil {
 		return fmt.Errorf("import IceStorm's database: %w", err)
 	}
 	for ctx.Err() == nil {
 		v := n.cluster.View()
-		parts, err := http.PlanImport(v, held)
+		parts, err := http.PlanImport(v, db)
 		if err != nil {
 			return fmt.Errorf("import IceStorm's database: %w", err)
 		}
 		if len(parts) == 0 {
-			n.log.Info("imported IceStorm's database", "topics", len(held.Topics), "subscribers_and_links", len(held.Receivers))
+			n.log.Info("imported IceStorm's database", "topics", len(db.Topics), "subscribers_and_links", len(db.Receivers))
 			return nil
 		}
 		from := lastImportPart
@@ -55,15 +56,12 @@ func (n *Node) importDatabase(ctx context.Context) error {
 		}
 		_, err = n.audited().Propose(ctx, parts[0], from+n.options.IceService.Database)
 		if errors.As(err, new(*fsm.Refusal)) {
-			if now, unread := n.cluster.Read(ctx); unread == nil && now.Graph.Serial() == v.Graph.Serial() {
+			if now, readErr := n.cluster.Read(ctx); readErr == nil && now.Graph.Serial() == v.Graph.Serial() {
 				return fmt.Errorf("import IceStorm's database: %w", err)
 			}
 		} else if err != nil {
 			n.log.Warn("cannot import IceStorm's database yet", "error", err)
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
-			}
+			wake.After(ctx, time.Second)
 		}
 	}
 	return nil

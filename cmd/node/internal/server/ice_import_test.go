@@ -25,8 +25,9 @@ func TestInterruptedImportIsResumed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.Apply(&raft.Log{Index: uint64(i + 1), Data: b}); needsImport(s.View()) != step.want {
-			t.Errorf("after step %d: want %t", i, step.want)
+		s.Apply(&raft.Log{Index: uint64(i + 1), Data: b})
+		if needsImport(s.View()) != step.want {
+			t.Errorf("after step %d: needsImport() = %t, want %t", i, !step.want, step.want)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // readRtmgr adapts nbi.Read, which parses rtmgr's state, to http.Config.OldManager.
-func readOldManager(now *derive.Facts, texts []string) (http.OldManager, error) {
+func readRtmgr(now *derive.Facts, texts []string) (http.OldManager, error) {
 	found, err := nbi.Read(now, texts)
 	return http.OldManager{Changes: found.Changes, Facts: found.Facts, Notes: found.Notes}, err
 }
@@ -38,5 +38,6 @@ func (n *Node) runSources(ctx context.Context) error {
 // routeProblems describes routes that are not in force or have not reached their applications.
 func (n *Node) routeProblems() []string {
 	v := n.cluster.View()
-	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(), nbi.Problems(v.Routes.Facts), manager.Problems(v))
+	return slices.Concat(n.files.platform.Problems(), n.files.routes.Problems(),
+		nbi.Problems(v.Routes.Facts), manager.Problems(v))
 }

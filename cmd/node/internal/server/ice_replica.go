@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/transport/ice"
 	"floe/transport/ice/client"
 	iceconfig "floe/transport/ice/config"
@@ -77,7 +78,8 @@ func (n *Node) registerPeerPort() error {
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err == nil {
-		n.face.Register(r.Node.Registration, []proto.Endpoint{{Type: proto.EndpointTCP, Host: host, Port: int32(number), Timeout: proto.DefaultTimeout}})
+		e := proto.Endpoint{Type: proto.EndpointTCP, Host: host, Port: int32(number), Timeout: proto.DefaultTimeout}
+		n.ice.Register(r.Node.Registration, []proto.Endpoint{e})
 	}
 	return err
 }
@@ -120,7 +122,7 @@ func (c replicaCaller) Resolve(ctx context.Context, address string) ([]string, e
 func (n *Node) holdWhileForming() {
 	if n.options.IceService.Replica != nil && n.cluster.Outside() {
 		select {
-		case <-n.whole:
+		case <-n.caughtUp:
 		case <-time.After(time.Until(n.started.Add(time.Minute))):
 		}
 	}
@@ -133,9 +135,6 @@ func (n *Node) awaitReplicas(ctx context.Context) {
 		if v := n.cluster.View(); v.ClusterID != "" && v.ExpectedVoters == 0 {
 			return
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
+		wake.On(ctx, changed)
 	}
 }

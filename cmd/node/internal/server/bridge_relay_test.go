@@ -37,16 +37,16 @@ func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 	app := rmr.New(rmr.Config{Listener: atApp})
 	defer app.Close()
 	seven := topics.ToMessages(topics.Messages{MType: 1007, SubID: 3})
-	g := newSoloGroup(t, fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: &seven},
+	g := newCluster(t, fsm.CreateTopic{Name: "a"}, fsm.Link{From: "a", Remote: &seven},
 		fsm.ChangeRoutes{Blocks: []fsm.RouteBlock{{Kind: routing.FullTable, Records: []fsm.RouteRecord{
 			{Verb: routing.Route, MType: 1007, SubID: 3, Groups: [][]string{{"topic:a"}, {atApp.Addr().String()}}},
 		}}}})
 	b := &bridge{limit: 1 << 20}
-	hub := delivery.New(delivery.Config{Group: g, Messages: b.leave})
+	hub := delivery.New(delivery.Config{Group: g, Messages: b.sendAsMessage})
 	r := relay.New(relay.Config{Group: g, Publish: b.arrive, Source: "floe:4560"})
 	b.send, b.deliver = r.Send, hub.DeliverMessage
 	events := make(chan string, 10)
-	hub.Tap(tapTo(events))
+	hub.Tap(channelTap(events))
 	var served sync.WaitGroup
 	served.Go(func() {
 		if err := r.ServeTopics(atTopics); err != nil {
@@ -85,16 +85,16 @@ func TestEventsAndMessagesThroughTheRelay(t *testing.T) {
 		t.Fatal("the message never came as an event")
 	}
 	if s := hub.Stats().Total; s.Offered != 1 || s.Delivered != 1 {
-		t.Errorf("links had %d events and handed on %d, want one: what was a message crosses none", s.Offered, s.Delivered)
+		t.Errorf("link offered, delivered = %d, %d, want 1, 1: an event made from a message crosses no link", s.Offered, s.Delivered)
 	}
 }
 
 // channelTap sends the topic and payload of each event to a channel.
-type tapTo chan<- string
+type channelTap chan<- string
 
-func (tapTo) Wants(topics.ID) bool { return true }
-func (l tapTo) Push(id topics.ID, ev *delivery.Event) {
-	note := listener{}
-	note.Push(id, ev)
-	l <- note.got[0]
+func (channelTap) Wants(topics.ID) bool { return true }
+func (l channelTap) Push(id topics.ID, ev *delivery.Event) {
+	tap := recordingTap{}
+	tap.Push(id, ev)
+	l <- tap.got[0]
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/wake"
 	"floe/topics"
 	"floe/transport/delivery"
 	"floe/transport/ice"
@@ -30,7 +31,7 @@ func (o *options) checkAdmin() error {
 			if e.Type == proto.EndpointUDP {
 				return usagef("%s.Endpoints: the admin object does not support udp", adapter.Name)
 			}
-			if at := beyond([]string{o.addressOf(e)}); at != "" && !e.Secure() && len(o.AllowFrom) == 0 {
+			if at := firstExternal([]string{o.addressOf(e)}); at != "" && !e.Secure() && len(o.AllowFrom) == 0 {
 				return usagef("%s.Endpoints: %s is reachable from other hosts: set --allow-from CIDR[,...]", adapter.Name, at)
 			}
 		}
@@ -63,7 +64,9 @@ func StartAdmin(nodes []*Node, process iceadmin.Process) (*Admin, error) {
 	a.stop, a.caller = stop, a.comm.newClient(client.Config{Log: a.log, Locator: plan.Object.Registration.Locator})
 	process.Caller, process.Services = a.caller, map[string]iceadmin.Source{}
 	for _, n := range nodes {
-		process.Services[n.options.IceService.Name] = func() (*topics.Graph, delivery.Stats) { return n.cluster.View().Graph, n.hub.Stats() }
+		process.Services[n.options.IceService.Name] = func() (*topics.Graph, delivery.Stats) {
+			return n.cluster.View().Graph, n.hub.Stats()
+		}
 	}
 	object, manager := iceadmin.Objects(&plan.Config, &process)
 	endpoints, err := a.serve(&plan.Object, object)
@@ -91,7 +94,7 @@ func StartAdmin(nodes []*Node, process iceadmin.Process) (*Admin, error) {
 }
 
 // serve listens on an adapter's endpoints and returns the published ones.
-func (a *Admin) serve(adapter *iceconfig.Adapter, objects server.Objects) (told []proto.Endpoint, err error) {
+func (a *Admin) serve(adapter *iceconfig.Adapter, objects server.Objects) (advertised []proto.Endpoint, err error) {
 	o := a.node.options
 	s := &sockets{gate: a.node.sockets.gate, byPeer: a.node.byPeer, listening: map[string]string{}}
 	for _, e := range adapter.Endpoints {
@@ -102,14 +105,15 @@ func (a *Admin) serve(adapter *iceconfig.Adapter, objects server.Objects) (told 
 		}
 		if e.IP.IsLoopback() { // not reachable at the --advertise address
 			e.Port = int32(bound.(*net.TCPAddr).Port)
-			told = append(told, e.Endpoint)
+			advertised = append(advertised, e.Endpoint)
 		} else {
-			told = append(told, o.publishedEndpoints(adapter, e, bound, "127.0.0.1")...)
+			advertised = append(advertised, o.publishedEndpoints(adapter, e, bound, "127.0.0.1")...)
 		}
 		a.log.Info("listening", "adapter", adapter.Name, "address", bound)
 	}
 	srv := server.New(server.Config{
-		Objects: objects, Log: a.log, Heartbeat: o.IceAdmin.Heartbeat, MessageSizeMax: adapter.MessageSizeMax, Connections: adapter.Connections,
+		Objects: objects, Log: a.log, Heartbeat: o.IceAdmin.Heartbeat,
+		MessageSizeMax: adapter.MessageSizeMax, Connections: adapter.Connections,
 	})
 	a.servers = append(a.servers, srv)
 	for _, l := range s.ice {
@@ -122,7 +126,7 @@ func (a *Admin) serve(adapter *iceconfig.Adapter, objects server.Objects) (told 
 	if len(adapter.Published) > 0 {
 		return adapter.Published, nil
 	}
-	return told, nil
+	return advertised, nil
 }
 
 // register retries until the registry has the Process facet.
@@ -130,15 +134,14 @@ func (a *Admin) register(ctx context.Context, plan *iceconfig.Admin, endpoints [
 	registry := ice.Registry{Caller: a.caller, Locator: plan.Object.Registration.Locator}
 	process := proto.NewProxy(plan.Config.Identity, endpoints...)
 	process.Facet = "Process"
-	for wait := time.Second; ; wait = min(2*wait, time.Minute) {
+	backoff := wake.Backoff{Min: time.Second, Max: time.Minute}
+	for {
 		err := registry.SetProcess(ctx, plan.ServerID, &process)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		a.log.Warn("cannot register Ice.Admin.ServerId, retrying", "server", plan.ServerID, "error", err)
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !wake.After(ctx, backoff.Next()) {
 			return
 		}
 	}

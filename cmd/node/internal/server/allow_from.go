@@ -19,7 +19,7 @@ type gate struct {
 	log    hclog.Logger
 	ranges []netip.Prefix
 
-	told seldom.Lines[netip.Addr] // rate-limits the log per listener and address
+	logged seldom.Lines[netip.Addr] // rate-limits the log per listener and address
 
 	mu      sync.Mutex
 	refused map[string]uint64 // keyed by the listener's metric label
@@ -31,24 +31,24 @@ func newGate(ranges []netip.Prefix, log hclog.Logger) *gate {
 
 // listener wraps l to reject disallowed clients. Without ranges it returns l, which is then bound to loopback.
 func (g *gate) listener(name string, l net.Listener) net.Listener {
-	g.watch(name)
+	g.register(name)
 	if len(g.ranges) == 0 {
 		return l
 	}
-	return &allowed{l, g, name}
+	return &gatedListener{l, g, name}
 }
 
 // packets is like listener, for datagrams.
 func (g *gate) packets(name string, p net.PacketConn) net.PacketConn {
-	g.watch(name)
+	g.register(name)
 	if len(g.ranges) == 0 {
 		return p
 	}
-	return &allowedPackets{p, g, name}
+	return &gatedPacketConn{p, g, name}
 }
 
 // register creates a listener's counter, so that its metric exists before the first refusal.
-func (g *gate) watch(listener string) {
+func (g *gate) register(listener string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refused[listener] = 0
@@ -63,13 +63,13 @@ func (g *gate) counts() map[string]uint64 {
 
 // admits reports whether a client may use a listener, and counts and logs a refusal. what is "connection" or
 // "datagram".
-func (g *gate) lets(listener, what string, at, from net.Addr) bool {
+func (g *gate) admits(listener, what string, at, from net.Addr) bool {
 	ip := ipOf(from)
-	if mayIn(ip, g.ranges) {
+	if isAllowed(ip, g.ranges) {
 		return true
 	}
 	g.count(listener)
-	if withheld, say := g.told.May(listener, ip, time.Now()); say {
+	if withheld, ok := g.logged.May(listener, ip, time.Now()); ok {
 		g.log.Warn(what+" refused by --allow-from", "listener", at, "peer", from, "suppressed", withheld)
 	}
 	return false
@@ -82,38 +82,38 @@ func (g *gate) count(listener string) {
 }
 
 // gatedListener is a net.Listener filtered by a gate.
-type allowed struct {
+type gatedListener struct {
 	net.Listener
 	gate *gate
 	name string
 }
 
 // Accept returns the next allowed connection, and closes the others.
-func (a *allowed) Accept() (net.Conn, error) {
+func (a *gatedListener) Accept() (net.Conn, error) {
 	for {
 		c, err := a.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		if a.gate.lets(a.name, "connection", a.Addr(), c.RemoteAddr()) {
+		if a.gate.admits(a.name, "connection", a.Addr(), c.RemoteAddr()) {
 			return c, nil
 		}
-		_ = c.Close() // never used
+		_ = c.Close()
 	}
 }
 
 // gatedPacketConn is a net.PacketConn filtered by a gate.
-type allowedPackets struct {
+type gatedPacketConn struct {
 	net.PacketConn
 	gate *gate
 	name string
 }
 
 // ReadFrom returns the next allowed datagram.
-func (a *allowedPackets) ReadFrom(b []byte) (int, net.Addr, error) {
+func (a *gatedPacketConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := a.PacketConn.ReadFrom(b)
-		if err != nil || a.gate.lets(a.name, "datagram", a.LocalAddr(), from) {
+		if err != nil || a.gate.admits(a.name, "datagram", a.LocalAddr(), from) {
 			return n, from, err
 		}
 	}
@@ -128,6 +128,6 @@ func ipOf(from net.Addr) netip.Addr {
 	return ap.Addr().Unmap().WithZone("")
 }
 
-func mayIn(ip netip.Addr, ranges []netip.Prefix) bool {
+func isAllowed(ip netip.Addr, ranges []netip.Prefix) bool {
 	return ip.IsLoopback() || slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return p.Contains(ip) })
 }

@@ -27,31 +27,31 @@ func TestCollectorIsPacedAgainAfterACycle(t *testing.T) {
 			return
 		}
 		if i == 1000 {
-			t.Fatal("the pace was set once only")
+			t.Fatal("GOGC was not adjusted again after a cycle")
 		}
 		runtime.Gosched()
 	}
 }
 
-func TestGOGCRules(t *testing.T) {
+func TestGOGCDisablesPacer(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(123))
 	paceCollector(func(string) string { return "50" })
 	if got := debug.SetGCPercent(123); got != 123 {
-		t.Errorf("the pace was changed to %d", got)
+		t.Errorf("GOGC = %d, want it unchanged at 123", got)
 	}
 }
 
 // After a large load, memory is returned to the OS once.
-func TestQuietNodeGivesMemoryBack(t *testing.T) {
+func TestQuietNodeReturnsMemoryToOS(t *testing.T) {
 	needs.Time(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // prevent a collection during the test
 	debug.FreeOSMemory()
-	p := &pacer{seen: readHeap().allocated}
+	p := &pacer{allocated: readHeap().allocated}
 	burst()
 	before := readHeap()
 	p.quiet()
 	if p.kept != 0 || p.timer == nil {
-		t.Fatal("given back while a lot is allocated")
+		t.Fatal("memory was returned to the OS during heavy allocation")
 	}
 	p.timer.Stop()
 	p.quiet()
@@ -59,16 +59,18 @@ func TestQuietNodeGivesMemoryBack(t *testing.T) {
 		t.Errorf("%d bytes of heap, %d before", after.taken, before.taken)
 	}
 	kept := p.kept
-	if p.quiet(); p.kept != kept {
-		t.Error("given back twice")
+	p.quiet()
+	if p.kept != kept {
+		t.Error("memory was returned to the OS twice")
 	}
 }
 
-func TestQuietNodeKeepsNoSlack(t *testing.T) {
+func TestQuietNodeLowersGOGC(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for before, want := range map[int]int{400: 100, 30: 30} { // a low GOGC protects the backlog budget and must stay
-		p := &pacer{seen: readHeap().allocated, percent: before}
-		if p.quiet(); p.percent != want { // check the field: the pacers of other tests also set the runtime's value
+		p := &pacer{allocated: readHeap().allocated, percent: before}
+		p.quiet()
+		if p.percent != want { // check the field: the pacers of other tests also set the runtime's value
 			t.Errorf("GOGC went from %d to %d, want %d", before, p.percent, want)
 		}
 	}

@@ -51,7 +51,8 @@ func (o *options) addresses(name string) []string {
 // serve both adapters.
 func (s *sockets) openAdapters(o *options, host string, secure adapterTLS) error {
 	manager, publish := &o.IceService.Manager, &o.IceService.Publish
-	told := map[*iceconfig.Adapter][]string{manager: slices.Clone(s.published["ice"]), publish: slices.Clone(s.published["ice"])}
+	shared := s.published["ice"]
+	advertised := map[*iceconfig.Adapter][]string{manager: slices.Clone(shared), publish: slices.Clone(shared)}
 	for _, l := range adapterListeners(o, manager, publish) {
 		var names []string
 		for _, a := range l.adapters {
@@ -68,17 +69,18 @@ func (s *sockets) openAdapters(o *options, host string, secure adapterTLS) error
 					return err
 				}
 				e.Host, e.Port = h, int32(port)
-				told[a] = append(told[a], e.String())
+				advertised[a] = append(advertised[a], e.String())
 			}
 		}
 	}
-	for a := range told {
+	for a := range advertised {
 		if len(a.Published) > 0 && o.IcePublished == "" {
-			told[a] = endpointStrings(a.Published)
+			advertised[a] = endpointStrings(a.Published)
 		}
 	}
-	if s.published["ice"] = told[manager]; !slices.Equal(told[manager], told[publish]) {
-		s.published[ice.PublishListener] = told[publish]
+	s.published["ice"] = advertised[manager]
+	if !slices.Equal(advertised[manager], advertised[publish]) {
+		s.published[ice.PublishListener] = advertised[publish]
 	}
 	return nil
 }
@@ -138,7 +140,7 @@ func (s *sockets) openEndpoint(o *options, e iceconfig.Endpoint, role ice.Role, 
 	if err != nil {
 		return nil, err
 	}
-	s.note(k.name, l.Addr().String())
+	s.addListening(k.name, l.Addr().String())
 	if k.secure {
 		k.transport.TLS = secure
 	} else {
@@ -175,7 +177,8 @@ func (o *options) publishedEndpoints(a *iceconfig.Adapter, e iceconfig.Endpoint,
 // checkPublished rejects an --ice-published with ports if the adapters listen on different ports.
 func (o *options) checkPublished() error {
 	_, _, err := net.SplitHostPort(o.IcePublished)
-	separate := slices.ContainsFunc(adapterListeners(o, &o.IceService.Manager, &o.IceService.Publish), func(l adapterListener) bool {
+	listeners := adapterListeners(o, &o.IceService.Manager, &o.IceService.Publish)
+	separate := slices.ContainsFunc(listeners, func(l adapterListener) bool {
 		return l.role != ice.RoleAll && l.Type != proto.EndpointUDP
 	})
 	if separate && (err == nil || strings.Contains(o.IcePublished, " -")) {

@@ -12,39 +12,43 @@ import (
 type messageTraces struct{ relay *relay.Relay }
 
 func (m messageTraces) Trace(f api.MessageFilter, count int) http.MessageTrace {
-	return messageTrace{m.relay.Trace(relay.Filter{MType: f.MType, SubID: f.SubID, MEID: f.MEID, Sender: f.Sender}, count)}
+	filter := relay.Filter{MType: f.MType, SubID: f.SubID, MEID: f.MEID, Sender: f.Sender}
+	return messageTrace{m.relay.Trace(filter, count)}
 }
 
 type messageTrace struct{ *relay.Trace }
 
 // Next waits for the next traced message. The returned function waits for its outcome and converts it.
 func (m messageTrace) Next(ctx context.Context) (settle func(context.Context) api.MessageTrace, err error) {
-	seen, err := m.Trace.Next(ctx)
+	traced, err := m.Trace.Next(ctx)
 	return func(ctx context.Context) api.MessageTrace {
-		seen.Settle(ctx)
-		return messageTraced(seen)
+		traced.Settle(ctx)
+		return apiMessageTrace(traced)
 	}, err
 }
 
 func (m messageTrace) End() { m.Trace.End() }
 
-func messageTraced(seen *relay.Traced) api.MessageTrace {
+func apiMessageTrace(traced *relay.Traced) api.MessageTrace {
 	out := api.MessageTrace{
-		Time: seen.At.UTC(), Came: seen.Came.String(), MType: seen.Type, SubID: seen.SubID, MEID: seen.MEID, Source: seen.Source, App: seen.App, Peer: seen.Peer,
-		Size: seen.Size, Record: seen.Record, Owner: seen.Owner, Ours: seen.Ours, Copies: make([]api.MessageCopy, len(seen.Copies)),
+		Time: traced.At.UTC(), Came: traced.Came.String(), MType: traced.Type, SubID: traced.SubID, MEID: traced.MEID,
+		Source: traced.Source, App: traced.App, Peer: traced.Peer, Size: traced.Size,
+		Record: traced.Record, Owner: traced.Owner, Ours: traced.Ours,
+		Copies: make([]api.MessageCopy, len(traced.Copies)),
 	}
-	if seen.Lost {
-		out.Reason = seen.Reason.String()
+	if traced.Lost {
+		out.Reason = traced.Reason.String()
 	}
-	for i, c := range seen.Copies {
-		out.Copies[i] = copyTraced(c)
+	for i, c := range traced.Copies {
+		out.Copies[i] = apiMessageCopy(c)
 	}
 	return out
 }
 
-func copyTraced(c *relay.Copy) api.MessageCopy {
+func apiMessageCopy(c *relay.Copy) api.MessageCopy {
 	out := api.MessageCopy{Group: c.Group, To: c.To, Outcome: api.Outcome{
-		Outcome: c.Fate.String(), QueuedBefore: c.Before, Delivered: c.Delivered, Dropped: map[string]uint64{}, LastError: c.LastError,
+		Outcome: c.Fate.String(), QueuedBefore: c.Before, Delivered: c.Delivered, Dropped: map[string]uint64{},
+		LastError: c.LastError,
 	}}
 	for _, p := range c.Passed {
 		out.PassedOver = append(out.PassedOver, api.PassedOver{Endpoint: p.Member, Why: p.Why})

@@ -7,23 +7,25 @@ import (
 	"slices"
 	"time"
 
+	"floe/cluster/wake"
 	"floe/cmd/node/internal/metrics"
 	"floe/transport/ice/server"
 	"floe/transport/rmr/relay"
 )
 
 // metricsSnapshot collects the counters of all components for one scrape.
-func (n *Node) figures() metrics.Figures {
-	return metrics.Figures{
+func (n *Node) metricsSnapshot() metrics.Snapshot {
+	return metrics.Snapshot{
 		Node: n.cluster.ID(), Version: n.options.Version,
-		Budget: n.budget.Stats(),
-		Events: n.hub.Stats(), Native: n.native.Stats(), Messages: n.relay.Stats(), Apps: n.manager.Apps(), View: n.cluster.View(), Cluster: n.cluster.Figures(),
-		Standing: n.standing(), Listeners: n.listenerFigures(), Refused: n.face.Refused(), Outsiders: n.sockets.gate.counts(), Errors: n.http.Stats().Errors, OldCalls: n.nbi.Stats(), Secrets: n.certificateFigures(),
+		Budget: n.budget.Stats(), Events: n.hub.Stats(), Native: n.native.Stats(), Messages: n.relay.Stats(),
+		Apps: n.manager.Apps(), View: n.cluster.View(), Cluster: n.cluster.Figures(), LeaderStatus: n.leaderStatus(),
+		Listeners: n.listenerStats(), Refused: n.ice.Refused(), NotAllowed: n.sockets.gate.counts(),
+		Errors: n.http.Stats().Errors, NBI: n.nbi.Stats(), Certificates: n.certificateExpiries(),
 	}
 }
 
-func (n *Node) standing() metrics.Standing {
-	s := metrics.Standing{Leads: n.cluster.IsLeader(), Ready: n.cluster.Ready() == nil, Changes: n.leaders.Load()}
+func (n *Node) leaderStatus() metrics.LeaderStatus {
+	s := metrics.LeaderStatus{Leads: n.cluster.IsLeader(), Ready: n.cluster.Ready() == nil, Changes: n.leaders.Load()}
 	s.Contact, s.Ever = n.cluster.LastContact()
 	return s
 }
@@ -38,27 +40,27 @@ func (n *Node) countLeaders(ctx context.Context) error {
 			n.leaders.Add(1)
 		}
 		last = now
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
+		wake.On(ctx, changed)
 	}
 	return nil
 }
 
 // listenerStats returns the counters of all listeners, summed by name.
-func (n *Node) listenerFigures() []metrics.Listener {
+func (n *Node) listenerStats() []metrics.Listener {
 	peer, api, rtg, nbi := n.port.Stats(), n.http.Stats(), n.manager.Stats(), n.nbi.Stats()
+	port := &metrics.PeerPort{
+		DroppedPackets: peer.DroppedPackets, AcceptErrors: peer.AcceptErrors, RefusedCalls: peer.RefusedCalls,
+	}
 	all := []metrics.Listener{
-		{Name: "peer", BadInput: peer.BadInput, Refused: peer.RefusedConns, Connections: peer.Conns, Peer: &metrics.PeerPort{DroppedPackets: peer.DroppedPackets, AcceptErrors: peer.AcceptErrors, RefusedCalls: peer.RefusedCalls}},
+		{Name: "peer", BadInput: peer.BadInput, Refused: peer.RefusedConns, Connections: peer.Conns, Peer: port},
 		{Name: "http", BadInput: api.BadInput, Refused: api.Refused, Connections: api.Connections},
 		{Name: "rtg", BadInput: rtg.BadInput, Refused: rtg.RefusedConns, Connections: rtg.Connections},
 		{Name: "nbi", BadInput: nbi.BadInput + nbi.BadConns, Refused: nbi.Refused, Connections: nbi.Connections},
 	}
-	all = append(append(all, sumByName(n.face.Stats())...), messageListeners(n.relay.Stats().Listeners)...)
-	all = append(all, n.natsListeners()...)
+	all = slices.Concat(all, iceListeners(n.ice.Stats()), messageListeners(n.relay.Stats().Listeners),
+		n.natsListeners())
 	for i := range all {
-		all[i].Peers = n.byPeer.figures(all[i].Name)
+		all[i].Peers = n.byPeer.traffic(all[i].Name)
 	}
 	return all
 }
@@ -79,8 +81,8 @@ func messageListeners(stats []relay.ListenerStats) []metrics.Listener {
 	return sums
 }
 
-// sumByName sums the counters of the Ice listeners by name.
-func sumByName(stats []server.Stats) []metrics.Listener {
+// iceListeners sums the counters of the Ice listeners by name.
+func iceListeners(stats []server.Stats) []metrics.Listener {
 	by := map[string]metrics.Listener{}
 	for _, s := range stats {
 		sum := by[s.Listener]
@@ -93,7 +95,7 @@ func sumByName(stats []server.Stats) []metrics.Listener {
 	return slices.SortedFunc(maps.Values(by), func(a, b metrics.Listener) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-func (n *Node) certificateFigures() metrics.Certificates {
+func (n *Node) certificateExpiries() metrics.Certificates {
 	var f metrics.Certificates
 	if n.tls != nil {
 		f.Cert, f.Authority = n.tls.Ends()

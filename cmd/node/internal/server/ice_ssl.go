@@ -24,7 +24,8 @@ func (o *options) iceFiles(c iceconfig.Communicator) certs.Files {
 			files.Cert, files.Key = from.Cert, from.Key
 		}
 	}
-	if files.CA = cmp.Or(o.IceTLS.CA, ssl.Files.CA); !ssl.PlatformCAs {
+	files.CA = cmp.Or(o.IceTLS.CA, ssl.Files.CA)
+	if !ssl.PlatformCAs {
 		files.CA = cmp.Or(files.CA, o.TLS.CA)
 	}
 	if files != (certs.Files{}) {
@@ -107,7 +108,8 @@ func (c communicator) incoming(adapters ...string) *tls.Config {
 
 // newClient returns an Ice client with the communicator's TLS and endpoint selection settings.
 func (c communicator) newClient(config client.Config) *client.Client {
-	if config.Selection = c.Selection; c.SSL != nil {
+	config.Selection = c.Selection
+	if c.SSL != nil {
 		config.TLSFor = c.iceSSL().Outgoing
 	} else if c.options.iceFiles(c.Communicator).CA != "" {
 		config.TLS = c.source.IceClient

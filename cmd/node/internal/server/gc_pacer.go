@@ -33,12 +33,12 @@ const (
 type pacer struct {
 	budget atomic.Pointer[delivery.Budget]
 
-	mu      sync.Mutex
-	timer   *time.Timer
-	percent int    // GOGC, as last set
-	seen    uint64 // total bytes allocated when the timer was set
-	kept    uint64 // heap size after memory was last returned to the OS
-	base    uint64 // live bytes apart from backlogs; rises only while those are small
+	mu        sync.Mutex
+	timer     *time.Timer
+	percent   int    // GOGC, as last set
+	allocated uint64 // total bytes allocated when the timer was set
+	kept      uint64 // heap size after memory was last returned to the OS
+	base      uint64 // live bytes apart from backlogs; rises only while those are small
 }
 
 // processPacer is shared by all nodes of a process, like the collector itself. It follows the budget of the node that
@@ -89,7 +89,7 @@ func (p *pacer) backlogPercent(live, used, limit uint64) int {
 
 // watch schedules a call of quiet. p.mu must be held.
 func (p *pacer) watch() {
-	p.seen = readHeap().allocated
+	p.allocated = readHeap().allocated
 	if p.timer == nil {
 		p.timer = time.AfterFunc(quietFor, p.quiet)
 	} else {
@@ -103,7 +103,7 @@ func (p *pacer) quiet() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	h := readHeap()
-	if h.allocated-p.seen > uint64(quietRate*quietFor.Seconds()) {
+	if h.allocated-p.allocated > uint64(quietRate*quietFor.Seconds()) {
 		p.watch()
 		return
 	}
@@ -132,7 +132,8 @@ type heap struct {
 func readHeap() heap {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/unused:bytes"},
 	}
 	metrics.Read(s)
 	for _, m := range s {
@@ -140,5 +141,6 @@ func readHeap() heap {
 			return heap{live: heapSlack} // a future Go lacks the metric: this yields the default GOGC
 		}
 	}
-	return heap{live: s[0].Value.Uint64(), allocated: s[1].Value.Uint64(), taken: s[2].Value.Uint64() + s[3].Value.Uint64() + s[4].Value.Uint64()}
+	taken := s[2].Value.Uint64() + s[3].Value.Uint64() + s[4].Value.Uint64()
+	return heap{live: s[0].Value.Uint64(), allocated: s[1].Value.Uint64(), taken: taken}
 }

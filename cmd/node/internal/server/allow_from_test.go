@@ -11,13 +11,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-func TestMayIn(t *testing.T) {
+func TestIsAllowed(t *testing.T) {
 	ranges := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("192.168.1.7/32"), netip.MustParsePrefix("fd00::/8")}
 	for from, want := range map[string]bool{
 		"127.0.0.1:1": true, "[::1]:1": true, "10.1.2.3:1": true, "10.2.0.1:1": false,
 		"192.168.1.7:1": true, "192.168.1.8:1": false, "[::ffff:10.1.2.3]:1": true, "[fd12::1]:1": true, "[2001:db8::1]:1": false,
 	} {
-		if got := mayIn(ipOf(netAddress(from)), ranges); got != want {
+		if got := isAllowed(ipOf(netAddress(from)), ranges); got != want {
 			t.Errorf("%s: got %t, want %t", from, got, want)
 		}
 	}
@@ -26,14 +26,14 @@ func TestMayIn(t *testing.T) {
 func netAddress(text string) net.Addr { return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(text)) }
 
 // fakeSocket yields one connection or datagram from each address, and then net.ErrClosed.
-type visits struct {
+type fakeSocket struct {
 	net.Listener
 	net.PacketConn
 	from   []string
 	closed int
 }
 
-func (v *visits) next() (net.Addr, error) {
+func (v *fakeSocket) next() (net.Addr, error) {
 	if len(v.from) == 0 {
 		return nil, net.ErrClosed
 	}
@@ -42,37 +42,37 @@ func (v *visits) next() (net.Addr, error) {
 	return from, nil
 }
 
-func (v *visits) Addr() net.Addr      { return netAddress("10.1.0.1:10000") }
-func (v *visits) LocalAddr() net.Addr { return v.Addr() }
-func (v *visits) Close() error        { return nil }
+func (v *fakeSocket) Addr() net.Addr      { return netAddress("10.1.0.1:10000") }
+func (v *fakeSocket) LocalAddr() net.Addr { return v.Addr() }
+func (v *fakeSocket) Close() error        { return nil }
 
-func (v *visits) Accept() (net.Conn, error) {
+func (v *fakeSocket) Accept() (net.Conn, error) {
 	from, err := v.next()
-	return &visit{from: from, to: v}, err
+	return &fakeConn{from: from, to: v}, err
 }
 
-func (v *visits) ReadFrom([]byte) (int, net.Addr, error) {
+func (v *fakeSocket) ReadFrom([]byte) (int, net.Addr, error) {
 	from, err := v.next()
 	return 1, from, err
 }
 
-type visit struct {
+type fakeConn struct {
 	net.Conn
 	from net.Addr
-	to   *visits
+	to   *fakeSocket
 }
 
-func (c *visit) RemoteAddr() net.Addr { return c.from }
-func (c *visit) Close() error         { c.to.closed++; return nil }
+func (c *fakeConn) RemoteAddr() net.Addr { return c.from }
+func (c *fakeConn) Close() error         { c.to.closed++; return nil }
 
 // A client outside --allow-from is refused and counted per listener. It is logged once per listener and address, not
 // for every attempt.
-func TestOutsidersAreCountedAndToldOf(t *testing.T) {
+func TestGateCountsAndLogsRefusedClients(t *testing.T) {
 	ranges := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
-	said := &strings.Builder{}
-	g := newGate(ranges, hclog.New(&hclog.LoggerOptions{Output: said}))
-	in := &visits{from: []string{"10.9.9.9:1", "10.1.2.3:2", "10.9.9.9:3", "10.9.9.8:4", "127.0.0.1:5", "10.9.9.9:6"}}
-	l, let := g.listener("tcp", in), []string{}
+	log := &strings.Builder{}
+	g := newGate(ranges, hclog.New(&hclog.LoggerOptions{Output: log}))
+	in := &fakeSocket{from: []string{"10.9.9.9:1", "10.1.2.3:2", "10.9.9.9:3", "10.9.9.8:4", "127.0.0.1:5", "10.9.9.9:6"}}
+	l, accepted := g.listener("tcp", in), []string{}
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -81,15 +81,15 @@ func TestOutsidersAreCountedAndToldOf(t *testing.T) {
 			}
 			break
 		}
-		let = append(let, c.RemoteAddr().String())
+		accepted = append(accepted, c.RemoteAddr().String())
 	}
-	if fmt.Sprint(let) != "[10.1.2.3:2 127.0.0.1:5]" || in.closed != 4 {
-		t.Errorf("let in %v, %d closed", let, in.closed)
+	if fmt.Sprint(accepted) != "[10.1.2.3:2 127.0.0.1:5]" || in.closed != 4 {
+		t.Errorf("accepted %v and closed %d, want 2 accepted and 4 closed", accepted, in.closed)
 	}
-	if _, from, err := g.packets("udp", &visits{from: []string{"10.9.9.9:7", "10.1.2.3:8"}}).ReadFrom(nil); err != nil || from.String() != "10.1.2.3:8" {
+	if _, from, err := g.packets("udp", &fakeSocket{from: []string{"10.9.9.9:7", "10.1.2.3:8"}}).ReadFrom(nil); err != nil || from.String() != "10.1.2.3:8" {
 		t.Errorf("a datagram from %v, %v", from, err)
 	}
-	g.listener("rmr", &visits{})
+	g.listener("rmr", &fakeSocket{})
 	if got := fmt.Sprint(g.counts()); got != "map[rmr:0 tcp:4 udp:1]" {
 		t.Errorf("counted %s", got)
 	}
@@ -99,8 +99,8 @@ func TestOutsidersAreCountedAndToldOf(t *testing.T) {
 		"connection refused by --allow-from: listener=10.1.0.1:10000 peer=10.9.9.8:4 suppressed=0": 1,
 		"datagram refused by --allow-from: listener=10.1.0.1:10000 peer=10.9.9.9:7 suppressed=0":   1,
 	} {
-		if got := strings.Count(said.String(), line); got != want {
-			t.Errorf("%d lines, want %d, with %q:\n%s", got, want, line, said)
+		if got := strings.Count(log.String(), line); got != want {
+			t.Errorf("%d lines, want %d, with %q:\n%s", got, want, line, log)
 		}
 	}
 }

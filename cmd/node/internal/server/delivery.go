@@ -40,13 +40,14 @@ func (n *Node) makeDelivery() error {
 		return err
 	}
 	n.sender = n.communicator().newClient(client.Config{
-		Log: n.log.Named("delivery"), Locator: locator, Clusters: farTopics{n.federation},
+		Log: n.log.Named("delivery"), Locator: locator, Clusters: remoteTopics{n.federation},
 		Origin: n.cluster.ID(), Heartbeat: o.IceHeartbeat,
 		SendTimeout: o.SendTimeout, FlushInterval: o.FlushInterval,
 		MessageSizeMax: o.MessageSizeMax,
 	})
 	n.hub = delivery.New(delivery.Config{
-		Group: n.cluster, Opener: n.sender, Confirm: n.confirm, Messages: n.bridge.leave, Log: n.log.Named("delivery"),
+		Group: n.cluster, Opener: n.sender, Confirm: n.confirm, Messages: n.bridge.sendAsMessage,
+		Log:      n.log.Named("delivery"),
 		Budget:   n.budget,
 		Queue:    queueLimits(o.QueueEvents, o.QueueBytes, o.QueuePolicy),
 		Interval: o.DiscardInterval,
@@ -102,10 +103,10 @@ func (n *Node) askReach(ctx context.Context, id string, proxy []byte) *bool {
 }
 
 // remoteTopics resolves the link proxies of topics in other floe clusters.
-type farTopics struct{ *federation.Federation }
+type remoteTopics struct{ *federation.Federation }
 
 // LinkProxy requests a topic's link proxy from its cluster.
-func (f farTopics) LinkProxy(ctx context.Context, clusterID string, id topics.ID) (proto.Proxy, error) {
+func (f remoteTopics) LinkProxy(ctx context.Context, clusterID string, id topics.ID) (proto.Proxy, error) {
 	b, err := f.Federation.LinkProxy(ctx, clusterID, id)
 	if errors.Is(err, federation.ErrNoTopic) {
 		return proto.Proxy{}, fmt.Errorf("%w: %w", client.ErrGone, err)
@@ -163,9 +164,9 @@ func (n *Node) serveStream(ctx context.Context, s *wire.Stream) {
 	err := json.Unmarshal(s.Hello(), &h)
 	switch {
 	case err != nil || s.Name() != eventStream:
-		err = fmt.Errorf("no streams of name %q here", s.Name())
-	case claims(s, h.Node) != nil:
-		err = claims(s, h.Node)
+		err = fmt.Errorf("unknown stream %q", s.Name())
+	case verifyNodeID(s, h.Node) != nil:
+		err = verifyNodeID(s, h.Node)
 	case h.To != "" && h.To != n.cluster.ID(): // this node has taken over the intended node's address
 		err = fmt.Errorf("this is node %s, not %s", n.cluster.ID(), h.To)
 	case h.Cluster != n.cluster.Identity().ClusterID:
@@ -185,5 +186,6 @@ func (n *Node) openEvents(ctx context.Context, id string) (native.Stream, error)
 	if !ok {
 		return nil, fmt.Errorf("node %s: %w", id, errNoAddress)
 	}
-	return n.port.Client().OpenStream(ctx, address, eventStream, helloBytes(n.cluster.ID(), n.cluster.Identity().ClusterID, id))
+	greeting := helloBytes(n.cluster.ID(), n.cluster.Identity().ClusterID, id)
+	return n.port.Client().OpenStream(ctx, address, eventStream, greeting)
 }
