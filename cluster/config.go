@@ -6,14 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/peers"
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/membership"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
 )
 
@@ -23,6 +25,13 @@ import (
 // leaves the outcome unknown. *wire.Client is one.
 type Caller interface {
 	Call(ctx context.Context, address, method string, body []byte) ([]byte, error)
+}
+
+// Resolver is an optional interface of a [Caller]. With it, a name in a join list stands for all its addresses.
+// *wire.Client implements it.
+type Resolver interface {
+	// Resolve returns the current addresses of a host:port.
+	Resolve(ctx context.Context, address string) ([]string, error)
 }
 
 // Server hands the calls of others to a handler. *wire.Port is one.
@@ -75,18 +84,26 @@ func ParseTiming(name string) (Timing, error) {
 
 // noLeaderAfter is how long an operation waits without a leader before it
 // says so: two election time-outs and a second, at most DefaultTimeout less
-// the margin, the time to count who can be reached (askTime) included.
+// the margin, the time to count who can be reached (pollTimeout) included.
 func (t Timing) noLeaderAfter() time.Duration {
-	return min(2*t.Election+time.Second, DefaultTimeout-answerMargin) - t.askTime()
+	return min(2*t.Election+time.Second, DefaultTimeout-replyMargin) - t.pollTimeout()
 }
 
-// answerMargin is how much earlier than its deadline an operation gives up,
+// replyMargin is how much earlier than its deadline an operation gives up,
 // for the answer to arrive in time.
-const answerMargin = 250 * time.Millisecond
+const replyMargin = 250 * time.Millisecond
 
-// askTime is how long a node waits for the answers when it asks around.
-func (t Timing) askTime() time.Duration {
+// pollTimeout is how long a node waits for the answers when it asks around.
+func (t Timing) pollTimeout() time.Duration {
 	return min(max(t.Election, 300*time.Millisecond), time.Second)
+}
+
+// AutoRemove configures when a leader removes unresponsive nodes. The zero value never removes one.
+type AutoRemove struct {
+	// After is how long a node must be unresponsive, as seen by a single leader. 0 disables the removal.
+	After time.Duration
+	// Min is the number of voters to keep, 3 if zero. It does not limit the removal of non-voters.
+	Min int
 }
 
 // Defaults of [Config].
@@ -96,7 +113,7 @@ const (
 	DefaultInstance          = "IceStorm"
 	DefaultDiskStall         = 5 * time.Second
 	// DefaultTimeout bounds an operation whose context has no deadline.
-	DefaultTimeout = 5 * time.Second
+	DefaultTimeout = rpc.Timeout
 )
 
 // Config says how a node is opened. DataDir and Network are needed.
@@ -175,6 +192,13 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+func (c Config) membership() membership.Settings {
+	return membership.Settings{
+		Join: c.Join, BootstrapExpect: c.BootstrapExpect, Rejoin: c.Rejoin, NonVoter: c.NonVoter,
+		JoinByToken: c.JoinByToken, JoinToken: c.JoinToken, Program: c.Program, Instance: c.Instance,
+	}
+}
+
 func (c Config) check() error {
 	switch {
 	case c.DataDir == "":
@@ -198,17 +222,15 @@ func (c Config) check() error {
 	return CheckID(c.ID)
 }
 
-var validID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
-
 // CheckID returns an error if a node can't have that id: 1 to 64 letters,
 // digits, dots, underscores and hyphens, the first a letter or digit. Empty
 // means "none given" and is fine.
 func CheckID(id string) error {
-	if id == "" || validID.MatchString(id) {
+	if id == "" || lifecycle.ValidID(id) {
 		return nil
 	}
 	return fmt.Errorf("node id %q: 1 to 64 letters, digits, '.', '_' and '-' are allowed, a letter or digit first", id)
 }
 
 // CheckAddress returns an error if text is not host:port.
-func CheckAddress(text string) error { return peers.CheckAddress(text) }
+func CheckAddress(text string) error { return discovery.CheckAddress(text) }

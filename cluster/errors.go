@@ -3,36 +3,39 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"syscall"
 
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
 )
 
-// NoQuorum says that a request failed, and will never take effect, because
-// no leader was to be found.
+// NoQuorum means that a request failed, and will never take effect, because no leader could be found.
 type NoQuorum struct {
-	// Voters is the number of nodes that count for quorum, Reachable how many
-	// of them could be reached, this one included.
+	// Voters is the number of voters. Reachable is how many of them responded, including this node.
 	Voters, Reachable int
-	// LastLeader is the id of the last leader known, "" for none.
+	// LastLeader is the id of the last known leader, or "".
 	LastLeader string
-	// Reason says more where there is more to say.
+	// Reason is an optional explanation.
 	Reason string
-	// Leader is set if the cluster has a leader that only this node cannot use.
-	// Voters and Reachable are then not counted.
+	// Leader is set if the cluster has a leader that only this node cannot use. Voters and Reachable are then 0.
 	Leader string
 }
 
-// Error is one line for people.
+// Error returns one human-readable line.
 func (e *NoQuorum) Error() string {
 	if e.Leader != "" {
 		return "no quorum at this node: " + e.Reason
 	}
+	return "no quorum: " + e.detail()
+}
+
+func (e *NoQuorum) detail() string {
 	if e.Voters == 0 && e.Reason != "" {
-		return "no quorum: " + e.Reason
+		return e.Reason
 	}
-	text := fmt.Sprintf("no quorum: %d of %d voters reachable", e.Reachable, e.Voters)
+	text := fmt.Sprintf("%d of %d voters reachable", e.Reachable, e.Voters)
 	if e.Voters > 0 {
 		text += fmt.Sprintf(", %d needed", e.Voters/2+1)
 	}
@@ -51,243 +54,251 @@ func (e *NoQuorum) Error() string {
 	return text
 }
 
-// Unknown says that a change was handed to Raft and that nobody knows what
-// became of it: it may take effect, or have taken effect already. It does
-// not unwrap: a cause such as [NoQuorum] would be taken for a firm failure.
+// Unknown means that a change was submitted to Raft and its outcome is unknown: it may have taken effect, or may yet. It
+// does not unwrap, because a cause such as [NoQuorum] would be mistaken for a definite failure.
 type Unknown struct{ Cause error }
 
-// Error is one line for people.
-func (e *Unknown) Error() string {
-	return fmt.Sprintf("outcome unknown: the change was handed to Raft, then: %v", e.Cause)
-}
+// Error returns one human-readable line.
+func (e *Unknown) Error() string { return (*rpc.UnknownOutcome)(e).Error() }
 
-// DuplicateID says that two live processes claim one node id.
+// DuplicateID means that another member or process has this node's id.
 type DuplicateID struct {
-	// ID is the id, Address where the other process lives ("" if it can't be reached).
+	// ID is the node id. Address is that of the other process, or "" if it is unknown.
 	ID, Address string
 	// Dir is the data directory of this process.
 	Dir string
-	// Detail says more.
+	// Detail describes the other member, usually in the words of the leader that refused the join.
 	Detail string
-	// Bound says that the directory is of a node of that id that was in a
-	// cluster, and goes with no other id: most likely a copy.
+	// Bound reports whether the directory has been in a cluster under this id, and so cannot take another. It is most
+	// likely a copy.
 	Bound bool
 }
 
-// Error names node, path and remedy.
+// Error names the node, the directory and the remedy.
 func (e *DuplicateID) Error() string {
-	where := ""
+	member := e.Detail
 	if e.Address != "" {
-		where = " at " + e.Address
+		member = " at " + e.Address + member
 	}
-	mine := ""
-	if strings.Contains(e.Detail, "does not answer") {
-		mine = "; if that is this node and its data is elsewhere (another --data, an unmounted disk), start it with that data"
+	running, unresponsive := rpc.DuplicateStatus(e.Detail)
+	if unresponsive {
+		member += "; if that is this node and its data is elsewhere (another --data, an unmounted disk), start it with that data"
 	}
 	remedy := "choose another --id"
 	if e.Bound {
-		remedy = "this directory is a copy of that member's, or an older one, and cannot take another id: start with an empty directory, another --id and --join"
+		remedy = "this directory is a copy of that member's, or an older one, and cannot take another id: " +
+			"start with an empty directory, another --id and --join"
 	}
-	if !e.Bound || !strings.Contains(e.Detail, "is running") {
+	if !e.Bound || !running {
 		remedy += fmt.Sprintf(", or, if that member is permanently gone, run `floe remove %s --force` on the cluster first", e.ID)
 	}
-	return fmt.Sprintf("node %q, data directory %s: the id belongs to a member%s%s%s; %s", e.ID, e.Dir, where, e.Detail, mine, remedy)
+	return fmt.Sprintf("node %q, data directory %s: the id belongs to a member%s; %s", e.ID, e.Dir, member, remedy)
 }
 
-// howTaken is a refused join in the words of [DuplicateID.Detail].
-func howTaken(err error) string {
-	if _, how, found := strings.Cut(err.Error(), " is a member,"); found {
-		return how
-	}
-	return " (" + err.Error() + ")"
-}
-
-// WrongID says that --id is not the id in the data directory.
+// WrongID means that --id differs from the id in the data directory.
 type WrongID struct{ Given, Stored, Dir string }
 
-// Error names node, path and remedy.
+// Error names the node, the directory and the remedy.
 func (e *WrongID) Error() string {
-	return fmt.Sprintf("node %q, data directory %s: belongs to node %q; start without --id or with --id %s, or name another directory",
-		e.Given, e.Dir, e.Stored, e.Stored)
+	return fmt.Sprintf("node %q, data directory %s: belongs to node %q; start without --id or with --id %[3]s, "+
+		"or name another directory", e.Given, e.Dir, e.Stored)
 }
 
-// DamagedData says that what a data directory holds can't be used.
+// DamagedData means that a data directory is corrupt.
 type DamagedData struct {
-	// Node is the node's id, "" where that can't be read either.
+	// Node is the node's id, or "" if that cannot be read either.
 	Node string
 	// Dir is the data directory.
 	Dir string
-	// Cause names the file and says what is wrong with it.
+	// Cause names the file and the fault.
 	Cause error
 }
 
-// Error names node, path and remedy.
+// Error names the node, the directory and the remedy.
 func (e *DamagedData) Error() string {
 	node, id := "", "ID"
 	if e.Node != "" {
 		node, id = fmt.Sprintf("node %q, ", e.Node), e.Node
 	}
-	return fmt.Sprintf("%sdata directory %s: %v; if the cluster has other nodes, run `floe remove %s --force` there, then start it with an empty directory and --join; otherwise restore the whole directory from a backup",
+	return fmt.Sprintf("%sdata directory %s: %v; if the cluster has other nodes, run `floe remove %s --force` there, "+
+		"then start it with an empty directory and --join; otherwise restore the whole directory from a backup",
 		node, e.Dir, e.Cause, id)
 }
 
 // Unwrap returns the cause.
 func (e *DamagedData) Unwrap() error { return e.Cause }
 
-// explainFull says what to do about a file system that is full where a node
-// is to start, or to enter a cluster.
-func explainFull(dir string, err error) error {
-	if !errors.Is(err, syscall.ENOSPC) {
-		return err
-	}
-	other := ""
-	if id, _ := logstore.ReadIdentity(dir); id.State == "" || id.State == logstore.New { // it has nothing to lose
-		other = ", or name a directory on another file system with --data,"
-	}
-	return fmt.Errorf("%w; the file system of data directory %s is full: free some of it%s and start the node again", err, dir, other)
+// OlderData means that a data directory is an older copy: another node has seen this node with more data.
+type OlderData struct {
+	// ID is the node's id, and Dir its data directory.
+	ID, Dir string
+	// Witness is the id of the other node, and Seen its record of this node.
+	Witness string
+	Seen    logstore.Sight
+	// Index and VoteTerm are the last index and the term of the last vote in the directory.
+	Index, VoteTerm uint64
 }
 
-// explainDir gives an error of the data directory node, path and remedy.
-func explainDir(dir string, err error) error {
-	var corrupt *logstore.CorruptError
-	var gap *logstore.GapError
-	if !errors.As(err, &corrupt) && !errors.As(err, &gap) {
-		return err
+// Error names the node, the directory and the remedy.
+func (e *OlderData) Error() string {
+	what := fmt.Sprintf("its log ends at index %d, but node %s knows that it had index %d", e.Index, e.Witness, e.Seen.Index)
+	if e.Seen.Index <= e.Index {
+		what = fmt.Sprintf("it knows of no vote after term %d, but node %s knows that it voted in term %d",
+			e.VoteTerm, e.Witness, e.Seen.VoteTerm)
 	}
-	id, _ := logstore.ReadIdentity(dir) // may be what is damaged
-	return &DamagedData{Node: id.NodeID, Dir: dir, Cause: err}
+	return fmt.Sprintf("node %q, data directory %s: is an older copy: %s; run `floe remove %[1]s --force` on the other "+
+		"nodes, then start it with an empty directory and --join", e.ID, e.Dir, what)
 }
 
-// OtherCluster says that two nodes belong to different clusters.
+// OtherCluster means that this node's join list leads to another cluster.
 type OtherCluster struct {
-	// Node is this node, Dir its data directory.
+	// Node is this node's id, and Dir its data directory.
 	Node, Dir string
 	// Ours and Theirs are the cluster ids.
 	Ours, Theirs string
-	// Address is where the other cluster was met.
+	// Address is that of the node of the other cluster.
 	Address string
 }
 
 // Error names both clusters and the remedy.
 func (e *OtherCluster) Error() string {
-	if recoveredFrom(e.Ours, e.Theirs) {
-		return fmt.Sprintf("node %q, data directory %s: its cluster was recovered without it, as %s shows (group %s, this node is in %s); nothing was changed. Start it with an empty data directory and --join %s",
-			e.Node, e.Dir, e.Address, e.Theirs, e.Ours, e.Address)
+	node := fmt.Sprintf("node %q, data directory %s: ", e.Node, e.Dir)
+	if lifecycle.RecoveredFrom(e.Ours, e.Theirs) {
+		return node + fmt.Sprintf("its cluster was recovered without it, as %s shows (group %s, this node is in %s); "+
+			"nothing was changed. Start it with an empty data directory and --join %[1]s", e.Address, e.Theirs, e.Ours)
 	}
-	return fmt.Sprintf("node %q, data directory %s: belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. Name members of its own cluster, or start with an empty data directory to join the other",
-		e.Node, e.Dir, e.Ours, e.Address, e.Theirs)
+	return node + fmt.Sprintf("belongs to cluster %s, but %s belongs to cluster %s; nothing was changed. Name members of "+
+		"its own cluster, or start with an empty data directory to join the other", e.Ours, e.Address, e.Theirs)
 }
 
-// Refused says that a membership operation was refused, and why. Nothing
-// was changed.
+// Refused means that an operation was refused and nothing was changed.
 type Refused struct {
-	// Code tells refusals apart: one of the Code constants.
+	// Code is one of the Code constants.
 	Code string
-	// Text is one line for people.
+	// Text is one human-readable line.
 	Text string
-	// Elsewhere says that the node asked refuses for itself alone: nothing was
-	// handed to Raft, and another node may do it.
+	// Elsewhere reports whether the refusal applies to this node only, so that another node may accept the request.
 	Elsewhere bool
 }
 
-// Error is the text.
+// Error returns the text.
 func (e *Refused) Error() string { return e.Text }
 
-// ErrorCode is the code, for its way between nodes.
+// ErrorCode returns the code, which the transport sends to a calling node.
 func (e *Refused) ErrorCode() string { return e.Code }
 
-// Is tells whether the target is a Refused of the same code.
+// Is reports whether target is a *Refused with the same code.
 func (e *Refused) Is(target error) bool {
 	r, ok := target.(*Refused)
 	return ok && r.Code == e.Code
 }
 
-// Unreachable says that no floe node answered at an address. Nothing was
-// changed.
-type Unreachable struct {
-	// Address is the host:port asked.
-	Address string
-	// Cause says what went wrong.
-	Cause error
-}
-
-// Error names address, cause and remedy.
-func (e *Unreachable) Error() string {
-	const other = "give the peer address (HOST:PORT) of a running member: floe members lists them"
-	if answers(e.Cause) {
-		return fmt.Sprintf("join through %s: %s; if a node listens there, restart one of the two with matching flags, else %s", e.Address, whySilent(e.Cause), other)
-	}
-	return fmt.Sprintf("join through %s: %s; %s", e.Address, whySilent(e.Cause), other)
-}
-
-// Unwrap returns the cause.
-func (e *Unreachable) Unwrap() error { return e.Cause }
-
-// unreachable makes an error of a question that changes nothing: what no
-// handler answered with is an *Unreachable.
-func unreachable(address string, err error) error {
-	var r *Refused
-	if errors.As(err, &r) {
-		return fmt.Errorf("join through %s: %w", address, err)
-	}
-	return &Unreachable{Address: address, Cause: err}
-}
-
-// Codes of [Refused], and of errors between nodes.
+// Codes of [Refused], which are also sent between nodes.
 const (
-	CodeDuplicate     = "duplicate_id"
-	CodeOtherCluster  = "other_cluster"
-	CodeVersion       = "version"
-	CodeAlready       = "already_member"
-	CodeUnknownNode   = "unknown_node"
-	CodeQuorum        = "would_lose_quorum"
-	CodeLastNode      = "last_node"
-	CodeNotVoter      = "not_voter"
-	CodeLagging       = "lagging"
-	CodeUnchanged     = "unchanged"
-	CodeNotMember     = "not_member"
-	CodeUnknownMethod = "unknown_method"
-	CodeNoSpace       = "no_space"
-	CodeToken         = "join_token"
-	CodeKeys          = "gossip_keys"
-
-	codeNotLeader = "not_leader"
-	codeUnknown   = "outcome_unknown"
-	codeInvalid   = "invalid"
-	codeNoCluster = "no_cluster"
-	codeNoQuorum  = "no_quorum"
-	codeOtherNode = "other_node"
+	CodeDuplicate     = rpc.CodeDuplicate
+	CodeOtherCluster  = rpc.CodeOtherCluster
+	CodeVersion       = rpc.CodeVersion
+	CodeAlready       = rpc.CodeAlready
+	CodeUnknownNode   = rpc.CodeUnknownNode
+	CodeQuorum        = rpc.CodeQuorum
+	CodeLastNode      = rpc.CodeLastNode
+	CodeNotVoter      = rpc.CodeNotVoter
+	CodeLagging       = rpc.CodeLagging
+	CodeUnchanged     = rpc.CodeUnchanged
+	CodeNotMember     = rpc.CodeNotMember
+	CodeUnknownMethod = rpc.CodeUnknownMethod
+	CodeNoSpace       = rpc.CodeNoSpace
+	CodeToken         = rpc.CodeToken
+	CodeKeys          = rpc.CodeKeys
 )
 
 func refused(code, format string, args ...any) *Refused {
 	return &Refused{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
-// errNotLeader: the request was not handed to Raft, for want of leadership here.
-var errNotLeader = &Refused{Code: codeNotLeader, Text: "this node is not the leader"}
+// Unreachable means that no floe node responded at an address. Nothing was changed.
+type Unreachable struct {
+	// Address is the host:port that was called.
+	Address string
+	// Cause is the error of the call.
+	Cause error
+}
 
-// codeOf returns the code an error carries, "" for none.
-func codeOf(err error) string {
-	var coded interface{ ErrorCode() string }
-	if errors.As(err, &coded) {
-		return coded.ErrorCode()
+// Error names the address, the cause and the remedy.
+func (e *Unreachable) Error() string {
+	remedy := "give the peer address (HOST:PORT) of a running member: floe members lists them"
+	if rpc.Listening(e.Cause) {
+		remedy = "if a node listens there, restart one of the two with matching flags, else " + remedy
 	}
-	return ""
+	return fmt.Sprintf("join through %s: %s; %s", e.Address, rpc.Explain(e.Cause), remedy)
 }
 
-// notSent tells whether a call certainly reached no handler.
-func notSent(err error) bool {
-	var e interface{ NotSent() bool }
-	return errors.As(err, &e) && e.NotSent()
+// Unwrap returns the cause.
+func (e *Unreachable) Unwrap() error { return e.Cause }
+
+// joinError describes a failed call to the cluster to join: either a refusal or an *Unreachable.
+func joinError(address string, err error) error {
+	if errors.As(err, new(*rpc.Error)) {
+		return fmt.Errorf("join through %s: %w", address, publicError(err))
+	}
+	return &Unreachable{Address: address, Cause: err}
 }
 
-// refusedBy turns the error of a call into a *Refused where the other node's
-// handler refused.
-func refusedBy(err error) error {
-	code := codeOf(err)
-	switch code {
-	case "", "deadline", "canceled":
+// publicError converts the errors of package rpc, which cannot import this package, into *Refused and *Unknown. Exported
+// methods pass the errors of internal packages through it.
+func publicError(err error) error {
+	switch e := err.(type) {
+	case nil:
+		return nil
+	case *rpc.Error:
+		return &Refused{Code: e.Code, Text: e.Text}
+	case *rpc.UnknownOutcome:
+		return &Unknown{Cause: publicError(e.Cause)}
+	}
+	if inner, ok := errors.AsType[*rpc.Error](err); ok {
+		return wrappedRefusal{err, publicError(inner)}
+	}
+	return err
+}
+
+// wrappedRefusal keeps an error's text and chain, and adds the public form of the refusal that it wraps.
+type wrappedRefusal struct {
+	error
+	public error
+}
+
+func (e wrappedRefusal) Unwrap() []error { return []error{e.public, e.error} }
+
+// fatalError is publicError for Run, which also returns the errors of package discovery.
+func fatalError(self lifecycle.Process, err error) error {
+	switch e := err.(type) {
+	case *discovery.DuplicateIDError:
+		return &DuplicateID{ID: self.ID, Dir: self.Dir, Address: e.Address, Detail: e.Detail, Bound: e.Bound}
+	case *discovery.OtherClusterError:
+		return &OtherCluster{Node: self.ID, Dir: self.Dir, Ours: e.Ours, Theirs: e.Theirs, Address: e.Address}
+	case *discovery.OutdatedError:
+		return &OlderData{ID: self.ID, Dir: self.Dir, Witness: e.Witness, Seen: e.Seen, Index: e.Index, VoteTerm: e.VoteTerm}
+	}
+	return publicError(err)
+}
+
+// explainFull adds the remedy if err, from a start or a join, is caused by a full file system.
+func explainFull(dir string, err error) error {
+	if !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
-	return &Refused{Code: code, Text: err.Error()}
+	other := ""
+	if id, _ := logstore.ReadIdentity(dir); id.State == "" || id.State == logstore.New { // the node has no data to lose
+		other = ", or name a directory on another file system with --data,"
+	}
+	return fmt.Errorf("%w; the file system of data directory %s is full: free some of it%s and start the node again", err, dir, other)
+}
+
+// explainCorrupt wraps err in a *DamagedData if it reports corruption.
+func explainCorrupt(dir string, err error) error {
+	if !errors.As(err, new(*logstore.CorruptError)) && !errors.As(err, new(*logstore.GapError)) {
+		return err
+	}
+	id, _ := logstore.ReadIdentity(dir) // may be the corrupt file
+	return &DamagedData{Node: id.NodeID, Dir: dir, Cause: err}
 }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/membership"
+	"floe/cluster/internal/rpc"
 	"floe/fsm"
 )
 
@@ -23,14 +26,14 @@ func (n *Node) Corrupt(op fsm.Op) error {
 
 // ApplyRaw has this leader log bytes that it would refuse to log.
 func (n *Node) ApplyRaw(data []byte) uint64 {
-	f := n.half.Load().raft.Apply(data, 0)
+	f := n.raft().Apply(data, 0)
 	_ = f.Error()
 	return f.Index()
 }
 
 // Pipeline has Raft's transport open a pipeline to another node.
 func (n *Node) Pipeline(id string) error {
-	_, err := n.half.Load().trans.AppendEntriesPipeline(raft.ServerID(id), raft.ServerAddress(id))
+	_, err := n.raft().Gate.AppendEntriesPipeline(raft.ServerID(id), raft.ServerAddress(id))
 	return err
 }
 
@@ -39,12 +42,12 @@ func (n *Node) Pipeline(id string) error {
 func (n *Node) Halt() { n.state.Apply(&raft.Log{Index: n.View().Index + 1, Data: []byte("corrupt")}) }
 
 // Hello is what a node tells of itself.
-type Hello = nodeInfo
+type Hello = discovery.Hello
 
 // RewriteHello changes this node's answers to hellos from now on.
 func (n *Node) RewriteHello(change func(*Hello)) {
-	n.HandleOpen("cluster.hello", typed(func(ctx context.Context, caller string, from Hello) (Hello, error) {
-		info, err := n.hello(ctx, caller, from)
+	n.HandleOpen("cluster.hello", rpc.JSON(func(ctx context.Context, caller string, from Hello) (Hello, error) {
+		info, err := n.peers.ServeHello(ctx, caller, from)
 		change(&info)
 		return info, err
 	}))
@@ -52,18 +55,18 @@ func (n *Node) RewriteHello(change func(*Hello)) {
 
 // RaftAddress returns a node's address in this node's Raft configuration.
 func (n *Node) RaftAddress(id string) string {
-	address, _ := n.half.Load().trans.Member(raft.ServerID(id))
+	address, _ := n.raft().Gate.Member(raft.ServerID(id))
 	return string(address)
 }
 
 // FailJoinsLate has this node carry out each join, and report a failure a second later.
 func (n *Node) FailJoinsLate() {
-	n.HandleOpen("cluster.join", typed(func(ctx context.Context, caller string, r joinRequest) (joinReply, error) {
-		reply, err := n.join(ctx, caller, r)
+	n.HandleOpen("cluster.join", rpc.JSON(func(ctx context.Context, caller string, r membership.JoinRequest) (membership.JoinReply, error) {
+		reply, err := n.member.ServeJoin(ctx, caller, r)
 		if r.Incarnation == 0 {
 			return reply, err
 		}
 		time.Sleep(time.Second)
-		return joinReply{}, refused(codeNoQuorum, "too late")
+		return membership.JoinReply{}, refused(rpc.CodeNoQuorum, "too late")
 	}))
 }

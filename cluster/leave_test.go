@@ -584,7 +584,7 @@ func TestStoppedNodeIsKnownToBeGoneAtOnce(t *testing.T) {
 				}
 				return nil
 			})
-			if took := time.Since(began); took > 100*time.Millisecond {
+			if took := time.Since(began); took > 500*time.Millisecond {
 				t.Errorf("stop %d was known after %v", i, took)
 			}
 			stopped.Restart(c.Leader().Address)

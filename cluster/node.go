@@ -1,105 +1,81 @@
+// Package cluster makes a process a node of a floe cluster: it runs Raft and gossip around the replicated state of
+// package fsm.
+//
+// Start reading at [Open], which loads the data directory and serves the last applied state at once. [Node.Run] then
+// bootstraps a cluster, joins one, resumes as a member, or idles if the node has left or was removed. [Node.Propose]
+// submits a change on any node, and [Node.Read] is a linearizable read.
+//
+// A node is identified by its id. Raft's configuration holds ids instead of addresses, and an address book resolves
+// them at each dial, so a node may return at any address. Gossip only supplies addresses and liveness, and never adds
+// or removes a member.
+//
+// The package treats commands as opaque, and reaches other nodes through a [Network]. DESIGN.md describes its parts
+// and invariants.
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"io/fs"
 	"maps"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/gossip"
-	"floe/cluster/internal/peers"
+	"floe/cluster/internal/health"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/membership"
 	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/recovery"
 	"floe/cluster/internal/replica"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/internal/storage"
 	"floe/cluster/logstore"
-	"floe/cluster/wake"
 	"floe/fsm"
 )
 
-// Node is one member of a floe cluster, or a process that wants to be one.
-// Its methods are safe for concurrent use.
+// Node is a member of a floe cluster, or a process that is to become one. Its methods are safe for concurrent use.
 type Node struct {
 	cfg     Config
+	self    lifecycle.Process
 	log     hclog.Logger
 	raftLog hclog.Logger
-	id      string
-	nonce   string // tells this process from others that claim the id
-	started time.Time
 
-	lock     *logstore.DirLock
+	life     *lifecycle.Machine
+	dir      *storage.Dir
 	state    *fsm.State
-	book     *peers.Book
+	marks    replica.Marks
+	leaders  *raftnet.LeaderWatch
 	streams  *raftnet.Streams
-	methods  methods
-	problems problems
-	leaders  *peers.LeaderWatch
-	pace     leaderPace
+	rpc      *rpc.Endpoint
+	peers    *discovery.Service
+	health   *health.Monitor
+	problems *health.Problems
+	joiner   *membership.Joiner
+	member   *membership.Member
+	keys     *gossip.Rotation
 
-	half     atomic.Pointer[half] // nil while no raft half runs
-	entries  atomic.Uint64        // Config.SnapshotThreshold, or what was set since
-	draining atomic.Bool
-	leaving  atomic.Bool    // Leave is under way, and notes the end itself
-	poke     wake.Broadcast // something about this node changed
-	stirred  wake.Broadcast // gossip saw a node come or go
-	troubled wake.Broadcast // the local replica, or the way to the leader, may have a fault
-
-	current     chan struct{} // closed once it was as far as a leader
-	currentOnce sync.Once
-
-	detour            atomic.Pointer[detour] // nil unless this node needs one and has found one
-	leaderUnreachable atomic.Bool            // a call to the leader could not be sent since the last look
-
-	foundersVersion atomic.Uint32 // supported by all nodes that this process bootstraps with; else 0
-
-	mayRejoin  atomic.Bool // Config.Rejoin, until this process has been a member
-	sawCluster atomic.Bool // with Config.Rejoin: the join list has led to a cluster
-
-	votersSilent atomic.Pointer[time.Time] // since when no voter answers hellos; nil: one does
-
-	ring      *gossip.Ring
-	space     *storage.Space
-	witness   *peers.Witness
-	marks     replica.Marks
-	vouched   atomic.Bool // others have told what they know of this node
-	abandoned atomic.Bool // a disk operation hangs for good: the process has to end
-	gaveUp    atomic.Pointer[time.Time]
-	diverged  atomic.Pointer[replica.Difference] // this state is not that of the others
-
-	// identity is what identity.json says. Readers take no lock: writing it
-	// may take as long as the disk likes.
-	identity   atomic.Pointer[logstore.Identity]
-	identityMu sync.Mutex // one writer at a time
-
-	mu        sync.Mutex
-	disk      *storage.Disk
-	addresses map[string][]string
-	promise   promise
-
-	joins chan *joinOrder
-	fatal chan error
-	wg    sync.WaitGroup
+	instance          atomic.Pointer[raftInstance] // nil while Raft is not running
+	snapshotThreshold atomic.Uint64
+	listeners         atomic.Pointer[map[string][]string] // see SetAddresses
+	draining          atomic.Bool
+	// current is closed, by markCurrent, once the node has caught up with a leader since it was opened.
+	current     chan struct{}
+	markCurrent func()
 }
 
-// Open takes a data directory, makes it where it is missing, checks it, and
-// loads the last applied state, which View gives from now on. The caller has
-// to call Run, or Close if it never does.
+// Open locks and checks a data directory, creating it if necessary, and loads the last applied state, which View then
+// returns. The caller must call Run, or else Close.
 //
-// Errors: *logstore.LockedError, *logstore.ForeignDataError,
-// *[DamagedData] and others of logstore, *[WrongID].
-func Open(cfg Config) (*Node, error) {
-	n, err := open(cfg)
-	return n, explainFull(cfg.DataDir, err)
-}
-
-func open(cfg Config) (*Node, error) {
+// Errors: *logstore.LockedError, *logstore.ForeignDataError, *[DamagedData], *[WrongID], and others of logstore.
+func Open(cfg Config) (_ *Node, err error) {
+	defer func() { err = explainFull(cfg.DataDir, err) }()
 	cfg = cfg.withDefaults()
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -111,251 +87,216 @@ func open(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := newNode(cfg, lock)
-	if err := n.load(); err != nil {
-		return nil, errors.Join(explainDir(n.cfg.DataDir, err), n.Close())
+	n := &Node{
+		cfg: cfg, log: cfg.Log.Named("cluster"), raftLog: raftnet.NewLog(cfg.Log.Named("raft")),
+		leaders: raftnet.NewLeaderWatch(), current: make(chan struct{}),
 	}
-	n.serveMethods()
+	n.markCurrent = sync.OnceFunc(func() { close(n.current) })
+	n.snapshotThreshold.Store(cfg.SnapshotThreshold)
+	n.listeners.Store(new(maps.Clone(cfg.Addresses)))
+	if err := n.load(lock); err != nil {
+		return nil, errors.Join(explainCorrupt(cfg.DataDir, err), n.Close())
+	}
+	n.registerMethods()
 	return n, nil
 }
 
-func newNode(cfg Config, lock *logstore.DirLock) *Node {
-	n := &Node{
-		cfg: cfg, log: cfg.Log.Named("cluster"), raftLog: raftnet.NewLog(cfg.Log.Named("raft")), nonce: randomHex(8), started: time.Now(), lock: lock,
-		leaders: peers.NewLeaderWatch(), current: make(chan struct{}),
-		joins: make(chan *joinOrder), fatal: make(chan error, 1), addresses: maps.Clone(cfg.Addresses),
-		space: storage.NewSpace(cfg.DataDir, cfg.FreeSpace),
+// load reads the data directory and builds the node's parts.
+func (n *Node) load(lock *logstore.DirLock) error {
+	cfg, started := n.cfg, time.Now()
+	space := health.NewSpace(cfg.DataDir, cfg.FreeSpace)
+	n.life = lifecycle.NewMachine(cfg.DataDir, logstore.Identity{}, cfg.Rejoin)
+	n.dir = &storage.Dir{
+		Path: cfg.DataDir, Log: n.log, Lock: lock, CheckSpace: space.CheckForSnapshot,
+		Config: logstore.Config{Backend: cfg.Backend, OnVote: n.life.RecordVote},
 	}
-	n.problems = problems{log: n.log, all: map[string]problem{}}
-	n.identity.Store(&logstore.Identity{})
-	n.mayRejoin.Store(cfg.Rejoin)
-	n.entries.Store(cfg.SnapshotThreshold)
+	if err := recovery.Check(cfg.DataDir); err != nil {
+		return err
+	}
+	if err := n.dir.Open(); err != nil {
+		return err
+	}
+	if err := n.loadIdentity(); err != nil {
+		return err
+	}
+	n.self = lifecycle.Process{
+		ID: n.Identity().NodeID, Nonce: lifecycle.RandomHex(8), Address: cfg.Network.Address, Dir: cfg.DataDir,
+		Started: started, Election: cfg.Timing.Election, PollTimeout: cfg.Timing.pollTimeout(), Log: n.log,
+	}
+	n.problems = health.NewProblems(n.log)
 	n.state = fsm.New(fsm.Config{Log: cfg.Log.Named("fsm"), OnHalt: func(h *fsm.Halt) {
-		n.problems.set("state", h.Error())
-		n.troubled.Fire()
+		n.problems.Set("state", h.Error())
+		n.health.Suspect.Fire()
 	}})
-	return n
-}
+	book := discovery.NewBook(n.self.ID)
+	n.rpc = &rpc.Endpoint{
+		ID: n.self.ID, Log: n.log, Life: n.life, State: n.state, Transport: cfg.Network.Caller, Book: book,
+		Member: func() raft.ServerAddress { return raftnet.MemberAddress(n.self.ID, n.life.Incarnation()) },
+	}
+	n.streams = raftnet.NewStreams(cfg.Network.Raft, book, n.rpc)
+	n.health = &health.Monitor{
+		Process: n.self, DiskStall: cfg.DiskStall, State: n.state, Space: space, Problems: n.problems,
+		Leaders: n.leaders, Call: n.rpc.Call, Raft: n.raft, Disk: n.dir,
+	}
 
-func (n *Node) load() (err error) {
-	if err := recovery.Check(n.cfg.DataDir); err != nil {
+	if err := n.dir.Disk().Load(n.state, n.Identity().CommitIndex); err != nil {
 		return err
 	}
-	if err := n.openDisk(); err != nil {
-		return err
-	}
-	if err := n.readIdentity(); err != nil {
-		return err
-	}
-	n.id = n.Identity().NodeID
-	n.book = peers.NewBook(n.id)
-	n.methods.labels, n.methods.log = labels{n.id, n.clusterID, n.raftAddress, n.state}, n.log
-	n.streams = raftnet.NewStreams(n.cfg.Network.Raft, n.book, n.methods.labels)
-	if err := n.disk.Load(n.state, n.Identity().CommitIndex); err != nil {
-		return err
-	}
-	n.noteMembers()
+	book.SetReplicated(peerAddresses(n.View()))
 	n.marks.Stand(n.View())
-	n.loadWitness()
-	n.ring, err = gossip.LoadRing(n.id, n.cfg.DataDir, n.cfg.GossipKey, n.log)
-	return err
-}
-
-// Close gives the data directory back. It is for a node whose Run is not
-// running; Run does it at its own end.
-func (n *Node) Close() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	var err error
-	if n.disk != nil {
-		err = n.disk.Store.Close()
-		n.disk = nil
+	n.peers = &discovery.Service{
+		Process: n.self, Join: cfg.Join, Life: n.life, State: n.state, Book: book, RPC: n.rpc,
+		Witness: discovery.LoadWitness(cfg.DataDir, n.life.Cluster(), n.log), Pace: new(raftnet.LeaderPace),
+		Raft: n.raft, Self: n.hello, StoredIndex: n.dir.LastIndex,
 	}
-	if n.lock != nil {
-		err = errors.Join(err, n.lock.Release())
-		n.lock = nil
-	}
-	return err
-}
-
-// ID returns the node's id.
-func (n *Node) ID() string { return n.id }
-
-// View returns this node's copy of the state.
-func (n *Node) View() *fsm.View { return n.state.View() }
-
-// Changed returns a channel that is closed at the next change of the View.
-// Take it before looking at the View.
-func (n *Node) Changed() <-chan struct{} { return n.state.Changed() }
-
-// SetAddresses changes what others are told of the node's listeners, apart
-// from "peer". See fsm.Member.
-func (n *Node) SetAddresses(addresses map[string][]string) {
-	n.mu.Lock()
-	n.addresses = maps.Clone(addresses)
-	n.mu.Unlock()
-	n.poke.Fire()
-}
-
-// PeerAddress returns the host:port of a node's peer port as last heard.
-func (n *Node) PeerAddress(id string) (string, bool) {
-	if id == n.id {
-		return n.cfg.Network.Address, true
-	}
-	return n.book.Pick(id)
-}
-
-// clusterID is what the cluster goes by between nodes; see clusterOf.
-func (n *Node) clusterID() string { return n.Identity().ClusterID }
-
-// Run does the node's work until ctx ends, and returns nil then. Other
-// errors end the process: *[DuplicateID], *[OtherCluster], *[Refused] by the
-// cluster to join, errors of the data directory. Call it once.
-//
-// At its end it stops in this order: leadership is handed over, Raft stops,
-// gossip says good-bye, background work ends, the store is closed, the lock
-// is released. The caller stops its faces before and its peer port after.
-// Where a disk operation hangs, it returns an error without all that, and the
-// process has to end.
-func (n *Node) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	n.wg.Go(n.streams.Run)
-	n.wg.Go(func() { n.watchSpace(ctx) })
-	n.wg.Go(func() { n.watchDetour(ctx) })
-	err := explainFull(n.cfg.DataDir, n.live(ctx))
-	cancel()
-	n.stopNetwork()
-	if n.abandoned.Load() {
-		return errors.Join(err, fmt.Errorf("node %s, data directory %s: a disk operation hangs; ended without waiting for it", n.id, n.cfg.DataDir))
-	}
-	n.wg.Wait()
-	n.writeWitness()
-	n.noteCommit()
-	return errors.Join(err, n.Close())
-}
-
-func (n *Node) stopNetwork() {
-	n.streams.Stop()
-	if g := n.cfg.Network.Gossip; g != nil {
-		g.Shutdown()
-	}
-}
-
-// noteCommit keeps the applied index, so that an older copy of the log is
-// noticed at the next start.
-func (n *Node) noteCommit() {
-	if n.Identity().State != logstore.Member {
-		return
-	}
-	index := n.View().Index
-	if err := n.updateIdentity(func(id *logstore.Identity) { id.CommitIndex = max(id.CommitIndex, index) }); err != nil {
-		n.log.Warn("cannot store the applied index", "error", err)
-	}
-}
-
-// live goes through the phases of a node's life.
-func (n *Node) live(ctx context.Context) error {
-	n.logStart()
-	if err := n.checkStart(ctx); err != nil {
+	ring, err := gossip.LoadRing(n.self.ID, cfg.DataDir, cfg.GossipKey, n.log)
+	if err != nil {
 		return err
 	}
-	for ctx.Err() == nil && !n.abandoned.Load() {
-		if err := n.phase(ctx); err != nil && ctx.Err() == nil {
-			return err
-		}
+	n.keys = &gossip.Rotation{
+		Ring: ring, Log: n.log, Call: n.rpc.Call, Nodes: func() []string { return raftnet.Applied(n.View()).IDs() },
+	}
+	n.joiner = &membership.Joiner{
+		Process: n.self, Settings: cfg.membership(), Life: n.life, Peers: n.peers, Keys: ring, Problems: n.problems,
+		CallAddress: n.rpc.CallAddress, Wipe: n.wipe, Orders: make(chan membership.Order),
+	}
+	n.member = &membership.Member{
+		Process: n.self, Life: n.life, Peers: n.peers, Leaders: n.leaders, Problems: n.problems,
+		Call: n.rpc.Call, CallAddress: n.rpc.CallAddress, AwaitLeader: n.awaitLeader,
+		Running: func() (*raftnet.Raft, *membership.Leader) {
+			if ri := n.instance.Load(); ri != nil {
+				return ri.raft, ri.leader
+			}
+			return nil, nil
+		},
 	}
 	return nil
 }
 
-func (n *Node) phase(ctx context.Context) error {
-	switch n.Identity().State {
-	case logstore.New:
-		return n.begin(ctx)
-	case logstore.Left, logstore.Removed:
-		return n.idle(ctx)
+// loadIdentity reads the identity and checks it against the log, or creates it. A node that no cluster has heard of may
+// change its id, so that one that was refused for its id can take another. Any other node keeps its id for life.
+func (n *Node) loadIdentity() error {
+	dir, disk := n.cfg.DataDir, n.dir.Disk()
+	stored, readErr := logstore.ReadIdentity(dir)
+	history, err := disk.Store.History(disk.Snaps.Newest())
+	if err != nil {
+		return err
 	}
-	return n.serveGroup(ctx)
+	if err := logstore.CheckHistory(dir, stored, readErr, history); err != nil {
+		return err
+	}
+	switch {
+	case errors.Is(readErr, fs.ErrNotExist):
+	case n.cfg.ID == "" || n.cfg.ID == stored.NodeID:
+		n.life.Reload(stored)
+		return nil
+	case stored.State != logstore.New || stored.PromisedTo != "" || history != (logstore.History{}):
+		return &WrongID{Given: n.cfg.ID, Stored: stored.NodeID, Dir: dir}
+	}
+	id := cmp.Or(n.cfg.ID, "node-"+lifecycle.RandomHex(4))
+	n.life.Reload(logstore.Identity{NodeID: id, Incarnation: "0", State: logstore.New})
+	return logstore.WriteIdentity(dir, n.Identity())
 }
 
-func (n *Node) logStart() {
-	id := n.Identity()
-	n.log.Info("node starts", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", n.View().Index)
-	if (id.State == logstore.Member || id.State == logstore.Joining) && (n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter) {
-		n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored", "dir", n.cfg.DataDir)
+// wipe deletes all Raft data and empties the state, before the node enters a cluster.
+func (n *Node) wipe() error {
+	if err := n.dir.Wipe(); err != nil {
+		return err
 	}
+	n.state.Reset()
+	n.marks.Reset()
+	return nil
 }
 
-// end has Run return an error.
-func (n *Node) end(err error) {
-	select {
-	case n.fatal <- err:
-	default:
-	}
+func (n *Node) registerMethods() {
+	n.HandleOpen("cluster.hello", rpc.JSON(n.peers.ServeHello))
+	n.HandleOpen("cluster.promise", rpc.JSON(n.joiner.ServePromise))
+	n.HandleOpen("cluster.join", rpc.JSON(n.member.ServeJoin))
+	n.HandleOpen("cluster.outlived", rpc.JSON(n.member.ServeOutlived))
+	n.Handle("cluster.belongs", rpc.JSON(n.member.ServeBelongs))
+	n.Handle("cluster.remove", rpc.JSON(n.member.ServeRemove))
+	n.Handle("cluster.transfer", rpc.JSON(n.member.ServeTransfer))
+	n.Handle("cluster.recheck", n.serveRecheck)
+	n.Handle("cluster.propose", n.servePropose)
+	n.Handle("cluster.read", n.serveRead)
+	n.Handle("cluster.detour", rpc.JSON(n.serveDetour))
+	n.Handle("cluster.relay", n.health.ServeRelay)
+	n.Handle("cluster.keys", rpc.JSON(n.keys.Serve))
+	n.cfg.Network.Server.Serve(n.rpc.Serve)
 }
 
-func (n *Node) listProblems() []string {
-	impaired, all := n.impairment(), n.problems.current()
-	out := make([]string, 0, len(all))
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		if key == "leader" && n.LeaderID() != "" { // found since the last look
-			continue
-		}
-		if key == "leader" && impaired != nil {
-			out = append(out, "no leader here: "+impaired.Reason)
-			continue
-		}
-		out = append(out, all[key].text)
-	}
-	return out
+// Close releases the data directory of a node on which Run is not called. Run releases it when it returns.
+func (n *Node) Close() error { return n.dir.Close() }
+
+// ID returns the node's id.
+func (n *Node) ID() string { return n.self.ID }
+
+// Identity returns the identity that is stored in the data directory. It never waits for the disk.
+func (n *Node) Identity() logstore.Identity { return n.life.Identity() }
+
+// View returns the local replica of the state.
+func (n *Node) View() *fsm.View { return n.state.View() }
+
+// Changed returns a channel that is closed at the next change of the View. Call it before View.
+func (n *Node) Changed() <-chan struct{} { return n.state.Changed() }
+
+// SetAddresses changes the listener addresses that the node advertises, apart from "peer". See fsm.Member.
+func (n *Node) SetAddresses(addresses map[string][]string) {
+	n.listeners.Store(new(maps.Clone(addresses)))
+	n.life.Changed.Fire()
 }
 
-// noteMembers has the address book follow the state.
-func (n *Node) noteMembers() {
+// SetSnapshotThreshold changes Config.SnapshotThreshold until the node is closed. It is checked every
+// Config.SnapshotInterval.
+func (n *Node) SetSnapshotThreshold(entries uint64) error {
+	n.snapshotThreshold.Store(entries)
+	if ri := n.instance.Load(); ri != nil {
+		return ri.compactor.ApplyThreshold()
+	}
+	return nil // the next Raft instance starts with it
+}
+
+// PeerAddress returns the last known host:port of a node's peer port.
+func (n *Node) PeerAddress(id string) (string, bool) { return n.peers.AddressOf(id) }
+
+// Handler serves a call from another node. fromID is the caller's node id.
+type Handler = func(ctx context.Context, fromID string, body []byte) ([]byte, error)
+
+// Handle registers a method for the nodes of this cluster. Names that begin with "cluster." are reserved.
+func (n *Node) Handle(name string, handler Handler) { n.rpc.Handle(name, handler) }
+
+// HandleOpen is [Node.Handle] for a method that nodes of other clusters may call too.
+func (n *Node) HandleOpen(name string, handler Handler) { n.rpc.HandleOpen(name, handler) }
+
+// Call calls a method of the node with that id, which may be this node. It returns the errors of [Caller], or a
+// *[Refused] if the handler's error has a code.
+func (n *Node) Call(ctx context.Context, nodeID, name string, body []byte) ([]byte, error) {
+	reply, err := n.rpc.Call(ctx, nodeID, name, body)
+	return reply, publicError(err)
+}
+
+// Ask calls an open method of whichever node listens at a peer address. Errors are as for [Node.Call].
+func (n *Node) Ask(ctx context.Context, address, name string, body []byte) ([]byte, error) {
+	reply, err := n.rpc.CallAddress(ctx, address, name, body)
+	return reply, publicError(err)
+}
+
+// raft returns the running Raft instance, or nil.
+func (n *Node) raft() *raftnet.Raft {
+	if ri := n.instance.Load(); ri != nil {
+		return ri.raft
+	}
+	return nil
+}
+
+func (n *Node) voters() []string { return raftnet.Latest(n.raft(), n.View()).Voters() }
+
+func peerAddresses(view *fsm.View) map[string]string {
 	addresses := map[string]string{}
-	for _, m := range n.View().Members {
+	for _, m := range view.Members {
 		if a := m.Address("peer"); a != "" {
 			addresses[m.ID] = a
 		}
 	}
-	n.book.SetReplicated(addresses)
-}
-
-// member is what the cluster should know of this node.
-func (n *Node) member() fsm.Member {
-	stored, known := n.View().Member(n.id)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	addresses := maps.Clone(n.addresses)
-	if addresses == nil {
-		addresses = map[string][]string{}
-	}
-	addresses["peer"] = []string{n.cfg.Network.Address}
-	nonVoter, incarnation := n.cfg.NonVoter, incarnationOf(n.Identity())
-	if known && stored.Incarnation == incarnation { // else it is replaying a former membership
-		nonVoter = stored.NonVoter
-	}
-	return fsm.Member{
-		ID: n.id, Incarnation: incarnation, Addresses: addresses, Program: n.cfg.Program,
-		Supports: fsm.ProgramVersion, NonVoter: nonVoter,
-	}
-}
-
-// errOutOfService: no raft half runs here.
-func (n *Node) errOutOfService() error {
-	id := n.Identity()
-	switch id.State {
-	case logstore.Left:
-		return fmt.Errorf("node %s left cluster %s; floe join HOST:PORT joins a cluster again", n.id, id.ClusterID)
-	case logstore.Removed:
-		return fmt.Errorf("node %s was removed from cluster %s; floe join HOST:PORT joins a cluster again", n.id, id.ClusterID)
-	case logstore.New:
-		if len(n.cfg.Join) > 0 {
-			return fmt.Errorf("node %s is in no cluster yet; it is contacting %s, and floe status shows the progress", n.id, strings.Join(n.cfg.Join, ", "))
-		}
-		return fmt.Errorf("node %s is in no cluster yet", n.id)
-	}
-	if err := n.stopped(); err != nil {
-		return err
-	}
-	return fmt.Errorf("node %s is starting or stopping", n.id)
+	return addresses
 }

@@ -4,66 +4,167 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"strings"
 	"time"
 
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/membership"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
+	"floe/cluster/wake"
 )
 
-// outOfTime is the error of an operation whose ctx ended before it was handed
-// to Raft. last is what came of asking the leader named asked; may be nil.
-func (n *Node) outOfTime(ctx context.Context, asked string, last error) error {
+// Impaired returns a *[NoQuorum] if this node cannot follow the leader while another node can, and nil otherwise. It
+// does not block.
+func (n *Node) Impaired() error {
+	if q := n.impairment(); q != nil {
+		return q
+	}
+	return nil
+}
+
+// AwaitImpaired is [Node.Impaired], but after a fault of the local storage it gives the other nodes time to elect a
+// leader.
+func (n *Node) AwaitImpaired(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, min(8*n.cfg.Timing.Election, DefaultTimeout-replyMargin))
+	defer cancel()
+	for n.Impaired() == nil && n.health.ReplicaFault() != nil && n.health.MayDetour() && wake.After(ctx, rpc.RetryInterval) {
+	}
+	return n.Impaired()
+}
+
+func (n *Node) impairment() *NoQuorum {
+	if leader, reason := n.health.Impairment(); reason != "" {
+		return &NoQuorum{Leader: leader, LastLeader: leader, Reason: reason}
+	}
+	return nil
+}
+
+// awaitLeader returns the leader's id for a request that began at start. Without a leader it waits as long as an election
+// may take after the last one was lost, and at least one election timeout. Then it polls the voters. If a majority
+// responds, the election is merely slow and it keeps waiting; otherwise it returns a *NoQuorum. It takes at most 5 s, even
+// if the loss is noticed late, as with --timing wan.
+func (n *Node) awaitLeader(ctx context.Context, start time.Time) (string, error) {
+	t := n.cfg.Timing
+	var extension time.Duration
+	for {
+		elected, self := n.leaders.Changed.Next(), n.life.Changed.Next()
+		leader, _, lost := n.leaders.Get()
+		if leader != "" {
+			return leader, nil
+		}
+		if n.raft() == nil {
+			startsSoon := n.health.Failure() == nil && (n.joiner.WillBootstrap() || n.life.State().IsMember())
+			if !startsSoon {
+				return "", n.noQuorum(ctx)
+			}
+		}
+		patience := max(lost.Sub(start)+t.noLeaderAfter(), t.Election)
+		remaining := min(patience, DefaultTimeout-replyMargin-t.pollTimeout()) + extension - time.Since(start)
+		if remaining <= 0 {
+			q := n.noQuorum(ctx)
+			if q.Leader != "" || 2*q.Reachable <= q.Voters || time.Since(later(lost, start)) > DefaultTimeout-2*t.pollTimeout() {
+				return "", q
+			}
+			extension += t.Election
+		} else if !wake.After(ctx, remaining, elected, self) {
+			return "", n.timeoutError(ctx, "", nil)
+		}
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// reservePollTime shortens the deadline of ctx, so that a failing operation has time left to poll the voters and reply.
+func reservePollTime(ctx context.Context, poll time.Duration) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok || time.Until(deadline) < 3*poll {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, deadline.Add(-poll-replyMargin))
+}
+
+// timeoutError returns the error of an operation whose ctx ended before Raft accepted it. lastErr, which may be nil, is
+// the result of the last attempt, at lastLeader.
+func (n *Node) timeoutError(ctx context.Context, lastLeader string, lastErr error) error {
 	if errors.Is(context.Cause(ctx), context.Canceled) {
 		return ctx.Err()
 	}
 	q := n.noQuorum(context.WithoutCancel(ctx))
-	if last == nil || q.Reason != "" || asked == "" || asked != n.LeaderID() {
-		return q // what a former leader did says nothing of the present one
-	}
 	switch {
+	case lastErr == nil || q.Reason != "":
+	case lastLeader == "" || lastLeader != n.LeaderID(): // an error from a former leader explains nothing
 	case 2*q.Reachable <= q.Voters:
-		q.Reason = last.Error()
-	case !strings.HasSuffix(last.Error(), errNotLeader.Text): // with that answer it is just taking over, or handing over
-		q.Reason = fmt.Sprintf("leader %s can't be asked, try again: %v", asked, last)
+		q.Reason = lastErr.Error()
+	case !rpc.IsNotLeader(lastErr): // which only means that it is taking over or handing over
+		q.Reason = fmt.Sprintf("leader %s can't be asked, try again: %v", lastLeader, lastErr)
 	}
 	return q
 }
 
-// leaveTimeToAsk returns a context that ends so much earlier that there is
-// time left to count who can be reached, and to answer.
-func (n *Node) leaveTimeToAsk(ctx context.Context) (context.Context, context.CancelFunc) {
-	deadline, ok := ctx.Deadline()
-	ask := n.cfg.Timing.askTime()
-	if !ok || time.Until(deadline) < 3*ask {
-		return context.WithCancel(ctx)
-	}
-	return context.WithDeadline(ctx, deadline.Add(-ask-answerMargin))
-}
-
-// noQuorum counts who can be reached.
+// noQuorum polls the voters and describes why there is no leader.
 func (n *Node) noQuorum(ctx context.Context) *NoQuorum {
 	if q := n.impairment(); q != nil {
 		return q
 	}
-	if state := n.Identity().State; state == logstore.Left || state == logstore.Removed {
-		return &NoQuorum{Reason: n.errOutOfService().Error()} // the voters that it remembers may have changed
+	if n.life.State().Idle() {
+		return &NoQuorum{Reason: n.errNoRaft().Error()} // the voters that it remembers may have changed
 	}
 	_, last, _ := n.leaders.Get()
-	q := &NoQuorum{LastLeader: last}
 	voters := n.voters()
-	reachable := n.askAround(ctx, voters)
-	if n.half.Load() == nil {
-		q.Reason = n.errOutOfService().Error()
-	} else if err := n.replicaFault(); err != nil {
-		q.Reason = fmt.Sprintf("node %s: %v", n.id, err)
+	q := &NoQuorum{LastLeader: last, Voters: len(voters)}
+	for id, h := range n.peers.Poll(ctx, voters...) {
+		if h.Role != discovery.RoleOutOfService && (id != n.ID() || n.raft() != nil) {
+			q.Reachable++
+		}
 	}
-	maps.DeleteFunc(reachable, func(id string, info nodeInfo) bool { // they do not vote
-		return info.Role == roleOutOfService || id == n.id && n.half.Load() == nil
-	})
-	if err := n.bootstrapping(); err != nil && q.Reason == "" {
+	if n.raft() == nil {
+		q.Reason = n.errNoRaft().Error()
+	} else if err := n.health.ReplicaFault(); err != nil {
+		q.Reason = fmt.Sprintf("node %s: %v", n.ID(), err)
+	} else if err := membership.CheckBootstrapped(n.View()); err != nil {
 		return &NoQuorum{LastLeader: last, Reason: err.Error()}
 	}
-	q.Voters, q.Reachable = len(voters), len(reachable)
 	return q
+}
+
+// reachesMajority reports whether a majority of the voters responds. On a busy link a hello may time out, so recent
+// contact between leader and follower is enough.
+func (n *Node) reachesMajority(ctx context.Context) bool {
+	if age, ever := n.LastContact(); ever && n.LeaderID() != "" && age < n.cfg.Timing.Election {
+		return true
+	}
+	voters := n.voters()
+	return 2*len(n.peers.Poll(ctx, voters...)) > len(voters)
+}
+
+// reportNoLeader records the problem that there is no leader, with the number of voters among hellos and the remedy.
+func (n *Node) reportNoLeader(hellos []discovery.Hello, raftUptime time.Duration) {
+	cluster := n.life.Cluster()
+	serving := map[string]bool{n.ID(): n.role() != discovery.RoleOutOfService}
+	for _, h := range hellos {
+		if h.Cluster == cluster && h.Leader != "" && h.Leader != n.ID() && h.Term >= n.Term() {
+			// A joiner may simply have to wait its turn, because the leader adds nodes one at a time.
+			if raftUptime >= DefaultTimeout || n.Identity().State != logstore.Joining {
+				n.problems.Set("leader", fmt.Sprintf(
+					"no leader here: other nodes report that %s leads, but node %s cannot follow it", h.Leader, n.ID()))
+			}
+			return
+		}
+		serving[h.ID] = serving[h.ID] || h.Serves(cluster)
+	}
+	_, last, _ := n.leaders.Get()
+	q := NoQuorum{LastLeader: last}
+	for _, id := range n.voters() {
+		q.Voters++
+		if serving[id] {
+			q.Reachable++
+		}
+	}
+	n.problems.Set("leader", "no leader: "+q.detail()+
+		"; changes are refused until one is elected, but events and messages still flow")
 }

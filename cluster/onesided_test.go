@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/membership"
 	"floe/transport/certs"
 	"floe/transport/wire"
 )
@@ -86,14 +88,14 @@ func TestOneSideSpeaksTLS(t *testing.T) {
 			if err == nil {
 				t.Fatal("it was reached")
 			}
-			strange := greeting{address: port.Advertised(), err: err}
-			n := &Node{}
-			alone := n.describe([]greeting{strange}, 1)
-			beside := n.describe([]greeting{strange, {address: "h:1", err: errors.New("no such machine")}}, 1)
-			joins := (&Unreachable{Address: strange.address, Cause: err}).Error()
+			strange := discovery.Probe{Address: port.Advertised(), Err: err}
+			n := &membership.Joiner{}
+			alone := n.DescribeWait([]discovery.Probe{strange}, 1)
+			beside := n.DescribeWait([]discovery.Probe{strange, {Address: "h:1", Err: errors.New("no such machine")}}, 1)
+			joins := (&Unreachable{Address: strange.Address, Cause: err}).Error()
 			for text, want := range map[string]string{
 				alone:  "; something listens there: if it is a node, restart one",
-				beside: "; something listens at " + strange.address + ": if it is a node, restart one of the two with matching flags; start a node at h:1, or restart this node",
+				beside: "; something listens at " + strange.Address + ": if it is a node, restart one of the two with matching flags; start a node at h:1, or restart this node",
 				joins:  "; if a node listens there, restart one",
 			} {
 				if !strings.Contains(text, c.why) || !strings.Contains(text, want) || strings.Contains(text, "start a node there") || strings.Contains(text, "send preamble") {

@@ -1,68 +1,76 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
 
-	"github.com/hashicorp/raft"
-
+	"floe/cluster/internal/health"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/wake"
 	"floe/fsm"
 )
 
-// Read returns a View that has every change acknowledged, on any node, before
-// the call. It asks the leader how far that is and waits for the local copy.
-// Errors: *[NoQuorum], or ctx's. Without a deadline ctx gets DefaultTimeout.
+// Read returns a View that has every change that any node acknowledged before the call. It gets a read index from the
+// leader and waits for the local replica. If ctx has no deadline, DefaultTimeout applies.
+//
+// Errors: *[NoQuorum], *[Refused] with [CodeNoSpace], or that of ctx.
 func (n *Node) Read(ctx context.Context) (*fsm.View, error) {
-	whole, cancel := withTimeout(ctx)
+	ctx, cancel := rpc.WithTimeout(ctx)
 	defer cancel()
-	ctx, cancelAsk := n.leaveTimeToAsk(whole)
-	defer cancelAsk()
-	asked := time.Now()
-	for {
-		changed := n.leaders.Changed.Next()
-		leader, err := n.awaitLeader(ctx, asked)
-		if err != nil {
-			return nil, err
-		}
-		index, err := n.readIndexAt(ctx, leader)
-		if d := n.detourAfter(err); d != nil {
-			var fresh detour
-			fresh, err = askNode[detour](ctx, n, d.Peer, "cluster.detour", struct{}{})
-			index = fresh.Index
-		}
-		if err == nil {
-			return n.awaitIndex(whole, index)
-		}
-		if !wake.After(ctx, retryPause, changed) {
-			return nil, n.outOfTime(ctx, leader, err)
-		}
+	index, err := n.readIndex(ctx)
+	if err != nil {
+		return nil, err
 	}
-}
-
-// awaitIndex waits until this node's own copy is that far.
-func (n *Node) awaitIndex(ctx context.Context, index uint64) (*fsm.View, error) {
-	v, err := n.awaitReplica(ctx, index)
+	view, err := n.awaitApplied(ctx, index)
 	if err == nil {
-		return v, nil
+		return view, nil
 	}
-	if room, elsewhere := n.noRoom(); room != nil {
-		return nil, &Refused{Code: CodeNoSpace, Text: fmt.Sprintf("node %s has no changes since index %d: %v", n.id, n.View().Index, room), Elsewhere: elsewhere}
+	if elsewhere, full := n.health.CheckSpace(); full != nil {
+		text := fmt.Sprintf("node %s has no changes since index %d: %v", n.ID(), n.View().Index, full)
+		return nil, &Refused{Code: CodeNoSpace, Text: text, Elsewhere: elsewhere}
 	}
 	return nil, err
 }
 
+// readIndex gets a read index from the leader, and retries across elections.
+func (n *Node) readIndex(ctx context.Context) (uint64, error) {
+	ctx, cancel := reservePollTime(ctx, n.self.PollTimeout)
+	defer cancel()
+	for start := time.Now(); ; {
+		changed := n.leaders.Changed.Next()
+		leader, err := n.awaitLeader(ctx, start)
+		if err != nil {
+			return 0, err
+		}
+		index, err := n.readIndexAt(ctx, leader)
+		if d := n.health.DetourAfter(err); d != nil {
+			var fresh health.Detour
+			fresh, err = n.health.RequestDetour(ctx, d.Peer)
+			index = fresh.Index
+		}
+		if err == nil {
+			return index, nil
+		}
+		if !wake.After(ctx, rpc.RetryInterval, changed) {
+			return 0, n.timeoutError(ctx, leader, err)
+		}
+	}
+}
+
+// readIndexAt makes one attempt to get a read index from leader, which may be this node.
 func (n *Node) readIndexAt(ctx context.Context, leader string) (uint64, error) {
-	if leader == n.id {
-		return n.readIndexHere(ctx)
+	if leader == n.ID() {
+		if r := n.raft(); r != nil && r.Leads() {
+			return r.ReadIndex(ctx, n.leaders)
+		}
+		return 0, rpc.ErrNotLeader
 	}
 	ctx, cancel := n.leaders.During(ctx, leader)
 	defer cancel()
-	reply, err := n.Call(ctx, leader, "cluster.read", nil)
+	reply, err := n.rpc.Call(ctx, leader, "cluster.read", nil)
 	if err != nil {
 		return 0, err
 	}
@@ -72,125 +80,68 @@ func (n *Node) readIndexAt(ctx context.Context, leader string) (uint64, error) {
 	return binary.BigEndian.Uint64(reply), nil
 }
 
-// readIndex answers a node that reads.
-func (n *Node) readIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
-	index, err := n.readIndexHere(ctx)
+func (n *Node) serveRead(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	index, err := n.readIndexAt(ctx, n.ID())
 	return binary.BigEndian.AppendUint64(nil, index), err
 }
 
-func (n *Node) readIndexHere(ctx context.Context) (uint64, error) {
-	h := n.half.Load()
-	if h == nil || !h.leads() {
-		return 0, errNotLeader
+// serveDetour offers this node as a detour if it is healthy and its leader has a quorum.
+func (n *Node) serveDetour(ctx context.Context, _ string, _ struct{}) (health.Detour, error) {
+	leader := n.LeaderID()
+	if leader == "" || n.health.ReplicaFault() != nil {
+		return health.Detour{}, rpc.ErrNotLeader
 	}
-	return h.readIndex(ctx)
+	index, err := n.readIndexAt(ctx, leader)
+	return health.Detour{Peer: n.ID(), Leader: leader, Index: index}, err
 }
 
-// Ready returns nil while this node is a member that has a leader, has caught
-// up with it, is not slow and is not draining, else the reason why not, in words.
-func (n *Node) Ready() error {
-	if n.Draining() {
-		return errors.New("draining")
-	}
-	return cmp.Or(n.following(), n.pace.slow())
-}
-
-// following is Ready without regard to draining and speed.
-func (n *Node) following() error {
-	h := n.half.Load()
-	if h == nil {
-		return n.errOutOfService()
-	}
-	if halt := n.state.Halted(); halt != nil {
-		return halt
-	}
-	switch leader := n.LeaderID(); {
-	case n.Identity().State != "member":
-		return errors.New("not a member yet")
-	case leader == "":
-		if q := n.impairment(); q != nil {
-			return errors.New("no leader here: " + q.Reason)
-		}
-		return errors.New("no leader")
-	case !h.caughtUp.Load():
-		return fmt.Errorf("catching up with leader %s", leader)
-	case h.raft.State() != raft.Leader:
-		if err := h.trans.Progress.Lag(time.Now(), h.raft.AppliedIndex()); err != nil {
-			return fmt.Errorf("catching up with leader %s: %w", leader, err)
-		}
-	}
-	return n.bootstrapping()
-}
-
-// catchUp notes when the node has been as far as a leader since it started.
-func (h *half) catchUp(ctx context.Context) {
-	for ctx.Err() == nil {
-		changed, poked := h.n.leaders.Changed.Next(), h.n.poke.Next()
-		if h.n.LeaderID() != "" && h.n.Identity().State == "member" {
-			if _, err := h.n.Read(ctx); err == nil {
-				h.n.mayRejoin.Store(false)
-				h.caughtUp.Store(true)
-				h.n.isCurrent()
-				h.n.poke.Fire()
-				h.compactLong(ctx)
-				return
-			}
-		}
-		wake.After(ctx, lookLater, changed, poked)
-	}
-}
-
-// readIndex returns an index that covers every change that any node had applied
-// before the call. That is the commit index, because a follower can apply an
-// entry before the leader does.
-func (h *half) readIndex(ctx context.Context) (uint64, error) {
-	term := h.ready.Load()
-	index := h.raft.CommitIndex()
-	if index <= h.settled.Load() { // Raft's barrier, which the state never sees
-		index = h.n.View().Index
-	}
-	if halt := h.n.state.Halted(); halt != nil {
-		return 0, refused(codeNotLeader, "node %s leads, but %v", h.n.id, halt)
-	}
-	return index, h.confirmTerm(ctx, term)
-}
-
-// confirmTerm waits until a majority of the voters has accepted requests that
-// this node sent, as the leader of term, after the call began.
-func (h *half) confirmTerm(ctx context.Context, term uint64) error {
-	ticket, idle := h.trans.Reads.Draw(h.voters(), h.n.id)
-	for _, id := range idle {
-		h.spawn(func() { h.askVoter(id) })
-	}
+// awaitApplied waits until the local replica has applied index. It gives up if the node is impaired or has halted.
+func (n *Node) awaitApplied(ctx context.Context, index uint64) (*fsm.View, error) {
 	for {
-		answered, changed := h.trans.Reads.Answered.Next(), h.n.leaders.Changed.Next()
-		confirmed := h.trans.Reads.Majority(h.voters(), h.n.id, term, ticket)
-		if !h.trans.LeadsIn(term) {
-			return errNotLeader
+		changed := n.Changed()
+		if view := n.View(); view.Index >= index {
+			return view, nil
 		}
-		if confirmed {
-			return nil
+		if err := n.Impaired(); err != nil {
+			return nil, err
 		}
+		if halt := n.state.Halted(); halt != nil {
+			return nil, halt
+		}
+		if !wake.After(ctx, 50*time.Millisecond, changed) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// AwaitCurrent waits until this node has caught up with a leader since it started. Until then its replica may lack
+// changes that were acknowledged just before it stopped, because the stored commit index lags. An event that is routed
+// by such a replica would miss the latest subscribers.
+//
+// It gives up with an error after five election timeouts without a leader, or after 30 s with one. A node that has no
+// state yet would deny that any topic exists, so it keeps waiting until ctx is done.
+func (n *Node) AwaitCurrent(ctx context.Context) error {
+	const catchUpLimit = 30 * time.Second
+	errNoLeader := errors.New("no leader is known")
+	leaderless, lagging := time.After(5*n.cfg.Timing.Election), time.Tick(catchUpLimit)
+	for {
 		select {
-		case <-answered:
-		case <-changed:
-		case <-h.gone:
+		case <-n.current:
+			return nil
+		case <-leaderless:
+			if n.LeaderID() == "" && n.View().Index > 0 {
+				return errNoLeader
+			}
+		case <-lagging:
+			if n.View().Index == 0 {
+				continue
+			}
+			if leader := n.LeaderID(); leader != "" {
+				return fmt.Errorf("not caught up with leader %s after %v", leader, catchUpLimit)
+			}
+			return errNoLeader
 		case <-ctx.Done():
 			return ctx.Err()
-		}
-	}
-}
-
-// askVoter sends heartbeats to a voter, one at a time, while new reads arrive.
-// It leaves retries and unreachable voters to Raft, whose requests count too.
-func (h *half) askVoter(id string) {
-	for {
-		ticket, term := h.trans.Reads.Newest(), h.ready.Load()
-		if !h.trans.Lost(id) && h.trans.LeadsIn(term) {
-			_ = h.trans.SendHeartbeat(id, term) // the gate records the outcome
-		}
-		if !h.trans.Reads.AskAgain(id, ticket) {
-			return
 		}
 	}
 }

@@ -12,7 +12,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/raftnet"
 	"floe/cluster/internal/recovery"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
 	"floe/fsm"
 )
@@ -94,7 +97,7 @@ func OpenRecovery(dir string, members []RecoveredMember, log hclog.Logger) (*Rec
 		log = hclog.NewNullLogger()
 	}
 	if _, err := logstore.ReadIdentity(dir); errors.Is(err, fs.ErrNotExist) {
-		return nil, refused(codeInvalid, "%s holds no node data", dir)
+		return nil, refused(rpc.CodeInvalid, "%s holds no node data", dir)
 	}
 	lock, err := logstore.Lock(dir)
 	if err != nil {
@@ -102,7 +105,7 @@ func OpenRecovery(dir string, members []RecoveredMember, log hclog.Logger) (*Rec
 	}
 	r := &Recovery{Dir: dir, Members: members, lock: lock, log: log}
 	if err := r.examine(); err != nil {
-		return nil, errors.Join(explainDir(dir, err), r.Close())
+		return nil, errors.Join(explainCorrupt(dir, err), r.Close())
 	}
 	return r, nil
 }
@@ -128,7 +131,7 @@ func (r *Recovery) examine() (err error) {
 		return refused(CodeAlready, "%s is recovered already; start the node", r.Dir)
 	}
 	id := r.identity
-	r.Node, r.ClusterID = id.NodeID, clusterOf(id.ClusterID)
+	r.Node, r.ClusterID = id.NodeID, lifecycle.ClusterUUID(id.ClusterID)
 	if id.State != logstore.Member {
 		return refused(CodeNotMember, "node %s is not a member of a cluster (it is %s); there is nothing to recover", id.NodeID, id.State)
 	}
@@ -153,13 +156,13 @@ func (r *Recovery) compare() error {
 	var ids []string
 	for _, m := range r.Members {
 		if !known[m.ID] {
-			return refused(CodeUnknownNode, "node %s is not in the cluster, whose nodes are %s; nodes that are new join once it is recovered", m.ID, strings.Join(serverNames(view), ", "))
+			return refused(CodeUnknownNode, "node %s is not in the cluster, whose nodes are %s; nodes that are new join once it is recovered", m.ID, strings.Join(raftnet.Applied(view).IDs(), ", "))
 		}
 		kept[m.ID] = true
 		ids = append(ids, m.ID)
 	}
 	if !kept[r.Node] {
-		return refused(codeInvalid, "%s is the data of node %s, which is not among the members named", r.Dir, r.Node)
+		return refused(rpc.CodeInvalid, "%s is the data of node %s, which is not among the members named", r.Dir, r.Node)
 	}
 	for id := range known {
 		if !kept[id] {
@@ -167,7 +170,7 @@ func (r *Recovery) compare() error {
 		}
 	}
 	slices.Sort(r.Gone)
-	r.Group = nextGroup(r.identity.ClusterID, ids)
+	r.Group = lifecycle.NextGeneration(r.identity.ClusterID, ids)
 	r.Digest, r.Topics = view.Digest().String(), view.Graph.Len()
 	r.Routes, r.MEIDs = view.Routes.Loaded.Table.Len(), view.Routes.Loaded.MEIDs.Len()
 	return nil
@@ -204,7 +207,7 @@ func (r *Recovery) members(incarnation uint64) []fsm.Member {
 // Recover may be tried again.
 func (r *Recovery) Recover(now time.Time) (saved string, err error) {
 	next := r.nextIdentity()
-	return r.data.Recover(next, r.members(incarnationOf(next)), now)
+	return r.data.Recover(next, r.members(lifecycle.IncarnationOf(next)), now)
 }
 
 // nextIdentity is who the node is afterwards. One that joins keeps its
@@ -213,7 +216,7 @@ func (r *Recovery) nextIdentity() logstore.Identity {
 	if !r.Counts() {
 		return logstore.Identity{ClusterID: r.Group, NodeID: r.Node, State: logstore.Joining, Incarnation: r.identity.Incarnation}
 	}
-	incarnation := max(newIncarnation(r.Last), incarnationOf(r.identity)+1)
+	incarnation := max(lifecycle.NewIncarnation(r.Last), lifecycle.IncarnationOf(r.identity)+1)
 	return logstore.Identity{ClusterID: r.Group, NodeID: r.Node, State: logstore.Member,
 		Incarnation: strconv.FormatUint(incarnation, 10), VoteTerm: r.identity.VoteTerm, CommitIndex: r.Last}
 }

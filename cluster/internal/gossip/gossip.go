@@ -16,18 +16,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
-	"floe/cluster/internal/dial"
-	"floe/cluster/internal/peers"
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/rpc"
 	"floe/cluster/logstore"
 	"floe/cluster/wake"
 	"floe/fsm"
-)
-
-// Pauses between two rounds of Run.
-const (
-	lookSoon  = 50 * time.Millisecond
-	lookLater = 2 * time.Second
-	lookCalm  = 30 * time.Second
 )
 
 // Config is what gossip needs of its node.
@@ -37,7 +30,7 @@ type Config struct {
 	WAN       bool
 	Transport memberlist.NodeAwareTransport
 	Keys      *Ring
-	Book      *peers.Book
+	Book      *discovery.Book
 	State     *fsm.State
 	Log       hclog.Logger
 
@@ -70,7 +63,7 @@ func parseMeta(b []byte) (Meta, error) {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return m, fmt.Errorf("gossip: %w", err)
 	}
-	return m, peers.CheckAddress(m.Address)
+	return m, discovery.CheckAddress(m.Address)
 }
 
 // Gossip is memberlist's delegate. It fills the address book with what it
@@ -85,7 +78,7 @@ type Gossip struct {
 	since   time.Time
 	sealed  sealed
 	mu      sync.Mutex
-	here    map[string]*net.UDPAddr // the nodes seen so far; nil for those that are gone
+	here    map[string]bool // the nodes seen so far; nil for those that are gone
 
 	joins   sync.WaitGroup
 	joining sync.Map // addresses with a join under way
@@ -93,7 +86,7 @@ type Gossip struct {
 
 // Start creates a memberlist that advertises an ip:port. Call Run, then Leave.
 func Start(ctx context.Context, address string, cfg Config) (g *Gossip, err error) {
-	g = &Gossip{cfg: cfg, address: address, since: time.Now(), here: map[string]*net.UDPAddr{}}
+	g = &Gossip{cfg: cfg, address: address, since: time.Now(), here: map[string]bool{}}
 	g.ctx, g.cancel = context.WithCancel(ctx)
 	config := g.config()
 	if config.Keyring, err = cfg.Keys.forGossip(); err == nil {
@@ -124,10 +117,9 @@ func (g *Gossip) config() *memberlist.Config {
 	if g.cfg.WAN {
 		c = memberlist.DefaultWANConfig()
 	}
-	spaceRounds(c)
 	c.Name = g.cfg.ID
 	c.Label = g.cfg.Group
-	c.Transport = dial.Gossip(g.ctx, g.cfg.Transport)
+	c.Transport = &transport{g.cfg.Transport, g.ctx}
 	c.BindAddr, c.AdvertiseAddr = "0.0.0.0", ""
 	if host, port, err := net.SplitHostPort(g.address); err == nil && net.ParseIP(host) != nil {
 		c.AdvertiseAddr = host
@@ -155,21 +147,21 @@ func (g *Gossip) Run() {
 		if now := string(g.NodeMeta(memberlist.MetaMaxSize)); now != told {
 			told = now
 			// Without a limit it would wait for ever where nobody is left to hear it.
-			if err := g.list.UpdateNode(lookSoon); err != nil && ctx.Err() == nil {
+			if err := g.list.UpdateNode(discovery.MinInterval); err != nil && ctx.Err() == nil {
 				g.cfg.Log.Debug("gossip update", "error", err)
 			}
 		}
-		wait, retry := lookCalm, lookLater*time.Duration(1+g.list.NumMembers()/20) // the others look for members too
+		wait, retry := discovery.IdleInterval, discovery.MaxInterval*time.Duration(1+g.list.NumMembers()/20) // the others look for members too
 		if missing := g.missing(); len(missing) > 0 {
-			g.join(g.cfg.Book.Of(peers.Sample(missing, joinsAtOnce)))
+			g.join(g.cfg.Book.Of(discovery.Sample(missing, joinsAtOnce)))
 			wait, stirred = retry, nil
 		}
-		if problem != "" || g.address != g.cfg.Address && time.Since(g.since) < 2*lookCalm { // DNS may be stale after a start
-			wait = lookLater
+		if problem != "" || g.address != g.cfg.Address && time.Since(g.since) < 2*discovery.IdleInterval { // DNS may be stale after a start
+			wait = discovery.MaxInterval
 		}
 		select {
 		case <-poked:
-			wake.After(ctx, 2*lookSoon)
+			wake.After(ctx, 2*discovery.MinInterval)
 		case <-stirred: // a member may be missing now, perhaps wrongly
 			wake.After(ctx, min(wait, retry), poked)
 		case <-time.After(wait):
@@ -193,7 +185,7 @@ func (g *Gossip) missing() (ids []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, s := range g.cfg.State.View().Servers {
-		if g.here[s.ID] == nil && s.ID != g.cfg.ID {
+		if !g.here[s.ID] && s.ID != g.cfg.ID {
 			ids = append(ids, s.ID)
 		}
 	}
@@ -251,24 +243,19 @@ func (g *Gossip) NotifyUpdate(peer *memberlist.Node) {
 	if m, err := parseMeta(peer.Meta); err == nil && m.Cluster == g.cfg.Group {
 		g.cfg.Book.Heard(peer.Name, m.Address)
 	}
-	g.note(peer.Name, &net.UDPAddr{IP: peer.Addr, Port: int(peer.Port)})
+	g.note(peer.Name, true)
 }
 
 // NotifyLeave notes that a node is gone, which is advice only.
-func (g *Gossip) NotifyLeave(peer *memberlist.Node) {
-	g.note(peer.Name, nil)
-	if peer.Name == g.cfg.ID { // Leave has queued the message
-		g.sendFarewell()
-	}
-}
+func (g *Gossip) NotifyLeave(peer *memberlist.Node) { g.note(peer.Name, false) }
 
-func (g *Gossip) note(id string, address *net.UDPAddr) {
+func (g *Gossip) note(id string, alive bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if before, seen := g.here[id]; !seen || (before == nil) != (address == nil) {
+	if before, seen := g.here[id]; !seen || before != alive {
 		g.cfg.Stirred.Fire()
 	}
-	g.here[id] = address
+	g.here[id] = alive
 }
 
 // MeetTime is how long gossip may take to meet the nodes that live.
@@ -278,8 +265,8 @@ const MeetTime = 10 * time.Second
 func (g *Gossip) Lives(id string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	address, seen := g.here[id]
-	return address != nil || !seen && time.Since(g.since) < MeetTime
+	alive, seen := g.here[id]
+	return alive || !seen && time.Since(g.since) < MeetTime
 }
 
 // NotifyConflict looks whether another process has our id.
@@ -314,4 +301,23 @@ func (g gossipLog) Write(line []byte) (int, error) {
 		g.log.Debug(string(line))
 	}
 	return len(line), nil
+}
+
+// transport gives one memberlist a shared transport. Its outgoing connections are closed when ctx is done, and its
+// Shutdown leaves the shared transport open for the next memberlist.
+type transport struct {
+	memberlist.NodeAwareTransport
+	ctx context.Context
+}
+
+func (*transport) Shutdown() error { return nil }
+
+func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	conn, err := rpc.DialUntil(t.ctx.Done(), func() (net.Conn, error) {
+		return t.NodeAwareTransport.DialAddressTimeout(a, timeout)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return rpc.CloseWith(t.ctx, conn), nil
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/peers"
+	"floe/cluster/internal/discovery"
 	"floe/fsm"
 )
 
@@ -15,7 +15,7 @@ func FuzzParseMeta(f *testing.F) {
 	f.Add([]byte(`{"c":"x","i":1,"a":"10.0.0.1:7400","s":1,"t":"member"}`))
 	f.Add([]byte(`{"a":"nowhere"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if m, err := parseMeta(b); err == nil && peers.CheckAddress(m.Address) != nil {
+		if m, err := parseMeta(b); err == nil && discovery.CheckAddress(m.Address) != nil {
 			t.Errorf("%q has the address %q", b, m.Address)
 		}
 	})

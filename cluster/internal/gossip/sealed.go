@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster/internal/discovery"
 )
 
 const (
@@ -18,7 +20,7 @@ const (
 	sealedEvery = 10 * time.Second
 	// sealedFor is how long gossip that could not be read is a problem. A member
 	// that is not seen is asked each lookLater.
-	sealedFor = lookCalm
+	sealedFor = discovery.IdleInterval
 	// sealedMost is how many hosts are remembered; anybody may send packets.
 	sealedMost = 16
 )

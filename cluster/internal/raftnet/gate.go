@@ -4,13 +4,13 @@ import (
 	"errors"
 	"io"
 	"net"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster/internal/rpc"
 	"floe/fsm"
 )
 
@@ -39,15 +39,13 @@ type Gate struct {
 	// ID is this node's.
 	ID string
 
-	// Silent refuses everything, both ways, while it is set.
-	Silent atomic.Bool
+	// Isolated refuses everything, both ways, while it is set.
+	Isolated atomic.Bool
 
 	// The gate keeps these up to date from what passes.
 	Progress   *Progress // of the leader, as a follower hears of it
 	Reads      *Reads
 	Visibility atomic.Pointer[Visibility] // of the last term that this node led
-	// Rounds tells a waiting receiver that heartbeats to the voters are leaving.
-	Rounds chan struct{}
 
 	raft   atomic.Pointer[raft.Raft] // nil before Attach
 	pools  pools
@@ -74,41 +72,37 @@ var (
 func (g *Gate) Open(inner *raft.NetworkTransport, election time.Duration) *Gate {
 	g.NetworkTransport, g.election, g.opened = inner, election, time.Now()
 	g.Progress, g.Reads = newProgress(election), newReads()
-	g.rpcs, g.closed, g.Rounds = make(chan raft.RPC), make(chan struct{}), make(chan struct{})
+	g.rpcs, g.closed = make(chan raft.RPC), make(chan struct{})
 	g.full, g.reached = map[string]string{}, map[string]*reach{}
 	g.pools.open, g.pools.all = g.NewTransport, map[poolKey]pooled{}
 	go g.pass()
 	return g
 }
 
-var errSilent = errors.New("silent: a disk operation hangs")
-
-// noRoom begins what a follower says that has no room for entries. It travels
-// as text, which other releases match: do not reword it.
-const noRoom = "no room for entries: "
+var errIsolated = errors.New("silent: a disk operation hangs")
 
 // pass hands on what others ask, unless it is refused.
 func (g *Gate) pass() {
 	for {
 		select {
-		case rpc := <-g.NetworkTransport.Consumer():
-			if err := g.refuses(rpc.Command); err != nil {
-				go turnAway(rpc, nil, err)
+		case call := <-g.NetworkTransport.Consumer():
+			if err := g.refuses(call.Command); err != nil {
+				go turnAway(call, nil, err)
 				continue
 			}
-			g.noteReign(rpc.Command)
-			switch r := rpc.Command.(type) {
+			g.noteReign(call.Command)
+			switch r := call.Command.(type) {
 			case *raft.AppendEntriesRequest: // no heartbeat: those go by the handler
-				rpc = g.watchAnswer(rpc, r)
+				call = g.watchAnswer(call, r)
 				bound(r)
 				skipCompacted(r, g.compacted())
 			case *raft.InstallSnapshotRequest:
-				if g.answerKnownSnapshot(rpc, r) {
+				if g.answerKnownSnapshot(call, r) {
 					continue
 				}
 			}
 			select {
-			case g.rpcs <- rpc:
+			case g.rpcs <- call:
 			case <-g.closed:
 				return
 			}
@@ -128,17 +122,17 @@ func bound(r *raft.AppendEntriesRequest) {
 
 // turnAway answers in Raft's place. What belongs to the request is read first:
 // the connection goes on behind it.
-func turnAway(rpc raft.RPC, response any, err error) {
-	if rpc.Reader != nil {
-		_, _ = io.Copy(io.Discard, rpc.Reader) // the connection ends where this fails
+func turnAway(call raft.RPC, response any, err error) {
+	if call.Reader != nil {
+		_, _ = io.Copy(io.Discard, call.Reader) // the connection ends where this fails
 	}
-	rpc.Respond(response, err)
+	call.Respond(response, err)
 }
 
 // refuses says why a request of another node is not passed on.
 func (g *Gate) refuses(command any) error {
-	if g.Silent.Load() {
-		return errSilent
+	if g.Isolated.Load() {
+		return errIsolated
 	}
 	bytes := 0
 	switch c := command.(type) {
@@ -158,7 +152,7 @@ func (g *Gate) refuses(command any) error {
 		return nil
 	}
 	if err := g.HasRoom(bytes); err != nil {
-		return errors.New(noRoom + err.Error())
+		return rpc.NoSpace(err)
 	}
 	return nil
 }
@@ -172,20 +166,20 @@ func (g *Gate) Consumer() <-chan raft.RPC { return g.rpcs }
 // begins a term, waits its turn: a candidate that wins its pre-vote meanwhile
 // would be in the next term and name the leader of this one.
 func (g *Gate) SetHeartbeatHandler(handle func(raft.RPC)) {
-	g.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if err := g.refuses(rpc.Command); err != nil {
-			rpc.Respond(nil, err)
+	g.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
+		if err := g.refuses(call.Command); err != nil {
+			call.Respond(nil, err)
 			return
 		}
-		g.noteReign(rpc.Command)
-		if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && g.in(raft.Follower, r.Term) {
-			handle(rpc)
+		g.noteReign(call.Command)
+		if r, ok := call.Command.(*raft.AppendEntriesRequest); ok && g.in(raft.Follower, r.Term) {
+			handle(call)
 			return
 		}
 		select {
-		case g.rpcs <- rpc:
+		case g.rpcs <- call:
 		case <-g.closed:
-			rpc.Respond(nil, raft.ErrTransportShutdown)
+			call.Respond(nil, raft.ErrTransportShutdown)
 		}
 	})
 }
@@ -217,8 +211,8 @@ func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raf
 
 // tryEntries sends entries or a heartbeat once.
 func (g *Gate) tryEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
-	if g.Silent.Load() {
-		return errSilent
+	if g.Isolated.Load() {
+		return errIsolated
 	}
 	done := g.watchRequest(string(id), r)
 	err := g.call(id, target, poolFor(r), func(t *raft.NetworkTransport, to raft.ServerAddress) error {
@@ -236,10 +230,9 @@ func (g *Gate) tryEntries(id raft.ServerID, target raft.ServerAddress, r *raft.A
 func (g *Gate) noteRoom(id string, entries bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch {
-	case err != nil && strings.HasPrefix(err.Error(), noRoom):
-		g.full[id] = strings.TrimPrefix(err.Error(), noRoom)
-	case err == nil && entries:
+	if cause, full := rpc.CutNoSpace(err); full {
+		g.full[id] = cause
+	} else if err == nil && entries {
 		delete(g.full, id)
 	}
 }
@@ -255,8 +248,8 @@ func (g *Gate) WithoutRoom(id string) string {
 // InstallSnapshot sends a snapshot, once the node answers.
 func (g *Gate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, r *raft.InstallSnapshotRequest, reply *raft.InstallSnapshotResponse, data io.Reader) error {
 	g.awaitReach(string(id), r.Term)
-	if g.Silent.Load() {
-		return errSilent
+	if g.Isolated.Load() {
+		return errIsolated
 	}
 	err := g.call(id, target, logPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
 		return t.InstallSnapshot(id, to, r, reply, data)
@@ -286,8 +279,8 @@ func (g *Gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *ra
 }
 
 func (g *Gate) mayStand() error {
-	if g.Silent.Load() {
-		return errSilent
+	if g.Isolated.Load() {
+		return errIsolated
 	}
 	if g.State.Halted() != nil { // as the leader it would replicate the entry, which may be corrupt
 		return errors.New("this node stopped applying entries and cannot lead")
@@ -297,8 +290,8 @@ func (g *Gate) mayStand() error {
 
 // TimeoutNow has another node stand for election.
 func (g *Gate) TimeoutNow(id raft.ServerID, target raft.ServerAddress, r *raft.TimeoutNowRequest, reply *raft.TimeoutNowResponse) error {
-	if g.Silent.Load() {
-		return errSilent
+	if g.Isolated.Load() {
+		return errIsolated
 	}
 	return g.call(id, target, controlPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
 		return t.TimeoutNow(id, to, r, reply)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/overlap"
 	"floe/fsm"
 )
 
@@ -25,7 +24,7 @@ func openGate(t *testing.T, g *Gate) *Gate {
 	}
 	g.Locate = func(member raft.ServerAddress) raft.ServerAddress { return member }
 	g.HasEntry = func(uint64, uint64) bool { return false }
-	g.Log, g.State = &Log{Log: new(overlap.Log), Snapshot: func() uint64 { return 0 }}, fsm.New(fsm.Config{})
+	g.Log, g.State = &Log{AsyncLog: new(AsyncLog), Snapshot: func() uint64 { return 0 }}, fsm.New(fsm.Config{})
 	g.Open(g.NewTransport(), time.Second)
 	t.Cleanup(func() { g.CloseStreams(); g.Close() })
 	return g
@@ -283,12 +282,12 @@ func TestGate(t *testing.T) {
 	}
 	rules.room = nil
 	all := []string{"vote", "prevote", "timeout", "heartbeat", "commit", "entries", "snapshot"}
-	near.Silent.Store(true)
+	near.Isolated.Store(true)
 	check("this one silent", all...)
-	near.Silent.Store(false)
-	far.Silent.Store(true)
+	near.Isolated.Store(false)
+	far.Isolated.Store(true)
 	check("the other silent", all...)
-	far.Silent.Store(false)
+	far.Isolated.Store(false)
 	check("open again")
 	far.State.Apply(&raft.Log{Index: 8, Data: []byte("corrupt")})
 	check("the other halted", "timeout")

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"floe/cluster/wake"
 	"floe/fsm"
 )
 
@@ -59,12 +58,12 @@ func (g *Gate) Follows(id string) bool {
 
 // heartbeatDue returns when a follower needs a heartbeat after a request at the time
 // sent, and whether that is in a round with the other voters.
-func (g *Gate) heartbeatDue(id string, sent time.Time) (due time.Time, inRound bool) {
+func (g *Gate) heartbeatDue(id string, sent time.Time) time.Time {
 	if view := g.State.View(); view.Version >= fsm.Version4 && NeverVotes(view, id) {
-		return sent.Add(Patience(g.election) / 2), false
+		return sent.Add(Patience(g.election) / 2)
 	}
 	period := g.election / 3
-	return g.opened.Add(sent.Sub(g.opened).Truncate(period) + period), true
+	return g.opened.Add(sent.Sub(g.opened).Truncate(period) + period)
 }
 
 // awaitHeartbeat waits until a heartbeat is due, and reports whether it is still wanted.
@@ -74,8 +73,7 @@ func (g *Gate) awaitHeartbeat(id string, term uint64) bool {
 		if last.term != term || last.sent.IsZero() {
 			return true
 		}
-		due, inRound := g.heartbeatDue(id, last.sent)
-		wait := time.Until(due)
+		wait := time.Until(g.heartbeatDue(id, last.sent))
 		if wait <= 0 {
 			return true
 		}
@@ -86,9 +84,6 @@ func (g *Gate) awaitHeartbeat(id string, term uint64) bool {
 		}
 		if !g.leadsTo(id, term) {
 			return false
-		}
-		if inRound {
-			wake.Signal(g.Rounds).Notify()
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package raftnet
 
-import (
-	"github.com/hashicorp/raft"
-)
+import "github.com/hashicorp/raft"
 
 // Attach names the Raft instance behind the gate. Call it before LeadsIn, Leader and Reign.
 func (g *Gate) Attach(r *raft.Raft) { g.raft.Store(r) }
@@ -14,7 +12,7 @@ func (g *Gate) in(role raft.RaftState, term uint64) bool {
 }
 
 // LeadsIn tells whether this node leads in a term that it has reached before.
-func (g *Gate) LeadsIn(term uint64) bool { return g.in(raft.Leader, term) && !g.Silent.Load() }
+func (g *Gate) LeadsIn(term uint64) bool { return g.in(raft.Leader, term) && !g.Isolated.Load() }
 
 // leadsTo tells whether this node leads in that term, and another is a member.
 func (g *Gate) leadsTo(id string, term uint64) bool {
@@ -26,7 +24,7 @@ func (g *Gate) leadsTo(id string, term uint64) bool {
 func (g *Gate) Leader() string {
 	r := g.raft.Load()
 	_, id := r.LeaderWithID()
-	if string(id) == g.ID && (r.State() != raft.Leader || g.Silent.Load()) {
+	if string(id) == g.ID && (r.State() != raft.Leader || g.Isolated.Load()) {
 		return ""
 	}
 	return string(id)

@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-
-	"floe/cluster/internal/overlap"
 )
 
 // Raft v1.8.0 installs any snapshot that it is sent, keeps the log beside it, and cannot match a request against an
@@ -15,7 +13,7 @@ import (
 
 // Log is the log as Raft sees it. Raft empties it after it has installed a snapshot and before it acknowledges that.
 type Log struct {
-	*overlap.Log
+	*AsyncLog
 	// Snapshot returns the index of the newest snapshot.
 	Snapshot func() uint64
 
@@ -29,14 +27,14 @@ func (*Log) IsMonotonic() bool { return true }
 // DeleteRange implements raft.LogStore.
 func (l *Log) DeleteRange(lo, hi uint64) error {
 	l.deleted.Store(max(hi, l.deleted.Load()))
-	return l.Log.DeleteRange(lo, hi)
+	return l.AsyncLog.DeleteRange(lo, hi)
 }
 
 // GetLog implements raft.LogStore. Raft remembers the last index of a log that it has emptied, and rejects all entries
 // up to that index if it cannot compare them with its own. So until the next append, a deleted entry beyond the
 // snapshot reads as one of term 0, which conflicts with every entry and is replaced.
 func (l *Log) GetLog(index uint64, into *raft.Log) error {
-	err := l.Log.GetLog(index, into)
+	err := l.AsyncLog.GetLog(index, into)
 	if errors.Is(err, raft.ErrLogNotFound) && index <= l.deleted.Load() && index > l.Snapshot() {
 		*into = raft.Log{Index: index, Type: raft.LogNoop}
 		return nil
@@ -49,7 +47,7 @@ func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{e
 
 // StoreLogs implements raft.LogStore.
 func (l *Log) StoreLogs(entries []*raft.Log) error {
-	err := l.Log.StoreLogs(entries)
+	err := l.AsyncLog.StoreLogs(entries)
 	if err == nil {
 		l.deleted.Store(0)
 	}

@@ -9,30 +9,36 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/dial"
-	"floe/cluster/internal/peers"
+	"floe/cluster/internal/rpc"
 )
 
 // Streams shares one raft.StreamLayer between the Raft instances that a node
 // runs one after the other: Raft closes the layer it is given.
 type Streams struct {
 	layer  raft.StreamLayer
-	book   *peers.Book
+	book   AddressBook
 	labels Labels
 	conns  chan net.Conn
 	done   chan struct{}
 }
 
+// AddressBook finds a node's socket address, and learns whether it could be dialled.
+type AddressBook interface {
+	Pick(id string) (address string, ok bool)
+	Failed(address string)
+	Worked(address string)
+}
+
 // Labels tie a connection to the node that it is meant for.
 type Labels interface {
 	// Send begins a connection to a member; see MemberAddress.
-	Send(conn net.Conn, member raft.ServerAddress, timeout time.Duration) error
+	SendLabel(conn net.Conn, member raft.ServerAddress, timeout time.Duration) error
 	// Check returns a connection whose reads fail if it is meant for another node.
-	Check(accepted net.Conn) net.Conn
+	ExpectLabel(accepted net.Conn) net.Conn
 }
 
 // NewStreams takes over a node's layer.
-func NewStreams(layer raft.StreamLayer, book *peers.Book, labels Labels) *Streams {
+func NewStreams(layer raft.StreamLayer, book AddressBook, labels Labels) *Streams {
 	return &Streams{layer: layer, book: book, labels: labels, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
@@ -88,7 +94,7 @@ func (s *Streams) ForRaft(self raft.ServerAddress) raft.StreamLayer {
 func (l *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:
-		return dial.Bind(l.ctx, l.labels.Check(conn)), nil
+		return rpc.CloseWith(l.ctx, l.labels.ExpectLabel(conn)), nil
 	case <-l.ctx.Done():
 		return nil, net.ErrClosed
 	}
@@ -101,17 +107,17 @@ func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 		id, _ := ParseMemberAddress(target)
 		return nil, fmt.Errorf("node %s: no address known", id)
 	}
-	conn, err := dial.Until(l.ctx.Done(), func() (net.Conn, error) { return l.layer.Dial(raft.ServerAddress(address), timeout) })
+	conn, err := rpc.DialUntil(l.ctx.Done(), func() (net.Conn, error) { return l.layer.Dial(raft.ServerAddress(address), timeout) })
 	if err != nil {
 		l.book.Failed(address)
 		return nil, err
 	}
 	l.book.Worked(address)
-	if err := l.labels.Send(conn, raft.ServerAddress(member), timeout); err != nil {
+	if err := l.labels.SendLabel(conn, raft.ServerAddress(member), timeout); err != nil {
 		conn.Close()
 		return nil, err
 	}
-	return dial.Bind(l.ctx, FollowProgress(conn)), nil
+	return rpc.CloseWith(l.ctx, FollowProgress(conn)), nil
 }
 
 // Addr returns what Raft takes for its own address. Other nodes record a vote under it, so it names the incarnation:

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"floe/cluster/internal/compaction"
 	"floe/cluster/wake"
 	"floe/fsm"
 )
@@ -24,12 +23,12 @@ type Replica struct {
 	replayed uint64 // the state's index when Raft started
 	seen     uint64 // raft's goroutine only
 	Latest   atomic.Pointer[AppliedEntry]
-	Nudge    chan struct{} // one pending, for hint
+	Nudge    wake.Signal // one pending, for hint
 
-	Meter    compaction.Meter // of the entries after the newest snapshot
-	Grown    chan struct{}    // one pending, for compactLog
-	Current  atomic.Bool      // Raft has come as far as the state
-	restores atomic.Uint64    // counts snapshots from leaders
+	meter    meter         // of the entries after the newest snapshot
+	grown    wake.Signal   // one pending, for compactLog
+	current  atomic.Bool   // Raft has come as far as the state
+	restores atomic.Uint64 // counts snapshots from leaders
 }
 
 // AppliedEntry is the last entry applied.
@@ -39,8 +38,12 @@ type AppliedEntry struct {
 }
 
 // New wraps a state for a Raft instance whose newest snapshot has that index.
-func New(state *fsm.State, marks *Marks, snapshot uint64) *Replica {
-	return &Replica{State: state, marks: marks, replayed: state.View().Index, seen: snapshot, Nudge: make(chan struct{}, 1), Grown: make(chan struct{}, 1)}
+func New(state *fsm.State, marks *Marks, snapshot uint64, replayTime time.Duration) *Replica {
+	return &Replica{
+		meter: meter{sum: cost{work: replayTime}}, // Raft delivers the replayed entries again, but they take no time then
+		State: state, marks: marks, replayed: state.View().Index, seen: snapshot,
+		Nudge: wake.NewSignal(), grown: wake.NewSignal(),
+	}
 }
 
 // Apply applies one entry.
@@ -70,19 +73,19 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 
 // measure counts entries that were applied since began.
 func (r *Replica) measure(logs []*raft.Log, began time.Time) {
-	cost := compaction.Cost{Entries: int64(len(logs)), Work: time.Since(began)}
+	c := cost{entries: int64(len(logs)), work: time.Since(began)}
 	for _, l := range logs {
-		cost.Bytes += int64(len(l.Data))
+		c.bytes += int64(len(l.Data))
 	}
-	r.Meter.Add(cost)
-	r.Current.Store(r.seen >= r.replayed)
-	wake.Signal(r.Grown).Notify()
+	r.meter.add(c)
+	r.current.Store(r.seen >= r.replayed)
+	r.grown.Notify()
 }
 
 func (r *Replica) note(index, term uint64) {
 	r.seen = index
 	r.Latest.Store(&AppliedEntry{Index: index, Term: term, At: time.Now()})
-	wake.Signal(r.Nudge).Notify()
+	r.Nudge.Notify()
 }
 
 // StoreConfiguration is for raft without batches; see ApplyBatch.
@@ -103,14 +106,14 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &ownSnapshot{FSMSnapshot: state, replica: r, covers: r.Meter.Cost(), restores: r.restores.Load()}, nil
+	return &ownSnapshot{FSMSnapshot: state, replica: r, covers: r.meter.total(), restores: r.restores.Load()}, nil
 }
 
 // ownSnapshot is a snapshot that this node takes.
 type ownSnapshot struct {
 	raft.FSMSnapshot
 	replica  *Replica
-	covers   compaction.Cost
+	covers   cost
 	restores uint64
 }
 
@@ -125,7 +128,7 @@ func (s *ownSnapshot) Persist(sink raft.SnapshotSink) error {
 	if s.replica.restores.Load() != s.restores {
 		return errOvertaken
 	}
-	s.replica.Meter.Remove(s.covers)
+	s.replica.meter.remove(s.covers)
 	return nil
 }
 
@@ -135,7 +138,7 @@ func (r *Replica) Restore(from io.ReadCloser) error {
 	if err := r.State.Restore(from); err != nil {
 		return err
 	}
-	r.Meter.Remove(r.Meter.Cost())
+	r.meter.remove(r.meter.total())
 	r.replayed = 0
 	r.seen = r.View().Index
 	return nil

@@ -10,7 +10,7 @@ import (
 )
 
 func TestOvertakenSnapshotIsNotReportedToRaft(t *testing.T) {
-	r := New(fsm.New(fsm.Config{}), new(Marks), 0)
+	r := New(fsm.New(fsm.Config{}), new(Marks), 0, 0)
 	own, err := r.Snapshot()
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestOvertakenSnapshotIsNotReportedToRaft(t *testing.T) {
 }
 
 func TestHaltedStateNotesNoLaterDigest(t *testing.T) {
-	r := New(fsm.New(fsm.Config{}), new(Marks), 0)
+	r := New(fsm.New(fsm.Config{}), new(Marks), 0, 0)
 	r.ApplyBatch([]*raft.Log{entry(t, 1, fsm.Barrier{}), {Index: 2, Data: []byte("corrupt")}, entry(t, markEvery+1, fsm.Barrier{})})
 	if got := r.marks.List(); len(got) != 1 || got[0].Index != 1 {
 		t.Errorf("got %v, want the digest at index 1 alone", got)
@@ -53,7 +53,7 @@ func TestReplayedEntriesComeAgain(t *testing.T) {
 	state := fsm.New(fsm.Config{})
 	old := []*raft.Log{entry(t, 1, fsm.CreateTopic{Name: "a"}), entry(t, 2, fsm.CreateTopic{Name: "b"})}
 	state.ApplyBatch(old)
-	r := New(state, new(Marks), 0)
+	r := New(state, new(Marks), 0, 0)
 	if _, err := r.Snapshot(); err == nil {
 		t.Error("a snapshot before the entries came again")
 	}

@@ -31,20 +31,3 @@ func TestLoadStopsAtTheCommitIndex(t *testing.T) {
 		}
 	}
 }
-
-func TestSpaceKeepsItsReserve(t *testing.T) {
-	var free uint64
-	s := NewSpace("dir", func(string) (uint64, uint64, error) { return free << 20, 1 << 40, nil })
-	for _, step := range []struct {
-		mib  uint64
-		room bool
-	}{{100, true}, {17, true}, {15, false}, {17, false}, {20, true}} {
-		free = step.mib
-		if err := s.RoomNow(); (err == nil) != step.room {
-			t.Errorf("%d MiB free: %v", free, err)
-		}
-	}
-	if s.Admit(3<<20) != nil || s.Room() == nil {
-		t.Error("writes since the last measurement do not count twice")
-	}
-}

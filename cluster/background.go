@@ -1,0 +1,243 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/gossip"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/logstore"
+	"floe/cluster/wake"
+	"floe/fsm"
+)
+
+// This file has the background loops that connect a raftInstance to the parts of its node.
+
+// debounce is how long a loop waits after a change, so that it handles a burst of changes at once.
+const debounce = 10 * time.Millisecond
+
+// watchState follows the membership in the applied state. It updates the address book, completes this node's join, and
+// checks for its removal.
+func (ri *raftInstance) watchState(ctx context.Context) {
+	n := ri.n
+	seen, listed := &fsm.View{}, false
+	for {
+		changed := n.Changed()
+		view := n.View()
+		if !sameSlice(view.Members, seen.Members) || !sameSlice(view.Servers, seen.Servers) || view.ClusterID != seen.ClusterID {
+			listed = raftnet.Applied(view).Has(n.ID())
+			n.peers.Book.SetReplicated(peerAddresses(view))
+			ri.membersChanged.Fire()
+		}
+		seen = view
+		switch id := n.Identity(); {
+		case id.State == logstore.Joining && listed && view.ClusterID == lifecycle.ClusterUUID(id.ClusterID):
+			if err := n.life.Admit(view.Index); err == nil {
+				n.log.Info("member of the cluster", "cluster", id.ClusterID, "index", view.Index)
+				n.life.Changed.Fire()
+			} else if !errors.Is(err, lifecycle.ErrTransition) { // else Join has just detached the node
+				n.life.Fail(err)
+			}
+		case id.State == logstore.Member && len(view.Servers) > 0 && !listed:
+			n.member.CheckRemoved(ctx, ri.requestStop)
+		}
+		if !wake.On(ctx, changed) {
+			return
+		}
+	}
+}
+
+// sameSlice reports whether two immutable slices share their memory.
+func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+
+// watchPeers exchanges hellos with the other nodes. Without a leader it reports why, and checks for this node's removal.
+func (ri *raftInstance) watchPeers(ctx context.Context) {
+	n := ri.n
+	defer n.problems.Set("leader", "")
+	n.peers.Watch(ctx, discovery.Watch{
+		Raft: ri.raft, Leaders: n.leaders, Alive: n.Alive,
+		OnRound:  func(hellos []discovery.Hello) { n.member.CheckRecovered(ctx, hellos, ri.requestStop) },
+		OnLeader: func() { n.problems.Set("leader", "") },
+		OnNoLeader: func(hellos []discovery.Hello, raftUptime time.Duration) {
+			n.reportNoLeader(hellos, raftUptime)
+			n.member.CheckRemoved(ctx, ri.requestStop)
+		},
+	})
+}
+
+// announce proposes this node's member record whenever the replicated one is out of date.
+func (ri *raftInstance) announce(ctx context.Context) {
+	n := ri.n
+	backoff := wake.Backoff{Min: 2 * discovery.MinInterval, Max: discovery.MaxInterval}
+	for ctx.Err() == nil {
+		members, self, elected := ri.membersChanged.Next(), n.life.Changed.Next(), n.leaders.Changed.Next()
+		view, record, retry := n.View(), n.memberRecord(), never
+		stored, _ := view.Member(n.ID())
+		if view.ClusterID != "" && raftnet.Applied(view).Has(n.ID()) && n.LeaderID() != "" && !stored.Equal(record) {
+			retry = backoff.Next()
+			if _, err := n.Propose(ctx, fsm.SetMember{Member: record}, "node "+n.ID()); err == nil {
+				backoff.Reset()
+			} else if errors.Is(err, fsm.ErrStale) {
+				n.member.CheckRemoved(ctx, ri.requestStop)
+			}
+		}
+		wake.After(ctx, retry, members, self, elected)
+	}
+}
+
+// catchUp waits until this member has first caught up with a leader, and records that.
+func (ri *raftInstance) catchUp(ctx context.Context) {
+	n := ri.n
+	for ctx.Err() == nil {
+		elected, self := n.leaders.Changed.Next(), n.life.Changed.Next()
+		if n.LeaderID() != "" && n.life.State().IsMember() {
+			if _, err := n.Read(ctx); err == nil {
+				n.life.CaughtUp()
+				ri.caughtUp.Store(true)
+				n.markCurrent()
+				n.life.Changed.Fire()
+				ri.compactor.CompactAtStart(ctx)
+				return
+			}
+		}
+		wake.After(ctx, discovery.MaxInterval, elected, self)
+	}
+}
+
+// commitDelay is how long saveCommitIndex waits for the next append to carry the commit index to disk. An index is stored
+// within twice this time.
+const commitDelay = 400 * time.Millisecond
+
+// saveCommitIndex stores the applied index, with or without a leader, so that a node that restarts alone serves what it
+// served before. Under a steady stream of changes it writes nothing.
+func (ri *raftInstance) saveCommitIndex(ctx context.Context) {
+	for {
+		changed := ri.n.Changed()
+		index := ri.n.View().Index
+		if !wake.After(ctx, commitDelay) {
+			return
+		}
+		// After a snapshot from the leader, the log may hold other entries at that index.
+		if index > ri.disk.Snaps.Newest() {
+			_ = ri.disk.Store.SaveCommitIndex(index) // the store reports a failure through its health
+		}
+		if !wake.On(ctx, changed) {
+			return
+		}
+	}
+}
+
+// forgetFormerMembers closes Raft's connections to former members, and limits the address book to the members while this
+// node follows a leader. Without a leader it may have missed joins, and needs any address.
+func (ri *raftInstance) forgetFormerMembers(ctx context.Context) {
+	n := ri.n
+	defer n.peers.Book.SetMembers(nil)
+	for wake.After(ctx, debounce) {
+		changed, self, elected := ri.membersChanged.Next(), n.life.Changed.Next(), n.leaders.Changed.Next()
+		var members map[string]bool
+		if leader := n.LeaderID(); leader != "" && ri.caughtUp.Load() {
+			members = map[string]bool{leader: true}
+			for _, s := range ri.raft.Servers() {
+				members[s.ID] = true
+			}
+		}
+		n.peers.Book.SetMembers(members)
+		ri.raft.Gate.DropFormerMembers()
+		wake.On(ctx, changed, self, elected)
+	}
+}
+
+// tuneElections adapts the election timeout. A follower must wait at least as long as its leader, whose --timing may
+// differ. A permanent non-voter waits longer, because the leader contacts it less often.
+func (ri *raftInstance) tuneElections(ctx context.Context) {
+	n, own := ri.n, ri.n.cfg.Timing.Election
+	ri.holdElections(ctx)
+	for current := own; ctx.Err() == nil; {
+		members, paced := ri.membersChanged.Next(), n.peers.Pace.Changed.Next()
+		leaders := n.peers.Pace.ElectionOr(own)
+		ri.raft.Gate.Progress.Follow(leaders)
+		timeout := max(own, leaders)
+		if raftnet.NeverVotes(n.View(), n.ID()) {
+			timeout = raftnet.Patience(timeout)
+		}
+		if timeout != current {
+			current = timeout
+			ri.raft.SetElectionTimeout(timeout)
+		}
+		wake.On(ctx, members, paced)
+	}
+}
+
+// holdElections stops Raft's election timer while this node replays a part of the log in which its predecessor was the
+// only voter. It would otherwise elect itself without sending a request that the gate could refuse.
+func (ri *raftInstance) holdElections(ctx context.Context) {
+	n, timeout := ri.n, ri.n.cfg.Timing.Election
+	for changed := n.Changed(); n.peers.LogPredatesJoin(); changed = n.Changed() {
+		if slices.Equal(ri.raft.Servers().Voters(), []string{n.ID()}) {
+			ri.raft.SetElectionTimeout(never)
+		} else {
+			ri.raft.SetElectionTimeout(timeout)
+		}
+		if !wake.After(ctx, timeout/4, changed) {
+			return
+		}
+	}
+	if ri.raft.ReloadableConfig().ElectionTimeout == never {
+		ri.raft.SetElectionTimeout(timeout)
+	}
+}
+
+// runGossip runs memberlist, which advertises one IP address for its lifetime. So gossip waits until the advertised name
+// resolves, and restarts when the name moves.
+func (ri *raftInstance) runGossip(ctx context.Context) {
+	n := ri.n
+	if n.cfg.Network.Gossip == nil {
+		return
+	}
+	for began := time.Now(); ctx.Err() == nil; wake.After(ctx, discovery.MaxInterval/4) {
+		addresses, err := n.peers.Resolve(ctx, n.self.Address)
+		if err == nil {
+			err = ri.gossipAt(ctx, addresses[0])
+		}
+		if err != nil && ctx.Err() == nil && time.Since(began) > gossip.MeetTime {
+			n.problems.Set("gossip", "gossip is not running: "+rpc.Explain(err))
+		}
+	}
+}
+
+// gossipAt runs one memberlist that advertises an ip:port.
+func (ri *raftInstance) gossipAt(ctx context.Context, address string) error {
+	n := ri.n
+	g, err := gossip.Start(ctx, address, gossip.Config{
+		ID: n.ID(), Group: n.life.Cluster(), Address: n.self.Address, WAN: n.cfg.Timing.Gossip == "wan",
+		Transport: n.cfg.Network.Gossip, Keys: n.keys.Ring, Book: n.peers.Book, State: n.state,
+		Log: n.cfg.Log.Named("gossip"), SelfChanged: &n.life.Changed, Stirred: &n.peers.LivenessChanged,
+		Resolve: n.peers.Resolve, Problem: n.problems.Set,
+		Self: func() gossip.Meta {
+			id, record := n.Identity(), n.memberRecord()
+			return gossip.Meta{
+				Cluster: id.ClusterID, Incarnation: record.Incarnation, Address: n.self.Address, Program: record.Program,
+				Supports: fsm.ProgramVersion, State: id.State, NonVoter: record.NonVoter, Draining: n.Draining(),
+			}
+		},
+		Conflict: func(other string) {
+			ri.raft.Go(func() {
+				if err := n.peers.CheckDuplicateAt(ctx, other); err != nil {
+					n.life.Fail(err)
+				}
+			})
+		},
+	})
+	if err != nil {
+		return err
+	}
+	ri.gossip.Store(g)
+	n.problems.Set("gossip", "")
+	g.Run()
+	return g.Leave(ri.stopBudget(n.self.PollTimeout))
+}

@@ -1,0 +1,159 @@
+package discovery
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/logstore"
+)
+
+// DuplicateIDError means that another member has this node's id. Users see it as a *cluster.DuplicateID, which
+// documents the fields.
+type DuplicateIDError struct {
+	Address, Detail string
+	Bound           bool
+}
+
+func (e *DuplicateIDError) Error() string { return "the id belongs to a member" + e.Detail }
+
+func runningDuplicate(address string, bound bool) error {
+	return &DuplicateIDError{Address: address, Detail: " which is running", Bound: bound}
+}
+
+// OtherClusterError means that the join list leads to another cluster. Users see it as a *cluster.OtherCluster.
+type OtherClusterError struct{ Ours, Theirs, Address string }
+
+func (e *OtherClusterError) Error() string { return e.Address + " belongs to cluster " + e.Theirs }
+
+// CheckStart runs before a node with data starts Raft. It fails if another process has the node's id, if the join list
+// leads to another cluster, or if the nodes that respond prove the data directory outdated.
+func (s *Service) CheckStart(ctx context.Context) error {
+	if m, known := s.State.View().Member(s.ID); known && m.Address("peer") != s.Address {
+		if err := s.CheckDuplicateAt(ctx, m.Address("peer")); err != nil {
+			return err
+		}
+	}
+	if err := s.checkJoinList(ctx); err != nil {
+		return err
+	}
+	s.tryVerify(ctx)
+	select {
+	case err := <-s.Life.Failed():
+		return err
+	default:
+		return nil
+	}
+}
+
+// checkJoinList fails if the join list leads to another cluster, unless this node's own cluster responds too, there or
+// at a known address.
+func (s *Service) checkJoinList(ctx context.Context) error {
+	var other *OtherClusterError
+	ours, found := s.Life.Cluster(), false
+	brief, cancel := context.WithTimeout(ctx, s.PollTimeout) // a member does not wait for DNS
+	defer cancel()
+	for _, p := range s.Probe(brief, s.Join, nil) {
+		switch {
+		case p.Err != nil || p.Hello.Cluster == "" || lifecycle.RecoveredFrom(p.Hello.Cluster, ours):
+		case s.isOlderDuplicate(p.Hello):
+			return runningDuplicate(p.Address, true)
+		case p.Hello.Cluster == ours:
+			found = true
+		default:
+			other = &OtherClusterError{Ours: ours, Theirs: p.Hello.Cluster, Address: p.Address}
+		}
+	}
+	if other == nil {
+		return nil
+	}
+	if !found && !lifecycle.RecoveredFrom(ours, other.Theirs) {
+		known, _ := s.Book.All()
+		found = slices.ContainsFunc(Responses(s.Probe(ctx, known, nil)), func(h Hello) bool { return h.Cluster == ours })
+	}
+	if !found {
+		return other
+	}
+	s.Log.Warn("a --join address belongs to another cluster and is ignored",
+		"address", other.Address, "its_cluster", other.Theirs, "cluster", ours)
+	return nil
+}
+
+// CheckIDUnused fails if this new node's id belongs to a member or an older process among the senders of hellos.
+func (s *Service) CheckIDUnused(hellos []Hello) error {
+	for _, h := range hellos {
+		if h.ID == s.ID && (h.State == logstore.Member || s.startedEarlier(h) && !h.Idle()) {
+			return runningDuplicate(h.Address, false)
+		}
+	}
+	return nil
+}
+
+// checkDuplicates stops this process if the hellos lead to an older process with the same id.
+func (s *Service) checkDuplicates(ctx context.Context, hellos []Hello) {
+	for _, h := range hellos {
+		other := h.Addresses[s.ID]
+		if h.ID == s.ID {
+			other = h.Address
+		}
+		if other == "" || other == s.Address || h.Cluster != s.Life.Cluster() {
+			continue
+		}
+		if err := s.CheckDuplicateAt(ctx, other); err != nil {
+			s.Life.Fail(err)
+			return
+		}
+	}
+}
+
+// CheckDuplicateAt fails if an older process with this node's id and incarnation responds at address.
+func (s *Service) CheckDuplicateAt(ctx context.Context, address string) error {
+	reply, err := s.HelloAt(ctx, address, s.PollTimeout)
+	if err != nil {
+		return nil
+	}
+	s.checkReplaced(reply)
+	if s.isOlderDuplicate(reply) {
+		return runningDuplicate(address, true)
+	}
+	return nil
+}
+
+// isOlderDuplicate reports whether the sender runs as the same incarnation as this process and started earlier.
+// Between different incarnations age is irrelevant; see checkReplaced.
+func (s *Service) isOlderDuplicate(h Hello) bool {
+	same := h.ID == s.ID && h.Cluster == s.Life.Cluster() && h.Incarnation == s.Life.Incarnation()
+	return same && h.Nonce != s.Nonce && !h.Idle() && s.startedEarlier(h)
+}
+
+func (s *Service) startedEarlier(h Hello) bool {
+	ours := time.Since(s.Started).Milliseconds()
+	return h.Uptime > ours || h.Uptime == ours && h.Nonce < s.Nonce
+}
+
+// newestIncarnation returns the newest incarnation of a node that the cluster is known to have admitted, or 0. A
+// leader admits one only after the removal of its predecessor is committed, so all older ones are permanently out.
+func (s *Service) newestIncarnation(id string) uint64 {
+	member, _ := s.State.View().Member(id)
+	if r := s.Raft(); r != nil {
+		return max(member.Incarnation, r.Incarnation(id))
+	}
+	return member.Incarnation
+}
+
+// checkReplaced stops this process if a hello shows that the cluster has admitted a newer incarnation of its id. A node
+// that has left or was removed keeps idling, unless it is trying to rejoin.
+func (s *Service) checkReplaced(from Hello) {
+	id := s.Life.Identity()
+	state, incarnation := lifecycle.StateOf(id), lifecycle.IncarnationOf(id)
+	active := state.RunsRaft() || state.Idle() && s.Life.MayRejoin()
+	if !active || from.Cluster != id.ClusterID || from.Admitted <= incarnation {
+		return
+	}
+	s.Life.Fail(fmt.Errorf("node %q, data directory %s: was replaced: this is incarnation %d, and node %s knows that "+
+		"the cluster has since admitted incarnation %d under that id; start the node with its newer data directory, "+
+		"or if that is lost, run `floe remove %[1]s` on another node and join again",
+		s.ID, s.Dir, incarnation, from.ID, from.Admitted))
+}

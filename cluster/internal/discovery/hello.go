@@ -1,0 +1,196 @@
+// Package discovery finds the other nodes of a cluster and checks this node against what they know. It owns the hello
+// exchange, the address book, and the detection of duplicate ids and outdated data directories. Start reading at
+// [Service].
+package discovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/replica"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/logstore"
+	"floe/cluster/wake"
+	"floe/fsm"
+)
+
+// Hello is a node's description of itself. It is both the request and the response of "cluster.hello".
+type Hello struct {
+	ID          string         `json:"id"`
+	Nonce       string         `json:"nonce"`
+	Cluster     string         `json:"cluster,omitempty"`
+	State       logstore.Phase `json:"state"`
+	Incarnation uint64         `json:"incarnation"`
+	Address     string         `json:"address"`
+	Uptime      int64          `json:"uptime_ms"`
+	Program     string         `json:"program,omitempty"`
+	Supports    uint32         `json:"supports"`
+	Expect      int            `json:"expect,omitempty"`
+	Draining    bool           `json:"draining,omitempty"`
+	Role        string         `json:"role"`
+	Leader      string         `json:"leader,omitempty"`
+	Term        uint64         `json:"term,omitempty"`
+	Applied     uint64         `json:"applied"`
+	Full        bool           `json:"full,omitempty"`     // the disk has no space for changes
+	Halted      bool           `json:"halted,omitempty"`   // the state has stopped applying entries
+	Unverified  bool           `json:"unproven,omitempty"` // see Service.Verified
+	VoteTerm    uint64         `json:"vote_term,omitempty"`
+	Problems    []string       `json:"problems,omitempty"`
+	// Seen, in a response, is the sender's record of the caller's progress.
+	Seen *logstore.Sight `json:"seen,omitempty"`
+	// Admitted, in a response, is the newest incarnation of the caller's id that the cluster is known to have admitted.
+	Admitted uint64 `json:"admitted,omitempty"`
+	// Election is the sender's election timeout.
+	Election time.Duration `json:"election_ns,omitempty"`
+	// Slow holds, if the sender leads, the followers that delay every change and by how much.
+	Slow map[string]time.Duration `json:"slow_ns,omitempty"`
+	// Marks are digests of the sender's state at some indexes.
+	Marks     []replica.Mark    `json:"marks,omitempty"`
+	Addresses map[string]string `json:"addresses,omitempty"` // see Service.VoterAddresses
+}
+
+// RoleOutOfService is the role of a member that takes no part in Raft.
+const RoleOutOfService = "out of service"
+
+// CanAdmit reports whether the sender can forward a join request to a leader.
+func (h Hello) CanAdmit() bool { return h.State == logstore.Member && h.Leader != "" }
+
+// Serves reports whether the sender is a member of cluster and takes part in Raft.
+func (h Hello) Serves(cluster string) bool {
+	return h.Cluster == cluster && h.State == logstore.Member && h.Role != RoleOutOfService
+}
+
+// Idle reports whether the sender has left its cluster or was removed.
+func (h Hello) Idle() bool { return lifecycle.State(h.State).Idle() }
+
+// Service exchanges hellos with other nodes and learns from them. Set the exported fields before the first use.
+type Service struct {
+	lifecycle.Process
+	Join    []string // the configured join list
+	Life    *lifecycle.Machine
+	State   *fsm.State
+	Book    *Book
+	Witness *Witness
+	RPC     *rpc.Endpoint
+	Pace    *raftnet.LeaderPace
+	// Raft returns the running Raft instance, or nil.
+	Raft func() *raftnet.Raft
+	// Self returns this node's hello.
+	Self func() Hello
+	// StoredIndex returns the last index in the log or the snapshots on disk.
+	StoredIndex func() (uint64, error)
+	// LivenessChanged is fired by gossip when a node appears or disappears.
+	LivenessChanged wake.Broadcast
+
+	verified atomic.Bool
+	// votersDownSince is when the voters stopped responding to hellos. It is nil while one of them responds.
+	votersDownSince atomic.Pointer[time.Time]
+}
+
+func (s *Service) servers() raftnet.Servers { return raftnet.Latest(s.Raft(), s.State.View()) }
+
+// ServeHello learns from a hello and responds with this node's.
+func (s *Service) ServeHello(_ context.Context, caller string, from Hello) (Hello, error) {
+	if from.ID != caller {
+		return Hello{}, rpc.Refuse(rpc.CodeInvalid, "node %s identifies itself as node %s", caller, from.ID)
+	}
+	s.learn(from)
+	reply := s.Self()
+	if from.Cluster != reply.Cluster {
+		return reply, nil
+	}
+	reply.Admitted = s.newestIncarnation(from.ID)
+	if seen, ok := s.Witness.Of(from.ID); ok {
+		reply.Seen = &seen
+	}
+	return reply, nil
+}
+
+// learn records the addresses, timing and progress in a hello from a node of this cluster.
+func (s *Service) learn(from Hello) {
+	ours := s.Life.Cluster()
+	if from.Nonce == s.Nonce || ours == "" || from.Cluster != ours {
+		return
+	}
+	s.checkReplaced(from)
+	if from.ID == s.ID {
+		return // see checkDuplicates
+	}
+	admitted := s.newestIncarnation(from.ID)
+	if from.Incarnation < admitted {
+		return // the sender was replaced
+	}
+	if from.Incarnation > admitted && admitted != 0 && from.State == logstore.Joining {
+		return // the sender may have lost a race for the id
+	}
+	if r := s.Raft(); from.Role == "leader" && (r == nil || from.Term >= r.CurrentTerm()) {
+		s.Pace.Record(from.Election, from.Slow[s.ID])
+	}
+	if lifecycle.State(from.State).RunsRaft() {
+		s.Book.Heard(from.ID, from.Address)
+		s.Witness.Note(from.ID, logstore.Sight{Incarnation: from.Incarnation, Index: from.Applied, VoteTerm: from.VoteTerm})
+	}
+	s.Book.Told(from.Addresses)
+	s.checkOutdated(from)
+}
+
+// Poll sends hellos to nodes concurrently. Nodes that do not respond in time are missing from the result.
+func (s *Service) Poll(ctx context.Context, ids ...string) map[string]Hello {
+	hellos, _ := rpc.Gather(ctx, s.PollTimeout, ids, s.HelloTo)
+	return hellos
+}
+
+// HelloTo exchanges hellos with a member. It fails if another node, or a replaced incarnation, responds.
+func (s *Service) HelloTo(ctx context.Context, id string) (Hello, error) {
+	if id == s.ID {
+		return s.Self(), nil
+	}
+	reply, err := rpc.Invoke[Hello](ctx, s.RPC.Call, id, "cluster.hello", s.Self())
+	if err != nil {
+		return reply, err
+	}
+	if reply.ID != id || reply.Cluster != s.Life.Cluster() {
+		return reply, fmt.Errorf("node %s of cluster %q answers there", reply.ID, reply.Cluster)
+	}
+	s.learn(reply)
+	if reply.Incarnation < s.newestIncarnation(id) {
+		return reply, errors.New("a replaced incarnation of the node answers there")
+	}
+	return reply, nil
+}
+
+// HelloAt sends a hello to an address and returns the response, without learning from it.
+func (s *Service) HelloAt(ctx context.Context, address string, timeout time.Duration) (Hello, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return rpc.Invoke[Hello](ctx, s.RPC.CallAddress, address, "cluster.hello", s.Self())
+}
+
+// AddressOf returns the best known peer address of a node, which may be this one.
+func (s *Service) AddressOf(id string) (string, bool) {
+	if id == s.ID {
+		return s.Address, true
+	}
+	return s.Book.Pick(id)
+}
+
+// VoterAddresses returns the addresses that this node passes on: its own and the voters'. Until it knows the voters,
+// it passes on all that it has.
+func (s *Service) VoterAddresses() map[string]string {
+	addresses, voters := map[string]string{}, s.servers().Voters()
+	if len(voters) == 0 {
+		_, addresses = s.Book.All()
+	}
+	for _, id := range voters {
+		if address, ok := s.Book.Pick(id); ok {
+			addresses[id] = address
+		}
+	}
+	addresses[s.ID] = s.Address
+	return addresses
+}

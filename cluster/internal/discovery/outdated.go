@@ -1,0 +1,127 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/logstore"
+	"floe/cluster/wake"
+)
+
+// An older copy of a data directory looks valid, so only other nodes can detect it. Each node records the progress of
+// the others in its [Witness], and includes the record in its response to a hello. A node that has less than the record
+// has lost votes or acknowledged entries.
+
+// OutdatedError means that the data directory is an older copy. Users see it as a *cluster.OlderData, which documents
+// the fields.
+type OutdatedError struct {
+	Witness         string
+	Seen            logstore.Sight
+	Index, VoteTerm uint64
+}
+
+func (e *OutdatedError) Error() string {
+	return "node " + e.Witness + " has seen newer data on this node"
+}
+
+// checkOutdated stops this process if the sender has seen it with entries or a vote that it now lacks.
+func (s *Service) checkOutdated(from Hello) {
+	id, seen := s.Life.Identity(), from.Seen
+	if seen == nil || seen.Incarnation != lifecycle.IncarnationOf(id) || !lifecycle.StateOf(id).RunsRaft() {
+		return
+	}
+	if r := s.Raft(); r != nil && seen.Index <= r.LastIndex() && seen.VoteTerm <= id.VoteTerm {
+		return
+	}
+	// The local values are read after the sender recorded its own, so they can only have grown.
+	index, err := s.StoredIndex()
+	vote := s.Life.Identity().VoteTerm
+	if err == nil && (seen.Index > index || seen.VoteTerm > vote) {
+		s.Life.Fail(&OutdatedError{Witness: from.ID, Seen: *seen, Index: index, VoteTerm: vote})
+	}
+}
+
+// Verified reports whether enough other nodes have confirmed that the data directory is current.
+func (s *Service) Verified() bool { return s.verified.Load() }
+
+// ResetVerified requires a new confirmation, after the Raft data was deleted.
+func (s *Service) ResetVerified() { s.verified.Store(false) }
+
+// MayVote returns an error until the node is [Service.Verified].
+func (s *Service) MayVote() error {
+	if s.Verified() {
+		return nil
+	}
+	return fmt.Errorf("node %s has started and does not vote until other nodes confirm that its data is current", s.ID)
+}
+
+// VerifyDataIsCurrent polls the voters until the node is [Service.Verified] or ctx is done.
+func (s *Service) VerifyDataIsCurrent(ctx context.Context) {
+	backoff := wake.Backoff{Min: 100 * time.Millisecond, Max: time.Second}
+	for !s.Verified() && ctx.Err() == nil {
+		changed := s.State.Changed()
+		s.tryVerify(ctx)
+		if !s.Verified() {
+			wake.After(ctx, backoff.Next(), changed)
+		}
+	}
+}
+
+// tryVerify polls the other voters once. A response that does not contradict the local data confirms it. The confirming
+// voters and this node must form a majority; with fewer, its vote would be of no use anyway.
+func (s *Service) tryVerify(ctx context.Context) {
+	servers := s.servers()
+	others := servers.Without(s.ID).Voters()
+	soleVoter := s.Life.State() == lifecycle.Bootstrapping || servers.IsVoter(s.ID)
+	if len(others) == 0 && !soleVoter || s.LogPredatesJoin() {
+		return // the voters are unknown until more entries arrive
+	}
+	needed, responded := (len(others)+1)/2, len(s.Poll(ctx, others...))
+	if responded < needed || len(s.Life.Failed()) > 0 || ctx.Err() != nil {
+		return
+	}
+	if already := s.verified.Swap(true); !already && needed > 0 {
+		s.Log.Debug("other nodes confirmed that the data directory is current", "answered", responded)
+	}
+}
+
+// LogPredatesJoin reports whether the local log ends before this incarnation joined. If a configuration in such a log
+// gives this id a vote, it refers to a predecessor.
+func (s *Service) LogPredatesJoin() bool {
+	incarnation := s.Life.Incarnation()
+	if m, _ := s.State.View().Member(s.ID); m.Incarnation == incarnation {
+		return false
+	}
+	last, err := s.StoredIndex()
+	return err != nil || lifecycle.IssuedAfter(incarnation, last)
+}
+
+// LoadWitness reads the stored records of a cluster's nodes. A corrupt file is ignored: the records only protect other
+// nodes, which have further witnesses.
+func LoadWitness(dir, cluster string, log hclog.Logger) *Witness {
+	stored, err := logstore.ReadWitness(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("the record of other nodes' progress is lost and will be rebuilt", "error", err)
+	}
+	if err != nil || stored.ClusterID != cluster {
+		return NewWitness(nil)
+	}
+	return NewWitness(stored.Nodes)
+}
+
+// SaveWitness stores the records if they have changed and the disk is writable.
+func (s *Service) SaveWitness(writable bool) {
+	nodes, dirty := s.Witness.Take()
+	if !dirty || !writable || s.Life.Cluster() == "" {
+		return
+	}
+	if err := logstore.WriteWitness(s.Dir, logstore.Witness{ClusterID: s.Life.Cluster(), Nodes: nodes}); err != nil {
+		s.Log.Warn("cannot store the record of other nodes' progress", "error", err)
+	}
+}

@@ -1,0 +1,158 @@
+package discovery
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/wake"
+)
+
+// Intervals between rounds of hellos. Without a leader they grow from MinInterval to MaxInterval.
+const (
+	MinInterval  = 50 * time.Millisecond
+	MaxInterval  = 2 * time.Second
+	IdleInterval = 30 * time.Second
+)
+
+// sampleSize is how many addresses of each kind a round tries besides the voters'. They are drawn at random, so
+// repeated rounds reach all of them, while the cost of a round does not grow with the cluster.
+const sampleSize = 5
+
+// Watch configures [Service.Watch].
+type Watch struct {
+	Raft    *raftnet.Raft
+	Leaders *raftnet.LeaderWatch
+	// Alive reports whether gossip considers a node alive.
+	Alive func(id string) bool
+	// OnRound receives the responses of every round.
+	OnRound func([]Hello)
+	// OnLeader is called after a round with a leader, and OnNoLeader once there has been none for two election timeouts.
+	OnLeader   func()
+	OnNoLeader func(hellos []Hello, raftUptime time.Duration)
+}
+
+// Watch sends rounds of hellos until ctx is done, often without a leader and rarely with one. This finds nodes that
+// have returned at another address.
+func (s *Service) Watch(ctx context.Context, w Watch) {
+	backoff, began := wake.Backoff{Min: MinInterval, Max: MaxInterval}, time.Now()
+	var missed map[string]int
+	for ctx.Err() == nil {
+		elected, liveness := w.Leaders.Changed.Next(), s.LivenessChanged.Next()
+		if !w.Raft.Servers().IsVoter(s.ID) {
+			liveness = nil
+		}
+		targets := s.routineTargets(w, missed)
+		if w.Leaders.ID() == "" {
+			targets = s.SearchTargets(Sample(s.Join, sampleSize))
+		}
+		probes := s.probeSample(ctx, targets, sampleSize, nil)
+		if ctx.Err() != nil {
+			return
+		}
+		var newMiss bool
+		missed, newMiss = s.countMisses(missed, probes)
+		hellos := Responses(probes)
+		s.recordVoterContact(hellos)
+		s.checkDuplicates(ctx, hellos)
+		w.OnRound(hellos)
+		leader, _, lost := w.Leaders.Get()
+		if leader != "" {
+			backoff.Reset()
+			w.OnLeader()
+			interval := IdleInterval
+			if newMiss {
+				interval = MaxInterval
+			}
+			wake.After(ctx, interval, elected, liveness)
+			wake.After(ctx, MinInterval, elected) // batches a burst of arrivals into one round
+			continue
+		}
+		if min(time.Since(lost), time.Since(began)) > 2*s.Election {
+			w.OnNoLeader(hellos, time.Since(began))
+		}
+		wake.After(ctx, backoff.Next())
+	}
+}
+
+// SearchTargets returns where a node looks for its cluster: the voters, a few other members, and the addresses in join.
+// A non-voter adds other members only if the voters stay unresponsive, or every election would connect all non-voters
+// to each other.
+func (s *Service) SearchTargets(join []string) []string {
+	ids := s.servers().Voters()
+	voters, since := s.Book.Of(ids), s.votersDownSince.Load()
+	if len(voters) > 0 && !slices.Contains(ids, s.ID) && (since == nil || time.Since(*since) < 2*MaxInterval) {
+		return s.distinct(voters, join)
+	}
+	others, _ := s.Book.All()
+	others = slices.DeleteFunc(others, func(a string) bool { return slices.Contains(voters, a) })
+	return s.distinct(voters, Sample(others, sampleSize), join)
+}
+
+// routineTargets returns the targets of a round while there is a leader: the voters. A voter also checks the members
+// that seem to be down, and the join list.
+func (s *Service) routineTargets(w Watch, missed map[string]int) []string {
+	ids := w.Raft.Servers().Voters()
+	if !slices.Contains(ids, s.ID) {
+		return s.distinct(s.Book.Of(ids))
+	}
+	for _, m := range s.State.View().Servers {
+		if missed[m.ID] > 0 || !w.Alive(m.ID) || w.Raft.Leads() && w.Raft.Gate.Lost(m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return s.distinct(s.Book.Of(ids), Sample(s.Join, sampleSize))
+}
+
+// distinct concatenates lists of addresses, without duplicates and without this node's own.
+func (s *Service) distinct(lists ...[]string) (all []string) {
+	for _, address := range slices.Concat(lists...) {
+		if address != s.Address && !slices.Contains(all, address) {
+			all = append(all, address)
+		}
+	}
+	return all
+}
+
+func (s *Service) recordVoterContact(hellos []Hello) {
+	servers := s.servers()
+	if slices.ContainsFunc(hellos, func(h Hello) bool { return h.Serves(s.Life.Cluster()) && servers.IsVoter(h.ID) }) {
+		s.votersDownSince.Store(nil)
+	} else {
+		s.votersDownSince.CompareAndSwap(nil, new(time.Now()))
+	}
+}
+
+// countMisses updates how many consecutive rounds each member has missed, and logs a member's second miss and its
+// return. newMiss reports whether a member has missed its first round.
+func (s *Service) countMisses(before map[string]int, probes []Probe) (missed map[string]int, newMiss bool) {
+	responded, failures := map[string]bool{}, map[string]error{}
+	for _, p := range probes {
+		if p.Err == nil {
+			responded[p.Hello.ID] = true
+		} else {
+			failures[p.Target] = p.Err
+		}
+	}
+	missed = map[string]int{}
+	for _, id := range raftnet.Applied(s.State.View()).Without(s.ID).IDs() {
+		address, _ := s.Book.Pick(id)
+		switch err := failures[address]; {
+		case responded[id]:
+			if before[id] > 1 {
+				s.Log.Info("node answers again", "node", id)
+			}
+		case err == nil: // not probed in this round
+			missed[id] = before[id]
+		default:
+			missed[id] = before[id] + 1
+			newMiss = newMiss || before[id] == 0
+			if before[id] == 1 {
+				s.Log.Warn("node can't be reached", "node", id, "address", address, "reason", rpc.Explain(err))
+			}
+		}
+	}
+	return missed, newMiss
+}

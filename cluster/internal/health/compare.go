@@ -1,0 +1,114 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/replica"
+	"floe/cluster/wake"
+)
+
+const (
+	compareInterval = 5 * time.Second
+	// lagLimit is how long a node may lack a change before that is reported as a problem.
+	lagLimit = 30 * time.Second
+)
+
+// CompareStates checks after changes that the voters had the same state at the same index as this node, and that all
+// nodes keep up. It runs until ctx is done, or returns true if the local state has diverged. The caller must then stop
+// Raft, so that the node neither leads with a wrong state nor takes a snapshot of it.
+func (m *Monitor) CompareStates(ctx context.Context, r *raftnet.Raft, marks *replica.Marks, peers *discovery.Service) bool {
+	var lag lagTracker
+	var previous uint64 // the index at the last round
+	defer m.Problems.Set("behind", "")
+	for wake.After(ctx, compareInterval) {
+		changed := m.State.Changed()
+		view := m.State.View()
+		var ids []string // the voters, this node and, on the leader, the non-voters that lag
+		for _, s := range view.Servers {
+			if seen, _ := peers.Witness.Of(s.ID); s.Voter || s.ID == m.ID || r.Leads() && seen.Index < previous {
+				ids = append(ids, s.ID)
+			}
+		}
+		hellos := peers.Poll(ctx, ids...)
+		m.compareDigests(marks.List(), hellos, r.Servers().Voters())
+		if m.Diverged() {
+			return true
+		}
+		applied := map[string]uint64{}
+		for id, h := range hellos {
+			applied[id] = h.Applied
+		}
+		behind, lagging := lag.observe(time.Now(), applied)
+		m.Problems.Set("behind", describeBehind(behind))
+		if !lagging && len(hellos) == len(ids) && view.Index == previous {
+			wake.On(ctx, changed)
+		}
+		previous = view.Index
+	}
+	return false
+}
+
+func (m *Monitor) compareDigests(own []replica.Mark, hellos map[string]discovery.Hello, voters []string) {
+	others := map[string][]replica.Mark{}
+	for id, h := range hellos {
+		if id != m.ID && !h.Halted { // older releases record digests beyond a halt
+			others[id] = h.Marks
+		}
+	}
+	d := replica.Differs(own, others, m.ID, voters)
+	if d == nil {
+		m.Problems.Set("digest", "")
+		return
+	}
+	m.Problems.Set("digest", fmt.Sprintf("node %s, data directory %s: %s", m.ID, m.Dir, d))
+	if d.Wrong {
+		m.diverged.Store(d)
+	}
+}
+
+func describeBehind(ids []string) string {
+	if len(ids) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("can't catch up, lacks changes of %v ago and more: node %s", lagLimit, strings.Join(ids, ", node "))
+}
+
+// lagTracker finds the nodes that lack an entry which another node had applied lagLimit ago.
+type lagTracker struct {
+	// samples are sorted by time. Only the first can be older than lagLimit.
+	samples []lagSample
+}
+
+// lagSample is the highest applied index of any node at one time.
+type lagSample struct {
+	at    time.Time
+	index uint64
+}
+
+// observe records the nodes' applied indexes and returns the sorted ids of those that exceed lagLimit. lagging reports
+// whether any node lags at all.
+func (l *lagTracker) observe(now time.Time, applied map[string]uint64) (behind []string, lagging bool) {
+	highest := uint64(0)
+	for _, index := range applied {
+		highest = max(highest, index)
+	}
+	l.samples = append(l.samples, lagSample{now, highest})
+	for len(l.samples) > 1 && now.Sub(l.samples[1].at) >= lagLimit {
+		l.samples = l.samples[1:]
+	}
+	oldest := l.samples[0]
+	for _, id := range slices.Sorted(maps.Keys(applied)) {
+		lagging = lagging || applied[id] < highest
+		if now.Sub(oldest.at) >= lagLimit && applied[id] < oldest.index {
+			behind = append(behind, id)
+		}
+	}
+	return behind, lagging
+}

@@ -1,0 +1,153 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/logstore"
+	"floe/fsm"
+)
+
+// promise is a new node's commitment to let another node bootstrap the cluster. It is exclusive, is kept in memory
+// only, and keeps the node from bootstrapping a cluster itself.
+type promise struct {
+	to         string // the nonce of the process that holds it
+	until      time.Time
+	collecting bool // this node is collecting promises itself, and gives none
+}
+
+// promiseTTL is longer than a round of collecting takes. A node that needs longer asks again.
+const promiseTTL = 10 * time.Second
+
+type promiseRequest struct {
+	ID    string `json:"id"`
+	Nonce string `json:"nonce"`
+}
+
+type promiseReply struct {
+	Given bool `json:"given"`
+}
+
+// ServePromise gives a promise to a new node with a smaller id, unless another process holds one.
+func (j *Joiner) ServePromise(_ context.Context, _ string, r promiseRequest) (promiseReply, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	eligible := j.Life.State() == lifecycle.New && !j.sawCluster.Load() && j.BootstrapExpect > 0 && r.ID < j.ID
+	free := j.promise.to == "" || j.promise.to == r.Nonce || time.Now().After(j.promise.until)
+	if !eligible || !free || j.promise.collecting {
+		return promiseReply{}, nil
+	}
+	j.promise = promise{to: r.Nonce, until: time.Now().Add(promiseTTL)}
+	return promiseReply{Given: true}, nil
+}
+
+// setCollecting starts or stops collecting promises. It refuses to start while this node's own promise holds.
+func (j *Joiner) setCollecting(on bool) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if on && j.promise.to != "" && time.Now().Before(j.promise.until) {
+		return false
+	}
+	j.promise = promise{collecting: on}
+	return true
+}
+
+// tryBootstrap bootstraps the cluster if this node has the smallest id of the expected new nodes, and the others promise
+// to join it.
+func (j *Joiner) tryBootstrap(ctx context.Context, hellos []discovery.Hello) (done bool, err error) {
+	if j.BootstrapExpect == 0 || j.sawCluster.Load() {
+		return false, nil
+	}
+	others := map[string]discovery.Hello{}
+	for _, h := range hellos {
+		if h.Cluster != "" {
+			return false, nil // a cluster exists, so join it
+		}
+		if h.State != logstore.New || h.Expect != j.BootstrapExpect {
+			continue
+		}
+		if h.ID < j.ID {
+			return false, nil // that node bootstraps
+		}
+		others[h.ID] = h
+	}
+	needed := j.BootstrapExpect - 1
+	if len(others) < needed {
+		return false, nil
+	}
+	if started := j.setCollecting(true); !started {
+		return false, nil
+	}
+	defer j.setCollecting(false)
+	if enough := j.collectPromises(ctx, others, needed); !enough {
+		return false, nil
+	}
+	version := uint32(fsm.ProgramVersion)
+	for _, h := range others {
+		version = min(version, h.Supports)
+	}
+	j.initialVersion.Store(version)
+	return true, j.bootstrap()
+}
+
+// collectPromises reports whether enough of the other nodes gave their promise in time.
+func (j *Joiner) collectPromises(ctx context.Context, others map[string]discovery.Hello, needed int) bool {
+	ctx, cancel := context.WithTimeout(ctx, promiseTTL/4)
+	defer cancel()
+	given := 0
+	for _, h := range others {
+		reply, err := rpc.Invoke[promiseReply](ctx, j.CallAddress, h.Address, "cluster.promise", promiseRequest{j.ID, j.Nonce})
+		if err == nil && reply.Given {
+			given++
+		}
+	}
+	return given >= needed && ctx.Err() == nil
+}
+
+// bootstrap makes this node the first of a new cluster. Raft itself is bootstrapped when it starts in that state.
+func (j *Joiner) bootstrap() error {
+	cluster := lifecycle.NewUUID()
+	j.Problems.Set("join", "")
+	j.Log.Info("founding a cluster", "cluster", cluster)
+	return j.Life.Bootstrap(cluster)
+}
+
+// WillBootstrap reports whether this node is bootstrapping a cluster, or is certain to.
+func (j *Joiner) WillBootstrap() bool {
+	state := j.Life.State()
+	return state == lifecycle.Bootstrapping || state == lifecycle.New && len(j.Join) == 0
+}
+
+// InitCommand returns the first command of a cluster that this node bootstraps.
+func (j *Joiner) InitCommand() fsm.Init {
+	version := cmp.Or(j.initialVersion.Load(), fsm.ProgramVersion)
+	op := fsm.Init{ClusterID: j.Life.Cluster(), Instance: j.Instance, Version: version}
+	if version >= fsm.Version4 {
+		op.ExpectedVoters = j.BootstrapExpect
+	}
+	return op
+}
+
+// PinsVersion reports whether the cluster version must not rise yet, because one of the nodes that bootstrapped with
+// this one, perhaps with an older binary, has still to join. Once it has returned false it always does.
+func (j *Joiner) PinsVersion(members int) bool {
+	if members >= j.BootstrapExpect {
+		j.initialVersion.Store(0)
+	}
+	return j.initialVersion.Load() != 0
+}
+
+// CheckBootstrapped returns an error until the cluster first has the voters that --bootstrap-expect asked for. Before
+// that, one disk may hold the only copy.
+func CheckBootstrapped(view *fsm.View) error {
+	if view.ExpectedVoters == 0 {
+		return nil
+	}
+	return fmt.Errorf("the cluster is bootstrapping: it has %d of the %d voters that --bootstrap-expect waits for",
+		view.Voters(), view.ExpectedVoters)
+}

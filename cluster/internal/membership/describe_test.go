@@ -1,0 +1,29 @@
+package membership
+
+import (
+	"strings"
+	"testing"
+
+	"floe/cluster/internal/discovery"
+	"floe/transport/wire"
+)
+
+// A node of the join list that just starts as well, and takes no calls yet, is no problem before some time has passed.
+func TestANodeThatStartsTooIsNoProblemYet(t *testing.T) {
+	port, err := wire.Listen(wire.Config{Bind: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Shutdown(t.Context())
+	address := port.Addr().String()
+	_, err = port.Client().Call(t.Context(), address, "cluster.hello", nil)
+	all := []discovery.Probe{{Address: address, Err: err}, {Address: "h:1"}}
+	n := &Joiner{Settings: Settings{BootstrapExpect: 4}}
+	if got := n.DescribeWait(all, 1); got != "" {
+		t.Errorf("at first: %s", got)
+	}
+	want := "no answer from " + address + " (it is starting or stopping); here so far: 2 of the 4 nodes"
+	if got := n.DescribeWait(all, quietAttempts); !strings.Contains(got, want) {
+		t.Errorf("later: %q, want %q", got, want)
+	}
+}

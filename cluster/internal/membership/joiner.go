@@ -1,0 +1,303 @@
+// Package membership changes who is in a cluster: bootstrap, join, rejoin, promotion, leave, removal and leadership
+// transfer. It has one type for each role. [Joiner] takes a node into a cluster, [Leader] decides on changes while the
+// node leads, and [Member] sends requests to the leader and notices the node's own removal. Start reading at
+// [Joiner.Begin].
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/gossip"
+	"floe/cluster/internal/health"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/logstore"
+	"floe/cluster/wake"
+	"floe/fsm"
+)
+
+// Settings holds the fields of cluster.Config that concern membership.
+type Settings struct {
+	Join                          []string
+	BootstrapExpect               int
+	Rejoin, NonVoter, JoinByToken bool
+	JoinToken, Program, Instance  string
+}
+
+// JoinRequest asks a cluster to admit a node. With incarnation 0 it changes nothing: the leader only checks the
+// conditions and issues an incarnation.
+type JoinRequest struct {
+	ID          string `json:"id"`
+	Nonce       string `json:"nonce"`
+	Cluster     string `json:"cluster,omitempty"` // the cluster to join; "" for any
+	Incarnation uint64 `json:"incarnation,omitempty"`
+	Address     string `json:"address"`
+	NonVoter    bool   `json:"non_voter,omitempty"`
+	Program     string `json:"program,omitempty"`
+	Supports    uint32 `json:"supports"`
+	Forwarded   bool   `json:"forwarded,omitempty"`
+	Token       string `json:"token,omitempty"`
+	// Keys prove which gossip keys the node has; see checkKeys.
+	Keys []gossip.KeyProof `json:"keys,omitempty"`
+	// From names the user who told the node to join. It is "" if the node joins by itself.
+	From string `json:"from,omitempty"`
+	// Replace asks the leader to remove a dead member with this id. It is ignored before cluster version 4.
+	Replace bool `json:"replace,omitempty"`
+}
+
+// claim returns the text that a joining node signs with its gossip keys. It names the process and its address, so an
+// eavesdropper cannot reuse the proof.
+func (r JoinRequest) claim() string {
+	return fmt.Sprintf("floe join %s %s %q %d", r.ID, r.Nonce, r.Address, r.Incarnation)
+}
+
+// JoinReply is a leader's acceptance of a JoinRequest.
+type JoinReply struct {
+	Cluster     string            `json:"cluster"`
+	Version     uint32            `json:"version"`
+	Incarnation uint64            `json:"incarnation"`
+	Leader      string            `json:"leader"`
+	Addresses   map[string]string `json:"addresses"`
+}
+
+// Joiner takes a node that is in no cluster into one. Set the exported fields before the first use.
+type Joiner struct {
+	lifecycle.Process
+	Settings
+	Life     *lifecycle.Machine
+	Peers    *discovery.Service
+	Keys     *gossip.Ring
+	Problems *health.Problems
+	// CallAddress calls another node by address.
+	CallAddress rpc.CallFunc
+	// Wipe deletes the node's Raft data and empties its state.
+	Wipe func() error
+	// Orders carries requests from Enter to Begin or Idle. It must be unbuffered.
+	Orders chan Order
+
+	token, requester atomic.Pointer[string]
+	// sawCluster is set, with Rejoin, once the join list has led to a cluster. The node then never bootstraps one.
+	sawCluster atomic.Bool
+	// initialVersion is the newest cluster version that all nodes support with which this process bootstraps. It is 0
+	// otherwise, and once they have all joined.
+	initialVersion atomic.Uint32
+
+	mu      sync.Mutex
+	promise promise
+}
+
+// Order tells the node's main goroutine to enter a cluster that has accepted the node.
+type Order struct {
+	accepted JoinReply
+	done     chan error
+}
+
+// UseToken replaces Settings.JoinToken.
+func (j *Joiner) UseToken(token string) { j.token.Store(&token) }
+
+// Begin takes a new node into a cluster of its own, or that of the join list. It returns once the node is no longer new,
+// or ctx is done.
+func (j *Joiner) Begin(ctx context.Context) error {
+	if len(j.Join) == 0 {
+		return j.bootstrap()
+	}
+	backoff := wake.Backoff{Min: discovery.MinInterval, Max: discovery.MaxInterval}
+	for attempt := 1; ctx.Err() == nil; attempt++ {
+		if done, err := j.tryBegin(ctx, attempt); done || err != nil {
+			return err
+		}
+		select {
+		case order := <-j.Orders:
+			order.done <- j.accept(order.accepted)
+			return nil
+		case <-time.After(backoff.Next()):
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// startGrace is how long a node waits for the others to start before it logs a warning.
+const startGrace = 30 * time.Second
+
+func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err error) {
+	probes := j.Peers.Probe(ctx, j.Join, discovery.Hello.CanAdmit)
+	for i, p := range probes {
+		probes[i].Hello.Address = p.Address // the name that the node advertises may not resolve yet
+		if j.Rejoin && p.Hello.Cluster != "" {
+			j.sawCluster.Store(true)
+		}
+	}
+	hellos := discovery.Responses(probes)
+	if err := j.Peers.CheckIDUnused(hellos); err != nil {
+		return false, err
+	}
+	problem, level := j.DescribeWait(probes, attempt), hclog.Info
+	rejected := slices.ContainsFunc(probes, func(p discovery.Probe) bool { return rpc.Listening(p.Err) })
+	if time.Since(j.Started) > startGrace || len(probes) == 0 || rejected {
+		level = hclog.Warn
+	}
+	defer func() {
+		if !done && err == nil {
+			j.Problems.SetAt(level, "join", problem)
+		}
+	}()
+	for _, h := range hellos {
+		if h.Cluster == "" || h.State != logstore.Member {
+			continue
+		}
+		accepted, err := j.request(ctx, h.Address, 0, "")
+		switch code := rpc.CodeOf(err); {
+		case err == nil:
+			return true, j.accept(accepted)
+		case code == rpc.CodeDuplicate && !j.Rejoin:
+			return false, &discovery.DuplicateIDError{Detail: rpc.DuplicateDetail(err)}
+		case code == rpc.CodeVersion, code == rpc.CodeOtherCluster, code == rpc.CodeKeys:
+			return false, fmt.Errorf("node %q, data directory %s: %s refused: %w", j.ID, j.Dir, h.Address, err)
+		case code != rpc.CodeNoQuorum:
+			level = hclog.Warn
+		}
+		problem = fmt.Sprintf("can't join through %s yet: %v", h.Address, err)
+	}
+	if j.Rejoin && len(hellos) < len(probes) {
+		return false, nil // an unresponsive node may hold the cluster's data
+	}
+	return j.tryBootstrap(ctx, hellos)
+}
+
+// Idle runs while the node has left or is removed. It returns after an Order, or when it is time for the next attempt to
+// rejoin the node's former cluster.
+func (j *Joiner) Idle(ctx context.Context) error {
+	var retry <-chan time.Time
+	if j.Life.MayRejoin() {
+		accepted, err := j.requestFromMembers(ctx, 0)
+		if err == nil {
+			return j.accept(accepted)
+		}
+		j.Problems.Set("join", "cannot rejoin the cluster yet: "+err.Error())
+		retry = time.After(discovery.MaxInterval)
+	}
+	select {
+	case order := <-j.Orders:
+		err := j.accept(order.accepted)
+		order.done <- err
+		return err
+	case err := <-j.Life.Failed():
+		return err
+	case <-retry:
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// Apply asks the cluster at address whether it would admit this node, on behalf of a user. It changes nothing.
+func (j *Joiner) Apply(ctx context.Context, address, requester string) (JoinReply, error) {
+	j.requester.Store(&requester)
+	accepted, err := j.request(ctx, address, 0, "")
+	if rpc.CodeOf(err) == rpc.CodeDuplicate {
+		err = rpc.Refuse(rpc.CodeDuplicate, "%v; if it is permanently gone, run `floe remove %s --force` there first", err, j.ID)
+	}
+	return accepted, err
+}
+
+// Enter waits until Begin or Idle has acted on the result of Apply.
+func (j *Joiner) Enter(ctx context.Context, accepted JoinReply) error {
+	order := Order{accepted, make(chan error, 1)}
+	select {
+	case j.Orders <- order:
+		return <-order.done
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// accept deletes the old Raft data and moves to the state Joining. A crash in between leaves the node New or Left.
+func (j *Joiner) accept(r JoinReply) error {
+	if err := j.Life.Detach(); err != nil {
+		return err
+	}
+	if err := j.Wipe(); err != nil {
+		return fmt.Errorf("clear data directory %s: %w", j.Dir, err)
+	}
+	j.Peers.ResetVerified()
+	j.Peers.Book.Told(r.Addresses)
+	j.Problems.Set("join", "")
+	j.Problems.Set("idle", "")
+	j.Log.Info("accepted by a cluster", "cluster", r.Cluster, "incarnation", r.Incarnation)
+	return j.Life.Accept(r.Cluster, r.Incarnation)
+}
+
+// Enrol repeats the join request, with the issued incarnation, until the node leaves the state Joining.
+func (j *Joiner) Enrol(ctx context.Context) {
+	defer j.Problems.Set("join", "") // a request may fail after the node has become a member
+	backoff := wake.Backoff{Min: discovery.MinInterval, Max: discovery.MaxInterval}
+	for j.Life.State() == lifecycle.Joining {
+		_, err := j.requestFromMembers(ctx, j.Life.Incarnation())
+		switch {
+		case ctx.Err() != nil:
+			return
+		case rpc.CodeOf(err) == rpc.CodeDuplicate:
+			j.Life.Fail(&discovery.DuplicateIDError{Detail: rpc.DuplicateDetail(err), Bound: true})
+			return
+		case err != nil:
+			j.Problems.Set("join", "cannot join the cluster yet: "+err.Error())
+		default:
+			j.Problems.Set("join", "")
+		}
+		changed := j.Life.Changed.Next()
+		if j.Life.State() != lifecycle.Joining || !wake.After(ctx, backoff.Next(), changed) {
+			return
+		}
+	}
+}
+
+// requestFromMembers sends a request to join this node's own cluster to each node that responds to a hello, until one
+// accepts it.
+func (j *Joiner) requestFromMembers(ctx context.Context, incarnation uint64) (reply JoinReply, err error) {
+	err = errors.New("no member's address is known")
+	cluster := j.Life.Cluster()
+	canAdmit := func(h discovery.Hello) bool { return h.CanAdmit() && h.Cluster == cluster }
+	for _, p := range j.Peers.Probe(ctx, j.Peers.SearchTargets(j.Join), canAdmit) {
+		if p.Err != nil {
+			err = p.Err
+			continue
+		}
+		if reply, err = j.request(ctx, p.Address, incarnation, cluster); err == nil {
+			j.Peers.Book.Told(reply.Addresses)
+			break
+		}
+		if rpc.CodeOf(err) == rpc.CodeDuplicate {
+			break
+		}
+	}
+	return reply, err
+}
+
+func (j *Joiner) request(ctx context.Context, address string, incarnation uint64, cluster string) (JoinReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
+	defer cancel()
+	r := JoinRequest{
+		ID: j.ID, Nonce: j.Nonce, Cluster: cluster, Incarnation: incarnation, Address: j.Address,
+		NonVoter: j.NonVoter, Program: j.Program, Supports: fsm.ProgramVersion,
+		Token: *cmp.Or(j.token.Load(), &j.JoinToken), From: *cmp.Or(j.requester.Load(), new("")),
+		Replace: j.Rejoin && j.Life.State() == lifecycle.New,
+	}
+	r.Keys = j.Keys.Proofs(r.claim())
+	reply, err := rpc.Invoke[JoinReply](ctx, j.CallAddress, address, "cluster.join", r)
+	if rpc.CodeOf(err) == rpc.CodeKeys {
+		if _, readErr := logstore.ReadKeys(j.Dir); readErr == nil {
+			err = rpc.Refuse(rpc.CodeKeys, "%v. The keys in gossip-keys.json of %s override the flag: remove that file first", err, j.Dir)
+		}
+	}
+	return reply, err
+}

@@ -1,0 +1,216 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/gossip"
+	"floe/cluster/internal/health"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/rpc"
+	"floe/fsm"
+)
+
+// Raft is what a Leader needs of its Raft instance. *raftnet.Raft implements it.
+type Raft interface {
+	Leads() bool
+	Servers() raftnet.Servers
+	Incarnation(id string) uint64
+	LastIndex() uint64
+	Reconfigure(context.Context, raft.ConfigurationChangeCommand, raft.ServerAddress) error
+	OfferLeadership(ctx context.Context, id string) error
+}
+
+// Followers reports the state of replication. *raftnet.Gate implements it.
+type Followers interface {
+	Follows(id string) bool
+	Lost(id string) bool
+	ReplicatedAfter(id string, t time.Time) bool
+}
+
+// Peers locates and polls other nodes. *discovery.Service implements it.
+type Peers interface {
+	Poll(ctx context.Context, ids ...string) map[string]discovery.Hello
+	AddressOf(id string) (string, bool)
+	VoterAddresses() map[string]string
+}
+
+// Leader changes the membership while its Raft instance leads. Set the exported fields before the first use.
+type Leader struct {
+	lifecycle.Process
+	Settings
+	Cluster     string
+	Raft        Raft
+	Followers   Followers
+	Peers       Peers
+	Book        *discovery.Book
+	Keys        *gossip.Ring
+	Problems    *health.Problems
+	CallAddress rpc.CallFunc
+	View        func() *fsm.View
+	Propose     func(ctx context.Context, op fsm.Op, from string) (fsm.Result, error)
+	// Changing is a semaphore that allows one membership change at a time. It must have a capacity of 1.
+	Changing chan struct{}
+
+	transferFailed atomic.Pointer[time.Time] // when an attempt to transfer leadership last failed
+}
+
+func (l *Leader) lock(ctx context.Context) error {
+	select {
+	case l.Changing <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return rpc.ErrNotLeader
+	}
+}
+
+func (l *Leader) tryLock() bool {
+	select {
+	case l.Changing <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (l *Leader) unlock() { <-l.Changing }
+
+// Maintain fences voters, promotes joiners and raises the cluster version. It reports whether work is left.
+// pinsVersion is [Joiner.PinsVersion].
+func (l *Leader) Maintain(ctx context.Context, view *fsm.View, pinsVersion func(members int) bool) (more bool) {
+	unfenced := l.fenceVoters(ctx, view)
+	joiners := l.promoteJoiners(ctx, view)
+	outdated := view.Version < fsm.ProgramVersion
+	if outdated && !pinsVersion(len(view.Servers)) {
+		l.raiseVersion(ctx, view)
+	}
+	return unfenced || joiners || outdated
+}
+
+// raftAddress returns the address to give a member in Raft's configuration.
+func raftAddress(view *fsm.View, m fsm.Member) raft.ServerAddress {
+	if view.Version < fsm.Version5 {
+		return raftnet.MemberAddress(m.ID, 0)
+	}
+	return raftnet.MemberAddress(m.ID, m.Incarnation)
+}
+
+// fenceVoters adds the incarnation to each voter's address that lacks it: after an upgrade, and for the first node of
+// a new or recovered cluster once a second one has joined. It reports whether any is left.
+func (l *Leader) fenceVoters(ctx context.Context, view *fsm.View) (more bool) {
+	if !l.tryLock() {
+		return true
+	}
+	defer l.unlock()
+	servers := l.Raft.Servers()
+	if view.Version < fsm.Version5 || len(servers) == 1 {
+		return false
+	}
+	for _, id := range servers.Voters() {
+		if l.Raft.Incarnation(id) != 0 {
+			continue
+		}
+		member, known := l.View().Member(id)
+		if !known {
+			more = true
+			continue
+		}
+		if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(view, member)); err != nil {
+			return true
+		}
+		l.Log.Debug("incarnation recorded in the Raft configuration", "node", id, "incarnation", member.Incarnation)
+	}
+	return more
+}
+
+// promoteJoiners makes voters of the joiners that have caught up, and reports whether there were any joiners.
+func (l *Leader) promoteJoiners(ctx context.Context, view *fsm.View) (joiners bool) {
+	problem := ""
+	defer func() { l.Problems.Set("promotion", problem) }()
+	for _, s := range view.Servers {
+		if member, known := view.Member(s.ID); s.Voter || !known || member.NonVoter {
+			continue
+		}
+		if dead := l.votersBlockingPromotion(); dead != nil {
+			problem = fmt.Sprintf("new nodes are not promoted while the voters %s don't answer: "+
+				"start them, or floe remove those that are permanently gone", strings.Join(dead, ", "))
+			return true
+		}
+		if !l.tryLock() {
+			return true // a node, perhaps this one, is being removed; the next round checks again
+		}
+		l.promote(ctx, s.ID)
+		l.unlock()
+		joiners = true
+	}
+	return joiners
+}
+
+// votersBlockingPromotion returns the unresponsive voters if they are so many that, with one more voter, the quorum
+// would depend on the newcomer. Nodes that join and die one after another could otherwise destroy the quorum. A single
+// dead voter never blocks, so that its replacement can join before it is removed.
+func (l *Leader) votersBlockingPromotion() (dead []string) {
+	voters := l.Raft.Servers().Voters()
+	for _, id := range voters {
+		if l.Followers.Lost(id) {
+			dead = append(dead, id)
+		}
+	}
+	if len(dead) < 2 || len(voters)-len(dead) > (len(voters)+1)/2 {
+		return nil
+	}
+	return dead
+}
+
+// maxPromotionLag is how many entries a joiner may lack when it is promoted. Under load it never has the last one.
+const maxPromotionLag = 64
+
+// promote makes a joiner a voter if it has caught up and is still a member. The caller holds the lock.
+func (l *Leader) promote(ctx context.Context, id string) {
+	view := l.View()
+	member, known := view.Member(id)
+	h := l.Peers.Poll(ctx, id)[id]
+	caughtUp := h.Applied > 0 && h.Applied+maxPromotionLag >= view.Index
+	if !known || !caughtUp || h.Unverified || h.Incarnation != member.Incarnation || h.Supports < view.Version {
+		return
+	}
+	if servers := l.Raft.Servers(); servers.IsVoter(id) || !servers.Has(id) || !l.Raft.Leads() {
+		return
+	}
+	if err := l.Raft.Reconfigure(ctx, raft.AddVoter, raftAddress(view, member)); err != nil {
+		l.Log.Warn("node not promoted", "node", id, "error", err)
+		return
+	}
+	l.Log.Info("node promoted to voter", "node", id)
+}
+
+// raiseVersion raises the cluster version to the newest that every voter and every reachable node supports.
+func (l *Leader) raiseVersion(ctx context.Context, view *fsm.View) {
+	for _, s := range view.Servers { // avoid polling every node when the outcome is already clear
+		m, known := view.Member(s.ID)
+		if follows := l.Followers.Follows(s.ID); s.Voter && !follows || follows && known && m.Supports <= view.Version {
+			return
+		}
+	}
+	hellos := l.Peers.Poll(ctx, raftnet.Applied(view).IDs()...)
+	lowest := uint32(fsm.ProgramVersion)
+	for _, s := range view.Servers {
+		if h, ok := hellos[s.ID]; ok {
+			lowest = min(lowest, h.Supports)
+		} else if s.Voter {
+			return
+		}
+	}
+	if lowest > view.Version {
+		if _, err := l.Propose(ctx, fsm.RaiseVersion{Version: lowest}, "node "+l.ID); err != nil {
+			l.Log.Warn("cluster version not raised", "version", lowest, "error", err)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/health"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/logstore"
+	"floe/cluster/wake"
+)
+
+// Member routes membership requests to the leader, serves them while this node leads, and detects this node's own
+// removal. Set the exported fields before the first use.
+type Member struct {
+	lifecycle.Process
+	Life     *lifecycle.Machine
+	Peers    *discovery.Service
+	Leaders  *raftnet.LeaderWatch
+	Problems *health.Problems
+	// Call calls another node by id, and CallAddress by address.
+	Call, CallAddress rpc.CallFunc
+	// Running returns the running Raft instance and its Leader, or two nils.
+	Running func() (*raftnet.Raft, *Leader)
+	// AwaitLeader returns the leader's id, or an error if none is elected in time for a request that began at start.
+	AwaitLeader func(ctx context.Context, start time.Time) (string, error)
+}
+
+// leading returns the Leader if this node leads, and nil otherwise.
+func (m *Member) leading() *Leader {
+	if r, l := m.Running(); r != nil && r.Leads() {
+		return l
+	}
+	return nil
+}
+
+// ServeJoin decides on a join request, or forwards it to the leader.
+func (m *Member) ServeJoin(ctx context.Context, caller string, r JoinRequest) (JoinReply, error) {
+	switch id := m.Life.Identity(); {
+	case r.ID != caller && !r.Forwarded:
+		return JoinReply{}, rpc.Refuse(rpc.CodeInvalid, "node %s asks to join as node %s", caller, r.ID)
+	case id.State != logstore.Member:
+		return JoinReply{}, rpc.Refuse(rpc.CodeNoCluster, "node %s is in no cluster itself (%s)", m.ID, id.State)
+	case r.Cluster != "" && r.Cluster != id.ClusterID:
+		return JoinReply{}, rpc.Refuse(rpc.CodeOtherCluster, "this is cluster %s, not %s", id.ClusterID, r.Cluster)
+	case !lifecycle.ValidID(r.ID) || discovery.CheckAddress(r.Address) != nil:
+		return JoinReply{}, rpc.Refuse(rpc.CodeInvalid, "join of node %q at %q", r.ID, r.Address)
+	}
+	if l := m.leading(); l != nil {
+		return l.admit(ctx, r)
+	}
+	leader := m.Leaders.ID()
+	if r.Forwarded || leader == "" || leader == m.ID {
+		return JoinReply{}, rpc.Refuse(rpc.CodeNoQuorum, "cluster %s has no leader now", m.Life.Cluster())
+	}
+	r.Forwarded = true
+	return rpc.Invoke[JoinReply](ctx, m.Call, leader, "cluster.join", r)
+}
+
+// ServeRemove removes a node if this node leads.
+func (m *Member) ServeRemove(ctx context.Context, caller string, r RemoveRequest) (Removal, error) {
+	l := m.leading()
+	if l == nil {
+		return Removal{}, rpc.ErrNotLeader
+	}
+	r.From = cmp.Or(r.From, "node "+caller) // older releases send no From
+	return l.remove(ctx, r)
+}
+
+// ServeTransfer transfers leadership if this node leads.
+func (m *Member) ServeTransfer(ctx context.Context, caller string, r transferRequest) (struct{}, error) {
+	l := m.leading()
+	if l == nil {
+		return struct{}{}, rpc.ErrNotLeader
+	}
+	m.Log.Info("leadership transfer requested", "to", cmp.Or(r.ID, "another node"), "from", cmp.Or(r.From, "node "+caller))
+	return struct{}{}, l.transfer(ctx, r.ID)
+}
+
+// Leave has the leader remove this node, and moves to the state Left.
+func (m *Member) Leave(ctx context.Context, from string) error {
+	end, err := m.Life.BeginLeave()
+	if err != nil {
+		return rpc.Refuse(rpc.CodeNotMember, "%v", err)
+	}
+	defer end()
+	if _, err := m.Remove(ctx, RemoveRequest{ID: m.ID, Leave: true, From: from}); err != nil {
+		return err
+	}
+	if err := m.Life.Leave(); err != nil {
+		return err
+	}
+	m.Log.Info("left the cluster", "cluster", m.Life.Cluster(), "from", from)
+	return nil
+}
+
+// Remove has the leader remove a node, and retries if the leader changes.
+func (m *Member) Remove(ctx context.Context, r RemoveRequest) (Removal, error) {
+	ctx, cancel := rpc.WithTimeout(ctx)
+	defer cancel()
+	var inDoubt error // from the last attempt that may have taken effect
+	fail := func(err error) (Removal, error) {
+		if inDoubt != nil {
+			err = &rpc.UnknownOutcome{Cause: errors.Join(inDoubt, err)}
+		}
+		return Removal{}, err
+	}
+	for start := time.Now(); ; {
+		changed := m.Leaders.Changed.Next()
+		leader, err := m.AwaitLeader(ctx, start)
+		if err != nil {
+			return fail(err)
+		}
+		removal, err := m.removeAt(ctx, leader, r)
+		switch code := rpc.CodeOf(err); {
+		case err == nil:
+			return removal, nil
+		case code == rpc.CodeUnknownNode && (inDoubt != nil || r.Leave):
+			return Removal{}, nil // an earlier attempt succeeded
+		case code != rpc.CodeNotLeader && code != rpc.CodeUnknown && code != "":
+			return Removal{}, err
+		case code != rpc.CodeNotLeader && !rpc.NotSent(err):
+			inDoubt = err
+		}
+		if !wake.After(ctx, 5*rpc.RetryInterval, changed) {
+			return fail(err)
+		}
+	}
+}
+
+// removeAt sends r to a leader, and cancels the call if the leader changes. It does not cancel the removal of this node
+// itself, which may lose its leader before the reply arrives.
+func (m *Member) removeAt(ctx context.Context, leader string, r RemoveRequest) (Removal, error) {
+	if r.ID != m.ID && leader != m.ID {
+		during, cancel := m.Leaders.During(ctx, leader)
+		defer cancel()
+		ctx = during
+	}
+	return rpc.Invoke[Removal](ctx, m.Call, leader, "cluster.remove", r)
+}
+
+// Transfer has the leader pass leadership to the node id, or to any if id is "", and waits for the new leader.
+func (m *Member) Transfer(ctx context.Context, id, from string) error {
+	ctx, cancel := context.WithTimeout(ctx, TransferTimeout)
+	defer cancel()
+	old, err := m.requestTransfer(ctx, transferRequest{id, from})
+	if err != nil {
+		return err
+	}
+	for {
+		changed := m.Leaders.Changed.Next()
+		if now := m.Leaders.ID(); now != "" && now != old && (id == "" || now == id) {
+			m.AwaitAgreement(ctx)
+			return nil
+		}
+		if !wake.On(ctx, changed) {
+			return rpc.Refuse(rpc.CodeUnchanged, "leadership did not pass to %s within %v; the leader is %s",
+				cmp.Or(id, "another node"), TransferTimeout, m.Leaders.ID())
+		}
+	}
+}
+
+// requestTransfer retries until a leader accepts r, and returns that leader's id.
+func (m *Member) requestTransfer(ctx context.Context, r transferRequest) (string, error) {
+	for start := time.Now(); ; {
+		changed := m.Leaders.Changed.Next()
+		leader, err := m.AwaitLeader(ctx, start)
+		if err != nil {
+			return "", err
+		}
+		_, err = rpc.Invoke[struct{}](ctx, m.Call, leader, "cluster.transfer", r)
+		retry := rpc.CodeOf(err) == rpc.CodeNotLeader || rpc.NotSent(err)
+		if !retry || !wake.After(ctx, 5*rpc.RetryInterval, changed) {
+			return leader, err
+		}
+	}
+}
+
+// AwaitAgreement waits for up to 2 s until all responsive nodes name the same leader, so that a user's next command finds
+// one on any node.
+func (m *Member) AwaitAgreement(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for {
+		leader := m.Leaders.ID()
+		agreed := leader != ""
+		for _, h := range m.Peers.Poll(ctx, raftnet.Applied(m.Peers.State.View()).IDs()...) {
+			agreed = agreed && h.Leader == leader
+		}
+		if agreed || !wake.After(ctx, rpc.RetryInterval) {
+			return
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/wake"
+	"floe/fsm"
+)
+
+// RemoveRequest asks the leader to remove a node.
+type RemoveRequest struct {
+	ID    string `json:"id"`
+	Force bool   `json:"force,omitempty"`
+	Leave bool   `json:"leave,omitempty"` // the node itself is the caller
+	From  string `json:"from,omitempty"`
+
+	replace bool // makes way for a new node with the same id; see checkReplaceable
+}
+
+// Removal is the reply to a RemoveRequest. See cluster.Removal.
+type Removal struct {
+	Online bool `json:"online"`
+	Voter  bool `json:"voter"`
+}
+
+func (l *Leader) remove(ctx context.Context, r RemoveRequest) (Removal, error) {
+	if !l.Raft.Leads() {
+		return Removal{}, rpc.ErrNotLeader
+	}
+	servers := l.Raft.Servers()
+	if !servers.Has(r.ID) {
+		if _, known := l.View().Member(r.ID); !known {
+			return Removal{}, unknownNode(r.ID)
+		}
+		_, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From) // only its record is left
+		return Removal{}, err
+	}
+	// Without the lock, a voter that one removal counts on could be removed by another, and a late promotion would add
+	// the removed node again.
+	if err := l.lock(ctx); err != nil {
+		return Removal{}, err
+	}
+	defer l.unlock()
+	live, err := l.pollQuorum(ctx, r)
+	if err == nil && r.replace {
+		err = l.checkReplaceable(r, live)
+	}
+	if err != nil {
+		return Removal{}, err
+	}
+	if r.ID == l.ID {
+		if err := l.TransferToBest(ctx); err != nil {
+			return Removal{}, err
+		}
+		return Removal{}, rpc.ErrNotLeader // the caller retries at the new leader
+	}
+	if err := l.Raft.Reconfigure(ctx, raft.RemoveServer, raft.ServerAddress(r.ID)); err != nil {
+		if unknown, ok := errors.AsType[*rpc.UnknownOutcome](err); ok {
+			err = rpc.Refuse(rpc.CodeUnknown, "%v", unknown.Cause) // a remote caller needs a code
+		}
+		return Removal{}, err
+	}
+	removed, online := live[r.ID]
+	l.Log.Info("node removed", "node", r.ID, "online", online, "forced", r.Force, "from", r.From)
+	if _, err := l.Propose(ctx, fsm.DropMember{ID: r.ID}, r.From); err != nil {
+		l.Log.Warn("cannot delete the record of a removed node", "node", r.ID, "error", err)
+	}
+	if online && !r.Leave {
+		ctx, cancel := context.WithTimeout(ctx, l.PollTimeout)
+		defer cancel()
+		if _, err := l.CallAddress(ctx, removed.Address, "cluster.recheck", nil); err != nil {
+			l.Log.Debug("cannot notify the removed node", "node", r.ID, "error", err)
+		}
+	}
+	return Removal{Online: online, Voter: servers.IsVoter(r.ID)}, nil
+}
+
+func unknownNode(id string) error {
+	return rpc.Refuse(rpc.CodeUnknownNode, "node %s is not in the cluster; floe members lists those that are", id)
+}
+
+// forcedWait is how long a forced removal waits for enough voters to respond.
+const forcedWait = 3 * time.Second
+
+// pollQuorum polls the voters and the node to remove, and checks that a quorum would remain.
+func (l *Leader) pollQuorum(ctx context.Context, r RemoveRequest) (live map[string]discovery.Hello, err error) {
+	for until := time.Now().Add(forcedWait); ; {
+		live = l.Peers.Poll(ctx, append(l.Raft.Servers().Without(r.ID).Voters(), r.ID)...)
+		err = l.checkQuorum(r, live)
+		if err == nil || !r.Force || time.Now().After(until) || !wake.After(ctx, rpc.RetryInterval) {
+			return live, err
+		}
+	}
+}
+
+// checkQuorum refuses a removal that leaves no live majority. Force does not override this: the remaining voters could
+// not commit the change, and one of them that was down when another joined might never vote for it.
+func (l *Leader) checkQuorum(r RemoveRequest, live map[string]discovery.Hello) error {
+	voters, alive := l.Raft.Servers().Without(r.ID).Voters(), 0
+	for _, id := range voters {
+		if _, ok := live[id]; ok {
+			alive++
+		}
+	}
+	if len(voters) == 0 {
+		return rpc.Refuse(rpc.CodeLastNode, "node %s is the last voter of its cluster and cannot be removed", r.ID)
+	}
+	needed := len(voters)/2 + 1
+	if alive >= needed {
+		return nil
+	}
+	alternative := "remove --force, which waits longer for them to answer"
+	if r.Force {
+		alternative = "see floe recover if they are permanently lost"
+	}
+	return rpc.Refuse(rpc.CodeQuorum, "without node %s the cluster would have %d voters, %d of them reachable, and needs %d: "+
+		"it would lose quorum; bring nodes back first, or %s", r.ID, len(voters), alive, needed, alternative)
+}
+
+// checkReplaceable refuses to replace a member that still responds, or whose removal would leave no majority of healthy
+// voters.
+func (l *Leader) checkReplaceable(r RemoveRequest, live map[string]discovery.Hello) error {
+	if _, responds := live[r.ID]; responds || !l.Followers.Lost(r.ID) {
+		return rpc.Refuse(rpc.CodeDuplicate, "node %s is a member, which still answers", r.ID)
+	}
+	healthy := maps.Clone(live)
+	maps.DeleteFunc(healthy, func(_ string, h discovery.Hello) bool {
+		return h.Halted || h.Full || h.Role == discovery.RoleOutOfService
+	})
+	return l.checkQuorum(r, healthy)
+}
+
+// AutoRemove removes nodes that have been unresponsive for the duration after, but keeps minVoters voters, until ctx is
+// done. A new leader starts counting again, so that a node that was itself cut off does not blame the others. The quorum
+// check of any removal applies.
+func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters int, roleChanged *wake.Broadcast) {
+	heard := map[string]time.Time{}
+	for after > 0 && wake.After(ctx, min(after/4, time.Second)) {
+		if role := roleChanged.Next(); !l.Raft.Leads() {
+			clear(heard)
+			wake.On(ctx, role)
+			continue
+		}
+		servers := l.Raft.Servers()
+		live := l.Peers.Poll(ctx, slices.DeleteFunc(servers.IDs(), l.Followers.Follows)...)
+		now := time.Now()
+		for _, s := range servers {
+			if _, online := live[s.ID]; online || l.Followers.Follows(s.ID) || heard[s.ID].IsZero() {
+				heard[s.ID] = now
+			} else if down := now.Sub(heard[s.ID]); down >= after && (!s.Voter || len(l.Raft.Servers().Voters()) > minVoters) {
+				l.removeUnresponsive(ctx, s.ID, down)
+				break // the next round uses the new configuration
+			}
+		}
+	}
+}
+
+func (l *Leader) removeUnresponsive(ctx context.Context, id string, down time.Duration) {
+	ctx, cancel := rpc.WithTimeout(ctx)
+	defer cancel()
+	l.Log.Warn("removing an unreachable node", "node", id, "silent", down.Round(time.Second))
+	if _, err := l.remove(ctx, RemoveRequest{ID: id, From: "node " + l.ID + " by itself, as " + id + " was silent"}); err != nil {
+		l.Log.Warn("cannot remove the unreachable node", "node", id, "error", err)
+	}
+}

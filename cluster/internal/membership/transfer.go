@@ -1,0 +1,154 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/wake"
+)
+
+const (
+	// TransferTimeout limits a leadership transfer that a user requested.
+	TransferTimeout = 10 * time.Second
+	// maxTransferLag is how many entries a requested successor may lack.
+	maxTransferLag = 1024
+	// transferAttempts is more than one because Raft gives up after an election timeout, which is short on a busy machine.
+	transferAttempts = 3
+)
+
+type transferRequest struct {
+	ID   string `json:"id"`
+	From string `json:"from,omitempty"`
+}
+
+// transfer passes leadership to the node with that id, or to the best successor if id is "".
+func (l *Leader) transfer(ctx context.Context, id string) error {
+	switch servers := l.Raft.Servers(); {
+	case id == "":
+		return l.TransferToBest(ctx)
+	case id == l.ID:
+		return rpc.Refuse(rpc.CodeUnchanged, "node %s is the leader already", id)
+	case !servers.Has(id):
+		return unknownNode(id)
+	case !servers.IsVoter(id):
+		return rpc.Refuse(rpc.CodeNotVoter, "node %s has no vote and can't lead", id)
+	}
+	h, ok := l.Peers.Poll(ctx, id)[id]
+	if !ok {
+		return rpc.Refuse(rpc.CodeLagging, "node %s does not answer and can't lead now", id)
+	}
+	if index := l.View().Index; h.Applied+maxTransferLag < index {
+		return rpc.Refuse(rpc.CodeLagging, "node %s is %d entries behind and can't lead now", id, index-h.Applied)
+	}
+	return l.transferTo(ctx, id)
+}
+
+// TransferToBest passes leadership to the responsive voter that ranks first; see betterSuccessor.
+func (l *Leader) TransferToBest(ctx context.Context) error {
+	best, err := l.successor(ctx)
+	if err != nil {
+		return err
+	}
+	return l.transferTo(ctx, best.ID)
+}
+
+// Yield passes leadership on if another voter has disk space and has not halted.
+func (l *Leader) Yield(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, l.PollTimeout+2*l.Election)
+	defer cancel()
+	best, err := l.successor(ctx)
+	if err != nil || best.Full || best.Halted {
+		return
+	}
+	if err := l.transferTo(ctx, best.ID); err != nil {
+		l.Log.Info("leadership transfer failed", "reason", err)
+	}
+}
+
+// transferTo waits before each attempt until the successor has caught up. A node that accepts no entries, for example
+// with a full disk, must not be tried twice: Raft v1.8.0 (leadershipTransfer) would block forever on that node's busy
+// replication goroutine, and reject all changes meanwhile.
+func (l *Leader) transferTo(ctx context.Context, id string) (err error) {
+	for range transferAttempts {
+		if err := l.awaitCaughtUp(ctx, id); err != nil {
+			return err
+		}
+		if err = l.Raft.OfferLeadership(ctx, id); err == nil || !l.Raft.Leads() {
+			return nil // leadership has moved; the caller checks where to
+		}
+		l.transferFailed.Store(new(time.Now()))
+		if ctx.Err() != nil {
+			break
+		}
+		if errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, raft.ErrEnqueueTimeout) {
+			wake.After(ctx, l.Election/2) // a concurrent transfer, or the previous attempt, is still running
+		}
+	}
+	return rpc.Refuse(rpc.CodeUnchanged, "leadership stays with %s: %v", l.ID, err)
+}
+
+// awaitCaughtUp waits until a node has applied all that this node has applied so far. After a failed attempt,
+// replication must also have made progress since: it stands still while this node's own disk hangs.
+func (l *Leader) awaitCaughtUp(ctx context.Context, id string) error {
+	ctx, cancel := context.WithTimeout(ctx, transferAttempts*l.Election)
+	defer cancel()
+	index, applied := l.View().Index, uint64(0)
+	for l.Raft.Leads() {
+		h, ok := l.Peers.Poll(ctx, id)[id]
+		if ok {
+			applied = h.Applied
+		}
+		if h.Halted {
+			return rpc.Refuse(rpc.CodeLagging, "node %s stopped applying entries and cannot lead", id)
+		}
+		if failed := l.transferFailed.Load(); applied >= index && (failed == nil || l.Followers.ReplicatedAfter(id, *failed)) {
+			break
+		}
+		if wake.After(ctx, 10*time.Millisecond) {
+			continue
+		}
+		if applied >= index {
+			return rpc.Refuse(rpc.CodeUnchanged, "leadership stays with %s: replication to node %s makes no progress", l.ID, id)
+		}
+		return rpc.Refuse(rpc.CodeLagging, "node %s is %d entries behind, does not catch up, and can't lead now", id, index-applied)
+	}
+	return nil
+}
+
+func (l *Leader) successor(ctx context.Context) (best discovery.Hello, err error) {
+	voters := l.Raft.Servers().Without(l.ID).Voters()
+	if len(voters) == 0 {
+		return best, rpc.Refuse(rpc.CodeUnchanged, "node %s is the only voter", l.ID)
+	}
+	for _, h := range l.Peers.Poll(ctx, voters...) {
+		if best.ID == "" || betterSuccessor(h, best) {
+			best = h
+		}
+	}
+	if best.ID == "" {
+		return best, rpc.Refuse(rpc.CodeUnchanged, "no other voter answers")
+	}
+	return best, nil
+}
+
+// betterSuccessor prefers healthy nodes that are not draining, and among those the highest applied index.
+func betterSuccessor(a, b discovery.Hello) bool {
+	switch {
+	case a.Halted != b.Halted:
+		return b.Halted
+	case a.Unverified != b.Unverified:
+		return b.Unverified
+	case a.Full != b.Full:
+		return b.Full
+	case a.Draining != b.Draining:
+		return b.Draining
+	case a.Applied != b.Applied:
+		return a.Applied > b.Applied
+	}
+	return a.ID < b.ID
+}

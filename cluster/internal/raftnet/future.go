@@ -1,0 +1,57 @@
+package raftnet
+
+import (
+	"context"
+	"errors"
+	"reflect"
+
+	"github.com/hashicorp/raft"
+)
+
+// Await submits a request to Raft and waits for the result, until ctx is done or Raft has stopped.
+func (r *Raft) Await(ctx context.Context, request func() raft.Future) (raft.Future, error) {
+	var future raft.Future
+	done := make(chan error, 1)
+	started := r.Go(func() {
+		future = request()
+		failOnShutdown(future, r.shutDown)
+		done <- future.Error()
+	})
+	if !started {
+		return nil, raft.ErrNotLeader
+	}
+	select {
+	case err := <-done:
+		return future, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// failOnShutdown makes a future return once shutDown is closed. Raft v1.8.0 never completes some futures that are queued
+// when it stops (verifications, transfers, entries not yet applied). It leaves the field that would help unset, and
+// does not export its type.
+func failOnShutdown(future raft.Future, shutDown chan struct{}) {
+	v := reflect.Indirect(reflect.ValueOf(future))
+	if v.Kind() != reflect.Struct {
+		return
+	}
+	if ch := v.FieldByName("ShutdownCh"); ch.IsValid() && ch.CanSet() && ch.IsNil() {
+		ch.Set(reflect.ValueOf(shutDown))
+	}
+}
+
+// NotAppended reports whether an error from Raft proves that the request never entered the log. ErrRaftShutdown does
+// not: Raft returns it in both cases.
+func NotAppended(err error) bool {
+	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) ||
+		errors.Is(err, raft.ErrEnqueueTimeout)
+}
+
+// OfferLeadership makes one attempt to transfer leadership to a node.
+func (r *Raft) OfferLeadership(ctx context.Context, id string) error {
+	_, err := r.Await(ctx, func() raft.Future {
+		return r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id))
+	})
+	return err
+}

@@ -1,0 +1,52 @@
+package raftnet
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"floe/fsm"
+)
+
+// TestFuturesEndWithTheHalf: a future that raft forgot does not hold up a
+// stop. It fails where a new version of raft needs bind to change.
+func TestFuturesEndWithTheHalf(t *testing.T) {
+	r, transport := unconfiguredRaft(t)
+	defer transport.Close()
+	for name, request := range map[string]func() raft.Future{
+		"verify":   r.VerifyLeader,
+		"transfer": func() raft.Future { return r.LeadershipTransfer() },
+		"apply":    func() raft.Future { return r.Apply(nil, 0) },
+	} {
+		f := request()
+		if err := f.Error(); !errors.Is(err, raft.ErrNotLeader) {
+			t.Errorf("%s: %v", name, err)
+		}
+		f = request()
+		failOnShutdown(f, make(chan struct{}))
+		v := reflect.Indirect(reflect.ValueOf(f)).FieldByName("ShutdownCh")
+		if !v.IsValid() || v.IsNil() {
+			t.Errorf("%s: not bound", name)
+		}
+	}
+	if err := r.Shutdown().Error(); err != nil {
+		t.Error(err)
+	}
+}
+
+// unconfiguredRaft is a raft that has no configuration and does nothing.
+func unconfiguredRaft(t *testing.T) (*raft.Raft, *raft.InmemTransport) {
+	t.Helper()
+	c := raft.DefaultConfig()
+	c.LocalID, c.Logger, c.BatchApplyCh = "idle", hclog.NewNullLogger(), true
+	_, transport := raft.NewInmemTransport("idle")
+	store := raft.NewInmemStore()
+	r, err := raft.NewRaft(c, fsm.New(fsm.Config{}), store, store, raft.NewInmemSnapshotStore(), transport)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r, transport
+}

@@ -1,0 +1,23 @@
+package raftnet
+
+import "testing"
+
+func TestAskingALeaderEndsWithItsReign(t *testing.T) {
+	w := NewLeaderWatch()
+	w.Set("a")
+	asking, cancel := w.During(t.Context(), "a")
+	defer cancel()
+	w.Set("a")
+	if asking.Err() != nil {
+		t.Fatal("it ended though nothing changed")
+	}
+	w.Set("")
+	<-asking.Done()
+	late, cancel := w.During(t.Context(), "a")
+	defer cancel()
+	<-late.Done()
+	w.Set("b")
+	next, cancel := w.During(t.Context(), "b")
+	cancel()
+	<-next.Done()
+}

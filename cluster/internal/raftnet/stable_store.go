@@ -1,0 +1,42 @@
+package raftnet
+
+import (
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+)
+
+// OrderedVotes stores a vote's candidate before its term. Raft writes the term
+// first. After a crash between the two, it would take the previous candidate for
+// that of the new term, and repeat the "vote" without comparing logs. A new
+// candidate beside an old term is harmless: that term is over.
+type OrderedVotes struct {
+	raft.StableStore
+	term uint64 // of the vote that Raft's main goroutine is writing
+}
+
+const (
+	voteTermKey      = "LastVoteTerm"
+	voteCandidateKey = "LastVoteCand"
+)
+
+func (s *OrderedVotes) SetUint64(key []byte, value uint64) error {
+	if string(key) != voteTermKey {
+		return s.StableStore.SetUint64(key, value)
+	}
+	s.term = value
+	return nil
+}
+
+func (s *OrderedVotes) Set(key, value []byte) error {
+	if err := s.StableStore.Set(key, value); err != nil || string(key) != voteCandidateKey {
+		return err
+	}
+	return s.StableStore.SetUint64([]byte(voteTermKey), s.term)
+}
+
+// Termless hides the stored term from raft.BootstrapCluster, which writes the
+// term and then the first entry, and would refuse to finish after a crash between
+// the two. It still refuses if there is an entry or a snapshot.
+type Termless struct{ raft.StableStore }
+
+func (Termless) GetUint64([]byte) (uint64, error) { return 0, raftboltdb.ErrKeyNotFound }

@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/logstore"
+	"floe/cluster/wake"
+)
+
+// Compactor takes snapshots so that Raft can truncate the log. Raft's own trigger counts only entries.
+type Compactor struct {
+	Raft      *raftnet.Raft
+	Replica   *Replica
+	Snapshots *logstore.Snapshots
+	// Threshold is the number of entries after which Raft itself takes a snapshot.
+	Threshold *atomic.Uint64
+	// FreeBytes returns the disk space that the log may still use.
+	FreeBytes func() int64
+	// Reclaiming is set during a snapshot that frees much more space than it takes.
+	Reclaiming *atomic.Bool
+
+	trailing atomic.Uint64 // how many entries fit the log's budget in bytes; 0 if unknown
+}
+
+// Run takes a snapshot whenever the policy finds one due, until ctx is done. spaceChanged triggers another check.
+func (c *Compactor) Run(ctx context.Context, spaceChanged *wake.Broadcast) {
+	var p policy
+	for wake.After(ctx, 30*time.Second, c.Replica.grown, spaceChanged.Next()) {
+		log := c.Replica.meter.total()
+		p.snapshotBytes, p.freeBytes = 0, c.FreeBytes()
+		if list, _ := c.Snapshots.List(); len(list) > 0 {
+			p.snapshotBytes = list[0].Size
+		}
+		if !p.due(log) || !c.Replica.current.Load() {
+			wake.After(ctx, 10*time.Millisecond) // batches a burst of changes into one check
+			continue
+		}
+		began := time.Now()
+		if err := c.compact(ctx, p, log); err != nil { // Raft has logged it
+			wake.After(ctx, max(2*time.Second, 10*time.Since(began)))
+			c.Replica.grown.Notify() // retry
+			continue
+		}
+		p.snapshotTime = time.Since(began)
+	}
+}
+
+func (c *Compactor) compact(ctx context.Context, p policy, log cost) error {
+	c.trailing.Store(p.trailing(log))
+	if err := c.ApplyThreshold(); err != nil {
+		return err
+	}
+	if p.overgrown(log) {
+		c.Reclaiming.Store(true)
+		defer c.Reclaiming.Store(false)
+		if c.Snapshots.Newest() > 0 { // the log is kept back to the older of two snapshots, so replace both
+			if err := c.snapshot(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return c.snapshot(ctx)
+}
+
+func (c *Compactor) snapshot(ctx context.Context) error {
+	_, err := c.Raft.Await(ctx, func() raft.Future { return c.Raft.Snapshot() })
+	return err
+}
+
+// ApplyThreshold passes the current Threshold to Raft.
+func (c *Compactor) ApplyThreshold() error {
+	return c.Raft.Reload(func(config *raft.ReloadableConfig) {
+		config.SnapshotThreshold = c.Threshold.Load()
+		config.TrailingLogs = config.SnapshotThreshold
+		if fit := c.trailing.Load(); fit > 0 {
+			config.TrailingLogs = min(config.TrailingLogs, fit)
+		}
+	})
+}
+
+// CompactAtStart takes a snapshot if the log exceeds the threshold. Raft first checks one to two intervals after it
+// starts, so the log of a node that restarts more often would grow forever, and every new node would have to copy it.
+func (c *Compactor) CompactAtStart(ctx context.Context) {
+	for last := c.Raft.LastIndex(); last >= c.Snapshots.Newest()+c.Threshold.Load(); {
+		// ErrNothingNewToSnapshot lasts until the replayed entries have come through Raft. Raft logs other errors.
+		if err := c.snapshot(ctx); !errors.Is(err, raft.ErrNothingNewToSnapshot) || !wake.After(ctx, 50*time.Millisecond) {
+			return
+		}
+	}
+}

@@ -1,0 +1,172 @@
+// Package rpc carries calls between nodes: the request header, the labels that tie a connection to one node, error
+// codes, and JSON helpers. Start reading at [Endpoint].
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/lifecycle"
+	"floe/fsm"
+)
+
+// Handler serves a call from the node with the id from.
+type Handler = func(ctx context.Context, from string, body []byte) ([]byte, error)
+
+// Endpoint serves the methods of one node and calls those of others. Set the exported fields before the first use.
+type Endpoint struct {
+	ID    string
+	Log   hclog.Logger
+	Life  *lifecycle.Machine
+	State *fsm.State
+	// Member returns this node's address in Raft's configuration, which includes its incarnation.
+	Member    func() raft.ServerAddress
+	Transport interface {
+		Call(ctx context.Context, address, method string, body []byte) ([]byte, error)
+	}
+	Book interface {
+		Pick(id string) (address string, ok bool)
+		Failed(address string)
+	}
+
+	methods sync.Map // from name to method
+	// impostors counts the calls whose claimed id contradicts the caller's certificate.
+	impostors      atomic.Uint64
+	impostorLogged atomic.Int64 // Unix nanoseconds
+}
+
+type method struct {
+	handler Handler
+	open    bool // also serves nodes that are in another cluster, or in none
+}
+
+// Handle registers a method for the nodes of this cluster.
+func (e *Endpoint) Handle(name string, h Handler) { e.methods.Store(name, method{h, false}) }
+
+// HandleOpen registers a method for any node.
+func (e *Endpoint) HandleOpen(name string, h Handler) { e.methods.Store(name, method{h, true}) }
+
+func (e *Endpoint) lookup(name string) (method, error) {
+	if m, ok := e.methods.Load(name); ok {
+		return m.(method), nil
+	}
+	return method{}, Refuse(CodeUnknownMethod, "no method %s", name)
+}
+
+// Call calls a method of the node with that id, which may be this node.
+func (e *Endpoint) Call(ctx context.Context, id, name string, body []byte) ([]byte, error) {
+	if id == e.ID {
+		m, err := e.lookup(name)
+		if err != nil {
+			return nil, err
+		}
+		return m.handler(ctx, e.ID, body)
+	}
+	address, ok := e.Book.Pick(id)
+	if !ok {
+		return nil, &notSentError{fmt.Errorf("node %s: no address known", id)}
+	}
+	reply, err := e.send(ctx, e.label(id), address, name, body)
+	if CodeOf(err) == codeOtherNode { // the intended node has not seen the call
+		err = &notSentError{errors.New(err.Error())}
+		if pool, ok := e.Transport.(interface{ Redial(address string) }); ok {
+			pool.Redial(address) // the open connection may come from a stale DNS record
+		}
+	}
+	if NotSent(err) {
+		e.Book.Failed(address)
+	}
+	return reply, err
+}
+
+// CallAddress calls a method of whichever node listens at a host:port.
+func (e *Endpoint) CallAddress(ctx context.Context, address, name string, body []byte) ([]byte, error) {
+	return e.send(ctx, nil, address, name, body)
+}
+
+func (e *Endpoint) send(ctx context.Context, label []byte, address, name string, body []byte) ([]byte, error) {
+	reply, err := e.Transport.Call(ctx, address, name, slices.Concat(label, encodeHeader(e.ID, e.Life.Cluster()), body))
+	if err != nil {
+		return nil, decodeRefusal(err)
+	}
+	return reply, nil
+}
+
+// Serve checks and dispatches a call from the network.
+func (e *Endpoint) Serve(ctx context.Context, from net.Addr, name string, request []byte) ([]byte, error) {
+	request, err := e.stripLabel(request)
+	if err != nil {
+		return nil, err
+	}
+	node, cluster, body, err := decodeHeader(request)
+	if err != nil {
+		return nil, Refuse(CodeInvalid, "%s: %v", name, err)
+	}
+	if err := e.checkCertificate(from, node, name); err != nil {
+		return nil, err
+	}
+	m, err := e.lookup(name)
+	if err != nil {
+		return nil, err
+	}
+	if ours := e.Life.Cluster(); !m.open && (cluster != ours || ours == "") {
+		return nil, Refuse(CodeOtherCluster, "node %s belongs to cluster %q, this is node %s of cluster %q",
+			node, cluster, e.ID, ours)
+	}
+	return m.handler(ctx, node, body)
+}
+
+// checkCertificate refuses a caller that claims another id than its TLS certificate, if it has one.
+func (e *Endpoint) checkCertificate(from net.Addr, claimed, name string) error {
+	const logInterval = 10 * time.Second
+	caller, certified := from.(interface{ NodeID() string })
+	if !certified || caller.NodeID() == claimed {
+		return nil
+	}
+	count, now, logged := e.impostors.Add(1), time.Now().UnixNano(), e.impostorLogged.Load()
+	if now-logged > int64(logInterval) && e.impostorLogged.CompareAndSwap(logged, now) {
+		e.Log.Warn("call refused: the node id does not match the certificate",
+			"peer", from, "certificate", caller.NodeID(), "claims", claimed, "method", name, "so_far", count)
+	}
+	return Refuse(CodeInvalid, "%s: the certificate is that of node %s, not %s", name, caller.NodeID(), claimed)
+}
+
+// headerFormat is the first byte of a request header. The caller's id and cluster follow, each after a length byte.
+const headerFormat = 1
+
+var errHeader = errors.New("not a request between floe nodes")
+
+func encodeHeader(node, cluster string) []byte {
+	return appendString(appendString([]byte{headerFormat}, node), cluster)
+}
+
+func decodeHeader(b []byte) (node, cluster string, body []byte, err error) {
+	if len(b) < 2 || b[0] != headerFormat {
+		return "", "", nil, errHeader
+	}
+	node, b, nodeOK := cutString(b[1:])
+	cluster, b, clusterOK := cutString(b)
+	if !nodeOK || !clusterOK || !lifecycle.ValidID(node) {
+		return "", "", nil, errHeader
+	}
+	return node, cluster, b, nil
+}
+
+func appendString(b []byte, s string) []byte { return append(append(b, byte(len(s))), s...) }
+
+func cutString(b []byte) (s string, rest []byte, ok bool) {
+	if len(b) == 0 || len(b) < 1+int(b[0]) {
+		return "", nil, false
+	}
+	end := 1 + int(b[0])
+	return string(b[1:end]), b[end:], true
+}

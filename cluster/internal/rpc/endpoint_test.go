@@ -1,0 +1,93 @@
+package rpc
+
+import (
+	"bytes"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/logstore"
+	"floe/fsm"
+)
+
+func request(node, cluster string, body []byte) []byte {
+	return append(encodeHeader(node, cluster), body...)
+}
+
+func TestHeaderRoundTrip(t *testing.T) {
+	for _, body := range []string{"", "x", "a body"} {
+		node, cluster, got, err := decodeHeader(request("n1", "c1", []byte(body)))
+		if err != nil || node != "n1" || cluster != "c1" || string(got) != body {
+			t.Errorf("got %q, %q, %q, %v", node, cluster, got, err)
+		}
+	}
+	for _, bad := range []string{"", "\x01", "\x02\x02n1\x00", "\x01\x02n", "\x01\x00\x00", "\x01\x02n1\x05c", "\x01\x02a/\x00"} {
+		if _, _, _, err := decodeHeader([]byte(bad)); err == nil {
+			t.Errorf("%q was read", bad)
+		}
+	}
+}
+
+func FuzzUnrequest(f *testing.F) {
+	f.Add(request("n1", "", nil))
+	f.Add(request("n1", "8d0c1e9e-4a55-4c11-9d2b-0a6f6b0c5a11", []byte("{}")))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		node, cluster, body, err := decodeHeader(b)
+		if err == nil && !bytes.Equal(request(node, cluster, body), b) {
+			t.Errorf("%q reads as %q %q %q", b, node, cluster, body)
+		}
+	})
+}
+
+// certified is an address that knows whose it is.
+type certified struct {
+	net.Addr
+	id string
+}
+
+func (c certified) NodeID() string { return c.id }
+
+// A call is refused where it claims another id than the certificate of its
+// connection, and the log says so once in a while.
+func TestCallsAreBoundToCertificates(t *testing.T) {
+	var log strings.Builder
+	n := &Endpoint{Log: hclog.New(&hclog.LoggerOptions{Output: &log})}
+	at := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4711}
+	for range 3 {
+		_, err := n.Serve(t.Context(), certified{at, "n2"}, "m", request("n3", "c", nil))
+		if CodeOf(err) != CodeInvalid || !strings.Contains(err.Error(), "certificate is that of node n2, not n3") {
+			t.Errorf("got %v", err)
+		}
+	}
+	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "peer=127.0.0.1:4711") || !strings.Contains(got, "claims=n3") {
+		t.Errorf("log %q", got)
+	}
+	for _, from := range []net.Addr{certified{at, "n3"}, at} {
+		if _, err := n.Serve(t.Context(), from, "m", request("n3", "c", nil)); CodeOf(err) != CodeUnknownMethod {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
+func TestLabelIsSentFromVersion3(t *testing.T) {
+	for version := uint32(2); version <= fsm.ProgramVersion; version++ {
+		e := &Endpoint{State: fsm.New(fsm.Config{}), Life: lifecycle.NewMachine("", logstore.Identity{ClusterID: "c"}, false)}
+		data, err := fsm.Command{Op: fsm.Init{ClusterID: "c", Instance: "i", Version: version}}.Encode()
+		e.State.Apply(&raft.Log{Index: 1, Data: data})
+		if label := e.label("n2"); err != nil || (label != nil) != (version >= 3) {
+			t.Errorf("version %d: label = %q, error = %v", version, label, err)
+		}
+	}
+}
+
+func TestOnlyPlainRefusalOfPeerIsNotLeader(t *testing.T) {
+	for text, want := range map[string]bool{"call: " + ErrNotLeader.Text: true, "node n1 leads, but has halted": false} {
+		if got := IsNotLeader(decodeRefusal(Refuse(CodeNotLeader, "%s", text))); got != want {
+			t.Errorf("IsNotLeader(%q) = %v, want %v", text, got, want)
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package rpc
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/lifecycle"
+	"floe/fsm"
+)
+
+// A new member, or a node of another cluster, may take over the address of a dead voter, and Raft would count its
+// responses as the voter's. So calls and Raft connections begin with a label that names the intended node and its
+// cluster, and any other node refuses them. A Raft connection's label includes the incarnation if the configuration does.
+
+// labelTag is the first byte of a label; a length byte and "id@cluster" follow. No call or Raft request starts with it.
+const labelTag = 0xe7
+
+// label returns the label for an id or an "id:incarnation", or nil if a release without labels may be in the cluster.
+func (e *Endpoint) label(member string) []byte {
+	cluster, fenced := e.Life.Cluster(), strings.Contains(member, ":")
+	if e.State.View().Version < fsm.Version3 && lifecycle.Generation(cluster) == 0 && !fenced {
+		return nil
+	}
+	return appendString([]byte{labelTag}, member+"@"+cluster)
+}
+
+func (e *Endpoint) checkLabel(label string) error {
+	if cluster := e.Life.Cluster(); label != e.ID+"@"+cluster && label != string(e.Member())+"@"+cluster {
+		return Refuse(codeOtherNode, "node %s of cluster %q answers there", e.ID, cluster)
+	}
+	return nil
+}
+
+// stripLabel checks and removes the label of a call. A call without one is for any node.
+func (e *Endpoint) stripLabel(request []byte) ([]byte, error) {
+	if len(request) == 0 || request[0] != labelTag {
+		return request, nil
+	}
+	label, rest, ok := cutString(request[1:])
+	if !ok {
+		return nil, Refuse(CodeInvalid, "%v", errHeader)
+	}
+	return rest, e.checkLabel(label)
+}
+
+// SendLabel writes the label at the start of a Raft connection to member.
+func (e *Endpoint) SendLabel(conn net.Conn, member raft.ServerAddress, timeout time.Duration) error {
+	label := e.label(string(member))
+	if label == nil {
+		return nil
+	}
+	if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+		return err
+	}
+	if _, err := conn.Write(label); err != nil {
+		return err
+	}
+	return conn.SetWriteDeadline(time.Time{})
+}
+
+// ExpectLabel wraps an accepted Raft connection so that its reads fail if it is meant for another node.
+func (e *Endpoint) ExpectLabel(conn net.Conn) net.Conn {
+	return &labelledConn{conn, sync.OnceValues(func() (io.Reader, error) { return e.readLabel(conn) })}
+}
+
+type labelledConn struct {
+	net.Conn
+	payload func() (io.Reader, error)
+}
+
+func (c *labelledConn) Read(b []byte) (int, error) {
+	r, err := c.payload()
+	if err != nil {
+		return 0, err
+	}
+	return r.Read(b)
+}
+
+// readLabel checks the label of a connection and returns what follows. A recovered cluster requires a label: Raft would
+// otherwise accept a higher term, and entries, from a node of the previous generation.
+func (e *Endpoint) readLabel(conn net.Conn) (io.Reader, error) {
+	head := make([]byte, 2)
+	if _, err := io.ReadFull(conn, head[:1]); err != nil {
+		return nil, err
+	}
+	if head[0] != labelTag {
+		if lifecycle.Generation(e.Life.Cluster()) > 0 {
+			return nil, fmt.Errorf("%s belongs to the Raft group from before the recovery, or to another", conn.RemoteAddr())
+		}
+		return io.MultiReader(bytes.NewReader(head[:1]), conn), nil
+	}
+	if _, err := io.ReadFull(conn, head[1:]); err != nil {
+		return nil, err
+	}
+	label := make([]byte, head[1])
+	if _, err := io.ReadFull(conn, label); err != nil {
+		return nil, err
+	}
+	if e.checkLabel(string(label)) != nil {
+		return nil, fmt.Errorf("%s expects %q at this node's address; "+
+			"if that node is permanently gone, remove it from its cluster with floe remove", conn.RemoteAddr(), label)
+	}
+	return conn, nil
+}

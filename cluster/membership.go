@@ -1,0 +1,174 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"floe/cluster/internal/membership"
+	"floe/cluster/wake"
+	"floe/fsm"
+)
+
+// Join makes this node join the cluster of the node at a peer address, and returns once it is a member that has caught
+// up. The node must have left or been removed, or be the only node of a cluster in which no user has changed anything;
+// any other is *[Refused]. Old data is deleted only after the other cluster has accepted the node. If no node responds at
+// the address, the error is an *[Unreachable]. from names the requester for that cluster's history.
+func (n *Node) Join(ctx context.Context, address, from string) error {
+	if err := CheckAddress(address); err != nil {
+		return err
+	}
+	address = n.peers.ResolveMember(ctx, address)
+	if err := n.checkMayJoin(ctx, address); err != nil {
+		return err
+	}
+	accepted, err := n.joiner.Apply(ctx, address, from)
+	if err != nil {
+		return joinError(address, err)
+	}
+	if ri := n.instance.Load(); ri != nil {
+		if err := n.life.Detach(); err != nil {
+			return err
+		}
+		ri.requestStop()
+	}
+	if err := n.joiner.Enter(ctx, accepted); err != nil {
+		return err
+	}
+	for {
+		changed, self, elected := n.Changed(), n.life.Changed.Next(), n.leaders.Changed.Next()
+		err := n.checkFollowing()
+		if err == nil {
+			return nil
+		}
+		if !wake.On(ctx, changed, self, elected) {
+			return fmt.Errorf("accepted, but not caught up yet: %v: %w", err, ctx.Err())
+		}
+	}
+}
+
+// checkMayJoin refuses to join the cluster at address if this node would lose data.
+func (n *Node) checkMayJoin(ctx context.Context, address string) error {
+	state, cluster, view := n.life.State(), n.life.Cluster(), n.View()
+	if !state.RunsRaft() {
+		return nil
+	}
+	other, err := n.peers.HelloAt(ctx, address, n.self.PollTimeout+time.Second)
+	switch {
+	case err != nil:
+		return joinError(address, err)
+	case other.Cluster == cluster:
+		return refused(CodeAlready, "node %s is a member of cluster %s already", n.ID(), cluster)
+	case state.IsMember() && len(view.Servers) == 1 && view.UserChanges == 0:
+		return nil
+	}
+	remedy := "run `floe leave` first, or"
+	if len(view.Servers) < 2 {
+		remedy = "save its graph with `floe graph`, if it is still needed, and"
+	}
+	return refused(CodeOtherCluster, "node %s belongs to cluster %s, %s to cluster %s; nothing was changed. "+
+		"To join that cluster, %s start it with an empty data directory and --join %[3]s",
+		n.ID(), cluster, address, other.Cluster, remedy)
+}
+
+// UseJoinToken replaces Config.JoinToken for later join requests.
+func (n *Node) UseJoinToken(token string) { n.joiner.UseToken(token) }
+
+// Outside reports whether this node is in no cluster and is not about to bootstrap one. It then has no state, and may not
+// get one for a long time.
+func (n *Node) Outside() bool { return n.View().Index == 0 && !n.joiner.WillBootstrap() }
+
+// Leave takes this node out of its cluster: it transfers leadership, is removed, keeps its data, and idles. It is
+// *[Refused] on the last node, and if no live majority of voters would remain. from names the requester for the history.
+func (n *Node) Leave(ctx context.Context, from string) error {
+	ri := n.instance.Load()
+	if ri == nil || !n.life.State().IsMember() {
+		return refused(CodeNotMember, "%v", n.errNoRaft())
+	}
+	if len(n.View().Servers) == 1 {
+		return refused(CodeLastNode, "node %s is the last of its cluster and can't leave; stop it instead, its data stays", n.ID())
+	}
+	if err := n.member.Leave(ctx, from); err != nil {
+		return publicError(err)
+	}
+	ri.requestStop()
+	return nil
+}
+
+// Removal is the result of [Node.Remove].
+type Removal struct {
+	// Online reports whether the node was running; it now idles.
+	Online bool `json:"online"`
+	// Voter reports whether the node was a voter.
+	Voter bool `json:"voter"`
+}
+
+// Remove takes a node out of the cluster, whether it is running or not. It is *[Refused] for an unknown node, and if no
+// live majority of voters would remain; with force, they have 3 s to respond. A node that removes itself without force
+// leaves. from names the requester for the history.
+func (n *Node) Remove(ctx context.Context, id string, force bool, from string) (Removal, error) {
+	if n.raft() == nil {
+		return Removal{}, refused(CodeNotMember, "%v", n.errNoRaft())
+	}
+	if id == n.ID() && !force {
+		return Removal{Online: true, Voter: true}, n.Leave(ctx, from)
+	}
+	removal, err := n.member.Remove(ctx, membership.RemoveRequest{ID: id, Force: force, From: from})
+	return Removal(removal), publicError(err)
+}
+
+// serveRecheck is called by the leader that removed this node, so that the node notices at once.
+func (n *Node) serveRecheck(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	if ri := n.instance.Load(); ri != nil {
+		ri.raft.Go(func() { n.member.CheckRemoved(context.WithoutCancel(ctx), ri.requestStop) })
+	}
+	return nil, nil
+}
+
+// Transfer makes the voter with that id the leader or, if id is "", the healthy voter with the highest applied index.
+// After a *[Refused] the leader is unchanged, and after a *[NoQuorum] there was none. from names the requester for the
+// leader's log.
+func (n *Node) Transfer(ctx context.Context, id, from string) error {
+	if n.raft() == nil {
+		return refused(CodeNotMember, "%v", n.errNoRaft())
+	}
+	return publicError(n.member.Transfer(ctx, id, from))
+}
+
+// Drain prepares this node's stop: it stays a member, but reports that it is draining. If it leads, Drain returns once
+// another node has taken over. undo ends the draining. from names the requester for the log.
+func (n *Node) Drain(ctx context.Context, undo bool, from string) error {
+	n.draining.Store(!undo)
+	n.log.Info(map[bool]string{false: "drains", true: "takes part again"}[undo], "from", from)
+	n.life.Changed.Fire()
+	ri := n.instance.Load()
+	if undo || ri == nil || !ri.raft.Leads() || len(ri.raft.Servers()) == 1 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, membership.TransferTimeout)
+	defer cancel()
+	if err := ri.leader.TransferToBest(ctx); err != nil {
+		return publicError(err)
+	}
+	n.member.AwaitAgreement(ctx)
+	return nil
+}
+
+// Draining reports whether the node is draining; see [Node.Drain].
+func (n *Node) Draining() bool { return n.draining.Load() }
+
+// memberRecord returns what the replicated state should record about this node.
+func (n *Node) memberRecord() fsm.Member {
+	m := fsm.Member{
+		ID: n.ID(), Incarnation: n.life.Incarnation(), Addresses: map[string][]string{}, Program: n.cfg.Program,
+		Supports: fsm.ProgramVersion, NonVoter: n.cfg.NonVoter,
+	}
+	maps.Copy(m.Addresses, *n.listeners.Load())
+	m.Addresses["peer"] = []string{n.self.Address}
+	// A record with another incarnation is that of a former membership, which the node is replaying.
+	if stored, known := n.View().Member(m.ID); known && stored.Incarnation == m.Incarnation {
+		m.NonVoter = stored.NonVoter
+	}
+	return m
+}

@@ -1,0 +1,183 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/logstore"
+)
+
+// Run does the node's work until ctx is done, and then returns nil. Any error must stop the process: *[DuplicateID],
+// *[OtherCluster], *[OlderData], a *[Refused] from the cluster to join, or an error of the data directory. Call it once.
+//
+// Run stops in this order: it transfers leadership, stops Raft, leaves gossip, waits for background work, closes the
+// store and releases the lock. The caller stops its protocol adapters before that, and its peer port afterwards. If a
+// disk operation hangs, Run skips the remaining steps and returns an error.
+func (n *Node) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(n.streams.Run)
+	wg.Go(func() { n.health.WatchDetour(ctx) })
+	wg.Go(func() {
+		n.health.WatchSpace(ctx, func(ctx context.Context) {
+			if ri := n.instance.Load(); ri != nil {
+				ri.leader.Yield(ctx)
+			}
+		})
+	})
+	diskHangs, err := n.runStates(ctx)
+	err = explainFull(n.cfg.DataDir, fatalError(n.self, err))
+	cancel()
+	n.streams.Stop()
+	if g := n.cfg.Network.Gossip; g != nil {
+		g.Shutdown()
+	}
+	if diskHangs {
+		return errors.Join(err, fmt.Errorf("node %s, data directory %s: a disk operation hangs; ended without waiting for it",
+			n.ID(), n.cfg.DataDir))
+	}
+	wg.Wait()
+	n.saveWitness()
+	if err := n.life.RecordCommit(n.View().Index); err != nil {
+		n.log.Warn("cannot store the applied index", "error", err)
+	}
+	return errors.Join(err, n.Close())
+}
+
+// runStates does the work of the current lifecycle state, then that of the next, until the node has to stop.
+func (n *Node) runStates(ctx context.Context) (diskHangs bool, err error) {
+	id := n.Identity()
+	n.log.Info("node starts", "node", id.NodeID, "state", id.State, "cluster", id.ClusterID, "index", n.View().Index)
+	if n.life.State().RunsRaft() {
+		if n.cfg.BootstrapExpect > 0 || n.cfg.NonVoter {
+			n.log.Info("the node is already initialized: --bootstrap-expect and --non-voter are ignored", "dir", n.cfg.DataDir)
+		}
+		if err := n.peers.CheckStart(ctx); err != nil {
+			return false, err
+		}
+	}
+	for err == nil && !diskHangs && ctx.Err() == nil {
+		switch state := n.life.State(); {
+		case state == lifecycle.New:
+			err = n.joiner.Begin(ctx)
+		case state.Idle():
+			n.problems.Set("idle", n.errNoRaft().Error())
+			err = n.joiner.Idle(ctx)
+		case n.health.Failure() != nil:
+			err = n.runOutOfService(ctx)
+		default:
+			diskHangs, err = n.runRaft(ctx)
+		}
+	}
+	if ctx.Err() != nil {
+		err = nil
+	}
+	return diskHangs, err
+}
+
+// runRaft runs one Raft instance until ctx is done, the lifecycle state calls for its stop, or something fails.
+func (n *Node) runRaft(ctx context.Context) (diskHangs bool, err error) {
+	ri, err := newRaftInstance(n)
+	if err != nil {
+		return false, err
+	}
+	background, cancel := context.WithCancel(ctx)
+	ri.startBackground(background)
+	n.instance.Store(ri)
+	if err := ri.compactor.ApplyThreshold(); err != nil { // it may have changed while Raft was starting
+		n.log.Warn("cannot set the snapshot threshold", "error", err)
+	}
+	if servers := ri.raft.Servers(); len(servers) == 1 && servers.Has(n.ID()) && !n.peers.LogPredatesJoin() {
+		ri.raft.SetElectionTimeout(n.cfg.Timing.Election) // a sole voter campaigns at once; see raftConfig
+	}
+	n.life.Changed.Fire()
+	select {
+	case <-ctx.Done():
+	case <-ri.stopRequested:
+	case <-ri.disk.Health.Done():
+	case err = <-n.life.Failed():
+	}
+	ri.handOver()
+	n.instance.Store(nil)
+	n.leaders.Set("")
+	cancel()
+	stopped := ri.raft.Stop(ri.layer, ri.disk.Health.Stalled, n.cfg.DiskStall)
+	n.leaders.Set("") // WatchLeader may have set a leader again before it returned
+	return !stopped, err
+}
+
+// runOutOfService waits while Raft must not run; the last View is still served. If the disk was only full, or no file
+// could be opened, it reopens and checks the storage once there is space, as a start would.
+func (n *Node) runOutOfService(ctx context.Context) error {
+	failure := n.health.Failure()
+	if n.dir.Err() != nil {
+		n.problems.Set("disk", failure.Error())
+		if n.cfg.ExitOnDiskError {
+			return failure
+		}
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-n.life.Failed():
+			return err
+		case <-time.After(time.Second):
+		}
+		if !logstore.IsFull(failure) || n.health.Space.CheckNow() != nil {
+			continue
+		}
+		if err := n.reopenStorage(); !logstore.IsFull(err) {
+			return err
+		}
+	}
+}
+
+// reopenStorage keeps the state in memory, which contains only committed entries.
+func (n *Node) reopenStorage() error {
+	n.log.Info("disk space is available: reopening the storage", "dir", n.cfg.DataDir)
+	if err := n.dir.Disk().Store.Close(); err != nil {
+		return err
+	}
+	if err := n.dir.Open(); err != nil {
+		return explainCorrupt(n.cfg.DataDir, err)
+	}
+	if err := n.loadIdentity(); err != nil {
+		return err
+	}
+	n.problems.Set("disk", "")
+	return nil
+}
+
+func (n *Node) saveWitness() { n.peers.SaveWitness(n.dir.Err() == nil && !n.health.Space.Full.Load()) }
+
+// errNoRaft explains why Raft is not running on this node.
+func (n *Node) errNoRaft() error {
+	const remedy = "floe join HOST:PORT joins a cluster again"
+	switch id := n.Identity(); {
+	case id.State == logstore.Left:
+		return fmt.Errorf("node %s left cluster %s; %s", n.ID(), id.ClusterID, remedy)
+	case id.State == logstore.Removed:
+		return fmt.Errorf("node %s was removed from cluster %s; %s", n.ID(), id.ClusterID, remedy)
+	case id.State == logstore.New && len(n.cfg.Join) > 0:
+		return fmt.Errorf("node %s is in no cluster yet; it is contacting %s, and floe status shows the progress",
+			n.ID(), strings.Join(n.cfg.Join, ", "))
+	case id.State == logstore.New:
+		return fmt.Errorf("node %s is in no cluster yet", n.ID())
+	}
+	return cmp.Or(n.health.Failure(), fmt.Errorf("node %s is starting or stopping", n.ID()))
+}
+
+// StopBy limits the optional steps of the coming stop, the leadership transfer and the gossip leave message, so that
+// Run returns by the deadline. Call it before Run's context is done.
+func (n *Node) StopBy(deadline time.Time) {
+	if ri := n.instance.Load(); ri != nil {
+		ri.stopBy.Store(&deadline)
+	}
+}

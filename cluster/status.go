@@ -1,0 +1,330 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"floe/cluster/internal/discovery"
+	"floe/cluster/internal/lifecycle"
+	"floe/cluster/internal/membership"
+	"floe/cluster/internal/raftnet"
+	"floe/cluster/internal/rpc"
+	"floe/cluster/logstore"
+	"floe/fsm"
+)
+
+// MemberInfo is one node as [Node.Members] lists it.
+type MemberInfo struct {
+	ID      string `json:"id"`
+	Address string `json:"address"`
+	// Role is leader, follower, candidate, non-voter, joining, unreachable, left or removed.
+	Role        string `json:"role"`
+	Voter       bool   `json:"voter"`
+	Version     string `json:"version"`
+	Incarnation uint64 `json:"incarnation"`
+	// Applied is the node's applied index, or 0 if it is unknown.
+	Applied  uint64 `json:"applied_index"`
+	Draining bool   `json:"draining,omitempty"`
+}
+
+// Members polls all nodes of the cluster concurrently and lists them, sorted by id. It needs no leader, and takes at most
+// a second.
+func (n *Node) Members(ctx context.Context) []MemberInfo {
+	members, _ := n.pollMembers(ctx)
+	return members
+}
+
+// pollMembers is Members, and also returns the errors of the nodes that did not respond.
+func (n *Node) pollMembers(ctx context.Context) (members []MemberInfo, failed map[string]error) {
+	view := n.View()
+	all := map[string]MemberInfo{}
+	for _, m := range view.Members {
+		all[m.ID] = MemberInfo{ID: m.ID, Address: m.Address("peer"), Role: "joining", Version: m.Program, Incarnation: m.Incarnation}
+	}
+	for _, s := range view.Servers {
+		m := all[s.ID]
+		m.ID, m.Voter, m.Role = s.ID, s.Voter, "unreachable"
+		all[s.ID] = m
+	}
+	if _, ok := all[n.ID()]; !ok {
+		all[n.ID()] = MemberInfo{ID: n.ID(), Incarnation: n.life.Incarnation()}
+	}
+	const perNode = 4 * time.Millisecond // most connections have to be opened first
+	limit := min(n.self.PollTimeout+time.Duration(len(all))*perNode, time.Second)
+	hellos, failed := rpc.Gather(ctx, limit, slices.Collect(maps.Keys(all)), n.peers.HelloTo)
+	var leaderTerm uint64
+	for _, h := range hellos {
+		if h.Role == "leader" {
+			leaderTerm = max(leaderTerm, h.Term)
+		}
+	}
+	for id, m := range all {
+		if address, ok := n.PeerAddress(id); ok {
+			m.Address = address
+		}
+		if h, ok := hellos[id]; ok {
+			m.Role, m.Version, m.Address = h.Role, h.Program, h.Address
+			if h.Role == "leader" && h.Term < leaderTerm { // deposed, but unaware of it
+				m.Role = "follower"
+			}
+			m.Applied, m.Draining, m.Incarnation = h.Applied, h.Draining, h.Incarnation
+			m.Voter = m.Voter && !h.Idle() // the local view may predate the node's removal
+		}
+		all[id] = m
+	}
+	return slices.SortedFunc(maps.Values(all), func(a, b MemberInfo) int { return cmp.Compare(a.ID, b.ID) }), failed
+}
+
+// hello describes this node to other nodes.
+func (n *Node) hello() discovery.Hello {
+	id := n.Identity()
+	leader, term := n.Reign()
+	if leader != n.LeaderID() { // Raft knows the leader, but the rest of this node does not yet
+		leader = ""
+	}
+	h := discovery.Hello{
+		ID: n.ID(), Nonce: n.self.Nonce, Cluster: id.ClusterID, State: id.State, Incarnation: lifecycle.IncarnationOf(id),
+		Address: n.self.Address, Uptime: time.Since(n.self.Started).Milliseconds(), Program: n.cfg.Program,
+		Supports: fsm.ProgramVersion, Expect: n.cfg.BootstrapExpect, Draining: n.Draining(), Election: n.self.Election,
+		Role: n.role(), Leader: leader, Term: term, Applied: n.View().Index, VoteTerm: id.VoteTerm,
+		Problems: n.recordedProblems(), Addresses: n.peers.VoterAddresses(), Marks: n.marks.List(),
+		Full: n.health.Space.Full.Load(), Halted: n.state.Halted() != nil, Unverified: !n.peers.Verified(),
+	}
+	if r := n.raft(); r != nil {
+		if v := r.Gate.Visibility.Load(); v != nil {
+			h.Slow = v.Slow(time.Now())
+		}
+	}
+	return h
+}
+
+// role returns this node's MemberInfo.Role.
+func (n *Node) role() string {
+	switch state, r, servers := n.Identity().State, n.raft(), raftnet.Applied(n.View()); {
+	case state == logstore.New:
+		return "joining"
+	case state != logstore.Member:
+		return string(state)
+	case r == nil || r.Gate.Isolated.Load():
+		return discovery.RoleOutOfService
+	case servers.Has(n.ID()) && !servers.IsVoter(n.ID()):
+		return "non-voter"
+	case r.State() == raft.Leader:
+		return "leader"
+	case r.State() == raft.Candidate:
+		return "candidate"
+	}
+	return "follower"
+}
+
+// Status describes a node and its cluster at one moment.
+type Status struct {
+	ClusterID    string       `json:"cluster_id"`
+	Node         string       `json:"node"`
+	Leader       string       `json:"leader"`
+	Term         uint64       `json:"term"`
+	AppliedIndex uint64       `json:"applied_index"`
+	Digest       string       `json:"digest"`
+	Version      uint32       `json:"cluster_version"`
+	Members      []MemberInfo `json:"members"`
+	// Problems are non-empty, human-readable texts.
+	Problems []string `json:"problems"`
+}
+
+// Status returns the status of this node, and polls the others for theirs.
+func (n *Node) Status(ctx context.Context) Status {
+	view := n.View()
+	members, failed := n.pollMembers(ctx)
+	leader, term := n.Reign()
+	s := Status{
+		ClusterID: lifecycle.ClusterUUID(n.life.Cluster()), Node: n.ID(), Leader: leader, Term: term, AppliedIndex: view.Index,
+		Digest: view.Digest().String(), Version: view.Version, Members: members, Problems: n.Problems(),
+	}
+	for _, m := range s.Members {
+		if m.Role == "unreachable" {
+			text := "node " + m.ID + " can't be reached"
+			if err := failed[m.ID]; err != nil {
+				text += " at " + m.Address + ": " + rpc.Explain(err)
+			}
+			s.Problems = append(s.Problems, text)
+		}
+	}
+	return s
+}
+
+// Problems returns human-readable descriptions of what is wrong with this node. It contacts no other node.
+func (n *Node) Problems() []string {
+	all := n.recordedProblems()
+	if err := cmp.Or(n.checkFollowing(), n.peers.Pace.Slow()); err != nil && len(all) == 0 {
+		all = append(all, "not ready: "+err.Error())
+	}
+	return all
+}
+
+// recordedProblems returns the problems that the background loops have set, sorted by key.
+func (n *Node) recordedProblems() []string {
+	impaired, texts := n.impairment(), n.problems.Texts()
+	if n.LeaderID() != "" { // elected since the problem was set
+		delete(texts, "leader")
+	} else if texts["leader"] != "" && impaired != nil {
+		texts["leader"] = "no leader here: " + impaired.Reason
+	}
+	all := make([]string, 0, len(texts))
+	for _, key := range slices.Sorted(maps.Keys(texts)) {
+		all = append(all, texts[key])
+	}
+	return all
+}
+
+// Ready returns nil if this node is a member that has a leader, has caught up with it, and is neither slow nor draining.
+// Otherwise it returns a human-readable reason.
+func (n *Node) Ready() error {
+	if n.Draining() {
+		return errors.New("draining")
+	}
+	return cmp.Or(n.checkFollowing(), n.peers.Pace.Slow())
+}
+
+// checkFollowing is Ready, but ignores whether the node is slow or draining.
+func (n *Node) checkFollowing() error {
+	ri := n.instance.Load()
+	if ri == nil {
+		return n.errNoRaft()
+	}
+	if halt := n.state.Halted(); halt != nil {
+		return halt
+	}
+	switch leader := n.LeaderID(); {
+	case !n.life.State().IsMember():
+		return errors.New("not a member yet")
+	case leader == "":
+		if q := n.impairment(); q != nil {
+			return errors.New("no leader here: " + q.Reason)
+		}
+		return errors.New("no leader")
+	case !ri.caughtUp.Load():
+		return fmt.Errorf("catching up with leader %s", leader)
+	case ri.raft.State() != raft.Leader:
+		if err := ri.raft.Gate.Progress.Lag(time.Now(), ri.raft.AppliedIndex()); err != nil {
+			return fmt.Errorf("catching up with leader %s: %w", leader, err)
+		}
+	}
+	return membership.CheckBootstrapped(n.View())
+}
+
+// Alive reports whether gossip considers a node alive; without gossip, all nodes are. It contacts no node, so a failure
+// shows only after some seconds.
+func (n *Node) Alive(id string) bool {
+	ri := n.instance.Load()
+	if id == n.ID() || ri == nil {
+		return true
+	}
+	g := ri.gossip.Load()
+	return g == nil || g.Lives(id)
+}
+
+// LeaderID returns the id of the leader that this node knows, or "".
+func (n *Node) LeaderID() string { return n.leaders.ID() }
+
+// LeaderChanged returns a channel that is closed at the next change of LeaderID. Call it before LeaderID.
+func (n *Node) LeaderChanged() <-chan struct{} { return n.leaders.Changed.Next() }
+
+// IsLeader reports whether this node is the leader. The result may be out of date by the time it is returned.
+func (n *Node) IsLeader() bool {
+	r := n.raft()
+	return r != nil && r.Leads()
+}
+
+// Term returns this node's Raft term, or 0 if Raft is not running.
+func (n *Node) Term() uint64 {
+	if r := n.raft(); r != nil {
+		return r.CurrentTerm()
+	}
+	return 0
+}
+
+// Reign returns [Node.Term] together with the leader of exactly that term, which is "" if this node knows none.
+func (n *Node) Reign() (leader string, term uint64) {
+	if r := n.raft(); r != nil {
+		return r.Gate.Reign()
+	}
+	return "", 0
+}
+
+// LastContact returns how long ago this node heard from a leader, and whether it ever has. On the leader it is 0.
+func (n *Node) LastContact() (time.Duration, bool) {
+	r := n.raft()
+	if r == nil {
+		return 0, false
+	}
+	if r.State() == raft.Leader {
+		return 0, true
+	}
+	at := r.LastContact()
+	return time.Since(at), !at.IsZero()
+}
+
+// Figures holds the metrics of a node's Raft instance, storage and gossip. Those of a part that is not running are zero.
+type Figures struct {
+	// State is follower, candidate, leader or stopped.
+	State string
+	// Term is the Raft term. The indexes are those of the last entry that is in the log, known to be committed, applied,
+	// and in a snapshot.
+	Term, LastIndex, CommitIndex, AppliedIndex, SnapshotIndex uint64
+	// Sizes are those of the log's database.
+	logstore.Sizes
+	// Stalled is how long the oldest disk operation has been running.
+	Stalled time.Duration
+	// Failed reports whether the storage is out of service.
+	Failed bool
+	// Free is the number of free bytes on the data directory's file system. Reserve is how many of them are kept for
+	// writes that must not fail.
+	Free, Reserve uint64
+	// Full reports whether changes are refused for lack of space.
+	Full bool
+	// Differs reports whether the state was found to differ from that of the other nodes.
+	Differs bool
+	// Alive is the number of nodes that gossip considers alive, including this one.
+	Alive int
+	// Nodes maps the id of each member to whether gossip considers it alive.
+	Nodes map[string]bool
+	// GossipHealth is memberlist's health score: 0 if this node hears the others in time, and up to 8 if not.
+	GossipHealth int
+}
+
+// Figures returns this node's metrics. It contacts no other node, and does not wait for the disk while Raft runs.
+func (n *Node) Figures() Figures {
+	space := n.health.Space
+	f := Figures{
+		State: "stopped", Nodes: map[string]bool{}, Differs: n.health.Diverged(),
+		Free: space.Free.Load(), Reserve: space.Reserve.Load(), Full: space.Full.Load(),
+	}
+	for _, m := range n.View().Members {
+		f.Nodes[m.ID] = n.Alive(m.ID)
+	}
+	if d := n.dir.Disk(); d != nil {
+		f.Stalled, f.Failed = d.Health.Stalled(), d.Health.Err() != nil
+		if sizes, err := d.Store.Sizes(); err == nil { // the file is briefly missing while the node joins
+			f.Sizes = sizes
+		}
+	}
+	if ri := n.instance.Load(); ri != nil {
+		r := ri.raft
+		f.State, f.Term = strings.ToLower(r.State().String()), r.CurrentTerm()
+		f.LastIndex, f.CommitIndex, f.AppliedIndex = r.LastIndex(), r.CommitIndex(), r.AppliedIndex()
+		f.SnapshotIndex, _ = strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64) // Raft has no accessor for it
+		if g := ri.gossip.Load(); g != nil {
+			f.Alive, f.GossipHealth = g.Health()
+		}
+	}
+	return f
+}
