@@ -101,7 +101,8 @@ func (f *Federation) Discover(ctx context.Context, name string, addresses []stri
 func (f *Federation) Topic(ctx context.Context, cluster, topic string) (topics.Remote, error) {
 	peer, known := f.config.Group.View().Cluster(cluster)
 	if !known {
-		return topics.Remote{}, &fsm.Refusal{Kind: fsm.ErrNoCluster, Name: cluster, Detail: "floe clusters add " + cluster + " HOST:PORT registers it"}
+		return topics.Remote{}, &fsm.Refusal{Kind: fsm.ErrNoCluster, Name: cluster,
+			Detail: "floe clusters add " + cluster + " HOST:PORT registers it"}
 	}
 	a, err := f.queryTopic(ctx, peer, methodPrefix+"topic", topicRequest{ClusterID: peer.ID, Name: topic})
 	if err != nil {
@@ -135,7 +136,8 @@ func (f *Federation) queryTopic(ctx context.Context, peer fsm.Peer, method strin
 		return a, err
 	}
 	if a.ClusterID != peer.ID {
-		return a, fmt.Errorf("%w (id %s, not %s); run floe clusters add %s with its new addresses", ErrOtherCluster, a.ClusterID, peer.ID, peer.Name)
+		return a, fmt.Errorf("%w (id %s, not %s); run floe clusters add %s with its new addresses",
+			ErrOtherCluster, a.ClusterID, peer.ID, peer.Name)
 	}
 	f.learn(peer.ID, a.Addresses)
 	if !a.Found {

@@ -43,8 +43,7 @@ func (a *accessControl) authorize(r *http.Request, need fsm.Role) (caller, error
 	return who, err
 }
 
-// recheck authorizes an admitted request again. Streams call it before each write, because a stream can outlive its
-// token or certificate.
+// recheck authorizes a request again. Streams call it before each write, as they can outlive a token or certificate.
 func (a *accessControl) recheck(r *http.Request) error {
 	_, err := a.authorize(r, infoOf(r).need)
 	return err
@@ -63,7 +62,8 @@ func (a *accessControl) identify(r *http.Request) (caller, error) {
 			return caller{}, errorf(api.Unauthorized, "unknown token")
 		}
 		if t.Ended(time.Now()) {
-			return caller{}, errorf(api.Unauthorized, "the token %s expired %s", t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
+			return caller{}, errorf(api.Unauthorized, "the token %s expired %s",
+				t.Name, time.Unix(0, t.Ends).UTC().Format(time.RFC3339))
 		}
 		return caller{"token:" + t.Name, t.Role}, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"time"
 
 	"floe/fsm"
 	"floe/transport/http/api"
@@ -68,22 +69,24 @@ func removal(op func(query) fsm.Op) handler {
 }
 
 func jsonHandler[T any](f func(context.Context, *replica, *http.Request) (T, error)) handler {
-	return handler{responseType: jsonType, responses: []any{*new(T)}, serve: func(p *replica, w http.ResponseWriter, r *http.Request) error {
+	serve := func(p *replica, w http.ResponseWriter, r *http.Request) error {
 		return p.respond(w, r, func(ctx context.Context) (any, error) { return f(ctx, p, r) })
-	}}
+	}
+	return handler{serve: serve, responseType: jsonType, responses: []any{*new(T)}}
 }
 
 // stream adapts a function that writes its own response.
-func stream(f func(http.ResponseWriter, *http.Request) error, gives string, answers ...any) handler {
-	return handler{responseType: gives, responses: answers, serve: func(_ *replica, w http.ResponseWriter, r *http.Request) error { return f(w, r) }}
+func stream(f func(http.ResponseWriter, *http.Request) error, contentType string, responses ...any) handler {
+	serve := func(_ *replica, w http.ResponseWriter, r *http.Request) error { return f(w, r) }
+	return handler{serve: serve, responseType: contentType, responses: responses}
 }
 
 // raw adapts an ordinary HTTP handler.
-func raw(f http.HandlerFunc, gives string, answers ...any) handler {
+func raw(f http.HandlerFunc, contentType string, responses ...any) handler {
 	return stream(func(w http.ResponseWriter, r *http.Request) error {
 		f(w, r)
 		return nil
-	}, gives, answers...)
+	}, contentType, responses...)
 }
 
 // withRequest declares the content type of a body that the handler reads itself.
@@ -93,9 +96,13 @@ func (h handler) withRequest(contentType string) handler {
 }
 
 // withResponse declares a response type that cannot be inferred from the function's signature.
-func (h handler) withResponse(contentType string, answers ...any) handler {
-	h.responseType, h.responses = contentType, answers
+func (h handler) withResponse(contentType string, responses ...any) handler {
+	h.responseType, h.responses = contentType, responses
 	return h
+}
+
+func setWriteTimeout(w http.ResponseWriter, d time.Duration) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(d)) // httptest's recorder has no deadlines
 }
 
 func writeJSON(w http.ResponseWriter, status int, v any) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"net/http"
 	"strings"
@@ -14,8 +15,7 @@ import (
 	"floe/transport/http/script"
 )
 
-// applyAttempts limits how often an apply or an import is planned and proposed when concurrent changes invalidate the
-// plan.
+// applyAttempts limits the attempts of an apply or an import whose plan is invalidated by concurrent changes.
 const applyAttempts = 5
 
 // applyService applies graph scripts.
@@ -53,7 +53,8 @@ func (s *applyService) applyOnce(ctx context.Context, r *http.Request, desired *
 	if err != nil {
 		return api.Applied{}, err
 	}
-	plan := &graphPlan{view: v, changes: []api.Change{}, remote: func(cluster, name string) (topics.Remote, error) { return s.clusters.Topic(ctx, cluster, name) }}
+	remote := func(cluster, name string) (topics.Remote, error) { return s.clusters.Topic(ctx, cluster, name) }
+	plan := &graphPlan{view: v, changes: []api.Change{}, remote: remote}
 	if err := plan.compare(desired, req.Prune); err != nil {
 		return api.Applied{}, err
 	}
@@ -133,7 +134,8 @@ func (g *desiredGraph) add(c script.Command) error {
 	case "link":
 		return g.addLink(c.Line, c.Words[1:])
 	}
-	return lineError(c.Line, fmt.Sprintf("%q is not allowed in a graph script, which holds create and link commands", words[0]))
+	return lineError(c.Line, fmt.Sprintf("%q is not allowed in a graph script, which holds create and link commands",
+		words[0]))
 }
 
 func (g *desiredGraph) addTopics(line int, words []string) error {
@@ -171,7 +173,8 @@ func (g *desiredGraph) addLink(line int, words []script.Word) error {
 	key.Cost = 0
 	if i, twice := g.linkIndex[key]; twice {
 		if g.links[i].req.Cost != req.Cost {
-			return lineError(line, fmt.Sprintf("the link from %q to %q already has cost %d on line %d", req.From, req.To, g.links[i].req.Cost, g.links[i].line))
+			return lineError(line, fmt.Sprintf("the link from %q to %q already has cost %d on line %d",
+				req.From, req.To, g.links[i].req.Cost, g.links[i].line))
 		}
 		return nil
 	}
@@ -212,8 +215,7 @@ func parseLink(words []script.Word) (api.NewLink, error) {
 	return req, err
 }
 
-// cutMessages removes the option --to-messages MTYPE[/SUBID] from a link command's arguments. to is nil if the option
-// is absent.
+// cutMessages removes --to-messages MTYPE[/SUBID] from a link command's arguments. to is nil if the option is absent.
 func cutMessages(words []script.Word) (to *topics.Messages, rest []string, err error) {
 	const name = "--to-messages"
 	for i := 0; i < len(words); i++ {
@@ -236,4 +238,61 @@ func cutMessages(words []script.Word) (to *topics.Messages, rest []string, err e
 		to = &m
 	}
 	return to, rest, nil
+}
+
+var errTooManyTopics = errorf(api.Limit, "limit reached: a cluster holds at most %d topics; nothing was changed",
+	topics.MaxTopics)
+
+// minLinkOp is the minimum encoded size of a link op in bytes, not counting the topic names.
+const minLinkOp = 7
+
+// scriptSize tracks the size of a large script while it is parsed. A script that exceeds the limits of the graph or of
+// a log entry is thus rejected before its links and a plan are held in memory.
+type scriptSize struct {
+	graph  *topics.Graph
+	fanout map[string]int // number of links in the script, by source topic
+	seed   maphash.Seed
+	links  map[uint64]struct{} // hashes of the links seen; a collision merely undercounts
+	bytes  int                 // lower bound on the encoded size of the new links
+}
+
+func checkScriptSize(text string, graph *topics.Graph) error {
+	size := &scriptSize{graph: graph, fanout: map[string]int{}, seed: maphash.MakeSeed(), links: map[uint64]struct{}{}}
+	rest := newDesiredGraph()
+	return eachCommand(text, func(c script.Command) error {
+		if c.Words[0].Text != "link" {
+			return rest.add(c)
+		}
+		link, err := parseLink(c.Words[1:])
+		if err != nil {
+			return lineError(c.Line, err.Error())
+		}
+		return size.add(link)
+	})
+}
+
+func (s *scriptSize) add(link api.NewLink) error {
+	link.Cost = 0
+	if link.Cluster == s.graph.Instance() {
+		link.Cluster = ""
+	}
+	hash := maphash.Comparable(s.seed, link)
+	if _, seen := s.links[hash]; seen {
+		return nil
+	}
+	s.links[hash] = struct{}{}
+	s.fanout[link.From]++
+	if t := s.graph.Topic(link.From); t == nil || s.fanout[link.From] > len(t.Links) {
+		s.bytes += minLinkOp + len(link.From) + len(link.To)
+	}
+	switch {
+	case len(s.fanout) > topics.MaxTopics:
+		return errTooManyTopics
+	case s.fanout[link.From] > topics.MaxFanout:
+		return errorf(api.Limit, "limit reached: topic %.255q would have more than %d links; nothing was changed",
+			link.From, topics.MaxFanout)
+	case s.bytes > fsm.MaxCommand:
+		return fmt.Errorf("the script's new links are %w", fsm.ErrCommandSize)
+	}
+	return nil
 }

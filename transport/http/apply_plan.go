@@ -156,6 +156,7 @@ func (p *graphPlan) pruneLinks(t *topics.Topic, kept map[shownLink]bool) {
 		if kept[shownLink{t.Name, shown, remote}] || remote == "icestorm" {
 			continue
 		}
-		p.step(api.Change{Op: "unlink", From: t.Name, To: shown}, fsm.Unlink{From: t.Name, Target: p.view.Graph.TargetIdentity(l)})
+		p.step(api.Change{Op: "unlink", From: t.Name, To: shown},
+			fsm.Unlink{From: t.Name, Target: p.view.Graph.TargetIdentity(l)})
 	}
 }

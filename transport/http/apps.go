@@ -9,8 +9,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// Apps lists the RMR applications that requested a route table from any node. It must respond promptly, even without a
-// leader.
+// Apps lists the RMR applications of all nodes. It must respond promptly, even without a leader.
 type Apps interface {
 	Apps(ctx context.Context) []api.App
 }

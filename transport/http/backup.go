@@ -20,8 +20,7 @@ import (
 	"floe/transport/routeload"
 )
 
-// backupPart is the number of backup bytes in each log entry of a restore. It is small so that Raft heartbeats are not
-// held up on a slow network.
+// backupPart is the size in bytes of a restore's log entries. Larger ones would delay heartbeats on a slow network.
 const backupPart = 256 << 10
 
 // backupService creates and restores backups.
@@ -53,7 +52,7 @@ func (s *backupService) backup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("compute backup size: %w", err)
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout(r))) // httptest's recorder has no deadlines
+	setWriteTimeout(w, requestTimeout(r))
 	w.Header().Set("Content-Type", bytesType)
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	if err := backup.Write(w, header, v.WriteBackup); err != nil {
@@ -97,8 +96,10 @@ func (s *backupService) restore(ctx context.Context, r *http.Request) (api.Resto
 	now := s.replica.View()
 	s.log.Info("backup restored", "from", header.ClusterID, "index", result.Index)
 	return api.Restored{
-		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index, Index: result.Index, Digest: v.Digest().String(),
-		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers, Routes: header.Routes, MEIDs: header.MEIDs,
+		ClusterID: now.ClusterID, From: header.ClusterID, FromIndex: header.Index,
+		Index: result.Index, Digest: v.Digest().String(),
+		Topics: header.Topics, Links: header.Links, Subscribers: header.Subscribers,
+		Routes: header.Routes, MEIDs: header.MEIDs,
 	}, nil
 }
 

@@ -49,7 +49,8 @@ func readJSON(r *http.Request, limit jsonLimit) ([]byte, httpguard.Shape, error)
 	}
 	shape := httpguard.ShapeOf(body.Bytes())
 	if shape.Items > limit.items {
-		return nil, shape, errorf(api.TooLarge, "an array or object in the request body has %d items, over the limit of %d", shape.Items, limit.items)
+		return nil, shape, errorf(api.TooLarge,
+			"an array or object in the request body has %d items, over the limit of %d", shape.Items, limit.items)
 	}
 	if shape.Fields > maxFields {
 		return nil, shape, fmt.Errorf("it has more than %d fields", maxFields)

@@ -34,7 +34,8 @@ func (s *clusterService) add(ctx context.Context, r *http.Request, req api.Clust
 		return api.Cluster{}, err
 	}
 	if req.ID != "" && req.ID != peer.ID {
-		return api.Cluster{}, &fsm.Refusal{Kind: fsm.ErrCluster, Name: req.Name, Detail: fmt.Sprintf("the addresses lead to cluster %s, not to %s", peer.ID, req.ID)}
+		return api.Cluster{}, &fsm.Refusal{Kind: fsm.ErrCluster, Name: req.Name,
+			Detail: fmt.Sprintf("the addresses lead to cluster %s, not to %s", peer.ID, req.ID)}
 	}
 	if _, err := s.replica.propose(ctx, r, fsm.SetCluster{Cluster: peer}); err != nil {
 		return api.Cluster{}, err

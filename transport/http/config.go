@@ -15,7 +15,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// Group gives access to the replicated state. *cluster.Node implements it.
+// Group contentType access to the replicated state. *cluster.Node implements it.
 type Group interface {
 	View() *fsm.View
 	// Changed returns a channel that is closed when the View next changes.
@@ -24,16 +24,14 @@ type Group interface {
 	Read(ctx context.Context) (*fsm.View, error)
 }
 
-// Nodes gives access to cluster membership. Members, Status, Ready and ContactAge must return promptly, even without a
-// leader.
+// Nodes contentType access to membership. Members, Status, Ready and ContactAge must return promptly, even without a leader.
 type Nodes interface {
 	ID() string
 	Members(ctx context.Context) []api.Member
 	Status(ctx context.Context) api.Status
 	// Ready returns nil if this node has caught up with a leader, and otherwise the reason.
 	Ready() error
-	// ContactAge returns the time since this node last heard from the leader: 0 on the leader, and negative if it never
-	// has.
+	// ContactAge returns the time since the last contact with the leader: 0 on the leader, negative if there was none.
 	ContactAge() time.Duration
 	// In the following methods, from identifies the client for logs and the history.
 	Join(ctx context.Context, addresses []string, token, from string) error
@@ -50,8 +48,7 @@ type Nodes interface {
 // *api.Error values or those of [Group].
 type Events interface {
 	Publish(ctx context.Context, p api.Publish) error
-	// Subscribe returns once events published on any node will reach the stream. It waits only briefly for unresponsive
-	// nodes.
+	// Subscribe returns once events from any node will reach the stream. It waits only briefly for unresponsive nodes.
 	Subscribe(ctx context.Context, topics []string) (Stream, error)
 }
 
@@ -104,8 +101,7 @@ type Config struct {
 	Natives Natives
 	// Endpoints reports which RMR endpoints this node avoids. If nil, traces omit that.
 	Endpoints Endpoints
-	// EventTraces and MessageTraces observe the events and messages that arrive at this node. If one is nil, its live
-	// traces fail.
+	// EventTraces and MessageTraces observe the traffic that arrives at this node. If one is nil, its live traces fail.
 	EventTraces   EventTraces
 	MessageTraces MessageTraces
 	// Cluster collects the traffic counters of all nodes. If nil, GET /v1/top reports no traffic.
@@ -121,8 +117,7 @@ type Config struct {
 	EventSizeMax int
 	// Program is floe's release version, which is recorded in backups.
 	Program string
-	// TLS, if set, makes Serve use TLS. It must verify any client certificates: the server trusts all that pass the
-	// handshake.
+	// TLS, if set, makes Serve use TLS. It must verify client certificates, because the server does not do so again.
 	TLS *tls.Config
 	// Log receives messages for operators. If nil, they are discarded.
 	Log hclog.Logger

@@ -91,7 +91,8 @@ func wireError(err error) *api.Error {
 	}
 	var refused *cluster.Refused
 	kind := kindOf(err)
-	return &api.Error{Kind: kind, Message: err.Error(), Elsewhere: kind == api.NoSpace && errors.As(err, &refused) && refused.Elsewhere}
+	return &api.Error{Kind: kind, Message: err.Error(),
+		Elsewhere: kind == api.NoSpace && errors.As(err, &refused) && refused.Elsewhere}
 }
 
 func kindOf(err error) api.Kind {
@@ -161,7 +162,8 @@ func (f *errorCounter) record(r *http.Request, e *api.Error) {
 	}
 	const message = "request rejected: limit exceeded"
 	if withheld, ok := f.limiter.May(message, "", time.Now()); ok {
-		f.log.Warn(message, "method", r.Method, "path", r.URL.Path, "peer", r.RemoteAddr, "kind", e.Kind, "reason", e.Message, "unreported_before", withheld)
+		f.log.Warn(message, "method", r.Method, "path", r.URL.Path, "peer", r.RemoteAddr,
+			"kind", e.Kind, "reason", e.Message, "unreported_before", withheld)
 	}
 }
 

@@ -48,7 +48,8 @@ func addRequestedRoutes(c *fsm.Change, o fsm.ChangeRoutes) {
 
 // changeText summarizes a change in one line.
 func changeText(c *fsm.Change, graph []api.Change) string {
-	if i := slices.IndexFunc(graph, func(g api.Change) bool { return g.Op == "destroy" }); c.Kind == fsm.KindDestroyTopic && i >= api.ShownSteps {
+	i := slices.IndexFunc(graph, func(g api.Change) bool { return g.Op == "destroy" })
+	if c.Kind == fsm.KindDestroyTopic && i >= api.ShownSteps {
 		graph = slices.Concat(graph[i:], graph[:i]) // list the destroy first, so that truncation keeps it
 	}
 	var parts []string

@@ -55,7 +55,8 @@ func (s *importService) iceStormOnce(ctx context.Context, r *http.Request, req *
 		return p.result, nil
 	}
 	if len(parts) > 1 && !req.Parts {
-		return api.Imported{}, errorf(api.TooLarge, "the import takes %d log entries and would not be atomic: nothing was changed. --parts allows it; repeat the import if it is interrupted", len(parts))
+		return api.Imported{}, errorf(api.TooLarge, "the import takes %d log entries and would not be atomic: nothing was changed. "+
+			"--parts allows it; repeat the import if it is interrupted", len(parts))
 	}
 	for i, part := range parts {
 		result, err := s.replica.propose(ctx, r, part)
@@ -129,7 +130,8 @@ type importPlan struct {
 
 func (p *importPlan) compare(req *api.ImportIceStorm) error {
 	if own := p.view.Graph.Instance(); req.Instance != own {
-		return errorf(api.BadRequest, "the IceStorm's instance is %q, this cluster's is %q, and clients use that name: import into a cluster bootstrapped with --ice-instance %s", req.Instance, own, req.Instance)
+		return errorf(api.BadRequest, "the IceStorm's instance is %q, this cluster's is %q, and clients use that name: "+
+			"import into a cluster bootstrapped with --ice-instance %s", req.Instance, own, req.Instance)
 	}
 	for _, name := range req.Topics {
 		if err := topics.CheckName(name); err != nil {
@@ -178,8 +180,8 @@ func (p *importPlan) receiver(r *api.ImportReceiver, seen map[string]bool) error
 	if r.Link {
 		return p.link(r, &proxy)
 	}
-	op := fsm.Subscribe{Topic: r.Topic, Subscription: topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy, QoS: qosSettings(r.QoS)}}
-	p.ops = append(p.ops, op)
+	sub := topics.Subscription{Identity: topics.Identity(proxy.Identity), Proxy: r.Proxy, QoS: qosSettings(r.QoS)}
+	p.ops = append(p.ops, fsm.Subscribe{Topic: r.Topic, Subscription: sub})
 	return nil
 }
 
@@ -215,15 +217,15 @@ func (p *importPlan) alreadyPresent(t *topics.Topic, r *api.ImportReceiver, prox
 	case r.Link:
 		p.keep("%q subscribes to topic %q, which has a link to it in the IceStorm", text, t.Name)
 	case string(s.Proxy) != string(r.Proxy):
-		p.keep("subscriber %q of topic %q is at %q here and at %q in the IceStorm", text, t.Name, proxyText(s.Proxy), proxy.String())
+		p.keep("subscriber %q of topic %q is at %q here and at %q in the IceStorm",
+			text, t.Name, proxyText(s.Proxy), proxy.String())
 	case !slices.Equal(s.QoS, qosSettings(r.QoS)):
 		p.keep("subscriber %q of topic %q has different QoS settings here", text, t.Name)
 	}
 	return true
 }
 
-// link plans a link. Its target is a local topic if the proxy has this cluster's instance name, and a remote topic
-// otherwise.
+// link plans a link. The target is a local topic if the proxy has this cluster's instance name, and otherwise remote.
 func (p *importPlan) link(r *api.ImportReceiver, proxy *proto.Proxy) error {
 	op := fsm.Link{From: r.Topic, Cost: r.Cost}
 	name, isTopic := strings.CutPrefix(proxy.Identity.Name, "topic.")

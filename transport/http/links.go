@@ -20,8 +20,7 @@ type linkService struct {
 	figures  Figures // may be nil
 }
 
-// list returns the links of one topic or of all, sorted by source and then by creation. Links that leave the graph
-// include this node's stats.
+// list returns links, sorted by source and then by creation. Links that leave the graph include this node's stats.
 func (s *linkService) list(v *fsm.View, q query) ([]api.Link, error) {
 	if q.Has("topic") {
 		t := v.Graph.Topic(q.Get("topic"))
@@ -51,8 +50,7 @@ func (s *linkService) link(ctx context.Context, r *http.Request, req api.NewLink
 	return api.Link{From: req.From, To: to, Cost: req.Cost}, nil
 }
 
-// hintUnknownCluster extends a "no such topic" error for a target of the form CLUSTER/NAME: it adds that no cluster has
-// that name either.
+// hintUnknownCluster extends a "no such topic" error for CLUSTER/NAME to say that the cluster is unknown too.
 func hintUnknownCluster(to string, err error) error {
 	var refusal *fsm.Refusal
 	cluster, _, other := strings.Cut(to, "/")
@@ -100,8 +98,7 @@ func toMessages(req api.NewLink) (topics.Remote, error) {
 // messagesName returns the display name of a link target that is an RMR message type.
 func messagesName(m *topics.Messages) string { return api.ToMessages + ":" + m.String() }
 
-// remoteTarget reports whether the target is in another floe cluster, and if so returns that cluster and the topic
-// name.
+// remoteTarget returns the cluster and topic name of a link's target, and whether it is in another floe cluster.
 func remoteTarget(v *fsm.View, req api.NewLink) (cluster, name string, other bool) {
 	if req.Cluster != "" {
 		return req.Cluster, req.To, true
@@ -148,8 +145,7 @@ func (s *linkService) unlinkTarget(ctx context.Context, r *http.Request, from, t
 	return target, nil
 }
 
-// linkTarget returns the identity of the link target whose display name is to. If several targets share that name, a
-// local topic wins.
+// linkTarget returns the identity of the link target with the display name to. If several match, a local topic wins.
 func linkTarget(v *fsm.View, from, to string) (topics.Identity, bool) {
 	none := topics.Identity{Name: "topic." + to, Category: v.Graph.Instance()}
 	t := v.Graph.Topic(from)

@@ -26,8 +26,7 @@ func (s *memberService) status(ctx context.Context, r *http.Request) (api.Status
 	return s.nodes.Status(ctx), nil
 }
 
-// catchUp brings the local replica up to date if there is a leader. It is best effort, because members and status must
-// also work without one.
+// catchUp updates the local replica if there is a leader. The member list and the status must also work without one.
 func (s *memberService) catchUp(ctx context.Context, r *http.Request) {
 	if !stale(r) && s.nodes.Ready() == nil {
 		_, _ = s.replica.Read(ctx) // the status itself reports any problem
@@ -53,7 +52,8 @@ func (s *memberService) remove(ctx context.Context, r *http.Request, req api.Rem
 	}
 	how := map[bool]string{true: " by force"}[req.Force]
 	setAuditDetail(r, "remove node %q%s", req.ID, how)
-	return api.Done{Message: "removed " + req.ID}, s.suggestNode(ctx, s.nodes.Remove(ctx, req.ID, req.Force, source(r)), req.ID)
+	return api.Done{Message: "removed " + req.ID}, s.suggestNode(ctx,
+		s.nodes.Remove(ctx, req.ID, req.Force, source(r)), req.ID)
 }
 
 func (s *memberService) transfer(ctx context.Context, r *http.Request, req api.Transfer) (api.Done, error) {

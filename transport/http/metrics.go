@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -43,7 +42,7 @@ func newMetrics(extra []prometheus.Collector, failures *errorCounter, log hclog.
 			http.Error(w, e.Message, http.StatusServiceUnavailable)
 			return
 		}
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(bodyTimeout)) // httptest's recorder has no deadlines
+		setWriteTimeout(w, bodyTimeout)
 		scrape.ServeHTTP(w, r)
 	})
 }

@@ -29,13 +29,18 @@ type param struct {
 var (
 	aString = param{schema: "string", valid: func(string) bool { return true }}
 	aPair   = param{schema: "string", expected: "KEY=VALUE", valid: func(s string) bool { return strings.Index(s, "=") > 0 }}
-	aBool   = param{schema: "boolean", expected: "true or false", valid: func(s string) bool { return parses(strconv.ParseBool(s)) }}
-	anIndex = param{schema: "integer", expected: "an unsigned integer", valid: func(s string) bool { return parses(strconv.ParseUint(s, 10, 64)) }}
-	anInt32 = param{schema: "integer", expected: "a 32-bit integer", valid: func(s string) bool { return parses(parseInt32(s)) }}
-	aCount  = param{schema: "integer", expected: "a positive integer", valid: upTo(math.MaxInt, strconv.Atoi)}
+	aBool   = param{schema: "boolean", expected: "true or false",
+		valid: func(s string) bool { return parses(strconv.ParseBool(s)) }}
+	anIndex = param{schema: "integer", expected: "an unsigned integer",
+		valid: func(s string) bool { return parses(strconv.ParseUint(s, 10, 64)) }}
+	anInt32 = param{schema: "integer", expected: "a 32-bit integer",
+		valid: func(s string) bool { return parses(parseInt32(s)) }}
+	aCount = param{schema: "integer", expected: "a positive integer", valid: upTo(math.MaxInt, strconv.Atoi)}
 
-	aTraceCount = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", maxTraceCount), valid: upTo(maxTraceCount, strconv.Atoi)}
-	aTraceTime  = param{schema: "string", expected: fmt.Sprint("a duration above zero, up to ", maxTraceWait), valid: upTo(maxTraceWait, time.ParseDuration)}
+	aTraceCount = param{schema: "integer", expected: fmt.Sprint("an integer from 1 to ", maxTraceCount),
+		valid: upTo(maxTraceCount, strconv.Atoi)}
+	aTraceTime = param{schema: "string", expected: fmt.Sprint("a duration above zero, up to ", maxTraceWait),
+		valid: upTo(maxTraceWait, time.ParseDuration)}
 )
 
 func parses[T any](_ T, err error) bool { return err == nil }
@@ -66,7 +71,8 @@ func (p param) repeat() param {
 
 // staleParam is accepted by every endpoint that changes nothing, so that a client
 // need not know which of them read the replicated state.
-var staleParam = aBool.named("stale", "read this node's local replica, with or without quorum; ignored if the response does not use the replicated state")
+var staleParam = aBool.named("stale",
+	"read this node's local replica, with or without quorum; ignored if the response does not use the replicated state")
 
 // parameters returns all query parameters that the endpoint accepts.
 func (e *endpoint) parameters() []param {
@@ -142,7 +148,8 @@ func checkHeaders(h http.Header) error {
 	if all := h.Values(timeoutHeader); len(all) > 0 {
 		ms, err := strconv.ParseInt(all[0], 10, 64)
 		if most := api.LongestTimeout.Milliseconds(); err != nil || ms < 1 || ms > most {
-			return errorf(api.BadRequest, "%s is %q, not a whole number of milliseconds from 1 to %d", timeoutHeader, all[0], most)
+			return errorf(api.BadRequest, "%s is %q, not a whole number of milliseconds from 1 to %d",
+				timeoutHeader, all[0], most)
 		}
 	}
 	if all := h.Values(indexHeader); len(all) > 0 {

@@ -13,11 +13,11 @@ import (
 const (
 	// defaultTimeout applies to requests without a Floe-Timeout header.
 	defaultTimeout = 5 * time.Second
-	// timeoutMargin is how long before the client's timeout the server gives up.
+	// timeoutMargin is how long before the client's timeout the server contentType up.
 	timeoutMargin = 100 * time.Millisecond
 )
 
-// replica gives handlers access to the replicated state. It adds what a request needs beyond [Group]: stale reads,
+// replica contentType handlers access to the replicated state. It adds what a request needs beyond [Group]: stale reads,
 // and the headers that let a client read its own changes.
 type replica struct {
 	Group
@@ -34,7 +34,7 @@ type localNode interface {
 func (p *replica) respond(w http.ResponseWriter, r *http.Request, call func(context.Context) (any, error)) error {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout(r))
 	defer cancel()
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(requestTimeout(r) + bodyTimeout)) // httptest's recorder has no deadlines
+	setWriteTimeout(w, requestTimeout(r)+bodyTimeout)
 	ctx, err := p.pinStaleView(ctx, w, r)
 	if err != nil {
 		return err
@@ -96,7 +96,8 @@ func (p *replica) pinStaleView(ctx context.Context, w http.ResponseWriter, r *ht
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, errorf(api.Timeout, "the local replica of node %s is at index %d, but the request needs %d", p.node.ID(), v.Index, index)
+			return nil, errorf(api.Timeout, "the local replica of node %s is at index %d, but the request needs %d",
+				p.node.ID(), v.Index, index)
 		}
 	}
 }

@@ -102,7 +102,8 @@ func (rt *router) serveAuthorized(e *endpoint, w http.ResponseWriter, r *http.Re
 		return err
 	}
 	if e.requestType == bytesType { // an upload may take as long as the client's timeout
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(requestTimeout(r) + bodyTimeout)) // httptest's recorder has no deadlines
+		deadline := time.Now().Add(requestTimeout(r) + bodyTimeout)
+		_ = http.NewResponseController(w).SetReadDeadline(deadline) // httptest's recorder has no deadlines
 	}
 	info := &requestInfo{who: who.who, need: e.role}
 	r = r.WithContext(context.WithValue(r.Context(), requestInfoKey{}, info))

@@ -11,7 +11,7 @@
 //
 // A response other than 2xx has the body {"error":{"kind":...,"message":...}}. Package api defines the kinds.
 //
-// The request header Floe-Timeout gives the client's timeout in milliseconds. The server gives up slightly earlier, so
+// The request header Floe-Timeout contentType the client's timeout in milliseconds. The server contentType up slightly earlier, so
 // that its response still reaches the client.
 package http
 

@@ -19,8 +19,7 @@ type topicStatser interface {
 
 var _ topicStatser = (*delivery.Hub)(nil)
 
-// newStatsLookup returns a lookup for use within one request. It reads each topic's stats at most once, and on demand
-// if figures supports that.
+// newStatsLookup returns a lookup for one request. It reads each topic's stats at most once, on demand if possible.
 func newStatsLookup(figures Figures) statsLookup {
 	if figures == nil {
 		return nil
@@ -47,8 +46,8 @@ func (f statsLookup) receiver(t *topics.Topic, serial uint64) *api.Figures {
 		return nil
 	}
 	all := f(t.ID).Receivers
-	i, found := slices.BinarySearchFunc(all, serial, func(r delivery.ReceiverStats, serial uint64) int { return cmp.Compare(r.Serial, serial) })
-	if found {
+	bySerial := func(r delivery.ReceiverStats, serial uint64) int { return cmp.Compare(r.Serial, serial) }
+	if i, found := slices.BinarySearchFunc(all, serial, bySerial); found {
 		return toFigures(all[i])
 	}
 	return &api.Figures{State: "idle", Dropped: map[string]uint64{}}
@@ -63,14 +62,20 @@ func (f statsLookup) passed(t *topics.Topic, serial uint64) uint64 {
 }
 
 func toFigures(r delivery.ReceiverStats) *api.Figures {
-	f := &api.Figures{
-		State: r.State, Offered: r.Offered, Delivered: r.Delivered, Dropped: map[string]uint64{}, Queued: r.Queued, QueuedBytes: r.QueuedBytes,
-		SpooledBytes: r.SpooledBytes, OldestSeconds: r.Oldest.Seconds(), Address: r.Address, LastError: r.LastError, LastFailure: r.LastFailure.UTC(),
+	return &api.Figures{
+		State: r.State, Offered: r.Offered, Delivered: r.Delivered, Dropped: dropsByReason(r.Dropped[:]),
+		Queued: r.Queued, QueuedBytes: r.QueuedBytes, SpooledBytes: r.SpooledBytes, OldestSeconds: r.Oldest.Seconds(),
+		Address: r.Address, LastError: r.LastError, LastFailure: r.LastFailure.UTC(),
 	}
+}
+
+// dropsByReason converts counters indexed by delivery.Reason to a map. It omits those that are 0.
+func dropsByReason(dropped []uint64) map[string]uint64 {
+	out := map[string]uint64{}
 	for _, reason := range delivery.Reasons() {
-		if n := r.Dropped[reason]; n > 0 {
-			f.Dropped[reason.String()] = n
+		if n := dropped[reason]; n > 0 {
+			out[reason.String()] = n
 		}
 	}
-	return f
+	return out
 }

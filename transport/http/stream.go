@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// heartbeat is the interval at which an idle stream sends an empty line, so that each side notices if the other is
-// gone.
+// heartbeat is how often an idle stream sends an empty line, so that each side notices if the other is gone.
 const heartbeat = 2 * time.Second
 
 // streamGrace is how long streams may keep writing queued events after shutdown begins.
@@ -61,7 +60,7 @@ func (l *lineWriter) setDeadline() {
 	_ = l.control.SetWriteDeadline(until) // httptest's recorder has no deadlines
 }
 
-// beginShutdown gives all remaining writes, including one in progress, streamGrace to finish.
+// beginShutdown contentType all remaining writes, including one in progress, streamGrace to finish.
 func (l *lineWriter) beginShutdown() {
 	l.mu.Lock()
 	l.end = time.Now().Add(streamGrace)

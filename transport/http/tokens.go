@@ -31,8 +31,7 @@ func (s *tokenService) list(v *fsm.View, _ query) ([]api.Token, error) {
 	return out, nil
 }
 
-// add creates a token with a random secret. Only the hash is stored, so this response is the only place where the
-// secret appears.
+// add creates a token with a random secret. Only its hash is stored, so the secret appears only in this response.
 func (s *tokenService) add(ctx context.Context, r *http.Request, req api.NewToken) (api.Token, error) {
 	t, err := s.newToken(req, time.Now())
 	if err != nil {
@@ -72,7 +71,8 @@ func (s *tokenService) newToken(req api.NewToken, now time.Time) (fsm.Token, err
 			return t, errorf(api.BadRequest, `the field "name" is missing: only a join token may be unnamed`)
 		}
 		if req.Role == "" {
-			return t, errorf(api.BadRequest, `the field "role" is missing: give read, publish, operate or cluster, or "join":true for a join token`)
+			return t, errorf(api.BadRequest,
+				`the field "role" is missing: give read, publish, operate or cluster, or "join":true for a join token`)
 		}
 		role, err := fsm.ParseRole(req.Role)
 		if err != nil {
@@ -95,7 +95,8 @@ func (s *tokenService) checkLockout(t fsm.Token, ttl time.Duration) error {
 	if s.tls || s.replica.View().HasRights() || t.Role == fsm.RoleCluster && ttl == 0 {
 		return nil
 	}
-	return errorf(api.BadRequest, "the first token turns on authentication: create it with --role cluster and without --ttl; nothing was changed")
+	return errorf(api.BadRequest,
+		"the first token turns on authentication: create it with --role cluster and without --ttl; nothing was changed")
 }
 
 // remove deletes a token, unless that would leave authentication on with no permanent token that can create others.

@@ -18,10 +18,13 @@ const clockFormat = "15:04:05.000"
 // explainEvent converts the recorded outcome of an event to its API form, with a human-readable explanation.
 func (s *traceService) explainEvent(topic *delivery.Topic, seen *delivery.Traced) *api.EventTrace {
 	t := &eventTrace{service: s, seen: seen, out: &api.EventTrace{
-		Topic: topic.Name(), Node: s.replica.node.ID(), Time: seen.At.UTC(), Came: seen.Came.String(), Operation: seen.Operation, Size: seen.Size, Cost: seen.Cost,
+		Topic: topic.Name(), Node: s.replica.node.ID(), Time: seen.At.UTC(), Came: seen.Came.String(),
+		Operation: seen.Operation, Size: seen.Size, Cost: seen.Cost,
 		Receivers: []api.ReceiverOutcome{}, MoreReceivers: seen.More, Links: []api.TraceLink{}, Native: []api.TraceNative{},
 	}}
-	t.why("%s %s at node %s: operation %q, %s", seen.At.Format(clockFormat), arrivalText(seen.Came, script.QuoteTopic(topic.Name())), t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
+	arrival := arrivalText(seen.Came, script.QuoteTopic(topic.Name()))
+	t.why("%s %s at node %s: operation %q, %s",
+		seen.At.Format(clockFormat), arrival, t.out.Node, seen.Operation, api.Plural(seen.Size, "byte"))
 	t.why("the event costs %d%s", seen.Cost, costNote(seen.Cost, seen.CostText))
 	if seen.Plan == nil {
 		t.why("the topic was destroyed, so the event was not delivered")
@@ -119,15 +122,10 @@ func (t *eventTrace) topic(topic *topics.Topic, hop int, indent string) {
 }
 
 func offerOutcome(o *delivery.Offer) api.Outcome {
-	out := api.Outcome{
-		Outcome: o.Fate.String(), QueuedBefore: o.Before, MadeRoom: o.Room, Delivered: o.Delivered, Dropped: map[string]uint64{}, State: o.State, LastError: o.LastError,
+	return api.Outcome{
+		Outcome: o.Fate.String(), QueuedBefore: o.Before, MadeRoom: o.Room, Delivered: o.Delivered,
+		Dropped: dropsByReason(o.Dropped[:]), State: o.State, LastError: o.LastError,
 	}
-	for _, reason := range delivery.Reasons() {
-		if n := o.Dropped[reason]; n > 0 {
-			out.Dropped[reason.String()] = n
-		}
-	}
-	return out
 }
 
 // outcomeText describes the outcome at one receiver. If the outcome is uncertain, the text says so.
@@ -139,7 +137,8 @@ func outcomeText(o *api.Outcome) string {
 	case "dropped":
 		text = "did not get it: dropped, " + reasonsText(o.Dropped)
 	case "delivered_or_dropped":
-		text = fmt.Sprintf("may have received it: of those in flight with it, %d were delivered and %s", o.Delivered, droppedText(o.Dropped))
+		text = fmt.Sprintf("may have received it: of those in flight with it, %d were delivered and %s",
+			o.Delivered, droppedText(o.Dropped))
 	case "gone":
 		return "did not get it: it was removed"
 	case "sent":

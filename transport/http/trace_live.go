@@ -152,15 +152,14 @@ func (s *liveTraceService) serve(begin func(r *http.Request, count int) (*liveTr
 		defer trace.end()
 		s.streams.writeLines(w, r, linesType, func(ctx context.Context, lines *lineWriter) {
 			if err := lines.write(api.TraceLine{Tracing: s.replica.node.ID()}); err == nil {
-				_ = lines.write(s.streamTrace(ctx, r, lines, trace, count, cmp.Or(wait, defaultTraceWait))) // best effort: the client may be gone
+				_ = lines.write(s.streamTrace(ctx, r, lines, trace, count, cmp.Or(wait, defaultTraceWait))) // best effort
 			}
 		})
 		return nil
 	}
 }
 
-// streamTrace writes the lines of a trace, and an empty line at each heartbeat. It returns the final line, which the
-// caller writes.
+// streamTrace writes a trace's lines and heartbeats. It returns the final line, which the caller writes.
 func (s *liveTraceService) streamTrace(ctx context.Context, r *http.Request, lines *lineWriter, trace *liveTrace, count int, wait time.Duration) api.TraceLine {
 	ctx, cancel := context.WithCancel(ctx)
 	seen := make(chan api.TraceLine)

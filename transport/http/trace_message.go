@@ -11,7 +11,8 @@ import (
 
 // explainMessage returns a human-readable explanation of a real message's outcome.
 func (s *traceService) explainMessage(v *fsm.View, m *api.MessageTrace) []string {
-	why := []string{fmt.Sprintf("%s %s at node %s: %s", m.Time.Local().Format(clockFormat), describeMessage(m), m.Node, api.Plural(m.Size, "byte"))}
+	why := []string{fmt.Sprintf("%s %s at node %s: %s", m.Time.Local().Format(clockFormat),
+		describeMessage(m), m.Node, api.Plural(m.Size, "byte"))}
 	add := func(format string, args ...any) { why = append(why, fmt.Sprintf(format, args...)) }
 	switch {
 	case m.Record != "":

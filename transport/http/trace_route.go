@@ -18,8 +18,7 @@ type Endpoints interface {
 	PassedOver(endpoint string) (why string)
 }
 
-// traceMessage predicts the path of a message: the route lookup, plus the known state of the sender and of each
-// endpoint.
+// traceMessage predicts a message's path: the route lookup, plus the state of the sender and of each endpoint.
 func (s *traceService) traceMessage(v *fsm.View, q query) (api.RouteFound, error) {
 	req := routeQuery(q)
 	found := findSent(v, req)
@@ -79,7 +78,8 @@ func (s *traceService) explainPath(v *fsm.View, req routing.Query, found *api.Ro
 		}
 	}
 	if v.Distribution.Relay.On(req.MType) {
-		why = append(why, fmt.Sprintf("the relay is on for type %d: applications send it to floe, which forwards it", req.MType))
+		why = append(why, fmt.Sprintf("the relay is on for type %d: applications send it to floe, which forwards it",
+			req.MType))
 	} else {
 		if topics == 0 || topics < len(members) {
 			why = append(why, "applications send it directly to the endpoint, using their own route table")
@@ -125,13 +125,13 @@ func explainSender(v *fsm.View, sender string) []string {
 		return []string{why}
 	}
 	if a.Acked < v.TableVersion() {
-		return []string{fmt.Sprintf("%s acknowledged version %d, the table is at %d: it may be using an outdated table", a.Name, a.Acked, v.TableVersion())}
+		return []string{fmt.Sprintf("%s acknowledged version %d, the table is at %d: it may be using an outdated table",
+			a.Name, a.Acked, v.TableVersion())}
 	}
 	return []string{fmt.Sprintf("%s has this table, version %d", a.Name, a.Acked)}
 }
 
-// explainTopic describes the receivers of a message that is routed to a topic. It returns nil if the topic does not
-// exist.
+// explainTopic describes the receivers of a message routed to a topic. It returns nil if the topic does not exist.
 func (s *traceService) explainTopic(v *fsm.View, name string) []string {
 	t := v.Graph.Topic(name)
 	if t == nil {
@@ -150,17 +150,21 @@ func (s *traceService) explainSkipped(v *fsm.View, group []string) (why []string
 	if s.endpoints == nil {
 		return nil
 	}
-	hasHealthy := slices.ContainsFunc(group, func(m string) bool { return !v.Distribution.IsDead(m) && s.endpoints.PassedOver(m) == "" })
+	healthy := func(m string) bool { return !v.Distribution.IsDead(m) && s.endpoints.PassedOver(m) == "" }
+	hasHealthy, node := slices.ContainsFunc(group, healthy), s.replica.node.ID()
 	for _, member := range group {
 		reason := s.endpoints.PassedOver(member)
 		switch {
 		case reason == "":
 		case len(group) == 1:
-			why = append(why, fmt.Sprintf("%s would be tried by node %s although %s: it is the only endpoint", member, s.replica.node.ID(), reason))
+			why = append(why, fmt.Sprintf("%s would be tried by node %s although %s: it is the only endpoint",
+				member, node, reason))
 		case !hasHealthy:
-			why = append(why, fmt.Sprintf("%s would be tried in turn by node %s although %s: there is no better endpoint", member, s.replica.node.ID(), reason))
+			why = append(why, fmt.Sprintf("%s would be tried in turn by node %s although %s: there is no better endpoint",
+				member, node, reason))
 		default:
-			why = append(why, fmt.Sprintf("%s is skipped by node %s while a better endpoint is available: %s", member, s.replica.node.ID(), reason))
+			why = append(why, fmt.Sprintf("%s is skipped by node %s while a better endpoint is available: %s",
+				member, node, reason))
 		}
 	}
 	return why

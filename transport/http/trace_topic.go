@@ -23,8 +23,7 @@ type Natives interface {
 	ByTopic() map[topics.ID]delivery.Counts
 }
 
-// traceService predicts the paths of events and messages, and explains the paths of real ones. Every field but
-// replica may be nil.
+// traceService explains the paths of hypothetical and real events and messages. Every field but replica may be nil.
 type traceService struct {
 	replica   *replica
 	figures   Figures
@@ -41,7 +40,8 @@ func (s *traceService) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) 
 		return api.TopicTrace{}, noTopic(name)
 	}
 	trace := &topicTrace{service: s, view: v, figures: newStatsLookup(s.figures), out: api.TopicTrace{
-		Topic: name, Cost: cost, Node: s.replica.node.ID(), Receivers: []api.TraceReceiver{}, Links: []api.TraceLink{}, Native: []api.TraceNative{},
+		Topic: name, Cost: cost, Node: s.replica.node.ID(), Receivers: []api.TraceReceiver{},
+		Links: []api.TraceLink{}, Native: []api.TraceNative{},
 	}}
 	trace.why("the event costs %d%s", cost, text)
 	trace.topic(t, "")
@@ -54,7 +54,7 @@ func (s *traceService) traceTopic(v *fsm.View, q query) (api.TopicTrace, error) 
 	return trace.out, nil
 }
 
-// eventCost returns the event cost that the query gives, and its costNote.
+// eventCost returns the event cost that the query contentType, and its costNote.
 func eventCost(q query) (cost int32, how string) {
 	text := ""
 	for _, pair := range q.Values["context"] {
@@ -102,14 +102,16 @@ func (t *topicTrace) hop(from *topics.Topic, h topics.Hop) {
 	if h.Target != nil {
 		t.topic(h.Target, "  ")
 		if n := len(h.Target.Links); n > 0 {
-			t.why("  not forwarded over the %s of %s: an event crosses at most one link", api.Plural(n, "link"), targetText(to, remote))
+			t.why("  not forwarded over the %s of %s: an event crosses at most one link",
+				api.Plural(n, "link"), targetText(to, remote))
 		}
 		return
 	}
 	if remote := h.Link.Remote; remote != nil && remote.Messages != nil {
 		t.message(*remote.Messages)
 	}
-	t.receiver("  ", remoteReceiver(h.Link.Remote), api.TraceReceiver{Topic: to, Figures: t.figures.receiver(from, h.Link.Serial)})
+	t.receiver("  ", remoteReceiver(h.Link.Remote),
+		api.TraceReceiver{Topic: to, Figures: t.figures.receiver(from, h.Link.Serial)})
 }
 
 // message explains the route of an event that a link converts to an RMR message. The message's MEID comes from the
@@ -165,7 +167,8 @@ func (t *topicTrace) topic(topic *topics.Topic, indent string) {
 	for i := range topic.Subscriptions {
 		sub := &topic.Subscriptions[i]
 		id := identityText(sub.Identity)
-		t.receiver(indent, "subscriber "+id+" of "+name, api.TraceReceiver{Topic: topic.Name, Identity: id, Figures: t.figures.receiver(topic, sub.Serial)})
+		t.receiver(indent, "subscriber "+id+" of "+name,
+			api.TraceReceiver{Topic: topic.Name, Identity: id, Figures: t.figures.receiver(topic, sub.Serial)})
 	}
 	t.out.Native = append(t.out.Native, natives...)
 	for _, line := range nativeLines {
@@ -173,8 +176,7 @@ func (t *topicTrace) topic(topic *topics.Topic, indent string) {
 	}
 }
 
-// nativeSubscribers returns a topic's connection-scoped subscribers, with one entry and one line of explanation for
-// each node.
+// nativeSubscribers returns a topic's connection-scoped subscribers: one entry and one line of text for each node.
 func (s *traceService) nativeSubscribers(topic *topics.Topic) (all []api.TraceNative, why []string) {
 	if s.natives == nil {
 		return nil, nil

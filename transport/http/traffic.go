@@ -3,6 +3,7 @@ package http
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -83,4 +84,101 @@ func topicTraffic(v *fsm.View, t *topics.Topic, counted delivery.TopicStats, str
 		}
 	}
 	return out
+}
+
+// Cluster collects traffic counters from all nodes.
+type Cluster interface {
+	// Traffic returns each responding node's counters by id, and the unresponsive nodes. It takes at most a second.
+	Traffic(ctx context.Context) (by map[string]NodeTraffic, missing []string)
+}
+
+// NodeTraffic holds one node's traffic counters.
+type NodeTraffic struct {
+	Events    api.Counts            `json:"events"`
+	Messages  api.Counts            `json:"messages"`
+	Topics    []api.TopicTraffic    `json:"topics"`
+	Endpoints []api.EndpointTraffic `json:"endpoints"`
+	Routes    []api.RouteTraffic    `json:"routes"`
+}
+
+// top sums the counters of all nodes. It needs no leader.
+func (s *trafficService) top(ctx context.Context, _ *http.Request) (api.Top, error) {
+	out := api.Top{Node: s.replica.node.ID(), Nodes: []string{}, Missing: []string{}, Topics: []api.TopicTraffic{},
+		Endpoints: []api.EndpointTraffic{}, Routes: []api.RouteTraffic{}}
+	if s.cluster == nil {
+		return out, nil
+	}
+	by, missing := s.cluster.Traffic(ctx)
+	topics, endpoints, routes := map[string]*api.TopicTraffic{}, map[string]*api.EndpointTraffic{}, map[[2]int32]uint64{}
+	for _, id := range slices.Sorted(maps.Keys(by)) {
+		n := by[id]
+		out.Nodes = append(out.Nodes, id)
+		out.Events, out.Messages = sum(out.Events, n.Events), sum(out.Messages, n.Messages)
+		for _, t := range n.Topics {
+			addTopic(topics, t)
+		}
+		for _, e := range n.Endpoints {
+			old, known := endpoints[e.Name]
+			if !known {
+				endpoints[e.Name] = &e
+				continue
+			}
+			old.Counts, old.Dead = sum(old.Counts, e.Counts), old.Dead || e.Dead
+		}
+		for _, r := range n.Routes {
+			routes[[2]int32{r.MType, r.SubID}] += r.Messages
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		out.Topics = append(out.Topics, *topics[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(endpoints)) {
+		out.Endpoints = append(out.Endpoints, *endpoints[name])
+	}
+	for key, messages := range routes {
+		out.Routes = append(out.Routes, api.RouteTraffic{MType: key[0], SubID: key[1], Messages: messages})
+	}
+	slices.SortFunc(out.Routes, func(a, b api.RouteTraffic) int {
+		return cmp.Or(cmp.Compare(a.MType, b.MType), cmp.Compare(a.SubID, b.SubID))
+	})
+	out.Missing = append(out.Missing, missing...)
+	return out, nil
+}
+
+func sum(a, b api.Counts) api.Counts {
+	return api.Counts{Offered: a.Offered + b.Offered, Delivered: a.Delivered + b.Delivered,
+		Dropped: a.Dropped + b.Dropped, Queued: a.Queued + b.Queued}
+}
+
+func addTopic(all map[string]*api.TopicTraffic, t api.TopicTraffic) {
+	old, known := all[t.Name]
+	if !known {
+		t.Links = slices.Clone(t.Links)
+		all[t.Name] = &t
+		return
+	}
+	old.Published += t.Published
+	old.Arrived += t.Arrived
+	old.Offered += t.Offered
+	old.Delivered += t.Delivered
+	old.Dropped += t.Dropped
+	old.Queued += t.Queued
+	old.Failing += t.Failing
+	for _, l := range t.Links {
+		i := slices.IndexFunc(old.Links, func(o api.LinkTraffic) bool { return o.To == l.To && o.Remote == l.Remote })
+		if i < 0 {
+			old.Links = append(old.Links, l)
+			continue
+		}
+		old.Links[i].Forwarded += l.Forwarded
+	}
+}
+
+// TopicFigures returns a node's counters for its busiest topics, limited to most entries.
+func TopicFigures(v *fsm.View, stats delivery.Stats, natives Natives, most int) []api.TopicTraffic {
+	out := allTraffic(v, stats, natives)
+	slices.SortStableFunc(out, func(a, b api.TopicTraffic) int {
+		return cmp.Compare(b.Published+b.Arrived+b.Offered, a.Published+a.Arrived+a.Offered)
+	})
+	return out[:min(len(out), most)]
 }

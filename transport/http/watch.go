@@ -24,7 +24,9 @@ func (s *historyService) watch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	w.Header().Set("Cache-Control", "no-store")
-	s.streams.writeLines(w, r, eventsType, func(ctx context.Context, lines *lineWriter) { s.follow(ctx, r, &eventWriter{lines, w}, from) })
+	s.streams.writeLines(w, r, eventsType, func(ctx context.Context, lines *lineWriter) {
+		s.follow(ctx, r, &eventWriter{lines, w}, from)
+	})
 	return nil
 }
 
@@ -60,7 +62,8 @@ func (s *historyService) watchFrom(ctx context.Context, r *http.Request) (uint64
 		}
 	}
 	if from > v.Index {
-		return 0, errorf(api.BadRequest, "cannot watch from index %d: the current index is %d in cluster %s", from, v.Index, v.ClusterID)
+		return 0, errorf(api.BadRequest, "cannot watch from index %d: the current index is %d in cluster %s",
+			from, v.Index, v.ClusterID)
 	}
 	return from, nil
 }
@@ -78,11 +81,11 @@ func (s *historyService) follow(ctx context.Context, r *http.Request, out *event
 		changed := s.replica.Changed()
 		v := s.replica.View()
 		if v.ClusterID != clusterID {
-			_ = out.event("error", at, errorf(api.NotReady, "this node joined another cluster")) // best effort: the stream ends anyway
+			_ = out.event("error", at, errorf(api.NotReady, "this node joined another cluster")) // best effort
 			return
 		}
 		if err := s.streams.access.recheck(r); err != nil {
-			_ = out.event("error", at, wireError(err)) // best effort: the stream ends anyway
+			_ = out.event("error", at, wireError(err)) // best effort
 			return
 		}
 		next, err := out.changes(v, at)

@@ -126,8 +126,7 @@ type Error struct {
 	Message string `json:"message"`
 	// Line is the line of the script or file that caused the error, or 0 if there is none.
 	Line int `json:"line,omitempty"`
-	// Elsewhere is true if this node rejected the request for a local reason and changed nothing, so that another node
-	// may accept it.
+	// Elsewhere is true if this node rejected the request for a local reason, so that another node may accept it.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 }
 

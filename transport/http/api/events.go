@@ -33,8 +33,7 @@ type Received struct {
 	Operation string            `json:"operation"`
 	Cost      int32             `json:"cost"`
 	Context   map[string]string `json:"context"`
-	// Data is the payload, if that is a single sequence<byte> in Ice encoding 1.1. Otherwise it is the complete Ice
-	// encapsulation.
+	// Data is the payload if that is one sequence<byte> in Ice encoding 1.1, and otherwise the Ice encapsulation.
 	Data []byte `json:"data"`
 	// Encapsulation is true if Data is a complete Ice encapsulation.
 	Encapsulation bool `json:"encapsulation,omitempty"`

@@ -66,8 +66,7 @@ type Progress struct {
 // Revert is a request to restore the graph and the routes to their state at index To.
 type Revert struct {
 	To uint64 `json:"to"`
-	// Seen, if not 0, is the value from an earlier dry run. The request fails if the graph or the routes have changed
-	// since.
+	// Seen, if not 0, comes from an earlier dry run. The request fails if the graph or routes have changed since.
 	Seen uint64 `json:"seen,omitempty"`
 	// Check requests a dry run, which only reports the changes.
 	Check bool `json:"check,omitempty"`

@@ -45,8 +45,7 @@ type Status struct {
 	Instance  string            `json:"ice_instance"`
 	Topics    int               `json:"topics"`
 	Listeners map[string]string `json:"listeners"`
-	// Plain maps each plaintext listener to the remote address ranges that may use it. An empty list means local
-	// clients only.
+	// Plain maps each plaintext listener to the remote address ranges that may use it. No ranges means local only.
 	Plain map[string][]string `json:"plain,omitempty"`
 	// IceAllow describes the access rules for Ice clients. If it is empty, every client is allowed.
 	IceAllow string `json:"ice_allow,omitempty"`

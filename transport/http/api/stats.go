@@ -62,8 +62,7 @@ type Backlog struct {
 	OldestSeconds float64 `json:"oldest_seconds"`
 }
 
-// Traffic holds the responding node's event counters by topic and link, since it started. Compute rates from two
-// successive responses.
+// Traffic holds the responding node's event counters since it started. Compute rates from two successive responses.
 type Traffic struct {
 	// Node is the id of the responding node.
 	Node string `json:"node"`
@@ -78,8 +77,7 @@ type TopicTraffic struct {
 	// outside the cluster, or as RMR messages.
 	Published uint64 `json:"published"`
 	Arrived   uint64 `json:"arrived"`
-	// Offered, Delivered, Dropped and Queued are totals over the topic's current subscribers and its links that leave
-	// the cluster.
+	// Offered, Delivered, Dropped and Queued are summed over current subscribers and links that leave the cluster.
 	Offered   uint64 `json:"offered"`
 	Delivered uint64 `json:"delivered"`
 	Dropped   uint64 `json:"dropped"`
@@ -148,8 +146,7 @@ type PeerConnections struct {
 	// Peer is the remote IP address, or "others" for the sum of all addresses that are not tracked individually.
 	Peer string `json:"peer"`
 	Open int    `json:"open"`
-	// Accepted, Received and Sent count connections and bytes since the node started, or since it last began to track
-	// the address.
+	// Accepted, Received and Sent count connections and bytes since the node last began to track the address.
 	Accepted uint64 `json:"accepted"`
 	Received uint64 `json:"received_bytes"`
 	Sent     uint64 `json:"sent_bytes"`

@@ -41,7 +41,8 @@ func invisible(r rune) bool {
 	case r > 0xffff || unicode.Is(unicode.Join_Control, r): // needed to write emoji and some scripts
 		return false
 	}
-	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Other_Default_Ignorable_Code_Point, unicode.Noncharacter_Code_Point)
+	return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp,
+		unicode.Other_Default_Ignorable_Code_Point, unicode.Noncharacter_Code_Point)
 }
 
 // Plural formats a count with its noun: "1 topic", "2 topics".

@@ -62,8 +62,7 @@ type Subscriber struct {
 	Serial uint64 `json:"serial"`
 	// Forwarded counts the events that a link forwarded on the responding node.
 	Forwarded uint64 `json:"forwarded,omitempty"`
-	// Figures is nil for a link to a local topic, which passes events directly to that topic's subscribers and has no
-	// queue.
+	// Figures is nil for a link to a local topic, which passes events straight to subscribers and has no queue.
 	*Figures
 }
 

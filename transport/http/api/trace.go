@@ -142,8 +142,7 @@ type MessageTrace struct {
 	Peer   string `json:"peer,omitempty"`
 	// Size is the message's size in bytes.
 	Size int `json:"size"`
-	// Record is the route table record that matched, if any. Owner is the MEID's owner, if the message was routed by
-	// MEID.
+	// Record is the matching route table record, if any. Owner is the MEID's owner, if the message was routed by MEID.
 	Record string `json:"record,omitempty"`
 	Owner  string `json:"owner,omitempty"`
 	// Reason is set if the message had no destination: no_entry, unknown_meid, dead_endpoint, no_sender or not_allowed.

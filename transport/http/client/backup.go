@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 
@@ -58,7 +57,7 @@ func (a downloadReader) Read(b []byte) (int, error) {
 	case errors.Is(err, context.Canceled):
 		err = transportError(a.address, a.r, err)
 	default:
-		err = &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("the backup from %s is incomplete: %v", a.address, err)}
+		err = errorf(api.Unreachable, "the backup from %s is incomplete: %v", a.address, err)
 	}
 	return n, err
 }

@@ -45,8 +45,7 @@ func (c *Client) Create(ctx context.Context, name string) (api.Topic, error) {
 	return change[api.Topic](ctx, c, http.MethodPost, "/v1/topics", nil, api.NewTopic{Name: name})
 }
 
-// Destroy deletes a topic with its links and subscriptions. If a route leads to the topic, it fails with [api.InUse]
-// unless force is set.
+// Destroy deletes a topic with its links and subscriptions. Without force, a route to the topic causes [api.InUse].
 func (c *Client) Destroy(ctx context.Context, name string, force bool) error {
 	query := url.Values{"name": {name}}
 	if force {
@@ -100,7 +99,8 @@ func (c *Client) Subscribers(ctx context.Context, topics ...string) ([]api.Subsc
 
 // Unsubscribe removes a subscription, named by its Ice identity.
 func (c *Client) Unsubscribe(ctx context.Context, topic, identity string) error {
-	_, err := change[api.Removed](ctx, c, http.MethodDelete, "/v1/subscribers", url.Values{"topic": {topic}, "identity": {identity}}, nil)
+	query := url.Values{"topic": {topic}, "identity": {identity}}
+	_, err := change[api.Removed](ctx, c, http.MethodDelete, "/v1/subscribers", query, nil)
 	return err
 }
 
@@ -200,8 +200,7 @@ func (c Copy) String() string {
 	return "answered by node " + c.Node + " at applied index " + strconv.FormatUint(c.Index, 10) + ", which " + age
 }
 
-// ImportIceStorm adds an IceStorm's topics, links and subscribers. The import is atomic unless req.Parts lets it be
-// split.
+// ImportIceStorm adds an IceStorm's topics, links and subscribers. It is atomic unless req.Parts lets it be split.
 func (c *Client) ImportIceStorm(ctx context.Context, req api.ImportIceStorm) (api.Imported, error) {
 	texts := append([]string{req.Instance}, req.Topics...)
 	for _, r := range req.Receivers {
@@ -278,6 +277,7 @@ func checkScript(text string) error {
 
 // checkEvent is checkText for every field of an event except its data, which may be any bytes.
 func checkEvent(p api.Publish) error {
-	texts := slices.Concat([]string{p.Topic, p.Operation}, slices.Collect(maps.Keys(p.Context)), slices.Collect(maps.Values(p.Context)))
+	texts := slices.Concat([]string{p.Topic, p.Operation}, slices.Collect(maps.Keys(p.Context)),
+		slices.Collect(maps.Values(p.Context)))
 	return checkText(texts...)
 }

@@ -52,8 +52,7 @@ type Config struct {
 	Stale bool
 	// OnStale, if not nil, is called for each stale response with a description of the replica that served it.
 	OnStale func(Copy)
-	// Sending, if not nil, wraps each route file or backup that is uploaded, for example to show progress. size is in
-	// bytes.
+	// Sending, if not nil, wraps each uploaded route file or backup, for example to show progress. size is in bytes.
 	Sending func(body io.Reader, size int64) io.Reader
 	// Receiving, if not nil, wraps each backup that is downloaded. size is in bytes, or negative if it is unknown.
 	Receiving func(body io.Reader, size int64) io.Reader
@@ -154,7 +153,7 @@ func (c *Client) send(ctx context.Context, address string, r request, out any) e
 		return transportError(address, r, err)
 	}
 	if len(body) > c.answerLimit {
-		return &api.Error{Kind: api.TooLarge, Message: fmt.Sprintf("%s: the response is over the limit of %d bytes", address, c.answerLimit)}
+		return errorf(api.TooLarge, "%s: the response is over the limit of %d bytes", address, c.answerLimit)
 	}
 	if out == nil {
 		return nil
@@ -164,7 +163,7 @@ func (c *Client) send(ctx context.Context, address string, r request, out any) e
 		return nil
 	}
 	if err := json.Unmarshal(body, out); err != nil {
-		return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s: cannot decode the response: %v", address, err)}
+		return errorf(api.Internal, "%s: cannot decode the response: %v", address, err)
 	}
 	return nil
 }
@@ -230,7 +229,8 @@ func (c *Client) build(ctx context.Context, address string, r request) (*http.Re
 		req.GetBody = nil // keeps net/http from resending the request
 	}
 	if deadline, ok := ctx.Deadline(); ok {
-		req.Header.Set("Floe-Timeout", strconv.FormatInt(max(1, min(time.Until(deadline), api.LongestTimeout).Milliseconds()), 10))
+		req.Header.Set("Floe-Timeout",
+			strconv.FormatInt(max(1, min(time.Until(deadline), api.LongestTimeout).Milliseconds()), 10))
 	}
 	return req, nil
 }
@@ -289,7 +289,7 @@ func responseError(address string, response *http.Response) error {
 	if strings.Contains(text, "HTTP request to an HTTPS server") {
 		return unreachable(address, "it speaks TLS; give --tls-ca with the cluster's CA")
 	}
-	return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s answered %s: %s", address, response.Status, text)}
+	return errorf(api.Internal, "%s answered %s: %s", address, response.Status, text)
 }
 
 // noTLS is the hint for a listener that does not respond to a TLS handshake.
@@ -337,7 +337,7 @@ func transportError(address string, r request, err error) error {
 		text = "no answer in time"
 	}
 	if r.change && !dialling {
-		return &api.Error{Kind: api.UnknownOutcome, Message: fmt.Sprintf("outcome unknown: the change was sent to %s, then: %s", address, text)}
+		return errorf(api.UnknownOutcome, "outcome unknown: the change was sent to %s, then: %s", address, text)
 	}
 	failed := unreachable(address, text)
 	if op != nil {
@@ -394,4 +394,9 @@ func combineErrors(failed []error) error {
 		return &api.Error{Kind: api.Unreachable, Message: "no address of a node given"}
 	}
 	return &noResponseError{&api.Error{Kind: api.Unreachable, Message: strings.Join(texts, "; ")}, causes}
+}
+
+// errorf returns an API error of the given kind.
+func errorf(kind api.Kind, format string, args ...any) error {
+	return &api.Error{Kind: kind, Message: fmt.Sprintf(format, args...)}
 }

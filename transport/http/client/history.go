@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -59,8 +58,7 @@ type WatchEvent struct {
 	Progress *api.Progress
 }
 
-// Watch streams the cluster's changes in order, each exactly once, and fails over between nodes. It is not safe for
-// concurrent use.
+// Watch streams the cluster's changes in order and exactly once, with failover. It is not safe for concurrent use.
 type Watch struct {
 	client   *Client
 	ctx      context.Context // the context passed to Client.Watch
@@ -168,7 +166,7 @@ func (s *watchStream) fill(ev *WatchEvent, name, data string) error {
 		err = errors.New("unknown event type " + strconv.Quote(name))
 	}
 	if err != nil {
-		return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s: %v", s.what, err)}
+		return errorf(api.Internal, "%s: %v", s.what, err)
 	}
 	return nil
 }

@@ -93,9 +93,11 @@ func (p *Publisher) send(ctx context.Context, payloads [][]byte) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err := c.send(ctx, address, request{method: http.MethodPost, path: "/v1/events/batch", body: batch, change: len(payloads) > 0}, nil)
+	r := request{method: http.MethodPost, path: "/v1/events/batch", body: batch, change: len(payloads) > 0}
+	err := c.send(ctx, address, r, nil)
 	if refused := (*api.Error)(nil); errors.As(err, &refused) && refused.Kind == api.NotFound {
-		return &api.Error{Kind: api.NotBuilt, Elsewhere: true, Message: address + " runs a version of floe that cannot publish batches: upgrade it"}
+		return &api.Error{Kind: api.NotBuilt, Elsewhere: true,
+			Message: address + " runs a version of floe that cannot publish batches: upgrade it"}
 	}
 	return err
 }

@@ -37,8 +37,7 @@ func (c *Client) DiffRoutes(ctx context.Context, text string) (api.RoutesDiff, e
 	return post[api.RoutesDiff](ctx, c, "/v1/routes/diff", text)
 }
 
-// LoadRoutes loads a route file atomically. If ifVersion is not nil and the routes are at another version, it fails
-// with [api.Changed].
+// LoadRoutes loads a route file atomically. It fails with [api.Changed] unless ifVersion is nil or the current version.
 func (c *Client) LoadRoutes(ctx context.Context, text string, ifVersion *uint64) (api.Loaded, error) {
 	return change[api.Loaded](ctx, c, http.MethodPost, "/v1/routes", atVersion(ifVersion), text)
 }

@@ -16,8 +16,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// streamIdleTimeout is how long a stream may send nothing before its node is considered dead. It spans several of the
-// server's heartbeats.
+// streamIdleTimeout is how long a stream may be quiet before its node is considered dead: several server heartbeats.
 const streamIdleTimeout = 8 * time.Second
 
 // Stream is a subscription to events that fails over between nodes. Close may be called while Next is blocked;
@@ -46,8 +45,7 @@ type lineStream struct {
 	timer   *time.Timer // cancels the request if the node is unresponsive
 }
 
-// openLines opens a stream on a node, which must respond within the given time. The stream runs until ctx is done or
-// close is called.
+// openLines opens a stream that runs until ctx is done or close is called. The node must respond within the given time.
 func (c *Client) openLines(ctx context.Context, address, what string, r request, within time.Duration) (*lineStream, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	timer := time.AfterFunc(within, cancel)
@@ -59,7 +57,8 @@ func (c *Client) openLines(ctx context.Context, address, what string, r request,
 		cancel()
 		return nil, err
 	}
-	s := &lineStream{what: what + address, address: address, body: response.Body, lines: bufio.NewScanner(response.Body), cancel: cancel, timer: timer}
+	s := &lineStream{what: what + address, address: address, body: response.Body,
+		lines: bufio.NewScanner(response.Body), cancel: cancel, timer: timer}
 	s.lines.Buffer(make([]byte, 0, 64<<10), c.lineLimit)
 	return s, nil
 }
@@ -70,7 +69,7 @@ func (s *lineStream) read(into any) error {
 		return streamEndError(s.what, s.lines.Err())
 	}
 	if err := json.Unmarshal(s.lines.Bytes(), into); err != nil {
-		return &api.Error{Kind: api.Internal, Message: fmt.Sprintf("%s: %v", s.what, err)}
+		return errorf(api.Internal, "%s: %v", s.what, err)
 	}
 	return nil
 }
@@ -80,7 +79,7 @@ func (s *lineStream) readWithTimeout(into any) error {
 	s.timer.Reset(streamIdleTimeout)
 	err := s.read(into)
 	if err != nil && !s.timer.Stop() {
-		err = &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("%s sent nothing for %v", s.what, streamIdleTimeout)}
+		err = errorf(api.Unreachable, "%s sent nothing for %v", s.what, streamIdleTimeout)
 	}
 	return err
 }
@@ -109,7 +108,8 @@ func (c *Client) Subscribe(ctx context.Context, topics []string) (*Stream, error
 }
 
 func (c *Client) subscribe(ctx context.Context, address string, topics []string, within time.Duration) (*eventStream, error) {
-	lines, err := c.openLines(ctx, address, "the event stream from ", request{method: http.MethodGet, path: "/v1/events", query: url.Values{"topic": topics}}, within)
+	r := request{method: http.MethodGet, path: "/v1/events", query: url.Values{"topic": topics}}
+	lines, err := c.openLines(ctx, address, "the event stream from ", r, within)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,8 @@ func (s *Stream) Next() (api.Event, error) {
 	}
 	for s.client.advance(s.ctx, &s.rotation, err) {
 		var open *eventStream
-		if open, err = s.client.subscribe(s.ctx, s.client.currentAddress(&s.rotation), s.topics, s.client.attemptTimeout()); err == nil {
+		open, err = s.client.subscribe(s.ctx, s.client.currentAddress(&s.rotation), s.topics, s.client.attemptTimeout())
+		if err == nil {
 			s.rotation.succeeded()
 			if ok := s.replace(open); !ok {
 				return api.Event{}, s.ctx.Err()
@@ -197,5 +198,5 @@ func streamEndError(stream string, err error) error {
 	if errors.Is(err, bufio.ErrTooLong) {
 		return &api.Error{Kind: api.TooLarge, Message: stream + " has a line that is too long"}
 	}
-	return &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("%s ended: %v", stream, cmp.Or(err, io.ErrUnexpectedEOF))}
+	return errorf(api.Unreachable, "%s ended: %v", stream, cmp.Or(err, io.ErrUnexpectedEOF))
 }

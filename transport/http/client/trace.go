@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -80,7 +79,8 @@ func (t *Trace) Next() (api.TraceLine, error) {
 		}
 		var lost *api.Error
 		if line.Error == nil && errors.As(err, &lost) && lost.Kind == api.Unreachable {
-			err = &api.Error{Kind: api.Unreachable, Message: fmt.Sprintf("the connection to node %s was lost, and the trace with it: %s", t.Node, lost.Message)}
+			err = errorf(api.Unreachable, "the connection to node %s was lost, and the trace with it: %s",
+				t.Node, lost.Message)
 		}
 		if err != nil || line.Event != nil || line.Message != nil || line.Missed > 0 || line.Ended != "" {
 			return line, err

@@ -67,8 +67,7 @@ type Reader struct {
 	words int // number of words in the current command so far
 }
 
-// NewReader returns a Reader for r. If r is an io.ByteReader, it reads no further than it must to find the end of each
-// command.
+// NewReader returns a Reader for r. If r is an io.ByteReader, it reads only as far as needed to end each command.
 func NewReader(r io.Reader) *Reader {
 	src, ok := r.(io.ByteReader)
 	if !ok {
@@ -110,7 +109,8 @@ func (r *Reader) Next() (Command, error) {
 			return Command{}, err
 		}
 		if len(c.Words) == MaxWords {
-			return Command{}, r.recover(&Error{Line: c.Line, Text: fmt.Sprintf("more than %d words in one command", MaxWords)})
+			return Command{}, r.recover(&Error{Line: c.Line, Text: fmt.Sprintf("more than %d words in one command",
+				MaxWords)})
 		}
 		c.Words = append(c.Words, w)
 		r.words++

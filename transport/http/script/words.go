@@ -59,8 +59,7 @@ func escaped(b []byte) bool {
 	return (len(b)-len(bytes.TrimRight(b, `\`)))%2 == 1
 }
 
-// continued is called after a backslash. It reports whether only blanks remain on the line, and if so consumes the
-// line's end.
+// continued follows a backslash. If only blanks remain on the line, it consumes the line's end and reports true.
 func (r *Reader) continued() (bool, error) {
 	var seen []byte
 	for {
@@ -108,8 +107,7 @@ func (r *Reader) quoted(quote byte) (string, error) {
 	return "", r.recover(r.tooLong(start))
 }
 
-// escaped is called after a backslash in double quotes. It returns the following quote or backslash, or else the
-// backslash itself.
+// escaped follows a backslash in double quotes. It returns the escaped quote or backslash, or else a literal backslash.
 func (r *Reader) escaped() byte {
 	c, err := r.read()
 	if err == nil && (c == '"' || c == '\\') {

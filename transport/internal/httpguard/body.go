@@ -3,8 +3,10 @@ package httpguard
 import (
 	"io"
 	"net/http"
+	"os"
 	"runtime"
 	"slices"
+	"sync"
 )
 
 // Limit returns a request's body, which fails with an *http.MaxBytesError
@@ -120,4 +122,99 @@ func Read(into Buffer, r *http.Request, limit int64) error {
 		return err
 	}
 	return c.Flush()
+}
+
+// overflowing is held while a body uses a temporary file. Allowing only one limits the disk space that requests use.
+var overflowing sync.Mutex
+
+// overflow is a temporary file for the beginning of a large body of unknown
+// length, which may still turn out to be over its limit.
+type overflow struct {
+	file   *os.File
+	size   int64
+	failed bool
+}
+
+// store appends a piece. If it reports false, the piece has to stay in memory.
+func (o *overflow) store(piece []byte) bool {
+	if o.file == nil && !o.failed {
+		o.open()
+	}
+	if o.file == nil || o.failed {
+		return false
+	}
+	if _, err := o.file.Write(piece); err != nil {
+		o.failed = true
+		return false
+	}
+	o.size += int64(len(piece))
+	return true
+}
+
+func (o *overflow) open() {
+	if !overflowing.TryLock() {
+		return
+	}
+	f, err := os.CreateTemp("", "floe-body-")
+	if err != nil {
+		o.failed = true
+		overflowing.Unlock()
+		return
+	}
+	o.file = f
+	_ = os.Remove(f.Name()) // the open file stays usable until it is closed
+}
+
+func (o *overflow) copyTo(w io.Writer) error {
+	if o.file == nil {
+		return nil
+	}
+	// Hide ReadFrom, which would grow a bytes.Buffer beyond the size needed.
+	_, err := io.Copy(struct{ io.Writer }{w}, io.NewSectionReader(o.file, 0, o.size))
+	return err
+}
+
+func (o *overflow) close() {
+	if o.file != nil {
+		_ = o.file.Close() // its content is no longer needed
+		o.file = nil
+		overflowing.Unlock()
+	}
+}
+
+// Shape measures the structure of a JSON text, because a decoded item uses many times more memory than its text.
+type Shape struct {
+	// Items is the size of the largest array or object; an empty one counts as 1.
+	Items int
+	// Fields is the number of items in the outermost value.
+	Fields int
+	// Depth is the maximum nesting of arrays and objects.
+	Depth int
+}
+
+// maxDepth is encoding/json's nesting limit.
+const maxDepth = 10_000
+
+// ShapeOf measures a JSON text without decoding or validating it.
+func ShapeOf[T string | []byte](text T) (s Shape) {
+	var open []int // item count of each array or object that is still open
+	for i := 0; i < len(text) && len(open) <= maxDepth; i++ {
+		switch c := text[i]; {
+		case c == '"':
+			for i++; i < len(text) && text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case c == '[' || c == '{':
+			open = append(open, 0)
+			fallthrough
+		case c == ',' && len(open) > 0:
+			open[len(open)-1]++
+			s = Shape{max(s.Items, open[len(open)-1]), max(s.Fields, open[0]), max(s.Depth, len(open))}
+		case (c == ']' || c == '}') && len(open) > 0:
+			open = open[:len(open)-1]
+		}
+	}
+	return s
 }

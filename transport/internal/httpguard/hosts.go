@@ -36,5 +36,6 @@ func CheckHost(r *http.Request, allowed []string) error {
 	if _, err := netip.ParseAddr(host); err == nil || matches("localhost") || slices.ContainsFunc(allowed, matches) {
 		return nil
 	}
-	return fmt.Errorf("host name %.253q is not allowed on this unauthenticated loopback listener: use an IP address or localhost, or start the node with --allow-host NAME", host)
+	return fmt.Errorf("host name %.253q is not allowed on this unauthenticated loopback listener: "+
+		"use an IP address or localhost, or start the node with --allow-host NAME", host)
 }
