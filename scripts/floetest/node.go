@@ -22,6 +22,8 @@ type Node struct {
 	Env []string
 	// Program is what its next start runs; "" is the program under test.
 	Program string
+	// User is the user that the process runs as. If it is nil, that is the user of the test.
+	User *syscall.Credential
 
 	t     testing.TB
 	p     *process
@@ -34,6 +36,15 @@ func NewNode(t testing.TB, id string, flags ...string) *Node {
 	t.Helper()
 	n := &Node{ID: id, IP: NewIP(t), Dir: filepath.Join(t.TempDir(), id), Flags: flags, t: t}
 	t.Cleanup(n.cleanup)
+	return n
+}
+
+// StartNode starts a node and waits until it is ready. Without --join, the node bootstraps a cluster of its own.
+func StartNode(t testing.TB, id string, flags ...string) *Node {
+	t.Helper()
+	n := NewNode(t, id, flags...)
+	n.Start()
+	n.WaitReady()
 	return n
 }
 
@@ -62,7 +73,7 @@ func (n *Node) Start(more ...string) {
 		n.t.Fatalf("node %s runs already", n.ID)
 	}
 	n.keepLog()
-	p, err := spawn(cmp.Or(n.Program, binary), n.args(more), n.Env)
+	p, err := spawn(cmp.Or(n.Program, binary), n.args(more), n.Env, n.User)
 	if err != nil {
 		n.t.Fatalf("node %s: %v", n.ID, err)
 	}

@@ -56,6 +56,16 @@ func (n *Node) Status() (api.Status, error) {
 	return c.Status(context.Background())
 }
 
+// MustStatus is like [Node.Status], but fails the test on an error.
+func (n *Node) MustStatus() api.Status {
+	n.t.Helper()
+	s, err := n.Status()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return s
+}
+
 // WaitStatus waits until the node's status pleases, and returns it.
 func (n *Node) WaitStatus(what string, ok func(api.Status) bool) api.Status {
 	n.t.Helper()

@@ -1,0 +1,376 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"floe/scripts/e2e/internal/harness"
+	"floe/scripts/floetest"
+	"floe/scripts/peers"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+)
+
+// watched is what one watcher was told.
+type watched struct {
+	mu     sync.Mutex
+	told   []api.Record
+	events []uint64 // the indexes of all events
+	gaps   int
+	err    error
+}
+
+// follow notes what a watch tells until ctx ends.
+func (w *watched) follow(ctx context.Context, watch *client.Watch) {
+	defer watch.Close()
+	for {
+		ev, err := watch.Next()
+		w.mu.Lock()
+		if err != nil {
+			if ctx.Err() == nil {
+				w.err = err
+			}
+			w.mu.Unlock()
+			return
+		}
+		w.events = append(w.events, ev.Index)
+		if ev.Change != nil {
+			w.told = append(w.told, *ev.Change)
+		}
+		if ev.Gap != nil {
+			w.gaps++
+		}
+		w.mu.Unlock()
+	}
+}
+
+// upTo tells whether a watcher came that far.
+func (w *watched) upTo(index uint64) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err != nil {
+		return w.err
+	}
+	if n := len(w.events); n == 0 || w.events[n-1] < index {
+		return fmt.Errorf("a watcher is not at %d: %d events", index, n)
+	}
+	return nil
+}
+
+// check holds what a watcher was told to the history: ordered, unique, whole, atomic.
+func (w *watched) check(t *testing.T, from uint64, history []api.Record) {
+	t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.gaps > 0 || !slices.IsSorted(w.events) {
+		t.Errorf("%d gaps; indexes in order: %t", w.gaps, slices.IsSorted(w.events))
+	}
+	var want, got []string
+	for _, r := range history {
+		if r.Index > from {
+			want = append(want, fmt.Sprint(r.Index, r.Op, r.Graph, r.Removed, r.Added))
+		}
+	}
+	for _, r := range w.told {
+		got = append(got, fmt.Sprint(r.Index, r.Op, r.Graph, r.Removed, r.Added))
+	}
+	if n := min(len(got), len(want)); n == 0 || !slices.Equal(got[:n], want[:n]) || len(got) < len(want) {
+		t.Errorf("told %d changes, the history has %d after %d; they are not the same:\n%s\n\n%s", len(got), len(want), from, strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}
+
+// TestWatchOverFailover: watchers are told every change once and in order, while the nodes that tell them are killed,
+// leader included, and come back.
+func TestWatchOverFailover(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 3)
+	var addresses []string
+	for _, n := range c.Nodes {
+		addresses = append(addresses, n.HTTP())
+	}
+	c.Nodes[0].Must("create", "A", "B")
+	st := c.Nodes[0].MustStatus()
+	ctx, cancel := context.WithTimeout(context.Background(), 3*floetest.Patience)
+	var all sync.WaitGroup
+	defer func() { cancel(); all.Wait() }()
+	watchers := make([]*watched, 3)
+	for i := range watchers {
+		watchers[i] = &watched{}
+		at := client.New(client.Config{Addresses: append(slices.Clone(addresses[i:]), addresses[:i]...), Timeout: floetest.Patience})
+		t.Cleanup(at.Close)
+		all.Go(func() { watchers[i].follow(ctx, at.Watch(ctx, &st.AppliedIndex)) })
+	}
+	changes := client.New(client.Config{Addresses: addresses, Timeout: floetest.Patience})
+	t.Cleanup(changes.Close)
+	made := 0
+	work := func(n int) {
+		t.Helper()
+		for range n {
+			made++
+			script := fmt.Sprintf("create T%d U%d; link A T%d %d; link A B %d", made, made, made, made, made)
+			if _, err := changes.Apply(ctx, api.Apply{Script: script}); err != nil {
+				t.Fatal(err)
+			}
+			routes := fmt.Sprintf("updatert|start\nmse|%d|-1|x:%d\nupdatert|end\nmeid_map|start\nmme_ar|o:1|m%d\nmeid_map|end\n", 1000+made%3, made, made)
+			if _, err := changes.LoadRoutes(ctx, routes, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	work(5)
+	for range 2 {
+		victim := c.WaitLeader()
+		victim.Kill()
+		work(5)
+		victim.Start("--join", c.Peers())
+		victim.WaitReady()
+		work(3)
+	}
+	index := uint64(0)
+	for _, n := range c.Nodes {
+		st := n.MustStatus()
+		index = max(index, st.AppliedIndex)
+	}
+	floetest.Eventually(t, floetest.Patience, func() error {
+		for _, w := range watchers {
+			if err := w.upTo(index); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	h, err := changes.History(ctx, nil, 10_000, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	changed := slices.DeleteFunc(h.Changes, func(r api.Record) bool { return r.Index > index })
+	for _, w := range watchers {
+		w.check(t, st.AppliedIndex, changed)
+	}
+}
+
+// TestHistoryIsTheSameOnEveryNode: also on one that comes with a snapshot, and after all were killed.
+func TestHistoryIsTheSameOnEveryNode(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 2, "--snapshot-threshold", "20", "--snapshot-interval", "1s")
+	n := c.Nodes[0]
+	for i := range 40 {
+		n.Must("create", fmt.Sprintf("T%d", i))
+	}
+	c.Add("n3")
+	c.WaitVoters(3)
+	c.Kill()
+	c.Restart()
+	n.Must("destroy", "T7")
+	c.WaitSame()
+	want := n.Must("history", "--all", "--limit", "1000", "--json")
+	if got := strings.Count(want, `"text": "create T`); got != 40 {
+		t.Errorf("%d topics were made by the history, want 40", got)
+	}
+	floetest.Eventually(t, floetest.Patience, func() error { // a node may say anew where it is at any time
+		want = n.Must("history", "--all", "--limit", "1000", "--json")
+		for _, other := range c.Nodes[1:] {
+			if got := other.Must("history", "--all", "--limit", "1000", "--json"); got != want {
+				return fmt.Errorf("node %s has another history:\n%s\nnot\n%s", other.ID, got, want)
+			}
+		}
+		return nil
+	})
+	at := ""
+	for _, line := range strings.Split(n.Must("history"), "\n") {
+		if strings.HasSuffix(line, "create T39") {
+			at, _, _ = strings.Cut(line, " ")
+		}
+	}
+	c.Nodes[2].Must("revert", "--to", at, "--yes")
+	if out := n.Must("topics"); !strings.Contains(out, "T7\n") {
+		t.Errorf("after the revert the topics are %s", out)
+	}
+}
+
+// TestStatusFromAnyNode: each node tells of all, also without a leader.
+func TestStatusFromAnyNode(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 3)
+	for _, n := range c.Nodes {
+		n.WaitStatus("told of by all", func(s api.Status) bool {
+			return len(s.Nodes) == 3 && len(s.Problems) == 0 && !slices.ContainsFunc(s.Nodes, func(r api.NodeReport) bool {
+				return !r.Answers || r.DiskFree == 0 || r.Version == "" || r.Role == "" || r.ContactAge < 0 || len(r.Connections) == 0
+			})
+		})
+	}
+	c.Nodes[0].Kill()
+	c.Nodes[1].Kill()
+	began := time.Now()
+	st := c.Nodes[2].WaitStatus("without a leader", func(s api.Status) bool { return s.Leader == "" && len(s.Problems) >= 2 })
+	for _, r := range st.Nodes {
+		if r.Answers != (r.ID == c.Nodes[2].ID) {
+			t.Errorf("node %s answers: %t", r.ID, r.Answers)
+		}
+	}
+	out := c.Nodes[2].Must("status")
+	for _, want := range []string{"unreachable", "node n1 can't be reached", "DISK FREE", "leader     none"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is missing %s after the loss of two nodes:\n%s", want, time.Since(began), out)
+		}
+	}
+}
+
+// A node that joins, one that leaves and one that is removed are told in order while it happens, over HTTP at one node and
+// by floe watch at another; the history of each node has the same.
+func TestMembersAreWatched(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 2)
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	n1.Must("create", "A") // what brought the two together is applied by then
+	st := n1.MustStatus()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*floetest.Patience)
+	defer cancel()
+	told := make(chan []api.Record, 1)
+	watch := n1.Client(floetest.Patience).Watch(ctx, &st.AppliedIndex)
+	defer watch.Close()
+	go func() {
+		var all []api.Record
+		for gone := false; !gone; {
+			ev, err := watch.Next()
+			if err != nil {
+				break
+			}
+			if ev.Change != nil && len(ev.Change.Members) > 0 {
+				all = append(all, *ev.Change)
+				gone = slices.ContainsFunc(ev.Change.Members, func(m api.MemberChange) bool { return m.ID == "removed" && m.Is == "" })
+			}
+		}
+		told <- all
+	}()
+	line := exec.CommandContext(ctx, floetest.Binary(), "watch", "--from", strconv.FormatUint(st.AppliedIndex, 10), "--addr", n2.HTTP())
+	out, err := line.StdoutPipe()
+	if err == nil {
+		err = line.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { cancel(); _ = line.Wait() }() // it was killed
+
+	c.Add("left", "--non-voter").WaitReady()
+	c.Add("removed").WaitReady()
+	c.WaitVoters(3)
+	left, removed := c.Nodes[2], c.Nodes[3]
+	left.Must("leave")
+	left.AwaitEnd()
+	removed.Kill()
+	n2.Must("remove", removed.ID)
+
+	want := []string{"left:>non-voter", "removed:>non-voter", "removed:non-voter>voter", "left:non-voter>", "removed:voter>"}
+	var got, texts []string
+	for _, r := range <-told {
+		for _, m := range r.Members {
+			got = append(got, m.ID+":"+m.Was+">"+m.Is)
+		}
+		texts = append(texts, fmt.Sprintf("%d %s", r.Index, r.Text))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("told over HTTP:\n%q, want\n%q", got, want)
+	}
+	var lines []string
+	for scan := bufio.NewScanner(out); len(lines) < len(texts) && scan.Scan(); {
+		if f := strings.Split(scan.Text(), "\t"); strings.HasPrefix(f[len(f)-1], "node ") && !strings.Contains(f[len(f)-1], " says ") && !strings.Contains(f[len(f)-1], " forgotten") {
+			lines = append(lines, f[0]+" "+f[len(f)-1])
+		}
+	}
+	if !slices.Equal(lines, texts) {
+		t.Errorf("floe watch says\n%q, and over HTTP there was\n%q", lines, texts)
+	}
+	for _, n := range []*floetest.Node{n1, n2} {
+		h, err := n.Client(floetest.Patience).History(ctx, nil, 1000, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var known []string
+		for _, r := range h.Changes {
+			if r.Index > st.AppliedIndex && len(r.Members) > 0 {
+				known = append(known, fmt.Sprintf("%d %s", r.Index, r.Text))
+			}
+		}
+		if !slices.Equal(known, texts) {
+			t.Errorf("the history of %s has\n%q, and a watch was told\n%q", n.ID, known, texts)
+		}
+	}
+}
+
+// What a node queues and drops, and how far one is behind that nobody brings up to date, stand in the status that another
+// node gives, for people and programs.
+func TestStatusShowsQueuesDropsAndLag(t *testing.T) {
+	t.Parallel()
+	c := floetest.StartCluster(t, 2, "--queue-events", "100", "--send-timeout", "5s") // until then, one more event is being sent
+	n1, n2 := c.Nodes[0], c.Nodes[1]
+	behind := c.Add("behind", "--non-voter")
+	behind.WaitReady()
+	n1.Must("create", "A")
+	n1.Must("routes", "relay", "on")
+	sub := peers.Subscribe(t, harness.Service(n1), peers.CPP, "A", "--mode", "ordered", "--qos", "retryCount=-1")
+	sub.Signal(syscall.SIGSTOP)
+	peers.Publish(t, harness.Service(n1), peers.CPP, "A", "--count", "300", "--publisher-kind", "local")
+	sender := harness.DialRMR(t, n1.IP, harness.RMRAddr(n1))
+	for range 3 { // no route has their type
+		sender.Send(harness.Message(7, "x"))
+	}
+	behind.Kill()
+	for i := range 5 {
+		n1.Must("create", fmt.Sprintf("T%d", i))
+	}
+	n2.Kill()
+	n1.WaitStatus("without a leader", func(s api.Status) bool { return s.Leader == "" })
+	behind.Start("--join", c.Peers())
+
+	events, messages := api.Counts{Offered: 300, Dropped: 200, Queued: 100}, api.Counts{Offered: 3, Dropped: 3}
+	behind.WaitStatus("with what the other one queues and drops", func(s api.Status) bool {
+		r := reportOf(s, n1)
+		return r.Answers && r.Events == events && r.Messages == messages
+	})
+	if lag, row := statusRow(t, behind, n1); lag != "0" || !slices.Equal(row, []string{"100", "203"}) {
+		t.Errorf("%s says of %s that its lag is %s and %q are queued and dropped", behind.ID, n1.ID, lag, row)
+	}
+	st := n1.WaitStatus("with the one that is behind", func(s api.Status) bool { return reportOf(s, behind).Answers })
+	r := reportOf(st, behind)
+	if want := reportOf(st, n1).AppliedIndex - r.AppliedIndex; r.Lag < 5 || r.Lag != want {
+		t.Errorf("a lag of %d, want %d, of %d entries at least", r.Lag, want, 5)
+	}
+	if lag, row := statusRow(t, n1, behind); lag != fmt.Sprint(r.Lag) || !slices.Equal(row, []string{"0", "0"}) {
+		t.Errorf("%s says of %s that its lag is %s, not %d, and %q are queued and dropped", n1.ID, behind.ID, lag, r.Lag, row)
+	}
+}
+
+// reportOf is what a status has of a node.
+func reportOf(s api.Status, of *floetest.Node) api.NodeReport {
+	i := slices.IndexFunc(s.Nodes, func(r api.NodeReport) bool { return r.ID == of.ID })
+	if i < 0 {
+		return api.NodeReport{}
+	}
+	return s.Nodes[i]
+}
+
+// statusRow is the lag of a node, and how much it queues and has dropped, as the text of another one's status has it.
+func statusRow(t *testing.T, asked, of *floetest.Node) (lag string, counts []string) {
+	t.Helper()
+	out := asked.Must("status")
+	head, rows, _ := strings.Cut(out[strings.Index(out, "ID  "):], "\n")
+	at := strings.Index(head, "LAG")
+	for row := range strings.Lines(rows) {
+		if cells := strings.Fields(row); len(cells) > 0 && cells[0] == of.ID {
+			return strings.Fields(row[at:])[0], cells[len(cells)-2:]
+		}
+	}
+	t.Fatalf("%s is not in %s", of.ID, out)
+	return "", nil
+}

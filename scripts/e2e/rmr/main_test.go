@@ -1,0 +1,127 @@
+// Package rmr tests the built binary as an RMR route manager and message relay, with the simulated applications of
+// scripts/rmrapp. Start reading at tables_test.go.
+package rmr
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"floe/scripts/e2e/internal/harness"
+	"floe/scripts/floetest"
+	"floe/scripts/rmrapp"
+	"floe/transport/http/api"
+	"floe/transport/http/client"
+	"floe/transport/rmr/proto"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// waitTables waits until each application holds what one that is new would make of the text.
+func waitTables(t testing.TB, f rmrapp.Fleet, text string) {
+	t.Helper()
+	if err := f.Wait(harness.Context(t), "at the latest table", holds(text)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// holds tells whether an application holds what one that is new would make of the text.
+func holds(text string) func(*rmrapp.App) bool {
+	want := map[*rmrapp.App]string{}
+	return func(a *rmrapp.App) bool {
+		if _, ok := want[a]; !ok {
+			fresh, err := a.TextOf(text)
+			if err != nil {
+				fresh = err.Error()
+			}
+			want[a] = fresh
+		}
+		got, err := a.Text()
+		return err == nil && a.Ready() && got == want[a]
+	}
+}
+
+// shown is the table as a node shows it.
+func shown(n *floetest.Node) string { return n.Must("routes", "show") }
+
+// waitMembers waits until an application would send a type to exactly those members of one group, in any order.
+func waitMembers(t testing.TB, a *rmrapp.App, mtype int32, members ...string) time.Duration {
+	t.Helper()
+	return harness.Duration(func() {
+		t.Helper()
+		if err := a.Wait(harness.Context(t), fmt.Sprintf("sending %d to %q", mtype, members), func(a *rmrapp.App) bool {
+			groups := a.Lookup(mtype, proto.NoSubID, "")
+			return len(groups) == 1 && harness.SameElements(groups[0], members)
+		}); err != nil {
+			t.Fatalf("%v\nit sends to %q", err, a.Lookup(mtype, proto.NoSubID, ""))
+		}
+	})
+}
+
+// withdrawal is within how long what is dead is out of all tables; a machine that does other things meanwhile gets ten times
+// as long.
+const withdrawal = 2 * time.Second
+
+// promptly fails the test where a withdrawal took much longer than it may.
+func promptly(t testing.TB, what string, took time.Duration) {
+	t.Helper()
+	floetest.CheckTime(t, "until "+what+", it", took, 10*withdrawal)
+}
+
+// send has an application send by its own table.
+func send(t testing.TB, a *rmrapp.App, m proto.Message) {
+	t.Helper()
+	if got := a.Send(harness.Context(t), m); got.State != rmrapp.OK {
+		t.Fatalf("app %s: message %d/%d of %q: %+v; it sends to %q", a.ID(), m.Type, m.SubID, m.MEID, got, a.Lookup(m.Type, m.SubID, string(m.MEID)))
+	}
+}
+
+// waitReceived waits until applications got so many messages together.
+func waitReceived(t testing.TB, f rmrapp.Fleet, want uint64) {
+	t.Helper()
+	floetest.Eventually(t, floetest.Patience, func() error {
+		got := uint64(0)
+		for _, a := range f {
+			got += a.Stats().Received
+		}
+		if got != want {
+			return fmt.Errorf("%d messages came, want %d", got, want)
+		}
+		return nil
+	})
+}
+
+// operator changes routes through whichever node answers.
+func operator(t testing.TB, nodes ...*floetest.Node) *client.Client {
+	var addresses []string
+	for _, n := range nodes {
+		addresses = append(addresses, n.HTTP())
+	}
+	c := client.New(client.Config{Addresses: addresses, Timeout: floetest.Patience})
+	t.Cleanup(c.Close)
+	return c
+}
+
+// waitApps waits until the list of applications pleases, as a node gives it.
+func waitApps(t testing.TB, n *floetest.Node, ok func([]api.App) error) {
+	t.Helper()
+	c := n.Client(5 * time.Second)
+	floetest.Eventually(t, floetest.Patience, func() error {
+		apps, err := c.Apps(context.Background())
+		if err != nil {
+			return err
+		}
+		return ok(apps)
+	})
+}
+
+// servedBy returns the nodes that serve applications, by the applications' names.
+func servedBy(n *floetest.Node) (map[string]string, error) {
+	apps, err := harness.LocalList[api.App](n, "/v1/apps")
+	out := map[string]string{}
+	for _, a := range apps {
+		out[a.Name] = a.Node
+	}
+	return out, err
+}
