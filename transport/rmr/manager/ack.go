@@ -166,7 +166,7 @@ func (m *Manager) callResend(app string) {
 			return
 		}
 		if a.Node == m.node {
-			_, _ = m.handleResend(ctx, m.node, []byte(app)) // if there is no session yet, it will start with a full table
+			_, _ = m.handleResend(ctx, m.node, []byte(app)) // a new session starts with a full table anyway
 			return
 		}
 		limited, cancel := context.WithTimeout(ctx, 2*time.Second)

@@ -123,7 +123,7 @@ func TestRefusedOrWithdrawnRequestAffectsNoOther(t *testing.T) {
 		register(t.Context(), "fourth:1", nil)
 		wg.Wait()
 		if apps := g.View().Apps; len(apps) != 4 {
-			t.Errorf("registered: %v", apps)
+			t.Errorf("apps = %v, want 4", apps)
 		}
 	})
 }

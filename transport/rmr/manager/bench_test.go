@@ -21,12 +21,12 @@ func BenchmarkChange(b *testing.B) {
 				b.Fatal(err)
 			}
 			b.Cleanup(fleet.Close)
-			waitAcked(b, g, m, fleet)
+			waitAcked(b, g, m, apps)
 			n := 1
 			for b.Loop() {
 				n++
 				g.load(b, "updatert|start", fmt.Sprintf("mse|100|-1|a:%d", 1+n%60000))
-				waitAcked(b, g, m, fleet)
+				waitAcked(b, g, m, apps)
 			}
 			if err := fleet.Faults(); err != nil {
 				b.Error(err)

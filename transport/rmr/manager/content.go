@@ -148,7 +148,8 @@ func (cc *contentCache) update(from, to *edition, who audience) *content {
 		defer func() { <-cc.encoders }()
 		return cc.encodeUpdate(from, to, d, who)
 	}
-	return entry.content(who, func() *content { return cc.encodeUpdate(from, to, d, audience{allEntries: who.allEntries}) })
+	who.own = nil // the shared text is not specific to one app
+	return entry.content(who, func() *content { return cc.encodeUpdate(from, to, d, who) })
 }
 
 func diffEditions(from, to *edition) difference {

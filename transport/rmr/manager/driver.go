@@ -144,18 +144,18 @@ func (d *driver) perform(a action) {
 		d.exited = m.removeSession(d)
 	case dialApp:
 		dials := make(chan dialResult, 1)
-		if m.spawn(func() { dials <- m.dial(m.ctx, a.address) }) {
+		if started := m.spawn(func() { dials <- m.dial(m.ctx, a.address) }); started {
 			d.dials = dials
 		}
 	case attachConn:
 		a.conn.setOwner(d)
-		if a.startReader && !m.addConn(a.conn) {
-			a.conn.close(closeNow)
+		if a.startReader {
+			m.addConn(a.conn)
 		}
 	case closeConn:
 		a.conn.close(a.mode)
 	case yieldConn:
-		if !m.post(a.replica, &tableRequest{conn: a.conn, control: a.control}) {
+		if posted := m.post(a.replica, &tableRequest{a.conn, a.control}); !posted {
 			a.conn.close(a.mode)
 		}
 	case setUserTimeout:

@@ -93,13 +93,13 @@ func (t *leaseTracker) recordResignation(node string) {
 func (m *Manager) watchLeases(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := m.cfg.Group.LeaderChanged()
-		leader, leads := m.cfg.Group.LeaderID(), m.cfg.Group.IsLeader()
+		leader, isLeader := m.cfg.Group.LeaderID(), m.cfg.Group.IsLeader()
 		m.tracker.observeLeader(leader, m.node, time.Now())
-		m.tracker.setLeading(leads, time.Now())
+		m.tracker.setLeading(isLeader, time.Now())
 		if err := m.assign(ctx); err != nil && ctx.Err() == nil {
 			m.warnings.Warn("cannot reassign the apps of dead nodes", "error", err)
 		}
-		if !leads && leader != m.node {
+		if !isLeader && leader != m.node {
 			wake.After(ctx, never, changed)
 			continue
 		}
@@ -134,11 +134,11 @@ func (t *leaseTracker) observeLeader(leader, self string, now time.Time) {
 	t.lastLeader = leader
 }
 
-func (t *leaseTracker) setLeading(leads bool, now time.Time) {
+func (t *leaseTracker) setLeading(isLeader bool, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
-	case !leads:
+	case !isLeader:
 		if !t.leadingSince.IsZero() { // resigned nodes may return under the next leader
 			clear(t.resigned)
 		}

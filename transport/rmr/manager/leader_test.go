@@ -7,30 +7,31 @@ import (
 	"testing"
 	"time"
 
+	"floe/cluster"
 	"floe/fsm"
 	"floe/scripts/floetest/memnet"
 )
 
 // A removed node that rejoins replays the log. Its earlier lease must not let it push those old tables.
-func TestLeaseCoversNoOlderCopy(t *testing.T) {
+func TestLeaseDoesNotCoverOlderState(t *testing.T) {
 	var l lease
 	soon := time.Now().Add(time.Hour)
 	if l.covers(9, 9) || !l.extend(soon, 10) || l.covers(9, 10) || l.covers(10, 9) || !l.covers(10, 10) {
-		t.Error("a lease that began at 10")
+		t.Error("wrong coverage for a lease that began at index 10")
 	}
 	if l.extend(soon, 20) || l.covers(19, 19) || !l.covers(20, 10) {
-		t.Error("renewed at 20")
+		t.Error("wrong coverage after a renewal at index 20")
 	}
 	l.drop()
 	if !l.extend(soon, 30) || l.covers(30, 29) || !l.covers(30, 30) {
-		t.Error("begun anew at 30")
+		t.Error("wrong coverage for a new lease at index 30")
 	}
 	if l.extend(soon, 5); !l.covers(5, 5) {
-		t.Error("the leader of another cluster is at 5")
+		t.Error("a lease from a leader at the lower index 5 does not cover that index")
 	}
 }
 
-func TestServing(t *testing.T) {
+func TestPlanMarksExpiredNodesOutAndMovesTheirApps(t *testing.T) {
 	now := time.Now()
 	v := &fsm.View{
 		Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}},
@@ -49,14 +50,14 @@ func TestServing(t *testing.T) {
 	}{
 		"all live":                {time.Hour, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, nil, "", "out [] in [] c>n2"},
 		"one is dead":             {time.Hour, map[string]time.Duration{"n1": limit + 1, "n2": 1, "n3": 1}, nil, "", "out [n1] in [] a>n2 c>n2"},
-		"heard just in time":      {time.Hour, map[string]time.Duration{"n1": limit, "n2": 1, "n3": 1}, nil, "", "out [] in [] c>n2"},
+		"renewed just in time":    {time.Hour, map[string]time.Duration{"n1": limit, "n2": 1, "n3": 1}, nil, "", "out [] in [] c>n2"},
 		"a new leader":            {limit, map[string]time.Duration{}, nil, "", "out [] in []"},
-		"a new leader that waits": {limit + 1, map[string]time.Duration{"n2": 1}, nil, "", "out [n1 n3] in [] a>n2 b>n2 c>n2"},
+		"a new leader has waited": {limit + 1, map[string]time.Duration{"n2": 1}, nil, "", "out [n1 n3] in [] a>n2 b>n2 c>n2"},
 		"back":                    {time.Hour, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, []string{"n1", "zz"}, "", "out [] in [n1 zz] c>n2"},
 		"still out":               {time.Hour, map[string]time.Duration{"n1": limit + 1, "n2": 1, "n3": 1}, []string{"n1"}, "", "out [] in [] a>n2 c>n2"},
 		"no leader":               {0, map[string]time.Duration{}, nil, "", "out [] in []"},
 		"resigned":                {time.Second, map[string]time.Duration{"n1": 1, "n2": 1, "n3": 1}, nil, "n1", "out [n1] in [] a>n2"},
-		"nobody with a listener":  {time.Hour, map[string]time.Duration{"n3": 1}, nil, "", "out [n1 n2] in [] a>n3 c>n3"},
+		"no live listener":        {time.Hour, map[string]time.Duration{"n3": 1}, nil, "", "out [n1 n2] in [] a>n3 c>n3"},
 	} {
 		r := newLeaseTracker()
 		for n, at := range known {
@@ -85,61 +86,82 @@ func TestServing(t *testing.T) {
 }
 
 // The new leader waits only for the previous leader's short lease, unless that node may also hold a regular one.
-func TestFormerLeaderIsOutSooner(t *testing.T) { memnet.Test(t, testFormerLeaderIsOutSooner) }
-
-func testFormerLeaderIsOutSooner(t *testing.T) {
-	const limit, own = 10 * time.Second, 5 * time.Second
-	v := &fsm.View{Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
-	for name, test := range map[string]struct {
-		leaders []string // the leaders before n1, for one second each
-		heard   bool
-		after   time.Duration
-	}{
-		"it led for long":    {[]string{"n2", "n2", "n2", "n2", "n2", "n2", ""}, false, own},
-		"it had just begun":  {[]string{"n3", "n2", ""}, false, limit - 2*time.Second},
-		"it had begun again": {[]string{"n2", "n2", "", "n2"}, false, limit - time.Second},
-		"another led since":  {[]string{"n2", "n3", ""}, false, limit},
-		"this one led since": {[]string{"n2", "n1", ""}, false, limit},
-		"it asked this one":  {[]string{"n2", "n2", ""}, true, limit},
-	} {
-		r, now := newLeaseTracker(), time.Now()
-		for _, leader := range append(test.leaders, "n1") {
-			now = now.Add(time.Second)
-			r.observeLeader(leader, "n1", now)
-			r.setLeading(leader == "n1", now)
-		}
-		if test.heard {
-			r.recordRenewal("n2", now)
-		}
-		for _, d := range []time.Duration{0, test.after, test.after + 1} {
-			if out := r.plan(v, now.Add(d), limit, own).Out; slices.Contains(out, "n2") != (d > test.after) {
-				t.Errorf("%s: out after %v: %v", name, d, out)
+func TestFormerLeaderIsMarkedOutSooner(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		const limit, own = 10 * time.Second, 5 * time.Second
+		v := &fsm.View{Servers: []fsm.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}
+		for name, test := range map[string]struct {
+			leaders []string // the leaders before n1, for one second each
+			heard   bool
+			after   time.Duration
+		}{
+			"it led for long":    {[]string{"n2", "n2", "n2", "n2", "n2", "n2", ""}, false, own},
+			"it led briefly":     {[]string{"n3", "n2", ""}, false, limit - 2*time.Second},
+			"it was re-elected":  {[]string{"n2", "n2", "", "n2"}, false, limit - time.Second},
+			"another led since":  {[]string{"n2", "n3", ""}, false, limit},
+			"this one led since": {[]string{"n2", "n1", ""}, false, limit},
+			"it renewed with n1": {[]string{"n2", "n2", ""}, true, limit},
+		} {
+			r, now := newLeaseTracker(), time.Now()
+			for _, leader := range append(test.leaders, "n1") {
+				now = now.Add(time.Second)
+				r.observeLeader(leader, "n1", now)
+				r.setLeading(leader == "n1", now)
+			}
+			if test.heard {
+				r.recordRenewal("n2", now)
+			}
+			for _, d := range []time.Duration{0, test.after, test.after + 1} {
+				if out := r.plan(v, now.Add(d), limit, own).Out; slices.Contains(out, "n2") != (d > test.after) {
+					t.Errorf("%s: out after %v: %v", name, d, out)
+				}
 			}
 		}
-	}
-	g := newFakeNode(t)
-	g.load(t, "mse|100|-1|a:1")
-	m := serve(t, g)
-	eventually(t, "the leader has a lease", m.lease.valid)
-	if left := m.lease.left(); left > m.cfg.ownLease() {
-		t.Errorf("it lasts %v", left)
-	}
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g)
+		eventually(t, "the leader has a lease", m.lease.valid)
+		if left := m.lease.left(); left > m.cfg.ownLease() {
+			t.Errorf("the leader's lease = %v, want at most %v", left, m.cfg.ownLease())
+		}
+	})
 }
 
-func TestLeasesOfNoLeader(t *testing.T) { memnet.Test(t, testLeasesOfNoLeader) }
+func TestOnlyTheLeaderGrantsLeasesAndOnlyToMembers(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		m := serve(t, g)
+		g.setQuorum(false)
+		if _, err := m.handleRenew(context.Background(), "n1", nil); err == nil {
+			t.Error("a follower granted a lease")
+		}
+		g.setQuorum(true)
+		if _, err := m.handleRenew(context.Background(), "stranger", nil); err == nil {
+			t.Error("a non-member was granted a lease")
+		}
+		if b, err := m.handleRenew(context.Background(), "n1", nil); err != nil || len(b) != 8 {
+			t.Errorf("handleRenew = %v, %v, want an 8-byte index", b, err)
+		}
+	})
+}
 
-func testLeasesOfNoLeader(t *testing.T) {
-	g := newFakeNode(t)
-	m := serve(t, g)
-	g.setQuorum(false)
-	if _, err := m.handleRenew(context.Background(), "n1", nil); err == nil {
-		t.Error("a lease without leading")
+var _ termProposer = (*cluster.Node)(nil)
+
+func TestLeasesCountFromTheStartOfATerm(t *testing.T) {
+	const lease = time.Second
+	v := &fsm.View{Servers: []fsm.Server{{ID: "n2"}, {ID: "n3"}}}
+	r, now := newLeaseTracker(), time.Now()
+	r.setLeading(true, now)
+	r.enterTerm(1, now)
+	r.plan(v, now, lease, lease)
+	r.recordResignation("n3")
+
+	now = now.Add(time.Minute) // another node was the leader meanwhile, unnoticed
+	r.enterTerm(3, now)
+	if out := r.plan(v, now.Add(lease), lease, lease).Out; len(out) != 0 {
+		t.Errorf("%v are out while their leases may be valid", out)
 	}
-	g.setQuorum(true)
-	if _, err := m.handleRenew(context.Background(), "stranger", nil); err == nil {
-		t.Error("a lease for who is not in the group")
-	}
-	if b, err := m.handleRenew(context.Background(), "n1", nil); err != nil || len(b) != 8 {
-		t.Errorf("%v, %v", b, err)
+	if out := r.plan(v, now.Add(lease+1), lease, lease).Out; len(out) != 2 {
+		t.Errorf("out after the leases have expired = %v, want n2 and n3", out)
 	}
 }

@@ -100,16 +100,14 @@ func (m *Manager) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
-	var ended []chan struct{}
+	var running sync.WaitGroup
 	for _, work := range []func(context.Context){m.follow, m.keepLease, m.watchLeases, m.commitAcks, m.resumePending} {
-		done := make(chan struct{})
-		if m.spawn(func() { defer close(done); work(ctx) }) {
-			ended = append(ended, done)
+		running.Add(1)
+		if started := m.spawn(func() { defer running.Done(); work(ctx) }); !started {
+			running.Done()
 		}
 	}
-	for _, done := range ended {
-		<-done
-	}
+	running.Wait()
 }
 
 // resignTimeout limits how long Shutdown waits for acknowledgements, and then for the leader.
@@ -247,7 +245,7 @@ func (m *Manager) driver(name string) *driver {
 // Serve accepts connections from apps until Shutdown closes l, and then returns nil. It may be called for several
 // listeners.
 func (m *Manager) Serve(l net.Listener) error {
-	if !m.addListener(l) {
+	if added := m.addListener(l); !added {
 		return l.Close()
 	}
 	_ = m.gate.Serve(m.ctx.Done(), l.Accept, m.accept) // fails only once l is closed
@@ -267,17 +265,17 @@ func (m *Manager) addListener(l net.Listener) bool {
 func (m *Manager) accept(nc net.Conn) {
 	c := newConn(m, nc)
 	c.accepted = true
-	if !m.addConn(c) {
+	if added := m.addConn(c); !added {
 		m.gate.Release(nc)
-		_ = nc.Close()
 	}
 }
 
-// addConn starts to read from c. It returns false if the manager has stopped.
+// addConn starts to read from c. If the manager has stopped, it closes c and returns false.
 func (m *Manager) addConn(c *conn) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
+		_ = c.nc.Close()
 		return false
 	}
 	m.conns[c] = struct{}{}

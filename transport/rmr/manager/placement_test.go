@@ -25,7 +25,7 @@ func largeView() *fsm.View {
 	return v
 }
 
-func TestTablesNameFewNodes(t *testing.T) {
+func TestTablesListALimitedNumberOfNodes(t *testing.T) {
 	v := largeView()
 	v.Distribution.Out = []string{"002", "060"}
 	for node, want := range map[string]string{"001": "[h001:1 h000:1]", "050": "[h050:1]", "060": "[h000:1 h001:1]"} {
@@ -42,7 +42,7 @@ func TestTablesNameFewNodes(t *testing.T) {
 	}
 }
 
-func TestWhoNeedsALease(t *testing.T) {
+func TestOnlyNodesThatAffectAppsNeedALease(t *testing.T) {
 	v := largeView()
 	expect := func(want ...string) {
 		t.Helper()
@@ -85,7 +85,7 @@ func TestLeaseCountsFromWhenItIsNeeded(t *testing.T) {
 	v.Apps = []fsm.App{{Name: "a", Node: "050", Control: []string{"h050:2"}}, {Name: "b", Node: "050", Control: []string{"x:2", "h070:2"}}}
 	after(time.Hour, "{[] [] []}")
 	if !r.nextExpiry.Equal(now.Add(lease)) {
-		t.Errorf("the leader looks again after %v", r.nextExpiry.Sub(now))
+		t.Errorf("next check after %v, want one lease", r.nextExpiry.Sub(now))
 	}
 	after(lease, "{[] [] []}")
 	after(1, "{[001 002] [] []}")
@@ -100,7 +100,7 @@ type watchedNode struct {
 
 func (g *watchedNode) View() *fsm.View { g.views.Add(1); return g.fakeNode.View() }
 
-func TestUnusedManagerSleeps(t *testing.T) {
+func TestUnusedManagerDoesNotPoll(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g := &watchedNode{fakeNode: newFakeNode(t)}
 		m := New(Config{Group: g})
@@ -109,7 +109,7 @@ func TestUnusedManagerSleeps(t *testing.T) {
 		time.Sleep(time.Minute)
 		g.views.Store(0)
 		if time.Sleep(10 * time.Minute); g.views.Load() != 0 {
-			t.Errorf("%d looks at the state", g.views.Load())
+			t.Errorf("calls of View = %d, want 0", g.views.Load())
 		}
 		g.load(t, "mse|100|-1|a:1")
 		if virtual.Wait(); !m.lease.valid() {

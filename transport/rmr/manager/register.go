@@ -186,7 +186,10 @@ func (m *Manager) resumePending(ctx context.Context) {
 		if err != nil {
 			m.log.Warn("dropping an unreadable registration", "file", path, "error", err)
 		}
-		for err == nil && m.commitPending(ctx, p) != nil {
+		for err == nil {
+			if err := m.commitPending(ctx, p); err == nil {
+				break
+			}
 			wake.After(ctx, time.Second, m.cfg.Group.LeaderChanged())
 			if ctx.Err() != nil {
 				return

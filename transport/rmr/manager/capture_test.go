@@ -61,7 +61,7 @@ func (a *actor) next() (m proto.Message, id string) {
 		a.t.Fatal(err)
 	}
 	if m.Type != proto.TypeTable || m.SubID != proto.NoSubID || len(m.Src) != 0 {
-		a.t.Fatalf("%+v", m)
+		a.t.Fatalf("message = %+v, want a table without source or subscription id", m)
 	}
 	head, _, _ := strings.Cut(string(m.Payload), "\n")
 	_, id, _ = strings.Cut(head, "|start|")
@@ -78,106 +78,104 @@ func (a *actor) begins(word string) (m proto.Message, id string) {
 	return m, id
 }
 
-// answer responds to a message with a captured frame, in which it replaces the table id was with id. If was is empty,
+// answer responds to a message with a captured frame, in which it replaces oldID with id. If oldID is empty,
 // the frame is sent unchanged.
-func (a *actor) answer(to proto.Message, frame []byte, was, id string) {
+func (a *actor) answer(to proto.Message, frame []byte, oldID, id string) {
 	a.t.Helper()
 	var m proto.Message
 	if err := proto.Parse(frame, &m); err != nil {
 		a.t.Fatal(err)
 	}
-	if was == "" {
+	if oldID == "" {
 		if _, err := a.nc.Write(frame); err != nil {
 			a.t.Fatal(err)
 		}
 		return
 	}
-	if !bytes.Contains(m.Payload, []byte(" "+was+" ")) {
-		a.t.Fatalf("%q is not about %s", m.Payload, was)
+	if !bytes.Contains(m.Payload, []byte(" "+oldID+" ")) {
+		a.t.Fatalf("%q is not about %s", m.Payload, oldID)
 	}
-	m.Payload, m.XID = bytes.Replace(m.Payload, []byte(was), []byte(id), 1), to.XID
+	m.Payload, m.XID = bytes.Replace(m.Payload, []byte(oldID), []byte(id), 1), to.XID
 	send(a.t, a.nc, m)
 }
 
 // The test replays a real app's request and each of its captured acknowledgements.
-func TestRecordedExchanges(t *testing.T) { memnet.Test(t, testRecordedExchanges) }
-
-func testRecordedExchanges(t *testing.T) {
-	g := newFakeNode(t)
-	g.load(t, "mse|100|-1|a:1")
-	m := serve(t, g)
-	a := newActor(t, dial(t, m.address))
-	if _, err := a.nc.Write(recording(t, "table-request")[0]); err != nil {
-		t.Fatal(err)
-	}
-	shows := func() AppStatus {
-		t.Helper()
-		list := m.Apps()
-		if len(list) != 1 || list[0].Name != "app0:43086" {
-			t.Fatalf("%+v", list)
+func TestManagerHandlesCapturedLibraryMessages(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		g := newFakeNode(t)
+		g.load(t, "mse|100|-1|a:1")
+		m := serve(t, g)
+		a := newActor(t, dial(t, m.address))
+		if _, err := a.nc.Write(recording(t, "table-request")[0]); err != nil {
+			t.Fatal(err)
 		}
-		return list[0]
-	}
-	settled := func() {
-		t.Helper()
-		eventually(t, "it is acknowledged", func() bool {
+		status := func() AppStatus {
+			t.Helper()
 			list := m.Apps()
-			return len(list) == 1 && list[0].Name == "app0:43086" && list[0].VersionAcked == g.View().TableVersion() && list[0].Error == ""
-		})
-	}
-	accepted := func(word, name, was string) {
-		t.Helper()
-		table, id := a.begins(word)
-		a.answer(table, recording(t, name)[0], was, id)
-		settled()
-	}
-	// refused sends a refusal and returns the full table that must follow.
-	refused := func(table proto.Message, id, name, was, what string) (full proto.Message, fullID string) {
-		t.Helper()
-		a.answer(table, recording(t, name)[0], was, id)
-		full, fullID = a.begins("newrt")
-		if got, want := shows().Error, fmt.Sprintf("%s version %d refused: %s", what, g.View().TableVersion(), id); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: %q, want %q", name, got, want)
+			if len(list) != 1 || list[0].Name != "app0:43086" {
+				t.Fatalf("apps = %+v, want only app0:43086", list)
+			}
+			return list[0]
 		}
-		return full, fullID
-	}
-	table, id := a.begins("newrt")
-	if want := "newrt|start|" + id + "\nmse|100|-1|a:1\nnewrt|end|1\n"; string(table.Payload) != want {
-		t.Errorf("got %q, want %q", table.Payload, want)
-	}
-	a.answer(table, recording(t, "table-push-ok")[0], "rt-1", id)
-	settled()
+		acked := func() {
+			t.Helper()
+			waitAckedWithoutError(t, g, m)
+			status() // checks the name
+		}
+		accepted := func(word, name, oldID string) {
+			t.Helper()
+			table, id := a.begins(word)
+			a.answer(table, recording(t, name)[0], oldID, id)
+			acked()
+		}
+		// refused sends a refusal and returns the full table that must follow.
+		refused := func(table proto.Message, id, name, oldID, what string) (full proto.Message, fullID string) {
+			t.Helper()
+			a.answer(table, recording(t, name)[0], oldID, id)
+			full, fullID = a.begins("newrt")
+			if got, want := status().Error, fmt.Sprintf("%s version %d refused: %s", what, g.View().TableVersion(), id); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: %q, want %q", name, got, want)
+			}
+			return full, fullID
+		}
+		table, id := a.begins("newrt")
+		if want := "newrt|start|" + id + "\nmse|100|-1|a:1\nnewrt|end|1\n"; string(table.Payload) != want {
+			t.Errorf("got %q, want %q", table.Payload, want)
+		}
+		a.answer(table, recording(t, "table-push-ok")[0], "rt-1", id)
+		acked()
 
-	g.load(t, "updatert|start", "mse|100|7|a:1")
-	accepted("updatert", "delta-push-ok", "up-1")
-	g.load(t, "updatert|start", "mme_ar|o:1|meid000 meid001")
-	accepted("meid_map", "meid-push-ok", "mm-1")
+		g.load(t, "updatert|start", "mse|100|7|a:1")
+		accepted("updatert", "delta-push-ok", "up-1")
+		g.load(t, "updatert|start", "mme_ar|o:1|meid000 meid001")
+		accepted("meid_map", "meid-push-ok", "mm-1")
 
-	g.load(t, "updatert|start", "mse|500|-1|a:1")
-	table, id = a.begins("updatert")
-	table, id = refused(table, id, "delta-push-err", "up-2", "update to")
-	table, id = refused(table, id, "table-push-err", "rt-2", "table of")
-	a.answer(table, recording(t, "table-push-ok")[0], "rt-1", id)
-	settled()
+		g.load(t, "updatert|start", "mse|500|-1|a:1")
+		table, id = a.begins("updatert")
+		table, id = refused(table, id, "delta-push-err", "up-2", "update to")
+		table, id = refused(table, id, "table-push-err", "rt-2", "table of")
+		a.answer(table, recording(t, "table-push-ok")[0], "rt-1", id)
+		acked()
 
-	g.load(t, "updatert|start", "mme_ar|o:1|meid002")
-	table, id = a.begins("meid_map")
-	table, id = refused(table, id, "meid-push-err", "mm-2", "MEID map update to")
-	// floe never sends two tables in one message, so it must ignore the second acknowledgement.
-	both := recording(t, "two-tables-one-message")
-	a.answer(table, both[0], "rt-3", id)
-	a.answer(table, both[1], "", "")
-	settled()
-	g.load(t, "updatert|start", "mse|501|-1|a:1")
-	accepted("updatert", "delta-push-ok", "up-1")
-	if got := m.Stats(); got.Refusals != 3 || got.Unanswered != 0 || got.BadInput != 0 {
-		t.Errorf("%+v", got)
-	}
+		g.load(t, "updatert|start", "mme_ar|o:1|meid002")
+		table, id = a.begins("meid_map")
+		table, id = refused(table, id, "meid-push-err", "mm-2", "MEID map update to")
+		// floe never sends two tables in one message, so it must ignore the second acknowledgement.
+		both := recording(t, "two-tables-one-message")
+		a.answer(table, both[0], "rt-3", id)
+		a.answer(table, both[1], "", "")
+		acked()
+		g.load(t, "updatert|start", "mse|501|-1|a:1")
+		accepted("updatert", "delta-push-ok", "up-1")
+		if got := m.Stats(); got.Refusals != 3 || got.Unanswered != 0 || got.BadInput != 0 {
+			t.Errorf("unexpected stats: %+v", got)
+		}
+	})
 }
 
 // An app with an incomplete table refuses that table when the next one starts, and then accepts the new one. The
 // refusal counts only if both tables have the same id, in which case the table is sent again.
-func TestRecordedAnswersToATableAfterATornOne(t *testing.T) {
+func TestRefusalOfIncompleteTableCountsOnlyForSameID(t *testing.T) {
 	for _, same := range []bool{false, true} {
 		memnet.Run(t, fmt.Sprintf("same=%v", same), func(t *testing.T) {
 			g := newFakeNode(t)
@@ -188,15 +186,15 @@ func TestRecordedAnswersToATableAfterATornOne(t *testing.T) {
 			g.load(t, lines...)
 			m := serve(t, g, func(c *Config) { c.Chunk = 1000 })
 			l := memnet.Listen(t)
-			asks := newActor(t, dial(t, m.address))
-			send(t, asks.nc, request("app0:43086", l.Addr().String()))
-			_, torn := asks.begins("newrt")
+			requester := newActor(t, dial(t, m.address))
+			send(t, requester.nc, request("app0:43086", l.Addr().String()))
+			_, incomplete := requester.begins("newrt")
 			want := uint64(1)
 			if !same {
 				want = 0
 				g.load(t, "updatert|start", "mse|100|-1|a:1")
 			}
-			_ = asks.nc.Close()
+			_ = requester.nc.Close()
 			nc, err := l.Accept()
 			if err != nil {
 				t.Fatal(err)
@@ -204,27 +202,24 @@ func TestRecordedAnswersToATableAfterATornOne(t *testing.T) {
 			defer nc.Close()
 			a, answers := newActor(t, nc), recording(t, "table-push-chunked")
 			table, id := a.begins("newrt")
-			if (id == torn) != same {
-				t.Errorf("id %s after %s", id, torn)
+			if (id == incomplete) != same {
+				t.Errorf("id %s after %s", id, incomplete)
 			}
-			a.answer(table, answers[0], "rt-4", torn)
+			a.answer(table, answers[0], "rt-4", incomplete)
 			for !strings.Contains(string(table.Payload), "newrt|end") {
 				table, _ = a.next()
 			}
 			a.answer(table, answers[1], "rt-4", id)
-			eventually(t, "it is acknowledged", func() bool {
-				list := m.Apps()
-				return len(list) == 1 && list[0].VersionAcked == g.View().TableVersion() && list[0].Error == ""
-			})
+			waitAckedWithoutError(t, g, m)
 			if got := m.Stats(); got.Refusals != want || got.BadInput != 0 {
-				t.Errorf("%+v", got)
+				t.Errorf("unexpected stats: %+v", got)
 			}
 		})
 	}
 }
 
 // Any late acknowledgement, even a refusal, proves that the peer is the app, so the connection is kept.
-func TestLateAnswersAreAnswers(t *testing.T) {
+func TestLateAcknowledgementConfirmsTheConnection(t *testing.T) {
 	for _, name := range []string{"table-push-ok", "table-push-err"} {
 		memnet.Run(t, name, func(t *testing.T) {
 			g := newFakeNode(t)
@@ -240,14 +235,11 @@ func TestLateAnswersAreAnswers(t *testing.T) {
 			a := newActor(t, nc)
 			a.begins("newrt")
 			table, id := a.begins("newrt") // the next repeat is delayed by the backoff
-			eventually(t, "nobody waits for the answer", func() bool { return m.Stats().Unanswered >= 2 })
+			eventually(t, "both tables have timed out", func() bool { return m.Stats().Unanswered >= 2 })
 			a.answer(table, recording(t, name)[0], map[string]string{"table-push-ok": "rt-1", "table-push-err": "rt-2"}[name], id)
 			table, id = a.begins("newrt")
 			a.answer(table, recording(t, "table-push-ok")[0], "rt-1", id)
-			eventually(t, "it is acknowledged", func() bool {
-				list := m.Apps()
-				return len(list) == 1 && list[0].Error == "" && list[0].VersionAcked > 0
-			})
+			waitAckedWithoutError(t, g, m)
 		})
 	}
 }

@@ -45,7 +45,7 @@ func (g *countingNode) Call(ctx context.Context, node, method string, body []byt
 	return g.Group.Call(ctx, node, method, body)
 }
 
-func TestLeaseOfANonVoter(t *testing.T) {
+func TestNonVoterLeaseIsLongerInALargeCluster(t *testing.T) {
 	needs.Time(t)
 	for _, test := range []struct {
 		nodes    int
@@ -98,7 +98,7 @@ func TestLeaseOfANonVoter(t *testing.T) {
 	}
 }
 
-func TestLeaderOutwaitsLeasesOfALargerCluster(t *testing.T) {
+func TestLeaderWaitsForLongLeasesAfterClusterShrinks(t *testing.T) {
 	v := largeView()
 	for i := range v.Members {
 		v.Members[i].NonVoter = i != 10 // node 10 is about to be promoted
@@ -110,6 +110,6 @@ func TestLeaderOutwaitsLeasesOfALargerCluster(t *testing.T) {
 	}
 	v.Servers = v.Servers[:largeCluster/2+1]
 	if extraLease(v, "011") != 0 || extraWait(v, "011") <= longerLease || extraWait(v, "050") <= longerLease || extraWait(v, "000") != 0 {
-		t.Error("after removals, the leases of non-voters and removed nodes are short, but still waited for")
+		t.Error("after removals, want short new leases, but a long wait for non-voters and removed nodes")
 	}
 }
