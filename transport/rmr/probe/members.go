@@ -2,20 +2,20 @@ package probe
 
 import (
 	"slices"
+	"time"
 
+	"floe/cluster/wake"
 	"floe/routing"
 )
 
-// members are the endpoints that can be withdrawn from a table: those of
-// groups that have several.
+// members lists the endpoints that can be withdrawn from a table: those in groups of two or more.
 type members struct {
 	table     *routing.Table
 	endpoints []string   // sorted
-	groups    [][]string // of several members
+	groups    [][]string // only groups of two or more
 }
 
-// membersOf looks at each group once: entries of one load that say the same
-// have one between them.
+// membersOf collects the members of t. Equal entries of one load share their groups' memory, so each is visited once.
 func membersOf(t *routing.Table) *members {
 	m := &members{table: t}
 	seen := map[*string]bool{}
@@ -37,7 +37,8 @@ func membersOf(t *routing.Table) *members {
 func (m *members) add(group []string) {
 	group = slices.DeleteFunc(slices.Clone(group), isTopic)
 	slices.Sort(group)
-	if group = slices.Compact(group); len(group) > 1 {
+	group = slices.Compact(group)
+	if len(group) > 1 {
 		m.groups = append(m.groups, group)
 		m.endpoints = append(m.endpoints, group...)
 	}
@@ -53,9 +54,8 @@ func (m *members) has(endpoint string) bool {
 	return found
 }
 
-// sparing returns the dead without those that are the last of a group: of
-// a group that is dead as a whole, the first member stays.
-func (m *members) sparing(dead map[string]bool) []string {
+// withdrawable returns the dead endpoints, except for the first member of each group whose members are all dead.
+func (m *members) withdrawable(dead map[string]bool) []string {
 	spared := map[string]bool{}
 	for _, g := range m.groups {
 		if !slices.ContainsFunc(g, func(e string) bool { return !dead[e] || spared[e] }) {
@@ -70,3 +70,45 @@ func (m *members) sparing(dead map[string]bool) []string {
 	}
 	return out
 }
+
+const (
+	maxFailures = 2           // consecutive failures that make an endpoint dead
+	minRecovery = time.Second // how long it must then respond to count as alive,
+	maxRecovery = time.Minute // doubling each time up to this limit
+)
+
+// health is this node's view of one endpoint.
+type health struct {
+	probes          int
+	failed          int // consecutive failures
+	dead            bool
+	recoveringSince time.Time     // the first success since it was found dead
+	recovery        time.Duration // how long it must respond to count as alive
+	backoff         wake.Backoff  // yields recovery
+}
+
+// record adds the result of one probe.
+func (h *health) record(err error, now time.Time) {
+	h.probes++
+	if err != nil {
+		h.failed++
+		h.recoveringSince = time.Time{}
+		if h.failed >= maxFailures && !h.dead {
+			h.dead = true
+			h.backoff.Min, h.backoff.Max = minRecovery, maxRecovery
+			h.recovery = h.backoff.Next()
+		}
+		return
+	}
+	h.failed = 0
+	switch {
+	case !h.dead:
+	case h.recoveringSince.IsZero():
+		h.recoveringSince = now
+	case now.Sub(h.recoveringSince) >= h.recovery:
+		h.dead = false
+	}
+}
+
+// settled reports whether there have been enough probes to find the endpoint dead.
+func (h *health) settled() bool { return h.probes >= maxFailures }

@@ -1,3 +1,11 @@
+// Package probe detects dead endpoints in round-robin groups, so that they can be withdrawn from route tables.
+//
+// The RMR library does not skip a dead member of a group: every n-th message fails, and a stopped member blocks its
+// senders. So each node keeps connecting to the members and reports the failures to the leader. The leader withdraws an
+// endpoint that two nodes find dead, and restores it when it responds again. The withdrawn endpoints are replicated in
+// fsm.Distribution.Dead, which the relay and the route manager follow.
+//
+// Start reading at [Prober.Run]. DESIGN.md explains the rules.
 package probe
 
 import (
@@ -12,10 +20,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"floe/cluster/wake"
 	"floe/fsm"
 )
 
-// Group is what a [Prober] needs of the cluster; *cluster.Node has it.
+// Group is the part of the cluster that a [Prober] needs. *cluster.Node implements it.
 type Group interface {
 	ID() string
 	View() *fsm.View
@@ -25,54 +34,53 @@ type Group interface {
 	Call(ctx context.Context, node, method string, body []byte) ([]byte, error)
 }
 
-// Config says what a [Prober] needs. Group must be given.
+// Config configures a [Prober]. Only Group is required.
 type Config struct {
 	Group Group
-	// Looks has this node connect to the members. Without, it only decides
-	// what others report, where it leads.
+	// Looks enables probing from this node. Without it, the node only evaluates other nodes' reports while it leads.
 	Looks bool
-	// Every is how often a member is asked, Timeout how long it may take to
-	// answer; 300 ms each.
+	// Every is the interval between probes of an endpoint, and Timeout limits one probe. Both default to 300 ms.
 	Every, Timeout time.Duration
-	// Log gets what a person must know; nil is silence.
+	// Log is optional.
 	Log hclog.Logger
 }
 
-// Method is the call by which a node tells the leader what it found.
+// Method is the call by which a node sends its report to the leader.
 const Method = "rmr.probe"
 
 const (
-	// workers is how many members are asked at a time.
+	// workers limits the concurrent probes.
 	workers = 64
-	// perSecond is how many are asked in a second at most: where there are more
-	// than can be asked at each turn, a node has other things to do, too.
+	// perSecond limits the probe rate, so that a large table does not use up the node's CPU.
 	perSecond = 1000
 )
 
-// Prober looks after the members of groups. Its methods are safe for
-// concurrent use.
+// Prober probes the members of groups and, on the leader, withdraws and restores them. It is safe for concurrent use.
 type Prober struct {
 	config Config
 	log    hclog.Logger
 	dial   func(ctx context.Context, endpoint string) error
 
-	reported chan struct{} // holds one; ends sleep
+	reported wake.Signal // wakes sleep
 
-	mu       sync.Mutex
-	members  *members
-	opinions map[string]*opinion
-	judge    *judge // nil unless this node leads
-	problem  string
+	mu      sync.Mutex
+	members *members
+	health  map[string]*health
+	tally   *tally // nil unless this node is the leader
+	problem string
 }
 
-// New returns a Prober that does nothing before Run.
+// New returns a Prober. Start it with Run.
 func New(config Config) *Prober {
 	config.Every = cmp.Or(config.Every, 300*time.Millisecond)
 	config.Timeout = cmp.Or(config.Timeout, 300*time.Millisecond)
 	if config.Log == nil {
 		config.Log = hclog.NewNullLogger()
 	}
-	return &Prober{config: config, log: config.Log, dial: connect, reported: make(chan struct{}, 1), members: &members{}, opinions: map[string]*opinion{}}
+	return &Prober{
+		config: config, log: config.Log, dial: connect, reported: wake.NewSignal(),
+		members: &members{}, health: map[string]*health{},
+	}
 }
 
 // connect opens a connection to an endpoint and closes it.
@@ -85,128 +93,117 @@ func connect(ctx context.Context, endpoint string) error {
 	return c.Close()
 }
 
-// Handle answers the reports of other nodes; register it under [Method].
+// Handle receives the reports of other nodes. Register it under [Method].
 func (p *Prober) Handle(_ context.Context, from string, body []byte) ([]byte, error) {
 	var r report
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, fmt.Errorf("report of node %s: %w", from, err)
 	}
-	p.hear(from, r)
+	p.receive(from, r)
 	return nil, nil
 }
 
-func (p *Prober) hear(from string, r report) {
+func (p *Prober) receive(from string, r report) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.judge != nil {
-		p.judge.reports[from] = heard{r, time.Now()}
+	if p.tally != nil {
+		p.tally.reports[from] = timedReport{r, time.Now()}
 	}
-	select {
-	case p.reported <- struct{}{}:
-	default:
-	}
+	p.reported.Notify()
 }
 
-// Problem says in words what keeps members from being withdrawn, "" if
-// nothing does.
+// Problem describes what prevents endpoints from being withdrawn, or returns "".
 func (p *Prober) Problem() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.problem
 }
 
-// Run looks, reports and decides until ctx ends. To look may take long, where
-// many do not answer: what is known is reported meanwhile.
+// Run probes, reports and decides until ctx is done. Probing has its own goroutine, so that reports continue while many
+// timeouts slow down a round.
 func (p *Prober) Run(ctx context.Context) error {
-	var looking sync.WaitGroup
-	defer looking.Wait()
+	var probing sync.WaitGroup
+	defer probing.Wait()
 	if p.config.Looks {
-		looking.Go(func() { p.repeat(ctx, p.look) })
+		probing.Go(func() { p.repeat(ctx, p.probeAll) })
 	}
 	p.repeat(ctx, func(ctx context.Context) time.Duration {
 		p.sleep(ctx)
-		p.follow()
-		p.tell(ctx)
+		p.updateMembers()
+		p.sendReport(ctx)
 		p.decide(ctx)
 		return 0
 	})
 	return nil
 }
 
-// sleep waits for a report or a change of the state, if this node has nothing to
-// probe or decide. A Group that does not announce changes is polled.
+// sleep waits for a report or a state change if this node has nothing to probe or decide. It returns at once if the
+// Group does not announce changes.
 func (p *Prober) sleep(ctx context.Context) {
 	g, announces := p.config.Group.(interface{ Changed() <-chan struct{} })
 	if !announces || p.config.Looks {
 		return
 	}
 	changed := g.Changed()
-	if len(p.config.Group.View().Distribution.Dead) > 0 || !p.dismissJudge() {
+	if len(p.config.Group.View().Distribution.Dead) > 0 {
 		return
 	}
-	select {
-	case <-changed:
-	case <-p.reported:
-	case <-ctx.Done():
+	if idle := p.dropIdleTally(); idle {
+		wake.On(ctx, changed, p.reported)
 	}
 }
 
-// dismissJudge drops a judge that has waited for reports in vain, and reports whether
-// none is left. One that slept could miss a change of leader.
-func (p *Prober) dismissJudge() bool {
+// dropIdleTally drops a tally that has received no reports, and reports whether there is none left. A tally must not
+// survive sleep, during which it could miss a leader change.
+func (p *Prober) dropIdleTally() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.judge != nil && len(p.judge.reports) == 0 && p.judge.complete(time.Now()) {
-		p.judge = nil
+	if p.tally != nil && len(p.tally.reports) == 0 && p.tally.complete(time.Now()) {
+		p.tally = nil
 	}
-	return p.judge == nil
+	return p.tally == nil
 }
 
-// repeat does something every so often until ctx ends, and not sooner again than it says.
+// repeat calls do until ctx is done. The interval is Config.Every, or the duration that do returns if that is longer.
 func (p *Prober) repeat(ctx context.Context, do func(context.Context) time.Duration) {
-	for {
+	for ctx.Err() == nil {
 		began := time.Now()
-		rest := time.NewTimer(time.Until(began.Add(max(do(ctx), p.config.Every))))
-		select {
-		case <-rest.C:
-		case <-ctx.Done():
-			rest.Stop()
-			return
-		}
+		interval := max(do(ctx), p.config.Every)
+		wake.After(ctx, interval-time.Since(began))
 	}
 }
 
-// follow has the members be those of the table in use; where nobody looks
-// there are none, since a large table takes a while to go through.
-func (p *Prober) follow() *members {
+// updateMembers returns the members of the current table. If no node probes, it returns none, because scanning a large
+// table is slow.
+func (p *Prober) updateMembers() *members {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.config.Group.View()
-	told := p.judge != nil && len(p.judge.reports) > 0
-	if !p.config.Looks && !told && len(v.Distribution.Dead) == 0 {
+	hasReports := p.tally != nil && len(p.tally.reports) > 0
+	if !p.config.Looks && !hasReports && len(v.Distribution.Dead) == 0 {
 		p.members = &members{}
 		return p.members
 	}
 	if t := v.Routes.State().Table; t != p.members.table {
 		p.members = membersOf(t)
-		for e := range p.opinions {
+		for e := range p.health {
 			if !p.members.has(e) {
-				delete(p.opinions, e)
+				delete(p.health, e)
 			}
 		}
 	}
 	return p.members
 }
 
-// look asks every member once, and returns how long that has to take.
-func (p *Prober) look(ctx context.Context) time.Duration {
-	m := p.follow()
+// probeAll probes every member once, and returns the minimum duration of the round under the rate limit.
+func (p *Prober) probeAll(ctx context.Context) time.Duration {
+	m := p.updateMembers()
 	work := make(chan string)
-	var asking sync.WaitGroup
+	var probing sync.WaitGroup
 	for range min(workers, len(m.endpoints)) {
-		asking.Go(func() {
+		probing.Go(func() {
 			for e := range work {
-				p.ask(ctx, e)
+				p.probe(ctx, e)
 			}
 		})
 	}
@@ -217,39 +214,38 @@ func (p *Prober) look(ctx context.Context) time.Duration {
 		work <- e
 	}
 	close(work)
-	asking.Wait()
+	probing.Wait()
 	return time.Duration(len(m.endpoints)) * time.Second / perSecond
 }
 
-func (p *Prober) ask(ctx context.Context, endpoint string) {
+func (p *Prober) probe(ctx context.Context, endpoint string) {
 	limited, cancel := context.WithTimeout(ctx, p.config.Timeout)
 	defer cancel()
 	err := p.dial(limited, endpoint)
 	if ctx.Err() != nil {
-		return // it says nothing of the endpoint
+		return // the error is not the endpoint's fault
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.members.has(endpoint) {
 		return // the table has changed meanwhile
 	}
-	o := p.opinions[endpoint]
-	if o == nil {
-		o = &opinion{}
-		p.opinions[endpoint] = o
+	h := p.health[endpoint]
+	if h == nil {
+		h = &health{}
+		p.health[endpoint] = h
 	}
-	o.note(err, time.Now())
+	h.record(err, time.Now())
 }
 
-// tell reports to the leader.
-func (p *Prober) tell(ctx context.Context) {
+func (p *Prober) sendReport(ctx context.Context) {
 	leader := p.config.Group.LeaderID()
 	if !p.config.Looks || leader == "" {
 		return
 	}
 	r := p.report()
 	if leader == p.config.Group.ID() {
-		p.hear(leader, r)
+		p.receive(leader, r)
 		return
 	}
 	body, err := json.Marshal(r)
@@ -268,20 +264,20 @@ func (p *Prober) report() report {
 	defer p.mu.Unlock()
 	r := report{Settled: true}
 	for _, e := range p.members.endpoints {
-		o := p.opinions[e]
-		if o == nil || !o.settled() {
+		h := p.health[e]
+		if h == nil || !h.settled() {
 			r.Settled = false
 			continue
 		}
 		r.Known++
-		if o.dead {
+		if h.dead {
 			r.Dead = append(r.Dead, e)
 		}
 	}
 	return r
 }
 
-// decide does the leader's part.
+// decide commits the leader's verdict, if there is one.
 func (p *Prober) decide(ctx context.Context) {
 	op := p.verdict()
 	if len(op.Dead)+len(op.Alive) == 0 {
@@ -290,14 +286,14 @@ func (p *Prober) decide(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if _, err := p.config.Group.Propose(limited, op, "probe"); err != nil {
-		p.log.Debug("members found dead were not withdrawn", "error", err)
+		p.log.Debug("cannot commit the probe results", "error", err)
 		return
 	}
 	if len(op.Dead) > 0 {
-		p.log.Warn("unreachable endpoints withdrawn from tables", "endpoints", some(op.Dead))
+		p.log.Warn("unreachable endpoints withdrawn from tables", "endpoints", abbreviate(op.Dead))
 	}
 	if len(op.Alive) > 0 {
-		p.log.Info("endpoints restored to tables", "endpoints", some(op.Alive))
+		p.log.Info("endpoints restored to tables", "endpoints", abbreviate(op.Alive))
 	}
 }
 
@@ -306,14 +302,14 @@ func (p *Prober) verdict() fsm.SetProbed {
 	defer p.mu.Unlock()
 	now := time.Now()
 	if !p.config.Group.IsLeader() {
-		p.judge, p.problem = nil, ""
+		p.tally, p.problem = nil, ""
 		return fsm.SetProbed{}
 	}
-	if p.judge == nil {
-		p.judge = &judge{since: now, reports: map[string]heard{}}
+	if p.tally == nil {
+		p.tally = &tally{since: now, reports: map[string]timedReport{}}
 	}
 	v := p.config.Group.View()
-	op, problem := p.judge.decide(p.members, v.Distribution.Dead, len(v.Members), now)
+	op, problem := p.tally.decide(p.members, v.Distribution.Dead, len(v.Members), now)
 	if problem != "" && problem != p.problem {
 		p.log.Warn(problem)
 	}
@@ -321,8 +317,8 @@ func (p *Prober) verdict() fsm.SetProbed {
 	return op
 }
 
-// some returns so many names as a line of a log bears.
-func some(names []string) []string {
+// abbreviate shortens a list of names for a log line.
+func abbreviate(names []string) []string {
 	if len(names) > 10 {
 		return append(slices.Clone(names[:10]), fmt.Sprintf("and %d more", len(names)-10))
 	}

@@ -13,34 +13,31 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
 	"floe/fsm"
 	"floe/routing"
+	"floe/scripts/floetest/fakecluster"
 	"floe/scripts/floetest/memnet"
 	"floe/scripts/floetest/poll"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// group is the cluster of a test: nodes that share one state.
-type group struct {
-	mu      sync.Mutex
-	state   *fsm.State
-	index   uint64
+// testCluster is a set of nodes that share one state.
+type testCluster struct {
+	*fakecluster.Cluster
 	probers map[string]*Prober
-	cutOff  string // a node whose calls fail
 }
 
-func newGroup(t *testing.T, table string) *group {
-	g := &group{state: fsm.New(fsm.Config{}), probers: map[string]*Prober{}}
+func newTestCluster(t *testing.T, table string) *testCluster {
+	g := &testCluster{fakecluster.New(fsm.New(fsm.Config{})), map[string]*Prober{}}
 	g.propose(t, fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion})
 	g.load(t, table)
 	return g
 }
 
-func (g *group) load(t *testing.T, table string) {
+func (g *testCluster) load(t *testing.T, table string) {
 	t.Helper()
 	p := routing.Parse("newrt|start\n"+table+"newrt|end\n", routing.Options{})
 	if p.Err() != nil {
@@ -49,52 +46,33 @@ func (g *group) load(t *testing.T, table string) {
 	g.propose(t, fsm.ChangeRoutes{Blocks: fsm.RouteBlocks(p.Update)})
 }
 
-func (g *group) propose(t *testing.T, op fsm.Op) {
+func (g *testCluster) propose(t *testing.T, op fsm.Op) {
 	t.Helper()
-	if _, err := g.apply(op); err != nil {
+	if _, err := g.Commit(op); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (g *group) apply(op fsm.Op) (fsm.Result, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	b, err := fsm.Command{Op: op}.Encode()
-	if err != nil {
-		return fsm.Result{}, err
-	}
-	g.index++
-	r := g.state.Apply(&raft.Log{Index: g.index, Term: 1, Type: raft.LogCommand, Data: b}).(fsm.Result)
-	return r, r.Err()
-}
-
-// node is one node of a group; n1 leads.
+// node implements Group. n1 is the leader.
 type node struct {
-	*group
+	*testCluster
 	id string
 }
 
 func (n node) ID() string       { return n.id }
-func (n node) View() *fsm.View  { return n.state.View() }
 func (n node) IsLeader() bool   { return n.id == "n1" }
 func (n node) LeaderID() string { return "n1" }
-func (n node) Propose(_ context.Context, op fsm.Op, _ string) (fsm.Result, error) {
-	return n.apply(op)
-}
 func (n node) Call(ctx context.Context, to, _ string, body []byte) ([]byte, error) {
-	if n.cutOff == n.id {
-		return nil, errors.New("cut off")
-	}
 	return n.probers[to].Handle(ctx, n.id, body)
 }
 
-// run has nodes look after members until the test ends.
-func (g *group) run(t *testing.T, ids ...string) {
-	g.make(t, ids...)
+// run runs a prober on each node until the test ends.
+func (g *testCluster) run(t *testing.T, ids ...string) {
+	g.addProbers(t, ids...)
 	g.start(t)
 }
 
-func (g *group) make(t *testing.T, ids ...string) {
+func (g *testCluster) addProbers(t *testing.T, ids ...string) {
 	for _, id := range ids {
 		g.propose(t, fsm.SetMember{Member: fsm.Member{ID: id}})
 		g.probers[id] = New(Config{Group: node{g, id}, Looks: true})
@@ -108,7 +86,7 @@ func (g *group) make(t *testing.T, ids ...string) {
 	}
 }
 
-func (g *group) start(t *testing.T) {
+func (g *testCluster) start(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	for _, p := range g.probers {
@@ -117,12 +95,12 @@ func (g *group) start(t *testing.T) {
 	t.Cleanup(func() { cancel(); running.Wait() })
 }
 
-func (g *group) dead() []string { return g.state.View().Distribution.Dead }
+func (g *testCluster) dead() []string { return g.View().Distribution.Dead }
 
 var eventually = poll.Until
 
-// expectDead checks which endpoints are withdrawn after some time.
-func (g *group) expectDead(t *testing.T, after time.Duration, want ...string) {
+// expectDead waits, and then checks which endpoints are withdrawn.
+func (g *testCluster) expectDead(t *testing.T, after time.Duration, want ...string) {
 	t.Helper()
 	time.Sleep(after)
 	if got := g.dead(); !slices.Equal(got, want) {
@@ -136,32 +114,30 @@ func threeMembers(t *testing.T) (table string, last net.Listener) {
 	return fmt.Sprintf("mse|5|-1|%s,%s,%s\nmse|6|-1|%[1]s\n", a.Addr(), b.Addr(), c.Addr()), c
 }
 
-func TestDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
-	memnet.Test(t, testDeadMemberIsWithdrawnAndComesBack)
-}
-
-func testDeadMemberIsWithdrawnAndComesBack(t *testing.T) {
-	table, l := threeMembers(t)
-	g := newGroup(t, table)
-	g.run(t, "n1", "n2", "n3")
-	g.expectDead(t, 2*fresh+time.Millisecond)
-	_ = l.Close()
-	g.expectDead(t, 1500*time.Millisecond, l.Addr().String())
-	memnet.ListenAt(t, l.Addr().String())
-	g.expectDead(t, firstWay, l.Addr().String())
-	g.expectDead(t, 1500*time.Millisecond)
+func TestDeadMemberIsWithdrawnAndRestored(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		table, l := threeMembers(t)
+		g := newTestCluster(t, table)
+		g.run(t, "n1", "n2", "n3")
+		g.expectDead(t, 2*reportTTL+time.Millisecond)
+		_ = l.Close()
+		g.expectDead(t, 1500*time.Millisecond, l.Addr().String())
+		memnet.ListenAt(t, l.Addr().String())
+		g.expectDead(t, minRecovery, l.Addr().String())
+		g.expectDead(t, 1500*time.Millisecond)
+	})
 }
 
 // Once the backlog of a stopped process is full, the kernel ignores attempts to connect.
-func TestStoppedMemberIsWithdrawn(t *testing.T) { memnet.Test(t, testStoppedMemberIsWithdrawn) }
-
-func testStoppedMemberIsWithdrawn(t *testing.T) {
-	table, l := threeMembers(t)
-	g := newGroup(t, table)
-	g.run(t, "n1", "n2")
-	g.expectDead(t, 2*fresh+time.Millisecond)
-	memnet.Of(t).Blackhole(l.Addr().String())
-	g.expectDead(t, 2*time.Second, l.Addr().String())
+func TestStoppedMemberIsWithdrawn(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		table, l := threeMembers(t)
+		g := newTestCluster(t, table)
+		g.run(t, "n1", "n2")
+		g.expectDead(t, 2*reportTTL+time.Millisecond)
+		memnet.Of(t).Blackhole(l.Addr().String())
+		g.expectDead(t, 2*time.Second, l.Addr().String())
+	})
 }
 
 // The library listens with a backlog of one, so a few probes fill the backlog of a stopped process.
@@ -187,59 +163,58 @@ func TestConnectFailsOnceTheBacklogIsFull(t *testing.T) {
 	t.Error("20 probes succeeded, although the listener accepts no connection")
 }
 
-// Where many don't answer it takes long to ask all of them: longer than a report counts. It is
-// reported and agreed upon all the same, once, and what is withdrawn stays so.
-func TestManyThatDoNotAnswer(t *testing.T) { memnet.Test(t, testManyThatDoNotAnswer) }
-
-func testManyThatDoNotAnswer(t *testing.T) {
-	var table strings.Builder
-	for i := range 10 {
-		fmt.Fprintf(&table, "mse|%d|-1|dead%d:1", 100+i, i)
-		for j := range 20 {
-			fmt.Fprintf(&table, ",alive%d-%d:1", i, j)
-		}
-		table.WriteString("\n")
-	}
-	g := newGroup(t, table.String())
-	slow := make(chan struct{})
-	release := sync.OnceFunc(func() { close(slow) })
-	t.Cleanup(release)
-	var asked atomic.Int32
-	g.make(t, "n1", "n2")
-	for _, p := range g.probers {
-		p.dial = func(ctx context.Context, endpoint string) error {
-			if strings.HasPrefix(endpoint, "dead") {
-				return errors.New("refused")
+// A round of probes takes longer than a report is valid. Reports must continue, so that withdrawn endpoints stay out.
+func TestSlowProbeRoundKeepsEndpointsWithdrawn(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var table strings.Builder
+		for i := range 10 {
+			fmt.Fprintf(&table, "mse|%d|-1|dead%d:1", 100+i, i)
+			for j := range 20 {
+				fmt.Fprintf(&table, ",alive%d-%d:1", i, j)
 			}
-			if asked.Add(1) > 4*200 { // in the third turn
-				select {
-				case <-slow:
-				case <-ctx.Done():
+			table.WriteString("\n")
+		}
+		g := newTestCluster(t, table.String())
+		slow := make(chan struct{})
+		release := sync.OnceFunc(func() { close(slow) })
+		t.Cleanup(release)
+		var probes atomic.Int32
+		g.addProbers(t, "n1", "n2")
+		for _, p := range g.probers {
+			p.dial = func(ctx context.Context, endpoint string) error {
+				if strings.HasPrefix(endpoint, "dead") {
+					return errors.New("refused")
 				}
+				if probes.Add(1) > 4*200 { // block in the third round
+					select {
+					case <-slow:
+					case <-ctx.Done():
+					}
+				}
+				return nil
 			}
-			return nil
+			p.config.Timeout = 2 * time.Minute
 		}
-		p.config.Timeout = 2 * time.Minute
-	}
-	g.start(t)
-	eventually(t, "the dead withdrawn", func() bool { return len(g.dead()) == 10 })
-	version := g.state.View().Distribution.Version
-	eventually(t, "a turn that lasts", func() bool { return asked.Load() > 4*200+workers })
-	for began := time.Now(); time.Since(began) < fresh+time.Second; time.Sleep(50 * time.Millisecond) {
-		if g.state.View().Distribution.Version != version {
-			t.Fatalf("withdrawn now: %q", g.dead())
+		g.start(t)
+		eventually(t, "the dead endpoints are withdrawn", func() bool { return len(g.dead()) == 10 })
+		version := g.View().Distribution.Version
+		eventually(t, "a round is blocked", func() bool { return probes.Load() > 4*200+workers })
+		for began := time.Now(); time.Since(began) < reportTTL+time.Second; time.Sleep(50 * time.Millisecond) {
+			if g.View().Distribution.Version != version {
+				t.Fatalf("the withdrawn endpoints changed to %q", g.dead())
+			}
 		}
-	}
-	release()
+		release()
+	})
 }
 
-func TestLeaderDecides(t *testing.T) {
+func TestDecideNeedsTwoVotes(t *testing.T) {
 	now := time.Now()
-	at := func(dead ...string) heard { return heard{report{Dead: dead, Settled: true, Known: 5}, now} }
-	unsettled := func(known int, dead ...string) heard { return heard{report{Dead: dead, Known: known}, now} }
-	old := heard{report{Dead: []string{"a:1"}, Settled: true, Known: 5}, now.Add(-time.Minute)}
+	at := func(dead ...string) timedReport { return timedReport{report{Dead: dead, Settled: true, Known: 5}, now} }
+	unsettled := func(known int, dead ...string) timedReport { return timedReport{report{Dead: dead, Known: known}, now} }
+	old := timedReport{report{Dead: []string{"a:1"}, Settled: true, Known: 5}, now.Add(-time.Minute)}
 	five := membersOf(tableOf(t, "mse|5|-1|a:1,b:1,c:1,d:1,e:1\n"))
-	type reports = map[string]heard
+	type reports = map[string]timedReport
 	for name, test := range map[string]struct {
 		nodes     int
 		reports   reports
@@ -248,35 +223,35 @@ func TestLeaderDecides(t *testing.T) {
 		alive     string
 		problem   string
 	}{
-		"two agree":                         {3, reports{"n1": at("a:1"), "n2": at("a:1"), "n3": at()}, nil, "a:1", "", ""},
-		"two of two agree":                  {2, reports{"n1": at("a:1"), "n2": at("a:1")}, nil, "a:1", "", ""},
-		"one of three":                      {3, reports{"n1": at("a:1"), "n2": at(), "n3": at()}, nil, "", "", ""},
-		"one of three, who alone knows":     {3, reports{"n1": at("a:1"), "n2": unsettled(0), "n3": unsettled(4)}, nil, "", "", ""},
-		"two, one of whom knows little":     {3, reports{"n1": at("a:1"), "n2": unsettled(3, "a:1"), "n3": unsettled(0)}, nil, "a:1", "", ""},
-		"two who know little":               {3, reports{"n1": unsettled(2, "a:1"), "n2": unsettled(3, "a:1"), "n3": at()}, nil, "a:1", "", ""},
-		"two, one of whom sees nothing":     {3, reports{"n1": at("a:1"), "n2": unsettled(3, "a:1", "b:1"), "n3": at()}, nil, "", "", ""},
-		"of a cluster of one":               {1, reports{"n1": at("a:1")}, nil, "a:1", "", ""},
-		"of one, who knows little":          {1, reports{"n1": unsettled(2, "a:1")}, []string{"b:1"}, "a:1", "", ""},
-		"of one, who sees nothing":          {1, reports{"n1": unsettled(1, "a:1")}, []string{"b:1"}, "", "", ""},
-		"the only one that looks":           {3, reports{"n1": at("a:1")}, nil, "", "", oneLooks},
-		"... keeps what was withdrawn":      {3, reports{"n1": at("a:1")}, []string{"a:1"}, "", "", oneLooks},
-		"... takes back what answers":       {3, reports{"n1": at("a:1")}, []string{"a:1", "b:1"}, "", "b:1", oneLooks},
-		"over half":                         {3, reports{"n1": at("a:1", "b:1", "c:1"), "n2": at("a:1", "b:1", "c:1")}, nil, "", "", mostDead},
-		"over half, one back":               {3, reports{"n1": at("a:1", "b:1", "c:1"), "n2": at("a:1", "b:1", "c:1")}, []string{"d:1"}, "", "d:1", mostDead},
-		"two of five":                       {3, reports{"n1": at("a:1", "b:1", "c:1"), "n2": at("a:1", "b:1", "d:1")}, nil, "a:1 b:1", "", ""},
-		"back, as all find":                 {3, reports{"n1": at(), "n2": at(), "n3": at()}, []string{"a:1"}, "", "a:1", ""},
-		"back, though one never gets there": {3, reports{"n1": at("a:1"), "n2": at(), "n3": at()}, []string{"a:1"}, "", "a:1", ""},
-		"not back, one of two":              {3, reports{"n1": at("a:1"), "n2": at()}, []string{"a:1"}, "", "", ""},
-		"not back, two of five":             {5, reports{"n1": at("a:1"), "n2": at("a:1"), "n3": at(), "n4": at(), "n5": at()}, []string{"a:1"}, "", "", ""},
-		"not back, one does not know yet":   {3, reports{"n1": at("a:1"), "n2": at(), "n3": unsettled(4)}, []string{"a:1"}, "", "", ""},
-		"not back, nobody knows yet":        {3, reports{"n1": unsettled(4), "n2": unsettled(0)}, []string{"a:1"}, "", "", ""},
-		"still dead":                        {3, reports{"n1": at("a:1"), "n2": at("a:1")}, []string{"a:1"}, "", "", ""},
-		"old report":                        {3, reports{"n1": at("a:1"), "n2": old, "n3": at()}, nil, "", "", ""},
-		"old report of another":             {3, reports{"n1": at("a:1"), "n2": old}, nil, "", "", oneLooks},
-		"nobody looks":                      {3, nil, []string{"a:1"}, "", "a:1", ""},
-		"in no group any more":              {3, reports{"n1": at("x:1"), "n2": unsettled(0)}, []string{"x:1"}, "", "x:1", ""},
+		"two agree":                      {3, reports{"n1": at("a:1"), "n2": at("a:1"), "n3": at()}, nil, "a:1", "", ""},
+		"two of two agree":               {2, reports{"n1": at("a:1"), "n2": at("a:1")}, nil, "a:1", "", ""},
+		"one of three":                   {3, reports{"n1": at("a:1"), "n2": at(), "n3": at()}, nil, "", "", ""},
+		"one of three, others unsettled": {3, reports{"n1": at("a:1"), "n2": unsettled(0), "n3": unsettled(4)}, nil, "", "", ""},
+		"two, one unsettled":             {3, reports{"n1": at("a:1"), "n2": unsettled(3, "a:1"), "n3": unsettled(0)}, nil, "a:1", "", ""},
+		"two, both unsettled":            {3, reports{"n1": unsettled(2, "a:1"), "n2": unsettled(3, "a:1"), "n3": at()}, nil, "a:1", "", ""},
+		"two, one unreliable":            {3, reports{"n1": at("a:1"), "n2": unsettled(3, "a:1", "b:1"), "n3": at()}, nil, "", "", ""},
+		"single node":                    {1, reports{"n1": at("a:1")}, nil, "a:1", "", ""},
+		"single node, unsettled":         {1, reports{"n1": unsettled(2, "a:1")}, []string{"b:1"}, "a:1", "", ""},
+		"single node, unreliable":        {1, reports{"n1": unsettled(1, "a:1")}, []string{"b:1"}, "", "", ""},
+		"single prober":                  {3, reports{"n1": at("a:1")}, nil, "", "", singleProber},
+		"single prober, still dead":      {3, reports{"n1": at("a:1")}, []string{"a:1"}, "", "", singleProber},
+		"single prober, one back":        {3, reports{"n1": at("a:1")}, []string{"a:1", "b:1"}, "", "b:1", singleProber},
+		"over half":                      {3, reports{"n1": at("a:1", "b:1", "c:1"), "n2": at("a:1", "b:1", "c:1")}, nil, "", "", mostDead},
+		"over half, one back":            {3, reports{"n1": at("a:1", "b:1", "c:1"), "n2": at("a:1", "b:1", "c:1")}, []string{"d:1"}, "", "d:1", mostDead},
+		"two of five":                    {3, reports{"n1": at("a:1", "b:1", "c:1"), "n2": at("a:1", "b:1", "d:1")}, nil, "a:1 b:1", "", ""},
+		"back, all agree":                {3, reports{"n1": at(), "n2": at(), "n3": at()}, []string{"a:1"}, "", "a:1", ""},
+		"back, one disagrees":            {3, reports{"n1": at("a:1"), "n2": at(), "n3": at()}, []string{"a:1"}, "", "a:1", ""},
+		"not back, one of two":           {3, reports{"n1": at("a:1"), "n2": at()}, []string{"a:1"}, "", "", ""},
+		"not back, two of five":          {5, reports{"n1": at("a:1"), "n2": at("a:1"), "n3": at(), "n4": at(), "n5": at()}, []string{"a:1"}, "", "", ""},
+		"not back, one unsettled":        {3, reports{"n1": at("a:1"), "n2": at(), "n3": unsettled(4)}, []string{"a:1"}, "", "", ""},
+		"not back, all unsettled":        {3, reports{"n1": unsettled(4), "n2": unsettled(0)}, []string{"a:1"}, "", "", ""},
+		"still dead":                     {3, reports{"n1": at("a:1"), "n2": at("a:1")}, []string{"a:1"}, "", "", ""},
+		"old report":                     {3, reports{"n1": at("a:1"), "n2": old, "n3": at()}, nil, "", "", ""},
+		"only other report is old":       {3, reports{"n1": at("a:1"), "n2": old}, nil, "", "", singleProber},
+		"no prober":                      {3, nil, []string{"a:1"}, "", "a:1", ""},
+		"no longer in a group":           {3, reports{"n1": at("x:1"), "n2": unsettled(0)}, []string{"x:1"}, "", "x:1", ""},
 	} {
-		j := judge{reports: test.reports}
+		j := tally{reports: test.reports}
 		op, problem := j.decide(five, test.withdrawn, test.nodes, now)
 		if got := strings.Join(op.Dead, " "); got != test.dead || strings.Join(op.Alive, " ") != test.alive || problem != test.problem {
 			t.Errorf("%s: dead %q, alive %q, problem %q", name, op.Dead, op.Alive, problem)
@@ -284,37 +259,36 @@ func TestLeaderDecides(t *testing.T) {
 	}
 }
 
-// A group never loses its last member; half of all members may go.
-func TestLastOfAGroupStays(t *testing.T) {
+func TestLastMemberOfAGroupIsNotWithdrawn(t *testing.T) {
 	now := time.Now()
-	j := judge{reports: map[string]heard{"n1": {report{Dead: []string{"a:1", "b:1"}, Settled: true}, now}}}
+	j := tally{reports: map[string]timedReport{"n1": {report{Dead: []string{"a:1", "b:1"}, Settled: true}, now}}}
 	op, problem := j.decide(membersOf(tableOf(t, "mse|5|-1|a:1,b:1\nmse|6|-1|c:1,d:1\nmse|7|-1|alone:1\n")), nil, 1, now)
 	if !slices.Equal(op.Dead, []string{"b:1"}) || len(op.Alive) > 0 || problem != "" {
-		t.Errorf("%+v, %q", op, problem)
+		t.Errorf("decide = %+v, %q, want only b:1 dead", op, problem)
 	}
 }
 
-// Who begins to lead can't know yet who looks. Two that agree are enough even so.
-func TestNewLeaderDecides(t *testing.T) {
+// A new leader does not know yet which nodes probe. It withdraws on two votes, but restores nothing.
+func TestNewLeaderWithdrawsButDoesNotRestore(t *testing.T) {
 	now := time.Now()
-	at := func(dead ...string) heard { return heard{report{Dead: dead, Settled: true, Known: 5}, now} }
+	at := func(dead ...string) timedReport { return timedReport{report{Dead: dead, Settled: true, Known: 5}, now} }
 	five := membersOf(tableOf(t, "mse|5|-1|a:1,b:1,c:1,d:1,e:1\n"))
 	for name, test := range map[string]struct {
 		nodes     int
-		reports   map[string]heard
+		reports   map[string]timedReport
 		withdrawn []string
 		dead      string
 		problem   string
 	}{
-		"nobody has reported": {3, nil, []string{"a:1"}, "", ""},
-		"one has":             {3, map[string]heard{"n1": at("a:1")}, []string{"b:1"}, "", ""},
-		"the one there is":    {1, map[string]heard{"n1": at("a:1")}, []string{"b:1"}, "a:1", ""},
-		"two agree":           {3, map[string]heard{"n1": at("a:1", "c:1"), "n2": at("a:1")}, []string{"b:1"}, "a:1", ""},
-		"two do not":          {3, map[string]heard{"n1": at("a:1"), "n2": at()}, []string{"b:1"}, "", ""},
-		"in no group":         {3, map[string]heard{"n1": at(), "n2": at()}, []string{"x:1"}, "", ""},
-		"over half":           {3, map[string]heard{"n1": at("a:1", "b:1", "c:1"), "n2": at("a:1", "b:1", "c:1")}, nil, "", mostDead},
+		"no report":    {3, nil, []string{"a:1"}, "", ""},
+		"one report":   {3, map[string]timedReport{"n1": at("a:1")}, []string{"b:1"}, "", ""},
+		"single node":  {1, map[string]timedReport{"n1": at("a:1")}, []string{"b:1"}, "a:1", ""},
+		"two agree":    {3, map[string]timedReport{"n1": at("a:1", "c:1"), "n2": at("a:1")}, []string{"b:1"}, "a:1", ""},
+		"two disagree": {3, map[string]timedReport{"n1": at("a:1"), "n2": at()}, []string{"b:1"}, "", ""},
+		"in no group":  {3, map[string]timedReport{"n1": at(), "n2": at()}, []string{"x:1"}, "", ""},
+		"over half":    {3, map[string]timedReport{"n1": at("a:1", "b:1", "c:1"), "n2": at("a:1", "b:1", "c:1")}, nil, "", mostDead},
 	} {
-		j := judge{since: now.Add(-fresh / 2), reports: test.reports}
+		j := tally{since: now.Add(-reportTTL / 2), reports: test.reports}
 		op, problem := j.decide(five, test.withdrawn, test.nodes, now)
 		if got := strings.Join(op.Dead, " "); got != test.dead || len(op.Alive) > 0 || problem != test.problem {
 			t.Errorf("%s: dead %q, alive %q, problem %q", name, op.Dead, op.Alive, problem)
@@ -323,41 +297,39 @@ func TestNewLeaderDecides(t *testing.T) {
 }
 
 func tableOf(t *testing.T, text string) *routing.Table {
-	return newGroup(t, text).state.View().Routes.State().Table
+	return newTestCluster(t, text).View().Routes.State().Table
 }
 
-// Who comes and goes must answer for longer each time.
-func TestFlappingIsDamped(t *testing.T) {
+func TestRecoveryTimeDoublesForFlappingEndpoint(t *testing.T) {
 	now := time.Now()
-	var o opinion
+	var o health
 	for _, wait := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second} {
-		for range failures {
-			o.note(errors.New("refused"), now)
+		for range maxFailures {
+			o.record(errors.New("refused"), now)
 		}
-		o.note(nil, now)
-		o.note(nil, now.Add(wait-time.Millisecond))
+		o.record(nil, now)
+		o.record(nil, now.Add(wait-time.Millisecond))
 		if !o.dead {
 			t.Fatalf("alive before %v", wait)
 		}
 		now = now.Add(wait)
-		if o.note(nil, now); o.dead {
+		if o.record(nil, now); o.dead {
 			t.Fatalf("dead after %v", wait)
 		}
 	}
 }
 
-// TestTheLeaderNeedNotLook: a leader without --probe judges by what others
-// report, and until one does it does not go through the table.
-func TestTheLeaderNeedNotLook(t *testing.T) {
-	g := newGroup(t, "mse|1|-1|a:1,b:1\n")
+// A leader without --probe uses the reports of other nodes, and does not scan the table before the first one.
+func TestLeaderWithoutProbingUsesOtherReports(t *testing.T) {
+	g := newTestCluster(t, "mse|1|-1|a:1,b:1\n")
 	leader := New(Config{Group: node{g, "n1"}})
 	g.probers["n1"] = leader
 	leader.verdict()
-	if m := leader.follow(); len(m.endpoints) != 0 {
-		t.Errorf("nobody looks, and the members are %v", m.endpoints)
+	if m := leader.updateMembers(); len(m.endpoints) != 0 {
+		t.Errorf("members before any report = %v, want none", m.endpoints)
 	}
-	leader.hear("n2", report{Settled: true, Dead: []string{"a:1"}})
-	if m := leader.follow(); len(m.endpoints) != 2 {
-		t.Errorf("n2 looks, and the members are %v", m.endpoints)
+	leader.receive("n2", report{Settled: true, Dead: []string{"a:1"}})
+	if m := leader.updateMembers(); len(m.endpoints) != 2 {
+		t.Errorf("members after a report = %v, want 2", m.endpoints)
 	}
 }

@@ -1,0 +1,118 @@
+package probe
+
+import (
+	"slices"
+	"time"
+
+	"floe/fsm"
+)
+
+// report is one node's view of the members.
+type report struct {
+	// Dead lists the endpoints that do not respond.
+	Dead []string `json:"dead"`
+	// Known counts the members that have been probed often enough. Settled is set if all have.
+	Settled bool `json:"settled"`
+	Known   int  `json:"known"`
+}
+
+// unreliable reports whether the node has probed only some members and finds most of those dead. Its own network may be
+// down.
+func (r report) unreliable() bool { return !r.Settled && 2*len(r.Dead) > r.Known }
+
+type timedReport struct {
+	report
+	at time.Time
+}
+
+// reportTTL is how long a report counts. A new leader waits as long before it assumes that a silent node does not
+// probe.
+const reportTTL = 3 * time.Second
+
+// tally is the leader's collection of reports, from which it decides what to withdraw and restore.
+type tally struct {
+	since   time.Time // when this node became the leader
+	reports map[string]timedReport
+}
+
+// complete reports whether every probing node has had time to report. Until then no endpoint is restored.
+func (t *tally) complete(now time.Time) bool { return now.Sub(t.since) >= reportTTL }
+
+// minVotes is how many nodes must agree about an endpoint, unless there are fewer nodes.
+const minVotes = 2
+
+// The reasons why no endpoint is withdrawn.
+const (
+	mostDead = "over half of all endpoints in groups of two and more seem dead: no more of them are withdrawn; " +
+		"check the network between floe and the applications"
+	singleProber = "only one node probes endpoints, which is not enough to withdraw any: " +
+		"start the other nodes with --probe as well"
+)
+
+// decide compares the reports with the withdrawn endpoints, in a cluster of the given size. If it must not withdraw
+// any, problem gives the reason.
+//
+// A node's vote that an endpoint is dead counts at once. Its vote that one is alive counts only once it has probed all
+// members.
+func (t *tally) decide(m *members, withdrawn []string, nodes int, now time.Time) (op fsm.SetProbed, problem string) {
+	v := t.count(now)
+	reports, needed := len(t.reports), max(1, min(minVotes, nodes))
+	dead, count := map[string]bool{}, 0
+	for _, e := range m.endpoints {
+		if v.dead[e] >= needed {
+			dead[e] = true
+			count++
+		}
+	}
+	for _, e := range withdrawn {
+		back := !dead[e] && v.alive(e) >= min(minVotes, reports) || !m.has(e)
+		if back && t.complete(now) {
+			op.Alive = append(op.Alive, e)
+		}
+	}
+	switch {
+	case 2*count > len(m.endpoints):
+		return op, mostDead
+	case reports == 1 && needed > 1 && t.complete(now):
+		return op, singleProber
+	}
+	for _, e := range m.withdrawable(dead) {
+		if !slices.Contains(withdrawn, e) {
+			op.Dead = append(op.Dead, e)
+		}
+	}
+	return op, ""
+}
+
+// votes sums up the reports.
+type votes struct {
+	dead        map[string]int // per endpoint, the nodes that find it dead
+	settled     int            // the nodes that have probed all members
+	settledDead map[string]int // like dead, but only among the settled nodes
+}
+
+// alive returns how many nodes find the endpoint alive.
+func (v votes) alive(endpoint string) int { return v.settled - v.settledDead[endpoint] }
+
+// count drops expired reports and sums up the others.
+func (t *tally) count(now time.Time) votes {
+	v := votes{dead: map[string]int{}, settledDead: map[string]int{}}
+	for node, r := range t.reports {
+		switch {
+		case now.Sub(r.at) > reportTTL:
+			delete(t.reports, node)
+			continue
+		case r.unreliable():
+			continue
+		case r.Settled:
+			v.settled++
+		}
+		for _, e := range r.Dead {
+			v.dead[e]++
+			if r.Settled {
+				v.settledDead[e]++
+			}
+		}
+	}
+	return v
+}
