@@ -9,27 +9,24 @@ import (
 
 // TableRequest is the payload of a message of type [TypeRequest].
 type TableRequest struct {
-	// Name is the application as NAME:PORT, with the port it takes messages
-	// on; tables are not to be sent there.
+	// Name is the application's NAME:PORT. The port is its data port, which must not be sent tables.
 	Name string
-	// Time is when it asked by its own clock, in seconds since 1970; 0: it
-	// did not say.
+	// Time is the application's Unix time at the request, or 0 if it is missing.
 	Time int64
 }
 
 var errNoName = errors.New("table request without a name")
 
-// ParseTableRequest reads "NAME:PORT ts=SECONDS\n\0". What follows a NUL
-// and words it does not know are left alone.
+// ParseTableRequest parses "NAME:PORT ts=SECONDS\n\0". It ignores unknown words and anything after a NUL.
 func ParseTableRequest(payload []byte) (TableRequest, error) {
 	words := strings.Fields(untilNUL(payload))
 	if len(words) == 0 {
 		return TableRequest{}, errNoName
 	}
 	out := TableRequest{Name: words[0]}
-	host, port, _ := cutLast(out.Name, ':')
-	if n, err := strconv.ParseUint(port, 10, 16); host == "" || err != nil || n == 0 {
-		return TableRequest{}, fmt.Errorf("table request of %q, which is not NAME:PORT", out.Name)
+	colon := strings.LastIndexByte(out.Name, ':')
+	if n, err := strconv.ParseUint(out.Name[colon+1:], 10, 16); colon <= 0 || err != nil || n == 0 {
+		return TableRequest{}, fmt.Errorf("table request from %q, which is not NAME:PORT", out.Name)
 	}
 	for _, w := range words[1:] {
 		digits, ok := strings.CutPrefix(w, "ts=")
@@ -45,50 +42,46 @@ func (r TableRequest) Append(dst []byte) []byte {
 	return fmt.Appendf(dst, "%s ts=%d\n\x00", r.Name, r.Time)
 }
 
-// NoID is what an acknowledgement has in the place of the id of a table that
-// was begun without one.
+// NoID replaces the table id in the acknowledgement of a table that had none.
 const NoID = "<id-missing>"
 
-// Reasons of applications that refuse a table. Real ones are not to be relied on:
-// of a refused delta they are uninitialised memory.
+// ReasonIncomplete is the reason with which an application refuses an unfinished table. Do not rely on reasons: for a
+// refused delta the library sends uninitialised memory.
 const ReasonIncomplete = "table not complete"
 
-// ReasonCount says that an end record's count was wrong; expected is its text.
-// The second end of line is the library's.
+// ReasonCount returns the reason for a wrong count in an end record; expected is the text of that count. As in the
+// library, it ends in a newline of its own.
 func ReasonCount(expected string, got int) string {
 	return fmt.Sprintf("missing table records: expected %s got %d\n", expected, got)
 }
 
 // Ack is the payload of a message of type [TypeAck].
 type Ack struct {
-	// OK: the table is in use. Everything else is a refusal.
+	// OK is set if the application has applied the table. Otherwise it has refused it.
 	OK bool
-	// Text is what follows the first word: the id of the table and, in a
-	// refusal, a reason. Where the id ends can't be told from it, as
-	// ids may have blanks: see [Ack.For].
+	// Text follows the first word: the table id and, in a refusal, a reason. Ids may contain spaces, so use [Ack.For]
+	// to match one.
 	Text string
 }
 
-// ParseAck reads "OK ID \n\0" or "ERR ID REASON\n\0"; whatever does
-// not begin with "OK " is a refusal.
+// ParseAck parses "OK ID" or "ERR ID REASON". Anything that does not start with the word OK is a refusal.
 func ParseAck(payload []byte) Ack {
 	first, rest, _ := strings.Cut(untilNUL(payload), " ")
 	return Ack{OK: first == "OK", Text: strings.TrimRight(rest, " \t\r\n")}
 }
 
-// For tells whether the acknowledgement is about the table with the id,
-// which must not end in a blank.
+// For reports whether the acknowledgement is for the table with the given id, which must not end in a space.
 func (a Ack) For(id string) bool {
 	rest, ok := strings.CutPrefix(a.Text, id)
 	return ok && (rest == "" || !a.OK && rest[0] == ' ')
 }
 
-// AppendAccepted appends the payload that says that a table is in use.
+// AppendAccepted appends the payload that acknowledges a table.
 func AppendAccepted(dst []byte, id string) []byte {
 	return fmt.Appendf(dst, "OK %s \n\x00", id)
 }
 
-// AppendRefused appends the payload that says that a table was dropped.
+// AppendRefused appends the payload that refuses a table.
 func AppendRefused(dst []byte, id, reason string) []byte {
 	return fmt.Appendf(dst, "ERR %s %s\n\x00", id, reason)
 }
@@ -96,13 +89,4 @@ func AppendRefused(dst []byte, id, reason string) []byte {
 func untilNUL(b []byte) string {
 	s, _, _ := strings.Cut(string(b), "\x00")
 	return s
-}
-
-// cutLast cuts at the last sep.
-func cutLast(s string, sep byte) (before, after string, found bool) {
-	i := strings.LastIndexByte(s, sep)
-	if i < 0 {
-		return s, "", false
-	}
-	return s[:i], s[i+1:], true
 }

@@ -25,7 +25,7 @@ func TestParseAck(t *testing.T) {
 	for _, tt := range tests {
 		got := ParseAck([]byte(tt.payload))
 		if got != tt.want || got.For(tt.id) != tt.about {
-			t.Errorf("%q: %+v, about %q: %v", tt.payload, got, tt.id, got.For(tt.id))
+			t.Errorf("ParseAck(%q) = %+v, For = %v, want %+v, %v", tt.payload, got, got.For(tt.id), tt.want, tt.about)
 		}
 	}
 	if got := string(AppendRefused(nil, "rt-1", ReasonIncomplete)); got != "ERR rt-1 table not complete\n\x00" {
@@ -53,7 +53,7 @@ func TestParseTableRequest(t *testing.T) {
 	for _, tt := range tests {
 		got, err := ParseTableRequest([]byte(tt.payload))
 		if (err == nil) != tt.ok || tt.ok && got != tt.want {
-			t.Errorf("%q: %+v, %v", tt.payload, got, err)
+			t.Errorf("ParseTableRequest(%q) = %+v, %v, want %+v", tt.payload, got, err, tt.want)
 		}
 	}
 }

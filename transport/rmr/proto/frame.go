@@ -7,25 +7,21 @@ import (
 )
 
 const (
-	// transportHeader is how many bytes stand before the message header.
+	// transportHeader is the number of bytes before the message header.
 	transportHeader = 50
-	// lengthBytes is how many bytes of a frame give its length.
+	// lengthBytes is the size of the prefix that holds a frame's length.
 	lengthBytes = 9
-	// mark in byte 8 says that the length in bytes 4 to 7 counts.
+	// mark in byte 8 shows that the length in bytes 4 to 7 is valid.
 	mark = '$'
-	// MinFrame is the length of the shortest frame, in bytes: a header of
-	// version 3 and nothing else.
+	// MinFrame is the length in bytes of the shortest frame, which has only a version 3 header.
 	MinFrame = transportHeader + HeaderSize
-	// DefaultLimit is the longest frame that is taken unless told otherwise,
-	// in bytes. The library itself knows no limit.
+	// DefaultLimit is the default maximum frame length in bytes. The library itself has no limit.
 	DefaultLimit = 16 << 20
 )
 
-// ParseFrameLength returns a frame's length in bytes, from its first nine.
-// The little-endian number decides where it is from [MinFrame] to limit, else
-// the big-endian one if a '$' says there is one. So a frame
-// with big-endian numbers in both places is read, too, unless its length
-// makes sense either way. The error is a *[LengthError].
+// ParseFrameLength returns a frame's length from its first nine bytes. It uses the little-endian length if that is
+// between [MinFrame] and limit, and otherwise the big-endian one if it is marked. So a frame from a big-endian host is
+// accepted too, unless its length is plausible in both byte orders. An invalid length gives a *[LengthError].
 func ParseFrameLength(head []byte, limit int) (int, error) {
 	if len(head) < lengthBytes {
 		return 0, &HeaderError{Field: "frame", Value: int64(len(head)), Low: lengthBytes, High: int64(limit)}
@@ -44,29 +40,25 @@ func ParseFrameLength(head []byte, limit int) (int, error) {
 func fits(n uint32, limit int) bool { return n >= MinFrame && int64(n) <= int64(limit) }
 
 const (
-	// firstBuffer is what a Reader begins with, in bytes: most connections
-	// are idle.
+	// firstBuffer is a Reader's initial buffer size. It is small because most connections are idle.
 	firstBuffer = 4 << 10
-	// smallBuffer is what it grows to where much arrives at once, and
-	// returns to, in bytes.
+	// smallBuffer is the buffer size for a busy connection, and the size to shrink to after a large frame.
 	smallBuffer = 64 << 10
-	// growth is by how much its buffer grows once it is full: bytes have to
-	// arrive before there is memory for more of them.
+	// growth is the factor by which a full buffer grows. A length field alone cannot cause a large allocation.
 	growth = 4
 )
 
-// Reader cuts a stream into frames. One goroutine at a time may use it.
+// Reader splits a stream into frames. It is not safe for concurrent use.
 type Reader struct {
 	r          io.Reader
 	limit      int
 	buf        []byte
-	start, end int  // what is unread is buf[start:end]
+	start, end int  // buf[start:end] is unread
 	busy       bool // the last read filled the buffer
 	err        error
 }
 
-// NewReader returns a Reader of r that takes frames of up to limit bytes;
-// 0 means [DefaultLimit].
+// NewReader returns a Reader that accepts frames of up to limit bytes, or [DefaultLimit] if limit is 0.
 func NewReader(r io.Reader, limit int) *Reader {
 	if limit <= 0 {
 		limit = DefaultLimit
@@ -74,15 +66,12 @@ func NewReader(r io.Reader, limit int) *Reader {
 	return &Reader{r: r, limit: limit}
 }
 
-// Buffered is how many bytes were read and belong to no frame that was
-// returned: with 0 the stream is between two frames.
+// Buffered returns the number of bytes that were read but not yet returned. It is 0 between frames.
 func (r *Reader) Buffered() int { return r.end - r.start }
 
-// Next returns the next frame. Its bytes are valid until the following call.
-// It blocks as the underlying reader does. At the end of the stream the error is
-// io.EOF, in the middle of a frame io.ErrUnexpectedEOF; a length that can't
-// be right is a *[LengthError]. Every error is final, except those of the underlying
-// reader.
+// Next blocks until it can return the next frame, which is valid until the following call. It returns io.EOF at the end
+// of the stream, io.ErrUnexpectedEOF within a frame, and a *[LengthError] for an invalid length. Only errors of the
+// underlying reader can be retried.
 func (r *Reader) Next() ([]byte, error) {
 	if r.err != nil {
 		return nil, r.err
@@ -104,7 +93,7 @@ func (r *Reader) Next() ([]byte, error) {
 	return frame, nil
 }
 
-// shrink lets go of a buffer that was needed for a large frame alone.
+// shrink releases a buffer that only a large frame needed.
 func (r *Reader) shrink() {
 	if len(r.buf) <= smallBuffer || r.Buffered() > smallBuffer {
 		return
@@ -113,21 +102,22 @@ func (r *Reader) shrink() {
 	r.start, r.end, r.buf = 0, copy(small, r.buf[r.start:r.end]), small
 }
 
-// fill reads until n bytes are there.
+// fill reads until n bytes are buffered.
 func (r *Reader) fill(n int) error {
 	for empty := 0; r.Buffered() < n; {
-		r.room(n)
+		r.makeSpace(n)
 		got, err := r.r.Read(r.buf[r.end:])
 		r.end += got
 		r.busy = r.end == len(r.buf)
 		if got > 0 {
 			empty = 0
-			continue // an error shows up again
+			continue // the next read repeats any error
 		}
 		if errors.Is(err, io.EOF) && r.Buffered() > 0 {
 			err = io.ErrUnexpectedEOF
 		}
-		if empty++; err == nil && empty == 100 {
+		empty++
+		if err == nil && empty == 100 {
 			err = io.ErrNoProgress
 		}
 		if err != nil {
@@ -137,9 +127,9 @@ func (r *Reader) fill(n int) error {
 	return nil
 }
 
-// room makes room for some of the n bytes that begin at start, and not for a
-// few bytes only where much may be waiting.
-func (r *Reader) room(n int) {
+// makeSpace compacts or grows the buffer for the next read toward n unread bytes. It avoids small reads when more data
+// is likely to be waiting.
+func (r *Reader) makeSpace(n int) {
 	if r.start == r.end {
 		r.start, r.end = 0, 0
 	}

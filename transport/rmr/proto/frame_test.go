@@ -4,18 +4,19 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 	"testing/iotest"
 )
 
-// head is the first nine bytes of a frame.
+// head returns the first nine bytes of a frame.
 func head(native, network uint32, ninth byte) []byte {
 	b := binary.LittleEndian.AppendUint32(nil, native)
 	return append(binary.BigEndian.AppendUint32(b, network), ninth)
 }
 
-func TestFrameLength(t *testing.T) {
+func TestParseFrameLength(t *testing.T) {
 	const limit = 1 << 20
 	tests := []struct {
 		name string
@@ -47,7 +48,7 @@ func TestFrameLength(t *testing.T) {
 	}
 }
 
-// stream is frames of some sizes, and what they are together.
+// stream returns frames with the given payload sizes, and their concatenation.
 func stream(t testing.TB, payloads ...int) (frames [][]byte, all []byte) {
 	t.Helper()
 	for i, n := range payloads {
@@ -61,8 +62,7 @@ func stream(t testing.TB, payloads ...int) (frames [][]byte, all []byte) {
 	return frames, all
 }
 
-// However TCP cuts and joins them, the frames come out as they went in.
-func TestReaderTakesAnyCut(t *testing.T) {
+func TestReaderHandlesAnySplitOfTheStream(t *testing.T) {
 	frames, all := stream(t, 0, 11, 100, 40<<10, 1, 300<<10, 0, 5)
 	readers := map[string]io.Reader{
 		"all at once":    bytes.NewReader(all),
@@ -84,7 +84,7 @@ func TestReaderTakesAnyCut(t *testing.T) {
 	}
 }
 
-func TestReaderRefuses(t *testing.T) {
+func TestReaderRejectsInvalidStreams(t *testing.T) {
 	_, whole := stream(t, 11)
 	_, large := stream(t, 2000)
 	tests := []struct {
@@ -94,13 +94,13 @@ func TestReaderRefuses(t *testing.T) {
 	}{
 		{"nothing", nil, io.EOF},
 		{"five bytes", whole[:5], io.ErrUnexpectedEOF},
-		{"torn", whole[:len(whole)-1], io.ErrUnexpectedEOF},
+		{"truncated", whole[:len(whole)-1], io.ErrUnexpectedEOF},
 		{"over the limit", large, ErrFrame},
 		{"text", []byte("GET / HTTP/1.1\r\n"), ErrFrame},
 	}
 	for _, tt := range tests {
 		r := NewReader(bytes.NewReader(tt.in), 1000)
-		for range 2 { // it stays refused
+		for range 2 { // the error is permanent
 			if _, err := r.Next(); !errors.Is(err, tt.want) {
 				t.Errorf("%s: %v, want %v", tt.name, err, tt.want)
 			}
@@ -108,28 +108,84 @@ func TestReaderRefuses(t *testing.T) {
 	}
 }
 
-// A claim costs no memory: bytes have to arrive first. A large frame's buffer does not outlive it.
+// A length field alone allocates nothing, and the buffer shrinks after a large frame.
 func TestReaderKeepsItsBufferSmall(t *testing.T) {
 	_, large := stream(t, 8<<20)
 	r := NewReader(bytes.NewReader(large[:1000]), 0)
 	if _, err := r.Next(); err != io.ErrUnexpectedEOF || len(r.buf) > smallBuffer {
-		t.Errorf("%v, and a buffer of %d bytes for a claim", err, len(r.buf))
+		t.Errorf("after a truncated frame: error %v and a %d-byte buffer, want ErrUnexpectedEOF and a small one", err, len(r.buf))
 	}
 	r = NewReader(bytes.NewReader(large), 0)
 	if frame, err := r.Next(); err != nil || len(frame) != len(large) {
 		t.Fatal(len(frame), err)
 	}
 	if _, err := r.Next(); err != io.EOF || len(r.buf) > smallBuffer {
-		t.Errorf("%v, and a buffer of %d bytes afterwards", err, len(r.buf))
+		t.Errorf("after a large frame: error %v and a %d-byte buffer, want EOF and a small one", err, len(r.buf))
 	}
 }
 
-func TestReaderGivesUpOnAReaderThatGivesNothing(t *testing.T) {
-	if _, err := NewReader(nothing{}, 0).Next(); err != io.ErrNoProgress {
+func TestReaderFailsIfReadsMakeNoProgress(t *testing.T) {
+	if _, err := NewReader(emptyReader{}, 0).Next(); err != io.ErrNoProgress {
 		t.Error(err)
 	}
 }
 
-type nothing struct{}
+type emptyReader struct{}
 
-func (nothing) Read([]byte) (int, error) { return 0, nil }
+func (emptyReader) Read([]byte) (int, error) { return 0, nil }
+
+func BenchmarkRead(b *testing.B) {
+	for _, n := range []int{16, 256, 4096} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			frames, all := stream(b, n)
+			in := bytes.NewReader(all)
+			r, m := NewReader(in, 0), Message{}
+			b.ReportAllocs()
+			b.SetBytes(int64(len(frames[0])))
+			for b.Loop() {
+				in.Reset(all)
+				frame, err := r.Next()
+				if err == nil {
+					err = Parse(frame, &m)
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
+func BenchmarkAppend(b *testing.B) {
+	m := Message{Type: 1000, SubID: NoSubID, Src: []byte("app0:4560"), MEID: []byte("gnb_001"), Payload: make([]byte, 256)}
+	buf := make([]byte, 0, 1024)
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, err := Append(buf, &m); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+func TestReadingAndWritingDoNotAllocate(t *testing.T) {
+	frame, buf := plain(t), make([]byte, 0, 1024)
+	in := bytes.NewReader(frame)
+	r := NewReader(in, 0)
+	var m Message
+	got := testing.AllocsPerRun(100, func() {
+		in.Reset(frame)
+		f, err := r.Next()
+		if err == nil {
+			err = Parse(f, &m)
+		}
+		if err == nil {
+			_, err = Append(buf, &m)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	if got != 0 {
+		t.Errorf("allocations = %v, want 0", got)
+	}
+}

@@ -8,8 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// FuzzReader: however a stream is cut, the same frames come out, none longer
-// than allowed.
+// FuzzReader checks that the frames do not depend on how reads split the stream, and stay within the limit.
 func FuzzReader(f *testing.F) {
 	for _, v := range vectors(f) {
 		f.Add(v.frame)
@@ -32,7 +31,7 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// FuzzParse: what is read can be written, and is the same when read again.
+// FuzzParse checks that a parsed message survives a round trip.
 func FuzzParse(f *testing.F) {
 	for _, v := range vectors(f) {
 		f.Add(v.frame)
@@ -49,13 +48,13 @@ func FuzzParse(f *testing.F) {
 		if err := Parse(frame, &again); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(view(&m), view(&again)); diff != "" || m.XID != again.XID || m.Flags != again.Flags {
+		if diff := cmp.Diff(fieldsOf(&m), fieldsOf(&again)); diff != "" || m.XID != again.XID || m.Flags != again.Flags {
 			t.Error(diff)
 		}
 	})
 }
 
-// FuzzControl: acknowledgements and requests survive being written.
+// FuzzControl checks that acknowledgements and requests survive a round trip.
 func FuzzControl(f *testing.F) {
 	for _, v := range vectors(f) {
 		f.Add(v.frame[MinFrame+4:])

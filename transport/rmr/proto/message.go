@@ -1,3 +1,14 @@
+// Package proto encodes and decodes the RMR library's SI95 transport: frames, version 3 message headers, and the
+// payloads of table requests and acknowledgements. Start at [Reader] and [Message].
+//
+// The package uses no sockets, clocks or goroutines. [Parse] and [Reader.Next] return slices that alias their input;
+// use [Message.Clone] to keep them. Lengths are summed in 64 bits and checked against the available bytes first, so
+// memory use stays proportional to the input. After an error that wraps [ErrFrame] the connection must be closed,
+// because the next frame cannot be found.
+//
+// The format is that of RMR 4.9.4 (src/rmr/si in ric-plt/lib/rmr). A frame's length is in bytes 0 to 3 in host order,
+// which is little endian wherever RMR runs. It is repeated in bytes 4 to 7 in big endian, marked by a '$' in byte 8.
+// Releases before 3.7.1 omit the second length; their frames are accepted too.
 package proto
 
 import (
@@ -10,8 +21,7 @@ import (
 // HeaderSize is the length of a message header of version 3, in bytes.
 const HeaderSize = 280
 
-// Offsets of a message header (struct uta_mhdr in src/rmr/common/include/rmr_agnostic.h).
-// What lies between them is unused and zero.
+// Offsets in a message header (struct uta_mhdr in src/rmr/common/include/rmr_agnostic.h). The gaps are unused and zero.
 const (
 	typeAt    = 0
 	lengthAt  = 4
@@ -29,51 +39,48 @@ const (
 )
 
 const (
-	// MaxSource is how many bytes Src and SrcIP hold.
+	// MaxSource is the maximum length of Src and SrcIP in bytes.
 	MaxSource = 63
-	// MaxMEID is how many bytes MEID holds.
+	// MaxMEID is the maximum length of MEID in bytes.
 	MaxMEID = 31
-	// headerVersion is the only one there is on SI95.
+	// headerVersion is the only version that SI95 uses.
 	headerVersion = 3
-	// minData1 is how long data 1 is at least: with less of it, an
-	// application that forwards the message zeroes the first byte of its payload.
+	// minData1 is the minimum length of data 1. With less, an application that forwards the message zeroes the first
+	// byte of its payload.
 	minData1 = 4
 )
 
 // NoSubID is the subscription id of messages that have none.
 const NoSubID = -1
 
-// Numbers of messages that route managers and applications exchange.
+// The message types of the route manager protocol.
 const (
 	TypeTable   = 20 // route manager to application: text of a table
 	TypeRequest = 21 // application to route manager: see [TableRequest]
 	TypeAck     = 22 // application to route manager: see [Ack]
 )
 
-// Message is one message. What Parse stores in slices aliases the frame.
+// Message is one RMR message. After Parse, its slices alias the frame.
 type Message struct {
 	// Type is the message type, SubID the subscription id or [NoSubID].
 	Type, SubID int32
 	// XID is the transaction id: 32 bytes, not always text.
 	XID [32]byte
-	// Src is the sender as NAME:PORT, SrcIP as ADDRESS:PORT, up to
-	// [MaxSource] bytes; both empty: answers come on the same connection.
+	// Src is the sender's NAME:PORT and SrcIP its ADDRESS:PORT, each up to [MaxSource] bytes. If both are empty,
+	// responses use the same connection.
 	Src, SrcIP []byte
-	// MEID names the managed element, up to [MaxMEID] bytes; empty: none.
+	// MEID optionally names the managed element, in up to [MaxMEID] bytes.
 	MEID []byte
 	// Flags has [FlagCall] in a call's request.
 	Flags uint32
-	// Trace is trace data. Data1 begins with the call id, see
-	// [Message.CallID]; Data2 is never used.
+	// Trace is trace data. Data1 begins with the call id; see [Message.CallID]. The library never uses Data2.
 	Trace, Data1, Data2 []byte
-	// Payload is what the message carries.
-	Payload []byte
+	Payload             []byte
 }
 
-// Parse reads a whole frame into m, all fields of which it sets. Bytes behind
-// the payload are left alone, as are the version, which makes no difference, and
-// everything undefined. Source and MEID end at their first NUL, or one byte
-// before the end of their field. The error is a *[HeaderError].
+// Parse decodes a complete frame and sets all fields of m. It ignores the header version, undefined bytes and any bytes
+// after the payload. Sources and MEID end at their first NUL, or one byte before the end of their field. The error is a
+// *[HeaderError].
 func Parse(frame []byte, m *Message) error {
 	size := int64(len(frame))
 	if size < MinFrame {
@@ -85,13 +92,13 @@ func Parse(frame []byte, m *Message) error {
 	if len0 < HeaderSize {
 		return &HeaderError{Field: "header", Value: len0, Low: HeaderSize, High: size - transportHeader}
 	}
-	room := size - transportHeader - len0 - len1 - len2 - len3
-	if room < 0 {
+	remaining := size - transportHeader - len0 - len1 - len2 - len3
+	if remaining < 0 {
 		return &HeaderError{Field: "parts", Value: len0 + len1 + len2 + len3, Low: HeaderSize, High: size - transportHeader}
 	}
 	payload := int64(int32(word(lengthAt)))
-	if payload < 0 || payload > room {
-		return &HeaderError{Field: "payload", Value: payload, High: room}
+	if payload < 0 || payload > remaining {
+		return &HeaderError{Field: "payload", Value: payload, High: remaining}
 	}
 	rest := h[len0:]
 	cut := func(n int64) (part []byte) {
@@ -107,8 +114,8 @@ func Parse(frame []byte, m *Message) error {
 	return nil
 }
 
-// SourceTooLong tells whether Src or SrcIP of a frame that [Parse] took is
-// longer than [MaxSource], so that Parse returned a part of it.
+// SourceTooLong reports whether [Parse] truncated Src or SrcIP to [MaxSource] bytes. Parse must have accepted the
+// frame.
 func SourceTooLong(frame []byte) bool {
 	for _, at := range [...]int{sourceAt, addressAt} {
 		field := frame[transportHeader+at:][:MaxSource+1]
@@ -119,7 +126,7 @@ func SourceTooLong(frame []byte) bool {
 	return false
 }
 
-// text is a text of at most n bytes that ends at the first NUL.
+// text returns the field up to its first NUL, and at most n bytes.
 func text(field []byte, n int) []byte {
 	if end := bytes.IndexByte(field[:n], 0); end >= 0 {
 		n = end
@@ -132,8 +139,8 @@ func (m *Message) Size() int64 {
 	return MinFrame + int64(len(m.Trace)) + int64(max(minData1, len(m.Data1))) + int64(len(m.Data2)) + int64(len(m.Payload))
 }
 
-// Append appends the message's frame. Everything undefined is zero, and data
-// 1 has four bytes at least. The error is a *[TextError] or a *[SizeError].
+// Append appends m's frame to dst. It zeroes undefined bytes and pads data 1 to four bytes. The error is a *[TextError]
+// or a *[SizeError].
 func Append(dst []byte, m *Message) ([]byte, error) {
 	dst, err := AppendHead(slices.Grow(dst, int(min(m.Size(), math.MaxInt32))), m)
 	if err != nil {
@@ -142,7 +149,7 @@ func Append(dst []byte, m *Message) ([]byte, error) {
 	return append(dst, m.Payload...), nil
 }
 
-// AppendHead is [Append] without the payload, which is to follow.
+// AppendHead is like [Append], but omits the payload, which the caller must write next.
 func AppendHead(dst []byte, m *Message) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return dst, err
@@ -161,7 +168,9 @@ func (m *Message) check() error {
 	if m.Size() > math.MaxInt32 {
 		return &SizeError{Size: m.Size(), Limit: math.MaxInt32}
 	}
-	for _, t := range [...]TextError{{"source", m.Src, MaxSource}, {"source address", m.SrcIP, MaxSource}, {"MEID", m.MEID, MaxMEID}} {
+	for _, t := range [...]TextError{
+		{"source", m.Src, MaxSource}, {"source address", m.SrcIP, MaxSource}, {"MEID", m.MEID, MaxMEID},
+	} {
 		if len(t.Text) > t.Max || bytes.IndexByte(t.Text, 0) >= 0 {
 			return &TextError{t.Field, bytes.Clone(t.Text), t.Max}
 		}
@@ -201,5 +210,43 @@ func (m *Message) Clone() Message {
 		all = append(all, *part...)
 		*part = all[at:len(all):len(all)]
 	}
+	return out
+}
+
+// FlagCall marks the request of a call, whose sender waits for a response.
+const FlagCall = 0x04
+
+// NewCall returns a call request without type, transaction id or payload. Call ids range from 1 to 255: the library
+// uses 1 for its plain call and the others for threads. The response has the same call id and all 32 bytes of the
+// transaction id.
+func NewCall(id byte) Message {
+	return Message{SubID: NoSubID, Flags: FlagCall, Data1: []byte{id, 0, 0, 0}}
+}
+
+// IsCall reports whether the sender waits for a response.
+func (m *Message) IsCall() bool { return m.Flags&FlagCall != 0 }
+
+// CallID returns the call id of a request or, if [Message.IsCall] is false, of a response. It is 0 in other messages.
+func (m *Message) CallID() byte {
+	if len(m.Data1) == 0 {
+		return 0
+	}
+	return m.Data1[0]
+}
+
+// ClearCall turns m into an ordinary message: it clears the call flag and data 1, which holds the call id.
+func (m *Message) ClearCall() {
+	m.Flags &^= FlagCall
+	m.Data1 = nil
+}
+
+// Reply returns a response to m, as the library's return-to-sender builds it. It keeps the transaction id, MEID,
+// subscription id, trace, data 1 (with the call id) and data 2, replaces the type, payload and source, and clears the
+// call flag. The response shares m's slices.
+func (m *Message) Reply(mtype int32, payload, src, srcIP []byte) Message {
+	out := *m
+	out.Type, out.Payload = mtype, payload
+	out.Src, out.SrcIP = src, srcIP
+	out.Flags &^= FlagCall
 	return out
 }

@@ -10,24 +10,24 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// plain is a frame with a 4 byte data 1 and an 11 byte payload, 345 in all.
+// plain returns a captured 345-byte frame with 4 bytes of data 1 and 11 bytes of payload.
 func plain(t testing.TB) []byte {
 	t.Helper()
 	return bytes.Clone(vectorsOf(t, "message-plain")[0].frame)
 }
 
-// with returns the frame with a big-endian number in its message header.
+// with returns a copy of frame with the big-endian number n at an offset of its message header.
 func with(frame []byte, at int, n uint32) []byte {
 	frame = bytes.Clone(frame)
 	binary.BigEndian.PutUint32(frame[transportHeader+at:], n)
 	return frame
 }
 
-// Lengths that kill the library, hang it or show its memory are refused.
-func TestParseRefuses(t *testing.T) {
+// These lengths make the library crash, hang or leak memory contents.
+func TestParseRejectsInvalidLengths(t *testing.T) {
 	f := plain(t)
 	tests := []struct {
-		name, field string // "": accepted
+		name, field string // field is "" if the frame is valid
 		frame       []byte
 	}{
 		{"as it is", "", f},
@@ -62,8 +62,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// Parts of other sizes than the library's are found where the header says.
-func TestParseFollowsLengths(t *testing.T) {
+func TestParseHandlesUnusualPartSizes(t *testing.T) {
 	m := Message{Type: 7, Trace: []byte("tr"), Data1: []byte("\x05data-one"), Data2: []byte("d2"), Payload: []byte("hello")}
 	frame, err := Append(nil, &m)
 	if err != nil {
@@ -75,14 +74,13 @@ func TestParseFollowsLengths(t *testing.T) {
 		if err := Parse(f, &got); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(view(&m), view(&got)); diff != "" || string(got.Data1) != "\x05data-one" {
+		if diff := cmp.Diff(fieldsOf(&m), fieldsOf(&got)); diff != "" || string(got.Data1) != "\x05data-one" {
 			t.Errorf("(-want +got)\n%s", diff)
 		}
 	}
 }
 
-// Texts end at the first NUL, or before the last byte of their field.
-func TestParseCutsTexts(t *testing.T) {
+func TestParseTruncatesTextsAtNULOrFieldEnd(t *testing.T) {
 	f := plain(t)
 	h := f[transportHeader:]
 	copy(h[sourceAt:], strings.Repeat("s", 64))
@@ -96,11 +94,11 @@ func TestParseCutsTexts(t *testing.T) {
 		t.Errorf("source %q, MEID %q, address %q", m.Src, m.MEID, m.SrcIP)
 	}
 	if _, err := Append(nil, &m); err != nil {
-		t.Error("what was read can't be written:", err)
+		t.Error("Append of the parsed message:", err)
 	}
 }
 
-func TestAppendRefuses(t *testing.T) {
+func TestAppendRejectsInvalidTexts(t *testing.T) {
 	long := bytes.Repeat([]byte("x"), 64)
 	tests := []struct {
 		name, field string
@@ -125,8 +123,7 @@ func TestAppendRefuses(t *testing.T) {
 	}
 }
 
-// An ordinary message always has the four bytes of data 1, all zero.
-func TestAppendAlwaysHasData1(t *testing.T) {
+func TestAppendPadsData1ToFourBytes(t *testing.T) {
 	m := NewCall(2)
 	m.ClearCall()
 	m.Payload = []byte("p")
@@ -140,7 +137,7 @@ func TestAppendAlwaysHasData1(t *testing.T) {
 	}
 }
 
-func TestCalls(t *testing.T) {
+func TestReplyKeepsCallIDAndClearCallRemovesIt(t *testing.T) {
 	call := NewCall(2)
 	call.XID[31] = 9
 	reply := call.Reply(101, []byte("yes"), []byte("me:1"), nil)
@@ -163,9 +160,9 @@ func TestCloneSharesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := m.Clone()
-	want := view(&m)
+	want := fieldsOf(&m)
 	clear(frame)
-	if diff := cmp.Diff(want, view(&c)); diff != "" {
+	if diff := cmp.Diff(want, fieldsOf(&c)); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
@@ -174,13 +171,13 @@ func TestSourceTooLong(t *testing.T) {
 	m := Message{Src: bytes.Repeat([]byte("s"), MaxSource), SrcIP: bytes.Repeat([]byte("i"), MaxSource)}
 	frame, err := Append(nil, &m)
 	if err != nil || SourceTooLong(frame) {
-		t.Fatalf("%v, or the longest source is too long", err)
+		t.Fatalf("the longest valid source was rejected; error: %v", err)
 	}
 	for _, at := range []int{sourceAt, addressAt} {
 		long := bytes.Clone(frame)
 		long[transportHeader+at+MaxSource] = 'x'
 		if !SourceTooLong(long) {
-			t.Errorf("64 bytes at %d are not too long", at)
+			t.Errorf("SourceTooLong = false for 64 bytes at offset %d, want true", at)
 		}
 	}
 }

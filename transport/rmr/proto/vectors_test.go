@@ -14,7 +14,7 @@ import (
 // vector is one frame of a file in testdata.
 type vector struct {
 	name  string // of the file
-	side  string // "A": the library, "B": the other side
+	side  string // "A" for the library, "B" for its peer
 	frame []byte
 }
 
@@ -70,8 +70,8 @@ func vectorsOf(t testing.TB, name string) (out []vector) {
 	return out
 }
 
-// masked zeroes what is undefined in a frame: the rest of the transport
-// header, text fields behind their first NUL, and bytes 1 to 3 of data 1.
+// masked zeroes the undefined bytes of a frame: the rest of the transport header, text fields after their first NUL,
+// and bytes 1 to 3 of data 1.
 func masked(frame []byte) []byte {
 	f := bytes.Clone(frame)
 	clear(f[9:transportHeader])
@@ -86,8 +86,8 @@ func masked(frame []byte) []byte {
 	return f
 }
 
-// Every frame of the library is read, and written again byte by byte except for what is undefined.
-func TestVectors(t *testing.T) {
+// Every captured frame must survive a round trip byte for byte, apart from undefined bytes.
+func TestCapturedFramesRoundTrip(t *testing.T) {
 	all := vectors(t)
 	if len(all) != 31 {
 		t.Errorf("%d frames, want 31", len(all))
@@ -111,8 +111,8 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// seen is a message as a test compares it.
-type seen struct {
+// fields is a Message in a form that is easy to compare.
+type fields struct {
 	Type, SubID              int32
 	XID, Src, SrcIP, MEID    string
 	Call                     bool
@@ -120,8 +120,8 @@ type seen struct {
 	Trace, Payload, Leftover string
 }
 
-func view(m *Message) seen {
-	return seen{
+func fieldsOf(m *Message) fields {
+	return fields{
 		Type: m.Type, SubID: m.SubID, XID: strings.TrimRight(string(m.XID[:]), "\x00"),
 		Src: string(m.Src), SrcIP: string(m.SrcIP), MEID: string(m.MEID),
 		Call: m.IsCall(), CallID: m.CallID(), Trace: string(m.Trace), Payload: string(m.Payload),
@@ -129,29 +129,28 @@ func view(m *Message) seen {
 	}
 }
 
-func TestVectorFields(t *testing.T) {
+func TestParseDecodesCapturedFields(t *testing.T) {
 	tests := []struct {
 		name string
-		want seen
+		want fields
 	}{
-		{"message-plain", seen{Type: 200, SubID: 10, XID: "xact-77", Src: "app0:43086", SrcIP: "10.99.0.1:43086", MEID: "meid000", Payload: "hello-world"}},
-		{"message-trace", seen{Type: 100, SubID: -1, Src: "app0:43086", SrcIP: "10.99.0.1:43086", Trace: "TRACE-DATA-0123456789-ab", Payload: "with-trace"}},
-		{"rts-same-connection", seen{Type: 600, SubID: -1, XID: "rts-2", Payload: "ping2"}},
-		{"call-request-reply", seen{Type: 100, SubID: -1, XID: "call-xact-1", Src: "app0:43086", SrcIP: "10.99.0.1:43086", Call: true, CallID: 1, Payload: "question"}},
+		{"message-plain", fields{Type: 200, SubID: 10, XID: "xact-77", Src: "app0:43086", SrcIP: "10.99.0.1:43086", MEID: "meid000", Payload: "hello-world"}},
+		{"message-trace", fields{Type: 100, SubID: -1, Src: "app0:43086", SrcIP: "10.99.0.1:43086", Trace: "TRACE-DATA-0123456789-ab", Payload: "with-trace"}},
+		{"rts-same-connection", fields{Type: 600, SubID: -1, XID: "rts-2", Payload: "ping2"}},
+		{"call-request-reply", fields{Type: 100, SubID: -1, XID: "call-xact-1", Src: "app0:43086", SrcIP: "10.99.0.1:43086", Call: true, CallID: 1, Payload: "question"}},
 	}
 	for _, tt := range tests {
 		var m Message
 		if err := Parse(vectorsOf(t, tt.name)[0].frame, &m); err != nil {
 			t.Fatal(tt.name, err)
 		}
-		if diff := cmp.Diff(tt.want, view(&m)); diff != "" {
+		if diff := cmp.Diff(tt.want, fieldsOf(&m)); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", tt.name, diff)
 		}
 	}
 }
 
-// A reply is what the other side answered, byte by byte.
-func TestReplyIsTheLibrarys(t *testing.T) {
+func TestReplyMatchesCapturedReplies(t *testing.T) {
 	for _, name := range []string{"call-request-reply", "rts-reply", "rts-same-connection", "table-push-ok"} {
 		both := vectorsOf(t, name)
 		var asked, answered Message
@@ -164,16 +163,16 @@ func TestReplyIsTheLibrarys(t *testing.T) {
 		reply := asked.Reply(answered.Type, answered.Payload, answered.Src, answered.SrcIP)
 		got, err := Append(nil, &reply)
 		if err != nil || !bytes.Equal(masked(got), masked(both[1].frame)) {
-			t.Errorf("%s: %v %s", name, err, cmp.Diff(view(&answered), view(&reply)))
+			t.Errorf("%s: %v %s", name, err, cmp.Diff(fieldsOf(&answered), fieldsOf(&reply)))
 		}
 	}
 }
 
-func TestAcknowledgementsOfTheLibrary(t *testing.T) {
+func TestParseAckDecodesCapturedAcks(t *testing.T) {
 	tests := []struct {
 		name, id string
 		ok       bool
-		write    []byte // what we would write; nil: its text is no reason of ours
+		write    []byte // floe's encoding; nil if floe never produces this reason
 	}{
 		{"table-push-ok", "rt-1", true, AppendAccepted(nil, "rt-1")},
 		{"table-push-err", "rt-2", false, AppendRefused(nil, "rt-2", ReasonCount("9", 1))},
@@ -197,8 +196,8 @@ func TestAcknowledgementsOfTheLibrary(t *testing.T) {
 	}
 }
 
-// A table in progress is dropped by the start of the next.
-func TestUnfinishedTableIsRefused(t *testing.T) {
+// In this capture, the start of a new table makes the library refuse the unfinished one.
+func TestParseAckDecodesRefusalOfUnfinishedTable(t *testing.T) {
 	var acks []Ack
 	for _, v := range vectorsOf(t, "table-push-chunked") {
 		var m Message
@@ -211,11 +210,11 @@ func TestUnfinishedTableIsRefused(t *testing.T) {
 	}
 	id, _, _ := strings.Cut(acks[0].Text, " ")
 	if len(acks) != 2 || acks[0] != (Ack{false, id + " " + ReasonIncomplete}) || !acks[0].For(id) || !acks[1].OK {
-		t.Errorf("%+v", acks)
+		t.Errorf("acks = %+v, want a refusal and then an acceptance", acks)
 	}
 }
 
-func TestTableRequestOfTheLibrary(t *testing.T) {
+func TestCapturedTableRequestRoundTrips(t *testing.T) {
 	var m Message
 	if err := Parse(vectorsOf(t, "table-request")[0].frame, &m); err != nil {
 		t.Fatal(err)
