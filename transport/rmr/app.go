@@ -1,16 +1,31 @@
+// Package rmr exchanges messages with applications that use the RMR library, over its SI95 transport.
+//
+// Start at [App], which acts as such an application: it sends, receives, calls and replies as the library does. It has
+// no route table, so the caller names the endpoint.
+//
+//	app := rmr.New(rmr.Config{Listener: l})
+//	defer app.Close()
+//	got, err := app.Receive(ctx)
+//	err = app.Reply(ctx, got, 101, []byte("yes"))
+//
+// Package proto has the wire format.
 package rmr
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"floe/transport/internal/listen"
+	"floe/transport/rmr/proto"
 )
 
-// App is one RMR application. Its methods may be called by several
-// goroutines at once.
+// App is one RMR application. It is safe for concurrent use.
 type App struct {
 	cfg    Config
 	gate   *listen.Gate
@@ -30,21 +45,20 @@ type App struct {
 	calls    map[[32]byte]chan *Received
 }
 
-// Stats counts what became of what arrived since the App was made.
+// Stats counts the incoming traffic since the App was created.
 type Stats struct {
-	// Received messages went into the queue; Dropped ones found it full.
+	// Received counts the messages that were queued, and Dropped those that found the queue full.
 	Received, Dropped uint64
-	// Refused is how many connections were closed for bytes that are no
-	// frame, for a frame that did not end in time, or because there were too many.
+	// Refused counts the connections closed for a malformed frame, a frame timeout or the connection limit.
 	Refused uint64
-	// Late is how many answers nobody waited for any more.
+	// Late counts the responses that arrived after their call had returned.
 	Late uint64
 }
 
-// New makes an App and starts to accept connections. Close it after use.
+// New returns an App that accepts connections on cfg.Listener, if that is set. Close it after use.
 func New(cfg Config) *App {
 	a := &App{
-		cfg:    cfg.filled(),
+		cfg:    cfg.withDefaults(),
 		closed: make(chan struct{}),
 		conns:  map[*conn]struct{}{},
 		peers:  map[string]*peer{},
@@ -64,8 +78,7 @@ func (a *App) Stats() Stats {
 	return Stats{a.received.Load(), a.dropped.Load(), a.refused.Load() + a.gate.Stats().Refused, a.late.Load()}
 }
 
-// Close closes the listener and all connections, and returns when everything
-// the App started has ended. Messages that were not received are lost.
+// Close closes the listener and all connections, and waits for the App's goroutines. Queued messages are lost.
 func (a *App) Close() {
 	a.mu.Lock()
 	if !a.isClosed {
@@ -84,12 +97,12 @@ func (a *App) Close() {
 
 func (a *App) accept() {
 	_ = a.gate.Serve(a.closed, a.cfg.Listener.Accept, func(nc net.Conn) { // fails only once the listener is closed
-		a.take(&conn{nc: nc, lock: make(chan struct{}, 1)})
+		a.addConn(&conn{nc: nc, lock: make(chan struct{}, 1)})
 	})
 }
 
-// take begins to read a connection, or closes it if the app is closed.
-func (a *App) take(c *conn) bool {
+// addConn starts to read from c. If the App is closed, it closes c and returns false.
+func (a *App) addConn(c *conn) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.isClosed {
@@ -102,8 +115,8 @@ func (a *App) take(c *conn) bool {
 	return true
 }
 
-// drop closes a connection and forgets it; it may be called again.
-func (a *App) drop(c *conn) {
+// removeConn closes and forgets c. It is idempotent.
+func (a *App) removeConn(c *conn) {
 	_ = c.nc.Close()
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -116,4 +129,44 @@ func (a *App) drop(c *conn) {
 	} else if p := a.peers[c.endpoint]; p != nil && p.conn == c {
 		delete(a.peers, c.endpoint)
 	}
+}
+
+// CallTimeout is how long [App.Call] waits for a response if its context has no deadline.
+const CallTimeout = time.Second
+
+// Config configures an App. With the zero value, the App accepts no connections and receives responses on the
+// connections that it dials.
+type Config struct {
+	// Listener is optional. The App accepts connections on it, and closes it.
+	Listener net.Listener
+	// Source is the NAME:PORT to send as the source of messages. It defaults to the listener's address, if any.
+	Source string
+	// Queue limits the messages that wait for Receive, 4095 if zero, as in the library. QueueBytes limits their total
+	// size, 256 MiB if zero. Messages over either limit are dropped and counted.
+	Queue      int
+	QueueBytes int64
+	// Limit is the maximum size of a sent or received frame in bytes, proto.DefaultLimit if zero.
+	Limit int
+	// Conns limits the open accepted connections, 1024 if zero. Further ones are closed at once.
+	Conns int
+	// Timeout limits connecting and each write, 5 s if zero.
+	Timeout time.Duration
+	// FrameTimeout limits the time from a frame's first byte to its last, 30 s if zero. Between frames a connection may
+	// be idle indefinitely.
+	FrameTimeout time.Duration
+	// Log is optional.
+	Log hclog.Logger
+}
+
+func (c Config) withDefaults() Config {
+	c.Queue = cmp.Or(c.Queue, 4095)
+	c.QueueBytes = cmp.Or(c.QueueBytes, 256<<20)
+	c.Limit = cmp.Or(c.Limit, proto.DefaultLimit)
+	c.Conns = cmp.Or(c.Conns, 1024)
+	c.Timeout = cmp.Or(c.Timeout, 5*time.Second)
+	c.FrameTimeout = cmp.Or(c.FrameTimeout, 30*time.Second)
+	if c.Log == nil {
+		c.Log = hclog.NewNullLogger()
+	}
+	return c
 }

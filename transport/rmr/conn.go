@@ -10,44 +10,43 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// conn is one connection; frames go both ways on it, whoever opened it.
+// conn is an accepted or dialed connection. Both kinds carry frames in both directions.
 type conn struct {
 	nc       net.Conn
-	endpoint string        // it was opened to; empty: it was accepted
-	lock     chan struct{} // holds one element while somebody writes
+	endpoint string        // the dialed endpoint; empty if accepted
+	lock     chan struct{} // semaphore for writing
 }
 
-// keepAlive has the system find out about a peer that is gone, as fast as
-// the library does (SIconnect in src/rmr/si/src/si95).
+// keepAlive makes the kernel detect a dead peer as fast as the library does (SIconnect in src/rmr/si/src/si95).
 func (c *conn) keepAlive() {
 	if tcp, ok := c.nc.(*net.TCPConn); ok {
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5})
 	}
 }
 
-// read takes messages until the connection ends. It never waits for who
-// receives them: that would block the sender's threads.
+// read handles messages until the connection closes. It never waits for Receive, which would block the sender's
+// threads.
 func (a *App) read(c *conn) {
-	defer a.drop(c)
-	in := &timed{nc: c.nc, limit: a.cfg.FrameTimeout}
+	defer a.removeConn(c)
+	in := &deadlineReader{nc: c.nc, limit: a.cfg.FrameTimeout}
 	in.frames = proto.NewReader(in, a.cfg.Limit)
 	for {
 		frame, err := in.frames.Next()
-		in.running = false
+		in.inFrame = false
 		var m proto.Message
 		if err == nil {
 			err = proto.Parse(frame, &m)
 		}
 		if err != nil {
-			a.ended(c, err)
+			a.countBadInput(c, err)
 			return
 		}
-		a.arrived(c, &m)
+		a.dispatch(c, &m)
 	}
 }
 
-// ended counts a connection that ended for what its peer sent.
-func (a *App) ended(c *conn, err error) {
+// countBadInput counts and logs a read error that the peer caused with a malformed or slow frame.
+func (a *App) countBadInput(c *conn, err error) {
 	if !errors.Is(err, proto.ErrFrame) && !errors.Is(err, os.ErrDeadlineExceeded) {
 		return
 	}
@@ -55,30 +54,30 @@ func (a *App) ended(c *conn, err error) {
 	a.cfg.Log.Warn("bad input, connection closed", "peer", c.nc.RemoteAddr(), "error", err)
 }
 
-// timed is a connection with a deadline for each frame, from its first byte on.
-type timed struct {
-	nc      net.Conn
-	frames  *proto.Reader
-	limit   time.Duration
-	running bool // the deadline of this frame
-	set     bool // some deadline is set
+// deadlineReader sets a read deadline for each frame, counted from the frame's first byte.
+type deadlineReader struct {
+	nc          net.Conn
+	frames      *proto.Reader
+	limit       time.Duration
+	inFrame     bool // the current frame has its deadline
+	hasDeadline bool // the connection has a deadline
 }
 
-// Read reads as the connection does.
-func (t *timed) Read(b []byte) (int, error) {
+// Read implements io.Reader.
+func (t *deadlineReader) Read(b []byte) (int, error) {
 	switch begun := t.frames.Buffered() > 0; {
-	case begun && !t.running:
-		t.running, t.set = true, true
+	case begun && !t.inFrame:
+		t.inFrame, t.hasDeadline = true, true
 		_ = t.nc.SetReadDeadline(time.Now().Add(t.limit))
-	case !begun && t.set:
-		t.set = false
+	case !begun && t.hasDeadline:
+		t.hasDeadline = false
 		_ = t.nc.SetReadDeadline(time.Time{})
 	}
 	return t.nc.Read(b)
 }
 
-// write sends one message with this App's source. After an error the
-// connection is closed: half a frame may be out.
+// write sends one message with this App's source. A failed write closes the connection, because part of a frame may
+// have been sent.
 func (a *App) write(ctx context.Context, c *conn, m proto.Message) error {
 	m.Src, m.SrcIP = a.source(c)
 	if size := m.Size(); size > int64(a.cfg.Limit) {
@@ -95,7 +94,7 @@ func (a *App) write(ctx context.Context, c *conn, m proto.Message) error {
 	}
 	defer func() { <-c.lock }()
 	if err := c.writeAll(ctx, a.cfg.Timeout, net.Buffers{head, m.Payload}); err != nil {
-		a.drop(c)
+		a.removeConn(c)
 		return &Unreachable{c.name(), err}
 	}
 	return nil
@@ -119,8 +118,8 @@ func (c *conn) name() string {
 	return c.nc.RemoteAddr().String()
 }
 
-// source is what messages on a connection bear as their sender: nothing
-// without a listener, so that answers come on the same connection.
+// source returns the source fields for messages on c. Without a listener they are empty by default, so that responses
+// use the same connection.
 func (a *App) source(c *conn) (src, srcIP []byte) {
 	if a.cfg.Listener == nil {
 		return []byte(a.cfg.Source), nil
@@ -134,4 +133,70 @@ func (a *App) source(c *conn) (src, srcIP []byte) {
 		return []byte(a.cfg.Source), srcIP
 	}
 	return srcIP, srcIP
+}
+
+// peer is a dialed connection, or the attempt to dial it. As in the library, endpoints are compared as strings.
+type peer struct {
+	ready chan struct{} // closed when conn and err are set
+	conn  *conn
+	err   error
+}
+
+// connTo returns the connection to an endpoint, and dials it if there is none. reused reports that it already existed.
+// Concurrent callers share one dial, which ctx does not cancel.
+func (a *App) connTo(ctx context.Context, endpoint string) (c *conn, reused bool, err error) {
+	a.mu.Lock()
+	if a.isClosed {
+		a.mu.Unlock()
+		return nil, false, ErrClosed
+	}
+	p := a.peers[endpoint]
+	if p == nil {
+		p = &peer{ready: make(chan struct{})}
+		a.peers[endpoint] = p
+		a.wg.Go(func() { a.dial(p, endpoint) })
+	} else {
+		reused = true
+	}
+	a.mu.Unlock()
+	select {
+	case <-p.ready:
+		return p.conn, reused, p.err
+	case <-ctx.Done():
+		return nil, reused, &Unreachable{endpoint, ctx.Err()}
+	}
+}
+
+func (a *App) dial(p *peer, endpoint string) {
+	ctx, cancel := a.dialTimeoutContext(a.cfg.Timeout)
+	defer cancel()
+	nc, err := a.dialContext(ctx, "tcp", endpoint)
+	a.mu.Lock()
+	if err == nil {
+		p.conn = &conn{nc: nc, endpoint: endpoint, lock: make(chan struct{}, 1)}
+	} else {
+		p.err = &Unreachable{endpoint, err}
+		delete(a.peers, endpoint)
+	}
+	a.mu.Unlock()
+	if err == nil {
+		if added := a.addConn(p.conn); !added {
+			p.err = ErrClosed
+		}
+	}
+	close(p.ready)
+}
+
+// dialTimeoutContext returns a context that is done after d or when the App closes. Only goroutines in a.wg may call
+// it.
+func (a *App) dialTimeoutContext(d time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	a.wg.Go(func() {
+		select {
+		case <-a.closed:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return ctx, cancel
 }

@@ -18,7 +18,7 @@ func Example() {
 	}
 	server := rmr.New(rmr.Config{Listener: l})
 	defer server.Close()
-	client := rmr.New(rmr.Config{}) // answers come on its own connection
+	client := rmr.New(rmr.Config{}) // without a listener, responses use the dialed connection
 	defer client.Close()
 
 	done := make(chan error, 1)

@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what has to happen.
+// patience limits how long a test waits for an expected event.
 const patience = time.Minute
 
 // listening returns an App that listens on a free port, and its endpoint.
@@ -23,10 +23,10 @@ func listening(t testing.TB, cfg Config) (*App, string) {
 	t.Helper()
 	l := memnet.Listen(t)
 	cfg.Listener = l
-	return made(t, cfg), l.Addr().String()
+	return newApp(t, cfg), l.Addr().String()
 }
 
-func made(t testing.TB, cfg Config) *App {
+func newApp(t testing.TB, cfg Config) *App {
 	if !memnet.Active(t) {
 		cfg.Timeout = patience // a stalled machine must not trigger it
 	}
@@ -38,17 +38,16 @@ func made(t testing.TB, cfg Config) *App {
 	return a
 }
 
-func within(t testing.TB, d time.Duration) context.Context {
+func timeoutContext(t testing.TB, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// receive returns the next message, which has to come soon.
 func receive(t testing.TB, a *App) *Received {
 	t.Helper()
-	r, err := a.Receive(within(t, patience))
+	r, err := a.Receive(timeoutContext(t, patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +56,7 @@ func receive(t testing.TB, a *App) *Received {
 
 func send(t testing.TB, a *App, to string, m proto.Message) {
 	t.Helper()
-	if err := a.Send(within(t, patience), to, m); err != nil {
+	if err := a.Send(timeoutContext(t, patience), to, m); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -66,7 +65,7 @@ func text(mtype int32, payload string) proto.Message {
 	return proto.Message{Type: mtype, SubID: proto.NoSubID, Payload: []byte(payload)}
 }
 
-// serve answers every message with its type plus one and the payload doubled.
+// serve replies to every message with its type plus one and its payload twice.
 func serve(t testing.TB, a *App) {
 	done := make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -87,8 +86,7 @@ func serve(t testing.TB, a *App) {
 
 var eventually = poll.Until
 
-// raw opens a bare connection.
-var raw = memnet.Dial
+var dialRaw = memnet.Dial
 
 func write(t testing.TB, nc net.Conn, b []byte) {
 	t.Helper()

@@ -7,18 +7,17 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Received is a message that arrived. It belongs to who received it.
+// Received is an incoming message. The receiver owns its memory.
 type Received struct {
 	proto.Message
 	conn *conn
 }
 
-// Peer is the address at the other end of the connection it came on.
+// Peer returns the remote address of the connection on which the message arrived.
 func (r *Received) Peer() net.Addr { return r.conn.nc.RemoteAddr() }
 
-// Receive returns the next message that is not the answer to a call, in the order of
-// arrival. It blocks until there is one, ctx ends, or the App is closed,
-// with [ErrClosed].
+// Receive returns the next message in order of arrival, except for responses to calls. It blocks until a message
+// arrives or ctx is done, and returns [ErrClosed] if the App is closed.
 func (a *App) Receive(ctx context.Context) (*Received, error) {
 	select {
 	case r := <-a.queue:
@@ -31,11 +30,10 @@ func (a *App) Receive(ctx context.Context) (*Received, error) {
 	}
 }
 
-// arrived puts a message where it belongs, without waiting: m aliases the
-// connection's buffer.
-func (a *App) arrived(c *conn, m *proto.Message) {
+// dispatch passes a copy of m to a waiting call or to the queue, without blocking. m aliases the read buffer.
+func (a *App) dispatch(c *conn, m *proto.Message) {
 	if !m.IsCall() && m.CallID() == callID {
-		a.answered(c, m)
+		a.deliverResponse(c, m)
 		return
 	}
 	if !a.enqueue(c, m) {
@@ -45,10 +43,10 @@ func (a *App) arrived(c *conn, m *proto.Message) {
 	a.received.Add(1)
 }
 
-// enqueue returns false where the queue is full, in messages or bytes.
+// enqueue returns false if the queue is at its message or byte limit.
 func (a *App) enqueue(c *conn, m *proto.Message) bool {
 	if len(a.queue) == cap(a.queue) {
-		return false // before it is copied
+		return false // avoid the copy
 	}
 	if a.queued.Add(m.Size()) <= a.cfg.QueueBytes {
 		select {
@@ -61,9 +59,8 @@ func (a *App) enqueue(c *conn, m *proto.Message) bool {
 	return false
 }
 
-// answered hands an answer to the call that waits for it. The library, too, drops those
-// that come late.
-func (a *App) answered(c *conn, m *proto.Message) {
+// deliverResponse passes m to the call that waits for it. Like the library, it drops late responses.
+func (a *App) deliverResponse(c *conn, m *proto.Message) {
 	a.mu.Lock()
 	answer := a.calls[m.XID]
 	delete(a.calls, m.XID)

@@ -11,40 +11,35 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// callID is the one of all calls of an App; transaction ids tell them apart.
-// 1 is left to the library's plain call.
+// callID is used for all calls, which differ in their transaction ids. The library's plain call uses 1.
 const callID = 2
 
-// Send sends an ordinary message to an endpoint, HOST:PORT: its source is
-// set, call flag and call id go. It returns when the system has all of it, which is
-// no promise that the endpoint gets it. A connection that turns out to be
-// broken is opened anew, once. Errors: *[Unreachable], *proto.SizeError,
-// *proto.TextError, [ErrClosed].
+// Send sends m to an endpoint, HOST:PORT. It sets the source and clears the call flag and call id. It returns once the
+// kernel has accepted the message, which does not guarantee delivery. If an existing connection is broken, Send dials
+// once more. The error is an *[Unreachable], a *proto.SizeError, a *proto.TextError or [ErrClosed].
 func (a *App) Send(ctx context.Context, to string, m proto.Message) error {
 	m.ClearCall()
 	return a.send(ctx, to, m)
 }
 
 func (a *App) send(ctx context.Context, to string, m proto.Message) error {
-	for again := true; ; again = false {
-		c, old, err := a.connTo(ctx, to)
+	for firstTry := true; ; firstTry = false {
+		c, reused, err := a.connTo(ctx, to)
 		if err != nil {
 			return err
 		}
 		err = a.write(ctx, c, m)
 		var broken *Unreachable
-		if !errors.As(err, &broken) || !old || !again || ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) {
-			return err // a peer that reads nothing will not read from another connection
+		if !errors.As(err, &broken) || !reused || !firstTry || ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			return err // no retry after a timeout: the peer would not read a new connection either
 		}
 	}
 }
 
-// Call sends a message and waits for its answer, on whichever connection it
-// comes, until ctx ends; without a deadline for [CallTimeout]. It replaces the
-// transaction id and data 1 of m. Errors are those of [App.Send] and
-// *[NoAnswer].
+// Call sends m and waits for the response on any connection, until ctx is done or, if ctx has no deadline, for
+// [CallTimeout]. It replaces the transaction id and data 1 of m. It returns the errors of [App.Send], or a *[NoAnswer].
 func (a *App) Call(ctx context.Context, to string, m proto.Message) (*Received, error) {
-	if _, limited := ctx.Deadline(); !limited {
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, CallTimeout)
 		defer cancel()
@@ -53,8 +48,8 @@ func (a *App) Call(ctx context.Context, to string, m proto.Message) (*Received, 
 	m.Flags |= call.Flags
 	m.Data1 = call.Data1
 	m.XID = newXID()
-	answer := a.expect(m.XID)
-	defer a.expectNoMore(m.XID)
+	answer := a.registerCall(m.XID)
+	defer a.unregisterCall(m.XID)
 	if err := a.send(ctx, to, m); err != nil {
 		return nil, err
 	}
@@ -68,7 +63,7 @@ func (a *App) Call(ctx context.Context, to string, m proto.Message) (*Received, 
 	}
 }
 
-// newXID is text that ends before the field does: some programs print it.
+// newXID returns a random transaction id. It is NUL-terminated text, because some applications print it.
 func newXID() (xid [32]byte) {
 	var random [15]byte
 	_, _ = rand.Read(random[:]) // never fails
@@ -76,7 +71,7 @@ func newXID() (xid [32]byte) {
 	return xid
 }
 
-func (a *App) expect(xid [32]byte) <-chan *Received {
+func (a *App) registerCall(xid [32]byte) <-chan *Received {
 	answer := make(chan *Received, 1)
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -84,15 +79,14 @@ func (a *App) expect(xid [32]byte) <-chan *Received {
 	return answer
 }
 
-func (a *App) expectNoMore(xid [32]byte) {
+func (a *App) unregisterCall(xid [32]byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.calls, xid)
 }
 
-// Reply returns an answer to who sent r, as the library does: to the endpoint
-// that r's source names; if it names none, or that fails, on the connection that r came
-// on; and if that is closed, to r's source address.
+// Reply responds to r. Like the library, it tries the endpoint in r.Src, then the connection on which r arrived, and
+// then the endpoint in r.SrcIP.
 func (a *App) Reply(ctx context.Context, r *Received, mtype int32, payload []byte) error {
 	m := r.Message.Reply(mtype, payload, nil, nil)
 	src, srcIP := string(r.Src), string(r.SrcIP)
@@ -103,23 +97,59 @@ func (a *App) Reply(ctx context.Context, r *Received, mtype int32, payload []byt
 		func() error { return a.sendIfNamed(ctx, srcIP, m) },
 	} {
 		err := try()
-		var out *Unreachable
-		if !errors.As(err, &out) {
-			return err // it worked, or will never
+		var unreachable *Unreachable
+		if !errors.As(err, &unreachable) {
+			return err // success, or an error that another path would not avoid
 		}
 		failed = append(failed, err)
 		if ctx.Err() != nil {
 			break
 		}
 	}
-	return fmt.Errorf("answer lost: %w", errors.Join(failed...))
+	return fmt.Errorf("reply not sent: %w", errors.Join(failed...))
 }
 
-var errUnnamed = errors.New("the message names none")
+var errNoSource = errors.New("the message has no source")
 
 func (a *App) sendIfNamed(ctx context.Context, endpoint string, m proto.Message) error {
 	if endpoint == "" {
-		return &Unreachable{"of the sender", errUnnamed}
+		return &Unreachable{"of the sender", errNoSource}
 	}
 	return a.send(ctx, endpoint, m)
 }
+
+// ErrClosed is returned by a closed App.
+var ErrClosed = errors.New("RMR application closed")
+
+// Unreachable is the error for a message that could not be sent to an endpoint.
+type Unreachable struct {
+	Endpoint string
+	Err      error
+}
+
+// Error implements error.
+func (e *Unreachable) Error() string {
+	return fmt.Sprintf("cannot reach RMR endpoint %s: %v", e.Endpoint, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *Unreachable) Unwrap() error { return e.Err }
+
+// NoAnswer is the error for a call that was sent but got no response in time.
+type NoAnswer struct {
+	// Endpoint is the called endpoint, and Err the context's error.
+	Endpoint string
+	Err      error
+}
+
+// Error implements error.
+func (e *NoAnswer) Error() string {
+	why := "it was cancelled"
+	if errors.Is(e.Err, context.DeadlineExceeded) {
+		why = "timed out; it may be down, drop such messages, or not reply to them"
+	}
+	return fmt.Sprintf("no answer from RMR endpoint %s: %s", e.Endpoint, why)
+}
+
+// Unwrap returns the context's error.
+func (e *NoAnswer) Unwrap() error { return e.Err }

@@ -34,13 +34,12 @@ type RMRConfig struct {
 	AppExpire      time.Duration
 }
 
-// makeRMR makes all that speaks with RMR applications: what routes their
-// messages, what gives them their tables, and what looks after endpoints.
+// makeRMR creates the components for RMR applications: the message relay, the route manager and the endpoint prober.
 func (n *Node) makeRMR() error {
 	_, budget := n.budget.Memory()
 	n.relay = relay.New(relay.Config{
-		QueueMemory: budget / 4,
-		Group:       n.cluster, Publish: n.bridge.arrive, Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
+		QueueMemory: budget / 4, Group: n.cluster, Publish: n.bridge.arrive,
+		Source: firstOrNone(n.sockets.published["rmr"]), Access: n.options.messages, Log: n.log.Named("rmr"),
 	})
 	n.bridge.send = n.relay.Send
 	timing, err := cluster.ParseTiming(n.options.Timing)
@@ -50,22 +49,22 @@ func (n *Node) makeRMR() error {
 	batched := n.audited()
 	batched.propose = manager.BatchProposals(n.cluster)
 	n.manager = manager.New(manager.Config{
-		Group: batched, Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire, Log: n.log.Named("rtg"),
-		PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
+		Group: batched, Member: n.isMember, Lease: timing.Election * 2, Chunk: n.chunk(), Expire: n.options.AppExpire,
+		Log: n.log.Named("rtg"), PendingDir: filepath.Join(n.options.DataDir, "pending-apps"),
 	})
 	n.files.routes = &filesync.Routes{
-		Path: n.options.RoutesFile, Limit: RoutesLimit, Options: routing.Options{RefuseReserved: n.options.RefuseReserved}, Group: n.audited(), Log: n.log,
+		Path: n.options.RoutesFile, Limit: RoutesLimit, Group: n.audited(), Log: n.log,
+		Options: routing.Options{RefuseReserved: n.options.RefuseReserved},
 	}
 	n.prober = probe.New(probe.Config{Group: n.cluster, Looks: n.options.Probe, Log: n.log.Named("probe")})
 	n.cluster.Handle(probe.Method, n.prober.Handle)
 	return nil
 }
 
-// isMember tells whether this node belongs to a cluster; it may have left one,
-// or been removed.
+// isMember reports whether this node belongs to a cluster. It may have left or been removed.
 func (n *Node) isMember() bool { return n.cluster.Identity().State == logstore.Member }
 
-// chunk is the size of a part of a table, 0 where only the largest are cut.
+// chunk returns the value for manager.Config.Chunk.
 func (n *Node) chunk() int {
 	if size := n.options.RTGChunk; size < 16<<20 {
 		return size
@@ -80,7 +79,7 @@ func firstOrNone(list []string) string {
 	return list[0]
 }
 
-// makeNBI makes the face of the old route manager, and what asks its sources.
+// makeNBI creates the adapter for rtmgr's REST API, and the client that queries the RIC components that rtmgr queries.
 func (n *Node) makeNBI() error {
 	file, err := oldManagerFile(n.options.NBIConfig)
 	if err != nil {
@@ -91,14 +90,16 @@ func (n *Node) makeNBI() error {
 		n.files.platform.Modified = info.ModTime()
 	}
 	urls := file.URLs
-	if urls.Subscriptions = file.SubmgrURL(os.Getenv("PLT_NAMESPACE")); urls.Subscriptions == "" && n.options.NBIConfig != "" {
+	urls.Subscriptions = file.SubmgrURL(os.Getenv("PLT_NAMESPACE"))
+	if urls.Subscriptions == "" && n.options.NBIConfig != "" {
 		n.log.Info("submgr is not asked for existing subscriptions: set subscription.host in --nbi-config")
 	}
 	if at := n.sockets.published["nbi"]; len(at) > 0 && urls.Target == "" {
 		urls.Target = "http://" + at[0] + "/ric/v1/handles/xapp-handle/"
 	}
 	n.sources = nbi.NewSources(nbi.SourcesConfig{
-		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged, Reachable: n.manager.Reachable, Log: n.log.Named("nbi"),
+		Group: n.audited(), URLs: urls, Leads: n.cluster.IsLeader, LeaderChanged: n.cluster.LeaderChanged,
+		Reachable: n.manager.Reachable, Log: n.log.Named("nbi"),
 	})
 	config := nbi.Config{Group: n.audited(), Ready: n.cluster.Ready, Hosts: n.options.allowedHosts(), Log: n.log.Named("nbi")}
 	if target, err := url.Parse(urls.Target); err == nil {
@@ -111,8 +112,7 @@ func (n *Node) makeNBI() error {
 	return nil
 }
 
-// oldManagerFile reads the configuration file of the old route manager; no
-// path is an empty one.
+// oldManagerFile reads rtmgr's configuration file. An empty path gives an empty configuration.
 func oldManagerFile(path string) (nbi.File, error) {
 	if path == "" {
 		return nbi.File{}, nil
@@ -128,7 +128,7 @@ func oldManagerFile(path string) (nbi.File, error) {
 	return file, nil
 }
 
-// serveRMR serves the listeners of RMR applications.
+// serveRMR starts to accept connections on the RMR listeners.
 func (n *Node) serveRMR(serve func(func() error)) {
 	for _, l := range n.sockets.plain["rmr"] {
 		serve(func() error { return n.relay.Serve(&awaited{l, n}) })
@@ -141,8 +141,7 @@ func (n *Node) serveRMR(serve func(func() error)) {
 	}
 }
 
-// stopRMR ends them: first that nobody is sent here any more, then what is
-// under way.
+// stopRMR stops the route manager first, so that tables stop naming this node, and then drains the work in flight.
 func (n *Node) stopRMR(ctx context.Context) {
 	n.manager.Shutdown(ctx)
 	if err := n.nbi.Shutdown(ctx); err != nil {
@@ -153,16 +152,16 @@ func (n *Node) stopRMR(ctx context.Context) {
 	}
 }
 
-// runManager is manager.Run as a part of the node.
+// runManager adapts manager.Run to the node's background tasks.
 func (n *Node) runManager(ctx context.Context) error {
 	n.manager.Run(ctx)
 	return nil
 }
 
-// appsFace knows apps, as the HTTP face wants it.
+// appsFace adapts the route manager to the HTTP server.
 type appsFace struct{ *manager.Manager }
 
-// Apps returns those of all nodes.
+// Apps returns the RMR applications of all nodes.
 func (f appsFace) Apps(ctx context.Context) []api.App {
 	var out []api.App
 	for _, a := range f.AllApps(ctx) {
