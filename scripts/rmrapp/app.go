@@ -1,7 +1,16 @@
+// Package rmrapp simulates RMR applications for tests and benchmarks. An [App] behaves like an application that uses
+// release 4.9.4 of the library: it requests a table, parses and acknowledges what it gets, and sends and receives
+// messages. Start at [Start] and [Config].
+//
+// If input would crash, hang or mislead a real application, an App records a [Fault] and continues, so that a test can
+// assert that there was none. It also records each table as an [Event].
+//
+// An App is cheap: two listeners, one goroutine per connection, and one more while it requests. A [Fleet] is many Apps.
 package rmrapp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -10,16 +19,16 @@ import (
 	"floe/routing"
 )
 
-// App is one simulated application. Its methods may be called by several
-// goroutines at once, except Restart and Close, which end calls of others.
+// App is one simulated application. It is safe for concurrent use, except for Restart and Close, which also interrupt
+// calls in progress.
 type App struct {
-	cfg    Config
-	life   gate // shut: it is paused
-	ears   gate // shut: it reads nothing
-	answer atomic.Int32
-	number atomic.Int64 // of the newest connection
-	queue  *queue
-	calls  calls
+	cfg      Config
+	running  gate // closed by Pause
+	reading  gate // closed by StopReading
+	answer   atomic.Int32
+	lastConn atomic.Int64 // number of the latest connection
+	queue    *queue
+	calls    calls
 
 	mu      sync.Mutex
 	changes chan struct{}
@@ -29,38 +38,37 @@ type App struct {
 	starts  int
 	live    *incarnation
 
-	recording sync.Mutex // held while a table is ahead of the history
+	recording sync.Mutex // held while a table is applied but not yet in the history
 }
 
-// incarnation is an App from one start to the next.
+// incarnation is one run of an App, from a start to the next restart.
 type incarnation struct {
 	app           *App
 	number        int
 	data, control *port
-	life          context.Context // ends when the App does
+	ctx           context.Context // canceled when this run ends
 	stop          context.CancelFunc
 	wg            sync.WaitGroup
 
-	open     chan struct{} // closed once it has its names and its seed
-	told     chan struct{} // closed by the first table message
-	tellOnce sync.Once
+	ready        chan struct{} // closed once the names and the seed table are set
+	gotTable     chan struct{} // closed by the first table message
+	gotTableOnce sync.Once
 
-	ctl    sync.Mutex // held while a message to the control port is dealt with
-	opener *conn      // what the open table began on
+	ctl    sync.Mutex // held while a control message is handled
+	opener *conn      // the connection on which the open table started
 	opened routing.Kind
-	mute   bool // an acknowledgement could not be sent
+	mute   bool // an acknowledgement has failed, so no more are sent
 
 	table  sync.RWMutex // guards reader
 	reader routing.Reader
 
-	sending sync.Mutex
-	turns   map[*routing.Entry][]uint16
+	sending  sync.Mutex
+	counters map[*routing.Entry][]uint16
 }
 
-// Start makes an App that listens, and asks if it has a route manager. Close it
-// after use. The error is that of listening.
+// Start starts an App, which listens and, if it has a route manager, requests a table. Close it after use.
 func Start(cfg Config) (*App, error) {
-	a := &App{cfg: cfg.filled()}
+	a := &App{cfg: cfg.withDefaults()}
 	a.queue = newQueue(a.cfg.Queue)
 	if err := a.start(); err != nil {
 		return nil, err
@@ -69,8 +77,11 @@ func Start(cfg Config) (*App, error) {
 }
 
 func (a *App) start() error {
-	r := &incarnation{app: a, number: a.starts + 1, told: make(chan struct{}), open: make(chan struct{}), turns: map[*routing.Entry][]uint16{}}
-	r.life, r.stop = context.WithCancel(context.Background())
+	r := &incarnation{
+		app: a, number: a.starts + 1,
+		gotTable: make(chan struct{}), ready: make(chan struct{}), counters: map[*routing.Entry][]uint16{},
+	}
+	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.data, r.control = newPort(r, r.onData), newPort(r, r.onControl)
 	for _, p := range []struct {
 		port *port
@@ -84,7 +95,7 @@ func (a *App) start() error {
 			r.end()
 			return err
 		}
-		*p.addr = p.port.address // free ports are kept over restarts
+		*p.addr = p.port.address // keep the same ports after a restart
 	}
 	r.identify()
 	if err := r.reader.Seed(a.cfg.Seed); err != nil {
@@ -96,31 +107,31 @@ func (a *App) start() error {
 	a.live = r
 	a.changedLocked()
 	a.mu.Unlock()
-	close(r.open)
+	close(r.ready)
 	if a.cfg.RouteManager != "" {
-		r.wg.Go(func() { r.ask() })
+		r.wg.Go(func() { r.requestUntilTable() })
 	}
 	return nil
 }
 
-// identify gives ports and reader the names of the App.
+// identify sets the App's names in its ports and its table reader.
 func (r *incarnation) identify() {
 	for _, p := range []*port{r.data, r.control} {
-		_, number, _ := net.SplitHostPort(p.address) // it listens there
+		_, number, _ := net.SplitHostPort(p.address) // valid, because the port listens on it
 		p.src = []byte(net.JoinHostPort(r.app.cfg.Name, number))
 		p.srcIP = []byte(net.JoinHostPort(r.app.cfg.Address, number))
 	}
 	r.reader.Name, r.reader.Addresses = string(r.data.src), []string{string(r.data.srcIP)}
 }
 
-// within returns a context that ends with ctx and with the incarnation.
-func (r *incarnation) within(ctx context.Context) (context.Context, context.CancelFunc) {
+// bind returns a context that is done when ctx is done or the incarnation ends.
+func (r *incarnation) bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(r.life, cancel)
+	stop := context.AfterFunc(r.ctx, cancel)
 	return ctx, func() { stop(); cancel() }
 }
 
-// end ends all goroutines of the incarnation and waits for them.
+// end stops the incarnation's goroutines and waits for them.
 func (r *incarnation) end() {
 	r.stop()
 	r.data.close()
@@ -128,42 +139,86 @@ func (r *incarnation) end() {
 	r.wg.Wait()
 }
 
-// Close ends the App as when its process is killed: listeners and connections close.
-// What it recorded stays. It may be called again.
+// Close stops the App as if its process were killed. Its history and faults remain readable. Close is idempotent.
 func (a *App) Close() {
-	if r := a.now(); r != nil {
+	if r := a.current(); r != nil {
 		r.end()
 	}
 }
 
-// Restart ends the App, if it runs, and starts it anew on the same ports: without
-// a table, asking again. Faults that were asked for, such as Pause, stay.
+// Restart stops the App if it runs, and starts it on the same ports, where it requests a table again. Simulated
+// misbehaviour such as Pause stays in effect.
 func (a *App) Restart() error {
 	a.Close()
 	a.queue.clear()
 	return a.start()
 }
 
-func (a *App) now() *incarnation {
+func (a *App) current() *incarnation {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.live
 }
 
-// ID is what route managers know the App by: NAME:PORT of its data port.
-func (a *App) ID() string { return string(a.now().data.src) }
+// ID returns the App's name for route managers: NAME:PORT of its data port.
+func (a *App) ID() string { return string(a.current().data.src) }
 
 // DataAddress is the HOST:PORT of the data port.
-func (a *App) DataAddress() string { return a.now().data.address }
+func (a *App) DataAddress() string { return a.current().data.address }
 
 // ControlAddress is the HOST:PORT of the control port.
-func (a *App) ControlAddress() string { return a.now().control.address }
+func (a *App) ControlAddress() string { return a.current().control.address }
 
-// Connections is how many connections the App has, on both ports.
+// Connections returns the number of open connections on both ports.
 func (a *App) Connections() int {
-	r, n := a.now(), 0
+	r, n := a.current(), 0
 	for _, p := range []*port{r.data, r.control} {
 		p.each(func(*conn) { n++ })
 	}
 	return n
+}
+
+// Fleet is many Apps.
+type Fleet []*App
+
+// StartFleet starts n Apps with the configurations cfg(0) to cfg(n-1). If one fails, it closes the others.
+func StartFleet(n int, cfg func(i int) Config) (Fleet, error) {
+	f := make(Fleet, 0, n)
+	for i := range n {
+		a, err := Start(cfg(i))
+		if err != nil {
+			f.Close()
+			return nil, fmt.Errorf("app %d: %w", i, err)
+		}
+		f = append(f, a)
+	}
+	return f, nil
+}
+
+// Close closes all Apps.
+func (f Fleet) Close() {
+	for _, a := range f {
+		a.Close()
+	}
+}
+
+// Wait calls [App.Wait] for each App in turn, and returns the first error.
+func (f Fleet) Wait(ctx context.Context, what string, ok func(*App) bool) error {
+	for _, a := range f {
+		if err := a.Wait(ctx, what, ok); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Faults returns the faults of all Apps as one error, nil if there are none.
+func (f Fleet) Faults() error {
+	var all []error
+	for _, a := range f {
+		for _, fault := range a.Faults() {
+			all = append(all, fmt.Errorf("app %s: %v", a.ID(), fault))
+		}
+	}
+	return errors.Join(all...)
 }

@@ -9,10 +9,10 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// CallTimeout is how long a call waits for its answer unless its context says so.
+// CallTimeout is how long a call waits for its response if its context has no deadline.
 const CallTimeout = time.Second
 
-// calls are the calls that wait for an answer.
+// calls holds the calls that wait for a response.
 type calls struct {
 	mu      sync.Mutex
 	made    uint64
@@ -24,7 +24,7 @@ type call struct {
 	answer chan *Received
 }
 
-// firstCallID is the first of the call ids; 1 is left to the plain call of the library.
+// firstCallID is the lowest call id in use. The library's plain call uses 1.
 const firstCallID = 2
 
 // begin gives a message a call id, and a transaction id if it has none.
@@ -51,9 +51,8 @@ func (k *calls) end(xid [32]byte) {
 	delete(k.waiting, xid)
 }
 
-// answered returns the call that a message answers; all of the transaction id
-// and the call id have to be its.
-func (k *calls) answered(m *proto.Message) (call, bool) {
+// match removes and returns the call whose transaction id and call id both equal those of m.
+func (k *calls) match(m *proto.Message) (call, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	c, ok := k.waiting[m.XID]
@@ -64,13 +63,13 @@ func (k *calls) answered(m *proto.Message) (call, bool) {
 	return c, true
 }
 
-// CallError says that a call got no answer.
+// CallError is the error for a call without a response.
 type CallError struct {
-	Sent Sent  // what became of the request
-	Err  error // that of the context, or of sending
+	Sent Sent  // the outcome of sending the request
+	Err  error // the context's error or the send error
 }
 
-// Error says why.
+// Error implements error.
 func (e *CallError) Error() string {
 	if e.Sent.State != OK {
 		return fmt.Sprintf("call not sent: %v: %v", e.Sent.State, e.Err)
@@ -81,17 +80,16 @@ func (e *CallError) Error() string {
 // Unwrap returns the cause.
 func (e *CallError) Unwrap() error { return e.Err }
 
-// Call sends a message as [App.Send] does and waits for its answer, until
-// ctx ends; without a deadline for [CallTimeout]. A transaction id that is not zero
-// is kept. The error is a *[CallError].
+// Call sends m like [App.Send] and waits for the response, until ctx is done or, if ctx has no deadline, for
+// [CallTimeout]. It keeps a non-zero transaction id. The error is a *[CallError].
 func (a *App) Call(ctx context.Context, m proto.Message) (*Received, error) {
-	if _, limited := ctx.Deadline(); !limited {
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, CallTimeout)
 		defer cancel()
 	}
-	r := a.now()
-	ctx, cancel := r.within(ctx)
+	r := a.current()
+	ctx, cancel := r.bind(ctx)
 	defer cancel()
 	c := a.calls.begin(&m, string(r.data.src))
 	defer a.calls.end(m.XID)
@@ -107,11 +105,10 @@ func (a *App) Call(ctx context.Context, m proto.Message) (*Received, error) {
 	}
 }
 
-// Reply returns an answer to who sent r: to the endpoint that its source
-// names, else on the connection it came on.
+// Reply responds to r at the endpoint in its source, or else on the connection on which r arrived.
 func (a *App) Reply(ctx context.Context, r *Received, mtype int32, payload []byte) error {
-	now := a.now()
-	ctx, cancel := now.within(ctx)
+	run := a.current()
+	ctx, cancel := run.bind(ctx)
 	defer cancel()
-	return now.data.reply(ctx, r.conn, string(r.Src), r.Message.Reply(mtype, payload, nil, nil))
+	return run.data.reply(ctx, r.conn, string(r.Src), r.Message.Reply(mtype, payload, nil, nil))
 }

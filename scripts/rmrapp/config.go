@@ -1,6 +1,7 @@
 package rmrapp
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"time"
@@ -8,46 +9,41 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Config is what an App is made of. The zero value listens on free ports of
-// 127.0.0.1 and waits for a table without asking.
+// Config configures an App. With the zero value, the App listens on free ports of 127.0.0.1 and waits for a table
+// without requesting one.
 type Config struct {
-	// Name is the host name it goes by, as RMR_SRC_ID gives it; empty: its
-	// address. Peers dial it unless they know better.
+	// Name is the App's host name, like RMR_SRC_ID, which peers dial by default. If empty, it is Address.
 	Name string
-	// Listen and Control are the HOST:PORT of its data port and its control port,
-	// 127.0.0.1:0 if empty; port 0 is a free one, kept over restarts.
+	// Listen and Control are the HOST:PORT of the data port and the control port, 127.0.0.1:0 if empty. Port 0 picks a
+	// free port, which is kept across restarts.
 	Listen, Control string
-	// Address is the IP address that it gives as its own; empty: that of
-	// Listen, or 127.0.0.1 if Listen has none.
+	// Address is the IP address that the App announces. It defaults to that of Listen, or else to 127.0.0.1.
 	Address string
-	// RouteManager is the HOST:PORT it asks for a table. If empty, the App only
-	// listens on Control, as with RMR_RTG_SVC=4561.
+	// RouteManager is the HOST:PORT from which to request a table. If empty, the App only listens on Control, as with
+	// RMR_RTG_SVC=4561.
 	RouteManager string
 	// Every is the time between two requests, 5 s if zero.
 	Every time.Duration
-	// Seed is the text of a table that it holds from the start; empty: none.
+	// Seed is the text of an optional initial table.
 	Seed string
-	// Queue is how many messages wait for Receive, 4095 if zero, as in
-	// the library: what comes then is dropped and counted.
+	// Queue limits the messages that wait for Receive, 4095 if zero, as in the library. Further ones are dropped.
 	Queue int
-	// Handle, if not nil, is called with each message in the place of Receive,
-	// by one goroutine per connection. The message is valid until it returns.
+	// Handle, if set, gets each message instead of Receive. It runs on the connection's goroutine, and the message is
+	// valid until it returns.
 	Handle func(*App, *Received)
-	// Keep is how many events and how many faults are kept, the newest; 0: all.
+	// Keep limits the history to the latest Keep events and faults. If zero, all are kept.
 	Keep int
-	// SharePort allows other programs to listen on the same ports, as the
-	// library always does: they then get some of the connections.
+	// SharePort sets SO_REUSEPORT, as the library always does. Other processes on the port then get some connections.
 	SharePort bool
-	// Within, if not nil, calls f where sockets that it opens belong to the
-	// App's machine, such as in a network namespace.
+	// Within, if set, wraps every function that opens a socket, for example to run it in a network namespace.
 	Within func(f func() error) error
 	// Network, if not nil, replaces the machine's sockets, so that the App can run in
 	// virtual time. SharePort has no effect then.
 	Network Network
-	// Limit is the longest frame that is taken, in bytes; 64 MiB if zero.
+	// Limit is the maximum size of a received frame in bytes, 64 MiB if zero.
 	Limit int
-	// Forgiving has it go on acknowledging after it once could not, which the library
-	// does not: for who waits for acknowledgements where connections end at any moment.
+	// Forgiving makes the App keep acknowledging after an acknowledgement has failed, unlike the library. Use it in
+	// tests that wait for acknowledgements while connections can close at any moment.
 	Forgiving bool
 	// NoDeltaAck applies updatert without acknowledging it, as the library does
 	// before release 4.4.3.
@@ -61,33 +57,18 @@ type Network interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-func (c Config) filled() Config {
-	if c.Listen == "" {
-		c.Listen = "127.0.0.1:0"
-	}
-	if c.Control == "" {
-		c.Control = "127.0.0.1:0"
-	}
-	if c.Address == "" {
-		c.Address = addressOf(c.Listen)
-	}
-	if c.Name == "" {
-		c.Name = c.Address
-	}
-	if c.Every == 0 {
-		c.Every = 5 * time.Second
-	}
-	if c.Queue == 0 {
-		c.Queue = 4095
-	}
-	if c.Limit == 0 {
-		c.Limit = 4 * proto.DefaultLimit // the library knows no limit
-	}
+func (c Config) withDefaults() Config {
+	c.Listen = cmp.Or(c.Listen, "127.0.0.1:0")
+	c.Control = cmp.Or(c.Control, "127.0.0.1:0")
+	c.Address = cmp.Or(c.Address, addressOf(c.Listen))
+	c.Name = cmp.Or(c.Name, c.Address)
+	c.Every = cmp.Or(c.Every, 5*time.Second)
+	c.Queue = cmp.Or(c.Queue, 4095)
+	c.Limit = cmp.Or(c.Limit, 4*proto.DefaultLimit) // the library has no limit
 	return c
 }
 
-// addressOf returns the IP address in a HOST:PORT, that of this machine's
-// loopback if there is none.
+// addressOf returns the IP address in a HOST:PORT, or 127.0.0.1 if it has no specific one.
 func addressOf(listen string) string {
 	host, _, _ := net.SplitHostPort(listen)
 	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {

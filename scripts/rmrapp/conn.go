@@ -14,16 +14,16 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// conn is one connection; frames go both ways on it, whoever opened it.
+// conn is an accepted or dialed connection. Both kinds carry frames in both directions.
 type conn struct {
 	port   *port
 	nc     net.Conn  // a *net.TCPConn or a memoryConn
-	to     *endpoint // it was opened to; nil: it was accepted
+	to     *endpoint // the dialed endpoint; nil if accepted
 	number int
 	ended  chan struct{}
 	write  sync.Mutex
 
-	dropped atomic.Bool // by a test; its reader may not have noticed yet
+	dropped atomic.Bool // closed by DropConnections, which the reader may not have noticed yet
 }
 
 // memoryConn is a connection of a [Network]. Its methods replace system calls.
@@ -34,7 +34,7 @@ type memoryConn interface {
 
 func (c *conn) peer() string { return c.nc.RemoteAddr().String() }
 
-func (c *conn) over() bool {
+func (c *conn) closed() bool {
 	select {
 	case <-c.ended:
 		return true
@@ -43,8 +43,8 @@ func (c *conn) over() bool {
 	}
 }
 
-// hungUp tells whether the end of the connection is the next to be read. The library
-// reads in a thread of its own, and knows it before it answers.
+// hungUp reports whether the next read would return EOF. The library reads in a separate thread, so it notices that
+// before it acknowledges.
 func (c *conn) hungUp() (yes bool) {
 	if m, ok := c.nc.(memoryConn); ok {
 		return m.AtEOF()
@@ -58,10 +58,10 @@ func (c *conn) hungUp() (yes bool) {
 	return yes
 }
 
-// read takes messages until the connection ends.
+// read handles messages until the connection closes.
 func (c *conn) read(ctx context.Context) {
 	defer c.drop()
-	frames := proto.NewReader(&gated{c, ctx}, c.port.app.cfg.Limit)
+	frames := proto.NewReader(&gatedReader{c, ctx}, c.port.app.cfg.Limit)
 	for {
 		frame, err := frames.Next()
 		var m proto.Message
@@ -69,7 +69,7 @@ func (c *conn) read(ctx context.Context) {
 			err = proto.Parse(frame, &m)
 		}
 		if err == nil {
-			err = c.pass(ctx) // what was read just before the gate shut waits, too
+			err = c.pass(ctx) // also hold back a frame that was read just before the gate closed
 		}
 		if errors.Is(err, proto.ErrFrame) {
 			c.fault(Frame, "%v", err)
@@ -90,21 +90,20 @@ func (c *conn) drop() {
 	c.port.app.wake()
 }
 
-// pass waits while the App is not to read.
+// pass blocks while the App is paused or has stopped reading.
 func (c *conn) pass(ctx context.Context) error {
 	a := c.port.app
-	return errors.Join(a.life.pass(ctx), a.ears.pass(ctx))
+	return errors.Join(a.running.pass(ctx), a.reading.pass(ctx))
 }
 
-// gated reads from a connection while the App is to read.
-type gated struct {
+// gatedReader reads from a connection only while the App's gates are open.
+type gatedReader struct {
 	c   *conn
 	ctx context.Context
 }
 
-// Read waits at the gates, and again where a deadline that is set when they shut
-// interrupts it.
-func (g *gated) Read(b []byte) (int, error) {
+// Read waits at the gates before each read. Closing a gate sets a deadline, which interrupts a blocked read.
+func (g *gatedReader) Read(b []byte) (int, error) {
 	for {
 		if err := g.c.pass(g.ctx); err != nil {
 			return 0, err
@@ -117,16 +116,13 @@ func (g *gated) Read(b []byte) (int, error) {
 	}
 }
 
-// patience is how long a socket may take nothing before an ordinary send gives up.
-// The library tries 1000 times, which takes about as long.
-const patience = 150 * time.Millisecond
+// sendWait is how long an ordinary send waits for a full socket. The library's 1000 attempts take about as long.
+const sendWait = 150 * time.Millisecond
 
-// errBlocked says that the peer's socket took nothing.
 var errBlocked = errors.New("socket not writable")
 
-// send writes one message with the port's names as its sender. A socket that
-// takes nothing for the wait is not tried. Once it is, send
-// blocks until all is out, as the library does.
+// send writes one message with the port's names as its source. It fails if the socket stays full for wait. Once the
+// write has begun, it blocks until the whole message is sent, as the library does.
 func (c *conn) send(ctx context.Context, m *proto.Message, wait time.Duration) error {
 	out := *m
 	out.Src, out.SrcIP = c.port.src, c.port.srcIP
@@ -134,7 +130,7 @@ func (c *conn) send(ctx context.Context, m *proto.Message, wait time.Duration) e
 	if err != nil {
 		return err
 	}
-	if err := c.port.app.life.pass(ctx); err != nil {
+	if err := c.port.app.running.pass(ctx); err != nil {
 		return err
 	}
 	c.write.Lock()
@@ -145,14 +141,13 @@ func (c *conn) send(ctx context.Context, m *proto.Message, wait time.Duration) e
 	_ = c.nc.SetWriteDeadline(time.Time{})
 	defer context.AfterFunc(ctx, func() { _ = c.nc.SetWriteDeadline(time.Unix(1, 0)) })()
 	if _, err := (&net.Buffers{head, m.Payload}).WriteTo(c.nc); err != nil {
-		_ = c.nc.Close() // half a frame may be out; its reader sees to the rest
+		_ = c.nc.Close() // part of a frame may have been sent; the reader cleans up
 		return err
 	}
 	return nil
 }
 
-// writable waits until the system says what it says to the library, too: that
-// the socket has room.
+// writable waits until the socket polls as writable, which is also the library's test.
 func (c *conn) writable(wait time.Duration) error {
 	if m, ok := c.nc.(memoryConn); ok {
 		if !m.WaitWritable(wait) {
@@ -164,19 +159,19 @@ func (c *conn) writable(wait time.Duration) error {
 	if err != nil {
 		return err
 	}
-	room := false
-	look := func(fd uintptr) bool {
+	ready := false
+	pollOut := func(fd uintptr) bool {
 		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
 		n, _ := unix.Poll(poll, 0)
-		room = n > 0
-		return room
+		ready = n > 0
+		return ready
 	}
 	// The first poll has no deadline, which could pass before it on a busy machine.
-	if err = raw.Control(func(fd uintptr) { look(fd) }); err == nil && !room && wait > 0 {
+	if err = raw.Control(func(fd uintptr) { pollOut(fd) }); err == nil && !ready && wait > 0 {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(wait))
-		err = raw.Write(look)
+		err = raw.Write(pollOut)
 	}
-	if err == nil && !room || errors.Is(err, os.ErrDeadlineExceeded) {
+	if err == nil && !ready || errors.Is(err, os.ErrDeadlineExceeded) {
 		return errBlocked
 	}
 	return err

@@ -8,40 +8,39 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// ask sends requests until the first table message, of whatever content, is there.
-func (r *incarnation) ask() {
+// requestUntilTable sends requests until the first table message arrives, whatever its content.
+func (r *incarnation) requestUntilTable() {
 	tick := time.NewTicker(r.app.cfg.Every)
 	defer tick.Stop()
 	for {
 		r.request()
 		select {
 		case <-tick.C:
-		case <-r.told:
+		case <-r.gotTable:
 			return
-		case <-r.life.Done():
+		case <-r.ctx.Done():
 			return
 		}
 	}
 }
 
 func (r *incarnation) request() {
-	if r.app.life.pass(r.life) != nil {
+	if r.app.running.pass(r.ctx) != nil {
 		return
 	}
-	c, err := r.control.to(r.life, r.app.cfg.RouteManager)
+	c, err := r.control.connTo(r.ctx, r.app.cfg.RouteManager)
 	if err != nil {
-		return // the next one may do
+		return // the next request dials again
 	}
 	payload := proto.TableRequest{Name: string(r.data.src), Time: time.Now().Unix()}.Append(nil)
-	r.app.count(func(s *Stats) { s.Asked++ }) // before the answer may be there
-	_ = c.send(r.life, &proto.Message{Type: proto.TypeRequest, Payload: payload}, 0)
+	r.app.count(func(s *Stats) { s.Asked++ }) // count it before the response can arrive
+	_ = c.send(r.ctx, &proto.Message{Type: proto.TypeRequest, Payload: payload}, 0)
 }
 
-// onControl deals with a message to the control port, one at a time, as the
-// library's one thread for them does.
+// onControl handles a message to the control port. Messages are serialized, as in the library's one control thread.
 func (r *incarnation) onControl(ctx context.Context, c *conn, m *proto.Message) {
 	if len(m.Payload) == 0 {
-		return // nor does the library look at it
+		return // the library ignores it too
 	}
 	if !m.IsCall() && m.CallID() != 0 {
 		c.fault(Unread, "message of type %d with call id %d and without the call flag", m.Type, m.CallID())
@@ -53,31 +52,30 @@ func (r *incarnation) onControl(ctx context.Context, c *conn, m *proto.Message) 
 		c.fault(Jam, "message of type %d to the control port, %d bytes of payload", m.Type, len(m.Payload))
 		return
 	}
-	r.tellOnce.Do(func() { close(r.told) })
+	r.gotTableOnce.Do(func() { close(r.gotTable) })
 	r.tableMessage(ctx, c, m)
 }
 
-// Answer is how an App answers tables.
+// Answer selects how an App responds to tables.
 type Answer int32
 
 const (
-	// Honest: as the library does.
+	// Honest behaves like the library.
 	Honest Answer = iota
-	// Refusing: no table is applied, as if records had got lost.
+	// Refusing refuses every table, as if records were missing.
 	Refusing
-	// Silent: tables are applied and never acknowledged.
+	// Silent applies tables but never acknowledges them.
 	Silent
 )
 
-// SetAnswer changes how tables are answered from the next one on.
+// SetAnswer sets how the App responds to the following tables.
 func (a *App) SetAnswer(how Answer) { a.answer.Store(int32(how)) }
 
-var errNoWay = errors.New("no source, and the transaction was consumed by the first acknowledgement")
+var errNoReplyPath = errors.New("no source, and the transaction was consumed by the first acknowledgement")
 
 var errHungUp = errors.New("the other end has closed the connection")
 
-// acknowledge sends the answer to a table that came in m, which is the nth
-// of its message, from 1.
+// acknowledge sends answer for the nth table in m, counted from 1.
 func (r *incarnation) acknowledge(ctx context.Context, c *conn, m *proto.Message, answer string, nth int) error {
 	ack := m.Reply(proto.TypeAck, []byte(answer), nil, nil)
 	ack.SubID = proto.NoSubID
@@ -87,30 +85,29 @@ func (r *incarnation) acknowledge(ctx context.Context, c *conn, m *proto.Message
 		}
 		return r.control.reply(ctx, c, string(m.Src), ack)
 	}
-	// The first one took the received message with it.
+	// In the library, the first acknowledgement has consumed the message buffer.
 	ack.XID, ack.MEID, ack.Trace, ack.Data1 = [32]byte{}, nil, nil, nil
 	for _, to := range []string{string(m.Src), string(m.SrcIP)} {
-		if other, err := r.control.named(ctx, to); err == nil {
+		if other, err := r.control.connToSource(ctx, to); err == nil {
 			return other.send(ctx, &ack, 0)
 		}
 	}
-	return errNoWay
+	return errNoReplyPath
 }
 
-// reply returns a message to the endpoint that src names; if it names none
-// that can be reached, on the connection that the request came on.
+// reply sends m to the endpoint src or, if that is empty or unreachable, on c.
 func (p *port) reply(ctx context.Context, c *conn, src string, m proto.Message) error {
-	if to, err := p.named(ctx, src); err == nil {
+	if to, err := p.connToSource(ctx, src); err == nil {
 		c = to
 	}
-	return c.send(ctx, &m, 0) // the library does not try again here
+	return c.send(ctx, &m, 0) // the library does not retry a reply
 }
 
-var errUnnamed = errors.New("no source")
+var errNoSource = errors.New("no source")
 
-func (p *port) named(ctx context.Context, endpoint string) (*conn, error) {
+func (p *port) connToSource(ctx context.Context, endpoint string) (*conn, error) {
 	if endpoint == "" {
-		return nil, errUnnamed
+		return nil, errNoSource
 	}
-	return p.to(ctx, endpoint)
+	return p.connTo(ctx, endpoint)
 }

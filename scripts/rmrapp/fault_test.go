@@ -1,6 +1,7 @@
 package rmrapp
 
 import (
+	"slices"
 	"testing"
 
 	"floe/routing"
@@ -8,7 +9,7 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-func TestFaults(t *testing.T) {
+func TestBadTableTextsAreRecordedAsFaults(t *testing.T) {
 	full := table("t", "mse|1|-1|a:1")
 	for _, c := range []struct {
 		name, want string
@@ -39,9 +40,7 @@ func TestFaults(t *testing.T) {
 				m.push(nc, "", text)
 			}
 			m.push(nc, "", table("last"))
-			if err := a.WaitTable(soon(t), "last"); err != nil {
-				t.Fatal(err)
-			}
+			waitTable(t, a, "last")
 			if got := kinds(a); got != c.want {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
@@ -49,107 +48,93 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// Every text that the library dies of is a crash, and no other is.
-func TestCrashesAreThoseOfTheLibrary(t *testing.T) { memnet.Test(t, testCrashesAreThoseOfTheLibrary) }
-
-func testCrashesAreThoseOfTheLibrary(t *testing.T) {
-	for name, dies := range map[string]bool{
-		"crash-newrt-alone": true, "crash-word-n": true, "crash-rte-short": true, "crash-begin-map-count": true,
-		"unterminated": false, "start-twice": false, "guide-basic": false,
-	} {
-		a := started(t, Config{Name: "app0"})
-		m := newManager(t)
-		nc := m.dial(a.ControlAddress())
-		m.push(nc, "", vector(t, name))
-		m.push(nc, "", table("last"))
-		if err := a.WaitTable(soon(t), "last"); err != nil {
-			t.Fatal(err)
+func TestCrashFaultsMatchTheLibrary(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		for name, dies := range map[string]bool{
+			"crash-newrt-alone": true, "crash-word-n": true, "crash-rte-short": true, "crash-begin-map-count": true,
+			"unterminated": false, "start-twice": false, "guide-basic": false,
+		} {
+			a := started(t, Config{Name: "app0"})
+			m := newManager(t)
+			nc := m.dial(a.ControlAddress())
+			m.push(nc, "", vector(t, name))
+			m.push(nc, "", table("last"))
+			waitTable(t, a, "last")
+			if crashed := hasFault(a, Crash); crashed != dies {
+				t.Errorf("%s: %v", name, a.Faults())
+			}
 		}
-		if crashed := has(a, Crash); crashed != dies {
-			t.Errorf("%s: %v", name, a.Faults())
-		}
-	}
+	})
 }
 
-func has(a *App, k Kind) bool {
-	for _, f := range a.Faults() {
-		if f.Kind == k {
-			return true
-		}
-	}
-	return false
+func hasFault(a *App, k Kind) bool {
+	return slices.ContainsFunc(a.Faults(), func(f Fault) bool { return f.Kind == k })
 }
 
-// Chunks of two connections make one corrupt table, as in the library.
-func TestInterleaved(t *testing.T) { memnet.Test(t, testInterleaved) }
-
-func testInterleaved(t *testing.T) {
-	m := newManager(t)
-	a := started(t, Config{})
-	one, two := m.dial(a.ControlAddress()), m.dial(a.ControlAddress())
-	m.push(one, "", "newrt|start|t1\nmse|1|-1|a:1\n")
-	wait(t, a, "open", (*App).Open)
-	m.push(two, "", "mse|2|-1|b:1\n")
-	wait(t, a, "at fault", func(a *App) bool { return kinds(a) == "interleaved" })
-	m.push(one, "", "newrt|end|2\n")
-	if err := a.WaitTable(soon(t), "t1"); err != nil {
-		t.Fatal(err)
-	}
-	if a.Lookup(2, -1, "") == nil {
-		t.Error("the record of the other connection is missing")
-	}
-}
-
-// A new manager may begin anew where the old one's connection closed, and not go on.
-func TestTakeoverOfAnOpenTable(t *testing.T) { memnet.Test(t, testTakeoverOfAnOpenTable) }
-
-func testTakeoverOfAnOpenTable(t *testing.T) {
-	for text, want := range map[string]string{"newrt|start|t2\n": "", table("t2"): "second answer", "mse|2|-1|b:1\n": "spliced"} {
+// As in the library, messages from two connections combine into one corrupt table.
+func TestInterleavedTablesAreAFault(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
 		m := newManager(t)
 		a := started(t, Config{})
-		one := m.dial(a.ControlAddress())
-		m.push(one, "", "newrt|start|t1\n")
+		one, two := m.dial(a.ControlAddress()), m.dial(a.ControlAddress())
+		m.push(one, "", "newrt|start|t1\nmse|1|-1|a:1\n")
 		wait(t, a, "open", (*App).Open)
-		_ = one.Close()
-		wait(t, a, "cut", func(a *App) bool { return a.Connections() == 0 })
-		two := m.dial(a.ControlAddress())
-		m.push(two, "", text)
-		m.push(two, "", "newrt|start|t3\n")
-		m.push(two, "", "newrt|end|0\n")
-		if err := a.WaitTable(soon(t), "t3"); err != nil {
-			t.Fatal(err)
+		m.push(two, "", "mse|2|-1|b:1\n")
+		wait(t, a, "recorded the fault", func(a *App) bool { return kinds(a) == "interleaved" })
+		m.push(one, "", "newrt|end|2\n")
+		waitTable(t, a, "t1")
+		if a.Lookup(2, -1, "") == nil {
+			t.Error("the record of the other connection is missing")
 		}
-		if got := kinds(a); got != want {
-			t.Errorf("%q: got %q, want %q", text, got, want)
-		}
-		if e := a.History()[0]; e.ID != "t1" || e.Applied || e.Kind != routing.FullTable {
-			t.Errorf("%v", e)
-		}
-	}
+	})
 }
 
-func TestWrongMessages(t *testing.T) { memnet.Test(t, testWrongMessages) }
+// After a connection closes in the middle of a table, another one may start a new table but not continue the old one.
+func TestIncompleteTableMayBeReplacedButNotContinued(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		for text, want := range map[string]string{"newrt|start|t2\n": "", table("t2"): "second answer", "mse|2|-1|b:1\n": "spliced"} {
+			m := newManager(t)
+			a := started(t, Config{})
+			one := m.dial(a.ControlAddress())
+			m.push(one, "", "newrt|start|t1\n")
+			wait(t, a, "open", (*App).Open)
+			_ = one.Close()
+			wait(t, a, "disconnected", func(a *App) bool { return a.Connections() == 0 })
+			two := m.dial(a.ControlAddress())
+			m.push(two, "", text)
+			m.push(two, "", "newrt|start|t3\n")
+			m.push(two, "", "newrt|end|0\n")
+			waitTable(t, a, "t3")
+			if got := kinds(a); got != want {
+				t.Errorf("%q: got %q, want %q", text, got, want)
+			}
+			if e := a.History()[0]; e.ID != "t1" || e.Applied || e.Kind != routing.FullTable {
+				t.Errorf("first event = %v, want the refusal of t1", e)
+			}
+		}
+	})
+}
 
-func testWrongMessages(t *testing.T) {
-	a := started(t, Config{})
-	m := newManager(t)
-	control, data := m.dial(a.ControlAddress()), m.dial(a.DataAddress())
-	write(t, control, message(100, -1, ""))
-	write(t, control, message(100, -1, "are you there"))
-	answer := message(20, -1, table("t"))
-	answer.Data1 = []byte{9, 0, 0, 0}
-	write(t, control, answer)
-	wait(t, a, "at fault", func(a *App) bool { return kinds(a) == "jam,unread" })
-	answer.Flags = proto.FlagCall
-	write(t, control, answer)
-	if err := a.WaitTable(soon(t), "t"); err != nil {
-		t.Fatal(err)
-	}
-	wait(t, a, "jammed", func(a *App) bool { return kinds(a) == "jam,unread" })
-	m.push(data, "", table("t"))
-	wait(t, a, "at fault", func(a *App) bool { return kinds(a) == "jam,unread,table on the data port" })
-	if _, err := control.Write(make([]byte, proto.MinFrame)); err != nil {
-		t.Fatal(err)
-	}
-	wait(t, a, "at fault", func(a *App) bool { return kinds(a) == "jam,unread,table on the data port,frame" })
+func TestMisdirectedMessagesAreFaults(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		a := started(t, Config{})
+		m := newManager(t)
+		control, data := m.dial(a.ControlAddress()), m.dial(a.DataAddress())
+		write(t, control, message(100, -1, ""))
+		write(t, control, message(100, -1, "are you there"))
+		answer := message(20, -1, table("t"))
+		answer.Data1 = []byte{9, 0, 0, 0}
+		write(t, control, answer)
+		wait(t, a, "recorded the fault", func(a *App) bool { return kinds(a) == "jam,unread" })
+		answer.Flags = proto.FlagCall
+		write(t, control, answer)
+		waitTable(t, a, "t")
+		wait(t, a, "jammed", func(a *App) bool { return kinds(a) == "jam,unread" })
+		m.push(data, "", table("t"))
+		wait(t, a, "recorded the fault", func(a *App) bool { return kinds(a) == "jam,unread,table on the data port" })
+		if _, err := control.Write(make([]byte, proto.MinFrame)); err != nil {
+			t.Fatal(err)
+		}
+		wait(t, a, "recorded the fault", func(a *App) bool { return kinds(a) == "jam,unread,table on the data port,frame" })
+	})
 }

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Hundreds of apps ask, are served and go, with few goroutines each.
-func TestFleet(t *testing.T) {
+func TestFleetUsesFewGoroutinesPerApp(t *testing.T) {
 	const n = 200
 	m := newManager(t)
 	before := runtime.NumGoroutine()
@@ -20,7 +19,7 @@ func TestFleet(t *testing.T) {
 	for range n {
 		m.push(next(t, m.requests).conn, "", table("v1", "mse|1|-1|a:1"))
 	}
-	if err := f.Wait(soon(t), "ready", (*App).Ready); err != nil {
+	if err := f.Wait(testContext(t), "ready", (*App).Ready); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Faults(); err != nil {
@@ -29,9 +28,9 @@ func TestFleet(t *testing.T) {
 	for range n {
 		next(t, m.acks)
 	}
-	// Those that ask end in a moment.
-	deadline := time.Now().Add(patienceOfTests)
-	for runtime.NumGoroutine()-before > 5*n { // ours: 4 with the data port idle, the manager's reader included
+	// The goroutines that send requests exit shortly.
+	deadline := time.Now().Add(patience)
+	for runtime.NumGoroutine()-before > 5*n { // 4 per idle App, including the fake manager's reader
 		if time.Now().After(deadline) {
 			t.Fatalf("%d goroutines for %d apps", runtime.NumGoroutine()-before, n)
 		}
@@ -39,7 +38,7 @@ func TestFleet(t *testing.T) {
 	}
 }
 
-func TestFleetStartsWholeOrNot(t *testing.T) {
+func TestStartFailsOnUsedPortOrBadSeed(t *testing.T) {
 	taken := started(t, Config{})
 	_, err := StartFleet(2, func(i int) Config {
 		if i == 1 {
@@ -48,15 +47,14 @@ func TestFleetStartsWholeOrNot(t *testing.T) {
 		return Config{}
 	})
 	if err == nil {
-		t.Error("two apps on one port")
+		t.Error("StartFleet succeeded on a port that is in use")
 	}
 	if _, err := Start(Config{Seed: "newrt|end|0\n"}); err == nil {
-		t.Error("a seed that kills")
+		t.Error("Start accepted a seed that crashes the library")
 	}
 }
 
-// A thousand apps, each with a table of a hundred routes: BenchmarkFleet reports
-// memory and goroutines per app.
+// BenchmarkFleet reports the memory and goroutines per App, for 1000 Apps with 100 routes each.
 func BenchmarkFleet(b *testing.B) {
 	const n = 1000
 	var records []string
@@ -76,7 +74,7 @@ func BenchmarkFleet(b *testing.B) {
 		for range n {
 			m.push(next(b, m.requests).conn, "", table("v1", records...))
 		}
-		if err := f.Wait(soon(b), "ready", (*App).Ready); err != nil {
+		if err := f.Wait(testContext(b), "ready", (*App).Ready); err != nil {
 			b.Fatal(err)
 		}
 		runtime.GC()

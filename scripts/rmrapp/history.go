@@ -7,72 +7,66 @@ import (
 	"floe/routing"
 )
 
-// Event is a table that ended, or was dropped, in an App.
+// Event records a table that an App applied or refused.
 type Event struct {
 	At          time.Time
 	Incarnation int          // 1 before the first restart
-	Conn        int          // number of the connection, unique in an App
-	Peer        string       // address at the other end
-	Asked       bool         // it came on the connection that the App opened to ask
-	Kind        routing.Kind // how it was begun
-	ID          string       // as it was begun, "" without an id
-	Applied     bool         // it is in use
-	Answer      string       // what the acknowledgement says, NUL included
-	// Unsent is why the acknowledgement did not go out, "" if it did. It may
-	// still be set a moment after the event is there.
+	Conn        int          // number of the connection, unique within the App
+	Peer        string       // the connection's remote address
+	Asked       bool         // it arrived on the connection of the App's request
+	Kind        routing.Kind // the type of its start record
+	ID          string       // the id in its start record, if any
+	Applied     bool         // false if it was refused
+	Answer      string       // the acknowledgement's payload, including the NUL
+	// Unsent is the reason why the acknowledgement was not sent, or "". It may be set shortly after the event appears.
 	Unsent string
 }
 
-// String returns the event as a line of a test's output.
+// String formats the event for test output.
 func (e Event) String() string {
 	verb := "refused"
 	if e.Applied {
 		verb = "applied"
 	}
-	return fmt.Sprintf("%s %d/%d %s %s %q from %s %s", e.At.Format("05.000000"), e.Incarnation, e.Conn, verb, e.Kind, e.ID, e.Peer, e.Unsent)
+	return fmt.Sprintf("%s %d/%d %s %s %q from %s %s",
+		e.At.Format("05.000000"), e.Incarnation, e.Conn, verb, e.Kind, e.ID, e.Peer, e.Unsent)
 }
 
-// Kind says what an App was sent that it should not have been.
+// Kind classifies a Fault.
 type Kind string
 
 // The kinds of fault.
 const (
-	// Crash: the text kills every real application that reads it.
+	// Crash is a table text that crashes a real application.
 	Crash Kind = "crash"
-	// Jam: a message of another type came to the control port, which makes
-	// the library loop for ever.
+	// Jam is a message other than a table on the control port. It makes the library loop for ever.
 	Jam Kind = "jam"
-	// Unread: a message to the control port bears a call id but not the flag of a call:
-	// the library takes it for an answer, and nobody reads it.
+	// Unread is a control message with a call id but no call flag. The library drops it as a stray response.
 	Unread Kind = "unread"
-	// Frame: bytes that are no frame; the library dies of some and hangs on
-	// others. The App closes the connection.
+	// Frame is a malformed frame, on which the library crashes or hangs. The App closes the connection.
 	Frame Kind = "frame"
-	// Interleaved: a table message came while a table from another connection, which
-	// is still open, was not yet complete.
+	// Interleaved is a table message that arrived while another open connection had an incomplete table.
 	Interleaved Kind = "interleaved"
-	// Spliced: records were added to what a closed connection left unfinished.
+	// Spliced is a record that continues the incomplete table of a closed connection.
 	Spliced Kind = "spliced"
-	// CutRecord: a record was cut between two messages.
+	// CutRecord is a record that is split between two messages.
 	CutRecord Kind = "cut record"
-	// CutText: there was text behind a NUL, which is not read.
+	// CutText is text after a NUL, which the library does not read.
 	CutText Kind = "cut text"
-	// Ignored: an end without a start, a delta before the first full table,
-	// a record outside of a table, or an unknown word.
+	// Ignored is an end without a start, a delta before the first full table, a record outside a table, or an unknown
+	// record type.
 	Ignored Kind = "ignored"
-	// EmptyMember: a group has an empty endpoint; the library dies when it
-	// sends to it.
+	// EmptyMember is a group with an empty endpoint. The library crashes when it sends to that endpoint.
 	EmptyMember Kind = "empty member"
-	// SecondAnswer: a message had two answers, because two tables ended in it, or
-	// one that was open was dropped and another ended. In the library the
-	// second loses the transaction id; where the message has no source, it gets
-	// lost, and so do all later ones.
+	// SecondAnswer is a message that needs two acknowledgements: two tables end in it, or it drops one and ends
+	// another. The library sends the second without a transaction id. If the message has no source, the second and all
+	// later acknowledgements are lost.
 	SecondAnswer Kind = "second answer"
-	// DataPort: a table was sent to the data port.
+	// DataPort is a table that was sent to the data port.
 	DataPort Kind = "table on the data port"
 )
 
-// Fault is one thing that would kill, jam or mislead a real application.
+// Fault records input that would crash, hang or mislead a real application.
 type Fault struct {
 	At          time.Time
 	Incarnation int
@@ -82,19 +76,19 @@ type Fault struct {
 	Text        string // details
 }
 
-// String returns the fault as a line of a test's output.
+// String formats the fault for test output.
 func (f Fault) String() string {
 	return fmt.Sprintf("%s %d/%d %s from %s: %s", f.At.Format("05.000000"), f.Incarnation, f.Conn, f.Kind, f.Peer, f.Text)
 }
 
-// Stats counts what happened since the App was made.
+// Stats holds the counters since the App was created.
 type Stats struct {
-	// Asked is how many requests were written to a connection; Received how many messages came
-	// to the data port, answers included; Dropped how many found the queue full.
+	// Asked counts table requests. Received counts messages to the data port, including responses. Dropped counts those
+	// that found the queue full.
 	Asked, Received, Dropped uint64
-	// Late is how many answers nobody waited for.
+	// Late counts the responses that matched no waiting call.
 	Late uint64
-	// Faults and Events are how many there were, also where Keep let some go.
+	// Faults and Events count all entries, including those that Config.Keep has discarded.
 	Faults, Events uint64
 }
 
@@ -109,7 +103,7 @@ func (a *App) History() []Event {
 	return out
 }
 
-// Last returns the newest event, false if there is none.
+// Last returns the latest event, if there is one.
 func (a *App) Last() (Event, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -133,49 +127,79 @@ func (a *App) Stats() Stats {
 	return a.stats
 }
 
-// happened records an event and returns it.
-func (a *App) happened(e Event) *Event {
+// addEvent adds e to the history and returns the stored copy.
+func (a *App) addEvent(e Event) *Event {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e.At = time.Now()
 	a.stats.Events++
-	a.events = kept(append(a.events, &e), a.cfg.Keep)
+	a.events = keepLast(append(a.events, &e), a.cfg.Keep)
 	a.changedLocked()
 	return &e
 }
 
-// unsent notes that an event was not acknowledged.
-func (a *App) unsent(e *Event, why string) {
+// markUnsent records why an event was not acknowledged.
+func (a *App) markUnsent(e *Event, why string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e.Unsent = why
 	a.changedLocked()
 }
 
-// fault records a fault of what came on a connection.
+// fault records a fault in the input from c.
 func (c *conn) fault(k Kind, format string, args ...any) {
 	a := c.port.app
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.stats.Faults++
-	a.faults = kept(append(a.faults, Fault{
+	a.faults = keepLast(append(a.faults, Fault{
 		At: time.Now(), Incarnation: c.port.incarnation, Conn: c.number, Peer: c.peer(),
 		Kind: k, Text: fmt.Sprintf(format, args...),
 	}), a.cfg.Keep)
 	a.changedLocked()
 }
 
-func kept[T any](list []T, limit int) []T {
+func keepLast[T any](list []T, limit int) []T {
 	if limit > 0 && len(list) > limit {
 		return append(list[:0], list[len(list)-limit:]...)
 	}
 	return list
 }
 
-// count changes the counters.
 func (a *App) count(change func(*Stats)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change(&a.stats)
 	a.changedLocked()
+}
+
+// CheckRising returns an error if the versions of the applied tables decreased within one incarnation. version extracts
+// the version from a table id.
+func CheckRising(events []Event, version func(id string) (uint64, error)) error {
+	var newest uint64
+	incarnation := 0
+	for _, e := range events {
+		if !e.Applied {
+			continue
+		}
+		v, err := version(e.ID)
+		if err != nil {
+			return fmt.Errorf("%v: %w", e, err)
+		}
+		if e.Incarnation == incarnation && v < newest {
+			return fmt.Errorf("%v: version %d after %d", e, v, newest)
+		}
+		newest, incarnation = v, e.Incarnation
+	}
+	return nil
+}
+
+// LastAcked returns the latest event whose table was applied and acknowledged, if there is one.
+func LastAcked(events []Event) (Event, bool) {
+	for i := len(events) - 1; i >= 0; i-- {
+		if e := events[i]; e.Applied && e.Unsent == "" {
+			return e, true
+		}
+	}
+	return Event{}, false
 }

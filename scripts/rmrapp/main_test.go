@@ -16,11 +16,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const patienceOfTests = 20 * time.Second
+const patience = 20 * time.Second
 
-func soon(t testing.TB) context.Context {
+func testContext(t testing.TB) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patienceOfTests)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -40,7 +40,14 @@ func started(t testing.TB, cfg Config) *App {
 
 func wait(t testing.TB, a *App, what string, ok func(*App) bool) {
 	t.Helper()
-	if err := a.Wait(soon(t), what, ok); err != nil {
+	if err := a.Wait(testContext(t), what, ok); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func waitTable(t testing.TB, a *App, id string) {
+	t.Helper()
+	if err := a.WaitTable(testContext(t), id); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -52,7 +59,7 @@ func noFaults(t testing.TB, a *App) {
 	}
 }
 
-// kinds returns the kinds of an App's faults, one after the other.
+// kinds returns the kinds of an App's faults, separated by commas.
 func kinds(a *App) string {
 	var out []string
 	for _, f := range a.Faults() {
@@ -61,11 +68,11 @@ func kinds(a *App) string {
 	return strings.Join(out, ",")
 }
 
-// manager is a route manager that does only what a test tells it.
+// manager is a fake route manager that the test scripts.
 type manager struct {
 	t testing.TB
 	l net.Listener
-	// What arrived, on any connection.
+	// The messages received on all connections.
 	requests, acks chan arrival
 }
 
@@ -122,13 +129,13 @@ func next(t testing.TB, from chan arrival) arrival {
 	select {
 	case a := <-from:
 		return a
-	case <-time.After(patienceOfTests):
-		t.Fatal("nothing came")
+	case <-time.After(patience):
+		t.Fatal("timed out waiting for a message")
 		panic("unreachable")
 	}
 }
 
-// dial opens a connection to a control port, whose acknowledgements the manager reads.
+// dial connects to a control port and starts to read acknowledgements.
 func (m *manager) dial(address string) net.Conn {
 	m.t.Helper()
 	nc := memnet.Dial(m.t, address)
@@ -164,19 +171,18 @@ func block(word, id string, records ...string) string {
 	return fmt.Sprintf("%s|start|%s\n%s\n%s|end|%d\n", word, id, strings.Join(records, "\n"), word, len(records))
 }
 
-// message is a plain one of a type and subscription id.
 func message(mtype, subID int32, payload string) proto.Message {
 	return proto.Message{Type: mtype, SubID: subID, Payload: []byte(payload)}
 }
 
-// given starts an App with a seed table.
-func given(t testing.TB, records ...string) *App {
+// seeded starts an App with a seed table.
+func seeded(t testing.TB, records ...string) *App {
 	return started(t, Config{Seed: table("seed", records...)})
 }
 
 func received(t testing.TB, a *App) *Received {
 	t.Helper()
-	r, err := a.Receive(soon(t))
+	r, err := a.Receive(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}

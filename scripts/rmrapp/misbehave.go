@@ -1,32 +1,33 @@
 package rmrapp
 
-import "time"
+import (
+	"context"
+	"sync"
+	"time"
+)
 
-// Pause stops the App as SIGSTOP does, or lets it go on: it reads and sends
-// nothing; the system still takes connections and bytes for it.
-func (a *App) Pause(on bool) { a.shut(&a.life, on) }
+// Pause suspends the App like SIGSTOP, or resumes it. The kernel still accepts connections and data for a paused App.
+func (a *App) Pause(on bool) { a.setGate(&a.running, on) }
 
-// StopReading makes a black hole of the App, or ends it: it reads from no connection,
-// but still asks and sends.
-func (a *App) StopReading(on bool) { a.shut(&a.ears, on) }
+// StopReading stops or resumes reading on all connections. The App still requests and sends.
+func (a *App) StopReading(on bool) { a.setGate(&a.reading, on) }
 
-func (a *App) shut(g *gate, on bool) {
-	g.set(on)
+func (a *App) setGate(g *gate, on bool) {
+	g.setClosed(on)
 	if !on {
 		return
 	}
-	r := a.now()
+	r := a.current()
 	for _, p := range []*port{r.data, r.control} {
-		p.each(func(c *conn) { _ = c.nc.SetReadDeadline(time.Unix(1, 0)) }) // reads that wait already
+		p.each(func(c *conn) { _ = c.nc.SetReadDeadline(time.Unix(1, 0)) }) // interrupt blocked reads
 	}
 }
 
-// RefuseControl closes the control port to new connections, or opens it
-// again; the error is that of listening.
-func (a *App) RefuseControl(on bool) error { return refuse(a.now().control, on) }
+// RefuseControl closes or reopens the listener of the control port.
+func (a *App) RefuseControl(on bool) error { return refuse(a.current().control, on) }
 
 // RefuseData is [App.RefuseControl] for the data port.
-func (a *App) RefuseData(on bool) error { return refuse(a.now().data, on) }
+func (a *App) RefuseData(on bool) error { return refuse(a.current().data, on) }
 
 func refuse(p *port, on bool) error {
 	if on {
@@ -39,14 +40,48 @@ func refuse(p *port, on bool) error {
 	return p.listenAgain(p.address)
 }
 
-// DropConnections closes all connections, as a cut network or a middlebox does. The
-// App does not ask again.
+// DropConnections closes all connections, as a middlebox might. The App does not request a table again.
 func (a *App) DropConnections() {
-	r := a.now()
+	r := a.current()
 	for _, p := range []*port{r.data, r.control} {
 		p.each(func(c *conn) {
 			c.dropped.Store(true)
 			_ = c.nc.Close()
 		})
+	}
+}
+
+// gate blocks goroutines while it is closed. The zero value is open.
+type gate struct {
+	mu     sync.Mutex
+	opened chan struct{} // nil while the gate is open
+}
+
+func (g *gate) setClosed(closed bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case closed && g.opened == nil:
+		g.opened = make(chan struct{})
+	case !closed && g.opened != nil:
+		close(g.opened)
+		g.opened = nil
+	}
+}
+
+// pass blocks until the gate is open or ctx is done, and returns ctx.Err().
+func (g *gate) pass(ctx context.Context) error {
+	for {
+		g.mu.Lock()
+		opened := g.opened
+		g.mu.Unlock()
+		if opened == nil {
+			return ctx.Err()
+		}
+		select {
+		case <-opened:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }

@@ -11,43 +11,44 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"floe/cluster/wake"
 	"floe/transport/rmr/proto"
 )
 
-// port is a listener and the connections of one context of the library: an
-// application has two, for messages and for its route manager.
+// port models one context of the library: a listener and its connections. An App has a data port and a control port.
 type port struct {
 	app         *App
 	incarnation int
-	life        context.Context // ends with the incarnation
-	open        <-chan struct{} // closed once the App has its names and its seed
+	ctx         context.Context // canceled when the incarnation ends
+	ready       <-chan struct{} // closed once the App's names and seed table are set
 	deliver     func(ctx context.Context, c *conn, m *proto.Message)
-	address     string // where it listens
-	src, srcIP  []byte // what it sends bears as its sender
+	address     string // the listener's address
+	src, srcIP  []byte // the source fields of outgoing messages
 
 	mu        sync.Mutex
 	closed    bool
-	listener  net.Listener // nil: it refuses connections
+	listener  net.Listener // nil while connections are refused
 	conns     map[*conn]struct{}
 	endpoints map[string]*endpoint
 	wg        sync.WaitGroup
 }
 
-// endpoint is the connection to one text: the library knows endpoints by
-// their text, not by where it leads.
+// endpoint holds the connection for one endpoint string. The library does not merge strings that resolve alike.
 type endpoint struct {
-	mu   sync.Mutex // held while the connection is opened
+	mu   sync.Mutex // held while dialing
 	conn *conn
 }
 
 func newPort(r *incarnation, deliver func(context.Context, *conn, *proto.Message)) *port {
-	return &port{app: r.app, incarnation: r.number, life: r.life, open: r.open, deliver: deliver, conns: map[*conn]struct{}{}, endpoints: map[string]*endpoint{}}
+	return &port{
+		app: r.app, incarnation: r.number, ctx: r.ctx, ready: r.ready, deliver: deliver,
+		conns: map[*conn]struct{}{}, endpoints: map[string]*endpoint{},
+	}
 }
 
-// keepAlive is that of the library: a peer that is gone is noticed in 6 s.
+// keepAlive has the library's settings, which detect a dead peer in 6 s.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5}
 
-// listen begins to accept connections.
 func (p *port) listen(address string) error {
 	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
 	if p.app.cfg.SharePort {
@@ -58,7 +59,7 @@ func (p *port) listen(address string) error {
 		if n := p.app.cfg.Network; n != nil {
 			l, err = n.Listen("tcp", address)
 		} else {
-			l, err = lc.Listen(p.life, "tcp", address)
+			l, err = lc.Listen(p.ctx, "tcp", address)
 		}
 		return err
 	})
@@ -76,13 +77,13 @@ func (p *port) listen(address string) error {
 	return nil
 }
 
-// handover is how long an address that the port had may take to be free again.
-const handover = 20 * time.Second
+// rebindTimeout is how long listenAgain waits for its address to become free.
+const rebindTimeout = 20 * time.Second
 
-// listenAgain begins to accept connections where the port did before. A program that the process starts meanwhile has a
-// copy of the closed listener until it executes, and the address is in use as long.
+// listenAgain listens on the port's previous address. It retries, because a child process that is being started holds a
+// copy of the closed listener until it calls exec.
 func (p *port) listenAgain(address string) error {
-	late := time.After(handover)
+	timeout := time.After(rebindTimeout)
 	for {
 		err := p.listen(address)
 		if !errors.Is(err, syscall.EADDRINUSE) {
@@ -90,15 +91,15 @@ func (p *port) listenAgain(address string) error {
 		}
 		select {
 		case <-time.After(acceptPause):
-		case <-late:
+		case <-timeout:
 			return err
-		case <-p.life.Done():
+		case <-p.ctx.Done():
 			return err
 		}
 	}
 }
 
-// within opens sockets where the App lives.
+// within runs f, which opens a socket, under Config.Within.
 func (a *App) within(f func() error) error {
 	if a.cfg.Within == nil {
 		return f()
@@ -113,28 +114,24 @@ func sharePort(_, _ string, raw syscall.RawConn) (err error) {
 	return errors.Join(failed, err)
 }
 
-// acceptPause is how long accepting rests after an error, as about too many
-// open files.
+// acceptPause is the delay after an accept error, such as too many open files.
 const acceptPause = 20 * time.Millisecond
 
 func (p *port) accept(l net.Listener) {
 	select {
-	case <-p.open:
-	case <-p.life.Done():
+	case <-p.ready:
+	case <-p.ctx.Done():
 		return
 	}
 	for {
 		nc, err := l.Accept()
 		switch {
 		case err == nil:
-			p.take(nc, nil)
+			p.addConn(nc, nil)
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
-			select {
-			case <-time.After(acceptPause):
-			case <-p.life.Done():
-			}
+			wake.After(p.ctx, acceptPause)
 		}
 	}
 }
@@ -145,7 +142,7 @@ func (p *port) listening() bool {
 	return p.listener != nil
 }
 
-// refuse closes the listener; connections stay.
+// refuse closes the listener but keeps the connections.
 func (p *port) refuse() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -155,21 +152,21 @@ func (p *port) refuse() {
 	}
 }
 
-// take begins to read a connection; it is nil if the port is closed.
-func (p *port) take(nc net.Conn, to *endpoint) *conn {
+// addConn starts to read from nc. It returns nil if the port is closed.
+func (p *port) addConn(nc net.Conn, to *endpoint) *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		_ = nc.Close()
 		return nil
 	}
-	c := &conn{port: p, nc: nc, to: to, number: int(p.app.number.Add(1)), ended: make(chan struct{})}
+	c := &conn{port: p, nc: nc, to: to, number: int(p.app.lastConn.Add(1)), ended: make(chan struct{})}
 	p.conns[c] = struct{}{}
-	p.wg.Go(func() { c.read(p.life) })
+	p.wg.Go(func() { c.read(p.ctx) })
 	return c
 }
 
-// dialLimit is what connecting may take: the library has the system try three times.
+// dialLimit is the time that the library's three SYN attempts take.
 const dialLimit = 7 * time.Second
 
 func (p *port) dial(ctx context.Context, address string) (net.Conn, error) {
@@ -181,8 +178,8 @@ func (p *port) dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: dialLimit, KeepAliveConfig: keepAlive}).DialContext(ctx, "tcp", address)
 }
 
-// to returns the connection to an endpoint, and opens it if need be.
-func (p *port) to(ctx context.Context, text string) (*conn, error) {
+// connTo returns the connection to an endpoint, and dials it if necessary.
+func (p *port) connTo(ctx context.Context, text string) (*conn, error) {
 	p.mu.Lock()
 	e := p.endpoints[text]
 	if e == nil {
@@ -192,7 +189,7 @@ func (p *port) to(ctx context.Context, text string) (*conn, error) {
 	p.mu.Unlock()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.conn != nil && !e.conn.over() {
+	if e.conn != nil && !e.conn.closed() {
 		return e.conn, nil
 	}
 	var nc net.Conn
@@ -203,7 +200,8 @@ func (p *port) to(ctx context.Context, text string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e.conn = p.take(nc, e); e.conn == nil {
+	e.conn = p.addConn(nc, e)
+	if e.conn == nil {
 		return nil, net.ErrClosed
 	}
 	return e.conn, nil
@@ -218,7 +216,7 @@ func (p *port) each(f func(*conn)) {
 	}
 }
 
-// close ends the port and waits for its goroutines.
+// close closes the listener and all connections, and waits for their goroutines.
 func (p *port) close() {
 	p.refuse()
 	p.mu.Lock()

@@ -4,28 +4,29 @@ import (
 	"context"
 	"sync"
 
+	"floe/cluster/wake"
 	"floe/transport/rmr/proto"
 )
 
-// Received is a message that arrived.
+// Received is an incoming message.
 type Received struct {
 	proto.Message
 	conn *conn
 }
 
-// Peer is the address at the other end of the connection it came on.
+// Peer returns the remote address of the connection on which the message arrived.
 func (r *Received) Peer() string { return r.conn.peer() }
 
-// onData deals with a message to the data port.
+// onData handles a message to the data port.
 func (r *incarnation) onData(_ context.Context, c *conn, m *proto.Message) {
 	a := r.app
 	if m.Type == proto.TypeTable {
 		c.fault(DataPort, "%d bytes of payload", len(m.Payload))
 	}
-	a.count(func(s *Stats) { s.Received++ }) // before anybody has it: who has it may ask how many came
+	a.count(func(s *Stats) { s.Received++ }) // count it first, so that its receiver sees the new count
 	switch {
 	case !m.IsCall() && m.CallID() != 0:
-		a.answerArrived(c, m)
+		a.deliverResponse(c, m)
 	case a.cfg.Handle != nil:
 		a.cfg.Handle(a, &Received{*m, c})
 	case !a.queue.push(c, m):
@@ -33,8 +34,8 @@ func (r *incarnation) onData(_ context.Context, c *conn, m *proto.Message) {
 	}
 }
 
-func (a *App) answerArrived(c *conn, m *proto.Message) {
-	waiting, ok := a.calls.answered(m)
+func (a *App) deliverResponse(c *conn, m *proto.Message) {
+	waiting, ok := a.calls.match(m)
 	if !ok {
 		a.count(func(s *Stats) { s.Late++ })
 		return
@@ -42,20 +43,19 @@ func (a *App) answerArrived(c *conn, m *proto.Message) {
 	waiting.answer <- &Received{m.Clone(), c}
 }
 
-// Receive returns the next message that is not the answer to a call, in the
-// order of arrival, or the error of ctx. A restart empties the queue.
+// Receive returns the next message in order of arrival, except for responses to calls. It blocks until there is one or
+// ctx is done. A restart empties the queue.
 func (a *App) Receive(ctx context.Context) (*Received, error) { return a.queue.pop(ctx) }
 
-// queue holds messages that wait to be received. What comes when it is full
-// is dropped.
+// queue holds the messages that wait for Receive. When it is full, new ones are dropped.
 type queue struct {
-	limit int
-	mu    sync.Mutex
-	items []*Received
-	some  chan struct{} // holds an element when there may be items
+	limit    int
+	mu       sync.Mutex
+	items    []*Received
+	nonEmpty wake.Signal // signals that items may be non-empty
 }
 
-func newQueue(limit int) *queue { return &queue{limit: limit, some: make(chan struct{}, 1)} }
+func newQueue(limit int) *queue { return &queue{limit: limit, nonEmpty: wake.NewSignal()} }
 
 func (q *queue) push(c *conn, m *proto.Message) bool {
 	q.mu.Lock()
@@ -64,15 +64,8 @@ func (q *queue) push(c *conn, m *proto.Message) bool {
 		return false
 	}
 	q.items = append(q.items, &Received{m.Clone(), c})
-	q.signal()
+	q.nonEmpty.Notify()
 	return true
-}
-
-func (q *queue) signal() {
-	select {
-	case q.some <- struct{}{}:
-	default:
-	}
 }
 
 func (q *queue) pop(ctx context.Context) (*Received, error) {
@@ -80,9 +73,7 @@ func (q *queue) pop(ctx context.Context) (*Received, error) {
 		if r := q.first(); r != nil {
 			return r, nil
 		}
-		select {
-		case <-q.some:
-		case <-ctx.Done():
+		if !wake.On(ctx, q.nonEmpty) {
 			return nil, ctx.Err()
 		}
 	}
@@ -96,8 +87,9 @@ func (q *queue) first() *Received {
 	}
 	r := q.items[0]
 	q.items[0] = nil
-	if q.items = q.items[1:]; len(q.items) > 0 {
-		q.signal() // for who else waits
+	q.items = q.items[1:]
+	if len(q.items) > 0 {
+		q.nonEmpty.Notify() // wake the next receiver
 	}
 	return r
 }

@@ -10,15 +10,15 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// State is what the library says of a send.
+// State is the library's result code for a send.
 type State int
 
-// The states that a send ends in.
+// The possible results.
 const (
-	OK         State = 0  // the system has all of it
-	NoEndpoint State = 2  // no entry, nobody in it, or its endpoint can't be reached
-	SendFailed State = 5  // the connection broke, or took no answer at once
-	Retry      State = 10 // the connection takes nothing
+	OK         State = 0  // the kernel accepted the message
+	NoEndpoint State = 2  // no route, an empty group, or an unreachable endpoint
+	SendFailed State = 5  // the connection broke, or was full during a reply
+	Retry      State = 10 // the socket is full
 )
 
 // String returns the state's name.
@@ -36,25 +36,24 @@ func (s State) String() string {
 	return fmt.Sprintf("state %d", int(s))
 }
 
-// Sent is what became of a message.
+// Sent is the outcome of a send.
 type Sent struct {
 	State State
-	To    []string // the endpoints that a copy went out to, in order
-	Err   error    // what was wrong with the last copy that did not, nil if all did
+	To    []string // the endpoints that were sent a copy, in order
+	Err   error    // the error of the last copy that failed, or nil
 }
 
 var (
-	errNoEntry = errors.New("no entry for the type and subscription id")
-	errNobody  = errors.New("the entry has no endpoint for the message")
+	errNoEntry    = errors.New("no entry for the type and subscription id")
+	errEmptyEntry = errors.New("the entry has no endpoint for the message")
 )
 
-// Send sends an ordinary message by the App's own table: a copy to one member
-// of each group. Source, call flag and call id are set as the library does. It blocks while a
-// connection is opened, and, once a first byte is out, until all of them are.
+// Send routes m by the App's table, with one copy to one member of each group. It sets the source and clears the call
+// flag and call id, as the library does. It blocks while it dials, and until a write that has begun is complete.
 func (a *App) Send(ctx context.Context, m proto.Message) Sent {
 	m.ClearCall()
-	r := a.now()
-	ctx, cancel := r.within(ctx)
+	r := a.current()
+	ctx, cancel := r.bind(ctx)
 	defer cancel()
 	return r.send(ctx, &m)
 }
@@ -65,12 +64,12 @@ func (r *incarnation) send(ctx context.Context, m *proto.Message) Sent {
 	case e == nil:
 		return Sent{State: NoEndpoint, Err: errNoEntry}
 	case len(groups) == 0:
-		return Sent{State: NoEndpoint, Err: errNobody}
+		return Sent{State: NoEndpoint, Err: errEmptyEntry}
 	}
 	out := Sent{}
 	for i, members := range groups {
-		to := members[r.turn(e, i, len(members))]
-		state, err := r.copyTo(ctx, to, m, patience)
+		to := members[r.nextMember(e, i, len(members))]
+		state, err := r.copyTo(ctx, to, m, sendWait)
 		if err != nil {
 			out.Err = fmt.Errorf("%s: %w", to, err)
 		} else {
@@ -85,7 +84,7 @@ func (r *incarnation) send(ctx context.Context, m *proto.Message) Sent {
 }
 
 func (r *incarnation) copyTo(ctx context.Context, to string, m *proto.Message, wait time.Duration) (State, error) {
-	c, err := r.data.named(ctx, to)
+	c, err := r.data.connToSource(ctx, to)
 	if err != nil {
 		return NoEndpoint, err
 	}
@@ -99,40 +98,38 @@ func (r *incarnation) copyTo(ctx context.Context, to string, m *proto.Message, w
 	}
 }
 
-// turn returns whose turn it is in a group. The library counts with 16 bits,
-// and not at all in a group of one.
-func (r *incarnation) turn(e *routing.Entry, group, members int) int {
+// nextMember returns the round-robin index for a group. The library's counter has 16 bits and skips groups of one.
+func (r *incarnation) nextMember(e *routing.Entry, group, members int) int {
 	if members < 2 {
 		return 0
 	}
 	r.sending.Lock()
 	defer r.sending.Unlock()
-	turns := r.turns[e]
-	if turns == nil {
-		turns = make([]uint16, len(e.Groups))
-		r.turns[e] = turns
+	counters := r.counters[e]
+	if counters == nil {
+		counters = make([]uint16, len(e.Groups))
+		r.counters[e] = counters
 	}
-	turns[group]++
-	return int(turns[group]-1) % members
+	counters[group]++
+	return int(counters[group]-1) % members
 }
 
-// forgetTurns forgets the turns of entries that went with an older table.
-func (r *incarnation) forgetTurns() {
+// pruneCounters drops the round-robin counters of entries that are no longer in the table.
+func (r *incarnation) pruneCounters() {
 	r.sending.Lock()
 	defer r.sending.Unlock()
-	for e := range r.turns {
+	for e := range r.counters {
 		if r.reader.Lookup(e.Key.MType, e.Key.SubID) != e {
-			delete(r.turns, e)
+			delete(r.counters, e)
 		}
 	}
 }
 
-// SendTo sends an ordinary message to an endpoint without regard to the
-// table, as a wormhole of the library does.
+// SendTo sends m to an endpoint without using the table, like the library's wormhole.
 func (a *App) SendTo(ctx context.Context, to string, m proto.Message) error {
 	m.ClearCall()
-	r := a.now()
-	ctx, cancel := r.within(ctx)
+	r := a.current()
+	ctx, cancel := r.bind(ctx)
 	defer cancel()
 	_, err := r.copyTo(ctx, to, &m, 0)
 	return err

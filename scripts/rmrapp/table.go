@@ -4,14 +4,14 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 
 	"floe/routing"
 	"floe/transport/rmr/proto"
 )
 
-// tableMessage reads one table message record by record, and answers each
-// table that ends in it.
+// tableMessage applies a table message record by record, and acknowledges each table that ends in it.
 func (r *incarnation) tableMessage(ctx context.Context, c *conn, m *proto.Message) {
 	text, behind, _ := strings.Cut(string(m.Payload), "\x00")
 	if strings.TrimSpace(behind) != "" {
@@ -23,12 +23,12 @@ func (r *incarnation) tableMessage(ctx context.Context, c *conn, m *proto.Messag
 	r.checkOpener(c, text)
 	answered := 0
 	for record := range strings.SplitSeq(text, "\n") {
-		done := r.record(c, record)
+		done := r.applyRecord(c, record)
 		for _, e := range done.events {
 			answered++
-			r.answer(ctx, c, m, e, answered)
+			r.finishTable(ctx, c, m, e, answered)
 		}
-		if done.dead {
+		if done.crashed {
 			return
 		}
 	}
@@ -37,39 +37,38 @@ func (r *incarnation) tableMessage(ctx context.Context, c *conn, m *proto.Messag
 	}
 }
 
-// checkOpener records a fault where a message meets a table that another
-// connection left open.
+// checkOpener records a fault if text interferes with an incomplete table from another connection.
 func (r *incarnation) checkOpener(c *conn, text string) {
 	if !r.isOpen() || r.opener == c {
 		return
 	}
 	id, _ := r.reader.ID()
 	switch first := firstRecord(text); {
-	case !r.opener.over():
+	case !r.opener.closed():
 		c.fault(Interleaved, "%q while table %q from %s is open", first, id, r.opener.peer())
-	case !begins(first):
+	case !isStart(first):
 		c.fault(Spliced, "%q added to table %q, whose connection is closed", first, id)
 	}
 }
 
-// outcome is what became of one record.
+// outcome is the result of one record.
 type outcome struct {
-	events []Event
-	dead   bool // the rest of the message is not read
+	events  []Event
+	crashed bool // the library would have crashed, so the rest of the message is skipped
 }
 
-// record reads one record, and records what it would do to the library.
-func (r *incarnation) record(c *conn, text string) outcome {
+// applyRecord applies one record, and records any fault that it would cause in the library.
+func (r *incarnation) applyRecord(c *conn, text string) outcome {
 	before, idBefore, kindBefore := r.isOpen(), r.id(), r.opened
 	if before && r.app.mode() == Refusing {
-		text = misfit(text)
+		text = withWrongCount(text)
 	}
 	answers, err := r.push(text)
-	if death := (*routing.CrashError)(nil); errors.As(err, &death) {
-		c.fault(Crash, "%q: %s", text, death.Text)
+	if crash := (*routing.CrashError)(nil); errors.As(err, &crash) {
+		c.fault(Crash, "%q: %s", text, crash.Text)
 	}
 	after := r.isOpen()
-	if begins(text) && after {
+	if isStart(text) && after {
 		r.opener, r.opened = c, kindOf(text)
 	}
 	switch {
@@ -78,7 +77,7 @@ func (r *incarnation) record(c *conn, text string) outcome {
 	case !before && !after && err == nil && !blank(text):
 		c.fault(Ignored, "%q with no table open", text)
 	}
-	out := outcome{dead: err != nil}
+	out := outcome{crashed: err != nil}
 	for _, a := range answers {
 		out.events = append(out.events, Event{
 			Incarnation: r.number, Conn: c.number, Peer: c.peer(), Asked: c.to != nil,
@@ -88,25 +87,25 @@ func (r *incarnation) record(c *conn, text string) outcome {
 	return out
 }
 
-// answer records a table that ended, and acknowledges it.
-func (r *incarnation) answer(ctx context.Context, c *conn, m *proto.Message, e Event, nth int) {
+// finishTable records a table that has ended, and acknowledges it.
+func (r *incarnation) finishTable(ctx context.Context, c *conn, m *proto.Message, e Event, nth int) {
 	if e.Applied {
-		r.forgetTurns()
+		r.pruneCounters()
 	}
 	if nth == 2 {
 		c.fault(SecondAnswer, "%q", e.Answer)
 	}
 	if r.app.mode() == Silent || r.mute || r.app.cfg.NoDeltaAck && e.Kind == routing.TableDelta {
 		e.Unsent = "silent"
-		r.app.happened(e)
+		r.app.addEvent(e)
 		return
 	}
-	kept := r.app.happened(e)
+	stored := r.app.addEvent(e)
 	r.app.recording.Unlock() // the acknowledgement may block
 	defer r.app.recording.Lock()
 	if err := r.acknowledge(ctx, c, m, e.Answer, nth); err != nil {
-		r.app.unsent(kept, err.Error())
-		r.mute = !r.app.cfg.Forgiving && !errors.Is(err, net.ErrClosed) // not for what a test dropped
+		r.app.markUnsent(stored, err.Error())
+		r.mute = !r.app.cfg.Forgiving && !errors.Is(err, net.ErrClosed) // unless the test closed it
 	}
 }
 
@@ -118,10 +117,78 @@ func (r *incarnation) push(text string) ([]string, error) {
 	return r.reader.Push(text)
 }
 
-// isOpen and id are for who holds ctl: nobody else changes the reader.
+// isOpen and id need r.ctl, which excludes all writers of r.reader.
 func (r *incarnation) isOpen() bool { return r.reader.Open() }
 
 func (r *incarnation) id() string {
 	id, _ := r.reader.ID()
 	return id
+}
+
+// These functions classify records only to label events and faults. routing.Reader decides what a record does.
+
+// blank reports whether the library skips a record.
+func blank(record string) bool {
+	record = strings.TrimSpace(record)
+	return record == "" || record[0] == '#'
+}
+
+// isStart reports whether a record looks like the start of a table.
+func isStart(record string) bool { return kindOf(record) != 0 && !isEnd(record) }
+
+// isEnd reports whether a record ends a table.
+func isEnd(record string) bool {
+	fields := strings.Split(record, "|")
+	return kindOf(record) != 0 && len(fields) > 1 && strings.TrimSpace(fields[1]) == "end"
+}
+
+// kindOf returns the kind of table that a record starts or ends, or 0. The library checks only the first letter.
+func kindOf(record string) routing.Kind {
+	word := strings.TrimSpace(record)
+	switch {
+	case strings.HasPrefix(word, "n"):
+		return routing.FullTable
+	case strings.HasPrefix(word, "u"):
+		return routing.TableDelta
+	case strings.HasPrefix(word, routing.MapUpdate.String()):
+		return routing.MapUpdate
+	}
+	return 0
+}
+
+// firstRecord returns the first record that is not blank.
+func firstRecord(text string) string {
+	for record := range strings.SplitSeq(text, "\n") {
+		if !blank(record) {
+			return record
+		}
+	}
+	return ""
+}
+
+// withWrongCount gives an end record an impossible count, and returns other records unchanged.
+func withWrongCount(record string) string {
+	if !isEnd(record) {
+		return record
+	}
+	return kindOf(record).String() + "|end|-1"
+}
+
+// emptyMember reports whether a route record has a group with an empty endpoint.
+func emptyMember(record string) bool {
+	fields := strings.Split(record, "|")
+	word, at := strings.TrimSpace(fields[0]), 2
+	switch {
+	case word == "mse":
+		at = 3
+	case !strings.HasPrefix(word, "r"):
+		return false
+	}
+	if len(fields) <= at {
+		return false
+	}
+	groups, _, _ := strings.Cut(fields[at], " #")
+	return slices.ContainsFunc(strings.Split(strings.TrimSpace(groups), ";"), func(g string) bool {
+		return g != "" && slices.Contains(strings.Split(g, ","), "")
+	})
 }

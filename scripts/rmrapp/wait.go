@@ -6,29 +6,28 @@ import (
 	"strings"
 )
 
-// Wait returns once ok holds, which it asks whenever something happened to
-// the App: a request, a table message, a fault, a message, the end of a connection. It returns an error that says
-// what was waited for and how the App is, if ctx ends first.
+// Wait returns once ok is true. It calls ok after each request, table message, fault, data message and closed
+// connection. If ctx is done first, the error includes what and the App's recent history.
 func (a *App) Wait(ctx context.Context, what string, ok func(*App) bool) error {
 	for {
 		change := a.change()
 		if ok(a) {
-			a.recording.Lock() // what ok saw of a table is in the history too
+			a.recording.Lock() // wait until the tables that ok saw are in the history
 			defer a.recording.Unlock()
 			return nil
 		}
 		select {
 		case <-change:
 		case <-ctx.Done():
-			return fmt.Errorf("app %s: never %s: %w; %s", a.ID(), what, ctx.Err(), a.describe())
+			return fmt.Errorf("app %s: waiting for %q: %w; %s", a.ID(), what, ctx.Err(), a.describe())
 		}
 	}
 }
 
-// WaitReady waits until a table is in use.
+// WaitReady waits until the App has applied a table.
 func (a *App) WaitReady(ctx context.Context) error { return a.Wait(ctx, "ready", (*App).Ready) }
 
-// WaitTable waits until the newest event is that a table with the id was applied.
+// WaitTable waits until the latest event is the successful application of the table with the given id.
 func (a *App) WaitTable(ctx context.Context, id string) error {
 	return a.Wait(ctx, fmt.Sprintf("at table %q", id), func(a *App) bool {
 		e, ok := a.Last()
@@ -36,7 +35,7 @@ func (a *App) WaitTable(ctx context.Context, id string) error {
 	})
 }
 
-// change returns a channel that is closed when something happens.
+// change returns a channel that is closed at the App's next change.
 func (a *App) change() <-chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -46,7 +45,7 @@ func (a *App) change() <-chan struct{} {
 	return a.changes
 }
 
-// wake has those who wait look again.
+// wake makes all calls of Wait check their condition.
 func (a *App) wake() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

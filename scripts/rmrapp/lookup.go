@@ -8,27 +8,26 @@ import (
 	"floe/routing"
 )
 
-// Ready says whether the App can send: it has had a table since its start.
+// Ready reports whether the App has applied a table since it started, and so can send.
 func (a *App) Ready() bool {
-	r := a.now()
+	r := a.current()
 	r.table.RLock()
 	defer r.table.RUnlock()
 	return r.reader.Ready()
 }
 
-// Open says whether a table was begun and not ended.
+// Open reports whether a table has started but not ended.
 func (a *App) Open() bool {
-	r := a.now()
+	r := a.current()
 	r.table.RLock()
 	defer r.table.RUnlock()
 	return r.reader.Open()
 }
 
-// Lookup returns where the App would send a message: one list of endpoints
-// for each copy, of which one gets it, in the order of their turns. By MEID it is
-// the one owner. Nil: it would send nothing.
+// Lookup returns the groups to which the App would send a message, or nil if there is no route. One endpoint of each
+// group gets a copy, in round-robin order. A route by MEID gives only the owner.
 func (a *App) Lookup(mtype, subID int32, meid string) [][]string {
-	_, groups := a.now().groups(mtype, subID, meid)
+	_, groups := a.current().groups(mtype, subID, meid)
 	return groups
 }
 
@@ -48,29 +47,26 @@ func (r *incarnation) groups(mtype, subID int32, meid string) (*routing.Entry, [
 	return e, nil
 }
 
-// MEIDs returns a copy of the map: who owns which MEID.
+// MEIDs returns a copy of the map from MEID to owner.
 func (a *App) MEIDs() map[string]string {
-	r := a.now()
+	r := a.current()
 	r.table.RLock()
 	defer r.table.RUnlock()
 	return maps.Clone(r.reader.MEIDs())
 }
 
-// Text returns what the App holds as canonical text, in the form of
-// [routing.State.AppendText]: without its own endpoints and without what is
-// meant for others, as a reader leaves them out. The error is about an MEID
-// or an owner that no message can go by.
+// Text returns the App's table and map in the format of [routing.State.AppendText]. Like the library, it omits the
+// App's own endpoints and the entries for other senders. It fails if the map has an invalid MEID or owner.
 func (a *App) Text() (string, error) {
-	r := a.now()
+	r := a.current()
 	r.table.RLock()
 	defer r.table.RUnlock()
 	return text(&r.reader)
 }
 
-// TextOf returns what [App.Text] would be if the App, just started, had
-// been sent the texts one after the other.
+// TextOf returns what [App.Text] would return if the App had received only the given texts, in order.
 func (a *App) TextOf(texts ...string) (string, error) {
-	r := a.now()
+	r := a.current()
 	fresh := &routing.Reader{Name: r.reader.Name, Addresses: r.reader.Addresses}
 	for _, t := range texts {
 		if _, err := fresh.Push(t); err != nil {
