@@ -15,7 +15,7 @@ import (
 func TestEveryBuildReportsReleaseAndCommit(t *testing.T) {
 	needs.Soak(t, "package")
 	needs.Commit(t, "HEAD")
-	releases, err := os.ReadFile("../ops/testdata/releases/releases.txt")
+	releases, err := os.ReadFile("../e2e/cluster/testdata/releases/releases.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

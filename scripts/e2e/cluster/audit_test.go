@@ -241,8 +241,8 @@ func checkCallLines(t *testing.T, c *floetest.Cluster) {
 	asked.Must("remove", "n3")
 	asked.WaitLog(`what="remove node \"n3\""`)
 	want := []string{
-		`POST /v1/settings: set \"queue-events\" to \"5000\": done`, `POST /v1/transfer: hand leadership over to \"n2\": done`, "POST /v1/drain: drain this node: done",
-		"POST /v1/drain: return the node to service: done", `POST /v1/keys: use the gossip secret \"0000\": refused`, `POST /v1/remove: remove node \"nobody\": refused`,
+		`POST /v1/settings: set \"queue-events\" to \"5000\": done`, `POST /v1/transfer: transfer leadership to \"n2\": done`, "POST /v1/drain: drain this node: done",
+		"POST /v1/drain: return the node to service: done", `POST /v1/keys: use the gossip key \"0000\": refused`, `POST /v1/remove: remove node \"nobody\": refused`,
 		`POST /v1/remove: remove node \"n3\": done`,
 	}
 	var got []string

@@ -141,7 +141,7 @@ func TestTokensHoldAtEveryNode(t *testing.T) {
 	}
 	root := made(n1, "root", "cluster")
 	for _, n := range c.Nodes {
-		soon(n, 1, "this needs the role read: show a token", "topics")
+		soon(n, 1, "this needs the role read: provide a token", "topics")
 		soon(n, 0, "", "topics", "--token-file", root)
 	}
 	ci := made(n2, "ci", "publish", "--token-file", root)
@@ -151,7 +151,7 @@ func TestTokensHoldAtEveryNode(t *testing.T) {
 	}
 	n3.Must("token", "remove", "ci", "--token-file", root)
 	for _, n := range c.Nodes {
-		soon(n, 1, "the token is not known here", "pub", "A", "x", "--token-file", ci)
+		soon(n, 1, "unknown token", "pub", "A", "x", "--token-file", ci)
 		soon(n, 0, "", "pub", "A", "x", "--token-file", root)
 	}
 }

@@ -214,7 +214,7 @@ func TestTopicsAndLinksOfARunningIceStorm(t *testing.T) {
 	peers.Subscribe(t, storm.Service, peers.CPP, "B", "--identity", "s1")
 	n := floetest.StartNode(t, "n1")
 	o := n.Floe("import", "icestorm", "--from", storm.Manager)
-	if o.Exit != api.ExitRefused || !strings.Contains(o.Stderr, `can't be carried over: subscriber "s1" of topic "B"`) || n.Must("topics") != "" {
+	if o.Exit != api.ExitRefused || !strings.Contains(o.Stderr, `cannot be imported: subscriber "s1" of topic "B"`) || n.Must("topics") != "" {
 		t.Errorf("with a subscriber: %v", o)
 	}
 	if got := n.Must("import", "icestorm", "--from", storm.Manager, "--leave-out"); got != "imported: 2 topics, 1 link, 0 subscribers\n" {
@@ -381,7 +381,7 @@ func TestLinksToAnIceStormThatIsGoneAreRemoved(t *testing.T) {
 	n.Must("import", "bridge", storm.Manager)
 	storm.Kill()
 	o := n.Floe("import", "bridge", "--undo", storm.Manager)
-	if o.Exit != 0 || o.Stdout != "2 links of this cluster removed\n" || !strings.Contains(o.Stderr, "note: IceStorm/TopicManager does not answer") {
+	if o.Exit != 0 || o.Stdout != "2 links of this cluster removed\n" || !strings.Contains(o.Stderr, "note: IceStorm/TopicManager is unreachable") {
 		t.Errorf("undo: %v", o)
 	}
 	if got := n.Must("links"); got != "A to B with cost 0\n" {

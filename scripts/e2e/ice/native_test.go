@@ -80,7 +80,7 @@ func TestNativeSubscriberOutlivesItsNode(t *testing.T) {
 	if want := "A\tmessage\t0\t\tbefore\nA\tmessage\t0\t\tafter\n"; o.Exit != 0 || o.Stdout != want {
 		t.Fatalf("got %v, want %q", o, want)
 	}
-	if want := "events may be missing: the event stream from " + n1.HTTP() + " ended"; !strings.Contains(o.Stderr, want) || !strings.Contains(o.Stderr, n2.HTTP()+" goes on") {
+	if want := "events may be missing: the event stream from " + n1.HTTP() + " ended"; !strings.Contains(o.Stderr, want) || !strings.Contains(o.Stderr, "resumed on "+n2.HTTP()) {
 		t.Errorf("stderr %q, want %q and who goes on", o.Stderr, want)
 	}
 }

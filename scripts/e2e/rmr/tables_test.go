@@ -110,7 +110,7 @@ func TestListOfApplicationsSaysWhoAsked(t *testing.T) {
 	if lost.Ready() {
 		t.Error("who asks at the wrong port got a table")
 	}
-	for sender, said := range map[string]string{lost.ID(): "asked for a table", right.ID(): strconv.FormatUint(apps[0].VersionAcked, 10)} {
+	for sender, said := range map[string]string{lost.ID(): "has requested a table", right.ID(): strconv.FormatUint(apps[0].VersionAcked, 10)} {
 		o := c.Nodes[0].Floe("trace", "message", "--mtype", "1", "--sender", sender)
 		if o.Exit != 0 || !strings.Contains(o.Stdout, sender) || !strings.Contains(o.Stdout, said) {
 			t.Errorf("want %q: %v", said, o)

@@ -70,7 +70,7 @@ func TestStopClosesEventStreams(t *testing.T) {
 	defer resp.Body.Close()
 	r.cancel()
 	body, err := io.ReadAll(resp.Body)
-	if err != nil || !strings.Contains(string(body), `{"error":{"kind":"not_ready","message":"this node stops"}}`) {
+	if err != nil || !strings.Contains(string(body), `{"error":{"kind":"not_ready","message":"this node is shutting down"}}`) {
 		t.Errorf("got %s, %v", body, err)
 	}
 }

@@ -350,7 +350,7 @@ func cmdHeard(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 3 {
 		ts.Fatalf("usage: heard AT NAME TOPIC")
 	}
-	at, want := "http://"+ts.Getenv(args[0]+"_HTTP")+"/v1/trace/topic?topic="+args[2], "programs listen to "+args[2]+" at node "+args[1]
+	at, want := "http://"+ts.Getenv(args[0]+"_HTTP")+"/v1/trace/topic?topic="+args[2], "clients subscribe to "+args[2]+" at node "+args[1]
 	await(ts, func() bool { return strings.Contains(body(ts, at), want) })
 }
 

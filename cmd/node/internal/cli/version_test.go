@@ -31,7 +31,7 @@ func TestVersionNamesReleaseAndCommit(t *testing.T) {
 }
 
 func TestLastReleaseIsCurrent(t *testing.T) {
-	text, err := os.ReadFile("../../../../scripts/ops/testdata/releases/releases.txt")
+	text, err := os.ReadFile("../../../../scripts/e2e/cluster/testdata/releases/releases.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
