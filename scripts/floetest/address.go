@@ -9,15 +9,15 @@ import (
 	"testing"
 )
 
-// Ports of every node: floe's defaults.
+// The default ports of floe, which every test node uses.
 const (
 	PeerPort = "7400"
 	IcePort  = "10000"
 	HTTPPort = "7480"
 )
 
-// network gives out addresses of 127.0.0.0/8, from one /24 after the other. The first of each is held by a listener for
-// the life of the test binary, so that two test binaries never share one.
+// network allocates addresses in 127.0.0.0/8, one /24 at a time. It reserves each /24 by listening on its first address
+// until the test binary exits, so two test binaries never share one.
 var network subnet
 
 type subnet struct {
@@ -51,7 +51,7 @@ func (n *subnet) next() (string, error) {
 
 func (n *subnet) claim() error {
 	for range 100 {
-		prefix := fmt.Sprintf("127.%d.%d", 1+rand.IntN(253), rand.IntN(256)) // 127.0.x.x is for people
+		prefix := fmt.Sprintf("127.%d.%d", 1+rand.IntN(253), rand.IntN(256)) // 127.0.x.x is left for manual use
 		l, err := net.Listen("tcp", prefix+".1:7399")
 		if err == nil {
 			n.prefix, n.last, n.claims = prefix, 1, append(n.claims, l)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Certs makes the authority of a cluster, what it signs, each by the arguments of floe cert, and a secret of the gossip. It
-// returns their directory.
+// Certs creates a CA for the named cluster, a gossip encryption key, and one certificate for each list of "floe cert"
+// arguments in signed. It returns the directory that holds them.
 func Certs(t testing.TB, cluster string, signed ...[]string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -22,7 +22,7 @@ func Certs(t testing.TB, cluster string, signed ...[]string) (dir string) {
 	return dir
 }
 
-// WithCerts are the flags of a node that speaks TLS by what is in a directory that [Certs] made.
+// WithCerts returns the flags that make a node use the TLS files and the gossip key in a directory from [Certs].
 func WithCerts(dir, id string) []string {
 	return []string{"--tls-ca", filepath.Join(dir, "ca.crt"), "--tls-cert", filepath.Join(dir, id+".crt"), "--tls-key", filepath.Join(dir, id+".key"), "--gossip-key-file", filepath.Join(dir, "secret")}
 }

@@ -11,14 +11,14 @@ import (
 	"floe/transport/http/api"
 )
 
-// Cluster is a set of nodes that belong together.
+// Cluster is a set of nodes that form one cluster.
 type Cluster struct {
 	Nodes []*Node
 
 	t testing.TB
 }
 
-// NewCluster makes nodes n1, n2, ... that don't run yet. Each later start of a node is told where all of them are.
+// NewCluster creates the nodes n1, n2, ... without starting them.
 func NewCluster(t testing.TB, size int, flags ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
@@ -28,7 +28,8 @@ func NewCluster(t testing.TB, size int, flags ...string) *Cluster {
 	return c
 }
 
-// StartCluster starts a cluster of voters and waits until all are ready: the first founds it, the others join it.
+// StartCluster starts a cluster of voters and waits until all are ready. The first node bootstraps it, and the others
+// join.
 func StartCluster(t testing.TB, size int, flags ...string) *Cluster {
 	t.Helper()
 	c := NewCluster(t, size, flags...)
@@ -41,7 +42,7 @@ func StartCluster(t testing.TB, size int, flags ...string) *Cluster {
 	return c
 }
 
-// Add makes one more node of the cluster and starts it with a join list of all others.
+// Add starts a new node that joins the cluster, and does not wait for it.
 func (c *Cluster) Add(id string, flags ...string) *Node {
 	c.t.Helper()
 	n := NewNode(c.t, id, flags...)
@@ -50,10 +51,10 @@ func (c *Cluster) Add(id string, flags ...string) *Node {
 	return n
 }
 
-// Peers is the join list that names all nodes.
+// Peers returns a --join list of all nodes.
 func (c *Cluster) Peers() string { return c.PeersWithout(nil) }
 
-// PeersWithout is the join list that names all nodes but one.
+// PeersWithout returns a --join list of all nodes except the given one.
 func (c *Cluster) PeersWithout(one *Node) string {
 	var all []string
 	for _, n := range c.Nodes {
@@ -64,12 +65,12 @@ func (c *Cluster) PeersWithout(one *Node) string {
 	return strings.Join(all, ",")
 }
 
-// Running are the nodes whose process is there.
+// Running returns the nodes whose process is running.
 func (c *Cluster) Running() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return !n.Running() })
 }
 
-// WaitVoters waits until all running nodes are ready and see that many voters.
+// WaitVoters waits until every running node is ready and reports the given number of voters.
 func (c *Cluster) WaitVoters(voters int) {
 	c.t.Helper()
 	for _, n := range c.Running() {
@@ -78,8 +79,8 @@ func (c *Cluster) WaitVoters(voters int) {
 	}
 }
 
-// WaitLeader waits until all running nodes name the same leader, which runs, and returns it. Nodes that left or were
-// removed are not asked.
+// WaitLeader waits until all running nodes agree on a running leader, and returns it. It ignores nodes that left or
+// were removed.
 func (c *Cluster) WaitLeader() *Node {
 	c.t.Helper()
 	var leader *Node
@@ -114,7 +115,7 @@ func (c *Cluster) agreed(leaders map[string]string) (*Node, error) {
 	return nil, fmt.Errorf("no agreed leader: %v", leaders)
 }
 
-// Followers are the running nodes apart from the leader, those that left or were removed included.
+// Followers returns the running nodes other than the leader, including nodes that left or were removed.
 func (c *Cluster) Followers() []*Node {
 	c.t.Helper()
 	leader := c.WaitLeader()
@@ -131,7 +132,7 @@ func (c *Cluster) Kill() {
 	}
 }
 
-// Restart starts all nodes that don't run, each with the addresses of all, and waits until they are ready.
+// Restart starts every node that is not running, with all nodes in --join, and waits until all are ready.
 func (c *Cluster) Restart() {
 	c.t.Helper()
 	for _, n := range c.Nodes {
@@ -144,7 +145,7 @@ func (c *Cluster) Restart() {
 	}
 }
 
-// WaitSame waits until all running nodes stand at one index, and fails where their digests differ there.
+// WaitSame waits until all running nodes have the same applied index and the same state digest.
 func (c *Cluster) WaitSame() {
 	c.t.Helper()
 	Eventually(c.t, Patience, func() error {

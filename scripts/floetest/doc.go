@@ -1,7 +1,8 @@
-// Package floetest runs the real floe program as processes for tests. Only tests import it.
+// Package floetest runs the floe binary as child processes. Only tests import it. Start reading at [Node] and
+// [Cluster].
 //
-// A package that uses it hands its TestMain to [Main], which builds the program once. Every node listens on a loopback
-// address of its own with floe's default ports, so tests may run side by side and a node may come back elsewhere.
-// Every wait is for a condition, has a deadline and fails the test with what the nodes said. All processes end with the
-// test, also where the test binary is killed. As t.Fatal does, functions that may fail the test belong to its goroutine.
+// A package that uses it calls [Main] from TestMain, which builds the binary once. Each node has its own loopback
+// address and uses floe's default ports, so tests can run in parallel and a node can restart at a new address. Every
+// wait has a deadline, and a failed test prints the logs of its nodes. All processes exit with the test, even if the
+// test binary is killed. Like t.Fatal, functions that can fail the test must be called from the test's goroutine.
 package floetest

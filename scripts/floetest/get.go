@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Get asks an address (host:port) for a path, over a connection of its own. The code is 0 where there is no answer
-// within 15 s, and the body the reason.
+// Get sends an HTTP GET request to address (host:port) on a new connection. If the request fails or takes more than 15
+// s, code is 0 and body holds the error.
 func Get(address, path string) (code int, body string) {
 	c := &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	r, err := c.Get("http://" + address + path)

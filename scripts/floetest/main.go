@@ -14,19 +14,19 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// binary is the path of the program under test; Main sets it.
+// binary is the path of the binary under test. Main sets it.
 var binary string
 
-// scratch is a directory that goes when the tests end.
+// scratch is a directory that is removed after the last test.
 var scratch string
 
-// Binary is the path of the program under test, once Main runs.
+// Binary returns the path of the binary under test. It is valid once Main is running.
 func Binary() string { return binary }
 
-// Main builds floe, runs the tests and returns their exit code. FLOE_TEST_BINARY names a program to use instead of
-// building one.
+// Main builds floe, runs the tests and returns their exit code. If FLOE_TEST_BINARY is set, it uses that binary instead
+// of building one.
 func Main(m *testing.M) int {
-	moreParallel()
+	raiseParallelism()
 	dir, err := os.MkdirTemp("", "floetest")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -34,7 +34,8 @@ func Main(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	scratch = dir
-	if binary = os.Getenv("FLOE_TEST_BINARY"); binary == "" {
+	binary = os.Getenv("FLOE_TEST_BINARY")
+	if binary == "" {
 		if err := build(filepath.Join(dir, "floe")); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
@@ -43,9 +44,9 @@ func Main(m *testing.M) int {
 	return virtual.TempInMemory{M: m}.Run()
 }
 
-// moreParallel runs three tests for each processor at a time, unless -parallel is given. Tests of processes wait most
-// of the time.
-func moreParallel() {
+// raiseParallelism allows three parallel tests per CPU unless -parallel is given, because these tests spend most of
+// their time waiting.
+func raiseParallelism() {
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
@@ -68,7 +69,7 @@ func build(path string) error {
 	return nil
 }
 
-// moduleRoot is the folder with go.mod above the test.
+// moduleRoot returns the closest directory at or above the working directory that contains go.mod.
 func moduleRoot() (string, error) {
 	at, err := os.Getwd()
 	for ; err == nil; at = filepath.Dir(at) {
@@ -76,7 +77,7 @@ func moduleRoot() (string, error) {
 			return at, nil
 		}
 		if at == filepath.Dir(at) {
-			return "", errors.New("go.mod is in no parent folder of the test")
+			return "", errors.New("go.mod is not in any parent directory of the test")
 		}
 	}
 	return "", err

@@ -13,25 +13,25 @@ import (
 	"floe/transport/http/client"
 )
 
-// Node is one node: a data directory, an address, and a process while it runs.
+// Node is one floe node: a data directory, an IP address and, while it runs, a process.
 type Node struct {
 	ID, IP, Dir string
-	// Flags are given at every start, after those for data, id and address.
+	// Flags are passed at every start, after --data, --bind and --id.
 	Flags []string
 	// Env is added to the environment of every start.
 	Env []string
-	// Program is what its next start runs; "" is the program under test.
+	// Program is the binary that the next start runs. If it is empty, the binary under test is used.
 	Program string
 	// User is the user that the process runs as. If it is nil, that is the user of the test.
 	User *syscall.Credential
 
-	t     testing.TB
-	p     *process
-	early []string // what former processes printed
-	begun time.Time
+	t           testing.TB
+	p           *process
+	earlierLogs []string // output of earlier processes
+	begun       time.Time
 }
 
-// NewNode makes a node that does not run yet, with an address of its own and an empty data directory.
+// NewNode creates a node with a unique IP address and a new data directory, without starting it.
 func NewNode(t testing.TB, id string, flags ...string) *Node {
 	t.Helper()
 	n := &Node{ID: id, IP: NewIP(t), Dir: filepath.Join(t.TempDir(), id), Flags: flags, t: t}
@@ -48,16 +48,16 @@ func StartNode(t testing.TB, id string, flags ...string) *Node {
 	return n
 }
 
-// Peer is the address of the peer listener, tcp and udp.
+// Peer returns the address of the peer listener (TCP and UDP).
 func (n *Node) Peer() string { return net.JoinHostPort(n.IP, PeerPort) }
 
-// Ice is the address of the Ice listener, tcp and udp.
+// Ice returns the address of the Ice listener (TCP and UDP).
 func (n *Node) Ice() string { return net.JoinHostPort(n.IP, IcePort) }
 
-// HTTP is the address of the HTTP listener.
+// HTTP returns the address of the HTTP listener.
 func (n *Node) HTTP() string { return net.JoinHostPort(n.IP, HTTPPort) }
 
-// args are those of floe start.
+// args returns the command line for "floe start".
 func (n *Node) args(more []string) []string {
 	args := []string{"start", "--data", n.Dir, "--bind", n.IP}
 	if n.ID != "" {
@@ -66,11 +66,11 @@ func (n *Node) args(more []string) []string {
 	return append(append(args, n.Flags...), more...)
 }
 
-// Start starts the node, with more flags this once, and does not wait for anything.
+// Start starts the node and returns at once. The flags in more apply to this start only.
 func (n *Node) Start(more ...string) {
 	n.t.Helper()
 	if n.Running() {
-		n.t.Fatalf("node %s runs already", n.ID)
+		n.t.Fatalf("node %s is already running", n.ID)
 	}
 	n.keepLog()
 	p, err := spawn(cmp.Or(n.Program, binary), n.args(more), n.Env, n.User)
@@ -80,27 +80,27 @@ func (n *Node) Start(more ...string) {
 	n.p, n.begun = p, time.Now()
 }
 
-// StartRefused starts the node, expects its process to end by itself, and returns how.
+// StartRefused starts a node that is expected to exit on its own, and returns its output and exit code.
 func (n *Node) StartRefused(more ...string) Output {
 	n.t.Helper()
 	n.Start(more...)
 	return n.AwaitEnd()
 }
 
-// AwaitEnd waits until the process ends by itself; all it printed is in Stderr.
+// AwaitEnd waits until the process exits on its own. Stderr in the result holds both output streams.
 func (n *Node) AwaitEnd() Output {
 	n.t.Helper()
 	if !n.p.await(Patience) {
-		n.t.Fatalf("node %s did not end within %v; it said:\n%s", n.ID, Patience, n.Log())
+		n.t.Fatalf("node %s did not exit within %v; output:\n%s", n.ID, Patience, n.Log())
 	}
 	text, _ := n.p.out.next()
 	return Output{Args: n.p.cmd.Args[1:], Stderr: text, Exit: n.p.cmd.ProcessState.ExitCode(), Took: time.Since(n.begun)}
 }
 
-// Running tells whether the process is there.
+// Running reports whether the node's process is running.
 func (n *Node) Running() bool { return n.p != nil && !n.p.ended() }
 
-// Kill ends the process with SIGKILL and waits until it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() {
 	if n.p == nil {
 		return
@@ -109,7 +109,7 @@ func (n *Node) Kill() {
 	<-n.p.done
 }
 
-// Stop ends the process with SIGTERM; the test fails where that takes over [Patience] or the exit code is not 0.
+// Stop sends SIGTERM, and fails the test unless the process exits with code 0 within [Patience].
 func (n *Node) Stop() {
 	n.t.Helper()
 	n.p.signal(syscall.SIGTERM)
@@ -118,28 +118,28 @@ func (n *Node) Stop() {
 	}
 }
 
-// Signal sends a signal to the process, SIGSTOP for one.
+// Signal sends a signal, such as SIGSTOP, to the process.
 func (n *Node) Signal(s syscall.Signal) { n.p.signal(s) }
 
-// Move gives the node another address, for its next start.
+// Move assigns a new IP address, which takes effect at the next start.
 func (n *Node) Move() {
 	n.t.Helper()
 	n.IP = NewIP(n.t)
 }
 
-// Floe runs a floe command against this node: the arguments and --addr.
+// Floe runs a floe command with --addr set to this node.
 func (n *Node) Floe(args ...string) Output {
 	n.t.Helper()
-	return Floe(n.t, n.at(args)...)
+	return Floe(n.t, n.withAddr(args)...)
 }
 
-// at adds the node's address to a command, before a "--".
-func (n *Node) at(args []string) []string {
+// withAddr inserts --addr right after the command name, so that it precedes any "--".
+func (n *Node) withAddr(args []string) []string {
 	return append([]string{args[0], "--addr", n.HTTP()}, args[1:]...)
 }
 
-// Must is [Node.Floe] and fails the test unless it exits 0; it returns stdout. It waits longer for the answer than a person
-// would.
+// Must is like [Node.Floe], but returns stdout and fails the test unless the exit code is 0. It raises the default
+// --timeout to allow for slow machines.
 func (n *Node) Must(args ...string) string {
 	n.t.Helper()
 	if !slices.Contains(args, "--timeout") {
@@ -147,12 +147,12 @@ func (n *Node) Must(args ...string) string {
 	}
 	o := n.Floe(args...)
 	if o.Exit != 0 {
-		n.t.Fatalf("%v\nnode %s said:\n%s", o, n.ID, n.Tail())
+		n.t.Fatalf("%v\nnode %s printed:\n%s", o, n.ID, n.Tail())
 	}
 	return o.Stdout
 }
 
-// Client returns a client of the node's HTTP API. It is good until the test ends.
+// Client returns a client for the node's HTTP API, which is closed when the test ends.
 func (n *Node) Client(timeout time.Duration) *client.Client {
 	c := client.New(client.Config{Addresses: []string{n.HTTP()}, Timeout: timeout})
 	n.t.Cleanup(c.Close)
@@ -175,7 +175,7 @@ func (n *Node) memory(field string) int64 {
 	n.t.Helper()
 	size, err := n.p.memory(field)
 	if err != nil {
-		n.t.Fatalf("node %s: memory: %v; it said:\n%s", n.ID, err, n.Tail())
+		n.t.Fatalf("node %s: memory: %v; output:\n%s", n.ID, err, n.Tail())
 	}
 	return size
 }
@@ -183,7 +183,7 @@ func (n *Node) memory(field string) int64 {
 // PID is the process's id.
 func (n *Node) PID() int { return n.p.cmd.Process.Pid }
 
-// Log is what the present or last process printed.
+// Log returns the output of the current or most recent process.
 func (n *Node) Log() string {
 	if n.p == nil {
 		return ""
@@ -192,7 +192,7 @@ func (n *Node) Log() string {
 	return text
 }
 
-// Tail is the end of the log, for people.
+// Tail returns the end of the log, for failure messages.
 func (n *Node) Tail() string {
 	text := n.Log()
 	if over := len(text) - 3000; over > 0 {
@@ -201,42 +201,42 @@ func (n *Node) Tail() string {
 	return text
 }
 
-// WaitLog waits until the present process has printed the text.
+// WaitLog waits until the current process has printed text.
 func (n *Node) WaitLog(text string) {
 	n.t.Helper()
 	late := time.NewTimer(Patience)
 	defer late.Stop()
 	for {
 		ended := n.p.ended()
-		said, more := n.p.out.next()
-		if strings.Contains(said, text) {
+		output, more := n.p.out.next()
+		if strings.Contains(output, text) {
 			return
 		}
 		if ended {
-			n.t.Fatalf("node %s ended without saying %q:\n%s", n.ID, text, n.Tail())
+			n.t.Fatalf("node %s exited without logging %q:\n%s", n.ID, text, n.Tail())
 		}
 		select {
 		case <-more:
 		case <-n.p.done:
 		case <-late.C:
-			n.t.Fatalf("node %s did not say %q within %v:\n%s", n.ID, text, Patience, n.Tail())
+			n.t.Fatalf("node %s did not log %q within %v:\n%s", n.ID, text, Patience, n.Tail())
 		}
 	}
 }
 
 func (n *Node) keepLog() {
 	if text := n.Log(); text != "" {
-		n.early = append(n.early, text)
+		n.earlierLogs = append(n.earlierLogs, text)
 	}
 }
 
-// cleanup ends the process and, where the test failed, shows what it said.
+// cleanup kills the process, and prints the end of its log if the test failed.
 func (n *Node) cleanup() {
 	if n.p != nil {
 		n.p.signal(syscall.SIGCONT)
 	}
 	n.Kill()
 	if n.t.Failed() && n.p != nil {
-		n.t.Logf("node %s, start %d, said:\n%s", n.ID, len(n.early)+1, n.Tail())
+		n.t.Logf("node %s, start %d, printed:\n%s", n.ID, len(n.earlierLogs)+1, n.Tail())
 	}
 }

@@ -15,32 +15,32 @@ import (
 	"time"
 )
 
-// Patience bounds every wait of this package. It is long, as only a fault is to end it, and no machine that does other
-// things meanwhile.
+// Patience is the timeout of every wait in this package. It is generous, so that only a real fault exceeds it, not a
+// busy machine.
 const Patience = 90 * time.Second
 
-// Output is what a floe command printed and how it ended.
+// Output is the result of a floe command.
 type Output struct {
 	Args           []string
 	Stdout, Stderr string
-	// Exit is the exit code, -1 where a signal ended it.
+	// Exit is the exit code, or -1 if a signal killed the process.
 	Exit int
-	// Took is how long it ran.
+	// Took is the command's running time.
 	Took time.Duration
 }
 
-// String shows the command as a person would see it.
+// String formats the command and its result for failure messages.
 func (o Output) String() string {
 	return fmt.Sprintf("floe %s: exit %d after %v\nstdout:\n%s\nstderr:\n%s", strings.Join(o.Args, " "), o.Exit, o.Took, o.Stdout, o.Stderr)
 }
 
-// Floe runs one floe command to its end; over [Patience] fails the test.
+// Floe runs a floe command to completion. The test fails if that takes longer than [Patience].
 func Floe(t testing.TB, args ...string) Output {
 	t.Helper()
 	return FloeInput(t, "", args...)
 }
 
-// FloeInput is [Floe] with a text on stdin.
+// FloeInput is like [Floe], and also feeds stdin to the command.
 func FloeInput(t testing.TB, stdin string, args ...string) Output {
 	t.Helper()
 	o, err := RunFloe(stdin, args...)
@@ -50,7 +50,7 @@ func FloeInput(t testing.TB, stdin string, args ...string) Output {
 	return o
 }
 
-// RunFloe is [FloeInput] for goroutines other than the test's.
+// RunFloe is like [FloeInput], but returns errors, so any goroutine can call it.
 func RunFloe(stdin string, args ...string) (Output, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
@@ -71,14 +71,14 @@ func RunFloe(stdin string, args ...string) (Output, error) {
 	return o, nil
 }
 
-// process is one running floe start.
+// process is a running "floe start" command.
 type process struct {
 	cmd  *exec.Cmd
 	out  log
-	done chan struct{} // closed once it has ended and its output is read
+	done chan struct{} // closed once the process has exited and its output is read
 }
 
-// spawn starts a node process. It ends with the test binary at the latest.
+// spawn starts a node process, which the kernel kills if the test binary exits first.
 func spawn(program string, args, env []string, user *syscall.Credential) (*process, error) {
 	p := &process{cmd: exec.Command(program, args...), done: make(chan struct{})}
 	p.cmd.Env = append(os.Environ(), env...)
@@ -89,7 +89,7 @@ func spawn(program string, args, env []string, user *syscall.Credential) (*proce
 	}
 	go func() {
 		defer close(p.done)
-		_ = p.cmd.Wait() // the exit code is asked of cmd
+		_ = p.cmd.Wait() // callers read the exit code from cmd
 	}()
 	return p, nil
 }
@@ -103,7 +103,7 @@ func (p *process) ended() bool {
 	}
 }
 
-// await waits for the end and tells whether it came in time.
+// await reports whether the process exits within limit.
 func (p *process) await(limit time.Duration) bool {
 	select {
 	case <-p.done:
@@ -113,12 +113,12 @@ func (p *process) await(limit time.Duration) bool {
 	}
 }
 
-// signal sends a signal; a process that has ended is left alone.
+// signal sends s to the process. It does nothing if the process has exited.
 func (p *process) signal(s os.Signal) {
-	_ = p.cmd.Process.Signal(s) // os.ErrProcessDone is the only error there can be
+	_ = p.cmd.Process.Signal(s) // the only possible error is os.ErrProcessDone
 }
 
-// memory reads a size, VmRSS or VmHWM for one, in bytes (proc_pid_status(5)).
+// memory returns a field of proc_pid_status(5), such as VmRSS or VmHWM, in bytes.
 func (p *process) memory(field string) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {
@@ -133,7 +133,7 @@ func (p *process) memory(field string) (int64, error) {
 	return 0, fmt.Errorf("no %s", field)
 }
 
-// log keeps what a process printed, up to maxLog bytes, and wakes who waits.
+// log stores up to maxLog bytes of a process's output, and wakes waiters on each write.
 type log struct {
 	mu      sync.Mutex
 	text    []byte
@@ -155,7 +155,7 @@ func (l *log) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// next returns the text and a channel that is closed when there is more.
+// next returns the output so far, and a channel that is closed on the next write.
 func (l *log) next() (string, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

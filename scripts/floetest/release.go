@@ -10,14 +10,14 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// releases are the programs built so far, by commit.
+// releases caches the paths of the binaries built so far, by commit.
 var releases struct {
 	sync.Mutex
 	built map[string]string
 }
 
-// BuildRelease builds the program as it was at a commit of this repository, once for the test binary, and returns its
-// path. It skips the test in a source archive or a shallow clone.
+// BuildRelease builds floe at a commit of this repository, once per test binary, and returns its path. It skips the
+// test in a source archive or a shallow clone.
 func BuildRelease(t testing.TB, commit string) string {
 	t.Helper()
 	needs.Commit(t, commit)
@@ -37,7 +37,7 @@ func BuildRelease(t testing.TB, commit string) string {
 	}
 	run(t, tree, files, "tar", "-x")
 	path := filepath.Join(scratch, "floe-"+commit[:12])
-	// As scripts/package builds it. Without paths in it, the build cache serves every later run.
+	// These are the flags of a release build. With -trimpath, later runs hit the build cache despite the new directory.
 	run(t, tree, nil, "env", "CGO_ENABLED=0", "go", "build", "-buildvcs=false", "-trimpath", "-ldflags=-s -w", "-o", path, "./cmd/node")
 	if releases.built == nil {
 		releases.built = map[string]string{}

@@ -11,10 +11,10 @@ import (
 	"floe/transport/http/client"
 )
 
-// poll is the pause between two looks at a node.
+// poll is the interval between two checks of a condition.
 const poll = 10 * time.Millisecond
 
-// Eventually looks until ok returns nil, and fails the test with ok's last error after the limit.
+// Eventually polls ok until it returns nil. After limit, it fails the test with ok's last error.
 func Eventually(t testing.TB, limit time.Duration, ok func() error) {
 	t.Helper()
 	if err := wait(limit, ok); err != nil {
@@ -49,7 +49,7 @@ func wait(limit time.Duration, ok func() error) error {
 	}
 }
 
-// Status asks the node how it is.
+// Status requests the node's status over HTTP.
 func (n *Node) Status() (api.Status, error) {
 	c := client.New(client.Config{Addresses: []string{n.HTTP()}, Timeout: 15 * time.Second})
 	defer c.Close()
@@ -66,7 +66,8 @@ func (n *Node) MustStatus() api.Status {
 	return s
 }
 
-// WaitStatus waits until the node's status pleases, and returns it.
+// WaitStatus waits until ok accepts the node's status, and returns that status. what describes the awaited state in the
+// failure message.
 func (n *Node) WaitStatus(what string, ok func(api.Status) bool) api.Status {
 	n.t.Helper()
 	var last api.Status
@@ -75,7 +76,8 @@ func (n *Node) WaitStatus(what string, ok func(api.Status) bool) api.Status {
 		if err != nil {
 			return err
 		}
-		if last = s; !ok(s) {
+		last = s
+		if !ok(s) {
 			return fmt.Errorf("status is %+v", s)
 		}
 		return nil
@@ -83,7 +85,7 @@ func (n *Node) WaitStatus(what string, ok func(api.Status) bool) api.Status {
 	return last
 }
 
-// eventually is [Eventually] that ends early where the process does.
+// eventually is like [Eventually], but fails at once if the process exits.
 func (n *Node) eventually(what string, ok func() error) {
 	n.t.Helper()
 	err := wait(Patience, func() error {
@@ -96,14 +98,14 @@ func (n *Node) eventually(what string, ok func() error) {
 		n.t.Fatalf("node %s: not %s within %v: %v", n.ID, what, Patience, err)
 	}
 	if !n.Running() {
-		n.t.Fatalf("node %s ended before it was %s:\n%s", n.ID, what, n.Tail())
+		n.t.Fatalf("node %s exited before it was %s:\n%s", n.ID, what, n.Tail())
 	}
 }
 
-// WaitAnswering waits until the node answers over HTTP, in a cluster or not.
+// WaitAnswering waits until the node responds over HTTP, even if it has not joined a cluster.
 func (n *Node) WaitAnswering() api.Status {
 	n.t.Helper()
-	return n.WaitStatus("answering", func(api.Status) bool { return true })
+	return n.WaitStatus("responding", func(api.Status) bool { return true })
 }
 
 // WaitReady waits until the node has caught up with a leader.
@@ -118,7 +120,7 @@ func (n *Node) WaitReady() {
 	})
 }
 
-// Roles maps the ids of the members a node sees to their roles.
+// Roles returns the role of each member in s, by node id.
 func Roles(s api.Status) map[string]string {
 	out := map[string]string{}
 	for _, m := range s.Members {
@@ -127,7 +129,7 @@ func Roles(s api.Status) map[string]string {
 	return out
 }
 
-// Voters counts the members of a status that have a vote.
+// Voters returns the number of voters in s.
 func Voters(s api.Status) int {
 	n := 0
 	for _, m := range s.Members {

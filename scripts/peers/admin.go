@@ -13,13 +13,13 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// AdminLimit is how long an icestormadmin may run. Some inputs make it spin for ever and ignore SIGTERM, and it has no
-// limit of its own for calls, so it ends by SIGKILL.
+// AdminLimit is how long icestormadmin may run before it gets SIGKILL. Its calls have no timeout, and some inputs make
+// it spin forever and ignore SIGTERM.
 const AdminLimit = 60 * time.Second
 
-// Admin runs the stock icestormadmin with each command as its -e. At is a topic manager's proxy, or HOST:PORT where
-// IceStorm/Finder answers. Commands that begin with "--" are handed over as properties. Exit is -1 where it had to be
-// killed after [AdminLimit].
+// Admin runs the stock icestormadmin, passing each command with -e. at is a topic manager's proxy, or the HOST:PORT of
+// an IceStorm/Finder. Commands that start with "--" are passed as properties. exit is -1 if the tool was killed after
+// [AdminLimit].
 func Admin(t testing.TB, at string, commands ...string) (stdout, stderr string, exit int) {
 	t.Helper()
 	args := adminTarget(at)
@@ -33,14 +33,14 @@ func Admin(t testing.TB, at string, commands ...string) (stdout, stderr string, 
 	return runAdmin(t, AdminLimit, "", args)
 }
 
-// AdminScript hands the script to the stock icestormadmin on stdin, as a user with a file does. Its banner and prompts
-// are part of stdout: see [Unprompted].
+// AdminScript feeds a script to the stock icestormadmin on stdin. stdout includes the banner and prompts, which
+// [Unprompted] removes.
 func AdminScript(t testing.TB, at, script string, properties ...string) (stdout, stderr string, exit int) {
 	t.Helper()
 	return runAdmin(t, AdminLimit, script, append(adminTarget(at), properties...))
 }
 
-// Unprompted takes icestormadmin's banner and prompts out of its output.
+// Unprompted removes the banner and prompts from icestormadmin's output.
 func Unprompted(stdout string) string {
 	if strings.HasPrefix(stdout, "Ice ") {
 		_, stdout, _ = strings.Cut(stdout, "\n")
@@ -48,7 +48,8 @@ func Unprompted(stdout string) string {
 	return strings.TrimPrefix(strings.NewReplacer(">>> ", "", "(cont) ", "").Replace(stdout), "\n")
 }
 
-// adminTarget tells HOST:PORT from a proxy, which has a blank or a category.
+// adminTarget returns the properties that select the target of icestormadmin. at is a proxy if it contains a space or a
+// slash, and otherwise a HOST:PORT.
 func adminTarget(at string) []string {
 	host, port, err := net.SplitHostPort(at)
 	if err != nil || strings.ContainsAny(at, " /") {
@@ -59,7 +60,7 @@ func adminTarget(at string) []string {
 
 func runAdmin(t testing.TB, limit time.Duration, stdin string, args []string) (stdout, stderr string, exit int) {
 	t.Helper()
-	// timeout rather than a timer of ours: it also holds where the test binary is killed.
+	// Unlike a Go timer, timeout(1) still works if the test binary is killed.
 	seconds := strconv.FormatFloat(limit.Seconds(), 'f', 3, 64)
 	cmd := exec.Command(needs.Tool(t, "timeout"), append([]string{"-s", "KILL", seconds, needs.Tool(t, "icestormadmin")}, args...)...)
 	var out, err bytes.Buffer

@@ -27,8 +27,8 @@ func lookPaths(programs ...string) error {
 	return nil
 }
 
-// dir returns the folder of this package's scripts: that of the module the test belongs to. (The path of this source
-// file would not do, as -trimpath hides it.)
+// dir finds scripts/peers by searching upwards from the working directory. The path of this source file is unusable,
+// because -trimpath removes it.
 func dir() (string, error) {
 	at, err := os.Getwd()
 	if err != nil {
@@ -41,13 +41,14 @@ func dir() (string, error) {
 		}
 		up := filepath.Dir(at)
 		if up == at {
-			return "", errors.New("scripts/peers is in no parent folder of the test")
+			return "", errors.New("scripts/peers is not in any parent directory of the test")
 		}
 		at = up
 	}
 }
 
-// build makes icepeer where it is older than its sources, once per test binary; builds of several take turns.
+// build rebuilds icepeer if it is older than its sources, once per test binary. A file lock serializes concurrent
+// builds.
 var build = sync.OnceValues(func() (string, error) {
 	at, err := dir()
 	if err != nil {
@@ -65,14 +66,14 @@ var build = sync.OnceValues(func() (string, error) {
 	return filepath.Join(at, "out", "icepeer"), nil
 })
 
-// Program is the path of icepeer, a stock Ice program in C++; without arguments it says what it can do. It is built
-// where it has to be.
+// Program returns the path of icepeer, our C++ client built on stock Ice, and builds it if necessary. Run it without
+// arguments to see its usage.
 func Program(t testing.TB) string {
 	t.Helper()
 	return must(t, build)
 }
 
-// python finds an interpreter that has Ice: Debian's, before others that shadow it.
+// python finds an interpreter that has the Ice module. It prefers Debian's, which others on the PATH may shadow.
 var python = sync.OnceValues(func() (string, error) {
 	for _, name := range []string{"/usr/bin/python3", "python3"} {
 		if exec.Command(name, "-c", "import Ice, IceStorm").Run() == nil {
@@ -82,7 +83,7 @@ var python = sync.OnceValues(func() (string, error) {
 	return "", missingError("Ice for Python")
 })
 
-// node finds Node.js with Ice for JavaScript beside our program.
+// node finds Node.js, and checks that the packages in the js directory are installed.
 var node = sync.OnceValues(func() (string, error) {
 	at, err := dir()
 	if err != nil {
@@ -98,7 +99,7 @@ var node = sync.OnceValues(func() (string, error) {
 	return path, nil
 })
 
-// Node returns the path of Node.js, once the packages of the folder js are installed.
+// Node returns the path of Node.js. It requires the packages in the js directory to be installed.
 func Node(t testing.TB) string {
 	t.Helper()
 	return must(t, node)
@@ -118,7 +119,7 @@ func must(t testing.TB, find func() (string, error)) string {
 	return path
 }
 
-// script returns the path of a file in this folder.
+// script returns the path of a file under scripts/peers.
 func script(t testing.TB, name ...string) string {
 	t.Helper()
 	return filepath.Join(append([]string{must(t, dir)}, name...)...)

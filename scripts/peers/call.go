@@ -11,8 +11,8 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// Call runs icepeer admin: calls that icestormadmin cannot make. It returns the lines printed and the exit code, 1 with
-// a last line `error TYPE TEXT` where the service refused.
+// Call runs "icepeer admin", for calls that icestormadmin cannot make. It returns the output lines and the exit code.
+// If the service refuses the call, the code is 1 and the last line is `error TYPE TEXT`.
 func Call(t testing.TB, s Service, words ...string) (lines []string, exit int) {
 	t.Helper()
 	args := append([]string{"-s", "KILL", "180", must(t, build), "admin", "--manager", s.Manager}, s.Properties...)
@@ -27,9 +27,9 @@ func Call(t testing.TB, s Service, words ...string) (lines []string, exit int) {
 	return strings.Split(strings.TrimSuffix(string(out), "\n"), "\n"), cmd.ProcessState.ExitCode()
 }
 
-// ForeignTopic starts an object that poses as another service's topic and returns it with its proxy. Answer says what
-// it gives for its link proxy: "self", "null" or "throw". It prints `asked`, and `forwarded OP MODE CONTEXT BYTES` for
-// each event.
+// ForeignTopic starts an Ice object that imitates a topic of another service, and returns its process and proxy. answer
+// selects its response to getLinkProxy: "self", "null" or "throw". The process prints `asked` for that call, and
+// `forwarded OP MODE CONTEXT BYTES` for each event.
 func ForeignTopic(t testing.TB, answer string, args ...string) (p *Process, proxy string) {
 	t.Helper()
 	p = start(t, must(t, build), append([]string{"foreign", "--until-eof", "--answer", answer}, args...)...)

@@ -1,11 +1,10 @@
 // Package peers runs real Ice programs for floe's tests: the stock icestormadmin, IceStorm and IceGrid registry, and
 // publishers and subscribers in C++, Python and JavaScript. Only tests import it.
 //
-// Every process ends with the test that started it, also where the test binary is killed: the programs watch their
-// stdin. Waits have a deadline and fail the test with what the process said. A program that is not installed skips
-// the test. All functions may be called from parallel tests, but, like t.Fatal, only from the goroutine that runs the
-// test.
+// Every process exits with the test that started it, even if the test binary is killed, because the programs watch
+// their stdin. Every wait has a deadline, and a failed test prints the process's output. If a program is not installed,
+// the test is skipped. Parallel tests may use this package but, as with t.Fatal, only from the test's own goroutine.
 //
-// A check that has to hold for IceStorm and for floe takes a [Service], which says where a topic manager is; see
-// [MakeManualGraph] and [CheckManualOutcome].
+// Start reading at [Service], which locates a topic manager, so that the same check can run against IceStorm and floe.
+// [MakeManualGraph] and [CheckManualOutcome] are examples.
 package peers

@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// Event is one line `event ...` of a subscriber.
+// Event is a parsed `event ...` line from a subscriber.
 type Event struct {
 	Topic, Op string
 	// Mode is normal, nonmutating or idempotent.
 	Mode string
-	// Cost is the context's entry `cost` as it stands, "-" where there is none.
+	// Cost is the unparsed context entry `cost`, or "-" if there is none.
 	Cost    string
 	Context map[string]string
-	// Ours says that icepeer published it: then Publisher, Seq and Latency hold and Text is empty.
+	// Ours is true if icepeer published the event. Then Publisher, Seq and Latency are valid and Text is empty.
 	Ours           bool
 	Publisher, Seq int
 	Latency        time.Duration
 	// Bytes is the length of the body or text.
 	Bytes int
-	// Text is the body of somebody else's event, up to 512 bytes.
+	// Text holds up to 512 bytes of the body if Ours is false.
 	Text string
 }
 
@@ -49,7 +49,7 @@ func parseEvent(line string) (Event, error) {
 	return e, p.err
 }
 
-// eventParser keeps the first mistake in a line.
+// eventParser parses the fields of a line and records the first error.
 type eventParser struct {
 	line string
 	err  error
@@ -61,7 +61,7 @@ func (p *eventParser) fail(what, text string) {
 	}
 }
 
-// word undoes word() of lines.cpp.
+// word reverses the escaping of word() in lines.cpp.
 func (p *eventParser) word(text string) string {
 	if text == "%" {
 		return ""
@@ -80,7 +80,7 @@ func (p *eventParser) unescape(text string) string {
 func (p *eventParser) number(text string) int {
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		p.fail("no number", text)
+		p.fail("invalid number", text)
 	}
 	return n
 }

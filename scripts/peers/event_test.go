@@ -31,7 +31,7 @@ func TestParseEvent(t *testing.T) {
 	}
 }
 
-func TestParseEventRefuses(t *testing.T) {
+func TestParseEventRejectsMalformedLines(t *testing.T) {
 	for _, line := range []string{
 		"", "event", "ready tcp", "event A tick normal - - 1 7 1500 16", "event A tick normal - - 1 x 1500 16 -",
 		"event A tick normal - a 1 7 1500 16 -", "event A tick normal - %zz=1 1 7 1500 16 -",

@@ -25,7 +25,7 @@ func Run(t testing.TB, name string, args ...string) string {
 func (p *Process) output() string {
 	p.t.Helper()
 	if exit := p.Wait(); exit != 0 {
-		p.t.Fatalf("%q: exit %d: %s", p.cmd.Args, exit, p.said())
+		p.t.Fatalf("%q: exit %d: %s", p.cmd.Args, exit, p.tail())
 	}
 	return strings.Join(p.Lines(), "\n")
 }
@@ -40,7 +40,7 @@ func IceGrid(t testing.TB, nodes ...string) *Registry {
 			"--Ice.Default.Locator=" + r.Locator, "--IceGrid.Node.Name=" + name, "--IceGrid.Node.Data=" + t.TempDir(),
 			"--IceGrid.Node.Endpoints=tcp -h 127.0.0.1", "--IceGrid.Node.PrintServersReady=node",
 		}
-		if os.Getuid() == 0 { // nobody, the default, cannot enter the test's directories
+		if os.Getuid() == 0 { // the default user, nobody, cannot enter the test's directories
 			accounts := filepath.Join(t.TempDir(), "accounts")
 			if err := os.WriteFile(accounts, []byte("root nobody\n"), 0o600); err != nil {
 				t.Fatal(err)

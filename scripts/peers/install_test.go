@@ -10,8 +10,8 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// installDeps runs scripts/install-deps with stand-ins for dpkg-query and apt-get, and returns the calls of apt-get.
-// Dpkg is what dpkg-query prints; apt-get install works from its nth call on.
+// installDeps runs scripts/install-deps with fakes of dpkg-query and apt-get, and returns the calls of apt-get. dpkg is
+// the output of dpkg-query. works is the number of the first "apt-get install" call that succeeds.
 func installDeps(t *testing.T, dpkg, works string) (calls []string, out string, err error) {
 	t.Helper()
 	needs.Tool(t, "bash")
@@ -63,13 +63,13 @@ func TestInstallDeps(t *testing.T) {
 	}
 }
 
-// The lock file must do with any registry.
+// The lock file must work with any npm registry.
 func TestLockFileNamesNoHost(t *testing.T) {
 	lock, err := os.ReadFile(script(t, "js", "package-lock.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if text := string(lock); strings.Contains(text, "resolved") || strings.Contains(text, "://") || !strings.Contains(text, "sha512-") {
-		t.Errorf("package-lock.json: has an address, or no checksum:\n%s", text)
+		t.Errorf("package-lock.json: contains a URL or lacks checksums:\n%s", text)
 	}
 }

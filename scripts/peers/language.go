@@ -2,10 +2,10 @@ package peers
 
 import "testing"
 
-// Language is what a client is written in.
+// Language is the programming language of a client.
 type Language string
 
-// The languages. JavaScript only publishes (js/publisher.js says why).
+// The supported languages. JavaScript can only publish; js/publisher.js explains why.
 const (
 	CPP        Language = "c++"
 	Python     Language = "python"

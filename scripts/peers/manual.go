@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// ManualScript is the federation of the IceStorm manual, for icestormadmin.
+// ManualScript is an icestormadmin script that builds the federation example of the IceStorm manual.
 const ManualScript = "create A B C\nlink A B 0\nlink A C 1\n"
 
-// MakeManualGraph has the stock icestormadmin run [ManualScript] and list the links.
+// MakeManualGraph runs [ManualScript] with the stock icestormadmin and checks the resulting links.
 func MakeManualGraph(t testing.TB, s Service) {
 	t.Helper()
 	stdout, stderr, exit := AdminScript(t, s.Manager, ManualScript, s.Properties...)
@@ -18,7 +18,7 @@ func MakeManualGraph(t testing.TB, s Service) {
 	CheckManualLinks(t, s)
 }
 
-// CheckManualLinks has the stock icestormadmin list the links of the manual's graph.
+// CheckManualLinks checks that the stock icestormadmin lists the links of [ManualScript].
 func CheckManualLinks(t testing.TB, s Service) {
 	t.Helper()
 	stdout, stderr, exit := Admin(t, s.Manager, append(slices.Clone(s.Properties), "links")...)
@@ -28,10 +28,10 @@ func CheckManualLinks(t testing.TB, s Service) {
 	}
 }
 
-// CheckManualOutcome publishes events with costs 0, 1, 2 and 0 on A and checks what the manual says: subscribers of A
-// and B get all, those of C all but the one that costs 2. The services (at least one) are used in turn: A's subscriber
-// at the first, B's at the next, C's, then the publisher, so that nodes of a cluster can take one part each. The graph
-// must be there; the subscribers are gone afterwards.
+// CheckManualOutcome publishes events with costs 0, 1, 2 and 0 on A, and checks the result that the manual describes:
+// the subscribers of A and B get every event, and the subscriber of C gets all except the one with cost 2. The
+// subscribers of A, B and C and then the publisher are assigned to services round-robin, so each can use a different
+// node. The graph must exist. The subscribers are removed afterwards.
 func CheckManualOutcome(t testing.TB, pub, sub Language, services ...Service) {
 	t.Helper()
 	at := func(i int) Service { return services[i%len(services)] }
@@ -39,7 +39,7 @@ func CheckManualOutcome(t testing.TB, pub, sub Language, services ...Service) {
 	want := map[string][]string{"A": all, "B": all, "C": {"0", "1", "0"}}
 	subs := map[string]*Subscriber{}
 	for i, topic := range []string{"A", "B", "C"} {
-		// One way: events come in order, so that C's last one shows that the third was held back.
+		// Oneway events arrive in order, so C's last event proves that the third was filtered out.
 		subs[topic] = Subscribe(t, at(i), sub, topic, "--mode", "oneway", "--unsubscribe")
 	}
 	if settle := at(3).Settle; settle != nil {
@@ -50,7 +50,7 @@ func CheckManualOutcome(t testing.TB, pub, sub Language, services ...Service) {
 		subs[topic].WaitEvents(len(costs))
 	}
 	for topic, costs := range want {
-		subs[topic].Stop() // what is still to come comes now
+		subs[topic].Stop() // flushes any event still in flight
 		if got := costsOf(subs[topic].Events()); !slices.Equal(got, costs) {
 			t.Errorf("%s publisher, %s subscriber of %s: got costs %v, want %v", pub, sub, topic, got, costs)
 		}

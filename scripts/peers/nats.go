@@ -13,7 +13,7 @@ import (
 // keeps it in its cache.
 var NATSServerProgram = sync.OnceValues(func() (string, error) { return goInTools("tool", "-n", "nats-server") })
 
-// NATSServerVersion returns its version.
+// NATSServerVersion returns the version of that nats-server.
 func NATSServerVersion() (string, error) {
 	return goInTools("list", "-m", "-f", "{{.Version}}", "github.com/nats-io/nats-server/v2")
 }
@@ -39,7 +39,7 @@ func NATSServer(t testing.TB, ip string) *Process {
 	return start(t, must(t, NATSServerProgram), "--addr", ip)
 }
 
-// NodeJS starts a program of the folder js.
+// NodeJS starts a script from the js directory.
 func NodeJS(t testing.TB, file string, args ...string) *Process {
 	t.Helper()
 	return start(t, must(t, node), append([]string{script(t, "js", file)}, args...)...)

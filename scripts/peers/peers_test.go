@@ -34,7 +34,7 @@ func TestManualExampleOnReplicas(t *testing.T) {
 	}
 }
 
-func TestGraphIsThereAfterRestart(t *testing.T) {
+func TestIceStormKeepsGraphAcrossRestart(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	storm := IceStorm(t, "--dir", data)
@@ -153,7 +153,7 @@ func TestUntypedSubscriberShowsEveryOperation(t *testing.T) {
 	}
 }
 
-func TestBehaviours(t *testing.T) {
+func TestIceStormRemovesSubscriberOnlyIfObjectIsGone(t *testing.T) {
 	t.Parallel()
 	storm := IceStorm(t)
 	sub := Subscribe(t, storm.Service, CPP, "T", "--create", "--identity", "s", "--behaviour", "throw-user")
@@ -171,7 +171,7 @@ func TestBehaviours(t *testing.T) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("still there: %q", lines)
+			t.Fatalf("still subscribed: %q", lines)
 		}
 	}
 }
@@ -187,7 +187,7 @@ func TestHangingSubscriberStops(t *testing.T) {
 	}
 }
 
-func TestPublisherGoesOnAfterErrors(t *testing.T) {
+func TestPublisherContinuesAfterErrors(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	storm := IceStorm(t, "--dir", data)
@@ -249,7 +249,7 @@ func TestRegistry(t *testing.T) {
 	registry := IceGridRegistry(t)
 	storm := IceStorm(t, "Ice.Default.Locator="+registry.Locator)
 	if got := registry.AdapterEndpoints(t, "Indirect"); got != "" {
-		t.Errorf("adapter before it is there: got %q", got)
+		t.Errorf("adapter before registration: got %q", got)
 	}
 	sub := Subscribe(t, storm.Service, CPP, "T", "--create", "--adapter", "Indirect", "--Ice.Default.Locator="+registry.Locator)
 	if got := registry.AdapterEndpoints(t, "Indirect"); !strings.Contains(got, sub.Endpoints) {

@@ -11,15 +11,14 @@ import (
 	"testing"
 )
 
-// FreePort returns a port of the host (127.0.0.1, for one) that is free now for tcp and udp, another one each time. It is
-// below those that the system gives to connections and to who asks for any port: nobody gets it by chance before it is
-// used, nor while who used it is started anew.
+// FreePort returns a port that is currently free on host for both TCP and UDP, and never the same one twice. The port
+// is below the ephemeral range, so no other socket gets it by chance before it is used or while its user restarts.
 func FreePort(t testing.TB, host string) int {
 	t.Helper()
-	end := firstOfSystem()
+	end := firstEphemeralPort()
 	for range 200 {
 		port := lowestPort + rand.IntN(end-lowestPort)
-		if _, again := given.LoadOrStore(port, true); !again && freePort(host, port) {
+		if _, again := triedPorts.LoadOrStore(port, true); !again && isFree(host, port) {
 			return port
 		}
 	}
@@ -27,15 +26,15 @@ func FreePort(t testing.TB, host string) int {
 	return 0
 }
 
-// given are the ports that were returned, or found in use.
-var given sync.Map
+// triedPorts holds the ports that FreePort has returned or found in use.
+var triedPorts sync.Map
 
-// lowestPort is above the usual ports of nodes.
+// lowestPort is above floe's default ports.
 const lowestPort = 10_200
 
-// firstOfSystem is the first port that the system gives by itself (ip(7), ip_local_port_range). Where that leaves hardly
-// any, those it gives have to do.
-func firstOfSystem() int {
+// firstEphemeralPort returns the start of ip_local_port_range (see ip(7)). If too few ports lie below it, it returns
+// 65536, so that ephemeral ports are used too.
+func firstEphemeralPort() int {
 	first := 0
 	b, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
 	if err == nil {
@@ -47,8 +46,8 @@ func firstOfSystem() int {
 	return first
 }
 
-func freePort(host string, port int) bool {
-	// A program that is started meanwhile would have a copy of the listener, and so the port, until it executes.
+func isFree(host string, port int) bool {
+	// A child process that is forked meanwhile would inherit the listener, and hold the port until it calls exec.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	address := net.JoinHostPort(host, strconv.Itoa(port))
@@ -61,6 +60,6 @@ func freePort(host string, port int) bool {
 	if err != nil {
 		return false
 	}
-	_ = udp.Close() // nothing was sent
+	_ = udp.Close()
 	return true
 }

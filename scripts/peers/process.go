@@ -15,24 +15,25 @@ import (
 )
 
 const (
-	// Patience is how long every wait of this package lasts before it fails the test.
+	// Patience is the timeout of every wait in this package.
 	Patience = 90 * time.Second
-	// maxLines is how many lines of one process are kept; more fail the test, which should ask for a summary.
+	// maxLines is the number of output lines kept per process. A test that exceeds it fails, and should use --print
+	// summary.
 	maxLines = 1 << 20
 	// maxStderr is how many bytes of stderr are kept.
 	maxStderr = 64 << 10
-	// grace is how long a process has after SIGTERM.
+	// grace is how long a process may take to exit after SIGTERM.
 	grace = 60 * time.Second
 )
 
-// Process is a running program that prints lines on stdout. Its methods are safe for concurrent use, except that
-// those that may fail the test belong to the test's goroutine.
+// Process is a running program that prints lines on stdout. Its methods are safe for concurrent use, but those that can
+// fail the test must be called from the test's goroutine.
 type Process struct {
 	t     testing.TB
 	name  string
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
-	done  chan struct{} // closed once the process has ended and its output is read
+	done  chan struct{} // closed once the process has exited and its output is read
 
 	mu      sync.Mutex
 	lines   []string
@@ -40,7 +41,7 @@ type Process struct {
 	changed chan struct{} // closed and replaced at each new line
 }
 
-// start runs a program that ends with the test. Its stdin stays open until then.
+// start runs a program that is stopped when the test ends. Its stdin stays open until then.
 func start(t testing.TB, path string, args ...string) *Process {
 	t.Helper()
 	p := &Process{t: t, name: path[strings.LastIndexByte(path, '/')+1:], cmd: exec.Command(path, args...)}
@@ -62,11 +63,11 @@ func start(t testing.TB, path string, args ...string) *Process {
 	return p
 }
 
-// run collects the output until the process has ended.
+// run collects the output until the process exits.
 func (p *Process) run(stdout io.Reader, writer *io.PipeWriter) {
 	var reader sync.WaitGroup
 	reader.Go(func() { p.read(stdout) })
-	p.cmd.Wait() // the exit code is asked of cmd later
+	p.cmd.Wait() // callers read the exit code from cmd
 	writer.Close()
 	reader.Wait()
 	p.wake(func() {})
@@ -87,7 +88,7 @@ func (p *Process) read(stdout io.Reader) {
 	io.Copy(io.Discard, stdout) // a line over the limit must not block the process
 }
 
-// wake changes what is kept and tells who waits.
+// wake runs change under the lock and wakes all waiters.
 func (p *Process) wake(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,16 +110,16 @@ func (s stderrOf) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// cleanup ends the process and, where the test failed, shows what it said.
+// cleanup kills the process, and prints the end of its log if the test failed.
 func (p *Process) cleanup() {
 	p.Stop()
 	if p.t.Failed() {
-		p.t.Logf("%s said:\n%s", p.name, p.said())
+		p.t.Logf("%s printed:\n%s", p.name, p.tail())
 	}
 }
 
-// said returns the last lines of stdout and stderr, for people.
-func (p *Process) said() string {
+// tail returns the last lines of stdout and stderr, for failure messages.
+func (p *Process) tail() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out := p.lines[max(0, len(p.lines)-20):]
@@ -142,8 +143,8 @@ func (p *Process) Stderr() string {
 	return string(p.stderr)
 }
 
-// WaitFor blocks until enough is true of the lines printed. The test fails where the process ends first, or after
-// [Patience]; what says for what it waited.
+// WaitFor blocks until enough returns true for the lines printed so far. The test fails if the process exits first, or
+// after [Patience]. what describes the condition in the failure message.
 func (p *Process) WaitFor(what string, enough func(lines []string) bool) {
 	p.t.Helper()
 	late := time.NewTimer(Patience)
@@ -152,7 +153,7 @@ func (p *Process) WaitFor(what string, enough func(lines []string) bool) {
 		p.mu.Lock()
 		lines, changed := p.lines[:len(p.lines):len(p.lines)], p.changed
 		p.mu.Unlock()
-		ended := p.Ended() // asked before the lines are judged, so that the last ones count
+		ended := p.Ended() // checked before the lines, so that the last ones are not missed
 		if ended {
 			lines = p.Lines()
 		}
@@ -160,18 +161,18 @@ func (p *Process) WaitFor(what string, enough func(lines []string) bool) {
 			return
 		}
 		if ended {
-			p.t.Fatalf("%s ended (exit %d) before %s; it said:\n%s", p.name, p.exit(), what, p.said())
+			p.t.Fatalf("%s exited (code %d) before %s; output:\n%s", p.name, p.exit(), what, p.tail())
 		}
 		select {
 		case <-changed:
 		case <-p.done:
 		case <-late.C:
-			p.t.Fatalf("%s: no %s within %v; it said:\n%s", p.name, what, Patience, p.said())
+			p.t.Fatalf("%s: no %s within %v; output:\n%s", p.name, what, Patience, p.tail())
 		}
 	}
 }
 
-// WaitLine blocks until a line begins with the word and returns what follows it, as [Process.WaitFor] does.
+// WaitLine waits, like [Process.WaitFor], for a line that starts with word, and returns the rest of that line.
 func (p *Process) WaitLine(word string) string {
 	p.t.Helper()
 	var rest string
@@ -185,7 +186,7 @@ func (p *Process) WaitLine(word string) string {
 	return rest
 }
 
-// Ended says whether the process has ended and all its output is read.
+// Ended reports whether the process has exited and all its output is read.
 func (p *Process) Ended() bool {
 	select {
 	case <-p.done:
@@ -195,43 +196,43 @@ func (p *Process) Ended() bool {
 	}
 }
 
-// Wait blocks until the process ends by itself and returns its exit code, -1 where a signal ended it. The test fails
-// after [Patience].
+// Wait blocks until the process exits on its own, and returns its exit code, or -1 if a signal killed it. The test
+// fails after [Patience].
 func (p *Process) Wait() int {
 	p.t.Helper()
 	select {
 	case <-p.done:
 		return p.exit()
 	case <-time.After(Patience):
-		p.t.Fatalf("%s: did not end within %v; it said:\n%s", p.name, Patience, p.said())
+		p.t.Fatalf("%s: did not exit within %v; output:\n%s", p.name, Patience, p.tail())
 		return -1
 	}
 }
 
 func (p *Process) exit() int { return p.cmd.ProcessState.ExitCode() }
 
-// Stop ends the process with SIGTERM, or SIGKILL where that takes over a minute, and returns its exit code, -1 where a
-// signal ended it. A process that has ended stays as it is.
+// Stop sends SIGTERM, followed by SIGKILL after a minute, and returns the exit code, or -1 if a signal killed the
+// process. It may be called after the process has exited.
 func (p *Process) Stop() int {
 	p.Signal(syscall.SIGCONT)
 	p.Signal(syscall.SIGTERM)
 	select {
 	case <-p.done:
 	case <-time.After(grace):
-		p.t.Errorf("%s: still there %v after SIGTERM: killed", p.name, grace)
+		p.t.Errorf("%s: still running %v after SIGTERM: killed", p.name, grace)
 		p.Kill()
 	}
 	p.stdin.Close()
 	return p.exit()
 }
 
-// Kill ends the process with SIGKILL and waits until it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
 	p.Signal(syscall.SIGKILL)
 	<-p.done
 }
 
-// Signal sends a signal, SIGSTOP for one; a process that has ended is left alone.
+// Signal sends a signal, such as SIGSTOP. It does nothing if the process has exited.
 func (p *Process) Signal(s os.Signal) {
 	if err := p.cmd.Process.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		p.t.Errorf("%s: %v: %v", p.name, s, err)

@@ -8,16 +8,16 @@ import (
 // Publisher is a running publisher.
 type Publisher struct{ *Process }
 
-// Published is what a publisher reached.
+// Published holds the final statistics of a publisher.
 type Published struct {
-	// Count of events tried; Acked are those answered (twoway) or written (other modes).
+	// Count is the number of attempts. Acked counts the events that got a reply (twoway) or were written (other modes).
 	Count, Acked, Errors int
 	// Took is the time from the first event to the last.
 	Took time.Duration
 }
 
-// StartPublisher starts a publisher and waits until it has found its topic. The arguments are those of icepeer publish,
-// or of the publisher in that language: "--count", "3", "--cost", "0,1,2".
+// StartPublisher starts a publisher and waits until it has found its topic. args are passed to "icepeer publish" or its
+// equivalent in the given language, for example "--count", "3", "--cost", "0,1,2".
 func StartPublisher(t testing.TB, s Service, l Language, topic string, args ...string) *Publisher {
 	t.Helper()
 	path, all := command(t, l, "publish", s)
@@ -30,7 +30,7 @@ func StartPublisher(t testing.TB, s Service, l Language, topic string, args ...s
 	return p
 }
 
-// Result waits for the publisher's end and returns what it reached.
+// Result waits for the publisher to exit and returns its statistics.
 func (p *Publisher) Result() Published {
 	p.t.Helper()
 	f := fields("published " + p.WaitLine("published"))
@@ -41,13 +41,13 @@ func (p *Publisher) Result() Published {
 	}
 }
 
-// Publish runs a publisher to its end; an error fails the test.
+// Publish runs a publisher to completion. Any error fails the test.
 func Publish(t testing.TB, s Service, l Language, topic string, args ...string) Published {
 	t.Helper()
 	p := StartPublisher(t, s, l, topic, args...)
 	got := p.Result()
 	if got.Errors > 0 || p.Wait() != 0 {
-		t.Fatalf("publish on %q: %+v; it said:\n%s", topic, got, p.said())
+		t.Fatalf("publish on %q: %+v; output:\n%s", topic, got, p.tail())
 	}
 	return got
 }

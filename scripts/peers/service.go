@@ -12,32 +12,32 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// Service says where a topic service is: IceStorm or floe.
+// Service describes how clients reach a topic service, which is IceStorm or floe.
 type Service struct {
 	// Manager is the topic manager's proxy: `IceStorm/TopicManager:tcp -h 127.0.0.1 -p 10000`.
 	Manager string
-	// WS is the same by ws, for JavaScript; empty where the service does not listen there.
+	// WS is the topic manager's WebSocket proxy, for JavaScript. It is empty if the service has no such listener.
 	WS string
-	// Properties go to every client: `--Ice.Default.Locator=...`.
+	// Properties are passed to every client, for example `--Ice.Default.Locator=...`.
 	Properties []string
-	// Settle waits until the service knows what its other nodes were asked to do; nil where it has none.
+	// Settle waits until changes made through other nodes have reached this one. It is nil for a single node.
 	Settle func()
 }
 
 // Storm is a running stock IceStorm.
 type Storm struct {
 	Service
-	// Finder is the HOST:PORT where IceStorm/Finder is.
+	// Finder is the HOST:PORT of IceStorm/Finder.
 	Finder string
-	// Ports are the ports of topic manager and publishers (of the first replica).
+	// Ports holds the topic manager's port and the publish port of the first replica, separated by a space.
 	Ports string
-	// PIDs are the processes: one, or one for each replica.
+	// PIDs holds the process id of each replica.
 	PIDs []int
 
 	*Process
 }
 
-// IceStorm starts a stock IceStorm and waits until it answers. The arguments are those of scripts/peers/icestorm:
+// IceStorm starts a stock IceStorm and waits until it responds. args are passed to scripts/peers/icestorm, for example
 // "Flush.Timeout=100", "--ws", "--replicas", "3".
 func IceStorm(t testing.TB, args ...string) *Storm {
 	t.Helper()
@@ -53,7 +53,7 @@ func IceStorm(t testing.TB, args ...string) *Storm {
 	return s
 }
 
-// SamePorts returns arguments for [IceStorm] that bring a server back at the addresses of this one.
+// SamePorts returns the arguments that make [IceStorm] start a server on the ports of s.
 func (s *Storm) SamePorts() []string {
 	manager, publish, _ := strings.Cut(s.Ports, " ")
 	return []string{"--port", manager, "--publish-port", publish}
@@ -63,14 +63,14 @@ func (s *Storm) SamePorts() []string {
 type Registry struct {
 	// Locator is the value for Ice.Default.Locator.
 	Locator string
-	// PIDs holds the one process.
+	// PIDs holds the registry's process id.
 	PIDs []int
 
 	*Process
 }
 
-// IceGridRegistry starts a stock icegridregistry and waits until it answers. The arguments are those of
-// scripts/peers/icegridregistry: "--dir" and "--port" for one that comes back as it was.
+// IceGridRegistry starts a stock icegridregistry and waits until it responds. args are passed to
+// scripts/peers/icegridregistry. Use "--dir" and "--port" to restart a registry with the same data and address.
 func IceGridRegistry(t testing.TB, args ...string) *Registry {
 	t.Helper()
 	needs.Tool(t, "icegridregistry")
@@ -79,7 +79,7 @@ func IceGridRegistry(t testing.TB, args ...string) *Registry {
 	return &Registry{Process: p, Locator: p.WaitLine("locator"), PIDs: pids(t, p.Lines())}
 }
 
-// AdapterEndpoints asks the registry for an adapter's endpoints, as icegridadmin prints them; empty where it knows none.
+// AdapterEndpoints returns an adapter's endpoints as icegridadmin prints them, or "" if the registry has none.
 func (r *Registry) AdapterEndpoints(t testing.TB, adapter string) string {
 	t.Helper()
 	cmd := exec.Command("timeout", "-s", "KILL", "10", needs.Tool(t, "icegridadmin"), "--Ice.Default.Locator="+r.Locator,
@@ -92,16 +92,16 @@ func (r *Registry) AdapterEndpoints(t testing.TB, adapter string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// Kill ends the server's processes with SIGKILL, as a crash would, and waits until they are gone.
+// Kill sends SIGKILL to the server's processes, simulating a crash, and waits for them to exit.
 func (s *Storm) Kill() {
 	s.signal(syscall.SIGKILL)
 	<-s.done
 }
 
-// Freeze stops the server's processes (SIGSTOP) so that they neither answer nor close; Thaw lets them go on.
+// Freeze sends SIGSTOP to the server's processes, so that they neither respond nor close their connections.
 func (s *Storm) Freeze() { s.signal(syscall.SIGSTOP) }
 
-// Thaw lets a frozen server go on.
+// Thaw resumes a frozen server.
 func (s *Storm) Thaw() { s.signal(syscall.SIGCONT) }
 
 func (s *Storm) signal(signal syscall.Signal) {

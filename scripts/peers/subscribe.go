@@ -10,12 +10,12 @@ import (
 // Subscriber is a running subscriber.
 type Subscriber struct {
 	*Process
-	// Endpoints is where it listens.
+	// Endpoints holds the Ice endpoints on which the subscriber listens.
 	Endpoints string
 }
 
-// Subscribe starts a subscriber and waits until it has subscribed. Topic may be several, cut by commas. The arguments
-// are those of icepeer subscribe, or of py/subscriber.py: "--mode", "oneway", "--identity", "s1".
+// Subscribe starts a subscriber and waits until it has subscribed. topic may be a comma-separated list. args are passed
+// to "icepeer subscribe" or py/subscriber.py, for example "--mode", "oneway", "--identity", "s1".
 func Subscribe(t testing.TB, s Service, l Language, topic string, args ...string) *Subscriber {
 	t.Helper()
 	path, all := command(t, l, "subscribe", s)
@@ -42,23 +42,23 @@ func (s *Subscriber) Events() []Event {
 	return out
 }
 
-// WaitEvents blocks until n events have come and returns all there are; the test fails as with [Process.WaitFor].
+// WaitEvents waits, like [Process.WaitFor], until at least n events have arrived, and returns all of them.
 func (s *Subscriber) WaitEvents(n int) []Event {
 	s.t.Helper()
-	count, judged := 0, 0
+	count, scanned := 0, 0
 	s.WaitFor(fmt.Sprintf("%d events", n), func(lines []string) bool {
-		for _, line := range lines[judged:] {
+		for _, line := range lines[scanned:] {
 			if strings.HasPrefix(line, "event ") {
 				count++
 			}
 		}
-		judged = len(lines)
+		scanned = len(lines)
 		return count >= n
 	})
 	return s.Events()
 }
 
-// Behave changes what a C++ subscriber does with its events ("hang", "slow:20", "ok"), from now on.
+// Behave changes how a C++ subscriber handles later events, for example "hang", "slow:20" or "ok".
 func (s *Subscriber) Behave(behaviour string) {
 	s.t.Helper()
 	line := "behaviour " + behaviour
@@ -77,14 +77,14 @@ func countLine(lines []string, line string) int {
 	return n
 }
 
-// Summary ends the subscriber, if it hasn't ended, and returns its figures of the topic.
+// Summary stops the subscriber if it is still running, and returns its statistics for a topic.
 func (s *Subscriber) Summary(topic string) Summary {
 	s.t.Helper()
 	s.Stop()
 	lines := s.Lines()
 	i := slices.IndexFunc(lines, func(l string) bool { return summaryOf(l) == topic })
 	if i < 0 {
-		s.t.Fatalf("no summary of %q; it said:\n%s", topic, s.said())
+		s.t.Fatalf("no summary of %q; output:\n%s", topic, s.tail())
 	}
 	return parseSummary(lines[i])
 }

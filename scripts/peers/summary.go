@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Summary is what a subscriber counted of one topic; the latencies are exact to about 1.5 %.
+// Summary holds a subscriber's statistics for one topic. The latencies are accurate to about 1.5 %.
 type Summary struct {
 	Count, Dup, Gaps, Inversions, Foreign int
 	P50, P99, Max                         time.Duration
@@ -14,7 +14,7 @@ type Summary struct {
 	Span time.Duration
 }
 
-// summaryOf returns the topic of a line `summary TOPIC ...`, and no topic's name for any other line.
+// summaryOf returns the topic of a `summary TOPIC ...` line. For any other line it returns an invalid topic name.
 func summaryOf(line string) string {
 	f := strings.Split(line, " ")
 	if len(f) < 2 || f[0] != "summary" {
@@ -24,7 +24,7 @@ func summaryOf(line string) string {
 	return p.word(f[1])
 }
 
-// parseSummary reads `summary TOPIC count N dup N ...`; what a line lacks stays 0.
+// parseSummary parses `summary TOPIC count N dup N ...`. Missing fields are 0.
 func parseSummary(line string) Summary {
 	f := fields(line)
 	return Summary{

@@ -28,24 +28,24 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// auditLine is what a node's log says of a change; from is not quoted where it holds no space.
+// auditLine matches the log line for a change. The from field is quoted only if it contains a space.
 var auditLine = regexp.MustCompile(`audit: change: from="?([^"=]*?)"? what="(.*)" index=(\d+) outcome=(\w+)`)
 
-// record is an audit line.
-type record struct {
+// auditRecord is a parsed audit line.
+type auditRecord struct {
 	from, what, outcome string
 	index               uint64
 }
 
-func records(t *testing.T, n *floetest.Node) []record {
+func auditRecords(t *testing.T, n *floetest.Node) []auditRecord {
 	t.Helper()
-	var out []record
+	var out []auditRecord
 	for _, m := range auditLine.FindAllStringSubmatch(n.Log(), -1) {
 		index, err := strconv.ParseUint(m[3], 10, 64)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out = append(out, record{m[1], m[2], m[4], index})
+		out = append(out, auditRecord{m[1], m[2], m[4], index})
 	}
 	return out
 }
@@ -53,12 +53,12 @@ func records(t *testing.T, n *floetest.Node) []record {
 // unescape removes the backslashes that the log adds to quoted values.
 func unescape(text string) string { return strings.ReplaceAll(text, `\`, "") }
 
-// callLine is what a node's log says of a call that is no change of the state.
+// callLine matches the audit line for an administrative call that does not change the replicated state.
 var callLine = regexp.MustCompile(`audit: call: from="(http [^"]*)" call="([^"]*)" what="(.*)" outcome=(.*)`)
 
-// auditedAs has what the line of each kind of change says, for all that somebody can ask for. What is done over Ice and over
-// HTTP is there for both.
-var auditedAs = map[fsm.Kind][]string{
+// wantAuditLines holds the expected audit lines for every kind of change that a client can request. Changes that are
+// available over both Ice and HTTP have a pattern for each.
+var wantAuditLines = map[fsm.Kind][]string{
 	fsm.KindCreateTopic:     {`http.*: create A$`, `ice.*: create I$`},
 	fsm.KindDestroyTopic:    {`http.*: unlink D from E, cost 7, destroy E$`, `ice.*: destroy I$`},
 	fsm.KindLink:            {`http.*: cost of A to B from 3 to 4$`, `ice.*: link I to J with cost 2$`},
@@ -79,18 +79,18 @@ var auditedAs = map[fsm.Kind][]string{
 	fsm.KindDropToken:       {`http.*: remove token \\".*\\"$`},
 }
 
-// checkKinds checks that each kind of change left the lines that it should have.
-func checkKinds(t *testing.T, done map[uint64]record) {
+// checkKinds checks that each kind of change produced its expected audit lines.
+func checkKinds(t *testing.T, done map[uint64]auditRecord) {
 	t.Helper()
 	var lines []string
 	for _, r := range done {
 		lines = append(lines, r.from+": "+r.what)
 	}
 	for _, kind := range fsm.Asked() {
-		if len(auditedAs[kind]) == 0 {
-			t.Errorf("changes of kind %d are not among those whose lines are looked at", kind)
+		if len(wantAuditLines[kind]) == 0 {
+			t.Errorf("changes of kind %d have no entry in wantAuditLines", kind)
 		}
-		for _, want := range auditedAs[kind] {
+		for _, want := range wantAuditLines[kind] {
 			if !slices.ContainsFunc(lines, regexp.MustCompile("^"+want).MatchString) {
 				t.Errorf("no line %s, of kind %d: %q", want, kind, lines)
 			}
@@ -98,8 +98,8 @@ func checkKinds(t *testing.T, done map[uint64]record) {
 	}
 }
 
-// overIce makes changes by the operations of Ice.
-func overIce(t *testing.T, n *floetest.Node) {
+// changeOverIce creates, links, unlinks and destroys topics through Ice calls.
+func changeOverIce(t *testing.T, n *floetest.Node) {
 	t.Helper()
 	conn := harness.DialIce(t, n)
 	call := func(id proto.Identity, operation string, encaps []byte) {
@@ -122,9 +122,9 @@ func overIce(t *testing.T, n *floetest.Node) {
 	call(source, "destroy", nil)
 }
 
-// S14: whichever node and face is asked for a change, it leaves one line there, with who, what, index and outcome, and the
-// history of every node names the same. What is refused leaves its line and nothing else. What is no change of the state
-// leaves a line as well, and the history says who had a node removed.
+// Every change, on any node and protocol, logs one audit line on that node with the client, change, index and outcome.
+// Every node's history agrees with it. A refused change logs a line but adds nothing to the history. Administrative
+// calls log a line too, and the history records who removed a node.
 func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -170,19 +170,19 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 	answer.Body.Close()
 	harness.SubscribeProxy(t, c.Nodes[1], "A", "cat/nobody:tcp -h "+c.Nodes[1].IP+" -p 9 -t 2000", map[string]string{"retryCount": "-1"})
 	c.Nodes[2].Must("unsubscribe", "A", "cat/nobody")
-	overIce(t, c.Nodes[1])
+	changeOverIce(t, c.Nodes[1])
 	wantExit(t, c.Nodes[0].Floe("create", "A"), 1, "topic exists")
 	c.WaitSame()
-	// The last line of each is there a moment after the answer.
+	// An audit line is written shortly after the response, so wait for each node's last one.
 	c.Nodes[0].WaitLog("outcome=refused")
 	c.Nodes[1].WaitLog(`what="destroy I"`)
 	c.Nodes[2].WaitLog(`unsubscribe cat/nobody from A`)
 
 	const changes = 30
-	done := map[uint64]record{}
+	done := map[uint64]auditRecord{}
 	for i, n := range c.Nodes {
 		refused := 0
-		for _, r := range records(t, n) {
+		for _, r := range auditRecords(t, n) {
 			if _, twice := done[r.index]; twice && r.outcome == "done" {
 				t.Errorf("%s: a second line about %+v", n.ID, r)
 			}
@@ -196,7 +196,7 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 			}
 		}
 		if want := map[int]int{0: 1}[i]; refused != want {
-			t.Errorf("%s: %d lines about what was refused, want %d\n%s", n.ID, refused, want, n.Log())
+			t.Errorf("%s: %d audit lines for refusals, want %d\n%s", n.ID, refused, want, n.Log())
 		}
 	}
 	if len(done) != changes {
@@ -208,38 +208,39 @@ func TestEveryChangeLeavesOneRecord(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		told := 0
+		inHistory := 0
 		for _, r := range h.Changes {
 			if r.From == "" || r.ByNode {
 				continue
 			}
-			told++
+			inHistory++
 			if got := done[r.Index]; got.from != r.From || unescape(got.what) != unescape(r.Text) {
 				t.Errorf("%s: the history says %q, %q of index %d, the audit line %+v", n.ID, r.From, r.Text, r.Index, got)
 			}
 		}
-		if told != len(done) {
-			t.Errorf("%s: %d changes in the history, %d audit lines", n.ID, told, len(done))
+		if inHistory != len(done) {
+			t.Errorf("%s: %d changes in the history, %d audit lines", n.ID, inHistory, len(done))
 		}
 	}
 	checkCallLines(t, c)
 }
 
-// checkCallLines makes the calls that are no change of the state.
+// checkCallLines makes administrative calls that do not change the replicated state, and checks their audit lines.
 func checkCallLines(t *testing.T, c *floetest.Cluster) {
 	t.Helper()
-	asked := c.Nodes[0]
-	if c.WaitLeader() == c.Nodes[1] { // a busy machine may have had it elected; it is to be handed leadership
-		c.Nodes[1].Must("transfer", asked.ID)
+	queried := c.Nodes[0]
+	// On a busy machine n2 may have been elected already, but it must be a follower for the transfer below.
+	if c.WaitLeader() == c.Nodes[1] {
+		c.Nodes[1].Must("transfer", queried.ID)
 		c.WaitLeader()
 	}
 	for _, args := range [][]string{{"settings", "queue-events", "5000"}, {"transfer", "n2"}, {"drain"}, {"drain", "--undo"}} {
-		asked.Must(args...)
+		queried.Must(args...)
 	}
-	wantExit(t, asked.Floe("keys", "use", "0000"), 1, "does not have the key")
-	wantExit(t, asked.Floe("remove", "nobody"), 1, "not in the cluster")
-	asked.Must("remove", "n3")
-	asked.WaitLog(`what="remove node \"n3\""`)
+	wantExit(t, queried.Floe("keys", "use", "0000"), 1, "does not have the key")
+	wantExit(t, queried.Floe("remove", "nobody"), 1, "not in the cluster")
+	queried.Must("remove", "n3")
+	queried.WaitLog(`what="remove node \"n3\""`)
 	want := []string{
 		`POST /v1/settings: set \"queue-events\" to \"5000\": done`, `POST /v1/transfer: transfer leadership to \"n2\": done`, "POST /v1/drain: drain this node: done",
 		"POST /v1/drain: return the node to service: done", `POST /v1/keys: use the gossip key \"0000\": refused`, `POST /v1/remove: remove node \"nobody\": refused`,
@@ -247,14 +248,14 @@ func checkCallLines(t *testing.T, c *floetest.Cluster) {
 	}
 	var got []string
 	from := ""
-	for _, m := range callLine.FindAllStringSubmatch(asked.Log(), -1) {
+	for _, m := range callLine.FindAllStringSubmatch(queried.Log(), -1) {
 		outcome, _, _ := strings.Cut(m[4], " reason=")
 		got, from = append(got, m[2]+": "+m[3]+": "+outcome), m[1]
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("lines about calls (-want +got):\n%s", diff)
 	}
-	h, err := asked.Client(floetest.Patience).History(t.Context(), nil, 1000, true)
+	h, err := queried.Client(floetest.Patience).History(t.Context(), nil, 1000, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,12 +266,12 @@ func checkCallLines(t *testing.T, c *floetest.Cluster) {
 		}
 	}
 	if by == "" || by != from {
-		t.Errorf("the history says that %q had n3 removed, the audit line %q", by, from)
+		t.Errorf("n3 was removed by %q in the history, but by %q in the audit line", by, from)
 	}
 }
 
-// S13: secrets are in the files that are made for them, which nobody else may read, and in nothing that a node says: its
-// log, its answers, the list of processes.
+// Secrets are stored only in their own files, which only the owner can read. They appear in no log, response, backup or
+// command line.
 func TestSecretsStayInTheirFiles(t *testing.T) {
 	t.Parallel()
 	dir := floetest.Certs(t, "demo", []string{"node", "--id", "n1"}, []string{"node", "--id", "n2"})
@@ -303,16 +304,16 @@ func TestSecretsStayInTheirFiles(t *testing.T) {
 		"join": strings.TrimSpace(n.Must(append([]string{"token", "join"}, with...)...)),
 	}
 	wantExit(t, n.Floe("topics"), 1, "token")
-	said := map[string]string{"backup": harness.ReadFile(t, filepath.Join(dir, "backup"))}
+	outputs := map[string]string{"backup": harness.ReadFile(t, filepath.Join(dir, "backup"))}
 	for _, args := range [][]string{{"status"}, {"status", "--json"}, {"members", "--json"}, {"token", "list", "--json"}, {"history", "--all", "--json"}, {"keys", "list", "--json"}, {"settings", "--json"}} {
-		said["floe "+strings.Join(args, " ")] = n.Must(append(args, with...)...)
+		outputs["floe "+strings.Join(args, " ")] = n.Must(append(args, with...)...)
 	}
 	for _, node := range c.Nodes {
-		_, said["metrics of "+node.ID] = floetest.Get(node.HTTP(), "/metrics")
-		said["log of "+node.ID] = node.Log()
-		said["command line of "+node.ID] = harness.ReadFile(t, fmt.Sprintf("/proc/%d/cmdline", node.PID()))
+		_, outputs["metrics of "+node.ID] = floetest.Get(node.HTTP(), "/metrics")
+		outputs["log of "+node.ID] = node.Log()
+		outputs["command line of "+node.ID] = harness.ReadFile(t, fmt.Sprintf("/proc/%d/cmdline", node.PID()))
 	}
-	for place, text := range said {
+	for place, text := range outputs {
 		if text == "" {
 			t.Errorf("%s is empty", place)
 		}
@@ -330,23 +331,24 @@ func TestSecretsStayInTheirFiles(t *testing.T) {
 			}
 		}
 		if len(holds) != 1 {
-			t.Errorf("%s: files that hold secrets: %v, want the one for those of the gossip", node.ID, holds)
+			t.Errorf("%s: files that hold secrets: %v, want only the gossip key file", node.ID, holds)
 		}
 	}
 }
 
-// firstLine is the first line of what a PEM file holds.
+// firstLine returns the first line of a PEM file's base64 body.
 func firstLine(t *testing.T, path string) string {
 	t.Helper()
 	return strings.Split(harness.ReadFile(t, path), "\n")[1]
 }
 
-// secretsIn names the files below a directory that hold secrets; each has to be its owner's alone.
+// secretsIn returns the names of the secrets in each file under dir. It fails the test if such a file's mode is not
+// 0600.
 func secretsIn(t *testing.T, dir string, secrets map[string]string) map[string][]string {
 	t.Helper()
 	out := map[string][]string{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) { // the node goes on with its files
+		if errors.Is(err, fs.ErrNotExist) { // the running node may have deleted the file
 			return nil
 		}
 		if err != nil || !d.Type().IsRegular() {
@@ -380,9 +382,9 @@ func secretsIn(t *testing.T, dir string, secrets map[string]string) map[string][
 	return out
 }
 
-// U08: each cause has a kind and an exit code, and the same words in the answer of the API, on the command line and in the
-// log. TestDiskFull has the cause that is left: no space, exit 5.
-func TestCausesAreToldApart(t *testing.T) {
+// Each cause of failure has its own error kind, an exit code, and the same message in the API response, the CLI and the
+// log. TestDiskFull covers the remaining cause: no space, with exit code 5.
+func TestErrorKindsMatchInAPIAndCLIAndLog(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)
 	n := c.Nodes[0]
@@ -410,9 +412,9 @@ func TestCausesAreToldApart(t *testing.T) {
 	check(api.TopicExists, 1, create("A"), "create", "A")
 	check(api.NoSuchTopic, 1, link("none"), "link", "A", "none")
 	check(api.LinkExists, 1, link("B"), "link", "A", "B")
-	// The time limit: a copy that does not come to be as far as was asked for, and a node that hangs.
+	// Timeouts: a replica that never reaches the requested index, and a frozen node.
 	if code, body := getAt(t, n.HTTP(), "/v1/topics?stale=1", http.Header{"Floe-Index": {"1000000"}, "Floe-Timeout": {"200"}}); code != 503 || !strings.Contains(body, `"kind":"timeout"`) {
-		t.Errorf("a copy that is not as far: %d %s", code, body)
+		t.Errorf("a replica behind the requested index: %d %s", code, body)
 	}
 	n.Signal(syscall.SIGSTOP)
 	wantExit(t, n.Floe("topics", "--timeout", "1s"), 4, "no answer in time")
@@ -424,7 +426,7 @@ func TestCausesAreToldApart(t *testing.T) {
 	wantExit(t, n.Floe("create", "C", "--timeout", "nonsense"), 2)
 }
 
-// getAt asks an address for a path, with headers.
+// getAt sends an HTTP GET request with the given headers.
 func getAt(t *testing.T, address, path string, header http.Header) (code int, body string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+path, nil)
@@ -444,8 +446,8 @@ func getAt(t *testing.T, address, path string, header http.Header) (code int, bo
 	return answer.StatusCode, string(b)
 }
 
-// An application that asks for its table is noted, and one line says so; that it acknowledges is no change that anybody asked for.
-func TestRegistrationLeavesOneLine(t *testing.T) {
+// An application's first table request registers it, which logs one audit line. Its acknowledgements log none.
+func TestAppRegistrationLogsOneAuditLine(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	n.Must("meid", "set", "10.0.0.1:38000", "gnb")
@@ -462,16 +464,16 @@ func TestRegistrationLeavesOneLine(t *testing.T) {
 		}
 		return err
 	})
-	n.WaitLog("audit: change: from=\"rtg ") // it may be noted after it was served
+	n.WaitLog("audit: change: from=\"rtg ") // registration may finish after the table is sent
 	n.Must("create", "A")
 	n.WaitLog(`what="create A"`)
 	var registered []string
-	for _, r := range records(t, n) {
+	for _, r := range auditRecords(t, n) {
 		switch {
 		case strings.HasPrefix(r.what, "register app"):
 			registered = append(registered, r.what)
 		case !strings.HasPrefix(r.from, "http "):
-			t.Errorf("a line about what nobody asked for: %+v", r)
+			t.Errorf("unexpected audit line: %+v", r)
 		}
 	}
 	if len(registered) != 1 || !strings.Contains(registered[0], app.ID()) {

@@ -17,7 +17,7 @@ import (
 	"floe/transport/http/backup"
 )
 
-// M5, A14: all that a cluster holds, in a file, and from there in another cluster, whole.
+// A backup holds the complete state of a cluster, and restores it into another cluster.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	far := floetest.StartNode(t, "far")
@@ -36,19 +36,19 @@ func TestBackupAndRestore(t *testing.T) {
 	n.Must("link", "A", "far/X", "4")
 	harness.SubscribeProxy(t, n, "A", "cat/nobody:tcp -h "+n.IP+" -p 9 -t 2000", map[string]string{"retryCount": "-1", "reliability": "ordered"})
 	file := filepath.Join(dir, "first.backup")
-	header := savedAs(t, old.Followers()[0], file)
+	header := takeBackup(t, old.Followers()[0], file)
 	old.WaitSame()
-	before, topics, rest := old.WaitLeader().Must("status", "--json"), identities(t, n), listed(n)
+	before, topics, rest := old.WaitLeader().Must("status", "--json"), topicsJSON(t, n), dumpState(n)
 	if !strings.Contains(before, header.Digest) || header.MEIDs != 20_000 || header.Topics != 3 || header.Links != 3 || header.Subscribers != 1 {
 		t.Errorf("header %+v, status %s", header, before)
 	}
 	old.Kill()
 
 	fresh := floetest.StartCluster(t, 3)
-	asked := fresh.Followers()[0]
-	ownID := asked.MustStatus().ClusterID
+	queried := fresh.Followers()[0]
+	ownID := queried.MustStatus().ClusterID
 	var r api.Restored
-	if err := json.Unmarshal([]byte(asked.Must("restore", "--json", file)), &r); err != nil {
+	if err := json.Unmarshal([]byte(queried.Must("restore", "--json", file)), &r); err != nil {
 		t.Fatal(err)
 	}
 	if r.Digest != header.Digest || r.ClusterID != ownID || r.From != header.ClusterID || ownID == header.ClusterID {
@@ -63,22 +63,22 @@ func TestBackupAndRestore(t *testing.T) {
 			t.Errorf("%s: %+v", n.ID, s)
 		}
 	}
-	if got := identities(t, asked); got != topics {
+	if got := topicsJSON(t, queried); got != topics {
 		t.Errorf("topics were\n%s\nand are\n%s", topics, got)
 	}
-	if got := listed(asked); got != rest {
-		t.Errorf("there was\n%s\nand there is\n%s", rest, got)
+	if got := dumpState(queried); got != rest {
+		t.Errorf("state before the backup:\n%s\nafter the restore:\n%s", rest, got)
 	}
-	publishOver(t, fresh.Nodes[1], fresh.Nodes[2], "A", "B")
-	if again := savedAs(t, asked, filepath.Join(dir, "second.backup")); again.Digest != header.Digest {
+	checkLinkDelivers(t, fresh.Nodes[1], fresh.Nodes[2], "A", "B")
+	if again := takeBackup(t, queried, filepath.Join(dir, "second.backup")); again.Digest != header.Digest {
 		t.Errorf("backed up again: %+v", again)
 	}
-	wantExit(t, asked.Floe("restore", file), 1, "the cluster is not empty")
-	refusedBackups(t, file)
+	wantExit(t, queried.Floe("restore", file), 1, "the cluster is not empty")
+	checkBadBackupsRefused(t, file)
 }
 
-// listed is what a cluster holds beside topics, as people see it.
-func listed(n *floetest.Node) string {
+// dumpState returns the CLI's listings of links, remote clusters, routes and subscribers.
+func dumpState(n *floetest.Node) string {
 	all := n.Must("links") + n.Must("clusters", "list", "--json") + n.Must("routes", "show")
 	for line := range strings.Lines(n.Must("subscribers", "A", "--json")) {
 		if strings.Contains(line, `"qos"`) || strings.Contains(line, `"proxy"`) {
@@ -88,8 +88,8 @@ func listed(n *floetest.Node) string {
 	return all
 }
 
-// refusedBackups: what is no whole backup changes nothing in an empty cluster.
-func refusedBackups(t *testing.T, file string) {
+// checkBadBackupsRefused checks that restoring a truncated, corrupt or foreign file leaves an empty cluster unchanged.
+func checkBadBackupsRefused(t *testing.T, file string) {
 	t.Helper()
 	good, err := os.ReadFile(file)
 	if err != nil {
@@ -97,7 +97,7 @@ func refusedBackups(t *testing.T, file string) {
 	}
 	n := floetest.StartNode(t, "n1")
 	before := n.MustStatus().Digest
-	for name, c := range map[string]struct{ content, said string }{
+	for name, c := range map[string]struct{ content, wantErr string }{
 		"torn":    {string(good[:len(good)/2]), "truncated or corrupt"},
 		"flipped": {string(good[:5000]) + "xxxx" + string(good[5004:]), "truncated or corrupt"},
 		"foreign": {"create A B\n", "not a floe backup"},
@@ -105,7 +105,7 @@ func refusedBackups(t *testing.T, file string) {
 	} {
 		bad := filepath.Join(t.TempDir(), name)
 		harness.WriteFile(t, bad, c.content)
-		wantExit(t, n.Floe("restore", bad), 1, bad, c.said, "nothing was changed")
+		wantExit(t, n.Floe("restore", bad), 1, bad, c.wantErr, "nothing was changed")
 	}
 	if after := n.MustStatus().Digest; after != before {
 		t.Errorf("the digest was %s and is %s", before, after)
@@ -128,8 +128,8 @@ func manyRoutes(meids int) string {
 	return b.String()
 }
 
-// savedAs backs a cluster up through a node.
-func savedAs(t *testing.T, n *floetest.Node, file string) backup.Header {
+// takeBackup writes a backup through n and returns its header.
+func takeBackup(t *testing.T, n *floetest.Node, file string) backup.Header {
 	t.Helper()
 	n.Must("backup", file)
 	f, err := os.Open(file)
@@ -144,9 +144,9 @@ func savedAs(t *testing.T, n *floetest.Node, file string) backup.Header {
 	return h
 }
 
-// publishOver publishes at one node until an event comes on a linked topic at another: that there is a subscriber the first
-// learns a moment later.
-func publishOver(t *testing.T, at, from *floetest.Node, topic, linked string) {
+// checkLinkDelivers publishes on topic at one node until an event arrives on the linked topic at another. It retries
+// because the publishing node learns of the subscriber with a delay.
+func checkLinkDelivers(t *testing.T, at, from *floetest.Node, topic, linked string) {
 	t.Helper()
 	sub, err := from.Client(floetest.Patience).Subscribe(t.Context(), []string{linked})
 	if err != nil {
@@ -173,12 +173,12 @@ func publishOver(t *testing.T, at, from *floetest.Node, topic, linked string) {
 			}
 			return nil
 		case <-time.After(100 * time.Millisecond):
-			return errors.New("no event came")
+			return errors.New("no event arrived")
 		}
 	})
 }
 
-// A13: the disk that a backup goes to is full.
+// A backup to a full disk fails, leaves no partial file, and keeps the previous backup.
 func TestBackupOnFullDisk(t *testing.T) {
 	t.Parallel()
 	needs.Root(t, "a small file system")
@@ -187,7 +187,7 @@ func TestBackupOnFullDisk(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "small")
 	mountSmall(t, dir)
 	file := filepath.Join(dir, "floe.backup")
-	good := savedAs(t, n, file)
+	good := takeBackup(t, n, file)
 	fill(t, dir)
 	n.Must("create", "B")
 	for _, name := range []string{file, filepath.Join(dir, "new.backup")} {
@@ -207,8 +207,8 @@ func TestBackupOnFullDisk(t *testing.T) {
 	}
 }
 
-// A cluster without a majority says so, and how it is backed up all the same.
-func TestBackupWithoutMajority(t *testing.T) {
+// Without quorum, a backup fails and suggests --stale, which works.
+func TestBackupWithoutQuorumNeedsStaleFlag(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	c.Nodes[0].Must("create", "A")
@@ -223,7 +223,7 @@ func TestBackupWithoutMajority(t *testing.T) {
 	c.Nodes[0].Must("backup", "--stale", file)
 	n := floetest.StartNode(t, "other")
 	n.Must("restore", file)
-	if got := names(t, n); len(got) != 1 || got[0] != "A" {
+	if got := topicNames(t, n); len(got) != 1 || got[0] != "A" {
 		t.Errorf("topics %v", got)
 	}
 }

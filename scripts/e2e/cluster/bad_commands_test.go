@@ -10,14 +10,14 @@ import (
 	"floe/scripts/floetest"
 )
 
-// Scripts with a bad line: the line is named; the shell goes on, apply does nothing.
-func TestScriptWithABadLine(t *testing.T) {
+// The error names the invalid line. "floe admin" continues after it, while "floe apply" changes nothing.
+func TestScriptErrorNamesTheInvalidLine(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	const text = "create A B\nlink A B 1\nlink A nowhere 2\ncreate C\n"
 	o := floetest.FloeInput(t, text, "admin", "--addr", n.HTTP())
 	wantExit(t, o, 1, "line 3: ", "nowhere")
-	if got := names(t, n); !slices.Equal(got, []string{"A", "B", "C"}) {
+	if got := topicNames(t, n); !slices.Equal(got, []string{"A", "B", "C"}) {
 		t.Errorf("topics %v after the script", got)
 	}
 	o = floetest.FloeInput(t, "create D\nfrobnicate\ncreate E\n", "admin", "--stop-on-error", "--addr", n.HTTP())
@@ -31,13 +31,13 @@ func TestScriptWithABadLine(t *testing.T) {
 		harness.WriteFile(t, file, "create F G\n\n// a comment\n"+bad+"\ncreate H\n")
 		o = n.Floe("apply", file)
 		wantExit(t, o, 1, "line 4")
-		if got := names(t, n); !slices.Equal(got, []string{"A", "B", "C", "D"}) {
+		if got := topicNames(t, n); !slices.Equal(got, []string{"A", "B", "C", "D"}) {
 			t.Fatalf("%q: topics %v after an apply that was refused", bad, got)
 		}
 	}
 }
 
-// Costs that are no whole 32-bit number, and names that are too long or no text.
+// Costs must be 32-bit integers. Names must be valid UTF-8 of at most 255 bytes.
 func TestBadCostsAndNames(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
@@ -65,7 +65,7 @@ func TestBadCostsAndNames(t *testing.T) {
 		n.Must("create", "--", good)
 		n.Must("destroy", "--", good)
 	}
-	if got := names(t, n); !slices.Equal(got, []string{"A", "B"}) {
+	if got := topicNames(t, n); !slices.Equal(got, []string{"A", "B"}) {
 		t.Errorf("topics %q", got)
 	}
 }

@@ -18,37 +18,37 @@ import (
 	"floe/transport/certs"
 )
 
-// badHandshakes can't be the beginning of TLS, or stand still in it.
+// badHandshakes holds invalid or incomplete TLS handshakes.
 var badHandshakes = map[string]string{
-	"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "http": "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "an Ice client": request(), "a floe node": "\xf1FLOE\x02\x01\x00",
-	"half a hello": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "one byte": "\x16", "a long record": "\x16\x03\x01\xff\xff" + garbage, "an alert": "\x15\x03\x01\x00\x02\x02\x00", "a hello of nonsense": "\x16\x03\x01\x00\x40\x01\x00\x00\x3c" + garbage[:60],
+	"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "http": "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "an Ice client": icePingRequest(), "a floe node": "\xf1FLOE\x02\x01\x00",
+	"half a hello": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "one byte": "\x16", "a long record": "\x16\x03\x01\xff\xff" + garbage, "an alert": "\x15\x03\x01\x00\x02\x02\x00", "malformed hello": "\x16\x03\x01\x00\x40\x01\x00\x00\x3c" + garbage[:60],
 }
 
-// upgrade begins a WebSocket connection of Ice.
+// upgrade is the HTTP request that opens an Ice WebSocket connection.
 const upgrade = "GET / HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Protocol: ice.zeroc.com\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
 
-// badFrame is a masked WebSocket frame, whose mask is 0, of binary data.
-func badFrame(data string) string {
+// webSocketFrame wraps data in a binary WebSocket frame with a zero mask.
+func webSocketFrame(data string) string {
 	return "\x82\xfe" + string([]byte{byte(len(data) >> 8), byte(len(data))}) + "\x00\x00\x00\x00" + data
 }
 
-// badWebSockets can't be the beginning of Ice over WebSocket, or stand still in it.
+// badWebSockets holds invalid or incomplete input for Ice over WebSocket.
 var badWebSockets = map[string]string{
-	"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "an Ice client": request(), "a floe node": "\xf1FLOE\x02\x01\x00\r\n\r\n", "a page": "GET / HTTP/1.1\r\nHost: x\r\n\r\n",
+	"garbage": garbage, "zeros": strings.Repeat("\x00", 64), "an Ice client": icePingRequest(), "a floe node": "\xf1FLOE\x02\x01\x00\r\n\r\n", "a page": "GET / HTTP/1.1\r\nHost: x\r\n\r\n",
 	"half an upgrade": upgrade[:80], "a long header": "GET / HTTP/1.1\r\nX: " + strings.Repeat("x", 1<<20), "a frame without a mask": upgrade + "\x82\x05hello", "text": upgrade + "\x81\x85\x00\x00\x00\x00hello",
-	"reserved bits": upgrade + "\xf2\x85\x00\x00\x00\x00hello", "a frame of 2^63": upgrade + "\x82\xff\xff\xff\xff\xff\xff\xff\xff\xff\x00\x00\x00\x00", "half a frame": upgrade + badFrame(request())[:20],
-	"a long ping": upgrade + "\x89\xfe\x01\x00\x00\x00\x00\x00" + garbage[:256], "garbage in a frame": upgrade + badFrame(garbage[:1000]), "a frame of size 13": upgrade + badFrame(iceHeader(0, 13)),
+	"reserved bits": upgrade + "\xf2\x85\x00\x00\x00\x00hello", "a frame of 2^63": upgrade + "\x82\xff\xff\xff\xff\xff\xff\xff\xff\xff\x00\x00\x00\x00", "half a frame": upgrade + webSocketFrame(icePingRequest())[:20],
+	"a long ping": upgrade + "\x89\xfe\x01\x00\x00\x00\x00\x00" + garbage[:256], "garbage in a frame": upgrade + webSocketFrame(garbage[:1000]), "a frame of size 13": upgrade + webSocketFrame(iceHeader(0, 13)),
 }
 
-// The ports that speak TLS, those of WebSockets and that of monitors are given what can't be their protocol, before the handshake
-// and after it by who holds a certificate: each connection is closed, the node goes on, and no line is a panic.
+// The TLS, WebSocket and metrics ports get invalid input, both before the TLS handshake and after it from a client with
+// a valid certificate. The node closes each connection, keeps serving, and logs no panic.
 func TestBadBytesOnEverySecuredPort(t *testing.T) {
 	t.Parallel()
 	dir := floetest.Certs(t, "demo", []string{"node", "--id", "n1"}, []string{"client", "--name", "root", "--role", "cluster"})
 	n := floetest.NewNode(t, "n1", append(floetest.WithCerts(dir, "n1"), "--ice-ssl", ":10001", "--ice-ws", ":10002", "--ice-wss", ":10003", "--metrics", ":7481", "--ice-read-timeout", "5s")...)
 	n.Start()
 	at := func(port string) string { return net.JoinHostPort(n.IP, port) }
-	readyAt(t, at("7481"))
+	waitReadyAt(t, at("7481"))
 	files := certs.Files{Cert: filepath.Join(dir, "root.crt"), Key: filepath.Join(dir, "root.key"), CA: filepath.Join(dir, "ca.crt")}
 	with := []string{"--tls-ca", files.CA, "--tls-cert", files.Cert, "--tls-key", files.Key}
 	n.Must(append([]string{"create", "T"}, with...)...)
@@ -60,7 +60,8 @@ func TestBadBytesOnEverySecuredPort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inside := func(cases map[string]string) map[string]string { // a TLS handshake is one more that is no protocol there
+	// A TLS handshake is also invalid input on a port that expects a WebSocket upgrade.
+	inside := func(cases map[string]string) map[string]string {
 		cases = maps.Clone(cases)
 		cases["tls"] = "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"
 		return cases
@@ -73,7 +74,7 @@ func TestBadBytesOnEverySecuredPort(t *testing.T) {
 			all.Go(func() {
 				conn, err := dial()
 				if err == nil {
-					err = endsSoon(conn, bytes)
+					err = expectClose(conn, bytes)
 				}
 				if err != nil {
 					problems <- fmt.Sprintf("%s, %s: %v", where, name, err)
@@ -105,7 +106,7 @@ func TestBadBytesOnEverySecuredPort(t *testing.T) {
 		t.Error(p)
 	}
 
-	if got := names(t, n, with...); len(got) != 1 || got[0] != "T" {
+	if got := topicNames(t, n, with...); len(got) != 1 || got[0] != "T" {
 		t.Errorf("topics %v", got)
 	}
 	code, metrics := floetest.Get(at("7481"), "/metrics")
@@ -124,13 +125,13 @@ func TestBadBytesOnEverySecuredPort(t *testing.T) {
 	}
 }
 
-// endsSoon sends bytes and expects the connection's end, which comes within 5 s on a machine of its own.
-func endsSoon(conn net.Conn, bytes string) error {
+// expectClose sends bytes and waits for the server to close the connection. On an idle machine that takes at most 5 s.
+func expectClose(conn net.Conn, bytes string) error {
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(40 * time.Second)); err != nil {
 		return err
 	}
-	_, _ = io.WriteString(conn, bytes) // it may be closed before all is written
+	_, _ = io.WriteString(conn, bytes) // the server may close before everything is written
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		return errors.New("still open after 40 s")
 	}

@@ -12,23 +12,24 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// group is a control group (cgroups(7)) of either version, for one controller.
-type group struct {
+// cgroup is a version 1 or version 2 control group for one controller. See cgroups(7).
+type cgroup struct {
 	dir, parent string
 	v2          bool
 }
 
-// newGroup makes one, empty, until the test ends. Where the system has none to give the test ends here.
-func newGroup(t *testing.T, controller string) group {
+// newCgroup creates an empty cgroup that is removed when the test ends. It calls needs.Missing if that is not possible.
+func newCgroup(t *testing.T, controller string) cgroup {
 	t.Helper()
 	const root = "/sys/fs/cgroup"
-	g := group{parent: root}
+	g := cgroup{parent: root}
 	if b, err := os.ReadFile(root + "/cgroup.controllers"); err == nil {
 		g.v2 = strings.Contains(string(b), controller)
-		// It may be set already, or not be allowed: then the file to write to is missing.
+		// Ignore errors: the controller may be enabled already. If it cannot be enabled, the check below finds no limit
+		// file.
 		_ = os.WriteFile(root+"/cgroup.subtree_control", []byte("+"+controller), 0)
 	} else {
-		g.parent = filepath.Join(root, controller, ownGroup(t, controller))
+		g.parent = filepath.Join(root, controller, ownCgroup(t, controller))
 	}
 	var err error
 	if g.dir, err = os.MkdirTemp(g.parent, "floe-ops-"); err != nil {
@@ -41,8 +42,8 @@ func newGroup(t *testing.T, controller string) group {
 	return g
 }
 
-// ownGroup is where this process is in version 1's tree of a controller.
-func ownGroup(t *testing.T, controller string) string {
+// ownCgroup returns this process's path in the version 1 hierarchy of a controller.
+func ownCgroup(t *testing.T, controller string) string {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
@@ -57,58 +58,58 @@ func ownGroup(t *testing.T, controller string) string {
 	return "/"
 }
 
-func (g group) processorFile() string {
+func (g cgroup) processorFile() string {
 	if g.v2 {
 		return "cpu.max"
 	}
 	return "cpu.cfs_quota_us"
 }
 
-func (g group) memoryFile() string {
+func (g cgroup) memoryFile() string {
 	if g.v2 {
 		return "memory.max"
 	}
 	return "memory.limit_in_bytes"
 }
 
-func (g group) set(t *testing.T, file, value string) {
+func (g cgroup) set(t *testing.T, file, value string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(g.dir, file), []byte(value), 0); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// limitProcessor gives all in the group so many hundredths of one processor.
-func (g group) limitProcessor(t *testing.T, percent int) {
+// limitProcessor limits the cgroup to a percentage of one CPU.
+func (g cgroup) limitProcessor(t *testing.T, percent int) {
 	t.Helper()
-	quota := strconv.Itoa(percent * 1000) // microseconds of each 100 ms
+	quota := strconv.Itoa(percent * 1000) // microseconds per 100 ms period
 	if g.v2 {
 		quota += " 100000"
 	}
 	g.set(t, g.processorFile(), quota)
 }
 
-// limitMemory ends a process of the group that takes more, in bytes.
-func (g group) limitMemory(t *testing.T, bytes int64) {
+// limitMemory sets the limit above which the kernel kills a process in the cgroup.
+func (g cgroup) limitMemory(t *testing.T, bytes int64) {
 	t.Helper()
 	g.set(t, g.memoryFile(), fmt.Sprint(bytes))
 }
 
-// add puts a node's process into it.
-func (g group) add(t *testing.T, n *floetest.Node) {
+// add moves a node's process into the cgroup.
+func (g cgroup) add(t *testing.T, n *floetest.Node) {
 	t.Helper()
 	g.set(t, "cgroup.procs", strconv.Itoa(n.PID()))
 }
 
-// remove puts what is in it back where this process is, and removes it.
-func (g group) remove(t *testing.T) {
+// remove moves the cgroup's processes to its parent and deletes it.
+func (g cgroup) remove(t *testing.T) {
 	floetest.Eventually(t, floetest.Patience, func() error {
 		b, err := os.ReadFile(filepath.Join(g.dir, "cgroup.procs"))
 		if err != nil {
 			return err
 		}
 		for _, pid := range strings.Fields(string(b)) {
-			_ = os.WriteFile(filepath.Join(g.parent, "cgroup.procs"), []byte(pid), 0) // it may have ended
+			_ = os.WriteFile(filepath.Join(g.parent, "cgroup.procs"), []byte(pid), 0) // it may have exited
 		}
 		return os.Remove(g.dir)
 	})

@@ -15,9 +15,9 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// C-clock: a node's wall clock is set back, then forth. Its streams of events to other nodes live on, though they are
-// silent but for what keeps them alive.
-func TestClockIsSet(t *testing.T) {
+// A node's wall clock jumps backwards and then forwards. Its event streams to other nodes, which carry only keepalives
+// meanwhile, stay open.
+func TestClockJumpsDoNotBreakEventStreams(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, lab.Config{Nodes: 2, Binary: floetest.Binary(), Clocks: true})
 	if !l.Clocks {
@@ -29,16 +29,16 @@ func TestClockIsSet(t *testing.T) {
 		}
 	}
 	subscribed, moved := l.Nodes[0], l.Nodes[1]
-	lists(t, l, subscribed, "members --json", `"voter": true`, 2)
-	here := newHost(t, moved)
+	waitOutput(t, l, subscribed, "members --json", `"voter": true`, 2)
+	here := newHostClient(t, moved)
 	here.post(t, "/v1/topics", map[string]string{"name": "A"})
-	events := listen(t, newHost(t, subscribed), "A")
+	events := listen(t, newHostClient(t, subscribed), "A")
 	awaitEvent(t, here, events)
 	for _, offset := range []time.Duration{-time.Hour, -2 * time.Hour} {
 		if err := moved.SetClock(offset); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(giveUp) // nothing happens here, which has to be seen
+		time.Sleep(beyondStreamTimeout) // a broken stream would time out meanwhile
 	}
 	if err := moved.SetClock(time.Hour); err != nil {
 		t.Fatal(err)
@@ -53,11 +53,11 @@ func TestClockIsSet(t *testing.T) {
 	}
 }
 
-// giveUp is longer than a node waits for a silent stream: 4 s.
-const giveUp = 6 * time.Second
+// beyondStreamTimeout exceeds the 4 s after which a node closes an unresponsive stream.
+const beyondStreamTimeout = 6 * time.Second
 
-// listen subscribes natively and returns the lines that come.
-func listen(t *testing.T, h *host, topic string) <-chan string {
+// listen subscribes over HTTP and returns the lines of the event stream.
+func listen(t *testing.T, h *hostClient, topic string) <-chan string {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.base+"/v1/events?topic="+topic, nil)
 	if err != nil {
@@ -81,19 +81,19 @@ func listen(t *testing.T, h *host, topic string) <-chan string {
 	return lines
 }
 
-// tick is "hello" in base64, as events carry it.
-const tick = "aGVsbG8="
+// helloBase64 is the event payload "hello", as it is encoded in JSON.
+const helloBase64 = "aGVsbG8="
 
 // awaitEvent publishes until an event arrives: a stream takes a moment to open.
-func awaitEvent(t *testing.T, h *host, events <-chan string) {
+func awaitEvent(t *testing.T, h *hostClient, events <-chan string) {
 	t.Helper()
 	floetest.Eventually(t, floetest.Patience, func() error {
-		if err := h.send("/v1/events", map[string]string{"topic": "A", "data": tick}); err != nil {
+		if err := h.send("/v1/events", map[string]string{"topic": "A", "data": helloBase64}); err != nil {
 			return err
 		}
 		select {
 		case line := <-events:
-			if strings.Contains(line, tick) {
+			if strings.Contains(line, helloBase64) {
 				return nil
 			}
 			return fmt.Errorf("got %q", line)

@@ -15,8 +15,8 @@ import (
 	"floe/transport/http/client"
 )
 
-// Create on one node, link through another, retrieve and publish through the third, at once: nobody ever misses a topic
-// that was made before. Each node is asked over HTTP and over Ice in turn.
+// A topic is created on one node, linked on a second, and retrieved and published to on the third, with no delay
+// between the steps. No node may miss it. Each node takes each role, over HTTP and Ice.
 func TestReadYourWritesAcrossNodes(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
@@ -60,8 +60,8 @@ func TestReadYourWritesAcrossNodes(t *testing.T) {
 	}
 }
 
-// The same with the stock programs, which take a while to start: three of them in a row per round.
-func TestReadYourWritesOfIcePrograms(t *testing.T) {
+// This repeats the check with stock Ice programs. They start slowly, so there are few rounds.
+func TestReadYourWritesWithStockIceClients(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	admin := func(i int, commands ...string) {
@@ -82,13 +82,13 @@ func TestReadYourWritesOfIcePrograms(t *testing.T) {
 	}
 }
 
-// X07, shortened: the leader is frozen under load and goes on after another was elected. All nodes serve afterwards.
-func TestFrozenLeader(t *testing.T) {
+// The leader is frozen under load, and resumes after another node was elected. All nodes serve afterwards.
+func TestFrozenLeaderRejoinsWithoutLosingChanges(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	for round := range 4 {
 		frozen := c.WaitLeader()
-		load := startCreating(t, c.Nodes, fmt.Sprintf("round%d-", round))
+		load := startCreateLoad(t, c.Nodes, fmt.Sprintf("round%d-", round))
 		load.wait(t, 10)
 		frozen.Signal(syscall.SIGSTOP)
 		for _, n := range c.Nodes {
@@ -106,21 +106,21 @@ func TestFrozenLeader(t *testing.T) {
 		made := load.stop()
 		c.WaitLeader()
 		for _, n := range c.Nodes {
-			missing(t, n, made.acked)
+			checkHasTopics(t, n, made.acked)
 		}
 	}
 	c.WaitSame()
 }
 
-// R07, shortened: all nodes are killed at once under load. Every acknowledged change is there.
+// All nodes are killed at once under load. Every acknowledged change survives.
 func TestKillAllUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	var acked, failed []string
 	for round := range 5 {
-		var loads []*creating
+		var loads []*createLoad
 		for _, n := range c.Nodes {
-			loads = append(loads, startCreating(t, []*floetest.Node{n}, fmt.Sprintf("r%d-%s-", round, n.ID)))
+			loads = append(loads, startCreateLoad(t, []*floetest.Node{n}, fmt.Sprintf("r%d-%s-", round, n.ID)))
 		}
 		for _, l := range loads {
 			l.wait(t, 10)
@@ -133,34 +133,34 @@ func TestKillAllUnderLoad(t *testing.T) {
 		}
 		c.Restart()
 		c.WaitLeader()
-		missing(t, c.Nodes[round%3], acked)
+		checkHasTopics(t, c.Nodes[round%3], acked)
 	}
 	t.Logf("%d acknowledged creates over 5 kills of all nodes", len(acked))
-	for _, name := range names(t, c.Nodes[0]) { // a plain failure means: not done, ever
+	for _, name := range topicNames(t, c.Nodes[0]) { // a create that definitely failed must never take effect
 		if slices.Contains(failed, name) {
-			t.Errorf("create of %s was said to have failed, and was done", name)
+			t.Errorf("create of %s was reported as failed, but took effect", name)
 		}
 	}
 	c.WaitSame()
 }
 
-// A leader that hangs holds its connections open: changes and reads asked of the others must not wait for its answer.
-func TestLeaderThatHangs(t *testing.T) {
+// A frozen leader keeps its connections open. Changes and reads on the other nodes must not wait for its response.
+func TestFrozenLeaderDoesNotBlockFollowers(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	for _, command := range [][]string{{"create", "T"}, {"topics"}, {"status"}, {"remove", ""}} {
 		hung := c.WaitLeader()
-		asked := c.Followers()[0]
+		queried := c.Followers()[0]
 		if command[0] == "remove" {
 			command[1] = hung.ID
 		}
 		hung.Signal(syscall.SIGSTOP)
-		o := asked.Floe(command...)
+		o := queried.Floe(command...)
 		hung.Signal(syscall.SIGCONT)
 		if o.Exit != 0 {
-			t.Errorf("with a leader that hangs: %v", o)
+			t.Errorf("with a frozen leader: %v", o)
 		}
-		t.Logf("%s with a leader that hangs: %v", command[0], o.Took.Round(time.Millisecond))
+		t.Logf("%s with a frozen leader: %v", command[0], o.Took.Round(time.Millisecond))
 		if command[0] != "remove" {
 			c.WaitVoters(3)
 		}

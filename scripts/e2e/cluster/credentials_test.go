@@ -18,9 +18,9 @@ import (
 	"floe/transport/http/client"
 )
 
-// Nodes that run take new certificates, for their peer port and for HTTP: new connections are shown those, on SIGHUP or a little
-// later. Calls that go over both ports don't fail meanwhile.
-func TestCertificatesAreReplacedUnderCalls(t *testing.T) {
+// Running nodes reload the certificates of their peer and HTTP ports, on SIGHUP or on their own shortly afterwards.
+// Calls that use both ports keep succeeding meanwhile.
+func TestCertificateReloadFailsNoCalls(t *testing.T) {
 	t.Parallel()
 	dir := floetest.Certs(t, "demo", []string{"node", "--id", "n1"}, []string{"node", "--id", "n2"}, []string{"client", "--name", "root", "--role", "cluster"})
 	c := floetest.NewCluster(t, 2, "--metrics", ":7481")
@@ -31,10 +31,10 @@ func TestCertificatesAreReplacedUnderCalls(t *testing.T) {
 	with := []string{"--tls-ca", root.CA, "--tls-cert", root.Cert, "--tls-key", root.Key}
 	first, second := c.Nodes[0], c.Nodes[1]
 	first.Start()
-	readyAt(t, first.IP+":7481")
+	waitReadyAt(t, first.IP+":7481")
 	harness.WriteFile(t, filepath.Join(dir, "join"), first.Must(append([]string{"token", "join"}, with...)...))
 	second.Start("--join", first.Peer(), "--join-token-file", filepath.Join(dir, "join"))
-	readyAt(t, second.IP+":7481")
+	waitReadyAt(t, second.IP+":7481")
 
 	secure, err := certs.Client(root)
 	if err != nil {
@@ -43,7 +43,7 @@ func TestCertificatesAreReplacedUnderCalls(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	called := make(chan int, 1)
-	go func() { // the second hands changes on to the first
+	go func() { // the second node forwards changes to the first
 		calls := client.New(client.Config{Addresses: []string{second.HTTP()}, TLS: secure, Timeout: floetest.Patience})
 		done := 0
 		for ; ctx.Err() == nil; done++ {
@@ -51,25 +51,25 @@ func TestCertificatesAreReplacedUnderCalls(t *testing.T) {
 				t.Errorf("call %d: %v", done, err)
 				break
 			}
-			calls.Close() // the next is on a connection of its own
+			calls.Close() // force a new connection for the next call
 		}
 		called <- done
 	}()
 	for _, n := range c.Nodes {
-		shown := func(address string) string { return shownAt(t, address, filepath.Join(dir, "n2")) }
-		old := shown(n.Peer())
-		if at := shown(n.HTTP()); at != old {
+		serial := func(address string) string { return certSerial(t, address, filepath.Join(dir, "n2")) }
+		old := serial(n.Peer())
+		if at := serial(n.HTTP()); at != old {
 			t.Errorf("%s: %s at --peer and %s at --http", n.ID, old, at)
 		}
 		if o := floetest.Floe(t, "cert", "node", "--dir", dir, "--id", n.ID, "--force"); o.Exit != 0 {
 			t.Fatal(o)
 		}
-		if n == first { // the other finds them by itself
+		if n == first { // the other node must notice the files on its own
 			n.Signal(syscall.SIGHUP)
 		}
 		for _, address := range []string{n.Peer(), n.HTTP()} {
 			floetest.Eventually(t, floetest.Patience, func() error {
-				if shown(address) == old {
+				if serial(address) == old {
 					return errors.New(address + " shows the old certificate")
 				}
 				return nil
@@ -79,8 +79,8 @@ func TestCertificatesAreReplacedUnderCalls(t *testing.T) {
 	stop()
 	made := <-called
 	t.Logf("%d calls meanwhile", made)
-	if got := names(t, first, with...); len(got) != made || !slices.Contains(got, fmt.Sprintf("t%d", made-1)) {
-		t.Errorf("%d calls were answered, and there are %d topics", made, len(got))
+	if got := topicNames(t, first, with...); len(got) != made || !slices.Contains(got, fmt.Sprintf("t%d", made-1)) {
+		t.Errorf("%d calls succeeded, but there are %d topics", made, len(got))
 	}
 	for _, n := range c.Nodes {
 		if log := n.Log(); !n.Running() || strings.Contains(log, "can't be used") {
@@ -89,8 +89,8 @@ func TestCertificatesAreReplacedUnderCalls(t *testing.T) {
 	}
 }
 
-// readyAt waits until the node with that listener for monitors is ready.
-func readyAt(t *testing.T, address string) {
+// waitReadyAt waits until /readyz succeeds on the metrics listener at address.
+func waitReadyAt(t *testing.T, address string) {
 	t.Helper()
 	floetest.Eventually(t, floetest.Patience, func() error {
 		if code, text := floetest.Get(address, "/readyz"); code != 200 {
@@ -100,8 +100,9 @@ func readyAt(t *testing.T, address string) {
 	})
 }
 
-// shownAt is the number of the certificate that a listener shows to the holder of another.
-func shownAt(t *testing.T, address, holder string) string {
+// certSerial returns the serial number of the certificate that a listener presents. holder is the path of the client's
+// certificate and key, without the extension.
+func certSerial(t *testing.T, address, holder string) string {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(holder+".crt", holder+".key")
 	if err != nil {
@@ -115,9 +116,9 @@ func shownAt(t *testing.T, address, holder string) string {
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 }
 
-// S4: a token that is made at one node is good at the others, for what its role allows and no more, and one that is removed
-// at one node is good at none.
-func TestTokensHoldAtEveryNode(t *testing.T) {
+// A token that is created on one node works on all nodes, within the limits of its role. Once removed, it works on
+// none.
+func TestTokensApplyOnEveryNode(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -129,29 +130,29 @@ func TestTokensHoldAtEveryNode(t *testing.T) {
 		harness.WriteFile(t, file, n.Must(append([]string{"token", "add", name, "--role", role}, more...)...))
 		return file
 	}
-	// Each node goes by its own copy, which has what another one was told a moment later.
-	soon := func(n *floetest.Node, exit int, said string, args ...string) {
+	// Each node checks tokens against its local replica, which may lag briefly.
+	waitExit := func(n *floetest.Node, exit int, wantErr string, args ...string) {
 		t.Helper()
 		floetest.Eventually(t, floetest.Patience, func() error {
-			if o := n.Floe(args...); o.Exit != exit || !strings.Contains(o.Stderr, said) {
-				return fmt.Errorf("%s: %v, want exit %d and %q", n.ID, o, exit, said)
+			if o := n.Floe(args...); o.Exit != exit || !strings.Contains(o.Stderr, wantErr) {
+				return fmt.Errorf("%s: %v, want exit %d and %q", n.ID, o, exit, wantErr)
 			}
 			return nil
 		})
 	}
 	root := made(n1, "root", "cluster")
 	for _, n := range c.Nodes {
-		soon(n, 1, "this needs the role read: provide a token", "topics")
-		soon(n, 0, "", "topics", "--token-file", root)
+		waitExit(n, 1, "this needs the role read: provide a token", "topics")
+		waitExit(n, 0, "", "topics", "--token-file", root)
 	}
 	ci := made(n2, "ci", "publish", "--token-file", root)
 	for _, n := range []*floetest.Node{n3, n1} {
-		soon(n, 0, "", "pub", "A", "x", "--token-file", ci)
-		soon(n, 1, "this needs the role operate, and token:ci has publish", "create", "B", "--token-file", ci)
+		waitExit(n, 0, "", "pub", "A", "x", "--token-file", ci)
+		waitExit(n, 1, "this needs the role operate, and token:ci has publish", "create", "B", "--token-file", ci)
 	}
 	n3.Must("token", "remove", "ci", "--token-file", root)
 	for _, n := range c.Nodes {
-		soon(n, 1, "unknown token", "pub", "A", "x", "--token-file", ci)
-		soon(n, 0, "", "pub", "A", "x", "--token-file", root)
+		waitExit(n, 1, "unknown token", "pub", "A", "x", "--token-file", ci)
+		waitExit(n, 0, "", "pub", "A", "x", "--token-file", root)
 	}
 }

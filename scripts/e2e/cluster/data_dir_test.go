@@ -17,8 +17,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// noData fails the test where the node has made its data directory.
-func noData(t *testing.T, n *floetest.Node) {
+// checkNoDataDir fails the test if the node has created its data directory.
+func checkNoDataDir(t *testing.T, n *floetest.Node) {
 	t.Helper()
 	if _, err := os.Stat(n.Dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("data directory of a node that was refused: %v", err)
@@ -43,9 +43,9 @@ func contents(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// unchanged fails the test where a directory is no longer what it was. The lock holds the id of the process that took it
-// last, and bbolt rewrites its pages when it opens a file: what raft.db holds is seen at the next start.
-func unchanged(t *testing.T, dir string, before map[string]string) {
+// checkUnchanged fails the test if dir differs from before. It skips the lock file, which holds the pid of its last
+// holder, and raft.db, whose pages bbolt rewrites on opening. The next start verifies the contents of raft.db.
+func checkUnchanged(t *testing.T, dir string, before map[string]string) {
 	t.Helper()
 	now := contents(t, dir)
 	for path, b := range now {
@@ -63,8 +63,8 @@ func unchanged(t *testing.T, dir string, before map[string]string) {
 	}
 }
 
-// stopped starts a node, has it create a topic, and stops it.
-func stopped(t *testing.T, id string) *floetest.Node {
+// newStoppedNode starts a node, creates the topic "kept", and stops the node.
+func newStoppedNode(t *testing.T, id string) *floetest.Node {
 	t.Helper()
 	n := floetest.StartNode(t, id)
 	n.Must("create", "kept")
@@ -72,7 +72,7 @@ func stopped(t *testing.T, id string) *floetest.Node {
 	return n
 }
 
-func TestMissingDataDirectoryIsMade(t *testing.T) {
+func TestMissingDataDirectoryIsCreated(t *testing.T) {
 	t.Parallel()
 	n := floetest.NewNode(t, "deep")
 	n.Dir = filepath.Join(n.Dir, "a", "b")
@@ -83,8 +83,8 @@ func TestMissingDataDirectoryIsMade(t *testing.T) {
 	}
 }
 
-// A11: each ends at once, exit 1, naming the path, and changes nothing.
-func TestDataDirectoryThatIsNone(t *testing.T) {
+// In each case the node exits at once with code 1, names the path, and changes nothing.
+func TestUnusableDataDirectoryIsRefused(t *testing.T) {
 	t.Parallel()
 	t.Run("a file", func(t *testing.T) {
 		n := floetest.NewNode(t, "n1")
@@ -103,13 +103,13 @@ func TestDataDirectoryThatIsNone(t *testing.T) {
 		wantExit(t, n.StartRefused(), 1, n.Dir)
 	})
 	t.Run("read-only", func(t *testing.T) {
-		n := stopped(t, "n1")
+		n := newStoppedNode(t, "n1")
 		readOnly(t, n.Dir)
 		before := contents(t, n.Dir)
 		wantExit(t, n.StartRefused(), 1, n.Dir, "read-only")
-		unchanged(t, n.Dir, before)
+		checkUnchanged(t, n.Dir, before)
 	})
-	t.Run("somebody else's files", func(t *testing.T) {
+	t.Run("unrelated files", func(t *testing.T) {
 		n := floetest.NewNode(t, "n1")
 		if err := os.Mkdir(n.Dir, 0o700); err != nil {
 			t.Fatal(err)
@@ -117,23 +117,23 @@ func TestDataDirectoryThatIsNone(t *testing.T) {
 		harness.WriteFile(t, filepath.Join(n.Dir, "notes.txt"), "precious")
 		before := contents(t, n.Dir)
 		wantExit(t, n.StartRefused(), 1, n.Dir, "notes.txt", "an empty or a new directory")
-		unchanged(t, n.Dir, before)
+		checkUnchanged(t, n.Dir, before)
 	})
-	t.Run("of another user", func(t *testing.T) {
+	t.Run("owned by another user", func(t *testing.T) {
 		n := floetest.NewNode(t, "")
-		n.Program, n.Dir, n.User = anotherUsers(t)
+		n.Program, n.Dir, n.User = foreignDataDir(t)
 		wantExit(t, n.StartRefused(), 1, n.Dir, "permission denied")
 	})
 }
 
-// anotherUsers is a program and a data directory that is not of the user who is to run it: of root, for nobody where we are
-// root. Whoever is not runs it as himself (nil).
-func anotherUsers(t *testing.T) (program, dir string, who *syscall.Credential) {
+// foreignDataDir returns a binary, a data directory that belongs to root, and an unprivileged user to run the binary
+// as. That is "nobody" if the test runs as root, and otherwise nil for the current user.
+func foreignDataDir(t *testing.T) (program, dir string, user *syscall.Credential) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		return floetest.Binary(), "/root/floe-data", nil
 	}
-	open, err := os.MkdirTemp("", "floe") // others may go there, unlike to what is below t.TempDir
+	open, err := os.MkdirTemp("", "floe") // unlike t.TempDir, other users can be given access
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func anotherUsers(t *testing.T) (program, dir string, who *syscall.Credential) {
 	return program, dir, &syscall.Credential{Uid: 65534, Gid: 65534}
 }
 
-// readOnly makes a directory read-only for everybody, root as well, until the test ends.
+// readOnly makes a directory read-only, even for root, until the test ends.
 func readOnly(t *testing.T, dir string) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -172,8 +172,7 @@ func readOnly(t *testing.T, dir string) {
 	}
 }
 
-// R20: two processes on one data directory.
-func TestDataDirectoryInUse(t *testing.T) {
+func TestDataDirectoryInUseIsRefused(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	second := floetest.NewNode(t, "n1")
@@ -181,30 +180,30 @@ func TestDataDirectoryInUse(t *testing.T) {
 	o := second.StartRefused()
 	wantExit(t, o, 1, n.Dir, fmt.Sprint(n.PID()))
 	n.Must("create", "untouched")
-	n.WaitStatus("well", func(s api.Status) bool { return len(s.Problems) == 0 })
+	n.WaitStatus("healthy", func(s api.Status) bool { return len(s.Problems) == 0 })
 }
 
-func TestDataDirectoryOfAnotherNode(t *testing.T) {
+func TestDataDirectoryOfAnotherNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	n := stopped(t, "n1")
+	n := newStoppedNode(t, "n1")
 	before := contents(t, n.Dir)
 	n.ID = "other"
 	wantExit(t, n.StartRefused(), 1, n.Dir, `node "other"`, `belongs to node "n1"`, "--id n1")
-	unchanged(t, n.Dir, before)
+	checkUnchanged(t, n.Dir, before)
 	n.ID = "n1"
 	n.Start()
 	n.WaitReady()
-	if got := names(t, n); !slices.Equal(got, []string{"kept"}) {
+	if got := topicNames(t, n); !slices.Equal(got, []string{"kept"}) {
 		t.Errorf("topics %v after the refusal", got)
 	}
 }
 
-// A data directory of another cluster than the join list leads to.
+// The data directory belongs to a different cluster than the nodes in --join.
 func TestDataDirectoryOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 1)
 	ours := c.Nodes[0].WaitAnswering().ClusterID
-	n := stopped(t, "stranger")
+	n := newStoppedNode(t, "stranger")
 	o := n.StartRefused("--join", c.Peers())
 	wantExit(t, o, 1, `node "stranger"`, n.Dir, ours, "nothing was changed", "empty data directory")
 	if s := c.Nodes[0].WaitAnswering(); len(s.Members) != 1 {
@@ -212,13 +211,13 @@ func TestDataDirectoryOfAnotherCluster(t *testing.T) {
 	}
 	n.Start()
 	n.WaitReady()
-	if got := names(t, n); len(got) != 1 || got[0] != "kept" {
+	if got := topicNames(t, n); len(got) != 1 || got[0] != "kept" {
 		t.Errorf("topics %v after the refusal", got)
 	}
 }
 
-// Data that was there and is gone: a node that forgot what it acknowledged must not come back as itself.
-func TestDataThatIsGone(t *testing.T) {
+// A node that has lost its data has forgotten what it acknowledged, so it must not rejoin under the same identity.
+func TestNodeWithLostDataIsRefused(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	c.Nodes[0].Must("create", "kept")
@@ -248,27 +247,27 @@ func TestDataThatIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantExit(t, victim.StartRefused("--join", others), 1, fmt.Sprintf("node %q", victim.ID), victim.Dir, remedy)
-	s := c.WaitLeader().WaitStatus("missing the victim", func(s api.Status) bool { return floetest.Roles(s)[victim.ID] == "unreachable" })
+	s := c.WaitLeader().WaitStatus("listing the victim as unreachable", func(s api.Status) bool { return floetest.Roles(s)[victim.ID] == "unreachable" })
 	if floetest.Voters(s) != 3 {
 		t.Errorf("members after the refusals: %v", s.Members)
 	}
 
-	// The remedy works.
+	// The remedy in the error message works.
 	c.WaitLeader().Must("remove", victim.ID, "--force")
 	if err := os.RemoveAll(victim.Dir); err != nil {
 		t.Fatal(err)
 	}
 	victim.Start("--join", others)
 	c.WaitVoters(3)
-	if got := names(t, victim, "--stale"); len(got) != 1 {
+	if got := topicNames(t, victim, "--stale"); len(got) != 1 {
 		t.Errorf("topics of the emptied node: %v", got)
 	}
 }
 
-// An older copy of the data, put back: the node promised more than that copy knows.
-func TestDataThatIsOlder(t *testing.T) {
+// The data is replaced by an older copy, which lacks entries that the node has acknowledged.
+func TestRolledBackDataIsRefused(t *testing.T) {
 	t.Parallel()
-	n := stopped(t, "n1")
+	n := newStoppedNode(t, "n1")
 	old := copyDir(t, n.Dir)
 	n.Start()
 	n.WaitReady()
@@ -287,24 +286,24 @@ func TestDataThatIsOlder(t *testing.T) {
 	wantExit(t, n.StartRefused(), 1, `node "n1"`, n.Dir)
 }
 
-func TestIDOfALiveNodeTakenTwice(t *testing.T) {
+func TestDuplicateNodeIDIsRefused(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)
-	thief := floetest.NewNode(t, "n2")
+	duplicate := floetest.NewNode(t, "n2")
 	for _, list := range []string{c.Peers(), c.Nodes[0].Peer(), c.Nodes[1].Peer()} {
-		o := thief.StartRefused("--join", list)
-		wantExit(t, o, 1, `node "n2"`, thief.Dir, "another --id")
+		o := duplicate.StartRefused("--join", list)
+		wantExit(t, o, 1, `node "n2"`, duplicate.Dir, "another --id")
 	}
 	for _, n := range c.Nodes {
 		n.WaitReady()
 	}
-	if s := c.Nodes[0].WaitStatus("well", func(s api.Status) bool { return len(s.Problems) == 0 }); len(s.Members) != 2 {
+	if s := c.Nodes[0].WaitStatus("healthy", func(s api.Status) bool { return len(s.Problems) == 0 }); len(s.Members) != 2 {
 		t.Errorf("status after the refusals: %+v", s)
 	}
 }
 
-// A copy of a data directory, started while the original runs: the copy ends, wherever it is.
-func TestCopyOfADataDirectory(t *testing.T) {
+// A node that starts from a copy of a running node's data directory exits, with or without --join.
+func TestCopyOfLiveDataDirectoryIsRefused(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	c.Nodes[0].Must("create", "kept")
@@ -320,7 +319,7 @@ func TestCopyOfADataDirectory(t *testing.T) {
 		wantExit(t, o, 1, `node "n3"`, twin.Dir, origin.Peer())
 	}
 	c.WaitVoters(3)
-	if s := c.Nodes[0].WaitStatus("well", func(s api.Status) bool { return len(s.Problems) == 0 }); len(s.Members) != 3 {
+	if s := c.Nodes[0].WaitStatus("healthy", func(s api.Status) bool { return len(s.Problems) == 0 }); len(s.Members) != 3 {
 		t.Errorf("members %v", s.Members)
 	}
 }

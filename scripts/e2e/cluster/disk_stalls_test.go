@@ -15,17 +15,17 @@ import (
 	"floe/transport/http/api"
 )
 
-// usualStalls is how long disks stall in TestStallsOnABusyMachine unless FLOE_STALLS says otherwise. For the hour of the
-// promise:
+// defaultStallTime is the length of TestStallsOnABusyMachine unless FLOE_STALLS is set. To check the one-hour
+// guarantee:
 //
 //	FLOE_SOAK=long FLOE_STALLS=1h go test ./scripts/e2e/cluster -run StallsOnABusyMachine -count 1 -timeout 70m -v
-const usualStalls = 15 * time.Second
+const defaultStallTime = 15 * time.Second
 
-// Every second the disk of a node, each in its turn, takes no write for 300 ms, while other programs keep nine tenths of all
-// processors busy and topics are made: no election with the usual timing, and no topic is refused.
+// Every second, the next node's disk blocks writes for 300 ms, while all CPUs are 90 % busy and topics are being
+// created. With the default timing there must be no election and no failed create.
 func TestStallsOnABusyMachine(t *testing.T) {
 	needs.Soak(t, "long") // a slow machine causes an election
-	length := usualStalls
+	length := defaultStallTime
 	if v := os.Getenv("FLOE_STALLS"); v != "" {
 		var err error
 		if length, err = time.ParseDuration(v); err != nil {
@@ -33,14 +33,14 @@ func TestStallsOnABusyMachine(t *testing.T) {
 		}
 	}
 	l := startLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary(), Disks: true})
-	lists(t, l, l.Nodes[1], "members --json", `"voter": true`, 3)
-	at := newHost(t, l.Nodes[0])
+	waitOutput(t, l, l.Nodes[1], "members --json", `"voter": true`, 3)
+	at := newHostClient(t, l.Nodes[0])
 	before := at.status(t)
 	ctx, cancel := context.WithTimeout(t.Context(), length)
 	defer cancel()
 	keepBusy(t, ctx)
-	made := make(chan makes, 1)
-	go func() { made <- at.make(ctx) }()
+	made := make(chan createStats, 1)
+	go func() { made <- at.createTopics(ctx) }()
 	stalls, err := stallInTurn(ctx, l)
 	if err != nil {
 		t.Error(err)
@@ -50,17 +50,17 @@ func TestStallsOnABusyMachine(t *testing.T) {
 		t.Error(m.err)
 	}
 	for _, n := range l.Nodes {
-		if after := newHost(t, n).status(t); after.Leader != before.Leader || after.Term != before.Term {
+		if after := newHostClient(t, n).status(t); after.Leader != before.Leader || after.Term != before.Term {
 			t.Errorf("%s says: leader %s in term %d, before %s in term %d", n.Name, after.Leader, after.Term, before.Leader, before.Term)
 		}
 	}
 	t.Logf("%v, %d stalls, %d topics made, the slowest in %v", length, stalls, m.count, m.slowest)
 	if stalls == 0 || m.count == 0 {
-		t.Error("nothing happened")
+		t.Error("no disk stalled, or no topic was created")
 	}
 }
 
-// keepBusy has this process use nine tenths of each processor until ctx ends, 9 ms of every 10 ms.
+// keepBusy uses 9 ms of every 10 ms on each CPU until ctx is done.
 func keepBusy(t *testing.T, ctx context.Context) {
 	for range runtime.NumCPU() {
 		done := make(chan struct{})
@@ -83,7 +83,7 @@ func keepBusy(t *testing.T, ctx context.Context) {
 	}
 }
 
-// stallInTurn stalls one disk after the other until ctx ends, and returns how many stalls there were.
+// stallInTurn stalls the disks round-robin until ctx is done, and returns the number of stalls.
 func stallInTurn(ctx context.Context, l *lab.Lab) (stalls int, err error) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -95,22 +95,22 @@ func stallInTurn(ctx context.Context, l *lab.Lab) (stalls int, err error) {
 		}
 		n := l.Nodes[stalls%len(l.Nodes)]
 		err := n.Freeze()
-		<-time.After(300 * time.Millisecond) // how long the stall is
+		<-time.After(300 * time.Millisecond)
 		if err := errors.Join(err, n.Thaw()); err != nil {
 			return stalls, err
 		}
 	}
 }
 
-// makes are the topics that were made.
-type makes struct {
+// createStats is the result of createTopics.
+type createStats struct {
 	count   int
 	slowest time.Duration
 	err     error
 }
 
-// make makes a topic every 50 ms until ctx ends; one that is under way then is waited for.
-func (h *host) make(ctx context.Context) (m makes) {
+// createTopics creates a topic every 50 ms until ctx is done. It lets the request in flight finish.
+func (h *hostClient) createTopics(ctx context.Context) (m createStats) {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for ; ; m.count++ {

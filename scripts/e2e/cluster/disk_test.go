@@ -13,8 +13,9 @@ import (
 	"floe/transport/http/api"
 )
 
-// R03: the leader's disk is full, to the last byte or to less than the reserve. Its errors say so and where, the others go
-// on, it keeps forwarding, and comes back once there is space, without a restart. The disk is a tmpfs.
+// The leader's disk, a tmpfs, fills up completely or to below the reserve. Its errors name the cause and the path. The
+// other nodes keep accepting changes, the node keeps forwarding events, and it recovers without a restart once there is
+// space.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	needs.Root(t, "a small file system")
@@ -32,16 +33,16 @@ func diskFull(t *testing.T, left int) {
 	}
 	c.WaitVoters(3)
 	full := c.WaitLeader()
-	load := startCreating(t, c.Nodes, "load")
+	load := startCreateLoad(t, c.Nodes, "load")
 	load.wait(t, 20)
-	fillBut(t, full.Dir, left)
-	s := full.WaitStatus("saying that the disk is full", func(s api.Status) bool {
+	fillLeaving(t, full.Dir, left)
+	s := full.WaitStatus("reporting a full disk", func(s api.Status) bool {
 		return strings.Contains(strings.Join(s.Problems, "\n"), "no space")
 	})
 	if !strings.Contains(strings.Join(s.Problems, "\n"), full.Dir) {
-		t.Errorf("problems do not say where: %v", s.Problems)
+		t.Errorf("problems lack the path: %v", s.Problems)
 	}
-	load.wait(t, 20) // the others go on
+	load.wait(t, 20) // the other nodes still accept changes
 	made := load.stop()
 	var others []*floetest.Node
 	for _, n := range c.Nodes {
@@ -50,12 +51,12 @@ func diskFull(t *testing.T, left int) {
 		}
 	}
 	for _, n := range others {
-		n.WaitStatus("led by another", func(s api.Status) bool { return s.Leader != "" && s.Leader != full.ID })
-		missing(t, n, made.acked)
+		n.WaitStatus("following another leader", func(s api.Status) bool { return s.Leader != "" && s.Leader != full.ID })
+		checkHasTopics(t, n, made.acked)
 	}
-	publishAlone(t, full, made.acked[0])
+	checkPublishWithoutQuorum(t, full, made.acked[0])
 	if r := full.Floe("create", "refused"); r.Exit != 5 || !strings.Contains(r.Stderr, "no space") || !strings.Contains(r.Stderr, full.Dir) {
-		t.Errorf("a change asked of the full node: exit %d, %s", r.Exit, r.Stderr)
+		t.Errorf("a change on the full node: exit %d, %s", r.Exit, r.Stderr)
 	}
 	if _, text := floetest.Get(full.HTTP(), "/metrics"); left > 0 && (!strings.Contains(text, "floe_disk_full 1") || !strings.Contains(text, "floe_store_failed 0")) {
 		t.Errorf("metrics:\n%s", text)
@@ -63,8 +64,8 @@ func diskFull(t *testing.T, left int) {
 	if err := os.Remove(filepath.Join(full.Dir, "filler")); err != nil {
 		t.Fatal(err)
 	}
-	full.WaitStatus("well again", func(s api.Status) bool { return s.Leader != "" && len(s.Problems) == 0 })
-	missing(t, full, made.acked)
+	full.WaitStatus("healthy again", func(s api.Status) bool { return s.Leader != "" && len(s.Problems) == 0 })
+	checkHasTopics(t, full, made.acked)
 	if r := full.Floe("create", "taken again"); r.Exit != 0 {
 		t.Errorf("a change once there is space: exit %d, %s", r.Exit, r.Stderr)
 	}
@@ -87,8 +88,8 @@ func mountSmall(t *testing.T, dir string) {
 	})
 }
 
-// fillBut is fill that leaves some bytes: they are taken first, and given back.
-func fillBut(t *testing.T, dir string, left int) {
+// fillLeaving fills the file system except for left bytes, which it reserves first and frees afterwards.
+func fillLeaving(t *testing.T, dir string, left int) {
 	t.Helper()
 	spare := filepath.Join(dir, "spare")
 	if err := os.WriteFile(spare, make([]byte, left), 0o600); err != nil {

@@ -10,8 +10,8 @@ import (
 	"floe/transport/http/client"
 )
 
-// A client of the other nodes can make a change again after the leader is killed, five times in a row.
-func TestFailover(t *testing.T) {
+// The leader is killed five times in a row. Each time, a client of the other nodes can soon make changes again.
+func TestChangesResumeAfterLeaderIsKilled(t *testing.T) {
 	t.Parallel()
 	for _, timing := range []string{"lan", "fast"} {
 		t.Run(timing, func(t *testing.T) {
@@ -31,9 +31,9 @@ func failover(t *testing.T, c *floetest.Cluster, round int) time.Duration {
 	t.Helper()
 	leader := c.WaitLeader()
 	others := c.Followers()
-	asked := client.New(client.Config{Addresses: []string{others[0].HTTP(), others[1].HTTP()}, Timeout: 10 * time.Second})
-	defer asked.Close()
-	if _, err := asked.Topics(t.Context()); err != nil { // connections are there
+	queried := client.New(client.Config{Addresses: []string{others[0].HTTP(), others[1].HTTP()}, Timeout: 10 * time.Second})
+	defer queried.Close()
+	if _, err := queried.Topics(t.Context()); err != nil { // connect before the kill
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), floetest.Patience)
@@ -43,7 +43,7 @@ func failover(t *testing.T, c *floetest.Cluster, round int) time.Duration {
 	tries := 0
 	floetest.Eventually(t, floetest.Patience, func() error {
 		tries++
-		_, err := asked.Create(ctx, string(rune('a'+round))+string(rune('0'+tries%10)))
+		_, err := queried.Create(ctx, string(rune('a'+round))+string(rune('0'+tries%10)))
 		return err
 	})
 	took := time.Since(begun)

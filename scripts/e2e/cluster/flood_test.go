@@ -16,9 +16,9 @@ import (
 	"floe/scripts/suite/ice"
 )
 
-// P07, shortened: 3 000 connections with garbage on each port, as fast as they can be made. A client that was there before
-// keeps working meanwhile, memory stays flat, and the log short.
-func TestFloodOfGarbage(t *testing.T) {
+// Each port gets 3,000 connections with garbage, as fast as possible. An existing client keeps working, memory stays
+// flat, and the log stays short.
+func TestGarbageFloodDoesNotAffectClients(t *testing.T) {
 	t.Parallel()
 	b := newBystander(t)
 	var flood sync.WaitGroup
@@ -29,7 +29,7 @@ func TestFloodOfGarbage(t *testing.T) {
 		for range workers {
 			flood.Go(func() {
 				for range each {
-					if throw(address) {
+					if sendGarbage(address) {
 						made.Add(1)
 					}
 				}
@@ -54,31 +54,30 @@ func TestFloodOfGarbage(t *testing.T) {
 	if all := len(at) * workers * each; made.Load() < int64(all*8/9) {
 		t.Errorf("only %d of %d connections were made", made.Load(), all)
 	}
-	b.unharmed(t, 60*mb)
-	// Each listener has a line in 10 s.
+	b.checkHealthy(t, 60*mb)
+	// Each listener may log one line per 10 s.
 	if lines, few := strings.Count(b.n.Log(), "\n"), 100+2*len(at)*int(b.n.Since()/(10*time.Second)); lines > few {
 		t.Errorf("%d lines in the log:\n%s", lines, b.n.Tail())
 	}
-	fewDescriptors(t, b.n)
-	b.returned(t, 30*mb)
+	waitDescriptorsReleased(t, b.n)
+	b.waitMemoryReleased(t, 30*mb)
 }
 
-// throw opens a connection, sends garbage, and waits for its end.
-func throw(address string) bool {
+// sendGarbage connects, sends garbage and waits for the connection to close. It reports whether it could connect.
+func sendGarbage(address string) bool {
 	conn, err := net.DialTimeout("tcp", address, floetest.Patience)
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(10 * time.Second)) // fails only on a closed connection
-	_, _ = io.WriteString(conn, garbage[:200])             // it may be closed before all is written
+	_, _ = io.WriteString(conn, garbage[:200])             // the server may close before everything is written
 	_, _ = io.Copy(io.Discard, conn)
 	return true
 }
 
-// BenchmarkBesideFlood is S8: how long a call of a client takes beside 2000 connections, spread over the ports, of which one
-// half says nothing and the other a byte of a message now and then, against the same without them, in turn. p99-ratio is the
-// figure promised: at most 2.
+// BenchmarkBesideFlood measures a client's call latency with and without 2000 slow connections, which are spread over
+// the ports. Half of them are idle, and half send a byte now and then. The guarantee is a p99-ratio of at most 2.
 func BenchmarkBesideFlood(b *testing.B) {
 	n := floetest.StartNode(b, "n1")
 	conn, err := ice.Dial(n.Ice(), 5*time.Second)
@@ -90,7 +89,7 @@ func BenchmarkBesideFlood(b *testing.B) {
 	const each = 2000
 	for b.Loop() {
 		quiet = append(quiet, pings(b, conn, each)...)
-		end := trickle(b, map[string]string{n.Peer(): garbage, n.Ice(): request(), n.HTTP(): "GET /v1/status HTTP/1.1\r\nX-Slow: " + strings.Repeat("x", 1000)}, 2000)
+		end := trickle(b, map[string]string{n.Peer(): garbage, n.Ice(): icePingRequest(), n.HTTP(): "GET /v1/status HTTP/1.1\r\nX-Slow: " + strings.Repeat("x", 1000)}, 2000)
 		beside = append(beside, pings(b, conn, each)...)
 		end()
 	}
@@ -111,13 +110,13 @@ func pings(b *testing.B, conn *ice.Conn, count int) []time.Duration {
 			b.Fatal(err)
 		}
 		took[i] = time.Since(start)
-		<-time.After(time.Duration(rand.IntN(1000)) * time.Microsecond) // a client that is no flood
+		<-time.After(time.Duration(rand.IntN(1000)) * time.Microsecond) // pace the client
 	}
 	return took
 }
 
-// trickle opens so many connections, half of which send a byte each 2 s until end is called. Some are closed by the node
-// meanwhile, and made anew.
+// trickle opens count connections, half of which send a byte every 2 s until end is called. It reopens those that the
+// node closes.
 func trickle(b *testing.B, messages map[string]string, count int) (end func()) {
 	over := make(chan struct{})
 	addresses := slices.Sorted(maps.Keys(messages))
@@ -151,7 +150,7 @@ func trickle(b *testing.B, messages map[string]string, count int) (end func()) {
 	}
 }
 
-// drip keeps a connection open until it breaks (true) or all is over.
+// drip keeps a connection open. It returns true if the connection breaks, and false once over is closed.
 func drip(c net.Conn, message string, talks bool, over <-chan struct{}) bool {
 	defer c.Close()
 	tick := time.NewTicker(2 * time.Second)

@@ -12,7 +12,7 @@ import (
 const mb = 1 << 20
 
 // An idle node takes at most 30 MB, and one with 10,000 topics at most 60 MB. Start times are only logged.
-func TestFootprint(t *testing.T) {
+func TestMemoryFootprintStaysWithinLimits(t *testing.T) {
 	t.Parallel()
 	n := floetest.NewNode(t, "n1")
 	first := startTime(t, n)
@@ -33,7 +33,7 @@ func TestFootprint(t *testing.T) {
 	made := n.RSS()
 	n.Stop()
 	loaded := startTime(t, n)
-	if got := len(names(t, n)); got != 10_000 {
+	if got := len(topicNames(t, n)); got != 10_000 {
 		t.Errorf("%d topics after the restart", got)
 	}
 	settled := n.RSS()
@@ -54,7 +54,7 @@ func TestFootprint(t *testing.T) {
 	}
 }
 
-// startTime starts a node that is alone and returns the time until it is ready.
+// startTime starts a single-node cluster and returns the time until it is ready.
 func startTime(t *testing.T, n *floetest.Node) time.Duration {
 	t.Helper()
 	begun := time.Now()

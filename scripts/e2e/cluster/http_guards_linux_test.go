@@ -17,8 +17,9 @@ import (
 	"floe/scripts/floetest"
 )
 
-// exchange sends a request to an address, whatever its URL says. The answer may come before the body is sent.
-func exchange(t *testing.T, address string, r *http.Request) string {
+// roundTrip sends r to address, regardless of its URL, and returns the status and the start of the body. The response
+// may arrive before the request body is sent.
+func roundTrip(t *testing.T, address string, r *http.Request) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
@@ -44,7 +45,7 @@ func TestLoopbackListenersCheckTheHost(t *testing.T) {
 	n := floetest.StartNode(t, "n1", "--nbi", ":3800", "--metrics", ":7481", "--allow-host", "a.test, b.test", "--rtg-published", "rtg.test:1", "--ice-published", "tcp -h ice.test -p 1")
 	get := func(host, port, path string) string {
 		r, _ := http.NewRequest("GET", "http://"+host+":"+port+path, nil)
-		return exchange(t, net.JoinHostPort(n.IP, port), r)
+		return roundTrip(t, net.JoinHostPort(n.IP, port), r)
 	}
 	own, _ := os.Hostname()
 	for port, path := range map[string]string{floetest.HTTPPort: "/v1/backup", "3800": "/ric/v1/getdebuginfo", "7481": "/metrics"} {
@@ -63,8 +64,8 @@ func TestLoopbackListenersCheckTheHost(t *testing.T) {
 	}
 }
 
-// repeated is head, n items and tail, for an n that is a multiple of 1000. An item's # becomes its number divided by
-// 1000, and its @ the remainder.
+// repeated returns a body that consists of head, n items and tail. n must be a multiple of 1000. In each item, # is
+// replaced by the item's index divided by 1000, and @ by the remainder.
 func repeated(head, item string, n int, tail string) (body io.Reader, size int) {
 	var block []byte
 	for i := range 1000 {
@@ -119,7 +120,7 @@ func TestSmallNodeSurvivesOversizedInput(t *testing.T) {
 			if !strings.HasSuffix(c.name, "chunked") {
 				r.ContentLength = int64(size)
 			}
-			if got := exchange(t, address, r); !strings.Contains(got, c.want) {
+			if got := roundTrip(t, address, r); !strings.Contains(got, c.want) {
 				t.Errorf("got %s, want %s", got, c.want)
 			}
 			t.Logf("request of %d MiB, peak memory %d MiB", size>>20, n.PeakRSS()>>20)

@@ -36,7 +36,7 @@ func TestIceClientsSurviveAnImpairedNode(t *testing.T) {
 			}
 			icepeer := peers.Program(t)
 			l := startLabWithDisks(t)
-			first := newHost(t, l.Nodes[0])
+			first := newHostClient(t, l.Nodes[0])
 			first.post(t, "/v1/topics", map[string]string{"name": "A"})
 			leads, manager := first.status(t).Leader, "IceStorm/TopicManager"
 			leader, followers := l.Nodes[0], []*lab.Node{}
@@ -62,8 +62,8 @@ func TestIceClientsSurviveAnImpairedNode(t *testing.T) {
 				time.Sleep(map[bool]time.Duration{false: 50, true: 300}[test.soak] * time.Millisecond)
 			}
 			clients.Wait()
-			lists(t, l, followers[1], "subscribers A --json", `"identity"`, 30)
-			lists(t, l, followers[1], "members --json", `"role": "leader"`, 1)
+			waitOutput(t, l, followers[1], "subscribers A --json", `"identity"`, 30)
+			waitOutput(t, l, followers[1], "members --json", `"role": "leader"`, 1)
 		})
 	}
 }
@@ -72,8 +72,8 @@ func startLabWithDisks(t *testing.T) *lab.Lab {
 	t.Helper()
 	l := startLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary(), Disks: true})
 	for _, n := range l.Nodes {
-		lists(t, l, n, "members --json", `"voter": true`, 3)
-		lists(t, l, n, "members --json", `"ice":`, 3)
+		waitOutput(t, l, n, "members --json", `"voter": true`, 3)
+		waitOutput(t, l, n, "members --json", `"ice":`, 3)
 	}
 	return l
 }

@@ -13,32 +13,32 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// X13, shortened: the interface of a node goes down and up again, many times. It serves again each time, in the same
-// process, and nothing piles up. Where root is missing there are no interfaces to take down.
-func TestInterfaceGoesDown(t *testing.T) {
+// A node's network interface goes down and up repeatedly. The same process serves again each time, and leaks no
+// goroutines or descriptors.
+func TestNodeRecoversFromInterfaceFlaps(t *testing.T) {
 	t.Parallel()
 	needs.Tool(t, "python3")
 	l := startLab(t, lab.Config{Nodes: 3, Binary: floetest.Binary()})
 	victim, other := l.Nodes[0], l.Nodes[1]
-	lists(t, l, other, "members --json", `"voter": true`, 3)
+	waitOutput(t, l, other, "members --json", `"voter": true`, 3)
 	process, before := victim.Process, map[string]int{}
 	for _, name := range []string{"go_goroutines", "process_open_fds"} {
 		before[name] = gaugeInLab(t, l, victim, name)
 	}
 	for round := range 5 {
-		plugged(t, victim, false)
-		lists(t, l, other, "members", "unreachable", 1)
-		graph := filepath.Join(t.TempDir(), "graph") // apply may be repeated where create may not
+		setInterface(t, victim, false)
+		waitOutput(t, l, other, "members", "unreachable", 1)
+		graph := filepath.Join(t.TempDir(), "graph") // unlike create, apply is safe to retry
 		if err := os.WriteFile(graph, fmt.Appendf(nil, "create t%d\n", round), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		lists(t, l, other, "apply "+graph, "unreachable", 0)
-		plugged(t, victim, true)
-		lists(t, l, victim, "topics", fmt.Sprintf("t%d\n", round), 1)
-		lists(t, l, other, "members", "unreachable", 0)
+		waitOutput(t, l, other, "apply "+graph, "unreachable", 0)
+		setInterface(t, victim, true)
+		waitOutput(t, l, victim, "topics", fmt.Sprintf("t%d\n", round), 1)
+		waitOutput(t, l, other, "members", "unreachable", 0)
 	}
 	if victim.Process != process || !victim.Running() {
-		t.Error("the node was started anew")
+		t.Error("the node was restarted")
 	}
 	floetest.Eventually(t, floetest.Patience, func() error {
 		for name, was := range before {
@@ -50,7 +50,7 @@ func TestInterfaceGoesDown(t *testing.T) {
 	})
 }
 
-func plugged(t *testing.T, n *lab.Node, up bool) {
+func setInterface(t *testing.T, n *lab.Node, up bool) {
 	t.Helper()
 	if err := n.Interface(up); err != nil {
 		t.Fatal(err)

@@ -33,8 +33,9 @@ func newLab(t *testing.T, c lab.Config) *lab.Lab {
 	return l
 }
 
-// lists waits until a command at a node succeeds and its output holds a text so often.
-func lists(t *testing.T, l *lab.Lab, at *lab.Node, command, text string, times int) {
+// waitOutput waits until a floe command succeeds on a node and its output contains text exactly the given number of
+// times.
+func waitOutput(t *testing.T, l *lab.Lab, at *lab.Node, command, text string, times int) {
 	t.Helper()
 	argv := append(append([]string{floetest.Binary()}, strings.Fields(command)...), "--addr", at.HTTP())
 	floetest.Eventually(t, floetest.Patience, func() error {
@@ -46,19 +47,19 @@ func lists(t *testing.T, l *lab.Lab, at *lab.Node, command, text string, times i
 	})
 }
 
-// host is a client on a node's own host: nothing of what it says leaves by the node's interface.
-type host struct {
+// hostClient is an HTTP client in a node's network namespace, so its traffic bypasses the node's interface.
+type hostClient struct {
 	http *http.Client
 	base string
 }
 
-func newHost(t *testing.T, n *lab.Node) *host {
+func newHostClient(t *testing.T, n *lab.Node) *hostClient {
 	transport := &http.Transport{DialContext: n.Dial}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &host{&http.Client{Transport: transport}, "http://" + n.HTTP()}
+	return &hostClient{&http.Client{Transport: transport}, "http://" + n.HTTP()}
 }
 
-func (h *host) send(path string, body any) error {
+func (h *hostClient) send(path string, body any) error {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -74,14 +75,14 @@ func (h *host) send(path string, body any) error {
 	return json.NewDecoder(r.Body).Decode(new(any))
 }
 
-func (h *host) post(t *testing.T, path string, body any) {
+func (h *hostClient) post(t *testing.T, path string, body any) {
 	t.Helper()
 	if err := h.send(path, body); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (h *host) status(t *testing.T) api.Status {
+func (h *hostClient) status(t *testing.T) api.Status {
 	t.Helper()
 	r, err := h.http.Get(h.base + "/v1/status?stale=1")
 	if err != nil {

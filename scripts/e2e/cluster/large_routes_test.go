@@ -15,7 +15,7 @@ import (
 )
 
 // A large table and a large MEID map load beside other changes, and survive a crash. Times and memory are only logged.
-func TestLargeRoutes(t *testing.T) {
+func TestLargeRouteTablesLoadAndSurviveCrash(t *testing.T) {
 	t.Parallel()
 	entries := 20_000
 	if needs.Soaking("long") {
@@ -71,7 +71,7 @@ func manyMEIDs(meids int) string {
 	return b.String()
 }
 
-// otherChanges makes changes to the graph until stop is called; slowest is how long the slowest took.
+// otherChanges changes the graph until stop is called. slowest returns the duration of the slowest change.
 func otherChanges(t *testing.T, n *floetest.Node) (slowest func() time.Duration, stop func()) {
 	t.Helper()
 	c := client.New(client.Config{Addresses: []string{n.HTTP()}, Timeout: floetest.Patience})

@@ -14,29 +14,29 @@ import (
 	"floe/transport/http/client"
 )
 
-// creating creates topics one after the other, each through another node, until it is stopped.
-type creating struct {
+// createLoad creates topics one at a time, rotating through the nodes, until it is stopped.
+type createLoad struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
 	mu      sync.Mutex
 	changed chan struct{}
 	last    time.Time
-	made    made
+	made    createResults
 }
 
-// made is what became of the creates.
-type made struct {
+// createResults lists the topic names by the outcome of their create call.
+type createResults struct {
 	acked, failed, unknown []string
 	// gap is the longest time between two acknowledged creates.
 	gap time.Duration
 }
 
-// startCreating starts it; the topics' names begin with the prefix. It ends with the test.
-func startCreating(t *testing.T, nodes []*floetest.Node, prefix string) *creating {
+// startCreateLoad starts creating topics whose names begin with prefix. It stops when the test ends, at the latest.
+func startCreateLoad(t *testing.T, nodes []*floetest.Node, prefix string) *createLoad {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &creating{cancel: cancel, done: make(chan struct{}), changed: make(chan struct{}), last: time.Now()}
+	l := &createLoad{cancel: cancel, done: make(chan struct{}), changed: make(chan struct{}), last: time.Now()}
 	var clients []*client.Client
 	for _, n := range nodes {
 		clients = append(clients, n.Client(5*time.Second))
@@ -47,7 +47,7 @@ func startCreating(t *testing.T, nodes []*floetest.Node, prefix string) *creatin
 			name := fmt.Sprintf("%s%d", prefix, i)
 			_, err := clients[i%len(clients)].Create(ctx, name)
 			if ctx.Err() == nil {
-				l.note(name, err)
+				l.record(name, err)
 			}
 		}
 	}()
@@ -55,7 +55,7 @@ func startCreating(t *testing.T, nodes []*floetest.Node, prefix string) *creatin
 	return l
 }
 
-func (l *creating) note(name string, err error) {
+func (l *createLoad) record(name string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var kind *api.Error
@@ -74,7 +74,7 @@ func (l *creating) note(name string, err error) {
 }
 
 // wait waits until n more creates are acknowledged.
-func (l *creating) wait(t *testing.T, n int) {
+func (l *createLoad) wait(t *testing.T, n int) {
 	t.Helper()
 	late := time.After(floetest.Patience)
 	l.mu.Lock()
@@ -95,17 +95,17 @@ func (l *creating) wait(t *testing.T, n int) {
 	}
 }
 
-// stop ends it and returns what became of the creates. It may be called again.
-func (l *creating) stop() made {
+// stop stops the load and returns its results. It may be called more than once.
+func (l *createLoad) stop() createResults {
 	l.cancel()
 	<-l.done
 	return l.made
 }
 
-// missing fails the test where a topic is not on the node.
-func missing(t *testing.T, n *floetest.Node, acked []string) {
+// checkHasTopics fails the test unless the node has every topic in acked.
+func checkHasTopics(t *testing.T, n *floetest.Node, acked []string) {
 	t.Helper()
-	have := names(t, n)
+	have := topicNames(t, n)
 	for _, name := range acked {
 		if !slices.Contains(have, name) {
 			t.Errorf("%s: acknowledged topic %s is missing", n.ID, name)

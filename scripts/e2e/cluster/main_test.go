@@ -17,27 +17,27 @@ func TestMain(m *testing.M) {
 	harness.Main(m)
 }
 
-// wantExit fails the test unless the command ended so and said all of it on stderr.
-func wantExit(t *testing.T, o floetest.Output, exit int, said ...string) {
+// wantExit checks a command's exit code, and that its stderr contains all the given texts.
+func wantExit(t *testing.T, o floetest.Output, exit int, texts ...string) {
 	t.Helper()
 	if o.Exit != exit {
 		t.Errorf("exit %d, want %d: %v", o.Exit, exit, o)
 		return
 	}
-	for _, text := range said {
+	for _, text := range texts {
 		if !strings.Contains(o.Stderr, text) {
-			t.Errorf("stderr does not say %q: %v", text, o)
+			t.Errorf("stderr lacks %q: %v", text, o)
 		}
 	}
 }
 
-// names are the topics that `floe topics` lists.
-func names(t *testing.T, n *floetest.Node, flags ...string) []string {
+// topicNames returns the topics that `floe topics` lists.
+func topicNames(t *testing.T, n *floetest.Node, flags ...string) []string {
 	t.Helper()
 	return strings.Fields(n.Must(append([]string{"topics"}, flags...)...))
 }
 
-func within(t *testing.T, what string, ok func() bool) {
+func waitUntil(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	floetest.Eventually(t, floetest.Patience, func() error {
 		if !ok() {

@@ -13,10 +13,11 @@ import (
 	"floe/transport/http/api"
 )
 
-// C03: a node that left and is started again idles and says so; the others notice nothing; join brings it back.
-func TestLeaveAndComeBack(t *testing.T) {
+// A node that left stays idle when it is restarted, reports why, and does not disturb the others. "floe join" brings it
+// back.
+func TestNodeThatLeftCanRejoin(t *testing.T) {
 	t.Parallel()
-	c := floetest.StartCluster(t, 3, "--timing", "wan") // a busy machine is to cause no election
+	c := floetest.StartCluster(t, 3, "--timing", "wan") // so that a slow machine causes no election
 	c.Nodes[0].Must("create", "kept")
 	leader := c.WaitLeader()
 	gone := c.Followers()[0]
@@ -41,7 +42,7 @@ func TestLeaveAndComeBack(t *testing.T) {
 	wantExit(t, gone.Floe("create", "x"), 4, "left")
 	gone.Must("join", leader.Peer())
 	c.WaitVoters(3)
-	if got := names(t, gone, "--stale"); !slices.Equal(got, []string{"kept"}) {
+	if got := topicNames(t, gone, "--stale"); !slices.Equal(got, []string{"kept"}) {
 		t.Errorf("topics after coming back: %v", got)
 	}
 	if s := leader.WaitAnswering(); s.Leader != leader.ID || s.Term != term {
@@ -49,8 +50,8 @@ func TestLeaveAndComeBack(t *testing.T) {
 	}
 }
 
-// C04: removed from outside, it comes back with its data, without it, and under no name but its own.
-func TestRemoveAndComeBack(t *testing.T) {
+// A node that was removed can rejoin under its own name, with or without its data.
+func TestRemovedNodeCanRejoin(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	gone := c.Followers()[0]
@@ -68,14 +69,14 @@ func TestRemoveAndComeBack(t *testing.T) {
 	}
 	gone.Start("--join", c.PeersWithout(gone))
 	c.WaitVoters(3)
-	if got := names(t, gone, "--stale"); !slices.Equal(got, []string{"meanwhile"}) {
+	if got := topicNames(t, gone, "--stale"); !slices.Equal(got, []string{"meanwhile"}) {
 		t.Errorf("topics of the emptied node: %v", got)
 	}
 	c.WaitSame()
 }
 
-// C06: all leave, one after the other. The last one can't, keeps the data, and everybody comes back to it.
-func TestAllNodesLeave(t *testing.T) {
+// The nodes leave one by one. The last one is refused and keeps the data, and the others then rejoin it.
+func TestLastNodeCannotLeave(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	c.Nodes[0].Must("create", "kept")
@@ -97,14 +98,14 @@ func TestAllNodesLeave(t *testing.T) {
 	}
 	c.WaitVoters(3)
 	for _, n := range c.Nodes {
-		if got := names(t, n); !slices.Equal(got, []string{"kept"}) {
+		if got := topicNames(t, n); !slices.Equal(got, []string{"kept"}) {
 			t.Errorf("%s: topics %v", n.ID, got)
 		}
 	}
 }
 
-// C07: nodes leave and come back, every other time the leader, while others go on changing things.
-func TestLeavingCostsNoService(t *testing.T) {
+// Followers and leaders alternately leave and rejoin, while changes continue on the other nodes.
+func TestChangesContinueWhileNodesLeave(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	for round := range 4 {
@@ -113,7 +114,7 @@ func TestLeavingCostsNoService(t *testing.T) {
 			gone = c.Followers()[0]
 		}
 		rest := slices.DeleteFunc(c.Running(), func(n *floetest.Node) bool { return n == gone })
-		load := startCreating(t, rest, fmt.Sprintf("round%d-", round))
+		load := startCreateLoad(t, rest, fmt.Sprintf("round%d-", round))
 		load.wait(t, 5)
 		gone.Must("leave")
 		gone.AwaitEnd()
@@ -125,12 +126,12 @@ func TestLeavingCostsNoService(t *testing.T) {
 		made := load.stop()
 		floetest.CheckTime(t, fmt.Sprintf("round %d: the longest gap between changes", round), made.gap, 20*time.Second)
 		c.WaitVoters(3)
-		missing(t, c.Nodes[0], made.acked)
+		checkHasTopics(t, c.Nodes[0], made.acked)
 	}
 }
 
-// C18: online, offline, never seen since a restart, unknown; with and without quorum at risk.
-func TestRemove(t *testing.T) {
+// This removes nodes that are unknown, offline, not seen since a restart, and online. Without quorum, removal fails.
+func TestRemoveHandlesOnlineOfflineAndUnknownNodes(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 5, "--timing", "wan") // so that a slow machine causes no election
 	wantExit(t, c.Nodes[0].Floe("remove", "nobody"), 1, "node nobody is not in the cluster", "floe members")
@@ -156,15 +157,15 @@ func TestRemove(t *testing.T) {
 	online := c.Followers()[0]
 	leader := c.WaitLeader()
 	term := leader.WaitAnswering().Term
-	leader.Must("remove", online.ID, "--force") // though it is alive
+	leader.Must("remove", online.ID, "--force") // although it is alive
 	online.WaitStatus("removed", func(s api.Status) bool { return s.Role == "removed" })
 	if s := leader.WaitAnswering(); s.Leader != leader.ID || s.Term != term || floetest.Voters(s) != 2 {
 		t.Errorf("after a forced removal: leader %s in term %d, before %s in %d; %v", s.Leader, s.Term, leader.ID, term, s.Members)
 	}
-	offline.Start("--join", leader.Peer()) // a removed node learns it at its next start, and idles
+	offline.Start("--join", leader.Peer()) // a removed node finds out at its next start, and stays idle
 	offline.WaitStatus("removed", func(s api.Status) bool { return s.Role == "removed" })
 
-	// Two are left. What would cost quorum is refused, with or without a leader.
+	// Two voters are left. Once one is down, changes and removals fail for lack of quorum.
 	other := slices.DeleteFunc(c.Followers(), func(n *floetest.Node) bool { return n == online || n == offline || n == leader })
 	if len(other) != 1 {
 		t.Fatalf("%d followers left", len(other))
@@ -189,12 +190,12 @@ func TestRemoveThatWouldLoseQuorum(t *testing.T) {
 	if s := leader.WaitAnswering(); floetest.Voters(s) != 3 {
 		t.Errorf("members after the refusals: %v", s.Members)
 	}
-	leader.Must("remove", down.ID) // brings quorum nearer, so it needs no force
+	leader.Must("remove", down.ID) // this improves quorum, so it needs no --force
 	leader.Must("create", "fine")
 }
 
-// R10: every transfer ends in time, with the target or the old leader leading.
-func TestTransfer(t *testing.T) {
+// Every leadership transfer finishes in time, with either the target or the old leader in charge.
+func TestTransferMovesLeadershipOrFailsInTime(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3, "--timing", "wan") // so that a slow machine causes no election
 	watch := c.Add("watch", "--non-voter")
@@ -204,12 +205,12 @@ func TestTransfer(t *testing.T) {
 	if target == watch {
 		target = c.Followers()[1]
 	}
-	load := startCreating(t, c.Nodes[:3], "during")
+	load := startCreateLoad(t, c.Nodes[:3], "during")
 	wantExit(t, watch.Floe("transfer", leader.ID), 1, "node "+leader.ID+" is the leader already")
 	wantExit(t, watch.Floe("transfer", "watch"), 1, "node watch has no vote and can't lead")
 	wantExit(t, watch.Floe("transfer", "nobody"), 1, "node nobody is not in the cluster")
 	wantExit(t, watch.Floe("transfer", ""), 2)
-	stays(t, c, leader)
+	checkLeader(t, c, leader)
 
 	target.Signal(syscall.SIGSTOP)
 	o := watch.Floe("transfer", target.ID, "--timeout", "15s")
@@ -217,16 +218,16 @@ func TestTransfer(t *testing.T) {
 		t.Errorf("transfer to a frozen node: %v", o)
 	}
 	target.Signal(syscall.SIGCONT)
-	stays(t, c, leader)
+	checkLeader(t, c, leader)
 
 	watch.Must("transfer", target.ID)
-	stays(t, c, target)
+	checkLeader(t, c, target)
 	leader.Must("transfer")
 	if now := c.WaitLeader(); now == target || now == watch {
-		t.Errorf("after a transfer to anybody %s leads", now.ID)
+		t.Errorf("after a transfer without a target, %s leads", now.ID)
 	}
 	made := load.stop()
-	missing(t, c.Nodes[0], made.acked)
+	checkHasTopics(t, c.Nodes[0], made.acked)
 	t.Logf("longest gap under transfers: %v", made.gap)
 
 	for _, n := range c.Nodes[:2] {
@@ -237,15 +238,15 @@ func TestTransfer(t *testing.T) {
 	wantExit(t, rest.Floe("transfer"), 4, "1 of 3 voters reachable")
 }
 
-// stays checks that the cluster agrees on that leader.
-func stays(t *testing.T, c *floetest.Cluster, leader *floetest.Node) {
+// checkLeader checks that the cluster agrees on the given leader.
+func checkLeader(t *testing.T, c *floetest.Cluster, leader *floetest.Node) {
 	t.Helper()
 	if now := c.WaitLeader(); now != leader {
 		t.Errorf("leader %s, want %s", now.ID, leader.ID)
 	}
 }
 
-func TestDrain(t *testing.T) {
+func TestDrainGivesUpLeadershipAndReadiness(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	leader := c.WaitLeader()
@@ -261,15 +262,15 @@ func TestDrain(t *testing.T) {
 	leader.Must("drain", "--undo")
 	c.WaitVoters(3) // it stayed a member, and is ready again
 	c.WaitLeader().Must("transfer", leader.ID)
-	stays(t, c, leader)
+	checkLeader(t, c, leader)
 
 	alone := floetest.StartNode(t, "alone")
-	alone.Must("drain") // nobody to hand over to: no error
+	alone.Must("drain") // having no node to hand over to is not an error
 	alone.Must("drain", "--undo")
 	alone.Must("create", "T")
 }
 
-func TestJoinRefusals(t *testing.T) {
+func TestInvalidJoinsAreRefused(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)
 	wantExit(t, c.Nodes[1].Floe("join", c.Nodes[0].Peer()), 1, "node n2 is a member of cluster", "already")
@@ -277,33 +278,33 @@ func TestJoinRefusals(t *testing.T) {
 	wantExit(t, c.Nodes[1].Floe("join"), 2)
 	nobody := floetest.NewIP(t) + ":7400"
 	if o := c.Nodes[1].Floe("join", nobody); o.Exit != 1 && o.Exit != 4 || !strings.Contains(o.Stderr, nobody) {
-		t.Errorf("join of a silent address: %v", o)
+		t.Errorf("join of an unreachable address: %v", o)
 	}
 
-	// C11: two clusters in which somebody changed something.
+	// Two clusters that both hold changes refuse to merge.
 	other := floetest.StartNode(t, "other")
 	other.Must("create", "theirs")
 	c.Nodes[0].Must("create", "ours")
 	ours, theirs := c.Nodes[0].WaitAnswering().ClusterID, other.WaitAnswering().ClusterID
 	wantExit(t, other.Floe("join", c.Nodes[0].Peer()), 1, ours, theirs, "nothing was changed", "empty data directory")
 	wantExit(t, c.Nodes[0].Floe("join", other.Peer()), 1, ours, theirs, "nothing was changed")
-	if a, b := names(t, other), names(t, c.Nodes[1]); !slices.Equal(a, []string{"theirs"}) || !slices.Equal(b, []string{"ours"}) {
+	if a, b := topicNames(t, other), topicNames(t, c.Nodes[1]); !slices.Equal(a, []string{"theirs"}) || !slices.Equal(b, []string{"ours"}) {
 		t.Errorf("topics %v and %v after the refusals", a, b)
 	}
 	c.WaitVoters(2)
 
-	// A one-node cluster in which nobody changed anything may.
+	// A single-node cluster without changes may join another cluster.
 	fresh := floetest.StartNode(t, "fresh")
 	fresh.Must("join", c.Nodes[1].Peer())
 	c.Nodes = append(c.Nodes, fresh)
 	c.WaitVoters(3)
-	if got := names(t, fresh); !slices.Equal(got, []string{"ours"}) {
+	if got := topicNames(t, fresh); !slices.Equal(got, []string{"ours"}) {
 		t.Errorf("topics of the one that joined: %v", got)
 	}
 }
 
-// C13: same address, new name, fresh data. The old name blocks nothing.
-func TestNewNameAtAnOldAddress(t *testing.T) {
+// A new node with an empty data directory takes over a dead node's address. The dead member blocks nothing.
+func TestNewNodeCanReuseDeadNodesAddress(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	old := c.Followers()[0]
@@ -314,7 +315,7 @@ func TestNewNameAtAnOldAddress(t *testing.T) {
 	renamed.Start("--join", c.PeersWithout(renamed))
 	c.WaitVoters(4)
 	leader := c.WaitLeader()
-	s := leader.WaitStatus("telling the two apart", func(s api.Status) bool {
+	s := leader.WaitStatus("listing both the old and the new node", func(s api.Status) bool {
 		r := floetest.Roles(s)
 		return r[old.ID] == "unreachable" && (r["renamed"] == "follower" || r["renamed"] == "leader")
 	})
@@ -324,12 +325,12 @@ func TestNewNameAtAnOldAddress(t *testing.T) {
 	leader.Must("remove", old.ID)
 	c.WaitVoters(3)
 	for _, n := range c.Nodes {
-		n.WaitStatus("clean", func(s api.Status) bool { return len(s.Members) == 3 && len(s.Problems) == 0 })
+		n.WaitStatus("healthy with 3 members", func(s api.Status) bool { return len(s.Members) == 3 && len(s.Problems) == 0 })
 	}
 }
 
-// C23, shortened: short-lived members pile up. They are listed, block nothing, and slow no join.
-func TestDeadMembersPileUp(t *testing.T) {
+// Short-lived members accumulate. They stay listed, but block nothing and do not slow down later joins.
+func TestDeadMembersDoNotSlowJoins(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	var took []time.Duration
@@ -344,7 +345,7 @@ func TestDeadMembersPileUp(t *testing.T) {
 	}
 	t.Logf("joins took %v", took)
 	floetest.CheckTime(t, "the tenth join", took[9], 2*took[0]+15*time.Second)
-	s := c.Nodes[0].WaitStatus("missing all that are dead", func(s api.Status) bool {
+	s := c.Nodes[0].WaitStatus("listing all dead nodes as unreachable", func(s api.Status) bool {
 		return !slices.ContainsFunc(dead, func(id string) bool { return floetest.Roles(s)[id] != "unreachable" })
 	})
 	if floetest.Voters(s) != 3 {
@@ -354,6 +355,6 @@ func TestDeadMembersPileUp(t *testing.T) {
 		c.Nodes[1].Must("remove", id)
 	}
 	for _, n := range c.Nodes {
-		n.WaitStatus("clean", func(s api.Status) bool { return len(s.Members) == 3 && len(s.Problems) == 0 })
+		n.WaitStatus("healthy with 3 members", func(s api.Status) bool { return len(s.Members) == 3 && len(s.Problems) == 0 })
 	}
 }

@@ -15,9 +15,9 @@ import (
 	"floe/transport/http/api"
 )
 
-// U01: of two nodes one is down. What refuses a change says how many voters can be reached and how many it takes, who led
-// last, and what to try; and that helps.
-func TestRefusalWithOneOfTwoNodes(t *testing.T) {
+// With one of two nodes down, the error gives the reachable and required voters, the last leader, and a remedy that
+// works.
+func TestNoQuorumErrorNamesVotersAndRemedy(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)
 	leader := c.WaitLeader()
@@ -34,12 +34,12 @@ func TestRefusalWithOneOfTwoNodes(t *testing.T) {
 	rest.Must("create", "A")
 }
 
-// U01: a change that is refused before three nodes have another leader says that two of three can be reached, which is
-// enough, who led last, and that trying again helps; and that helps.
-func TestRefusalDuringAnElection(t *testing.T) {
+// During an election, the error says that two of three voters are reachable, names the last leader, and suggests a
+// retry, which succeeds.
+func TestNoQuorumErrorDuringElectionSuggestsRetry(t *testing.T) {
 	needs.Soak(t, "long") // a slow machine misses the election; TestRefusalsAroundAnElection uses virtual time
 	t.Parallel()
-	c := floetest.StartCluster(t, 3, "--timing", "wan") // slow enough to be asked meanwhile
+	c := floetest.StartCluster(t, 3, "--timing", "wan") // makes the election long enough to observe
 	leader, others := c.WaitLeader(), c.Followers()
 	leader.Kill()
 	var mu sync.Mutex

@@ -12,40 +12,40 @@ import (
 	"floe/transport/http/api"
 )
 
-// R16, M6: one of three has survived. What is not meant so changes nothing; what is brings back a leader with all its
-// data. The others, found again, are told; fresh nodes join.
+// Only one of three nodes survives. An invalid or unconfirmed "floe recover" changes nothing. A valid one makes the
+// survivor leader with all its data. The lost nodes learn that they were removed, and can join again once emptied.
 func TestRecoverAfterLostMajority(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	n, lost := c.Nodes[0], c.Nodes[1:]
-	load := startCreating(t, c.Nodes, "load")
+	load := startCreateLoad(t, c.Nodes, "load")
 	load.wait(t, 30)
 	made := load.stop()
 	n.Must("link", made.acked[0], made.acked[1], "-3")
 	wantExit(t, floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n1="+n.Peer(), "--yes"), 1, "in use by process")
 	c.WaitSame()
 	c.Kill()
-	refusedRecoveries(t, n, lost[0])
+	checkBadRecoveriesRefused(t, n, lost[0])
 
 	o := floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n1="+n.Peer())
 	wantExit(t, o, 1, "nothing was changed; add --yes")
 	for _, text := range []string{"voters n1, n2, n3", "changes that the others acknowledged after entry", "n2, n3 will no longer be members"} {
 		if !strings.Contains(o.Stdout, text) {
-			t.Errorf("stdout does not say %q: %v", text, o)
+			t.Errorf("stdout lacks %q: %v", text, o)
 		}
 	}
 	o = floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n2="+lost[0].Peer()+",n1="+n.Peer())
 	for _, text := range []string{"this node will be emptied", "only the data of n2 is kept", "highest term"} {
 		if !strings.Contains(o.Stdout, text) {
-			t.Errorf("named second, stdout does not say %q: %v", text, o)
+			t.Errorf("named second, stdout lacks %q: %v", text, o)
 		}
 	}
 	if o := floetest.Floe(t, "recover", "--data", n.Dir, "--members", "n1="+n.Peer(), "--yes"); o.Exit != 0 || !strings.Contains(o.Stdout, "backup-before-recover-") {
 		t.Fatalf("recover: %v", o)
 	}
-	n.Start("--join", c.Peers()) // as its unit file has it
+	n.Start("--join", c.Peers()) // the flags from its unit file are unchanged
 	n.WaitReady()
-	missing(t, n, made.acked)
+	checkHasTopics(t, n, made.acked)
 	if got := n.Must("links"); !strings.Contains(got, "with cost -3") {
 		t.Errorf("links: %s", got)
 	}
@@ -54,17 +54,17 @@ func TestRecoverAfterLostMajority(t *testing.T) {
 	}
 	n.Must("create", "after")
 
-	// Those that were lost come back, together, with all they had.
+	// The lost nodes come back together, with their old data.
 	for _, ghost := range lost {
 		ghost.Start()
 	}
 	for _, ghost := range lost {
-		ghost.WaitStatus("told that it was removed", func(s api.Status) bool {
+		ghost.WaitStatus("reporting its removal", func(s api.Status) bool {
 			return strings.Contains(strings.Join(s.Problems, "\n"), "was removed from cluster")
 		})
 	}
-	if got := names(t, n); !slices.Contains(got, "after") || n.MustStatus().Leader != "n1" {
-		t.Errorf("disturbed: %v", got)
+	if got := topicNames(t, n); !slices.Contains(got, "after") || n.MustStatus().Leader != "n1" {
+		t.Errorf("the lost nodes changed the leader or the topics: %v", got)
 	}
 	for _, ghost := range lost {
 		ghost.Kill()
@@ -76,21 +76,21 @@ func TestRecoverAfterLostMajority(t *testing.T) {
 	c.WaitVoters(3)
 	c.WaitSame()
 	for _, x := range c.Nodes {
-		missing(t, x, append(slices.Clone(made.acked), "after"))
+		checkHasTopics(t, x, append(slices.Clone(made.acked), "after"))
 	}
 	n.Kill()
 	lost[0].Must("create", "without the survivor")
 }
 
-// refusedRecoveries: none of these changes the directory.
-func refusedRecoveries(t *testing.T, n, other *floetest.Node) {
+// checkBadRecoveriesRefused checks that invalid recover commands fail and leave the data directory unchanged.
+func checkBadRecoveriesRefused(t *testing.T, n, other *floetest.Node) {
 	t.Helper()
 	before := listing(t, n.Dir)
 	empty := t.TempDir()
 	for name, c := range map[string]struct {
 		dir, members string
 		exit         int
-		said         string
+		wantErr      string
 	}{
 		"nothing":        {n.Dir, "", 2, "--members"},
 		"null":           {n.Dir, "null", 2, "is not ID=HOST:PORT"},
@@ -102,19 +102,19 @@ func refusedRecoveries(t *testing.T, n, other *floetest.Node) {
 		"nowhere":        {filepath.Join(empty, "none"), "n1=" + n.Peer(), 1, "holds no node data"},
 	} {
 		o := floetest.Floe(t, "recover", "--data", c.dir, "--members", c.members, "--yes")
-		if o.Exit != c.exit || !strings.Contains(o.Stderr, c.said) {
-			t.Errorf("%s: %v, want exit %d and %q", name, o, c.exit, c.said)
+		if o.Exit != c.exit || !strings.Contains(o.Stderr, c.wantErr) {
+			t.Errorf("%s: %v, want exit %d and %q", name, o, c.exit, c.wantErr)
 		}
 	}
 	if after := listing(t, n.Dir); !maps.Equal(before, after) {
-		t.Errorf("refused, and %v became %v", before, after)
+		t.Errorf("refused commands changed the files from %v to %v", before, after)
 	}
 	if left := listing(t, empty); len(left) != 0 {
 		t.Errorf("left in an empty directory: %v", left)
 	}
 }
 
-// listing is the names and the content of all files but the lock.
+// listing returns the contents of all files in dir except the lock file.
 func listing(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := contents(t, dir)
@@ -122,7 +122,7 @@ func listing(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// An order that is about --skip or about --members says which.
+// "floe recover" needs --data, and exactly one of --members and --skip.
 func TestRecoverUsage(t *testing.T) {
 	t.Parallel()
 	wantExit(t, floetest.Floe(t, "recover", "--members", "n1=h:1"), 2, "needs --data")

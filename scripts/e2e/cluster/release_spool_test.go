@@ -28,7 +28,7 @@ func (r release) spool() string { return filepath.Join(releaseDir, r.name+".spoo
 
 func spoolPayload(i int) string { return fmt.Sprint(i, strings.Repeat(".", 1000)) }
 
-// spoolNodes returns two clusters of one node each, which do not run yet. Topic A of west links to topic B of east.
+// spoolNodes returns two single-node clusters that are not started yet. Topic A of west links to topic B of east.
 func spoolNodes(t *testing.T) (west, east *floetest.Node) {
 	west, east = floetest.NewNode(t, "west", "--queue-memory", "1MiB"), floetest.NewNode(t, "east")
 	east.IP = spoolHost

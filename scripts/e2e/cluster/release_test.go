@@ -24,7 +24,7 @@ var keep = flag.String("keep", "", "write the data of this `RELEASE` to testdata
 
 const releaseDir = "testdata/releases"
 
-// release is one that data is kept of.
+// release is a past release that has fixtures.
 type release struct{ name, commit string }
 
 func releases(t *testing.T) []release {
@@ -40,7 +40,7 @@ func releases(t *testing.T) []release {
 		}
 	}
 	if len(all) == 0 {
-		t.Fatal("no release is named")
+		t.Fatal("releases.txt lists no release")
 	}
 	return all
 }
@@ -65,7 +65,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 	}
 }
 
-// The data directories of each release, log and snapshots, are those of a cluster of today's program, with all they held.
+// The current binary starts from the data directories of each release, including log and snapshots, and loses nothing.
 func TestReleaseDataLoads(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases(t) {
@@ -82,10 +82,10 @@ func TestReleaseDataLoads(t *testing.T) {
 		c.Restart()
 		c.WaitVoters(3)
 		for _, n := range c.Nodes {
-			if got := content(t, n); got != string(want) {
-				t.Errorf("%s, node %s: it holds\n%s\nand held\n%s", r.name, n.ID, got, want)
+			if got := stateText(t, n); got != string(want) {
+				t.Errorf("%s, node %s: state is\n%s\nwant\n%s", r.name, n.ID, got, want)
 			}
-			n.WaitStatus("at today's cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
+			n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
 		}
 		c.Nodes[1].Must("create", "made-today")
 		c.WaitSame()
@@ -106,15 +106,15 @@ func TestReleaseBackupRestores(t *testing.T) {
 		c.Nodes[1].Must("restore", r.backup())
 		_, want, _ := strings.Cut(string(held), "\n") // the first line is the cluster's id
 		for _, n := range c.Nodes {
-			if _, got, _ := strings.Cut(content(t, n), "\n"); got != want {
+			if _, got, _ := strings.Cut(stateText(t, n), "\n"); got != want {
 				t.Errorf("%s, node %s: restored\n%s\nwant\n%s", r.name, n.ID, got, want)
 			}
 		}
 	}
 }
 
-// content is all that a cluster holds, as text that stays the same over releases.
-func content(t *testing.T, n *floetest.Node) string {
+// stateText returns the cluster's complete state in a text format that is stable across releases.
+func stateText(t *testing.T, n *floetest.Node) string {
 	t.Helper()
 	c := n.Client(floetest.Patience)
 	topics, err := c.Topics(t.Context())
@@ -142,7 +142,7 @@ func content(t *testing.T, n *floetest.Node) string {
 	return b.String() + string(routes)
 }
 
-// write makes the archive of a release with a cluster that runs it.
+// write runs a cluster of the release, and saves its data directories and a backup as fixtures.
 func (r release) write(t *testing.T) {
 	t.Helper()
 	program := floetest.BuildRelease(t, r.commit)
@@ -184,7 +184,7 @@ func (r release) write(t *testing.T) {
 	}
 	n.Must("create", "after the snapshot")
 	c.WaitSame()
-	text := content(t, n)
+	text := stateText(t, n)
 	if out, err := exec.Command(program, "backup", "--addr", n.HTTP(), r.backup()).CombinedOutput(); err != nil {
 		t.Fatalf("backup: %v\n%s", err, out)
 	}
@@ -232,7 +232,6 @@ func subscribeForever(t *testing.T, n *floetest.Node, topic, proxy string) {
 	harness.SubscribeProxy(t, n, topic, proxy, map[string]string{"retryCount": "-1", "reliability": "ordered"})
 }
 
-// unpack unpacks an archive.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
 	f, err := os.Open(archive)
@@ -266,8 +265,8 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// M4: each release and today's program in one cluster, node by node up, down again while the cluster version
-// stands, and up for good, while somebody makes changes all the time.
+// A cluster of each release is upgraded node by node under a continuous load of changes. Two nodes are upgraded and
+// rolled back while the cluster version is unchanged, and then all are upgraded.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases(t) {
@@ -287,7 +286,7 @@ func rollingUpgrade(t *testing.T, old string) {
 	c.WaitVoters(3)
 	was := c.Nodes[0].MustStatus().ClusterVersion
 	c.Nodes[0].Must("create", "first")
-	load := startCreating(t, c.Nodes, "load")
+	load := startCreateLoad(t, c.Nodes, "load")
 	swap := func(n *floetest.Node, program string) {
 		t.Helper()
 		load.wait(t, 5)
@@ -297,11 +296,11 @@ func rollingUpgrade(t *testing.T, old string) {
 		c.WaitVoters(3)
 		load.wait(t, 10)
 	}
-	const today = ""
-	swap(c.Nodes[0], today)
-	swap(c.Nodes[1], today)
+	const current = ""
+	swap(c.Nodes[0], current)
+	swap(c.Nodes[1], current)
 	if c.WaitLeader() != c.Nodes[0] {
-		c.Nodes[1].Must("transfer", "n1") // the newer one leads the older
+		c.Nodes[1].Must("transfer", "n1") // an upgraded node leads the old one
 	}
 	if got := c.Nodes[1].MustStatus().ClusterVersion; got != was {
 		t.Errorf("the cluster version rose to %d with a node that does not know it", got)
@@ -310,14 +309,14 @@ func rollingUpgrade(t *testing.T, old string) {
 	swap(c.Nodes[1], old)
 	swap(c.Nodes[0], old)
 	for _, n := range c.Nodes {
-		swap(n, today)
+		swap(n, current)
 	}
 	for _, n := range c.Nodes {
-		n.WaitStatus("at today's cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
+		n.WaitStatus("at the current cluster version", func(s api.Status) bool { return s.ClusterVersion == fsm.ProgramVersion })
 	}
 	made := load.stop()
 	for _, n := range c.Nodes {
-		missing(t, n, append([]string{"first"}, made.acked...))
+		checkHasTopics(t, n, append([]string{"first"}, made.acked...))
 	}
 	c.WaitSame()
 	t.Logf("%d changes acknowledged, %d failed, longest pause %v", len(made.acked), len(made.failed), made.gap)

@@ -33,7 +33,7 @@ func TestReplacedDataDirectoryExitsAndLosesNoChange(t *testing.T) {
 	leader.Start("--join", c.Peers())
 	c.WaitVoters(3)
 	for _, n := range c.Running() {
-		if got := names(t, n); !slices.Equal(got, []string{"X"}) {
+		if got := topicNames(t, n); !slices.Equal(got, []string{"X"}) {
 			t.Errorf("%s: topics = %q, want X", n.ID, got)
 		}
 	}

@@ -18,39 +18,39 @@ import (
 	"floe/transport/http/api"
 )
 
-// S8: the leader runs out of file descriptors. Who is connected goes on, so does the group, the log says why, and it works
-// as before once there are some, without a restart.
+// The leader runs out of file descriptors. Existing clients and the cluster keep working, and the log gives the cause.
+// The node recovers without a restart once descriptors are free.
 func TestOutOfDescriptors(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
-	poor := c.WaitLeader()
+	starved := c.WaitLeader()
 	rest := c.Followers()
-	poor.Must("create", "T")
-	client := harness.DialIce(t, poor)
+	starved.Must("create", "T")
+	client := harness.DialIce(t, starved)
 	defer client.Close()
-	load := startCreating(t, rest, "load")
+	load := startCreateLoad(t, rest, "load")
 	load.wait(t, 10)
 
 	var limit unix.Rlimit
-	err := unix.Prlimit(poor.PID(), unix.RLIMIT_NOFILE, nil, &limit)
+	err := unix.Prlimit(starved.PID(), unix.RLIMIT_NOFILE, nil, &limit)
 	if err == nil {
-		limit.Cur = uint64(descriptors(t, poor) + 24) // enough for what it needs beside those held below
-		err = unix.Prlimit(poor.PID(), unix.RLIMIT_NOFILE, &limit, nil)
+		limit.Cur = uint64(descriptors(t, starved) + 24) // enough for normal operation, but not for the connections below
+		err = unix.Prlimit(starved.PID(), unix.RLIMIT_NOFILE, &limit, nil)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	var held []net.Conn
-	for _, address := range []string{poor.Peer(), poor.Ice(), poor.HTTP()} {
+	for _, address := range []string{starved.Peer(), starved.Ice(), starved.HTTP()} {
 		for range 40 {
 			conn, err := net.DialTimeout("tcp", address, floetest.Patience)
 			if err != nil {
-				t.Fatal(err) // the system takes it, whether floe does or not
+				t.Fatal(err) // the kernel completes the connection even if floe cannot accept it
 			}
 			held = append(held, conn)
 		}
 	}
-	poor.WaitLog("too many open files")
+	starved.WaitLog("too many open files")
 	for i := range 3 {
 		load.wait(t, 10)
 		proxy, err := client.TopicProxy("T", floetest.Patience)
@@ -58,9 +58,9 @@ func TestOutOfDescriptors(t *testing.T) {
 			_, err = client.Publisher(proxy.Identity, floetest.Patience)
 		}
 		if err != nil {
-			t.Fatalf("a client from before: %v", err)
+			t.Fatalf("an existing client: %v", err)
 		}
-		// Elections, in which it may have to vote. It cannot be expected to win one.
+		// Force elections, in which the starved node may have to vote. It cannot be expected to win one.
 		floetest.Eventually(t, floetest.Patience, func() error {
 			if o := rest[0].Floe("transfer", rest[i%2].ID); o.Exit != 0 && !strings.Contains(o.Stderr, "leader already") {
 				return fmt.Errorf("%v", o)
@@ -69,58 +69,58 @@ func TestOutOfDescriptors(t *testing.T) {
 		})
 	}
 	for _, conn := range held {
-		_ = conn.Close() // nothing was sent
+		_ = conn.Close()
 	}
-	poor.WaitStatus("well", func(s api.Status) bool { return s.Leader != "" && len(s.Problems) == 0 })
-	_, metrics := floetest.Get(poor.HTTP(), "/metrics")
+	starved.WaitStatus("healthy", func(s api.Status) bool { return s.Leader != "" && len(s.Problems) == 0 })
+	_, metrics := floetest.Get(starved.HTTP(), "/metrics")
 	for _, want := range []string{"floe_store_failed 0", "floe_ready 1"} {
 		if !strings.Contains(metrics, want) {
-			t.Errorf("metrics do not say %s", want)
+			t.Errorf("metrics lack %s", want)
 		}
 	}
 	if strings.Contains(metrics, "floe_peer_accept_errors_total 0") {
 		t.Error("no error of the peer port was counted")
 	}
-	poor.Must("create", "after")
+	starved.Must("create", "after")
 	made := load.stop()
 	t.Logf("%d creates, the longest gap %v", len(made.acked), made.gap)
-	missing(t, poor, made.acked)
+	checkHasTopics(t, starved, made.acked)
 	c.WaitSame()
 }
 
-// S8: the leader gets a twentieth of a processor, and later a follower. The others go on, and both work as before once they
-// have their share again.
-func TestStarvedOfProcessor(t *testing.T) {
+// The leader, and later a follower, is limited to 5 % of a CPU. The other nodes keep working, and both nodes recover
+// once the limit is lifted.
+func TestClusterToleratesCPUStarvedNode(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
-	load := startCreating(t, c.Nodes, "load")
+	load := startCreateLoad(t, c.Nodes, "load")
 	load.wait(t, 10)
-	for _, poor := range []*floetest.Node{c.WaitLeader(), c.Followers()[0]} {
-		others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *floetest.Node) bool { return n == poor })
-		group := newGroup(t, "cpu")
+	for _, starved := range []*floetest.Node{c.WaitLeader(), c.Followers()[0]} {
+		others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *floetest.Node) bool { return n == starved })
+		group := newCgroup(t, "cpu")
 		group.limitProcessor(t, 5)
-		group.add(t, poor)
-		rest := startCreating(t, others, "beside-"+poor.ID+"-")
+		group.add(t, starved)
+		rest := startCreateLoad(t, others, "beside-"+starved.ID+"-")
 		rest.wait(t, 50)
 		made := rest.stop()
-		t.Logf("beside %s: %d creates, the longest gap %v", poor.ID, len(made.acked), made.gap)
+		t.Logf("beside %s: %d creates, the longest gap %v", starved.ID, len(made.acked), made.gap)
 		if len(made.unknown) > 10 {
 			t.Errorf("%d creates of unknown outcome", len(made.unknown))
 		}
 		group.limitProcessor(t, 100)
-		poor.WaitStatus("well", func(s api.Status) bool { return s.Leader != "" && len(s.Problems) == 0 })
+		starved.WaitStatus("healthy", func(s api.Status) bool { return s.Leader != "" && len(s.Problems) == 0 })
 		load.wait(t, 10)
-		missing(t, poor, made.acked)
+		checkHasTopics(t, starved, made.acked)
 	}
-	missing(t, c.Nodes[0], load.stop().acked)
+	checkHasTopics(t, c.Nodes[0], load.stop().acked)
 	c.WaitSame()
 }
 
-// S8: subscribers that take nothing, more of them than their queues have memory for, under a limit of the system. Their own
-// events are dropped; the node stays inside, serves others, and gives the memory back.
-func TestLimitOfMemory(t *testing.T) {
+// Under a cgroup memory limit, many subscribers stop reading until their queues overflow. Their events are dropped. The
+// node stays within the limit, serves other clients, and releases the memory.
+func TestStalledStreamsStayWithinCgroupMemoryLimit(t *testing.T) {
 	t.Parallel()
-	group := newGroup(t, "memory")
+	group := newCgroup(t, "memory")
 	const queues = 24 // of 2 MiB each
 	b := newBystander(t, "--queue-bytes", "2MiB")
 	limit := b.rss + 64*mb
@@ -157,7 +157,7 @@ func TestLimitOfMemory(t *testing.T) {
 	})
 	t.Logf("peak %.1f MB of %.1f MB", float64(b.n.PeakRSS())/mb, float64(limit)/mb)
 	for _, conn := range streams {
-		_ = conn.Close() // it was never read
+		_ = conn.Close()
 	}
-	b.unharmed(t, 100*mb)
+	b.checkHealthy(t, 100*mb)
 }

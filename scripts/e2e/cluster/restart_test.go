@@ -14,8 +14,7 @@ import (
 	"floe/transport/http/client"
 )
 
-// C01: a node comes back under another address.
-func TestNodeComesBackElsewhere(t *testing.T) {
+func TestNodeRestartsAtNewAddress(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	moved := c.Followers()[0]
@@ -35,7 +34,7 @@ func TestNodeComesBackElsewhere(t *testing.T) {
 			t.Errorf("%s still names %s: %s", n.ID, old, out)
 		}
 	}
-	// The old address is free for others.
+	// The moved node can lead and accept changes.
 	c.WaitLeader().Must("transfer", moved.ID)
 	moved.Must("create", "through-the-moved-one")
 }
@@ -49,13 +48,13 @@ func addressOf(s api.Status, id string) string {
 	return ""
 }
 
-// All at once, elsewhere; then a majority; without anything but a join list that reaches somebody.
-func TestAllNodesComeBackElsewhere(t *testing.T) {
+// First all nodes and then a majority restart at new addresses. They need only a --join list that reaches another node.
+func TestAllNodesRestartAtNewAddresses(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	c.Nodes[0].Must("create", "A", "B")
 	c.Nodes[1].Must("link", "A", "B", "-3")
-	before := identities(t, c.Nodes[0])
+	before := topicsJSON(t, c.Nodes[0])
 	for _, moves := range [][]int{{0, 1, 2}, {0, 2}} {
 		for _, i := range moves {
 			c.Nodes[i].Kill()
@@ -68,7 +67,7 @@ func TestAllNodesComeBackElsewhere(t *testing.T) {
 		}
 		c.WaitVoters(3)
 		for _, n := range c.Nodes {
-			if got := identities(t, n); got != before {
+			if got := topicsJSON(t, n); got != before {
 				t.Errorf("%s: topics now %s, before %s", n.ID, got, before)
 			}
 			if got := n.Must("links"); got != "A to B with cost -3\n" {
@@ -79,8 +78,8 @@ func TestAllNodesComeBackElsewhere(t *testing.T) {
 	c.WaitSame()
 }
 
-// identities is the list of topics with their ids.
-func identities(t *testing.T, n *floetest.Node) string {
+// topicsJSON returns the list of topics with their ids.
+func topicsJSON(t *testing.T, n *floetest.Node) string {
 	t.Helper()
 	return n.Must("topics", "--json")
 }
@@ -97,14 +96,13 @@ func TestMajorityRestarts(t *testing.T) {
 	other.Start()
 	c.WaitVoters(3)
 	for _, n := range c.Nodes {
-		if got := names(t, n); !slices.Equal(got, []string{"kept"}) {
+		if got := topicNames(t, n); !slices.Equal(got, []string{"kept"}) {
 			t.Errorf("%s: topics %v", n.ID, got)
 		}
 	}
 }
 
-// What programs need in order to start, and publishing, go on from the last applied state, also on a node that restarts
-// when the others are gone for good.
+// A node that restarts while all others are gone still serves lookups and publishing from its last applied state.
 func TestCutOffNodeServesItsLastState(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
@@ -112,7 +110,7 @@ func TestCutOffNodeServesItsLastState(t *testing.T) {
 	survivor.Must("create", "first")
 	survivor.Must("create", "last")
 	changed := survivor.WaitAnswering().AppliedIndex
-	// After a second of quiet an entry covers the last change on every disk.
+	// After an idle second, the leader appends an entry that records on every disk that the last change is committed.
 	survivor.WaitStatus("past the last change", func(s api.Status) bool { return s.AppliedIndex > changed })
 	c.Kill()
 	survivor.Start("--join", c.Peers())
@@ -131,11 +129,11 @@ func TestCutOffNodeServesItsLastState(t *testing.T) {
 	if code, body := floetest.Get(survivor.HTTP(), "/readyz"); code != 503 || !strings.Contains(body, "leader") {
 		t.Errorf("/readyz %d %q, want 503 and the reason", code, body)
 	}
-	publishAlone(t, survivor, "last")
+	checkPublishWithoutQuorum(t, survivor, "last")
 }
 
-// publishAlone publishes over Ice and natively on a node without quorum, and receives both.
-func publishAlone(t *testing.T, n *floetest.Node, topic string) {
+// checkPublishWithoutQuorum publishes over Ice and over HTTP on a node without quorum, and receives both events.
+func checkPublishWithoutQuorum(t *testing.T, n *floetest.Node, topic string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), floetest.Patience)
 	defer cancel()
@@ -175,13 +173,14 @@ func nextEvent(s *client.Stream) (*api.Received, error) {
 	}
 }
 
-// X01: the node that was down when the last change was made comes back first.
-func TestStaleNodeComesBackFirst(t *testing.T) {
+// The node that missed the last change restarts first. The change must survive.
+func TestStaleNodeRestartingFirstLosesNoChange(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	stale := c.Followers()[0]
-	c.Nodes[0].Must("create", "A", "B") // the second carries to every disk that all three are voters
-	stale.WaitStatus("has both", func(s api.Status) bool { return s.Topics == 2 })
+	// The second create records on every disk that all three nodes are voters.
+	c.Nodes[0].Must("create", "A", "B")
+	stale.WaitStatus("holding both topics", func(s api.Status) bool { return s.Topics == 2 })
 	stale.Kill()
 	c.Running()[0].Must("create", "T")
 	c.Kill()
@@ -191,14 +190,14 @@ func TestStaleNodeComesBackFirst(t *testing.T) {
 	c.Restart()
 	c.WaitVoters(3)
 	for _, n := range c.Nodes {
-		if got := names(t, n); !slices.Equal(got, []string{"A", "B", "T"}) {
+		if got := topicNames(t, n); !slices.Equal(got, []string{"A", "B", "T"}) {
 			t.Errorf("%s: topics %v, want A, B and T", n.ID, got)
 		}
 	}
 }
 
-// R18: a read right after a restart has all that was acknowledged, or says that it can't tell.
-func TestReadRightAfterARestart(t *testing.T) {
+// A read right after a restart either returns every acknowledged change or fails.
+func TestReadAfterRestartIsNeverStale(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	c := n.Client(floetest.Patience)
@@ -218,26 +217,24 @@ func TestReadRightAfterARestart(t *testing.T) {
 	}
 }
 
-// C16: a node that was off is taken back without anybody's help.
-func TestNodeThatWasOffIsTakenBack(t *testing.T) {
+func TestRestartedLeaderRejoinsAsFollower(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	off := c.WaitLeader()
 	off.Kill()
 	rest := c.Followers()
 	for _, n := range c.Running() {
-		n.WaitStatus("noticing", func(s api.Status) bool { return floetest.Roles(s)[off.ID] == "unreachable" })
+		n.WaitStatus("listing the old leader as unreachable", func(s api.Status) bool { return floetest.Roles(s)[off.ID] == "unreachable" })
 	}
 	rest[0].Must("create", "meanwhile")
 	off.Start()
 	c.WaitVoters(3)
 	off.WaitStatus("a follower", func(s api.Status) bool { return s.Role == "follower" })
-	if got := names(t, off, "--stale"); !slices.Equal(got, []string{"meanwhile"}) {
-		t.Errorf("topics of the node taken back: %v", got)
+	if got := topicNames(t, off, "--stale"); !slices.Equal(got, []string{"meanwhile"}) {
+		t.Errorf("topics of the restarted node: %v", got)
 	}
 }
 
-// C14, shortened: five nodes at once.
 func TestFiveNodesRestartAtOnce(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 5)

@@ -10,9 +10,9 @@ import (
 	"floe/scripts/peers"
 )
 
-// U06: what is set by the command line while three nodes run takes effect at the node that is asked, is listed there, and
-// changes nothing at the others; wrong values are refused and change nothing at all.
-func TestSettingsOfOneOfThreeNodes(t *testing.T) {
+// "floe settings" changes a setting at run time on the addressed node only, and lists it there. Invalid values are
+// refused and change nothing.
+func TestSettingsApplyOnlyToAddressedNode(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, "--log-level", "warn", "--queue-events", "100", "--snapshot-interval", "100ms")
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -28,13 +28,13 @@ func TestSettingsOfOneOfThreeNodes(t *testing.T) {
 
 	n2.Must("settings", "queue-events", "30")
 	if a, b := harness.MustMetric(t, n1, "floe_events_queued", `face="ice"`), harness.MustMetric(t, n2, "floe_events_queued", `face="ice"`); a != 101 || b != 31 {
-		t.Errorf("%v and %v are queued where 100 and 30 may be, beside the one being sent", a, b)
+		t.Errorf("queued events = %v and %v, want 101 and 31 (including one in flight)", a, b)
 	}
 	n1.Must("settings", "log-level", "info")
 	n1.Must("create", "B")
 	n2.Must("create", "C")
-	n1.WaitLog("setting=log-level") // it logs at level info
-	n2.WaitLog(`what="create C"`)   // audit lines come at every level
+	n1.WaitLog("setting=log-level") // logged at level info
+	n2.WaitLog(`what="create C"`)   // audit lines are logged at every level
 	if log := n2.Log(); strings.Contains(log, "setting=queue-events") {
 		t.Errorf("%s, which logs at level warn, has a line of level info: %s", n2.ID, log)
 	}
@@ -63,7 +63,7 @@ func TestSettingsOfOneOfThreeNodes(t *testing.T) {
 	}
 	for _, n := range []*floetest.Node{n1, n2} {
 		if v := harness.MustMetric(t, n, "floe_raft_snapshot_index"); v != 0 {
-			t.Errorf("%s has a snapshot at %v, and nobody asked for that", n.ID, v)
+			t.Errorf("%s has a snapshot at %v, want none", n.ID, v)
 		}
 	}
 }

@@ -40,9 +40,9 @@ func newSlowLab(t *testing.T) *slowLab {
 		}
 	})
 	for _, n := range l.Nodes {
-		s.must(n.Congestion("reno"), n.Start()) // every kernel has it, and it fills queues
+		s.must(n.Congestion("reno"), n.Start()) // every kernel has Reno, and it fills queues
 	}
-	lists(t, l, s.near, "members --json", `"voter": true`, 3)
+	waitOutput(t, l, s.near, "members --json", `"voter": true`, 3)
 	return s
 }
 
@@ -61,7 +61,7 @@ func (s *slowLab) slowDown() {
 	for _, n := range s.Nodes {
 		s.must(n.Shape("2mbit"))
 	}
-	s.before = newHost(s.t, s.leader).status(s.t)
+	s.before = newHostClient(s.t, s.leader).status(s.t)
 }
 
 // floe runs a command on the host of a node, so that only nodes use the slow link.
@@ -110,7 +110,7 @@ func (s *slowLab) received() int {
 func (s *slowLab) measure(work func()) {
 	began, bytes := time.Now(), s.received()
 	work()
-	far := newHost(s.t, s.far)
+	far := newHostClient(s.t, s.far)
 	floetest.Eventually(s.t, 90*time.Second, func() error {
 		r, err := far.http.Get(far.base + "/readyz")
 		if err != nil {

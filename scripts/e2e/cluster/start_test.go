@@ -11,7 +11,7 @@ import (
 	"floe/transport/http/api"
 )
 
-func TestStartAloneFoundsACluster(t *testing.T) {
+func TestStartWithoutJoinBootstrapsCluster(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "")
 	s := n.WaitAnswering()
@@ -38,7 +38,7 @@ func TestJoinThroughAnyNode(t *testing.T) {
 	}
 }
 
-// Every order of the three starts, the last one late: after the others have met.
+// Three nodes start in every possible order. The last one starts only after the first two have found each other.
 func TestBootstrapExpectInAnyOrder(t *testing.T) {
 	t.Parallel()
 	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
@@ -52,18 +52,18 @@ func TestBootstrapExpectInAnyOrder(t *testing.T) {
 					return strings.Contains(strings.Join(s.Problems, "\n"), "here so far: 2 of the 3 nodes")
 				})
 				if s.ClusterID != "" {
-					t.Fatalf("two of three founded cluster %s", s.ClusterID)
+					t.Fatalf("two of three nodes bootstrapped cluster %s", s.ClusterID)
 				}
 			}
 			c.Nodes[order[2]].Start("--join", c.Peers(), "--bootstrap-expect", "3")
 			c.WaitVoters(3)
-			oneCluster(t, c)
+			checkOneCluster(t, c)
 		})
 	}
 }
 
-// oneCluster checks that all running nodes name the same cluster, and returns its id.
-func oneCluster(t *testing.T, c *floetest.Cluster) string {
+// checkOneCluster checks that all running nodes report the same cluster id, and returns it.
+func checkOneCluster(t *testing.T, c *floetest.Cluster) string {
 	t.Helper()
 	ids := map[string]bool{}
 	id := ""
@@ -77,8 +77,8 @@ func oneCluster(t *testing.T, c *floetest.Cluster) string {
 	return id
 }
 
-// C10: the flags of the first start stay in the unit file.
-func TestBootstrapFlagsLeftInPlace(t *testing.T) {
+// The bootstrap flags stay in the unit file, and are passed again at every restart.
+func TestBootstrapFlagsAreIgnoredOnRestart(t *testing.T) {
 	t.Parallel()
 	c := floetest.NewCluster(t, 3)
 	flags := func() []string { return []string{"--join", c.Peers(), "--bootstrap-expect", "3"} }
@@ -86,7 +86,7 @@ func TestBootstrapFlagsLeftInPlace(t *testing.T) {
 		n.Start(flags()...)
 	}
 	c.WaitVoters(3)
-	id := oneCluster(t, c)
+	id := checkOneCluster(t, c)
 	c.Nodes[0].Must("create", "kept")
 	for round := range 10 {
 		cut := c.Nodes[round%3]
@@ -100,29 +100,29 @@ func TestBootstrapFlagsLeftInPlace(t *testing.T) {
 			n.WaitReady()
 			n.WaitLog("--bootstrap-expect and --non-voter are ignored")
 		}
-		if !cut.Running() { // it meets the others only now
+		if !cut.Running() { // it joins the others late
 			cut.Start(flags()...)
 			cut.WaitReady()
 		}
-		if now := oneCluster(t, c); now != id {
+		if now := checkOneCluster(t, c); now != id {
 			t.Fatalf("round %d: cluster %s, before %s", round, now, id)
 		}
 	}
 	c.WaitVoters(3)
-	if got := names(t, c.Nodes[1]); !slices.Equal(got, []string{"kept"}) {
+	if got := topicNames(t, c.Nodes[1]); !slices.Equal(got, []string{"kept"}) {
 		t.Errorf("topics %v after ten restarts", got)
 	}
 }
 
-// A node that restarts alone with the bootstrap flags must not found another cluster.
-func TestBootstrapFlagsOnACutOffNode(t *testing.T) {
+// A node that restarts alone with the bootstrap flags must not bootstrap a second cluster.
+func TestIsolatedNodeDoesNotBootstrapAgain(t *testing.T) {
 	t.Parallel()
 	c := floetest.NewCluster(t, 3)
 	for _, n := range c.Nodes {
 		n.Start("--join", c.Peers(), "--bootstrap-expect", "3")
 	}
 	c.WaitVoters(3)
-	id := oneCluster(t, c)
+	id := checkOneCluster(t, c)
 	c.Kill()
 	alone := c.Nodes[2]
 	alone.Start("--join", c.Peers(), "--bootstrap-expect", "3")
@@ -132,34 +132,34 @@ func TestBootstrapFlagsOnACutOffNode(t *testing.T) {
 	}
 }
 
-func TestNonVoterStaysOne(t *testing.T) {
+func TestNonVoterIsNeverPromoted(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 1)
 	watch := floetest.NewNode(t, "watch")
 	watch.Start("--join", c.Nodes[0].Peer(), "--non-voter")
 	watch.WaitReady()
 	c.Nodes[0].Must("create", "seen")
-	if got := names(t, watch); !slices.Equal(got, []string{"seen"}) {
+	if got := topicNames(t, watch); !slices.Equal(got, []string{"seen"}) {
 		t.Errorf("the non-voter has topics %v", got)
 	}
 	watch.Must("create", "forwarded")
 	watch.Kill()
-	watch.Start() // the flag is of the first start
+	watch.Start() // --non-voter is needed only at the first start
 	watch.WaitReady()
 	s := watch.WaitStatus("a non-voter", func(s api.Status) bool { return s.Role == "non-voter" })
 	if floetest.Voters(s) != 1 {
 		t.Errorf("%d voters, want 1", floetest.Voters(s))
 	}
 	wantExit(t, c.Nodes[0].Floe("transfer", "watch"), 1, "node watch has no vote")
-	// Its end costs no quorum, and the leader's end leaves it without one, never a leader.
+	// When the only voter dies, the non-voter has no leader and never becomes one.
 	c.Nodes[0].Kill()
 	watch.WaitStatus("without leader", func(s api.Status) bool { return s.Leader == "" && s.Role == "non-voter" })
 	wantExit(t, watch.Floe("create", "refused"), 4, "0 of 1 voters reachable")
 }
 
-// C21: alive and ready are told apart, before joining, as leader, as follower and without quorum; no node has to be ready
+// /healthz and /readyz are checked before joining, as leader, as follower and without quorum. No node has to be ready
 // for another to start.
-func TestReadySignals(t *testing.T) {
+func TestHealthAndReadinessProbesFollowNodeState(t *testing.T) {
 	t.Parallel()
 	c := floetest.NewCluster(t, 2)
 	check := func(n *floetest.Node, want int, reason string) {
@@ -186,8 +186,8 @@ func TestReadySignals(t *testing.T) {
 	check(first, 503, "leader")
 }
 
-// C08: the join list names the node itself, or nobody who answers.
-func TestJoinLists(t *testing.T) {
+// The --join list contains the node itself, or only an address that does not respond.
+func TestJoinListMayNameSelfOrUnreachableNodes(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	leader := c.WaitLeader()
@@ -199,7 +199,7 @@ func TestJoinLists(t *testing.T) {
 	lost := floetest.NewNode(t, "lost")
 	nowhere := floetest.NewIP(t) + ":7400"
 	lost.Start("--join", nowhere)
-	s := lost.WaitStatus("saying who does not answer", func(s api.Status) bool {
+	s := lost.WaitStatus("reporting the unreachable address", func(s api.Status) bool {
 		return strings.Contains(strings.Join(s.Problems, "\n"), "no answer from "+nowhere)
 	})
 	if s.Node != "lost" || s.ClusterID != "" {
@@ -217,7 +217,7 @@ func TestJoinLists(t *testing.T) {
 	late.IP = host
 	late.Start("--join", c.Peers())
 	c.Nodes = append(c.Nodes, late, lost)
-	c.WaitVoters(5) // lost has tried again until somebody was there
+	c.WaitVoters(5) // lost kept retrying until a node appeared at that address
 }
 
 func TestMalformedStartFlags(t *testing.T) {
@@ -235,17 +235,16 @@ func TestMalformedStartFlags(t *testing.T) {
 			t.Errorf("%q: exit %d, want 2 and an error: %s", flags, o.Exit, o.Stderr)
 		}
 	}
-	noData(t, n)
+	checkNoDataDir(t, n)
 }
 
-// C19: listening everywhere.
-func TestListeningEverywhere(t *testing.T) {
+func TestWildcardBindNeedsFlagsAndIsNotAdvertised(t *testing.T) {
 	t.Parallel()
 	open := []string{"--insecure", "--allow-from", "127.0.0.0/8"}
 	for _, c := range []struct {
-		name  string
-		flags []string
-		said  []string
+		name    string
+		flags   []string
+		wantErr []string
 	}{
 		{"needs --insecure", []string{"--bind", "0.0.0.0", "--allow-from", "127.0.0.0/8"}, []string{"--insecure=peer"}},
 		{"needs --allow-from", []string{"--bind", "0.0.0.0", "--insecure"}, []string{"--allow-from"}},
@@ -253,28 +252,28 @@ func TestListeningEverywhere(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := floetest.NewNode(t, "open")
-			wantExit(t, n.StartRefused(c.flags...), 2, c.said...)
-			noData(t, n)
+			wantExit(t, n.StartRefused(c.flags...), 2, c.wantErr...)
+			checkNoDataDir(t, n)
 		})
 	}
 	for _, at := range []string{"0.0.0.0:0", "[::]:0"} {
 		t.Run(at, func(t *testing.T) {
 			n := floetest.NewNode(t, "open", append(open, "--peer", at, "--ice", at, "--http", "127.0.0.1:0")...)
 			n.Start()
-			unspecified(t, n)
+			checkWildcardStart(t, n)
 		})
 		t.Run(at+" with --advertise", func(t *testing.T) {
 			n := floetest.StartNode(t, "open", append(open, "--peer", at, "--ice", at, "--advertise", "127.0.0.1")...)
-			noneUnspecified(t, n)
+			checkNoWildcardAdvertised(t, n)
 		})
 	}
 }
 
-// unspecified checks a node that listens everywhere and was not told what to advertise: where the machine leaves no
-// choice it starts, else it names the setting that is missing.
-func unspecified(t *testing.T, n *floetest.Node) {
+// checkWildcardStart checks a node that listens on a wildcard address without --advertise. It must start if the machine
+// has one obvious address, and otherwise name the missing flag.
+func checkWildcardStart(t *testing.T, n *floetest.Node) {
 	t.Helper()
-	n.WaitLog("") // it has begun
+	n.WaitLog("")
 	n.IP = "127.0.0.1"
 	floetest.Eventually(t, floetest.Patience, func() error {
 		if n.Running() && !strings.Contains(n.Log(), "listening for http") {
@@ -284,14 +283,14 @@ func unspecified(t *testing.T, n *floetest.Node) {
 	})
 	if !n.Running() {
 		wantExit(t, n.AwaitEnd(), 1, "no address to advertise", "--advertise IP")
-		noData(t, n)
+		checkNoDataDir(t, n)
 		return
 	}
-	noneUnspecified(t, n)
+	checkNoWildcardAdvertised(t, n)
 }
 
-// noneUnspecified checks what the node tells others about itself.
-func noneUnspecified(t *testing.T, n *floetest.Node) {
+// checkNoWildcardAdvertised checks that the node advertises no wildcard address.
+func checkNoWildcardAdvertised(t *testing.T, n *floetest.Node) {
 	t.Helper()
 	at := n.HTTP()
 	if _, rest, ok := strings.Cut(n.Log(), "listening for http "); ok {
@@ -304,7 +303,7 @@ func noneUnspecified(t *testing.T, n *floetest.Node) {
 		}
 		for _, never := range []string{"0.0.0.0", "[::]", "-h ::"} {
 			if strings.Contains(body, never) {
-				t.Fatalf("members are told %s: %s", never, body)
+				t.Fatalf("members advertise %s: %s", never, body)
 			}
 		}
 		return nil

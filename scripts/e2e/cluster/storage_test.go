@@ -16,7 +16,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// The identity is a FIFO here, so loading takes as long as the test likes.
+// The identity file is replaced by a FIFO, so that the test controls how long loading takes.
 func TestProbesAreAnsweredWhileDataIsLoaded(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartCluster(t, 1).Nodes[0]
@@ -28,7 +28,7 @@ func TestProbesAreAnsweredWhileDataIsLoaded(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Start()
-	within(t, "answer from /healthz", func() bool {
+	waitUntil(t, "answer from /healthz", func() bool {
 		code, _ := floetest.Get(n.HTTP(), "/healthz")
 		return code == http.StatusOK
 	})

@@ -16,12 +16,12 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Events and messages that go on at one node are seen per second in what floe top prints at another: a topic, a link, an
-// endpoint and a route, and those of subscribers with their topic.
+// "floe top" on one node shows the rates of the traffic on another node: for topics, their subscribers, a link, an
+// endpoint and a route.
 func TestTopShowsTraffic(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)
-	busy, asked := c.Nodes[0], c.Nodes[1]
+	busy, queried := c.Nodes[0], c.Nodes[1]
 	busy.Must("create", "A", "B")
 	busy.Must("link", "A", "B")
 	peers.Subscribe(t, harness.Service(busy), peers.CPP, "B", "--mode", "oneway", "--print", "summary")
@@ -55,13 +55,13 @@ func TestTopShowsTraffic(t *testing.T) {
 		}
 	})
 
-	// Which cells of a row have to be above zero: see the heads of the tables.
+	// rows lists the numeric columns of each row that must be above zero. See the table headers in the output.
 	rows := map[string][]int{
 		"events": {0, 1}, "messages": {0, 1},
 		"A": {0}, "B": {2, 3}, "A to B": {0}, app.ID(): {0, 1}, "type 7, sub id 5": {0},
 	}
 	floetest.Eventually(t, floetest.Patience, func() error {
-		out := asked.Must("top", "--once", "--interval", "300ms")
+		out := queried.Must("top", "--once", "--interval", "300ms")
 		for name, cells := range rows {
 			row := topRow(out, name)
 			for _, i := range cells {
@@ -76,19 +76,19 @@ func TestTopShowsTraffic(t *testing.T) {
 
 var numbers = regexp.MustCompile(`\d+(\.\d)?`)
 
-// topRow are the numbers of the row of that name.
+// topRow returns the numbers in the named row.
 func topRow(out, name string) (cells []float64) {
 	for line := range strings.Lines(out) {
 		line = strings.TrimSpace(line)
 		rest, ours := strings.CutSuffix(line, "  "+name)
 		if !ours {
-			rest, ours = strings.CutPrefix(line, name+" ") // the first table has its names in front
+			rest, ours = strings.CutPrefix(line, name+" ") // the first table has its names in the first column
 		}
 		if !ours {
 			continue
 		}
 		for _, text := range numbers.FindAllString(rest, -1) {
-			n, _ := strconv.ParseFloat(text, 64) // it is a number
+			n, _ := strconv.ParseFloat(text, 64) // the pattern matches only numbers
 			cells = append(cells, n)
 		}
 		return cells

@@ -20,17 +20,17 @@ import (
 	"floe/transport/http/client"
 )
 
-// watched is what one watcher was told.
-type watched struct {
-	mu     sync.Mutex
-	told   []api.Record
-	events []uint64 // the indexes of all events
-	gaps   int
-	err    error
+// watcher records what one watch stream delivered.
+type watcher struct {
+	mu      sync.Mutex
+	changes []api.Record
+	events  []uint64 // the indexes of all events
+	gaps    int
+	err     error
 }
 
-// follow notes what a watch tells until ctx ends.
-func (w *watched) follow(ctx context.Context, watch *client.Watch) {
+// follow records the stream's events until ctx is done.
+func (w *watcher) follow(ctx context.Context, watch *client.Watch) {
 	defer watch.Close()
 	for {
 		ev, err := watch.Next()
@@ -44,7 +44,7 @@ func (w *watched) follow(ctx context.Context, watch *client.Watch) {
 		}
 		w.events = append(w.events, ev.Index)
 		if ev.Change != nil {
-			w.told = append(w.told, *ev.Change)
+			w.changes = append(w.changes, *ev.Change)
 		}
 		if ev.Gap != nil {
 			w.gaps++
@@ -53,8 +53,8 @@ func (w *watched) follow(ctx context.Context, watch *client.Watch) {
 	}
 }
 
-// upTo tells whether a watcher came that far.
-func (w *watched) upTo(index uint64) error {
+// upTo returns nil once the watcher has reached index.
+func (w *watcher) upTo(index uint64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.err != nil {
@@ -66,8 +66,8 @@ func (w *watched) upTo(index uint64) error {
 	return nil
 }
 
-// check holds what a watcher was told to the history: ordered, unique, whole, atomic.
-func (w *watched) check(t *testing.T, from uint64, history []api.Record) {
+// check compares the recorded changes with the history. Each change must have arrived once, complete and in order.
+func (w *watcher) check(t *testing.T, from uint64, history []api.Record) {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -80,16 +80,15 @@ func (w *watched) check(t *testing.T, from uint64, history []api.Record) {
 			want = append(want, fmt.Sprint(r.Index, r.Op, r.Graph, r.Removed, r.Added))
 		}
 	}
-	for _, r := range w.told {
+	for _, r := range w.changes {
 		got = append(got, fmt.Sprint(r.Index, r.Op, r.Graph, r.Removed, r.Added))
 	}
 	if n := min(len(got), len(want)); n == 0 || !slices.Equal(got[:n], want[:n]) || len(got) < len(want) {
-		t.Errorf("told %d changes, the history has %d after %d; they are not the same:\n%s\n\n%s", len(got), len(want), from, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("the watch delivered %d changes, which differ from the history's %d after index %d:\n%s\n\n%s", len(got), len(want), from, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-// TestWatchOverFailover: watchers are told every change once and in order, while the nodes that tell them are killed,
-// leader included, and come back.
+// Watchers get every change once and in order while the leader is repeatedly killed and restarted.
 func TestWatchOverFailover(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
@@ -102,9 +101,9 @@ func TestWatchOverFailover(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*floetest.Patience)
 	var all sync.WaitGroup
 	defer func() { cancel(); all.Wait() }()
-	watchers := make([]*watched, 3)
+	watchers := make([]*watcher, 3)
 	for i := range watchers {
-		watchers[i] = &watched{}
+		watchers[i] = &watcher{}
 		at := client.New(client.Config{Addresses: append(slices.Clone(addresses[i:]), addresses[:i]...), Timeout: floetest.Patience})
 		t.Cleanup(at.Close)
 		all.Go(func() { watchers[i].follow(ctx, at.Watch(ctx, &st.AppliedIndex)) })
@@ -158,7 +157,7 @@ func TestWatchOverFailover(t *testing.T) {
 	}
 }
 
-// TestHistoryIsTheSameOnEveryNode: also on one that comes with a snapshot, and after all were killed.
+// The history is identical on all nodes, including one that joined from a snapshot, and after all were killed.
 func TestHistoryIsTheSameOnEveryNode(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2, "--snapshot-threshold", "20", "--snapshot-interval", "1s")
@@ -174,9 +173,10 @@ func TestHistoryIsTheSameOnEveryNode(t *testing.T) {
 	c.WaitSame()
 	want := n.Must("history", "--all", "--limit", "1000", "--json")
 	if got := strings.Count(want, `"text": "create T`); got != 40 {
-		t.Errorf("%d topics were made by the history, want 40", got)
+		t.Errorf("creates in the history = %d, want 40", got)
 	}
-	floetest.Eventually(t, floetest.Patience, func() error { // a node may say anew where it is at any time
+	// Retry, because a node may announce its addresses again at any time, which adds an entry.
+	floetest.Eventually(t, floetest.Patience, func() error {
 		want = n.Must("history", "--all", "--limit", "1000", "--json")
 		for _, other := range c.Nodes[1:] {
 			if got := other.Must("history", "--all", "--limit", "1000", "--json"); got != want {
@@ -197,12 +197,12 @@ func TestHistoryIsTheSameOnEveryNode(t *testing.T) {
 	}
 }
 
-// TestStatusFromAnyNode: each node tells of all, also without a leader.
+// Each node reports the status of all nodes, even without a leader.
 func TestStatusFromAnyNode(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 3)
 	for _, n := range c.Nodes {
-		n.WaitStatus("told of by all", func(s api.Status) bool {
+		n.WaitStatus("reporting on all nodes", func(s api.Status) bool {
 			return len(s.Nodes) == 3 && len(s.Problems) == 0 && !slices.ContainsFunc(s.Nodes, func(r api.NodeReport) bool {
 				return !r.Answers || r.DiskFree == 0 || r.Version == "" || r.Role == "" || r.ContactAge < 0 || len(r.Connections) == 0
 			})
@@ -225,17 +225,17 @@ func TestStatusFromAnyNode(t *testing.T) {
 	}
 }
 
-// A node that joins, one that leaves and one that is removed are told in order while it happens, over HTTP at one node and
-// by floe watch at another; the history of each node has the same.
-func TestMembersAreWatched(t *testing.T) {
+// Joins, a leave and a removal are streamed in order, both over HTTP from one node and by "floe watch" from another.
+// Each node's history lists the same changes.
+func TestWatchReportsMembershipChanges(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 2)
 	n1, n2 := c.Nodes[0], c.Nodes[1]
-	n1.Must("create", "A") // what brought the two together is applied by then
+	n1.Must("create", "A") // ensures that n2's join is applied
 	st := n1.MustStatus()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*floetest.Patience)
 	defer cancel()
-	told := make(chan []api.Record, 1)
+	changes := make(chan []api.Record, 1)
 	watch := n1.Client(floetest.Patience).Watch(ctx, &st.AppliedIndex)
 	defer watch.Close()
 	go func() {
@@ -250,7 +250,7 @@ func TestMembersAreWatched(t *testing.T) {
 				gone = slices.ContainsFunc(ev.Change.Members, func(m api.MemberChange) bool { return m.ID == "removed" && m.Is == "" })
 			}
 		}
-		told <- all
+		changes <- all
 	}()
 	line := exec.CommandContext(ctx, floetest.Binary(), "watch", "--from", strconv.FormatUint(st.AppliedIndex, 10), "--addr", n2.HTTP())
 	out, err := line.StdoutPipe()
@@ -260,7 +260,7 @@ func TestMembersAreWatched(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { cancel(); _ = line.Wait() }() // it was killed
+	defer func() { cancel(); _ = line.Wait() }() // cancel kills the process
 
 	c.Add("left", "--non-voter").WaitReady()
 	c.Add("removed").WaitReady()
@@ -273,14 +273,14 @@ func TestMembersAreWatched(t *testing.T) {
 
 	want := []string{"left:>non-voter", "removed:>non-voter", "removed:non-voter>voter", "left:non-voter>", "removed:voter>"}
 	var got, texts []string
-	for _, r := range <-told {
+	for _, r := range <-changes {
 		for _, m := range r.Members {
 			got = append(got, m.ID+":"+m.Was+">"+m.Is)
 		}
 		texts = append(texts, fmt.Sprintf("%d %s", r.Index, r.Text))
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("told over HTTP:\n%q, want\n%q", got, want)
+		t.Errorf("watch over HTTP:\n%q, want\n%q", got, want)
 	}
 	var lines []string
 	for scan := bufio.NewScanner(out); len(lines) < len(texts) && scan.Scan(); {
@@ -289,7 +289,7 @@ func TestMembersAreWatched(t *testing.T) {
 		}
 	}
 	if !slices.Equal(lines, texts) {
-		t.Errorf("floe watch says\n%q, and over HTTP there was\n%q", lines, texts)
+		t.Errorf("floe watch printed\n%q, want\n%q", lines, texts)
 	}
 	for _, n := range []*floetest.Node{n1, n2} {
 		h, err := n.Client(floetest.Patience).History(ctx, nil, 1000, true)
@@ -303,16 +303,16 @@ func TestMembersAreWatched(t *testing.T) {
 			}
 		}
 		if !slices.Equal(known, texts) {
-			t.Errorf("the history of %s has\n%q, and a watch was told\n%q", n.ID, known, texts)
+			t.Errorf("the history of %s has\n%q, but the watch delivered\n%q", n.ID, known, texts)
 		}
 	}
 }
 
-// What a node queues and drops, and how far one is behind that nobody brings up to date, stand in the status that another
-// node gives, for people and programs.
+// A node's queued and dropped counts and its replication lag appear in another node's status, as text and as JSON.
 func TestStatusShowsQueuesDropsAndLag(t *testing.T) {
 	t.Parallel()
-	c := floetest.StartCluster(t, 2, "--queue-events", "100", "--send-timeout", "5s") // until then, one more event is being sent
+	// Until the send timeout expires, one more event is in flight.
+	c := floetest.StartCluster(t, 2, "--queue-events", "100", "--send-timeout", "5s")
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	behind := c.Add("behind", "--non-voter")
 	behind.WaitReady()
@@ -322,7 +322,7 @@ func TestStatusShowsQueuesDropsAndLag(t *testing.T) {
 	sub.Signal(syscall.SIGSTOP)
 	peers.Publish(t, harness.Service(n1), peers.CPP, "A", "--count", "300", "--publisher-kind", "local")
 	sender := harness.DialRMR(t, n1.IP, harness.RMRAddr(n1))
-	for range 3 { // no route has their type
+	for range 3 { // no route matches this type
 		sender.Send(harness.Message(7, "x"))
 	}
 	behind.Kill()
@@ -334,24 +334,24 @@ func TestStatusShowsQueuesDropsAndLag(t *testing.T) {
 	behind.Start("--join", c.Peers())
 
 	events, messages := api.Counts{Offered: 300, Dropped: 200, Queued: 100}, api.Counts{Offered: 3, Dropped: 3}
-	behind.WaitStatus("with what the other one queues and drops", func(s api.Status) bool {
+	behind.WaitStatus("reporting n1's queued and dropped counts", func(s api.Status) bool {
 		r := reportOf(s, n1)
 		return r.Answers && r.Events == events && r.Messages == messages
 	})
 	if lag, row := statusRow(t, behind, n1); lag != "0" || !slices.Equal(row, []string{"100", "203"}) {
-		t.Errorf("%s says of %s that its lag is %s and %q are queued and dropped", behind.ID, n1.ID, lag, row)
+		t.Errorf("status on %s, row of %s: lag = %s, queued and dropped = %q, want 0, 100 and 203", behind.ID, n1.ID, lag, row)
 	}
-	st := n1.WaitStatus("with the one that is behind", func(s api.Status) bool { return reportOf(s, behind).Answers })
+	st := n1.WaitStatus("reporting on the lagging node", func(s api.Status) bool { return reportOf(s, behind).Answers })
 	r := reportOf(st, behind)
 	if want := reportOf(st, n1).AppliedIndex - r.AppliedIndex; r.Lag < 5 || r.Lag != want {
-		t.Errorf("a lag of %d, want %d, of %d entries at least", r.Lag, want, 5)
+		t.Errorf("lag = %d, want %d and at least %d", r.Lag, want, 5)
 	}
 	if lag, row := statusRow(t, n1, behind); lag != fmt.Sprint(r.Lag) || !slices.Equal(row, []string{"0", "0"}) {
-		t.Errorf("%s says of %s that its lag is %s, not %d, and %q are queued and dropped", n1.ID, behind.ID, lag, r.Lag, row)
+		t.Errorf("status on %s, row of %s: lag = %s, want %d; queued and dropped = %q, want 0 and 0", n1.ID, behind.ID, lag, r.Lag, row)
 	}
 }
 
-// reportOf is what a status has of a node.
+// reportOf returns the report on one node from a status.
 func reportOf(s api.Status, of *floetest.Node) api.NodeReport {
 	i := slices.IndexFunc(s.Nodes, func(r api.NodeReport) bool { return r.ID == of.ID })
 	if i < 0 {
@@ -360,10 +360,10 @@ func reportOf(s api.Status, of *floetest.Node) api.NodeReport {
 	return s.Nodes[i]
 }
 
-// statusRow is the lag of a node, and how much it queues and has dropped, as the text of another one's status has it.
-func statusRow(t *testing.T, asked, of *floetest.Node) (lag string, counts []string) {
+// statusRow runs "floe status" on queried, and returns the lag and the queued and dropped counts in the row of a node.
+func statusRow(t *testing.T, queried, of *floetest.Node) (lag string, counts []string) {
 	t.Helper()
-	out := asked.Must("status")
+	out := queried.Must("status")
 	head, rows, _ := strings.Cut(out[strings.Index(out, "ID  "):], "\n")
 	at := strings.Index(head, "LAG")
 	for row := range strings.Lines(rows) {

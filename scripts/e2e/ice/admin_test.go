@@ -15,8 +15,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// A01: the stock tool knows two words that it takes as topic names in quotes only; floe takes every word as it is.
-func TestTopicsNamedLikeCommandWords(t *testing.T) {
+// icestormadmin accepts some of its keywords as topic names only in quotes. floe accepts any word unquoted.
+func TestTopicsMayBeNamedLikeKeywords(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	s := harness.Service(n)
@@ -38,29 +38,30 @@ func TestTopicsNamedLikeCommandWords(t *testing.T) {
 	n.Must("destroy", "create", "help", "links", "replica", "subscribers", "topics")
 }
 
-// A03: an address that answers nothing costs no more than 5 s and is named; others of the list are tried first.
-func TestCommandsGiveUpOnSilentHosts(t *testing.T) {
+// The CLI gives up on an unresponsive address after 5 s and names it in the error. Given a list, it tries the other
+// addresses.
+func TestCommandsTimeOutOnUnresponsiveHosts(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
-	silent := net.JoinHostPort(silentHost(t))
+	unresponsive := net.JoinHostPort(blackholeAddress(t))
 	closed := net.JoinHostPort(floetest.NewIP(t), floetest.HTTPPort)
-	const limit = 20 * time.Second // the system itself gives up after two minutes
-	for _, address := range []string{silent, closed} {
+	const limit = 20 * time.Second // the kernel's connect timeout is two minutes
+	for _, address := range []string{unresponsive, closed} {
 		o := floetest.Floe(t, "topics", "--addr", address)
 		if o.Exit != api.ExitUnreachable || !strings.Contains(o.Stderr, address) {
 			t.Errorf("%v", o)
 		}
 		floetest.CheckTime(t, "giving up on "+address, o.Took, limit)
 	}
-	o := floetest.Floe(t, "create", "A", "--addr", silent+","+closed+","+n.HTTP())
+	o := floetest.Floe(t, "create", "A", "--addr", unresponsive+","+closed+","+n.HTTP())
 	if o.Exit != 0 {
 		t.Errorf("%v", o)
 	}
 	floetest.CheckTime(t, "reaching the third address", o.Took, limit)
 }
 
-// A04: alone, a node says like a stock service that it is not replicated; three show a table with one coordinator.
-func TestReplicaCommandOfTheStockTool(t *testing.T) {
+// A single node reports that it is not replicated, as IceStorm does. Three nodes report one coordinator.
+func TestIcestormadminReplicaCommandListsNodes(t *testing.T) {
 	t.Parallel()
 	one := floetest.StartNode(t, "n1")
 	if _, stderr, exit := peers.Admin(t, harness.Service(one).Manager, "replica"); exit != 1 || !strings.Contains(stderr, "not replicated") {
@@ -80,7 +81,8 @@ func TestReplicaCommandOfTheStockTool(t *testing.T) {
 	}
 	leader := c.WaitLeader()
 	c.Followers()[0].Kill()
-	floetest.Eventually(t, floetest.Patience, func() error { // one other node in the leader's group, not two
+	// The leader's group shrinks from two other nodes to one.
+	floetest.Eventually(t, floetest.Patience, func() error {
 		out := admin(t, harness.Service(leader), "replica")
 		if !regexp.MustCompile(`(?m)^\d: group:      \d$`).MatchString(out) {
 			return fmt.Errorf("a dead node is still in the group:\n%s", out)
@@ -89,7 +91,7 @@ func TestReplicaCommandOfTheStockTool(t *testing.T) {
 	})
 }
 
-// A06: separators and comments in scripts. Only # is none.
+// Scripts accept ";", "//" and "/* */". "#" does not start a comment.
 func TestSeparatorsAndCommentsInScripts(t *testing.T) {
 	t.Parallel()
 	const script = "create H;create I;\n// a comment\ncreate /* two */ J // three\n\n# no comment\nlink H \\\nI 4\nlink I J"
@@ -113,8 +115,8 @@ func TestSeparatorsAndCommentsInScripts(t *testing.T) {
 	}
 }
 
-// A07: create of one name that is there fails; among several it is a warning and the others are made.
-func TestCreateOfNamesThatAreThere(t *testing.T) {
+// Creating a single existing topic is an error. Among several names it is a warning, and the other topics are created.
+func TestCreateReportsExistingTopics(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	s := harness.Service(n)
@@ -130,8 +132,8 @@ func TestCreateOfNamesThatAreThere(t *testing.T) {
 	}
 }
 
-// A09: in a pipe the stock tool prints banner and prompts, floe data only.
-func TestPipesGetDataOnly(t *testing.T) {
+// When piped, icestormadmin prints its banner and prompts, while floe admin prints only data.
+func TestPipedAdminPrintsNoPrompts(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	n.Must("create", "A", "B")
@@ -147,8 +149,8 @@ func TestPipesGetDataOnly(t *testing.T) {
 	}
 }
 
-// A10: the stock tool lists subscribers and links' targets together; floe tells them apart.
-func TestSubscribersAndLinksAreToldApart(t *testing.T) {
+// icestormadmin lists link targets among the subscribers. floe's own commands mark them as links.
+func TestSubscriberListMarksLinks(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	s := harness.Service(n)
@@ -170,8 +172,8 @@ func TestSubscribersAndLinksAreToldApart(t *testing.T) {
 	}
 }
 
-// S5: the stock tool works over ssl, and with it alone: not where it does not know the authority, nor in the clear.
-func TestStockToolOverSSL(t *testing.T) {
+// icestormadmin works over SSL. It fails if it does not trust the CA, or if it sends plain TCP to the SSL port.
+func TestIcestormadminWorksOverSSL(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, args := range [][]string{{"ca", "--cluster", "demo", "--dir", dir}, {"node", "--id", "n1", "--dir", dir}, {"ca", "--cluster", "other", "--dir", dir + "/other"}} {
@@ -191,10 +193,10 @@ func TestStockToolOverSSL(t *testing.T) {
 		t.Errorf("over ssl: exit %d, %q, %q", exit, stdout, stderr)
 	}
 	if stdout, stderr, exit := ssl(dir+"/other/ca.crt", "create B"); exit == 0 || !strings.Contains(stderr, "certificate") {
-		t.Errorf("with another authority: exit %d, %q, %q", exit, stdout, stderr)
+		t.Errorf("with another CA: exit %d, %q, %q", exit, stdout, stderr)
 	}
 	if stdout, stderr, exit := peers.Admin(t, at("tcp"), "--Ice.Override.Timeout=2000", "create C"); exit == 0 {
-		t.Errorf("in the clear at the port of ssl: exit %d, %q, %q", exit, stdout, stderr)
+		t.Errorf("plain TCP to the SSL port: exit %d, %q, %q", exit, stdout, stderr)
 	}
 	if got := n.Must("topics"); got != "A\n" {
 		t.Errorf("topics %q", got)

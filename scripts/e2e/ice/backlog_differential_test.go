@@ -35,7 +35,7 @@ func TestBurstsMatchIceStorm(t *testing.T) {
 						events /= c.subscribers // IceStorm's fan-out would take most of the test's time
 					}
 				}
-				all := audience{}
+				all := subscriberSet{}
 				for i := range c.subscribers {
 					transport := "tcp"
 					if c.subscribers == len(iceTransports) {
@@ -59,7 +59,7 @@ func TestBurstsMatchIceStorm(t *testing.T) {
 func TestLimitsMatchIceStorm(t *testing.T) {
 	t.Parallel()
 	const three, policy = "IceStorm.Send.QueueSizeMax=3", "IceStorm.Send.QueueSizeMaxPolicy="
-	together(t, map[string]func(*testing.T){
+	runConcurrently(t, map[string]func(*testing.T){
 		"event of 20 MiB": func(t *testing.T) {
 			differential(t, hugeEvent, "IceStorm.InstanceName=IceStorm", "Ice.MessageSizeMax=65536")
 		},
@@ -69,7 +69,7 @@ func TestLimitsMatchIceStorm(t *testing.T) {
 }
 
 func hugeEvent(t *testing.T, b broker) received {
-	all := audience{}
+	all := subscriberSet{}
 	for i, mode := range deliveryModes {
 		all[mode] = b.subscribe(t, "--mode", mode, "--endpoints", iceTransports[i]+" -h 127.0.0.1")
 	}
@@ -89,7 +89,7 @@ func activateUntil(s *peers.Subscriber, last int) string {
 
 // Events that are being sent do not count against the queue's limit.
 func fullQueueDrops(t *testing.T, b broker) received {
-	all := audience{}
+	all := subscriberSet{}
 	for _, mode := range []string{"ordered", "twoway", "oneway"} {
 		all[mode] = b.subscribe(t, "--mode", mode, "--hold")
 	}

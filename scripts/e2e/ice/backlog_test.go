@@ -13,8 +13,8 @@ import (
 	"floe/scripts/peers"
 )
 
-// counting subscribes a real client that ends by itself after so many events.
-func counting(t *testing.T, s peers.Service, topic, mode string, events int) *peers.Subscriber {
+// subscribeCounting starts a real subscriber that exits after the given number of events.
+func subscribeCounting(t *testing.T, s peers.Service, topic, mode string, events int) *peers.Subscriber {
 	t.Helper()
 	return peers.Subscribe(t, s, peers.CPP, topic, "--mode", mode, "--identity", mode, "--print", "summary", "--expect", fmt.Sprint(events))
 }
@@ -42,7 +42,7 @@ func TestPausedSubscribersGetEverythingAcrossARestart(t *testing.T) {
 	n.Must("create", "A")
 	var subs []*peers.Subscriber
 	for _, mode := range []string{"oneway", "batch", "ordered"} {
-		subs = append(subs, counting(t, harness.Service(n), "A", mode, events))
+		subs = append(subs, subscribeCounting(t, harness.Service(n), "A", mode, events))
 	}
 	publishKiB(t, n, 0, 1)
 	harness.WaitMetricEqual(t, n, 3, "floe_events_delivered_total")
@@ -74,21 +74,21 @@ func TestPausedSubscribersGetEverythingAcrossARestart(t *testing.T) {
 	harness.WaitMetricEqual(t, n, 0, "floe_spool_bytes")
 }
 
-// The other cluster freezes with a batch unanswered, and this one restarts meanwhile.
+// The other cluster freezes before it acknowledges a batch, and this cluster restarts meanwhile.
 func TestLinkStoresAndForwardsAcrossARestart(t *testing.T) {
 	t.Parallel()
 	const events = 6000
-	west, east := oneNode(t, "--queue-memory", "2MiB"), oneNode(t)
-	pair(t, west, east)
+	west, east := startOneNode(t, "--queue-memory", "2MiB"), startOneNode(t)
+	linkClusters(t, west, east)
 	w, e := west.Nodes[0], east.Nodes[0]
-	sub := counting(t, harness.Service(e), "B", "oneway", events)
+	sub := subscribeCounting(t, harness.Service(e), "B", "oneway", events)
 	publishKiB(t, w, 0, 100)
 	harness.WaitMetricEqual(t, w, 100, "floe_events_delivered_total")
 	e.Signal(syscall.SIGSTOP)
 	publishKiB(t, w, 100, 5000)
 	w.Stop()
 	if !strings.Contains(w.Log(), "after the next start: 4900") {
-		t.Errorf("not all was saved:\n%s", w.Tail())
+		t.Errorf("the stop did not save the entire backlog:\n%s", w.Tail())
 	}
 	w.Start()
 	w.WaitReady()
@@ -128,7 +128,7 @@ func TestFullSpoolLeavesRaftItsDiskSpace(t *testing.T) {
 	n := floetest.StartNode(t, "n1", "--data", dir, "--queue-memory", "8MiB")
 	n.Must("create", "A")
 	call(t, harness.Service(n), "subscribe", "A", "away -o:tcp -h "+n.IP+" -p 1", "retryCount=-1")
-	healthy := counting(t, harness.Service(n), "A", "oneway", events)
+	healthy := subscribeCounting(t, harness.Service(n), "A", "oneway", events)
 	for from := 0; from < events; from += 4000 {
 		publishKiB(t, n, from, from+4000)
 	}

@@ -11,8 +11,8 @@ import (
 	"floe/scripts/peers"
 )
 
-// pair is two floe clusters, west with topic A and east with topic B, and the link A to east/B with cost 5.
-func pair(t *testing.T, west, east *floetest.Cluster) {
+// linkClusters creates topic A in west and topic B in east, and links A to east/B with cost 5.
+func linkClusters(t *testing.T, west, east *floetest.Cluster) {
 	t.Helper()
 	admin(t, harness.Service(east.Nodes...), "create B")
 	w := west.Nodes[0]
@@ -21,7 +21,7 @@ func pair(t *testing.T, west, east *floetest.Cluster) {
 	w.Must("link", "A", "east/B", "5")
 }
 
-func oneNode(t *testing.T, flags ...string) *floetest.Cluster {
+func startOneNode(t *testing.T, flags ...string) *floetest.Cluster {
 	t.Helper()
 	c := floetest.NewCluster(t, 1, flags...)
 	c.Nodes[0].Start()
@@ -29,12 +29,12 @@ func oneNode(t *testing.T, flags ...string) *floetest.Cluster {
 	return c
 }
 
-// A link to a topic of another floe cluster carries events by their cost. It names no address: the other cluster's nodes
-// move away one by one, each under load, and every event arrives, once.
+// A link to another floe cluster filters events by cost and stores no addresses. The remote nodes move to new addresses
+// one by one under load, and every event arrives exactly once.
 func TestLinkToAnotherClusterFollowsItsNodes(t *testing.T) {
 	t.Parallel()
-	west, east := oneNode(t), harness.StartThreeNodes(t)
-	pair(t, west, east)
+	west, east := startOneNode(t), harness.StartThreeNodes(t)
+	linkClusters(t, west, east)
 	if got, want := west.Nodes[0].Must("links"), "A to east/B with cost 5\n"; got != want {
 		t.Errorf("links: got %q, want %q", got, want)
 	}
@@ -57,7 +57,7 @@ func TestLinkToAnotherClusterFollowsItsNodes(t *testing.T) {
 	checkExactlyOnce(t, west.Nodes[0], events, pub.Result())
 }
 
-// checkExactlyOnce waits until all events have come and checks that none came twice and none was given up.
+// checkExactlyOnce waits until all events have arrived, and checks that none was duplicated or dropped.
 func checkExactlyOnce(t *testing.T, west *floetest.Node, events *collector, p peers.Published) {
 	t.Helper()
 	events.waitFor(t, p.Acked)
@@ -67,18 +67,18 @@ func checkExactlyOnce(t *testing.T, west *floetest.Node, events *collector, p pe
 			t.Errorf("%v events dropped: %s", v, reason)
 		}
 	}
-	if got, doubled := events.count(); got != p.Acked || doubled != 0 {
-		t.Errorf("of %d events %d came, and %d copies too many", p.Acked, got, doubled)
+	if got, duplicates := events.count(); got != p.Acked || duplicates != 0 {
+		t.Errorf("of %d events, %d arrived, with %d duplicates", p.Acked, got, duplicates)
 	}
 }
 
-// E12: events flat out over a link whose connections are cut again and again: none is lost, none comes twice.
+// Events are published at full speed while the link's connections are cut repeatedly. None is lost or duplicated.
 func TestLinkBetweenClustersWhileConnectionsAreCut(t *testing.T) {
 	t.Parallel()
-	cutter := newCutter(t)
-	west, east := oneNode(t), oneNode(t, "--ice-published", cutter.Address())
-	cutter.Forward(east.Nodes[0].Ice())
-	pair(t, west, east)
+	proxy := newTCPProxy(t)
+	west, east := startOneNode(t), startOneNode(t, "--ice-published", proxy.Address())
+	proxy.Forward(east.Nodes[0].Ice())
+	linkClusters(t, west, east)
 	events := collect(t, east, "B")
 	const count = 100_000
 	pub := peers.StartPublisher(t, harness.Service(west.Nodes...), peers.CPP, "A", "--count", fmt.Sprint(count), "--mode", "oneway", "--size", "64")
@@ -88,10 +88,10 @@ func TestLinkBetweenClustersWhileConnectionsAreCut(t *testing.T) {
 		if got >= count {
 			return nil
 		}
-		if got > before { // a connection is cut once something came over it
-			cuts, before = cuts+cutter.Cut(), got
+		if got > before { // cut only after progress
+			cuts, before = cuts+proxy.Cut(), got
 		}
-		return fmt.Errorf("%d events came", got)
+		return fmt.Errorf("%d events arrived", got)
 	})
 	if cuts < 10 {
 		t.Errorf("only %d connections were cut", cuts)
@@ -99,12 +99,12 @@ func TestLinkBetweenClustersWhileConnectionsAreCut(t *testing.T) {
 	checkExactlyOnce(t, west.Nodes[0], events, pub.Result())
 }
 
-// A node of the other cluster that is killed takes with it what it had and had not passed on, and what it had passed on
-// and not answered for comes again; the link goes on through the others.
-func TestLinkGoesOnWhenANodeOfTheOtherClusterIsKilled(t *testing.T) {
+// When a remote node is killed, the link continues through the other nodes. Events that the node acknowledged but did
+// not deliver are lost. Events that it delivered but did not acknowledge are duplicated.
+func TestLinkSurvivesKilledRemoteNode(t *testing.T) {
 	t.Parallel()
-	west, east := oneNode(t), harness.StartThreeNodes(t)
-	pair(t, west, east)
+	west, east := startOneNode(t), harness.StartThreeNodes(t)
+	linkClusters(t, west, east)
 	events := collect(t, east, "B")
 	pub := peers.StartPublisher(t, harness.Service(west.Nodes...), peers.CPP, "A", "--count", "0", "--rate", "2000")
 	events.waitMore(t, 1000)
@@ -116,15 +116,15 @@ func TestLinkGoesOnWhenANodeOfTheOtherClusterIsKilled(t *testing.T) {
 	east.WaitVoters(3)
 	events.waitMore(t, 1000)
 	pub.Stop()
-	// Up to one message of 1000 events was answered and not passed on, or passed on and not answered.
+	// At most one batch of 1000 events is lost or duplicated.
 	published := pub.Result().Acked
 	events.waitFor(t, published-1000)
-	if _, doubled := events.count(); doubled > 1000 {
-		t.Errorf("of %d events %d came twice", published, doubled)
+	if _, duplicates := events.count(); duplicates > 1000 {
+		t.Errorf("of %d events, %d were duplicated", published, duplicates)
 	}
 }
 
-// busiest is the node that takes most of the link's events.
+// busiest returns the node that has received the most events over the link.
 func busiest(t *testing.T, c *floetest.Cluster) *floetest.Node {
 	t.Helper()
 	best, most := c.Nodes[0], -1.0
@@ -136,11 +136,11 @@ func busiest(t *testing.T, c *floetest.Cluster) *floetest.Node {
 	return best
 }
 
-// A cluster whose nodes all moved at once is made known again; its links stay as they are.
-func TestClusterThatMovedAsAWholeIsAddedAgain(t *testing.T) {
+// If all remote nodes move at once, adding the cluster again updates its addresses and keeps the links.
+func TestAddingMovedClusterAgainKeepsLinks(t *testing.T) {
 	t.Parallel()
-	west, east := oneNode(t), oneNode(t)
-	pair(t, west, east)
+	west, east := startOneNode(t), startOneNode(t)
+	linkClusters(t, west, east)
 	sub := peers.Subscribe(t, harness.Service(east.Nodes...), peers.CPP, "B", "--mode", "oneway", "--qos", "retryCount=-1")
 	east.Kill()
 	moveAll(east)

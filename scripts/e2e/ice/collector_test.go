@@ -14,8 +14,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// collector is a subscriber in the test itself that counts how often each of icepeer's events came, so that a test can
-// wait for the last one and name those that are missing.
+// collector is an in-process Ice subscriber that counts how often each of icepeer's events arrives, so that tests can
+// detect losses and duplicates.
 type collector struct {
 	server *ice.Server
 
@@ -23,8 +23,8 @@ type collector struct {
 	times map[uint32]int
 }
 
-// collect subscribes a collector to a topic of a cluster and waits until all its nodes know it. It lives until the test
-// ends.
+// collect subscribes a collector to a topic and waits until every node has the subscription. The collector runs until
+// the test ends.
 func collect(t testing.TB, c *floetest.Cluster, topic string) *collector {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -32,7 +32,7 @@ func collect(t testing.TB, c *floetest.Cluster, topic string) *collector {
 		t.Fatal(err)
 	}
 	events := &collector{times: map[uint32]int{}}
-	events.server = ice.Serve(l, events.take)
+	events.server = ice.Serve(l, events.record)
 	t.Cleanup(events.server.Close)
 	at := events.server.Endpoint()
 	call(t, harness.Service(c.Nodes...), "subscribe", topic, "collector -o:"+at.String(), "retryCount=-1")
@@ -48,8 +48,8 @@ func collect(t testing.TB, c *floetest.Cluster, topic string) *collector {
 	return events
 }
 
-// take reads an event's number, which is behind its 8 bytes of time: see scripts/peers/cpp/event.h.
-func (c *collector) take(r *proto.Request) {
+// record counts an event by its sequence number, which follows an 8-byte timestamp. See scripts/peers/cpp/event.h.
+func (c *collector) record(r *proto.Request) {
 	d, err := proto.OpenEncapsulation(r.Encaps)
 	if err != nil {
 		return
@@ -63,29 +63,29 @@ func (c *collector) take(r *proto.Request) {
 	c.times[binary.LittleEndian.Uint32(body[8:])]++
 }
 
-// count is how many different events came, and how many copies too many.
-func (c *collector) count() (events, doubled int) {
+// count returns the number of distinct events and the number of duplicates.
+func (c *collector) count() (events, duplicates int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range c.times {
-		events, doubled = events+1, doubled+n-1
+		events, duplicates = events+1, duplicates+n-1
 	}
-	return events, doubled
+	return events, duplicates
 }
 
-// waitMore waits until so many more events have come.
+// waitMore waits until n more distinct events have arrived.
 func (c *collector) waitMore(t testing.TB, n int) {
 	t.Helper()
 	start, _ := c.count()
 	c.waitFor(t, start+n)
 }
 
-// waitFor waits until that many different events have come.
+// waitFor waits until n distinct events have arrived in total.
 func (c *collector) waitFor(t testing.TB, n int) {
 	t.Helper()
 	floetest.Eventually(t, floetest.Patience, func() error {
-		if got, doubled := c.count(); got < n {
-			return fmt.Errorf("%d of %d events came, %d copies too many", got, n, doubled)
+		if got, duplicates := c.count(); got < n {
+			return fmt.Errorf("%d of %d events arrived, %d duplicates", got, n, duplicates)
 		}
 		return nil
 	})

@@ -21,16 +21,16 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// The differential tests run one scenario with real Ice clients against IceStorm and against floe, and compare what
-// the subscribers received. Both have default settings but for their listeners.
+// The differential tests run one scenario with real Ice clients against IceStorm and against floe, and compare what the
+// subscribers received. Both brokers use default settings, except for their listeners.
 
 var (
 	iceTransports = []string{"tcp", "ssl", "ws", "wss"}
 	deliveryModes = []string{"oneway", "twoway", "ordered", "batch"}
 )
 
-// disturbance is how long a pause, delay or cut lasts: well below Ice's timeouts of 60 s.
-const disturbance = 12 * time.Second
+// outageDuration is how long a pause, delay or network cut lasts. It is well below Ice's 60 s timeouts.
+const outageDuration = 12 * time.Second
 
 // broker is IceStorm or floe, with a topic T.
 type broker struct {
@@ -38,7 +38,7 @@ type broker struct {
 	node *floetest.Node // nil for IceStorm
 }
 
-// received says for each subscriber what it got.
+// received maps each subscriber's name to a description of the events that it got.
 type received map[string]string
 
 // differential runs a scenario against both brokers, which get the same properties.
@@ -52,7 +52,7 @@ func differential(t *testing.T, scenario func(*testing.T, broker) received, prop
 		return scenario(t, b)
 	}
 	var want, got received
-	together(t, map[string]func(*testing.T){
+	runConcurrently(t, map[string]func(*testing.T){
 		"IceStorm": func(t *testing.T) {
 			ip := floetest.NewIP(t)
 			args := append([]string{"--host", ip, fmt.Sprintf("Publish.Endpoints=tcp -h %s:ssl -h %[1]s:ws -h %[1]s:wss -h %[1]s", ip)}, ssl...)
@@ -79,8 +79,8 @@ func propertiesFile(t *testing.T, properties []string) string {
 	return harness.TempFile(t, strings.Join(properties, "\n"))
 }
 
-// together runs subtests that mostly wait at the same time, whatever -parallel says.
-func together(t *testing.T, tests map[string]func(*testing.T)) {
+// runConcurrently runs subtests concurrently, regardless of -parallel. Use it for subtests that mostly wait.
+func runConcurrently(t *testing.T, tests map[string]func(*testing.T)) {
 	var all sync.WaitGroup
 	for name, test := range tests {
 		all.Go(func() { t.Run(name, test) })
@@ -96,12 +96,12 @@ func (b broker) publish(t *testing.T, count int, args ...string) {
 	peers.Publish(t, b.Service, peers.CPP, "T", append(args, "--count", strconv.Itoa(count))...)
 }
 
-// audience is a set of subscribers by name.
-type audience map[string]*peers.Subscriber
+// subscriberSet holds subscribers by name.
+type subscriberSet map[string]*peers.Subscriber
 
 // subscribeAll starts a subscriber for each transport and delivery mode.
-func (b broker) subscribeAll(t *testing.T, args ...string) audience {
-	all := audience{}
+func (b broker) subscribeAll(t *testing.T, args ...string) subscriberSet {
+	all := subscriberSet{}
 	for _, transport := range iceTransports {
 		for _, mode := range deliveryModes {
 			all[transport+" "+mode] = b.subscribe(t, append([]string{"--mode", mode, "--endpoints", transport + " -h 127.0.0.1"}, args...)...)
@@ -110,7 +110,7 @@ func (b broker) subscribeAll(t *testing.T, args ...string) audience {
 	return all
 }
 
-// startPublishers starts a publisher on each transport, with ids from firstID on. wait waits for their end.
+// startPublishers starts a publisher on each transport, with ids from firstID upwards. wait blocks until they finish.
 func (b broker) startPublishers(t *testing.T, firstID, count int, args ...string) (wait func()) {
 	var all []*peers.Publisher
 	for i, transport := range iceTransports {
@@ -129,9 +129,9 @@ func (b broker) startPublishers(t *testing.T, firstID, count int, args ...string
 	}
 }
 
-// collect waits until every subscriber has count events, and lists them by publisher in the order of arrival. Nobody
-// may have been unsubscribed.
-func (b broker) collect(t *testing.T, all audience, count int) received {
+// collect waits until every subscriber has count events, and lists them by publisher in order of arrival. It also
+// records the number of subscriptions, so that an unexpected removal shows up as a difference.
+func (b broker) collect(t *testing.T, all subscriberSet, count int) received {
 	got := received{}
 	for name, s := range all {
 		t.Log("waiting for", name)
@@ -166,7 +166,7 @@ func TestDeliveryMatchesIceStorm(t *testing.T) {
 
 func TestStallsMatchIceStorm(t *testing.T) {
 	t.Parallel()
-	together(t, map[string]func(*testing.T){
+	runConcurrently(t, map[string]func(*testing.T){
 		"paused subscriber": func(t *testing.T) { differential(t, pausedSubscribers) },
 		"late adapter":      func(t *testing.T) { differential(t, lateAdapters) },
 		"stalled publisher": func(t *testing.T) { differential(t, stalledPublisher) },
@@ -188,7 +188,7 @@ func largeEvents(t *testing.T, b broker) received {
 }
 
 func datagramModes(t *testing.T, b broker) received {
-	all := audience{"single": b.subscribe(t, "--mode", "datagram"), "batch": b.subscribe(t, "--mode", "batchdatagram")}
+	all := subscriberSet{"single": b.subscribe(t, "--mode", "datagram"), "batch": b.subscribe(t, "--mode", "batchdatagram")}
 	b.publish(t, 20)
 	return b.collect(t, all, 20)
 }
@@ -200,8 +200,9 @@ func pausedSubscribers(t *testing.T, b broker) received {
 		s.WaitEvents(1)
 		s.Signal(syscall.SIGSTOP)
 	}
-	resume := time.After(disturbance)
-	b.publish(t, 100, "--seq-start", "1", "--size", "65536") // more than the sockets hold
+	resume := time.After(outageDuration)
+	// These events exceed the socket buffers.
+	b.publish(t, 100, "--seq-start", "1", "--size", "65536")
 	<-resume
 	for _, s := range all {
 		s.Signal(syscall.SIGCONT)
@@ -212,7 +213,7 @@ func pausedSubscribers(t *testing.T, b broker) received {
 func lateAdapters(t *testing.T, b broker) received {
 	all := b.subscribeAll(t, "--hold")
 	b.publish(t, 3)
-	time.Sleep(disturbance)
+	time.Sleep(outageDuration)
 	for _, s := range all {
 		s.Send("activate")
 	}
@@ -220,10 +221,11 @@ func lateAdapters(t *testing.T, b broker) received {
 	return b.collect(t, all, 5)
 }
 
-// stalledPublisher stops in the middle of an event, which no real client does on request.
+// stalledPublisher pauses in the middle of an event. It uses a raw socket, because a real client cannot be made to do
+// that.
 func stalledPublisher(t *testing.T, b broker) received {
-	all := audience{"oneway": b.subscribe(t, "--mode", "oneway", "--any")}
-	p := parseProxy(t, answer(t, call(t, b.Service, "proxies", "T"), "publisher"))
+	all := subscriberSet{"oneway": b.subscribe(t, "--mode", "oneway", "--any")}
+	p := parseProxy(t, lineValue(t, call(t, b.Service, "proxies", "T"), "publisher"))
 	e := p.Endpoints[slices.IndexFunc(p.Endpoints, func(e proto.Endpoint) bool { return e.Type == proto.EndpointTCP })]
 	conn, err := net.Dial("tcp", net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
 	if err != nil {
@@ -233,7 +235,7 @@ func stalledPublisher(t *testing.T, b broker) received {
 	tail := proto.AppendTail(nil, "tick", 0, nil, proto.AppendEmptyEncapsulation(nil, proto.Encoding11))
 	event := append(proto.AppendRequestPrefix(nil, 0, proto.AppendTarget(nil, p.Identity, ""), len(tail)), tail...)
 	_, first := conn.Write(event[:20])
-	time.Sleep(disturbance)
+	time.Sleep(outageDuration)
 	_, second := conn.Write(slices.Concat(event[20:], event))
 	if err := errors.Join(first, second); err != nil {
 		t.Fatal(err)

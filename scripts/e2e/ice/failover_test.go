@@ -9,8 +9,8 @@ import (
 	"floe/scripts/peers"
 )
 
-// A stock publisher goes on by itself when the node it talks to is killed, as its proxy names the others.
-func TestPublisherGoesOnWhenItsNodeIsKilled(t *testing.T) {
+// A stock publisher fails over when its node is killed, because its proxy lists all nodes.
+func TestPublisherFailsOverWhenItsNodeIsKilled(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	admin(t, harness.Service(c.Nodes...), "create A")
@@ -30,19 +30,19 @@ func TestPublisherGoesOnWhenItsNodeIsKilled(t *testing.T) {
 	events.waitMore(t, 200)
 	pub.Stop()
 	got := pub.Result()
-	// The call that was under way, and what the node had answered for and not sent yet: a millisecond's worth of events, and a
-	// tenth of a second's where the machine does other things.
+	// At most the call in flight may fail. Events that the node had acknowledged but not yet delivered are lost:
+	// normally a millisecond's worth, and up to 100 ms (20 events) on a busy machine.
 	if got.Errors > 1 {
 		t.Errorf("%d calls failed", got.Errors)
 	}
 	events.waitFor(t, got.Acked-20)
-	if _, doubled := events.count(); doubled > 0 {
-		t.Errorf("%d copies too many", doubled)
+	if _, duplicates := events.count(); duplicates > 0 {
+		t.Errorf("%d duplicates", duplicates)
 	}
 }
 
-// Programs that make changes go on likewise: every node takes them, with any other node dead.
-func TestChangesThroughTheNodesThatAreLeft(t *testing.T) {
+// After the leader is killed, Ice clients can make changes through the remaining nodes.
+func TestIceChangesSucceedAfterLeaderIsKilled(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	leader := c.WaitLeader()

@@ -13,7 +13,7 @@ import (
 	"floe/scripts/peers"
 )
 
-// G01: an event crosses one link and no second one, also when every topic is used through another node.
+// An event crosses at most one link, even if each topic is used through a different node.
 func TestEventCrossesOneLinkOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
@@ -27,7 +27,7 @@ func TestEventCrossesOneLinkOnThreeNodes(t *testing.T) {
 	harness.WaitSubscriberCount(t, c.Nodes, 3)
 	peers.Publish(t, n1, peers.CPP, "A", "--publisher-kind", "local", "--cost", "100")
 	peers.Publish(t, n2, peers.CPP, "B", "--publisher-kind", "local", "--cost", "200")
-	// What a node sends to a subscriber comes in order: the last event from each node shows that no other is coming.
+	// Events from one node arrive in order, so a final marker event from each node proves that no others are in flight.
 	for i, s := range []peers.Service{n1, n2} {
 		for topic := range subs {
 			peers.Publish(t, s, peers.CPP, topic, "--publisher-kind", "local", "--cost", fmt.Sprint(i+1), "--context", "last=1")
@@ -35,16 +35,16 @@ func TestEventCrossesOneLinkOnThreeNodes(t *testing.T) {
 	}
 	want := map[string][]string{"A": {"100"}, "B": {"100", "200"}, "C": {"200"}}
 	for topic, sub := range subs {
-		sub.WaitFor("the last events of both nodes", func([]string) bool { return countLast(sub, topic) })
-		if got := withoutLast(sub.Events()); !slices.Equal(got, want[topic]) {
+		sub.WaitFor("the last events of both nodes", func([]string) bool { return gotAllMarkers(sub, topic) })
+		if got := costsWithoutMarkers(sub.Events()); !slices.Equal(got, want[topic]) {
 			t.Errorf("%s: got %v, want %v", topic, got, want[topic])
 		}
 	}
 }
 
-// countLast tells whether the last event that is published on a topic itself has come from two nodes. A linked topic's
-// last events come, too: they cross a link like any other.
-func countLast(s *peers.Subscriber, topic string) bool {
+// gotAllMarkers reports whether a subscriber has received the marker events from both nodes. Markers cross links like
+// any other event, so B and C get two from each node.
+func gotAllMarkers(s *peers.Subscriber, topic string) bool {
 	per := map[string]int{}
 	for _, e := range s.Events() {
 		if e.Context["last"] != "" {
@@ -55,14 +55,14 @@ func countLast(s *peers.Subscriber, topic string) bool {
 	return per["1"] == links && per["2"] == links
 }
 
-func withoutLast(events []peers.Event) []string {
+func costsWithoutMarkers(events []peers.Event) []string {
 	ours := costs(slices.DeleteFunc(events, func(e peers.Event) bool { return e.Context["last"] != "" }))
 	slices.Sort(ours)
 	return ours
 }
 
-// G03: in a diamond the far topic gets one copy, as a forwarded event fires no link.
-func TestDiamondGivesOneCopy(t *testing.T) {
+// In a diamond-shaped graph, the last topic gets one copy, because a forwarded event crosses no further link.
+func TestDiamondGraphDeliversOneCopy(t *testing.T) {
 	t.Parallel()
 	s := harness.Service(floetest.StartNode(t, "n1"))
 	admin(t, s, "create x y w; link x y 0; link x w 0; link y w 0")
@@ -75,8 +75,7 @@ func TestDiamondGivesOneCopy(t *testing.T) {
 	}
 }
 
-// G05: what counts as a cost where the text is no clean number.
-func TestCostTextsThatAreNoCleanNumbers(t *testing.T) {
+func TestLinksParseMalformedCostsLeniently(t *testing.T) {
 	t.Parallel()
 	s := harness.Service(floetest.StartNode(t, "n1"))
 	admin(t, s, "create p q z n; link p q 1; link p z 0; link p n -1")
@@ -105,8 +104,8 @@ func TestCostTextsThatAreNoCleanNumbers(t *testing.T) {
 	}
 }
 
-// G07: a negative cost keeps its sign over a restart, and over one from a snapshot.
-func TestNegativeCostOutlivesRestartAndSnapshot(t *testing.T) {
+// A negative cost keeps its sign across restarts, including a restart from a snapshot.
+func TestNegativeCostSurvivesRestartAndSnapshot(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1", "--snapshot-threshold", "4", "--snapshot-interval", "100ms")
 	s := harness.Service(n)
@@ -132,13 +131,12 @@ func TestNegativeCostOutlivesRestartAndSnapshot(t *testing.T) {
 	}
 }
 
-// G08: a node stops as fast as ever where all that was published was too costly for the links, one inside and one to a
-// real IceStorm.
-func TestStopAfterAllEventsWereTooCostly(t *testing.T) {
+// Events that links filtered out by cost do not delay a stop. One link is local, and one leads to a real IceStorm.
+func TestFilteredEventsDoNotDelayStop(t *testing.T) {
 	t.Parallel()
 	storm := peers.IceStorm(t, "--instance", "Storm")
 	n := floetest.StartNode(t, "n1", "--stop-timeout", "1h") // a stop that waits for anything fails the test
-	s := federated(harness.Service(n), storm)
+	s := withBothManagers(harness.Service(n), storm)
 	admin(t, s, "create A IceStorm/B Storm/B; link A IceStorm/B 1; link A Storm/B 1")
 	here := peers.Subscribe(t, s, peers.CPP, "B", "--mode", "oneway")
 	there := peers.Subscribe(t, storm.Service, peers.CPP, "B", "--mode", "oneway")
@@ -149,11 +147,11 @@ func TestStopAfterAllEventsWereTooCostly(t *testing.T) {
 		t.Errorf("at the IceStorm: got %v, want %v", got, want)
 	}
 	if got := here.Events(); len(got) > 0 {
-		t.Errorf("at ours: %v", costs(got))
+		t.Errorf("at floe: %v", costs(got))
 	}
 }
 
-func TestFirstEventObeysTheChange(t *testing.T) {
+func TestGraphChangeAppliesToNextEventOnAnyNode(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	for tries := 1; ; tries++ {

@@ -22,7 +22,7 @@ func contains(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// failsWith makes a call that has to fail with an exception.
+// failsWith makes a call and checks that it fails with the given exception.
 func failsWith(t *testing.T, exception string, s peers.Service, words ...string) {
 	t.Helper()
 	if lines, exit := peers.Call(t, s, words...); exit == 0 || !strings.Contains(strings.Join(lines, "\n"), exception) {
@@ -73,8 +73,8 @@ func managerAt(transport, ip, port string, properties ...string) peers.Service {
 	return peers.Service{Manager: "IceStorm/TopicManager:" + harness.Endpoint(transport, ip, port), Properties: properties}
 }
 
-// likeIceBox runs the same checks against the stock icebox and floe.
-func likeIceBox(t *testing.T, check func(t *testing.T, program, ip string)) {
+// compareWithIceBox runs the same checks against the stock icebox and floe.
+func compareWithIceBox(t *testing.T, check func(t *testing.T, program, ip string)) {
 	t.Parallel()
 	for name, program := range map[string]string{"icebox": "icebox", "floe": floetest.Binary()} {
 		t.Run(name, func(t *testing.T) { check(t, program, floetest.NewIP(t)) })
@@ -82,14 +82,14 @@ func likeIceBox(t *testing.T, check func(t *testing.T, program, ip string)) {
 }
 
 func TestIceBoxAdaptersStaySeparate(t *testing.T) {
-	likeIceBox(t, func(t *testing.T, program, ip string) {
+	compareWithIceBox(t, func(t *testing.T, program, ip string) {
 		startBox(t, program, boxConfig(t, ip, "Ice.Default.EncodingVersion=1.0"), "--Ice.MessageSizeMax=0")
 		s := managerAt("tcp", ip, "9100", "--Ice.MessageSizeMax=0")
 		call(t, s, "create", "T")
 		failsWith(t, "ObjectNotExist", managerAt("tcp", ip, "9101"), "topics")
 		failsWith(t, "ObjectNotExist", s, "call", "IceStorm/topic.T:"+harness.Endpoint("tcp", ip, "9101"), "destroy")
 		failsWith(t, "ObjectNotExist", s, "call", "IceStorm/T.publish:"+harness.Endpoint("tcp", ip, "9100"), "tick")
-		if got, want := answer(t, call(t, s, "proxies", "T"), "publisher"), "IceStorm/T.publish -t -e 1.0:tcp -h "+ip+" -p 9101 -t 60000"; got != want {
+		if got, want := lineValue(t, call(t, s, "proxies", "T"), "publisher"), "IceStorm/T.publish -t -e 1.0:tcp -h "+ip+" -p 9101 -t 60000"; got != want {
 			t.Errorf("publisher %q, want %q", got, want)
 		}
 		udp, err := net.ListenPacket("udp", ip+":9101")
@@ -104,7 +104,7 @@ func TestIceBoxAdaptersStaySeparate(t *testing.T) {
 }
 
 func TestIceBoxTransientService(t *testing.T) {
-	likeIceBox(t, func(t *testing.T, program, ip string) {
+	compareWithIceBox(t, func(t *testing.T, program, ip string) {
 		config := boxConfig(t, ip, "IceStorm.Transient=1")
 		for range 2 {
 			box := startBox(t, program, config)
@@ -149,7 +149,7 @@ func sslIdentities(t *testing.T, names ...string) func(name string) []string {
 
 func TestIceBoxOverSSL(t *testing.T) {
 	as := sslIdentities(t, "server", "operator", "sensor")
-	likeIceBox(t, func(t *testing.T, program, ip string) {
+	compareWithIceBox(t, func(t *testing.T, program, ip string) {
 		startBox(t, program, append(as("server"), boxConfig(t, ip, `IceSSL.TrustOnly.Server.IceStorm.TopicManager=O="Plant, Inc.",CN=operator`))...)
 		operator, sensor := managerAt("ssl", ip, "9100", as("operator")...), managerAt("ssl", ip, "9100", as("sensor")...)
 		call(t, operator, "create", "T")
@@ -166,7 +166,7 @@ func TestIceBoxOverSSL(t *testing.T) {
 }
 
 func TestIceBoxAdminObject(t *testing.T) {
-	likeIceBox(t, func(t *testing.T, program, ip string) {
+	compareWithIceBox(t, func(t *testing.T, program, ip string) {
 		box := startBox(t, program, boxConfig(t, ip, "Ice.Admin.Endpoints=tcp -p 9199", "Ice.Admin.InstanceName=box",
 			"Ice.Admin.Facets=IceBox.ServiceManager IceBox.Service.IceStorm.Metrics",
 			"IceMX.Metrics.All.GroupBy=service-topic", "IceMX.Metrics.All.Reject.topic=hidden"))
@@ -218,7 +218,7 @@ func TestReplicaFilesFormOneCluster(t *testing.T) {
 	last := managerAt("ssl", ip, "9120", ssl...)
 	awaitTopics(t, last, "A B")
 	floetest.Eventually(t, floetest.Patience, func() error {
-		if got := answer(t, call(t, last, "proxies", "A"), "publisher"); !strings.Contains(got, "-p 9111") || strings.Contains(got, "-p 9110") {
+		if got := lineValue(t, call(t, last, "proxies", "A"), "publisher"); !strings.Contains(got, "-p 9111") || strings.Contains(got, "-p 9110") {
 			return fmt.Errorf("publisher %s", got)
 		}
 		return nil
@@ -226,7 +226,7 @@ func TestReplicaFilesFormOneCluster(t *testing.T) {
 }
 
 // A publisher proxy from before the adapters were separate names the topic manager's port.
-func TestOlderPublishersOutliveSeparateAdapters(t *testing.T) {
+func TestOldPublisherProxiesWorkAfterAdaptersAreSeparated(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	n.Must("create", "T")

@@ -24,7 +24,7 @@ func deploy(t *testing.T, grid *peers.Registry, file, name string) peers.Service
 }
 
 func wellKnown(grid *peers.Registry, instance string) peers.Service {
-	return located(peers.Service{Manager: instance + "/TopicManager"}, grid.Locator)
+	return withLocator(peers.Service{Manager: instance + "/TopicManager"}, grid.Locator)
 }
 
 func steadyPublisher(t *testing.T, s peers.Service, topic string) *peers.Publisher {
@@ -32,8 +32,8 @@ func steadyPublisher(t *testing.T, s peers.Service, topic string) *peers.Publish
 	return peers.StartPublisher(t, s, peers.CPP, topic, "--count", "6000", "--rate", "20", "--each", "--keep-going")
 }
 
-// carriesOn waits for an event that the publisher has not sent yet.
-func carriesOn(pub *peers.Publisher, sub *peers.Subscriber) {
+// waitNewEvent waits for an event that the publisher has not sent yet.
+func waitNewEvent(pub *peers.Publisher, sub *peers.Subscriber) {
 	next := len(pub.Lines()) + 2
 	sub.WaitFor(fmt.Sprintf("event %d or later", next), func([]string) bool {
 		events := sub.Events()
@@ -66,16 +66,18 @@ func TestFederationUnderIceGridSurvivesNewPorts(t *testing.T) {
 
 	sub := peers.Subscribe(t, west, peers.CPP, "in", "--mode", "oneway")
 	pub := steadyPublisher(t, east, "out")
-	carriesOn(pub, sub)
+	waitNewEvent(pub, sub)
 	for _, server := range []string{"West", "East"} {
 		endpoints := func() string {
 			awaitActive(t, grid, server)
 			return grid.Admin(t, "adapter endpoints "+server+".Publish")
 		}
 		before := endpoints()
-		floetest.Eventually(t, floetest.Patience, func() error { // the system may hand out the same port again
+		// Retry, because the kernel may assign the same port again.
+		floetest.Eventually(t, floetest.Patience, func() error {
 			grid.Admin(t, "server stop "+server)
-			if carriesOn(pub, sub); endpoints() == before {
+			waitNewEvent(pub, sub)
+			if endpoints() == before {
 				return fmt.Errorf("%s is still at %s", server, before)
 			}
 			return nil
@@ -98,11 +100,11 @@ func TestReplicasUnderIceGrid(t *testing.T) {
 	// Two of the three come back, and have to find each other's new ports.
 	createEventually(t, bus, "after")
 	for _, id := range []string{"Bus2", "Bus3"} {
-		awaitTopics(t, located(peers.Service{Manager: "Bus/TopicManager @ " + id + ".TopicManager"}, grid.Locator), "after before")
+		awaitTopics(t, withLocator(peers.Service{Manager: "Bus/TopicManager @ " + id + ".TopicManager"}, grid.Locator), "after before")
 	}
 }
 
-// The steps of docs/migrate-from-icestorm.md, with IceGrid's stock template.
+// This follows the steps of docs/migrate-from-icestorm.md, with IceGrid's stock template.
 func TestMigrationUnderIceGrid(t *testing.T) {
 	t.Parallel()
 	grid := peers.IceGrid(t, "one")
@@ -117,10 +119,10 @@ func TestMigrationUnderIceGrid(t *testing.T) {
 	admin(t, bus, "create A B gone; link A B 5")
 	sub := peers.Subscribe(t, bus, peers.CPP, "B", "--mode", "oneway", "--qos", "retryCount=-1")
 	pub := steadyPublisher(t, bus, "A")
-	carriesOn(pub, sub)
+	waitNewEvent(pub, sub)
 
 	grid.Admin(t, "application update "+descriptor(floetest.Binary()))
-	carriesOn(pub, sub)
+	waitNewEvent(pub, sub)
 	contains(t, admin(t, bus, "links; destroy gone"), "A to B with cost 5")
 	awaitActive(t, grid, "Bus")
 	grid.Admin(t, "server stop Bus")
@@ -128,21 +130,21 @@ func TestMigrationUnderIceGrid(t *testing.T) {
 
 	awaitActive(t, grid, "Bus")
 	grid.Admin(t, "application update "+descriptor("icebox"))
-	awaitTopics(t, bus, "A B gone") // and never changed
+	awaitTopics(t, bus, "A B gone") // floe never modifies the database
 }
 
 // With dynamic registration, the registry forgets the adapters of a stopped server.
-func TestLinkOutlivesAWithdrawnAdapter(t *testing.T) {
+func TestLinkSurvivesUnregisteredAdapter(t *testing.T) {
 	t.Parallel()
 	registry := peers.IceGridRegistry(t)
 	near := floetest.StartNode(t, "n1", "--ice-locator", registry.Locator, "--send-timeout", "1h")
 	config := boxConfig(t, floetest.NewIP(t), "Ice.Default.Locator="+registry.Locator, "IceStorm.InstanceName=Far",
 		"IceStorm.TopicManager.AdapterId=topics", "IceStorm.Publish.AdapterId=events")
 	box := startBox(t, floetest.Binary(), config)
-	far := located(peers.Service{Manager: "Far/TopicManager @ topics"}, registry.Locator)
+	far := withLocator(peers.Service{Manager: "Far/TopicManager @ topics"}, registry.Locator)
 	createEventually(t, far, "in")
 	near.Must("create", "out")
-	call(t, located(harness.Service(near), registry.Locator), "link", "out", "Far/topic.in @ topics")
+	call(t, withLocator(harness.Service(near), registry.Locator), "link", "out", "Far/topic.in @ topics")
 	sub := peers.Subscribe(t, far, peers.CPP, "in")
 	box.Stop()
 	peers.Publish(t, harness.Service(near), peers.CPP, "out")

@@ -10,15 +10,15 @@ import (
 	"floe/scripts/peers"
 )
 
-// federated lets icestormadmin name topics of a real IceStorm (Storm/NAME) and ours (IceStorm/NAME).
-func federated(ours peers.Service, storm *peers.Storm) peers.Service {
+// withBothManagers lets icestormadmin address the topics of a real IceStorm (Storm/NAME) and of floe (IceStorm/NAME).
+func withBothManagers(ours peers.Service, storm *peers.Storm) peers.Service {
 	ours.Properties = []string{"--IceStormAdmin.TopicManager.Ours=" + ours.Manager, "--IceStormAdmin.TopicManager.Theirs=" + storm.Manager}
 	return ours
 }
 
-// crossing publishes on the topic out of one side until the subscriber of the other side's topic in sees an event: where
-// a side was away, an IceStorm throws away what comes within its discard interval.
-func crossing(t *testing.T, from peers.Service, sub *peers.Subscriber) {
+// checkCrossesLink publishes on topic "out" until sub, which is behind a link of cost 2, has received two more events.
+// It publishes continuously because, after an outage, IceStorm discards events for the length of its discard interval.
+func checkCrossesLink(t *testing.T, from peers.Service, sub *peers.Subscriber) {
 	t.Helper()
 	before := len(sub.Events())
 	p := peers.StartPublisher(t, from, peers.CPP, "out", "--count", "0", "--rate", "50", "--cost", "2,3", "--keep-going")
@@ -31,9 +31,9 @@ func crossing(t *testing.T, from peers.Service, sub *peers.Subscriber) {
 	}
 }
 
-// G13: links in both directions with a real IceStorm go on after either side restarted. At another port the IceStorm is
-// not found again: the link is still listed, and can be made again.
-func TestLinksWithARealIceStormOutliveRestarts(t *testing.T) {
+// Links to and from a real IceStorm survive a restart of either side. If IceStorm returns on other ports, the link
+// stays listed but fails until it is recreated.
+func TestLinksWithIceStormSurviveRestarts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	startStorm := func(more ...string) *peers.Storm {
@@ -42,15 +42,15 @@ func TestLinksWithARealIceStormOutliveRestarts(t *testing.T) {
 	}
 	storm := startStorm()
 	n := floetest.StartNode(t, "n1", "--discard-interval", "1s")
-	s := federated(harness.Service(n), storm)
+	s := withBothManagers(harness.Service(n), storm)
 	admin(t, s, "create IceStorm/out IceStorm/in Storm/out Storm/in; link IceStorm/out Storm/in 2; link Storm/out IceStorm/in 2")
 	here := peers.Subscribe(t, s, peers.CPP, "in", "--mode", "oneway", "--qos", "retryCount=-1")
 	there := peers.Subscribe(t, storm.Service, peers.CPP, "in", "--mode", "oneway", "--qos", "retryCount=-1")
 	both := func(what string) {
 		t.Helper()
 		t.Log(what)
-		crossing(t, s, there)
-		crossing(t, storm.Service, here)
+		checkCrossesLink(t, s, there)
+		checkCrossesLink(t, storm.Service, here)
 		if got, want := admin(t, s, "links"), "out to in with cost 2\n"; got != want {
 			t.Errorf("%s: links: got %q, want %q", what, got, want)
 		}
@@ -59,25 +59,25 @@ func TestLinksWithARealIceStormOutliveRestarts(t *testing.T) {
 	n.Kill()
 	n.Start()
 	n.WaitReady()
-	both("ours restarted")
+	both("floe restarted")
 	ports := storm.SamePorts()
 	storm.Kill()
 	storm = startStorm(ports...)
-	both("theirs restarted at the same ports")
+	both("IceStorm restarted at the same ports")
 
 	storm.Stop()
 	storm = startStorm()
 	peers.Publish(t, s, peers.CPP, "out", "--cost", "1")
 	if got := n.Must("links"); !strings.HasPrefix(got, "out to Storm/in with cost 2") {
-		t.Errorf("theirs at other ports: links: %q", got)
+		t.Errorf("IceStorm at other ports: links: %q", got)
 	}
 	harness.WaitMetricEqual(t, n, 1, "floe_topic_receivers_failing", `topic="out"`)
-	s = federated(harness.Service(n), storm)
+	s = withBothManagers(harness.Service(n), storm)
 	admin(t, s, "unlink IceStorm/out Storm/in; link IceStorm/out Storm/in 2")
-	both("theirs at other ports, link made again")
+	both("IceStorm at other ports, link made again")
 }
 
-// G12: a topic elsewhere that gives no link proxy is refused, and leaves nothing behind.
+// Linking to a remote topic that returns no link proxy fails and leaves no state behind.
 func TestLinkToATopicWithoutALinkProxyIsRefused(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
@@ -103,17 +103,17 @@ func TestLinkToATopicWithoutALinkProxyIsRefused(t *testing.T) {
 	floetest.Eventually(t, floetest.Patience, func() error { _, err := n.Status(); return err })
 }
 
-// A real IceStorm keeps the link proxy it was given once. As that names all nodes, its link goes on when the one it uses
-// dies.
-func TestLinkOfARealIceStormGoesOnThroughTheOtherNodes(t *testing.T) {
+// A real IceStorm keeps the link proxy that it got when the link was created. That proxy lists all nodes, so the link
+// survives the loss of the node in use.
+func TestLinkFromIceStormFailsOverToOtherNodes(t *testing.T) {
 	t.Parallel()
 	storm := peers.IceStorm(t, "--instance", "Storm", "Discard.Interval=1")
 	c := harness.StartThreeNodes(t)
-	s := federated(harness.Service(c.Nodes...), storm)
+	s := withBothManagers(harness.Service(c.Nodes...), storm)
 	admin(t, s, "create IceStorm/in Storm/out; link Storm/out IceStorm/in 2")
 	here := peers.Subscribe(t, s, peers.CPP, "in", "--mode", "oneway", "--qos", "retryCount=-1")
 	harness.WaitSubscriberCount(t, c.Nodes, 1)
-	crossing(t, storm.Service, here)
+	checkCrossesLink(t, storm.Service, here)
 	for _, n := range c.Nodes {
 		if harness.MustMetric(t, n, "floe_topic_arrived_total", `topic="in"`) > 0 {
 			n.Kill()
@@ -121,7 +121,7 @@ func TestLinkOfARealIceStormGoesOnThroughTheOtherNodes(t *testing.T) {
 		}
 	}
 	if len(c.Running()) != 2 {
-		t.Fatal("no node took the events")
+		t.Fatal("no node received the events")
 	}
-	crossing(t, storm.Service, here)
+	checkCrossesLink(t, storm.Service, here)
 }

@@ -17,18 +17,19 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// caller calls a topic service, as no stock tool does: a thousand times, and with any name.
-type caller struct {
-	t       *testing.T
-	client  *client.Client
-	manager proto.Proxy
-	topics  map[string]proto.Proxy
-	settled []api.Subscriber // those that were subscribed
+// iceCaller calls a topic service directly. Unlike the stock tools, it is fast enough for thousands of calls and
+// accepts any topic name.
+type iceCaller struct {
+	t          *testing.T
+	client     *client.Client
+	manager    proto.Proxy
+	topics     map[string]proto.Proxy
+	subscribed []api.Subscriber // the subscriptions made so far
 }
 
-func newCaller(t *testing.T, s peers.Service) *caller {
+func newIceCaller(t *testing.T, s peers.Service) *iceCaller {
 	t.Helper()
-	c := &caller{t: t, client: client.New(client.Config{MessageSizeMax: 64 << 20}), manager: parseProxy(t, s.Manager), topics: map[string]proto.Proxy{}}
+	c := &iceCaller{t: t, client: client.New(client.Config{MessageSizeMax: 64 << 20}), manager: parseProxy(t, s.Manager), topics: map[string]proto.Proxy{}}
 	t.Cleanup(func() { c.client.Close(t.Context()) })
 	return c
 }
@@ -42,7 +43,7 @@ func parseProxy(t *testing.T, text string) proto.Proxy {
 	return p
 }
 
-func (c *caller) call(p proto.Proxy, operation string, mode byte, params func([]byte) []byte) proto.Decoder {
+func (c *iceCaller) call(p proto.Proxy, operation string, mode byte, params func([]byte) []byte) proto.Decoder {
 	c.t.Helper()
 	var b []byte
 	if params != nil {
@@ -63,30 +64,30 @@ func (c *caller) call(p proto.Proxy, operation string, mode byte, params func([]
 	return d
 }
 
-func (c *caller) create(name string) {
+func (c *iceCaller) create(name string) {
 	c.t.Helper()
 	d := c.call(c.manager, "create", proto.ModeNormal, func(b []byte) []byte { return proto.AppendString(b, name) })
 	c.topics[name] = d.Proxy()
 }
 
-func (c *caller) link(from string, to proto.Proxy, cost int32) {
+func (c *iceCaller) link(from string, to proto.Proxy, cost int32) {
 	c.t.Helper()
 	c.call(c.topics[from], "link", proto.ModeNormal, func(b []byte) []byte {
 		return proto.AppendInt32(proto.AppendProxy(b, &to, proto.Encoding11), cost)
 	})
 }
 
-func (c *caller) subscribe(topic, proxy string, qos map[string]string) {
+func (c *iceCaller) subscribe(topic, proxy string, qos map[string]string) {
 	c.t.Helper()
 	p := parseProxy(c.t, proxy)
 	c.call(c.topics[topic], "subscribeAndGetPublisher", proto.ModeNormal, func(b []byte) []byte {
 		return proto.AppendProxy(proto.AppendStringDict(b, qos), &p, proto.Encoding11)
 	})
-	c.settled = append(c.settled, api.Subscriber{Topic: topic, Identity: p.Identity.String(), Proxy: p.String(), QoS: qos})
+	c.subscribed = append(c.subscribed, api.Subscriber{Topic: topic, Identity: p.Identity.String(), Proxy: p.String(), QoS: qos})
 }
 
-// listing is what the service says of all its topics: names, links with costs, and who subscribes, links included.
-func (c *caller) listing() []string {
+// listing describes every topic: its name, its links with their costs, and its subscribers, including links.
+func (c *iceCaller) listing() []string {
 	c.t.Helper()
 	d := c.call(c.manager, "retrieveAll", proto.ModeIdempotent, nil)
 	var out []string
@@ -105,11 +106,11 @@ func (c *caller) listing() []string {
 	return out
 }
 
-// oddNames are legal names of topics that are easily spoilt.
+// oddNames are valid topic names that quoting or encoding bugs would corrupt.
 var oddNames = []string{"", "a/b", "/", "new\nline", "tab\t", "  blanks ", "grüße 漢", `"quoted"\`, "-dashed", strings.Repeat("x", 255), "\x01"}
 
-// fill makes a thousand topics, links and subscribers, and some odd ones.
-func fill(c *caller) {
+// populate creates a thousand topics, links and subscribers, plus some with unusual names.
+func populate(c *iceCaller) {
 	const count = 1000
 	for _, name := range oddNames {
 		c.create(name)
@@ -125,7 +126,7 @@ func fill(c *caller) {
 	}
 	for i, name := range oddNames {
 		c.link(name, c.topics[oddNames[(i+1)%len(oddNames)]], -1)
-		if len(name) < 200 { // IceStorm's database has keys of 511 bytes at most
+		if len(name) < 200 { // keys in IceStorm's database are limited to 511 bytes
 			c.link(name, c.topics[name], 0)
 		}
 		c.subscribe(name, "\"odd \\\"sub\\\"\" -D:udp -h 127.0.0.1 -p 9", nil)
@@ -133,22 +134,23 @@ func fill(c *caller) {
 	}
 }
 
-// A whole IceStorm moves in: what the stock tool and calls list afterwards is what they listed before, and its
-// subscribers get events, without having done anything.
-func TestAnIceStormMovesIn(t *testing.T) {
+// After an IceStorm database is imported, floe lists the same topics, links and subscribers as IceStorm did. The
+// subscribers receive events without subscribing again.
+func TestImportOfIceStormDatabaseKeepsGraphAndSubscribers(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	storm := peers.IceStorm(t, "--dir", dir)
-	old := newCaller(t, storm.Service)
-	fill(old)
+	old := newIceCaller(t, storm.Service)
+	populate(old)
 	subs := map[string]*peers.Subscriber{}
 	for topic, mode := range map[string]string{"topic-1": "twoway", "topic-2": "oneway", "topic-3": "ordered", "topic-4": "batch"} {
 		subs[topic] = peers.Subscribe(t, storm.Service, peers.CPP, topic, "--mode", mode, "--identity", "real/"+topic, "--qos", "retryCount=-1")
 	}
 	ports := storm.SamePorts()
 	storm.Stop()
-	storm = peers.IceStorm(t, append([]string{"--dir", dir}, ports...)...) // links are in the order of the database now
-	want, tool := newCaller(t, storm.Service).listing(), admin(t, storm.Service, "topics; links; subscribers topic-1 topic-2 topic-3 topic-4")
+	// After a restart, IceStorm lists links in database order.
+	storm = peers.IceStorm(t, append([]string{"--dir", dir}, ports...)...)
+	want, tool := newIceCaller(t, storm.Service).listing(), admin(t, storm.Service, "topics; links; subscribers topic-1 topic-2 topic-3 topic-4")
 	storm.Stop()
 
 	c := harness.StartThreeNodes(t)
@@ -165,17 +167,17 @@ func TestAnIceStormMovesIn(t *testing.T) {
 	}
 	c.WaitSame()
 	s := harness.Service(n)
-	if diff := cmp.Diff(newCaller(t, s).listing(), want); diff != "" {
+	if diff := cmp.Diff(newIceCaller(t, s).listing(), want); diff != "" {
 		t.Errorf("listing (-floe +IceStorm):\n%.3000s", diff)
 	}
 	if diff := cmp.Diff(admin(t, s, "topics; links; subscribers topic-1 topic-2 topic-3 topic-4"), tool); diff != "" {
 		t.Errorf("icestormadmin (-floe +IceStorm):\n%.3000s", diff)
 	}
-	sameSubscriptions(t, n, old.settled)
+	sameSubscriptions(t, n, old.subscribed)
 	for topic, sub := range subs {
 		peers.Publish(t, s, peers.CPP, topic, "--count", "3")
 		got := seqs(sub.WaitEvents(3))
-		if topic == "topic-1" { // several calls at a time may come in any order
+		if topic == "topic-1" { // concurrent twoway calls may arrive in any order
 			slices.Sort(got)
 		}
 		if !slices.Equal(got, []int{0, 1, 2}) {
@@ -187,7 +189,7 @@ func TestAnIceStormMovesIn(t *testing.T) {
 	}
 }
 
-// sameSubscriptions compares proxy and QoS of each subscriber with those it was subscribed with.
+// sameSubscriptions checks that each subscriber kept its original proxy and QoS.
 func sameSubscriptions(t *testing.T, n *floetest.Node, want []api.Subscriber) {
 	t.Helper()
 	all, err := harness.LocalList[api.Subscriber](n, "/v1/subscribers")
@@ -206,8 +208,8 @@ func sameSubscriptions(t *testing.T, n *floetest.Node, want []api.Subscriber) {
 	}
 }
 
-// What a running service says is topics and links; subscribers are named as what is left out.
-func TestTopicsAndLinksOfARunningIceStorm(t *testing.T) {
+// A running IceStorm reveals only its topics and links. The import names the subscribers that it cannot take over.
+func TestImportFromRunningIceStormOmitsSubscribers(t *testing.T) {
 	t.Parallel()
 	storm := peers.IceStorm(t)
 	admin(t, storm.Service, "create A B; link A B -3")
@@ -225,8 +227,8 @@ func TestTopicsAndLinksOfARunningIceStorm(t *testing.T) {
 	}
 }
 
-// Publishers and subscribers move one by one, as docs/migrate-from-icestorm.md has it: no event is lost, and none comes twice.
-func TestMoveInWithPublishersRunning(t *testing.T) {
+// Publishers and subscribers migrate one by one, as in docs/migrate-from-icestorm.md. No event is lost or duplicated.
+func TestMigrationWithRunningPublishersLosesNoEvents(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	storm := peers.IceStorm(t, "--dir", dir)
@@ -254,13 +256,13 @@ func TestMoveInWithPublishersRunning(t *testing.T) {
 	late.Stop()
 	for name, sub := range map[string]*peers.Subscriber{"news": news, "archive": archive} {
 		for id, p := range map[int]*peers.Publisher{1: stays, 2: moves, 3: moved, 4: late} {
-			wantAll(t, name, sub, id, p.Result())
+			checkAllEvents(t, name, sub, id, p.Result())
 		}
 	}
 }
 
-// wantAll waits until a subscriber has every event of a publisher, each once and in order.
-func wantAll(t *testing.T, name string, sub *peers.Subscriber, publisher int, p peers.Published) {
+// checkAllEvents waits until sub has every event of a publisher, and checks that each arrived once and in order.
+func checkAllEvents(t *testing.T, name string, sub *peers.Subscriber, publisher int, p peers.Published) {
 	t.Helper()
 	var got []int
 	floetest.Eventually(t, floetest.Patience, func() error {
@@ -286,12 +288,12 @@ func wantAll(t *testing.T, name string, sub *peers.Subscriber, publisher int, p 
 	}
 }
 
-// floe takes the place of an IceStorm with its own properties file: same ports, same instance, and its database.
-func TestTheSamePropertiesFile(t *testing.T) {
+// floe replaces an IceStorm by using its properties file, and so gets the same ports, instance name and database.
+func TestNodeReplacesIceStormUsingItsPropertiesFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ip := floetest.NewIP(t)
-	const port, publish = "20000", "20001" // nobody else has the address
+	const port, publish = "20000", "20001" // free, because the IP address is unique
 	storm := peers.IceStorm(t, "--dir", dir, "--instance", "Demo", "--host", ip, "--port", port, "--publish-port", publish, "Flush.Timeout=100")
 	admin(t, storm.Service, "create A B; link A B 5")
 	sub := peers.Subscribe(t, storm.Service, peers.CPP, "B", "--mode", "batch", "--identity", "s1", "--qos", "retryCount=-1")
@@ -312,9 +314,9 @@ func TestTheSamePropertiesFile(t *testing.T) {
 	sub.WaitEvents(1)
 }
 
-// Clients move one by one while topics are linked both ways, as docs/migrate-from-icestorm.md has it: every event reaches the old copy
-// of a subscriber, the new one, or both.
-func TestMoveInByLinksBothWays(t *testing.T) {
+// Clients migrate one by one while the topics are linked in both directions, as in docs/migrate-from-icestorm.md. Every
+// event reaches the old instance of a subscriber, the new one, or both.
+func TestMigrationOverBridgeLosesNoEvents(t *testing.T) {
 	t.Parallel()
 	storm := peers.IceStorm(t)
 	admin(t, storm.Service, "create news")
@@ -357,7 +359,7 @@ func TestMoveInByLinksBothWays(t *testing.T) {
 				}
 			}
 			if len(have) != got.Count || got.Errors > 0 {
-				return fmt.Errorf("publisher %d: %+v, %d events came", id, got, len(have))
+				return fmt.Errorf("publisher %d: %+v, %d events arrived", id, got, len(have))
 			}
 			return nil
 		})
@@ -370,8 +372,8 @@ func TestMoveInByLinksBothWays(t *testing.T) {
 	}
 }
 
-// The IceStorm may be gone already when its links are to go: those that lead to it do, others stay.
-func TestLinksToAnIceStormThatIsGoneAreRemoved(t *testing.T) {
+// "import bridge --undo" works after IceStorm is gone. It removes the links to IceStorm and keeps the others.
+func TestBridgeUndoWorksAfterIceStormIsGone(t *testing.T) {
 	t.Parallel()
 	storm := peers.IceStorm(t)
 	admin(t, storm.Service, "create A B")
@@ -392,8 +394,8 @@ func TestLinksToAnIceStormThatIsGoneAreRemoved(t *testing.T) {
 	}
 }
 
-// A link of a topic to itself has the identity of the link that would be made, and is left alone.
-func TestATopicLinkedToItselfIsNotLinkedBothWays(t *testing.T) {
+// A topic's link to itself has the same identity as the bridge link would have, so the bridge must not touch it.
+func TestBridgeRefusesTopicLinkedToItself(t *testing.T) {
 	t.Parallel()
 	storm := peers.IceStorm(t)
 	admin(t, storm.Service, "create A; link A A 3")

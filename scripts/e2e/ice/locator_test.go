@@ -10,14 +10,14 @@ import (
 	"floe/scripts/peers"
 )
 
-// located is the service for programs that know a locator.
-func located(s peers.Service, locator string) peers.Service {
+// withLocator returns s with a default locator set for its clients.
+func withLocator(s peers.Service, locator string) peers.Service {
 	s.Properties = append(s.Properties, "--Ice.Default.Locator="+locator)
 	return s
 }
 
-// A subscriber and a linked topic that are known by an adapter's id are found through a real IceGrid registry, and again
-// after they came back at another port.
+// A subscriber and a link target with indirect proxies are resolved through a real IceGrid registry, and are resolved
+// again after they restart on other ports.
 func TestIndirectSubscribersAndLinkTargets(t *testing.T) {
 	t.Parallel()
 	registry := peers.IceGridRegistry(t)
@@ -29,34 +29,34 @@ func TestIndirectSubscribersAndLinkTargets(t *testing.T) {
 	}
 	storm := startStorm()
 	n := floetest.StartNode(t, "n1", "--ice-locator", registry.Locator, "--discard-interval", "1s")
-	s := located(federated(harness.Service(n), storm), registry.Locator)
+	s := withLocator(withBothManagers(harness.Service(n), storm), registry.Locator)
 	admin(t, s, "create IceStorm/out elsewhere Storm/in; link IceStorm/out Storm/in 2")
 	sub := peers.Subscribe(t, s, peers.CPP, "out", "--adapter", "sub", "--identity", "s1", "--mode", "oneway", "--qos", "retryCount=-1")
-	there := peers.Subscribe(t, located(storm.Service, registry.Locator), peers.CPP, "in", "--mode", "oneway", "--qos", "retryCount=-1")
-	if got := answer(t, call(t, s, "links", "out"), "link"); !strings.Contains(got, "@ storm") {
+	there := peers.Subscribe(t, withLocator(storm.Service, registry.Locator), peers.CPP, "in", "--mode", "oneway", "--qos", "retryCount=-1")
+	if got := lineValue(t, call(t, s, "links", "out"), "link"); !strings.Contains(got, "@ storm") {
 		t.Fatalf("the link's target is not indirect: %s", got)
 	}
-	crossing(t, s, there)
+	checkCrossesLink(t, s, there)
 	sub.WaitEvents(2)
 
 	sub.Kill()
 	storm.Kill()
 	startStorm()
 	back := peers.Subscribe(t, s, peers.CPP, "elsewhere", "--adapter", "sub", "--identity", "s1", "--mode", "oneway")
-	crossing(t, s, there)
+	checkCrossesLink(t, s, there)
 	back.WaitEvents(1)
 }
 
-// floe is a locator itself: a program that knows only that finds whichever nodes live now.
-func TestProgramsThatKnowOnlyFloesLocator(t *testing.T) {
+// floe also acts as an Ice locator. A client that is configured with only that locator finds the live nodes.
+func TestBuiltInLocatorResolvesLiveNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	locator := "floe/Locator"
 	for _, n := range c.Nodes {
 		locator += ":" + harness.Endpoint("tcp", n.IP, floetest.IcePort)
 	}
-	indirect := located(peers.Service{Manager: "IceStorm/TopicManager @ floe"}, locator)
-	wellKnown := located(peers.Service{Manager: "IceStorm/TopicManager"}, locator)
+	indirect := withLocator(peers.Service{Manager: "IceStorm/TopicManager @ floe"}, locator)
+	wellKnown := withLocator(peers.Service{Manager: "IceStorm/TopicManager"}, locator)
 	admin(t, indirect, "create A B; link A B 0")
 	c.WaitSame()
 	c.Nodes[1].Kill()
@@ -71,8 +71,8 @@ func TestProgramsThatKnowOnlyFloesLocator(t *testing.T) {
 	}
 }
 
-// Nodes register at a real IceGrid registry, alone and as a replica group, again after it came back empty, and withdraw
-// on a clean stop.
+// Nodes register with a real IceGrid registry, individually and as a replica group. They register again after the
+// registry restarts empty, and unregister on a clean stop.
 func TestNodesRegisterAtAnIceGridRegistry(t *testing.T) {
 	t.Parallel()
 	port := freePort(t)
@@ -102,7 +102,7 @@ func TestNodesRegisterAtAnIceGridRegistry(t *testing.T) {
 			registered(r, "floe-"+n.ID, n.IP)
 		}
 		for _, id := range []string{"floe-n1", "floes"} {
-			s := located(peers.Service{Manager: "IceStorm/TopicManager @ " + id}, r.Locator)
+			s := withLocator(peers.Service{Manager: "IceStorm/TopicManager @ " + id}, r.Locator)
 			if got := admin(t, s, "topics"); got != "A\n" {
 				t.Errorf("topics @ %s: %q", id, got)
 			}

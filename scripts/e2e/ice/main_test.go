@@ -19,14 +19,14 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// moveAll gives every node, none of which may run, another address.
+// moveAll gives every node a new address. The nodes must be stopped.
 func moveAll(c *floetest.Cluster) {
 	for _, n := range c.Nodes {
 		n.Move()
 	}
 }
 
-// admin has the stock icestormadmin run commands that have to succeed, and returns what they print.
+// admin runs commands with the stock icestormadmin and returns their output. Any error fails the test.
 func admin(t testing.TB, s peers.Service, commands ...string) string {
 	t.Helper()
 	stdout, stderr, exit := peers.Admin(t, s.Manager, append(slices.Clone(s.Properties), commands...)...)
@@ -36,7 +36,7 @@ func admin(t testing.TB, s peers.Service, commands ...string) string {
 	return stdout
 }
 
-// call has icepeer make a call that has to succeed, and returns the lines it prints.
+// call makes a call with icepeer and returns its output lines. Any error fails the test.
 func call(t testing.TB, s peers.Service, words ...string) []string {
 	t.Helper()
 	lines, exit := peers.Call(t, s, words...)
@@ -46,8 +46,8 @@ func call(t testing.TB, s peers.Service, words ...string) []string {
 	return lines
 }
 
-// answer is what a call that prints one line `WORD REST` says behind the word.
-func answer(t testing.TB, lines []string, word string) string {
+// lineValue finds the line of the form `WORD REST` and returns REST.
+func lineValue(t testing.TB, lines []string, word string) string {
 	t.Helper()
 	for _, line := range lines {
 		if rest, ok := strings.CutPrefix(line, word+" "); ok {
@@ -58,7 +58,7 @@ func answer(t testing.TB, lines []string, word string) string {
 	return ""
 }
 
-// subscribersOf returns the identities of a topic's subscribers, links left out, in the node's own copy.
+// subscribersOf returns the identities of a topic's subscribers in the node's local replica, excluding links.
 func subscribersOf(n *floetest.Node, topic string) ([]string, error) {
 	all, err := harness.LocalList[api.Subscriber](n, "/v1/subscribers")
 	out := []string{}
@@ -70,7 +70,7 @@ func subscribersOf(n *floetest.Node, topic string) ([]string, error) {
 	return out, err
 }
 
-// waitSubscribers waits until the topic has exactly those subscribers in the copy of every node.
+// waitSubscribers waits until the topic has exactly the given subscribers in every node's local replica.
 func waitSubscribers(t testing.TB, nodes []*floetest.Node, topic string, want ...string) {
 	t.Helper()
 	for _, n := range nodes {
@@ -84,7 +84,7 @@ func waitSubscribers(t testing.TB, nodes []*floetest.Node, topic string, want ..
 	}
 }
 
-// costs are the costs of events as they stand, "-" where an event has none.
+// costs returns the unparsed cost of each event, or "-" for an event without one.
 func costs(events []peers.Event) []string {
 	out := []string{}
 	for _, e := range events {
@@ -93,7 +93,7 @@ func costs(events []peers.Event) []string {
 	return out
 }
 
-// seqs are the numbers of events.
+// seqs returns the sequence number of each event.
 func seqs(events []peers.Event) []int {
 	out := []int{}
 	for _, e := range events {
@@ -102,12 +102,12 @@ func seqs(events []peers.Event) []int {
 	return out
 }
 
-// freePort is a port of 127.0.0.1 for a peer that comes back at the same place.
+// freePort returns an unused port on 127.0.0.1, for a process that must restart at the same address.
 func freePort(t testing.TB) string { return strconv.Itoa(peers.FreePort(t, "127.0.0.1")) }
 
-// silentHost returns an address where connections are neither made nor refused, as behind a firewall that drops
-// packets: a listener whose queue of connections is full and stays so.
-func silentHost(t testing.TB) (host string, port string) {
+// blackholeAddress returns an address at which connection attempts hang, as they do behind a firewall that drops
+// packets. It is a listener whose accept queue stays full.
+func blackholeAddress(t testing.TB) (host string, port string) {
 	t.Helper()
 	address := harness.ListenWithBacklog(t, 0).Addr().String()
 	for range 16 {
@@ -121,6 +121,6 @@ func silentHost(t testing.TB) (host string, port string) {
 		}
 		t.Cleanup(func() { c.Close() })
 	}
-	t.Fatal("a listener with a full queue still takes connections")
+	t.Fatal("a listener with a full queue still accepts connections")
 	return "", ""
 }

@@ -12,8 +12,9 @@ import (
 	"floe/transport/http/api"
 )
 
-// The federation of the IceStorm manual, on one node, with publishers in three languages and subscribers in two.
-func TestManualFederation(t *testing.T) {
+// This runs the federation example of the IceStorm manual on one node, with publishers in three languages and
+// subscribers in two.
+func TestFederationExampleOnOneNode(t *testing.T) {
 	t.Parallel()
 	s := harness.Service(floetest.StartNode(t, "n1", "--ice-ws", ":"+harness.WSPort))
 	peers.MakeManualGraph(t, s)
@@ -22,9 +23,9 @@ func TestManualFederation(t *testing.T) {
 	peers.CheckManualOutcome(t, peers.JavaScript, peers.CPP, s)
 }
 
-// The same on three nodes, each topic used through another node; and again, with nothing done to it, after all three
-// were killed and came back elsewhere. The topics keep their identities.
-func TestManualFederationIsThereAfterAllNodesDiedAndMoved(t *testing.T) {
+// This runs the example on three nodes, with each topic used through a different node. It runs again, with no
+// reconfiguration, after all nodes were killed and restarted at new addresses. Topics keep their identities.
+func TestFederationExampleSurvivesMoveOfAllNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, "--ice-ws", ":"+harness.WSPort)
 	peers.MakeManualGraph(t, harness.Service(c.Nodes[1]))
@@ -45,7 +46,7 @@ func TestManualFederationIsThereAfterAllNodesDiedAndMoved(t *testing.T) {
 	checkManual(t, c)
 }
 
-// checkManual lets every node be the one that is published to, with another language each.
+// checkManual runs the example three times, each time publishing to a different node in a different language.
 func checkManual(t *testing.T, c *floetest.Cluster) {
 	t.Helper()
 	c.WaitSame()

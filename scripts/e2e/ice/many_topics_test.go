@@ -16,8 +16,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// W14: ten thousand topics on three nodes are listed by the stock tool, and the last thousand were made as easily as the
-// first. That is measured in processor time, which does not depend on what else the machine does.
+// icestormadmin lists 10,000 topics on three nodes, and creating the last thousand costs about as much as creating the
+// first. The cost is measured in CPU time, which does not depend on the machine's load.
 func TestTenThousandTopicsOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
@@ -42,17 +42,18 @@ func TestTenThousandTopicsOnThreeNodes(t *testing.T) {
 	c.WaitSame()
 	for _, n := range c.Nodes {
 		if got := admin(t, harness.Service(n), "topics"); got != strings.Join(want, "\n")+"\n" {
-			t.Errorf("%s: the stock tool lists %d topics", n.ID, strings.Count(got, "\n"))
+			t.Errorf("%s: icestormadmin lists %d topics", n.ID, strings.Count(got, "\n"))
 		}
 		if got := harness.List[api.Topic](n, t, "topics"); len(got) != len(want) {
 			t.Errorf("%s: %d topics", n.ID, len(got))
 		}
 	}
-	// The proxies of so long a list have fewer endpoints, and still work.
+	// The proxies in such a long list have fewer endpoints, but still work.
 	peers.Publish(t, harness.Service(c.Nodes[1]), peers.CPP, "last-999")
 }
 
-// cpuTime is what the nodes' processes have used of the processors, exact to 10 ms (proc_pid_stat(5), utime and stime).
+// cpuTime returns the total CPU time of the nodes' processes, at 10 ms resolution (utime and stime in
+// proc_pid_stat(5)).
 func cpuTime(t *testing.T, nodes []*floetest.Node) time.Duration {
 	t.Helper()
 	var sum time.Duration

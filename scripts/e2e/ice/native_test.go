@@ -11,9 +11,9 @@ import (
 	"floe/scripts/peers"
 )
 
-// A native subscriber on one node gets what Ice programs publish on another, also over a link; and Ice programs get what
-// floe pub publishes, as one sequence of bytes or as one string.
-func TestNativeAndIceProgramsMeet(t *testing.T) {
+// An HTTP ("native") subscriber on one node gets the events that Ice clients publish on another, even over a link. Ice
+// subscribers get the events of "floe pub" as one byte sequence or one string.
+func TestHTTPAndIceClientsExchangeEvents(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -27,7 +27,7 @@ func TestNativeAndIceProgramsMeet(t *testing.T) {
 		native <- o
 	}()
 	harness.WaitMetricEqual(t, n1, 1, "floe_native_subscribers")
-	// The other nodes learn of the subscriber a moment later: what was published before that is not meant for it.
+	// Publish continuously, because the other nodes learn of the subscriber with a short delay.
 	pub := peers.StartPublisher(t, harness.Service(n2), peers.CPP, "A", "--count", "0", "--rate", "20", "--cost", "6,4", "--op", "mark",
 		"--publisher-kind", "local")
 	o := <-native
@@ -55,8 +55,8 @@ func TestNativeAndIceProgramsMeet(t *testing.T) {
 	}
 }
 
-// A native subscriber goes on at another node of its list when its own dies, and says that events may be missing.
-func TestNativeSubscriberOutlivesItsNode(t *testing.T) {
+// When its node dies, "floe sub" resumes on the next node in its list and warns that events may be missing.
+func TestHTTPSubscriberFailsOverWhenItsNodeIsKilled(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -81,6 +81,6 @@ func TestNativeSubscriberOutlivesItsNode(t *testing.T) {
 		t.Fatalf("got %v, want %q", o, want)
 	}
 	if want := "events may be missing: the event stream from " + n1.HTTP() + " ended"; !strings.Contains(o.Stderr, want) || !strings.Contains(o.Stderr, "resumed on "+n2.HTTP()) {
-		t.Errorf("stderr %q, want %q and who goes on", o.Stderr, want)
+		t.Errorf("stderr %q, want %q and the next node's address", o.Stderr, want)
 	}
 }

@@ -59,11 +59,11 @@ func cutOff(t *testing.T, endpoints ...string) (heal func()) {
 func TestNetworkCuts(t *testing.T) {
 	t.Parallel()
 	inOwnNetwork(t, func() {
-		together(t, map[string]func(*testing.T){
+		runConcurrently(t, map[string]func(*testing.T){
 			"subscribers":         func(t *testing.T) { differential(t, cutSubscribers) },
 			"publishers":          func(t *testing.T) { differential(t, cutPublishers) },
 			"link":                func(t *testing.T) { differential(t, cutLink) },
-			"beyond send timeout": lastingCut,
+			"beyond send timeout": cutBeyondSendTimeout,
 		})
 	})
 }
@@ -71,7 +71,7 @@ func TestNetworkCuts(t *testing.T) {
 // publishDuringCut publishes the events 1 to 50 while the endpoints are cut off.
 func (b broker) publishDuringCut(t *testing.T, endpoints ...string) {
 	defer cutOff(t, endpoints...)()
-	b.publish(t, 50, "--seq-start", "1", "--rate", fmt.Sprint(50/disturbance.Seconds()))
+	b.publish(t, 50, "--seq-start", "1", "--rate", fmt.Sprint(50/outageDuration.Seconds()))
 }
 
 func cutSubscribers(t *testing.T, b broker) received {
@@ -92,7 +92,7 @@ func cutSubscribers(t *testing.T, b broker) received {
 
 // publishEndpoints returns the endpoints of the publisher of T.
 func publishEndpoints(t *testing.T, s peers.Service) string {
-	_, endpoints, _ := strings.Cut(answer(t, call(t, s, "proxies", "T"), "publisher"), ":")
+	_, endpoints, _ := strings.Cut(lineValue(t, call(t, s, "proxies", "T"), "publisher"), ":")
 	return endpoints
 }
 
@@ -101,24 +101,24 @@ func cutPublishers(t *testing.T, b broker) received {
 	wait := b.startPublishers(t, 1, 50, "--mode", "oneway", "--rate", "5", "--size", "100000")
 	s.WaitEvents(len(iceTransports))
 	heal := cutOff(t, endpoints)
-	time.Sleep(disturbance)
+	time.Sleep(outageDuration)
 	heal()
 	wait()
-	return b.collect(t, audience{"oneway": s}, 50*len(iceTransports))
+	return b.collect(t, subscriberSet{"oneway": s}, 50*len(iceTransports))
 }
 
 func cutLink(t *testing.T, b broker) received {
 	far := peers.IceStorm(t, "--instance", "Far", "--host", floetest.NewIP(t)).Service
 	s := peers.Subscribe(t, far, peers.CPP, "T", "--create", "--mode", "ordered")
-	call(t, b.Service, "link", "T", answer(t, call(t, far, "proxies", "T"), "topic"))
+	call(t, b.Service, "link", "T", lineValue(t, call(t, far, "proxies", "T"), "topic"))
 	b.publish(t, 1)
 	s.WaitEvents(1)
 	b.publishDuringCut(t, publishEndpoints(t, far))
-	return b.collect(t, audience{"behind the link": s}, 51)
+	return b.collect(t, subscriberSet{"behind the link": s}, 51)
 }
 
-// lastingCut checks that events which are given up with their connection count as dropped, and never as delivered.
-func lastingCut(t *testing.T) {
+// cutBeyondSendTimeout checks that the events on a connection that times out count as dropped, and never as delivered.
+func cutBeyondSendTimeout(t *testing.T) {
 	n := floetest.StartNode(t, "n1", "--send-timeout", "5s")
 	b := broker{Service: harness.Service(n)}
 	s := b.subscribe(t, "--create", "--mode", "oneway", "--qos", "retryCount=-1")

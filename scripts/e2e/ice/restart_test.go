@@ -20,8 +20,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// X03: all topics, links, costs, subscribers and their QoS are back after all nodes were killed, and all deliver.
-func TestWholeGraphIsBackAfterAKill(t *testing.T) {
+// All topics, links, costs, subscribers and QoS settings survive a kill of all nodes, and every node delivers events.
+func TestGraphSurvivesKillOfAllNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, "--flush-interval", "50ms")
 	s := harness.Service(c.Nodes[0])
@@ -46,21 +46,22 @@ func TestWholeGraphIsBackAfterAKill(t *testing.T) {
 	for i, name := range names {
 		peers.Publish(t, harness.Service(c.Nodes[i%3]), peers.CPP, name, "--cost", "100", "--publisher-kind", "local")
 	}
-	// Each topic gets its own event, and those of links of cost 0.
+	// Each topic gets its own event, plus the events that cross links of cost 0.
 	want := []string{"t1", "t2", "t3", "t3", "t4", "t5", "t5"}
 	for _, sub := range subs {
 		var got []string
 		for _, e := range sub.WaitEvents(len(want)) {
 			got = append(got, e.Topic)
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 }
 
-// X04: a subscriber that moved while a node was down is found by that node at its new address only.
-func TestNodeThatMissedASubscribersMove(t *testing.T) {
+// If a subscriber moves while a node is down, that node later delivers only to the new address.
+func TestRestartedNodeUsesSubscribersNewAddress(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	n1, n3 := c.Nodes[0], c.Nodes[2]
@@ -85,9 +86,9 @@ func TestNodeThatMissedASubscribersMove(t *testing.T) {
 	}
 }
 
-// X06, X10: without a quorum a subscribe ends within its limit; with it the same identity can be subscribed, once, and
-// nobody has to restart a node.
-func TestSubscribeWithoutQuorum(t *testing.T) {
+// Without quorum, a subscribe call fails in bounded time. Once quorum is back, the same identity can subscribe exactly
+// once, and no node needs a restart.
+func TestSubscribeFailsWithoutQuorumAndWorksAfterwards(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	leader, followers := c.WaitLeader(), c.Followers()
@@ -120,8 +121,8 @@ func TestSubscribeWithoutQuorum(t *testing.T) {
 	waitSubscribers(t, c.Nodes, "A", "s1")
 }
 
-// G10, X09: destroying a topic races with subscribing to it and linking it, through three nodes. Nothing of it comes
-// back, also not after a restart of all.
+// Destroying a topic races with subscribing to it and linking it, on three different nodes. No trace of the topic
+// remains, even after all nodes restart.
 func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 	t.Parallel()
 	const rounds = 200
@@ -164,10 +165,10 @@ func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 			linked++
 		}
 	}
-	t.Logf("of %d rounds %d subscribed and %d linked before the topic went", rounds, subscribed, linked)
+	t.Logf("of %d rounds %d subscribed and %d linked before the topic was destroyed", rounds, subscribed, linked)
 	checkOnlyU := func() {
 		t.Helper()
-		defer showCopies(t, c)
+		defer logReplicas(t, c)
 		c.WaitSame()
 		for _, n := range c.Nodes {
 			if got := n.Must("topics") + n.Must("links") + n.Must("subscribers"); got != "u\n" {
@@ -181,8 +182,8 @@ func TestDestroyRacesWithSubscribeAndLink(t *testing.T) {
 	checkOnlyU()
 }
 
-// showCopies shows each node's own copy where the test failed.
-func showCopies(t *testing.T, c *floetest.Cluster) {
+// logReplicas logs each node's local replica if the test failed.
+func logReplicas(t *testing.T, c *floetest.Cluster) {
 	if !t.Failed() {
 		return
 	}
@@ -194,19 +195,19 @@ func showCopies(t *testing.T, c *floetest.Cluster) {
 	}
 }
 
-// X12: a node with calls outstanding to hosts that answer nothing stops within its limit.
-func TestStopWithSubscribersAtSilentHosts(t *testing.T) {
+// A node stops within --stop-timeout even if calls to unresponsive hosts are in flight.
+func TestUnresponsiveSubscribersDoNotBlockStop(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1", "--stop-timeout", "2s")
 	s := harness.Service(n)
 	admin(t, s, "create A")
-	host, port := silentHost(t)
+	host, port := blackholeAddress(t)
 	for i := range 20 {
 		call(t, s, "subscribe", "A", fmt.Sprintf("s%d -t:%s", i, harness.Endpoint("tcp", host, port)), "retryCount=-1")
 	}
 	peers.Publish(t, s, peers.CPP, "A", "--count", "10")
 	floetest.CheckTime(t, "the stop", harness.Duration(n.Stop), 20*time.Second) // the calls are retried forever
 	if !strings.Contains(n.Log(), "200 events were left undelivered") {
-		t.Errorf("it does not say what was left:\n%s", n.Tail())
+		t.Errorf("the log lacks the count of undelivered events:\n%s", n.Tail())
 	}
 }

@@ -15,16 +15,16 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// R13: a node that comes back takes no event before it has all of its state, from snapshot and log: each one that it
-// answers reaches the subscriber that came last, and none an older set of them.
-func TestNoEventBeforeTheWholeState(t *testing.T) {
+// A restarting node accepts no event until it has restored both its snapshot and its log. Every event that it
+// acknowledges therefore reaches the most recently added subscriber.
+func TestRestartingNodeAcceptsNoEventBeforeStateIsRestored(t *testing.T) {
 	t.Parallel()
 	c := floetest.StartCluster(t, 1, "--snapshot-threshold", "40", "--snapshot-interval", "100ms")
 	n := c.Nodes[0]
 	admin(t, harness.Service(n), "create A")
 	table := harness.TempFile(t, manyRoutes(20_000))
 	n.Must("routes", "load", table)
-	// Entries before and after the snapshot: the first subscribers are in it, the collector is not.
+	// The first subscribers end up in the snapshot, while the collector is only in the log.
 	topic, conn := proto.Identity{Category: "IceStorm", Name: "topic.A"}, harness.DialIce(t, n)
 	for i := range 50 {
 		early, err := proto.ParseProxy(fmt.Sprintf("early%d -o:tcp -h 127.0.0.1 -p 9", i))
@@ -43,24 +43,24 @@ func TestNoEventBeforeTheWholeState(t *testing.T) {
 	const rounds, each = 3, 100
 	for round := range uint32(rounds) {
 		n.Kill()
-		answered := make(chan int, 1)
+		acked := make(chan int, 1)
 		ctx, cancel := context.WithTimeout(t.Context(), floetest.Patience)
-		go func() { answered <- publishFrom(ctx, n.Ice(), publisher.Identity, round*each, each) }()
+		go func() { acked <- publishFrom(ctx, n.Ice(), publisher.Identity, round*each, each) }()
 		n.Start()
-		if got := <-answered; got != each {
-			t.Fatalf("round %d: %d of %d events were answered", round, got, each)
+		if got := <-acked; got != each {
+			t.Fatalf("round %d: %d of %d events were acknowledged", round, got, each)
 		}
 		cancel()
 		events.waitFor(t, int(round+1)*each)
 	}
-	if got, doubled := events.count(); got != rounds*each || doubled > 0 {
-		t.Errorf("%d events came, %d copies too many, want each of %d once", got, doubled, rounds*each)
+	if got, duplicates := events.count(); got != rounds*each || duplicates > 0 {
+		t.Errorf("events = %d with %d duplicates, want %d without duplicates", got, duplicates, rounds*each)
 	}
 }
 
-// A node that waits for the cluster it is to join sends Ice clients on to other nodes, and says over HTTP what is wrong, at
-// once; it serves both when it is in.
-func TestNodeInNoClusterSendsClientsOn(t *testing.T) {
+// A node that has not joined its cluster yet closes Ice and RMR connections, so that clients try other nodes, and
+// returns an error over HTTP at once. It serves clients after it has joined.
+func TestNodeTurnsClientsAwayUntilItHasJoined(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	admin(t, harness.Service(n), "create A")
@@ -90,15 +90,15 @@ func TestNodeInNoClusterSendsClientsOn(t *testing.T) {
 	lost.Must("pub", "A", "x")
 }
 
-// publishFrom publishes events with numbers from first on, from the moment that somebody listens there, and returns how
-// many were answered before one was not.
-func publishFrom(ctx context.Context, address string, publisher proto.Identity, first uint32, count int) (answered int) {
-	again := time.NewTicker(time.Millisecond)
-	defer again.Stop()
+// publishFrom connects as soon as address accepts connections, and publishes count events numbered from first. It
+// returns how many were acknowledged before the first failure.
+func publishFrom(ctx context.Context, address string, publisher proto.Identity, first uint32, count int) (acked int) {
+	retry := time.NewTicker(time.Millisecond)
+	defer retry.Stop()
 	conn, err := ice.Dial(address, floetest.Patience)
 	for err != nil { // refused until the node listens
 		select {
-		case <-again.C:
+		case <-retry.C:
 			conn, err = ice.Dial(address, floetest.Patience)
 		case <-ctx.Done():
 			return 0
@@ -106,22 +106,22 @@ func publishFrom(ctx context.Context, address string, publisher proto.Identity, 
 	}
 	defer conn.Close()
 	for i := range count {
-		if _, err := conn.Call(ice.Request{Identity: publisher, Operation: "event", Encaps: numbered(first + uint32(i))}, floetest.Patience); err != nil {
+		if _, err := conn.Call(ice.Request{Identity: publisher, Operation: "event", Encaps: encodeEvent(first + uint32(i))}, floetest.Patience); err != nil {
 			return i
 		}
 	}
 	return count
 }
 
-// numbered is an event as icepeer makes them: a sequence of 8 bytes of time, its number, and 4 bytes more.
-func numbered(n uint32) []byte {
+// encodeEvent encodes an event as icepeer does: an 8-byte timestamp, the sequence number and 4 more bytes.
+func encodeEvent(n uint32) []byte {
 	b, start := proto.BeginEncapsulation(nil, proto.Encoding11)
 	b = append(proto.AppendSize(b, 16), make([]byte, 8)...)
 	b = binary.LittleEndian.AppendUint32(b, n)
 	return proto.EndEncapsulation(append(b, 0, 0, 0, 0), start)
 }
 
-// manyRoutes is a table of that many entries.
+// manyRoutes returns a table with the given number of entries.
 func manyRoutes(entries int) string {
 	var b strings.Builder
 	b.WriteString("newrt|start\n")

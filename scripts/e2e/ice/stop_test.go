@@ -13,7 +13,7 @@ import (
 	"floe/scripts/peers"
 )
 
-// A clean stop delivers what is queued, batches that wait for their flush included.
+// A clean stop delivers all queued events, including batches that have not been flushed yet.
 func TestStopDeliversWhatIsQueued(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1", "--flush-interval", "1h")
@@ -26,15 +26,15 @@ func TestStopDeliversWhatIsQueued(t *testing.T) {
 	sub.WaitEvents(50)
 }
 
-// A reader of an event stream that stands still, and a request that never
-// ends, take no time from others at a clean stop; what they missed is counted.
-func TestStopWithClientsThatStandStill(t *testing.T) {
+// A stalled event stream and an unfinished request do not hold up other subscribers during a clean stop. The events
+// that the stream missed are counted.
+func TestStalledClientsDoNotBlockDeliveryAtStop(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1", "--flush-interval", "1h", "--stop-timeout", "8s")
 	s := harness.Service(n)
 	admin(t, s, "create A B")
-	still(t, n, "GET /v1/events?topic=B HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	still(t, n, "POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 20\r\n\r\n{")
+	sendAndStall(t, n, "GET /v1/events?topic=B HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	sendAndStall(t, n, "POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 20\r\n\r\n{")
 	harness.WaitMetricEqual(t, n, 1, "floe_native_subscribers")
 	for range 120 {
 		n.Must("pub", "B", strings.Repeat("x", 100_000))
@@ -44,26 +44,27 @@ func TestStopWithClientsThatStandStill(t *testing.T) {
 	n.Stop()
 	sub.WaitEvents(50)
 	if log := n.Log(); !strings.Contains(log, "events were left undelivered") {
-		t.Errorf("the last line does not say what was left:\n%s", n.Tail())
+		t.Errorf("the log lacks the count of undelivered events:\n%s", n.Tail())
 	}
 }
 
-// A subscriber that never answers costs a stop its limit and no more.
-func TestStopTakesNoLongerThanItMay(t *testing.T) {
+// A subscriber that never replies delays a stop by at most --stop-timeout.
+func TestStopTimeoutLimitsWaitForHungSubscriber(t *testing.T) {
 	t.Parallel()
-	n := floetest.StartNode(t, "n1", "--stop-timeout", "4s", "--send-timeout", "1h") // only the first can end the stop
+	// The send timeout is so long that only the stop timeout can end the stop.
+	n := floetest.StartNode(t, "n1", "--stop-timeout", "4s", "--send-timeout", "1h")
 	s := harness.Service(n)
 	admin(t, s, "create A")
 	peers.Subscribe(t, s, peers.CPP, "A", "--mode", "twoway", "--behaviour", "hang")
 	peers.Publish(t, s, peers.CPP, "A", "--count", "20")
 	floetest.CheckTime(t, "the stop", harness.Duration(n.Stop), 20*time.Second)
 	if !strings.Contains(n.Log(), "stopped; 20 events were left undelivered") {
-		t.Errorf("the last line does not say what was left:\n%s", n.Tail())
+		t.Errorf("the log lacks the count of undelivered events:\n%s", n.Tail())
 	}
 }
 
-// still sends a request and then neither reads nor writes.
-func still(t *testing.T, n *floetest.Node, request string) {
+// sendAndStall sends a request and then neither reads nor writes.
+func sendAndStall(t *testing.T, n *floetest.Node, request string) {
 	t.Helper()
 	conn, err := net.Dial("tcp", n.HTTP())
 	if err != nil {
@@ -75,7 +76,7 @@ func still(t *testing.T, n *floetest.Node, request string) {
 	}
 }
 
-// A drained node lets its publisher move to another, and loses nothing.
+// Draining a node moves its publisher to another node without losing events.
 func TestDrainLosesNothing(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
@@ -90,7 +91,8 @@ func TestDrainLosesNothing(t *testing.T) {
 		}
 	}
 	used.Must("drain")
-	floetest.Eventually(t, floetest.Patience, func() error { // the publisher is told to go a moment later
+	// The node disconnects the publisher after a short delay.
+	floetest.Eventually(t, floetest.Patience, func() error {
 		before := harness.MustMetric(t, used, "floe_topic_published_total", `topic="A"`)
 		events.waitMore(t, 100)
 		if got := harness.MustMetric(t, used, "floe_topic_published_total", `topic="A"`); got != before {
@@ -101,7 +103,7 @@ func TestDrainLosesNothing(t *testing.T) {
 	pub.Stop()
 	got := pub.Result()
 	events.waitFor(t, got.Acked)
-	if n, doubled := events.count(); got.Errors != 0 || n != got.Acked || doubled != 0 {
-		t.Errorf("of %d events (%d errors) %d came, and %d copies too many", got.Acked, got.Errors, n, doubled)
+	if n, duplicates := events.count(); got.Errors != 0 || n != got.Acked || duplicates != 0 {
+		t.Errorf("of %d events (%d errors), %d arrived, with %d duplicates", got.Acked, got.Errors, n, duplicates)
 	}
 }

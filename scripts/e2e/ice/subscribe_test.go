@@ -17,8 +17,8 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// W01: no text of retryCount is refused, and none blocks the identity.
-func TestOddRetryCountsBlockNothing(t *testing.T) {
+// Any retryCount value is accepted, and none prevents the identity from subscribing again.
+func TestMalformedRetryCountsAreAccepted(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	s := harness.Service(n)
@@ -32,9 +32,9 @@ func TestOddRetryCountsBlockNothing(t *testing.T) {
 	waitSubscribers(t, []*floetest.Node{n}, "A", "s0", "s1", "s2", "s3")
 }
 
-// W03: an identity that is subscribed stays so, whatever comes with the same name, until it is unsubscribed; then every
-// node uses the new address.
-func TestSubscriberThatMoves(t *testing.T) {
+// An identity cannot subscribe twice, whatever its proxy. After it unsubscribes and subscribes again, every node uses
+// the new address.
+func TestMovedSubscriberMustUnsubscribeFirst(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	n1, n2 := harness.Service(c.Nodes[0]), harness.Service(c.Nodes[1])
@@ -56,7 +56,7 @@ func TestSubscriberThatMoves(t *testing.T) {
 	waitSubscribers(t, c.Nodes, "A", "s1")
 }
 
-// W05: every node answers as Finder, and what it names can be used.
+// Every node serves IceStorm/Finder, and returns a usable topic manager.
 func TestFinderOnEveryNode(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
@@ -73,8 +73,8 @@ func TestFinderOnEveryNode(t *testing.T) {
 	}
 }
 
-// W07, W11: a retry count is taken for every kind of subscriber, and batches lose nothing.
-func TestEveryKindOfSubscriberGetsAll(t *testing.T) {
+// Every delivery mode accepts retryCount and delivers all events.
+func TestEveryDeliveryModeDeliversAllEvents(t *testing.T) {
 	t.Parallel()
 	s := harness.Service(floetest.StartNode(t, "n1", "--flush-interval", "200ms"))
 	admin(t, s, "create A")
@@ -85,12 +85,12 @@ func TestEveryKindOfSubscriberGetsAll(t *testing.T) {
 	peers.Publish(t, s, peers.CPP, "A", "--count", "50")
 	for i, sub := range subs {
 		got := seqs(sub.WaitEvents(50))
-		if i == 0 { // five calls at a time: the only kind that may come in another order
+		if i == 0 { // only twoway may reorder, as it has five calls in flight
 			slices.Sort(got)
 		}
 		for seq, v := range got {
 			if v != seq {
-				t.Errorf("kind %d: event %d at place %d", i, v, seq)
+				t.Errorf("subscriber %d: event %d at position %d", i, v, seq)
 				break
 			}
 		}
@@ -101,8 +101,8 @@ func TestEveryKindOfSubscriberGetsAll(t *testing.T) {
 	}
 }
 
-// W08: a subscriber whose process is there and whose object is gone is removed at once on all nodes, with one line in
-// the log; others stay.
+// If a subscriber's process is up but its Ice object is gone, it is removed from all nodes at once, with one log line.
+// Other subscribers stay.
 func TestSubscriberWithoutItsObjectIsRemoved(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
@@ -122,13 +122,13 @@ func TestSubscriberWithoutItsObjectIsRemoved(t *testing.T) {
 		lines += strings.Count(n.Log(), removed)
 	}
 	if lines != 1 {
-		t.Errorf("%d lines say that it was removed, want 1", lines)
+		t.Errorf("removals in the log = %d, want 1", lines)
 	}
 }
 
-// W10: what is published while a subscriber with endless retries is away is kept, within bounds, and comes in order when
-// it is back within the discard interval.
-func TestBacklogOfASubscriberThatComesBack(t *testing.T) {
+// While a subscriber with unlimited retries is down, its events are queued up to the limit. They are delivered in order
+// if it returns within the discard interval.
+func TestReturningSubscriberGetsItsBacklog(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1", "--discard-interval", "20s", "--queue-events", "10")
 	s := harness.Service(n)
@@ -138,7 +138,7 @@ func TestBacklogOfASubscriberThatComesBack(t *testing.T) {
 	peers.Publish(t, s, peers.CPP, "A")
 	first.WaitEvents(1)
 	first.Kill()
-	// The first failure is seen when something is sent; from then on what comes is kept.
+	// floe notices the failure only when it sends an event. From then on it queues the events.
 	floetest.Eventually(t, floetest.Patience, func() error {
 		peers.Publish(t, s, peers.CPP, "A", "--cost", "7")
 		if v, err := harness.Metric(n, "floe_topic_receivers_failing", `topic="A"`); v != 1 || err != nil {
@@ -147,7 +147,7 @@ func TestBacklogOfASubscriberThatComesBack(t *testing.T) {
 		return nil
 	})
 	peers.Publish(t, s, peers.CPP, "A", "--count", "15", "--cost", "8")
-	// The same object at the same place, without subscribing it to A again.
+	// Restart the same object at the same address, without subscribing it to A again.
 	back := peers.Subscribe(t, s, peers.CPP, "elsewhere", "--identity", "s1", "--mode", "oneway", "--endpoints", at)
 	if got, want := seqs(back.WaitEvents(10)), []int{5, 6, 7, 8, 9, 10, 11, 12, 13, 14}; !slices.Equal(got, want) {
 		t.Errorf("backlog: got %v, want %v", got, want)
@@ -158,20 +158,20 @@ func TestBacklogOfASubscriberThatComesBack(t *testing.T) {
 	waitSubscribers(t, []*floetest.Node{n}, "A", "s1")
 }
 
-// W12: a subscriber fed only through its own publisher is removed by the same rules.
-func TestSubscriberFedByItsOwnPublisherIsRemoved(t *testing.T) {
+// A dead subscriber is also removed if it gets events only through its per-subscriber publisher.
+func TestDeadSubscriberIsRemovedViaPerSubscriberPublisher(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	s := harness.Service(n)
 	admin(t, s, "create A")
 	refused := "s1 -t:tcp -h 127.0.0.1 -p " + freePort(t)
-	publisher := answer(t, call(t, s, "subscribe", "A", refused), "publisher")
+	publisher := lineValue(t, call(t, s, "subscribe", "A", refused), "publisher")
 	call(t, s, "call", publisher, "anything")
 	waitSubscribers(t, []*floetest.Node{n}, "A")
 }
 
-// S01: a stopped subscriber with endless retries costs bounded memory; what does not fit is counted.
-func TestStoppedSubscriberCostsBoundedMemory(t *testing.T) {
+// A frozen subscriber with unlimited retries uses bounded memory. The events that do not fit are counted as dropped.
+func TestFrozenSubscriberUsesBoundedMemory(t *testing.T) {
 	t.Parallel()
 	const events, size, bound = 7500, 16 << 10, 16 << 20
 	n := floetest.StartNode(t, "n1", "--queue-bytes", fmt.Sprint(bound))
@@ -183,7 +183,8 @@ func TestStoppedSubscriberCostsBoundedMemory(t *testing.T) {
 	peers.Publish(t, s, peers.CPP, "A", "--count", fmt.Sprint(events), "--size", fmt.Sprint(size))
 	harness.WaitMetricEqual(t, n, 2*events, "floe_events_offered_total", `face="ice"`)
 	harness.WaitMetric(t, n, func(v float64) bool { return v <= bound/size }, "floe_events_queued", `face="ice"`)
-	// Twice the queue, as the garbage collector lets it, and some; all events together would be 117 MiB.
+	// Allow twice the queue limit for the garbage collector, plus some overhead. All events together would take 117
+	// MiB.
 	if heap := harness.MustMetric(t, n, "go_memstats_heap_alloc_bytes"); heap > 2*bound+16<<20 {
 		t.Errorf("the heap has %.0f MB", heap/1e6)
 	}
@@ -196,8 +197,8 @@ func TestStoppedSubscriberCostsBoundedMemory(t *testing.T) {
 	sub.Signal(syscall.SIGCONT)
 }
 
-// S03: at its limit a queue drops the oldest, or its subscriber, on all nodes, whatever its retries.
-func TestQueuePolicies(t *testing.T) {
+// A full queue either drops its oldest events, or removes the subscriber from all nodes regardless of retryCount.
+func TestFullQueueFollowsQueuePolicy(t *testing.T) {
 	t.Parallel()
 	start := func(policy string) (*floetest.Cluster, peers.Service, *peers.Subscriber) {
 		c := harness.StartThreeNodes(t, "--queue-events", "100", "--queue-policy", policy)

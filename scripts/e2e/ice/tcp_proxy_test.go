@@ -7,42 +7,42 @@ import (
 	"testing"
 )
 
-// cutter passes connections on to a server and can cut them.
-type cutter struct {
+// tcpProxy forwards connections to a server and can cut them.
+type tcpProxy struct {
 	listener net.Listener
 	running  sync.WaitGroup
 
-	mu    sync.Mutex
-	to    string
-	conns map[net.Conn]net.Conn
-	over  bool
+	mu     sync.Mutex
+	to     string
+	conns  map[net.Conn]net.Conn
+	closed bool
 }
 
-// newCutter listens on a free port of 127.0.0.1 until the test ends.
-func newCutter(t testing.TB) *cutter {
+// newTCPProxy listens on a free port of 127.0.0.1 until the test ends.
+func newTCPProxy(t testing.TB) *tcpProxy {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cutter{listener: l, conns: map[net.Conn]net.Conn{}}
+	c := &tcpProxy{listener: l, conns: map[net.Conn]net.Conn{}}
 	c.running.Go(c.accept)
 	t.Cleanup(c.close)
 	return c
 }
 
-// Address is where it listens.
-func (c *cutter) Address() string { return c.listener.Addr().String() }
+// Address returns the proxy's listening address.
+func (c *tcpProxy) Address() string { return c.listener.Addr().String() }
 
-// Forward says where connections go; until then they are refused.
-func (c *cutter) Forward(address string) {
+// Forward sets the server's address. Until it is called, the proxy closes new connections.
+func (c *tcpProxy) Forward(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.to = address
 }
 
 // Cut cuts all connections and returns how many there were.
-func (c *cutter) Cut() int {
+func (c *tcpProxy) Cut() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := len(c.conns)
@@ -54,16 +54,16 @@ func (c *cutter) Cut() int {
 	return n
 }
 
-func (c *cutter) close() {
+func (c *tcpProxy) close() {
 	c.mu.Lock()
-	c.over = true
+	c.closed = true
 	c.mu.Unlock()
 	c.listener.Close()
 	c.Cut()
 	c.running.Wait()
 }
 
-func (c *cutter) accept() {
+func (c *tcpProxy) accept() {
 	for {
 		from, err := c.listener.Accept()
 		if err != nil {
@@ -76,11 +76,11 @@ func (c *cutter) accept() {
 	}
 }
 
-func (c *cutter) dial(from net.Conn) net.Conn {
+func (c *tcpProxy) dial(from net.Conn) net.Conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	to, err := net.Dial("tcp", c.to)
-	if err != nil || c.over {
+	if err != nil || c.closed {
 		from.Close()
 		return nil
 	}
@@ -88,9 +88,9 @@ func (c *cutter) dial(from net.Conn) net.Conn {
 	return to
 }
 
-// copy passes one direction on until either side ends; then both have to.
-func (c *cutter) copy(from, to net.Conn) {
-	_, _ = io.Copy(to, from) // the end of a connection is no failure here
+// copy forwards one direction until either side closes, and then closes both.
+func (c *tcpProxy) copy(from, to net.Conn) {
+	_, _ = io.Copy(to, from) // cut connections are expected
 	from.Close()
 	to.Close()
 }

@@ -101,7 +101,7 @@ func checkNATSQueueGroup(from, to natsClient, subject string) {
 	}
 }
 
-// from is a client with no-echo.
+// checkNATSPublish requires that from was connected with the NoEcho option.
 func checkNATSPublish(from, to natsClient, prefix, subject string) {
 	own, exact, star, tail := from.sub(subject), to.sub(subject), to.sub(prefix+".*"), to.sub(prefix+".>")
 	largest := strings.Repeat("x", int(from.MaxPayload()))

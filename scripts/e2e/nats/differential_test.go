@@ -31,7 +31,8 @@ func TestNATSBehavesLikeNATSServer(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s := &natsScript{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), root: fmt.Sprint("s", seed)}
 			c.Nodes[1].Must("create", s.root+".a", s.root+".a.b", s.root+".b.b") // the other subjects are not topics
-			// Other nodes learn of an auto-unsubscribe a moment later, so "no responders" would be a race there.
+			// Other nodes learn of an auto-unsubscribe with a delay, which would race with "no responders". Scripts
+			// that use both therefore run on one node.
 			s.limits, s.noResponders = seed%3 != 1, seed%3 != 2
 			at := nodes
 			if s.limits && s.noResponders {
@@ -51,7 +52,7 @@ func TestNATSBehavesLikeNATSServer(t *testing.T) {
 	}
 }
 
-// natsEdgeCases each get a connection. @ stands for a subject of their own.
+// natsEdgeCases each run on a new connection. @ is replaced by a subject that is unique to the case.
 var natsEdgeCases = map[string]string{
 	"unknown operation":     "HELLO\r\n",
 	"long line":             "SUB " + strings.Repeat("a", 5000) + " 1\r\n",
@@ -76,11 +77,11 @@ var natsEdgeCases = map[string]string{
 
 const natsScriptClients = 4
 
-// natsScript draws protocol operations. All its subjects begin with root.
+// natsScript generates random protocol operations. All its subjects begin with root.
 type natsScript struct {
 	*rand.Rand
 	root                 string
-	limits, noResponders bool // whether it uses auto-unsubscribe; "no responders"
+	limits, noResponders bool // enable auto-unsubscribe and "no responders"
 	headers              [natsScriptClients]bool
 }
 
@@ -152,7 +153,7 @@ func (s *natsScript) subject(tokens ...string) string {
 	return subject
 }
 
-// line spells a control line in one of the ways that the protocol allows.
+// line formats a control line with random case and spacing, as the protocol allows.
 func (s *natsScript) line(verb string, args ...string) string {
 	line := s.pick(verb, verb, strings.ToLower(verb))
 	for _, arg := range args {

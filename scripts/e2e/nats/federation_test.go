@@ -29,7 +29,7 @@ type natsFederation struct {
 
 // A links to B at cost 0 and to C at cost 1. B links to D, which no event reaches: that would be a second hop.
 // Both NATS clients are given only the leader's address, and the leader is killed.
-func TestNATSFederationOutlivesANode(t *testing.T) {
+func TestNATSFederationSurvivesKilledLeader(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, withNATS)
 	victim := c.WaitLeader()
@@ -50,7 +50,8 @@ func TestNATSFederationOutlivesANode(t *testing.T) {
 	// Traffic between the other nodes loses nothing.
 	steady, sender := connectNATS(t, others[0]).sub("steady.to"), connectNATS(t, others[1])
 	for i := range 1000 {
-		if sender.pub("steady.from", strconv.Itoa(i)); i == 500 {
+		sender.pub("steady.from", strconv.Itoa(i))
+		if i == 500 {
 			victim.Kill()
 		}
 	}
@@ -66,7 +67,7 @@ func TestNATSFederationOutlivesANode(t *testing.T) {
 
 func (f *natsFederation) publish(round string, iceNode, rmrNode *floetest.Node) {
 	harness.SendTo(f.t, f.app, harness.RMRAddr(rmrNode), harness.Message(500, "rmr-"+round))
-	f.want = append(f.want, "A - rmr-"+round) // the route was its one hop
+	f.want = append(f.want, "A - rmr-"+round) // the route counts as its one hop
 	peers.Publish(f.t, harness.Service(iceNode), peers.CPP, "A", "--op", "say", "--text", "ice-"+round, "--count", "3", "--cost", "2,1,0",
 		"--publisher-kind", "local")
 	for _, cost := range []string{"2", "1", "0"} {
@@ -80,7 +81,7 @@ func (f *natsFederation) publish(round string, iceNode, rmrNode *floetest.Node) 
 	}
 }
 
-// check compares all that each subscriber has received so far, in any order.
+// check compares the events that each subscriber has received so far with f.want, ignoring order.
 func (f *natsFederation) check() {
 	f.t.Helper()
 	for len(f.inGo) < len(f.want) {

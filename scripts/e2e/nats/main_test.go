@@ -105,15 +105,16 @@ func (s natsSub) next() *nats.Msg {
 func (s natsSub) expect(texts ...string) (m *nats.Msg) {
 	s.t.Helper()
 	for _, want := range texts {
-		if m = s.next(); string(m.Data) != want {
+		m = s.next()
+		if string(m.Data) != want {
 			s.t.Fatalf("subscription to %s: got %.80q on %s, want %.80q", s.Subject, m.Data, m.Subject, want)
 		}
 	}
 	return m
 }
 
-// waitNATSMesh waits until every node advertises all nodes and passes requests to each. A flush waits only so long
-// for other nodes, so tests must not depend on how fast those first connect.
+// waitNATSMesh waits until every node advertises all nodes and can forward requests to each. A flush waits for other
+// nodes only for a limited time, so tests must not depend on how fast the nodes first connect.
 func waitNATSMesh(t testing.TB, nodes []*floetest.Node) {
 	t.Helper()
 	var clients []natsClient

@@ -26,7 +26,7 @@ func natsRefuses(t *testing.T, n *floetest.Node, why string, options ...nats.Opt
 	}
 }
 
-// checkNATSRoles takes clients with the roles read and publish.
+// checkNATSRoles checks that reader, which has the role read, cannot publish, and that writer can.
 func checkNATSRoles(reader, writer natsClient) {
 	sub := reader.sub("news")
 	reader.pub("news", "forbidden")
@@ -67,7 +67,7 @@ func TestNATSTokensAndRoles(t *testing.T) {
 	writer.flush()
 }
 
-func TestRemovedNodeSendsClientsOn(t *testing.T) {
+func TestRemovedNodeDisconnectsClients(t *testing.T) {
 	t.Parallel()
 	member := floetest.StartNode(t, "n1", withNATS)
 	member.Must("create", "A")
@@ -116,7 +116,7 @@ func TestNATSOverTLS(t *testing.T) {
 	peers.NodeJS(t, "nats-core.mjs", natsOf(n), natsOf(n), dir+"/ca.crt", token).WaitLine("passed")
 }
 
-// pausedDialer makes connections that read only while they can take the gate's one slot.
+// pausedDialer creates connections whose reads block while the channel's single slot is full.
 type pausedDialer chan bool
 
 func (gate pausedDialer) Dial(network, address string) (net.Conn, error) {

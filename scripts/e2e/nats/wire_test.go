@@ -14,7 +14,8 @@ import (
 	"floe/scripts/floetest"
 )
 
-// natsGroupSID begins the sid of a queue group's member. Any member may get a message, so its client is not recorded.
+// natsGroupSID is the prefix of the sids of queue group members. Any member may get a message, so the receiving client
+// is not recorded.
 const natsGroupSID = "group-"
 
 // natsWire is a set of plain connections to NATS servers.
@@ -28,10 +29,10 @@ type natsWire struct {
 
 type natsFrame struct {
 	client int
-	text   string // "closed" at the end
+	text   string // "closed" once the connection has closed
 }
 
-// newNATSWire connects clients to the addresses in turn.
+// newNATSWire connects the clients to the addresses round-robin.
 func newNATSWire(t *testing.T, clients int, addresses ...string) *natsWire {
 	w := &natsWire{t: t, conns: make([]net.Conn, clients), active: map[int]bool{}, frames: make(chan natsFrame)}
 	for i := range clients {
@@ -47,7 +48,8 @@ func newNATSWire(t *testing.T, clients int, addresses ...string) *natsWire {
 
 func (w *natsWire) read(client int) {
 	for in, text := bufio.NewReader(w.conns[client]), ""; text != "closed"; {
-		if text = readNATSFrame(in); strings.HasPrefix(text, "INFO ") || text == "PING\r\n" {
+		text = readNATSFrame(in)
+		if strings.HasPrefix(text, "INFO ") || text == "PING\r\n" {
 			continue
 		}
 		select {

@@ -12,7 +12,7 @@ import (
 	"floe/scripts/rmrapp"
 )
 
-// longRoutes is a table of so many entries with host names of a length as clouds give them.
+// longRoutes returns a table whose entries have long, Kubernetes-style host names.
 func longRoutes(entries int, suffix string) string {
 	var b strings.Builder
 	b.WriteString("newrt|start\n")
@@ -24,44 +24,47 @@ func longRoutes(entries int, suffix string) string {
 	return b.String()
 }
 
-// oldLimit is the longest message that programs older than release 3.8 of the library take, with its head.
-const oldLimit = 4096 + 330
+// legacyMessageLimit is the largest message, including its header, that RMR libraries before version 3.8 accept.
+const legacyMessageLimit = 4096 + 330
 
-// T05: for old programs a large table goes in messages that they can hold, cut at ends of records; so do updates.
-func TestLargeTableInSmallMessages(t *testing.T) {
+// With --rtg-chunk, large tables and updates are split at record boundaries into messages that old applications accept.
+func TestLargeTableIsSentInChunks(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, "--rtg-chunk", "4096")
 	harness.LoadRoutes(t, c.Nodes[0], longRoutes(5000, ""))
-	apps := harness.StartApps(t, 3, func(i int) rmrapp.Config { return harness.WithRouteManager(c.Nodes[i], rmrapp.Config{Limit: oldLimit}) })
-	waitTables(t, apps, shown(c.Nodes[1]))
+	apps := harness.StartApps(t, 3, func(i int) rmrapp.Config {
+		return harness.WithRouteManager(c.Nodes[i], rmrapp.Config{Limit: legacyMessageLimit})
+	})
+	waitTables(t, apps, routeTable(c.Nodes[1]))
 	update := strings.Replace(longRoutes(200, ";service-more:1"), "newrt|", "updatert|", 2)
 	harness.LoadRoutes(t, c.Nodes[2], update)
-	waitTables(t, apps, shown(c.Nodes[1]))
+	waitTables(t, apps, routeTable(c.Nodes[1]))
 	c.WaitLeader().Kill()
 	harness.LoadRoutes(t, c.Running()[0], "updatert|start\nmse|7|7|a:1\nupdatert|end|1\n")
-	waitTables(t, apps, shown(c.Running()[0]))
+	waitTables(t, apps, routeTable(c.Running()[0]))
 }
 
-// A node that dies in the middle of a table that is cut leaves it open in its application. The next one begins anew, and the
-// application answers to it as to any other: two answers to one message would have been its last.
-func TestNodeThatDiesInTheMiddleOfATable(t *testing.T) {
+// If a node dies while it sends a chunked table, the application is left with a partial table. The next node starts
+// over, and must not provoke two responses to one message, after which a real application never responds again.
+func TestApplicationRecoversWhenNodeDiesMidTable(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, "--rtg-chunk", "4096")
 	dies, lives := c.Nodes[0], c.Nodes[1]
 	harness.LoadRoutes(t, lives, "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
 	apps := harness.StartApps(t, 1, func(int) rmrapp.Config { return harness.WithRouteManager(dies, rmrapp.Config{Forgiving: true}) })
 	torn := apps[0]
-	waitTables(t, apps, shown(lives))
+	waitTables(t, apps, routeTable(lives))
 	torn.StopReading(true)
 	// No other connection may bring a table until the application has read all that the dead node sent.
 	if err := torn.RefuseControl(true); err != nil {
 		t.Fatal(err)
 	}
-	harness.LoadRoutes(t, lives, longRoutes(6000, strings.Repeat(";service-ricxapp-number-0-rmr.ricxapp.svc.cluster.local:4560", 35))) // more than the sockets hold
+	// This table is larger than the socket buffers.
+	harness.LoadRoutes(t, lives, longRoutes(6000, strings.Repeat(";service-ricxapp-number-0-rmr.ricxapp.svc.cluster.local:4560", 35)))
 	harness.WaitMetric(t, dies, func(sent float64) bool { return sent > 16<<10 }, "floe_connections_sent_bytes_total", `listener="rtg"`)
 	dies.Kill()
 	torn.StopReading(false)
-	small := "newrt|start\nmse|1|-1|b:1\nnewrt|end|1\n" // that of the next node is one message
+	small := "newrt|start\nmse|1|-1|b:1\nnewrt|end|1\n" // fits in one message from the next node
 	harness.LoadRoutes(t, lives, small)
 	drained := func(a *rmrapp.App) bool { return a.Open() && a.Connections() == 0 }
 	if err := errors.Join(torn.Wait(harness.Context(t), "left with an open table", drained), torn.RefuseControl(false)); err != nil {
@@ -75,10 +78,10 @@ func TestNodeThatDiesInTheMiddleOfATable(t *testing.T) {
 		}
 	}
 	if left == 0 {
-		t.Errorf("no table was left open: %s", harness.RecentTables(torn))
+		t.Errorf("the application never reported an incomplete table: %s", harness.RecentTables(torn))
 	}
 	harness.LoadRoutes(t, lives, "updatert|start\nmse|1|-1|c:1\nupdatert|end|1\n")
-	waitTables(t, apps, shown(lives))
+	waitTables(t, apps, routeTable(lives))
 	waitAcked(t, torn)
 	waitAllAcked(t, lives)
 }
@@ -95,7 +98,7 @@ func waitAcked(t testing.TB, a *rmrapp.App) {
 	}
 }
 
-// waitAllAcked waits until a node's list says that all applications acknowledged what there is.
+// waitAllAcked waits until n reports that all applications have acknowledged the current table.
 func waitAllAcked(t testing.TB, n *floetest.Node) {
 	t.Helper()
 	c := n.Client(floetest.Patience)

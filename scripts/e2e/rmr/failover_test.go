@@ -19,36 +19,37 @@ import (
 	"floe/transport/http/client"
 )
 
-// usualRounds is how often a node is killed unless FLOE_ROUNDS says otherwise. For all of the failure runs:
+// defaultRounds is the number of kills unless FLOE_ROUNDS is set. To run the full-length test:
 //
 //	FLOE_SOAK=long FLOE_ROUNDS=100 go test ./scripts/e2e/rmr -run KilledAtRandom -count 1 -timeout 20m -v
-const usualRounds = 8
+const defaultRounds = 8
 
-// How long after a change was acknowledged the last application may have it, a node killed or not: what is
-// promised, for a run by FLOE_ROUNDS, and more for one beside other tests.
+// These limit the time from an acknowledged change until the last application has it, even if a node was killed.
+// guaranteedLimit applies if FLOE_ROUNDS is set. defaultLimit allows for other tests running in parallel.
 const (
-	promisedLimit = 3 * time.Second
-	usualLimit    = 30 * time.Second
+	guaranteedLimit = 3 * time.Second
+	defaultLimit    = 30 * time.Second
 )
 
-// FLOE_SEED repeats a run, as far as the machine does.
-func numberFrom(name string, usual int) int {
+// envInt returns the integer in an environment variable, or fallback if there is none.
+func envInt(name string, fallback int) int {
 	if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
 		return n
 	}
-	return usual
+	return fallback
 }
 
-// changer is an operator who changes routes without a pause, through any node.
-type changer struct {
+// routeChanger changes routes continuously, through any node.
+type routeChanger struct {
 	at   *client.Client
 	rand *rand.Rand
 	n    int       // changes so far
 	last time.Time // when the last one was acknowledged
 }
 
-// change makes one change, until it is acknowledged: most are deltas, and each is told by its number.
-func (c *changer) change(ctx context.Context) error {
+// change makes one change and retries until it is acknowledged. Most changes are deltas. Each includes a route that
+// holds the change's number.
+func (c *routeChanger) change(ctx context.Context) error {
 	c.n++
 	var b strings.Builder
 	number := fmt.Sprintf("mse|9999|-1|change-%d:1\n", c.n)
@@ -74,10 +75,10 @@ func (c *changer) change(ctx context.Context) error {
 	}
 }
 
-func (c *changer) host() string { return fmt.Sprintf("host-%d:4560", c.rand.IntN(40)) }
+func (c *routeChanger) host() string { return fmt.Sprintf("host-%d:4560", c.rand.IntN(40)) }
 
 // until changes routes until stop is closed, and once more after that.
-func (c *changer) until(ctx context.Context, stop <-chan struct{}) error {
+func (c *routeChanger) until(ctx context.Context, stop <-chan struct{}) error {
 	for {
 		if err := c.change(ctx); err != nil {
 			return err
@@ -90,18 +91,18 @@ func (c *changer) until(ctx context.Context, stop <-chan struct{}) error {
 	}
 }
 
-// storm is a cluster that serves many applications.
-type storm struct {
+// killRun is a cluster that serves many applications while its nodes are killed.
+type killRun struct {
 	c    *floetest.Cluster
 	apps rmrapp.Fleet
-	op   *changer
+	op   *routeChanger
 	rand *rand.Rand
-	// How long after a round's last change, and after its kill, all applications had it.
+	// These hold, for each round, the time from the last change and from the kill until all applications were current.
 	sinceChange, sinceKill []time.Duration
 }
 
-// victim is the node that serves most applications, or any.
-func (s *storm) victim() *floetest.Node {
+// victim picks the node that serves the most applications or, one time in three, a random node.
+func (s *killRun) victim() *floetest.Node {
 	if s.rand.IntN(3) == 0 {
 		return s.c.Nodes[s.rand.IntN(len(s.c.Nodes))]
 	}
@@ -113,8 +114,8 @@ func (s *storm) victim() *floetest.Node {
 	return slices.MaxFunc(s.c.Nodes, func(a, b *floetest.Node) int { return cmp.Compare(by[a.ID], by[b.ID]) })
 }
 
-// round kills a node while routes change and some applications come anew, and waits until all have the last change.
-func (s *storm) round(t *testing.T) {
+// round kills a node while routes change and some applications restart, and waits until all have the last change.
+func (s *killRun) round(t *testing.T) {
 	t.Helper()
 	victim := s.victim()
 	stop, done := make(chan struct{}), make(chan error, 1)
@@ -126,7 +127,8 @@ func (s *storm) round(t *testing.T) {
 	victim.Kill()
 	killed := time.Now()
 	for range 3 {
-		i := slices.Index(s.c.Nodes, victim) + 1 + 3*s.rand.IntN(len(s.apps)/3) // one that asks another node
+		// Pick an application that requests its table from a surviving node.
+		i := slices.Index(s.c.Nodes, victim) + 1 + 3*s.rand.IntN(len(s.apps)/3)
 		if err := s.apps[i].Restart(); err != nil {
 			t.Fatal(err)
 		}
@@ -136,7 +138,7 @@ func (s *storm) round(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatalf("after %s was killed: %v", victim.ID, err)
 	}
-	text := shown(s.c.Running()[0])
+	text := routeTable(s.c.Running()[0])
 	if mark := fmt.Sprintf("change-%d:1", s.op.n); !strings.Contains(text, mark) {
 		t.Fatalf("the change %s was acknowledged and is not in\n%s", mark, text)
 	}
@@ -151,47 +153,47 @@ func (s *storm) round(t *testing.T) {
 	victim.WaitReady()
 }
 
-// pause lets a random time go by: it is no wait for anything.
-func (s *storm) pause(limit time.Duration) { time.Sleep(time.Duration(s.rand.Int64N(int64(limit)))) }
+// pause sleeps for a random time, to vary the timing of the kill.
+func (s *killRun) pause(limit time.Duration) { time.Sleep(time.Duration(s.rand.Int64N(int64(limit)))) }
 
-// Whichever node is killed, and at whatever moment, while routes change: all applications have the last acknowledged
-// routes soon after, and none was sent half a table, two at a time or an older one.
+// Random nodes are killed at random moments while routes change. All applications soon have the last acknowledged
+// routes, and none gets a partial table, interleaved tables or an outdated one. FLOE_SEED repeats the random choices.
 func TestNodesKilledAtRandomWhileRoutesChange(t *testing.T) {
 	t.Parallel()
-	seed := numberFrom("FLOE_SEED", numberFrom("RAPID_SEED", int(time.Now().UnixNano())))
+	seed := envInt("FLOE_SEED", envInt("RAPID_SEED", int(time.Now().UnixNano())))
 	t.Logf("FLOE_SEED=%d", seed)
 	r := rand.New(rand.NewPCG(uint64(seed), 1))
 	c := harness.StartThreeNodes(t)
-	s := &storm{c: c, rand: r, op: &changer{at: operator(t, c.Nodes...), rand: rand.New(rand.NewPCG(uint64(seed), 2))}}
-	rounds, limit := numberFrom("FLOE_ROUNDS", 0), promisedLimit
+	s := &killRun{c: c, rand: r, op: &routeChanger{at: clusterClient(t, c.Nodes...), rand: rand.New(rand.NewPCG(uint64(seed), 2))}}
+	rounds, limit := envInt("FLOE_ROUNDS", 0), guaranteedLimit
 	if rounds <= 0 {
-		rounds, limit = usualRounds, usualLimit
+		rounds, limit = defaultRounds, defaultLimit
 	}
 	if err := s.op.change(harness.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	s.apps = harness.StartApps(t, 50, func(i int) rmrapp.Config { return harness.WithRouteManager(c.Nodes[i%3], rmrapp.Config{}) })
-	waitTables(t, s.apps, shown(c.Nodes[0]))
+	waitTables(t, s.apps, routeTable(c.Nodes[0]))
 	for range rounds {
 		s.round(t)
 	}
 	c.WaitSame()
 	floetest.CheckTime(t, "the slowest delivery of an acknowledged change", slices.Max(s.sinceChange), limit)
 	t.Logf("%d rounds, %d changes; all 50 had the last change after it was acknowledged: %s; after the kill: %s",
-		len(s.sinceKill), s.op.n, spread(s.sinceChange), spread(s.sinceKill))
+		len(s.sinceKill), s.op.n, medianAndMax(s.sinceChange), medianAndMax(s.sinceKill))
 	var quiet []time.Duration
-	for range rounds / 4 { // a second each, once a kill has cost an application its acknowledgements
+	// These changes are few, because each takes a second if a kill has stopped an application's acknowledgements.
+	for range rounds / 4 {
 		if err := s.op.change(harness.Context(t)); err != nil {
 			t.Fatal(err)
 		}
-		waitTables(t, s.apps, shown(c.Nodes[0]))
+		waitTables(t, s.apps, routeTable(c.Nodes[0]))
 		quiet = append(quiet, time.Since(s.op.last))
 	}
-	t.Logf("a change with all nodes there: %s", spread(quiet))
+	t.Logf("a change with all nodes up: %s", medianAndMax(quiet))
 }
 
-// spread is median and maximum.
-func spread(times []time.Duration) string {
+func medianAndMax(times []time.Duration) string {
 	if len(times) == 0 {
 		return "never"
 	}

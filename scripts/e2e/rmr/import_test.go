@@ -13,8 +13,8 @@ import (
 	"floe/scripts/floetest"
 )
 
-// What a running route manager answers to getdebuginfo is taken over: floe's table afterwards is that one's.
-func TestARouteManagerMovesIn(t *testing.T) {
+// Importing from a running route manager reads its getdebuginfo endpoint and reproduces its route table.
+func TestImportFromRunningRouteManagerReproducesTable(t *testing.T) {
 	t.Parallel()
 	config := filepath.Join(t.TempDir(), "rtmgr.yaml")
 	text := "PlatformComponents:\n- {name: SUBMAN, fqdn: " + floetest.NewIP(t) + ", port: 4560}\n- {name: E2MAN, fqdn: " + floetest.NewIP(t) + ", port: 3801}\n" +
@@ -34,7 +34,7 @@ func TestARouteManagerMovesIn(t *testing.T) {
 		}
 	}
 	old.WaitLog("routes are derived by what --nbi-config says")
-	e2t, xapp := floetest.NewIP(t), floetest.NewIP(t) // floe dials them
+	e2t, xapp := floetest.NewIP(t), floetest.NewIP(t) // floe connects to these addresses
 	post("e2t", `{"E2TAddress":"`+e2t+`:38000","ranNamelist":["gnb1","gnb2"]}`, 201)
 	post("xapp-handle", `{"eventType":"deployed","xApps":"[{\"name\":\"kpi\",\"instances\":[{\"name\":\"kpi-1\",\"ip\":\"`+xapp+`\",\"port\":4560,\"txMessages\":[\"RIC_SUB_REQ\"],\"rxMessages\":[\"MINE\"]}]}]"}`, 200)
 	post("xapp-subscription-handle", `{"address":"`+xapp+`","port":4560,"subscription_id":9}`, 201)

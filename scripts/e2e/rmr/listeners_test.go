@@ -13,8 +13,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// listening starts a program that waits for its table on the default control port.
-func listening(t *testing.T, ip string) *rmrapp.App {
+// startPassiveApp starts an application that never requests a table, but waits for one on the default control port.
+func startPassiveApp(t *testing.T, ip string) *rmrapp.App {
 	t.Helper()
 	a, err := rmrapp.Start(rmrapp.Config{Listen: ip + ":4560", Control: ip + ":4561", Forgiving: true})
 	if err != nil {
@@ -37,7 +37,7 @@ func TestStockRICGetsItsTables(t *testing.T) {
 	n := floetest.NewNode(t, "n1", "--nbi", ":3800", "--nbi-config", file)
 	n.Start()
 	waitProblem(n, host+":4560")
-	e2mgr := listening(t, host)
+	e2mgr := startPassiveApp(t, host)
 	announce := func(want string) {
 		t.Helper()
 		floetest.Eventually(t, floetest.Patience, func() error {
@@ -53,9 +53,10 @@ func TestStockRICGetsItsTables(t *testing.T) {
 		})
 	}
 	announce(`"missing":["` + e2t + `:4560"]`)
-	a := listening(t, e2t)
-	if announce(`"applied":true`); !a.Ready() || !e2mgr.Ready() {
-		t.Error("applied before the programs had a table")
+	a := startPassiveApp(t, e2t)
+	announce(`"applied":true`)
+	if !a.Ready() || !e2mgr.Ready() {
+		t.Error("applied before the applications had a table")
 	}
 	n.WaitLog("routes are derived by")
 	n.Stop()
@@ -72,7 +73,7 @@ func TestListenerFollowsTheRoutesFileThroughAFailover(t *testing.T) {
 		n.WaitStatus("at cluster version 4", func(s api.Status) bool { return s.ClusterVersion >= 4 })
 	}
 	ip := floetest.NewIP(t)
-	a := listening(t, ip)
+	a := startPassiveApp(t, ip)
 	c.Nodes[0].Must("routes", "listeners", "add", ip)
 	if got := c.Nodes[1].Must("routes", "listeners"); got != ip+":4561\n" {
 		t.Errorf("listeners: %q", got)
@@ -96,7 +97,7 @@ func TestListenerFollowsTheRoutesFileThroughAFailover(t *testing.T) {
 	n := c.WaitLeader()
 	harness.WriteFile(t, file, "newrt|start\nmse|100|-1|a:3\nmse|101|POLICY|a:3\nnewrt|end\n")
 	for _, n := range c.Running() {
-		n.WaitLog("line 3") // it has finished loading the version before
+		n.WaitLog("line 3") // the node has finished loading the previous version
 	}
 	waitProblem(n, "not loaded: line 3")
 	if o := n.Floe("routes", "load", "--leave-out", file); o.Exit != 0 || !strings.Contains(o.Stderr, "record left out") {

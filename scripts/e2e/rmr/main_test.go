@@ -18,16 +18,17 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// waitTables waits until each application holds what one that is new would make of the text.
+// waitTables waits until every application's table matches text.
 func waitTables(t testing.TB, f rmrapp.Fleet, text string) {
 	t.Helper()
-	if err := f.Wait(harness.Context(t), "at the latest table", holds(text)); err != nil {
+	if err := f.Wait(harness.Context(t), "at the latest table", hasTable(text)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// holds tells whether an application holds what one that is new would make of the text.
-func holds(text string) func(*rmrapp.App) bool {
+// hasTable returns a predicate that reports whether an application has the table that a fresh one would build from
+// text.
+func hasTable(text string) func(*rmrapp.App) bool {
 	want := map[*rmrapp.App]string{}
 	return func(a *rmrapp.App) bool {
 		if _, ok := want[a]; !ok {
@@ -42,10 +43,11 @@ func holds(text string) func(*rmrapp.App) bool {
 	}
 }
 
-// shown is the table as a node shows it.
-func shown(n *floetest.Node) string { return n.Must("routes", "show") }
+// routeTable returns the output of "floe routes show".
+func routeTable(n *floetest.Node) string { return n.Must("routes", "show") }
 
-// waitMembers waits until an application would send a type to exactly those members of one group, in any order.
+// waitMembers waits until an application routes mtype to one group with exactly these members, in any order. It returns
+// how long that took.
 func waitMembers(t testing.TB, a *rmrapp.App, mtype int32, members ...string) time.Duration {
 	t.Helper()
 	return harness.Duration(func() {
@@ -54,30 +56,29 @@ func waitMembers(t testing.TB, a *rmrapp.App, mtype int32, members ...string) ti
 			groups := a.Lookup(mtype, proto.NoSubID, "")
 			return len(groups) == 1 && harness.SameElements(groups[0], members)
 		}); err != nil {
-			t.Fatalf("%v\nit sends to %q", err, a.Lookup(mtype, proto.NoSubID, ""))
+			t.Fatalf("%v\nits table has %q", err, a.Lookup(mtype, proto.NoSubID, ""))
 		}
 	})
 }
 
-// withdrawal is within how long what is dead is out of all tables; a machine that does other things meanwhile gets ten times
-// as long.
-const withdrawal = 2 * time.Second
+// withdrawalLimit is the time within which a dead endpoint should be removed from all tables.
+const withdrawalLimit = 2 * time.Second
 
-// promptly fails the test where a withdrawal took much longer than it may.
-func promptly(t testing.TB, what string, took time.Duration) {
+// checkWithdrawalTime checks took against ten times withdrawalLimit, which allows for a busy machine.
+func checkWithdrawalTime(t testing.TB, what string, took time.Duration) {
 	t.Helper()
-	floetest.CheckTime(t, "until "+what+", it", took, 10*withdrawal)
+	floetest.CheckTime(t, "until "+what+", it", took, 10*withdrawalLimit)
 }
 
-// send has an application send by its own table.
+// send sends m from an application, using the application's own route table.
 func send(t testing.TB, a *rmrapp.App, m proto.Message) {
 	t.Helper()
 	if got := a.Send(harness.Context(t), m); got.State != rmrapp.OK {
-		t.Fatalf("app %s: message %d/%d of %q: %+v; it sends to %q", a.ID(), m.Type, m.SubID, m.MEID, got, a.Lookup(m.Type, m.SubID, string(m.MEID)))
+		t.Fatalf("app %s: message %d/%d of %q: %+v; its table has %q", a.ID(), m.Type, m.SubID, m.MEID, got, a.Lookup(m.Type, m.SubID, string(m.MEID)))
 	}
 }
 
-// waitReceived waits until applications got so many messages together.
+// waitReceived waits until the applications have received want messages in total.
 func waitReceived(t testing.TB, f rmrapp.Fleet, want uint64) {
 	t.Helper()
 	floetest.Eventually(t, floetest.Patience, func() error {
@@ -86,14 +87,14 @@ func waitReceived(t testing.TB, f rmrapp.Fleet, want uint64) {
 			got += a.Stats().Received
 		}
 		if got != want {
-			return fmt.Errorf("%d messages came, want %d", got, want)
+			return fmt.Errorf("%d messages arrived, want %d", got, want)
 		}
 		return nil
 	})
 }
 
-// operator changes routes through whichever node answers.
-func operator(t testing.TB, nodes ...*floetest.Node) *client.Client {
+// clusterClient returns an HTTP client that fails over between the given nodes.
+func clusterClient(t testing.TB, nodes ...*floetest.Node) *client.Client {
 	var addresses []string
 	for _, n := range nodes {
 		addresses = append(addresses, n.HTTP())
@@ -103,7 +104,7 @@ func operator(t testing.TB, nodes ...*floetest.Node) *client.Client {
 	return c
 }
 
-// waitApps waits until the list of applications pleases, as a node gives it.
+// waitApps waits until ok accepts n's list of applications.
 func waitApps(t testing.TB, n *floetest.Node, ok func([]api.App) error) {
 	t.Helper()
 	c := n.Client(5 * time.Second)
@@ -116,7 +117,7 @@ func waitApps(t testing.TB, n *floetest.Node, ok func([]api.App) error) {
 	})
 }
 
-// servedBy returns the nodes that serve applications, by the applications' names.
+// servedBy returns the id of the node that serves each application, by application name.
 func servedBy(n *floetest.Node) (map[string]string, error) {
 	apps, err := harness.LocalList[api.App](n, "/v1/apps")
 	out := map[string]string{}

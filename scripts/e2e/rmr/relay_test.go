@@ -12,23 +12,24 @@ import (
 	"floe/scripts/rmrapp"
 )
 
-// Types of messages: relayed ones go through floe, direct ones don't.
+// Message types. relayedType is relayed through floe, while directType goes straight to the receiver.
 const (
 	relayedType = 1000
 	directType  = 1001
 	answerType  = 1002
 )
 
-// echo answers every message.
+// echo replies to every message.
 func echo(a *rmrapp.App, r *rmrapp.Received) {
 	ctx, cancel := context.WithTimeout(context.Background(), floetest.Patience)
 	defer cancel()
-	_ = a.Reply(ctx, r, answerType, append([]byte("re: "), r.Payload...)) // who waits for it says so
+	_ = a.Reply(ctx, r, answerType, append([]byte("re: "), r.Payload...)) // the caller reports a missing reply
 }
 
-// echoed has an application call by its own table until there is an answer, which has to be an echo: a call that was under way
-// when a node died has none. Any other has long, as copies of one that is made again come as well.
-func echoed(t testing.TB, a *rmrapp.App, mtype int32, payload string) *rmrapp.Received {
+// callEcho makes a call through the application's own table and checks that the reply is an echo. It retries, because a
+// call that is in flight when a node dies gets no reply. The timeout is long, because a needless retry would deliver
+// the message twice.
+func callEcho(t testing.TB, a *rmrapp.App, mtype int32, payload string) *rmrapp.Received {
 	t.Helper()
 	var answer *rmrapp.Received
 	floetest.Eventually(t, floetest.Patience, func() (err error) {
@@ -43,9 +44,9 @@ func echoed(t testing.TB, a *rmrapp.App, mtype int32, payload string) *rmrapp.Re
 	return answer
 }
 
-// Types that are switched to it go through floe, by nodes that live; answers and calls do as well, also from programs whose
-// name nobody can resolve.
-func TestMessagesThroughTheNodes(t *testing.T) {
+// Message types with relaying turned on go through the live nodes. Calls and replies work too, even for an application
+// whose address is unreachable.
+func TestRelayedMessagesUseLiveNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -57,39 +58,39 @@ func TestMessagesThroughTheNodes(t *testing.T) {
 		"newrt|start\nmse|1000|-1|SERVER;SINK\nmse|1001|-1|SERVER\nmse|1003|5|%meid\nnewrt|end|3\nmeid_map|start\nmme_ar|SINK|gnb\nmeid_map|end|1\n")
 	harness.LoadRoutes(t, n1, text)
 	all := rmrapp.Fleet{server, sink, caller, hidden}
-	waitTables(t, all, shown(n1))
+	waitTables(t, all, routeTable(n1))
 	n1.Must("routes", "relay", "on", "--mtype", "1000")
 	for _, a := range all {
 		waitMembers(t, a, relayedType, harness.RMRAddr(n1), harness.RMRAddr(n2), harness.RMRAddr(n3))
 		if got := a.Lookup(directType, -1, ""); a != server && (len(got) != 1 || !harness.SameElements(got[0], []string{server.ID()})) {
-			t.Errorf("a type that is not switched goes to %q", got)
+			t.Errorf("a type that is not relayed goes to %q", got)
 		}
 	}
 	check := func() {
 		t.Helper()
-		for range 4 { // each node's turn, and one more
+		for range 4 { // one round per node, plus one
 			for _, a := range []*rmrapp.App{caller, hidden} {
-				r := echoed(t, a, relayedType, "by floe")
+				r := callEcho(t, a, relayedType, "by floe")
 				if a == hidden && !slices.Contains([]string{harness.RMRAddr(n1), harness.RMRAddr(n2), harness.RMRAddr(n3)}, r.Peer()) {
-					t.Errorf("an answer to who can't be reached came from %s", r.Peer())
+					t.Errorf("reply to an unreachable caller came from %s, want a node", r.Peer())
 				}
 				if got := harness.Receive(t, sink, "by floe"); string(got.Src) != a.ID() {
-					t.Errorf("sink: a message of %s came as of %q", a.ID(), got.Src)
+					t.Errorf("sink: a message from %s has source %q", a.ID(), got.Src)
 				}
 			}
 		}
 	}
 	check()
-	echoed(t, caller, directType, "direct")
-	echoed(t, hidden, directType, "direct")
+	callEcho(t, caller, directType, "direct")
+	callEcho(t, hidden, directType, "direct")
 	n3.Kill()
-	promptly(t, "a killed node is out of tables", harness.Duration(func() {
+	checkWithdrawalTime(t, "a killed node is out of tables", harness.Duration(func() {
 		for _, a := range all[:3] {
 			waitMembers(t, a, relayedType, harness.RMRAddr(n1), harness.RMRAddr(n2))
 		}
 	}))
 	waitMembers(t, hidden, relayedType, harness.RMRAddr(n1), harness.RMRAddr(n2))
-	drain(t, caller, sink, n1)
+	discardPending(t, caller, sink, n1)
 	check()
 	n3.Start("--join", c.Peers())
 	n3.WaitReady()
@@ -97,13 +98,13 @@ func TestMessagesThroughTheNodes(t *testing.T) {
 		waitMembers(t, a, relayedType, harness.RMRAddr(n1), harness.RMRAddr(n2), harness.RMRAddr(n3))
 	}
 	n2.Must("routes", "relay", "off", "--mtype", "1000")
-	waitTables(t, all, shown(n2))
+	waitTables(t, all, routeTable(n2))
 	send(t, caller, harness.Message(relayedType, "direct again"))
 	harness.Receive(t, sink, "direct again")
 }
 
-// drain has an application take all that still comes.
-func drain(t testing.TB, from, sink *rmrapp.App, by *floetest.Node) {
+// discardPending sends a marker message and reads from sink until the marker arrives.
+func discardPending(t testing.TB, from, sink *rmrapp.App, by *floetest.Node) {
 	t.Helper()
 	harness.SendTo(t, from, harness.RMRAddr(by), harness.Message(relayedType, "the last"))
 	for {
@@ -117,8 +118,9 @@ func drain(t testing.TB, from, sink *rmrapp.App, by *floetest.Node) {
 	}
 }
 
-// Messages that a route would send back to the nodes, by other addresses than programs are told, end where they came.
-func TestRoutesThatLeadBackToFloe(t *testing.T) {
+// A route may lead back to floe through an address other than the published one. Such messages are dropped at the first
+// node instead of looping.
+func TestMessagesRoutedBackToFloeAreDropped(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t, "--rmr-published", "floe.invalid")
 	n := c.Nodes[0]
@@ -128,16 +130,16 @@ func TestRoutesThatLeadBackToFloe(t *testing.T) {
 		return fmt.Sprintf("mse|%d|-1|%s,%s,%s%s\n", mtype, spelled(n), spelled(c.Nodes[1]), harness.RMRAddr(c.Nodes[2]), more)
 	}
 	if o := n.Floe("routes", "load", harness.TempFile(t, "newrt|start\nmse|1000|-1|floe.invalid:4560\nnewrt|end\n")); o.Exit != 1 || !strings.Contains(o.Stderr, "is a listener of node") {
-		t.Errorf("a route to what programs are told: %v", o)
+		t.Errorf("a route to the published address: %v", o)
 	}
 	harness.LoadRoutes(t, n, "newrt|start\n"+route(relayedType, "")+route(directType, ","+sink.ID())+"newrt|end|2\n")
-	waitTables(t, rmrapp.Fleet{sink, from}, shown(n))
+	waitTables(t, rmrapp.Fleet{sink, from}, routeTable(n))
 	const each = 8
 	for i := range each {
 		harness.SendTo(t, from, harness.RMRAddr(n), harness.Message(relayedType, "round"))
 		harness.WaitMetricEqual(t, n, float64(i+1), "floe_messages_dropped_total", `reason="dead_endpoint"`)
 	}
-	for range each { // all other members are known by now
+	for range each { // by now floe has recognized the other members as its own nodes
 		harness.SendTo(t, from, harness.RMRAddr(n), harness.Message(directType, "there"))
 		harness.Receive(t, sink, "there")
 	}
@@ -150,8 +152,7 @@ func TestRoutesThatLeadBackToFloe(t *testing.T) {
 	n.WaitLog("leads back to floe, nothing is sent there: endpoint=" + spelled(n))
 }
 
-// T22: a health check that comes before there are any routes is answered.
-func TestHealthCheckBeforeAnyRoutes(t *testing.T) {
+func TestHealthCheckGetsReplyWithoutRoutes(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	for _, name := range []string{"", floetest.NewIP(t)} {
@@ -161,29 +162,30 @@ func TestHealthCheckBeforeAnyRoutes(t *testing.T) {
 		harness.SendTo(t, a, harness.RMRAddr(n), m)
 		r, err := a.Receive(harness.Context(t))
 		if err != nil {
-			t.Fatalf("no answer to a health check of %q: %v", a.ID(), err)
+			t.Fatalf("no reply to a health check from %q: %v", a.ID(), err)
 		}
 		if r.Type != 101 || r.XID != m.XID {
-			t.Errorf("answer of type %d and transaction %q", r.Type, r.XID)
+			t.Errorf("reply has type %d and transaction %q", r.Type, r.XID)
 		}
 	}
 }
 
-// T23: large messages come whole through floe; one above the limit is refused, and the next one passes.
-func TestLargeMessages(t *testing.T) {
+// Large messages are relayed intact. A message over the limit is refused, and the next one is relayed.
+func TestLargeMessagesAreRelayedUpToLimit(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	sink := harness.StartApp(t, n, rmrapp.Config{})
 	from := harness.StartApp(t, n, rmrapp.Config{})
 	harness.LoadRoutes(t, n, "newrt|start\nmse|1000|-1|"+sink.ID()+"\nnewrt|end|1\n")
-	waitTables(t, rmrapp.Fleet{sink, from}, shown(n))
+	waitTables(t, rmrapp.Fleet{sink, from}, routeTable(n))
 	for _, size := range []int{64 << 10, 1 << 20, 8 << 20} {
 		payload := strings.Repeat("0123456789abcdef", size/16-1) + "the end of it..."
 		harness.SendTo(t, from, harness.RMRAddr(n), harness.Message(relayedType, payload))
 		harness.Receive(t, sink, payload)
 	}
 	const over = 17 << 20
-	_ = from.SendTo(harness.Context(t), harness.RMRAddr(n), harness.Message(relayedType, strings.Repeat("x", over))) // costs its connection, before or after all was sent
+	// The node closes the connection, possibly before the send completes.
+	_ = from.SendTo(harness.Context(t), harness.RMRAddr(n), harness.Message(relayedType, strings.Repeat("x", over)))
 	n.WaitLog("length 17826126 is not")
 	harness.SendTo(t, harness.StartApp(t, n, rmrapp.Config{}), harness.RMRAddr(n), harness.Message(relayedType, "after it"))
 	harness.Receive(t, sink, "after it")

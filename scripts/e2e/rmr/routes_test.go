@@ -10,7 +10,7 @@ import (
 	"floe/transport/http/client"
 )
 
-// routesText is a table whose entries all go to one host, and a map of so many MEIDs.
+// routesText returns a table whose entries all lead to host, followed by a map with the given number of MEIDs.
 func routesText(host string, entries, meids int) string {
 	var b strings.Builder
 	b.WriteString("newrt|start\n")
@@ -32,11 +32,11 @@ func routesText(host string, entries, meids int) string {
 	return b.String()
 }
 
-// M04: what was loaded on one node is shown by all, byte by byte, after the leader was killed, and after all were.
-func TestRoutesAreOnAllNodesAndStay(t *testing.T) {
+// All nodes show the loaded routes byte for byte, even after the leader is killed and after all nodes are killed.
+func TestRoutesAreReplicatedAndSurviveKills(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
-	text := routesText("a", 20_000, 200) // large enough to go in parts
+	text := routesText("a", 20_000, 200) // large enough for several log entries
 	harness.LoadRoutes(t, c.Nodes[0], text)
 	shown := func(when string) {
 		t.Helper()
@@ -60,8 +60,8 @@ func TestRoutesAreOnAllNodesAndStay(t *testing.T) {
 	c.WaitSame()
 }
 
-// T24: a listing shows one version, whatever happens meanwhile.
-func TestListingsDuringChanges(t *testing.T) {
+// A listing never mixes two versions of the table.
+func TestRouteListingIsConsistentDuringChanges(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	texts := []string{routesText("a", 300, 200), routesText("b", 300, 200)}

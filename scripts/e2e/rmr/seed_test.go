@@ -11,8 +11,8 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// pageExample is the example of the RMR page on route tables, as it is printed there.
-const pageExample = `newrt|start
+// docExample is the route table example from the RMR documentation, verbatim.
+const docExample = `newrt|start
         mse|0|-1| %meid
         mse|1|-1|172.19.0.2:4560
         mse|2|-1|172.19.0.2:4560
@@ -28,47 +28,48 @@ meid_map | start
 meid_map | end | 1
 `
 
-// counted is the example with the count put right.
-var counted = strings.Replace(pageExample, "end | 1", "end | 3", 1)
+// correctedExample is docExample with the right record count.
+var correctedExample = strings.Replace(docExample, "end | 1", "end | 3", 1)
 
-// The example says that its map has one record, and it has three: it is refused, wherever it is given.
-func TestPageExampleAsPrintedIsRefused(t *testing.T) {
+// The example's MEID map declares one record but has three, so floe refuses it as a seed, in a check and in a load.
+func TestRMRDocExampleWithWrongCountIsRefused(t *testing.T) {
 	t.Parallel()
-	file := harness.TempFile(t, pageExample)
+	file := harness.TempFile(t, docExample)
 	n := floetest.StartNode(t, "n1", "--seed-routes", file)
 	const finding = "counted 3, end record says 1"
-	n.WaitStatus("saying what is wrong with the seed", func(s api.Status) bool {
-		said := strings.Join(s.Problems, "\n")
-		return strings.Contains(said, file) && strings.Contains(said, "line 14") && strings.Contains(said, finding)
+	n.WaitStatus("reporting the error in the seed", func(s api.Status) bool {
+		output := strings.Join(s.Problems, "\n")
+		return strings.Contains(output, file) && strings.Contains(output, "line 14") && strings.Contains(output, finding)
 	})
 	harness.LoadRoutes(t, n, "newrt|start\nmse|7|-1|a:1\nnewrt|end|1\n")
-	before := shown(n)
+	before := routeTable(n)
 	for _, command := range []string{"check", "load"} {
 		o := n.Floe("routes", command, file)
-		if said := o.Stdout + o.Stderr; o.Exit != 1 || !strings.Contains(said, "line 14") || !strings.Contains(said, finding) {
+		if output := o.Stdout + o.Stderr; o.Exit != 1 || !strings.Contains(output, "line 14") || !strings.Contains(output, finding) {
 			t.Errorf("%v", o)
 		}
 	}
-	if now := shown(n); now != before {
-		t.Errorf("it was refused, and the routes are\n%snot\n%s", now, before)
+	if now := routeTable(n); now != before {
+		t.Errorf("routes after the refusal:\n%swant:\n%s", now, before)
 	}
-	n.Must("routes", "load", harness.TempFile(t, counted))
+	n.Must("routes", "load", harness.TempFile(t, correctedExample))
 }
 
-// example is a cluster with the example as its seed, and applications at its endpoints, whose addresses are of this machine.
+// example is a cluster that is seeded with correctedExample, plus applications at its endpoints. The endpoints are
+// rewritten to loopback addresses.
 type example struct {
 	c             *floetest.Cluster
 	low, high     *rmrapp.App // owners of meid0xx and meid1xx
 	senders       rmrapp.Fleet
 	all           rmrapp.Fleet
-	subIDRoute    string // what gives (1,7) to high
+	subIDRoute    string // an update that routes type 1, subscription id 7 to high
 	lowAt, highAt string
 }
 
 func startExample(t *testing.T) *example {
 	lowIP, highIP := floetest.NewIP(t), floetest.NewIP(t)
 	here := strings.NewReplacer("172.19.0.2:", lowIP+":", "172.19.0.42:", highIP+":")
-	c := harness.StartThreeNodes(t, "--seed-routes", harness.TempFile(t, here.Replace(counted)))
+	c := harness.StartThreeNodes(t, "--seed-routes", harness.TempFile(t, here.Replace(correctedExample)))
 	x := &example{c: c, lowAt: lowIP + ":4560", highAt: highIP + ":4560"}
 	x.subIDRoute = "updatert|start\nmse|1|7|" + x.highAt + "\nupdatert|end|1\n"
 	x.low = harness.StartApp(t, c.Nodes[0], rmrapp.Config{Listen: x.lowAt, Control: lowIP + ":4561"})
@@ -78,10 +79,10 @@ func startExample(t *testing.T) *example {
 	return x
 }
 
-// check sends messages of every kind, by the senders' own tables and through the nodes.
+// check sends messages of every kind, both directly and relayed through each node.
 func (x *example) check(t *testing.T, withSubID bool) {
 	t.Helper()
-	waitTables(t, x.all, shown(x.c.Running()[0]))
+	waitTables(t, x.all, routeTable(x.c.Running()[0]))
 	type way struct {
 		name string
 		send func(m proto.Message)
@@ -105,7 +106,7 @@ func (x *example) check(t *testing.T, withSubID bool) {
 		for mtype := range int32(5) {
 			to(x.low, 1+mtype, proto.NoSubID, "")
 		}
-		to(x.low, 1, 77, "") // no entry for this id: the general one holds
+		to(x.low, 1, 77, "") // no entry has this id, so the entry for the type applies
 		to(x.low, 0, proto.NoSubID, "meid005")
 		to(x.high, 0, proto.NoSubID, "meid100")
 		if withSubID {
@@ -115,26 +116,26 @@ func (x *example) check(t *testing.T, withSubID bool) {
 	for _, a := range x.senders {
 		m := proto.Message{Type: 0, SubID: proto.NoSubID, MEID: []byte("meid1000")}
 		if got := a.Send(harness.Context(t), m); got.State != rmrapp.NoEndpoint {
-			t.Errorf("an MEID that nobody owns: %+v", got)
+			t.Errorf("an MEID without an owner: %+v", got)
 		}
 	}
 }
 
-// With the count put right the example is the seed of three nodes, and is delivered to applications that ask any of them;
-// messages go by type, subscription id and MEID, also once the leader was killed, which served some of them.
-func TestPageExampleOnThreeNodes(t *testing.T) {
+// The corrected example seeds three nodes, and applications get it from any of them. Messages are routed by type,
+// subscription id and MEID, even after the leader, which served some of the applications, is killed.
+func TestRMRDocExampleRoutesMessagesOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	x := startExample(t)
 	x.check(t, false)
 	leader := x.c.WaitLeader()
 	leader.Kill()
-	x.check(t, false) // all of it goes on at once
+	x.check(t, false) // routing continues without interruption
 	harness.LoadRoutes(t, x.c.Running()[0], x.subIDRoute)
 	x.check(t, true)
 	harness.Restart(t, x.c)
 	x.check(t, true)
 	x.c.WaitSame()
-	if want := shown(x.c.Running()[0]); !strings.Contains(want, "mse|1|7|"+x.highAt) {
+	if want := routeTable(x.c.Running()[0]); !strings.Contains(want, "mse|1|7|"+x.highAt) {
 		t.Errorf("the change is not in\n%s", want)
 	}
 }

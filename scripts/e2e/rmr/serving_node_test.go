@@ -10,12 +10,12 @@ import (
 	"floe/transport/http/api"
 )
 
-// A node that is drained gives its applications to others, and may have some
-// again afterwards; they miss no change.
+// A drained node hands its applications over to other nodes, and serves applications again after --undo. No application
+// misses a change.
 func TestDrainMovesApplications(t *testing.T) {
 	c := floetest.StartCluster(t, 3)
 	drained, other := c.Nodes[1], c.Nodes[2]
-	operator := operator(t, c.Nodes...)
+	operator := clusterClient(t, c.Nodes...)
 	load := func(endpoint string) {
 		t.Helper()
 		if _, err := operator.LoadRoutes(t.Context(), "newrt|start\nmse|700|-1|"+endpoint+"\nnewrt|end|1\n", nil); err != nil {
@@ -24,7 +24,7 @@ func TestDrainMovesApplications(t *testing.T) {
 	}
 	load("127.0.0.9:1")
 	apps := harness.StartApps(t, 4, func(int) rmrapp.Config { return harness.WithRouteManager(drained, rmrapp.Config{}) })
-	waitTables(t, apps, shown(drained))
+	waitTables(t, apps, routeTable(drained))
 	served := func(by string) func([]api.App) error {
 		return func(all []api.App) error {
 			for _, a := range all {
@@ -42,11 +42,11 @@ func TestDrainMovesApplications(t *testing.T) {
 	drained.Must("drain")
 	waitApps(t, other, served(other.ID))
 	load("127.0.0.9:2")
-	waitTables(t, apps, shown(other))
+	waitTables(t, apps, routeTable(other))
 
 	drained.Must("drain", "--undo")
 	late := harness.StartApps(t, 1, func(int) rmrapp.Config { return harness.WithRouteManager(drained, rmrapp.Config{}) })
-	waitTables(t, late, shown(other))
+	waitTables(t, late, routeTable(other))
 	waitApps(t, other, func(all []api.App) error {
 		for _, a := range all {
 			if a.Name == late[0].ID() && a.Node != drained.ID {
@@ -56,15 +56,15 @@ func TestDrainMovesApplications(t *testing.T) {
 		return nil
 	})
 	load("127.0.0.9:3")
-	waitTables(t, apps, shown(other))
-	waitTables(t, late, shown(other))
+	waitTables(t, apps, routeTable(other))
+	waitTables(t, late, routeTable(other))
 	harness.CheckTableHistory(t, apps)
 }
 
-func TestRMRProgramReturnsToItsNonVoter(t *testing.T) {
+func TestApplicationReturnsToItsRestartedNonVoter(t *testing.T) {
 	t.Parallel()
 	voter, local := harness.StartWithNonVoter(t)
-	if _, err := operator(t, local).LoadRoutes(harness.Context(t), "newrt|start\nmse|1000|-1|"+local.IP+":9\nnewrt|end\n", nil); err != nil {
+	if _, err := clusterClient(t, local).LoadRoutes(harness.Context(t), "newrt|start\nmse|1000|-1|"+local.IP+":9\nnewrt|end\n", nil); err != nil {
 		t.Fatal(err)
 	}
 	local.Must("routes", "relay", "on")
@@ -86,7 +86,7 @@ func TestRMRProgramReturnsToItsNonVoter(t *testing.T) {
 	servedOnlyBy(local)
 	floetest.Eventually(t, floetest.Patience, func() error {
 		if by, err := servedBy(voter); by[app.ID()] == "" {
-			return fmt.Errorf("the program is not registered yet; error: %v", err)
+			return fmt.Errorf("the application is not registered yet; error: %v", err)
 		}
 		return nil
 	})

@@ -17,14 +17,13 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// T03: an application that refuses what it is sent is listed with what it said, is sent all of it again, and ends on the
-// right table.
+// If an application rejects a table, its error is listed. The table is resent until the application accepts it.
 func TestRefusedTableIsShownAndSentAgain(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	harness.LoadRoutes(t, c.Nodes[0], "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
 	a := harness.StartApp(t, c.Nodes[1], rmrapp.Config{Forgiving: true})
-	waitTables(t, rmrapp.Fleet{a}, shown(c.Nodes[0]))
+	waitTables(t, rmrapp.Fleet{a}, routeTable(c.Nodes[0]))
 	a.SetAnswer(rmrapp.Refusing)
 	harness.LoadRoutes(t, c.Nodes[0], "updatert|start\nmse|2|-1|b:1\nupdatert|end|1\n")
 	waitApps(t, c.Nodes[2], func(apps []api.App) error {
@@ -34,7 +33,7 @@ func TestRefusedTableIsShownAndSentAgain(t *testing.T) {
 		return nil
 	})
 	a.SetAnswer(rmrapp.Honest)
-	waitTables(t, rmrapp.Fleet{a}, shown(c.Nodes[0]))
+	waitTables(t, rmrapp.Fleet{a}, routeTable(c.Nodes[0]))
 	waitApps(t, c.Nodes[2], func(apps []api.App) error {
 		if len(apps) != 1 || apps[0].Error != "" || apps[0].VersionAcked != apps[0].VersionSent {
 			return fmt.Errorf("%+v", apps)
@@ -43,16 +42,17 @@ func TestRefusedTableIsShownAndSentAgain(t *testing.T) {
 	})
 }
 
-// T15, T10: a change by hand moves the messages of a program that goes on sending; the difference is shown before, and what
-// the program has is shown after. A receiver that is added stands beside the ones before, and changes that entry alone.
-func TestTrafficFollowsAChangeByHand(t *testing.T) {
+// A manual route change redirects the messages of a running sender. "routes diff" previews the change, and the
+// application list shows the acknowledged version afterwards. Adding a receiver keeps the existing receivers and
+// changes no other entry.
+func TestTrafficFollowsManualRouteChange(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	n := c.Nodes[0]
 	first, second := harness.StartApp(t, n, rmrapp.Config{}), harness.StartApp(t, n, rmrapp.Config{})
 	harness.LoadRoutes(t, n, "newrt|start\nmse|12050|-1|"+first.ID()+"\nmse|12051|-1|other:1\nnewrt|end|2\n")
 	sender := harness.StartApp(t, c.Nodes[1], rmrapp.Config{Forgiving: true})
-	waitTables(t, rmrapp.Fleet{sender}, shown(n))
+	waitTables(t, rmrapp.Fleet{sender}, routeTable(n))
 	send(t, sender, harness.Message(12050, "to the first"))
 	harness.Receive(t, first, "to the first")
 
@@ -61,16 +61,16 @@ func TestTrafficFollowsAChangeByHand(t *testing.T) {
 		t.Errorf("the difference is\n%s", diff)
 	}
 	n.Must("routes", "load", both)
-	waitTables(t, rmrapp.Fleet{sender}, shown(n))
+	waitTables(t, rmrapp.Fleet{sender}, routeTable(n))
 	send(t, sender, harness.Message(12050, "to both"))
 	harness.Receive(t, first, "to both")
 	harness.Receive(t, second, "to both")
-	if got := shown(n); strings.Count(got, "mse|12050") != 1 || !strings.Contains(got, "mse|12051|-1|other:1\n") {
+	if got := routeTable(n); strings.Count(got, "mse|12050") != 1 || !strings.Contains(got, "mse|12051|-1|other:1\n") {
 		t.Errorf("routes are\n%s", got)
 	}
 
 	harness.LoadRoutes(t, n, "updatert|start\nmse|12050|-1|"+second.ID()+"\nupdatert|end|1\n")
-	waitTables(t, rmrapp.Fleet{sender}, shown(n))
+	waitTables(t, rmrapp.Fleet{sender}, routeTable(n))
 	send(t, sender, harness.Message(12050, "to the second"))
 	harness.Receive(t, second, "to the second")
 	version := uint64(harness.MustMetric(t, n, "floe_table_version"))
@@ -83,15 +83,17 @@ func TestTrafficFollowsAChangeByHand(t *testing.T) {
 	})
 }
 
-// T16: the list says who asked, where, and what each has; who has a wrong address for floe is not in it.
-func TestListOfApplicationsSaysWhoAsked(t *testing.T) {
+// The application list shows which applications requested a table, from which node, and which version they hold. An
+// application that uses the wrong floe port is not listed.
+func TestAppListShowsOnlyApplicationsThatRequestedTables(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	harness.LoadRoutes(t, c.Nodes[0], "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
 	right := harness.StartApp(t, c.Nodes[1], rmrapp.Config{Forgiving: true})
-	lost := harness.StartApps(t, 1, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: harness.RMRAddr(c.Nodes[1])} })[0] // messages, not requests
-	waitTables(t, rmrapp.Fleet{right}, shown(c.Nodes[0]))
-	for _, i := range []int{0, 2} { // those that are asked about it
+	// This application sends its table requests to the message port.
+	lost := harness.StartApps(t, 1, func(int) rmrapp.Config { return rmrapp.Config{RouteManager: harness.RMRAddr(c.Nodes[1])} })[0]
+	waitTables(t, rmrapp.Fleet{right}, routeTable(c.Nodes[0]))
+	for _, i := range []int{0, 2} { // the nodes that are queried below
 		waitApps(t, c.Nodes[i], func(apps []api.App) error {
 			if len(apps) != 1 {
 				return fmt.Errorf("%s lists %+v", c.Nodes[i].ID, apps)
@@ -108,21 +110,20 @@ func TestListOfApplicationsSaysWhoAsked(t *testing.T) {
 		t.Errorf("%+v", apps)
 	}
 	if lost.Ready() {
-		t.Error("who asks at the wrong port got a table")
+		t.Error("an application that used the wrong port got a table")
 	}
-	for sender, said := range map[string]string{lost.ID(): "has requested a table", right.ID(): strconv.FormatUint(apps[0].VersionAcked, 10)} {
+	for sender, want := range map[string]string{lost.ID(): "has requested a table", right.ID(): strconv.FormatUint(apps[0].VersionAcked, 10)} {
 		o := c.Nodes[0].Floe("trace", "message", "--mtype", "1", "--sender", sender)
-		if o.Exit != 0 || !strings.Contains(o.Stdout, sender) || !strings.Contains(o.Stdout, said) {
-			t.Errorf("want %q: %v", said, o)
+		if o.Exit != 0 || !strings.Contains(o.Stdout, sender) || !strings.Contains(o.Stdout, want) {
+			t.Errorf("want %q: %v", want, o)
 		}
 	}
 }
 
-// portOf is the port of an address, with its colon.
+// portOf returns the port of an address, including the colon.
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':'):] }
 
-// T21: over IPv6 tables come and messages go as over IPv4.
-func TestIPv6(t *testing.T) {
+func TestTablesAndMessagesWorkOverIPv6(t *testing.T) {
 	t.Parallel()
 	address := func() string { return net.JoinHostPort("::1", strconv.Itoa(peers.FreePort(t, "::1"))) }
 	rtg, rmr := address(), address()
@@ -132,26 +133,26 @@ func TestIPv6(t *testing.T) {
 	})
 	sink, from := apps[0], apps[1]
 	if !strings.HasPrefix(sink.ID(), "[::1]:") {
-		t.Fatalf("the application goes by %s", sink.ID())
+		t.Fatalf("application id = %s, want an IPv6 address", sink.ID())
 	}
 	harness.LoadRoutes(t, n, "newrt|start\nmse|1000|-1|"+sink.ID()+"\nnewrt|end|1\n")
-	waitTables(t, apps, shown(n))
+	waitTables(t, apps, routeTable(n))
 	send(t, from, harness.Message(relayedType, "by table"))
 	harness.Receive(t, sink, "by table")
 	harness.SendTo(t, from, rmr, harness.Message(relayedType, "by floe"))
 	harness.Receive(t, sink, "by floe")
 	n.Must("routes", "relay", "on")
 	waitMembers(t, from, relayedType, rmr)
-	from.DropConnections() // it is found again by its control port
+	from.DropConnections() // floe must reconnect through its control port
 	harness.LoadRoutes(t, n, "updatert|start\nmse|1001|-1|"+sink.ID()+"\nupdatert|end|1\n")
 	waitMembers(t, from, directType, rmr)
 	send(t, from, harness.Message(directType, "after it was found again"))
 	harness.Receive(t, sink, "after it was found again")
 }
 
-// M02, M04, M05, M09, M11: many MEIDs of one owner, some of them moved, some deleted, are all in what a program gets first,
-// after all nodes were killed as well; messages go to the owners, and those for unknown ones nowhere.
-func TestMEIDsOfOneOwner(t *testing.T) {
+// One owner has many MEIDs, of which some are reassigned or deleted. After all nodes are killed, a new application gets
+// the complete map in its first table. Messages reach the owners, and those for unknown MEIDs are dropped.
+func TestMEIDMapSurvivesRestartAndRoutesToOwners(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	n := c.Nodes[0]
@@ -177,12 +178,12 @@ func TestMEIDsOfOneOwner(t *testing.T) {
 	harness.Restart(t, c)
 	late := harness.StartApps(t, 1, func(int) rmrapp.Config {
 		cfg := harness.WithRouteManager(c.Nodes[2], rmrapp.Config{})
-		cfg.Every = floetest.Patience // it asks once, and gets one answer
+		cfg.Every = floetest.Patience // request the table only once
 		return cfg
 	})[0]
-	waitTables(t, rmrapp.Fleet{low, high, late}, shown(c.Nodes[2]))
+	waitTables(t, rmrapp.Fleet{low, high, late}, routeTable(c.Nodes[2]))
 	if first := late.History()[0]; len(late.History()) > 1 || !first.Applied {
-		t.Errorf("it took more than one table: %s", harness.RecentTables(late))
+		t.Errorf("the application needed more than one table: %s", harness.RecentTables(late))
 	}
 	owners := late.MEIDs()
 	for i := range 500 {
@@ -215,12 +216,12 @@ func TestMEIDsOfOneOwner(t *testing.T) {
 	harness.WaitMetricEqual(t, c.Nodes[0], 3, "floe_messages_dropped_total", `reason="unknown_meid"`)
 }
 
-// P02: table data that a stranger sends to a node, on any port, changes nothing, is counted, and is named in the log.
-func TestTableDataFromStrangers(t *testing.T) {
+// Table data that is sent to any port of a node changes nothing, and is counted or logged.
+func TestTableDataSentToNodeIsIgnored(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	harness.LoadRoutes(t, n, "newrt|start\nmse|1|-1|a:1\nnewrt|end|1\n")
-	before := shown(n)
+	before := routeTable(n)
 	app := harness.StartApp(t, n, rmrapp.Config{})
 	waitTables(t, rmrapp.Fleet{app}, before)
 	stranger := harness.StartApps(t, 1, func(int) rmrapp.Config { return rmrapp.Config{} })[0]
@@ -230,9 +231,9 @@ func TestTableDataFromStrangers(t *testing.T) {
 	}
 	n.WaitLog("table data: a route manager does not accept it")
 	harness.WaitMetricEqual(t, n, 2, "floe_messages_dropped_total", `reason="no_entry"`)
-	if now := shown(n); now != before {
+	if now := routeTable(n); now != before {
 		t.Errorf("routes are\n%s", now)
 	}
 	harness.LoadRoutes(t, n, "updatert|start\nmse|2|-1|b:1\nupdatert|end|1\n")
-	waitTables(t, rmrapp.Fleet{app}, shown(n))
+	waitTables(t, rmrapp.Fleet{app}, routeTable(n))
 }

@@ -14,21 +14,21 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// listener is a native subscriber.
-type listener struct {
+// nativeSubscriber receives events over the HTTP API.
+type nativeSubscriber struct {
 	t      testing.TB
 	events chan api.Event
 	failed chan error
 }
 
-// listen subscribes to topics, and returns once all nodes know it.
-func listen(t testing.TB, c *floetest.Cluster, n *floetest.Node, topics ...string) *listener {
+// subscribeNative subscribes to topics at n, and returns once all nodes know of the subscription.
+func subscribeNative(t testing.TB, c *floetest.Cluster, n *floetest.Node, topics ...string) *nativeSubscriber {
 	t.Helper()
 	s, err := n.Client(floetest.Patience).Subscribe(context.Background(), topics)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &listener{t, make(chan api.Event, 1000), make(chan error, 1)}
+	l := &nativeSubscriber{t, make(chan api.Event, 1000), make(chan error, 1)}
 	t.Cleanup(s.Close)
 	go func() {
 		for {
@@ -42,27 +42,27 @@ func listen(t testing.TB, c *floetest.Cluster, n *floetest.Node, topics ...strin
 	}()
 	for _, n := range c.Nodes {
 		for _, topic := range topics {
-			l.known(n, topic)
+			l.waitKnown(n, topic)
 		}
 	}
 	return l
 }
 
-const hello = "hello from "
+const probePrefix = "hello from "
 
-// known publishes on a topic at a node until an event comes: what was published before the node knew of the subscriber is
-// not meant for it.
-func (l *listener) known(n *floetest.Node, topic string) {
+// waitKnown publishes probe events at n until one arrives. Events that n accepts before it learns of the subscriber are
+// not delivered.
+func (l *nativeSubscriber) waitKnown(n *floetest.Node, topic string) {
 	l.t.Helper()
 	c := n.Client(floetest.Patience)
 	floetest.Eventually(l.t, floetest.Patience, func() error {
-		if err := c.Publish(context.Background(), api.Publish{Topic: topic, Data: []byte(hello + n.ID)}); err != nil {
+		if err := c.Publish(context.Background(), api.Publish{Topic: topic, Data: []byte(probePrefix + n.ID)}); err != nil {
 			return err
 		}
 		for {
 			select {
 			case e := <-l.events:
-				if r := e.Received; r != nil && r.Topic == topic && string(r.Data) == hello+n.ID {
+				if r := e.Received; r != nil && r.Topic == topic && string(r.Data) == probePrefix+n.ID {
 					return nil
 				}
 			default:
@@ -72,8 +72,8 @@ func (l *listener) known(n *floetest.Node, topic string) {
 	})
 }
 
-// next waits for the next event, which has to have the payload.
-func (l *listener) next(payload string) *api.Received {
+// next waits for the next event and checks its payload. It skips probe events.
+func (l *nativeSubscriber) next(payload string) *api.Received {
 	l.t.Helper()
 	for late := harness.Context(l.t); ; {
 		select {
@@ -81,7 +81,7 @@ func (l *listener) next(payload string) *api.Received {
 			switch r := e.Received; {
 			case r != nil && string(r.Data) == payload:
 				return r
-			case r != nil && strings.HasPrefix(string(r.Data), hello), e.Subscribed:
+			case r != nil && strings.HasPrefix(string(r.Data), probePrefix), e.Subscribed:
 			default:
 				l.t.Fatalf("got %+v (%+v), want %q", e, e.Received, payload)
 			}
@@ -93,8 +93,8 @@ func (l *listener) next(payload string) *api.Received {
 	}
 }
 
-// A route may lead to a topic: what an application sends by its own table, or through a node, comes once to subscribers on
-// every node, with what the message said of itself, and crosses no link.
+// A route can lead to a topic. A message, whether sent directly or relayed, reaches the subscribers on every node once,
+// carries its header fields in the event context, and crosses no link.
 func TestMessagesReachTopics(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
@@ -104,19 +104,19 @@ func TestMessagesReachTopics(t *testing.T) {
 	app := harness.StartApp(t, n2, rmrapp.Config{})
 	other := harness.StartApp(t, n1, rmrapp.Config{})
 	harness.LoadRoutes(t, n1, "newrt|start\nmse|500|7|topic:T\nmse|501|-1|topic:T;"+other.ID()+"\nnewrt|end|2\n")
-	native, beyond := listen(t, c, n3, "T"), listen(t, c, n3, "U")
+	native, beyond := subscribeNative(t, c, n3, "T"), subscribeNative(t, c, n3, "U")
 	ice := peers.Subscribe(t, harness.Service(n1), peers.CPP, "T", "--mode", "oneway")
 	harness.WaitSubscriberCount(t, c.Nodes, 1)
-	if err := app.Wait(harness.Context(t), "told of the topics' listeners", func(a *rmrapp.App) bool {
+	if err := app.Wait(harness.Context(t), "routing to the topic listeners", func(a *rmrapp.App) bool {
 		g := a.Lookup(500, 7, "")
 		return len(g) == 1 && harness.SameElements(g[0], []string{harness.RMRTopicsAddr(n1), harness.RMRTopicsAddr(n2), harness.RMRTopicsAddr(n3)}) && g[0][0] == harness.RMRTopicsAddr(n2)
 	}); err != nil {
-		t.Fatalf("%v; it sends to %q", err, app.Lookup(500, 7, ""))
+		t.Fatalf("%v; its table has %q", err, app.Lookup(500, 7, ""))
 	}
 	want := map[string]string{"mtype": "500", "subid": "7", "meid": "gnb_1", "source": app.ID()}
 	m := proto.Message{Type: 500, SubID: 7, MEID: []byte("gnb_1")}
 	var texts []string
-	for i := range 3 { // each node is the one it goes to once
+	for i := range 3 { // round-robin reaches each node once
 		m.Payload = fmt.Appendf(nil, "by table %d", i)
 		send(t, app, m)
 		texts = append(texts, string(m.Payload))
@@ -130,24 +130,24 @@ func TestMessagesReachTopics(t *testing.T) {
 	send(t, app, harness.Message(501, "for both"))
 	native.next("for both")
 	if got := harness.Receive(t, other, "for both"); string(got.Src) != app.ID() {
-		t.Errorf("the endpoint got it of %q", got.Src)
+		t.Errorf("the endpoint got the message from %q", got.Src)
 	}
 	harness.SendTo(t, app, harness.RMRAddr(n3), harness.Message(501, "for both by floe"))
 	native.next("for both by floe")
 	harness.Receive(t, other, "for both by floe")
 	n3.Must("pub", "T", "the last") // an event crosses the link
 	native.next("the last")
-	beyond.next("the last") // and is the first that did
+	beyond.next("the last") // no message crossed the link before it
 	texts = append(texts, "by floe", "for both", "for both by floe", "the last")
-	var heard []string
+	var received []string
 	for _, e := range ice.WaitEvents(len(texts)) { // events through different nodes arrive in any order
-		heard = append(heard, e.Text)
+		received = append(received, e.Text)
 		if strings.HasPrefix(e.Text, "by ") && fmt.Sprint(e.Context) != fmt.Sprint(want) {
 			t.Errorf("Ice subscriber: context %v, want %v", e.Context, want)
 		}
 	}
-	if !harness.SameElements(heard, texts) {
-		t.Errorf("Ice subscriber: got %q, want %q", heard, texts)
+	if !harness.SameElements(received, texts) {
+		t.Errorf("Ice subscriber: got %q, want %q", received, texts)
 	}
 	send(t, app, harness.Message(501, "to the end"))
 	harness.Receive(t, other, "to the end")
@@ -156,7 +156,7 @@ func TestMessagesReachTopics(t *testing.T) {
 	}
 
 	if o := n1.Floe("destroy", "T"); o.Exit != 1 || !strings.Contains(o.Stderr, "500") && !strings.Contains(o.Stderr, "route") {
-		t.Errorf("a topic that routes lead to was destroyed, or it is not said why not: %v", o)
+		t.Errorf("destroying a route's target topic: want a refusal that names the route, got: %v", o)
 	}
 	n1.Must("destroy", "T", "--force")
 	harness.SendTo(t, app, harness.RMRAddr(n1), m)
@@ -165,14 +165,13 @@ func TestMessagesReachTopics(t *testing.T) {
 	harness.Receive(t, other, "goes on")
 }
 
-// Events of a topic may leave as messages; with routes that lead back to the topic nothing goes in circles, and nothing
-// comes twice.
-func TestEventsLeaveAsMessages(t *testing.T) {
+// A topic can forward its events as RMR messages. A route back to the same topic causes neither loops nor duplicates.
+func TestTopicForwardsEventsAsRMRMessages(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	n1.Must("create", "T")
-	native := listen(t, c, n3, "T")
+	native := subscribeNative(t, c, n3, "T")
 	n1.Must("link", "T", "--to-messages", "600/3", "5")
 	app := harness.StartApp(t, n2, rmrapp.Config{})
 	sender := harness.StartApp(t, n3, rmrapp.Config{})
@@ -200,7 +199,7 @@ func TestEventsLeaveAsMessages(t *testing.T) {
 	}
 }
 
-// A route to one of floe's own listeners would lead in a circle: it is refused, on each node for all of them.
+// A route to a listener of any floe node would loop, so every node refuses it.
 func TestRoutesToFloeItselfAreRefused(t *testing.T) {
 	t.Parallel()
 	c := harness.StartThreeNodes(t)
@@ -210,7 +209,7 @@ func TestRoutesToFloeItselfAreRefused(t *testing.T) {
 			t.Errorf("%v", o)
 		}
 	}
-	if got := shown(c.Nodes[0]); strings.Contains(got, "mse") {
+	if got := routeTable(c.Nodes[0]); strings.Contains(got, "mse") {
 		t.Errorf("routes are\n%s", got)
 	}
 }

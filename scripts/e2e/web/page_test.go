@@ -29,11 +29,11 @@ func TestMain(m *testing.M) {
 	os.Exit(floetest.Main(m))
 }
 
-// lookLimit bounds one run of the browser.
-const lookLimit = 5 * time.Minute
+// browserTimeout limits one run of the browser.
+const browserTimeout = 5 * time.Minute
 
-// look opens the page of a node in a browser, for what one story of browser/look.js does and expects there.
-func look(t *testing.T, story string, n *floetest.Node, facts map[string]any) {
+// runBrowser opens a node's page and runs one scenario from browser/stories.js, which gets params as JSON.
+func runBrowser(t *testing.T, scenario string, n *floetest.Node, params map[string]any) {
 	t.Helper()
 	node, chromium := needs.Tool(t, "node"), needs.Tool(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
 	if _, err := os.Stat("browser/node_modules/playwright-core"); err != nil {
@@ -43,25 +43,26 @@ func look(t *testing.T, story string, n *floetest.Node, facts map[string]any) {
 	if shots == "" {
 		shots = t.TempDir()
 	}
-	said, err := json.Marshal(facts)
+	encoded, err := json.Marshal(params)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), lookLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), browserTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, node, filepath.Join("browser", "look.js"), story, "http://"+n.HTTP()+"/", shots, string(said))
+	cmd := exec.CommandContext(ctx, node, filepath.Join("browser", "look.js"), scenario, "http://"+n.HTTP()+"/", shots, string(encoded))
 	cmd.Env, cmd.WaitDelay = append(os.Environ(), "CHROMIUM="+chromium), time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Errorf("%s: %v\n%s", story, err, out)
+		t.Errorf("%s: %v\n%s", scenario, err, out)
 	}
 }
 
-// odd are names that a careless page would trip over.
-var odd = []string{"", `<script>document.title="broken"</script>`, `"><img src=x onerror=alert(1)>`, "line\nbreak\ttab", "  two  spaces ", "\u202egnp.exe",
+// oddNames are topic names that would break a page with faulty escaping or layout.
+var oddNames = []string{"", `<script>document.title="broken"</script>`, `"><img src=x onerror=alert(1)>`, "line\nbreak\ttab", "  two  spaces ", "\u202egnp.exe",
 	"日本語のとても長いトピックの名前です", strings.Repeat("long-", 40), "a/b?c#d&e=f%20", `C:\path`, "🚀🚀🚀", "__proto__"}
 
-// links of the graph beside the odd names: a fan, a circle, two ways, a chain with a shortcut, extreme costs, one to messages.
+// links is the test graph, apart from oddNames. It has a fan-out, a cycle, two-way links, a chain with a shortcut,
+// extreme costs, and a link to RMR messages.
 var links = []api.NewLink{
 	{From: "market", To: "quotes", Cost: 5}, {From: "market", To: "orders", Cost: 10}, {From: "market", To: "alarms", Cost: 1},
 	{From: "quotes", To: "archive", Cost: 7}, {From: "orders", To: "archive", Cost: 3}, {From: "alarms", To: "pager", Cost: 0},
@@ -76,8 +77,8 @@ func TestPage(t *testing.T) {
 	c := floetest.StartCluster(t, 2)
 	n := c.Nodes[0]
 	calls := n.Client(floetest.Patience)
-	fill(t, calls)
-	apps(t, c.Nodes[1], n)
+	createGraph(t, calls)
+	startApps(t, c.Nodes[1], n)
 	harness.SubscribeProxy(t, n, "quotes", "nobody:tcp -h "+n.IP+" -p 9 -t 2000", map[string]string{"retryCount": "-1"})
 	harness.SubscribeProxy(t, n, "quotes", "<b>datagrams</b> -d:udp -h "+n.IP+" -p 9", nil)
 	ctx, stop := context.WithCancel(t.Context())
@@ -87,7 +88,7 @@ func TestPage(t *testing.T) {
 	if needs.Soaking("long") || os.Getenv("FLOE_SCREENSHOTS") != "" {
 		sizes = append(sizes, "wide-dark", "phone")
 	}
-	look(t, "page", n, map[string]any{"sizes": sizes, "odd": odd, "topics": 9 + 1 + len(odd), "links": len(links) + len(odd), "follower": c.Nodes[1].HTTP(), "endpoint": nobody(c.Nodes[1])})
+	runBrowser(t, "page", n, map[string]any{"sizes": sizes, "odd": oddNames, "topics": 9 + 1 + len(oddNames), "links": len(links) + len(oddNames), "follower": c.Nodes[1].HTTP(), "endpoint": deadEndpoint(c.Nodes[1])})
 	stop()
 	if err := <-published; err != nil {
 		t.Error(err)
@@ -100,7 +101,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-func fill(t *testing.T, calls *client.Client) {
+func createGraph(t *testing.T, calls *client.Client) {
 	t.Helper()
 	made := map[string]bool{}
 	create := func(name string) {
@@ -110,7 +111,7 @@ func fill(t *testing.T, calls *client.Client) {
 		made[name] = true
 	}
 	all := links
-	for i, name := range odd {
+	for i, name := range oddNames {
 		create(name)
 		all = append(all[:len(all):len(all)], api.NewLink{From: "odd", To: name, Cost: int32(i)})
 	}
@@ -127,15 +128,15 @@ func fill(t *testing.T, calls *client.Client) {
 	}
 }
 
-// apps loads a table and has two programs ask for it, one of each node.
-func apps(t *testing.T, nodes ...*floetest.Node) {
+// startApps loads a route table and starts one RMR application for each node.
+func startApps(t *testing.T, nodes ...*floetest.Node) {
 	t.Helper()
 	var b strings.Builder
 	b.WriteString("newrt|start\nmse|1000|-1|10.0.1.1:4560,10.0.1.2:4560;10.0.2.1:4560\nmse|1001|-1|%meid\nrte|1002|a-rather-long-host-name.in-some-namespace.svc.cluster.local:4560\n")
 	for i := range 300 {
 		fmt.Fprintf(&b, "mse|%d,10.7.0.%d:4560|%d|10.8.0.%d:4560\n", 3000+i, i%250, i, i%250)
 	}
-	fmt.Fprintf(&b, "mse|110|7|%s\n", nobody(nodes[0]))
+	fmt.Fprintf(&b, "mse|110|7|%s\n", deadEndpoint(nodes[0]))
 	b.WriteString("newrt|end|304\nmeid_map|start\nmme_ar|10.0.2.1:38000|gnb_001 gnb_<b>002</b> gnb_003\nmeid_map|end|1\n")
 	if _, err := nodes[0].Client(floetest.Patience).LoadRoutes(t.Context(), b.String(), nil); err != nil {
 		t.Fatal(err)
@@ -154,17 +155,17 @@ func apps(t *testing.T, nodes ...*floetest.Node) {
 	}
 }
 
-// nobody is an endpoint at which nobody listens.
-func nobody(n *floetest.Node) string { return n.IP + ":9" }
+// deadEndpoint returns an endpoint on which nothing listens.
+func deadEndpoint(n *floetest.Node) string { return n.IP + ":9" }
 
-// publish publishes until ctx ends.
+// publish publishes events until ctx is done.
 func publish(ctx context.Context, n *floetest.Node) error {
 	calls := client.New(client.Config{Addresses: []string{n.HTTP()}, Timeout: floetest.Patience})
 	defer calls.Close()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		for _, topic := range []string{"market", "quotes", "pager", odd[1]} {
+		for _, topic := range []string{"market", "quotes", "pager", oddNames[1]} {
 			err := calls.Publish(ctx, api.Publish{Topic: topic, Context: map[string]string{"cost": "3"}, Data: []byte("x")})
 			if ctx.Err() != nil {
 				return nil
@@ -181,7 +182,7 @@ func publish(ctx context.Context, n *floetest.Node) error {
 	}
 }
 
-// TestPageWithTokens opens the page of a node that wants tokens.
+// TestPageWithTokens opens the page of a node that requires tokens.
 func TestPageWithTokens(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
@@ -189,11 +190,11 @@ func TestPageWithTokens(t *testing.T) {
 	root := strings.TrimSpace(n.Must("token", "add", "root", "--role", "cluster"))
 	file := harness.TempFile(t, root)
 	reader := strings.TrimSpace(n.Must("token", "add", "reader", "--role", "read", "--token-file", file))
-	look(t, "tokens", n, map[string]any{"reader": reader, "root": root})
+	runBrowser(t, "tokens", n, map[string]any{"reader": reader, "root": root})
 }
 
-// TestPageOfManyTopics opens the page of a node with 10 000 topics in trees, one of which has a thousand links.
-func TestPageOfManyTopics(t *testing.T) {
+// TestPageWithManyTopics opens the page of a node with 10 000 topics in trees, one of which has a thousand links.
+func TestPageWithManyTopics(t *testing.T) {
 	t.Parallel()
 	n := floetest.StartNode(t, "n1")
 	var b strings.Builder
@@ -211,16 +212,16 @@ func TestPageOfManyTopics(t *testing.T) {
 	if _, err := n.Client(floetest.Patience).Apply(t.Context(), api.Apply{Script: b.String()}); err != nil {
 		t.Fatal(err)
 	}
-	look(t, "many", n, nil)
+	runBrowser(t, "many", n, nil)
 }
 
-// The lock file must do with any registry.
+// The lock file must work with any npm registry.
 func TestLockFileNamesNoHost(t *testing.T) {
 	lock, err := os.ReadFile("browser/package-lock.json")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if text := string(lock); strings.Contains(text, "resolved") || strings.Contains(text, "://") || !strings.Contains(text, "sha512-") {
-		t.Errorf("package-lock.json: has an address, or no checksum:\n%s", text)
+		t.Errorf("package-lock.json: contains a URL or lacks checksums:\n%s", text)
 	}
 }

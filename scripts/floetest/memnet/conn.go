@@ -88,7 +88,8 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 		}
 		part := min(len(b)-n, BufferSize-c.peer.received.Len())
 		c.peer.received.Write(b[n : n+part])
-		if n += part; n == len(b) {
+		n += part
+		if n == len(b) {
 			return n, nil
 		}
 		if part > 0 {
@@ -128,7 +129,8 @@ func (c *Conn) fail(op string, err error) error {
 // Close implements net.Conn. As with TCP, it resets the connection if received data is unread.
 func (c *Conn) Close() error {
 	return c.update(func() {
-		if c.closed = true; c.received.Len() > 0 {
+		c.closed = true
+		if c.received.Len() > 0 {
 			c.reset, c.peer.reset = true, true
 		} else {
 			c.writeClosed = true

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Until returns once ok does, and fails the test after a minute.
+// Until polls ok until it returns true, and fails the test after a minute.
 func Until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(2 * time.Millisecond) {

@@ -8,7 +8,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Families are the families of one scrape, by name.
+// Families holds the metric families of one scrape, by name.
 type Families map[string]*dto.MetricFamily
 
 // CheckSums checks that offered = delivered + dropped + queued.
@@ -39,8 +39,8 @@ func (s Families) sums(name, label string) map[string]float64 {
 	return sums
 }
 
-// Of returns the one sample with these labels, names and values in turn; -1
-// where there is none.
+// Of returns the value of the sample that has exactly these labels, given as alternating names and values. It returns
+// -1 if there is none.
 func (s Families) Of(name string, labels ...string) float64 {
 	for _, m := range s[name].GetMetric() {
 		l := Labels(m)

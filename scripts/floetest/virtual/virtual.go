@@ -10,26 +10,27 @@ import (
 
 var (
 	mu      sync.Mutex
-	open    int // bubbles that run with one processor
-	outside int // processors when the first of them began
+	open    int // number of running bubbles
+	outside int // GOMAXPROCS before the first bubble started
 )
 
-// Test is synctest.Test. Under the race detector it takes all processors but one away while a bubble runs: all timers
-// of a bubble share one context of the detector, and two goroutines that each find a timer's channel ready at one
-// moment enter it both, which ends the program with "ThreadSanitizer: CHECK failed" (Go 1.26, golang/go#78156).
-func Test(t *testing.T, story func(t *testing.T)) {
+// Test is like synctest.Test. Under the race detector it sets GOMAXPROCS to 1 while a bubble runs, to work around
+// golang/go#78156 (Go 1.26). All timers of a bubble share one detector context. If two goroutines find a timer channel
+// ready at the same moment, both enter that context, and the program crashes with "ThreadSanitizer: CHECK failed".
+func Test(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	if raceDetector {
 		enter()
 		defer leave()
 	}
-	synctest.Test(t, story)
+	synctest.Test(t, test)
 }
 
 func enter() {
 	mu.Lock()
 	defer mu.Unlock()
-	if open++; open == 1 {
+	open++
+	if open == 1 {
 		outside = runtime.GOMAXPROCS(1)
 	}
 }
@@ -37,10 +38,11 @@ func enter() {
 func leave() {
 	mu.Lock()
 	defer mu.Unlock()
-	if open--; open == 0 {
+	open--
+	if open == 0 {
 		runtime.GOMAXPROCS(outside)
 	}
 }
 
-// Wait is synctest.Wait: it returns once every other goroutine of the bubble waits for another of them or for time.
+// Wait calls synctest.Wait, which returns once every other goroutine in the bubble is durably blocked.
 func Wait() { synctest.Wait() }

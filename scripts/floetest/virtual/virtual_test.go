@@ -9,7 +9,7 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-// Goroutines that find timers ready by themselves, all at once: what ended test programs under the race detector.
+// Many goroutines poll expired timers at once. Without the workaround in Test, this crashes under the race detector.
 func TestManyReadyTimers(t *testing.T) {
 	processors := runtime.GOMAXPROCS(0)
 	for range 100 {

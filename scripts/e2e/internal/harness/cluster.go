@@ -12,7 +12,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// StartThreeNodes starts a cluster of three voters and waits until each names the endpoints of all in its proxies.
+// StartThreeNodes starts a cluster of three voters, and waits until each node's proxies list the endpoints of all
+// three.
 func StartThreeNodes(t testing.TB, flags ...string) *floetest.Cluster {
 	t.Helper()
 	c := floetest.NewCluster(t, 3, append([]string{"--bootstrap-expect", "3"}, flags...)...)
@@ -20,17 +21,17 @@ func StartThreeNodes(t testing.TB, flags ...string) *floetest.Cluster {
 	return c
 }
 
-// Restart starts all nodes of a cluster that don't run, and waits until every node knows where all of them are.
+// Restart starts the nodes that are not running, and waits until every node knows the current addresses of all nodes.
 func Restart(t testing.TB, c *floetest.Cluster) {
 	t.Helper()
 	c.Restart()
 	c.WaitVoters(len(c.Nodes))
 	for _, n := range c.Running() {
-		n.WaitStatus("knows all addresses", func(s api.Status) bool { return knowsAll(s, c.Running()) })
+		n.WaitStatus("aware of all addresses", func(s api.Status) bool { return hasAllAddresses(s, c.Running()) })
 	}
 }
 
-func knowsAll(s api.Status, nodes []*floetest.Node) bool {
+func hasAllAddresses(s api.Status, nodes []*floetest.Node) bool {
 	for _, n := range nodes {
 		i := slices.IndexFunc(s.Members, func(m api.Member) bool { return m.ID == n.ID })
 		if i < 0 || s.Members[i].Address != n.Peer() || !strings.Contains(strings.Join(s.Members[i].Addresses["ice"], " "), " "+n.IP+" ") {
@@ -40,7 +41,7 @@ func knowsAll(s api.Status, nodes []*floetest.Node) bool {
 	return true
 }
 
-// List reads a list that the command prints as JSON.
+// List runs a floe command with --json and decodes the list that it prints.
 func List[T any](n *floetest.Node, t testing.TB, command ...string) []T {
 	t.Helper()
 	var out []T
@@ -50,7 +51,7 @@ func List[T any](n *floetest.Node, t testing.TB, command ...string) []T {
 	return out
 }
 
-// LocalList reads a list of the node's own copy from its HTTP API, which starts no program.
+// LocalList reads a list from the node's local replica over HTTP, which is cheaper than running a command.
 func LocalList[T any](n *floetest.Node, path string) ([]T, error) {
 	code, body := floetest.Get(n.HTTP(), path+"?stale=1")
 	if code != 200 {
@@ -70,7 +71,7 @@ func StartWithNonVoter(t *testing.T) (voter, local *floetest.Node) {
 	return voter, local
 }
 
-// WaitSubscriberCount waits until every node's own copy has so many subscribers.
+// WaitSubscriberCount waits until every node's local replica has want subscribers, excluding links.
 func WaitSubscriberCount(t *testing.T, nodes []*floetest.Node, want int) {
 	t.Helper()
 	for _, n := range nodes {

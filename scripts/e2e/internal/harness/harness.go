@@ -17,14 +17,14 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// Duration measures a step.
+// Duration runs step and returns how long it took.
 func Duration(step func()) time.Duration {
 	begun := time.Now()
 	step()
 	return time.Since(begun)
 }
 
-// Context returns a context for one wait.
+// Context returns a context that expires after [floetest.Patience].
 func Context(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), floetest.Patience)
 	t.Cleanup(cancel)

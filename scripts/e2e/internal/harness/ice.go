@@ -11,10 +11,10 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// WSPort is where nodes listen for ws that are started with `--ice-ws :10001`.
+// WSPort is the WebSocket port of nodes that are started with `--ice-ws :10001`.
 const WSPort = "10001"
 
-// Service is a node, or several as one, as Ice clients are told of it.
+// Service returns the topic service of the given nodes, with one endpoint per node.
 func Service(nodes ...*floetest.Node) peers.Service {
 	s := peers.Service{Manager: "IceStorm/TopicManager"}
 	for _, n := range nodes {
@@ -31,7 +31,7 @@ func Endpoint(transport, ip, port string) string {
 	return fmt.Sprintf("%s -h %s -p %s", transport, ip, port)
 }
 
-// DialIce connects to a node's Ice port, until the test ends.
+// DialIce connects to a node's Ice port. The connection is closed when the test ends.
 func DialIce(t testing.TB, n *floetest.Node) *ice.Conn {
 	t.Helper()
 	conn, err := ice.Dial(n.Ice(), floetest.Patience)

@@ -10,7 +10,7 @@ import (
 	"floe/scripts/floetest"
 )
 
-// Metric sums up the samples of a family that have all the labels, each written `name="value"`.
+// Metric returns the sum of a family's samples that have all the given labels, each written as `name="value"`.
 func Metric(n *floetest.Node, family string, labels ...string) (float64, error) {
 	code, body := floetest.Get(n.HTTP(), "/metrics")
 	if code != 200 {
@@ -33,11 +33,11 @@ func sampleOf(line, family string, labels []string) float64 {
 			return 0
 		}
 	}
-	v, _ := strconv.ParseFloat(line[i+1:], 64) // the format is the metrics' own test
+	v, _ := strconv.ParseFloat(line[i+1:], 64) // the metrics package tests the format
 	return v
 }
 
-// MustMetric is metric of a node that answers.
+// MustMetric is like [Metric], but fails the test on an error.
 func MustMetric(t testing.TB, n *floetest.Node, family string, labels ...string) float64 {
 	t.Helper()
 	v, err := Metric(n, family, labels...)
@@ -47,7 +47,7 @@ func MustMetric(t testing.TB, n *floetest.Node, family string, labels ...string)
 	return v
 }
 
-// WaitMetric waits until a figure pleases.
+// WaitMetric waits until ok accepts the value of [Metric].
 func WaitMetric(t testing.TB, n *floetest.Node, ok func(float64) bool, family string, labels ...string) {
 	t.Helper()
 	floetest.Eventually(t, floetest.Patience, func() error {

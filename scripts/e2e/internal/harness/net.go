@@ -13,7 +13,7 @@ import (
 	"floe/scripts/floetest"
 )
 
-// DialFrom connects from one of this machine's addresses.
+// DialFrom connects from the given local IP address.
 func DialFrom(t *testing.T, ip, network, to string) net.Conn {
 	t.Helper()
 	local := net.Addr(&net.TCPAddr{IP: net.ParseIP(ip)})
@@ -30,14 +30,15 @@ func DialFrom(t *testing.T, ip, network, to string) net.Conn {
 	return conn
 }
 
-// CheckClosed connects and waits for the end of the connection.
+// CheckClosed connects to address and returns an error unless the server closes the connection without sending data.
 func CheckClosed(address string) error {
 	conn, err := net.DialTimeout("tcp", address, floetest.Patience)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetReadDeadline(time.Now().Add(floetest.Patience)) // fails only on a closed connection, as the next read does
+	// This fails only on a closed connection, which the read then reports.
+	_ = conn.SetReadDeadline(time.Now().Add(floetest.Patience))
 	if n, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%s: %d bytes, %w", address, n, err)
 	}

@@ -25,7 +25,7 @@ func RMRAddr(n *floetest.Node) string { return net.JoinHostPort(n.IP, "4560") }
 // RMRTopicsAddr is the default address at which a node accepts RMR messages for topics.
 func RMRTopicsAddr(n *floetest.Node) string { return net.JoinHostPort(n.IP, "4563") }
 
-// StartApp starts an application that asks a node for its table.
+// StartApp starts an RMR application that requests its route table from n.
 func StartApp(t testing.TB, n *floetest.Node, cfg rmrapp.Config) *rmrapp.App {
 	t.Helper()
 	return StartApps(t, 1, func(int) rmrapp.Config { return WithRouteManager(n, cfg) })[0]
@@ -37,17 +37,18 @@ func WithRouteManager(n *floetest.Node, cfg rmrapp.Config) rmrapp.Config {
 	return cfg
 }
 
-// StartApps starts applications. At the end of the test there must have been nothing that a real one would choke on, and no
-// table older than the one before.
+// StartApps starts n RMR applications. When the test ends, it calls [CheckTableHistory] on them.
 func StartApps(t testing.TB, n int, cfg func(i int) rmrapp.Config) rmrapp.Fleet {
 	t.Helper()
 	ip := floetest.NewIP(t)
 	var f rmrapp.Fleet
 	err := error(syscall.EADDRINUSE)
-	for base := 20_000; base < 30_000 && errors.Is(err, syscall.EADDRINUSE); base += 2000 { // until all are free
+	// Try port ranges until one is entirely free.
+	for base := 20_000; base < 30_000 && errors.Is(err, syscall.EADDRINUSE); base += 2000 {
 		f, err = rmrapp.StartFleet(n, func(i int) rmrapp.Config {
 			c := cfg(i)
-			if c.Listen == "" { // at ports that no connection gets by chance while an application is started anew
+			// Ports below the ephemeral range cannot be taken by a connection while an application restarts.
+			if c.Listen == "" {
 				c.Listen, c.Control = fmt.Sprintf("%s:%d", ip, base+i), fmt.Sprintf("%s:%d", ip, base+1000+i)
 			}
 			return c
@@ -63,25 +64,26 @@ func StartApps(t testing.TB, n int, cfg func(i int) rmrapp.Config) rmrapp.Fleet 
 	return f
 }
 
-// CheckTableHistory says what was wrong with what applications were sent.
+// CheckTableHistory fails the test if an application received something that would break the real RMR library, or a
+// table older than its previous one.
 func CheckTableHistory(t testing.TB, f rmrapp.Fleet) {
 	t.Helper()
 	if err := f.Faults(); err != nil {
 		t.Error(err)
 	}
 	for _, a := range f {
-		if err := rmrapp.CheckRising(agreed(a.History()), versionOf); err != nil {
+		if err := rmrapp.CheckRising(withoutLateTables(a.History()), versionOf); err != nil {
 			t.Errorf("app %s: %v\n%s", a.ID(), err, RecentTables(a))
 		}
 	}
 }
 
-// agreed leaves out what came of elsewhere while the application was told on the connection it had asked on: from a node that did
-// not know yet that it had asked another one, or on a connection that its node had opened before it asked. Either may be a moment
-// behind, and is made good.
-func agreed(events []rmrapp.Event) []rmrapp.Event {
-	asked := map[int]string{} // the node, by incarnation
-	last := map[int]int{}     // and the last that came on that connection
+// withoutLateTables drops the tables that arrived on other connections while the application was being served on the
+// connection of its request. They come from a node that did not know yet that the application had switched nodes, or
+// over a connection that was opened before the request. Such tables may be slightly outdated, and are corrected later.
+func withoutLateTables(events []rmrapp.Event) []rmrapp.Event {
+	asked := map[int]string{} // the serving node, by incarnation
+	last := map[int]int{}     // the index of the last event on the request's connection
 	main := func(e rmrapp.Event) bool { return e.Asked && asked[e.Incarnation] == NodeOfTable(e.ID) }
 	for i, e := range events {
 		if _, ok := asked[e.Incarnation]; !ok && e.Asked {
@@ -100,7 +102,7 @@ func agreed(events []rmrapp.Event) []rmrapp.Event {
 	return out
 }
 
-// RecentTables is what an application was sent last, a line each.
+// RecentTables lists the last tables that an application received, one per line.
 func RecentTables(a *rmrapp.App) string {
 	var b strings.Builder
 	events := a.History()
@@ -110,21 +112,21 @@ func RecentTables(a *rmrapp.App) string {
 	return b.String()
 }
 
-// versionOf is the table version that an id begins with.
+// versionOf returns the version at the start of a table id.
 func versionOf(id string) (uint64, error) {
 	version, _, _ := strings.Cut(id, ".")
 	return strconv.ParseUint(version, 10, 64)
 }
 
-// NodeOfTable is the node that an id ends with.
+// NodeOfTable returns the node id at the end of a table id.
 func NodeOfTable(id string) string { return id[strings.LastIndexByte(id, '.')+1:] }
 
-// Message is one without a subscription id and MEID.
+// Message returns an RMR message without a subscription id or MEID.
 func Message(mtype int32, payload string) proto.Message {
 	return proto.Message{Type: mtype, SubID: proto.NoSubID, Payload: []byte(payload)}
 }
 
-// SendTo has an application send to an endpoint, without regard to its table.
+// SendTo sends m from an application directly to an endpoint, bypassing its route table.
 func SendTo(t testing.TB, a *rmrapp.App, to string, m proto.Message) {
 	t.Helper()
 	if err := a.SendTo(Context(t), to, m); err != nil {
@@ -132,27 +134,27 @@ func SendTo(t testing.TB, a *rmrapp.App, to string, m proto.Message) {
 	}
 }
 
-// Receive waits for an application's next message, which has to have the payload.
+// Receive waits for an application's next message and checks its payload.
 func Receive(t testing.TB, a *rmrapp.App, payload string) *rmrapp.Received {
 	t.Helper()
 	r, err := a.Receive(Context(t))
 	if err != nil {
-		t.Fatalf("app %s: %q did not arrive: %v", a.ID(), brief(payload), err)
+		t.Fatalf("app %s: %q did not arrive: %v", a.ID(), abbreviate(payload), err)
 	}
 	if string(r.Payload) != payload {
-		t.Fatalf("app %s: got %q, want %q", a.ID(), brief(string(r.Payload)), brief(payload))
+		t.Fatalf("app %s: got %q, want %q", a.ID(), abbreviate(string(r.Payload)), abbreviate(payload))
 	}
 	return r
 }
 
-func brief(text string) string {
+func abbreviate(text string) string {
 	if len(text) > 100 {
 		return fmt.Sprintf("%s... (%d bytes)", text[:100], len(text))
 	}
 	return text
 }
 
-// LoadRoutes has a node take routes, again as long as it says that there is no leader now.
+// LoadRoutes loads routes through n, and retries while the cluster has no leader.
 func LoadRoutes(t *testing.T, n *floetest.Node, text string) {
 	t.Helper()
 	floetest.Eventually(t, floetest.Patience, func() error {
@@ -168,7 +170,7 @@ func LoadRoutes(t *testing.T, n *floetest.Node, text string) {
 	})
 }
 
-// RMRConn is a connection from one of this machine's addresses.
+// RMRConn is a raw connection to an RMR listener.
 type RMRConn struct {
 	t      *testing.T
 	Conn   net.Conn
@@ -195,7 +197,7 @@ func (c *RMRConn) Send(m proto.Message) {
 	}
 }
 
-// next is the next message that comes back.
+// Next reads the next message.
 func (c *RMRConn) Next() (m proto.Message) {
 	c.t.Helper()
 	frame, err := c.frames.Next()
