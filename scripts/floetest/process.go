@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,7 +32,8 @@ type Output struct {
 
 // String formats the command and its result for failure messages.
 func (o Output) String() string {
-	return fmt.Sprintf("floe %s: exit %d after %v\nstdout:\n%s\nstderr:\n%s", strings.Join(o.Args, " "), o.Exit, o.Took, o.Stdout, o.Stderr)
+	return fmt.Sprintf("floe %s: exit %d after %v\nstdout:\n%s\nstderr:\n%s",
+		strings.Join(o.Args, " "), o.Exit, o.Took, o.Stdout, o.Stderr)
 }
 
 // Floe runs a floe command to completion. The test fails if that takes longer than [Patience].
@@ -163,4 +165,27 @@ func (l *log) next() (string, <-chan struct{}) {
 		l.changed = make(chan struct{})
 	}
 	return string(l.text), l.changed
+}
+
+// Certs creates a CA for the named cluster, a gossip encryption key, and one certificate for each list of "floe cert"
+// arguments in signed. It returns the directory that holds them.
+func Certs(t testing.TB, cluster string, signed ...[]string) (dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	for _, args := range append([][]string{{"ca", "--cluster", cluster}}, signed...) {
+		if o := Floe(t, append([]string{"cert", args[0], "--dir", dir}, args[1:]...)...); o.Exit != 0 {
+			t.Fatal(o)
+		}
+	}
+	const gossipKey = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+	if err := os.WriteFile(filepath.Join(dir, "secret"), []byte(gossipKey), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// WithCerts returns the flags that make a node use the TLS files and the gossip key in a directory from [Certs].
+func WithCerts(dir, id string) []string {
+	return []string{"--tls-ca", filepath.Join(dir, "ca.crt"), "--tls-cert", filepath.Join(dir, id+".crt"),
+		"--tls-key", filepath.Join(dir, id+".key"), "--gossip-key-file", filepath.Join(dir, "secret")}
 }

@@ -34,7 +34,8 @@ func (p *Process) output() string {
 // icegridnode of each name. Servers run as the user of the test.
 func IceGrid(t testing.TB, nodes ...string) *Registry {
 	t.Helper()
-	r := IceGridRegistry(t, "IceGrid.Registry.DefaultTemplates=/usr/share/ice/templates.xml", "IceGrid.Registry.DynamicRegistration=0")
+	r := IceGridRegistry(t, "IceGrid.Registry.DefaultTemplates=/usr/share/ice/templates.xml",
+		"IceGrid.Registry.DynamicRegistration=0")
 	for _, name := range nodes {
 		args := []string{
 			"--Ice.Default.Locator=" + r.Locator, "--IceGrid.Node.Name=" + name, "--IceGrid.Node.Data=" + t.TempDir(),

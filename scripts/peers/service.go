@@ -1,3 +1,12 @@
+// Package peers runs real Ice programs for floe's tests: the stock icestormadmin, IceStorm and IceGrid registry, and
+// publishers and subscribers in C++, Python and JavaScript. Only tests import it.
+//
+// Every process exits with the test that started it, even if the test binary is killed, because the programs watch
+// their stdin. Every wait has a deadline, and a failed test prints the process's output. If a program is not installed,
+// the test is skipped. Parallel tests may use this package but, as with t.Fatal, only from the test's own goroutine.
+//
+// Start reading at [Service], which locates a topic manager, so that the same check can run against IceStorm and floe.
+// [MakeManualGraph] and [CheckManualOutcome] are examples.
 package peers
 
 import (
@@ -94,22 +103,12 @@ func (r *Registry) AdapterEndpoints(t testing.TB, adapter string) string {
 
 // Kill sends SIGKILL to the server's processes, simulating a crash, and waits for them to exit.
 func (s *Storm) Kill() {
-	s.signal(syscall.SIGKILL)
-	<-s.done
-}
-
-// Freeze sends SIGSTOP to the server's processes, so that they neither respond nor close their connections.
-func (s *Storm) Freeze() { s.signal(syscall.SIGSTOP) }
-
-// Thaw resumes a frozen server.
-func (s *Storm) Thaw() { s.signal(syscall.SIGCONT) }
-
-func (s *Storm) signal(signal syscall.Signal) {
 	for _, pid := range s.PIDs {
-		if err := syscall.Kill(pid, signal); err != nil {
-			s.t.Errorf("icestorm: %v: %v", signal, err)
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+			s.t.Errorf("kill icestorm: %v", err)
 		}
 	}
+	<-s.done
 }
 
 func pids(t testing.TB, lines []string) []int {

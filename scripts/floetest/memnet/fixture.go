@@ -3,9 +3,12 @@ package memnet
 import (
 	"context"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"sync"
 	"testing"
+	"time"
 
 	"floe/scripts/floetest/virtual"
 )
@@ -100,5 +103,21 @@ func DialFrom(t testing.TB, from, address string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// ServeHTTP is httptest.NewServer on the test's network. The server is closed when the test ends.
+func ServeHTTP(t testing.TB, h http.Handler) *httptest.Server {
+	t.Helper()
+	s := &httptest.Server{Listener: Listen(t), Config: &http.Server{Handler: h, ReadHeaderTimeout: time.Minute}}
+	s.Start()
+	t.Cleanup(s.Close)
+	return s
+}
+
+// HTTPClient returns a client on the test's network. A request, including its response body, may take a minute.
+func HTTPClient(t testing.TB) *http.Client {
+	c := &http.Client{Transport: &http.Transport{DialContext: For(t).DialContext}, Timeout: time.Minute}
+	t.Cleanup(c.CloseIdleConnections)
 	return c
 }

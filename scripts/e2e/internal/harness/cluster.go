@@ -34,7 +34,8 @@ func Restart(t testing.TB, c *floetest.Cluster) {
 func hasAllAddresses(s api.Status, nodes []*floetest.Node) bool {
 	for _, n := range nodes {
 		i := slices.IndexFunc(s.Members, func(m api.Member) bool { return m.ID == n.ID })
-		if i < 0 || s.Members[i].Address != n.Peer() || !strings.Contains(strings.Join(s.Members[i].Addresses["ice"], " "), " "+n.IP+" ") {
+		if i < 0 || s.Members[i].Address != n.Peer() ||
+			!strings.Contains(strings.Join(s.Members[i].Addresses["ice"], " "), " "+n.IP+" ") {
 			return false
 		}
 	}
