@@ -214,9 +214,9 @@ func (ri *raftInstance) runGossip(ctx context.Context) {
 func (ri *raftInstance) gossipAt(ctx context.Context, address string) error {
 	n := ri.n
 	g, err := gossip.Start(ctx, address, gossip.Config{
-		ID: n.ID(), Group: n.life.Cluster(), Address: n.self.Address, WAN: n.cfg.Timing.Gossip == "wan",
+		ID: n.ID(), Cluster: n.life.Cluster(), Address: n.self.Address, WAN: n.cfg.Timing.Gossip == "wan",
 		Transport: n.cfg.Network.Gossip, Keys: n.keys.Ring, Book: n.peers.Book, State: n.state,
-		Log: n.cfg.Log.Named("gossip"), SelfChanged: &n.life.Changed, Stirred: &n.peers.LivenessChanged,
+		Log: n.cfg.Log.Named("gossip"), SelfChanged: &n.life.Changed, LivenessChanged: &n.peers.LivenessChanged,
 		Resolve: n.peers.Resolve, Problem: n.problems.Set,
 		Self: func() gossip.Meta {
 			id, record := n.Identity(), n.memberRecord()

@@ -19,10 +19,9 @@ import (
 	"floe/cluster/logstore"
 )
 
-// Caller calls a method of the process at an address (host:port). An error
-// that has a method NotSent() bool which gives true says that no handler saw
-// the request; one with ErrorCode() string came from the handler; any other
-// leaves the outcome unknown. *wire.Client is one.
+// Caller calls a method of the process at a host:port. An error whose method NotSent() bool returns true means that no
+// handler saw the request. An error with a method ErrorCode() string came from the handler. Any other leaves the
+// outcome unknown. *wire.Client implements Caller.
 type Caller interface {
 	Call(ctx context.Context, address, method string, body []byte) ([]byte, error)
 }
@@ -34,29 +33,29 @@ type Resolver interface {
 	Resolve(ctx context.Context, address string) ([]string, error)
 }
 
-// Server hands the calls of others to a handler. *wire.Port is one.
+// Server passes incoming calls to a handler. *wire.Port implements it.
 type Server interface {
 	Serve(handler func(ctx context.Context, from net.Addr, method string, body []byte) ([]byte, error))
 }
 
-// Network is what a node needs of the network. [Node.Run] closes Raft and
-// Gossip when it ends; the rest stays the owner's.
+// Network connects a node to other nodes. [Node.Run] closes Raft and Gossip when it returns; the caller closes the
+// rest.
 type Network struct {
 	// Raft carries Raft's own connections. Its Addr is not used.
 	Raft raft.StreamLayer
 	// Gossip carries memberlist's packets and streams; nil means no gossip.
 	Gossip memberlist.NodeAwareTransport
-	// Caller and Server carry everything else.
+	// Caller and Server carry all other calls between nodes.
 	Caller Caller
 	Server Server
-	// Address is the host:port that others reach all of this at. The host may be
-	// a DNS name, which need not resolve yet.
+	// Address is the host:port at which other nodes reach this one. The host may be a DNS name, which need not resolve
+	// yet.
 	Address string
 }
 
-// Timing is how fast a cluster notices that its leader is gone.
+// Timing sets how quickly a cluster detects the loss of its leader.
 type Timing struct {
-	// Election is Raft's heartbeat and election time-out.
+	// Election is Raft's heartbeat and election timeout.
 	Election time.Duration
 	// Gossip tunes memberlist: "lan" or "wan".
 	Gossip string
@@ -82,18 +81,16 @@ func ParseTiming(name string) (Timing, error) {
 	return Timing{}, fmt.Errorf("timing %q must be one of lan, fast, wan", name)
 }
 
-// noLeaderAfter is how long an operation waits without a leader before it
-// says so: two election time-outs and a second, at most DefaultTimeout less
-// the margin, the time to count who can be reached (pollTimeout) included.
+// noLeaderAfter is how long an operation waits for a leader before it polls the voters. The wait and the poll together
+// take two election timeouts plus a second, but always end within DefaultTimeout.
 func (t Timing) noLeaderAfter() time.Duration {
 	return min(2*t.Election+time.Second, DefaultTimeout-replyMargin) - t.pollTimeout()
 }
 
-// replyMargin is how much earlier than its deadline an operation gives up,
-// for the answer to arrive in time.
+// replyMargin is how long before its deadline an operation gives up, so that its error arrives in time.
 const replyMargin = 250 * time.Millisecond
 
-// pollTimeout is how long a node waits for the answers when it asks around.
+// pollTimeout is how long a node waits for the response to a hello.
 func (t Timing) pollTimeout() time.Duration {
 	return min(max(t.Election, 300*time.Millisecond), time.Second)
 }
@@ -112,67 +109,65 @@ const (
 	DefaultSnapshotInterval  = 2 * time.Minute
 	DefaultInstance          = "IceStorm"
 	DefaultDiskStall         = 5 * time.Second
-	// DefaultTimeout bounds an operation whose context has no deadline.
+	// DefaultTimeout limits an operation whose context has no deadline.
 	DefaultTimeout = rpc.Timeout
 )
 
-// Config says how a node is opened. DataDir and Network are needed.
+// Config configures a node. DataDir and Network are required.
 type Config struct {
-	// DataDir is the data directory; it is made where it is missing.
+	// DataDir is the data directory. It is created if it does not exist.
 	DataDir string
-	// ID is the node's id. Empty: the stored one, or at the first start one made up.
+	// ID is the node's id. If it is empty, the stored id is used, or one is generated at the first start.
 	ID string
 	// Network connects the node to others.
 	Network Network
-	// Addresses are the node's listeners as others reach them, apart from "peer",
-	// which is Network.Address. See fsm.Member. SetAddresses changes them later.
+	// Addresses are the advertised addresses of the node's listeners, apart from "peer", which is Network.Address. See
+	// fsm.Member and [Node.SetAddresses].
 	Addresses map[string][]string
 
-	// Join names peer addresses (host:port) of the cluster to enter at the
-	// first start; later they only say where others may be found. Empty: a
-	// first start founds a cluster of one.
+	// Join lists peer addresses (host:port) of the cluster to join at the first start. Later they only help to find
+	// other nodes. If it is empty, a first start bootstraps a cluster of one.
 	Join []string
-	// BootstrapExpect, with Join, is how many fresh nodes found a cluster together; 0: none do.
+	// BootstrapExpect, with Join, is the number of new nodes that bootstrap a cluster together. 0 disables this.
 	BootstrapExpect int
-	// Rejoin, with Join, lets a node return under its id as a new incarnation.
-	// If its data is lost, it asks the leader to remove its old incarnation. If it
-	// was removed or left before this start, it joins its former cluster again.
+	// Rejoin, with Join, lets a node return under its id as a new incarnation. If its data is lost, it asks the leader
+	// to remove its old incarnation. If it was removed or left before this start, it joins its former cluster again.
 	Rejoin bool
-	// JoinToken is shown where this node asks to join; "": none.
+	// JoinToken, if not empty, is sent with this node's join requests.
 	JoinToken string
-	// JoinByToken has this node, while it leads, take others by a token alone.
-	// Without it that is so once the state has tokens that give rights.
+	// JoinByToken makes this node, while it leads, require a token from joining nodes. Otherwise a token is required
+	// only once the state has tokens that grant permissions.
 	JoinByToken bool
-	// NonVoter has a fresh node enter without a vote, for good.
+	// NonVoter makes a new node join as a permanent non-voter.
 	NonVoter bool
-	// Instance is the category of the Ice identities of a cluster founded here.
+	// Instance is the category of the Ice identities of a cluster that this node bootstraps.
 	Instance string
 
 	// Timing is LAN when zero.
 	Timing Timing
-	// SnapshotThreshold is how many entries make a snapshot worth while.
+	// SnapshotThreshold is the number of new log entries after which a snapshot is taken.
 	SnapshotThreshold uint64
-	// SnapshotInterval is how often that is looked at.
+	// SnapshotInterval is how often SnapshotThreshold is checked.
 	SnapshotInterval time.Duration
-	// DiskStall is how long a disk operation may take before the node falls
-	// silent in Raft, and others elect where it led.
+	// DiskStall is how long a disk operation may take before the node stops taking part in Raft. If it was the leader,
+	// the others then elect a new one.
 	DiskStall time.Duration
-	// AutoRemove says when a leader removes silent nodes by itself.
+	// AutoRemove configures the automatic removal of unresponsive nodes.
 	AutoRemove AutoRemove
-	// ExitOnDiskError has Run end with a *logstore.FailedError at the
-	// first error of the storage. Else the node goes on from memory.
+	// ExitOnDiskError makes Run return a *logstore.FailedError at the first storage error. Otherwise the node keeps
+	// serving its last state from memory.
 	ExitOnDiskError bool
-	// GossipKey encrypts gossip: 16, 24 or 32 bytes; nil sends it in the clear.
-	// Once the secrets were changed, those of the data directory count.
+	// GossipKey encrypts gossip, and has 16, 24 or 32 bytes; nil disables encryption. After a key rotation, the keys in
+	// the data directory take precedence.
 	GossipKey []byte
-	// Program is the version of the program, for people.
+	// Program is the human-readable version of the binary.
 	Program string
-	// Backend opens the log's database; nil is bbolt. Tests put faults here.
+	// Backend opens the log's database; nil means bbolt. Tests use it to inject faults.
 	Backend func(path string) (logstore.Backend, error)
-	// FreeSpace says how many bytes may still be written on the file system
-	// of a directory, and how large it is; nil asks the system. A seam for tests.
+	// FreeSpace returns the free and total bytes of a directory's file system; nil queries the operating system. Tests
+	// use it to simulate a full disk.
 	FreeSpace func(dir string) (free, size uint64, err error)
-	// Log receives what an operator should know; nil is silence.
+	// Log receives messages for the operator; nil discards them.
 	Log hclog.Logger
 }
 
@@ -222,9 +217,8 @@ func (c Config) check() error {
 	return CheckID(c.ID)
 }
 
-// CheckID returns an error if a node can't have that id: 1 to 64 letters,
-// digits, dots, underscores and hyphens, the first a letter or digit. Empty
-// means "none given" and is fine.
+// CheckID returns an error unless id is empty or a valid node id: 1 to 64 letters, digits, dots, underscores and
+// hyphens, starting with a letter or digit.
 func CheckID(id string) error {
 	if id == "" || lifecycle.ValidID(id) {
 		return nil

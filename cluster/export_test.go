@@ -20,7 +20,7 @@ func (n *Node) Corrupt(op fsm.Op) error {
 		return err
 	}
 	n.state.ApplyBatch([]*raft.Log{{Index: n.View().Index, Term: 1, Type: raft.LogCommand, Data: data}})
-	n.marks.Stand(n.View())
+	n.marks.SetCurrent(n.View())
 	return nil
 }
 

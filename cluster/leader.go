@@ -129,7 +129,7 @@ func (ri *raftInstance) sendHintsInTerm(ctx context.Context, term uint64) {
 		}
 		timer.Reset(v.Advance(time.Now()))
 		select {
-		case <-ri.replica.Nudge:
+		case <-ri.replica.Advanced:
 		case <-v.Wake:
 		case <-timer.C:
 		case <-changed:
@@ -213,7 +213,7 @@ func (n *Node) applyAsLeader(ctx context.Context, op fsm.Op, data []byte) (fsm.R
 func checkQuorumHasSpace(r *raftnet.Raft) error {
 	voters, full, example := r.Servers().Voters(), 0, ""
 	for _, id := range voters {
-		if cause := r.Gate.WithoutRoom(id); cause != "" {
+		if cause := r.Gate.NoSpaceCause(id); cause != "" {
 			full++
 			example = fmt.Sprintf("node %s: %s", id, cause)
 		}

@@ -143,7 +143,7 @@ func (n *Node) load(lock *logstore.DirLock) error {
 		return err
 	}
 	book.SetReplicated(peerAddresses(n.View()))
-	n.marks.Stand(n.View())
+	n.marks.SetCurrent(n.View())
 	n.peers = &discovery.Service{
 		Process: n.self, Join: cfg.Join, Life: n.life, State: n.state, Book: book, RPC: n.rpc,
 		Witness: discovery.LoadWitness(cfg.DataDir, n.life.Cluster(), n.log), Pace: new(raftnet.LeaderPace),

@@ -79,7 +79,7 @@ func newRaftInstance(n *Node) (_ *raftInstance, err error) {
 	}
 	store := disk.Store.ForRaft(disk.Snaps)
 	gate := &raftnet.Gate{
-		ID: n.ID(), State: n.state, MayVote: n.peers.MayVote, HasRoom: space.Admit, Acked: n.peers.Witness.Acked,
+		ID: n.ID(), State: n.state, MayVote: n.peers.MayVote, HasSpace: space.Admit, Acked: n.peers.Witness.Acked,
 		HasEntry: disk.HasEntry, Locate: n.streams.Locate,
 		NewTransport: func() *raft.NetworkTransport { return transport(raftnet.DialOnly(ri.layer)) },
 	}

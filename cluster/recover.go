@@ -22,14 +22,14 @@ import (
 
 // RecoveredMember is a node that a recovery keeps.
 type RecoveredMember struct {
-	// ID is its id.
+	// ID is the node's id.
 	ID string `json:"id"`
 	// Address is the host:port of its peer port.
 	Address string `json:"address"`
 }
 
-// ParseMembers reads ID=HOST:PORT[,...]. Each id and each address stands there
-// once. The order is kept: see [Recovery.Recover].
+// ParseMembers parses ID=HOST:PORT[,...], in which ids and addresses must be unique. The order matters; see
+// [Recovery.Recover].
 func ParseMembers(list string) ([]RecoveredMember, error) {
 	var all []RecoveredMember
 	for _, part := range strings.Split(list, ",") {
@@ -50,31 +50,29 @@ func ParseMembers(list string) ([]RecoveredMember, error) {
 	return all, nil
 }
 
-// Recovery is what a stopped node's data can bring back after the loss of a
-// majority. It holds the data directory until Close.
+// Recovery describes what a stopped node's data can restore after the permanent loss of a majority. It holds the lock
+// of the data directory until Close.
 type Recovery struct {
 	// Node is the node's id, Dir its data directory.
 	Node string `json:"node"`
 	Dir  string `json:"data"`
-	// ClusterID is that of its cluster, which a recovery keeps; Group is what
-	// the cluster goes by between nodes from then on.
+	// ClusterID is the cluster's UUID, which a recovery keeps. Group is the cluster's name between nodes afterwards.
 	ClusterID string `json:"cluster_id"`
 	Group     string `json:"group"`
-	// Voters are the ids of those that count for quorum as the log ends.
+	// Voters are the ids of the voters at the end of the log.
 	Voters []string `json:"voters"`
-	// Members are those that a recovery keeps, Gone the ids of all others. The
-	// data of the first member counts, and no other.
+	// Members are the nodes that the recovery keeps, and Gone the ids of all others. Only the data of the first member
+	// is used.
 	Members []RecoveredMember `json:"members"`
 	Gone    []string          `json:"gone"`
-	// Last is the last index in the log, Term its term, LastTime when it was
-	// made by the clock of the leader of then (RFC 3339, "" where only a
-	// snapshot tells). Committed is the last index known to be committed: what
-	// lies between may never have been acknowledged.
+	// Last and Term identify the last log entry. LastTime is when its leader appended it (RFC 3339), or "" if it is
+	// only in a snapshot. Committed is the last index known to be committed; later entries may never have been
+	// acknowledged.
 	Last      uint64 `json:"last_index"`
 	Term      uint64 `json:"term"`
 	LastTime  string `json:"last_time,omitempty"`
 	Committed uint64 `json:"committed_index"`
-	// Digest is that of the content, all of the log applied.
+	// Digest and the counts describe the state with the complete log applied.
 	Digest string `json:"digest"`
 	Topics int    `json:"topics"`
 	Routes int    `json:"routes"`
@@ -86,12 +84,10 @@ type Recovery struct {
 	data     *recovery.Data
 }
 
-// OpenRecovery looks at the data directory of a stopped node and says what a
-// recovery with these members, of which the node is one, would bring back. It
-// changes nothing. The caller calls Recover, and Close in any case.
+// OpenRecovery reads the data directory of a stopped node and describes a recovery with these members, which must
+// include the node. It changes nothing. The caller may call Recover, and must call Close.
 //
-// Errors: *logstore.LockedError while the node runs, *[Refused], *[DamagedData]
-// and others of logstore.
+// Errors: *logstore.LockedError while the node runs, *[Refused], *[DamagedData], and others of logstore.
 func OpenRecovery(dir string, members []RecoveredMember, log hclog.Logger) (*Recovery, error) {
 	if log == nil {
 		log = hclog.NewNullLogger()
@@ -110,7 +106,7 @@ func OpenRecovery(dir string, members []RecoveredMember, log hclog.Logger) (*Rec
 	return r, nil
 }
 
-// Close gives the data directory back.
+// Close releases the data directory.
 func (r *Recovery) Close() error {
 	if r.lock == nil {
 		return nil
@@ -120,7 +116,7 @@ func (r *Recovery) Close() error {
 	return err
 }
 
-// Counts tells whether this node is the one whose data the cluster goes on with.
+// Counts reports whether the recovered cluster continues with this node's data.
 func (r *Recovery) Counts() bool { return r.Node == r.Members[0].ID }
 
 func (r *Recovery) examine() (err error) {
@@ -139,45 +135,37 @@ func (r *Recovery) examine() (err error) {
 		return err
 	}
 	r.Last, r.Term, r.LastTime, r.Committed = r.data.Last, r.data.Term, r.data.LastTime, r.data.Committed
-	return r.compare()
+	return r.checkMembers()
 }
 
-// compare holds the members wanted against those that the data knows.
-func (r *Recovery) compare() error {
+// checkMembers checks the requested members against the recovered state, and fills in the description.
+func (r *Recovery) checkMembers() error {
 	view := r.data.State.View()
-	known := map[string]bool{}
-	for _, s := range view.Servers {
-		known[s.ID] = true
-		if s.Voter {
-			r.Voters = append(r.Voters, s.ID)
-		}
-	}
-	kept := map[string]bool{}
-	var ids []string
+	servers := raftnet.Applied(view)
+	var kept []string
 	for _, m := range r.Members {
-		if !known[m.ID] {
-			return refused(CodeUnknownNode, "node %s is not in the cluster, whose nodes are %s; nodes that are new join once it is recovered", m.ID, strings.Join(raftnet.Applied(view).IDs(), ", "))
+		if !servers.Has(m.ID) {
+			return refused(CodeUnknownNode, "node %s is not in the cluster, whose nodes are %s; "+
+				"nodes that are new join once it is recovered", m.ID, strings.Join(servers.IDs(), ", "))
 		}
-		kept[m.ID] = true
-		ids = append(ids, m.ID)
+		kept = append(kept, m.ID)
 	}
-	if !kept[r.Node] {
+	if !slices.Contains(kept, r.Node) {
 		return refused(rpc.CodeInvalid, "%s is the data of node %s, which is not among the members named", r.Dir, r.Node)
 	}
-	for id := range known {
-		if !kept[id] {
-			r.Gone = append(r.Gone, id)
-		}
+	r.Voters = servers.Voters()
+	for _, id := range kept {
+		servers = servers.Without(id)
 	}
-	slices.Sort(r.Gone)
-	r.Group = lifecycle.NextGeneration(r.identity.ClusterID, ids)
+	r.Gone = slices.Sorted(slices.Values(servers.IDs()))
+	r.Group = lifecycle.NextGeneration(r.identity.ClusterID, kept)
 	r.Digest, r.Topics = view.Digest().String(), view.Graph.Len()
 	r.Routes, r.MEIDs = view.Routes.Loaded.Table.Len(), view.Routes.Loaded.MEIDs.Len()
 	return nil
 }
 
-// members are the records of the nodes that are kept. This one begins anew, so
-// that no other copy of its data passes for it.
+// members returns the records of the nodes that are kept. This node gets a new incarnation, so that no other copy of
+// its data can pass for it.
 func (r *Recovery) members(incarnation uint64) []fsm.Member {
 	var all []fsm.Member
 	for _, m := range r.Members {
@@ -197,21 +185,18 @@ func (r *Recovery) members(incarnation uint64) []fsm.Member {
 	return all
 }
 
-// Recover makes the node one of a group of the members alone, and returns the
-// directory with the files as they were before. The first member keeps all that
-// its log holds and is the only voter. Any other is emptied, as the logs of
-// survivors may contradict each other: it gets the state from the first, and
-// then its vote, as a node that joins does.
+// Recover makes the node part of a new generation of its cluster that consists of Members only. It returns the path of
+// a backup of the data directory. The first member keeps its complete log and is the only voter. Any other member is
+// emptied, because the survivors' logs may conflict; it then catches up and is promoted like a joining node.
 //
-// Once begun it has to come to its end: until then the node does not start, and
-// Recover may be tried again.
+// If Recover is interrupted, the node refuses to start until it has been run again.
 func (r *Recovery) Recover(now time.Time) (saved string, err error) {
 	next := r.nextIdentity()
 	return r.data.Recover(next, r.members(lifecycle.IncarnationOf(next)), now)
 }
 
-// nextIdentity is who the node is afterwards. One that joins keeps its
-// incarnation, by which the first knows it.
+// nextIdentity returns the node's identity after the recovery. A node that is emptied keeps its incarnation, by which
+// the first member knows it.
 func (r *Recovery) nextIdentity() logstore.Identity {
 	if !r.Counts() {
 		return logstore.Identity{ClusterID: r.Group, NodeID: r.Node, State: logstore.Joining, Incarnation: r.identity.Incarnation}
@@ -221,27 +206,22 @@ func (r *Recovery) nextIdentity() logstore.Identity {
 		Incarnation: strconv.FormatUint(incarnation, 10), VoteTerm: r.identity.VoteTerm, CommitIndex: r.Last}
 }
 
-// Skipped says what Skip did.
+// Skipped is the result of [Skip].
 type Skipped struct {
 	// Node is the node the data directory belongs to.
 	Node string
-	// Index is the entry.
+	// Index is the index of the skipped entry.
 	Index uint64
-	// Copy is the file that holds what the entry said, "" where it was
-	// skipped already.
+	// Copy is the file with the entry's original data, or "" if the entry had already been skipped.
 	Copy string
 }
 
-// Skip has a node that does not run pass over one log entry, for good: the way
-// out where an entry can't be applied and every node stops before it. What the
-// entry said is replaced in the log by a change that changes nothing, so that
-// nodes that enter later get that, too, and kept in a file beside it. It has
-// to be done on every node of the cluster before any of them starts, or their
-// states differ.
+// Skip makes a stopped node permanently skip a log entry that halts every node. It saves the entry's data to a file and
+// replaces it in the log with a no-op, which nodes that join later receive too. It must be run on every node before any
+// of them starts, or their states will differ.
 //
-// Errors: *logstore.LockedError where the node runs, those of [Open], and in
-// words where the entry is not there or may not be skipped. Nothing is changed
-// then.
+// Errors: *logstore.LockedError while the node runs, those of [Open], or a plain error if the entry does not exist or
+// cannot be skipped. Nothing is changed then.
 func Skip(dataDir string, index uint64) (Skipped, error) {
 	s := Skipped{Index: index}
 	id, err := logstore.ReadIdentity(dataDir)

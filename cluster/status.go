@@ -176,7 +176,7 @@ func (n *Node) recordedProblems() []string {
 	if n.LeaderID() != "" { // elected since the problem was set
 		delete(texts, "leader")
 	} else if texts["leader"] != "" && impaired != nil {
-		texts["leader"] = "no leader here: " + impaired.Reason
+		texts["leader"] = "no leader alive: " + impaired.Reason
 	}
 	all := make([]string, 0, len(texts))
 	for _, key := range slices.Sorted(maps.Keys(texts)) {
@@ -208,7 +208,7 @@ func (n *Node) checkFollowing() error {
 		return errors.New("not a member yet")
 	case leader == "":
 		if q := n.impairment(); q != nil {
-			return errors.New("no leader here: " + q.Reason)
+			return errors.New("no leader alive: " + q.Reason)
 		}
 		return errors.New("no leader")
 	case !ri.caughtUp.Load():
@@ -229,7 +229,7 @@ func (n *Node) Alive(id string) bool {
 		return true
 	}
 	g := ri.gossip.Load()
-	return g == nil || g.Lives(id)
+	return g == nil || g.Alive(id)
 }
 
 // LeaderID returns the id of the leader that this node knows, or "".

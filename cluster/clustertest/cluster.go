@@ -1,8 +1,13 @@
+// Package clustertest runs floe clusters inside a test. The nodes are real and use temporary directories. The network
+// is in memory, and a test can cut and heal it for each direction, pair of nodes and [Layer]. Start reading at [New].
+//
+// The network has no sockets, so a cluster also runs in a testing/synctest bubble, where elections take no real time.
 package clustertest
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -25,11 +30,11 @@ type Cluster struct {
 // Node is one node, running or not.
 type Node struct {
 	*cluster.Node
-	// Name is the node's id, Address where it is or was last.
+	// Name is the node's id, and Address its current or last address.
 	Name, Address string
-	// Advertise, if set, is told to others in place of Address; see SetName.
+	// Advertise, if set, is advertised instead of Address; see SetName.
 	Advertise string
-	// Config is what it was last started with.
+	// Config is the configuration for the next start.
 	Config cluster.Config
 
 	c    *Cluster
@@ -56,13 +61,12 @@ func New(t testing.TB, size int, change ...func(*cluster.Config)) *Cluster {
 // Empty returns a cluster without nodes.
 func Empty(t testing.TB) *Cluster {
 	c := &Cluster{T: t, Network: NewNetwork()}
-	t.TempDir() // its clean-up, set here, comes after Stop
+	t.TempDir() // registers the directories' cleanup first, so that it runs after Stop
 	t.Cleanup(c.Stop)
 	return c
 }
 
-// Add starts one more node; it joins through those that run. The functions
-// change its configuration.
+// Add starts another node, which joins through the running ones. The functions change its configuration.
 func (c *Cluster) Add(change ...func(*cluster.Config)) *Node {
 	c.T.Helper()
 	n := c.Plan(change...)
@@ -70,7 +74,7 @@ func (c *Cluster) Add(change ...func(*cluster.Config)) *Node {
 	return n
 }
 
-// Plan makes a node without starting it.
+// Plan creates a node without starting it.
 func (c *Cluster) Plan(change ...func(*cluster.Config)) *Node {
 	c.T.Helper()
 	n := &Node{c: c, Name: fmt.Sprintf("n%d", len(c.Nodes)+1), Address: c.Network.NewAddress()}
@@ -105,7 +109,7 @@ func (c *Cluster) Names() []string {
 	return out
 }
 
-// Running tells whether the node runs.
+// Running reports whether the node is running.
 func (n *Node) Running() bool {
 	if n.done == nil {
 		return false
@@ -118,8 +122,7 @@ func (n *Node) Running() bool {
 	}
 }
 
-// Start starts a node that does not run, at its Address, and fails the test
-// if it can't be opened.
+// Start starts a stopped node at its Address, and fails the test if it cannot be opened.
 func (n *Node) Start() {
 	n.c.T.Helper()
 	if err := n.TryStart(); err != nil {
@@ -127,7 +130,7 @@ func (n *Node) Start() {
 	}
 }
 
-// TryStart is Start that returns the error of opening.
+// TryStart is like Start, but returns the error.
 func (n *Node) TryStart() error {
 	n.host = n.c.Network.Host(n.Name, n.Address)
 	n.Config.Network = n.host.Network()
@@ -149,7 +152,7 @@ func (n *Node) TryStart() error {
 	return nil
 }
 
-// Stop ends the node in good order and waits.
+// Stop stops the node gracefully and waits for it.
 func (n *Node) Stop() {
 	if n.done == nil {
 		return
@@ -158,8 +161,8 @@ func (n *Node) Stop() {
 	<-n.done
 }
 
-// Kill ends the node without a word to the others: it is off the network
-// first. What it acknowledged is on its disk.
+// Kill disconnects the node and then stops it, so that it cannot notify the others. Its disk keeps all that it
+// acknowledged.
 func (n *Node) Kill() {
 	if n.host != nil {
 		n.host.Close()
@@ -167,7 +170,7 @@ func (n *Node) Kill() {
 	n.Stop()
 }
 
-// Kill kills nodes at one moment.
+// Kill kills several nodes at the same moment.
 func Kill(nodes ...*Node) {
 	for _, n := range nodes {
 		n.host.Close()
@@ -177,7 +180,7 @@ func Kill(nodes ...*Node) {
 	}
 }
 
-// Err waits for the node's Run to end and returns its error.
+// Err waits for the node's Run to return, and returns its error.
 func (n *Node) Err() error {
 	n.c.T.Helper()
 	select {
@@ -209,7 +212,7 @@ func (c *Cluster) Stop() {
 	}
 }
 
-// Leader waits for a leader that all running members agree on.
+// Leader waits until a running node is the leader, and returns it.
 func (c *Cluster) Leader() *Node {
 	c.T.Helper()
 	var leader *Node
@@ -221,7 +224,7 @@ func (c *Cluster) Leader() *Node {
 			}
 		}
 		if leader == nil {
-			return fmt.Errorf("nobody leads")
+			return errors.New("no node leads")
 		}
 		return nil
 	})
@@ -274,7 +277,7 @@ func (c *Cluster) WaitVoters(count int) {
 	})
 }
 
-// Wait waits until the condition holds: it returns nil.
+// Wait polls until condition returns nil, and fails the test after Patience.
 func (c *Cluster) Wait(what string, condition func() error) {
 	c.T.Helper()
 	deadline := time.After(Patience)

@@ -16,9 +16,8 @@ import (
 	"floe/cluster"
 )
 
-// Network is a network in memory. Hosts are known by a name, the node's id,
-// and live at addresses. A cut from A to B stops what A opens or sends to B:
-// its calls, connections and packets; what runs is broken. Safe for
+// Network is an in-memory network. Each host has a name, which is its node's id, and an address. A cut from A to B
+// blocks the calls, connections and packets that A initiates to B, and breaks those that are open. Network is safe for
 // concurrent use.
 type Network struct {
 	mu    sync.Mutex
@@ -35,7 +34,7 @@ type Network struct {
 	names  map[string][]string // see SetName
 }
 
-// Layer is one of the things that nodes say to each other.
+// Layer is a class of traffic between nodes.
 type Layer int
 
 // The layers: Raft's connections, memberlist's packets and connections, and calls.
@@ -68,7 +67,7 @@ func (n *Network) NewAddress() string {
 	return net.JoinHostPort(fmt.Sprintf("10.%d.%d.%d", n.next>>16, n.next>>8&255, n.next&255), "7400")
 }
 
-// Cut stops what from sends to to, of those layers alone where some are named.
+// Cut blocks the traffic from one host to another, on the given layers or else on all.
 func (n *Network) Cut(from, to string, layers ...Layer) {
 	if len(layers) == 0 {
 		layers = allLayers
@@ -89,16 +88,14 @@ func (n *Network) Cut(from, to string, layers ...Layer) {
 	}
 }
 
-// Lose has a packet, connection or call of a layer fail whenever the function
-// says so, until HealAll.
+// Lose makes each packet, connection or call of a layer fail if lost returns true, until HealAll.
 func (n *Network) Lose(layer Layer, lost func() bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.loses[layer] = lost
 }
 
-// LoseAnswers has all get lost that to sends from now on over connections that
-// from has made to it by now. They stay open.
+// LoseAnswers drops all further responses on the existing connections that from has opened to to. They stay open.
 func (n *Network) LoseAnswers(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -109,7 +106,7 @@ func (n *Network) LoseAnswers(from, to string) {
 	}
 }
 
-// Heal takes one cut back.
+// Heal removes the cuts from one host to another.
 func (n *Network) Heal(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -128,7 +125,7 @@ func (n *Network) Isolate(name string, others ...string) {
 	}
 }
 
-// HealAll takes all cuts and losses back.
+// HealAll removes all cuts and losses.
 func (n *Network) HealAll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -206,12 +203,12 @@ func (h *Host) Close() {
 	}
 }
 
-// Network returns what a node needs of the network.
+// Network returns the cluster.Network for a node on this host.
 func (h *Host) Network() cluster.Network {
 	return cluster.Network{Raft: raftLayer{h}, Gossip: gossipLayer{h}, Caller: h, Server: h, Address: h.address}
 }
 
-// Serve takes the handler of calls.
+// Serve implements cluster.Server.
 func (h *Host) Serve(handler func(context.Context, net.Addr, string, []byte) ([]byte, error)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -228,7 +225,7 @@ type remote struct{ code, text string }
 func (e remote) Error() string     { return e.text }
 func (e remote) ErrorCode() string { return e.code }
 
-// errLost: the call arrived, the answer did not.
+// errLost means that the call arrived, but its response did not.
 var errLost = errors.New("connection lost before the answer")
 
 // Call calls a method at an address.
@@ -265,11 +262,11 @@ func (h *Host) Call(ctx context.Context, address, method string, body []byte) ([
 	if _, gone := h.network.reach(Calls, h.name, address); gone != nil {
 		return nil, errLost
 	}
-	return reply, travelling(err)
+	return reply, asRemote(err)
 }
 
-// travelling is what is left of an error on the other side.
-func travelling(err error) error {
+// asRemote reduces a handler's error to what the caller would receive: its code and text.
+func asRemote(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -317,7 +314,7 @@ type conn struct {
 	layer    Layer
 	from, to string
 	ends     [2]*Host
-	dialled  bool // this is from's end
+	dialled  bool // whether this is the dialling end
 	deaf     atomic.Bool
 }
 
@@ -329,7 +326,7 @@ func (n *Network) keep(c net.Conn, layer Layer, from, to *Host) *conn {
 	return k
 }
 
-// Read reads; a deaf end loses what comes.
+// Read discards incoming data after LoseAnswers.
 func (c *conn) Read(b []byte) (int, error) {
 	for {
 		n, err := c.Conn.Read(b)
@@ -339,7 +336,6 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-// RemoteAddr is where the other end is.
 func (c *conn) RemoteAddr() net.Addr {
 	if c.dialled {
 		return addr(c.ends[1].address)
@@ -360,7 +356,7 @@ type addr string
 func (addr) Network() string  { return "memory" }
 func (a addr) String() string { return string(a) }
 
-// raftLayer is raft.StreamLayer.
+// raftLayer implements raft.StreamLayer.
 type raftLayer struct{ h *Host }
 
 var _ raft.StreamLayer = raftLayer{}
@@ -380,8 +376,7 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	return l.h.dial(Raft, string(address), timeout)
 }
 
-// gossipLayer is memberlist.NodeAwareTransport. It drops packets when its
-// queue is full, as UDP would.
+// gossipLayer implements memberlist.NodeAwareTransport. It drops packets when its queue is full, as UDP would.
 type gossipLayer struct{ h *Host }
 
 var _ memberlist.NodeAwareTransport = gossipLayer{}
@@ -400,7 +395,7 @@ func (l gossipLayer) WriteTo(b []byte, address string) (time.Time, error) {
 	now := time.Now()
 	to, err := l.h.network.reach(Gossip, l.h.name, address)
 	if err != nil {
-		return now, nil // lost, as UDP loses
+		return now, nil // dropped without an error, as with UDP
 	}
 	select {
 	case to.packets <- &memberlist.Packet{Buf: append([]byte(nil), b...), From: &net.UDPAddr{IP: l.h.ip, Port: l.h.port}, Timestamp: now}:
@@ -418,8 +413,8 @@ func (l gossipLayer) DialTimeout(address string, timeout time.Duration) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	// memberlist writes its label before it sets a deadline of its own, and a
-	// pipe to a node without gossip takes nothing.
+	// memberlist writes its label before it sets a deadline, and that write would block forever if the other node runs
+	// no gossip.
 	return c, c.SetDeadline(time.Now().Add(timeout))
 }
 

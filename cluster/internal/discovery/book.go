@@ -10,51 +10,53 @@ import (
 	"time"
 )
 
-// badFor is how long an address that could not be dialled comes last.
+// badFor is how long an address is ranked last after a failed dial.
 const badFor = 2 * time.Second
 
-// Book finds the socket address of a node id. What a node said of
-// itself, directly or by gossip, counts most, then what the state says, then
-// what others said. Safe for concurrent use.
+// Book maps node ids to socket addresses. It prefers what a node reported about itself, in a hello or through gossip,
+// then the replicated state, then what other nodes reported. It is safe for concurrent use.
 type Book struct {
 	self string
 	mu   sync.Mutex
-	// fresh, replicated and hearsay map node ids to addresses.
-	fresh, replicated, hearsay map[string]string
+	// These map node ids to addresses, in order of preference.
+	direct, replicated, indirect map[string]string
 	// bad maps addresses to the time of the last failure.
 	bad map[string]time.Time
-	// members are the ids of the cluster's nodes, nil while this node cannot be
-	// sure of them. Other nodes are neither listed nor learnt from hearsay.
+	// members holds the ids of the cluster's nodes, or is nil while this node cannot be sure of them. Other ids are
+	// neither listed nor accepted second-hand.
 	members map[string]bool
 }
 
 // NewBook returns the empty address book of a node.
 func NewBook(self string) *Book {
-	return &Book{self: self, fresh: map[string]string{}, replicated: map[string]string{}, hearsay: map[string]string{}, bad: map[string]time.Time{}}
+	return &Book{
+		self: self, bad: map[string]time.Time{},
+		direct: map[string]string{}, replicated: map[string]string{}, indirect: map[string]string{},
+	}
 }
 
-// Heard notes what a node says of itself.
+// Heard records the address that a node reports for itself.
 func (b *Book) Heard(id, address string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if id != b.self && address != "" {
-		b.fresh[id] = address
+		b.direct[id] = address
 		delete(b.bad, address)
 	}
 }
 
-// Told notes what others say of nodes.
+// Told records addresses that another node passed on.
 func (b *Book) Told(addresses map[string]string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for id, address := range addresses {
-		if b.wanted(id) && address != "" && len(b.hearsay) < 1024 {
-			b.hearsay[id] = address
+		if b.wanted(id) && address != "" && len(b.indirect) < 1024 {
+			b.indirect[id] = address
 		}
 	}
 }
 
-// SetReplicated notes what the state says.
+// SetReplicated sets the addresses from the replicated state.
 func (b *Book) SetReplicated(addresses map[string]string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -73,13 +75,13 @@ func (b *Book) SetMembers(members map[string]bool) {
 	if members != nil {
 		b.members = members
 	}
-	for _, book := range []map[string]string{b.fresh, b.hearsay} {
+	for _, book := range []map[string]string{b.direct, b.indirect} {
 		maps.DeleteFunc(book, func(id, _ string) bool { return !b.wanted(id) })
 	}
 	b.members = members
 }
 
-// Failed notes that an address could not be dialled.
+// Failed records that an address could not be dialled.
 func (b *Book) Failed(address string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -89,7 +91,7 @@ func (b *Book) Failed(address string) {
 	b.bad[address] = time.Now()
 }
 
-// Worked notes that an address could be dialled.
+// Worked records that an address could be dialled.
 func (b *Book) Worked(address string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -102,7 +104,7 @@ func (b *Book) Pick(id string) (string, bool) {
 	defer b.mu.Unlock()
 	best := ""
 	var oldest time.Time
-	for _, book := range []map[string]string{b.fresh, b.replicated, b.hearsay} {
+	for _, book := range []map[string]string{b.direct, b.replicated, b.indirect} {
 		address, ok := book[id]
 		if !ok {
 			continue
@@ -123,7 +125,7 @@ func (b *Book) All() (addresses []string, best map[string]string) {
 	b.mu.Lock()
 	set := map[string]bool{}
 	ids := map[string]bool{}
-	for _, book := range []map[string]string{b.fresh, b.replicated, b.hearsay} {
+	for _, book := range []map[string]string{b.direct, b.replicated, b.indirect} {
 		for id, address := range book {
 			if b.wanted(id) {
 				set[address], ids[id] = true, true
@@ -156,7 +158,7 @@ func CheckAddress(text string) error {
 func (b *Book) Of(ids []string) (addresses []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, book := range []map[string]string{b.fresh, b.replicated, b.hearsay} {
+	for _, book := range []map[string]string{b.direct, b.replicated, b.indirect} {
 		for _, id := range ids {
 			if address, ok := book[id]; ok && id != b.self {
 				addresses = append(addresses, address)

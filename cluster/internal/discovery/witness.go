@@ -7,19 +7,19 @@ import (
 	"floe/cluster/logstore"
 )
 
-// Witness is what this node noted of the others.
+// Witness holds this node's records of the other nodes' progress. It is safe for concurrent use.
 type Witness struct {
 	mu    sync.Mutex
 	nodes map[string]logstore.Sight
 	dirty bool
 }
 
-// NewWitness begins with what was noted earlier, which may be nil.
+// NewWitness starts with stored records, which may be nil.
 func NewWitness(noted map[string]logstore.Sight) *Witness {
 	return &Witness{nodes: maps.Collect(maps.All(noted))}
 }
 
-// Of returns what was noted of a node.
+// Of returns the record of a node.
 func (w *Witness) Of(id string) (logstore.Sight, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -27,8 +27,8 @@ func (w *Witness) Of(id string) (logstore.Sight, bool) {
 	return s, ok
 }
 
-// Note takes in what was seen of a node. Of one that entered anew the former
-// life counts no more.
+// Note merges an observation into a node's record. Within an incarnation the values only grow; a newer incarnation
+// replaces the record.
 func (w *Witness) Note(id string, s logstore.Sight) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -44,7 +44,7 @@ func (w *Witness) Note(id string, s logstore.Sight) {
 	}
 }
 
-// Acked takes in what the leader saw a follower have.
+// Acked records a committed index that a follower has acknowledged to this leader.
 func (w *Witness) Acked(id string, index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -54,7 +54,7 @@ func (w *Witness) Acked(id string, index uint64) {
 	}
 }
 
-// Take returns all of it where it changed since the last time.
+// Take returns all records, and whether they have changed since the last call.
 func (w *Witness) Take() (map[string]logstore.Sight, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

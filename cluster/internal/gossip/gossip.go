@@ -1,5 +1,5 @@
-// Package gossip runs memberlist and keeps its encryption keys. Gossip is advice:
-// it supplies addresses and liveness, and never changes the membership.
+// Package gossip runs memberlist and manages its encryption keys. Gossip is advisory: it supplies addresses and
+// liveness, and never changes the membership. Start reading at [Start].
 package gossip
 
 import (
@@ -23,26 +23,26 @@ import (
 	"floe/fsm"
 )
 
-// Config is what gossip needs of its node.
+// Config connects gossip to its node.
 type Config struct {
-	ID, Group string
-	Address   string // as advertised; the host may be a name
-	WAN       bool
-	Transport memberlist.NodeAwareTransport
-	Keys      *Ring
-	Book      *discovery.Book
-	State     *fsm.State
-	Log       hclog.Logger
+	ID, Cluster string
+	Address     string // as advertised; the host may be a name
+	WAN         bool
+	Transport   memberlist.NodeAwareTransport
+	Keys        *Ring
+	Book        *discovery.Book
+	State       *fsm.State
+	Log         hclog.Logger
 
-	Self        func() Meta
-	SelfChanged *wake.Broadcast // Self may return something else now
-	Stirred     *wake.Broadcast // fired when a node comes or goes
-	Resolve     func(ctx context.Context, address string) ([]string, error)
-	Problem     func(key, text string) // an empty text withdraws it
-	Conflict    func(address string)   // another process claims the id; must not block
+	Self            func() Meta
+	SelfChanged     *wake.Broadcast // fires when the result of Self may have changed
+	LivenessChanged *wake.Broadcast // fired when a node appears or disappears
+	Resolve         func(ctx context.Context, address string) ([]string, error)
+	Problem         func(key, text string) // an empty text clears the problem
+	Conflict        func(address string)   // called if another process claims the id; must not block
 }
 
-// Meta is what gossip says of a node, in 512 bytes at most.
+// Meta is the metadata that a node gossips about itself, in at most 512 bytes.
 type Meta struct {
 	Cluster     string         `json:"c"`
 	Incarnation uint64         `json:"i"`
@@ -54,7 +54,6 @@ type Meta struct {
 	Draining    bool           `json:"d,omitempty"`
 }
 
-// parseMeta reads what another node gossips.
 func parseMeta(b []byte) (Meta, error) {
 	var m Meta
 	if len(b) > memberlist.MetaMaxSize {
@@ -66,27 +65,26 @@ func parseMeta(b []byte) (Meta, error) {
 	return m, discovery.CheckAddress(m.Address)
 }
 
-// Gossip is memberlist's delegate. It fills the address book with what it
-// hears, and knows who seems to live.
+// Gossip is memberlist's delegate. It fills the address book and tracks which nodes seem to be alive.
 type Gossip struct {
 	cfg    Config
 	list   *memberlist.Memberlist
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	address string // the ip:port that memberlist advertises
-	since   time.Time
-	sealed  sealed
-	mu      sync.Mutex
-	here    map[string]bool // the nodes seen so far; nil for those that are gone
+	address    string // the ip:port that memberlist advertises
+	since      time.Time
+	mismatches keyMismatches
+	mu         sync.Mutex
+	alive      map[string]bool // whether each node seen so far is alive
 
 	joins   sync.WaitGroup
-	joining sync.Map // addresses with a join under way
+	joining sync.Map // addresses with a join in flight
 }
 
 // Start creates a memberlist that advertises an ip:port. Call Run, then Leave.
 func Start(ctx context.Context, address string, cfg Config) (g *Gossip, err error) {
-	g = &Gossip{cfg: cfg, address: address, since: time.Now(), here: map[string]bool{}}
+	g = &Gossip{cfg: cfg, address: address, since: time.Now(), alive: map[string]bool{}}
 	g.ctx, g.cancel = context.WithCancel(ctx)
 	config := g.config()
 	if config.Keyring, err = cfg.Keys.forGossip(); err == nil {
@@ -99,7 +97,7 @@ func Start(ctx context.Context, address string, cfg Config) (g *Gossip, err erro
 	return g, nil
 }
 
-// Leave tells the others, for at most limit, and stops memberlist.
+// Leave notifies the other nodes, for at most limit, and stops memberlist.
 func (g *Gossip) Leave(limit time.Duration) error {
 	g.cancel()
 	g.joins.Wait()
@@ -118,7 +116,7 @@ func (g *Gossip) config() *memberlist.Config {
 		c = memberlist.DefaultWANConfig()
 	}
 	c.Name = g.cfg.ID
-	c.Label = g.cfg.Group
+	c.Label = g.cfg.Cluster
 	c.Transport = &transport{g.cfg.Transport, g.ctx}
 	c.BindAddr, c.AdvertiseAddr = "0.0.0.0", ""
 	if host, port, err := net.SplitHostPort(g.address); err == nil && net.ParseIP(host) != nil {
@@ -128,72 +126,73 @@ func (g *Gossip) config() *memberlist.Config {
 	}
 	c.DeadNodeReclaimTime = time.Nanosecond // a dead node may come back elsewhere
 	c.Delegate, c.Events, c.Alive, c.Conflict = g, g, g, g
-	c.Logger = log.New(gossipLog{g.cfg.Log, &g.sealed}, "", 0)
+	c.Logger = log.New(gossipLog{g.cfg.Log, &g.mismatches}, "", 0)
 	c.DisableTcpPings = true
-	c.EnableCompression = false // the peer port looks at what streams announce
+	c.EnableCompression = false // the peer port inspects the sizes that streams announce
 	return c
 }
 
-// Run joins others until all members are seen, and passes on changes of our own.
-// It returns when the context ends or the advertised name moves.
+// Run contacts missing members and publishes changes of this node's metadata. It returns when the context is done or
+// the advertised name resolves to another address.
 func (g *Gossip) Run() {
 	ctx := g.ctx
 	defer g.cfg.Problem("gossip secrets", "")
-	told := string(g.NodeMeta(memberlist.MetaMaxSize))
+	published := string(g.NodeMeta(memberlist.MetaMaxSize))
 	for ctx.Err() == nil && !g.moved() {
-		poked, stirred := g.cfg.SelfChanged.Next(), g.cfg.Stirred.Next()
-		problem := g.sealed.problem()
+		selfChanged, liveness := g.cfg.SelfChanged.Next(), g.cfg.LivenessChanged.Next()
+		problem := g.mismatches.problem()
 		g.cfg.Problem("gossip secrets", problem)
-		if now := string(g.NodeMeta(memberlist.MetaMaxSize)); now != told {
-			told = now
-			// Without a limit it would wait for ever where nobody is left to hear it.
+		if now := string(g.NodeMeta(memberlist.MetaMaxSize)); now != published {
+			published = now
+			// Without a timeout, UpdateNode would block forever if no other node is left.
 			if err := g.list.UpdateNode(discovery.MinInterval); err != nil && ctx.Err() == nil {
 				g.cfg.Log.Debug("gossip update", "error", err)
 			}
 		}
-		wait, retry := discovery.IdleInterval, discovery.MaxInterval*time.Duration(1+g.list.NumMembers()/20) // the others look for members too
+		// Larger clusters retry less often, because the other nodes search too.
+		wait, retry := discovery.IdleInterval, discovery.MaxInterval*time.Duration(1+g.list.NumMembers()/20)
 		if missing := g.missing(); len(missing) > 0 {
 			g.join(g.cfg.Book.Of(discovery.Sample(missing, joinsAtOnce)))
-			wait, stirred = retry, nil
+			wait, liveness = retry, nil
 		}
-		if problem != "" || g.address != g.cfg.Address && time.Since(g.since) < 2*discovery.IdleInterval { // DNS may be stale after a start
+		// DNS may be stale shortly after a start, so check an advertised name more often then.
+		if problem != "" || g.address != g.cfg.Address && time.Since(g.since) < 2*discovery.IdleInterval {
 			wait = discovery.MaxInterval
 		}
 		select {
-		case <-poked:
+		case <-selfChanged:
 			wake.After(ctx, 2*discovery.MinInterval)
-		case <-stirred: // a member may be missing now, perhaps wrongly
-			wake.After(ctx, min(wait, retry), poked)
+		case <-liveness: // a member may be missing now, perhaps wrongly
+			wake.After(ctx, min(wait, retry), selfChanged)
 		case <-time.After(wait):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// moved reports whether the advertised name now stands for other addresses.
+// moved reports whether the advertised name no longer resolves to memberlist's address.
 func (g *Gossip) moved() bool {
 	addresses, err := g.cfg.Resolve(g.ctx, g.cfg.Address)
 	return err == nil && !slices.Contains(addresses, g.address)
 }
 
-// joinsAtOnce is how many missing members a round contacts. Each one that answers
-// tells of all the members that it knows.
+// joinsAtOnce is how many missing members a round contacts. Each one that responds reports all the members that it
+// knows.
 const joinsAtOnce = 3
 
-// missing returns the members that memberlist does not hold to be alive.
+// missing returns the members that memberlist does not consider alive.
 func (g *Gossip) missing() (ids []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, s := range g.cfg.State.View().Servers {
-		if !g.here[s.ID] && s.ID != g.cfg.ID {
+		if !g.alive[s.ID] && s.ID != g.cfg.ID {
 			ids = append(ids, s.ID)
 		}
 	}
 	return ids
 }
 
-// join contacts each address on its own: memberlist would try them in turn and
-// wait 10 s for each silent one.
+// join contacts the addresses concurrently. memberlist would try them in turn and wait 10 s for each unresponsive one.
 func (g *Gossip) join(addresses []string) {
 	for _, address := range addresses {
 		if _, busy := g.joining.LoadOrStore(address, true); busy {
@@ -202,13 +201,13 @@ func (g *Gossip) join(addresses []string) {
 		g.joins.Go(func() {
 			defer g.joining.Delete(address)
 			if resolved, err := g.cfg.Resolve(g.ctx, address); err == nil { // memberlist's own lookup cannot be cancelled
-				_, _ = g.list.Join(resolved) // errors are in the log; tried again
+				_, _ = g.list.Join(resolved) // memberlist logs errors, and the next round retries
 			}
 		})
 	}
 }
 
-// NodeMeta is what others hear of us.
+// NodeMeta returns this node's encoded Meta.
 func (g *Gossip) NodeMeta(limit int) []byte {
 	b, err := json.Marshal(g.cfg.Self())
 	if err != nil || len(b) > limit {
@@ -226,7 +225,7 @@ func (g *Gossip) NotifyAlive(peer *memberlist.Node) error {
 	if peer.Name == g.cfg.ID && m.Address == g.cfg.Address {
 		return nil // memberlist asks about this node too, and panics in Leave if it was refused
 	}
-	if m.Cluster != g.cfg.Group {
+	if m.Cluster != g.cfg.Cluster {
 		return fmt.Errorf("node %s belongs to cluster %s", peer.Name, m.Cluster)
 	}
 	if known, ok := g.cfg.State.View().Member(peer.Name); ok && m.Incarnation < known.Incarnation {
@@ -235,41 +234,41 @@ func (g *Gossip) NotifyAlive(peer *memberlist.Node) error {
 	return nil
 }
 
-// NotifyJoin takes the address of a node.
+// NotifyJoin records a node and its address.
 func (g *Gossip) NotifyJoin(peer *memberlist.Node) { g.NotifyUpdate(peer) }
 
-// NotifyUpdate takes the address of a node.
+// NotifyUpdate records a node and its address.
 func (g *Gossip) NotifyUpdate(peer *memberlist.Node) {
-	if m, err := parseMeta(peer.Meta); err == nil && m.Cluster == g.cfg.Group {
+	if m, err := parseMeta(peer.Meta); err == nil && m.Cluster == g.cfg.Cluster {
 		g.cfg.Book.Heard(peer.Name, m.Address)
 	}
 	g.note(peer.Name, true)
 }
 
-// NotifyLeave notes that a node is gone, which is advice only.
+// NotifyLeave records that a node seems to be down.
 func (g *Gossip) NotifyLeave(peer *memberlist.Node) { g.note(peer.Name, false) }
 
 func (g *Gossip) note(id string, alive bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if before, seen := g.here[id]; !seen || before != alive {
-		g.cfg.Stirred.Fire()
+	if before, seen := g.alive[id]; !seen || before != alive {
+		g.cfg.LivenessChanged.Fire()
 	}
-	g.here[id] = alive
+	g.alive[id] = alive
 }
 
-// MeetTime is how long gossip may take to meet the nodes that live.
+// MeetTime is how long after its start gossip may take to find the live nodes.
 const MeetTime = 10 * time.Second
 
-// Lives reports whether a node seems to be alive.
-func (g *Gossip) Lives(id string) bool {
+// Alive reports whether a node seems to be alive.
+func (g *Gossip) Alive(id string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	alive, seen := g.here[id]
+	alive, seen := g.alive[id]
 	return alive || !seen && time.Since(g.since) < MeetTime
 }
 
-// NotifyConflict looks whether another process has our id.
+// NotifyConflict reports another process that claims this node's id.
 func (g *Gossip) NotifyConflict(existing, other *memberlist.Node) {
 	if existing.Name != g.cfg.ID {
 		return
@@ -279,7 +278,7 @@ func (g *Gossip) NotifyConflict(existing, other *memberlist.Node) {
 	}
 }
 
-// NotifyMsg, GetBroadcasts, LocalState and MergeRemoteState: nothing else travels by gossip.
+// floe gossips nothing but Meta, so the remaining methods of memberlist.Delegate are empty.
 func (g *Gossip) NotifyMsg([]byte)                {}
 func (g *Gossip) GetBroadcasts(int, int) [][]byte { return nil }
 func (g *Gossip) LocalState(bool) []byte          { return nil }
@@ -287,15 +286,14 @@ func (g *Gossip) MergeRemoteState([]byte, bool)   {}
 
 // gossipLog turns memberlist's lines ("[WARN] memberlist: ...") into hclog's.
 type gossipLog struct {
-	log    hclog.Logger
-	sealed *sealed
+	log        hclog.Logger
+	mismatches *keyMismatches
 }
 
-// Write takes one line. What memberlist calls an error is none here: gossip is
-// advice. But that a node uses other secrets is for a person to mend.
+// Write logs one line at debug level, because gossip is advisory. Only a key mismatch needs an operator's attention.
 func (g gossipLog) Write(line []byte) (int, error) {
-	if from, ok := sealedFrom(string(line)); ok {
-		g.sealed.note(g.log, from)
+	if from, ok := parseMismatch(string(line)); ok {
+		g.mismatches.note(g.log, from)
 	}
 	if g.log.IsDebug() {
 		g.log.Debug(string(line))

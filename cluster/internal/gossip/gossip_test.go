@@ -55,7 +55,7 @@ func knowing(t *testing.T, m fsm.Member) *Gossip {
 	}
 	state := fsm.New(fsm.Config{})
 	state.Apply(&raft.Log{Index: 1, Data: data})
-	return &Gossip{cfg: Config{ID: "self", Group: "c", Address: "self:1", State: state}}
+	return &Gossip{cfg: Config{ID: "self", Cluster: "c", Address: "self:1", State: state}}
 }
 
 func TestGossipNeverRefusesItsOwnNode(t *testing.T) {

@@ -17,28 +17,26 @@ import (
 	"floe/cluster/logstore"
 )
 
-// maxKeys is how many secrets of the gossip a node holds at a time: each is
-// tried on what comes in.
+// maxKeys limits the number of keys on a node, because each is tried on every incoming message.
 const maxKeys = 8
 
-// Ring is a node's secrets of the gossip: it sends with the first, and takes
-// what comes by any. Without secrets gossip is in the clear.
+// Ring holds a node's gossip keys. It encrypts with the first and decrypts with any. Without keys, gossip is
+// unencrypted.
 type Ring struct {
 	node, dir string
 
-	mu     sync.Mutex
-	keys   [][]byte
-	living *memberlist.Keyring // that of memberlist; nil: none runs
+	mu   sync.Mutex
+	keys [][]byte
+	live *memberlist.Keyring // the running memberlist's keyring, or nil
 }
 
-// KeyID names a secret without telling it.
+// KeyID returns an identifier for a key that does not reveal the key.
 func KeyID(key []byte) string {
 	sum := sha256.Sum256(append([]byte("floe gossip key "), key...))
 	return hex.EncodeToString(sum[:4])
 }
 
-// LoadRing takes the secrets of a node's data directory, or the given one, if
-// any, where they were never changed.
+// LoadRing loads the keys from a node's data directory. If they have never been rotated, it uses the given key, if any.
 func LoadRing(node, dir string, given []byte, log hclog.Logger) (*Ring, error) {
 	stored, err := logstore.ReadKeys(dir)
 	r := &Ring{node: node, dir: dir, keys: stored.Keys}
@@ -50,12 +48,13 @@ func LoadRing(node, dir string, given []byte, log hclog.Logger) (*Ring, error) {
 	case err != nil:
 		return nil, err
 	case given != nil && r.find(KeyID(given)) < 0:
-		log.Warn("the configured gossip key is no longer in the keyring; using the keyring in the data directory", "given", KeyID(given))
+		log.Warn("the configured gossip key is no longer in the keyring; using the keyring in the data directory",
+			"given", KeyID(given))
 	}
 	return r, nil
 }
 
-// IDs names the keys; the first is sent with.
+// IDs returns the ids of the keys, with the primary key first.
 func (r *Ring) IDs() (ids []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,7 +64,7 @@ func (r *Ring) IDs() (ids []string) {
 	return ids
 }
 
-// forGossip returns memberlist's ring, nil for gossip in the clear.
+// forGossip returns a keyring for a new memberlist, or nil if gossip is unencrypted.
 func (r *Ring) forGossip() (*memberlist.Keyring, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,11 +72,11 @@ func (r *Ring) forGossip() (*memberlist.Keyring, error) {
 		return nil, nil
 	}
 	var err error
-	r.living, err = memberlist.NewKeyring(r.keys, r.keys[0])
-	return r.living, err
+	r.live, err = memberlist.NewKeyring(r.keys, r.keys[0])
+	return r.live, err
 }
 
-// KeyProof shows that a node that asks to join has a secret, without telling it.
+// KeyProof proves that a joining node has a key, without revealing it.
 type KeyProof struct {
 	ID  string `json:"id"`
 	MAC []byte `json:"mac"`
@@ -99,14 +98,14 @@ func (r *Ring) find(id string) int {
 	return slices.IndexFunc(r.keys, func(k []byte) bool { return KeyID(k) == id })
 }
 
-// KeyOrder asks a node about its ring, or to change it.
+// KeyOrder is a request to list or change a node's keys.
 type KeyOrder struct {
 	Do  string `json:"do"`            // list, add, use, remove
-	ID  string `json:"id,omitempty"`  // of use and remove
-	Key []byte `json:"key,omitempty"` // of add
+	ID  string `json:"id,omitempty"`  // for use and remove
+	Key []byte `json:"key,omitempty"` // for add
 }
 
-// Subject is the id of the secret the order is about.
+// Subject returns the id of the key that the order concerns.
 func (o KeyOrder) Subject() string {
 	if o.Key != nil {
 		return KeyID(o.Key)
@@ -114,14 +113,13 @@ func (o KeyOrder) Subject() string {
 	return o.ID
 }
 
-// RefusedError says that an order does not fit the ring.
+// RefusedError means that an order conflicts with the keys in the ring.
 type RefusedError struct{ error }
 
-// InvalidKeyError says that a key has the wrong size.
+// InvalidKeyError means that a key has the wrong size.
 type InvalidKeyError struct{ error }
 
-// Change changes the ring, on the disk first. A change that was made
-// before is made again without harm.
+// Change applies an order, on disk first. It is idempotent.
 func (r *Ring) Change(o KeyOrder) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,25 +156,25 @@ func (r *Ring) Change(o KeyOrder) error {
 	}
 	old := r.keys
 	r.keys = keys
-	return r.tell(old)
+	return r.updateLive(old)
 }
 
-// tell passes a change on to the memberlist that runs.
-func (r *Ring) tell(old [][]byte) error {
-	if r.living == nil {
+// updateLive passes a change on to the running memberlist.
+func (r *Ring) updateLive(old [][]byte) error {
+	if r.live == nil {
 		return nil
 	}
 	for _, k := range r.keys {
-		if err := r.living.AddKey(k); err != nil {
+		if err := r.live.AddKey(k); err != nil {
 			return err
 		}
 	}
-	if err := r.living.UseKey(r.keys[0]); err != nil {
+	if err := r.live.UseKey(r.keys[0]); err != nil {
 		return err
 	}
 	for _, k := range old {
 		if !slices.ContainsFunc(r.keys, func(x []byte) bool { return bytes.Equal(x, k) }) {
-			if err := r.living.RemoveKey(k); err != nil {
+			if err := r.live.RemoveKey(k); err != nil {
 				return err
 			}
 		}

@@ -19,7 +19,7 @@ func TestRotationReachesDiskAndMemberlist(t *testing.T) {
 		return r
 	}
 	r := load()
-	living, err := r.forGossip()
+	live, err := r.forGossip()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestRotationReachesDiskAndMemberlist(t *testing.T) {
 			t.Fatalf("%s: %v", o.Do, err)
 		}
 	}
-	if keys := living.GetKeys(); len(keys) != 1 || !bytes.Equal(keys[0], next) {
+	if keys := live.GetKeys(); len(keys) != 1 || !bytes.Equal(keys[0], next) {
 		t.Errorf("memberlist has %q", keys)
 	}
 	if got := load().IDs(); !slices.Equal(got, []string{KeyID(next)}) {

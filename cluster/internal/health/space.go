@@ -10,32 +10,31 @@ import (
 )
 
 const (
-	// reserveBytes and reserveShare say how much of a file system is kept
-	// free for what has to be written whatever happens (terms, votes, members):
-	// the one that is less.
+	// The reserve is kept free for writes that must not fail: terms, votes and membership changes. It is the smaller of
+	// reserveBytes and 1/reserveShare of the file system.
 	reserveBytes = 16 << 20
 	reserveShare = 20 // 5 %
-	// spacePoll is how long a measurement of free space is used. What is written
-	// meanwhile is counted twice over, since a database copies pages.
+	// spacePoll is how long a measurement of free space is used. Writes since then count twice, because the database
+	// copies pages.
 	spacePoll = 200 * time.Millisecond
 )
 
-// Space watches how much room there is for the data directory.
+// Space tracks the free space of the data directory's file system.
 type Space struct {
 	statfs func(dir string) (free, size uint64, err error)
 	dir    string
 
 	Free    atomic.Uint64
 	Reserve atomic.Uint64
-	written atomic.Uint64 // bytes taken in since the last statfs
+	written atomic.Uint64 // bytes admitted since the last measurement
 	Full    atomic.Bool
-	unknown atomic.Bool // the file system does not tell
+	unknown atomic.Bool // the last measurement failed
 
 	measured atomic.Pointer[time.Time]
-	// filled has an element once a measurement has found the file system full.
+	// filled is notified when a measurement finds the file system full.
 	filled wake.Signal
 
-	Reclaiming atomic.Bool // a snapshot is under way that frees much more than it takes
+	Reclaiming atomic.Bool // set during a snapshot that frees much more space than it takes
 }
 
 // NewSpace measures a directory's file system with statfs.
@@ -45,8 +44,7 @@ func NewSpace(dir string, statfs func(dir string) (free, size uint64, err error)
 	return s
 }
 
-// Measure looks. Check counts as back only when there is a quarter more than
-// the reserve, or it would come and go.
+// Measure reads the free space. Full is cleared only at 125 % of the reserve, so that it does not flap.
 func (s *Space) Measure() {
 	s.measured.Store(new(time.Now()))
 	s.written.Store(0)
@@ -71,7 +69,7 @@ func (s *Space) refresh() {
 	}
 }
 
-// Admit is room for what is about to be written, and counts it.
+// Admit is Check for a write of that size, which it counts.
 func (s *Space) Admit(bytes int) error {
 	if err := s.Check(); err != nil {
 		return err
@@ -80,7 +78,7 @@ func (s *Space) Admit(bytes int) error {
 	return nil
 }
 
-// CheckNow is room after a fresh statfs, for who writes much in one go.
+// CheckNow is Check after a new measurement, for large writes.
 func (s *Space) CheckNow() error {
 	s.Measure()
 	return s.Check()
@@ -89,7 +87,7 @@ func (s *Space) CheckNow() error {
 // CheckForSnapshot is CheckNow, except that a snapshot that reclaims space may use
 // the reserve: a node whose log has filled the disk has no other way out.
 func (s *Space) CheckForSnapshot() error {
-	const untilNextCheck = 1<<20 + 256<<10 // a snapshot asks once per MiB
+	const untilNextCheck = 1<<20 + 256<<10 // a snapshot checks once per MiB
 	err := s.CheckNow()
 	if s.Reclaiming.Load() && s.Free.Load() >= untilNextCheck {
 		return nil
@@ -105,7 +103,7 @@ func (s *Space) Usable() int64 {
 	return int64(s.Free.Load()) - int64(s.Reserve.Load())
 }
 
-// Check says why nothing may be added, nil where there is room.
+// Check returns an error if there is no space for further changes.
 func (s *Space) Check() error {
 	s.refresh()
 	if s.unknown.Load() {
@@ -115,5 +113,6 @@ func (s *Space) Check() error {
 	if !s.Full.Load() && s.Free.Load() >= reserve+2*s.written.Load() {
 		return nil
 	}
-	return fmt.Errorf("no space: the file system of data directory %s is down to the reserve of %.1f MiB; free some, and this node accepts changes again", s.dir, float64(reserve)/(1<<20))
+	return fmt.Errorf("no space: the file system of data directory %s is down to the reserve of %.1f MiB; "+
+		"free some, and this node accepts changes again", s.dir, float64(reserve)/(1<<20))
 }

@@ -3,14 +3,15 @@ package raftnet
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"floe/cluster/wake"
 )
 
-// An append waits for the disk while this much is pending. That limits what a
-// hung disk costs in memory, and what a free-space check can overlook.
+// An append waits for the disk while this much is pending. That limits the memory that a hanging disk costs, and the
+// writes that a free-space check can miss.
 const (
 	maxPendingEntries = 512
 	maxPendingBytes   = 1 << 20
@@ -22,12 +23,12 @@ type Store interface {
 	raft.StableStore
 }
 
-// AsyncLog is a Store whose appends may return before they are durable. Every other
-// write waits for them first, so the disk sees all writes in Raft's order.
+// AsyncLog lets a leader write entries to its disk while it replicates them, which section 10.2.1 of Ongaro's
+// dissertation shows to be safe. Raft alone needs two consecutive disk writes per commit.
 //
-// Raft counts the leader's copy of an entry as soon as the append returns. The
-// owner must therefore keep a follower's acknowledgement from Raft until
-// [AsyncLog.Stored] reports the entry.
+// An append may return before it is durable. Every other write waits for pending appends, so the disk sees all writes
+// in Raft's order. Raft counts the leader's copy as soon as the append returns, so the gate must withhold a follower's
+// acknowledgement until [AsyncLog.Stored] reports the entry.
 type AsyncLog struct {
 	Store
 	needsFollower func() bool
@@ -35,7 +36,7 @@ type AsyncLog struct {
 
 	mu      sync.Mutex
 	pending []*raft.Log // consecutive, and not durable yet
-	err     error       // of a background write; it is final
+	err     error       // from a background write; permanent
 }
 
 // NewAsyncLog wraps a store. needsFollower is called by Raft's main goroutine. It
@@ -44,7 +45,7 @@ func NewAsyncLog(store Store, needsFollower func() bool) *AsyncLog {
 	return &AsyncLog{Store: store, needsFollower: needsFollower}
 }
 
-// StoreLog appends one entry.
+// StoreLog implements raft.LogStore.
 func (l *AsyncLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
 // StoreLogs appends entries, in the background if they are a leader's commands.
@@ -78,7 +79,7 @@ func (l *AsyncLog) full() bool {
 	return len(l.pending) >= maxPendingEntries || bytes >= maxPendingBytes
 }
 
-// Failed reports whether entries were lost that Raft takes for stored.
+// Failed reports whether a background write lost entries that Raft considers stored.
 func (l *AsyncLog) Failed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,15 +95,16 @@ func (l *AsyncLog) write() {
 		l.mu.Unlock()
 		err := l.Store.StoreLogs(batch)
 		l.mu.Lock()
-		if l.err = err; err == nil {
+		l.err = err
+		if err == nil {
 			l.pending = slices.Clone(l.pending[len(batch):])
 		}
 		l.written.Fire()
 	}
 }
 
-// Stored reports whether the entries up to index are durable. If they are not,
-// it returns the error that keeps them from it, or a channel to wait on.
+// Stored reports whether the entries up to index are durable. If not, it returns the write error, or a channel to wait
+// on.
 func (l *AsyncLog) Stored(index uint64) (stored bool, retry <-chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -172,6 +174,49 @@ func (l *AsyncLog) Set(key, value []byte) error {
 
 // SetUint64 stores a number.
 func (l *AsyncLog) SetUint64(key []byte, value uint64) error {
-	_ = l.Flush() // a store that has failed refuses this write too, in a way that keeps Raft from panicking
+	_ = l.Flush() // a failed store refuses this write too, without making Raft panic
 	return l.Store.SetUint64(key, value)
+}
+
+// awaitOwnDisk withholds a follower's acknowledgement of r from Raft until the entries are durable on the leader too.
+// Raft sends that follower nothing else meanwhile, so the gate repeats the commit index in its place.
+func (g *Gate) awaitOwnDisk(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest) error {
+	n := len(r.Entries)
+	if n == 0 {
+		return nil
+	}
+	var repeat <-chan time.Time
+	for {
+		stored, retry, err := g.Log.Stored(r.Entries[n-1].Index)
+		if stored || err != nil {
+			return err
+		}
+		if repeat == nil {
+			repeat = time.Tick(CommitTimeout(g.election))
+		}
+		select {
+		case <-retry:
+		case <-repeat:
+			if !g.leadsTo(string(id), r.Term) {
+				return raft.ErrLeadershipLost
+			}
+			_ = g.tryEntries(id, target, slice(r, n, n), new(raft.AppendEntriesResponse)) // heartbeats notice a failure
+		case <-g.closed:
+			return raft.ErrTransportShutdown
+		}
+	}
+}
+
+// NeedsFollower reports whether this node leads and cannot commit alone.
+func (g *Gate) NeedsFollower() bool {
+	r := g.raft.Load()
+	if r == nil || r.State() != raft.Leader {
+		return false
+	}
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		if s.Suffrage == raft.Voter && string(s.ID) != g.ID {
+			return true
+		}
+	}
+	return false
 }

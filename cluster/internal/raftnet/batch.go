@@ -1,7 +1,3 @@
-// Package raftnet adapts the network transport of hashicorp/raft. [Gate] decides
-// what passes, works around the library's faults, and learns from the traffic how
-// far other nodes are. For slow links it limits requests in bytes and lets their
-// deadlines follow progress. ../../DESIGN.md gives the reasons.
 package raftnet
 
 import (
@@ -12,26 +8,26 @@ import (
 )
 
 const (
-	// BatchBytes limits the entry data of one request. A larger entry travels alone.
+	// BatchBytes limits the entry data of one request; Raft limits only the number of entries. A larger entry is sent
+	// alone.
 	BatchBytes = 512 << 10
-	// reportAfter is how long Send continues with further batches before it lets
-	// Raft count what has arrived. Raft reads the rest from disk again.
+	// reportAfter is how long Send continues with further batches before it reports its progress to Raft, which then
+	// reads the rest from disk again.
 	reportAfter = 500 * time.Millisecond
 )
 
 // Exchange sends one request to a follower and waits for the reply.
 type Exchange func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error
 
-// Sender sends log entries to one follower. The zero value is ready for use,
-// and it is safe for concurrent use.
+// Sender sends log entries to one follower. The zero value is ready for use, and it is safe for concurrent use.
 type Sender struct {
 	rejected atomic.Bool // the follower's log did not match the last request
 	failed   atomic.Bool // the last request may or may not have arrived
 }
 
-// Send sends a prefix of the request's entries in batches. On success it cuts
-// r.Entries to that prefix: Raft reads the request after the call to learn how
-// far the follower is. After an error the same request may be sent again.
+// Send sends a prefix of the request's entries in batches. On success it truncates r.Entries to that prefix, because
+// Raft reads the request after the call to update the follower's match index. After an error the request may be sent
+// again.
 func (s *Sender) Send(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse, exchange Exchange) error {
 	began := time.Now()
 	sent := 0
@@ -45,7 +41,7 @@ func (s *Sender) Send(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesRes
 		}
 		if err != nil || !answer.Success {
 			if sent > 0 {
-				break // report the progress; Raft's next request meets the failure again
+				break // report the progress; Raft's next request will hit the failure again
 			}
 			*reply = answer
 			return err
@@ -62,12 +58,13 @@ func (s *Sender) Send(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesRes
 // Refused tells the sender that the follower did not store the request that failed.
 func (s *Sender) Refused() { s.failed.Store(false) }
 
-// sendBatch sends one batch, after an empty request where that may save it.
+// sendBatch sends one batch. After a failure or rejection it probes with an empty request first, to avoid sending data
+// in vain.
 func (s *Sender) sendBatch(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse, exchange Exchange) error {
 	n := len(r.Entries)
 	if n > 0 && s.failed.Load() {
-		// Perhaps only the reply was lost. A follower of an older release would even reject
-		// the repeat of the first batch after a snapshot, as it has no entry before it.
+		// Perhaps only the reply was lost. A follower of an older release would even reject a repeat of the first batch
+		// after a snapshot, because it lacks the preceding entry.
 		if err := exchange(slice(r, n, n), reply); err != nil || reply.Success {
 			return err
 		}
@@ -81,11 +78,12 @@ func (s *Sender) sendBatch(r *raft.AppendEntriesRequest, reply *raft.AppendEntri
 	return exchange(r, reply)
 }
 
-// batchLen returns how many of the entries make the next batch.
+// batchLen returns how many of the entries fit in the next batch.
 func batchLen(entries []*raft.Log) int {
 	size := 0
 	for i, e := range entries {
-		if size += len(e.Data); size > BatchBytes && i > 0 {
+		size += len(e.Data)
+		if size > BatchBytes && i > 0 {
 			return i
 		}
 	}

@@ -8,22 +8,20 @@ import (
 const (
 	// writeStep is how many bytes count as progress.
 	writeStep = 16 << 10
-	// Written bytes may still wait in a kernel or a proxy, where their progress is
-	// invisible. Up to maxBuffered of them get the time they need at slowestRate,
-	// in bytes per second. TCP's own timeouts notice a dead host sooner.
+	// Written bytes may be buffered in a kernel or a proxy, where their progress is invisible. The deadline allows for
+	// up to maxBuffered of them at slowestRate bytes per second. TCP's own timeouts detect a dead host sooner.
 	maxBuffered = 8 << 20
 	slowestRate = 32 << 10
 )
 
-// FollowProgress wraps a connection that Raft dialled. Raft sets one deadline
-// for a whole request and its reply; the wrapper renews it while bytes move.
-// Only one goroutine may set deadlines and write.
+// FollowProgress wraps a connection that Raft dialled. Raft sets one deadline for a request and its reply; the wrapper
+// extends it while writes make progress. Only one goroutine may set deadlines and write.
 func FollowProgress(conn net.Conn) net.Conn { return &progressConn{Conn: conn} }
 
 type progressConn struct {
 	net.Conn
-	timeout  time.Duration // of the current request; not positive: nothing to renew
-	buffered int           // bytes of it that may be on their way
+	timeout  time.Duration // the current request's timeout; not positive if it has none
+	buffered int           // how many of its bytes may still be buffered
 }
 
 // SetDeadline begins a request.
@@ -45,7 +43,8 @@ func (c *progressConn) Write(b []byte) (int, error) {
 			return done, err
 		}
 		n, err := c.Conn.Write(step)
-		if done += n; err != nil {
+		done += n
+		if err != nil {
 			return done, err
 		}
 	}

@@ -41,8 +41,8 @@ func (g *Gate) Member(id raft.ServerID) (raft.ServerAddress, bool) {
 }
 
 // call sends one request; every request of this Raft instance passes here. It fails unless the response comes from the
-// incarnation that the configuration names both before and after the request. fallback is the address of a node that
-// is no longer a member, whose response counts for nothing.
+// incarnation that the configuration names both before and after the request. fallback is the address to use for a
+// former member, whose response Raft does not count.
 func (g *Gate) call(id raft.ServerID, fallback raft.ServerAddress, p pool, send sendFunc) error {
 	asked, member := g.Member(id)
 	if !member {
@@ -60,7 +60,7 @@ func (g *Gate) call(id raft.ServerID, fallback raft.ServerAddress, p pool, send 
 	return err
 }
 
-// AppendEntriesPipeline refuses, because a pipeline would bypass the gate. Raft's may also block forever.
+// AppendEntriesPipeline always fails, because a pipeline would bypass the gate. Raft's pipeline can also block forever.
 func (g *Gate) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }

@@ -14,11 +14,10 @@ import (
 	"floe/fsm"
 )
 
-// Gate is Raft's transport, with a say of ours in what passes. It keeps a
-// node whose disk hangs silent, a node that has not been vouched for from
-// voting and standing, and entries from a node without room for them.
+// Gate is Raft's transport. It filters requests so that a node whose disk hangs is isolated, a node whose data is not
+// verified yet neither votes nor campaigns, and a node with a full disk accepts no entries.
 type Gate struct {
-	// NetworkTransport receives requests. Those of this node leave through pools.
+	// NetworkTransport receives requests. Outgoing requests use pools.
 	*raft.NetworkTransport
 	// NewTransport returns a transport that only sends.
 	NewTransport func() *raft.NetworkTransport
@@ -26,40 +25,39 @@ type Gate struct {
 	Locate func(member raft.ServerAddress) raft.ServerAddress
 	// HasEntry reports whether the log holds an entry with that index and term.
 	HasEntry func(index, term uint64) bool
-	// MayVote and HasRoom say why not; nil: it may, it has.
-	MayVote func() error
-	HasRoom func(bytes int) error
-	// Acked hears what a follower has for good: the entry at index is
-	// committed and on its disk.
+	// MayVote and HasSpace return an error if the node must not vote, or must not store that many bytes.
+	MayVote  func() error
+	HasSpace func(bytes int) error
+	// Acked is called when the entry at index is committed and on a follower's disk.
 	Acked func(id string, index uint64)
-	// State has to apply a hinted entry before the hint is answered.
+	// State must apply a hinted entry before the gate responds to the hint.
 	State *fsm.State
-	// Log is this node's. A follower's reply waits until it has the entries too.
+	// Log is the local log. A follower's acknowledgement is withheld until the entries are durable in it too.
 	Log *Log
-	// ID is this node's.
+	// ID is this node's id.
 	ID string
 
-	// Isolated refuses everything, both ways, while it is set.
+	// Isolated makes the gate refuse all incoming and outgoing requests.
 	Isolated atomic.Bool
 
-	// The gate keeps these up to date from what passes.
-	Progress   *Progress // of the leader, as a follower hears of it
+	// The gate updates these from the traffic.
+	Progress   *Progress // used as a follower
 	Reads      *Reads
-	Visibility atomic.Pointer[Visibility] // of the last term that this node led
+	Visibility atomic.Pointer[Visibility] // for the last term in which this node led
 
 	raft   atomic.Pointer[raft.Raft] // nil before Attach
 	pools  pools
 	rpcs   chan raft.RPC
 	closed chan struct{}
 	once   sync.Once
-	newest atomic.Pointer[reign] // of those that were heard of here
+	newest atomic.Pointer[termLeader] // the leader of the newest term that sent a request
 
 	election time.Duration
-	opened   time.Time // rounds of heartbeats count from here
+	opened   time.Time // heartbeats are aligned to this time
 
-	mu      sync.Mutex
-	full    map[string]string // what followers without room said last
-	reached map[string]*reach
+	mu    sync.Mutex
+	full  map[string]string // by follower, the cause of its last refusal for lack of space
+	links map[string]*link
 }
 
 var (
@@ -68,33 +66,33 @@ var (
 	_ raft.WithClose   = (*Gate)(nil)
 )
 
-// Open gives a gate, whose functions are set, what it stands before.
+// Open starts a gate, whose exported fields are set, in front of inner.
 func (g *Gate) Open(inner *raft.NetworkTransport, election time.Duration) *Gate {
 	g.NetworkTransport, g.election, g.opened = inner, election, time.Now()
 	g.Progress, g.Reads = newProgress(election), newReads()
 	g.rpcs, g.closed = make(chan raft.RPC), make(chan struct{})
-	g.full, g.reached = map[string]string{}, map[string]*reach{}
+	g.full, g.links = map[string]string{}, map[string]*link{}
 	g.pools.open, g.pools.all = g.NewTransport, map[poolKey]pooled{}
-	go g.pass()
+	go g.forward()
 	return g
 }
 
 var errIsolated = errors.New("silent: a disk operation hangs")
 
-// pass hands on what others ask, unless it is refused.
-func (g *Gate) pass() {
+// forward passes incoming requests to Raft unless they are refused.
+func (g *Gate) forward() {
 	for {
 		select {
 		case call := <-g.NetworkTransport.Consumer():
-			if err := g.refuses(call.Command); err != nil {
-				go turnAway(call, nil, err)
+			if err := g.checkIncoming(call.Command); err != nil {
+				go respondDirectly(call, nil, err)
 				continue
 			}
-			g.noteReign(call.Command)
+			g.recordLeader(call.Command)
 			switch r := call.Command.(type) {
-			case *raft.AppendEntriesRequest: // no heartbeat: those go by the handler
-				call = g.watchAnswer(call, r)
-				bound(r)
+			case *raft.AppendEntriesRequest: // not a heartbeat; see SetHeartbeatHandler
+				call = g.watchResponse(call, r)
+				limitCommit(r)
 				skipCompacted(r, g.compacted())
 			case *raft.InstallSnapshotRequest:
 				if g.answerKnownSnapshot(call, r) {
@@ -112,25 +110,23 @@ func (g *Gate) pass() {
 	}
 }
 
-// bound has a request commit nothing beyond its own entries: those up to there
-// are the leader's. Raft v1.8.0 commits all that a follower has, up to the
-// leader's commit index, also what it got from a leader before: if a request
-// was made when the leader's log ended, or is sent again, and carries less than that.
-func bound(r *raft.AppendEntriesRequest) {
+// limitCommit keeps a request from committing entries beyond its own. A Raft v1.8.0 follower commits up to the leader's
+// commit index or its own last entry, although its last entries may be uncommitted ones from an earlier leader. That
+// happens when a delayed or repeated request carries a newer commit index.
+func limitCommit(r *raft.AppendEntriesRequest) {
 	r.LeaderCommitIndex = min(r.LeaderCommitIndex, r.PrevLogEntry+uint64(len(r.Entries)))
 }
 
-// turnAway answers in Raft's place. What belongs to the request is read first:
-// the connection goes on behind it.
-func turnAway(call raft.RPC, response any, err error) {
+// respondDirectly responds in Raft's place. It first drains the request's body, because the connection is reused.
+func respondDirectly(call raft.RPC, response any, err error) {
 	if call.Reader != nil {
-		_, _ = io.Copy(io.Discard, call.Reader) // the connection ends where this fails
+		_, _ = io.Copy(io.Discard, call.Reader) // after an error the connection is closed anyway
 	}
 	call.Respond(response, err)
 }
 
-// refuses says why a request of another node is not passed on.
-func (g *Gate) refuses(command any) error {
+// checkIncoming returns why a request from another node must not reach Raft, or nil.
+func (g *Gate) checkIncoming(command any) error {
 	if g.Isolated.Load() {
 		return errIsolated
 	}
@@ -139,7 +135,7 @@ func (g *Gate) refuses(command any) error {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
 		return g.MayVote()
 	case *raft.TimeoutNowRequest:
-		return g.mayStand()
+		return g.mayCampaign()
 	case *raft.AppendEntriesRequest:
 		if len(c.Entries) == 0 {
 			return nil
@@ -151,27 +147,26 @@ func (g *Gate) refuses(command any) error {
 	default:
 		return nil
 	}
-	if err := g.HasRoom(bytes); err != nil {
+	if err := g.HasSpace(bytes); err != nil {
 		return rpc.NoSpace(err)
 	}
 	return nil
 }
 
-// Consumer gives Raft what is passed on.
+// Consumer returns the requests that passed the gate.
 func (g *Gate) Consumer() <-chan raft.RPC { return g.rpcs }
 
-// SetHeartbeatHandler has a silent node answer no heartbeat either. Raft takes
-// heartbeats beside all else, so that one is heard while the disk is slow; that
-// is safe only as long as they change nothing. One that ends a candidature, or
-// begins a term, waits its turn: a candidate that wins its pre-vote meanwhile
-// would be in the next term and name the leader of this one.
+// SetHeartbeatHandler applies the gate to heartbeats. Raft handles them outside its main loop, so that a slow disk does
+// not delay them, which is safe only if they change nothing. A heartbeat that ends a candidacy or starts a term
+// therefore goes through the main loop. Otherwise a candidate that wins its pre-vote at that moment would enter the
+// next term with this term's leader.
 func (g *Gate) SetHeartbeatHandler(handle func(raft.RPC)) {
 	g.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
-		if err := g.refuses(call.Command); err != nil {
+		if err := g.checkIncoming(call.Command); err != nil {
 			call.Respond(nil, err)
 			return
 		}
-		g.noteReign(call.Command)
+		g.recordLeader(call.Command)
 		if r, ok := call.Command.(*raft.AppendEntriesRequest); ok && g.in(raft.Follower, r.Term) {
 			handle(call)
 			return
@@ -184,26 +179,25 @@ func (g *Gate) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-// AppendEntries sends entries or a heartbeat. Entries are sent until they are
-// answered; see persist.
+// AppendEntries sends entries or a heartbeat. Entries are resent until the follower responds; see resend.
 func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) (err error) {
 	heartbeat := r.PrevLogEntry == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
 	if heartbeat && !g.awaitHeartbeat(string(id), r.Term) {
-		return net.ErrClosed // which is not logged as a warning
+		return net.ErrClosed // this error is not logged as a warning
 	}
 	sent := time.Now()
 	if heartbeat {
 		err = g.tryEntries(id, target, r, reply)
-		g.noteHeartbeat(string(id), err == nil)
+		g.recordHeartbeat(string(id), err == nil)
 	} else {
 		err = g.sendEntries(id, target, r, reply)
 	}
 	if err == nil && reply.Success && g.in(raft.Leader, r.Term) {
-		g.noteContact(string(id), contact{r.Term, sent})
+		g.recordContact(string(id), contact{r.Term, sent})
 	}
 	if err == nil && reply.Success && !heartbeat {
 		if err = g.awaitOwnDisk(id, target, r); err == nil {
-			g.noteReplicated(string(id))
+			g.recordReplicated(string(id))
 		}
 	}
 	return err
@@ -219,15 +213,15 @@ func (g *Gate) tryEntries(id raft.ServerID, target raft.ServerAddress, r *raft.A
 		return t.AppendEntries(id, to, r, reply)
 	})
 	done(err == nil && reply.Success && reply.Term == r.Term, err)
-	g.noteRoom(string(id), len(r.Entries) > 0, err)
+	g.recordSpace(string(id), len(r.Entries) > 0, err)
 	if err == nil && reply.Success {
 		g.Acked(string(id), min(r.PrevLogEntry+uint64(len(r.Entries)), r.LeaderCommitIndex))
 	}
 	return err
 }
 
-// noteRoom remembers who has no room.
-func (g *Gate) noteRoom(id string, entries bool, err error) {
+// recordSpace records whether a follower refused entries for lack of space.
+func (g *Gate) recordSpace(id string, entries bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if cause, full := rpc.CutNoSpace(err); full {
@@ -237,30 +231,29 @@ func (g *Gate) noteRoom(id string, entries bool, err error) {
 	}
 }
 
-// WithoutRoom returns what a follower said when it had no room for entries
-// the last time it was sent any, "" where it took them.
-func (g *Gate) WithoutRoom(id string) string {
+// NoSpaceCause returns why a follower had no space for the last entries that it was sent, or "" if it had.
+func (g *Gate) NoSpaceCause(id string) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.full[id]
 }
 
-// InstallSnapshot sends a snapshot, once the node answers.
+// InstallSnapshot sends a snapshot as soon as the node responds to heartbeats.
 func (g *Gate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, r *raft.InstallSnapshotRequest, reply *raft.InstallSnapshotResponse, data io.Reader) error {
-	g.awaitReach(string(id), r.Term)
+	g.awaitResponsive(string(id), r.Term)
 	if g.Isolated.Load() {
 		return errIsolated
 	}
 	err := g.call(id, target, logPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
 		return t.InstallSnapshot(id, to, r, reply, data)
 	})
-	g.noteRoom(string(id), true, err)
+	g.recordSpace(string(id), true, err)
 	return err
 }
 
-// RequestVote asks for a vote.
+// RequestVote implements raft.Transport.
 func (g *Gate) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestVoteRequest, reply *raft.RequestVoteResponse) error {
-	if err := g.mayStand(); err != nil {
+	if err := g.mayCampaign(); err != nil {
 		return err
 	}
 	return g.call(id, target, controlPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
@@ -268,9 +261,9 @@ func (g *Gate) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.
 	})
 }
 
-// RequestPreVote asks whether a vote would be given.
+// RequestPreVote implements raft.WithPreVote.
 func (g *Gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, reply *raft.RequestPreVoteResponse) error {
-	if err := g.mayStand(); err != nil {
+	if err := g.mayCampaign(); err != nil {
 		return err
 	}
 	return g.call(id, target, controlPool, func(t *raft.NetworkTransport, to raft.ServerAddress) error {
@@ -278,7 +271,7 @@ func (g *Gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *ra
 	})
 }
 
-func (g *Gate) mayStand() error {
+func (g *Gate) mayCampaign() error {
 	if g.Isolated.Load() {
 		return errIsolated
 	}
@@ -288,7 +281,7 @@ func (g *Gate) mayStand() error {
 	return g.MayVote()
 }
 
-// TimeoutNow has another node stand for election.
+// TimeoutNow implements raft.Transport.
 func (g *Gate) TimeoutNow(id raft.ServerID, target raft.ServerAddress, r *raft.TimeoutNowRequest, reply *raft.TimeoutNowResponse) error {
 	if g.Isolated.Load() {
 		return errIsolated
@@ -298,10 +291,10 @@ func (g *Gate) TimeoutNow(id raft.ServerID, target raft.ServerAddress, r *raft.T
 	})
 }
 
-// Release ends what waits to be sent again; nothing is passed on any more.
+// Release stops forwarding requests, and aborts those that wait to be resent.
 func (g *Gate) Release() { g.once.Do(func() { close(g.closed) }) }
 
-// Close ends the transport.
+// Close implements raft.WithClose.
 func (g *Gate) Close() error {
 	g.Release()
 	g.pools.close()

@@ -37,9 +37,9 @@ func gates(t *testing.T) (near, far *Gate, rules *struct{ vote, room error }, ac
 	rules, acked = &struct{ vote, room error }{}, map[string]uint64{}
 	open := func() *Gate {
 		g := openGate(t, &Gate{
-			MayVote: func() error { return rules.vote },
-			HasRoom: func(int) error { return rules.room },
-			Acked:   func(id string, index uint64) { acked[id] = max(acked[id], index) },
+			MayVote:  func() error { return rules.vote },
+			HasSpace: func(int) error { return rules.room },
+			Acked:    func(id string, index uint64) { acked[id] = max(acked[id], index) },
 		})
 		return g
 	}
@@ -131,7 +131,7 @@ func (s *terms) SetUint64(key []byte, value uint64) error {
 // raftFollower is a Raft named far, behind a gate, that begins no election by itself.
 func raftFollower(t *testing.T, near *Gate, state raft.FSM, writes func(term uint64)) *Gate {
 	t.Helper()
-	g := openGate(t, &Gate{MayVote: func() error { return nil }, HasRoom: func(int) error { return nil }, Acked: func(string, uint64) {}})
+	g := openGate(t, &Gate{MayVote: func() error { return nil }, HasSpace: func(int) error { return nil }, Acked: func(string, uint64) {}})
 	conf, store := raft.DefaultConfig(), &terms{raft.NewInmemStore(), writes}
 	g.HasEntry = func(index, term uint64) bool {
 		var entry raft.Log
@@ -266,16 +266,16 @@ func TestGate(t *testing.T) {
 	check("full", "entries", "snapshot")
 	for _, name := range []string{"entries", "snapshot"} {
 		_ = asks(near, far)[name]()
-		if got := near.WithoutRoom("far"); got != "no space" {
+		if got := near.NoSpaceCause("far"); got != "no space" {
 			t.Errorf("%s: a follower without room says %q", name, got)
 		}
 		_ = asks(near, far)["heartbeat"]()
-		if near.WithoutRoom("far") == "" {
+		if near.NoSpaceCause("far") == "" {
 			t.Error("a heartbeat counts as room")
 		}
 		rules.room = nil
 		_ = asks(near, far)[name]()
-		if near.WithoutRoom("far") != "" {
+		if near.NoSpaceCause("far") != "" {
 			t.Errorf("%s: room is not noticed", name)
 		}
 		rules.room = errors.New("no space")

@@ -8,20 +8,18 @@ import (
 	"floe/fsm"
 )
 
-// Raft tells followers of a commit with the next entries, or after
-// CommitTimeout. A hint tells them at once. It is an empty AppendEntries of the
-// leader's term about a committed entry of that term: a message that Raft might
-// have sent itself, and harmless however late it arrives. A follower answers a
-// hint only after it has applied the entry.
+// Raft tells followers about a commit with the next entries, or after CommitTimeout. A hint tells them at once. It is
+// an empty AppendEntries that refers to a committed entry of the leader's term. Raft might have sent the same message
+// itself, so it is harmless however late it arrives. A follower responds to a hint only after it has applied the entry.
 
-// applyTimeout limits how long the answer to a hint is held back.
+// applyTimeout limits how long the response to a hint is withheld.
 const applyTimeout = 5 * time.Second
 
-// HintFollower keeps at most one hint in flight to a follower, so concurrent
-// changes share it. A failed hint is repeated when replication next succeeds.
+// HintFollower keeps at most one hint in flight to a follower, so concurrent changes share it. A failed hint is
+// repeated when replication next succeeds.
 func (g *Gate) HintFollower(v *Visibility, f *FollowerState) {
 	for range f.wake {
-		if v.suspect(f) { // find out now, without Raft's pauses, whether it is down
+		if v.suspect(f) { // check now, without Raft's backoff, whether it is down
 			if err := g.SendHeartbeat(f.id, v.Term); err != nil {
 				v.replicated(f.id, 0, false, err)
 				continue
@@ -53,15 +51,15 @@ func (g *Gate) heartbeatRequest(term uint64) *raft.AppendEntriesRequest {
 	}
 }
 
-// isHint tells a hint from Raft's own requests, which all set Leader.
+// isHint distinguishes a hint from Raft's own requests, which all set Leader.
 func isHint(r *raft.AppendEntriesRequest) bool {
 	//lint:ignore SA1019 Raft still sets the field, and hints never have.
 	return len(r.Leader) == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex > 0
 }
 
-// watchAnswer returns rpc with Raft's answer to r passing through the gate. An accepted request counts as progress. The
-// answer to a hint is held back until the state has applied the entry; Raft answers as soon as it has queued it.
-func (g *Gate) watchAnswer(rpc raft.RPC, r *raft.AppendEntriesRequest) raft.RPC {
+// watchResponse returns rpc with Raft's response to r routed through the gate. An accepted request counts as progress.
+// The response to a hint is withheld until the state has applied the entry; Raft responds as soon as it has queued it.
+func (g *Gate) watchResponse(rpc raft.RPC, r *raft.AppendEntriesRequest) raft.RPC {
 	commit, hint := r.LeaderCommitIndex, isHint(r)
 	index := min(commit, r.PrevLogEntry)
 	leader, answers := rpc.RespChan, make(chan raft.RPCResponse, 1)
@@ -70,7 +68,7 @@ func (g *Gate) watchAnswer(rpc raft.RPC, r *raft.AppendEntriesRequest) raft.RPC 
 		select {
 		case answer := <-answers:
 			if reply, ok := answer.Response.(*raft.AppendEntriesResponse); ok && reply.Success {
-				g.Progress.hear(time.Now(), commit)
+				g.Progress.record(time.Now(), commit)
 				reply.Success = !hint || g.awaitApplied(index)
 			}
 			leader <- answer
@@ -98,11 +96,8 @@ func (g *Gate) awaitApplied(index uint64) bool {
 	return true
 }
 
-// watchRequest is called before each AppendEntries is sent. The function that
-// it returns takes the outcome.
-//
-// It also updates the commit index of a request that is sent again, so that a
-// follower that was away learns how far behind it is.
+// watchRequest is called before each AppendEntries is sent, and returns a function that records the outcome. It also
+// updates the commit index of a resent request, so that a returning follower learns how far behind it is.
 func (g *Gate) watchRequest(id string, r *raft.AppendEntriesRequest) func(accepted bool, err error) {
 	ticket, v := g.Reads.Newest(), g.Visibility.Load()
 	index := r.PrevLogEntry + uint64(len(r.Entries))

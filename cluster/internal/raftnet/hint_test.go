@@ -13,7 +13,7 @@ import (
 func TestHintIsAnsweredOnceApplied(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		g, leader := &Gate{closed: make(chan struct{}), State: fsm.New(fsm.Config{}), Progress: newProgress(time.Second)}, make(chan raft.RPCResponse, 1)
-		rpc := g.watchAnswer(raft.RPC{RespChan: leader}, &raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 7})
+		rpc := g.watchResponse(raft.RPC{RespChan: leader}, &raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 7})
 		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
 		time.Sleep(time.Second)
 		if len(leader) > 0 {
@@ -31,7 +31,7 @@ func TestOnlyAcceptedRequestsCountAsProgress(t *testing.T) {
 		g, leader := &Gate{closed: make(chan struct{}), Progress: newProgress(time.Second)}, make(chan raft.RPCResponse, 1)
 		time.Sleep(time.Minute)
 		for _, accepted := range []bool{false, true} {
-			rpc := g.watchAnswer(raft.RPC{RespChan: leader}, &raft.AppendEntriesRequest{LeaderCommitIndex: 7, Entries: []*raft.Log{{Index: 8}}})
+			rpc := g.watchResponse(raft.RPC{RespChan: leader}, &raft.AppendEntriesRequest{LeaderCommitIndex: 7, Entries: []*raft.Log{{Index: 8}}})
 			rpc.Respond(&raft.AppendEntriesResponse{Success: accepted}, nil)
 			<-leader
 			if err := g.Progress.Lag(time.Now(), 7); (err == nil) != accepted {

@@ -8,11 +8,11 @@ import (
 	"floe/cluster/wake"
 )
 
-// slowVerdictLasts is how long a node counts as slow after its leader last said so.
+// slowVerdictLasts is how long a node counts as slow after its leader last reported it.
 const slowVerdictLasts = 10 * time.Second
 
-// LeaderPace holds what the leader's hellos say about time: its election timeout, which sets the pace of its
-// heartbeats, and whether this node delays its changes. It is safe for concurrent use.
+// LeaderPace holds the timing from the leader's hellos: its election timeout, which determines its heartbeat rate, and
+// whether this node delays its changes. It is safe for concurrent use.
 type LeaderPace struct {
 	// Changed fires when the election timeout changes.
 	Changed wake.Broadcast
@@ -24,7 +24,7 @@ type LeaderPace struct {
 	delayAt time.Time
 }
 
-// Record records a hello from the leader. Older releases send neither value.
+// Record stores the values from a leader's hello. Older releases send neither.
 func (p *LeaderPace) Record(election, delay time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -54,5 +54,6 @@ func (p *LeaderPace) Slow() error {
 	if time.Since(p.delayAt) >= slowVerdictLasts {
 		return nil
 	}
-	return fmt.Errorf("it is slow: it confirms every change about %v after the majority; check its disk and its network", p.delay.Round(10*time.Millisecond))
+	return fmt.Errorf("it is slow: it confirms every change about %v after the majority; check its disk and its network",
+		p.delay.Round(10*time.Millisecond))
 }

@@ -51,7 +51,7 @@ type pooled struct {
 	transport *raft.NetworkTransport
 }
 
-// close closes the idle connections, and each other one when its request ends.
+// close closes the idle connections at once, and the others when their requests finish.
 func (p pooled) close() {
 	if p.transport != nil {
 		p.transport.Close()

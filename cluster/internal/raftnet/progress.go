@@ -6,21 +6,20 @@ import (
 	"time"
 )
 
-// Progress is what a follower hears of the leader's commit index. The leader
-// says it with entries, and every CommitTimeout without; heartbeats, which
-// go on while entries do not arrive or are refused, say nothing of it. Safe for concurrent
-// use.
+// Progress tracks the commit indexes that a follower receives, to measure its lag. The leader sends its commit index
+// with entries, and otherwise every CommitTimeout. Heartbeats do not carry it, and continue while replication fails.
+// Progress is safe for concurrent use.
 type Progress struct {
 	mu sync.Mutex
-	// patience is for how long a follower may hear nothing, or lack what was
-	// committed, and still count as caught up.
+	// patience is how long a follower may receive no commit index, or lack a committed entry, and still be caught up.
 	patience time.Duration
 
-	heard     time.Time
-	old, last commitAt // old is from before last, and was the last one for half the patience at least
+	heard time.Time
+	// last is sampled at most every patience/2, and old is the previous sample. Lag is measured against old.
+	old, last commitAt
 }
 
-// commitAt is a commit index and when it was heard of.
+// commitAt is a commit index and the time when it was received.
 type commitAt struct {
 	at    time.Time
 	index uint64
@@ -30,16 +29,16 @@ func newProgress(election time.Duration) *Progress {
 	return &Progress{patience: Patience(election), heard: time.Now()}
 }
 
-// Follow sets the election timeout of the leader, whose pace the patience depends on.
+// Follow adapts the patience to the leader's election timeout.
 func (p *Progress) Follow(election time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.patience = Patience(election)
 }
 
-// hear records a request that Raft accepted. What is committed when it is the
-// first one after a long silence may have been committed for as long.
-func (p *Progress) hear(now time.Time, commit uint64) {
+// record notes the commit index of an accepted request. After a long gap it counts as old, because it may have been
+// committed at any time during the gap.
+func (p *Progress) record(now time.Time, commit uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	index := commitAt{now, max(commit, p.last.index)}
@@ -52,8 +51,7 @@ func (p *Progress) hear(now time.Time, commit uint64) {
 	p.heard = now
 }
 
-// Lag says in words what a node lacks that has applied everything up to an
-// index, nil where that is no more than a moment's work.
+// Lag returns a human-readable error if a node with that applied index is more than momentarily behind.
 func (p *Progress) Lag(now time.Time, applied uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -32,7 +32,7 @@ func TestProgress(t *testing.T) {
 		p := newProgress(400 * ms)
 		start := p.heard
 		for _, h := range test.heard {
-			p.hear(start.Add(h.after), h.commit)
+			p.record(start.Add(h.after), h.commit)
 		}
 		got := ""
 		if err := p.Lag(start.Add(test.now), test.applied); err != nil {

@@ -6,21 +6,19 @@ import (
 	"floe/cluster/wake"
 )
 
-// Reads confirms leadership for linearizable reads. Each read draws a ticket. A
-// request to a follower stands for the tickets drawn before it was sent, so an
-// answer that was already under way confirms no later read.
-//
-// Raft's VerifyLeader cannot be used: it counts such answers, and non-voters.
+// Reads confirms leadership for linearizable reads. Each read draws a ticket. A follower's response confirms only the
+// tickets that were drawn before the request was sent, so a response that was already in flight confirms no later read.
+// Raft's VerifyLeader cannot be used, because it counts such responses, and non-voters.
 type Reads struct {
 	Answered wake.Broadcast
 
 	mu        sync.Mutex
 	ticket    uint64 // the newest one drawn
 	confirmed map[string]confirmation
-	asking    map[string]bool // voters with a heartbeat of ours in flight
+	asking    map[string]bool // voters with an extra heartbeat in flight
 }
 
-// confirmation says that a node followed this leader in term after ticket was drawn.
+// confirmation means that a node followed this leader in term after ticket was drawn.
 type confirmation struct{ term, ticket uint64 }
 
 func (c confirmation) covers(read confirmation) bool {
@@ -38,7 +36,7 @@ func (r *Reads) Newest() uint64 {
 	return r.ticket
 }
 
-// Draw returns a new ticket, and the voters that the caller has to start asking.
+// Draw returns a new ticket, and the voters to which the caller must start sending heartbeats.
 func (r *Reads) Draw(voters []string, self string) (ticket uint64, idle []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,7 +50,7 @@ func (r *Reads) Draw(voters []string, self string) (ticket uint64, idle []string
 	return r.ticket, idle
 }
 
-// AskAgain tells whether reads have begun since ticket. If not, the voter is idle.
+// AskAgain reports whether reads have begun since ticket. If not, it marks the voter as idle.
 func (r *Reads) AskAgain(id string, ticket uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,7 +69,7 @@ func (r *Reads) confirm(id string, c confirmation) {
 	}
 }
 
-// Majority tells whether a majority of the voters has confirmed a read.
+// Majority reports whether a majority of the voters has confirmed a read.
 func (r *Reads) Majority(voters []string, self string, term, ticket uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

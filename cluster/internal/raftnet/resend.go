@@ -8,116 +8,113 @@ import (
 	"floe/cluster/wake"
 )
 
-// A leader's Raft waits after a failed request to a follower before it sends
-// entries again, twice as long each time, up to 10 s, and counts on while the
-// follower is away. One that comes back would so be without changes for up to
-// 10 s while heartbeats, which have a pause of their own, say that all is
-// well. So the gate sends again itself, and Raft hears of no failure.
+// After a failed request, Raft backs off for up to 10 s before it sends entries again. Heartbeats have their own,
+// shorter backoff, so a returning follower would poll healthy and yet lack changes for that long. The gate therefore
+// resends entries itself, and Raft sees no failure.
 
-// Bounds of the pauses between two tries to send entries. The pause ends at
-// once when the follower answers heartbeats again.
+// Limits of the backoff between two attempts to send entries. The wait ends early when the follower responds to
+// heartbeats again.
 const (
-	resendSoon  = 10 * time.Millisecond
-	resendLater = time.Second
+	minResendDelay = 10 * time.Millisecond
+	maxResendDelay = time.Second
 )
 
-// reach is whether a node answers this leader's heartbeats.
-type reach struct {
+// link is the state of this leader's communication with one node.
+type link struct {
 	lost    bool
 	contact contact
 	resumed wake.Broadcast
 	sender  Sender
 
-	replicated time.Time // when Raft last learnt that a request other than a heartbeat succeeded
+	replicated time.Time // when Raft last saw a request other than a heartbeat succeed
 }
 
-// reachOf returns what is known of a node. The caller holds g.mu.
-func (g *Gate) reachOf(id string) *reach {
-	r := g.reached[id]
+// linkTo returns the link to a node. The caller holds g.mu.
+func (g *Gate) linkTo(id string) *link {
+	r := g.links[id]
 	if r == nil {
-		r = &reach{}
-		g.reached[id] = r
+		r = &link{}
+		g.links[id] = r
 	}
 	return r
 }
 
-// noteHeartbeat takes in whether a heartbeat was answered.
-func (g *Gate) noteHeartbeat(id string, answered bool) {
+func (g *Gate) recordHeartbeat(id string, answered bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	r := g.reachOf(id)
+	r := g.linkTo(id)
 	if answered && r.lost {
 		r.resumed.Fire()
 	}
 	r.lost = !answered
 }
 
-func (g *Gate) noteReplicated(id string) {
+func (g *Gate) recordReplicated(id string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.reachOf(id).replicated = time.Now()
+	g.linkTo(id).replicated = time.Now()
 }
 
-// ReplicatedAfter reports whether Raft's replication to a node has made a step after t.
+// ReplicatedAfter reports whether Raft's replication to a node has made progress after t.
 func (g *Gate) ReplicatedAfter(id string, t time.Time) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.reachOf(id).replicated.After(t)
+	return g.linkTo(id).replicated.After(t)
 }
 
-// resumes returns a channel that is closed once the node answers heartbeats
-// again, and whether it did not answer the last one.
+// resumes returns a channel that is closed once the node responds to heartbeats again, and whether it missed the last
+// one.
 func (g *Gate) resumes(id string) (resumed <-chan struct{}, lost bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	r := g.reachOf(id)
+	r := g.linkTo(id)
 	return r.resumed.Next(), r.lost
 }
 
-// sendEntries sends the entries of a request, or the first of them, in batches.
+// sendEntries sends the entries of a request, or a prefix of them, in batches.
 func (g *Gate) sendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
 	g.mu.Lock()
-	sender := &g.reachOf(string(id)).sender
+	sender := &g.linkTo(string(id)).sender
 	g.mu.Unlock()
 	exchange := func(batch *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
 		return g.tryEntries(id, target, batch, reply)
 	}
-	return g.persist(string(id), r.Term, func() error {
-		if g.WithoutRoom(string(id)) != "" {
+	return g.resend(string(id), r.Term, func() error {
+		if g.NoSpaceCause(string(id)) != "" {
 			sender.Refused()
 		}
 		return sender.Send(r, reply, exchange)
 	})
 }
 
-// persist sends entries until a try succeeds, or they need not be sent any
-// more: the term is over, the node is no member, Raft stops.
-func (g *Gate) persist(id string, term uint64, send func() error) error {
-	for wait := resendSoon; ; wait = min(2*wait, resendLater) {
+// resend calls send until it succeeds, the term ends, the node is removed or Raft stops.
+func (g *Gate) resend(id string, term uint64, send func() error) error {
+	backoff := wake.Backoff{Min: minResendDelay, Max: maxResendDelay}
+	for {
 		resumed, _ := g.resumes(id)
 		err := send()
-		if err == nil || !g.waitToSend(id, term, resumed, wait) {
+		if err == nil || !g.waitToSend(id, term, resumed, backoff.Next()) {
 			return err
 		}
 	}
 }
 
-// awaitReach waits while the node answers no heartbeats. A snapshot is not
-// sent before: what has begun to be sent can't be sent again from here.
-func (g *Gate) awaitReach(id string, term uint64) {
+// awaitResponsive waits while the node misses heartbeats. A snapshot must wait for that, because the gate cannot rewind
+// its reader to resend it.
+func (g *Gate) awaitResponsive(id string, term uint64) {
 	for {
 		resumed, lost := g.resumes(id)
-		if !lost || !g.waitToSend(id, term, resumed, resendLater) {
+		if !lost || !g.waitToSend(id, term, resumed, maxResendDelay) {
 			return
 		}
 	}
 }
 
-// waitToSend waits, and tells whether to try again.
+// waitToSend waits before a retry, and reports whether the retry is still wanted.
 func (g *Gate) waitToSend(id string, term uint64, resumed <-chan struct{}, wait time.Duration) bool {
-	// Looked at this often, as nothing says when a term is over.
-	look := time.NewTicker(resendLater / 10)
-	defer look.Stop()
+	// No event signals the end of a term, so poll for it.
+	poll := time.NewTicker(maxResendDelay / 10)
+	defer poll.Stop()
 	over := time.NewTimer(wait)
 	defer over.Stop()
 	for g.leadsTo(id, term) {
@@ -126,7 +123,7 @@ func (g *Gate) waitToSend(id string, term uint64, resumed <-chan struct{}, wait 
 			return g.leadsTo(id, term)
 		case <-resumed:
 			return true
-		case <-look.C:
+		case <-poll.C:
 		case <-g.closed:
 			return false
 		}

@@ -21,10 +21,10 @@ func TestEntriesAreResentWithinTheirTerm(t *testing.T) {
 		defer func() { r.Shutdown().Error() }()
 		r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "self", Address: "self"}, {ID: "a", Address: "a", Suffrage: raft.Nonvoter}}})
 		<-r.LeaderCh()
-		g := &Gate{reached: map[string]*reach{}}
+		g := &Gate{reached: map[string]*link{}}
 		g.Attach(r)
 		tries := func(id string, term uint64) (n int) {
-			_ = g.persist(id, term, func() error {
+			_ = g.resend(id, term, func() error {
 				if n++; n < 5 {
 					return io.EOF
 				}

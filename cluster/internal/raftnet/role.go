@@ -2,7 +2,7 @@ package raftnet
 
 import "github.com/hashicorp/raft"
 
-// Attach names the Raft instance behind the gate. Call it before LeadsIn, Leader and Reign.
+// Attach sets the Raft instance behind the gate. Call it before LeadsIn, Leader and Reign.
 func (g *Gate) Attach(r *raft.Raft) { g.raft.Store(r) }
 
 // in reports whether Raft has a role in a term.
@@ -11,10 +11,10 @@ func (g *Gate) in(role raft.RaftState, term uint64) bool {
 	return r != nil && r.State() == role && r.CurrentTerm() == term
 }
 
-// LeadsIn tells whether this node leads in a term that it has reached before.
+// LeadsIn reports whether this node is the leader of term and is not isolated.
 func (g *Gate) LeadsIn(term uint64) bool { return g.in(raft.Leader, term) && !g.Isolated.Load() }
 
-// leadsTo tells whether this node leads in that term, and another is a member.
+// leadsTo reports whether this node is the leader of term and id is a member.
 func (g *Gate) leadsTo(id string, term uint64) bool {
 	_, member := g.Member(raft.ServerID(id))
 	return member && g.in(raft.Leader, term)
@@ -30,7 +30,7 @@ func (g *Gate) Leader() string {
 	return string(id)
 }
 
-// Reign returns the current term and the leader of that very term, "" for none.
+// Reign returns the current term and the leader of exactly that term, or "" for none.
 func (g *Gate) Reign() (leader string, term uint64) {
 	for {
 		term = g.raft.Load().CurrentTerm()
@@ -38,22 +38,22 @@ func (g *Gate) Reign() (leader string, term uint64) {
 		if g.raft.Load().CurrentTerm() != term {
 			continue
 		}
-		if leader != g.ID && !g.led(leader, term) {
+		if leader != g.ID && !g.isNewestLeader(leader, term) {
 			leader = ""
 		}
 		return leader, term
 	}
 }
 
-// reign is the leader of a term.
-type reign struct {
+// termLeader is the leader of a term.
+type termLeader struct {
 	term   uint64
 	leader string
 }
 
-// noteReign notes who leads in a term: nobody else sends such requests in it.
-func (g *Gate) noteReign(command any) {
-	now := &reign{}
+// recordLeader records the sender of a request that only the leader of a term can send.
+func (g *Gate) recordLeader(command any) {
+	now := &termLeader{}
 	switch c := command.(type) {
 	case *raft.AppendEntriesRequest:
 		now.term, now.leader = c.Term, string(c.ID)
@@ -69,10 +69,10 @@ func (g *Gate) noteReign(command any) {
 	}
 }
 
-// led tells whether another node was heard of as the leader of a term, and of none
-// after it. Raft forgets the leader before it writes the next term down, and names it
-// as that term's where a heartbeat of it comes meanwhile.
-func (g *Gate) led(id string, term uint64) bool {
+// isNewestLeader reports whether id is the leader of term, and no later term's leader has been seen. Raft clears its
+// leader before it stores a new term, and a heartbeat from the old leader in between makes it the new term's leader
+// too.
+func (g *Gate) isNewestLeader(id string, term uint64) bool {
 	r := g.newest.Load()
-	return r != nil && *r == reign{term, id}
+	return r != nil && *r == termLeader{term, id}
 }

@@ -2,8 +2,8 @@ package raftnet
 
 import "time"
 
-// A follower is slow if it has confirmed slowChanges changes in a row, over slowFor at least, each more than a fifth
-// of the patience after its commit.
+// A follower is slow if it has confirmed slowChanges consecutive changes late, over a period of at least slowFor. Late
+// means more than a fifth of the [Patience] after the commit.
 const (
 	slowChanges = 5
 	slowFor     = 3 * time.Second
@@ -19,12 +19,15 @@ type delays struct {
 	since time.Time
 }
 
-// record adds a confirmation. After several times the patience, the follower was away rather than slow.
+// record adds a confirmation. A delay of several times the patience means that the follower was down, not slow.
 func (d *delays) record(delay, patience time.Duration, now time.Time) {
 	d.last, d.at = delay, now
 	if delay <= patience/5 || delay > 5*patience {
 		d.count = 0
-	} else if d.count++; d.count == 1 {
+		return
+	}
+	d.count++
+	if d.count == 1 {
 		d.since = now
 	}
 }

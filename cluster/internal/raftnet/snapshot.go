@@ -73,16 +73,16 @@ func skipCompacted(r *raft.AppendEntriesRequest, compacted uint64) {
 	r.PrevLogEntry, r.PrevLogTerm = 0, 0
 }
 
-// answerKnownSnapshot acknowledges a snapshot whose entries this node has already, and reports whether it has answered.
-// Installing it would take the state back and delete later entries that the node has acknowledged.
+// answerKnownSnapshot acknowledges a snapshot whose entries this node already has, and reports whether it has
+// responded. Installing it would roll the state back and delete later entries that the node has acknowledged.
 func (g *Gate) answerKnownSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) bool {
 	if r.LastLogIndex > g.compacted() && !g.HasEntry(r.LastLogIndex, r.LastLogTerm) {
 		return false
 	}
 	if g.in(raft.Follower, r.Term) {
-		go turnAway(rpc, &raft.InstallSnapshotResponse{Term: r.Term, Success: true}, nil)
-	} else { // heartbeats settle who leads, and the leader tries again
-		go turnAway(rpc, nil, errors.New("this node does not follow the sender of the snapshot"))
+		go respondDirectly(rpc, &raft.InstallSnapshotResponse{Term: r.Term, Success: true}, nil)
+	} else { // heartbeats will establish the leader, which then retries
+		go respondDirectly(rpc, nil, errors.New("this node does not follow the sender of the snapshot"))
 	}
 	return true
 }

@@ -5,13 +5,12 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// OrderedVotes stores a vote's candidate before its term. Raft writes the term
-// first. After a crash between the two, it would take the previous candidate for
-// that of the new term, and repeat the "vote" without comparing logs. A new
-// candidate beside an old term is harmless: that term is over.
+// OrderedVotes stores a vote's candidate before its term. Raft writes the term first. After a crash between the two, it
+// would believe that it had voted for the previous candidate in the new term, and repeat that vote without comparing
+// logs. A new candidate with an old term is harmless, because that term is over.
 type OrderedVotes struct {
 	raft.StableStore
-	term uint64 // of the vote that Raft's main goroutine is writing
+	term uint64 // the term of the vote that Raft's main goroutine is writing
 }
 
 const (

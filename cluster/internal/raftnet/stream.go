@@ -12,8 +12,8 @@ import (
 	"floe/cluster/internal/rpc"
 )
 
-// Streams shares one raft.StreamLayer between the Raft instances that a node
-// runs one after the other: Raft closes the layer it is given.
+// Streams shares one raft.StreamLayer between a node's successive Raft instances, each of which closes the layer that
+// it is given.
 type Streams struct {
 	layer  raft.StreamLayer
 	book   AddressBook
@@ -31,9 +31,9 @@ type AddressBook interface {
 
 // Labels tie a connection to the node that it is meant for.
 type Labels interface {
-	// Send begins a connection to a member; see MemberAddress.
+	// SendLabel starts a connection to a member; see MemberAddress.
 	SendLabel(conn net.Conn, member raft.ServerAddress, timeout time.Duration) error
-	// Check returns a connection whose reads fail if it is meant for another node.
+	// ExpectLabel returns a connection whose reads fail if it is meant for another node.
 	ExpectLabel(accepted net.Conn) net.Conn
 }
 
@@ -42,7 +42,7 @@ func NewStreams(layer raft.StreamLayer, book AddressBook, labels Labels) *Stream
 	return &Streams{layer: layer, book: book, labels: labels, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-// Stop ends Run and closes the shared layer.
+// Stop makes Run return and closes the shared layer.
 func (s *Streams) Stop() {
 	close(s.done)
 	s.layer.Close()
@@ -57,8 +57,8 @@ func (s *Streams) Locate(member raft.ServerAddress) raft.ServerAddress {
 	return member // Dial explains that no address is known
 }
 
-// Run accepts until stop, or until the layer is closed. Connections that no
-// Raft wants within a second are closed.
+// Run accepts connections until Stop is called or the layer is closed. It closes those that no Raft instance takes
+// within a second.
 func (s *Streams) Run() {
 	for {
 		conn, err := s.layer.Accept()
@@ -80,7 +80,7 @@ func (s *Streams) Run() {
 type streamLayer struct {
 	*Streams
 	self   raft.ServerAddress
-	ctx    context.Context // ends with Close
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 }
 
@@ -100,7 +100,7 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to a node, as Locate names it.
+// Dial connects to a target that Locate returned.
 func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	member, address, known := strings.Cut(string(target), "@")
 	if !known {
@@ -120,11 +120,11 @@ func (l *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (ne
 	return rpc.CloseWith(l.ctx, FollowProgress(conn)), nil
 }
 
-// Addr returns what Raft takes for its own address. Other nodes record a vote under it, so it names the incarnation:
-// a vote for one must not be repeated for another.
+// Addr returns Raft's own address. Other nodes record a vote under it, so it includes the incarnation: a vote for one
+// incarnation must not be repeated for another.
 func (l *streamLayer) Addr() net.Addr { return idAddr(l.self) }
 
-// Close closes what Raft leaves open: its own Close lets connections live.
+// Close closes the instance's connections, which Raft's transport leaves open.
 func (l *streamLayer) Close() error {
 	l.cancel()
 	return nil
@@ -148,11 +148,9 @@ func (l *dialOnly) Close() error {
 	return nil
 }
 
-// idAddr is a member's address in Raft's configuration, in the place of a socket address.
+// idAddr is a member's address in Raft's configuration, as a net.Addr.
 type idAddr string
 
-// Network is "floe".
 func (idAddr) Network() string { return "floe" }
 
-// String is the id.
 func (a idAddr) String() string { return string(a) }

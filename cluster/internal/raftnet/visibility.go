@@ -22,31 +22,31 @@ const downAfter = 5
 type Visibility struct {
 	Term     uint64
 	patience time.Duration  // how long a follower may lag and still report ready
-	advanced wake.Broadcast // visible has grown
-	Wake     chan struct{}  // asks the owner to call advance
+	advanced wake.Broadcast // fires when visible grows
+	Wake     wake.Signal    // tells the owner to call Advance
 	ended    chan struct{}  // closed when the term's leadership ends
 
 	mu        sync.Mutex
 	followers map[string]*FollowerState
-	untracked map[string]uint64 // stored by new nodes, which Raft sends entries before it commits their addition
-	latest    uint64            // the last entry of this term that the leader has applied
-	visible   uint64            // applied by every healthy follower
+	// untracked holds the stored index of new nodes, to which Raft sends entries before their addition is committed.
+	untracked map[string]uint64
+	latest    uint64 // the last entry of this term that the leader has applied
+	visible   uint64 // the last entry that every healthy follower has applied
 }
 
-// FollowerState is what a leader knows of another node, voter or not. The mutex of
-// its visibility guards it.
+// FollowerState is a leader's record of another node, voter or not. Visibility.mu guards it.
 type FollowerState struct {
 	id   string
-	wake chan struct{} // a hint may be due; closed when the node is removed
+	wake wake.Signal // a hint may be due; closed when the node is removed
 
 	stored, applied uint64
 	answered        time.Time // when it last accepted a replication request
 	failures        int
 
-	// target is the entry that it has to confirm next, and owed is the age of its
-	// oldest unconfirmed entry. owedNext is the same for the entries after target.
-	target         uint64
-	owed, owedNext time.Time
+	// target is the entry that the follower has to confirm next. pendingSince is the commit time of its oldest
+	// unconfirmed entry, and nextPendingSince that of the oldest entry after target.
+	target                         uint64
+	pendingSince, nextPendingSince time.Time
 
 	delays delays
 }
@@ -55,13 +55,12 @@ type FollowerState struct {
 func NewVisibility(term uint64, patience time.Duration) *Visibility {
 	return &Visibility{
 		Term: term, patience: patience,
-		Wake: make(chan struct{}, 1), ended: make(chan struct{}), followers: map[string]*FollowerState{},
+		Wake: wake.NewSignal(), ended: make(chan struct{}), followers: map[string]*FollowerState{},
 		untracked: map[string]uint64{},
 	}
 }
 
-// Track sets the followers and returns the new ones, whose silence is counted
-// from since.
+// Track sets the followers and returns the new ones, which count as having last responded at the time since.
 func (v *Visibility) Track(ids []string, since time.Time) (added []*FollowerState) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -74,10 +73,10 @@ func (v *Visibility) Track(ids []string, since time.Time) (added []*FollowerStat
 	})
 	for _, id := range ids {
 		if v.followers[id] == nil {
-			f := &FollowerState{id: id, wake: make(chan struct{}, 1), answered: since, target: v.latest, owed: since}
+			f := &FollowerState{id: id, wake: wake.NewSignal(), answered: since, target: v.latest, pendingSince: since}
 			f.stored = v.untracked[id]
 			delete(v.untracked, id)
-			wake.Signal(f.wake).Notify()
+			f.wake.Notify()
 			v.followers[id] = f
 			added = append(added, f)
 		}
@@ -96,13 +95,13 @@ func (v *Visibility) Committed(index uint64, now time.Time) {
 	for _, f := range v.followers {
 		switch {
 		case f.applied >= f.target:
-			f.target, f.owed = index, now
-			if f.stored > 0 && now.Sub(f.answered) < v.patience*3/4 { // it was idle, not silent: see CommitTimeout
+			f.target, f.pendingSince = index, now
+			if f.stored > 0 && now.Sub(f.answered) < v.patience*3/4 { // it was idle, not unresponsive; see CommitTimeout
 				f.answered = now
 			}
-			wake.Signal(f.wake).Notify()
-		case f.owedNext.IsZero():
-			f.owedNext = now
+			f.wake.Notify()
+		case f.nextPendingSince.IsZero():
+			f.nextPendingSince = now
 		}
 	}
 }
@@ -119,17 +118,17 @@ func (v *Visibility) replicated(id string, index uint64, accepted bool, err erro
 		}
 	case err != nil:
 		f.failures++
-		wake.Signal(f.wake).Notify()
-		wake.Signal(v.Wake).Notify()
+		f.wake.Notify()
+		v.Wake.Notify()
 	case accepted:
 		f.stored, f.answered, f.failures = index, time.Now(), 0
 		if f.applied < f.target {
-			wake.Signal(f.wake).Notify()
+			f.wake.Notify()
 		}
 	}
 }
 
-// suspect tells whether a follower's last request failed, but it is not down yet.
+// suspect reports whether a follower's last request failed, but it does not count as down yet.
 func (v *Visibility) suspect(f *FollowerState) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -149,7 +148,7 @@ func (v *Visibility) due(f *FollowerState) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if f.stored >= v.latest {
-		f.target, f.owedNext = v.latest, time.Time{}
+		f.target, f.nextPendingSince = v.latest, time.Time{}
 	}
 	if f.applied >= f.target || f.stored < f.target {
 		return 0
@@ -161,14 +160,14 @@ func (v *Visibility) due(f *FollowerState) uint64 {
 func (v *Visibility) confirmed(f *FollowerState) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	f.delays.record(time.Since(f.owed), v.patience, time.Now())
+	f.delays.record(time.Since(f.pendingSince), v.patience, time.Now())
 	f.applied = f.target
-	f.target, f.owed, f.owedNext = v.latest, f.owedNext, time.Time{}
-	wake.Signal(v.Wake).Notify()
+	f.target, f.pendingSince, f.nextPendingSince = v.latest, f.nextPendingSince, time.Time{}
+	v.Wake.Notify()
 }
 
-// Advance releases the changes that all healthy followers have applied. It
-// returns how long the result holds if nothing else happens, which may be for ever.
+// Advance releases the changes that all healthy followers have applied. It returns the time until it must be called
+// again if nothing else happens.
 func (v *Visibility) Advance(now time.Time) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -177,7 +176,7 @@ func (v *Visibility) Advance(now time.Time) time.Duration {
 		if f.applied >= v.latest || f.failures >= downAfter {
 			continue
 		}
-		if left := v.patience - max(now.Sub(f.answered), now.Sub(f.owed)); left > 0 {
+		if left := v.patience - max(now.Sub(f.answered), now.Sub(f.pendingSince)); left > 0 {
 			visible, holds = min(visible, f.applied), min(holds, left)
 		}
 	}
@@ -216,7 +215,7 @@ func (v *Visibility) Await(ctx context.Context, index uint64, limit time.Duratio
 	}
 }
 
-// End ends the term's leadership and releases all who wait.
+// End marks the end of the leadership and releases all waiters.
 func (v *Visibility) End() {
 	v.Track(nil, time.Time{})
 	close(v.ended)

@@ -13,13 +13,11 @@ import (
 	"floe/cluster/logstore"
 )
 
-// savedPrefix begins the name of a directory with the files as they were
-// before a recovery.
+// savedPrefix starts the name of the backup directory that a recovery creates.
 const savedPrefix = "backup-before-recover-"
 
-// save copies what is in the data directory into a new one below it, which has
-// its name once all of it is on the disk. The spool is left out: a recovery
-// does not change it, and a copy could deliver its events a second time.
+// save copies the data directory into a subdirectory, which gets its final name once the copy is durable. It omits the
+// spool: a recovery does not change it, and a copy could deliver its events twice.
 func (r *Data) save(now time.Time) (string, error) {
 	name := savedPrefix + now.UTC().Format("20060102T150405Z")
 	to := filepath.Join(r.dir, name)
@@ -44,8 +42,7 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// copyDir copies directories and files, synced; what leaveOut names is left
-// out at the top.
+// copyDir copies and syncs a directory tree, except for the top-level entries that leaveOut selects.
 func copyDir(from, to string, leaveOut func(name string) bool) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package recovery repairs the data directory of a stopped node, after the loss
-// of a majority or an entry that cannot be applied. The caller holds its lock.
+// Package recovery repairs the data directory of a stopped node, after the loss of a majority or an entry that cannot
+// be applied. The caller holds the directory's lock. Start reading at [Data.Recover] and [Skip].
 package recovery
 
 import (
@@ -18,7 +18,7 @@ import (
 	"floe/fsm"
 )
 
-// pendingDir holds, while a recovery is under way, the identity that it gives.
+// pendingDir holds the node's next identity while a recovery is in progress.
 const pendingDir = "recovering"
 
 // Data is the content of a member's data directory, with the whole log applied.
@@ -45,8 +45,8 @@ func Read(dir string, identity logstore.Identity, log hclog.Logger) (*Data, erro
 	return r, cmp.Or(r.read(d), d.Store.Close())
 }
 
-// read brings the state to the end of the log. Entries that are not known to
-// be committed count: a majority that is gone may have acknowledged them.
+// read applies the complete log. That includes entries not known to be committed, because the lost majority may have
+// acknowledged them.
 func (r *Data) read(d *storage.Disk) error {
 	history, err := d.Store.History(d.Snaps.Newest())
 	if err != nil {
@@ -85,18 +85,17 @@ func (r *Data) read(d *storage.Disk) error {
 	return err
 }
 
-// interrupted tells whether the data is that of a recovery which did not come
-// to its end.
+// interrupted reports whether the log belongs to an unfinished recovery.
 func (r *Data) interrupted(h logstore.History) bool {
 	pending, err := logstore.ReadIdentity(filepath.Join(r.dir, pendingDir))
 	return err == nil && logstore.CheckHistory(r.dir, pending, nil, h) == nil
 }
 
-// Check refuses to start on data whose recovery did not come to its
-// end, unless only the last steps are left. The caller holds the lock.
+// Check is called at a start. It completes an interrupted recovery if only the last steps are left, and otherwise
+// fails.
 func Check(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, pendingDir)); err != nil {
-		return nil // there is none, or what is wrong shows soon
+		return nil // no recovery is pending; any other error will show later
 	}
 	if Recovered(dir) {
 		return finishRecovery(dir)
@@ -104,8 +103,7 @@ func Check(dir string) error {
 	return fmt.Errorf("data directory %s: a recovery was interrupted; run floe recover again", dir)
 }
 
-// Recovered tells whether a recovery came so far that finishRecovery is all
-// that is left to do.
+// Recovered reports whether a recovery is pending of which only finishRecovery is left.
 func Recovered(dir string) bool {
 	pending, err := logstore.ReadIdentity(filepath.Join(dir, pendingDir))
 	if err != nil {
@@ -115,8 +113,8 @@ func Recovered(dir string) bool {
 	return err == nil && (id == pending || pending.State == logstore.Joining)
 }
 
-// finishRecovery gives the node the identity that is pending; one that is to
-// join loses its Raft data before. It may be cut short and done again.
+// finishRecovery installs the pending identity, after deleting the Raft data of a node that is to join. It is
+// idempotent.
 func finishRecovery(dir string) error {
 	pending := filepath.Join(dir, pendingDir)
 	next, err := logstore.ReadIdentity(pending)
@@ -131,7 +129,7 @@ func finishRecovery(dir string) error {
 	if err := logstore.WriteIdentity(dir, next); err != nil {
 		return err
 	}
-	// In one step: an empty one would tell of a recovery that was just begun.
+	// Remove the directory atomically, because an empty one would look like a recovery that has just begun.
 	gone := pending + ".tmp"
 	if err := os.RemoveAll(gone); err != nil {
 		return err
@@ -142,8 +140,8 @@ func finishRecovery(dir string) error {
 	return errors.Join(logstore.SyncDir(dir), os.RemoveAll(gone))
 }
 
-// Recover saves a copy of the directory and gives it the next identity. A member
-// keeps its state and is the only voter among members; a joining node is emptied.
+// Recover backs up the directory and installs the next identity. A member keeps its state and becomes the only voter; a
+// joining node is emptied.
 func (r *Data) Recover(next logstore.Identity, members []fsm.Member, now time.Time) (saved string, err error) {
 	if saved, err = r.save(now); err != nil {
 		return "", fmt.Errorf("keep a copy of %s: %w; nothing was changed", r.dir, err)
@@ -166,8 +164,7 @@ func (r *Data) Recover(next logstore.Identity, members []fsm.Member, now time.Ti
 	return saved, finishRecovery(r.dir)
 }
 
-// rewrite puts one snapshot in the place of the log and of all others: what
-// configurations are in them must not come again.
+// rewrite replaces the log and all snapshots with one new snapshot, so that no old configuration can reappear.
 func (r *Data) rewrite(next logstore.Identity, members []fsm.Member) (err error) {
 	d, err := storage.Open(r.dir, r.log, logstore.Config{})
 	if err != nil {

@@ -38,7 +38,7 @@ func Skip(dir, node string, index uint64) (copied string, err error) {
 	return path, d.Store.Replace(index, nothing)
 }
 
-// skippable returns the entry, or says why it can't be skipped.
+// skippable returns the entry, or an error if it cannot be skipped.
 func skippable(store *logstore.Store, snapshot uint64, node string, index uint64) (*raft.Log, error) {
 	last, err := store.LastIndex()
 	if err != nil {
@@ -60,8 +60,7 @@ func skippable(store *logstore.Store, snapshot uint64, node string, index uint64
 	return entry, nil
 }
 
-// emptyCommand is what stands in the place of a skipped entry: the same bytes
-// on every node.
+// emptyCommand returns the replacement for a skipped entry, which has the same bytes on every node.
 func emptyCommand(index uint64) ([]byte, error) {
 	c := fsm.Command{Base: index, From: "floe recover --skip", Op: fsm.Barrier{}}
 	copy(c.Request[:], "skip")

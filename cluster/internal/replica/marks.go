@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// markEvery is the distance of the indexes at which all nodes note the
-	// digest of their state, whatever batches they apply in.
+	// markEvery is the interval of the indexes at which all nodes record a digest, regardless of how they batch
+	// entries.
 	markEvery = 256
 	// marksKept is how many of them a node keeps.
 	marksKept = 16
@@ -27,18 +27,17 @@ type Mark struct {
 	Digest string `json:"d"`
 }
 
-// Marks are those of this node: the last at each markEvery-th index, and
-// where it stands. When it is quiet that is the same index everywhere.
+// Marks holds this node's digests at recent multiples of markEvery, and at its applied index. In an idle cluster, that
+// index is the same on all nodes.
 type Marks struct {
 	digester fsm.Digester
 
 	mu     sync.Mutex
 	passed []Mark
-	last   func() Mark // nil before the first Stand
+	last   func() Mark // nil before the first SetCurrent
 }
 
-// untilMark returns how many entries may be applied before the next index at
-// which all nodes note their digest: the entries up to it.
+// untilMark returns how many of the entries can be applied before a digest has to be recorded.
 func untilMark(logs []*raft.Log) int {
 	for i, l := range logs {
 		if i > 0 && (l.Index-1)/markEvery != (logs[0].Index-1)/markEvery {
@@ -48,10 +47,9 @@ func untilMark(logs []*raft.Log) int {
 	return len(logs)
 }
 
-// pass notes the digest at the last markEvery-th index before next, if the
-// state has come to it since the last entry. Not every index has an entry
-// that the state sees.
-func (m *Marks) pass(v *fsm.View, next uint64) {
+// recordBefore records the digest for the last multiple of markEvery before next, unless the state is already past it.
+// The state does not see an entry at every index.
+func (m *Marks) recordBefore(v *fsm.View, next uint64) {
 	at := (next - 1) / markEvery * markEvery
 	if at == 0 || at < v.Index {
 		return
@@ -64,9 +62,9 @@ func (m *Marks) pass(v *fsm.View, next uint64) {
 	}
 }
 
-// Stand notes where the state stands. The digest is left to List: it looks at every
-// RMR program, which is too slow for each change.
-func (m *Marks) Stand(v *fsm.View) {
+// SetCurrent records the current state. Its digest is computed lazily by List, because that visits every RMR
+// application, which is too slow for each change.
+func (m *Marks) SetCurrent(v *fsm.View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.last = sync.OnceValue(func() Mark { return Mark{v.Index, m.digester.Digest(v).String()} })
@@ -83,21 +81,21 @@ func (m *Marks) List() []Mark {
 	return append(passed, last())
 }
 
-// Reset forgets, for a state that begins anew.
+// Reset forgets all digests, after the state was emptied.
 func (m *Marks) Reset() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.passed, m.last = nil, nil
 }
 
-// Difference says that a node's state is not that of others.
+// Difference means that this node's state differs from that of other nodes.
 type Difference struct {
 	index  uint64
 	ours   string
 	theirs string
 	nodes  []string
-	Wrong  bool // a majority of the voters has theirs
-	right  bool // a majority of the voters has ours
+	Wrong  bool // a majority of the voters has the other digest
+	right  bool // a majority of the voters has this node's digest
 }
 
 func (d *Difference) Error() string {
@@ -106,14 +104,16 @@ func (d *Difference) Error() string {
 	case d.right:
 		return text + "; theirs is held to be wrong"
 	case d.Wrong:
-		return text + ", which are the majority; this node stopped taking part and goes on delivering by what it has. Remove it, and start it with an empty directory and --join"
+		return text + ", which are the majority; this node stopped taking part " +
+			"and goes on delivering by what it has. Remove it, and start it with an empty directory and --join"
 	}
-	return text + "; no majority of the voters confirms either, so no node stops. Compare their data, and replace the node that is wrong"
+	return text + "; no majority of the voters confirms either, so no node stops. " +
+		"Compare their data, and replace the node that is wrong"
 }
 
-// Differs compares our marks with those of the others. Only a majority of the
-// voters decides: a leader may be wrong, and may have passed its fault on to
-// non-voters. Without a decision against us it returns the newest difference.
+// Differs compares this node's marks with those of the others. It returns a difference in which this node is outvoted,
+// or else the newest one, or nil. Only a majority of the voters decides, because a leader may be wrong and may have
+// passed its fault on to non-voters.
 func Differs(own []Mark, others map[string][]Mark, self string, voters []string) (newest *Difference) {
 	majority := func(ids []string) bool {
 		missing := slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return slices.Contains(ids, id) })

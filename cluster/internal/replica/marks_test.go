@@ -31,7 +31,7 @@ func TestStandingDoesNotHashPrograms(t *testing.T) {
 	v := *fsm.New(fsm.Config{}).View()
 	v.Index, v.Apps = 7, make([]fsm.App, 1000)
 	var m Marks
-	if allocs := testing.AllocsPerRun(3, func() { m.Stand(&v) }); allocs > 10 {
+	if allocs := testing.AllocsPerRun(3, func() { m.SetCurrent(&v) }); allocs > 10 {
 		t.Errorf("%.0f allocations for %d programs", allocs, len(v.Apps))
 	}
 	if got, want := m.List(), (Mark{7, v.Digest().String()}); len(got) != 1 || got[0] != want {

@@ -6,15 +6,15 @@ import (
 )
 
 const (
-	// minBytes keeps a small state from being written over and over. It shrinks
-	// to minBytesTight as the disk fills up.
+	// minBytes is the smallest log that triggers a snapshot, so that a small state is not written over and over. It
+	// shrinks to minBytesTight as the disk fills up.
 	minBytes      = 2 << 20
 	minBytesTight = 128 << 10
 	// minWork is the replay time that is always acceptable.
 	minWork = time.Second
 )
 
-// cost is what a run of log entries costs.
+// cost measures a range of log entries.
 type cost struct {
 	entries, bytes int64
 	// work is the time that it took to apply them.
@@ -28,24 +28,21 @@ type meter struct {
 	sum cost
 }
 
-// add counts entries.
 func (m *meter) add(c cost) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sum = cost{max(0, m.sum.entries+c.entries), max(0, m.sum.bytes+c.bytes), max(0, m.sum.work+c.work)}
 }
 
-// remove takes off the entries that a snapshot covers.
 func (m *meter) remove(c cost) { m.add(cost{-c.entries, -c.bytes, -c.work}) }
 
-// total returns the sum.
 func (m *meter) total() cost {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.sum
 }
 
-// policy weighs the log against a snapshot.
+// policy decides when the log has grown enough, in bytes or in replay time, to be replaced by a snapshot.
 type policy struct {
 	// snapshotBytes and snapshotTime are those of the last snapshot, 0 if unknown.
 	snapshotBytes int64

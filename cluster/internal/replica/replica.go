@@ -1,5 +1,5 @@
-// Package replica connects the replicated state to one Raft instance, and keeps
-// the digests by which nodes compare their states.
+// Package replica connects the replicated state to one Raft instance. It also decides when to compact the log, and
+// keeps the digests by which nodes compare their states. Start reading at [Replica].
 package replica
 
 import (
@@ -14,20 +14,19 @@ import (
 	"floe/fsm"
 )
 
-// Replica is the state as one Raft instance sees it. Raft begins after the
-// newest snapshot, the state has replayed more already: those entries come a
-// second time and are left out.
+// Replica is the raft.FSM of one Raft instance. Raft starts after the newest snapshot, but the state has already
+// replayed later entries, so Replica skips those when Raft delivers them again.
 type Replica struct {
 	*fsm.State
 	marks    *Marks
 	replayed uint64 // the state's index when Raft started
-	seen     uint64 // raft's goroutine only
+	seen     uint64 // the last index that Raft delivered; used by Raft's FSM goroutine only
 	Latest   atomic.Pointer[AppliedEntry]
-	Nudge    wake.Signal // one pending, for hint
+	Advanced wake.Signal // notified when Latest changes
 
-	meter    meter         // of the entries after the newest snapshot
-	grown    wake.Signal   // one pending, for compactLog
-	current  atomic.Bool   // Raft has come as far as the state
+	meter    meter         // the cost of the entries after the newest snapshot
+	grown    wake.Signal   // notified when meter grows
+	current  atomic.Bool   // whether Raft has delivered all replayed entries
 	restores atomic.Uint64 // counts snapshots from leaders
 }
 
@@ -42,7 +41,7 @@ func New(state *fsm.State, marks *Marks, snapshot uint64, replayTime time.Durati
 	return &Replica{
 		meter: meter{sum: cost{work: replayTime}}, // Raft delivers the replayed entries again, but they take no time then
 		State: state, marks: marks, replayed: state.View().Index, seen: snapshot,
-		Nudge: wake.NewSignal(), grown: wake.NewSignal(),
+		Advanced: wake.NewSignal(), grown: wake.NewSignal(),
 	}
 }
 
@@ -60,12 +59,12 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	for rest := logs[old:]; len(rest) > 0; {
 		n := untilMark(rest)
 		if r.Halted() == nil { // a halted state does not reach that index
-			r.marks.pass(r.View(), rest[0].Index)
+			r.marks.recordBefore(r.View(), rest[0].Index)
 		}
 		answers = append(answers, r.State.ApplyBatch(rest[:n])...)
 		rest = rest[n:]
 	}
-	r.marks.Stand(r.View())
+	r.marks.SetCurrent(r.View())
 	last := logs[len(logs)-1]
 	r.note(last.Index, last.Term)
 	return answers
@@ -85,10 +84,10 @@ func (r *Replica) measure(logs []*raft.Log, began time.Time) {
 func (r *Replica) note(index, term uint64) {
 	r.seen = index
 	r.Latest.Store(&AppliedEntry{Index: index, Term: term, At: time.Now()})
-	r.Nudge.Notify()
+	r.Advanced.Notify()
 }
 
-// StoreConfiguration is for raft without batches; see ApplyBatch.
+// StoreConfiguration implements raft.ConfigurationStore. Raft uses it only without batching.
 func (r *Replica) StoreConfiguration(index uint64, c raft.Configuration) {
 	if index > r.replayed {
 		r.State.StoreConfiguration(index, c)
@@ -97,7 +96,7 @@ func (r *Replica) StoreConfiguration(index uint64, c raft.Configuration) {
 
 var errReplaying = errors.New("no snapshot yet: the log is being replayed")
 
-// Snapshot holds the state still, once Raft has come as far as the state.
+// Snapshot captures the state. It fails until Raft has delivered all replayed entries.
 func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	if r.seen < r.replayed {
 		return nil, errReplaying
@@ -119,8 +118,8 @@ type ownSnapshot struct {
 
 var errOvertaken = errors.New("a newer snapshot came from the leader meanwhile")
 
-// Persist writes the snapshot. It fails if the leader's has been installed
-// since: Raft takes whichever ends last for the newest.
+// Persist writes the snapshot. It fails if one from the leader was installed meanwhile, because Raft considers
+// whichever finishes last the newest.
 func (s *ownSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.FSMSnapshot.Persist(sink); err != nil {
 		return err

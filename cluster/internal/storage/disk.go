@@ -1,5 +1,4 @@
-// Package storage opens a data directory, loads the state from it, and watches
-// its free space.
+// Package storage opens a data directory and loads the state from it. Start reading at [Dir].
 package storage
 
 import (
@@ -14,13 +13,13 @@ import (
 	"floe/fsm"
 )
 
-// Disk is the open half of a data directory: log, stable values, snapshots.
+// Disk is the open Raft data of a directory: the log, the stable store and the snapshots.
 type Disk struct {
 	Health *logstore.Health
 	Store  *logstore.Store
 	Snaps  *logstore.Snapshots
 
-	ReplayTime time.Duration // of the log, at the start
+	ReplayTime time.Duration // how long Load took to replay the log
 }
 
 // Open opens the log and the snapshots, with one Health. The caller closes Store.
@@ -56,10 +55,9 @@ func (d *Disk) Restore(state *fsm.State) (newest raft.SnapshotMeta, err error) {
 	return newest, d.Store.CheckContinuity(newest.Index)
 }
 
-// Load brings the state to what was known to be committed when the node stopped,
-// so that it serves before it has a leader, or without one: to the commit index
-// on disk, or the one that a clean stop noted. It stands in for raft's own
-// replay; see DESIGN.md of logstore.
+// Load applies the entries that were known to be committed when the node stopped, so that it can serve without a
+// leader. It goes up to the log's commit index or, if that is higher, the index noted at a clean stop. It replaces
+// Raft's own replay; see logstore's DESIGN.md.
 func (d *Disk) Load(state *fsm.State, noted uint64) error {
 	snapshot, err := d.Restore(state)
 	if err != nil {
@@ -116,7 +114,7 @@ func (d *Disk) DropSupersededLog() error {
 	return d.Store.DeleteRange(0, last)
 }
 
-// replayBatch is how many entries are applied for one View.
+// replayBatch is how many entries are applied in one batch.
 const replayBatch = 512
 
 // Replay applies the entries from one index to another, both included.

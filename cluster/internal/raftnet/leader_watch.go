@@ -8,25 +8,25 @@ import (
 	"floe/cluster/wake"
 )
 
-// LeaderWatch knows the leader and since when there is none.
+// LeaderWatch tracks the leader that this node knows. Changed fires whenever that changes.
 type LeaderWatch struct {
 	Changed wake.Broadcast
 	mu      sync.Mutex
 	now     string
 	last    string
 	lost    time.Time
-	reign   context.Context // ends with the present leader's
+	tenure  context.Context // cancelled when the leader changes
 	end     context.CancelFunc
 }
 
-// NewLeaderWatch begins without a leader.
+// NewLeaderWatch returns a watch without a leader.
 func NewLeaderWatch() *LeaderWatch {
 	w := &LeaderWatch{lost: time.Now()}
-	w.reign, w.end = context.WithCancel(context.Background())
+	w.tenure, w.end = context.WithCancel(context.Background())
 	return w
 }
 
-// Set notes the leader; "" says that there is none.
+// Set records the leader's id, or "" for none.
 func (w *LeaderWatch) Set(id string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -40,13 +40,12 @@ func (w *LeaderWatch) Set(id string) {
 	}
 	w.now = id
 	w.end()
-	w.reign, w.end = context.WithCancel(context.Background())
+	w.tenure, w.end = context.WithCancel(context.Background())
 	w.Changed.Fire()
 }
 
-// During returns a context that ends with ctx, or when this node no longer
-// takes id for the leader: a leader that hangs, or whose cable is cut, would
-// not answer before the deadline.
+// During returns a context that is done when ctx is, or when this node no longer considers id the leader. A call to a
+// leader that hangs or is cut off would otherwise run until its deadline.
 func (w *LeaderWatch) During(ctx context.Context, id string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	w.mu.Lock()
@@ -55,12 +54,11 @@ func (w *LeaderWatch) During(ctx context.Context, id string) (context.Context, c
 		cancel()
 		return ctx, cancel
 	}
-	stop := context.AfterFunc(w.reign, cancel)
+	stop := context.AfterFunc(w.tenure, cancel)
 	return ctx, func() { stop(); cancel() }
 }
 
-// Get returns the leader, the last one known, and, where there is none,
-// since when.
+// Get returns the current leader or "", the last known leader, and when a leader was last lost.
 func (w *LeaderWatch) Get() (now, last string, lost time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -1,17 +1,14 @@
 package raftnet
 
 import (
-	"slices"
 	"time"
 
 	"floe/fsm"
 )
 
-// Raft sends every follower about seven heartbeats per election timeout, each on a
-// timer of its own, and waking up is most of what an idle node does. So the gate holds
-// heartbeats back: those to voters leave together, three times per election timeout, and
-// one to a non-voter only after a pause in all requests. It never answers in a
-// follower's place: the leader's lease rests on real replies.
+// Raft sends every follower about seven heartbeats per election timeout, which is most of an idle node's work. So the
+// gate delays them: voters get three per election timeout, and a non-voter gets one only after a period without any
+// request. The gate never responds in a follower's place, because the leader's lease depends on real responses.
 
 // Patience returns how long a follower may lag, or hear no commit index, and
 // still count as current. It is also the election timeout of a permanent non-voter.
@@ -24,7 +21,7 @@ func CommitTimeout(election time.Duration) time.Duration { return Patience(elect
 // NeverVotes reports whether a member is a non-voter that is not to be promoted.
 func NeverVotes(view *fsm.View, id string) bool {
 	m, _ := view.Member(id)
-	return m.NonVoter && !slices.ContainsFunc(view.Servers, func(s fsm.Server) bool { return s.Voter && s.ID == id })
+	return m.NonVoter && !Applied(view).IsVoter(id)
 }
 
 // contact is the last of Raft's own requests that a follower accepted.
@@ -33,10 +30,10 @@ type contact struct {
 	sent time.Time
 }
 
-func (g *Gate) noteContact(id string, c contact) {
+func (g *Gate) recordContact(id string, c contact) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if r := g.reachOf(id); c.sent.After(r.contact.sent) {
+	if r := g.linkTo(id); c.sent.After(r.contact.sent) {
 		r.contact = c
 	}
 }
@@ -45,7 +42,7 @@ func (g *Gate) noteContact(id string, c contact) {
 func (g *Gate) lastContact(id string) contact {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if r := g.reachOf(id); !r.lost {
+	if r := g.linkTo(id); !r.lost {
 		return r.contact
 	}
 	return contact{}
@@ -56,8 +53,7 @@ func (g *Gate) Follows(id string) bool {
 	return id == g.ID || time.Since(g.lastContact(id).sent) < Patience(g.election)
 }
 
-// heartbeatDue returns when a follower needs a heartbeat after a request at the time
-// sent, and whether that is in a round with the other voters.
+// heartbeatDue returns when a follower needs a heartbeat if its last request was sent at the time sent.
 func (g *Gate) heartbeatDue(id string, sent time.Time) time.Time {
 	if view := g.State.View(); view.Version >= fsm.Version4 && NeverVotes(view, id) {
 		return sent.Add(Patience(g.election) / 2)

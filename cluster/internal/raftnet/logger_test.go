@@ -22,7 +22,7 @@ func TestRaftLogLeavesOutRepeats(t *testing.T) {
 			l.Error("failed to heartbeat to", "peer", "n1")
 			l.Error("failed to heartbeat to", "peer", "n2")
 		}
-		time.Sleep(sameLine) // of virtual time
+		time.Sleep(repeatInterval) // of virtual time
 		l.Error("failed to heartbeat to", "peer", "n1")
 		if got := strings.Count(out.String(), "[WARN]"); got != 3 || !strings.Contains(out.String(), "repeated=99") {
 			t.Errorf("got %d lines:\n%s", got, out.String())
@@ -63,7 +63,7 @@ func TestRaftLogOfElections(t *testing.T) {
 			l.Info("entering candidate state", "term", 5)
 		}
 		lines(1)
-		time.Sleep(sameLine) // of virtual time
+		time.Sleep(repeatInterval) // of virtual time
 		l.Info("entering candidate state", "term", 5)
 		lines(2)
 		if !strings.Contains(out.String(), "repeated=99") {

@@ -13,26 +13,23 @@ import (
 	"floe/cluster/logstore/faulty"
 )
 
-// Disk holds a node's log in memory, and loses what was not synced when the
-// power goes. A write takes as long as Delay says, of virtual time in a bubble,
-// and is durable when it returns, not before. Use its Open as
-// cluster.Config.Backend. Safe for concurrent use.
+// Disk holds a node's log in memory and simulates power cuts. A write becomes durable only when it returns. Use Open as
+// cluster.Config.Backend. Disk is safe for concurrent use.
 type Disk struct {
-	// Delay is asked how long a write takes; it may be called concurrently.
+	// Delay returns how long the next write takes. It may be called concurrently.
 	Delay func() time.Duration
-	// Lands is asked when the power goes whether a write under way, which
-	// nobody was told of, is there afterwards.
+	// Lands decides whether an unacknowledged write that is in flight during a power cut reaches the disk.
 	Lands func() bool
 
 	mu  sync.Mutex
 	mem *faulty.Mem
-	now *session // of the newest Open
+	now *session // from the latest Open
 }
 
 var errPower = errors.New("the power is off")
 
-// Open gives the contents left by the power cut or the Close before; a file at
-// path that is gone, as after a wipe, takes them along.
+// Open returns the contents as of the last power cut or Close. They are empty if the file at path was deleted, as by a
+// wipe.
 func (d *Disk) Open(path string) (logstore.Backend, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -46,8 +43,7 @@ func (d *Disk) Open(path string) (logstore.Backend, error) {
 	return d.now, nil
 }
 
-// PowerOff ends all writes under way, and all that are tried before the next
-// Open.
+// PowerOff fails all writes in flight, and all later ones until the next Open.
 func (d *Disk) PowerOff() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -68,7 +64,7 @@ type session struct {
 func (s *session) write(change func() error) error {
 	select {
 	case <-s.off:
-		return errPower // it may depend on files that were written after the cut
+		return errPower // the write may depend on files that were written after the cut
 	default:
 	}
 	timer := time.NewTimer(s.disk.Delay())
@@ -81,7 +77,7 @@ func (s *session) write(change func() error) error {
 	defer s.disk.mu.Unlock()
 	select {
 	case <-s.off:
-		if s.disk.now == s && s.disk.Lands() { // else somebody has read what is there
+		if s.disk.now == s && s.disk.Lands() { // not if the disk has been reopened since
 			return errors.Join(change(), errPower)
 		}
 		return errPower
@@ -108,9 +104,8 @@ func (s *session) Set(key, value []byte) error {
 	return s.write(func() error { return s.Mem.Set(key, value) })
 }
 
-// PowerOff ends the node as a power cut does: it is off the network, writes
-// under way are lost, and what it does while it ends is in no file that the next
-// Start sees. disk is the one in its Config.
+// PowerOff stops the node as a power cut would: it is disconnected, writes in flight are lost, and the next Start sees
+// no file that it writes while stopping. disk is the one in its Config.
 func (n *Node) PowerOff(disk *Disk) {
 	n.c.T.Helper()
 	n.host.Close()
@@ -123,7 +118,7 @@ func (n *Node) PowerOff(disk *Disk) {
 	n.Stop()
 }
 
-// copyDir copies files and directories. Those that go meanwhile are left out.
+// copyDir copies a directory tree, and skips files that are deleted meanwhile.
 func copyDir(to, from string) error {
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {

@@ -13,16 +13,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sameLine is how long a line of Raft's keeps its like out of the log.
-const sameLine = 30 * time.Second
+// repeatInterval is how long repeats of a Raft log message are suppressed.
+const repeatInterval = 30 * time.Second
 
-// raftLog is the log that Raft gets. Raft calls it an error whenever a
-// follower does not answer, several times a second while one is down: floe
-// copes with that, so errors are warnings, and a line that was there already
-// in the last half minute is counted and left out; so is that it stands for
-// election once more, which a node without a majority does for ever. That a connection of ours
-// was closed under Raft is how a half stops, and that a replayed entry was
-// applied already is how it starts: no news at all.
+// raftLog is the logger that Raft gets. Raft logs an error several times a second while a follower is down. floe copes
+// with that, so errors become warnings, and repeats are counted instead of logged. The same limit applies to the
+// endless campaigns of a node without quorum. Messages about connections that this node closed, or about replayed
+// entries, are part of a normal stop or start and are logged at debug level.
 type raftLog struct {
 	hclog.Logger
 	mu   sync.Mutex
@@ -30,8 +27,8 @@ type raftLog struct {
 }
 
 type line struct {
-	at      time.Time
-	leftOut int
+	at         time.Time
+	suppressed int
 }
 
 // NewLog returns the logger to give to Raft.
@@ -39,7 +36,7 @@ func NewLog(log hclog.Logger) hclog.Logger {
 	return &raftLog{Logger: log, seen: map[string]*line{}}
 }
 
-// Warn logs a line unless it was there lately.
+// Warn logs a message unless it was logged recently.
 func (l *raftLog) Warn(message string, args ...any) {
 	if routine(message, args) || closedHere(args) {
 		l.Logger.Debug(message, args...)
@@ -48,13 +45,13 @@ func (l *raftLog) Warn(message string, args ...any) {
 	l.limit(l.Logger.Warn, fmt.Sprint(message, argument(args, "peer", "server-id", "id")), message, args)
 }
 
-// Info logs a line, but not each of the elections of a node that can't win one.
+// Info logs a message, but limits those about repeated campaigns.
 func (l *raftLog) Info(message string, args ...any) {
 	switch message {
 	case "entering candidate state", "pre-vote campaign failed, waiting for election timeout":
 		l.limit(l.Logger.Info, message, message, args)
 		return
-	case "entering follower state", "entering leader state": // the next election is another one
+	case "entering follower state", "entering leader state": // log the next election again
 		l.mu.Lock()
 		delete(l.seen, "entering candidate state")
 		l.mu.Unlock()
@@ -62,7 +59,7 @@ func (l *raftLog) Info(message string, args ...any) {
 	l.Logger.Info(message, args...)
 }
 
-// Error is Warn.
+// Error logs a warning.
 func (l *raftLog) Error(message string, args ...any) { l.Warn(message, args...) }
 
 // limit logs a line, or counts it if one with the same key was logged lately.
@@ -74,19 +71,19 @@ func (l *raftLog) limit(log func(string, ...any), key, message string, args []an
 	}
 	now := time.Now()
 	before := l.seen[key]
-	if before != nil && now.Sub(before.at) < sameLine {
-		before.leftOut++
+	if before != nil && now.Sub(before.at) < repeatInterval {
+		before.suppressed++
 		return
 	}
-	if before != nil && before.leftOut > 0 {
-		args = append(slices.Clip(args), "repeated", before.leftOut)
+	if before != nil && before.suppressed > 0 {
+		args = append(slices.Clip(args), "repeated", before.suppressed)
 	}
 	l.seen[key] = &line{at: now}
 	log(message, args...)
 }
 
-// closedHere tells whether a line is about a connection or listener that this
-// process closed itself. Raft wraps errors as text, too.
+// closedHere reports whether a message is about a connection or listener that this process closed. Raft sometimes wraps
+// errors as text.
 func closedHere(args []any) bool {
 	for _, a := range args {
 		err, ok := a.(error)

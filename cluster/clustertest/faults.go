@@ -4,7 +4,10 @@ import (
 	"context"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // Throttle limits each Raft connection to the named host to a rate in bytes per
@@ -30,7 +33,8 @@ func (c *conn) Write(b []byte) (int, error) {
 	for packet := range slices.Chunk(b, 8<<10) {
 		time.Sleep(time.Duration(len(packet)) * time.Second / time.Duration(rate))
 		n, err := c.Conn.Write(packet)
-		if done += n; err != nil {
+		done += n
+		if err != nil {
 			return done, err
 		}
 	}
@@ -52,7 +56,7 @@ func (n *Network) Attempts(address string) int {
 	return n.silent[address]
 }
 
-// swallows reports whether an address is silent, and counts the attempt.
+// swallows reports whether Silence was called for an address, and counts the attempt.
 func (n *Network) swallows(address string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -63,8 +67,7 @@ func (n *Network) swallows(address string) bool {
 	return silent
 }
 
-// SetName makes a name (host:port) stand for the addresses. With none, looking
-// it up fails.
+// SetName makes a name (host:port) resolve to the addresses. With none, the lookup fails.
 func (n *Network) SetName(name string, addresses ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -83,4 +86,52 @@ func (h *Host) Resolve(_ context.Context, address string) ([]string, error) {
 		return nil, &net.DNSError{Name: address, Err: "no such host", IsNotFound: true}
 	}
 	return slices.Clone(addresses), nil
+}
+
+// Traffic returns the number of calls, packets and connections from one host to another on a layer. For Raft it counts
+// requests too.
+func (n *Network) Traffic(layer Layer, from, to string) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.traffic[cut{layer, from, to}]
+}
+
+// ResetTraffic sets the counts of Traffic to zero.
+func (n *Network) ResetTraffic() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	clear(n.traffic)
+}
+
+// HoldAnswers delays the node's responses to Raft requests until release is called. A later call controls the responses
+// that are written after it.
+func (n *Node) HoldAnswers() (release func()) {
+	held := make(chan struct{})
+	n.held.Store(&held)
+	return func() { close(held) }
+}
+
+type holdingLayer struct {
+	raft.StreamLayer
+	held *atomic.Pointer[chan struct{}]
+}
+
+func (l holdingLayer) Accept() (net.Conn, error) {
+	c, err := l.StreamLayer.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &holdingConn{c, l.held}, nil
+}
+
+type holdingConn struct {
+	net.Conn
+	held *atomic.Pointer[chan struct{}]
+}
+
+func (c *holdingConn) Write(b []byte) (int, error) {
+	if held := c.held.Load(); held != nil {
+		<-*held
+	}
+	return c.Conn.Write(b)
 }
