@@ -1,11 +1,13 @@
 package cluster_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/scripts/floetest/needs"
 )
 
 const serviceName = "floe.test:7400"
@@ -20,7 +22,7 @@ func takesAtMost(t *testing.T, limit time.Duration, what string, f func()) {
 	}
 }
 
-func TestNameStandsForAllItsAddresses(t *testing.T) {
+func TestJoinNameResolvesToAllItsAddresses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.Empty(t)
 		c.Network.SetName(serviceName)
@@ -47,14 +49,12 @@ func TestNameStandsForAllItsAddresses(t *testing.T) {
 		late := c.Add(func(cfg *cluster.Config) { cfg.Join = nil })
 		c.WaitReady()
 		c.Network.SetName(serviceName, append(c.Addresses(), "10.0.0.0:7400")...)
-		if err := late.Join(t.Context(), serviceName, "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, late.Join(t.Context(), serviceName, "test"))
 		c.WaitVoters(4)
 	})
 }
 
-func TestSilentAddressesDelayNeitherJoinNorStop(t *testing.T) {
+func TestUnresponsiveAddressesDelayNeitherJoinNorStop(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, func(cfg *cluster.Config) { cfg.Timing = cluster.WAN })
 		all := c.Addresses()
@@ -79,10 +79,8 @@ func TestFormerMembersAreForgotten(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 4)
 		away, gone := c.Nodes[2], c.Nodes[3]
-		away.Stop() // it comes back with the old list of members
-		if err := gone.Leave(t.Context(), "test"); err != nil {
-			t.Fatal(err)
-		}
+		away.Stop() // it returns with an outdated member list
+		must(t, gone.Leave(t.Context(), "test"))
 		gone.Stop()
 		away.Start()
 		c.WaitReady()
@@ -105,7 +103,7 @@ func TestFormerMembersAreForgotten(t *testing.T) {
 
 func TestAdvertisedNamesFollowDNS(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := planFounders(t)
+		c := planBootstrap(t)
 		for _, n := range c.Nodes {
 			n.Advertise = n.Name + "." + serviceName
 			c.Network.SetName(n.Advertise)
@@ -118,7 +116,7 @@ func TestAdvertisedNamesFollowDNS(t *testing.T) {
 			}
 			c.WaitReady()
 			time.Sleep(20 * time.Second) // gossip would give up on a wrong address
-			allSeen(c, 3, c.Nodes...)
+			waitGossipSees(c, 3, c.Nodes...)
 			for _, n := range c.Nodes {
 				if got, _ := c.Leader().PeerAddress(n.Name); got != n.Advertise || len(n.Problems()) > 0 {
 					t.Errorf("%s is at %s; problems: %v", n.Name, got, n.Problems())
@@ -133,4 +131,42 @@ func TestAdvertisedNamesFollowDNS(t *testing.T) {
 		time.Sleep(5 * time.Second) // the names still have the old addresses
 		publish()
 	})
+}
+
+// A node that takes over a dead voter's address does not count towards the quorum, serves no call meant for that voter,
+// and keeps its own state.
+func TestNodeAtADeadVotersAddressDoesNotCountAsIt(t *testing.T) {
+	needs.Time(t)
+	for name, successor := range map[string]func(cfg *cluster.Config, dead string){
+		"a new member":                  func(cfg *cluster.Config, _ string) { cfg.NonVoter = true },
+		"a node of another cluster":     func(cfg *cluster.Config, _ string) { cfg.Join = nil },
+		"a namesake in another cluster": func(cfg *cluster.Config, dead string) { cfg.Join, cfg.ID = nil, dead },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				disks := onMemory(map[string]*clustertest.Disk{})
+				c := clustertest.New(t, 3, disks)
+				leader := c.Leader()
+				mustPropose(t, leader, create("before"))
+				dead := without(c.Nodes, leader)
+				dead[0].Kill()
+				n := c.Plan(func(cfg *cluster.Config) { successor(cfg, dead[0].Name) }, disks)
+				n.Address = dead[0].Address
+				n.Start()
+				n.Handle("who", func(context.Context, string, []byte) ([]byte, error) { return nil, nil })
+				c.Wait("the successor of the address", n.Ready)
+				time.Sleep(10 * time.Second) // Raft tries the address many times
+				if _, err := leader.Call(t.Context(), dead[0].Name, "who", nil); err == nil {
+					t.Error("a call to the dead node was answered")
+				}
+				dead[1].Kill()
+				if _, err := leader.Propose(t.Context(), create("alone"), "test"); err == nil {
+					t.Error("a change was acknowledged with one voter of three")
+				}
+				if n.Config.Join == nil && (!n.IsLeader() || n.View().UserChanges > 0) {
+					t.Errorf("the other cluster's node leads: %v, and has %d changes", n.IsLeader(), n.View().UserChanges)
+				}
+			})
+		})
+	}
 }

@@ -20,9 +20,7 @@ func TestFullObserverMissesEvents(t *testing.T) {
 		store := raft.NewInmemStore()
 		address, transport := raft.NewInmemTransport("")
 		r, err := raft.NewRaft(conf, &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(), transport)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		defer func() { r.Shutdown().Error() }()
 		observer := raft.NewObserver(make(chan raft.Observation), false, nil)
 		r.RegisterObserver(observer)
@@ -43,9 +41,7 @@ func TestDeadNodeMovesOnlyWithAReclaimTime(t *testing.T) {
 				c.Name, c.Transport, c.LogOutput = name, host.Network().Gossip, io.Discard
 				c.ProbeInterval, c.ProbeTimeout, c.GossipToTheDeadTime, c.DeadNodeReclaimTime = probe, probe/2, time.Hour, reclaim
 				list, err := memberlist.Create(c)
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, err)
 				t.Cleanup(func() { list.Shutdown(); host.Close() })
 				return list
 			}
@@ -60,7 +56,8 @@ func TestDeadNodeMovesOnlyWithAReclaimTime(t *testing.T) {
 			hosts[1].Close()
 			poll.Until(t, "b is dead", func() bool { return a.NumMembers() == 1 })
 			time.Sleep(time.Millisecond) // longer than the reclaim time
-			if join(moved); a.NumMembers() != members {
+			join(moved)
+			if a.NumMembers() != members {
 				t.Errorf("reclaim time %v: %d members, want %d", reclaim, a.NumMembers(), members)
 			}
 		})

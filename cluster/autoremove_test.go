@@ -11,7 +11,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// members are the nodes of the group as one of them sees it.
+// members returns the ids in a node's applied configuration.
 func members(n *clustertest.Node) (ids []string) {
 	for _, s := range n.View().Servers {
 		ids = append(ids, s.ID)
@@ -19,13 +19,13 @@ func members(n *clustertest.Node) (ids []string) {
 	return ids
 }
 
-func TestSilentNodesAreRemoved(t *testing.T) {
+func TestAutoRemoveRemovesDeadNodesDownToTheMinimum(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		const after = 20 * time.Second
 		auto := func(cfg *cluster.Config) { cfg.AutoRemove = cluster.AutoRemove{After: after} }
 		c := clustertest.New(t, 5, auto)
-		spare := c.Add(auto, func(cfg *cluster.Config) { cfg.NonVoter = true })
+		spare := c.Add(auto, withoutVote)
 		c.WaitReady()
 		stay := c.Leader()
 
@@ -39,7 +39,7 @@ func TestSilentNodesAreRemoved(t *testing.T) {
 				}
 				return nil
 			})
-			if took := time.Since(died); took < after-2*time.Second || took > 2*after { // it was heard up to a look before
+			if took := time.Since(died); took < after-2*time.Second || took > 2*after { // it may have last been heard one poll before it died
 				t.Errorf("%s was removed after %v", n.Name, took)
 			}
 		}
@@ -48,7 +48,7 @@ func TestSilentNodesAreRemoved(t *testing.T) {
 			gone(c.Follower())
 		}
 
-		// Three voters are the least that is left.
+		// The default minimum is three voters.
 		last := c.Follower()
 		last.Kill()
 		time.Sleep(5 * after)
@@ -58,8 +58,8 @@ func TestSilentNodesAreRemoved(t *testing.T) {
 	})
 }
 
-// Who comes back in time stays, and so do all without the setting.
-func TestNodesThatComeBackStay(t *testing.T) {
+// No node is removed if it returns in time, or if auto-removal is off.
+func TestAutoRemoveKeepsNodesThatReturnInTime(t *testing.T) {
 	needs.Time(t)
 	const away = 10 * time.Second // one absence is shorter than the limit, and all together are longer
 	for name, auto := range map[string]cluster.AutoRemove{"in time": {After: 2 * away}, "off": {}} {
@@ -73,7 +73,7 @@ func TestNodesThatComeBackStay(t *testing.T) {
 					time.Sleep(away)
 					n.Restart()
 					c.WaitReady()
-					time.Sleep(5 * time.Second) // the leader heard of it
+					time.Sleep(5 * time.Second) // time for the leader to hear from it
 				}
 				if got := members(stay); len(got) != 5 {
 					t.Errorf("members %v", got)

@@ -55,7 +55,8 @@ func (ri *raftInstance) watchState(ctx context.Context) {
 // sameSlice reports whether two immutable slices share their memory.
 func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-// watchPeers exchanges hellos with the other nodes. Without a leader it reports why, and checks for this node's removal.
+// watchPeers exchanges hellos with the other nodes. Without a leader it reports why, and checks for this node's
+// removal.
 func (ri *raftInstance) watchPeers(ctx context.Context) {
 	n := ri.n
 	defer n.problems.Set("leader", "")
@@ -109,8 +110,8 @@ func (ri *raftInstance) catchUp(ctx context.Context) {
 	}
 }
 
-// commitDelay is how long saveCommitIndex waits for the next append to carry the commit index to disk. An index is stored
-// within twice this time.
+// commitDelay is how long saveCommitIndex waits for the next append to carry the commit index to disk. An index is
+// stored within twice this time.
 const commitDelay = 400 * time.Millisecond
 
 // saveCommitIndex stores the applied index, with or without a leader, so that a node that restarts alone serves what it
@@ -132,8 +133,8 @@ func (ri *raftInstance) saveCommitIndex(ctx context.Context) {
 	}
 }
 
-// forgetFormerMembers closes Raft's connections to former members, and limits the address book to the members while this
-// node follows a leader. Without a leader it may have missed joins, and needs any address.
+// forgetFormerMembers closes Raft's connections to former members, and limits the address book to the members while
+// this node follows a leader. Without a leader it may have missed joins, and needs any address.
 func (ri *raftInstance) forgetFormerMembers(ctx context.Context) {
 	n := ri.n
 	defer n.peers.Book.SetMembers(nil)
@@ -192,8 +193,8 @@ func (ri *raftInstance) holdElections(ctx context.Context) {
 	}
 }
 
-// runGossip runs memberlist, which advertises one IP address for its lifetime. So gossip waits until the advertised name
-// resolves, and restarts when the name moves.
+// runGossip runs memberlist, which advertises one IP address for its lifetime. So gossip waits until the advertised
+// name resolves, and restarts when the name moves.
 func (ri *raftInstance) runGossip(ctx context.Context) {
 	n := ri.n
 	if n.cfg.Network.Gossip == nil {

@@ -13,8 +13,8 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// planFounders returns three stopped nodes that will bootstrap a cluster together.
-func planFounders(t *testing.T) *clustertest.Cluster {
+// planBootstrap returns three stopped nodes that will bootstrap a cluster together.
+func planBootstrap(t *testing.T) *clustertest.Cluster {
 	c := clustertest.Empty(t)
 	var addresses []string
 	for range 3 {
@@ -27,12 +27,10 @@ func planFounders(t *testing.T) *clustertest.Cluster {
 	return c
 }
 
-func TestFirstChangeSurvivesTheFounder(t *testing.T) {
+func TestFirstChangeSurvivesTheBootstrappingNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := planFounders(t)
-		for _, n := range c.Nodes {
-			n.Start()
-		}
+		c := planBootstrap(t)
+		startAll(c.Nodes...)
 		founder := c.Leader()
 		mustPropose(t, founder, create("a"))
 		founder.Kill()
@@ -44,12 +42,10 @@ func TestFirstChangeSurvivesTheFounder(t *testing.T) {
 func TestBootstrapWaitsForItsVoters(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
-		c := planFounders(t)
+		c := planBootstrap(t)
 		c.Network.Cut("n1", "n3", clustertest.Raft)
 		c.Network.Cut("n2", "n3", clustertest.Raft)
-		for _, n := range c.Nodes {
-			n.Start()
-		}
+		startAll(c.Nodes...)
 		wantWaiting := func() {
 			t.Helper()
 			time.Sleep(10 * time.Second)
@@ -65,7 +61,7 @@ func TestBootstrapWaitsForItsVoters(t *testing.T) {
 			}
 		}
 		wantWaiting()
-		for _, n := range c.Nodes[:2] { // the snapshot remembers it, not the flag
+		for _, n := range c.Nodes[:2] { // the expected number comes from the snapshot, not the flag
 			n.Kill()
 			n.Config.BootstrapExpect = 0
 			n.Start()
@@ -74,9 +70,7 @@ func TestBootstrapWaitsForItsVoters(t *testing.T) {
 
 		c.Network.HealAll()
 		c.WaitReady()
-		if err := c.Nodes[0].Leave(t.Context(), "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Nodes[0].Leave(t.Context(), "test"))
 		mustPropose(t, c.Nodes[2], create("with two voters"))
 	})
 }
@@ -89,7 +83,7 @@ func TestHealthyBootstrapLogsNoWarning(t *testing.T) {
 	needs.Time(t)
 	together := func(gap time.Duration) func(*testing.T, *logText) *clustertest.Cluster {
 		return func(t *testing.T, log *logText) *clustertest.Cluster {
-			c := planFounders(t)
+			c := planBootstrap(t)
 			for _, n := range c.Nodes {
 				logWarnings(log)(&n.Config)
 				n.Config.SnapshotThreshold = 0
@@ -127,10 +121,11 @@ func TestHealthyBootstrapLogsNoWarning(t *testing.T) {
 func TestJoiningNodeWarnsOnlyOfALongWait(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, log := clustertest.New(t, 3), &logText{}
-		n := c.Plan(logWarnings(log), func(cfg *cluster.Config) { cfg.NonVoter = true })
+		n := c.Plan(logWarnings(log), withoutVote)
 		c.Network.Cut(c.Leader().Name, n.Name, clustertest.Raft)
 		n.Start()
-		if time.Sleep(3 * time.Second); log.count("cannot follow") > 0 {
+		time.Sleep(3 * time.Second)
+		if log.count("cannot follow") > 0 {
 			t.Error("a warning after 3 s")
 		}
 		c.Wait("a warning", func() error { return log.holds("cannot follow") })
@@ -139,7 +134,7 @@ func TestJoiningNodeWarnsOnlyOfALongWait(t *testing.T) {
 
 func TestStalledBootstrapWarns(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, log := planFounders(t), &logText{}
+		c, log := planBootstrap(t), &logText{}
 		logWarnings(log)(&c.Nodes[0].Config)
 		c.Nodes[0].Start()
 		c.Wait("a warning", func() error { return log.holds("no answer from " + c.Nodes[1].Address) })

@@ -13,17 +13,16 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
-	"floe/cluster/logstore"
 	"floe/fsm"
 	"floe/scripts/floetest/needs"
 )
 
 var (
-	throwAways   = flag.Int("throwaways", soakSize(10, 40), "how many members TestThrowAwayMembers throws away")
-	massRestarts = flag.Int("restarts", soakSize(5, 20), "how often TestMassRestarts restarts all")
+	deadNonVoters = flag.Int("throwaways", soakSize(10, 40), "how many nodes TestDeadNonVotersDoNotSlowChanges kills")
+	massRestarts  = flag.Int("restarts", soakSize(5, 20), "how often TestClusterRecoversFromRepeatedPowerLoss restarts all nodes")
 )
 
-// onMemory gives a node a disk in memory and returns it.
+// onMemory returns an option that gives a node an in-memory disk, and records it in disks.
 func onMemory(disks map[string]*clustertest.Disk) func(*cluster.Config) {
 	return func(cfg *cluster.Config) {
 		disk := &clustertest.Disk{Delay: func() time.Duration { return 2 * time.Millisecond }}
@@ -32,9 +31,8 @@ func onMemory(disks map[string]*clustertest.Disk) func(*cluster.Config) {
 	}
 }
 
-// TestRemovalsAtOnce: of several that are asked to go at one moment only so
-// many go that those left are a majority, with every node that is down counted.
-func TestRemovalsAtOnce(t *testing.T) {
+// Of three concurrent removals only two succeed, because the third would leave no live majority.
+func TestConcurrentRemovalsKeepAQuorum(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, onMemory(map[string]*clustertest.Disk{}))
 		leader := c.Leader()
@@ -64,7 +62,7 @@ func TestRemovalsAtOnce(t *testing.T) {
 			}
 		}
 		if went != 2 {
-			t.Errorf("%d of three went: %v; want two, as three voters with one down are left", went, errs)
+			t.Errorf("successful removals = %d (%v), want 2", went, errs)
 		}
 		if got := leader.View().Voters(); got != 5-went {
 			t.Errorf("%d voters, want %d", got, 5-went)
@@ -73,11 +71,10 @@ func TestRemovalsAtOnce(t *testing.T) {
 	})
 }
 
-// TestRemovedWhileItGetsItsVote: a joiner that is removed at the moment at which
-// it has caught up does not come back by the vote that it was to be given.
-func TestRemovedWhileItGetsItsVote(t *testing.T) {
+// A promotion that races with the joiner's removal must not add it again.
+func TestJoinerRemovedDuringPromotionStaysRemoved(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		slow := atomic.Bool{} // a change is on its way for so long that the next one overtakes it
+		slow := atomic.Bool{} // slow writes widen the race between the two changes
 		c := clustertest.New(t, 3, func(cfg *cluster.Config) {
 			disk := &clustertest.Disk{Delay: func() time.Duration {
 				if slow.Load() {
@@ -90,18 +87,15 @@ func TestRemovedWhileItGetsItsVote(t *testing.T) {
 		voters := c.Nodes[:3:3]
 		leader := c.Leader()
 		c.Add(func(cfg *cluster.Config) { cfg.ID = "joiner" }, onMemory(map[string]*clustertest.Disk{}))
-		c.Wait("the joiner", func() error {
-			if !slices.ContainsFunc(leader.View().Servers, func(s fsm.Server) bool { return s.ID == "joiner" }) {
-				return errors.New("not in the group")
-			}
-			return nil
+		waitFor(c, "the joiner", func() bool {
+			return slices.ContainsFunc(leader.View().Servers, func(s fsm.Server) bool { return s.ID == "joiner" })
 		})
 		slow.Store(true)
 		if _, err := leader.Remove(t.Context(), "joiner", false, "test"); err != nil {
 			t.Fatal(err)
 		}
 		slow.Store(false)
-		time.Sleep(5 * time.Second) // for what was still to come
+		time.Sleep(5 * time.Second) // time for a late promotion
 		for _, n := range voters {
 			if s := n.View().Servers; len(s) != 3 {
 				t.Errorf("%s sees %v", n.Name, s)
@@ -110,9 +104,8 @@ func TestRemovedWhileItGetsItsVote(t *testing.T) {
 	})
 }
 
-// TestChangesOfMembershipAtOnce: nodes join while others leave, all at one
-// moment, the leader too.
-func TestChangesOfMembershipAtOnce(t *testing.T) {
+// Two nodes join while two others, one of them the leader, leave.
+func TestConcurrentJoinsAndLeavesSucceed(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, onMemory(map[string]*clustertest.Disk{}))
@@ -143,9 +136,8 @@ func TestChangesOfMembershipAtOnce(t *testing.T) {
 	})
 }
 
-// TestThrowAwayMembers: many short-lived nodes that are never removed block
-// nothing and slow nothing down, and go when they are told to.
-func TestThrowAwayMembers(t *testing.T) {
+// Many dead non-voters neither block nor slow down changes, and can be removed.
+func TestDeadNonVotersDoNotSlowChanges(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, onMemory(map[string]*clustertest.Disk{}))
@@ -157,7 +149,7 @@ func TestThrowAwayMembers(t *testing.T) {
 		}
 		before := change("before")
 		var dead []string
-		for i := range *throwAways {
+		for i := range *deadNonVoters {
 			n := c.Add(func(cfg *cluster.Config) { cfg.ID, cfg.NonVoter = fmt.Sprintf("short%d", i), true }, onMemory(map[string]*clustertest.Disk{}))
 			began := time.Now()
 			c.WaitReady()
@@ -192,9 +184,8 @@ func TestThrowAwayMembers(t *testing.T) {
 	})
 }
 
-// TestMassRestarts (C14): the power of five nodes fails at one moment, again and
-// again, at times while they are starting; all five hold all five to be alive soon.
-func TestMassRestarts(t *testing.T) {
+// All five nodes lose power repeatedly, sometimes while starting. Each time they soon consider each other alive again.
+func TestClusterRecoversFromRepeatedPowerLoss(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		disks := map[string]*clustertest.Disk{}
@@ -203,10 +194,8 @@ func TestMassRestarts(t *testing.T) {
 			for _, n := range c.Nodes {
 				n.PowerOff(disks[n.Name])
 			}
-			for _, n := range c.Nodes {
-				n.Start()
-			}
-			if round%4 == 3 { // they do not come to an election
+			startAll(c.Nodes...)
+			if round%4 == 3 { // cut the power again before an election
 				time.Sleep(time.Duration(round) * 50 * time.Millisecond)
 				continue
 			}
@@ -215,22 +204,22 @@ func TestMassRestarts(t *testing.T) {
 			if took := time.Since(began); took > 10*time.Second {
 				t.Errorf("round %d: %v until all were ready", round, took)
 			}
-			allSeen(c, 5, c.Nodes...)
+			waitGossipSees(c, 5, c.Nodes...)
 			if took := time.Since(began); took > 30*time.Second {
-				t.Errorf("round %d: %v until all held all to be alive", round, took)
+				t.Errorf("round %d: %v until all considered each other alive", round, took)
 			}
 			mustPropose(t, c.Nodes[round%5], create(fmt.Sprint(round)))
 		}
 		c.WaitReady()
 		c.WaitVoters(5)
-		allSeen(c, 5, c.Nodes...)
+		waitGossipSees(c, 5, c.Nodes...)
 		waitTopics(c, *massRestarts-*massRestarts/4)
 	})
 }
 
-// TestRemovedBehindACut: a node that is removed while it is cut off changes
-// nothing, is told when it is back, and disturbs nobody.
-func TestRemovedBehindACut(t *testing.T) {
+// A node that is removed while it is isolated cannot make changes, learns of its removal when it is back, and causes no
+// election.
+func TestNodeRemovedWhileIsolatedLearnsOfIt(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 4, onMemory(map[string]*clustertest.Disk{}))
@@ -257,12 +246,7 @@ func TestRemovedBehindACut(t *testing.T) {
 			cancel()
 			term := rest[0].Term()
 			c.Network.HealAll()
-			c.Wait("the "+kind+" to know", func() error {
-				if got := away.Identity().State; got != logstore.Removed {
-					return fmt.Errorf("state %s", got)
-				}
-				return nil
-			})
+			waitRemoved(c, away)
 			time.Sleep(time.Minute)
 			if got := rest[0].Term(); got != term {
 				t.Errorf("the removed %s disturbed: term %d, was %d", kind, got, term)
@@ -276,18 +260,18 @@ func TestRemovedBehindACut(t *testing.T) {
 	})
 }
 
-// TestThrowAwayVoters (C23): nodes that join for a vote and die never take the
-// majority from three that stay, and who waits gets its vote once they are removed.
-func TestThrowAwayVoters(t *testing.T) {
+// Nodes that join as voters and die never destroy the quorum of the three that stay. A waiting joiner is promoted once
+// they are removed.
+func TestShortLivedVotersDoNotDestroyTheQuorum(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		disks := onMemory(map[string]*clustertest.Disk{})
 		c := clustertest.New(t, 3, disks)
 		for range 5 {
 			n := c.Add(disks)
 			c.Wait("a joiner", n.Ready)
-			time.Sleep(time.Second) // virtual: time for its vote
+			time.Sleep(time.Second) // time for its promotion
 			n.Kill()
-			time.Sleep(time.Second) // and for it to be missed
+			time.Sleep(time.Second) // time for the leader to miss it
 			mustPropose(t, c.Nodes[0], create("after "+n.Name))
 		}
 		dead := c.Names()[3:]
@@ -301,9 +285,8 @@ func TestThrowAwayVoters(t *testing.T) {
 	})
 }
 
-// TestMembersChangeBetweenCutsAndKills (R21): one node is cut off, two are killed,
-// one of those is removed and comes back empty; all that was acknowledged is everywhere.
-func TestMembersChangeBetweenCutsAndKills(t *testing.T) {
+// One node is isolated and two are killed, one of which is removed and returns empty. No acknowledged change is lost.
+func TestReplacingNodesDuringFaultsLosesNoChange(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		disks := onMemory(map[string]*clustertest.Disk{})
@@ -342,9 +325,7 @@ func TestMembersChangeBetweenCutsAndKills(t *testing.T) {
 		}
 		for _, n := range c.Nodes {
 			v, err := n.Read(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			for _, name := range acknowledged {
 				if v.Graph.Topic(name) == nil {
 					t.Errorf("%s lacks topic %s", n.Name, name)

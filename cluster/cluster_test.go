@@ -15,6 +15,7 @@ import (
 
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/cluster/logstore"
 	"floe/fsm"
 	"floe/scripts/floetest/leftover"
 	"floe/scripts/floetest/needs"
@@ -29,16 +30,16 @@ func TestMain(m *testing.M) {
 // parallelTests holds each *testing.T on which bubble has called Parallel, which may be called only once.
 var parallelTests sync.Map
 
-// bubble runs a story in virtual time, in parallel with other tests.
-func bubble(t *testing.T, story func(t *testing.T)) {
+// bubble runs a test in virtual time, in parallel with other tests.
+func bubble(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	if _, again := parallelTests.LoadOrStore(t, true); !again {
 		t.Parallel()
 	}
 	virtual.Test(t, func(t *testing.T) {
-		// Virtual time in which memberlist's last probe ends; see TestMain.
+		// Let memberlist's last probe finish, or TestMain would report a leaked goroutine.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
-		story(t)
+		test(t)
 	})
 }
 
@@ -88,7 +89,7 @@ func waitBarrier(c *clustertest.Cluster, index uint64) {
 	})
 }
 
-func TestOneNode(t *testing.T) {
+func TestSingleNodeKeepsItsStateAcrossARestart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
 		n := c.Nodes[0]
@@ -110,7 +111,7 @@ func TestOneNode(t *testing.T) {
 	})
 }
 
-func TestThreeNodes(t *testing.T) {
+func TestEveryNodeAcceptsChangesAndReadsThem(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		for i, n := range c.Nodes {
@@ -122,9 +123,7 @@ func TestThreeNodes(t *testing.T) {
 		}
 		for _, n := range c.Nodes {
 			v, err := n.Read(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if got := v.Graph.Len(); got != 3 {
 				t.Errorf("%s reads %d topics, want 3", n.Name, got)
 			}
@@ -132,8 +131,7 @@ func TestThreeNodes(t *testing.T) {
 	})
 }
 
-// TestForwardedChangeIsFast: a follower learns of a commit at once, not with
-// the next heartbeat.
+// A follower learns of a commit at once, not with the next heartbeat.
 func TestForwardedChangeIsFast(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -143,14 +141,14 @@ func TestForwardedChangeIsFast(t *testing.T) {
 		for i := range changes {
 			mustPropose(t, f, create(fmt.Sprint(i)))
 		}
-		// Virtual time passes only where somebody waits for a timer.
+		// Virtual time passes only while every goroutine waits for a timer.
 		if took := time.Since(start); took > changes*30*time.Millisecond {
 			t.Errorf("%d changes through a follower took %v", changes, took)
 		}
 	})
 }
 
-func TestRefusalTravels(t *testing.T) {
+func TestStateRefusalReachesTheCallerOnEveryNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		mustPropose(t, c.Nodes[0], create("a"))
@@ -164,7 +162,7 @@ func TestRefusalTravels(t *testing.T) {
 	})
 }
 
-func TestNextChangeAfterLeaderDied(t *testing.T) {
+func TestChangeSucceedsSoonAfterTheLeaderDies(t *testing.T) {
 	for _, timing := range []cluster.Timing{cluster.LAN, cluster.Fast} {
 		bubble(t, func(t *testing.T) {
 			c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.Timing = timing })
@@ -182,8 +180,7 @@ func TestNextChangeAfterLeaderDied(t *testing.T) {
 	}
 }
 
-// TestChangesDuringElections: each change asked for is made once, whatever
-// the leader does meanwhile.
+// Each change is applied at most once while leaders are cut off and elected.
 func TestChangesDuringElections(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -212,11 +209,11 @@ func TestChangesDuringElections(t *testing.T) {
 			switch {
 			case o.err == nil:
 				made[o.name] = true
-			case errors.As(o.err, &u): // an election that took very long
+			case errors.As(o.err, &u): // an election took very long
 				doubtful++
-			case errors.As(o.err, new(*cluster.NoQuorum)): // the other workers have finished, so nobody healed the cut
+			case errors.As(o.err, new(*cluster.NoQuorum)): // the other workers have finished, so the cut was never healed
 			default:
-				t.Errorf("topic %s: %v", o.name, o.err) // made twice would be a refusal
+				t.Errorf("topic %s: %v", o.name, o.err) // a change that is applied twice would be refused
 			}
 			if got%30 == 10 {
 				isolateLeader(c)
@@ -228,9 +225,7 @@ func TestChangesDuringElections(t *testing.T) {
 		c.Network.HealAll()
 		c.WaitReady()
 		view, err := c.Nodes[0].Read(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for name := range made {
 			if view.Graph.Topic(name) == nil {
 				t.Errorf("topic %s was acknowledged and is not there", name)
@@ -257,7 +252,7 @@ func isolateLeader(c *clustertest.Cluster) {
 	}
 }
 
-// U01: who can be reached, how many it takes, who led last; see TestNoQuorumText.
+// Without a quorum, reads and changes fail in time, with the number of reachable voters and the last leader.
 func TestNoQuorum(t *testing.T) {
 	for _, timing := range []cluster.Timing{cluster.LAN, cluster.WAN} {
 		bubble(t, func(t *testing.T) {
@@ -298,9 +293,8 @@ func TestNoQuorum(t *testing.T) {
 	}
 }
 
-// TestUnknown (R08): a change handed to a leader that is cut off at once is called
-// unknown, within the limit.
-func TestUnknown(t *testing.T) {
+// A change whose leader is isolated right after accepting it has an unknown outcome, which is reported in time.
+func TestChangeAtAnIsolatedLeaderHasUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader := c.Leader()
@@ -317,9 +311,9 @@ func TestUnknown(t *testing.T) {
 	})
 }
 
-// The error names the attempt that left the outcome in doubt. That later ones were never
-// sent would suggest that nothing has happened.
-func TestUnknownNamesItsCause(t *testing.T) {
+// The error names the attempt that left the outcome in doubt. Naming a later one, which was never sent, would suggest
+// that nothing happened.
+func TestUnknownOutcomeNamesTheAttemptInDoubt(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		leader, follower := c.Leader(), c.Follower()
@@ -336,18 +330,14 @@ func TestUnknownNamesItsCause(t *testing.T) {
 	})
 }
 
-// TestReadSeesOthersChanges: a read on any node has what was acknowledged on
-// any other before.
-func TestReadSeesOthersChanges(t *testing.T) {
+func TestReadSeesChangesMadeThroughOtherNodes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		for i := range 30 {
 			name := fmt.Sprint(i)
 			mustPropose(t, c.Nodes[i%3], create(name))
 			v, err := c.Nodes[(i+1)%3].Read(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if v.Graph.Topic(name) == nil {
 				t.Fatalf("read misses %s", name)
 			}
@@ -355,9 +345,8 @@ func TestReadSeesOthersChanges(t *testing.T) {
 	})
 }
 
-// TestGroupCommit: changes in flight share their way to the disk. In a
-// bubble only the number of entries per append can tell; see BenchmarkPropose.
-func TestManyInFlight(t *testing.T) {
+// See BenchmarkPropose for the throughput of concurrent changes.
+func TestConcurrentProposalsAllSucceed(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
 		errs := make(chan error)
@@ -375,4 +364,56 @@ func TestManyInFlight(t *testing.T) {
 		}
 		waitTopics(c, changes)
 	})
+}
+
+// must fails the test if err is not nil.
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// waitFor waits until a condition holds.
+func waitFor(c *clustertest.Cluster, what string, holds func() bool) {
+	c.T.Helper()
+	c.Wait(what, func() error {
+		if !holds() {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+}
+
+// waitRemoved waits until a node has learned of its removal.
+func waitRemoved(c *clustertest.Cluster, n *clustertest.Node) {
+	c.T.Helper()
+	waitFor(c, n.Name+" to learn of its removal", func() bool { return n.Identity().State == logstore.Removed })
+}
+
+// waitNoProblems waits until the status of none of the nodes has a problem.
+func waitNoProblems(c *clustertest.Cluster, nodes ...*clustertest.Node) {
+	c.T.Helper()
+	c.Wait("no problems", func() error {
+		for _, n := range nodes {
+			if p := n.Status(c.T.Context()).Problems; len(p) > 0 || n.Figures().Differs {
+				return fmt.Errorf("%s: %q", n.Name, p)
+			}
+		}
+		return nil
+	})
+}
+
+// createTopics creates topics with the names 0 to count-1.
+func createTopics(t *testing.T, n *clustertest.Node, count int) {
+	t.Helper()
+	for i := range count {
+		mustPropose(t, n, create(fmt.Sprint(i)))
+	}
+}
+
+func startAll(nodes ...*clustertest.Node) {
+	for _, n := range nodes {
+		n.Start()
+	}
 }

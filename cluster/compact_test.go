@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/fsm"
@@ -31,9 +32,7 @@ func TestLogIsLimitedInBytes(t *testing.T) {
 		c.Stop()
 		for _, n := range c.Nodes {
 			store, err := logstore.Open(n.Config.DataDir, logstore.Config{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			last, err := store.LastIndex()
 			bytes := 0
 			for i := range last {
@@ -52,7 +51,7 @@ func TestLogIsLimitedInBytes(t *testing.T) {
 }
 
 // The log has taken all space down to the reserve, and only a snapshot can free it.
-func TestLogThatFilledTheDiskIsCut(t *testing.T) {
+func TestLogThatFilledTheDiskIsCompacted(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 1)
 		n := c.Nodes[0]
@@ -68,5 +67,45 @@ func TestLogThatFilledTheDiskIsCut(t *testing.T) {
 		if n.Figures().SnapshotIndex == 0 {
 			t.Error("no snapshot")
 		}
+	})
+}
+
+// Only the node whose threshold is lowered takes a snapshot.
+func TestThresholdChangesWhileTheNodeRuns(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.SnapshotInterval = 100 * time.Millisecond })
+		createTopics(t, c.Nodes[0], 20)
+		time.Sleep(10 * time.Second) // the threshold is checked many times
+		for _, n := range c.Nodes {
+			if at := n.Figures().SnapshotIndex; at != 0 {
+				t.Fatalf("%s has a snapshot at %d, and the threshold is %d", n.Name, at, cluster.DefaultSnapshotThreshold)
+			}
+		}
+		changed, other := c.Leader(), c.Follower()
+		must(t, changed.SetSnapshotThreshold(5))
+		waitFor(c, "a snapshot", func() bool { return changed.Figures().SnapshotIndex != 0 })
+		if at := other.Figures().SnapshotIndex; at != 0 {
+			t.Errorf("%s has a snapshot at %d, although its threshold is unchanged", other.Name, at)
+		}
+		waitTopics(c, 20)
+	})
+}
+
+// No node runs long enough for Raft to check the threshold, yet each takes a snapshot.
+func TestLogOfANodeThatRestartsOftenStaysShort(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval = 40, time.Hour })
+		createTopics(t, c.Nodes[0], 50)
+		waitTopics(c, 50)
+		for _, n := range c.Nodes {
+			if at := n.Figures().SnapshotIndex; at != 0 {
+				t.Fatalf("%s has a snapshot at %d before its restart", n.Name, at)
+			}
+			n.Stop()
+			n.Start()
+			c.WaitReady()
+			waitFor(c, "a snapshot of "+n.Name, func() bool { return n.Figures().SnapshotIndex != 0 })
+		}
+		waitTopics(c, 50)
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-func TestFollowerCutOffFromTheLeaderAlone(t *testing.T) {
+func TestFollowerCutOffFromTheLeaderRelaysGraphChanges(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		leader, cut := c.Leader(), c.Follower()
@@ -43,7 +43,7 @@ func TestFollowerCutOffFromTheLeaderAlone(t *testing.T) {
 	})
 }
 
-func TestFollowerThatCannotConnectToTheLeader(t *testing.T) {
+func TestFollowerThatCannotDialTheLeaderUsesADetour(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		cut := c.Follower()
@@ -92,7 +92,7 @@ func TestBadDiskFailsNoClient(t *testing.T) {
 	}
 }
 
-// wantOneLeader checks that no node's status denies the leader or shows another.
+// wantOneLeader checks that every node's status shows the actual leader and no other.
 func wantOneLeader(t *testing.T, c *clustertest.Cluster) {
 	t.Helper()
 	leader := c.Leader()
@@ -112,9 +112,7 @@ func wantOneLeader(t *testing.T, c *clustertest.Cluster) {
 func TestDrainedNodeIsNotReady(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		n := clustertest.New(t, 3).Follower()
-		if err := n.Drain(t.Context(), false, "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Drain(t.Context(), false, "test"))
 		if err := n.Ready(); fmt.Sprint(err) != "draining" {
 			t.Errorf("after drain: %v", err)
 		}
@@ -124,7 +122,7 @@ func TestDrainedNodeIsNotReady(t *testing.T) {
 	})
 }
 
-func TestDecisionOfAFormerLeaderIsNotForwarded(t *testing.T) {
+func TestProposeInTermFailsAfterTheTermEnds(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		first := c.Leader()
@@ -133,9 +131,7 @@ func TestDecisionOfAFormerLeaderIsNotForwarded(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, when := range []string{"as a follower", "in a later term"} {
-			if err := first.Transfer(t.Context(), "", "test"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, first.Transfer(t.Context(), "", "test"))
 			c.Leader()
 			if _, err := first.ProposeInTerm(t.Context(), term, create(when), "test"); err == nil {
 				t.Errorf("accepted %s", when)
@@ -144,7 +140,7 @@ func TestDecisionOfAFormerLeaderIsNotForwarded(t *testing.T) {
 	})
 }
 
-func TestLargeChangeGetsTimeForItsBytes(t *testing.T) {
+func TestLargeChangeGetsALongerDeadline(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3, func(cfg *cluster.Config) { cfg.DiskStall = time.Minute })
 		time.Sleep(5 * time.Second)

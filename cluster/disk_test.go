@@ -19,10 +19,10 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// disk is what a test does to the disk of a node.
+// disk injects faults into a node's log store.
 type disk struct {
-	fails atomic.Pointer[error]         // the result of all operations
-	hangs atomic.Pointer[chan struct{}] // they hang until it is closed
+	fails atomic.Pointer[error]         // if set, the result of all operations
+	hangs atomic.Pointer[chan struct{}] // if set, operations block until it is closed
 	slow  atomic.Int64                  // nanoseconds that each write takes
 	calls atomic.Int64
 }
@@ -43,7 +43,7 @@ func (d *disk) hook(op string) error {
 
 func (d *disk) fail(err error) { d.fails.Store(&err) }
 
-// hang lasts until release, or the end of the test.
+// hang blocks all operations until release is called or the test ends.
 func (d *disk) hang(t *testing.T) (release func()) {
 	ch := make(chan struct{})
 	d.hangs.Store(&ch)
@@ -52,7 +52,7 @@ func (d *disk) hang(t *testing.T) (release func()) {
 	return release
 }
 
-// faultyCluster is a cluster of voters on disks that the test holds.
+// faultyCluster returns a cluster of voters and their disks.
 func faultyCluster(t *testing.T, size int, change ...func(*cluster.Config)) (*clustertest.Cluster, map[string]*disk) {
 	t.Helper()
 	c := clustertest.Empty(t)
@@ -68,7 +68,7 @@ func faultyCluster(t *testing.T, size int, change ...func(*cluster.Config)) (*cl
 	return c, disks
 }
 
-// waitProblem waits until a node says that among its problems.
+// waitProblem waits until one of a node's problems contains text.
 func waitProblem(c *clustertest.Cluster, n *clustertest.Node, text string) {
 	c.T.Helper()
 	began := time.Now()
@@ -82,7 +82,7 @@ func waitProblem(c *clustertest.Cluster, n *clustertest.Node, text string) {
 	})
 }
 
-// waitOtherLeader waits until the nodes agree on a leader that is not n.
+// waitOtherLeader waits until a node other than n leads.
 func waitOtherLeader(c *clustertest.Cluster, n *clustertest.Node) *clustertest.Node {
 	c.T.Helper()
 	var leader *clustertest.Node
@@ -98,9 +98,8 @@ func waitOtherLeader(c *clustertest.Cluster, n *clustertest.Node) *clustertest.N
 	return leader
 }
 
-// TestDiskFails: the others go on, and the node serves its last View, says
-// what is wrong, and never touches its disk again.
-func TestDiskFails(t *testing.T) {
+// The other nodes continue. The failed node serves its last View, reports the problem, and never uses its disk again.
+func TestNodeWithAFailedDiskServesItsLastView(t *testing.T) {
 	needs.Time(t)
 	for _, role := range []string{"leader", "follower"} {
 		bubble(t, func(t *testing.T) {
@@ -123,15 +122,13 @@ func TestDiskFails(t *testing.T) {
 			if !errors.As(err, &q) {
 				t.Errorf("change through it: %v", err)
 			}
-			disks[broken.Name].fails.Store(nil) // it would work again
+			disks[broken.Name].fails.Store(nil) // the disk works again
 			calls, vote := disks[broken.Name].calls.Load(), broken.Identity().VoteTerm
 			mustPropose(t, other, create("d"))
 			if role == "follower" {
-				if err := c.Leader().Transfer(t.Context(), "", "test"); err != nil {
-					t.Fatal(err)
-				}
+				must(t, c.Leader().Transfer(t.Context(), "", "test"))
 			}
-			time.Sleep(time.Minute) // of virtual time
+			time.Sleep(time.Minute)
 			if got := disks[broken.Name].calls.Load(); got != calls || broken.Identity().VoteTerm != vote || broken.Ready() == nil {
 				t.Errorf("%s: after the failure: %d operations, vote in term %d", role, got-calls, broken.Identity().VoteTerm)
 			}
@@ -146,8 +143,7 @@ func TestDiskFails(t *testing.T) {
 	}
 }
 
-// TestExitOnDiskError: a node told so ends, with the error of the storage.
-func TestExitOnDiskError(t *testing.T) {
+func TestRunFailsOnDiskErrorIfConfigured(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3, func(cfg *cluster.Config) { cfg.ExitOnDiskError = true })
 		leader := c.Leader()
@@ -160,15 +156,14 @@ func TestExitOnDiskError(t *testing.T) {
 	})
 }
 
-// TestDiskHangsOnLeader: others elect and go on, while the disk of the leader
-// gives no answer, and it comes back when the disk does.
-func TestDiskHangsOnLeader(t *testing.T) {
+// The other nodes elect a leader while the old one's disk hangs, and it rejoins them when the disk responds.
+func TestLeaderStepsDownWhenItsDiskHangs(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		leader := c.Leader()
 		release := disks[leader.Name].hang(t)
 		started := time.Now()
-		go leader.Propose(t.Context(), create("stuck"), "test") // has something to write
+		go leader.Propose(t.Context(), create("stuck"), "test") // gives it something to write
 		next := waitOtherLeader(c, leader)
 		took := time.Since(started)
 		t.Logf("another leader after %v", took)
@@ -176,24 +171,19 @@ func TestDiskHangsOnLeader(t *testing.T) {
 			t.Errorf("another leader after %v", took)
 		}
 		if leader.IsLeader() || leader.LeaderID() == leader.Name {
-			t.Error("the node that is silent calls itself the leader")
+			t.Error("the isolated node still names itself as the leader")
 		}
 		mustPropose(t, next, create("a"))
 		waitProblem(c, leader, "hangs")
 		release()
 		c.WaitReady()
-		c.Wait("no problem", func() error {
-			if p := leader.Status(t.Context()).Problems; len(p) > 0 {
-				return errors.New(strings.Join(p, "\n"))
-			}
-			return nil
-		})
+		waitNoProblems(c, leader)
 		mustPropose(t, leader, create("b"))
 	})
 }
 
 // A leader that stepped down because its disk hung does not do so again for ten minutes.
-func TestDiskHangsOnLeaderTwice(t *testing.T) {
+func TestLeaderStepsDownForItsDiskOnceInTenMinutes(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		// WAN timing sends fewer heartbeats, which makes the idle minutes cheaper.
@@ -207,29 +197,26 @@ func TestDiskHangsOnLeaderTwice(t *testing.T) {
 		c.WaitReady()
 		mustPropose(t, leader, create("b"))
 
-		if err := c.Leader().Transfer(t.Context(), leader.Name, "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Leader().Transfer(t.Context(), leader.Name, "test"))
 		c.WaitReady()
 		release = disks[leader.Name].hang(t)
 		go leader.Propose(t.Context(), create("again"), "test")
-		time.Sleep(giveUpAgain / 2) // of virtual time
+		time.Sleep(stepDownInterval / 2)
 		if leader.LeaderID() != leader.Name {
 			t.Error("gave up again within ten minutes")
 		}
 		waitProblem(c, leader, "hangs")
-		time.Sleep(giveUpAgain / 2)
+		time.Sleep(stepDownInterval / 2)
 		waitOtherLeader(c, leader)
 		release()
 		c.WaitReady()
 	})
 }
 
-const giveUpAgain = 10 * time.Minute
+const stepDownInterval = 10 * time.Minute
 
-// TestDiskHangsOnFollower: it confirms nothing and votes for nobody until its
-// disk answers.
-func TestDiskHangsOnFollower(t *testing.T) {
+// A follower whose disk hangs neither confirms the leader nor votes.
+func TestFollowerWithAHangingDiskDoesNotCountForQuorum(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
@@ -238,10 +225,10 @@ func TestDiskHangsOnFollower(t *testing.T) {
 		release := disks[f.Name].hang(t)
 		mustPropose(t, leader, create("a"))
 		waitProblem(c, f, "hangs")
-		third.Kill() // the one that is left must not get its vote
+		third.Kill() // the leader now depends on f
 		time.Sleep(time.Minute)
 		if leader.IsLeader() {
-			t.Error("a follower whose disk hangs keeps a leader in office")
+			t.Error("a follower whose disk hangs keeps its leader in power")
 		}
 		release()
 		c.WaitReady()
@@ -249,8 +236,8 @@ func TestDiskHangsOnFollower(t *testing.T) {
 	})
 }
 
-// TestStopWhileDiskHangs: the end waits for --disk-stall and no longer.
-func TestStopWhileDiskHangs(t *testing.T) {
+// Run returns an error after --disk-stall instead of waiting for the disk.
+func TestStopDoesNotWaitForAHangingDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		leader := c.Leader()
@@ -260,7 +247,7 @@ func TestStopWhileDiskHangs(t *testing.T) {
 		began := time.Now()
 		leader.Stop()
 		if took := time.Since(began); took > 2*cluster.DefaultDiskStall {
-			t.Errorf("the end took %v", took)
+			t.Errorf("the stop took %v", took)
 		}
 		if err := leader.Err(); err == nil || !strings.Contains(err.Error(), leader.Config.DataDir) || !strings.Contains(err.Error(), "hangs") {
 			t.Errorf("got %v", err)
@@ -269,8 +256,8 @@ func TestStopWhileDiskHangs(t *testing.T) {
 	})
 }
 
-// TestSlowDiskCostsNoElection: pauses of 300 ms are no reason.
-func TestSlowDiskCostsNoElection(t *testing.T) {
+// Writes that take 300 ms cause no election.
+func TestSlowDiskCausesNoElection(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		term := c.Leader().Term()
@@ -289,14 +276,14 @@ func TestSlowDiskCostsNoElection(t *testing.T) {
 	})
 }
 
-// room is the free space that a test gives a node.
+// room is the simulated free space of a node.
 type room struct{ free atomic.Uint64 }
 
 const plenty = 1 << 30
 
 func (r *room) look(string) (free, size uint64, err error) { return r.free.Load(), 64 * plenty, nil }
 
-// roomyCluster is a cluster of voters whose free space the test sets.
+// roomyCluster returns a cluster of voters and their simulated free space.
 func roomyCluster(t *testing.T, size int, change ...func(*cluster.Config)) (*clustertest.Cluster, map[string]*room) {
 	t.Helper()
 	rooms := map[string]*room{}
@@ -309,9 +296,8 @@ func roomyCluster(t *testing.T, size int, change ...func(*cluster.Config)) (*clu
 	return c, rooms
 }
 
-// TestDiskFull: a leader without room hands over, and may be asked for changes
-// through all of it; it takes its part again by itself.
-func TestDiskFull(t *testing.T) {
+// A leader whose disk is full hands over, refuses changes, still votes, and recovers by itself when there is space.
+func TestLeaderWithAFullDiskHandsOverAndRecovers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
 		full := c.Leader()
@@ -321,29 +307,28 @@ func TestDiskFull(t *testing.T) {
 		waitProblem(c, full, full.Config.DataDir)
 		mustPropose(t, next, create("a"))
 		if got := full.View().Graph.Topic("a"); got != nil {
-			t.Error("a node without room took an entry")
+			t.Error("the full node accepted an entry")
 		}
 		wantNoSpace(t, full, true, "node "+full.Name, full.Config.DataDir, "this node accepts changes again; until then use another node")
 		waitProblem(c, full, "until then use another node")
 		var refusal *cluster.Refused
 		if _, err := full.Read(t.Context()); !errors.As(err, &refusal) || refusal.Code != cluster.CodeNoSpace || !refusal.Elsewhere {
-			t.Errorf("a read of what it lacks: %v", err)
+			t.Errorf("read on the full node: %v", err)
 		}
 		if err := next.Transfer(t.Context(), without(without(c.Nodes, full), next)[0].Name, "test"); err != nil {
-			t.Errorf("its vote is missing: %v", err)
+			t.Errorf("transfer, which needs the full node to vote: %v", err)
 		}
 		rooms[full.Name].free.Store(plenty)
 		waitTopics(c, 1)
 		c.WaitReady()
 		mustPropose(t, full, create("b"))
 		if f := full.Figures(); f.Failed || f.Full || f.Free != plenty || f.Reserve != 16<<20 {
-			t.Errorf("figures %+v", f)
+			t.Errorf("metrics = %+v", f)
 		}
 	})
 }
 
-// wantNoSpace proposes and wants the refusal, and that it tells whether
-// another node may be asked.
+// wantNoSpace checks that a change is refused for lack of space, with the given Elsewhere and words.
 func wantNoSpace(t *testing.T, n *clustertest.Node, elsewhere bool, words ...string) {
 	t.Helper()
 	started := time.Now()
@@ -365,9 +350,8 @@ func wantNoSpace(t *testing.T, n *clustertest.Node, elsewhere bool, words ...str
 	}
 }
 
-// TestAllDisksFull: changes are refused with the reason and the place, nothing
-// is left of them, and they are taken again when there is space.
-func TestAllDisksFull(t *testing.T) {
+// Changes are refused with the reason and the directory, leave no trace, and are accepted again when there is space.
+func TestChangesAreRefusedWhileAllDisksAreFull(t *testing.T) {
 	needs.Time(t)
 	for _, size := range []int{1, 3} {
 		bubble(t, func(t *testing.T) {
@@ -399,9 +383,8 @@ func TestAllDisksFull(t *testing.T) {
 	}
 }
 
-// TestNoSpaceAfterAnAnswerThatWasLost: a change that may have been made is not
-// refused for want of space: nobody knows.
-func TestNoSpaceAfterAnAnswerThatWasLost(t *testing.T) {
+// If the first attempt may have succeeded, a retry that finds no space reports an unknown outcome, not a refusal.
+func TestNoSpaceAfterALostResponseIsAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		slow := atomic.Bool{}
 		c, rooms := roomyCluster(t, 3, func(cfg *cluster.Config) {
@@ -413,21 +396,16 @@ func TestNoSpaceAfterAnAnswerThatWasLost(t *testing.T) {
 			}}
 			cfg.Backend = disk.Open
 		})
-		leader, asker := c.Leader(), c.Follower()
+		leader, caller := c.Leader(), c.Follower()
 		slow.Store(true)
 		done := make(chan error, 1)
 		go func() {
-			_, err := asker.Propose(t.Context(), create("a"), "test")
+			_, err := caller.Propose(t.Context(), create("a"), "test")
 			done <- err
 		}()
-		time.Sleep(100 * time.Millisecond) // it is on its way to the disks
-		c.Network.Isolate(asker.Name, leader.Name)
-		c.Wait("the change", func() error {
-			if leader.View().Graph.Topic("a") == nil {
-				return errors.New("not made")
-			}
-			return nil
-		})
+		time.Sleep(100 * time.Millisecond) // the entry is being written
+		c.Network.Isolate(caller.Name, leader.Name)
+		waitFor(c, "the change", func() bool { return leader.View().Graph.Topic("a") != nil })
 		for _, r := range rooms {
 			r.free.Store(0)
 		}
@@ -441,9 +419,8 @@ func TestNoSpaceAfterAnAnswerThatWasLost(t *testing.T) {
 	})
 }
 
-// TestFollowersFull: a leader whose followers have no room refuses what it
-// could not have committed.
-func TestFollowersFull(t *testing.T) {
+// A leader whose followers are full refuses changes that it could not commit.
+func TestLeaderRefusesChangesWhileFollowersAreFull(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
 		leader := c.Leader()
@@ -467,9 +444,8 @@ func TestFollowersFull(t *testing.T) {
 	})
 }
 
-// TestStartFindsNoSpace: a node whose directory is on a full file system says
-// what to do; one that has data there is not told to leave it.
-func TestStartFindsNoSpace(t *testing.T) {
+// The error of a start on a full file system gives a remedy. It suggests another directory only to a node without data.
+func TestStartOnAFullDiskGivesARemedy(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
 		full := func(path string) (logstore.Backend, error) {
@@ -484,15 +460,14 @@ func TestStartFindsNoSpace(t *testing.T) {
 				t.Fatalf("got %v", err)
 			}
 			if strings.Contains(err.Error(), "--data") != other {
-				t.Errorf("another directory is advised, or not: %v", err)
+				t.Errorf("error = %v, want advice on --data: %v", err, other)
 			}
 		}
 	})
 }
 
-// TestWriteFindsNoSpace: where the disk fills up faster than anybody looks,
-// the storage is opened anew when there is space, without a restart.
-func TestWriteFindsNoSpace(t *testing.T) {
+// If the disk fills up between two measurements, the write fails, and the node reopens its storage when there is space.
+func TestStorageReopensAfterAWriteFindsNoSpace(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
 		for _, full := range []*clustertest.Node{c.Leader(), c.Follower()} {
@@ -500,12 +475,7 @@ func TestWriteFindsNoSpace(t *testing.T) {
 			d.fail(fmt.Errorf("raft.db: %w", &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}))
 			other := without(c.Nodes, full)[0]
 			mustPropose(t, other, create("a"+full.Name))
-			c.Wait("out of service", func() error {
-				if !full.Figures().Failed {
-					return errors.New("in service")
-				}
-				return nil
-			})
+			waitFor(c, "out of service", func() bool { return full.Figures().Failed })
 			d.fails.Store(nil)
 			c.WaitReady()
 			mustPropose(t, full, create("b"+full.Name))

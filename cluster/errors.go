@@ -54,8 +54,8 @@ func (e *NoQuorum) detail() string {
 	return text
 }
 
-// Unknown means that a change was submitted to Raft and its outcome is unknown: it may have taken effect, or may yet. It
-// does not unwrap, because a cause such as [NoQuorum] would be mistaken for a definite failure.
+// Unknown means that a change was submitted to Raft and its outcome is unknown: it may have taken effect, or may yet.
+// It does not unwrap, because a cause such as [NoQuorum] would be mistaken for a definite failure.
 type Unknown struct{ Cause error }
 
 // Error returns one human-readable line.
@@ -244,8 +244,8 @@ func joinError(address string, err error) error {
 	return &Unreachable{Address: address, Cause: err}
 }
 
-// publicError converts the errors of package rpc, which cannot import this package, into *Refused and *Unknown. Exported
-// methods pass the errors of internal packages through it.
+// publicError converts the errors of package rpc, which cannot import this package, into *Refused and *Unknown.
+// Exported methods pass the errors of internal packages through it.
 func publicError(err error) error {
 	switch e := err.(type) {
 	case nil:

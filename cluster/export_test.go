@@ -12,8 +12,7 @@ import (
 	"floe/fsm"
 )
 
-// Corrupt has a node's state differ from now on: it applies what no other
-// applies, at an index that it has already. Nothing else may be under way.
+// Corrupt makes a node's state diverge by applying op locally, at its current index. No other change may be in flight.
 func (n *Node) Corrupt(op fsm.Op) error {
 	data, err := fsm.Command{Op: op}.Encode()
 	if err != nil {
@@ -24,27 +23,25 @@ func (n *Node) Corrupt(op fsm.Op) error {
 	return nil
 }
 
-// ApplyRaw has this leader log bytes that it would refuse to log.
+// ApplyRaw appends data to this leader's log without checking it.
 func (n *Node) ApplyRaw(data []byte) uint64 {
 	f := n.raft().Apply(data, 0)
 	_ = f.Error()
 	return f.Index()
 }
 
-// Pipeline has Raft's transport open a pipeline to another node.
+// Pipeline tries to open a Raft pipeline to another node.
 func (n *Node) Pipeline(id string) error {
 	_, err := n.raft().Gate.AppendEntriesPipeline(raft.ServerID(id), raft.ServerAddress(id))
 	return err
 }
 
-// Halt stops this node's state as a corrupt entry in its own log would. Nothing
-// else may be under way.
+// Halt stops this node's state as a corrupt entry in its log would. No other change may be in flight.
 func (n *Node) Halt() { n.state.Apply(&raft.Log{Index: n.View().Index + 1, Data: []byte("corrupt")}) }
 
-// Hello is what a node tells of itself.
 type Hello = discovery.Hello
 
-// RewriteHello changes this node's answers to hellos from now on.
+// RewriteHello changes this node's responses to hellos from now on.
 func (n *Node) RewriteHello(change func(*Hello)) {
 	n.HandleOpen("cluster.hello", rpc.JSON(func(ctx context.Context, caller string, from Hello) (Hello, error) {
 		info, err := n.peers.ServeHello(ctx, caller, from)
@@ -59,7 +56,7 @@ func (n *Node) RaftAddress(id string) string {
 	return string(address)
 }
 
-// FailJoinsLate has this node carry out each join, and report a failure a second later.
+// FailJoinsLate makes this node carry out each join, but report a failure a second later.
 func (n *Node) FailJoinsLate() {
 	n.HandleOpen("cluster.join", rpc.JSON(func(ctx context.Context, caller string, r membership.JoinRequest) (membership.JoinReply, error) {
 		reply, err := n.member.ServeJoin(ctx, caller, r)

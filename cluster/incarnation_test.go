@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +19,8 @@ func wantReplaced(t *testing.T, n *clustertest.Node) {
 	}
 }
 
-// replacements are the ways in which a stopped voter gets a new incarnation. Each leaves the old data directory as it is.
+// replacements are the ways in which a stopped voter gets a new incarnation. Each leaves the old data directory as it
+// is.
 var replacements = map[string]func(*testing.T, *clustertest.Cluster, *clustertest.Node){
 	"rejoin": func(*testing.T, *clustertest.Cluster, *clustertest.Node) {},
 	"remove and join": func(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
@@ -29,13 +31,11 @@ var replacements = map[string]func(*testing.T, *clustertest.Cluster, *clustertes
 	},
 	"leave and join": func(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 		copied := t.TempDir()
-		copyDir(t, copied, n.Config.DataDir)
+		must(t, os.CopyFS(copied, os.DirFS(n.Config.DataDir)))
 		n.Config.DataDir = copied
 		n.Start()
 		c.WaitReady()
-		if err := n.Leave(t.Context(), "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Leave(t.Context(), "test"))
 		n.Stop()
 		n.Config.Rejoin = false
 	},
@@ -68,7 +68,8 @@ func TestReplacedDataDirectoryStopsAndLosesNoChange(t *testing.T) {
 				replaced.Start()
 				stale.Start()
 				wantReplaced(t, replaced)
-				if time.Sleep(5 * time.Second); stale.LeaderID() != "" {
+				time.Sleep(5 * time.Second)
+				if stale.LeaderID() != "" {
 					t.Fatalf("%s leads without the change", stale.LeaderID())
 				}
 				leader.Start()
@@ -81,8 +82,8 @@ func TestReplacedDataDirectoryStopsAndLosesNoChange(t *testing.T) {
 	}
 }
 
-// The replaced node never learns of its successor here, and poses as that in its answers to hellos. Only the check on
-// Raft's connections is left.
+// Here the replaced node never learns of its successor, and poses as it in hellos. Only the labels on Raft's
+// connections keep it out.
 func TestReplacedIncarnationGivesNoVote(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := pods(t, 3)
@@ -94,7 +95,8 @@ func TestReplacedIncarnationGivesNoVote(t *testing.T) {
 		stale.RewriteHello(func(h *cluster.Hello) { h.Admitted = 0 })
 		replaced.RewriteHello(func(h *cluster.Hello) { h.Incarnation = successor.Incarnation })
 		c.Network.HealAll()
-		if time.Sleep(10 * time.Second); stale.LeaderID() != "" || !replaced.Running() {
+		time.Sleep(10 * time.Second)
+		if stale.LeaderID() != "" || !replaced.Running() {
 			t.Fatalf("leader %q, replaced node running: %t; want no leader, and the node running", stale.LeaderID(), replaced.Running())
 		}
 		leader.Start()
@@ -132,7 +134,8 @@ func TestReplacedProcessStopsWhenItWakesUp(t *testing.T) {
 				}
 				c.Network.HealAll()
 				wantReplaced(t, frozen)
-				if time.Sleep(10 * time.Second); !successor.Running() {
+				time.Sleep(10 * time.Second)
+				if !successor.Running() {
 					t.Fatalf("the successor ended: %v", successor.Err())
 				}
 				mustPropose(t, successor, create("after"))
@@ -144,13 +147,7 @@ func TestReplacedProcessStopsWhenItWakesUp(t *testing.T) {
 func TestUpgradeFencesEveryVoter(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
-		c := planFounders(t)
-		old := c.Nodes[2]
-		old.Start()
-		old.RewriteHello(func(h *cluster.Hello) { h.Supports = 4 })
-		c.Nodes[1].Start()
-		c.Nodes[0].Start()
-		c.WaitVoters(3)
+		c, old := bootstrapWithOldVoter(t, 4)
 		wantAddresses := func(address func(*clustertest.Node) string) {
 			t.Helper()
 			time.Sleep(5 * time.Second)
@@ -171,9 +168,7 @@ func TestDirectoryThatLeftStopsInsteadOfRejoiningItsSuccessor(t *testing.T) {
 		c := pods(t, 3)
 		n := c.Follower()
 		first, identity := n.Config.DataDir, n.Identity()
-		if err := n.Leave(t.Context(), "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Leave(t.Context(), "test"))
 		loseVolumes(t, n)
 		waitRejoined(c, n, identity)
 		n.Stop()
@@ -183,8 +178,8 @@ func TestDirectoryThatLeftStopsInsteadOfRejoiningItsSuccessor(t *testing.T) {
 	})
 }
 
-// Two empty nodes with one id can both be given an incarnation, and the one with the lower may win.
-func TestHelloOfAJoinerThatLostTheRaceChangesNoAddress(t *testing.T) {
+// Two empty nodes with the same id can both be issued an incarnation, and the lower one may win.
+func TestHelloFromAJoinerThatLostTheRaceIsIgnored(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		leader, winner := c.Leader(), c.Follower()

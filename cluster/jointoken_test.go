@@ -15,9 +15,8 @@ func joinToken(c *clustertest.Cluster, secret string) {
 		Name: secret, Hash: fsm.HashToken(secret), Made: time.Now().UnixNano(), Ends: time.Now().Add(time.Hour).UnixNano()}})
 }
 
-// A token is for one node, also where two show it at once. Where the founder
-// takes nodes by tokens alone, one without stays out.
-func TestJoinTokenIsGoodOnce(t *testing.T) {
+// A token admits one node, even if two present it at once. With JoinByToken, a node without a token stays out.
+func TestJoinTokenAdmitsOnlyOneNode(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		byToken := func(cfg *cluster.Config) { cfg.JoinByToken = true }
@@ -28,10 +27,8 @@ func TestJoinTokenIsGoodOnce(t *testing.T) {
 			return func(cfg *cluster.Config) { cfg.JoinByToken, cfg.JoinToken, cfg.Join = true, token, first }
 		}
 		two := []*clustertest.Node{c.Plan(with("one")), c.Plan(with("one")), c.Plan(with(""))}
-		for _, n := range two {
-			n.Start()
-		}
-		time.Sleep(time.Minute) // of the bubble: who is out goes on asking
+		startAll(two...)
+		time.Sleep(time.Minute) // the refused nodes keep retrying
 		if got := len(c.Nodes[0].View().Servers); got != 2 {
 			t.Fatalf("%d nodes, want 2", got)
 		}
@@ -51,8 +48,8 @@ func TestJoinTokenIsGoodOnce(t *testing.T) {
 	})
 }
 
-// Nodes that found a cluster together need no token, and one that comes later does.
-func TestFoundersNeedNoToken(t *testing.T) {
+// Nodes that bootstrap a cluster together need no token, but a later one does.
+func TestBootstrappingNodesNeedNoToken(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.Empty(t)

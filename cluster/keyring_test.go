@@ -23,8 +23,8 @@ func withKey(b byte) func(*cluster.Config) {
 	return func(cfg *cluster.Config) { cfg.GossipKey = bytes.Repeat([]byte{b}, 32) }
 }
 
-// allSeen waits until every node that runs hears that many by gossip.
-func allSeen(c *clustertest.Cluster, want int, nodes ...*clustertest.Node) {
+// waitGossipSees waits until each of the nodes considers that many nodes alive.
+func waitGossipSees(c *clustertest.Cluster, want int, nodes ...*clustertest.Node) {
 	c.T.Helper()
 	for range 600 {
 		all := true
@@ -42,15 +42,15 @@ func allSeen(c *clustertest.Cluster, want int, nodes ...*clustertest.Node) {
 	c.T.FailNow()
 }
 
-// The secret is changed under load, and no node is lost to another meanwhile;
-// what was changed lasts over restarts, and the old one is good for nothing.
-func TestGossipSecretsAreRotated(t *testing.T) {
+// The key is rotated under load, and no node seems dead meanwhile. The new key survives restarts, and the old one is
+// refused.
+func TestGossipKeyRotationKeepsAllNodesAlive(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, withKey('a'))
-		allSeen(c, 3, c.Nodes...)
+		waitGossipSees(c, 3, c.Nodes...)
 		done, lost := make(chan struct{}), make(chan string, 1)
-		go func() { // watches who is held to be alive
+		go func() { // reports any node that seems dead
 			defer close(lost)
 			for {
 				select {
@@ -95,29 +95,27 @@ func TestGossipSecretsAreRotated(t *testing.T) {
 			t.Errorf("keys %+v, silent %v", all, silent)
 		}
 		c.Nodes[2].Kill()
-		c.Nodes[2].Start() // with the first secret still in its configuration
+		c.Nodes[2].Start() // with the first key still in its configuration
 		c.WaitReady()
-		allSeen(c, 3, c.Nodes...)
+		waitGossipSees(c, 3, c.Nodes...)
 		info, err := os.Stat(filepath.Join(c.Nodes[2].Config.DataDir, "gossip-keys.json"))
 		if err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("%v, %v", info, err)
 		}
 		late := c.Add(withKey('a'))
-		wantCode(t, "with the old secret", late.Err(), cluster.CodeKeys)
+		wantCode(t, "with the old key", late.Err(), cluster.CodeKeys)
 		late.Config.GossipKey = bytes.Repeat([]byte{'b'}, 32)
 		late.Start()
 		c.WaitReady()
-		allSeen(c, 4, c.Nodes...)
+		waitGossipSees(c, 4, c.Nodes...)
 	})
 }
 
-// A node enters while the secrets are changed, with whichever of them it has.
-func TestJoinDuringRotation(t *testing.T) {
+// A node can join during a rotation with either key.
+func TestJoinDuringKeyRotationAcceptsEitherKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2, withKey('a'))
-		if err := c.Nodes[0].AddKey(t.Context(), bytes.Repeat([]byte{'b'}, 32)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Nodes[0].AddKey(t.Context(), bytes.Repeat([]byte{'b'}, 32)))
 		c.Add(withKey('a'))
 		c.Add(withKey('b'))
 		c.WaitReady()
@@ -125,9 +123,8 @@ func TestJoinDuringRotation(t *testing.T) {
 	})
 }
 
-// P04: who has no secret of the gossip, or a wrong one, never becomes a member,
-// changes nothing, and is told what is wrong; the log of the leader names it.
-func TestJoinNeedsASecret(t *testing.T) {
+// A node with no gossip key, or a wrong one, is refused with the reason and changes nothing. The leader logs it.
+func TestJoinWithoutASharedGossipKeyIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		log := &logText{}
 		c := clustertest.New(t, 3, withKey('a'), func(cfg *cluster.Config) { cfg.Log = hclog.New(&hclog.LoggerOptions{Output: log}) })
@@ -157,22 +154,21 @@ func TestJoinNeedsASecret(t *testing.T) {
 		}
 		c.Add(withKey('a'))
 		c.WaitReady()
-		allSeen(c, 4, c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[5])
+		waitGossipSees(c, 4, c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[5])
 
 		clear := clustertest.New(t, 1)
 		n := clear.Add(withKey('a'))
 		err := n.Err()
-		wantCode(t, "a secret where there is none", err, cluster.CodeKeys)
+		wantCode(t, "a key for an unencrypted cluster", err, cluster.CodeKeys)
 		if err != nil && !strings.Contains(err.Error(), "start it without --gossip-key-file") {
 			t.Error(err)
 		}
 	})
 }
 
-// P04: a member that comes back with another secret, or with none, stays a
-// member, as Raft goes on. Both sides name each other, in their problems and in
-// few lines of their logs, until it has the right one.
-func TestMemberWithAnotherSecret(t *testing.T) {
+// A member that restarts with another key, or none, stays a member, because Raft still works. Both sides report the
+// mismatch as a problem and in rate-limited log lines until it is fixed.
+func TestMemberWithAWrongGossipKeyIsReported(t *testing.T) {
 	needs.Time(t)
 	for name, change := range map[string]func(*cluster.Config){"another": withKey('b'), "none": func(cfg *cluster.Config) { cfg.GossipKey = nil }} {
 		bubble(t, func(t *testing.T) {
@@ -181,7 +177,7 @@ func TestMemberWithAnotherSecret(t *testing.T) {
 				logs[cfg.ID] = &logText{}
 				cfg.Log = hclog.New(&hclog.LoggerOptions{Output: logs[cfg.ID]})
 			})
-			allSeen(c, 3, c.Nodes...)
+			waitGossipSees(c, 3, c.Nodes...)
 			odd, other := c.Nodes[2], c.Nodes[0]
 			right := odd.Config
 			odd.Stop()
@@ -215,12 +211,12 @@ func TestMemberWithAnotherSecret(t *testing.T) {
 				}
 				return nil
 			})
-			allSeen(c, 3, c.Nodes...)
+			waitGossipSees(c, 3, c.Nodes...)
 		})
 	}
 }
 
-func TestRefusedChangesOfSecrets(t *testing.T) {
+func TestInvalidGossipKeyChangesAreRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2, withKey('a'))
 		n := c.Nodes[0]
@@ -230,9 +226,7 @@ func TestRefusedChangesOfSecrets(t *testing.T) {
 		wantCode(t, "remove unknown", n.RemoveKey(t.Context(), "0000"), cluster.CodeKeys)
 		wantCode(t, "remove the one in use", n.RemoveKey(t.Context(), first), cluster.CodeKeys)
 		for i := range byte(7) {
-			if err := n.AddKey(t.Context(), bytes.Repeat([]byte{'b' + i}, 16)); err != nil {
-				t.Fatal(err)
-			}
+			must(t, n.AddKey(t.Context(), bytes.Repeat([]byte{'b' + i}, 16)))
 		}
 		wantCode(t, "one more", n.AddKey(t.Context(), bytes.Repeat([]byte{'z'}, 16)), cluster.CodeKeys)
 		c.Nodes[1].Kill()

@@ -38,8 +38,8 @@ func (n *Node) Keys(ctx context.Context) (all []KeyUse, silent []string) {
 	return slices.SortedFunc(maps.Values(uses), byID), slices.Sorted(maps.Keys(failed))
 }
 
-// AddKey gives all nodes another gossip key, with which they decrypt but do not yet encrypt. All nodes must respond. After
-// an error only some nodes may have changed, and repeating the call completes the change.
+// AddKey gives all nodes another gossip key, with which they decrypt but do not yet encrypt. All nodes must respond.
+// After an error only some nodes may have changed, and repeating the call completes the change.
 func (n *Node) AddKey(ctx context.Context, key []byte) error {
 	return publicError(n.keys.Add(ctx, key))
 }

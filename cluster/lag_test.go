@@ -1,23 +1,26 @@
 package cluster_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"floe/cluster"
 	"floe/cluster/clustertest"
+	"floe/fsm"
 	"floe/scripts/floetest/needs"
 )
 
-// lagBound is how long a node may be behind once it reaches the leader again:
-// its own reconnecting and that of the leader included.
+// lagBound is how long a node may take to catch up after a cut is healed, including the time to reconnect.
 const lagBound = time.Second
 
-// TestCaughtUpSoonAfterACut: however long a node was cut off, it has all
-// changes soon after, in entries or as a snapshot; and as long as it lacks
-// what was made meanwhile it is not ready.
+// However long a node was isolated, it soon catches up, by entries or a snapshot, and is not ready until then.
 func TestCaughtUpSoonAfterACut(t *testing.T) {
 	needs.Time(t)
 	for name, threshold := range map[string]uint64{"entries": 0, "snapshot": 10} {
@@ -36,8 +39,7 @@ func TestCaughtUpSoonAfterACut(t *testing.T) {
 	}
 }
 
-// checkCut cuts a follower off while changes are made, and looks at what it
-// says and has afterwards.
+// checkCut isolates a follower while changes are made, and checks its readiness and state afterwards.
 func checkCut(t *testing.T, c *clustertest.Cluster, cut time.Duration) {
 	t.Helper()
 	leader, away := c.Leader(), c.Follower()
@@ -51,8 +53,8 @@ func checkCut(t *testing.T, c *clustertest.Cluster, cut time.Duration) {
 	c.Network.HealAll()
 	healed := time.Now()
 	has := func() bool { return away.View().Graph.Topic(last) != nil }
-	c.Wait("the node to have all", func() error {
-		// A cut that cost no election may not have been noticed yet.
+	c.Wait("the node to catch up", func() error {
+		// The follower may not have noticed a short cut.
 		if err := away.Ready(); err == nil && !has() && cut > lagBound {
 			t.Fatalf("after a cut of %v: ready %v after the cut, without what was made meanwhile", cut, time.Since(healed))
 		}
@@ -62,7 +64,7 @@ func checkCut(t *testing.T, c *clustertest.Cluster, cut time.Duration) {
 		return nil
 	})
 	if took := time.Since(healed); took > lagBound {
-		t.Errorf("after a cut of %v it took %v to have all", cut, took)
+		t.Errorf("after a cut of %v it took %v to catch up", cut, took)
 	}
 	c.WaitReady()
 	if took := time.Since(healed); took > 2*lagBound {
@@ -70,8 +72,7 @@ func checkCut(t *testing.T, c *clustertest.Cluster, cut time.Duration) {
 	}
 }
 
-// TestFollowerThatLacksChangesIsNotReady, for whatever reason: here it hears
-// its leader and takes no entries, as it has no room.
+// The follower hears its leader, but its full disk accepts no entries.
 func TestFollowerThatLacksChangesIsNotReady(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
@@ -79,13 +80,13 @@ func TestFollowerThatLacksChangesIsNotReady(t *testing.T) {
 		rooms[full.Name].free.Store(0)
 		waitProblem(c, full, "no space")
 		if err := full.Ready(); err != nil {
-			t.Errorf("not ready, and lacks nothing: %v", err)
+			t.Errorf("Ready = %v, want nil while it lacks nothing", err)
 		}
 		mustPropose(t, leader, create("a"))
 		time.Sleep(2 * time.Second)
 		for range 30 {
 			if err := full.Ready(); err == nil || !strings.Contains(err.Error(), "catching up with leader "+leader.Name+": it ") {
-				t.Fatalf("it lacks a change for long, and says: %v", err)
+				t.Fatalf("Ready = %v, want that it is catching up", err)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -98,5 +99,93 @@ func TestFollowerThatLacksChangesIsNotReady(t *testing.T) {
 		if took := time.Since(roomy); took > 2*lagBound {
 			t.Errorf("it took %v to catch up once there was room", took)
 		}
+	})
+}
+
+// stage appends count entries of a size, which stay in the state.
+func stage(t *testing.T, n *clustertest.Node, count, size int) {
+	t.Helper()
+	for i := range count {
+		mustPropose(t, n, fsm.StageRestore{Restore: 1, Part: i, Data: make([]byte, size)})
+	}
+}
+
+func TestFollowerCatchesUpOverASlowLink(t *testing.T) {
+	needs.Time(t)
+	const rate = 50_000
+	for name, tc := range map[string]struct {
+		count, size int
+		threshold   uint64
+	}{
+		"many entries":    {15, 100_000, 0},
+		"one large entry": {1, 1_500_000, 0},
+		"snapshot":        {15, 100_000, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c := clustertest.New(t, 3, func(cfg *cluster.Config) {
+					cfg.SnapshotThreshold, cfg.SnapshotInterval = tc.threshold, time.Second
+				})
+				leader, slow := c.Leader(), c.Follower()
+				_, term := leader.Reign()
+				slow.Stop()
+				stage(t, leader, tc.count, tc.size)
+				time.Sleep(3 * time.Second) // for the snapshot
+				mustPropose(t, leader, create("last"))
+				c.Network.Throttle(slow.Name, rate)
+				slow.Start()
+				time.Sleep(time.Duration(tc.count*tc.size) * time.Second / rate * 5 / 4)
+				if got, want := slow.View().Digest(), leader.View().Digest(); got != want {
+					t.Fatalf("at index %d of %d", slow.View().Index, leader.View().Index)
+				}
+				if _, now := leader.Reign(); now != term {
+					t.Errorf("term %d, was %d", now, term)
+				}
+			})
+		})
+	}
+}
+
+// A follower whose responses are lost repeatedly still catches up. Raft's pipeline, which could block forever and
+// bypasses the gate, is not used.
+func TestLostResponsesDoNotStallReplication(t *testing.T) {
+	needs.Time(t)
+	bubble(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, func(cfg *cluster.Config) {
+			disk := &clustertest.Disk{Delay: func() time.Duration { return 2 * time.Millisecond }}
+			cfg.Backend = disk.Open
+		})
+		leader, unheard := c.Leader(), c.Follower()
+		if err := leader.Pipeline(unheard.Name); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
+			t.Errorf("a pipeline: %v", err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var writers sync.WaitGroup
+		for writer := range 4 {
+			writers.Go(func() {
+				for i := 0; ctx.Err() == nil; i++ {
+					_, err := leader.Propose(ctx, create(fmt.Sprintf("w%d-%d", writer, i)), "test")
+					if err != nil && ctx.Err() == nil {
+						t.Errorf("a change while one follower is not heard: %v", err)
+					}
+					time.Sleep(40 * time.Millisecond)
+				}
+			})
+		}
+		for range 4 {
+			c.Network.LoseAnswers(leader.Name, unheard.Name)
+			lost := leader.View().Index
+			began := time.Now()
+			time.Sleep(2500 * time.Millisecond) // the request's timeout and the next attempt
+			if got := unheard.View().Index; got <= lost {
+				t.Fatalf("%v after an answer was lost %s is at %d; then the leader was at %d", time.Since(began), unheard.Name, got, lost)
+			}
+		}
+		cancel()
+		writers.Wait()
+		if got := c.Leader(); got != leader {
+			t.Errorf("%s leads", got.Name)
+		}
+		waitBarrier(c, mustPropose(t, leader, create("last")).Index)
 	})
 }

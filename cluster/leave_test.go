@@ -19,7 +19,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// wantCode checks a refusal; "" is success.
+// wantCode checks that err is a refusal with that code, or nil if code is "".
 func wantCode(t *testing.T, what string, err error, code string) {
 	t.Helper()
 	var r *cluster.Refused
@@ -31,7 +31,7 @@ func wantCode(t *testing.T, what string, err error, code string) {
 	}
 }
 
-func TestLeaveAndRejoin(t *testing.T) {
+func TestNodeCanLeaveAndJoinRepeatedly(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		rounds := soakSize(6, 20) // six rounds cover each role with and without a restart
@@ -83,7 +83,7 @@ func TestLeaveAndRejoin(t *testing.T) {
 	})
 }
 
-func TestLeaveRefusals(t *testing.T) {
+func TestLeaveIsRefusedOnTheLastNodeOrWithoutQuorum(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
 		wantCode(t, "last node", c.Nodes[0].Leave(t.Context(), "test"), cluster.CodeLastNode)
@@ -103,15 +103,13 @@ func TestLeaveRefusals(t *testing.T) {
 	})
 }
 
-// TestAllLeave: the last one stays, and starts again alone.
-func TestAllLeave(t *testing.T) {
+// The last node cannot leave, and can restart alone.
+func TestLastNodeRunsAloneAfterTheOthersLeave(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		mustPropose(t, c.Nodes[0], create("a"))
 		for _, n := range c.Nodes[:2] {
-			if err := n.Leave(t.Context(), "test"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, n.Leave(t.Context(), "test"))
 		}
 		last := c.Nodes[2]
 		c.Wait("the others to be gone", func() error {
@@ -135,7 +133,7 @@ func TestAllLeave(t *testing.T) {
 	})
 }
 
-func TestRemove(t *testing.T) {
+func TestRemovedNodesIdleWhetherOnlineOrOffline(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 4)
@@ -165,7 +163,7 @@ func TestRemove(t *testing.T) {
 		term := leader.Status(t.Context()).Term
 		online.Stop()
 		online.Restart(ask.Address)
-		time.Sleep(time.Minute) // of virtual time, in which it must not campaign
+		time.Sleep(time.Minute) // it must not campaign meanwhile
 		if got := online.Identity().State; got != logstore.Removed {
 			t.Errorf("after a restart: state %s", got)
 		}
@@ -182,13 +180,8 @@ func TestRemove(t *testing.T) {
 		_, err = ask.Remove(t.Context(), offline.Name, true, "test")
 		wantCode(t, "gone already", err, cluster.CodeUnknownNode)
 
-		offline.Start() // with its old data, and no list
-		c.Wait("the node removed while down to find out", func() error {
-			if got := offline.Identity().State; got != logstore.Removed {
-				return fmt.Errorf("state %s", got)
-			}
-			return nil
-		})
+		offline.Start() // with its old data and no join list
+		waitRemoved(c, offline)
 		wantCode(t, "join again", offline.Join(t.Context(), ask.Address, "test"), "")
 		c.Wait("the vote", func() error {
 			if got := ask.View().Voters(); got != 3 {
@@ -199,7 +192,7 @@ func TestRemove(t *testing.T) {
 	})
 }
 
-func TestRemoveQuorumAndForce(t *testing.T) {
+func TestForcedRemovalStillNeedsAQuorum(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		dead := c.Follower()
@@ -222,9 +215,8 @@ func TestRemoveQuorumAndForce(t *testing.T) {
 	})
 }
 
-// TestRemovedNameComesBackEmpty: after a forced removal the same id enters
-// with an empty directory, under a newer incarnation.
-func TestRemovedNameComesBackEmpty(t *testing.T) {
+// After a forced removal, the same id joins with an empty directory and a newer incarnation.
+func TestRemovedIDJoinsAgainWithANewIncarnation(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		n := c.Follower()
@@ -244,10 +236,10 @@ func TestRemovedNameComesBackEmpty(t *testing.T) {
 	})
 }
 
-func TestTransfer(t *testing.T) {
+func TestTransferMovesLeadershipOnlyToLiveVoters(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
-		nonVoter := c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true })
+		nonVoter := c.Add(withoutVote)
 		c.WaitReady()
 		leader := c.Leader()
 		for _, ask := range c.Nodes {
@@ -279,7 +271,6 @@ func TestTransfer(t *testing.T) {
 	})
 }
 
-// TestAliveFollowsGossip: a node that died is told from one that lives.
 func TestAliveFollowsGossip(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -300,7 +291,7 @@ func TestAliveFollowsGossip(t *testing.T) {
 	})
 }
 
-// wantAgreed looks at once whether all nodes know a leader.
+// wantAgreed checks, without waiting, that all nodes name the same leader.
 func wantAgreed(t *testing.T, c *clustertest.Cluster) {
 	t.Helper()
 	for _, n := range c.Nodes {
@@ -310,8 +301,8 @@ func wantAgreed(t *testing.T, c *clustertest.Cluster) {
 	}
 }
 
-// TestTransfersAtOnce: several who ask for the same at one moment get it; none hears that Raft is busy with another's.
-func TestTransfersAtOnce(t *testing.T) {
+// Concurrent transfers to the same node all succeed; none fails because Raft is busy with another.
+func TestConcurrentTransfersToOneNodeSucceed(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		for range 10 {
@@ -334,9 +325,9 @@ func TestTransfersAtOnce(t *testing.T) {
 	})
 }
 
-// TestTransferToOneThatIsBehind: who lacks more entries than it could soon have does not get the leadership, nor does
-// one that lacks fewer and takes none. Changes go on beside it and after it.
-func TestTransferToOneThatIsBehind(t *testing.T) {
+// A transfer is refused if the target lags too far, or lags a little and accepts no entries. Changes continue
+// meanwhile.
+func TestTransferToALaggingNodeIsRefused(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
@@ -354,7 +345,8 @@ func TestTransferToOneThatIsBehind(t *testing.T) {
 			t.Helper()
 			for _, ask := range []*clustertest.Node{leader, without(without(c.Nodes, leader), full)[0]} {
 				err := ask.Transfer(t.Context(), full.Name, "test")
-				if wantCode(t, "through "+ask.Name, err, cluster.CodeLagging); err == nil || !strings.Contains(err.Error(), text) {
+				wantCode(t, "through "+ask.Name, err, cluster.CodeLagging)
+				if err == nil || !strings.Contains(err.Error(), text) {
 					t.Errorf("refused for another reason: %v", err)
 				}
 				mustPropose(t, ask, create(fmt.Sprint(topics)))
@@ -378,9 +370,9 @@ func TestTransferToOneThatIsBehind(t *testing.T) {
 	})
 }
 
-// TestTransferThatTakesTooLong: a hand-over that does not come about is given up after 10 s, and who led leads on.
-// Its target lacks an entry that it can't take; with this election time-out it would be waited for longer.
-func TestTransferThatTakesTooLong(t *testing.T) {
+// A transfer is abandoned after 10 s, and the leader stays. The target lacks an entry that it cannot store, and with
+// this election timeout the wait for it would otherwise be longer.
+func TestTransferIsAbandonedAfterItsTimeout(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3, func(cfg *cluster.Config) { cfg.Timing = cluster.Timing{Election: 12 * time.Second, Gossip: "lan"} })
@@ -400,7 +392,7 @@ func TestTransferThatTakesTooLong(t *testing.T) {
 	})
 }
 
-func TestTransferWithoutLeader(t *testing.T) {
+func TestTransferWithoutALeaderReturnsNoQuorum(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		n := c.Follower()
@@ -412,13 +404,11 @@ func TestTransferWithoutLeader(t *testing.T) {
 	})
 }
 
-func TestDrain(t *testing.T) {
+func TestDrainMovesLeadershipAndCanBeUndone(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		n := c.Leader()
-		if err := n.Drain(t.Context(), false, "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Drain(t.Context(), false, "test"))
 		if c.Leader() == n {
 			t.Error("still the leader")
 		}
@@ -440,7 +430,7 @@ func TestDrain(t *testing.T) {
 	})
 }
 
-func TestMembersAndCalls(t *testing.T) {
+func TestMembersStatusAndCallWorkOnEveryNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		for _, n := range c.Nodes {
@@ -474,13 +464,12 @@ func echo(_ context.Context, from string, body []byte) ([]byte, error) {
 	return []byte(from + ":" + string(body)), nil
 }
 
-// S14: the history of the cluster names who asked for a node to join and to go,
-// and logs who asked for the leader to change, whichever node was asked.
-func TestMembershipNamesWhoAsked(t *testing.T) {
+// The history records who requested a join or removal, and the log who requested a transfer, whichever node was called.
+func TestMembershipChangesRecordTheRequester(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		log := &logText{}
 		c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.Log = hclog.New(&hclog.LoggerOptions{Output: log}) })
-		first := func(kind fsm.Kind, id string) string { // of the newest life of a node
+		first := func(kind fsm.Kind, id string) string { // the requester of a change in the node's latest membership
 			changes, _ := c.Nodes[0].View().History.After(0)
 			was, from := false, ""
 			for _, change := range changes {
@@ -505,27 +494,22 @@ func TestMembershipNamesWhoAsked(t *testing.T) {
 		self := "peer " + n.Address + " node:n4 token:guest"
 		check("a node that joins", first(fsm.KindSetMember, "n4"), self)
 
-		asker, stays := "http 10.0.9.9:4711 cert:ada", c.Follower()
+		caller, stays := "http 10.0.9.9:4711 cert:ada", c.Follower()
 		if stays == n {
 			stays = without(without(c.Nodes, n), c.Leader())[0]
 		}
-		wantCode(t, "remove", second(stays.Remove(t.Context(), "n4", false, asker)), "")
-		check("a node that was removed", first(fsm.KindDropMember, "n4"), asker)
-		c.Wait("n4 to know", func() error {
-			if got := n.Identity().State; got != logstore.Removed {
-				return fmt.Errorf("state %s", got)
-			}
-			return nil
-		})
+		wantCode(t, "remove", second(stays.Remove(t.Context(), "n4", false, caller)), "")
+		check("a node that was removed", first(fsm.KindDropMember, "n4"), caller)
+		waitRemoved(c, n)
 		n.UseJoinToken("")
-		wantCode(t, "join", n.Join(t.Context(), c.Nodes[0].Address, asker), "")
-		check("a node that was told to join", first(fsm.KindSetMember, "n4"), "peer "+n.Address+" node:n4, asked by "+asker)
+		wantCode(t, "join", n.Join(t.Context(), c.Nodes[0].Address, caller), "")
+		check("a node that was told to join", first(fsm.KindSetMember, "n4"), "peer "+n.Address+" node:n4, asked by "+caller)
 		wantCode(t, "leave", n.Leave(t.Context(), "http 10.0.9.9:1 token:bob"), "")
 		check("a node that left", first(fsm.KindDropMember, "n4"), "http 10.0.9.9:1 token:bob")
 		c.Nodes = c.Nodes[:3]
-		wantCode(t, "transfer", stays.Transfer(t.Context(), "", asker), "")
-		wantCode(t, "drain", stays.Drain(t.Context(), false, asker), "")
-		if err := log.holds(`leadership transfer requested: to="another node" from="`+asker, `drains: from="`+asker, `node removed: node=n4 online=true forced=false from="`+asker); err != nil {
+		wantCode(t, "transfer", stays.Transfer(t.Context(), "", caller), "")
+		wantCode(t, "drain", stays.Drain(t.Context(), false, caller), "")
+		if err := log.holds(`leadership transfer requested: to="another node" from="`+caller, `drains: from="`+caller, `node removed: node=n4 online=true forced=false from="`+caller); err != nil {
 			t.Error(err)
 		}
 		n.Stop()
@@ -534,8 +518,8 @@ func TestMembershipNamesWhoAsked(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// While it catches up, the node passes the record of its former membership.
-func TestJoiningAgainChangesTheRole(t *testing.T) {
+// While it catches up, the node replays the record of its former membership.
+func TestJoiningAgainAppliesTheNonVoterSetting(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
@@ -545,9 +529,7 @@ func TestJoiningAgainChangesTheRole(t *testing.T) {
 			for i := range 700 {
 				mustPropose(t, leader, create(fmt.Sprint(round, "-", i)))
 			}
-			if err := n.Leave(t.Context(), "test"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, n.Leave(t.Context(), "test"))
 			time.Sleep(time.Second) // its Raft instance stops
 			if _, err := n.Propose(t.Context(), create("x"), "test"); err == nil || !strings.HasPrefix(err.Error(), "no quorum: node n2 left") {
 				t.Errorf("a change after leaving: %v", err)
@@ -555,9 +537,7 @@ func TestJoiningAgainChangesTheRole(t *testing.T) {
 			n.Stop()
 			n.Config.NonVoter = nonVoter
 			n.Restart()
-			if err := n.Join(t.Context(), leader.Address, "test"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, n.Join(t.Context(), leader.Address, "test"))
 			time.Sleep(5 * time.Second)
 			member, _ := leader.View().Member(n.Name)
 			if member.NonVoter != nonVoter || !slices.Contains(leader.View().Servers, fsm.Server{ID: n.Name, Voter: !nonVoter}) {
@@ -567,8 +547,8 @@ func TestJoiningAgainChangesTheRole(t *testing.T) {
 	})
 }
 
-// A stop falls at each point of the gossip interval in turn.
-func TestStoppedNodeIsKnownToBeGoneAtOnce(t *testing.T) {
+// The stops occur at different points of the gossip interval.
+func TestGossipAnnouncesAStoppedNodePromptly(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)

@@ -13,8 +13,8 @@ import (
 
 // Join makes this node join the cluster of the node at a peer address, and returns once it is a member that has caught
 // up. The node must have left or been removed, or be the only node of a cluster in which no user has changed anything;
-// any other is *[Refused]. Old data is deleted only after the other cluster has accepted the node. If no node responds at
-// the address, the error is an *[Unreachable]. from names the requester for that cluster's history.
+// any other is *[Refused]. Old data is deleted only after the other cluster has accepted the node. If no node responds
+// at the address, the error is an *[Unreachable]. from names the requester for that cluster's history.
 func (n *Node) Join(ctx context.Context, address, from string) error {
 	if err := CheckAddress(address); err != nil {
 		return err
@@ -75,12 +75,13 @@ func (n *Node) checkMayJoin(ctx context.Context, address string) error {
 // UseJoinToken replaces Config.JoinToken for later join requests.
 func (n *Node) UseJoinToken(token string) { n.joiner.UseToken(token) }
 
-// Outside reports whether this node is in no cluster and is not about to bootstrap one. It then has no state, and may not
-// get one for a long time.
+// Outside reports whether this node is in no cluster and is not about to bootstrap one. It then has no state, and may
+// not get one for a long time.
 func (n *Node) Outside() bool { return n.View().Index == 0 && !n.joiner.WillBootstrap() }
 
 // Leave takes this node out of its cluster: it transfers leadership, is removed, keeps its data, and idles. It is
-// *[Refused] on the last node, and if no live majority of voters would remain. from names the requester for the history.
+// *[Refused] on the last node, and if no live majority of voters would remain. from names the requester for the
+// history.
 func (n *Node) Leave(ctx context.Context, from string) error {
 	ri := n.instance.Load()
 	if ri == nil || !n.life.State().IsMember() {

@@ -9,8 +9,8 @@
 // them at each dial, so a node may return at any address. Gossip only supplies addresses and liveness, and never adds
 // or removes a member.
 //
-// The package treats commands as opaque, and reaches other nodes through a [Network]. DESIGN.md describes its parts
-// and invariants.
+// The package treats commands as opaque, and reaches other nodes through a [Network]. DESIGN.md describes its parts and
+// invariants.
 package cluster
 
 import (

@@ -39,10 +39,10 @@ func (n *Node) impairment() *NoQuorum {
 	return nil
 }
 
-// awaitLeader returns the leader's id for a request that began at start. Without a leader it waits as long as an election
-// may take after the last one was lost, and at least one election timeout. Then it polls the voters. If a majority
-// responds, the election is merely slow and it keeps waiting; otherwise it returns a *NoQuorum. It takes at most 5 s, even
-// if the loss is noticed late, as with --timing wan.
+// awaitLeader returns the leader's id for a request that began at start. Without a leader it waits as long as an
+// election may take after the last one was lost, and at least one election timeout. Then it polls the voters. If a
+// majority responds, the election is merely slow and it keeps waiting; otherwise it returns a *NoQuorum. It takes at
+// most 5 s, even if the loss is noticed late, as with --timing wan.
 func (n *Node) awaitLeader(ctx context.Context, start time.Time) (string, error) {
 	t := n.cfg.Timing
 	var extension time.Duration

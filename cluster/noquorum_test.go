@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,14 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"floe/cluster"
 	"floe/cluster/clustertest"
 	"floe/scripts/floetest/needs"
 )
 
-// Requests run out of time at every moment of an election. None may blame the new leader
-// for what the old one did, or for not being ready yet.
-func TestRefusalsAroundAnElection(t *testing.T) {
+// Requests time out at every moment of an election. No error may blame the new leader for the old one's failure, or for
+// not being ready yet.
+func TestTimeoutsDuringAnElectionDoNotBlameTheNewLeader(t *testing.T) {
 	needs.Time(t)
 	for name, lose := range map[string]func(*clustertest.Cluster, *clustertest.Node){
 		"killed":   func(_ *clustertest.Cluster, n *clustertest.Node) { n.Kill() },
@@ -29,7 +32,7 @@ func TestRefusalsAroundAnElection(t *testing.T) {
 				var asking sync.WaitGroup
 				asking.Go(func() { lose(c, old) }) // Kill returns only after the election
 				for _, d := range disks {
-					d.slow.Store(int64(20 * time.Millisecond)) // the new leader needs a while to settle
+					d.slow.Store(int64(20 * time.Millisecond)) // the new leader needs a while to apply its barrier
 				}
 				var mu sync.Mutex
 				refusals := map[string]bool{}
@@ -69,4 +72,72 @@ func TestRefusalsAroundAnElection(t *testing.T) {
 			})
 		})
 	}
+}
+
+// logText is a log buffer that is safe for concurrent use.
+type logText struct {
+	mu  sync.Mutex
+	all bytes.Buffer
+}
+
+func (l *logText) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.all.Write(b)
+}
+
+// holds returns an error unless the log contains all texts.
+func (l *logText) holds(texts ...string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, text := range texts {
+		if !strings.Contains(l.all.String(), text) {
+			return fmt.Errorf("the log has no %q", text)
+		}
+	}
+	return nil
+}
+
+// count returns how often the log contains text.
+func (l *logText) count(text string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.all.String(), text)
+}
+
+// A node that has lost its peers reports, in its problems and its log, which nodes are missing and why, that changes
+// are refused, and the remedy. It also logs their return.
+func TestNodeWithoutPeersExplainsTheProblem(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		log := &logText{}
+		c := clustertest.New(t, 3, func(cfg *cluster.Config) {
+			if cfg.ID == "n1" {
+				cfg.Log = hclog.New(&hclog.LoggerOptions{Output: log})
+			}
+		})
+		one, others := c.Nodes[0], c.Nodes[1:]
+		clustertest.Kill(others...)
+		missing := fmt.Sprintf("node %s can't be reached at %s: ", others[0].Name, others[0].Address)
+		noLeader := []string{
+			"no leader: 1 of 3 voters reachable, 2 needed", "start 1 more, or see floe recover",
+			"changes are refused until one is elected, but events and messages still flow",
+		}
+		c.Wait("the explanation", func() error {
+			text := strings.Join(one.Status(t.Context()).Problems, "\n")
+			for _, want := range append(noLeader, missing) {
+				if !strings.Contains(text, want) {
+					return errors.New(text)
+				}
+			}
+			return log.holds(append(noLeader, "node can't be reached: node="+others[0].Name, "node can't be reached: node="+others[1].Name)...)
+		})
+		startAll(others...)
+		c.WaitReady()
+		if p := one.Problems(); len(p) > 0 {
+			t.Errorf("with a leader again: %q", p)
+		}
+		c.Wait("a line that they are back", func() error {
+			return log.holds("node answers again: node="+others[0].Name, "node answers again: node="+others[1].Name)
+		})
+	})
 }

@@ -98,9 +98,9 @@ func (p *proposal) encode() (err error) {
 // slowestLink is the rate, in bytes per second, that a proposal's deadline allows for.
 const slowestLink = 32 << 10
 
-// withDeadline limits a proposal whose caller set no deadline. It has DefaultTimeout to reach a leader. A client's change
-// that has reached one then continues while a majority responds, long enough to cross a slow link and to outlast a
-// leader whose disk hangs.
+// withDeadline limits a proposal whose caller set no deadline. It has DefaultTimeout to reach a leader. A client's
+// change that has reached one then continues while a majority responds, long enough to cross a slow link and to outlast
+// a leader whose disk hangs.
 func (p *proposal) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	_, given := ctx.Deadline()
 	kind := p.command.Op.Kind()
@@ -164,8 +164,8 @@ func (p *proposal) recordFailure(err error) (retry bool) {
 	return p.encode() == nil
 }
 
-// outcome returns the error of a proposal that ends with err. That is an *Unknown if an earlier attempt may have reached
-// a log. It omits the attempts in between, which reveal nothing about the outcome.
+// outcome returns the error of a proposal that ends with err. That is an *Unknown if an earlier attempt may have
+// reached a log. It omits the attempts in between, which reveal nothing about the outcome.
 func (p *proposal) outcome(err error) error {
 	switch {
 	case !p.command.Repeat:
@@ -238,8 +238,8 @@ func (p *proposal) call(ctx context.Context, id, method string) (fsm.Result, err
 // fromClient reports whether a client acts on the acknowledgement of op.
 func fromClient(op fsm.Op) bool { return fsm.OriginOf(op) == fsm.OriginClient }
 
-// changesGraphOnly reports whether op changes only topics, links or subscriptions. An impaired node can acknowledge such
-// a change, because the response needs no local replica.
+// changesGraphOnly reports whether op changes only topics, links or subscriptions. An impaired node can acknowledge
+// such a change, because the response needs no local replica.
 func changesGraphOnly(op fsm.Op) bool {
 	switch op := op.(type) {
 	case fsm.CreateTopic, fsm.DestroyTopic, fsm.Link, fsm.Unlink, fsm.Subscribe, fsm.Unsubscribe:

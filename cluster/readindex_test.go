@@ -33,8 +33,8 @@ func TestNonVoterConfirmsNoRead(t *testing.T) {
 	})
 }
 
-// Answers wait in the leader's sockets, as they do while its process is paused.
-func TestEarlierAnswerConfirmsNoRead(t *testing.T) {
+// Responses wait in the leader's sockets, as they do while its process is paused.
+func TestEarlierResponseConfirmsNoRead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		leader, follower := c.Leader(), c.Follower()

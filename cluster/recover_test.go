@@ -25,9 +25,7 @@ var recoveredAt = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 func recoverNode(t *testing.T, n *clustertest.Node, list string) *cluster.Recovery {
 	t.Helper()
 	r, err := openRecovery(n.Config.DataDir, list)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer r.Close()
 	if _, err := r.Recover(recoveredAt); err != nil {
 		t.Fatal(err)
@@ -43,7 +41,7 @@ func openRecovery(dir, list string) (*cluster.Recovery, error) {
 	return cluster.OpenRecovery(dir, members, nil)
 }
 
-// files are the sums of all files below a directory but the lock.
+// files returns the checksums of all files in a directory tree, except the lock.
 func files(t *testing.T, dir string) map[string][32]byte {
 	t.Helper()
 	all := map[string][32]byte{}
@@ -55,14 +53,11 @@ func files(t *testing.T, dir string) map[string][32]byte {
 		all[strings.TrimPrefix(path, dir)] = sha256.Sum256(b)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return all
 }
 
-// lostMajority is a cluster of three of which only the first node's data
-// counts any more; none runs.
+// lostMajority returns a cluster of three killed nodes with five topics.
 func lostMajority(t *testing.T) *clustertest.Cluster {
 	t.Helper()
 	c := clustertest.New(t, 3)
@@ -77,7 +72,7 @@ func lostMajority(t *testing.T) *clustertest.Cluster {
 	return c
 }
 
-func TestRecoverIsRefused(t *testing.T) {
+func TestRecoveryRejectsInvalidInput(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
@@ -116,13 +111,13 @@ func TestRecoverIsRefused(t *testing.T) {
 	})
 }
 
-// TestRecover: the survivor leads with all it had; what comes back of the
-// others is told, and disturbs nobody; fresh nodes join.
-func TestRecover(t *testing.T) {
+// The survivor leads with all its data. Lost nodes that return learn of their removal and disturb nothing, and new
+// nodes can join.
+func TestRecoveredNodeLeadsAndLostNodesAreRemoved(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
-		n, ghosts := c.Nodes[0], c.Nodes[1:]
+		n, lostNodes := c.Nodes[0], c.Nodes[1:]
 		want, was := n.View(), n.Identity()
 		before := files(t, n.Config.DataDir)
 		r := recoverNode(t, n, "n1="+n.Address)
@@ -142,39 +137,32 @@ func TestRecover(t *testing.T) {
 			t.Errorf("incarnation was %s and is %s", was.Incarnation, now.Incarnation)
 		}
 		if got := n.Status(t.Context()).ClusterID; got != want.ClusterID {
-			t.Errorf("cluster id for people: %s", got)
+			t.Errorf("cluster id in the status: %s", got)
 		}
-		for i, g := range ghosts {
+		for i, g := range lostNodes {
 			g.Start()
-			mustPropose(t, n, create(fmt.Sprint("beside ghost ", i)))
+			mustPropose(t, n, create(fmt.Sprint("beside lost node ", i)))
 		}
 		term := n.Term()
-		for _, g := range ghosts {
-			c.Wait("the ghost to be told", func() error {
-				if got := g.Identity().State; got != logstore.Removed {
-					return fmt.Errorf("%s is %s", g.Name, got)
-				}
-				return nil
-			})
+		for _, g := range lostNodes {
+			waitRemoved(c, g)
 			if g.View().Graph.Len() != 5 {
 				t.Errorf("%s has taken part: %d topics", g.Name, g.View().Graph.Len())
 			}
 		}
 		if !n.IsLeader() || n.Term() != term || n.View().Graph.Len() != 7 {
-			t.Errorf("the ghosts disturbed: term %d and then %d, %d topics", term, n.Term(), n.View().Graph.Len())
+			t.Errorf("the lost nodes disturbed the survivor: term %d and then %d, %d topics", term, n.Term(), n.View().Graph.Len())
 		}
-		ghosts[1].Stop()
+		lostNodes[1].Stop()
 		c.Add()
 		c.Wait("the fresh node", func() error { return c.Nodes[3].Ready() })
-		// One who was lost may come back as a new node under its old id.
-		if err := ghosts[0].Join(t.Context(), n.Address, "test"); err != nil {
-			t.Fatal(err)
-		}
+		// A lost node may join again under its old id.
+		must(t, lostNodes[0].Join(t.Context(), n.Address, "test"))
 		c.WaitReady()
 		c.WaitVoters(3)
 		waitTopics(c, 7)
-		clustertest.Kill(n, ghosts[0], c.Nodes[3])
-		for _, x := range []*clustertest.Node{n, ghosts[0], c.Nodes[3]} {
+		clustertest.Kill(n, lostNodes[0], c.Nodes[3])
+		for _, x := range []*clustertest.Node{n, lostNodes[0], c.Nodes[3]} {
 			x.Start()
 		}
 		c.WaitReady()
@@ -183,43 +171,38 @@ func TestRecover(t *testing.T) {
 	})
 }
 
-// TestGhostMajorityIsKeptOut: those who were lost come back together, elect a
-// leader in the group as it was, and reach the survivor before they are told.
-func TestGhostMajorityIsKeptOut(t *testing.T) {
+// The lost nodes return together, elect a leader of the old generation, and reach the survivor before they learn of the
+// recovery.
+func TestLostMajorityCannotOverwriteARecoveredNode(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
-		n, ghosts := c.Nodes[0], c.Nodes[1:]
+		n, lostNodes := c.Nodes[0], c.Nodes[1:]
 		recoverNode(t, n, "n1="+n.Address)
 		c.Network.Isolate(n.Name, c.Names()...)
-		for _, g := range ghosts {
+		for _, g := range lostNodes {
 			g.Start()
 		}
-		c.Wait("a leader of the ghosts", func() error {
-			for _, g := range ghosts {
+		c.Wait("a leader among the lost nodes", func() error {
+			for _, g := range lostNodes {
 				if g.IsLeader() {
 					return nil
 				}
 			}
-			return errors.New("nobody leads")
+			return errors.New("no node leads")
 		})
 		for i := range 20 {
-			mustPropose(t, ghosts[i%2], create(fmt.Sprint("ghostly ", i)))
+			mustPropose(t, lostNodes[i%2], create(fmt.Sprint("ghostly ", i)))
 		}
 		n.Start()
 		c.Wait("the survivor", n.Ready)
 		term := n.Term()
 		c.Network.HealAll()
-		for range 50 { // its Raft must hear nothing of them, as long as they lead
-			mustPropose(t, n, create(randomName()))
+		for range 50 { // its Raft must ignore them while they have a leader
+			mustPropose(t, n, create(uniqueName()))
 		}
-		for _, g := range ghosts {
-			c.Wait("the ghost to be told", func() error {
-				if got := g.Identity().State; got != logstore.Removed {
-					return fmt.Errorf("%s is %s", g.Name, got)
-				}
-				return nil
-			})
+		for _, g := range lostNodes {
+			waitRemoved(c, g)
 		}
 		if !n.IsLeader() || n.Term() != term || n.View().Graph.Len() != 55 {
 			t.Errorf("term %d and then %d, %d topics", term, n.Term(), n.View().Graph.Len())
@@ -229,38 +212,37 @@ func TestGhostMajorityIsKeptOut(t *testing.T) {
 
 var names atomic.Int64
 
-func randomName() string {
+func uniqueName() string {
 	return fmt.Sprint("topic ", names.Add(1))
 }
 
-// TestGhostOfTheJoinList: a node whose own start names the recovered one ends
-// with words.
-func TestGhostOfTheJoinList(t *testing.T) {
+// A lost node whose join list names the recovered one stops with an explanation.
+func TestLostNodeThatJoinsTheRecoveredClusterStops(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
-		n, ghost := c.Nodes[0], c.Nodes[1]
+		n, lostNode := c.Nodes[0], c.Nodes[1]
 		recoverNode(t, n, "n1="+n.Address)
-		n.Config.Join = []string{ghost.Address, c.Nodes[2].Address}
+		n.Config.Join = []string{lostNode.Address, c.Nodes[2].Address}
 		n.Start()
 		c.WaitReady()
-		ghost.Config.Join = []string{n.Address}
-		ghost.Start()
-		if err := ghost.Err(); err == nil || !strings.Contains(err.Error(), "its cluster was recovered without it") {
+		lostNode.Config.Join = []string{n.Address}
+		lostNode.Start()
+		if err := lostNode.Err(); err == nil || !strings.Contains(err.Error(), "its cluster was recovered without it") {
 			t.Errorf("%v", err)
 		}
-		// The other way round it is no news.
-		ghost.Config.Join = nil
-		ghost.Start()
+		// The recovered node ignores a lost one in its own join list.
+		lostNode.Config.Join = nil
+		lostNode.Start()
 		n.Stop()
 		n.Start()
 		c.Wait("the survivor", n.Ready)
 	})
 }
 
-// TestSeveralSurvivors: all get what the first of the list has, whatever they
-// had and though they start before it, and need no join token for that.
-func TestSeveralSurvivors(t *testing.T) {
+// All survivors get the state of the first in the list, even if they had more or start earlier. They need no join
+// token.
+func TestSurvivorsAdoptTheStateOfTheFirst(t *testing.T) {
 	needs.Time(t)
 	for name, test := range map[string]struct {
 		order  []int
@@ -296,7 +278,7 @@ func TestSeveralSurvivors(t *testing.T) {
 				for _, n := range left[1:] {
 					n.Start()
 					if v := n.View(); v.Index != 0 {
-						t.Fatalf("%s has a past of its own, up to index %d", n.Name, v.Index)
+						t.Fatalf("%s kept its own state, up to index %d", n.Name, v.Index)
 					}
 				}
 				left[0].Start()
@@ -305,9 +287,7 @@ func TestSeveralSurvivors(t *testing.T) {
 				mustPropose(t, left[1], create("after"))
 				waitTopics(c, test.topics+1)
 				clustertest.Kill(left...)
-				for _, n := range left {
-					n.Start()
-				}
+				startAll(left...)
 				c.WaitReady()
 				waitTopics(c, test.topics+1)
 			})
@@ -315,9 +295,8 @@ func TestSeveralSurvivors(t *testing.T) {
 	}
 }
 
-// TestSurvivorsWhoDisagree: two that each count as the first are of two groups,
-// so that their logs never mix.
-func TestSurvivorsWhoDisagree(t *testing.T) {
+// Two survivors that each list themselves first get different cluster names, so that their logs never mix.
+func TestSurvivorsWithDifferentListsFormSeparateClusters(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
@@ -328,9 +307,9 @@ func TestSurvivorsWhoDisagree(t *testing.T) {
 	})
 }
 
-// TestInterruptedEmptying: what a crash left of the data of a survivor that is
-// not the first never counts again, and its start does the rest.
-func TestInterruptedEmptying(t *testing.T) {
+// If a crash interrupts the emptying of a later survivor, its old data is never used, and its next start finishes the
+// job.
+func TestStartCompletesAnInterruptedWipe(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
@@ -342,9 +321,7 @@ func TestInterruptedEmptying(t *testing.T) {
 		move := func(name, from, to string) error {
 			return os.Rename(filepath.Join(from, name), filepath.Join(to, name))
 		}
-		if err := errors.Join(os.Mkdir(pending, 0o700), move("identity.json", dir, pending), move("identity.json", saved, dir), move("raft.db", saved, dir)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(os.Mkdir(pending, 0o700), move("identity.json", dir, pending), move("identity.json", saved, dir), move("raft.db", saved, dir)))
 		if _, err := openRecovery(dir, "n2=h:1"); err == nil || !strings.Contains(err.Error(), "recovered already") {
 			t.Fatalf("recovered again: %v", err)
 		}
@@ -356,9 +333,8 @@ func TestInterruptedEmptying(t *testing.T) {
 	})
 }
 
-// TestForgottenSurvivor: one that is counted on and was not recovered itself
-// is told what to do.
-func TestForgottenSurvivor(t *testing.T) {
+// A listed survivor on which recover was not run reports the remedy.
+func TestUnrecoveredSurvivorReportsTheRemedy(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
@@ -382,9 +358,7 @@ func TestForgottenSurvivor(t *testing.T) {
 	})
 }
 
-// TestRecoverTwice: a recovered node may be recovered again, from what came
-// after.
-func TestRecoverTwice(t *testing.T) {
+func TestRecoveredNodeCanBeRecoveredAgain(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
@@ -411,34 +385,25 @@ func TestRecoverTwice(t *testing.T) {
 	})
 }
 
-// TestInterruptedRecovery: what a crash in the middle left does not start, and
-// is recovered all the same.
-func TestInterruptedRecovery(t *testing.T) {
+// After a crash in the middle of a recovery the node refuses to start, and the recovery can be repeated.
+func TestInterruptedRecoveryCanBeRepeated(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]
 		dir, list := n.Config.DataDir, "n1="+n.Address
 		identity, err := os.ReadFile(filepath.Join(dir, "identity.json"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		r := recoverNode(t, n, list)
 		next, err := os.ReadFile(filepath.Join(dir, "identity.json"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		// As it stands before the last step.
+		must(t, err)
+		// Recreate the files as they are before the last step.
 		pending := filepath.Join(dir, "recovering")
 		write := func(path string, b []byte) {
 			t.Helper()
-			if err := os.WriteFile(path, b, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.WriteFile(path, b, 0o600))
 		}
-		if err := os.Mkdir(pending, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(pending, 0o700))
 		write(filepath.Join(pending, "identity.json"), next)
 		write(filepath.Join(dir, "identity.json"), identity)
 		if err := n.TryStart(); err == nil || !strings.Contains(err.Error(), "run floe recover again") {
@@ -450,12 +415,10 @@ func TestInterruptedRecovery(t *testing.T) {
 		}
 		n.Start()
 		c.WaitReady()
-		// Only the traces were left: that is no hindrance.
+		// If only the pending directory is left, the node starts.
 		n.Kill()
 		next, _ = os.ReadFile(filepath.Join(dir, "identity.json"))
-		if err := os.Mkdir(pending, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(pending, 0o700))
 		write(filepath.Join(pending, "identity.json"), next)
 		if _, err := openRecovery(dir, list); err == nil || !strings.Contains(err.Error(), "recovered already") {
 			t.Errorf("recovered again: %v", err)
@@ -465,15 +428,14 @@ func TestInterruptedRecovery(t *testing.T) {
 	})
 }
 
-// TestNoWayBackBehindARecovery: a snapshot from before it has the old members,
-// and must not stand in for a damaged one.
-func TestNoWayBackBehindARecovery(t *testing.T) {
+// A snapshot from before a recovery has the old members, so it must not be the fallback for a corrupt one.
+func TestRecoveryDeletesOlderSnapshots(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
 		c := lostMajority(t)
 		n := c.Nodes[0]
 		var left []string
-		for _, others := range []string{",n2=h:2,n3=h:3", ",n2=h:2", ""} { // each makes one at the same index
+		for _, others := range []string{",n2=h:2,n3=h:3", ",n2=h:2", ""} { // each creates a snapshot at the same index
 			recoverNode(t, n, "n1="+n.Address+others)
 			if left, _ = filepath.Glob(filepath.Join(n.Config.DataDir, "snapshots", "*", "state.bin")); len(left) != 1 {
 				t.Fatalf("snapshots: %v", left)
@@ -484,9 +446,7 @@ func TestNoWayBackBehindARecovery(t *testing.T) {
 			t.Errorf("servers %v", servers)
 		}
 		n.Kill()
-		if err := os.Truncate(left[0], 10); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Truncate(left[0], 10))
 		if err := n.TryStart(); !refusedForDamage(err, n.Config.DataDir) {
 			t.Errorf("started: %v", err)
 		}

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -95,7 +94,7 @@ func TestRejoinBootstrapsNoSecondCluster(t *testing.T) {
 		lost, survivor := c.Nodes[:3], c.Nodes[3]
 		clustertest.Kill(c.Nodes...)
 		loseVolumes(t, lost...)
-		wantOutside(t, lost...) // the survivors are silent
+		wantOutside(t, lost...) // the survivors are down
 
 		c.Network.SetName(serviceName, append(c.Addresses(), survivor.Address)...)
 		survivor.Start()
@@ -111,7 +110,7 @@ func TestRejoinBootstrapsNoSecondCluster(t *testing.T) {
 	})
 }
 
-func TestRejoinEvictsNobodyWithoutCause(t *testing.T) {
+func TestRejoinEvictsOnlyADeadMemberWithValidCredentials(t *testing.T) {
 	needs.Time(t)
 	for name, prepare := range map[string]func(c *clustertest.Cluster, member, claimant *clustertest.Node){
 		"the member runs": func(_ *clustertest.Cluster, _, _ *clustertest.Node) {},
@@ -173,8 +172,8 @@ func TestRemovedNodeRejoinsAtItsNextStart(t *testing.T) {
 	})
 }
 
-// The log begins with a configuration in which the founder is the only voter.
-func TestRejoinedFounderDoesNotElectItself(t *testing.T) {
+// The log begins with a configuration in which the first node is the only voter.
+func TestRejoinedFirstNodeDoesNotElectItself(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
@@ -188,12 +187,7 @@ func TestRejoinedFounderDoesNotElectItself(t *testing.T) {
 		founder.Config.Join, founder.Config.Rejoin = c.Addresses(), true
 		c.Network.Throttle(founder.Name, 200_000)
 		loseVolumes(t, founder)
-		c.Wait("the first entries", func() error {
-			if founder.View().Index == 0 {
-				return errors.New("none")
-			}
-			return nil
-		})
+		waitFor(c, "the first entries", func() bool { return founder.View().Index != 0 })
 		c.Network.Isolate(founder.Name, c.Names()...)
 		for range 2 {
 			time.Sleep(5 * time.Second)

@@ -12,7 +12,7 @@ import (
 	"floe/topics"
 )
 
-// filled is a cluster of its own with some content.
+// filled returns a separate one-node cluster with some content.
 func filled(t *testing.T) *clustertest.Cluster {
 	t.Helper()
 	c := clustertest.New(t, 1)
@@ -27,9 +27,7 @@ func filled(t *testing.T) *clustertest.Cluster {
 func restore(t *testing.T, n *clustertest.Node, v *fsm.View) {
 	t.Helper()
 	var b bytes.Buffer
-	if err := v.WriteBackup(&b); err != nil {
-		t.Fatal(err)
-	}
+	must(t, v.WriteBackup(&b))
 	parts := 0
 	for part := b.Next(100); len(part) > 0; part = b.Next(100) {
 		mustPropose(t, n, fsm.StageRestore{Restore: 7, Part: parts, Data: bytes.Clone(part)})
@@ -38,9 +36,9 @@ func restore(t *testing.T, n *clustertest.Node, v *fsm.View) {
 	mustPropose(t, n, fsm.CommitRestore{Restore: 7, Parts: parts})
 }
 
-// TestRestore: through a follower, with a node down that comes back, then one
-// that joins, and a restart of all of them.
-func TestRestore(t *testing.T) {
+// A restore through a follower reaches a node that was down and one that joins later, and survives a restart of all
+// nodes.
+func TestRestoredBackupReachesEveryNode(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		want := filled(t).Nodes[0].View()
@@ -68,9 +66,7 @@ func TestRestore(t *testing.T) {
 		c.WaitVoters(4)
 		same()
 		clustertest.Kill(c.Nodes...)
-		for _, n := range c.Nodes {
-			n.Start()
-		}
+		startAll(c.Nodes...)
 		c.WaitReady()
 		same()
 		for _, n := range c.Nodes {
@@ -78,7 +74,7 @@ func TestRestore(t *testing.T) {
 				t.Errorf("%s has members %v", n.Name, n.View().Members)
 			}
 		}
-		// Ids go on above those of the backup.
+		// New ids are above those of the backup.
 		if r := mustPropose(t, c.Nodes[1], create("d")); uint64(r.Topic) <= want.Graph.Serial() {
 			t.Errorf("topic d has id %d, the backup used ids up to %d", r.Topic, want.Graph.Serial())
 		}

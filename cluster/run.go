@@ -14,7 +14,8 @@ import (
 )
 
 // Run does the node's work until ctx is done, and then returns nil. Any error must stop the process: *[DuplicateID],
-// *[OtherCluster], *[OlderData], a *[Refused] from the cluster to join, or an error of the data directory. Call it once.
+// *[OtherCluster], *[OlderData], a *[Refused] from the cluster to join, or an error of the data directory. Call it
+// once.
 //
 // Run stops in this order: it transfers leadership, stops Raft, leaves gossip, waits for background work, closes the
 // store and releases the lock. The caller stops its protocol adapters before that, and its peer port afterwards. If a

@@ -76,9 +76,7 @@ func TestJoinByCommandDoesNotWaitForVoters(t *testing.T) {
 		late := c.Add(func(cfg *cluster.Config) { cfg.Join = nil })
 		c.WaitReady()
 		takesAtMost(t, time.Second, "the join", func() {
-			if err := late.Join(t.Context(), c.Nodes[0].Address, "test"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, late.Join(t.Context(), c.Nodes[0].Address, "test"))
 		})
 	})
 }
@@ -93,9 +91,7 @@ func TestIdleFollowersGetFewRequestsAndStayReady(t *testing.T) {
 		lost := nonVoter.LeaderChanged()
 		for range 1000 {
 			time.Sleep(10 * time.Millisecond)
-			if err := errors.Join(voter.Ready(), nonVoter.Ready()); err != nil {
-				t.Fatal(err)
-			}
+			must(t, errors.Join(voter.Ready(), nonVoter.Ready()))
 		}
 		for n, perSecond := range map[*clustertest.Node]int{voter: 15, nonVoter: 5} {
 			if got := c.Network.Traffic(clustertest.Raft, leader.Name, n.Name); got == 0 || got > 10*perSecond {
@@ -136,10 +132,8 @@ func TestDivergedNonVoterStops(t *testing.T) {
 		c := clustertest.New(t, 3)
 		wrong := c.Add(withoutVote)
 		c.WaitReady()
-		time.Sleep(20 * time.Second) // comparisons have come to rest
-		if err := wrong.Corrupt(create("only here")); err != nil {
-			t.Fatal(err)
-		}
+		time.Sleep(20 * time.Second) // the comparisons have gone idle
+		must(t, wrong.Corrupt(create("only here")))
 		mustPropose(t, c.Leader(), create("a"))
 		waitProblem(c, wrong, "which are the majority")
 	})

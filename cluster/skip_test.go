@@ -14,8 +14,7 @@ import (
 	"floe/fsm"
 )
 
-// poisoned is a cluster whose log has an entry that no node can apply, with
-// changes before and one behind it.
+// poisoned returns a cluster in which every node has halted at an entry that cannot be applied, and that entry's index.
 func poisoned(t *testing.T) (c *clustertest.Cluster, index uint64) {
 	c = clustertest.New(t, 3)
 	mustPropose(t, c.Nodes[0], create("before"))
@@ -30,14 +29,13 @@ func poisoned(t *testing.T) (c *clustertest.Cluster, index uint64) {
 	return c, index
 }
 
-// bomb is an op that panics where it is applied, and that no program can read.
+// bomb is an op that panics when it is applied, and that no release can decode.
 type bomb struct{ fsm.Op }
 
-// Kind is none there is.
+// Kind returns a kind that does not exist.
 func (bomb) Kind() fsm.Kind { return 60_000 }
 
-// A command that panics is refused by the leader, which tries each first: it
-// never gets into the log, where it would halt every node.
+// The leader tries each command first, so one that panics never enters the log, where it would halt every node.
 func TestPanickingCommandIsNotLogged(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -59,8 +57,7 @@ func TestPanickingCommandIsNotLogged(t *testing.T) {
 	})
 }
 
-// TestSkip: an entry that stops every node is skipped on each of them, and
-// all goes on, for nodes that enter later too.
+// After an entry that halts every node is skipped on each of them, the cluster continues and new nodes can join.
 func TestSkip(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, index := poisoned(t)
@@ -86,9 +83,7 @@ func TestSkip(t *testing.T) {
 				t.Errorf("a second time: %+v, %v", s, err)
 			}
 		}
-		for _, n := range c.Nodes {
-			n.Start()
-		}
+		startAll(c.Nodes...)
 		c.WaitReady()
 		mustPropose(t, c.Nodes[0], create("after"))
 		c.Add() // gets the log from its beginning
@@ -103,9 +98,9 @@ func TestSkip(t *testing.T) {
 	})
 }
 
-// TestSkipForgottenOnOneNode: that one stays stopped and says why. It is not
-// made the leader, and changes go on.
-func TestSkipForgottenOnOneNode(t *testing.T) {
+// The node on which the entry was not skipped stays halted, reports why, and cannot become the leader. Changes
+// continue.
+func TestNodeThatDidNotSkipStaysHalted(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, index := poisoned(t)
 		for _, n := range c.Nodes {
@@ -117,9 +112,7 @@ func TestSkipForgottenOnOneNode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, n := range c.Nodes {
-			n.Start()
-		}
+		startAll(c.Nodes...)
 		c.Wait("the others", func() error {
 			_, err := c.Nodes[1].Propose(t.Context(), create("after"), "test")
 			return err
@@ -143,20 +136,13 @@ func TestSkipForgottenOnOneNode(t *testing.T) {
 	})
 }
 
-// TestSkipIsRefused for what is no such entry, and changes nothing.
-func TestSkipIsRefused(t *testing.T) {
+// Skip refuses an index that is not in the log, and changes nothing.
+func TestSkippingAMissingEntryIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, func(cfg *cluster.Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval = 5, 100*time.Millisecond })
 		n := c.Nodes[0]
-		for i := range 20 {
-			mustPropose(t, n, create(fmt.Sprint(i)))
-		}
-		c.Wait("a snapshot", func() error {
-			if n.Figures().SnapshotIndex == 0 {
-				return errors.New("none")
-			}
-			return nil
-		})
+		createTopics(t, n, 20)
+		waitFor(c, "a snapshot", func() bool { return n.Figures().SnapshotIndex != 0 })
 		snapshot, last := n.Figures().SnapshotIndex, n.Figures().LastIndex
 		n.Stop()
 		for index, want := range map[uint64]string{0: "snapshot", snapshot: "in the snapshot at", last + 50: "its log ends at"} {

@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,10 +28,10 @@ func TestJoinThroughFollower(t *testing.T) {
 	})
 }
 
-func TestNonVoterStaysOne(t *testing.T) {
+func TestNonVoterIsNeverPromoted(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 1)
-		n := c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true })
+		n := c.Add(withoutVote)
 		c.WaitReady()
 		check := func() {
 			t.Helper()
@@ -44,16 +43,16 @@ func TestNonVoterStaysOne(t *testing.T) {
 		}
 		check()
 		n.Stop()
-		n.Config.NonVoter = false // changes nothing later
+		n.Config.NonVoter = false // the flag has no effect after the join
 		n.Restart(c.Nodes[0].Address)
 		c.WaitReady()
 		check()
 	})
 }
 
-// A non-voter neither stands for election nor votes, however the membership
-// changes while leaders are cut off (case C17). A candidate votes for itself.
-func TestNonVoterNeverStands(t *testing.T) {
+// A non-voter neither campaigns nor votes while leaders are cut off and the membership changes. A candidate would vote
+// for itself.
+func TestNonVoterNeverCampaigns(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -61,7 +60,7 @@ func TestNonVoterNeverStands(t *testing.T) {
 		c.WaitReady()
 		for range 10 {
 			leader := c.Leader()
-			extra := c.Add(func(cfg *cluster.Config) { cfg.NonVoter = true }) // asks to be let in meanwhile
+			extra := c.Add(withoutVote) // joins meanwhile
 			c.Network.Isolate(leader.Name, c.Names()...)
 			c.Wait("another leader", func() error {
 				if watch.IsLeader() {
@@ -85,7 +84,7 @@ func TestNonVoterNeverStands(t *testing.T) {
 	})
 }
 
-func TestBootstrapExpect(t *testing.T) {
+func TestBootstrapExpectCreatesOneClusterAcrossRestarts(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.Empty(t)
 		var all []string
@@ -100,11 +99,9 @@ func TestBootstrapExpect(t *testing.T) {
 		c.WaitReady()
 		c.WaitVoters(3)
 		id := c.Nodes[0].View().ClusterID
-		for range 3 { // the flag stays in the unit file
+		for range 3 { // the flag stays set across restarts
 			clustertest.Kill(c.Nodes...)
-			for _, n := range c.Nodes {
-				n.Start()
-			}
+			startAll(c.Nodes...)
 			c.WaitReady()
 		}
 		for _, n := range c.Nodes {
@@ -126,13 +123,13 @@ func TestBootstrapExpectWaitsForAll(t *testing.T) {
 		}
 		a.Start()
 		b.Start()
-		c.Wait("a problem in words", func() error {
+		c.Wait("the problem", func() error {
 			if p := strings.Join(a.Status(t.Context()).Problems, "\n"); !strings.Contains(p, "no answer from "+late.Address) || !strings.Contains(p, "start a node there, or restart this node") {
 				return errors.New(p)
 			}
 			return nil
 		})
-		time.Sleep(time.Minute) // of virtual time
+		time.Sleep(time.Minute)
 		if got := a.Identity().State; got != logstore.New {
 			t.Fatalf("two of three: state %s", got)
 		}
@@ -142,7 +139,7 @@ func TestBootstrapExpectWaitsForAll(t *testing.T) {
 	})
 }
 
-func TestUnreachableJoinAddress(t *testing.T) {
+func TestJoinRetriesUntilTheAddressResponds(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.Empty(t)
 		first := c.Plan()
@@ -158,7 +155,7 @@ func TestUnreachableJoinAddress(t *testing.T) {
 	})
 }
 
-func TestJoinListNamesOnlyItself(t *testing.T) {
+func TestJoinListWithOnlyTheNodeItselfIsReported(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.Empty(t)
 		n := c.Plan()
@@ -174,9 +171,8 @@ func TestJoinListNamesOnlyItself(t *testing.T) {
 	})
 }
 
-// TestFoundingTogetherRaisesNoAlarm: nodes that wait for each other, or for a
-// cluster that is just being founded, tell of no problem at once.
-func TestFoundingTogetherRaisesNoAlarm(t *testing.T) {
+// Nodes that wait for each other report a problem only after some seconds.
+func TestWaitingForOtherNewNodesIsNotAProblemAtFirst(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.Empty(t)
 		a, b := c.Plan(), c.Plan()
@@ -184,7 +180,7 @@ func TestFoundingTogetherRaisesNoAlarm(t *testing.T) {
 		b.Start()
 		a.Start()
 		problems := func() string { return strings.Join(a.Status(t.Context()).Problems, "; ") }
-		time.Sleep(time.Second) // of virtual time
+		time.Sleep(time.Second)
 		if got := problems(); strings.Contains(got, "none is in a cluster") {
 			t.Errorf("after a second: %s", got)
 		}
@@ -195,7 +191,7 @@ func TestFoundingTogetherRaisesNoAlarm(t *testing.T) {
 	})
 }
 
-func TestAllRestartElsewhere(t *testing.T) {
+func TestClusterRecoversAfterAllAddressesChange(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -229,9 +225,8 @@ func TestAllRestartElsewhere(t *testing.T) {
 	})
 }
 
-// TestOneMovesWithoutList: a node that comes back elsewhere finds the others
-// by what its state says, and they follow it.
-func TestOneMovesWithoutList(t *testing.T) {
+// A node that restarts at another address finds the others through its state, and they learn the new address.
+func TestMovedNodeIsFoundWithoutAJoinList(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		for _, n := range c.Nodes {
@@ -268,16 +263,14 @@ func TestCutOffNodeServesLastState(t *testing.T) {
 	})
 }
 
-// R13: a node that gets the state as a snapshot shows nothing, and then all of
-// it; until it has all it is not ready, and it has it right after a start.
-func TestSnapshotsCarryJoiners(t *testing.T) {
+// A joiner that receives a snapshot never shows a partial state, and is not ready before it has caught up. After a
+// restart it has the snapshot's state at once.
+func TestJoinerCatchesUpFromASnapshot(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		small := func(cfg *cluster.Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval = 8, 50*time.Millisecond }
 		c := clustertest.New(t, 1, small)
 		first := c.Nodes[0]
-		for i := range 60 {
-			mustPropose(t, first, create(fmt.Sprint(i)))
-		}
+		createTopics(t, first, 60)
 		c.Wait("a snapshot", func() error {
 			_, err := os.Stat(filepath.Join(first.Config.DataDir, "snapshots"))
 			if entries, _ := os.ReadDir(filepath.Join(first.Config.DataDir, "snapshots")); len(entries) == 0 {
@@ -332,9 +325,9 @@ func TestTwoClustersRefuseEachOther(t *testing.T) {
 		}
 		var u *cluster.Unreachable
 		if err := other.Join(t.Context(), c.Network.NewAddress(), "test"); !errors.As(err, &u) {
-			t.Errorf("join through nobody: %v, want unreachable", err)
+			t.Errorf("join through an unused address: %v, want unreachable", err)
 		} else if text := err.Error(); !strings.Contains(text, u.Address) || !strings.Contains(text, "give the peer address (HOST:PORT) of a running member") {
-			t.Errorf("U01: %s: says not where, or not what to do", text)
+			t.Errorf("error = %s, want the address and a remedy", text)
 		}
 		other.Stop()
 		other.Config.Join = []string{c.Nodes[0].Address}
@@ -358,9 +351,7 @@ func TestUnusedClusterOfOneJoins(t *testing.T) {
 		mustPropose(t, c.Nodes[0], create("a"))
 		n := c.Add(func(cfg *cluster.Config) { cfg.Join = nil })
 		c.WaitReady()
-		if err := n.Join(t.Context(), c.Nodes[0].Address, "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Join(t.Context(), c.Nodes[0].Address, "test"))
 		c.WaitVoters(2)
 		waitTopics(c, 1)
 		err := n.Join(t.Context(), c.Nodes[0].Address, "test")
@@ -370,7 +361,7 @@ func TestUnusedClusterOfOneJoins(t *testing.T) {
 	})
 }
 
-func TestIdentityErrors(t *testing.T) {
+func TestStartRejectsDuplicateIDsAndBadDirectories(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		n := c.Nodes[1]
@@ -391,7 +382,7 @@ func TestIdentityErrors(t *testing.T) {
 
 		t.Log("a copy of live data")
 		copied := c.Plan(func(cfg *cluster.Config) { cfg.ID = "" })
-		copyDir(t, copied.Config.DataDir, n.Config.DataDir)
+		must(t, os.CopyFS(copied.Config.DataDir, os.DirFS(n.Config.DataDir)))
 		copied.Start()
 		if err := copied.Err(); !errors.As(err, &d) || !strings.Contains(err.Error(), "which is running; this directory is a copy of that member's") ||
 			!strings.Contains(err.Error(), "start with an empty directory, another --id and --join") || strings.Contains(err.Error(), "floe remove") {
@@ -423,47 +414,20 @@ func TestIdentityErrors(t *testing.T) {
 		t.Log("log damaged")
 		path := filepath.Join(n.Config.DataDir, "raft.db")
 		whole, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, make([]byte, len(whole)), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		must(t, os.WriteFile(path, make([]byte, len(whole)), 0o600))
 		var x *cluster.DamagedData
 		if err := n.TryStart(); !errors.As(err, &x) || x.Node != n.Name || !strings.Contains(err.Error(), n.Config.DataDir) || !strings.Contains(err.Error(), "floe remove n2 --force") {
 			t.Errorf("log damaged: %v", err)
 		}
 
 		t.Log("log gone")
-		if err := os.Remove(filepath.Join(n.Config.DataDir, "raft.db")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Remove(filepath.Join(n.Config.DataDir, "raft.db")))
 		var f *logstore.ForeignDataError
 		if err := n.TryStart(); !errors.As(err, &f) {
 			t.Errorf("log gone: %v", err)
 		}
 	})
-}
-
-func copyDir(t *testing.T, to, from string) {
-	t.Helper()
-	err := filepath.WalkDir(from, func(path string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, _ := filepath.Rel(from, path)
-		if e.IsDir() {
-			return os.MkdirAll(filepath.Join(to, rel), 0o700)
-		}
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(to, rel), b, 0o600)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestBadConfig(t *testing.T) {
@@ -496,7 +460,8 @@ func TestJoinProblemEndsWhenTheNodeIsAMember(t *testing.T) {
 		c.Nodes[0].FailJoinsLate()
 		joiner := c.Add()
 		c.WaitVoters(2)
-		if time.Sleep(5 * time.Second); len(joiner.Problems()) > 0 {
+		time.Sleep(5 * time.Second)
+		if len(joiner.Problems()) > 0 {
 			t.Errorf("problems = %q, want none", joiner.Problems())
 		}
 	})

@@ -36,8 +36,8 @@ type MemberInfo struct {
 	Draining bool   `json:"draining,omitempty"`
 }
 
-// Members polls all nodes of the cluster concurrently and lists them, sorted by id. It needs no leader, and takes at most
-// a second.
+// Members polls all nodes of the cluster concurrently and lists them, sorted by id. It needs no leader, and takes at
+// most a second.
 func (n *Node) Members(ctx context.Context) []MemberInfo {
 	members, _ := n.pollMembers(ctx)
 	return members
@@ -185,8 +185,8 @@ func (n *Node) recordedProblems() []string {
 	return all
 }
 
-// Ready returns nil if this node is a member that has a leader, has caught up with it, and is neither slow nor draining.
-// Otherwise it returns a human-readable reason.
+// Ready returns nil if this node is a member that has a leader, has caught up with it, and is neither slow nor
+// draining. Otherwise it returns a human-readable reason.
 func (n *Node) Ready() error {
 	if n.Draining() {
 		return errors.New("draining")
@@ -273,12 +273,13 @@ func (n *Node) LastContact() (time.Duration, bool) {
 	return time.Since(at), !at.IsZero()
 }
 
-// Figures holds the metrics of a node's Raft instance, storage and gossip. Those of a part that is not running are zero.
+// Figures holds the metrics of a node's Raft instance, storage and gossip. Those of a part that is not running are
+// zero.
 type Figures struct {
 	// State is follower, candidate, leader or stopped.
 	State string
-	// Term is the Raft term. The indexes are those of the last entry that is in the log, known to be committed, applied,
-	// and in a snapshot.
+	// Term is the Raft term. The indexes are those of the last entry that is in the log, known to be committed,
+	// applied, and in a snapshot.
 	Term, LastIndex, CommitIndex, AppliedIndex, SnapshotIndex uint64
 	// Sizes are those of the log's database.
 	logstore.Sizes

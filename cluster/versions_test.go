@@ -19,13 +19,7 @@ func request(t *testing.T, n *clustertest.Node, method, format string, args ...a
 func TestClusterStaysAtTheVersionOfItsOldestVoter(t *testing.T) {
 	changesRaftAddress(t)
 	bubble(t, func(t *testing.T) {
-		c := planFounders(t)
-		old := c.Nodes[2]
-		old.Start()
-		old.RewriteHello(func(h *cluster.Hello) { h.Supports = 3 })
-		c.Nodes[1].Start()
-		c.Nodes[0].Start()
-		c.WaitVoters(3)
+		c, old := bootstrapWithOldVoter(t, 3)
 		c.WaitReady()
 		leader := c.Leader()
 
@@ -73,7 +67,7 @@ func TestPromotionChecksIncarnationAndVersion(t *testing.T) {
 	})
 }
 
-func TestOlderIncarnationIsNoMember(t *testing.T) {
+func TestOlderIncarnationIsNotAMember(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		leader, f := c.Leader(), c.Follower()
@@ -89,4 +83,16 @@ func TestOlderIncarnationIsNoMember(t *testing.T) {
 		_, err = request(t, leader, "cluster.join", `{"id":"n3","incarnation":8,"address":"h:1","supports":%d,"forwarded":true}`, fsm.ProgramVersion)
 		wantCode(t, "its join", err, cluster.CodeDuplicate)
 	})
+}
+
+// bootstrapWithOldVoter returns a cluster of three voters, one of which claims to support only an older cluster
+// version.
+func bootstrapWithOldVoter(t *testing.T, version uint32) (c *clustertest.Cluster, old *clustertest.Node) {
+	c = planBootstrap(t)
+	old = c.Nodes[2]
+	old.Start()
+	old.RewriteHello(func(h *cluster.Hello) { h.Supports = version })
+	startAll(c.Nodes[1], c.Nodes[0])
+	c.WaitVoters(3)
+	return c, old
 }

@@ -14,8 +14,7 @@ import (
 
 func withoutVote(cfg *cluster.Config) { cfg.NonVoter = true }
 
-// createVisible creates a topic, checks that the nodes have it on return, and
-// returns the virtual time that the call took.
+// createVisible creates a topic, checks that the nodes have it on return, and returns how long the call took.
 func createVisible(t *testing.T, through *clustertest.Node, name string, nodes []*clustertest.Node) time.Duration {
 	t.Helper()
 	begun := time.Now()
@@ -54,9 +53,7 @@ func TestAcknowledgedChangeIsOnEveryNode(t *testing.T) {
 		}
 		clients.Wait()
 		for i := range 3 {
-			if err := c.Leader().Transfer(t.Context(), "", "test"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Leader().Transfer(t.Context(), "", "test"))
 			createVisible(t, c.Nodes[i], fmt.Sprint("transfer", i), c.Nodes)
 		}
 	})
@@ -97,7 +94,7 @@ func TestUnhealthyFollowerDelaysOneChange(t *testing.T) {
 	}
 }
 
-func TestSilentFollowerDoesNotUseUpTheDeadline(t *testing.T) {
+func TestUnresponsiveFollowerDoesNotUseUpTheDeadline(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		defer c.Follower().HoldAnswers()()

@@ -25,18 +25,14 @@ type realNode struct {
 func startReal(t testing.TB, change func(*cluster.Config)) *realNode {
 	t.Helper()
 	port, err := wire.Listen(wire.Config{Bind: "127.0.0.1:0"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	cfg := cluster.Config{DataDir: t.TempDir(), GossipKey: []byte("0123456789abcdef")}
 	change(&cfg)
 	cfg.Network = cluster.Network{
 		Raft: port.RaftLayer(), Gossip: port.GossipTransport(), Caller: port.Client(), Server: port, Address: port.Advertised(),
 	}
 	n, err := cluster.Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &realNode{Node: n, port: port, stop: cancel, done: make(chan error, 1)}
 	go func() { r.done <- n.Run(ctx) }()
@@ -56,7 +52,6 @@ func (r *realNode) close(t testing.TB) {
 	}
 }
 
-// waitReal waits in real time.
 func waitReal(t testing.TB, what string, condition func() error) {
 	t.Helper()
 	deadline := time.After(time.Minute)
@@ -73,9 +68,8 @@ func waitReal(t testing.TB, what string, condition func() error) {
 	}
 }
 
-// TestOverWire runs three nodes over loopback, kills the leader's process
-// from their point of view, and starts all again at other ports.
-func TestOverWire(t *testing.T) {
+// Three nodes run over loopback, stop, and restart on other ports.
+func TestClusterWorksOverRealSockets(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -120,9 +114,7 @@ func TestOverWire(t *testing.T) {
 	want := nodes[0].View().Digest()
 	for _, n := range nodes {
 		v, err := n.Read(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if diff := cmp.Diff(want, v.Digest()); diff != "" || v.Graph.Len() != 3 {
 			t.Errorf("%s: %d topics, digest differs: %s", n.ID(), v.Graph.Len(), diff)
 		}
@@ -143,19 +135,8 @@ func BenchmarkPropose(b *testing.B) {
 }
 
 func benchmarkPropose(b *testing.B, parallel int) {
-	port, err := wire.Listen(wire.Config{Bind: "127.0.0.1:0"})
-	if err != nil {
-		b.Fatal(err)
-	}
-	n, err := cluster.Open(cluster.Config{DataDir: b.TempDir(), Network: cluster.Network{
-		Raft: port.RaftLayer(), Gossip: port.GossipTransport(), Caller: port.Client(), Server: port, Address: port.Advertised(),
-	}})
-	if err != nil {
-		b.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- n.Run(ctx) }()
+	n, ctx := startReal(b, func(c *cluster.Config) { c.GossipKey = nil }), b.Context()
+	defer n.close(b)
 	for n.Ready() != nil {
 		<-n.Changed()
 	}
@@ -182,7 +163,4 @@ func benchmarkPropose(b *testing.B, parallel int) {
 			b.Error(err)
 		}
 	}
-	cancel()
-	<-done
-	port.Shutdown(context.Background())
 }

@@ -45,8 +45,7 @@ type Node struct {
 	held atomic.Pointer[chan struct{}]
 }
 
-// New returns a cluster of that many voters, n1, n2 and so on, ready for use.
-// It is stopped at the end of the test.
+// New returns a cluster of that many voters, n1, n2 and so on, ready for use. It is stopped at the end of the test.
 func New(t testing.TB, size int, change ...func(*cluster.Config)) *Cluster {
 	t.Helper()
 	c := Empty(t)
@@ -280,17 +279,12 @@ func (c *Cluster) WaitVoters(count int) {
 // Wait polls until condition returns nil, and fails the test after Patience.
 func (c *Cluster) Wait(what string, condition func() error) {
 	c.T.Helper()
-	deadline := time.After(Patience)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for deadline := time.Now().Add(Patience); ; time.Sleep(5 * time.Millisecond) {
 		err := condition()
 		if err == nil {
 			return
 		}
-		select {
-		case <-tick.C:
-		case <-deadline:
+		if time.Now().After(deadline) {
 			c.T.Fatalf("waited %v for %s: %v", Patience, what, err)
 		}
 	}

@@ -67,10 +67,8 @@ func (s *session) write(change func() error) error {
 		return errPower // the write may depend on files that were written after the cut
 	default:
 	}
-	timer := time.NewTimer(s.disk.Delay())
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(s.disk.Delay()):
 	case <-s.off:
 	}
 	s.disk.mu.Lock()
@@ -86,15 +84,12 @@ func (s *session) write(change func() error) error {
 	}
 }
 
-// StoreLog implements logstore.Backend.
 func (s *session) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements logstore.Backend.
 func (s *session) StoreLogs(logs []*raft.Log) error {
 	return s.write(func() error { return s.Mem.StoreLogs(logs) })
 }
 
-// DeleteRange implements logstore.Backend.
 func (s *session) DeleteRange(lo, hi uint64) error {
 	return s.write(func() error { return s.Mem.DeleteRange(lo, hi) })
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Throttle limits each Raft connection to the named host to a rate in bytes per
-// second. Zero lifts the limit.
+// Throttle limits each Raft connection to the named host to a rate in bytes per second. Zero lifts the limit.
 func (n *Network) Throttle(name string, rate int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -41,8 +40,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return done, nil
 }
 
-// Silence makes calls and connections to an address wait for their timeout, as
-// those to a deleted pod do.
+// Silence makes calls and connections to an address wait for their timeout, as those to a deleted pod do.
 func (n *Network) Silence(address string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -250,7 +251,7 @@ func (h *Host) Call(ctx context.Context, address, method string, body []byte) ([
 	var reply []byte
 	go func() {
 		defer close(done)
-		reply, err = handler(ctx, addr(h.address), method, append([]byte(nil), body...))
+		reply, err = handler(ctx, addr(h.address), method, bytes.Clone(body))
 	}()
 	select {
 	case <-done:
@@ -294,12 +295,10 @@ func (h *Host) dial(layer Layer, address string, timeout time.Duration) (net.Con
 	if layer == Gossip {
 		queue = to.gossip
 	}
-	t := time.NewTimer(timeout)
-	defer t.Stop()
 	select {
 	case queue <- b:
 		return a, nil
-	case <-t.C:
+	case <-time.After(timeout):
 	case <-to.down:
 	}
 	a.Close()
@@ -398,7 +397,7 @@ func (l gossipLayer) WriteTo(b []byte, address string) (time.Time, error) {
 		return now, nil // dropped without an error, as with UDP
 	}
 	select {
-	case to.packets <- &memberlist.Packet{Buf: append([]byte(nil), b...), From: &net.UDPAddr{IP: l.h.ip, Port: l.h.port}, Timestamp: now}:
+	case to.packets <- &memberlist.Packet{Buf: bytes.Clone(b), From: &net.UDPAddr{IP: l.h.ip, Port: l.h.port}, Timestamp: now}:
 	default:
 	}
 	return now, nil

@@ -145,10 +145,7 @@ func (b *Book) All() (addresses []string, best map[string]string) {
 // CheckAddress returns an error if text is not host:port.
 func CheckAddress(text string) error {
 	host, port, err := net.SplitHostPort(text)
-	if err != nil {
-		return fmt.Errorf("address %q is not host:port", text)
-	}
-	if n, err := net.LookupPort("tcp", port); err != nil || n == 0 || host == "" {
+	if n, portErr := net.LookupPort("tcp", port); err != nil || portErr != nil || n == 0 || host == "" {
 		return fmt.Errorf("address %q is not host:port", text)
 	}
 	return nil

@@ -2,7 +2,7 @@ package discovery
 
 import "testing"
 
-func TestAddressBook(t *testing.T) {
+func TestBookPrefersDirectAndWorkingAddresses(t *testing.T) {
 	b := NewBook("self")
 	check := func(what, want string) {
 		t.Helper()

@@ -121,8 +121,8 @@ func (s *Service) CheckDuplicateAt(ctx context.Context, address string) error {
 	return nil
 }
 
-// isOlderDuplicate reports whether the sender runs as the same incarnation as this process and started earlier.
-// Between different incarnations age is irrelevant; see checkReplaced.
+// isOlderDuplicate reports whether the sender runs as the same incarnation as this process and started earlier. Between
+// different incarnations age is irrelevant; see checkReplaced.
 func (s *Service) isOlderDuplicate(h Hello) bool {
 	same := h.ID == s.ID && h.Cluster == s.Life.Cluster() && h.Incarnation == s.Life.Incarnation()
 	return same && h.Nonce != s.Nonce && !h.Idle() && s.startedEarlier(h)
@@ -133,8 +133,8 @@ func (s *Service) startedEarlier(h Hello) bool {
 	return h.Uptime > ours || h.Uptime == ours && h.Nonce < s.Nonce
 }
 
-// newestIncarnation returns the newest incarnation of a node that the cluster is known to have admitted, or 0. A
-// leader admits one only after the removal of its predecessor is committed, so all older ones are permanently out.
+// newestIncarnation returns the newest incarnation of a node that the cluster is known to have admitted, or 0. A leader
+// admits one only after the removal of its predecessor is committed, so all older ones are permanently out.
 func (s *Service) newestIncarnation(id string) uint64 {
 	member, _ := s.State.View().Member(id)
 	if r := s.Raft(); r != nil {

@@ -29,7 +29,8 @@ type Watch struct {
 	Alive func(id string) bool
 	// OnRound receives the responses of every round.
 	OnRound func([]Hello)
-	// OnLeader is called after a round with a leader, and OnNoLeader once there has been none for two election timeouts.
+	// OnLeader is called after a round with a leader, and OnNoLeader once there has been none for two election
+	// timeouts.
 	OnLeader   func()
 	OnNoLeader func(hellos []Hello, raftUptime time.Duration)
 }

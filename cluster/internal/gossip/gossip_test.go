@@ -21,7 +21,7 @@ func FuzzParseMeta(f *testing.F) {
 	})
 }
 
-func TestGossipOfOthersIsRefused(t *testing.T) {
+func TestGossipRefusesOtherClustersAndOldIncarnations(t *testing.T) {
 	g := knowing(t, fsm.Member{ID: "n", Incarnation: 5})
 	for _, test := range []struct {
 		name string
@@ -47,7 +47,7 @@ func TestGossipOfOthersIsRefused(t *testing.T) {
 	}
 }
 
-// knowing returns the delegate of node "self", whose state has one member.
+// knowing returns the delegate of the node "self", whose state has one member.
 func knowing(t *testing.T, m fsm.Member) *Gossip {
 	data, err := fsm.Command{Op: fsm.SetMember{Member: m}}.Encode()
 	if err != nil {

@@ -84,8 +84,8 @@ func (s *Space) CheckNow() error {
 	return s.Check()
 }
 
-// CheckForSnapshot is CheckNow, except that a snapshot that reclaims space may use
-// the reserve: a node whose log has filled the disk has no other way out.
+// CheckForSnapshot is CheckNow, except that a snapshot that reclaims space may use the reserve: a node whose log has
+// filled the disk has no other way out.
 func (s *Space) CheckForSnapshot() error {
 	const untilNextCheck = 1<<20 + 256<<10 // a snapshot checks once per MiB
 	err := s.CheckNow()

@@ -1,5 +1,5 @@
-// Package lifecycle holds a node's identity and the state machine of its life, from the first start until it leaves
-// its cluster or is removed. Start reading at [Machine]; ../../DESIGN.md has the diagram.
+// Package lifecycle holds a node's identity and the state machine of its life, from the first start until it leaves its
+// cluster or is removed. Start reading at [Machine]; ../../DESIGN.md has the diagram.
 package lifecycle
 
 import (

@@ -77,8 +77,8 @@ func RecoveredFrom(earlier, later string) bool {
 	return earlier != "" && ClusterUUID(earlier) == ClusterUUID(later) && Generation(later) > Generation(earlier)
 }
 
-// NextGeneration returns a cluster's name after a recovery. Survivors that list the same nodes, with the same one first,
-// compute the same name. A sole survivor gets a unique name.
+// NextGeneration returns a cluster's name after a recovery. Survivors that list the same nodes, with the same one
+// first, compute the same name. A sole survivor gets a unique name.
 func NextGeneration(name string, survivors []string) string {
 	tag := RandomHex(4)
 	if len(survivors) > 1 {

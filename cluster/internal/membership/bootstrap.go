@@ -57,8 +57,8 @@ func (j *Joiner) setCollecting(on bool) bool {
 	return true
 }
 
-// tryBootstrap bootstraps the cluster if this node has the smallest id of the expected new nodes, and the others promise
-// to join it.
+// tryBootstrap bootstraps the cluster if this node has the smallest id of the expected new nodes, and the others
+// promise to join it.
 func (j *Joiner) tryBootstrap(ctx context.Context, hellos []discovery.Hello) (done bool, err error) {
 	if j.BootstrapExpect == 0 || j.sawCluster.Load() {
 		return false, nil

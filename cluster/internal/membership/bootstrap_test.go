@@ -18,8 +18,7 @@ func lifeIn(state logstore.Phase) *lifecycle.Machine {
 	return lifecycle.NewMachine("", logstore.Identity{ClusterID: "c", State: state}, false)
 }
 
-// TestPromisesAreExclusive: who promised to one promises to no other, and
-// founds nothing itself.
+// A node that has given a promise gives no other, and does not collect promises itself, until it expires.
 func TestPromisesAreExclusive(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		n := &Joiner{Process: lifecycle.Process{ID: "n5"}, Settings: Settings{BootstrapExpect: 3}, Life: lifeIn(logstore.New)}
@@ -41,9 +40,9 @@ func TestPromisesAreExclusive(t *testing.T) {
 		if ask("n1", "1") || n.setCollecting(true) {
 			t.Error("promised twice")
 		}
-		time.Sleep(promiseTTL + time.Second) // of virtual time
+		time.Sleep(promiseTTL + time.Second)
 		if !n.setCollecting(true) || ask("n1", "1") {
-			t.Error("a promise held for ever, or was given while seeking")
+			t.Error("a promise did not expire, or was given while collecting")
 		}
 		n.setCollecting(false)
 		n.Life = lifeIn(logstore.Member)

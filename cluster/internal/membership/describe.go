@@ -8,8 +8,8 @@ import (
 	"floe/cluster/internal/rpc"
 )
 
-// quietAttempts is how many attempts, about 3 s, a new node makes before it reports a problem, provided that the nodes of
-// its join list respond or are just starting.
+// quietAttempts is how many attempts, about 3 s, a new node makes before it reports a problem, provided that the nodes
+// of its join list respond or are just starting.
 const quietAttempts = 7
 
 // DescribeWait explains why a new node is in no cluster yet and what to do, or returns "" while that is to be expected.

@@ -8,8 +8,7 @@ import (
 	"floe/transport/wire"
 )
 
-// A node of the join list that just starts as well, and takes no calls yet, is no problem before some time has passed.
-func TestANodeThatStartsTooIsNoProblemYet(t *testing.T) {
+func TestStartingPeerIsNotAProblemAtFirst(t *testing.T) {
 	port, err := wire.Listen(wire.Config{Bind: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)

@@ -105,8 +105,8 @@ type Order struct {
 // UseToken replaces Settings.JoinToken.
 func (j *Joiner) UseToken(token string) { j.token.Store(&token) }
 
-// Begin takes a new node into a cluster of its own, or that of the join list. It returns once the node is no longer new,
-// or ctx is done.
+// Begin takes a new node into a cluster of its own, or that of the join list. It returns once the node is no longer
+// new, or ctx is done.
 func (j *Joiner) Begin(ctx context.Context) error {
 	if len(j.Join) == 0 {
 		return j.bootstrap()
@@ -175,8 +175,8 @@ func (j *Joiner) tryBegin(ctx context.Context, attempt int) (done bool, err erro
 	return j.tryBootstrap(ctx, hellos)
 }
 
-// Idle runs while the node has left or is removed. It returns after an Order, or when it is time for the next attempt to
-// rejoin the node's former cluster.
+// Idle runs while the node has left or is removed. It returns after an Order, or when it is time for the next attempt
+// to rejoin the node's former cluster.
 func (j *Joiner) Idle(ctx context.Context) error {
 	var retry <-chan time.Time
 	if j.Life.MayRejoin() {

@@ -82,8 +82,8 @@ func (l *Leader) tryLock() bool {
 
 func (l *Leader) unlock() { <-l.Changing }
 
-// Maintain fences voters, promotes joiners and raises the cluster version. It reports whether work is left.
-// pinsVersion is [Joiner.PinsVersion].
+// Maintain fences voters, promotes joiners and raises the cluster version. It reports whether work is left. pinsVersion
+// is [Joiner.PinsVersion].
 func (l *Leader) Maintain(ctx context.Context, view *fsm.View, pinsVersion func(members int) bool) (more bool) {
 	unfenced := l.fenceVoters(ctx, view)
 	joiners := l.promoteJoiners(ctx, view)
@@ -102,8 +102,8 @@ func raftAddress(view *fsm.View, m fsm.Member) raft.ServerAddress {
 	return raftnet.MemberAddress(m.ID, m.Incarnation)
 }
 
-// fenceVoters adds the incarnation to each voter's address that lacks it: after an upgrade, and for the first node of
-// a new or recovered cluster once a second one has joined. It reports whether any is left.
+// fenceVoters adds the incarnation to each voter's address that lacks it: after an upgrade, and for the first node of a
+// new or recovered cluster once a second one has joined. It reports whether any is left.
 func (l *Leader) fenceVoters(ctx context.Context, view *fsm.View) (more bool) {
 	if !l.tryLock() {
 		return true

@@ -74,8 +74,8 @@ func TestJoinOnBehalfOfAnotherNodeIsRefused(t *testing.T) {
 	}
 }
 
-// The proof of a secret is good for the node that shows it, at its address.
-func TestProofIsOfOneNode(t *testing.T) {
+// A key proof is valid only for the id, process and address that it was made for.
+func TestKeyProofCannotBeReusedByAnotherNode(t *testing.T) {
 	load := func(key string) *gossip.Ring {
 		ring, err := gossip.LoadRing("n", t.TempDir(), []byte(key), nil)
 		if err == nil {
@@ -90,7 +90,7 @@ func TestProofIsOfOneNode(t *testing.T) {
 	r := JoinRequest{ID: "n4", Nonce: "4", Address: "h:4"}
 	r.Keys = load("another secret..").Proofs(r.claim())
 	if err := n.checkKeys(r); err != nil {
-		t.Errorf("one of two secrets: %v", err)
+		t.Errorf("one of two keys: %v", err)
 	}
 	for what, change := range map[string]func(*JoinRequest){
 		"another id": func(r *JoinRequest) { r.ID = "n5" }, "another address": func(r *JoinRequest) { r.Address = "h:5" },

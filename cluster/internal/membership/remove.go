@@ -139,8 +139,8 @@ func (l *Leader) checkReplaceable(r RemoveRequest, live map[string]discovery.Hel
 }
 
 // AutoRemove removes nodes that have been unresponsive for the duration after, but keeps minVoters voters, until ctx is
-// done. A new leader starts counting again, so that a node that was itself cut off does not blame the others. The quorum
-// check of any removal applies.
+// done. A new leader starts counting again, so that a node that was itself cut off does not blame the others. The
+// quorum check of any removal applies.
 func (l *Leader) AutoRemove(ctx context.Context, after time.Duration, minVoters int, roleChanged *wake.Broadcast) {
 	heard := map[string]time.Time{}
 	for after > 0 && wake.After(ctx, min(after/4, time.Second)) {

@@ -17,7 +17,8 @@ const (
 	TransferTimeout = 10 * time.Second
 	// maxTransferLag is how many entries a requested successor may lack.
 	maxTransferLag = 1024
-	// transferAttempts is more than one because Raft gives up after an election timeout, which is short on a busy machine.
+	// transferAttempts is more than one because Raft gives up after an election timeout, which is short on a busy
+	// machine.
 	transferAttempts = 3
 )
 

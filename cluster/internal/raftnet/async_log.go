@@ -39,8 +39,8 @@ type AsyncLog struct {
 	err     error       // from a background write; permanent
 }
 
-// NewAsyncLog wraps a store. needsFollower is called by Raft's main goroutine. It
-// reports whether this node leads and cannot commit without a follower.
+// NewAsyncLog wraps a store. needsFollower is called by Raft's main goroutine. It reports whether this node leads and
+// cannot commit without a follower.
 func NewAsyncLog(store Store, needsFollower func() bool) *AsyncLog {
 	return &AsyncLog{Store: store, needsFollower: needsFollower}
 }
@@ -48,8 +48,8 @@ func NewAsyncLog(store Store, needsFollower func() bool) *AsyncLog {
 // StoreLog implements raft.LogStore.
 func (l *AsyncLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs appends entries, in the background if they are a leader's commands.
-// A configuration is written at once, because it may make the leader the only voter.
+// StoreLogs appends entries, in the background if they are a leader's commands. A configuration is written at once,
+// because it may make the leader the only voter.
 func (l *AsyncLog) StoreLogs(entries []*raft.Log) error {
 	if !l.needsFollower() || slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type != raft.LogCommand }) {
 		return l.inOrder(func() error { return l.Store.StoreLogs(entries) })
@@ -213,10 +213,7 @@ func (g *Gate) NeedsFollower() bool {
 	if r == nil || r.State() != raft.Leader {
 		return false
 	}
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter && string(s.ID) != g.ID {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {
+		return s.Suffrage == raft.Voter && string(s.ID) != g.ID
+	})
 }

@@ -13,7 +13,7 @@ import (
 type follower struct {
 	last      uint64
 	requests  []int
-	loseReply int // number of the request, from 1
+	loseReply int // which request's reply is lost, counting from 1
 }
 
 func (f *follower) exchange(r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {

@@ -10,7 +10,7 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-func TestRequestThatStandsStillTimesOut(t *testing.T) {
+func TestRequestWithoutProgressTimesOut(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer near.Close()

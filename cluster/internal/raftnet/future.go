@@ -28,9 +28,9 @@ func (r *Raft) Await(ctx context.Context, request func() raft.Future) (raft.Futu
 	}
 }
 
-// failOnShutdown makes a future return once shutDown is closed. Raft v1.8.0 never completes some futures that are queued
-// when it stops (verifications, transfers, entries not yet applied). It leaves the field that would help unset, and
-// does not export its type.
+// failOnShutdown makes a future return once shutDown is closed. Raft v1.8.0 never completes some futures that are
+// queued when it stops (verifications, transfers, entries not yet applied). It leaves the field that would help unset,
+// and does not export its type.
 func failOnShutdown(future raft.Future, shutDown chan struct{}) {
 	v := reflect.Indirect(reflect.ValueOf(future))
 	if v.Kind() != reflect.Struct {

@@ -11,9 +11,8 @@ import (
 	"floe/fsm"
 )
 
-// TestFuturesEndWithTheHalf: a future that raft forgot does not hold up a
-// stop. It fails where a new version of raft needs bind to change.
-func TestFuturesEndWithTheHalf(t *testing.T) {
+// This fails if a new version of Raft breaks the reflection in failOnShutdown.
+func TestFuturesAreBoundToShutdown(t *testing.T) {
 	r, transport := unconfiguredRaft(t)
 	defer transport.Close()
 	for name, request := range map[string]func() raft.Future{
@@ -37,7 +36,7 @@ func TestFuturesEndWithTheHalf(t *testing.T) {
 	}
 }
 
-// unconfiguredRaft is a raft that has no configuration and does nothing.
+// unconfiguredRaft returns a Raft instance that has no configuration and so stays idle.
 func unconfiguredRaft(t *testing.T) (*raft.Raft, *raft.InmemTransport) {
 	t.Helper()
 	c := raft.DefaultConfig()

@@ -30,8 +30,7 @@ func openGate(t *testing.T, g *Gate) *Gate {
 	return g
 }
 
-// gates are two transports with gates on real sockets; the second answers all
-// that is let through.
+// gates returns two gates on real sockets. The second responds to every request that passes.
 func gates(t *testing.T) (near, far *Gate, rules *struct{ vote, room error }, acked map[string]uint64) {
 	t.Helper()
 	rules, acked = &struct{ vote, room error }{}, map[string]uint64{}
@@ -79,7 +78,7 @@ func yes(command any) any {
 	return &raft.AppendEntriesResponse{Success: true}
 }
 
-// asks are all requests of Raft, from one gate to another.
+// asks returns a function for each kind of Raft request, which sends it from one gate to another.
 func asks(from, to *Gate) map[string]func() error {
 	at := to.LocalAddr()
 	append := func(r raft.AppendEntriesRequest) error {
@@ -115,7 +114,7 @@ func (r *records) Apply(l *raft.Log) any             { r.applied <- string(l.Dat
 func (*records) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
 func (*records) Restore(io.ReadCloser) error         { return nil }
 
-// terms is a store in which something happens while a term is written.
+// terms is a store that calls a hook while a term is written.
 type terms struct {
 	*raft.InmemStore
 	writes func(term uint64)
@@ -128,7 +127,7 @@ func (s *terms) SetUint64(key []byte, value uint64) error {
 	return s.InmemStore.SetUint64(key, value)
 }
 
-// raftFollower is a Raft named far, behind a gate, that begins no election by itself.
+// raftFollower starts a Raft instance named far, behind a gate, that never campaigns.
 func raftFollower(t *testing.T, near *Gate, state raft.FSM, writes func(term uint64)) *Gate {
 	t.Helper()
 	g := openGate(t, &Gate{MayVote: func() error { return nil }, HasSpace: func(int) error { return nil }, Acked: func(string, uint64) {}})
@@ -153,14 +152,14 @@ func raftFollower(t *testing.T, near *Gate, state raft.FSM, writes func(term uin
 	return g
 }
 
-// by is the header of a request of that node.
+// by returns the header of a request from that node.
 func by(g *Gate, id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(g.LocalAddr()), ID: []byte(id)}
 }
 
-// TestHeartbeatWhileATermBegins: a heartbeat comes while the next term is written
-// down. Raft names its sender as the leader of that, which the node must not.
-func TestHeartbeatWhileATermBegins(t *testing.T) {
+// A heartbeat arrives while the next term is being stored. Raft then names its sender as the leader of the new term,
+// but Reign must not.
+func TestHeartbeatDuringATermChangeNamesNoLeader(t *testing.T) {
 	near, _, _, _ := gates(t)
 	var far *Gate
 	heartbeat := func() {
@@ -194,10 +193,9 @@ func TestHeartbeatWhileATermBegins(t *testing.T) {
 	names("other", 3)
 }
 
-// TestRestOfAnotherLeaderIsNotCommitted: a follower has entries that the leader
-// of the term before did not commit. Requests of the next one that end before
-// them, with a commit index beyond, don't commit them.
-func TestRestOfAnotherLeaderIsNotCommitted(t *testing.T) {
+// A follower has uncommitted entries from the previous leader. The next leader's requests end before them but carry a
+// higher commit index, and must not commit them.
+func TestEntriesOfAPreviousLeaderAreNotCommitted(t *testing.T) {
 	near, _, _, _ := gates(t)
 	state := &records{make(chan string, 16)}
 	far := raftFollower(t, near, state, func(uint64) {})
@@ -211,7 +209,7 @@ func TestRestOfAnotherLeaderIsNotCommitted(t *testing.T) {
 		{Term: 3, PrevLogEntry: 2, PrevLogTerm: 2, LeaderCommitIndex: 9, Entries: []*raft.Log{entry(3, 3, "b"), entry(4, 3, "c")}},
 	} {
 		ask.RPCHeader = by(near, "near")
-		far.State.StoreConfiguration(9, raft.Configuration{}) // an empty request is taken for a hint
+		far.State.StoreConfiguration(9, raft.Configuration{}) // an empty request counts as a hint
 		reply := new(raft.AppendEntriesResponse)
 		if err := near.AppendEntries("far", far.LocalAddr(), ask, reply); err != nil || !reply.Success {
 			t.Fatalf("request %d: %+v, %v", i, reply, err)
@@ -224,9 +222,8 @@ func TestRestOfAnotherLeaderIsNotCommitted(t *testing.T) {
 	}
 }
 
-// TestHeartbeatThatChangesSomething: one of another term, or to a candidate, is
-// not handled beside what Raft does, but in turn.
-func TestHeartbeatThatChangesSomething(t *testing.T) {
+// A heartbeat of another term, or to a candidate, goes through Raft's main loop.
+func TestHeartbeatThatChangesStateUsesTheMainLoop(t *testing.T) {
 	near, _, _, _ := gates(t)
 	far := raftFollower(t, near, &records{}, func(uint64) {})
 	aside := 0
@@ -244,8 +241,7 @@ func TestHeartbeatThatChangesSomething(t *testing.T) {
 	}
 }
 
-// TestGate: what is let through in which state, on either side.
-func TestGate(t *testing.T) {
+func TestGateFiltersRequestsByNodeState(t *testing.T) {
 	near, far, rules, acked := gates(t)
 	check := func(state string, refused ...string) {
 		t.Helper()

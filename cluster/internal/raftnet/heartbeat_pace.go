@@ -10,12 +10,12 @@ import (
 // gate delays them: voters get three per election timeout, and a non-voter gets one only after a period without any
 // request. The gate never responds in a follower's place, because the leader's lease depends on real responses.
 
-// Patience returns how long a follower may lag, or hear no commit index, and
-// still count as current. It is also the election timeout of a permanent non-voter.
+// Patience returns how long a follower may lag, or hear no commit index, and still count as current. It is also the
+// election timeout of a permanent non-voter.
 func Patience(election time.Duration) time.Duration { return max(2*election, time.Second) }
 
-// CommitTimeout returns Raft's setting of that name. An idle follower hears the
-// commit index every one to two of these; hints announce new commits at once.
+// CommitTimeout returns Raft's setting of that name. An idle follower hears the commit index every one to two of these;
+// hints announce new commits at once.
 func CommitTimeout(election time.Duration) time.Duration { return Patience(election) / 4 }
 
 // NeverVotes reports whether a member is a non-voter that is not to be promoted.

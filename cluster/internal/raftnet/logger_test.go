@@ -14,7 +14,7 @@ import (
 	"floe/scripts/floetest/virtual"
 )
 
-func TestRaftLogLeavesOutRepeats(t *testing.T) {
+func TestLoggerSuppressesRepeats(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		l := NewLog(hclog.New(&hclog.LoggerOptions{Output: &out}))
@@ -22,7 +22,7 @@ func TestRaftLogLeavesOutRepeats(t *testing.T) {
 			l.Error("failed to heartbeat to", "peer", "n1")
 			l.Error("failed to heartbeat to", "peer", "n2")
 		}
-		time.Sleep(repeatInterval) // of virtual time
+		time.Sleep(repeatInterval)
 		l.Error("failed to heartbeat to", "peer", "n1")
 		if got := strings.Count(out.String(), "[WARN]"); got != 3 || !strings.Contains(out.String(), "repeated=99") {
 			t.Errorf("got %d lines:\n%s", got, out.String())
@@ -30,9 +30,7 @@ func TestRaftLogLeavesOutRepeats(t *testing.T) {
 	})
 }
 
-// TestRaftLogIsQuietAboutAStop: what Raft says when its connections are
-// closed under it is no news.
-func TestRaftLogIsQuietAboutAStop(t *testing.T) {
+func TestLoggerIgnoresClosedConnections(t *testing.T) {
 	var out bytes.Buffer
 	l := NewLog(hclog.New(&hclog.LoggerOptions{Output: &out}))
 	l.Error("failed to accept connection", "error", &net.OpError{Op: "accept", Err: net.ErrClosed})
@@ -47,9 +45,8 @@ func TestRaftLogIsQuietAboutAStop(t *testing.T) {
 	}
 }
 
-// A node that never wins an election says so now and then, and each new
-// election after a leader was known is said at once.
-func TestRaftLogOfElections(t *testing.T) {
+// Repeated campaigns are logged only occasionally, but the first one after a leader was known is logged at once.
+func TestLoggerLimitsRepeatedCampaigns(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		l := NewLog(hclog.New(&hclog.LoggerOptions{Output: &out}))
@@ -63,7 +60,7 @@ func TestRaftLogOfElections(t *testing.T) {
 			l.Info("entering candidate state", "term", 5)
 		}
 		lines(1)
-		time.Sleep(repeatInterval) // of virtual time
+		time.Sleep(repeatInterval)
 		l.Info("entering candidate state", "term", 5)
 		lines(2)
 		if !strings.Contains(out.String(), "repeated=99") {

@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// TestProgress: what a follower that hears of commit indexes says it lacks.
-func TestProgress(t *testing.T) {
+func TestLagReflectsReceivedCommitIndexes(t *testing.T) {
 	type heard struct {
-		after  time.Duration // the start
+		after  time.Duration // since the start
 		commit uint64
 	}
 	const ms = time.Millisecond

@@ -1,6 +1,6 @@
-// Package raftnet wraps hashicorp/raft and holds every workaround for it, each in a file of its own. [Raft] is a running
-// instance. [Gate] is its transport, which filters requests and tracks the other nodes' progress. Start reading at those
-// two; ../../DESIGN.md gives the reasons.
+// Package raftnet wraps hashicorp/raft and holds every workaround for it, each in a file of its own. [Raft] is a
+// running instance. [Gate] is its transport, which filters requests and tracks the other nodes' progress. Start reading
+// at those two; ../../DESIGN.md gives the reasons.
 package raftnet
 
 import (

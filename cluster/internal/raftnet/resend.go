@@ -113,17 +113,14 @@ func (g *Gate) awaitResponsive(id string, term uint64) {
 // waitToSend waits before a retry, and reports whether the retry is still wanted.
 func (g *Gate) waitToSend(id string, term uint64, resumed <-chan struct{}, wait time.Duration) bool {
 	// No event signals the end of a term, so poll for it.
-	poll := time.NewTicker(maxResendDelay / 10)
-	defer poll.Stop()
-	over := time.NewTimer(wait)
-	defer over.Stop()
+	poll, over := time.Tick(maxResendDelay/10), time.After(wait)
 	for g.leadsTo(id, term) {
 		select {
-		case <-over.C:
+		case <-over:
 			return g.leadsTo(id, term)
 		case <-resumed:
 			return true
-		case <-poll.C:
+		case <-poll:
 		case <-g.closed:
 			return false
 		}

@@ -21,7 +21,7 @@ func TestEntriesAreResentWithinTheirTerm(t *testing.T) {
 		defer func() { r.Shutdown().Error() }()
 		r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "self", Address: "self"}, {ID: "a", Address: "a", Suffrage: raft.Nonvoter}}})
 		<-r.LeaderCh()
-		g := &Gate{reached: map[string]*link{}}
+		g := &Gate{links: map[string]*link{}}
 		g.Attach(r)
 		tries := func(id string, term uint64) (n int) {
 			_ = g.resend(id, term, func() error {

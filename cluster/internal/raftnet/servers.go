@@ -65,7 +65,7 @@ func (s Servers) Has(id string) bool {
 
 // IsVoter reports whether id is a voter.
 func (s Servers) IsVoter(id string) bool {
-	return slices.ContainsFunc(s, func(server fsm.Server) bool { return server.ID == id && server.Voter })
+	return slices.Contains(s, fsm.Server{ID: id, Voter: true})
 }
 
 // Without returns a copy that omits id.

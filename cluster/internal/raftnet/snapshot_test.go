@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Without the gate's answer, Raft restores the snapshot and the state goes back.
+// Without the gate's response, Raft would restore the snapshot and roll the state back.
 func TestSnapshotOfEntriesInTheLogIsAcknowledgedButNotInstalled(t *testing.T) {
 	near, _, _, _ := gates(t)
 	state := &records{applied: make(chan string, 16)}

@@ -33,9 +33,8 @@ func (s *OrderedVotes) Set(key, value []byte) error {
 	return s.StableStore.SetUint64([]byte(voteTermKey), s.term)
 }
 
-// Termless hides the stored term from raft.BootstrapCluster, which writes the
-// term and then the first entry, and would refuse to finish after a crash between
-// the two. It still refuses if there is an entry or a snapshot.
+// Termless hides the stored term from raft.BootstrapCluster, which writes the term and then the first entry, and would
+// refuse to finish after a crash between the two. It still refuses if there is an entry or a snapshot.
 type Termless struct{ raft.StableStore }
 
 func (Termless) GetUint64([]byte) (uint64, error) { return 0, raftboltdb.ErrKeyNotFound }

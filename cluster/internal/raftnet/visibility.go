@@ -11,14 +11,12 @@ import (
 	"floe/cluster/wake"
 )
 
-// downAfter is the number of consecutive failed requests after which a follower
-// is not waited for. It exceeds the size of Raft's connection pool, so a reset
-// of all connections does not exclude a healthy follower.
+// downAfter is the number of consecutive failed requests after which a follower is not waited for. It exceeds the size
+// of Raft's connection pool, so a reset of all connections does not exclude a healthy follower.
 const downAfter = 5
 
-// Visibility tracks, for one term of a leader, which entries each follower has
-// applied. Every node routes events by its local replica, so a client's change
-// is acknowledged only when all healthy followers have applied it.
+// Visibility tracks, for one term of a leader, which entries each follower has applied. Every node routes events by its
+// local replica, so a client's change is acknowledged only when all healthy followers have applied it.
 type Visibility struct {
 	Term     uint64
 	patience time.Duration  // how long a follower may lag and still report ready
@@ -142,8 +140,8 @@ func (v *Visibility) lastCommitted() uint64 {
 	return v.latest
 }
 
-// due returns the entry to ask a follower to confirm, or 0 if it has confirmed
-// everything or has not stored its target yet.
+// due returns the entry to ask a follower to confirm, or 0 if it has confirmed everything or has not stored its target
+// yet.
 func (v *Visibility) due(f *FollowerState) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -193,8 +191,8 @@ func (v *Visibility) reached(index uint64) bool {
 	return v.visible >= index
 }
 
-// Await waits until all healthy followers have applied an entry, for at most
-// limit. It returns false if the leadership or ctx ends first.
+// Await waits until all healthy followers have applied an entry, for at most limit. It returns false if the leadership
+// or ctx ends first.
 func (v *Visibility) Await(ctx context.Context, index uint64, limit time.Duration) bool {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
@@ -219,4 +217,58 @@ func (v *Visibility) Await(ctx context.Context, index uint64, limit time.Duratio
 func (v *Visibility) End() {
 	v.Track(nil, time.Time{})
 	close(v.ended)
+}
+
+// A follower is slow if it has confirmed slowChanges consecutive changes late, over a period of at least slowFor. Late
+// means more than a fifth of the [Patience] after the commit.
+const (
+	slowChanges = 5
+	slowFor     = 3 * time.Second
+)
+
+// delays describes how long a follower's latest confirmations came after the commit.
+type delays struct {
+	// last is the delay of the latest confirmation, and at is its time.
+	last time.Duration
+	at   time.Time
+	// count is the number of late confirmations in a row, and since is the time of the first.
+	count int
+	since time.Time
+}
+
+// record adds a confirmation. A delay of several times the patience means that the follower was down, not slow.
+func (d *delays) record(delay, patience time.Duration, now time.Time) {
+	d.last, d.at = delay, now
+	if delay <= patience/5 || delay > 5*patience {
+		d.count = 0
+		return
+	}
+	d.count++
+	if d.count == 1 {
+		d.since = now
+	}
+}
+
+// Slow returns the followers that delay every change, and by how much. It names none unless at least half of the
+// followers are prompt, because the cause is then more likely the leader or the load.
+func (v *Visibility) Slow(now time.Time) (slow map[string]time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	prompt := 0
+	for id, f := range v.followers {
+		switch d := f.delays; {
+		case now.Sub(d.at) > 2*v.patience:
+		case d.count == 0:
+			prompt++
+		case d.count >= slowChanges && d.at.Sub(d.since) >= slowFor:
+			if slow == nil {
+				slow = map[string]time.Duration{}
+			}
+			slow[id] = d.last
+		}
+	}
+	if 2*prompt < len(v.followers) {
+		return nil
+	}
+	return slow
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Raft replicates to a new node before the leader has applied its addition.
-func TestNewFollowerIsHintedAtWhatItStoredBeforeItWasTracked(t *testing.T) {
+func TestNewFollowerGetsAHintForEntriesStoredEarlier(t *testing.T) {
 	v := NewVisibility(1, time.Second)
 	v.replicated("new", 7, true, nil)
 	f := v.Track([]string{"new"}, time.Now())[0]
@@ -16,8 +16,8 @@ func TestNewFollowerIsHintedAtWhatItStoredBeforeItWasTracked(t *testing.T) {
 	}
 }
 
-// Between two changes a healthy follower may have had nothing to answer for two
-// CommitTimeouts and a round trip. That takes nothing from its time to apply the next.
+// Between two changes, a healthy follower may get no request for two CommitTimeouts and a round trip. That must not
+// shorten its time to apply the next change.
 func TestIdleFollowerGetsTheFullPatience(t *testing.T) {
 	const election, roundTrip = 400 * time.Millisecond, 200 * time.Millisecond
 	patience := Patience(election)

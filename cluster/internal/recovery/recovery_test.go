@@ -24,8 +24,7 @@ func check(t *testing.T, errs ...error) {
 	}
 }
 
-// poisonedDir returns a data directory with a corrupt entry and then a topic,
-// none known to be committed.
+// poisonedDir returns a data directory whose log has a corrupt entry and then a topic, neither known to be committed.
 func poisonedDir(t *testing.T) string {
 	dir := t.TempDir()
 	d, err := storage.Open(dir, hclog.NewNullLogger(), logstore.Config{})

@@ -15,8 +15,8 @@ import (
 	"floe/fsm"
 )
 
-// Skip replaces a log entry by an empty command, and returns the file that keeps
-// its data, "" if it was skipped already.
+// Skip replaces a log entry by an empty command, and returns the file that keeps its data, "" if it was skipped
+// already.
 func Skip(dir, node string, index uint64) (copied string, err error) {
 	d, err := storage.Open(dir, hclog.NewNullLogger(), logstore.Config{})
 	if err != nil {

@@ -27,7 +27,7 @@ func TestOnlyAMajorityOfVotersDecides(t *testing.T) {
 	}
 }
 
-func TestStandingDoesNotHashPrograms(t *testing.T) {
+func TestSetCurrentDefersTheDigest(t *testing.T) {
 	v := *fsm.New(fsm.Config{}).View()
 	v.Index, v.Apps = 7, make([]fsm.App, 1000)
 	var m Marks

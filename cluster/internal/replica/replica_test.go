@@ -29,7 +29,7 @@ func TestOvertakenSnapshotIsNotReportedToRaft(t *testing.T) {
 	}
 }
 
-func TestHaltedStateNotesNoLaterDigest(t *testing.T) {
+func TestHaltedStateRecordsNoLaterDigest(t *testing.T) {
 	r := New(fsm.New(fsm.Config{}), new(Marks), 0, 0)
 	r.ApplyBatch([]*raft.Log{entry(t, 1, fsm.Barrier{}), {Index: 2, Data: []byte("corrupt")}, entry(t, markEvery+1, fsm.Barrier{})})
 	if got := r.marks.List(); len(got) != 1 || got[0].Index != 1 {
@@ -37,7 +37,7 @@ func TestHaltedStateNotesNoLaterDigest(t *testing.T) {
 	}
 }
 
-// entry is a log entry that carries a command.
+// entry returns a log entry with a command.
 func entry(t *testing.T, index uint64, op fsm.Op) *raft.Log {
 	t.Helper()
 	data, err := fsm.Command{Op: op}.Encode()
@@ -47,9 +47,8 @@ func entry(t *testing.T, index uint64, op fsm.Op) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Type: raft.LogCommand, Data: data}
 }
 
-// TestReplayedEntriesComeAgain: what Open replayed is left out when Raft
-// brings it, and no snapshot is taken meanwhile.
-func TestReplayedEntriesComeAgain(t *testing.T) {
+// Entries that were replayed at the start are skipped when Raft delivers them, and no snapshot is taken until then.
+func TestReplayedEntriesAreNotAppliedTwice(t *testing.T) {
 	state := fsm.New(fsm.Config{})
 	old := []*raft.Log{entry(t, 1, fsm.CreateTopic{Name: "a"}), entry(t, 2, fsm.CreateTopic{Name: "b"})}
 	state.ApplyBatch(old)

@@ -5,8 +5,9 @@ import (
 	"net"
 )
 
-// DialUntil calls dial, but returns net.ErrClosed as soon as done is closed, and closes a connection that is established
-// later. Raft and memberlist dial with a timeout only, so an unresponsive address would delay a node that is stopping.
+// DialUntil calls dial, but returns net.ErrClosed as soon as done is closed, and closes a connection that is
+// established later. Raft and memberlist dial with a timeout only, so an unresponsive address would delay a node that
+// is stopping.
 func DialUntil(done <-chan struct{}, dial func() (net.Conn, error)) (net.Conn, error) {
 	type result struct {
 		conn net.Conn

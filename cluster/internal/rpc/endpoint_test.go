@@ -32,7 +32,7 @@ func TestHeaderRoundTrip(t *testing.T) {
 	}
 }
 
-func FuzzUnrequest(f *testing.F) {
+func FuzzDecodeHeader(f *testing.F) {
 	f.Add(request("n1", "", nil))
 	f.Add(request("n1", "8d0c1e9e-4a55-4c11-9d2b-0a6f6b0c5a11", []byte("{}")))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -43,7 +43,7 @@ func FuzzUnrequest(f *testing.F) {
 	})
 }
 
-// certified is an address that knows whose it is.
+// certified is the address of a peer with a TLS certificate.
 type certified struct {
 	net.Addr
 	id string
@@ -51,8 +51,7 @@ type certified struct {
 
 func (c certified) NodeID() string { return c.id }
 
-// A call is refused where it claims another id than the certificate of its
-// connection, and the log says so once in a while.
+// A call that claims another id than its certificate is refused, and logged at a limited rate.
 func TestCallsAreBoundToCertificates(t *testing.T) {
 	var log strings.Builder
 	n := &Endpoint{Log: hclog.New(&hclog.LoggerOptions{Output: &log})}

@@ -17,7 +17,8 @@ import (
 
 // A new member, or a node of another cluster, may take over the address of a dead voter, and Raft would count its
 // responses as the voter's. So calls and Raft connections begin with a label that names the intended node and its
-// cluster, and any other node refuses them. A Raft connection's label includes the incarnation if the configuration does.
+// cluster, and any other node refuses them. A Raft connection's label includes the incarnation if the configuration
+// does.
 
 // labelTag is the first byte of a label; a length byte and "id@cluster" follow. No call or Raft request starts with it.
 const labelTag = 0xe7

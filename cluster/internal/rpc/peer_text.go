@@ -57,8 +57,8 @@ func CutNoSpace(err error) (cause string, ok bool) {
 	return strings.CutPrefix(err.Error(), textNoSpace)
 }
 
-// trimCallContext removes the method and the address that package wire, which cannot be imported here, puts before
-// the cause of a failed call.
+// trimCallContext removes the method and the address that package wire, which cannot be imported here, puts before the
+// cause of a failed call.
 func trimCallContext(text string) string {
 	if _, rest, found := strings.Cut(text, ": not sent: "); found {
 		text = rest

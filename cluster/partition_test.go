@@ -13,16 +13,14 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// M3: gossip is advice, Raft's membership is the truth. However badly gossip
-// goes while Raft goes on, and the other way round, nobody is removed or loses
-// its vote, though silent nodes are removed here; once all is well again all
-// hold all to be alive.
-func TestGossipIsAdvice(t *testing.T) {
+// If gossip fails while Raft works, or the reverse, no node is removed or demoted, even with auto-removal. Afterwards
+// all nodes consider each other alive again.
+func TestGossipFailureDoesNotChangeMembership(t *testing.T) {
 	needs.Time(t)
 	for _, test := range []struct {
 		name  string
 		cut   func(*clustertest.Cluster)
-		alive int // how many a node holds to be alive meanwhile, 0: that comes and goes
+		alive int // how many nodes each one considers alive during the fault; 0 if that varies
 		works bool
 	}{
 		{"half of gossip is lost", loseHalfOfGossip, 0, true},
@@ -31,12 +29,12 @@ func TestGossipIsAdvice(t *testing.T) {
 	} {
 		bubble(t, func(t *testing.T) {
 			c := clustertest.New(t, 3, func(cfg *cluster.Config) { cfg.AutoRemove = cluster.AutoRemove{After: 20 * time.Second, Min: 1} })
-			allSeen(c, 3, c.Nodes...)
+			waitGossipSees(c, 3, c.Nodes...)
 			leader, term, servers := c.Leader(), c.Leader().Term(), c.Nodes[0].View().Servers
 			test.cut(c)
 			time.Sleep(soakSize(30*time.Second, time.Minute))
 			if test.alive > 0 {
-				allSeen(c, test.alive, c.Nodes...)
+				waitGossipSees(c, test.alive, c.Nodes...)
 			}
 			for i, n := range c.Nodes {
 				_, err := n.Propose(t.Context(), create(fmt.Sprint("meanwhile", i)), "test")
@@ -50,7 +48,7 @@ func TestGossipIsAdvice(t *testing.T) {
 			}
 			c.Network.HealAll()
 			c.WaitReady()
-			allSeen(c, 3, c.Nodes...)
+			waitGossipSees(c, 3, c.Nodes...)
 			for i, n := range c.Nodes {
 				mustPropose(t, n, create(fmt.Sprint("after", i)))
 				if got := n.View().Servers; !slices.Equal(got, servers) {
@@ -81,8 +79,7 @@ func loseHalfOfGossip(c *clustertest.Cluster) {
 	})
 }
 
-// R17: a follower that was cut off for a minute and comes back forces no
-// election, whichever it is and however often.
+// A follower that returns after a minute of isolation causes no election.
 func TestReturningFollowerForcesNoElection(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
@@ -108,12 +105,11 @@ func TestReturningFollowerForcesNoElection(t *testing.T) {
 	})
 }
 
-// R08: where the answer of the leader is lost after it took a change, the node
-// that was asked asks again, and the change is made once. Where nobody can be
-// asked again the answer comes in time and says that nobody knows: TestUnknown.
-func TestLostAnswerIsAskedForAgain(t *testing.T) {
+// If the leader's response is lost after it accepted a change, the calling node retries, and the change is applied
+// once.
+func TestChangeIsRetriedAfterALostResponse(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		var slow sync.Mutex // held while disks are slow
+		var slow sync.Mutex // guards delay
 		delay := 2 * time.Millisecond
 		c := clustertest.New(t, 3, func(cfg *cluster.Config) {
 			disk := &clustertest.Disk{Delay: func() time.Duration {
@@ -123,7 +119,7 @@ func TestLostAnswerIsAskedForAgain(t *testing.T) {
 			}}
 			cfg.Backend = disk.Open
 		})
-		leader, asker := c.Leader(), c.Follower()
+		leader, caller := c.Leader(), c.Follower()
 		slow.Lock()
 		delay = 200 * time.Millisecond
 		slow.Unlock()
@@ -133,17 +129,12 @@ func TestLostAnswerIsAskedForAgain(t *testing.T) {
 		}
 		done := make(chan answer, 1)
 		go func() {
-			r, err := asker.Propose(t.Context(), create("a"), "test")
+			r, err := caller.Propose(t.Context(), create("a"), "test")
 			done <- answer{r.Index, err}
 		}()
-		time.Sleep(100 * time.Millisecond) // it is on its way to the disks
-		c.Network.Cut(asker.Name, leader.Name, clustertest.Calls)
-		c.Wait("the change", func() error {
-			if leader.View().Graph.Topic("a") == nil {
-				return fmt.Errorf("not made")
-			}
-			return nil
-		})
+		time.Sleep(100 * time.Millisecond) // the entry is being written
+		c.Network.Cut(caller.Name, leader.Name, clustertest.Calls)
+		waitFor(c, "the change", func() bool { return leader.View().Graph.Topic("a") != nil })
 		made := leader.View().Index
 		time.Sleep(300 * time.Millisecond)
 		select {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestDue(t *testing.T) {
+func TestSnapshotIsDueByBytesOrReplayTime(t *testing.T) {
 	const mib, plenty = 1 << 20, 1 << 40
 	for name, tc := range map[string]struct {
 		policy    policy

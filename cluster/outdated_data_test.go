@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -12,15 +13,15 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// aged is a cluster of three in which a follower that is stopped has an older
-// copy of its whole data directory, and something it acknowledged is missing.
-func aged(t *testing.T) (c *clustertest.Cluster, old *clustertest.Node) {
+// withOutdatedFollower returns a cluster of three and a stopped follower, whose data directory is an older copy that
+// lacks an acknowledged change.
+func withOutdatedFollower(t *testing.T) (c *clustertest.Cluster, old *clustertest.Node) {
 	c = clustertest.New(t, 3)
 	old = c.Follower()
 	waitBarrier(c, mustPropose(t, c.Leader(), create("before")).Index)
 	old.Stop()
 	copied := t.TempDir()
-	copyDir(t, copied, old.Config.DataDir)
+	must(t, os.CopyFS(copied, os.DirFS(old.Config.DataDir)))
 	old.Start()
 	c.WaitReady()
 	waitBarrier(c, mustPropose(t, c.Leader(), create("after")).Index)
@@ -30,7 +31,7 @@ func aged(t *testing.T) (c *clustertest.Cluster, old *clustertest.Node) {
 	return c, old
 }
 
-// wantOlder waits for a node to end for being an older copy.
+// wantOlder waits for a node to stop with OlderData.
 func wantOlder(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	var older *cluster.OlderData
@@ -44,11 +45,10 @@ func wantOlder(t *testing.T, n *clustertest.Node) {
 	}
 }
 
-// TestOlderCopyIsRefused: the whole directory of an earlier time, identity
-// and all, is refused at the start, and the remedy it names works.
+// An older copy of a complete data directory is refused at the start, and the remedy in the error works.
 func TestOlderCopyIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, old := aged(t)
+		c, old := withOutdatedFollower(t)
 		old.Start()
 		wantOlder(t, old)
 		if got := old.Identity().VoteTerm; got > c.Leader().Term() {
@@ -66,21 +66,20 @@ func TestOlderCopyIsRefused(t *testing.T) {
 	})
 }
 
-// TestOlderCopyCutOff: an older copy that finds nobody serves what it has,
-// and does not vote: not even when one of the others comes that it would be a
-// majority with, and that has fewer votes to give than it needs.
-func TestOlderCopyCutOff(t *testing.T) {
+// An older copy that reaches no other node serves its state. It does not vote, even when a node returns with which it
+// would form a majority.
+func TestIsolatedOlderCopyServesButDoesNotVote(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, old := aged(t)
+		c, old := withOutdatedFollower(t)
 		others := without(c.Nodes, old)
 		clustertest.Kill(others...)
 		old.Start()
-		time.Sleep(time.Minute) // of virtual time
+		time.Sleep(time.Minute)
 		if !old.Running() || old.View().Graph.Topic("before") == nil {
 			t.Error("a node that is cut off does not serve its copy")
 		}
 		vote := old.Identity().VoteTerm
-		others[0].Start() // knows it from its own disk
+		others[0].Start() // has the record in its witness.json
 		wantOlder(t, old)
 		if got := old.Identity().VoteTerm; got != vote {
 			t.Errorf("voted in term %d", got)
@@ -91,9 +90,8 @@ func TestOlderCopyCutOff(t *testing.T) {
 	})
 }
 
-// TestForgottenVoteIsRefused: a directory from before a vote, while nothing
-// else was changed.
-func TestForgottenVoteIsRefused(t *testing.T) {
+// The copy lacks only a vote, not a change.
+func TestOlderCopyThatLacksAVoteIsRefused(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -102,7 +100,7 @@ func TestForgottenVoteIsRefused(t *testing.T) {
 		waitBarrier(c, made.Index)
 		f.Stop()
 		copied := t.TempDir()
-		copyDir(t, copied, f.Config.DataDir)
+		must(t, os.CopyFS(copied, os.DirFS(f.Config.DataDir)))
 		f.Start()
 		c.WaitReady()
 		voted := f.Identity().VoteTerm
@@ -112,21 +110,17 @@ func TestForgottenVoteIsRefused(t *testing.T) {
 			}
 			l := c.Leader()
 			if l == f {
-				if err := l.Transfer(t.Context(), "", "test"); err != nil {
-					t.Fatal(err)
-				}
+				must(t, l.Transfer(t.Context(), "", "test"))
 				continue
 			}
 			target := leader
 			if l == leader {
 				target = without(without(c.Nodes, leader), f)[0]
 			}
-			if err := l.Transfer(t.Context(), target.Name, "test"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, l.Transfer(t.Context(), target.Name, "test"))
 			c.WaitReady()
 		}
-		time.Sleep(time.Minute) // of virtual time: it has told the others
+		time.Sleep(time.Minute) // time for hellos to spread the vote
 		f.Kill()
 		f.Config.DataDir = copied
 		f.Start()
@@ -134,9 +128,8 @@ func TestForgottenVoteIsRefused(t *testing.T) {
 	})
 }
 
-// TestRestartsAreNoOlderCopies: nodes that die in all ways, and those that
-// were behind, come back.
-func TestRestartsAreNoOlderCopies(t *testing.T) {
+// Nodes that were killed or stopped, or that lag, are not mistaken for older copies.
+func TestRestartedNodesAreNotTakenForOlderCopies(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)

@@ -2,7 +2,7 @@ package raftnet
 
 import "testing"
 
-func TestAskingALeaderEndsWithItsReign(t *testing.T) {
+func TestDuringIsCancelledWhenTheLeaderChanges(t *testing.T) {
 	w := NewLeaderWatch()
 	w.Set("a")
 	asking, cancel := w.During(t.Context(), "a")

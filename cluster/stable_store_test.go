@@ -35,7 +35,7 @@ func TestBootstrapResumesAfterACrash(t *testing.T) {
 	})
 }
 
-// watchedStore counts the parts of the votes that a node writes.
+// watchedStore counts the writes of a vote's candidate and term.
 type watchedStore struct {
 	logstore.Backend
 	candidates, terms, termsFirst atomic.Int64
@@ -69,9 +69,7 @@ func TestVoteIsStoredCandidateFirst(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		stores := map[string]*watchedStore{}
 		c := clustertest.New(t, 2, watchStores(stores))
-		if err := c.Leader().Transfer(t.Context(), "", "test"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Leader().Transfer(t.Context(), "", "test"))
 		for _, n := range c.Nodes {
 			if early := stores[n.Name].termsFirst.Load(); early > 0 || n.Identity().VoteTerm != n.Term() {
 				t.Errorf("%s: %d terms stored before their candidate; last vote in term %d of %d", n.Name, early, n.Identity().VoteTerm, n.Term())
@@ -90,17 +88,13 @@ func TestSnapshotLeavesNoUncommittedEntry(t *testing.T) {
 			t.Fatalf("a change at the isolated leader: %v", err)
 		}
 		stale, err := stores[old.Name].LastIndex()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		next := waitOtherLeader(c, old)
 		for i := range 80 {
 			mustPropose(t, next, create(fmt.Sprint(i)))
 			time.Sleep(100 * time.Millisecond)
 		}
-		if err := next.Transfer(t.Context(), "", "test"); err != nil { // ends the resending of old entries
-			t.Fatal(err)
-		}
+		must(t, next.Transfer(t.Context(), "", "test")) // ends the resending of old entries
 		c.Network.HealAll()
 		c.WaitReady()
 		mustPropose(t, old, create("after the snapshot"))

@@ -12,7 +12,7 @@ import (
 	"floe/topics"
 )
 
-// watch holds what the nodes of a story do against what they never may.
+// watch checks the safety invariants while a simulation runs.
 type watch struct {
 	t    *testing.T
 	seed uint64
@@ -20,11 +20,11 @@ type watch struct {
 	quit context.CancelFunc
 	done sync.WaitGroup
 
-	mu       sync.Mutex
-	stood    int               // how often a node stood for election
-	leaders  map[uint64]string // who was elected in a term
-	digests  map[uint64]topics.Digest
-	removals map[string]uint64 // the terms in which nodes were removed
+	mu        sync.Mutex
+	campaigns int               // the number of campaigns
+	leaders   map[uint64]string // by term
+	digests   map[uint64]topics.Digest
+	removals  map[string]uint64 // by node, the term in which it was removed
 }
 
 func newWatch(t *testing.T, seed uint64) *watch {
@@ -34,10 +34,9 @@ func newWatch(t *testing.T, seed uint64) *watch {
 	return w
 }
 
-// follow compares all that a node's state goes through with what others had
-// at the same index.
+// follow compares each state of a node with those of other nodes at the same index.
 func (w *watch) follow(n *clustertest.Node) {
-	node := n.Node // of this start
+	node := n.Node // a restart replaces n.Node
 	w.done.Go(func() {
 		for {
 			changed := node.Changed()
@@ -63,14 +62,14 @@ func (w *watch) compare(n *cluster.Node) {
 	w.digests[view.Index] = digest
 }
 
-// out notes that a node was removed when the group had come to a term.
+// out records that a node was removed in a term.
 func (w *watch) out(name string, term uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.removals[name] = term
 }
 
-// in takes out back.
+// in undoes out.
 func (w *watch) in(name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,11 +91,10 @@ func (w *watch) elected(name string, term uint64) {
 func (w *watch) elections() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.stood
+	return w.campaigns
 }
 
-// log returns the log of a node, whose lines tell of elections: Raft says
-// nowhere else who won in which term.
+// log returns a node's logger, which observes elections. Raft reports the winner of a term nowhere else.
 func (w *watch) log(name string) hclog.Logger {
 	return &electionLog{installCounter: installCounter{Logger: hclog.NewNullLogger()}, watch: w, name: name}
 }
@@ -107,14 +105,14 @@ type electionLog struct {
 	name  string
 }
 
-// Named returns the log itself.
 func (l *electionLog) Named(string) hclog.Logger { return l }
 
-// Info notes a candidate, a winner and an installed snapshot.
+// Info records campaigns, winners and installed snapshots.
 func (l *electionLog) Info(message string, args ...any) {
 	switch message {
 	case "Installed remote snapshot":
-		if l.installCounter.Info(message); l.count.Load() == 15 {
+		l.installCounter.Info(message)
+		if l.count.Load() == 15 {
 			l.watch.t.Errorf("seed %d: %s installs snapshots over and over", l.watch.seed, l.name)
 		}
 	case "election won":
@@ -122,6 +120,6 @@ func (l *electionLog) Info(message string, args ...any) {
 	case "entering candidate state":
 		l.watch.mu.Lock()
 		defer l.watch.mu.Unlock()
-		l.watch.stood++
+		l.watch.campaigns++
 	}
 }

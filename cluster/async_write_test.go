@@ -13,7 +13,7 @@ func TestChangeTakesOneDiskWrite(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		bubble(t, func(t *testing.T) {
 			c, disks := faultyCluster(t, size)
-			time.Sleep(5 * time.Second) // the nodes' own changes are over
+			time.Sleep(5 * time.Second) // the nodes' own changes have finished
 			for _, d := range disks {
 				d.slow.Store(int64(write))
 			}
@@ -26,8 +26,8 @@ func TestChangeTakesOneDiskWrite(t *testing.T) {
 	}
 }
 
-// Raft counts the leader's copy before it is written. With one follower that would
-// commit an entry that is on a single disk.
+// Raft counts the leader's copy before it is written. With one follower, that would commit an entry that is on a single
+// disk.
 func TestNoCommitBeforeTheLeaderHasTheEntry(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3)
@@ -54,8 +54,8 @@ func TestNoCommitBeforeTheLeaderHasTheEntry(t *testing.T) {
 	})
 }
 
-// A second try would stay in Raft, which refuses all changes until the disk responds.
-func TestTransferWhileTheLeadersDiskHangs(t *testing.T) {
+// A second attempt would block in Raft, which would refuse all changes until the disk responds.
+func TestTransferFailsWhileTheLeadersDiskHangs(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, disks := faultyCluster(t, 3, func(cfg *cluster.Config) { cfg.DiskStall = time.Minute })
 		time.Sleep(5 * time.Second)

@@ -18,7 +18,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// damage changes bytes in one of the ways disks do.
+// damage returns b with one of four kinds of corruption: a flipped bit, zeroed bytes, truncation, or a random page.
 func damage(r *rand.Rand, kind int, b []byte) []byte {
 	used := len(b)
 	for zeros := make([]byte, 4096); used > len(zeros) && bytes.HasSuffix(b[:used], zeros); { // most of a database file is unused
@@ -48,8 +48,7 @@ func damage(r *rand.Rand, kind int, b []byte) []byte {
 	return b
 }
 
-// refusedForDamage tells whether a start was refused by a named error that
-// says where.
+// refusedForDamage reports whether a start failed with a typed error that names the directory.
 func refusedForDamage(err error, dir string) bool {
 	var damaged *cluster.DamagedData
 	var snapshot *logstore.SnapshotError
@@ -59,9 +58,8 @@ func refusedForDamage(err error, dir string) bool {
 	return named && strings.Contains(err.Error(), dir)
 }
 
-// TestDamagedFiles changes each kind of file of a node at random places, starts
-// it, and has it lead: it refuses by name, or has all that was acknowledged,
-// and never anything else. See C12.
+// Each kind of file is corrupted at random positions. The node must then either refuse to start with a typed error, or
+// have every acknowledged change when it leads.
 func TestDamagedFiles(t *testing.T) {
 	needs.Time(t)
 	rounds := soakSize(4, 8) // four rounds apply each kind of damage once
@@ -84,17 +82,13 @@ func TestDamagedFiles(t *testing.T) {
 						mustPropose(t, c.Nodes[0], create(fmt.Sprintf("%d-%d", round, i)))
 					}
 					waitTopics(c, made)
-					time.Sleep(11 * time.Second) // of virtual time: snapshots, and the witness is written
+					time.Sleep(11 * time.Second) // time for snapshots and witness.json to be written
 					n.Stop()
 					path := newestMatch(t, filepath.Join(n.Config.DataDir, files[class]))
 					whole, err := os.ReadFile(path)
-					if err != nil {
-						t.Fatal(err)
-					}
+					must(t, err)
 					write := func(b []byte) {
-						if err := os.WriteFile(path, b, 0o600); err != nil {
-							t.Fatal(err)
-						}
+						must(t, os.WriteFile(path, b, 0o600))
 					}
 					write(damage(r, round, whole))
 					if err := startDamaged(n); err != nil {
@@ -103,9 +97,9 @@ func TestDamagedFiles(t *testing.T) {
 							t.Fatalf("round %d: got %v, want a named refusal", round, err)
 						}
 						write(whole)
-						// Elsewhere: a database that stopped by a panic stays locked until its process ends.
+						// Use a new directory, because a database that panicked stays locked until its process exits.
 						elsewhere := t.TempDir()
-						copyDir(t, elsewhere, n.Config.DataDir)
+						must(t, os.CopyFS(elsewhere, os.DirFS(n.Config.DataDir)))
 						n.Config.DataDir = elsewhere
 						n.Start()
 					} else {
@@ -114,35 +108,33 @@ func TestDamagedFiles(t *testing.T) {
 					c.WaitReady()
 					lead(t, c, n)
 					view, err := n.Read(t.Context())
-					if err != nil {
-						t.Fatal(err)
-					}
+					must(t, err)
 					if got := view.Graph.Len(); got != made {
 						t.Fatalf("round %d: %d topics, %d were acknowledged", round, got, made)
 					}
 				}
 				t.Logf("%s: %v", class, outcome)
-				if strings.HasPrefix(class, "snapshot") && outcome["refused"] > 1 { // the first time there is none before it
-					t.Errorf("the snapshot before a damaged one, and the log after it, were of no use")
+				if strings.HasPrefix(class, "snapshot") && outcome["refused"] > 1 { // in the first round there is no older snapshot
+					t.Errorf("the node did not fall back to the older snapshot")
 				}
 			})
 		})
 	}
 }
 
-// startDamaged starts a node and gives it time to end by itself.
+// startDamaged starts a node and returns its error if it stops within two seconds.
 func startDamaged(n *clustertest.Node) error {
 	if err := n.TryStart(); err != nil {
 		return err
 	}
-	time.Sleep(2 * time.Second) // of virtual time
+	time.Sleep(2 * time.Second)
 	if !n.Running() {
 		return n.Err()
 	}
 	return nil
 }
 
-// lead has a node lead.
+// lead makes n the leader.
 func lead(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) {
 	t.Helper()
 	c.Wait(n.Name+" leading", func() error {

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,19 +10,16 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// TestStateThatDiffersStops: a node whose state is not that of the others
-// says so and takes no part any more, the leader too, and what the others
-// have stays.
-func TestStateThatDiffersStops(t *testing.T) {
+// A node whose state differs from the majority's reports that and stops Raft, even if it leads. The others are
+// unaffected.
+func TestNodeWithADivergedStateStopsRaft(t *testing.T) {
 	needs.Time(t)
 	for _, role := range []string{"leader", "follower"} {
 		bubble(t, func(t *testing.T) {
 			c := clustertest.New(t, 3)
 			waitBarrier(c, mustPropose(t, c.Nodes[0], create("a")).Index)
 			wrong := map[string]*clustertest.Node{"leader": c.Leader(), "follower": c.Follower()}[role]
-			if err := wrong.Corrupt(create("only here")); err != nil {
-				t.Fatal(err)
-			}
+			must(t, wrong.Corrupt(create("only here")))
 			waitProblem(c, wrong, "the state at index")
 			waitProblem(c, wrong, "which are the majority")
 			c.Wait("out of service", func() error {
@@ -44,44 +40,39 @@ func TestStateThatDiffersStops(t *testing.T) {
 				t.Error("it does not serve what it has")
 			}
 			wrong.Stop()
-			wrong.Start() // its log and snapshots were right
+			wrong.Start() // its log and snapshots are intact
 			c.WaitReady()
 			waitTopics(c, 3)
 		})
 	}
 }
 
-// TestStateDiffersUnderLoad: found at an index that all pass, also while no
-// two nodes stand at the same one.
-func TestStateDiffersUnderLoad(t *testing.T) {
+// A difference is found at the periodic marks, even if no two nodes are ever at the same index.
+func TestDivergenceIsDetectedUnderLoad(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
 		waitBarrier(c, mustPropose(t, c.Nodes[0], create("a")).Index)
 		wrong := c.Follower()
-		if err := wrong.Corrupt(create("only here")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, wrong.Corrupt(create("only here")))
 		leader := c.Leader()
 		for i := 0; !wrong.Figures().Differs; i++ {
 			if i == 5000 {
 				t.Fatal("not found")
 			}
 			mustPropose(t, leader, create(fmt.Sprint(i)))
-			time.Sleep(10 * time.Millisecond) // of virtual time: never quiet
+			time.Sleep(10 * time.Millisecond) // the cluster is never idle
 		}
 	})
 }
 
-// TestTwoStatesDiffer: where nobody has a majority both say so, and neither stops.
-func TestTwoStatesDiffer(t *testing.T) {
+// Without a majority, both nodes report the difference and neither stops.
+func TestDivergenceWithoutAMajorityStopsNoNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 2)
 		waitBarrier(c, mustPropose(t, c.Nodes[0], create("a")).Index)
 		f := c.Follower()
-		if err := f.Corrupt(create("only here")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, f.Corrupt(create("only here")))
 		waitProblem(c, f, "no majority of the voters")
 		waitProblem(c, c.Nodes[0], "the state at index")
 		waitProblem(c, c.Nodes[1], "the state at index")
@@ -89,8 +80,8 @@ func TestTwoStatesDiffer(t *testing.T) {
 	})
 }
 
-// TestEqualStatesAreFoundEqual over all that nodes go through.
-func TestEqualStatesAreFoundEqual(t *testing.T) {
+// Restarts and catching up cause no false report of a difference.
+func TestEqualStatesAreNotReportedAsDiverged(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -103,22 +94,14 @@ func TestEqualStatesAreFoundEqual(t *testing.T) {
 			mustPropose(t, c.Nodes[(round+1)%3], create(fmt.Sprint("without ", round)))
 			n.Start()
 			c.WaitReady()
-			time.Sleep(20 * time.Second) // of virtual time, in which they compare
+			time.Sleep(20 * time.Second) // time to compare
 		}
-		c.Wait("no problems", func() error {
-			for _, n := range c.Nodes {
-				if p := n.Status(t.Context()).Problems; len(p) > 0 || n.Figures().Differs {
-					return errors.New(strings.Join(p, "\n"))
-				}
-			}
-			return nil
-		})
+		waitNoProblems(c, c.Nodes...)
 	})
 }
 
-// TestNodeThatCantCatchUpIsNamed on every node that can be asked, and no more
-// once it has.
-func TestNodeThatCantCatchUpIsNamed(t *testing.T) {
+// Every node reports the lagging one until it has caught up.
+func TestNodeThatCannotCatchUpIsReported(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c, rooms := roomyCluster(t, 3)
@@ -134,18 +117,11 @@ func TestNodeThatCantCatchUpIsNamed(t *testing.T) {
 			t.Errorf("named after %v", took)
 		}
 		rooms[stuck.Name].free.Store(plenty)
-		c.Wait("no problems", func() error {
-			for _, n := range c.Nodes {
-				if p := n.Status(t.Context()).Problems; len(p) > 0 {
-					return errors.New(strings.Join(p, "\n"))
-				}
-			}
-			return nil
-		})
+		waitNoProblems(c, c.Nodes...)
 	})
 }
 
-func TestNonVoterDecidesNoComparison(t *testing.T) {
+func TestNonVoterDoesNotCountInStateComparison(t *testing.T) {
 	needs.Time(t)
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -155,9 +131,7 @@ func TestNonVoterDecidesNoComparison(t *testing.T) {
 		waitBarrier(c, mustPropose(t, wrong[0], create("a")).Index)
 		healthy[1].Stop()
 		for _, n := range wrong {
-			if err := n.Corrupt(create("only here")); err != nil {
-				t.Fatal(err)
-			}
+			must(t, n.Corrupt(create("only here")))
 		}
 		waitProblem(c, healthy[0], "no majority of the voters")
 		healthy[1].Start()

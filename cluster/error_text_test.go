@@ -10,14 +10,42 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"floe/cluster/internal/discovery"
 	"floe/cluster/internal/membership"
 	"floe/transport/certs"
 	"floe/transport/wire"
 )
 
-// madeBy is the certificate of a node by an authority of its own, which trusts others as well.
-func madeBy(t *testing.T, dir string, trusted ...string) *certs.Source {
+func TestNoQuorumText(t *testing.T) {
+	for want, e := range map[string]NoQuorum{
+		"no quorum: 1 of 3 voters reachable, 2 needed; start 1 more, or see floe recover if they are permanently lost":                    {Voters: 3, Reachable: 1},
+		"no quorum: 2 of 5 voters reachable, 3 needed, last leader n1; start 1 more, or see floe recover if they are permanently lost; x": {Voters: 5, Reachable: 2, LastLeader: "n1", Reason: "x"},
+		"no quorum: 2 of 3 voters reachable, 2 needed, last leader n1; an election is under way, try again":                               {Voters: 3, Reachable: 2, LastLeader: "n1"},
+		"no quorum: 2 of 3 voters reachable, 2 needed; x":                                                                                 {Voters: 3, Reachable: 2, Reason: "x"},
+		"no quorum: left": {Reason: "left"},
+	} {
+		if diff := cmp.Diff(e.Error(), want); diff != "" {
+			t.Error(diff)
+		}
+	}
+}
+
+func TestNoLeaderWaitFitsTheDefaultTimeout(t *testing.T) {
+	for _, timing := range []Timing{LAN, Fast, WAN} {
+		bound := timing.noLeaderAfter() + timing.pollTimeout()
+		if want := min(2*timing.Election+time.Second, 4750*time.Millisecond); bound != want {
+			t.Errorf("%v: got %v, want %v", timing, bound, want)
+		}
+	}
+	if _, err := ParseTiming("slow"); err == nil {
+		t.Error("timing slow was read")
+	}
+}
+
+// newCertificate creates a CA and a node certificate in dir. The node also trusts the CAs in the trusted directories.
+func newCertificate(t *testing.T, dir string, trusted ...string) *certs.Source {
 	t.Helper()
 	a, err := certs.NewAuthority("demo", time.Now(), certs.AuthorityLife)
 	if err != nil {
@@ -49,13 +77,13 @@ func madeBy(t *testing.T, dir string, trusted ...string) *certs.Source {
 	return s
 }
 
-// What a node says of one that it can't join or reach fits what is there: one that speaks TLS where it does not, one of another
-// authority, another program; and nobody is told to start a node where one runs.
-func TestOneSideSpeaksTLS(t *testing.T) {
+// The error of a failed join fits the cause: TLS on one side only, another CA, or another program. It never advises
+// starting a node where a process already listens.
+func TestJoinErrorExplainsATLSMismatch(t *testing.T) {
 	here, there := t.TempDir(), t.TempDir()
-	theirs := madeBy(t, there)
-	ours := madeBy(t, here)
-	lenient := madeBy(t, t.TempDir(), there)
+	theirs := newCertificate(t, there)
+	ours := newCertificate(t, here)
+	lenient := newCertificate(t, t.TempDir(), there)
 	under := func(s *certs.Source) wire.Options {
 		return wire.Options{WrapDialled: s.Dialled, WrapAccepted: s.Accepted}
 	}

@@ -58,17 +58,14 @@ func orphanEntries(t *testing.T, withNonVoter bool) (c *clustertest.Cluster, sto
 	clustertest.Kill(followers...)
 	proposeMany(t.Context(), stopped[0].Node, "orphan", 120)
 	clustertest.Kill(stopped...)
-	for _, n := range followers {
-		n.Start()
-	}
+	startAll(followers...)
 	for i := range 48 {
-		if mustPropose(t, c.Leader(), create(fmt.Sprint(i))); i%16 == 15 {
+		mustPropose(t, c.Leader(), create(fmt.Sprint(i)))
+		if i%16 == 15 {
 			time.Sleep(3 * time.Second)
 		}
 	}
-	if err := c.Leader().Transfer(t.Context(), "", "test"); err != nil { // ends the resending of old entries
-		t.Fatal(err)
-	}
+	must(t, c.Leader().Transfer(t.Context(), "", "test")) // ends the resending of old entries
 	return c, stopped
 }
 
@@ -117,7 +114,8 @@ func TestSnapshotInstallResumesAfterACrash(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				mustPropose(t, c.Leader(), create("after the snapshot"))
 				time.Sleep(time.Second)
-				if n.Kill(); !failed.Load() || n.View().Graph.Len() == 0 {
+				n.Kill()
+				if !failed.Load() || n.View().Graph.Len() == 0 {
 					t.Fatal("the disk did not fail after a snapshot")
 				}
 				n.Config.Backend = nil

@@ -10,8 +10,8 @@ import (
 	"floe/cluster/clustertest"
 )
 
-// What a node starts with may lack the last changes: it is current once it was as far as a leader, and makes do with
-// what it has where there is none.
+// A restarted node may lack the last changes. AwaitCurrent waits until it has caught up, or gives up if there is no
+// leader.
 func TestStartAwaitsALeader(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := clustertest.New(t, 3)
@@ -21,9 +21,7 @@ func TestStartAwaitsALeader(t *testing.T) {
 				t.Errorf("%s: %v", n.Name, err)
 			}
 		}
-		for _, n := range c.Nodes {
-			n.Kill()
-		}
+		clustertest.Kill(c.Nodes...)
 		alone, other := c.Nodes[0], c.Nodes[1]
 		alone.Start()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
@@ -50,4 +48,30 @@ func TestStartAwaitsALeader(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A node loses its peers right after a change, and loses power a second later.
+func TestNodeThatRestartsAloneKeepsWhatItApplied(t *testing.T) {
+	for role, pick := range map[string]func(*clustertest.Cluster) *clustertest.Node{
+		"leader": (*clustertest.Cluster).Leader, "follower": (*clustertest.Cluster).Follower,
+	} {
+		t.Run(role, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				disks := map[string]*clustertest.Disk{}
+				c := clustertest.New(t, 3, func(cfg *cluster.Config) {
+					disk := &clustertest.Disk{Delay: func() time.Duration { return time.Millisecond }, Lands: func() bool { return false }}
+					disks[cfg.ID], cfg.Backend = disk, disk.Open
+				})
+				n := pick(c)
+				mustPropose(t, n, create("last"))
+				c.Network.Isolate(n.Name, c.Names()...)
+				time.Sleep(time.Second)
+				n.PowerOff(disks[n.Name])
+				n.Start()
+				if n.View().Graph.Topic("last") == nil {
+					t.Error("the topic is gone after the restart")
+				}
+			})
+		})
+	}
 }

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -14,23 +15,69 @@ import (
 	"floe/cluster/clustertest"
 	"floe/cluster/logstore"
 	"floe/fsm"
+	"floe/scripts/floetest/needs"
 )
 
-// mostNodes is how many nodes a story has at most.
-const mostNodes = 5
+var (
+	simulationCount = flag.Int("simulations", soakSize(8, 200), "how many seeded simulations TestSimulations runs")
+	simulationSeed  = flag.Uint64("seed", 1, "the seed of the first simulation; the others count up")
+)
 
-// story is one run of a cluster through a plan.
-type story struct {
+// TestSimulations runs clusters in virtual time through seeded sequences of network cuts, power cuts, restarts, changes
+// of membership and timing, and returns of replaced nodes, while clients make changes. It checks that
+//
+//   - no term has two leaders,
+//   - acknowledged changes are applied and refused ones are not,
+//   - all nodes have the same state at the same index, also across restarts,
+//   - a removed node is never elected,
+//   - no node stops by itself, unless it was replaced,
+//   - after all faults are healed, all nodes are ready and no election occurs.
+//
+// A seed fixes the plan and the disk delays, but not the scheduling of goroutines. To repeat a failed simulation, run
+//
+//	go test ./cluster -run 'TestSimulations$' -simulations 1 -seed N -count 20
+func TestSimulations(t *testing.T) {
+	needs.Time(t)
+	for i := range *simulationCount {
+		seed := *simulationSeed + uint64(i)
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			bubble(t, func(t *testing.T) { simulate(t, seed) })
+		})
+	}
+}
+
+func simulate(t *testing.T, seed uint64) {
+	s := &simulation{
+		T: t, plan: rand.New(rand.NewPCG(seed, 1)), begun: time.Now(),
+		disks: map[string]*clustertest.Disk{}, out: map[string]bool{}, left: map[string]bool{},
+		watch: newWatch(t, seed), started: map[*clustertest.Node]bool{}, slowest: cluster.LAN.Election,
+	}
+	s.bootstrap()
+	stop := s.write(seed)
+	for range 5 + s.plan.IntN(6) {
+		s.step()
+		// The next step usually falls within an election, and sometimes after it.
+		time.Sleep(time.Duration(min(s.plan.ExpFloat64(), 5) * float64(500*time.Millisecond)))
+	}
+	s.heal()
+	stop()
+	s.end()
+}
+
+const maxNodes = 5
+
+// simulation is one run of a cluster through a seeded plan.
+type simulation struct {
 	*testing.T
 	c     *clustertest.Cluster
 	plan  *rand.Rand
 	begun time.Time
 	disks map[string]*clustertest.Disk
-	out   map[string]bool // the nodes that were removed
-	left  map[string]bool // those that left, or were removed perhaps
+	out   map[string]bool // nodes that were certainly removed
+	left  map[string]bool // nodes that may have left or been removed
 	watch *watch
 
-	// started holds the nodes that must be running: the story has started them and not stopped them.
+	// started holds the nodes that must be running, because the simulation has started and not stopped them.
 	started map[*clustertest.Node]bool
 	// former holds the replaced incarnations, which are no longer in c.Nodes. generations counts the replacements.
 	former      []*clustertest.Node
@@ -39,17 +86,17 @@ type story struct {
 	slowest time.Duration
 
 	mu             sync.Mutex
-	running        []*cluster.Node // what the writer may ask
+	running        []*cluster.Node // the nodes that the writers may use
 	acked, refused []string
 }
 
-// note adds a line to the story, which is shown when it fails.
-func (s *story) note(format string, args ...any) {
+// note logs a step, which is shown if the simulation fails.
+func (s *simulation) note(format string, args ...any) {
 	s.Logf("%7.3f s: %s", time.Since(s.begun).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// found starts three nodes that found a cluster together.
-func (s *story) found() {
+// bootstrap starts three nodes that bootstrap a cluster together.
+func (s *simulation) bootstrap() {
 	s.c = clustertest.Empty(s)
 	for range 3 {
 		s.prepare()
@@ -72,18 +119,18 @@ func (s *story) found() {
 	s.c.WaitReady()
 }
 
-// prepare makes a node, with a disk in memory, that does not run yet.
-func (s *story) prepare() *clustertest.Node {
+// prepare creates a stopped node with an in-memory disk.
+func (s *simulation) prepare() *clustertest.Node {
 	id := fmt.Sprint("n", len(s.c.Nodes)+1)
 	return s.prepareAs(id, id)
 }
 
-// prepareAs is prepare for a node whose name in the story and on the network may differ from its id.
-func (s *story) prepareAs(id, name string) *clustertest.Node {
+// prepareAs is prepare for a node whose name on the network may differ from its id.
+func (s *simulation) prepareAs(id, name string) *clustertest.Node {
 	n := s.c.Plan(func(c *cluster.Config) {
 		c.ID = id
 		chance := rand.New(rand.NewPCG(s.plan.Uint64(), 2))
-		var mu sync.Mutex // the disk's own goroutines draw
+		var mu sync.Mutex // the disk is used concurrently
 		disk := &clustertest.Disk{
 			Delay: func() time.Duration {
 				mu.Lock()
@@ -104,8 +151,8 @@ func (s *story) prepareAs(id, name string) *clustertest.Node {
 	return n
 }
 
-// start starts a node; that it refuses to is the end of the story.
-func (s *story) start(n *clustertest.Node) {
+// start starts a node, and fails the simulation if that is refused.
+func (s *simulation) start(n *clustertest.Node) {
 	for _, old := range s.former {
 		if old.Address == n.Address && runs(old) {
 			s.kill(old)
@@ -116,11 +163,11 @@ func (s *story) start(n *clustertest.Node) {
 	}
 	s.started[n] = true
 	s.watch.follow(n)
-	s.choose()
+	s.updateRunning()
 }
 
 // kill cuts a node's power.
-func (s *story) kill(n *clustertest.Node) {
+func (s *simulation) kill(n *clustertest.Node) {
 	s.checkRunning()
 	s.note("power off at %s", n.Name)
 	delete(s.started, n)
@@ -128,30 +175,30 @@ func (s *story) kill(n *clustertest.Node) {
 }
 
 // stopNode stops a node cleanly.
-func (s *story) stopNode(n *clustertest.Node) {
+func (s *simulation) stopNode(n *clustertest.Node) {
 	s.checkRunning()
 	s.note("stop %s", n.Name)
 	delete(s.started, n)
 	n.Stop()
 }
 
-func (s *story) stopFormer() {
+func (s *simulation) stopFormer() {
 	for _, n := range s.former {
 		n.Kill()
 	}
 }
 
-// checkRunning fails the story if a rightful node has ended by itself.
-func (s *story) checkRunning() {
+// checkRunning fails the simulation if a node that was not replaced has stopped by itself.
+func (s *simulation) checkRunning() {
 	for _, n := range s.c.Nodes {
 		if s.started[n] && stopped(n) {
-			s.Fatalf("%s ended by itself: %v", n.Name, n.Err())
+			s.Fatalf("%s stopped by itself: %v", n.Name, n.Err())
 		}
 	}
 }
 
-// choose has the writer ask the nodes that run now.
-func (s *story) choose() {
+// updateRunning lets the writers use the nodes that are running now.
+func (s *simulation) updateRunning() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running = s.running[:0:0]
@@ -162,8 +209,8 @@ func (s *story) choose() {
 	}
 }
 
-// write makes topics, one after the other, until the function it returns is called.
-func (s *story) write(seed uint64) (stop func()) {
+// write starts two writers, which create topics until stop is called.
+func (s *simulation) write(seed uint64) (stop func()) {
 	ctx, cancel := context.WithCancel(s.Context())
 	plan := rand.New(rand.NewPCG(seed, 3))
 	var done sync.WaitGroup
@@ -179,7 +226,7 @@ func (s *story) write(seed uint64) (stop func()) {
 	return stop
 }
 
-func (s *story) writeOne(plan *rand.Rand, name string) {
+func (s *simulation) writeOne(plan *rand.Rand, name string) {
 	s.mu.Lock()
 	if len(s.running) == 0 {
 		s.mu.Unlock()
@@ -191,7 +238,7 @@ func (s *story) writeOne(plan *rand.Rand, name string) {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Second)
 	defer cancel()
-	_, err := node.Propose(ctx, create(name), "story")
+	_, err := node.Propose(ctx, create(name), "simulation")
 	var none *cluster.NoQuorum
 	s.mu.Lock()
 	switch {
@@ -204,8 +251,8 @@ func (s *story) writeOne(plan *rand.Rand, name string) {
 	time.Sleep(pause)
 }
 
-// pick returns a node at random, nil where there is none of the kind.
-func (s *story) pick(kind func(*clustertest.Node) bool) *clustertest.Node {
+// pick returns a random node that satisfies kind, or nil.
+func (s *simulation) pick(kind func(*clustertest.Node) bool) *clustertest.Node {
 	var all []*clustertest.Node
 	for _, n := range s.c.Nodes {
 		if kind(n) {
@@ -221,7 +268,7 @@ func (s *story) pick(kind func(*clustertest.Node) bool) *clustertest.Node {
 func runs(n *clustertest.Node) bool    { return n.Running() }
 func stopped(n *clustertest.Node) bool { return !n.Running() }
 
-// idles tells of a running node that is in no cluster any more.
+// idles reports whether a node is running but has left or was removed.
 func idles(n *clustertest.Node) bool {
 	if !n.Running() {
 		return false
@@ -231,15 +278,14 @@ func idles(n *clustertest.Node) bool {
 }
 
 // working counts the nodes that run and are members.
-func (s *story) working() int {
+func (s *simulation) working() int {
 	return len(slices.DeleteFunc(slices.Clone(s.c.Nodes), func(n *clustertest.Node) bool { return stopped(n) || idles(n) }))
 }
 
-// heal ends all cuts and starts what is down. Who says that it is ready soon
-// after has what was acknowledged before. A node that is in no cluster yet
-// is told where all others are: those that it knew may have moved, or left.
-func (s *story) heal() {
-	s.note("all is made well")
+// heal removes all cuts and starts all nodes. A node that reports ready soon afterwards must have every acknowledged
+// change. A new node gets all current addresses, because the nodes that it knew may have moved or left.
+func (s *simulation) heal() {
+	s.note("heal all faults")
 	s.mu.Lock()
 	before := s.acked[:len(s.acked):len(s.acked)]
 	s.mu.Unlock()
@@ -257,13 +303,13 @@ func (s *story) heal() {
 	time.Sleep(lagBound * (s.slowest / cluster.LAN.Election))
 	for _, n := range s.c.Nodes {
 		if n.Ready() == nil && len(before) > 0 && n.View().Graph.Topic(before[len(before)-1]) == nil {
-			s.Errorf("%s says that it is ready, and lacks %s", n.Name, before[len(before)-1])
+			s.Errorf("%s is ready, but lacks %s", n.Name, before[len(before)-1])
 		}
 	}
 }
 
-// addresses are those of all nodes.
-func (s *story) addresses() []string {
+// addresses returns the addresses of all nodes.
+func (s *simulation) addresses() []string {
 	var out []string
 	for _, n := range s.c.Nodes {
 		out = append(out, n.Address)
@@ -271,9 +317,9 @@ func (s *story) addresses() []string {
 	return out
 }
 
-// end checks what has to be so in the end.
-func (s *story) end() {
-	s.c.Wait("those who were removed to know it", func() error {
+// end checks the final state.
+func (s *simulation) end() {
+	s.c.Wait("removed nodes to notice their removal", func() error {
 		for _, n := range s.c.Nodes {
 			if s.out[n.Name] && !idles(n) {
 				return fmt.Errorf("%s is %s", n.Name, n.Identity().State)
@@ -293,17 +339,17 @@ func (s *story) end() {
 	s.writeThroughAll()
 	s.agree()
 	s.checkRunning()
-	s.stopFormer() // one that knows no current address would go on campaigning
+	s.stopFormer() // one that knows no current address would keep campaigning
 	elections := s.watch.elections()
 	time.Sleep(3 * time.Second)
 	if got := s.watch.elections(); got != elections {
-		s.Errorf("%d elections while all is well", got-elections)
+		s.Errorf("%d elections without a fault", got-elections)
 	}
 	s.watch.quit()
 }
 
 // writeThroughAll makes a change through each member.
-func (s *story) writeThroughAll() {
+func (s *simulation) writeThroughAll() {
 	for _, n := range s.c.Nodes {
 		if idles(n) {
 			continue
@@ -312,7 +358,7 @@ func (s *story) writeThroughAll() {
 		s.c.Wait("a change through "+n.Name, func() error {
 			tries++
 			name := fmt.Sprintf("last-%s-%d", n.Name, tries)
-			_, err := n.Propose(s.Context(), create(name), "story")
+			_, err := n.Propose(s.Context(), create(name), "simulation")
 			if err == nil {
 				s.acked = append(s.acked, name)
 			}
@@ -321,8 +367,8 @@ func (s *story) writeThroughAll() {
 	}
 }
 
-// agree waits until the members are equal, and compares them with what was answered.
-func (s *story) agree() {
+// agree waits until all members have the same state, and checks it against the outcomes that the writers saw.
+func (s *simulation) agree() {
 	s.c.Wait("equal states", func() error {
 		var first *fsm.View
 		for _, n := range s.c.Nodes {
@@ -345,7 +391,7 @@ func (s *story) agree() {
 	}
 	for _, name := range s.refused {
 		if view.Graph.Topic(name) != nil {
-			s.Errorf("%s was refused for want of a leader, and was made", name)
+			s.Errorf("%s was refused for lack of a leader, but was applied", name)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestTimingChangesByARollingRestart(t *testing.T) {
 }
 
 func TestNodeThatDelaysEveryChangeIsNotReady(t *testing.T) {
-	for _, write := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} { // the second falls behind
+	for _, write := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} { // with the second, the follower falls behind
 		t.Run(write.String(), func(t *testing.T) { testSlowDisk(t, write) })
 	}
 }
