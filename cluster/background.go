@@ -29,7 +29,8 @@ func (ri *raftInstance) watchState(ctx context.Context) {
 	for {
 		changed := n.Changed()
 		view := n.View()
-		if !sameSlice(view.Members, seen.Members) || !sameSlice(view.Servers, seen.Servers) || view.ClusterID != seen.ClusterID {
+		if !sameSlice(view.Members, seen.Members) || !sameSlice(view.Servers, seen.Servers) ||
+			view.ClusterID != seen.ClusterID {
 			listed = raftnet.Applied(view).Has(n.ID())
 			n.peers.Book.SetReplicated(peerAddresses(view))
 			ri.membersChanged.Fire()

@@ -70,13 +70,8 @@ var (
 
 // ParseTiming reads "lan", "fast" or "wan".
 func ParseTiming(name string) (Timing, error) {
-	switch name {
-	case "", "lan":
-		return LAN, nil
-	case "fast":
-		return Fast, nil
-	case "wan":
-		return WAN, nil
+	if t, ok := map[string]Timing{"": LAN, "lan": LAN, "fast": Fast, "wan": WAN}[name]; ok {
+		return t, nil
 	}
 	return Timing{}, fmt.Errorf("timing %q must be one of lan, fast, wan", name)
 }

@@ -82,7 +82,8 @@ func (e *DuplicateID) Error() string {
 	}
 	running, unresponsive := rpc.DuplicateStatus(e.Detail)
 	if unresponsive {
-		member += "; if that is this node and its data is elsewhere (another --data, an unmounted disk), start it with that data"
+		member += "; if that is this node and its data is elsewhere (another --data, an unmounted disk), " +
+			"start it with that data"
 	}
 	remedy := "choose another --id"
 	if e.Bound {
@@ -291,7 +292,8 @@ func explainFull(dir string, err error) error {
 	if id, _ := logstore.ReadIdentity(dir); id.State == "" || id.State == logstore.New { // the node has no data to lose
 		other = ", or name a directory on another file system with --data,"
 	}
-	return fmt.Errorf("%w; the file system of data directory %s is full: free some of it%s and start the node again", err, dir, other)
+	return fmt.Errorf("%w; the file system of data directory %s is full: free some of it%s and start the node again",
+		err, dir, other)
 }
 
 // explainCorrupt wraps err in a *DamagedData if it reports corruption.

@@ -48,7 +48,8 @@ func (n *Node) Propose(ctx context.Context, op fsm.Op, from string) (fsm.Result,
 	if err == nil || result.Refused != nil || changesGraphOnly(op) && errors.As(err, new(*NoQuorum)) {
 		return result, result.Err()
 	}
-	return result, &Unknown{Cause: fmt.Errorf("it was made at index %d, but node %s has not caught up: %w", result.Index, n.ID(), err)}
+	err = fmt.Errorf("it was made at index %d, but node %s has not caught up: %w", result.Index, n.ID(), err)
+	return result, &Unknown{Cause: err}
 }
 
 // ProposeInTerm is Propose for a decision that only the leader of term may take. It is neither forwarded nor retried,

@@ -171,10 +171,7 @@ func (r *Recovery) members(incarnation uint64) []fsm.Member {
 	for _, m := range r.Members {
 		record, _ := r.data.State.View().Member(m.ID)
 		record.ID, record.NonVoter = m.ID, false
-		record.Addresses = maps.Clone(record.Addresses)
-		if record.Addresses == nil {
-			record.Addresses = map[string][]string{}
-		}
+		record.Addresses = maps.Collect(maps.All(record.Addresses)) // a copy that is never nil
 		record.Addresses["peer"] = []string{m.Address}
 		if m.ID == r.Node {
 			record.Incarnation = incarnation

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -89,8 +90,7 @@ func (c *Cluster) Plan(change ...func(*cluster.Config)) *Node {
 }
 
 // Addresses returns the addresses of the nodes that run.
-func (c *Cluster) Addresses() []string {
-	var out []string
+func (c *Cluster) Addresses() (out []string) {
 	for _, n := range c.Nodes {
 		if n.Running() {
 			out = append(out, n.Address)
@@ -100,8 +100,7 @@ func (c *Cluster) Addresses() []string {
 }
 
 // Names returns the ids of all nodes.
-func (c *Cluster) Names() []string {
-	var out []string
+func (c *Cluster) Names() (out []string) {
 	for _, n := range c.Nodes {
 		out = append(out, n.Name)
 	}
@@ -216,16 +215,12 @@ func (c *Cluster) Leader() *Node {
 	c.T.Helper()
 	var leader *Node
 	c.Wait("a leader", func() error {
-		leader = nil
-		for _, n := range c.Nodes {
-			if n.Running() && n.IsLeader() {
-				leader = n
+		for _, leader = range slices.Backward(c.Nodes) {
+			if leader.Running() && leader.IsLeader() {
+				return nil
 			}
 		}
-		if leader == nil {
-			return errors.New("no node leads")
-		}
-		return nil
+		return errors.New("no node leads")
 	})
 	return leader
 }
@@ -236,9 +231,8 @@ func (c *Cluster) Follower() *Node {
 	leader := c.Leader()
 	var follower *Node
 	c.Wait("a follower", func() error {
-		for _, n := range c.Nodes {
-			if n.Running() && n != leader && n.Ready() == nil {
-				follower = n
+		for _, follower = range c.Nodes {
+			if follower.Running() && follower != leader && follower.Ready() == nil {
 				return nil
 			}
 		}

@@ -60,7 +60,6 @@ type session struct {
 	once sync.Once
 }
 
-// write makes a change durable.
 func (s *session) write(change func() error) error {
 	select {
 	case <-s.off:

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -74,18 +76,21 @@ func (n *Network) Cut(from, to string, layers ...Layer) {
 		layers = allLayers
 	}
 	n.mu.Lock()
-	var broken []*conn
 	for _, layer := range layers {
 		n.cuts[cut{layer, from, to}] = true
-		for c := range n.conns {
-			if c.layer == layer && c.from == from && c.to == to {
-				broken = append(broken, c)
-			}
-		}
 	}
 	n.mu.Unlock()
-	for _, c := range broken {
-		c.Close()
+	n.closeConns(func(c *conn) bool { return slices.Contains(layers, c.layer) && c.from == from && c.to == to })
+}
+
+func (n *Network) closeConns(match func(*conn) bool) {
+	n.mu.Lock()
+	conns := slices.Collect(maps.Keys(n.conns))
+	n.mu.Unlock()
+	for _, c := range conns {
+		if match(c) {
+			c.Close()
+		}
 	}
 }
 
@@ -192,16 +197,8 @@ func (h *Host) Close() {
 	if n.hosts[h.address] == h {
 		delete(n.hosts, h.address)
 	}
-	var broken []*conn
-	for c := range n.conns {
-		if c.ends[0] == h || c.ends[1] == h {
-			broken = append(broken, c)
-		}
-	}
 	n.mu.Unlock()
-	for _, c := range broken {
-		c.Close()
-	}
+	n.closeConns(func(c *conn) bool { return c.ends[0] == h || c.ends[1] == h })
 }
 
 // Network returns the cluster.Network for a node on this host.
@@ -306,7 +303,6 @@ func (h *Host) dial(layer Layer, address string, timeout time.Duration) (net.Con
 	return nil, fmt.Errorf("dial %s: %w", address, errUnreachable)
 }
 
-// conn is one end of a connection.
 type conn struct {
 	net.Conn
 	network  *Network
@@ -358,8 +354,6 @@ func (a addr) String() string { return string(a) }
 // raftLayer implements raft.StreamLayer.
 type raftLayer struct{ h *Host }
 
-var _ raft.StreamLayer = raftLayer{}
-
 func (l raftLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.h.raft:
@@ -377,8 +371,6 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 
 // gossipLayer implements memberlist.NodeAwareTransport. It drops packets when its queue is full, as UDP would.
 type gossipLayer struct{ h *Host }
-
-var _ memberlist.NodeAwareTransport = gossipLayer{}
 
 func (l gossipLayer) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	if ip != "" {

@@ -123,8 +123,7 @@ func (b *Book) Pick(id string) (string, bool) {
 // All returns every address known, sorted, and the best one of each node.
 func (b *Book) All() (addresses []string, best map[string]string) {
 	b.mu.Lock()
-	set := map[string]bool{}
-	ids := map[string]bool{}
+	set, ids := map[string]bool{}, map[string]bool{}
 	for _, book := range []map[string]string{b.direct, b.replicated, b.indirect} {
 		for id, address := range book {
 			if b.wanted(id) {

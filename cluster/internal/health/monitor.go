@@ -6,6 +6,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -162,18 +163,16 @@ func (m *Monitor) WatchDisk(ctx context.Context, r *raftnet.Raft, disk *logstore
 
 // Problems holds a node's current problems by key, and logs each new one. It is safe for concurrent use.
 type Problems struct {
-	log hclog.Logger
-	mu  sync.Mutex
-	all map[string]problem
-}
-
-type problem struct {
-	text  string
-	level hclog.Level
+	log    hclog.Logger
+	mu     sync.Mutex
+	texts  map[string]string
+	levels map[string]hclog.Level
 }
 
 // NewProblems returns an empty set.
-func NewProblems(log hclog.Logger) *Problems { return &Problems{log: log, all: map[string]problem{}} }
+func NewProblems(log hclog.Logger) *Problems {
+	return &Problems{log: log, texts: map[string]string{}, levels: map[string]hclog.Level{}}
+}
 
 // Set records a problem and logs it as a warning. An empty text clears it.
 func (p *Problems) Set(key, text string) { p.SetAt(hclog.Warn, key, text) }
@@ -182,10 +181,10 @@ func (p *Problems) Set(key, text string) { p.SetAt(hclog.Warn, key, text) }
 func (p *Problems) SetAt(level hclog.Level, key, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now := (problem{text, level}); text == "" {
-		delete(p.all, key)
-	} else if p.all[key] != now {
-		p.all[key] = now
+	if text == "" {
+		delete(p.texts, key)
+	} else if p.texts[key] != text || p.levels[key] != level {
+		p.texts[key], p.levels[key] = text, level
 		p.log.Log(level, "problem", "what", text)
 	}
 }
@@ -194,9 +193,5 @@ func (p *Problems) SetAt(level hclog.Level, key, text string) {
 func (p *Problems) Texts() map[string]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	texts := make(map[string]string, len(p.all))
-	for key, problem := range p.all {
-		texts[key] = problem.text
-	}
-	return texts
+	return maps.Clone(p.texts)
 }

@@ -62,13 +62,6 @@ func (s *Space) Measure() {
 	}
 }
 
-// refresh measures again if the last measurement is old.
-func (s *Space) refresh() {
-	if time.Since(*s.measured.Load()) >= spacePoll {
-		s.Measure()
-	}
-}
-
 // Admit is Check for a write of that size, which it counts.
 func (s *Space) Admit(bytes int) error {
 	if err := s.Check(); err != nil {
@@ -105,7 +98,9 @@ func (s *Space) Usable() int64 {
 
 // Check returns an error if there is no space for further changes.
 func (s *Space) Check() error {
-	s.refresh()
+	if time.Since(*s.measured.Load()) >= spacePoll {
+		s.Measure()
+	}
 	if s.unknown.Load() {
 		return nil
 	}

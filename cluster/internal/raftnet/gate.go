@@ -180,7 +180,8 @@ func (g *Gate) SetHeartbeatHandler(handle func(raft.RPC)) {
 }
 
 // AppendEntries sends entries or a heartbeat. Entries are resent until the follower responds; see resend.
-func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) (err error) {
+func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress,
+	r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) (err error) {
 	heartbeat := r.PrevLogEntry == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
 	if heartbeat && !g.awaitHeartbeat(string(id), r.Term) {
 		return net.ErrClosed // this error is not logged as a warning
@@ -204,7 +205,8 @@ func (g *Gate) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raf
 }
 
 // tryEntries sends entries or a heartbeat once.
-func (g *Gate) tryEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
+func (g *Gate) tryEntries(id raft.ServerID, target raft.ServerAddress,
+	r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
 	if g.Isolated.Load() {
 		return errIsolated
 	}
@@ -239,7 +241,8 @@ func (g *Gate) NoSpaceCause(id string) string {
 }
 
 // InstallSnapshot sends a snapshot as soon as the node responds to heartbeats.
-func (g *Gate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, r *raft.InstallSnapshotRequest, reply *raft.InstallSnapshotResponse, data io.Reader) error {
+func (g *Gate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
+	r *raft.InstallSnapshotRequest, reply *raft.InstallSnapshotResponse, data io.Reader) error {
 	g.awaitResponsive(string(id), r.Term)
 	if g.Isolated.Load() {
 		return errIsolated
@@ -252,7 +255,8 @@ func (g *Gate) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, r *r
 }
 
 // RequestVote implements raft.Transport.
-func (g *Gate) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestVoteRequest, reply *raft.RequestVoteResponse) error {
+func (g *Gate) RequestVote(id raft.ServerID, target raft.ServerAddress,
+	r *raft.RequestVoteRequest, reply *raft.RequestVoteResponse) error {
 	if err := g.mayCampaign(); err != nil {
 		return err
 	}
@@ -262,7 +266,8 @@ func (g *Gate) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (g *Gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, reply *raft.RequestPreVoteResponse) error {
+func (g *Gate) RequestPreVote(id raft.ServerID, target raft.ServerAddress,
+	r *raft.RequestPreVoteRequest, reply *raft.RequestPreVoteResponse) error {
 	if err := g.mayCampaign(); err != nil {
 		return err
 	}
@@ -282,7 +287,8 @@ func (g *Gate) mayCampaign() error {
 }
 
 // TimeoutNow implements raft.Transport.
-func (g *Gate) TimeoutNow(id raft.ServerID, target raft.ServerAddress, r *raft.TimeoutNowRequest, reply *raft.TimeoutNowResponse) error {
+func (g *Gate) TimeoutNow(id raft.ServerID, target raft.ServerAddress,
+	r *raft.TimeoutNowRequest, reply *raft.TimeoutNowResponse) error {
 	if g.Isolated.Load() {
 		return errIsolated
 	}

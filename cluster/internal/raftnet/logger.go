@@ -85,13 +85,10 @@ func (l *raftLog) limit(log func(string, ...any), key, message string, args []an
 // closedHere reports whether a message is about a connection or listener that this process closed. Raft sometimes wraps
 // errors as text.
 func closedHere(args []any) bool {
-	for _, a := range args {
-		err, ok := a.(error)
-		if ok && (errors.Is(err, net.ErrClosed) || strings.Contains(err.Error(), net.ErrClosed.Error())) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(args, func(arg any) bool {
+		err, ok := arg.(error)
+		return ok && (errors.Is(err, net.ErrClosed) || strings.Contains(err.Error(), net.ErrClosed.Error()))
+	})
 }
 
 // routine reports whether a warning describes a normal start or join.

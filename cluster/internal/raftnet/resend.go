@@ -72,7 +72,8 @@ func (g *Gate) resumes(id string) (resumed <-chan struct{}, lost bool) {
 }
 
 // sendEntries sends the entries of a request, or a prefix of them, in batches.
-func (g *Gate) sendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
+func (g *Gate) sendEntries(id raft.ServerID, target raft.ServerAddress,
+	r *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
 	g.mu.Lock()
 	sender := &g.linkTo(string(id)).sender
 	g.mu.Unlock()

@@ -90,7 +90,6 @@ func (s *Streams) ForRaft(self raft.ServerAddress) raft.StreamLayer {
 	return &streamLayer{s, self, ctx, cancel}
 }
 
-// Accept waits for a connection.
 func (l *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:

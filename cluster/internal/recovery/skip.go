@@ -48,14 +48,16 @@ func skippable(store *logstore.Store, snapshot uint64, node string, index uint64
 	case index > last:
 		return nil, fmt.Errorf("node %q has no entry %d: its log ends at %d; nothing was changed", node, index, last)
 	case index <= snapshot:
-		return nil, fmt.Errorf("entry %d is in the snapshot at %d of node %q already: it was applied there; nothing was changed", index, snapshot, node)
+		return nil, fmt.Errorf("entry %d is in the snapshot at %d of node %q already: it was applied there; nothing was changed",
+			index, snapshot, node)
 	}
 	entry := new(raft.Log)
 	if err := store.GetLog(index, entry); err != nil {
 		return nil, err
 	}
 	if entry.Type != raft.LogCommand {
-		return nil, fmt.Errorf("entry %d of node %q is one of Raft's own (%v) and can't be skipped; nothing was changed", index, node, entry.Type)
+		return nil, fmt.Errorf("entry %d of node %q is one of Raft's own (%v) and can't be skipped; nothing was changed",
+			index, node, entry.Type)
 	}
 	return entry, nil
 }

@@ -99,7 +99,8 @@ type Difference struct {
 }
 
 func (d *Difference) Error() string {
-	text := fmt.Sprintf("the state at index %d differs: digest %s here, %s on %s", d.index, d.ours, d.theirs, strings.Join(d.nodes, ", "))
+	text := fmt.Sprintf("the state at index %d differs: digest %s here, %s on %s",
+		d.index, d.ours, d.theirs, strings.Join(d.nodes, ", "))
 	switch {
 	case d.right:
 		return text + "; theirs is held to be wrong"

@@ -66,7 +66,9 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	}
 	r.marks.SetCurrent(r.View())
 	last := logs[len(logs)-1]
-	r.note(last.Index, last.Term)
+	r.seen = last.Index
+	r.Latest.Store(&AppliedEntry{Index: last.Index, Term: last.Term, At: time.Now()})
+	r.Advanced.Notify()
 	return answers
 }
 
@@ -79,12 +81,6 @@ func (r *Replica) measure(logs []*raft.Log, began time.Time) {
 	r.meter.add(c)
 	r.current.Store(r.seen >= r.replayed)
 	r.grown.Notify()
-}
-
-func (r *Replica) note(index, term uint64) {
-	r.seen = index
-	r.Latest.Store(&AppliedEntry{Index: index, Term: term, At: time.Now()})
-	r.Advanced.Notify()
 }
 
 // StoreConfiguration implements raft.ConfigurationStore. Raft uses it only without batching.
