@@ -37,7 +37,7 @@ func TestNoQuorumErrorNamesVotersAndRemedy(t *testing.T) {
 // During an election, the error says that two of three voters are reachable, names the last leader, and suggests a
 // retry, which succeeds.
 func TestNoQuorumErrorDuringElectionSuggestsRetry(t *testing.T) {
-	needs.Soak(t, "long") // a slow machine misses the election; TestRefusalsAroundAnElection uses virtual time
+	needs.Soak(t, "long") // a slow machine misses the election; package cluster tests this in virtual time
 	t.Parallel()
 	c := floetest.StartCluster(t, 3, "--timing", "wan") // makes the election long enough to observe
 	leader, others := c.WaitLeader(), c.Followers()

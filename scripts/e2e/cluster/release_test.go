@@ -57,7 +57,7 @@ func TestReleaseFixturesExist(t *testing.T) {
 			r.writeSpool(t)
 		}
 		files := []string{r.archive(), r.backup(), r.spool()}
-		for _, file := range files[:min(i+1, len(files))] { // the first two releases have fewer
+		for _, file := range files[:min(i+1, len(files))] { // the first two releases have fewer fixtures
 			if _, err := os.Stat(file); err != nil {
 				t.Errorf("%v; see %s/README.md", err, releaseDir)
 			}
@@ -95,7 +95,7 @@ func TestReleaseDataLoads(t *testing.T) {
 // A backup written by a release restores into a new cluster with everything that it held.
 func TestReleaseBackupRestores(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases(t)[1:] { // no backup was kept of the first
+	for _, r := range releases(t)[1:] { // the first release has no backup fixture
 		dir := t.TempDir()
 		unpack(t, r.archive(), dir)
 		held, err := os.ReadFile(filepath.Join(dir, "content.txt"))

@@ -121,7 +121,7 @@ func TestClusterToleratesCPUStarvedNode(t *testing.T) {
 func TestStalledStreamsStayWithinCgroupMemoryLimit(t *testing.T) {
 	t.Parallel()
 	group := newCgroup(t, "memory")
-	const queues = 24 // of 2 MiB each
+	const queues = 24 // each holds up to 2 MiB
 	b := newBystander(t, "--queue-bytes", "2MiB")
 	limit := b.rss + 64*mb
 	group.limitMemory(t, limit)

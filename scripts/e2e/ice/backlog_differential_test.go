@@ -105,7 +105,7 @@ func fullQueueDrops(t *testing.T, b broker) received {
 }
 
 func fullQueueRemoves(t *testing.T, b broker) received {
-	removed := b.subscribe(t, "--mode", "ordered", "--hold") // is offered five events, one too many
+	removed := b.subscribe(t, "--mode", "ordered", "--hold") // gets five events, one more than its queue allows
 	b.publish(t, 1)
 	fits := b.subscribe(t, "--mode", "ordered", "--hold")
 	b.publish(t, 4, "--seq-start", "1")

@@ -264,7 +264,7 @@ func twoWorkers(t *testing.T, b broker) received {
 			return nil
 		})
 		first, second := seqs(workers[0].Events()), seqs(workers[1].Events())
-		if min(len(first), len(second)) < count/4 { // ten standard deviations
+		if min(len(first), len(second)) < count/4 { // ten standard deviations below the mean
 			t.Errorf("%s: the workers got %d and %d events", mode, len(first), len(second))
 		}
 		got[mode] = fmt.Sprint(slices.Sorted(slices.Values(append(first, second...))))

@@ -31,7 +31,7 @@ func TestTenThousandTopicsOnThreeNodes(t *testing.T) {
 	first := create("first-", 1000, 16)
 	create("topic-", 8000, 64)
 	last := create("last-", 1000, 16)
-	floetest.CheckTime(t, "processing the last thousand", last, 3*first) // ten times if each create scans all topics
+	floetest.CheckTime(t, "processing the last thousand", last, 3*first) // the ratio would be 10 if each create scanned all topics
 	var want []string
 	for prefix, count := range map[string]int{"first-": 1000, "topic-": 8000, "last-": 1000} {
 		for i := range count {

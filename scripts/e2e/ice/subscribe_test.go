@@ -251,7 +251,7 @@ func TestHeartbeatsFollowTheIdleTimeout(t *testing.T) {
 	defer publisher.Close()
 	for _, conn := range []net.Conn{subscriber, publisher} {
 		check(conn.SetDeadline(deadline))
-		// At the default period, five would take longer than the deadline allows.
+		// At the default period, five heartbeats would take longer than the deadline allows.
 		for got := new(bytes.Buffer); bytes.Count(got.Bytes(), heartbeat) < 5; {
 			_, err := io.CopyN(got, conn, 1)
 			check(err)
