@@ -1,3 +1,6 @@
+// Package history records the operations of a cluster's clients as JSON lines. Lines are written as they happen, so a
+// killed run can still be checked. Times are monotonic nanoseconds since the start of the run. Start with [Log.Invoke]
+// for writing and [Read] for reading.
 package history
 
 import (
@@ -11,8 +14,8 @@ import (
 	"time"
 )
 
-// Log writes values as JSON lines. It is safe for concurrent use. A write
-// error is kept and returned by Close: the run goes on, the verdict fails.
+// Log writes values as JSON lines. It is safe for concurrent use. Write errors do not interrupt the run: they are saved
+// and returned by Close, which then fails the run.
 type Log struct {
 	start time.Time
 
@@ -23,8 +26,7 @@ type Log struct {
 	lastOp uint64
 }
 
-// Create makes the file, or empties it, and starts its clock at the moment
-// given, so that several logs of a run agree.
+// Create creates or truncates a log file. Times are relative to start, so that the logs of a run can share one clock.
 func Create(path string, start time.Time) (*Log, error) {
 	f, err := os.Create(path)
 	if err != nil {
@@ -36,7 +38,7 @@ func Create(path string, start time.Time) (*Log, error) {
 // Now returns the log's time, in nanoseconds.
 func (l *Log) Now() int64 { return int64(time.Since(l.start)) }
 
-// Write appends one value as a line, which is in the file when Write returns.
+// Write appends v as one line and flushes it to the file.
 func (l *Log) Write(v any) {
 	b, err := json.Marshal(v)
 	l.mu.Lock()
@@ -47,19 +49,19 @@ func (l *Log) Write(v any) {
 	l.err = errors.Join(l.err, err, l.buffer.Flush())
 }
 
-// Close ends the log and returns the first error there was.
+// Close closes the file and returns any errors from writing or closing it.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return errors.Join(l.err, l.file.Close())
 }
 
-// Note records something that is no operation.
+// Note records an event that is not an operation, such as a fault.
 func (l *Log) Note(kind, node, text string, v *Value) {
 	l.Write(Event{Time: l.Now(), Process: "suite", Type: Note, Func: kind, Node: node, Error: text, Value: v})
 }
 
-// Pending is an operation under way. Exactly one of its methods is called.
+// Pending is an operation in flight. The caller must call exactly one of its methods.
 type Pending struct {
 	log   *Log
 	event Event
@@ -77,13 +79,13 @@ func (l *Log) Invoke(process, node, function, key string, v *Value) *Pending {
 	return &Pending{log: l, event: e}
 }
 
-// OK records success and what was seen.
+// OK records that the operation succeeded with result v.
 func (p *Pending) OK(v *Value) { p.end(OK, v, "") }
 
 // Fail records that the operation has no effect.
 func (p *Pending) Fail(why string) { p.end(Fail, nil, why) }
 
-// Info records that nobody knows.
+// Info records that the operation's outcome is unknown.
 func (p *Pending) Info(why string) { p.end(Info, nil, why) }
 
 func (p *Pending) end(t Type, v *Value, why string) {
@@ -99,8 +101,7 @@ func Lines[T any](path string) ([]T, error) {
 	return all, err
 }
 
-// Scan calls f for each line of a file of JSON lines. A torn last line, the mark
-// of a killed run, is left out.
+// Scan calls f for each line of a file of JSON lines. It ignores an incomplete last line, which a killed run can leave.
 func Scan[T any](path string, f func(T)) error {
 	file, err := os.Open(path)
 	if err != nil {

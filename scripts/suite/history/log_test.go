@@ -11,9 +11,9 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// A killed run leaves operations without an end and a torn last line; both
-// are read as what they are.
-func TestHistoryOfAKilledRun(t *testing.T) {
+// A killed run leaves an operation without a completion, which is read as unknown, and a partial line, which is
+// ignored.
+func TestReadHandlesHistoryOfKilledRun(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	log, err := history.Create(path, time.Now())
 	if err != nil {
@@ -27,7 +27,7 @@ func TestHistoryOfAKilledRun(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	tear(t, path, `{"ns":12,"p":"c`)
+	appendText(t, path, `{"ns":12,"p":"c`)
 
 	ops, _, err := history.Read(path)
 	if err != nil {
@@ -55,15 +55,15 @@ func TestHistoryOfAKilledRun(t *testing.T) {
 	}
 }
 
-func TestLinesNamesTheBadLine(t *testing.T) {
+func TestLinesRejectsInvalidJSON(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x")
-	tear(t, path, "{}\nnonsense\n")
+	appendText(t, path, "{}\nnonsense\n")
 	if _, err := history.Lines[history.Event](path); err == nil {
-		t.Error("nonsense was read")
+		t.Error("Lines returned no error for invalid JSON")
 	}
 }
 
-func tear(t *testing.T, path, text string) {
+func appendText(t *testing.T, path, text string) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {

@@ -2,22 +2,21 @@ package history
 
 import "math"
 
-// Never is the end of an operation that nobody saw end.
+// Never is the end time of an operation that was not seen to complete.
 const Never int64 = math.MaxInt64
 
-// Op is an operation: an invocation and, where it came, its completion.
+// Op is an operation: an invocation and its completion, if there was one.
 type Op struct {
 	ID            uint64
 	Process, Node string
 	Func, Key     string
-	// In is what was asked for, Out what was seen; never nil, and read-only.
+	// In is the argument and Out the result. Both are non-nil and must not be modified.
 	In, Out *Value
 	// Outcome is OK, Fail or Info.
 	Outcome Type
 	Error   string
-	// Start and End are in nanoseconds; End is Never where the outcome is
-	// unknown, since the effect may still come. Ended is when the client
-	// gave up or got its answer.
+	// Start, End and Ended are in nanoseconds. End is Never if the outcome is unknown, because the operation may still
+	// take effect. Ended is when the client got its response or gave up.
 	Start, End, Ended int64
 }
 
