@@ -1,3 +1,5 @@
+// Package model is an independent reference model of floe's replicated state: topics, links, subscriptions, routes and
+// MEIDs. It uses plain maps and shares only command decoding with floe. Start with [Model.Apply].
 package model
 
 import (
@@ -9,39 +11,38 @@ import (
 	"floe/topics"
 )
 
-// Model is the state after some index. The zero value is no good; see [New].
+// Model is the replicated state at one log index. Use [New] or [From] to create one.
 type Model struct {
-	// Index is that of the last entry.
+	// Index is the index of the last applied entry.
 	Index uint64 `json:"index"`
-	// Topics maps names to ids, Links FROM>TO to costs.
+	// Topics maps names to ids, and Links maps FROM>TO to costs.
 	Topics map[string]uint64 `json:"topics"`
 	Links  map[string]int32  `json:"links"`
-	// Subscriptions maps TOPIC and identity to serials.
+	// Subscriptions maps a topic and a subscriber identity to the subscription's serial number.
 	Subscriptions map[string]uint64 `json:"subscriptions"`
-	// Serial is the last number given to a topic, link or subscription.
+	// Serial is the last serial number assigned to a topic, link or subscription.
 	Serial uint64 `json:"serial"`
-	// Routes maps TYPE|SUBID to groups, Owners MEIDs to their owners.
+	// Routes maps TYPE|SUBID to endpoint groups, and Owners maps MEIDs to their owners.
 	Routes map[string]string `json:"routes"`
 	Owners map[string]string `json:"owners"`
-	// Version is that of the routes, 0 before the first; Loaded tells that
-	// there was a whole table.
+	// Version is the index of the last route change, or 0. Loaded is true once routes have been loaded.
 	Version uint64 `json:"version"`
 	Loaded  bool   `json:"loaded"`
 
 	made   map[topic]bool
-	linked map[string][]string // every link that a topic ever had
-	memory memory
+	linked map[string][]string // keys of all links that each topic has ever had
+	dedup  dedupTable
 	loads  map[uint64][]fsm.RouteBlock
 	parts  map[uint64]int
 }
 
-// topic is one life of a topic.
+// topic identifies one incarnation of a topic name.
 type topic struct {
 	name string
 	id   uint64
 }
 
-// Made says whether there ever was a topic of that name and id.
+// Made reports whether a topic with this name and id was ever created.
 func (m *Model) Made(name string, id uint64) bool { return m.made[topic{name, id}] }
 
 // New returns the state before the first entry.
@@ -50,7 +51,7 @@ func New() *Model {
 		Routes: map[string]string{}, Owners: map[string]string{}, made: map[topic]bool{}}
 }
 
-// From returns the state of a view, to go on where a log begins.
+// From returns a model of the state in v, for replaying a log that starts from a snapshot.
 func From(v *fsm.View) (*Model, error) {
 	m := New()
 	m.Index, m.Serial, m.Version, m.Loaded = v.Index, v.Graph.Serial(), v.Routes.Version, v.Routes.LoadedAt != 0
@@ -58,7 +59,7 @@ func From(v *fsm.View) (*Model, error) {
 		m.Topics[t.Name] = uint64(t.ID)
 		for _, l := range t.Links {
 			if l.Remote != nil {
-				return nil, fmt.Errorf("topic %s: the model knows no links out of the cluster", t.Name)
+				return nil, fmt.Errorf("topic %s: the model does not support remote links", t.Name)
 			}
 			m.Links[t.Name+">"+v.Graph.ByID(l.To).Name] = l.Cost
 		}
@@ -79,17 +80,17 @@ func subscriptionKey(topic string, id topics.Identity) string {
 	return topic + "\x00" + id.Category + "\x00" + id.Name
 }
 
-// Remember notes the request of an entry that the state holds already.
+// Remember records the request id of an entry that the snapshot already includes, so that a retry is detected.
 func (m *Model) Remember(index uint64, data []byte) error {
 	c, err := fsm.DecodeCommand(data)
 	if err == nil {
-		m.memory.repeated(c, index)
+		m.dedup.repeated(c, index)
 	}
 	return err
 }
 
-// Apply carries one command out. The error is for what the model can't follow,
-// or can't read; a refusal is none.
+// Apply applies one command. It returns an error if the command cannot be decoded or the model does not support it. A
+// refused command is not an error.
 func (m *Model) Apply(index uint64, data []byte) error {
 	c, err := fsm.DecodeCommand(data)
 	if err != nil {
@@ -102,17 +103,17 @@ func (m *Model) Apply(index uint64, data []byte) error {
 			m.indexLink(key)
 		}
 	}
-	if m.memory.repeated(c, index) {
+	if m.dedup.repeated(c, index) {
 		return nil
 	}
-	if _, err := m.do(c.Op); err != nil {
+	if _, err := m.apply(c.Op); err != nil {
 		return fmt.Errorf("index %d: %w", index, err)
 	}
 	return nil
 }
 
-// do carries an op out, and says whether it was accepted.
-func (m *Model) do(op fsm.Op) (bool, error) {
+// apply applies op and reports whether it was accepted.
+func (m *Model) apply(op fsm.Op) (bool, error) {
 	switch o := op.(type) {
 	case fsm.CreateTopic:
 		return m.create(o.Name), nil
@@ -120,7 +121,7 @@ func (m *Model) do(op fsm.Op) (bool, error) {
 		return m.destroy(o.Name), nil
 	case fsm.Link:
 		if o.Remote != nil {
-			return false, fmt.Errorf("the model knows no links out of the cluster")
+			return false, fmt.Errorf("the model does not support remote links")
 		}
 		return m.link(o), nil
 	case fsm.Unlink:
@@ -140,18 +141,18 @@ func (m *Model) do(op fsm.Op) (bool, error) {
 	case fsm.CommitRoutes:
 		return m.commit(o)
 	case fsm.ChangeFacts, fsm.StageRestore, fsm.CommitRestore, fsm.SetCluster:
-		return false, fmt.Errorf("the model can't follow a command of kind %d", op.Kind())
+		return false, fmt.Errorf("the model does not support a command of kind %d", op.Kind())
 	}
-	return true, nil // others touch neither topics nor routes
+	return true, nil // the remaining commands affect neither topics nor routes
 }
 
 func (m *Model) create(name string) bool {
-	if _, there := m.Topics[name]; there {
+	if _, exists := m.Topics[name]; exists {
 		return false
 	}
 	m.Serial++
 	m.Topics[name] = m.Serial
-	if m.made == nil { // it was read from a file
+	if m.made == nil { // the model was decoded from JSON
 		m.made = map[topic]bool{}
 	}
 	m.made[topic{name, m.Serial}] = true
@@ -159,7 +160,7 @@ func (m *Model) create(name string) bool {
 }
 
 func (m *Model) destroy(name string) bool {
-	if _, there := m.Topics[name]; !there {
+	if _, exists := m.Topics[name]; !exists {
 		return false
 	}
 	delete(m.Topics, name)
@@ -174,11 +175,11 @@ func (m *Model) link(o fsm.Link) bool {
 	_, from := m.Topics[o.From]
 	_, to := m.Topics[o.To]
 	key := o.From + ">" + o.To
-	_, there := m.Links[key]
-	if !from || !to || there && !o.Replace {
+	_, exists := m.Links[key]
+	if !from || !to || exists && !o.Replace {
 		return false
 	}
-	if !there {
+	if !exists {
 		m.Serial++
 		m.indexLink(key)
 	}
@@ -194,16 +195,16 @@ func (m *Model) indexLink(key string) {
 
 func (m *Model) unlink(from, to string) bool {
 	key := from + ">" + to
-	_, there := m.Links[key]
+	_, exists := m.Links[key]
 	delete(m.Links, key)
-	return there
+	return exists
 }
 
 func (m *Model) subscribe(o fsm.Subscribe) bool {
 	key := subscriptionKey(o.Topic, o.Subscription.Identity)
 	_, topic := m.Topics[o.Topic]
-	_, there := m.Subscriptions[key]
-	if !topic || there {
+	_, exists := m.Subscriptions[key]
+	if !topic || exists {
 		return false
 	}
 	m.Serial++
@@ -222,17 +223,49 @@ func (m *Model) reap(o fsm.Reap) {
 	}
 }
 
-// batch carries all ops out, or none.
+// batch applies all ops or none.
 func (m *Model) batch(o fsm.Batch) (bool, error) {
 	next := *m
 	next.Topics, next.Links, next.Subscriptions = maps.Clone(m.Topics), maps.Clone(m.Links), maps.Clone(m.Subscriptions)
 	next.Routes, next.Owners = maps.Clone(m.Routes), maps.Clone(m.Owners)
 	for _, part := range o.Ops {
-		done, err := next.do(part)
-		if err != nil || !done {
+		accepted, err := next.apply(part)
+		if err != nil || !accepted {
 			return false, err
 		}
 	}
 	*m = next
 	return true, nil
+}
+
+// dedupSize is the number of recent request ids that are kept to detect retries.
+const dedupSize = 8192
+
+// dedupTable detects retried requests.
+type dedupTable struct {
+	indexOf map[fsm.RequestID]uint64
+	order   []fsm.RequestID
+	evicted uint64 // highest log index of an evicted request
+}
+
+// repeated reports whether c must be ignored, because its request was already applied or because it is a retry whose
+// original may have been evicted. Otherwise it records the request.
+func (m *dedupTable) repeated(c fsm.Command, index uint64) bool {
+	if c.Request == (fsm.RequestID{}) {
+		return false
+	}
+	if _, known := m.indexOf[c.Request]; known || c.Repeat && c.Base < m.evicted {
+		return true
+	}
+	if m.indexOf == nil {
+		m.indexOf = map[fsm.RequestID]uint64{}
+	}
+	m.indexOf[c.Request] = index
+	m.order = append(m.order, c.Request)
+	if len(m.order) > dedupSize {
+		m.evicted = max(m.evicted, m.indexOf[m.order[0]])
+		delete(m.indexOf, m.order[0])
+		m.order = m.order[1:]
+	}
+	return false
 }

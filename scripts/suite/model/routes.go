@@ -22,7 +22,7 @@ func groupText(byMEID bool, groups [][]string) string {
 	return strings.Join(texts, ";")
 }
 
-// Lines are the routes as records of a text.
+// Lines returns the routes as "mse" records of the route table format, in no particular order.
 func (m *Model) Lines() []string {
 	var out []string
 	for key, groups := range m.Routes {
@@ -31,15 +31,15 @@ func (m *Model) Lines() []string {
 	return out
 }
 
-func (m *Model) changeRoutes(blocks []fsm.RouteBlock, only fsm.Condition) (bool, error) {
-	if only.Given && only.Version != m.Version && (only.Version != 0 || m.Loaded) {
+func (m *Model) changeRoutes(blocks []fsm.RouteBlock, cond fsm.Condition) (bool, error) {
+	if cond.Given && cond.Version != m.Version && (cond.Version != 0 || m.Loaded) {
 		return false, nil
 	}
-	routes, owners, whole := maps.Clone(m.Routes), maps.Clone(m.Owners), false
+	routes, owners, fullTable := maps.Clone(m.Routes), maps.Clone(m.Owners), false
 	for _, b := range blocks {
 		if b.Kind == routing.FullTable {
 			clear(routes)
-			whole = true
+			fullTable = true
 		}
 		for i := range b.Records {
 			if err := change(routes, owners, &b.Records[i]); err != nil {
@@ -47,17 +47,17 @@ func (m *Model) changeRoutes(blocks []fsm.RouteBlock, only fsm.Condition) (bool,
 			}
 		}
 	}
-	if maps.Equal(routes, m.Routes) && maps.Equal(owners, m.Owners) && (m.Loaded || !whole) {
+	if maps.Equal(routes, m.Routes) && maps.Equal(owners, m.Owners) && (m.Loaded || !fullTable) {
 		return true, nil
 	}
 	m.Routes, m.Owners, m.Version, m.Loaded = routes, owners, m.Index, true
-	m.loads, m.parts = nil, nil // they were made from other routes
+	m.loads, m.parts = nil, nil // staged changes were based on the previous routes
 	return true, nil
 }
 
 func change(routes, owners map[string]string, r *fsm.RouteRecord) error {
 	if len(r.Senders) > 0 {
-		return fmt.Errorf("the model knows no routes of some senders alone")
+		return fmt.Errorf("the model does not support sender-specific routes")
 	}
 	switch r.Verb {
 	case routing.Route:
@@ -76,7 +76,7 @@ func change(routes, owners map[string]string, r *fsm.RouteRecord) error {
 	return nil
 }
 
-// stage keeps a part of a large change, where it is the next one.
+// stage stores one part of a large route change, and ignores a part that arrives out of order.
 func (m *Model) stage(o fsm.StageRoutes) {
 	if m.loads == nil {
 		m.loads, m.parts = map[uint64][]fsm.RouteBlock{}, map[uint64]int{}
@@ -87,7 +87,7 @@ func (m *Model) stage(o fsm.StageRoutes) {
 	}
 }
 
-// commit carries a large change out, where all of its parts are there.
+// commit applies a staged route change if all of its parts have arrived.
 func (m *Model) commit(o fsm.CommitRoutes) (bool, error) {
 	if m.parts[o.Load] != o.Parts {
 		return false, nil
