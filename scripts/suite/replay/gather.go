@@ -10,27 +10,25 @@ import (
 	"slices"
 )
 
-// Gather puts a log together from what nodes held at several times of a run: each
-// forgets its oldest entries. The zero value is empty. It is not safe for concurrent
-// use.
+// Gather accumulates log entries from copies of the nodes' logs taken during a run, before compaction discards them.
+// The zero value is ready to use. It is not safe for concurrent use.
 type Gather struct {
-	entries  map[uint64]held
+	entries  map[uint64]gatheredEntry
 	nodes    []string
 	compared int
 	differ   []string
 }
 
-// held is an entry and the nodes that were seen to hold it, a bit for each.
-type held struct {
+// gatheredEntry is an entry and the nodes that held its index, as a bit mask over Gather.nodes.
+type gatheredEntry struct {
 	Entry
-	by uint64
+	holders uint64
 }
 
-// Add takes the entries of a node's log that it said it had applied, and holds those
-// that others had as well against theirs.
+// Add stores the applied entries of a node's log, and compares them with any already gathered at the same index.
 func (g *Gather) Add(l *Log) {
 	if g.entries == nil {
-		g.entries = map[uint64]held{}
+		g.entries = map[uint64]gatheredEntry{}
 	}
 	if !slices.Contains(g.nodes, l.Node) {
 		g.nodes = append(g.nodes, l.Node)
@@ -38,36 +36,37 @@ func (g *Gather) Add(l *Log) {
 	bit := uint64(1) << slices.Index(g.nodes, l.Node)
 	for _, e := range l.Entries {
 		if e.Index > l.Applied {
-			return // perhaps never committed
+			return // later entries may be uncommitted
 		}
 		h, known := g.entries[e.Index]
 		switch {
 		case !known:
 			h.Entry = e
 		case h.Term != e.Term || !bytes.Equal(h.Data, e.Data):
-			if text := fmt.Sprintf("index %d: %s holds another entry, of term %d, than %s, whose is of term %d", e.Index, l.Node, e.Term, g.first(h.by), h.Term); !slices.Contains(g.differ, text) {
+			text := fmt.Sprintf("index %d: the entry on %s (term %d) differs from the one on %s (term %d)",
+				e.Index, l.Node, e.Term, g.firstHolder(h.holders), h.Term)
+			if !slices.Contains(g.differ, text) {
 				g.differ = append(g.differ, text)
 			}
-		case h.by&bit == 0:
+		case h.holders&bit == 0:
 			g.compared++
 		}
-		h.by |= bit
+		h.holders |= bit
 		g.entries[e.Index] = h
 	}
 }
 
-// first names the first of the nodes that hold an entry.
-func (g *Gather) first(by uint64) string {
+// firstHolder returns the name of the first node in the bit mask.
+func (g *Gather) firstHolder(holders uint64) string {
 	for i, n := range g.nodes {
-		if by&(1<<i) != 0 {
+		if holders&(1<<i) != 0 {
 			return n
 		}
 	}
 	return ""
 }
 
-// extend puts what was gathered before the first entry of a log in front of it, as far
-// back as there is no gap.
+// extend prepends the gathered entries that precede l, going back as far as they are contiguous.
 func (g *Gather) extend(l *Log) {
 	l.Compared, l.Differ = g.compared, g.differ
 	var before []Entry
@@ -82,23 +81,23 @@ func (g *Gather) extend(l *Log) {
 	l.Entries, l.Gathered = append(before, l.Entries...), len(before)
 }
 
-// ErrBusy says that a database was changed each time it was copied.
+// ErrBusy means that the database changed during every attempt to copy it.
 var ErrBusy = errors.New("the log changes faster than it can be copied")
 
-// copies is how often a copy is begun anew.
-const copies = 20
+// copyAttempts limits the attempts to copy a database.
+const copyAttempts = 20
 
-// ReadRunning takes the log of a node that may be running, by way of a copy in a
-// directory that is made and removed. The entries up to the index that the node said
-// it had applied before are committed; where the log begins is not looked for.
+// ReadRunning reads the log of a node that may be running, from a copy in scratch, a directory that it creates and
+// removes. p.Applied must be read before the call, so that the copied entries up to it are committed. The result has no
+// Base.
 func ReadRunning(p Place, scratch string) (l *Log, err error) {
 	if err := os.Mkdir(scratch, 0o700); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	const name = "raft.db"
-	for range copies {
-		b, err := snapshot(filepath.Join(p.Dir, name))
+	for range copyAttempts {
+		b, err := copyDatabase(filepath.Join(p.Dir, name))
 		if errors.Is(err, ErrBusy) {
 			continue
 		}
@@ -114,8 +113,8 @@ func ReadRunning(p Place, scratch string) (l *Log, err error) {
 	return nil, ErrBusy
 }
 
-// snapshot reads a database that a program may be writing to.
-func snapshot(path string) ([]byte, error) {
+// copyDatabase returns the contents of a bbolt database that another process may be writing to.
+func copyDatabase(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -125,14 +124,13 @@ func snapshot(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return whole(f, info.Size())
+	return readConsistent(f, info.Size())
 }
 
-// whole reads a database, or says that it can't be had whole now. bbolt puts what is
-// new into pages that are free in the last transaction that ended, and only then says
-// in one of the two pages at the beginning that a transaction has ended. Where these
-// two are the same before and after, what was read in between is whole.
-func whole(f io.ReaderAt, size int64) ([]byte, error) {
+// readConsistent reads a bbolt database, or returns ErrBusy if a transaction committed during the read. bbolt writes
+// new data only to free pages, and then commits by updating one of the two meta pages at the start of the file. So the
+// copy is consistent if the meta pages are the same before and after the read.
+func readConsistent(f io.ReaderAt, size int64) ([]byte, error) {
 	before, after := make([]byte, 2*os.Getpagesize()), make([]byte, 2*os.Getpagesize())
 	b := make([]byte, size)
 	for _, part := range [][]byte{before, b, after} {

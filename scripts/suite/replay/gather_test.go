@@ -14,7 +14,7 @@ import (
 	"floe/scripts/suite/replay"
 )
 
-// open opens a log that stays open, as that of a node which runs.
+// open opens a log store and keeps it open, as a running node does.
 func open(t *testing.T) (*logstore.Store, string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -26,7 +26,7 @@ func open(t *testing.T) (*logstore.Store, string) {
 	return store, dir
 }
 
-// create is an entry that makes a topic named after its index.
+// create returns an entry that creates a topic named after its index.
 func create(t *testing.T, index uint64, prefix string) *raft.Log {
 	t.Helper()
 	data, err := fsm.Command{Op: fsm.CreateTopic{Name: fmt.Sprint(prefix, index)}}.Encode()
@@ -45,7 +45,7 @@ func appendTo(t *testing.T, store *logstore.Store, first, last uint64) {
 	}
 }
 
-// gather adds what a running node holds.
+// gather adds the log of a running node to g.
 func gather(t *testing.T, g *replay.Gather, node, dir string, applied uint64) {
 	t.Helper()
 	l, err := replay.ReadRunning(replay.Place{Node: node, Dir: dir, Applied: applied}, filepath.Join(t.TempDir(), "copy"))
@@ -55,8 +55,8 @@ func gather(t *testing.T, g *replay.Gather, node, dir string, applied uint64) {
 	g.Add(l)
 }
 
-// What nodes forgot during a run is there, and was held against that of others.
-func TestWhatIsGatheredMakesALogWhole(t *testing.T) {
+// Entries compacted during a run are restored from the gathered copies, and were compared between nodes.
+func TestReadRestoresCompactedEntriesFromGather(t *testing.T) {
 	g := &replay.Gather{}
 	one, first := open(t)
 	two, second := open(t)
@@ -64,7 +64,7 @@ func TestWhatIsGatheredMakesALogWhole(t *testing.T) {
 	appendTo(t, two, 1, 4)
 	gather(t, g, "n1", first, 4) // 5 and 6 are not known to be committed
 	gather(t, g, "n2", second, 4)
-	gather(t, g, "n2", second, 4) // looked at twice, counted once
+	gather(t, g, "n2", second, 4) // a second copy from the same node is not counted
 	other := []*raft.Log{create(t, 5, "other"), create(t, 6, "other")}
 	if err := errors.Join(one.DeleteRange(5, 6), one.StoreLogs(other), one.DeleteRange(1, 3), one.Close()); err != nil {
 		t.Fatal(err)
@@ -74,16 +74,15 @@ func TestWhatIsGatheredMakesALogWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	if log.Base != nil || len(log.Entries) != 6 || log.Entries[0].Index != 1 || log.Gathered != 3 || log.Compared != 4 || log.Differ != nil {
-		t.Errorf("base %v, %d entries, %d gathered, %d compared, differ %v", log.Base, len(log.Entries), log.Gathered, log.Compared, log.Differ)
+		t.Errorf("base %v, %d entries, %d gathered, %d compared, differ %v; want no base, 6, 3, 4, none", log.Base, len(log.Entries), log.Gathered, log.Compared, log.Differ)
 	}
-	if want := "log of n1 from its beginning to index 6, 3 of them gathered during the run"; log.String() != want {
-		t.Errorf("%q, want %q", log, want)
+	if want := "log of n1 from its beginning to index 6, 3 entries gathered during the run"; log.String() != want {
+		t.Errorf("String() = %q, want %q", log, want)
 	}
 }
 
-// Over a gap nothing can be put together: the log goes on from a snapshot, which is
-// not there.
-func TestGatheredWithAGap(t *testing.T) {
+// A gap cuts off the gathered entries, so Read needs a snapshot, and this directory has none.
+func TestReadFailsOnGapWithoutSnapshot(t *testing.T) {
 	g := &replay.Gather{}
 	store, dir := open(t)
 	appendTo(t, store, 1, 2)
@@ -93,13 +92,11 @@ func TestGatheredWithAGap(t *testing.T) {
 		t.Fatal(err)
 	}
 	if log, err := replay.Read([]replay.Place{{Node: "n1", Dir: dir, Applied: 6}}, g); err == nil {
-		t.Errorf("entries 3 and 4 are gone, and there is a log: %+v", log)
+		t.Errorf("Read = %+v, want an error because entries 3 and 4 are missing", log)
 	}
 }
 
-// Nodes that held different entries during the run are found, although they forgot
-// them.
-func TestGatheredEntriesThatDiffer(t *testing.T) {
+func TestGatherDetectsMismatchInCompactedEntries(t *testing.T) {
 	g := &replay.Gather{}
 	one, first := open(t)
 	two, second := open(t)
@@ -118,13 +115,13 @@ func TestGatheredEntriesThatDiffer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(log.Differ) != 1 || !strings.HasPrefix(log.Differ[0], "index 2: n2 holds another entry") {
-		t.Errorf("differ %v", log.Differ)
+	if len(log.Differ) != 1 || !strings.HasPrefix(log.Differ[0], "index 2: the entry on n2") {
+		t.Errorf("Differ = %v, want one mismatch at index 2", log.Differ)
 	}
 }
 
-// A copy that is made while the node writes is whole, or made anew.
-func TestCopiesOfALogThatIsWritten(t *testing.T) {
+// A copy taken while the node writes is either consistent or rejected with ErrBusy.
+func TestReadRunningCopiesConsistentlyDuringWrites(t *testing.T) {
 	store, dir := open(t)
 	appendTo(t, store, 1, 50)
 	stop, ended := make(chan struct{}), make(chan error)
@@ -147,20 +144,20 @@ func TestCopiesOfALogThatIsWritten(t *testing.T) {
 		}
 	}()
 	place, scratch := replay.Place{Node: "n1", Dir: dir, Applied: 1 << 40}, filepath.Join(t.TempDir(), "copy")
-	look := func() error {
+	readCopy := func() error {
 		l, err := replay.ReadRunning(place, scratch)
 		if err != nil {
 			return err
 		}
 		for i, e := range l.Entries {
 			if e.Index != l.Entries[0].Index+uint64(i) {
-				t.Fatalf("entry %d is of index %d", i, e.Index)
+				t.Fatalf("entry %d has index %d, want contiguous indexes", i, e.Index)
 			}
 		}
 		return nil
 	}
-	for range 12 { // how many are whole is up to the speed of the disk
-		if err := look(); err != nil && !errors.Is(err, replay.ErrBusy) {
+	for range 12 { // the number of consistent copies depends on the disk's speed
+		if err := readCopy(); err != nil && !errors.Is(err, replay.ErrBusy) {
 			t.Fatal(err)
 		}
 	}
@@ -168,7 +165,7 @@ func TestCopiesOfALogThatIsWritten(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Fatal(err)
 	}
-	if err := look(); err != nil {
-		t.Errorf("nobody writes any more: %v", err)
+	if err := readCopy(); err != nil {
+		t.Errorf("ReadRunning after the writer stopped: %v", err)
 	}
 }

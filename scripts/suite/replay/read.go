@@ -1,3 +1,5 @@
+// Package replay extracts the committed Raft log from the nodes' data directories, for the checkers to replay. Start
+// with [Read]. [Gather] preserves the entries that nodes compact during a run.
 package replay
 
 import (
@@ -21,36 +23,35 @@ type Entry struct {
 	Term  uint64 `json:"term"`
 	// Data is a command, nil for an entry of another kind.
 	Data []byte `json:"data,omitempty"`
-	// Voters are set where it says who the members are.
+	// Voters is set for a configuration entry.
 	Voters []string `json:"voters,omitempty"`
 }
 
-// Log is what a run committed.
+// Log is the committed Raft log of a run.
 type Log struct {
-	// Node is whose log it is.
+	// Node is the node that the log was read from.
 	Node string `json:"node"`
-	// Base is the state that it goes on from, nil for the beginning.
+	// Base is the snapshot state that Entries continue from, or nil if they start at index 1.
 	Base    *model.Model `json:"base,omitempty"`
 	Entries []Entry      `json:"entries"`
-	// Applied is the highest index that a node said it had applied.
+	// Applied is the highest applied index that the node reported.
 	Applied uint64 `json:"applied"`
-	// Compared counts entries that were held against those of other nodes,
-	// Differ says where they are not alike.
+	// Compared counts the entries that matched another node's copy, and Differ describes each mismatch.
 	Compared int      `json:"compared"`
 	Differ   []string `json:"differ,omitempty"`
-	// Gathered counts the entries that no node had any more at the end.
+	// Gathered counts the entries that the node had compacted and that were restored from earlier copies.
 	Gathered int `json:"gathered,omitempty"`
 }
 
-// Place is where a node's data is, and how far it said it had come.
+// Place is a node's data directory and the applied index that the node reported.
 type Place struct {
 	Node, Dir string
 	Applied   uint64
 }
 
-// Read takes the log of the node that came furthest, with what was gathered
-// before, and compares it with those of the others. No node runs any more.
-func Read(places []Place, before *Gather) (*Log, error) {
+// Read returns the log of the node with the highest applied index, extended with the entries in gathered and compared
+// with the other nodes' logs. All nodes must be stopped.
+func Read(places []Place, gathered *Gather) (*Log, error) {
 	type candidate struct {
 		*Log
 		dir string
@@ -63,18 +64,18 @@ func Read(places []Place, before *Gather) (*Log, error) {
 			failed = append(failed, fmt.Errorf("log of %s: %w", p.Node, err))
 			continue
 		}
-		before.Add(l)
+		gathered.Add(l)
 		all = append(all, candidate{l, p.Dir})
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.Applied, a.Applied), cmp.Compare(a.first(), b.first()))
 	})
 	for _, c := range all {
-		before.extend(c.Log)
+		gathered.extend(c.Log)
 		if c.first() == 1 {
 			return c.Log, nil
 		}
-		err := c.base(c.dir)
+		err := c.loadBase(c.dir)
 		if err == nil {
 			return c.Log, nil
 		}
@@ -83,7 +84,7 @@ func Read(places []Place, before *Gather) (*Log, error) {
 	return nil, errors.Join(append(failed, errors.New("no node's log can be read"))...)
 }
 
-// first is the index of the first entry.
+// first returns the index of the first entry.
 func (l *Log) first() uint64 {
 	if len(l.Entries) == 0 {
 		return l.Applied + 1
@@ -131,8 +132,8 @@ func entry(e *raft.Log) Entry {
 	return out
 }
 
-// base reads the oldest snapshot that the log goes on from.
-func (l *Log) base(dir string) error {
+// loadBase sets l.Base from the oldest snapshot in dir that the log continues without a gap.
+func (l *Log) loadBase(dir string) error {
 	snaps, err := logstore.OpenSnapshots(dir, nil, nil)
 	if err != nil {
 		return err
@@ -142,13 +143,13 @@ func (l *Log) base(dir string) error {
 		return err
 	}
 	id := ""
-	for _, m := range all { // the newest first
+	for _, m := range all { // newest first
 		if m.Index+1 >= l.first() {
 			id = m.ID
 		}
 	}
 	if id == "" {
-		return errors.New("the log goes on from no snapshot that is there")
+		return errors.New("no snapshot covers the entries before the start of the log")
 	}
 	_, from, err := snaps.Open(id)
 	if err != nil {
@@ -162,7 +163,7 @@ func (l *Log) base(dir string) error {
 	return err
 }
 
-// String says what a log covers.
+// String describes the range of indexes that the log covers.
 func (l *Log) String() string {
 	from := "its beginning"
 	if l.Base != nil {
@@ -170,7 +171,7 @@ func (l *Log) String() string {
 	}
 	text := fmt.Sprintf("log of %s from %s to index %d", l.Node, from, l.Applied)
 	if l.Gathered > 0 {
-		text += fmt.Sprintf(", %d of them gathered during the run", l.Gathered)
+		text += fmt.Sprintf(", %d entries gathered during the run", l.Gathered)
 	}
 	return strings.TrimSpace(text)
 }

@@ -14,7 +14,7 @@ import (
 	"floe/scripts/suite/replay"
 )
 
-// write makes a data directory with topics in its log.
+// write creates a data directory whose log creates the named topics.
 func write(t *testing.T, names ...string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -38,39 +38,38 @@ func write(t *testing.T, names ...string) string {
 	return dir
 }
 
-func TestRead(t *testing.T) {
+func TestReadPicksNodeWithHighestAppliedIndex(t *testing.T) {
 	log, err := replay.Read([]replay.Place{{"n1", write(t, "a"), 2}, {"n2", write(t, "a", "b"), 3}}, &replay.Gather{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if log.Node != "n2" || len(log.Entries) != 3 || log.Compared != 2 || len(log.Differ) != 0 || log.Base != nil {
-		t.Errorf("%v: %+v", log, log)
+		t.Errorf("log = %v, %d compared, differ %v; want the complete log of n2, 2, none", log, log.Compared, log.Differ)
 	}
 	if v := log.Entries[0].Voters; len(v) != 1 || v[0] != "n1" {
-		t.Errorf("voters %v", v)
+		t.Errorf("voters = %v, want [n1]", v)
 	}
 }
 
-func TestEntriesThatDiffer(t *testing.T) {
-	for applied, want := range map[uint64]int{3: 1, 2: 0} { // what was not applied may differ
+func TestReadReportsMismatchOnlyInAppliedEntries(t *testing.T) {
+	for applied, want := range map[uint64]int{3: 1, 2: 0} { // unapplied entries may differ
 		log, err := replay.Read([]replay.Place{{"n1", write(t, "a", "b"), 3}, {"n2", write(t, "a", "c"), applied}}, &replay.Gather{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if len(log.Differ) != want {
-			t.Errorf("%d applied: differ %v", applied, log.Differ)
+			t.Errorf("%d applied: Differ = %v, want %d mismatches", applied, log.Differ, want)
 		}
 	}
 }
 
-func TestNoLog(t *testing.T) {
+func TestReadFailsOnEmptyDirectory(t *testing.T) {
 	if _, err := replay.Read([]replay.Place{{"n1", t.TempDir(), 3}}, &replay.Gather{}); err == nil {
-		t.Error("an empty directory has a log")
+		t.Error("Read of an empty directory returned no error")
 	}
 }
 
-// A log that was cut goes on from a snapshot: what came before is taken from that.
-func TestCutLogGoesOnFromASnapshot(t *testing.T) {
+func TestReadStartsCompactedLogFromSnapshot(t *testing.T) {
 	dir := write(t, "a", "b", "c")
 	state := fsm.New(fsm.Config{})
 	for i, op := range []fsm.Op{fsm.Init{ClusterID: "c", Instance: "IceStorm", Version: fsm.ProgramVersion}, fsm.CreateTopic{Name: "a"}, fsm.CreateTopic{Name: "b"}} {
@@ -108,9 +107,9 @@ func TestCutLogGoesOnFromASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if log.Base == nil || log.Base.Index != 3 || len(log.Base.Topics) != 2 || len(log.Entries) != 2 {
-		t.Fatalf("base %+v, %d entries", log.Base, len(log.Entries))
+		t.Fatalf("base = %+v with %d entries, want 2 topics at index 3 and 2 entries", log.Base, len(log.Entries))
 	}
-	file, err := json.Marshal(log) // as a report keeps it
+	file, err := json.Marshal(log) // the suite stores the log as JSON
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,6 +120,6 @@ func TestCutLogGoesOnFromASnapshot(t *testing.T) {
 	r := check.Replay([]history.Op{{Func: "final", Outcome: history.OK, In: &history.Value{},
 		Out: &history.Value{Topics: map[string]uint64{"a": 1, "b": 2, "c": 3}, Text: check.Sum(nil, nil)}}}, nil, log)
 	if r.Log.Word != check.Kept || r.Stale.Word != check.NotTested {
-		t.Errorf("%v\n%v", r.Log, r.Stale)
+		t.Errorf("verdicts = %v, %v, want kept, not tested", r.Log, r.Stale)
 	}
 }

@@ -1,3 +1,0 @@
-// Package replay takes the committed log out of the data directories of nodes
-// that have ended, for checkers.
-package replay
