@@ -6,13 +6,12 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Apps checks C10 for RMR applications: versions they are given rise, or a
-// step back is made good by a later one, and at the end each holds the table
-// that the cluster has.
+// Apps checks the route tables pushed to RMR applications (C10). The versions that an application receives must
+// increase, or a later push must correct the regression. At the end each application must hold the cluster's table.
 func Apps(ops []history.Op) Verdict {
 	v := newVerdict("C10 applications are given versions in order and end on the newest table")
 	given := map[string][]history.Op{}
-	tables, back := 0, 0
+	tables, regressions := 0, 0
 	final := &history.Value{}
 	for _, o := range ops {
 		switch {
@@ -23,32 +22,34 @@ func Apps(ops []history.Op) Verdict {
 			final = o.Out
 		}
 	}
-	for _, app := range sorted(given) {
-		back += rises(v, app, given[app])
+	for _, app := range sortedKeys(given) {
+		regressions += checkVersionOrder(v, app, given[app])
 	}
-	held := 0
+	apps := 0
 	for _, o := range ops {
 		if o.Func != "app" {
 			continue
 		}
-		held++
+		apps++
 		if len(given[o.Key]) == 0 {
-			v.breach("%s beside %s was never given a table", o.Key, o.Node)
+			v.addViolation("%s on %s never received a table", o.Key, o.Node)
 		} else if o.Out.Text != final.Text {
-			v.breach("%s beside %s holds table %d at the end and not all that the cluster has, or more; MEIDs: %s", o.Key, o.Node, o.Out.Table, differ(o.Out.Owners, final.Owners))
+			v.addViolation("%s on %s ended with table %d, which differs from the cluster's routes; MEIDs: %s",
+				o.Key, o.Node, o.Out.Table, describeDiff(o.Out.Owners, final.Owners))
 		}
 	}
-	v.looked(tables+held, "%d tables given to %d applications, %d steps back made good", tables, held, back)
+	v.summarize(tables+apps, "%d tables pushed to %d applications, %d version regressions corrected",
+		tables, apps, regressions)
 	return *v
 }
 
-// rises counts the steps back of one application that were made good.
-func rises(v *Verdict, app string, given []history.Op) int {
+// checkVersionOrder checks the pushes to one application, and returns the number of corrected regressions.
+func checkVersionOrder(v *Verdict, app string, given []history.Op) int {
 	var newest uint64
-	back := 0
+	regressions := 0
 	for i, o := range given {
 		if o.Out.Version == 0 {
-			v.breach("%s was given a table without a version", app)
+			v.addViolation("%s received a table without a version", app)
 		}
 		if o.Out.Version >= newest {
 			newest = o.Out.Version
@@ -56,10 +57,11 @@ func rises(v *Verdict, app string, given []history.Op) int {
 		}
 		later := slices.ContainsFunc(given[i+1:], func(l history.Op) bool { return l.Out.Version >= newest })
 		if !later {
-			v.breach("%s was given version %d after version %d, and nothing newer since", app, o.Out.Version, newest)
+			v.addViolation("%s received version %d after version %d, and was never brought up to date",
+				app, o.Out.Version, newest)
 			continue
 		}
-		back++
+		regressions++
 	}
-	return back
+	return regressions
 }

@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	// BulkTopics is how many topics a large change links, each to each.
+	// BulkTopics is the number of topics in a bulk change, which links each of them to all of them.
 	BulkTopics = 64
-	// bulkBits is about the size of its log entry: two names and some framing for each link.
+	// bulkBits is the approximate size of a bulk change's log entry: two names and some framing per link.
 	bulkBits = BulkTopics * BulkTopics * 540 * 8
 )
 
-// BulkTopic is the name of one of these topics, 250 bytes long.
+// BulkTopic returns the 250-byte name of bulk topic i.
 func BulkTopic(i int) string { return fmt.Sprintf("bulk-%0245d", i) }
 
 func isBulk(key string) bool { return strings.HasPrefix(key, "bulk-") }
 
-// Bulk checks that at the end all links have the cost of one large change: the last
-// that was acknowledged, or one of unknown outcome.
+// Bulk checks that bulk changes are atomic and durable (C1). At the end all bulk links must have the cost set by a
+// single change: either the last acknowledged one or one with an unknown outcome.
 func Bulk(ops []history.Op) Verdict {
 	v := newVerdict("C1 a change of megabytes is atomic and is not lost")
 	var last int32
@@ -42,23 +42,22 @@ func Bulk(ops []history.Op) Verdict {
 					links[cost]++
 				}
 			}
-			whole := func(cost int32) bool { return links[cost] == BulkTopics*BulkTopics }
-			if !whole(last) && !slices.ContainsFunc(unknown, whole) {
-				v.breach("%s has these numbers of links by cost: %v; the last acknowledged cost is %d", o.Node, links, last)
+			complete := func(cost int32) bool { return links[cost] == BulkTopics*BulkTopics }
+			if !complete(last) && !slices.ContainsFunc(unknown, complete) {
+				v.addViolation("%s has link counts by cost %v; the last acknowledged cost is %d", o.Node, links, last)
 			}
 		}
 	}
-	v.looked(count, "%d acknowledged, %d of unknown outcome", count, len(unknown))
+	v.summarize(count, "%d acknowledged, %d of unknown outcome", count, len(unknown))
 	return *v
 }
 
-// SlowLinks checks that a follower behind a bandwidth limit has a large change before the
-// limit is lifted, where that leaves twice the time that its bytes need. A follower that
-// lacked earlier changes is not judged, and time in which the machine stalled does not count.
+// SlowLinks checks that a bandwidth-limited follower applies a bulk change before the limit is lifted (C9), provided
+// that this leaves twice the transfer time. It skips followers that were already behind, and excludes machine stalls.
 func SlowLinks(ops []history.Op, faults []Fault) Verdict {
 	v := newVerdict("C9 a follower behind a slow link gets a large change")
-	c := converger{said: whatNodesSaid(MessageRun{Ops: ops}).said, stalls: stalls(ops, 0)}
-	judged, slowest := 0, 0.0
+	c := converger{reports: collectAppliedIndexes(MessageRun{Ops: ops}).reports, stalls: stalls(ops, 0)}
+	checked, slowest := 0, 0.0
 	for _, f := range faults {
 		if f.Kind != "bandwidth" {
 			continue
@@ -68,18 +67,21 @@ func SlowLinks(ops []history.Op, faults []Fault) Verdict {
 			continue
 		}
 		o, node, needed := ops[i], f.Nodes[0], bulkBits*time.Microsecond/time.Duration(f.Mbit)
-		at := c.first(node, o.Out.Index, o.Start)
-		left := time.Duration(f.Held.End-o.End) - within(c.stalls, o.End, f.Held.End)
-		current := c.latest(node, f.Start) >= c.newest(o.Node, f.Start-int64(time.Second))
-		struck := slices.ContainsFunc(faults, func(g Fault) bool { return g.Start != f.Start && g.Start < f.Held.End && g.End > f.Start })
+		at := c.firstReached(node, o.Out.Index, o.Start)
+		left := time.Duration(f.Held.End-o.End) - timeInSpans(c.stalls, o.End, f.Held.End)
+		current := c.lastIndex(node, f.Start) >= c.highestIndex(o.Node, f.Start-int64(time.Second))
+		otherFault := slices.ContainsFunc(faults, func(g Fault) bool {
+			return g.Start != f.Start && g.Start < f.Held.End && g.End > f.Start
+		})
 		switch {
 		case at <= f.Held.End:
-			judged, slowest = judged+1, max(slowest, float64(at-o.End)/float64(needed))
-		case left > 2*needed+ConvergeWithin && current && !struck:
-			judged++
-			v.breach("%s did not have op %d after %s at %d Mbit/s; its bytes need %s", node, o.ID, left.Round(time.Millisecond), f.Mbit, needed.Round(time.Millisecond))
+			checked, slowest = checked+1, max(slowest, float64(at-o.End)/float64(needed))
+		case left > 2*needed+ConvergeWithin && current && !otherFault:
+			checked++
+			v.addViolation("%s had not applied op %d after %s at %d Mbit/s; the transfer time is %s",
+				node, o.ID, left.Round(time.Millisecond), f.Mbit, needed.Round(time.Millisecond))
 		}
 	}
-	v.looked(judged, "%d changes; the slowest that arrived took %.1f times what its bytes need", judged, slowest)
+	v.summarize(checked, "%d changes; the slowest to arrive took %.1f times its transfer time", checked, slowest)
 	return *v
 }

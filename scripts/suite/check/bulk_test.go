@@ -8,7 +8,7 @@ import (
 	"floe/scripts/suite/history"
 )
 
-func TestBulk(t *testing.T) {
+func TestBulkDetectsLostOrPartialChange(t *testing.T) {
 	for name, c := range map[string]struct {
 		halves [2]int32
 		broken bool
@@ -20,7 +20,7 @@ func TestBulk(t *testing.T) {
 		"half applied":    {[2]int32{2, 3}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var s story
+			var s builder
 			for i, outcome := range []history.Type{history.OK, history.OK, history.Info, history.Fail} {
 				s.linked("bulk", "", int32(i+1), outcome)
 			}
@@ -31,12 +31,12 @@ func TestBulk(t *testing.T) {
 				}
 			}
 			s.final("n1", nil, links)
-			judge(t, check.Bulk(s.ops), c.broken)
+			wantBroken(t, check.Bulk(s.ops), c.broken)
 		})
 	}
 }
 
-func TestSlowLinks(t *testing.T) {
+func TestSlowLinksRequiresChangeBeforeLimitIsLifted(t *testing.T) {
 	for _, c := range []struct {
 		arrives, lifted time.Duration
 		want            check.Word
@@ -45,13 +45,13 @@ func TestSlowLinks(t *testing.T) {
 		{18 * time.Second, 17 * time.Second, check.Broken},
 		{9 * time.Second, 8 * time.Second, check.NotTested},
 	} {
-		var s story
+		var s builder
 		s.add(history.Op{Func: "bulk", Outcome: history.OK, Out: &history.Value{Index: 7}, Ended: 10})
 		s.now = int64(c.arrives)
 		s.add(history.Op{Func: "digest", Node: "n2", Outcome: history.OK, Out: &history.Value{Index: 7}})
 		f := check.Fault{Kind: "bandwidth", Nodes: []string{"n2"}, Mbit: 4, End: int64(c.lifted), Held: check.Span{End: int64(c.lifted)}}
 		if v := check.SlowLinks(s.ops, []check.Fault{f}); v.Word != c.want {
-			t.Errorf("%+v: %s", c, v)
+			t.Errorf("%+v: verdict = %s, want %s", c, v, c.want)
 		}
 	}
 }

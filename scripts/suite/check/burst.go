@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// Burst is a series of events published through one node, and what subscribers got of it.
+// Burst is a series of events published through one node, with the delivery counts of each subscriber.
 type Burst struct {
 	// Span ends with the last arrival, or when the subscribers resumed if that is later.
 	Span
 	Node   string `json:"node"`
 	Events int    `json:"events"`
-	// Taken tells that the node has read all events.
+	// Taken is true if the node read all events from the publisher.
 	Taken   bool    `json:"taken"`
 	Tallies []Tally `json:"tallies"`
 }
 
-// Tally is what one subscriber got of a burst.
+// Tally counts one subscriber's deliveries from a burst.
 type Tally struct {
 	Subscriber string `json:"subscriber"`
 	Ordered    bool   `json:"ordered"`
@@ -28,7 +28,7 @@ type Tally struct {
 	highest int
 }
 
-// Count records that an event, numbered from 0, has reached the subscriber of a tally.
+// Count records that an event, numbered from 0, reached the subscriber of b.Tallies[tally].
 func (b *Burst) Count(tally, event int, now int64) {
 	b.End = now
 	t := &b.Tallies[tally]
@@ -46,7 +46,7 @@ func (b *Burst) Count(tally, event int, now int64) {
 	t.Received++
 }
 
-// Missing counts the deliveries that have not happened.
+// Missing counts the outstanding deliveries.
 func (b *Burst) Missing() int {
 	missing := 0
 	for _, t := range b.Tallies {
@@ -55,35 +55,37 @@ func (b *Burst) Missing() int {
 	return missing
 }
 
-// Bursts checks that every subscriber gets each burst in full, unless the process that
-// held it was ended, and never gets an event twice or out of its promised order.
+// Bursts checks that every subscriber receives each burst in full, unless the publisher's node exited (E2). No
+// subscriber may receive a duplicate, and ordered subscribers must receive events in order.
 func Bursts(bursts []*Burst, faults []Fault) Verdict {
 	v := newVerdict("E2 bursts reach healthy and paused subscribers in full")
-	judged, due := 0, 0
+	checked, due := 0, 0
 	for _, b := range bursts {
-		owed := b.Taken && !b.interrupted(faults)
-		if owed {
-			judged, due = judged+1, due+b.Events*len(b.Tallies)
+		required := b.Taken && !b.interrupted(faults)
+		if required {
+			checked, due = checked+1, due+b.Events*len(b.Tallies)
 		}
 		for _, t := range b.Tallies {
-			if owed && t.Received < b.Events || t.Duplicates > 0 || t.Ordered && t.Reordered > 0 {
-				v.breach("%s got %d of %d events published through %s at %.1f s, %d twice, %d out of order",
+			if required && t.Received < b.Events || t.Duplicates > 0 || t.Ordered && t.Reordered > 0 {
+				v.addViolation("%s got %d of %d events published through %s at %.1f s, %d twice, %d out of order",
 					t.Subscriber, t.Received, b.Events, b.Node, time.Duration(b.Start).Seconds(), t.Duplicates, t.Reordered)
 			}
 		}
 	}
-	if judged == 0 {
-		v.breach("no node took a whole burst")
+	if checked == 0 {
+		v.addViolation("no node accepted a complete burst")
 	}
-	v.looked(judged, "%d of %d bursts taken by a node that kept running, %d deliveries due", judged, len(bursts), due)
+	v.summarize(checked, "%d of %d bursts accepted by a node that kept running, %d deliveries expected",
+		checked, len(bursts), due)
 	return *v
 }
 
-// interrupted tells whether the node may have ended with part of the burst. The margin
-// covers a node that was paused first, and one that still catches up after it lost its data.
+// interrupted reports whether the node may have exited with part of the burst queued. The margins cover a node that was
+// paused before it exited, and a node that is still catching up after losing its data.
 func (b *Burst) interrupted(faults []Fault) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool {
-		ends := slices.Contains(ending, f.Kind) || f.Kind == "diskhang"
-		return ends && slices.Contains(f.Nodes, b.Node) && f.Start < b.End+lull && f.End > b.Start-arrival
+		exits := slices.Contains(exitFaults, f.Kind) || f.Kind == "diskhang"
+		return exits && slices.Contains(f.Nodes, b.Node) && f.Start < b.End+marginAfterFault &&
+			f.End > b.Start-marginBeforeFault
 	})
 }

@@ -9,102 +9,102 @@ import (
 )
 
 const (
-	// ConvergeWithin is how soon after a heal each node has all that the cluster had
-	// by then: recovery after a heal takes 2 s at most, and what follows.
+	// ConvergeWithin is how soon after a heal each node must reach the index that the cluster had at the heal.
 	ConvergeWithin = 2 * time.Second
-	// CatchUp is how many entries of the log a node that lacks more than a few gets in
-	// each further second, at least, while everything goes on: a minority that was cut
-	// off for minutes lacks ten thousand and more.
+	// CatchUp is the minimum rate, in log entries per second, at which a lagging node must catch up under load. A
+	// minority that was partitioned for minutes can be more than ten thousand entries behind.
 	CatchUp = 1000
 )
 
-// Converged is how fast nodes have what the cluster has.
+// Converged is the verdict of Converge, with the replication delays that it measured.
 type Converged struct {
 	Verdict Verdict `json:"-"`
-	// Spread counts changes of routes and MEIDs, made while there was no fault,
-	// from when they were acknowledged until the last node said that it has them.
+	// Spread and P99 measure the time from the acknowledgement of a route or MEID change until the last node reported
+	// it applied. Changes that overlap a fault are excluded.
 	Spread Spread        `json:"spread"`
 	P99    time.Duration `json:"p99_ns"`
-	// Heal is the same of heals: until the last node had what any had.
+	// Heal measures the time from a heal until the last node caught up.
 	Heal Spread `json:"heal"`
 }
 
-// Converge checks the part of C9 about time: once the last fault is healed, and once
-// one is healed with none other about, each node says within the bound, and a second
-// more for each [CatchUp] entries that it lacked, that it has the index that any node had at the heal. Where a node may have to start first, its
-// time begins with its first answer. Nodes that may have been no members are left out
-// until the last heal, before which they came back. A time in which the machine stood
-// still does not count.
-func Converge(ops []history.Op, faults []Fault, calm Span, nodes []string, bound time.Duration) Converged {
-	c := converger{said: whatNodesSaid(MessageRun{Ops: ops}).said, nodes: nodes, stalls: stalls(ops, calm.End)}
+// Converge checks that nodes catch up promptly after a heal (C9). It examines the final heal, and each heal that no
+// other fault overlaps. Every node must report the highest index that any node had at the heal within limit, plus one
+// second per [CatchUp] missing entries, plus any machine stalls. If a node may have restarted, its time counts from its
+// first response. After a fault that can remove a member, only the final heal is examined, because by then every node
+// has rejoined.
+func Converge(ops []history.Op, faults []Fault, calm Span, nodes []string, limit time.Duration) Converged {
+	c := converger{reports: collectAppliedIndexes(MessageRun{Ops: ops}).reports, nodes: nodes,
+		stalls: stalls(ops, calm.End)}
 	r := Converged{}
 	v := newVerdict("C9 every node has what the cluster has soon after it was acknowledged, and after a heal")
 	var heals, spread []time.Duration
-	for _, h := range lone(faults, bound) {
-		heals = append(heals, c.healed(v, h, bound))
+	for _, h := range isolatedFaults(faults, limit) {
+		heals = append(heals, c.checkHeal(v, h, limit))
 	}
 	if calm.Start > 0 {
-		heals = append(heals, c.healed(v, Fault{Kind: lastFault, End: calm.Start}, bound))
+		heals = append(heals, c.checkHeal(v, Fault{Kind: lastFault, End: calm.Start}, limit))
 	} else {
-		v.breach("the run did not come to the end of the faults")
+		v.addViolation("the run ended before the final heal")
 	}
 	for _, o := range ops {
 		if o.Outcome != history.OK || o.Out.Refused || o.Out.Version == 0 || !isChange(o) {
 			continue
 		}
-		last := c.reached(o.Out.Version, o.Start)
-		if last == history.Never || during(faults, o.Start, max(last, o.End)) {
+		last := c.allReached(o.Out.Version, o.Start)
+		if last == history.Never || anyActive(faults, o.Start, max(last, o.End)) {
 			continue
 		}
 		spread = append(spread, time.Duration(max(0, last-o.End)))
 	}
 	r.Heal, r.Spread, r.P99 = spreadOf(heals), spreadOf(spread), percentile(spread, 99)
-	v.looked(len(heals), "%d heals, the slowest %s after; %d changes without a fault: half on the last node within %s, 99 of 100 within %s",
-		len(heals), r.Heal.Max.Round(time.Millisecond), len(spread), r.Spread.P50.Round(time.Millisecond), r.P99.Round(time.Millisecond))
+	v.summarize(len(heals), "%d heals, slowest catch-up %s; %d fault-free changes reached all nodes in p50 %s, p99 %s",
+		len(heals), r.Heal.Max.Round(time.Millisecond), len(spread),
+		r.Spread.P50.Round(time.Millisecond), r.P99.Round(time.Millisecond))
 	r.Verdict = *v
 	return r
 }
 
-// lastFault stands for whatever kinds of fault were healed last, all at once.
+// lastFault is the placeholder kind for the final heal, which ends all remaining faults at once.
 const lastFault = "the last fault"
 
 type converger struct {
-	said   map[string][]history.Op // what nodes said of their index, by end
-	nodes  []string
-	stalls []Span // when the machine stood still
+	reports map[string][]history.Op // responses with each node's applied index, sorted by end time
+	nodes   []string
+	stalls  []Span // periods in which the test machine stalled
 }
 
-// healed judges one heal and returns how long the last node took.
-func (c converger) healed(v *Verdict, f Fault, bound time.Duration) time.Duration {
+// checkHeal checks one heal and returns how long the slowest node took to catch up.
+func (c converger) checkHeal(v *Verdict, f Fault, limit time.Duration) time.Duration {
 	index := uint64(0)
 	for _, n := range c.nodes {
-		index = max(index, c.newest(n, f.End))
+		index = max(index, c.highestIndex(n, f.End))
 	}
 	slowest := time.Duration(0)
 	for _, n := range c.nodes {
-		at := c.first(n, index, f.End)
+		at := c.firstReached(n, index, f.End)
 		if at == history.Never {
-			v.breach("%s never said after the heal of %s that it is at index %d", n, f.Kind, index)
+			v.addViolation("%s never caught up after the heal of %s to index %d", n, f.Kind, index)
 			continue
 		}
 		slowest = max(slowest, time.Duration(at-f.End))
 		from := f.End
-		if f.Kind == lastFault || slices.Contains(ending, f.Kind) {
-			from = c.first(n, 0, f.End)
+		if f.Kind == lastFault || slices.Contains(exitFaults, f.Kind) {
+			from = c.firstReached(n, 0, f.End)
 		}
-		lacked := index - min(index, c.latest(n, f.End))
-		allowed := bound + time.Duration(lacked)*time.Second/CatchUp + within(c.stalls, from, at)
+		missing := index - min(index, c.lastIndex(n, f.End))
+		allowed := limit + time.Duration(missing)*time.Second/CatchUp + timeInSpans(c.stalls, from, at)
 		if took := time.Duration(at - from); took > allowed {
-			v.breach("%s lacked %d entries and was at index %d, where the cluster was at the heal of %s, only %s after it, or after its first answer; at most %s", n, lacked, index, f.Kind, took.Round(time.Millisecond), allowed)
+			v.addViolation("%s was %d entries behind index %d at the heal of %s and took %s to catch up, limit %s",
+				n, missing, index, f.Kind, took.Round(time.Millisecond), allowed)
 		}
 	}
 	return slowest
 }
 
-// newest is the newest index that a node said until then.
-func (c converger) newest(node string, until int64) uint64 {
+// highestIndex returns the highest index that a node reported up to the given time.
+func (c converger) highestIndex(node string, until int64) uint64 {
 	index := uint64(0)
-	for _, o := range c.said[node] {
+	for _, o := range c.reports[node] {
 		if o.End <= until {
 			index = max(index, o.Out.Index)
 		}
@@ -112,10 +112,11 @@ func (c converger) newest(node string, until int64) uint64 {
 	return index
 }
 
-// latest is the index that a node said last by then: one that was replaced begins anew.
-func (c converger) latest(node string, until int64) uint64 {
+// lastIndex returns the last index that a node reported up to the given time. It is below highestIndex if the node was
+// replaced by an empty one.
+func (c converger) lastIndex(node string, until int64) uint64 {
 	index := uint64(0)
-	for _, o := range c.said[node] {
+	for _, o := range c.reports[node] {
 		if o.End <= until {
 			index = o.Out.Index
 		}
@@ -123,20 +124,20 @@ func (c converger) latest(node string, until int64) uint64 {
 	return index
 }
 
-// reached is when the last node said that it is at an index, or beyond, in an answer
-// to a question of a moment or later.
-func (c converger) reached(index uint64, from int64) int64 {
+// allReached returns the first time after from by which every node had reported at least index, or history.Never.
+func (c converger) allReached(index uint64, from int64) int64 {
 	last := int64(0)
 	for _, n := range c.nodes {
-		last = max(last, c.first(n, index, from))
+		last = max(last, c.firstReached(n, index, from))
 	}
 	return last
 }
 
-func (c converger) first(node string, index uint64, from int64) int64 {
-	said := c.said[node]
-	i, _ := slices.BinarySearchFunc(said, from+1, func(o history.Op, t int64) int { return cmp.Compare(o.End, t) })
-	for _, o := range said[i:] {
+// firstReached returns the first time after from at which a node reported at least index, or history.Never.
+func (c converger) firstReached(node string, index uint64, from int64) int64 {
+	reports := c.reports[node]
+	i, _ := slices.BinarySearchFunc(reports, from+1, func(o history.Op, t int64) int { return cmp.Compare(o.End, t) })
+	for _, o := range reports[i:] {
 		if o.Out.Index >= index {
 			return o.End
 		}
@@ -144,33 +145,37 @@ func (c converger) first(node string, index uint64, from int64) int64 {
 	return history.Never
 }
 
-// lone returns the faults that no other is near when they are healed, and after
-// which all nodes are members.
-func lone(faults []Fault, bound time.Duration) []Fault {
+// isolatedFaults returns the faults whose heal can be checked: no other fault is active within limit after it, and no
+// earlier fault may have removed a member.
+func isolatedFaults(faults []Fault, limit time.Duration) []Fault {
 	return slices.DeleteFunc(slices.Clone(faults), func(f Fault) bool {
-		others := slices.DeleteFunc(slices.Clone(faults), func(o Fault) bool { return o.Start == f.Start && o.End == f.End })
-		return during(others, f.End, f.End+int64(bound)) || slices.ContainsFunc(faults, func(o Fault) bool { return o.losesData() && o.Start <= f.End })
+		others := slices.DeleteFunc(slices.Clone(faults), func(o Fault) bool {
+			return o.Start == f.Start && o.End == f.End
+		})
+		return anyActive(others, f.End, f.End+int64(limit)) || slices.ContainsFunc(faults, func(o Fault) bool {
+			return o.losesData() && o.Start <= f.End
+		})
 	})
 }
 
-// during tells whether any fault is there at some time between two moments.
-func during(faults []Fault, from, to int64) bool {
+// anyActive reports whether any fault is active at some time between from and to.
+func anyActive(faults []Fault, from, to int64) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool { return f.Start < to && f.End > from })
 }
 
-// spreadOf is spread50 that takes none as well.
+// spreadOf is like medianAndMax, but accepts an empty slice.
 func spreadOf(all []time.Duration) Spread {
 	if len(all) == 0 {
 		return Spread{}
 	}
-	return spread50(all)
+	return medianAndMax(all)
 }
 
-// percentile is the value that so many of a hundred do not exceed; 0 of none.
+// percentile returns the nearest-rank percentile, or 0 for an empty slice.
 func percentile(all []time.Duration, percent int) time.Duration {
 	if len(all) == 0 {
 		return 0
 	}
-	sorted := slices.SortedFunc(slices.Values(all), cmp.Compare)
-	return sorted[(len(sorted)*percent-1)/100]
+	ordered := slices.SortedFunc(slices.Values(all), cmp.Compare)
+	return ordered[(len(ordered)*percent-1)/100]
 }

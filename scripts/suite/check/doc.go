@@ -1,35 +1,32 @@
-// Package check decides from a recorded history whether a promise was kept.
-// Each checker takes what clients did and saw, and knows nothing of the
-// program that served them: it would judge any other topic service alike.
+// Package check decides from a recorded history whether the cluster kept its guarantees. Each checker takes what the
+// clients did and saw, knows nothing of floe's internals, and returns a [Verdict]. Codes such as C1 and E2 identify the
+// guarantees in reports. Start with verdict.go, then [Set] and [Register]; ../DESIGN.md gives an overview.
 //
-// The history of control operations uses these functions and keys:
+// The history contains these operations (the Func of a history.Op):
 //
-//	create, destroy        key TOPIC; OK of create carries the new id
-//	exists                 key TOPIC; OK carries the id, or Absent
-//	topics                 OK carries all topics (linearizable)
-//	link, relink, unlink   key FROM>TO; link and relink carry the cost
-//	cost                   key FROM>TO; OK carries the cost, or Absent
-//	proxy                  key TOPIC; OK carries the proxy's text
-//	own, disown            key MEID; own carries the owner; OK the version of the routes
-//	owner                  key MEID; OK carries the owner, or Absent
-//	load, swap             carry the table's number, swap also Was and the version it
-//	                       is for; OK the version of the routes
-//	routes                 OK carries number and version of the table (linearizable)
-//	stale                  key routes or topics, from Node's own copy; OK carries what it
-//	                       holds in Text, its Index, and the Session
-//	after                  key TOPIC, from Node's own copy, which has to be as far as the
-//	                       Index given; OK carries the id, or Absent, and the copy's Index.
-//	                       OK of this client's create and destroy carries an Index too
-//	join, leave, remove,   key is the member
-//	renew
-//	app, given             key is an RMR application: what it holds at the end, and each
-//	                       version it was given
-//	bulk                   carries the cost of all links among the bulk topics; OK the Index
-//	stop                   Node was sent SIGTERM; it fails if the node did not exit in time
-//	failover               the first leader was killed; it fails if the others took no change
-//	digest                 OK carries index, digest, term and leader as Node says them
-//	final                  OK carries graph, routes, MEIDs and voters, read on Node at the end
+//	Func                   Key               Argument               Result
+//	create, destroy        TOPIC                                    the new ID (create); Index, for use with after
+//	exists                 TOPIC                                    ID or Absent
+//	topics                                                          Topics (linearizable)
+//	link, relink, unlink   FROM>TO           Cost (except unlink)
+//	cost                   FROM>TO                                  Cost or Absent
+//	proxy                  TOPIC                                    Text of the proxy
+//	own, disown            MEID              Owner (own)            Version of the routes
+//	owner                  MEID                                     Owner or Absent
+//	load                                     Table                  Version of the routes
+//	swap                                     Table, Was, Version    Version of the routes
+//	routes                                                          Table and Version (linearizable)
+//	stale                  routes or topics                         the local replica's hash (Text), Index, Session
+//	after                  TOPIC             minimum Index          the local replica's ID or Absent, and Index
+//	join, leave,           member
+//	remove, renew
+//	given                  RMR application                          Version of a table that the application received
+//	app                    RMR application                          the table that the application holds at the end
+//	bulk                                     Cost of all bulk links Index
+//	stop                                                            fails unless Node exits in time after SIGTERM
+//	failover                                                        fails unless a new leader accepts a change
+//	digest                                                          Node's Index, digest (Text), Term, leader (Owner)
+//	final                                                           Node's final topics, links, routes, MEIDs, voters
 //
-// An OK with Refused says that a change was refused because of what was
-// there already: such an operation is a read.
+// An OK result with Refused set means that a change was refused because of the current state. It counts as a read.
 package check

@@ -10,8 +10,7 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// calmRun is a run over A>B (cost 5) and B>C (cost 0) in which one event of
-// cost 3 was published on A and reached whom it had to reach.
+// calmRun returns a fault-free run over the links A>B (cost 5) and B>C (cost 0), with three events delivered correctly.
 func calmRun() eventRun {
 	return eventRun{EventRun: check.EventRun{
 		Links: map[string]int32{"A>B": 5, "B>C": 0},
@@ -42,13 +41,13 @@ func got(subscriber, topic string, seq uint64, origin string, cost int32) check.
 	return check.Got{Subscriber: subscriber, Topic: topic, Publisher: "p", Seq: seq, Origin: origin, Cost: cost, Context: context}
 }
 
-func TestEvents(t *testing.T) {
+func TestEventsReportsEachViolationUnderItsGuarantee(t *testing.T) {
 	near := []check.Fault{{Kind: "pause", Nodes: []string{"n1"}, End: 1}}
 	for name, c := range map[string]struct {
 		change func(*eventRun)
-		broken string // the promises that are, by their numbers
+		broken string // codes of the guarantees that should be broken
 	}{
-		"as it should be": {func(*eventRun) {}, ""},
+		"no violation": {func(*eventRun) {}, ""},
 		"duplicate": {func(r *eventRun) {
 			r.Got = append(r.Got, r.Got[4])
 		}, "E1"},
@@ -65,21 +64,21 @@ func TestEvents(t *testing.T) {
 			r.Got, r.Faults = r.Got[1:], near
 			r.QuietFrom = 3
 		}, ""},
-		"lost in the calm": {func(r *eventRun) {
+		"lost in the fault-free period": {func(r *eventRun) {
 			r.Got = r.Got[:4]
 		}, "E2"},
-		"wrongly held by a link": {func(r *eventRun) {
+		"wrongly filtered by a link": {func(r *eventRun) {
 			r.Got = append(r.Got[:1:1], r.Got[2:]...)
 		}, "E2"},
 		"lost during faults is only counted": {func(r *eventRun) {
 			r.QuietFrom = 2
 			r.Got, r.Faults = r.Got[2:], near
 		}, ""},
-		"not taken for sure, so not lost": {func(r *eventRun) {
+		"unknown outcome is not a loss": {func(r *eventRun) {
 			r.Sent[0].Outcome = history.Info
 			r.Got = r.Got[2:]
 		}, ""},
-		"nobody sent it": {func(r *eventRun) {
+		"never sent": {func(r *eventRun) {
 			r.Got = append(r.Got, got("a", "A", 77, "A", 3))
 		}, "E4"},
 		"context changed": {func(r *eventRun) {
@@ -88,7 +87,7 @@ func TestEvents(t *testing.T) {
 		"payload changed": {func(r *eventRun) {
 			r.Got[0] = got("a", "A", 1, "A", 9)
 		}, "E4"},
-		"no calm": {func(r *eventRun) { r.QuietFrom = 0 }, "E2"},
+		"no fault-free period": {func(r *eventRun) { r.QuietFrom = 0 }, "E2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := calmRun()
@@ -96,21 +95,21 @@ func TestEvents(t *testing.T) {
 			var broken []string
 			for _, v := range run.check().Verdicts {
 				if v.Word == check.Broken {
-					broken = append(broken, strings.Fields(v.Promise)[0])
+					broken = append(broken, strings.Fields(v.Guarantee)[0])
 				}
 			}
 			if got := strings.Join(broken, " "); got != c.broken {
-				t.Errorf("broken promises %q, want %q", got, c.broken)
+				t.Errorf("broken guarantees = %q, want %q", got, c.broken)
 			}
 		})
 	}
 }
 
-func TestLossIsLaidAtTheDoorOfAFault(t *testing.T) {
+func TestEventsAttributesLossToNearbyFault(t *testing.T) {
 	second := int64(1_000_000_000)
 	run := calmRun()
 	run.QuietFrom = 100 * second
-	run.Got = run.Got[:2] // lost: 2 for a, 3 for b and for c
+	run.Got = run.Got[:2] // a misses event 2; b and c miss event 3
 	run.Sent[1].Start, run.Sent[1].End = 10*second, 10*second
 	run.Sent[2].Start, run.Sent[2].End = 50*second, 50*second
 	run.Faults = []check.Fault{
@@ -128,13 +127,11 @@ func TestLossIsLaidAtTheDoorOfAFault(t *testing.T) {
 	}
 }
 
-// An event that a node has taken is lost by a fault that is near it alone, and beside
-// one node by none of the network.
-func TestEventsThatMayNotBeLost(t *testing.T) {
+// Only a nearby fault excuses the loss of an accepted event. Within one node, a network fault does not.
+func TestEventsExcusesLossOnlyNearFault(t *testing.T) {
 	const second = int64(1_000_000_000)
-	// One event, taken by n1 in second 60, that reaches a, beside n1, and b, beside n2,
-	// as does the next one.
-	whole := func() eventRun {
+	// complete returns a run in which n1 accepts events at 60 s, 70 s and 500 s. Each reaches a on n1 and b on n2.
+	complete := func() eventRun {
 		at := func(seq uint64, when int64) check.Sent {
 			s := sent(seq, "A", 3)
 			s.Start, s.End = when*second, when*second
@@ -158,35 +155,35 @@ func TestEventsThatMayNotBeLost(t *testing.T) {
 	fault := func(kind string, from, to int64, nodes ...string) check.Fault {
 		return check.Fault{Kind: kind, Nodes: nodes, Start: from * second, End: to * second}
 	}
-	atA, atB := 0, 1 // places of the first event's arrivals
+	atA, atB := 0, 1 // indexes in Got of the first event's deliveries
 	for name, c := range map[string]struct {
-		lost   int // the arrival that there is not, -1 for none
+		lost   int // index of the delivery to drop, or -1
 		late   bool
 		faults []check.Fault
 		broken string
-		// tested are those of E4 and E9 that had a case.
+		// tested lists which of the two loss guarantees, E4 and E9, the run should exercise.
 		tested string
 	}{
-		"nothing near, all arrive":              {lost: -1, tested: "E4"},
-		"nothing near, lost at another node":    {lost: atB, broken: "E4", tested: "E4"},
-		"nothing near, lost at its own":         {lost: atA, broken: "E4", tested: "E4"},
-		"a fault long before":                   {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 10, 20, "n2")}},
-		"a fault just before":                   {lost: atB, tested: "E4", faults: []check.Fault{fault("kill", 40, 50, "n2")}},
-		"a fault just after":                    {lost: atB, tested: "E4", faults: []check.Fault{fault("pause", 64, 66, "n2")}},
-		"a fault of a third node":               {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 55, 65, "n3")}},
-		"a fault that never ended":              {lost: atB, faults: []check.Fault{{Kind: "pause", Nodes: []string{"n1"}, Start: 5, End: history.Never}}},
-		"a bridge that names neither":           {lost: atB, tested: "E9", faults: []check.Fault{fault("bridge", 55, 65, "n3")}},
-		"cut off, lost elsewhere":               {lost: atB, tested: "E9", faults: []check.Fault{fault("partition", 55, 75, "n1")}},
-		"cut off, lost beside the same node":    {lost: atA, broken: "E9", tested: "E9", faults: []check.Fault{fault("partition", 55, 75, "n1")}},
-		"cut off and slow, lost beside it":      {lost: atA, faults: []check.Fault{fault("partition", 55, 75, "n1"), fault("diskslow", 58, 75, "n1")}},
-		"its clock jumps":                       {lost: atA, broken: "E9", tested: "E9", faults: []check.Fault{fault("clock", 55, 75, "n1")}},
-		"it may wait, and the node ends":        {lost: atB, late: true, tested: "E4", faults: []check.Fault{fault("kill", 200, 210, "n1")}},
-		"a later one came, then the node ended": {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 200, 210, "n1")}},
+		"nothing near, all arrive":             {lost: -1, tested: "E4"},
+		"nothing near, lost at another node":   {lost: atB, broken: "E4", tested: "E4"},
+		"nothing near, lost at the same node":  {lost: atA, broken: "E4", tested: "E4"},
+		"a fault long before":                  {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 10, 20, "n2")}},
+		"a fault just before":                  {lost: atB, tested: "E4", faults: []check.Fault{fault("kill", 40, 50, "n2")}},
+		"a fault just after":                   {lost: atB, tested: "E4", faults: []check.Fault{fault("pause", 64, 66, "n2")}},
+		"a fault of a third node":              {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 55, 65, "n3")}},
+		"a fault that never ended":             {lost: atB, faults: []check.Fault{{Kind: "pause", Nodes: []string{"n1"}, Start: 5, End: history.Never}}},
+		"a bridge that names neither":          {lost: atB, tested: "E9", faults: []check.Fault{fault("bridge", 55, 65, "n3")}},
+		"cut off, lost elsewhere":              {lost: atB, tested: "E9", faults: []check.Fault{fault("partition", 55, 75, "n1")}},
+		"cut off, lost at the same node":       {lost: atA, broken: "E9", tested: "E9", faults: []check.Fault{fault("partition", 55, 75, "n1")}},
+		"cut off with slow disk, lost locally": {lost: atA, faults: []check.Fault{fault("partition", 55, 75, "n1"), fault("diskslow", 58, 75, "n1")}},
+		"clock jump, lost at the same node":    {lost: atA, broken: "E9", tested: "E9", faults: []check.Fault{fault("clock", 55, 75, "n1")}},
+		"possibly queued when the node exits":  {lost: atB, late: true, tested: "E4", faults: []check.Fault{fault("kill", 200, 210, "n1")}},
+		"later event arrives before the exit":  {lost: atB, broken: "E4", tested: "E4", faults: []check.Fault{fault("kill", 200, 210, "n1")}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			run := whole()
+			run := complete()
 			run.Faults = c.faults
-			if c.late { // nothing comes to b until the end
+			if c.late { // b receives nothing before the node exits
 				run.Got[3].Time = 400 * second
 			}
 			if c.lost >= 0 {
@@ -194,19 +191,19 @@ func TestEventsThatMayNotBeLost(t *testing.T) {
 			}
 			var broken, tested []string
 			for _, v := range run.check().Verdicts {
-				promise := strings.Fields(v.Promise)[0]
+				guarantee := strings.Fields(v.Guarantee)[0]
 				if v.Word == check.Broken {
-					broken = append(broken, promise)
+					broken = append(broken, guarantee)
 				}
-				if v.Word != check.NotTested && (promise == "E9" || strings.Contains(v.Promise, "by a fault alone")) {
-					tested = append(tested, promise)
+				if v.Word != check.NotTested && (guarantee == "E9" || strings.Contains(v.Guarantee, "by a fault alone")) {
+					tested = append(tested, guarantee)
 				}
 			}
 			if got := strings.Join(broken, " "); got != c.broken {
-				t.Errorf("broken %q, want %q", got, c.broken)
+				t.Errorf("broken = %q, want %q", got, c.broken)
 			}
 			if got := strings.Join(tested, " "); got != c.tested {
-				t.Errorf("tested %q, want %q", got, c.tested)
+				t.Errorf("tested = %q, want %q", got, c.tested)
 			}
 		})
 	}
@@ -224,4 +221,33 @@ func (r eventRun) check() check.EventResult {
 			deliver(g)
 		}
 	})
+}
+
+func TestBurstsExcusesLossOnlyAfterNodeExit(t *testing.T) {
+	burst := func(node string, arrivals ...int) *check.Burst {
+		b := &check.Burst{Node: node, Events: 3, Taken: true, Tallies: []check.Tally{{Ordered: true}}}
+		for _, event := range arrivals {
+			b.Count(0, event, 10)
+		}
+		return b
+	}
+	for name, c := range map[string]struct {
+		arrivals []int
+		fault    string
+		broken   bool
+	}{
+		"complete":            {[]int{0, 1, 2}, "", false},
+		"lost":                {[]int{1, 2}, "", true},
+		"lost in a partition": {[]int{1, 2}, "partition", true},
+		"lost in a pause":     {[]int{1, 2}, "pause", true},
+		"lost in a kill":      {[]int{0}, "kill", false},
+		"twice after a kill":  {[]int{0, 1, 1, 2}, "kill", true},
+		"reordered":           {[]int{0, 2, 1}, "", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			faults := []check.Fault{{Kind: c.fault, Nodes: []string{"n1"}, Start: 5, End: 20}}
+			wantBroken(t, check.Bursts([]*check.Burst{burst("n1", c.arrivals...), burst("n2", 0, 1, 2)}, faults), c.broken)
+		})
+	}
+	wantBroken(t, check.Bursts(nil, nil), true)
 }

@@ -8,29 +8,28 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// MembersRun is what is needed to judge changes of members.
+// MembersRun is the input of Members.
 type MembersRun struct {
 	Ops    []history.Op
 	Faults []Fault
-	// Stay are the nodes that are voters all the time, unless Churned.
+	// Stay lists the nodes that must remain voters throughout the run, unless Churned is set.
 	Stay    []string
 	Churned bool
-	// Configurations are the voters after each committed change of them.
+	// Configurations lists the voters after each committed membership change.
 	Configurations []Configuration
 }
 
-// Configuration is who votes from an index on.
+// Configuration is the set of voters from a log index onward.
 type Configuration struct {
 	Index  uint64
 	Voters []string
 }
 
-// settled is how soon after a change of members, with no fault about, another
-// change has to be acknowledged.
-const settled = 5 * time.Second
+// resumeWithin is how soon after a membership change the cluster must acknowledge a write, if no fault is active.
+const resumeWithin = 5 * time.Second
 
-// Members checks M1: the voters at the end are those that were acknowledged,
-// voters change one at a time, and a change of members alone never stops service.
+// Members checks membership changes (M1). The final voters must match the acknowledged changes, voters must change one
+// at a time, and a membership change alone must not interrupt service.
 func Members(run MembersRun) Verdict {
 	v := newVerdict("M1 members come and go one at a time and never cost the majority")
 	done, refused, unknown := 0, 0, 0
@@ -43,7 +42,7 @@ func Members(run MembersRun) Verdict {
 		switch o.Outcome {
 		case history.OK:
 			done++
-			serves(v, o, changes, run)
+			checkServiceResumes(v, o, changes, run)
 		case history.Fail:
 			refused++
 			continue
@@ -54,11 +53,12 @@ func Members(run MembersRun) Verdict {
 	}
 	for _, o := range run.Ops {
 		if o.Func == "final" && o.Outcome == history.OK {
-			judgeVoters(v, o, last, run)
+			checkFinalVoters(v, o, last, run)
 		}
 	}
-	oneAtATime(v, run)
-	v.looked(done, "%d changes, %d refused, %d unknown; %d configurations in the log", done, refused, unknown, len(run.Configurations))
+	checkConfigurations(v, run)
+	v.summarize(done, "%d changes, %d refused, %d unknown; %d configurations in the log",
+		done, refused, unknown, len(run.Configurations))
 	return *v
 }
 
@@ -66,9 +66,9 @@ func isMembership(o history.Op) bool {
 	return slices.Contains([]string{"join", "leave", "remove", "renew"}, o.Func)
 }
 
-// serves checks that work goes on after a change of members that no fault was near.
-func serves(v *Verdict, o history.Op, changes []history.Op, run MembersRun) {
-	from, to := o.Start-int64(time.Second), o.End+int64(settled)
+// checkServiceResumes checks that a write succeeds soon after the membership change o, unless a fault was near.
+func checkServiceResumes(v *Verdict, o history.Op, changes []history.Op, run MembersRun) {
+	from, to := o.Start-int64(time.Second), o.End+int64(resumeWithin)
 	for _, f := range run.Faults {
 		if f.Start < to && f.End > from {
 			return
@@ -77,47 +77,51 @@ func serves(v *Verdict, o history.Op, changes []history.Op, run MembersRun) {
 	if next, found := firstAfter(changes, o.End); found && next <= to {
 		return
 	}
-	asked := slices.ContainsFunc(run.Ops, func(c history.Op) bool { return isChange(c) && c.Start > o.End && c.Start < to-int64(time.Second) })
-	if asked {
-		v.breach("no change was acknowledged within %s after %s of %s, op %d", settled, o.Func, o.Key, o.ID)
+	requested := slices.ContainsFunc(run.Ops, func(c history.Op) bool {
+		return isChange(c) && c.Start > o.End && c.Start < to-int64(time.Second)
+	})
+	if requested {
+		v.addViolation("no change was acknowledged within %s after %s of %s, op %d", resumeWithin, o.Func, o.Key, o.ID)
 	}
 }
 
-func judgeVoters(v *Verdict, final, last history.Op, run MembersRun) {
+func checkFinalVoters(v *Verdict, final, last history.Op, run MembersRun) {
 	for _, n := range run.Stay {
 		if !run.Churned && !slices.Contains(final.Out.Voters, n) {
-			v.breach("%s says that %s has no vote, and nobody removed it", final.Node, n)
+			v.addViolation("%s does not list %s as a voter, but it was never removed", final.Node, n)
 		}
 	}
 	for _, n := range final.Out.Voters {
 		if !slices.Contains(run.Stay, n) && n != last.Key {
-			v.breach("%s says that %s votes, and nobody had it join", final.Node, n)
+			v.addViolation("%s lists %s as a voter, but it never joined", final.Node, n)
 		}
 	}
 	if last.Outcome != history.OK {
 		return
 	}
-	there := slices.Contains(final.Out.Voters, last.Key)
-	if there != (last.Func == "join") {
-		v.breach("%s was acknowledged last for %s, and %s says that the voters are %s", last.Func, last.Key, final.Node, strings.Join(final.Out.Voters, ", "))
+	exists := slices.Contains(final.Out.Voters, last.Key)
+	if exists != (last.Func == "join") {
+		v.addViolation("the last acknowledged change was %s of %s, but %s lists the voters %s",
+			last.Func, last.Key, final.Node, strings.Join(final.Out.Voters, ", "))
 	}
 }
 
-// oneAtATime looks at the configurations in the log.
-func oneAtATime(v *Verdict, run MembersRun) {
+// checkConfigurations checks that the log changes one voter at a time and keeps enough voters.
+func checkConfigurations(v *Verdict, run MembersRun) {
 	for i := 1; i < len(run.Configurations); i++ {
 		a, b := run.Configurations[i-1].Voters, run.Configurations[i].Voters
-		if apart(a, b)+apart(b, a) > 1 {
-			v.breach("index %d: the voters went from %s to %s in one step", run.Configurations[i].Index, strings.Join(a, ", "), strings.Join(b, ", "))
+		if countMissing(a, b)+countMissing(b, a) > 1 {
+			v.addViolation("index %d: the voters went from %s to %s in one step",
+				run.Configurations[i].Index, strings.Join(a, ", "), strings.Join(b, ", "))
 		}
 		if len(b) < len(run.Stay) && len(b) < len(a) && !run.Churned {
-			v.breach("index %d: only %s vote", run.Configurations[i].Index, strings.Join(b, ", "))
+			v.addViolation("index %d: too few voters: %s", run.Configurations[i].Index, strings.Join(b, ", "))
 		}
 	}
 }
 
-// apart counts what is in a and not in b.
-func apart(a, b []string) int {
+// countMissing counts the elements of a that are not in b.
+func countMissing(a, b []string) int {
 	n := 0
 	for _, x := range a {
 		if !slices.Contains(b, x) {

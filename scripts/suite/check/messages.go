@@ -7,21 +7,43 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// MessageRun is what is needed to judge the messages of a run.
+// The values of Message.Via.
+const (
+	ByTable = "table" // routed by the sending application's own table
+	ByNode  = "node"  // forwarded by a node
+)
+
+// Message records the sending or the arrival of an RMR message: one line of messages.jsonl.
+type Message struct {
+	Time   int64  `json:"ns"`
+	Number uint64 `json:"no"`
+	Sent   bool   `json:"sent,omitempty"`
+	Via    string `json:"via"`
+	// Node is the node that the sender is attached to, or the node that forwards the message.
+	Node string `json:"node"`
+	Type int32  `json:"mtype"`
+	MEID string `json:"meid,omitempty"`
+	// SentAt, Side and Sink are set for an arrival. They hold the send time and the receiving sink.
+	SentAt int64  `json:"sent_ns,omitempty"`
+	Side   string `json:"side,omitempty"`
+	Sink   string `json:"sink,omitempty"`
+}
+
+// MessageRun is the input of Messages.
 type MessageRun struct {
 	Messages []Message
 	Ops      []history.Op
 	Faults   []Fault
-	// Sinks maps the endpoints that own MEIDs to the nodes they are beside.
+	// Sinks maps each endpoint that can own an MEID to the node that it is attached to.
 	Sinks map[string]string
 }
 
-// Messages checks C7 and C9 on messages: all copies of one go by one table, none
-// comes twice, and once a node is known to have a change, what is then sent
-// through it never goes where the change led away from.
+// Messages checks RMR messages and returns two verdicts. The first (C7) requires that all copies of a message are
+// routed by one table and that none is duplicated. The second (C9) requires that a node which has applied a change
+// never forwards a later message to the previous destination.
 func Messages(run MessageRun) (Verdict, Verdict) {
-	whole := newVerdict("C7 no message goes by half a table, none comes twice")
-	right := newVerdict("C9 no message goes to a former owner, or by a former table")
+	atomic := newVerdict("C7 no message goes by half a table, none comes twice")
+	current := newVerdict("C9 no message goes to a former owner, or by a former table")
 	sent, sides := map[uint64]bool{}, map[uint64]map[string]int{}
 	for _, m := range run.Messages {
 		if m.Sent {
@@ -34,47 +56,47 @@ func Messages(run MessageRun) (Verdict, Verdict) {
 		sides[m.Number][m.Side+" "+m.Sink]++
 	}
 	arrivals := 0
-	for _, number := range sorted(sides) {
+	for _, number := range sortedKeys(sides) {
 		if !sent[number] {
-			whole.breach("message %d came and nobody sent it", number)
+			atomic.addViolation("message %d arrived but was never sent", number)
 		}
-		arrivals += judgeCopies(whole, number, sides[number])
+		arrivals += checkCopies(atomic, number, sides[number])
 	}
-	whole.looked(arrivals, "%d messages, %d arrivals", len(sent), arrivals)
-	misrouted(right, run)
+	atomic.summarize(arrivals, "%d messages, %d arrivals", len(sent), arrivals)
+	checkForwarded(current, run)
 	if len(sent) > 0 && arrivals == 0 {
-		whole.breach("no message ever came")
+		atomic.addViolation("no message ever arrived")
 	}
-	return *whole, *right
+	return *atomic, *current
 }
 
-func judgeCopies(v *Verdict, number uint64, copies map[string]int) int {
+func checkCopies(v *Verdict, number uint64, copies map[string]int) int {
 	side, all := "", 0
-	for _, place := range sorted(copies) {
+	for _, place := range sortedKeys(copies) {
 		all += copies[place]
 		if copies[place] > 1 {
-			v.breach("message %d came %d times to sink %s", number, copies[place], place)
+			v.addViolation("message %d arrived %d times at sink %s", number, copies[place], place)
 		}
 		if side != "" && place[:1] != side {
-			v.breach("message %d came to side %s and to side %s", number, side, place[:1])
+			v.addViolation("message %d arrived at both side %s and side %s", number, side, place[:1])
 		}
 		side = place[:1]
 	}
 	return all
 }
 
-// change is one that moves messages: an MEID to an owner, or all routes to a side.
+// change is a write that redirects messages: it assigns an MEID to an owner, or all routes to a side.
 type change struct {
 	to         string
 	version    uint64
 	start, end int64
 }
 
-// misrouted judges messages that a node forwarded.
-func misrouted(v *Verdict, run MessageRun) {
-	changes := movements(run)
-	known := whatNodesSaid(run)
-	judged, count := 0, 0
+// checkForwarded checks the destination of each message that a node forwarded.
+func checkForwarded(v *Verdict, run MessageRun) {
+	changes := movesByKey(run)
+	known := collectAppliedIndexes(run)
+	checked, count := 0, 0
 	for _, all := range changes {
 		count += len(all.known) + len(all.unknown)
 	}
@@ -86,29 +108,30 @@ func misrouted(v *Verdict, run MessageRun) {
 		if m.MEID != "" {
 			key, place = m.MEID, m.Sink
 		}
-		index := known.before(m.Node, m.SentAt, m.Time)
+		index := known.lowerBound(m.Node, m.SentAt, m.Time)
 		all := changes[key]
 		i := all.latest(index, m.SentAt)
 		if i < 0 {
-			continue // the node is not known to have any
+			continue // the node is not known to have applied any change
 		}
-		judged++
+		checked++
 		if !all.allows(i, place, m.Time) {
 			c := all.known[i]
-			v.breach("message %d for %s, sent to %s when that was at index %d, came to %s; since version %d it belongs to %s", m.Number, key, m.Node, index, place, c.version, c.to)
+			v.addViolation("message %d for %s, sent through %s at index %d, arrived at %s; version %d routes it to %s",
+				m.Number, key, m.Node, index, place, c.version, c.to)
 		}
 	}
-	v.looked(judged, "%d messages forwarded after %d changes", judged, count)
+	v.summarize(checked, "%d messages forwarded after %d changes", checked, count)
 }
 
-// moves are the changes of an MEID, or those of the table.
+// moves holds the changes to one MEID or to the route table.
 type moves struct {
-	known   []change // acknowledged, by version
+	known   []change // acknowledged, sorted by version
 	unknown []change
 }
 
-// movements are the moves of each MEID, and those of the table.
-func movements(run MessageRun) map[string]*moves {
+// movesByKey groups changes by MEID. Changes to the route table have the key "table".
+func movesByKey(run MessageRun) map[string]*moves {
 	out := map[string]*moves{"table": {}}
 	for _, o := range run.Ops {
 		if o.Outcome == history.Fail || o.Out.Refused {
@@ -138,8 +161,8 @@ func movements(run MessageRun) map[string]*moves {
 	return out
 }
 
-// latest is the place of the last change up to an index that was acknowledged
-// before a moment, -1 for none.
+// latest returns the position in m.known of the last change at or below index that was acknowledged before the given
+// time, or -1.
 func (m *moves) latest(index uint64, before int64) int {
 	if m == nil {
 		return -1
@@ -154,49 +177,49 @@ func (m *moves) latest(index uint64, before int64) int {
 	return i
 }
 
-// allows tells whether a change from the one at i on, begun before a moment,
-// leads to a place.
+// allows reports whether a change that started before the given time routes to place. It considers m.known[i:] and the
+// changes with an unknown outcome.
 func (m *moves) allows(i int, place string, before int64) bool {
 	leads := func(c change) bool { return c.to == place && c.start < before }
 	return slices.ContainsFunc(m.known[i:], leads) || slices.ContainsFunc(m.unknown, leads)
 }
 
-// indexes are what nodes said of their applied index, by time.
-type indexes struct {
-	said map[string][]history.Op
-	lost map[string][]Span // when a node's process may have ended
+// appliedIndexes holds the applied indexes that each node reported, sorted by time.
+type appliedIndexes struct {
+	reports map[string][]history.Op
+	exits   map[string][]Span // periods in which a node may have exited
 }
 
-func whatNodesSaid(run MessageRun) indexes {
-	k := indexes{map[string][]history.Op{}, map[string][]Span{}}
+func collectAppliedIndexes(run MessageRun) appliedIndexes {
+	k := appliedIndexes{map[string][]history.Op{}, map[string][]Span{}}
 	for _, o := range run.Ops {
 		if (o.Func == "digest" || o.Func == "stale") && o.Outcome == history.OK {
-			k.said[o.Node] = append(k.said[o.Node], o)
+			k.reports[o.Node] = append(k.reports[o.Node], o)
 		}
 	}
-	for node := range k.said {
-		slices.SortFunc(k.said[node], func(a, b history.Op) int { return int(a.End - b.End) })
+	for node := range k.reports {
+		slices.SortFunc(k.reports[node], func(a, b history.Op) int { return int(a.End - b.End) })
 	}
 	for _, f := range run.Faults {
-		if slices.Contains(ending, f.Kind) || f.Kind == "diskhang" {
+		if slices.Contains(exitFaults, f.Kind) || f.Kind == "diskhang" {
 			for _, n := range f.Nodes {
-				k.lost[n] = append(k.lost[n], Span{f.Start, f.End})
+				k.exits[n] = append(k.exits[n], Span{f.Start, f.End})
 			}
 		}
 	}
 	return k
 }
 
-// before is the highest index that a node is known to have had at a moment and
-// to keep until a later one, 0 for none: a node that starts anew may be behind.
-func (k indexes) before(node string, at, until int64) uint64 {
-	said := k.said[node]
-	i, _ := slices.BinarySearchFunc(said, at, func(o history.Op, t int64) int { return int(o.End - t) })
+// lowerBound returns an index that the node is known to have kept applied between the times at and until. It returns 0
+// if the node may have restarted, because a restarted node can be behind.
+func (k appliedIndexes) lowerBound(node string, at, until int64) uint64 {
+	reports := k.reports[node]
+	i, _ := slices.BinarySearchFunc(reports, at, func(o history.Op, t int64) int { return int(o.End - t) })
 	if i == 0 {
 		return 0
 	}
-	o := said[i-1]
-	for _, s := range k.lost[node] {
+	o := reports[i-1]
+	for _, s := range k.exits[node] {
 		if s.Start <= until && s.End >= o.Start {
 			return 0
 		}

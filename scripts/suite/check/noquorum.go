@@ -8,11 +8,11 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// NoQuorumResult is what happened to calls that came without a majority.
+// NoQuorumResult is the verdict of NoQuorum, with statistics on the requests made without a quorum.
 type NoQuorumResult struct {
 	Verdict `json:"-"`
-	// Asked counts changes, Reads those confirmed by a leader, Stale those that are
-	// not. P50 and Max are until the answer to one of the first two.
+	// Asked counts changes, Reads linearizable reads, and Stale stale reads. P50 and Max are the latencies of the
+	// changes and linearizable reads.
 	Asked    int           `json:"asked"`
 	Reads    int           `json:"reads"`
 	Stale    int           `json:"stale"`
@@ -20,119 +20,126 @@ type NoQuorumResult struct {
 }
 
 const (
-	// answerTime is what an answer may take on its way, beside what floe needs.
-	answerTime = 300 * time.Millisecond
-	// echo is how long after a majority was lost a leader may still hear what
-	// it said before: packets are up to 0.9 s late.
-	echo = 1500 * time.Millisecond
-	// comesBack is how long after a fault of a node its stale reads may fail,
-	// since it starts.
-	comesBack = 15 * time.Second
+	// responseMargin is the part of the client's timeout that is reserved for delivering the response.
+	responseMargin = 300 * time.Millisecond
+	// lateAckWindow is how long after losing its quorum a leader may still receive delayed acknowledgements. Faults
+	// delay packets by up to 0.9 s.
+	lateAckWindow = 1500 * time.Millisecond
+	// restartTime is how long after a fault a node may fail stale reads because it is still starting.
+	restartTime = 15 * time.Second
 )
 
-// NoQuorum checks C4 on calls to nodes that work while a majority can't be reached.
-// A change or a read that a leader has to confirm is not acknowledged before it can,
-// and each ends by floe's answer before the client's patience does. A stale read of
-// a node that no fault has touched is answered. nodes are the voters.
-func NoQuorum(ops []history.Op, faults []Fault, nodes []string, patience time.Duration) NoQuorumResult {
-	limit := patience - answerTime
-	c := noQuorum{v: newVerdict(fmt.Sprintf("C4 without a majority each call ends within %s, none is acknowledged, and stale reads go on", limit)), limit: limit, patience: patience, faults: faults}
+// NoQuorum checks requests made to running nodes while the cluster has no quorum (C4). No change or linearizable read
+// may succeed until the quorum returns, and floe must respond before the client's timeout. Stale reads must succeed on
+// any node that had only network or clock faults. nodes lists the voters.
+func NoQuorum(ops []history.Op, faults []Fault, nodes []string, timeout time.Duration) NoQuorumResult {
+	limit := timeout - responseMargin
+	const guarantee = "C4 without a majority each call ends within %s, none is acknowledged, and stale reads go on"
+	c := noQuorum{v: newVerdict(fmt.Sprintf(guarantee, limit)), limit: limit, timeout: timeout, faults: faults}
 	for _, o := range ops {
-		lost := lostAt(o.Start, faults, nodes)
+		lost := outageAt(o.Start, faults, nodes)
 		if lost.End == 0 || slices.Contains(lost.down, o.Node) {
 			continue
 		}
 		switch {
 		case isChange(o):
-			if c.judge(o, lost) {
+			timed := c.checkRequest(o, lost)
+			if timed {
 				c.r.Asked++
 			}
 		case isRead(o.Func) || o.Func == "topics":
-			if o.Start-lost.begun > int64(echo) && c.judge(o, lost) {
+			if o.Start-lost.since <= int64(lateAckWindow) {
+				continue
+			}
+			timed := c.checkRequest(o, lost)
+			if timed {
 				c.r.Reads++
 			}
-		case o.Func == "stale" && c.untouched(o):
+		case o.Func == "stale" && c.nodeWasHealthy(o):
 			c.r.Stale++
 			if took := o.Ended - o.Start; o.Outcome != history.OK || took > int64(limit) {
-				c.v.breach("stale read of %s at %s, op %d, was not answered in time: %s after %s", o.Key, o.Node, o.ID, o.Error, waited(took))
+				c.v.addViolation("stale read of %s at %s, op %d, failed or timed out: %s after %s",
+					o.Key, o.Node, o.ID, o.Error, cappedLatency(took))
 			}
 		}
 	}
 	s := spreadOf(c.times)
 	c.r.P50, c.r.Max = s.P50, s.Max
-	c.v.looked(len(c.times), "%d changes and %d reads asked for without a majority, half of them ended within %s, 99 of 100 within %s, all within %s; %d stale reads",
-		c.r.Asked, c.r.Reads, s.P50.Round(time.Millisecond), percentile(c.times, 99).Round(time.Millisecond), s.Max.Round(time.Millisecond), c.r.Stale)
+	c.v.summarize(len(c.times), "%d changes and %d reads without a quorum: p50 %s, p99 %s, max %s; %d stale reads",
+		c.r.Asked, c.r.Reads, s.P50.Round(time.Millisecond), percentile(c.times, 99).Round(time.Millisecond),
+		s.Max.Round(time.Millisecond), c.r.Stale)
 	c.r.Verdict = *c.v
 	return c.r
 }
 
 type noQuorum struct {
-	v               *Verdict
-	r               NoQuorumResult
-	limit, patience time.Duration
-	faults          []Fault
-	times           []time.Duration
+	v              *Verdict
+	r              NoQuorumResult
+	limit, timeout time.Duration
+	faults         []Fault
+	times          []time.Duration
 }
 
-// judge looks at a call that needs a majority and says whether it counts: how long it
-// took is judged only where its node had the time to answer.
-func (c *noQuorum) judge(o history.Op, lost outage) bool {
+// checkRequest checks a request that needs a quorum, and reports whether its latency was checked too. Latency is
+// checked only if the node was running and the outage lasted long enough.
+func (c *noQuorum) checkRequest(o history.Op, lost outage) bool {
 	if o.Outcome == history.OK && o.End < lost.End {
-		c.v.breach("%s %s at %s, op %d, was acknowledged after %s while no majority could be reached", o.Func, o.Key, o.Node, o.ID, time.Duration(o.End-o.Start))
+		c.v.addViolation("%s %s at %s, op %d, was acknowledged after %s without a quorum",
+			o.Func, o.Key, o.Node, o.ID, time.Duration(o.End-o.Start))
 	}
-	if lost.End-o.Start < int64(c.patience) && o.Ended > lost.End {
-		return false // it may have been answered thanks to the heal
+	if lost.End-o.Start < int64(c.timeout) && o.Ended > lost.End {
+		return false // the response may be due to the quorum returning
 	}
-	if c.stood(o) {
+	if c.nodeWasStopped(o) {
 		return false
 	}
-	took := waited(o.Ended - o.Start)
+	took := cappedLatency(o.Ended - o.Start)
 	c.times = append(c.times, took)
 	if took > c.limit {
-		c.v.breach("%s %s at %s, op %d, had no answer for %s: %s", o.Func, o.Key, o.Node, o.ID, took.Round(time.Millisecond), o.Error)
+		c.v.addViolation("%s %s at %s, op %d, got no response for %s: %s",
+			o.Func, o.Key, o.Node, o.ID, took.Round(time.Millisecond), o.Error)
 	}
 	return true
 }
 
-// stood tells whether the node of a call was paused or down at some time while its
-// client waited: then it had less time for the answer, or none.
-func (c *noQuorum) stood(o history.Op) bool {
-	until := min(o.Ended, o.Start+int64(c.patience))
+// nodeWasStopped reports whether the node was paused or down at any time while the client waited for o.
+func (c *noQuorum) nodeWasStopped(o history.Op) bool {
+	until := min(o.Ended, o.Start+int64(c.timeout))
 	return slices.ContainsFunc(c.faults, func(f Fault) bool {
-		return (f.takesDown() || f.Kind == "pause" || f.Kind == "depose" || f.Kind == "silent") && slices.Contains(f.Nodes, o.Node) && f.Start < until && f.End > o.Start
+		return (f.takesDown() || f.Kind == "pause" || f.Kind == "depose" || f.Kind == "silent") &&
+			slices.Contains(f.Nodes, o.Node) && f.Start < until && f.End > o.Start
 	})
 }
 
-// waited is how long a call took; one that never ended took an hour.
-func waited(took int64) time.Duration { return time.Duration(min(took, int64(time.Hour))) }
+// cappedLatency converts a latency to a Duration. A request that never completed counts as one hour.
+func cappedLatency(took int64) time.Duration { return time.Duration(min(took, int64(time.Hour))) }
 
-// untouched says whether nothing but the network was tampered with at the node of a
-// call, from some time before it until its end.
-func (c *noQuorum) untouched(o history.Op) bool {
+// nodeWasHealthy reports whether o's node had only network or clock faults, from restartTime before o until its end.
+func (c *noQuorum) nodeWasHealthy(o history.Op) bool {
 	return !slices.ContainsFunc(c.faults, func(f Fault) bool {
 		if slices.Contains([]string{"partition", "oneway", "bridge", "delay", "loss", "corrupt", "bandwidth", "clock", "drift"}, f.Kind) {
 			return false
 		}
-		return slices.Contains(f.Nodes, o.Node) && f.Start < o.Ended && f.End > o.Start-int64(comesBack)
+		return slices.Contains(f.Nodes, o.Node) && f.Start < o.Ended && f.End > o.Start-int64(restartTime)
 	})
 }
 
-// outage is a time without a majority.
+// outage is a period without a quorum.
 type outage struct {
 	Span
-	begun int64    // when the last of its faults was there for certain
-	down  []string // nodes that do not work
+	since int64    // when the last of its faults was fully in effect
+	down  []string // nodes that are down or paused
 }
 
-// lostAt is the outage that a moment lies in, the zero value where there is
-// none for certain. It ends with the first of its faults.
-func lostAt(t int64, faults []Fault, nodes []string) outage {
+// outageAt returns the outage in progress at time t, or the zero value if a quorum may exist. The outage lasts until
+// the first of its faults starts to heal.
+func outageAt(t int64, faults []Fault, nodes []string) outage {
 	o := outage{Span: Span{Start: t, End: history.Never}}
-	found := false
+	partitioned := false
 	var down []string
 	for _, f := range faults {
 		if f.losesData() && f.Start <= t && t < f.End {
-			return outage{} // how many are a majority is not known while a member is away
+			return outage{} // the quorum size is unknown while a member is being replaced
 		}
 		if t < f.Held.Start || t >= f.Held.End {
 			continue
@@ -140,16 +147,16 @@ func lostAt(t int64, faults []Fault, nodes []string) outage {
 		switch {
 		case f.takesDown(), f.Kind == "pause":
 			down = append(down, f.Nodes...)
-		case f.Kind == "partition" && f.Apart && apart(nodes, f.Nodes) == 0:
-			found = true
+		case f.Kind == "partition" && f.Apart && countMissing(nodes, f.Nodes) == 0:
+			partitioned = true
 		default:
 			continue
 		}
-		o.End, o.begun = min(o.End, f.Held.End), max(o.begun, f.Held.Start)
+		o.End, o.since = min(o.End, f.Held.End), max(o.since, f.Held.Start)
 	}
 	slices.Sort(down)
 	o.down = slices.Compact(down)
-	if !found && 2*apart(nodes, o.down) >= len(nodes) {
+	if !partitioned && 2*countMissing(nodes, o.down) >= len(nodes) {
 		return outage{}
 	}
 	return o

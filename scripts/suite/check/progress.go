@@ -8,37 +8,28 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Progress says how well a service went on: figures, and the promise C5.
+// Progress holds the verdict on recovery from faults, with availability statistics.
 type Progress struct {
 	Verdict Verdict `json:"verdict"`
-	// Availability is the share of one-second windows with an acknowledged
-	// change among those in which one was asked for.
+	// Availability is the fraction of the seconds with a requested change that also had an acknowledged change.
 	Availability float64 `json:"availability"`
-	// Recovery is, for each fault, the time from its end to the first
-	// acknowledged change that was asked for after it.
+	// Recovery is, by kind of fault, the time from the heal until a change requested after it was acknowledged.
 	Recovery map[string]Spread `json:"recovery"`
-	// Gap is, for each fault, the longest time without an acknowledged
-	// change between its start and two seconds after its end.
+	// Gap is, by kind of fault, the longest time without an acknowledged change, from the start of the fault until two
+	// seconds after its end.
 	Gap map[string]Spread `json:"gap"`
 }
 
-// Spread is a median and a maximum, in nanoseconds.
+// Spread summarizes a set of durations.
 type Spread struct {
 	Count int           `json:"count"`
 	P50   time.Duration `json:"p50_ns"`
 	Max   time.Duration `json:"max_ns"`
 }
 
-// Span is a stretch of a run.
-type Span struct {
-	Start int64 `json:"start_ns"`
-	End   int64 `json:"end_ns"`
-}
-
-// MakeProgress works out the figures of a run. C5 holds where each of the nodes
-// had a change acknowledged within the patience given after the beginning of
-// the calm, the time without faults at the end.
-func MakeProgress(ops []history.Op, faults []Fault, calm Span, nodes []string, patience time.Duration) Progress {
+// MakeProgress computes availability statistics and checks that service recovers (C5): each node must acknowledge a
+// change within timeout of the start of calm, the fault-free period at the end of the run.
+func MakeProgress(ops []history.Op, faults []Fault, calm Span, nodes []string, timeout time.Duration) Progress {
 	changes := acknowledged(ops)
 	p := Progress{Recovery: map[string]Spread{}, Gap: map[string]Spread{}, Availability: availability(ops)}
 	recovery, gap := map[string][]time.Duration{}, map[string][]time.Duration{}
@@ -51,73 +42,75 @@ func MakeProgress(ops []history.Op, faults []Fault, calm Span, nodes []string, p
 		gap[f.Kind] = append(gap[f.Kind], longestGap(changes, f.Start, f.End+int64(2*time.Second)))
 	}
 	for kind, times := range recovery {
-		p.Recovery[kind] = spread50(times)
+		p.Recovery[kind] = medianAndMax(times)
 	}
 	for kind, times := range gap {
-		p.Gap[kind] = spread50(times)
+		p.Gap[kind] = medianAndMax(times)
 	}
-	p.Verdict = recovers(changes, all, calm, nodes, patience)
+	p.Verdict = checkRecovery(changes, all, calm, nodes, timeout)
 	return p
 }
 
-// Steady checks the part of C5 that is about a fault which stays: while a
-// minority is broken, changes asked of some of the other nodes are acknowledged. No
-// nodes: there was no such time.
+// Steady checks that the healthy nodes acknowledge at least one change during span, while a fault persists on a
+// minority (C5). An empty nodes means that the run had no such period.
 func Steady(ops []history.Op, span Span, nodes []string) Verdict {
 	v := newVerdict("C5 service goes on while a minority stays broken")
 	if len(nodes) == 0 {
-		v.looked(0, "no fault stayed for long enough: runs of less than a minute have none, and one may come too late")
+		v.summarize(0, "no lasting fault: the run was shorter than a minute, or the fault started too late")
 		return *v
 	}
-	asked, served := 0, 0
+	requested, served := 0, 0
 	first := history.Never
 	for _, o := range ops {
 		if !isChange(o) || o.Start < span.Start || o.Start > span.End || !slices.Contains(nodes, o.Node) {
 			continue
 		}
-		asked++
-		if effect(o) == certain && o.End <= span.End {
+		requested++
+		if effect(o) == applied && o.End <= span.End {
 			served++
 			first = min(first, o.End)
 		}
 	}
 	if served == 0 {
-		v.breach("of %d changes asked of %s in %s none was acknowledged", asked, strings.Join(nodes, ", "), time.Duration(span.End-span.Start).Round(time.Millisecond))
+		v.addViolation("none of the %d changes sent to %s in %s was acknowledged",
+			requested, strings.Join(nodes, ", "), time.Duration(span.End-span.Start).Round(time.Millisecond))
 		return *v
 	}
-	v.looked(served, "%d of %d changes acknowledged, the first after %s", served, asked, time.Duration(first-span.Start).Round(time.Millisecond))
+	v.summarize(served, "%d of %d changes acknowledged, the first after %s",
+		served, requested, time.Duration(first-span.Start).Round(time.Millisecond))
 	return *v
 }
 
-// recovers checks C5. After holds, for each fault, how long after it the next change
-// was acknowledged.
-func recovers(changes []history.Op, after []time.Duration, calm Span, nodes []string, patience time.Duration) Verdict {
+// checkRecovery checks that each node accepts changes after the final heal. after holds each fault's recovery time, and
+// is used only for the summary.
+func checkRecovery(changes []history.Op, after []time.Duration, calm Span, nodes []string, timeout time.Duration) Verdict {
 	v := newVerdict("C5 service returns by itself once the faults are over")
 	slowest := time.Duration(0)
 	if calm.Start == 0 {
-		v.breach("the run did not come to the end of the faults")
+		v.addViolation("the run ended before the final heal")
 		return *v
 	}
 	for _, n := range nodes {
 		own := slices.DeleteFunc(slices.Clone(changes), func(o history.Op) bool { return o.Node != n })
 		next, found := firstAfter(own, calm.Start)
 		took := time.Duration(next - calm.Start)
-		if !found || took > patience {
-			v.breach("no change asked of %s was acknowledged within %s", n, patience)
+		if !found || took > timeout {
+			v.addViolation("no change sent to %s was acknowledged within %s", n, timeout)
 			continue
 		}
 		slowest = max(slowest, took)
 	}
-	v.looked(len(nodes), "slowest node %s after the last heal, %s allowed; a change after the end of each of %d faults, where others may be: half within %s, 99 of 100 within %s", slowest.Round(time.Millisecond), patience,
-		len(after), spreadOf(after).P50.Round(time.Millisecond), percentile(after, 99).Round(time.Millisecond))
+	v.summarize(len(nodes), "slowest node %s after the last heal, limit %s; recovery from %d faults, some overlapping: p50 %s, p99 %s",
+		slowest.Round(time.Millisecond), timeout, len(after),
+		spreadOf(after).P50.Round(time.Millisecond), percentile(after, 99).Round(time.Millisecond))
 	return *v
 }
 
-// acknowledged returns the changes that succeeded, by their end.
+// acknowledged returns the successful changes, sorted by end time.
 func acknowledged(ops []history.Op) []history.Op {
 	var out []history.Op
 	for _, o := range ops {
-		if isChange(o) && effect(o) == certain {
+		if isChange(o) && effect(o) == applied {
 			out = append(out, o)
 		}
 	}
@@ -133,7 +126,7 @@ func isChange(o history.Op) bool {
 	return false
 }
 
-// firstAfter returns the end of the first change that was asked for after t.
+// firstAfter returns the end time of the first change that started at or after t.
 func firstAfter(changes []history.Op, t int64) (int64, bool) {
 	for _, o := range changes {
 		if o.Start >= t {
@@ -158,20 +151,20 @@ func longestGap(changes []history.Op, from, to int64) time.Duration {
 }
 
 func availability(ops []history.Op) float64 {
-	asked, served := map[int64]bool{}, map[int64]bool{}
+	requested, served := map[int64]bool{}, map[int64]bool{}
 	for _, o := range ops {
 		if !isChange(o) {
 			continue
 		}
-		asked[o.Start/int64(time.Second)] = true
-		if effect(o) == certain {
+		requested[o.Start/int64(time.Second)] = true
+		if effect(o) == applied {
 			served[o.End/int64(time.Second)] = true
 		}
 	}
-	return share(asked, served)
+	return servedFraction(requested, served)
 }
 
-func spread50(all []time.Duration) Spread {
+func medianAndMax(all []time.Duration) Spread {
 	slices.Sort(all)
 	return Spread{Count: len(all), P50: all[len(all)/2], Max: all[len(all)-1]}
 }

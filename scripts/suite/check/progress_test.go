@@ -10,9 +10,8 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Changes that other nodes served, that were asked for before or that are not
-// known to have succeeded do not count.
-func TestSteady(t *testing.T) {
+// A change does not count if another node served it, if it lies outside the span, or if its outcome is not OK.
+func TestSteadyRequiresAcknowledgedChangeWithinSpan(t *testing.T) {
 	change := func(node string, start, end int64, outcome history.Type) history.Op {
 		return history.Op{Func: "create", Node: node, Start: start, End: end, Ended: end, Outcome: outcome, In: &history.Value{}, Out: &history.Value{}}
 	}
@@ -24,14 +23,14 @@ func TestSteady(t *testing.T) {
 		change("n2", 19, 25, history.OK),
 	}
 	span := check.Span{Start: 10, End: 20}
-	judge(t, check.Steady(ops, span, []string{"n1", "n2"}), true)
+	wantBroken(t, check.Steady(ops, span, []string{"n1", "n2"}), true)
 	if v := check.Steady(ops, check.Span{}, nil); v.Word != check.NotTested {
-		t.Errorf("no fault that stays: %s", v)
+		t.Errorf("without a lasting fault: verdict = %s, want not tested", v)
 	}
-	judge(t, check.Steady(append(ops, change("n2", 16, 17, history.OK)), span, []string{"n1", "n2"}), false)
+	wantBroken(t, check.Steady(append(ops, change("n2", 16, 17, history.OK)), span, []string{"n1", "n2"}), false)
 }
 
-func TestProgress(t *testing.T) {
+func TestMakeProgressMeasuresRecoveryAndRequiresEveryNode(t *testing.T) {
 	second := int64(time.Second)
 	change := func(node string, start, end int64, outcome history.Type) history.Op {
 		return history.Op{Func: "create", Node: node, Start: start * second, End: end * second, Ended: end * second, Outcome: outcome, In: &history.Value{}, Out: &history.Value{}}
@@ -39,7 +38,7 @@ func TestProgress(t *testing.T) {
 	ops := []history.Op{
 		change("n1", 0, 0, history.OK),
 		change("n1", 1, 4, history.Fail),
-		change("n2", 2, 6, history.OK), // asked before the fault's end
+		change("n2", 2, 6, history.OK), // requested before the fault ends
 		change("n2", 7, 8, history.OK),
 		change("n1", 8, 9, history.OK),
 	}
@@ -47,33 +46,33 @@ func TestProgress(t *testing.T) {
 	calm := check.Span{Start: 7 * second, End: 20 * second}
 
 	got := check.MakeProgress(ops, faults, calm, []string{"n1", "n2"}, 3*time.Second)
-	judge(t, got.Verdict, false)
+	wantBroken(t, got.Verdict, false)
 	if d := cmp.Diff(got.Recovery["kill"], check.Spread{Count: 1, P50: 3 * time.Second, Max: 3 * time.Second}); d != "" {
 		t.Errorf("recovery (-got +want):\n%s", d)
 	}
 	if d := cmp.Diff(got.Gap["kill"], check.Spread{Count: 1, P50: 5 * time.Second, Max: 5 * time.Second}); d != "" {
 		t.Errorf("gap (-got +want):\n%s", d)
 	}
-	if got.Availability != 0.4 { // of seconds 0, 1, 2, 7, 8: in 0 and 8
-		t.Errorf("availability %v, want 0.4", got.Availability)
+	if got.Availability != 0.4 { // seconds 0, 1, 2, 7 and 8 have a request; 0 and 8 also have a success
+		t.Errorf("availability = %v, want 0.4", got.Availability)
 	}
 
-	judge(t, check.MakeProgress(ops, faults, calm, []string{"n1", "n2"}, time.Second).Verdict, true)
-	judge(t, check.MakeProgress(ops, faults, check.Span{}, []string{"n1", "n2"}, time.Minute).Verdict, true)
-	judge(t, check.MakeProgress(ops, faults, calm, []string{"n1", "n2", "n3"}, time.Minute).Verdict, true)
+	wantBroken(t, check.MakeProgress(ops, faults, calm, []string{"n1", "n2"}, time.Second).Verdict, true)
+	wantBroken(t, check.MakeProgress(ops, faults, check.Span{}, []string{"n1", "n2"}, time.Minute).Verdict, true)
+	wantBroken(t, check.MakeProgress(ops, faults, calm, []string{"n1", "n2", "n3"}, time.Minute).Verdict, true)
 }
 
-func TestServices(t *testing.T) {
+func TestServicesComputesAvailabilityAndLatencyByPhase(t *testing.T) {
 	op := func(function string, start, took time.Duration, outcome history.Type) history.Op {
 		return history.Op{Func: function, Start: int64(start), End: int64(start + took), Ended: int64(start + took), Outcome: outcome, In: &history.Value{}, Out: &history.Value{}}
 	}
 	const second, ms = time.Second, time.Millisecond
 	ops := []history.Op{
 		op("create", 0, 2*ms, history.OK),
-		op("unlink", 1*second, 4*ms, history.OK), // the first fault has begun
+		op("unlink", 1*second, 4*ms, history.OK), // the first fault has started
 		op("create", 2*second, 5*ms, history.Fail),
 		op("create", 2*second, 6*ms, history.OK),
-		op("create", 3*second, 5*ms, history.Info), // nothing else in that second
+		op("create", 3*second, 5*ms, history.Info), // the only request in its second
 		op("link", 9*second, 8*ms, history.OK),
 		op("stale", 9*second, ms, history.OK),
 	}

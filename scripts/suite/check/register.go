@@ -12,18 +12,16 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Register checks C2: the operations on each topic, and on each link, happened
-// as if one after another, each at a moment between its call and its return.
-// Pictures of bad keys go to dir, if it is not empty. All keys together get
-// the time given; a key it does not suffice for is a violation, since nothing
-// is known about it.
+// Register checks that the operations on each topic, link and MEID, and on the route table, are linearizable (C2). If
+// dir is not empty, it writes a visualization of each failing history there. All keys share the time limit, and a key
+// that cannot be decided in time counts as a violation.
 func Register(ops []history.Op, limit time.Duration, dir string) Verdict {
 	v := newVerdict("C2 control operations and reads are linearizable")
 	deadline := time.Now().Add(limit)
-	keys, lists := keyed(ops)
+	keys, lists := groupByKey(ops)
 	checked, windows := 0, 0
-	for _, key := range sorted(keys) {
-		for i, w := range keys[key].windows(key, lists, max(5, allLists/len(keys))) {
+	for _, key := range sortedKeys(keys) {
+		for i, w := range keys[key].windows(key, lists, max(5, maxListReads/len(keys))) {
 			if len(w.ops) < 2 {
 				continue
 			}
@@ -36,22 +34,22 @@ func Register(ops []history.Op, limit time.Duration, dir string) Verdict {
 			}
 			name := key
 			if i > 0 {
-				name = fmt.Sprintf("%s, from its operation %d on", key, i*(perWindow-overlap)+1)
+				name = fmt.Sprintf("%s, from operation %d", key, i*(windowSize-windowOverlap)+1)
 			}
-			v.breach("%s: %s%s", name, words[result], picture(dir, name, info))
+			v.addViolation("%s: %s%s", name, porcupineFailures[result], writeVisualization(dir, name, info))
 		}
 	}
-	v.looked(checked, "%d operations on %d keys, in %d windows", checked, len(keys), windows)
+	v.summarize(checked, "%d operations on %d keys, in %d windows", checked, len(keys), windows)
 	return *v
 }
 
-var words = map[porcupine.CheckResult]string{
-	porcupine.Illegal: "no order of its operations explains what was seen",
-	porcupine.Unknown: "too many open operations to decide in time",
+var porcupineFailures = map[porcupine.CheckResult]string{
+	porcupine.Illegal: "history is not linearizable",
+	porcupine.Unknown: "linearizability check timed out",
 }
 
-// picture stores porcupine's page of a history and returns where it is.
-func picture(dir, key string, info porcupine.LinearizationInfo) string {
+// writeVisualization saves porcupine's HTML view of a history and returns a suffix for the violation text.
+func writeVisualization(dir, key string, info porcupine.LinearizationInfo) string {
 	if dir == "" {
 		return ""
 	}
@@ -63,7 +61,7 @@ func picture(dir, key string, info porcupine.LinearizationInfo) string {
 	}, key)
 	path := filepath.Join(dir, "history-"+safe+".html")
 	if err := porcupine.VisualizePath(register, info, path); err != nil {
-		return fmt.Sprintf(" (no picture: %v)", err)
+		return fmt.Sprintf(" (no visualization: %v)", err)
 	}
 	return " (see " + filepath.Base(path) + ")"
 }
@@ -71,17 +69,18 @@ func picture(dir, key string, info porcupine.LinearizationInfo) string {
 func porcupineOps(ops []history.Op) []porcupine.Operation {
 	out := make([]porcupine.Operation, 0, len(ops))
 	for i, o := range ops {
-		out = append(out, porcupine.Operation{ClientId: i % 20, Input: input{o.Func, *brief(o.In)}, Output: output{o.Outcome, *brief(o.Out)}, Call: o.Start, Return: o.End})
+		out = append(out, porcupine.Operation{ClientId: i % 20, Call: o.Start, Return: o.End,
+			Input: input{o.Func, *toRegisterValue(o.In)}, Output: output{o.Outcome, *toRegisterValue(o.Out)}})
 	}
 	return out
 }
 
-// brief drops what a key's model does not need, so that states compare.
-func brief(v *history.Value) *cell {
-	return &cell{v.ID, v.Cost, v.Absent, v.Refused, v.Owner, v.Table, v.Was}
+// toRegisterValue keeps only the fields that the register model needs, which makes the value comparable.
+func toRegisterValue(v *history.Value) *registerValue {
+	return &registerValue{v.ID, v.Cost, v.Absent, v.Refused, v.Owner, v.Table, v.Was}
 }
 
-type cell struct {
+type registerValue struct {
 	ID      uint64
 	Cost    int32
 	Absent  bool
@@ -93,19 +92,18 @@ type cell struct {
 
 type input struct {
 	Func  string
-	Value cell
+	Value registerValue
 }
 
 type output struct {
 	Outcome history.Type
-	Value   cell
+	Value   registerValue
 }
 
-// keyed sorts operations by the register they belong to, and gives those that
-// read everything. Failed ones have no effect and saw nothing; reads of unknown
-// outcome saw nothing. Registers of links are judged only where no topic of theirs was
-// ever destroyed, since that removes the link as well.
-func keyed(ops []history.Op) (keys map[string]*keyHistory, lists []history.Op) {
+// groupByKey groups operations by register, and also returns the list reads and final reads, which cover many keys. It
+// drops failed operations and reads without a result. It also drops the links of any topic that was ever destroyed,
+// because destroying a topic removes its links.
+func groupByKey(ops []history.Op) (keys map[string]*keyHistory, lists []history.Op) {
 	keys = map[string]*keyHistory{}
 	destroyed := map[string]bool{}
 	for _, o := range ops {
@@ -116,7 +114,7 @@ func keyed(ops []history.Op) (keys map[string]*keyHistory, lists []history.Op) {
 			if keys[key] == nil {
 				keys[key] = &keyHistory{}
 			}
-			keys[key].own = append(keys[key].own, o)
+			keys[key].ops = append(keys[key].ops, o)
 		}
 		if o.Outcome == history.OK && (o.Func == "topics" || o.Func == "final") {
 			lists = append(lists, o)
@@ -138,7 +136,8 @@ func registerOf(o history.Op, destroyed map[string]bool) (string, bool) {
 	case "own", "disown", "owner":
 		return "meid " + o.Key, true
 	case "load", "swap", "routes":
-		return "table", !o.Out.Refused // a refusal is about the version, which MEIDs change as well
+		// A refusal depends on the routes version, which MEID changes also advance, so this register cannot explain it.
+		return "table", !o.Out.Refused
 	}
 	return "", false
 }
@@ -151,46 +150,44 @@ func isRead(function string) bool {
 	return false
 }
 
-// readOf makes a read of everything a read of one register, where it tells
-// anything about that.
-func readOf(key string, o history.Op) (read history.Op, told bool) {
+// projectRead converts a list read or final read into a read of one register. It returns false if o does not cover key.
+func projectRead(key string, o history.Op) (read history.Op, covered bool) {
 	read = o
 	kind, name, _ := strings.Cut(key, " ")
 	switch {
 	case kind == "topic":
-		id, there := o.Out.Topics[name]
-		read.Func, read.Out = "exists", &history.Value{ID: id, Absent: !there}
-	case o.Func != "final" || kind == "table": // a list of topics says nothing else
+		id, exists := o.Out.Topics[name]
+		read.Func, read.Out = "exists", &history.Value{ID: id, Absent: !exists}
+	case o.Func != "final" || kind == "table": // a topic list covers only topics
 		return read, false
 	case kind == "meid":
-		owner, there := o.Out.Owners[name]
-		read.Func, read.Out = "owner", &history.Value{Owner: owner, Absent: !there}
+		owner, exists := o.Out.Owners[name]
+		read.Func, read.Out = "owner", &history.Value{Owner: owner, Absent: !exists}
 	default:
-		cost, there := o.Out.Links[name]
-		read.Func, read.Out = "cost", &history.Value{Cost: cost, Absent: !there}
+		cost, exists := o.Out.Links[name]
+		read.Func, read.Out = "cost", &history.Value{Cost: cost, Absent: !exists}
 	}
 	return read, true
 }
 
-// unknownID is the id of a topic whose making was never answered.
+// unknownID stands for the id of a topic whose creation returned no id.
 const unknownID = math.MaxUint64
 
-// state is a register: a topic with its id, a link with its cost, an MEID with
-// its owner, or the route table with its number.
+// state is the state of one register: a topic's id, a link's cost, an MEID's owner or the route table's number.
 type state struct {
-	There bool
-	ID    uint64
-	Cost  int32
-	Owner string
-	Table uint64
-	// Open is a state of which nothing is known, AnyCost a link of unknown cost.
-	Open, AnyCost bool
+	Exists bool
+	ID     uint64
+	Cost   int32
+	Owner  string
+	Table  uint64
+	// Unknown means that nothing is known about the register. AnyCost means that a link exists with an unknown cost.
+	Unknown, AnyCost bool
 }
 
-// model is a register that begins as the window does.
+// model returns the register model with the window's initial state.
 func (w window) model() porcupine.Model {
 	m := register
-	m.Init = func() any { return state{Open: w.open} }
+	m.Init = func() any { return state{Unknown: w.unknownStart} }
 	return m
 }
 
@@ -204,33 +201,33 @@ var register = porcupine.Model{
 	DescribeState: func(s any) string { return fmt.Sprintf("%+v", s) },
 }
 
-// step is the register's sequential meaning. An operation of unknown outcome
-// may do what it asks for or be refused, whichever the state says.
+// step is the sequential specification of a register. An operation with an unknown outcome is always legal: it takes
+// effect or is refused, depending on the state.
 func step(s state, in input, out output) (bool, state) {
 	known := out.Outcome == history.OK
-	if s.Open {
-		return true, found(in, out.Value, known)
+	if s.Unknown {
+		return true, inferState(in, out.Value, known)
 	}
 	switch in.Func {
 	case "create":
-		return s.make(known, out.Value, state{There: true, ID: newID(known, out.Value.ID)})
+		return s.create(known, out.Value, state{Exists: true, ID: newID(known, out.Value.ID)})
 	case "link":
-		return s.make(known, out.Value, state{There: true, Cost: in.Value.Cost})
+		return s.create(known, out.Value, state{Exists: true, Cost: in.Value.Cost})
 	case "relink":
-		return !out.Value.Refused, state{There: true, Cost: in.Value.Cost}
+		return !out.Value.Refused, state{Exists: true, Cost: in.Value.Cost}
 	case "destroy", "unlink":
-		return !known || s.There != out.Value.Refused, state{}
+		return !known || s.Exists != out.Value.Refused, state{}
 	case "exists":
 		if !known {
 			return true, s
 		}
-		return s.seen(out.Value)
+		return s.readTopic(out.Value)
 	case "own":
-		return true, state{There: true, Owner: in.Value.Owner}
+		return true, state{Exists: true, Owner: in.Value.Owner}
 	case "disown":
 		return true, state{}
 	case "owner":
-		return !known || s.There != out.Value.Absent && s.Owner == out.Value.Owner, s
+		return !known || s.Exists != out.Value.Absent && s.Owner == out.Value.Owner, s
 	case "load":
 		return true, state{Table: in.Value.Table}
 	case "swap":
@@ -239,51 +236,49 @@ func step(s state, in input, out output) (bool, state) {
 		return !known || s.Table == out.Value.Table, s
 	case "cost":
 		if known && s.AnyCost && !out.Value.Absent {
-			return true, state{There: true, Cost: out.Value.Cost}
+			return true, state{Exists: true, Cost: out.Value.Cost}
 		}
-		return !known || s.There != out.Value.Absent && (!s.There || s.Cost == out.Value.Cost), s
+		return !known || s.Exists != out.Value.Absent && (!s.Exists || s.Cost == out.Value.Cost), s
 	}
 	return false, s
 }
 
-// found is the state after an operation on a register of which nothing was known: it
-// was such that the operation ended as it did. An open operation did what it asks for;
-// one that did not can have its place at the end.
-func found(in input, out cell, known bool) state {
+// inferState returns the state after an operation on a register whose state was unknown. A pending write is assumed to
+// take effect. If it did not, porcupine can order it last.
+func inferState(in input, out registerValue, known bool) state {
 	switch in.Func {
 	case "create":
 		if out.Refused {
-			return state{There: true, ID: unknownID}
+			return state{Exists: true, ID: unknownID}
 		}
-		return state{There: true, ID: newID(known, out.ID)}
+		return state{Exists: true, ID: newID(known, out.ID)}
 	case "link":
 		if out.Refused {
-			return state{There: true, AnyCost: true}
+			return state{Exists: true, AnyCost: true}
 		}
-		return state{There: true, Cost: in.Value.Cost}
+		return state{Exists: true, Cost: in.Value.Cost}
 	case "relink":
-		return state{There: true, Cost: in.Value.Cost}
+		return state{Exists: true, Cost: in.Value.Cost}
 	case "own":
-		return state{There: true, Owner: in.Value.Owner}
+		return state{Exists: true, Owner: in.Value.Owner}
 	case "load", "swap":
 		return state{Table: in.Value.Table}
 	case "destroy", "unlink", "disown":
 		return state{}
 	}
 	if !known {
-		return state{Open: true}
+		return state{Unknown: true}
 	}
 	switch in.Func {
 	case "routes":
 		return state{Table: out.Table}
 	default: // exists, owner, cost
-		return state{There: !out.Absent, ID: out.ID, Cost: out.Cost, Owner: out.Owner}
+		return state{Exists: !out.Absent, ID: out.ID, Cost: out.Cost, Owner: out.Owner}
 	}
 }
 
-// swap is a change of one very table. One of unknown outcome may come too late
-// for that.
-func (s state) swap(known bool, in cell) (bool, state) {
+// swap replaces the table only if the current one is in.Was. A swap with an unknown outcome may have been refused.
+func (s state) swap(known bool, in registerValue) (bool, state) {
 	if s.Table == in.Was {
 		return true, state{Table: in.Table}
 	}
@@ -297,22 +292,22 @@ func newID(known bool, id uint64) uint64 {
 	return unknownID
 }
 
-// make is create or link: refused exactly where the record is there.
-func (s state) make(known bool, out cell, made state) (bool, state) {
-	after := made
-	if s.There {
+// create applies a create or link operation, which must be refused if and only if the record exists.
+func (s state) create(known bool, out registerValue, created state) (bool, state) {
+	after := created
+	if s.Exists {
 		after = s
 	}
-	return !known || s.There == out.Refused, after
+	return !known || s.Exists == out.Refused, after
 }
 
-// seen is a read of a topic; it tells the id of one made without an answer.
-func (s state) seen(out cell) (bool, state) {
-	if !s.There || out.Absent {
-		return s.There != out.Absent, s
+// readTopic applies a read of a topic. If the topic's id was unknown, the read determines it.
+func (s state) readTopic(out registerValue) (bool, state) {
+	if !s.Exists || out.Absent {
+		return s.Exists != out.Absent, s
 	}
 	if s.ID == unknownID {
-		return true, state{There: true, ID: out.ID}
+		return true, state{Exists: true, ID: out.ID}
 	}
 	return s.ID == out.ID, s
 }

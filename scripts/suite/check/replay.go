@@ -11,57 +11,59 @@ import (
 	"floe/scripts/suite/replay"
 )
 
-// Replayed is what carrying a committed log out with the model came to.
+// Replayed is the result of Replay.
 type Replayed struct {
-	// Log is the verdict on C1 and C11, Stale that on C3.
+	// Log is the verdict on the committed log, and Stale the verdict on stale reads.
 	Log, Stale Verdict
 	// Lost counts acknowledged changes that are not in the log.
 	Lost int
-	// Configurations are the changes of voters.
+	// Configurations lists the voter changes in the log.
 	Configurations []Configuration
 }
 
-// Replay carries the committed log out with the independent model. What was
-// acknowledged is in it, what was read at the end is what it comes to, and each
-// read of a node's own copy is the state at exactly the index it names, which
-// never falls within a session: on a connection, while the node stays a member.
+// Replay applies the committed log to the independent model. The log must contain every acknowledged change, and its
+// final state must match the final reads (C1, C11). Each stale read must return the state at exactly the index that it
+// reports, and that index must not decrease on one connection unless the node lost its data (C3).
 func Replay(ops []history.Op, faults []Fault, log *replay.Log) Replayed {
-	covers := log.String() // before the model goes on from its base
+	coverage := log.String() // computed first, because the replay modifies log.Base
 	r := &replayer{log: log, model: model.New(),
 		verdict: newVerdict("C1, C11 the committed log, carried out by another program, gives what was acknowledged and read"),
 		stale:   newVerdict("C3 stale reads: the state at exactly the index told, which never falls in a session"),
-		tables:  map[uint64]string{}, wanted: map[uint64][]history.Op{}}
+		tables:  map[uint64]string{}, unchecked: map[uint64][]history.Op{}}
 	if log.Base != nil {
 		r.model, r.base, r.serial = log.Base, log.Base.Index, log.Base.Serial
 	}
-	r.sessions(ops, faults)
+	r.checkSessions(ops, faults)
 	for _, text := range log.Differ {
-		r.verdict.breach("%s", text)
+		r.verdict.addViolation("%s", text)
 	}
 	if err := r.run(); err != nil {
-		r.verdict.breach("the log can't be carried out: %v", err)
+		r.verdict.addViolation("cannot replay the log: %v", err)
 	} else {
-		r.acknowledged(ops)
-		r.finals(ops)
+		r.checkAcknowledged(ops)
+		r.checkFinalReads(ops)
 	}
-	r.verdict.looked(r.entries, "%d entries and %d acknowledged changes, %s; %d compared between nodes", r.entries, r.changes, covers, log.Compared)
+	r.verdict.summarize(r.entries, "%d entries and %d acknowledged changes, %s; %d compared between nodes",
+		r.entries, r.changes, coverage, log.Compared)
 	if r.base > 0 {
-		r.verdict.Checked += fmt.Sprintf("; not judged, since no node has the log before it any more: %d entries, %d acknowledged changes", r.base, r.skipped)
+		r.verdict.Checked += fmt.Sprintf("; skipped because the log was compacted: %d entries, %d acknowledged changes",
+			r.base, r.skipped)
 	}
-	old, strange := 0, 0
-	for index, list := range r.wanted {
+	old, unknown := 0, 0
+	for index, list := range r.unchecked {
 		if index < r.base {
 			old += len(list)
 		} else {
-			strange += len(list)
+			unknown += len(list)
 		}
 	}
-	r.stale.looked(r.reads-old-strange, "%d reads in %d sessions, %d held against the log", r.reads, r.count, r.reads-old-strange)
+	r.stale.summarize(r.reads-old-unknown, "%d reads in %d sessions, %d compared with the log",
+		r.reads, r.sessions, r.reads-old-unknown)
 	if old > 0 {
-		r.stale.Checked += fmt.Sprintf("; not judged, since no node has the log before index %d any more: %d reads", r.base, old)
+		r.stale.Checked += fmt.Sprintf("; skipped because the log was compacted up to index %d: %d reads", r.base, old)
 	}
-	if strange > 0 {
-		r.stale.breach("%d reads name an index that the log does not have", strange)
+	if unknown > 0 {
+		r.stale.addViolation("%d reads report an index that is not in the log", unknown)
 	}
 	return Replayed{*r.verdict, *r.stale, r.lost, r.configurations}
 }
@@ -70,20 +72,20 @@ type replayer struct {
 	log            *replay.Log
 	model          *model.Model
 	verdict, stale *Verdict
-	// base and serial are the index and the last number given of the state that the
-	// log goes on from, 0 where it begins at the beginning.
-	base, serial   uint64
-	entries        int
-	reads, count   int
-	changes, lost  int
-	skipped        int                     // changes before the base
-	wanted         map[uint64][]history.Op // stale reads by index
-	tables         map[uint64]string       // versions of the routes to what they hold
-	configurations []Configuration
+	// base and serial are the index and the last assigned id of the snapshot that the log starts from, or 0 if the log
+	// is complete.
+	base, serial    uint64
+	entries         int
+	reads, sessions int
+	changes, lost   int
+	skipped         int                     // acknowledged changes that precede base
+	unchecked       map[uint64][]history.Op // stale reads not yet checked, by index
+	tables          map[uint64]string       // hash of the routes at each version
+	configurations  []Configuration
 }
 
-// sessions checks that the index never falls on a connection.
-func (r *replayer) sessions(ops []history.Op, faults []Fault) {
+// checkSessions checks that the index of stale reads never decreases on one connection.
+func (r *replayer) checkSessions(ops []history.Op, faults []Fault) {
 	type session struct {
 		process string
 		number  uint64
@@ -94,35 +96,36 @@ func (r *replayer) sessions(ops []history.Op, faults []Fault) {
 			continue
 		}
 		r.reads++
-		r.wanted[o.Out.Index] = append(r.wanted[o.Out.Index], o)
+		r.unchecked[o.Out.Index] = append(r.unchecked[o.Out.Index], o)
 		s := session{o.Process, o.Out.Session}
 		if s.number == 0 {
 			continue
 		}
 		before, known := newest[s]
-		if known && o.Out.Index < before.Out.Index && !wentAway(o.Node, o.End, faults) {
-			r.stale.breach("%s at %s: index %d in op %d, and %d in op %d before", o.Process, o.Node, o.Out.Index, o.ID, before.Out.Index, before.ID)
+		if known && o.Out.Index < before.Out.Index && !mayHaveLostData(o.Node, o.End, faults) {
+			r.stale.addViolation("%s at %s: index decreased to %d in op %d from %d in op %d",
+				o.Process, o.Node, o.Out.Index, o.ID, before.Out.Index, before.ID)
 		}
 		newest[s] = o
 	}
-	r.count = len(newest)
+	r.sessions = len(newest)
 }
 
-// wentAway tells whether a node went away before a moment: one that enters anew,
-// which may be long after its fault, begins with nothing.
-func wentAway(node string, before int64, faults []Fault) bool {
+// mayHaveLostData reports whether a fault that can erase the node's data started before the given time. The fault's end
+// is ignored, because the node may rejoin empty long afterwards.
+func mayHaveLostData(node string, before int64, faults []Fault) bool {
 	return slices.ContainsFunc(faults, func(f Fault) bool {
 		return f.losesData() && slices.Contains(f.Nodes, node) && f.Start < before
 	})
 }
 
-// run carries the log out.
+// run applies the log to the model.
 func (r *replayer) run() error {
-	r.note()
+	r.checkCurrentIndex()
 	for _, e := range r.log.Entries {
 		switch {
 		case e.Index > r.log.Applied:
-			return nil // perhaps never committed
+			return nil // later entries may be uncommitted
 		case e.Voters != nil:
 			slices.Sort(e.Voters)
 			r.configurations = append(r.configurations, Configuration{e.Index, e.Voters})
@@ -139,35 +142,37 @@ func (r *replayer) run() error {
 		if e.Index > r.model.Index {
 			r.model.Index = e.Index
 		}
-		if r.entries++; e.Index == r.model.Index {
-			r.note()
+		r.entries++
+		if e.Index == r.model.Index {
+			r.checkCurrentIndex()
 		}
 	}
 	if len(r.log.Entries) == 0 || r.model.Index < r.log.Applied {
-		return errors.New("it ends before the index that nodes applied")
+		return errors.New("the log ends before the applied index")
 	}
 	return nil
 }
 
-// note judges the stale reads at the model's index and remembers what may be
-// asked for later.
-func (r *replayer) note() {
+// checkCurrentIndex checks the stale reads at the model's index, and saves the hash of the current routes.
+func (r *replayer) checkCurrentIndex() {
 	m := r.model
 	if _, known := r.tables[m.Version]; !known {
 		r.tables[m.Version] = r.routes()
 	}
-	for _, o := range r.wanted[m.Index] {
-		is := r.tables[m.Version]
+	for _, o := range r.unchecked[m.Index] {
+		want := r.tables[m.Version]
 		if o.Key == "topics" {
-			is = SumTopics(m.Topics)
+			want = SumTopics(m.Topics)
 		} else if o.Out.Version != m.Version {
-			r.stale.breach("%s at %s, op %d, says that at index %d the routes were at version %d; they were at %d", o.Func, o.Node, o.ID, m.Index, o.Out.Version, m.Version)
+			r.stale.addViolation("%s at %s, op %d, at index %d: routes version is %d, want %d",
+				o.Func, o.Node, o.ID, m.Index, o.Out.Version, m.Version)
 		}
-		if is != o.Out.Text {
-			r.stale.breach("%s of %s at %s, op %d, is not the state at index %d", o.Func, o.Key, o.Node, o.ID, m.Index)
+		if want != o.Out.Text {
+			r.stale.addViolation("%s of %s at %s, op %d, does not match the state at index %d",
+				o.Func, o.Key, o.Node, o.ID, m.Index)
 		}
 	}
-	delete(r.wanted, m.Index)
+	delete(r.unchecked, m.Index)
 }
 
 func (r *replayer) routes() string {
@@ -176,73 +181,78 @@ func (r *replayer) routes() string {
 	return Sum(lines, r.model.Owners)
 }
 
-// acknowledged looks for what clients were told in what the log did. What was done
-// before the log's base can't be looked up.
-func (r *replayer) acknowledged(ops []history.Op) {
+// checkAcknowledged checks that the log explains each acknowledged result. It skips changes that precede the base.
+func (r *replayer) checkAcknowledged(ops []history.Op) {
 	for _, o := range ops {
 		if o.Outcome != history.OK || o.Out.Refused {
 			continue
 		}
 		switch o.Func {
 		case "create":
-			if o.Out.ID != 0 && r.covers(o.Out.ID > r.serial) && !r.model.Made(o.Key, o.Out.ID) {
+			if o.Out.ID == 0 {
+				continue
+			}
+			r.countChange(o.Out.ID > r.serial)
+			if o.Out.ID > r.serial && !r.model.Made(o.Key, o.Out.ID) {
 				r.lost++
-				r.verdict.breach("topic %s with id %d was acknowledged in op %d, and the log never makes it", o.Key, o.Out.ID, o.ID)
+				r.verdict.addViolation("topic %s with id %d was acknowledged in op %d, but the log never creates it",
+					o.Key, o.Out.ID, o.ID)
 			}
 		case "load", "swap", "own", "disown":
-			if _, known := r.tables[o.Out.Version]; r.covers(o.Out.Version >= r.base) && !known {
+			r.countChange(o.Out.Version >= r.base)
+			if _, known := r.tables[o.Out.Version]; o.Out.Version >= r.base && !known {
 				r.lost++
-				r.verdict.breach("%s of op %d was acknowledged at version %d, which the log does not have", o.Func, o.ID, o.Out.Version)
+				r.verdict.addViolation("%s of op %d was acknowledged at version %d, which is not in the log",
+					o.Func, o.ID, o.Out.Version)
 			}
 		case "routes":
 			if text, known := r.tables[o.Out.Version]; o.Out.Version >= r.base && (!known || text != o.Out.Text) {
-				r.verdict.breach("op %d read routes at version %d that are not those of the log", o.ID, o.Out.Version)
+				r.verdict.addViolation("op %d read routes at version %d that differ from the log", o.ID, o.Out.Version)
 			}
 		}
 	}
 }
 
-// covers counts a change, and says whether it came after the log's base.
-func (r *replayer) covers(after bool) bool {
+// countChange counts a change as checked if it came after the log's base, and as skipped otherwise.
+func (r *replayer) countChange(after bool) {
 	if after {
 		r.changes++
 	} else {
 		r.skipped++
 	}
-	return after
 }
 
-// finals compares the end with the last reads.
-func (r *replayer) finals(ops []history.Op) {
+// checkFinalReads compares the final reads with the model's final state.
+func (r *replayer) checkFinalReads(ops []history.Op) {
 	m := r.model
 	for _, o := range ops {
 		if o.Func != "final" || o.Outcome != history.OK {
 			continue
 		}
 		if !maps.Equal(o.Out.Topics, m.Topics) {
-			r.verdict.breach("topics at %s are not those of the log: %s", o.Node, differ(o.Out.Topics, m.Topics))
+			r.verdict.addViolation("topics at %s differ from the log: %s", o.Node, describeDiff(o.Out.Topics, m.Topics))
 		}
 		if !maps.Equal(o.Out.Links, m.Links) {
-			r.verdict.breach("links at %s are not those of the log: %s", o.Node, differ(o.Out.Links, m.Links))
+			r.verdict.addViolation("links at %s differ from the log: %s", o.Node, describeDiff(o.Out.Links, m.Links))
 		}
 		if o.Out.Text != r.routes() {
-			r.verdict.breach("routes or MEIDs at %s are not those of the log", o.Node)
+			r.verdict.addViolation("routes or MEIDs at %s differ from the log", o.Node)
 		}
 	}
 }
 
-// differ says what is in one map and not in the other, at most three of each.
-func differ[V comparable](read, log map[string]V) string {
-	var only []string
-	for _, k := range sorted(read) {
-		if v, there := log[k]; !there || v != read[k] {
-			only = append(only, fmt.Sprintf("%s %v was read", k, read[k]))
+// describeDiff lists up to six differences between the map that was read and the expected one.
+func describeDiff[V comparable](read, log map[string]V) string {
+	var diffs []string
+	for _, k := range sortedKeys(read) {
+		if v, exists := log[k]; !exists || v != read[k] {
+			diffs = append(diffs, fmt.Sprintf("%s %v was read", k, read[k]))
 		}
 	}
-	for _, k := range sorted(log) {
-		if _, there := read[k]; !there {
-			only = append(only, fmt.Sprintf("%s %v was not", k, log[k]))
+	for _, k := range sortedKeys(log) {
+		if _, exists := read[k]; !exists {
+			diffs = append(diffs, fmt.Sprintf("%s %v is missing", k, log[k]))
 		}
 	}
-	return fmt.Sprint(only[:min(6, len(only))])
+	return fmt.Sprint(diffs[:min(6, len(diffs))])
 }

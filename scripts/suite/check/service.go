@@ -7,27 +7,26 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Service is how operations of one class were served.
+// Service holds the availability and latency of one class of operations.
 type Service struct {
 	Class string `json:"class"`
-	// Availability is the share of one-second windows with an answer among those in
-	// which one was asked for. A refusal for what is there already is an answer.
+	// Availability is the fraction of the seconds with a request that also had a successful response. A refusal because
+	// of the current state counts as successful.
 	Availability float64 `json:"availability"`
-	// Before, During and After are about those begun before the first fault, after the
-	// last, and in between.
+	// Before, During and After cover requests that started before the first fault, during the faults, and after them.
 	Before Latency `json:"before"`
 	During Latency `json:"during"`
 	After  Latency `json:"after"`
 }
 
-// Latency is how long answers took.
+// Latency summarizes response times.
 type Latency struct {
 	Count int           `json:"count"`
 	P50   time.Duration `json:"p50_ns"`
 	P99   time.Duration `json:"p99_ns"`
 }
 
-// classes are those that operations are put into.
+// classes groups operations for the report.
 var classes = []struct {
 	name      string
 	functions []string
@@ -41,7 +40,7 @@ var classes = []struct {
 	{"proxies asked for over Ice", []string{"proxy"}},
 }
 
-// Services works out how each class that was asked for was served.
+// Services computes the availability and latency of each class that occurs in the history.
 func Services(ops []history.Op, faults []Fault, calm Span) []Service {
 	first := history.Never
 	for _, f := range faults {
@@ -49,13 +48,13 @@ func Services(ops []history.Op, faults []Fault, calm Span) []Service {
 	}
 	var out []Service
 	for _, c := range classes {
-		asked, served := map[int64]bool{}, map[int64]bool{}
+		requested, served := map[int64]bool{}, map[int64]bool{}
 		var times [3][]time.Duration // before, during, after
 		for _, o := range ops {
 			if !slices.Contains(c.functions, o.Func) {
 				continue
 			}
-			asked[o.Start/int64(time.Second)] = true
+			requested[o.Start/int64(time.Second)] = true
 			if o.Outcome != history.OK {
 				continue
 			}
@@ -68,8 +67,9 @@ func Services(ops []history.Op, faults []Fault, calm Span) []Service {
 			}
 			times[phase] = append(times[phase], time.Duration(o.End-o.Start))
 		}
-		if len(asked) > 0 {
-			out = append(out, Service{c.name, share(asked, served), latency(times[0]), latency(times[1]), latency(times[2])})
+		if len(requested) > 0 {
+			out = append(out, Service{c.name, servedFraction(requested, served),
+				latency(times[0]), latency(times[1]), latency(times[2])})
 		}
 	}
 	return out
@@ -80,13 +80,13 @@ func latency(all []time.Duration) Latency {
 	return Latency{len(all), percentile(all, 50), percentile(all, 99)}
 }
 
-// share is how many of the seconds asked for are among those served.
-func share(asked, served map[int64]bool) float64 {
+// servedFraction returns the fraction of the requested seconds that are also in served.
+func servedFraction(requested, served map[int64]bool) float64 {
 	both := 0
-	for second := range asked {
+	for second := range requested {
 		if served[second] {
 			both++
 		}
 	}
-	return float64(both) / float64(max(1, len(asked)))
+	return float64(both) / float64(max(1, len(requested)))
 }

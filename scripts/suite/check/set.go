@@ -4,19 +4,18 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// SetResult is what the set checker counted.
+// SetResult is the verdict of Set, with its counts.
 type SetResult struct {
 	Verdict
-	// Lost counts acknowledged changes that are gone.
+	// Lost counts acknowledged changes that are missing from a final read.
 	Lost int
 	// Recovered counts changes of unknown outcome that took effect.
 	Recovered int
 }
 
-// Set checks C1 on records that are made once and removed at most once: what
-// was acknowledged is in every final read, what was acknowledged as removed is
-// in none, and what failed never took effect. Without a final read the
-// promise counts as broken.
+// Set checks durability (C1) for topics and links that are created once and removed at most once. An acknowledged
+// record must be in every final read, a removed record must be in none, and a failed change must have no effect. A
+// history without a final read is a violation.
 func Set(ops []history.Op) SetResult {
 	c := setChecker{SetResult: SetResult{Verdict: *newVerdict("C1 no acknowledged change is lost, no removed record comes back")}}
 	c.topics, c.links = records(ops)
@@ -24,14 +23,15 @@ func Set(ops []history.Op) SetResult {
 	finals := 0
 	for _, o := range ops {
 		if o.Func == "final" && o.Outcome == history.OK {
-			c.final(o)
+			c.checkFinalRead(o)
 			finals++
 		}
 	}
 	if finals == 0 {
-		c.breach("there was no final read to check")
+		c.addViolation("the history has no final read")
 	}
-	c.looked(min(finals, len(c.topics)+len(c.links)), "%d topics and %d links in %d final reads", len(c.topics), len(c.links), finals)
+	c.summarize(min(finals, len(c.topics)+len(c.links)), "%d topics and %d links in %d final reads",
+		len(c.topics), len(c.links), finals)
 	return c.SetResult
 }
 
@@ -41,85 +41,85 @@ type setChecker struct {
 	lost          map[string]bool
 }
 
-// Ended is a change that was asked for, and when its client knew.
+// Ended is the outcome of a change and the time at which its client got a response or gave up.
 type Ended struct {
 	At      int64
 	Outcome history.Type
 }
 
-// Outcomes lists the changes that were asked for and ended, but for those that
-// were refused because of the state; those that never ended are counted.
-func Outcomes(ops []history.Op) (ended []Ended, never int) {
+// Outcomes lists the completed changes, except those refused because of the current state. It also counts the changes
+// that never completed.
+func Outcomes(ops []history.Op) (ended []Ended, pending int) {
 	for _, o := range ops {
 		switch {
 		case !isChange(o) && !isMembership(o), o.Out.Refused:
 		case o.Ended == history.Never:
-			never++
+			pending++
 		default:
 			ended = append(ended, Ended{o.Ended, o.Outcome})
 		}
 	}
-	return ended, never
+	return ended, pending
 }
 
-// Changes counts the changes that were asked for, and those acknowledged.
-func Changes(ops []history.Op) (asked, acknowledged int) {
+// Changes counts the requested and the acknowledged changes.
+func Changes(ops []history.Op) (requested, acknowledged int) {
 	for _, o := range ops {
 		if isChange(o) || isMembership(o) {
-			asked++
-			if effect(o) == certain {
+			requested++
+			if effect(o) == applied {
 				acknowledged++
 			}
 		}
 	}
-	return asked, acknowledged
+	return requested, acknowledged
 }
 
-// final compares one final read with what has to be there.
-func (c *setChecker) final(o history.Op) {
-	for _, name := range sorted(c.topics) {
-		_, there := o.Out.Topics[name]
-		c.judge(o.Node, "topic "+name, *c.topics[name], there)
+// checkFinalRead compares one final read with the expected records.
+func (c *setChecker) checkFinalRead(o history.Op) {
+	for _, name := range sortedKeys(c.topics) {
+		_, exists := o.Out.Topics[name]
+		c.checkRecord(o.Node, "topic "+name, *c.topics[name], exists)
 	}
-	for _, key := range sorted(c.links) {
-		r := c.links[key].within(c.topics, key)
-		cost, there := o.Out.Links[key]
-		c.judge(o.Node, "link "+key, r, there)
-		if there && r.must() && !r.again && cost != r.cost {
-			c.breach("%s: link %s has cost %d, acknowledged was %d", o.Node, key, cost, r.cost)
+	for _, key := range sortedKeys(c.links) {
+		r := c.links[key].withTopics(c.topics, key)
+		cost, exists := o.Out.Links[key]
+		c.checkRecord(o.Node, "link "+key, r, exists)
+		if exists && r.mustExist() && !r.rewritten && cost != r.cost {
+			c.addViolation("%s: link %s has cost %d, want the acknowledged cost %d", o.Node, key, cost, r.cost)
 		}
 	}
-	c.strangers(o)
+	c.checkUnexpected(o)
 }
 
-func (c *setChecker) judge(node, what string, r record, there bool) {
+func (c *setChecker) checkRecord(node, name string, r record, exists bool) {
 	switch {
-	case r.again:
-	case there && r.made == never:
-		c.breach("%s: %s is there, but its making failed", node, what)
-	case there && r.gone():
-		c.breach("%s: %s is back, though its removal was acknowledged", node, what)
-	case !there && r.must():
-		c.breach("%s: %s was acknowledged and is lost", node, what)
-		if !c.lost[what] {
-			c.lost[what] = true
+	case r.rewritten:
+	case exists && r.created == notApplied:
+		c.addViolation("%s: %s exists, but its creation failed", node, name)
+	case exists && r.mustBeAbsent():
+		c.addViolation("%s: %s exists, but its removal was acknowledged", node, name)
+	case !exists && r.mustExist():
+		c.addViolation("%s: %s is missing, but its creation was acknowledged", node, name)
+		if !c.lost[name] {
+			c.lost[name] = true
 			c.Lost++
 		}
-	case there && r.made == maybe:
+	case exists && r.created == maybeApplied:
 		c.Recovered++
 	}
 }
 
-// strangers are records that nobody asked for.
-func (c *setChecker) strangers(o history.Op) {
-	for _, name := range sorted(o.Out.Topics) {
+// checkUnexpected reports the topics and links that no client created.
+func (c *setChecker) checkUnexpected(o history.Op) {
+	for _, name := range sortedKeys(o.Out.Topics) {
 		if c.topics[name] == nil {
-			c.breach("%s: topic %s is there, and nobody created it", o.Node, name)
+			c.addViolation("%s: topic %s exists, but no client created it", o.Node, name)
 		}
 	}
-	for _, key := range sorted(o.Out.Links) {
+	for _, key := range sortedKeys(o.Out.Links) {
 		if c.links[key] == nil && !isBulk(key) {
-			c.breach("%s: link %s is there, and nobody made it", o.Node, key)
+			c.addViolation("%s: link %s exists, but no client created it", o.Node, key)
 		}
 	}
 }

@@ -5,62 +5,59 @@ import (
 	"strings"
 )
 
-// Verdict is what a checker found about one promise: kept, broken, or neither where
-// there was nothing to look at.
+// Verdict is the result of checking one guarantee: kept, broken or not tested.
 type Verdict struct {
-	// Promise is the number and name: "C1 nothing acknowledged is lost".
-	Promise string `json:"promise"`
-	// Word is the verdict in words: one of those below.
+	// Guarantee is a code followed by a description, such as "E1 no event reaches a subscriber twice".
+	Guarantee string `json:"promise"`
+	// Word is Kept, Broken or NotTested.
 	Word Word `json:"verdict"`
-	// Checked says how much was looked at.
+	// Checked summarizes the data that the checker examined.
 	Checked string `json:"checked"`
-	// Violations are the cases found, at most 20 of them in full.
+	// Violations describes the first 20 violations.
 	Violations []string `json:"violations,omitempty"`
 	// Total counts all violations.
 	Total int `json:"total"`
 }
 
-// Word is one of three verdicts.
+// Word is the outcome of a check.
 type Word string
 
-// The verdicts.
+// The outcomes of a check.
 const (
 	Kept      Word = "kept"
 	Broken    Word = "broken"
-	NotTested Word = "not tested" // the run had no case of it
+	NotTested Word = "not tested" // the run did not exercise the guarantee
 )
 
-// listed is how many violations a verdict spells out.
-const listed = 20
+// maxViolations limits the number of violations that a verdict describes.
+const maxViolations = 20
 
-// newVerdict begins a verdict, for which nothing has been looked at yet.
-func newVerdict(promise string) *Verdict { return &Verdict{Promise: promise, Word: NotTested} }
+func newVerdict(guarantee string) *Verdict { return &Verdict{Guarantee: guarantee, Word: NotTested} }
 
-// looked says how much was looked at. The promise was tested where cases is not 0, and
-// is kept unless something speaks against it.
-func (v *Verdict) looked(cases int, format string, args ...any) {
+// summarize sets Checked. If at least one case was checked and no violation was found, it marks the verdict as kept.
+func (v *Verdict) summarize(cases int, format string, args ...any) {
 	v.Checked = fmt.Sprintf(format, args...)
 	if cases > 0 && v.Word != Broken {
 		v.Word = Kept
 	}
 }
 
-// breach adds a violation.
-func (v *Verdict) breach(format string, args ...any) {
+// addViolation records a violation and marks the verdict as broken.
+func (v *Verdict) addViolation(format string, args ...any) {
 	v.Word = Broken
 	v.Total++
-	if len(v.Violations) < listed {
+	if len(v.Violations) < maxViolations {
 		v.Violations = append(v.Violations, fmt.Sprintf(format, args...))
 	}
 }
 
-// String is the verdict in one line and a line for each violation.
+// String returns a summary line, followed by one line per violation.
 func (v Verdict) String() string {
 	word := string(v.Word)
 	if v.Word == Broken {
 		word = "BROKEN"
 	}
-	lines := []string{fmt.Sprintf("%-10s  %s (%s)", word, v.Promise, v.Checked)}
+	lines := []string{fmt.Sprintf("%-10s  %s (%s)", word, v.Guarantee, v.Checked)}
 	for _, text := range v.Violations {
 		lines = append(lines, "            "+text)
 	}

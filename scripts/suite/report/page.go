@@ -1,8 +1,12 @@
+// Package report writes the results of a failure run as report.json and a self-contained report.html.
+// Start with [Page].
 package report
 
 import (
+	_ "embed"
 	"encoding/json"
 	"fmt"
+	"html/template"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,7 +19,7 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// Page is all that a report says.
+// Page is the content of a report.
 type Page struct {
 	Command    string            `json:"command"`
 	Commit     string            `json:"commit"`
@@ -28,8 +32,8 @@ type Page struct {
 	Schedule   []schedule.Step   `json:"schedule"`
 	Faults     []check.Fault     `json:"faults"`
 
-	// Operations are changes asked for (events, where only those were sent),
-	// Acknowledged those that succeeded, Lost those of them that are gone.
+	// Operations counts the requested changes, or the published events if the run made no changes. Acknowledged counts
+	// those that succeeded, and Lost those that succeeded but are missing.
 	Operations    int                `json:"operations"`
 	Acknowledged  int                `json:"acknowledged"`
 	Lost          int                `json:"lost"`
@@ -42,7 +46,7 @@ type Page struct {
 	Converged     *check.Converged   `json:"converged,omitempty"`
 	Events        *check.EventResult `json:"events,omitempty"`
 	Timeline      Timeline           `json:"timeline"`
-	// Pictures are pages of histories that no order explains.
+	// Pictures lists the file names of the visualizations of non-linearizable histories.
 	Pictures []string `json:"pictures,omitempty"`
 }
 
@@ -84,34 +88,34 @@ func (c *Outcome) add(o history.Op) {
 	}
 }
 
-// Broken says whether any promise was.
-func (p *Page) Broken() bool { return len(p.with(check.Broken)) > 0 }
+// Broken reports whether any guarantee was broken.
+func (p *Page) Broken() bool { return len(p.verdictsWith(check.Broken)) > 0 }
 
-// with returns the verdicts of that word.
-func (p *Page) with(w check.Word) []check.Verdict {
+// verdictsWith returns the verdicts whose outcome is w.
+func (p *Page) verdictsWith(w check.Word) []check.Verdict {
 	return slices.DeleteFunc(slices.Clone(p.Verdicts), func(v check.Verdict) bool { return v.Word != w })
 }
 
-// Headline says how it ended.
+// Headline summarizes the result of the run.
 func (p *Page) Headline() string {
 	untested := ""
-	if n := len(p.with(check.NotTested)); n > 0 {
-		untested = fmt.Sprintf(", %d verdicts are missing: the run had no case", n)
+	if n := len(p.verdictsWith(check.NotTested)); n > 0 {
+		untested = fmt.Sprintf(", %d not tested", n)
 	}
 	if p.Broken() {
-		return "a promise was broken" + untested
+		return "a guarantee was broken" + untested
 	}
 	if untested != "" {
-		return "every promise that was put to the test was kept" + untested
+		return "every tested guarantee was kept" + untested
 	}
-	return "every promise was kept"
+	return "every guarantee was kept"
 }
 
-// Untested says in one line what the run had no case of, empty where that is nothing.
+// Untested returns a line that lists the guarantees that the run did not exercise, or "" if there are none.
 func (p *Page) Untested() string {
 	var names []string
-	for _, v := range p.with(check.NotTested) {
-		names = append(names, v.Promise)
+	for _, v := range p.verdictsWith(check.NotTested) {
+		names = append(names, v.Guarantee)
 	}
 	if len(names) == 0 {
 		return ""
@@ -119,12 +123,12 @@ func (p *Page) Untested() string {
 	return fmt.Sprintf("not tested: %s\n", strings.Join(names, "; "))
 }
 
-// LastLine is the sum of a run in one line.
+// LastLine returns the run's operation counts as one line.
 func (p *Page) LastLine() string {
 	return fmt.Sprintf("%d operations, %d acknowledged, %d lost", p.Operations, p.Acknowledged, p.Lost)
 }
 
-// Text is the verdicts for a terminal.
+// Text formats the verdicts for a terminal.
 func (p *Page) Text() string {
 	var b strings.Builder
 	for _, v := range p.Verdicts {
@@ -147,4 +151,35 @@ func (p *Page) Write(dir string) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, "report.html"), []byte(text), 0o644)
+}
+
+//go:embed page.html
+var pageText string
+
+var page = template.Must(template.New("page").Funcs(template.FuncMap{
+	"seconds": func(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) },
+	"at":      func(ns int64) string { return fmt.Sprintf("%.2f", time.Duration(ns).Seconds()) },
+	"percent": func(f float64) string { return fmt.Sprintf("%.1f %%", 100*f) },
+	"join":    func(all []string) string { return strings.Join(all, ", ") },
+	"word":    verdictLabel,
+	"class":   func(v check.Verdict) string { return strings.ReplaceAll(string(v.Word), " ", "-") },
+	"ms":      func(d time.Duration) string { return fmt.Sprintf("%.1f ms", float64(d)/1e6) },
+}).Parse(pageText))
+
+// verdictLabel returns the text of a verdict's table cell.
+func verdictLabel(v check.Verdict) string {
+	if v.Word == check.Broken {
+		return fmt.Sprintf("broken, %d times", v.Total)
+	}
+	return string(v.Word)
+}
+
+// HTML renders report.html. The page is self-contained, except for links to the visualizations of failing histories.
+func (p *Page) HTML() (string, error) {
+	var b strings.Builder
+	err := page.Execute(&b, struct {
+		*Page
+		Picture template.HTML
+	}{p, template.HTML(p.Timeline.SVG(p.Faults))}) // safe: the SVG holds only numbers and the suite's own strings
+	return b.String(), err
 }

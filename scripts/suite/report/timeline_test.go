@@ -13,7 +13,7 @@ import (
 	"floe/scripts/suite/report"
 )
 
-func TestTimeline(t *testing.T) {
+func TestTimelineCountsOutcomesPerSecondAndRendersValidSVG(t *testing.T) {
 	second := int64(time.Second)
 	op := func(outcome history.Type, ended int64) history.Op {
 		return history.Op{Func: "create", Outcome: outcome, Out: &history.Value{}, Ended: ended}
@@ -23,12 +23,12 @@ func TestTimeline(t *testing.T) {
 	line := report.MakeTimeline(ops, events, []int{1})
 	want := []report.Second{{Acknowledged: 1, Delivered: 1}, {}, {Acknowledged: 1, Failed: 1, Unknown: 1}}
 	if len(line.Seconds) != 3 || line.Seconds[0] != want[0] || line.Seconds[1] != want[1] || line.Seconds[2] != want[2] || len(line.Leaders) != 1 {
-		t.Errorf("%+v", line)
+		t.Errorf("timeline = %+v, want seconds %+v and one leader", line, want)
 	}
 	picture := line.SVG([]check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: second, End: 2 * second}})
 	for _, part := range []string{"kill n1", "#2f9e58", "a leader was elected"} {
 		if !strings.Contains(picture, part) {
-			t.Errorf("the picture lacks %q", part)
+			t.Errorf("the SVG does not contain %q", part)
 		}
 	}
 	for d := xml.NewDecoder(strings.NewReader(picture)); ; {

@@ -7,14 +7,13 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// story builds histories by hand. Each operation takes ten nanoseconds and
-// follows the one before, unless it is told otherwise.
-type story struct {
+// builder builds a history for a test. By default each operation takes 10 ns and starts after the previous one ends.
+type builder struct {
 	now int64
 	ops []history.Op
 }
 
-func (s *story) add(o history.Op) *history.Op {
+func (s *builder) add(o history.Op) *history.Op {
 	o.ID = uint64(len(s.ops) + 1)
 	o.Start, o.End = s.now, s.now+10
 	if o.Node == "" {
@@ -33,31 +32,31 @@ func (s *story) add(o history.Op) *history.Op {
 	return &s.ops[len(s.ops)-1]
 }
 
-func (s *story) did(function, key string, outcome history.Type) *history.Op {
+func (s *builder) op(function, key string, outcome history.Type) *history.Op {
 	return s.add(history.Op{Func: function, Key: key, Outcome: outcome})
 }
 
-func (s *story) created(name string, id uint64) {
+func (s *builder) created(name string, id uint64) {
 	s.add(history.Op{Func: "create", Key: name, Outcome: history.OK, Out: &history.Value{ID: id}})
 }
 
-func (s *story) refused(function, key string) {
+func (s *builder) refused(function, key string) {
 	s.add(history.Op{Func: function, Key: key, Outcome: history.OK, Out: &history.Value{Refused: true}})
 }
 
-func (s *story) linked(function, key string, cost int32, outcome history.Type) {
+func (s *builder) linked(function, key string, cost int32, outcome history.Type) {
 	s.add(history.Op{Func: function, Key: key, Outcome: outcome, In: &history.Value{Cost: cost}})
 }
 
-func (s *story) exists(name string, id uint64) {
+func (s *builder) exists(name string, id uint64) {
 	s.add(history.Op{Func: "exists", Key: name, Outcome: history.OK, Out: &history.Value{ID: id, Absent: id == 0}})
 }
 
-func (s *story) cost(key string, cost int32) {
+func (s *builder) cost(key string, cost int32) {
 	s.add(history.Op{Func: "cost", Key: key, Outcome: history.OK, Out: &history.Value{Cost: cost}})
 }
 
-func (s *story) table(function string, number, was uint64, outcome history.Type) {
+func (s *builder) table(function string, number, was uint64, outcome history.Type) {
 	o := history.Op{Func: function, Key: "routes", Outcome: outcome, In: &history.Value{Table: number, Was: was}}
 	if function == "routes" {
 		o.In, o.Out = nil, &history.Value{Table: number}
@@ -65,8 +64,8 @@ func (s *story) table(function string, number, was uint64, outcome history.Type)
 	s.add(o)
 }
 
-// owned is an operation on MEID m; no owner means none.
-func (s *story) owned(function, owner string, outcome history.Type) {
+// owned adds an operation on the MEID "m". An empty owner means that the MEID is absent.
+func (s *builder) owned(function, owner string, outcome history.Type) {
 	v := &history.Value{Owner: owner, Absent: owner == ""}
 	o := history.Op{Func: function, Key: "m", Outcome: outcome, In: v}
 	if function == "owner" {
@@ -75,14 +74,14 @@ func (s *story) owned(function, owner string, outcome history.Type) {
 	s.add(o)
 }
 
-func (s *story) final(node string, topics map[string]uint64, links map[string]int32) {
+func (s *builder) final(node string, topics map[string]uint64, links map[string]int32) {
 	s.add(history.Op{Func: "final", Node: node, Outcome: history.OK, Out: &history.Value{Topics: topics, Links: links}})
 }
 
-// judge compares a verdict with what it has to be.
-func judge(t *testing.T, v check.Verdict, broken bool) {
+// wantBroken fails the test unless v is broken exactly when broken is true.
+func wantBroken(t *testing.T, v check.Verdict, broken bool) {
 	t.Helper()
 	if (v.Word == check.Broken) != broken {
-		t.Errorf("broken is %v, want %v: %s", v.Word == check.Broken, broken, v)
+		t.Errorf("broken = %v, want %v: %s", v.Word == check.Broken, broken, v)
 	}
 }

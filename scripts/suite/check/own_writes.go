@@ -4,25 +4,24 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// OwnWrites checks what C3 says about a client's own changes: a stale read that
-// passes the index which a change was answered with shows that change, at any
-// node. The client makes and removes topics that nobody else works on, and looks at
-// them by operations "after".
+// OwnWrites checks read-your-writes consistency (C3): a stale read that passes the index returned by a change must
+// reflect that change, on any node. Each client creates and destroys its own topics, and reads them with "after"
+// operations.
 func OwnWrites(ops []history.Op) Verdict {
 	v := newVerdict("C3 a stale read that passes the index of the client's own change shows it")
-	type own struct{ process, key string }
-	last := map[own]history.Op{}
-	elsewhere, same, late := 0, 0, 0
+	type clientTopic struct{ process, key string }
+	last := map[clientTopic]history.Op{}
+	elsewhere, same, failed := 0, 0, 0
 	for _, o := range ops {
-		id := own{o.Process, o.Key}
+		id := clientTopic{o.Process, o.Key}
 		switch {
 		case (o.Func == "create" || o.Func == "destroy") && o.Outcome == history.OK && !o.Out.Refused && o.Out.Index > 0:
 			last[id] = o
 		case (o.Func == "create" || o.Func == "destroy") && o.Outcome != history.Fail:
-			delete(last, id) // nobody knows what the topic is
+			delete(last, id) // the topic's state is now unknown
 		case o.Func != "after":
 		case o.Outcome != history.OK:
-			late++
+			failed++
 		default:
 			change, known := last[id]
 			if !known || o.In.Index < change.Out.Index {
@@ -33,23 +32,25 @@ func OwnWrites(ops []history.Op) Verdict {
 			} else {
 				elsewhere++
 			}
-			judgeOwn(v, o, change)
+			checkOwnRead(v, o, change)
 		}
 	}
-	v.looked(same+elsewhere, "%d reads at the node that was asked for the change, %d at others, %d without an answer", same, elsewhere, late)
+	v.summarize(same+elsewhere, "%d reads at the node that served the change, %d at others, %d failed",
+		same, elsewhere, failed)
 	return *v
 }
 
-func judgeOwn(v *Verdict, o, change history.Op) {
+func checkOwnRead(v *Verdict, o, change history.Op) {
 	if o.Out.Index < o.In.Index {
-		v.breach("op %d at %s asked for index %d and was answered from index %d", o.ID, o.Node, o.In.Index, o.Out.Index)
+		v.addViolation("op %d at %s requested index %d and was served from index %d",
+			o.ID, o.Node, o.In.Index, o.Out.Index)
 	}
 	wanted := change.Out.ID
 	if change.Func == "destroy" {
 		wanted = 0
 	}
 	if o.Out.ID != wanted || o.Out.Absent != (wanted == 0) {
-		v.breach("op %d at %s does not show %s of %s, op %d at %s, which was answered with index %d: id %d, absent %t at index %d",
+		v.addViolation("op %d at %s does not show %s of %s, op %d at %s, which returned index %d: got id %d, absent %t at index %d",
 			o.ID, o.Node, change.Func, change.Key, change.ID, change.Node, change.Out.Index, o.Out.ID, o.Out.Absent, o.Out.Index)
 	}
 }

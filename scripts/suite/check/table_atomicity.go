@@ -7,22 +7,20 @@ import (
 	"floe/scripts/suite/history"
 )
 
-// Tables checks the part of C7 that is about reads: no read, of the cluster or
-// of a node's own copy, and no application sees part of one table and part of
-// another, each version has one table, and versions come in the order of real
-// time.
+// Tables checks that route table changes are atomic to readers (C7). No linearizable read, stale read or application
+// sees a mix of two tables, each version identifies one table, and versions follow real-time order.
 func Tables(ops []history.Op) Verdict {
 	c := tableChecker{Verdict: *newVerdict("C7 a route table is one change: nobody reads half of one")}
 	for _, o := range ops {
 		if o.Outcome == history.OK && !o.Out.Refused {
-			c.see(o)
+			c.add(o)
 		}
 	}
-	c.order()
-	c.match()
-	c.looked(min(c.reads, len(c.writes)), "%d reads of %d acknowledged tables", c.reads, len(c.writes))
+	c.checkOrder()
+	c.checkContents()
+	c.summarize(min(c.reads, len(c.writes)), "%d reads of %d acknowledged tables", c.reads, len(c.writes))
 	if len(c.writes) > 0 && c.reads == 0 {
-		c.breach("no table was ever read")
+		c.addViolation("no table was ever read")
 	}
 	return c.Verdict
 }
@@ -30,11 +28,11 @@ func Tables(ops []history.Op) Verdict {
 type tableChecker struct {
 	Verdict
 	reads  int
-	writes []history.Op // acknowledged
-	seen   []history.Op // linearizable reads, and stale ones with a version
+	writes []history.Op // acknowledged loads and swaps
+	seen   []history.Op // linearizable and stale reads of the table
 }
 
-func (c *tableChecker) see(o history.Op) {
+func (c *tableChecker) add(o history.Op) {
 	switch o.Func {
 	case "load", "swap":
 		c.writes = append(c.writes, o)
@@ -52,7 +50,7 @@ func (c *tableChecker) see(o history.Op) {
 	}
 	c.reads++
 	if o.Out.Mixed != "" {
-		c.breach("%s at %s, op %d: %s", o.Func, o.Node, o.ID, o.Out.Mixed)
+		c.addViolation("%s at %s, op %d: %s", o.Func, o.Node, o.ID, o.Out.Mixed)
 	}
 }
 
@@ -63,9 +61,9 @@ func tableOf(o history.Op) uint64 {
 	return o.In.Table
 }
 
-// order checks that who comes later sees no older version. Reads of own copies
-// are left out, since they may be old.
-func (c *tableChecker) order() {
+// checkOrder checks that an operation never sees an older version than one that completed before it started. Stale
+// reads are exempt.
+func (c *tableChecker) checkOrder() {
 	all := slices.Clone(c.writes)
 	for _, o := range c.seen {
 		if o.Func == "routes" {
@@ -86,36 +84,38 @@ func (c *tableChecker) order() {
 		}
 		behind := o.Out.Version < newest.Out.Version || o.Func != "routes" && o.Out.Version == newest.Out.Version
 		if newest.ID != 0 && behind {
-			c.breach("%s at %s, op %d, is at version %d; op %d was at version %d before it began", o.Func, o.Node, o.ID, o.Out.Version, newest.ID, newest.Out.Version)
+			c.addViolation("%s at %s, op %d, returned version %d, but op %d had returned version %d before it started",
+				o.Func, o.Node, o.ID, o.Out.Version, newest.ID, newest.Out.Version)
 		}
 	}
 }
 
-// match checks that each read has the table of the latest acknowledged write up
-// to its version, unless it has one of unknown outcome.
-func (c *tableChecker) match() {
-	at := map[uint64]uint64{}
-	known := map[uint64]uint64{} // table to version
+// checkContents checks that each read returns the table of the last acknowledged write at or below the read's version.
+// Reads of a table whose write has an unknown outcome are skipped.
+func (c *tableChecker) checkContents() {
+	tableAt := map[uint64]uint64{}
+	known := map[uint64]uint64{} // version of each acknowledged table
 	var versions []uint64
 	for _, o := range c.writes {
-		if other, twice := at[o.Out.Version]; twice {
-			c.breach("version %d was given to tables %d and %d", o.Out.Version, other, tableOf(o))
+		if other, twice := tableAt[o.Out.Version]; twice {
+			c.addViolation("version %d was assigned to tables %d and %d", o.Out.Version, other, tableOf(o))
 		}
-		at[o.Out.Version], known[tableOf(o)] = tableOf(o), o.Out.Version
+		tableAt[o.Out.Version], known[tableOf(o)] = tableOf(o), o.Out.Version
 		versions = append(versions, o.Out.Version)
 	}
 	slices.Sort(versions)
 	for _, o := range c.seen {
 		written, acknowledged := known[o.Out.Table]
 		if !acknowledged {
-			continue // of unknown outcome, or before the first: the replay judges it
+			continue // written with an unknown outcome, or the initial table; Replay checks these
 		}
 		i, exact := slices.BinarySearch(versions, o.Out.Version)
 		if !exact {
 			i--
 		}
 		if i < 0 || versions[i] != written {
-			c.breach("%s at %s, op %d: table %d at version %d, which was made at version %d and is not the latest then", o.Func, o.Node, o.ID, o.Out.Table, o.Out.Version, written)
+			c.addViolation("%s at %s, op %d: read table %d at version %d, but that table, written at version %d, was not current",
+				o.Func, o.Node, o.ID, o.Out.Table, o.Out.Version, written)
 		}
 	}
 }

@@ -9,19 +9,18 @@ import (
 	"strings"
 )
 
-// Tables of the routes workload. All have the same keys: two marks that say
-// which table it is, between them routes that copy each message to all sinks
-// of one side, and a route by MEID.
+// Message types in the tables of the routes workload. Every table has the same keys: two marker routes that encode the
+// table's number, routes between them that copy each message to all sinks of one side, and one route by MEID.
 const (
-	// FirstMark and LastMark are the types of the marks.
+	// FirstMark and LastMark are the message types of the marker routes.
 	FirstMark, LastMark = 20000, 29999
-	// FirstRoute is the first of RouteCount routes in between.
+	// FirstRoute is the first of the RouteCount message types that are routed to the sinks.
 	FirstRoute, RouteCount = 20001, 24
 	// ByMEID is the type of messages that go to the owner of their MEID.
 	ByMEID = 29000
 )
 
-// Side is A or B: where all routes of a table lead.
+// Side returns the set of sinks, "A" or "B", that the routes of a table lead to.
 func Side(table uint64) string {
 	if table%2 == 0 {
 		return "A"
@@ -29,15 +28,14 @@ func Side(table uint64) string {
 	return "B"
 }
 
-// Mark is the endpoint of a table's marks. Nobody sends there.
+// Mark returns the endpoint of a table's marker routes. No message is sent to it.
 func Mark(table uint64) string { return fmt.Sprintf("table-%d:1", table) }
 
 // Sinks maps the endpoints of sinks to their sides.
 type Sinks map[string]string
 
-// ReadTable says which of the workload's tables the lines of a route table
-// are, and what in it does not belong there. Lines are as TableLines gives
-// them; a table without marks is number 0.
+// ReadTable identifies a workload table from the route lines that TableLines returns. A table without markers has
+// number 0. If the lines mix several tables, mixed describes the inconsistency.
 func (s Sinks) ReadTable(lines []string) (table uint64, mixed string) {
 	var first, last uint64
 	sides := map[string]int{}
@@ -59,17 +57,17 @@ func (s Sinks) ReadTable(lines []string) (table uint64, mixed string) {
 	side := Side(first)
 	switch {
 	case first != last:
-		mixed = fmt.Sprintf("begins as table %d, ends as table %d", first, last)
+		mixed = fmt.Sprintf("first marker is from table %d, last marker is from table %d", first, last)
 	case first != 0 && (len(sides) != 1 || sides[side] == 0):
-		mixed = fmt.Sprintf("table %d leads to side %s alone, here is %v", first, side, sides)
+		mixed = fmt.Sprintf("table %d should route only to side %s, but its endpoints by side are %v",
+			first, side, sides)
 	case first != 0 && sides[side]%RouteCount != 0:
-		mixed = fmt.Sprintf("table %d has %d copies for %d routes", first, sides[side], RouteCount)
+		mixed = fmt.Sprintf("table %d has %d endpoints for %d routes", first, sides[side], RouteCount)
 	}
 	return first, mixed
 }
 
-// TableLines takes a route text apart: one sorted line for each route, and
-// one, MEID and owner, for each MEID.
+// TableLines parses route table text into its sorted route lines and the owner of each MEID.
 func TableLines(text string) (routes []string, owners map[string]string) {
 	owners = map[string]string{}
 	for line := range strings.Lines(text) {
@@ -88,20 +86,20 @@ func TableLines(text string) (routes []string, owners map[string]string) {
 	return routes, owners
 }
 
-// Sum is a short name of a list of routes and of a map.
+// Sum returns a short hash of route lines and MEID owners.
 func Sum(routes []string, owners map[string]string) string {
 	h := sha256.New()
 	for _, r := range routes {
 		fmt.Fprintln(h, r)
 	}
-	for _, meid := range sorted(owners) {
+	for _, meid := range sortedKeys(owners) {
 		fmt.Fprintln(h, meid, owners[meid])
 	}
 	return fmt.Sprintf("%x", h.Sum(nil)[:8])
 }
 
-// SumTopics is a short name of topics with their ids. It needs no order: an hour
-// has tens of thousands of reads of as many topics.
+// SumTopics returns a short hash of topic names and ids. The hash is independent of order, to avoid sorting: a one-hour
+// run makes tens of thousands of reads, each of tens of thousands of topics.
 func SumTopics(topics map[string]uint64) string {
 	var sum uint64
 	var b []byte

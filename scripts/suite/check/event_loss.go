@@ -1,0 +1,91 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	// marginAfterFault is how long after its end a fault can still excuse a loss. floe's retries finish within it.
+	marginAfterFault = 15_000_000_000
+	// marginBeforeFault is the time that an event gets to arrive. A fault that starts sooner can excuse its loss.
+	marginBeforeFault = 5_000_000_000
+)
+
+// networkFaults lists the kinds of fault that must not lose events within one node. Clock jumps are included, because
+// only log timestamps use the wall clock.
+var networkFaults = []string{"partition", "oneway", "bridge", "delay", "loss", "corrupt", "bandwidth", "clock"}
+
+// faultWindows holds, for each node, the periods in which a fault can excuse the loss of an event.
+type faultWindows struct {
+	node    map[string][]Span // faults of the node itself
+	network map[string][]Span // faults in networkFaults; the key "" applies to every node
+}
+
+func newFaultWindows(faults []Fault) faultWindows {
+	n := faultWindows{map[string][]Span{}, map[string][]Span{}}
+	for _, f := range faults {
+		to := n.node
+		if slices.Contains(networkFaults, f.Kind) {
+			to = n.network
+		}
+		for _, node := range f.Nodes {
+			to[node] = append(to[node], withMargins(f))
+		}
+		if f.Kind == "bridge" { // a bridge cuts off the nodes that it does not list
+			to[""] = append(to[""], withMargins(f))
+		}
+	}
+	for _, all := range []map[string][]Span{n.node, n.network} {
+		for node := range all {
+			all[node] = merge(all[node])
+		}
+	}
+	return n
+}
+
+// withMargins returns the period in which a sent event counts as near f.
+func withMargins(f Fault) Span {
+	// max guards against overflow when f.End is history.Never.
+	return Span{f.Start - marginBeforeFault, max(f.End, f.End+marginAfterFault)}
+}
+
+// sentDuring reports whether the sending of s overlaps one of the sorted spans.
+func sentDuring(spans []Span, s Sent) bool {
+	i, _ := slices.BinarySearchFunc(spans, s.Start, func(x Span, t int64) int { return cmp.Compare(x.End, t) })
+	return i < len(spans) && spans[i].Start <= s.End
+}
+
+// noFault reports whether no fault was near the event at the publisher's or the subscriber's node.
+func (n faultWindows) noFault(s Sent, sub Subscriber) bool {
+	return !n.nodeFault(s, sub) && !sentDuring(n.network[s.Node], s) && !sentDuring(n.network[sub.Node], s) &&
+		!sentDuring(n.network[""], s)
+}
+
+// onlyNetworkFault reports whether the publisher and the subscriber used the same node, and that node had a network
+// fault near the event but no other fault.
+func (n faultWindows) onlyNetworkFault(s Sent, sub Subscriber) bool {
+	return s.Node == sub.Node && !n.nodeFault(s, sub) && !n.noFault(s, sub)
+}
+
+func (n faultWindows) nodeFault(s Sent, sub Subscriber) bool {
+	return sentDuring(n.node[s.Node], s) || sentDuring(n.node[sub.Node], s)
+}
+
+// mayHaveBeenQueued reports whether an event may still have been queued for sub when the publisher's node next exited.
+// That is ruled out if a later event from the same publisher reached sub before the exit.
+func (c *eventChecker) mayHaveBeenQueued(s Sent, sub Subscriber) bool {
+	end := int64(-1)
+	for _, f := range c.run.Faults {
+		if slices.Contains(exitFaults, f.Kind) && slices.Contains(f.Nodes, s.Node) && f.End >= s.End &&
+			(end < 0 || f.Start < end) {
+			end = f.Start
+		}
+	}
+	if end < 0 {
+		return false
+	}
+	return !slices.ContainsFunc(c.arrivals[stream{sub.Name, s.Publisher}], func(d delivery) bool {
+		return c.run.Sent[d.event].Seq > s.Seq && d.time < end
+	})
+}

@@ -1,0 +1,93 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"floe/scripts/suite/history"
+)
+
+// Fault records when a fault was active and which nodes it affected.
+type Fault struct {
+	Kind  string   `json:"kind"`
+	Nodes []string `json:"nodes"`
+	// Apart is true if a partition also isolated Nodes from each other.
+	Apart bool  `json:"apart,omitempty"`
+	Start int64 `json:"start_ns"`
+	End   int64 `json:"end_ns"`
+	// Mbit is the limit of a bandwidth fault, in Mbit/s.
+	Mbit int `json:"mbit,omitempty"`
+	// Held is the period in which the fault was fully in effect: after its injection and before healing started.
+	Held Span `json:"held"`
+	// Damage is the result of corrupting a file, or nil if no file was corrupted.
+	Damage *Damage `json:"damage,omitempty"`
+}
+
+// exitFaults lists the kinds of fault that make a node exit and lose its queues, on injection or on healing.
+var exitFaults = []string{"kill", "power", "move", "diskfull", "diskerror", "damage", "churn", "silent"}
+
+// takesDown reports whether the fault's nodes are down throughout f.Held.
+func (f Fault) takesDown() bool { return slices.Contains([]string{"kill", "power", "move"}, f.Kind) }
+
+// losesData reports whether a node may restart with an empty data directory after the fault.
+func (f Fault) losesData() bool { return f.Kind == "churn" || f.Kind == "damage" }
+
+// Span is a time interval within a run.
+type Span struct {
+	Start int64 `json:"start_ns"`
+	End   int64 `json:"end_ns"`
+}
+
+// merge sorts spans and joins those that overlap.
+func merge(spans []Span) []Span {
+	slices.SortFunc(spans, func(a, b Span) int { return cmp.Compare(a.Start, b.Start) })
+	var out []Span
+	for _, s := range spans {
+		if last := len(out) - 1; last >= 0 && s.Start <= out[last].End {
+			out[last].End = max(out[last].End, s.End)
+			continue
+		}
+		out = append(out, s)
+	}
+	return out
+}
+
+const (
+	// WatchPace is the interval at which a watcher polls a node's status. Watcher is the prefix of its process name.
+	WatchPace = 250 * time.Millisecond
+	Watcher   = "watch-"
+	// pollTolerance is how late a poll may start before the delay counts as a stall.
+	pollTolerance = 50 * time.Millisecond
+)
+
+// stalls returns the periods in which the test machine was starved of CPU, judged by watcher polls that started late. A
+// watcher does very little work, so every other process was delayed too. Polls that start after until are ignored,
+// unless until is 0.
+func stalls(ops []history.Op, until int64) []Span {
+	var late []Span
+	last := map[string]history.Op{}
+	for _, o := range ops {
+		if o.Func != "digest" || !strings.HasPrefix(o.Process, Watcher) || until > 0 && o.Start > until {
+			continue
+		}
+		if before, known := last[o.Process]; known && before.Ended != history.Never {
+			due := max(before.Ended, before.Start+int64(WatchPace))
+			if o.Start-due > int64(pollTolerance) {
+				late = append(late, Span{due, o.Start})
+			}
+		}
+		last[o.Process] = o
+	}
+	return merge(late)
+}
+
+// timeInSpans returns how much of the interval from..to the spans cover. The spans must not overlap.
+func timeInSpans(spans []Span, from, to int64) time.Duration {
+	sum := int64(0)
+	for _, s := range spans {
+		sum += max(0, min(s.End, to)-max(s.Start, from))
+	}
+	return time.Duration(sum)
+}
