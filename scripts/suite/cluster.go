@@ -12,13 +12,13 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-const clusterUsage = `usage: scripts/cluster up [N]             start N nodes (3), each in a network namespace of its own
-       scripts/cluster exec NODE CMD...   run a command beside a node: scripts/cluster exec n1 floe status
-       scripts/cluster list               the clusters there are
-       scripts/cluster down               end the cluster, remove everything
-FLOE_LAB=NUMBER names the cluster where there are several; otherwise it is the newest.`
+const clusterUsage = `usage: scripts/cluster up [N]             start N nodes (3), each in its own network namespace
+       scripts/cluster exec NODE CMD...   run a command on a node's host: scripts/cluster exec n1 floe status
+       scripts/cluster list               list the clusters
+       scripts/cluster down               stop the cluster and remove its data
+FLOE_LAB=NUMBER selects one of several clusters. The default is the newest.`
 
-// clusterCommand serves scripts/cluster. The first argument is the program.
+// clusterCommand implements scripts/cluster. The first argument is the floe binary.
 func clusterCommand(ctx context.Context, args []string) error {
 	if len(args) < 2 {
 		return usage(clusterUsage, "up, exec, list or down is missing")
@@ -27,7 +27,7 @@ func clusterCommand(ctx context.Context, args []string) error {
 	switch {
 	case verb == "up" && len(rest) <= 1:
 		return clusterUp(binary, rest)
-	case verb == "await" && len(rest) == 0: // clusterUp goes on here
+	case verb == "await" && len(rest) == 0: // internal: clusterUp re-executes this program with it
 		return clusterAwait(ctx)
 	case verb == "exec" && len(rest) >= 2:
 		return clusterExec(rest[0], rest[1:])
@@ -36,24 +36,23 @@ func clusterCommand(ctx context.Context, args []string) error {
 	case verb == "down" && len(rest) == 0:
 		return clusterDown()
 	}
-	return usage(clusterUsage, "can't %s", strings.Join(args[1:], " "))
+	return usage(clusterUsage, "invalid arguments: %s", strings.Join(args[1:], " "))
 }
 
-// clusterUp makes a cluster and goes on inside its hub, where its nodes can be
-// reached.
+// clusterUp creates a lab and re-executes this program in its hub namespace, from which the nodes are reachable.
 func clusterUp(binary string, args []string) error {
 	count := 3
 	if len(args) == 1 {
 		n, err := strconv.Atoi(args[0])
-		if err != nil || n < 1 || n > lab.Most {
-			return usage(clusterUsage, "%q nodes: 1 to %d", args[0], lab.Most)
+		if err != nil || n < 1 || n > lab.MaxNodes {
+			return usage(clusterUsage, "invalid node count %q: want 1 to %d", args[0], lab.MaxNodes)
 		}
 		count = n
 	}
 	c := lab.Config{Nodes: count, Binary: binary, Stay: true, Disks: true, Clocks: true}
 	l, err := lab.Create(c)
-	if err != nil { // a container may have no loop devices, or no right to mount
-		fmt.Printf("the nodes get no disks of their own, which scripts/fault power, diskfull and diskhang need: %v\n", err)
+	if err != nil { // a container may lack loop devices or permission to mount
+		fmt.Printf("no per-node disks, so the faults power, diskfull and diskhang are unavailable: %v\n", err)
 		c.Disks = false
 		l, err = lab.Create(c)
 	}
@@ -67,34 +66,34 @@ func clusterUp(binary string, args []string) error {
 	if err == nil {
 		err = l.Enter([]string{program, "cluster", binary, "await"})
 	}
-	return errors.Join(err, l.Remove()) // only where Enter failed
+	return errors.Join(err, l.Remove()) // reached only if Enter failed
 }
 
 func clusterAwait(ctx context.Context) error {
-	l, err := chosen()
+	l, err := selectedLab()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	if err := startNodes(ctx, l.Nodes); err != nil {
-		return errors.Join(fmt.Errorf("%w (the logs said:\n%s)", err, logEnds(l)), l.Remove())
+		return errors.Join(fmt.Errorf("%w (the logs end with:\n%s)", err, logTails(l)), l.Remove())
 	}
 	printCluster(l)
 	fmt.Print(`
 Try:   scripts/cluster exec n1 floe status
        scripts/cluster exec n2 floe create A
        scripts/fault kill n1        see scripts/fault --help
-End:   scripts/cluster down
+Stop:  scripts/cluster down
 `)
 	return nil
 }
 
-// logEnds is the last lines of every node's log.
-func logEnds(l *lab.Lab) string {
+// logTails returns the last lines of every node's log.
+func logTails(l *lab.Lab) string {
 	var b strings.Builder
 	for _, n := range l.Nodes {
-		text, _ := os.ReadFile(n.Log()) // a node without one has said nothing
+		text, _ := os.ReadFile(n.Log()) // a node that never started has no log
 		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 		for _, line := range lines[max(0, len(lines)-5):] {
 			fmt.Fprintf(&b, "%s: %s\n", n.Name, line)
@@ -104,9 +103,9 @@ func logEnds(l *lab.Lab) string {
 }
 
 func printCluster(l *lab.Lab) {
-	how := "one network namespace a node"
+	how := "one network namespace per node"
 	if !l.Namespaces {
-		how = "on loopback addresses, since root is missing: nothing can be cut"
+		how = "on loopback addresses (network faults need root)"
 	}
 	fmt.Printf("cluster %d, %s, data and logs in %s\n", l.Number, how, l.Dir())
 	for _, n := range l.Nodes {
@@ -130,7 +129,7 @@ func clusterList() error {
 }
 
 func clusterExec(node string, command []string) error {
-	l, err := chosen()
+	l, err := selectedLab()
 	if err != nil {
 		return err
 	}
@@ -142,7 +141,7 @@ func clusterExec(node string, command []string) error {
 }
 
 func clusterDown() error {
-	l, err := chosen()
+	l, err := selectedLab()
 	if err != nil {
 		return err
 	}
@@ -153,15 +152,15 @@ func clusterDown() error {
 	return nil
 }
 
-// chosen is the cluster that FLOE_LAB names, or the newest that stays.
-func chosen() (*lab.Lab, error) {
+// selectedLab opens the lab that FLOE_LAB names, or else the newest persistent lab.
+func selectedLab() (*lab.Lab, error) {
 	text := os.Getenv("FLOE_LAB")
 	if text == "" {
 		return lab.Open(0)
 	}
 	number, err := strconv.Atoi(text)
 	if err != nil || number < 1 {
-		return nil, usage(clusterUsage, "FLOE_LAB=%s is no cluster's number", text)
+		return nil, usage(clusterUsage, "FLOE_LAB=%s is not a cluster number", text)
 	}
 	return lab.Open(number)
 }

@@ -12,92 +12,93 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-const faultUsage = `usage: scripts/fault kill NODE...               end nodes with SIGKILL
+const faultUsage = `usage: scripts/fault kill NODE...               kill nodes with SIGKILL
        scripts/fault start NODE...              start them again
-       scripts/fault pause NODE...              stop nodes with SIGSTOP
-       scripts/fault resume NODE...             let them go on
-       scripts/fault partition NODE...          no packet between these nodes and the others
+       scripts/fault pause NODE...              suspend nodes with SIGSTOP
+       scripts/fault resume NODE...             resume them
+       scripts/fault partition NODE...          drop packets between these nodes and the others
        scripts/fault partition FROM [TO...] --oneway
-       scripts/fault oneway FROM [TO...]        no packet from FROM to TO, or to any other node
+       scripts/fault oneway FROM [TO...]        drop packets from FROM to TO, or to all other nodes
        scripts/fault bridge NODE                two halves that reach NODE and not each other
-       scripts/fault delay FROM TO TIME         packets are late: 100ms, give or take a half
-       scripts/fault loss FROM TO PERCENT       packets are lost, some doubled, some overtaken
-       scripts/fault corrupt FROM TO PERCENT    peer packets have a wrong byte and a right checksum
-       scripts/fault power NODE...              the power fails: what was not synced is gone
-       scripts/fault diskfull NODE...           no room on the disk
-       scripts/fault diskhang NODE...           no write to the disk returns
+       scripts/fault delay FROM TO TIME         delay packets by TIME, such as 100ms, with 50 % jitter
+       scripts/fault loss FROM TO PERCENT       drop packets; also duplicate and reorder some
+       scripts/fault corrupt FROM TO PERCENT    give peer packets a wrong byte and a valid checksum
+       scripts/fault power NODE...              cut the power, losing unsynced writes
+       scripts/fault diskfull NODE...           fill the disk
+       scripts/fault diskhang NODE...           block all writes to the disk
        scripts/fault diskerror NODE... once     the next sync of the disk fails; always: every write and sync
-       scripts/fault diskslow NODE... TIME      each sync takes so much longer: 300ms
-       scripts/fault damage NODE FILE           a bit of FILE (log, snapshot, meta, identity) is wrong when it starts anew
-       scripts/fault move NODE...               they start anew at another peer address
+       scripts/fault diskslow NODE... TIME      delay each sync by TIME, such as 300ms
+       scripts/fault damage NODE FILE           flip a bit of FILE (log, snapshot, meta, identity) and restart
+       scripts/fault move NODE...               restart at another peer address
        scripts/fault clock NODE... OFFSET       the wall clock jumps: +1h, -90s
        scripts/fault drift NODE... PERCENT      the wall clock runs fast, or slow: +10, -50
-       scripts/fault leave|remove|replace NODE  a member leaves, is removed, or is removed and emptied
-       scripts/fault return NODE...             it comes back
-       scripts/fault heal                       everything whole again: lines, disks, clocks, paused and dead nodes
-       scripts/fault show                       who reaches whom
-FROM and TO are nodes or all. The cluster is that of scripts/cluster up.`
+       scripts/fault leave|remove|replace NODE  a member leaves, is removed, or is removed and wiped
+       scripts/fault return NODE...             make them members again
+       scripts/fault heal                       undo all network, disk and clock faults, and restart nodes
+       scripts/fault show                       show each node's state and which nodes it can reach
+FROM and TO are nodes or all. Start the cluster with scripts/cluster up first.`
 
-// probeLimit is how long a connection may take before it counts as cut.
-const probeLimit = time.Second
+// probeTimeout is how long a connection attempt may take before the path counts as cut.
+const probeTimeout = time.Second
 
 // fault is one command of scripts/fault.
 type fault struct {
-	// least and most nodes it takes; most 0: as many as there are.
-	least, most int
-	// value tells that a last argument follows that is no node's name.
+	// minNodes and maxNodes limit the number of node arguments. A maxNodes of 0 means no limit.
+	minNodes, maxNodes int
+	// value is set if the command takes a final argument that is not a node name.
 	value bool
-	// act does it to nodes that are there.
+	// act injects the fault. The caller has validated the node names.
 	act func(l *lab.Lab, names []string, value string) error
 }
 
 var faults = map[string]fault{
-	"kill":     {least: 1, act: eachNode("killed", (*lab.Node).Kill)},
-	"start":    {least: 1, act: eachNode("started", (*lab.Node).Start)},
-	"pause":    {least: 1, act: eachNode("paused", (*lab.Node).Pause)},
-	"resume":   {least: 1, act: eachNode("resumed", (*lab.Node).Resume)},
-	"power":    {least: 1, act: eachNode("without power, until start or heal", (*lab.Node).PowerCut)},
-	"diskfull": {least: 1, act: eachNode("disk full", func(n *lab.Node) error { return n.Fill(0) })},
-	"diskhang": {least: 1, act: eachNode("disk hangs", (*lab.Node).Freeze)},
-	"leave":    {least: 1, most: 1, act: eachNode("left", inTime((*lab.Node).Leave))},
-	"remove":   {least: 1, most: 1, act: eachNode("removed", inTime((*lab.Node).Expel))},
-	"replace":  {least: 1, most: 1, act: eachNode("removed and emptied", inTime((*lab.Node).Replace))},
-	"return":   {least: 1, act: eachNode("a member", inTime((*lab.Node).Return))},
-	"clock":    {least: 1, value: true, act: moveClocks},
-	"drift":    {least: 1, value: true, act: driftClocks},
+	"kill":     {minNodes: 1, act: eachNode("killed", (*lab.Node).Kill)},
+	"start":    {minNodes: 1, act: eachNode("started", (*lab.Node).Start)},
+	"pause":    {minNodes: 1, act: eachNode("paused", (*lab.Node).Pause)},
+	"resume":   {minNodes: 1, act: eachNode("resumed", (*lab.Node).Resume)},
+	"power":    {minNodes: 1, act: eachNode("without power, until start or heal", (*lab.Node).PowerCut)},
+	"diskfull": {minNodes: 1, act: eachNode("disk full", func(n *lab.Node) error { return n.Fill(0) })},
+	"diskhang": {minNodes: 1, act: eachNode("disk hangs", (*lab.Node).Freeze)},
+	"leave":    {minNodes: 1, maxNodes: 1, act: eachNode("left", withTimeout((*lab.Node).Leave))},
+	"remove":   {minNodes: 1, maxNodes: 1, act: eachNode("removed", withTimeout((*lab.Node).ForceRemove))},
+	"replace":  {minNodes: 1, maxNodes: 1, act: eachNode("removed and wiped", withTimeout((*lab.Node).Replace))},
+	"return":   {minNodes: 1, act: eachNode("is a member again", withTimeout((*lab.Node).Readmit))},
+	"clock":    {minNodes: 1, value: true, act: moveClocks},
+	"drift":    {minNodes: 1, value: true, act: driftClocks},
 
-	"diskerror": {least: 1, value: true, act: diskError},
-	"diskslow":  {least: 1, value: true, act: diskSlow},
-	"damage":    {least: 1, most: 1, value: true, act: damage},
-	"move":      {least: 1, act: move},
+	"diskerror": {minNodes: 1, value: true, act: diskError},
+	"diskslow":  {minNodes: 1, value: true, act: diskSlow},
+	"damage":    {minNodes: 1, maxNodes: 1, value: true, act: damage},
+	"move":      {minNodes: 1, act: move},
 
-	"partition": {least: 1, act: func(l *lab.Lab, names []string, _ string) error {
-		return said(l.Partition(byHand("partition", names), names, false),
+	"partition": {minNodes: 1, act: func(l *lab.Lab, names []string, _ string) error {
+		return printIfOK(l.Partition(manualName("partition", names), names, false),
 			"%s: cut off from %s", strings.Join(names, ", "), strings.Join(l.Others(names), ", "))
 	}},
-	"oneway": {least: 1, act: oneway},
-	"bridge": {least: 1, most: 1, act: func(l *lab.Lab, names []string, _ string) error {
-		return said(l.Bridge(byHand("bridge", names), names[0]), "%s: the only way between two halves", names[0])
+	"oneway": {minNodes: 1, act: oneway},
+	"bridge": {minNodes: 1, maxNodes: 1, act: func(l *lab.Lab, names []string, _ string) error {
+		return printIfOK(l.Bridge(manualName("bridge", names), names[0]),
+			"%s: the only node that both halves can reach", names[0])
 	}},
-	"delay":   {least: 2, most: 2, value: true, act: spoil("delay")},
-	"loss":    {least: 2, most: 2, value: true, act: spoil("loss")},
-	"corrupt": {least: 2, most: 2, value: true, act: spoil("corrupt")},
+	"delay":   {minNodes: 2, maxNodes: 2, value: true, act: spoil("delay")},
+	"loss":    {minNodes: 2, maxNodes: 2, value: true, act: spoil("loss")},
+	"corrupt": {minNodes: 2, maxNodes: 2, value: true, act: spoil("corrupt")},
 	"heal":    {act: func(l *lab.Lab, _ []string, _ string) error { return heal(l) }},
 	"show":    {act: func(l *lab.Lab, _ []string, _ string) error { return show(l) }},
 }
 
-// byHand names a fault for Heal.
-func byHand(verb string, names []string) string {
+// manualName returns the name under which the lab records a manually injected network fault.
+func manualName(verb string, names []string) string {
 	return "by hand: " + verb + " " + strings.Join(names, " ")
 }
 
-// all stands for every node.
+// all is the argument that selects every node or workload.
 const all = "all"
 
-// faultCommand serves scripts/fault.
+// faultCommand implements scripts/fault.
 func faultCommand(args []string) error {
 	if len(args) == 0 {
-		return usage(faultUsage, "what to do is missing")
+		return usage(faultUsage, "missing fault name")
 	}
 	verb, names := args[0], args[1:]
 	if i := slices.Index(names, "--oneway"); verb == "partition" && i >= 0 {
@@ -105,29 +106,29 @@ func faultCommand(args []string) error {
 	}
 	f, known := faults[verb]
 	if !known {
-		return usage(faultUsage, "no fault %q", verb)
+		return usage(faultUsage, "unknown fault %q", verb)
 	}
 	value := ""
 	if f.value && len(names) > 0 {
 		value, names = names[len(names)-1], names[:len(names)-1]
 	}
-	alone := f.least == 0 && len(names) > 0
-	if alone || len(names) < f.least || f.most > 0 && len(names) > f.most {
-		return usage(faultUsage, "%s and %d nodes", verb, len(names))
+	unexpectedNodes := f.minNodes == 0 && len(names) > 0
+	if unexpectedNodes || len(names) < f.minNodes || f.maxNodes > 0 && len(names) > f.maxNodes {
+		return usage(faultUsage, "%s: wrong number of nodes (%d)", verb, len(names))
 	}
-	l, err := chosen()
+	l, err := selectedLab()
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if _, err := l.Node(name); err != nil && !(name == all && f.value && f.least == 2) {
+		if _, err := l.Node(name); err != nil && !(name == all && f.value && f.minNodes == 2) {
 			return usage(faultUsage, "%v", err)
 		}
 	}
 	return f.act(l, names, value)
 }
 
-// eachNode makes a fault of what is done to one node after another.
+// eachNode returns an action that calls f on each named node and prints word after each success.
 func eachNode(word string, f func(*lab.Node) error) func(*lab.Lab, []string, string) error {
 	return func(l *lab.Lab, names []string, _ string) error {
 		for _, name := range names {
@@ -135,7 +136,7 @@ func eachNode(word string, f func(*lab.Node) error) func(*lab.Lab, []string, str
 			if err != nil {
 				return err
 			}
-			if err := said(f(n), "%s: %s", name, word); err != nil {
+			if err := printIfOK(f(n), "%s: %s", name, word); err != nil {
 				return err
 			}
 		}
@@ -143,18 +144,18 @@ func eachNode(word string, f func(*lab.Node) error) func(*lab.Lab, []string, str
 	}
 }
 
-// memberLimit is how long a change of members may take by hand.
-const memberLimit = 20 * time.Second
+// memberTimeout limits a manual membership change.
+const memberTimeout = 20 * time.Second
 
-func inTime(f func(*lab.Node, context.Context) error) func(*lab.Node) error {
+func withTimeout(f func(*lab.Node, context.Context) error) func(*lab.Node) error {
 	return func(n *lab.Node) error {
-		ctx, cancel := context.WithTimeout(context.Background(), memberLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), memberTimeout)
 		defer cancel()
 		return f(n, ctx)
 	}
 }
 
-func said(err error, format string, args ...any) error {
+func printIfOK(err error, format string, args ...any) error {
 	if err == nil {
 		fmt.Printf(format+"\n", args...)
 	}
@@ -166,50 +167,50 @@ func oneway(l *lab.Lab, names []string, _ string) error {
 	if len(to) == 0 {
 		to = l.Others(from)
 	}
-	return said(l.Oneway(byHand("oneway", names), from, to),
-		"%s: not heard by %s", from[0], strings.Join(to, ", "))
+	return printIfOK(l.Oneway(manualName("oneway", names), from, to),
+		"%s: packets to %s are dropped", from[0], strings.Join(to, ", "))
 }
 
 func moveClocks(l *lab.Lab, names []string, value string) error {
 	offset, err := time.ParseDuration(value)
 	if err != nil || offset%time.Second != 0 {
-		return usage(faultUsage, "clock %q: whole seconds, such as +1h or -90s", value)
+		return usage(faultUsage, "clock %q: want whole seconds, such as +1h or -90s", value)
 	}
 	return eachNode("clock moved by "+offset.String(), func(n *lab.Node) error { return n.SetClock(offset) })(l, names, "")
 }
 
-// slowest and fastest are what a clock may drift by hand, in percent: one that stands
-// or goes back is no clock.
+// slowest and fastest limit a manual clock drift, in percent. The clock must keep moving forward.
 const slowest, fastest = -99, 1000
 
 func driftClocks(l *lab.Lab, names []string, value string) error {
 	percent, err := strconv.Atoi(strings.TrimSuffix(value, "%"))
 	if err != nil || percent < slowest || percent > fastest {
-		return usage(faultUsage, "drift %q: %d to %+d percent", value, slowest, fastest)
+		return usage(faultUsage, "drift %q: want %d to %+d percent", value, slowest, fastest)
 	}
-	return eachNode(fmt.Sprintf("clock runs %+d %%", percent), func(n *lab.Node) error { return n.SetDrift(percent) })(l, names, "")
+	return eachNode(fmt.Sprintf("clock runs %+d %%", percent),
+		func(n *lab.Node) error { return n.SetDrift(percent) })(l, names, "")
 }
 
 func diskError(l *lab.Lab, names []string, value string) error {
-	trouble := lab.Trouble(value)
-	if trouble != lab.FailsOnce && trouble != lab.Fails {
-		return usage(faultUsage, "diskerror %q: %s or %s", value, lab.FailsOnce, lab.Fails)
+	diskFault := lab.DiskFault(value)
+	if diskFault != lab.FailsOnce && diskFault != lab.Fails {
+		return usage(faultUsage, "diskerror %q: want %s or %s", value, lab.FailsOnce, lab.Fails)
 	}
-	return eachNode("its disk fails, "+value, func(n *lab.Node) error { return n.Afflict(trouble) })(l, names, "")
+	return eachNode("its disk fails, "+value, func(n *lab.Node) error { return n.InjectDiskFault(diskFault) })(l, names, "")
 }
 
 func diskSlow(l *lab.Lab, names []string, value string) error {
 	delay, err := time.ParseDuration(value)
 	if err != nil || delay < time.Millisecond {
-		return usage(faultUsage, "diskslow %q: a time such as 300ms", value)
+		return usage(faultUsage, "diskslow %q: want a duration such as 300ms", value)
 	}
-	return eachNode("its disk is slow", func(n *lab.Node) error { return n.Afflict(lab.Slow(delay)) })(l, names, "")
+	return eachNode("its disk is slow", func(n *lab.Node) error { return n.InjectDiskFault(lab.Slow(delay)) })(l, names, "")
 }
 
-// halfway is where a file is damaged by hand, in thousandths.
+// halfway is the position at which scripts/fault corrupts a file, in thousandths of its size.
 const halfway = 500
 
-// damage damages a file of a node and says what the node does with it.
+// damage corrupts a file of a node, restarts the node and prints whether it came up.
 func damage(l *lab.Lab, names []string, file string) error {
 	n, err := l.Node(names[0])
 	if err != nil {
@@ -219,18 +220,18 @@ func damage(l *lab.Lab, names []string, file string) error {
 		return err
 	}
 	path, at, err := n.Damage(file, halfway)
-	if err := said(err, "%s: a bit of byte %d of %s is wrong now", n.Name, at, path); err != nil {
+	if err := printIfOK(err, "%s: flipped a bit in byte %d of %s", n.Name, at, path); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), memberLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), memberTimeout)
 	defer cancel()
-	err = n.Comes(ctx)
-	var refusal *lab.Refusal
-	if errors.As(err, &refusal) {
-		fmt.Printf("it does not start: %s\nreplace it: scripts/fault heal\n", refusal.Words)
+	err = n.StartAndWait(ctx)
+	var startErr *lab.StartError
+	if errors.As(err, &startErr) {
+		fmt.Printf("the node cannot start: %s\nreplace it: scripts/fault heal\n", startErr.Output)
 		return nil
 	}
-	return said(err, "it started all the same")
+	return printIfOK(err, "the node started despite the corruption")
 }
 
 func move(l *lab.Lab, names []string, _ string) error {
@@ -240,7 +241,7 @@ func move(l *lab.Lab, names []string, _ string) error {
 	return eachNode("started at another peer address", (*lab.Node).Start)(l, names, "")
 }
 
-// spoil makes a fault of a bad line.
+// spoil returns the action for delay, loss or corrupt.
 func spoil(verb string) func(*lab.Lab, []string, string) error {
 	return func(l *lab.Lab, names []string, value string) error {
 		q, err := quality(verb, value)
@@ -254,22 +255,22 @@ func spoil(verb string) func(*lab.Lab, []string, string) error {
 		if to[0] == all {
 			to = l.Names()
 		}
-		return said(l.Spoil(byHand(verb, names), from, to, q), "%s to %s: %s %s", names[0], names[1], verb, value)
+		return printIfOK(l.Spoil(manualName(verb, names), from, to, q), "%s to %s: %s %s", names[0], names[1], verb, value)
 	}
 }
 
-// quality reads how bad a line is to be.
+// quality parses the last argument of delay, loss or corrupt.
 func quality(verb, value string) (lab.Quality, error) {
 	if verb == "delay" {
 		d, err := time.ParseDuration(value)
 		if err != nil || d <= 0 {
-			return lab.Quality{}, usage(faultUsage, "delay %q: a time such as 100ms", value)
+			return lab.Quality{}, usage(faultUsage, "delay %q: want a duration such as 100ms", value)
 		}
 		return lab.Quality{Delay: d, Jitter: d / 2}, nil
 	}
 	percent, err := strconv.Atoi(strings.TrimSuffix(value, "%"))
 	if err != nil || percent < 1 || percent > 100 {
-		return lab.Quality{}, usage(faultUsage, "%s %q: 1 to 100 percent", verb, value)
+		return lab.Quality{}, usage(faultUsage, "%s %q: want 1 to 100 percent", verb, value)
 	}
 	if verb == "corrupt" {
 		return lab.Quality{Corrupt: percent}, nil
@@ -280,7 +281,7 @@ func quality(verb, value string) (lab.Quality, error) {
 func heal(l *lab.Lab) error {
 	errs := []error{l.Heal("")}
 	for _, n := range l.Nodes {
-		errs = append(errs, n.Thaw(), makeRoom(n), n.Resume(), relieve(n), n.Start())
+		errs = append(errs, n.Thaw(), freeDisk(n), n.Resume(), clearDiskFault(n), n.Start())
 		if n.Offset != 0 {
 			errs = append(errs, n.SetClock(0))
 		}
@@ -291,46 +292,46 @@ func heal(l *lab.Lab) error {
 	for _, n := range l.Nodes {
 		errs = append(errs, repair(n))
 	}
-	return said(errors.Join(errs...), "everything is whole again")
+	return printIfOK(errors.Join(errs...), "all faults are healed")
 }
 
-// relieve gives a node its disk back and ends it where that may have failed.
-func relieve(n *lab.Node) error {
+// clearDiskFault stops the injection of disk faults. It kills a node whose disk may have failed, so that heal restarts
+// it.
+func clearDiskFault(n *lab.Node) error {
 	failed := n.Failed
-	if err := n.Relieve(); err != nil || !failed {
+	if err := n.ClearDiskFault(); err != nil || !failed {
 		return err
 	}
 	return n.Kill()
 }
 
-// repair replaces a node by an empty one where it does not start since a file of it
-// is damaged.
+// repair replaces a node with an empty one if a corrupt file keeps it from starting.
 func repair(n *lab.Node) error {
 	if !n.Damaged {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), memberLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), memberTimeout)
 	defer cancel()
-	if n.Comes(ctx) == nil {
+	if n.StartAndWait(ctx) == nil {
 		return nil
 	}
-	if err := said(n.Replace(ctx), "%s: removed and emptied, since it does not start", n.Name); err != nil {
+	if err := printIfOK(n.Replace(ctx), "%s: removed and wiped, because it cannot start", n.Name); err != nil {
 		return err
 	}
-	return n.Return(ctx)
+	return n.Readmit(ctx)
 }
 
-// makeRoom empties a disk that was filled and ends the node, since it takes no
-// part until it is started again once its disk failed.
-func makeRoom(n *lab.Node) error {
+// freeDisk frees a filled disk and kills the node, because after a write error a node stays inactive until it is
+// restarted.
+func freeDisk(n *lab.Node) error {
 	if !n.Filled() {
 		return nil
 	}
-	return errors.Join(n.Empty(), n.Kill())
+	return errors.Join(n.Unfill(), n.Kill())
 }
 
 func show(l *lab.Lab) error {
-	reach, err := l.Probe(probeLimit)
+	reach, err := l.Probe(probeTimeout)
 	if err != nil {
 		return err
 	}
@@ -347,7 +348,7 @@ func show(l *lab.Lab) error {
 		switch {
 		case from.Failed:
 			state += ", disk failed or fails"
-		case from.Troubled():
+		case from.Traced():
 			state += ", disk slow"
 		}
 		if from.Offset != 0 {

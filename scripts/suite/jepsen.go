@@ -15,7 +15,7 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// jepsen runs a failure run, or judges an earlier one.
+// jepsen implements scripts/jepsen: it starts a failure run, or checks an earlier one.
 func jepsen(ctx context.Context, args []string) error {
 	if len(args) == 2 && args[0] == "check" {
 		return judge(args[1], os.Stdout)
@@ -42,10 +42,10 @@ func jepsen(ctx context.Context, args []string) error {
 	if o.Lab == 0 {
 		return begin(o)
 	}
-	return inside(ctx, o)
+	return runInLab(ctx, o)
 }
 
-// begin prints what will happen, makes the lab and continues inside it.
+// begin prints the schedule, creates the lab and re-executes this program inside it.
 func begin(o options) error {
 	if o.Binary == "" {
 		return errors.New("--binary is missing: use scripts/jepsen")
@@ -60,27 +60,29 @@ func begin(o options) error {
 	disks := slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsDisk)
 	nodes := o.size()
 	if o.Workload.has("members") {
-		nodes++ // the one that comes and goes
+		nodes++ // the spare node that joins and leaves
 	}
-	l, err := lab.Create(lab.Config{Nodes: nodes, NonVoters: o.nonVoters(), Binary: o.Binary, OtherBinary: o.OtherBinary, OtherNodes: o.Nodes,
+	l, err := lab.Create(lab.Config{Nodes: nodes, NonVoters: o.nonVoters(), Binary: o.Binary,
+		OtherBinary: o.OtherBinary, OtherNodes: o.Nodes,
 		Disks: disks, Clocks: slices.ContainsFunc(o.Nemesis, schedule.Kind.NeedsClock)})
 	if err != nil {
 		return err
 	}
 	if !l.Namespaces {
-		fmt.Println("without root, the nodes listen on loopback and only these faults of the schedule are injected: " + schedule.List(schedule.Possible(o.Nemesis)))
+		fmt.Println("without root, the nodes listen on loopback and only these faults are injected: " +
+			schedule.List(schedule.Possible(o.Nemesis)))
 	}
 	argv := o.arguments(l.Number)
 	if argv[0], err = os.Executable(); err == nil {
 		err = l.Enter(argv)
 	}
-	return errors.Join(err, l.Remove()) // only where Enter failed
+	return errors.Join(err, l.Remove()) // reached only if Enter failed
 }
 
-// announce prints seed and schedule.
+// announce prints the seed and the schedule.
 func announce(o options) {
 	fmt.Printf("seed %d\nrepeat with: %s\n", o.Seed, o.command())
-	if o.strikes(schedule.Bootstrap) {
+	if o.injects(schedule.Bootstrap) {
 		fmt.Println("first: a voter is killed while the cluster forms, and the leader after the first change")
 	}
 	steps := o.schedule()
@@ -89,11 +91,11 @@ func announce(o options) {
 		fmt.Println("  " + s.String())
 	}
 	if s, ok := o.lasting(); ok {
-		fmt.Println("then, until everything is whole:", s.What())
+		fmt.Println("then, until the final heal:", s.What())
 	}
 }
 
-// emptyReport makes the report's directory and removes an earlier report.
+// emptyReport creates the report directory and deletes any earlier report in it.
 func emptyReport(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -112,9 +114,8 @@ func emptyReport(dir string) error {
 	return nil
 }
 
-// inside carries a run out in the lab it was given, judges it, and leaves
-// nothing of the lab behind.
-func inside(ctx context.Context, o options) (err error) {
+// runInLab performs the run in the lab that begin created, checks the result and removes the lab.
+func runInLab(ctx context.Context, o options) (err error) {
 	l, err := lab.Open(o.Lab)
 	if err != nil {
 		return err
@@ -124,7 +125,7 @@ func inside(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	err = r.carryOut(ctx)
+	err = r.execute(ctx)
 	if err := errors.Join(err, r.close()); err != nil {
 		return err
 	}
@@ -139,21 +140,20 @@ func inside(ctx context.Context, o options) (err error) {
 	return caught(judge(o.Report, os.Stdout))
 }
 
-// keepLogs copies what the nodes printed.
+// keepLogs copies the nodes' log output to dir.
 func keepLogs(l *lab.Lab, dir string) error {
 	var errs []error
 	for _, n := range l.Nodes {
 		b, err := os.ReadFile(n.Log())
 		if errors.Is(err, os.ErrNotExist) {
-			continue // it was never started
+			continue // the node was never started
 		}
 		errs = append(errs, err, os.WriteFile(filepath.Join(dir, n.Name+".log"), b, 0o644))
 	}
 	return errors.Join(errs...)
 }
 
-// output runs a program and returns the first line it prints, "unknown" where
-// it fails.
+// output runs a program and returns its first line of output, or "unknown" if it fails or prints nothing.
 func output(name string, args ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

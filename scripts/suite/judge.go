@@ -17,30 +17,29 @@ import (
 )
 
 const (
-	// linearizableTime is how long porcupine may take, beside a twentieth of
-	// the run's time: a bound for what can't be decided, not for a busy machine.
+	// linearizableTime, plus a twentieth of the run's duration, is porcupine's timeout. It is meant to stop a search
+	// that would never finish, and is long enough for a busy machine.
 	linearizableTime = time.Minute
-	// backInService is how soon after the last heal each node has to take
-	// changes again; 15 s, since the machine may be busy with other things.
-	backInService = 15 * time.Second
+	// recoveryLimit is how soon after the last fault each node must accept changes again. It allows for a busy machine.
+	recoveryLimit = 15 * time.Second
 	// checkMemory is the garbage collector's soft limit while a history is checked.
 	checkMemory = 1500 << 20
 )
 
-// judge reads the histories of a run, writes the report beside them and prints
-// the verdicts. The last line is the sum of it.
+// judge checks the histories in dir, writes the report there and prints the verdicts, followed by a summary line.
 func judge(dir string, out io.Writer) error {
 	begun := time.Now()
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(checkMemory))
-	f, err := loadFacts(dir)
+	f, err := loadRunInfo(dir)
 	if err != nil {
-		return fmt.Errorf("%s holds no run: %w", dir, err)
+		return fmt.Errorf("read the run in %s: %w", dir, err)
 	}
 	ops, notes, err := history.Read(filepath.Join(dir, historyFile))
 	if err != nil {
 		return err
 	}
-	p := report.Page{Command: f.Command, Commit: f.Commit, Versions: f.Versions, Date: f.Date, Processors: f.Machine, Network: f.Network, Note: f.Note,
+	p := report.Page{Command: f.Command, Commit: f.Commit, Versions: f.Versions, Date: f.Date, Processors: f.Machine,
+		Network: f.Network, Note: f.Note,
 		Seed: f.Seed, Schedule: f.Schedule, LeaderChanges: f.LeaderChanges, Outcomes: report.Count(ops), Faults: f.Faults}
 	log, err := loadLog(dir)
 	if err != nil {
@@ -49,9 +48,10 @@ func judge(dir string, out io.Writer) error {
 	replayed := check.Replay(ops, f.Faults, log)
 	if f.Workload.changes() {
 		judgeChanges(&p, f, ops, dir)
-		p.Lost = max(p.Lost, replayed.Lost) // both count those of topics
+		p.Lost = max(p.Lost, replayed.Lost) // both counts include the lost topic changes
 	}
-	p.Verdicts = append(p.Verdicts, replayed.Log, replayed.Stale, check.Terms(ops, f.Faults, f.replaces()), check.Digest(ops))
+	p.Verdicts = append(p.Verdicts, replayed.Log, replayed.Stale, check.Terms(ops, f.Faults, f.replaces()),
+		check.Digest(ops))
 	p.Verdicts = append(p.Verdicts, judgeFaults(f, ops)...)
 	if f.Workload.has("bursts") {
 		p.Verdicts = append(p.Verdicts, check.Bursts(f.Bursts, f.Faults))
@@ -80,7 +80,8 @@ func judge(dir string, out io.Writer) error {
 		return err
 	}
 	fmt.Fprint(out, p.Text())
-	fmt.Fprintf(out, "checked in %.1f s; peak memory of this process %d MiB\n", time.Since(begun).Seconds(), peakMemory()>>20)
+	fmt.Fprintf(out, "checked in %.1f s; peak memory of this process %d MiB\n", time.Since(begun).Seconds(),
+		peakMemory()>>20)
 	fmt.Fprintf(out, "%sreport in %s\n%s\n", p.Untested(), shorten(dir), p.LastLine())
 	if p.Broken() {
 		return errBroken
@@ -95,7 +96,7 @@ func peakMemory() int64 {
 	return int64(usage.Maxrss) << 10
 }
 
-// draw adds the time line, and finds the pages of bad histories.
+// draw adds the timeline to the report, and links to the visualizations of non-linearizable histories.
 func draw(p *report.Page, ops []history.Op, notes []history.Event, dir string) error {
 	var delivered []int
 	if p.Events != nil {
@@ -110,7 +111,7 @@ func draw(p *report.Page, ops []history.Op, notes []history.Event, dir string) e
 }
 
 // judgeFaults runs the checks that belong to one kind of fault.
-func judgeFaults(f facts, ops []history.Op) (verdicts []check.Verdict) {
+func judgeFaults(f runInfo, ops []history.Op) (verdicts []check.Verdict) {
 	for _, k := range f.Nemesis {
 		switch k {
 		case schedule.Damage:
@@ -128,23 +129,25 @@ func judgeFaults(f facts, ops []history.Op) (verdicts []check.Verdict) {
 	return verdicts
 }
 
-func judgeChanges(p *report.Page, f facts, ops []history.Op, dir string) {
+func judgeChanges(p *report.Page, f runInfo, ops []history.Op, dir string) {
 	set := check.Set(ops)
 	p.Operations, p.Acknowledged = check.Changes(ops)
 	p.Lost = set.Lost
 	p.Recovered = set.Recovered
-	progress := check.MakeProgress(ops, f.Faults, f.Calm, nodeNames(f.size()), backInService)
+	progress := check.MakeProgress(ops, f.Faults, f.Calm, nodeNames(f.size()), recoveryLimit)
 	p.Progress = &progress
 	p.Services = check.Services(ops, f.Faults, f.Calm)
 	p.Verdicts = append(p.Verdicts, set.Verdict, check.Register(ops, linearizableTime+f.Time/20, dir), progress.Verdict)
-	p.Verdicts = append(p.Verdicts, check.Steady(ops, f.Steady, f.Majority), check.NoQuorum(ops, f.Faults, nodeNames(f.Nodes), workload.Patience).Verdict)
+	p.Verdicts = append(p.Verdicts, check.Steady(ops, f.Steady, f.Majority),
+		check.NoQuorum(ops, f.Faults, nodeNames(f.Nodes), workload.Patience).Verdict)
 	converged := check.Converge(ops, f.Faults, f.Calm, nodeNames(f.size()), check.ConvergeWithin)
 	p.Converged = &converged
 	p.Verdicts = append(p.Verdicts, check.OwnWrites(ops), converged.Verdict)
-	p.Verdicts = append(p.Verdicts, check.Identity(ops, f.Workload.has("members") || f.replaces() || f.NonVoters > 0)) // a non-voter adds its own endpoint
+	// The endpoints of proxies may differ if the members change, or if a non-voter adds its own.
+	p.Verdicts = append(p.Verdicts, check.Identity(ops, f.Workload.has("members") || f.replaces() || f.NonVoters > 0))
 }
 
-func judgeMessages(p *report.Page, f facts, ops []history.Op, dir string) error {
+func judgeMessages(p *report.Page, f runInfo, ops []history.Op, dir string) error {
 	messages, err := history.Lines[check.Message](filepath.Join(dir, messageFile))
 	if err != nil {
 		return err
@@ -154,27 +157,27 @@ func judgeMessages(p *report.Page, f facts, ops []history.Op, dir string) error 
 	return nil
 }
 
-func judgeEvents(p *report.Page, f facts, dir string) error {
+func judgeEvents(p *report.Page, f runInfo, dir string) error {
 	result, err := eventResult(f, dir)
 	if err != nil {
 		return err
 	}
 	p.Events = &result
 	p.Verdicts = append(p.Verdicts, result.Verdicts...)
-	if !f.Workload.changes() { // nothing else counts operations
+	if !f.Workload.changes() { // no other workload counts operations
 		p.Operations, p.Acknowledged, p.Lost = result.Sent, result.Taken, result.LostInCalm
 	}
 	return nil
 }
 
-// eventResult reads the logs of events, which may still be growing, and checks
-// them.
-func eventResult(f facts, dir string) (check.EventResult, error) {
+// eventResult reads and checks the event logs, which may still be growing.
+func eventResult(f runInfo, dir string) (check.EventResult, error) {
 	sent, err := history.Lines[check.Sent](filepath.Join(dir, sentFile))
 	if err != nil {
 		return check.EventResult{}, err
 	}
-	run := check.EventRun{Links: workload.EventLinks, Subscribers: f.Subscribers, Sent: sent, Faults: f.Faults, QuietFrom: f.QuietFrom}
+	run := check.EventRun{Links: workload.EventLinks, Subscribers: f.Subscribers, Sent: sent, Faults: f.Faults,
+		QuietFrom: f.QuietFrom}
 	result := check.Events(run, func(deliver func(check.Got)) { err = history.Scan(filepath.Join(dir, gotFile), deliver) })
 	return result, err
 }
@@ -187,7 +190,7 @@ func nodeNames(n int) []string {
 	return out
 }
 
-// shorten makes a path relative where that is shorter.
+// shorten returns dir relative to the working directory if that is shorter.
 func shorten(dir string) string {
 	here, err := os.Getwd()
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// writeRun makes the files of a run in which three nodes each had a topic
-// created and one event was sent to a subscriber of ev-A.
+// writeRun writes the files of a run that created one topic through each of three nodes and published one event to a
+// subscriber of ev-A.
 func writeRun(t *testing.T, finalTopics map[string]uint64, deliveries int) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -41,7 +41,8 @@ func writeRun(t *testing.T, finalTopics map[string]uint64, deliveries int) strin
 	for range deliveries {
 		got.Write(check.Got{Subscriber: "s", Topic: "ev-A", Origin: "ev-A", Publisher: "p", Seq: 1, Cost: 3, Context: "3"})
 	}
-	f := facts{options: options{Workload: workloads{"graph", "events"}, Nodes: 3, Seed: 5, Time: time.Minute, Nemesis: schedule.Kinds}, QuietFrom: 1, Calm: check.Span{Start: 1},
+	f := runInfo{options: options{Workload: workloads{"graph", "events"}, Nodes: 3, Seed: 5, Time: time.Minute,
+		Nemesis: schedule.Kinds}, QuietFrom: 1, Calm: check.Span{Start: 1},
 		Subscribers: []check.Subscriber{{Name: "s", Topic: "ev-A", Node: "n2", Ordered: true}},
 		Faults:      []check.Fault{{Kind: "kill", Nodes: []string{"n1"}, Start: 1, End: 2}}}
 	if err := f.save(dir); err != nil {
@@ -51,7 +52,7 @@ func writeRun(t *testing.T, finalTopics map[string]uint64, deliveries int) strin
 	return dir
 }
 
-// writeLog writes the log of such a run.
+// writeLog writes the committed log that matches writeRun's history.
 func writeLog(t *testing.T, dir string) {
 	t.Helper()
 	log := replay.Log{Node: "n1", Applied: 4}
@@ -71,32 +72,32 @@ func writeLog(t *testing.T, dir string) {
 	}
 }
 
-var allThere = map[string]uint64{"t-n1": 1, "t-n2": 2, "t-n3": 3}
+var allTopics = map[string]uint64{"t-n1": 1, "t-n2": 2, "t-n3": 3}
 
-func TestJudge(t *testing.T) {
+func TestJudgeReportsBrokenGuarantees(t *testing.T) {
 	for name, c := range map[string]struct {
 		topics     map[string]uint64
 		deliveries int
-		broken     string // the promise named as broken
+		broken     string // the guarantee that must be reported as broken
 		last       string
 	}{
-		"kept":        {allThere, 1, "", "3 operations, 3 acknowledged, 0 lost"},
+		"kept":        {allTopics, 1, "", "3 operations, 3 acknowledged, 0 lost"},
 		"lost change": {map[string]uint64{"t-n1": 1, "t-n2": 2}, 1, "C1", "3 operations, 3 acknowledged, 1 lost"},
-		"lost event":  {allThere, 0, "E2", "3 operations, 3 acknowledged, 0 lost"},
-		"duplicate":   {allThere, 2, "E1", "3 operations, 3 acknowledged, 0 lost"},
+		"lost event":  {allTopics, 0, "E2", "3 operations, 3 acknowledged, 0 lost"},
+		"duplicate":   {allTopics, 2, "E1", "3 operations, 3 acknowledged, 0 lost"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := writeRun(t, c.topics, c.deliveries)
 			var out strings.Builder
 			err := judge(dir, &out)
 			if errors.Is(err, errBroken) != (c.broken != "") {
-				t.Errorf("error %v, broken promise %q", err, c.broken)
+				t.Errorf("error %v, want broken guarantee %q", err, c.broken)
 			}
 			if c.broken != "" && !strings.Contains(out.String(), "BROKEN      "+c.broken) {
-				t.Errorf("%s is not named:\n%s", c.broken, out.String())
+				t.Errorf("the output does not name %s:\n%s", c.broken, out.String())
 			}
 			if !strings.Contains(out.String(), "\nnot tested: C5 service goes on while") {
-				t.Errorf("what was not tested is not named:\n%s", out.String())
+				t.Errorf("the output does not list the untested guarantees:\n%s", out.String())
 			}
 			lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 			if got := lines[len(lines)-1]; got != c.last {
@@ -126,8 +127,8 @@ func checkPage(t *testing.T, dir, broken, last string) {
 	}
 }
 
-func TestJudgeOfNoRun(t *testing.T) {
+func TestJudgeRejectsEmptyDirectory(t *testing.T) {
 	if err := judge(t.TempDir(), &strings.Builder{}); err == nil || errors.Is(err, errBroken) {
-		t.Errorf("an empty directory was judged: %v", err)
+		t.Errorf("judge(empty directory) = %v, want a read error", err)
 	}
 }

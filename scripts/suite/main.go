@@ -1,5 +1,6 @@
-// Command suite is what scripts/jepsen, scripts/cluster and scripts/fault run:
-// failure runs of floe, and clusters for people to break by hand.
+// Command suite implements scripts/jepsen, which tests floe under injected faults, and scripts/cluster and
+// scripts/fault, which start a cluster and inject faults manually. Start reading at run.execute in run.go and at judge
+// in judge.go. DESIGN.md describes the faults, workloads and checks.
 package main
 
 import (
@@ -16,17 +17,17 @@ import (
 
 // Exit codes.
 const (
-	exitKept        = 0
-	exitBroken      = 1 // a promise is broken, or the run could not be carried out
+	exitOK          = 0
+	exitBroken      = 1 // a guarantee is broken, or the run could not be completed
 	exitUsage       = 2
 	exitInterrupted = 130
 )
 
-// errUsage is wrapped by errors that are the caller's.
+// errUsage is wrapped by errors in the command line.
 var errUsage = errors.New("usage")
 
-// errBroken says that a promise is broken; the report has said which.
-var errBroken = errors.New("a promise is broken")
+// errBroken means that a check failed. The report names the broken guarantee.
+var errBroken = errors.New("a guarantee is broken")
 
 func main() {
 	lab.ServeWire()
@@ -54,10 +55,10 @@ func dispatch(ctx context.Context, args []string) error {
 	case "fault":
 		return faultCommand(args[1:])
 	}
-	return fmt.Errorf("%w: no command %q", errUsage, args[0])
+	return fmt.Errorf("%w: unknown command %q", errUsage, args[0])
 }
 
-// help returns the usage of the command that is asked for it.
+// help returns the command's usage text, and whether the arguments request it.
 func help(args []string) (text string, asked bool) {
 	asked = slices.ContainsFunc(args[1:min(len(args), 4)], func(a string) bool { return a == "-h" || a == "--help" })
 	return map[string]string{"jepsen": jepsenUsage, "cluster": clusterUsage, "fault": faultUsage}[args[0]], asked
@@ -69,7 +70,7 @@ func exitCode(err error, interrupted bool) int {
 		fmt.Fprintln(os.Stderr, "interrupted; everything is healed and removed")
 		return exitInterrupted
 	case err == nil:
-		return exitKept
+		return exitOK
 	case errors.Is(err, errBroken):
 		return exitBroken
 	case errors.Is(err, errUsage):

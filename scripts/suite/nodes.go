@@ -25,7 +25,7 @@ func (r *run) listen(node string) (net.Listener, error) {
 	return n.Listen()
 }
 
-// steps is the schedule as far as this machine can carry it out.
+// steps returns the schedule without the faults that this machine cannot inject.
 func (r *run) steps() []schedule.Step {
 	return slices.DeleteFunc(r.options.schedule(), func(s schedule.Step) bool { return !r.possible(s) })
 }
@@ -34,14 +34,13 @@ func (r *run) possible(s schedule.Step) bool {
 	return (r.lab.Namespaces || !s.Kind.NeedsRoot()) && (r.lab.Clocks || !s.Kind.NeedsClock())
 }
 
-// lasting is the fault that stays, where there is one.
+// lasting returns the lasting fault, if the run has one and this machine can inject it.
 func (r *run) lasting() (schedule.Step, bool) {
 	s, ok := r.options.lasting()
 	return s, ok && r.possible(s)
 }
 
-// startNodes starts every node and waits until all are members of one cluster
-// and serve.
+// startNodes starts the nodes and waits until they are all ready members of one cluster.
 func startNodes(ctx context.Context, all []*lab.Node) error {
 	var nodes []workload.Node
 	for _, n := range all {
@@ -56,7 +55,7 @@ func startNodes(ctx context.Context, all []*lab.Node) error {
 	return poll(ctx, "all nodes to be voters", func() error { return allVote(ctx, nodes) })
 }
 
-// awaitReady waits until each node says that it is ready.
+// awaitReady waits until every node passes its readiness probe.
 func awaitReady(ctx context.Context, nodes []workload.Node) error {
 	return poll(ctx, "all nodes to be ready", func() error {
 		for _, n := range nodes {
@@ -68,8 +67,7 @@ func awaitReady(ctx context.Context, nodes []workload.Node) error {
 	})
 }
 
-// poll asks again and again until f is content; where ctx ends first, the
-// error is f's last.
+// poll calls f until it returns nil. If ctx is done first, poll returns f's last error.
 func poll(ctx context.Context, what string, f func() error) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -80,7 +78,7 @@ func poll(ctx context.Context, what string, f func() error) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waited in vain for %s: %w", what, err)
+			return fmt.Errorf("timed out waiting for %s: %w", what, err)
 		case <-tick.C:
 		}
 	}
@@ -93,42 +91,42 @@ func ready(ctx context.Context, n workload.Node) error {
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 4096)) // the status says it all
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", answer.Status, strings.TrimSpace(string(text)))
+	defer response.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // the body only adds detail to the status
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", response.Status, strings.TrimSpace(string(text)))
 	}
 	return nil
 }
 
-// allVote tells whether each node says that all of them but the non-voters vote:
-// one that is catching up goes by a configuration of long ago. A voter besides them has
-// to be there, for where it is not, a minority of the nodes is not one of the voters.
+// allVote returns an error unless every node lists every node as a member in its intended role. All nodes are queried,
+// because one that is catching up has an outdated configuration. Any additional voter must be reachable; otherwise a
+// fault on a minority of the nodes could cost the quorum.
 func allVote(ctx context.Context, nodes []workload.Node) error {
-	for _, asked := range nodes {
-		members, err := membersSaidBy(ctx, asked)
+	for _, queried := range nodes {
+		members, err := membersReportedBy(ctx, queried)
 		if err != nil {
 			return err
 		}
 		for _, n := range nodes {
 			if !slices.ContainsFunc(members, func(m api.Member) bool { return m.ID == n.Name && m.Voter != n.NonVoter }) {
-				return fmt.Errorf("%s says that %s is no member in its role", asked.Name, n.Name)
+				return fmt.Errorf("%s does not list %s in its intended role", queried.Name, n.Name)
 			}
 		}
 		for _, m := range members {
 			if m.Voter && m.Role == "unreachable" {
-				return fmt.Errorf("%s can't reach %s, which votes", asked.Name, m.ID)
+				return fmt.Errorf("%s cannot reach voter %s", queried.Name, m.ID)
 			}
 		}
 	}
 	return nil
 }
 
-func membersSaidBy(ctx context.Context, n workload.Node) ([]api.Member, error) {
+func membersReportedBy(ctx context.Context, n workload.Node) ([]api.Member, error) {
 	c := client.New(client.Config{Addresses: []string{n.HTTP}})
 	defer c.Close()
 	return c.Members(ctx)

@@ -17,11 +17,11 @@ import (
 const jepsenUsage = `usage: scripts/jepsen run [--workload graph|routes|meids|events|members|bursts|bulk,...|all] [--nemesis KIND,...|all]
                           [--nodes 3|5] [--non-voters 0|1|2] [--time 120s] [--seed N] [--report DIR] [--plan]
                           [--other-binary PATH]
-                          --plan: print the faults that would come, and end
+                          --plan: print the fault schedule and exit
                           --other-binary: an older release that the voters start on; mixed upgrades them
-       scripts/jepsen check DIR      judge the history of an earlier run again
-       scripts/jepsen planted NAME   build floe with a bug and catch it; --list says which there are, all takes each
-                                     in turn, today the one of the day
+       scripts/jepsen check DIR      check the history of an earlier run again
+       scripts/jepsen planted NAME   build floe with a bug and catch it; --list lists the bugs, all runs each
+                                     in turn, today runs the one for the current date
 kinds: kill, pause, churn, damage, move, bootstrap, rollback, zombie, orphans, mixed; as root also partition, oneway,
        bridge, delay, loss, corrupt, power, diskfull, diskhang, diskerror, diskslow, clock, drift, depose, bandwidth, silent`
 
@@ -36,17 +36,17 @@ type options struct {
 	Report    string          `json:"-"`
 	Binary    string          `json:"-"`
 	Plan      bool            `json:"-"`
-	Lab       int             `json:"-"` // set where the run continues inside a lab
-	Started   int64           `json:"-"` // when it began, in Unix nanoseconds
+	Lab       int             `json:"-"` // the lab's number, once the run has re-executed inside it
+	Started   int64           `json:"-"` // the start of the run, in Unix nanoseconds
 
 	// OtherBinary is the release that the voters run until a mixed fault upgrades them, or empty.
 	OtherBinary string `json:"-"`
 }
 
-// shortest is the least time in which there is room for a fault.
-const shortest = 20 * time.Second
+// minRunTime is the shortest run that has time for a fault.
+const minRunTime = 20 * time.Second
 
-// parseOptions reads the arguments of run. Every error is one of usage.
+// parseOptions parses the arguments of scripts/jepsen run.
 func parseOptions(args []string) (options, error) {
 	o := options{}
 	f := flag.NewFlagSet("run", flag.ContinueOnError)
@@ -76,25 +76,25 @@ func parseOptions(args []string) (options, error) {
 	case unknown != nil:
 		return o, usage(jepsenUsage, "%v", unknown)
 	case o.Nodes != 3 && o.Nodes != 5:
-		return o, usage(jepsenUsage, "--nodes %d: 3 or 5", o.Nodes)
+		return o, usage(jepsenUsage, "--nodes %d: want 3 or 5", o.Nodes)
 	case o.NonVoters < 0 || o.NonVoters > 2:
-		return o, usage(jepsenUsage, "--non-voters %d: 0, 1 or 2", o.NonVoters)
-	case o.Time < shortest:
-		return o, usage(jepsenUsage, "--time %s: at least %s", o.Time, shortest)
+		return o, usage(jepsenUsage, "--non-voters %d: want 0, 1 or 2", o.NonVoters)
+	case o.Time < minRunTime:
+		return o, usage(jepsenUsage, "--time %s: want at least %s", o.Time, minRunTime)
 	case o.Report == "":
 		return o, usage(jepsenUsage, "--report needs a directory")
 	case o.OtherBinary != "" && !slices.Contains(kinds, schedule.Mixed):
 		return o, usage(jepsenUsage, "--other-binary needs the nemesis mixed")
 	}
 	o.Nemesis, o.Workload = kinds, chosen
-	if !given(f, "seed") {
+	if !flagIsSet(f, "seed") {
 		o.Seed = rand.Uint64N(1_000_000_000)
 	}
 	o.Report, err = filepath.Abs(o.Report)
 	return o, err
 }
 
-func given(f *flag.FlagSet, name string) bool {
+func flagIsSet(f *flag.FlagSet, name string) bool {
 	found := false
 	f.Visit(func(x *flag.Flag) { found = found || x.Name == name })
 	return found
@@ -104,7 +104,7 @@ func usage(text, format string, args ...any) error {
 	return fmt.Errorf("%s\n%w: %s", text, errUsage, fmt.Sprintf(format, args...))
 }
 
-// command is how to repeat the run.
+// command returns the command line that repeats the run.
 func (o options) command() string {
 	if o.OtherBinary != "" {
 		return o.baseCommand() + " --other-binary " + o.OtherBinary
@@ -127,33 +127,33 @@ func (o options) size() int { return o.Nodes + o.NonVoters }
 
 func (o options) nonVoters() []string { return nodeNames(o.size())[o.Nodes:] }
 
-func (o options) strikes(k schedule.Kind) bool { return slices.Contains(o.Nemesis, k) }
+func (o options) injects(k schedule.Kind) bool { return slices.Contains(o.Nemesis, k) }
 
-// arguments are those with which the run continues inside a lab.
+// arguments returns the command line with which the run re-executes inside a lab.
 func (o options) arguments(lab int) []string {
 	words := strings.Fields(o.baseCommand())[1:]
 	return append(append([]string{os.Args[0], "jepsen"}, words...),
-		"--report", o.Report, "--binary", o.Binary, "--other-binary", o.OtherBinary, "--lab", fmt.Sprint(lab), "--started", fmt.Sprint(o.Started))
+		"--report", o.Report, "--binary", o.Binary, "--other-binary", o.OtherBinary, "--lab", fmt.Sprint(lab),
+		"--started", fmt.Sprint(o.Started))
 }
 
-// setUp is the time left for starting the cluster before the first fault may
-// come, so that a schedule depends on the options alone.
-const setUp = 6 * time.Second
+// setUpTime is the time reserved for starting the cluster. It is fixed so that the schedule depends only on the
+// options.
+const setUpTime = 6 * time.Second
 
-// faultTime is how long there are faults: the safety phase is the first 70
-// percent of the run.
-func (o options) faultTime() time.Duration { return o.Time*7/10 - setUp }
+// faultTime returns the length of the schedule. The safety phase ends after 70 percent of the run.
+func (o options) faultTime() time.Duration { return o.Time*7/10 - setUpTime }
 
 func (o options) schedule() []schedule.Step {
 	return schedule.Make(o.Seed, o.size(), o.Nemesis, o.faultTime())
 }
 
-// least is how long a run has to be for a fault that stays.
-const least = 60 * time.Second
+// minTimeForLasting is the shortest run that includes a lasting fault.
+const minTimeForLasting = 60 * time.Second
 
-// lasting is the fault that stays for the first third of the liveness phase.
+// lasting returns the fault that stays in place for the first third of the liveness phase.
 func (o options) lasting() (schedule.Step, bool) {
-	if o.Time < least {
+	if o.Time < minTimeForLasting {
 		return schedule.Step{}, false
 	}
 	s, ok := schedule.Lasting(o.Seed, o.Nodes, o.Nemesis)
@@ -161,14 +161,14 @@ func (o options) lasting() (schedule.Step, bool) {
 	return s, ok
 }
 
-// calmTime is how long everything is whole at the end.
+// calmTime returns the length of the fault-free period at the end of the run.
 func (o options) calmTime() time.Duration { return o.Time / 5 }
 
-// deadline is when the clients stop, at the earliest.
+// deadline returns the earliest time at which the clients stop.
 func (o options) deadline() time.Time { return time.Unix(0, o.Started).Add(o.Time) }
 
-// until is when the clients stop: not before what began at a moment has had its time.
-// So what comes late, on a machine that is busy, is judged like everything else.
+// until returns the run's deadline or began+takes, whichever is later. A phase that starts late on a busy machine thus
+// still gets its full time.
 func (o options) until(began time.Time, takes time.Duration) time.Time {
 	if end := began.Add(takes); end.After(o.deadline()) {
 		return end

@@ -9,7 +9,7 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-func TestOptions(t *testing.T) {
+func TestOptionsRoundTripThroughArguments(t *testing.T) {
 	o, err := parseOptions(strings.Fields("--workload graph --nemesis kill,pause --nodes 5 --time 60s --seed 7 --non-voters 2 --report out"))
 	if err != nil {
 		t.Fatal(err)
@@ -22,32 +22,32 @@ func TestOptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if again.Lab != 3 || again.Started != o.Started || again.command() != o.command() || again.Report != o.Report {
-		t.Errorf("the run continues as %+v, began as %+v", again, o)
+		t.Errorf("options after re-exec = %+v, want %+v", again, o)
 	}
 	if seedless, err := parseOptions(nil); err != nil || seedless.Time != 2*time.Minute || seedless.Nodes != 3 {
 		t.Errorf("defaults %+v, %v", seedless, err)
 	}
 }
 
-func TestBadOptionsAreErrorsOfUsage(t *testing.T) {
+func TestBadOptionsAreUsageErrors(t *testing.T) {
 	for _, args := range []string{
 		"--workload fish", "--nemesis murder", "--nemesis", "--nodes 4", "--nodes x", "--non-voters 3", "--non-voters -1", "--time 5s", "--time soon",
 		"--seed -1", "--seed x", "--fast", "extra", "--report=", "--nemesis kill --other-binary floe",
 	} {
 		if _, err := parseOptions(strings.Fields(args)); !errors.Is(err, errUsage) {
-			t.Errorf("%s: %v, want an error of usage", args, err)
+			t.Errorf("%s: %v, want a usage error", args, err)
 		}
 	}
-	for _, args := range [][]string{nil, {"fish"}, {"jepsen"}, {"jepsen", "walk"}, {"cluster"}, {"cluster", "floe", "up", "many"}, {"cluster", "floe", "up", "99"}, {"cluster", "floe", "exec", "n1"}, {"fault"}, {"fault", "fish"}, {"fault", "kill"}, {"fault", "heal", "n1"}, {"fault", "bridge", "n1", "n2"}, {"fault", "clock", "+1h"}, {"fault", "drift", "+10"}, {"fault", "delay", "n1", "100ms"}, {"fault", "diskerror", "once"}, {"fault", "diskslow", "n1"}, {"fault", "damage", "log"}, {"fault", "damage", "n1", "n2", "log"}, {"fault", "move"}} {
+	for _, args := range [][]string{nil, {"fish"}, {"jepsen"}, {"jepsen", "walk"}, {"cluster"},
+		{"cluster", "floe", "up", "many"}, {"cluster", "floe", "up", "99"}, {"cluster", "floe", "exec",
+			"n1"}, {"fault"}, {"fault", "fish"}, {"fault", "kill"}, {"fault", "heal", "n1"}, {"fault", "bridge", "n1", "n2"}, {"fault", "clock", "+1h"}, {"fault", "drift", "+10"}, {"fault", "delay", "n1", "100ms"}, {"fault", "diskerror", "once"}, {"fault", "diskslow", "n1"}, {"fault", "damage", "log"}, {"fault", "damage", "n1", "n2", "log"}, {"fault", "move"}} {
 		if err := dispatch(t.Context(), args); exitCode(err, false) != exitUsage {
-			t.Errorf("%q: %v, want an error of usage", args, err)
+			t.Errorf("%q: %v, want a usage error", args, err)
 		}
 	}
 }
 
-// A run that is healed late goes on until what follows had its time, any other ends
-// when it was to.
-func TestUntil(t *testing.T) {
+func TestUntilExtendsDeadlineForLatePhase(t *testing.T) {
 	began := time.Unix(1000, 0)
 	o := options{Time: time.Minute, Started: began.UnixNano()}
 	for after, want := range map[time.Duration]time.Duration{
@@ -62,12 +62,12 @@ func TestUntil(t *testing.T) {
 	}
 }
 
-// The shortest run has room for faults, and they end in its first 70 percent.
+// Even in the shortest run, all faults end within the first 70 percent.
 func TestScheduleLeavesTimeToRecover(t *testing.T) {
 	for seed := range uint64(50) {
-		o := options{Seed: seed, Nodes: 3, Time: shortest, Nemesis: schedule.Kinds}
+		o := options{Seed: seed, Nodes: 3, Time: minRunTime, Nemesis: schedule.Kinds}
 		for _, s := range o.schedule() {
-			if s.End()+setUp > shortest*7/10 {
+			if s.End()+setUpTime > minRunTime*7/10 {
 				t.Errorf("seed %d: %s", seed, s)
 			}
 		}

@@ -15,9 +15,8 @@ var (
 	hunkHeader  = regexp.MustCompile(`(?m)^@@.*\n`)
 )
 
-// writeOverlay writes patched copies of source files to dir and returns the
-// argument for go build -overlay. Each patch is a unified diff of one file.
-// The working directory must be the module's root.
+// writeOverlay writes patched copies of source files to dir and returns the argument for go build -overlay. Each patch
+// is a unified diff of one file. The working directory must be the module's root.
 func writeOverlay(dir string, patches ...string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
@@ -58,8 +57,8 @@ func applyPatch(patch, out string, replace map[string]string) error {
 	return os.WriteFile(out, []byte(source), 0o644)
 }
 
-// applyHunk ignores line numbers, so that code may move. Unlike patch(1), it
-// rejects an ambiguous hunk instead of planting the bug at the nearest match.
+// applyHunk ignores line numbers, so that code may move. Unlike patch(1), it rejects an ambiguous hunk instead of
+// planting the bug at the nearest match.
 func applyHunk(source, hunk string) (string, error) {
 	before, after := "\n", "\n"
 	for line := range strings.Lines(hunk) {

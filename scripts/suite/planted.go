@@ -14,8 +14,7 @@ import (
 // plantedVariable tells the suite's own child process which bug the run is for.
 const plantedVariable = "FLOE_PLANTED"
 
-// bug is one that floe can be built with, and the run that catches it.
-// Its code is scripts/planted/NAME.patch.
+// bug describes a deliberate defect, the patch scripts/planted/NAME.patch, and the run that detects it.
 type bug struct {
 	name, what string
 	workload   workloads
@@ -27,16 +26,17 @@ type bug struct {
 const plantedTime = 25 * time.Second
 
 var bugs = []bug{
-	{"ack-before-commit", "the leader answers before a majority has the change", workloads{"graph"}, schedule.Kill, 1},
-	{"read-unverified", "a node reads its own copy without asking the leader whether it is the newest", workloads{"graph", "routes", "meids"}, schedule.Partition, 1},
-	{"half-table", "half of a route table is seen before the other half", workloads{"routes"}, schedule.Kill, 1},
-	{"cost-ignored", "links let every event pass", workloads{"events"}, schedule.Kill, 1},
-	{"id-reused", "a new topic gets an id that a destroyed one had", workloads{"graph"}, schedule.Kill, 1},
-	{"checksum-ignored", "bytes that were damaged between nodes are believed", workloads{"graph", "routes"}, schedule.Corrupt, 1},
-	{"vote-forgotten", "a node that starts again knows neither its term nor its vote", workloads{"graph"}, schedule.Kill, 1100},
+	{"ack-before-commit", "the leader responds before a majority has the change", workloads{"graph"}, schedule.Kill, 1},
+	{"read-unverified", "a node reads its local replica without confirming with the leader that it is current",
+		workloads{"graph", "routes", "meids"}, schedule.Partition, 1},
+	{"half-table", "a partly loaded route table is visible", workloads{"routes"}, schedule.Kill, 1},
+	{"cost-ignored", "links ignore costs", workloads{"events"}, schedule.Kill, 1},
+	{"id-reused", "a new topic gets the id of a destroyed one", workloads{"graph"}, schedule.Kill, 1},
+	{"checksum-ignored", "corrupt peer traffic is accepted", workloads{"graph", "routes"}, schedule.Corrupt, 1},
+	{"vote-forgotten", "a restarted node forgets its term and its vote", workloads{"graph"}, schedule.Kill, 1100},
 }
 
-// listPlanted is what planted --list prints.
+// listPlanted returns the output of planted --list.
 func listPlanted() string {
 	var b strings.Builder
 	for _, p := range bugs {
@@ -45,22 +45,23 @@ func listPlanted() string {
 	return b.String()
 }
 
-// plantedRun begins the run that catches a bug. The arguments are the bug's name
-// and those of a run that scripts/jepsen adds.
+// plantedRun starts the run that must catch a planted bug. The arguments are the bug's name, followed by the run flags
+// that scripts/jepsen adds.
 func plantedRun(args []string) error {
 	i := -1
 	if len(args) > 0 {
 		i = slices.IndexFunc(bugs, func(b bug) bool { return b.name == args[0] })
 	}
 	if i < 0 {
-		return usage(jepsenUsage, "which bug? There are\n%s", listPlanted())
+		return usage(jepsenUsage, "missing or unknown bug name; choose one of\n%s", listPlanted())
 	}
 	p := bugs[i]
 	if err := os.Setenv(plantedVariable, p.name); err != nil {
 		return err
 	}
 	fmt.Printf("floe with a bug: %s\n", p.what)
-	o, err := parseOptions(append([]string{"--workload", p.workload.String(), "--nemesis", string(p.nemesis), "--nodes", "3",
+	o, err := parseOptions(append([]string{"--workload", p.workload.String(), "--nemesis", string(p.nemesis),
+		"--nodes", "3",
 		"--time", plantedTime.String(), "--seed", fmt.Sprint(p.seed)}, args[1:]...))
 	if err != nil {
 		return err
@@ -68,8 +69,8 @@ func plantedRun(args []string) error {
 	return begin(o)
 }
 
-// caught says after a run whether the bug it was for was caught. The error stays
-// that of the run: a bug that is caught is a broken promise.
+// caught prints whether the run caught its planted bug, if it had one. It returns err unchanged, so a caught bug still
+// counts as a broken guarantee.
 func caught(err error) error {
 	name := os.Getenv(plantedVariable)
 	switch {

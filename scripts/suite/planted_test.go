@@ -11,8 +11,7 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// Each bug has a run that is short enough, and is listed.
-func TestPlanted(t *testing.T) {
+func TestPlantedBugsAreListedAndHaveShortRuns(t *testing.T) {
 	list := listPlanted()
 	for _, b := range bugs {
 		if !strings.Contains(list, b.name+" ") {

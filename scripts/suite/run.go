@@ -17,7 +17,7 @@ import (
 	"floe/scripts/suite/workload"
 )
 
-// run is one failure run while it happens.
+// run holds the state of a failure run in progress.
 type run struct {
 	options options
 	lab     *lab.Lab
@@ -28,8 +28,8 @@ type run struct {
 	// messages is the log of RMR messages.
 	messages *history.Log
 	watch    *watcher
-	facts    facts
-	// gathered is what the nodes' logs held during the run.
+	runInfo  runInfo
+	// gathered accumulates the Raft log entries that were copied from the nodes during the run.
 	gathered replay.Gather
 	// gathering guards gathered and the scratch directory for copies of logs.
 	gathering sync.Mutex
@@ -46,7 +46,7 @@ type run struct {
 }
 
 func newRun(o options, l *lab.Lab) (*run, error) {
-	r := &run{options: o, lab: l, facts: newFacts(o, l)}
+	r := &run{options: o, lab: l, runInfo: newRunInfo(o, l)}
 	start := time.Now()
 	for _, f := range []struct {
 		log  **history.Log
@@ -59,15 +59,16 @@ func newRun(o options, l *lab.Lab) (*run, error) {
 		*f.log = log
 	}
 	for _, n := range l.Nodes[:o.size()] {
-		r.nodes = append(r.nodes, workload.Node{Name: n.Name, NonVoter: n.NonVoter, HTTP: n.HTTP(), IceHost: n.Host, IcePort: lab.IcePort, RMR: n.RMR(), RTG: n.RTG(), Within: n.Within})
+		r.nodes = append(r.nodes, workload.Node{Name: n.Name, NonVoter: n.NonVoter, HTTP: n.HTTP(), IceHost: n.Host,
+			IcePort: lab.IcePort, RMR: n.RMR(), RTG: n.RTG(), Within: n.Within})
 	}
 	r.watch = &watcher{log: r.log, nodes: r.nodes}
 	r.probe = &workload.Probe{Log: r.log}
-	r.choose()
-	return r, r.facts.save(o.Report)
+	r.createWorkloads()
+	return r, r.runInfo.save(o.Report)
 }
 
-// close ends logs and subscribers.
+// close stops the subscribers and RMR applications and closes the logs.
 func (r *run) close() error {
 	if r.events != nil {
 		r.events.Close()
@@ -81,9 +82,9 @@ func (r *run) close() error {
 	return errors.Join(r.log.Close(), r.sent.Close(), r.got.Close(), r.messages.Close())
 }
 
-// carryOut starts the cluster and takes it through both phases. An error says
-// that the run is void: the promises were not put to the test.
-func (r *run) carryOut(ctx context.Context) error {
+// execute starts the cluster and runs the safety and liveness phases. An error means that the run is invalid and the
+// guarantees were not tested.
+func (r *run) execute(ctx context.Context) error {
 	if err := r.start(ctx); err != nil {
 		return err
 	}
@@ -108,14 +109,14 @@ func (r *run) carryOut(ctx context.Context) error {
 	if err == nil && ctx.Err() == nil {
 		err = r.finish(ctx)
 	}
-	return errors.Join(err, ctx.Err(), r.facts.save(r.options.Report))
+	return errors.Join(err, ctx.Err(), r.runInfo.save(r.options.Report))
 }
 
-// start brings all nodes up, one cluster, and sets the workloads up.
+// start forms the cluster and sets up the workloads.
 func (r *run) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if r.options.strikes(schedule.Bootstrap) {
+	if r.options.injects(schedule.Bootstrap) {
 		if err := r.bootstrap(ctx); err != nil {
 			return err
 		}
@@ -125,28 +126,28 @@ func (r *run) start(ctx context.Context) error {
 	}
 	r.watch.digests(ctx)
 	for i := range r.nodes {
-		r.gatherFrom(i) // before a large change has the first entries compacted
+		r.gatherFrom(i) // before a large change causes the first entries to be compacted
 	}
 	if err := r.setUp(ctx); err != nil {
 		return err
 	}
 	// A slow start must not cut the last faults off the schedule.
-	r.options.Started = max(r.options.Started, time.Now().Add(-setUp).UnixNano())
-	r.say("the cluster is up: %d nodes, faults begin", len(r.nodes))
-	return r.facts.save(r.options.Report)
+	r.options.Started = max(r.options.Started, time.Now().Add(-setUpTime).UnixNano())
+	r.printProgress("the cluster is up: %d nodes, faults begin", len(r.nodes))
+	return r.runInfo.save(r.options.Report)
 }
 
-// safety is the phase with faults.
+// safety runs the phase in which the scheduled faults are injected.
 func (r *run) safety(ctx context.Context) error {
 	r.phase("safety")
 	if !r.lab.Namespaces {
-		r.facts.Note = "without root: of the faults there were " + schedule.List(schedule.Possible(r.options.Nemesis)) + " alone"
+		r.runInfo.Note = "without root, only these faults were injected: " + schedule.List(schedule.Possible(r.options.Nemesis))
 	}
 	n := r.nemesis()
 	limit, cancel := context.WithDeadline(ctx, r.options.deadline().Add(-r.options.Time*3/10))
 	defer cancel()
 	faults, err := n.Run(limit, r.steps())
-	r.facts.Faults = faults
+	r.runInfo.Faults = faults
 	return err
 }
 
@@ -155,87 +156,87 @@ func (r *run) nemesis() *nemesis.Nemesis {
 		NonVoters: r.options.nonVoters(), Clients: r}
 }
 
-// steadyAtAll is how much time has to be left for a fault that stays to begin.
-const steadyAtAll = 2 * time.Second
+// minTimeLeft is how much of the steady phase must remain for the lasting fault to be injected.
+const minTimeLeft = 2 * time.Second
 
-// steadyLeast is how long a majority has to be at work to be judged. A disk that
-// hangs may stall its node for a while before floe gives up on it; a slow one may be
-// the leader's.
-func steadyLeast(k schedule.Kind) time.Duration {
+// minSteadyTime returns how long a lasting fault must be in place for the majority's service to be checked. Disk faults
+// need longer: floe takes a while to give up on a hung disk, and a slow disk may be the leader's.
+func minSteadyTime(k schedule.Kind) time.Duration {
 	if k == schedule.DiskHang || k == schedule.DiskSlow {
 		return 15 * time.Second
 	}
 	return 4 * time.Second
 }
 
-// steady is the first third of the liveness phase: a minority is broken and stays
-// so, the others have to serve.
+// steady runs the first third of the liveness phase, in which a fault stays on a minority and the majority must serve.
 func (r *run) steady(ctx context.Context) error {
 	s, ok := r.lasting()
 	if !ok {
 		return nil
 	}
 	end := r.options.deadline().Add(-r.options.calmTime())
-	if time.Until(end) < steadyAtAll {
-		r.say("no time is left for a fault that stays")
+	if time.Until(end) < minTimeLeft {
+		r.printProgress("no time is left for the lasting fault")
 		return nil
 	}
-	if err := r.allVote(ctx, end); err != nil { // one that was replaced is ready before it votes, and a minority is no longer one
-		r.say("no fault that stays: %v", err)
+	// A replaced node is ready before it votes. Until it votes, a fault on a minority of the nodes could cost the
+	// quorum.
+	if err := r.allVote(ctx, end); err != nil {
+		r.printProgress("skipping the lasting fault: %v", err)
 		return nil
 	}
 	r.phase("steady fault")
 	limit, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	faults, err := r.nemesis().Hold(limit, s, func(victims []string) {
-		r.say("a fault that stays: %s", s.What())
-		if left := time.Until(end); left > steadyLeast(s.Kind) { // else it came too late to judge
-			r.facts.Steady = check.Span{Start: r.log.Now(), End: r.log.Now() + int64(left)}
-			r.facts.Majority = r.lab.Others(victims)
+		r.printProgress("lasting fault: %s", s.What())
+		if left := time.Until(end); left > minSteadyTime(s.Kind) { // otherwise too short to check
+			r.runInfo.Steady = check.Span{Start: r.log.Now(), End: r.log.Now() + int64(left)}
+			r.runInfo.Majority = r.lab.Others(victims)
 		}
 	})
-	r.facts.Faults = append(r.facts.Faults, faults...)
+	r.runInfo.Faults = append(r.runInfo.Faults, faults...)
 	return err
 }
 
-// allVote waits until each node votes: a part of the time of the fault that stays,
-// since one that was replaced may have a long log to take.
+// allVote waits until every node has its intended role. It allows a sixth of the remaining time, and at least 5 s,
+// because a replaced node may have a long log to catch up on.
 func (r *run) allVote(ctx context.Context, end time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, max(5*time.Second, time.Until(end)/6))
 	defer cancel()
 	return poll(ctx, "all nodes to be voters", func() error { return allVote(ctx, r.nodes) })
 }
 
-// quietLeast is how long there is work once all nodes are ready again, at least.
-const quietLeast = 5 * time.Second
+// minQuietTime is how long the workloads continue, at least, after all nodes are ready again.
+const minQuietTime = 5 * time.Second
 
-// liveness is the phase in which everything is whole and has to work. It ends with the
-// run, or later where faults were healed so late that nodes would else not have the
-// time to come back that they are judged by.
+// liveness runs the fault-free phase, in which every node must serve. It extends the run if the faults ended so late
+// that the nodes would not get the full recoveryLimit.
 func (r *run) liveness(ctx context.Context) {
 	r.phase("liveness")
-	r.facts.Calm.Start = r.log.Now()
-	r.say("all faults are healed")
-	waiting, cancel := context.WithDeadline(ctx, r.options.until(time.Now(), backInService))
+	r.runInfo.Calm.Start = r.log.Now()
+	r.printProgress("all faults are healed")
+	waiting, cancel := context.WithDeadline(ctx, r.options.until(time.Now(), recoveryLimit))
 	defer cancel()
 	if err := awaitReady(waiting, r.nodes); err != nil {
-		r.log.Note("phase", "", err.Error(), nil) // the checkers say what it means
+		r.log.Note("phase", "", err.Error(), nil) // the checks report the failure
 		return
 	}
-	r.facts.QuietFrom = r.log.Now()
-	r.say("all nodes are ready again, %s after the last heal", time.Duration(r.facts.QuietFrom-r.facts.Calm.Start).Round(time.Millisecond))
-	quiet, cancel := context.WithDeadline(ctx, r.options.until(time.Now(), quietLeast))
+	r.runInfo.QuietFrom = r.log.Now()
+	r.printProgress("all nodes are ready again, %s after the last heal",
+		time.Duration(r.runInfo.QuietFrom-r.runInfo.Calm.Start).Round(time.Millisecond))
+	quiet, cancel := context.WithDeadline(ctx, r.options.until(time.Now(), minQuietTime))
 	defer cancel()
 	<-quiet.Done()
 }
 
-// finish lets the last events arrive and reads the end state.
+// finish waits for the last events and reads the final state.
 func (r *run) finish(ctx context.Context) error {
 	r.phase("final reads")
-	r.facts.Calm.End = r.log.Now()
-	r.facts.LeaderChanges = r.watch.changes()
+	r.runInfo.Calm.End = r.log.Now()
+	r.runInfo.LeaderChanges = r.watch.changes()
 	if r.bursts != nil {
-		r.facts.Bursts = r.bursts.Finish()
+		r.runInfo.Bursts = r.bursts.Finish()
 	}
 	if r.events != nil {
 		settling, cancel := context.WithTimeout(ctx, settleTime)
@@ -252,7 +253,8 @@ func (r *run) finish(ctx context.Context) error {
 			}
 		},
 	} {
-		within, cancel := context.WithTimeout(ctx, finalTime) // of its own: what one is waited for in vain says nothing of the others
+		// Each step has its own timeout, so that one that times out does not make the next ones fail.
+		within, cancel := context.WithTimeout(ctx, finalTime)
 		step(within)
 		cancel()
 	}
@@ -260,23 +262,22 @@ func (r *run) finish(ctx context.Context) error {
 }
 
 const (
-	// settleTime is how long late events are waited for while some still come,
-	// finalTime how long each of the last reads may take. Mostly it is a moment.
+	// settleTime limits the wait for late events, and finalTime each of the final reads. Both usually finish at once.
 	settleTime = time.Minute
 	finalTime  = 30 * time.Second
 )
 
-// complete says whether every delivery due without a fault has come.
+// complete reports whether every event that was published outside a fault has been delivered.
 func (r *run) complete() bool {
 	if r.options.Time > 2*time.Minute {
-		return false // reading the logs would take longer than waiting for silence
+		return false // reading the logs would take longer than waiting for deliveries to stop
 	}
-	result, err := eventResult(r.facts, r.options.Report)
+	result, err := eventResult(r.runInfo, r.options.Report)
 	return err == nil && result.LostInCalm == 0
 }
 
 func (r *run) phase(name string) { r.log.Note("phase", "", name, nil) }
 
-func (r *run) say(format string, args ...any) {
+func (r *run) printProgress(format string, args ...any) {
 	fmt.Printf("%6.1fs  %s\n", time.Since(time.Unix(0, r.options.Started)).Seconds(), fmt.Sprintf(format, args...))
 }

@@ -12,9 +12,8 @@ import (
 	"floe/transport/http/client"
 )
 
-// bootstrap forms the cluster with --bootstrap-expect. It restarts one voter meanwhile,
-// kills the leader as soon as a change is acknowledged, and records whether the others go
-// on. The leader is left down.
+// bootstrap forms the cluster with --bootstrap-expect and restarts one voter meanwhile. It kills the leader as soon as
+// a change is acknowledged, and records whether the other voters can still commit. The leader is left down.
 func (r *run) bootstrap(ctx context.Context) error {
 	r.phase("bootstrap")
 	count := r.options.Nodes
@@ -39,17 +38,17 @@ func (r *run) bootstrap(ctx context.Context) error {
 		return err
 	}
 	p := r.log.Invoke("nemesis", r.nodes[leader].Name, "failover", "", nil)
-	within, cancel := context.WithTimeout(ctx, backInService)
+	within, cancel := context.WithTimeout(ctx, recoveryLimit)
 	defer cancel()
 	if _, ok := r.probe.Change(within, slices.Concat(r.nodes[:leader], r.nodes[leader+1:count])); ok {
 		p.OK(nil)
 	} else {
-		p.Fail(fmt.Sprintf("the other %d voters acknowledged no change within %s", count-1, backInService))
+		p.Fail(fmt.Sprintf("the other %d voters acknowledged no change within %s", count-1, recoveryLimit))
 	}
 	return nil
 }
 
-// firstLeader waits for a voter that says that it leads, and returns its position.
+// firstLeader waits until a voter reports itself as the leader, and returns its position in r.nodes.
 func (r *run) firstLeader(ctx context.Context) (leader int, err error) {
 	err = poll(ctx, "the first leader", func() error {
 		leader = slices.IndexFunc(r.nodes[:r.options.Nodes], func(n workload.Node) bool {
@@ -68,7 +67,7 @@ func (r *run) firstLeader(ctx context.Context) (leader int, err error) {
 
 // ReadAcross implements nemesis.Clients.
 func (r *run) ReadAcross(node string, others []string, isolate, resume func() error) error {
-	n, err := r.lab.Node(node) // the spare node of the members workload may lead, too
+	n, err := r.lab.Node(node) // the leader may be the spare node of the members workload
 	if err != nil {
 		return err
 	}
@@ -146,7 +145,7 @@ func (r *run) Lead(ctx context.Context, node string) error {
 			return err
 		}
 		_, err = c.Transfer(ctx, node)
-		return cmp.Or(err, errors.New("it does not lead yet"))
+		return cmp.Or(err, errors.New("not the leader yet"))
 	})
 }
 

@@ -12,8 +12,7 @@ import (
 	"floe/transport/http/client"
 )
 
-// watcher asks every node for its status all the time: who leads, and which
-// digest it has at which index.
+// watcher polls the status of every node, to record the leader and each node's state digest at its applied index.
 type watcher struct {
 	log   *history.Log
 	nodes []workload.Node
@@ -21,7 +20,7 @@ type watcher struct {
 	mu      sync.Mutex
 	term    uint64
 	current string
-	leads   int // terms in which somebody led
+	leads   int // the number of terms in which a leader was seen
 	at      map[string]uint64
 }
 
@@ -39,8 +38,8 @@ func (w *watcher) follow(ctx context.Context, n workload.Node) {
 	tick := time.NewTicker(check.WatchPace)
 	defer tick.Stop()
 	for {
-		if s, err := w.look(ctx, c, n); err == nil {
-			w.saw(s)
+		if s, err := w.recordStatus(ctx, c, n); err == nil {
+			w.noteLeader(s)
 		}
 		select {
 		case <-ctx.Done():
@@ -50,9 +49,8 @@ func (w *watcher) follow(ctx context.Context, n workload.Node) {
 	}
 }
 
-// look asks a node for its status and records its digest. Index and digest come from
-// one copy.
-func (w *watcher) look(ctx context.Context, c *client.Client, n workload.Node) (api.Status, error) {
+// recordStatus fetches a node's status and records its digest. The digest and the index describe the same state.
+func (w *watcher) recordStatus(ctx context.Context, c *client.Client, n workload.Node) (api.Status, error) {
 	p := w.log.Invoke(check.Watcher+n.Name, n.Name, "digest", "", nil)
 	s, err := c.Status(ctx)
 	switch {
@@ -73,8 +71,8 @@ func (w *watcher) look(ctx context.Context, c *client.Client, n workload.Node) (
 	return s, nil
 }
 
-// saw notes a new leader.
-func (w *watcher) saw(s api.Status) {
+// noteLeader records the leader in s if its term is newer than any seen so far.
+func (w *watcher) noteLeader(s api.Status) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if s.Leader == "" || s.Term <= w.term {
@@ -85,15 +83,14 @@ func (w *watcher) saw(s api.Status) {
 	w.log.Note("leader", s.Leader, "leads", &history.Value{Index: s.Term})
 }
 
-// applied returns the index that a node said it had applied, when it was asked
-// last.
+// applied returns the applied index that a node reported last.
 func (w *watcher) applied(node string) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.at[node]
 }
 
-// leader returns who led last.
+// leader returns the most recently seen leader.
 func (w *watcher) leader() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -107,14 +104,13 @@ func (w *watcher) changes() int {
 	return max(0, w.leads-1)
 }
 
-// digests waits until all nodes have been seen at one index, or ctx ends, and
-// records what they say.
+// digests records the nodes' digests until all report the same applied index or ctx is done.
 func (w *watcher) digests(ctx context.Context) {
-	_ = poll(ctx, "one index", func() error { // a checker says where there is none
+	_ = poll(ctx, "equal applied indexes", func() error { // the digest check reports a timeout
 		seen := map[uint64]int{}
 		for _, n := range w.nodes {
 			c := client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: time.Second, Stale: true})
-			s, err := w.look(ctx, c, n)
+			s, err := w.recordStatus(ctx, c, n)
 			c.Close()
 			if err != nil {
 				return err
@@ -122,7 +118,7 @@ func (w *watcher) digests(ctx context.Context) {
 			seen[s.AppliedIndex]++
 		}
 		if len(seen) > 1 {
-			return errApart
+			return errIndexesDiffer
 		}
 		return nil
 	})

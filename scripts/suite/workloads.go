@@ -11,10 +11,10 @@ import (
 	"floe/scripts/suite/workload"
 )
 
-// workloads are the names of those of a run.
+// workloads is a list of workload names.
 type workloads []string
 
-// all workloads, in the order they are listed for users.
+// allWorkloads lists the workloads in the order shown to users.
 var allWorkloads = workloads{"graph", "routes", "meids", "events", "members", "bursts", "bulk"}
 
 // parseWorkloads reads a comma-separated list of workloads, or "all".
@@ -25,7 +25,7 @@ func parseWorkloads(text string) (workloads, error) {
 	var chosen workloads
 	for word := range strings.SplitSeq(text, ",") {
 		if !slices.Contains(allWorkloads, word) {
-			return nil, fmt.Errorf("no workload %q: there are %s and all", word, allWorkloads)
+			return nil, fmt.Errorf("unknown workload %q: want %s or all", word, allWorkloads)
 		}
 		if !chosen.has(word) {
 			chosen = append(chosen, word)
@@ -44,22 +44,21 @@ func (w workloads) String() string {
 
 func (w workloads) has(name string) bool { return slices.Contains(w, name) }
 
-// messages says whether there are RMR applications.
+// messages reports whether the workloads need RMR applications.
 func (w workloads) messages() bool { return w.has("routes") || w.has("meids") }
 
-// changes says whether there are control operations whose linearizability is
-// checked.
+// changes reports whether the workloads make changes that are checked for linearizability.
 func (w workloads) changes() bool {
 	return w.has("graph") || w.has("members") || w.has("bulk") || w.messages()
 }
 
-// choose makes the workloads that were asked for.
-func (r *run) choose() {
+// createWorkloads creates the selected workloads.
+func (r *run) createWorkloads() {
 	chosen, seed := r.options.Workload, r.options.Seed
 	if chosen.has("graph") {
 		admin, err := exec.LookPath("icestormadmin")
 		if err != nil {
-			fmt.Println("icestormadmin is missing, so it takes no part: run scripts/install-deps")
+			fmt.Println("icestormadmin is missing, so the graph workload runs without it: run scripts/install-deps")
 		}
 		r.graph = &workload.Graph{Log: r.log, Nodes: r.nodes, Seed: seed, Admin: admin}
 	}
@@ -67,7 +66,8 @@ func (r *run) choose() {
 		r.events = &workload.Events{Log: r.log, Sent: r.sent, Got: r.got, Nodes: r.nodes, Seed: seed, Listen: r.listen}
 	}
 	if chosen.messages() {
-		r.apps = &workload.Apps{Log: r.log, Messages: r.messages, Nodes: r.nodes, Seed: seed, Routes: chosen.has("routes"), MEIDs: chosen.has("meids")}
+		r.apps = &workload.Apps{Log: r.log, Messages: r.messages, Nodes: r.nodes, Seed: seed,
+			Routes: chosen.has("routes"), MEIDs: chosen.has("meids")}
 	}
 	if chosen.has("routes") {
 		r.routes = &workload.Routes{Log: r.log, Nodes: r.nodes, Seed: seed, Apps: r.apps}
@@ -84,11 +84,12 @@ func (r *run) choose() {
 	if chosen.has("members") {
 		n := r.lab.Nodes[r.options.size()]
 		r.members = &workload.Members{Log: r.log, Nodes: r.nodes, Seed: seed, Holds: make(chan chan struct{}),
-			Spare: workload.Spare{Name: n.Name, Join: n.Return, Leave: n.Leave, Remove: n.Expel, Renew: n.Renew}}
+			Spare: workload.Spare{Name: n.Name, Join: n.Readmit, Leave: n.Leave, Remove: n.ForceRemove,
+				Renew: n.RemoveAndWipe}}
 	}
 }
 
-// setUp sets the workloads up, one after the other. The cluster is whole.
+// setUp sets up each workload in turn. The cluster must be healthy.
 func (r *run) setUp(ctx context.Context) error {
 	if r.bulk != nil {
 		if err := r.bulk.Setup(); err != nil {
@@ -109,7 +110,7 @@ func (r *run) setUp(ctx context.Context) error {
 		if err := r.apps.Start(); err != nil {
 			return err
 		}
-		r.facts.MEIDSinks = r.apps.SinkNodes()
+		r.runInfo.MEIDSinks = r.apps.SinkNodes()
 	}
 	if r.routes != nil {
 		if err := r.routes.Setup(ctx); err != nil {
@@ -125,7 +126,7 @@ func (r *run) setUp(ctx context.Context) error {
 		if err := r.events.Setup(ctx); err != nil {
 			return err
 		}
-		r.facts.Subscribers = r.events.Subscribers()
+		r.runInfo.Subscribers = r.events.Subscribers()
 	}
 	return nil
 }

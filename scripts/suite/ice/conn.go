@@ -1,3 +1,5 @@
+// Package ice is a small blocking Ice client and server for failure runs. The client never retries, and its errors show
+// whether a request may have been executed, so the recorded history is exact. Start reading at [Conn.Call].
 package ice
 
 import (
@@ -10,12 +12,11 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// ErrNotSent is wrapped by errors of requests that no server has seen.
+// ErrNotSent is wrapped by the error of a request that certainly did not reach the server.
 var ErrNotSent = errors.New("not sent")
 
-// Conn is one connection to a server. It has one request under way at most and
-// belongs to one goroutine. After an error other than a reply's it is of no
-// further use.
+// Conn is a connection to an Ice server, with at most one request in flight. It is not safe for concurrent use. After
+// any error that is not an exception in a reply, it must be closed.
 type Conn struct {
 	conn    net.Conn
 	lastID  int32
@@ -23,8 +24,7 @@ type Conn struct {
 	message []byte
 }
 
-// Dial connects and waits for the server's ValidateConnection. Errors wrap
-// ErrNotSent.
+// Dial connects and waits for the server's ValidateConnection. Errors wrap ErrNotSent.
 func Dial(address string, limit time.Duration) (*Conn, error) {
 	conn, err := net.DialTimeout("tcp", address, limit)
 	if err != nil {
@@ -34,30 +34,29 @@ func Dial(address string, limit time.Duration) (*Conn, error) {
 	_ = conn.SetDeadline(time.Now().Add(limit)) // fails only on a closed connection, as the next read does
 	h, _, err := c.read()
 	if err == nil && h.Type != proto.MessageValidateConnection {
-		err = fmt.Errorf("the server began with %s", h.Type)
+		err = fmt.Errorf("first message is %s, want ValidateConnection", h.Type)
 	}
 	if err != nil {
-		_ = conn.Close() // the first error counts
+		_ = conn.Close() // report the first error
 		return nil, fmt.Errorf("%w: %s: %w", ErrNotSent, address, err)
 	}
 	return c, nil
 }
 
-// Close closes the connection without a farewell.
-func (c *Conn) Close() { _ = c.conn.Close() } // nothing is owed on it
+// Close closes the connection without sending CloseConnection.
+func (c *Conn) Close() { _ = c.conn.Close() }
 
-// Request is what a client asks of an object.
+// Request is an invocation of an operation on an object.
 type Request struct {
 	Identity  proto.Identity
 	Operation string
 	Mode      byte
 	Context   map[string]string
-	Encaps    []byte // nil: no parameters
+	Encaps    []byte // the encoded parameters, or nil for none
 }
 
-// Call sends a twoway request and waits for its reply. A *proto.UserException
-// and the like are errors of the reply; anything else means that the outcome
-// is unknown, unless it wraps ErrNotSent.
+// Call sends a twoway request and waits for its reply. An exception in the reply is returned as an error such as
+// *proto.UserException. Any other error means that the outcome is unknown, unless it wraps ErrNotSent.
 func (c *Conn) Call(r Request, limit time.Duration) (*proto.Reply, error) {
 	c.lastID++
 	if err := c.send(r, c.lastID, limit); err != nil {
@@ -70,12 +69,12 @@ func (c *Conn) Call(r Request, limit time.Duration) (*proto.Reply, error) {
 		}
 		switch h.Type {
 		case proto.MessageValidateConnection: // a heartbeat
-		case proto.MessageCloseConnection: // sent only when no reply is owed: the request was not read
+		case proto.MessageCloseConnection: // sent only if no reply is pending, so the request was not read
 			return nil, fmt.Errorf("%w: the server closed the connection", ErrNotSent)
 		case proto.MessageReply:
 			return c.reply(body)
 		default:
-			return nil, fmt.Errorf("a server sent %s", h.Type)
+			return nil, fmt.Errorf("unexpected %s from the server", h.Type)
 		}
 	}
 }
@@ -86,13 +85,12 @@ func (c *Conn) reply(body []byte) (*proto.Reply, error) {
 		return nil, err
 	}
 	if reply.ID != c.lastID {
-		return nil, fmt.Errorf("reply to request %d, asked was %d", reply.ID, c.lastID)
+		return nil, fmt.Errorf("reply has request id %d, want %d", reply.ID, c.lastID)
 	}
 	return &reply, reply.Err()
 }
 
-// Send sends a oneway request. Nobody says what became of it; a later Call on
-// the connection that succeeds says that it was read.
+// Send sends a oneway request. A later successful Call on the connection confirms that the server has read it.
 func (c *Conn) Send(r Request, limit time.Duration) error { return c.send(r, 0, limit) }
 
 func (c *Conn) send(r Request, id int32, limit time.Duration) error {

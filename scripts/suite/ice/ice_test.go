@@ -18,9 +18,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const limit = 5 * time.Second
 
-// Requests arrive in order, and a call that succeeds says that all before it
-// were read.
-func TestClientAndServer(t *testing.T) {
+func TestServerReceivesRequestsInOrder(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -56,9 +54,8 @@ func TestClientAndServer(t *testing.T) {
 	}
 }
 
-// Whoever refuses a connection has not seen the request; whoever ends it in
-// the middle of a call may have.
-func TestFailuresSayWhetherTheRequestMayHaveArrived(t *testing.T) {
+// A refused connection means that the request was not sent. After a connection is lost during a call, it may have been.
+func TestErrNotSentOnlyIfRequestCannotHaveArrived(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

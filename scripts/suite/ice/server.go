@@ -8,11 +8,11 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Handler is told of each request. It must not keep what r refers to. It is
-// called by one goroutine per connection.
+// Handler is called for each request, on the connection's goroutine. It must not retain r or the memory that r refers
+// to.
 type Handler func(r *proto.Request)
 
-// Server answers every request with success, after its handler has seen it.
+// Server passes every request to its handler, and then replies with success.
 type Server struct {
 	listener net.Listener
 	handler  Handler
@@ -30,22 +30,22 @@ func Serve(l net.Listener, h Handler) *Server {
 	return s
 }
 
-// Endpoint is where the server is reached.
+// Endpoint returns the server's Ice endpoint.
 func (s *Server) Endpoint() proto.Endpoint {
 	host, port, _ := net.SplitHostPort(s.listener.Addr().String()) // a TCP address always splits
 	n, _ := strconv.ParseInt(port, 10, 32)
 	return proto.Endpoint{Type: proto.EndpointTCP, Host: host, Port: int32(n), Timeout: proto.DefaultTimeout}
 }
 
-// Close ends the server and waits for its goroutines.
+// Close stops the server and waits for its goroutines.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
 	for c := range s.conns {
-		_ = c.Close() // its reader ends with this
+		_ = c.Close() // unblocks serve
 	}
 	s.mu.Unlock()
-	_ = s.listener.Close() // accept ends with this
+	_ = s.listener.Close() // unblocks accept
 	s.done.Wait()
 }
 
@@ -69,7 +69,7 @@ func (s *Server) keep(c net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		_ = c.Close() // nobody serves it
+		_ = c.Close() // the server is closing
 		return false
 	}
 	s.conns[c] = true
@@ -80,11 +80,11 @@ func (s *Server) drop(c net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
-	_ = c.Close() // the peer ended it, or broke the protocol
+	_ = c.Close() // the peer closed it or violated the protocol
 }
 
-// serve reads requests until the connection ends. There is no deadline: a
-// publisher that is paused or cut off comes back on the same connection.
+// serve reads requests until the connection closes. There is no deadline, because a paused or partitioned node
+// continues on the same connection later.
 func (s *Server) serve(conn net.Conn) {
 	if _, err := conn.Write(proto.AppendValidate(nil)); err != nil {
 		return
@@ -106,7 +106,7 @@ func (s *Server) serve(conn net.Conn) {
 	}
 }
 
-// handle deals with one message and appends the reply, if one is due.
+// handle processes one message, and appends a reply to out if the message needs one.
 func (s *Server) handle(h proto.Header, body, out []byte) ([]byte, error) {
 	switch h.Type {
 	case proto.MessageRequest:

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestBandwidthSpacesFramesAndBoundsTheQueue(t *testing.T) {
+func TestBandwidthSpacesFramesAndLimitsQueue(t *testing.T) {
 	l, now := lane{Quality: Quality{Mbit: 4}.and(Quality{}).and(Quality{Mbit: 2})}, time.Now()
 	for i := range time.Duration(101) { // 1000 bytes take 4 ms
 		if sent, fits := l.transmit(now, 1000); !fits || sent.Sub(now) != (i+1)*4*time.Millisecond {

@@ -15,23 +15,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNoClock says that the nodes' clocks can't be moved.
-var ErrNoClock = errors.New("clocks can be moved as root on amd64, in a lab with clocks")
+// ErrNoClock means that this lab cannot change the nodes' clocks.
+var ErrNoClock = errors.New("clock faults need root, amd64 and a lab with clocks")
 
-// clocksHere says whether this machine can give processes a clock of their own.
-func clocksHere() bool { return runtime.GOARCH == "amd64" && os.Geteuid() == 0 }
+// clocksSupported reports whether this machine can give a process its own wall clock.
+func clocksSupported() bool { return runtime.GOARCH == "amd64" && os.Geteuid() == 0 }
 
-// A program reads the time with clock_gettime, a function of the vdso, which the
-// kernel maps into each process (vdso(7)). clockCode takes its place: it asks the
-// kernel and changes the wall clock, and only it, by the two numbers that stand at
-// its end. The program and its libraries are the shipped ones, and nothing else
-// on the machine sees another time.
+// A program reads the time with clock_gettime, a function in the vDSO that the kernel maps into each process (vdso(7)).
+// clockCode overwrites that function. It makes the real system call and then adjusts the wall clock, and no other
+// clock, by the two values stored after the code. The binary is unmodified, and no other process is affected.
 //
 //	mov    eax, 228            clock_gettime
 //	syscall
 //	test   edi, edi            CLOCK_REALTIME is 0
 //	jnz    done
-//	mov    rdx, [rip+drift]    read at once: since when in its upper half, how much in its lower
+//	mov    rdx, [rip+drift]    one atomic load: start time in the upper half, rate in the lower
 //	mov    rcx, rdx
 //	shr    rcx, 32
 //	mov    rax, [rsi]          timespec.tv_sec
@@ -40,16 +38,16 @@ func clocksHere() bool { return runtime.GOARCH == "amd64" && os.Geteuid() == 0 }
 //	add    rax, [rsi+8]        timespec.tv_nsec
 //	movsxd rdx, edx
 //	imul   rax, rdx
-//	sar    rax, 10             nanoseconds that it has drifted
+//	sar    rax, 10             accumulated drift in nanoseconds
 //	add    rax, [rsi+8]
 //	cqo
 //	mov    ecx, 1000000000
 //	idiv   rcx
 //	test   rdx, rdx
-//	jns    whole
+//	jns    store
 //	add    rdx, rcx            a remainder is never negative in a timespec
 //	dec    rax
-//	whole:
+//	store:
 //	mov    [rsi+8], rdx
 //	add    rax, [rip+seconds]
 //	add    [rsi], rax
@@ -88,22 +86,20 @@ var clockCode = []byte{
 	0x90,
 }
 
-// Where the numbers are behind the begin of the function, and how much of it is
-// overwritten.
+// The offsets of the two values from the start of the function, and the total number of bytes overwritten.
 var (
 	secondsAt = uint64(len(clockCode))
 	driftAt   = secondsAt + 8
-	clockRoom = driftAt + 8
+	clockSize = driftAt + 8
 )
 
-// Drift is how much a wall clock runs fast, or slow where it is negative, and since
-// when, in seconds of Unix.
+// Drift describes a wall clock that has run Percent too fast since the Unix time Since. Negative means slow.
 type Drift struct {
 	Percent int   `json:"percent"`
 	Since   int64 `json:"since"`
 }
 
-// word is the drift as clockCode reads it.
+// word encodes the drift as clockCode reads it.
 func (d Drift) word() uint64 {
 	if d.Percent == 0 {
 		return 0
@@ -111,33 +107,32 @@ func (d Drift) word() uint64 {
 	return uint64(d.Since)<<32 | uint64(uint32(int32(d.Percent*1024/100)))
 }
 
-// SetClock moves the node's wall clock away from the machine's, in whole
-// seconds; 0 takes that back. It stays so when the node starts again.
+// SetClock offsets the node's wall clock from the machine's, in whole seconds. The offset survives restarts; 0 removes
+// it.
 func (n *Node) SetClock(offset time.Duration) error {
 	if !n.lab.Clocks {
 		return ErrNoClock
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.note(func() { n.Offset = offset })
-	return n.moveClock()
+	n.update(func() { n.Offset = offset })
+	return n.applyClock()
 }
 
-// SetDrift has the node's wall clock run fast by so many percent, or slow where
-// they are negative, from this second on; 0 takes that back, and the clock is where
-// it would be without. It stays so when the node starts again.
+// SetDrift makes the node's wall clock run fast by percent from now on, or slow if percent is negative. The drift
+// survives restarts. A percent of 0 removes it, including the error that has accumulated.
 func (n *Node) SetDrift(percent int) error {
 	if !n.lab.Clocks {
 		return ErrNoClock
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.note(func() { n.Drift = Drift{percent, time.Now().Unix()} })
-	return n.moveClock()
+	n.update(func() { n.Drift = Drift{percent, time.Now().Unix()} })
+	return n.applyClock()
 }
 
-// moveClock has the process, where there is one, go by the node's clock.
-func (n *Node) moveClock() error {
+// applyClock writes the node's offset and drift to its process, if one is running, and saves the lab's state.
+func (n *Node) applyClock() error {
 	if n.Process.alive() {
 		if err := n.Process.setClock(n.Offset, n.Drift); err != nil {
 			return fmt.Errorf("clock of %s: %w", n.Name, err)
@@ -146,29 +141,30 @@ func (n *Node) moveClock() error {
 	return n.lab.save()
 }
 
-// installClock gives a process that has not begun yet the code above.
+// installClock writes clockCode into a process that is stopped at its first instruction.
 func (p process) installClock() error {
-	at, room, err := p.clockFunction()
+	at, size, err := p.clockFunction()
 	if err != nil {
 		return err
 	}
-	if room < clockRoom {
-		return fmt.Errorf("clock_gettime has %d bytes here, %d are needed", room, clockRoom)
+	if size < clockSize {
+		return fmt.Errorf("clock_gettime has %d bytes here, %d are needed", size, clockSize)
 	}
 	return p.poke(at, clockCode)
 }
 
-// setClock writes seconds and drift: eight aligned bytes each, which change as one.
+// setClock writes the offset and the drift. Each is an aligned 8-byte word, so each changes atomically.
 func (p process) setClock(offset time.Duration, drift Drift) error {
 	at, _, err := p.clockFunction()
 	if err != nil {
 		return err
 	}
 	if there, err := p.peek(at, len(clockCode)); err != nil || !bytes.Equal(there, clockCode) {
-		return errors.Join(errors.New("the process does not have the clock that it was started with"), err)
+		return errors.Join(errors.New("the process's clock_gettime is not the installed replacement"), err)
 	}
 	seconds := binary.LittleEndian.AppendUint64(nil, uint64(offset/time.Second))
-	return errors.Join(p.poke(at+secondsAt, seconds), p.poke(at+driftAt, binary.LittleEndian.AppendUint64(nil, drift.word())))
+	return errors.Join(p.poke(at+secondsAt, seconds),
+		p.poke(at+driftAt, binary.LittleEndian.AppendUint64(nil, drift.word())))
 }
 
 func (p process) poke(at uint64, b []byte) error {
@@ -192,7 +188,7 @@ func (p process) peek(at uint64, count int) ([]byte, error) {
 	return b, err
 }
 
-// clockFunction returns where the process has clock_gettime and how long it is.
+// clockFunction returns the address and the size of clock_gettime in the process.
 func (p process) clockFunction() (at, size uint64, err error) {
 	from, to, err := p.vdso()
 	if err != nil {
@@ -234,15 +230,15 @@ func (p process) vdso() (from, to uint64, err error) {
 	return 0, 0, fmt.Errorf("process %d has no vdso", p.PID)
 }
 
-// release lets a process go on that stopped at its first instruction, since it
-// was started traced (ptrace(2)). It is for the thread that started it.
+// release waits until a process that was started under ptrace(2) stops at its first instruction, calls before, and
+// detaches. It must run on the thread that started the process.
 func release(pid int, before func(process) error) error {
 	var status unix.WaitStatus
 	if _, err := unix.Wait4(pid, &status, 0, nil); err != nil {
 		return fmt.Errorf("wait for the first instruction: %w", err)
 	}
 	if !status.Stopped() {
-		return fmt.Errorf("the program ended before its first instruction: status %#x", int(status))
+		return fmt.Errorf("the process exited before its first instruction: status %#x", int(status))
 	}
 	err := before(find(pid))
 	return errors.Join(err, unix.PtraceDetach(pid))

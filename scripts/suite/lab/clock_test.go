@@ -14,9 +14,8 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// A node's clock is where it was put, also after the node starts again; its
-// timers and the other node's clock are not.
-func TestClock(t *testing.T) {
+// The offset survives a restart, and affects neither the monotonic clock nor other nodes.
+func TestSetClockOffsetsOnlyOneWallClock(t *testing.T) {
 	l := newLabOf(t, lab.Config{Nodes: 2, Clocks: true, Binary: ticker(t)}, "")
 	a, b := l.Nodes[0], l.Nodes[1]
 	if !l.Clocks {
@@ -25,30 +24,21 @@ func TestClock(t *testing.T) {
 		}
 		needs.Missing(t, "root on amd64, to set the clock of a node")
 	}
-	if err := errors.Join(a.Start(), b.Start()); err != nil {
-		t.Fatal(err)
-	}
-	tellsTime(t, a, 0)
+	must(t, errors.Join(a.Start(), b.Start()))
+	awaitOffset(t, a, 0)
 	for _, offset := range []time.Duration{time.Hour, -20 * 365 * 24 * time.Hour, 3 * time.Second} {
-		if err := a.SetClock(offset); err != nil {
-			t.Fatal(err)
-		}
-		tellsTime(t, a, offset)
+		must(t, a.SetClock(offset))
+		awaitOffset(t, a, offset)
 	}
-	if err := errors.Join(a.SetClock(time.Hour), a.Kill(), a.Start()); err != nil {
-		t.Fatal(err)
-	}
-	tellsTime(t, a, time.Hour)
-	tellsTime(t, b, 0)
-	if err := a.SetClock(0); err != nil {
-		t.Fatal(err)
-	}
-	tellsTime(t, a, 0)
+	must(t, errors.Join(a.SetClock(time.Hour), a.Kill(), a.Start()))
+	awaitOffset(t, a, time.Hour)
+	awaitOffset(t, b, 0)
+	must(t, a.SetClock(0))
+	awaitOffset(t, a, 0)
 }
 
-// A node's clock runs fast or slow, also after the node starts again and beside a
-// jump; its timers and the other node's clock do not.
-func TestDrift(t *testing.T) {
+// The drift survives a restart and combines with an offset. It affects neither the monotonic clock nor other nodes.
+func TestSetDriftSkewsOnlyOneWallClock(t *testing.T) {
 	l := newLabOf(t, lab.Config{Nodes: 2, Clocks: true, Binary: ticker(t)}, "")
 	a, b := l.Nodes[0], l.Nodes[1]
 	if !l.Clocks {
@@ -57,36 +47,28 @@ func TestDrift(t *testing.T) {
 		}
 		needs.Missing(t, "root on amd64, to set the clock of a node")
 	}
-	if err := errors.Join(a.Start(), b.Start()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(a.Start(), b.Start()))
 	for _, percent := range []int{50, -50, 10} {
-		if err := a.SetDrift(percent); err != nil {
-			t.Fatal(err)
-		}
-		runsBy(t, a, percent)
-		runsBy(t, b, 0)
+		must(t, a.SetDrift(percent))
+		checkDrift(t, a, percent)
+		checkDrift(t, b, 0)
 	}
-	if err := errors.Join(a.SetDrift(-90), a.SetClock(time.Hour), a.Kill(), os.Remove(a.Data()+".time"), a.Start()); err != nil {
-		t.Fatal(err)
-	}
-	runsBy(t, a, -90)
-	if err := a.SetDrift(0); err != nil {
-		t.Fatal(err)
-	}
-	tellsTime(t, a, time.Hour)
-	runsBy(t, a, 0)
+	must(t, errors.Join(a.SetDrift(-90), a.SetClock(time.Hour), a.Kill(), os.Remove(a.Data()+".time"), a.Start()))
+	checkDrift(t, a, -90)
+	must(t, a.SetDrift(0))
+	awaitOffset(t, a, time.Hour)
+	checkDrift(t, a, 0)
 }
 
-// runsBy checks by how many percent the clock of the node's program is faster than its
-// timers, over a second and with what the two readings of a moment may be apart.
-func runsBy(t *testing.T, n *lab.Node, percent int) {
+// checkDrift checks, over one second, that the node's wall clock runs percent faster than its monotonic clock. The
+// tolerance allows for the two clocks not being read at the same instant.
+func checkDrift(t *testing.T, n *lab.Node, percent int) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
 	var wall, up, first int64
 	for ; time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		var nowWall, nowUp int64
-		text, _ := os.ReadFile(n.Data() + ".time") // not there at first
+		text, _ := os.ReadFile(n.Data() + ".time") // the file is missing at first
 		if count, _ := fmt.Sscan(string(text), &nowWall, &nowUp); count < 2 {
 			continue
 		}
@@ -94,7 +76,7 @@ func runsBy(t *testing.T, n *lab.Node, percent int) {
 			first = nowUp
 		}
 		if nowUp < first+100 {
-			continue // it may have been read before the drift was set
+			continue // this sample may be older than the drift
 		}
 		if up == 0 {
 			wall, up = nowWall, nowUp
@@ -109,8 +91,7 @@ func runsBy(t *testing.T, n *lab.Node, percent int) {
 	t.Errorf("%s has not been running for a second", n.Name)
 }
 
-// ticker is a program that writes down what time it is, and how long it has
-// been running by the other clock: this one, see TestMain.
+// ticker returns a stand-in for floe: this test binary, which TestMain then directs to tick.
 func ticker(t *testing.T) string {
 	t.Helper()
 	program, err := os.Executable()
@@ -121,8 +102,7 @@ func ticker(t *testing.T) string {
 	return program
 }
 
-// tick is what the program of ticker does: its third argument is the node's
-// data directory, beside which it writes.
+// tick keeps writing the wall-clock time and the monotonic uptime to a file next to the data directory, os.Args[3].
 func tick() {
 	start := time.Now()
 	for time.Since(start) < time.Minute {
@@ -134,14 +114,14 @@ func tick() {
 	}
 }
 
-// tellsTime waits until the node's program says the time that the machine has,
-// moved by the offset, and checks that its timers did not move.
-func tellsTime(t *testing.T, n *lab.Node, offset time.Duration) {
+// awaitOffset waits until the node reports the machine's time plus offset, and checks that its monotonic clock did not
+// jump.
+func awaitOffset(t *testing.T, n *lab.Node, offset time.Duration) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
 	var text []byte
 	for time.Now().Before(deadline) {
-		text, _ = os.ReadFile(n.Data() + ".time") // not there at first
+		text, _ = os.ReadFile(n.Data() + ".time") // the file is missing at first
 		wall, running, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
 		ms, err1 := strconv.ParseInt(wall, 10, 64)
 		up, err2 := strconv.ParseInt(running, 10, 64)
@@ -153,5 +133,5 @@ func tellsTime(t *testing.T, n *lab.Node, offset time.Duration) {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	t.Errorf("%s with a clock moved by %s says %q at %d (%s)", n.Name, offset, text, time.Now().UnixMilli(), filepath.Base(n.Data()))
+	t.Errorf("%s with a clock moved by %s reports %q at %d (%s)", n.Name, offset, text, time.Now().UnixMilli(), filepath.Base(n.Data()))
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Files of a data directory that can be damaged, by what floe calls them.
+// damageable maps the file names that Damage accepts to their patterns in a data directory.
 var damageable = map[string]string{
 	"log":      "raft.db",
 	"snapshot": "snapshots/*/state.bin",
@@ -18,18 +18,17 @@ var damageable = map[string]string{
 	"identity": "identity.json",
 }
 
-// Damage changes one bit of a file of a node that does not run: of its log, of its
-// newest snapshot, of that one's meta data, or of its identity. Where there is no
-// snapshot yet it is the log. The place is in thousandths of that part of the file
-// that is in use. It returns the file's path and the place in bytes.
+// Damage flips one bit in a file of a stopped node: its log, its newest snapshot, that snapshot's metadata or its
+// identity. Without a snapshot it falls back to the log. The place is given in thousandths of the used part of the
+// file. Damage returns the file's path and the byte offset.
 func (n *Node) Damage(file string, place int) (path string, at int, err error) {
 	if damageable[file] == "" || place < 0 || place > 999 {
-		return "", 0, fmt.Errorf("damage to %q at %d/1000: it is log, snapshot, meta or identity, and 0 to 999", file, place)
+		return "", 0, fmt.Errorf("damage %q at %d/1000: want log, snapshot, meta or identity, and 0 to 999", file, place)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.Process.alive() {
-		return "", 0, fmt.Errorf("%s runs: its files can be damaged while it is down", n.Name)
+		return "", 0, fmt.Errorf("%s is running: stop it before damaging its files", n.Name)
 	}
 	if err := n.powerOn(); err != nil {
 		return "", 0, err
@@ -44,11 +43,11 @@ func (n *Node) Damage(file string, place int) (path string, at int, err error) {
 	if at, err = flip(path, place); err != nil {
 		return "", 0, err
 	}
-	n.note(func() { n.Damaged = true })
+	n.update(func() { n.Damaged = true })
 	return path, at, n.lab.save()
 }
 
-// newest returns the file of a pattern that was changed last.
+// newest returns the most recently modified file that matches pattern.
 func (n *Node) newest(pattern string) (string, error) {
 	all, err := filepath.Glob(filepath.Join(n.Data(), pattern))
 	if err != nil {
@@ -71,8 +70,8 @@ func (n *Node) newest(pattern string) (string, error) {
 	return path, nil
 }
 
-// flip changes a bit of the first byte that is not zero from the place given on,
-// of those before the zeroes at the end: most of a database file is unused.
+// flip flips a bit in the first non-zero byte at or after place. Trailing zeros do not count towards the file's size,
+// because most of a database file is unused.
 func flip(path string, place int) (int, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -85,7 +84,7 @@ func flip(path string, place int) (int, error) {
 	}
 	used := len(bytes.TrimRight(b, "\x00"))
 	if used == 0 {
-		return 0, fmt.Errorf("%s holds nothing to damage", path)
+		return 0, fmt.Errorf("%s contains only zeros", path)
 	}
 	at := used * place / 1000
 	for b[at] == 0 {
@@ -97,9 +96,8 @@ func flip(path string, place int) (int, error) {
 	return at, f.Sync()
 }
 
-// LastWords are the lines of the node's log since its last start, at most so many
-// of them from the end.
-func (n *Node) LastWords(count int) (string, error) {
+// LogTail returns up to the last count lines that the node has logged since its latest start.
+func (n *Node) LogTail(count int) (string, error) {
 	b, err := os.ReadFile(n.Log())
 	if err != nil {
 		return "", err

@@ -12,9 +12,8 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// Damage is one bit of the file that is meant, of the newest one where there are
-// several, and never of a node that runs.
-func TestDamage(t *testing.T) {
+// Damage flips exactly one bit, in the newest matching file, and rejects a running node.
+func TestDamageFlipsOneBit(t *testing.T) {
 	l := newLab(t, 1)
 	n := l.Nodes[0]
 	log := strings.Repeat("entry", 1000) + strings.Repeat("\x00", 3000)
@@ -24,14 +23,10 @@ func TestDamage(t *testing.T) {
 		t.Helper()
 		for name, text := range files {
 			path := filepath.Join(n.Data(), name)
-			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)); err != nil {
-				t.Fatal(err)
-			}
+			must(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)))
 		}
 		hour := time.Now().Add(-time.Hour)
-		if err := os.Chtimes(filepath.Join(n.Data(), "snapshots/9/state.bin"), hour, hour); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Chtimes(filepath.Join(n.Data(), "snapshots/9/state.bin"), hour, hour))
 	}
 	for _, c := range []struct {
 		file  string
@@ -61,38 +56,31 @@ func TestDamage(t *testing.T) {
 			}
 		}
 	}
-	if err := os.RemoveAll(filepath.Join(n.Data(), "snapshots")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.RemoveAll(filepath.Join(n.Data(), "snapshots")))
 	if path, _, err := n.Damage("snapshot", 10); err != nil || filepath.Base(path) != "raft.db" {
 		t.Errorf("without a snapshot: %s, %v", path, err)
 	}
 	for _, file := range []string{"", "fish"} {
 		if _, _, err := n.Damage(file, 0); err == nil {
-			t.Errorf("damage to %q was done", file)
+			t.Errorf("Damage(%q) succeeded, want an error", file)
 		}
 	}
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Start())
 	if _, _, err := n.Damage("log", 0); err == nil {
-		t.Error("damage was done to a node that runs")
+		t.Error("Damage of a running node succeeded, want an error")
 	}
 }
 
-// The last words are those since the last start.
-func TestLastWords(t *testing.T) {
+func TestLogTailCoversOnlyLatestStart(t *testing.T) {
 	l := newLabOf(t, lab.Config{Nodes: 1}, "#!/bin/sh\necho one\necho two\necho three\n")
 	n := l.Nodes[0]
 	for range 2 {
-		if err := n.Start(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, n.Start())
 		for deadline := time.Now().Add(patience); n.Running() && time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		}
 	}
 	for count, want := range map[int]string{2: "two\nthree", 9: "one\ntwo\nthree"} {
-		if got, err := n.LastWords(count); err != nil || got != want {
+		if got, err := n.LogTail(count); err != nil || got != want {
 			t.Errorf("%d lines: %q, %v, want %q", count, got, err, want)
 		}
 	}

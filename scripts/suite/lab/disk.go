@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNoDisk says that the nodes have no disks of their own.
-var ErrNoDisk = errors.New("faults of the disk need root and a lab with disks: without them nodes can only be killed and paused")
+// ErrNoDisk means that the nodes of this lab have no file systems of their own.
+var ErrNoDisk = errors.New("disk faults need root and a lab with disks")
 
 // diskSize is the size of a node's disk. The file that holds it is sparse.
 const diskSize = 256 << 20
@@ -26,15 +26,14 @@ const (
 	fiFreeze     = 0xc0045877 // FIFREEZE
 	fiThaw       = 0xc0045878 // FITHAW
 	ext4Shutdown = 0x8004587d // EXT4_IOC_SHUTDOWN
-	noLogFlush   = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH: nothing more reaches the disk, not even the journal
+	noLogFlush   = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH: flush neither data nor the journal
 )
 
-// disk is where the node's file system is mounted; image is the file with it.
+// disk returns the mount point of the node's file system, and image its backing file.
 func (n *Node) disk() string  { return filepath.Join(n.lab.dir, n.Name) }
 func (n *Node) image() string { return n.disk() + ".img" }
 
-// makeDisks gives each node a small file system of its own, which can be filled,
-// frozen and have its power cut without anything else noticing.
+// makeDisks gives each node a small file system that can be filled, frozen or shut down without affecting the host.
 func (l *Lab) makeDisks() error {
 	if !l.Disks {
 		return nil
@@ -55,7 +54,7 @@ func (n *Node) makeDisk() error {
 	if err := errors.Join(f.Truncate(diskSize), f.Close(), os.Mkdir(n.disk(), 0o755)); err != nil {
 		return err
 	}
-	// No blocks kept for root, so that full means full for everybody.
+	// Reserve no blocks for root, so that a full disk is full for every user.
 	if err := run("", "mkfs.ext4", "-q", "-m", "0", n.image()); err != nil {
 		return err
 	}
@@ -64,51 +63,48 @@ func (n *Node) makeDisk() error {
 
 func (n *Node) mount() error { return run("", "mount", "-o", "loop", n.image(), n.disk()) }
 
-// PowerCut ends the node as a power failure does: what it had not synced is
-// gone. Start puts the power on again.
+// PowerCut simulates a power failure: it kills the node and discards its unsynced writes. Start mounts the disk again.
 func (n *Node) PowerCut() error {
 	if !n.lab.Disks {
 		return ErrNoDisk
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	// The node must not see its disk fail, which no power failure shows.
+	// Stop the process first. In a real power failure it would never see disk errors.
 	err := errors.Join(n.Process.signal(syscall.SIGSTOP), n.Thaw())
-	if mounted(n.disk()) { // else it is without power already
+	if mounted(n.disk()) { // otherwise the power is already off
 		flags := uint32(noLogFlush)
 		err = errors.Join(err, ioctl(n.disk(), ext4Shutdown, uintptr(unsafe.Pointer(&flags))))
 	}
-	err = errors.Join(err, n.Process.signal(syscall.SIGKILL), n.Process.await(endLimit), n.stopTracer())
+	err = errors.Join(err, n.Process.signal(syscall.SIGKILL), n.Process.await(exitTimeout), n.stopTracer())
 	if err != nil || !mounted(n.disk()) {
 		return err
 	}
-	return errors.Join(unmount(n.disk()), released(n.image()))
+	return errors.Join(unmount(n.disk()), awaitLoopRelease(n.image()))
 }
 
-// letGo is how long a disk may be held by what just looks at a file in it: a read, too,
-// waits while the machine's own disk is slow.
-const letGo = 20 * time.Second
+// releaseTimeout limits the wait for a busy file system. Even a reader can hold it for long if the host's disk is slow.
+const releaseTimeout = 20 * time.Second
 
-// released waits until no loop device has the image any more. One that stays has the
-// dead file system mounted in somebody's mount namespace, which copied it meanwhile:
-// the next mount would be of that one.
-func released(image string) error {
-	for deadline := time.Now().Add(letGo); ; {
+// awaitLoopRelease waits until no loop device uses the image. A device stays attached if a mount namespace was cloned
+// while the image was mounted, and the next mount would then reuse the file system that was shut down.
+func awaitLoopRelease(image string) error {
+	for deadline := time.Now().Add(releaseTimeout); ; {
 		devices, err := filepath.Glob("/sys/block/loop*/loop/backing_file")
 		if err != nil {
 			return err
 		}
 		used := slices.ContainsFunc(devices, func(d string) bool {
-			of, _ := os.ReadFile(d) // it may have gone
+			of, _ := os.ReadFile(d) // the device may have been detached meanwhile
 			return strings.TrimSpace(string(of)) == image
 		})
 		if !used {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s is still mounted in another mount namespace, so its power can't be cut: end what runs there (lsns -t mnt)", image)
+			return fmt.Errorf("%s is still mounted in another mount namespace, so its power cannot be cut: stop the processes there (lsns -t mnt)", image)
 		}
-		time.Sleep(10 * time.Millisecond) // nobody tells when it is free
+		time.Sleep(10 * time.Millisecond) // there is no notification, so poll
 	}
 }
 
@@ -120,11 +116,10 @@ func (n *Node) powerOn() error {
 	return n.mount()
 }
 
-// fillName is the file that takes the room.
+// fillName is the file that occupies the free space.
 const fillName = "filler"
 
-// Fill leaves so many bytes free on the node's disk; Empty gives the room back.
-// Both thaw a frozen disk.
+// Fill allocates disk space until only leave bytes are free. It thaws a frozen disk first.
 func (n *Node) Fill(leave int64) error {
 	if !n.lab.Disks {
 		return ErrNoDisk
@@ -140,8 +135,7 @@ func (n *Node) Fill(leave int64) error {
 	return fill(f, leave)
 }
 
-// fill makes f larger by ever smaller pieces until no more than leave bytes are
-// free.
+// fill grows f in ever smaller pieces until about leave bytes are free.
 func fill(f *os.File, leave int64) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -170,21 +164,21 @@ func fill(f *os.File, leave int64) error {
 	return nil
 }
 
-// Filled says whether Fill was called and Empty was not.
+// Filled reports whether Fill is in effect.
 func (n *Node) Filled() bool {
 	_, err := os.Stat(filepath.Join(n.disk(), fillName))
 	return err == nil
 }
 
-// Empty removes what Fill made. Without it, it does nothing.
-func (n *Node) Empty() error {
+// Unfill thaws the disk and frees the space that Fill allocated, if any.
+func (n *Node) Unfill() error {
 	if err := errors.Join(n.Thaw(), n.powerOn()); err != nil {
 		return err
 	}
 	return ignoreMissing(os.Remove(filepath.Join(n.disk(), fillName)))
 }
 
-// Freeze lets no write to the node's disk return until Thaw.
+// Freeze blocks all writes to the node's disk until Thaw.
 func (n *Node) Freeze() error {
 	if !n.lab.Disks {
 		return ErrNoDisk
@@ -200,19 +194,19 @@ func (n *Node) Freeze() error {
 
 // Thaw undoes Freeze; a disk that is not frozen is left alone.
 func (n *Node) Thaw() error {
-	_, err := n.melt()
+	_, err := n.thawIfFrozen()
 	return err
 }
 
-// melt is Thaw, and says whether the disk was frozen.
-func (n *Node) melt() (frozen bool, err error) {
+// thawIfFrozen is like Thaw, and also reports whether the disk was frozen.
+func (n *Node) thawIfFrozen() (frozen bool, err error) {
 	if !n.lab.Disks {
 		return false, nil
 	}
 	return thaw(n.disk())
 }
 
-// thaw does nothing where nothing is frozen, or mounted.
+// thaw thaws the file system at dir. It does nothing if none is mounted or frozen.
 func thaw(dir string) (frozen bool, err error) {
 	if !mounted(dir) {
 		return false, nil
@@ -236,10 +230,9 @@ func ioctl(dir string, request, argument uintptr) error {
 	return nil
 }
 
-// unmount takes a file system away; mount(8) had its loop device go with it. It
-// waits a little where somebody looks at a file.
+// unmount unmounts dir, which also detaches its loop device. It retries while a file there is open.
 func unmount(dir string) error {
-	deadline := time.Now().Add(letGo)
+	deadline := time.Now().Add(releaseTimeout)
 	for {
 		err := unix.Unmount(dir, 0)
 		if err == nil {
@@ -248,7 +241,7 @@ func unmount(dir string) error {
 		if !errors.Is(err, unix.EBUSY) || time.Now().After(deadline) {
 			return fmt.Errorf("unmount %s: %w", dir, err)
 		}
-		time.Sleep(10 * time.Millisecond) // nobody tells when it is free
+		time.Sleep(10 * time.Millisecond) // there is no notification, so poll
 	}
 }
 
@@ -257,15 +250,15 @@ func mounted(dir string) bool {
 	return err == nil && slices.Contains(points, dir)
 }
 
-// unmountAll takes away whatever is mounted in a directory.
+// unmountAll unmounts every file system below dir.
 func unmountAll(dir string) error {
 	points, err := mounts()
 	errs := []error{err}
-	for _, point := range slices.Backward(points) { // what was mounted last goes first
+	for _, point := range slices.Backward(points) { // in reverse order of mounting
 		if strings.HasPrefix(point, dir+"/") {
 			_, err := thaw(point)
 			err = errors.Join(err, unmount(point))
-			if err != nil { // then it goes when the last file in it is closed
+			if err != nil { // fall back to a lazy unmount
 				err = unix.Unmount(point, unix.MNT_DETACH)
 			}
 			errs = append(errs, err)

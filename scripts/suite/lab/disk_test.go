@@ -12,13 +12,13 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// diskLab makes a lab with a disk for each node. The nodes do nothing.
+// diskLab creates a lab of idle nodes, each with its own disk.
 func diskLab(t *testing.T, nodes int) *lab.Lab {
 	t.Helper()
 	return newLabOf(t, lab.Config{Nodes: nodes, Disks: true}, "#!/bin/sh\nexec sleep 600\n")
 }
 
-// write writes a file on a node's disk, and syncs it where that is asked for.
+// write writes a file on a node's disk, and optionally syncs it.
 func write(n *lab.Node, name, text string, sync bool) error {
 	dir := filepath.Dir(n.Data())
 	f, err := os.Create(filepath.Join(dir, name))
@@ -41,12 +41,12 @@ func write(n *lab.Node, name, text string, sync bool) error {
 }
 
 func read(n *lab.Node, name string) string {
-	b, _ := os.ReadFile(filepath.Join(filepath.Dir(n.Data()), name)) // what is not there reads as nothing
+	b, _ := os.ReadFile(filepath.Join(filepath.Dir(n.Data()), name)) // a missing file reads as empty
 	return string(b)
 }
 
-// A power cut takes what was not synced, and the process; nothing else.
-func TestPowerCut(t *testing.T) {
+// A power cut kills the process and loses its unsynced writes. Other nodes are not affected.
+func TestPowerCutLosesUnsyncedWrites(t *testing.T) {
 	l := diskLab(t, 2)
 	a, b := l.Nodes[0], l.Nodes[1]
 	if !l.Disks {
@@ -55,25 +55,18 @@ func TestPowerCut(t *testing.T) {
 		}
 		needs.Missing(t, "root and loop devices")
 	}
-	if err := errors.Join(a.Start(), b.Start(), write(a, "kept", "kept", true), write(a, "gone", "gone", false), write(b, "other", "other", false)); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(a.PowerCut(), a.PowerCut()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(a.Start(), b.Start(), write(a, "kept", "kept", true), write(a, "gone", "gone", false), write(b, "other", "other", false)))
+	must(t, errors.Join(a.PowerCut(), a.PowerCut()))
 	if a.Running() || !b.Running() {
 		t.Errorf("after the power cut of n1: n1 runs %v, n2 runs %v", a.Running(), b.Running())
 	}
-	if err := a.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, a.Start())
 	if kept, gone, other := read(a, "kept"), read(a, "gone"), read(b, "other"); kept != "kept" || gone != "" || other != "other" || !a.Running() {
 		t.Errorf("synced %q, not synced %q, of the other node %q", kept, gone, other)
 	}
 }
 
-// A full disk takes nothing more, until it is emptied.
-func TestFill(t *testing.T) {
+func TestFillFailsWritesUntilUnfill(t *testing.T) {
 	l := diskLab(t, 1)
 	n := l.Nodes[0]
 	if !l.Disks {
@@ -83,26 +76,21 @@ func TestFill(t *testing.T) {
 		needs.Missing(t, "root and loop devices")
 	}
 	big := strings.Repeat("x", 3<<20)
-	if err := n.Fill(5 << 20); err != nil {
-		t.Fatal(err)
-	}
+	must(t, n.Fill(5<<20))
 	if err := write(n, "fits", big, true); err != nil {
-		t.Errorf("3 MiB where 5 are left: %v", err)
+		t.Errorf("write of 3 MiB with 5 MiB free: %v", err)
 	}
 	if err := write(n, "more", big, true); err == nil {
-		t.Error("6 MiB where 5 are left went in")
+		t.Error("wrote 6 MiB with 5 MiB free, want an error")
 	}
-	if err := errors.Join(n.Fill(0), n.Empty(), n.Empty()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(n.Fill(0), n.Unfill(), n.Unfill()))
 	if err := write(n, "again", big, true); err != nil {
-		t.Errorf("3 MiB on a disk that was emptied: %v", err)
+		t.Errorf("write of 3 MiB after Unfill: %v", err)
 	}
 }
 
-// A write to a frozen disk returns when it is thawed. Whoever waits for a
-// frozen disk can still be killed.
-func TestFreeze(t *testing.T) {
+// A write to a frozen disk blocks until the disk is thawed. A node with a frozen disk can still be killed.
+func TestFreezeBlocksWritesUntilThaw(t *testing.T) {
 	l := diskLab(t, 1)
 	n := l.Nodes[0]
 	if !l.Disks {
@@ -111,19 +99,15 @@ func TestFreeze(t *testing.T) {
 		}
 		needs.Missing(t, "root and loop devices")
 	}
-	if err := errors.Join(n.Start(), n.Freeze(), n.Freeze()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(n.Start(), n.Freeze(), n.Freeze()))
 	done := make(chan error, 1)
 	go func() { done <- write(n, "slow", "slow", true) }()
 	select {
 	case err := <-done:
 		t.Errorf("a write to a frozen disk returned: %v", err)
-	case <-time.After(200 * time.Millisecond): // as long as it takes to believe that it hangs
+	case <-time.After(200 * time.Millisecond): // long enough to conclude that the write is blocked
 	}
-	if err := errors.Join(n.Thaw(), n.Thaw()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(n.Thaw(), n.Thaw()))
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
@@ -133,7 +117,7 @@ func TestFreeze(t *testing.T) {
 	if err := write(n, "after", "after", true); err != nil {
 		t.Error(err)
 	}
-	if err := n.Freeze(); err != nil { // for the end of the lab to thaw
+	if err := n.Freeze(); err != nil { // the cleanup must cope with a frozen disk
 		t.Fatal(err)
 	}
 }

@@ -6,16 +6,16 @@ import (
 	"net/netip"
 )
 
-// Offsets in a frame of Ethernet with IPv4 (RFC 894, RFC 791).
+// Header lengths and protocol numbers of IPv4 over Ethernet (RFC 894, RFC 791).
 const (
-	etherLength = 14
-	ipv4Least   = 20
-	protocolTCP = 6
-	protocolUDP = 17
+	etherLength   = 14
+	ipv4MinLength = 20
+	protocolTCP   = 6
+	protocolUDP   = 17
 )
 
-// inPackets is an IP address as it stands in packets.
-func inPackets(host string) [4]byte {
+// ipv4Bytes returns an IPv4 address in its wire form.
+func ipv4Bytes(host string) [4]byte {
 	a, err := netip.ParseAddr(host)
 	if err != nil || !a.Is4() {
 		return [4]byte{}
@@ -23,26 +23,24 @@ func inPackets(host string) [4]byte {
 	return a.As4()
 }
 
-// sourceOf returns who sent the packet in a frame. Frames without IPv4, those
-// of ARP for one, have nobody.
+// sourceOf returns the IPv4 source address of a frame. It returns false for other frames, such as ARP.
 func sourceOf(frame []byte) ([4]byte, bool) {
-	if len(frame) < etherLength+ipv4Least || binary.BigEndian.Uint16(frame[12:]) != 0x0800 {
+	if len(frame) < etherLength+ipv4MinLength || binary.BigEndian.Uint16(frame[12:]) != 0x0800 {
 		return [4]byte{}, false
 	}
 	return [4]byte(frame[etherLength+12:]), true
 }
 
-// damage changes a random byte of what TCP or UDP carry and mends the checksum,
-// so that only who looks at the bytes finds out. Packets of other ports, those
-// that carry nothing, fragments and other protocols stay as they are.
+// damage changes a random byte of a TCP or UDP payload and recomputes the checksum, so that only the application can
+// detect it. It ignores packets of other ports or protocols, empty packets and fragments.
 func damage(frame []byte, port uint16) {
 	if _, ok := sourceOf(frame); !ok {
 		return
 	}
 	packet := frame[etherLength:]
 	header, total := int(packet[0]&0xf)*4, int(binary.BigEndian.Uint16(packet[2:]))
-	fragment := binary.BigEndian.Uint16(packet[6:]) & 0x3fff // more to come, or an offset
-	if header < ipv4Least || total > len(packet) || header > total || fragment != 0 {
+	fragment := binary.BigEndian.Uint16(packet[6:]) & 0x3fff // the more-fragments flag and the fragment offset
+	if header < ipv4MinLength || total > len(packet) || header > total || fragment != 0 {
 		return
 	}
 	packet = packet[:total] // short frames are padded
@@ -54,14 +52,14 @@ func damage(frame []byte, port uint16) {
 	segment[payload+rand.IntN(len(segment)-payload)] ^= byte(1 + rand.IntN(255))
 	field := segment[sum:]
 	if packet[9] == protocolUDP && binary.BigEndian.Uint16(field) == 0 {
-		return // it has none
+		return // the sender did not use a checksum
 	}
 	binary.BigEndian.PutUint16(field, 0)
 	binary.BigEndian.PutUint16(field, checksum(packet, segment))
 }
 
-// layout returns where a segment's payload begins and where its checksum is. A
-// segment without room for a header has its payload beyond its end.
+// layout returns the offsets of a segment's payload and checksum. For a truncated header or an unknown protocol, the
+// payload is empty.
 func layout(protocol byte, segment []byte) (payload, sum int) {
 	switch {
 	case protocol == protocolTCP && len(segment) >= 20:
@@ -72,8 +70,7 @@ func layout(protocol byte, segment []byte) (payload, sum int) {
 	return len(segment), 0
 }
 
-// checksum is that of TCP and UDP (RFC 9293, RFC 768): over the segment and a
-// pseudo-header of the packet.
+// checksum computes the TCP or UDP checksum over the pseudo-header and the segment (RFC 9293, RFC 768).
 func checksum(packet, segment []byte) uint16 {
 	pseudo := append([]byte(nil), packet[12:20]...)
 	pseudo = append(pseudo, 0, packet[9], byte(len(segment)>>8), byte(len(segment)))
@@ -91,7 +88,7 @@ func checksum(packet, segment []byte) uint16 {
 		sum = sum&0xffff + sum>>16
 	}
 	if packet[9] == protocolUDP && sum == 0xffff {
-		return 0xffff // 0 says that there is none
+		return 0xffff // in UDP, 0 means no checksum
 	}
 	return ^uint16(sum)
 }

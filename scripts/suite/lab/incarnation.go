@@ -21,7 +21,7 @@ func (n *Node) HasAside() bool {
 
 // MoveAside moves the data directory of a stopped node away, so that it starts empty.
 func (n *Node) MoveAside() error {
-	n.note(func() { n.Replaced = true })
+	n.update(func() { n.Replaced = true })
 	return os.Rename(n.Data(), n.aside())
 }
 
@@ -42,7 +42,8 @@ func (n *Node) DropAside() error {
 // StartSuccessor starts a second process with the node's id, --rejoin and an empty data directory. All its listeners
 // are at the node's next peer address, and its join list includes the present one.
 func (n *Node) StartSuccessor() error {
-	next := &Node{Name: n.Name, Number: n.Number, Host: n.movedHost(n.Moves + 1), NonVoter: n.NonVoter, Replaced: true, lab: n.lab, suffix: asideSuffix}
+	next := &Node{Name: n.Name, Number: n.Number, Host: n.movedHost(n.Moves + 1), NonVoter: n.NonVoter, Replaced: true,
+		lab: n.lab, suffix: asideSuffix}
 	n.successor = next
 	return errors.Join(n.addAddress(next.Host), next.StartWith("--rejoin"))
 }
@@ -81,9 +82,9 @@ func (n *Node) AwaitRefusal(ctx context.Context, reason string) error {
 	case <-ctx.Done():
 		return errors.New("it is still running")
 	case code := <-n.exitCode:
-		words, err := n.LastWords(lastWords)
-		if err == nil && (code == 0 || !strings.Contains(words, reason)) {
-			err = fmt.Errorf("it exited with code %d: %s", code, words[strings.LastIndex(words, "\n")+1:])
+		output, err := n.LogTail(tailLines)
+		if err == nil && (code == 0 || !strings.Contains(output, reason)) {
+			err = fmt.Errorf("it exited with code %d: %s", code, output[strings.LastIndex(output, "\n")+1:])
 		}
 		return err
 	}
@@ -94,7 +95,7 @@ func (n *Node) Upgrade() error {
 	if !n.OtherRelease {
 		return nil
 	}
-	n.note(func() { n.OtherRelease = false })
+	n.update(func() { n.OtherRelease = false })
 	return n.Kill()
 }
 

@@ -1,3 +1,25 @@
+// Package lab runs the floe binary as a cluster of processes and injects faults into it. Start reading at [Create] and
+// [Node.Start].
+//
+// As root, each node gets its own network namespace, connected to a bridge in a further namespace, the hub. The host's
+// network is not touched. Nodes have the addresses 10.77.LAB.NODE. Clients run in the hub at 10.77.LAB.254, so they can
+// still reach partitioned nodes. Without root, the nodes listen on 127.77.LAB.NODE, and network, disk and clock faults
+// are unavailable.
+//
+// The faults are:
+//
+//	network   nft drops packets by direction (Partition, Oneway, Bridge)
+//	          a user-space wire delays, drops, duplicates or corrupts them (Spoil)
+//	disk      ext4 on a loop device: filled (Fill), frozen (Freeze), its
+//	          power cut (PowerCut); strace fails or delays syncs and writes
+//	          (InjectDiskFault); a bit of a file is flipped (Damage)
+//	address   the peer address changes while the node is down (Move)
+//	clock     clock_gettime of the node's process is replaced (SetClock, SetDrift)
+//	process   SIGKILL (Kill), SIGSTOP (Pause)
+//	member    floe leave, remove, join (Leave, ForceRemove, Replace, Readmit)
+//
+// A lab is a directory that holds its state and the nodes' data and logs. Its number is part of every address and
+// namespace name. Create first removes whatever earlier runs left behind.
 package lab
 
 import (
@@ -15,45 +37,44 @@ import (
 	"time"
 )
 
-// Lab is a cluster under test. Its methods may be called by one goroutine at a
-// time, but for those of [Node], which look after themselves.
+// Lab is a cluster under test. Its methods are not safe for concurrent use, but those of [Node] are.
 type Lab struct {
 	Number int     `json:"number"`
 	Nodes  []*Node `json:"nodes"`
-	// Namespaces is false where root is missing.
+	// Namespaces is set if each node has its own network namespace, which needs root.
 	Namespaces bool `json:"namespaces"`
-	// Owner is the process that the lab ends with; zero for one that stays.
+	// Owner is the process whose exit makes the lab garbage for Sweep. It is zero for a persistent lab.
 	Owner process `json:"owner"`
 	// Binary is the lab's copy of the floe program.
 	Binary string `json:"binary"`
-	// OtherBinary is its copy of another release, if any.
+	// OtherBinary is the lab's copy of another release, if any.
 	OtherBinary string `json:"other_binary,omitempty"`
 	// Flags are added to every start of a node.
 	Flags []string `json:"flags,omitempty"`
-	// Cuts are the faults of the network, by name.
+	// Cuts holds the directions in which packets are dropped, by fault name.
 	Cuts map[string][]Cut `json:"cuts,omitempty"`
-	// Lines are the bad lines, by name; Wire is the process that makes them.
+	// Lines holds the degraded network paths, by fault name. Wire is the process that emulates them.
 	Lines map[string][]Line `json:"lines,omitempty"`
 	Wire  process           `json:"wire"`
-	// Disks and Clocks tell that each node has a disk and a clock of its own.
+	// Disks and Clocks are set if each node has its own file system and wall clock.
 	Disks  bool `json:"disks"`
 	Clocks bool `json:"clocks"`
 
 	dir    string
-	saving sync.Mutex // held while what save writes is changed or written
+	saving sync.Mutex // guards the fields that save writes, and the state file
 }
 
 // Cut is a direction in which packets are dropped.
 type Cut struct{ From, To string }
 
-// ErrNone says that there is no lab.
+// ErrNone means that no persistent lab exists.
 var ErrNone = errors.New("no cluster is up: see scripts/cluster up")
 
-// highest is the highest number of a lab: one byte of an address.
-const highest = 250
+// maxLabs is the highest lab number, which must fit in one byte of an IP address.
+const maxLabs = 250
 
-// root is where labs keep their state. Namespaces belong to the whole machine,
-// so for root it is one place whatever TMPDIR says.
+// root returns the directory that holds all labs. For the root user it ignores TMPDIR, because namespace names are
+// shared by the whole machine.
 func root() string {
 	if os.Geteuid() == 0 {
 		return "/tmp/floe-lab"
@@ -61,7 +82,7 @@ func root() string {
 	return filepath.Join(os.TempDir(), fmt.Sprintf("floe-lab-%d", os.Getuid()))
 }
 
-// Config says what a lab is to be.
+// Config describes the lab to create.
 type Config struct {
 	Nodes int
 	// NonVoters names the nodes that join without a vote.
@@ -73,21 +94,20 @@ type Config struct {
 	OtherNodes  int
 	// Flags are added to every start of a node.
 	Flags []string
-	// Stay has it outlive this process.
+	// Stay makes the lab persistent: it outlives this process.
 	Stay bool
-	// Disks and Clocks ask for nodes with disks and clocks of their own, which
-	// they only get as root, clocks on amd64 alone.
+	// Disks and Clocks request a file system and a wall clock for each node. Both need root, and Clocks needs amd64.
 	Disks, Clocks bool
 }
 
-// Create sweeps, takes a free number and makes the lab's network. No node runs
-// yet. On an error nothing is left behind.
+// Create removes abandoned labs and sets up a new one, without starting its nodes. On error it leaves nothing behind.
 func Create(c Config) (*Lab, error) {
 	if err := Sweep(); err != nil {
 		return nil, err
 	}
 	root := os.Geteuid() == 0
-	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: c.Clocks && clocksHere(), Flags: c.Flags, Cuts: map[string][]Cut{}}
+	l := &Lab{Namespaces: root, Disks: root && c.Disks, Clocks: c.Clocks && clocksSupported(), Flags: c.Flags,
+		Cuts: map[string][]Cut{}}
 	if !c.Stay {
 		l.Owner = self()
 	}
@@ -106,22 +126,22 @@ func Create(c Config) (*Lab, error) {
 	return l, nil
 }
 
-// takeNumber makes the lab's directory, which nobody else can then make.
+// takeNumber reserves a free lab number by creating its directory.
 func (l *Lab) takeNumber() error {
 	if err := os.MkdirAll(root(), 0o755); err != nil {
 		return err
 	}
-	// A lab that stays takes the lowest free number. Others start at a random one, so that the number of a removed lab
-	// is not reused at once, while its test is still checking that nothing is left.
+	// A persistent lab takes the lowest free number. Others start at a random one, so that the number of a removed lab
+	// is not reused while its test is still checking the cleanup.
 	first := 0
 	if l.Owner != (process{}) {
-		first = rand.IntN(highest - 50)
+		first = rand.IntN(maxLabs - 50)
 	}
-	for i := range highest {
-		n := 1 + (first+i)%highest
+	for i := range maxLabs {
+		n := 1 + (first+i)%maxLabs
 		dir := filepath.Join(root(), strconv.Itoa(n))
 		err := os.Mkdir(dir, 0o755)
-		if errors.Is(err, fs.ErrNotExist) { // the last lab just went, and the root with it
+		if errors.Is(err, fs.ErrNotExist) { // another process just removed the last lab and the root directory
 			return l.takeNumber()
 		}
 		if errors.Is(err, fs.ErrExist) {
@@ -130,11 +150,10 @@ func (l *Lab) takeNumber() error {
 		l.Number, l.dir = n, dir
 		return err
 	}
-	return fmt.Errorf("all %d labs under %s are in use", highest, root())
+	return fmt.Errorf("all %d labs under %s are in use", maxLabs, root())
 }
 
-// takeBinaries copies the binaries into the lab, so that a later build does not
-// change a cluster that runs.
+// takeBinaries copies the binaries into the lab, so that a later build does not affect a running cluster.
 func (l *Lab) takeBinaries(c Config) error {
 	l.Binary = filepath.Join(l.dir, "bin", "floe")
 	if c.OtherBinary == "" {
@@ -155,7 +174,7 @@ func copyBinary(from, to string) error {
 	return os.WriteFile(to, b, 0o755)
 }
 
-// Open returns the lab of that number, or with 0 the newest that stays.
+// Open returns the lab with the given number, or the newest persistent lab if number is 0.
 func Open(number int) (*Lab, error) {
 	if number != 0 {
 		return load(number)
@@ -172,7 +191,7 @@ func Open(number int) (*Lab, error) {
 	return nil, ErrNone
 }
 
-// List returns all labs, by number.
+// List returns all labs, sorted by number.
 func List() ([]*Lab, error) {
 	entries, err := os.ReadDir(root())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -182,12 +201,12 @@ func List() ([]*Lab, error) {
 		return nil, err
 	}
 	var all []*Lab
-	for n := 1; n <= highest; n++ {
+	for n := 1; n <= maxLabs; n++ {
 		for _, e := range entries {
 			if e.Name() != strconv.Itoa(n) {
 				continue
 			}
-			if l, err := load(n); err == nil { // one being made has no state yet
+			if l, err := load(n); err == nil { // a lab that is being created has no state file yet
 				all = append(all, l)
 			}
 		}
@@ -213,7 +232,7 @@ func load(number int) (*Lab, error) {
 	return l, nil
 }
 
-// save writes the state as one step.
+// save writes the state file atomically.
 func (l *Lab) save() error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
@@ -232,10 +251,10 @@ const stateFile = "lab.json"
 
 func (l *Lab) statePath() string { return filepath.Join(l.dir, stateFile) }
 
-// Dir is where data and logs of the nodes are.
+// Dir returns the directory that holds the nodes' data and logs.
 func (l *Lab) Dir() string { return l.dir }
 
-// Node returns a node by its name, n1 for one.
+// Node returns the node with the given name, such as n1.
 func (l *Lab) Node(name string) (*Node, error) {
 	for _, n := range l.Nodes {
 		if n.Name == name {
@@ -254,7 +273,7 @@ func (l *Lab) Names() []string {
 	return out
 }
 
-// Network is the addresses of nodes and clients.
+// Network returns the subnet of the nodes and clients, in CIDR notation.
 func (l *Lab) Network() string { return fmt.Sprintf("%s.%d.0/24", l.prefix(), l.Number) }
 
 // ClientHost is the address of the clients, which no network fault cuts off.
@@ -267,28 +286,27 @@ func (l *Lab) prefix() string {
 	return "127.77"
 }
 
-// Remove ends all processes of the lab and removes namespaces, data and logs.
-// It goes on after errors and may be called again.
+// Remove kills the lab's processes and removes its namespaces, data and logs. It continues after errors and is
+// idempotent.
 func (l *Lab) Remove() error {
 	var errs []error
 	for _, n := range l.Nodes {
 		errs = append(errs, n.Kill())
 	}
 	errs = append(errs, l.tearDown(), removeAll(l.dir))
-	_ = os.Remove(root()) // where this was the last lab
+	_ = os.Remove(root()) // succeeds only if this was the last lab
 	return errors.Join(errs...)
 }
 
 // removeAll removes a lab's directory with the disks mounted in it.
 func removeAll(dir string) error {
 	if err := unmountAll(dir); err != nil {
-		return err // else the data would go and the mount stay
+		return err // otherwise the data would be deleted while the mount remains
 	}
 	return os.RemoveAll(dir)
 }
 
-// Sweep removes labs whose owner is gone, directories of labs that never came
-// to be, and namespaces of no lab.
+// Sweep removes labs whose owner has exited, partly created labs, and namespaces that belong to no lab.
 func Sweep() error {
 	// The lock keeps two sweeps from removing the same lab.
 	if dir, err := os.Open(root()); err == nil {
@@ -310,11 +328,10 @@ func Sweep() error {
 	return errors.Join(append(errs, sweepNamespaces())...)
 }
 
-// unborn is how long a lab may be without state while it is made.
-const unborn = time.Minute
+// creationGrace is how long a new lab directory may lack a state file.
+const creationGrace = time.Minute
 
-// sweepStateless removes directories whose maker ended before there was a
-// state.
+// sweepStateless removes lab directories whose creator exited before it wrote the state file.
 func sweepStateless() error {
 	entries, err := os.ReadDir(root())
 	if err != nil {
@@ -324,7 +341,7 @@ func sweepStateless() error {
 	for _, e := range entries {
 		dir := filepath.Join(root(), e.Name())
 		info, err := e.Info()
-		if err != nil || time.Since(info.ModTime()) < unborn {
+		if err != nil || time.Since(info.ModTime()) < creationGrace {
 			errs = append(errs, ignoreMissing(err))
 			continue
 		}
@@ -342,9 +359,7 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// Enter continues this process inside the lab's hub, as the program and
-// arguments given; it returns only where that fails. Without namespaces it
-// continues where it is.
+// Enter replaces this process with argv, inside the hub namespace if the lab has one. It returns only on error.
 func (l *Lab) Enter(argv []string) error {
 	return l.within(hub, func() error { return syscall.Exec(argv[0], argv, os.Environ()) })
 }

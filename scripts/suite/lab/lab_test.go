@@ -26,8 +26,8 @@ func newLab(t *testing.T, nodes int) *lab.Lab {
 	return newLabOf(t, lab.Config{Nodes: nodes}, "#!/bin/sh\necho \"$@\"\nexec sleep 600\n")
 }
 
-// newLabOf makes a lab whose nodes run a script, where no program is named, and
-// checks at the end that nothing of it is left.
+// newLabOf creates a lab whose nodes run script, unless c names a binary. At the end of the test it removes the lab and
+// checks that nothing is left.
 func newLabOf(t *testing.T, c lab.Config, script string) *lab.Lab {
 	t.Helper()
 	needs.Time(t)
@@ -37,9 +37,7 @@ func newLabOf(t *testing.T, c lab.Config, script string) *lab.Lab {
 	}
 	if c.Binary == "" {
 		c.Binary = filepath.Join(t.TempDir(), "floe")
-		if err := os.WriteFile(c.Binary, []byte(script), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(c.Binary, []byte(script), 0o755))
 	}
 	l, err := lab.Create(c)
 	if err != nil {
@@ -62,9 +60,8 @@ func newLabOf(t *testing.T, c lab.Config, script string) *lab.Lab {
 	return l
 }
 
-// Each cut drops what it says and nothing else. Where root is missing the lab
-// says that it can't.
-func TestCuts(t *testing.T) {
+// Each cut blocks exactly the paths that it names. Without root, the lab returns ErrNoNetwork.
+func TestCutsBlockOnlyNamedPaths(t *testing.T) {
 	l := newLab(t, 3)
 	if !l.Namespaces {
 		if err := l.Partition("x", []string{"n1"}, false); !errors.Is(err, lab.ErrNoNetwork) {
@@ -108,78 +105,64 @@ func TestCuts(t *testing.T) {
 	check("healed", l.Heal(""))
 }
 
-func TestSignals(t *testing.T) {
+func TestStartPauseAndKillAreIdempotent(t *testing.T) {
 	l := newLab(t, 1)
 	n := l.Nodes[0]
 	if n.Running() {
-		t.Error("runs before it was started")
+		t.Error("Running() = true before Start")
 	}
 	for range 2 {
-		if err := errors.Join(n.Start(), n.Start(), n.Pause(), n.Resume(), n.Pause()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(n.Start(), n.Start(), n.Pause(), n.Resume(), n.Pause()))
 		if !n.Running() {
-			t.Error("does not run")
+			t.Error("Running() = false after Start")
 		}
-		if err := errors.Join(n.Kill(), n.Kill(), n.Resume(), n.Pause()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(n.Kill(), n.Kill(), n.Resume(), n.Pause()))
 		if n.Running() {
-			t.Error("runs after SIGKILL")
+			t.Error("Running() = true after Kill")
 		}
 	}
 }
 
-// A lab whose state was read again controls the same nodes; one that stays is
-// left alone by a sweep.
-func TestStateIsKept(t *testing.T) {
+// A reopened lab controls the same processes, and Sweep keeps a lab whose owner is alive.
+func TestReopenedLabControlsSameProcesses(t *testing.T) {
 	l := newLab(t, 2)
-	if err := l.Nodes[1].Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Nodes[1].Start())
 	again, err := lab.Open(l.Number)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if again.Nodes[0].Running() || !again.Nodes[1].Running() {
-		t.Error("another state than the first")
+		t.Error("reopened lab: want only n2 running")
 	}
-	if err := lab.Sweep(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, lab.Sweep())
 	if !again.Nodes[1].Running() {
-		t.Error("swept while its owner lives")
+		t.Error("Sweep killed a node of a lab whose owner is alive")
 	}
 	if _, err := again.Node("n3"); err == nil {
-		t.Error("there is a third node")
+		t.Error("Node(n3) succeeded in a lab of two nodes")
 	}
 }
 
-// What a killed run left is removed, whether it had come to a state or not.
-func TestSweepRemovesWhatHasNoOwner(t *testing.T) {
+// Sweep removes the lab of a killed run, whether or not it has a state file.
+func TestSweepRemovesAbandonedLabs(t *testing.T) {
 	l := newLab(t, 1)
 	root := filepath.Dir(l.Dir())
 	stateless, young := filepath.Join(root, "249"), filepath.Join(root, "250")
 	for _, dir := range []string{stateless, young} {
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Mkdir(dir, 0o755))
 	}
 	defer os.Remove(young)
 	old := time.Now().Add(-time.Hour)
 	orphan := orphaned(t, l)
-	if err := errors.Join(os.Chtimes(stateless, old, old), lab.Sweep()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.Chtimes(stateless, old, old), lab.Sweep()))
 	for dir, want := range map[string]bool{stateless: false, orphan: false, young: true, l.Dir(): true} {
 		if _, err := os.Stat(dir); (err == nil) != want {
-			t.Errorf("%s is there: %v, want %v", dir, err == nil, want)
+			t.Errorf("%s exists = %v, want %v", dir, err == nil, want)
 		}
 	}
 }
 
-// orphaned copies a lab's state to a lab whose owner never was. As root it has a
-// disk that is mounted.
+// orphaned creates a copy of a lab whose owner does not exist. As root, the copy also has a mounted disk.
 func orphaned(t *testing.T, l *lab.Lab) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(l.Dir(), "lab.json"))
@@ -187,27 +170,40 @@ func orphaned(t *testing.T, l *lab.Lab) string {
 		t.Fatal(err)
 	}
 	var state map[string]any
-	if err := json.Unmarshal(b, &state); err != nil {
-		t.Fatal(err)
-	}
+	must(t, json.Unmarshal(b, &state))
 	state["number"], state["owner"] = 248, map[string]int{"pid": 1 << 30, "started": 1}
 	if b, err = json.Marshal(state); err != nil {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(filepath.Dir(l.Dir()), "248")
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Mkdir(dir, 0o755))
 	if l.Namespaces {
 		disk := filepath.Join(dir, "n1")
-		if err := errors.Join(os.Mkdir(disk, 0o755), unix.Mount("none", disk, "tmpfs", 0, "size=64k")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(os.Mkdir(disk, 0o755), unix.Mount("none", disk, "tmpfs", 0, "size=64k")))
 	}
-	// The state comes last and in one step, because any other test may sweep from then on.
+	// Write the state file last and atomically, because any other test may sweep as soon as it exists.
 	draft := filepath.Join(dir, "draft")
-	if err := errors.Join(os.WriteFile(draft, b, 0o644), os.Rename(draft, filepath.Join(dir, "lab.json"))); err != nil {
+	must(t, errors.Join(os.WriteFile(draft, b, 0o644), os.Rename(draft, filepath.Join(dir, "lab.json"))))
+	return dir
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
 		t.Fatal(err)
 	}
-	return dir
+}
+
+func TestMain(m *testing.M) {
+	lab.ServeWire() // the lab re-executes the test binary as its wire and tracer
+	lab.ServeTracer()
+	if os.Getenv("LAB_TICKER") != "" && len(os.Args) > 3 && os.Args[1] == "start" {
+		tick()
+		return
+	}
+	if os.Getenv("LAB_DISK_WRITER") != "" && len(os.Args) > 3 && os.Args[1] == "start" {
+		writeLoop()
+		return
+	}
+	os.Exit(m.Run())
 }

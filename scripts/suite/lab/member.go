@@ -10,104 +10,98 @@ import (
 	"time"
 )
 
-// Leave has the node leave its cluster, after which its process ends. Commands
-// are those that operators type, run beside the clients.
+// Leave runs floe leave against the node, whose process then exits.
 func (n *Node) Leave(ctx context.Context) error {
 	_, err := n.floe(ctx, "leave", "--addr", n.HTTP())
 	return err
 }
 
-// Expel has the other nodes remove this one, whether it runs or not.
-func (n *Node) Expel(ctx context.Context) error {
+// ForceRemove runs floe remove --force against the other nodes. The node may be running or down.
+func (n *Node) ForceRemove(ctx context.Context) error {
 	_, err := n.floe(ctx, "remove", n.Name, "--force", "--addr", strings.Join(n.others((*Node).HTTP), ","))
 	return err
 }
 
-// Replace ends the node, has it removed and empties its data directory, as when
-// a machine is replaced by another. Where the cluster refuses or does not answer,
-// the data stays.
+// Replace simulates replacing a machine: it kills the node, removes it from the cluster and deletes its data. The data
+// is kept if the removal fails.
 func (n *Node) Replace(ctx context.Context) error {
-	if err := errors.Join(n.Kill(), n.Expel(ctx)); err != nil {
+	if err := errors.Join(n.Kill(), n.ForceRemove(ctx)); err != nil {
 		return err
 	}
-	return n.empty()
+	return n.wipe()
 }
 
-// Renew has the node removed while it runs, ends it and empties its data
-// directory: the cluster never counts on a voter that is down.
-func (n *Node) Renew(ctx context.Context) error {
-	if err := n.Expel(ctx); err != nil {
+// RemoveAndWipe is like Replace, but removes the node before killing it, so the cluster never has a dead voter.
+func (n *Node) RemoveAndWipe(ctx context.Context) error {
+	if err := n.ForceRemove(ctx); err != nil {
 		return err
 	}
 	if err := n.Kill(); err != nil {
 		return err
 	}
-	return n.empty()
+	return n.wipe()
 }
 
-// empty makes a node that does not run one without data.
-func (n *Node) empty() error {
+// wipe deletes the data directory of a stopped node.
+func (n *Node) wipe() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.note(func() { n.Replaced, n.Damaged = true, false })
+	n.update(func() { n.Replaced, n.Damaged = true, false })
 	return errors.Join(os.RemoveAll(n.Data()), n.lab.save())
 }
 
-// Return makes the node a member again, in its role, whatever way it went, or
-// says what it is where ctx ends before. A node of the other release is upgraded
-// first, because the cluster version may have risen while it was out.
-func (n *Node) Return(ctx context.Context) error {
+// Readmit makes the node a member again in its original role, retrying until ctx is done. A node of the other release
+// is upgraded first, because the cluster version may have risen while it was out.
+func (n *Node) Readmit(ctx context.Context) error {
 	if err := n.Upgrade(); err != nil {
 		return err
 	}
 	for {
-		err := n.enter(ctx)
+		err := n.advanceJoin(ctx)
 		if err == nil {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s is not back: %w", n.Name, err)
+			return fmt.Errorf("readmit %s: %w", n.Name, err)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
 
-// Refusal is that a node ended instead of serving, and what it wrote last.
-type Refusal struct{ Node, Words string }
+// StartError reports that a node exited instead of serving. Output holds the end of its log.
+type StartError struct{ Node, Output string }
 
 // Error implements error.
-func (r *Refusal) Error() string { return r.Node + " ended: " + r.Words }
+func (r *StartError) Error() string { return r.Node + " exited: " + r.Output }
 
-// lastWords is how many lines of a node that ended are passed on: with the beginning
-// of a trace, if there is one.
-const lastWords = 200
+// tailLines is how many log lines of an exited node are reported. It is enough to include the start of a stack trace.
+const tailLines = 200
 
-// Comes starts the node and waits until it says how it is. A node that ends instead
-// is a *[Refusal].
-func (n *Node) Comes(ctx context.Context) error {
+// StartAndWait starts the node and waits until it responds to floe status. If the node exits instead, the error is a
+// *[StartError].
+func (n *Node) StartAndWait(ctx context.Context) error {
 	if err := n.Start(); err != nil {
 		return err
 	}
 	for {
 		if !n.Running() {
-			words, err := n.LastWords(lastWords)
-			return errors.Join(err, &Refusal{n.Name, words})
+			output, err := n.LogTail(tailLines)
+			return errors.Join(err, &StartError{n.Name, output})
 		}
 		if _, err := n.floe(ctx, "status", "--json", "--addr", n.HTTP()); err == nil {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s runs and does not say how it is: %w", n.Name, ctx.Err())
+			return fmt.Errorf("%s is running but does not report its status: %w", n.Name, ctx.Err())
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
 
-// enter takes the next step towards membership. It is nil where there is none
-// left to take.
-func (n *Node) enter(ctx context.Context) error {
+// advanceJoin takes the next step towards membership. It returns nil once the node is a member.
+func (n *Node) advanceJoin(ctx context.Context) error {
 	if err := n.Start(); err != nil {
 		return err
 	}
@@ -135,16 +129,16 @@ func (n *Node) enter(ctx context.Context) error {
 			}
 			errs = append(errs, err)
 		}
-		return errors.Join(append(errs, errors.New("asked to join"))...)
+		return errors.Join(append(errs, errors.New("join requested"))...)
 	}
 	return fmt.Errorf("its role is %q", status.Role)
 }
 
-// commandLimit is how long one command may take: floe's own limit is shorter.
-const commandLimit = 8 * time.Second
+// commandTimeout limits one floe command. It is longer than floe's own timeout.
+const commandTimeout = 8 * time.Second
 
 func (n *Node) floe(ctx context.Context, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, commandLimit)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	return n.lab.Output(ctx, append([]string{n.lab.Binary}, args...)...)
 }

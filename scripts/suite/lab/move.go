@@ -5,11 +5,10 @@ import (
 	"fmt"
 )
 
-// places is how many peer addresses a node takes in turn once it moves: those of
-// all nodes fit below the hub's.
-const places = 11
+// peerAddresses is how many peer addresses a moved node cycles through. Those of all nodes fit below the hub's address.
+const peerAddresses = 11
 
-// peerHost is the IP address of the peer listener: the node's own until it moves.
+// peerHost returns the IP address of the peer listener, which is Host until the node moves.
 func (n *Node) peerHost() string {
 	n.lab.saving.Lock()
 	defer n.lab.saving.Unlock()
@@ -20,14 +19,15 @@ func (n *Node) peerHost() string {
 }
 
 // movedHost is the IP address of the peer listener after one or more moves.
-func (n *Node) movedHost(moves int) string { return n.lab.host(Most*(1+(moves-1)%places) + n.Number) }
+func (n *Node) movedHost(moves int) string {
+	return n.lab.host(MaxNodes*(1+(moves-1)%peerAddresses) + n.Number)
+}
 
-// Most is how many nodes a lab may have.
-const Most = 20
+// MaxNodes is the largest number of nodes in a lab.
+const MaxNodes = 20
 
-// Move ends nodes and gives each another address for its peer listener, the one by
-// which the others know it. Nothing is at the old address afterwards. Where clients
-// find it stays. Start brings them back.
+// Move kills the nodes and gives each a new peer address. Nothing listens at the old one afterwards. The client
+// addresses do not change. Call Start to restart the nodes.
 func (l *Lab) Move(names ...string) error {
 	var errs []error
 	for _, name := range names {
@@ -37,7 +37,7 @@ func (l *Lab) Move(names ...string) error {
 		}
 		errs = append(errs, err)
 	}
-	errs = append(errs, l.applyCuts()) // by address
+	errs = append(errs, l.applyCuts()) // the nft rules contain addresses
 	if len(l.Lines) > 0 {
 		errs = append(errs, l.applyLines())
 	}
@@ -49,8 +49,8 @@ func (n *Node) move() error {
 		return err
 	}
 	before := n.peerHost()
-	n.note(func() { n.Moves++ })
-	if err := n.lab.save(); err != nil || !n.lab.Namespaces { // every loopback address is there
+	n.update(func() { n.Moves++ })
+	if err := n.lab.save(); err != nil || !n.lab.Namespaces { // loopback addresses need no set-up
 		return err
 	}
 	ns := n.lab.namespace(n.Name)
@@ -70,7 +70,7 @@ func (n *Node) addAddress(host string) error {
 	return ip("-n", n.lab.namespace(n.Name), "addr", "replace", host+"/24", "dev", "eth0")
 }
 
-// hosts are the node's IP addresses: it sends from either.
+// hosts returns the IP addresses from which the node may send.
 func (n *Node) hosts() []string {
 	if peer := n.peerHost(); peer != n.Host {
 		return []string{n.Host, peer}

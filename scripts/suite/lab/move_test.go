@@ -11,7 +11,7 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// dials says whether a node reaches an address within the limit.
+// dials reports whether a node can connect to an address within the limit.
 func dials(n *lab.Node, address string, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -22,7 +22,7 @@ func dials(n *lab.Node, address string, limit time.Duration) bool {
 	return conn.Close() == nil
 }
 
-// listenAsPeer listens where a node's peers find it, until the test ends.
+// listenAsPeer listens on the node's peer address until the test ends.
 func listenAsPeer(t *testing.T, n *lab.Node) net.Listener {
 	t.Helper()
 	var listener net.Listener
@@ -37,15 +37,12 @@ func listenAsPeer(t *testing.T, n *lab.Node) net.Listener {
 	return listener
 }
 
-// A node that moves is found by its peers at another address, each time, and no
-// more at the one before; by clients where it always was. Cuts and bad lines go
-// with it.
-func TestMove(t *testing.T) {
+// Each move gives the node a new peer address and retires the old one. The client address stays, and cuts and degraded
+// lines follow the node.
+func TestMoveChangesOnlyPeerAddress(t *testing.T) {
 	l := newLab(t, 2)
 	a, b := l.Nodes[0], l.Nodes[1]
-	if err := a.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, a.Start())
 	seen := map[string]bool{a.Peer(): true}
 	http, listener := a.HTTP(), listenAsPeer(t, a)
 	for range 2 {
@@ -53,9 +50,7 @@ func TestMove(t *testing.T) {
 		if !dials(b, before, patience) {
 			t.Fatalf("%s can't be reached before the move", before)
 		}
-		if err := errors.Join(listener.Close(), l.Move("n1")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(listener.Close(), l.Move("n1")))
 		if a.Running() || seen[a.Peer()] || a.HTTP() != http {
 			t.Fatalf("moved: runs %v, at %s (was at %v), clients find it at %s", a.Running(), a.Peer(), seen, a.HTTP())
 		}
@@ -67,37 +62,29 @@ func TestMove(t *testing.T) {
 	}
 	again, err := lab.Open(l.Number)
 	if err != nil || again.Nodes[0].Peer() != a.Peer() {
-		t.Errorf("read again the node is at %s, %v", again.Nodes[0].Peer(), err)
+		t.Errorf("peer address after reopening = %s, %v", again.Nodes[0].Peer(), err)
 	}
-	t.Run("cuts and bad lines", func(t *testing.T) { moveInTrouble(t, l) })
+	t.Run("cuts and degraded lines", func(t *testing.T) { testMoveUnderNetworkFaults(t, l) })
 }
 
-func moveInTrouble(t *testing.T, l *lab.Lab) {
+func testMoveUnderNetworkFaults(t *testing.T, l *lab.Lab) {
 	needs.Root(t, "network namespaces")
 	a, b := l.Nodes[0], l.Nodes[1]
-	if err := l.Oneway("cut", []string{"n1"}, []string{"n2"}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Oneway("cut", []string{"n1"}, []string{"n2"}))
 	if dials(b, a.Peer(), silence) {
-		t.Error("answers from the new address pass a cut")
+		t.Error("packets from the new address pass a cut")
 	}
-	if err := errors.Join(l.Heal("cut"), l.Spoil("late", []string{"n1"}, []string{"n2"}, lab.Quality{Delay: soon})); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(l.Heal("cut"), l.Spoil("late", []string{"n1"}, []string{"n2"}, lab.Quality{Delay: soon})))
 	if start := time.Now(); !dials(b, a.Peer(), patience) || time.Since(start) < soon {
-		t.Errorf("a connection to the new address over a slow line was there after %s", time.Since(start))
+		t.Errorf("dial of the new address took %s, want success after the line's delay", time.Since(start))
 	}
-	if err := l.Move("n1"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Move("n1"))
 	listenAsPeer(t, a)
 	if start := time.Now(); !dials(b, a.Peer(), patience) || time.Since(start) < soon {
-		t.Errorf("a connection to an address that is newer than the slow line was there after %s", time.Since(start))
+		t.Errorf("dial after a second move took %s, want success after the line's delay", time.Since(start))
 	}
-	if err := l.Heal(""); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Heal(""))
 	if !dials(b, a.Peer(), patience) {
-		t.Error("not reached once all is healed")
+		t.Error("the node is unreachable after Heal")
 	}
 }

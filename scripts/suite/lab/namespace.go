@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hub is the part of the name of the namespace that holds bridge and clients.
+// hub is the name suffix of the namespace that holds the bridge and the clients.
 const hub = "hub"
 
 // namespaceDir is where ip(8) keeps named namespaces.
@@ -23,7 +23,7 @@ const namespaceDir = "/run/netns"
 
 func (l *Lab) namespace(part string) string { return fmt.Sprintf("floe-%d-%s", l.Number, part) }
 
-// build makes the namespaces, the bridge in the hub, and a cable to each node.
+// build creates the namespaces, the bridge in the hub, and a veth pair to each node.
 func (l *Lab) build() error {
 	if !l.Namespaces {
 		return nil
@@ -57,8 +57,8 @@ func (l *Lab) build() error {
 
 func ip(args ...string) error { return run("", "ip", args...) }
 
-// ipAll carries steps of ip(8) out, one after the other until one fails, in one
-// process: on a busy machine each takes its time.
+// ipAll runs ip(8) commands in order until one fails. It uses one process, because starting many is slow on a busy
+// machine.
 func ipAll(steps []string, options ...string) error {
 	if len(steps) == 0 {
 		return nil
@@ -66,11 +66,11 @@ func ipAll(steps []string, options ...string) error {
 	return run(strings.Join(steps, "\n")+"\n", "ip", append(options, "-batch", "-")...)
 }
 
-// run runs a tool with the input given; its output is part of the error.
+// run runs a tool with the given input. An error includes the tool's output.
 func run(stdin, tool string, args ...string) error {
 	path, err := exec.LookPath(tool)
 	if err != nil {
-		path = "/usr/sbin/" + tool // not in every user's path
+		path = "/usr/sbin/" + tool // /usr/sbin is not in every user's PATH
 	}
 	cmd := exec.Command(path, args...)
 	cmd.Stdin = strings.NewReader(stdin)
@@ -80,7 +80,7 @@ func run(stdin, tool string, args ...string) error {
 	return nil
 }
 
-// tearDown removes the lab's namespaces with whatever runs in them.
+// tearDown removes the lab's namespaces and kills the processes in them.
 func (l *Lab) tearDown() error {
 	if !l.Namespaces {
 		return nil
@@ -133,7 +133,7 @@ func removeNamespaces(prefix string) error {
 	return errors.Join(errs...)
 }
 
-// killInside ends the processes of a namespace, but never this one.
+// killInside kills every process in a namespace except the caller.
 func killInside(name string) error {
 	out, err := exec.Command("ip", "netns", "pids", name).Output()
 	if err != nil {
@@ -142,15 +142,14 @@ func killInside(name string) error {
 	for _, word := range strings.Fields(string(out)) {
 		pid, err := strconv.Atoi(word)
 		if err == nil && pid != os.Getpid() {
-			_ = unix.Kill(pid, unix.SIGKILL) // it may have ended by itself
+			_ = unix.Kill(pid, unix.SIGKILL) // the process may have exited already
 		}
 	}
 	return nil
 }
 
-// within calls f on a thread that is in the namespace of a node, or in the hub:
-// sockets that f opens and processes it starts belong there. Without
-// namespaces it just calls f.
+// within calls f on a thread in the namespace of a node or of the hub. Sockets and processes that f creates belong to
+// that namespace. Without namespaces it just calls f.
 func (l *Lab) within(part string, f func() error) error {
 	if !l.Namespaces {
 		return f()
@@ -174,7 +173,8 @@ func (l *Lab) within(part string, f func() error) error {
 	}
 	result := f()
 	if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
-		return errors.Join(result, fmt.Errorf("leave namespace: %w", err)) // the thread stays locked and ends with its goroutine
+		// Leave the thread locked, so that it exits with its goroutine.
+		return errors.Join(result, fmt.Errorf("leave namespace: %w", err))
 	}
 	runtime.UnlockOSThread()
 	return result
@@ -196,8 +196,8 @@ func (n *Node) ListenOn(port int) (net.Listener, error) {
 	return listener, err
 }
 
-// Exec replaces this process by a command inside the node's namespace, with
-// floe in its path and FLOE_ADDR set to the node. It returns only on errors.
+// Exec replaces this process with a command inside the node's namespace, with floe in PATH and FLOE_ADDR set to the
+// node. It returns only on error.
 func (n *Node) Exec(argv []string) error {
 	path := filepath.Dir(n.lab.Binary) + string(os.PathListSeparator) + os.Getenv("PATH")
 	if err := errors.Join(os.Setenv("PATH", path), os.Setenv("FLOE_ADDR", n.HTTP())); err != nil {

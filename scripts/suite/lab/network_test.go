@@ -12,9 +12,9 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-// takesRoot ends the test where this process is not root and a fault of the network was
-// refused for that, and where there is another error.
-func takesRoot(t *testing.T, l *lab.Lab, err error) {
+// requireNetworkFault fails the test if injecting a network fault returned err. Without root, it expects ErrNoNetwork
+// and ends the test through needs.Missing.
+func requireNetworkFault(t *testing.T, l *lab.Lab, err error) {
 	t.Helper()
 	switch {
 	case l.Namespaces && err != nil:
@@ -28,15 +28,15 @@ func takesRoot(t *testing.T, l *lab.Lab, err error) {
 }
 
 const (
-	// patience is how long packets that should arrive are waited for.
+	// patience is how long to wait for packets that should arrive.
 	patience = time.Minute
-	// silence is how long those are that should not.
+	// silence is how long to wait for packets that should not arrive.
 	silence = 300 * time.Millisecond
-	// soon is what a packet takes less than where nothing delays it.
+	// soon is an upper limit on the latency of a path without added delay.
 	soon = time.Second
 )
 
-// send sends packets between nodes and returns what arrives.
+// send sends packets between two nodes and returns those that arrive.
 func send(t *testing.T, l *lab.Lab, from, to, count int, limit time.Duration) []lab.Packet {
 	t.Helper()
 	packets, err := l.Nodes[from-1].Send(l.Nodes[to-1], count, limit)
@@ -57,12 +57,10 @@ func undelayed(t *testing.T, l *lab.Lab, from, to int) {
 	})
 }
 
-// heal takes everything back and checks that all nodes hear each other well.
+// heal removes all faults and checks that packets between all nodes arrive intact and promptly.
 func heal(t *testing.T, l *lab.Lab) {
 	t.Helper()
-	if err := l.Heal(""); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Heal(""))
 	for from := range l.Nodes {
 		for to := range l.Nodes {
 			if from == to {
@@ -77,20 +75,18 @@ func heal(t *testing.T, l *lab.Lab) {
 	}
 }
 
-// Packets that may not go one way still go the other.
-func TestOnewayCutsOneWay(t *testing.T) {
+func TestOnewayDropsPacketsInOneDirection(t *testing.T) {
 	l := newLab(t, 2)
-	takesRoot(t, l, l.Oneway("o", []string{"n2"}, []string{"n1"}))
+	requireNetworkFault(t, l, l.Oneway("o", []string{"n2"}, []string{"n1"}))
 	if there, back := len(send(t, l, 1, 2, 10, patience)), len(send(t, l, 2, 1, 10, silence)); there != 10 || back != 0 {
 		t.Errorf("%d of 10 packets from n1 to n2 and %d back, want all and none", there, back)
 	}
 	heal(t, l)
 }
 
-// Two halves reach the node between them and not each other.
-func TestBridge(t *testing.T) {
+func TestBridgeConnectsHalvesOnlyToMiddleNode(t *testing.T) {
 	l := newLab(t, 5)
-	takesRoot(t, l, l.Bridge("b", "n3"))
+	requireNetworkFault(t, l, l.Bridge("b", "n3"))
 	for pair, want := range map[[2]int]int{{1, 2}: 5, {4, 5}: 5, {1, 3}: 5, {3, 5}: 5, {1, 4}: 0, {5, 2}: 0} {
 		limit := patience
 		if want == 0 {
@@ -103,12 +99,11 @@ func TestBridge(t *testing.T) {
 	heal(t, l)
 }
 
-// Packets are late on the line that was named, in order, and only there; a
-// second fault on another line changes nothing about it.
-func TestDelay(t *testing.T) {
+// Only the named line delays packets, and it keeps their order. A fault on another line does not affect it.
+func TestDelayAffectsOnlyNamedLine(t *testing.T) {
 	l := newLab(t, 3)
 	late := lab.Quality{Delay: soon + 300*time.Millisecond, Jitter: 300 * time.Millisecond}
-	takesRoot(t, l, l.Spoil("d", []string{"n1"}, []string{"n2"}, late))
+	requireNetworkFault(t, l, l.Spoil("d", []string{"n1"}, []string{"n2"}, late))
 	check := func() {
 		t.Helper()
 		got := send(t, l, 1, 2, 30, patience)
@@ -124,50 +119,40 @@ func TestDelay(t *testing.T) {
 		undelayed(t, l, 3, 2)
 	}
 	check()
-	if err := l.Spoil("l", []string{"n2"}, []string{"n3"}, lab.Quality{Loss: 100}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Spoil("l", []string{"n2"}, []string{"n3"}, lab.Quality{Loss: 100}))
 	check()
 	if got := send(t, l, 2, 3, 10, silence); len(got) > 0 {
-		t.Errorf("%d of 10 packets on a line that loses all", len(got))
+		t.Errorf("%d of 10 packets arrived despite 100 %% loss", len(got))
 	}
-	if err := l.Heal("d"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Heal("d"))
 	if got := send(t, l, 2, 3, 10, silence); len(got) > 0 {
-		t.Errorf("%d of 10 packets on a line that loses all, when another was healed", len(got))
+		t.Errorf("%d of 10 packets arrived despite 100 %% loss, after another fault was healed", len(got))
 	}
 	heal(t, l)
 }
 
-// Packets are lost, doubled and overtaken about as often as was asked for.
-func TestLoss(t *testing.T) {
+func TestSpoilDropsReordersAndDuplicatesPackets(t *testing.T) {
 	l := newLab(t, 2)
-	takesRoot(t, l, l.Spoil("l", []string{"n1"}, []string{"n2"}, lab.Quality{Loss: 50}))
+	requireNetworkFault(t, l, l.Spoil("l", []string{"n1"}, []string{"n2"}, lab.Quality{Loss: 50}))
 	if got := len(send(t, l, 1, 2, 200, 5*time.Second)); got < 60 || got > 140 {
-		t.Errorf("%d of 200 packets arrived, about 100 should", got)
+		t.Errorf("%d of 200 packets arrived, want about 100", got)
 	}
-	if err := l.Spoil("l", []string{"n1"}, []string{"n2"}, lab.Quality{Reorder: 20}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Spoil("l", []string{"n1"}, []string{"n2"}, lab.Quality{Reorder: 20}))
 	inOrder := func(a, b lab.Packet) int { return a.Number - b.Number }
 	if got := send(t, l, 1, 2, 200, patience); len(got) != 200 || slices.IsSortedFunc(got, inOrder) {
-		t.Errorf("%d of 200 packets, in order: %v; all should come and some be overtaken", len(got), slices.IsSortedFunc(got, inOrder))
+		t.Errorf("%d of 200 packets, in order: %v; want all, out of order", len(got), slices.IsSortedFunc(got, inOrder))
 	}
-	if err := l.Spoil("l", []string{"n1"}, []string{"n2"}, lab.Quality{Duplicate: 100}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Spoil("l", []string{"n1"}, []string{"n2"}, lab.Quality{Duplicate: 100}))
 	if got := send(t, l, 1, 2, 10, patience); len(got) != 10 || got[9].Number != 4 {
 		t.Errorf("the first ten packets are %v, want each of the first five twice", got)
 	}
 	heal(t, l)
 }
 
-// Damaged packets pass the checksums of UDP and of TCP: what was sent is not
-// what is read.
-func TestCorrupt(t *testing.T) {
+// Corrupted packets pass the UDP and TCP checksums and reach the application.
+func TestCorruptPacketsPassChecksums(t *testing.T) {
 	l := newLab(t, 2)
-	takesRoot(t, l, l.Spoil("c", []string{"n1"}, []string{"n2"}, lab.Quality{Corrupt: 50}))
+	requireNetworkFault(t, l, l.Spoil("c", []string{"n1"}, []string{"n2"}, lab.Quality{Corrupt: 50}))
 	damaged := 0
 	got := send(t, l, 1, 2, 100, patience)
 	for _, p := range got {
@@ -205,16 +190,14 @@ func stream(t *testing.T, l *lab.Lab, port int) (wrong int) {
 	}
 	go func() {
 		defer out.Close()
-		_, _ = out.Write(make([]byte, size)) // the reader counts
+		_, _ = out.Write(make([]byte, size)) // the reader checks the byte count
 	}()
 	conn, err := in.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, conn.SetDeadline(time.Now().Add(patience)))
 	total := 0
 	buffer := make([]byte, 4096)
 	for {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,23 +29,23 @@ type Node struct {
 	// Host is the node's IP address.
 	Host    string  `json:"host"`
 	Process process `json:"process"`
-	// Offset is how far the node's wall clock is from the machine's.
+	// Offset is the difference between the node's wall clock and the machine's.
 	Offset time.Duration `json:"clock_ns,omitempty"`
-	// Drift is how fast it runs.
+	// Drift is the rate error of the node's wall clock.
 	Drift Drift `json:"drift,omitzero"`
-	// NonVoter has it join without a vote.
+	// NonVoter makes the node join without a vote.
 	NonVoter bool `json:"non_voter,omitempty"`
-	// Replaced tells that the node lost its data and has to join the others.
+	// Replaced is set once the node has lost its data, so that it must join the others.
 	Replaced bool `json:"replaced,omitempty"`
-	// Damaged tells that a file of it was damaged and not replaced since.
+	// Damaged is set if one of the node's files was corrupted and its data has not been wiped since.
 	Damaged bool `json:"damaged,omitempty"`
-	// OtherRelease makes it run the lab's OtherBinary.
+	// OtherRelease makes the node run the lab's OtherBinary.
 	OtherRelease bool `json:"other_release,omitempty"`
-	// Moves counts the changes of its peer address.
+	// Moves counts the changes of the node's peer address.
 	Moves int `json:"moves,omitempty"`
-	// Trouble is what its disk does to it, Tracer the process that sees to that.
-	Trouble Trouble `json:"trouble,omitempty"`
-	// Failed tells that its disk may have failed since it was relieved last.
+	// DiskFault is the fault that the Tracer process injects into the node's system calls.
+	DiskFault DiskFault `json:"trouble,omitempty"`
+	// Failed is set if the node may have seen a disk error since the last ClearDiskFault.
 	Failed bool    `json:"failed,omitempty"`
 	Tracer process `json:"tracer"`
 
@@ -65,13 +66,13 @@ func (l *Lab) newNode(number int) *Node {
 
 func (l *Lab) host(number int) string { return fmt.Sprintf("%s.%d.%d", l.prefix(), l.Number, number) }
 
-// HTTP is the address of the HTTP listener, host:port as all of these.
+// HTTP returns the host:port of the HTTP listener.
 func (n *Node) HTTP() string { return fmt.Sprintf("%s:%d", n.Host, HTTPPort) }
 
 // RMR is the address of the listener that forwards messages.
 func (n *Node) RMR() string { return fmt.Sprintf("%s:%d", n.Host, RMRPort) }
 
-// RTG is the address of the listener that gives route tables.
+// RTG is the address of the route manager's listener.
 func (n *Node) RTG() string { return fmt.Sprintf("%s:%d", n.Host, RTGPort) }
 
 // Ice is the address of the Ice listener.
@@ -80,7 +81,7 @@ func (n *Node) Ice() string { return fmt.Sprintf("%s:%d", n.Host, IcePort) }
 // Peer is the address of the peer listener, which Move changes.
 func (n *Node) Peer() string { return fmt.Sprintf("%s:%d", n.peerHost(), PeerPort) }
 
-// Log is the file that holds what the node printed, over all its starts.
+// Log returns the path of the file that collects the node's output across restarts.
 func (n *Node) Log() string { return filepath.Join(n.lab.dir, n.Name+n.suffix+".log") }
 
 // Data is the node's data directory.
@@ -91,12 +92,11 @@ func (n *Node) Data() string {
 	return filepath.Join(n.lab.dir, n.Name+n.suffix)
 }
 
-// arguments are those of floe. The first node starts alone, the others join
-// it; later starts go by what the data directory says, and by where the others
-// are now.
+// arguments returns the arguments of floe start. The first node bootstraps the cluster and the others join it. Restarts
+// rely on the data directory and on the other nodes' current peer addresses.
 func (n *Node) arguments() []string {
 	args := []string{"start", "--data", n.Data(), "--id", n.Name, "--bind", n.Host, "--peer", n.Peer()}
-	if n.lab.Namespaces { // beyond loopback floe wants to be told that this is meant
+	if n.lab.Namespaces { // floe needs these flags to listen on a non-loopback address
 		args = append(args, "--insecure=peer,http", "--allow-from", n.lab.Network())
 	}
 	if n.NonVoter {
@@ -112,8 +112,7 @@ func (n *Node) arguments() []string {
 	return append(append(args, n.lab.Flags...), n.next.flags...)
 }
 
-// Start starts the node, or does nothing where it runs. It does not wait until
-// the node serves.
+// Start starts the node unless it is running. It does not wait until the node serves.
 func (n *Node) Start() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -135,7 +134,7 @@ func (n *Node) Start() error {
 	cmd := exec.Command(binary, n.arguments()...)
 	n.next = startup{}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = n.lab.dir, log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C is for the harness
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a Ctrl-C must reach only the harness
 	if n.lab.Owner.PID != 0 {
 		cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	}
@@ -143,20 +142,20 @@ func (n *Node) Start() error {
 	if err := n.lab.within(n.Name, func() error { return n.launch(cmd) }); err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
-	n.note(func() { n.Process = find(cmd.Process.Pid) })
+	n.update(func() { n.Process = find(cmd.Process.Pid) })
 	exitCode := make(chan int, 1)
 	n.exitCode = exitCode
 	go func() {
-		_ = cmd.Wait() // the exit code says the same
+		_ = cmd.Wait() // ProcessState holds the result
 		exitCode <- cmd.ProcessState.ExitCode()
 	}()
 	return errors.Join(n.startTracer(), n.lab.save())
 }
 
-// startMark begins the line in a node's log that tells of a start.
+// startMark begins the line that Start writes to the node's log.
 const startMark = "--- start "
 
-// launch starts the program, in a lab with clocks by the node's own clock.
+// launch starts the process. In a lab with clocks, it first installs the node's wall clock.
 func (n *Node) launch(cmd *exec.Cmd) error {
 	if !n.lab.Clocks {
 		return cmd.Start()
@@ -170,42 +169,42 @@ func (n *Node) launch(cmd *exec.Cmd) error {
 	})
 	if err != nil {
 		err = errors.Join(err, cmd.Process.Kill())
-		_ = cmd.Wait() // it was killed
+		_ = cmd.Wait() // reap the killed process
 	}
 	return err
 }
 
-// note changes what the lab's state says of the node, which others may save.
-func (n *Node) note(f func()) {
+// update calls f, which modifies saved fields of the node, under the lock that excludes a concurrent save.
+func (n *Node) update(f func()) {
 	n.lab.saving.Lock()
 	defer n.lab.saving.Unlock()
 	f()
 }
 
-// Running says whether the node's process is there, paused or not.
+// Running reports whether the node's process exists, paused or not.
 func (n *Node) Running() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.Process.alive()
 }
 
-// Paused says whether the node's process is stopped by Pause.
+// Paused reports whether the node's process is stopped by Pause.
 func (n *Node) Paused() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.Process.paused()
 }
 
-// endLimit is how long a killed process may take to be gone: while the machine's own disk is slow, the kernel first
-// ends what the process had under way there.
-const endLimit = time.Minute
+// exitTimeout is how long a killed process may take to exit. The kernel first completes its pending I/O, which takes
+// long if the host's disk is slow.
+const exitTimeout = time.Minute
 
-// Kill ends the node with SIGKILL and waits until it is gone. A frozen disk is
-// thawed: who waits for it can't die.
+// Kill sends SIGKILL and waits until the node has exited. It thaws a frozen disk, because a process that is blocked on
+// one cannot exit.
 func (n *Node) Kill() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return errors.Join(n.Process.signal(syscall.SIGKILL), n.Thaw(), n.Process.await(endLimit), n.stopTracer())
+	return errors.Join(n.Process.signal(syscall.SIGKILL), n.Thaw(), n.Process.await(exitTimeout), n.stopTracer())
 }
 
 // Stop sends SIGTERM and reports whether the node exited within the limit.
@@ -216,14 +215,55 @@ func (n *Node) Stop(limit time.Duration) (exited bool, err error) {
 	return n.Process.await(limit) == nil, err
 }
 
-// Pause stops the node with SIGSTOP; Resume lets it go on.
+// Pause suspends the node with SIGSTOP.
 func (n *Node) Pause() error { return n.send(syscall.SIGSTOP) }
 
-// Resume lets a paused node go on; others are left alone.
+// Resume continues a paused node. It has no effect on other nodes.
 func (n *Node) Resume() error { return n.send(syscall.SIGCONT) }
 
 func (n *Node) send(s syscall.Signal) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.Process.signal(s)
+}
+
+// startup holds the join addresses and flags that apply only to a node's next start.
+type startup struct{ join, flags []string }
+
+func (n *Node) prepare(s startup) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.next = s
+}
+
+// StartWith starts a stopped node with additional flags, which apply to this start only.
+func (n *Node) StartWith(flags ...string) error {
+	n.prepare(startup{flags: flags})
+	return n.Start()
+}
+
+// Bootstrap starts the node as one of the lab's first nodes, which form a cluster together.
+func (n *Node) Bootstrap(voters int) error {
+	s := startup{flags: []string{"--bootstrap-expect", strconv.Itoa(voters)}}
+	for _, o := range n.lab.Nodes[:voters] {
+		s.join = append(s.join, o.Peer())
+	}
+	n.prepare(s)
+	return n.Start()
+}
+
+// JoinSilent prepares the node's next start: it sets a stop timeout, and puts three addresses that drop all packets at
+// the front of the join list.
+func (n *Node) JoinSilent(stopTimeout time.Duration) error {
+	if !n.lab.Namespaces {
+		return ErrNoNetwork
+	}
+	var join, steps []string
+	for i := 251; i <= 253; i++ {
+		join = append(join, fmt.Sprintf("%s:%d", n.lab.host(i), PeerPort))
+		// Without a neighbour entry ARP would fail, and the kernel would report that.
+		steps = append(steps, "neigh replace "+n.lab.host(i)+" lladdr 02:00:00:00:00:01 dev eth0 nud permanent")
+	}
+	n.prepare(startup{append(join, n.others((*Node).Peer)...), []string{"--stop-timeout", stopTimeout.String()}})
+	return ipAll(steps, "-n", n.lab.namespace(n.Name))
 }

@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// Reaches says whether a TCP connection from this node to another is answered
-// within the limit: the probe that shows what a fault does.
+// Reaches reports whether this node can open a TCP connection to another within the limit.
 func (n *Node) Reaches(other *Node, limit time.Duration) (bool, error) {
 	listener, err := other.Listen()
 	if err != nil {
@@ -30,13 +29,12 @@ func (n *Node) Reaches(other *Node, limit time.Duration) (bool, error) {
 		return false, err
 	}
 	if failed != nil {
-		return false, nil // the kernel of a namespace answers unless it was cut
+		return false, nil // the listener is open, so only a network fault makes the dial fail
 	}
 	return true, conn.Close()
 }
 
-// Probe returns, for each pair of nodes, whether the first reaches the second.
-// It asks all at once.
+// Probe calls Reaches for all pairs of nodes concurrently. The result's keys have the form "n1>n2".
 func (l *Lab) Probe(limit time.Duration) (map[string]bool, error) {
 	out := map[string]bool{}
 	var errs []error
@@ -62,18 +60,16 @@ func (l *Lab) Probe(limit time.Duration) (map[string]bool, error) {
 	return out, errors.Join(errs...)
 }
 
-// Packet is one packet of a probe that arrived.
+// Packet is a probe packet that arrived.
 type Packet struct {
 	Number int
 	Took   time.Duration
-	// Damaged tells that its bytes are not those that were sent.
+	// Damaged is set if the content differs from what was sent.
 	Damaged bool
 }
 
-// Send sends so many UDP packets from this node to another, a few milliseconds
-// apart, and returns those that arrive, as they do, until all did or the limit
-// has passed since the last was sent. They go to the peer port, which must be
-// free.
+// Send sends count UDP packets to another node's peer port, which must be free, and returns those that arrive, in order
+// of arrival. It waits until count have arrived, or for limit after the last one was sent.
 func (n *Node) Send(to *Node, count int, limit time.Duration) ([]Packet, error) {
 	var in net.PacketConn
 	err := to.lab.within(to.Name, func() (err error) {
@@ -103,8 +99,8 @@ func (n *Node) Send(to *Node, count int, limit time.Duration) ([]Packet, error) 
 	return packets, nil
 }
 
-// apart is the time between packets of a probe.
-const apart = 3 * time.Millisecond
+// probeInterval is the time between the packets of a probe.
+const probeInterval = 3 * time.Millisecond
 
 func sendAll(out net.Conn, in net.PacketConn, sent []time.Time, limit time.Duration) error {
 	defer func() { _ = in.SetReadDeadline(time.Now().Add(limit)) }()
@@ -113,12 +109,12 @@ func sendAll(out net.Conn, in net.PacketConn, sent []time.Time, limit time.Durat
 		if _, err := out.Write(probeBytes(i)); err != nil {
 			return err
 		}
-		time.Sleep(apart)
+		time.Sleep(probeInterval)
 	}
 	return nil
 }
 
-// receiveAll returns packets with the time since start as what they took.
+// receiveAll receives up to count packets. It sets Took to the time since start, which the caller corrects.
 func receiveAll(in net.PacketConn, count int, start time.Time) []Packet {
 	var packets []Packet
 	buffer := make([]byte, 2048)
@@ -133,8 +129,7 @@ func receiveAll(in net.PacketConn, count int, start time.Time) []Packet {
 	return packets
 }
 
-// probeBytes is what the packet of that number says: the number, and more that
-// follows from it.
+// probeBytes returns the content of a probe packet: its number, repeated.
 func probeBytes(number int) []byte {
 	b := make([]byte, 400)
 	for i := range b {
@@ -143,17 +138,16 @@ func probeBytes(number int) []byte {
 	return b
 }
 
-// Output runs a command in the hub, where clients sit, and returns what it
-// printed. An error holds what it said on stderr.
+// Output runs a command in the hub namespace and returns its stdout. An error includes its stderr.
 func (l *Lab) Output(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	var out, said bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &said, time.Second
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &stderr, time.Second
 	if err := l.within(hub, cmd.Start); err != nil {
 		return "", err
 	}
 	if err := cmd.Wait(); err != nil {
-		return "", fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, said.String())
+		return "", fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, stderr.String())
 	}
 	return out.String(), nil
 }

@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// process is a process that is told apart from a later one with its id.
+// process identifies a process by its PID and start time, so that a reused PID is not mistaken for it.
 type process struct {
 	PID int `json:"pid"`
-	// Started is the start time as the kernel counts it.
+	// Started is the start time in clock ticks since boot.
 	Started uint64 `json:"started"`
 }
 
 func self() process { return find(os.Getpid()) }
 
-// find returns the process of that id as it is now.
+// find returns the process that currently has the PID, or the zero process.
 func find(pid int) process {
 	s, err := readStat(pid)
 	if err != nil {
@@ -28,8 +28,7 @@ func find(pid int) process {
 	return process{pid, s.started}
 }
 
-// stat is what the kernel says about a process (proc_pid_stat(5), fields 2, 3, 20
-// and 22).
+// stat holds fields 2, 3, 20 and 22 of proc_pid_stat(5).
 type stat struct {
 	name    string
 	state   byte
@@ -53,8 +52,8 @@ func readStat(pid int) (stat, error) {
 	return stat{name, fields[0][0], threads, started}, errors.Join(err, err2)
 }
 
-// alive says whether the process is there and holds anything. It may be a zombie
-// already while a thread of it still ends, with its files open.
+// alive reports whether the process exists. A zombie counts as alive while one of its threads is still exiting, because
+// its files are still open.
 func (p process) alive() bool {
 	if p.PID == 0 {
 		return false
@@ -64,13 +63,13 @@ func (p process) alive() bool {
 	return err == nil && s.started == p.Started && !gone
 }
 
-// paused says whether the process is stopped by a signal.
+// paused reports whether the process is stopped by a signal.
 func (p process) paused() bool {
 	s, err := readStat(p.PID)
 	return p.PID != 0 && err == nil && s.started == p.Started && s.state == 'T'
 }
 
-// signal sends a signal; a process that is gone is left alone.
+// signal sends a signal, unless the process has exited.
 func (p process) signal(s syscall.Signal) error {
 	if !p.alive() {
 		return nil
@@ -81,15 +80,15 @@ func (p process) signal(s syscall.Signal) error {
 	return nil
 }
 
-// await waits until the process is gone.
+// await waits until the process has exited.
 func (p process) await(limit time.Duration) error {
 	deadline := time.Now().Add(limit)
 	for p.alive() {
 		if time.Now().After(deadline) {
 			s, err := readStat(p.PID)
-			return errors.Join(fmt.Errorf("%s, process %d, is still there %s after its end was asked for, in state %q with %d threads", s.name, p.PID, limit, s.state, s.threads), err)
+			return errors.Join(fmt.Errorf("%s, process %d, has not exited %s after the signal, in state %q with %d threads", s.name, p.PID, limit, s.state, s.threads), err)
 		}
-		time.Sleep(5 * time.Millisecond) // the kernel tells nobody but the parent
+		time.Sleep(5 * time.Millisecond) // only the parent is notified, so poll
 	}
 	return nil
 }

@@ -9,29 +9,27 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// Lab is what a nemesis does to nodes; see [Of]. What undoes a fault does
-// nothing where there is none.
+// Lab is the set of operations that a nemesis performs on nodes; see [Of]. Undoing an inactive fault has no effect.
 type Lab interface {
 	Names() []string
 	Kill(node string) error
 	Start(node string) error
-	// JoinSilent gives a node's next start silent join addresses; Stop sends SIGTERM.
+	// JoinSilent adds unresponsive join addresses to a node's next start. Stop sends SIGTERM.
 	JoinSilent(node string, stopTimeout time.Duration) error
 	Stop(node string, limit time.Duration) (exited bool, err error)
 	Pause(node string) error
 	Resume(node string) error
 	PowerCut(node string) error
 	Fill(node string, leave int64) error
-	Empty(node string) error
+	Unfill(node string) error
 	Freeze(node string) error
 	Thaw(node string) error
-	Afflict(node string, t lab.Trouble) error
-	Relieve(node string) error
-	// Damage changes a bit of a file of a node that is down. Comes starts a node
-	// and waits until it serves; a [Refusal] is that it ended instead.
+	InjectDiskFault(node string, t lab.DiskFault) error
+	ClearDiskFault(node string) error
+	// Damage flips a bit in a file of a stopped node. StartAndWait returns a [lab.StartError] if the node exits.
 	Damage(node, file string, place int) (what string, err error)
-	Comes(ctx context.Context, node string) error
-	// Move ends nodes and gives each another peer address.
+	StartAndWait(ctx context.Context, node string) error
+	// Move kills nodes and gives each a new peer address.
 	Move(nodes ...string) error
 	SetClock(node string, offset time.Duration) error
 	SetDrift(node string, percent int) error
@@ -40,9 +38,9 @@ type Lab interface {
 	Bridge(name, over string) error
 	Spoil(name string, from, to []string, q lab.Quality) error
 	Heal(name string) error
-	// Go has a member go, Return has it come back.
-	Go(ctx context.Context, node string, exit schedule.Exit) error
-	Return(ctx context.Context, node string) error
+	// RemoveMember takes a node out of the cluster, and Readmit brings it back.
+	RemoveMember(ctx context.Context, node string, exit schedule.Exit) error
+	Readmit(ctx context.Context, node string) error
 	// Running reports whether the node's successor runs, or the node itself if it has none.
 	Running(node string) bool
 	// The remaining methods are described at [lab.Node].
@@ -59,7 +57,7 @@ type Lab interface {
 	AdoptSuccessor(node string) error
 }
 
-// Of makes the first nodes of a lab, so many of them, a [Lab].
+// Of returns a [Lab] that consists of the first count nodes of l.
 func Of(l *lab.Lab, count int) Lab { return nodes{l, count} }
 
 type nodes struct {
@@ -67,7 +65,7 @@ type nodes struct {
 	count int
 }
 
-// Names are those of the nodes that faults strike.
+// Names returns the nodes that faults may target.
 func (l nodes) Names() []string { return l.Lab.Names()[:l.count] }
 
 func (l nodes) on(name string, f func(*lab.Node) error) error {
@@ -83,14 +81,14 @@ func (l nodes) Start(node string) error    { return l.on(node, (*lab.Node).Start
 func (l nodes) Pause(node string) error    { return l.on(node, (*lab.Node).Pause) }
 func (l nodes) Resume(node string) error   { return l.on(node, (*lab.Node).Resume) }
 func (l nodes) PowerCut(node string) error { return l.on(node, (*lab.Node).PowerCut) }
-func (l nodes) Empty(node string) error    { return l.on(node, (*lab.Node).Empty) }
+func (l nodes) Unfill(node string) error   { return l.on(node, (*lab.Node).Unfill) }
 func (l nodes) Freeze(node string) error   { return l.on(node, (*lab.Node).Freeze) }
 func (l nodes) Thaw(node string) error     { return l.on(node, (*lab.Node).Thaw) }
 
-func (l nodes) Relieve(node string) error { return l.on(node, (*lab.Node).Relieve) }
+func (l nodes) ClearDiskFault(node string) error { return l.on(node, (*lab.Node).ClearDiskFault) }
 
-func (l nodes) Afflict(node string, t lab.Trouble) error {
-	return l.on(node, func(n *lab.Node) error { return n.Afflict(t) })
+func (l nodes) InjectDiskFault(node string, t lab.DiskFault) error {
+	return l.on(node, func(n *lab.Node) error { return n.InjectDiskFault(t) })
 }
 
 func (l nodes) Damage(node, file string, place int) (what string, err error) {
@@ -102,8 +100,8 @@ func (l nodes) Damage(node, file string, place int) (what string, err error) {
 	return what, err
 }
 
-func (l nodes) Comes(ctx context.Context, node string) error {
-	return l.on(node, func(n *lab.Node) error { return n.Comes(ctx) })
+func (l nodes) StartAndWait(ctx context.Context, node string) error {
+	return l.on(node, func(n *lab.Node) error { return n.StartAndWait(ctx) })
 }
 
 func (l nodes) Fill(node string, leave int64) error {
@@ -124,22 +122,22 @@ func (l nodes) SetDrift(node string, percent int) error {
 	return l.on(node, func(n *lab.Node) error { return n.SetDrift(percent) })
 }
 
-func (l nodes) Go(ctx context.Context, node string, exit schedule.Exit) error {
+func (l nodes) RemoveMember(ctx context.Context, node string, exit schedule.Exit) error {
 	return l.on(node, func(n *lab.Node) error {
 		switch exit {
 		case schedule.Leave:
 			return n.Leave(ctx)
 		case schedule.Remove:
-			return n.Expel(ctx)
+			return n.ForceRemove(ctx)
 		case schedule.Replace:
 			return n.Replace(ctx)
 		}
-		return fmt.Errorf("no way to go %q", exit)
+		return fmt.Errorf("unknown exit %q", exit)
 	})
 }
 
-func (l nodes) Return(ctx context.Context, node string) error {
-	return l.on(node, func(n *lab.Node) error { return n.Return(ctx) })
+func (l nodes) Readmit(ctx context.Context, node string) error {
+	return l.on(node, func(n *lab.Node) error { return n.Readmit(ctx) })
 }
 
 func (l nodes) JoinSilent(node string, stopTimeout time.Duration) error {

@@ -1,6 +1,9 @@
+// Package nemesis executes a fault schedule on a lab. It injects and undoes each fault at its time, and heals the
+// cluster before it returns. Start reading at [Nemesis.Run].
 package nemesis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,45 +17,44 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// Nemesis carries out schedules.
+// Nemesis executes fault schedules.
 type Nemesis struct {
 	Lab Lab
 	Log *history.Log
-	// Leader returns the leader's name, empty where nobody knows one.
+	// Leader returns the leader's name, or "" if none is known.
 	Leader func() string
-	// NonVoters are cut off together with a leader that is deposed.
+	// NonVoters are partitioned together with the leader in a depose step.
 	NonVoters []string
 	Clients   Clients
 
-	victims map[int][]string // of each step under way
-	down    map[string]int   // how many steps keep a node down
-	paused  map[string]int
-	frozen  map[string]int
-	full    map[string]bool // nodes that may have met a full disk
-	away    map[string]bool // nodes that may be no members
-	gone    map[string]bool // nodes that went and were not seen to be back
-	unsure  map[string]bool // nodes of which it is not known whether they went
-	doubt   time.Time       // when one of these was to go last
-	failed  map[string]bool // nodes whose disk may have failed
-	slow    map[string]bool // nodes whose disk is slow
-	damaged map[string]bool // nodes with a damaged file that are not known to do with it
-	late    string          // one of them that could not be replaced when its step ended; "": none
-	scarred map[string]bool // nodes that started in spite of one
-	outcome map[int]check.Damage
-	faults  map[int]check.Fault
+	victims        map[int][]string // the victims of each active step
+	down           map[string]int   // down, paused and frozen count the active steps with that effect on each node
+	paused         map[string]int
+	frozen         map[string]int
+	full           map[string]bool // nodes that may have run out of disk space
+	away           map[string]bool // nodes that may not be members
+	gone           map[string]bool // removed nodes that have not been seen to rejoin
+	unsure         map[string]bool // nodes whose removal had an unknown outcome
+	unsureAt       time.Time       // the time of the latest such removal
+	failed         map[string]bool // nodes whose disk may have failed
+	slow           map[string]bool // nodes whose disk is slow
+	damaged        map[string]bool // nodes with a corrupt file that have not started successfully since
+	unrepaired     string          // a damaged node that could not be replaced when its step ended, or ""
+	survivedDamage map[string]bool // nodes that started despite a corrupt file
+	outcome        map[int]check.Damage
+	faults         map[int]check.Fault
 }
 
-// action is the begin or the end of a step.
+// action is the start or the end of a step.
 type action struct {
 	at    time.Duration
 	step  schedule.Step
 	begin bool
 }
 
-// Run begins and ends the steps at their times from now on, until all are over
-// or ctx ends, and then makes everything whole. It returns the faults there
-// were, with the times at which they began and ended. An error means that the
-// lab did not do what it was told, so the run is void.
+// Run executes the steps, whose times count from now, until all are over or ctx is done. It then heals the cluster and
+// returns the faults with their actual start and end times. An error means that a lab operation failed, which
+// invalidates the run.
 func (n *Nemesis) Run(ctx context.Context, steps []schedule.Step) ([]check.Fault, error) {
 	n.reset()
 	start := time.Now()
@@ -69,12 +71,11 @@ func (n *Nemesis) Run(ctx context.Context, steps []schedule.Step) ([]check.Fault
 			start = start.Add(max(0, time.Since(start)-a.step.End()))
 		}
 	}
-	errs = append(errs, n.whole())
+	errs = append(errs, n.healAll())
 	return n.list(), errors.Join(errs...)
 }
 
-// Hold begins a fault and leaves it until ctx ends, and then makes everything
-// whole. During is called in between, with whom the fault has struck.
+// Hold injects one fault, calls during with its victims, and heals the cluster once ctx is done.
 func (n *Nemesis) Hold(ctx context.Context, s schedule.Step, during func(victims []string)) ([]check.Fault, error) {
 	n.reset()
 	err := n.begin(s)
@@ -84,15 +85,16 @@ func (n *Nemesis) Hold(ctx context.Context, s schedule.Step, during func(victims
 	} else {
 		err = fmt.Errorf("%s: %w", s.What(), err)
 	}
-	err = errors.Join(err, n.whole())
+	err = errors.Join(err, n.healAll())
 	return n.list(), err
 }
 
 func (n *Nemesis) reset() {
 	n.victims, n.faults = map[int][]string{}, map[int]check.Fault{}
 	n.full, n.away, n.gone, n.unsure = map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
-	n.failed, n.slow, n.damaged, n.scarred = map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
-	n.outcome, n.doubt = map[int]check.Damage{}, time.Time{}
+	n.failed, n.slow, n.damaged, n.survivedDamage = map[string]bool{}, map[string]bool{}, map[string]bool{},
+		map[string]bool{}
+	n.outcome, n.unsureAt = map[int]check.Damage{}, time.Time{}
 	n.down, n.paused, n.frozen = map[string]int{}, map[string]int{}, map[string]int{}
 }
 
@@ -136,10 +138,11 @@ func (n *Nemesis) begin(s schedule.Step) error {
 	}
 	n.victims[s.Number] = victims
 	n.Log.Note("fault", strings.Join(victims, ","), "begin "+s.What(), nil)
-	f := check.Fault{Kind: string(s.Kind), Nodes: victims, Apart: s.Apart, Mbit: s.Mbit, Start: n.Log.Now(), End: history.Never}
+	f := check.Fault{Kind: string(s.Kind), Nodes: victims, Apart: s.Apart, Mbit: s.Mbit, Start: n.Log.Now(),
+		End: history.Never}
 	err := n.do(s, victims)
 	f.Held = check.Span{Start: n.Log.Now(), End: history.Never}
-	if d, there := n.outcome[s.Number]; there {
+	if d, ok := n.outcome[s.Number]; ok {
 		f.Damage = &d
 	}
 	n.faults[s.Number] = f
@@ -153,10 +156,10 @@ func (n *Nemesis) end(s schedule.Step) error {
 	n.faults[s.Number] = f
 	err := n.undo(s, victims)
 	n.settle()
-	if len(n.victims) == 1 && time.Since(n.doubt) > decided {
+	if len(n.victims) == 1 && time.Since(n.unsureAt) > removalDecided {
 		for _, name := range n.Lab.Names() {
 			if n.prolong(name) {
-				n.back(name, comingBack)
+				n.readmit(name, returnTimeout)
 				n.unsure[name] = n.gone[name]
 			}
 		}
@@ -166,8 +169,8 @@ func (n *Nemesis) end(s schedule.Step) error {
 	return err
 }
 
-// prolong reopens a node's last churn fault if the outcome of its removal was
-// unknown: it may have taken effect after the node was last seen as a member.
+// prolong reopens a node's last churn fault if the outcome of its removal was unknown: it may have taken effect after
+// the node was last seen as a member.
 func (n *Nemesis) prolong(name string) bool {
 	for _, number := range slices.Backward(slices.Sorted(maps.Keys(n.faults))) {
 		if f := n.faults[number]; n.unsure[name] && f.Kind == string(schedule.Churn) && slices.Contains(f.Nodes, name) {
@@ -179,25 +182,24 @@ func (n *Nemesis) prolong(name string) bool {
 	return false
 }
 
-// settle ends the faults that are undone, once all that they struck are members.
+// settle sets the end time of each fault that has been undone, once all of its victims are members again.
 func (n *Nemesis) settle() {
 	for number, f := range n.faults {
-		if f.Held.End != history.Never && f.End == history.Never && !slices.ContainsFunc(f.Nodes, func(name string) bool { return n.gone[name] }) {
+		if f.Held.End != history.Never && f.End == history.Never &&
+			!slices.ContainsFunc(f.Nodes, func(name string) bool { return n.gone[name] }) {
 			f.End = n.Log.Now()
 			n.faults[number] = f
 		}
 	}
 }
 
-// resolve names the victims; the leader is who leads now, or the first node.
+// resolve converts victim numbers to node names. If no leader is known, schedule.Leader means the first node.
 func (n *Nemesis) resolve(numbers []int) []string {
 	var out []string
 	for _, v := range numbers {
 		name := fmt.Sprintf("n%d", v)
 		if v == schedule.Leader {
-			if name = n.Leader(); name == "" {
-				name = n.Lab.Names()[0]
-			}
+			name = cmp.Or(n.Leader(), n.Lab.Names()[0])
 		}
 		if v == schedule.Follower {
 			name = n.others([]string{n.Leader()})[0]
@@ -209,19 +211,20 @@ func (n *Nemesis) resolve(numbers []int) []string {
 	return out
 }
 
-// whole takes back everything, whatever was done before.
-func (n *Nemesis) whole() error {
+// healAll undoes every fault and brings all nodes back.
+func (n *Nemesis) healAll() error {
 	clear(n.down)
 	clear(n.paused)
 	undoing := n.Log.Now()
 	errs := []error{n.Lab.Heal("")}
 	for _, name := range n.Lab.Names() {
-		errs = append(errs, n.Lab.Thaw(name), n.makeRoom(name), n.Lab.Resume(name), n.Lab.SetClock(name, 0), n.Lab.SetDrift(name, 0), n.relieve(name), n.Lab.Start(name))
+		errs = append(errs, n.Lab.Thaw(name), n.freeDisk(name), n.Lab.Resume(name),
+			n.Lab.SetClock(name, 0), n.Lab.SetDrift(name, 0), n.clearDiskFault(name), n.Lab.Start(name))
 	}
 	for _, name := range n.Lab.Names() {
-		errs = append(errs, n.repair(name, comingHome, comingHome))
+		errs = append(errs, n.repair(name, finalReturnTimeout, finalReturnTimeout))
 		n.prolong(name)
-		n.back(name, comingHome)
+		n.readmit(name, finalReturnTimeout)
 	}
 	for number, f := range n.faults {
 		if f.End == history.Never {
@@ -234,10 +237,5 @@ func (n *Nemesis) whole() error {
 }
 
 func (n *Nemesis) list() []check.Fault {
-	var out []check.Fault
-	for _, f := range n.faults {
-		out = append(out, f)
-	}
-	slices.SortFunc(out, func(a, b check.Fault) int { return int(a.Start - b.Start) })
-	return out
+	return slices.SortedFunc(maps.Values(n.faults), func(a, b check.Fault) int { return int(a.Start - b.Start) })
 }

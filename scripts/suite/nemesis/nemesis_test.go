@@ -19,11 +19,11 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// recorder is a lab that writes down what is done to it, and when.
+// recorder is a fake lab that records each call and its time.
 type recorder struct {
-	start time.Time
-	done  []string
-	asked bool // to have n1 replaced
+	start        time.Time
+	done         []string
+	replaceTried bool // set after the first attempt to replace n1
 }
 
 func (r *recorder) note(format string, args ...any) error {
@@ -41,23 +41,23 @@ func (r *recorder) PowerCut(node string) error { return r.note("power %s", node)
 func (r *recorder) Fill(node string, leave int64) error {
 	return r.note("fill %s %d", node, leave)
 }
-func (r *recorder) Empty(node string) error   { return r.note("empty %s", node) }
-func (r *recorder) Freeze(node string) error  { return r.note("freeze %s", node) }
-func (r *recorder) Thaw(node string) error    { return r.note("thaw %s", node) }
-func (r *recorder) Relieve(node string) error { return r.note("relieve %s", node) }
-func (r *recorder) Afflict(node string, t lab.Trouble) error {
-	return r.note("afflict %s %s", node, t)
+func (r *recorder) Unfill(node string) error         { return r.note("empty %s", node) }
+func (r *recorder) Freeze(node string) error         { return r.note("freeze %s", node) }
+func (r *recorder) Thaw(node string) error           { return r.note("thaw %s", node) }
+func (r *recorder) ClearDiskFault(node string) error { return r.note("cleardisk %s", node) }
+func (r *recorder) InjectDiskFault(node string, t lab.DiskFault) error {
+	return r.note("diskfault %s %s", node, t)
 }
 func (r *recorder) Move(nodes ...string) error { return r.note("move %v", nodes) }
 func (r *recorder) Damage(node, file string, place int) (string, error) {
 	return "byte 5 of /" + node + "/" + file, r.note("damage %s %s %d", node, file, place)
 }
-func (r *recorder) Comes(ctx context.Context, node string) error {
-	err := r.note("comes %s", node)
+func (r *recorder) StartAndWait(ctx context.Context, node string) error {
+	err := r.note("await %s", node)
 	switch node {
-	case "n1": // the one that refuses damaged files
-		err = &lab.Refusal{Node: node, Words: "damaged"}
-	case "n3": // the one that hangs
+	case "n1": // n1 exits on a corrupt file
+		err = &lab.StartError{Node: node, Output: "damaged"}
+	case "n3": // n3 hangs
 		<-ctx.Done()
 		err = ctx.Err()
 	}
@@ -73,21 +73,21 @@ func (r *recorder) Bridge(name, over string) error { return r.note("bridge %s %s
 func (r *recorder) Spoil(name string, from, to []string, q lab.Quality) error {
 	return r.note("spoil %s %v>%v %+v", name, from, to, q)
 }
-func (r *recorder) Go(_ context.Context, node string, exit schedule.Exit) error {
+func (r *recorder) RemoveMember(_ context.Context, node string, exit schedule.Exit) error {
 	err := r.note("go %s %s", node, exit)
 	since := time.Since(r.start)
 	switch {
 	case exit == schedule.Replace && since >= 20*second && since < 30*second:
 		err = errors.New("no quorum for ten seconds")
-	case node == "n2": // the one of which nobody knows
+	case node == "n2": // removals of n2 have an unknown outcome
 		err = errors.New("outcome unknown")
-	case node == "n1" && exit == schedule.Replace && !r.asked: // the one without a leader at first
-		r.asked, err = true, errors.New("no quorum")
+	case node == "n1" && exit == schedule.Replace && !r.replaceTried: // the first attempt finds no leader
+		r.replaceTried, err = true, errors.New("no quorum")
 	}
 	return err
 }
-func (r *recorder) Return(ctx context.Context, node string) error {
-	if node == "n3" && time.Since(r.start) < time.Minute { // the one that does not come back for long
+func (r *recorder) Readmit(ctx context.Context, node string) error {
+	if node == "n3" && time.Since(r.start) < time.Minute { // n3 cannot rejoin during the first minute
 		<-ctx.Done()
 		return ctx.Err()
 	}
@@ -100,16 +100,12 @@ func (r *recorder) Oneway(name string, from, to []string) error {
 	return r.note("oneway %s %v>%v", name, from, to)
 }
 
-// story runs steps in a bubble of time and returns what was done, before and for
-// the healing of everything at the end.
-func story(t *testing.T, limit time.Duration, steps ...schedule.Step) (done []string, faults int, healed []string) {
+// simulate runs steps in virtual time. It returns the lab calls before the final healing, the number of faults, and the
+// calls of the final healing.
+func simulate(t *testing.T, limit time.Duration, steps ...schedule.Step) (done []string, faults int, healed []string) {
 	t.Helper()
 	virtual.Test(t, func(t *testing.T) {
-		log, err := history.Create(filepath.Join(t.TempDir(), "h"), time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer log.Close()
+		log := newLog(t)
 		r := &recorder{start: time.Now()}
 		n := nemesis.Nemesis{Lab: r, Clients: r, NonVoters: []string{"n3"}, Log: log, Leader: func() string { return "n2" }}
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -123,7 +119,7 @@ func story(t *testing.T, limit time.Duration, steps ...schedule.Step) (done []st
 		for _, node := range r.Names() {
 			for _, want := range []string{"thaw " + node, "resume " + node, "clock " + node + " 0s", "drift " + node + " 0", "start " + node} {
 				if !strings.Contains(end, want) {
-					t.Errorf("the end lacks %q:\n%s", want, end)
+					t.Errorf("the final healing lacks %q:\n%s", want, end)
 				}
 			}
 		}
@@ -139,8 +135,25 @@ func story(t *testing.T, limit time.Duration, steps ...schedule.Step) (done []st
 
 const second = time.Second
 
+func newLog(t *testing.T) *history.Log {
+	t.Helper()
+	log, err := history.Create(filepath.Join(t.TempDir(), "h"), time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = log.Close() })
+	return log
+}
+
+func checkCalls(t *testing.T, got, want []string) {
+	t.Helper()
+	if d := cmp.Diff(got, want); d != "" {
+		t.Errorf("calls (-got +want):\n%s", d)
+	}
+}
+
 func TestOverlappingKillsKeepANodeDown(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: 3 * second, Kind: schedule.Kill, Victims: []int{schedule.Leader}},
 		schedule.Step{Number: 2, At: 2 * second, Length: 5 * second, Kind: schedule.Kill, Victims: []int{2, 3}},
 		schedule.Step{Number: 3, At: 3 * second, Length: 2 * second, Kind: schedule.Pause, Victims: []int{schedule.Leader, 2}},
@@ -152,25 +165,20 @@ func TestOverlappingKillsKeepANodeDown(t *testing.T) {
 		"5s resume n2",
 		"7s start n2", "7s start n3",
 	}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 }
 
 func TestOverlappingPausesKeepANodePaused(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: 3 * second, Kind: schedule.Pause, Victims: []int{1}},
 		schedule.Step{Number: 2, At: 2 * second, Length: 4 * second, Kind: schedule.Pause, Victims: []int{1}},
 	)
-	if d := cmp.Diff(got, []string{"1s pause n1", "2s pause n1", "6s resume n1"}); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, []string{"1s pause n1", "2s pause n1", "6s resume n1"})
 }
 
-// A node that starts while another step has it paused is paused again: what is judged
-// while it is goes by the steps.
-func TestANodeThatStartsIsPausedAgain(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+// The checks assume that a node is paused for the whole pause step, even if another step restarts it.
+func TestNodeRestartedDuringPauseIsPausedAgain(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: 4 * second, Kind: schedule.Pause, Victims: []int{1}},
 		schedule.Step{Number: 2, At: 2 * second, Length: second, Kind: schedule.Kill, Victims: []int{1}},
 		schedule.Step{Number: 3, At: 6 * second, Length: 3 * second, Kind: schedule.Kill, Victims: []int{2}},
@@ -181,15 +189,13 @@ func TestANodeThatStartsIsPausedAgain(t *testing.T) {
 	want := []string{
 		"1s pause n1", "2s kill n1", "3s start n1", "3s pause n1", "5s resume n1",
 		"6s kill n2", "7s pause n2", "9s start n2", "9s pause n2", "11s resume n2",
-		"12s pause n3", "13s afflict n3 once", "14s relieve n3", "14s kill n3", "14s start n3", "14s pause n3", "16s resume n3",
+		"12s pause n3", "13s diskfault n3 once", "14s cleardisk n3", "14s kill n3", "14s start n3", "14s pause n3", "16s resume n3",
 	}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 }
 
-func TestCuts(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+func TestNetworkCutsAreInjectedAndHealed(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Partition, Victims: []int{1, 2, 3}, Apart: true},
 		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.Oneway, Victims: []int{1}},
 		schedule.Step{Number: 3, At: 5 * second, Length: second, Kind: schedule.Oneway, Victims: []int{1}, Incoming: true},
@@ -201,13 +207,11 @@ func TestCuts(t *testing.T) {
 		"5s oneway step-3 [n2 n3]>[n1]", "6s heal step-3",
 		"7s bridge step-4 n2", "8s heal step-4",
 	}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 }
 
-func TestBadLines(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+func TestDegradedLinesAreInjectedAndHealed(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Delay, Victims: []int{1}, Delay: 300 * time.Millisecond},
 		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.Loss, Victims: []int{2}, Percent: 20},
 		schedule.Step{Number: 3, At: 5 * second, Length: second, Kind: schedule.Corrupt, Victims: []int{3}, Percent: 4},
@@ -218,13 +222,11 @@ func TestBadLines(t *testing.T) {
 		fmt.Sprintf("3s spoil step-2 %s>[n2] %+v", all, lab.Quality{Loss: 20, Duplicate: 10, Reorder: 20}), "4s heal step-2",
 		fmt.Sprintf("5s spoil step-3 %s>[n3] %+v", all, lab.Quality{Corrupt: 4}), "6s heal step-3",
 	}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 }
 
-func TestDisksAndClocks(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+func TestDiskAndClockFaultsAreInjectedAndUndone(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: 3 * second, Kind: schedule.Power, Victims: []int{1}},
 		schedule.Step{Number: 2, At: 2 * second, Length: second, Kind: schedule.DiskFull, Victims: []int{1, 2}, Room: 6},
 		schedule.Step{Number: 3, At: 5 * second, Length: 2 * second, Kind: schedule.DiskHang, Victims: []int{3}},
@@ -242,15 +244,13 @@ func TestDisksAndClocks(t *testing.T) {
 		"9s clock n1 -1h0m0s", "10s clock n1 0s",
 		"11s drift n2 -30", "12s drift n2 0",
 	}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 }
 
-// A node that does not come back is waited for, but not for long, and once more
-// at the end; no other one goes meanwhile. One that is dead is not asked to go.
-func TestChurn(t *testing.T) {
-	got, _, healed := story(t, time.Minute,
+// The wait for a node that does not rejoin is limited, and repeated at the end. No other node is removed meanwhile, and
+// a killed node is never removed.
+func TestChurnRemovesOneMemberAtATime(t *testing.T) {
+	got, _, healed := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Churn, Victims: []int{1}, Exit: schedule.Leave},
 		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.Churn, Victims: []int{2}, Exit: schedule.Remove},
 		schedule.Step{Number: 3, At: 6 * second, Length: 3 * second, Kind: schedule.Kill, Victims: []int{2}},
@@ -259,51 +259,38 @@ func TestChurn(t *testing.T) {
 		schedule.Step{Number: 6, At: 40 * second, Length: second, Kind: schedule.Churn, Victims: []int{1}, Exit: schedule.Remove},
 	)
 	want := []string{"1s go n1 leave", "2s return n1", "3s go n2 remove", "4s return n2", "6s kill n2", "9s start n2", "10s go n3 replace"}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 	if slices.ContainsFunc(healed, func(text string) bool { return strings.HasSuffix(text, "return n1") }) {
-		t.Errorf("n1 was asked again though it had come back: %q", healed)
+		t.Errorf("n1 was readmitted again after it had rejoined: %q", healed)
 	}
 	if !slices.ContainsFunc(healed, func(text string) bool { return strings.HasSuffix(text, "return n2") }) {
-		t.Errorf("n2, which may or may not have gone, was not asked at the end: %q", healed)
+		t.Errorf("n2, whose removal had an unknown outcome, was not readmitted at the end: %q", healed)
 	}
 }
 
-// While another step is under way a node that does not come back is not waited for for
-// long: that step may be what keeps it, and ends only then.
-func TestAnotherStepEndsSoonWhileOneDoesNotComeBack(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+// An active step may be what keeps a node from rejoining, so the wait for that node must not delay its end for long.
+func TestFailedRejoinDelaysOtherStepsOnlyBriefly(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: 3 * second, Kind: schedule.Churn, Victims: []int{3}, Exit: schedule.Leave},
 		schedule.Step{Number: 2, At: 3 * second, Length: 3 * second, Kind: schedule.Kill, Victims: []int{1, 2}},
 	)
-	if d := cmp.Diff(got, []string{"1s go n3 leave", "3s kill n1", "3s kill n2", "10s start n1", "10s start n2"}); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, []string{"1s go n3 leave", "3s kill n1", "3s kill n2", "10s start n1", "10s start n2"})
 }
 
-// A file is not damaged while the disk it is on is in trouble.
-func TestNoDamageOnADiskInTrouble(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+func TestDamageIsSkippedDuringDiskFault(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: 4 * second, Kind: schedule.DiskSlow, Victims: []int{1}, Delay: 200 * time.Millisecond},
 		schedule.Step{Number: 2, At: 2 * second, Length: second, Kind: schedule.Damage, Victims: []int{1}, File: "log", Place: 7},
 		schedule.Step{Number: 3, At: 6 * second, Length: second, Kind: schedule.Damage, Victims: []int{2}, File: "log", Place: 7},
 	)
-	if d := cmp.Diff(got, []string{"1s afflict n1 slow 200ms", "5s relieve n1", "6s kill n2", "6s damage n2 log 7", "6s comes n2", "7s comes n2"}); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, []string{"1s diskfault n1 slow 200ms", "5s cleardisk n1", "6s kill n2", "6s damage n2 log 7", "6s await n2", "7s await n2"})
 }
 
-// A node that did not come back is asked again before the next one goes, and what
-// struck it meanwhile ends then.
-func TestComesBackLate(t *testing.T) {
+// A node that failed to rejoin is readmitted before the next removal. The faults that affected it end only then.
+func TestLateRejoinExtendsFaults(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		start := time.Now()
-		log, err := history.Create(filepath.Join(t.TempDir(), "h"), start)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer log.Close()
+		log := newLog(t)
 		r := &recorder{start: start}
 		n := nemesis.Nemesis{Lab: r, Log: log, Leader: func() string { return "n2" }}
 		faults, err := n.Run(t.Context(), []schedule.Step{
@@ -319,7 +306,8 @@ func TestComesBackLate(t *testing.T) {
 		for _, f := range faults {
 			got = append(got, fmt.Sprintf("%s held until %v, over at %v", f.Kind, time.Duration(f.Held.End), time.Duration(f.End)))
 		}
-		want := []string{"churn held until 11s, over at 1m10s", "partition held until 43s, over at 1m10s", "churn held until 1m11s, over at 1m11s", "kill held until 1m21s, over at 1m21s"}
+		want := []string{"churn held until 11s, over at 1m10s", "partition held until 43s, over at 1m10s",
+			"churn held until 1m11s, over at 1m11s", "kill held until 1m21s, over at 1m21s"}
 		if d := cmp.Diff(got, want); d != "" {
 			t.Errorf("faults (-got +want):\n%s", d)
 		}
@@ -329,9 +317,8 @@ func TestComesBackLate(t *testing.T) {
 	})
 }
 
-// A disk that failed has its node started anew, one that was slow does not.
-func TestDisksInTrouble(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+func TestDiskErrorRestartsNodeButSlowDiskDoesNot(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.DiskError, Victims: []int{1, 2}},
 		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.DiskError, Victims: []int{schedule.Leader}, Lasting: true},
 		schedule.Step{Number: 3, At: 5 * second, Length: second, Kind: schedule.DiskSlow, Victims: []int{3}, Delay: 200 * time.Millisecond},
@@ -339,35 +326,30 @@ func TestDisksInTrouble(t *testing.T) {
 		schedule.Step{Number: 5, At: 8 * second, Length: second, Kind: schedule.DiskError, Victims: []int{1}},
 	)
 	want := []string{
-		"1s afflict n1 once", "1s afflict n2 once", "2s relieve n1", "2s kill n1", "2s start n1", "2s relieve n2", "2s kill n2", "2s start n2",
-		"3s afflict n2 always", "4s relieve n2", "4s kill n2", "4s start n2",
-		"5s afflict n3 slow 200ms", "6s relieve n3",
-		"7s kill n1", "8s afflict n1 once", "9s relieve n1", "10s start n1", // n1 is down when its disk is well again
+		"1s diskfault n1 once", "1s diskfault n2 once", "2s cleardisk n1", "2s kill n1", "2s start n1", "2s cleardisk n2", "2s kill n2", "2s start n2",
+		"3s diskfault n2 always", "4s cleardisk n2", "4s kill n2", "4s start n2",
+		"5s diskfault n3 slow 200ms", "6s cleardisk n3",
+		"7s kill n1", "8s diskfault n1 once", "9s cleardisk n1", "10s start n1", // n1 is still down when its disk fault ends
 	}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 }
 
-// Nodes that move do so together, and come back unless another fault keeps them.
-func TestMove(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+// Moved nodes restart together, unless another fault keeps them down.
+func TestMoveRestartsNodesUnlessKilled(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: 2 * second, Kind: schedule.Move, Victims: []int{1, 3}},
 		schedule.Step{Number: 2, At: 2 * second, Length: 3 * second, Kind: schedule.Kill, Victims: []int{1}},
 	)
-	if d := cmp.Diff(got, []string{"1s move [n1 n3]", "2s kill n1", "3s start n3", "5s start n1"}); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, []string{"1s move [n1 n3]", "2s kill n1", "3s start n3", "5s start n1"})
 }
 
-// A node that refuses its damaged files is replaced, one that starts is not, and
-// looked at again at the end. What could be the second to lose its data is left
-// alone, be it by damage or as a member that goes.
-func TestDamage(t *testing.T) {
+// A node that exits on a corrupt file is replaced. One that starts is kept, and checked again at the end. Damage and
+// churn steps are skipped while another node may have lost its data.
+func TestDamageReplacesOnlyNodesThatCannotStart(t *testing.T) {
 	damage := func(number int, at time.Duration, victim int) schedule.Step {
 		return schedule.Step{Number: number, At: at, Length: 2 * second, Kind: schedule.Damage, Victims: []int{victim}, File: "log", Place: 7}
 	}
-	got, _, healed := story(t, time.Minute,
+	got, _, healed := simulate(t, time.Minute,
 		damage(1, second, 2),
 		damage(2, 4*second, 1),
 		schedule.Step{Number: 3, At: 5 * second, Length: 500 * time.Millisecond, Kind: schedule.Churn, Victims: []int{3}, Exit: schedule.Replace},
@@ -375,65 +357,55 @@ func TestDamage(t *testing.T) {
 		damage(5, 8*second, 3),
 	)
 	want := []string{
-		"1s kill n2", "1s damage n2 log 7", "1s comes n2", "3s comes n2",
-		"4s kill n1", "4s damage n1 log 7", "4s comes n1", "6s comes n1", "6s go n1 replace", "7s go n1 replace", "7s return n1",
-		"8s kill n3", "8s damage n3 log 7", "8s comes n3", "23s comes n3", "38s go n3 replace",
+		"1s kill n2", "1s damage n2 log 7", "1s await n2", "3s await n2",
+		"4s kill n1", "4s damage n1 log 7", "4s await n1", "6s await n1", "6s go n1 replace", "7s go n1 replace", "7s return n1",
+		"8s kill n3", "8s damage n3 log 7", "8s await n3", "23s await n3", "38s go n3 replace",
 	}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 	text := strings.Join(healed, "\n")
-	if !strings.Contains(text, "comes n2") || strings.Contains(text, "return n1") {
+	if !strings.Contains(text, "await n2") || strings.Contains(text, "return n1") {
 		t.Errorf("at the end:\n%s", text)
 	}
 }
 
-// While nobody knows whether a member went no other loses its data; that is known after a while, though not to who asked.
-func TestNoDamageWhileAMemberMayGo(t *testing.T) {
+// After a removal with an unknown outcome, no node is damaged until the removal must have been decided.
+func TestDamageIsSkippedWhileRemovalIsUndecided(t *testing.T) {
 	damage := func(number int, at time.Duration) schedule.Step {
 		return schedule.Step{Number: number, At: at, Length: second, Kind: schedule.Damage, Victims: []int{1}, File: "log", Place: 7}
 	}
-	got, _, _ := story(t, 2*time.Minute,
+	got, _, _ := simulate(t, 2*time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Churn, Victims: []int{2}, Exit: schedule.Remove},
 		damage(2, 4*second), damage(3, 59*second), damage(4, 63*second),
 	)
-	if d := cmp.Diff(got[:5], []string{"1s go n2 remove", "2s return n2", "1m3s kill n1", "1m3s damage n1 log 7", "1m3s comes n1"}); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got[:5], []string{"1s go n2 remove", "2s return n2", "1m3s kill n1", "1m3s damage n1 log 7", "1m3s await n1"})
 }
 
-// A damaged node that nobody could let go when its step ended is replaced before the next one is damaged.
-func TestDamagedNodeIsReplacedLate(t *testing.T) {
+// A damaged node that could not be removed when its step ended is replaced before the next one is damaged.
+func TestDamagedNodeIsReplacedBeforeNextDamage(t *testing.T) {
 	damage := func(number int, at time.Duration, victim int) schedule.Step {
 		return schedule.Step{Number: number, At: at, Length: 2 * second, Kind: schedule.Damage, Victims: []int{victim}, File: "log", Place: 7}
 	}
-	got, _, _ := story(t, time.Minute, damage(1, 21*second, 1), damage(2, 40*second, 2))
+	got, _, _ := simulate(t, time.Minute, damage(1, 21*second, 1), damage(2, 40*second, 2))
 	text := strings.Join(got, "\n")
-	want := "\n40s comes n1\n40s go n1 replace\n41s go n1 replace\n41s return n1\n41s kill n2\n"
+	want := "\n40s await n1\n40s go n1 replace\n41s go n1 replace\n41s return n1\n41s kill n2\n"
 	if early, _, found := strings.Cut(text, want); !found || strings.Contains(early, "return n1") {
 		t.Errorf("done, want%s:\n%s", want, text)
 	}
 }
 
-// A disk that is full when a run ends early is emptied, and its node restarted.
-func TestInterruptedWhileADiskIsFull(t *testing.T) {
-	_, _, healed := story(t, 2*second, schedule.Step{Number: 1, At: second, Length: 10 * second, Kind: schedule.DiskFull, Victims: []int{1}})
+func TestInterruptedRunFreesFullDiskAndRestartsNode(t *testing.T) {
+	_, _, healed := simulate(t, 2*second, schedule.Step{Number: 1, At: second, Length: 10 * second, Kind: schedule.DiskFull, Victims: []int{1}})
 	text := strings.Join(healed, "\n")
 	for _, want := range []string{"empty n1\n2s kill n1\n2s start n1", "start n3"} {
 		if !strings.Contains(text, want) {
-			t.Errorf("the end lacks %q:\n%s", want, text)
+			t.Errorf("the final healing lacks %q:\n%s", want, text)
 		}
 	}
 }
 
-// A fault that is held stays until its time is over, and is healed then.
-func TestHold(t *testing.T) {
+func TestHoldKeepsFaultUntilContextIsDone(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		log, err := history.Create(filepath.Join(t.TempDir(), "h"), time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer log.Close()
+		log := newLog(t)
 		r := &recorder{start: time.Now()}
 		n := nemesis.Nemesis{Lab: r, Log: log, Leader: func() string { return "n2" }}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*second)
@@ -442,19 +414,16 @@ func TestHold(t *testing.T) {
 		if err != nil || len(faults) != 1 || faults[0].End-faults[0].Start != int64(5*second) {
 			t.Errorf("faults %v, %v", faults, err)
 		}
-		if d := cmp.Diff(r.done[:3], []string{"0s pause n3", "0s held [n3]", "5s heal "}); d != "" {
-			t.Errorf("done (-got +want):\n%s", d)
-		}
+		checkCalls(t, r.done[:3], []string{"0s pause n3", "0s held [n3]", "5s heal "})
 	})
 }
 
-// A run that is interrupted begins nothing more and heals what it began.
-func TestInterrupted(t *testing.T) {
-	got, faults, _ := story(t, 2*second,
+func TestInterruptedRunStartsNoMoreFaults(t *testing.T) {
+	got, faults, _ := simulate(t, 2*second,
 		schedule.Step{Number: 1, At: second, Length: 10 * second, Kind: schedule.Pause, Victims: []int{1}},
 		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.Kill, Victims: []int{1}},
 	)
 	if d := cmp.Diff(got, []string{"1s pause n1"}); d != "" || faults != 1 {
-		t.Errorf("%d faults, want 1; done (-got +want):\n%s", faults, d)
+		t.Errorf("%d faults, want 1; calls (-got +want):\n%s", faults, d)
 	}
 }

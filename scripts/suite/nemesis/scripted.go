@@ -12,8 +12,8 @@ import (
 
 // Clients makes the requests that a scripted fault needs at an exact moment.
 type Clients interface {
-	// ReadAcross connects to a node and calls isolate. It then makes a change through one
-	// of the others, sends reads of it on the open connections, and calls resume.
+	// ReadAcross connects to a node and calls isolate. It then creates a topic through one of the others, sends reads
+	// of that topic on the open connections, and calls resume.
 	ReadAcross(node string, others []string, isolate, resume func() error) error
 	// LargeChange begins a change of several megabytes and does not wait for it.
 	LargeChange()
@@ -25,7 +25,7 @@ type Clients interface {
 	Lead(ctx context.Context, node string) error
 	// Settle waits until every node is ready and is a member in its role.
 	Settle(ctx context.Context) error
-	// StayReady probes all nodes until ctx ends, and returns an error if one is often not ready.
+	// StayReady probes all nodes until ctx is done, and returns an error if one is often not ready.
 	StayReady(ctx context.Context) error
 	// HoldMembers keeps the extra node of the members workload out of the cluster until release, which is never nil.
 	HoldMembers(ctx context.Context) (release func(), err error)
@@ -33,8 +33,8 @@ type Clients interface {
 	GatherLog(node string)
 }
 
-// depose has the first victim, the leader, wake up to reads while it still believes that
-// it leads. The partition stays until the step ends.
+// depose pauses and partitions the leader, which is the first victim, and resumes it with reads waiting while it still
+// believes that it leads. The partition stays until the step ends.
 func (n *Nemesis) depose(step string, victims []string) error {
 	leader := victims[0]
 	return n.Clients.ReadAcross(leader, n.others(victims),
@@ -51,15 +51,16 @@ func (n *Nemesis) throttle(s schedule.Step, victims []string) error {
 }
 
 const (
-	// stopTimeout is the --stop-timeout of a node with silent addresses. stopLimit is when
-	// it must have exited, on a busy machine too.
+	// stopTimeout is the --stop-timeout of a node with unresponsive join addresses. stopLimit is the time within which
+	// it must exit, even on a busy machine.
 	stopTimeout = 2 * time.Second
 	stopLimit   = 8 * time.Second
 )
 
-// startSilent restarts a node for which every address is silent, those of the members too.
+// startSilent restarts a node that gets no response from any of its join addresses or from any member.
 func (n *Nemesis) startSilent(step, name string) error {
-	return errors.Join(n.takeDown(name, n.Lab.Kill), n.Lab.Partition(step, []string{name}, false), n.Lab.JoinSilent(name, stopTimeout), n.start(name))
+	return errors.Join(n.takeDown(name, n.Lab.Kill), n.Lab.Partition(step, []string{name}, false),
+		n.Lab.JoinSilent(name, stopTimeout), n.start(name))
 }
 
 // stopSilent records whether the node stops in time, and starts it as usual.

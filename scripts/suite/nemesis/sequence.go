@@ -19,20 +19,20 @@ const (
 	actLimit = 15 * time.Second
 )
 
-// sequence is one running fault of a kind for which [schedule.Kind.Sequence] holds. Each kill, pause and replacement
-// in it is recorded as a fault of that basic kind, so the checks know what happened to each node and when.
+// sequence is one running fault of a kind for which [schedule.Kind.Sequence] holds. Each kill, pause and replacement in
+// it is recorded as a fault of that basic kind, so the checks know what happened to each node and when.
 type sequence struct {
 	*Nemesis
 	step   schedule.Step
 	victim string
 	// stopped maps each node that is down to the key of its kill in faults.
 	stopped map[string]int
-	// err collects the errors of the lab, which make the run void.
+	// err collects the errors of the lab, which invalidate the run.
 	err error
 }
 
-// runSequence carries out a whole step. It skips the step unless the cluster is healthy, because the sequences take
-// away as many nodes as the cluster can tolerate.
+// runSequence executes a whole step. It skips the step unless the cluster is healthy, because a sequence stops as many
+// nodes as the cluster can tolerate.
 func (n *Nemesis) runSequence(step schedule.Step) error {
 	release, err := n.prepareSequence(step.Kind)
 	defer release()
@@ -41,12 +41,12 @@ func (n *Nemesis) runSequence(step schedule.Step) error {
 		return nil
 	}
 	s := &sequence{Nemesis: n, step: step, victim: n.resolve(step.Victims)[0], stopped: map[string]int{}}
-	if !slices.Contains(n.Lab.Names(), s.victim) { // the extra node of the members workload led until just now
+	if !slices.Contains(n.Lab.Names(), s.victim) { // the last known leader is the spare node of the members workload
 		s.victim = n.Lab.Names()[0]
 	}
 	n.Clients.GatherLog(s.victim)
 	n.Log.Note("fault", s.victim, "begin "+step.What(), nil)
-	whole := s.open(step.Kind, s.victim, noAction)
+	entireStep := s.open(step.Kind, s.victim, noAction)
 	switch {
 	case step.Kind == schedule.Rollback && step.Copy:
 		s.restoreCopy()
@@ -60,7 +60,7 @@ func (n *Nemesis) runSequence(step schedule.Step) error {
 		s.mix()
 	}
 	s.expect("every node is ready again", settleLimit, n.Clients.Settle)
-	s.close(whole, noAction)
+	s.close(entireStep, noAction)
 	n.Log.Note("fault", s.victim, "end "+step.What(), nil)
 	return s.err
 }
@@ -68,9 +68,9 @@ func (n *Nemesis) runSequence(step schedule.Step) error {
 // prepareSequence waits for a healthy cluster, whose membership then stays fixed until release is called.
 func (n *Nemesis) prepareSequence(kind schedule.Kind) (release func(), err error) {
 	release = func() {}
-	n.recall()
+	n.readmitAll()
 	switch {
-	case len(n.damaged) > 0 || isAway(n.gone) || time.Since(n.doubt) < decided:
+	case len(n.damaged) > 0 || anyGone(n.gone) || time.Since(n.unsureAt) < removalDecided:
 		return release, errBusy
 	case kind != schedule.Mixed && len(n.notUpgraded()) > 0:
 		return release, errors.New("the upgrade is not complete")
@@ -154,7 +154,8 @@ func (s *sequence) expect(what string, limit time.Duration, f func(context.Conte
 
 // expectCommit expects that a change through one of the nodes is acknowledged.
 func (s *sequence) expectCommit(nodes ...string) bool {
-	return s.expect(fmt.Sprintf("a change through %v commits", nodes), actLimit, func(ctx context.Context) error { return s.Clients.Change(ctx, nodes) })
+	return s.expect(fmt.Sprintf("a change through %v commits", nodes), actLimit,
+		func(ctx context.Context) error { return s.Clients.Change(ctx, nodes) })
 }
 
 // expectRefusal expects that the victim's process exits and gives the reason.
@@ -171,14 +172,14 @@ func (s *sequence) expectRejoin() bool {
 
 // replaceByForce is the operator's remedy for a victim that did not rejoin.
 func (s *sequence) replaceByForce(string) error {
-	s.goAway(s.victim, schedule.Replace)
-	s.back(s.victim, comingBack)
+	s.removeMember(s.victim, schedule.Replace)
+	s.readmit(s.victim, returnTimeout)
 	return nil
 }
 
 // lead makes a voter the leader, and reports whether that worked. A sequence is valid without it, but tests less.
 func (s *sequence) lead(node string) bool {
 	err := within(actLimit, func(ctx context.Context) error { return s.Clients.Lead(ctx, node) })
-	s.tell(node, "take the leadership", err)
+	s.noteResult(node, "take the leadership", err)
 	return err == nil
 }

@@ -2,8 +2,8 @@ package nemesis_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"floe/scripts/floetest/virtual"
-	"floe/scripts/suite/history"
+	"floe/scripts/suite/lab"
 	"floe/scripts/suite/nemesis"
 	"floe/scripts/suite/schedule"
 )
@@ -65,11 +65,7 @@ func TestSequencesReportEachNodesFaults(t *testing.T) {
 		{schedule.Step{Kind: schedule.Mixed, Timing: "fast"}, []string{"kill n3 0s-0s", "kill n3 5s-5s", "mixed n3 0s-5s"}},
 	} {
 		virtual.Test(t, func(t *testing.T) {
-			log, err := history.Create(filepath.Join(t.TempDir(), "h"), time.Now())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer log.Close()
+			log := newLog(t)
 			r := &recorder{start: time.Now()}
 			n := nemesis.Nemesis{Lab: r, Clients: r, Log: log, Leader: func() string { return "n2" }}
 			c.step.Number, c.step.Victims = 1, []int{3}
@@ -90,22 +86,45 @@ func TestSequencesReportEachNodesFaults(t *testing.T) {
 }
 
 func TestLongSequenceDelaysLaterSteps(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: 2 * second, Kind: schedule.Mixed, Victims: []int{1}, Timing: "fast"},
 		schedule.Step{Number: 2, At: 4 * second, Length: second, Kind: schedule.Pause, Victims: []int{2}},
 	)
 	want := []string{"1s kill n1", "1s start n1 --timing fast", "6s kill n1", "6s start n1", "7s pause n2", "8s resume n2"}
-	if d := cmp.Diff(got, want); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
-	}
+	checkCalls(t, got, want)
 }
 
 func TestSequenceIsSkippedWhileARemovalIsUndecided(t *testing.T) {
-	got, _, _ := story(t, time.Minute,
+	got, _, _ := simulate(t, time.Minute,
 		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Churn, Victims: []int{2}, Exit: schedule.Remove},
 		schedule.Step{Number: 2, At: 4 * second, Length: second, Kind: schedule.Rollback, Victims: []int{1}},
 	)
-	if d := cmp.Diff(got, []string{"1s go n2 remove", "2s return n2"}); d != "" {
-		t.Errorf("done (-got +want):\n%s", d)
+	checkCalls(t, got, []string{"1s go n2 remove", "2s return n2"})
+}
+
+func (r *recorder) JoinSilent(node string, _ time.Duration) error { return r.note("silent %s", node) }
+
+func (r *recorder) Stop(node string, _ time.Duration) (bool, error) {
+	return true, r.note("stop %s", node)
+}
+
+func (r *recorder) LargeChange() { _ = r.note("large change") }
+
+func (r *recorder) ReadAcross(node string, others []string, isolate, resume func() error) error {
+	return errors.Join(isolate(), r.note("change at %v, read at %s", others, node), resume())
+}
+
+func TestScriptedFaultsRunTheirActionsInOrder(t *testing.T) {
+	got, _, _ := simulate(t, time.Minute,
+		schedule.Step{Number: 1, At: second, Length: second, Kind: schedule.Depose, Victims: []int{schedule.Leader}},
+		schedule.Step{Number: 2, At: 3 * second, Length: second, Kind: schedule.Bandwidth, Victims: []int{schedule.Follower}, Mbit: 2},
+		schedule.Step{Number: 3, At: 5 * second, Length: second, Kind: schedule.Silent, Victims: []int{3}},
+	)
+	want := []string{
+		"1s pause n2", "1s partition step-1 [n2 n3] false", "1s change at [n1], read at n2", "1s resume n2", "2s heal step-1",
+		fmt.Sprintf("3s spoil step-2 [n1 n2 n3]>[n1] %+v", lab.Quality{Mbit: 2}), "3s large change", "4s heal step-2",
+		"5s kill n3", "5s partition step-3 [n3] false", "5s silent n3", "5s start n3",
+		"6s stop n3", "6s kill n3", "6s heal step-3", "6s start n3",
 	}
+	checkCalls(t, got, want)
 }

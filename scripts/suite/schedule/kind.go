@@ -9,29 +9,29 @@ import (
 // Kind is a kind of fault.
 type Kind string
 
-// The kinds of fault. All are over when their step ends.
+// The kinds of fault. Each is undone when its step ends.
 const (
 	Kill      Kind = "kill"      // SIGKILL, then started again
 	Pause     Kind = "pause"     // SIGSTOP, then SIGCONT
 	Partition Kind = "partition" // no packet between the victims and the others
-	Oneway    Kind = "oneway"    // packets go one way only
+	Oneway    Kind = "oneway"    // packets are dropped in one direction
 	Bridge    Kind = "bridge"    // two halves reach the victim and not each other
-	Delay     Kind = "delay"     // packets to the victims are late, by unequal times
-	Loss      Kind = "loss"      // packets to the victims are lost, doubled or overtaken
-	Corrupt   Kind = "corrupt"   // packets to the victims have wrong bytes and right checksums
-	Power     Kind = "power"     // the power fails: what was not synced is gone
-	DiskFull  Kind = "diskfull"  // a file takes the room that is left
-	DiskHang  Kind = "diskhang"  // no write to the disk returns
+	Delay     Kind = "delay"     // packets to the victims are delayed, with jitter
+	Loss      Kind = "loss"      // packets to the victims are lost, duplicated or reordered
+	Corrupt   Kind = "corrupt"   // packets to the victims have wrong bytes and valid checksums
+	Power     Kind = "power"     // the node is killed and its unsynced writes are lost
+	DiskFull  Kind = "diskfull"  // a file occupies the free disk space
+	DiskHang  Kind = "diskhang"  // all writes to the disk block
 	DiskError Kind = "diskerror" // a sync fails, or every write and sync
-	DiskSlow  Kind = "diskslow"  // each sync takes long
+	DiskSlow  Kind = "diskslow"  // each sync is delayed
 	Damage    Kind = "damage"    // a bit of a file is changed while the node is down
 	Move      Kind = "move"      // killed, and started at another peer address
 	Clock     Kind = "clock"     // the wall clock jumps
 	Churn     Kind = "churn"     // a member leaves, is removed or is replaced, and comes back
 	Drift     Kind = "drift"     // the wall clock runs fast or slow
-	Depose    Kind = "depose"    // the leader is paused and cut off with the non-voters, and resumes with reads waiting
+	Depose    Kind = "depose"    // the leader is paused and isolated, and resumes with reads waiting
 	Bandwidth Kind = "bandwidth" // the links to a follower are slow while a large change is made
-	Silent    Kind = "silent"    // restarted while all addresses that it knows drop packets, then stopped with SIGTERM
+	Silent    Kind = "silent"    // restarted while all of its peers are unresponsive, then stopped with SIGTERM
 	Bootstrap Kind = "bootstrap" // nodes are killed while the cluster forms; never part of a schedule
 	Rollback  Kind = "rollback"  // an earlier data directory of a voter comes back
 	Zombie    Kind = "zombie"    // a frozen process resumes after it was replaced at another address
@@ -40,13 +40,14 @@ const (
 )
 
 // Kinds are all kinds, in the order they are listed for users.
-var Kinds = []Kind{Kill, Pause, Partition, Oneway, Bridge, Delay, Loss, Corrupt, Power, DiskFull, DiskHang, Clock, Churn, DiskError, DiskSlow, Damage, Move, Drift, Depose, Bandwidth, Silent, Bootstrap, Rollback, Zombie, Orphans, Mixed}
+var Kinds = []Kind{Kill, Pause, Partition, Oneway, Bridge, Delay, Loss, Corrupt, Power, DiskFull, DiskHang, Clock,
+	Churn, DiskError, DiskSlow, Damage, Move, Drift, Depose, Bandwidth, Silent, Bootstrap, Rollback, Zombie, Orphans, Mixed}
 
-// anywhere are the kinds that need no root.
-var anywhere = []Kind{Kill, Pause, Churn, Damage, Move, Bootstrap, Rollback, Zombie, Orphans, Mixed}
+// rootless lists the kinds that do not need root.
+var rootless = []Kind{Kill, Pause, Churn, Damage, Move, Bootstrap, Rollback, Zombie, Orphans, Mixed}
 
-// Scripted says whether a fault of this kind is a sequence of actions with a check of its
-// own. No other fault overlaps it, and it is never the one that lasts.
+// Scripted reports whether a fault of this kind is a series of actions with its own check. Such a fault never overlaps
+// another, and is never the lasting fault.
 func (k Kind) Scripted() bool {
 	return k.Sequence() || slices.Contains([]Kind{Depose, Bandwidth, Silent, Bootstrap}, k)
 }
@@ -55,19 +56,16 @@ func (k Kind) Scripted() bool {
 // estimate, and later steps are delayed if it takes longer.
 func (k Kind) Sequence() bool { return slices.Contains([]Kind{Rollback, Zombie, Orphans, Mixed}, k) }
 
-// NeedsRoot says whether a fault of this kind needs a node with a network, a
-// disk and a clock of its own.
-func (k Kind) NeedsRoot() bool { return !slices.Contains(anywhere, k) }
+// NeedsRoot reports whether injecting this kind of fault needs root.
+func (k Kind) NeedsRoot() bool { return !slices.Contains(rootless, k) }
 
-// NeedsDisk says whether a fault of this kind needs a node with a file system of
-// its own.
+// NeedsDisk reports whether this kind of fault needs a separate file system for each node.
 func (k Kind) NeedsDisk() bool { return slices.Contains([]Kind{Power, DiskFull, DiskHang}, k) }
 
-// NeedsClock says whether a fault of this kind needs a node with a wall clock of
-// its own.
+// NeedsClock reports whether this kind of fault needs a separate wall clock for each node.
 func (k Kind) NeedsClock() bool { return k == Clock || k == Drift }
 
-// Possible returns those of the kinds that can be carried out without root.
+// Possible returns the kinds that can be injected without root.
 func Possible(kinds []Kind) []Kind { return slices.DeleteFunc(slices.Clone(kinds), Kind.NeedsRoot) }
 
 // List writes kinds as ParseKinds reads them.
@@ -88,7 +86,7 @@ func ParseKinds(text string) ([]Kind, error) {
 	for word := range strings.SplitSeq(text, ",") {
 		k := Kind(word)
 		if !slices.Contains(Kinds, k) {
-			return nil, fmt.Errorf("no nemesis %q: there are %s and all", word, List(Kinds))
+			return nil, fmt.Errorf("unknown nemesis %q: want %s or all", word, List(Kinds))
 		}
 		if !slices.Contains(kinds, k) {
 			kinds = append(kinds, k)

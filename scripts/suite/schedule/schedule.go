@@ -1,3 +1,5 @@
+// Package schedule generates the faults of a run: their kinds, victims and times. A schedule is a pure function of the
+// seed, so a run can be repeated. Start reading at [Make].
 package schedule
 
 import (
@@ -6,15 +8,14 @@ import (
 	"time"
 )
 
-// Make draws a schedule for nodes 1 to n: faults of the kinds given that have
-// all ended by length. The first second is free of faults. No kinds, or too
-// little time: no steps.
+// Make generates a schedule of the given kinds for nodes numbered from 1. No fault starts in the first second, and all
+// end within length. The schedule is empty if there are no kinds or the first fault does not fit.
 func Make(seed uint64, nodes int, kinds []Kind, length time.Duration) []Step {
 	kinds = slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k == Bootstrap })
 	if len(kinds) == 0 {
 		return nil
 	}
-	d := dice{rand.New(rand.NewPCG(seed, 0x666c6f65))} // "floe": another stream than the clients'
+	d := dice{rand.New(rand.NewPCG(seed, 0x666c6f65))} // "floe": a stream that differs from the clients'
 	var steps []Step
 	at, healed := time.Second, time.Duration(0)
 	for {
@@ -31,9 +32,8 @@ func Make(seed uint64, nodes int, kinds []Kind, length time.Duration) []Step {
 	}
 }
 
-// Lasting draws the fault of the liveness phase: one of the kinds given, which
-// strikes a minority and stays. The others are a majority that has to serve.
-// Number and times are the caller's. No kinds: no fault.
+// Lasting draws the fault that stays on a minority during the liveness phase, while the majority must serve. The caller
+// sets the step's number and times. Lasting returns false if none of the kinds is suitable.
 func Lasting(seed uint64, nodes int, kinds []Kind) (Step, bool) {
 	kinds = slices.DeleteFunc(slices.Clone(kinds), Kind.Scripted)
 	if len(kinds) == 0 {
@@ -53,11 +53,11 @@ func Lasting(seed uint64, nodes int, kinds []Kind) (Step, bool) {
 	return s, true
 }
 
-// dice are the draws a schedule is made of.
+// dice is the random source of a schedule.
 type dice struct{ *rand.Rand }
 
-// next is when the step after s begins: mostly after a pause in which the
-// cluster can recover, one time in five while s lasts.
+// next returns the start of the step after s. Usually the cluster gets time to recover, but one step in five overlaps
+// s.
 func (d dice) next(s Step) time.Duration {
 	if d.chance(20) && !s.Kind.Scripted() {
 		return s.At + s.Length/2
@@ -65,8 +65,8 @@ func (d dice) next(s Step) time.Duration {
 	return s.End() + d.between(1500*time.Millisecond, 4*time.Second)
 }
 
-// victims draws a minority, a majority or everybody, with the chances of the
-// first two in percent. Half of the minorities hold the leader.
+// victims draws a minority, a majority or all nodes. The arguments give the chances of the first two in percent. Half
+// of the minorities include the leader.
 func (d dice) victims(nodes, minority, majority int) []int {
 	order := d.Perm(nodes)
 	for i := range order {

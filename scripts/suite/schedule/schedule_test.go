@@ -12,8 +12,7 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// A seed means the same schedule on every machine and for ever: old reports
-// can be repeated.
+// A seed must give the same schedule on every machine and in every release, so that old runs can be repeated.
 func TestScheduleIsAFunctionOfTheSeed(t *testing.T) {
 	for _, c := range []struct {
 		kinds  string
@@ -41,12 +40,12 @@ func TestScheduleIsAFunctionOfTheSeed(t *testing.T) {
 			t.Errorf("%s: seed 7 (-got +want):\n%s", c.kinds, d)
 		}
 		if cmp.Equal(schedule.Make(8, 3, kinds, c.length), first) {
-			t.Errorf("%s: seeds 7 and 8 give one schedule", c.kinds)
+			t.Errorf("%s: seeds 7 and 8 give the same schedule", c.kinds)
 		}
 	}
 }
 
-func TestEveryScheduleKeepsItsBounds(t *testing.T) {
+func TestSchedulesStayWithinTimeAndNodeLimits(t *testing.T) {
 	seen := map[schedule.Kind]int{}
 	for seed := range uint64(500) {
 		for _, nodes := range []int{3, 5} {
@@ -76,13 +75,13 @@ func checkStep(t *testing.T, seed uint64, nodes int, s schedule.Step) {
 	t.Helper()
 	where := fmt.Sprintf("seed %d, %d nodes: %s", seed, nodes, s)
 	if s.At < time.Second || s.End() > time.Minute || s.Length <= 0 {
-		t.Errorf("%s: out of the time given", where)
+		t.Errorf("%s: outside the allowed time", where)
 	}
 	if len(s.Victims) == 0 || len(s.Victims) > nodes {
 		t.Errorf("%s: %d victims", where, len(s.Victims))
 	}
 	if !slices.IsSorted(s.Victims) || len(slices.Compact(slices.Clone(s.Victims))) != len(s.Victims) {
-		t.Errorf("%s: the victims are no set", where)
+		t.Errorf("%s: the victims are not sorted and unique", where)
 	}
 	if slices.Contains([]schedule.Kind{schedule.Bridge, schedule.Churn, schedule.Damage}, s.Kind) && len(s.Victims) != 1 {
 		t.Errorf("%s: more than one victim", where)
@@ -94,8 +93,7 @@ func checkStep(t *testing.T, seed uint64, nodes int, s schedule.Step) {
 	}
 }
 
-// What lasts strikes a minority of named nodes, so that others can be told to be
-// the majority.
+// The victims must be a minority of numbered nodes, so that the checks know which nodes form the majority.
 func TestLastingFaultLeavesAMajority(t *testing.T) {
 	seen := map[schedule.Kind]int{}
 	for seed := range uint64(1000) {
@@ -118,7 +116,7 @@ func TestLastingFaultLeavesAMajority(t *testing.T) {
 		}
 	}
 	if _, ok := schedule.Lasting(1, 3, nil); ok {
-		t.Error("a fault of no kind")
+		t.Error("Lasting returned a fault although no kinds were given")
 	}
 }
 

@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// Leader stands for whoever leads when a step begins.
+// Leader is the victim number of the node that leads when a step begins.
 const Leader = 0
 
 // Follower stands for the first voter that does not lead when a step begins.
 const Follower = -1
 
-// Step is one fault with its begin and length.
+// Step is one fault with its start time and duration.
 type Step struct {
 	Number   int           `json:"number"`
 	At       time.Duration `json:"at_ns"`
 	Length   time.Duration `json:"length_ns"`
 	Kind     Kind          `json:"kind"`
-	Victims  []int         `json:"victims"`             // node numbers from 1; Leader where that is who leads
-	Apart    bool          `json:"apart,omitempty"`     // partition: the victims are cut from one another as well
-	Incoming bool          `json:"incoming,omitempty"`  // oneway: the victims hear nothing; otherwise nobody hears them
-	Delay    time.Duration `json:"delay_ns,omitempty"`  // delay: how late a packet is, give or take a half; diskslow: how long a sync takes
-	Percent  int           `json:"percent,omitempty"`   // loss, corrupt: how many packets of a hundred are hit; drift: how much the clock runs fast, or slow where negative
+	Victims  []int         `json:"victims"`             // node numbers from 1, or Leader or Follower
+	Apart    bool          `json:"apart,omitempty"`     // partition: also isolate the victims from each other
+	Incoming bool          `json:"incoming,omitempty"`  // oneway: drop packets to the victims instead of from them
+	Delay    time.Duration `json:"delay_ns,omitempty"`  // delay: latency, with 50 % jitter; diskslow: delay of a sync
+	Percent  int           `json:"percent,omitempty"`   // loss, corrupt: share of packets; drift: signed rate error
 	Room     int           `json:"room_mib,omitempty"`  // diskfull: how many MiB stay free
-	Offset   time.Duration `json:"offset_ns,omitempty"` // clock: how far it jumps
-	Exit     Exit          `json:"exit,omitempty"`      // churn: how the member goes
+	Offset   time.Duration `json:"offset_ns,omitempty"` // clock: size of the jump
+	Exit     Exit          `json:"exit,omitempty"`      // churn: how the member is removed
 	Lasting  bool          `json:"lasting,omitempty"`   // diskerror: every write and sync fails, not one sync
 	File     string        `json:"file,omitempty"`      // damage: log, snapshot, meta or identity
-	Place    int           `json:"place,omitempty"`     // damage: where in it, in thousandths
+	Place    int           `json:"place,omitempty"`     // damage: position in the file, in thousandths
 	Mbit     int           `json:"mbit,omitempty"`      // bandwidth: Mbit/s of each link, which also has Delay
 
 	// Copy makes a rollback restore an older copy of the same incarnation, instead of a replaced incarnation.
@@ -39,14 +39,14 @@ type Step struct {
 	Timing string `json:"timing,omitempty"`
 }
 
-// Exit is a way in which a member goes before it comes back.
+// Exit is the way in which a churn step takes a member out of the cluster.
 type Exit string
 
-// The ways to go.
+// The ways to take a member out.
 const (
-	Leave   Exit = "leave"   // floe leave; its process ends, its data stays
-	Remove  Exit = "remove"  // floe remove while it runs
-	Replace Exit = "replace" // it dies, is removed by force and comes back with an empty directory
+	Leave   Exit = "leave"   // floe leave; the process exits and its data stays
+	Remove  Exit = "remove"  // floe remove while the node is running
+	Replace Exit = "replace" // the node is killed, removed by force and wiped
 )
 
 // End is when the fault ends.
@@ -57,7 +57,7 @@ func (s Step) String() string {
 	return fmt.Sprintf("%2d  %6.1fs to %6.1fs  %s", s.Number, s.At.Seconds(), s.End().Seconds(), s.What())
 }
 
-// What says in words what happens to whom.
+// What returns a human-readable description of the fault and its victims.
 func (s Step) What() string {
 	names := make([]string, len(s.Victims))
 	for i, v := range s.Victims {
@@ -72,7 +72,7 @@ func (s Step) What() string {
 	return fmt.Sprintf("%s %s%s", s.Kind, strings.Join(names, ", "), s.detail())
 }
 
-// detail is what a kind alone does not say.
+// detail describes the step's kind-specific parameters.
 func (s Step) detail() string {
 	switch s.Kind {
 	case Partition:

@@ -12,15 +12,15 @@ import (
 	"floe/transport/http/client"
 )
 
-// Bulk is the workload of large changes. Each sets the cost of every link among topics
-// with long names: megabytes in one log entry, while the state stays small.
+// Bulk is the workload of large changes. Each change sets the cost of every link between topics with long names, which
+// makes a log entry of megabytes while the state stays small.
 type Bulk struct {
 	Log   *history.Log
 	Nodes []Node
 	Seed  uint64
 
 	now  chan Node
-	cost int32 // of the last change
+	cost int32 // the link cost that the last change set
 }
 
 const (
@@ -28,7 +28,7 @@ const (
 	bulkPatience = 30 * time.Second
 )
 
-// Setup creates the topics and makes the first change. The cluster is whole.
+// Setup creates the topics and makes the first change. The cluster must be healthy.
 func (b *Bulk) Setup() error {
 	b.now = make(chan Node, 1)
 	for i := range check.BulkTopics {
@@ -40,7 +40,7 @@ func (b *Bulk) Setup() error {
 	return nil
 }
 
-// Run makes changes until ctx ends.
+// Run makes changes until ctx is done.
 func (b *Bulk) Run(ctx context.Context) {
 	random := stream(b.Seed, 9000)
 	for {
@@ -55,11 +55,11 @@ func (b *Bulk) Run(ctx context.Context) {
 	}
 }
 
-// Now brings the next change forward, through the given node.
+// Now requests an immediate change through the given node, without waiting for it.
 func (b *Bulk) Now(n Node) {
 	select {
 	case b.now <- n:
-	default: // one is due already
+	default: // a change is already pending
 	}
 }
 
@@ -74,6 +74,6 @@ func (b *Bulk) change(n Node) {
 	c := client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: bulkPatience})
 	defer c.Close()
 	p := b.Log.Invoke("bulk", n.Name, "bulk", "", &history.Value{Cost: b.cost})
-	applied, err := c.Apply(always, api.Apply{Script: script.String()})
-	end(p, "bulk", &history.Value{Index: applied.Index}, err)
+	applied, err := c.Apply(uncancelled, api.Apply{Script: script.String()})
+	recordOutcome(p, "bulk", &history.Value{Index: applied.Index}, err)
 }

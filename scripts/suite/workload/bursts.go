@@ -15,13 +15,12 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Bursts is the workload that publishes events as fast as a node reads them, to
-// subscribers of which some are paused meanwhile.
+// Bursts is the workload that publishes events as fast as a node reads them, while some subscribers are paused.
 type Bursts struct {
 	Log   *history.Log
 	Nodes []Node
 	Seed  uint64
-	// Host is where the subscribers listen: beside the clients, so that no network fault excuses a loss.
+	// Host is the subscribers' address. It is the clients' host, so that no network fault can explain a lost event.
 	Host string
 
 	servers []*ice.Server
@@ -52,7 +51,7 @@ var burstSubscribers = []struct {
 	{"paused-ordered", proto.Twoway, "ordered", true},
 }
 
-// Setup creates the topic and subscribes. The cluster is whole.
+// Setup creates the topic and subscribes. The cluster must be healthy.
 func (b *Bursts) Setup() error {
 	if !create(b.Log, "setup", b.Nodes[0], burstTopic) {
 		return errors.New("create the topic for bursts: not acknowledged")
@@ -83,30 +82,30 @@ func (b *Bursts) Setup() error {
 	return nil
 }
 
-// Run publishes bursts until ctx ends.
+// Run publishes bursts until ctx is done.
 func (b *Bursts) Run(ctx context.Context) {
 	random := stream(b.Seed, 9100)
-	for rest(ctx, burstPace/3); ctx.Err() == nil; rest(ctx, burstPace) {
+	for sleep(ctx, burstPace/3); ctx.Err() == nil; sleep(ctx, burstPace) {
 		b.burst(b.Nodes[random.IntN(len(b.Nodes))])
 	}
 }
 
-// Finish publishes one more burst, which no fault disturbs, closes the subscribers and
-// returns what became of all bursts. Run has returned.
+// Finish publishes a last burst without faults, closes the subscribers and returns the results of all bursts. Call it
+// after Run has returned.
 func (b *Bursts) Finish() []*check.Burst {
 	b.burst(b.Nodes[0])
 	b.Close()
 	return b.bursts
 }
 
-// Close ends the subscribers.
+// Close stops the subscribers.
 func (b *Bursts) Close() {
 	for _, s := range b.servers {
 		s.Close()
 	}
 }
 
-// burst publishes through a node, and waits until all events have arrived or no more do.
+// burst publishes through a node, and waits until all events have arrived or deliveries have stopped.
 func (b *Bursts) burst(n Node) {
 	burst := &check.Burst{Node: n.Name, Events: burstEvents, Span: check.Span{Start: b.Log.Now()}}
 	for _, s := range burstSubscribers {

@@ -15,43 +15,41 @@ import (
 	"floe/transport/http/api"
 )
 
-// EventLinks are the links of the events workload, FROM>TO to cost: a chain,
-// so that an event that crosses two links shows, and a way back.
+// EventLinks maps the links of the events workload, as FROM>TO, to their costs. They form a chain with one reverse
+// link, so that an event that wrongly crosses two links is detected.
 var EventLinks = map[string]int32{"ev-A>ev-B": 5, "ev-B>ev-C": 0, "ev-C>ev-B": -2}
 
 // eventTopics are the topics of the events workload.
 var eventTopics = []string{"ev-A", "ev-B", "ev-C"}
 
-// Events is the workload that publishes numbered events through every node to
-// subscribers beside every node.
+// Events is the workload that publishes numbered events through every node to subscribers on every node's host.
 type Events struct {
-	// Log, Sent and Got are the logs of the run.
+	// Log is the history. Sent records the published events, and Got the deliveries.
 	Log, Sent, Got *history.Log
 	Nodes          []Node
 	Seed           uint64
-	// Listen opens a listener beside a node.
+	// Listen opens a listener on a node's host.
 	Listen Listen
 
 	subscribers []*subscriber
 }
 
 const (
-	// eventPace is how often each publisher publishes, at most.
+	// eventPace is the minimum interval between a publisher's events.
 	eventPace = 60 * time.Millisecond
-	// old is the age of deliveries from which on publishers do one step of four:
-	// what a small machine has no time for is late, and would be taken for lost
-	// when the run ends.
-	old = 3 * time.Second
+	// maxLatency is the delivery latency above which publishers slow down to a quarter of their rate. Otherwise a small
+	// machine would build up a backlog that counts as lost when the run ends.
+	maxLatency = 3 * time.Second
 )
 
-// Setup makes topics and links and subscribes. The cluster is whole.
+// Setup creates the topics, links and subscriptions. The cluster must be healthy.
 func (e *Events) Setup(ctx context.Context) error {
 	c := newClient(e.Nodes[0])
 	defer c.Close()
 	for _, name := range eventTopics {
 		p := e.Log.Invoke("setup", e.Nodes[0].Name, "create", name, nil)
 		t, err := c.Create(ctx, name)
-		if !end(p, "create", &history.Value{ID: t.ID}, err) {
+		if !recordOutcome(p, "create", &history.Value{ID: t.ID}, err) {
 			return fmt.Errorf("create %s: %w", name, err)
 		}
 	}
@@ -59,14 +57,14 @@ func (e *Events) Setup(ctx context.Context) error {
 		from, to := check.Ends(key)
 		p := e.Log.Invoke("setup", e.Nodes[0].Name, "link", key, &history.Value{Cost: EventLinks[key]})
 		_, err := c.Link(ctx, api.NewLink{From: from, To: to, Cost: EventLinks[key]})
-		if !end(p, "link", nil, err) {
+		if !recordOutcome(p, "link", nil, err) {
 			return fmt.Errorf("link %s: %w", key, err)
 		}
 	}
 	return e.subscribe()
 }
 
-// Run publishes until ctx ends.
+// Run publishes until ctx is done.
 func (e *Events) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -81,7 +79,7 @@ func (e *Events) Run(ctx context.Context) {
 	}
 }
 
-// Subscribers returns who is subscribed.
+// Subscribers describes the subscribers for the checks.
 func (e *Events) Subscribers() []check.Subscriber {
 	var out []check.Subscriber
 	for _, s := range e.subscribers {
@@ -90,10 +88,9 @@ func (e *Events) Subscribers() []check.Subscriber {
 	return out
 }
 
-// Settle waits until nothing has arrived for as long as a batch may wait and
-// more, and complete says that nothing is missing, or until nothing has arrived for
-// so long that nothing more will, or ctx ends. What is late is not lost: while events
-// still arrive, however slowly on this machine, more may.
+// Settle waits for deliveries to stop, so that late events are not counted as lost. It returns after 1.5 s without a
+// delivery, which exceeds the batch interval, if complete reports that nothing is missing. Otherwise it returns after 5
+// s without a delivery, or when ctx is done.
 func (e *Events) Settle(ctx context.Context, complete func() bool) {
 	const silence, lost = 1500 * time.Millisecond, 5 * time.Second
 	begun := e.Got.Now()
@@ -120,36 +117,34 @@ func (e *Events) lastArrival() int64 {
 	return last
 }
 
-// Close ends the subscribers.
+// Close stops the subscribers.
 func (e *Events) Close() {
 	for _, s := range e.subscribers {
 		s.server.Close()
 	}
 }
 
-// behind tells whether a subscriber that events reach is being brought old ones: this
-// machine does not keep up.
+// behind reports whether any subscriber has just received an event later than maxLatency, which means that the machine
+// is overloaded.
 func (e *Events) behind() bool {
 	now := e.Got.Now()
 	return slices.ContainsFunc(e.subscribers, func(s *subscriber) bool {
-		return s.age.Load() > int64(old) && now-s.last.Load() < int64(time.Second)
+		return s.age.Load() > int64(maxLatency) && now-s.last.Load() < int64(time.Second)
 	})
 }
 
-// payload is what an event says about itself.
+// payload encodes an event's origin, sequence number, cost and send time.
 func payload(s check.Sent) string {
 	return fmt.Sprintf("%s %s %d %d %d", s.Topic, s.Publisher, s.Seq, s.Cost, s.Start)
 }
 
-// parsePayload reads what payload wrote; what it can't read stays zero and is
-// found by the checker.
+// parsePayload decodes a payload. Unreadable fields stay zero, which the check reports.
 func parsePayload(text string) (s check.Sent) {
 	_, _ = fmt.Sscanf(text, "%s %s %d %d %d", &s.Topic, &s.Publisher, &s.Seq, &s.Cost, &s.Start)
 	return s
 }
 
-// drawCost draws a cost from -3 to 9, and its context: cost 0 mostly goes
-// without one.
+// drawCost returns a random cost from -3 to 9 and the matching Ice context. Cost 0 usually has no context entry.
 func drawCost(r *rand.Rand) (int32, map[string]string) {
 	cost := int32(r.IntN(13) - 3)
 	if cost == 0 && r.IntN(3) > 0 {

@@ -17,7 +17,7 @@ type Graph struct {
 	Log   *history.Log
 	Nodes []Node
 	Seed  uint64
-	// Admin is the stock icestormadmin; empty: it takes no part.
+	// Admin is the path of icestormadmin, or empty to run without it.
 	Admin string
 
 	pool  *pool
@@ -25,33 +25,33 @@ type Graph struct {
 }
 
 const (
-	// perNode is how many clients there are for each node.
-	perNode = 3
-	// clientPace is how often a client does something, at most.
+	// clientsPerNode is the number of HTTP clients for each node.
+	clientsPerNode = 3
+	// clientPace is the minimum interval between a client's operations.
 	clientPace = 90 * time.Millisecond
 )
 
-// Setup makes the topics whose links are contended. The cluster is whole.
+// Setup creates the topics whose links the clients contend for. The cluster must be healthy.
 func (g *Graph) Setup(ctx context.Context) error {
 	g.pool = newPool()
 	c := newClient(g.Nodes[0])
 	defer c.Close()
-	for i := range stable {
+	for i := range stableTopics {
 		name := stableTopic(i)
 		p := g.Log.Invoke("setup", g.Nodes[0].Name, "create", name, nil)
 		t, err := c.Create(ctx, name)
-		if !end(p, "create", &history.Value{ID: t.ID}, err) {
+		if !recordOutcome(p, "create", &history.Value{ID: t.ID}, err) {
 			return fmt.Errorf("create %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// Run works until ctx ends and every operation under way is over.
+// Run runs the clients until ctx is done, and waits for the operations in flight.
 func (g *Graph) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
-	for i := range perNode * len(g.Nodes) {
+	for i := range clientsPerNode * len(g.Nodes) {
 		w := newWorker(g, i)
 		all.Go(func() {
 			pace(ctx, slowed(clientPace, g.Nodes), w.step)
@@ -67,7 +67,7 @@ func (g *Graph) Run(ctx context.Context) {
 	}
 }
 
-// worker is one client that uses any node.
+// worker is a client that sends each operation to a random node.
 type worker struct {
 	graph   *Graph
 	process string
@@ -89,9 +89,9 @@ func (w *worker) close() {
 	}
 }
 
-// always bounds nothing: an operation ends by its client's own limit and not
-// with the run, since one cut short would be of unknown outcome.
-var always = context.Background()
+// uncancelled is the context of all operations. They end by their client's timeout and not with the run, because a
+// cancelled operation would have an unknown outcome.
+var uncancelled = context.Background()
 
 // step does one operation at a random node.
 func (w *worker) step() {
@@ -120,15 +120,15 @@ func (w *worker) step() {
 func (w *worker) create(c *client.Client, node string) {
 	name := w.graph.pool.fresh("t")
 	p := w.invoke(node, "create", name, nil)
-	t, err := c.Create(always, name)
-	if end(p, "create", &history.Value{ID: t.ID}, err) {
+	t, err := c.Create(uncancelled, name)
+	if recordOutcome(p, "create", &history.Value{ID: t.ID}, err) {
 		w.graph.pool.addTopic(name)
 	}
 }
 
 func (w *worker) destroy(c *client.Client, node string) {
 	if name, ok := w.graph.pool.takeTopic(w.random); ok {
-		end(w.invoke(node, "destroy", name, nil), "destroy", nil, c.Destroy(always, name, false))
+		recordOutcome(w.invoke(node, "destroy", name, nil), "destroy", nil, c.Destroy(uncancelled, name, false))
 	}
 }
 
@@ -139,8 +139,8 @@ func (w *worker) link(c *client.Client, node string) {
 	}
 	cost := int32(w.random.IntN(20) - 5)
 	p := w.invoke(node, "link", from+">"+to, &history.Value{Cost: cost})
-	_, err := c.Link(always, api.NewLink{From: from, To: to, Cost: cost})
-	if end(p, "link", nil, err) {
+	_, err := c.Link(uncancelled, api.NewLink{From: from, To: to, Cost: cost})
+	if recordOutcome(p, "link", nil, err) {
 		w.graph.pool.addLink(from + ">" + to)
 	}
 }
@@ -151,34 +151,34 @@ func (w *worker) unlink(c *client.Client, node string) {
 	}
 }
 
-// contendTopic makes, destroys or looks at a topic that others work on too.
+// contendTopic creates, destroys or reads a topic that other clients use too.
 func (w *worker) contendTopic(c *client.Client, node string) {
 	name := w.graph.pool.contended(w.random)
 	switch w.random.IntN(3) {
 	case 0:
 		p := w.invoke(node, "create", name, nil)
-		t, err := c.Create(always, name)
-		end(p, "create", &history.Value{ID: t.ID}, err)
+		t, err := c.Create(uncancelled, name)
+		recordOutcome(p, "create", &history.Value{ID: t.ID}, err)
 	case 1:
-		end(w.invoke(node, "destroy", name, nil), "destroy", nil, c.Destroy(always, name, false))
+		recordOutcome(w.invoke(node, "destroy", name, nil), "destroy", nil, c.Destroy(uncancelled, name, false))
 	default:
 		w.lookUp(c, node, name)
 	}
 }
 
-// contendLink works on a link between topics that stay.
+// contendLink changes or reads a link between two topics that are never destroyed.
 func (w *worker) contendLink(c *client.Client, node string) {
-	from, to := stableTopic(w.random.IntN(stable)), stableTopic(w.random.IntN(stable))
+	from, to := stableTopic(w.random.IntN(stableTopics)), stableTopic(w.random.IntN(stableTopics))
 	key, cost := from+">"+to, int32(w.random.IntN(1000))
 	switch w.random.IntN(4) {
 	case 0:
 		p := w.invoke(node, "link", key, &history.Value{Cost: cost})
-		_, err := c.Link(always, api.NewLink{From: from, To: to, Cost: cost})
-		end(p, "link", nil, err)
+		_, err := c.Link(uncancelled, api.NewLink{From: from, To: to, Cost: cost})
+		recordOutcome(p, "link", nil, err)
 	case 1:
 		p := w.invoke(node, "relink", key, &history.Value{Cost: cost})
-		_, err := c.Link(always, api.NewLink{From: from, To: to, Cost: cost, Replace: true})
-		end(p, "relink", nil, err)
+		_, err := c.Link(uncancelled, api.NewLink{From: from, To: to, Cost: cost, Replace: true})
+		recordOutcome(p, "relink", nil, err)
 	case 2:
 		w.removeLink(c, node, key)
 	default:

@@ -13,8 +13,7 @@ import (
 	"floe/transport/http/client"
 )
 
-// MEIDs is the workload that moves MEIDs from owner to owner while messages
-// are sent to them.
+// MEIDs is the workload that moves MEIDs from owner to owner while messages are sent to them.
 type MEIDs struct {
 	Log   *history.Log
 	Nodes []Node
@@ -25,14 +24,13 @@ type MEIDs struct {
 }
 
 const (
-	// moved is how many MEIDs have messages sent to them.
-	moved     = 4
-	moverPace = 300 * time.Millisecond
-	ownerPace = 200 * time.Millisecond
+	// movedMEIDs is how many MEIDs have messages sent to them.
+	movedMEIDs = 4
+	moverPace  = 300 * time.Millisecond
+	ownerPace  = 200 * time.Millisecond
 )
 
-// Setup gives the moved MEIDs their first owners, and loads a table that leads
-// to owners. The cluster is whole.
+// Setup loads a route that forwards by MEID, and assigns the first owners. The cluster must be healthy.
 func (m *MEIDs) Setup(ctx context.Context) error {
 	m.pool = newPool()
 	c := newClient(m.Nodes[0])
@@ -41,9 +39,9 @@ func (m *MEIDs) Setup(ctx context.Context) error {
 	if _, err := c.LoadRoutes(ctx, text, nil); err != nil {
 		return fmt.Errorf("load the route by MEID: %w", err)
 	}
-	for i := range moved {
+	for i := range movedMEIDs {
 		if !m.own(c, m.Nodes[0], "setup", movedMEID(i), m.Apps.owners()[i%len(m.Nodes)]) {
-			return fmt.Errorf("give %s its owner: it was not acknowledged", movedMEID(i))
+			return fmt.Errorf("set the owner of %s: not acknowledged", movedMEID(i))
 		}
 	}
 	return nil
@@ -51,7 +49,7 @@ func (m *MEIDs) Setup(ctx context.Context) error {
 
 func movedMEID(i int) string { return fmt.Sprintf("moved-%d", i) }
 
-// Run works until ctx ends and every operation under way is over.
+// Run runs the clients until ctx is done, and waits for the operations in flight.
 func (m *MEIDs) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -71,7 +69,7 @@ func (m *MEIDs) Run(ctx context.Context) {
 	}
 }
 
-// meidWorker works on the map through any node.
+// meidWorker is a client that changes and reads the MEID map through random nodes.
 type meidWorker struct {
 	meids   *MEIDs
 	process string
@@ -88,15 +86,15 @@ func (m *MEIDs) newWorker(number int) *meidWorker {
 	return w
 }
 
-// move gives an MEID with messages to another sink.
+// move assigns one of the MEIDs that receive traffic to a random sink.
 func (w *meidWorker) move() {
 	i := w.random.IntN(len(w.clients))
 	owners := w.meids.Apps.owners()
-	w.meids.own(w.clients[i], w.meids.Nodes[i], w.process, movedMEID(w.random.IntN(moved)), owners[w.random.IntN(len(owners))])
+	w.meids.own(w.clients[i], w.meids.Nodes[i], w.process, movedMEID(w.random.IntN(movedMEIDs)),
+		owners[w.random.IntN(len(owners))])
 }
 
-// contend sets, deletes or reads the owner of an MEID that others work on too.
-// Each owner is named once only.
+// contend sets, deletes or reads the owner of an MEID that other clients use too. Every owner that it sets is unique.
 func (w *meidWorker) contend() {
 	i := w.random.IntN(len(w.clients))
 	c, n, meid := w.clients[i], w.meids.Nodes[i], w.meids.pool.contended(w.random)
@@ -106,8 +104,8 @@ func (w *meidWorker) contend() {
 		w.meids.own(c, n, w.process, meid, fmt.Sprintf("owner-%s-%d:1", w.process, w.count))
 	case roll < 5:
 		p := w.meids.Log.Invoke(w.process, n.Name, "disown", meid, nil)
-		done, err := c.DeleteMEIDs(always, []string{meid})
-		end(p, "disown", &history.Value{Version: done.Version}, err)
+		done, err := c.DeleteMEIDs(uncancelled, []string{meid})
+		recordOutcome(p, "disown", &history.Value{Version: done.Version}, err)
 	default:
 		w.read(c, n, meid)
 	}
@@ -115,13 +113,13 @@ func (w *meidWorker) contend() {
 
 func (m *MEIDs) own(c *client.Client, n Node, process, meid, owner string) bool {
 	p := m.Log.Invoke(process, n.Name, "own", meid, &history.Value{Owner: owner})
-	done, err := c.SetMEIDs(always, owner, []string{meid})
-	return end(p, "own", &history.Value{Version: done.Version}, err)
+	done, err := c.SetMEIDs(uncancelled, owner, []string{meid})
+	return recordOutcome(p, "own", &history.Value{Version: done.Version}, err)
 }
 
 func (w *meidWorker) read(c *client.Client, n Node, meid string) {
 	p := w.meids.Log.Invoke(w.process, n.Name, "owner", meid, nil)
-	found, err := c.MEID(always, meid)
+	found, err := c.MEID(uncancelled, meid)
 	switch {
 	case err == nil:
 		p.OK(&history.Value{Owner: found.Owner})

@@ -13,16 +13,15 @@ import (
 	"floe/transport/http/client"
 )
 
-// Spare is a node that comes and goes beside those that stay.
+// Spare is an additional node that repeatedly joins and leaves the cluster.
 type Spare struct {
 	Name string
-	// Join has it become a voter; the others have it go: by itself, removed by
-	// the others, or removed, ended and emptied.
+	// Join makes the node a voter. Leave runs floe leave, and Remove runs floe remove. Renew removes the node, kills it
+	// and deletes its data.
 	Join, Leave, Remove, Renew func(context.Context) error
 }
 
-// Members is the workload that has a further node join, leave, be removed and
-// be replaced, over and over.
+// Members is the workload in which a spare node repeatedly joins, leaves, is removed and is replaced.
 type Members struct {
 	Log   *history.Log
 	Nodes []Node
@@ -44,14 +43,13 @@ func (m *Members) Hold(ctx context.Context) (release func(), err error) {
 }
 
 const (
-	// joinLimit is how long a join may take, goLimit how long it may take to go.
-	joinLimit = 10 * time.Second
-	goLimit   = 8 * time.Second
-	// stay is how long the node is a member, or not, at least.
-	stay = 1500 * time.Millisecond
+	joinTimeout  = 10 * time.Second
+	leaveTimeout = 8 * time.Second
+	// dwellTime is the minimum time that the node stays a member, and the minimum interval between joins.
+	dwellTime = 1500 * time.Millisecond
 )
 
-// Run works until ctx ends and the change under way is over.
+// Run changes the membership until ctx is done, and waits for the change in flight.
 func (m *Members) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -66,11 +64,11 @@ func (m *Members) Run(ctx context.Context) {
 		})
 	}
 	random := stream(m.Seed, 7000)
-	pace(ctx, stay, func() {
+	pace(ctx, dwellTime, func() {
 		if !m.join(ctx) {
 			return
 		}
-		rest(ctx, stay)
+		sleep(ctx, dwellTime)
 		if !m.leave(ctx, random) {
 			return
 		}
@@ -82,17 +80,17 @@ func (m *Members) Run(ctx context.Context) {
 	})
 }
 
-// witnessPace is how often each node has to make a change, so that a gap shows.
+// witnessPace is how often a change is made through each node, so that an outage shows in the history.
 const witnessPace = 400 * time.Millisecond
 
 func (m *Members) witness(c *client.Client, n Node, name string) {
 	p := m.Log.Invoke("witness-"+n.Name, n.Name, "create", name, nil)
-	t, err := c.Create(always, name)
-	end(p, "create", &history.Value{ID: t.ID}, err)
+	t, err := c.Create(uncancelled, name)
+	recordOutcome(p, "create", &history.Value{ID: t.ID}, err)
 }
 
 func (m *Members) join(ctx context.Context) bool {
-	return m.do(ctx, "join", joinLimit, m.Spare.Join)
+	return m.do(ctx, "join", joinTimeout, m.Spare.Join)
 }
 
 func (m *Members) leave(ctx context.Context, r *rand.Rand) bool {
@@ -104,16 +102,16 @@ func (m *Members) leave(ctx context.Context, r *rand.Rand) bool {
 		f    func(context.Context) error
 	}{{"leave", m.Spare.Leave}, {"remove", m.Spare.Remove}, {"renew", m.Spare.Renew}}
 	way := ways[r.IntN(len(ways))]
-	return m.do(ctx, way.name, goLimit, way.f)
+	return m.do(ctx, way.name, leaveTimeout, way.f)
 }
 
-// do makes one change and records how it ended. Only what floe refuses, by its
-// exit code, has no effect for certain.
+// do makes one membership change and records its outcome. A failed change is known to have had no effect only if floe
+// exits with exitRefused.
 func (m *Members) do(ctx context.Context, function string, limit time.Duration, f func(context.Context) error) bool {
 	if ctx.Err() != nil {
 		return false
 	}
-	within, cancel := context.WithTimeout(always, limit)
+	within, cancel := context.WithTimeout(uncancelled, limit)
 	defer cancel()
 	p := m.Log.Invoke("members", m.Spare.Name, function, m.Spare.Name, nil)
 	err := f(within)
@@ -130,10 +128,10 @@ func (m *Members) do(ctx context.Context, function string, limit time.Duration, 
 	return false
 }
 
-// exitRefused is floe's exit code for what the cluster refused to do.
+// exitRefused is floe's exit code for a request that the cluster rejected.
 const exitRefused = 1
 
-func rest(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):

@@ -6,30 +6,29 @@ import (
 	"sync"
 )
 
-// pool is what the clients of the graph workload share: which topics and links
-// there are to work on. It is safe for concurrent use.
+// pool holds the topics and links that the clients of the graph workload share. It is safe for concurrent use.
 type pool struct {
 	mu     sync.Mutex
 	count  int
-	topics []string        // made for certain and not asked to be destroyed
-	links  []string        // made for certain and not asked to be removed
-	tried  map[string]bool // links that were ever asked for
+	topics []string        // acknowledged topics that no client has tried to destroy
+	links  []string        // acknowledged links that no client has tried to remove
+	tried  map[string]bool // links that a client has tried to create
 	used   [slots]int      // operations on each contended topic
 }
 
 const (
 	// slots is how many topics are contended at a time.
 	slots = 8
-	// perSlot is after how many operations a contended topic gives way to a new
-	// one, so that a checker can take its history.
+	// perSlot is the number of operations after which a contended topic is replaced by a new one. It keeps each topic's
+	// history short enough to check.
 	perSlot = 80
-	// stable is how many topics have contended links.
-	stable = 6
+	// stableTopics is how many topics have contended links.
+	stableTopics = 6
 )
 
 func newPool() *pool { return &pool{tried: map[string]bool{}} }
 
-// fresh returns a name that nobody used before.
+// fresh returns an unused name.
 func (p *pool) fresh(prefix string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,7 +48,7 @@ func (p *pool) addLink(key string) {
 	p.links = append(p.links, key)
 }
 
-// topic returns a topic that is there, or none.
+// topic returns a random topic, or false if the pool has none.
 func (p *pool) topic(r *rand.Rand) (string, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -59,14 +58,14 @@ func (p *pool) topic(r *rand.Rand) (string, bool) {
 	return p.topics[r.IntN(len(p.topics))], true
 }
 
-// takeTopic returns a topic that nobody else will then be given.
+// takeTopic removes a random topic from the pool and returns it.
 func (p *pool) takeTopic(r *rand.Rand) (string, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return take(&p.topics, r)
 }
 
-// takeLink returns a link that nobody else will then be given.
+// takeLink removes a random link from the pool and returns it.
 func (p *pool) takeLink(r *rand.Rand) (string, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,7 +84,7 @@ func take(from *[]string, r *rand.Rand) (string, bool) {
 	return chosen, true
 }
 
-// newPair returns two topics that were never linked.
+// newPair picks two random topics, and reports whether this is the first attempt to link them.
 func (p *pool) newPair(r *rand.Rand) (from, to string, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,7 +95,7 @@ func (p *pool) newPair(r *rand.Rand) (from, to string, ok bool) {
 	return from, to, p.claim(from + ">" + to)
 }
 
-// first says whether a link was never asked for before.
+// first marks a link as tried, and reports whether this is the first attempt.
 func (p *pool) first(key string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,14 +108,14 @@ func (p *pool) claim(key string) bool {
 	return !tried
 }
 
-// contended returns the name of a topic that several clients make and destroy.
+// contended returns the name of a topic that several clients create and destroy.
 func (p *pool) contended(r *rand.Rand) string {
 	slot := r.IntN(slots)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	life := p.used[slot] / perSlot
+	generation := p.used[slot] / perSlot
 	p.used[slot]++
-	return fmt.Sprintf("contended-%d-%d", slot, life)
+	return fmt.Sprintf("contended-%d-%d", slot, generation)
 }
 
 func stableTopic(n int) string { return fmt.Sprintf("stable-%d", n) }

@@ -15,7 +15,7 @@ import (
 	"floe/transport/http/api"
 )
 
-// Probe makes single changes and reads at moments that a fault chooses. It belongs to one goroutine.
+// Probe makes individual changes and reads on behalf of scripted faults. It is not safe for concurrent use.
 type Probe struct {
 	Log *history.Log
 
@@ -30,9 +30,9 @@ const (
 	busyReaders = 4
 )
 
-// Change creates new topics through the nodes in turn until one is acknowledged or ctx ends.
+// Change creates new topics through the nodes in turn until one is acknowledged or ctx is done.
 func (p *Probe) Change(ctx context.Context, nodes []Node) (topic string, acknowledged bool) {
-	for ; ctx.Err() == nil; rest(ctx, 20*time.Millisecond) {
+	for ; ctx.Err() == nil; sleep(ctx, 20*time.Millisecond) {
 		p.count++
 		topic = fmt.Sprintf("probe-%d", p.count)
 		if create(p.Log, "probe", nodes[p.count%len(nodes)], topic) {
@@ -51,9 +51,8 @@ func (p *Probe) Flood(n Node, count int) {
 	}
 }
 
-// ReadAcross connects to a node and calls isolate. It then creates a topic through one of
-// the others, sends reads of it on the open connections, and calls resume. The answers are
-// recorded in the background; see Wait.
+// ReadAcross connects to a node and calls isolate. It then creates a topic through one of the others, sends reads of
+// that topic on the open connections, and calls resume. The responses are recorded in the background; see Wait.
 func (p *Probe) ReadAcross(n Node, others []Node, isolate, resume func() error) error {
 	conns := connect(n, waitingReads)
 	busy := connect(n, busyReaders)
@@ -65,7 +64,7 @@ func (p *Probe) ReadAcross(n Node, others []Node, isolate, resume func() error) 
 	for _, conn := range busy {
 		conn.Close()
 	}
-	ctx, cancel := context.WithTimeout(always, Patience)
+	ctx, cancel := context.WithTimeout(uncancelled, Patience)
 	defer cancel()
 	topic, acknowledged := p.Change(ctx, others)
 	for i, conn := range conns {
@@ -116,7 +115,7 @@ func readUntilClosed(conn net.Conn) {
 	}
 }
 
-// askTopic sends a linearizable read. An error shows when the answer is read.
+// askTopic sends a linearizable read. A write error surfaces in readTopic.
 func askTopic(conn net.Conn, name string) {
 	_ = conn.SetDeadline(time.Now().Add(Patience))
 	fmt.Fprintf(conn, "GET /v1/topics?name=%s HTTP/1.1\r\nHost: %s\r\n\r\n", name, conn.RemoteAddr())

@@ -14,17 +14,17 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// proxyPace is how often each node is asked for a topic's proxies.
+// proxyPace is how often a topic's proxies are requested from each node.
 const proxyPace = 500 * time.Millisecond
 
-// watchProxies asks a node over Ice for the proxies of topics, all the time.
+// watchProxies requests the proxies of random topics from a node over Ice until ctx is done.
 func (g *Graph) watchProxies(ctx context.Context, n Node, r *rand.Rand) {
 	var conn *ice.Conn
 	pace(ctx, proxyPace, func() {
 		if conn == nil {
-			conn, _ = ice.Dial(n.iceAddress(), Patience) // a node that is down is asked again
+			conn, _ = ice.Dial(n.iceAddress(), Patience) // on failure, the next tick dials again
 		}
-		if conn != nil && !g.askProxies(conn, n, stableTopic(r.IntN(stable))) {
+		if conn != nil && !g.askProxies(conn, n, stableTopic(r.IntN(stableTopics))) {
 			conn.Close()
 			conn = nil
 		}
@@ -34,8 +34,7 @@ func (g *Graph) watchProxies(ctx context.Context, n Node, r *rand.Rand) {
 	}
 }
 
-// askProxies asks for a topic and its publisher; false: the connection is of
-// no further use.
+// askProxies records the proxies of a topic and of its publisher. It returns false if the connection must be closed.
 func (g *Graph) askProxies(conn *ice.Conn, n Node, name string) bool {
 	p := g.Log.Invoke("proxies-"+n.Name, n.Name, "proxy", name, nil)
 	topic, err := conn.TopicProxy(name, Patience)
@@ -54,8 +53,7 @@ func (g *Graph) askProxies(conn *ice.Conn, n Node, name string) bool {
 	return true
 }
 
-// canonical is a proxy's text with its endpoints in order: each node names
-// itself first.
+// canonical formats a proxy with its endpoints sorted, because each node lists itself first.
 func canonical(p proto.Proxy) string {
 	slices.SortFunc(p.Endpoints, func(a, b proto.Endpoint) int { return strings.Compare(a.String(), b.String()) })
 	return p.String()

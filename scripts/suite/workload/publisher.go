@@ -11,26 +11,25 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// publisher publishes through one node. With each new connection it is a new
-// publisher, since order holds within a connection.
+// publisher publishes through one node. It takes a new name for each connection, because order is guaranteed only
+// within a connection.
 type publisher struct {
 	events *Events
 	node   Node
 	mode   string
 	random *rand.Rand
 
-	conn    *ice.Conn
-	life    int
-	seq     uint64
-	objects map[string]proto.Identity // topic to its publisher
-	pending []check.Sent              // oneway events the node may not have read yet
+	conn       *ice.Conn
+	generation int
+	seq        uint64
+	objects    map[string]proto.Identity // the publisher object of each topic
+	pending    []check.Sent              // oneway events the node may not have read yet
 }
 
-// pingEvery is how many oneway events are sent before the node is asked
-// whether it has read them.
+// pingEvery is how many oneway events are sent between pings, which confirm that the node has read them.
 const pingEvery = 8
 
-// step publishes one event; where there is no connection it makes one.
+// step publishes one event, connecting first if necessary.
 func (p *publisher) step() {
 	if p.events.behind() && p.random.IntN(4) > 0 {
 		return
@@ -41,7 +40,8 @@ func (p *publisher) step() {
 	topic := eventTopics[p.random.IntN(len(eventTopics))]
 	cost, context := drawCost(p.random)
 	p.seq++
-	s := check.Sent{Publisher: p.name(), Seq: p.seq, Topic: topic, Cost: cost, Node: p.node.Name, Mode: p.mode, Start: p.events.Sent.Now()}
+	s := check.Sent{Publisher: p.name(), Seq: p.seq, Topic: topic, Cost: cost, Node: p.node.Name, Mode: p.mode,
+		Start: p.events.Sent.Now()}
 	r := ice.Request{Identity: p.objects[topic], Operation: "event", Context: context, Encaps: ice.Text(payload(s))}
 	if p.mode == "twoway" {
 		_, err := p.conn.Call(r, Patience)
@@ -56,16 +56,15 @@ func (p *publisher) step() {
 	}
 }
 
-func (p *publisher) name() string { return fmt.Sprintf("%s-%s-%d", p.node.Name, p.mode, p.life) }
+func (p *publisher) name() string { return fmt.Sprintf("%s-%s-%d", p.node.Name, p.mode, p.generation) }
 
-// connect finds the publisher objects; a node that does not answer is asked
-// again at the next step.
+// connect connects to the node and fetches the publisher objects. After a failure, the next step tries again.
 func (p *publisher) connect() bool {
 	conn, err := ice.Dial(p.node.iceAddress(), Patience)
 	if err != nil {
 		return false
 	}
-	p.conn, p.life, p.seq, p.objects = conn, p.life+1, 0, map[string]proto.Identity{}
+	p.conn, p.generation, p.seq, p.objects = conn, p.generation+1, 0, map[string]proto.Identity{}
 	for _, name := range eventTopics {
 		topic, err := conn.TopicProxy(name, Patience)
 		if err != nil {
@@ -82,12 +81,12 @@ func (p *publisher) connect() bool {
 	return true
 }
 
-// confirm asks whether the oneway events sent so far were read.
+// confirm pings the node and records the outcome of the pending oneway events.
 func (p *publisher) confirm() {
 	err := p.conn.Ping(Patience)
 	for _, s := range p.pending {
 		if err != nil {
-			err = fmt.Errorf("%v", err) // that the question was not sent says nothing about the events
+			err = fmt.Errorf("%v", err) // hide ErrNotSent: it applies to the ping, not to the events
 		}
 		p.record(s, err)
 	}
@@ -95,7 +94,7 @@ func (p *publisher) confirm() {
 	p.dropOn(err)
 }
 
-// record writes down what became of an event.
+// record logs the outcome of publishing an event.
 func (p *publisher) record(s check.Sent, err error) {
 	s.End, s.Outcome = p.events.Sent.Now(), history.OK
 	if errors.Is(err, ice.ErrNotSent) {
@@ -106,7 +105,7 @@ func (p *publisher) record(s check.Sent, err error) {
 	p.events.Sent.Write(s)
 }
 
-// dropOn gives the connection up after an error.
+// dropOn closes the connection if err is not nil.
 func (p *publisher) dropOn(err error) {
 	if err != nil && p.conn != nil {
 		p.conn.Close()
@@ -114,7 +113,7 @@ func (p *publisher) dropOn(err error) {
 	}
 }
 
-// disconnect ends the publisher.
+// disconnect confirms the pending events and closes the connection.
 func (p *publisher) disconnect() {
 	if p.conn != nil {
 		p.confirm()

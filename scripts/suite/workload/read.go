@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -19,8 +18,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// reader reads over HTTP on one connection at a time, and knows which: what it
-// is told on one is a session.
+// reader reads over one HTTP connection at a time. It numbers the connections, so that the checks can treat the
+// responses on each as a session.
 type reader struct {
 	node    Node
 	http    *http.Client
@@ -31,26 +30,27 @@ type reader struct {
 func newReader(n Node) *reader {
 	r := &reader{node: n}
 	dialer := &net.Dialer{}
-	transport := &http.Transport{MaxConnsPerHost: 1, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		r.session.Add(1)
-		return dialer.DialContext(ctx, network, address)
-	}}
+	transport := &http.Transport{MaxConnsPerHost: 1,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			r.session.Add(1)
+			return dialer.DialContext(ctx, network, address)
+		}}
 	r.http = &http.Client{Transport: transport, Timeout: Patience}
 	return r
 }
 
 func (r *reader) close() { r.http.CloseIdleConnections() }
 
-// answer is what a node said, and how it described its copy.
-type answer struct {
+// readResult is a response's body and the headers that describe the replica.
+type readResult struct {
 	body            []byte
 	index, version  uint64
-	described       bool // it said which node it is and how old its copy is
+	described       bool // set if Floe-Age is present and Floe-Node names the right node
 	begun, finished uint64
 }
 
-func (r *reader) get(path string) (answer, error) {
-	a := answer{begun: r.session.Load()}
+func (r *reader) get(path string) (readResult, error) {
+	a := readResult{begun: r.session.Load()}
 	response, err := r.http.Get("http://" + r.node.HTTP + path)
 	if err != nil {
 		return a, err
@@ -67,13 +67,13 @@ func (r *reader) get(path string) (answer, error) {
 		}
 		return a, errors.New(response.Status)
 	}
-	a.index, _ = strconv.ParseUint(response.Header.Get("Floe-Index"), 10, 64) // 0 is told apart by the checker
+	a.index, _ = strconv.ParseUint(response.Header.Get("Floe-Index"), 10, 64) // the check treats 0 as a missing header
 	a.version, _ = strconv.ParseUint(response.Header.Get("Floe-Routes-Version"), 10, 64)
 	a.described = response.Header.Get("Floe-Age") != "" && response.Header.Get("Floe-Node") == r.node.Name
 	return a, nil
 }
 
-// routes reads table and map; stale: from the node's own copy.
+// routes reads the route table and the MEID map. If stale is set, it reads the node's local replica.
 func (r *reader) routes(log *history.Log, process string, sinks check.Sinks, stale bool) (*history.Value, bool) {
 	function, path := "routes", "/v1/routes"
 	if stale {
@@ -82,7 +82,7 @@ func (r *reader) routes(log *history.Log, process string, sinks check.Sinks, sta
 	p := log.Invoke(process, r.node.Name, function, "routes", nil)
 	a, err := r.get(path)
 	if err == nil && stale && !a.described {
-		err = fmt.Errorf("the answer does not say from which copy it is")
+		err = errors.New("the response lacks Floe-Age or the right Floe-Node")
 	}
 	if err != nil {
 		p.Fail(err.Error())
@@ -95,7 +95,7 @@ func (r *reader) routes(log *history.Log, process string, sinks check.Sinks, sta
 	return v, true
 }
 
-// topics reads the topics of the node's own copy.
+// topics lists the topics in the node's local replica.
 func (r *reader) topics(log *history.Log, process string) {
 	p := log.Invoke(process, r.node.Name, "stale", "topics", nil)
 	a, err := r.get("/v1/topics?stale=1")
@@ -111,25 +111,25 @@ func (r *reader) topics(log *history.Log, process string) {
 	p.OK(&history.Value{Index: a.index, Text: check.SumTopics(topicIDs(all)), Session: r.sessionOf(a)})
 }
 
-// sessionOf is the connection an answer came on, 0 where it is in doubt.
-func (r *reader) sessionOf(a answer) uint64 {
-	if a.begun == a.finished || a.begun+1 == a.finished { // the latter opened it
+// sessionOf returns the number of the connection on which a response arrived, or 0 if that is uncertain.
+func (r *reader) sessionOf(a readResult) uint64 {
+	if a.begun == a.finished || a.begun+1 == a.finished { // in the second case, this request opened the connection
 		return a.finished
 	}
 	return 0
 }
 
-// StaleReader reads every node's own copy, all the time.
+// StaleReader continually reads every node's local replica.
 type StaleReader struct {
 	Log   *history.Log
 	Nodes []Node
 	Sinks check.Sinks
 }
 
-// stalePace is how often each node's own copy is read.
+// stalePace is how often each node's local replica is read.
 const stalePace = 200 * time.Millisecond
 
-// Run reads until ctx ends.
+// Run reads until ctx is done.
 func (s *StaleReader) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -138,13 +138,14 @@ func (s *StaleReader) Run(ctx context.Context) {
 	}
 }
 
-// follow reads topics and routes in turn until ctx ends.
+// follow reads topics and routes in turn until ctx is done.
 func (s *StaleReader) follow(ctx context.Context, n Node) {
 	r, count := newReader(n), 0
 	defer r.close()
 	process := "stale-" + n.Name
 	pace(ctx, stalePace, func() {
-		if count++; count%2 == 0 && r.lists.available() {
+		count++
+		if count%2 == 0 && r.lists.available() {
 			r.topics(s.Log, process)
 			return
 		}
@@ -152,8 +153,24 @@ func (s *StaleReader) follow(ctx context.Context, n Node) {
 	})
 }
 
-// host is the address of a node without a port.
+// host returns the node's address without a port.
 func (n Node) host() string {
 	host, _, _ := strings.Cut(n.HTTP, ":")
 	return host
+}
+
+// quota spaces out reads of all topics as the topics grow in number. Without it the size of a history, and the time to
+// check it, would grow with the square of a run's length.
+type quota struct{ next atomic.Int64 }
+
+// The delay that each listed topic adds. A linearizable list is recorded in full, a stale one only as a checksum.
+const (
+	listCost      = 2 * time.Millisecond
+	staleListCost = 250 * time.Microsecond
+)
+
+func (q *quota) available() bool { return time.Now().UnixNano() >= q.next.Load() }
+
+func (q *quota) spend(topics int, each time.Duration) {
+	q.next.Store(time.Now().Add(time.Duration(topics) * each).UnixNano())
 }

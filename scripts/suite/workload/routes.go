@@ -16,13 +16,13 @@ import (
 	"floe/transport/http/client"
 )
 
-// Routes is the workload that swaps whole route tables of two sides, and has
-// messages sent by them.
+// Routes is the workload that replaces the route table while messages are routed by it. Each table sends all messages
+// to the sinks of one side, A or B, and holds its own number in two marker routes.
 type Routes struct {
 	Log   *history.Log
 	Nodes []Node
 	Seed  uint64
-	// Apps are the applications; they are there before Setup.
+	// Apps must be started before Setup.
 	Apps *Apps
 
 	last atomic.Uint64 // number of the newest table
@@ -33,20 +33,20 @@ const (
 	readerPace = 450 * time.Millisecond
 )
 
-// Setup loads the first table. The cluster is whole.
+// Setup loads the first table. The cluster must be healthy.
 func (r *Routes) Setup(ctx context.Context) error {
 	c := newClient(r.Nodes[0])
 	defer c.Close()
 	number := r.last.Add(1)
 	p := r.Log.Invoke("setup", r.Nodes[0].Name, "load", "routes", &history.Value{Table: number})
 	loaded, err := c.LoadRoutes(ctx, r.Apps.table(number), nil)
-	if !end(p, "load", &history.Value{Version: loaded.Version}, err) {
+	if !recordOutcome(p, "load", &history.Value{Version: loaded.Version}, err) {
 		return fmt.Errorf("load the first table: %w", err)
 	}
 	return nil
 }
 
-// Run works until ctx ends and every operation under way is over.
+// Run runs the clients until ctx is done, and waits for the operations in flight.
 func (r *Routes) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -91,8 +91,7 @@ func (w *tableWriter) close() {
 	}
 }
 
-// step loads a whole table of the other side, or changes the marks of the one
-// there is, if nobody else changes it meanwhile.
+// step either loads a complete table or makes a conditional update of the current one.
 func (w *tableWriter) step() {
 	i := w.random.IntN(len(w.clients))
 	if w.random.IntN(100) < 65 {
@@ -105,16 +104,16 @@ func (w *tableWriter) step() {
 func (w *tableWriter) load(i int) {
 	number := w.routes.last.Add(1)
 	p := w.invoke(i, "load", &history.Value{Table: number})
-	loaded, err := w.clients[i].LoadRoutes(always, w.routes.Apps.table(number), nil)
-	end(p, "load", &history.Value{Version: loaded.Version}, err)
+	loaded, err := w.clients[i].LoadRoutes(uncancelled, w.routes.Apps.table(number), nil)
+	recordOutcome(p, "load", &history.Value{Version: loaded.Version}, err)
 }
 
 func (w *tableWriter) invoke(i int, function string, v *history.Value) *history.Pending {
 	return w.routes.Log.Invoke(w.process, w.routes.Nodes[i].Name, function, "routes", v)
 }
 
-// conditional reads the table and changes its marks at that very version. The
-// number keeps the side.
+// conditional reads the table and updates its marker routes if the version has not changed. The new table number must
+// belong to the same side, because the other routes stay.
 func (w *tableWriter) conditional(i int) {
 	now, ok := w.readers[i].routes(w.routes.Log, w.process, w.routes.Apps.Sinks(), false)
 	if !ok || now.Table == 0 {
@@ -125,30 +124,31 @@ func (w *tableWriter) conditional(i int) {
 		number = w.routes.last.Add(1)
 	}
 	if check.Side(number) != check.Side(now.Table) {
-		return // somebody else took a number in between
+		return // the other writer took a number in between
 	}
 	p := w.invoke(i, "swap", &history.Value{Table: number, Was: now.Table, Version: now.Version})
-	loaded, err := w.clients[i].LoadRoutes(always, marks(number), &now.Version)
+	loaded, err := w.clients[i].LoadRoutes(uncancelled, marks(number), &now.Version)
 	var refused *api.Error
 	if errors.As(err, &refused) && refused.Kind == api.Changed {
 		p.OK(&history.Value{Refused: true})
 		return
 	}
-	end(p, "swap", &history.Value{Version: loaded.Version}, err)
+	recordOutcome(p, "swap", &history.Value{Version: loaded.Version}, err)
 }
 
-// table is the text of a whole table.
+// table returns the text of the complete table with the given number.
 func (a *Apps) table(number uint64) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "newrt|start\nmse|%d|-1|%s\n", check.FirstMark, check.Mark(number))
 	for i := range check.RouteCount {
 		fmt.Fprintf(&b, "mse|%d|-1|%s\n", check.FirstRoute+i, strings.Join(a.endpoints(check.Side(number)), ";"))
 	}
-	fmt.Fprintf(&b, "mse|%d|-1|%%meid\nmse|%d|-1|%s\nnewrt|end|%d\n", check.ByMEID, check.LastMark, check.Mark(number), check.RouteCount+3)
+	fmt.Fprintf(&b, "mse|%d|-1|%%meid\nmse|%d|-1|%s\nnewrt|end|%d\n", check.ByMEID, check.LastMark, check.Mark(number),
+		check.RouteCount+3)
 	return b.String()
 }
 
-// marks is the text that makes a table another one of its side.
+// marks returns an update that changes only the table's marker routes to the given number.
 func marks(number uint64) string {
 	return fmt.Sprintf("updatert|start\nmse|%d|-1|%s\nmse|%d|-1|%s\nupdatert|end|2\n",
 		check.FirstMark, check.Mark(number), check.LastMark, check.Mark(number))

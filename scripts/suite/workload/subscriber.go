@@ -10,18 +10,18 @@ import (
 	"floe/transport/ice/proto"
 )
 
-// Listen opens a listener on the address of the node of that name.
+// Listen opens a listener on the named node's host.
 type Listen func(node string) (net.Listener, error)
 
-// subscriber is an Ice object that writes down what it gets.
+// subscriber is an Ice object that records the events it receives.
 type subscriber struct {
 	check.Subscriber
 	server *ice.Server
 	last   atomic.Int64 // time of the last arrival
-	age    atomic.Int64 // how long after it was sent that came, in nanoseconds
+	age    atomic.Int64 // latency of the last event, in nanoseconds
 }
 
-// kinds of subscription: the proxy's mode, and whether order is asked for.
+// kinds lists the kinds of subscription.
 var kinds = []struct {
 	name    string
 	mode    proto.ProxyMode
@@ -33,18 +33,17 @@ var kinds = []struct {
 	{"batch", proto.BatchOneway, false},
 }
 
-// subscribe subscribes, beside each node and through it, one ordered
-// subscriber to each topic, and one of another kind.
+// subscribe creates two subscribers for each topic on each node's host: an ordered one and one of another kind.
 func (e *Events) subscribe() error {
 	for i, n := range e.Nodes {
-		if err := e.subscribeBeside(n, 1+i%(len(kinds)-1)); err != nil {
+		if err := e.subscribeOn(n, 1+i%(len(kinds)-1)); err != nil {
 			return fmt.Errorf("subscribe through %s: %w", n.Name, err)
 		}
 	}
 	return nil
 }
 
-func (e *Events) subscribeBeside(n Node, other int) error {
+func (e *Events) subscribeOn(n Node, other int) error {
 	conn, err := ice.Dial(n.iceAddress(), Patience)
 	if err != nil {
 		return err
@@ -62,7 +61,8 @@ func (e *Events) subscribeBeside(n Node, other int) error {
 
 func (e *Events) add(conn *ice.Conn, n Node, topic string, kind int) error {
 	k := kinds[kind]
-	s := &subscriber{Subscriber: check.Subscriber{Name: fmt.Sprintf("%s-%s-%s", n.Name, topic, k.name), Topic: topic, Node: n.Name, Ordered: k.ordered}}
+	s := &subscriber{Subscriber: check.Subscriber{Name: fmt.Sprintf("%s-%s-%s", n.Name, topic, k.name), Topic: topic,
+		Node: n.Name, Ordered: k.ordered}}
 	l, err := e.Listen(n.Name)
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (e *Events) add(conn *ice.Conn, n Node, topic string, kind int) error {
 	e.subscribers = append(e.subscribers, s)
 	proxy := proto.NewProxy(proto.Identity{Name: s.Name, Category: "suite"}, s.server.Endpoint())
 	proxy.Mode = k.mode
-	qos := map[string]string{"retryCount": "-1"} // it stays, whatever happens
+	qos := map[string]string{"retryCount": "-1"} // never drop the subscriber
 	if k.ordered {
 		qos["reliability"] = "ordered"
 	}
@@ -82,19 +82,20 @@ func (e *Events) add(conn *ice.Conn, n Node, topic string, kind int) error {
 	return conn.Subscribe(t.Identity, qos, proxy, Patience)
 }
 
-// arrived writes one delivery down.
+// arrived records one delivery.
 func (e *Events) arrived(s *subscriber, r *proto.Request) {
 	if string(r.Operation) != "event" {
-		return // the service asks whether we are there
+		return // a liveness ping from floe
 	}
-	now := e.Got.Now() // first: what follows may wait for the processor
+	now := e.Got.Now() // read the clock first, because the rest may be descheduled
 	text, err := ice.ReadText(r.Encaps)
 	if err != nil {
-		text = "unreadable" // an event that nobody sent: the checker says so
+		text = "unreadable" // the check reports this as an event that was never sent
 	}
 	context, _ := r.Context.Lookup("cost")
 	sent := parsePayload(text)
-	g := check.Got{Time: now, Subscriber: s.Name, Topic: s.Topic, Context: string(context), Origin: sent.Topic, Publisher: sent.Publisher, Seq: sent.Seq, Cost: sent.Cost}
+	g := check.Got{Time: now, Subscriber: s.Name, Topic: s.Topic, Context: string(context), Origin: sent.Topic,
+		Publisher: sent.Publisher, Seq: sent.Seq, Cost: sent.Cost}
 	s.age.Store(now - sent.Start)
 	s.last.Store(now)
 	e.Got.Write(g)

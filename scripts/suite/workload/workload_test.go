@@ -18,10 +18,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// What a client may conclude from an answer decides what a checker may
-// demand: a doubt recorded as a failure would be a false alarm, the reverse a
-// blind spot.
-func TestOutcomes(t *testing.T) {
+// The checks rely on the recorded outcome. Recording an unknown outcome as a failure would cause a false alarm, and the
+// reverse would hide a bug.
+func TestRecordOutcomeClassifiesErrors(t *testing.T) {
 	for name, c := range map[string]struct {
 		function string
 		err      error
@@ -38,7 +37,7 @@ func TestOutcomes(t *testing.T) {
 		"connection refused":      {"create", &api.Error{Kind: api.Unreachable}, history.Fail, false},
 		"unknown":                 {"create", &api.Error{Kind: api.UnknownOutcome}, history.Info, false},
 		"internal":                {"create", &api.Error{Kind: api.Internal}, history.Info, false},
-		"no answer of floe's":     {"create", errors.New("reset by peer"), history.Info, false},
+		"not an API error":        {"create", errors.New("reset by peer"), history.Info, false},
 		"wrapped":                 {"create", errors.Join(errors.New("n1"), &api.Error{Kind: api.UnknownOutcome}), history.Info, false},
 		"replace, no such target": {"relink", &api.Error{Kind: api.NoSuchTopic}, history.Fail, false},
 	} {
@@ -48,7 +47,7 @@ func TestOutcomes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			done := end(log.Invoke("c", "n1", c.function, "k", nil), c.function, &history.Value{ID: 3}, c.err)
+			done := recordOutcome(log.Invoke("c", "n1", c.function, "k", nil), c.function, &history.Value{ID: 3}, c.err)
 			if err := log.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -64,7 +63,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-func TestWhatAdminSays(t *testing.T) {
+func TestRefusedByAdminClassifiesOutput(t *testing.T) {
 	for text, want := range map[string]bool{
 		"error: topic `a' exists":        true,
 		"error: couldn't find topic `a'": true,
@@ -81,8 +80,7 @@ func TestWhatAdminSays(t *testing.T) {
 	}
 }
 
-// A record of the set workload is given to one client only, and a link is
-// asked for once.
+// The pool hands out each topic for destruction only once, and each pair of topics for linking only once.
 func TestPoolGivesEachRecordOnce(t *testing.T) {
 	p, r := newPool(), rand.New(rand.NewPCG(1, 2))
 	for range 10 {
@@ -113,7 +111,7 @@ func TestPoolGivesEachRecordOnce(t *testing.T) {
 	}
 }
 
-func TestContendedTopicsGiveWay(t *testing.T) {
+func TestContendedTopicsAreRotated(t *testing.T) {
 	p, r := newPool(), rand.New(rand.NewPCG(1, 2))
 	used := map[string]int{}
 	for range 5000 {
@@ -126,7 +124,7 @@ func TestContendedTopicsGiveWay(t *testing.T) {
 	}
 }
 
-func TestPayload(t *testing.T) {
+func TestPayloadRoundTrip(t *testing.T) {
 	sent := check.Sent{Topic: "ev-A", Publisher: "n1-twoway-3", Seq: 77, Cost: -3, Start: 12_345}
 	if got := parsePayload(payload(sent)); got != sent {
 		t.Errorf("read back %+v", got)
@@ -136,8 +134,7 @@ func TestPayload(t *testing.T) {
 	}
 }
 
-// Publishers slow down while events that arrive are old, and not for one whom none reach.
-func TestBehind(t *testing.T) {
+func TestBehindOnlyWhileLateEventsArrive(t *testing.T) {
 	got, err := history.Create(filepath.Join(t.TempDir(), "got.jsonl"), time.Now().Add(-time.Minute))
 	if err != nil {
 		t.Fatal(err)
@@ -148,16 +145,16 @@ func TestBehind(t *testing.T) {
 	for _, c := range []struct {
 		age, since time.Duration
 		behind     bool
-	}{{time.Second, 0, false}, {2 * old, 0, true}, {2 * old, 5 * time.Second, false}} {
+	}{{time.Second, 0, false}, {2 * maxLatency, 0, true}, {2 * maxLatency, 5 * time.Second, false}} {
 		s.age.Store(int64(c.age))
 		s.last.Store(got.Now() - int64(c.since))
 		if e.behind() != c.behind {
-			t.Errorf("an event %s old came %s ago: behind is %v", c.age, c.since, !c.behind)
+			t.Errorf("latency %s, received %s ago: behind() = %v", c.age, c.since, !c.behind)
 		}
 	}
 }
 
-func TestCanonicalProxiesDoNotDependOnWhoIsNamedFirst(t *testing.T) {
+func TestCanonicalProxyIgnoresEndpointOrder(t *testing.T) {
 	id := proto.Identity{Name: "a.publish", Category: "IceStorm"}
 	e := []proto.Endpoint{{Type: proto.EndpointTCP, Host: "10.0.0.1", Port: 1}, {Type: proto.EndpointTCP, Host: "10.0.0.2", Port: 1}}
 	one, other := canonical(proto.NewProxy(id, e[0], e[1])), canonical(proto.NewProxy(id, e[1], e[0]))

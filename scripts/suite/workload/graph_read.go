@@ -16,10 +16,10 @@ func (w *worker) invoke(node, function, key string, v *history.Value) *history.P
 
 func (w *worker) removeLink(c *client.Client, node, key string) {
 	from, to := check.Ends(key)
-	end(w.invoke(node, "unlink", key, nil), "unlink", nil, c.Unlink(always, from, to))
+	recordOutcome(w.invoke(node, "unlink", key, nil), "unlink", nil, c.Unlink(uncancelled, from, to))
 }
 
-// exists looks at a topic of the pool, which another client may just destroy.
+// exists reads a topic from the pool, which another client may be destroying.
 func (w *worker) exists(c *client.Client, node string) {
 	if name, ok := w.graph.pool.topic(w.random); ok {
 		w.lookUp(c, node, name)
@@ -28,7 +28,7 @@ func (w *worker) exists(c *client.Client, node string) {
 
 func (w *worker) lookUp(c *client.Client, node, name string) {
 	p := w.invoke(node, "exists", name, nil)
-	t, err := c.Topic(always, name)
+	t, err := c.Topic(uncancelled, name)
 	switch {
 	case err == nil:
 		p.OK(&history.Value{ID: t.ID})
@@ -41,7 +41,7 @@ func (w *worker) lookUp(c *client.Client, node, name string) {
 
 func (w *worker) cost(c *client.Client, node, from, to string) {
 	p := w.invoke(node, "cost", from+">"+to, nil)
-	links, err := c.TopicLinks(always, from)
+	links, err := c.TopicLinks(uncancelled, from)
 	if err != nil {
 		p.Fail(err.Error())
 		return
@@ -60,7 +60,7 @@ func (w *worker) topics(c *client.Client, node string) {
 		return
 	}
 	p := w.invoke(node, "topics", "", nil)
-	all, err := c.Topics(always)
+	all, err := c.Topics(uncancelled)
 	if err != nil {
 		p.Fail(err.Error())
 		return
@@ -77,9 +77,8 @@ func topicIDs(all []api.Topic) map[string]uint64 {
 	return out
 }
 
-// Final reads the whole graph from each node, linearizably, and each node's
-// digest. It asks once more where a node does not answer. It returns the name of the
-// routes that were read last, as check.Sum gives it, empty where there are none.
+// Final reads the graph, the routes and the members linearizably from each node, with up to three attempts. It returns
+// the check.Sum of the routes that it read last, or "" if every read failed.
 func Final(ctx context.Context, log *history.Log, nodes []Node) (routes string) {
 	for _, n := range nodes {
 		c := newClient(n)

@@ -16,16 +16,15 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// Apps are RMR applications beside the nodes: for each node a sender, which
-// asks that node for its table, a program that only listens for its table, and
-// sinks of either side and of MEIDs. Some behave like the library before 4.4.3.
+// Apps runs RMR applications on each node's host: a sender that requests its table from that node, a listener that only
+// receives tables, and sinks for table sides A and B and for MEIDs. Some behave like librmr before 4.4.3.
 type Apps struct {
 	Log *history.Log
-	// Messages is the log of what was sent and arrived.
+	// Messages records each message that was sent or received.
 	Messages *history.Log
 	Nodes    []Node
 	Seed     uint64
-	// Routes and MEIDs say which messages are sent.
+	// Routes and MEIDs select the kinds of message to send.
 	Routes, MEIDs bool
 
 	senders   []*rmrapp.App
@@ -35,17 +34,18 @@ type Apps struct {
 	number    atomic.Uint64
 }
 
-// sendPace is how often each sender sends a message of each kind, at most.
+// sendPace is the minimum interval between a sender's messages of each kind.
 const sendPace = 150 * time.Millisecond
 
-// Start starts the applications. The nodes are up.
+// Start starts the applications. The nodes must be running.
 func (a *Apps) Start() error {
 	a.sinks, a.sides = map[string][]*rmrapp.App{}, check.Sinks{}
 	for i, n := range a.Nodes {
 		for _, side := range []string{"A", "B", "M"} {
-			sink, err := rmrapp.Start(a.config(n, func(_ *rmrapp.App, r *rmrapp.Received) { a.arrived(n, side, &r.Message) }))
+			sink, err := rmrapp.Start(a.config(n,
+				func(_ *rmrapp.App, r *rmrapp.Received) { a.arrived(n, side, &r.Message) }))
 			if err != nil {
-				return fmt.Errorf("sink beside %s: %w", n.Name, err)
+				return fmt.Errorf("sink on %s: %w", n.Name, err)
 			}
 			a.sinks[side] = append(a.sinks[side], sink)
 			a.sides[sink.ID()] = side
@@ -54,7 +54,7 @@ func (a *Apps) Start() error {
 		c.RouteManager, c.Every, c.NoDeltaAck = n.RTG, time.Second, i%3 == 1
 		sender, err := rmrapp.Start(c)
 		if err != nil {
-			return fmt.Errorf("sender beside %s: %w", n.Name, err)
+			return fmt.Errorf("sender on %s: %w", n.Name, err)
 		}
 		a.senders = append(a.senders, sender)
 	}
@@ -68,13 +68,13 @@ func (a *Apps) startListeners() error {
 		c.NoDeltaAck = i%3 == 2
 		listener, err := rmrapp.Start(c)
 		if err != nil {
-			return fmt.Errorf("listener beside %s: %w", n.Name, err)
+			return fmt.Errorf("listener on %s: %w", n.Name, err)
 		}
 		a.listeners, addresses = append(a.listeners, listener), append(addresses, listener.ControlAddress())
 	}
 	c := newClient(a.Nodes[0])
 	defer c.Close()
-	_, err := c.AddListeners(always, addresses)
+	_, err := c.AddListeners(uncancelled, addresses)
 	return err
 }
 
@@ -93,24 +93,24 @@ func (a *Apps) endpoints(side string) []string {
 	return out
 }
 
-// owners are the endpoints that own MEIDs.
+// owners returns the endpoints that own MEIDs.
 func (a *Apps) owners() []string { return a.endpoints("M") }
 
-// Run sends until ctx ends.
+// Run sends until ctx is done.
 func (a *Apps) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for i, n := range a.Nodes {
 		for j, kind := range []struct {
 			via     string
-			by      bool
+			enabled bool
 			message func(*rand.Rand) proto.Message
 		}{
 			{check.ByTable, a.Routes, routed},
 			{check.ByNode, a.Routes, routed},
 			{check.ByNode, a.MEIDs, toOwner},
 		} {
-			if kind.by {
+			if kind.enabled {
 				r := stream(a.Seed, 6000+3*i+j)
 				all.Go(func() {
 					pace(ctx, slowed(sendPace, a.Nodes), func() { a.send(ctx, n, a.senders[i], kind.via, kind.message(r)) })
@@ -125,30 +125,31 @@ func routed(r *rand.Rand) proto.Message {
 }
 
 func toOwner(r *rand.Rand) proto.Message {
-	return proto.Message{Type: check.ByMEID, SubID: proto.NoSubID, MEID: []byte(movedMEID(r.IntN(moved)))}
+	return proto.Message{Type: check.ByMEID, SubID: proto.NoSubID, MEID: []byte(movedMEID(r.IntN(movedMEIDs)))}
 }
 
-// send sends a message by the sender's own table, or has the node forward it.
+// send routes a message by the sender's own table, or sends it to the node for forwarding.
 func (a *Apps) send(ctx context.Context, n Node, from *rmrapp.App, via string, m proto.Message) {
 	if via == check.ByTable && !from.Ready() {
 		return
 	}
-	s := check.Message{Number: a.number.Add(1), Sent: true, Via: via, Node: n.Name, Type: m.Type, MEID: string(m.MEID), Time: a.Messages.Now()}
-	m.Payload, _ = json.Marshal(s) // of a plain value: it can't fail
+	s := check.Message{Number: a.number.Add(1), Sent: true, Via: via, Node: n.Name, Type: m.Type, MEID: string(m.MEID),
+		Time: a.Messages.Now()}
+	m.Payload, _ = json.Marshal(s) // cannot fail
 	a.Messages.Write(s)
 	if via == check.ByTable {
-		from.Send(ctx, m) // what does not go out does not arrive
+		from.Send(ctx, m) // a failed send counts as a lost message
 		return
 	}
 	_ = from.SendTo(ctx, n.RMR, m)
 }
 
-// arrived writes down a message that came to a sink.
+// arrived records a message that a sink received.
 func (a *Apps) arrived(n Node, side string, m *proto.Message) {
 	now := a.Messages.Now()
 	var got check.Message
 	if err := json.Unmarshal(m.Payload, &got); err != nil {
-		got = check.Message{} // nobody sent it: the checker says so
+		got = check.Message{} // the check reports this as a message that was never sent
 	}
 	got.SentAt = got.Time
 	got.Sent, got.Side, got.Sink, got.Time = false, side, n.Name, now
@@ -164,9 +165,9 @@ func (a *Apps) SinkNodes() map[string]string {
 	return out
 }
 
-// Finish waits until all senders and listeners hold one table that is whole, and that which the
-// cluster was read to have last, as check.Sum names it, or ctx ends, and writes down
-// what each was given. Empty: nobody could read it.
+// Finish waits until every sender and listener has the table whose check.Sum is last, or until ctx is done. It then
+// records each application's table and update history. If last is empty, because the final read failed, the
+// applications only have to agree with each other.
 func (a *Apps) Finish(ctx context.Context, last string) {
 	for i, s := range slices.Concat(a.senders, a.listeners) {
 		i %= len(a.Nodes)
@@ -175,7 +176,7 @@ func (a *Apps) Finish(ctx context.Context, last string) {
 		for _, e := range s.History() {
 			if e.Applied {
 				v := &history.Value{Session: uint64(e.Incarnation)}
-				_, _ = fmt.Sscanf(e.ID, "%d.", &v.Version) // 0 where it says none: the checker tells
+				_, _ = fmt.Sscanf(e.ID, "%d.", &v.Version) // the check reports a version that stays 0
 				a.Log.Invoke("given-"+a.Nodes[i].Name, a.Nodes[i].Name, "given", s.ID(), nil).OK(v)
 			}
 		}
@@ -185,11 +186,12 @@ func (a *Apps) Finish(ctx context.Context, last string) {
 	}
 }
 
-// await reads an application's table until it is that of the others, and the last.
+// await polls an application's table until it matches both last and the senders' tables.
 func (a *Apps) await(ctx context.Context, s *rmrapp.App, last string) *history.Value {
 	for {
-		v := a.holds(s)
-		same := (last == "" || v.Text == last) && !slices.ContainsFunc(a.senders, func(o *rmrapp.App) bool { return a.holds(o).Text != v.Text })
+		v := a.currentTable(s)
+		same := (last == "" || v.Text == last) &&
+			!slices.ContainsFunc(a.senders, func(o *rmrapp.App) bool { return a.currentTable(o).Text != v.Text })
 		if same || ctx.Err() != nil {
 			return v
 		}
@@ -200,8 +202,8 @@ func (a *Apps) await(ctx context.Context, s *rmrapp.App, last string) *history.V
 	}
 }
 
-// holds is the table that an application goes by.
-func (a *Apps) holds(s *rmrapp.App) *history.Value {
+// currentTable returns the table that an application routes by.
+func (a *Apps) currentTable(s *rmrapp.App) *history.Value {
 	text, err := s.Text()
 	if err != nil {
 		return &history.Value{Mixed: err.Error()}
@@ -212,7 +214,7 @@ func (a *Apps) holds(s *rmrapp.App) *history.Value {
 	return v
 }
 
-// Close ends the applications.
+// Close stops the applications.
 func (a *Apps) Close() {
 	for _, s := range slices.Concat(a.senders, a.listeners) {
 		s.Close()

@@ -9,16 +9,16 @@ import (
 	"os/exec"
 )
 
-// Shape lets so much leave a node's interface, as tc(8) writes rates: 1mbit
-// for one. What is faster waits in one queue of 400 ms and is dropped beyond.
-// An empty rate takes the limit back.
+// Shape limits the node's outgoing bandwidth to a rate in tc(8) syntax, such as 1mbit. Excess packets wait in a queue
+// of 400 ms and are dropped when it is full. An empty rate removes the limit.
 func (n *Node) Shape(rate string) error {
 	if !n.lab.Namespaces {
 		return ErrNoNetwork
 	}
 	args := []string{"-n", n.lab.namespace(n.Name), "qdisc", "del", "dev", "eth0", "root"}
 	if rate != "" {
-		args = append(args[:2:2], "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", rate, "burst", "32kbit", "latency", "400ms")
+		args = append(args[:2:2], "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", rate, "burst", "32kbit",
+			"latency", "400ms")
 	}
 	return run("", "tc", args...)
 }
@@ -31,24 +31,22 @@ func (n *Node) Dropped() (int, error) {
 	}
 	var queues []struct{ Drops int }
 	if err := json.Unmarshal(out, &queues); err != nil || len(queues) != 1 {
-		return 0, fmt.Errorf("%s has no queue of its own: %s", n.Name, out)
+		return 0, fmt.Errorf("%s has no single qdisc: %s", n.Name, out)
 	}
 	return queues[0].Drops, nil
 }
 
-// Congestion has new connections from and to a node use one of the kernel's
-// congestion controls, reno for one.
+// Congestion sets the TCP congestion control algorithm, such as reno, for the node's new connections.
 func (n *Node) Congestion(control string) error {
 	if !n.lab.Namespaces {
 		return ErrNoNetwork
 	}
-	return n.lab.within(n.Name, func() error { // the setting that is seen is that of the thread's namespace
+	return n.lab.within(n.Name, func() error { // the sysctl applies to the calling thread's namespace
 		return os.WriteFile("/proc/sys/net/ipv4/tcp_congestion_control", []byte(control), 0)
 	})
 }
 
-// Dial connects from where the node is, as a client on its host would. The
-// address is host:port, the host an IP address.
+// Dial connects from the node's namespace, as a client on its host would. The host in address must be an IP address.
 func (n *Node) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	var conn net.Conn
 	err := n.lab.within(n.Name, func() (err error) {

@@ -23,21 +23,20 @@ const (
 	sentFile    = "published.jsonl"
 	gotFile     = "delivered.jsonl"
 	messageFile = "messages.jsonl"
-	factsFile   = "run.json"
+	runInfoFile = "run.json"
 	logFile     = "committed.json"
 )
 
-// errApart says that the nodes are not at one index.
-var errApart = errors.New("the nodes are not at one index")
+var errIndexesDiffer = errors.New("the nodes' applied indexes differ")
 
-// facts is what has to be known of a run, beside its histories, to judge it.
-type facts struct {
+// runInfo is the content of run.json: everything that the checks need apart from the histories.
+type runInfo struct {
 	options
 	Command  string            `json:"command"`
 	Commit   string            `json:"commit"`
 	Versions map[string]string `json:"versions"`
 	Date     time.Time         `json:"date"`
-	// Machine is the number of processors; Network says how nodes were kept apart.
+	// Machine is the number of processors. Network describes how the nodes were isolated from each other.
 	Machine  int             `json:"processors"`
 	Network  string          `json:"network"`
 	Note     string          `json:"note,omitempty"`
@@ -46,20 +45,22 @@ type facts struct {
 	Subscribers []check.Subscriber `json:"subscribers"`
 	Faults      []check.Fault      `json:"faults"`
 	Bursts      []*check.Burst     `json:"bursts,omitempty"`
-	// MEIDSinks maps endpoints that own MEIDs to the nodes they are beside.
+	// MEIDSinks maps each endpoint that owns MEIDs to the node on whose host it runs.
 	MEIDSinks map[string]string `json:"meid_sinks,omitempty"`
 	Calm      check.Span        `json:"calm"`
-	// Steady is when a fault stayed and Majority had to serve.
+	// Steady is the period of the lasting fault, during which the nodes in Majority had to serve requests.
 	Steady        check.Span `json:"steady"`
 	Majority      []string   `json:"majority,omitempty"`
 	QuietFrom     int64      `json:"quiet_from"`
 	LeaderChanges int        `json:"leader_changes"`
 }
 
-func newFacts(o options, l *lab.Lab) facts {
-	f := facts{options: o, Command: o.command(), Date: time.Now().UTC(), Machine: runtime.NumCPU(), Schedule: o.schedule(),
-		Network: "one network namespace a node", Commit: commit(),
-		Versions: map[string]string{"floe": output(o.Binary, "version"), "go": runtime.Version(), "icestormadmin": output("icestormadmin", "--version")}}
+func newRunInfo(o options, l *lab.Lab) runInfo {
+	f := runInfo{options: o, Command: o.command(), Date: time.Now().UTC(), Machine: runtime.NumCPU(),
+		Schedule: o.schedule(),
+		Network:  "one network namespace per node", Commit: commit(),
+		Versions: map[string]string{"floe": output(o.Binary, "version"), "go": runtime.Version(),
+			"icestormadmin": output("icestormadmin", "--version")}}
 	if o.OtherBinary != "" {
 		f.Versions["other floe"] = output(o.OtherBinary, "version")
 	}
@@ -69,7 +70,7 @@ func newFacts(o options, l *lab.Lab) facts {
 	return f
 }
 
-// commit is the tree's commit, marked where the tree differs from it.
+// commit returns the current git commit, with a suffix if the work tree is modified.
 func commit() string {
 	id := output("git", "rev-parse", "--short=12", "HEAD")
 	if output("git", "status", "--porcelain", "--untracked-files=no") != "unknown" {
@@ -78,27 +79,28 @@ func commit() string {
 	return id
 }
 
-func (f facts) save(dir string) error {
+func (f runInfo) save(dir string) error {
 	b, err := json.MarshalIndent(f, "", "  ")
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, factsFile), b, 0o644)
+	return os.WriteFile(filepath.Join(dir, runInfoFile), b, 0o644)
 }
 
-// replaces says whether members may have gone, or been replaced by empty ones.
-func (f facts) replaces() bool {
-	return slices.ContainsFunc([]schedule.Kind{schedule.Churn, schedule.Damage, schedule.Rollback, schedule.Zombie}, f.strikes)
+// replaces reports whether the run's faults can remove members or replace them with empty nodes.
+func (f runInfo) replaces() bool {
+	return slices.ContainsFunc([]schedule.Kind{schedule.Churn, schedule.Damage, schedule.Rollback, schedule.Zombie},
+		f.injects)
 }
 
-// gatherPace is how often a node's log is read during the run. A node keeps its log back to
-// its last snapshot but one, and each large change may cause a snapshot.
-const gatherPace = 5 * time.Second
+// gatherInterval is how often a node's Raft log is copied during the run. A node keeps its log only back to its second
+// newest snapshot, and each large change may trigger a snapshot.
+const gatherInterval = 5 * time.Second
 
-// gather reads the log of one node after the other until ctx ends. Where one can't be
-// read, since it is down or its disk is gone, the next is.
+// gather copies the Raft log of each node in turn until ctx is done. It skips a node whose log is unreadable, for
+// example because its disk is unmounted.
 func (r *run) gather(ctx context.Context) {
-	tick := time.NewTicker(gatherPace)
+	tick := time.NewTicker(gatherInterval)
 	defer tick.Stop()
 	for turn := 0; ; turn++ {
 		select {
@@ -115,7 +117,7 @@ func (r *run) gather(ctx context.Context) {
 	}
 }
 
-// gatherFrom reads the log of one node, and reports whether it could.
+// gatherFrom copies the Raft log of one node and reports whether that succeeded.
 func (r *run) gatherFrom(i int) bool {
 	r.gathering.Lock()
 	defer r.gathering.Unlock()
@@ -132,13 +134,13 @@ func (r *run) gatherFrom(i int) bool {
 	return true
 }
 
-// place is where a node's log is, and how much of it is committed.
+// place returns the location of a node's Raft log and the node's applied index.
 func (r *run) place(i int) replay.Place {
 	n := r.lab.Nodes[i]
 	return replay.Place{Node: n.Name, Dir: n.Data(), Applied: r.watch.applied(n.Name)}
 }
 
-// saveLog keeps what the nodes, which have ended, committed.
+// saveLog writes the committed log to the report directory. The nodes must have stopped.
 func (r *run) saveLog() error {
 	var places []replay.Place
 	for i := range r.nodes {
@@ -164,9 +166,9 @@ func loadLog(dir string) (*replay.Log, error) {
 	return l, json.Unmarshal(b, l)
 }
 
-func loadFacts(dir string) (facts, error) {
-	var f facts
-	b, err := os.ReadFile(filepath.Join(dir, factsFile))
+func loadRunInfo(dir string) (runInfo, error) {
+	var f runInfo
+	b, err := os.ReadFile(filepath.Join(dir, runInfoFile))
 	if err != nil {
 		return f, err
 	}

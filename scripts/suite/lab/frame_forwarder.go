@@ -10,20 +10,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The wire stands between a node's cable and the bridge of the hub:
+// The wire is a process that forwards frames between a node's veth pair and the hub's bridge:
 //
-//	node --cable-- [bridge b-NODE] --TAP i-NODE-- wire --TAP o-NODE-- [bridge br0]
+//	node --veth-- [bridge b-NODE] --TAP i-NODE-- wire --TAP o-NODE-- [bridge br0]
 //
-// Frames from the node pass. Frames to it are treated as the line says that
-// leads there from their sender.
+// Frames from the node pass unchanged. Frames to it are degraded according to the line from their sender.
 
 // wireReady is what the wire prints once it forwards.
 const wireReady = "ready\n"
 
 func sideBridge(node string) string { return "b-" + node }
 
-// ServeWire turns this process into the wire of a lab where it was started as
-// one, and does not return then. Programs that use [Lab.Spoil] call it first.
+// ServeWire runs the wire, and never returns, if this process was started as one. Otherwise it returns at once.
+// Programs that use [Lab.Spoil] must call it first.
 func ServeWire() {
 	if len(os.Args) != 3 || os.Args[1] != wireArgument {
 		return
@@ -42,7 +41,7 @@ func serveWire(number int) error {
 		return err
 	}
 	failed := make(chan error)
-	for _, n := range l.badly() {
+	for _, n := range l.degradedNodes() {
 		inner, outer, err := l.insert(n)
 		if err != nil {
 			return err
@@ -56,7 +55,7 @@ func serveWire(number int) error {
 	return <-failed
 }
 
-// insert makes the TAP devices of a node and leads its cable through them.
+// insert creates the TAP devices of a node and routes its traffic through them.
 func (l *Lab) insert(n *Node) (inner, outer *os.File, err error) {
 	if inner, err = openTAP("i-" + n.Name); err != nil {
 		return nil, nil, err
@@ -74,8 +73,8 @@ func (l *Lab) insert(n *Node) (inner, outer *os.File, err error) {
 	})
 }
 
-// openTAP makes a TAP device, which goes when the process ends. The kernel
-// fills checksums in before it hands frames out, as for a real wire.
+// openTAP creates a TAP device that disappears when this process exits. The kernel fills in checksums before it
+// delivers frames to the device.
 func openTAP(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -95,23 +94,23 @@ func openTAP(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// lanes returns the bad lines to a node by the address they come from.
+// lanes returns a lane for each degraded line to a node, by source address.
 func (l *Lab) lanes(n *Node, to *os.File) map[[4]byte]*lane {
 	lanes := map[[4]byte]*lane{}
-	for name, quality := range l.into(n.Name) {
+	for name, quality := range l.linesTo(n.Name) {
 		from, err := l.Node(name)
 		if err != nil {
 			continue
 		}
 		one := newLane(quality, to)
 		for _, host := range from.hosts() {
-			lanes[inPackets(host)] = one
+			lanes[ipv4Bytes(host)] = one
 		}
 	}
 	return lanes
 }
 
-// forward copies frames, by lane where there is one for the sender.
+// forward copies frames. A frame whose sender has a lane goes through that lane.
 func forward(from, to *os.File, lanes map[[4]byte]*lane) error {
 	buffer := make([]byte, 64<<10)
 	for {
@@ -124,37 +123,37 @@ func forward(from, to *os.File, lanes map[[4]byte]*lane) error {
 			lanes[sender].take(frame)
 			continue
 		}
-		_, _ = to.Write(frame) // what a device does not take is lost, as on a wire
+		_, _ = to.Write(frame) // a failed write is a lost frame, as on a real network
 	}
 }
 
-// lane is one bad line.
+// lane emulates one degraded line.
 type lane struct {
 	Quality
 	to    *os.File
-	queue chan held
-	idle  time.Time // when a line of limited bandwidth has sent all that it took
+	queue chan queuedFrame
+	idle  time.Time // when a line of limited bandwidth will have sent all queued frames
 }
 
-// held is a frame that waits.
-type held struct {
+// queuedFrame is a frame that waits to be sent.
+type queuedFrame struct {
 	due   time.Time
 	frame []byte
 }
 
-// laneRoom is how many frames a line holds; what comes beyond is lost.
-const laneRoom = 8192
+// laneCapacity is how many frames a lane queues. Further frames are dropped.
+const laneCapacity = 8192
 
-// overtaken is how much later a frame is that others overtake.
-const overtaken = 15 * time.Millisecond
+// reorderDelay is the extra delay of a reordered frame.
+const reorderDelay = 15 * time.Millisecond
 
 func newLane(q Quality, to *os.File) *lane {
-	l := &lane{Quality: q, to: to, queue: make(chan held, laneRoom)}
+	l := &lane{Quality: q, to: to, queue: make(chan queuedFrame, laneCapacity)}
 	go l.run()
 	return l
 }
 
-// run sends frames when they are due, one after the other.
+// run sends the queued frames in order, each when it is due.
 func (l *lane) run() {
 	for h := range l.queue {
 		time.Sleep(time.Until(h.due))
@@ -162,8 +161,7 @@ func (l *lane) run() {
 	}
 }
 
-// take lets a frame suffer what it has to. The bytes are the caller's again
-// afterwards.
+// take applies the line's faults to a frame and queues a copy of it.
 func (l *lane) take(frame []byte) {
 	if chance(l.Loss) {
 		return
@@ -172,7 +170,7 @@ func (l *lane) take(frame []byte) {
 	if !fits {
 		return
 	}
-	h := held{due: sent.Add(l.delay()), frame: append([]byte(nil), frame...)}
+	h := queuedFrame{due: sent.Add(l.delay()), frame: append([]byte(nil), frame...)}
 	if chance(l.Corrupt) {
 		damage(h.frame, PeerPort)
 	}
@@ -180,7 +178,7 @@ func (l *lane) take(frame []byte) {
 		l.put(h)
 	}
 	if chance(l.Reorder) {
-		time.AfterFunc(time.Until(h.due)+overtaken, func() { _, _ = l.to.Write(h.frame) })
+		time.AfterFunc(time.Until(h.due)+reorderDelay, func() { _, _ = l.to.Write(h.frame) })
 		return
 	}
 	l.put(h)
@@ -189,7 +187,7 @@ func (l *lane) take(frame []byte) {
 // longestQueue is how long a frame may wait for a line of limited bandwidth.
 const longestQueue = 400 * time.Millisecond
 
-// transmit returns when the last bit of a frame enters the line, or that the queue is full.
+// transmit returns when the last bit of a frame enters the line. It returns false if the queue is full.
 func (l *lane) transmit(now time.Time, size int) (sent time.Time, fits bool) {
 	if l.Mbit == 0 {
 		return now, true
@@ -202,8 +200,8 @@ func (l *lane) transmit(now time.Time, size int) (sent time.Time, fits bool) {
 	return l.idle, true
 }
 
-// put has a frame wait behind those before it.
-func (l *lane) put(h held) {
+// put queues a frame, or drops it if the queue is full.
+func (l *lane) put(h queuedFrame) {
 	select {
 	case l.queue <- h:
 	default:

@@ -15,36 +15,33 @@ import (
 	"time"
 )
 
-// Line is what happens to packets from one node to another.
+// Line is a degraded network path from one node to another.
 type Line struct {
 	From string `json:"from"`
 	To   string `json:"to"`
 	Quality
 }
 
-// Quality says how bad a line is. Percentages are of packets.
+// Quality describes how a line is degraded.
 type Quality struct {
-	// Delay is how late packets are, give or take up to Jitter. They keep
-	// their order.
+	// Delay is the added latency, which varies by up to Jitter. Delayed packets stay in order.
 	Delay  time.Duration `json:"delay_ns,omitempty"`
 	Jitter time.Duration `json:"jitter_ns,omitempty"`
-	// Loss are dropped, Duplicate come twice, Reorder are overtaken by later ones.
+	// Loss, Duplicate and Reorder are the percentages of packets that are dropped, sent twice and reordered.
 	Loss      int `json:"loss,omitempty"`
 	Duplicate int `json:"duplicate,omitempty"`
 	Reorder   int `json:"reorder,omitempty"`
-	// Corrupt, of those that nodes exchange on their peer ports, have one byte
-	// of what TCP or UDP carry changed, and a checksum that fits it. What goes
-	// to other ports belongs to protocols that could not tell.
+	// Corrupt is the percentage of peer-port packets that get one wrong payload byte and a matching checksum. Other
+	// ports are spared, because their protocols cannot detect corruption.
 	Corrupt int `json:"corrupt,omitempty"`
-	// Mbit limits the line to so many Mbit/s, with a queue of 400 ms; 0 is no limit.
+	// Mbit limits the bandwidth, in Mbit/s, with a queue of 400 ms. Zero means no limit.
 	Mbit int `json:"mbit,omitempty"`
 }
 
-// Spoil makes the lines from each of the first to each of the second as bad as
-// that. The name is for Heal. Clients are not affected.
+// Spoil degrades the lines from the nodes in from to the nodes in to. Clients are not affected. Pass name to Heal to
+// undo it.
 //
-// Kernels often lack netem, so packets to a node with a bad line go through a
-// process, the wire, which is there for as long as there are bad lines.
+// Kernels often lack netem, so a helper process, the wire, forwards the affected packets while any line is degraded.
 func (l *Lab) Spoil(name string, from, to []string, q Quality) error {
 	if !l.Namespaces {
 		return ErrNoNetwork
@@ -64,8 +61,7 @@ func (l *Lab) Spoil(name string, from, to []string, q Quality) error {
 	return l.applyLines()
 }
 
-// applyLines starts the wire anew with what there is for it now. While it is
-// away the nodes it served hear nothing, for some milliseconds.
+// applyLines restarts the wire with the current lines. The affected nodes lose packets for a few milliseconds.
 func (l *Lab) applyLines() error {
 	if !l.Namespaces {
 		return l.save()
@@ -77,19 +73,19 @@ func (l *Lab) applyLines() error {
 	return errors.Join(append(errs, l.save())...)
 }
 
-// badly returns the nodes that have a bad line to them.
-func (l *Lab) badly() []*Node {
+// degradedNodes returns the nodes at the receiving end of a degraded line.
+func (l *Lab) degradedNodes() []*Node {
 	var out []*Node
 	for _, n := range l.Nodes {
-		if len(l.into(n.Name)) > 0 {
+		if len(l.linesTo(n.Name)) > 0 {
 			out = append(out, n)
 		}
 	}
 	return out
 }
 
-// into returns how bad the lines to a node are, by the name of the sender.
-func (l *Lab) into(name string) map[string]Quality {
+// linesTo returns the quality of each degraded line to a node, by the sender's name.
+func (l *Lab) linesTo(name string) map[string]Quality {
 	lines := map[string]Quality{}
 	for _, all := range l.Lines {
 		for _, line := range all {
@@ -101,7 +97,7 @@ func (l *Lab) into(name string) map[string]Quality {
 	return lines
 }
 
-// and is a line that is bad in two ways.
+// and combines two qualities, taking the worse value of each field.
 func (q Quality) and(o Quality) Quality {
 	return Quality{Delay: max(q.Delay, o.Delay), Jitter: max(q.Jitter, o.Jitter), Loss: max(q.Loss, o.Loss),
 		Duplicate: max(q.Duplicate, o.Duplicate), Reorder: max(q.Reorder, o.Reorder), Corrupt: max(q.Corrupt, o.Corrupt),
@@ -111,8 +107,7 @@ func (q Quality) and(o Quality) Quality {
 // wireArgument is the first argument of the wire's process.
 const wireArgument = "lab-wire"
 
-// startWire runs this program as the wire, see ServeWire, and waits until it
-// forwards.
+// startWire runs this program as the wire (see ServeWire) and waits until it forwards packets.
 func (l *Lab) startWire() error {
 	program, err := os.Executable()
 	if err != nil {
@@ -124,7 +119,7 @@ func (l *Lab) startWire() error {
 	if l.Owner.PID != 0 {
 		cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	}
-	said, err := cmd.StdoutPipe()
+	pipe, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
 	}
@@ -138,27 +133,28 @@ func (l *Lab) startWire() error {
 		return fmt.Errorf("start the wire: %w", err)
 	}
 	l.Wire = find(cmd.Process.Pid)
-	line, _ := bufio.NewReader(said).ReadString('\n') // it ends, or says so
+	line, _ := bufio.NewReader(pipe).ReadString('\n') // returns early if the wire exits
 	if line != wireReady {
 		text, _ := os.ReadFile(l.wireLog())
-		return errors.Join(fmt.Errorf("the wire does not work: %s", text), cmd.Process.Kill(), cmd.Wait())
+		return errors.Join(fmt.Errorf("start the wire: %s", text), cmd.Process.Kill(), cmd.Wait())
 	}
-	go func() { _ = cmd.Wait() }() // reaps it; it ends when it is killed
+	go func() { _ = cmd.Wait() }() // reap the process once stopWire has killed it
 	return nil
 }
 
 func (l *Lab) wireLog() string { return filepath.Join(l.dir, "wire.log") }
 
-// stopWire ends the wire and puts cables back where they were.
+// stopWire kills the wire and reconnects the nodes directly to the bridge.
 func (l *Lab) stopWire() error {
-	errs := []error{l.Wire.signal(syscall.SIGKILL), l.Wire.await(endLimit)}
+	errs := []error{l.Wire.signal(syscall.SIGKILL), l.Wire.await(exitTimeout)}
 	l.Wire = process{}
 	h := l.namespace(hub)
 	bridges, err := exec.Command("ip", "-n", h, "-brief", "link", "show", "type", "bridge").Output()
 	errs = append(errs, err)
 	var steps []string
 	for _, n := range l.Nodes {
-		if side := sideBridge(n.Name); slices.Contains(strings.Fields(string(bridges)), side) { // led through the wire
+		// Only a node whose traffic went through the wire has a side bridge.
+		if side := sideBridge(n.Name); slices.Contains(strings.Fields(string(bridges)), side) {
 			steps = append(steps, "link set "+n.Name+" master br0", "link del "+side)
 		}
 	}

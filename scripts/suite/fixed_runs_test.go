@@ -9,8 +9,8 @@ import (
 	"floe/scripts/suite/schedule"
 )
 
-// Together, the failure runs with fixed seeds in scripts/test and scripts/soak inject every kind of fault, take a
-// majority away, and use every workload and a non-voter.
+// Together, the failure runs with fixed seeds in scripts/test and scripts/soak must inject every kind of fault, cause a
+// loss of quorum, and use every workload and a non-voter.
 func TestFixedRunsCoverEveryFault(t *testing.T) {
 	seen := map[schedule.Kind]bool{}
 	nodes := map[int]bool{}
@@ -22,7 +22,7 @@ func TestFixedRunsCoverEveryFault(t *testing.T) {
 	}
 	for _, o := range append(inTest, fixedRuns(t, "../soak")...) {
 		used, nonVoters = append(used, o.Workload...), nonVoters+o.NonVoters
-		seen[schedule.Bootstrap] = seen[schedule.Bootstrap] || o.strikes(schedule.Bootstrap)
+		seen[schedule.Bootstrap] = seen[schedule.Bootstrap] || o.injects(schedule.Bootstrap)
 		steps := o.schedule()
 		for _, s := range steps {
 			strong := slices.Contains([]schedule.Kind{schedule.Kill, schedule.Pause, schedule.Power}, s.Kind)
@@ -38,11 +38,11 @@ func TestFixedRunsCoverEveryFault(t *testing.T) {
 	}
 	for _, k := range schedule.Kinds {
 		if !seen[k] {
-			t.Errorf("no run strikes by %s", k)
+			t.Errorf("no run injects %s", k)
 		}
 	}
 	if !lost {
-		t.Error("in no run a majority is lost")
+		t.Error("no run loses its quorum")
 	}
 	if !nodes[3] || !nodes[5] {
 		t.Errorf("there are runs with %v nodes, want 3 and 5", nodes)

@@ -15,7 +15,7 @@ import (
 
 func stepName(s schedule.Step) string { return fmt.Sprintf("step-%d", s.Number) }
 
-// do begins a fault.
+// do injects a fault.
 func (n *Nemesis) do(s schedule.Step, victims []string) error {
 	name := stepName(s)
 	switch s.Kind {
@@ -45,10 +45,10 @@ func (n *Nemesis) do(s schedule.Step, victims []string) error {
 	case schedule.Drift:
 		return each(victims, func(v string) error { return n.Lab.SetDrift(v, s.Percent) })
 	case schedule.Churn:
-		n.goAway(victims[0], s.Exit)
+		n.removeMember(victims[0], s.Exit)
 		return nil
 	case schedule.DiskError, schedule.DiskSlow:
-		return each(victims, func(v string) error { return n.afflict(v, s) })
+		return each(victims, func(v string) error { return n.injectDiskFault(v, s) })
 	case schedule.Damage:
 		return n.damage(victims[0], s)
 	case schedule.Move:
@@ -63,7 +63,7 @@ func (n *Nemesis) do(s schedule.Step, victims []string) error {
 	case schedule.Silent:
 		return n.startSilent(name, victims[0])
 	}
-	return fmt.Errorf("no fault %q", s.Kind)
+	return fmt.Errorf("unknown fault %q", s.Kind)
 }
 
 // undo ends a fault.
@@ -74,7 +74,7 @@ func (n *Nemesis) undo(s schedule.Step, victims []string) error {
 	case schedule.Pause:
 		return each(victims, n.resume)
 	case schedule.DiskFull:
-		return each(victims, n.makeRoom)
+		return each(victims, n.freeDisk)
 	case schedule.DiskHang:
 		return each(victims, n.thaw)
 	case schedule.Clock:
@@ -82,19 +82,19 @@ func (n *Nemesis) undo(s schedule.Step, victims []string) error {
 	case schedule.Drift:
 		return each(victims, func(v string) error { return n.Lab.SetDrift(v, 0) })
 	case schedule.Churn:
-		n.back(victims[0], n.patience())
+		n.readmit(victims[0], n.patience())
 		return nil
 	case schedule.DiskError, schedule.DiskSlow:
-		return each(victims, n.relieve)
+		return each(victims, n.clearDiskFault)
 	case schedule.Damage:
-		return n.repair(victims[0], leaving, n.patience())
+		return n.repair(victims[0], leaveTimeout, n.patience())
 	case schedule.Silent:
 		return n.stopSilent(stepName(s), victims[0])
 	}
 	return n.Lab.Heal(stepName(s))
 }
 
-// quality is how bad the lines of a step are.
+// quality returns the line quality for a delay, loss or corrupt step.
 func quality(s schedule.Step) lab.Quality {
 	switch s.Kind {
 	case schedule.Delay:
@@ -117,7 +117,7 @@ func each(names []string, f func(string) error) error {
 	return errors.Join(errs...)
 }
 
-// takeDown ends a node by a kill or a power cut.
+// takeDown stops a node with a kill or a power cut.
 func (n *Nemesis) takeDown(name string, how func(string) error) error {
 	n.down[name]++
 	return how(name)
@@ -132,8 +132,8 @@ func (n *Nemesis) start(name string) error {
 	return n.launch(name)
 }
 
-// launch starts a node, and stops it again where another step has it paused: what
-// starts runs, and those who judge go by the steps.
+// launch starts a node, and pauses it at once if a pause step is active on it. The checks assume that the node is
+// paused for the whole of that step.
 func (n *Nemesis) launch(name string) error {
 	if err := n.Lab.Start(name); err != nil || n.paused[name] <= 0 {
 		return err
@@ -159,8 +159,7 @@ func (n *Nemesis) freeze(name string) error {
 	return n.Lab.Freeze(name)
 }
 
-// thaw lets a node's writes go on, and starts it where it ended itself since
-// they did not.
+// thaw unfreezes a node's disk, and restarts the node if it exited because of the stall.
 func (n *Nemesis) thaw(name string) error {
 	n.frozen[name]--
 	if n.frozen[name] > 0 {
@@ -177,36 +176,35 @@ func (n *Nemesis) fill(name string, leave int64) error {
 	return n.Lab.Fill(name, leave)
 }
 
-// makeRoom gives a node its disk back and starts it again, as its operator would:
-// after an error of its disk it takes no part until then.
-func (n *Nemesis) makeRoom(name string) error {
+// freeDisk frees a filled disk and restarts the node, as an operator would: after a disk error, a node stays inactive
+// until it is restarted.
+func (n *Nemesis) freeDisk(name string) error {
 	if !n.full[name] {
 		return nil
 	}
 	delete(n.full, name)
-	if err := n.Lab.Empty(name); err != nil || n.down[name] > 0 {
+	if err := n.Lab.Unfill(name); err != nil || n.down[name] > 0 {
 		return err
 	}
 	return errors.Join(n.Lab.Kill(name), n.launch(name))
 }
 
-// afflict has a node's disk fail or be slow.
-func (n *Nemesis) afflict(name string, s schedule.Step) error {
-	trouble := lab.Slow(s.Delay)
+// injectDiskFault makes a node's disk fail or be slow.
+func (n *Nemesis) injectDiskFault(name string, s schedule.Step) error {
+	diskFault := lab.Slow(s.Delay)
 	n.slow[name] = n.slow[name] || s.Kind == schedule.DiskSlow
 	if s.Kind == schedule.DiskError {
-		trouble, n.failed[name] = lab.FailsOnce, true
+		diskFault, n.failed[name] = lab.FailsOnce, true
 		if s.Lasting {
-			trouble = lab.Fails
+			diskFault = lab.Fails
 		}
 	}
-	return n.Lab.Afflict(name, trouble)
+	return n.Lab.InjectDiskFault(name, diskFault)
 }
 
-// relieve gives a node its disk back. Where that failed the node is started again,
-// as its operator would.
-func (n *Nemesis) relieve(name string) error {
-	err := n.Lab.Relieve(name)
+// clearDiskFault ends a disk fault. If the disk had failed, it restarts the node, as an operator would.
+func (n *Nemesis) clearDiskFault(name string) error {
+	err := n.Lab.ClearDiskFault(name)
 	delete(n.slow, name)
 	if !n.failed[name] {
 		return err
@@ -219,93 +217,90 @@ func (n *Nemesis) relieve(name string) error {
 }
 
 const (
-	// leaving is how long a node may take to go.
-	leaving = 6 * time.Second
-	// comingBack is how long it is waited for when its step ends, where no other is
-	// under way; later steps wait meanwhile. comingHome is how long when everything is
-	// whole.
-	comingBack = 20 * time.Second
-	comingHome = 40 * time.Second
+	// leaveTimeout is how long a node may take to leave the cluster.
+	leaveTimeout = 6 * time.Second
+	// returnTimeout limits the wait for a node to rejoin at the end of its step, if no other step is active. Later
+	// steps wait meanwhile. finalReturnTimeout is the limit after all faults have been healed.
+	returnTimeout      = 20 * time.Second
+	finalReturnTimeout = 40 * time.Second
 )
 
-// goAway has a member go, once one that went before is back. Where too much is
-// broken the cluster may refuse, which is for the history to tell and no error.
-func (n *Nemesis) goAway(name string, exit schedule.Exit) {
-	n.recall()
-	if n.busy(name) || len(n.damaged) > 0 || isAway(n.gone) {
-		n.tell(name, string(exit), errBusy)
+// removeMember takes a node out of the cluster, unless an earlier one is still out. Other faults may make the cluster
+// reject the removal, which is recorded in the history and is not an error.
+func (n *Nemesis) removeMember(name string, exit schedule.Exit) {
+	n.readmitAll()
+	if n.busy(name) || len(n.damaged) > 0 || anyGone(n.gone) {
+		n.noteResult(name, string(exit), errBusy)
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), leaving)
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
 	n.gone[name] = true
-	err := n.Lab.Go(ctx, name, exit)
+	err := n.Lab.RemoveMember(ctx, name, exit)
 	n.away[name], n.unsure[name] = true, n.unsure[name] || err != nil
 	if err != nil {
-		n.doubt = time.Now()
+		n.unsureAt = time.Now()
 	}
-	n.tell(name, string(exit), err)
+	n.noteResult(name, string(exit), err)
 }
 
-// recall tries again to bring back the nodes that are gone.
-func (n *Nemesis) recall() {
+// readmitAll retries to readmit the nodes that are still out of the cluster.
+func (n *Nemesis) readmitAll() {
 	for _, name := range n.Lab.Names() {
 		if n.gone[name] {
-			n.back(name, leaving)
+			n.readmit(name, leaveTimeout)
 		}
 	}
 }
 
-// errBusy says that another fault keeps a node from going or coming, or that it
-// would be the second to lose its data.
-var errBusy = errors.New("another fault has it, or would have one too many")
+// errBusy means that an action was skipped, because another fault affects the node or a second node would lose its
+// data.
+var errBusy = errors.New("skipped because of another fault")
 
 func (n *Nemesis) busy(name string) bool { return n.down[name] > 0 || n.paused[name] > 0 }
 
-// diskBusy says whether another fault has a node's disk.
+// diskBusy reports whether another fault affects the node's disk.
 func (n *Nemesis) diskBusy(name string) bool {
 	return n.frozen[name] > 0 || n.full[name] || n.failed[name] || n.slow[name]
 }
 
-// patience is how long a node that went is waited for when its step ends. While
-// other steps are under way it is not for long: there may be no majority to take it
-// back before one of them ends, which waits meanwhile. It is asked again later.
+// patience returns how long to wait for a node to rejoin when its step ends. The wait is short while other steps are
+// active: they may prevent a quorum, and cannot end during the wait. The node is readmitted later in that case.
 func (n *Nemesis) patience() time.Duration {
-	if len(n.victims) > 1 { // its own step is one
-		return leaving
+	if len(n.victims) > 1 { // the node's own step is counted too
+		return leaveTimeout
 	}
-	return comingBack
+	return returnTimeout
 }
 
-// back has a node that went come back. Where nobody can say whether it went it
-// is asked again at the end, since a removal may take effect late.
-func (n *Nemesis) back(name string, patience time.Duration) {
+// readmit brings a removed node back into the cluster. If the removal's outcome was unknown, the node is checked again
+// at the end, because the removal may take effect late.
+func (n *Nemesis) readmit(name string, patience time.Duration) {
 	if !n.away[name] {
 		return
 	}
 	if n.busy(name) {
-		n.tell(name, "come back", errBusy)
+		n.noteResult(name, "rejoin", errBusy)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	err := n.Lab.Return(ctx, name)
+	err := n.Lab.Readmit(ctx, name)
 	n.gone[name] = err != nil
 	n.away[name] = err != nil || n.unsure[name]
 	n.settle()
-	n.tell(name, "come back", err)
+	n.noteResult(name, "rejoin", err)
 }
 
-// damage ends a node, damages a file of it and has it start: it may refuse, or do
-// as if nothing were. Only one node at a time loses its data, since what a majority
-// loses is lost. One whose disk is in trouble is left alone: what it says when it does
-// not start is about that, or comes late.
+// damage kills a node, corrupts one of its files and restarts it. The node may exit or start normally. Only one node at
+// a time may lose its data, because a majority must keep it. A node with a disk fault is skipped, because its start
+// error would be about that fault, or would come late.
 func (n *Nemesis) damage(name string, s schedule.Step) error {
-	if err := n.repair(n.late, leaving, n.patience()); err != nil {
+	if err := n.repair(n.unrepaired, leaveTimeout, n.patience()); err != nil {
 		return err
 	}
-	if n.busy(name) || n.diskBusy(name) || len(n.damaged) > 0 || isAway(n.gone) || time.Since(n.doubt) < decided {
-		n.tell(name, "damage", errBusy)
+	if n.busy(name) || n.diskBusy(name) || len(n.damaged) > 0 || anyGone(n.gone) || time.Since(n.unsureAt) < removalDecided {
+		n.noteResult(name, "damage", errBusy)
 		return nil
 	}
 	if err := n.Lab.Kill(name); err != nil {
@@ -316,78 +311,77 @@ func (n *Nemesis) damage(name string, s schedule.Step) error {
 		return err
 	}
 	n.damaged[name] = true
-	ctx, cancel := context.WithTimeout(context.Background(), starting)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	err = n.Lab.Comes(ctx, name)
+	err = n.Lab.StartAndWait(ctx, name)
 	n.outcome[s.Number] = outcome(what, err)
-	n.tell(name, "damage of "+what, err)
+	n.noteResult(name, "damage of "+what, err)
 	return nil
 }
 
-// isAway says whether any node is not known to be a member.
-func isAway(gone map[string]bool) bool {
+// anyGone reports whether any node is not known to be a member.
+func anyGone(gone map[string]bool) bool {
 	return slices.Contains(slices.Collect(maps.Values(gone)), true)
 }
 
-// decided is when a removal has taken effect, or never will, whose end nobody knows:
-// it was handed to Raft within a few seconds, and other entries came after it.
-const decided = time.Minute
+// removalDecided is the time after which a removal with an unknown outcome has either taken effect or never will. It
+// reaches Raft within a few seconds, and later entries then commit or overwrite it.
+const removalDecided = time.Minute
 
-// starting is how long a node may take until it serves, or refuses to. It reads all
-// of its data first, on a machine that may be busy with other things.
-const starting = 15 * time.Second
+// startTimeout is how long a node may take to serve or to exit. It first reads all of its data, possibly on a busy
+// machine.
+const startTimeout = 15 * time.Second
 
-// outcome is what came of damage when the node was started.
+// outcome converts the result of starting a damaged node into its record for the checks.
 func outcome(what string, err error) check.Damage {
-	var refusal *lab.Refusal
+	var startErr *lab.StartError
 	switch {
 	case err == nil:
 		return check.Damage{What: what, Serves: true}
-	case errors.As(err, &refusal):
-		return check.Damage{What: what, Words: refusal.Words}
+	case errors.As(err, &startErr):
+		return check.Damage{What: what, Words: startErr.Output}
 	}
 	return check.Damage{What: what}
 }
 
-// repair replaces a node that refuses to start by an empty one, as its operator
-// would, where the cluster lets it go. One that starts stays, and is looked at
-// once more at the end. It is let go within one time, or else left as it is, and
-// may take another to come back.
-func (n *Nemesis) repair(name string, going, patience time.Duration) error {
-	if !n.damaged[name] && !n.scarred[name] {
+// repair replaces a damaged node that cannot start with an empty one, as an operator would. A node that does start is
+// kept, and checked once more at the end. If the removal does not succeed within removeTimeout, the node is left as it
+// is. The patience limits the wait for it to rejoin.
+func (n *Nemesis) repair(name string, removeTimeout, patience time.Duration) error {
+	if !n.damaged[name] && !n.survivedDamage[name] {
 		return nil
 	}
-	n.late = name
+	n.unrepaired = name
 	if n.busy(name) {
-		n.tell(name, "repair", errBusy)
+		n.noteResult(name, "repair", errBusy)
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), starting)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	if err := n.Lab.Comes(ctx, name); err == nil {
+	if err := n.Lab.StartAndWait(ctx, name); err == nil {
 		delete(n.damaged, name)
-		n.late, n.scarred[name] = "", true
+		n.unrepaired, n.survivedDamage[name] = "", true
 		return nil
 	}
-	ctx, cancel = context.WithTimeout(context.Background(), going)
+	ctx, cancel = context.WithTimeout(context.Background(), removeTimeout)
 	defer cancel()
-	err := n.Lab.Go(ctx, name, schedule.Replace)
+	err := n.Lab.RemoveMember(ctx, name, schedule.Replace)
 	for err != nil && pause(ctx, time.Second) { // there may be no leader right after a fault
-		err = n.Lab.Go(ctx, name, schedule.Replace)
+		err = n.Lab.RemoveMember(ctx, name, schedule.Replace)
 	}
 	if err != nil {
-		n.tell(name, "replace", err)
+		n.noteResult(name, "replace", err)
 		return nil
 	}
-	n.late = ""
+	n.unrepaired = ""
 	delete(n.damaged, name)
-	delete(n.scarred, name)
+	delete(n.survivedDamage, name)
 	n.away[name] = true
-	n.back(name, patience)
+	n.readmit(name, patience)
 	return nil
 }
 
-// pause waits, and tells whether the context goes on.
+// pause sleeps for d and reports whether ctx is still live.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -396,8 +390,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// tell notes how a change of members ended.
-func (n *Nemesis) tell(name, what string, err error) {
+// noteResult records the outcome of an action on a node in the history.
+func (n *Nemesis) noteResult(name, what string, err error) {
 	text := what + ": done"
 	if err != nil {
 		text = fmt.Sprintf("%s: %v", what, err)

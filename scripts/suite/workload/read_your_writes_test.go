@@ -18,13 +18,13 @@ import (
 	"floe/transport/http/api"
 )
 
-// service is a topic service of two nodes, of which the second is late by a change
-// unless a read asks for an index and the service heeds that.
+// service fakes the topics API of several nodes. A node's reads lag behind, unless honorsIndex is set and the request
+// has a Floe-Index.
 type service struct {
-	mu     sync.Mutex
-	index  uint64
-	states []map[string]uint64 // by index
-	heeds  bool
+	mu          sync.Mutex
+	index       uint64
+	states      []map[string]uint64 // by index
+	honorsIndex bool
 }
 
 func (s *service) node(behind uint64) http.Handler {
@@ -34,14 +34,14 @@ func (s *service) node(behind uint64) http.Handler {
 		name, at := r.URL.Query().Get("name"), s.index
 		switch r.Method {
 		case http.MethodPost:
-			var ask api.NewTopic
-			if err := json.NewDecoder(r.Body).Decode(&ask); err != nil {
+			var request api.NewTopic
+			if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
 				http.Error(w, err.Error(), http.StatusBadRequest)
 				return
 			}
 			s.index++
-			s.states = append(s.states, map[string]uint64{ask.Name: s.index}) // one topic at a time is enough
-			name, at = ask.Name, s.index
+			s.states = append(s.states, map[string]uint64{request.Name: s.index}) // one topic at a time is enough
+			name, at = request.Name, s.index
 		case http.MethodDelete:
 			s.index++
 			s.states = append(s.states, map[string]uint64{})
@@ -50,7 +50,7 @@ func (s *service) node(behind uint64) http.Handler {
 			return
 		default:
 			at -= behind
-			if index, _ := strconv.ParseUint(r.Header.Get("Floe-Index"), 10, 64); s.heeds {
+			if index, _ := strconv.ParseUint(r.Header.Get("Floe-Index"), 10, 64); s.honorsIndex {
 				at = max(at, index)
 			}
 		}
@@ -65,11 +65,9 @@ func (s *service) node(behind uint64) http.Handler {
 	})
 }
 
-// The workload finds a service that gives less than it was asked for, and none that
-// does as it should.
-func TestOwnWriter(t *testing.T) {
-	for _, heeds := range []bool{true, false} {
-		s := &service{states: []map[string]uint64{{}}, heeds: heeds}
+func TestOwnWriterDetectsIgnoredIndexHeader(t *testing.T) {
+	for _, honorsIndex := range []bool{true, false} {
+		s := &service{states: []map[string]uint64{{}}, honorsIndex: honorsIndex}
 		w := OwnWriter{Seed: 3}
 		for behind := range uint64(2) {
 			server := httptest.NewServer(s.node(behind))
@@ -89,7 +87,7 @@ func TestOwnWriter(t *testing.T) {
 		c.http.CloseIdleConnections()
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		w.Run(ended) // does nothing more
+		w.Run(ended) // returns at once
 		if err := log.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -98,8 +96,8 @@ func TestOwnWriter(t *testing.T) {
 			t.Fatal(err)
 		}
 		v := check.OwnWrites(recorded)
-		if (v.Word == check.Kept) != heeds || strings.HasPrefix(v.Checked, "0 ") || strings.Contains(v.Checked, " 0 at others") {
-			t.Errorf("heeds the index %v: %s", heeds, v)
+		if (v.Word == check.Kept) != honorsIndex || strings.HasPrefix(v.Checked, "0 ") || strings.Contains(v.Checked, " 0 at others") {
+			t.Errorf("honorsIndex = %v: %s", honorsIndex, v)
 		}
 	}
 }

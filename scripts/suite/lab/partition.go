@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// ErrNoNetwork says that without root there are no faults of the network.
-var ErrNoNetwork = errors.New("cuts need root: without it nodes can only be killed and paused")
+// ErrNoNetwork means that the lab has no network namespaces, which network faults need.
+var ErrNoNetwork = errors.New("network faults need root")
 
-// Partition lets no packet pass between the nodes named and all others; with
-// apart, none between the nodes named either. The name is for Heal.
+// Partition drops all packets between the victims and the other nodes. If apart is set, it also isolates the victims
+// from each other. Pass name to Heal to undo it.
 func (l *Lab) Partition(name string, victims []string, apart bool) error {
 	var cuts []Cut
 	for _, from := range l.Names() {
@@ -25,7 +25,7 @@ func (l *Lab) Partition(name string, victims []string, apart bool) error {
 	return l.cut(name, cuts)
 }
 
-// Oneway drops all packets from each of the first to each of the second.
+// Oneway drops all packets from the nodes in from to the nodes in to.
 func (l *Lab) Oneway(name string, from, to []string) error {
 	var cuts []Cut
 	for _, f := range from {
@@ -38,8 +38,7 @@ func (l *Lab) Oneway(name string, from, to []string) error {
 	return l.cut(name, cuts)
 }
 
-// Bridge cuts the nodes but one into two halves that reach that one and not
-// each other: who reaches whom is no longer the same for all.
+// Bridge splits the nodes other than over into two halves that can reach over but not each other.
 func (l *Lab) Bridge(name, over string) error {
 	others := l.Others([]string{over})
 	half := others[:(len(others)+1)/2]
@@ -57,8 +56,7 @@ func (l *Lab) Others(names []string) []string {
 	return slices.DeleteFunc(l.Names(), func(n string) bool { return slices.Contains(names, n) })
 }
 
-// Heal takes back the cuts and bad lines of that name; of all names where it is
-// empty.
+// Heal removes the cuts and degraded lines with the given name, or all of them if name is empty.
 func (l *Lab) Heal(name string) error {
 	bad, cut := len(l.Lines), len(l.Cuts)
 	if name == "" {
@@ -89,8 +87,8 @@ func (l *Lab) cut(name string, cuts []Cut) error {
 	return l.applyCuts()
 }
 
-// applyCuts writes the rules of every node anew: each drops what it must not
-// hear as it comes in, so that the sender notices nothing, as on a real wire.
+// applyCuts rewrites the nft rules of every node. Packets are dropped at the receiver, so that the sender gets no
+// error, as on a real network.
 func (l *Lab) applyCuts() error {
 	errs := []error{l.save()}
 	if !l.Namespaces {
@@ -103,20 +101,20 @@ func (l *Lab) applyCuts() error {
 	return errors.Join(errs...)
 }
 
-// rules are the node's nft commands, which nft carries out as one step.
+// rules returns the node's nft script, which nft applies atomically.
 func (l *Lab) rules(n *Node) string {
 	var b strings.Builder
 	b.WriteString("add table inet floe\n")
 	b.WriteString("add chain inet floe in { type filter hook input priority 0; }\n")
 	b.WriteString("flush chain inet floe in\n")
-	for _, host := range l.unheard(n.Name) {
+	for _, host := range l.blockedSources(n.Name) {
 		fmt.Fprintf(&b, "add rule inet floe in ip saddr %s counter drop\n", host)
 	}
 	return b.String()
 }
 
-// unheard returns the addresses whose packets the node must not get.
-func (l *Lab) unheard(name string) []string {
+// blockedSources returns the addresses whose packets the node must drop.
+func (l *Lab) blockedSources(name string) []string {
 	var hosts []string
 	for _, cuts := range l.Cuts {
 		for _, c := range cuts {

@@ -9,20 +9,19 @@ import (
 // Manager is the topic manager's identity.
 var Manager = proto.Identity{Name: "TopicManager", Category: "IceStorm"}
 
-// TopicProxy asks the topic manager for a topic (retrieve).
+// TopicProxy calls retrieve on the topic manager.
 func (c *Conn) TopicProxy(name string, limit time.Duration) (proto.Proxy, error) {
 	e := newEncoder()
 	e.b = proto.AppendString(e.b, name)
 	return c.proxy(Request{Identity: Manager, Operation: "retrieve", Mode: proto.ModeIdempotent, Encaps: e.end()}, limit)
 }
 
-// Publisher asks a topic for its publisher.
+// Publisher calls getPublisher on a topic.
 func (c *Conn) Publisher(topic proto.Identity, limit time.Duration) (proto.Proxy, error) {
 	return c.proxy(Request{Identity: topic, Operation: "getPublisher", Mode: proto.ModeIdempotent}, limit)
 }
 
-// Ping asks the topic manager whether it is there. On success the server has
-// read everything sent before on this connection.
+// Ping calls ice_ping on the topic manager. On success, the server has read everything sent earlier on this connection.
 func (c *Conn) Ping(limit time.Duration) error {
 	_, err := c.Call(Request{Identity: Manager, Operation: "ice_ping", Mode: proto.ModeNonmutating}, limit)
 	return err
@@ -33,7 +32,8 @@ func (c *Conn) Subscribe(topic proto.Identity, qos map[string]string, subscriber
 	e := newEncoder()
 	e.b = proto.AppendStringDict(e.b, qos)
 	e.b = proto.AppendProxy(e.b, &subscriber, proto.Encoding11)
-	_, err := c.Call(Request{Identity: topic, Operation: "subscribeAndGetPublisher", Mode: proto.ModeNormal, Encaps: e.end()}, limit)
+	_, err := c.Call(Request{Identity: topic, Operation: "subscribeAndGetPublisher", Mode: proto.ModeNormal,
+		Encaps: e.end()}, limit)
 	return err
 }
 
@@ -65,7 +65,7 @@ func newEncoder() *encoder {
 
 func (e *encoder) end() []byte { return proto.EndEncapsulation(e.b, e.start) }
 
-// Text is the parameters of an operation that takes one string.
+// Text encodes the parameters of an operation that takes one string.
 func Text(s string) []byte {
 	e := newEncoder()
 	e.b = proto.AppendString(e.b, s)

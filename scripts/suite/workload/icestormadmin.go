@@ -15,19 +15,18 @@ import (
 const (
 	// adminPace is how often an icestormadmin is started at each node.
 	adminPace = 1500 * time.Millisecond
-	// adminLimit is how long it may run: it has no limit of its own, and some
-	// inputs make it ignore SIGTERM, so it ends by SIGKILL.
+	// adminLimit is when an icestormadmin process is killed. It has no timeout of its own, and some inputs make it
+	// ignore SIGTERM.
 	adminLimit = 10 * time.Second
 )
 
-// adminWorker works on the graph through the stock icestormadmin, one process
-// for each operation.
+// adminWorker changes the graph through ZeroC's icestormadmin, with one process for each operation.
 type adminWorker struct {
 	graph   *Graph
 	node    Node
 	process string
 	random  *rand.Rand
-	topics  []string // made by this worker for certain
+	topics  []string // topics whose creation was acknowledged
 }
 
 func (a *adminWorker) step() {
@@ -63,7 +62,7 @@ func (a *adminWorker) link() {
 	}
 }
 
-// do runs one command and records how it ended.
+// do runs one command and records its outcome.
 func (a *adminWorker) do(function, key string, v *history.Value, command string) bool {
 	p := a.graph.Log.Invoke(a.process, a.node.Name, function, key, v)
 	text, err := a.run(command)
@@ -79,10 +78,9 @@ func (a *adminWorker) do(function, key string, v *history.Value, command string)
 	return false
 }
 
-// run returns what icestormadmin complained about; an error where it could not
-// be started or was killed.
+// run runs icestormadmin and returns its output, which is empty on success.
 func (a *adminWorker) run(command string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), adminLimit) // an operation under way is waited for
+	ctx, cancel := context.WithTimeout(context.Background(), adminLimit) // let an operation in flight outlive the run
 	defer cancel()
 	proxy := fmt.Sprintf("IceStorm/TopicManager:tcp -h %s -p %d", a.node.IceHost, a.node.IcePort)
 	cmd := exec.CommandContext(ctx, a.graph.Admin, "--IceStormAdmin.TopicManager.Default="+proxy, "-e", command)
@@ -92,9 +90,9 @@ func (a *adminWorker) run(command string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// refusedByAdmin says whether icestormadmin printed that the service refused
-// the change. What it calls unreachable may have been carried out. It asks the
-// node's own copy for topics first, so a refusal tells nothing about now.
+// refusedByAdmin reports whether icestormadmin's output proves that the change had no effect. After "couldn't reach",
+// it may have been applied, unless the connection was refused. icestormadmin first looks topics up in the node's local
+// replica, so a refusal is no evidence about the current state.
 func refusedByAdmin(text string) bool {
 	if strings.Contains(text, "couldn't reach") {
 		return strings.Contains(text, "ConnectionRefused")

@@ -43,7 +43,7 @@ func (s *sequence) restorePredecessor() {
 	s.revive([]string{victim})
 }
 
-// restoreCopy starts the victim on an older copy of its data. The other nodes keep running: floe does not promise to
+// restoreCopy starts the victim on an older copy of its data. The other nodes keep running: floe does not guarantee to
 // detect the copy if the leader that saw the newer data dies too.
 func (s *sequence) restoreCopy() {
 	victim := s.victim
@@ -96,7 +96,7 @@ func (s *sequence) wakeZombie() {
 		s.close(frozen, s.Lab.Resume)
 	}
 	s.expectRefusal("was replaced")
-	s.expect("the rightful member keeps running", settleLimit, func(ctx context.Context) error {
+	s.expect("the successor keeps running", settleLimit, func(ctx context.Context) error {
 		if !s.Lab.Running(victim) {
 			return errors.New("it exited")
 		}
@@ -107,8 +107,8 @@ func (s *sequence) wakeZombie() {
 }
 
 const (
-	// orphanCount is how many changes the doomed leader is sent within floodTime. They must outnumber the entries that
-	// its successor commits before its last snapshot.
+	// orphanCount is how many changes the isolated leader is sent within floodTime. They must outnumber the entries
+	// that its successor commits before its last snapshot.
 	orphanCount = 600
 	floodTime   = time.Second
 	// snapshotEntries and snapshotInterval make the successor compact its log quickly.
@@ -137,13 +137,15 @@ func (s *sequence) orphanEntries() {
 	}
 
 	s.revive(rest)
-	s.revive([]string{next}, "--snapshot-threshold", strconv.Itoa(snapshotEntries), "--snapshot-interval", snapshotInterval.String())
+	s.revive([]string{next}, "--snapshot-threshold", strconv.Itoa(snapshotEntries), "--snapshot-interval",
+		snapshotInterval.String())
 	s.lead(next)
-	s.tell(next, "compact the log", within(actLimit, func(ctx context.Context) error { return s.compact(ctx, next) }))
+	s.noteResult(next, "compact the log", within(actLimit, func(ctx context.Context) error { return s.compact(ctx, next) }))
 	s.Clients.GatherLog(rest[0])
 
 	s.revive([]string{victim})
-	s.tell(victim, "return", within(starting, func(ctx context.Context) error { return s.Lab.Comes(ctx, victim) }))
+	s.noteResult(victim, "return", within(startTimeout,
+		func(ctx context.Context) error { return s.Lab.StartAndWait(ctx, victim) }))
 	down := rest[:s.tolerated()]
 	s.kill(down...)
 	s.expectCommit(s.voters(down...)...)
@@ -151,7 +153,8 @@ func (s *sequence) orphanEntries() {
 	s.restart(next)
 }
 
-// compact causes three snapshots on a node, which keeps its log back to the last but one, and prevents further ones.
+// compact triggers three snapshots and then prevents further ones. A node keeps its log back to its second newest
+// snapshot.
 func (s *sequence) compact(ctx context.Context, node string) error {
 	for range 3 {
 		for range snapshotEntries {

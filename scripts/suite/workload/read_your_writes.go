@@ -18,20 +18,21 @@ import (
 	"floe/transport/http/api"
 )
 
-// OwnWriter makes and removes topics of its own, and looks at each change in the
-// copies of other nodes: a stale read that passes the index of the change shows it.
+// OwnWriter tests read-your-writes. It creates and destroys private topics, and after each change makes a stale read on
+// a random node. The read passes the change's index in Floe-Index, so it must see the change.
 type OwnWriter struct {
 	Log   *history.Log
 	Nodes []Node
 	Seed  uint64
 }
 
-// Run works until ctx ends and every operation under way is over.
+// Run runs the clients until ctx is done, and waits for the operations in flight.
 func (w *OwnWriter) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for i, n := range w.Nodes {
-		c := &ownClient{log: w.Log, nodes: w.Nodes, node: n, process: "own-" + n.Name, random: stream(w.Seed, 8000+i), http: &http.Client{Timeout: Patience, Transport: &http.Transport{}}}
+		c := &ownClient{log: w.Log, nodes: w.Nodes, node: n, process: "own-" + n.Name, random: stream(w.Seed, 8000+i),
+			http: &http.Client{Timeout: Patience, Transport: &http.Transport{}}}
 		all.Go(func() {
 			pace(ctx, witnessPace, c.step)
 			c.http.CloseIdleConnections()
@@ -39,7 +40,7 @@ func (w *OwnWriter) Run(ctx context.Context) {
 	}
 }
 
-// ownClient is one client that makes changes through one node and reads at any.
+// ownClient is a client that writes through one node and reads from any node.
 type ownClient struct {
 	log     *history.Log
 	nodes   []Node
@@ -50,7 +51,7 @@ type ownClient struct {
 	count   int
 }
 
-// step makes a topic, removes it, and looks after each.
+// step creates and destroys a topic, and reads it back after each change.
 func (c *ownClient) step() {
 	c.count++
 	name := fmt.Sprintf("%s-%d", c.process, c.count)
@@ -59,32 +60,32 @@ func (c *ownClient) step() {
 	if err != nil {
 		return
 	}
-	c.look(name, index)
+	c.readBack(name, index)
 	if index, err = c.change(http.MethodDelete, "?name="+url.QueryEscape(name), "destroy", name, "", nil); err == nil {
-		c.look(name, index)
+		c.readBack(name, index)
 	}
 }
 
-// change makes a change and returns the index that it was answered with.
+// change makes a change and returns the index from the response.
 func (c *ownClient) change(method, query, function, name, body string, made *api.Topic) (uint64, error) {
 	p := c.log.Invoke(c.process, c.node.Name, function, name, nil)
-	answer, index, err := c.do(c.node, method, query, body, 0)
+	response, index, err := c.do(c.node, method, query, body, 0)
 	v := &history.Value{Index: index}
 	if err == nil && made != nil {
-		err = json.Unmarshal(answer, made)
+		err = json.Unmarshal(response, made)
 		v.ID = made.ID
 	}
-	if !end(p, function, v, err) {
+	if !recordOutcome(p, function, v, err) {
 		return 0, errors.Join(err, errNotMade)
 	}
 	return index, nil
 }
 
-// errNotMade says that a change was refused, or that nobody knows of it.
-var errNotMade = errors.New("not made")
+// errNotMade means that a change failed or has an unknown outcome.
+var errNotMade = errors.New("change not acknowledged")
 
-// look reads a topic in the copy of a random node, at an index or beyond.
-func (c *ownClient) look(name string, index uint64) {
+// readBack reads a topic from a random node's local replica, at index or later.
+func (c *ownClient) readBack(name string, index uint64) {
 	n := c.nodes[c.random.IntN(len(c.nodes))]
 	p := c.log.Invoke(c.process, n.Name, "after", name, &history.Value{Index: index})
 	body, at, err := c.do(n, http.MethodGet, "?stale=1&name="+url.QueryEscape(name), "", index)
@@ -95,14 +96,13 @@ func (c *ownClient) look(name string, index uint64) {
 	case err != nil:
 		p.Fail(err.Error())
 	case json.Unmarshal(body, &t) != nil:
-		p.Fail("the answer is no topic")
+		p.Fail("the response is not a topic")
 	default:
 		p.OK(&history.Value{ID: t.ID, Index: at})
 	}
 }
 
-// do makes a call about topics, with the index where it is not 0, and returns what
-// the answer holds and the index it names.
+// do sends a request to /v1/topics, with Floe-Index unless index is 0. It returns the response's body and index.
 func (c *ownClient) do(n Node, method, query, body string, index uint64) ([]byte, uint64, error) {
 	request, err := http.NewRequest(method, "http://"+n.HTTP+"/v1/topics"+query, strings.NewReader(body))
 	if err != nil {
@@ -112,26 +112,26 @@ func (c *ownClient) do(n Node, method, query, body string, index uint64) ([]byte
 		request.Header.Set("Floe-Index", strconv.FormatUint(index, 10))
 	}
 	request.Header.Set("Floe-Timeout", strconv.FormatInt(Patience.Milliseconds(), 10))
-	request.GetBody = nil // never sent twice by net/http
-	answer, err := c.http.Do(request)
+	request.GetBody = nil // keep net/http from retrying the request
+	response, err := c.http.Do(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, 0, &api.Error{Kind: api.Unreachable, Message: err.Error()}
 	}
 	if err != nil {
 		return nil, 0, err
 	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(answer.Body, 1<<20))
+	defer response.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
 	if err != nil {
 		return nil, 0, err
 	}
-	at, _ := strconv.ParseUint(answer.Header.Get("Floe-Index"), 10, 64) // 0 is told apart by the checker
-	if answer.StatusCode == http.StatusOK {
+	at, _ := strconv.ParseUint(response.Header.Get("Floe-Index"), 10, 64) // the check treats 0 as a missing header
+	if response.StatusCode == http.StatusOK {
 		return b, at, nil
 	}
 	var e api.ErrorBody
 	if json.Unmarshal(b, &e) == nil && e.Error != nil {
 		return nil, at, e.Error
 	}
-	return nil, at, errors.New(answer.Status)
+	return nil, at, errors.New(response.Status)
 }

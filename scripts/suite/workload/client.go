@@ -1,3 +1,6 @@
+// Package workload implements the clients of a failure run. They send requests through all nodes concurrently and
+// record the outcomes in a history. The seed determines their choices, but not their timing. Start reading at [Graph],
+// and at recordOutcome in client.go.
 package workload
 
 import (
@@ -11,39 +14,35 @@ import (
 	"floe/transport/http/client"
 )
 
-// Patience is how long a client waits for an answer.
+// Patience is the clients' request timeout.
 const Patience = 5 * time.Second
 
-// Node is where a client finds a node.
+// Node holds the addresses at which clients reach a node.
 type Node struct {
 	Name string
 	HTTP string // host:port
-	// NonVoter tells that the node never has a vote.
+	// NonVoter is set if the node never has a vote.
 	NonVoter bool
 	// IceHost and IcePort are the Ice listener.
 	IceHost string
 	IcePort int
-	// RMR is the listener that forwards messages, RTG the one that gives
-	// route tables: host:port.
+	// RMR is the host:port of the message forwarder, and RTG that of the route manager.
 	RMR, RTG string
-	// Within calls f where sockets that it opens belong to the node's
-	// machine.
+	// Within calls f in the node's network namespace.
 	Within func(f func() error) error
 }
 
-// newClient returns a client of one node only: it must not ask another one
-// when the outcome is in doubt.
+// newClient returns a client for a single node, so that it never retries on another node after an unknown outcome.
 func newClient(n Node) *client.Client {
 	return client.New(client.Config{Addresses: []string{n.HTTP}, Timeout: Patience})
 }
 
-// stream returns the random numbers of one client.
+// stream returns the random source of one client.
 func stream(seed uint64, number int) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, uint64(number)))
 }
 
-// pace calls f once every interval until ctx ends. A call that takes longer
-// delays the next one.
+// pace calls f once every interval until ctx is done. A call that takes longer delays the next one.
 func pace(ctx context.Context, every time.Duration, f func()) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -56,8 +55,8 @@ func pace(ctx context.Context, every time.Duration, f func()) {
 	}
 }
 
-// slowed stretches an interval in clusters of more than five nodes. Traffic from every
-// node to every node then stays at what five nodes cause, which two cores can carry.
+// slowed stretches an interval in clusters of more than five nodes. This keeps the total traffic at the level of five
+// nodes, which two cores can handle.
 func slowed(every time.Duration, nodes []Node) time.Duration {
 	return every * time.Duration(max(25, len(nodes)*len(nodes))) / 25
 }
@@ -67,24 +66,24 @@ func create(log *history.Log, process string, n Node, name string) bool {
 	c := newClient(n)
 	defer c.Close()
 	p := log.Invoke(process, n.Name, "create", name, nil)
-	t, err := c.Create(always, name)
-	return end(p, "create", &history.Value{ID: t.ID}, err)
+	t, err := c.Create(uncancelled, name)
+	return recordOutcome(p, "create", &history.Value{ID: t.ID}, err)
 }
 
-// refused are the refusals that tell what a change found, by operation.
+// refused maps each operation to the error that reveals the state it found. Such an error is recorded as a result.
 var refused = map[string]api.Kind{
 	"create": api.TopicExists, "destroy": api.NoSuchTopic, "link": api.LinkExists, "unlink": api.NoSuchLink,
 }
 
-// end records how a change ended.
-func end(p *history.Pending, function string, seen *history.Value, err error) (done bool) {
+// recordOutcome records the outcome of a change, and reports whether the change succeeded.
+func recordOutcome(p *history.Pending, function string, seen *history.Value, err error) (done bool) {
 	switch kind := kindOf(err); {
 	case err == nil:
 		p.OK(seen)
 		return true
 	case kind != "" && kind == refused[function]:
 		p.OK(&history.Value{Refused: true})
-	case unsure(kind):
+	case outcomeUnknown(kind):
 		p.Info(string(kind) + ": " + err.Error())
 	default:
 		p.Fail(string(kind) + ": " + err.Error())
@@ -92,7 +91,7 @@ func end(p *history.Pending, function string, seen *history.Value, err error) (d
 	return false
 }
 
-// kindOf returns the kind of an error of the API, empty for others.
+// kindOf returns the kind of an API error, or "" for any other error.
 func kindOf(err error) api.Kind {
 	var e *api.Error
 	if errors.As(err, &e) {
@@ -101,8 +100,8 @@ func kindOf(err error) api.Kind {
 	return ""
 }
 
-// unsure says whether a change that ended like this may have taken effect:
-// floe has to say so; whatever is no answer of floe's counts as well.
-func unsure(kind api.Kind) bool {
+// outcomeUnknown reports whether a change that failed with this kind of error may have taken effect. That includes
+// every error that is not a response from floe.
+func outcomeUnknown(kind api.Kind) bool {
 	return kind == "" || kind == api.UnknownOutcome || kind == api.Internal
 }

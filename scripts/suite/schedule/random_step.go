@@ -2,8 +2,8 @@ package schedule
 
 import "time"
 
-// step draws a fault of one of the kinds. The draws of a kind are part of what
-// a seed means: a further draw belongs at the end.
+// step draws a fault of one of the kinds. The order of the random draws determines the schedule of a seed, so add new
+// draws only at the end of a case.
 func (d dice) step(nodes int, kinds []Kind) Step {
 	s := Step{Kind: kinds[d.IntN(len(kinds))]}
 	switch s.Kind {
@@ -33,7 +33,7 @@ func (d dice) step(nodes int, kinds []Kind) Step {
 	case DiskFull:
 		s.Victims, s.Length = d.victims(nodes, 80, 10), d.between(2*time.Second, 6*time.Second)
 		if d.chance(50) {
-			s.Room = 6 // less than a node keeps in reserve, more than a few changes need
+			s.Room = 6 // less than a node's disk reserve, but enough for a few changes
 		}
 	case DiskHang:
 		s.Victims, s.Length = d.victims(nodes, 100, 0), d.between(time.Second, 9*time.Second)
@@ -64,7 +64,7 @@ func (d dice) step(nodes int, kinds []Kind) Step {
 		s.Victims, s.Length = []int{Leader}, d.between(3*time.Second, 4*time.Second)
 	case Bandwidth:
 		s.Victims, s.Delay, s.Mbit = []int{Follower}, 100*time.Millisecond, 2+d.IntN(3)
-		s.Length = time.Duration(8+36/s.Mbit) * time.Second // a large change is 18 Mbit, and may take twice its time
+		s.Length = time.Duration(8+36/s.Mbit) * time.Second // a large change is 18 Mbit, and may take twice its transfer time
 	case Silent:
 		s.Victims, s.Length = d.one(nodes), d.between(2*time.Second, 4*time.Second)
 	case Rollback:
@@ -90,8 +90,7 @@ func (d dice) one(nodes int) []int {
 	return []int{Leader}
 }
 
-// jump draws how far a clock jumps: seconds, hours or years, in whole seconds
-// and either way.
+// jump draws a clock offset of either sign, between a second and 20 years.
 func (d dice) jump() time.Duration {
 	scale := []time.Duration{time.Second, time.Minute, time.Hour, 24 * time.Hour, 365 * 24 * time.Hour}[d.IntN(5)]
 	offset := time.Duration(1+d.IntN(20)) * scale
