@@ -14,7 +14,7 @@ import (
 // plantedVariable tells the suite's own child process which bug the run is for.
 const plantedVariable = "FLOE_PLANTED"
 
-// bug describes a deliberate defect, the patch scripts/planted/NAME.patch, and the run that detects it.
+// bug describes a deliberate defect, the patch planted/NAME.patch, and the run that detects it.
 type bug struct {
 	name, what string
 	workload   workloads

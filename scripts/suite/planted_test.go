@@ -34,9 +34,9 @@ func TestPlantedPatchesApply(t *testing.T) {
 	t.Chdir("../..")
 	var patches []string
 	for _, b := range bugs {
-		patches = append(patches, "scripts/planted/"+b.name+".patch")
+		patches = append(patches, "scripts/suite/planted/"+b.name+".patch")
 	}
-	if all, _ := filepath.Glob("scripts/planted/*.patch"); len(all) != len(patches) {
+	if all, _ := filepath.Glob("scripts/suite/planted/*.patch"); len(all) != len(patches) {
 		t.Errorf("patches %v, want %v", all, patches)
 	}
 	overlay, err := writeOverlay(t.TempDir(), patches...)
