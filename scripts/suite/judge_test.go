@@ -114,9 +114,9 @@ func checkPage(t *testing.T, dir, broken, last string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{last, "Schedule of seed 5", "kill n1", "<td>create</td><td>3</td><td>0</td><td>0</td><td>0</td>", "<svg", "every promise that was put to the test was kept", `<td class="not-tested">not tested</td>`, "changes of topics and links"} {
-		if strings.HasPrefix(want, "every promise") && broken != "" {
-			want = "a promise was broken"
+	for _, want := range []string{last, "Schedule of seed 5", "kill n1", "<td>create</td><td>3</td><td>0</td><td>0</td><td>0</td>", "<svg", "every tested guarantee was kept", `<td class="not-tested">not tested</td>`, "changes of topics and links"} {
+		if strings.HasPrefix(want, "every tested guarantee") && broken != "" {
+			want = "a guarantee was broken"
 		}
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
