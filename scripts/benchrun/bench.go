@@ -12,33 +12,33 @@ import (
 	"strings"
 )
 
-// bench is one run of the program.
+// bench holds the state of one invocation of benchrun.
 type bench struct {
 	options
-	temp string // holds all data; removed at the end
-	// The program to measure and routing's benchmarks; of RMR rows.
+	temp string // holds all data directories; removed on exit
+	// floePath is the floe binary to measure. routingTest is the test binary of package routing, for the lookup rows.
 	floePath, routingTest string
 	sides                 [2]system
-	loaded                [2]system // the same for rows with events
+	eventSides            [2]system // replaces sides in the Ice rows that publish events, to apply --floe-flags
 	peer                  string    // name and version of the second side, for the report; may be empty
 	report                *report
-	log                   io.Writer // progress, for people
+	log                   io.Writer // progress messages
 }
 
-// result is what a row came to.
+// result is the outcome of all rounds of a row.
 type result struct {
 	row
-	samples [2][]sample // of floe and of IceStorm, by round
+	samples [2][]sample // one list for each side, with one sample per round
 	err     error
 }
 
-func (r result) floe(m metric) float64     { return median(column(r.samples[0], m)) }
-func (r result) iceStorm(m metric) float64 { return median(column(r.samples[1], m)) }
+func (r result) floe(m metric) float64 { return median(column(r.samples[0], m)) }
+func (r result) peer(m metric) float64 { return median(column(r.samples[1], m)) }
 func (r result) ratio(m metric) float64 {
 	return ratio(column(r.samples[0], m), column(r.samples[1], m))
 }
 
-// measure runs all selected rows and reports them. The error names the rows that broke.
+// measure runs and reports the selected rows. The error names the rows that failed.
 func measure(ctx context.Context, o options, stdout, log io.Writer) (err error) {
 	rows, err := o.selected()
 	if err != nil {
@@ -58,7 +58,7 @@ func measure(ctx context.Context, o options, stdout, log io.Writer) (err error) 
 	return errors.Join(err, b.report.save(o.out))
 }
 
-// runAll runs the rows. One that breaks doesn't stop the others; an interrupted one is not reported.
+// runAll runs the rows and adds them to the report. It continues after a failed row, and omits an interrupted one.
 func (b *bench) runAll(ctx context.Context, rows []row) error {
 	var errs []error
 	for i, r := range rows {
@@ -75,39 +75,39 @@ func (b *bench) runAll(ctx context.Context, rows []row) error {
 	return errors.Join(errs...)
 }
 
-// chooseSides makes sure that there are programs to run.
-func (b *bench) chooseSides(ctx context.Context) error {
-	err := errors.Join(b.tool(ctx, "scripts/install-deps", "ice"), b.tool(ctx, "scripts/peers/build"))
+// prepareIce installs Ice, and builds the C++ client and floe.
+func (b *bench) prepareIce(ctx context.Context) error {
+	err := errors.Join(b.runTool(ctx, "scripts/install-deps", "ice"), b.runTool(ctx, "scripts/peers/build"))
 	b.sides = [2]system{iceStorm("IceStorm"), iceStorm("IceStorm")}
-	b.loaded = b.sides
+	b.eventSides = b.sides
 	if b.control || err != nil {
 		return err
 	}
-	program, err := b.program(ctx)
+	program, err := b.floeBinary(ctx)
 	b.sides[0] = floe(program)
-	b.loaded = b.sides
-	b.loaded[0] = floe(program, strings.Fields(b.floeFlags)...)
+	b.eventSides = b.sides
+	b.eventSides[0] = floe(program, strings.Fields(b.floeFlags)...)
 	return err
 }
 
-// program returns the floe to measure, built unless one was given.
-func (b *bench) program(ctx context.Context) (string, error) {
+// floeBinary returns the path given with --floe, or else builds floe from the source.
+func (b *bench) floeBinary(ctx context.Context) (string, error) {
 	if b.options.floe != "" {
 		return b.options.floe, nil
 	}
 	path := filepath.Join(b.temp, "floe")
-	return path, b.tool(ctx, "go", "build", "-o", path, "./cmd/node")
+	return path, b.runTool(ctx, "go", "build", "-o", path, "./cmd/node")
 }
 
-// tool runs a program of the build; its output is shown where it fails.
-func (b *bench) tool(ctx context.Context, name string, args ...string) error {
+// runTool runs a build command. If the command fails, the error includes its output.
+func (b *bench) runTool(ctx context.Context, name string, args ...string) error {
 	if out, err := exec.CommandContext(ctx, name, args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)
 	}
 	return nil
 }
 
-// runRow runs the rounds of a row, the two sides in turn; the first error ends the row.
+// runRow runs all rounds of a row, alternating between the two sides. It stops at the first error.
 func (b *bench) runRow(ctx context.Context, r row) result {
 	out := result{row: r}
 	rounds := b.rounds
@@ -115,12 +115,12 @@ func (b *bench) runRow(ctx context.Context, r row) result {
 		rounds = 1
 	}
 	sides := b.sides
-	if r.table == flatOut || r.table == paced || r.table == backlogs {
-		sides = b.loaded
+	if r.table == throughputTable || r.table == latencyTable || r.table == backlogTable {
+		sides = b.eventSides
 	}
 	for range rounds {
 		for side, kind := range sides {
-			if side == 1 && (r.alone || kind.name == "") {
+			if side == 1 && (r.floeOnly || kind.name == "") {
 				continue
 			}
 			s, err := r.run(ctx, b, kind)
@@ -134,8 +134,9 @@ func (b *bench) runRow(ctx context.Context, r row) result {
 	return out
 }
 
-// bound says whether the clients, not the server, were what limited a run: then CPU per event is what counts.
-func (r result) bound(side int) bool {
+// clientLimited reports whether the clients were the bottleneck, judging by how idle the servers were. If so, CPU time
+// per event says more about the server than the rate does.
+func (r result) clientLimited(side int) bool {
 	busy := median(column(r.samples[side], cores))
 	return !math.IsNaN(busy) && busy < 0.6
 }

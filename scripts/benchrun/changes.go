@@ -9,7 +9,7 @@ import (
 
 func init() {
 	suites["changes"] = suite{
-		usage:   "scripts/bench changes: changes and linearizable reads on three nodes, beside etcd and bare Raft\n",
+		usage:   "scripts/bench changes: changes and linearizable reads on three nodes, compared with etcd and bare Raft\n",
 		rows:    changesRows,
 		prepare: (*bench).prepareChanges,
 	}
@@ -18,8 +18,8 @@ func init() {
 const (
 	changesRate     metric = "changes/s"
 	changesP99      metric = "change p99 ms"
-	changesCPU      metric = "CPU µs/change"    // of the three servers
-	changesClient   metric = "client µs/change" // CPU time, on the same cores
+	changesCPU      metric = "CPU µs/change"    // all three servers together
+	changesClient   metric = "client µs/change" // CPU time of the client, which shares the servers' cores
 	changesReadRate metric = "reads/s"
 	changesReadP99  metric = "read p99 ms"
 	changesReadCPU  metric = "CPU µs/read"
@@ -52,10 +52,10 @@ func changesRows(*options) []row {
 	}
 }
 
-// changesLoad has clients write new names to one node of a new cluster, and then read them.
+// changesLoad starts a cluster. Its clients write new names to one node, and then read them back.
 type changesLoad struct {
 	clients  int
-	follower bool // else the leader
+	follower bool // send requests to a follower instead of the leader
 	bare     bool // bare Raft in place of floe; it serves no reads
 	noSync   bool // bare Raft does not sync its log; etcd still does
 }
@@ -75,7 +75,7 @@ func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.discard()) }()
-	args := []string{fmt.Sprint("--clients=", l.clients), fmt.Sprint("--time=", publishing(b.seconds)),
+	args := []string{fmt.Sprint("--clients=", l.clients), fmt.Sprint("--time=", secondsToDuration(b.seconds)),
 		fmt.Sprint("--follower=", l.follower), fmt.Sprint("--etcd=", etcd)}
 	for _, server := range f.servers {
 		args = append(args, server.http)
@@ -85,7 +85,7 @@ func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, client.stop()) }()
-	if _, err := client.line(ctx, "ready"); err != nil {
+	if _, err := client.waitLine(ctx, "ready"); err != nil {
 		return nil, err
 	}
 	writes, err := changesPhase(ctx, f, client, "write")
@@ -98,11 +98,11 @@ func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, 
 	return s, err
 }
 
-// changesFigures are requests per second, milliseconds of latency, and microseconds of CPU time per request.
-type changesFigures struct{ rate, p99, serverCPU, clientCPU float64 }
+// phaseStats holds the requests per second, the p99 latency in ms, and the CPU time per request in µs.
+type phaseStats struct{ rate, p99, serverCPU, clientCPU float64 }
 
-// changesPhase has the client run one phase, which the client limits in time.
-func changesPhase(ctx context.Context, f *fleet, client *child, phase string) (changesFigures, error) {
+// changesPhase tells the client to run one phase and waits for the result. The client limits the phase's duration.
+func changesPhase(ctx context.Context, f *fleet, client *child, phase string) (phaseStats, error) {
 	var errs error
 	used := func(pids ...int) float64 {
 		d, err := cpuTime(pids)
@@ -111,17 +111,17 @@ func changesPhase(ctx context.Context, f *fleet, client *child, phase string) (c
 	}
 	pid := client.cmd.Process.Pid
 	serversBefore, clientBefore := used(f.pids()...), used(pid)
-	fmt.Fprintln(client.stdin, phase) // if the client has ended, so have its lines
+	fmt.Fprintln(client.stdin, phase) // no error check: if the client has exited, client.lines is closed
 	select {
 	case <-ctx.Done():
-		return changesFigures{}, ctx.Err()
+		return phaseStats{}, ctx.Err()
 	case line := <-client.lines:
 		got := fields(line)
 		n := got["count"]
 		if n == 0 {
-			return changesFigures{}, client.failed("no figures for " + phase)
+			return phaseStats{}, client.errorWithOutput("printed no statistics for " + phase)
 		}
-		figures := changesFigures{got["per_second"], got["p99_us"] / 1e3, (used(f.pids()...) - serversBefore) / n, (used(pid) - clientBefore) / n}
-		return figures, errs
+		stats := phaseStats{got["per_second"], got["p99_us"] / 1e3, (used(f.pids()...) - serversBefore) / n, (used(pid) - clientBefore) / n}
+		return stats, errs
 	}
 }

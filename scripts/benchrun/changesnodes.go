@@ -13,18 +13,18 @@ import (
 
 const (
 	etcdSide = "etcd"
-	// etcdProgram is where scripts/install-deps etcd puts it.
+	// etcdProgram is the path at which "scripts/install-deps etcd" installs etcd.
 	etcdProgram = "out/etcd/usr/bin/etcd"
 )
 
-// prepareChanges provides the three servers and their client.
+// prepareChanges installs etcd, and builds floe, bareraft and the changeload client.
 func (b *bench) prepareChanges(ctx context.Context) (err error) {
 	b.sides = [2]system{{name: "floe"}, {name: etcdSide}}
-	b.floePath, err = b.program(ctx)
+	b.floePath, err = b.floeBinary(ctx)
 	err = errors.Join(err,
-		b.tool(ctx, "scripts/install-deps", "etcd"),
-		b.tool(ctx, "go", "build", "-o", b.temp, "./scripts/benchrun/bareraft"),
-		b.tool(ctx, "go", "build", "-C", "scripts/benchrun/changeload", "-o", b.temp, "."))
+		b.runTool(ctx, "scripts/install-deps", "etcd"),
+		b.runTool(ctx, "go", "build", "-o", b.temp, "./scripts/benchrun/bareraft"),
+		b.runTool(ctx, "go", "build", "-C", "scripts/benchrun/changeload", "-o", b.temp, "."))
 	if err != nil {
 		return err
 	}
@@ -112,9 +112,9 @@ func (b *bench) launchTrio(ctx context.Context, command trioCommand) (*fleet, er
 func (f *fleet) discard() error {
 	var errs []error
 	for _, s := range f.servers {
-		if s.ended() {
+		if s.exited() {
 			fmt.Fprint(&s.tail, readText(filepath.Join(f.dir, s.name+".log")))
-			errs = append(errs, s.failed("ended during the run"))
+			errs = append(errs, s.errorWithOutput("exited during the run"))
 		}
 		errs = append(errs, s.killGroup(), s.stop())
 	}

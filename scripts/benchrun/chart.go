@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// chart draws the delivery rates of the 256-byte rows as pairs of bars, in SVG.
+// chart returns an SVG bar chart of both sides' delivery rates in the 256-byte rows.
 func (r *report) chart() string {
 	const left, width, top, step = 170, 420, 44, 34
 	var rows []result
 	most := 1.0
 	for _, got := range r.results {
-		if both := max(got.floe(delivered), got.iceStorm(delivered)); strings.HasSuffix(got.name, " 256 B") && !math.IsNaN(both) {
+		if both := max(got.floe(delivered), got.peer(delivered)); strings.HasSuffix(got.name, " 256 B") && !math.IsNaN(both) {
 			rows, most = append(rows, got), max(most, both)
 		}
 	}
@@ -26,7 +26,7 @@ func (r *report) chart() string {
 		left, colours[0], r.names[0], colours[1], r.names[1])
 	for i, got := range rows {
 		add(`<text x="%d" y="%d" text-anchor="end">%s</text>`, left-8, top+i*step+17, html.EscapeString(strings.TrimSuffix(got.name, " 256 B")))
-		for side, of := range []func(metric) float64{got.floe, got.iceStorm} {
+		for side, of := range []func(metric) float64{got.floe, got.peer} {
 			y, length, label := top+i*step+side*13, width*of(delivered)/most, format(of(delivered))
 			if of(loss) > 0 {
 				label += " (" + format(of(loss)) + " % lost)"

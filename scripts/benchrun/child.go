@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	// patience is how long a program may take to say it is ready, or to print its figures.
-	patience = 30 * time.Second
-	// grace is how long a program has after SIGTERM.
-	grace = 10 * time.Second
-	// tailSize is how many bytes of a program's last words are kept for an error.
+	// waitTimeout is how long a process may take to become ready or to print its results.
+	waitTimeout = 30 * time.Second
+	// stopGrace is how long a process may take to exit after SIGTERM.
+	stopGrace = 10 * time.Second
+	// tailSize is how many bytes of a process's latest output are kept for error messages.
 	tailSize = 4 << 10
-	// maxLines is how many lines may wait to be read; later ones go to the tail only.
+	// maxLines is the capacity of child.lines. Lines that do not fit are only written to the tail.
 	maxLines = 1 << 10
 )
 
-// child is a running program. It is used by one goroutine.
+// child is a running subprocess. It is not safe for concurrent use.
 type child struct {
 	name  string
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
 	lines chan string   // closed at the end of stdout
-	done  chan struct{} // closed once it has ended
+	done  chan struct{} // closed when the process has exited
 	tail  tail
 }
 
-// startChild runs a program in a process group of its own. It ends with stop, or when this process dies: by the
-// kernel's parent death signal, and as its stdin ends.
+// startChild starts a command in its own process group. The caller must call stop. If benchrun dies first, the child
+// gets SIGKILL as its parent-death signal, and its stdin is closed.
 func startChild(path string, args ...string) (*child, error) {
 	c := &child{name: path[strings.LastIndexByte(path, '/')+1:], cmd: exec.Command(path, args...)}
 	c.lines, c.done = make(chan string, maxLines), make(chan struct{})
@@ -54,7 +54,7 @@ func startChild(path string, args ...string) (*child, error) {
 	}
 	go c.read(stdout)
 	go func() {
-		c.cmd.Wait() // the exit code is asked of cmd later
+		c.cmd.Wait() // wait reads the exit code from cmd.ProcessState
 		writer.Close()
 		close(c.done)
 	}()
@@ -74,12 +74,12 @@ func (c *child) read(stdout io.Reader) {
 	close(c.lines)
 }
 
-// line waits for the next line that begins with the word and returns it; lines before it are passed over.
-func (c *child) line(ctx context.Context, word string) (string, error) {
-	return c.lineWithin(ctx, word, patience)
+// waitLine returns the next line of stdout that starts with word, skipping other lines.
+func (c *child) waitLine(ctx context.Context, word string) (string, error) {
+	return c.waitLineWithin(ctx, word, waitTimeout)
 }
 
-func (c *child) lineWithin(ctx context.Context, word string, limit time.Duration) (string, error) {
+func (c *child) waitLineWithin(ctx context.Context, word string, limit time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
@@ -87,39 +87,38 @@ func (c *child) lineWithin(ctx context.Context, word string, limit time.Duration
 		case line, ok := <-c.lines:
 			if !ok {
 				<-c.done
-				return "", c.failed("ended before it said " + word)
+				return "", c.errorWithOutput("exited before printing " + word)
 			}
 			if line == word || strings.HasPrefix(line, word+" ") {
 				return line, nil
 			}
 		case <-ctx.Done():
-			return "", c.failed(fmt.Sprintf("waiting for %s: %v", word, ctx.Err()))
+			return "", c.errorWithOutput(fmt.Sprintf("waiting for %s: %v", word, ctx.Err()))
 		}
 	}
 }
 
-// failed is an error with the program's last words.
-func (c *child) failed(what string) error {
-	return fmt.Errorf("%s: %s; it said:\n%s", c.name, what, c.tail.String())
+// errorWithOutput returns an error that includes the process's latest output.
+func (c *child) errorWithOutput(what string) error {
+	return fmt.Errorf("%s: %s; output:\n%s", c.name, what, c.tail.String())
 }
 
-// result waits for the program's end and returns an error unless it exits with 0.
-func (c *child) result(ctx context.Context, limit time.Duration) error {
+// wait waits for the process to exit, and returns an error unless the exit code is 0.
+func (c *child) wait(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	select {
 	case <-c.done:
 	case <-ctx.Done():
-		return c.failed("did not end: " + ctx.Err().Error())
+		return c.errorWithOutput("did not exit: " + ctx.Err().Error())
 	}
 	if code := c.cmd.ProcessState.ExitCode(); code != 0 {
-		return c.failed(fmt.Sprintf("exit %d", code))
+		return c.errorWithOutput(fmt.Sprintf("exit %d", code))
 	}
 	return nil
 }
 
-// ended says whether the program has ended.
-func (c *child) ended() bool {
+func (c *child) exited() bool {
 	select {
 	case <-c.done:
 		return true
@@ -128,24 +127,24 @@ func (c *child) ended() bool {
 	}
 }
 
-// terminate asks the program to end and does not wait.
+// terminate sends SIGTERM without waiting for the process to exit.
 func (c *child) terminate() { c.cmd.Process.Signal(syscall.SIGTERM) }
 
-// stop ends the program and all that it started: SIGTERM, after the grace SIGKILL. It returns once the program is gone.
+// stop sends SIGTERM, waits up to stopGrace, and then kills the process group. It returns once the process has exited.
 func (c *child) stop() error {
 	defer c.stdin.Close()
 	c.terminate()
 	select {
 	case <-c.done:
 		return c.killGroup()
-	case <-time.After(grace):
+	case <-time.After(stopGrace):
 	}
 	c.killGroup()
 	<-c.done
-	return c.failed(fmt.Sprintf("still there %v after SIGTERM: killed", grace))
+	return c.errorWithOutput(fmt.Sprintf("killed, because it was still running %v after SIGTERM", stopGrace))
 }
 
-// kill ends the program with SIGKILL and waits until it is gone.
+// kill sends SIGKILL to the process group and waits for the process to exit.
 func (c *child) kill() error {
 	err := c.killGroup()
 	if err == nil {
@@ -154,7 +153,7 @@ func (c *child) kill() error {
 	return err
 }
 
-// killGroup removes what the program left behind.
+// killGroup sends SIGKILL to the process and to any subprocesses that remain in its group.
 func (c *child) killGroup() error {
 	if err := syscall.Kill(-c.cmd.Process.Pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("%s: %w", c.name, err)
@@ -162,7 +161,7 @@ func (c *child) killGroup() error {
 	return nil
 }
 
-// tail keeps the last bytes written to it; safe for concurrent use.
+// tail keeps the last tailSize bytes written to it. It is safe for concurrent use.
 type tail struct {
 	mu   sync.Mutex
 	kept []byte

@@ -9,33 +9,33 @@ import (
 	"time"
 )
 
-// icepeer is the C++ program that plays every client.
+// icepeer is the C++ Ice client that acts as publisher, subscriber and administrator.
 var icepeer = filepath.Join("scripts", "peers", "out", "icepeer")
 
-// admin runs an icepeer admin verb and returns its first line that begins with the word.
+// admin runs "icepeer admin" with args and returns the first line of output that starts with word.
 func admin(ctx context.Context, s *server, word string, limit time.Duration, args ...string) (string, error) {
 	c, err := startChild(icepeer, append([]string{"admin", "--manager", s.manager, "--timeout", "60000"}, args...)...)
 	if err != nil {
 		return "", err
 	}
 	defer c.stop()
-	if err := c.result(ctx, limit); err != nil {
+	if err := c.wait(ctx, limit); err != nil {
 		return "", err
 	}
-	return c.line(ctx, word)
+	return c.waitLine(ctx, word)
 }
 
-// topicProxy asks for the proxy that a link from another service needs.
+// topicProxy returns a topic's proxy, which another server needs in order to link to the topic.
 func topicProxy(ctx context.Context, s *server, topic string) (string, error) {
-	line, err := admin(ctx, s, "topic", patience, "proxies", topic)
+	line, err := admin(ctx, s, "topic", waitTimeout, "proxies", topic)
 	return strings.TrimPrefix(line, "topic "), err
 }
 
-// audience is the subscribers of a run, each a process of its own.
-type audience []*child
+// subscriberGroup holds the subscribers of a run. Each is a separate process.
+type subscriberGroup []*child
 
-func subscribe(ctx context.Context, s *server, topic, mode string, n int) (audience, error) {
-	var all audience
+func subscribe(ctx context.Context, s *server, topic, mode string, n int) (subscriberGroup, error) {
+	var all subscriberGroup
 	for range n {
 		c, err := startChild(icepeer, "subscribe", "--manager", s.manager, "--topic", topic, "--mode", mode,
 			"--print", "summary", "--until-eof")
@@ -45,21 +45,21 @@ func subscribe(ctx context.Context, s *server, topic, mode string, n int) (audie
 		all = append(all, c)
 	}
 	for _, c := range all {
-		if _, err := c.line(ctx, "ready"); err != nil {
+		if _, err := c.waitLine(ctx, "ready"); err != nil {
 			return nil, errors.Join(err, all.close())
 		}
 	}
 	return all, nil
 }
 
-// summaries ends the subscribers and returns what each counted.
-func (a audience) summaries(ctx context.Context) ([]received, error) {
+// summaries stops the subscribers and returns their summaries.
+func (a subscriberGroup) summaries(ctx context.Context) ([]subscriberSummary, error) {
 	for _, c := range a {
 		c.terminate()
 	}
-	var out []received
+	var out []subscriberSummary
 	for _, c := range a {
-		line, err := c.line(ctx, "summary")
+		line, err := c.waitLine(ctx, "summary")
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +72,7 @@ func (a audience) summaries(ctx context.Context) ([]received, error) {
 	return out, nil
 }
 
-func (a audience) close() error {
+func (a subscriberGroup) close() error {
 	var errs []error
 	for _, c := range a {
 		errs = append(errs, c.stop())
@@ -80,7 +80,7 @@ func (a audience) close() error {
 	return errors.Join(errs...)
 }
 
-func (a audience) pids() []int {
+func (a subscriberGroup) pids() []int {
 	var pids []int
 	for _, c := range a {
 		pids = append(pids, c.cmd.Process.Pid)
@@ -88,22 +88,22 @@ func (a audience) pids() []int {
 	return pids
 }
 
-// sent is what the publishers of a run did.
-type sent struct{ events, seconds float64 }
+// publishResult holds the number of events that the publishers sent, and how long that took.
+type publishResult struct{ events, seconds float64 }
 
-// publish runs a publisher to its end.
-func publish(ctx context.Context, s *server, topic string, l load) (sent, error) {
+// publish runs the load's publishers and waits for them to finish.
+func publish(ctx context.Context, s *server, topic string, l load) (publishResult, error) {
 	c, err := startChild(icepeer, "publish", "--manager", s.manager, "--topic", topic, "--mode", l.publisherMode(),
 		"--size", fmt.Sprint(l.size), "--rate", fmt.Sprint(l.rate), "--threads", fmt.Sprint(l.publishers),
 		"--count", fmt.Sprint(l.count), "--seconds", fmt.Sprint(l.seconds), "--timeout", "60000", "--until-eof")
 	if err != nil {
-		return sent{}, err
+		return publishResult{}, err
 	}
 	defer c.stop()
-	if err := c.result(ctx, publishing(l.seconds)+patience); err != nil {
-		return sent{}, err
+	if err := c.wait(ctx, secondsToDuration(l.seconds)+waitTimeout); err != nil {
+		return publishResult{}, err
 	}
-	line, err := c.line(ctx, "published")
+	line, err := c.waitLine(ctx, "published")
 	f := fields(line)
-	return sent{events: f["acked"], seconds: f["seconds"]}, err
+	return publishResult{events: f["acked"], seconds: f["seconds"]}, err
 }

@@ -1,7 +1,9 @@
-// Command benchrun measures floe, against a stock IceStorm with the same clients on the same machine (ice), and with RMR
-// applications (rmr); scripts/bench builds and starts it from the top of the repository.
+// Command benchrun runs floe's benchmarks. scripts/bench builds it and starts it in the repository root.
 //
-// A row is one load. Each round runs a row on floe and then on IceStorm, each time with a new server that has the
-// machine to itself; the sides alternate in each round, so that what changes slowly on the
-// machine touches both sides alike. Nothing here judges a figure by its exit code: only what breaks does.
+// A suite is one benchmark: ice, nats, rmr, changes, scale or outage. It consists of rows, each of which is one
+// workload. Most suites compare two sides: floe, and a peer such as IceStorm, nats-server or etcd. Each round runs the
+// row on fresh servers of one side and then of the other, so the sides never compete for the machine, and slow changes
+// in its performance affect both equally. Only a failed run affects the exit code; a missed target does not.
+//
+// Start reading at measure in bench.go. The files of each suite have its name as their prefix.
 package main

@@ -2,7 +2,7 @@ package main
 
 import "math"
 
-// exported is the JSON of a run. Figures that don't exist are left out, as JSON has no NaN.
+// exported is the JSON form of a report. Missing values are omitted, because JSON has no NaN.
 type exported struct {
 	Machine machine       `json:"machine"`
 	Sides   [2]string     `json:"sides"`
@@ -14,9 +14,9 @@ type exportedRow struct {
 	Name    string             `json:"name"`
 	Table   string             `json:"table"`
 	Error   string             `json:"error,omitempty"`
-	Samples [2][]sample        `json:"samples"` // of each side, by round
+	Samples [2][]sample        `json:"samples"` // one list for each side, with one sample per round
 	Medians [2]sample          `json:"medians"`
-	Ratios  map[metric]float64 `json:"ratios"` // first side : second side
+	Ratios  map[metric]float64 `json:"ratios"` // first side divided by second side
 	Targets []exportedTarget   `json:"targets"`
 }
 
@@ -41,7 +41,7 @@ func exportRow(got result) exportedRow {
 	}
 	for _, m := range got.table.metrics {
 		setNumber(out.Medians[0], m, got.floe(m))
-		setNumber(out.Medians[1], m, got.iceStorm(m))
+		setNumber(out.Medians[1], m, got.peer(m))
 		setNumber(out.Ratios, m, got.ratio(m))
 	}
 	for _, t := range got.targets {

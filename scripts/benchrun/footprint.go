@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// settled is how long a server is left alone before its memory is read.
-const settled = 3 * time.Second
+// idlePeriod is how long a server stays idle before its memory is read.
+const idlePeriod = 3 * time.Second
 
-// idle is a server with so many topics that nobody uses.
+// idle measures the memory and CPU use of a server that has topics but no clients.
 type idle struct{ topics int }
 
 func (i idle) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
@@ -22,20 +22,20 @@ func (i idle) run(ctx context.Context, b *bench, kind system) (s sample, err err
 	if err := i.fill(ctx, f.servers[0]); err != nil {
 		return nil, err
 	}
-	return f.resident(ctx)
+	return f.measureIdle(ctx)
 }
 
-// fill makes the topics.
+// fill creates the topics.
 func (i idle) fill(ctx context.Context, s *server) error {
 	if i.topics == 0 {
 		return nil
 	}
-	_, err := creation{count: i.topics, inflight: 64}.on(ctx, s)
+	_, err := creation{count: i.topics, inflight: 64}.createTopics(ctx, s)
 	return err
 }
 
-// resident reads the memory of servers that have been idle for a while, and what they used meanwhile.
-func (f *fleet) resident(ctx context.Context) (sample, error) {
+// measureIdle waits for idlePeriod, and returns the servers' CPU use during that time and their memory afterwards.
+func (f *fleet) measureIdle(ctx context.Context) (sample, error) {
 	before, err := f.cpu()
 	if err != nil {
 		return nil, err
@@ -43,15 +43,15 @@ func (f *fleet) resident(ctx context.Context) (sample, error) {
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-time.After(settled):
+	case <-time.After(idlePeriod):
 	}
 	after, errC := f.cpu()
 	mb, errM := memoryOf(f.pids(), "VmRSS")
-	return sample{memory: mb, idleCPU: (after - before).Seconds() * 1e3 / settled.Seconds()}, errors.Join(errC, errM)
+	return sample{memory: mb, idleCPU: (after - before).Seconds() * 1e3 / idlePeriod.Seconds()}, errors.Join(errC, errM)
 }
 
-// startup is how long a server takes to serve, the median of several starts: each with an empty folder, or with so
-// many topics there.
+// startup measures how long a server takes to start serving, as the median of several starts. If topics is 0, each
+// start has an empty data directory. Otherwise the server restarts with that many topics on disk.
 type startup struct{ topics, times int }
 
 func (u startup) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
@@ -68,22 +68,22 @@ func (u startup) run(ctx context.Context, b *bench, kind system) (s sample, err 
 		if err := f.servers[0].stop(); err != nil {
 			return nil, err
 		}
-		again, err := kind.start(ctx, u.folder(f, i))
+		again, err := kind.start(ctx, u.dataDir(f, i))
 		if err != nil {
 			return nil, err
 		}
 		f.servers[0] = again
-		starts = append(starts, sample{answer: again.answered.Seconds() * 1e3, ready: again.ready.Seconds() * 1e3})
+		starts = append(starts, sample{replyTime: again.timeToReply.Seconds() * 1e3, readyTime: again.timeToReady.Seconds() * 1e3})
 	}
-	s, err = f.resident(ctx)
+	s, err = f.measureIdle(ctx)
 	if err == nil {
-		s[answer], s[ready] = median(column(starts, answer)), median(column(starts, ready))
+		s[replyTime], s[readyTime] = median(column(starts, replyTime)), median(column(starts, readyTime))
 	}
 	return s, err
 }
 
-// folder is that of the first server where its topics are to be found again, a new one otherwise.
-func (u startup) folder(f *fleet, i int) string {
+// dataDir returns the directory for the i-th start: the first server's if it holds topics, or else a new one.
+func (u startup) dataDir(f *fleet, i int) string {
 	if u.topics > 0 {
 		return filepath.Join(f.dir, "0")
 	}

@@ -8,42 +8,42 @@ import (
 )
 
 const (
-	// drainLimit is how long a backlog may take to be delivered once the publisher has ended.
+	// drainLimit is how long a server may take to deliver its backlog after the publisher has finished.
 	drainLimit = 60 * time.Second
-	// quietOneway is how long nobody may be at work before a run counts as over.
+	// quietOneway is how long the servers and subscribers must be idle before a run counts as finished.
 	quietOneway = 500 * time.Millisecond
-	// quietBatch is well over the 1 s for which both services hold a batch back; a busy machine adds to it.
+	// quietBatch replaces quietOneway in batch mode. Both services delay a batch by 1 s, or longer on a busy machine.
 	quietBatch = 2500 * time.Millisecond
-	// serverStirs is the CPU time in quietOneway, and as much of it in a longer while, and clientStirs that in any while
-	// from which on somebody is at work. A server has its own housekeeping; a subscriber that waits uses nothing.
-	serverStirs = 25 * time.Millisecond
-	clientStirs = time.Millisecond
-	// pollEvery is how often that is looked at.
+	// serverBusyCPU is the CPU time per quietOneway above which the servers count as busy; it allows for their
+	// background work. clientBusyCPU is the same threshold for subscribers, which use no CPU while they wait.
+	serverBusyCPU = 25 * time.Millisecond
+	clientBusyCPU = time.Millisecond
+	// pollEvery is the interval between checks of the CPU times.
 	pollEvery = 100 * time.Millisecond
 )
 
-// place says where a link leads, if there is one between publishers and subscribers.
-type place string
+// linkKind is the kind of topic link, if any, between the publishers and the subscribers.
+type linkKind string
 
 const (
-	noLink     place = ""
-	linkInside place = "link inside" // to a topic of the same server
-	linkSecond place = "link to 2nd" // to a topic of a second server of the same kind
+	noLink     linkKind = ""
+	linkInside linkKind = "link inside" // to a topic of the same server
+	linkSecond linkKind = "link to 2nd" // to a topic of a second server of the same kind
 )
 
-// load is what clients do in one run.
+// load is an Ice publish/subscribe workload.
 type load struct {
 	publishers, subscribers int
-	link                    place
+	link                    linkKind
 	mode                    string  // oneway, batch, ordered
 	size                    int     // bytes of an event's body
-	rate                    float64 // events per second of all publishers; 0: flat out
+	rate                    float64 // events per second, all publishers together; 0 means unlimited
 	seconds                 float64
-	count                   int // events after which publishers end sooner; 0: none
+	count                   int // if not 0, publishers stop early after this many events
 }
 
-// publisherMode is oneway except where events travel in batches: flat out then means what a connection takes, not
-// how fast answers come back.
+// publisherMode returns "batch" for a batch load and "oneway" for all others. Publishers never wait for replies, so
+// their top speed depends on the connection's throughput and not on the round-trip time.
 func (l load) publisherMode() string {
 	if l.mode == "batch" {
 		return "batch"
@@ -65,13 +65,12 @@ func (l load) servers() int {
 	return 1
 }
 
-// run puts the load on new servers of a kind.
 func (l load) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	return l.with(ctx, b, kind, func(f *fleet, subscribers audience) (sample, error) { return l.play(ctx, f, subscribers) })
+	return l.withServers(ctx, b, kind, func(f *fleet, subscribers subscriberGroup) (sample, error) { return l.measure(ctx, f, subscribers) })
 }
 
-// with calls play with new servers and the load's subscribers.
-func (l load) with(ctx context.Context, b *bench, kind system, play func(*fleet, audience) (sample, error)) (s sample, err error) {
+// withServers starts new servers and the load's subscribers, calls measure, and then stops them.
+func (l load) withServers(ctx context.Context, b *bench, kind system, measure func(*fleet, subscriberGroup) (sample, error)) (s sample, err error) {
 	f, err := b.launch(ctx, kind, l.servers())
 	if err != nil {
 		return nil, err
@@ -86,28 +85,28 @@ func (l load) with(ctx context.Context, b *bench, kind system, play func(*fleet,
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, subscribers.close()) }()
-	return play(f, subscribers)
+	return measure(f, subscribers)
 }
 
-// prepare makes the topics, and the link where there is one; it returns where to subscribe.
+// prepare creates the topics and the link, if there is one. It returns the server and topic to subscribe to.
 func (l load) prepare(ctx context.Context, f *fleet) (*server, string, error) {
 	first, last := f.servers[0], f.servers[len(f.servers)-1]
-	if _, err := admin(ctx, first, "done", patience, "create", "from"); err != nil || l.link == noLink {
+	if _, err := admin(ctx, first, "done", waitTimeout, "create", "from"); err != nil || l.link == noLink {
 		return first, "from", err
 	}
-	if _, err := admin(ctx, last, "done", patience, "create", "to"); err != nil {
+	if _, err := admin(ctx, last, "done", waitTimeout, "create", "to"); err != nil {
 		return nil, "", err
 	}
 	proxy, err := topicProxy(ctx, last, "to")
 	if err != nil {
 		return nil, "", err
 	}
-	_, err = admin(ctx, first, "done", patience, "link", "from", proxy, "0")
+	_, err = admin(ctx, first, "done", waitTimeout, "link", "from", proxy, "0")
 	return last, "to", err
 }
 
-// play publishes, waits until nothing is under way any more, and takes the figures.
-func (l load) play(ctx context.Context, f *fleet, subscribers audience) (sample, error) {
+// measure publishes, waits until no more events are in flight, and returns the run's sample.
+func (l load) measure(ctx context.Context, f *fleet, subscribers subscriberGroup) (sample, error) {
 	before, err := f.cpu()
 	if err != nil {
 		return nil, err
@@ -119,8 +118,8 @@ func (l load) play(ctx context.Context, f *fleet, subscribers audience) (sample,
 	return l.finish(ctx, f, subscribers, out, before)
 }
 
-// finish is the part of play after publishing. before is the servers' CPU time at the start.
-func (l load) finish(ctx context.Context, f *fleet, subscribers audience, out sent, before time.Duration) (sample, error) {
+// finish is the part of measure that follows publishing. before is the servers' CPU time at the start of the run.
+func (l load) finish(ctx context.Context, f *fleet, subscribers subscriberGroup, out publishResult, before time.Duration) (sample, error) {
 	after, err := l.drain(ctx, f, subscribers)
 	if err != nil {
 		return nil, err
@@ -133,16 +132,16 @@ func (l load) finish(ctx context.Context, f *fleet, subscribers audience, out se
 	if err != nil {
 		return nil, err
 	}
-	s := figures(out, got, after-before)
+	s := eventSample(out, got, after-before)
 	s[peak] = top
 	return s, nil
 }
 
-// drain waits until servers and subscribers have had nothing to do for a while: nobody can know how many events are
-// still to come, as some may be lost. It returns what the servers had used when they fell quiet.
-func (l load) drain(ctx context.Context, f *fleet, subscribers audience) (time.Duration, error) {
+// drain waits until the servers and subscribers have been idle for a while, and returns the servers' CPU time. It
+// cannot wait for a fixed number of events, because some may be lost.
+func (l load) drain(ctx context.Context, f *fleet, subscribers subscriberGroup) (time.Duration, error) {
 	limit := time.Now().Add(drainLimit)
-	stirs := serverStirs * l.quiet() / quietOneway
+	busy := serverBusyCPU * l.quiet() / quietOneway
 	var server, client time.Duration
 	var since time.Time
 	for {
@@ -151,14 +150,14 @@ func (l load) drain(ctx context.Context, f *fleet, subscribers audience) (time.D
 		if err := errors.Join(errS, errC); err != nil {
 			return 0, err
 		}
-		if s-server > stirs || c-client > clientStirs {
+		if s-server > busy || c-client > clientBusyCPU {
 			server, client, since = s, c, time.Now()
 		}
 		if time.Since(since) >= l.quiet() {
 			return f.cpu()
 		}
 		if time.Now().After(limit) {
-			return 0, fmt.Errorf("events still arrive %v after the last was published", drainLimit)
+			return 0, fmt.Errorf("events are still arriving %v after the last was published", drainLimit)
 		}
 		select {
 		case <-ctx.Done():
@@ -168,10 +167,10 @@ func (l load) drain(ctx context.Context, f *fleet, subscribers audience) (time.D
 	}
 }
 
-// figures works out a run's figures: events due to each of the subscribers, who got these, at this cost. A run lasts
-// from the first event to the last, and at least as long as the publishers published: else a server that lost all but
-// the first events would seem the fastest.
-func figures(out sent, got []received, cpu time.Duration) sample {
+// eventSample computes a run's sample from the publishers' result, the subscribers' summaries and the servers' CPU
+// time. A run lasts from the first event to the last, but at least as long as publishing took. Otherwise a server that
+// lost all but the first few events would appear to be the fastest.
+func eventSample(out publishResult, got []subscriberSummary, cpu time.Duration) sample {
 	var count, slowest float64
 	span := out.seconds
 	var middles []float64

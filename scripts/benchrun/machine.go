@@ -9,20 +9,20 @@ import (
 	"syscall"
 )
 
-// machine describes where figures come from, without its name.
+// machine describes the hardware and software that a benchmark ran on. It omits the host name.
 type machine struct {
 	CPU        string  `json:"cpu"`
 	Cores      int     `json:"cores"`
 	MemoryMB   float64 `json:"memory_mb"`
 	Kernel     string  `json:"kernel"`
 	Go         string  `json:"go"`
-	Ice        string  `json:"ice,omitempty"`  // empty where it takes no part
+	Ice        string  `json:"ice,omitempty"`  // empty if the suite does not use Ice
 	Peer       string  `json:"peer,omitempty"` // the other server, with its version
 	FileSystem string  `json:"file_system"`    // of the servers' data
-	Load       string  `json:"load"`           // average over the minute before
+	Load       string  `json:"load"`           // one-minute load average before the run
 }
 
-// thisMachine looks around; what can't be found is called unknown.
+// thisMachine describes the local machine. Values that it cannot determine are "unknown".
 func thisMachine(data string) machine {
 	m := machine{
 		CPU: cpuModel(readText("/proc/cpuinfo")), Cores: runtime.NumCPU(), Kernel: firstWord(readText("/proc/sys/kernel/osrelease")),
@@ -61,7 +61,7 @@ func firstWord(text string) string {
 	return "unknown"
 }
 
-// cpuModel finds the first `model name : TEXT`.
+// cpuModel returns the value of the first "model name" line in the text of /proc/cpuinfo.
 func cpuModel(cpuinfo string) string {
 	for line := range strings.Lines(cpuinfo) {
 		if key, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(key) == "model name" {
@@ -71,7 +71,7 @@ func cpuModel(cpuinfo string) string {
 	return "unknown"
 }
 
-// iceVersion asks icebox, which prints the bare number on stderr.
+// iceVersion runs "icebox --version", which prints only the version number, on stderr.
 func iceVersion() string {
 	out, err := exec.Command("icebox", "--version").CombinedOutput()
 	if err != nil {
@@ -80,7 +80,7 @@ func iceVersion() string {
 	return firstWord(string(out))
 }
 
-// fileSystem names the kinds a benchmark may meet, by the magic numbers of statfs(2).
+// fileSystem returns the type of the file system that holds path, based on its statfs(2) magic number.
 func fileSystem(path string) string {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(path, &s); err != nil {

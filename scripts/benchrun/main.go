@@ -16,17 +16,16 @@ import (
 )
 
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
-                          [--floe FILE] [--list] [FLAGS OF ITS OWN]
-  --short       few rows, one round, under 90 s: shows that the benchmark works
+                          [--floe FILE] [--list] [BENCHMARK FLAGS]
+  --short       a smoke test: a few rows, one round, under 90 s
   --rounds      runs of each row (3); with two sides they alternate, and the ratio is that of the medians
-  --seconds     how long a publisher or sender goes flat out in a run (1)
+  --seconds     how long a publisher or sender runs at full speed (1)
   --rows        only rows whose name matches: '1->1 oneway', '^start'
   --out         also writes bench-NAME.json and bench-NAME.md there
-  --floe        measures this program instead of the one built from the source
-  --list        prints the names of the rows and ends
+  --floe        measures this binary instead of building one from the source
+  --list        prints the names of the rows and exits
 `
 
-// usage returns the help text.
 func usage() string {
 	text := commonUsage
 	for _, name := range suiteNames() {
@@ -35,7 +34,7 @@ func usage() string {
 	return text
 }
 
-// options are the command line's.
+// options holds the parsed command line.
 type options struct {
 	suite                string // a key of suites
 	short, control, list bool
@@ -52,10 +51,10 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// run is the whole program: 0, 1 where something broke, 2 for a wrong command line, 130 where it was interrupted.
+// run runs the command and returns its exit code: 0, 1 if a run failed, 2 for a usage error, or 130 if interrupted.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if slices.Equal(args, []string{simulateCommand}) {
-		if err := simulatePrograms(ctx, os.Stdin, stdout); err != nil {
+		if err := simulateApps(ctx, os.Stdin, stdout); err != nil {
 			fmt.Fprintln(stderr, err)
 			return 1
 		}
@@ -91,7 +90,7 @@ func parse(args []string) (options, error) {
 		return options{}, flag.ErrHelp
 	}
 	if len(args) == 0 || !slices.Contains(suiteNames(), args[0]) {
-		return options{}, errors.New("say what to measure: " + strings.Join(suiteNames(), ", "))
+		return options{}, errors.New("the first argument must be one of: " + strings.Join(suiteNames(), ", "))
 	}
 	o := options{suite: args[0]}
 	rows := ""
@@ -120,11 +119,11 @@ func (o *options) check(rest []string, rows string) error {
 	case err != nil:
 		return fmt.Errorf("--rows: %w", err)
 	case len(rest) > 0:
-		return fmt.Errorf("unexpected: %s", rest[0])
+		return fmt.Errorf("unexpected argument: %s", rest[0])
 	case o.rounds < 1 || o.rounds > 99:
-		return fmt.Errorf("--rounds %d: 1 to 99", o.rounds)
+		return fmt.Errorf("--rounds %d: must be from 1 to 99", o.rounds)
 	case o.seconds < 0.1 || o.seconds > 600:
-		return fmt.Errorf("--seconds %v: 0.1 to 600", o.seconds)
+		return fmt.Errorf("--seconds %v: must be from 0.1 to 600", o.seconds)
 	}
 	if o.short {
 		o.rounds = 1
@@ -142,7 +141,7 @@ func list(o options, stdout io.Writer) error {
 	return err
 }
 
-// selected are the rows to run; none matching is an error.
+// selected returns the rows that match --rows and --short, or an error if there are none.
 func (o *options) selected() ([]row, error) {
 	var out []row
 	for _, r := range suites[o.suite].rows(o) {
@@ -151,10 +150,11 @@ func (o *options) selected() ([]row, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, errors.New("--rows: matches none; see --list")
+		return nil, errors.New("--rows matches no row; see --list")
 	}
 	return out, nil
 }
 
-// publishing returns seconds as a duration.
-func publishing(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
+func secondsToDuration(seconds float64) time.Duration {
+	return time.Duration(seconds * float64(time.Second))
+}

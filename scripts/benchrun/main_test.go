@@ -10,7 +10,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestWrongCommandLinesAreUsage(t *testing.T) {
+func TestInvalidArgumentsPrintUsageAndExit2(t *testing.T) {
 	for _, args := range [][]string{
 		{}, {"all"}, {"rmr", "--control"}, {"ice", "--peer", "x"}, {"rmr", "more"}, {"ice", "--fast"}, {"ice", "more"}, {"ice", "--rounds", "0"}, {"ice", "--rounds", "x"},
 		{"ice", "--seconds", "0"}, {"ice", "--seconds", "1e9"}, {"ice", "--rows", "("}, {"--short", "ice"},
@@ -34,7 +34,7 @@ func TestHelpGoesToStdout(t *testing.T) {
 	}
 }
 
-func TestListNamesTheRows(t *testing.T) {
+func TestListPrintsMatchingRowNames(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	if got := run(t.Context(), []string{"ice", "--list", "--rows", "^1->8 b"}, &stdout, &stderr); got != 0 {
 		t.Fatalf("exit %d: %s", got, stderr.String())
@@ -44,7 +44,7 @@ func TestListNamesTheRows(t *testing.T) {
 	}
 }
 
-func TestNoRowMatchesIsAnError(t *testing.T) {
+func TestRowsFlagWithoutMatchFails(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	for _, args := range [][]string{{"ice", "--rows", "nothing"}, {"rmr", "--list", "--rows", "nothing"}} {
 		if got := run(t.Context(), args, &stdout, &stderr); got != 1 {

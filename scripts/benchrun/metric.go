@@ -6,51 +6,51 @@ import (
 	"strconv"
 )
 
-// metric names a figure with its unit, as the tables head it.
+// metric is the name and unit of a measured value. It is also the column heading and the JSON key.
 type metric string
 
 const (
-	delivered metric = "delivered/s"  // events that arrived, all subscribers together
-	cpuEvent  metric = "CPU µs/event" // of the servers, per event delivered to a subscriber
-	cores     metric = "server cores" // cores the servers kept busy
-	loss      metric = "loss %"       // of the events due to all subscribers
-	peak      metric = "peak MB"      // most memory that the servers had at once
-	p50       metric = "p50 µs"       // from publishing to arrival, the middle subscriber's
-	p99       metric = "p99 µs"       // the same, the slowest subscriber's
-	creates   metric = "creates/s"    // topics made and acknowledged
-	memory    metric = "MB"           // resident
-	idleCPU   metric = "idle ms/s"    // CPU time used in a second without any work
-	answer    metric = "ms to answer" // from start to the first answer to an Ice client
-	ready     metric = "ms to ready"  // from start until it takes changes
+	delivered metric = "delivered/s"  // events received by all subscribers together
+	cpuEvent  metric = "CPU µs/event" // server CPU time per event delivered to a subscriber
+	cores     metric = "server cores" // average number of cores that the servers used
+	loss      metric = "loss %"       // share of the expected deliveries that are missing
+	peak      metric = "peak MB"      // peak resident memory of the servers
+	p50       metric = "p50 µs"       // median delivery latency, median over the subscribers
+	p99       metric = "p99 µs"       // 99th percentile of delivery latency at the slowest subscriber
+	creates   metric = "creates/s"    // acknowledged topic creations
+	memory    metric = "MB"           // resident memory
+	idleCPU   metric = "idle ms/s"    // CPU time per second while idle
+	replyTime metric = "ms to answer" // from process start to the first reply to an Ice client
+	readyTime metric = "ms to ready"  // from process start until the node accepts changes
 )
 
-// The figures of the RMR rows.
+// Metrics of the RMR rows.
 const (
-	perOp        metric = "ns"               // of one call, the best of several runs
-	allocs       metric = "allocations"      // of one call
-	readable     metric = "ms to readable"   // from the start of `floe routes load` until every node answers by the table
-	acked        metric = "ms to ack"        // until an application has acknowledged it
-	loadCPU      metric = "CPU ms"           // of all nodes together, until then; it says more than times on a busy machine
-	held         metric = "held ms"          // the longest that making a topic took meanwhile
-	heldBeside   metric = "beside ms"        // the longest at the same time on a node of its own without a load
+	perOp        metric = "ns"               // time per call, best of several runs
+	allocs       metric = "allocations"      // allocations per call
+	readable     metric = "ms to readable"   // from the start of "floe routes load" until all nodes use the table
+	acked        metric = "ms to ack"        // from the same start until an application acknowledges the table
+	loadCPU      metric = "CPU ms"           // CPU time of all nodes for the load; robust on a busy machine
+	createDelay  metric = "held ms"          // slowest topic creation during the load
+	controlDelay metric = "beside ms"        // the same on a separate node that loads nothing
 	leaderRSS    metric = "leader MB"        // VmRSS of the leader
-	leaderAnon   metric = "leader anon MB"   // RssAnon: without the program's text and the mapped pages of its log
+	leaderAnon   metric = "leader anon MB"   // RssAnon, which excludes the binary and the memory-mapped log
 	followerRSS  metric = "follower MB"      // VmRSS of the larger follower
 	followerAnon metric = "follower anon MB" // RssAnon of the larger follower
-	messages     metric = "messages/s"       // that arrived, all receivers together
-	cpuMessage   metric = "CPU µs/message"   // of floe, per message that arrived
-	directP50    metric = "direct p50 µs"    // the same applications without floe between them
+	messages     metric = "messages/s"       // messages received by all receivers together
+	cpuMessage   metric = "CPU µs/message"   // floe's CPU time per received message
+	directP50    metric = "direct p50 µs"    // latency of the same calls without floe in between
 	directP99    metric = "direct p99 µs"
-	lastAck      metric = "ms to last ack"  // from a change's request to the last application's acknowledgement
-	worstAck     metric = "worst ms"        // the same, of the slowest change
-	reachP99     metric = "p99 ms"          // from a change's request until a listening program has applied it
-	failoverP99  metric = "failover p99 ms" // the same, when the leader is killed right before the request
+	lastAck      metric = "ms to last ack"  // from a change request to the last application's acknowledgement
+	worstAck     metric = "worst ms"        // the same for the slowest change
+	reachP99     metric = "p99 ms"          // from a change request until a listening application has applied it
+	failoverP99  metric = "failover p99 ms" // the same if the leader is killed just before the request
 )
 
-// sample holds the figures of one run.
+// sample holds the values measured in one run.
 type sample map[metric]float64
 
-// format prints a figure in as many digits as it deserves.
+// format formats a value with two or three decimals if it is small, and with fewer as it grows. NaN becomes "-".
 func format(v float64) string {
 	switch abs := math.Abs(v); {
 	case math.IsNaN(v):
@@ -58,7 +58,7 @@ func format(v float64) string {
 	case v == 0:
 		return "0"
 	case abs >= 100:
-		return grouped(int64(math.Round(v)))
+		return groupDigits(int64(math.Round(v)))
 	case abs >= 10:
 		return strconv.FormatFloat(v, 'f', 1, 64)
 	case abs < 0.1:
@@ -68,13 +68,13 @@ func format(v float64) string {
 	}
 }
 
-// grouped puts a blank between thousands.
-func grouped(v int64) string {
+// groupDigits formats v with a space as the thousands separator.
+func groupDigits(v int64) string {
 	if v < 0 {
-		return "-" + grouped(-v)
+		return "-" + groupDigits(-v)
 	}
 	if v < 1000 {
 		return strconv.FormatInt(v, 10)
 	}
-	return fmt.Sprintf("%s %03d", grouped(v/1000), v%1000)
+	return fmt.Sprintf("%s %03d", groupDigits(v/1000), v%1000)
 }

@@ -25,7 +25,7 @@ func (b *bench) prepareNATS(ctx context.Context) (err error) {
 		return err
 	}
 	b.peer = fmt.Sprintf("%s %s, nats.go %s", natsPeer, version, nats.Version)
-	b.floePath, err = b.program(ctx)
+	b.floePath, err = b.floeBinary(ctx)
 	return err
 }
 
@@ -36,8 +36,9 @@ type natsFleet struct {
 	clients   []*nats.Conn
 }
 
-// withNATS calls play with a new cluster at default settings. On floe the subjects are topics.
-func (b *bench) withNATS(ctx context.Context, kind system, nodes int, subjects []string, play func(*natsFleet) (sample, error)) (s sample, err error) {
+// withNATS starts a cluster with default settings, calls measure, and stops the cluster. On floe it first creates a
+// topic for each subject.
+func (b *bench) withNATS(ctx context.Context, kind system, nodes int, subjects []string, measure func(*natsFleet) (sample, error)) (s sample, err error) {
 	f := &natsFleet{}
 	if f.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func (b *bench) withNATS(ctx context.Context, kind system, nodes int, subjects [
 	if err != nil {
 		return nil, err
 	}
-	return play(f)
+	return measure(f)
 }
 
 func (f *natsFleet) startPeer(ctx context.Context, nodes int) error {
@@ -123,7 +124,7 @@ func (f *natsFleet) start(ctx context.Context, port, program string, args []stri
 	}, address)
 }
 
-// create goes through the last node. The first is the leader, so both have the topics afterwards.
+// create creates the topics through the last node. The first node is the leader, so both have them when it returns.
 func (f *natsFleet) create(ctx context.Context, topics []string) error {
 	client := f.servers[len(f.servers)-1].api()
 	defer client.Close()
@@ -135,9 +136,9 @@ func (f *natsFleet) create(ctx context.Context, topics []string) error {
 	return nil
 }
 
-// connect returns a client of one node. It lasts as long as the fleet.
+// connect returns a client of one node. withNATS closes it.
 func (f *natsFleet) connect(node int) (*nats.Conn, error) {
-	conn, err := nats.Connect(f.addresses[node], nats.Timeout(patience))
+	conn, err := nats.Connect(f.addresses[node], nats.Timeout(waitTimeout))
 	if err == nil {
 		f.clients = append(f.clients, conn)
 	}

@@ -13,14 +13,14 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// natsQuiet is how long no event may arrive before the missing ones count as lost.
+// natsQuiet is how long to wait after the latest event before the missing events count as lost.
 const natsQuiet = 3 * time.Second
 
 // natsLoad publishes on the first node at full speed, to the topics in turn. Every subscriber is on the last node and
 // subscribes to every topic. Each client has its own connection.
 type natsLoad struct {
 	nodes, publishers, subscribers, topics int
-	size, events                           int // bytes of a payload; events of each publisher
+	size, events                           int // payload size in bytes; number of events per publisher
 }
 
 func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error) {
@@ -41,7 +41,7 @@ func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 			}
 		}
 		subscribing := time.Since(begin)
-		s, err := l.play(ctx, f, subjects, sinks)
+		s, err := l.measure(ctx, f, subjects, sinks)
 		if err == nil && l.topics > 1 {
 			s[natsSubscribed] = float64(l.topics*l.subscribers) / subscribing.Seconds()
 		}
@@ -49,7 +49,7 @@ func (l natsLoad) run(ctx context.Context, b *bench, kind system) (sample, error
 	})
 }
 
-// subscribe lifts the client's own queue limit, so that only a server can lose an event.
+// subscribe subscribes sink to the subjects. It lifts the client's queue limit, so that only a server can lose events.
 func (l natsLoad) subscribe(ctx context.Context, f *natsFleet, subjects []string, sink *natsSink) error {
 	conn, err := f.connect(l.nodes - 1)
 	if err != nil {
@@ -60,7 +60,7 @@ func (l natsLoad) subscribe(ctx context.Context, f *natsFleet, subjects []string
 		if err != nil {
 			return err
 		}
-		return errors.Join(sub.SetPendingLimits(-1, -1), conn.FlushTimeout(patience))
+		return errors.Join(sub.SetPendingLimits(-1, -1), conn.FlushTimeout(waitTimeout))
 	}
 	shared := make(chan *nats.Msg, l.publishers*l.events) // a callback would take a goroutine for each subscription
 	go func() {
@@ -78,10 +78,10 @@ func (l natsLoad) subscribe(ctx context.Context, f *natsFleet, subjects []string
 			return err
 		}
 	}
-	return errors.Join(conn.FlushTimeout(patience), conn.LastError())
+	return errors.Join(conn.FlushTimeout(waitTimeout), conn.LastError())
 }
 
-func (l natsLoad) play(ctx context.Context, f *natsFleet, subjects []string, sinks []*natsSink) (s sample, err error) {
+func (l natsLoad) measure(ctx context.Context, f *natsFleet, subjects []string, sinks []*natsSink) (s sample, err error) {
 	conns := make([]*nats.Conn, l.publishers)
 	for i := range conns {
 		if conns[i], err = f.connect(0); err != nil {
@@ -125,9 +125,9 @@ func (l natsLoad) publish(ctx context.Context, conn *nats.Conn, publisher int, s
 	return conn.FlushTimeout(drainLimit)
 }
 
-// natsSink counts what one subscriber receives. A duplicate or an overtaken event does not count.
+// natsSink counts the events that one subscriber receives, except for duplicates and events that arrive out of order.
 type natsSink struct {
-	next   []uint32 // the lowest sequence number that counts, by publisher
+	next   []uint32 // the lowest sequence number that still counts, for each publisher
 	count  atomic.Int64
 	probed atomic.Bool
 }
@@ -143,17 +143,18 @@ func (s *natsSink) receive(m *nats.Msg) {
 	}
 }
 
-// natsProbe sends an empty event and fails, until every subscriber has received one.
+// natsProbe returns nil once every subscriber has received an empty probe event. Until then it publishes another probe
+// and returns an error.
 func natsProbe(conn *nats.Conn, subject string, sinks []*natsSink) error {
 	for _, s := range sinks {
 		if !s.probed.Load() {
-			return errors.Join(errors.New("a subscriber receives nothing"), conn.Publish(subject, nil))
+			return errors.Join(errors.New("a subscriber has not received the probe"), conn.Publish(subject, nil))
 		}
 	}
 	return nil
 }
 
-// natsDrain waits for the events that are due, and returns how many arrived and when the last one did.
+// natsDrain waits for the expected events, and returns how many arrived and when the last one did.
 func natsDrain(ctx context.Context, sinks []*natsSink, due float64) (count float64, last time.Time) {
 	for last = time.Now(); ; time.Sleep(time.Millisecond) {
 		var sum float64

@@ -15,7 +15,7 @@ func TestNATSSinkCountsOnlyEventsInOrder(t *testing.T) {
 	}{{0, 0, 1}, {0, 0, 1}, {0, 2, 2}, {0, 1, 2}, {1, 0, 3}} {
 		sink.receive(&nats.Msg{Data: []byte{e.publisher, e.seq, 0, 0, 0}})
 		if got := sink.count.Load(); got != e.count {
-			t.Errorf("after %+v the count is %d", e, got)
+			t.Errorf("count after %+v = %d, want %d", e, got, e.count)
 		}
 	}
 }

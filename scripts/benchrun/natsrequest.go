@@ -34,17 +34,17 @@ func (r natsRequest) run(ctx context.Context, b *bench, kind system) (sample, er
 		if err := await(ctx, f.servers[0].child, probe, f.addresses[0]); err != nil {
 			return nil, err
 		}
-		return r.play(ctx, f, requester)
+		return r.measure(ctx, f, requester)
 	})
 }
 
-func (r natsRequest) play(ctx context.Context, f *natsFleet, conn *nats.Conn) (sample, error) {
+func (r natsRequest) measure(ctx context.Context, f *natsFleet, conn *nats.Conn) (sample, error) {
 	payload, took := make([]byte, r.size), make([]time.Duration, r.count)
 	before, errBefore := f.cpu()
 	begin := time.Now()
 	for i := range took {
 		start := time.Now()
-		if _, err := conn.Request(natsService, payload, patience); err != nil || ctx.Err() != nil {
+		if _, err := conn.Request(natsService, payload, waitTimeout); err != nil || ctx.Err() != nil {
 			return nil, errors.Join(err, ctx.Err())
 		}
 		took[i] = time.Since(start)

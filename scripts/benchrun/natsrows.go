@@ -4,7 +4,7 @@ import "fmt"
 
 func init() {
 	suites["nats"] = suite{
-		usage:   "scripts/bench nats: nats.go clients, beside nats-server; --seconds multiplies the number of events\n",
+		usage:   "scripts/bench nats: nats.go clients, compared with nats-server; --seconds multiplies the number of events\n",
 		rows:    natsRows,
 		prepare: (*bench).prepareNATS,
 	}
@@ -12,11 +12,11 @@ func init() {
 
 const (
 	natsSubscribed metric = "subscriptions/s" // from the first SUB until the server has confirmed the last
-	natsRequests   metric = "requests/s"      // answered, one at a time
+	natsRequests   metric = "requests/s"      // completed requests, sent one at a time
 )
 
 var (
-	natsRates   = &table{title: "Throughput", metrics: []metric{delivered, cpuEvent, loss, peak, cores}, limited: true}
+	natsRates   = &table{title: "Throughput", metrics: []metric{delivered, cpuEvent, loss, peak, cores}, noteClientLimit: true}
 	natsLatency = &table{title: "Request and reply", metrics: []metric{natsRequests, p50, p99, cpuEvent}}
 	natsMany    = &table{title: "One subscription to each of many topics", metrics: []metric{natsSubscribed, delivered, cpuEvent, loss, peak}}
 )
@@ -33,7 +33,7 @@ func natsRows(o *options) []row {
 	for _, s := range []struct {
 		name                           string
 		nodes, publishers, subscribers int
-		share, goal                    float64 // of the events of 1->1, for each publisher; of nats-server's rate
+		share, goal                    float64 // events per publisher relative to 1->1; target ratio to nats-server's rate
 	}{
 		{"1->1", 1, 1, 1, 1, 1},
 		{"1->8", 1, 1, 8, 0.2, 1.2},
@@ -63,7 +63,7 @@ func natsRows(o *options) []row {
 		topics = 1000
 	}
 	return append(all, row{
-		name: grouped(int64(topics)) + " subscriptions", table: natsMany, short: true,
+		name: groupDigits(int64(topics)) + " subscriptions", table: natsMany, short: true,
 		targets: []target{atLeast(natsSubscribed, 1), atLeast(delivered, 1), noMoreCPU, noLoss},
 		runner:  natsLoad{nodes: 1, publishers: 1, subscribers: 1, topics: topics, size: 256, events: int(500_000 * scale)},
 	})

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// fields reads the pairs `name number` that icepeer prints: "published 3 acked 3 errors 0 seconds 0.5". What isn't a
-// pair with a number is passed over, a word at a time.
+// fields parses the name-number pairs in a line such as "published 3 acked 3 errors 0 seconds 0.5". It skips words that
+// are not followed by a number.
 func fields(line string) map[string]float64 {
 	out := map[string]float64{}
 	words := strings.Fields(line)
@@ -23,20 +23,20 @@ func fields(line string) map[string]float64 {
 	return out
 }
 
-// received is what one subscriber counted.
-type received struct {
+// subscriberSummary holds the statistics that one subscriber prints on exit.
+type subscriberSummary struct {
 	count, dup float64
 	seconds    float64 // from publishing the first event to receiving the last
 	p50, p99   float64 // in ns
 }
 
-// parseSummary reads `summary TOPIC count N dup N ... seconds S`, whose topic has no blank.
-func parseSummary(line string) (received, error) {
+// parseSummary parses "summary TOPIC count N dup N ... seconds S". TOPIC must not contain spaces.
+func parseSummary(line string) (subscriberSummary, error) {
 	rest, ok := strings.CutPrefix(line, "summary ")
 	_, rest, more := strings.Cut(rest, " ")
 	f := fields(rest)
 	if _, counted := f["count"]; !ok || !more || !counted {
-		return received{}, fmt.Errorf("not a subscriber's summary: %q", line)
+		return subscriberSummary{}, fmt.Errorf("invalid subscriber summary: %q", line)
 	}
-	return received{count: f["count"], dup: f["dup"], seconds: f["seconds"], p50: f["p50"], p99: f["p99"]}, nil
+	return subscriberSummary{count: f["count"], dup: f["dup"], seconds: f["seconds"], p50: f["p50"], p99: f["p99"]}, nil
 }

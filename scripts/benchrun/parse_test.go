@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestFieldsOfAPublisher(t *testing.T) {
+func TestFieldsParsesPublisherOutput(t *testing.T) {
 	got := fields("published 397322 acked 397320 errors 2 seconds 3.02041")
 	want := map[string]float64{"published": 397322, "acked": 397320, "errors": 2, "seconds": 3.02041}
 	if d := cmp.Diff(want, got); d != "" {
@@ -16,24 +16,24 @@ func TestFieldsOfAPublisher(t *testing.T) {
 	}
 }
 
-func TestFieldsPassOverWhatIsNoPair(t *testing.T) {
+func TestFieldsSkipsWordsWithoutNumber(t *testing.T) {
 	got := fields("created 500 odd words errors 0 per_second")
 	if d := cmp.Diff(map[string]float64{"created": 500, "errors": 0}, got); d != "" {
 		t.Error(d)
 	}
 	if got := fields(""); len(got) > 0 {
-		t.Errorf("got %v of an empty line", got)
+		t.Errorf("fields of an empty line = %v, want none", got)
 	}
 }
 
 func TestParseSummary(t *testing.T) {
-	// As icepeer subscribe --print summary ends; the topic's name is one of the fields' names.
+	// The last line of "icepeer subscribe --print summary", for a topic that has the same name as the field "count".
 	line := "summary count count 42045 dup 1 gaps 2 inversions 0 foreign 0 p50 985661376 p99 1333788608 max 1369213618 seconds 3.88312"
 	got, err := parseSummary(line)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := received{count: 42045, dup: 1, seconds: 3.88312, p50: 985661376, p99: 1333788608}
+	want := subscriberSummary{count: 42045, dup: 1, seconds: 3.88312, p50: 985661376, p99: 1333788608}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -53,7 +53,7 @@ func TestCPUTimeGrowsWithWork(t *testing.T) {
 	deadline := time.Now().Add(10 * time.Second)
 	for after := before; after == before; after, err = cpuTime(me) {
 		if err != nil || time.Now().After(deadline) {
-			t.Fatalf("stands at %v: %v", before, err)
+			t.Fatalf("CPU time stays at %v: %v", before, err)
 		}
 	}
 	if _, err := cpuTime([]int{1 << 24}); err == nil {
@@ -75,9 +75,9 @@ func TestParseStatus(t *testing.T) {
 
 func TestCPUModel(t *testing.T) {
 	if got := cpuModel("processor\t: 0\nmodel\t\t: 17\nmodel name\t: AMD EPYC\n\nmodel name\t: other\n"); got != "AMD EPYC" {
-		t.Errorf("got %q", got)
+		t.Errorf("cpuModel = %q, want AMD EPYC", got)
 	}
 	if got := cpuModel(""); got != "unknown" {
-		t.Errorf("got %q", got)
+		t.Errorf("cpuModel of empty text = %q, want unknown", got)
 	}
 }

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	keptRate metric = "share of rate" // of the healthy subscriber, against a run without the paused one
-	growth   metric = "growth MB"     // peak resident memory less that before the first event
+	keptRate metric = "share of rate" // the healthy subscriber's rate, relative to a run without the paused one
+	growth   metric = "growth MB"     // peak resident memory minus resident memory before the first event
 )
 
-var backlogs = &table{title: "Backlogs", metrics: []metric{delivered, keptRate, loss, growth}}
+var backlogTable = &table{title: "Backlogs", metrics: []metric{delivered, keptRate, loss, growth}}
 
 func backlogRows() []row {
 	withinBudget := target{metric: growth, limit: delivery.DefaultMemory * 3 / 2 / 1_000_000}
@@ -25,17 +25,17 @@ func backlogRows() []row {
 	}
 	return []row{
 		{
-			name: "2 GB of 4096 B, 1 paused and 1 healthy", table: backlogs, runner: paused{flow(4096, 2e9)}, once: true,
+			name: "2 GB of 4096 B, 1 paused and 1 healthy", table: backlogTable, runner: paused{flow(4096, 2e9)}, once: true,
 			targets: []target{noLoss, withinBudget, {metric: keptRate, atLeast: true, limit: 0.7}},
 		},
 		{
-			name: "0.5 GB of 4096 B, 1000 stalled and 1 healthy", table: backlogs, runner: stalled{flow(4096, 5e8), 1000}, once: true, alone: true,
+			name: "0.5 GB of 4096 B, 1000 stalled and 1 healthy", table: backlogTable, runner: stalled{flow(4096, 5e8), 1000}, once: true, floeOnly: true,
 			targets: []target{noLoss, withinBudget},
 		},
 	}
 }
 
-// paused adds a subscriber that is stopped until the healthy one has everything.
+// paused adds a second subscriber to a load, and suspends it until the healthy one has received all events.
 type paused struct{ load }
 
 func (p paused) run(ctx context.Context, b *bench, kind system) (sample, error) {
@@ -43,7 +43,7 @@ func (p paused) run(ctx context.Context, b *bench, kind system) (sample, error) 
 	if err != nil {
 		return nil, err
 	}
-	return p.with(ctx, b, kind, func(f *fleet, healthy audience) (s sample, err error) {
+	return p.withServers(ctx, b, kind, func(f *fleet, healthy subscriberGroup) (s sample, err error) {
 		late, err := subscribe(ctx, f.servers[0], "from", p.mode, 1)
 		if err != nil {
 			return nil, err
@@ -53,11 +53,11 @@ func (p paused) run(ctx context.Context, b *bench, kind system) (sample, error) 
 		if err = errors.Join(err, late[0].cmd.Process.Signal(syscall.SIGSTOP)); err != nil {
 			return nil, err
 		}
-		s, err = p.play(ctx, f, healthy)
+		s, err = p.measure(ctx, f, healthy)
 		if err = errors.Join(err, late[0].cmd.Process.Signal(syscall.SIGCONT)); err != nil {
 			return nil, err
 		}
-		after, err := p.finish(ctx, f, late, sent{events: float64(p.count)}, 0)
+		after, err := p.finish(ctx, f, late, publishResult{events: float64(p.count)}, 0)
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +73,7 @@ type stalled struct {
 }
 
 func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	return p.with(ctx, b, kind, func(f *fleet, healthy audience) (sample, error) {
+	return p.withServers(ctx, b, kind, func(f *fleet, healthy subscriberGroup) (sample, error) {
 		for i := range p.others {
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
@@ -82,7 +82,7 @@ func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error)
 			defer l.Close()
 			go stall(l)
 			proxy := fmt.Sprintf("s%d -o:tcp -h 127.0.0.1 -p %d", i, l.Addr().(*net.TCPAddr).Port)
-			if _, err := admin(ctx, f.servers[0], "publisher", patience, "subscribe", "from", proxy, "retryCount=-1"); err != nil {
+			if _, err := admin(ctx, f.servers[0], "publisher", waitTimeout, "subscribe", "from", proxy, "retryCount=-1"); err != nil {
 				return nil, err
 			}
 		}
@@ -90,7 +90,7 @@ func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error)
 		if err != nil {
 			return nil, err
 		}
-		s, err := p.play(ctx, f, healthy)
+		s, err := p.measure(ctx, f, healthy)
 		if err == nil {
 			s[growth] = s[peak] - idle
 		}
@@ -98,7 +98,7 @@ func (p stalled) run(ctx context.Context, b *bench, kind system) (sample, error)
 	})
 }
 
-// stall validates connections and holds them until the listener is closed.
+// stall accepts connections, sends Ice's ValidateConnection on each, and holds them until the listener is closed.
 func stall(l net.Listener) {
 	for {
 		c, err := l.Accept()

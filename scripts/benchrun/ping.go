@@ -13,33 +13,32 @@ import (
 
 const (
 	headerSize = 14
-	// pingRequest is a twoway ice_ping of IceStorm/TopicManager behind the header, as the Ice manual lays a request
-	// out: request id 1, identity name and category, no facet, operation, mode, empty context, empty encapsulation 1.1.
+	// pingRequest is the body of a twoway ice_ping request to IceStorm/TopicManager, laid out as in the Ice manual:
+	// request id 1, identity name and category, no facet, operation, mode, empty context, empty 1.1 encapsulation.
 	pingRequest = "\x01\x00\x00\x00" + "\x0cTopicManager" + "\x08IceStorm" + "\x00" + "\x08ice_ping" + "\x01" + "\x00" +
 		"\x06\x00\x00\x00\x01\x01"
 )
 
-// await returns once the server answers at the address as asked, trying anew every millisecond; it ends early where
-// the server does.
-func await(ctx context.Context, server *child, ask func(context.Context, string) error, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// await calls probe every millisecond until it succeeds. It fails after waitTimeout, or as soon as the server exits.
+func await(ctx context.Context, server *child, probe func(context.Context, string) error, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	for {
-		err := ask(ctx, address)
+		err := probe(ctx, address)
 		if err == nil {
 			return nil
 		}
 		select {
 		case <-server.done:
-			return server.failed("ended before it served")
+			return server.errorWithOutput("exited before it started serving")
 		case <-ctx.Done():
-			return server.failed(fmt.Sprintf("does not serve at %s: %v", address, err))
+			return server.errorWithOutput(fmt.Sprintf("not serving at %s: %v", address, err))
 		case <-time.After(time.Millisecond):
 		}
 	}
 }
 
-// readyz asks floe whether it takes changes.
+// readyz returns nil if the floe node at address accepts changes.
 func readyz(ctx context.Context, address string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/readyz", nil)
 	if err != nil {
@@ -57,8 +56,8 @@ func readyz(ctx context.Context, address string) error {
 	return nil
 }
 
-// ping asks the topic manager for an ice_ping. It takes the place of an Ice client, whose own start takes longer than
-// what is to be measured.
+// ping sends an ice_ping to the topic manager. It writes the frame itself, because starting a real Ice client takes
+// longer than the server start that is being measured.
 func ping(ctx context.Context, address string) error {
 	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -66,7 +65,7 @@ func ping(ctx context.Context, address string) error {
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(time.Second))
-	if _, err := readFrame(conn, 3); err != nil { // validate connection: the server speaks first
+	if _, err := readFrame(conn, 3); err != nil { // the server first sends ValidateConnection
 		return err
 	}
 	if _, err := conn.Write(pingFrame()); err != nil {
@@ -77,7 +76,7 @@ func ping(ctx context.Context, address string) error {
 		return err
 	}
 	if len(body) < 5 || body[4] != 0 {
-		return errors.New("ice_ping: not answered with success")
+		return errors.New("ice_ping: reply status is not OK")
 	}
 	return nil
 }
@@ -88,7 +87,7 @@ func pingFrame() []byte {
 	return append(frame, pingRequest...)
 }
 
-// readFrame reads one small message of the given type and returns what follows its header.
+// readFrame reads one small Ice message of the given type and returns its body.
 func readFrame(r io.Reader, kind byte) ([]byte, error) {
 	var head [headerSize]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -96,7 +95,7 @@ func readFrame(r io.Reader, kind byte) ([]byte, error) {
 	}
 	size := binary.LittleEndian.Uint32(head[10:])
 	if string(head[:4]) != "IceP" || head[8] != kind || size < headerSize || size > 4096 {
-		return nil, fmt.Errorf("not the Ice message expected: % x", head)
+		return nil, fmt.Errorf("unexpected Ice message header: % x", head)
 	}
 	body := make([]byte, size-headerSize)
 	_, err := io.ReadFull(r, body)

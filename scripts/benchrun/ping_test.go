@@ -7,18 +7,18 @@ import (
 	"testing"
 )
 
-// Laid out by hand after the Ice manual; a stock IceStorm answers it.
+// recordedPing is an ice_ping request encoded according to the Ice manual. A stock IceStorm replies to it.
 const recordedPing = "496365500100010000003a000000" + "01000000" + "0c546f7069634d616e61676572" + "0849636553746f726d" +
 	"00" + "086963655f70696e67" + "01" + "00" + "060000000101"
 
-func TestPingFrame(t *testing.T) {
+func TestPingFrameMatchesIceEncoding(t *testing.T) {
 	if got := hex.EncodeToString(pingFrame()); got != recordedPing {
 		t.Errorf("got  %s\nwant %s", got, recordedPing)
 	}
 }
 
-// answering serves one connection: it validates it, reads the ping, and answers with the bytes given.
-func answering(t *testing.T, validate, reply string) string {
+// startFakeServer serves one connection: it writes validate, reads the ping and writes reply. It returns its address.
+func startFakeServer(t *testing.T, validate, reply string) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -40,7 +40,7 @@ func answering(t *testing.T, validate, reply string) string {
 	return listener.Addr().String()
 }
 
-func TestPing(t *testing.T) {
+func TestPingAcceptsOnlySuccessfulReply(t *testing.T) {
 	const (
 		validate = "IceP\x01\x00\x01\x00\x03\x00\x0e\x00\x00\x00"
 		ok       = "IceP\x01\x00\x01\x00\x02\x00\x19\x00\x00\x00\x01\x00\x00\x00\x00\x06\x00\x00\x00\x01\x01"
@@ -58,9 +58,9 @@ func TestPing(t *testing.T) {
 		{"a frame shorter than its header", validate, "IceP\x01\x00\x01\x00\x02\x00\x01\x00\x00\x00", false},
 	}
 	for _, tt := range tests {
-		err := ping(t.Context(), answering(t, tt.validate, tt.reply))
+		err := ping(t.Context(), startFakeServer(t, tt.validate, tt.reply))
 		if (err == nil) != tt.good {
-			t.Errorf("%s: got %v", tt.name, err)
+			t.Errorf("%s: err = %v, want success: %t", tt.name, err, tt.good)
 		}
 	}
 }

@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuTime returns what the processes have used together, in user and kernel mode.
+// cpuTime returns the total user and system CPU time of the processes.
 func cpuTime(pids []int) (time.Duration, error) {
 	var sum time.Duration
 	for _, pid := range pids {
 		var used unix.Timespec
-		clock := int32(^pid<<3 | 2) // as clock_getcpuclockid(3) makes it
+		clock := int32(^pid<<3 | 2) // the clock id that clock_getcpuclockid(3) would return
 		if err := unix.ClockGettime(clock, &used); err != nil {
 			return 0, fmt.Errorf("CPU time of process %d: %w", pid, err)
 		}
@@ -41,7 +41,7 @@ func memoryOf(pids []int, field string) (float64, error) {
 	return sum, nil
 }
 
-// parseStatus finds `Field:   123 kB`.
+// parseStatus returns the number in a line of the form "Field:   123 kB".
 func parseStatus(text, field string) (float64, error) {
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)

@@ -11,12 +11,12 @@ import (
 	"strings"
 )
 
-// report prints tables in Markdown as the rows come in, and keeps them for the files.
+// report prints each row in a Markdown table as soon as it finishes, and keeps the results for --out.
 type report struct {
 	out     io.Writer
 	text    strings.Builder
 	suite   string
-	names   [2]string // the second is empty where there is nothing to compare with
+	names   [2]string // names of the sides; the second is empty if the suite has no peer
 	machine machine
 	rounds  int
 	current *table
@@ -39,7 +39,7 @@ func newReport(b *bench, stdout io.Writer) *report {
 	return r
 }
 
-// add prints a row, under a heading where it begins a table.
+// add prints a row, preceded by a heading if it is the first row of its table.
 func (r *report) add(got result) {
 	r.results = append(r.results, got)
 	if got.table != r.current {
@@ -61,9 +61,9 @@ func (r *report) heading(t *table) {
 	fmt.Fprintf(r.out, " targets |\n|%s\n", strings.Repeat(" --- |", len(t.metrics)+2))
 }
 
-// cell prints both figures and the ratio, as far as they exist.
+// cell formats both sides' medians and their ratio, omitting what is missing.
 func cell(r result, m metric) string {
-	a, b := r.floe(m), r.iceStorm(m)
+	a, b := r.floe(m), r.peer(m)
 	switch {
 	case math.IsNaN(a) && math.IsNaN(b):
 		return "-"
@@ -77,10 +77,10 @@ func cell(r result, m metric) string {
 	return text
 }
 
-// ratioText always shows two digits behind the point, as targets do at most.
+// ratioText formats a ratio with two decimals. No target has more.
 func ratioText(q float64) string { return fmt.Sprintf("%.2f", q) }
 
-// remark says what the figures alone don't.
+// remark returns a row's last cell: whether the row failed, its target verdicts, and whether the clients limited it.
 func remark(r result) string {
 	var notes []string
 	if r.err != nil {
@@ -89,8 +89,8 @@ func remark(r result) string {
 	for _, t := range r.targets {
 		notes = append(notes, t.verdict(r))
 	}
-	switch a, b := r.bound(0), r.bound(1); {
-	case !r.table.limited:
+	switch a, b := r.clientLimited(0), r.clientLimited(1); {
+	case !r.table.noteClientLimit:
 	case a && len(r.samples[1]) == 0:
 		notes = append(notes, "limited by the clients")
 	case a && b:
@@ -103,7 +103,7 @@ func remark(r result) string {
 	return strings.Join(notes, "; ")
 }
 
-// finish counts the targets.
+// finish prints how many targets were reached, and lists the others.
 func (r *report) finish() {
 	all, missed := 0, []string{}
 	for _, got := range r.results {
@@ -120,7 +120,7 @@ func (r *report) finish() {
 	}
 }
 
-// save writes the tables, their JSON and the chart into dir; nothing where dir is empty.
+// save writes the Markdown tables, the JSON and, for Ice, the chart to dir. It does nothing if dir is empty.
 func (r *report) save(dir string) error {
 	if dir == "" {
 		return nil

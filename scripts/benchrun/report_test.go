@@ -10,13 +10,13 @@ import (
 	"testing"
 )
 
-// resultOf has the same figures in each of its rounds.
+// resultOf returns the result of one round, with sample a on the first side and b on the second.
 func resultOf(t *table, a, b sample, targets ...target) result {
 	return result{row: row{name: "r", table: t, targets: targets}, samples: [2][]sample{{a}, {b}}}
 }
 
-func TestTargetsAreJudged(t *testing.T) {
-	r := resultOf(flatOut, sample{delivered: 120, cpuEvent: 4, loss: 0}, sample{delivered: 100, cpuEvent: 10})
+func TestTargetReachedComparesValueOrRatio(t *testing.T) {
+	r := resultOf(throughputTable, sample{delivered: 120, cpuEvent: 4, loss: 0}, sample{delivered: 100, cpuEvent: 10})
 	tests := []struct {
 		target target
 		want   bool
@@ -28,7 +28,7 @@ func TestTargetsAreJudged(t *testing.T) {
 		{target{metric: cpuEvent, limit: 4}, true},
 		{target{metric: cpuEvent, limit: 3}, false},
 		{target{metric: loss, limit: 0}, true},
-		{target{metric: creates, atLeast: true}, false}, // no such figure
+		{target{metric: creates, atLeast: true}, false}, // the samples lack this metric
 	}
 	for _, tt := range tests {
 		if got := tt.target.reached(r); got != tt.want {
@@ -37,17 +37,17 @@ func TestTargetsAreJudged(t *testing.T) {
 	}
 }
 
-func TestCells(t *testing.T) {
+func TestCellFormatsMediansAndRatio(t *testing.T) {
 	tests := []struct {
 		r      result
 		metric metric
 		want   string
 	}{
-		{resultOf(flatOut, sample{delivered: 3000}, sample{delivered: 2000}), delivered, "3 000 : 2 000 = **1.50**"},
-		{resultOf(flatOut, sample{loss: 0}, sample{loss: 87.1}), loss, "0 : 87.1"},
-		{resultOf(flatOut, sample{}, sample{}), peak, "-"},
-		{resultOf(flatOut, sample{peak: 12}, sample{}), peak, "12.0 : -"},
-		{result{row: row{table: footprint, alone: true}, samples: [2][]sample{{{answer: 31}}}}, answer, "31.0"},
+		{resultOf(throughputTable, sample{delivered: 3000}, sample{delivered: 2000}), delivered, "3 000 : 2 000 = **1.50**"},
+		{resultOf(throughputTable, sample{loss: 0}, sample{loss: 87.1}), loss, "0 : 87.1"},
+		{resultOf(throughputTable, sample{}, sample{}), peak, "-"},
+		{resultOf(throughputTable, sample{peak: 12}, sample{}), peak, "12.0 : -"},
+		{result{row: row{table: footprintTable, floeOnly: true}, samples: [2][]sample{{{replyTime: 31}}}}, replyTime, "31.0"},
 	}
 	for _, tt := range tests {
 		if got := cell(tt.r, tt.metric); got != tt.want {
@@ -56,8 +56,8 @@ func TestCells(t *testing.T) {
 	}
 }
 
-func TestRemarkNamesTheLimitAndWhatBroke(t *testing.T) {
-	r := resultOf(flatOut, sample{cores: 0.3}, sample{cores: 0.9})
+func TestRemarkReportsClientLimitAndFailure(t *testing.T) {
+	r := resultOf(throughputTable, sample{cores: 0.3}, sample{cores: 0.9})
 	if got, want := remark(r), "limited by the clients on the first side"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -70,9 +70,9 @@ func TestRemarkNamesTheLimitAndWhatBroke(t *testing.T) {
 func TestReportIsPrintedAndSaved(t *testing.T) {
 	var stdout bytes.Buffer
 	r := newReport(&bench{options: options{suite: iceSuite, rounds: 3}, temp: t.TempDir(), sides: [2]system{{name: "floe"}, {name: "IceStorm"}}}, &stdout)
-	r.add(resultOf(creating, sample{creates: 300}, sample{creates: 100},
+	r.add(resultOf(createTable, sample{creates: 300}, sample{creates: 100},
 		target{metric: creates, ratio: true, atLeast: true, limit: 2}))
-	r.add(resultOf(creating, sample{}, sample{}, target{metric: creates, limit: 1}))
+	r.add(resultOf(createTable, sample{}, sample{}, target{metric: creates, limit: 1}))
 	r.finish()
 	for _, want := range []string{
 		"### Creating topics", "| r | 300 : 100 = **3.00** | creates/s ≥ 2x: reached |", "Targets reached: 1 of 2",
@@ -107,18 +107,18 @@ func checkSaved(t *testing.T, dir, printed string) {
 		t.Fatal(err)
 	}
 	if len(got.Rows) != 2 || got.Rows[0].Ratios[creates] != 3 || !got.Rows[0].Targets[0].Reached || got.Rounds != 3 {
-		t.Errorf("got %+v", got)
+		t.Errorf("JSON = %+v, want 2 rows, 3 rounds, ratio 3 and a reached target", got)
 	}
 }
 
-func TestNothingIsSavedWithoutAFolder(t *testing.T) {
+func TestSaveWithoutDirectoryDoesNothing(t *testing.T) {
 	if err := (&report{}).save(""); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestChartIsToScale(t *testing.T) {
-	got := resultOf(flatOut, sample{delivered: 3000}, sample{delivered: 1000, loss: 50})
+func TestChartBarsAreProportionalToRates(t *testing.T) {
+	got := resultOf(throughputTable, sample{delivered: 3000}, sample{delivered: 1000, loss: 50})
 	got.name = "1->8 oneway 256 B"
 	svg := (&report{results: []result{got}}).chart()
 	for _, want := range []string{"1-&gt;8 oneway<", `width="420"`, `width="140"`, ">1 000 (50.0 % lost)<"} {

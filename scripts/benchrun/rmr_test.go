@@ -10,11 +10,11 @@ import (
 	"floe/routing"
 )
 
-func TestRMRRowsHaveNamesOfTheirOwnAndFiguresForTheirTargets(t *testing.T) {
+func TestRMRRowsHaveUniqueNamesAndValidTargets(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range rmrRows(1) {
 		if seen[r.name] {
-			t.Errorf("%s: twice", r.name)
+			t.Errorf("%s: duplicate row name", r.name)
 		}
 		seen[r.name] = true
 		for _, target := range r.targets {
@@ -28,30 +28,30 @@ func TestRMRRowsHaveNamesOfTheirOwnAndFiguresForTheirTargets(t *testing.T) {
 		"1->4 4096 B", "call 256 B", "1000 applications, 3 nodes",
 	} {
 		if !seen[want] {
-			t.Errorf("%s: missing", want)
+			t.Errorf("%s: no such row", want)
 		}
 	}
 }
 
-// The texts are good, and the message named is one that only the last record serves.
-func TestTextsLoad(t *testing.T) {
+// Each generated table must load, and the query returned with it must match the table's last record.
+func TestGeneratedRouteTablesLoad(t *testing.T) {
 	table, last := routeText(6000)
-	s, _, err := routing.State{}.Apply(good(t, table))
+	s, _, err := routing.State{}.Apply(mustParse(t, table))
 	if err != nil || s.Table.Len() != 6000 || last.MType != mtype+999 || last.SubID != 0 {
-		t.Errorf("%d entries, last %+v: %v", s.Table.Len(), last, err)
+		t.Errorf("table has %d entries, want 6000; last = %+v, err = %v", s.Table.Len(), last, err)
 	}
 	text, last := mapText(250, []string{"a:1", "b:2"})
-	s, _, err = routing.State{}.Apply(good(t, text))
+	s, _, err = routing.State{}.Apply(mustParse(t, text))
 	if owner, _ := s.MEIDs.Owner(last.MEID); err != nil || s.MEIDs.Len() != 250 || owner != "a:1" {
-		t.Errorf("%d MEIDs, the last of %q: %v", s.MEIDs.Len(), owner, err)
+		t.Errorf("map has %d MEIDs, want 250; last owner = %q, want a:1; err = %v", s.MEIDs.Len(), owner, err)
 	}
-	s, _, err = routing.State{}.Apply(good(t, tableTo("a:1", "b:2")))
+	s, _, err = routing.State{}.Apply(mustParse(t, tableTo("a:1", "b:2")))
 	if err != nil || s.Table.Len() != 1 {
 		t.Error(err)
 	}
 }
 
-func good(t *testing.T, text string) routing.Update {
+func mustParse(t *testing.T, text string) routing.Update {
 	t.Helper()
 	p := routing.Parse(text, routing.Options{})
 	if err := p.Err(); err != nil {
@@ -60,14 +60,14 @@ func good(t *testing.T, text string) routing.Update {
 	return p.Update
 }
 
-func TestFramesAreOfOneLength(t *testing.T) {
+func TestForwardFramesHaveEqualLength(t *testing.T) {
 	for _, w := range []forward{{size: 16}, {size: 4096}, {size: 256, byMEID: true}} {
 		f, err := w.frames()
 		if err != nil || len(f.all)%f.length != 0 || len(f.all) < writeSize-f.length || f.length < w.size {
 			t.Errorf("%+v: %d bytes of %d each: %v", w, len(f.all), f.length, err)
 		}
 		if n := f.window(); n < 1 || n*int64(f.length) > 12<<20 {
-			t.Errorf("%+v: %d under way", w, n)
+			t.Errorf("%+v: window = %d messages, want at least 1 and at most 12 MiB", w, n)
 		}
 	}
 }
@@ -75,22 +75,22 @@ func TestFramesAreOfOneLength(t *testing.T) {
 func TestParseBenchmark(t *testing.T) {
 	s, err := parseBenchmark("goos: linux\nBenchmarkX/a_b-2 \t 100\t 12.5 ns/op\t 3 B/op\t 1 allocs/op\nBenchmarkX/a_b-2 \t 100\t 13.5 ns/op\t 3 B/op\t 1 allocs/op\nPASS\n")
 	if err != nil || s[perOp] != 12.5 || s[allocs] != 1 {
-		t.Errorf("%v, %v", s, err)
+		t.Errorf("sample = %v, %v, want 12.5 ns and 1 allocation", s, err)
 	}
 	for _, bad := range []string{"PASS\n", "BenchmarkX-2 100 x ns/op 1 allocs/op\n", "BenchmarkX-2 100 5 ns/op\n"} {
 		if s, err := parseBenchmark(bad); err == nil {
-			t.Errorf("%q: %v", bad, s)
+			t.Errorf("parseBenchmark(%q) = %v, want an error", bad, s)
 		}
 	}
 }
 
-func TestMessageFigures(t *testing.T) {
-	s := messageFigures(200, 150, 3*time.Second, 1500*time.Millisecond)
+func TestMessageSampleComputesLossRateAndCPU(t *testing.T) {
+	s := messageSample(200, 150, 3*time.Second, 1500*time.Millisecond)
 	if s[loss] != 25 || s[messages] != 50 || s[cpuMessage] != 1e4 || s[cores] != 0.5 {
-		t.Errorf("%v", s)
+		t.Errorf("sample = %v, want 25 %% loss, 50 messages/s, 10000 µs/message, 0.5 cores", s)
 	}
-	if s := messageFigures(10, 0, time.Second, time.Second); s[loss] != 100 || s[messages] != 0 {
-		t.Errorf("%v", s)
+	if s := messageSample(10, 0, time.Second, time.Second); s[loss] != 100 || s[messages] != 0 {
+		t.Errorf("sample = %v, want 100 %% loss, 0 messages/s", s)
 	}
 }
 
@@ -100,15 +100,15 @@ func TestPercentiles(t *testing.T) {
 		took = append(took, time.Duration(200-i)*time.Microsecond)
 	}
 	if middle, high := percentiles(took); middle != 101 || high < 198.9 || high > 199.1 {
-		t.Errorf("%v, %v", middle, high)
+		t.Errorf("percentiles = %v, %v, want 101, 199", middle, high)
 	}
 }
 
-func TestRowsWithOneSideSayNothingOfASecond(t *testing.T) {
+func TestSuiteWithoutPeerRunsAndReportsOnlyFloe(t *testing.T) {
 	b := &bench{options: options{suite: rmrSuite, rounds: 2}, temp: t.TempDir(), sides: [2]system{{name: "floe"}}}
 	var out strings.Builder
 	r := newReport(b, &out)
-	r.add(result{row: row{name: "r", table: forwarding}, samples: [2][]sample{{{messages: 5, cores: 0.1}}}})
+	r.add(result{row: row{name: "r", table: forwardTable}, samples: [2][]sample{{{messages: 5, cores: 0.1}}}})
 	for _, want := range []string{"the median of 2 rounds", "| r | 5.00 | - | - | 0.10 | limited by the clients |"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in:\n%s", want, out.String())
@@ -116,11 +116,11 @@ func TestRowsWithOneSideSayNothingOfASecond(t *testing.T) {
 	}
 	var order []string
 	if got := b.runRow(t.Context(), row{runner: recorder{&order, 0}}); got.err != nil || strings.Join(order, " ") != "floe floe" {
-		t.Errorf("ran on %q: %v", order, got.err)
+		t.Errorf("order of sides = %q, %v, want floe twice", order, got.err)
 	}
 }
 
-func TestSinksCountBytesAndSettle(t *testing.T) {
+func TestSinksCountAllSentBytes(t *testing.T) {
 	s, err := newSinks(2)
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestSinksCountBytesAndSettle(t *testing.T) {
 		t.Fatalf("sent %d: %v", sent, err)
 	}
 	if _, err := s.settle(t.Context(), sent*int64(f.length)); err != nil || s.bytes.Load() != sent*int64(f.length) {
-		t.Errorf("%d bytes, %d messages: %v", s.bytes.Load(), sent, err)
+		t.Errorf("received %d bytes, want all of %d messages; err = %v", s.bytes.Load(), sent, err)
 	}
 	nc.Close()
 	s.close()

@@ -10,20 +10,20 @@ import (
 	"floe/transport/rmr/proto"
 )
 
-// trip has one application call another, through floe and straight in turn, so many times.
-type trip struct{ size, calls int }
+// roundTrip measures the latency of RMR calls between two applications, alternately through floe and direct.
+type roundTrip struct{ size, calls int }
 
-// warmCalls are made before it counts.
+// warmCalls is the number of warm-up calls, which are not measured.
 const warmCalls = 50
 
-func (t trip) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
+func (t roundTrip) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
 	f, err := b.launchRMR(ctx, 1)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
 	callee, err := rmrapp.Start(rmrapp.Config{Keep: 1, Handle: func(a *rmrapp.App, r *rmrapp.Received) {
-		_ = a.Reply(ctx, r, mtype+1, r.Payload) // the caller says what it misses
+		_ = a.Reply(ctx, r, mtype+1, r.Payload) // the caller reports a missing reply
 	}})
 	if err != nil {
 		return nil, err
@@ -42,10 +42,10 @@ func (t trip) run(ctx context.Context, b *bench, _ system) (s sample, err error)
 		return nil, err
 	}
 	defer direct.Close()
-	return t.take(ctx, through, direct)
+	return t.measure(ctx, through, direct)
 }
 
-func (t trip) take(ctx context.Context, through, direct *rmrapp.App) (sample, error) {
+func (t roundTrip) measure(ctx context.Context, through, direct *rmrapp.App) (sample, error) {
 	m := proto.Message{Type: mtype, SubID: proto.NoSubID, Payload: make([]byte, t.size)}
 	var took [2][]time.Duration
 	for i := range warmCalls + t.calls {
@@ -65,8 +65,8 @@ func (t trip) take(ctx context.Context, through, direct *rmrapp.App) (sample, er
 	return s, nil
 }
 
-// percentiles returns the middle and that which 1 of 100 exceeds, in µs.
-func percentiles(took []time.Duration) (middle, high float64) {
+// percentiles sorts took and returns its 50th and 99th percentiles in µs.
+func percentiles(took []time.Duration) (p50Micros, p99Micros float64) {
 	slices.Sort(took)
 	n := len(took)
 	return took[n/2].Seconds() * 1e6, took[n*99/100].Seconds() * 1e6

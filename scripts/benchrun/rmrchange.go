@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// appRoutes is the table that the applications of a fleet have.
+	// appRoutes is the number of entries in the route table that is pushed to the applications.
 	appRoutes = 100
-	// changes is how often it is changed in a run.
-	changes = 5
+	// changesPerRun is how many times a run changes that table.
+	changesPerRun = 5
 )
 
-// change has so many applications follow changes of one route.
-type change struct{ nodes, apps int }
+// routeChange measures how long a change of one route takes to reach all applications.
+type routeChange struct{ nodes, apps int }
 
-func (c change) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
+func (c routeChange) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
 	f, err := b.launchRMR(ctx, c.nodes)
 	if err != nil {
 		return nil, err
@@ -39,15 +39,15 @@ func (c change) run(ctx context.Context, b *bench, _ system) (s sample, err erro
 		return nil, err
 	}
 	defer apps.Close()
-	if err := c.served(ctx, f, apps); err != nil {
+	if err := c.awaitTables(ctx, f, apps); err != nil {
 		return nil, err
 	}
-	return c.follow(ctx, f, apps, last)
+	return c.measure(ctx, f, apps, last)
 }
 
-// served waits until all applications have a table, and the cluster knows of all that they acknowledged it.
-func (c change) served(ctx context.Context, f *fleet, apps rmrapp.Fleet) error {
-	return within(ctx, ackLimit, func(ctx context.Context) error {
+// awaitTables waits until every application has a table and the cluster has recorded every acknowledgement.
+func (c routeChange) awaitTables(ctx context.Context, f *fleet, apps rmrapp.Fleet) error {
+	return withTimeout(ctx, ackLimit, func(ctx context.Context) error {
 		if err := apps.Wait(ctx, "ready", (*rmrapp.App).Ready); err != nil {
 			return err
 		}
@@ -63,23 +63,23 @@ func (c change) served(ctx context.Context, f *fleet, apps rmrapp.Fleet) error {
 				return nil
 			}
 			if err := sleep(ctx, 50*time.Millisecond); err != nil {
-				return fmt.Errorf("%d applications of %d are known: %w", len(known), c.apps, err)
+				return fmt.Errorf("only %d of %d applications are registered: %w", len(known), c.apps, err)
 			}
 		}
 	})
 }
 
-// follow changes the route and waits for all, again and again.
-func (c change) follow(ctx context.Context, f *fleet, apps rmrapp.Fleet, route api.RouteQuery) (sample, error) {
+// measure changes the route changesPerRun times, and waits for all applications after each change.
+func (c routeChange) measure(ctx context.Context, f *fleet, apps rmrapp.Fleet, route api.RouteQuery) (sample, error) {
 	var took []float64
-	for i := range changes {
+	for i := range changesPerRun {
 		to := fmt.Sprintf("changed%d.ricxapp:4560", i)
 		start := time.Now()
 		err := f.servers[0].load(ctx, fmt.Sprintf("updatert|start|bench\nmse|%d|%d|%s\nupdatert|end|1\n", route.MType, route.SubID, to))
 		if err != nil {
 			return nil, err
 		}
-		at, err := lastAt(ctx, apps, route, to)
+		at, err := awaitRoute(ctx, apps, route, to)
 		if err != nil {
 			return nil, err
 		}
@@ -88,11 +88,11 @@ func (c change) follow(ctx context.Context, f *fleet, apps rmrapp.Fleet, route a
 	return sample{lastAck: median(took), worstAck: slices.Max(took)}, apps.Faults()
 }
 
-// lastAt waits until every application sends to the endpoint, and returns when the last of them said that it does.
-func lastAt(ctx context.Context, apps rmrapp.Fleet, route api.RouteQuery, to string) (time.Time, error) {
+// awaitRoute waits until every application routes to the endpoint, and returns the time of the last acknowledgement.
+func awaitRoute(ctx context.Context, apps rmrapp.Fleet, route api.RouteQuery, to string) (time.Time, error) {
 	var last time.Time
-	err := within(ctx, ackLimit, func(ctx context.Context) error {
-		return apps.Wait(ctx, "told of a change", func(a *rmrapp.App) bool {
+	err := withTimeout(ctx, ackLimit, func(ctx context.Context) error {
+		return apps.Wait(ctx, "using the changed route", func(a *rmrapp.App) bool {
 			groups := a.Lookup(route.MType, routing.AnySubID, "")
 			return len(groups) == 1 && groups[0][0] == to
 		})

@@ -16,18 +16,19 @@ import (
 const (
 	// writeSize is how many bytes the sender writes at once, and readSize how many a sink reads.
 	writeSize, readSize = 64 << 10, 256 << 10
-	// variety is how many MEIDs the messages of a run by MEID have.
-	variety = 20_000
-	// quietArrival is how long nothing may arrive before a run is over.
+	// distinctMEIDs is the number of different MEIDs in the messages of a run that routes by MEID.
+	distinctMEIDs = 20_000
+	// quietArrival is how long to wait after the latest message before a run counts as finished.
 	quietArrival = 500 * time.Millisecond
 )
 
-// forward sends messages of one size, on one connection, to so many receivers that take turns or own the MEIDs.
+// forward sends messages of one size through floe on one connection. floe distributes them to the receivers round-robin
+// or by MEID.
 type forward struct {
-	size, to int
-	byMEID   bool // among mapSize
-	flood    bool // as fast as the connection takes them; else never more under way than queues hold
-	seconds  float64
+	size, receivers int
+	byMEID          bool // route by a map of mapSize MEIDs
+	flood           bool // send at full speed, even if floe's queues overflow
+	seconds         float64
 }
 
 func (w forward) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
@@ -36,7 +37,7 @@ func (w forward) run(ctx context.Context, b *bench, _ system) (s sample, err err
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
-	to, err := newSinks(w.to)
+	to, err := newSinks(w.receivers)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func (w forward) table(receivers []string) string {
 	return tableTo(receivers...)
 }
 
-// frames returns messages of equal length, one behind the other.
+// frames encodes the messages that the sender writes in a loop.
 func (w forward) frames() (frames, error) {
 	m := proto.Message{Type: mtype, SubID: proto.NoSubID, Src: []byte("sender:4560"), SrcIP: []byte("127.0.0.1:4560"), Payload: make([]byte, w.size)}
 	one, err := proto.Append(nil, &m)
@@ -67,25 +68,25 @@ func (w forward) frames() (frames, error) {
 		return frames{bytes.Repeat(one, max(1, writeSize/len(one))), len(one)}, err
 	}
 	var all []byte
-	for i := range variety {
+	for i := range distinctMEIDs {
 		m.MEID = []byte(meidOf(i * 37 % mapSize))
 		if all, err = proto.Append(all, &m); err != nil {
 			return frames{}, err
 		}
 	}
-	return frames{all, len(all) / variety}, nil
+	return frames{all, len(all) / distinctMEIDs}, nil
 }
 
-// frames are messages of one length each.
+// frames holds concatenated RMR messages that all have the same length.
 type frames struct {
 	all    []byte
 	length int
 }
 
-// window is how many messages may be under way so that none is dropped: fewer than floe's queues hold.
+// window returns how many messages may be in flight without overflowing floe's queues.
 func (f frames) window() int64 { return int64(min(8000, 12<<20/f.length)) }
 
-// send sends for the time given, waits for what is still to come and takes the figures.
+// send sends for w.seconds, waits for the messages still in flight, and returns the run's sample.
 func (w forward) send(ctx context.Context, f *fleet, to *sinks, out frames) (sample, error) {
 	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", f.servers[0].rmr)
 	if err != nil {
@@ -110,13 +111,13 @@ func (w forward) send(ctx context.Context, f *fleet, to *sinks, out frames) (sam
 	if err != nil {
 		return nil, err
 	}
-	return messageFigures(sent, to.bytes.Load()/int64(out.length), last.Sub(start), after-before), nil
+	return messageSample(sent, to.bytes.Load()/int64(out.length), last.Sub(start), after-before), nil
 }
 
-// pump writes until the time is over and returns how many messages went out.
+// pump writes messages for w.seconds and returns how many it wrote.
 func (w forward) pump(ctx context.Context, nc net.Conn, to *sinks, out frames) (int64, error) {
 	total, per := len(out.all)/out.length, max(1, writeSize/out.length)
-	end := time.Now().Add(publishing(w.seconds))
+	end := time.Now().Add(secondsToDuration(w.seconds))
 	var sent int64
 	for at := 0; time.Now().Before(end); {
 		n := min(per, total-at)
@@ -126,7 +127,7 @@ func (w forward) pump(ctx context.Context, nc net.Conn, to *sinks, out frames) (
 		sent, at = sent+int64(n), (at+n)%total
 		for !w.flood && to.bytes.Load() < (sent-out.window())*int64(out.length) {
 			if time.Since(end) > drainLimit || ctx.Err() != nil {
-				return sent, fmt.Errorf("%d bytes of %d arrived", to.bytes.Load(), sent*int64(out.length))
+				return sent, fmt.Errorf("only %d of %d bytes arrived", to.bytes.Load(), sent*int64(out.length))
 			}
 			time.Sleep(50 * time.Microsecond)
 		}
@@ -134,8 +135,7 @@ func (w forward) pump(ctx context.Context, nc net.Conn, to *sinks, out frames) (
 	return sent, nil
 }
 
-// messageFigures works out a run's figures.
-func messageFigures(sent, arrived int64, span, cpu time.Duration) sample {
+func messageSample(sent, arrived int64, span, cpu time.Duration) sample {
 	s := arrivals(sent, arrived, span)
 	if arrived > 0 {
 		s[cpuMessage] = cpu.Seconds() * 1e6 / float64(arrived)
@@ -148,7 +148,7 @@ func arrivals(sent, arrived int64, span time.Duration) sample {
 	return sample{loss: 100 * float64(sent-arrived) / float64(max(sent, 1)), messages: float64(arrived) / span.Seconds()}
 }
 
-// sinks are applications that read all they get and only count it.
+// sinks are TCP servers that stand in for RMR applications. They count and discard the bytes that they receive.
 type sinks struct {
 	names     []string
 	listeners []net.Listener
@@ -170,7 +170,7 @@ func newSinks(n int) (*sinks, error) {
 	return s, nil
 }
 
-// accept reads connections until the listener is closed and the other end closes them.
+// accept accepts connections until the listener is closed, and reads each until its peer closes it.
 func (s *sinks) accept(l net.Listener) {
 	for {
 		nc, err := l.Accept()
@@ -191,7 +191,7 @@ func (s *sinks) accept(l net.Listener) {
 	}
 }
 
-// settle waits until all bytes arrived, or none for a while, and returns when the last did.
+// settle waits until all bytes have arrived, or none has for quietArrival. It returns the time of the last arrival.
 func (s *sinks) settle(ctx context.Context, all int64) (time.Time, error) {
 	got, since := s.bytes.Load(), time.Now()
 	for got < all && time.Since(since) < quietArrival {
@@ -205,7 +205,7 @@ func (s *sinks) settle(ctx context.Context, all int64) (time.Time, error) {
 	return since, nil
 }
 
-// close ends the listeners. Connections end with who opened them.
+// close closes the listeners. Accepted connections stay open until their peer closes them.
 func (s *sinks) close() {
 	for _, l := range s.listeners {
 		l.Close()

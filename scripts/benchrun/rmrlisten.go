@@ -13,8 +13,8 @@ import (
 	"floe/transport/http/api"
 )
 
-// listeners measures how long a change takes to reach programs that only listen,
-// on three nodes. A tenth of all listed addresses are silent.
+// listeners measures how long a route change takes to reach RMR applications that only listen for tables and never
+// request one. The cluster has three nodes, and a tenth of the registered addresses are unresponsive.
 type listeners struct{ apps int }
 
 func (l listeners) run(ctx context.Context, b *bench, _ system) (s sample, err error) {
@@ -50,8 +50,8 @@ func (l listeners) run(ctx context.Context, b *bench, _ system) (s sample, err e
 	return l.measure(ctx, f, apps, route)
 }
 
-// listenSilently returns a port that never reads. With full, its accept queue
-// is full, so that it does not even answer an attempt to connect.
+// listenSilently returns a listener that never accepts or reads. If full is set, its accept queue is filled first, so
+// that connection attempts hang as well.
 func listenSilently(full bool) (net.Listener, error) {
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil || !full {
@@ -64,18 +64,18 @@ func listenSilently(full bool) (net.Listener, error) {
 	if failed := raw.Control(func(fd uintptr) { err = syscall.Listen(int(fd), 0) }); failed != nil || err != nil {
 		return nil, errors.Join(failed, err, l.Close())
 	}
-	filler, err := net.DialTimeout("tcp", l.Addr().String(), patience)
+	filler, err := net.DialTimeout("tcp", l.Addr().String(), waitTimeout)
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, filler.Close()
 }
 
-// serve lists the addresses once all nodes vote, and waits for the first tables.
+// serve waits until all nodes are voters, registers the addresses, and waits until every application has a table.
 func (listeners) serve(ctx context.Context, f *fleet, addresses []string, apps rmrapp.Fleet) error {
 	client := f.servers[0].api()
 	defer client.Close()
-	return within(ctx, ackLimit, func(ctx context.Context) error {
+	return withTimeout(ctx, ackLimit, func(ctx context.Context) error {
 		for {
 			st, err := client.Status(ctx)
 			if err == nil && len(st.Members) == len(f.servers) && !slices.ContainsFunc(st.Members, func(m api.Member) bool { return !m.Voter }) {
@@ -92,11 +92,12 @@ func (listeners) serve(ctx context.Context, f *fleet, addresses []string, apps r
 	})
 }
 
-// measure ends with the worst failover: the leader, which serves a third of the programs.
+// measure times changes on a healthy cluster, and then one after the worst possible failure: that of the leader, which
+// also serves a third of the applications.
 func (listeners) measure(ctx context.Context, f *fleet, apps rmrapp.Fleet, route api.RouteQuery) (sample, error) {
 	var steady []time.Duration
-	for i := range changes {
-		took, err := spread(ctx, f.servers[0], apps, route, fmt.Sprintf("changed%d.ricxapp:4560", i))
+	for i := range changesPerRun {
+		took, err := timeRouteChange(ctx, f.servers[0], apps, route, fmt.Sprintf("changed%d.ricxapp:4560", i))
 		if err != nil {
 			return nil, err
 		}
@@ -111,7 +112,7 @@ func (listeners) measure(ctx context.Context, f *fleet, apps rmrapp.Fleet, route
 	if err := leader.killGroup(); err != nil {
 		return nil, err
 	}
-	failover, err := spread(ctx, others[0], apps, route, "failover.ricxapp:4560")
+	failover, err := timeRouteChange(ctx, others[0], apps, route, "failover.ricxapp:4560")
 	if err != nil {
 		return nil, err
 	}
@@ -120,18 +121,18 @@ func (listeners) measure(ctx context.Context, f *fleet, apps rmrapp.Fleet, route
 	return sample{reachP99: steadyMicros / 1000, failoverP99: failoverMicros / 1000}, apps.Faults()
 }
 
-// spread points a route to an endpoint, and returns how long each program took to apply that.
-func spread(ctx context.Context, at *server, apps rmrapp.Fleet, route api.RouteQuery, to string) ([]time.Duration, error) {
+// timeRouteChange points a route to an endpoint, and returns how long each application took to apply the change.
+func timeRouteChange(ctx context.Context, at *server, apps rmrapp.Fleet, route api.RouteQuery, to string) ([]time.Duration, error) {
 	start := time.Now()
 	if err := at.load(ctx, fmt.Sprintf("updatert|start|bench\nmse|%d|%d|%s\nupdatert|end|1\n", route.MType, route.SubID, to)); err != nil {
 		return nil, err
 	}
-	if _, err := lastAt(ctx, apps, route, to); err != nil {
+	if _, err := awaitRoute(ctx, apps, route, to); err != nil {
 		return nil, err
 	}
 	took := make([]time.Duration, len(apps))
 	for i, a := range apps {
-		took[i] = time.Since(start) // it is still recording the table
+		took[i] = time.Since(start) // fallback, in case the application has not recorded the table yet
 		if e, _ := a.Last(); e.At.After(start) {
 			took[i] = e.At.Sub(start)
 		}

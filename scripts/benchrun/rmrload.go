@@ -16,43 +16,43 @@ import (
 )
 
 const (
-	// topicPause is how long after a topic the next one is made.
+	// topicPause is the interval between topic creations during a load.
 	topicPause = 2 * time.Millisecond
-	// restBefore is how long a cluster rests after a load before its memory is read.
-	restBefore = 5 * time.Second
-	// ackLimit is how long applications may take to have a table.
+	// restPeriod is how long a cluster stays idle after a load before its memory is read.
+	restPeriod = 5 * time.Second
+	// ackLimit is how long applications may take to receive a table.
 	ackLimit = 60 * time.Second
 )
 
-// tableLoad loads a table of so many entries, or MEIDs, into a new cluster with one application.
+// tableLoad loads a route table, or a MEID map if meids is not 0, into a new cluster with one application.
 type tableLoad struct{ nodes, entries, meids int }
 
-// run loads it twice: with nothing else to do, for how long it takes, and while topics are made, for how long it
-// holds those up.
+// run loads the table twice: into an idle cluster to time the load, and into a cluster that is creating topics to
+// measure how long the load delays them.
 func (l tableLoad) run(ctx context.Context, b *bench, _ system) (sample, error) {
-	s, err := l.alone(ctx, b)
+	s, err := l.measureLoad(ctx, b)
 	if err != nil {
 		return nil, err
 	}
-	h, err := l.amongOthers(ctx, b)
+	h, err := l.measureDelay(ctx, b)
 	maps.Copy(s, h)
 	return s, err
 }
 
-// loadSite is a cluster with an application that has a first, small table.
-type loadSite struct {
+// loadCluster is a cluster with one application that has received firstTable.
+type loadCluster struct {
 	*fleet
 	leader    *server
 	followers []*server
 	app       *rmrapp.App
 }
 
-func (b *bench) loadSite(ctx context.Context, nodes int) (_ *loadSite, err error) {
+func (b *bench) startLoadCluster(ctx context.Context, nodes int) (_ *loadCluster, err error) {
 	f, err := b.launchRMR(ctx, nodes)
 	if err != nil {
 		return nil, err
 	}
-	s := &loadSite{fleet: f}
+	s := &loadCluster{fleet: f}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
@@ -67,77 +67,77 @@ func (b *bench) loadSite(ctx context.Context, nodes int) (_ *loadSite, err error
 	if s.app, err = rmrapp.Start(rmrapp.Config{RouteManager: f.servers[0].rtg}); err != nil {
 		return nil, err
 	}
-	return s, within(ctx, ackLimit, s.app.WaitReady)
+	return s, withTimeout(ctx, ackLimit, s.app.WaitReady)
 }
 
-func (s *loadSite) close() error {
+func (s *loadCluster) close() error {
 	if s.app != nil {
 		s.app.Close()
 	}
 	return s.fleet.close()
 }
 
-// alone measures time, work and memory of a load.
-func (l tableLoad) alone(ctx context.Context, b *bench) (s sample, err error) {
-	on, err := b.loadSite(ctx, l.nodes)
+// measureLoad measures the duration, CPU time and memory use of a load.
+func (l tableLoad) measureLoad(ctx context.Context, b *bench) (s sample, err error) {
+	c, err := b.startLoadCluster(ctx, l.nodes)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, on.close()) }()
-	file, last, err := l.write(on.dir)
+	defer func() { err = errors.Join(err, c.close()) }()
+	file, last, err := l.write(c.dir)
 	if err != nil {
 		return nil, err
 	}
-	before, err := on.cpu()
+	before, err := c.cpu()
 	if err != nil {
 		return nil, err
 	}
 	start := time.Now()
-	if err := b.loadFile(ctx, on.leader, file); err != nil {
+	if err := b.loadFile(ctx, c.leader, file); err != nil {
 		return nil, err
 	}
-	if err := on.answers(ctx, last); err != nil {
+	if err := c.checkRoute(ctx, last); err != nil {
 		return nil, err
 	}
 	done := time.Now()
-	after, err := on.cpu()
+	after, err := c.cpu()
 	if err != nil {
 		return nil, err
 	}
-	at, err := appliedAt(ctx, on.app, last)
+	at, err := appliedAt(ctx, c.app, last)
 	if err != nil {
 		return nil, err
 	}
 	s = sample{readable: milliseconds(done.Sub(start)), acked: milliseconds(at.Sub(start)), loadCPU: milliseconds(after - before)}
-	return s, memories(ctx, s, on.leader, on.followers)
+	return s, recordMemory(ctx, s, c.leader, c.followers)
 }
 
-// amongOthers measures how long a load holds up topics that are made at the leader, beside those of a node that has
-// nothing else to do.
-func (l tableLoad) amongOthers(ctx context.Context, b *bench) (s sample, err error) {
-	on, err := b.loadSite(ctx, l.nodes)
+// measureDelay measures how long a load delays topic creation at the leader. For comparison, it creates topics on a
+// separate node at the same time.
+func (l tableLoad) measureDelay(ctx context.Context, b *bench) (s sample, err error) {
+	c, err := b.startLoadCluster(ctx, l.nodes)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, on.close()) }()
-	beside, err := b.launchRMR(ctx, 1)
+	defer func() { err = errors.Join(err, c.close()) }()
+	control, err := b.launchRMR(ctx, 1)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, beside.close()) }()
-	file, last, err := l.write(on.dir)
+	defer func() { err = errors.Join(err, control.close()) }()
+	file, last, err := l.write(c.dir)
 	if err != nil {
 		return nil, err
 	}
-	return whileMakingTopics(ctx, on.leader, beside.servers[0], func() error {
-		if err := b.loadFile(ctx, on.leader, file); err != nil {
+	return whileCreatingTopics(ctx, c.leader, control.servers[0], func() error {
+		if err := b.loadFile(ctx, c.leader, file); err != nil {
 			return err
 		}
-		return on.answers(ctx, last)
+		return c.checkRoute(ctx, last)
 	})
 }
 
-// write makes the file to load.
+// write writes the table to a file in dir. It returns the path and a query that matches the table's last record.
 func (l tableLoad) write(dir string) (string, api.RouteQuery, error) {
 	text, last := routeText(l.entries)
 	if l.meids > 0 {
@@ -147,7 +147,7 @@ func (l tableLoad) write(dir string) (string, api.RouteQuery, error) {
 	return path, last, os.WriteFile(path, []byte(text), 0o666)
 }
 
-// loadFile has a node load the file, by the command that people use.
+// loadFile loads the file with "floe routes load", as an operator would.
 func (b *bench) loadFile(ctx context.Context, s *server, file string) error {
 	out, err := exec.CommandContext(ctx, b.floePath, "routes", "load", file, "--addr", s.http, "--timeout", requestLimit.String()).CombinedOutput()
 	if err != nil {
@@ -156,8 +156,9 @@ func (b *bench) loadFile(ctx context.Context, s *server, file string) error {
 	return nil
 }
 
-// answers returns once every node has said that a message goes somewhere; what they read is up to date.
-func (f *fleet) answers(ctx context.Context, q api.RouteQuery) error {
+// checkRoute checks that every node finds a route for q. The lookups are linearizable, so each waits until its node has
+// applied the load.
+func (f *fleet) checkRoute(ctx context.Context, q api.RouteQuery) error {
 	for _, s := range f.servers {
 		api := s.api()
 		found, err := api.LookupRoute(ctx, q)
@@ -166,41 +167,40 @@ func (f *fleet) answers(ctx context.Context, q api.RouteQuery) error {
 			return err
 		}
 		if found.Reason != "" {
-			return fmt.Errorf("after the load: %+v: %s", q, found.Reason)
+			return fmt.Errorf("no route for %+v after the load: %s", q, found.Reason)
 		}
 	}
 	return nil
 }
 
-// appliedAt waits until an application has a table by which a message goes somewhere, and returns when it
-// acknowledged that.
+// appliedAt waits until the application has a route for q, and returns when it acknowledged that table.
 func appliedAt(ctx context.Context, app *rmrapp.App, q api.RouteQuery) (time.Time, error) {
-	err := within(ctx, ackLimit, func(ctx context.Context) error {
-		return app.Wait(ctx, "at the new table", func(a *rmrapp.App) bool { return a.Lookup(q.MType, q.SubID, q.MEID) != nil })
+	err := withTimeout(ctx, ackLimit, func(ctx context.Context) error {
+		return app.Wait(ctx, "using the new table", func(a *rmrapp.App) bool { return a.Lookup(q.MType, q.SubID, q.MEID) != nil })
 	})
 	event, _ := app.Last()
 	return event.At, err
 }
 
-// whileMakingTopics does something while topics are made on both nodes, and returns how long the slowest took on each.
-func whileMakingTopics(ctx context.Context, here, beside *server, something func() error) (sample, error) {
-	over := make(chan struct{})
+// whileCreatingTopics calls action while it creates topics on both nodes. It returns the slowest creation on each.
+func whileCreatingTopics(ctx context.Context, leader, control *server, action func() error) (sample, error) {
+	stop := make(chan struct{})
 	var longest [2]time.Duration
 	var errs [3]error
 	var wg sync.WaitGroup
-	for i, on := range []*server{here, beside} {
-		wg.Go(func() { longest[i], errs[i] = makeTopics(ctx, on, over) })
+	for i, node := range []*server{leader, control} {
+		wg.Go(func() { longest[i], errs[i] = createTopicsUntil(ctx, node, stop) })
 	}
-	errs[2] = something()
-	close(over)
+	errs[2] = action()
+	close(stop)
 	wg.Wait()
-	return sample{held: milliseconds(longest[0]), heldBeside: milliseconds(longest[1])}, errors.Join(errs[:]...)
+	return sample{createDelay: milliseconds(longest[0]), controlDelay: milliseconds(longest[1])}, errors.Join(errs[:]...)
 }
 
-// makeTopics makes topics one after the other until over is closed, and returns how long the slowest took. One that is
-// under way at the end counts.
-func makeTopics(ctx context.Context, on *server, over <-chan struct{}) (longest time.Duration, err error) {
-	api := on.api()
+// createTopicsUntil creates topics one at a time until stop is closed, and returns the duration of the slowest request.
+// That includes a request that is in flight when stop is closed.
+func createTopicsUntil(ctx context.Context, node *server, stop <-chan struct{}) (longest time.Duration, err error) {
+	api := node.api()
 	defer api.Close()
 	for i := 0; ; i++ {
 		start := time.Now()
@@ -209,16 +209,16 @@ func makeTopics(ctx context.Context, on *server, over <-chan struct{}) (longest 
 		}
 		longest = max(longest, time.Since(start))
 		select {
-		case <-over:
+		case <-stop:
 			return longest, nil
 		case <-time.After(topicPause):
 		}
 	}
 }
 
-// memories adds what the nodes take once they have rested.
-func memories(ctx context.Context, s sample, leader *server, followers []*server) error {
-	if err := sleep(ctx, restBefore); err != nil {
+// recordMemory waits for restPeriod and adds the nodes' memory use to s.
+func recordMemory(ctx context.Context, s sample, leader *server, followers []*server) error {
+	if err := sleep(ctx, restPeriod); err != nil {
 		return err
 	}
 	var errs []error
@@ -236,8 +236,8 @@ func memories(ctx context.Context, s sample, leader *server, followers []*server
 	return errors.Join(errs...)
 }
 
-// within calls a function with a context that ends after the limit.
-func within(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
+// withTimeout calls f with a context that expires after limit.
+func withTimeout(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return f(ctx)

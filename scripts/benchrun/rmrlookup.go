@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// lookup is one of routing's own benchmarks.
-type lookup struct{ name string } // a pattern as -test.bench takes it
+// lookup runs one of the Go benchmarks of package routing.
+type lookup struct{ name string } // name is a pattern for -test.bench
 
 func (l lookup) run(ctx context.Context, b *bench, _ system) (sample, error) {
 	out, err := exec.CommandContext(ctx, b.routingTest, "-test.run", "^$", "-test.bench", l.name, "-test.benchtime", "200ms", "-test.count", "5").CombinedOutput()
@@ -19,8 +19,8 @@ func (l lookup) run(ctx context.Context, b *bench, _ system) (sample, error) {
 	return parseBenchmark(string(out))
 }
 
-// parseBenchmark returns the best figures of a benchmark that ran several times: what else the machine does can only
-// make it slower.
+// parseBenchmark returns the best values from several runs of a Go benchmark. Other activity on the machine can only
+// make a run slower, so the best run is the most accurate.
 func parseBenchmark(text string) (sample, error) {
 	best := sample{}
 	for line := range strings.Lines(text) {
@@ -38,7 +38,7 @@ func parseBenchmark(text string) (sample, error) {
 		}
 	}
 	if len(best) < 2 {
-		return nil, fmt.Errorf("no benchmark's figures in:\n%s", text)
+		return nil, fmt.Errorf("no benchmark results in:\n%s", text)
 	}
 	return best, nil
 }
@@ -50,7 +50,7 @@ func parseBenchmarkLine(line string) (sample, error) {
 	for i := 3; i < len(words); i += 2 {
 		v, err := strconv.ParseFloat(words[i-1], 64)
 		if err != nil {
-			return nil, fmt.Errorf("not a figure in %q: %q", line, words[i-1])
+			return nil, fmt.Errorf("invalid number in %q: %q", line, words[i-1])
 		}
 		switch words[i] {
 		case "ns/op":

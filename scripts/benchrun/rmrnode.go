@@ -13,21 +13,21 @@ import (
 	"floe/transport/http/client"
 )
 
-// requestLimit bounds a request of the API.
+// requestLimit is the timeout of requests to the HTTP API.
 const requestLimit = 60 * time.Second
 
-// chooseRMR makes sure that there are programs to run.
-func (b *bench) chooseRMR(ctx context.Context) error {
-	program, err := b.program(ctx)
+// prepareRMR builds floe and the test binary of package routing.
+func (b *bench) prepareRMR(ctx context.Context) error {
+	program, err := b.floeBinary(ctx)
 	b.sides[0] = system{name: "floe", start: func(context.Context, string) (*server, error) {
 		return nil, errors.New("these rows start their nodes themselves")
 	}}
 	b.floePath = program
 	b.routingTest = filepath.Join(b.temp, "routing.test")
-	return errors.Join(err, b.tool(ctx, "go", "test", "-c", "-o", b.routingTest, "./routing"))
+	return errors.Join(err, b.runTool(ctx, "go", "test", "-c", "-o", b.routingTest, "./routing"))
 }
 
-// launchRMR starts a new cluster of n nodes with the listeners of RMR, and returns once all of them take changes.
+// launchRMR starts a cluster of n nodes with RMR listeners, and waits until all of them accept changes.
 func (b *bench) launchRMR(ctx context.Context, n int) (*fleet, error) {
 	dir, err := os.MkdirTemp(b.temp, "data")
 	if err != nil {
@@ -72,12 +72,12 @@ func (b *bench) startRMR(dir string, i int, peers, ports []string) (*server, err
 	return &server{child: c, pid: c.cmd.Process.Pid, http: at(ports[2]), rmr: at(ports[3]), rtg: at(ports[4])}, nil
 }
 
-// api is a client of one node; Close it.
+// api returns a client of the node's HTTP API. The caller must close it.
 func (s *server) api() *client.Client {
 	return client.New(client.Config{Addresses: []string{s.http}, Timeout: requestLimit})
 }
 
-// leader returns the node that leads and the others.
+// leader returns the leader and the followers.
 func (f *fleet) leader(ctx context.Context) (*server, []*server, error) {
 	api := f.servers[0].api()
 	defer api.Close()
@@ -93,7 +93,7 @@ func (f *fleet) leader(ctx context.Context) (*server, []*server, error) {
 	return nil, nil, fmt.Errorf("no leader: %q", status.Leader)
 }
 
-// load has a node load routes.
+// load loads a route table through the node.
 func (s *server) load(ctx context.Context, text string) error {
 	api := s.api()
 	defer api.Close()

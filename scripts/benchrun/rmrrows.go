@@ -8,20 +8,20 @@ func init() {
 	suites[rmrSuite] = suite{
 		usage:   "scripts/bench rmr: route tables and RMR messages\n",
 		rows:    func(o *options) []row { return rmrRows(o.seconds) },
-		prepare: (*bench).chooseRMR,
+		prepare: (*bench).prepareRMR,
 	}
 }
 
 var (
-	lookingUp  = &table{title: "Looking up a message's route", metrics: []metric{perOp, allocs}}
-	loading    = &table{title: "Loading routes", metrics: []metric{readable, acked, loadCPU, held, heldBeside, leaderRSS, leaderAnon, followerRSS, followerAnon}}
-	forwarding = &table{title: "Forwarding messages", metrics: []metric{messages, cpuMessage, loss, cores}, limited: true}
-	calling    = &table{title: "Calls", metrics: []metric{p50, p99, directP50, directP99}}
-	changing   = &table{title: "From a change to the last acknowledgement", metrics: []metric{lastAck, worstAck}}
-	reaching   = &table{title: "From a change to listening programs, 10 % of the addresses silent", metrics: []metric{reachP99, failoverP99}}
+	lookupTable      = &table{title: "Looking up a message's route", metrics: []metric{perOp, allocs}}
+	loadTable        = &table{title: "Loading routes", metrics: []metric{readable, acked, loadCPU, createDelay, controlDelay, leaderRSS, leaderAnon, followerRSS, followerAnon}}
+	forwardTable     = &table{title: "Forwarding messages", metrics: []metric{messages, cpuMessage, loss, cores}, noteClientLimit: true}
+	callTable        = &table{title: "Calls", metrics: []metric{p50, p99, directP50, directP99}}
+	routeChangeTable = &table{title: "From a change to the last acknowledgement", metrics: []metric{lastAck, worstAck}}
+	listenerTable    = &table{title: "From a change to listening programs, 10 % of the addresses silent", metrics: []metric{reachP99, failoverP99}}
 )
 
-// rmrRows is everything of RMR that can be measured, in the order of the tables. Senders send for so many seconds.
+// rmrRows returns all RMR rows in table order. seconds is how long each sender runs.
 func rmrRows(seconds float64) []row {
 	all := lookupRows()
 	for _, nodes := range []int{1, 3} {
@@ -30,13 +30,13 @@ func rmrRows(seconds float64) []row {
 	all = append(all, forwardRows(seconds)...)
 	for _, size := range []int{16, 256, 4096} {
 		all = append(all, row{
-			name: fmt.Sprintf("call %d B", size), table: calling, alone: true, short: size == 256,
-			runner: trip{size: size, calls: max(100, int(1000*seconds))},
+			name: fmt.Sprintf("call %d B", size), table: callTable, floeOnly: true, short: size == 256,
+			runner: roundTrip{size: size, calls: max(100, int(1000*seconds))},
 		})
 	}
-	for _, c := range []change{{1, 100}, {1, 1000}, {3, 100}, {3, 1000}} {
+	for _, c := range []routeChange{{1, 100}, {1, 1000}, {3, 100}, {3, 1000}} {
 		r := row{
-			name: fmt.Sprintf("%d applications, %s", c.apps, nodesText(c.nodes)), table: changing, alone: true, runner: c,
+			name: fmt.Sprintf("%d applications, %s", c.apps, nodesText(c.nodes)), table: routeChangeTable, floeOnly: true, runner: c,
 			short: c.apps == 100 && c.nodes == 1,
 		}
 		if c.apps == 1000 {
@@ -46,7 +46,7 @@ func rmrRows(seconds float64) []row {
 	}
 	for _, apps := range []int{100, 1000} {
 		all = append(all, row{
-			name: fmt.Sprintf("%d listeners", apps), table: reaching, alone: true, runner: listeners{apps},
+			name: fmt.Sprintf("%d listeners", apps), table: listenerTable, floeOnly: true, runner: listeners{apps},
 			targets: []target{{metric: reachP99, limit: 1000}, {metric: failoverP99, limit: 3000}},
 		})
 	}
@@ -64,31 +64,31 @@ func lookupRows() []row {
 	types := []target{{metric: perOp, limit: 100}, {metric: allocs}}
 	meids := []target{{metric: perOp, limit: 200}, {metric: allocs}}
 	return []row{
-		{name: "by type and subscription id", table: lookingUp, targets: types, alone: true, runner: lookup{"^BenchmarkLookupType$/^exact$"}, short: true},
-		{name: "by type alone", table: lookingUp, targets: types, alone: true, runner: lookup{"^BenchmarkLookupType$/^fallback$"}},
-		{name: "by type, with a member of the group", table: lookingUp, targets: types, alone: true, runner: lookup{"^BenchmarkLookupType$/^exact_and_pick$"}},
-		{name: "by MEID among 1 000 000", table: lookingUp, targets: meids, alone: true, runner: lookup{"^BenchmarkLookupMEID$"}, short: true},
+		{name: "by type and subscription id", table: lookupTable, targets: types, floeOnly: true, runner: lookup{"^BenchmarkLookupType$/^exact$"}, short: true},
+		{name: "by type alone", table: lookupTable, targets: types, floeOnly: true, runner: lookup{"^BenchmarkLookupType$/^fallback$"}},
+		{name: "by type, with a member of the group", table: lookupTable, targets: types, floeOnly: true, runner: lookup{"^BenchmarkLookupType$/^exact_and_pick$"}},
+		{name: "by MEID among 1 000 000", table: lookupTable, targets: meids, floeOnly: true, runner: lookup{"^BenchmarkLookupMEID$"}, short: true},
 	}
 }
 
-// loadRows have targets where there is much to load.
+// loadRows returns the rows that load routes. Only the large tables have targets.
 func loadRows(nodes int) []row {
 	var rows []row
 	for _, entries := range []int{10, 1000, 100_000} {
 		r := row{
-			name: fmt.Sprintf("%s entries, %s", grouped(int64(entries)), nodesText(nodes)), table: loading, alone: true,
+			name: fmt.Sprintf("%s entries, %s", groupDigits(int64(entries)), nodesText(nodes)), table: loadTable, floeOnly: true,
 			runner: tableLoad{nodes: nodes, entries: entries},
 		}
 		if entries == 100_000 {
 			r.short = nodes == 1
-			r.targets = []target{{metric: readable, limit: 1000}, {metric: held, limit: 50}}
+			r.targets = []target{{metric: readable, limit: 1000}, {metric: createDelay, limit: 50}}
 		}
 		rows = append(rows, r)
 	}
 	all := row{
-		name: fmt.Sprintf("%s MEIDs, %s", grouped(mapSize), nodesText(nodes)), table: loading, alone: true, short: nodes == 3,
+		name: fmt.Sprintf("%s MEIDs, %s", groupDigits(mapSize), nodesText(nodes)), table: loadTable, floeOnly: true, short: nodes == 3,
 		runner:  tableLoad{nodes: nodes, meids: mapSize},
-		targets: []target{{metric: readable, limit: 3000}, {metric: held, limit: 50}, {metric: leaderRSS, limit: 250}},
+		targets: []target{{metric: readable, limit: 3000}, {metric: createDelay, limit: 50}, {metric: leaderRSS, limit: 250}},
 	}
 	if nodes > 1 {
 		all.targets = append(all.targets, target{metric: followerRSS, limit: 250})
@@ -100,19 +100,19 @@ func forwardRows(seconds float64) []row {
 	var rows []row
 	for _, to := range []int{1, 4} {
 		for _, size := range []int{16, 256, 4096} {
-			rows = append(rows, forwardRow(fmt.Sprintf("1->%d %d B", to, size), forward{size: size, to: to, seconds: seconds}))
+			rows = append(rows, forwardRow(fmt.Sprintf("1->%d %d B", to, size), forward{size: size, receivers: to, seconds: seconds}))
 		}
 	}
 	return append(rows,
-		forwardRow("1->1 256 B by MEID among 1 000 000", forward{size: 256, to: 1, byMEID: true, seconds: seconds}),
-		forwardRow("1->4 256 B by MEID among 1 000 000", forward{size: 256, to: 4, byMEID: true, seconds: seconds}),
-		forwardRow("1->1 256 B more than it can take", forward{size: 256, to: 1, flood: true, seconds: seconds}),
+		forwardRow("1->1 256 B by MEID among 1 000 000", forward{size: 256, receivers: 1, byMEID: true, seconds: seconds}),
+		forwardRow("1->4 256 B by MEID among 1 000 000", forward{size: 256, receivers: 4, byMEID: true, seconds: seconds}),
+		forwardRow("1->1 256 B more than it can take", forward{size: 256, receivers: 1, flood: true, seconds: seconds}),
 	)
 }
 
-// forwardRow demands that nothing is lost, but where a sender sends whatever happens.
+// forwardRow returns a forwarding row. It has a target of no loss, unless the sender floods floe.
 func forwardRow(name string, w forward) row {
-	r := row{name: name, table: forwarding, runner: w, short: w.size == 256 && w.to == 1 && !w.flood}
+	r := row{name: name, table: forwardTable, runner: w, short: w.size == 256 && w.receivers == 1 && !w.flood}
 	if w.size == 256 {
 		r.targets = append(r.targets, target{metric: messages, atLeast: true, limit: 300_000})
 	}

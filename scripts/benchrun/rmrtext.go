@@ -8,16 +8,16 @@ import (
 	"floe/transport/http/api"
 )
 
-// mtype is the type of the messages of all rows.
+// mtype is the RMR message type that all rows use.
 const mtype = 1000
 
-// mapSize is how many MEIDs stand for many.
+// mapSize is the number of MEIDs in a large MEID map.
 const mapSize = 1_000_000
 
-// firstTable is what a cluster has before others are loaded: without any table, applications are not answered.
+// firstTable is a minimal initial table. floe does not answer applications' table requests until it has a table.
 const firstTable = "newrt|start|first\nmse|999|-1|first.ricxapp:4560\nnewrt|end|1\n"
 
-// routeText is a table of n entries, and a message that the last one of them is for.
+// routeText returns a table of n entries, and a query that matches the last entry.
 func routeText(n int) (string, api.RouteQuery) {
 	var b strings.Builder
 	b.WriteString("newrt|start|bench\n")
@@ -30,11 +30,10 @@ func routeText(n int) (string, api.RouteQuery) {
 	return b.String(), last
 }
 
-// meidOf is the i-th MEID.
 func meidOf(i int) string { return fmt.Sprintf("gnb_001_001_%08x", i) }
 
-// mapText is a table that sends by MEID, with n MEIDs that the owners share, and a message that the last one of them
-// is for.
+// mapText returns a table that routes by MEID, with a map that divides n MEIDs among the owners. It also returns a
+// query for the last MEID.
 func mapText(n int, owners []string) (string, api.RouteQuery) {
 	const perRecord = 100
 	var b strings.Builder
@@ -53,7 +52,7 @@ func mapText(n int, owners []string) (string, api.RouteQuery) {
 	return b.String(), api.RouteQuery{MType: mtype, SubID: routing.AnySubID, MEID: meidOf(n - 1)}
 }
 
-// tableTo is a table of one entry, whose one group has the endpoints.
+// tableTo returns a table with one entry, which routes mtype round-robin to the endpoints.
 func tableTo(endpoints ...string) string {
 	return fmt.Sprintf("newrt|start|bench\nmse|%d|-1|%s\nnewrt|end|1\n", mtype, strings.Join(endpoints, ","))
 }

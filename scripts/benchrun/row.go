@@ -11,64 +11,64 @@ const iceSuite = "ice"
 
 func init() {
 	suites[iceSuite] = suite{
-		usage: `scripts/bench ice [--floe-flags 'FLAGS'] [--control]: events, beside a stock IceStorm
+		usage: `scripts/bench ice [--floe-flags 'FLAGS'] [--control]: events, compared with a stock IceStorm
   --floe-flags  flags of 'floe start' for the rows with events; none by default
-  --control     IceStorm on both sides: shows how far ratios stray by themselves
+  --control     IceStorm on both sides: shows the noise in the ratios
 `,
 		flags: func(flags *flag.FlagSet, o *options) {
 			flags.BoolVar(&o.control, "control", false, "")
 			flags.StringVar(&o.floeFlags, "floe-flags", "", "")
 		},
-		rows:    func(o *options) []row { return allRows(o.seconds) },
-		prepare: (*bench).chooseSides,
+		rows:    func(o *options) []row { return iceRows(o.seconds) },
+		prepare: (*bench).prepareIce,
 	}
 }
 
-// row is one line of a table.
+// row is one workload, and one line of a table in the report.
 type row struct {
-	name    string
-	table   *table
-	targets []target
-	short   bool // also part of the short run
-	alone   bool // floe only: there is nothing comparable
-	once    bool // one round only: its figure is a median already, or hardly changes
+	name     string
+	table    *table
+	targets  []target
+	short    bool // included in --short
+	floeOnly bool // the peer has no comparable workload
+	once     bool // run one round only, because the result is already a median or hardly varies
 	runner
 }
 
-// runner makes a row's figures on new servers of a kind.
+// runner runs one round of a row on fresh servers of the given system.
 type runner interface {
 	run(ctx context.Context, b *bench, kind system) (sample, error)
 }
 
-// table is a group of rows with the same figures.
+// table is a group of rows with the same metrics.
 type table struct {
-	title   string
-	metrics []metric
-	limited bool // rows say whether the clients were the limit
+	title           string
+	metrics         []metric
+	noteClientLimit bool // the report notes the rows in which the clients were the bottleneck
 }
 
 var (
-	flatOut   = &table{title: "Publishers flat out", metrics: []metric{delivered, cpuEvent, loss, peak, cores}, limited: true}
-	paced     = &table{title: "Publishers at a fixed rate", metrics: []metric{p50, p99, cpuEvent, loss}}
-	creating  = &table{title: "Creating topics", metrics: []metric{creates}}
-	footprint = &table{title: "Memory and start", metrics: []metric{memory, idleCPU, answer, ready}}
+	throughputTable = &table{title: "Publishers flat out", metrics: []metric{delivered, cpuEvent, loss, peak, cores}, noteClientLimit: true}
+	latencyTable    = &table{title: "Publishers at a fixed rate", metrics: []metric{p50, p99, cpuEvent, loss}}
+	createTable     = &table{title: "Creating topics", metrics: []metric{creates}}
+	footprintTable  = &table{title: "Memory and start", metrics: []metric{memory, idleCPU, replyTime, readyTime}}
 )
 
-// allRows is everything that can be measured, in the order of the tables. Publishers publish for so many seconds.
-func allRows(seconds float64) []row {
+// iceRows returns all Ice rows in table order. seconds is how long the publishers run.
+func iceRows(seconds float64) []row {
 	var all []row
-	for _, s := range shapes {
+	for _, s := range topologies {
 		for _, mode := range []string{"oneway", "batch", "ordered"} {
 			for _, size := range []int{16, 256, 4096} {
-				all = append(all, flatRow(s, mode, size, seconds))
+				all = append(all, throughputRow(s, mode, size, seconds))
 			}
 		}
 	}
-	all = append(all, flatRow(shapes[0], "oneway", 64<<10, seconds))
-	for _, s := range shapes {
+	all = append(all, throughputRow(topologies[0], "oneway", 64<<10, seconds))
+	for _, s := range topologies {
 		all = append(all, pacedRow(s, 1000, seconds))
 	}
-	for _, s := range shapes {
+	for _, s := range topologies {
 		if s.link != noLink {
 			all = append(all, pacedRow(s, 10000, seconds))
 		}
@@ -76,14 +76,14 @@ func allRows(seconds float64) []row {
 	return slices.Concat(all, backlogRows(), createRows(), footprintRows())
 }
 
-// shape is who publishes to whom.
-type shape struct {
+// topology is an arrangement of publishers, subscribers and a link.
+type topology struct {
 	name                    string
 	publishers, subscribers int
-	link                    place
+	link                    linkKind
 }
 
-var shapes = []shape{
+var topologies = []topology{
 	{"1->1", 1, 1, noLink},
 	{"1->8", 1, 8, noLink},
 	{"4->4", 4, 4, noLink},
@@ -91,11 +91,11 @@ var shapes = []shape{
 	{string(linkSecond), 1, 1, linkSecond},
 }
 
-func flatRow(s shape, mode string, size int, seconds float64) row {
+func throughputRow(s topology, mode string, size int, seconds float64) row {
 	l := load{publishers: s.publishers, subscribers: s.subscribers, link: s.link, mode: mode, size: size, seconds: seconds}
 	switch mode {
 	case "ordered":
-		l.seconds /= 2 // IceStorm takes several times as long to deliver it
+		l.seconds /= 2 // IceStorm takes several times as long to deliver ordered events
 	case "batch":
 		l.seconds *= 2 // the last batch may come a second later
 	}
@@ -104,7 +104,7 @@ func flatRow(s shape, mode string, size int, seconds float64) row {
 		targets[0].limit = 1.5
 	}
 	return row{
-		name: fmt.Sprintf("%s %s %d B", s.name, mode, size), table: flatOut, targets: targets, runner: l,
+		name: fmt.Sprintf("%s %s %d B", s.name, mode, size), table: throughputTable, targets: targets, runner: l,
 		short: size == 256 && (s.name == "1->1" || mode == "oneway" && s.link != linkInside),
 	}
 }
@@ -114,24 +114,25 @@ var (
 	noMoreCPU = target{metric: cpuEvent, ratio: true, limit: 1}
 )
 
-// pacedRow measures latency, and on links the cost of an event where IceStorm loses none.
-func pacedRow(s shape, rate, seconds float64) row {
+// pacedRow returns a row that publishes at a fixed rate. It measures latency and, for links, the CPU time per event at
+// a rate at which IceStorm loses no events.
+func pacedRow(s topology, rate, seconds float64) row {
 	l := load{
 		publishers: s.publishers, subscribers: s.subscribers, link: s.link, mode: "oneway", size: 256, rate: rate,
 		seconds: seconds * 5000 / max(rate, 2500), // enough events for a p99
 	}
 	targets := []target{noMoreCPU, noLoss}
 	return row{
-		name: fmt.Sprintf("%s oneway 256 B %v/s", s.name, rate), table: paced, targets: targets, runner: l,
+		name: fmt.Sprintf("%s oneway 256 B %v/s", s.name, rate), table: latencyTable, targets: targets, runner: l,
 		short: s.name == "1->1",
 	}
 }
 
 func createRows() []row {
 	return []row{
-		{name: "create alone", table: creating, runner: creation{count: 500, inflight: 1}},
+		{name: "create alone", table: createTable, runner: creation{count: 500, inflight: 1}},
 		{
-			name: "create 64 in flight", table: creating, runner: creation{count: 2000, inflight: 64}, short: true,
+			name: "create 64 in flight", table: createTable, runner: creation{count: 2000, inflight: 64}, short: true,
 			targets: []target{{metric: creates, ratio: true, atLeast: true, limit: 2}},
 		},
 	}
@@ -140,15 +141,15 @@ func createRows() []row {
 func footprintRows() []row {
 	atMost := func(m metric, limit float64) []target { return []target{{metric: m, limit: limit}} }
 	return []row{
-		{name: "idle", table: footprint, runner: idle{}, targets: atMost(memory, 30), short: true, once: true},
-		{name: "10 000 topics", table: footprint, runner: idle{10000}, targets: atMost(memory, 60), once: true},
+		{name: "idle", table: footprintTable, runner: idle{}, targets: atMost(memory, 30), short: true, once: true},
+		{name: "10 000 topics", table: footprintTable, runner: idle{10000}, targets: atMost(memory, 60), once: true},
 		{
-			name: "start with 10 000 topics on disk", table: footprint, runner: startup{topics: 10000, times: 3}, once: true,
-			targets: slices.Concat(atMost(memory, 60), atMost(ready, 1000)), alone: true,
+			name: "start with 10 000 topics on disk", table: footprintTable, runner: startup{topics: 10000, times: 3}, once: true,
+			targets: slices.Concat(atMost(memory, 60), atMost(readyTime, 1000)), floeOnly: true,
 		},
 		{
-			name: "start of an empty node", table: footprint, runner: startup{times: 5}, once: true,
-			targets: slices.Concat(atMost(answer, 100), atMost(ready, 100)), alone: true, short: true,
+			name: "start of an empty node", table: footprintTable, runner: startup{times: 5}, once: true,
+			targets: slices.Concat(atMost(replyTime, 100), atMost(readyTime, 100)), floeOnly: true, short: true,
 		},
 	}
 }

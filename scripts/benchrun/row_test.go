@@ -5,18 +5,18 @@ import (
 	"testing"
 )
 
-func TestRowsHaveNamesOfTheirOwnAndFiguresForTheirTargets(t *testing.T) {
+func TestIceRowsHaveUniqueNamesAndValidTargets(t *testing.T) {
 	seen := map[string]bool{}
-	for _, r := range allRows(1) {
+	for _, r := range iceRows(1) {
 		if seen[r.name] {
-			t.Errorf("%s: twice", r.name)
+			t.Errorf("%s: duplicate row name", r.name)
 		}
 		seen[r.name] = true
 		for _, target := range r.targets {
 			if !slices.Contains(r.table.metrics, target.metric) {
 				t.Errorf("%s: target %v is not in its table", r.name, target)
 			}
-			if r.alone && target.ratio {
+			if r.floeOnly && target.ratio {
 				t.Errorf("%s: target %v has nothing to compare with", r.name, target)
 			}
 		}
@@ -26,12 +26,12 @@ func TestRowsHaveNamesOfTheirOwnAndFiguresForTheirTargets(t *testing.T) {
 		"1->8 oneway 256 B 1000/s", "create 64 in flight", "start of an empty node",
 	} {
 		if !seen[want] {
-			t.Errorf("%s: missing", want)
+			t.Errorf("%s: no such row", want)
 		}
 	}
 }
 
-func TestTargetsAreThoseOfTheRow(t *testing.T) {
+func TestIceRowsHaveExpectedTargets(t *testing.T) {
 	tests := []struct {
 		name string
 		want []string
@@ -47,7 +47,7 @@ func TestTargetsAreThoseOfTheRow(t *testing.T) {
 		{"create alone", nil},
 	}
 	for _, tt := range tests {
-		rows := allRows(1)
+		rows := iceRows(1)
 		i := slices.IndexFunc(rows, func(r row) bool { return r.name == tt.name })
 		if i < 0 {
 			t.Fatalf("%s: no such row", tt.name)

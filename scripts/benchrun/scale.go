@@ -12,8 +12,8 @@ import (
 
 func init() {
 	suites["scale"] = suite{
-		usage: `scripts/bench scale [--nodes N,...] [--idle D]: three voters plus non-voters, many programs, large state; one round
-  --nodes       cluster sizes (3,13,53,103; with RMR programs 3,13,53)
+		usage: `scripts/bench scale [--nodes N,...] [--idle D]: three voters plus non-voters, many RMR applications, large state; one round
+  --nodes       cluster sizes (3,13,53,103; with RMR applications 3,13,53)
   --idle        how long each cluster idles (10m from 100 nodes on, else 10s)
 `,
 		flags: func(flags *flag.FlagSet, o *options) {
@@ -24,7 +24,7 @@ func init() {
 		rows: scaleRows,
 		prepare: func(b *bench, ctx context.Context) (err error) {
 			b.sides[0].name = "floe"
-			b.floePath, err = b.program(ctx)
+			b.floePath, err = b.floeBinary(ctx)
 			return err
 		},
 	}
@@ -55,22 +55,22 @@ func (o *scaleOptions) setIdle(text string) (err error) {
 	return nil
 }
 
-// The figures of the scale benchmark.
+// Metrics of the scale benchmark.
 const (
 	scaleFormed      metric = "formed s" // from the first start until all nodes are ready and know each other
 	scaleIdled       metric = "idle s"
-	scaleCores       metric = "idle cores"        // of all nodes together
-	scaleElections   metric = "elections"         // terms begun between forming and the failover
+	scaleCores       metric = "idle cores"        // all nodes together
+	scaleElections   metric = "elections"         // Raft terms started after the cluster formed and before the failover
 	scaleCommit      metric = "commit ms"         // median, at the leader
 	scaleEverywhere  metric = "everywhere p99 ms" // from a change's request until the last node's watch reports it
 	scaleFailover    metric = "failover ms"       // from killing the leader until a change succeeds
 	scaleStatus      metric = "status ms"         // the slowest of three runs of floe status
 	scaleStatusLines metric = "status lines"
-	scaleNodeMB      metric = "node MB"          // of the largest non-voter; without any, of the larger follower
-	scaleNodeFiles   metric = "node descriptors" // likewise
+	scaleNodeMB      metric = "node MB"          // largest non-voter, or largest follower if there are no non-voters
+	scaleNodeFiles   metric = "node descriptors" // chosen like scaleNodeMB
 	scaleLeaderFiles metric = "leader descriptors"
-	scaleRegistered  metric = "registered s"        // from the programs' start until all have acknowledged a table
-	scaleConfirmed   metric = "worst ms to confirm" // until the cluster lists all programs as current
+	scaleRegistered  metric = "registered s"        // from the applications' start until all have acknowledged a table
+	scaleConfirmed   metric = "worst ms to confirm" // until the cluster lists all applications as up to date
 	scaleRestart     metric = "restart s"           // after SIGKILL, until the node is ready and has all state
 	scaleJoin        metric = "join s"              // the same for a new non-voter
 	scaleBytes       metric = "bytes each"          // growth of RssAnon
@@ -82,14 +82,14 @@ var (
 		scaleFormed, scaleIdled, scaleCores, scaleElections, scaleCommit, scaleEverywhere, scaleFailover, scaleStatus, scaleStatusLines,
 		scaleNodeMB, leaderRSS, scaleNodeFiles, scaleLeaderFiles,
 	}}
-	scaleProgramTable = &table{title: "RMR programs", metrics: []metric{scaleRegistered, lastAck, scaleConfirmed, scaleCores, leaderRSS}}
-	scaleStateTable   = &table{title: "Large state", metrics: []metric{scaleRestart, scaleJoin, scaleNodeMB, peak}}
-	scaleMemoryTable  = &table{title: "Memory per item", metrics: []metric{scaleBytes, scalePeakBytes}}
+	scaleAppTable    = &table{title: "RMR programs", metrics: []metric{scaleRegistered, lastAck, scaleConfirmed, scaleCores, leaderRSS}}
+	scaleStateTable  = &table{title: "Large state", metrics: []metric{scaleRestart, scaleJoin, scaleNodeMB, peak}}
+	scaleMemoryTable = &table{title: "Memory per item", metrics: []metric{scaleBytes, scalePeakBytes}}
 )
 
-// scaleRows lists the rows. The short run has every kind of row, at a hundredth of the size.
+// scaleRows returns all scale rows. With --short there is still every kind of row, at a hundredth of the size.
 func scaleRows(o *options) []row {
-	sizes, serving, share, rest := []int{3, 13, 53, 103}, []int{3, 13, 53}, 1, restBefore
+	sizes, serving, share, rest := []int{3, 13, 53, 103}, []int{3, 13, 53}, 1, restPeriod
 	if o.short {
 		sizes, serving, share, rest = []int{5}, []int{5}, 100, 100*time.Millisecond
 	}
@@ -105,11 +105,11 @@ func scaleRows(o *options) []row {
 		add(nodesText(n), scaleSizeTable, size, size.targets()...)
 	}
 	for _, n := range serving {
-		p := scalePrograms{nodes: n, programs: 10_000 / share, rest: rest}
-		add(grouped(int64(p.programs))+" programs, "+nodesText(n), scaleProgramTable, p, target{metric: scaleConfirmed, limit: 5000})
+		p := scaleApps{nodes: n, apps: 10_000 / share, rest: rest}
+		add(groupDigits(int64(p.apps))+" programs, "+nodesText(n), scaleAppTable, p, target{metric: scaleConfirmed, limit: 5000})
 	}
 	state := scaleState{topics: 100_000 / share, meids: mapSize / share, rest: rest}
-	add(grouped(int64(state.topics))+" topics and "+grouped(int64(state.meids))+" MEIDs", scaleStateTable, state,
+	add(groupDigits(int64(state.topics))+" topics and "+groupDigits(int64(state.meids))+" MEIDs", scaleStateTable, state,
 		target{metric: scaleRestart, limit: 5}, target{metric: scaleJoin, limit: 10})
 	for _, m := range []scaleMemory{
 		{"topics", 100_000 / share, (*server).addTopics, rest},
@@ -117,7 +117,7 @@ func scaleRows(o *options) []row {
 		{"routes", 500_000 / share, (*server).addRoutes, rest},
 		{"MEIDs", mapSize / share, (*server).addMEIDs, rest},
 	} {
-		add("memory of "+grouped(int64(m.count))+" "+m.items, scaleMemoryTable, m)
+		add("memory of "+groupDigits(int64(m.count))+" "+m.items, scaleMemoryTable, m)
 	}
 	return rows
 }

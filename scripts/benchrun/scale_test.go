@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestScaleFlags(t *testing.T) {
+func TestScaleFlagsSetSizesAndIdleTime(t *testing.T) {
 	for flags, want := range map[string][]time.Duration{
 		"":                        {10 * time.Second, 10 * time.Second, 10 * time.Second, 10 * time.Minute},
 		"--nodes 4,120 --idle 3s": {3 * time.Second, 3 * time.Second},

@@ -17,12 +17,12 @@ import (
 
 const (
 	scaleVoters   = 3
-	scaleMaxNodes = 250 // what a /24 holds
-	// scaleLimit bounds every wait. It exceeds the targets, so that a miss still has a figure.
+	scaleMaxNodes = 250 // fits into a /24 subnet
+	// scaleLimit is the timeout of every wait. It exceeds the targets, so that a missed target still gets a value.
 	scaleLimit = 3 * time.Minute
 )
 
-// scaleCluster is a cluster at default settings. Each node has a loopback address of its own.
+// scaleCluster is a cluster with default settings, in which each node has its own loopback address.
 type scaleCluster struct {
 	fleet
 	program string
@@ -47,12 +47,12 @@ func (b *bench) onScaleCluster(ctx context.Context, nodes int, measure func(cont
 			return nil, err
 		}
 	}
-	if err := c.formed(ctx); err != nil {
+	if err := c.awaitFormed(ctx); err != nil {
 		return nil, err
 	}
 	s := sample{scaleFormed: time.Since(begin).Seconds()}
 	if err := measure(ctx, c, s); err != nil {
-		return nil, fmt.Errorf("%w; measured until then: %v", err, s)
+		return nil, fmt.Errorf("%w; partial sample: %v", err, s)
 	}
 	return s, nil
 }
@@ -69,7 +69,7 @@ func (c *scaleCluster) claimSubnet() (err error) {
 
 func (c *scaleCluster) ip(i int) string { return c.subnet + strconv.Itoa(i+2) }
 
-// start starts the i-th node: the next new one, or one that was killed.
+// start starts node i, which is either the next new node or one that was killed.
 func (c *scaleCluster) start(i int) (*server, error) {
 	id, ip := fmt.Sprintf("n%d", i+1), c.ip(i)
 	args := []string{"start", "--id", id, "--data", filepath.Join(c.dir, id), "--bind", ip}
@@ -97,8 +97,8 @@ func (c *scaleCluster) start(i int) (*server, error) {
 	return c.servers[i], nil
 }
 
-// formed waits until every node is ready, knows all members, and votes if it should.
-func (c *scaleCluster) formed(ctx context.Context) error {
+// awaitFormed waits until every node is ready, knows all members, and has its intended role of voter or non-voter.
+func (c *scaleCluster) awaitFormed(ctx context.Context) error {
 	for i, s := range c.servers {
 		err := s.eventually(ctx, func(ctx context.Context) error {
 			if err := readyz(ctx, s.http); err != nil {
@@ -117,7 +117,8 @@ func (c *scaleCluster) formed(ctx context.Context) error {
 	return nil
 }
 
-// leader returns the leader's position and term. It avoids the status, which would open connections between nodes.
+// leader returns the leader's index and term. It reads the metrics, because a status request would open connections
+// between the nodes.
 func (c *scaleCluster) leader(ctx context.Context) (at int, term float64, err error) {
 	err = c.servers[0].eventually(ctx, func(ctx context.Context) error {
 		for i, s := range c.servers[:c.voters] {
@@ -144,8 +145,8 @@ func (c *scaleCluster) idleCores(ctx context.Context, period time.Duration) (flo
 func (c *scaleCluster) close() error {
 	var errs []error
 	for _, s := range c.servers {
-		if s.ended() {
-			errs = append(errs, s.failed("ended during the run"))
+		if s.exited() {
+			errs = append(errs, s.errorWithOutput("exited during the run"))
 		}
 		errs = append(errs, s.killGroup())
 	}
@@ -155,7 +156,7 @@ func (c *scaleCluster) close() error {
 	return errors.Join(append(errs, os.RemoveAll(c.dir), c.claim.Close())...)
 }
 
-// eventually repeats try until it succeeds, the server ends or scaleLimit has passed.
+// eventually repeats try until it succeeds, the server exits or scaleLimit has passed.
 func (s *server) eventually(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, scaleLimit)
 	defer cancel()
@@ -164,8 +165,8 @@ func (s *server) eventually(ctx context.Context, try func(context.Context) error
 		if err == nil {
 			return nil
 		}
-		if s.ended() || sleep(ctx, 20*time.Millisecond) != nil {
-			return s.failed(err.Error())
+		if s.exited() || sleep(ctx, 20*time.Millisecond) != nil {
+			return s.errorWithOutput(err.Error())
 		}
 	}
 }

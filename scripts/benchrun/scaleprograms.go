@@ -17,24 +17,25 @@ import (
 )
 
 const (
-	// simulateCommand makes this program simulate RMR programs for its parent.
+	// simulateCommand is the subcommand with which benchrun starts itself as a simulator of RMR applications.
 	simulateCommand = "simulate-programs"
-	// programsPerProcess keeps a simulator within 4,096 descriptors.
-	programsPerProcess = 1000
-	// Ports are fixed, because the kernel takes very long to find thousands of free ones. The ranges are apart: after
-	// a failover a node also tries the control port at a program's data address.
+	// appsPerProcess keeps a simulator below 4,096 file descriptors.
+	appsPerProcess = 1000
+	// The ports are fixed, because the kernel takes very long to find thousands of free ones. The ranges must not
+	// overlap, because after a failover a node also tries the control port on the host of an application's data
+	// address.
 	firstControlPort, firstDataPort = 11_000, 22_000
 )
 
-// scalePrograms measures how fast a route change reaches programs that are spread evenly over the nodes.
-type scalePrograms struct {
-	nodes, programs int
-	rest            time.Duration
+// scaleApps measures how fast a route change reaches RMR applications that are spread evenly over the nodes.
+type scaleApps struct {
+	nodes, apps int
+	rest        time.Duration
 }
 
-func (p scalePrograms) run(ctx context.Context, b *bench, _ system) (_ sample, err error) {
+func (p scaleApps) run(ctx context.Context, b *bench, _ system) (_ sample, err error) {
 	var simulators []*child
-	defer func() { // after the nodes, which would dial the vacated ports
+	defer func() { // kill the simulators after the nodes, which would otherwise dial the closed ports
 		for _, simulator := range simulators {
 			err = errors.Join(err, simulator.kill())
 		}
@@ -47,7 +48,7 @@ func (p scalePrograms) run(ctx context.Context, b *bench, _ system) (_ sample, e
 		if simulators, err = p.startSimulators(ctx, c); err != nil {
 			return err
 		}
-		if err := p.confirmed(ctx, c.servers[0], 1); err != nil {
+		if err := p.awaitConfirmed(ctx, c.servers[0], 1); err != nil {
 			return err
 		}
 		s[scaleRegistered] = time.Since(begin).Seconds()
@@ -58,25 +59,25 @@ func (p scalePrograms) run(ctx context.Context, b *bench, _ system) (_ sample, e
 			return err
 		}
 		leader, _, err := c.leader(ctx)
-		return errors.Join(err, c.footprints(leader, s))
+		return errors.Join(err, c.recordFootprints(leader, s))
 	})
 }
 
-// startSimulators starts each process when the programs of the one before have their tables.
-// It returns the processes that it started, also with an error.
-func (p scalePrograms) startSimulators(ctx context.Context, c *scaleCluster) (started []*child, _ error) {
+// startSimulators starts the simulators one by one, each after the previous one's applications have their tables. It
+// returns the processes that it started, even if it also returns an error.
+func (p scaleApps) startSimulators(ctx context.Context, c *scaleCluster) (started []*child, _ error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	for first := 0; first < p.programs; first += programsPerProcess {
+	for first := 0; first < p.apps; first += appsPerProcess {
 		simulator, err := startChild(self, simulateCommand)
 		if err != nil {
 			return started, err
 		}
 		started = append(started, simulator)
 		var addresses []string
-		for i := first; i < min(first+programsPerProcess, p.programs); i++ {
+		for i := first; i < min(first+appsPerProcess, p.apps); i++ {
 			data, control := fmt.Sprintf("%s:%d", c.ip(i%p.nodes), firstDataPort+i), fmt.Sprintf("127.0.0.1:%d", firstControlPort+i)
 			addresses = append(addresses, data, control, c.servers[i%p.nodes].rtg)
 		}
@@ -90,11 +91,11 @@ func (p scalePrograms) startSimulators(ctx context.Context, c *scaleCluster) (st
 	return started, nil
 }
 
-func (p scalePrograms) timeChanges(ctx context.Context, at *server, simulators []*child, s sample) error {
+func (p scaleApps) timeChanges(ctx context.Context, at *server, simulators []*child, s sample) error {
 	node := at.api()
 	defer node.Close()
 	var took []float64
-	for i := range changes {
+	for i := range changesPerRun {
 		to, begin := fmt.Sprintf("changed%d.ricxapp:4560", i), time.Now()
 		loaded, err := node.LoadRoutes(ctx, fmt.Sprintf("updatert|start|bench\nmse|%d|-1|%s\nupdatert|end|1\n", mtype, to), nil)
 		if err != nil {
@@ -109,7 +110,7 @@ func (p scalePrograms) timeChanges(ctx context.Context, at *server, simulators [
 		if err != nil {
 			return err
 		}
-		if err := p.confirmed(ctx, at, loaded.Version); err != nil {
+		if err := p.awaitConfirmed(ctx, at, loaded.Version); err != nil {
 			return err
 		}
 		took = append(took, milliseconds(last.Sub(begin)))
@@ -119,8 +120,8 @@ func (p scalePrograms) timeChanges(ctx context.Context, at *server, simulators [
 	return nil
 }
 
-// confirmed waits until the cluster lists every program with an acknowledged version of at least version.
-func (p scalePrograms) confirmed(ctx context.Context, at *server, version uint64) error {
+// awaitConfirmed waits until the cluster shows that every application has acknowledged version or a later one.
+func (p scaleApps) awaitConfirmed(ctx context.Context, at *server, version uint64) error {
 	node := at.api()
 	defer node.Close()
 	return at.eventually(ctx, func(ctx context.Context) error {
@@ -128,18 +129,18 @@ func (p scalePrograms) confirmed(ctx context.Context, at *server, version uint64
 		if i := slices.IndexFunc(apps, func(a api.App) bool { return a.VersionAcked < version }); i >= 0 {
 			return fmt.Errorf("version %d is not acknowledged by %+v", version, apps[i])
 		}
-		if err == nil && len(apps) != p.programs {
-			return fmt.Errorf("%d of %d programs are registered", len(apps), p.programs)
+		if err == nil && len(apps) != p.apps {
+			return fmt.Errorf("%d of %d applications are registered", len(apps), p.apps)
 		}
 		return err
 	})
 }
 
-// lastAcknowledged reads the next answer of each simulator and returns the latest time.
+// lastAcknowledged reads the next response of each simulator and returns the latest of their times.
 func lastAcknowledged(ctx context.Context, simulators []*child) (time.Time, error) {
 	var last int64
 	for _, simulator := range simulators {
-		line, err := simulator.lineWithin(ctx, "acknowledged", scaleLimit)
+		line, err := simulator.waitLineWithin(ctx, "acknowledged", scaleLimit)
 		if err != nil {
 			return time.Time{}, err
 		}
@@ -152,10 +153,10 @@ func lastAcknowledged(ctx context.Context, simulators []*child) (time.Time, erro
 	return time.Unix(0, last), nil
 }
 
-// simulatePrograms is a simulator. The first line of its input has each program's data, control and route manager
-// address, and every further line an endpoint. It answers with the time at which the last program had a table, or
-// routed to the endpoint.
-func simulatePrograms(ctx context.Context, in io.Reader, out io.Writer) error {
+// simulateApps is the main loop of a simulator process. The first input line holds the data, control and route manager
+// address of each application; the response is the time at which all of them had a table. Each further line holds an
+// endpoint; the response is the time at which all applications routed to it.
+func simulateApps(ctx context.Context, in io.Reader, out io.Writer) error {
 	lines := bufio.NewScanner(in)
 	lines.Scan()
 	addresses := strings.Fields(lines.Text())
@@ -171,7 +172,7 @@ func simulatePrograms(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	fmt.Fprintln(out, "acknowledged", time.Now().UnixNano())
 	for lines.Scan() {
-		at, err := lastAt(ctx, apps, api.RouteQuery{MType: mtype}, lines.Text())
+		at, err := awaitRoute(ctx, apps, api.RouteQuery{MType: mtype}, lines.Text())
 		if err := errors.Join(err, apps.Faults()); err != nil {
 			return err
 		}

@@ -50,7 +50,7 @@ func (z scaleSize) measure(ctx context.Context, c *scaleCluster, s sample) error
 	if s[scaleCores], err = c.idleCores(ctx, z.idle); err != nil {
 		return err
 	}
-	if err := errors.Join(c.footprints(leader, s), c.timeChanges(ctx, leader, z.changes, s), c.timeStatus(ctx, s)); err != nil {
+	if err := errors.Join(c.recordFootprints(leader, s), c.timeChanges(ctx, leader, z.changes, s), c.timeStatus(ctx, s)); err != nil {
 		return err
 	}
 	leader, lastTerm, err := c.leader(ctx)
@@ -61,8 +61,8 @@ func (z scaleSize) measure(ctx context.Context, c *scaleCluster, s sample) error
 	return c.timeFailover(ctx, leader, s)
 }
 
-// footprints records memory and descriptors.
-func (c *scaleCluster) footprints(leader int, s sample) error {
+// recordFootprints adds the nodes' memory use and number of file descriptors to s.
+func (c *scaleCluster) recordFootprints(leader int, s sample) error {
 	for i, node := range c.servers {
 		mb, errMemory := memoryOf([]int{node.pid}, "VmRSS")
 		files, errFiles := os.ReadDir(fmt.Sprintf("/proc/%d/fd", node.pid))

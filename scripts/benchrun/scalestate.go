@@ -39,14 +39,14 @@ func (l scaleState) measure(ctx context.Context, c *scaleCluster, s sample) erro
 	if s[scaleJoin], err = l.timeStart(ctx, c, c.voters); err != nil {
 		return err
 	}
-	if err := errors.Join(sleep(ctx, l.rest), c.footprints(leader, s)); err != nil {
+	if err := errors.Join(sleep(ctx, l.rest), c.recordFootprints(leader, s)); err != nil {
 		return err
 	}
 	s[peak], err = memoryOf([]int{c.servers[c.voters].pid}, "VmHWM")
 	return err
 }
 
-// timeStart returns the seconds until a node is ready and its own replica has the last topic and MEID.
+// timeStart starts node i and returns the seconds until it is ready and its local replica has the last topic and MEID.
 func (l scaleState) timeStart(ctx context.Context, c *scaleCluster, i int) (float64, error) {
 	begin := time.Now()
 	node, err := c.start(i)
@@ -66,7 +66,7 @@ func (l scaleState) timeStart(ctx context.Context, c *scaleCluster, i int) (floa
 	return time.Since(begin).Seconds(), err
 }
 
-// scaleMemory measures by how much one node grows with items of one kind.
+// scaleMemory measures a node's memory growth per topic, subscriber, route or MEID.
 type scaleMemory struct {
 	items string
 	count int
@@ -77,12 +77,12 @@ type scaleMemory struct {
 func (m scaleMemory) run(ctx context.Context, b *bench, _ system) (sample, error) {
 	return b.onScaleCluster(ctx, 1, func(ctx context.Context, c *scaleCluster, s sample) error {
 		tally := func(sign float64) error {
-			for figure, field := range map[metric]string{scaleBytes: "RssAnon", scalePeakBytes: "VmHWM"} {
+			for key, field := range map[metric]string{scaleBytes: "RssAnon", scalePeakBytes: "VmHWM"} {
 				mb, err := memoryOf(c.pids(), field)
 				if err != nil {
 					return err
 				}
-				s[figure] += sign * mb * 1e6 / float64(m.count)
+				s[key] += sign * mb * 1e6 / float64(m.count)
 			}
 			return nil
 		}
@@ -118,7 +118,7 @@ func (s *server) addMEIDs(ctx context.Context, count int) error {
 	return s.load(ctx, text)
 }
 
-// addSubscribers spreads Ice subscriptions over a few topics. Nothing is published, so none is ever contacted.
+// addSubscribers spreads Ice subscriptions over 250 topics. Nothing is published, so floe never dials the subscribers.
 func (s *server) addSubscribers(ctx context.Context, count int) error {
 	const topics = 250
 	manager, err := proto.ParseProxy(s.manager)

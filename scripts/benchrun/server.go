@@ -20,7 +20,7 @@ type server struct {
 	// HOST:PORT of the API, of messages and of tables; of RMR rows.
 	http, rmr, rtg string
 	// From its start to its first answer to an Ice client, and until it takes changes; floe only.
-	answered, ready time.Duration
+	timeToReply, timeToReady time.Duration
 	*child
 }
 
@@ -39,20 +39,20 @@ func iceStorm(name string) system {
 			return nil, err
 		}
 		s := &server{child: c}
-		if err := s.introduce(ctx); err != nil {
+		if err := s.readIceStormOutput(ctx); err != nil {
 			return nil, errors.Join(err, c.stop())
 		}
 		return s, nil
 	}}
 }
 
-// introduce reads what scripts/peers/icestorm says of its server.
-func (s *server) introduce(ctx context.Context) error {
-	manager, err := s.line(ctx, "manager")
+// readIceStormOutput reads what scripts/peers/icestorm says of its server.
+func (s *server) readIceStormOutput(ctx context.Context) error {
+	manager, err := s.waitLine(ctx, "manager")
 	if err != nil {
 		return err
 	}
-	pid, err := s.line(ctx, "pid")
+	pid, err := s.waitLine(ctx, "pid")
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (s *server) introduce(ctx context.Context) error {
 	if s.pid, err = strconv.Atoi(strings.TrimPrefix(pid, "pid ")); err != nil {
 		return err
 	}
-	_, err = s.line(ctx, "ready")
+	_, err = s.waitLine(ctx, "ready")
 	return err
 }
 
@@ -92,11 +92,11 @@ func (s *server) await(ctx context.Context, begin time.Time, ice, http string) e
 	if err := await(ctx, s.child, ping, ice); err != nil {
 		return err
 	}
-	s.answered = time.Since(begin)
+	s.timeToReply = time.Since(begin)
 	if err := await(ctx, s.child, readyz, http); err != nil {
 		return err
 	}
-	s.ready = time.Since(begin)
+	s.timeToReady = time.Since(begin)
 	return nil
 }
 
@@ -148,8 +148,8 @@ func (b *bench) launch(ctx context.Context, kind system, n int) (*fleet, error) 
 func (f *fleet) close() error {
 	var errs []error
 	for _, s := range f.servers {
-		if s.ended() {
-			errs = append(errs, s.failed("ended during the run"))
+		if s.exited() {
+			errs = append(errs, s.errorWithOutput("exited during the run"))
 		}
 		errs = append(errs, s.stop())
 	}

@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// median returns the middle value, the mean of the two in the middle where there is none, NaN for no values at all.
-// Values that are no numbers don't count.
+// median returns the median of the values that are not NaN, or NaN if there are none.
 func median(values []float64) float64 {
 	sorted := slices.DeleteFunc(slices.Clone(values), math.IsNaN)
 	slices.Sort(sorted)
@@ -20,7 +19,7 @@ func median(values []float64) float64 {
 	return (sorted[n/2-1] + sorted[n/2]) / 2
 }
 
-// column takes one figure out of every sample; NaN where a sample lacks it.
+// column returns metric m of every sample, with NaN for a sample that lacks it.
 func column(samples []sample, m metric) []float64 {
 	out := make([]float64, len(samples))
 	for i, s := range samples {
@@ -33,7 +32,7 @@ func column(samples []sample, m metric) []float64 {
 	return out
 }
 
-// ratio divides the two medians that a cell shows; NaN where that is not possible.
+// ratio returns the median of a divided by the median of b, or NaN if that is undefined.
 func ratio(a, b []float64) float64 {
 	if median(b) == 0 {
 		return math.NaN()

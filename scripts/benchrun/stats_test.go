@@ -7,7 +7,7 @@ import (
 
 var nan = math.NaN()
 
-// same takes two NaN for the same.
+// same reports whether a and b are equal, or are both NaN.
 func same(a, b float64) bool { return a == b || math.IsNaN(a) && math.IsNaN(b) }
 
 func TestMedian(t *testing.T) {
@@ -30,15 +30,15 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-func TestMedianLeavesItsArgumentInOrder(t *testing.T) {
+func TestMedianDoesNotModifyItsArgument(t *testing.T) {
 	values := []float64{3, nan, 1}
 	median(values)
 	if values[0] != 3 || !math.IsNaN(values[1]) || values[2] != 1 {
-		t.Errorf("got %v", values)
+		t.Errorf("values = %v, want [3 NaN 1]", values)
 	}
 }
 
-func TestRatioIsThatOfTheMedians(t *testing.T) {
+func TestRatioDividesMedians(t *testing.T) {
 	tests := []struct {
 		name string
 		a, b []float64
@@ -58,14 +58,14 @@ func TestRatioIsThatOfTheMedians(t *testing.T) {
 	}
 }
 
-func TestColumnMarksWhatASampleLacks(t *testing.T) {
+func TestColumnReturnsNaNForMissingMetric(t *testing.T) {
 	got := column([]sample{{loss: 1}, {}, {loss: 0}}, loss)
 	if len(got) != 3 || got[0] != 1 || !math.IsNaN(got[1]) || got[2] != 0 {
 		t.Errorf("got %v, want [1 NaN 0]", got)
 	}
 }
 
-func TestFormat(t *testing.T) {
+func TestFormatRoundsAndGroupsDigits(t *testing.T) {
 	for v, want := range map[float64]string{
 		0: "0", 0.256: "0.26", 9.5: "9.50", 14.26: "14.3", 999.7: "1 000", 123: "123", 1234567.8: "1 234 568", -5000: "-5 000",
 	} {

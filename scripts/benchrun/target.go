@@ -5,11 +5,11 @@ import (
 	"math"
 )
 
-// target is a figure to reach: floe's own, or its ratio to IceStorm's.
+// target is a goal for one metric: a limit on floe's value or, if ratio is set, on its ratio to the peer's value.
 type target struct {
 	metric  metric
 	ratio   bool
-	atLeast bool // else at most
+	atLeast bool // limit is a minimum instead of a maximum
 	limit   float64
 }
 
@@ -24,7 +24,7 @@ func (t target) String() string {
 	return fmt.Sprintf("%s %s %v%s", t.metric, sign, t.limit, times)
 }
 
-// reached judges the row's figures; a figure that is missing is not reached.
+// reached reports whether the result meets the target. A missing value does not.
 func (t target) reached(r result) bool {
 	v := r.floe(t.metric)
 	if t.ratio {
@@ -39,7 +39,6 @@ func (t target) reached(r result) bool {
 	return v <= t.limit
 }
 
-// verdict says the target and whether it was reached.
 func (t target) verdict(r result) string {
 	if t.reached(r) {
 		return t.String() + ": reached"

@@ -1,5 +1,5 @@
-// Command bareraft is one node of hashicorp/raft on raft-boltdb with a state machine that does nothing. It shows what
-// the two libraries cost by themselves, and answers the two calls of floe's API that changeload needs for writes.
+// Command bareraft is one node of hashicorp/raft on raft-boltdb, with a state machine that does nothing. It measures
+// the cost of those two libraries alone. It serves the two routes of floe's API that changeload needs for writes.
 //
 // Usage: bareraft [--no-sync] DIR HTTP-ADDRESS RAFT-ADDRESS ALL-RAFT-ADDRESSES...
 package main
@@ -23,7 +23,8 @@ import (
 
 func main() {
 	noSync := flag.Bool("no-sync", false, "never sync the log, to show what the syncs cost")
-	if flag.Parse(); flag.NArg() < 4 {
+	flag.Parse()
+	if flag.NArg() < 4 {
 		log.Fatal("usage: bareraft [--no-sync] DIR HTTP-ADDRESS RAFT-ADDRESS ALL-RAFT-ADDRESSES...")
 	}
 	dir, api, self, all := flag.Arg(0), flag.Arg(1), flag.Arg(2), flag.Args()[3:]

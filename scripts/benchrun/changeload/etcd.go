@@ -20,7 +20,7 @@ func newEtcd(address string) (node, error) {
 	return etcdNode{pb.NewKVClient(conn), pb.NewMaintenanceClient(conn)}, err
 }
 
-func (n etcdNode) leads(ctx context.Context) (bool, error) {
+func (n etcdNode) isLeader(ctx context.Context) (bool, error) {
 	status, err := n.maintenance.Status(ctx, &pb.StatusRequest{})
 	return err == nil && status.Leader == status.Header.MemberId, err
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// floeNode calls floe's HTTP API, with one persistent connection for each request in flight. It does without
-// http.Transport, whose goroutines would take twice the processor time of the gRPC client from the servers.
+// floeNode calls floe's HTTP API, with one persistent connection for each request in flight. It avoids http.Transport,
+// whose goroutines use twice the CPU time of the gRPC client and would take that time from the servers.
 type floeNode struct {
 	address string
 	idle    chan *connection
@@ -30,7 +30,7 @@ func newFloe(address string, clients int) node {
 	return floeNode{address, make(chan *connection, clients)}
 }
 
-func (n floeNode) leads(ctx context.Context) (bool, error) {
+func (n floeNode) isLeader(ctx context.Context) (bool, error) {
 	var status struct{ Node, Leader string }
 	err := n.call(ctx, http.MethodGet, "/v1/status", nil, &status)
 	return err == nil && status.Node == status.Leader, err
@@ -44,7 +44,7 @@ func (n floeNode) read(ctx context.Context, name string) error {
 	return n.topic(ctx, http.MethodGet, "/v1/topics?name="+name, nil, name)
 }
 
-// topic makes a call that must be answered with the named topic.
+// topic sends a request and checks that the response is the named topic.
 func (n floeNode) topic(ctx context.Context, method, path string, body io.Reader, name string) error {
 	var topic struct {
 		Name string `json:"name"`
@@ -79,14 +79,14 @@ func (n floeNode) connect() (*connection, error) {
 	case c := <-n.idle:
 		return c, nil
 	default:
-		c, err := net.DialTimeout("tcp", n.address, patience)
+		c, err := net.DialTimeout("tcp", n.address, waitTimeout)
 		return &connection{c, bufio.NewReader(c), bufio.NewWriter(c)}, err
 	}
 }
 
-// exchange returns the body of a successful response.
+// exchange sends the request and returns the response body. Any status other than 200 is an error.
 func (c *connection) exchange(request *http.Request) ([]byte, error) {
-	if err := errors.Join(c.SetDeadline(time.Now().Add(patience)), request.Write(c.out), c.out.Flush()); err != nil {
+	if err := errors.Join(c.SetDeadline(time.Now().Add(waitTimeout)), request.Write(c.out), c.out.Flush()); err != nil {
 		return nil, err
 	}
 	response, err := http.ReadResponse(c.in, request)

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// maxNames ends the writes before floe's limit of 100,000 topics.
+// maxNames keeps the number of writes below floe's limit of 100,000 topics.
 const maxNames = 99_000
 
-// load is a number of clients, each of which sends its next request when the last one is answered.
+// load is a closed-loop workload: each client sends its next request when it gets the response to the previous one.
 type load struct {
 	node     node
 	clients  int
@@ -22,13 +22,13 @@ type load struct {
 	written  atomic.Int64
 }
 
-// figures is the outcome of a phase.
-type figures struct {
+// phaseStats is the outcome of a write or read phase.
+type phaseStats struct {
 	took      time.Duration
 	latencies []time.Duration // sorted
 }
 
-func (f figures) String() string {
+func (f phaseStats) String() string {
 	n := len(f.latencies)
 	if n == 0 {
 		return "count 0"
@@ -42,26 +42,26 @@ func (l *load) write(ctx context.Context, _ int64) error {
 	return l.node.write(ctx, name(l.written.Add(1)))
 }
 
-// warmUp opens the connections, those between the servers too.
+// warmUp sends a few writes to open all connections, including those between the servers.
 func (l *load) warmUp() error {
 	_, err := l.repeat(int64(20+4*l.clients), l.write)
 	return err
 }
 
-func (l *load) writes() (figures, error) { return l.repeat(maxNames-l.written.Load(), l.write) }
+func (l *load) writes() (phaseStats, error) { return l.repeat(maxNames-l.written.Load(), l.write) }
 
 // reads looks up the written names in turn.
-func (l *load) reads() (figures, error) {
+func (l *load) reads() (phaseStats, error) {
 	return l.repeat(math.MaxInt64, func(ctx context.Context, i int64) error {
 		return l.node.read(ctx, name(1+i%l.written.Load()))
 	})
 }
 
 // repeat sends numbered requests until the time is up or limit is reached.
-func (l *load) repeat(limit int64, request func(context.Context, int64) error) (figures, error) {
+func (l *load) repeat(limit int64, request func(context.Context, int64) error) (phaseStats, error) {
 	ctx, cancel := context.WithCancel(context.Background()) // gRPC would pass a deadline on to the server
 	defer cancel()
-	defer time.AfterFunc(l.duration+patience, cancel).Stop()
+	defer time.AfterFunc(l.duration+waitTimeout, cancel).Stop()
 	latencies, errs := make([][]time.Duration, l.clients), make([]error, l.clients)
 	var sent atomic.Int64
 	var wg sync.WaitGroup
@@ -79,7 +79,7 @@ func (l *load) repeat(limit int64, request func(context.Context, int64) error) (
 		})
 	}
 	wg.Wait()
-	f := figures{time.Since(start), slices.Concat(latencies...)}
+	f := phaseStats{time.Since(start), slices.Concat(latencies...)}
 	slices.Sort(f.latencies)
 	return f, cmp.Or(errs...)
 }

@@ -1,8 +1,8 @@
-// Command changeload is the client of scripts/bench changes. It is a module of its own, so that floe does not depend
-// on etcd's client and gRPC.
+// Command changeload is the client of "scripts/bench changes". It is a separate module, so that floe does not depend on
+// etcd's client and gRPC.
 //
-// Once the cluster has a leader it prints "ready". It then runs one phase for each line on stdin, "write" or "read",
-// and prints the word with the phase's figures. Any failed request or wrong answer ends it with exit code 1.
+// Once the cluster has a leader, it prints "ready". It then runs one phase for each line on stdin, "write" or "read",
+// and prints the phase's name and statistics. It exits with code 1 if a request fails or a response is wrong.
 package main
 
 import (
@@ -18,16 +18,16 @@ import (
 
 // node is a connection to one server.
 type node interface {
-	// leads reports whether the server is the leader.
-	leads(ctx context.Context) (bool, error)
+	// isLeader reports whether the server is the leader.
+	isLeader(ctx context.Context) (bool, error)
 	// write stores a new name and returns once it is acknowledged.
 	write(ctx context.Context, name string) error
 	// read looks up a name linearizably, and fails unless it is found.
 	read(ctx context.Context, name string) error
 }
 
-// patience limits the wait for a leader, and for the last requests of a phase.
-const patience = 20 * time.Second
+// waitTimeout limits the wait for a leader, and for the last requests of a phase.
+const waitTimeout = 20 * time.Second
 
 func main() {
 	debug.SetGCPercent(800) // leave the processors to the servers
@@ -64,7 +64,7 @@ func run() (err error) {
 		return err
 	}
 	fmt.Println("ready")
-	phases := map[string]func() (figures, error){"write": l.writes, "read": l.reads}
+	phases := map[string]func() (phaseStats, error){"write": l.writes, "read": l.reads}
 	in := bufio.NewScanner(os.Stdin)
 	for in.Scan() {
 		phase := phases[in.Text()]
@@ -80,16 +80,17 @@ func run() (err error) {
 	return in.Err()
 }
 
-// findLeader waits until all nodes answer and one of them leads.
+// findLeader waits until all nodes respond and one of them is the leader, and returns the leader's index.
 func findLeader(nodes []node) (int, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	for ; ; time.Sleep(10 * time.Millisecond) {
 		var failed error
 		leader := -1
 		for i, n := range nodes {
-			leads, err := n.leads(ctx)
-			if failed = errors.Join(failed, err); leads {
+			isLeader, err := n.isLeader(ctx)
+			failed = errors.Join(failed, err)
+			if isLeader {
 				leader = i
 			}
 		}
