@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // bench holds the state of one invocation of benchrun.
@@ -75,21 +76,6 @@ func (b *bench) runAll(ctx context.Context, rows []row) error {
 	return errors.Join(errs...)
 }
 
-// prepareIce installs Ice, and builds the C++ client and floe.
-func (b *bench) prepareIce(ctx context.Context) error {
-	err := errors.Join(b.runTool(ctx, "scripts/install-deps", "ice"), b.runTool(ctx, "scripts/peers/build"))
-	b.sides = [2]system{iceStorm("IceStorm"), iceStorm("IceStorm")}
-	b.eventSides = b.sides
-	if b.control || err != nil {
-		return err
-	}
-	program, err := b.floeBinary(ctx)
-	b.sides[0] = floe(program)
-	b.eventSides = b.sides
-	b.eventSides[0] = floe(program, strings.Fields(b.floeFlags)...)
-	return err
-}
-
 // floeBinary returns the path given with --floe, or else builds floe from the source.
 func (b *bench) floeBinary(ctx context.Context) (string, error) {
 	if b.options.floe != "" {
@@ -139,4 +125,26 @@ func (b *bench) runRow(ctx context.Context, r row) result {
 func (r result) clientLimited(side int) bool {
 	busy := median(column(r.samples[side], cores))
 	return !math.IsNaN(busy) && busy < 0.6
+}
+
+// withTimeout calls f with a context that expires after limit.
+func withTimeout(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return f(ctx)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }
+
+func secondsToDuration(seconds float64) time.Duration {
+	return time.Duration(seconds * float64(time.Second))
 }

@@ -1,13 +1,9 @@
 package main
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"math"
-	"os"
-	"path/filepath"
 	"strings"
 )
 
@@ -118,26 +114,4 @@ func (r *report) finish() {
 	if len(missed) > 0 {
 		fmt.Fprintf(r.out, "Not reached:\n\n%s\n", strings.Join(missed, "\n"))
 	}
-}
-
-// save writes the Markdown tables, the JSON and, for Ice, the chart to dir. It does nothing if dir is empty.
-func (r *report) save(dir string) error {
-	if dir == "" {
-		return nil
-	}
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return err
-	}
-	data, err := json.MarshalIndent(r.export(), "", "  ")
-	if err != nil {
-		return err
-	}
-	if r.suite == iceSuite {
-		err = os.WriteFile(filepath.Join(dir, "bench-ice.svg"), []byte(r.chart()), 0o666)
-	}
-	return errors.Join(
-		err,
-		os.WriteFile(filepath.Join(dir, "bench-"+r.suite+".json"), append(data, '\n'), 0o666),
-		os.WriteFile(filepath.Join(dir, "bench-"+r.suite+".md"), []byte(r.text.String()), 0o666),
-	)
 }

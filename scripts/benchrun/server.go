@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,95 +14,89 @@ import (
 	"time"
 )
 
-// server is one running topic service.
-type server struct {
-	manager string // proxy of its topic manager
-	pid     int
-	// HOST:PORT of the API, of messages and of tables; of RMR rows.
-	http, rmr, rtg string
-	// From its start to its first answer to an Ice client, and until it takes changes; floe only.
-	timeToReply, timeToReady time.Duration
-	*child
+// nodeConfig holds the identity, data directory and listener addresses of one server. An address is HOST:PORT, "off",
+// or empty for floe's default.
+type nodeConfig struct {
+	id, dir, ip                                string
+	peer, ice, http, nats, rmr, rmrTopics, rtg string
 }
 
-// system starts servers of one kind.
+// localNodes returns the configurations of nodes n1 to nN on free ports of 127.0.0.1, with their data below dir. The
+// NATS and RMR listeners are enabled only for their own suites.
+func localNodes(dir string, count int, suite string) ([]nodeConfig, error) {
+	const portsPerNode = 5
+	addresses, err := freeAddresses(portsPerNode * count)
+	var nodes []nodeConfig
+	for a := range slices.Chunk(addresses, portsPerNode) {
+		id := fmt.Sprint("n", len(nodes)+1)
+		n := nodeConfig{
+			id: id, dir: filepath.Join(dir, id), ip: "127.0.0.1",
+			peer: a[0], ice: a[1], http: a[2], rmr: "off", rmrTopics: "off", rtg: "off",
+		}
+		switch suite {
+		case natsSuite:
+			n.nats = a[3]
+		case rmrSuite:
+			n.rmr, n.rtg = a[3], a[4]
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes, err
+}
+
+// floeCommand returns the command line that starts n with the given floe binary and additional flags.
+func (n nodeConfig) floeCommand(binary string, flags ...string) []string {
+	command := []string{binary, "start"}
+	for _, flag := range [][]string{
+		{"--id", n.id}, {"--data", n.dir}, {"--bind", n.ip}, {"--peer", n.peer}, {"--ice", n.ice}, {"--http", n.http},
+		{"--nats", n.nats}, {"--rmr", n.rmr}, {"--rmr-topics", n.rmrTopics}, {"--rtg", n.rtg},
+	} {
+		if flag[1] != "" {
+			command = append(command, flag...)
+		}
+	}
+	return append(command, flags...)
+}
+
+// bootstrapFlags returns the flags with which the nodes at the given peer addresses bootstrap a cluster together.
+func bootstrapFlags(peers []string) []string {
+	if len(peers) == 1 {
+		return nil
+	}
+	return []string{"--join", strings.Join(peers, ","), "--bootstrap-expect", strconv.Itoa(len(peers))}
+}
+
+// server is a running process of floe or of a peer.
+type server struct {
+	*child
+	nodeConfig
+	manager string // proxy of the topic manager
+	pid     int    // differs from the child's pid if the child is a wrapper script
+	// The times from process start to the first Ice reply, and until the node accepts changes. Only floe sets them.
+	timeToReply, timeToReady time.Duration
+}
+
+// startServer runs command as the server that n describes. It does not wait until the server is ready.
+func startServer(n nodeConfig, command []string) (*server, error) {
+	c, err := startChild(command[0], command[1:]...)
+	if err != nil {
+		return nil, err
+	}
+	c.name = cmp.Or(n.id, c.name)
+	host, port, _ := strings.Cut(n.ice, ":")
+	manager := fmt.Sprintf("IceStorm/TopicManager:tcp -h %s -p %s", host, port)
+	return &server{child: c, nodeConfig: n, manager: manager, pid: c.cmd.Process.Pid}, nil
+}
+
+// system is one side of a comparison.
 type system struct {
 	name string
-	// start runs a server whose data lives in dir, and returns once it serves.
+	// start starts a server with its data in dir, and waits until it is ready. Only the Ice suite sets it.
 	start func(ctx context.Context, dir string) (*server, error)
 }
 
-// iceStorm is the stock service, in a process of its own.
-func iceStorm(name string) system {
-	return system{name: name, start: func(ctx context.Context, dir string) (*server, error) {
-		c, err := startChild(filepath.Join("scripts", "peers", "icestorm"), "--until-eof", "--dir", dir)
-		if err != nil {
-			return nil, err
-		}
-		s := &server{child: c}
-		if err := s.readIceStormOutput(ctx); err != nil {
-			return nil, errors.Join(err, c.stop())
-		}
-		return s, nil
-	}}
-}
-
-// readIceStormOutput reads what scripts/peers/icestorm says of its server.
-func (s *server) readIceStormOutput(ctx context.Context) error {
-	manager, err := s.waitLine(ctx, "manager")
-	if err != nil {
-		return err
-	}
-	pid, err := s.waitLine(ctx, "pid")
-	if err != nil {
-		return err
-	}
-	s.manager = strings.TrimPrefix(manager, "manager ")
-	if s.pid, err = strconv.Atoi(strings.TrimPrefix(pid, "pid ")); err != nil {
-		return err
-	}
-	_, err = s.waitLine(ctx, "ready")
-	return err
-}
-
-// floe is a one-node cluster on 127.0.0.1 with the flags given beside those that place it.
-func floe(program string, flags ...string) system {
-	return system{name: "floe", start: func(ctx context.Context, dir string) (*server, error) {
-		ports, err := freePorts(3)
-		if err != nil {
-			return nil, err
-		}
-		args := []string{"start", "--data", dir, "--bind", "127.0.0.1", "--log-level", "warn",
-			"--ice", ports[0], "--peer", ports[1], "--http", ports[2], "--rmr", "off", "--rmr-topics", "off", "--rtg", "off"}
-		begin := time.Now()
-		c, err := startChild(program, slices.Concat(args, flags)...)
-		if err != nil {
-			return nil, err
-		}
-		s := &server{child: c, pid: c.cmd.Process.Pid}
-		s.manager = "IceStorm/TopicManager:tcp -h 127.0.0.1 -p " + strings.TrimPrefix(ports[0], ":")
-		if err := s.await(ctx, begin, "127.0.0.1"+ports[0], "127.0.0.1"+ports[2]); err != nil {
-			return nil, errors.Join(err, c.stop())
-		}
-		return s, nil
-	}}
-}
-
-// await waits until floe answers Ice clients, which it does first, and then until it takes changes.
-func (s *server) await(ctx context.Context, begin time.Time, ice, http string) error {
-	if err := await(ctx, s.child, ping, ice); err != nil {
-		return err
-	}
-	s.timeToReply = time.Since(begin)
-	if err := await(ctx, s.child, readyz, http); err != nil {
-		return err
-	}
-	s.timeToReady = time.Since(begin)
-	return nil
-}
-
-// freePorts returns ports of 127.0.0.1 that are free for tcp and udp now, each as ":port".
-func freePorts(n int) ([]string, error) {
+// freeAddresses returns n addresses on 127.0.0.1 whose ports are currently free for both TCP and UDP.
+func freeAddresses(n int) ([]string, error) {
 	var out []string
 	for range 10 * n {
 		tcp, err := net.Listen("tcp", "127.0.0.1:0")
@@ -114,21 +109,21 @@ func freePorts(n int) ([]string, error) {
 			continue
 		}
 		defer udp.Close()
-		out = append(out, ":"+strconv.Itoa(tcp.Addr().(*net.TCPAddr).Port))
+		out = append(out, tcp.Addr().String())
 		if len(out) == n {
 			return out, nil
 		}
 	}
-	return nil, fmt.Errorf("127.0.0.1: no %d ports that are free for tcp and udp", n)
+	return nil, fmt.Errorf("found fewer than %d ports on 127.0.0.1 that are free for TCP and UDP", n)
 }
 
-// fleet is the servers of one run with the folder of their data; close ends and removes all.
+// fleet holds the servers of one run and the directory that contains their data.
 type fleet struct {
 	servers []*server
 	dir     string
 }
 
-// launch starts n servers of a kind.
+// launch starts n independent servers of the given system.
 func (b *bench) launch(ctx context.Context, kind system, n int) (*fleet, error) {
 	dir, err := os.MkdirTemp(b.temp, "data")
 	if err != nil {
@@ -145,6 +140,52 @@ func (b *bench) launch(ctx context.Context, kind system, n int) (*fleet, error) 
 	return f, nil
 }
 
+// launchCluster starts a cluster of size servers at once, and waits until probe succeeds at each HTTP address. command
+// returns a server's command line, given the peer addresses of all servers.
+func (b *bench) launchCluster(ctx context.Context, size int, probe func(context.Context, string) error,
+	command func(n nodeConfig, peers []string) []string) (*fleet, error) {
+	dir, err := os.MkdirTemp(b.temp, "data")
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := localNodes(dir, size, b.suite)
+	if err != nil {
+		return nil, err
+	}
+	var peers []string
+	for _, n := range nodes {
+		peers = append(peers, n.peer)
+	}
+	f := &fleet{dir: dir}
+	for _, n := range nodes {
+		s, err := startServer(n, command(n, peers))
+		if err != nil {
+			return nil, errors.Join(err, f.discard())
+		}
+		f.servers = append(f.servers, s)
+	}
+	for _, s := range f.servers {
+		if err := await(ctx, s.child, probe, s.http); err != nil {
+			return nil, errors.Join(err, f.discard())
+		}
+	}
+	return f, nil
+}
+
+// discard kills the servers and removes their data. A graceful stop would wait for leadership transfers.
+func (f *fleet) discard() error {
+	var errs []error
+	for _, s := range f.servers {
+		if s.exited() {
+			fmt.Fprint(&s.tail, readText(s.dir+".log"))
+			errs = append(errs, s.errorWithOutput("exited during the run"))
+		}
+		errs = append(errs, s.killGroup(), s.stop())
+	}
+	return errors.Join(append(errs, os.RemoveAll(f.dir))...)
+}
+
+// close stops the servers gracefully and removes their data.
 func (f *fleet) close() error {
 	var errs []error
 	for _, s := range f.servers {
@@ -164,5 +205,5 @@ func (f *fleet) pids() []int {
 	return out
 }
 
-// cpu returns what all servers have used so far.
+// cpu returns the total CPU time of the servers.
 func (f *fleet) cpu() (time.Duration, error) { return cpuTime(f.pids()) }

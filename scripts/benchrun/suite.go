@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"flag"
+	"fmt"
 	"maps"
+	"math"
 	"slices"
 )
 
@@ -23,3 +25,67 @@ type suite struct {
 var suites = map[string]suite{}
 
 func suiteNames() []string { return slices.Sorted(maps.Keys(suites)) }
+
+// row is one workload, and one line of a table in the report.
+type row struct {
+	name     string
+	table    *table
+	targets  []target
+	short    bool // included in --short
+	floeOnly bool // the peer has no comparable workload
+	once     bool // run one round only, because the result is already a median or hardly varies
+	runner
+}
+
+// runner runs one round of a row on fresh servers of the given system.
+type runner interface {
+	run(ctx context.Context, b *bench, kind system) (sample, error)
+}
+
+// table is a group of rows with the same metrics.
+type table struct {
+	title           string
+	metrics         []metric
+	noteClientLimit bool // the report notes the rows in which the clients were the bottleneck
+}
+
+// target is a goal for one metric: a limit on floe's value or, if ratio is set, on its ratio to the peer's value.
+type target struct {
+	metric  metric
+	ratio   bool
+	atLeast bool // limit is a minimum instead of a maximum
+	limit   float64
+}
+
+func (t target) String() string {
+	sign, times := "≤", ""
+	if t.atLeast {
+		sign = "≥"
+	}
+	if t.ratio {
+		times = "x"
+	}
+	return fmt.Sprintf("%s %s %v%s", t.metric, sign, t.limit, times)
+}
+
+// reached reports whether the result meets the target. A missing value does not.
+func (t target) reached(r result) bool {
+	v := r.floe(t.metric)
+	if t.ratio {
+		v = r.ratio(t.metric)
+	}
+	if math.IsNaN(v) {
+		return false
+	}
+	if t.atLeast {
+		return v >= t.limit
+	}
+	return v <= t.limit
+}
+
+func (t target) verdict(r result) string {
+	if t.reached(r) {
+		return t.String() + ": reached"
+	}
+	return t.String() + ": NOT reached"
+}

@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 const iceSuite = "ice"
@@ -22,29 +24,6 @@ func init() {
 		rows:    func(o *options) []row { return iceRows(o.seconds) },
 		prepare: (*bench).prepareIce,
 	}
-}
-
-// row is one workload, and one line of a table in the report.
-type row struct {
-	name     string
-	table    *table
-	targets  []target
-	short    bool // included in --short
-	floeOnly bool // the peer has no comparable workload
-	once     bool // run one round only, because the result is already a median or hardly varies
-	runner
-}
-
-// runner runs one round of a row on fresh servers of the given system.
-type runner interface {
-	run(ctx context.Context, b *bench, kind system) (sample, error)
-}
-
-// table is a group of rows with the same metrics.
-type table struct {
-	title           string
-	metrics         []metric
-	noteClientLimit bool // the report notes the rows in which the clients were the bottleneck
 }
 
 var (
@@ -152,4 +131,19 @@ func footprintRows() []row {
 			targets: slices.Concat(atMost(replyTime, 100), atMost(readyTime, 100)), floeOnly: true, short: true,
 		},
 	}
+}
+
+// prepareIce installs Ice, and builds the C++ client and floe.
+func (b *bench) prepareIce(ctx context.Context) error {
+	err := errors.Join(b.runTool(ctx, "scripts/install-deps", "ice"), b.runTool(ctx, "scripts/peers/build"))
+	b.sides = [2]system{iceStorm("IceStorm"), iceStorm("IceStorm")}
+	b.eventSides = b.sides
+	if b.control || err != nil {
+		return err
+	}
+	program, err := b.floeBinary(ctx)
+	b.sides[0] = floe(program)
+	b.eventSides = b.sides
+	b.eventSides[0] = floe(program, strings.Fields(b.floeFlags)...)
+	return err
 }

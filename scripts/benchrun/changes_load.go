@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 )
 
 func init() {
@@ -62,15 +66,7 @@ type changesLoad struct {
 
 func (l changesLoad) run(ctx context.Context, b *bench, kind system) (s sample, err error) {
 	etcd := kind.name == etcdSide
-	var f *fleet
-	switch {
-	case etcd:
-		f, err = b.launchTrio(ctx, etcdCommand)
-	case l.bare:
-		f, err = b.launchTrio(ctx, b.bareRaftCommand(l.noSync))
-	default:
-		f, err = b.launchTrio(ctx, b.floeCommand)
-	}
+	f, err := l.launch(ctx, b, etcd)
 	if err != nil {
 		return nil, err
 	}
@@ -124,4 +120,64 @@ func changesPhase(ctx context.Context, f *fleet, client *child, phase string) (p
 		stats := phaseStats{got["per_second"], got["p99_us"] / 1e3, (used(f.pids()...) - serversBefore) / n, (used(pid) - clientBefore) / n}
 		return stats, errs
 	}
+}
+
+const (
+	etcdSide = "etcd"
+	// etcdProgram is the path at which "scripts/install-deps etcd" installs etcd.
+	etcdProgram = "out/etcd/usr/bin/etcd"
+)
+
+// prepareChanges installs etcd, and builds floe, bareraft and the changeload client.
+func (b *bench) prepareChanges(ctx context.Context) (err error) {
+	b.sides = [2]system{{name: "floe"}, {name: etcdSide}}
+	b.floePath, err = b.floeBinary(ctx)
+	err = errors.Join(err,
+		b.runTool(ctx, "scripts/install-deps", "etcd"),
+		b.runTool(ctx, "go", "build", "-o", b.temp, "./scripts/benchrun/bareraft"),
+		b.runTool(ctx, "go", "build", "-C", "scripts/benchrun/changeload", "-o", b.temp, "."))
+	if err != nil {
+		return err
+	}
+	version, err := exec.CommandContext(ctx, etcdProgram, "--version").Output()
+	b.peer = "etcd " + firstWord(strings.TrimPrefix(string(version), "etcd Version:"))
+	return err
+}
+
+// launch starts three servers of etcd, bare Raft or floe. They log to files, because reading their pipes would take
+// CPU time away from them.
+func (l changesLoad) launch(ctx context.Context, b *bench, etcd bool) (*fleet, error) {
+	probe := readyz
+	if etcd || l.bare {
+		probe = acceptsTCP
+	}
+	return b.launchCluster(ctx, 3, probe, func(n nodeConfig, peers []string) []string {
+		logToFile := []string{"sh", "-c", `exec "$@" 2>"$0"`, n.dir + ".log"}
+		switch {
+		case etcd:
+			return append(logToFile, etcdCommand(n, peers)...)
+		case l.bare:
+			bare := []string{filepath.Join(b.temp, "bareraft"), fmt.Sprint("--no-sync=", l.noSync), n.dir, n.http, n.peer}
+			return slices.Concat(logToFile, bare, peers)
+		}
+		return append(logToFile, n.floeCommand(b.floePath, bootstrapFlags(peers)...)...)
+	})
+}
+
+func etcdCommand(n nodeConfig, peers []string) []string {
+	var members []string
+	for i, peer := range peers {
+		members = append(members, fmt.Sprintf("n%d=http://%s", i+1, peer))
+	}
+	return []string{etcdProgram, "--name", n.id, "--data-dir", n.dir, "--initial-cluster", strings.Join(members, ","),
+		"--listen-client-urls", "http://" + n.http, "--advertise-client-urls", "http://" + n.http,
+		"--listen-peer-urls", "http://" + n.peer, "--initial-advertise-peer-urls", "http://" + n.peer}
+}
+
+func acceptsTCP(ctx context.Context, address string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
 }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/nats-io/nats.go"
@@ -16,7 +14,7 @@ import (
 	"floe/transport/http/api"
 )
 
-const natsPeer = "nats-server"
+const natsSuite, natsPeer = "nats", "nats-server"
 
 func (b *bench) prepareNATS(ctx context.Context) (err error) {
 	b.sides = [2]system{{name: "floe"}, {name: natsPeer}}
@@ -32,8 +30,7 @@ func (b *bench) prepareNATS(ctx context.Context) (err error) {
 // natsFleet is a cluster of floe or nats-server, and the clients connected to it.
 type natsFleet struct {
 	fleet
-	addresses []string
-	clients   []*nats.Conn
+	clients []*nats.Conn
 }
 
 // withNATS starts a cluster with default settings, calls measure, and stops the cluster. On floe it first creates a
@@ -49,10 +46,14 @@ func (b *bench) withNATS(ctx context.Context, kind system, nodes int, subjects [
 		}
 		err = errors.Join(err, f.close())
 	}()
+	configs, err := localNodes(f.dir, nodes, natsSuite)
+	if err != nil {
+		return nil, err
+	}
 	if kind.name == natsPeer {
-		err = f.startPeer(ctx, nodes)
-	} else if err = f.startFloe(ctx, b.floePath, nodes); err == nil {
-		err = f.create(ctx, subjects)
+		err = f.startPeer(ctx, configs)
+	} else {
+		err = f.startFloe(ctx, b.floePath, configs, subjects)
 	}
 	if err != nil {
 		return nil, err
@@ -60,68 +61,58 @@ func (b *bench) withNATS(ctx context.Context, kind system, nodes int, subjects [
 	return measure(f)
 }
 
-func (f *natsFleet) startPeer(ctx context.Context, nodes int) error {
-	program, err := peers.NATSServerProgram()
+func (f *natsFleet) startPeer(ctx context.Context, nodes []nodeConfig) error {
+	binary, err := peers.NATSServerProgram()
 	if err != nil {
 		return err
 	}
-	ports, err := freePorts(2 * nodes)
-	if err != nil {
-		return err
-	}
-	for p := range slices.Chunk(ports, 2) {
-		args := []string{"--addr", "127.0.0.1", "--port", p[0][1:]}
-		if nodes > 1 {
-			args = append(args, "--cluster_name", "bench", "--cluster", "nats://127.0.0.1"+p[1])
+	for i, n := range nodes {
+		host, port, _ := strings.Cut(n.nats, ":")
+		command := []string{binary, "--addr", host, "--port", port}
+		if len(nodes) > 1 {
+			command = append(command, "--cluster_name", "bench", "--cluster", "nats://"+n.peer)
 		}
-		if len(f.servers) > 0 {
-			args = append(args, "--routes", "nats://127.0.0.1"+ports[1])
+		if i > 0 {
+			command = append(command, "--routes", "nats://"+nodes[0].peer)
 		}
-		if _, err := f.start(ctx, p[0], program, args); err != nil {
+		if err := f.start(ctx, n, command); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (f *natsFleet) startFloe(ctx context.Context, program string, nodes int) error {
-	ports, err := freePorts(4 * nodes)
+// startFloe starts the nodes one at a time, so that the first becomes the leader, and then creates the topics.
+func (f *natsFleet) startFloe(ctx context.Context, binary string, nodes []nodeConfig, topics []string) error {
+	for i, n := range nodes {
+		command := n.floeCommand(binary, "--log-level", "warn")
+		if i > 0 {
+			command = append(command, "--join", nodes[0].peer)
+		}
+		if err := f.start(ctx, n, command); err != nil {
+			return err
+		}
+		if err := await(ctx, f.servers[i].child, readyz, n.http); err != nil {
+			return err
+		}
+	}
+	return f.create(ctx, topics)
+}
+
+// start starts a server and waits until it accepts NATS clients.
+func (f *natsFleet) start(ctx context.Context, n nodeConfig, command []string) error {
+	s, err := startServer(n, command)
 	if err != nil {
 		return err
 	}
-	for p := range slices.Chunk(ports, 4) {
-		args := []string{"start", "--data", filepath.Join(f.dir, strconv.Itoa(len(f.servers))), "--log-level", "warn",
-			"--nats", p[0], "--peer", p[1], "--http", p[2], "--ice", p[3], "--rmr", "off", "--rmr-topics", "off", "--rtg", "off"}
-		if len(f.servers) > 0 {
-			args = append(args, "--join", "127.0.0.1"+ports[1])
-		}
-		s, err := f.start(ctx, p[0], program, args)
-		if err != nil {
-			return err
-		}
-		s.http = "127.0.0.1" + p[2]
-		if err := await(ctx, s.child, readyz, s.http); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// start runs a server and waits until it accepts NATS clients on the port.
-func (f *natsFleet) start(ctx context.Context, port, program string, args []string) (*server, error) {
-	c, err := startChild(program, args...)
-	if err != nil {
-		return nil, err
-	}
-	s, address := &server{child: c, pid: c.cmd.Process.Pid}, "127.0.0.1"+port
-	f.servers, f.addresses = append(f.servers, s), append(f.addresses, address)
-	return s, await(ctx, c, func(_ context.Context, address string) error {
+	f.servers = append(f.servers, s)
+	return await(ctx, s.child, func(_ context.Context, address string) error {
 		conn, err := nats.Connect(address)
 		if err == nil {
 			conn.Close()
 		}
 		return err
-	}, address)
+	}, n.nats)
 }
 
 // create creates the topics through the last node. The first node is the leader, so both have them when it returns.
@@ -138,7 +129,7 @@ func (f *natsFleet) create(ctx context.Context, topics []string) error {
 
 // connect returns a client of one node. withNATS closes it.
 func (f *natsFleet) connect(node int) (*nats.Conn, error) {
-	conn, err := nats.Connect(f.addresses[node], nats.Timeout(waitTimeout))
+	conn, err := nats.Connect(f.servers[node].nats, nats.Timeout(waitTimeout))
 	if err == nil {
 		f.clients = append(f.clients, conn)
 	}

@@ -72,29 +72,26 @@ func (c *scaleCluster) ip(i int) string { return c.subnet + strconv.Itoa(i+2) }
 // start starts node i, which is either the next new node or one that was killed.
 func (c *scaleCluster) start(i int) (*server, error) {
 	id, ip := fmt.Sprintf("n%d", i+1), c.ip(i)
-	args := []string{"start", "--id", id, "--data", filepath.Join(c.dir, id), "--bind", ip}
+	n := nodeConfig{id: id, dir: filepath.Join(c.dir, id), ip: ip}
 	var seeds []string
 	for voter := range c.voters {
 		seeds = append(seeds, c.ip(voter)+":7400")
 	}
+	flags := bootstrapFlags(seeds)
 	if i >= c.voters {
-		args = append(args, "--join", strings.Join(seeds, ","), "--non-voter")
-	} else if c.voters > 1 {
-		args = append(args, "--join", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(c.voters))
+		flags = []string{"--join", strings.Join(seeds, ","), "--non-voter"}
 	}
-	process, err := startChild(c.program, args...)
+	command := n.floeCommand(c.program, flags...)
+	n.ice, n.http, n.rtg = ip+":10000", ip+":7480", ip+":4561" // floe's defaults, so the command line omits them
+	s, err := startServer(n, command)
 	if err != nil {
 		return nil, err
 	}
-	process.name = id
 	if i == len(c.servers) {
 		c.servers = append(c.servers, nil)
 	}
-	c.servers[i] = &server{
-		child: process, pid: process.cmd.Process.Pid, http: ip + ":7480", rtg: ip + ":4561",
-		manager: "IceStorm/TopicManager:tcp -p 10000 -h " + ip,
-	}
-	return c.servers[i], nil
+	c.servers[i] = s
+	return s, nil
 }
 
 // awaitFormed waits until every node is ready, knows all members, and has its intended role of voter or non-voter.

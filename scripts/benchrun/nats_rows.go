@@ -3,7 +3,7 @@ package main
 import "fmt"
 
 func init() {
-	suites["nats"] = suite{
+	suites[natsSuite] = suite{
 		usage:   "scripts/bench nats: nats.go clients, compared with nats-server; --seconds multiplies the number of events\n",
 		rows:    natsRows,
 		prepare: (*bench).prepareNATS,

@@ -235,21 +235,3 @@ func recordMemory(ctx context.Context, s sample, leader *server, followers []*se
 	}
 	return errors.Join(errs...)
 }
-
-// withTimeout calls f with a context that expires after limit.
-func withTimeout(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	return f(ctx)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
-func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }

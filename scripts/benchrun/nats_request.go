@@ -31,7 +31,7 @@ func (r natsRequest) run(ctx context.Context, b *bench, kind system) (sample, er
 			_, err := requester.Request(natsService, nil, time.Second)
 			return err
 		}
-		if err := await(ctx, f.servers[0].child, probe, f.addresses[0]); err != nil {
+		if err := await(ctx, f.servers[0].child, probe, f.servers[0].nats); err != nil {
 			return nil, err
 		}
 		return r.measure(ctx, f, requester)

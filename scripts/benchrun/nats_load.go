@@ -89,7 +89,7 @@ func (l natsLoad) measure(ctx context.Context, f *natsFleet, subjects []string, 
 		}
 	}
 	probe := func(context.Context, string) error { return natsProbe(conns[0], subjects[len(subjects)-1], sinks) }
-	if err := await(ctx, f.servers[0].child, probe, f.addresses[0]); err != nil {
+	if err := await(ctx, f.servers[0].child, probe, f.servers[0].nats); err != nil {
 		return nil, err
 	}
 	before, errBefore := f.cpu()
