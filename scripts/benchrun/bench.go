@@ -50,8 +50,12 @@ func measure(ctx context.Context, o options, stdout, log io.Writer) (err error) 
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(b.temp)) }()
-	if err := suites[o.suite].prepare(b, ctx); err != nil {
+	s := suites[o.suite]
+	if err := s.prepare(b, ctx); err != nil {
 		return err
+	}
+	if s.run != nil {
+		return s.run(b, ctx, rows, stdout)
 	}
 	b.report = newReport(b, stdout)
 	err = b.runAll(ctx, rows)
@@ -110,6 +114,9 @@ func (b *bench) runRow(ctx context.Context, r row) result {
 				continue
 			}
 			s, err := r.run(ctx, b, kind)
+			if errors.Is(err, errSkipRound) {
+				continue
+			}
 			if err != nil {
 				out.err = fmt.Errorf("on %s: %w", kind.name, err)
 				return out

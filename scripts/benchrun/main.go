@@ -20,6 +20,9 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
+
+	"floe/scripts/suite/lab"
 )
 
 const commonUsage = `Usage: scripts/bench NAME [--short] [--rounds N] [--seconds S] [--rows REGEXP] [--out DIR]
@@ -50,9 +53,11 @@ type options struct {
 	rows                 *regexp.Regexp
 	out, floe, floeFlags string
 	scale                scaleOptions
+	outageCap            time.Duration
 }
 
 func main() {
+	lab.ServeWire() // package lab re-executes this binary to simulate a faulty network link
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))

@@ -14,6 +14,7 @@ func TestInvalidArgumentsPrintUsageAndExit2(t *testing.T) {
 	for _, args := range [][]string{
 		{}, {"all"}, {"rmr", "--control"}, {"ice", "--peer", "x"}, {"rmr", "more"}, {"ice", "--fast"}, {"ice", "more"}, {"ice", "--rounds", "0"}, {"ice", "--rounds", "x"},
 		{"ice", "--seconds", "0"}, {"ice", "--seconds", "1e9"}, {"ice", "--rows", "("}, {"--short", "ice"},
+		{"outage", "--rounds", "0"}, {"outage", "--cap", "1ms"}, {"outage", "--rows", "("}, {"outage", "more"},
 	} {
 		var stdout, stderr bytes.Buffer
 		if got := run(t.Context(), args, &stdout, &stderr); got != 2 {
@@ -26,7 +27,7 @@ func TestInvalidArgumentsPrintUsageAndExit2(t *testing.T) {
 }
 
 func TestHelpGoesToStdout(t *testing.T) {
-	for _, args := range [][]string{{"--help"}, {"-h"}, {"ice", "--help"}} {
+	for _, args := range [][]string{{"--help"}, {"-h"}, {"ice", "--help"}, {"outage", "--help"}} {
 		var stdout, stderr bytes.Buffer
 		if got := run(t.Context(), args, &stdout, &stderr); got != 0 || stdout.String() != usage() || stderr.Len() > 0 {
 			t.Errorf("%q: exit %d, stdout %q, stderr %q", args, got, stdout.String(), stderr.String())
@@ -35,18 +36,21 @@ func TestHelpGoesToStdout(t *testing.T) {
 }
 
 func TestListPrintsMatchingRowNames(t *testing.T) {
-	var stdout, stderr bytes.Buffer
-	if got := run(t.Context(), []string{"ice", "--list", "--rows", "^1->8 b"}, &stdout, &stderr); got != 0 {
-		t.Fatalf("exit %d: %s", got, stderr.String())
-	}
-	if got, want := stdout.String(), "1->8 batch 16 B\n1->8 batch 256 B\n1->8 batch 4096 B\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
+	for _, tt := range []struct{ suite, rows, want string }{
+		{"ice", "^1->8 b", "1->8 batch 16 B\n1->8 batch 256 B\n1->8 batch 4096 B\n"},
+		{"outage", "cut off", "leader cut off\nfollower cut off\n"},
+	} {
+		var stdout, stderr bytes.Buffer
+		code := run(t.Context(), []string{tt.suite, "--list", "--rows", tt.rows}, &stdout, &stderr)
+		if code != 0 || stdout.String() != tt.want {
+			t.Errorf("%s: exit %d, stdout = %q, want 0, %q; stderr: %s", tt.suite, code, &stdout, tt.want, &stderr)
+		}
 	}
 }
 
 func TestRowsFlagWithoutMatchFails(t *testing.T) {
 	var stdout, stderr bytes.Buffer
-	for _, args := range [][]string{{"ice", "--rows", "nothing"}, {"rmr", "--list", "--rows", "nothing"}} {
+	for _, args := range [][]string{{"ice", "--rows", "nothing"}, {"rmr", "--list", "--rows", "nothing"}, {"outage", "--list", "--rows", "nothing"}} {
 		if got := run(t.Context(), args, &stdout, &stderr); got != 1 {
 			t.Errorf("%q: exit %d, want 1", args, got)
 		}

@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"math"
 	"slices"
@@ -19,6 +21,8 @@ type suite struct {
 	rows func(*options) []row
 	// prepare builds the binaries and sets bench.sides. If the suite has no peer, the second side's name stays empty.
 	prepare func(*bench, context.Context) error
+	// run, if not nil, runs the selected rows and prints its own report in place of the standard one.
+	run func(b *bench, ctx context.Context, rows []row, stdout io.Writer) error
 }
 
 // suites holds the benchmarks by name. Each registers itself in an init function.
@@ -41,6 +45,9 @@ type row struct {
 type runner interface {
 	run(ctx context.Context, b *bench, kind system) (sample, error)
 }
+
+// errSkipRound is returned by a runner that leaves out a round on one side. It is not a failure.
+var errSkipRound = errors.New("round skipped")
 
 // table is a group of rows with the same metrics.
 type table struct {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -14,16 +15,16 @@ import (
 )
 
 const (
-	// pace is the time between two events.
-	pace = 10 * time.Millisecond
-	// callLimit is how long a publish may take before the publisher connects anew.
+	// eventInterval is the time between two events.
+	eventInterval = 10 * time.Millisecond
+	// callLimit is how long a publish call may take before the publisher reconnects.
 	callLimit = 5 * time.Second
-	// arrivalLimit is how long the last events may be on their way.
+	// arrivalLimit is how long to wait for the last events after the publisher stops.
 	arrivalLimit = 5 * time.Second
 )
 
-// flow is one publisher, twoway, and a subscriber beside each node that stays well.
-type flow struct {
+// eventFlow is the event traffic of an outage run: one twoway publisher, and one subscriber on each healthy node.
+type eventFlow struct {
 	node    *lab.Node
 	port    int
 	servers []*ice.Server
@@ -32,53 +33,52 @@ type flow struct {
 
 	mu      sync.Mutex
 	next    int
-	from    int // the first event that counts: the subscriptions are known everywhere
+	from    int // the first event that counts; earlier ones may predate the subscriptions
 	acked   map[int]bool
 	arrived []map[int]bool // one for each subscriber
 	last    []time.Time
-	gap     time.Duration // the longest without an event at a subscriber
+	gap     time.Duration // the longest time for which a subscriber received no event
 }
 
-// figures are what became of the events.
-type figures struct {
+// eventCounts is the outcome of the published events.
+type eventCounts struct {
 	acked, refused, lost int
 	gap                  time.Duration
 }
 
-// String is the figures on one line.
-func (f *figures) String() string {
+func (f *eventCounts) String() string {
 	return fmt.Sprintf("%d events accepted, %d not, %d lost, longest gap %d ms", f.acked, f.refused, f.lost, f.gap.Milliseconds())
 }
 
 const eventTopic = "events"
 
-// startEvents returns once events arrive.
-func (c *cluster) startEvents(ctx context.Context, well []*lab.Node) (*flow, error) {
-	f := &flow{node: well[0], port: c.publishing, acked: map[int]bool{}, stop: func() {}}
-	if err := c.write(ctx, well[0], eventTopic); err != nil {
+// startEvents starts the subscribers and the publisher, and waits until events arrive.
+func (c *outageCluster) startEvents(ctx context.Context, healthy []*lab.Node) (*eventFlow, error) {
+	f := &eventFlow{node: healthy[0], port: c.service.publishPort, acked: map[int]bool{}, stop: func() {}}
+	if err := c.createTopic(ctx, healthy[0], eventTopic); err != nil {
 		return nil, fmt.Errorf("create %s: %w", eventTopic, err)
 	}
 	publisher := proto.Identity{}
-	for i, n := range well {
+	for i, n := range healthy {
 		identity, err := f.subscribe(n, i)
 		if err != nil {
 			f.close()
-			return nil, fmt.Errorf("subscribe beside %s: %w", n.Name, err)
+			return nil, fmt.Errorf("subscribe on %s: %w", n.Name, err)
 		}
 		publisher = identity
 	}
 	ctx, f.stop = context.WithCancel(ctx)
 	f.done.Go(func() { f.publish(ctx, publisher) })
-	for begun := time.Now(); !f.flows(); {
-		if time.Since(begun) > patience || !wait(ctx, pace) {
+	for begun := time.Now(); !f.beginCounting(); {
+		if time.Since(begun) > healthyTimeout || sleep(ctx, eventInterval) != nil {
 			f.close()
-			return nil, fmt.Errorf("no events arrive at all subscribers")
+			return nil, errors.New("events do not reach every subscriber")
 		}
 	}
 	return f, nil
 }
 
-func dial(n *lab.Node, port int) (conn *ice.Conn, err error) {
+func dialIce(n *lab.Node, port int) (conn *ice.Conn, err error) {
 	err = n.Within(func() (err error) {
 		conn, err = ice.Dial(net.JoinHostPort(n.Host, strconv.Itoa(port)), callLimit)
 		return err
@@ -86,15 +86,15 @@ func dial(n *lab.Node, port int) (conn *ice.Conn, err error) {
 	return conn, err
 }
 
-// subscribe puts a subscriber beside a node, and returns the publisher's identity.
-func (f *flow) subscribe(n *lab.Node, i int) (proto.Identity, error) {
+// subscribe starts subscriber i in node n's namespace, and returns the identity of the topic's publisher object.
+func (f *eventFlow) subscribe(n *lab.Node, i int) (proto.Identity, error) {
 	listener, err := n.Listen()
 	if err != nil {
 		return proto.Identity{}, err
 	}
-	server := ice.Serve(listener, func(r *proto.Request) { f.got(i, r) })
+	server := ice.Serve(listener, func(r *proto.Request) { f.receive(i, r) })
 	f.servers, f.arrived, f.last = append(f.servers, server), append(f.arrived, map[int]bool{}), append(f.last, time.Time{})
-	conn, err := dial(n, lab.IcePort)
+	conn, err := dialIce(n, lab.IcePort)
 	if err != nil {
 		return proto.Identity{}, err
 	}
@@ -111,12 +111,12 @@ func (f *flow) subscribe(n *lab.Node, i int) (proto.Identity, error) {
 	return object.Identity, conn.Subscribe(topic.Identity, map[string]string{"retryCount": "-1"}, proxy, callLimit)
 }
 
-func (f *flow) got(i int, r *proto.Request) {
+func (f *eventFlow) receive(i int, r *proto.Request) {
 	now := time.Now()
 	text, err := ice.ReadText(r.Encaps)
 	number, err2 := strconv.Atoi(text)
 	if err != nil || err2 != nil {
-		return // the service asks whether we are there
+		return // not an event, but a ping from the service
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -127,12 +127,12 @@ func (f *flow) got(i int, r *proto.Request) {
 	f.arrived[i][number] = true
 }
 
-// publish publishes until ctx ends.
-func (f *flow) publish(ctx context.Context, to proto.Identity) {
+// publish publishes numbered events until ctx is done.
+func (f *eventFlow) publish(ctx context.Context, to proto.Identity) {
 	var conn *ice.Conn
-	for wait(ctx, pace) {
+	for sleep(ctx, eventInterval) == nil {
 		if conn == nil {
-			conn, _ = dial(f.node, f.port) // where that fails it is tried again
+			conn, _ = dialIce(f.node, f.port) // the next iteration retries a failed dial
 		}
 		f.mu.Lock()
 		f.next++
@@ -155,8 +155,8 @@ func (f *flow) publish(ctx context.Context, to proto.Identity) {
 	}
 }
 
-// flows tells whether each subscriber has had some events, from which on they count.
-func (f *flow) flows() bool {
+// beginCounting starts the measurement if every subscriber has received some events, and reports whether it did.
+func (f *eventFlow) beginCounting() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, a := range f.arrived {
@@ -168,23 +168,23 @@ func (f *flow) flows() bool {
 	return true
 }
 
-// figures ends the publisher, and counts once all has arrived, or nothing more does.
-func (f *flow) figures(ctx context.Context) *figures {
+// finish stops the publisher, waits up to arrivalLimit for the events in flight, and returns the counts.
+func (f *eventFlow) finish(ctx context.Context) *eventCounts {
 	f.stop()
 	f.done.Wait()
 	begun := time.Now()
 	for {
 		got := f.count()
-		if got.lost == 0 || time.Since(begun) > arrivalLimit || !wait(ctx, pace) {
+		if got.lost == 0 || time.Since(begun) > arrivalLimit || sleep(ctx, eventInterval) != nil {
 			return got
 		}
 	}
 }
 
-func (f *flow) count() *figures {
+func (f *eventFlow) count() *eventCounts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := &figures{refused: f.next - f.from + 1, gap: f.gap}
+	out := &eventCounts{refused: f.next - f.from + 1, gap: f.gap}
 	for number, acked := range f.acked {
 		if !acked || number < f.from {
 			continue
@@ -197,13 +197,13 @@ func (f *flow) count() *figures {
 		}
 	}
 	out.refused -= out.acked
-	for _, last := range f.last { // it may have ended with a gap
+	for _, last := range f.last { // the run may have finished during a gap
 		out.gap = max(out.gap, time.Since(last)-arrivalLimit)
 	}
 	return out
 }
 
-func (f *flow) close() {
+func (f *eventFlow) close() {
 	f.stop()
 	f.done.Wait()
 	for _, s := range f.servers {

@@ -15,32 +15,30 @@ import (
 	"floe/scripts/suite/lab"
 )
 
-var floe = kind{
-	name: "floe", publishing: lab.IcePort, leader: floeLeader,
-	start:  func(_ *cluster, n *lab.Node) error { return n.Start() },
-	kill:   func(_ *cluster, n *lab.Node) error { return n.Kill() },
-	pause:  func(_ *cluster, n *lab.Node) error { return n.Pause() },
-	resume: func(_ *cluster, n *lab.Node) error { return n.Resume() },
+var floeService = outageService{
+	publishPort: lab.IcePort, queryLeader: floeLeader,
+	start:  func(_ *outageCluster, n *lab.Node) error { return n.Start() },
+	kill:   func(_ *outageCluster, n *lab.Node) error { return n.Kill() },
+	pause:  func(_ *outageCluster, n *lab.Node) error { return n.Pause() },
+	resume: func(_ *outageCluster, n *lab.Node) error { return n.Resume() },
 }
 
-func floeLeader(ctx context.Context, c *cluster) (*lab.Node, error) { return c.until(ctx, askFloe) }
-
-// until asks until there is a leader that all three nodes follow.
-func (c *cluster) until(ctx context.Context, ask func(context.Context, *cluster) (string, error)) (*lab.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// leader waits until all three nodes follow one leader, and returns it.
+func (c *outageCluster) leader(ctx context.Context) (*lab.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, healthyTimeout)
 	defer cancel()
 	for {
-		name, err := ask(ctx, c)
+		name, err := c.service.queryLeader(ctx, c)
 		if err == nil {
 			return c.Node(name)
 		}
-		if !wait(ctx, 100*time.Millisecond) {
+		if sleep(ctx, 100*time.Millisecond) != nil {
 			return nil, err
 		}
 	}
 }
 
-func askFloe(ctx context.Context, c *cluster) (string, error) {
+func floeLeader(ctx context.Context, c *outageCluster) (string, error) {
 	text, err := c.Output(ctx, c.Binary, "status", "--json", "--addr", c.Nodes[0].HTTP())
 	if err != nil {
 		return "", err
@@ -59,28 +57,25 @@ func askFloe(ctx context.Context, c *cluster) (string, error) {
 		}
 	}
 	if voters < len(c.Nodes) || status.Leader == "" {
-		return "", fmt.Errorf("%d of %d nodes vote, the leader is %q", voters, len(c.Nodes), status.Leader)
+		return "", fmt.Errorf("%d of %d nodes are voters, the leader is %q", voters, len(c.Nodes), status.Leader)
 	}
 	return status.Leader, nil
 }
 
-// Ports of IceStorm's replicas, beside that of the topic manager.
+// The ports of an IceStorm replica, in addition to the topic manager's lab.IcePort.
 const (
-	publishPort = lab.IcePort + 1
-	replicaPort = lab.IcePort + 2
+	stormPublishPort = lab.IcePort + 1
+	stormReplicaPort = lab.IcePort + 2
 )
 
-var iceStorm = kind{
-	name: "IceStorm", publishing: publishPort, start: startStorm,
-	kill:   func(c *cluster, n *lab.Node) error { return send(c.storms[n.Name], syscall.SIGKILL) },
-	pause:  func(c *cluster, n *lab.Node) error { return send(c.storms[n.Name], syscall.SIGSTOP) },
-	resume: func(c *cluster, n *lab.Node) error { return send(c.storms[n.Name], syscall.SIGCONT) },
-	leader: stormLeader,
+var iceStormService = outageService{
+	publishPort: stormPublishPort, queryLeader: stormLeader, start: startStorm,
+	kill:   func(c *outageCluster, n *lab.Node) error { return signalProcess(c.storms[n.Name], syscall.SIGKILL) },
+	pause:  func(c *outageCluster, n *lab.Node) error { return signalProcess(c.storms[n.Name], syscall.SIGSTOP) },
+	resume: func(c *outageCluster, n *lab.Node) error { return signalProcess(c.storms[n.Name], syscall.SIGCONT) },
 }
 
-func stormLeader(ctx context.Context, c *cluster) (*lab.Node, error) { return c.until(ctx, askStorm) }
-
-func askStorm(ctx context.Context, c *cluster) (string, error) {
+func stormLeader(ctx context.Context, c *outageCluster) (string, error) {
 	text, err := c.admin(ctx, c.Nodes[0], "replica")
 	if err != nil {
 		return "", err
@@ -92,8 +87,8 @@ func askStorm(ctx context.Context, c *cluster) (string, error) {
 	return c.Nodes[n].Name, nil
 }
 
-// coordinator reads what icestormadmin's `replica` says of each replica, such as "1: coord:      2" and
-// "1: state:      normal", and returns the one that all of them name.
+// coordinator parses the output of icestormadmin's "replica" command, with lines such as "1: coord: 2" and "1: state:
+// normal". It returns the coordinator if all replicas are in the normal state and agree on it.
 func coordinator(text string, replicas int) (int, error) {
 	normal, named := 0, map[int]int{}
 	for line := range strings.Lines(text) {
@@ -111,10 +106,10 @@ func coordinator(text string, replicas int) (int, error) {
 			return coord, nil
 		}
 	}
-	return 0, fmt.Errorf("the replicas have not agreed:\n%s", text)
+	return 0, fmt.Errorf("the replicas do not agree on a coordinator:\n%s", text)
 }
 
-func startStorm(c *cluster, n *lab.Node) error {
+func startStorm(c *outageCluster, n *lab.Node) error {
 	data := filepath.Join(c.Dir(), "storm-"+n.Name)
 	config := data + ".config"
 	if err := errors.Join(os.MkdirAll(data, 0o755), os.WriteFile(config, []byte(stormConfig(c, n, data)), 0o644)); err != nil {
@@ -135,8 +130,8 @@ func startStorm(c *cluster, n *lab.Node) error {
 	return nil
 }
 
-// stormConfig is a replica's configuration: IceStorm's own defaults, but for where things are.
-func stormConfig(c *cluster, n *lab.Node, data string) string {
+// stormConfig returns a replica's configuration. It sets only identities, endpoints and paths, and no tuning.
+func stormConfig(c *outageCluster, n *lab.Node, data string) string {
 	at := func(n *lab.Node, port int) string { return fmt.Sprintf("tcp -h %s -p %d", n.Host, port) }
 	all := func(port int) string {
 		var out []string
@@ -151,14 +146,14 @@ func stormConfig(c *cluster, n *lab.Node, data string) string {
 	set("IceBox.InheritProperties", "1")
 	set("IceStorm.InstanceName", "IceStorm")
 	set("IceStorm.TopicManager.Endpoints", at(n, lab.IcePort))
-	set("IceStorm.Publish.Endpoints", at(n, publishPort))
-	set("IceStorm.Node.Endpoints", at(n, replicaPort))
+	set("IceStorm.Publish.Endpoints", at(n, stormPublishPort))
+	set("IceStorm.Node.Endpoints", at(n, stormReplicaPort))
 	set("IceStorm.LMDB.Path", data)
 	set("IceStorm.NodeId", fmt.Sprint(n.Number-1))
 	set("IceStorm.ReplicatedTopicManagerEndpoints", all(lab.IcePort))
-	set("IceStorm.ReplicatedPublishEndpoints", all(publishPort))
+	set("IceStorm.ReplicatedPublishEndpoints", all(stormPublishPort))
 	for _, other := range c.Nodes {
-		set(fmt.Sprintf("IceStorm.Nodes.%d", other.Number-1), fmt.Sprintf("IceStorm/node%d:%s", other.Number-1, at(other, replicaPort)))
+		set(fmt.Sprintf("IceStorm.Nodes.%d", other.Number-1), fmt.Sprintf("IceStorm/node%d:%s", other.Number-1, at(other, stormReplicaPort)))
 	}
 	return b.String()
 }
