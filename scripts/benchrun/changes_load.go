@@ -117,7 +117,8 @@ func changesPhase(ctx context.Context, f *fleet, client *child, phase string) (p
 		if n == 0 {
 			return phaseStats{}, client.errorWithOutput("printed no statistics for " + phase)
 		}
-		stats := phaseStats{got["per_second"], got["p99_us"] / 1e3, (used(f.pids()...) - serversBefore) / n, (used(pid) - clientBefore) / n}
+		stats := phaseStats{got["per_second"], got["p99_us"] / 1e3,
+			(used(f.pids()...) - serversBefore) / n, (used(pid) - clientBefore) / n}
 		return stats, errs
 	}
 }

@@ -83,13 +83,15 @@ func (r *report) chart() string {
 	add(`<text x="%d" y="24" font-size="14">Events of 256 B delivered per second: <tspan fill=%q>%s</tspan>, <tspan fill=%q>%s</tspan></text>`,
 		left, colours[0], r.names[0], colours[1], r.names[1])
 	for i, got := range rows {
-		add(`<text x="%d" y="%d" text-anchor="end">%s</text>`, left-8, top+i*step+17, html.EscapeString(strings.TrimSuffix(got.name, " 256 B")))
+		add(`<text x="%d" y="%d" text-anchor="end">%s</text>`,
+			left-8, top+i*step+17, html.EscapeString(strings.TrimSuffix(got.name, " 256 B")))
 		for side, of := range []func(metric) float64{got.floe, got.peer} {
 			y, length, label := top+i*step+side*13, width*of(delivered)/most, format(of(delivered))
 			if of(loss) > 0 {
 				label += " (" + format(of(loss)) + " % lost)"
 			}
-			add(`<rect x="%d" y="%d" width="%.0f" height="12" fill=%q/><text x="%.0f" y="%d">%s</text>`, left, y, length, colours[side], left+length+4, y+11, label)
+			add(`<rect x="%d" y="%d" width="%.0f" height="12" fill=%q/><text x="%.0f" y="%d">%s</text>`,
+				left, y, length, colours[side], left+length+4, y+11, label)
 		}
 	}
 	add("</svg>")

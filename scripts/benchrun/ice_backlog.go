@@ -29,7 +29,8 @@ func backlogRows() []row {
 			targets: []target{noLoss, withinBudget, {metric: keptRate, atLeast: true, limit: 0.7}},
 		},
 		{
-			name: "0.5 GB of 4096 B, 1000 stalled and 1 healthy", table: backlogTable, runner: stalled{flow(4096, 5e8), 1000}, once: true, floeOnly: true,
+			name: "0.5 GB of 4096 B, 1000 stalled and 1 healthy", table: backlogTable, runner: stalled{flow(4096, 5e8), 1000},
+			once: true, floeOnly: true,
 			targets: []target{noLoss, withinBudget},
 		},
 	}

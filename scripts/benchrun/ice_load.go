@@ -66,11 +66,14 @@ func (l load) servers() int {
 }
 
 func (l load) run(ctx context.Context, b *bench, kind system) (sample, error) {
-	return l.withServers(ctx, b, kind, func(f *fleet, subscribers subscriberGroup) (sample, error) { return l.measure(ctx, f, subscribers) })
+	return l.withServers(ctx, b, kind, func(f *fleet, subscribers subscriberGroup) (sample, error) {
+		return l.measure(ctx, f, subscribers)
+	})
 }
 
 // withServers starts new servers and the load's subscribers, calls measure, and then stops them.
-func (l load) withServers(ctx context.Context, b *bench, kind system, measure func(*fleet, subscriberGroup) (sample, error)) (s sample, err error) {
+func (l load) withServers(ctx context.Context, b *bench, kind system,
+	measure func(*fleet, subscriberGroup) (sample, error)) (s sample, err error) {
 	f, err := b.launch(ctx, kind, l.servers())
 	if err != nil {
 		return nil, err
@@ -119,7 +122,8 @@ func (l load) measure(ctx context.Context, f *fleet, subscribers subscriberGroup
 }
 
 // finish is the part of measure that follows publishing. before is the servers' CPU time at the start of the run.
-func (l load) finish(ctx context.Context, f *fleet, subscribers subscriberGroup, out publishResult, before time.Duration) (sample, error) {
+func (l load) finish(ctx context.Context, f *fleet, subscribers subscriberGroup,
+	out publishResult, before time.Duration) (sample, error) {
 	after, err := l.drain(ctx, f, subscribers)
 	if err != nil {
 		return nil, err

@@ -25,8 +25,9 @@ type machine struct {
 // thisMachine describes the local machine. Values that it cannot determine are "unknown".
 func thisMachine(data string) machine {
 	m := machine{
-		CPU: cpuModel(readText("/proc/cpuinfo")), Cores: runtime.NumCPU(), Kernel: firstWord(readText("/proc/sys/kernel/osrelease")),
-		Go: runtime.Version(), FileSystem: fileSystem(data), Load: firstWord(readText("/proc/loadavg")),
+		CPU: cpuModel(readText("/proc/cpuinfo")), Cores: runtime.NumCPU(),
+		Kernel: firstWord(readText("/proc/sys/kernel/osrelease")),
+		Go:     runtime.Version(), FileSystem: fileSystem(data), Load: firstWord(readText("/proc/loadavg")),
 	}
 	if kb, err := parseStatus(readText("/proc/meminfo"), "MemTotal"); err == nil {
 		m.MemoryMB = kb * 1024 / 1e6

@@ -12,7 +12,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestInvalidArgumentsPrintUsageAndExit2(t *testing.T) {
 	for _, args := range [][]string{
-		{}, {"all"}, {"rmr", "--control"}, {"ice", "--peer", "x"}, {"rmr", "more"}, {"ice", "--fast"}, {"ice", "more"}, {"ice", "--rounds", "0"}, {"ice", "--rounds", "x"},
+		{}, {"all"}, {"rmr", "--control"}, {"ice", "--peer", "x"}, {"rmr", "more"},
+		{"ice", "--fast"}, {"ice", "more"}, {"ice", "--rounds", "0"}, {"ice", "--rounds", "x"},
 		{"ice", "--seconds", "0"}, {"ice", "--seconds", "1e9"}, {"ice", "--rows", "("}, {"--short", "ice"},
 		{"outage", "--rounds", "0"}, {"outage", "--cap", "1ms"}, {"outage", "--rows", "("}, {"outage", "more"},
 	} {

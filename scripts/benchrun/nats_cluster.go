@@ -35,7 +35,8 @@ type natsFleet struct {
 
 // withNATS starts a cluster with default settings, calls measure, and stops the cluster. On floe it first creates a
 // topic for each subject.
-func (b *bench) withNATS(ctx context.Context, kind system, nodes int, subjects []string, measure func(*natsFleet) (sample, error)) (s sample, err error) {
+func (b *bench) withNATS(ctx context.Context, kind system, nodes int, subjects []string,
+	measure func(*natsFleet) (sample, error)) (s sample, err error) {
 	f := &natsFleet{}
 	if f.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
 		return nil, err

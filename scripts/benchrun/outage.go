@@ -24,8 +24,8 @@ import (
 
 func init() {
 	suites["outage"] = suite{
-		usage: `scripts/bench outage [--cap D]: how long three nodes reject changes after a fault, compared with IceStorm's replicas
-  --cap         the outage after which a run gives up (120s; 15s with --short); IceStorm's rounds stop once one reaches it
+		usage: `scripts/bench outage [--cap D]: how long three nodes reject changes after a fault, compared with IceStorm
+  --cap         the outage after which a run gives up (120s; 15s with --short); IceStorm is not rerun after that
   Needs root (network namespaces), icebox and icestormadmin. Takes at most rounds * rows * (cap + 60 s) for each side.
   --out writes only bench-outage.md.
 `,

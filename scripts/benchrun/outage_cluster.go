@@ -138,7 +138,8 @@ func signalProcess(cmd *exec.Cmd, s syscall.Signal) error {
 }
 
 // timeRecovery returns the time from begin until one of the nodes accepts a change, or limit if none does by then.
-func (c *outageCluster) timeRecovery(ctx context.Context, nodes []*lab.Node, begin time.Time, limit time.Duration) time.Duration {
+func (c *outageCluster) timeRecovery(ctx context.Context, nodes []*lab.Node,
+	begin time.Time, limit time.Duration) time.Duration {
 	ctx, cancel := context.WithDeadline(ctx, begin.Add(limit))
 	defer cancel()
 	done := make(chan time.Duration, len(nodes))

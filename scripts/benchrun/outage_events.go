@@ -47,7 +47,8 @@ type eventCounts struct {
 }
 
 func (f *eventCounts) String() string {
-	return fmt.Sprintf("%d events accepted, %d not, %d lost, longest gap %d ms", f.acked, f.refused, f.lost, f.gap.Milliseconds())
+	return fmt.Sprintf("%d events accepted, %d not, %d lost, longest gap %d ms",
+		f.acked, f.refused, f.lost, f.gap.Milliseconds())
 }
 
 const eventTopic = "events"

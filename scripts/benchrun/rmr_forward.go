@@ -62,7 +62,8 @@ func (w forward) table(receivers []string) string {
 
 // frames encodes the messages that the sender writes in a loop.
 func (w forward) frames() (frames, error) {
-	m := proto.Message{Type: mtype, SubID: proto.NoSubID, Src: []byte("sender:4560"), SrcIP: []byte("127.0.0.1:4560"), Payload: make([]byte, w.size)}
+	m := proto.Message{Type: mtype, SubID: proto.NoSubID, Payload: make([]byte, w.size)}
+	m.Src, m.SrcIP = []byte("sender:4560"), []byte("127.0.0.1:4560")
 	one, err := proto.Append(nil, &m)
 	if !w.byMEID || err != nil {
 		return frames{bytes.Repeat(one, max(1, writeSize/len(one))), len(one)}, err

@@ -78,7 +78,8 @@ func (listeners) serve(ctx context.Context, f *fleet, addresses []string, apps r
 	return withTimeout(ctx, ackLimit, func(ctx context.Context) error {
 		for {
 			st, err := client.Status(ctx)
-			if err == nil && len(st.Members) == len(f.servers) && !slices.ContainsFunc(st.Members, func(m api.Member) bool { return !m.Voter }) {
+			if err == nil && len(st.Members) == len(f.servers) &&
+				!slices.ContainsFunc(st.Members, func(m api.Member) bool { return !m.Voter }) {
 				break
 			}
 			if err := sleep(ctx, 50*time.Millisecond); err != nil {
@@ -124,7 +125,7 @@ func (listeners) measure(ctx context.Context, f *fleet, apps rmrapp.Fleet, route
 // timeRouteChange points a route to an endpoint, and returns how long each application took to apply the change.
 func timeRouteChange(ctx context.Context, at *server, apps rmrapp.Fleet, route api.RouteQuery, to string) ([]time.Duration, error) {
 	start := time.Now()
-	if err := at.load(ctx, fmt.Sprintf("updatert|start|bench\nmse|%d|%d|%s\nupdatert|end|1\n", route.MType, route.SubID, to)); err != nil {
+	if err := at.load(ctx, routeUpdate(route, to)); err != nil {
 		return nil, err
 	}
 	if _, err := awaitRoute(ctx, apps, route, to); err != nil {

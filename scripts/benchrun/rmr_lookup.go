@@ -12,7 +12,8 @@ import (
 type lookup struct{ name string } // name is a pattern for -test.bench
 
 func (l lookup) run(ctx context.Context, b *bench, _ system) (sample, error) {
-	out, err := exec.CommandContext(ctx, b.routingTest, "-test.run", "^$", "-test.bench", l.name, "-test.benchtime", "200ms", "-test.count", "5").CombinedOutput()
+	out, err := exec.CommandContext(ctx, b.routingTest, "-test.run", "^$", "-test.bench", l.name,
+		"-test.benchtime", "200ms", "-test.count", "5").CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w\n%s", l.name, err, out)
 	}

@@ -75,7 +75,7 @@ func (c routeChange) measure(ctx context.Context, f *fleet, apps rmrapp.Fleet, r
 	for i := range changesPerRun {
 		to := fmt.Sprintf("changed%d.ricxapp:4560", i)
 		start := time.Now()
-		err := f.servers[0].load(ctx, fmt.Sprintf("updatert|start|bench\nmse|%d|%d|%s\nupdatert|end|1\n", route.MType, route.SubID, to))
+		err := f.servers[0].load(ctx, routeUpdate(route, to))
 		if err != nil {
 			return nil, err
 		}

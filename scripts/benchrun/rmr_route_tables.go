@@ -56,3 +56,8 @@ func mapText(n int, owners []string) (string, api.RouteQuery) {
 func tableTo(endpoints ...string) string {
 	return fmt.Sprintf("newrt|start|bench\nmse|%d|-1|%s\nnewrt|end|1\n", mtype, strings.Join(endpoints, ","))
 }
+
+// routeUpdate returns an incremental update that points one route to the endpoint.
+func routeUpdate(route api.RouteQuery, endpoint string) string {
+	return fmt.Sprintf("updatert|start|bench\nmse|%d|%d|%s\nupdatert|end|1\n", route.MType, route.SubID, endpoint)
+}

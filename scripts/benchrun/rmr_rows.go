@@ -13,8 +13,10 @@ func init() {
 }
 
 var (
-	lookupTable      = &table{title: "Looking up a message's route", metrics: []metric{perOp, allocs}}
-	loadTable        = &table{title: "Loading routes", metrics: []metric{readable, acked, loadCPU, createDelay, controlDelay, leaderRSS, leaderAnon, followerRSS, followerAnon}}
+	lookupTable = &table{title: "Looking up a message's route", metrics: []metric{perOp, allocs}}
+	loadTable   = &table{title: "Loading routes", metrics: []metric{
+		readable, acked, loadCPU, createDelay, controlDelay, leaderRSS, leaderAnon, followerRSS, followerAnon,
+	}}
 	forwardTable     = &table{title: "Forwarding messages", metrics: []metric{messages, cpuMessage, loss, cores}, noteClientLimit: true}
 	callTable        = &table{title: "Calls", metrics: []metric{p50, p99, directP50, directP99}}
 	routeChangeTable = &table{title: "From a change to the last acknowledgement", metrics: []metric{lastAck, worstAck}}

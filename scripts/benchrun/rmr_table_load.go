@@ -149,7 +149,8 @@ func (l tableLoad) write(dir string) (string, api.RouteQuery, error) {
 
 // loadFile loads the file with "floe routes load", as an operator would.
 func (b *bench) loadFile(ctx context.Context, s *server, file string) error {
-	out, err := exec.CommandContext(ctx, b.floePath, "routes", "load", file, "--addr", s.http, "--timeout", requestLimit.String()).CombinedOutput()
+	out, err := exec.CommandContext(ctx, b.floePath, "routes", "load", file,
+		"--addr", s.http, "--timeout", requestLimit.String()).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("floe routes load: %w\n%s", err, out)
 	}

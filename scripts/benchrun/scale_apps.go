@@ -97,7 +97,7 @@ func (p scaleApps) timeChanges(ctx context.Context, at *server, simulators []*ch
 	var took []float64
 	for i := range changesPerRun {
 		to, begin := fmt.Sprintf("changed%d.ricxapp:4560", i), time.Now()
-		loaded, err := node.LoadRoutes(ctx, fmt.Sprintf("updatert|start|bench\nmse|%d|-1|%s\nupdatert|end|1\n", mtype, to), nil)
+		loaded, err := node.LoadRoutes(ctx, routeUpdate(api.RouteQuery{MType: mtype, SubID: -1}, to), nil)
 		if err != nil {
 			return err
 		}

@@ -32,7 +32,8 @@ type scaleCluster struct {
 }
 
 // onScaleCluster starts all nodes at once and calls measure when they have formed a cluster.
-func (b *bench) onScaleCluster(ctx context.Context, nodes int, measure func(context.Context, *scaleCluster, sample) error) (_ sample, err error) {
+func (b *bench) onScaleCluster(ctx context.Context, nodes int,
+	measure func(context.Context, *scaleCluster, sample) error) (_ sample, err error) {
 	c := &scaleCluster{program: b.floePath, voters: min(nodes, scaleVoters)}
 	if c.dir, err = os.MkdirTemp(b.temp, "data"); err != nil {
 		return nil, err
@@ -102,7 +103,8 @@ func (c *scaleCluster) awaitFormed(ctx context.Context) error {
 				return err
 			}
 			g, err := s.gauges(ctx)
-			if members, votes := int(g["floe_members"]), g["floe_voter"] == 1; err == nil && (members != len(c.servers) || votes != (i < c.voters)) {
+			members, votes := int(g["floe_members"]), g["floe_voter"] == 1
+			if err == nil && (members != len(c.servers) || votes != (i < c.voters)) {
 				return fmt.Errorf("knows %d members; voter: %t", members, votes)
 			}
 			return err

@@ -79,7 +79,8 @@ const (
 
 var (
 	scaleSizeTable = &table{title: "Cluster size", metrics: []metric{
-		scaleFormed, scaleIdled, scaleCores, scaleElections, scaleCommit, scaleEverywhere, scaleFailover, scaleStatus, scaleStatusLines,
+		scaleFormed, scaleIdled, scaleCores, scaleElections, scaleCommit, scaleEverywhere, scaleFailover,
+		scaleStatus, scaleStatusLines,
 		scaleNodeMB, leaderRSS, scaleNodeFiles, scaleLeaderFiles,
 	}}
 	scaleAppTable    = &table{title: "RMR programs", metrics: []metric{scaleRegistered, lastAck, scaleConfirmed, scaleCores, leaderRSS}}

@@ -127,7 +127,8 @@ func watchFor(w *client.Watch, topic string) error {
 func (c *scaleCluster) timeStatus(ctx context.Context, s sample) error {
 	for _, i := range []int{0, len(c.servers) / 2, len(c.servers) - 1} {
 		begin := time.Now()
-		out, err := exec.CommandContext(ctx, c.program, "status", "--addr", c.servers[i].http, "--timeout", requestLimit.String()).CombinedOutput()
+		out, err := exec.CommandContext(ctx, c.program, "status",
+			"--addr", c.servers[i].http, "--timeout", requestLimit.String()).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("floe status: %w\n%s", err, out)
 		}

@@ -140,7 +140,8 @@ func (s *server) addSubscribers(ctx context.Context, count int) error {
 				subscriber := proto.NewProxy(proto.Identity{Name: fmt.Sprintf("%036d", i)}, endpoint) // as long as a UUID
 				params, start := proto.BeginEncapsulation(nil, proto.Encoding11)
 				params = proto.AppendProxy(proto.AppendStringDict(params, nil), &subscriber, proto.Encoding11)
-				reply, err := ice.Call(ctx, &topic, "subscribeAndGetPublisher", proto.ModeNormal, nil, proto.EndEncapsulation(params, start))
+				reply, err := ice.Call(ctx, &topic, "subscribeAndGetPublisher", proto.ModeNormal, nil,
+					proto.EndEncapsulation(params, start))
 				if err := errors.Join(err, reply.Err()); err != nil {
 					fail(err)
 				}
