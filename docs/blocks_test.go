@@ -16,17 +16,17 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// mostMarked bounds how many blocks may be left to others: a page is there to be run.
-const mostMarked = 25
+// maxSkippedBlocks limits how many command blocks may be marked as skipped, so that most of the manual stays tested.
+const maxSkippedBlocks = 25
 
-// TestBlocksRun types the command blocks of README.md and of each page of docs, in order, as its reader does: in one
-// shell for a page, with floe on the PATH. A block that is not typed here says so in the text before it:
+// TestManualCommandBlocksSucceed runs the command blocks of README.md and of each page in docs, in order, as a reader
+// would: in one shell per page, with floe on the PATH. To skip a block, put one of these markers before it:
 //
 //	<!-- not run: REASON -->
 //	<!-- run by TestNAME -->
 //
-// and with "all: " before the reason, or "all" behind the name, for all blocks of a page that follow.
-func TestBlocksRun(t *testing.T) {
+// Add "all: " before the reason, or "all" after the test's name, to skip all remaining blocks of the page.
+func TestManualCommandBlocksSucceed(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	files := []string{"README.md"}
@@ -35,54 +35,54 @@ func TestBlocksRun(t *testing.T) {
 			files = append(files, filepath.Join("docs", filepath.Base(name)))
 		}
 	}
-	left := 0
+	skipped := 0
 	for _, name := range files {
 		blocks := shellBlocks(t, read(t, filepath.Join(root, name)))
 		all := len(blocks)
-		blocks = slices.DeleteFunc(blocks, func(b shellBlock) bool { return b.left })
-		left += all - len(blocks)
+		blocks = slices.DeleteFunc(blocks, func(b shellBlock) bool { return b.skipped })
+		skipped += all - len(blocks)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			runPage(t, name, blocks)
 		})
 	}
-	if left > mostMarked {
-		t.Errorf("%d blocks are marked, more than %d", left, mostMarked)
+	if skipped > maxSkippedBlocks {
+		t.Errorf("skipped blocks = %d, want at most %d", skipped, maxSkippedBlocks)
 	}
 }
 
-// otherTools matches the programs that the examples use beside floe and the basic shell tools.
+// otherTools matches the tools that the examples use in addition to floe and the basic shell utilities.
 var otherTools = regexp.MustCompile(`\b(?:curl|icestormadmin|icestormdb)\b`)
 
 func runPage(t *testing.T, name string, blocks []shellBlock) {
-	stage := stages[name]
+	setup := fixtures[name]
 	needs.Tool(t, "bash")
-	for _, tool := range otherTools.FindAllString(fmt.Sprint(stage.first, blocks), -1) {
+	for _, tool := range otherTools.FindAllString(fmt.Sprint(setup.first, blocks), -1) {
 		needs.Tool(t, tool)
 	}
-	r := newReader(t, name)
-	if stage.serve != nil {
-		stage.serve(t, r)
+	r := newPageShell(t, name)
+	if setup.serve != nil {
+		setup.serve(t, r)
 	}
-	r.typeAll(stage.first)
+	r.runLines(setup.first)
 	for _, b := range blocks {
 		if b.file != "" {
 			r.write(b.file, strings.Join(b.lines, "\n")+"\n")
 			continue
 		}
-		r.typeAll(stage.beforeBlock(b.lines[0]))
-		r.refused = b.fails
-		r.typeAll(strings.Join(b.lines, "\n"))
+		r.runLines(setup.beforeBlock(b.lines[0]))
+		r.wantError = b.wantError
+		r.runLines(strings.Join(b.lines, "\n"))
 	}
-	r.endlessAreWell()
+	r.checkBackground()
 }
 
-// shellBlock is one block of commands, or of a file whose name stands in its first line.
+// shellBlock is a code block of a page. It holds either commands, or a file whose name is in its first line.
 type shellBlock struct {
-	lines []string
-	file  string
-	left  bool   // not to be typed
-	fails string // what the last command says when it is refused
+	lines     []string
+	file      string
+	skipped   bool   // a marker excludes the block from the run
+	wantError string // the error that the page shows for the command, if it is meant to fail
 }
 
 var (
@@ -92,15 +92,15 @@ var (
 	isScript = regexp.MustCompile(`(?m)^ *\./scripts/|^scripts/`)
 )
 
-// shellBlocks are a page's, in order: those fenced as sh, those that are indented, and files.
+// shellBlocks returns a page's blocks in order: those fenced as sh, indented ones, and files.
 func shellBlocks(t *testing.T, page string) (all []shellBlock) {
 	t.Helper()
-	lines, marked, whole, after := strings.Split(page, "\n"), false, false, false
+	lines, marked, markedAll, afterCommands := strings.Split(page, "\n"), false, false, false
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
 		if m := marker.FindStringSubmatch(line); m != nil {
 			checkMarker(t, m)
-			marked, whole = true, whole || m[3] != ""
+			marked, markedAll = true, markedAll || m[3] != ""
 			continue
 		}
 		m := fence.FindStringSubmatch(line)
@@ -115,60 +115,60 @@ func shellBlocks(t *testing.T, page string) (all []shellBlock) {
 				code = append(code, strings.TrimSpace(lines[i]))
 			}
 		default:
-			marked, after = marked && strings.TrimSpace(line) == "", after && strings.TrimSpace(line) == ""
+			marked, afterCommands = marked && strings.TrimSpace(line) == "", afterCommands && strings.TrimSpace(line) == ""
 			continue
 		}
 		if m != nil && m[1] == "" {
-			t.Errorf("line %d: the block does not say what it is: sh for commands, text for others", i+1)
+			t.Errorf("line %d: the code block has no language; use sh for commands and text for output", i+1)
 		}
 		if f := named.FindStringSubmatch(code[0]); f != nil {
 			all = append(all, shellBlock{lines: code, file: f[1]})
 		} else if m == nil || m[1] == "sh" {
-			all = append(all, shellBlock{lines: code, left: marked || whole})
-		} else if i := slices.IndexFunc(code, func(l string) bool { return strings.HasPrefix(l, "error: ") }); i >= 0 && after {
-			all[len(all)-1].fails = code[i]
+			all = append(all, shellBlock{lines: code, skipped: marked || markedAll})
+		} else if i := slices.IndexFunc(code, func(l string) bool { return strings.HasPrefix(l, "error: ") }); i >= 0 && afterCommands {
+			all[len(all)-1].wantError = code[i]
 		}
-		after = m != nil && m[1] == "sh"
+		afterCommands = m != nil && m[1] == "sh"
 		marked = false
 	}
 	return all
 }
 
-// checkMarker: a reason is given, or a test that exists.
+// checkMarker checks that a skip marker gives a reason or names an existing test.
 func checkMarker(t *testing.T, m []string) {
 	t.Helper()
 	if m[1] == "not run" && m[4] == "" {
 		t.Errorf("%s gives no reason", m[0])
 	}
-	if m[1] == "run by" && !tests(t)[m[2]] {
+	if m[1] == "run by" && !testNames(t)[m[2]] {
 		t.Errorf("%s: there is no such test", m[0])
 	}
 }
 
-// reader is somebody who types a page's commands into a shell.
-type reader struct {
-	t       *testing.T
-	dir     string
-	shell   []string          // its environment at the beginning
-	places  map[string]string // addresses on the page to those used here
-	instead []string          // other words of the page, each followed by what is typed
-	served  []string          // what the page calls what others run, each followed by where it is
-	endless []*typed
-	refused string // what the next command says, where the page shows that it is refused
+// pageShell runs the commands of one page in a temporary directory.
+type pageShell struct {
+	t          *testing.T
+	dir        string
+	env        []string          // the initial environment
+	ips        map[string]string // maps the page's IP addresses to the loopback addresses of this run
+	replace    []string          // pairs of text on the page and its replacement
+	served     []string          // pairs of an external service's name on the page and its name in this run
+	background []*backgroundCommand
+	wantError  string // if not empty, the next command must fail with this error
 }
 
-// typed is a command that goes on while others are typed.
-type typed struct {
+// backgroundCommand is a long-running command, such as a node, that keeps running while later commands run.
+type backgroundCommand struct {
 	line, data, bind string
 	cmd              *exec.Cmd
-	said             string // file of what it prints
+	outputPath       string // path of the file that receives its output
 	done             chan struct{}
 	stopped          bool
 }
 
-func newReader(t *testing.T, page string) *reader {
+func newPageShell(t *testing.T, page string) *pageShell {
 	t.Helper()
-	r := &reader{t: t, dir: t.TempDir(), places: map[string]string{}, instead: stages[page].instead}
+	r := &pageShell{t: t, dir: t.TempDir(), ips: map[string]string{}, replace: fixtures[page].replace}
 	bin := filepath.Join(r.dir, "bin")
 	if err := os.MkdirAll(bin, 0o755); err != nil {
 		t.Fatal(err)
@@ -178,9 +178,9 @@ func newReader(t *testing.T, page string) *reader {
 			t.Fatal(err)
 		}
 	}
-	home := r.here("127.0.0.1")
-	r.shell = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FLOE_BIND="+home, "FLOE_ADDR="+home+":7480")
-	t.Cleanup(r.end)
+	home := r.localize("127.0.0.1")
+	r.env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FLOE_BIND="+home, "FLOE_ADDR="+home+":7480")
+	t.Cleanup(r.killAll)
 	return r
 }
 
@@ -190,16 +190,16 @@ var (
 	absolute = regexp.MustCompile(`(^|[ =])/(etc|var)/`)
 )
 
-// here is a text of the page with the addresses and places of this run. This is the one thing in which a command differs
-// from what stands there.
-func (r *reader) here(text string) string {
-	text = strings.NewReplacer(r.instead...).Replace(text)
-	text = r.addresses(text)
+// localize replaces the page's addresses, paths and placeholders in text with those of this run. Commands are otherwise
+// run exactly as the page shows them.
+func (r *pageShell) localize(text string) string {
+	text = strings.NewReplacer(r.replace...).Replace(text)
+	text = r.localizeAddresses(text)
 	for i := 0; i < len(r.served); i += 2 {
-		text = strings.ReplaceAll(text, r.addresses(r.served[i]), r.served[i+1])
+		text = strings.ReplaceAll(text, r.localizeAddresses(r.served[i]), r.served[i+1])
 	}
 	text = absolute.ReplaceAllString(text, "${1}"+r.dir+"/$2/")
-	if isScript.MatchString(text) { // it works in the module's directory, and keeps its data there
+	if isScript.MatchString(text) { // scripts run in the repository, and would keep their data there by default
 		top, err := filepath.Abs(root)
 		if err != nil {
 			r.t.Fatal(err)
@@ -209,44 +209,44 @@ func (r *reader) here(text string) string {
 	return text
 }
 
-// addresses puts those of this run in the place of those of the page.
-func (r *reader) addresses(text string) string {
+// localizeAddresses replaces the page's IP addresses and networks with those of this run.
+func (r *pageShell) localizeAddresses(text string) string {
 	text = network.ReplaceAllString(text, "127.0.0.0/8")
 	return address.ReplaceAllStringFunc(text, func(at string) string {
 		if at == "127.0.0.0" {
 			return at
 		}
-		if r.places[at] == "" {
-			r.places[at] = floetest.NewIP(r.t)
+		if r.ips[at] == "" {
+			r.ips[at] = floetest.NewIP(r.t)
 		}
-		return r.places[at]
+		return r.ips[at]
 	})
 }
 
-// write makes a file that the page shows.
-func (r *reader) write(name, text string) {
+// write creates a file that the page shows.
+func (r *pageShell) write(name, text string) {
 	r.t.Helper()
-	if err := os.WriteFile(filepath.Join(r.dir, name), []byte(r.here(text)), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(r.dir, name), []byte(r.localize(text)), 0o600); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
 var (
-	starts  = regexp.MustCompile(`^(?:\w+=\S+ )*(?:\./)?floe start\b|^scripts/run\b`)
-	tells   = regexp.MustCompile(`^(?:\./)?floe (?:sub|recv|trace)\b`) // it says once it is ready
-	goesOn  = regexp.MustCompile(`^(?:\./)?floe (?:watch|sub|recv)\b|^(?:\./)?floe trace .*--next\b|^curl -N`)
-	flagsOf = regexp.MustCompile(`--(data|bind)[ =](\S+)`)
-	stops   = regexp.MustCompile(`^stop (\S+)$`) // of stages alone: the node with that --data
-	kills   = regexp.MustCompile(`^kill -9 \$\(cat (\S+)/lock\)$`)
+	startsNode     = regexp.MustCompile(`^(?:\w+=\S+ )*(?:\./)?floe start\b|^scripts/run\b`)
+	announcesReady = regexp.MustCompile(`^(?:\./)?floe (?:sub|recv|trace)\b`) // these print a line once they are ready
+	longRunning    = regexp.MustCompile(`^(?:\./)?floe (?:watch|sub|recv)\b|^(?:\./)?floe trace .*--next\b|^curl -N`)
+	flagsOf        = regexp.MustCompile(`--(data|bind)[ =](\S+)`)
+	stops          = regexp.MustCompile(`^stop (\S+)$`) // only in fixtures: stops the node with this --data
+	kills          = regexp.MustCompile(`^kill -9 \$\(cat (\S+)/lock\)$`)
 )
 
-// typeAll types lines. Nodes that stand together are started together, for they may wait for each other.
-func (r *reader) typeAll(lines string) {
+// runLines runs commands, one per line. It starts consecutive nodes together, because they may wait for each other.
+func (r *pageShell) runLines(lines string) {
 	r.t.Helper()
-	var nodes []*typed
+	var nodes []*backgroundCommand
 	for line := range strings.Lines(lines) {
 		line = strings.TrimSpace(line)
-		if starts.MatchString(line) {
+		if startsNode.MatchString(line) {
 			nodes = append(nodes, r.node(line))
 			continue
 		}
@@ -254,13 +254,13 @@ func (r *reader) typeAll(lines string) {
 		nodes = nil
 		switch {
 		case stops.MatchString(line):
-			r.stop(func(n *typed) bool { return n.data == stops.FindStringSubmatch(line)[1] })
-		case line == "stop floe sub": // of stages alone
-			r.stop(func(n *typed) bool { return strings.HasPrefix(n.line, "floe sub ") })
+			r.stop(func(n *backgroundCommand) bool { return n.data == stops.FindStringSubmatch(line)[1] })
+		case line == "stop floe sub": // only in fixtures
+			r.stop(func(n *backgroundCommand) bool { return strings.HasPrefix(n.line, "floe sub ") })
 		case kills.MatchString(line):
 			r.kill(line, kills.FindStringSubmatch(line)[1])
-		case goesOn.MatchString(line):
-			r.start(&typed{line: line})
+		case longRunning.MatchString(line):
+			r.start(&backgroundCommand{line: line})
 		case line != "":
 			r.run(line)
 		}
@@ -268,9 +268,9 @@ func (r *reader) typeAll(lines string) {
 	r.startAll(nodes)
 }
 
-// node is what a line starts.
-func (r *reader) node(line string) *typed {
-	n := &typed{line: line, data: "floe-data", bind: "127.0.0.1"}
+// node parses a command line that starts a node.
+func (r *pageShell) node(line string) *backgroundCommand {
+	n := &backgroundCommand{line: line, data: "floe-data", bind: "127.0.0.1"}
 	for _, m := range flagsOf.FindAllStringSubmatch(line, -1) {
 		if m[1] == "data" {
 			n.data = m[2]
@@ -281,13 +281,13 @@ func (r *reader) node(line string) *typed {
 	return n
 }
 
-// startAll starts nodes, after those that have their data or addresses were stopped, and waits until they are what they
-// will be.
-func (r *reader) startAll(nodes []*typed) {
+// startAll starts the nodes and waits until each has settled. It first stops any running node that has the same data
+// directory or address.
+func (r *pageShell) startAll(nodes []*backgroundCommand) {
 	r.t.Helper()
 	for i, n := range nodes {
-		r.stop(func(other *typed) bool { return n.data == other.data || n.bind == other.bind })
-		if i+1 < len(nodes) && (n.data == nodes[i+1].data || n.bind == nodes[i+1].bind) { // one way, and another
+		r.stop(func(other *backgroundCommand) bool { return n.data == other.data || n.bind == other.bind })
+		if i+1 < len(nodes) && (n.data == nodes[i+1].data || n.bind == nodes[i+1].bind) { // the page shows two alternative ways to start one node
 			r.startAll(nodes[:i+1])
 			r.startAll(nodes[i+1:])
 			return
@@ -297,7 +297,7 @@ func (r *reader) startAll(nodes []*typed) {
 		r.start(n)
 	}
 	for _, n := range nodes {
-		floetest.Eventually(r.t, patienceFor(n.line), func() error { return r.settled(n) })
+		floetest.Eventually(r.t, timeoutFor(n.line), func() error { return r.settled(n) })
 	}
 }
 
@@ -310,127 +310,129 @@ var (
 	hasNoVote = regexp.MustCompile(`(?m)^node .*\(non-voter\)$`)
 )
 
-// settled tells why a node is neither part of a cluster with a leader, with its vote, nor idle.
-func (r *reader) settled(n *typed) error {
+// settled returns nil if the node has left or been removed, or if it knows a leader and has its final role as a voter
+// or non-voter.
+func (r *pageShell) settled(n *backgroundCommand) error {
 	select {
 	case <-n.done:
-		r.t.Fatalf("%s: ended with %v\n%s", n.line, n.cmd.ProcessState, read(r.t, n.said))
+		r.t.Fatalf("%s: exited with %v\n%s", n.line, n.cmd.ProcessState, read(r.t, n.outputPath))
 	default:
 	}
-	m := listensAt.FindStringSubmatch(read(r.t, n.said))
+	m := listensAt.FindStringSubmatch(read(r.t, n.outputPath))
 	if m == nil {
-		return fmt.Errorf("%s: does not listen:\n%s", n.line, read(r.t, n.said))
+		return fmt.Errorf("%s: not listening yet:\n%s", n.line, read(r.t, n.outputPath))
 	}
-	ask := "floe status --addr " + m[1] + " " + strings.Join(tlsFlags.FindAllString(n.line, -1), " ")
-	out, err := r.bash(ask).Output()
+	command := "floe status --addr " + m[1] + " " + strings.Join(tlsFlags.FindAllString(n.line, -1), " ")
+	out, err := r.bash(command).Output()
 	votes := isMember.Match(out) && !isJoining.Match(out) && (!hasNoVote.Match(out) || strings.Contains(n.line, "--non-voter"))
 	if err != nil || !votes && !isIdle.Match(out) {
-		return fmt.Errorf("%s: %v\n%s\n%s", ask, err, out, read(r.t, n.said))
+		return fmt.Errorf("%s: %v\n%s\n%s", command, err, out, read(r.t, n.outputPath))
 	}
 	return nil
 }
 
-// bash is a line for the page's shell, with the variables that were set before. Their file is replaced atomically,
-// because a command that was just started in the background may be reading it.
-func (r *reader) bash(line string) *exec.Cmd {
+// bash returns a command that runs line with the variables that earlier lines have set. The file of variables is
+// replaced atomically, because a command that was just started in the background may be reading it.
+func (r *pageShell) bash(line string) *exec.Cmd {
 	cmd := exec.CommandContext(r.t.Context(), "bash", "-c", "set -a; ! test -e .set || . ./.set\n"+line+"\nended=$?; export -p >.new; mv .new .set; exit $ended")
-	cmd.Dir, cmd.Env, cmd.WaitDelay = r.dir, r.shell, time.Second
+	cmd.Dir, cmd.Env, cmd.WaitDelay = r.dir, r.env, time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
 
-// patienceFor returns how long a command may take. A script may have to compile a program first.
-func patienceFor(line string) time.Duration {
+// timeoutFor returns how long a command may take. A script may have to compile floe first.
+func timeoutFor(line string) time.Duration {
 	if isScript.MatchString(line) {
 		return 8 * time.Minute
 	}
 	return floetest.Patience
 }
 
-// run types a command that ends, and well.
-func (r *reader) run(line string) {
+// run runs a command to completion. It must succeed, unless r.wantError is set.
+func (r *pageShell) run(line string) {
 	r.t.Helper()
-	if closesPipe.MatchString(r.here(line)) {
+	if closesPipe.MatchString(r.localize(line)) {
 		r.t.Fatalf("%s: %s", line, closesPipeAdvice)
 	}
-	cmd := r.bash("set -o pipefail\n" + r.here(line))
-	late := time.AfterFunc(patienceFor(line), func() { _ = cmd.Process.Kill() })
-	defer late.Stop()
-	said := filepath.Join(r.dir, ".said") // a file, for what is left in the background keeps it open
-	out, err := os.Create(said)
+	cmd := r.bash("set -o pipefail\n" + r.localize(line))
+	timeout := time.AfterFunc(timeoutFor(line), func() { _ = cmd.Process.Kill() })
+	defer timeout.Stop()
+	outputPath := filepath.Join(r.dir, ".output") // not a pipe, which a background process would keep open
+	out, err := os.Create(outputPath)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr = out, out
 	err = cmd.Run()
-	if refused := r.refused; refused != "" {
-		r.refused = ""
-		if text := read(r.t, said); err == nil || !strings.Contains(text, refused) {
-			r.t.Errorf("%s\nis not refused with %s but says\n%s", line, refused, text)
+	if wantError := r.wantError; wantError != "" {
+		r.wantError = ""
+		if text := read(r.t, outputPath); err == nil || !strings.Contains(text, wantError) {
+			r.t.Errorf("%s\nwant a failure with %q; output:\n%s", line, wantError, text)
 		}
 		return
 	}
 	if err != nil {
-		r.t.Fatalf("%s\ntyped as %s\n%v\n%s\n%s", line, r.here(line), err, read(r.t, said), r.logs())
+		r.t.Fatalf("%s\nrun as %s\n%v\n%s\n%s", line, r.localize(line), err, read(r.t, outputPath), r.logs())
 	}
 }
 
-// start types a command that goes on, in a terminal of its own.
-func (r *reader) start(n *typed) {
+// start starts a long-running command in the background, as a reader would in another terminal.
+func (r *pageShell) start(n *backgroundCommand) {
 	r.t.Helper()
-	n.said, n.done = filepath.Join(r.dir, fmt.Sprintf(".said%d", len(r.endless))), make(chan struct{})
-	out, err := os.Create(n.said)
+	n.outputPath, n.done = filepath.Join(r.dir, fmt.Sprintf(".output%d", len(r.background))), make(chan struct{})
+	out, err := os.Create(n.outputPath)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	defer out.Close()
-	line := regexp.MustCompile(`^((?:\w+=\S+ )*)`).ReplaceAllString(r.here(n.line), "${1}exec ") // so that it gets the signals
+	// With exec, signals reach the command instead of bash.
+	line := regexp.MustCompile(`^((?:\w+=\S+ )*)`).ReplaceAllString(r.localize(n.line), "${1}exec ")
 	n.cmd = exec.Command("bash", "-c", "set -a; ! test -e .set || . ./.set\n"+line)
-	n.cmd.Dir, n.cmd.Env, n.cmd.Stdout, n.cmd.Stderr = r.dir, r.shell, out, out
+	n.cmd.Dir, n.cmd.Env, n.cmd.Stdout, n.cmd.Stderr = r.dir, r.env, out, out
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := n.cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}
 	go func() {
 		defer close(n.done)
-		_ = n.cmd.Wait() // how is asked of cmd
+		_ = n.cmd.Wait() // the exit status is read from cmd.ProcessState
 	}()
-	r.endless = append(r.endless, n)
-	if tells.MatchString(n.line) {
+	r.background = append(r.background, n)
+	if announcesReady.MatchString(n.line) {
 		floetest.Eventually(r.t, floetest.Patience, func() error {
-			if read(r.t, n.said) == "" {
-				return fmt.Errorf("%s says nothing", n.line)
+			if read(r.t, n.outputPath) == "" {
+				return fmt.Errorf("%s has printed nothing", n.line)
 			}
 			return nil
 		})
 	}
 }
 
-// stop stops commands as Ctrl-C does.
-func (r *reader) stop(which func(*typed) bool) {
+// stop sends SIGTERM to the matching background commands, and checks that they exit successfully.
+func (r *pageShell) stop(which func(*backgroundCommand) bool) {
 	r.t.Helper()
-	for _, n := range r.endless {
+	for _, n := range r.background {
 		if n.stopped || !which(n) {
 			continue
 		}
 		n.stopped = true
-		_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
 		select {
 		case <-n.done:
 		case <-time.After(floetest.Patience):
-			r.t.Fatalf("%s: does not stop\n%s", n.line, read(r.t, n.said))
+			r.t.Fatalf("%s: still running after SIGTERM\n%s", n.line, read(r.t, n.outputPath))
 		}
 		if !n.cmd.ProcessState.Success() {
-			r.t.Errorf("%s: ended with %v\n%s", n.line, n.cmd.ProcessState, read(r.t, n.said))
+			r.t.Errorf("%s: exited with %v\n%s", n.line, n.cmd.ProcessState, read(r.t, n.outputPath))
 		}
 	}
 }
 
-// kill types the line that kills the node with that data, which is one that runs.
-func (r *reader) kill(line, data string) {
+// kill runs line, which must kill the running node whose data directory is data.
+func (r *pageShell) kill(line, data string) {
 	r.t.Helper()
-	for _, n := range r.endless {
+	for _, n := range r.background {
 		if n.data != data || n.stopped {
 			continue
 		}
@@ -439,40 +441,40 @@ func (r *reader) kill(line, data string) {
 		select {
 		case <-n.done:
 		case <-time.After(floetest.Patience):
-			r.t.Fatalf("%s: the node goes on", line)
+			r.t.Fatalf("%s: the node is still running", line)
 		}
 		return
 	}
-	r.t.Fatalf("%s: no node runs with that data", line)
+	r.t.Fatalf("%s: no running node has that data directory", line)
 }
 
-// endlessAreWell: what goes on went on, or came to a good end.
-func (r *reader) endlessAreWell() {
+// checkBackground checks that every background command is still running or has exited successfully.
+func (r *pageShell) checkBackground() {
 	r.t.Helper()
-	for _, n := range r.endless {
+	for _, n := range r.background {
 		select {
 		case <-n.done:
-			if !n.stopped && !n.cmd.ProcessState.Success() { // how those ended that were stopped was looked at then
-				r.t.Errorf("%s: ended with %v\n%s", n.line, n.cmd.ProcessState, read(r.t, n.said))
+			if !n.stopped && !n.cmd.ProcessState.Success() { // stop has already checked the commands that it stopped
+				r.t.Errorf("%s: exited with %v\n%s", n.line, n.cmd.ProcessState, read(r.t, n.outputPath))
 			}
 		default:
 		}
 	}
 }
 
-// end leaves nothing behind.
-func (r *reader) end() {
-	for _, n := range r.endless {
+// killAll kills the background commands and waits for them to exit.
+func (r *pageShell) killAll() {
+	for _, n := range r.background {
 		_ = n.cmd.Process.Kill()
 		<-n.done
 	}
 }
 
-// logs is what those that go on said.
-func (r *reader) logs() string {
+// logs returns the latest output of each background command.
+func (r *pageShell) logs() string {
 	var all strings.Builder
-	for _, n := range r.endless {
-		text := read(r.t, n.said)
+	for _, n := range r.background {
+		text := read(r.t, n.outputPath)
 		fmt.Fprintf(&all, "--- %s\n%s\n", n.line, text[max(0, len(text)-1500):])
 	}
 	return all.String()

@@ -11,10 +11,10 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// foreign are flags in the text that belong to programs of others: etcd's, icestormdb's and icebox's.
-var foreign = map[string]bool{"data-dir": true, "endpoints": true, "initial-cluster": true, "force-new-cluster": true, "export": true, "daemon": true}
+// thirdPartyFlags are the flags of etcd, icestormdb and icebox that the manual mentions.
+var thirdPartyFlags = map[string]bool{"data-dir": true, "endpoints": true, "initial-cluster": true, "force-new-cluster": true, "export": true, "daemon": true}
 
-// scriptFlags are the flags of what is in scripts: as shell scripts spell them, and as Go programs declare them.
+// scriptFlags returns the flags that appear in the shell scripts, or that the Go commands declare, under scripts/.
 func scriptFlags(t *testing.T) map[string]bool {
 	t.Helper()
 	known := map[string]bool{}
@@ -36,29 +36,29 @@ func scriptFlags(t *testing.T) map[string]bool {
 	return known
 }
 
-// helps is what `floe WORDS --help` says, asked once for each.
-type helps struct {
-	t    *testing.T
-	said map[string]string
+// helpCache caches the output of "floe WORDS --help" by WORDS.
+type helpCache struct {
+	t      *testing.T
+	output map[string]string
 }
 
-func (h *helps) of(words ...string) string {
+func (h *helpCache) of(words ...string) string {
 	key := strings.Join(words, " ")
-	if _, asked := h.said[key]; !asked {
+	if _, cached := h.output[key]; !cached {
 		o := floetest.Floe(h.t, append(append([]string{}, words...), "--help")...)
 		if o.Exit != 0 {
 			o.Stdout = ""
 		}
-		h.said[key] = o.Stdout
+		h.output[key] = o.Stdout
 	}
-	return h.said[key]
+	return h.output[key]
 }
 
-// command finds the longest command the words begin with.
-func (h *helps) command(words []string) (path []string, help string) {
+// command returns the longest prefix of words that is a floe command, and that command's help.
+func (h *helpCache) command(words []string) (path []string, help string) {
 	help = h.of()
 	for _, w := range words {
-		if !listed(help, w) {
+		if !listsCommand(help, w) {
 			break
 		}
 		path = append(path, w)
@@ -67,8 +67,8 @@ func (h *helps) command(words []string) (path []string, help string) {
 	return path, help
 }
 
-// listed tells whether a help's list of commands holds a word.
-func listed(help, word string) bool {
+// listsCommand reports whether word is in the "Commands:" section of a help text.
+func listsCommand(help, word string) bool {
 	_, list, found := strings.Cut(help, "\nCommands:\n")
 	list, _, _ = strings.Cut(list, "\n\n")
 	return found && regexp.MustCompile(`(?m)^  `+regexp.QuoteMeta(word)+` `).MatchString(list)
@@ -78,8 +78,8 @@ func hasFlag(help, name string) bool {
 	return regexp.MustCompile(`(?m)^ .*--` + regexp.QuoteMeta(name) + `[ \[\n]`).MatchString(help)
 }
 
-func TestCommandsExist(t *testing.T) {
-	h := &helps{t: t, said: map[string]string{}}
+func TestDocumentedCommandLinesMatchHelp(t *testing.T) {
+	h := &helpCache{t: t, output: map[string]string{}}
 	checked := 0
 	for path, text := range pages(t) {
 		if filepath.Base(path) == "DESIGN.md" {
@@ -91,12 +91,12 @@ func TestCommandsExist(t *testing.T) {
 		}
 	}
 	if checked < 50 {
-		t.Errorf("only %d command lines found", checked)
+		t.Errorf("found %d command lines, want at least 50", checked)
 	}
 }
 
-// check holds one command line to the help of its command.
-func (h *helps) check(page, line string) {
+// check checks that the command and the flags of one command line appear in floe's help.
+func (h *helpCache) check(page, line string) {
 	h.t.Helper()
 	words := strings.Fields(line)
 	if len(words) == 0 || words[0] == strings.ToUpper(words[0]) || iceProperty.MatchString(words[0]) {
@@ -151,28 +151,28 @@ func commandLines(text string) (lines []string) {
 	return lines
 }
 
-// TestFlagsInTheTextExist: some command, or script, has each flag the pages speak of.
-func TestFlagsInTheTextExist(t *testing.T) {
+// Every flag that a page mentions must belong to a floe command, a script or a known third-party tool.
+func TestDocumentedFlagsExist(t *testing.T) {
 	needs.Time(t)
-	h := &helps{t: t, said: map[string]string{}}
-	all, scripts := h.everything(nil), scriptFlags(t)
+	h := &helpCache{t: t, output: map[string]string{}}
+	all, scripts := h.recursive(nil), scriptFlags(t)
 	for path, text := range pages(t) {
 		for _, m := range regexp.MustCompile("`--([a-z][a-z-]*)").FindAllStringSubmatch(text, -1) {
-			if !foreign[m[1]] && !scripts[m[1]] && !hasFlag(all, m[1]) {
+			if !thirdPartyFlags[m[1]] && !scripts[m[1]] && !hasFlag(all, m[1]) {
 				t.Errorf("%s: no command has --%s", path, m[1])
 			}
 		}
 	}
 }
 
-// everything is the help of all commands below a path.
-func (h *helps) everything(path []string) string {
+// recursive returns the concatenated help of a command and all its subcommands.
+func (h *helpCache) recursive(path []string) string {
 	help := h.of(path...)
 	_, list, _ := strings.Cut(help, "\nCommands:\n")
 	list, _, _ = strings.Cut(list, "\n\n")
 	for line := range strings.Lines(list) {
 		if words := strings.Fields(line); len(words) > 1 && strings.HasPrefix(line, "  ") {
-			help += h.everything(append(path[:len(path):len(path)], words[0]))
+			help += h.recursive(append(path[:len(path):len(path)], words[0]))
 		}
 	}
 	return help

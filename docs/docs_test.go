@@ -1,5 +1,5 @@
-// Package docs_test holds the documentation to the program: links, commands, flags, HTTP calls, errors, metrics and the
-// tests that promises name.
+// Package docs_test checks the documentation against the floe binary: links, commands, flags, HTTP calls, errors,
+// metrics and cited test names. Start reading at blocks_test.go, which runs the manual's examples.
 package docs_test
 
 import (
@@ -15,10 +15,10 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(floetest.Main(m)) }
 
-// root is the module's directory as seen from here.
+// root is the relative path of the repository root.
 const root = ".."
 
-// pages returns the project's own Markdown files with their text.
+// pages returns the text of the project's Markdown files, by path.
 func pages(t *testing.T) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -33,12 +33,12 @@ func pages(t *testing.T) map[string]string {
 	return found
 }
 
-// walk visits the project's own files.
+// walk visits every file of the repository, except for dependencies, build output and Git's files.
 func walk(t *testing.T, visit func(path string)) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
-			return nil // gone meanwhile: other tests make and remove files
+			return nil // another test may have removed the file in the meantime
 		}
 		name := d.Name()
 		if d.IsDir() && (name == "node_modules" || name == "out" || strings.HasPrefix(name, ".git")) {
@@ -69,7 +69,7 @@ var (
 	fenced  = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```$")
 )
 
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestMarkdownLinksResolve(t *testing.T) {
 	for path, text := range pages(t) {
 		for _, m := range link.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
 			if strings.Contains(m[1], "://") {
@@ -96,7 +96,7 @@ func checkLink(t *testing.T, path, text, target string) {
 	}
 }
 
-// anchors are a page's headings as links name them.
+// anchors returns the link anchors of a page's headings.
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
@@ -107,12 +107,11 @@ func anchors(text string) map[string]bool {
 	return found
 }
 
-// TestPromisesNameTestsThatExist: no promise without a running check.
-func TestPromisesNameTestsThatExist(t *testing.T) {
-	known := tests(t)
+func TestGuaranteesCiteExistingTests(t *testing.T) {
+	known := testNames(t)
 	named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(read(t, "guarantees.md"), -1)
 	if len(named) < 20 {
-		t.Errorf("guarantees.md names %d tests", len(named))
+		t.Errorf("guarantees.md names %d tests, want at least 20", len(named))
 	}
 	for _, m := range named {
 		if !known[m[1]] {
@@ -121,8 +120,8 @@ func TestPromisesNameTestsThatExist(t *testing.T) {
 	}
 }
 
-// tests are the names of the project's tests.
-func tests(t *testing.T) map[string]bool {
+// testNames returns the names of all Go tests in the repository.
+func testNames(t *testing.T) map[string]bool {
 	t.Helper()
 	known := map[string]bool{}
 	walk(t, func(path string) {
@@ -136,7 +135,7 @@ func tests(t *testing.T) map[string]bool {
 }
 
 func TestEveryLimitNamesAnExistingTest(t *testing.T) {
-	known, rows := tests(t), 0
+	known, rows := testNames(t), 0
 	tables := read(t, "limits.md") + read(t, "internal-limits.md")
 	for _, row := range regexp.MustCompile(`(?m)^\| .* \|$`).FindAllString(tables, -1) {
 		if strings.HasPrefix(row, "| Item |") || strings.HasPrefix(row, "| --- |") {

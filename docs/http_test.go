@@ -24,8 +24,8 @@ import (
 	rmr "floe/transport/rmr/proto"
 )
 
-// first returns the first group of each match, sorted, each once.
-func first(pattern, text string) []string {
+// uniqueMatches returns the first capture group of each match, sorted and without duplicates.
+func uniqueMatches(pattern, text string) []string {
 	found := map[string]bool{}
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
 		found[m[1]] = true
@@ -33,10 +33,10 @@ func first(pattern, text string) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-func TestErrorsAreTheAPIs(t *testing.T) {
+func TestHTTPErrorTableMatchesAPIErrorKinds(t *testing.T) {
 	page := read(t, "http.md")
-	got := first("(?m)^\\| `([a-z_]+)` \\| \\d{3} \\|", page)
-	want := first(`\bKind += "([a-z_]+)"`, read(t, "../transport/http/api/errors.go"))
+	got := uniqueMatches("(?m)^\\| `([a-z_]+)` \\| \\d{3} \\|", page)
+	want := uniqueMatches(`\bKind += "([a-z_]+)"`, read(t, "../transport/http/api/errors.go"))
 	if diff := cmp.Diff(got, want); diff != "" || len(want) == 0 {
 		t.Errorf("kinds in http.md (-) and in the API (+):\n%s", diff)
 	}
@@ -44,15 +44,15 @@ func TestErrorsAreTheAPIs(t *testing.T) {
 	for _, m := range rows {
 		kind := api.Kind(m[1])
 		if m[2] != strconv.Itoa(kind.Status()) || m[3] != strconv.Itoa(kind.Exit()) {
-			t.Errorf("%s: http.md says %s and exit %s, the API %d and %d", kind, m[2], m[3], kind.Status(), kind.Exit())
+			t.Errorf("%s: http.md has status %s and exit code %s, want %d and %d", kind, m[2], m[3], kind.Status(), kind.Exit())
 		}
 	}
 	if len(rows) != len(want) {
-		t.Errorf("%d of %d kinds have a whole row", len(rows), len(want))
+		t.Errorf("complete rows in http.md = %d, want %d", len(rows), len(want))
 	}
 }
 
-// stallStream publishes to an event stream that nobody reads until it has a backlog beyond any socket buffer.
+// stallStream opens an event stream, never reads it, and publishes more to it than the socket buffers can hold.
 func stallStream(t *testing.T, n *floetest.Node, topic string) {
 	t.Helper()
 	c := n.Client(floetest.Patience)
@@ -68,8 +68,8 @@ func stallStream(t *testing.T, n *floetest.Node, topic string) {
 	}
 }
 
-// message has an application ask the node for its table, and a message go to it through the node.
-func message(t *testing.T, n *floetest.Node) {
+// generateRMRTraffic registers an RMR application with the node, forwards a message to it, and has it raise an alarm.
+func generateRMRTraffic(t *testing.T, n *floetest.Node) {
 	t.Helper()
 	app, err := rmrapp.Start(rmrapp.Config{RouteManager: net.JoinHostPort(n.IP, "4561"), Every: 100 * time.Millisecond})
 	if err != nil {
@@ -107,22 +107,17 @@ func message(t *testing.T, n *floetest.Node) {
 	})
 }
 
-// startReady starts a node, with more in its environment, and waits until it is ready.
+// startReady starts a node with additional environment variables and waits until it is ready.
 func startReady(t *testing.T, id string, env ...string) *floetest.Node {
 	t.Helper()
 	n := floetest.NewNode(t, id)
 	n.Env = env
 	n.Start()
-	floetest.Eventually(t, floetest.Patience, func() error {
-		if code, text := floetest.Get(n.HTTP(), "/readyz"); code != 200 {
-			return fmt.Errorf("not ready: %d %s", code, text)
-		}
-		return nil
-	})
+	n.WaitReady()
 	return n
 }
 
-// subscribe subscribes a program that is not there, and need not be: it takes datagrams.
+// subscribe adds an Ice subscriber with a UDP endpoint. Deliveries to it succeed although no process listens there.
 func subscribe(t *testing.T, n *floetest.Node, topic string) {
 	t.Helper()
 	manager, err := proto.ParseProxy("IceStorm/topic." + topic + ":tcp -h " + n.IP + " -p " + floetest.IcePort)

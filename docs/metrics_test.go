@@ -41,7 +41,7 @@ func TestMetricsReference(t *testing.T) {
 	subscribe(t, n, "A")
 	stallStream(t, n, "B")
 	n.Must("pub", "A", "hello")
-	message(t, n)
+	generateRMRTraffic(t, n)
 
 	floetest.Eventually(t, floetest.Patience, func() error {
 		page := metricsPage(t, n.HTTP(), secured)
@@ -57,7 +57,7 @@ func TestMetricsReference(t *testing.T) {
 	_, text := floetest.Get(n.HTTP(), "/metrics")
 	_, listeners, _ := strings.Cut(read(t, "monitoring.md"), "\n`listener` is ")
 	listeners, _, _ = strings.Cut(listeners, "\n\n")
-	for _, name := range first(`listener="([^"]*)"`, text) {
+	for _, name := range uniqueMatches(`listener="([^"]*)"`, text) {
 		if !strings.Contains(listeners, "`"+name+"`") {
 			t.Errorf("monitoring.md does not name the listener %s", name)
 		}
@@ -89,11 +89,11 @@ func metricsPage(t *testing.T, addresses ...string) string {
 	return metricsHeader + strings.Join(slices.Sorted(maps.Values(rows)), "")
 }
 
-func TestPagesNameMetricsThatExist(t *testing.T) {
+func TestDocumentedMetricsExist(t *testing.T) {
 	const metric = "`(floe_[a-z_]+)[`{]"
-	known := first(metric, read(t, "metrics.md"))
+	known := uniqueMatches(metric, read(t, "metrics.md"))
 	for path, text := range pages(t) {
-		for _, name := range first(metric, text) {
+		for _, name := range uniqueMatches(metric, text) {
 			if !slices.Contains(known, name) {
 				t.Errorf("%s names %s, which no node exports", path, name)
 			}

@@ -9,13 +9,13 @@ import (
 	"floe/scripts/peers"
 )
 
-// Each program of nats.md prints the block that follows it, on the node that the page's first block starts.
-func TestNATSExamples(t *testing.T) {
+// Each example program in nats.md must print the block that follows it. The page's first block starts the node.
+func TestNATSExamplesPrintDocumentedOutput(t *testing.T) {
 	t.Parallel()
 	node := peers.Node(t)
 	blocks := fenced.FindAllStringSubmatch(read(t, "nats.md"), -1)
-	r := newReader(t, "docs/nats.md")
-	r.typeAll(blocks[0][2])
+	r := newPageShell(t, "docs/nats.md")
+	r.runLines(blocks[0][2])
 	ran := 0
 	for i, block := range blocks {
 		var cmd *exec.Cmd
@@ -24,7 +24,7 @@ func TestNATSExamples(t *testing.T) {
 			r.write("main.go", block[2])
 			cmd = exec.CommandContext(t.Context(), "go", "run", filepath.Join(r.dir, "main.go"))
 		case "js":
-			cmd = exec.CommandContext(t.Context(), node, "--input-type=module", "--eval", r.here(block[2]))
+			cmd = exec.CommandContext(t.Context(), node, "--input-type=module", "--eval", r.localize(block[2]))
 			cmd.Dir = filepath.Join(root, "scripts", "peers", "js")
 		default:
 			continue

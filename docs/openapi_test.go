@@ -22,55 +22,53 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// asker makes calls as the page shows them, and holds each to the document
-// that the node serves.
-type asker struct {
+// apiChecker sends HTTP requests, and validates them and their responses against the node's OpenAPI document.
+type apiChecker struct {
 	t    *testing.T
-	dir  string // of the files that commands name
+	dir  string // holds the files that the curl commands refer to
 	doc  map[string]any
-	done map[string]bool // operations that were answered with 2xx
+	done map[string]bool // the operations that have returned 200
 }
 
-// asked is one call: what is sent.
-type asked struct {
-	method, at string
-	body       []byte
-	headers    bool // print them, too
-	lines      int  // to read of an answer that does not end
+// apiRequest is one HTTP request.
+type apiRequest struct {
+	method, url string
+	body        []byte
+	headers     bool // include the response headers in the output
+	lines       int  // how many lines to read from a streaming response
 }
 
-// secret is that of the gossip of those nodes that have one.
-const secret = "FLOE_GOSSIP_KEY=MDEyMzQ1Njc4OWFiY2RlZg=="
+// gossipKeyEnv sets the gossip encryption key of the nodes that join one cluster.
+const gossipKeyEnv = "FLOE_GOSSIP_KEY=MDEyMzQ1Njc4OWFiY2RlZg=="
 
-// TestHTTPPageAndDocument makes every call of http.md, compares the answers
-// with those that stand there, and holds bodies and answers to the document
-// that the node serves at /openapi.json.
+// TestHTTPPageAndDocument sends every request of http.md and compares the responses with those on the page. It also
+// validates all request and response bodies against the OpenAPI document that the node serves at /openapi.json.
 func TestHTTPPageAndDocument(t *testing.T) {
 	needs.Time(t)
-	n, west := startReady(t, "n1", secret), startReady(t, "west")
-	a := newAsker(t, n)
+	n, west := startReady(t, "n1", gossipKeyEnv), startReady(t, "west")
+	a := newAPIChecker(t, n)
 	places := strings.NewReplacer("127.0.0.9:7400", west.Peer(), "127.0.0.1:7480", n.HTTP(), "127.0.0.1:7400", n.Peer(), "127.0.0.1", n.IP)
-	page := blocks(places.Replace(read(t, "http.md")))
+	page := examples(places.Replace(read(t, "http.md")))
 	for i, b := range page {
 		if i == 0 {
-			continue // its answer is that after all others
+			continue // runs last, because the page shows its response after all other requests
 		}
 		a.run(b)
 	}
 	a.run(page[0])
-	a.others(n, west)
+	a.callRemaining(n, west)
 	for path, methods := range a.doc["paths"].(map[string]any) {
 		for method := range methods.(map[string]any) {
 			if op := strings.ToUpper(method) + " " + path; !a.done[op] {
-				t.Errorf("%s was never answered", op)
+				t.Errorf("%s never returned 200", op)
 			}
 		}
 	}
 }
 
-func newAsker(t *testing.T, n *floetest.Node) *asker {
+func newAPIChecker(t *testing.T, n *floetest.Node) *apiChecker {
 	t.Helper()
-	a := &asker{t: t, dir: t.TempDir(), done: map[string]bool{}}
+	a := &apiChecker{t: t, dir: t.TempDir(), done: map[string]bool{}}
 	code, text := floetest.Get(n.HTTP(), "/openapi.json")
 	if err := json.Unmarshal([]byte(text), &a.doc); err != nil || code != 200 {
 		t.Fatalf("/openapi.json: %d %v", code, err)
@@ -90,44 +88,43 @@ func newAsker(t *testing.T, n *floetest.Node) *asker {
 	return a
 }
 
-// block is commands of a page with the answers below them.
-type block struct{ commands, answers []string }
+// example holds the curl commands of one code block, and the response lines that the page shows below them.
+type example struct{ commands, responses []string }
 
-// blocks are the page's, in order.
-func blocks(page string) (all []block) {
+// examples returns a page's examples in order.
+func examples(page string) (all []example) {
 	for _, m := range regexp.MustCompile("(?ms)^```sh\n([^`]*)^```\n\n```text\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
-		all = append(all, block{strings.Split(strings.TrimSpace(m[1]), "\n"), strings.Split(strings.TrimSpace(m[2]), "\n")})
+		all = append(all, example{strings.Split(strings.TrimSpace(m[1]), "\n"), strings.Split(strings.TrimSpace(m[2]), "\n")})
 	}
 	return all
 }
 
-// run makes the calls of a block and compares what comes with what stands
-// there.
-func (a *asker) run(b block) {
+// run sends the requests of an example and compares the responses with those on the page.
+func (a *apiChecker) run(b example) {
 	a.t.Helper()
 	var got strings.Builder
 	for _, command := range b.commands {
-		ask := a.parse(command)
-		ask.lines = len(b.answers)
-		got.WriteString(a.call(ask))
+		r := a.parse(command)
+		r.lines = len(b.responses)
+		got.WriteString(a.call(r))
 	}
 	lines := strings.Split(strings.TrimSpace(got.String()), "\n")
-	for i, want := range b.answers {
-		like := likeness(want)
-		for len(lines) > len(b.answers)-i && !like.MatchString(lines[0]) {
-			lines = lines[1:] // a header that does not stand there
+	for i, want := range b.responses {
+		pattern := linePattern(want)
+		for len(lines) > len(b.responses)-i && !pattern.MatchString(lines[0]) {
+			lines = lines[1:] // skip a header that the page omits
 		}
-		if len(lines) == 0 || !like.MatchString(lines[0]) {
-			a.t.Errorf("%s:\nthe page says %s\nthe node says %s", strings.Join(b.commands, "\n"), want, strings.Join(lines, "\n"))
+		if len(lines) == 0 || !pattern.MatchString(lines[0]) {
+			a.t.Errorf("%s:\npage: %s\nnode: %s", strings.Join(b.commands, "\n"), want, strings.Join(lines, "\n"))
 			return
 		}
 		lines = lines[1:]
 	}
 }
 
-// likeness is a line of the page as a pattern: ids, indexes and times differ
-// from run to run, and ... stands for more.
-func likeness(line string) *regexp.Regexp {
+// linePattern turns a response line of the page into a regular expression. Ids, indexes and versions match any value,
+// because they differ between runs, and "..." matches any text.
+func linePattern(line string) *regexp.Regexp {
 	p := regexp.QuoteMeta(line)
 	p = strings.ReplaceAll(p, `\.\.\.`, `.*`)
 	p = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`).ReplaceAllString(p, `[0-9a-f-]{36}`)
@@ -139,42 +136,41 @@ func likeness(line string) *regexp.Regexp {
 	return regexp.MustCompile(`^` + p + `$`)
 }
 
-// parse reads a command line of curl, as far as the page uses it.
-func (a *asker) parse(command string) asked {
+// parse parses a curl command line. It supports only the options that the page uses.
+func (a *apiChecker) parse(command string) apiRequest {
 	a.t.Helper()
-	words, ask := shellWords(command), asked{}
+	words, r := shellWords(command), apiRequest{}
 	for i := 1; i < len(words); i++ {
 		switch words[i] {
 		case "-i":
-			ask.headers = true
+			r.headers = true
 		case "-N":
 		case "-X":
 			i++
-			ask.method = words[i]
+			r.method = words[i]
 		case "-d", "--data-binary":
 			i++
-			ask.body = []byte(words[i])
+			r.body = []byte(words[i])
 			if name, file := strings.CutPrefix(words[i], "@"); file {
-				ask.body = []byte(read(a.t, filepath.Join(a.dir, name)))
+				r.body = []byte(read(a.t, filepath.Join(a.dir, name)))
 			}
-			if ask.method == "" {
-				ask.method = "POST"
+			if r.method == "" {
+				r.method = "POST"
 			}
 		default:
-			ask.at = words[i]
+			r.url = words[i]
 		}
 	}
-	if ask.method == "" {
-		ask.method = "GET"
+	if r.method == "" {
+		r.method = "GET"
 	}
-	if words[0] != "curl" || ask.at == "" {
-		a.t.Fatalf("%s is no call", command)
+	if words[0] != "curl" || r.url == "" {
+		a.t.Fatalf("%s is not a curl command with a URL", command)
 	}
-	return ask
+	return r
 }
 
-// shellWords splits a line at blanks outside of single quotes. In quotes \n
-// stays what it is: it is JSON's.
+// shellWords splits a line at spaces outside single quotes. It leaves backslash escapes for the JSON parser.
 func shellWords(line string) (words []string) {
 	for _, m := range regexp.MustCompile(`'([^']*)'|(\S+)`).FindAllStringSubmatch(line, -1) {
 		words = append(words, m[1]+m[2])
@@ -182,12 +178,12 @@ func shellWords(line string) (words []string) {
 	return words
 }
 
-// call makes a call, holds it to the document, and returns its answer.
-func (a *asker) call(ask asked) string {
+// call sends a request, validates it and its response against the OpenAPI document, and returns the response.
+func (a *apiChecker) call(r apiRequest) string {
 	a.t.Helper()
 	ctx, cancel := context.WithTimeout(a.t.Context(), floetest.Patience)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, ask.method, "http://"+ask.at, bytes.NewReader(ask.body))
+	req, err := http.NewRequestWithContext(ctx, r.method, "http://"+r.url, bytes.NewReader(r.body))
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -196,30 +192,30 @@ func (a *asker) call(ask asked) string {
 		a.t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	op := a.operation(ask, req.URL)
+	op := a.operation(r, req.URL)
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "application/x-ndjson") || strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {
-		return a.stream(op, ask, resp)
+		return a.stream(op, r, resp)
 	}
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	a.answer(op, ask, resp, body)
+	a.checkResponse(op, r, resp, body)
 	text := strings.TrimSuffix(string(body), "\n") + "\n"
-	if ask.headers {
+	if r.headers {
 		var h bytes.Buffer
-		_ = resp.Header.Write(&h) // it is memory
+		_ = resp.Header.Write(&h) // writing to a buffer cannot fail
 		text = resp.Proto + " " + resp.Status + "\n" + strings.ReplaceAll(h.String(), "\r", "") + "\n" + text
 	}
 	return text
 }
 
-// operation finds a call in the document, and holds its parameters and body to it.
-func (a *asker) operation(ask asked, u *url.URL) map[string]any {
+// operation returns a request's OpenAPI operation, and validates the request's parameters and body against it.
+func (a *apiChecker) operation(r apiRequest, u *url.URL) map[string]any {
 	a.t.Helper()
-	op, found := dig(a.doc, "paths", u.Path, strings.ToLower(ask.method)).(map[string]any)
+	op, found := dig(a.doc, "paths", u.Path, strings.ToLower(r.method)).(map[string]any)
 	if !found {
-		a.t.Fatalf("%s %s is not in the document", ask.method, u.Path)
+		a.t.Fatalf("%s %s is not in the OpenAPI document", r.method, u.Path)
 	}
 	known := map[string]bool{}
 	all, _ := op["parameters"].([]any)
@@ -227,65 +223,65 @@ func (a *asker) operation(ask asked, u *url.URL) map[string]any {
 		if name, named := dig(p, "name").(string); named {
 			known[name] = true
 			if dig(p, "required") == true && !u.Query().Has(name) {
-				a.t.Errorf("%s %s lacks %s", ask.method, ask.at, name)
+				a.t.Errorf("%s %s lacks %s", r.method, r.url, name)
 			}
 		}
 	}
 	for name := range u.Query() {
 		if !known[name] {
-			a.t.Errorf("%s %s: the document knows no parameter %s", ask.method, ask.at, name)
+			a.t.Errorf("%s %s: undocumented parameter %s", r.method, r.url, name)
 		}
 	}
 	if schema := dig(op, "requestBody", "content", "application/json", "schema"); schema != nil {
-		a.valid(schema, ask.body, ask.at)
+		a.validate(schema, r.body, r.url)
 	}
 	return op
 }
 
-// answer holds an answer to the document.
-func (a *asker) answer(op map[string]any, ask asked, resp *http.Response, body []byte) {
+// checkResponse validates a response against the OpenAPI document.
+func (a *apiChecker) checkResponse(op map[string]any, r apiRequest, resp *http.Response, body []byte) {
 	a.t.Helper()
 	content := dig(op, "responses", "200", "content")
 	if resp.StatusCode != http.StatusOK {
 		content = dig(a.doc, "components", "responses", "refused", "content")
 	} else {
-		a.done[ask.method+" "+resp.Request.URL.Path] = true
+		a.done[r.method+" "+resp.Request.URL.Path] = true
 	}
 	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
 	media := dig(content, kind)
 	if media == nil {
-		a.t.Fatalf("%s %s: the document knows no answer of %s: %s", ask.method, ask.at, kind, body)
+		a.t.Fatalf("%s %s: undocumented response type %s: %s", r.method, r.url, kind, body)
 	}
 	if kind == "application/json" {
-		a.valid(dig(media, "schema"), body, ask.at)
+		a.validate(dig(media, "schema"), body, r.url)
 	}
 }
 
-// stream reads the first lines of an answer that does not end. Once it is
-// subscribed to events, one is published.
-func (a *asker) stream(op map[string]any, ask asked, resp *http.Response) string {
+// stream validates and returns the first lines of a streaming response. If the stream is an event subscription, it
+// publishes one event once the subscription is confirmed.
+func (a *apiChecker) stream(op map[string]any, r apiRequest, resp *http.Response) string {
 	a.t.Helper()
 	kind := resp.Header.Get("Content-Type")
 	schema := dig(op, "responses", "200", "content", kind, "schema")
 	if schema == nil {
-		a.t.Fatalf("%s: the document knows no answer of %s", ask.at, kind)
+		a.t.Fatalf("%s: undocumented response type %s", r.url, kind)
 	}
-	a.done[ask.method+" "+resp.Request.URL.Path] = true
+	a.done[r.method+" "+resp.Request.URL.Path] = true
 	got, lines := "", bufio.NewReader(resp.Body)
-	for n := 0; n < ask.lines; {
+	for n := 0; n < r.lines; {
 		line, err := lines.ReadString('\n')
 		if err != nil {
-			a.t.Errorf("%s ended after %q: %v", ask.at, got, err)
+			a.t.Errorf("%s ended after %q: %v", r.url, got, err)
 			return got
 		}
 		data, isData := strings.CutPrefix(line, "data:")
 		if !isData && kind == "text/event-stream" {
 			continue
 		}
-		a.valid(schema, []byte(data), ask.at)
+		a.validate(schema, []byte(data), r.url)
 		got += data
 		if n++; n == 1 && strings.Contains(data, "subscribed") {
-			a.call(asked{method: "POST", at: resp.Request.URL.Host + "/v1/events", body: []byte(`{"topic":"A","context":{"cost":"1"},"data":"aGVsbG8="}`)})
+			a.call(apiRequest{method: "POST", url: resp.Request.URL.Host + "/v1/events", body: []byte(`{"topic":"A","context":{"cost":"1"},"data":"aGVsbG8="}`)})
 		}
 	}
 	return got
@@ -302,12 +298,11 @@ func dig(v any, path ...string) any {
 	return v
 }
 
-// valid holds JSON to a schema of the document.
-// Fields of which the schema knows nothing are wrong.
-func (a *asker) valid(schema any, body []byte, where string) {
+// validate checks a JSON body against a schema of the OpenAPI document. Undocumented fields are errors.
+func (a *apiChecker) validate(schema any, body []byte, where string) {
 	a.t.Helper()
 	if len(body) == 0 {
-		return // a body that is left out
+		return // the body was omitted
 	}
 	var v any
 	if err := json.Unmarshal(body, &v); err != nil {
@@ -320,7 +315,7 @@ func (a *asker) valid(schema any, body []byte, where string) {
 }
 
 // compile prepares a schema that may refer to the document's components.
-func (a *asker) compile(schema any) *jsonschema.Schema {
+func (a *apiChecker) compile(schema any) *jsonschema.Schema {
 	a.t.Helper()
 	c := jsonschema.NewCompiler()
 	c.AssertFormat()
@@ -331,15 +326,15 @@ func (a *asker) compile(schema any) *jsonschema.Schema {
 	return c.MustCompile("schema.json")
 }
 
-// others makes the calls that the page has no example of.
-func (a *asker) others(n, west *floetest.Node) {
+// callRemaining calls the operations for which the page has no example.
+func (a *apiChecker) callRemaining(n, west *floetest.Node) {
 	a.t.Helper()
 	do := func(method, path string, body ...string) string {
 		a.t.Helper()
-		return a.call(asked{method: method, at: n.HTTP() + path, body: []byte(strings.Join(body, "")), lines: 1})
+		return a.call(apiRequest{method: method, url: n.HTTP() + path, body: []byte(strings.Join(body, "")), lines: 1})
 	}
 	subscribe(a.t, n, "A")
-	message(a.t, n)
+	generateRMRTraffic(a.t, n)
 	do("POST", "/v1/events", `{"topic":"A","data":"aGVsbG8="}`)
 	do("POST", "/v1/events/batch", `{"topic":"A","payloads":["aGVsbG8=",""]}`)
 	do("POST", "/v1/clusters", fmt.Sprintf(`{"name":"west","addresses":[%q]}`, west.Peer()))
@@ -368,7 +363,7 @@ func (a *asker) others(n, west *floetest.Node) {
 	do("GET", "/v1/tokens")
 	do("DELETE", "/v1/tokens?name=j")
 	do("GET", "/v1/backup?stale=1")
-	resp, err := http.Get("http://" + n.HTTP() + "/v1/backup?stale=1") // byte by byte: its checksum may end like a line
+	resp, err := http.Get("http://" + n.HTTP() + "/v1/backup?stale=1") // not a.call, which may change a trailing newline and so corrupt the checksum
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -378,29 +373,29 @@ func (a *asker) others(n, west *floetest.Node) {
 		a.t.Fatal(err)
 	}
 	fresh := startReady(a.t, "fresh")
-	a.call(asked{method: "POST", at: fresh.HTTP() + "/v1/restore", body: backup})
+	a.call(apiRequest{method: "POST", url: fresh.HTTP() + "/v1/restore", body: backup})
 }
 
-// membership has two nodes come, one of which is removed, and one leaves.
-func (a *asker) membership(n *floetest.Node) {
+// membership joins two nodes to the cluster, then removes one of them and has the other leave.
+func (a *apiChecker) membership(n *floetest.Node) {
 	a.t.Helper()
 	for _, id := range []string{"n2", "n3"} {
-		other := startReady(a.t, id, secret)
-		a.call(asked{method: "POST", at: other.HTTP() + "/v1/join", body: fmt.Appendf(nil, `{"addresses":[%q]}`, n.Peer())})
-		a.call(asked{method: "GET", at: n.HTTP() + "/v1/status"})
-		floetest.Eventually(a.t, floetest.Patience, func() error { // once it has a vote
-			answer := a.call(asked{method: "POST", at: n.HTTP() + "/v1/transfer", body: fmt.Appendf(nil, `{"id":%q}`, id)})
-			if !a.done["POST /v1/transfer"] || strings.Contains(answer, `"error"`) {
-				return errors.New(answer)
+		other := startReady(a.t, id, gossipKeyEnv)
+		a.call(apiRequest{method: "POST", url: other.HTTP() + "/v1/join", body: fmt.Appendf(nil, `{"addresses":[%q]}`, n.Peer())})
+		a.call(apiRequest{method: "GET", url: n.HTTP() + "/v1/status"})
+		floetest.Eventually(a.t, floetest.Patience, func() error { // a transfer succeeds only once the node is a voter
+			response := a.call(apiRequest{method: "POST", url: n.HTTP() + "/v1/transfer", body: fmt.Appendf(nil, `{"id":%q}`, id)})
+			if !a.done["POST /v1/transfer"] || strings.Contains(response, `"error"`) {
+				return errors.New(response)
 			}
 			return nil
 		})
 		if id == "n2" {
-			if answer := a.call(asked{method: "POST", at: n.HTTP() + "/v1/remove", body: []byte(`{"id":"n2"}`)}); strings.Contains(answer, `"error"`) {
-				a.t.Errorf("remove: %s", answer)
+			if response := a.call(apiRequest{method: "POST", url: n.HTTP() + "/v1/remove", body: []byte(`{"id":"n2"}`)}); strings.Contains(response, `"error"`) {
+				a.t.Errorf("remove: %s", response)
 			}
 			continue
 		}
-		a.call(asked{method: "POST", at: other.HTTP() + "/v1/leave"})
+		a.call(apiRequest{method: "POST", url: other.HTTP() + "/v1/leave"})
 	}
 }

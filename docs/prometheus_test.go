@@ -20,7 +20,7 @@ import (
 	"floe/scripts/floetest/needs"
 )
 
-// promtool runs Prometheus' own checks in the folder of the rules.
+// promtool runs Prometheus's promtool in the directory of the alert rules.
 func promtool(t *testing.T, stdin string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), needs.Tool(t, "promtool"), args...)
@@ -30,21 +30,21 @@ func promtool(t *testing.T, stdin string, args ...string) {
 	}
 }
 
-// The rules are rules, each alert is raised by what it is for and by nothing else, and the configuration loads.
-func TestAlertRules(t *testing.T) {
+// The rules and the configuration must be valid, and each alert must fire on its own condition and on no other.
+func TestAlertRulesPassPromtoolTests(t *testing.T) {
 	needs.Soak(t, "prometheus")
 	promtool(t, "", "check", "rules", "floe.rules.yml")
 	promtool(t, "", "check", "config", "prometheus.yml")
 	promtool(t, "", "test", "rules", "floe.test.yml")
 	tests := read(t, "prometheus/floe.test.yml")
-	for _, alert := range first(`(?m)- alert: (\w+)`, read(t, "prometheus/floe.rules.yml")) {
+	for _, alert := range uniqueMatches(`(?m)- alert: (\w+)`, read(t, "prometheus/floe.rules.yml")) {
 		if !regexp.MustCompile(`alertname(: |=")` + alert + `\b`).MatchString(tests) {
-			t.Errorf("floe.test.yml does not try %s", alert)
+			t.Errorf("floe.test.yml has no test for alert %s", alert)
 		}
 	}
 }
 
-// dashboard is what the tests look at of a Grafana dashboard.
+// dashboard holds the fields of a Grafana dashboard that the tests check.
 type dashboard struct {
 	Panels []struct {
 		ID          int
@@ -70,19 +70,19 @@ func grafana(t *testing.T) dashboard {
 	return d
 }
 
-// Every panel says what it shows, has its place to itself, and uses the data source that was chosen.
-func TestDashboard(t *testing.T) {
+// Every panel must have a description, overlap no other panel, and use the selected data source.
+func TestDashboardPanelsAreCompleteAndDoNotOverlap(t *testing.T) {
 	taken := map[[2]int]string{}
 	ids := map[int]bool{}
 	for _, p := range grafana(t).Panels {
 		if ids[p.ID] {
-			t.Errorf("%s: id %d is taken", p.Title, p.ID)
+			t.Errorf("%s: duplicate id %d", p.Title, p.ID)
 		}
 		ids[p.ID] = true
 		for x := p.GridPos.X; x < p.GridPos.X+p.GridPos.W; x++ {
 			for y := p.GridPos.Y; y < p.GridPos.Y+p.GridPos.H; y++ {
 				if other := taken[[2]int{x, y}]; other != "" || x >= 24 {
-					t.Fatalf("%s lies over %q or beyond the edge", p.Title, other)
+					t.Fatalf("%s overlaps %q or exceeds the grid", p.Title, other)
 				}
 				taken[[2]int{x, y}] = p.Title
 			}
@@ -92,11 +92,11 @@ func TestDashboard(t *testing.T) {
 		}
 	}
 	if len(ids) < 40 {
-		t.Errorf("only %d panels", len(ids))
+		t.Errorf("panels = %d, want at least 40", len(ids))
 	}
 }
 
-// expressions are those of the dashboard, with values for its variables, and of the rules.
+// expressions returns the PromQL expressions of the dashboard, with its variables filled in, and of the alert rules.
 func expressions(t *testing.T) (panels []string, rules string) {
 	t.Helper()
 	values := strings.NewReplacer("$__rate_interval", "5s", "$job", "floe", "$instance", ".*")
@@ -120,14 +120,14 @@ func expressions(t *testing.T) (panels []string, rules string) {
 	return panels, rules
 }
 
-// prometheus is a server of that name that scrapes every half second.
+// prometheus is a running Prometheus server.
 type prometheus struct {
 	t       *testing.T
 	address string
 }
 
-// startPrometheus has one scrape the targets, by the rules of this folder made impatient: they wait one second. It
-// ends with the test.
+// startPrometheus starts a server that scrapes the targets every 500 ms until the test finishes. It loads floe's alert
+// rules, with every "for" shortened to one second.
 func startPrometheus(t *testing.T, targets []string) prometheus {
 	t.Helper()
 	dir := t.TempDir()
@@ -147,12 +147,12 @@ func startPrometheus(t *testing.T, targets []string) prometheus {
 	cmd := exec.Command(needs.Tool(t, "prometheus"), "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),
 		"--web.listen-address", p.address, "--log.level", "warn")
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // also where the test's process is killed
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // in case the test process is killed
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended; nothing of it is kept
+		_ = cmd.Process.Kill() // it may have exited already
 		_ = cmd.Wait()
 		_ = log.Close()
 		if b, err := os.ReadFile(log.Name()); t.Failed() && err == nil {
@@ -190,23 +190,23 @@ func (s sample) value() float64 {
 	return v
 }
 
-// query asks for the value of an expression now.
+// query evaluates an instant query.
 func (p prometheus) query(expr string) ([]sample, error) {
-	var answer struct {
+	var response struct {
 		Status, Error string
 		Data          struct{ Result []sample }
 	}
 	_, text := floetest.Get(p.address, "/api/v1/query?query="+url.QueryEscape(expr))
-	if err := json.Unmarshal([]byte(text), &answer); err != nil {
+	if err := json.Unmarshal([]byte(text), &response); err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", expr, err, text)
 	}
-	if answer.Status != "success" {
-		return nil, fmt.Errorf("%s: %s", expr, answer.Error)
+	if response.Status != "success" {
+		return nil, fmt.Errorf("%s: %s", expr, response.Error)
 	}
-	return answer.Data.Result, nil
+	return response.Data.Result, nil
 }
 
-// awaitValue waits until an expression has one value, and it is this one.
+// awaitValue waits until an expression has exactly one result, with the value want.
 func (p prometheus) awaitValue(expr string, want float64) {
 	p.t.Helper()
 	p.await("to have "+expr, func() error {
@@ -218,9 +218,9 @@ func (p prometheus) awaitValue(expr string, want float64) {
 	})
 }
 
-// U04: a real Prometheus watches three nodes, and one with certificates: it has every figure that dashboard and rules go
-// by, the figures are right, and it raises an alert for a node that was killed, until that is back.
-func TestPrometheusWatchesACluster(t *testing.T) {
+// A real Prometheus scrapes a three-node cluster and a separate node with TLS. It must have every metric that the
+// dashboard and the rules use, with correct values, and must raise an alert for a killed node until the node restarts.
+func TestPrometheusScrapesClusterAndAlertsOnKilledNode(t *testing.T) {
 	needs.Soak(t, "prometheus")
 	c := floetest.StartCluster(t, 3)
 	n := c.Nodes[0]
@@ -229,7 +229,7 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	n.Must("link", "A", "B")
 	n.Must("link", "A", "--to-messages", "1000")
 	subscribe(t, n, "B")
-	message(t, n)
+	generateRMRTraffic(t, n)
 	targets := []string{metrics}
 	for _, node := range c.Nodes {
 		targets = append(targets, node.HTTP())
@@ -237,7 +237,7 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	p := startPrometheus(t, targets)
 	p.awaitValue(`sum(up)`, 4)
 
-	// Published after Prometheus began, so that it sees the rates as well.
+	// Publish after Prometheus has started, so that it also sees the rates.
 	const events = 40
 	for range events {
 		n.Must("pub", "A", "hello")
@@ -278,7 +278,8 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	secured.Stop()
 }
 
-// checkNames checks that Prometheus has every metric that dashboard and rules name, and takes their expressions.
+// checkNames checks that Prometheus has every metric that the dashboard and the rules use, and that it accepts the
+// dashboard's expressions.
 func checkNames(t *testing.T, p prometheus) {
 	t.Helper()
 	panels, rules := expressions(t)
@@ -287,13 +288,13 @@ func checkNames(t *testing.T, p prometheus) {
 	if err := json.Unmarshal([]byte(text), &names); err != nil {
 		t.Fatal(err)
 	}
-	used := first(`\b((?:floe|go|process)_\w+)`, strings.Join(panels, "\n")+rules)
+	used := uniqueMatches(`\b((?:floe|go|process)_\w+)`, strings.Join(panels, "\n")+rules)
 	if len(used) < 50 {
 		t.Errorf("dashboard and rules name only %d metrics: %v", len(used), used)
 	}
 	for _, name := range used {
 		if !slices.Contains(names.Data, name) {
-			t.Errorf("dashboard or rules name %s, which no node has", name)
+			t.Errorf("dashboard or rules name %s, which no node exports", name)
 		}
 	}
 	for _, expr := range panels {
@@ -303,7 +304,7 @@ func checkNames(t *testing.T, p prometheus) {
 	}
 }
 
-// startSecured starts a node with certificates, that is a cluster of its own, and returns where its figures are.
+// startSecured starts a one-node cluster with TLS. It returns the node and the address of its metrics listener.
 func startSecured(t *testing.T) (n *floetest.Node, metrics string) {
 	t.Helper()
 	n = floetest.NewNode(t, "secured")

@@ -15,41 +15,29 @@ import (
 	"floe/transport/http/api"
 )
 
-// TestProvisionedSettingsStartANode: the settings that scripts/provision writes are those of a node that starts.
-func TestProvisionedSettingsStartANode(t *testing.T) {
+func TestProvisionWritesValidConfig(t *testing.T) {
 	needs.Time(t)
 	n := floetest.NewNode(t, "n1")
-	dir := t.TempDir()
 	network := netip.PrefixFrom(netip.MustParseAddr(n.IP), 24).Masked().String()
-	cmd := exec.CommandContext(t.Context(), "../scripts/provision", "--id", "n1", "--ip", n.IP, "--network", network,
-		"--join", net.JoinHostPort(n.IP, "7499"), "--root", dir)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("provision: %v\n%s", err, out)
-	}
-	o := floetest.Floe(t, "start", "--config", filepath.Join(dir, "etc/floe/floe.toml"), "--data", filepath.Join(dir, "etc/floe/floe.toml"))
-	if o.Exit != 1 { // the data directory is a file; settings that are wrong end with 2
-		t.Errorf("start with the settings: exit %d\n%s", o.Exit, o.Stderr)
+	config := provision(t, "--id", "n1", "--ip", n.IP, "--network", network, "--join", net.JoinHostPort(n.IP, "7499"))
+	o := floetest.Floe(t, "start", "--config", config, "--data", config)
+	if o.Exit != 1 { // 1 because the data directory is a file; invalid settings would exit with 2
+		t.Errorf("floe start: exit code = %d, want 1\n%s", o.Exit, o.Stderr)
 	}
 }
 
-// TestProvisionedSettingsFormACluster: three nodes with the settings of three machines are one cluster, with nothing done by hand.
-func TestProvisionedSettingsFormACluster(t *testing.T) {
+// Three nodes that scripts/provision has configured must form a cluster without any manual step.
+func TestProvisionedNodesFormCluster(t *testing.T) {
 	needs.Time(t)
 	var nodes []*floetest.Node
 	var join []string
 	for range 3 {
-		n := floetest.NewNode(t, "") // the settings say what it is called
+		n := floetest.NewNode(t, "") // the id comes from the configuration file
 		nodes, join = append(nodes, n), append(join, n.Peer())
 	}
 	for i, n := range nodes {
-		dir := t.TempDir()
-		cmd := exec.CommandContext(t.Context(), "../scripts/provision", "--id", fmt.Sprintf("n%d", i+1), "--ip", n.IP, "--network", "127.0.0.0/8",
-			"--join", strings.Join(join, ","), "--expect", "3", "--root", dir)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("provision: %v\n%s", err, out)
-		}
-		n.Flags = []string{"--config", filepath.Join(dir, "etc/floe/floe.toml")}
-		n.Start()
+		n.Start("--config", provision(t, "--id", fmt.Sprintf("n%d", i+1), "--ip", n.IP, "--network", "127.0.0.0/8",
+			"--join", strings.Join(join, ","), "--expect", "3"))
 	}
 	for _, n := range nodes {
 		s := n.WaitStatus("three voters with a leader", func(s api.Status) bool { return s.Leader != "" && floetest.Voters(s) == 3 })
@@ -61,11 +49,11 @@ func TestProvisionedSettingsFormACluster(t *testing.T) {
 	}
 	nodes[0].Must("create", "A")
 	if got := nodes[2].Must("topics"); got != "A\n" {
-		t.Errorf("the third has the topics %q", got)
+		t.Errorf("topics on the third node = %q, want A", got)
 	}
 }
 
-// TestVagrantfileIsValid: Vagrant takes the Vagrantfile, for the number of machines that is asked for.
+// Vagrant must accept the Vagrantfile, and define as many machines as FLOE_NODES requests.
 func TestVagrantfileIsValid(t *testing.T) {
 	needs.Soak(t, "package")
 	needs.Tool(t, "vagrant")
@@ -94,4 +82,15 @@ func TestVagrantfileIsValid(t *testing.T) {
 			t.Errorf("no machine n%d in\n%s", i+1, out)
 		}
 	}
+}
+
+// provision runs scripts/provision with the flags in a temporary root, and returns the path of the configuration file.
+func provision(t *testing.T, flags ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), "../scripts/provision", append(flags, "--root", dir)...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("provision: %v\n%s", err, out)
+	}
+	return filepath.Join(dir, "etc/floe/floe.toml")
 }

@@ -9,19 +9,20 @@ import (
 	"floe/scripts/peers"
 )
 
-// stage is what a page takes for granted.
-type stage struct {
-	// serve starts what others run, and tells where it is.
-	serve func(*testing.T, *reader)
-	// first is typed before the page's first block, and before what comes before the block whose first line begins so.
+// fixture sets up what a page assumes but does not show.
+type fixture struct {
+	// serve starts external services, such as IceStorm, and records their addresses in the shell.
+	serve func(*testing.T, *pageShell)
+	// first holds commands to run before the page's first block. before holds commands to run before other blocks,
+	// keyed by a prefix of the block's first line.
 	first  string
 	before map[string]string
-	// instead are words of the page that are different for every reader, each followed by what is typed.
-	instead []string
+	// replace holds pairs of a placeholder on the page and the text to run in its place.
+	replace []string
 }
 
-// beforeBlock is what is typed before the block whose first line is, or begins with, one of those of the stage.
-func (s *stage) beforeBlock(line string) string {
+// beforeBlock returns the commands to run before the block whose first line is line.
+func (s *fixture) beforeBlock(line string) string {
 	for begin, commands := range s.before {
 		if strings.HasPrefix(line, begin) {
 			return commands
@@ -30,17 +31,17 @@ func (s *stage) beforeBlock(line string) string {
 	return ""
 }
 
-const three = `floe start --id n1 --bind 127.0.0.2 --data n1 --join 127.0.0.2:7400,127.0.0.3:7400,127.0.0.4:7400 --bootstrap-expect 3
+const threeNodes = `floe start --id n1 --bind 127.0.0.2 --data n1 --join 127.0.0.2:7400,127.0.0.3:7400,127.0.0.4:7400 --bootstrap-expect 3
 floe start --id n2 --bind 127.0.0.3 --data n2 --join 127.0.0.2:7400,127.0.0.3:7400,127.0.0.4:7400 --bootstrap-expect 3
 floe start --id n3 --bind 127.0.0.4 --data n3 --join 127.0.0.2:7400,127.0.0.3:7400,127.0.0.4:7400 --bootstrap-expect 3
 export FLOE_ADDR=127.0.0.2:7480,127.0.0.3:7480,127.0.0.4:7480
 `
 
-// linked is one node with two linked topics.
-const linked = "floe start\nfloe create A B\nfloe link A B 5\n"
+// linkedTopics starts one node with two linked topics.
+const linkedTopics = "floe start\nfloe create A B\nfloe link A B 5\n"
 
-// table makes files with routes, and graph.txt.
-const table = `printf 'newrt|start\nmse|1000|-1|10.0.1.1:4560,10.0.1.2:4560;10.0.1.3:4560\nmse|1001,10.0.3.1:4560|7|10.0.1.4:4560\nmse|1002|-1|%%meid\nmse|12040|-1|%%meid\nmse|12050|7|10.0.1.1:4560\nnewrt|end|5\nmeid_map|start\nmme_ar|10.0.2.1:38000|gnb_001_001_0000019b gnb_001_001_0000019c\nmeid_map|end|1\n' > routes.txt
+// inputFiles creates routes.txt, changed.txt and graph.txt.
+const inputFiles = `printf 'newrt|start\nmse|1000|-1|10.0.1.1:4560,10.0.1.2:4560;10.0.1.3:4560\nmse|1001,10.0.3.1:4560|7|10.0.1.4:4560\nmse|1002|-1|%%meid\nmse|12040|-1|%%meid\nmse|12050|7|10.0.1.1:4560\nnewrt|end|5\nmeid_map|start\nmme_ar|10.0.2.1:38000|gnb_001_001_0000019b gnb_001_001_0000019c\nmeid_map|end|1\n' > routes.txt
 sed 's/mse|1000|-1|[^,]*,/mse|1000|-1|/' routes.txt > changed.txt
 printf 'create C D\nlink C D 5\n' > graph.txt
 `
@@ -48,33 +49,33 @@ printf 'create C D\nlink C D 5\n' > graph.txt
 const (
 	rtmgrConfig = `printf 'PlatformComponents:\n- {name: SUBMAN, fqdn: 10.0.2.13, port: 4560}\nPlatformRoutes:\n- {messagetype: RIC_SUB_RESP, subscriptionid: -1, endpoint: SUBMAN}\n' > rtmgr-config.yaml
 `
-	elsewhere = `floe status | grep '^leader  *n1 in' || floe transfer n1` // for the leader may be n2
-	version   = `--if-version $(floe routes load --json routes.txt | grep -o '"version": *[0-9]*' | tr -dc 0-9)`
-	unused    = `$(floe keys list | awk '/^[0-9a-f]/ && NF == 2 {print $1}')` // the secret that no node sends with
+	makeN1Leader     = `floe status | grep '^leader  *n1 in' || floe transfer n1` // n2 may already be the leader
+	ifCurrentVersion = `--if-version $(floe routes load --json routes.txt | grep -o '"version": *[0-9]*' | tr -dc 0-9)`
+	unusedKey        = `$(floe keys list | awk '/^[0-9a-f]/ && NF == 2 {print $1}')` // the gossip key that no node encrypts with
 )
 
-var stages = map[string]stage{
-	// A benchmark takes 20 s to 45 minutes and a failure run as long as it is told to: the page's lines name what would run.
-	"docs/benchmarks.md": {instead: []string{"scripts/bench ice", "scripts/bench ice --list", "scripts/bench rmr", "scripts/bench rmr --list", "scripts/bench outage", "scripts/bench outage --list", "scripts/bench changes", "scripts/bench changes --list"}},
-	"docs/capacity.md":   {instead: []string{"scripts/bench scale", "scripts/bench scale --list"}},
-	"docs/testing.md":    {instead: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
-	"docs/clustering.md": {before: map[string]string{"floe transfer n2": elsewhere}},
+var fixtures = map[string]fixture{
+	// A benchmark takes 20 s to 45 minutes, and a failure run can take longer, so these pages only list what would run.
+	"docs/benchmarks.md": {replace: []string{"scripts/bench ice", "scripts/bench ice --list", "scripts/bench rmr", "scripts/bench rmr --list", "scripts/bench outage", "scripts/bench outage --list", "scripts/bench changes", "scripts/bench changes --list"}},
+	"docs/capacity.md":   {replace: []string{"scripts/bench scale", "scripts/bench scale --list"}},
+	"docs/testing.md":    {replace: []string{"scripts/jepsen run", "scripts/jepsen run --plan"}},
+	"docs/clustering.md": {before: map[string]string{"floe transfer n2": makeN1Leader}},
 	"docs/federation.md": {
-		serve: func(t *testing.T, r *reader) {
+		serve: func(t *testing.T, r *pageShell) {
 			storm := peers.IceStorm(t, "--instance", "Other")
 			r.served = append(r.served, "Other/TopicManager:tcp -h 127.0.0.1 -p 11000", storm.Manager)
 		},
 	},
 	"docs/icestorm.md": {
-		first: three +
+		first: threeNodes +
 			"floe cert ca --dir certs --cluster demo\nfloe cert node --dir certs --id s1 --host 127.0.0.9\ncat certs/s1.crt certs/ca.crt > cert.pem\ncp certs/s1.key key.pem\n",
 	},
 	"docs/migrate-from-icestorm.md": {
-		serve: func(t *testing.T, r *reader) {
+		serve: func(t *testing.T, r *pageShell) {
 			dir := filepath.Join(r.dir, "var/lib/icestorm")
 			storm := peers.IceStorm(t, "--dir", dir, "--instance", "Weather")
-			if _, said, exit := peers.Admin(t, storm.Manager, "create Rain Wind", "link Rain Wind 5"); exit != 0 {
-				t.Fatal(said)
+			if _, output, exit := peers.Admin(t, storm.Manager, "create Rain Wind", "link Rain Wind 5"); exit != 0 {
+				t.Fatal(output)
 			}
 			storm.Stop()
 		},
@@ -90,11 +91,11 @@ printf 'IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nIceStorm.Inst
 		before: map[string]string{"floe recover --data n1 --members n1=127.0.0.2:7400": "stop n1"},
 	},
 	"docs/commands.md": {
-		serve: func(t *testing.T, r *reader) {
+		serve: func(t *testing.T, r *pageShell) {
 			dir, config := filepath.Join(r.dir, "var/lib/icestorm"), filepath.Join(r.dir, "etc/icestorm/config")
 			storm := peers.IceStorm(t, "--dir", dir)
-			if _, said, exit := peers.Admin(t, storm.Manager, "create Rain Wind", "link Rain Wind 5"); exit != 0 {
-				t.Fatal(said)
+			if _, output, exit := peers.Admin(t, storm.Manager, "create Rain Wind", "link Rain Wind 5"); exit != 0 {
+				t.Fatal(output)
 			}
 			if err := os.MkdirAll(filepath.Dir(config), 0o755); err != nil {
 				t.Fatal(err)
@@ -105,7 +106,7 @@ printf 'IceBox.Service.IceStorm=IceStormService,37:createIceStorm\nIceStorm.Inst
 			}
 			r.served = append(r.served, "IceStorm/TopicManager:tcp -h 10.0.0.5 -p 10000", storm.Manager, "icepeer", peers.Program(t))
 		},
-		first: table + `head -c 32 /dev/urandom | base64 > secret
+		first: inputFiles + `head -c 32 /dev/urandom | base64 > secret
 cp secret new-secret
 export FLOE_GOSSIP_KEY_FILE=secret
 floe start --id n1
@@ -128,23 +129,23 @@ floe start --id east --bind 10.1.0.1 --data east
 			"floe restore floe-2026-11-30.backup":             "mv floe-20*.backup kept\nmv kept floe-2026-11-30.backup\nfloe start --id fresh --bind 10.0.0.8 --data fresh\nexport FLOE_ADDR=10.0.0.8:7480",
 			"floe revert --to 1200 --diff":                    "export FLOE_ADDR=127.0.0.1:7480",
 			"floe send --mtype 1000 --to 10.0.1.1:4560 hello": "floe recv --listen 10.0.2.1:38000 --reply ok",
-			"floe transfer n2":                                elsewhere,
+			"floe transfer n2":                                makeN1Leader,
 			"floe unsubscribe A category/name":                "icepeer admin --manager 'IceStorm/TopicManager:tcp -h 127.0.0.1 -p 10000' subscribe A 'category/name:tcp -h 127.0.0.1 -p 9' retryCount=-1",
-			"floe token add root":                             "stop floe sub", // it has no token
+			"floe token add root":                             "stop floe sub", // the subscriber has no token
 			"floe token join --ttl 10m":                       "export FLOE_TOKEN_FILE=root.token",
 		},
-		instead: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | sed -n 1p | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
-			"--if-version 17", version, "keys use 5a0c19e4", "keys use " + unused, "keys remove 81f3b6aa", "keys remove " + unused, "--interval 10s", "--interval 1s", "http://rtmgr:3800", "http://10.0.0.7:3800"},
+		replace: []string{"--listen :4560", "--listen 10.0.1.1:4560", "--to 1200", `--to $(floe history --limit 2 | sed -n 1p | cut -d' ' -f1)`, "--from 1200", "--from 1", "10.1.0.1:7400,10.1.0.2:7400", "10.1.0.1:7400",
+			"--if-version 17", ifCurrentVersion, "keys use 5a0c19e4", "keys use " + unusedKey, "keys remove 81f3b6aa", "keys remove " + unusedKey, "--interval 10s", "--interval 1s", "http://rtmgr:3800", "http://10.0.0.7:3800"},
 	},
-	"docs/security.md": {instead: []string{"keys use 5a0c19e4", "keys use " + unused, "keys remove 81f3b6aa", "keys remove " + unused}},
+	"docs/security.md": {replace: []string{"keys use 5a0c19e4", "keys use " + unusedKey, "keys remove 81f3b6aa", "keys remove " + unusedKey}},
 	"docs/routing.md": {
-		first:   table + "floe start\nfloe create A\necho > request.bin\n",
-		instead: []string{"--if-version 17", version, "--listen :4560", "--listen 10.0.1.1:4560"},
+		first:   inputFiles + "floe start\nfloe create A\necho > request.bin\n",
+		replace: []string{"--if-version 17", ifCurrentVersion, "--listen :4560", "--listen 10.0.1.1:4560"},
 	},
-	"docs/monitoring.md":      {first: linked},
-	"docs/troubleshooting.md": {first: linked},
+	"docs/monitoring.md":      {first: linkedTopics},
+	"docs/troubleshooting.md": {first: linkedTopics},
 	"docs/history.md": {
-		first:   linked + "export INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B\n",
-		instead: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
+		first:   linkedTopics + "export INDEX=$(floe history --limit 1 | cut -d' ' -f1)\nfloe destroy B\n",
+		replace: []string{"--to 19", "--to $INDEX", "--from 19", "--from $INDEX", "from=19'", "from='$INDEX"},
 	},
 }
